@@ -33,12 +33,12 @@ type handlers struct {
 
 // addRoutes adds all operations to the mux, and their description at /openapi.json.
 func (s *Server) addRoutes(mux *http.ServeMux, n *node.Node) error {
-	h := &handlers{n, s.log}
+	h, network, admission := &handlers{n, s.log}, peerHandlers{n.Network()}, admissionHandlers{n.Admission()}
 	r := &routes{humago.New(mux, humaConfig()), h}
 	maxBlock := int64(n.Ledger().Rules().Params.MaxBlockBytes)
 
 	add(r, operation("GET /v1/status", "status", "Status of the node"), h.status)
-	add(r, operation("GET /v1/peers", "peers", "Peers, including disconnected and refused ones"), h.peers)
+	add(r, operation("GET /v1/peers", "peers", "Peers, including disconnected and refused ones"), network.peers)
 	add(r, operation("GET /v1/genesis", "genesis", "The parameters that define the chain"), h.genesis)
 	add(r, operation("GET /v1/blocks", "blocks", "Blocks of the best chain, ascending"), h.blocks)
 	add(r, operation("GET /v1/blocks/{ref}", "block", "One block, of the best chain or a side branch"), h.block)
@@ -67,17 +67,17 @@ func (s *Server) addRoutes(mux *http.ServeMux, n *node.Node) error {
 	}), h.events)
 
 	const bans = adminPath + "bans"
-	add(r, operation("GET "+bans, "bans", "Bans in force, those that end first before others"), h.bans)
-	add(r, operation("POST "+bans, "ban", "Ban a peer: disconnect it and refuse it for a time"), h.ban)
-	add(r, operation("DELETE "+bans, "unban", "End a ban and clear the peer's record"), h.unban)
+	add(r, operation("GET "+bans, "bans", "Bans in force, those that end first before others"), network.bans)
+	add(r, operation("POST "+bans, "ban", "Ban a peer: disconnect it and refuse it for a time"), network.ban)
+	add(r, operation("DELETE "+bans, "unban", "End a ban and clear the peer's record"), network.unban)
 	const invitations = adminPath + "invitations"
-	add(r, operation("GET "+invitations, "invitations", "Invitations of the last month, the oldest first"), h.invitations)
-	add(r, operation("POST "+invitations, "invite", "Make an invitation, with which new nodes join"), h.invite)
-	add(r, operation("DELETE "+invitations, "revokeInvitation", "End an invitation. Nodes that have joined stay"), h.revoke)
+	add(r, operation("GET "+invitations, "invitations", "Invitations of the last month, the oldest first"), admission.invitations)
+	add(r, operation("POST "+invitations, "invite", "Make an invitation, with which new nodes join"), admission.invite)
+	add(r, operation("DELETE "+invitations, "revokeInvitation", "End an invitation. Nodes that have joined stay"), admission.revoke)
 	const members = adminPath + "members"
-	add(r, operation("GET "+members, "members", "The nodes that the group of this node admits"), h.members)
-	add(r, operation("POST "+members, "addMember", "Add a member. Only the owner of the group can"), h.addMember)
-	add(r, operation("DELETE "+members, "removeMember", "Remove a member. All members disconnect it"), h.removeMember)
+	add(r, operation("GET "+members, "members", "The nodes that the group of this node admits"), admission.members)
+	add(r, operation("POST "+members, "addMember", "Add a member. Only the owner of the group can"), admission.addMember)
+	add(r, operation("DELETE "+members, "removeMember", "Remove a member. All members disconnect it"), admission.removeMember)
 	lines := map[string]*huma.MediaType{linesType: {Schema: schemaOf[client.TaskProgress](r)}}
 	add(r, streaming(operation("POST "+adminPath+"backup", "backup", "Copy the chain to a directory on the node's machine, and verify the copy"), taskDescription, lines), h.backup)
 	add(r, streaming(operation("POST "+adminPath+"verify", "verify", "Verify everything that the node has stored"), taskDescription, lines), h.verify)

@@ -15,12 +15,15 @@ import (
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
+// peerHandlers implements the operations on peers and bans.
+type peerHandlers struct{ net *p2p.Network }
+
 // peers returns the connected peers, then those that are disconnected or refused. Who asks again
 // sees where the peers are now.
-func (h *handlers) peers(context.Context, *struct{}) (*output[[]client.Peer], error) {
-	defer h.node.Network().RefreshStatuses()
-	known := h.node.Network().Peers()
-	mesh := h.node.Network().Mesh()
+func (h peerHandlers) peers(context.Context, *struct{}) (*output[[]client.Peer], error) {
+	defer h.net.RefreshStatuses()
+	known := h.net.Peers()
+	mesh := h.net.Mesh()
 	peers := make([]client.Peer, len(known))
 	for i, p := range known {
 		peers[i] = peerInfo(p)
@@ -58,8 +61,8 @@ func peerInfo(p p2p.Peer) client.Peer {
 
 const defaultBan = 24 * time.Hour
 
-func (h *handlers) bans(context.Context, *struct{}) (*output[[]client.Ban], error) {
-	list := h.node.Network().Bans()
+func (h peerHandlers) bans(context.Context, *struct{}) (*output[[]client.Ban], error) {
+	list := h.net.Bans()
 	bans := make([]client.Ban, len(list))
 	for i, b := range list {
 		bans[i] = banInfo(b)
@@ -75,7 +78,7 @@ type banInput struct {
 	Body client.BanRequest
 }
 
-func (h *handlers) ban(_ context.Context, in *banInput) (*output[client.Ban], error) {
+func (h peerHandlers) ban(_ context.Context, in *banInput) (*output[client.Ban], error) {
 	id, err := parsePeerID(in.Body.ID)
 	if err != nil {
 		return nil, err
@@ -84,7 +87,7 @@ func (h *handlers) ban(_ context.Context, in *banInput) (*output[client.Ban], er
 	if s := in.Body.Seconds; s > 0 {
 		length = time.Duration(min(s, int64(reputation.MaxManualBan/time.Second)+1)) * time.Second
 	}
-	ban, err := h.node.Network().Ban(id, length, in.Body.Detail)
+	ban, err := h.net.Ban(id, length, in.Body.Detail)
 	switch {
 	case errors.Is(err, reputation.ErrBan):
 		return nil, newProblem(http.StatusUnprocessableEntity, err.Error())
@@ -102,12 +105,12 @@ type unbanInput struct {
 
 // unban ends a ban. If there is none, that is no error: a client that lost the response can
 // ask again.
-func (h *handlers) unban(_ context.Context, in *unbanInput) (*output[client.Unbanned], error) {
+func (h peerHandlers) unban(_ context.Context, in *unbanInput) (*output[client.Unbanned], error) {
 	id, err := parsePeerID(in.ID)
 	if err != nil {
 		return nil, err
 	}
-	unbanned, err := h.node.Network().Unban(id)
+	unbanned, err := h.net.Unban(id)
 	if err != nil {
 		return nil, err
 	}

@@ -189,7 +189,7 @@ func TestReceiptOfAFinalBlockNeedsOnlyTheGenesis(t *testing.T) {
 	set := cfg.Params.Validators.Hash()
 	vote := chain.NewVote(validator, 1, 0, chain.Finalize, chain.Candidate{Block: tip.Hash, Height: tip.Height, Next: set})
 	vote.Sign(n.Rules().Genesis().Hash, set, key.Seed())
-	if err := n.ledger.Finalize(chain.Handover{Certificate: &chain.Certificate{
+	if err := n.ledger.Finality().Finalize(chain.Handover{Certificate: &chain.Certificate{
 		Block: tip.Hash, Height: tip.Height, Next: set, Seq: 1, Signatures: map[chain.Address]chain.Signature{validator: vote.Signature},
 	}}); err != nil {
 		t.Fatal(err)

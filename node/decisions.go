@@ -22,13 +22,13 @@ func (f *finalizer) Answer(raw []byte) ([][]byte, error) {
 		return nil, err
 	}
 	var last uint64
-	newest, err := f.ledger.Store().LastDecision()
+	newest, err := f.ledger.Store().Finality().LastDecision()
 	if err == nil {
 		last = newest.After().Seq
 	} else if !errors.Is(err, store.ErrNotFound) {
 		return nil, err
 	}
-	handovers, err := f.ledger.Store().Handovers(request.Seq, maxHandovers)
+	handovers, err := f.ledger.Store().Finality().Handovers(request.Seq, maxHandovers)
 	if err != nil {
 		return nil, err
 	}
@@ -160,7 +160,7 @@ func (a *answer) addFormer(line finality.Line) error {
 	if c == nil || c.Seq > a.last {
 		return nil
 	}
-	start, err := a.f.ledger.Store().ProofStart(c.Seq)
+	start, err := a.f.ledger.Store().Finality().ProofStart(c.Seq)
 	if err == nil {
 		err = c.Verify(a.f.genesis, start.Validators)
 	}

@@ -117,7 +117,7 @@ func (d *Directory) Ledger() *ledger.Ledger { return d.ledger }
 // Recover adopts a recovery (protocol §12.9) and ends all bans that no operator made: until now,
 // the node banned peers that adopted the recovery earlier.
 func (d *Directory) Recover(r chain.Recovery) error {
-	if err := d.ledger.Recover(r); err != nil {
+	if err := d.ledger.Finality().Recover(r); err != nil {
 		return err
 	}
 	bans := loadList(d.cfg.FS, d.cfg.dir, bansFile, d.cfg.Logger, decodeBans)

@@ -88,7 +88,7 @@ func (n *Node) Finality() (Finality, bool) {
 }
 
 func (f *finalizer) state() Finality {
-	conflict, paused := f.ledger.Conflict(), f.ledger.WritesPaused()
+	conflict, paused := f.ledger.Finality().Conflict(), f.ledger.WritesPaused()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	s := Finality{Final: f.after, Round: f.decision.Round(), Conflict: conflict, Validates: f.after.Validators[f.me] > 0}
@@ -120,7 +120,7 @@ func newFinalizer(s *settings, l *ledger.Ledger, key crypto.PrivKey) (*finalizer
 		wake: make(chan struct{}, 1), ask: make(chan peer.ID, 1),
 		lastVote: map[chain.Address]time.Time{}, liars: map[chain.Address][]chain.Vote{},
 	}
-	copied, err := l.Store().IsCopy()
+	copied, err := l.Store().Finality().IsCopy()
 	if err != nil {
 		return nil, fmt.Errorf("read whether the chain is a copy: %w", err)
 	}
@@ -128,7 +128,7 @@ func newFinalizer(s *settings, l *ledger.Ledger, key crypto.PrivKey) (*finalizer
 		f.copiedAt = s.Now()
 	}
 	f.start(l.Final())
-	if f.saved, err = l.Store().Votes(); err != nil {
+	if f.saved, err = l.Store().Finality().Votes(); err != nil {
 		return nil, fmt.Errorf("read this validator's votes: %w", err)
 	}
 	f.decision.Restore(f.saved...)
@@ -156,7 +156,7 @@ func (f *finalizer) start(after chain.Final) {
 
 // executed reports whether this node has executed a block on the last final one.
 func (f *finalizer) executed(c chain.Candidate) bool {
-	ok, err := f.ledger.Executed(c)
+	ok, err := f.ledger.Finality().Executed(c)
 	if err != nil {
 		f.log.Error("cannot execute a block that validators vote for", "height", c.Height, "hash", c.Block, "error", err)
 	}
@@ -248,7 +248,7 @@ func (f *finalizer) step(ctx context.Context) (deadline time.Time, err error) {
 		if err := f.updateChain(); err != nil {
 			return deadline, err
 		}
-		silent := f.ledger.WritesPaused() != nil || f.ledger.Conflict() != nil || f.mustAsk()
+		silent := f.ledger.WritesPaused() != nil || f.ledger.Finality().Conflict() != nil || f.mustAsk()
 		f.mu.Lock()
 		vote, ok := f.decision.Next(time.Now())
 		if ok && !silent {
@@ -260,7 +260,7 @@ func (f *finalizer) step(ctx context.Context) (deadline time.Time, err error) {
 		if !ok || silent {
 			return deadline, nil
 		}
-		if err := f.ledger.Store().SaveVotes(saved); err != nil {
+		if err := f.ledger.Store().Finality().SaveVotes(saved); err != nil {
 			return deadline, err // the vote must not leave
 		}
 		f.mu.Lock()
@@ -319,12 +319,12 @@ func (f *finalizer) updateChain() error {
 	notarized, ok := f.decision.Notarized()
 	f.mu.Unlock()
 	if ok {
-		err := f.ledger.Require(chain.Cursor{Height: notarized.Height, Hash: notarized.Block})
+		err := f.ledger.Finality().Require(chain.Cursor{Height: notarized.Height, Hash: notarized.Block})
 		if err = ledgerFault(err); err != nil {
 			return err
 		}
 	}
-	tip, validators, err := f.ledger.Validators()
+	tip, validators, err := f.ledger.Finality().Validators()
 	if err != nil {
 		return err
 	}
@@ -350,8 +350,8 @@ func ledgerFault(err error) error {
 
 // finalize hands valid decisions to the ledger. It returns errors of the disk.
 func (f *finalizer) finalize(decisions ...chain.Handover) error {
-	known := f.ledger.Conflict() != nil
-	err := f.ledger.Finalize(decisions...)
+	known := f.ledger.Finality().Conflict() != nil
+	err := f.ledger.Finality().Finalize(decisions...)
 	if errors.Is(err, ledger.ErrConflict) {
 		if !known {
 			f.log.Error("validators with more than a third of the voting power lied: this node keeps its final blocks and makes no others final", "error", err)
@@ -391,7 +391,7 @@ func (f *finalizer) endCopy(final chain.Final) error {
 		return nil
 	}
 	f.copiedAt = time.Time{}
-	return f.ledger.Store().MarkOriginal()
+	return f.ledger.Store().Finality().MarkOriginal()
 }
 
 // AddVote implements p2p.Finality.

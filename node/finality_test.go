@@ -182,8 +182,8 @@ func TestFormerValidatorsDecideNothing(t *testing.T) {
 	n.decide()
 	b := n.mine()
 	_ = n.answer(n.ask(2), n.certificate(b, 3, former, n.final.after.Validators, n.final.seed))
-	if final := n.ledger.Final(); final.Seq != 2 || n.ledger.Conflict() != nil {
-		t.Errorf("want decision 2 as the last one, got %d, %v", final.Seq, n.ledger.Conflict())
+	if final := n.ledger.Final(); final.Seq != 2 || n.ledger.Finality().Conflict() != nil {
+		t.Errorf("want decision 2 as the last one, got %d, %v", final.Seq, n.ledger.Finality().Conflict())
 	}
 }
 
@@ -211,7 +211,7 @@ func TestLateVotesBlameNobody(t *testing.T) {
 	n.decide()
 	n.propose()
 	b2, b3 := n.mine(), n.mine()
-	_, now, err := n.ledger.Validators()
+	_, now, err := n.ledger.Finality().Validators()
 	if err != nil {
 		t.Fatal(err)
 	}

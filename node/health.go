@@ -10,6 +10,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/p2p"
+	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
 )
 
 const (
@@ -56,7 +57,7 @@ func (n *Node) Alive() []Check {
 // Checks checks whether the node can be used: peers, tip, sync, disk, clock, store,
 // identity, and finality on a chain with validators.
 func (n *Node) Checks() []Check {
-	checks := []Check{n.checkPeers(), n.checkTip(), n.checkSync(), n.checkDisk(), n.checkClock(), n.checkStore(), n.checkIdentity()}
+	checks := []Check{n.checkPeers(), n.checkTip(), checkSync(n.net.Sync()), n.checkDisk(), checkClock(n.Clock()), n.checkStore(), n.checkIdentity()}
 	if f, ok := n.Finality(); ok {
 		checks = append(checks, n.checkFinality(&f))
 	}
@@ -68,7 +69,7 @@ func (n *Node) checkPeers() Check {
 	switch {
 	case connected > 0:
 		return passed("peers", "%d connected", connected)
-	case n.finder.HasEntries():
+	case n.connector.HasEntries():
 		return failed("peers", "run lp2pnode peers: it says why the bootstrap addresses fail", "none connected")
 	}
 	return passed("peers", "none connected: no other node of this chain is running")
@@ -128,9 +129,8 @@ func (n *Node) longestWait() time.Duration {
 	return longest.Round(time.Millisecond)
 }
 
-func (n *Node) checkSync() Check {
+func checkSync(sync chainsync.State) Check {
 	const fix = "wait; if the height stands still, lp2pnode peers says why no blocks arrive"
-	sync := n.net.Sync()
 	switch {
 	case !sync.MustCatchUp():
 		return passed("sync", "no peer has shown more work")
@@ -156,8 +156,7 @@ func (n *Node) checkDisk() Check {
 
 // checkClock fails if the configured peers agree that this clock is wrong. What other
 // peers say is in the detail.
-func (n *Node) checkClock() Check {
-	c := n.Clock()
+func checkClock(c Clock) Check {
 	switch {
 	case c.Wrong:
 		return failed("clock", "set this machine's clock (timedatectl set-ntp true)", "%s", c.Warning)
@@ -181,7 +180,7 @@ func (n *Node) checkStore() Check {
 // checkIdentity fails while the node stays out of the network because another one runs
 // with its key.
 func (n *Node) checkIdentity() Check {
-	if d := n.finder.Duplicate(); d != nil {
+	if d := n.connector.Duplicate(); d != nil {
 		return Check{Name: "identity", OK: !d.Yield, Detail: d.String()} // which says what to do
 	}
 	return passed("identity", "no other node is known to run with this node's key")
@@ -259,7 +258,7 @@ func (n *Node) finalLag() time.Duration {
 // DuplicateWarning returns a warning that another node runs with this node's key, with
 // what to do, or "".
 func (n *Node) DuplicateWarning() string {
-	if d := n.finder.Duplicate(); d != nil {
+	if d := n.connector.Duplicate(); d != nil {
 		return d.String()
 	}
 	return ""
@@ -275,7 +274,7 @@ type Clock struct {
 
 // Clock compares the node's clock with those of its peers (protocol §7).
 func (n *Node) Clock() Clock {
-	return compareClocks(n.net.Clocks(), n.finder.Configured, n.cfg.maxAhead())
+	return compareClocks(n.net.Clocks(), n.connector.Configured, n.cfg.maxAhead())
 }
 
 // compareClocks compares this clock with those of the peers; ahead says by how much

@@ -90,15 +90,15 @@ func (n *Node) runMiningPolicy(ctx context.Context) error {
 	search := time.NewTimer(lanSearch)
 	defer search.Stop()
 	c := miningConditions{met: n.cfg.MineAlone}
-	clock := clockMonitor{firstHeight: n.ledger.Tip().Tip.Height}
+	clock := clockMonitor{node: n, firstHeight: n.ledger.Tip().Tip.Height}
 	for {
 		peersChanged, chainChanged := n.net.Changed(), n.ledger.Changed()
-		n.watchClock(&clock)
+		clock.check()
 		c.sync, c.clock, c.duplicate = n.net.Sync(), n.clockError(), ""
-		if d := n.finder.Duplicate(); d != nil && d.Yield {
+		if d := n.connector.Duplicate(); d != nil && d.Yield {
 			c.duplicate = d.String()
 		}
-		c.entries, c.former, c.running = n.finder.HasEntries(), n.finder.HasPeers(), time.Since(started)
+		c.entries, c.former, c.running = n.connector.HasEntries(), n.connector.HasPeers(), time.Since(started)
 		c.met = c.met || len(n.net.Handshaked()) > 0
 		n.policy.setOther(c.blocked())
 		if !c.sync.MustCatchUp() {
@@ -137,30 +137,31 @@ func (n *Node) futureTip() string {
 		next.Height, time.UnixMilli(int64(next.Timestamp)).UTC().Format(time.DateTime+" MST"), due.Height, due.Height)
 }
 
-// clockMonitor is the state of watchClock.
+// clockMonitor notices when the clock of a node goes wrong, and when it is right again.
 type clockMonitor struct {
+	node        *Node
 	firstHeight uint64 // of the tip when the run began
 	warned      bool
 }
 
-// watchClock logs when the warning about the clock appears and when it ends. If the
+// check logs when the warning about the clock appears and when it ends. If the
 // clock was ahead and is right again, it reverts the blocks that were accepted
 // meanwhile.
-func (n *Node) watchClock(m *clockMonitor) {
-	c := n.Clock()
+func (m *clockMonitor) check() {
+	c := m.node.Clock()
 	if warned := c.Warning != ""; warned != m.warned {
 		if m.warned = warned; warned {
-			n.log.Warn("clock is off", "warning", c.Warning)
+			m.node.log.Warn("clock is off", "warning", c.Warning)
 		} else {
-			n.log.Info("clock is right again")
+			m.node.log.Info("clock is right again")
 		}
 	}
-	due, next, err := n.ledger.LastDueBlock()
-	if err != nil || next == nil || !n.madeByWrongClock(m, c, &due, next) {
+	due, next, err := m.node.ledger.LastDueBlock()
+	if err != nil || next == nil || !m.madeByWrongClock(c, &due, next) {
 		return
 	}
-	if err := n.ledger.RevertFuture(); err != nil {
-		n.log.Error("cannot revert the blocks that were made while the clock was ahead", "error", err)
+	if err := m.node.ledger.RevertFuture(); err != nil {
+		m.node.log.Error("cannot revert the blocks that were made while the clock was ahead", "error", err)
 	}
 }
 
@@ -171,7 +172,7 @@ func (n *Node) watchClock(m *clockMonitor) {
 //   - The blocks came in this run, so that the clock was set back meanwhile.
 //   - They begin after a gap that is too long for chance: the clock was set ahead before.
 //   - The peers' clocks agree with this one as it is now.
-func (n *Node) madeByWrongClock(m *clockMonitor, c Clock, due, next *chain.Header) bool {
+func (m *clockMonitor) madeByWrongClock(c Clock, due, next *chain.Header) bool {
 	gap := time.Duration(next.Timestamp-due.Timestamp) * time.Millisecond
-	return due.Height >= m.firstHeight && gap > n.stuckAfter() && c.Peers > 0 && c.Offset.Abs() <= n.cfg.maxAhead()/2
+	return due.Height >= m.firstHeight && gap > m.node.stuckAfter() && c.Peers > 0 && c.Offset.Abs() <= m.node.cfg.maxAhead()/2
 }

@@ -26,8 +26,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/miner"
-	"github.com/lp2pnode/lp2pnode/node/invite"
-	"github.com/lp2pnode/lp2pnode/node/members"
 	"github.com/lp2pnode/lp2pnode/p2p"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
@@ -40,18 +38,17 @@ type Node struct {
 	started time.Time
 	metrics *metrics
 
-	host    host.Host
-	net     *p2p.Network
-	finder  *bootstrap.Connector
-	miner   *miner.Miner // nil if the node does not mine
-	cpu     *miner.CPU   // nil if the node does not mine with the CPU
-	invited *invite.List
-	members *members.List
-	policy  *miningPolicy
-	disk    *diskMonitor
-	final   *finalizer    // nil on a chain without validators
-	payee   chain.Address // gets the rewards
-	token   string        // allows writing through the API from other machines
+	host      host.Host
+	net       *p2p.Network
+	connector *bootstrap.Connector
+	miner     *miner.Miner // nil if the node does not mine
+	cpu       *miner.CPU   // nil if the node does not mine with the CPU
+	admission *Admission
+	policy    *miningPolicy
+	disk      *diskMonitor
+	final     *finalizer    // nil on a chain without validators
+	payee     chain.Address // gets the rewards
+	token     string        // allows writing through the API from other machines
 
 	ready     chan struct{} // closed once Run listens
 	closeOnce sync.Once
@@ -107,7 +104,8 @@ func (n *Node) assembleNetwork(key crypto.PrivKey) error {
 		Bans: loadList(cfg.FS, cfg.dir, bansFile, n.log, decodeBans), Save: save,
 		BlockInterval: cfg.rules.Params.BlockInterval(), Logger: n.log, Now: cfg.Now,
 	})
-	if err := n.openMembers(key); err != nil {
+	n.admission = &Admission{node: n}
+	if err := n.admission.openMembers(key); err != nil {
 		return err
 	}
 	hostConfig := p2p.HostConfig{
@@ -118,7 +116,7 @@ func (n *Node) assembleNetwork(key crypto.PrivKey) error {
 		MaxPeers:   cfg.MaxPeers,
 		OnRefused:  n.metrics.refused.Inc,
 		Reputation: peers,
-		Admits:     n.members.Admits,
+		Admits:     n.admission.members.Admits,
 		Options:    cfg.Libp2p,
 	}
 	for _, a := range cfg.listen {
@@ -137,7 +135,7 @@ func (n *Node) assembleNetwork(key crypto.PrivKey) error {
 	config := p2p.Config{
 		Rules: cfg.rules, Agent: cfg.Agent, Reputation: peers, Logger: n.log, Now: cfg.Now, Reach: hostConfig.Reach, Registerer: hostConfig.Registerer, Ahead: cfg.SyncAhead,
 		Observe:    n.metrics.observeBlock,
-		Configured: func(id peer.ID) bool { return n.finder != nil && n.finder.Configured(id) },
+		Configured: func(id peer.ID) bool { return n.connector != nil && n.connector.Configured(id) },
 	}
 	if cfg.Params.Validators != nil {
 		if n.final, err = newFinalizer(cfg, n.ledger, key); err != nil {
@@ -155,12 +153,12 @@ func (n *Node) assembleNetwork(key crypto.PrivKey) error {
 	if cfg.Libp2p != nil { // the network is simulated
 		machineAddrs = nil
 	}
-	n.serveInvitations()
+	n.admission.serveInvitations()
 	probe := func() (host.Host, error) { return probeHost(hostConfig) }
-	if n.members.Document() != nil {
+	if n.admission.members.Document() != nil {
 		probe = nil // the others would refuse its key
 	}
-	n.finder, err = bootstrap.New(n.host, bootstrap.Config{
+	n.connector, err = bootstrap.New(n.host, bootstrap.Config{
 		Entries:      cfg.bootstrap,
 		MDNS:         cfg.MDNS,
 		ServiceName:  MDNSService(cfg.rules.Genesis().Hash),
@@ -235,8 +233,8 @@ func (n *Node) Run(ctx context.Context) error {
 	_, decided := n.policy.Blocked() // before runMiningPolicy decides, perhaps for good
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return n.net.Run(ctx) })
-	g.Go(func() error { return n.finder.Run(ctx) })
-	g.Go(func() error { return n.members.Run(ctx, n.host, n.net, n.log, n.updateInvited) })
+	g.Go(func() error { return n.connector.Run(ctx) })
+	g.Go(func() error { return n.admission.members.Run(ctx, n.host, n.net, n.log, n.admission.updateInvited) })
 	g.Go(func() error { return n.runMiningPolicy(ctx) })
 	g.Go(func() error { return n.store.Wait(ctx) })
 	g.Go(func() error { return n.disk.run(ctx) })
@@ -269,7 +267,7 @@ func (n *Node) Reload(cfg Config) error {
 	if err != nil {
 		return err
 	}
-	n.finder.SetEntries(s.bootstrap)
+	n.connector.SetEntries(s.bootstrap)
 	n.ledger.Pool().SetMinFee(s.MinFee)
 	n.disk.setMinFree(s.MinFree)
 	if n.cpu != nil {

@@ -30,7 +30,10 @@ const (
 
 // Client calls the API of one node. It is safe for concurrent use. Its methods return a *Problem
 // if the node refuses, an *UnreachableError if no node answers, and the context's error.
-type Client struct {
+type Client struct{ Endpoint }
+
+// Endpoint is where a Client sends its requests, and how.
+type Endpoint struct {
 	// HTTP sends the requests. Replace it only before the first call.
 	HTTP *http.Client
 	// Token is needed to write to a node on another machine and for admin calls, which are the
@@ -49,7 +52,7 @@ func New(baseURL string) *Client {
 		base = "http://" + base
 	}
 	base = strings.TrimRight(base, "/")
-	c := &Client{HTTP: &http.Client{CheckRedirect: noRedirect}, base: base}
+	c := &Client{Endpoint{HTTP: &http.Client{CheckRedirect: noRedirect}, base: base}}
 	u, err := url.Parse(base)
 	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || u.RawQuery != "" || u.Fragment != "" {
 		c.err = fmt.Errorf("invalid API address %.100q: want a URL such as http://127.0.0.1:9471", baseURL)
@@ -61,7 +64,7 @@ func New(baseURL string) *Client {
 func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
 // URL returns the address that the client calls.
-func (c *Client) URL() string { return c.base }
+func (c *Endpoint) URL() string { return c.base }
 
 // UnreachableError means that nothing answers at a URL.
 type UnreachableError struct {
@@ -102,7 +105,7 @@ type Problem struct {
 func (p *Problem) Error() string { return cmp.Or(p.Detail, p.Title, http.StatusText(p.Status)) }
 
 // Raw returns the response to GET path unparsed, with fields that this client does not know.
-func (c *Client) Raw(ctx context.Context, path string, query url.Values) ([]byte, error) {
+func (c *Endpoint) Raw(ctx context.Context, path string, query url.Values) ([]byte, error) {
 	return c.fetch(ctx, http.MethodGet, path, query, nil)
 }
 
@@ -127,7 +130,7 @@ func call[T any](ctx context.Context, c *Client, method, path string, query url.
 }
 
 // fetch sends a request and returns the body of the response.
-func (c *Client) fetch(ctx context.Context, method, path string, query url.Values, body []byte) ([]byte, error) {
+func (c *Endpoint) fetch(ctx context.Context, method, path string, query url.Values, body []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	req, err := c.request(ctx, method, path, query, body)
@@ -142,7 +145,7 @@ func (c *Client) fetch(ctx context.Context, method, path string, query url.Value
 }
 
 // read returns the body of a response with JSON, or its problem.
-func (c *Client) read(resp *http.Response) ([]byte, error) {
+func (c *Endpoint) read(resp *http.Response) ([]byte, error) {
 	defer resp.Body.Close()
 	raw, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes+1))
 	if err != nil {
@@ -155,7 +158,7 @@ func (c *Client) read(resp *http.Response) ([]byte, error) {
 }
 
 // request returns a request that may write, with JSON and the token.
-func (c *Client) request(ctx context.Context, method, path string, query url.Values, body []byte) (*http.Request, error) {
+func (c *Endpoint) request(ctx context.Context, method, path string, query url.Values, body []byte) (*http.Request, error) {
 	if c.err != nil {
 		return nil, c.err
 	}
@@ -174,7 +177,7 @@ func (c *Client) request(ctx context.Context, method, path string, query url.Val
 }
 
 // send returns the response, whose body the caller must close.
-func (c *Client) send(req *http.Request) (*http.Response, error) {
+func (c *Endpoint) send(req *http.Request) (*http.Response, error) {
 	resp, err := c.HTTP.Do(req)
 	if err != nil {
 		if u, ok := errors.AsType[*url.Error](err); ok {
@@ -186,7 +189,7 @@ func (c *Client) send(req *http.Request) (*http.Response, error) {
 }
 
 // open sends a request for a stream of a media type. The caller must close it.
-func (c *Client) open(req *http.Request, mediaType string) (io.ReadCloser, error) {
+func (c *Endpoint) open(req *http.Request, mediaType string) (io.ReadCloser, error) {
 	resp, err := c.send(req)
 	if err != nil {
 		return nil, err
@@ -202,7 +205,7 @@ func (c *Client) open(req *http.Request, mediaType string) (io.ReadCloser, error
 }
 
 // check returns nil if a response has JSON that a node sent, and otherwise its problem.
-func (c *Client) check(resp *http.Response, raw []byte) error {
+func (c *Endpoint) check(resp *http.Response, raw []byte) error {
 	kind, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type"))
 	switch {
 	case kind == "application/problem+json":
@@ -216,6 +219,6 @@ func (c *Client) check(resp *http.Response, raw []byte) error {
 	return c.notANode(resp, raw)
 }
 
-func (c *Client) notANode(resp *http.Response, raw []byte) error {
+func (c *Endpoint) notANode(resp *http.Response, raw []byte) error {
 	return fmt.Errorf("the server at %s is not a node: it answers %s, %.60q", c.base, resp.Status, bytes.TrimSpace(raw))
 }

@@ -109,7 +109,7 @@ func FuzzResponse(f *testing.F) {
 	f.Add(404, "application/problem+json", []byte(`{"status":404,"title":"Not Found","detail":"no","rule":"x","want":"1","got":"2"}`))
 	f.Add(503, "text/html", []byte("<html>"))
 	f.Fuzz(func(t *testing.T, code int, kind string, raw []byte) {
-		c := &Client{base: "http://node"}
+		c := &Endpoint{base: "http://node"}
 		err := c.check(&http.Response{StatusCode: code, Status: http.StatusText(code), Header: http.Header{"Content-Type": {kind}}}, raw)
 		if err != nil {
 			var p *Problem

@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -145,8 +146,8 @@ func (l *Ledger) AddBlocks(src chain.Source, blocks ...*chain.Block) (added int,
 			l.observe(StageExecute, executed.Sub(began))
 			l.observe(StageCommit, time.Since(executed))
 		}
-		if err := l.finalize(); err != nil { // a certificate may have waited for one of these blocks
-			return len(staged), err
+		if len(l.finality.decisions) > 0 { // a certificate may have waited for one of these blocks
+			why = cmp.Or(l.finality.finalize(), why)
 		}
 		return len(staged), why
 	}
@@ -245,7 +246,7 @@ func (l *Ledger) chooseBest(staged []stagedBlock) (chain.State, error) {
 			continue
 		}
 		if s.PrevHash != best.Tip.Hash {
-			if on, err := l.contains(s.Cursor(), l.required, staged); err != nil || !on {
+			if on, err := l.contains(s.Cursor(), l.finality.required, staged); err != nil || !on {
 				return best, err
 			}
 		}
@@ -285,7 +286,7 @@ const (
 
 func newVerifier(l *Ledger) *verifier {
 	return &verifier{
-		rules: l.rules, reader: &l.Reader, now: l.now, validators: l.validatorsAfter,
+		rules: l.rules, reader: &l.Reader, now: l.now, validators: l.finality.validatorsAfter,
 		states:  newCache[chain.Hash, chain.State](keptStates),
 		invalid: newCache[chain.Hash, error](keptInvalid),
 	}

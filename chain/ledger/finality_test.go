@@ -35,7 +35,7 @@ func (w *world) finalize(seq uint64, name string, now, next chain.Validators) er
 			c.Signatures[vote.From] = vote.Signature
 		}
 	}
-	return w.ledger.Finalize(chain.Handover{Certificate: c})
+	return w.ledger.Finality().Finalize(chain.Handover{Certificate: c})
 }
 
 // TestFinalBlocksStay makes a block of the lighter branch final.
@@ -83,23 +83,23 @@ func TestDecisionsThatConflict(t *testing.T) {
 		t.Fatal(err)
 	}
 	y := w.blocks["y"]
-	if err := w.ledger.Require(y.Cursor()); !errors.Is(err, chain.ErrPolicy) {
+	if err := w.ledger.Finality().Require(y.Cursor()); !errors.Is(err, chain.ErrPolicy) {
 		t.Errorf("want no block required beside the final one, got %v", err)
 	}
 	w.requireBest("g a b c")
 	c := chain.Candidate{Block: w.blocks["c"].Hash, Height: 4, Next: alone.Hash()}
-	if ok, err := w.ledger.Executed(c); ok || err != nil {
+	if ok, err := w.ledger.Finality().Executed(c); ok || err != nil {
 		t.Errorf("want no vote for a block with a wrong height, got %t, %v", ok, err)
 	}
-	if err := w.finalize(2, "y", alone, alone); !errors.Is(err, ledger.ErrConflict) || !errors.Is(w.ledger.Conflict(), ledger.ErrConflict) {
+	if err := w.finalize(2, "y", alone, alone); !errors.Is(err, ledger.ErrConflict) || !errors.Is(w.ledger.Finality().Conflict(), ledger.ErrConflict) {
 		t.Errorf("want ErrConflict, got %v", err)
 	}
 	if err := w.finalize(2, "c", alone, alone); !errors.Is(err, ledger.ErrConflict) {
 		t.Errorf("want nothing final after a conflict, got %v", err)
 	}
 	w.restart(disk.CrashClone(vfs.CrashCloneCfg{}))
-	if !errors.Is(w.ledger.Conflict(), ledger.ErrConflict) {
-		t.Errorf("want the conflict known after a restart, got %v", w.ledger.Conflict())
+	if !errors.Is(w.ledger.Finality().Conflict(), ledger.ErrConflict) {
+		t.Errorf("want the conflict known after a restart, got %v", w.ledger.Finality().Conflict())
 	}
 	if final := w.ledger.Final(); w.names[final.Hash] != "b" {
 		t.Errorf("want b as the last final block, got %s", w.names[final.Hash])
@@ -126,12 +126,12 @@ func TestRecoveryReplacesTheValidators(t *testing.T) {
 			c := w.blocks["c"]
 			r := chain.Recovery{Block: c.Hash, Height: c.Height, Seq: 2, Validators: carol}
 			if interrupted {
-				if err := w.store.SaveRecovery(r); err != nil {
+				if err := w.store.Finality().SaveRecovery(r); err != nil {
 					t.Fatal(err)
 				}
 				disk = disk.CrashClone(vfs.CrashCloneCfg{})
 				w.restart(disk)
-			} else if err := w.ledger.Recover(r); err != nil {
+			} else if err := w.ledger.Finality().Recover(r); err != nil {
 				t.Fatal(err)
 			}
 			if final := w.ledger.Final(); w.names[final.Hash] != "c" || final.Seq != 2 || final.Validators.Hash() != carol.Hash() {
@@ -141,7 +141,7 @@ func TestRecoveryReplacesTheValidators(t *testing.T) {
 			if err := w.finalize(3, "d", carol, carol); err != nil {
 				t.Fatal(err)
 			}
-			if err := w.ledger.Recover(chain.Recovery{Block: c.Hash, Height: c.Height, Seq: 2, Validators: alone}); !errors.Is(err, chain.ErrPolicy) {
+			if err := w.ledger.Finality().Recover(chain.Recovery{Block: c.Hash, Height: c.Height, Seq: 2, Validators: alone}); !errors.Is(err, chain.ErrPolicy) {
 				t.Errorf("want no recovery below a final block, got %v", err)
 			}
 			requireRestorable(t, w, disk)

@@ -43,6 +43,7 @@ const (
 // Ledger is safe for concurrent use.
 type Ledger struct {
 	Reader // its mu guards every change
+	txPool
 
 	rules   *chain.Rules
 	log     *slog.Logger
@@ -50,22 +51,15 @@ type Ledger struct {
 	observe func(stage string, d time.Duration)
 
 	verifier *verifier
+	finality *Finality
 	future   futureBlocks
-	pool     *mempool.Pool
 	changed  signal
 	paused   atomic.Pointer[error] // why writes are paused, or nil; written under mu
-	conflict atomic.Pointer[error] // of decisions, or nil; written under mu
 
-	accounts      accounts                                 // guarded by mu
-	required      chain.Cursor                             // the best chain contains this block: the last final one, or a later one that a quorum has notarized; guarded by mu
-	validators    *lru.Cache[chain.Hash, chain.Validators] // after blocks that were executed
-	decisions     []chain.Handover                         // whose blocks are not final yet, ascending; guarded by mu
-	register      *chain.Register                          // that checkOrder has read last; guarded by mu
-	registerData  string                                   // of its account; guarded by mu
-	unblocked     []*chain.Transaction                     // to be published; guarded by mu
-	zeroFee       zeroFeeBudget                            // zero until the first template; guarded by mu
-	newTemplate   signal                                   // when templates are out of date
-	emptyTemplate bool                                     // the last template has no transactions; guarded by mu
+	accounts      accounts      // guarded by mu
+	zeroFee       zeroFeeBudget // zero until the first template; guarded by mu
+	newTemplate   signal        // when templates are out of date
+	emptyTemplate bool          // the last template has no transactions; guarded by mu
 
 	statsMu sync.Mutex
 	stats   Stats // guarded by statsMu
@@ -81,17 +75,17 @@ func Open(st *store.Store, rules *chain.Rules, cfg Config) (*Ledger, error) {
 	l := &Ledger{
 		Reader: Reader{store: st},
 		rules:  rules, log: cfg.Logger, now: cfg.Now, observe: cfg.Observe,
-		accounts:   accounts{store: st, recent: newCache[chain.Address, chain.Account](keptAccounts)},
-		validators: newCache[chain.Hash, chain.Validators](keptStates),
-		stats:      Stats{Adopted: map[chain.Origin]uint64{}, Depths: map[int]uint64{}},
+		accounts: accounts{store: st, recent: newCache[chain.Address, chain.Account](keptAccounts)},
+		stats:    Stats{Adopted: map[chain.Origin]uint64{}, Depths: map[int]uint64{}},
 	}
+	l.finality = &Finality{ledger: l, validators: newCache[chain.Hash, chain.Validators](keptStates)}
 	if cfg.Pool.MaxPerSender == 0 {
 		cfg.Pool.MaxPerSender = maxPerSender(rules.Params)
 	}
 	if len(rules.Params.Validators) > 0 {
 		cfg.Pool.CheckOrder = l.checkOrder
 	}
-	l.pool = mempool.New(cfg.Pool)
+	l.txPool = txPool{ledger: l, pool: mempool.New(cfg.Pool)}
 	if l.log == nil {
 		l.log = slog.New(slog.DiscardHandler)
 	}
@@ -102,7 +96,7 @@ func Open(st *store.Store, rules *chain.Rules, cfg Config) (*Ledger, error) {
 		l.observe = func(string, time.Duration) {}
 	}
 	l.mu.start = time.Now()
-	if err := l.loadFinal(); err != nil {
+	if err := l.finality.loadFinal(); err != nil {
 		return nil, err
 	}
 	tip.Final = l.Final().Cursor
@@ -110,7 +104,7 @@ func Open(st *store.Store, rules *chain.Rules, cfg Config) (*Ledger, error) {
 	l.verifier = newVerifier(l)
 	if st.ReadOnly() {
 		l.PauseWrites("the store is open for reading only")
-	} else if err := l.finishRecoveries(); err != nil {
+	} else if err := l.finality.finishRecoveries(); err != nil {
 		return nil, err
 	}
 	return l, l.loadPool()
@@ -125,9 +119,6 @@ func maxPerSender(p chain.Params) uint64 {
 
 // Rules returns the rules of the chain.
 func (l *Ledger) Rules() *chain.Rules { return l.rules }
-
-// Pool returns the transactions that wait for a block. AddTransaction adds to it.
-func (l *Ledger) Pool() *mempool.Pool { return l.pool }
 
 // Changed returns a channel that is closed at the next change of the tip or the pool, or of
 // what DueBlock, UnblockedTransactions or WritesPaused return.
@@ -169,6 +160,29 @@ func (r *Reader) Store() *store.Store { return r.store }
 
 // Tip returns the state of the best chain. It never blocks.
 func (r *Reader) Tip() chain.State { return *r.tip.Load() }
+
+// Final returns the last final block: genesis at first, and always on a chain without
+// validators. It never blocks.
+func (r *Reader) Final() chain.Final { return *r.final.Load() }
+
+// Certified returns the block of the newest certificate: the last final block, or a later one
+// that is not stored yet, and that sync must fetch. It never blocks.
+func (r *Reader) Certified() chain.Cursor {
+	if c := r.certified.Load(); c != nil {
+		return *c
+	}
+	return r.Final().Cursor
+}
+
+// finalUpTo returns the last final block of the chain that ends in tip, which contains the
+// last final block or ends below it.
+func (r *Reader) finalUpTo(tip *chain.Header) chain.Cursor {
+	final := r.Final().Cursor
+	if tip.Height < final.Height {
+		return tip.Cursor()
+	}
+	return final
+}
 
 // Busy returns how long the current operation of the ledger has taken so far, or 0. It
 // never blocks.

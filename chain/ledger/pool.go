@@ -10,6 +10,20 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/store"
 )
 
+// txPool keeps the pool consistent with the best chain and with its copy on disk. Below, mu is
+// the lock of the ledger.
+type txPool struct {
+	ledger *Ledger
+	pool   *mempool.Pool
+
+	register     *chain.Register      // that checkOrder has read last; guarded by mu
+	registerData string               // of its account; guarded by mu
+	unblocked    []*chain.Transaction // to be published; guarded by mu
+}
+
+// Pool returns the transactions that wait for a block. AddTransaction adds to it.
+func (p *txPool) Pool() *mempool.Pool { return p.pool }
+
 // Added is the result of adding a transaction to the pool.
 type Added struct {
 	// Ready reports whether the transaction can be published now. Otherwise it waits for an
@@ -20,25 +34,25 @@ type Added struct {
 }
 
 // AddTransaction is AddTransactions for one.
-func (l *Ledger) AddTransaction(src chain.Source, t *chain.Transaction) (ready bool, err error) {
-	added := l.AddTransactions(src, t)[0]
+func (p *txPool) AddTransaction(src chain.Source, t *chain.Transaction) (ready bool, err error) {
+	added := p.AddTransactions(src, t)[0]
 	return added.Ready, added.Err
 }
 
 // AddTransactions adds transactions whose signatures were checked to the pool, and stores
 // them, so that they survive a restart: those from the API are on disk when the call returns,
 // after one sync. It returns a result for each.
-func (l *Ledger) AddTransactions(src chain.Source, txs ...*chain.Transaction) []Added {
+func (p *txPool) AddTransactions(src chain.Source, txs ...*chain.Transaction) []Added {
 	results := make([]Added, len(txs))
 	var rows []store.Pending
 	var stored []int // indexes of rows in txs
 	var dropped []*chain.Transaction
 	fromAPI := src.Origin == chain.FromAPI
 	for i, t := range txs {
-		err := l.rules.VerifyOrder(t)
+		err := p.ledger.rules.VerifyOrder(t)
 		if err == nil {
 			var added mempool.Added
-			added, err = l.addToPool(src, t)
+			added, err = p.addToPool(src, t)
 			dropped = append(dropped, added.Evicted...)
 			if added.Replaced != nil {
 				dropped = append(dropped, added.Replaced)
@@ -47,7 +61,7 @@ func (l *Ledger) AddTransactions(src chain.Source, txs ...*chain.Transaction) []
 		}
 		// A known transaction is written again, because gossip does not sync it.
 		if err == nil || fromAPI && errors.Is(err, chain.ErrKnown) {
-			rows, stored = append(rows, store.Pending{ID: t.ID(), Raw: t.Raw(), Seen: l.now(), Source: src}), append(stored, i)
+			rows, stored = append(rows, store.Pending{ID: t.ID(), Raw: t.Raw(), Seen: p.ledger.now(), Source: src}), append(stored, i)
 		}
 		if err != nil {
 			results[i].Err = fmt.Errorf("transaction %s: %w", t.ID(), err)
@@ -58,7 +72,7 @@ func (l *Ledger) AddTransactions(src chain.Source, txs ...*chain.Transaction) []
 	}
 	// Outside the lock, so that many callers share a sync. If a block includes a transaction
 	// meanwhile, loadPool deletes the row.
-	if err := l.store.SavePending(rows, idsOf(dropped), fromAPI); err != nil {
+	if err := p.ledger.store.SavePending(rows, idsOf(dropped), fromAPI); err != nil {
 		for _, i := range stored {
 			results[i] = Added{Err: fmt.Errorf("transaction %s: %w", txs[i].ID(), err)}
 		}
@@ -66,42 +80,42 @@ func (l *Ledger) AddTransactions(src chain.Source, txs ...*chain.Transaction) []
 	return results
 }
 
-func (l *Ledger) addToPool(src chain.Source, t *chain.Transaction) (mempool.Added, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if err := l.WritesPaused(); err != nil {
+func (p *txPool) addToPool(src chain.Source, t *chain.Transaction) (mempool.Added, error) {
+	p.ledger.mu.Lock()
+	defer p.ledger.mu.Unlock()
+	if err := p.ledger.WritesPaused(); err != nil {
 		return mempool.Added{}, err
 	}
-	account, err := l.accounts.get(t.From)
+	account, err := p.ledger.accounts.get(t.From)
 	if err != nil {
 		return mempool.Added{}, fmt.Errorf("read account %s: %w", t.From, err)
 	}
-	added, err := l.pool.Add(t, src, account, l.now())
+	added, err := p.pool.Add(t, src, account, p.ledger.now())
 	if err != nil {
 		return added, err
 	}
-	if l.emptyTemplate && !added.Waiting {
-		l.newTemplate.send()
+	if p.ledger.emptyTemplate && !added.Waiting {
+		p.ledger.newTemplate.send()
 	}
-	l.unblock(added.Unblocked)
-	l.changed.send()
+	p.unblock(added.Unblocked)
+	p.ledger.changed.send()
 	return added, nil
 }
 
 // checkOrder implements mempool.Config.CheckOrder. With mu held.
-func (l *Ledger) checkOrder(t *chain.Transaction) error {
-	account, err := l.accounts.get(chain.RegisterAddress)
+func (p *txPool) checkOrder(t *chain.Transaction) error {
+	account, err := p.ledger.accounts.get(chain.RegisterAddress)
 	if err != nil {
 		return err
 	}
-	if account.Data != l.registerData {
-		register, err := chain.ReadRegister(l.accounts.get)
+	if account.Data != p.registerData {
+		register, err := chain.ReadRegister(p.ledger.accounts.get)
 		if err != nil {
 			return err
 		}
-		l.register, l.registerData = register, account.Data
+		p.register, p.registerData = register, account.Data
 	}
-	return l.rules.CheckOrder(t, l.register)
+	return p.ledger.rules.CheckOrder(t, p.register)
 }
 
 func idsOf(txs []*chain.Transaction) []chain.Hash {
@@ -114,31 +128,31 @@ func idsOf(txs []*chain.Transaction) []chain.Hash {
 
 // loadPool adds the waiting transactions on disk to the pool, and deletes those that are no
 // longer valid.
-func (l *Ledger) loadPool() error {
-	rows, err := l.store.Pending()
+func (p *txPool) loadPool() error {
+	rows, err := p.ledger.store.Pending()
 	if err != nil {
 		return fmt.Errorf("read waiting transactions: %w", err)
 	}
 	slices.SortStableFunc(rows, func(a, b store.Pending) int { return a.Seen.Compare(b.Seen) })
 	var invalid []chain.Hash
 	for _, row := range rows {
-		t, err := l.rules.DecodeTransaction(row.Raw)
+		t, err := p.ledger.rules.DecodeTransaction(row.Raw)
 		if err == nil {
 			var account chain.Account
-			if account, err = l.accounts.get(t.From); err != nil {
+			if account, err = p.ledger.accounts.get(t.From); err != nil {
 				return fmt.Errorf("read account %s: %w", t.From, err)
 			}
-			_, err = l.pool.Restore(t, row.Source, account, row.Seen, l.now())
+			_, err = p.pool.Restore(t, row.Source, account, row.Seen, p.ledger.now())
 		}
 		if err != nil {
-			l.log.Debug("waiting transaction dropped", "id", row.ID, "error", err)
+			p.ledger.log.Debug("waiting transaction dropped", "id", row.ID, "error", err)
 			invalid = append(invalid, row.ID)
 		}
 	}
 	if restored := len(rows) - len(invalid); restored > 0 {
-		l.log.Info("waiting transactions restored", "count", restored)
+		p.ledger.log.Info("waiting transactions restored", "count", restored)
 	}
-	if err := l.store.DeletePending(invalid); err != nil && !errors.Is(err, store.ErrReadOnly) {
+	if err := p.ledger.store.DeletePending(invalid); err != nil && !errors.Is(err, store.ErrReadOnly) {
 		return err
 	}
 	return nil
@@ -146,7 +160,7 @@ func (l *Ledger) loadPool() error {
 
 // updatePool updates the pool after a change of the best chain, and deletes the rows of
 // transactions that do not wait any more. With mu held.
-func (l *Ledger) updatePool(batch store.Batch) {
+func (p *txPool) updatePool(batch store.Batch) {
 	var steps []mempool.Step
 	for _, r := range batch.Revert {
 		steps = append(steps, mempool.Step{Revert: true, Block: r.Block, Diff: r.Diff})
@@ -155,21 +169,21 @@ func (l *Ledger) updatePool(batch store.Batch) {
 	for _, a := range batch.Apply {
 		steps = append(steps, mempool.Step{Block: a.Block, Diff: a.Diff})
 		for _, t := range a.Block.Transactions {
-			if l.pool.Has(t.ID()) {
+			if p.pool.Has(t.ID()) {
 				gone = append(gone, t)
 			}
 		}
 	}
-	if l.zeroFee != (zeroFeeBudget{}) {
-		l.zeroFee = l.zeroFee.update(steps)
+	if p.ledger.zeroFee != (zeroFeeBudget{}) {
+		p.ledger.zeroFee = p.ledger.zeroFee.update(steps)
 	}
-	result := l.pool.UpdateTip(steps, l.now())
-	gone = slices.Concat(gone, result.Dropped, l.pool.Expire(l.now()))
-	if err := l.store.DeletePending(idsOf(gone)); err != nil {
-		l.log.Error("cannot update the waiting transactions on disk", "error", err)
+	result := p.pool.UpdateTip(steps, p.ledger.now())
+	gone = slices.Concat(gone, result.Dropped, p.pool.Expire(p.ledger.now()))
+	if err := p.ledger.store.DeletePending(idsOf(gone)); err != nil {
+		p.ledger.log.Error("cannot update the waiting transactions on disk", "error", err)
 	}
-	l.unblock(result.Restored)
-	l.unblock(result.Unblocked)
+	p.unblock(result.Restored)
+	p.unblock(result.Unblocked)
 }
 
 // maxUnblocked is how many transactions wait to be published. Peers that miss one find it in
@@ -177,18 +191,18 @@ func (l *Ledger) updatePool(batch store.Batch) {
 const maxUnblocked = 10_000
 
 // unblock queues transactions for publication. With mu held.
-func (l *Ledger) unblock(txs []*chain.Transaction) {
-	l.unblocked = append(l.unblocked, txs...)
-	l.unblocked = l.unblocked[max(0, len(l.unblocked)-maxUnblocked):]
+func (p *txPool) unblock(txs []*chain.Transaction) {
+	p.unblocked = append(p.unblocked, txs...)
+	p.unblocked = p.unblocked[max(0, len(p.unblocked)-maxUnblocked):]
 }
 
 // UnblockedTransactions removes and returns transactions that can be published now: they
 // waited for an earlier one of their sender, or their block was reverted.
-func (l *Ledger) UnblockedTransactions() []*chain.Transaction {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	txs := slices.DeleteFunc(l.unblocked, func(t *chain.Transaction) bool { return !l.pool.Has(t.ID()) })
-	l.unblocked = nil
+func (p *txPool) UnblockedTransactions() []*chain.Transaction {
+	p.ledger.mu.Lock()
+	defer p.ledger.mu.Unlock()
+	txs := slices.DeleteFunc(p.unblocked, func(t *chain.Transaction) bool { return !p.pool.Has(t.ID()) })
+	p.unblocked = nil
 	return txs
 }
 
@@ -196,10 +210,10 @@ func (l *Ledger) UnblockedTransactions() []*chain.Transaction {
 // which they would be mined. It leaves out those that wait for a nonce, which peers cannot
 // use yet, and those that expire soon. It looks at no more than 2*limit transactions,
 // because peers ask often.
-func (l *Ledger) TransactionIDs(limit int) []chain.Hash {
-	now := l.now()
+func (p *txPool) TransactionIDs(limit int) []chain.Hash {
+	now := p.ledger.now()
 	var ids []chain.Hash
-	for _, e := range l.pool.Entries(2 * limit) {
+	for _, e := range p.pool.Entries(2 * limit) {
 		if len(ids) >= limit || e.Waiting {
 			break
 		}
@@ -212,10 +226,10 @@ func (l *Ledger) TransactionIDs(limit int) []chain.Hash {
 
 // RawTransactions returns the canonical bytes of the transactions with these ids that
 // are in the pool, in the order of ids.
-func (l *Ledger) RawTransactions(ids []chain.Hash) [][]byte {
+func (p *txPool) RawTransactions(ids []chain.Hash) [][]byte {
 	var raw [][]byte
 	for _, id := range ids {
-		if e, ok := l.pool.Get(id); ok {
+		if e, ok := p.pool.Get(id); ok {
 			raw = append(raw, e.Transaction.Raw())
 		}
 	}
@@ -225,14 +239,14 @@ func (l *Ledger) RawTransactions(ids []chain.Hash) [][]byte {
 // MissingTransactions returns the ids that are neither in the pool nor on the best
 // chain, in their order. It leaves out transactions that were replaced or have
 // expired here, so that peers do not bring them back.
-func (l *Ledger) MissingTransactions(ids []chain.Hash) ([]chain.Hash, error) {
+func (p *txPool) MissingTransactions(ids []chain.Hash) ([]chain.Hash, error) {
 	var missing []chain.Hash
 	for _, id := range ids {
-		removal, _ := l.pool.Removal(id)
-		if l.pool.Has(id) || removal.Reason == mempool.RemovedReplaced || removal.Reason == mempool.RemovedExpired {
+		removal, _ := p.pool.Removal(id)
+		if p.pool.Has(id) || removal.Reason == mempool.RemovedReplaced || removal.Reason == mempool.RemovedExpired {
 			continue
 		}
-		switch _, err := l.store.Transaction(id); {
+		switch _, err := p.ledger.store.Transaction(id); {
 		case errors.Is(err, store.ErrNotFound):
 			missing = append(missing, id)
 		case err != nil:

@@ -515,7 +515,7 @@ func TestRevertedOrdersAreCheckedAgain(t *testing.T) {
 	}
 	w.requireBest("g x y")
 	w.requireRefusal(mine, "another power than the validator has already")
-	_, validators, err := w.ledger.Validators()
+	_, validators, err := w.ledger.Finality().Validators()
 	if err != nil || validators[addressOf(w.rules, "carol")] != 7 {
 		t.Errorf("want carol among the validators, got %v, %v", validators, err)
 	}

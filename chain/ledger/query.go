@@ -149,7 +149,7 @@ func (r *Reader) Receipt(id chain.Hash) (*chain.Receipt, error) {
 		return nil, fmt.Errorf("transaction %s: %w", id, ErrNoHistory)
 	}
 	height := max(at.Height+1, newest-min(newest, receiptDepth))
-	finality, err := r.finality()
+	finality, err := r.finalityProof()
 	if err != nil {
 		return nil, err
 	}
@@ -180,18 +180,18 @@ func (r *Reader) Receipt(id chain.Hash) (*chain.Receipt, error) {
 	return receipt, nil
 }
 
-// finality returns the proof that the last final block is final, or nil if there is none: at
+// finalityProof returns the proof that the last final block is final, or nil if there is none: at
 // first, on a chain without validators, and until the first decision after a recovery. With mu
 // held.
-func (r *Reader) finality() (*chain.Proof, error) {
-	last, err := r.store.LastDecision()
+func (r *Reader) finalityProof() (*chain.Proof, error) {
+	last, err := r.store.Finality().LastDecision()
 	if errors.Is(err, store.ErrNotFound) || err == nil && last.Certificate == nil {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read the last decision: %w", err)
 	}
-	handovers, err := r.store.Handovers(0, math.MaxInt)
+	handovers, err := r.store.Finality().Handovers(0, math.MaxInt)
 	if err != nil {
 		return nil, fmt.Errorf("read the handovers: %w", err)
 	}

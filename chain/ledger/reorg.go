@@ -129,7 +129,7 @@ func (l *Ledger) commit(src chain.Source, batch store.Batch, best chain.State) e
 		return fmt.Errorf("commit: %w", err)
 	}
 	if batch.Decision != nil {
-		l.setFinal(batch.Decision)
+		l.finality.setFinal(batch.Decision)
 	}
 	old := l.Tip().Tip
 	best.Final = l.Final().Cursor
@@ -204,4 +204,32 @@ func (o *overlay) undo(diff chain.Diff) {
 	for _, c := range diff {
 		o.changed[c.Address] = c.Old
 	}
+}
+
+// aboveFinal refuses the children of a block that does not stand on the last final one.
+func (r *Reader) aboveFinal(parent *chain.State) error {
+	final := r.Final().Cursor
+	if final.Height == 0 || parent.Tip.Hash == r.Tip().Tip.Hash {
+		return nil
+	}
+	on, err := r.contains(parent.Tip.Cursor(), final, nil)
+	if errors.Is(err, store.ErrNotFound) {
+		return nil // the parent was checked, but is not stored yet
+	}
+	if err == nil && !on {
+		err = fmt.Errorf("%w: it does not stand on the last final block %d", chain.ErrPolicy, final.Height)
+	}
+	return err
+}
+
+// contains reports whether the chain that ends in tip contains a block.
+func (r *Reader) contains(tip, c chain.Cursor, staged []stagedBlock) (bool, error) {
+	if c.Height == 0 || tip.Height < c.Height {
+		return c.Height == 0, nil // all chains have the same genesis
+	}
+	branch, fork, err := r.branchTo(tip, staged)
+	if err != nil || fork.Height < c.Height {
+		return slices.Contains(branch, c.Hash), err
+	}
+	return r.onBestChain(c)
 }

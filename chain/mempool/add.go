@@ -33,7 +33,7 @@ func (p *Pool) Add(tx *chain.Transaction, src chain.Source, account chain.Accoun
 	if err != nil {
 		return Added{}, err
 	}
-	for _, check := range []error{p.checkWindow(s, tx), p.checkFee(s, tx, now), p.checkZeroFee(tx, src), p.checkOrder(s, tx)} {
+	for _, check := range []error{p.cfg.checkWindow(s, tx), p.checkFee(s, tx, now), p.checkZeroFee(tx, src), p.cfg.checkOrder(s, tx)} {
 		if check != nil {
 			return Added{}, check
 		}
@@ -76,8 +76,8 @@ func (p *Pool) senderOf(tx *chain.Transaction, account chain.Account) (*sender, 
 }
 
 // checkWindow limits how far a nonce may be ahead of the account's.
-func (p *Pool) checkWindow(s *sender, tx *chain.Transaction) error {
-	end := s.account.Nonce + p.cfg.MaxPerSender
+func (c *Config) checkWindow(s *sender, tx *chain.Transaction) error {
+	end := s.account.Nonce + c.MaxPerSender
 	switch {
 	case tx.Nonce < end || s.at(tx.Nonce) != nil:
 		return nil

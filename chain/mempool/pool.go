@@ -181,7 +181,7 @@ func (p *Pool) link(e *entry) {
 	p.ids[e.tx.ID()] = e
 	p.origins[e.origin.source] = e.origin
 	p.ages.set(e, true)
-	if p.isOrder(e.tx) {
+	if p.cfg.isOrder(e.tx) {
 		p.orders[e] = struct{}{}
 	}
 	p.count(e, 1)
@@ -194,7 +194,7 @@ func (p *Pool) unlink(e *entry) {
 	s.list = slices.Delete(s.list, at, at+1)
 	delete(p.ids, e.tx.ID())
 	p.ages.set(e, false)
-	if p.isOrder(e.tx) {
+	if p.cfg.isOrder(e.tx) {
 		delete(p.orders, e)
 	}
 	p.count(e, -1)
@@ -463,24 +463,24 @@ func (p *Pool) dropUnpaid(s *sender) []*chain.Transaction {
 	return p.noteRemoved(out, Removal{Reason: RemovedInvalid})
 }
 
-func (p *Pool) isOrder(tx *chain.Transaction) bool {
-	return p.cfg.CheckOrder != nil && tx.To == chain.RegisterAddress
+func (c *Config) isOrder(tx *chain.Transaction) bool {
+	return c.CheckOrder != nil && tx.To == chain.RegisterAddress
 }
 
 // checkOrder checks an order if it is the sender's next transaction. What later ones need can
 // still happen: they are checked when their turn comes.
-func (p *Pool) checkOrder(s *sender, tx *chain.Transaction) error {
-	if !p.isOrder(tx) || tx.Nonce != s.account.Nonce {
+func (c *Config) checkOrder(s *sender, tx *chain.Transaction) error {
+	if !c.isOrder(tx) || tx.Nonce != s.account.Nonce {
 		return nil
 	}
-	return p.cfg.CheckOrder(tx)
+	return c.CheckOrder(tx)
 }
 
 // dropOrders removes the orders that would be next and cannot be executed. Later transactions
 // of their senders then wait. It adds the senders to those to refresh.
 func (p *Pool) dropOrders(touched map[chain.Address]*sender) (out []*chain.Transaction) {
 	for e := range p.orders {
-		if err := p.checkOrder(e.sender, e.tx); errors.Is(err, chain.ErrInvalidState) {
+		if err := p.cfg.checkOrder(e.sender, e.tx); errors.Is(err, chain.ErrInvalidState) {
 			p.unlink(e)
 			touched[e.sender.address] = e.sender
 			p.removed.Add(e.tx.ID(), Removal{Reason: RemovedInvalid, Why: err.Error()})

@@ -65,7 +65,7 @@ func (l *Lock) install(ctx context.Context, rules *chain.Rules, progress func(do
 			err = s.Verify(ctx, progress)
 		}
 		if err == nil && rules.Params.Validators != nil {
-			err = s.writeFinality(func(w *pebble.Batch) error { return errors.Join(w.Delete(votesKey, nil), w.Set(copiedKey, nil, nil)) })
+			err = s.Finality().write(func(w *pebble.Batch) error { return errors.Join(w.Delete(votesKey, nil), w.Set(copiedKey, nil, nil)) })
 		}
 		if err == nil {
 			tip, err = s.Tip()

@@ -348,7 +348,7 @@ func (s *Store) Rollback(ctx context.Context, height uint64, progress func(done,
 	if height > from {
 		return fmt.Errorf("roll back to block %d: the tip is block %d", height, from)
 	}
-	if last, err := s.LastDecision(); err == nil && last.Block().Height > height {
+	if last, err := s.Finality().LastDecision(); err == nil && last.Block().Height > height {
 		return fmt.Errorf("roll back to block %d: validators made block %d final, and no node removes it: start with an empty data directory instead", height, last.Block().Height)
 	}
 	target, err := s.HashAt(height)

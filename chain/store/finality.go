@@ -26,16 +26,22 @@ func handoverKey(seq uint64) []byte {
 	return binary.BigEndian.AppendUint64([]byte{finalityRow, 'h'}, seq)
 }
 
+// Finality reads and writes the rows about votes and decisions. No other row depends on them.
+type Finality struct{ store *Store }
+
+// Finality returns the rows about votes and decisions.
+func (s *Store) Finality() Finality { return Finality{s} }
+
 // LastDecision returns the last decision with the validators after it; ErrNotFound while
 // genesis is the last final block.
-func (s *Store) LastDecision() (chain.Handover, error) {
-	return read(s, func(v view) (chain.Handover, error) { return load(v, decisionKey, decodeJSON[chain.Handover]) })
+func (f Finality) LastDecision() (chain.Handover, error) {
+	return read(f.store, func(v view) (chain.Handover, error) { return load(v, decisionKey, decodeJSON[chain.Handover]) })
 }
 
 // Handovers returns the first decisions from a seq on after which the validators differ,
 // ascending.
-func (s *Store) Handovers(seq uint64, limit int) ([]chain.Handover, error) {
-	return read(s, func(v view) ([]chain.Handover, error) { return v.handovers(seq, limit) })
+func (f Finality) Handovers(seq uint64, limit int) ([]chain.Handover, error) {
+	return read(f.store, func(v view) ([]chain.Handover, error) { return v.handovers(seq, limit) })
 }
 
 func (v view) handovers(seq uint64, limit int) ([]chain.Handover, error) {
@@ -43,23 +49,23 @@ func (v view) handovers(seq uint64, limit int) ([]chain.Handover, error) {
 }
 
 // ProofStart returns who makes a decision, and since when.
-func (s *Store) ProofStart(seq uint64) (chain.ProofStart, error) {
-	before, err := read(s, func(v view) ([]chain.Handover, error) {
+func (f Finality) ProofStart(seq uint64) (chain.ProofStart, error) {
+	before, err := read(f.store, func(v view) ([]chain.Handover, error) {
 		return collect(v.rows(handoverKey(0), handoverKey(seq), true), 1, decodeJSON[chain.Handover])
 	})
 	if err != nil || len(before) == 0 {
-		return chain.ProofStart{Validators: s.rules.Params.Validators}, err
+		return chain.ProofStart{Validators: f.store.rules.Params.Validators}, err
 	}
 	return before[0].After(), nil
 }
 
 // SaveVotes replaces the votes of the decision under way. They are on disk when it returns
 // nil. Before that, the validator must not send them.
-func (s *Store) SaveVotes(votes []chain.Vote) error {
-	defer s.observe(StageVotes, time.Now())
+func (f Finality) SaveVotes(votes []chain.Vote) error {
+	defer f.store.observe(StageVotes, time.Now())
 	raw, err := canonical.Marshal(votes)
 	if err == nil {
-		err = s.writeFinality(func(w *pebble.Batch) error { return w.Set(votesKey, raw, nil) })
+		err = f.write(func(w *pebble.Batch) error { return w.Set(votesKey, raw, nil) })
 	}
 	if err != nil {
 		return fmt.Errorf("save votes: %w", err)
@@ -68,8 +74,8 @@ func (s *Store) SaveVotes(votes []chain.Vote) error {
 }
 
 // Votes returns what SaveVotes has saved since the last decision.
-func (s *Store) Votes() ([]chain.Vote, error) {
-	votes, err := read(s, func(v view) ([]chain.Vote, error) { return load(v, votesKey, decodeJSON[[]chain.Vote]) })
+func (f Finality) Votes() ([]chain.Vote, error) {
+	votes, err := read(f.store, func(v view) ([]chain.Vote, error) { return load(v, votesKey, decodeJSON[[]chain.Vote]) })
 	if errors.Is(err, ErrNotFound) {
 		return nil, nil
 	}
@@ -77,26 +83,26 @@ func (s *Store) Votes() ([]chain.Vote, error) {
 }
 
 // SaveConflict keeps two decisions that cannot both be honest, until SaveRecovery.
-func (s *Store) SaveConflict(decisions [2]chain.Handover) error {
+func (f Finality) SaveConflict(decisions [2]chain.Handover) error {
 	raw, err := canonical.Marshal(decisions)
 	if err != nil {
 		return err
 	}
-	return s.writeFinality(func(w *pebble.Batch) error { return w.Set(conflictKey, raw, nil) })
+	return f.write(func(w *pebble.Batch) error { return w.Set(conflictKey, raw, nil) })
 }
 
 // Conflict returns what SaveConflict has kept; ErrNotFound.
-func (s *Store) Conflict() ([2]chain.Handover, error) {
-	return read(s, func(v view) ([2]chain.Handover, error) { return load(v, conflictKey, decodeJSON[[2]chain.Handover]) })
+func (f Finality) Conflict() ([2]chain.Handover, error) {
+	return read(f.store, func(v view) ([2]chain.Handover, error) { return load(v, conflictKey, decodeJSON[[2]chain.Handover]) })
 }
 
 // SaveRecovery keeps a recovery that the operator has adopted. Open gives it to the rules.
-func (s *Store) SaveRecovery(r chain.Recovery) error {
+func (f Finality) SaveRecovery(r chain.Recovery) error {
 	raw, err := canonical.Marshal(r)
 	if err != nil {
 		return err
 	}
-	return s.writeFinality(func(w *pebble.Batch) error {
+	return f.write(func(w *pebble.Batch) error {
 		return errors.Join(w.Set(recoveryKey(r.Block), raw, nil), w.Delete(conflictKey, nil))
 	})
 }
@@ -114,23 +120,23 @@ func (v view) loadRecoveries() error {
 
 // IsCopy reports whether the store came out of Backup or Restore, and MarkOriginal was not
 // called since. The votes that the original has cast since then are missing.
-func (s *Store) IsCopy() (bool, error) {
-	return read(s, func(v view) (bool, error) { return v.has(copiedKey) })
+func (f Finality) IsCopy() (bool, error) {
+	return read(f.store, func(v view) (bool, error) { return v.has(copiedKey) })
 }
 
 // MarkOriginal ends what IsCopy reports.
-func (s *Store) MarkOriginal() error {
-	return s.writeFinality(func(w *pebble.Batch) error { return w.Delete(copiedKey, nil) })
+func (f Finality) MarkOriginal() error {
+	return f.write(func(w *pebble.Batch) error { return w.Delete(copiedKey, nil) })
 }
 
-// writeFinality lets readers go on: no other row depends on these.
-func (s *Store) writeFinality(change func(*pebble.Batch) error) error {
-	_, err := read(s, func(view) (none struct{}, err error) {
-		batch := s.db.NewBatch()
+// write commits a change and syncs it. It does not block readers.
+func (f Finality) write(change func(*pebble.Batch) error) error {
+	_, err := read(f.store, func(view) (none struct{}, err error) {
+		batch := f.store.db.NewBatch()
 		if err := change(batch); err != nil {
 			return none, err
 		}
-		return none, s.db.commit(batch, true)
+		return none, f.store.db.commit(batch, true)
 	})
 	return err
 }

@@ -96,5 +96,5 @@ func markOriginal(s *settings) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(d.Store().MarkOriginal(), d.Close())
+	return errors.Join(d.Store().Finality().MarkOriginal(), d.Close())
 }

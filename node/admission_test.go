@@ -17,7 +17,7 @@ import (
 
 func TestUnreachableNodeDoesNotInvite(t *testing.T) {
 	n := nodetest.Start(t, nodetest.Config())
-	if token, _, _, err := n.Invite(time.Hour, 1); !errors.Is(err, node.ErrUnreachable) || !strings.Contains(err.Error(), "start it without --listen") {
+	if token, _, _, err := n.Admission().Invite(time.Hour, 1); !errors.Is(err, node.ErrUnreachable) || !strings.Contains(err.Error(), "start it without --listen") {
 		t.Errorf("want an error that says what to do, got %q, %v", token, err)
 	}
 }
@@ -32,10 +32,10 @@ func TestOnlyMembersConnect(t *testing.T) {
 		cfg.Params, cfg.DataDir, cfg.Bootstrap = owner.Rules().Params, t.TempDir(), owner.Addrs()[:1]
 		id, err := node.Address(cfg)
 		if err == nil {
-			err = owner.Members().Add(id)
+			err = owner.Admission().Members().Add(id)
 		}
 		if err == nil {
-			err = node.Join(vfs.Default, cfg.DataDir, cfg.Params, owner.Members().Document())
+			err = node.Join(vfs.Default, cfg.DataDir, cfg.Params, owner.Admission().Members().Document())
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -62,10 +62,10 @@ func TestOnlyMembersConnect(t *testing.T) {
 		}
 	}
 
-	if removed, err := owner.Members().Remove("12D3KooW"); removed || err != nil {
+	if removed, err := owner.Admission().Members().Remove("12D3KooW"); removed || err != nil {
 		t.Errorf("removed nobody: got %t, %v", removed, err)
 	}
-	if removed, err := owner.Members().Remove(id); !removed || err != nil {
+	if removed, err := owner.Admission().Members().Remove(id); !removed || err != nil {
 		t.Fatalf("got %t, %v", removed, err)
 	}
 	nodetest.Await(t, "the end of the connections of the removed member", func() bool {

@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"net/url"
 	"time"
+
+	"github.com/lp2pnode/lp2pnode/chain"
 )
 
 const invitationsPath = adminPath + "invitations"
@@ -54,4 +56,38 @@ func (c *Client) Invitations(ctx context.Context) ([]Invitation, error) {
 func (c *Client) RevokeInvitation(ctx context.Context, id string) (bool, error) {
 	r, err := call[Revoked](ctx, c, http.MethodDelete, invitationsPath, url.Values{"id": {id}}, nil)
 	return r.Revoked, err
+}
+
+const membersPath = adminPath + "members"
+
+// Members is the group that a node belongs to.
+type Members struct {
+	Open    bool            `json:"open" doc:"the node admits everybody, and the other fields are empty"`
+	Owner   chain.Address   `json:"owner" doc:"the node that can change the list"`
+	Version uint64          `json:"version"`
+	Members []chain.Address `json:"members" doc:"peer ids"`
+}
+
+// MemberRequest is the body of POST /v1/admin/members.
+type MemberRequest struct {
+	ID string `json:"id" maxLength:"128" doc:"peer id"`
+}
+
+// Members returns the group of the node. It needs the token of the API.
+func (c *Client) Members(ctx context.Context) (*Members, error) {
+	return get[*Members](ctx, c, membersPath, nil)
+}
+
+// AddMember adds a member, and returns the group. It needs the token of the API.
+func (c *Client) AddMember(ctx context.Context, id string) (*Members, error) {
+	body, err := json.Marshal(MemberRequest{id})
+	if err != nil {
+		return nil, fmt.Errorf("add a member: %w", err)
+	}
+	return post[*Members](ctx, c, membersPath, body)
+}
+
+// RemoveMember removes a member, and returns the group. It needs the token of the API.
+func (c *Client) RemoveMember(ctx context.Context, id string) (*Members, error) {
+	return call[*Members](ctx, c, http.MethodDelete, membersPath, url.Values{"id": {id}}, nil)
 }

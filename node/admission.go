@@ -21,12 +21,23 @@ import (
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
 
+// Admission decides who may join the network of a node. It has the node's invitations, and the
+// members of its group. It is safe for concurrent use.
+type Admission struct {
+	node    *Node
+	invited *invite.List
+	members *members.List
+}
+
+// Admission returns the invitations and the members.
+func (n *Node) Admission() *Admission { return n.admission }
+
 // RevokeInvitation ends an invitation, and reports whether there was one. Nodes that have joined
 // stay.
-func (n *Node) RevokeInvitation(id peer.ID) (bool, error) {
-	revoked, err := n.invited.Revoke(id)
+func (a *Admission) RevokeInvitation(id peer.ID) (bool, error) {
+	revoked, err := a.invited.Revoke(id)
 	if err == nil {
-		err = n.updateInvited()
+		err = a.updateInvited()
 	}
 	return revoked, err
 }
@@ -35,22 +46,22 @@ func (n *Node) RevokeInvitation(id peer.ID) (bool, error) {
 const findingRelays = time.Minute
 
 // serveInvitations lets nodes join that have an invitation of this one.
-func (n *Node) serveInvitations() {
-	cfg := &n.cfg
-	n.invited = invite.NewList(invite.Config{
-		Invitations: loadList(cfg.FS, cfg.dir, inviteFile, n.log, decodeInvitations),
+func (a *Admission) serveInvitations() {
+	cfg := &a.node.cfg
+	a.invited = invite.NewList(invite.Config{
+		Invitations: loadList(cfg.FS, cfg.dir, inviteFile, a.node.log, decodeInvitations),
 		Save:        func(list []invite.Invitation) error { return saveList(cfg.FS, cfg.dir, inviteFile, list) },
 		Now:         cfg.Now,
 	})
-	joins := &invite.Host{List: n.invited, Params: cfg.rules.Params, Admit: n.admit, Logger: n.log}
-	n.host.SetStreamHandler(invite.Protocol, joins.Serve)
-	n.host.SetStreamHandler(members.Protocol, n.members.Serve)
+	joins := &invite.Host{List: a.invited, Params: cfg.rules.Params, Admit: a.admit, Logger: a.node.log}
+	a.node.host.SetStreamHandler(invite.Protocol, joins.Serve)
+	a.node.host.SetStreamHandler(members.Protocol, a.members.Serve)
 }
 
 // openMembers reads the list of the group that this node belongs to, or makes a new group. A
 // damaged list stops the node, since without one it would admit everybody.
-func (n *Node) openMembers(key crypto.PrivKey) error {
-	cfg := &n.cfg
+func (a *Admission) openMembers(key crypto.PrivKey) error {
+	cfg := &a.node.cfg
 	self, err := addressOf(key)
 	if err != nil {
 		return err
@@ -59,11 +70,11 @@ func (n *Node) openMembers(key crypto.PrivKey) error {
 	if err != nil {
 		return fmt.Errorf("private key: %w", err)
 	}
-	path, isNew := cfg.FS.PathJoin(cfg.dir, memberFile), n.ledger.Tip().Tip.Height == 0
+	path, isNew := cfg.FS.PathJoin(cfg.dir, memberFile), a.node.ledger.Tip().Tip.Height == 0
 	config := members.Config{
 		Genesis: cfg.rules.Genesis().Hash, Self: self, Seed: private[:ed25519.SeedSize],
 		Save:   func(line []byte) error { return store.WriteFile(cfg.FS, path, line) },
-		Trusts: func(id peer.ID) bool { return isNew && n.finder.Configured(id) },
+		Trusts: func(id peer.ID) bool { return isNew && a.node.connector.Configured(id) },
 	}
 	line, err := readFile(cfg.FS, path, members.MaxBytes)
 	missing := errors.Is(err, os.ErrNotExist)
@@ -73,69 +84,69 @@ func (n *Node) openMembers(key crypto.PrivKey) error {
 	if err != nil && !missing {
 		return fmt.Errorf("members %s: %w; copy this file from another member of your group", path, err)
 	}
-	n.members = members.New(config)
+	a.members = members.New(config)
 	if missing && cfg.MembersOnly {
-		return n.members.Create()
+		return a.members.Create()
 	}
 	return nil
 }
 
 // Members returns the list of the group that this node belongs to.
-func (n *Node) Members() *members.List { return n.members }
+func (a *Admission) Members() *members.List { return a.members }
 
 // admit makes a node that has joined a member, if the group admits only members.
-func (n *Node) admit(joiner chain.Address) error {
-	if n.members.Document() == nil {
+func (a *Admission) admit(joiner chain.Address) error {
+	if a.members.Document() == nil {
 		return nil
 	}
-	return n.members.Add(joiner)
+	return a.members.Add(joiner)
 }
 
 // updateInvited lets those connect that have a valid invitation, if this node owns a group.
-func (n *Node) updateInvited() error {
-	if doc := n.members.Document(); doc == nil || string(doc.Owner) != n.ID() {
+func (a *Admission) updateInvited() error {
+	if doc := a.members.Document(); doc == nil || string(doc.Owner) != a.node.ID() {
 		return nil
 	}
 	keys := []chain.Address{}
-	for _, id := range n.invited.Keys() {
+	for _, id := range a.invited.Keys() {
 		keys = append(keys, chain.Address(id.String()))
 	}
-	return n.members.SetInvited(keys)
+	return a.members.SetInvited(keys)
 }
 
 // Invitations returns the invitations of this node.
-func (n *Node) Invitations() *invite.List { return n.invited }
+func (a *Admission) Invitations() *invite.List { return a.invited }
 
 // ErrUnreachable means that nobody could use an invitation. Its text says what to do.
 var ErrUnreachable = errors.New("nobody could reach this node")
 
 // Invite makes an invitation. local reports that it works only in the local network.
-func (n *Node) Invite(lasts time.Duration, uses int) (token string, i invite.Invitation, local bool, err error) {
-	if doc := n.members.Document(); doc != nil && string(doc.Owner) != n.ID() {
+func (a *Admission) Invite(lasts time.Duration, uses int) (token string, i invite.Invitation, local bool, err error) {
+	if doc := a.members.Document(); doc != nil && string(doc.Owner) != a.node.ID() {
 		return "", i, false, fmt.Errorf("%w: ask %s", members.ErrNotOwner, doc.Owner)
 	}
-	reach, addrs := n.net.Reachability()
+	reach, addrs := a.node.net.Reachability()
 	switch {
-	case reach == p2p.ReachNone && n.cfg.Now().Sub(n.started) < findingRelays:
+	case reach == p2p.ReachNone && a.node.cfg.Now().Sub(a.node.started) < findingRelays:
 		return "", i, false, fmt.Errorf("%w yet: it is looking for a node that relays for it; try again in a minute", ErrUnreachable)
 	case reach == p2p.ReachNone:
 		return "", i, false, fmt.Errorf("%w: forward TCP and UDP port %d of your router to this machine, or start a node of your chain at a public address and connect this one to it",
 			ErrUnreachable, DefaultPort)
 	case reach == p2p.ReachLocal:
-		addrs = ma.FilterAddrs(n.host.Addrs(), func(a ma.Multiaddr) bool { return !manet.IsIPLoopback(a) })
+		addrs = ma.FilterAddrs(a.node.host.Addrs(), func(a ma.Multiaddr) bool { return !manet.IsIPLoopback(a) })
 		local = !slices.ContainsFunc(addrs, manet.IsPublicAddr)
 	}
 	if len(addrs) == 0 {
 		return "", i, local, fmt.Errorf("%w: it listens only for programs on its own machine; start it without --listen, and connect this machine to a network", ErrUnreachable)
 	}
-	t, i, err := n.invited.Add(lasts, uses)
+	t, i, err := a.invited.Add(lasts, uses)
 	if err == nil {
-		err = n.updateInvited()
+		err = a.updateInvited()
 	}
 	if err != nil {
 		return "", i, local, err
 	}
-	t.Genesis, t.Inviter, t.Addrs = n.cfg.rules.Genesis().Hash, n.host.ID(), invitingAddrs(addrs)
+	t.Genesis, t.Inviter, t.Addrs = a.node.cfg.rules.Genesis().Hash, a.node.host.ID(), invitingAddrs(addrs)
 	return t.String(), i, local, nil
 }
 
