@@ -140,6 +140,27 @@ func TestRulesArePure(t *testing.T) {
 	}
 }
 
+func TestNoTypeDeclaresMoreThanFortyMethods(t *testing.T) {
+	receiver := regexp.MustCompile(`(?m)^func \((?:\w+ )?\*?(\w+)`)
+	for _, p := range list(t) {
+		methods := map[string]int{}
+		for _, name := range p.GoFiles {
+			source, err := os.ReadFile(filepath.Join(p.Dir, name))
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, m := range receiver.FindAllSubmatch(source, -1) {
+				methods[string(m[1])]++
+			}
+		}
+		for name, count := range methods {
+			if count > 40 {
+				t.Errorf("%s.%s has %d methods: split it along its data", p.ImportPath, name, count)
+			}
+		}
+	}
+}
+
 // TestTableOfPackagesIsCurrent compares docs/architecture.md with the table above.
 func TestTableOfPackagesIsCurrent(t *testing.T) {
 	rows := "| package | purpose | may import |\n|---|---|---|\n"

@@ -130,8 +130,9 @@ func New(h host.Host, l Ledger, cfg Config) (*Network, error) {
 			arrived: make(chan struct{}, 1), changed: make(chan struct{}), remotes: map[peer.ID]*remote{},
 		},
 		ledger: l, agent: cfg.Agent, finality: cfg.Finality, reach: cfg.Reach, registerer: cfg.Registerer, timing: defaultTiming, observe: cfg.Observe,
-		slots: newSlots(), links: newLinks(), compression: newCompression(), panics: rate.Sometimes{First: 3, Interval: time.Minute},
+		slots: newSlots(), compression: newCompression(), panics: rate.Sometimes{First: 3, Interval: time.Minute},
 	}
+	n.links = newLinks(n)
 	if n.log == nil {
 		n.log = slog.New(slog.DiscardHandler)
 	}
@@ -179,7 +180,7 @@ func (n *Network) register(ctx context.Context) (err error) {
 	n.host.SetStreamHandler(statusProtocol, n.handler(ctx, n.serveStatus))
 	n.host.SetStreamHandler(syncProtocol, n.handler(ctx, n.serveSync))
 	n.host.SetStreamHandler(compressedProtocol, n.handler(ctx, n.serveSync))
-	n.host.SetStreamHandler(transactionsProtocol, n.handler(ctx, func(st deadlineStream) error { return n.serveTransactions(ctx, st) }))
+	n.host.SetStreamHandler(transactionsProtocol, n.handler(ctx, func(st deadlineStream) error { return n.links.serveTransactions(ctx, st) }))
 	if n.finality != nil {
 		n.host.SetStreamHandler(finalityProtocol, n.handler(ctx, n.serveSync))
 	}
@@ -206,7 +207,7 @@ func (n *Network) Run(ctx context.Context) error {
 	spawn(func(ctx context.Context) { n.watchPeers(ctx, spawn) })
 	spawn(n.sync.Run)
 	for range ownLinks {
-		spawn(n.keepLink)
+		spawn(n.links.keepLink)
 	}
 	spawn(n.gossip.addLoop)
 	spawn(n.gossip.publishLoop)

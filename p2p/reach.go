@@ -69,19 +69,20 @@ type reachability struct {
 
 // runReach finds relays while this node is private, and relays while it is public.
 func (n *Network) runReach(ctx context.Context) {
-	if err := n.watchReach(ctx); err != nil {
+	r := &reachability{n: n, punches: map[peer.ID]int{}}
+	if err := r.watch(ctx); err != nil {
 		n.log.Error("cannot find out whether this node can be reached from outside", "error", err)
 	}
 }
 
-func (n *Network) watchReach(ctx context.Context) error {
-	relays, err := autorelay.NewAutoRelay(n.host,
-		autorelay.WithPeerSource(n.knownRelays), autorelay.WithMinCandidates(1), autorelay.WithBootDelay(0),
+func (r *reachability) watch(ctx context.Context) error {
+	relays, err := autorelay.NewAutoRelay(r.n.host,
+		autorelay.WithPeerSource(r.knownRelays), autorelay.WithMinCandidates(1), autorelay.WithBootDelay(0),
 		autorelay.WithMinInterval(relayRetry), autorelay.WithBackoff(relayBackoff))
 	if err != nil {
 		return err
 	}
-	bus := n.host.EventBus()
+	bus := r.n.host.EventBus()
 	verdicts, err := bus.Subscribe(new(event.EvtLocalReachabilityChanged)) // apart, since own waits for it
 	if err != nil {
 		return err
@@ -103,12 +104,11 @@ func (n *Network) watchReach(ctx context.Context) error {
 	defer own.Close()
 	relays.Start()
 	defer relays.Close()
-	r := &reachability{n: n, punches: map[peer.ID]int{}}
 	defer r.close()
 	punch := time.NewTicker(punchPause)
 	defer punch.Stop()
 	for {
-		changed := n.Changed()
+		changed := r.n.Changed()
 		select {
 		case <-ctx.Done():
 			return nil
@@ -123,7 +123,7 @@ func (n *Network) watchReach(ctx context.Context) error {
 		if err := r.startPuncher(); err != nil {
 			return err
 		}
-		if public := r.update(); !public && r.byPeers == network.ReachabilityUnknown && n.needsRelay() {
+		if public := r.update(); !public && r.byPeers == network.ReachabilityUnknown && r.needsRelay() {
 			// AutoNAT finds this out after 17 s, and AutoRelay waits for it.
 			_ = own.Emit(event.EvtLocalReachabilityChanged{Reachability: network.ReachabilityPrivate})
 		}
@@ -168,11 +168,11 @@ func (r *reachability) punchAll() {
 // update starts or stops to relay, and reports whether this node can be reached from outside.
 func (r *reachability) update() (public bool) {
 	public = r.byPeers == network.ReachabilityPublic || r.byAddress ||
-		r.byPeers == network.ReachabilityUnknown && r.dialled != nil && r.n.listensAt(r.dialled)
+		r.byPeers == network.ReachabilityUnknown && r.dialled != nil && r.listensAt(r.dialled)
 	r.n.reachable.Store(public)
 	switch {
 	case public && r.service == nil:
-		service, err := r.n.newRelay()
+		service, err := r.newRelay()
 		if err != nil {
 			r.n.log.Error("cannot relay for peers", "error", err)
 			break
@@ -203,7 +203,7 @@ func (r *reachability) close() {
 // startPuncher starts libp2p's service for direct connections as soon as it can work. Without
 // that, it looks for a public address of this node only every few seconds.
 func (r *reachability) startPuncher() (err error) {
-	if r.puncher != nil || len(r.n.punchAddrs()) == 0 {
+	if r.puncher != nil || len(r.punchAddrs()) == 0 {
 		return nil
 	}
 	h, ok := r.n.host.(interface{ IDService() identify.IDService })
@@ -214,17 +214,17 @@ func (r *reachability) startPuncher() (err error) {
 	if r.n.registerer != nil {
 		opts = append(opts, holepunch.WithMetricsTracer(holepunch.NewMetricsTracer(holepunch.WithRegisterer(r.n.registerer))))
 	}
-	r.puncher, err = holepunch.NewService(r.n.host, h.IDService(), r.n.punchAddrs, opts...)
+	r.puncher, err = holepunch.NewService(r.n.host, h.IDService(), r.punchAddrs, opts...)
 	return err
 }
 
 // punchAddrs returns the public addresses at which a peer may get through this node's router.
-func (n *Network) punchAddrs() []ma.Multiaddr {
-	addrs := n.host.Addrs()
-	if h, ok := n.host.(interface{ AllAddrs() []ma.Multiaddr }); ok {
+func (r *reachability) punchAddrs() []ma.Multiaddr {
+	addrs := r.n.host.Addrs()
+	if h, ok := r.n.host.(interface{ AllAddrs() []ma.Multiaddr }); ok {
 		addrs = append(addrs, h.AllAddrs()...) // also those that a firewall protects
 	}
-	for _, text := range n.observations(ma.Multiaddr.String) {
+	for _, text := range r.n.observations(ma.Multiaddr.String) {
 		if a, err := ma.NewMultiaddr(text); err == nil {
 			addrs = append(addrs, a)
 		}
@@ -274,38 +274,38 @@ func dialledAt(conns []network.Conn) ma.Multiaddr {
 	return nil
 }
 
-func (n *Network) listensAt(ip ma.Multiaddr) bool {
-	own, err := n.host.Network().InterfaceListenAddresses()
+func (r *reachability) listensAt(ip ma.Multiaddr) bool {
+	own, err := r.n.host.Network().InterfaceListenAddresses()
 	return err == nil && slices.ContainsFunc(own, func(a ma.Multiaddr) bool { return a[:1].Equal(ip) })
 }
 
 // needsRelay reports whether there is a relay, and this machine has only private IPv4 addresses.
-func (n *Network) needsRelay() bool {
-	own, err := n.host.Network().InterfaceListenAddresses()
+func (r *reachability) needsRelay() bool {
+	own, err := r.n.host.Network().InterfaceListenAddresses()
 	return err == nil && !slices.ContainsFunc(own, func(a ma.Multiaddr) bool { return has(a, ma.P_IP4) && manet.IsPublicAddr(a) }) &&
-		len(n.knownRelays(context.Background(), 1)) > 0
+		len(r.knownRelays(context.Background(), 1)) > 0
 }
 
 // knownRelays returns connected peers of this chain that relay. It implements
 // autorelay.PeerSource.
-func (n *Network) knownRelays(_ context.Context, most int) <-chan peer.AddrInfo {
+func (r *reachability) knownRelays(_ context.Context, most int) <-chan peer.AddrInfo {
 	found := make(chan peer.AddrInfo, most)
 	defer close(found)
-	for _, id := range n.Handshaked() {
-		supported, err := n.host.Peerstore().SupportsProtocols(id, proto.ProtoIDv2Hop)
+	for _, id := range r.n.Handshaked() {
+		supported, err := r.n.host.Peerstore().SupportsProtocols(id, proto.ProtoIDv2Hop)
 		if err == nil && len(supported) > 0 && len(found) < most {
-			found <- peer.AddrInfo{ID: id, Addrs: n.host.Peerstore().Addrs(id)}
+			found <- peer.AddrInfo{ID: id, Addrs: r.n.host.Peerstore().Addrs(id)}
 		}
 	}
 	return found
 }
 
-func (n *Network) newRelay() (*relay.Relay, error) {
-	opts := []relay.Option{relay.WithResources(relayResources), relay.WithACL(relayPolicy{n})}
-	if n.registerer != nil {
-		opts = append(opts, relay.WithMetricsTracer(relay.NewMetricsTracer(relay.WithRegisterer(n.registerer))))
+func (r *reachability) newRelay() (*relay.Relay, error) {
+	opts := []relay.Option{relay.WithResources(relayResources), relay.WithACL(relayPolicy{r.n})}
+	if r.n.registerer != nil {
+		opts = append(opts, relay.WithMetricsTracer(relay.NewMetricsTracer(relay.WithRegisterer(r.n.registerer))))
 	}
-	return relay.New(n.host, opts...)
+	return relay.New(r.n.host, opts...)
 }
 
 // relayPolicy makes a relay serve peers of this chain only.

@@ -11,7 +11,7 @@ func TestOnlyPeersOfTheChainGetRelayed(t *testing.T) {
 	t.Parallel()
 	rules := testRules(t, "one")
 	relay, member, other := start(t, newMemory(rules), nil), start(t, newMemory(rules), nil), newTestHost(t)
-	service, err := relay.newRelay()
+	service, err := (&reachability{n: relay.Network}).newRelay()
 	if err != nil {
 		t.Fatal(err)
 	}

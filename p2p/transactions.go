@@ -32,13 +32,15 @@ const (
 
 // links are the open exchanges of transactions.
 type links struct {
+	n *Network
+
 	mu       sync.Mutex
 	boxes    map[*outbox]struct{}    // guarded by mu
 	checking map[chain.Hash]struct{} // guarded by mu; received and not yet added
 }
 
-func newLinks() *links {
-	return &links{boxes: map[*outbox]struct{}{}, checking: map[chain.Hash]struct{}{}}
+func newLinks(n *Network) *links {
+	return &links{n: n, boxes: map[*outbox]struct{}{}, checking: map[chain.Hash]struct{}{}}
 }
 
 // open adds a link that a peer has opened. If this node has one to the peer already, only one of
@@ -113,59 +115,59 @@ func (n *Network) PublishTransaction(_ context.Context, tx *chain.Transaction) e
 		return err
 	}
 	n.gossip.counters.count(topicTransactions, "own", "")
-	n.spread("", tx)
+	n.links.spread("", tx)
 	return nil
 }
 
 // spread sends transactions to all peers with a link, except for the one from which they came.
-func (n *Network) spread(from peer.ID, txs ...*chain.Transaction) {
+func (l *links) spread(from peer.ID, txs ...*chain.Transaction) {
 	if len(txs) == 0 {
 		return
 	}
-	n.links.mu.Lock()
-	defer n.links.mu.Unlock()
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	done := map[peer.ID]bool{from: true} // two peers may open links to each other at once
-	for box := range n.links.boxes {
+	for box := range l.boxes {
 		if done[box.peer] {
 			continue
 		}
 		done[box.peer] = true
 		for range box.add(txs) {
-			n.gossip.counters.count(topicTransactions, "unsent", "")
+			l.n.gossip.counters.count(topicTransactions, "unsent", "")
 		}
 	}
 }
 
 // serveTransactions answers a peer that opens a link. The peer ends it.
-func (n *Network) serveTransactions(ctx context.Context, st deadlineStream) error {
+func (l *links) serveTransactions(ctx context.Context, st deadlineStream) error {
 	id := st.Conn().RemotePeer()
-	if !slices.Contains(n.Handshaked(), id) {
-		n.gossip.counters.count(topicTransactions, "ignore", ruleNoStatus)
-		n.kickOne(id)
+	if !slices.Contains(l.n.Handshaked(), id) {
+		l.n.gossip.counters.count(topicTransactions, "ignore", ruleNoStatus)
+		l.n.kickOne(id)
 		return errors.New("the peer has not sent its status yet")
 	}
 	box := newOutbox(id)
-	if !n.links.open(box, n.host.ID() < id) {
+	if !l.open(box, l.n.host.ID() < id) {
 		return errors.New("this node has opened a link to the peer at the same time")
 	}
-	defer n.links.close(box)
-	return n.exchangeTransactions(ctx, st, box, n.timing.request)
+	defer l.close(box)
+	return l.exchangeTransactions(ctx, st, box, l.n.timing.request)
 }
 
 // exchangeTransactions sends new transactions to a peer and receives those of the peer. It stops
 // sending after a time, or when the peer does.
-func (n *Network) exchangeTransactions(ctx context.Context, st deadlineStream, box *outbox, lifetime time.Duration) error {
+func (l *links) exchangeTransactions(ctx context.Context, st deadlineStream, box *outbox, lifetime time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, lifetime)
 	defer cancel()
 	written := make(chan error, 1)
-	go func() { written <- n.writeTransactions(ctx, st, box) }()
-	in := deadlineStream{st.Stream, n.timing.request} // there may be no transactions
-	err := n.readTransactions(box.peer, bufio.NewReaderSize(in, bufferBytes))
+	go func() { written <- l.writeTransactions(ctx, st, box) }()
+	in := deadlineStream{st.Stream, l.n.timing.request} // there may be no transactions
+	err := l.readTransactions(box.peer, bufio.NewReaderSize(in, bufferBytes))
 	cancel()
 	return errors.Join(err, <-written)
 }
 
-func (n *Network) writeTransactions(ctx context.Context, st deadlineStream, box *outbox) error {
+func (l *links) writeTransactions(ctx context.Context, st deadlineStream, box *outbox) error {
 	out := bufio.NewWriterSize(st, bufferBytes)
 	for {
 		select {
@@ -188,10 +190,10 @@ func (n *Network) writeTransactions(ctx context.Context, st deadlineStream, box 
 }
 
 // keepLink keeps one exchange of transactions open until ctx ends, each time with another peer.
-func (n *Network) keepLink(ctx context.Context) {
+func (l *links) keepLink(ctx context.Context) {
 	for ctx.Err() == nil {
-		changed := n.Changed()
-		box := n.nextLink()
+		changed := l.n.Changed()
+		box := l.nextLink()
 		if box == nil {
 			select {
 			case <-changed:
@@ -200,53 +202,53 @@ func (n *Network) keepLink(ctx context.Context) {
 			continue
 		}
 		began := time.Now()
-		err := n.converse(ctx, box.peer, nil, transactionsProtocol, func(st deadlineStream) error {
+		err := l.n.converse(ctx, box.peer, nil, transactionsProtocol, func(st deadlineStream) error {
 			// Links that began together do not end so.
-			return n.exchangeTransactions(ctx, st, box, n.timing.request/3+rand.N(n.timing.request/3))
+			return l.exchangeTransactions(ctx, st, box, l.n.timing.request/3+rand.N(l.n.timing.request/3))
 		})
-		n.links.close(box)
-		n.log.Debug("exchange of transactions ended", "peer", box.peer, "error", err)
-		if time.Since(began) < n.timing.retry {
-			sleep(ctx, n.timing.retry/4+rand.N(n.timing.retry/4), nil)
+		l.close(box)
+		l.n.log.Debug("exchange of transactions ended", "peer", box.peer, "error", err)
+		if time.Since(began) < l.n.timing.retry {
+			sleep(ctx, l.n.timing.retry/4+rand.N(l.n.timing.retry/4), nil)
 		}
 	}
 }
 
 // nextLink returns the outbox of a new link to a random peer that has none, or nil.
-func (n *Network) nextLink() *outbox {
-	peers := n.Handshaked()
-	n.links.mu.Lock()
-	defer n.links.mu.Unlock()
-	for box := range n.links.boxes {
+func (l *links) nextLink() *outbox {
+	peers := l.n.Handshaked()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for box := range l.boxes {
 		peers = slices.DeleteFunc(peers, func(id peer.ID) bool { return id == box.peer })
 	}
 	if len(peers) == 0 {
 		return nil
 	}
 	box := newOutbox(peers[rand.IntN(len(peers))])
-	n.links.boxes[box] = struct{}{}
+	l.boxes[box] = struct{}{}
 	return box
 }
 
 // readTransactions reads transactions until the peer sends no more. It checks together what arrives
 // together.
-func (n *Network) readTransactions(from peer.ID, in *bufio.Reader) error {
+func (l *links) readTransactions(from peer.ID, in *bufio.Reader) error {
 	for {
 		var group [][]byte
 		for size := 0; len(group) == 0 || in.Buffered() > 0 && len(group) < chainsync.MaxTransactions && size < maxGroupBytes; {
-			raw, err := readLine(in, max(int(n.rules.Params.MaxBlockBytes), maxLine))
+			raw, err := readLine(in, max(int(l.n.rules.Params.MaxBlockBytes), maxLine))
 			if errors.Is(err, errLongLine) {
-				return n.rejectTransaction(from, fmt.Errorf("%w: %w", chain.ErrInvalid, err))
+				return l.rejectTransaction(from, fmt.Errorf("%w: %w", chain.ErrInvalid, err))
 			}
 			if err != nil && !errors.Is(err, io.EOF) {
 				return fmt.Errorf("read transactions: %w", err)
 			}
 			if err != nil {
-				return n.receive(from, group)
+				return l.receive(from, group)
 			}
 			group, size = append(group, raw), size+len(raw)
 		}
-		if err := n.receive(from, group); err != nil {
+		if err := l.receive(from, group); err != nil {
 			return err
 		}
 	}
@@ -255,15 +257,15 @@ func (n *Network) readTransactions(from peer.ID, in *bufio.Reader) error {
 // receive adds transactions of a peer to the ledger, and spreads those that are new. Their
 // signatures are checked in one batch. The error is about the first one that breaks a rule: then
 // the rest is not looked at, and the peer is reported.
-func (n *Network) receive(from peer.ID, lines [][]byte) error {
+func (l *links) receive(from peer.ID, lines [][]byte) error {
 	ids, set := make([]chain.Hash, len(lines)), map[chain.Hash]struct{}{}
 	for i, raw := range lines {
 		ids[i] = sha256.Sum256(raw)
 		set[ids[i]] = struct{}{}
 	}
-	claimed := n.links.claim(from, set)
-	defer n.links.release(claimed)
-	missing, err := n.ledger.MissingTransactions(claimed)
+	claimed := l.claim(from, set)
+	defer l.release(claimed)
+	missing, err := l.n.ledger.MissingTransactions(claimed)
 	if err != nil {
 		return err
 	}
@@ -274,63 +276,63 @@ func (n *Network) receive(from peer.ID, lines [][]byte) error {
 	var txs []*chain.Transaction
 	for i, raw := range lines {
 		if _, isMissing := set[ids[i]]; !isMissing {
-			n.gossip.counters.count(topicTransactions, "duplicate", "")
+			l.n.gossip.counters.count(topicTransactions, "duplicate", "")
 			continue
 		}
 		delete(set, ids[i]) // it may come twice
-		if !n.reputation.Limits(from).Transactions.Allow() {
-			n.reputation.AddEvent(from, reputation.EventRefused, reputation.ReasonTooMany, topicTransactions)
-			n.gossip.counters.count(topicTransactions, "ignore", ruleRate)
+		if !l.n.reputation.Limits(from).Transactions.Allow() {
+			l.n.reputation.AddEvent(from, reputation.EventRefused, reputation.ReasonTooMany, topicTransactions)
+			l.n.gossip.counters.count(topicTransactions, "ignore", ruleRate)
 			continue
 		}
-		err := n.safely(func() error {
-			tx, err := n.rules.DecodeUnverified(raw)
+		err := l.n.safely(func() error {
+			tx, err := l.n.rules.DecodeUnverified(raw)
 			if err == nil {
 				txs = append(txs, tx)
 			}
 			return err
 		})
-		if err != nil && !n.ignoreTransaction(ids[i], from, err) {
-			return n.rejectTransaction(from, err)
+		if err != nil && !l.ignoreTransaction(ids[i], from, err) {
+			return l.rejectTransaction(from, err)
 		}
 	}
-	if txs, err = n.verifyTransactions(from, txs); err != nil {
-		return n.rejectTransaction(from, err)
+	if txs, err = l.verifyTransactions(from, txs); err != nil {
+		return l.rejectTransaction(from, err)
 	}
 	var fresh []*chain.Transaction
 	for _, tx := range txs {
-		err := n.safely(func() error {
-			ready, err := n.ledger.AddTransaction(gossipSource(from), tx)
+		err := l.n.safely(func() error {
+			ready, err := l.n.ledger.AddTransaction(gossipSource(from), tx)
 			if err == nil && !ready {
 				return errNonceGap
 			}
 			return err
 		})
 		if err == nil {
-			n.gossip.counters.count(topicTransactions, "accept", "")
+			l.n.gossip.counters.count(topicTransactions, "accept", "")
 			fresh = append(fresh, tx)
-		} else if !n.ignoreTransaction(tx.ID(), from, err) {
-			return n.rejectTransaction(from, err)
+		} else if !l.ignoreTransaction(tx.ID(), from, err) {
+			return l.rejectTransaction(from, err)
 		}
 	}
-	n.spread(from, fresh...)
+	l.spread(from, fresh...)
 	return nil
 }
 
 // verifyTransactions checks signatures in one batch. If that panics, it checks the halves, until
 // only the transactions are left out that cause it.
-func (n *Network) verifyTransactions(from peer.ID, txs []*chain.Transaction) ([]*chain.Transaction, error) {
-	err := n.safely(func() error { return n.rules.VerifyTransactions(txs) })
+func (l *links) verifyTransactions(from peer.ID, txs []*chain.Transaction) ([]*chain.Transaction, error) {
+	err := l.n.safely(func() error { return l.n.rules.VerifyTransactions(txs) })
 	if !errors.Is(err, errPanic) {
 		return txs, err
 	}
 	if len(txs) == 1 {
-		n.ignoreTransaction(txs[0].ID(), from, err)
+		l.ignoreTransaction(txs[0].ID(), from, err)
 		return nil, nil
 	}
 	var good []*chain.Transaction
 	for half := range slices.Chunk(txs, (len(txs)+1)/2) {
-		some, err := n.verifyTransactions(from, half)
+		some, err := l.verifyTransactions(from, half)
 		if err != nil {
 			return nil, err
 		}
@@ -341,21 +343,21 @@ func (n *Network) verifyTransactions(from peer.ID, txs []*chain.Transaction) ([]
 
 // ignoreTransaction counts a transaction that was not added, and reports whether the peer is not
 // to blame for the error.
-func (n *Network) ignoreTransaction(id chain.Hash, from peer.ID, err error) bool {
+func (l *links) ignoreTransaction(id chain.Hash, from peer.ID, err error) bool {
 	if breaksRule(err) {
 		return false
 	}
 	rule := ruleOf(err)
 	if rule == ruleInternal && !errors.Is(err, errPanic) { // which safely has logged
-		n.log.Error("cannot add a transaction", "id", id, "peer", from, "error", err)
+		l.n.log.Error("cannot add a transaction", "id", id, "peer", from, "error", err)
 	}
-	n.gossip.counters.count(topicTransactions, "ignore", rule)
+	l.n.gossip.counters.count(topicTransactions, "ignore", rule)
 	return true
 }
 
-func (n *Network) rejectTransaction(from peer.ID, err error) error {
-	n.gossip.counters.count(topicTransactions, "reject", ruleOf(err))
-	n.reputation.ReportFailure(from, reputation.ReasonBadTransaction, err)
+func (l *links) rejectTransaction(from peer.ID, err error) error {
+	l.n.gossip.counters.count(topicTransactions, "reject", ruleOf(err))
+	l.n.reputation.ReportFailure(from, reputation.ReasonBadTransaction, err)
 	return err
 }
 

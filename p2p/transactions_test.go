@@ -120,7 +120,7 @@ func TestPanicDropsOnlyOneTransactionOfABatch(t *testing.T) {
 	bad := *rules
 	bad.KeyCache = panickingKeys{txs[7].From}
 	n := start(t, newMemory(&bad), nil, gossipOnly)
-	if err := n.receive("peer", lines); err != nil {
+	if err := n.links.receive("peer", lines); err != nil {
 		t.Fatal(err)
 	}
 	want := slices.Delete(txs, 7, 8)

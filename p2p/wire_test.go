@@ -192,8 +192,9 @@ func bare(t testing.TB, h host.Host, m *memory) *Network {
 			host: h, rules: m.rules, log: slog.New(slog.DiscardHandler), now: time.Now, reputation: reputation.New(reputation.Config{}),
 			changed: make(chan struct{}), remotes: map[peer.ID]*remote{},
 		},
-		ledger: m, links: newLinks(), timing: defaultTiming, observe: func(string, time.Duration) {},
+		ledger: m, timing: defaultTiming, observe: func(string, time.Duration) {},
 	}
+	n.links = newLinks(n)
 	recent, err := lru.New[chain.Hash, []byte](recentBlocks)
 	if err != nil {
 		t.Fatal(err)
@@ -226,7 +227,7 @@ func FuzzGossip(f *testing.F) {
 			m.pool = []*chain.Transaction{tx}
 			err = n.gossip.checkBlock(t.Context(), "peer", message)
 		} else {
-			err = n.receive("peer", [][]byte{raw})
+			err = n.links.receive("peer", [][]byte{raw})
 		}
 		if ruleOf(err) == ruleInternal {
 			t.Errorf("%q: internal error: %v", raw, err)
