@@ -357,6 +357,7 @@ func (v *verifier) verifyHeader(parent *chain.State, h *chain.Header, unrequeste
 		}
 		after = parent.Extend(h)
 	}
+	after.Final = parent.Final // a block may have become final since the state was cached
 	if unrequested {
 		if err := v.checkLimits(&after); err != nil {
 			return chain.State{}, err
@@ -379,6 +380,9 @@ func (v *verifier) checkProducer(parent, h *chain.Header) error {
 		return err
 	}
 	if err := v.rules.VerifyProducer(validators, h); err != nil {
+		if len(v.rules.Recoveries) > 0 { // the sender may adopt the recovery later (protocol §12.3)
+			return fmt.Errorf("%w: a block of other validators: %s", chain.ErrPolicy, err.Error())
+		}
 		return v.markInvalid(h.Hash, err)
 	}
 	return nil

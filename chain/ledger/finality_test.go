@@ -168,3 +168,18 @@ func requireRestorable(t *testing.T, w *world, disk vfs.FS) {
 		t.Errorf("want a restored chain with the same tip, got %+v, %v", tip, err)
 	}
 }
+
+// TestBlockIsAdoptedIfItsParentBecameFinalMeanwhile makes a decision between the relay of a block
+// and its execution.
+func TestBlockIsAdoptedIfItsParentBecameFinalMeanwhile(t *testing.T) {
+	w := newValidated(t, vfs.NewMem())
+	alone, src := w.rules.Params.Validators, chain.Source{Origin: chain.FromGossip}
+	w.draw("g─a─b", nil)
+	if err := errors.Join(w.gossip("a"), w.ledger.CheckBlock(src, w.blocks["b"]), w.finalize(1, "a", alone, alone)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := w.ledger.AddBlocks(src, w.blocks["b"]); err != nil {
+		t.Fatal(err)
+	}
+	w.requireBest("g a b")
+}

@@ -75,7 +75,7 @@ func (l *Ledger) nextTimestamp(miner chain.Address, tip *chain.Header) (uint64, 
 	// A slot can still be used until half of it is over.
 	next, ok := p.NextTurn(validators, miner, max(now-min(now, p.MaxAheadMS()), tip.Timestamp))
 	if !ok {
-		return 0, fmt.Errorf("%w: only validators make blocks on this chain, and %s is none", chain.ErrPolicy, miner)
+		return 0, fmt.Errorf("%w: only validators make blocks on this chain, and %s is not one", chain.ErrPolicy, miner)
 	}
 	return next, nil
 }

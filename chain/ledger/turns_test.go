@@ -117,3 +117,20 @@ func TestTemplateIsForTheNextOwnSlot(t *testing.T) {
 		t.Errorf("a stranger: want ErrPolicy, got: %v", err)
 	}
 }
+
+// TestFormerProducerIsIgnoredAfterARecovery checks a block from a peer that has not adopted the
+// recovery yet.
+func TestFormerProducerIsIgnoredAfterARecovery(t *testing.T) {
+	w, owners := newTurns(t)
+	gossip, a := chain.Source{Origin: chain.FromGossip}, w.turn("a", "g", owners[1], 1)
+	if _, err := w.ledger.AddBlocks(gossip, a); err != nil {
+		t.Fatal(err)
+	}
+	rest := chain.Validators{addressOf(w.rules, other(owners[2])): 1}
+	if err := w.ledger.Finality().Recover(chain.Recovery{Block: a.Hash, Height: 1, Seq: 1, Validators: rest}); err != nil {
+		t.Fatal(err)
+	}
+	if err := w.ledger.CheckBlock(gossip, w.turn("b", "a", owners[2], 2)); !errors.Is(err, chain.ErrPolicy) || errors.Is(err, chain.ErrInvalid) {
+		t.Errorf("want the block ignored, got %v", err)
+	}
+}
