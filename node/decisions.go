@@ -51,28 +51,24 @@ func (f *finalizer) CatchUp(ctx context.Context, from peer.ID, seq uint64, final
 	behind, height := seq > f.proved.Seq, f.after.Height
 	f.mu.Unlock()
 	if behind {
-		f.follow(ctx, from, 0)
+		f.pullDecisions(ctx, from, 0)
 	} else if hash, err := f.ledger.Store().HashAt(final.Height); err == nil && hash != final.Hash && final.Height <= height {
-		f.follow(ctx, from, seq) // either the peer lies, or more than a third of the validators
+		f.pullDecisions(ctx, from, seq) // either the peer lies, or more than a third of the validators
 	}
 }
 
-// follow asks a peer for certificates and votes, and then for the blocks that they name. It
+// pullDecisions asks a peer for certificates and votes, and then for the blocks that they name. It
 // begins with the decision number seq, or with the first one that is not proved (0).
-func (f *finalizer) follow(ctx context.Context, id peer.ID, seq uint64) {
+func (f *finalizer) pullDecisions(ctx context.Context, id peer.ID, seq uint64) {
 	for more := true; more; seq = 0 {
-		a, err := f.newAnswer(seq)
-		if err != nil {
-			f.log.Error("cannot read decisions", "error", err)
-			return
-		}
-		failed := f.net.AskFinality(ctx, id, a.request, a.add)
-		if err := f.use(a); err != nil { // what arrived is valid
+		a := f.newAnswer(seq)
+		a.err = f.net.AskFinality(ctx, id, a.request, a.add)
+		if err := f.applyAnswer(a); err != nil { // what arrived is valid
 			f.log.Error("cannot follow decisions", "error", err)
 			return
 		}
-		if failed != nil {
-			f.log.Debug("cannot learn of decisions", "peer", id, "error", failed)
+		if a.err != nil {
+			f.log.Debug("cannot learn of decisions", "peer", id, "error", a.err)
 			return
 		}
 		more = len(a.decisions) > 0 && a.decisions[len(a.decisions)-1].Validators != nil // the newest certificate would follow
@@ -94,23 +90,24 @@ func (f *finalizer) follow(ctx context.Context, id peer.ID, seq uint64) {
 type answer struct {
 	f         *finalizer
 	request   finality.Request
-	last      uint64           // if not 0, only decisions up to this one matter, which this node has made otherwise
+	last      uint64           // if not 0, the answer is only searched for conflicts with decisions up to this one
 	after     chain.ProofStart // the last line with a decision
 	decisions []chain.Handover
 	votes     []finality.Line // of the decision that follows
+	err       error           // why the answer is incomplete, or nil
 }
 
-func (f *finalizer) newAnswer(seq uint64) (*answer, error) {
+func (f *finalizer) newAnswer(seq uint64) *answer {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if seq > 0 {
-		return &answer{f: f, last: f.after.Seq, request: finality.Request{Seq: seq}}, nil
+		return &answer{f: f, last: f.after.Seq, request: finality.Request{Seq: seq}}
 	}
 	a := &answer{f: f, after: f.proved, request: finality.Request{Seq: f.proved.Seq + 1}}
 	if f.proved.Seq == f.after.Seq {
 		a.request.Round = f.decision.Round()
 	}
-	return a, nil
+	return a
 }
 
 func (a *answer) add(raw []byte) error {
@@ -119,7 +116,7 @@ func (a *answer) add(raw []byte) error {
 		return err
 	}
 	if a.last > 0 {
-		return a.addFormer(line)
+		return a.addConflicting(line)
 	}
 	genesis, validators := a.f.genesis, a.after.Validators
 	switch {
@@ -150,9 +147,9 @@ func (a *answer) add(raw []byte) error {
 	return err
 }
 
-// addFormer verifies a decision that this node has made otherwise, with the validators who made
-// it according to this node.
-func (a *answer) addFormer(line finality.Line) error {
+// addConflicting verifies a decision for which this node has a different block. It uses
+// the validators who made that decision according to this node.
+func (a *answer) addConflicting(line finality.Line) error {
 	c := line.Certificate
 	if line.Handover != nil {
 		c = line.Handover.Certificate
@@ -178,8 +175,8 @@ func (f *finalizer) trusted() (hashes []chain.Hash) {
 	return hashes
 }
 
-// use makes blocks final and counts votes, all of which were verified.
-func (f *finalizer) use(a *answer) error {
+// applyAnswer makes blocks final and counts votes, all of which were verified.
+func (f *finalizer) applyAnswer(a *answer) error {
 	if err := f.finalize(a.decisions...); err != nil {
 		return err
 	}
@@ -195,13 +192,16 @@ func (f *finalizer) use(a *answer) error {
 		return nil // a block is missing; the votes come with the next answer
 	}
 	for _, line := range a.votes {
-		if line.Quorum != nil {
+		switch {
+		case line.Quorum != nil:
 			f.decision.AddQuorum(line.Step, line.Quorum)
-		} else {
+		case line.Vote.From == f.me:
+			f.decision.Restore(*line.Vote) // of any round
+		default:
 			_ = f.decision.AddVote(*line.Vote) // some are known
 		}
 	}
-	f.asked = true
+	f.ownVotesKnown = f.ownVotesKnown || a.err == nil
 	f.votesAdded()
 	return nil
 }

@@ -28,8 +28,8 @@ const (
 	askSoon = 200 * time.Millisecond
 	// maxAsks is how many peers are asked at the same time, each once.
 	maxAsks = 8
-	// maxEarlyVotes is how many votes of the next decision the node keeps.
-	maxEarlyVotes = 1000
+	// maxEarlyVotes is how many votes of the next decision the node keeps of each validator.
+	maxEarlyVotes = 10
 )
 
 // finalizer follows the decisions of the validators, and votes if this node is one of them
@@ -47,18 +47,18 @@ type finalizer struct {
 	wake chan struct{} // holds one: votes were added
 	ask  chan peer.ID  // holds one: this peer knows later votes
 
-	mu       sync.Mutex
-	before   chain.ProofStart               // of the decision that made the last final block; guarded by mu
-	after    chain.Final                    // the last final block; guarded by mu
-	proved   chain.ProofStart               // after the newest certificate, whose block may be missing; guarded by mu
-	decision *finality.Decision             // the one that follows; guarded by mu
-	early    []chain.Vote                   // of later decisions; guarded by mu
-	saved    []chain.Vote                   // on disk: this node's votes, and those that they rest on; guarded by mu
-	lastVote map[chain.Address]time.Time    // since the node was opened; guarded by mu
-	liars    map[chain.Address][]chain.Vote // two votes of each that contradicted itself; guarded by mu
-	orders   []string                       // to slash them, not submitted yet; guarded by mu
-	asked    bool                           // this node knows how it voted in the decision under way: from its disk or from a peer; guarded by mu
-	copiedAt time.Time                      // when the node was opened on a copied store, or zero; guarded by mu
+	mu            sync.Mutex
+	before        chain.ProofStart               // of the decision that made the last final block; guarded by mu
+	after         chain.Final                    // the last final block; guarded by mu
+	proved        chain.ProofStart               // after the newest certificate, whose block may be missing; guarded by mu
+	decision      *finality.Decision             // the one that follows; guarded by mu
+	early         []chain.Vote                   // of later decisions; guarded by mu
+	saved         []chain.Vote                   // on disk: this node's votes, and those that they rest on; guarded by mu
+	lastVote      map[chain.Address]time.Time    // since the node was opened; guarded by mu
+	equivocations map[chain.Address][]chain.Vote // two votes of each that contradicted itself; guarded by mu
+	orders        []string                       // to slash them, not submitted yet; guarded by mu
+	ownVotesKnown bool                           // this node knows how it voted in the decision under way: from its disk or from a peer; guarded by mu
+	copiedAt      time.Time                      // when the node was opened on a copied store, or zero; guarded by mu
 }
 
 // Finality is what a node knows of the validators and their decisions (protocol §12).
@@ -96,7 +96,7 @@ func (f *finalizer) state() Finality {
 		s.Final.Hash = f.genesis
 	}
 	for _, a := range slices.Sorted(maps.Keys(f.after.Validators)) {
-		s.Validators = append(s.Validators, Validator{a, f.after.Validators[a], f.lastVote[a], f.liars[a]})
+		s.Validators = append(s.Validators, Validator{a, f.after.Validators[a], f.lastVote[a], f.equivocations[a]})
 	}
 	switch {
 	case !s.Validates:
@@ -118,7 +118,7 @@ func newFinalizer(s *settings, l *ledger.Ledger, key crypto.PrivKey) (*finalizer
 	f := &finalizer{
 		ledger: l, log: s.Logger, now: s.Now, genesis: s.rules.Genesis().Hash, me: chain.AddressOf(raw[32:]), seed: raw[:32],
 		wake: make(chan struct{}, 1), ask: make(chan peer.ID, 1),
-		lastVote: map[chain.Address]time.Time{}, liars: map[chain.Address][]chain.Vote{},
+		lastVote: map[chain.Address]time.Time{}, equivocations: map[chain.Address][]chain.Vote{},
 	}
 	copied, err := l.Store().Finality().IsCopy()
 	if err != nil {
@@ -132,7 +132,7 @@ func newFinalizer(s *settings, l *ledger.Ledger, key crypto.PrivKey) (*finalizer
 		return nil, fmt.Errorf("read this validator's votes: %w", err)
 	}
 	f.decision.Restore(f.saved...)
-	f.asked = len(f.saved) > 0
+	f.ownVotesKnown = len(f.saved) > 0
 	return f, nil
 }
 
@@ -177,7 +177,7 @@ func (f *finalizer) run(ctx context.Context) error {
 		}
 		if !asks.TryGo(func() error {
 			defer asked.Delete(id)
-			f.follow(ctx, id, 0)
+			f.pullDecisions(ctx, id, 0)
 			return nil
 		}) {
 			asked.Delete(id)
@@ -197,7 +197,7 @@ func (f *finalizer) run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		f.reportLiars(ctx)
+		f.submitEvidence(ctx)
 		var due <-chan time.Time
 		if !deadline.IsZero() {
 			due = time.After(max(time.Until(deadline), time.Millisecond))
@@ -238,7 +238,7 @@ func (f *finalizer) progress() (at [2]uint64, underWay bool) {
 func (f *finalizer) mustAsk() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return !f.asked && !f.after.Validators.HasQuorum(f.after.Validators[f.me])
+	return !f.ownVotesKnown && !f.after.Validators.HasQuorum(f.after.Validators[f.me])
 }
 
 // step follows the decisions that were made and casts the votes that are due. It returns
@@ -270,9 +270,9 @@ func (f *finalizer) step(ctx context.Context) (deadline time.Time, err error) {
 	}
 }
 
-// reportLiars submits the orders to slash validators. The others submit theirs too, and the
+// submitEvidence submits the orders to slash validators. The others submit theirs too, and the
 // first one in a block is paid for.
-func (f *finalizer) reportLiars(ctx context.Context) {
+func (f *finalizer) submitEvidence(ctx context.Context) {
 	f.mu.Lock()
 	orders := f.orders
 	f.orders = nil
@@ -416,8 +416,8 @@ func (f *finalizer) addVote(v *chain.Vote) error {
 	validators := f.after.Validators
 	switch {
 	case v.Seq > f.after.Seq+1:
-		if v.Seq == f.after.Seq+2 && len(f.early) < maxEarlyVotes {
-			f.early = append(f.early, *v)
+		if v.Seq == f.after.Seq+2 {
+			f.keepEarly(v)
 		}
 		return fmt.Errorf("%w: a vote of decision %d, not %d", chain.ErrPolicy, v.Seq, f.after.Seq+1)
 	case v.Seq == f.after.Seq:
@@ -426,7 +426,7 @@ func (f *finalizer) addVote(v *chain.Vote) error {
 		return chain.ErrKnown
 	}
 	if validators[v.From] == 0 {
-		return fmt.Errorf("%w: %s is no validator of decision %d", chain.ErrPolicy, v.From, v.Seq)
+		return fmt.Errorf("%w: %s is not a validator of decision %d", chain.ErrPolicy, v.From, v.Seq)
 	}
 	if err := v.Verify(f.genesis, validators.Hash()); err != nil {
 		if v.Seq == f.after.Seq {
@@ -446,11 +446,25 @@ func (f *finalizer) addVote(v *chain.Vote) error {
 	return err
 }
 
+// keepEarly keeps a vote of the next decision if it is valid for the present validators. If they
+// change, the node fetches the vote from a peer. With mu held.
+func (f *finalizer) keepEarly(v *chain.Vote) {
+	kept, validators := 0, f.after.Validators
+	for i := range f.early {
+		if f.early[i].From == v.From {
+			kept++
+		}
+	}
+	if kept < maxEarlyVotes && validators[v.From] > 0 && v.Verify(f.genesis, validators.Hash()) == nil {
+		f.early = append(f.early, *v)
+	}
+}
+
 // votesAdded wakes run, and reports validators that contradicted themselves. With mu held.
 func (f *finalizer) votesAdded() {
 	for _, pair := range f.decision.Evidence() {
-		if _, known := f.liars[pair[0].From]; !known {
-			f.liars[pair[0].From] = pair[:]
+		if _, known := f.equivocations[pair[0].From]; !known {
+			f.equivocations[pair[0].From] = pair[:]
 			f.log.Warn("a validator contradicts itself: it lies, or its key is used on two machines", "validator", pair[0].From,
 				"decision", pair[0].Seq, "round", pair[0].Round, "said", pair[0].Step, "and", pair[1].Step)
 			if f.ledger.Rules().Params.Consensus == "stake" && f.after.Validators[f.me] > 0 {

@@ -2,6 +2,7 @@ package node
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -152,19 +153,10 @@ func (n *validatorNode) answer(a *answer, line chain.Handover) error {
 	if err := a.add(raw); err != nil {
 		return err
 	}
-	if err := n.final.use(a); err != nil {
+	if err := n.final.applyAnswer(a); err != nil {
 		n.t.Fatal(err)
 	}
 	return nil
-}
-
-func (n *validatorNode) ask(seq uint64) *answer {
-	n.t.Helper()
-	a, err := n.final.newAnswer(seq)
-	if err != nil {
-		n.t.Fatal(err)
-	}
-	return a
 }
 
 func newValidatorNode(t *testing.T) *validatorNode {
@@ -181,7 +173,7 @@ func TestFormerValidatorsDecideNothing(t *testing.T) {
 	n.mine()
 	n.decide()
 	b := n.mine()
-	_ = n.answer(n.ask(2), n.certificate(b, 3, former, n.final.after.Validators, n.final.seed))
+	_ = n.answer(n.final.newAnswer(2), n.certificate(b, 3, former, n.final.after.Validators, n.final.seed))
 	if final := n.ledger.Final(); final.Seq != 2 || n.ledger.Finality().Conflict() != nil {
 		t.Errorf("want decision 2 as the last one, got %d, %v", final.Seq, n.ledger.Finality().Conflict())
 	}
@@ -192,14 +184,14 @@ func TestHandoverWithoutItsValidatorsIsRefused(t *testing.T) {
 	n := newValidatorNode(t)
 	next := chain.Validators{n.addressOf(n.carol): 1}
 	handover := n.certificate(chain.Cursor{Height: 50, Hash: chain.Hash{50}}, 1, n.final.after.Validators, next, n.final.seed)
-	if err := n.answer(n.ask(0), handover); !errors.Is(err, chain.ErrInvalid) {
+	if err := n.answer(n.final.newAnswer(0), handover); !errors.Is(err, chain.ErrInvalid) {
 		t.Errorf("want a handover without its validators refused, got %v", err)
 	}
 	handover.Validators = next
-	if err := n.answer(n.ask(0), handover); err != nil {
+	if err := n.answer(n.final.newAnswer(0), handover); err != nil {
 		t.Error(err)
 	}
-	if err := n.answer(n.ask(0), n.certificate(chain.Cursor{Height: 60, Hash: chain.Hash{60}}, 2, next, next, n.carol)); err != nil {
+	if err := n.answer(n.final.newAnswer(0), n.certificate(chain.Cursor{Height: 60, Hash: chain.Hash{60}}, 2, next, next, n.carol)); err != nil {
 		t.Error(err)
 	}
 }
@@ -225,5 +217,52 @@ func TestLateVotesBlameNobody(t *testing.T) {
 	v.Sign(n.Rules().Genesis().Hash, now.Hash(), n.final.seed)
 	if err := n.final.AddVote("x", v.Canonical()); errors.Is(err, chain.ErrInvalid) {
 		t.Errorf("want a valid vote ignored, got %v", err)
+	}
+}
+
+// newValidatorPair returns a node that needs carol's vote for the decision under way, the third.
+func newValidatorPair(t *testing.T) *validatorNode {
+	n := newValidatorNode(t)
+	n.decide()
+	n.propose()
+	n.mine()
+	n.decide()
+	return n
+}
+
+func (n *validatorNode) skipVote(seed []byte, seq, round uint64) *chain.Vote {
+	v := chain.NewVote(n.addressOf(seed), seq, round, chain.Skip, chain.Candidate{})
+	v.Sign(n.final.genesis, n.final.after.Validators.Hash(), seed)
+	return &v
+}
+
+func TestValidatorLearnsItsOwnVotesOnlyFromACompleteAnswer(t *testing.T) {
+	n := newValidatorPair(t)
+	n.final.pullDecisions(t.Context(), "a peer that is not connected", 0)
+	if !n.final.mustAsk() {
+		t.Error("want no vote after a request that failed")
+	}
+	a, own := n.final.newAnswer(0), n.skipVote(n.final.seed, 3, 5).Canonical()
+	if err := errors.Join(a.add(own), n.final.applyAnswer(a)); err != nil {
+		t.Fatal(err)
+	}
+	lines, err := n.final.Answer([]byte(`{"round":0,"seq":3}`))
+	if err != nil || len(lines) != 1 || string(lines[0]) != string(own) || n.final.mustAsk() {
+		t.Errorf("want the node to know its vote of a later round, got %q, %v", lines, err)
+	}
+}
+
+func TestFloodOfEarlyVotesDisplacesNoOthers(t *testing.T) {
+	n := newValidatorPair(t)
+	honest := n.skipVote(n.final.seed, 4, 0)
+	for round := range uint64(1000) {
+		forged := *honest
+		forged.Round = round + 1
+		_ = n.final.AddVote("x", forged.Canonical())
+		_ = n.final.AddVote("x", n.skipVote(n.carol, 4, round).Canonical())
+	}
+	_ = n.final.AddVote("x", honest.Canonical())
+	if !slices.Contains(n.final.early, *honest) {
+		t.Errorf("want the honest vote kept, got %d others", len(n.final.early))
 	}
 }

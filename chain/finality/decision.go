@@ -97,7 +97,7 @@ func (d *Decision) AddVote(v chain.Vote) error {
 	case v.Seq != d.seq:
 		return fmt.Errorf("%w: a vote of decision %d, not %d", chain.ErrPolicy, v.Seq, d.seq)
 	case d.validators[v.From] == 0:
-		return fmt.Errorf("%w: %s is no validator of decision %d", chain.ErrPolicy, v.From, d.seq)
+		return fmt.Errorf("%w: %s is not a validator of decision %d", chain.ErrPolicy, v.From, d.seq)
 	case v.Round > d.round+1:
 		return fmt.Errorf("%w: a vote of round %d, but this node is in round %d", chain.ErrPolicy, v.Round, d.round)
 	}
@@ -126,7 +126,7 @@ func (d *Decision) AddQuorum(step chain.VoteStep, c *chain.Certificate) {
 }
 
 // Restore counts votes that this node saved before it was restarted: its own ones and their
-// basis. It must be called before the first Next.
+// basis. Call it before the node casts a vote.
 func (d *Decision) Restore(votes ...chain.Vote) {
 	for _, v := range votes {
 		if v.Seq == d.seq && d.validators[v.From] > 0 {

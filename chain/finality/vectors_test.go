@@ -215,3 +215,13 @@ func FuzzParseLine(f *testing.F) {
 		}
 	})
 }
+
+func FuzzParseRequest(f *testing.F) {
+	f.Add([]byte(`{"round":2,"seq":7}`))
+	f.Fuzz(func(t *testing.T, raw []byte) {
+		r, err := finality.ParseRequest(raw)
+		if again, _ := canonical.Marshal(r); !errors.Is(err, chain.ErrInvalid) && string(again) != string(raw) {
+			t.Errorf("%q was read as %s, %v", raw, again, err)
+		}
+	})
+}
