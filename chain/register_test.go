@@ -457,3 +457,38 @@ func BenchmarkExecuteOrders(b *testing.B) {
 		})
 	}
 }
+
+// FuzzOrder checks that an order is accepted, or refused for a rule of the register.
+func FuzzOrder(f *testing.F) {
+	raw, err := os.ReadFile("testdata/finality.json")
+	if err != nil {
+		f.Fatal(err)
+	}
+	var vectors struct{ Chains []registerVector }
+	if err := json.Unmarshal(raw, &vectors); err != nil || len(vectors.Chains) == 0 {
+		f.Fatalf("want chains, got %v", err)
+	}
+	var chains []*chain.Rules
+	for _, v := range vectors.Chains {
+		r, err := chain.NewRules(v.Genesis)
+		if err != nil {
+			f.Fatal(err)
+		}
+		if len(v.Genesis.Validators) > 0 {
+			chains = append(chains, r)
+		}
+		for _, b := range v.Blocks {
+			for _, tx := range executable(f, r, b.Canonical).Transactions {
+				f.Add(tx.Data, tx.Amount)
+			}
+		}
+	}
+	f.Fuzz(func(t *testing.T, data string, amount uint64) {
+		for _, r := range chains {
+			err := r.VerifyOrder(&chain.Transaction{To: chain.RegisterAddress, Data: data, Amount: amount})
+			if err != nil && !errors.Is(err, chain.ErrInvalidState) || err == nil && data != "" && !json.Valid([]byte(data)) {
+				t.Errorf("order %q: got %v", data, err)
+			}
+		}
+	})
+}

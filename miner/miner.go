@@ -200,7 +200,7 @@ func (m *Miner) Run(ctx context.Context) error {
 		switch {
 		case err == nil || ctx.Err() != nil:
 			retry = firstRetry
-		case errors.Is(err, chain.ErrFuture), errors.Is(err, chain.ErrPolicy): // a clock was set back, or this is no validator; both may change soon
+		case errors.Is(err, chain.ErrFuture), errors.Is(err, chain.ErrPolicy): // a clock was set back, or this is not a validator; both may change soon
 			reason := err.Error()
 			if _, why, ok := strings.Cut(reason, chain.ErrPolicy.Error()+": "); ok {
 				reason = why

@@ -225,7 +225,7 @@ func (s *sender) propose(ctx context.Context, b chain.Ballot) error {
 	}
 	switch {
 	case now == b.Power && now == 0:
-		return fmt.Errorf("%s is no validator, so there is nothing to remove", b.Validator)
+		return fmt.Errorf("%s is not a validator, so there is nothing to remove", b.Validator)
 	case now == b.Power:
 		return fmt.Errorf("%s is a validator already, with power %d", b.Validator, now)
 	}

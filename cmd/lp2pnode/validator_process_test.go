@@ -172,11 +172,11 @@ func TestValidatorsSurvivePowerCuts(t *testing.T) {
 			p.run()
 		}
 		took = append(took, awaitFinal(t, n.final.highest()+1, n.nodes...))
+		requireHonest(t, n.nodes...) // a node forgets the evidence when it is killed
 		if t.Failed() {
 			t.FailNow()
 		}
 	}
-	requireHonest(t, n.nodes...)
 	slices.Sort(took)
 	t.Logf("%d power cuts, %d final blocks; all nodes were behind a new one after %v (median) and %v (most)", rounds, n.final.highest(), took[len(took)/2], took[len(took)-1])
 }
@@ -187,11 +187,7 @@ func TestMostHashPowerCannotRevertFinalBlocks(t *testing.T) {
 	tier.Need(t, tier.Long)
 	tier.Need(t, tier.Processes)
 	t.Parallel() // it mostly waits
-	alone := 8 * time.Second
-	if tier.Asked(tier.Long) {
-		alone = 2 * time.Minute
-	}
-	const strong = 4
+	const strong, alone = 4, 2 * time.Minute
 	n := startValidators(t, 4, 1, []string{"--interval", "500ms", "--difficulty", "10000", "--window", "20"}, func(i int) []string {
 		if i == strong {
 			return hashrate(36000)
@@ -214,6 +210,9 @@ func TestMostHashPowerCannotRevertFinalBlocks(t *testing.T) {
 	n.rejoin()
 	connected := miner.await("a peer", func() bool { return miner.status().Peers > 0 })
 	took := awaitFinal(t, others.Final.Height-1, miner)
+	if took > 5*time.Second {
+		t.Errorf("want the miner on the final chain within 5 s, got %v", took)
+	}
 	awaitFinal(t, n.final.highest(), n.nodes...)
 	requireHonest(t, n.nodes...)
 	t.Logf("alone for %v: %d blocks with work %s, the others %d with %s; connected after %v, on the final chain %v later", alone, own.Height, own.Work, others.Height, others.Work, connected, took)
@@ -253,6 +252,9 @@ func TestValidatorsTakeTurns(t *testing.T) {
 			}
 			slices.Sort(took)
 			t.Logf("block to final: %v (median), %v (most)", took[len(took)/2], took[len(took)-1])
+			if tier.Asked(tier.Long) && took[len(took)/2] > 100*time.Millisecond {
+				t.Error("want at most 100 ms at the median")
+			}
 			requireHonest(t, n.nodes...)
 		})
 	}
@@ -289,20 +291,21 @@ func TestStake(t *testing.T) {
 
 	first.await("a reward", func() bool { return balance(n.addresses[0]) >= 100 })
 	command(t, "key", "import", "miner", filepath.Join(first.Dir, "node.key"), "--no-passphrase", "--data-dir", first.Dir)
-	first.command("send", n.addresses[4], "60")
+	first.command("send", n.addresses[4], "60", "--wait", "final")
 	first.await("the payment", func() bool { return balance(n.addresses[4]) == 60 })
 	late.command("validator", "bond", "50")
 	first.await("the new validator at the next epoch", func() bool { return power(n.addresses[4]) == 50 })
 	late.command("validator", "unbond", "50")
-	first.await("the end of its power", func() bool { return power(n.addresses[4]) == 0 })
 	unbonding := func() bool {
 		v, err := first.API.Validators(t.Context())
 		return err != nil || slices.ContainsFunc(v.Unbonding, func(u chain.Unbonding) bool { return u.Amount == 50 && string(u.Address) == n.addresses[4] })
 	}
-	if !unbonding() {
-		t.Error("want the bond among the amounts that will be paid out")
-	}
+	first.await("its bond among the amounts that will be paid out", unbonding)
+	first.await("the end of its power", func() bool { return power(n.addresses[4]) == 0 })
 	first.await("the payment of its bond", func() bool { return !unbonding() })
+	if got := balance(n.addresses[4]); got%100 != 60 {
+		t.Errorf("want its 60 units and rewards of 100, got %d", got)
+	}
 
 	n.nodes[3].Stop()
 	n.contradict(t, 3)
@@ -421,7 +424,7 @@ func TestValidatorsComeAndGo(t *testing.T) {
 			late.Kill()
 			n.nodes[2].Kill()
 			rest := n.nodes[:2]
-			stuck := n.final.highest()
+			stuck := rest[0].Status().Final.Height
 			rest[0].await("blocks that do not become final", func() bool { return rest[0].status().Height > stuck+3 })
 			v, err := rest[0].API.Validators(t.Context())
 			if err != nil {
@@ -484,15 +487,8 @@ func TestRestoredValidatorWaits(t *testing.T) {
 	lost.Kill()
 	absent.Kill()
 
-	key, err := os.ReadFile(filepath.Join(lost.Dir, "node.key"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	lost.Dir = filepath.Join(t.TempDir(), "restored")
+	n.loseChain(t, lost)
 	command(t, "restore", backup, "--data-dir", lost.Dir)
-	if err := os.WriteFile(filepath.Join(lost.Dir, "node.key"), key, 0o600); err != nil {
-		t.Fatal(err)
-	}
 	lost.run()
 	stuck := n.final.highest()
 	lost.await("blocks that do not become final", func() bool { return lost.status().Height > stuck+3 })

@@ -88,13 +88,14 @@ type State struct {
 // Member is a node of a network: a Node or a Process.
 type Member interface{ State() State }
 
-// Await polls cond until it holds. Its only limit is the time that the test has.
+// Await polls cond until it holds. It gives up after ten minutes, or when the test has no more
+// time.
 func Await(t testing.TB, what string, cond func() bool) {
 	t.Helper()
-	ctx := t.Context()
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+	defer cancel()
 	if limited, ok := t.(interface{ Deadline() (time.Time, bool) }); ok {
 		if deadline, ok := limited.Deadline(); ok {
-			var cancel context.CancelFunc
 			ctx, cancel = context.WithDeadline(ctx, deadline.Add(-5*time.Second)) // time to report it
 			defer cancel()
 		}

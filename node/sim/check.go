@@ -260,6 +260,7 @@ func (f *follower) pull(l *ledger.Ledger) {
 		f.hashes, f.adopted = []chain.Hash{l.Rules().Genesis().Hash}, []time.Time{{}}
 	}
 	for f.err == nil {
+		final := l.Final().Cursor // first, so that the steps lead to it
 		steps, next, err := l.Since(f.cursor(), limit)
 		if err != nil {
 			f.err = fmt.Errorf("pull from %d: %w", f.cursor().Height, err)
@@ -272,7 +273,7 @@ func (f *follower) pull(l *ledger.Ledger) {
 			f.err = fmt.Errorf("want the cursor at %d after the steps, got %d", f.cursor().Height, next.Height)
 		}
 		if len(steps) < limit {
-			f.setFinal(l.Final().Cursor)
+			f.setFinal(final)
 			return
 		}
 	}

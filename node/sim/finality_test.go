@@ -53,6 +53,8 @@ func TestBlocksBecomeFinalAtOnce(t *testing.T) {
 		{"7 on a LAN, one lies", 6, 0, []Behaviour{LyingValidators()}, lan, time.Second, 5 * time.Millisecond},
 		{"4 on a LAN, five blocks a second", 4, 0, nil, lan, 200 * time.Millisecond, 5 * time.Millisecond},
 		{"4 in five regions", 4, 0, nil, regions, interval, 250 * time.Millisecond},
+		{"4 in five regions, one silent", 4, 1, nil, regions, time.Second, 250 * time.Millisecond},
+		{"4 in five regions, one lies", 3, 0, []Behaviour{LyingValidators()}, regions, time.Second, 250 * time.Millisecond},
 		{"7 in five regions", 7, 0, nil, regions, interval, 250 * time.Millisecond},
 		{"7 in five regions, a block a second", 7, 0, nil, regions, time.Second, 250 * time.Millisecond},
 		// Many of these blocks wait for the decision before theirs, or for a choice between two.
@@ -153,13 +155,19 @@ func TestMajorityOfHashPowerCannotRewrite(t *testing.T) {
 		s.Partition([]int{0})
 		time.Sleep(2 * time.Minute)
 		rest, alone := s.Nodes[1].Ledger(), s.Nodes[0].Ledger()
-		if alone.Tip().Work.Cmp(rest.Tip().Work) <= 0 {
-			t.Fatalf("want more work at the node that is cut off")
+		for range 600 { // until the others have found a block
+			if rest.Final().Height <= alone.Final().Height {
+				time.Sleep(time.Second)
+			}
 		}
+		if rest.Final().Height <= alone.Final().Height || alone.Tip().Work.Cmp(rest.Tip().Work) <= 0 {
+			t.Fatalf("want more work at the node that is cut off, and a later final block at the others")
+		}
+		want := rest.Final().Height
 		s.Heal()
 		time.Sleep(5 * time.Second)
-		if final := alone.Final(); final.Height < rest.Final().Height-1 {
-			t.Errorf("want the last final block of the others, %d, got %d", rest.Final().Height, final.Height)
+		if final := alone.Final(); final.Height < want {
+			t.Errorf("want the last final block of the others, %d, got %d", want, final.Height)
 		}
 		s.RequireFinal(20 * interval)
 	})

@@ -97,7 +97,7 @@ func TestGreedyValidatorGetsItsShare(t *testing.T) {
 }
 
 // TestLiarsLoseTheirStake runs a validator that contradicts itself. The others prove it to the
-// register, and from the next epoch on the liar is no validator.
+// register, and from the next epoch on the liar is not a validator.
 func TestLiarsLoseTheirStake(t *testing.T) {
 	tier.Need(t, tier.Simulation)
 	synctest.Test(t, func(t *testing.T) {
