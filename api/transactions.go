@@ -90,14 +90,20 @@ func (h *handlers) unlessKnown(tx *chain.Transaction, err error) error {
 	return err
 }
 
+// maxBatchLines bounds the memory for outcomes, since even an empty line has one.
+const maxBatchLines = 10_000
+
 type submitAllInput struct {
-	RawBody []byte `contentType:"application/x-ndjson" required:"true" doc:"a transaction in any JSON form on each line"`
+	RawBody []byte `contentType:"application/x-ndjson" required:"true" doc:"a transaction in any JSON form on each line, at most 10,000"`
 }
 
 // submitAll is submit for many transactions. Their signatures are checked in one batch, and the
 // disk is synced once.
 func (h *handlers) submitAll(ctx context.Context, in *submitAllInput) (*output[[]client.Outcome], error) {
-	lines := bytes.Split(bytes.TrimSuffix(in.RawBody, []byte("\n")), []byte("\n"))
+	lines := bytes.SplitN(bytes.TrimSuffix(in.RawBody, []byte("\n")), []byte("\n"), maxBatchLines+1)
+	if len(lines) > maxBatchLines {
+		return nil, newProblem(http.StatusRequestEntityTooLarge, fmt.Sprintf("the batch has more than %d lines; send it in several requests", maxBatchLines))
+	}
 	outcomes := make([]client.Outcome, len(lines))
 	refuse := func(i int, err error) {
 		if err != nil {

@@ -110,7 +110,7 @@ type Outcome struct {
 	Problem *Problem   `json:"problem,omitempty" doc:"why the node refused it; absent if the node has it"`
 }
 
-// SubmitAll submits many transactions in one request, which may have 9 MB, and returns the outcome
+// SubmitAll submits up to 10,000 transactions and 9 MB in one request, and returns the outcome
 // of each. Like Submit, you can repeat it.
 func (c *Client) SubmitAll(ctx context.Context, txs []*chain.Transaction) ([]Outcome, error) {
 	const path = "/v1/transactions/batch"
