@@ -1,6 +1,7 @@
 package sync
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -14,7 +15,7 @@ import (
 )
 
 const (
-	// maxPulls is how many transactions from pools are checked at a time, of all peers
+	// maxPulls is how many batches from pools are checked at a time, of all peers
 	// together. Waiting for a peer does not count, so a slow one delays no other.
 	maxPulls = 2
 	// spreadTime is how long a new transaction may take to reach this node without being asked
@@ -22,6 +23,8 @@ const (
 	spreadTime = 500 * time.Millisecond
 	// maxRefused ends a pull after this node's pool has refused so many bytes.
 	maxRefused = 64 << 10
+	// batchBytes is how many bytes of transactions are checked together.
+	batchBytes = 16 << 10
 )
 
 // Pool is what sync needs of the ledger to exchange waiting transactions.
@@ -92,48 +95,64 @@ func (s *Syncer) pull(ctx context.Context, id peer.ID) (equal bool, err error) {
 		at := rand.IntN(len(missing))
 		missing = slices.Concat(missing[at:], missing[:at])
 	}
-	refused := 0
-	for part := range slices.Chunk(missing, MaxTransactions) {
-		err := s.net.AskTransactions(ctx, id, part, func(line []byte) error {
-			accepted, err := s.addPulled(ctx, id, line)
-			if !accepted {
-				refused += len(line)
-			}
-			if err == nil && refused > maxRefused {
-				return errRefused
-			}
-			return err
-		})
-		if errors.Is(err, errRefused) {
-			return false, nil
-		}
-		if err != nil {
-			return false, err
-		}
-	}
-	return false, nil
+	return false, s.fetchTransactions(ctx, id, missing)
 }
 
-// addPulled checks a transaction of a peer's pool and adds it to this node's pool. accepted
-// reports whether the pool has it now. A refusal is not an error.
-func (s *Syncer) addPulled(ctx context.Context, from peer.ID, line []byte) (accepted bool, err error) {
+// fetchTransactions adds transactions of a peer to the pool, until it has refused too many.
+func (s *Syncer) fetchTransactions(ctx context.Context, id peer.ID, missing []chain.Hash) error {
+	var batch [][]byte
+	size, refused := 0, 0
+	flush := func() error {
+		n, err := s.addPulled(ctx, id, batch)
+		batch, size, refused = nil, 0, refused+n
+		if err == nil && refused > maxRefused {
+			return errRefused
+		}
+		return err
+	}
+	for ids := range slices.Chunk(missing, MaxTransactions) {
+		err := s.net.AskTransactions(ctx, id, ids, func(line []byte) error {
+			if batch, size = append(batch, line), size+len(line); size >= batchBytes {
+				return flush()
+			}
+			return nil
+		})
+		if err = cmp.Or(err, s.cfg.Safely(flush)); errors.Is(err, errRefused) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addPulled checks transactions of a peer's pool in one batch, and adds them to this node's pool.
+// It returns how many bytes the pool refused, which is not an error.
+func (s *Syncer) addPulled(ctx context.Context, from peer.ID, lines [][]byte) (refused int, err error) {
 	select {
 	case s.pulls <- struct{}{}:
 		defer func() { <-s.pulls }()
 	case <-ctx.Done():
-		return false, ctx.Err()
+		return 0, ctx.Err()
 	}
-	tx, err := s.cfg.Rules.DecodeTransaction(line)
+	txs := make([]*chain.Transaction, len(lines))
+	for i := 0; i < len(lines) && err == nil; i++ {
+		txs[i], err = s.cfg.Rules.DecodeUnverified(lines[i])
+	}
 	if err == nil {
-		_, err = s.ledger.AddTransaction(source(from), tx)
+		err = s.cfg.Rules.VerifyTransactions(txs)
 	}
-	switch {
-	case err == nil, errors.Is(err, chain.ErrKnown):
-		return true, nil
-	case errors.Is(err, chain.ErrInvalidState), errors.Is(err, chain.ErrPolicy), errors.Is(err, chain.ErrWritesPaused):
-		return false, nil
-	case errors.Is(err, chain.ErrInvalid):
-		return false, reputation.Errorf(reputation.ReasonBadTransaction, "from its pool: %w", err)
+	for i := 0; i < len(txs) && err == nil; i++ {
+		switch _, err = s.ledger.AddTransaction(source(from), txs[i]); {
+		case errors.Is(err, chain.ErrKnown):
+			err = nil
+		case errors.Is(err, chain.ErrInvalidState), errors.Is(err, chain.ErrPolicy), errors.Is(err, chain.ErrWritesPaused):
+			refused, err = refused+len(lines[i]), nil
+		}
 	}
-	return false, err
+	if errors.Is(err, chain.ErrInvalid) {
+		err = reputation.Errorf(reputation.ReasonBadTransaction, "from its pool: %w", err)
+	}
+	return refused, err
 }
