@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -30,6 +31,8 @@ func (g *gossip) rebuildBlock(ctx context.Context, from peer.ID, compact *chain.
 	if err := n.ledger.FillBlock(compact); err != nil {
 		return nil, err
 	}
+	// The sender may answer slowly on purpose. Then sync fetches the block from another peer.
+	defer time.AfterFunc(n.timing.parts, n.RefreshStatuses).Stop()
 	others := slices.DeleteFunc(n.Mesh(), func(id peer.ID) bool { return id == from })
 	err := n.fetchParts(ctx, from, compact)
 	for _, id := range others[:min(len(others), maxOtherPeers)] {

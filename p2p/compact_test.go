@@ -3,6 +3,9 @@ package p2p
 import (
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
@@ -168,4 +171,29 @@ func TestTransactionWithTheSameShortIDDoesNoHarm(t *testing.T) {
 	if src := b.sourceOf(block.Hash); src.Origin != chain.FromGossip || b.eventOf(a, reputation.EventPenalized).Times != 0 {
 		t.Errorf("got the block from %+v and events %+v, want gossip and no penalty", src, b.peer(a).Events)
 	}
+}
+
+func TestSenderThatDripsTransactionsDoesNotHoldUpTheBlock(t *testing.T) {
+	t.Parallel()
+	rules := testRules(t, "one")
+	a, c := start(t, newMemory(rules), nil, gossipOnly, withholds), start(t, newMemory(rules), nil, gossipOnly)
+	b := start(t, newMemory(rules), nil, gossipOnly, func(n *Network) { n.timing.parts, n.timing.request = 500*time.Millisecond, time.Hour })
+	a.host.SetStreamHandler(syncProtocol, func(st network.Stream) {
+		for range time.Tick(100 * time.Millisecond) {
+			if _, err := st.Write([]byte("{")); err != nil {
+				return
+			}
+		}
+	})
+	b.dial(t, a, c)
+	awaitMesh(t, a, b)
+	awaitMesh(t, b, c)
+	block := child(a.memory.Tip(), "dripped", records(rules, 20)...)
+	if _, err := c.memory.AddBlocks(chain.Source{}, block); err != nil {
+		t.Fatal(err)
+	}
+	if err := a.PublishBlock(t.Context(), block); err != nil {
+		t.Fatal(err)
+	}
+	awaitTip(t, b, block.Hash)
 }

@@ -77,3 +77,26 @@ func TestPeersSyncWithAndWithoutCompression(t *testing.T) {
 		awaitTip(t, b, a.memory.Tip().Tip.Hash)
 	}
 }
+
+// FuzzCompressedAnswer checks that no input expands beyond the limits of an answer.
+func FuzzCompressedAnswer(f *testing.F) {
+	c := newCompression()
+	for _, text := range []string{"{}\n", "x"} {
+		var seed bytes.Buffer
+		if err := c.compress(&seed, func(w io.Writer) error { _, err := w.Write(bytes.Repeat([]byte(text), 2*maxLine)); return err }); err != nil {
+			f.Fatal(err)
+		}
+		f.Add(seed.Bytes())
+	}
+	f.Fuzz(func(t *testing.T, raw []byte) {
+		lines := 0
+		_ = c.decompress(bytes.NewReader(raw), func(r io.Reader) error {
+			return readAnswer(r, 10, maxLine, func(line []byte) error {
+				if lines++; lines > 10 || len(line) > maxLine {
+					t.Fatalf("got line %d with %d bytes", lines, len(line))
+				}
+				return nil
+			})
+		})
+	})
+}

@@ -96,6 +96,7 @@ func startWith(t testing.TB, cfg reputation.Config, m *memory, ledger Ledger, pr
 		t.Fatal(err)
 	}
 	n.timing.status, n.timing.retry = time.Second, 100*time.Millisecond
+	n.timing.parts = n.timing.silence // for busy machines
 	for _, f := range prepare {
 		f(n)
 	}
