@@ -134,11 +134,9 @@ func TestBlockIgnoredFromUnknownPeerIsAcceptedFromKnownPeer(t *testing.T) {
 	}
 }
 
-// TestMessagesOverOnePeersRateAreAcceptedFromAnother sends the messages in one burst, so that
-// the rate is exceeded while some of them are being validated.
 func TestMessagesOverOnePeersRateAreAcceptedFromAnother(t *testing.T) {
 	t.Parallel()
-	const burst, allowed = 200, 10
+	const burst = 200
 	rules := testRules(t, "one")
 	a, b := start(t, newMemory(rules), nil, gossipOnly), start(t, newMemory(rules), nil, gossipOnly)
 	c := start(t, newMemory(rules), nil, gossipOnly)
@@ -147,8 +145,8 @@ func TestMessagesOverOnePeersRateAreAcceptedFromAnother(t *testing.T) {
 	awaitMesh(t, b, c)
 	limits := c.reputation.Limits(a.host.ID())
 	limits.Blocks.SetBurst(0)
-	limits.Transactions.SetLimit(0)
-	limits.Transactions.SetBurst(allowed)
+	limits.Ignored.SetLimit(0)
+	limits.Ignored.SetBurst(0)
 	var txs []*chain.Transaction
 	for i := range burst {
 		txs = append(txs, rules.Sign(chain.Transaction{Nonce: uint64(i)}, make([]byte, 32)))
@@ -158,17 +156,14 @@ func TestMessagesOverOnePeersRateAreAcceptedFromAnother(t *testing.T) {
 		if err := n.PublishBlock(t.Context(), block); err != nil {
 			t.Fatal(err)
 		}
-		for i, tx := range txs {
-			if n == a && i == allowed { // a message counts when it is validated
-				await(t, "the allowed transactions to be accepted", func() bool { return c.messageCount(topicTransactions, "accept") == allowed })
-			}
+		for _, tx := range txs {
 			if err := n.PublishTransaction(t.Context(), tx); err != nil {
 				t.Fatal(err)
 			}
 		}
 		if n == a {
 			await(t, "the other messages to be ignored", func() bool {
-				return c.messageCount(topicTransactions, "ignore") == burst-allowed && c.messageCount(topicBlocks, "ignore") == 1
+				return c.messageCount(topicTransactions, "ignore") == burst && c.messageCount(topicBlocks, "ignore") == 1
 			})
 		}
 	}

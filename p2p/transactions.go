@@ -25,9 +25,12 @@ import (
 
 const (
 	ownLinks      = 3
-	gatherTime    = 5 * time.Millisecond // in which transactions gather for one write
+	flushDelay    = 5 * time.Millisecond // in which transactions gather for one write
 	maxGroupBytes = 1 << 20              // of transactions that are written or checked together
 	maxOutbox     = 8192                 // transactions
+	// If two nodes open links to each other, one ends after duplicateLifetime. So each node has
+	// links to several peers, and the network does not fall apart.
+	duplicateLifetime = time.Second
 )
 
 // links are the open exchanges of transactions.
@@ -43,18 +46,15 @@ func newLinks(n *Network) *links {
 	return &links{n: n, boxes: map[*outbox]struct{}{}, checking: map[chain.Hash]struct{}{}}
 }
 
-// open adds a link that a peer has opened. If this node has one to the peer already, only one of
-// them stays: so each node has links to several peers, and the network does not fall apart.
-func (l *links) open(box *outbox, ownStays bool) bool {
+// open adds a link that a peer has opened, and reports whether there is another one to that peer.
+func (l *links) open(box *outbox) (duplicate bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for other := range l.boxes {
-		if other.peer == box.peer && ownStays {
-			return false
-		}
+		duplicate = duplicate || other.peer == box.peer
 	}
 	l.boxes[box] = struct{}{}
-	return true
+	return duplicate
 }
 
 func (l *links) close(box *outbox) {
@@ -74,7 +74,7 @@ type outbox struct {
 
 func newOutbox(id peer.ID) *outbox { return &outbox{peer: id, filled: make(chan struct{}, 1)} }
 
-// add returns how many transactions found no room.
+// add returns how many old transactions it dropped.
 func (o *outbox) add(txs []*chain.Transaction) (unsent int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -142,40 +142,43 @@ func (l *links) spread(from peer.ID, txs ...*chain.Transaction) {
 func (l *links) serveTransactions(ctx context.Context, st deadlineStream) error {
 	id := st.Conn().RemotePeer()
 	if !slices.Contains(l.n.Handshaked(), id) {
-		l.n.gossip.counters.count(topicTransactions, "ignore", ruleNoStatus)
 		l.n.kickOne(id)
+	}
+	if !l.n.awaitHandshake(id) {
+		l.n.gossip.counters.count(topicTransactions, "ignore", ruleNoStatus)
 		return errors.New("the peer has not sent its status yet")
 	}
-	box := newOutbox(id)
-	if !l.open(box, l.n.host.ID() < id) {
-		return errors.New("this node has opened a link to the peer at the same time")
+	box, lifetime := newOutbox(id), l.n.timing.request
+	if l.open(box) && l.n.host.ID() < id {
+		lifetime = duplicateLifetime
 	}
 	defer l.close(box)
-	return l.exchangeTransactions(ctx, st, box, l.n.timing.request)
+	return l.exchangeTransactions(ctx, st, box, lifetime)
 }
 
 // exchangeTransactions sends new transactions to a peer and receives those of the peer. It stops
 // sending after a time, or when the peer does.
 func (l *links) exchangeTransactions(ctx context.Context, st deadlineStream, box *outbox, lifetime time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, lifetime)
+	writing, cancel := context.WithTimeout(ctx, lifetime)
 	defer cancel()
 	written := make(chan error, 1)
-	go func() { written <- l.writeTransactions(ctx, st, box) }()
+	go func() { written <- l.writeTransactions(writing, st, box) }()
 	in := deadlineStream{st.Stream, l.n.timing.request} // there may be no transactions
-	err := l.readTransactions(box.peer, bufio.NewReaderSize(in, bufferBytes))
+	err := l.readTransactions(ctx, box.peer, bufio.NewReaderSize(in, bufferBytes))
 	cancel()
 	return errors.Join(err, <-written)
 }
 
 func (l *links) writeTransactions(ctx context.Context, st deadlineStream, box *outbox) error {
 	out := bufio.NewWriterSize(st, bufferBytes)
-	for {
+	for open := true; open; {
 		select {
 		case <-box.filled:
+			sleep(ctx, flushDelay, nil)
 		case <-ctx.Done():
-			return st.CloseWrite()
+			l.close(box) // then what it holds is all that is left to send
+			open = false
 		}
-		sleep(ctx, gatherTime, nil)
 		for txs := box.take(); len(txs) > 0; txs = box.take() {
 			for _, tx := range txs {
 				_, _ = out.Write(tx.Raw()) // Flush returns the error
@@ -187,6 +190,7 @@ func (l *links) writeTransactions(ctx context.Context, st deadlineStream, box *o
 			}
 		}
 	}
+	return st.CloseWrite()
 }
 
 // keepLink keeps one exchange of transactions open until ctx ends, each time with another peer.
@@ -203,7 +207,7 @@ func (l *links) keepLink(ctx context.Context) {
 		}
 		began := time.Now()
 		err := l.n.converse(ctx, box.peer, nil, transactionsProtocol, func(st deadlineStream) error {
-			// Links that began together do not end so.
+			// Jitter keeps the links from ending together.
 			return l.exchangeTransactions(ctx, st, box, l.n.timing.request/3+rand.N(l.n.timing.request/3))
 		})
 		l.close(box)
@@ -232,7 +236,7 @@ func (l *links) nextLink() *outbox {
 
 // readTransactions reads transactions until the peer sends no more. It checks together what arrives
 // together.
-func (l *links) readTransactions(from peer.ID, in *bufio.Reader) error {
+func (l *links) readTransactions(ctx context.Context, from peer.ID, in *bufio.Reader) error {
 	for {
 		var group [][]byte
 		for size := 0; len(group) == 0 || in.Buffered() > 0 && len(group) < chainsync.MaxTransactions && size < maxGroupBytes; {
@@ -251,6 +255,8 @@ func (l *links) readTransactions(from peer.ID, in *bufio.Reader) error {
 		if err := l.receive(from, group); err != nil {
 			return err
 		}
+		// A peer that sends too fast has to wait, and loses nothing.
+		sleep(ctx, l.n.reputation.Limits(from).Transactions.ReserveN(time.Now(), len(group)).Delay(), nil)
 	}
 }
 
@@ -263,7 +269,7 @@ func (l *links) receive(from peer.ID, lines [][]byte) error {
 		ids[i] = sha256.Sum256(raw)
 		set[ids[i]] = struct{}{}
 	}
-	claimed := l.claim(from, set)
+	claimed := l.markInFlight(from, set)
 	defer l.release(claimed)
 	missing, err := l.n.ledger.MissingTransactions(claimed)
 	if err != nil {
@@ -274,13 +280,14 @@ func (l *links) receive(from peer.ID, lines [][]byte) error {
 		set[id] = struct{}{}
 	}
 	var txs []*chain.Transaction
+	flooding := l.n.reputation.Limits(from).Ignored.Tokens() < 1
 	for i, raw := range lines {
 		if _, isMissing := set[ids[i]]; !isMissing {
 			l.n.gossip.counters.count(topicTransactions, "duplicate", "")
 			continue
 		}
 		delete(set, ids[i]) // it may come twice
-		if !l.n.reputation.Limits(from).Transactions.Allow() {
+		if flooding {
 			l.n.reputation.AddEvent(from, reputation.EventRefused, reputation.ReasonTooMany, topicTransactions)
 			l.n.gossip.counters.count(topicTransactions, "ignore", ruleRate)
 			continue
@@ -352,6 +359,7 @@ func (l *links) ignoreTransaction(id chain.Hash, from peer.ID, err error) bool {
 		l.n.log.Error("cannot add a transaction", "id", id, "peer", from, "error", err)
 	}
 	l.n.gossip.counters.count(topicTransactions, "ignore", rule)
+	l.n.reputation.Limits(from).Ignored.Reserve()
 	return true
 }
 
@@ -361,9 +369,9 @@ func (l *links) rejectTransaction(from peer.ID, err error) error {
 	return err
 }
 
-// claim removes transactions from the outboxes of a peer that has them. It returns the ids of
+// markInFlight removes transactions from the outboxes of a peer that has them. It returns the ids of
 // those that are not being checked, and marks them.
-func (l *links) claim(has peer.ID, ids map[chain.Hash]struct{}) (claimed []chain.Hash) {
+func (l *links) markInFlight(has peer.ID, ids map[chain.Hash]struct{}) (claimed []chain.Hash) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for box := range l.boxes {

@@ -3,7 +3,6 @@ package p2p
 import (
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/oasisprotocol/curve25519-voi/primitives/ed25519"
 
@@ -50,6 +49,7 @@ func TestTransactionsReachEachNodeOfALine(t *testing.T) {
 	awaitMesh(t, a, b)
 	awaitMesh(t, b, c)
 	txs := records(rules, 200)
+	b.reputation.Limits(a.host.ID()).Ignored.SetBurst(50) // accepted transactions do not count
 	for _, tx := range txs {
 		if err := a.PublishTransaction(t.Context(), tx); err != nil {
 			t.Fatal(err)
@@ -72,17 +72,10 @@ func TestSenderOfABadTransactionIsPenalized(t *testing.T) {
 	good := records(rules, 1)[0]
 	forged := *good
 	forged.Data = "another text"
-	var published time.Time
-	await(t, "a rejection", func() bool {
-		rejected := b.messageCount(topicTransactions, "reject") == 1
-		if !rejected && time.Since(published) > time.Second { // links that both nodes open at once end, with what is in them
-			published = time.Now()
-			if err := a.PublishTransaction(t.Context(), chain.NewTransaction(forged)); err != nil {
-				t.Fatal(err)
-			}
-		}
-		return rejected
-	})
+	if err := a.PublishTransaction(t.Context(), chain.NewTransaction(forged)); err != nil {
+		t.Fatal(err)
+	}
+	await(t, "a penalty", func() bool { return b.eventOf(a, reputation.EventPenalized).Times > 0 })
 	if d := b.eventOf(a, reputation.EventPenalized); d.Times != 1 || d.Reason != reputation.ReasonBadTransaction {
 		t.Errorf("want one penalty, got %+v", d)
 	}

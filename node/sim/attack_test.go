@@ -29,7 +29,7 @@ func attackConfig(nodes int, bad ...Behaviour) Config {
 func TestOneBadPeerOfEachKindHarmsNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := New(t, attackConfig(3,
-			BadBlocks(2), Incomplete(), EmptyLinks(), BadHeaders(), BadBodies(), Withheld(), FalseWork(), EndlessHeaders(), Malformed(), Stalls(),
+			BadBlocks(2), Incomplete(), EmptyLinks(), EndlessOffers(), BadHeaders(), BadBodies(), Withheld(), FalseWork(), EndlessHeaders(), Malformed(), Stalls(),
 			Orphans(2), Futures(2), Transactions(20, 500), Censors(20, 200), Equivocators(.05), Selfish(.05),
 			SilentStreams(), SlowReaders(16_000), WrongTime(time.Hour), Besiege(),
 		))
@@ -76,6 +76,7 @@ func TestBadPeersHarmNobody(t *testing.T) {
 	runAttacks(t, 5, 4, 30*time.Second, 1./6, []attackRow{
 		{BadBlocks(10), 3, 4, false},
 		{Incomplete(), 4, 4, false},
+		{EndlessOffers(), 3, 4, false},
 		{BadHeaders(), 3, 4, false},
 		{BadBodies(), 5, 4, false},
 		{FalseWork(), 3, 4, false},
@@ -86,7 +87,7 @@ func TestBadPeersHarmNobody(t *testing.T) {
 		{Stalls(), len(stages()), 8, false},
 		{Orphans(20), 3, 8, true},
 		{Futures(20), 3, 8, true},
-		{Transactions(2000, 4500), 3, 32, true}, // half of it for the simulated disks
+		{Transactions(2000, 7500), 3, 32, true}, // half of it for the simulated disks
 	})
 }
 
@@ -105,7 +106,7 @@ func TestManyBadPeersHarmNobody(t *testing.T) {
 		{Stalls(), len(stages()), 8, false},
 		{Orphans(5), 9, 16, true},
 		{Futures(5), 9, 8, true},
-		{Transactions(1000, 6000), 9, 64, true},
+		{Transactions(1000, 9000), 9, 64, true},
 		{Malformed(), 9, 8, false},
 		{Equivocators(.1), 9, 8, false},
 	})

@@ -250,6 +250,27 @@ func EmptyLinks() Behaviour {
 	}
 }
 
+// EndlessOffers answers each request for its pool with ids of transactions that do not exist, for
+// as long as the node reads.
+func EndlessOffers() Behaviour {
+	return Behaviour{Name: "endless offers of transactions", Streams: func(b *Bad) {
+		b.serveSync(func(st network.Stream) {
+			request, _ := io.ReadAll(st)
+			b.respond(st, func(ctx context.Context, st network.Stream, answer []byte) {
+				if !bytes.Contains(request, []byte(`"type":"pool"`)) {
+					_, _ = st.Write(answer)
+					return
+				}
+				for id := 0; sleep(ctx, time.Millisecond) == nil; id++ {
+					if _, err := fmt.Fprintf(st, `{"hashes":["%064x"]}`+"\n", id); err != nil {
+						return
+					}
+				}
+			}, b.answer(string(request)))
+		})
+	}}
+}
+
 // SilentStreams holds 16 sync streams at the first node. It never completes a request. If
 // the node closes a stream, the peer opens another one.
 func SilentStreams() Behaviour {

@@ -283,7 +283,8 @@ func Printable(text string) string {
 // nothing by connecting again. docs/defence.md lists them.
 type Limits struct {
 	Blocks       *rate.Limiter // new blocks by gossip
-	Transactions *rate.Limiter // new transactions by gossip
+	Transactions *rate.Limiter // all transactions by gossip
+	Ignored      *rate.Limiter // new ones among them that this node checked and did not relay
 	Votes        *rate.Limiter // new votes of validators by gossip
 	Statuses     *rate.Limiter // status exchanges that the peer opens
 	Requests     *rate.Limiter // sync requests of the peer
@@ -304,7 +305,8 @@ func newLimits(blockInterval time.Duration) *Limits {
 	}
 	return &Limits{
 		Blocks:       rate.NewLimiter(blocks, 256),
-		Transactions: rate.NewLimiter(300, 3000),
+		Transactions: rate.NewLimiter(10_000, 10_000),
+		Ignored:      rate.NewLimiter(300, 3000),
 		Votes:        rate.NewLimiter(2000, 6000), // 100 validators that say three things in 200 ms
 		Statuses:     rate.NewLimiter(10, 50),
 		Requests:     rate.NewLimiter(400, 800),
