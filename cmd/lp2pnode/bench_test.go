@@ -316,8 +316,8 @@ func BenchmarkAPI(b *testing.B) {
 		}
 	})
 	b.Run("transaction", func(b *testing.B) {
-		const transfers, count = 2700, 16_000
-		w := newWorkload(b, 1, transfers)
+		const transfers, count = 3000, 16_000
+		w := newWorkload(b, 1, transfers, func(p *chain.Params) { p.MaxBlockBytes = 2_000_000 })
 		n := start(b, "node", "--genesis", w.genesis, "--mine=false")
 		n.Stop()
 		w.grow(b, n.Dir, 1, transfers)

@@ -62,7 +62,7 @@ type networkLoad struct {
 const (
 	loadClients = 64
 	loadSenders = 1024
-	loadCount   = 12 * loadSenders // transactions
+	loadCount   = 36 * loadSenders // transactions
 )
 
 func measureNetwork(b *testing.B, program string) (r networkLoad) {
