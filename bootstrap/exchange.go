@@ -109,7 +109,7 @@ func (k *knownPeers) answer(asker peer.ID, from ma.Multiaddr) []byte {
 	peers := slices.SortedFunc(slices.Values(k.peers), func(a, b contact) int { return cmp.Compare(rank(a), rank(b)) })
 	raw, err := canonical.Marshal(peersLine{suggest(peers, asker, from)})
 	if err != nil {
-		panic(fmt.Sprintf("bootstrap: encode addresses: %v", err)) // multiaddrs are ASCII
+		raw = []byte(`{"peers":[]}`) // peers choose the addresses, so this must not stop the node
 	}
 	return append(raw, '\n')
 }

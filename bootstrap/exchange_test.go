@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 )
 
@@ -176,6 +177,39 @@ func TestBadAnswersAreRefused(t *testing.T) {
 	} {
 		if peers, err := parsePeers([]byte(bad)); err == nil {
 			t.Errorf("%.80q: want an error, got %v", bad, peers)
+		}
+	}
+}
+
+// passedOn returns the addresses that a node suggests for a peer that announces one more. The node
+// is at 10.0.0.1 and the peer at 10.0.0.2. NODE and PEER in the address stand for their ids.
+func passedOn(t *testing.T, announced string) []ma.Multiaddr {
+	t.Helper()
+	var found []peer.AddrInfo
+	synctest.Test(t, func(t *testing.T) {
+		net, hosts := mesh(t, 2)
+		defer net.Close()
+		a, b := hosts[0], hosts[1]
+		if _, err := net.ConnectPeers(a.ID(), b.ID()); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		announced = strings.NewReplacer("NODE", a.ID().String(), "PEER", b.ID().String()).Replace(announced)
+		a.Peerstore().AddAddrs(b.ID(), addrs(announced), time.Hour)
+		c := &Connector{host: a}
+		c.exchange.setKnown([]contact{c.contact(b.ID())}, time.Now())
+		var err error
+		if found, err = parsePeers(c.exchange.known.Load().answer("", ma.StringCast(onLAN))); err != nil || len(found) != 1 {
+			t.Fatalf("%q: want one peer, got %v, %v", announced, found, err)
+		}
+	})
+	return found[0].Addrs
+}
+
+func TestUnprintableAddressesAreNotPassedOn(t *testing.T) {
+	for _, name := range []string{"\xff", "é", "\n", "\x7f", `"`, `\`} {
+		if got := passedOn(t, "/ip4/10.0.0.2/tcp/1/dns4/"+name); len(got) != 1 {
+			t.Errorf("%q: want only the address of the connection, got %q", name, got)
 		}
 	}
 }

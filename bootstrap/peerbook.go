@@ -75,7 +75,14 @@ type bookFile struct {
 
 // usable reports whether other machines could dial the address.
 func usable(a ma.Multiaddr) bool {
-	return len(a) > 1 && !manet.IsIPUnspecified(a) && !manet.IsIP6LinkLocal(a) && len(a.String()) <= maxAddrSize
+	text := a.String()
+	return len(a) > 1 && !manet.IsIPUnspecified(a) && !manet.IsIP6LinkLocal(a) && len(text) <= maxAddrSize && isPlainASCII(text)
+}
+
+// isPlainASCII reports whether text is printable ASCII that needs no escapes in JSON. A name in a
+// multiaddr can have any bytes.
+func isPlainASCII(text string) bool {
+	return !strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r > '~' || r == '"' || r == '\\' })
 }
 
 // relayed reports whether an address leads over a relay.
