@@ -341,11 +341,20 @@ func (c *Connector) contact(id peer.ID) contact {
 	at.addrs = at.addrs[:min(len(at.addrs), maxPeerAddrs)]
 	at.seen = ma.FilterAddrs(at.addrs, func(a ma.Multiaddr) bool {
 		if relayed(a) {
-			return c.connected(relayOf(a)) || relayOf(a) == c.host.ID()
+			return c.isAt(relayOf(a), a[:1])
 		}
 		return ma.Contains(remotes, a[:1])
 	})
 	return at
+}
+
+// isAt reports whether id is this node or a directly connected peer, and has this IP address.
+func (c *Connector) isAt(id peer.ID, ip ma.Multiaddr) bool {
+	matches := func(a ma.Multiaddr) bool { return len(a) > 0 && !relayed(a) && a[:1].Equal(ip) }
+	if id == c.host.ID() {
+		return slices.ContainsFunc(c.host.Addrs(), matches)
+	}
+	return slices.ContainsFunc(c.host.Network().ConnsToPeer(id), func(conn network.Conn) bool { return matches(conn.RemoteMultiaddr()) })
 }
 
 // keepOutbound protects the outbound peers that chooseOutbound returns.

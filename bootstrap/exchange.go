@@ -75,7 +75,7 @@ type knownPeers struct {
 type contact struct {
 	id      peer.ID
 	addrs   []ma.Multiaddr // where it listens, the best first
-	seen    []ma.Multiaddr // those of addrs with the IP address of the connection, or with a relay that this node knows
+	seen    []ma.Multiaddr // those of addrs with the IP address at which this node sees the peer or its relay
 	subnet  string
 	dialled bool // by this node
 }

@@ -213,3 +213,16 @@ func TestUnprintableAddressesAreNotPassedOn(t *testing.T) {
 		}
 	}
 }
+
+func TestRelayedAddressesNeedTheIPOfTheRelay(t *testing.T) {
+	for announced, want := range map[string]int{
+		"/ip4/10.0.0.1/tcp/9470/p2p/NODE/p2p-circuit":  2,
+		"/ip4/10.0.0.2/tcp/9470/p2p/PEER/p2p-circuit":  2,
+		"/ip4/203.0.113.5/tcp/80/p2p/NODE/p2p-circuit": 1,
+		"/ip4/203.0.113.5/tcp/80/p2p/PEER/p2p-circuit": 1,
+	} {
+		if got := passedOn(t, announced); len(got) != want {
+			t.Errorf("%s: want %d addresses, got %v", announced, want, got)
+		}
+	}
+}
