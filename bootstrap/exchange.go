@@ -199,7 +199,22 @@ func (c *Connector) askPeers(ctx context.Context, id peer.ID) ([]peer.AddrInfo, 
 	if err != nil {
 		return nil, fmt.Errorf("read peers: %w", err)
 	}
-	return parsePeers(raw)
+	peers, err := parsePeers(raw)
+	for i, p := range peers {
+		peers[i].Addrs = ma.FilterAddrs(p.Addrs, func(a ma.Multiaddr) bool { return maySuggest(st.Conn(), a) })
+	}
+	return slices.DeleteFunc(peers, func(p peer.AddrInfo) bool { return len(p.Addrs) == 0 }), err
+}
+
+// maySuggest reports whether this node accepts an address from the peer of conn. A public peer
+// must not make it dial its own machine or LAN.
+func maySuggest(conn network.Conn, a ma.Multiaddr) bool {
+	ip, err := manet.ToIP(a[:1])
+	if err != nil { // a name can lead anywhere, but a connected relay needs no dial
+		return relayed(a) && relayOf(a) == conn.RemotePeer()
+	}
+	to, err := manet.FromIP(ip) // turns ::ffff:10.0.0.1 into IPv4
+	return err == nil && !ip.IsUnspecified() && reaches(conn.RemoteMultiaddr(), to)
 }
 
 // findMore asks the connected peers for others and tries those, while this node lacks

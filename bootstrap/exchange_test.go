@@ -3,6 +3,7 @@ package bootstrap
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
@@ -225,4 +227,39 @@ func TestRelayedAddressesNeedTheIPOfTheRelay(t *testing.T) {
 			t.Errorf("%s: want %d addresses, got %v", announced, want, got)
 		}
 	}
+}
+
+// answerWith makes a host suggest these addresses.
+func answerWith(h host.Host, texts ...string) {
+	h.SetStreamHandler(peersProtocol, func(st network.Stream) {
+		_ = json.NewEncoder(st).Encode(peersLine{texts})
+		_ = st.Close()
+	})
+}
+
+func TestPublicPeerCannotSuggestPrivateAddresses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		net, hosts := mesh(t, 1)
+		defer net.Close()
+		public, err := net.AddPeer(newKey(t), ma.StringCast("/ip4/198.51.100.1/tcp/9470"))
+		if err == nil {
+			err = errors.Join(net.LinkAll(), net.ConnectAllButSelf())
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		for addr, want := range map[string]int{
+			onPublic:                           1,
+			onLAN:                              0,
+			onLoopback:                         0,
+			"/ip6/::ffff:192.168.1.5/tcp/80":   0,
+			"/dns4/printer.example.org/tcp/80": 0,
+			"/dns4/relay.example.org/tcp/9470/p2p/" + public.ID().String() + "/p2p-circuit": 1,
+		} {
+			answerWith(public, addr+"/p2p/"+someID)
+			if got, err := (&Connector{host: hosts[0]}).askPeers(t.Context(), public.ID()); err != nil || len(got) != want {
+				t.Errorf("%s: want %d peers, got %v, %v", addr, want, got, err)
+			}
+		}
+	})
 }
