@@ -293,7 +293,7 @@ func (c *Connector) poll(now time.Time) {
 		p.ephemeral = c.cfg.Network.Ephemeral(id)
 		p.observe(true, now, longWait)
 		if at.dialled {
-			outbound = append(outbound, outboundPeer{id, at.subnet, p.source, p.connected})
+			outbound = append(outbound, outboundPeer{id, at.subnet, p.source, p.connected, c.book.isConfigured(p.source)})
 		}
 	}
 	c.keepOutbound(outbound)

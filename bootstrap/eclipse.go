@@ -44,15 +44,16 @@ func subnetOf(addr ma.Multiaddr) string {
 
 // outboundPeer is a peer of this chain that this node dialled.
 type outboundPeer struct {
-	id     peer.ID
-	subnet string
-	source peer.ID // that suggested it; "" if none did
-	since  time.Time
+	id        peer.ID
+	subnet    string
+	source    peer.ID // that suggested it; "" if none did
+	since     time.Time
+	preferred bool // its source is a configured peer
 }
 
-// chooseOutbound returns the peers to keep: those kept before that are still connected,
-// then others, first from subnets that have fewest, then those connected for longest. No
-// peer has suggested more than maxFromSource of them.
+// chooseOutbound returns the peers to keep: preferred ones, then those kept before that are
+// still connected, then others, first from subnets that have fewest, then those connected for
+// longest. No peer has suggested more than maxFromSource of them.
 func chooseOutbound(connected []outboundPeer, before []peer.ID) []peer.ID {
 	var chosen []peer.ID
 	subnets, sources := map[string]int{}, map[peer.ID]int{}
@@ -67,14 +68,16 @@ func chooseOutbound(connected []outboundPeer, before []peer.ID) []peer.ID {
 			subnets[o.subnet]++
 		}
 	}
-	for _, id := range before {
-		if i := slices.IndexFunc(connected, func(o outboundPeer) bool { return o.id == id }); i >= 0 {
-			take(i)
+	rank := func(o outboundPeer) int {
+		if i := slices.Index(before, o.id); i >= 0 {
+			return i
 		}
+		return len(before)
 	}
 	for len(connected) > 0 && len(chosen) < maxOutbound {
 		best := slices.MinFunc(connected, func(a, b outboundPeer) int {
-			return cmp.Or(cmp.Compare(subnets[a.subnet], subnets[b.subnet]), a.since.Compare(b.since), cmp.Compare(a.id, b.id))
+			return cmp.Or(trueFirst(a.preferred, b.preferred), cmp.Compare(rank(a), rank(b)),
+				cmp.Compare(subnets[a.subnet], subnets[b.subnet]), a.since.Compare(b.since), cmp.Compare(a.id, b.id))
 		})
 		take(slices.Index(connected, best))
 	}

@@ -218,14 +218,15 @@ func maySuggest(conn network.Conn, a ma.Multiaddr) bool {
 }
 
 // findMore asks the connected peers for others and tries those, while this node lacks
-// outbound peers. It returns when to call it again (zero: after the next poll).
+// outbound peers. It asks a configured peer once even if it lacks none.
+// It returns when to call it again (zero: after the next poll).
 func (c *Connector) findMore(ctx context.Context, workers *sync.WaitGroup, now time.Time) (next time.Time) {
 	x := &c.exchange
-	if len(c.outbound) >= maxOutbound {
-		return next
-	}
 	for _, p := range x.known.Load().peers {
 		s := x.sources[p.id]
+		if !c.hasSlotFor(p.id) || s != nil && len(c.outbound) >= maxOutbound {
+			continue
+		}
 		if s == nil {
 			s = &source{pause: askAgain}
 			x.sources[p.id] = s
@@ -260,6 +261,16 @@ func (c *Connector) findMore(ctx context.Context, workers *sync.WaitGroup, now t
 	return next
 }
 
+// hasSlotFor reports whether a suggestion of source can become an outbound peer. Suggestions of
+// configured peers replace other outbound peers, which may all be accomplices of one liar.
+func (c *Connector) hasSlotFor(source peer.ID) bool {
+	replaceable := func(id peer.ID) bool {
+		p := c.book.peers[id]
+		return p == nil || !c.book.isConfigured(p.source)
+	}
+	return len(c.outbound) < maxOutbound || c.book.isConfigured(source) && slices.ContainsFunc(c.outbound, replaceable)
+}
+
 // nextSuggestion removes and returns the suggested peer to try next, and its source. Sources
 // whose other suggestions failed come last. A node with hardly any peers connects to more from
 // one source, but these do not take the places of outbound peers.
@@ -277,7 +288,7 @@ func (c *Connector) nextSuggestion() (info peer.AddrInfo, from peer.ID, ok bool)
 	for {
 		var best *source
 		for id, s := range x.sources {
-			if len(s.suggested) > 0 && (lonely || taken[id] < maxFromSource) && (best == nil || s.failures < best.failures) {
+			if len(s.suggested) > 0 && c.hasSlotFor(id) && (lonely || taken[id] < maxFromSource) && (best == nil || s.failures < best.failures) {
 				best, from = s, id
 			}
 		}

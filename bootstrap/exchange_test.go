@@ -263,3 +263,40 @@ func TestPublicPeerCannotSuggestPrivateAddresses(t *testing.T) {
 		}
 	})
 }
+
+// TestAccomplicesDoNotDisplaceHonestPeers gives a node two entries. The liar suggests two
+// accomplices, each of which suggests two more. They have all outbound slots before the honest
+// entry is online.
+func TestAccomplicesDoNotDisplaceHonestPeers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		net, hosts := mesh(t, 21)
+		defer net.Close()
+		a, honest, liars := hosts[0], hosts[1:6], hosts[6:]
+		suggests := func(h host.Host, others []host.Host) {
+			var texts []string
+			for _, o := range others {
+				texts = append(texts, fmt.Sprintf("%s/p2p/%s", o.Addrs()[0], o.ID()))
+			}
+			answerWith(h, texts...)
+		}
+		for i := range len(liars) / 2 {
+			suggests(liars[i], liars[2*i+1:2*i+3])
+		}
+		suggests(honest[0], honest[1:])
+		c, err := New(a, Config{Network: testNetwork{host: a}, Entries: []Entry{entryOf(liars[0]), entryOf(honest[0])}})
+		if err := errors.Join(err, net.UnlinkPeers(a.ID(), honest[0].ID())); err != nil {
+			t.Fatal(err)
+		}
+		stop := runUntil(t, c)
+		time.Sleep(time.Minute)
+		if _, err := net.LinkPeers(a.ID(), honest[0].ID()); err != nil {
+			t.Error(err)
+		}
+		time.Sleep(10 * time.Minute)
+		stop()
+		kept := slices.DeleteFunc(honest[1:], func(h host.Host) bool { return !slices.Contains(c.outbound, h.ID()) })
+		if len(kept) != maxFromSource || len(c.outbound) != maxOutbound {
+			t.Errorf("want %d honest outbound peers of %d, got %d of %d", maxFromSource, maxOutbound, len(kept), len(c.outbound))
+		}
+	})
+}

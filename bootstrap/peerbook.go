@@ -184,6 +184,12 @@ func (b *peerBook) meet(at contact, now time.Time) *knownPeer {
 	return p
 }
 
+// isConfigured reports whether an entry of the user leads to a peer.
+func (b *peerBook) isConfigured(id peer.ID) bool {
+	p := b.peers[id]
+	return p != nil && p.configured
+}
+
 func (b *peerBook) remove(id peer.ID) {
 	if p := b.peers[id]; p != nil {
 		b.changed = b.changed || p.met
