@@ -3,6 +3,7 @@ package p2p
 import (
 	"context"
 	"fmt"
+	"math/bits"
 	"slices"
 	"sync"
 	"time"
@@ -32,8 +33,8 @@ const (
 	relayPatience   = 3 * time.Second        // for the handshake of a peer that wants to be relayed
 	directSettles   = 500 * time.Millisecond // from a direct connection until the relayed one is closed
 	punchTimeout    = 3 * time.Second        // for a direct connection
-	punchPause      = time.Minute            // between attempts to replace a relayed connection
-	maxPunches      = 3                      // such attempts for each peer; some routers never allow it
+	punchPause      = 5 * time.Second        // before the first retry of a hole punch; doubles
+	maxPunches      = 6                      // retries for each relayed connection; some routers never allow a direct one
 )
 
 // relayResources are the limits of a relay. There is no limit of time or bytes: libp2p marks
@@ -64,12 +65,11 @@ type reachability struct {
 	dialled   ma.Multiaddr         // see dialledAt
 	service   *relay.Relay         // nil while this node does not relay
 	puncher   *holepunch.Service   // makes direct connections through routers; nil until this node knows a public address of its own
-	punches   map[peer.ID]int      // attempts to replace a relayed connection
 }
 
 // runReach finds relays while this node is private, and relays while it is public.
 func (n *Network) runReach(ctx context.Context) {
-	r := &reachability{n: n, punches: map[peer.ID]int{}}
+	r := &reachability{n: n}
 	if err := r.watch(ctx); err != nil {
 		n.log.Error("cannot find out whether this node can be reached from outside", "error", err)
 	}
@@ -114,7 +114,7 @@ func (r *reachability) watch(ctx context.Context) error {
 			return nil
 		case <-changed:
 		case <-punch.C:
-			r.punchAll()
+			r.retryPunches()
 		case e := <-verdicts.Out():
 			r.byPeers = e.(event.EvtLocalReachabilityChanged).Reachability
 		case e := <-events.Out():
@@ -142,27 +142,31 @@ func (r *reachability) handle(e any) {
 		}
 	case event.EvtPeerProtocolsUpdated:
 		if slices.Contains(e.Added, holepunch.Protocol) {
-			r.punch(e.Peer, 0)
+			r.punch(e.Peer)
 		}
 	case event.EvtLocalProtocolsUpdated:
 		if slices.Contains(e.Added, holepunch.Protocol) {
 			for _, id := range r.n.host.Network().Peers() {
-				r.punch(id, 0)
+				r.punch(id)
 			}
 		}
 	}
 }
 
-// punchAll tries again to replace relayed connections by direct ones.
-func (r *reachability) punchAll() {
-	if len(r.punches) > 1000 { // months later
-		clear(r.punches)
-	}
-	for _, id := range r.n.host.Network().Peers() {
-		if r.punches[id] < maxPunches && r.punch(id, punchPause) {
-			r.punches[id]++
+// retryPunches tries again to replace relayed connections by direct ones.
+func (r *reachability) retryPunches() {
+	for _, c := range r.n.host.Network().Conns() {
+		if isRelayed(c.RemoteMultiaddr()) && punchDue(time.Since(c.Stat().Opened)) {
+			r.punch(c.RemotePeer())
 		}
 	}
+}
+
+// punchDue reports whether a relayed connection of this age gets another hole punch: after 1, 2,
+// 4, … times punchPause. The caller asks once in each punchPause.
+func punchDue(age time.Duration) bool {
+	ticks := uint64(age / punchPause)
+	return bits.OnesCount64(ticks) == 1 && ticks < 1<<maxPunches
 }
 
 // update starts or stops to relay, and reports whether this node can be reached from outside.
@@ -232,20 +236,20 @@ func (r *reachability) punchAddrs() []ma.Multiaddr {
 	return ma.FilterAddrs(ma.Unique(addrs), func(a ma.Multiaddr) bool { return manet.IsPublicAddr(a) && !isRelayed(a) })
 }
 
-// punch tries to replace a relayed connection of at least this age by a direct one, and reports
-// whether it does. libp2p tries that only when a connection begins, and not before both sides
-// know their public addresses. It is up to the side that was dialled.
-func (r *reachability) punch(id peer.ID, age time.Duration) bool {
+// punch tries to replace a relayed connection by a direct one. libp2p tries that only when a
+// connection begins, and not before both sides know their public addresses. Only the side that
+// was dialled starts a hole punch.
+func (r *reachability) punch(id peer.ID) {
 	dialled := false
 	for _, c := range r.n.host.Network().ConnsToPeer(id) {
 		if !isRelayed(c.RemoteMultiaddr()) {
-			return false
+			return
 		}
-		dialled = dialled || c.Stat().Direction == network.DirInbound && time.Since(c.Stat().Opened) >= age
+		dialled = dialled || c.Stat().Direction == network.DirInbound
 	}
 	theirs, err := r.n.host.Peerstore().SupportsProtocols(id, holepunch.Protocol)
 	if err != nil || len(theirs) == 0 || !dialled || r.puncher == nil {
-		return false
+		return
 	}
 	puncher := r.puncher
 	go func() {
@@ -253,7 +257,6 @@ func (r *reachability) punch(id peer.ID, age time.Duration) bool {
 			r.n.log.Debug("no direct connection", "peer", id, "error", err)
 		}
 	}()
-	return true
 }
 
 // dialledAt returns the public address of this machine at which a peer has dialled it, if any.

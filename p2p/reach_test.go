@@ -1,7 +1,9 @@
 package p2p
 
 import (
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
 	relayclient "github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/client"
@@ -49,5 +51,17 @@ func TestRouterIsNotAskedWithoutPeersElsewhere(t *testing.T) {
 	m.connected(h.Network(), h.Network().Conns()[0])
 	if m.current() != nil {
 		t.Error("a connection on this machine started the search for a router")
+	}
+}
+
+func TestHolePunchIsRetriedSoonAndThenRarely(t *testing.T) {
+	var got []int
+	for age := time.Second; age < time.Hour; age += punchPause {
+		if punchDue(age) {
+			got = append(got, int(age.Seconds()))
+		}
+	}
+	if want := []int{6, 11, 21, 41, 81, 161}; !slices.Equal(got, want) {
+		t.Errorf("want retries after %v s, got %v", want, got)
 	}
 }
