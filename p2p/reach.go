@@ -1,6 +1,7 @@
 package p2p
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"math/bits"
@@ -56,6 +57,8 @@ func reachOptions() []libp2p.Option {
 }
 
 func isRelayed(a ma.Multiaddr) bool { return has(a, ma.P_CIRCUIT) }
+
+func isPublicIPv4(a ma.Multiaddr) bool { return has(a, ma.P_IP4) && manet.IsPublicAddr(a) }
 
 // reachability is what runReach knows of this node's own reachability.
 type reachability struct {
@@ -285,7 +288,7 @@ func (r *reachability) listensAt(ip ma.Multiaddr) bool {
 // needsRelay reports whether there is a relay, and this machine has only private IPv4 addresses.
 func (r *reachability) needsRelay() bool {
 	own, err := r.n.host.Network().InterfaceListenAddresses()
-	return err == nil && !slices.ContainsFunc(own, func(a ma.Multiaddr) bool { return has(a, ma.P_IP4) && manet.IsPublicAddr(a) }) &&
+	return err == nil && !slices.ContainsFunc(own, isPublicIPv4) &&
 		len(r.knownRelays(context.Background(), 1)) > 0
 }
 
@@ -396,9 +399,10 @@ func (m *portMapper) connected(_ network.Network, c network.Conn) {
 		return
 	}
 	own, err := m.net.InterfaceListenAddresses()
-	if err != nil || slices.ContainsFunc(own, manet.IsPublicAddr) {
+	if err != nil || !needsMapping(own, c.RemoteMultiaddr()) {
 		return
 	}
+	own = ma.FilterAddrs(own, func(a ma.Multiaddr) bool { return has(a, ma.P_IP4) }) // IPv6 addresses change daily
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if now := fmt.Sprint(own); now != m.network { // the machine may have moved to another router
@@ -407,6 +411,15 @@ func (m *portMapper) connected(_ network.Network, c network.Conn) {
 		}
 		m.manager, m.network = basichost.NewNATManager(m.net), now
 	}
+}
+
+// needsMapping reports whether a machine with these addresses is behind an IPv4 NAT, and a peer at
+// a public address is outside its LAN. Machines of one LAN share an IPv6 /64.
+func needsMapping(own []ma.Multiaddr, remote ma.Multiaddr) bool {
+	sameLAN := func(a ma.Multiaddr) bool {
+		return a[0].Code() == ma.P_IP6 && remote[0].Code() == ma.P_IP6 && bytes.Equal(a[0].RawValue()[:8], remote[0].RawValue()[:8])
+	}
+	return !slices.ContainsFunc(own, isPublicIPv4) && !slices.ContainsFunc(own, sameLAN)
 }
 
 func (m *portMapper) current() basichost.NATManager {

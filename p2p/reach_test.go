@@ -7,6 +7,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/host"
 	relayclient "github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/client"
+	ma "github.com/multiformats/go-multiaddr"
 )
 
 func TestOnlyPeersOfTheChainGetRelayed(t *testing.T) {
@@ -63,5 +64,22 @@ func TestHolePunchIsRetriedSoonAndThenRarely(t *testing.T) {
 	}
 	if want := []int{6, 11, 21, 41, 81, 161}; !slices.Equal(got, want) {
 		t.Errorf("want retries after %v s, got %v", want, got)
+	}
+}
+
+func TestPortIsMappedDespitePublicIPv6(t *testing.T) {
+	for _, row := range []struct {
+		own, remote string
+		want        bool
+	}{
+		{"/ip6/2a00:1:2:3::5", "/ip4/5.5.1.1", true},
+		{"/ip6/2a00:1:2:3::5", "/ip6/2a00:9::1", true},
+		{"/ip6/2a00:1:2:3::5", "/ip6/2a00:1:2:3::6", false},
+		{"/ip4/5.5.1.2", "/ip4/5.5.1.1", false},
+	} {
+		own := []ma.Multiaddr{ma.StringCast("/ip4/192.168.1.5"), ma.StringCast(row.own)}
+		if got := needsMapping(own, ma.StringCast(row.remote)); got != row.want {
+			t.Errorf("%+v: got %t", row, got)
+		}
 	}
 }
