@@ -86,13 +86,16 @@ func (n *internet) home(symmetric bool) *machine {
 	return n.machine(name, n.t.TempDir())
 }
 
-// awaitRelay waits until other networks reach the machine over a relay.
-func (m *machine) awaitRelay() {
+// awaitRelay waits until other networks reach the machine over a relay, and returns its address there.
+func (m *machine) awaitRelay() string {
 	m.t.Helper()
+	var relayed []string
 	m.await("a relay", func() bool {
 		s, ok := ask[client.Status](m, "status")
-		return ok && s.Reachability == "relayed"
+		relayed = slices.DeleteFunc(s.Addresses, func(a string) bool { return !strings.Contains(a, "p2p-circuit") })
+		return ok && s.Reachability == "relayed" && len(relayed) > 0
 	})
+	return relayed[0]
 }
 
 // connectionTo returns how a machine is connected to a peer.
@@ -132,8 +135,7 @@ func TestHomesConnectThroughRouters(t *testing.T) {
 			mine = slow
 		}
 		if i == 3 { // the public node names only two peers of a subnet at a time
-			there, _ := ask[client.Status](homes[2], "status")
-			known += "," + there.Addresses[slices.IndexFunc(there.Addresses, func(a string) bool { return strings.Contains(a, "p2p-circuit") })]
+			known += "," + homes[2].awaitRelay()
 		}
 		m.start("--mdns=false", mine, "--genesis", genesis, "--bootstrap", known)
 		showLogs(t, m)
@@ -182,7 +184,7 @@ func TestManyHomesShareOneRelay(t *testing.T) {
 }
 
 // requireDirect waits until two homes have replaced their relayed connection by a direct one. It
-// checks how long that took, and allows a busy machine ten times as much. Then it measures what the
+// checks how long that took if the tier long is asked. Then it measures what the
 // relay still carries for them.
 func requireDirect(t *testing.T, relay, a, b *machine) {
 	t.Helper()
@@ -197,7 +199,7 @@ func requireDirect(t *testing.T, relay, a, b *machine) {
 		return whole && err == nil
 	})
 	t.Logf("the homes left the relay %v after they met, want %v", took, want)
-	if took > 10*want {
+	if took > want && tier.Asked(tier.Long) {
 		t.Errorf("want a direct connection within %v, got %v", want, took)
 	}
 
@@ -304,7 +306,7 @@ func TestLaptopSleeps(t *testing.T) {
 }
 
 // requireConnected waits until a machine has a new connection to a peer. It checks how long that
-// took, and allows a busy machine ten times as much.
+// took if the tier long is asked.
 func requireConnected(t *testing.T, m, to *machine, after string, since time.Time, want time.Duration) {
 	t.Helper()
 	var took time.Duration
@@ -313,15 +315,20 @@ func requireConnected(t *testing.T, m, to *machine, after string, since time.Tim
 		return took > 0
 	})
 	t.Logf("connected %v after %s, want %v", took.Round(time.Millisecond), after, want)
-	if took > 10*want {
+	if took > want && tier.Asked(tier.Long) {
 		t.Errorf("want a connection within %v after %s, got %v", want, after, took)
 	}
 }
 
-// TestIdleLANIsSilent compares nodes that look for ways through routers with nodes that do not.
+// TestIdleLANIsSilent compares nodes with and without --reach.
 // It counts the packets that they send, and those to the gateway and for UPnP from the start.
 func TestIdleLANIsSilent(t *testing.T) {
 	tier.Need(t, tier.Long)
+	t.Run("default", func(t *testing.T) { requireSilentLAN(t) })
+	t.Run("TCP", func(t *testing.T) { requireSilentLAN(t, "--listen=/ip4/0.0.0.0/tcp/9470") })
+}
+
+func requireSilentLAN(t *testing.T, flags ...string) {
 	l := newLAN(t)
 	gateway := l.plug()
 	watched := []string{l.address(gateway), "239.255.255.250", "0.0.0.0/0"}
@@ -348,8 +355,8 @@ func TestIdleLANIsSilent(t *testing.T) {
 			for _, to := range watched {
 				l.ip("netns", "exec", l.prefix+name, "iptables", "-A", "OUTPUT", "-d", to)
 			}
-			// QUIC, which some of them would use, sends more packets than TCP.
-			nodes = append(nodes, l.bootIn(name, t.TempDir(), "--mine=false", "--reach="+reach, "--genesis", genesis, "--listen=/ip4/0.0.0.0/tcp/9470"))
+			args := append([]string{"--mine=false", "--reach=" + reach, "--genesis", genesis}, flags...)
+			nodes = append(nodes, l.bootIn(name, t.TempDir(), args...))
 		}
 	}
 	showLogs(t, nodes...)
@@ -365,6 +372,7 @@ func TestIdleLANIsSilent(t *testing.T) {
 	}
 	more := with[2] - before["true"][2] - (without[2] - before["false"][2])
 	t.Logf("packets in a minute: %d, and %d without --reach", with[2]-before["true"][2], without[2]-before["false"][2])
+	t.Logf("transports: %s, and %s without --reach", connectionTo(nodes[1], nodes[0]).Transport, connectionTo(nodes[3], nodes[2]).Transport)
 	if more > 10 {
 		t.Errorf("want at most 10 packets a minute more, got %d", more)
 	}
@@ -467,6 +475,7 @@ func TestGroupAdmitsOnlyMembers(t *testing.T) {
 	}
 	stranger.start("--mdns=false", "--mine=false", "--genesis", genesis, "--bootstrap", n.address(owner.name))
 	awaitPeers(2, owner, a, b)
+	stranger.await("its API", func() bool { _, ok := ask[client.Status](stranger, "status"); return ok })
 	if s, ok := ask[client.Status](stranger, "status"); !ok || s.Height > 0 || s.Peers > 0 {
 		t.Errorf("a stranger has %d peers and %d blocks", s.Peers, s.Height)
 	}
