@@ -41,6 +41,7 @@ type Network interface {
 	Ephemeral(id peer.ID) bool // loses its key when it stops, so it never comes back
 	Banned(id peer.ID) bool    // must not be dialled now
 	Changed() <-chan struct{}  // closed when Handshaked may have changed
+	RefreshStatuses()          // asks all peers for their status
 }
 
 // Config says where peers may be found.

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -69,11 +70,13 @@ type testNetwork struct {
 	host      host.Host
 	banned    peer.ID
 	ephemeral peer.ID
+	refreshes *atomic.Int32 // calls of RefreshStatuses
 }
 
 func (n testNetwork) Handshaked() []peer.ID     { return n.host.Network().Peers() }
 func (n testNetwork) Ephemeral(id peer.ID) bool { return id == n.ephemeral }
 func (n testNetwork) Banned(id peer.ID) bool    { return id == n.banned }
+func (n testNetwork) RefreshStatuses()          { n.refreshes.Add(1) }
 func (n testNetwork) Changed() <-chan struct{}  { return nil }
 
 // logBuffer collects log lines.

@@ -13,6 +13,8 @@ import (
 
 const (
 	checkMachine = time.Second
+	// After shortSleep, the node may have missed blocks or lost connections.
+	shortSleep = 3 * time.Second
 	// After longSleep without an answer, all peers have closed their connections.
 	longSleep = 30 * time.Second
 )
@@ -41,11 +43,13 @@ func (c *Connector) watchMachine(ctx context.Context) {
 		case <-tick.C:
 		}
 		now := time.Now()
-		slept := now.Round(0).Sub(last.Round(0)) // by the wall clock: the other one may stand still meanwhile
+		slept := now.Round(0).Sub(last.Round(0)) // by the wall clock: the monotonic clock may stop during sleep
 		if last = now; slept > longSleep {
 			c.send(ctx, func(now time.Time) {
 				c.reconnect("this machine has slept", func(network.Conn) bool { return true }, now)
 			})
+		} else if slept > shortSleep {
+			c.cfg.Network.RefreshStatuses()
 		}
 		addrs, err := c.cfg.MachineAddrs()
 		if err != nil || fmt.Sprint(addrs) == fmt.Sprint(before) {
