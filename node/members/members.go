@@ -161,7 +161,7 @@ func (l *List) Add(member chain.Address) error {
 
 // Remove removes a member, and reports whether there was one. Only the owner can.
 func (l *List) Remove(member chain.Address) (removed bool, err error) {
-	return removed, l.change(func(d *Document) error {
+	err = l.change(func(d *Document) error {
 		if member == d.Owner {
 			return fmt.Errorf("%w: %s owns the group", ErrChange, member)
 		}
@@ -170,6 +170,7 @@ func (l *List) Remove(member chain.Address) (removed bool, err error) {
 		removed = len(d.Members) < before
 		return nil
 	})
+	return removed && err == nil, err
 }
 
 // SetInvited replaces the keys of the invitations. Only the owner can.

@@ -119,3 +119,14 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestFailedRemovalIsNotReportedAsDone(t *testing.T) {
+	owner, member := newList(t, "o"), newList(t, "m").cfg.Self
+	if err := errors.Join(owner.Create(), owner.Add(member)); err != nil {
+		t.Fatal(err)
+	}
+	owner.cfg.Save = func([]byte) error { return errors.New("the disk is full") }
+	if removed, err := owner.Remove(member); removed || err == nil {
+		t.Errorf("want only an error, got %t, %v", removed, err)
+	}
+}
