@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -27,6 +28,8 @@ type Admission struct {
 	node    *Node
 	invited *invite.List
 	members *members.List
+
+	updating sync.Mutex // held by updateInvited, so that older keys do not replace newer ones
 }
 
 // Admission returns the invitations and the members.
@@ -107,6 +110,8 @@ func (a *Admission) updateInvited() error {
 	if doc := a.members.Document(); doc == nil || string(doc.Owner) != a.node.ID() {
 		return nil
 	}
+	a.updating.Lock()
+	defer a.updating.Unlock()
 	keys := []chain.Address{}
 	for _, id := range a.invited.Keys() {
 		keys = append(keys, chain.Address(id.String()))

@@ -30,6 +30,8 @@ type Invitation struct {
 	Until  time.Time `json:"until"`
 	Uses   int       `json:"uses"`   // how many nodes may join
 	Joined []peer.ID `json:"joined"` // the nodes that have joined
+
+	lastUsed time.Time // when the last of them joined; not saved
 }
 
 // Config is what a List needs.
@@ -89,13 +91,14 @@ func (l *List) All() []Invitation {
 	return slices.Clone(l.all)
 }
 
-// Keys returns the peer ids with which new nodes connect now.
+// Keys returns the peer ids with which new nodes connect now. A key stays valid for joinTimeout
+// after its last use, so that the new node can fetch the member list.
 func (l *List) Keys() []peer.ID {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var keys []peer.ID
 	for _, i := range l.all {
-		if l.cfg.Now().Before(i.Until) && len(i.Joined) < i.Uses {
+		if now := l.cfg.Now(); now.Before(i.Until) && len(i.Joined) < i.Uses || now.Before(i.lastUsed.Add(joinTimeout)) {
 			keys = append(keys, i.ID)
 		}
 	}
@@ -133,5 +136,6 @@ func (l *List) use(id, joiner peer.ID) error {
 	}
 	all := slices.Clone(l.all)
 	all[at].Joined = append(slices.Clone(i.Joined), joiner)
+	all[at].lastUsed = l.cfg.Now()
 	return l.save(all)
 }

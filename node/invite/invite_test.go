@@ -181,3 +181,17 @@ func TestInvitationsHaveLimits(t *testing.T) {
 		t.Errorf("want at most %d invitations, got %v", MaxInvitations, err)
 	}
 }
+
+// TestLastJoinerHasTimeToFinish matters in a group, which disconnects keys that Keys does not return.
+func TestLastJoinerHasTimeToFinish(t *testing.T) {
+	i := newInviter(t)
+	if _, _, err := Join(t.Context(), i.invite(t, 1), someAddress, "test"); err != nil {
+		t.Fatal(err)
+	}
+	if len(i.list.Keys()) != 1 {
+		t.Error("the key is invalid while the new node may still need it")
+	}
+	if i.now = i.now.Add(joinTimeout); len(i.list.Keys()) != 0 {
+		t.Error("the key of a used-up invitation stays valid")
+	}
+}
