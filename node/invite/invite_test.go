@@ -119,7 +119,7 @@ func TestRefusedJoinsGetOneClearLine(t *testing.T) {
 	}
 	gone := i.invite(t, 1)
 	_ = i.Close()
-	if _, _, err := Join(t.Context(), gone, someAddress, "test"); err == nil || !strings.Contains(err.Error(), "cannot reach the inviter") || strings.Contains(err.Error(), "\n") {
+	if _, _, err := Join(t.Context(), gone, someAddress, "test"); err == nil || !strings.Contains(err.Error(), "cannot reach the inviter") || !strings.HasSuffix(err.Error(), endedAdvice) || strings.Contains(err.Error(), "\n") {
 		t.Errorf("want one line about the inviter, got %v", err)
 	}
 }

@@ -25,6 +25,7 @@ const (
 	Protocol    = "/lp2p/join/1"
 	joinTimeout = 30 * time.Second
 	maxRequest  = 256 // bytes
+	endedAdvice = "has expired, was revoked or is used up; ask for a new one"
 )
 
 // request is what a new node sends, with the key of the invitation.
@@ -104,11 +105,12 @@ func Join(ctx context.Context, t Token, joiner chain.Address, agent string) (cha
 	defer func() { _ = h.Close() }()
 	p2p.AnswerStatus(h, t.Genesis, agent) // relays serve peers of their chain only
 	if err := h.Connect(ctx, peer.AddrInfo{ID: t.Inviter, Addrs: t.Addrs}); err != nil {
-		return chain.Params{}, nil, fmt.Errorf("cannot reach the inviter: %s; ask whether its node runs, or for a new invitation", bootstrap.Reason(err))
+		// A group refuses an ended invitation by closing the connection, which can fail the dial.
+		return chain.Params{}, nil, fmt.Errorf("cannot reach the inviter: %s; its node is offline, or the invitation %s", bootstrap.Reason(err), endedAdvice)
 	}
 	st, err := h.NewStream(network.WithNoDial(ctx, Protocol), t.Inviter, Protocol)
 	if err != nil {
-		return chain.Params{}, nil, errors.New("the inviter refuses this invitation: it has expired, was revoked or is used up; ask for a new one")
+		return chain.Params{}, nil, errors.New("the inviter refuses this invitation: it " + endedAdvice)
 	}
 	defer context.AfterFunc(ctx, func() { _ = st.Reset() })()
 	line, err := canonical.Marshal(request{joiner})
