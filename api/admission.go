@@ -98,7 +98,7 @@ type removeMemberInput struct {
 }
 
 func (h admissionHandlers) removeMember(ctx context.Context, in *removeMemberInput) (*output[client.Members], error) {
-	removed, err := h.admission.Members().Remove(chain.Address(in.ID))
+	removed, err := h.admission.RemoveMember(chain.Address(in.ID))
 	if err != nil {
 		return nil, membersProblem(err)
 	}

@@ -97,6 +97,22 @@ func (a *Admission) openMembers(key crypto.PrivKey) error {
 // Members returns the list of the group that this node belongs to.
 func (a *Admission) Members() *members.List { return a.members }
 
+// RemoveMember removes a member, and reports whether there was one. It first revokes the
+// invitations that the member has used, with which it could join again under any key.
+func (a *Admission) RemoveMember(member chain.Address) (bool, error) {
+	if id, err := peer.Decode(string(member)); err == nil && a.ownsGroup() {
+		if err := errors.Join(a.invited.RevokeUsedBy(id), a.updateInvited()); err != nil {
+			return false, err
+		}
+	}
+	return a.members.Remove(member)
+}
+
+func (a *Admission) ownsGroup() bool {
+	doc := a.members.Document()
+	return doc != nil && string(doc.Owner) == a.node.ID()
+}
+
 // admit makes a node that has joined a member, if the group admits only members.
 func (a *Admission) admit(joiner chain.Address) error {
 	if a.members.Document() == nil {
@@ -107,7 +123,7 @@ func (a *Admission) admit(joiner chain.Address) error {
 
 // updateInvited lets those connect that have a valid invitation, if this node owns a group.
 func (a *Admission) updateInvited() error {
-	if doc := a.members.Document(); doc == nil || string(doc.Owner) != a.node.ID() {
+	if !a.ownsGroup() {
 		return nil
 	}
 	a.updating.Lock()

@@ -40,7 +40,7 @@ members from there. Until then, it admits everybody.`,
 		}),
 		newMemberCommand(t, s, &cobra.Command{
 			Use:     "remove PEER",
-			Short:   "Remove a node by its peer id. All members disconnect it.",
+			Short:   "Remove a node by its peer id. All members disconnect it, and its invitation ends.",
 			Example: "  lp2pnode member remove 12D3KooW…",
 		}, func(ctx context.Context, node *client.Client, args []string) (*client.Members, error) {
 			return node.RemoveMember(ctx, args[0])

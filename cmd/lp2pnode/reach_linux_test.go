@@ -461,7 +461,7 @@ func TestGroupAdmitsOnlyMembers(t *testing.T) {
 	a, b, stranger := n.home(false), n.home(false), n.home(false)
 	showLogs(t, owner, a, b, stranger)
 	owner.await("its API", func() bool { _, ok := ask[client.Status](owner, "status"); return ok })
-	invited, ok := ask[client.Invitation](owner, "invite --uses 2")
+	invited, ok := ask[client.Invitation](owner, "invite --uses 3")
 	if !ok || invited.Local {
 		t.Fatalf("want an invitation for nodes in other networks, got %+v", invited)
 	}
@@ -500,6 +500,13 @@ func TestGroupAdmitsOnlyMembers(t *testing.T) {
 	a.await("the end of the connection to the removed member", func() bool { return connectionTo(a, b).ID == "" })
 	awaitPeers(0, b)
 	t.Logf("the removed member has no peers after %v", time.Since(removed).Round(time.Millisecond))
+
+	if list, ok := ask[[]client.Invitation](owner, "invite list"); !ok || len(list) > 0 {
+		t.Fatalf("want the invitation of the removed member revoked, got %+v", list)
+	}
+	if out, err := b.command("join", invited.Token, "--data-dir", t.TempDir()).CombinedOutput(); err == nil || !strings.Contains(string(out), "revoked") {
+		t.Errorf("the removed member joins with a new key: %v, %s", err, out)
+	}
 
 	newcomer, _ := ask[client.Status](stranger, "status")
 	if out, err := owner.command("member", "add", newcomer.PeerID).CombinedOutput(); err != nil {

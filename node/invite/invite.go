@@ -107,9 +107,19 @@ func (l *List) Keys() []peer.ID {
 
 // Revoke removes an invitation and reports whether there was one. Nodes that have joined stay.
 func (l *List) Revoke(id peer.ID) (bool, error) {
+	return l.revoke(func(i Invitation) bool { return i.ID == id })
+}
+
+// RevokeUsedBy removes the invitations with which a node has joined.
+func (l *List) RevokeUsedBy(joiner peer.ID) error {
+	_, err := l.revoke(func(i Invitation) bool { return slices.Contains(i.Joined, joiner) })
+	return err
+}
+
+func (l *List) revoke(match func(Invitation) bool) (bool, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	left := slices.DeleteFunc(slices.Clone(l.all), func(i Invitation) bool { return i.ID == id })
+	left := slices.DeleteFunc(slices.Clone(l.all), match)
 	if len(left) == len(l.all) {
 		return false, nil
 	}
@@ -117,8 +127,9 @@ func (l *List) Revoke(id peer.ID) (bool, error) {
 }
 
 // use counts a node that joins. A node that asks again, because it lost the answer, counts
-// once. The error is a text for the node.
-func (l *List) use(id, joiner peer.ID) error {
+// once. The error is a text for the node. use calls admit while it holds mu, so no node is
+// admitted after its invitation was revoked.
+func (l *List) use(id, joiner peer.ID, admit func() error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	at := slices.IndexFunc(l.all, func(i Invitation) bool { return i.ID == id })
@@ -130,12 +141,15 @@ func (l *List) use(id, joiner peer.ID) error {
 	case !l.cfg.Now().Before(i.Until):
 		return fmt.Errorf("this invitation expired on %s; ask for a new one", i.Until.UTC().Format("2 Jan 2006 15:04 UTC"))
 	case slices.Contains(i.Joined, joiner):
-		return nil
+		return admit()
 	case len(i.Joined) >= i.Uses:
 		return fmt.Errorf("this invitation is used up: it was for %d; ask for a new one", i.Uses)
 	}
 	all := slices.Clone(l.all)
 	all[at].Joined = append(slices.Clone(i.Joined), joiner)
 	all[at].lastUsed = l.cfg.Now()
-	return l.save(all)
+	if err := l.save(all); err != nil {
+		return err
+	}
+	return admit()
 }

@@ -81,10 +81,7 @@ func (h *Host) answer(st network.Stream) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = h.List.use(st.Conn().RemotePeer(), joiner)
-	if err == nil {
-		err = h.Admit(r.Peer)
-	}
+	err = h.List.use(st.Conn().RemotePeer(), joiner, func() error { return h.Admit(r.Peer) })
 	if err != nil {
 		return canonical.Marshal(refusal{err.Error()})
 	}
