@@ -61,8 +61,9 @@ func (a *Admission) serveInvitations() {
 	a.node.host.SetStreamHandler(members.Protocol, a.members.Serve)
 }
 
-// openMembers reads the list of the group that this node belongs to, or makes a new group. A
-// damaged list stops the node, since without one it would admit everybody.
+// openMembers reads the list of the group that this node belongs to, or makes a new group. With
+// MembersOnly and bootstrap peers, a new node gets the list from these instead.
+// A damaged list stops the node, since without one it would admit everybody.
 func (a *Admission) openMembers(key crypto.PrivKey) error {
 	cfg := &a.node.cfg
 	self, err := addressOf(key)
@@ -77,7 +78,7 @@ func (a *Admission) openMembers(key crypto.PrivKey) error {
 	config := members.Config{
 		Genesis: cfg.rules.Genesis().Hash, Self: self, Seed: private[:ed25519.SeedSize],
 		Save:   func(line []byte) error { return store.WriteFile(cfg.FS, path, line) },
-		Trusts: func(id peer.ID) bool { return isNew && a.node.connector.Configured(id) },
+		Trusts: func(id peer.ID) bool { return cfg.MembersOnly && a.node.connector.Configured(id) },
 	}
 	line, err := readFile(cfg.FS, path, members.MaxBytes)
 	missing := errors.Is(err, os.ErrNotExist)
@@ -88,8 +89,16 @@ func (a *Admission) openMembers(key crypto.PrivKey) error {
 		return fmt.Errorf("members %s: %w; copy this file from another member of your group", path, err)
 	}
 	a.members = members.New(config)
-	if missing && cfg.MembersOnly {
+	switch {
+	case !missing || !cfg.MembersOnly:
+	case len(cfg.bootstrap) == 0:
+		a.node.log.Info("this node owns a new group, and admits only its members")
 		return a.members.Create()
+	case isNew:
+		a.node.log.Warn("waiting for the member list of a bootstrap peer; until then, this node admits everybody",
+			"fix", "ask the owner of the group to run lp2pnode member add "+string(self)+"; to make a new group, start once without --bootstrap")
+	default: // while it waited, it would serve its blocks to everybody
+		return fmt.Errorf("--members-only: %s is missing; copy it from a member of your group, or start once without --bootstrap to make a new group", path)
 	}
 	return nil
 }

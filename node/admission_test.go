@@ -1,18 +1,23 @@
 package node_test
 
 import (
+	"crypto/ed25519"
 	"errors"
+	"io"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/libp2p/go-libp2p"
+	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/members"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
+	"github.com/lp2pnode/lp2pnode/p2p"
 )
 
 func TestUnreachableNodeDoesNotInvite(t *testing.T) {
@@ -71,4 +76,58 @@ func TestOnlyMembersConnect(t *testing.T) {
 	nodetest.Await(t, "the end of the connections of the removed member", func() bool {
 		return owner.State().Peers == 1 && stays.State().Peers == 1 && leaves.State().Peers == 0
 	})
+}
+
+// TestFirstMemberListNeedsMembersOnly lets a bootstrap peer send its list to a new node.
+func TestFirstMemberListNeedsMembersOnly(t *testing.T) {
+	seed := make([]byte, ed25519.SeedSize)
+	key, err := crypto.UnmarshalEd25519PrivateKey(ed25519.NewKeyFromSeed(seed))
+	if err != nil {
+		t.Fatal(err)
+	}
+	owner, err := libp2p.New(libp2p.Identity(key), libp2p.DisableMetrics(), libp2p.ListenAddrStrings("/ip4/127.0.0.1/tcp/0"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer owner.Close()
+	for _, membersOnly := range []bool{false, true} {
+		cfg := nodetest.Config()
+		cfg.MembersOnly, cfg.Bootstrap = membersOnly, []string{owner.Addrs()[0].String() + "/p2p/" + owner.ID().String()}
+		n := nodetest.Start(t, cfg)
+		if n.Admission().Members().Document() != nil {
+			t.Fatal("a node with a bootstrap peer has made a group of its own")
+		}
+		genesis := n.Rules().Genesis().Hash
+		p2p.AnswerStatus(owner, genesis, "test")
+		list := members.New(members.Config{Genesis: genesis, Self: chain.Address(owner.ID().String()), Seed: seed, Save: func([]byte) error { return nil }})
+		id, err := peer.Decode(n.ID())
+		if err := errors.Join(err, list.Create(), list.Add(chain.Address(n.ID()))); err != nil {
+			t.Fatal(err)
+		}
+		nodetest.Await(t, "an answer to the list", func() bool {
+			st, err := owner.NewStream(t.Context(), id, members.Protocol)
+			if err != nil {
+				return false
+			}
+			defer st.Close()
+			_, _ = st.Write(list.Document().Line())
+			answer, _ := io.ReadAll(st)
+			return len(answer) > 0
+		})
+		if adopted := n.Admission().Members().Document() != nil; adopted != membersOnly {
+			t.Errorf("MembersOnly is %t, and the node adopted the list: %t", membersOnly, adopted)
+		}
+	}
+}
+
+func TestNodeWithBlocksAndBootstrapPeersMakesNoGroup(t *testing.T) {
+	cfg := nodetest.Config()
+	cfg.DataDir, cfg.Mine, cfg.MineAlone = t.TempDir(), true, true
+	n := nodetest.Start(t, cfg)
+	nodetest.AwaitHeight(t, 1, n)
+	n.Stop()
+	cfg.MembersOnly, cfg.Bootstrap = true, []string{"/ip4/127.0.0.1/tcp/1"}
+	if _, err := node.Open(cfg); err == nil || !strings.Contains(err.Error(), "without --bootstrap") {
+		t.Errorf("want an error that says what to do, got %v", err)
+	}
 }

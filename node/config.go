@@ -35,7 +35,7 @@ type Config struct {
 	MDNS      bool         // find peers of the same chain on the LAN
 	Reach     bool         // find ways through routers, and relay for peers that cannot be reached
 
-	MembersOnly bool // if the data directory has no members yet, make a group that this node owns
+	MembersOnly bool // if the data directory has no members yet, get them from a Bootstrap peer; without one, make a group that this node owns
 
 	Mine         bool
 	MineEmpty    bool          // also mine blocks without transactions

@@ -32,8 +32,8 @@ invite others, and change the list. All members use a change within seconds.`,
 			Use:   "add PEER",
 			Short: "Add a node by its peer id. lp2pnode invite does this for you.",
 			Long: `Add a node by its peer id. lp2pnode invite does this for you. Without an invitation, start the
-new node with the address of a member (--bootstrap). If it has no blocks yet, it gets the list of the
-members from there. Until then, it admits everybody.`,
+new node with --members-only and the address of a member (--bootstrap). It gets the member list
+from there. Until then, it admits everybody.`,
 			Example: "  lp2pnode member add 12D3KooW…",
 		}, func(ctx context.Context, node *client.Client, args []string) (*client.Members, error) {
 			return node.AddMember(ctx, args[0])

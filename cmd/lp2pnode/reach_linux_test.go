@@ -473,7 +473,7 @@ func TestGroupAdmitsOnlyMembers(t *testing.T) {
 		}
 		t.Cleanup(m.kill)
 	}
-	stranger.start("--mdns=false", "--mine=false", "--genesis", genesis, "--bootstrap", n.address(owner.name))
+	stranger.start("--mdns=false", "--members-only", "--mine=false", "--genesis", genesis, "--bootstrap", n.address(owner.name))
 	awaitPeers(2, owner, a, b)
 	stranger.await("its API", func() bool { _, ok := ask[client.Status](stranger, "status"); return ok })
 	if s, ok := ask[client.Status](stranger, "status"); !ok || s.Height > 0 || s.Peers > 0 {
