@@ -155,12 +155,13 @@ func (n *Node) assembleNetwork(key crypto.PrivKey) error {
 	}
 	n.admission.serveInvitations()
 	probe := func() (host.Host, error) { return probeHost(hostConfig) }
-	if n.admission.members.Document() != nil {
+	inGroup := cfg.MembersOnly || n.admission.members.Document() != nil
+	if inGroup {
 		probe = nil // the others would refuse its key
 	}
 	n.connector, err = bootstrap.New(n.host, bootstrap.Config{
 		Entries:      cfg.bootstrap,
-		MDNS:         cfg.MDNS,
+		MDNS:         cfg.MDNS && !inGroup, // an announcement would show the chain to strangers
 		ServiceName:  MDNSService(cfg.rules.Genesis().Hash),
 		FS:           cfg.FS,
 		Path:         cfg.FS.PathJoin(cfg.dir, "peers.json"),

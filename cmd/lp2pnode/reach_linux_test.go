@@ -457,7 +457,7 @@ func otherChain(t *testing.T) string {
 func TestGroupAdmitsOnlyMembers(t *testing.T) {
 	n := newInternet(t)
 	genesis := fastGenesis(t, nil)
-	owner := n.boot("--mdns=false", slow, "--genesis", genesis, "--members-only")
+	owner := n.boot(slow, "--genesis", genesis, "--members-only")
 	a, b, stranger := n.home(false), n.home(false), n.home(false)
 	showLogs(t, owner, a, b, stranger)
 	owner.await("its API", func() bool { _, ok := ask[client.Status](owner, "status"); return ok })
@@ -475,6 +475,9 @@ func TestGroupAdmitsOnlyMembers(t *testing.T) {
 	}
 	stranger.start("--mdns=false", "--members-only", "--mine=false", "--genesis", genesis, "--bootstrap", n.address(owner.name))
 	awaitPeers(2, owner, a, b)
+	if out, err := exec.Command("ip", "netns", "exec", n.prefix+owner.name, "ss", "-uan").Output(); err != nil || strings.Contains(string(out), ":5353 ") {
+		t.Errorf("want no mDNS in a group, got %v\n%s", err, out)
+	}
 	stranger.await("its API", func() bool { _, ok := ask[client.Status](stranger, "status"); return ok })
 	if s, ok := ask[client.Status](stranger, "status"); !ok || s.Height > 0 || s.Peers > 0 {
 		t.Errorf("a stranger has %d peers and %d blocks", s.Peers, s.Height)
