@@ -167,6 +167,11 @@ func decodeInvitations(raw []byte) ([]invite.Invitation, error) {
 	if len(list) > invite.MaxInvitations {
 		return nil, fmt.Errorf("want at most %d invitations, got %d", invite.MaxInvitations, len(list))
 	}
+	for _, i := range list {
+		if err := i.ID.Validate(); err != nil {
+			return nil, fmt.Errorf("invalid invitation: %w", err)
+		}
+	}
 	return list, nil
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/test"
 
 	"github.com/lp2pnode/lp2pnode/chain/store"
@@ -238,6 +239,22 @@ func FuzzBans(f *testing.F) {
 		}
 		if got, err := decodeBans(again); err != nil || len(got) != len(bans) {
 			t.Errorf("encoded and decoded again: want %d bans, got %d, %v", len(bans), len(got), err)
+		}
+	})
+}
+
+func FuzzInvitations(f *testing.F) {
+	f.Add([]byte(`[{"id":"12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN","since":"2026-11-28T09:00:00Z","until":"2026-11-28T10:00:00Z","uses":1,"joined":[]}]`))
+	f.Add([]byte(`[{"until":"2026-11-28T10:00:00Z","uses":1}]`))
+	f.Fuzz(func(t *testing.T, raw []byte) {
+		list, err := decodeInvitations(raw)
+		if err != nil {
+			return
+		}
+		for _, i := range list {
+			if _, err := peer.Decode(i.ID.String()); err != nil { // the id goes into the member list
+				t.Fatalf("%q: %v", raw, err)
+			}
 		}
 	})
 }

@@ -1,8 +1,10 @@
 package invite
 
 import (
+	"crypto/sha256"
 	"errors"
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -10,9 +12,11 @@ import (
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/mr-tron/base58"
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/node/members"
 )
 
@@ -194,4 +198,46 @@ func TestLastJoinerHasTimeToFinish(t *testing.T) {
 	if i.now = i.now.Add(joinTimeout); len(i.list.Keys()) != 0 {
 		t.Error("the key of a used-up invitation stays valid")
 	}
+}
+
+// FuzzTokenBytes adds a valid checksum, so that Parse reads the fields.
+func FuzzTokenBytes(f *testing.F) {
+	addr := ma.StringCast("/dns4/example.org/tcp/9470").Bytes()
+	f.Add(append(append(make([]byte, fixedBytes), byte(len(addr))), addr...))
+	f.Add(make([]byte, fixedBytes+1))
+	f.Fuzz(func(t *testing.T, raw []byte) {
+		sum := sha256.Sum256(raw)
+		text := tokenPrefix + base58.Encode(slices.Concat(raw, sum[:checksumBytes]))
+		if token, err := Parse(text); err == nil && (token.String() != text || len(token.Entries()) > MaxAddrs) {
+			t.Fatalf("%s: got %s", text, token)
+		}
+	})
+}
+
+func FuzzReadRequest(f *testing.F) {
+	f.Add(`{"peer":"` + string(someAddress) + "\"}\n")
+	f.Add(`{"peer":"` + peer.ToCid(someID(1)).String() + "\"}\n")
+	f.Fuzz(func(t *testing.T, text string) {
+		if id, err := readRequest(strings.NewReader(text)); err == nil && !strings.HasPrefix(text, `{"peer":"`+id.String()+"\"}\n") {
+			t.Fatalf("%q: got %s", text, id)
+		}
+	})
+}
+
+func FuzzParseAnswer(f *testing.F) {
+	rules, err := chain.NewRules(params())
+	if err != nil {
+		f.Fatal(err)
+	}
+	valid, err := canonical.Marshal(answer{rules.Params})
+	if err != nil {
+		f.Fatal(err)
+	}
+	f.Add(append(valid, '\n'))
+	f.Add([]byte(`{"error":"used up"}` + "\n"))
+	f.Fuzz(func(t *testing.T, line []byte) {
+		if _, err := parseAnswer(line, rules.Genesis().Hash); (err == nil) != (string(line) == string(valid)+"\n") {
+			t.Fatalf("%q: got %v", line, err)
+		}
+	})
 }

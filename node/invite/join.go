@@ -69,24 +69,32 @@ func (h *Host) answer(st network.Stream) ([]byte, error) {
 	if err := st.SetDeadline(time.Now().Add(joinTimeout)); err != nil {
 		return nil, err
 	}
-	raw, err := bufio.NewReader(io.LimitReader(st, maxRequest)).ReadBytes('\n')
+	joiner, err := readRequest(st)
 	if err != nil {
 		return nil, err
 	}
-	var r request
-	if err := canonical.Unmarshal(raw[:len(raw)-1], &r); err != nil {
-		return nil, err
-	}
-	joiner, err := peer.Decode(string(r.Peer))
-	if err != nil {
-		return nil, err
-	}
-	err = h.List.use(st.Conn().RemotePeer(), joiner, func() error { return h.Admit(r.Peer) })
+	err = h.List.use(st.Conn().RemotePeer(), joiner, func() error { return h.Admit(chain.Address(joiner.String())) })
 	if err != nil {
 		return canonical.Marshal(refusal{err.Error()})
 	}
 	h.Logger.Info("a node joins with an invitation", "peer", joiner)
 	return canonical.Marshal(answer{h.Params})
+}
+
+// readRequest returns the id of the node that wants to join.
+func readRequest(from io.Reader) (peer.ID, error) {
+	raw, err := bufio.NewReader(io.LimitReader(from, maxRequest)).ReadBytes('\n')
+	if err != nil {
+		return "", err
+	}
+	var r request
+	if err := canonical.Unmarshal(raw[:len(raw)-1], &r); err != nil {
+		return "", err
+	}
+	if _, err := r.Peer.Key(); err != nil {
+		return "", err
+	}
+	return peer.Decode(string(r.Peer))
 }
 
 // Join asks the inviter for the chain's parameters, and for the members of its group if it admits
