@@ -203,3 +203,18 @@ func TestClockIsWrongOnlyIfMostPeersDisagree(t *testing.T) {
 		}
 	}
 }
+
+func TestReachabilityIsExplained(t *testing.T) {
+	for reach, want := range map[string]string{
+		"public":      "it relays for",
+		"mapped":      "the router forwards a port",
+		"relayed":     "forward TCP and UDP port 9470",
+		"unreachable": "forward TCP and UDP port 9470",
+		"local":       "another network",
+	} {
+		got := (&examination{status: &client.Status{Reachability: reach}}).checkReach(t.Context())
+		if len(got) != 1 || got[0].OK != (reach != "unreachable") || !strings.HasPrefix(got[0].Found, reach+": ") || !strings.Contains(got[0].Found+got[0].Fix, want) {
+			t.Errorf("%s: want %q, got %+v", reach, want, got)
+		}
+	}
+}
