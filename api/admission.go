@@ -38,8 +38,8 @@ type inviteInput struct {
 }
 
 func (h admissionHandlers) invite(_ context.Context, in *inviteInput) (*output[client.Invitation], error) {
-	lasts := time.Duration(min(in.Body.Seconds, int64(invite.MaxTime/time.Second)+1)) * time.Second
-	token, i, local, err := h.admission.Invite(lasts, in.Body.Uses)
+	validFor := time.Duration(min(in.Body.Seconds, int64(invite.MaxTime/time.Second)+1)) * time.Second
+	token, i, local, err := h.admission.Invite(validFor, in.Body.Uses)
 	switch {
 	case errors.Is(err, node.ErrUnreachable), errors.Is(err, members.ErrNotOwner):
 		return nil, newProblem(http.StatusConflict, err.Error())

@@ -111,7 +111,7 @@ func New(h host.Host, cfg Config) (*Connector, error) {
 	c := &Connector{
 		host: h, cfg: cfg, log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
 		wake: make(chan struct{}, 1), events: make(chan func(time.Time)),
-		exchange: exchange{sources: map[peer.ID]*source{}, trials: map[peer.ID]*trial{}},
+		exchange: exchange{sources: map[peer.ID]*source{}, candidates: map[peer.ID]*candidate{}},
 	}
 	c.book = openBook(cfg.FS, cfg.Path, c.log)
 	c.book.remove(h.ID())
@@ -250,7 +250,7 @@ func (c *Connector) updateConfigured() {
 		}
 	}
 	c.hasEntries.Store(hasEntries)
-	c.hasPeers.Store(hasEntries || c.book.hasMet())
+	c.hasPeers.Store(hasEntries || c.book.hasHandshaked())
 }
 
 // poll compares the peer book with the connections.
@@ -274,17 +274,17 @@ func (c *Connector) poll(now time.Time) {
 			e.reported = ""
 		}
 	}
-	var known []contact
+	var known []peerInfo
 	var outbound []outboundPeer
 	for _, id := range handshaked {
-		at := c.contact(id)
+		at := c.peerInfo(id)
 		known = append(known, at)
 		if len(at.addrs) == 0 {
 			c.nextPoll = now.Add(pollForAddrs)
 		}
-		t := c.exchange.trials[id]
-		delete(c.exchange.trials, id)
-		p := c.book.meet(at, now)
+		t := c.exchange.candidates[id]
+		delete(c.exchange.candidates, id)
+		p := c.book.recordHandshake(at, now)
 		if p == nil {
 			continue
 		}
@@ -301,7 +301,7 @@ func (c *Connector) poll(now time.Time) {
 	c.updateExchange(known, now)
 	c.book.expire(now)
 	c.book.saveIfDue(now)
-	c.hasPeers.Store(c.hasEntries.Load() || c.book.hasMet())
+	c.hasPeers.Store(c.hasEntries.Load() || c.book.hasHandshaked())
 }
 
 func (c *Connector) connected(id peer.ID) bool {
@@ -310,10 +310,10 @@ func (c *Connector) connected(id peer.ID) bool {
 
 func (c *Connector) crowded() bool { return len(c.host.Network().Peers()) >= enoughPeers }
 
-// contact describes a connected peer. The peer chooses the addresses that it reports, but not
+// peerInfo describes a connected peer. The peer chooses the addresses that it reports, but not
 // its subnet.
-func (c *Connector) contact(id peer.ID) contact {
-	at := contact{id: id}
+func (c *Connector) peerInfo(id peer.ID) peerInfo {
+	at := peerInfo{id: id}
 	var remotes []ma.Multiaddr // without the port
 	var relay string           // its subnet
 	for _, conn := range c.host.Network().ConnsToPeer(id) {

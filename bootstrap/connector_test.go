@@ -432,8 +432,8 @@ func TestConfiguredPeersAreOutsideTheDialLimit(t *testing.T) {
 			t.Fatal(err)
 		}
 		now := time.Now()
-		for _, id := range someIDs(t, maxMet) {
-			c.book.meet(contact{id: id, addrs: someAddrs(1), dialled: true}, now)
+		for _, id := range someIDs(t, maxHandshaked) {
+			c.book.recordHandshake(peerInfo{id: id, addrs: someAddrs(1), dialled: true}, now)
 		}
 		configured := entries(t, "/ip4/10.0.0.1/tcp/1/p2p/"+someID)
 		ctx, cancel := context.WithCancel(t.Context())

@@ -78,7 +78,7 @@ func (a *attempts) observe(connected bool, now time.Time, longest time.Duration)
 // longestWait returns the limit of the wait between two tries to reach the peer.
 func (p *knownPeer) longestWait(now time.Time, crowded bool) time.Duration {
 	onLAN := slices.ContainsFunc(p.Addrs, manet.IsPrivateAddr)
-	if p.configured || p.met && onLAN && !crowded && now.Sub(p.Seen) < recent {
+	if p.configured || p.handshaked && onLAN && !crowded && now.Sub(p.Seen) < recent {
 		return shortWait
 	}
 	return longWait

@@ -43,11 +43,11 @@ func TestLANPeersAreDialledEveryFifteenSeconds(t *testing.T) {
 		want    time.Duration
 	}{
 		{"configured", knownPeer{Addrs: public, configured: true}, true, shortWait},
-		{"seen today", knownPeer{Addrs: lan, met: true, Seen: now.Add(-time.Hour)}, false, shortWait},
-		{"seen last week", knownPeer{Addrs: lan, met: true, Seen: now.Add(-7 * 24 * time.Hour)}, false, longWait},
-		{"with enough others", knownPeer{Addrs: lan, met: true, Seen: now}, true, longWait},
+		{"seen today", knownPeer{Addrs: lan, handshaked: true, Seen: now.Add(-time.Hour)}, false, shortWait},
+		{"seen last week", knownPeer{Addrs: lan, handshaked: true, Seen: now.Add(-7 * 24 * time.Hour)}, false, longWait},
+		{"with enough others", knownPeer{Addrs: lan, handshaked: true, Seen: now}, true, longWait},
 		{"announced and never connected", knownPeer{Addrs: lan, Seen: now}, false, longWait},
-		{"elsewhere", knownPeer{Addrs: public, met: true, Seen: now}, false, longWait},
+		{"elsewhere", knownPeer{Addrs: public, handshaked: true, Seen: now}, false, longWait},
 	} {
 		if got := row.peer.longestWait(now, row.crowded); got != row.want {
 			t.Errorf("%s: want %s, got %s", row.name, row.want, got)

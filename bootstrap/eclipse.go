@@ -84,22 +84,22 @@ func chooseOutbound(connected []outboundPeer, before []peer.ID) []peer.ID {
 	return chosen
 }
 
-// makeRoom reports whether the book can take a peer of this chain, and if it is full,
+// evictFor reports whether the book can take a peer of this chain, and if it is full,
 // removes another one: from the same subnet if that has too many, else from the subnet
 // that has most. Peers that this node never dialled go first, then those not seen for
 // longest. A peer that only connected to this node replaces neither one that was dialled
 // nor one that is connected too.
-func (b *peerBook) makeRoom(subnet string, dialled bool) bool {
+func (b *peerBook) evictFor(subnet string, dialled bool) bool {
 	sizes, total := map[string]int{}, 0
 	for _, p := range b.peers {
-		if p.met {
+		if p.handshaked {
 			sizes[p.Subnet]++
 			total++
 		}
 	}
 	crowd := subnet
 	if subnet == "" || sizes[subnet] < maxSubnetPeers {
-		if total < maxMet {
+		if total < maxHandshaked {
 			return true
 		}
 		for other, size := range sizes {
@@ -110,7 +110,7 @@ func (b *peerBook) makeRoom(subnet string, dialled bool) bool {
 	}
 	var worst *knownPeer
 	for _, p := range b.peers {
-		if !p.met || p.configured || p.Subnet != crowd {
+		if !p.handshaked || p.configured || p.Subnet != crowd {
 			continue
 		}
 		if worst == nil || cmp.Or(trueFirst(!p.Dialled, !worst.Dialled), p.Seen.Compare(worst.Seen), cmp.Compare(p.ID, worst.ID)) < 0 {

@@ -43,19 +43,19 @@ func TestOneSubnetCannotFillPeerBook(t *testing.T) {
 	b, now := newBook(), time.Unix(1_793_491_200, 0)
 	honest := someIDs(t, 40)
 	for i, id := range honest {
-		b.meet(contact{id: id, addrs: someAddrs(1), subnet: fmt.Sprintf("203.%d.0.0/16", i), dialled: i%2 == 0}, now)
+		b.recordHandshake(peerInfo{id: id, addrs: someAddrs(1), subnet: fmt.Sprintf("203.%d.0.0/16", i), dialled: i%2 == 0}, now)
 	}
 	for i, id := range someIDs(t, 200) {
-		b.meet(contact{id: id, addrs: someAddrs(1), subnet: "198.51.0.0/16"}, now.Add(time.Duration(i)*time.Second))
+		b.recordHandshake(peerInfo{id: id, addrs: someAddrs(1), subnet: "198.51.0.0/16"}, now.Add(time.Duration(i)*time.Second))
 	}
 	if len(b.peers) != 40+maxSubnetPeers {
 		t.Errorf("got %d peers, want %d", len(b.peers), 40+maxSubnetPeers)
 	}
-	for i, id := range someIDs(t, 2*maxMet) {
-		b.meet(contact{id: id, addrs: someAddrs(1)}, now.Add(time.Duration(i)*time.Second))
+	for i, id := range someIDs(t, 2*maxHandshaked) {
+		b.recordHandshake(peerInfo{id: id, addrs: someAddrs(1)}, now.Add(time.Duration(i)*time.Second))
 	}
-	if len(b.peers) != maxMet {
-		t.Errorf("got %d peers, want the book filled with %d from the LAN", len(b.peers), maxMet)
+	if len(b.peers) != maxHandshaked {
+		t.Errorf("got %d peers, want the book filled with %d from the LAN", len(b.peers), maxHandshaked)
 	}
 	for i, id := range honest {
 		if b.peers[id] == nil {
@@ -66,14 +66,14 @@ func TestOneSubnetCannotFillPeerBook(t *testing.T) {
 
 func TestInboundPeersNeverDisplaceDialledOnes(t *testing.T) {
 	b, now := newBook(), time.Unix(1_793_491_200, 0)
-	for _, id := range someIDs(t, maxMet) {
-		b.meet(contact{id: id, addrs: someAddrs(1), dialled: true}, now)
+	for _, id := range someIDs(t, maxHandshaked) {
+		b.recordHandshake(peerInfo{id: id, addrs: someAddrs(1), dialled: true}, now)
 	}
 	late := someIDs(t, 1)[0]
-	if p := b.meet(contact{id: late, addrs: someAddrs(1)}, now.Add(time.Hour)); p != nil || len(b.peers) != maxMet {
+	if p := b.recordHandshake(peerInfo{id: late, addrs: someAddrs(1)}, now.Add(time.Hour)); p != nil || len(b.peers) != maxHandshaked {
 		t.Error("want the inbound peer rejected by a full book")
 	}
-	if p := b.meet(contact{id: late, addrs: someAddrs(1), dialled: true}, now.Add(time.Hour)); p == nil || len(b.peers) != maxMet {
+	if p := b.recordHandshake(peerInfo{id: late, addrs: someAddrs(1), dialled: true}, now.Add(time.Hour)); p == nil || len(b.peers) != maxHandshaked {
 		t.Error("want a dialled peer added to a full book")
 	}
 }
@@ -109,7 +109,7 @@ func TestAnchorsAreDialledFirstAfterRestart(t *testing.T) {
 	disk, ids, now := vfs.NewMem(), someIDs(t, 30), time.Unix(1_793_491_200, 0)
 	b := openBook(disk, "peers.json", (&logBuffer{}).logger())
 	for i, id := range ids {
-		b.meet(contact{id: id, addrs: someAddrs(1), subnet: "198.51.0.0/16", dialled: i < 10}, now.Add(time.Duration(i)*time.Second))
+		b.recordHandshake(peerInfo{id: id, addrs: someAddrs(1), subnet: "198.51.0.0/16", dialled: i < 10}, now.Add(time.Duration(i)*time.Second))
 	}
 	b.setAnchors(nil)
 	b.setAnchors(ids[3:7])
@@ -147,7 +147,7 @@ func TestInboundPeersDoNotReplaceOutboundOnes(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, h := range others {
-			f.book.meet(contact{id: h.ID(), addrs: h.Network().ListenAddresses()}, time.Now())
+			f.book.recordHandshake(peerInfo{id: h.ID(), addrs: h.Network().ListenAddresses()}, time.Now())
 		}
 		stop := runUntil(t, f)
 		time.Sleep(5 * time.Second)
@@ -189,7 +189,7 @@ func TestOutboundPeersAreNotPruned(t *testing.T) {
 	disk := vfs.NewMem()
 	outbound := newHost(t, newKey(t), "0")
 	b := openBook(disk, "peers.json", (&logBuffer{}).logger())
-	b.meet(contact{id: outbound.ID(), addrs: outbound.Addrs()}, time.Now())
+	b.recordHandshake(peerInfo{id: outbound.ID(), addrs: outbound.Addrs()}, time.Now())
 	b.save(time.Now())
 	start(t, a, Config{FS: disk, Path: "peers.json"})
 	await(t, "the outbound peer to be protected", func() bool { return manager.IsProtected(outbound.ID(), outboundTag) })

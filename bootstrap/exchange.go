@@ -20,21 +20,21 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 )
 
-// Peers tell each other of other peers (protocol §8), so a node that knows one address finds
+// Nodes exchange the addresses of their peers (protocol §8), so a node that knows one address finds
 // the whole network. A peer can invent as many others as it likes. So a node asks only while
-// it lacks outbound peers, tries what it was told once, and takes few peers from each source.
+// it lacks outbound peers, dials each suggestion once, and takes few peers from each source.
 const (
-	peersProtocol = "/lp2p/peers/1"
-	peersTimeout  = 10 * time.Second // for a question and its answer
-	askAgain      = 5 * time.Second  // after the first answer of a peer; doubles up to askEvery
-	askEvery      = 2 * time.Minute  // the same peer, and how long its answer stays the same
+	peersProtocol  = "/lp2p/peers/1"
+	peersTimeout   = 10 * time.Second // for a question and its answer
+	minAskInterval = 5 * time.Second  // after the first answer of a peer; doubles up to maxAskInterval
+	maxAskInterval = 2 * time.Minute  // between requests to one peer, and how long its answer stays the same
 
 	maxSuggested      = 16       // peers of one answer
 	maxSuggestedBytes = 16 << 10 // of one answer
 	maxSuggestedAddrs = 4        // of one peer
 	maxFromSubnet     = 2        // peers of one public subnet in an answer
 	maxFromSource     = 2        // outbound peers that the same peer has suggested
-	maxTrials         = 16       // suggested peers that are tried at a time
+	maxCandidates     = 16       // suggested peers that are tried at a time
 )
 
 // peersLine is the answer of peersProtocol.
@@ -45,13 +45,13 @@ type peersLine struct {
 // exchange is what the Connector knows of the other peers' peers. Run owns it, except for
 // known.
 type exchange struct {
-	sources map[peer.ID]*source
-	trials  map[peer.ID]*trial // by suggested peer
-	known   atomic.Pointer[knownPeers]
+	sources    map[peer.ID]*source
+	candidates map[peer.ID]*candidate // by suggested peer
+	known      atomic.Pointer[knownPeers]
 }
 
-// trial is the try to reach a suggested peer. It ends with the peer's handshake.
-type trial struct {
+// candidate is a suggested peer from its dial until its handshake.
+type candidate struct {
 	source  peer.ID
 	reached bool
 }
@@ -66,13 +66,13 @@ type source struct {
 
 // knownPeers are the peers that this node suggests to others.
 type knownPeers struct {
-	peers []contact
+	peers []peerInfo
 	since time.Time    // of seed
 	seed  maphash.Seed // selects the peers of an answer
 }
 
-// contact is a connected peer of this chain.
-type contact struct {
+// peerInfo is a connected peer of this chain.
+type peerInfo struct {
 	id      peer.ID
 	addrs   []ma.Multiaddr // where it listens, the best first
 	seen    []ma.Multiaddr // those of addrs with the IP address at which this node sees the peer or its relay
@@ -81,10 +81,10 @@ type contact struct {
 }
 
 // setKnown replaces the peers that this node suggests. The peers of one answer depend on the
-// asking peer for askEvery, so repeated questions learn nothing new.
-func (x *exchange) setKnown(peers []contact, now time.Time) {
+// asking peer for maxAskInterval, so repeated questions learn nothing new.
+func (x *exchange) setKnown(peers []peerInfo, now time.Time) {
 	next := &knownPeers{peers: peers, since: now, seed: maphash.MakeSeed()}
-	if last := x.known.Load(); last != nil && now.Sub(last.since) < askEvery {
+	if last := x.known.Load(); last != nil && now.Sub(last.since) < maxAskInterval {
 		next.since, next.seed = last.since, last.seed
 	}
 	x.known.Store(next)
@@ -105,8 +105,8 @@ func (x *exchange) serve(st network.Stream) {
 
 // answer returns the line for a peer that asks from this address.
 func (k *knownPeers) answer(asker peer.ID, from ma.Multiaddr) []byte {
-	rank := func(c contact) uint64 { return maphash.Comparable(k.seed, [2]peer.ID{asker, c.id}) }
-	peers := slices.SortedFunc(slices.Values(k.peers), func(a, b contact) int { return cmp.Compare(rank(a), rank(b)) })
+	rank := func(c peerInfo) uint64 { return maphash.Comparable(k.seed, [2]peer.ID{asker, c.id}) }
+	peers := slices.SortedFunc(slices.Values(k.peers), func(a, b peerInfo) int { return cmp.Compare(rank(a), rank(b)) })
 	raw, err := canonical.Marshal(peersLine{suggest(peers, asker, from)})
 	if err != nil {
 		raw = []byte(`{"peers":[]}`) // peers choose the addresses, so this must not stop the node
@@ -114,8 +114,8 @@ func (k *knownPeers) answer(asker peer.ID, from ma.Multiaddr) []byte {
 	return append(raw, '\n')
 }
 
-// suggest returns the addresses of the first peers that may be told to this asker.
-func suggest(peers []contact, asker peer.ID, from ma.Multiaddr) []string {
+// suggest returns the addresses of the first peers that this asker may receive.
+func suggest(peers []peerInfo, asker peer.ID, from ma.Multiaddr) []string {
 	texts := []string{}
 	subnets, count, size := map[string]int{}, 0, len(`{"peers":[]}`)+1
 	for _, p := range peers {
@@ -228,7 +228,7 @@ func (c *Connector) findMore(ctx context.Context, workers *sync.WaitGroup, now t
 			continue
 		}
 		if s == nil {
-			s = &source{pause: askAgain}
+			s = &source{pause: minAskInterval}
 			x.sources[p.id] = s
 		}
 		if again := s.asked.Add(s.pause); now.Before(again) {
@@ -236,7 +236,7 @@ func (c *Connector) findMore(ctx context.Context, workers *sync.WaitGroup, now t
 			continue
 		}
 		if !s.asked.IsZero() {
-			s.pause = min(2*s.pause, askEvery)
+			s.pause = min(2*s.pause, maxAskInterval)
 		}
 		s.asked = now
 		workers.Go(func() {
@@ -247,15 +247,15 @@ func (c *Connector) findMore(ctx context.Context, workers *sync.WaitGroup, now t
 			})
 		})
 	}
-	for len(x.trials) < maxTrials {
+	for len(x.candidates) < maxCandidates {
 		info, from, ok := c.nextSuggestion()
 		if !ok {
 			break
 		}
-		x.trials[info.ID] = &trial{source: from}
+		x.candidates[info.ID] = &candidate{source: from}
 		workers.Go(func() {
 			err := dial(ctx, c.host, info)
-			c.send(ctx, func(time.Time) { c.handleTrial(info.ID, err) })
+			c.send(ctx, func(time.Time) { c.handleCandidateDial(info.ID, err) })
 		})
 	}
 	return next
@@ -276,7 +276,7 @@ func (c *Connector) hasSlotFor(source peer.ID) bool {
 // one source, but these do not take the places of outbound peers.
 func (c *Connector) nextSuggestion() (info peer.AddrInfo, from peer.ID, ok bool) {
 	x, taken := &c.exchange, map[peer.ID]int{}
-	for _, t := range x.trials {
+	for _, t := range x.candidates {
 		taken[t.source]++
 	}
 	for _, id := range c.outbound {
@@ -284,11 +284,11 @@ func (c *Connector) nextSuggestion() (info peer.AddrInfo, from peer.ID, ok bool)
 			taken[p.source]++
 		}
 	}
-	lonely := len(x.known.Load().peers)+len(x.trials) < maxOutbound
+	fewPeers := len(x.known.Load().peers)+len(x.candidates) < maxOutbound
 	for {
 		var best *source
 		for id, s := range x.sources {
-			if len(s.suggested) > 0 && c.hasSlotFor(id) && (lonely || taken[id] < maxFromSource) && (best == nil || s.failures < best.failures) {
+			if len(s.suggested) > 0 && c.hasSlotFor(id) && (fewPeers || taken[id] < maxFromSource) && (best == nil || s.failures < best.failures) {
 				best, from = s, id
 			}
 		}
@@ -297,16 +297,16 @@ func (c *Connector) nextSuggestion() (info peer.AddrInfo, from peer.ID, ok bool)
 		}
 		info, best.suggested = best.suggested[0], best.suggested[1:]
 		known := c.book.peers[info.ID]
-		if info.ID != c.host.ID() && x.trials[info.ID] == nil && (known == nil || known.idle()) && !c.connected(info.ID) && !c.cfg.Network.Banned(info.ID) {
+		if info.ID != c.host.ID() && x.candidates[info.ID] == nil && (known == nil || known.idle()) && !c.connected(info.ID) && !c.cfg.Network.Banned(info.ID) {
 			return info, from, true
 		}
 	}
 }
 
-// handleTrial records whether a suggested peer was reached. Its handshake may be complete
+// handleCandidateDial records whether a suggested peer was reached. Its handshake may be complete
 // already.
-func (c *Connector) handleTrial(id peer.ID, err error) {
-	t := c.exchange.trials[id]
+func (c *Connector) handleCandidateDial(id peer.ID, err error) {
+	t := c.exchange.candidates[id]
 	switch {
 	case t == nil:
 	case err == nil:
@@ -318,26 +318,26 @@ func (c *Connector) handleTrial(id peer.ID, err error) {
 	}
 }
 
-// fail ends a trial without a handshake.
+// fail removes a candidate that did not complete the handshake.
 func (x *exchange) fail(id peer.ID) {
-	if s := x.sources[x.trials[id].source]; s != nil {
+	if s := x.sources[x.candidates[id].source]; s != nil {
 		s.failures++
 	}
-	delete(x.trials, id)
+	delete(x.candidates, id)
 }
 
 // updateExchange takes the peers with a handshake as known, and forgets the others.
-func (c *Connector) updateExchange(known []contact, now time.Time) {
+func (c *Connector) updateExchange(known []peerInfo, now time.Time) {
 	x := &c.exchange
-	for id, t := range x.trials {
+	for id, t := range x.candidates {
 		if t.reached && !c.connected(id) {
 			x.fail(id)
 		}
 	}
 	x.setKnown(known, now)
 	for id, s := range x.sources {
-		if !slices.ContainsFunc(known, func(p contact) bool { return p.id == id }) {
-			if s.suggested = nil; now.Sub(s.asked) >= askEvery {
+		if !slices.ContainsFunc(known, func(p peerInfo) bool { return p.id == id }) {
+			if s.suggested = nil; now.Sub(s.asked) >= maxAskInterval {
 				delete(x.sources, id)
 			}
 		}

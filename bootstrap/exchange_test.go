@@ -26,7 +26,7 @@ const (
 
 func TestSuggestionsFitTheAsker(t *testing.T) {
 	ids := someIDs(t, 4)
-	peers := []contact{
+	peers := []peerInfo{
 		{id: ids[0], seen: addrs(onPublic)},
 		{id: ids[1], seen: addrs(onLAN)},
 		{id: ids[2], seen: addrs(onLoopback)},
@@ -50,17 +50,17 @@ func TestSuggestionsFitTheAsker(t *testing.T) {
 		}
 	}
 	if got := suggest(peers, ids[0], ma.StringCast("/ip4/198.51.100.1/tcp/1")); len(got) != 0 {
-		t.Errorf("want no asker told of itself, got %v", got)
+		t.Errorf("want an answer without the asker, got %v", got)
 	}
 }
 
 func TestSuggestionsAreBounded(t *testing.T) {
 	ids := someIDs(t, 40)
-	var oneSubnet, many []contact
+	var oneSubnet, many []peerInfo
 	for i, id := range ids {
 		at := ma.StringCast(fmt.Sprintf("/ip4/203.0.113.%d/tcp/9470", i+1))
-		oneSubnet = append(oneSubnet, contact{id: id, seen: []ma.Multiaddr{at}, subnet: subnetOf(at)})
-		many = append(many, contact{id: id, seen: someAddrs(maxPeerAddrs)})
+		oneSubnet = append(oneSubnet, peerInfo{id: id, seen: []ma.Multiaddr{at}, subnet: subnetOf(at)})
+		many = append(many, peerInfo{id: id, seen: someAddrs(maxPeerAddrs)})
 	}
 	from := ma.StringCast("/ip4/192.168.1.7/tcp/1")
 	if got := suggest(oneSubnet, "", from); len(got) != maxFromSubnet {
@@ -82,21 +82,21 @@ func TestSuggestionsAreBounded(t *testing.T) {
 
 func TestRepeatedQuestionsLearnNothingNew(t *testing.T) {
 	ids, now, from := someIDs(t, 200), time.Unix(1_793_491_200, 0), ma.StringCast("/ip4/192.168.1.7/tcp/1")
-	var peers []contact
+	var peers []peerInfo
 	for _, id := range ids {
-		peers = append(peers, contact{id: id, seen: addrs(onLAN)})
+		peers = append(peers, peerInfo{id: id, seen: addrs(onLAN)})
 	}
 	var x exchange
 	x.setKnown(peers, now)
 	first := x.known.Load().answer(ids[0], from)
-	x.setKnown(peers, now.Add(askEvery-1))
+	x.setKnown(peers, now.Add(maxAskInterval-1))
 	if again := x.known.Load().answer(ids[0], from); !bytes.Equal(again, first) {
 		t.Error("want the same answer within two minutes")
 	}
 	if other := x.known.Load().answer(ids[1], from); bytes.Equal(other, first) {
 		t.Error("want another answer for another peer")
 	}
-	x.setKnown(peers, now.Add(askEvery))
+	x.setKnown(peers, now.Add(maxAskInterval))
 	if later := x.known.Load().answer(ids[0], from); bytes.Equal(later, first) {
 		t.Error("want another answer after two minutes")
 	}
@@ -199,7 +199,7 @@ func passedOn(t *testing.T, announced string) []ma.Multiaddr {
 		announced = strings.NewReplacer("NODE", a.ID().String(), "PEER", b.ID().String()).Replace(announced)
 		a.Peerstore().AddAddrs(b.ID(), addrs(announced), time.Hour)
 		c := &Connector{host: a}
-		c.exchange.setKnown([]contact{c.contact(b.ID())}, time.Now())
+		c.exchange.setKnown([]peerInfo{c.peerInfo(b.ID())}, time.Now())
 		var err error
 		if found, err = parsePeers(c.exchange.known.Load().answer("", ma.StringCast(onLAN))); err != nil || len(found) != 1 {
 			t.Fatalf("%q: want one peer, got %v, %v", announced, found, err)

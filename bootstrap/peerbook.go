@@ -20,12 +20,12 @@ import (
 )
 
 const (
-	bookVersion  = 1
-	maxMet       = 500  // peers of this chain
-	maxFound     = 1024 // all peers, but for configured ones
-	maxPeerAddrs = 8
-	maxAddrSize  = 256     // bytes of text
-	maxBookSize  = 4 << 20 // bytes of the file
+	bookVersion   = 1
+	maxHandshaked = 500  // peers of this chain
+	maxFound      = 1024 // all peers, but for configured ones
+	maxPeerAddrs  = 8
+	maxAddrSize   = 256     // bytes of text
+	maxBookSize   = 4 << 20 // bytes of the file
 
 	foundFor  = time.Hour        // a peer that was found and never connected is forgotten after that
 	saveEvery = 10 * time.Second // at most
@@ -57,7 +57,7 @@ type knownPeer struct {
 	Subnet  string         `json:"subnet,omitempty"`
 	Dialled bool           `json:"dialled,omitempty"` // this node has reached it once
 
-	met        bool    // it completed the handshake of this chain
+	handshaked bool    // it completed the handshake of this chain
 	ephemeral  bool    // it never comes back once it has stopped
 	configured bool    // an entry of the user leads to it
 	announced  bool    // found since the start
@@ -151,7 +151,7 @@ func (b *peerBook) find(info peer.AddrInfo, now time.Time) *knownPeer {
 func (b *peerBook) removeFound() bool {
 	var worst *knownPeer
 	for _, p := range b.peers {
-		if p.met || p.configured || !p.idle() {
+		if p.handshaked || p.configured || !p.idle() {
 			continue
 		}
 		if worst == nil || p.failures > worst.failures || p.failures == worst.failures && p.Seen.Before(worst.Seen) {
@@ -164,15 +164,15 @@ func (b *peerBook) removeFound() bool {
 	return worst != nil
 }
 
-// meet records a connected peer of this chain. It returns nil if the book is full.
-func (b *peerBook) meet(at contact, now time.Time) *knownPeer {
+// recordHandshake records a connected peer of this chain. It returns nil if the book is full.
+func (b *peerBook) recordHandshake(at peerInfo, now time.Time) *knownPeer {
 	p := b.peers[at.id]
-	if p == nil || !p.met {
-		if len(at.addrs) == 0 || !b.makeRoom(at.subnet, at.dialled) {
+	if p == nil || !p.handshaked {
+		if len(at.addrs) == 0 || !b.evictFor(at.subnet, at.dialled) {
 			return nil
 		}
-		if p = b.add(at.id, true); !p.met {
-			p.met, b.changed = true, true
+		if p = b.add(at.id, true); !p.handshaked {
+			p.handshaked, b.changed = true, true
 		}
 	}
 	if len(at.addrs) > 0 && !slices.EqualFunc(at.addrs, p.Addrs[:min(len(at.addrs), len(p.Addrs))], ma.Multiaddr.Equal) {
@@ -192,7 +192,7 @@ func (b *peerBook) isConfigured(id peer.ID) bool {
 
 func (b *peerBook) remove(id peer.ID) {
 	if p := b.peers[id]; p != nil {
-		b.changed = b.changed || p.met
+		b.changed = b.changed || p.handshaked
 		delete(b.peers, id)
 	}
 }
@@ -200,14 +200,14 @@ func (b *peerBook) remove(id peer.ID) {
 // expire removes peers that were found long ago and never connected.
 func (b *peerBook) expire(now time.Time) {
 	maps.DeleteFunc(b.peers, func(_ peer.ID, p *knownPeer) bool {
-		return !p.met && !p.configured && p.idle() && now.Sub(p.Seen) > foundFor
+		return !p.handshaked && !p.configured && p.idle() && now.Sub(p.Seen) > foundFor
 	})
 }
 
-// hasMet reports whether the book has a peer of this chain that may come back.
-func (b *peerBook) hasMet() bool {
+// hasHandshaked reports whether the book has a peer of this chain that may come back.
+func (b *peerBook) hasHandshaked() bool {
 	for _, p := range b.peers {
-		if p.met && !p.ephemeral {
+		if p.handshaked && !p.ephemeral {
 			return true
 		}
 	}
@@ -289,9 +289,9 @@ func (b *peerBook) decode(data []byte) error {
 	if err := json.Unmarshal(data, &file, json.RejectUnknownMembers(true)); err != nil {
 		return errors.New(oneLine(err))
 	}
-	if file.Version != bookVersion || len(file.Peers) > maxMet || len(file.Anchors) > maxAnchors || len(data) > maxBookSize {
+	if file.Version != bookVersion || len(file.Peers) > maxHandshaked || len(file.Anchors) > maxAnchors || len(data) > maxBookSize {
 		return fmt.Errorf("version %d with %d peers, %d anchors and %d bytes, want version %d with at most %d, %d and %d",
-			file.Version, len(file.Peers), len(file.Anchors), len(data), bookVersion, maxMet, maxAnchors, maxBookSize)
+			file.Version, len(file.Peers), len(file.Anchors), len(data), bookVersion, maxHandshaked, maxAnchors, maxBookSize)
 	}
 	peers := map[peer.ID]*knownPeer{}
 	for _, p := range file.Peers {
@@ -299,7 +299,7 @@ func (b *peerBook) decode(data []byte) error {
 		if peers[p.ID] != nil || len(p.Addrs) == 0 || len(p.Addrs) > 2*maxPeerAddrs || slices.ContainsFunc(p.Addrs, unusable) || len(p.Subnet) > maxAddrSize {
 			return fmt.Errorf("peer %s is there twice or has a bad address", p.ID)
 		}
-		p.met, p.anchor = true, slices.Contains(file.Anchors, p.ID)
+		p.handshaked, p.anchor = true, slices.Contains(file.Anchors, p.ID)
 		peers[p.ID] = &p
 	}
 	b.peers, b.anchors = peers, file.Anchors
@@ -309,7 +309,7 @@ func (b *peerBook) decode(data []byte) error {
 func (b *peerBook) encode() ([]byte, error) {
 	file := bookFile{Version: bookVersion, Anchors: b.anchors}
 	for _, p := range b.peers {
-		if p.met && !p.ephemeral {
+		if p.handshaked && !p.ephemeral {
 			file.Peers = append(file.Peers, *p)
 		}
 	}

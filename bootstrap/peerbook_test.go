@@ -74,8 +74,8 @@ func newBook() *peerBook { return openBook(nil, "", nil) }
 func TestPeerBookIsRestored(t *testing.T) {
 	disk, ids, now := vfs.NewMem(), someIDs(t, 4), time.Unix(1_793_491_200, 0)
 	b := openBook(disk, "peers.json", (&logBuffer{}).logger())
-	b.meet(contact{id: ids[0], addrs: someAddrs(2)}, now)
-	b.meet(contact{id: ids[1], addrs: someAddrs(1), subnet: "203.0.0.0/16", dialled: true}, now.Add(time.Hour))
+	b.recordHandshake(peerInfo{id: ids[0], addrs: someAddrs(2)}, now)
+	b.recordHandshake(peerInfo{id: ids[1], addrs: someAddrs(1), subnet: "203.0.0.0/16", dialled: true}, now.Add(time.Hour))
 	b.find(peer.AddrInfo{ID: ids[2], Addrs: someAddrs(1)}, now)
 	b.add(ids[3], true).configured = true
 	b.setAnchors(ids[1:2])
@@ -89,24 +89,24 @@ func TestPeerBookIsRestored(t *testing.T) {
 	if len(first.Addrs) != 2 || !first.Addrs[1].Equal(someAddrs(2)[1]) || first.anchor || first.Dialled {
 		t.Errorf("got the first peer as %+v", first)
 	}
-	if !second.Seen.Equal(now.Add(time.Hour)) || !second.Dialled || second.Subnet != "203.0.0.0/16" || !second.anchor || !second.met {
+	if !second.Seen.Equal(now.Add(time.Hour)) || !second.Dialled || second.Subnet != "203.0.0.0/16" || !second.anchor || !second.handshaked {
 		t.Errorf("got the second peer as %+v", second)
 	}
 }
 
 func TestFullPeerBookForgetsLeastRecentlySeenPeer(t *testing.T) {
-	b, now, ids := newBook(), time.Unix(1_793_491_200, 0), someIDs(t, maxMet+10)
+	b, now, ids := newBook(), time.Unix(1_793_491_200, 0), someIDs(t, maxHandshaked+10)
 	for i, id := range ids {
-		b.meet(contact{id: id, addrs: someAddrs(maxPeerAddrs)}, now.Add(time.Duration(i)*time.Second))
+		b.recordHandshake(peerInfo{id: id, addrs: someAddrs(maxPeerAddrs)}, now.Add(time.Duration(i)*time.Second))
 	}
-	if len(b.peers) != maxMet || b.peers[ids[9]] != nil || b.peers[ids[10]] == nil {
-		t.Errorf("got %d peers, want %d without the first ten", len(b.peers), maxMet)
+	if len(b.peers) != maxHandshaked || b.peers[ids[9]] != nil || b.peers[ids[10]] == nil {
+		t.Errorf("got %d peers, want %d without the first ten", len(b.peers), maxHandshaked)
 	}
 	data, err := b.encode()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if again := newBook(); again.decode(data) != nil || len(again.peers) != maxMet {
+	if again := newBook(); again.decode(data) != nil || len(again.peers) != maxHandshaked {
 		t.Error("want a full book to be readable")
 	}
 }
@@ -172,9 +172,9 @@ func TestPeerBookIsSavedAtomically(t *testing.T) {
 	for n := 0; ; n++ {
 		disk, log := vfs.NewMem(), &logBuffer{}
 		b := openBook(disk, "peers.json", log.logger())
-		b.meet(contact{id: ids[0], addrs: someAddrs(1)}, now)
+		b.recordHandshake(peerInfo{id: ids[0], addrs: someAddrs(1)}, now)
 		b.save(now)
-		b.meet(contact{id: ids[1], addrs: someAddrs(1)}, now)
+		b.recordHandshake(peerInfo{id: ids[1], addrs: someAddrs(1)}, now)
 		b.fs = errorfs.Wrap(disk, errorfs.OnIndex(int32(n)))
 		err := b.write()
 		again := openBook(disk, "peers.json", log.logger())
@@ -195,7 +195,7 @@ func TestFailedSaveOfPeerBookIsReportedOnce(t *testing.T) {
 	b := openBook(errorfs.Wrap(vfs.NewMem(), errorfs.ErrInjected.If(errorfs.Writes)), "peers.json", log.logger())
 	for i, id := range someIDs(t, 5) {
 		at := now.Add(time.Duration(i) * saveRetry)
-		b.meet(contact{id: id, addrs: someAddrs(1)}, at)
+		b.recordHandshake(peerInfo{id: id, addrs: someAddrs(1)}, at)
 		b.saveIfDue(at)
 	}
 	if n := strings.Count(log.String(), "cannot save the peer book"); n != 1 || !b.changed {

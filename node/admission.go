@@ -45,8 +45,8 @@ func (a *Admission) RevokeInvitation(id peer.ID) (bool, error) {
 	return revoked, err
 }
 
-// findingRelays is how long a node behind a router needs at most to find relays.
-const findingRelays = time.Minute
+// relaySearchTime is how long a node behind a router needs at most to find relays.
+const relaySearchTime = time.Minute
 
 // serveInvitations lets nodes join that have an invitation of this one.
 func (a *Admission) serveInvitations() {
@@ -56,7 +56,7 @@ func (a *Admission) serveInvitations() {
 		Save:        func(list []invite.Invitation) error { return saveList(cfg.FS, cfg.dir, inviteFile, list) },
 		Now:         cfg.Now,
 	})
-	joins := &invite.Host{List: a.invited, Params: cfg.rules.Params, Admit: a.admit, Logger: a.node.log}
+	joins := &invite.Server{List: a.invited, Params: cfg.rules.Params, Admit: a.admit, Logger: a.node.log}
 	a.node.host.SetStreamHandler(invite.Protocol, joins.Serve)
 	a.node.host.SetStreamHandler(members.Protocol, a.members.Serve)
 }
@@ -130,7 +130,7 @@ func (a *Admission) admit(joiner chain.Address) error {
 	return a.members.Add(joiner)
 }
 
-// updateInvited lets those connect that have a valid invitation, if this node owns a group.
+// updateInvited puts the keys of valid invitations into the member list, if this node owns a group.
 func (a *Admission) updateInvited() error {
 	if !a.ownsGroup() {
 		return nil
@@ -151,13 +151,13 @@ func (a *Admission) Invitations() *invite.List { return a.invited }
 var ErrUnreachable = errors.New("nobody could reach this node")
 
 // Invite makes an invitation. local reports that it works only in the local network.
-func (a *Admission) Invite(lasts time.Duration, uses int) (token string, i invite.Invitation, local bool, err error) {
+func (a *Admission) Invite(validFor time.Duration, uses int) (token string, i invite.Invitation, local bool, err error) {
 	if doc := a.members.Document(); doc != nil && string(doc.Owner) != a.node.ID() {
 		return "", i, false, fmt.Errorf("%w: ask %s", members.ErrNotOwner, doc.Owner)
 	}
 	reach, addrs := a.node.net.Reachability()
 	switch {
-	case reach == p2p.ReachNone && a.node.cfg.Now().Sub(a.node.started) < findingRelays:
+	case reach == p2p.ReachNone && a.node.cfg.Now().Sub(a.node.started) < relaySearchTime:
 		return "", i, false, fmt.Errorf("%w yet: it is looking for a node that relays for it; try again in a minute", ErrUnreachable)
 	case reach == p2p.ReachNone:
 		return "", i, false, fmt.Errorf("%w: forward TCP and UDP port %d of your router to this machine, or start a node of your chain at a public address and connect this one to it",
@@ -169,20 +169,20 @@ func (a *Admission) Invite(lasts time.Duration, uses int) (token string, i invit
 	if len(addrs) == 0 {
 		return "", i, local, fmt.Errorf("%w: it listens only for programs on its own machine; start it without --listen, and connect this machine to a network", ErrUnreachable)
 	}
-	t, i, err := a.invited.Add(lasts, uses)
+	t, i, err := a.invited.Add(validFor, uses)
 	if err == nil {
 		err = a.updateInvited()
 	}
 	if err != nil {
 		return "", i, local, err
 	}
-	t.Genesis, t.Inviter, t.Addrs = a.node.cfg.rules.Genesis().Hash, a.node.host.ID(), invitingAddrs(addrs)
+	t.Genesis, t.Inviter, t.Addrs = a.node.cfg.rules.Genesis().Hash, a.node.host.ID(), tokenAddrs(addrs)
 	return t.String(), i, local, nil
 }
 
-// invitingAddrs returns one address of each machine, so that a token stays short. Public ones
+// tokenAddrs returns one address of each machine, so that a token stays short. Public ones
 // are first, and TCP before QUIC, because it passes more firewalls.
-func invitingAddrs(addrs []ma.Multiaddr) []ma.Multiaddr {
+func tokenAddrs(addrs []ma.Multiaddr) []ma.Multiaddr {
 	rank := func(a ma.Multiaddr) (r int) {
 		if !manet.IsPublicAddr(a) {
 			r += 2

@@ -48,7 +48,7 @@ type HostConfig struct {
 	Announce   []ma.Multiaddr        // if any, peers see them instead of the addresses listened on
 	Listen     []ma.Multiaddr        // the addresses for Listen: they decide which transports there are beside TCP
 	Dial       []ma.Multiaddr        // addresses that will be dialled, for the same reason
-	Reach      bool                  // find ways through routers, and relay for others
+	Reach      bool                  // use NAT traversal, and relay for others
 	MaxPeers   int                   // connections above which the least useful are closed; 0 is 128
 	Registerer prometheus.Registerer // for libp2p's metrics; nil is none
 	OnRefused  func()                // called for each connection that the limits refuse, before its peer is known; may be nil

@@ -27,15 +27,15 @@ import (
 // for peers of their chain (protocol §8). libp2p then makes a direct connection through both
 // routers if they allow it, and this node closes the relayed one.
 const (
-	maxReservations = 64                     // nodes that a relay serves
-	maxCircuits     = 32                     // relayed connections of each peer; one whose router allows no others needs them for all its peers
-	relayRetry      = 30 * time.Second       // between two searches for relays
-	relayBackoff    = time.Minute            // after a relay has refused
-	relayPatience   = 3 * time.Second        // for the handshake of a peer that wants to be relayed
-	directSettles   = 500 * time.Millisecond // from a direct connection until the relayed one is closed
-	punchTimeout    = 3 * time.Second        // for a direct connection
-	punchPause      = 5 * time.Second        // before the first retry of a hole punch; doubles
-	maxPunches      = 6                      // retries for each relayed connection; some routers never allow a direct one
+	maxReservations       = 64                     // nodes that a relay serves
+	maxCircuits           = 32                     // relayed connections of each peer; one whose router allows no others needs them for all its peers
+	relayRetry            = 30 * time.Second       // between two searches for relays
+	relayBackoff          = time.Minute            // after a relay has refused
+	relayHandshakeTimeout = 3 * time.Second        // for the handshake of a peer that wants to be relayed
+	relayCloseDelay       = 500 * time.Millisecond // from a direct connection until the relayed one is closed
+	punchTimeout          = 3 * time.Second        // for a direct connection
+	punchInterval         = 5 * time.Second        // before the first retry of a hole punch; doubles
+	maxPunches            = 6                      // retries for each relayed connection; some routers never allow a direct one
 )
 
 // relayResources are the limits of a relay. There is no limit of time or bytes: libp2p marks
@@ -63,8 +63,8 @@ func isPublicIPv4(a ma.Multiaddr) bool { return has(a, ma.P_IP4) && manet.IsPubl
 // reachability is what runReach knows of this node's own reachability.
 type reachability struct {
 	n         *Network
-	byPeers   network.Reachability // the answer of AutoNAT v1
-	byAddress bool                 // that of v2, which sees other things
+	autoNATv1 network.Reachability // the answer of AutoNAT v1
+	autoNATv2 bool                 // AutoNAT v2 has confirmed a public address
 	dialled   ma.Multiaddr         // see dialledAt
 	service   *relay.Relay         // nil while this node does not relay
 	puncher   *holepunch.Service   // makes direct connections through routers; nil until this node knows a public address of its own
@@ -86,11 +86,11 @@ func (r *reachability) watch(ctx context.Context) error {
 		return err
 	}
 	bus := r.n.host.EventBus()
-	verdicts, err := bus.Subscribe(new(event.EvtLocalReachabilityChanged)) // apart, since own waits for it
+	changes, err := bus.Subscribe(new(event.EvtLocalReachabilityChanged)) // separate from events: Emit below would block if that queue were full
 	if err != nil {
 		return err
 	}
-	defer verdicts.Close()
+	defer changes.Close()
 	events, err := bus.Subscribe([]any{
 		new(event.EvtHostReachableAddrsChanged), new(event.EvtLocalAddressesUpdated),
 		new(event.EvtPeerConnectednessChanged), new(event.EvtPeerIdentificationCompleted),
@@ -100,15 +100,15 @@ func (r *reachability) watch(ctx context.Context) error {
 		return err
 	}
 	defer events.Close()
-	own, err := bus.Emitter(new(event.EvtLocalReachabilityChanged))
+	emitter, err := bus.Emitter(new(event.EvtLocalReachabilityChanged))
 	if err != nil {
 		return err
 	}
-	defer own.Close()
+	defer emitter.Close()
 	relays.Start()
 	defer relays.Close()
 	defer r.close()
-	punch := time.NewTicker(punchPause)
+	punch := time.NewTicker(punchInterval)
 	defer punch.Stop()
 	for {
 		changed := r.n.Changed()
@@ -118,17 +118,17 @@ func (r *reachability) watch(ctx context.Context) error {
 		case <-changed:
 		case <-punch.C:
 			r.retryPunches()
-		case e := <-verdicts.Out():
-			r.byPeers = e.(event.EvtLocalReachabilityChanged).Reachability
+		case e := <-changes.Out():
+			r.autoNATv1 = e.(event.EvtLocalReachabilityChanged).Reachability
 		case e := <-events.Out():
 			r.handle(e)
 		}
 		if err := r.startPuncher(); err != nil {
 			return err
 		}
-		if public := r.update(); !public && r.byPeers == network.ReachabilityUnknown && r.needsRelay() {
+		if public := r.update(); !public && r.autoNATv1 == network.ReachabilityUnknown && r.needsRelay() {
 			// AutoNAT finds this out after 17 s, and AutoRelay waits for it.
-			_ = own.Emit(event.EvtLocalReachabilityChanged{Reachability: network.ReachabilityPrivate})
+			_ = emitter.Emit(event.EvtLocalReachabilityChanged{Reachability: network.ReachabilityPrivate})
 		}
 	}
 }
@@ -136,7 +136,7 @@ func (r *reachability) watch(ctx context.Context) error {
 func (r *reachability) handle(e any) {
 	switch e := e.(type) {
 	case event.EvtHostReachableAddrsChanged:
-		r.byAddress = slices.ContainsFunc(e.Reachable, manet.IsPublicAddr)
+		r.autoNATv2 = slices.ContainsFunc(e.Reachable, manet.IsPublicAddr)
 	case event.EvtPeerIdentificationCompleted:
 		r.n.setObserved(e) // startPuncher needs it now
 	case event.EvtPeerConnectednessChanged:
@@ -166,16 +166,16 @@ func (r *reachability) retryPunches() {
 }
 
 // punchDue reports whether a relayed connection of this age gets another hole punch: after 1, 2,
-// 4, … times punchPause. The caller asks once in each punchPause.
+// 4, … times punchInterval. The caller asks once in each punchInterval.
 func punchDue(age time.Duration) bool {
-	ticks := uint64(age / punchPause)
+	ticks := uint64(age / punchInterval)
 	return bits.OnesCount64(ticks) == 1 && ticks < 1<<maxPunches
 }
 
 // update starts or stops to relay, and reports whether this node can be reached from outside.
 func (r *reachability) update() (public bool) {
-	public = r.byPeers == network.ReachabilityPublic || r.byAddress ||
-		r.byPeers == network.ReachabilityUnknown && r.dialled != nil && r.listensAt(r.dialled)
+	public = r.autoNATv1 == network.ReachabilityPublic || r.autoNATv2 ||
+		r.autoNATv1 == network.ReachabilityUnknown && r.dialled != nil && r.listensAt(r.dialled)
 	r.n.reachable.Store(public)
 	switch {
 	case public && r.service == nil:
@@ -328,7 +328,7 @@ func (p relayPolicy) AllowConnect(from peer.ID, _ ma.Multiaddr, to peer.ID) bool
 // awaitHandshake reports whether a peer is of this chain. If it has just connected, its
 // status may be on the way.
 func (n *Network) awaitHandshake(id peer.ID) bool {
-	late := time.After(relayPatience)
+	timeout := time.After(relayHandshakeTimeout)
 	for {
 		changed := n.Changed()
 		r := n.remote(id)
@@ -337,7 +337,7 @@ func (n *Network) awaitHandshake(id peer.ID) bool {
 		}
 		select {
 		case <-changed:
-		case <-late:
+		case <-timeout:
 			return false
 		}
 	}
@@ -359,7 +359,7 @@ func (l *peerList) preferDirect(r *remote) {
 		return
 	}
 	r.setAddr(direct)
-	time.AfterFunc(directSettles, func() {
+	time.AfterFunc(relayCloseDelay, func() {
 		for _, c := range l.host.Network().ConnsToPeer(r.ID) {
 			if isRelayed(c.RemoteMultiaddr()) {
 				continue
@@ -460,7 +460,7 @@ const (
 	ReachMapped  Reachability = "mapped"      // the router forwards a port
 	ReachRelayed Reachability = "relayed"     // over another node, until there is a direct connection
 	ReachNone    Reachability = "unreachable" // only this node can connect to others
-	ReachLocal   Reachability = "local"       // no peer outside the local network was met, so nobody knows
+	ReachLocal   Reachability = "local"       // unknown, because no peer outside the local network is connected
 )
 
 // Reachability returns how peers in other networks can connect to this node, and at which

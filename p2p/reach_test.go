@@ -57,7 +57,7 @@ func TestRouterIsNotAskedWithoutPeersElsewhere(t *testing.T) {
 
 func TestHolePunchIsRetriedSoonAndThenRarely(t *testing.T) {
 	var got []int
-	for age := time.Second; age < time.Hour; age += punchPause {
+	for age := time.Second; age < time.Hour; age += punchInterval {
 		if punchDue(age) {
 			got = append(got, int(age.Seconds()))
 		}

@@ -31,7 +31,7 @@ type Status struct {
 	Duplicate     string        `json:"duplicate,omitempty" doc:"set if another node runs with this node's key; says what to do"`
 	Addresses     []string      `json:"addresses" doc:"multiaddrs that others can dial, with the peer id"`
 	ObservedAddrs []string      `json:"observed_addresses,omitempty" doc:"IP addresses from which peers see this node's connections, the most frequent first, at most 4; not verified"`
-	Reachability  string        `json:"reachability" enum:"public,mapped,relayed,unreachable,local" doc:"how peers in other networks connect to this node: at its own address, at a port that the router forwards, over another node, or not at all; local if no peer of another network was met"`
+	Reachability  string        `json:"reachability" enum:"public,mapped,relayed,unreachable,local" doc:"how peers in other networks connect to this node: at its own address, at a port that the router forwards, over another node, or not at all; local if no peer of another network is connected"`
 	Peers         int           `json:"peers" doc:"connected peers of the same chain"`
 	Synced        bool          `json:"synced" doc:"no peer has more work, or claims it and has not been checked yet"`
 	SyncTarget    uint64        `json:"sync_target,omitempty" doc:"height that the node is catching up with"`

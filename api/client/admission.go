@@ -37,8 +37,8 @@ type Revoked struct {
 }
 
 // Invite makes an invitation. It needs the token of the API.
-func (c *Client) Invite(ctx context.Context, lasts time.Duration, uses int) (*Invitation, error) {
-	body, err := json.Marshal(InvitationRequest{Seconds: int64(lasts / time.Second), Uses: uses})
+func (c *Client) Invite(ctx context.Context, validFor time.Duration, uses int) (*Invitation, error) {
+	body, err := json.Marshal(InvitationRequest{Seconds: int64(validFor / time.Second), Uses: uses})
 	if err != nil {
 		return nil, fmt.Errorf("invite: %w", err)
 	}

@@ -19,27 +19,27 @@ import (
 
 func newInvite(t *terminal, s *settings) *cobra.Command {
 	c := &command{t: t, settings: s}
-	var lasts time.Duration
+	var validFor time.Duration
 	var uses int
 	cmd := &cobra.Command{
 		Use:   "invite",
 		Short: "Print a token with which others join the network of a running node.",
 		Long: `Print a token with which others join the network of a running node. Send it to them, for example
-in a chat. They type lp2pnode join and the token. Whoever has the token can join until it has
+in a chat. They type lp2pnode join and the token. Anyone with the token can join until it has
 expired or is used up.`,
 		Example: "  lp2pnode invite\n  lp2pnode invite --for 1h --uses 30",
 	}
-	cmd.Flags().DurationVar(&lasts, "for", 24*time.Hour, "`DURATION` for which the invitation is valid.")
+	cmd.Flags().DurationVar(&validFor, "for", 24*time.Hour, "`DURATION` for which the invitation is valid.")
 	cmd.Flags().IntVar(&uses, "uses", 1, "`NUMBER` of nodes that may join.")
 	c.withNode(cmd, func(ctx context.Context, _ *client.Client, _ []string) error {
-		if lasts < time.Second || lasts > invite.MaxTime || uses < 1 || uses > invite.MaxUses {
+		if validFor < time.Second || validFor > invite.MaxTime || uses < 1 || uses > invite.MaxUses {
 			return usagef("want --for between 1s and %s and --uses between 1 and %d", invite.MaxTime, invite.MaxUses)
 		}
 		node, _, err := c.operator(ctx)
 		if err != nil {
 			return err
 		}
-		return show(c, printInvitation)(node.Invite(ctx, lasts, uses))
+		return show(c, printInvitation)(node.Invite(ctx, validFor, uses))
 	})
 	cmd.AddCommand(newInviteList(t, s), newInviteRevoke(t, s))
 	return cmd

@@ -153,7 +153,7 @@ func (e *examination) checkReach(context.Context) []Result {
 		return []Result{problem(forward+", or start a node of your chain on a machine with a public address: it relays for the others",
 			"unreachable: this node connects to other networks, but they cannot connect to it")}
 	}
-	return []Result{ok("local: no node of another network was met")}
+	return []Result{ok("local: no node of another network is connected")}
 }
 
 // checkClock compares this clock with those of the nodes that answered. A running node has

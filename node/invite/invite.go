@@ -54,16 +54,16 @@ func NewList(cfg Config) *List { return &List{cfg: cfg, all: cfg.Invitations} }
 // ErrInvalid is wrapped by errors for wrong arguments of Add.
 var ErrInvalid = errors.New("invalid invitation")
 
-// Add makes an invitation for so many nodes and so long. It returns a token without addresses.
-func (l *List) Add(lasts time.Duration, uses int) (Token, Invitation, error) {
-	if lasts < time.Second || lasts > MaxTime || uses < 1 || uses > MaxUses {
-		return Token{}, Invitation{}, fmt.Errorf("%w: want 1 to %d uses within 1s to %s, got %d within %s", ErrInvalid, MaxUses, MaxTime, uses, lasts)
+// Add makes an invitation that a number of nodes can use within validFor. It returns a token without addresses.
+func (l *List) Add(validFor time.Duration, uses int) (Token, Invitation, error) {
+	if validFor < time.Second || validFor > MaxTime || uses < 1 || uses > MaxUses {
+		return Token{}, Invitation{}, fmt.Errorf("%w: want 1 to %d uses within 1s to %s, got %d within %s", ErrInvalid, MaxUses, MaxTime, uses, validFor)
 	}
 	var t Token
 	_, _ = rand.Read(t.Secret[:]) // never fails
 	_, id := t.key()
 	now := l.cfg.Now().Round(0)
-	i := Invitation{ID: id, Since: now, Until: now.Add(lasts), Uses: uses}
+	i := Invitation{ID: id, Since: now, Until: now.Add(validFor), Uses: uses}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.all) >= MaxInvitations {
@@ -75,8 +75,8 @@ func (l *List) Add(lasts time.Duration, uses int) (Token, Invitation, error) {
 // save replaces all invitations, without those that ended long ago. If that fails, nothing
 // changes. The caller holds mu.
 func (l *List) save(all []Invitation) error {
-	long := l.cfg.Now().Add(-keepFor)
-	all = slices.DeleteFunc(all, func(i Invitation) bool { return i.Until.Before(long) })
+	cutoff := l.cfg.Now().Add(-keepFor)
+	all = slices.DeleteFunc(all, func(i Invitation) bool { return i.Until.Before(cutoff) })
 	if err := l.cfg.Save(all); err != nil {
 		return fmt.Errorf("save invitations: %w", err)
 	}

@@ -53,7 +53,7 @@ func newInviter(t *testing.T) *inviter {
 	}
 	i := &inviter{Host: newHost(t), now: time.Now(), genesis: rules.Genesis().Hash}
 	i.list = NewList(Config{Save: func([]Invitation) error { return nil }, Now: func() time.Time { return i.now }})
-	joins := &Host{List: i.list, Params: rules.Params, Admit: func(chain.Address) error { return nil }, Logger: slog.New(slog.DiscardHandler)}
+	joins := &Server{List: i.list, Params: rules.Params, Admit: func(chain.Address) error { return nil }, Logger: slog.New(slog.DiscardHandler)}
 	i.SetStreamHandler(Protocol, joins.Serve)
 	i.SetStreamHandler(members.Protocol, members.New(members.Config{Genesis: i.genesis}).Serve)
 	return i
@@ -171,10 +171,10 @@ func FuzzParse(f *testing.F) {
 func TestInvitationsHaveLimits(t *testing.T) {
 	i := newInviter(t)
 	for _, row := range []struct {
-		lasts time.Duration
-		uses  int
+		validFor time.Duration
+		uses     int
 	}{{0, 1}, {MaxTime + 1, 1}, {time.Hour, 0}, {time.Hour, MaxUses + 1}} {
-		if _, _, err := i.list.Add(row.lasts, row.uses); !errors.Is(err, ErrInvalid) {
+		if _, _, err := i.list.Add(row.validFor, row.uses); !errors.Is(err, ErrInvalid) {
 			t.Errorf("%+v: want ErrInvalid, got %v", row, err)
 		}
 	}

@@ -43,8 +43,8 @@ type (
 	}
 )
 
-// Host answers nodes that join.
-type Host struct {
+// Server answers nodes that join.
+type Server struct {
 	List   *List
 	Params chain.Params
 	Admit  func(chain.Address) error // makes the new node a member
@@ -52,20 +52,20 @@ type Host struct {
 }
 
 // Serve answers Protocol.
-func (h *Host) Serve(st network.Stream) {
-	line, err := h.answer(st)
+func (s *Server) Serve(st network.Stream) {
+	line, err := s.answer(st)
 	if err == nil {
 		_, err = st.Write(append(line, '\n'))
 	}
 	if err != nil {
-		h.Logger.Debug("cannot answer a node that joins", "error", err)
+		s.Logger.Debug("cannot answer a node that joins", "error", err)
 		_ = st.Reset()
 		return
 	}
 	_ = st.Close()
 }
 
-func (h *Host) answer(st network.Stream) ([]byte, error) {
+func (s *Server) answer(st network.Stream) ([]byte, error) {
 	if err := st.SetDeadline(time.Now().Add(joinTimeout)); err != nil {
 		return nil, err
 	}
@@ -73,12 +73,12 @@ func (h *Host) answer(st network.Stream) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = h.List.use(st.Conn().RemotePeer(), joiner, func() error { return h.Admit(chain.Address(joiner.String())) })
+	err = s.List.use(st.Conn().RemotePeer(), joiner, func() error { return s.Admit(chain.Address(joiner.String())) })
 	if err != nil {
 		return canonical.Marshal(refusal{err.Error()})
 	}
-	h.Logger.Info("a node joins with an invitation", "peer", joiner)
-	return canonical.Marshal(answer{h.Params})
+	s.Logger.Info("a node joins with an invitation", "peer", joiner)
+	return canonical.Marshal(answer{s.Params})
 }
 
 // readRequest returns the id of the node that wants to join.
