@@ -3,6 +3,7 @@ package bootstrap
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,7 +12,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 )
 
@@ -23,7 +26,7 @@ const (
 
 func TestSuggestionsFitTheAsker(t *testing.T) {
 	ids := someIDs(t, 4)
-	peers := []contact{
+	peers := []peerInfo{
 		{id: ids[0], seen: addrs(onPublic)},
 		{id: ids[1], seen: addrs(onLAN)},
 		{id: ids[2], seen: addrs(onLoopback)},
@@ -47,17 +50,17 @@ func TestSuggestionsFitTheAsker(t *testing.T) {
 		}
 	}
 	if got := suggest(peers, ids[0], ma.StringCast("/ip4/198.51.100.1/tcp/1")); len(got) != 0 {
-		t.Errorf("want no asker told of itself, got %v", got)
+		t.Errorf("want an answer without the asker, got %v", got)
 	}
 }
 
 func TestSuggestionsAreBounded(t *testing.T) {
 	ids := someIDs(t, 40)
-	var oneSubnet, many []contact
+	var oneSubnet, many []peerInfo
 	for i, id := range ids {
 		at := ma.StringCast(fmt.Sprintf("/ip4/203.0.113.%d/tcp/9470", i+1))
-		oneSubnet = append(oneSubnet, contact{id: id, seen: []ma.Multiaddr{at}, subnet: subnetOf(at)})
-		many = append(many, contact{id: id, seen: someAddrs(maxPeerAddrs)})
+		oneSubnet = append(oneSubnet, peerInfo{id: id, seen: []ma.Multiaddr{at}, subnet: subnetOf(at)})
+		many = append(many, peerInfo{id: id, seen: someAddrs(maxPeerAddrs)})
 	}
 	from := ma.StringCast("/ip4/192.168.1.7/tcp/1")
 	if got := suggest(oneSubnet, "", from); len(got) != maxFromSubnet {
@@ -79,21 +82,21 @@ func TestSuggestionsAreBounded(t *testing.T) {
 
 func TestRepeatedQuestionsLearnNothingNew(t *testing.T) {
 	ids, now, from := someIDs(t, 200), time.Unix(1_793_491_200, 0), ma.StringCast("/ip4/192.168.1.7/tcp/1")
-	var peers []contact
+	var peers []peerInfo
 	for _, id := range ids {
-		peers = append(peers, contact{id: id, seen: addrs(onLAN)})
+		peers = append(peers, peerInfo{id: id, seen: addrs(onLAN)})
 	}
 	var x exchange
 	x.setKnown(peers, now)
 	first := x.known.Load().answer(ids[0], from)
-	x.setKnown(peers, now.Add(askEvery-1))
+	x.setKnown(peers, now.Add(maxAskInterval-1))
 	if again := x.known.Load().answer(ids[0], from); !bytes.Equal(again, first) {
 		t.Error("want the same answer within two minutes")
 	}
 	if other := x.known.Load().answer(ids[1], from); bytes.Equal(other, first) {
 		t.Error("want another answer for another peer")
 	}
-	x.setKnown(peers, now.Add(askEvery))
+	x.setKnown(peers, now.Add(maxAskInterval))
 	if later := x.known.Load().answer(ids[0], from); bytes.Equal(later, first) {
 		t.Error("want another answer after two minutes")
 	}
@@ -178,4 +181,122 @@ func TestBadAnswersAreRefused(t *testing.T) {
 			t.Errorf("%.80q: want an error, got %v", bad, peers)
 		}
 	}
+}
+
+// passedOn returns the addresses that a node suggests for a peer that announces one more. The node
+// is at 10.0.0.1 and the peer at 10.0.0.2. NODE and PEER in the address stand for their ids.
+func passedOn(t *testing.T, announced string) []ma.Multiaddr {
+	t.Helper()
+	var found []peer.AddrInfo
+	synctest.Test(t, func(t *testing.T) {
+		net, hosts := mesh(t, 2)
+		defer net.Close()
+		a, b := hosts[0], hosts[1]
+		if _, err := net.ConnectPeers(a.ID(), b.ID()); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		announced = strings.NewReplacer("NODE", a.ID().String(), "PEER", b.ID().String()).Replace(announced)
+		a.Peerstore().AddAddrs(b.ID(), addrs(announced), time.Hour)
+		c := &Connector{host: a}
+		c.exchange.setKnown([]peerInfo{c.peerInfo(b.ID())}, time.Now())
+		var err error
+		if found, err = parsePeers(c.exchange.known.Load().answer("", ma.StringCast(onLAN))); err != nil || len(found) != 1 {
+			t.Fatalf("%q: want one peer, got %v, %v", announced, found, err)
+		}
+	})
+	return found[0].Addrs
+}
+
+func TestUnprintableAddressesAreNotPassedOn(t *testing.T) {
+	for _, name := range []string{"\xff", "é", "\n", "\x7f", `"`, `\`} {
+		if got := passedOn(t, "/ip4/10.0.0.2/tcp/1/dns4/"+name); len(got) != 1 {
+			t.Errorf("%q: want only the address of the connection, got %q", name, got)
+		}
+	}
+}
+
+func TestRelayedAddressesNeedTheIPOfTheRelay(t *testing.T) {
+	for announced, want := range map[string]int{
+		"/ip4/10.0.0.1/tcp/9470/p2p/NODE/p2p-circuit":  2,
+		"/ip4/10.0.0.2/tcp/9470/p2p/PEER/p2p-circuit":  2,
+		"/ip4/203.0.113.5/tcp/80/p2p/NODE/p2p-circuit": 1,
+		"/ip4/203.0.113.5/tcp/80/p2p/PEER/p2p-circuit": 1,
+	} {
+		if got := passedOn(t, announced); len(got) != want {
+			t.Errorf("%s: want %d addresses, got %v", announced, want, got)
+		}
+	}
+}
+
+// answerWith makes a host suggest these addresses.
+func answerWith(h host.Host, texts ...string) {
+	h.SetStreamHandler(peersProtocol, func(st network.Stream) {
+		_ = json.NewEncoder(st).Encode(peersLine{texts})
+		_ = st.Close()
+	})
+}
+
+func TestPublicPeerCannotSuggestPrivateAddresses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		net, hosts := mesh(t, 1)
+		defer net.Close()
+		public, err := net.AddPeer(newKey(t), ma.StringCast("/ip4/198.51.100.1/tcp/9470"))
+		if err == nil {
+			err = errors.Join(net.LinkAll(), net.ConnectAllButSelf())
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		for addr, want := range map[string]int{
+			onPublic:                           1,
+			onLAN:                              0,
+			onLoopback:                         0,
+			"/ip6/::ffff:192.168.1.5/tcp/80":   0,
+			"/dns4/printer.example.org/tcp/80": 0,
+			"/dns4/relay.example.org/tcp/9470/p2p/" + public.ID().String() + "/p2p-circuit": 1,
+		} {
+			answerWith(public, addr+"/p2p/"+someID)
+			if got, err := (&Connector{host: hosts[0]}).askPeers(t.Context(), public.ID()); err != nil || len(got) != want {
+				t.Errorf("%s: want %d peers, got %v, %v", addr, want, got, err)
+			}
+		}
+	})
+}
+
+// TestAccomplicesDoNotDisplaceHonestPeers gives a node two entries. The liar suggests two
+// accomplices, each of which suggests two more. They have all outbound slots before the honest
+// entry is online.
+func TestAccomplicesDoNotDisplaceHonestPeers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		net, hosts := mesh(t, 21)
+		defer net.Close()
+		a, honest, liars := hosts[0], hosts[1:6], hosts[6:]
+		suggests := func(h host.Host, others []host.Host) {
+			var texts []string
+			for _, o := range others {
+				texts = append(texts, fmt.Sprintf("%s/p2p/%s", o.Addrs()[0], o.ID()))
+			}
+			answerWith(h, texts...)
+		}
+		for i := range len(liars) / 2 {
+			suggests(liars[i], liars[2*i+1:2*i+3])
+		}
+		suggests(honest[0], honest[1:])
+		c, err := New(a, Config{Network: testNetwork{host: a}, Entries: []Entry{entryOf(liars[0]), entryOf(honest[0])}})
+		if err := errors.Join(err, net.UnlinkPeers(a.ID(), honest[0].ID())); err != nil {
+			t.Fatal(err)
+		}
+		stop := runUntil(t, c)
+		time.Sleep(time.Minute)
+		if _, err := net.LinkPeers(a.ID(), honest[0].ID()); err != nil {
+			t.Error(err)
+		}
+		time.Sleep(10 * time.Minute)
+		stop()
+		kept := slices.DeleteFunc(honest[1:], func(h host.Host) bool { return !slices.Contains(c.outbound, h.ID()) })
+		if len(kept) != maxFromSource || len(c.outbound) != maxOutbound {
+			t.Errorf("want %d honest outbound peers of %d, got %d of %d", maxFromSource, maxOutbound, len(kept), len(c.outbound))
+		}
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -27,6 +28,8 @@ type Admission struct {
 	node    *Node
 	invited *invite.List
 	members *members.List
+
+	updating sync.Mutex // held by updateInvited, so that older keys do not replace newer ones
 }
 
 // Admission returns the invitations and the members.
@@ -42,8 +45,8 @@ func (a *Admission) RevokeInvitation(id peer.ID) (bool, error) {
 	return revoked, err
 }
 
-// findingRelays is how long a node behind a router needs at most to find relays.
-const findingRelays = time.Minute
+// relaySearchTime is how long a node behind a router needs at most to find relays.
+const relaySearchTime = time.Minute
 
 // serveInvitations lets nodes join that have an invitation of this one.
 func (a *Admission) serveInvitations() {
@@ -53,13 +56,14 @@ func (a *Admission) serveInvitations() {
 		Save:        func(list []invite.Invitation) error { return saveList(cfg.FS, cfg.dir, inviteFile, list) },
 		Now:         cfg.Now,
 	})
-	joins := &invite.Host{List: a.invited, Params: cfg.rules.Params, Admit: a.admit, Logger: a.node.log}
+	joins := &invite.Server{List: a.invited, Params: cfg.rules.Params, Admit: a.admit, Logger: a.node.log}
 	a.node.host.SetStreamHandler(invite.Protocol, joins.Serve)
 	a.node.host.SetStreamHandler(members.Protocol, a.members.Serve)
 }
 
-// openMembers reads the list of the group that this node belongs to, or makes a new group. A
-// damaged list stops the node, since without one it would admit everybody.
+// openMembers reads the list of the group that this node belongs to, or makes a new group. With
+// MembersOnly and bootstrap peers, a new node gets the list from these instead.
+// A damaged list stops the node, since without one it would admit everybody.
 func (a *Admission) openMembers(key crypto.PrivKey) error {
 	cfg := &a.node.cfg
 	self, err := addressOf(key)
@@ -74,7 +78,7 @@ func (a *Admission) openMembers(key crypto.PrivKey) error {
 	config := members.Config{
 		Genesis: cfg.rules.Genesis().Hash, Self: self, Seed: private[:ed25519.SeedSize],
 		Save:   func(line []byte) error { return store.WriteFile(cfg.FS, path, line) },
-		Trusts: func(id peer.ID) bool { return isNew && a.node.connector.Configured(id) },
+		Trusts: func(id peer.ID) bool { return cfg.MembersOnly && a.node.connector.Configured(id) },
 	}
 	line, err := readFile(cfg.FS, path, members.MaxBytes)
 	missing := errors.Is(err, os.ErrNotExist)
@@ -85,14 +89,38 @@ func (a *Admission) openMembers(key crypto.PrivKey) error {
 		return fmt.Errorf("members %s: %w; copy this file from another member of your group", path, err)
 	}
 	a.members = members.New(config)
-	if missing && cfg.MembersOnly {
+	switch {
+	case !missing || !cfg.MembersOnly:
+	case len(cfg.bootstrap) == 0:
+		a.node.log.Info("this node owns a new group, and admits only its members")
 		return a.members.Create()
+	case isNew:
+		a.node.log.Warn("waiting for the member list of a bootstrap peer; until then, this node admits everybody",
+			"fix", "ask the owner of the group to run lp2pnode member add "+string(self)+"; to make a new group, start once without --bootstrap")
+	default: // while it waited, it would serve its blocks to everybody
+		return fmt.Errorf("--members-only: %s is missing; copy it from a member of your group, or start once without --bootstrap to make a new group", path)
 	}
 	return nil
 }
 
 // Members returns the list of the group that this node belongs to.
 func (a *Admission) Members() *members.List { return a.members }
+
+// RemoveMember removes a member, and reports whether there was one. It first revokes the
+// invitations that the member has used, with which it could join again under any key.
+func (a *Admission) RemoveMember(member chain.Address) (bool, error) {
+	if id, err := peer.Decode(string(member)); err == nil && a.ownsGroup() {
+		if err := errors.Join(a.invited.RevokeUsedBy(id), a.updateInvited()); err != nil {
+			return false, err
+		}
+	}
+	return a.members.Remove(member)
+}
+
+func (a *Admission) ownsGroup() bool {
+	doc := a.members.Document()
+	return doc != nil && string(doc.Owner) == a.node.ID()
+}
 
 // admit makes a node that has joined a member, if the group admits only members.
 func (a *Admission) admit(joiner chain.Address) error {
@@ -102,11 +130,13 @@ func (a *Admission) admit(joiner chain.Address) error {
 	return a.members.Add(joiner)
 }
 
-// updateInvited lets those connect that have a valid invitation, if this node owns a group.
+// updateInvited puts the keys of valid invitations into the member list, if this node owns a group.
 func (a *Admission) updateInvited() error {
-	if doc := a.members.Document(); doc == nil || string(doc.Owner) != a.node.ID() {
+	if !a.ownsGroup() {
 		return nil
 	}
+	a.updating.Lock()
+	defer a.updating.Unlock()
 	keys := []chain.Address{}
 	for _, id := range a.invited.Keys() {
 		keys = append(keys, chain.Address(id.String()))
@@ -121,13 +151,13 @@ func (a *Admission) Invitations() *invite.List { return a.invited }
 var ErrUnreachable = errors.New("nobody could reach this node")
 
 // Invite makes an invitation. local reports that it works only in the local network.
-func (a *Admission) Invite(lasts time.Duration, uses int) (token string, i invite.Invitation, local bool, err error) {
+func (a *Admission) Invite(validFor time.Duration, uses int) (token string, i invite.Invitation, local bool, err error) {
 	if doc := a.members.Document(); doc != nil && string(doc.Owner) != a.node.ID() {
 		return "", i, false, fmt.Errorf("%w: ask %s", members.ErrNotOwner, doc.Owner)
 	}
 	reach, addrs := a.node.net.Reachability()
 	switch {
-	case reach == p2p.ReachNone && a.node.cfg.Now().Sub(a.node.started) < findingRelays:
+	case reach == p2p.ReachNone && a.node.cfg.Now().Sub(a.node.started) < relaySearchTime:
 		return "", i, false, fmt.Errorf("%w yet: it is looking for a node that relays for it; try again in a minute", ErrUnreachable)
 	case reach == p2p.ReachNone:
 		return "", i, false, fmt.Errorf("%w: forward TCP and UDP port %d of your router to this machine, or start a node of your chain at a public address and connect this one to it",
@@ -139,20 +169,20 @@ func (a *Admission) Invite(lasts time.Duration, uses int) (token string, i invit
 	if len(addrs) == 0 {
 		return "", i, local, fmt.Errorf("%w: it listens only for programs on its own machine; start it without --listen, and connect this machine to a network", ErrUnreachable)
 	}
-	t, i, err := a.invited.Add(lasts, uses)
+	t, i, err := a.invited.Add(validFor, uses)
 	if err == nil {
 		err = a.updateInvited()
 	}
 	if err != nil {
 		return "", i, local, err
 	}
-	t.Genesis, t.Inviter, t.Addrs = a.node.cfg.rules.Genesis().Hash, a.node.host.ID(), invitingAddrs(addrs)
+	t.Genesis, t.Inviter, t.Addrs = a.node.cfg.rules.Genesis().Hash, a.node.host.ID(), tokenAddrs(addrs)
 	return t.String(), i, local, nil
 }
 
-// invitingAddrs returns one address of each machine, so that a token stays short. Public ones
+// tokenAddrs returns one address of each machine, so that a token stays short. Public ones
 // are first, and TCP before QUIC, because it passes more firewalls.
-func invitingAddrs(addrs []ma.Multiaddr) []ma.Multiaddr {
+func tokenAddrs(addrs []ma.Multiaddr) []ma.Multiaddr {
 	rank := func(a ma.Multiaddr) (r int) {
 		if !manet.IsPublicAddr(a) {
 			r += 2

@@ -1,8 +1,10 @@
 package p2p
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"math/bits"
 	"slices"
 	"sync"
 	"time"
@@ -25,15 +27,15 @@ import (
 // for peers of their chain (protocol §8). libp2p then makes a direct connection through both
 // routers if they allow it, and this node closes the relayed one.
 const (
-	maxReservations = 64                     // nodes that a relay serves
-	maxCircuits     = 32                     // relayed connections of each peer; one whose router allows no others needs them for all its peers
-	relayRetry      = 30 * time.Second       // between two searches for relays
-	relayBackoff    = time.Minute            // after a relay has refused
-	relayPatience   = 3 * time.Second        // for the handshake of a peer that wants to be relayed
-	directSettles   = 500 * time.Millisecond // from a direct connection until the relayed one is closed
-	punchTimeout    = 3 * time.Second        // for a direct connection
-	punchPause      = time.Minute            // between attempts to replace a relayed connection
-	maxPunches      = 3                      // such attempts for each peer; some routers never allow it
+	maxReservations       = 64                     // nodes that a relay serves
+	maxCircuits           = 32                     // relayed connections of each peer; one whose router allows no others needs them for all its peers
+	relayRetry            = 30 * time.Second       // between two searches for relays
+	relayBackoff          = time.Minute            // after a relay has refused
+	relayHandshakeTimeout = 3 * time.Second        // for the handshake of a peer that wants to be relayed
+	relayCloseDelay       = 500 * time.Millisecond // from a direct connection until the relayed one is closed
+	punchTimeout          = 3 * time.Second        // for a direct connection
+	punchInterval         = 5 * time.Second        // before the first retry of a hole punch; doubles
+	maxPunches            = 6                      // retries for each relayed connection; some routers never allow a direct one
 )
 
 // relayResources are the limits of a relay. There is no limit of time or bytes: libp2p marks
@@ -56,20 +58,21 @@ func reachOptions() []libp2p.Option {
 
 func isRelayed(a ma.Multiaddr) bool { return has(a, ma.P_CIRCUIT) }
 
+func isPublicIPv4(a ma.Multiaddr) bool { return has(a, ma.P_IP4) && manet.IsPublicAddr(a) }
+
 // reachability is what runReach knows of this node's own reachability.
 type reachability struct {
 	n         *Network
-	byPeers   network.Reachability // the answer of AutoNAT v1
-	byAddress bool                 // that of v2, which sees other things
+	autoNATv1 network.Reachability // the answer of AutoNAT v1
+	autoNATv2 bool                 // AutoNAT v2 has confirmed a public address
 	dialled   ma.Multiaddr         // see dialledAt
 	service   *relay.Relay         // nil while this node does not relay
 	puncher   *holepunch.Service   // makes direct connections through routers; nil until this node knows a public address of its own
-	punches   map[peer.ID]int      // attempts to replace a relayed connection
 }
 
 // runReach finds relays while this node is private, and relays while it is public.
 func (n *Network) runReach(ctx context.Context) {
-	r := &reachability{n: n, punches: map[peer.ID]int{}}
+	r := &reachability{n: n}
 	if err := r.watch(ctx); err != nil {
 		n.log.Error("cannot find out whether this node can be reached from outside", "error", err)
 	}
@@ -83,11 +86,11 @@ func (r *reachability) watch(ctx context.Context) error {
 		return err
 	}
 	bus := r.n.host.EventBus()
-	verdicts, err := bus.Subscribe(new(event.EvtLocalReachabilityChanged)) // apart, since own waits for it
+	changes, err := bus.Subscribe(new(event.EvtLocalReachabilityChanged)) // separate from events: Emit below would block if that queue were full
 	if err != nil {
 		return err
 	}
-	defer verdicts.Close()
+	defer changes.Close()
 	events, err := bus.Subscribe([]any{
 		new(event.EvtHostReachableAddrsChanged), new(event.EvtLocalAddressesUpdated),
 		new(event.EvtPeerConnectednessChanged), new(event.EvtPeerIdentificationCompleted),
@@ -97,15 +100,15 @@ func (r *reachability) watch(ctx context.Context) error {
 		return err
 	}
 	defer events.Close()
-	own, err := bus.Emitter(new(event.EvtLocalReachabilityChanged))
+	emitter, err := bus.Emitter(new(event.EvtLocalReachabilityChanged))
 	if err != nil {
 		return err
 	}
-	defer own.Close()
+	defer emitter.Close()
 	relays.Start()
 	defer relays.Close()
 	defer r.close()
-	punch := time.NewTicker(punchPause)
+	punch := time.NewTicker(punchInterval)
 	defer punch.Stop()
 	for {
 		changed := r.n.Changed()
@@ -114,18 +117,18 @@ func (r *reachability) watch(ctx context.Context) error {
 			return nil
 		case <-changed:
 		case <-punch.C:
-			r.punchAll()
-		case e := <-verdicts.Out():
-			r.byPeers = e.(event.EvtLocalReachabilityChanged).Reachability
+			r.retryPunches()
+		case e := <-changes.Out():
+			r.autoNATv1 = e.(event.EvtLocalReachabilityChanged).Reachability
 		case e := <-events.Out():
 			r.handle(e)
 		}
 		if err := r.startPuncher(); err != nil {
 			return err
 		}
-		if public := r.update(); !public && r.byPeers == network.ReachabilityUnknown && r.needsRelay() {
+		if public := r.update(); !public && r.autoNATv1 == network.ReachabilityUnknown && r.needsRelay() {
 			// AutoNAT finds this out after 17 s, and AutoRelay waits for it.
-			_ = own.Emit(event.EvtLocalReachabilityChanged{Reachability: network.ReachabilityPrivate})
+			_ = emitter.Emit(event.EvtLocalReachabilityChanged{Reachability: network.ReachabilityPrivate})
 		}
 	}
 }
@@ -133,7 +136,7 @@ func (r *reachability) watch(ctx context.Context) error {
 func (r *reachability) handle(e any) {
 	switch e := e.(type) {
 	case event.EvtHostReachableAddrsChanged:
-		r.byAddress = slices.ContainsFunc(e.Reachable, manet.IsPublicAddr)
+		r.autoNATv2 = slices.ContainsFunc(e.Reachable, manet.IsPublicAddr)
 	case event.EvtPeerIdentificationCompleted:
 		r.n.setObserved(e) // startPuncher needs it now
 	case event.EvtPeerConnectednessChanged:
@@ -142,33 +145,37 @@ func (r *reachability) handle(e any) {
 		}
 	case event.EvtPeerProtocolsUpdated:
 		if slices.Contains(e.Added, holepunch.Protocol) {
-			r.punch(e.Peer, 0)
+			r.punch(e.Peer)
 		}
 	case event.EvtLocalProtocolsUpdated:
 		if slices.Contains(e.Added, holepunch.Protocol) {
 			for _, id := range r.n.host.Network().Peers() {
-				r.punch(id, 0)
+				r.punch(id)
 			}
 		}
 	}
 }
 
-// punchAll tries again to replace relayed connections by direct ones.
-func (r *reachability) punchAll() {
-	if len(r.punches) > 1000 { // months later
-		clear(r.punches)
-	}
-	for _, id := range r.n.host.Network().Peers() {
-		if r.punches[id] < maxPunches && r.punch(id, punchPause) {
-			r.punches[id]++
+// retryPunches tries again to replace relayed connections by direct ones.
+func (r *reachability) retryPunches() {
+	for _, c := range r.n.host.Network().Conns() {
+		if isRelayed(c.RemoteMultiaddr()) && punchDue(time.Since(c.Stat().Opened)) {
+			r.punch(c.RemotePeer())
 		}
 	}
 }
 
+// punchDue reports whether a relayed connection of this age gets another hole punch: after 1, 2,
+// 4, … times punchInterval. The caller asks once in each punchInterval.
+func punchDue(age time.Duration) bool {
+	ticks := uint64(age / punchInterval)
+	return bits.OnesCount64(ticks) == 1 && ticks < 1<<maxPunches
+}
+
 // update starts or stops to relay, and reports whether this node can be reached from outside.
 func (r *reachability) update() (public bool) {
-	public = r.byPeers == network.ReachabilityPublic || r.byAddress ||
-		r.byPeers == network.ReachabilityUnknown && r.dialled != nil && r.listensAt(r.dialled)
+	public = r.autoNATv1 == network.ReachabilityPublic || r.autoNATv2 ||
+		r.autoNATv1 == network.ReachabilityUnknown && r.dialled != nil && r.listensAt(r.dialled)
 	r.n.reachable.Store(public)
 	switch {
 	case public && r.service == nil:
@@ -232,20 +239,20 @@ func (r *reachability) punchAddrs() []ma.Multiaddr {
 	return ma.FilterAddrs(ma.Unique(addrs), func(a ma.Multiaddr) bool { return manet.IsPublicAddr(a) && !isRelayed(a) })
 }
 
-// punch tries to replace a relayed connection of at least this age by a direct one, and reports
-// whether it does. libp2p tries that only when a connection begins, and not before both sides
-// know their public addresses. It is up to the side that was dialled.
-func (r *reachability) punch(id peer.ID, age time.Duration) bool {
+// punch tries to replace a relayed connection by a direct one. libp2p tries that only when a
+// connection begins, and not before both sides know their public addresses. Only the side that
+// was dialled starts a hole punch.
+func (r *reachability) punch(id peer.ID) {
 	dialled := false
 	for _, c := range r.n.host.Network().ConnsToPeer(id) {
 		if !isRelayed(c.RemoteMultiaddr()) {
-			return false
+			return
 		}
-		dialled = dialled || c.Stat().Direction == network.DirInbound && time.Since(c.Stat().Opened) >= age
+		dialled = dialled || c.Stat().Direction == network.DirInbound
 	}
 	theirs, err := r.n.host.Peerstore().SupportsProtocols(id, holepunch.Protocol)
 	if err != nil || len(theirs) == 0 || !dialled || r.puncher == nil {
-		return false
+		return
 	}
 	puncher := r.puncher
 	go func() {
@@ -253,7 +260,6 @@ func (r *reachability) punch(id peer.ID, age time.Duration) bool {
 			r.n.log.Debug("no direct connection", "peer", id, "error", err)
 		}
 	}()
-	return true
 }
 
 // dialledAt returns the public address of this machine at which a peer has dialled it, if any.
@@ -282,7 +288,7 @@ func (r *reachability) listensAt(ip ma.Multiaddr) bool {
 // needsRelay reports whether there is a relay, and this machine has only private IPv4 addresses.
 func (r *reachability) needsRelay() bool {
 	own, err := r.n.host.Network().InterfaceListenAddresses()
-	return err == nil && !slices.ContainsFunc(own, func(a ma.Multiaddr) bool { return has(a, ma.P_IP4) && manet.IsPublicAddr(a) }) &&
+	return err == nil && !slices.ContainsFunc(own, isPublicIPv4) &&
 		len(r.knownRelays(context.Background(), 1)) > 0
 }
 
@@ -322,7 +328,7 @@ func (p relayPolicy) AllowConnect(from peer.ID, _ ma.Multiaddr, to peer.ID) bool
 // awaitHandshake reports whether a peer is of this chain. If it has just connected, its
 // status may be on the way.
 func (n *Network) awaitHandshake(id peer.ID) bool {
-	late := time.After(relayPatience)
+	timeout := time.After(relayHandshakeTimeout)
 	for {
 		changed := n.Changed()
 		r := n.remote(id)
@@ -331,7 +337,7 @@ func (n *Network) awaitHandshake(id peer.ID) bool {
 		}
 		select {
 		case <-changed:
-		case <-late:
+		case <-timeout:
 			return false
 		}
 	}
@@ -353,7 +359,7 @@ func (l *peerList) preferDirect(r *remote) {
 		return
 	}
 	r.setAddr(direct)
-	time.AfterFunc(directSettles, func() {
+	time.AfterFunc(relayCloseDelay, func() {
 		for _, c := range l.host.Network().ConnsToPeer(r.ID) {
 			if isRelayed(c.RemoteMultiaddr()) {
 				continue
@@ -393,9 +399,10 @@ func (m *portMapper) connected(_ network.Network, c network.Conn) {
 		return
 	}
 	own, err := m.net.InterfaceListenAddresses()
-	if err != nil || slices.ContainsFunc(own, manet.IsPublicAddr) {
+	if err != nil || !needsMapping(own, c.RemoteMultiaddr()) {
 		return
 	}
+	own = ma.FilterAddrs(own, func(a ma.Multiaddr) bool { return has(a, ma.P_IP4) }) // IPv6 addresses change daily
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if now := fmt.Sprint(own); now != m.network { // the machine may have moved to another router
@@ -404,6 +411,15 @@ func (m *portMapper) connected(_ network.Network, c network.Conn) {
 		}
 		m.manager, m.network = basichost.NewNATManager(m.net), now
 	}
+}
+
+// needsMapping reports whether a machine with these addresses is behind an IPv4 NAT, and a peer at
+// a public address is outside its LAN. Machines of one LAN share an IPv6 /64.
+func needsMapping(own []ma.Multiaddr, remote ma.Multiaddr) bool {
+	sameLAN := func(a ma.Multiaddr) bool {
+		return a[0].Code() == ma.P_IP6 && remote[0].Code() == ma.P_IP6 && bytes.Equal(a[0].RawValue()[:8], remote[0].RawValue()[:8])
+	}
+	return !slices.ContainsFunc(own, isPublicIPv4) && !slices.ContainsFunc(own, sameLAN)
 }
 
 func (m *portMapper) current() basichost.NATManager {
@@ -444,7 +460,7 @@ const (
 	ReachMapped  Reachability = "mapped"      // the router forwards a port
 	ReachRelayed Reachability = "relayed"     // over another node, until there is a direct connection
 	ReachNone    Reachability = "unreachable" // only this node can connect to others
-	ReachLocal   Reachability = "local"       // no peer outside the local network was met, so nobody knows
+	ReachLocal   Reachability = "local"       // unknown, because no peer outside the local network is connected
 )
 
 // Reachability returns how peers in other networks can connect to this node, and at which

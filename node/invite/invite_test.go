@@ -1,8 +1,10 @@
 package invite
 
 import (
+	"crypto/sha256"
 	"errors"
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -10,9 +12,11 @@ import (
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/mr-tron/base58"
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/node/members"
 )
 
@@ -49,7 +53,7 @@ func newInviter(t *testing.T) *inviter {
 	}
 	i := &inviter{Host: newHost(t), now: time.Now(), genesis: rules.Genesis().Hash}
 	i.list = NewList(Config{Save: func([]Invitation) error { return nil }, Now: func() time.Time { return i.now }})
-	joins := &Host{List: i.list, Params: rules.Params, Admit: func(chain.Address) error { return nil }, Logger: slog.New(slog.DiscardHandler)}
+	joins := &Server{List: i.list, Params: rules.Params, Admit: func(chain.Address) error { return nil }, Logger: slog.New(slog.DiscardHandler)}
 	i.SetStreamHandler(Protocol, joins.Serve)
 	i.SetStreamHandler(members.Protocol, members.New(members.Config{Genesis: i.genesis}).Serve)
 	return i
@@ -119,7 +123,7 @@ func TestRefusedJoinsGetOneClearLine(t *testing.T) {
 	}
 	gone := i.invite(t, 1)
 	_ = i.Close()
-	if _, _, err := Join(t.Context(), gone, someAddress, "test"); err == nil || !strings.Contains(err.Error(), "cannot reach the inviter") || strings.Contains(err.Error(), "\n") {
+	if _, _, err := Join(t.Context(), gone, someAddress, "test"); err == nil || !strings.Contains(err.Error(), "cannot reach the inviter") || !strings.HasSuffix(err.Error(), endedAdvice) || strings.Contains(err.Error(), "\n") {
 		t.Errorf("want one line about the inviter, got %v", err)
 	}
 }
@@ -167,10 +171,10 @@ func FuzzParse(f *testing.F) {
 func TestInvitationsHaveLimits(t *testing.T) {
 	i := newInviter(t)
 	for _, row := range []struct {
-		lasts time.Duration
-		uses  int
+		validFor time.Duration
+		uses     int
 	}{{0, 1}, {MaxTime + 1, 1}, {time.Hour, 0}, {time.Hour, MaxUses + 1}} {
-		if _, _, err := i.list.Add(row.lasts, row.uses); !errors.Is(err, ErrInvalid) {
+		if _, _, err := i.list.Add(row.validFor, row.uses); !errors.Is(err, ErrInvalid) {
 			t.Errorf("%+v: want ErrInvalid, got %v", row, err)
 		}
 	}
@@ -180,4 +184,60 @@ func TestInvitationsHaveLimits(t *testing.T) {
 	if _, _, err := i.list.Add(time.Hour, 1); !errors.Is(err, ErrInvalid) {
 		t.Errorf("want at most %d invitations, got %v", MaxInvitations, err)
 	}
+}
+
+// TestLastJoinerHasTimeToFinish matters in a group, which disconnects keys that Keys does not return.
+func TestLastJoinerHasTimeToFinish(t *testing.T) {
+	i := newInviter(t)
+	if _, _, err := Join(t.Context(), i.invite(t, 1), someAddress, "test"); err != nil {
+		t.Fatal(err)
+	}
+	if len(i.list.Keys()) != 1 {
+		t.Error("the key is invalid while the new node may still need it")
+	}
+	if i.now = i.now.Add(joinTimeout); len(i.list.Keys()) != 0 {
+		t.Error("the key of a used-up invitation stays valid")
+	}
+}
+
+// FuzzTokenBytes adds a valid checksum, so that Parse reads the fields.
+func FuzzTokenBytes(f *testing.F) {
+	addr := ma.StringCast("/dns4/example.org/tcp/9470").Bytes()
+	f.Add(append(append(make([]byte, fixedBytes), byte(len(addr))), addr...))
+	f.Add(make([]byte, fixedBytes+1))
+	f.Fuzz(func(t *testing.T, raw []byte) {
+		sum := sha256.Sum256(raw)
+		text := tokenPrefix + base58.Encode(slices.Concat(raw, sum[:checksumBytes]))
+		if token, err := Parse(text); err == nil && (token.String() != text || len(token.Entries()) > MaxAddrs) {
+			t.Fatalf("%s: got %s", text, token)
+		}
+	})
+}
+
+func FuzzReadRequest(f *testing.F) {
+	f.Add(`{"peer":"` + string(someAddress) + "\"}\n")
+	f.Add(`{"peer":"` + peer.ToCid(someID(1)).String() + "\"}\n")
+	f.Fuzz(func(t *testing.T, text string) {
+		if id, err := readRequest(strings.NewReader(text)); err == nil && !strings.HasPrefix(text, `{"peer":"`+id.String()+"\"}\n") {
+			t.Fatalf("%q: got %s", text, id)
+		}
+	})
+}
+
+func FuzzParseAnswer(f *testing.F) {
+	rules, err := chain.NewRules(params())
+	if err != nil {
+		f.Fatal(err)
+	}
+	valid, err := canonical.Marshal(answer{rules.Params})
+	if err != nil {
+		f.Fatal(err)
+	}
+	f.Add(append(valid, '\n'))
+	f.Add([]byte(`{"error":"used up"}` + "\n"))
+	f.Fuzz(func(t *testing.T, line []byte) {
+		if _, err := parseAnswer(line, rules.Genesis().Hash); (err == nil) != (string(line) == string(valid)+"\n") {
+			t.Fatalf("%q: got %v", line, err)
+		}
+	})
 }

@@ -25,6 +25,7 @@ const (
 	Protocol    = "/lp2p/join/1"
 	joinTimeout = 30 * time.Second
 	maxRequest  = 256 // bytes
+	endedAdvice = "has expired, was revoked or is used up; ask for a new one"
 )
 
 // request is what a new node sends, with the key of the invitation.
@@ -42,8 +43,8 @@ type (
 	}
 )
 
-// Host answers nodes that join.
-type Host struct {
+// Server answers nodes that join.
+type Server struct {
 	List   *List
 	Params chain.Params
 	Admit  func(chain.Address) error // makes the new node a member
@@ -51,44 +52,49 @@ type Host struct {
 }
 
 // Serve answers Protocol.
-func (h *Host) Serve(st network.Stream) {
-	line, err := h.answer(st)
+func (s *Server) Serve(st network.Stream) {
+	line, err := s.answer(st)
 	if err == nil {
 		_, err = st.Write(append(line, '\n'))
 	}
 	if err != nil {
-		h.Logger.Debug("cannot answer a node that joins", "error", err)
+		s.Logger.Debug("cannot answer a node that joins", "error", err)
 		_ = st.Reset()
 		return
 	}
 	_ = st.Close()
 }
 
-func (h *Host) answer(st network.Stream) ([]byte, error) {
+func (s *Server) answer(st network.Stream) ([]byte, error) {
 	if err := st.SetDeadline(time.Now().Add(joinTimeout)); err != nil {
 		return nil, err
 	}
-	raw, err := bufio.NewReader(io.LimitReader(st, maxRequest)).ReadBytes('\n')
+	joiner, err := readRequest(st)
 	if err != nil {
 		return nil, err
 	}
-	var r request
-	if err := canonical.Unmarshal(raw[:len(raw)-1], &r); err != nil {
-		return nil, err
-	}
-	joiner, err := peer.Decode(string(r.Peer))
-	if err != nil {
-		return nil, err
-	}
-	err = h.List.use(st.Conn().RemotePeer(), joiner)
-	if err == nil {
-		err = h.Admit(r.Peer)
-	}
+	err = s.List.use(st.Conn().RemotePeer(), joiner, func() error { return s.Admit(chain.Address(joiner.String())) })
 	if err != nil {
 		return canonical.Marshal(refusal{err.Error()})
 	}
-	h.Logger.Info("a node joins with an invitation", "peer", joiner)
-	return canonical.Marshal(answer{h.Params})
+	s.Logger.Info("a node joins with an invitation", "peer", joiner)
+	return canonical.Marshal(answer{s.Params})
+}
+
+// readRequest returns the id of the node that wants to join.
+func readRequest(from io.Reader) (peer.ID, error) {
+	raw, err := bufio.NewReader(io.LimitReader(from, maxRequest)).ReadBytes('\n')
+	if err != nil {
+		return "", err
+	}
+	var r request
+	if err := canonical.Unmarshal(raw[:len(raw)-1], &r); err != nil {
+		return "", err
+	}
+	if _, err := r.Peer.Key(); err != nil {
+		return "", err
+	}
+	return peer.Decode(string(r.Peer))
 }
 
 // Join asks the inviter for the chain's parameters, and for the members of its group if it admits
@@ -104,11 +110,12 @@ func Join(ctx context.Context, t Token, joiner chain.Address, agent string) (cha
 	defer func() { _ = h.Close() }()
 	p2p.AnswerStatus(h, t.Genesis, agent) // relays serve peers of their chain only
 	if err := h.Connect(ctx, peer.AddrInfo{ID: t.Inviter, Addrs: t.Addrs}); err != nil {
-		return chain.Params{}, nil, fmt.Errorf("cannot reach the inviter: %s; ask whether its node runs, or for a new invitation", bootstrap.Reason(err))
+		// A group refuses an ended invitation by closing the connection, which can fail the dial.
+		return chain.Params{}, nil, fmt.Errorf("cannot reach the inviter: %s; its node is offline, or the invitation %s", bootstrap.Reason(err), endedAdvice)
 	}
 	st, err := h.NewStream(network.WithNoDial(ctx, Protocol), t.Inviter, Protocol)
 	if err != nil {
-		return chain.Params{}, nil, errors.New("the inviter refuses this invitation: it has expired, was revoked or is used up; ask for a new one")
+		return chain.Params{}, nil, errors.New("the inviter refuses this invitation: it " + endedAdvice)
 	}
 	defer context.AfterFunc(ctx, func() { _ = st.Reset() })()
 	line, err := canonical.Marshal(request{joiner})
