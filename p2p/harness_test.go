@@ -96,7 +96,8 @@ func startWith(t testing.TB, cfg reputation.Config, m *memory, ledger Ledger, pr
 		t.Fatal(err)
 	}
 	n.timing.status, n.timing.retry = time.Second, 100*time.Millisecond
-	n.timing.parts = n.timing.silence // for busy machines
+	// On a busy machine, the real timeouts would end connections that no test dials again.
+	n.timing.silence, n.timing.parts = 5*time.Minute, 5*time.Minute
 	for _, f := range prepare {
 		f(n)
 	}

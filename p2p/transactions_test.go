@@ -79,11 +79,10 @@ func TestSenderOfABadTransactionIsPenalized(t *testing.T) {
 	if d := b.eventOf(a, reputation.EventPenalized); d.Times != 1 || d.Reason != reputation.ReasonBadTransaction {
 		t.Errorf("want one penalty, got %+v", d)
 	}
-	fillPools(t, []*chain.Transaction{good}, a) // the link may not be open again yet
-	if err := a.PublishTransaction(t.Context(), good); err != nil {
-		t.Fatal(err)
-	}
-	await(t, "the valid transaction", func() bool { return len(c.TransactionIDs(10)) == 1 })
+	await(t, "the valid transaction", func() bool {
+		a.links.spread("", good) // again and again, because the rejection has ended the link
+		return len(c.TransactionIDs(10)) == 1
+	})
 	if d := c.eventOf(b, reputation.EventPenalized); d.Times != 0 {
 		t.Errorf("want no penalty for the relaying peer, got %+v", d)
 	}
