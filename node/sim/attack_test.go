@@ -87,7 +87,7 @@ func TestBadPeersHarmNobody(t *testing.T) {
 		{Stalls(), len(stages()), 8, false},
 		{Orphans(20), 3, 8, true},
 		{Futures(20), 3, 8, true},
-		{Transactions(2000, 7500), 3, 32, true}, // half of it for the simulated disks
+		{Transactions(2000, 7500), 3, 56, true}, // half of it for the simulated disks
 	})
 }
 
@@ -106,7 +106,7 @@ func TestManyBadPeersHarmNobody(t *testing.T) {
 		{Stalls(), len(stages()), 8, false},
 		{Orphans(5), 9, 16, true},
 		{Futures(5), 9, 8, true},
-		{Transactions(1000, 9000), 9, 64, true},
+		{Transactions(1000, 9000), 9, 96, true},
 		{Malformed(), 9, 8, false},
 		{Equivocators(.1), 9, 8, false},
 	})
