@@ -106,13 +106,13 @@ func (l *Lab) setRunning(action string) {
 	l.running = action
 }
 
-// partition separates the nodes that are apart from the others.
-func (l *Lab) partition(apart func(i int, n *Node) bool) {
+// partition separates the nodes for which partitioned is true from the others.
+func (l *Lab) partition(partitioned func(i int, n *Node) bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var machines []*simnet.Machine
 	for i, n := range l.nodes {
-		if n.apart = apart(i, n); n.apart {
+		if n.partitioned = partitioned(i, n); n.partitioned {
 			machines = append(machines, n.machine)
 		}
 	}
@@ -120,14 +120,14 @@ func (l *Lab) partition(apart func(i int, n *Node) bool) {
 }
 
 func (l *Lab) isSplit() bool {
-	return slices.ContainsFunc(l.Nodes(), func(n *Node) bool { return n.apart })
+	return slices.ContainsFunc(l.Nodes(), func(n *Node) bool { return n.partitioned })
 }
 
 func (l *Lab) split(ctx context.Context, _ *Node) (string, error) {
 	half := (len(l.Nodes()) + 1) / 2
 	l.partition(func(i int, _ *Node) bool { return i >= half })
 	// The fork can be seen when both sides have found a block.
-	err := await(ctx, patience, func() bool {
+	err := await(ctx, func() bool {
 		here, there := l.sides()
 		return len(here) > 0 && len(there) > 0 && tipOf(here) != tipOf(there) && !onChain(here[0], tipOf(there)) && !onChain(there[0], tipOf(here))
 	})
@@ -141,7 +141,7 @@ func (l *Lab) split(ctx context.Context, _ *Node) (string, error) {
 // sides returns the running nodes of both parts of a split network.
 func (l *Lab) sides() (here, there []Node) {
 	for _, n := range l.alive() {
-		if n.apart {
+		if n.partitioned {
 			there = append(there, n)
 		} else {
 			here = append(here, n)
@@ -155,21 +155,21 @@ func (l *Lab) join(ctx context.Context, _ *Node) (string, error) {
 		return "The network is not split.", nil
 	}
 	began := time.Now()
-	if err := l.reunite(ctx); err != nil {
+	if err := l.reconnect(ctx); err != nil {
 		return "", err
 	}
 	return fmt.Sprintf("One chain again after %.1f s. %s", time.Since(began).Seconds(), l.explainReorg(began)), nil
 }
 
-// reunite joins the network and waits until all nodes have the same tip.
-func (l *Lab) reunite(ctx context.Context) error {
+// reconnect joins the network and waits until all nodes have the same tip.
+func (l *Lab) reconnect(ctx context.Context) error {
 	_, there := l.sides()
 	l.partition(func(int, *Node) bool { return false })
 	for _, n := range there {
 		n.machine.ResetConnections() // both ends wait for answers that will not come
 	}
 	var retry time.Time
-	err := await(ctx, patience, func() bool {
+	err := await(ctx, func() bool {
 		alive := l.alive()
 		if time.Since(retry) > 500*time.Millisecond {
 			retry = time.Now()
@@ -221,7 +221,7 @@ func (l *Lab) add(ctx context.Context, _ *Node) (string, error) {
 	if err := l.start(n); err != nil {
 		return "", err
 	}
-	err = await(ctx, patience, func() bool {
+	err = await(ctx, func() bool {
 		tip := n.Ledger().Tip().Tip
 		return tip.Height > 0 && onChain(l.alive()[0], tip.Hash)
 	})
@@ -250,7 +250,7 @@ func (l *Lab) stopNode(ctx context.Context, n *Node) (string, error) {
 		if err := l.start(n); err != nil {
 			return "", err
 		}
-		return fmt.Sprintf("%s runs again, with the chain and the key that it had.", n.Name), l.reunite(ctx)
+		return fmt.Sprintf("%s runs again, with the chain and the key that it had.", n.Name), l.reconnect(ctx)
 	}
 	if err := l.halt(n); err != nil {
 		return "", err
@@ -281,7 +281,7 @@ func (l *Lab) spend(ctx context.Context, _ *Node) (string, error) {
 	}
 	var state [2]ledger.TxState
 	at := [2]Node{first, last}
-	err = await(ctx, patience, func() bool {
+	err = await(ctx, func() bool {
 		for i, n := range at {
 			if s, err := n.Ledger().Transaction(ids[i]); err == nil {
 				state[i] = s.State
@@ -324,27 +324,27 @@ func (l *Lab) cheat(ctx context.Context, _ *Node) (string, error) {
 		return "", errors.New("join the network first")
 	}
 	alive := l.alive()
-	victim, thief := alive[0], alive[len(alive)-1]
-	l.partition(func(_ int, n *Node) bool { return n.Name == thief.Name })
-	thief.power.Set(3 * hashPower * float64(len(alive)-1))
-	defer thief.power.Set(hashPower)
-	ids, err := l.payTwice(ctx, victim, thief)
+	victim, attacker := alive[0], alive[len(alive)-1]
+	l.partition(func(_ int, n *Node) bool { return n.Name == attacker.Name })
+	attacker.power.Set(3 * hashPower * float64(len(alive)-1))
+	defer attacker.power.Set(hashPower)
+	ids, err := l.payTwice(ctx, victim, attacker)
 	if err != nil {
-		return "", errors.Join(err, l.reunite(ctx))
+		return "", errors.Join(err, l.reconnect(ctx))
 	}
 	var paid ledger.TxStatus
-	waitErr := await(ctx, patience, func() bool {
+	waitErr := await(ctx, func() bool {
 		paid, err = victim.Ledger().Transaction(ids[0])
-		secret, _ := thief.Ledger().Transaction(ids[1])
+		secret, _ := attacker.Ledger().Transaction(ids[1])
 		buried := paid.State == ledger.TxIncluded && paid.Confirmations >= 3 && secret.State == ledger.TxIncluded
 		if l.params.Validators != nil {
 			buried = buried && victim.Ledger().Final().Height >= paid.Location.Height
 		}
-		return err == nil && buried && thief.Ledger().Tip().Tip.Height > victim.Ledger().Tip().Tip.Height+1
+		return err == nil && buried && attacker.Ledger().Tip().Tip.Height > victim.Ledger().Tip().Tip.Height+1
 	})
-	length := thief.Ledger().Tip().Tip.Height
-	thief.power.Set(hashPower)
-	if err := l.reunite(ctx); err != nil {
+	length := attacker.Ledger().Tip().Tip.Height
+	attacker.power.Set(hashPower)
+	if err := l.reconnect(ctx); err != nil {
 		return "", err
 	}
 	if waitErr != nil {
@@ -356,10 +356,10 @@ func (l *Lab) cheat(ctx context.Context, _ *Node) (string, error) {
 	}
 	if now.State == ledger.TxIncluded {
 		return fmt.Sprintf("The fraud failed. %s published a chain of %s with more work, but the validators had made block %d with the payment to %s final. No node took it over.",
-			thief.Name, blocks(length), paid.Location.Height, victim.Name), nil
+			attacker.Name, blocks(length), paid.Location.Height, victim.Name), nil
 	}
 	return fmt.Sprintf("The fraud worked. %s was paid in block %d, with %d confirmations. Then %s published its secret chain, which has more work and pays %[4]s instead. All nodes followed it. With validators, this fails: lp2pnode lab --validators.",
-		victim.Name, paid.Location.Height, paid.Confirmations, thief.Name), nil
+		victim.Name, paid.Location.Height, paid.Confirmations, attacker.Name), nil
 }
 
 // payer is an account with units to spend.
@@ -384,12 +384,12 @@ func (p *payer) pay(n Node, to chain.Address, amount uint64) (*chain.Transaction
 	return n.Rules().DecodeTransaction(chain.NewTransaction(tx).Raw())
 }
 
-// patience is how long an action may take to have its effect. Blocks come at random times.
-const patience = 2 * time.Minute
+// actionTimeout is how long an action may take to have its effect. Blocks come at random times.
+const actionTimeout = 2 * time.Minute
 
-// await polls a condition until it holds.
-func await(ctx context.Context, within time.Duration, ok func() bool) error {
-	ctx, cancel := context.WithTimeout(ctx, within)
+// await polls a condition until it holds, for at most actionTimeout.
+func await(ctx context.Context, ok func() bool) error {
+	ctx, cancel := context.WithTimeout(ctx, actionTimeout)
 	defer cancel()
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()

@@ -34,13 +34,13 @@ type State struct {
 
 // NodeState is the state of a node.
 type NodeState struct {
-	ID      chain.Address `json:"id"`
-	Name    string        `json:"name"`
-	Height  uint64        `json:"height"`
-	Tip     chain.Hash    `json:"tip"`
-	Stopped bool          `json:"stopped,omitempty"`
-	Slow    bool          `json:"slow,omitempty"`
-	Apart   bool          `json:"apart,omitempty"` // in the second part of a split network
+	ID          chain.Address `json:"id"`
+	Name        string        `json:"name"`
+	Height      uint64        `json:"height"`
+	Tip         chain.Hash    `json:"tip"`
+	Stopped     bool          `json:"stopped,omitempty"`
+	Slow        bool          `json:"slow,omitempty"`
+	Partitioned bool          `json:"partitioned,omitempty"` // in the second part of a split network
 }
 
 // State returns the state of the lab.
@@ -51,7 +51,7 @@ func (l *Lab) State() (State, error) {
 	var best chain.State
 	known := map[chain.Hash]client.BlockInfo{}
 	for _, n := range l.nodes {
-		out := NodeState{ID: n.address, Name: n.Name, Stopped: n.Node == nil, Slow: n.slow, Apart: n.apart}
+		out := NodeState{ID: n.address, Name: n.Name, Stopped: n.Node == nil, Slow: n.slow, Partitioned: n.partitioned}
 		if n.Node != nil {
 			tip := n.Ledger().Tip()
 			out.Height, out.Tip = tip.Tip.Height, tip.Tip.Hash

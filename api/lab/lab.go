@@ -77,14 +77,14 @@ type Node struct {
 	address chain.Address
 
 	// Guarded by the lab's mu.
-	*node.Node              // nil while it is stopped
-	config     node.Config  // of the last start
-	stop       func() error // ends Run and closes the node
-	apart      bool         // in the second part of a split network
-	slow       bool
+	*node.Node               // nil while it is stopped
+	config      node.Config  // of the last start
+	stop        func() error // ends Run and closes the node
+	partitioned bool         // in the second part of a split network
+	slow        bool
 }
 
-// New opens the nodes of a lab. They run from Run on.
+// New prepares the nodes of a lab. Open starts them.
 func New(cfg Config) (*Lab, error) {
 	if cfg.Nodes < 2 || cfg.Nodes > MaxNodes {
 		return nil, fmt.Errorf("nodes: want 2 to %d, got %d", MaxNodes, cfg.Nodes)

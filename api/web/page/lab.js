@@ -8,7 +8,7 @@ import { errorMessage } from "./ui.js";
 
 /**
  * @typedef {{name: string, title: string, watch: string, node: boolean}} Action
- * @typedef {{id: string, name: string, height: number, tip: string, stopped?: boolean, slow?: boolean, apart?: boolean}} LabNode
+ * @typedef {{id: string, name: string, height: number, tip: string, stopped?: boolean, slow?: boolean, partitioned?: boolean}} LabNode
  * @typedef {{nodes: LabNode[], blocks: import("./api.js").BlockInfo[], tip: string, final?: import("./api.js").Cursor, pool: number,
  *   actions: Action[], running?: string, events: {at: string, action: string, text: string}[]}} Lab
  */
