@@ -64,21 +64,17 @@ func (l *Lab) Do(ctx context.Context, action, name string) (Event, error) {
 		}
 		n = nodes[j]
 	}
-	select {
-	case l.doing <- struct{}{}:
-		defer func() { <-l.doing }()
-	default:
+	if !l.begin(action) {
 		return Event{}, ErrBusy
 	}
-	l.setRunning(action)
-	defer l.setRunning("")
 	text, err := a.do(l, ctx, n)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.running = "" // together with the event, so that a client that sees it can start the next action
 	if err != nil {
 		return Event{}, err
 	}
 	e := Event{At: time.Now(), Action: action, Text: text}
-	l.mu.Lock()
-	defer l.mu.Unlock()
 	l.events = append(l.events, e)
 	return e, nil
 }
@@ -100,10 +96,15 @@ func actionNames() string {
 	return strings.Join(names, ", ")
 }
 
-func (l *Lab) setRunning(action string) {
+// begin marks an action as running. It returns false if another one is.
+func (l *Lab) begin(action string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.running != "" {
+		return false
+	}
 	l.running = action
+	return true
 }
 
 // partition separates the nodes for which partitioned is true from the others.

@@ -60,8 +60,6 @@ type Lab struct {
 	params chain.Params
 	payer  *payer
 
-	doing chan struct{} // holds one while an action is under way
-
 	mu      sync.Mutex
 	nodes   []*Node // guarded by mu
 	events  []Event // guarded by mu
@@ -94,7 +92,7 @@ func New(cfg Config) (*Lab, error) {
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	cfg.Seed = cmp.Or(cfg.Seed, rand.Uint64())
-	l := &Lab{cfg: cfg, net: simnet.NewNetwork(simnet.OneLAN(), cfg.Seed), doing: make(chan struct{}, 1)}
+	l := &Lab{cfg: cfg, net: simnet.NewNetwork(simnet.OneLAN(), cfg.Seed)}
 	for range cfg.Nodes {
 		if _, err := l.prepare(); err != nil {
 			return nil, err
