@@ -29,7 +29,7 @@ type Action struct {
 func Actions() []Action {
 	return []Action{
 		{"split", "Split the network", "Each half goes on alone. The chain forks.", false, (*Lab).split},
-		{"join", "Join it again", "The branch with the most work wins. The other half drops its blocks.", false, (*Lab).join},
+		{"join", "Join it again", "The branch with the most work wins. If both have the same, the next block decides.", false, (*Lab).join},
 		{"add", "Add a miner", "The new node fetches the chain, and then mines.", false, (*Lab).add},
 		{"slow", "Slow a link", "The blocks of this node arrive late, so they lose more often. Press again to end it.", true, (*Lab).slowLink},
 		{"spend", "Spend twice", "The same units go to two people. Only one payment can stay.", false, (*Lab).spend},
@@ -325,10 +325,10 @@ func (l *Lab) cheat(ctx context.Context, _ *Node) (string, error) {
 		return "", errors.New("join the network first")
 	}
 	alive := l.alive()
-	victim, attacker := alive[0], alive[len(alive)-1]
+	victim, honest, attacker := alive[0], alive[:len(alive)-1], alive[len(alive)-1]
 	l.partition(func(_ int, n *Node) bool { return n.Name == attacker.Name })
-	attacker.power.Set(3 * hashPower * float64(len(alive)-1))
-	defer attacker.power.Set(hashPower)
+	attacker.power.Set(3 * hashPower * float64(len(honest)))
+	defer setPower(alive, hashPower)
 	ids, err := l.payTwice(ctx, victim, attacker)
 	if err != nil {
 		return "", errors.Join(err, l.reconnect(ctx))
@@ -341,10 +341,10 @@ func (l *Lab) cheat(ctx context.Context, _ *Node) (string, error) {
 		if l.params.Validators != nil {
 			buried = buried && victim.Ledger().Final().Height >= paid.Location.Height
 		}
-		return err == nil && buried && attacker.Ledger().Tip().Tip.Height > victim.Ledger().Tip().Tip.Height+1
+		return err == nil && buried && leads(attacker, honest)
 	})
 	length := attacker.Ledger().Tip().Tip.Height
-	attacker.power.Set(hashPower)
+	setPower(honest, 0) // so that luck cannot undo the lead while the nodes connect
 	if err := l.reconnect(ctx); err != nil {
 		return "", err
 	}
@@ -355,12 +355,30 @@ func (l *Lab) cheat(ctx context.Context, _ *Node) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	if now.State == ledger.TxIncluded && l.params.Validators == nil {
+		return fmt.Sprintf("The fraud failed by chance: the payment to %s is still in the chain. Try again.", victim.Name), nil
+	}
 	if now.State == ledger.TxIncluded {
 		return fmt.Sprintf("The fraud failed. %s published a chain of %s with more work, but the validators had made block %d with the payment to %s final. No node took it over.",
 			attacker.Name, blocks(length), paid.Location.Height, victim.Name), nil
 	}
 	return fmt.Sprintf("The fraud worked. %s was paid in block %d, with %d confirmations. Then %s published its secret chain, which has more work and pays %[4]s instead. All nodes followed it. With validators, this fails: lp2pnode lab --validators.",
 		victim.Name, paid.Location.Height, paid.Confirmations, attacker.Name), nil
+}
+
+// leads reports whether a node's chain has more work, and at least two blocks more, than those of others.
+func leads(n Node, others []Node) bool {
+	own := n.Ledger().Tip()
+	return !slices.ContainsFunc(others, func(other Node) bool {
+		theirs := other.Ledger().Tip()
+		return own.Tip.Height < theirs.Tip.Height+2 || own.Work.Cmp(theirs.Work) <= 0
+	})
+}
+
+func setPower(nodes []Node, hashesPerSecond float64) {
+	for _, n := range nodes {
+		n.power.Set(hashesPerSecond)
+	}
 }
 
 // payer is an account with units to spend.

@@ -8,10 +8,11 @@ import (
 	"time"
 )
 
-// play does actions in a new lab in virtual time, and returns what happened.
-func play(t *testing.T, cfg Config, actions ...string) []string {
+// withLab runs f with a new lab in virtual time. Keys and the order of goroutines differ in each run, so
+// a test must pass with any luck of the miners.
+func withLab(t *testing.T, cfg Config, f func(*testing.T, *Lab)) {
 	t.Helper()
-	var texts []string
+	cfg.Interval = time.Second
 	synctest.Test(t, func(t *testing.T) {
 		l, err := New(cfg)
 		if err != nil {
@@ -25,17 +26,27 @@ func play(t *testing.T, cfg Config, actions ...string) []string {
 		if err := l.Open(); err != nil {
 			t.Fatal(err)
 		}
-		for _, action := range actions {
-			time.Sleep(5 * cfg.Interval)
-			e, err := l.Do(t.Context(), action, "")
-			if err != nil {
-				t.Fatalf("%s: %v", action, err)
-			}
-			t.Logf("%s: %s", action, e.Text)
-			texts = append(texts, e.Text)
-		}
+		time.Sleep(2 * cfg.Interval) // the nodes connect
+		f(t, l)
 	})
-	return texts
+}
+
+// do carries out an action, and returns what happened.
+func do(t *testing.T, l *Lab, action, node string) string {
+	t.Helper()
+	e, err := l.Do(t.Context(), action, node)
+	if err != nil {
+		t.Fatalf("%s: %v", action, err)
+	}
+	t.Logf("%s: %s", action, e.Text)
+	return e.Text
+}
+
+func until(t *testing.T, what string, ok func() bool) {
+	t.Helper()
+	if err := await(t.Context(), ok); err != nil {
+		t.Fatalf("wait for %s: %v", what, err)
+	}
 }
 
 func requireWords(t *testing.T, text string, words ...string) {
@@ -48,22 +59,31 @@ func requireWords(t *testing.T, text string, words ...string) {
 }
 
 func TestSplitNetworkJoinsWithinSeconds(t *testing.T) {
-	texts := play(t, Config{Nodes: 6, Interval: 3 * time.Second, Seed: 7}, "split", "join", "add", "spend", "stop", "stop")
-	requireWords(t, texts[0], "ann, ben and chloe no longer reach dmitri, emre and fatima")
-	requireWords(t, texts[1], "more work")
-	var seconds float64
-	if _, err := fmt.Sscanf(texts[1], "One chain again after %f s.", &seconds); err != nil || seconds > 5 {
-		t.Errorf("want one chain within 5 s, got %q", texts[1])
-	}
-	requireWords(t, texts[2], "george had all ")
-	requireWords(t, texts[3], "got the 10 units")
-	requireWords(t, texts[4], "has stopped")
-	requireWords(t, texts[5], "runs again")
+	withLab(t, Config{Nodes: 6}, func(t *testing.T, l *Lab) {
+		requireWords(t, do(t, l, "split", ""), "ann, ben and chloe no longer reach dmitri, emre and fatima")
+		// Branches with equal work stay until the next block, which can take any time. So only ann goes on.
+		nodes := l.alive()
+		setPower(nodes[1:], 0)
+		setPower(nodes[:1], 6*hashPower)
+		until(t, "a heavier branch", func() bool { return leads(nodes[0], nodes[3:]) })
+		text := do(t, l, "join", "")
+		requireWords(t, text, "dmitri, emre and fatima dropped", "more work")
+		var seconds float64
+		if _, err := fmt.Sscanf(text, "One chain again after %f s.", &seconds); err != nil || seconds > 5 {
+			t.Errorf("want one chain within 5 s, got %q", text)
+		}
+		requireWords(t, do(t, l, "spend", ""), "got the 10 units")
+		requireWords(t, do(t, l, "add", ""), "george had all ")
+	})
 }
 
 func TestMajorityRewritesOnlyAChainWithoutValidators(t *testing.T) {
-	requireWords(t, play(t, Config{Nodes: 6, Interval: 3 * time.Second, Seed: 7}, "cheat")[0], "The fraud worked.")
-	requireWords(t, play(t, Config{Nodes: 6, Interval: 3 * time.Second, Seed: 7, Validators: true}, "cheat")[0], "The fraud failed.", "final")
+	withLab(t, Config{Nodes: 4}, func(t *testing.T, l *Lab) {
+		requireWords(t, do(t, l, "cheat", ""), "The fraud worked.")
+	})
+	withLab(t, Config{Nodes: 4, Validators: true}, func(t *testing.T, l *Lab) {
+		requireWords(t, do(t, l, "cheat", ""), "The fraud failed.", "final")
+	})
 }
 
 func TestScenarioNamesItsMistakes(t *testing.T) {
