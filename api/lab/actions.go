@@ -169,9 +169,13 @@ func (l *Lab) reconnect(ctx context.Context) error {
 	for _, n := range there {
 		n.machine.ResetConnections() // both ends wait for answers that will not come
 	}
+	return awaitSameTip(ctx, l.alive())
+}
+
+// awaitSameTip lets nodes dial each other, and waits until they have the same tip.
+func awaitSameTip(ctx context.Context, alive []Node) error {
 	var retry time.Time
 	err := await(ctx, func() bool {
-		alive := l.alive()
 		if time.Since(retry) > 500*time.Millisecond {
 			retry = time.Now()
 			for _, n := range alive {
@@ -251,7 +255,11 @@ func (l *Lab) stopNode(ctx context.Context, n *Node) (string, error) {
 		if err := l.start(n); err != nil {
 			return "", err
 		}
-		return fmt.Sprintf("%s runs again, with the chain and the key that it had.", n.Name), l.reconnect(ctx)
+		side, other := l.sides()
+		if n.partitioned {
+			side = other
+		}
+		return fmt.Sprintf("%s runs again, with the chain and the key that it had.", n.Name), awaitSameTip(ctx, side)
 	}
 	if err := l.halt(n); err != nil {
 		return "", err

@@ -103,3 +103,14 @@ func TestScenarioNamesItsMistakes(t *testing.T) {
 		}
 	}
 }
+
+func TestRestartedNodeStaysOnItsSide(t *testing.T) {
+	withLab(t, Config{Nodes: 3}, func(t *testing.T, l *Lab) {
+		do(t, l, "split", "")
+		for _, name := range []string{"ben", "chloe"} {
+			requireWords(t, do(t, l, "stop", name), "has stopped")
+			requireWords(t, do(t, l, "stop", name), "runs again")
+		}
+		requireWords(t, do(t, l, "join", ""), "One chain again")
+	})
+}
