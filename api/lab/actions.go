@@ -48,6 +48,8 @@ type Event struct {
 // ErrBusy means that another action is under way.
 var ErrBusy = errors.New("another action is under way; wait until it ends")
 
+var errOneNode = errors.New("only one node runs: start another one, or add a miner")
+
 // Do carries out an action, waits until its effect can be seen, and returns what happened. If the action
 // is about one node, name says which; "" is the last one.
 func (l *Lab) Do(ctx context.Context, action, name string) (Event, error) {
@@ -107,13 +109,14 @@ func (l *Lab) begin(action string) bool {
 	return true
 }
 
-// partition separates the nodes for which partitioned is true from the others.
-func (l *Lab) partition(partitioned func(i int, n *Node) bool) {
+// partition separates some nodes from the others. Without nodes, it ends the separation.
+func (l *Lab) partition(nodes ...Node) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var machines []*simnet.Machine
-	for i, n := range l.nodes {
-		if n.partitioned = partitioned(i, n); n.partitioned {
+	for _, n := range l.nodes {
+		n.partitioned = slices.ContainsFunc(nodes, func(m Node) bool { return m.Name == n.Name })
+		if n.partitioned {
 			machines = append(machines, n.machine)
 		}
 	}
@@ -124,19 +127,33 @@ func (l *Lab) isSplit() bool {
 	return slices.ContainsFunc(l.Nodes(), func(n *Node) bool { return n.partitioned })
 }
 
+// checkSplittable returns an error unless the network is in one part and has nodes for two.
+func (l *Lab) checkSplittable() error {
+	if l.isSplit() {
+		return errors.New("the network is split: join it first")
+	}
+	if len(l.alive()) < 2 {
+		return errOneNode
+	}
+	return nil
+}
+
 func (l *Lab) split(ctx context.Context, _ *Node) (string, error) {
-	half := (len(l.Nodes()) + 1) / 2
-	l.partition(func(i int, _ *Node) bool { return i >= half })
+	if err := l.checkSplittable(); err != nil {
+		return "", err
+	}
+	alive := l.alive()
+	l.partition(alive[(len(alive)+1)/2:]...)
 	// The fork can be seen when both sides have found a block.
 	err := await(ctx, func() bool {
 		here, there := l.sides()
-		return len(here) > 0 && len(there) > 0 && tipOf(here) != tipOf(there) && !onChain(here[0], tipOf(there)) && !onChain(there[0], tipOf(here))
+		return !onChain(here[0], tipOf(there)) && !onChain(there[0], tipOf(here))
 	})
 	if err != nil {
 		return "", fmt.Errorf("wait for blocks on both sides: %w", err)
 	}
 	here, there := l.sides()
-	return fmt.Sprintf("%s no longer reach %s. Each side has found its own block, and neither knows of the other’s.", list(here), list(there)), nil
+	return fmt.Sprintf("%s can no longer reach %s. Each side has found its own block, and neither knows of the other’s.", list(here), list(there)), nil
 }
 
 // sides returns the running nodes of both parts of a split network.
@@ -165,7 +182,7 @@ func (l *Lab) join(ctx context.Context, _ *Node) (string, error) {
 // reconnect joins the network and waits until all nodes have the same tip.
 func (l *Lab) reconnect(ctx context.Context) error {
 	_, there := l.sides()
-	l.partition(func(int, *Node) bool { return false })
+	l.partition()
 	for _, n := range there {
 		n.machine.ResetConnections() // both ends wait for answers that will not come
 	}
@@ -264,13 +281,7 @@ func (l *Lab) stopNode(ctx context.Context, n *Node) (string, error) {
 	if err := l.halt(n); err != nil {
 		return "", err
 	}
-	running := 0
-	for _, other := range l.alive() {
-		if l.params.Validators[other.address] > 0 {
-			running++
-		}
-	}
-	all := len(l.params.Validators)
+	running, all := l.validators(l.alive())
 	switch {
 	case all == 0:
 		return fmt.Sprintf("%s has stopped. The others go on without it, and nothing is lost: each of them has the whole chain.", n.Name), nil
@@ -280,9 +291,22 @@ func (l *Lab) stopNode(ctx context.Context, n *Node) (string, error) {
 	return fmt.Sprintf("%s has stopped. Only %d of %d validators are left. The chain grows, but no block becomes final until one of the others returns.", n.Name, running, all), nil
 }
 
+// validators returns how many of these nodes are validators, and how many the chain has.
+func (l *Lab) validators(nodes []Node) (found, all int) {
+	for _, n := range nodes {
+		if l.params.Validators[n.address] > 0 {
+			found++
+		}
+	}
+	return found, len(l.params.Validators)
+}
+
 // spend pays the same units to two people, at two nodes at the same time.
 func (l *Lab) spend(ctx context.Context, _ *Node) (string, error) {
 	alive := l.alive()
+	if len(alive) < 2 {
+		return "", errOneNode
+	}
 	first, last := alive[0], alive[len(alive)-1]
 	ids, err := l.payTwice(ctx, first, last)
 	if err != nil {
@@ -329,12 +353,15 @@ func (l *Lab) payTwice(ctx context.Context, at ...Node) (ids [2]chain.Hash, err 
 // cheat lets the last node mine in secret with three times the hash power of all others, and publish
 // its chain when the others have buried a payment.
 func (l *Lab) cheat(ctx context.Context, _ *Node) (string, error) {
-	if l.isSplit() {
-		return "", errors.New("join the network first")
+	if err := l.checkSplittable(); err != nil {
+		return "", err
 	}
 	alive := l.alive()
 	victim, honest, attacker := alive[0], alive[:len(alive)-1], alive[len(alive)-1]
-	l.partition(func(_ int, n *Node) bool { return n.Name == attacker.Name })
+	if voting, all := l.validators(honest); all > 0 && 3*voting <= 2*all {
+		return "", fmt.Errorf("without the attacker %s, only %d of %d validators run, so no payment becomes final: start the stopped nodes, or add a miner as the attacker", attacker.Name, voting, all)
+	}
+	l.partition(attacker)
 	attacker.power.Set(3 * hashPower * float64(len(honest)))
 	defer setPower(alive, hashPower)
 	ids, err := l.payTwice(ctx, victim, attacker)

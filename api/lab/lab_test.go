@@ -60,7 +60,7 @@ func requireWords(t *testing.T, text string, words ...string) {
 
 func TestSplitNetworkJoinsWithinSeconds(t *testing.T) {
 	withLab(t, Config{Nodes: 6}, func(t *testing.T, l *Lab) {
-		requireWords(t, do(t, l, "split", ""), "ann, ben and chloe no longer reach dmitri, emre and fatima")
+		requireWords(t, do(t, l, "split", ""), "ann, ben and chloe can no longer reach dmitri, emre and fatima")
 		// Branches with equal work stay until the next block, which can take any time. So only ann goes on.
 		nodes := l.alive()
 		setPower(nodes[1:], 0)
@@ -112,5 +112,28 @@ func TestRestartedNodeStaysOnItsSide(t *testing.T) {
 			requireWords(t, do(t, l, "stop", name), "runs again")
 		}
 		requireWords(t, do(t, l, "join", ""), "One chain again")
+	})
+}
+
+func TestActionsWithStoppedValidators(t *testing.T) {
+	withLab(t, Config{Nodes: 4, Validators: true}, func(t *testing.T, l *Lab) {
+		refused := func(action, why string) {
+			t.Helper()
+			_, err := l.Do(t.Context(), action, "")
+			requireWords(t, fmt.Sprint(err), why)
+		}
+		requireWords(t, do(t, l, "stop", "dmitri"), "3 of 4 validators", "still become final")
+		ann := l.alive()[0].Ledger()
+		height := ann.Tip().Tip.Height
+		until(t, "a new final block", func() bool { return ann.Final().Height > height })
+		refused("cheat", "only 2 of 4 validators run")
+		requireWords(t, do(t, l, "stop", "chloe"), "no block becomes final")
+		requireWords(t, do(t, l, "split", ""), "ann can no longer reach ben")
+		refused("split", "join it first")
+		do(t, l, "stop", "ben")
+		do(t, l, "join", "")
+		for _, action := range []string{"split", "cheat", "spend"} {
+			refused(action, "only one node runs")
+		}
 	})
 }

@@ -185,7 +185,7 @@ func TestLabSplitsAndJoinsByButtons(t *testing.T) {
 		b.awaitText("#watch.outcome", outcome)
 		b.awaitText(".events li:first-child", outcome)
 	}
-	press("split", "ann and ben no longer reach chloe and dmitri.")
+	press("split", "ann and ben can no longer reach chloe and dmitri.")
 	b.awaitText(".agreement", "The network is split: 2 nodes follow one branch, 2 another.")
 	for _, wrong := range eval[[]string](b, audit) {
 		t.Error(wrong)
