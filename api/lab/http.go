@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"net/http"
 	"slices"
 	"time"
@@ -14,7 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
-// heights is how many heights below the highest tip State has.
+// heights is how many heights below and above its tip State has.
 const heights = 16
 
 // noDeadline removes the limit of a response: an action can take a minute.
@@ -24,7 +25,7 @@ var noDeadline time.Time
 type State struct {
 	Nodes   []NodeState        `json:"nodes"`
 	Blocks  []client.BlockInfo `json:"blocks"` // of all nodes, ascending by height
-	Tip     chain.Hash         `json:"tip"`    // with the most work
+	Tip     chain.Hash         `json:"tip"`    // the best of all nodes, by the fork choice
 	Final   *chain.Cursor      `json:"final,omitempty"`
 	Pool    int                `json:"pool"`
 	Actions []Action           `json:"actions"`
@@ -38,6 +39,7 @@ type NodeState struct {
 	Name        string        `json:"name"`
 	Height      uint64        `json:"height"`
 	Tip         chain.Hash    `json:"tip"`
+	Side        bool          `json:"side,omitempty"` // Tip is on a side branch
 	Stopped     bool          `json:"stopped,omitempty"`
 	Slow        bool          `json:"slow,omitempty"`
 	Partitioned bool          `json:"partitioned,omitempty"` // in the second part of a split network
@@ -48,44 +50,56 @@ func (l *Lab) State() (State, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := State{Actions: Actions(), Running: l.running, Events: append([]Event{}, l.events...)}
-	var best chain.State
-	known := map[chain.Hash]client.BlockInfo{}
+	var running []Node
+	var best Node
+	var head chain.Head
+	for _, n := range l.nodes {
+		if n.Node == nil {
+			continue
+		}
+		running = append(running, *n)
+		if tip := n.Ledger().Tip(); best.Node == nil || tip.Head().Better(head) {
+			best, head = *n, tip.Head()
+		}
+		if f, ok := n.Finality(); ok && (s.Final == nil || f.Final.Height > s.Final.Height) {
+			s.Final = &f.Final.Cursor
+		}
+		s.Pool = max(s.Pool, n.Ledger().Pool().Len())
+	}
 	for _, n := range l.nodes {
 		out := NodeState{ID: n.address, Name: n.Name, Stopped: n.Node == nil, Slow: n.slow, Partitioned: n.partitioned}
 		if n.Node != nil {
-			tip := n.Ledger().Tip()
-			out.Height, out.Tip = tip.Tip.Height, tip.Tip.Hash
-			if best.Tip.Hash == (chain.Hash{}) || tip.Work.Cmp(best.Work) > 0 {
-				best = tip
-			}
-			if f, ok := n.Finality(); ok && (s.Final == nil || f.Final.Height > s.Final.Height) {
-				s.Final = &f.Final.Cursor
-			}
-			s.Pool = max(s.Pool, n.Ledger().Pool().Len())
-			for height := tip.Tip.Height - min(tip.Tip.Height, heights); height <= tip.Tip.Height; height++ {
-				found, err := n.Ledger().Store().At(height)
-				if err != nil {
-					return s, err
-				}
-				for _, b := range found {
-					if info, ok := known[b.Header.Hash]; !ok || b.Seen.Before(info.Seen) {
-						known[b.Header.Hash] = api.BlockInfo(b, false)
-					}
-				}
-			}
+			tip := n.Ledger().Tip().Tip
+			out.Height, out.Tip = tip.Height, tip.Hash
+			out.Side = !onChain(best, tip.Hash) && !onChain(*n, head.Tip.Hash)
 		}
 		s.Nodes = append(s.Nodes, out)
 	}
-	s.Tip = best.Tip.Hash
-	for _, b := range known {
-		if b.Height+heights >= best.Tip.Height {
-			s.Blocks = append(s.Blocks, b)
+	var err error
+	s.Tip = head.Tip.Hash
+	s.Blocks, err = blocksAround(head.Tip.Height, running)
+	return s, err
+}
+
+// blocksAround returns the blocks that any of the nodes has near a height, each as the first node saw it.
+func blocksAround(middle uint64, nodes []Node) ([]client.BlockInfo, error) {
+	known := map[chain.Hash]client.BlockInfo{}
+	for _, n := range nodes {
+		for height := middle - min(middle, heights); height <= min(middle+heights, n.Ledger().Tip().Tip.Height); height++ {
+			found, err := n.Ledger().Store().At(height)
+			if err != nil {
+				return nil, err
+			}
+			for _, b := range found {
+				if info, ok := known[b.Header.Hash]; !ok || b.Seen.Before(info.Seen) {
+					known[b.Header.Hash] = api.BlockInfo(b, false)
+				}
+			}
 		}
 	}
-	slices.SortFunc(s.Blocks, func(a, b client.BlockInfo) int {
+	return slices.SortedFunc(maps.Values(known), func(a, b client.BlockInfo) int {
 		return cmp.Or(cmp.Compare(a.Height, b.Height), a.Seen.Compare(b.Seen))
-	})
-	return s, nil
+	}), nil
 }
 
 // Register adds the lab to the API of one of its nodes: GET /v1/lab returns its State, and

@@ -137,3 +137,20 @@ func TestActionsWithStoppedValidators(t *testing.T) {
 		}
 	})
 }
+
+func TestStatePrefersFinalBlocksToWork(t *testing.T) {
+	withLab(t, Config{Nodes: 4, Validators: true}, func(t *testing.T, l *Lab) {
+		honest, attacker := l.alive()[:3], l.alive()[3]
+		l.partition(attacker)
+		ann := honest[0].Ledger()
+		fork := ann.Tip().Tip.Height + 1
+		until(t, "a final block in the honest chain", func() bool { return ann.Tip().Final.Height > fork })
+		setPower(honest, 0)
+		attacker.power.Set(10 * hashPower)
+		until(t, "a heavier secret chain", func() bool { return leads(attacker, honest) })
+		s, err := l.State()
+		if err != nil || onChain(attacker, s.Tip) || !s.Nodes[3].Side {
+			t.Errorf("want the attacker on a side branch, got tip %s and %+v, %v", s.Tip, s.Nodes, err)
+		}
+	})
+}
