@@ -95,6 +95,7 @@ func TestScenarioNamesItsMistakes(t *testing.T) {
 	for text, want := range map[string]string{
 		"[[step]]\ndo = \"explode\"":             "unknown action \"explode\": want one of split, join",
 		"[[step]]\ndo = \"split\"\nwait = \"5\"": "step 1: wait",
+		"nodes = 4":                              "there are no steps",
 		"knots = 4":                              "knots",
 		"interval = \"x\"":                       "interval",
 	} {
@@ -152,5 +153,19 @@ func TestStatePrefersFinalBlocksToWork(t *testing.T) {
 		if err != nil || onChain(attacker, s.Tip) || !s.Nodes[3].Side {
 			t.Errorf("want the attacker on a side branch, got tip %s and %+v, %v", s.Tip, s.Nodes, err)
 		}
+	})
+}
+
+func TestPlayWaitsAndEndsAtAFailedStep(t *testing.T) {
+	withLab(t, Config{Nodes: 2}, func(t *testing.T, l *Lab) {
+		var events []Event
+		steps := []Step{{Do: "slow"}, {Wait: "3s", Do: "slow", Node: "ben"}, {Do: "stop", Node: "ann"}, {Do: "add"}}
+		err := l.Play(t.Context(), steps, func(e Event) { events = append(events, e) })
+		requireWords(t, fmt.Sprint(err), "stop: ann serves this page")
+		if len(events) != 2 || events[1].At.Sub(events[0].At) != 3*time.Second {
+			t.Fatalf("want two events with 3 s between them, got %+v", events)
+		}
+		requireWords(t, events[0].Text, "ben carries only 20 kbit/s")
+		requireWords(t, events[1].Text, "ben is fast again")
 	})
 }

@@ -42,6 +42,9 @@ func ParseScenario(raw []byte, defaults Config) (Config, []Step, error) {
 	if cfg.Interval, err = time.ParseDuration(s.Interval); err != nil {
 		return cfg, nil, fmt.Errorf("interval: %w", err)
 	}
+	if len(s.Steps) == 0 {
+		return cfg, nil, errors.New("there are no steps: add a [[step]] with do = \"split\", for example")
+	}
 	for i, step := range s.Steps {
 		if _, err := step.wait(); err != nil {
 			return cfg, nil, fmt.Errorf("step %d: wait: %w", i+1, err)
