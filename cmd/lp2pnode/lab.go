@@ -52,7 +52,9 @@ final, and the attack fails.`,
     wait = "10s"
     do = "join"
 
-The same seed gives the miners the same luck. The actions are split, join, add, slow, spend, cheat and stop. slow and stop take a node = "NAME".`,
+The same seed gives the miners the same random numbers, but timing can still change the blocks.
+The actions are split, join, add, slow, spend, cheat and stop.
+slow and stop take a node = "NAME".`,
 		Example: "  lp2pnode lab run scenario.toml",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			raw, err := readInput(args[0], t.in, 1<<20)
@@ -102,12 +104,15 @@ func runLab(ctx context.Context, t *terminal, s *settings, cfg lab.Config, steps
 			return err
 		}
 		g.Go(func() error { return server.Serve(ctx, listener) })
-		if _, err := fmt.Fprintf(t.out, "%d nodes run. To see and change their network, open this page in a browser: http://%s/#/lab\n", cfg.Nodes, reachable(listener.Addr().String())); err != nil {
+		page := "http://" + reachable(listener.Addr().String()) + "/#/lab"
+		if _, interactive := terminalOf(t.out); interactive && steps == nil {
+			_ = browse(environment(t.env), page) // if it fails, the next line says what to do
+		}
+		if _, err := fmt.Fprintf(t.out, "%d nodes run. To see and change their network, open this page in a browser: %s\n", cfg.Nodes, page); err != nil {
 			return err
 		}
 	}
 	if steps != nil {
-		defer cancel()
 		g.Go(func() error {
 			defer cancel()
 			return l.Play(ctx, steps, func(e lab.Event) { fmt.Fprintf(t.out, "%s: %s\n", e.Action, e.Text) })
