@@ -68,7 +68,7 @@ func TestFollowATransaction(t *testing.T) {
 	tx := n.send(1, chain.Transaction{To: bob, Amount: 250})
 	allow(cdpbrowser.PermissionSettingPrompt)
 	b.open(n.url + "/#/tx/" + tx.ID().String())
-	b.awaitText(".way .axis .done", "In the pool")
+	b.awaitText(".tracker .axis .done", "In the pool")
 	b.await(`document.querySelector("#allow").hidden`)
 	b.do(chromedp.Focus(chromedp.CSS("#follow")), chromedp.KeyEvent(kb.Enter))
 	b.await(`!document.querySelector("#allow").hidden`)
@@ -77,7 +77,7 @@ func TestFollowATransaction(t *testing.T) {
 	b.await(`document.querySelector("#allow").hidden`)
 
 	n.mine(4, "", 3)
-	b.awaitText(".way .axis", "3 of 6 confirmations")
+	b.awaitText(".tracker .axis", "3 of 6 confirmations")
 	b.open(n.url + "/?again#/peers")
 	eval[bool](b, `(() => {
 		window.told = [];

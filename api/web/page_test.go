@@ -172,7 +172,7 @@ func TestSearchAndPaging(t *testing.T) {
 	b.slash()
 	b.do(chromedp.KeyEvent("nonsense" + kb.Enter))
 	b.awaitText("#searched", "is not a height, a hash")
-	if got := eval[int](b, `document.querySelectorAll(".findings .fails").length`); got != 0 {
+	if got := eval[int](b, `document.querySelectorAll(".findings .invalid").length`); got != 0 {
 		t.Errorf("%d findings fail", got)
 	}
 
@@ -222,9 +222,9 @@ func TestRecordAndVerifyAFile(t *testing.T) {
 	b.await(`document.querySelector("#recordstatus a.button:not([hidden])")`)
 	b.do(chromedp.Focus(chromedp.CSS("#recordstatus a.button:not([hidden])")), chromedp.KeyEvent(kb.Enter))
 	b.awaitText("#basis", "is in this node’s best chain")
-	b.await(`document.querySelector(".verdict.holds #verdict").getBoundingClientRect().bottom < innerHeight`)
+	b.await(`document.querySelector(".verdict.valid #verdict").getBoundingClientRect().bottom < innerHeight`)
 	b.awaitText(".claimed", "minutes.txt")
-	if n := eval[int](b, `document.querySelectorAll(".steps li.holds").length`); n != 9 {
+	if n := eval[int](b, `document.querySelectorAll(".steps li.valid").length`); n != 9 {
 		t.Errorf("got %d valid steps, want 9", n)
 	}
 	b.do(chromedp.Click(chromedp.CSS("#comparing summary")), chromedp.Focus(chromedp.CSS("#trust")), chromedp.KeyEvent(strings.Repeat("0", 64)))
@@ -253,14 +253,14 @@ func TestRecordAndVerifyAFile(t *testing.T) {
 		path := filepath.Join(dir, "bad.json")
 		write(t, path, bad)
 		b.do(chromedp.SetUploadFiles(chromedp.CSS("#receiptfile"), []string{path}))
-		b.await(fmt.Sprintf(`document.querySelector(".steps li.fails")?.dataset.step === %q`, step))
+		b.await(fmt.Sprintf(`document.querySelector(".steps li.invalid")?.dataset.step === %q`, step))
 		b.awaitText("#verdict", "NOT VALID: this check fails")
 	}
 	forged := filepath.Join(dir, "forged.json")
 	write(t, forged, forgeReceipt(t, txs[0].From))
 	b.do(chromedp.SetUploadFiles(chromedp.CSS("#receiptfile"), []string{forged}))
 	b.awaitText("#verdict", "NOT VALID: this check fails: The sender has signed it")
-	b.await(`!document.querySelector(".verdict.holds")`)
+	b.await(`!document.querySelector(".verdict.valid")`)
 	b.view("#/records")
 	b.do(chromedp.SetUploadFiles(chromedp.CSS("#findfile"), []string{file}))
 	b.awaitText("#found", "Recorded once. The first time was in block 3")
@@ -343,19 +343,19 @@ func TestOfflineVerifierWorksWithoutNetwork(t *testing.T) {
 	for _, path := range []string{forged, good} {
 		b.do(chromedp.SetUploadFiles(chromedp.CSS("#receiptfile"), []string{path}))
 		b.awaitText("#verdict", "NOT PROVED YET")
-		b.await(`document.querySelectorAll(".steps li.holds").length === 8 && !document.querySelector(".verdict.holds")`)
+		b.await(`document.querySelectorAll(".steps li.valid").length === 8 && !document.querySelector(".verdict.valid")`)
 		b.do(chromedp.SetUploadFiles(chromedp.CSS("#thefile"), []string{file}))
 		b.awaitText("#filefound", "SHA-256")
-		b.await(`!document.querySelector("#filefound .holds")`)
+		b.await(`!document.querySelector("#filefound .valid")`)
 	}
 	b.do(chromedp.Focus(chromedp.CSS("#trust")), chromedp.KeyEvent(receipt.Tip.Hash.String()))
 	b.awaitText("#trusted", "The hashes are the same")
 	b.awaitText("#verdict", "VALID: on record by ")
-	b.await(`document.querySelector(".verdict.holds")`)
+	b.await(`document.querySelector(".verdict.valid")`)
 	b.do(chromedp.SetUploadFiles(chromedp.CSS("#thefile"), []string{file}))
 	b.awaitText("#filefound", "contains this file’s SHA-256")
 	b.do(chromedp.SetUploadFiles(chromedp.CSS("#receiptfile"), []string{bad}))
-	b.await(`document.querySelector(".steps li.fails")?.dataset.step === "transaction path"`)
+	b.await(`document.querySelector(".steps li.invalid")?.dataset.step === "transaction path"`)
 	for _, url := range b.requests() {
 		if url != "file://"+html {
 			t.Errorf("the file requests %s", url)
@@ -409,12 +409,12 @@ func TestOfflineVerifierProvesFinality(t *testing.T) {
 		b.awaitText("#verdict", "NOT VALID: this check fails: Validators made the tip final")
 		choose("#genesisfile", r.Chain)
 		if r.Trusted != nil {
-			b.awaitText(".steps li.fails", "a recovery that you have not accepted, with SHA-256 "+r.Trusted[0])
+			b.awaitText(".steps li.invalid", "a recovery that you have not accepted, with SHA-256 "+r.Trusted[0])
 			b.awaitText("#verdict", "NOT PROVED YET: the validators of this chain were replaced")
 			b.do(chromedp.Focus(chromedp.CSS("#recovery")), chromedp.KeyEvent(r.Trusted[0]))
 		}
 		b.awaitText("#basis", "The validators of the chain made block")
-		b.await(`document.querySelector(".verdict.holds")`)
+		b.await(`document.querySelector(".verdict.valid")`)
 	}
 	choose("#genesisfile", "pow-plain")
 	b.awaitText("#genesis", "Chain pow-plain")
@@ -462,7 +462,7 @@ func TestOfflineVerifierKnowsItsChain(t *testing.T) {
 	b.awaitText("#verdict", "VALID: on record by ")
 	b.awaitText("#basis", "in the chain class-of-26, as the maker of this page knew it")
 	b.awaitText(".claimed", "Signed by")
-	if held := eval[bool](b, `document.querySelector(".verdict.holds") !== null && !document.querySelector("#print").closest("[hidden]")`); !held {
+	if held := eval[bool](b, `document.querySelector(".verdict.valid") !== null && !document.querySelector("#print").closest("[hidden]")`); !held {
 		t.Error("the valid receipt is not shown as valid, or cannot be printed")
 	}
 	choose(forgeReceipt(t, tx.From))
@@ -475,7 +475,7 @@ func TestOfflineVerifierKnowsItsChain(t *testing.T) {
 	}
 	choose(receipt.Canonical())
 	b.awaitText("#verdict", "NOT PROVED YET")
-	b.await(`!document.querySelector(".verdict.holds")`)
+	b.await(`!document.querySelector(".verdict.valid")`)
 	if c := b.pageErrors(); len(c) > 0 {
 		t.Errorf("errors of the file: %q", c)
 	}

@@ -114,7 +114,7 @@ function historyCells(e, address) {
 /** @param {App} app @param {HTMLElement} main @param {string[]} args @param {AbortSignal} signal */
 export async function showPay({ live, params }, main, args, signal) {
   const body = h("div", {});
-  let poor = ""; // the person's address, while it has no units
+  let unfunded = ""; // the person's address, while it has no units
   fill(main, h("h1", { tabindex: "-1" }, "Pay"), h("p", { class: "about" }, "A payment moves units from your account to another one. Nobody can undo it."), body);
   const draw = async () => {
     const key = storedKey();
@@ -124,8 +124,8 @@ export async function showPay({ live, params }, main, args, signal) {
     }
     /** @type {[Account, {min_fee: number}]} */
     const [account, pool] = await Promise.all([get("/v1/accounts/" + key.address, signal), get("/v1/pool?limit=0", signal)]);
-    poor = account.balance === 0 ? key.address : "";
-    if (poor !== "") {
+    unfunded = account.balance === 0 ? key.address : "";
+    if (unfunded !== "") {
       fill(body, section("Your account has no units yet", "", h("p", {}, "To receive some, mine a block, or give your address to somebody who pays you:"), h("p", {}, copyable(key.address))));
       return;
     }
@@ -141,8 +141,8 @@ export async function showPay({ live, params }, main, args, signal) {
   };
   await draw();
   live.on("block", async () => {
-    const account = poor === "" ? null : await get("/v1/accounts/" + poor, signal).catch(() => null);
-    if (account?.balance > 0 && poor !== "") draw().catch(() => {});
+    const account = unfunded === "" ? null : await get("/v1/accounts/" + unfunded, signal).catch(() => null);
+    if (account?.balance > 0 && unfunded !== "") draw().catch(() => {});
   }, signal);
 }
 
@@ -215,7 +215,7 @@ async function confirmation(key, from, payment, back) {
     }
   } }, "Sign and pay");
   return h("section", { class: "card pay", id: "confirm" }, h("h2", { tabindex: "-1" }, `Pay ${plural(payment.amount, "unit")}?`),
-    unused && h("p", { class: "lead open" }, "This address was never used. Compare it with that of the receiver. Nobody can get back units from a wrong address."),
+    unused && h("p", { class: "lead unproved" }, "This address was never used. Compare it with that of the receiver. Nobody can get back units from a wrong address."),
     h("dl", { class: "fields claimed" },
       fact("To", h("code", {}, payment.to), ""),
       payment.data !== "" && fact("Text", h("span", { class: "text" }, payment.data), ""),

@@ -23,12 +23,12 @@ function checks(made) {
   const list = h("ul", { class: "findings" });
   const badge = h("details", { class: "checks" }, summary, h("p", { class: "about" }, "Your browser computed this from the bytes. It does not rely on the node."), list);
   made.then((all) => {
-    const ok = all.every((x) => x === false || x.classList.contains("holds"));
-    badge.classList.add(ok ? "holds" : "fails");
+    const ok = all.every((x) => x === false || x.classList.contains("valid"));
+    badge.classList.add(ok ? "valid" : "invalid");
     if (!ok) badge.setAttribute("open", "");
     setText(summary, ok ? "✓ Checked by this page" : "✗ A check of this page fails");
     fill(list, all);
-  }, (error) => fill(list, h("li", { class: "fails" }, error.message)));
+  }, (error) => fill(list, h("li", { class: "invalid" }, error.message)));
   return badge;
 }
 
@@ -38,7 +38,7 @@ function checks(made) {
  * @param {string} text
  */
 function finding(ok, text) {
-  return h("li", { class: ok ? "holds" : "fails" }, h("b", {}, ok ? "✓" : "✗"), " ", text);
+  return h("li", { class: ok ? "valid" : "invalid" }, h("b", {}, ok ? "✓" : "✗"), " ", text);
 }
 
 /**
@@ -155,8 +155,8 @@ export async function showTransaction(app, main, args, signal) {
   const state = h("p", { class: "lead", role: "status" });
   const rest = h("div", {});
   const actions = h("p", { class: "pager" });
-  const way = tracker(id);
-  fill(main, h("h1", { tabindex: "-1" }, "Transaction"), h("p", {}, copyable(id)), state, way.element, actions, rest);
+  const progressBar = tracker(id);
+  fill(main, h("h1", { tabindex: "-1" }, "Transaction"), h("p", {}, copyable(id)), state, progressBar.element, actions, rest);
   let drawn = false;
   /** @type {string | undefined} state for which was is right */
   let seen;
@@ -175,7 +175,7 @@ export async function showTransaction(app, main, args, signal) {
       header && [" It is dated ", zoned(header.timestamp), "."],
       was && [" It was in ", blockLink(was.block, `block ${count(was.height)}`), ", until this node switched to another branch on ", zoned(was.at), "."],
       st.detail && ` ${st.detail}.`, st.replaced_by && h("span", {}, " Replacement: ", txLink(st.replaced_by)));
-    way.draw(st, live.status?.final !== undefined);
+    progressBar.draw(st, live.status?.final !== undefined);
     const ready = at && hasReceipt(at, live.status);
     update(actions, ready && h("a", { class: "button", href: "#/receipt/" + id }, "Receipt"),
       at && !ready && h("span", { class: "about" }, `It gets a receipt ${live.status && live.status.final ? "when a later block is final" : "with the next block"}.`));

@@ -36,12 +36,12 @@ export function progress(st, validators) {
  * @param {TxStatus} st @param {boolean} validators
  */
 export function outcome(st, validators) {
-  const way = progress(st, validators);
-  if (way !== null && way.done < 1) return "";
+  const reached = progress(st, validators);
+  if (reached !== null && reached.done < 1) return "";
   const tx = st.transaction;
   const what = tx === undefined ? `Transaction ${short(st.id)}`
     : tx.amount > 0 ? `The payment of ${plural(tx.amount, "unit")}` : `The record “${summary(tx.data)}”`;
-  if (way === null) return `${what} ${STATES[st.state] || st.state}`;
+  if (reached === null) return `${what} ${STATES[st.state] || st.state}`;
   return `${what} ${validators ? "is final." : `has ${CONFIRMATIONS} confirmations.`}`;
 }
 
@@ -94,7 +94,7 @@ export function watchFollowed(live, before) {
       const text = st && outcome(st, live.status?.final !== undefined);
       if (!st || !text || !followed().includes(id)) continue;
       unfollow(id);
-      const notice = h("p", { class: st.included ? "holds" : "fails" }, text, " ", h("a", { href: "#/tx/" + id }, "Show it"), " ",
+      const notice = h("p", { class: st.included ? "valid" : "invalid" }, text, " ", h("a", { href: "#/tx/" + id }, "Show it"), " ",
         h("button", { type: "button", class: "small", click: () => notice.remove() }, "Close"));
       notices.append(notice);
       notify(text, id);
@@ -105,7 +105,7 @@ export function watchFollowed(live, before) {
 }
 
 /**
- * Returns the way of a transaction as a bar, with a button to follow it, and a function that draws both.
+ * Returns the progress of a transaction as a bar, with a button to follow it, and a function that draws both.
  * @param {string} id
  */
 export function tracker(id) {
@@ -117,19 +117,19 @@ export function tracker(id) {
   } });
   const allow = h("button", { type: "button", id: "allow", click: () => Notification.requestPermission().then(drawButtons) }, "Also notify me outside of this page");
   const buttons = h("p", { class: "pager" }, button, allow);
-  const element = h("div", { class: "way", hidden: true }, bar, buttons);
+  const element = h("div", { class: "tracker", hidden: true }, bar, buttons);
   const drawButtons = () => {
     const on = followed().includes(id);
     setText(button, on ? "Stop following" : "Tell me when it is settled");
     allow.hidden = !on || !mayAsk();
   };
   const draw = (/** @type {TxStatus} */ st, /** @type {boolean} */ validators) => {
-    const way = progress(st, validators);
-    element.hidden = way === null;
-    if (way === null) return;
-    update(bar, h("progress", { value: way.done, "aria-label": "Progress of the transaction" }),
-      h("div", { class: "axis" }, way.stages.map((text, i) => h("span", { class: way.done >= i / 2 ? "done" : "" }, text))));
-    buttons.hidden = way.done === 1;
+    const reached = progress(st, validators);
+    element.hidden = reached === null;
+    if (reached === null) return;
+    update(bar, h("progress", { value: reached.done, "aria-label": "Progress of the transaction" }),
+      h("div", { class: "axis" }, reached.stages.map((text, i) => h("span", { class: reached.done >= i / 2 ? "done" : "" }, text))));
+    buttons.hidden = reached.done === 1;
     drawButtons();
   };
   return { element, draw };

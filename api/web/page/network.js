@@ -72,7 +72,7 @@ export async function show(app, main, _args, signal) {
   const { live, params } = app;
   const height = h("p", { class: "big", id: "height" });
   const tip = h("p", { class: "tip" });
-  const activityLine = h("p", { class: "doing" });
+  const activityLine = h("p", { class: "activity" });
   const since = h("span", {});
   const bar = /** @type {HTMLElement} */ (h("div", { class: "bar" }, h("span", {})));
   const map = nodeMap();

@@ -18,7 +18,7 @@ async function startOffline() {
   const out = h("div", { role: "status", id: "filefound" });
   const checked = (/** @type {import("./receipt.js").Verdict} */ v) => {
     fill(out);
-    recorded = v.receipt && v.holds ? v.receipt.transaction.data : "";
+    recorded = v.receipt && v.consistent ? v.receipt.transaction.data : "";
   };
   let form;
   if (trusted === null) {
@@ -40,7 +40,7 @@ async function startOffline() {
     const digest = toHex(await sha256OfBlob(chosen));
     const named = recorded.toLowerCase().includes(digest);
     fill(out, h("p", {}, "SHA-256 ", h("code", {}, digest)),
-      h("p", { class: named ? "" : "fails" }, recorded === "" ? "First verify a valid receipt." : named ? "The record contains this file’s SHA-256." : "The record does not contain this file’s SHA-256."));
+      h("p", { class: named ? "" : "invalid" }, recorded === "" ? "First verify a valid receipt." : named ? "The record contains this file’s SHA-256." : "The record does not contain this file’s SHA-256."));
   }), out);
 }
 

@@ -39,7 +39,7 @@ function validatorSection(all) {
       h("span", {}, h("b", {}, v.name || ""), " ", accountLink(v.address, v.own ? v.address : "")),
       v.connected ? "yes" : h("span", { class: "quiet" }, "no"),
       `${(v.power / total * 100).toFixed(v.power / total < 0.1 ? 1 : 0)} %`,
-      h("span", { class: v.contradicts ? "fails" : "" }, validatorState(v, Date.now()))])));
+      h("span", { class: v.contradicts ? "invalid" : "" }, validatorState(v, Date.now()))])));
 }
 
 /** @param {import("./main.js").App} app @param {HTMLElement} main @param {string[]} _args @param {AbortSignal} signal */

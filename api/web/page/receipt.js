@@ -12,9 +12,9 @@ import { hasSeal, checkFields, checkHeaderForm, checkTransactionForm, hashOf, si
  * @typedef {import("./finality.js").Genesis} Genesis
  * @typedef {{finality?: import("./finality.js").Proof, header: Header, history_proof: string[], history_size: number, tip: Header, transaction: Transaction,
  *   tx_count: number, tx_index: number, tx_proof: string[]}} Receipt
- * @typedef {"holds" | "fails" | "skipped"} Outcome
+ * @typedef {"valid" | "invalid" | "skipped"} Outcome
  * @typedef {{name: string, title: string, about: string, outcome: Outcome, detail: string}} Step
- * @typedef {{steps: Step[], holds: boolean, unaccepted: string[], final: boolean, signed: boolean, receipt: Receipt | null, id: string}} Verdict unaccepted has SHA-256 of the recoveries that the user has to trust first
+ * @typedef {{steps: Step[], consistent: boolean, unaccepted: string[], final: boolean, signed: boolean, receipt: Receipt | null, id: string}} Verdict unaccepted has SHA-256 of the recoveries that the user has to trust first
  * @typedef {{hash: string, place: string}} Known the hash that somebody has at the tip's height, and where
  */
 
@@ -184,18 +184,18 @@ export function parseReceipt(bytes) {
 export async function checkReceipt(bytes, genesis = null, recoveries = []) {
   /** @type {Step[]} */
   const steps = [];
-  let holds = true;
+  let consistent = true;
   /** @type {(name: string, title: string, about: string, check: () => Promise<string>) => Promise<void>} */
   const step = async (name, title, about, check) => {
-    if (!holds) {
+    if (!consistent) {
       steps.push({ name, title, about, outcome: "skipped", detail: "skipped, because an earlier step fails" });
       return;
     }
     try {
-      steps.push({ name, title, about, outcome: "holds", detail: await check() });
+      steps.push({ name, title, about, outcome: "valid", detail: await check() });
     } catch (error) {
-      holds = false;
-      steps.push({ name, title, about, outcome: "fails", detail: /** @type {Error} */ (error).message });
+      consistent = false;
+      steps.push({ name, title, about, outcome: "invalid", detail: /** @type {Error} */ (error).message });
     }
   };
   /** @type {Receipt | null} */
@@ -207,15 +207,15 @@ export async function checkReceipt(bytes, genesis = null, recoveries = []) {
   for (const s of STEPS) await step(s.name, s.title, s.about, () => s.check(/** @type {Receipt} */ (receipt)));
   const tip = /** @type {Receipt | null} */ (receipt);
   const provable = genesis !== null && genesis.validators !== null && tip !== null && tip.finality !== undefined;
-  const consistent = holds;
+  const consistentAlone = consistent;
   if (provable) await step("finality", "Validators made the tip final", "Validators with more than two thirds of the voting power have signed the tip. The genesis file names the first validators.", () => checkTip(tip, genesis, recoveries));
-  const unaccepted = consistent && !holds && provable ? await missingRecoveries(tip, genesis) : [];
+  const unaccepted = consistentAlone && !consistent && provable ? await missingRecoveries(tip, genesis) : [];
   if (genesis !== null) await step("signature", "The sender has signed it", "The signature is over the transaction and the hash of the chain’s first block. So it counts on this chain only.", async () => {
     const { transaction } = /** @type {Receipt} */ (receipt);
     if (!signatureIsValid(transaction, genesis.hash)) throw new Error(`${transaction.from} has not signed it for chain ${genesis.name}: it is forged, or of another chain`);
     return `${transaction.from} has signed it for chain ${genesis.name}`;
   });
-  return { steps, holds, unaccepted, final: holds && provable, signed: holds && genesis !== null, receipt, id: receipt && holds ? await transactionID(/** @type {Receipt} */ (receipt).transaction) : "" };
+  return { steps, consistent, unaccepted, final: consistent && provable, signed: consistent && genesis !== null, receipt, id: receipt && consistent ? await transactionID(/** @type {Receipt} */ (receipt).transaction) : "" };
 }
 
 /**
@@ -233,30 +233,30 @@ export function provenTime(r) {
  * @param {Verdict} v
  * @param {string} trustedHash the hash that the user entered; "" for none
  * @param {Known | null} [known]
- * @returns {{state: "holds" | "open" | "fails", words: string, basis: string}}
+ * @returns {{state: "valid" | "unproved" | "invalid", words: string, basis: string}}
  */
 export function conclude(v, trustedHash, known = null) {
-  const fails = (/** @type {string} */ why) => ({ state: /** @type {const} */ ("fails"), words: `NOT VALID: ${why}.`, basis: "" });
+  const invalid = (/** @type {string} */ why) => ({ state: /** @type {const} */ ("invalid"), words: `NOT VALID: ${why}.`, basis: "" });
   if (v.unaccepted.length > 0) {
     return {
-      state: "open",
+      state: "unproved",
       words: "NOT PROVED YET: the validators of this chain were replaced by a recovery.",
       basis: `Ask an operator for the hash of the recovery. If it is ${v.unaccepted.join(" and ")}, enter it below the genesis file.`,
     };
   }
-  if (!v.holds || !v.receipt) {
-    const failed = v.steps.find((s) => s.outcome === "fails");
-    return fails(`this check fails: ${failed ? failed.title : ""}`);
+  if (!v.consistent || !v.receipt) {
+    const failed = v.steps.find((s) => s.outcome === "invalid");
+    return invalid(`this check fails: ${failed ? failed.title : ""}`);
   }
   const { tip } = v.receipt;
-  const holds = (/** @type {string} */ basis) => ({ state: /** @type {const} */ ("holds"), words: `VALID: on record by ${provenTime(/** @type {Receipt} */ (v.receipt))}.`, basis });
+  const valid = (/** @type {string} */ basis) => ({ state: /** @type {const} */ ("valid"), words: `VALID: on record by ${provenTime(/** @type {Receipt} */ (v.receipt))}.`, basis });
   if (trustedHash !== "") {
-    return trustedHash === tip.hash ? holds(`Block ${tip.height} has the hash that you entered.`) : fails(`block ${tip.height} of this receipt does not have the hash that you entered`);
+    return trustedHash === tip.hash ? valid(`Block ${tip.height} has the hash that you entered.`) : invalid(`block ${tip.height} of this receipt does not have the hash that you entered`);
   }
-  if (v.final) return holds(`The validators of the chain made block ${tip.height} final.`);
-  if (known !== null) return known.hash === tip.hash ? holds(`Block ${tip.height} of the receipt is in ${known.place}.`) : fails(`there is another block ${tip.height} in ${known.place}`);
+  if (v.final) return valid(`The validators of the chain made block ${tip.height} final.`);
+  if (known !== null) return known.hash === tip.hash ? valid(`Block ${tip.height} of the receipt is in ${known.place}.`) : invalid(`there is another block ${tip.height} in ${known.place}`);
   return {
-    state: "open",
+    state: "unproved",
     words: "NOT PROVED YET: anybody can make such a receipt.",
     basis: `${v.receipt.finality ? "Choose the chain’s genesis file, or compare" : "Compare"} the hash below with somebody you trust.`,
   };

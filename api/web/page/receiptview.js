@@ -14,8 +14,6 @@ import { checkReceipt, conclude, provenTime } from "./receipt.js";
  * @typedef {(height: number) => Promise<Known | null>} KnownAt returns the trusted hash at a height, if there is one
  */
 
-const WORDS = { holds: "valid", fails: "invalid", skipped: "skipped" };
-
 /**
  * Shows the conclusion, what the receipt says, and each step. The conclusion changes when the tip's hash
  * is compared.
@@ -40,21 +38,21 @@ function showVerdict(v, knownAt, chainName) {
     lead.className = "lead " + found.state;
     setText(lead, found.words);
     setText(basis, found.basis);
-    print.hidden = found.state !== "holds";
-    if (!compare.contains(document.activeElement)) compare.open = found.state === "open";
-    if (v.holds && r) fill(claims, claimsOf(v, found.state === "holds", chainName));
+    print.hidden = found.state !== "valid";
+    if (!compare.contains(document.activeElement)) compare.open = found.state === "unproved";
+    if (v.consistent && r) fill(claims, claimsOf(v, found.state === "valid", chainName));
   };
-  if (v.holds && r) {
+  if (v.consistent && r) {
     fill(compare, h("summary", {}, "Compare the hash with somebody you trust"), compareTip(r.tip.hash, r.tip.height, (hash) => {
       trustedHash = hash;
       update();
     }));
   }
   update();
-  fill(all, lead, basis, v.holds && r && [claims, h("p", {}, print), compare],
-  h("details", { open: !v.holds }, h("summary", {}, "Every step of the check"), h("ol", { class: "steps" }, v.steps.map((x) => h("li", { class: x.outcome, "data-step": x.name },
-    h("h3", {}, h("span", { class: "mark" }, WORDS[x.outcome]), " ", x.title), h("p", { class: "about" }, x.about), h("p", { class: "detail" }, x.detail))))));
-  if (v.holds && r && knownAt) {
+  fill(all, lead, basis, v.consistent && r && [claims, h("p", {}, print), compare],
+  h("details", { open: !v.consistent }, h("summary", {}, "Every step of the check"), h("ol", { class: "steps" }, v.steps.map((x) => h("li", { class: x.outcome, "data-step": x.name },
+    h("h3", {}, h("span", { class: "mark" }, x.outcome), " ", x.title), h("p", { class: "about" }, x.about), h("p", { class: "detail" }, x.detail))))));
+  if (v.consistent && r && knownAt) {
     knownAt(r.tip.height).then((hash) => {
       known = hash;
       update();
@@ -96,7 +94,7 @@ function compareTip(hash, height, compared) {
       const got = /** @type {HTMLInputElement} */ (field).value.trim().toLowerCase();
       const complete = /^[0-9a-f]{64}$/.test(got);
       compared(complete ? got : "");
-      result.className = complete ? (got === hash ? "holds" : "fails") : "quiet";
+      result.className = complete ? (got === hash ? "valid" : "invalid") : "quiet";
       result.textContent = !complete ? (got === "" ? "" : "A hash has 64 hex digits.")
         : got === hash ? "The hashes are the same."
           : "The hashes differ. Do not trust this receipt.";

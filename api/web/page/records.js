@@ -48,7 +48,7 @@ function fileSection(app, hash, data) {
     /** @type {import("./api.js").RecordEntry[]} */
     const list = await get(`/v1/records/${digest}?limit=20`);
     fill(out,
-      h("p", { class: "lead " + (list.length > 0 ? "holds" : "") }, list.length === 0 ? `No block on this node’s best chain records ${what}.`
+      h("p", { class: "lead " + (list.length > 0 ? "valid" : "") }, list.length === 0 ? `No block on this node’s best chain records ${what}.`
         : ["Recorded ", list.length === 1 ? "once" : list.length + " times", `. The first time was in block ${count(list[0].height)}, dated `, zoned(list[0].timestamp), "."]),
       h("p", { class: "about" }, "SHA-256 ", copyable(digest)),
       list.length > 0 && h("ul", { class: "records" }, list.map((r) => h("li", {},

@@ -148,8 +148,8 @@ test("receipts are valid", async () => {
     const reversed = Object.fromEntries(Object.entries(receipt).reverse());
     for (const raw of [bytes, Uint8Array.of(...bytes, 10), utf8(JSON.stringify(reversed, null, 2).replaceAll("12D3", "\\u0031\\u0032D3"))]) {
       const verdict = await checkReceipt(raw);
-      assert.deepEqual(verdict.steps.filter((s) => s.outcome !== "holds"), []);
-      assert.ok(verdict.holds);
+      assert.deepEqual(verdict.steps.filter((s) => s.outcome !== "valid"), []);
+      assert.ok(verdict.consistent);
       assert.equal(verdict.id, await transactionID(receipt.transaction));
     }
   }
@@ -161,12 +161,12 @@ test("only the comparison of its tip proves a receipt", async () => {
   const [tip, other] = [receipt.tip.hash, "ab".repeat(32)];
   /** @type {[string, string, string][]} */
   const rows = [
-    ["", "", "open"], ["", tip, "holds"], ["", other, "fails"],
-    [tip, "", "holds"], [other, "", "fails"], [other, tip, "fails"], [tip, other, "holds"],
+    ["", "", "unproved"], ["", tip, "valid"], ["", other, "invalid"],
+    [tip, "", "valid"], [other, "", "invalid"], [other, tip, "invalid"], [tip, other, "valid"],
   ];
   for (const [trustedHash, nodeHash, state] of rows) assert.equal(conclude(verdict, trustedHash, nodeHash === "" ? null : { hash: nodeHash, place: "a chain" }).state, state, `trusted ${trustedHash}, on the node's chain ${nodeHash}`);
   const broken = await checkReceipt(utf8("{}"));
-  assert.equal(conclude(broken, tip, { hash: tip, place: "a chain" }).state, "fails");
+  assert.equal(conclude(broken, tip, { hash: tip, place: "a chain" }).state, "invalid");
 });
 
 test("a receipt fails if any byte of its content changes", async () => {
@@ -176,7 +176,7 @@ test("a receipt fails if any byte of its content changes", async () => {
       const changed = bytes.slice();
       changed[at] ^= flip;
       const verdict = await checkReceipt(changed);
-      if (verdict.holds) assert.deepEqual(verdict.receipt, vectors.receipts[0], `byte ${at}`); // \u001f and \u001F are one
+      if (verdict.consistent) assert.deepEqual(verdict.receipt, vectors.receipts[0], `byte ${at}`); // \u001f and \u001F are one
     }
   }
 });
@@ -203,7 +203,7 @@ test("each step fails for its own reason, and the others are skipped", async () 
     const r = structuredClone(good);
     change(r);
     const verdict = await checkReceipt(utf8(canonical(r)));
-    const failed = verdict.steps.findIndex((s) => s.outcome === "fails");
+    const failed = verdict.steps.findIndex((s) => s.outcome === "invalid");
     assert.equal(verdict.steps[failed]?.name, name);
     assert.ok(verdict.steps.slice(failed + 1).every((s) => s.outcome === "skipped"));
   }
@@ -243,21 +243,21 @@ test("a genesis file proves the receipts of its own chain only", async () => {
     const genesis = await genesisOf(chain);
     const verdict = await checkReceipt(bytes, genesis, trusted);
     assert.equal(verdict.final, valid, why);
-    assert.equal(conclude(verdict, "").state, valid ? "holds" : "fails", why);
-    assert.equal((await checkReceipt(bytes, other, trusted)).holds, false, why);
-    if (trusted.length > 0) assert.equal((await checkReceipt(bytes, genesis)).steps.find((s) => s.name === "finality")?.outcome, "fails");
+    assert.equal(conclude(verdict, "").state, valid ? "valid" : "invalid", why);
+    assert.equal((await checkReceipt(bytes, other, trusted)).consistent, false, why);
+    if (trusted.length > 0) assert.equal((await checkReceipt(bytes, genesis)).steps.find((s) => s.name === "finality")?.outcome, "invalid");
     if (!valid) continue;
     if (trusted.length > 0) {
-      const open = conclude(await checkReceipt(bytes, genesis), "");
-      assert.ok(open.state === "open" && open.basis.includes(trusted[0]), why);
+      const found = conclude(await checkReceipt(bytes, genesis), "");
+      assert.ok(found.state === "unproved" && found.basis.includes(trusted[0]), why);
     }
-    assert.equal(conclude(verdict, "ab".repeat(32)).state, "fails", why);
+    assert.equal(conclude(verdict, "ab".repeat(32)).state, "invalid", why);
     const alone = await checkReceipt(bytes);
-    assert.ok(alone.holds && !alone.final, why);
-    assert.equal(conclude(alone, "").state, "open", why);
+    assert.ok(alone.consistent && !alone.final, why);
+    assert.equal(conclude(alone, "").state, "unproved", why);
   }
   const without = await checkReceipt(utf8(canonical(vectors.receipts[0])), other);
-  assert.equal(conclude(without, "").state, "fails", "it is signed for another chain");
+  assert.equal(conclude(without, "").state, "invalid", "it is signed for another chain");
 });
 
 test("a header without work fails at the step work", async () => {
@@ -265,7 +265,7 @@ test("a header without work fails at the step work", async () => {
   r.header.difficulty = 2 ** 40;
   r.header.hash = toHex(await hashOf(r.header));
   const verdict = await checkReceipt(utf8(canonical(r)));
-  assert.equal(verdict.steps.find((s) => s.outcome === "fails")?.name, "header work");
+  assert.equal(verdict.steps.find((s) => s.outcome === "invalid")?.name, "header work");
 });
 
 test("SHA-256 and SHA-512 match the platform's", async () => {
