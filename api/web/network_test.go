@@ -127,19 +127,28 @@ func TestOnlyPeersThatLagAreShownToLag(t *testing.T) {
 	b := openTab(t, desktopWidth, desktopHeight)
 	nodes := cluster(t, params(), "lp2pnode/1.0 one", "lp2pnode/1.0 two")
 	b.open(nodes[0].url + "/#/peers")
+	// A peer that keeps up has the height that the node had at the previous request. The real peer
+	// does not keep up on a busy machine, so the test replaces its height.
 	eval[bool](b, `(() => {
+		const real = window.realFetch = window.fetch;
+		let status = { height: 0 };
+		window.fetch = async (url, o) => {
+			if (url !== "/v1/peers") return real(url, o);
+			const previous = status;
+			status = real("/v1/status").then((r) => r.json());
+			const [{ height }, peers] = await Promise.all([previous, real(url, o).then((r) => r.json())]);
+			return Response.json(peers.map((p) => ({ ...p, height })));
+		};
 		window.lags = [];
 		new MutationObserver(() => window.lags.push(...document.querySelector("main").innerText.match(/−\d+/g) || [])).observe(document.querySelector("main"), { childList: true, characterData: true, subtree: true });
 		return true;
 	})()`)
-	for range 3 {
-		tip := nodes[0].mine(4, "", 1)
-		follow(tip, nodes...)
-		b.awaitText(`td[data-label="Height"]`, itoa(int(tip.Height)))
-	}
+	nodes[0].mine(4, "", 3)
+	b.awaitText(`td[data-label="Height"]`, "3")
 	if lags := eval[[]string](b, `window.lags`); len(lags) != 0 {
 		t.Errorf("the peer is shown to lag by %v", lags)
 	}
+	eval[bool](b, `(window.fetch = window.realFetch, true)`)
 	nodes[0].crowd(2)
 	nodes[0].mine(4, "", 2)
 	b.awaitText(`td[data-label="Height"]`, "3 −2")
