@@ -8,7 +8,7 @@ import { errorMessage } from "./ui.js";
 
 /**
  * @typedef {{name: string, title: string, watch: string, node: boolean}} Action
- * @typedef {{id: string, name: string, height: number, tip: string, stopped?: boolean, slow?: boolean, partitioned?: boolean}} LabNode
+ * @typedef {{id: string, name: string, height: number, tip: string, side?: boolean, stopped?: boolean, slow?: boolean, partitioned?: boolean}} LabNode
  * @typedef {{nodes: LabNode[], blocks: import("./api.js").BlockInfo[], tip: string, final?: import("./api.js").Cursor, pool: number,
  *   actions: Action[], running?: string, events: {at: string, action: string, text: string}[]}} Lab
  */
@@ -53,7 +53,7 @@ export async function show(_app, main, _args, signal) {
     }
     map.draw({
       blocks: lab.blocks, tip: lab.tip, final: lab.final, pool: lab.pool,
-      members: lab.nodes.filter((n) => !n.stopped).map((n) => ({ id: n.id, name: n.name + (n.slow ? " 🐌" : ""), tip: n.tip, height: n.height })),
+      members: lab.nodes.filter((n) => !n.stopped).map((n) => ({ id: n.id, name: n.name + (n.slow ? " 🐌" : ""), tip: n.tip, height: n.height, side: n.side === true })),
       stopped: lab.nodes.filter((n) => n.stopped).map((n) => n.name),
     });
     update(log, lab.events.length === 0 ? h("li", { class: "quiet" }, "Nothing yet.")

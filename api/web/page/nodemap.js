@@ -7,9 +7,9 @@ import { glyph } from "./ui.js";
 
 /**
  * @typedef {import("./api.js").BlockInfo} BlockInfo
- * @typedef {{id: string, name: string, tip: string, height: number, me?: boolean}} Member a node of the network
+ * @typedef {{id: string, name: string, tip: string, height: number, me?: boolean, side?: boolean}} Member a node of the network; side says whether it follows a side branch, if that is known
  * @typedef {{blocks: BlockInfo[], members: Member[], tip: string, final?: import("./api.js").Cursor, pool: number, stopped?: string[]}} Picture
- * @typedef {{tip: string, height: number, place: "best" | "side" | "unknown", members: Member[]}} Group nodes with the same tip
+ * @typedef {{tip: string, height: number, place: "best" | "side" | "behind" | "unknown", members: Member[]}} Group nodes with the same tip
  */
 
 /**
@@ -19,10 +19,15 @@ import { glyph } from "./ui.js";
  */
 export function groupByTip(members, rows) {
   const placeOf = new Map(rows.map((r) => [r.block.hash, r.best ? "best" : "side"]));
+  const lowest = Math.min(...rows.map((r) => r.block.height));
+  const place = (/** @type {Member} */ m) => {
+    if (m.side !== undefined) return m.side ? "side" : "best";
+    return placeOf.get(m.tip) || (m.height < lowest ? "behind" : "unknown");
+  };
   /** @type {Map<string, Group>} */
   const groups = new Map();
   for (const m of members) {
-    const group = groups.get(m.tip) || { tip: m.tip, height: m.height, place: /** @type {Group["place"]} */ (placeOf.get(m.tip) || "unknown"), members: [] };
+    const group = groups.get(m.tip) || { tip: m.tip, height: m.height, place: /** @type {Group["place"]} */ (place(m)), members: [] };
     groups.set(m.tip, group);
     group.members.push(m);
   }
@@ -36,10 +41,11 @@ export function groupByTip(members, rows) {
  */
 export function agreement(groups) {
   const size = (/** @type {string} */ place) => groups.filter((g) => g.place === place).reduce((n, g) => n + g.members.length, 0);
-  const [best, side, unknown] = ["best", "side", "unknown"].map(size);
-  const rest = unknown === 0 ? "" : ` ${plural(unknown, "node")} cannot be placed: this node does not have the block.`;
+  const [best, side, behind, unknown] = ["best", "side", "behind", "unknown"].map(size);
+  const rest = (behind === 0 ? "" : ` ${plural(behind, "node is", "nodes are")} further behind.`)
+    + (unknown === 0 ? "" : ` ${plural(unknown, "node")} cannot be placed: this node does not have the block.`);
   if (side > 0) return `The network is split: ${plural(best, "node follows", "nodes follow")} one branch, ${count(side)} another.${rest}`;
-  if (best === 1 && unknown === 0) return "This node is alone.";
+  if (best === 1 && rest === "") return "This node is alone.";
   return `${plural(best, "node follows", "nodes follow")} the same chain.${rest}`;
 }
 
@@ -79,9 +85,12 @@ export function nodeMap() {
     last = p;
     if (list.clientWidth === 0) return; // it is not in the document
     const { em, box, step, columns } = size();
-    const top = Math.max(...p.blocks.map((b) => b.height));
+    const all = layOut(p.blocks, p.tip);
+    const height = Math.max(...all.filter((r) => r.best).map((r) => r.block.height));
+    // With validators, a side branch can be far longer than the best chain. The tip stays in sight.
+    const top = Math.min(all[0].block.height, height + Math.floor(columns / 2));
     const low = Math.max(top - columns + 1, Math.min(...p.blocks.map((b) => b.height)));
-    const rows = layOut(p.blocks.filter((b) => b.height >= low), p.tip).reverse();
+    const rows = layOut(p.blocks.filter((b) => b.height >= low && b.height <= top), p.tip).reverse();
     const lane = 6.4 * em;
     const place = new Map(rows.map((r) => [r.block.hash, { x: (r.block.height - low) * step, y: r.lane * lane, best: r.best }]));
     const wanted = rows.map((r) => {
@@ -93,7 +102,7 @@ export function nodeMap() {
         h("a", { href: "#/block/" + b.hash, "aria-label": `Block ${b.height}, ${plural(b.tx_count, "transaction")}${final ? ", final" : ""}${r.best ? "" : ", on a side branch"}` },
           glyph(b.hash, 2 * em), h("b", {}, count(b.height)), h("span", {}, about)));
     });
-    const next = { x: (top + 1 - low) * step, y: 0 };
+    const next = { x: (height + 1 - low) * step, y: 0 };
     wanted.push(put("next", next.x, next.y, "next", h("a", { href: "#/pool", "aria-label": `The next block: ${plural(p.pool, "transaction")} waiting` },
       h("span", { class: "waiting" }, Array.from({ length: Math.min(p.pool, 12) }, () => h("i", {}))), h("b", {}, "next"), h("span", {}, `${count(p.pool)} waiting`))));
     for (const [key, item] of items) {
@@ -102,10 +111,10 @@ export function nodeMap() {
     if (wanted.length !== list.children.length || wanted.some((e, i) => e !== list.children[i])) update(list, wanted);
     list.style.blockSize = `${(Math.max(...rows.map((r) => r.lane)) + 1) * lane}px`;
 
-    const tips = groupByTip(p.members, rows);
+    const tips = groupByTip(p.members, all);
     setText(words, agreement(tips));
     update(groups, tips.map((g) => h("section", { class: "group " + g.place, "data-key": g.tip },
-      h("h2", {}, g.place === "unknown" ? `Block ${count(g.height)}` : h("a", { href: "#/block/" + g.tip }, `Block ${count(g.height)}`), h("span", {}, plural(g.members.length, "node"))),
+      h("h2", {}, g.place === "unknown" || g.place === "behind" ? `Block ${count(g.height)}` : h("a", { href: "#/block/" + g.tip }, `Block ${count(g.height)}`), h("span", {}, plural(g.members.length, "node"))),
       h("ul", {}, g.members.map((m) => h("li", { "data-key": m.id, class: m.me ? "me" : null, title: m.me ? "this node" : m.id }, m.name))))),
       p.stopped && p.stopped.length > 0 && h("section", { class: "group off", "data-key": "stopped" }, h("h2", {}, "Stopped"), h("ul", {}, p.stopped.map((name) => h("li", {}, name)))));
     const center = box / 2;

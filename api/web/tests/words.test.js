@@ -155,6 +155,9 @@ test("nodes are grouped by the block that they follow", () => {
   assert.equal(agreement(groups), "The network is split: 2 nodes follow one branch, 1 another. 1 node cannot be placed: this node does not have the block.");
   assert.equal(agreement(groupByTip([at("c", 3)], rows)), "This node is alone.");
   assert.equal(agreement(groupByTip([at("c", 3), at("b", 2)], rows)), "2 nodes follow the same chain.");
+  const top = rows.filter((r) => r.block.height >= 3);
+  assert.equal(agreement(groupByTip([at("c", 3), at("c", 3), at("b", 2)], top)), "2 nodes follow the same chain. 1 node is further behind.");
+  assert.equal(agreement(groupByTip([at("c", 3), { ...at("x", 2), side: true }], top)), "The network is split: 1 node follows one branch, 1 another.");
 });
 
 test("charts and hash rate come from the headers", () => {
