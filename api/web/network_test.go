@@ -188,8 +188,12 @@ func TestLabSplitsAndJoinsByButtons(t *testing.T) {
 	url := startLab(t, 4, time.Second)
 	b.open(url + "/#/lab")
 	b.awaitText(".agreement", "4 nodes follow the same chain.")
+	eval[bool](b, `(new MutationObserver(() => { window.flew ||= document.querySelector(".flying") !== null; }).observe(document.querySelector(".stage"), { childList: true }), true)`)
+	b.await(`window.flew`)
+	b.prefer("reduced-motion", "reduce") // the audit must not see a block on its way
 	press := func(action, outcome string) {
 		t.Helper()
+		b.await(`!document.querySelector('.controls [aria-disabled="true"]')`)
 		b.do(chromedp.Focus(chromedp.CSS("#do-"+action)), chromedp.KeyEvent(kb.Enter))
 		b.awaitText("#watch.outcome", outcome)
 		b.awaitText(".events li:first-child", outcome)

@@ -59,9 +59,12 @@ export async function show(_app, main, _args, signal) {
     update(log, lab.events.length === 0 ? h("li", { class: "quiet" }, "Nothing yet.")
       : lab.events.slice().reverse().map((e) => h("li", { "data-key": e.at }, h("time", {}, clock(e.at).slice(11)), " ", h("b", {}, (lab.actions.find((a) => a.name === e.action) || { title: e.action }).title), ": ", e.text)));
   };
+  let loading = false; // one request at a time, so that an old state never replaces a newer one
   const redraw = throttled(250, async () => {
-    if (signal.aborted) return;
+    if (signal.aborted || loading) return;
+    loading = true;
     lab = await get("/v1/lab", signal).catch(() => lab);
+    loading = false;
     if (!signal.aborted) draw();
   });
   main.addEventListener("shown", draw);

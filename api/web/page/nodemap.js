@@ -134,15 +134,15 @@ export function nodeMap() {
   };
 
   /**
-   * Lets the new block travel from the node that sent it to the others.
+   * Lets the new block travel from the node that sent or mined it to the others on its branch.
    * @param {Picture} p
    */
   const fly = (p) => {
     const tip = p.blocks.find((b) => b.hash === p.tip);
     if (!tip || matchMedia("(prefers-reduced-motion: reduce)").matches) return;
-    const chips = /** @type {HTMLElement[]} */ ([...groups.querySelectorAll("li")]);
+    const chips = /** @type {HTMLElement[]} */ ([...groups.querySelectorAll(".best li")]);
     const me = p.members.find((m) => m.me);
-    const from = chips.find((c) => c.dataset.key === (tip.source.peer || (me && me.id)));
+    const from = chips.find((c) => c.dataset.key === (tip.source.peer || (me ? me.id : tip.miner)));
     if (!from) return;
     const base = stage.getBoundingClientRect();
     const middle = (/** @type {HTMLElement} */ e) => {
