@@ -128,16 +128,7 @@ func TestPayFromThePage(t *testing.T) {
 		t.Fatalf("%d transactions were sent before the person agreed", waiting)
 	}
 	// The response is lost, and the person presses the button again.
-	eval[bool](b, `(() => {
-		const real = window.fetch;
-		window.fetch = async (url, o) => {
-			const response = await real(url, o);
-			if (!o || o.method !== "POST") return response;
-			window.fetch = real;
-			throw new TypeError("lost");
-		};
-		return true;
-	})()`)
+	b.loseNextResponse()
 	b.do(chromedp.Click(chromedp.CSS("#pay")))
 	b.awaitText("#confirm", "You will not pay twice")
 	b.do(chromedp.Click(chromedp.CSS("#pay")))
@@ -158,4 +149,35 @@ func TestPayFromThePage(t *testing.T) {
 		t.Errorf("the receiver has %+v, %v", account, err)
 	}
 	b.checkPage(n.url)
+}
+
+// loseNextResponse lets the next POST reach the node, but not its response the page.
+func (b *tab) loseNextResponse() {
+	b.t.Helper()
+	eval[bool](b, `(() => {
+		const real = window.fetch;
+		window.fetch = async (url, o) => {
+			const response = await real(url, o);
+			if (!o || o.method !== "POST") return response;
+			window.fetch = real;
+			throw new TypeError("lost");
+		};
+		return true;
+	})()`)
+}
+
+func TestLostResponseDoesNotRecordTwice(t *testing.T) {
+	b := openTab(t, desktopWidth, desktopHeight)
+	n := newNode(t, params(), "lp2pnode/1.0 (one)")
+	b.open(n.url + "/#/records")
+	b.do(chromedp.Click(chromedp.CSS("#makekey")), chromedp.SendKeys(chromedp.CSS("#data"), "once"))
+	b.loseNextResponse()
+	b.do(chromedp.Click(chromedp.CSS("#record")))
+	b.await(`document.querySelector("#recorded .error")`)
+	n.mine(4, "", 1)
+	b.do(chromedp.Click(chromedp.CSS("#record")))
+	b.awaitText("#recorded", "Submitted")
+	if waiting := n.Ledger().Pool().Len(); waiting != 0 {
+		t.Errorf("the record is in a block, and %d more wait", waiting)
+	}
 }

@@ -1,6 +1,6 @@
 // The views Records and Receipt: search for a record, make one, and verify a receipt.
 
-import { get, getBytes, post } from "./api.js";
+import { get, getBytes, post, Problem, Unreachable } from "./api.js";
 import { toHex } from "./bytes.js";
 import { fill, h, setText } from "./dom.js";
 import { parseGenesis } from "./finality.js";
@@ -124,13 +124,18 @@ function recordForm(app, key, data, signal) {
   const { live, params } = app;
   const fee = /** @type {HTMLInputElement} */ (h("input", { id: "fee", type: "number", min: 0, step: 1, value: 0, inputmode: "numeric" }));
   const message = h("div", { role: "status", id: "recorded" });
+  /** @type {{text: string, signed: string} | null} if the response is lost, the same bytes are sent again */
+  let unanswered = null;
   const submit = async () => {
     const text = data.value;
     if (sizeOf(text) > params.max_data_bytes) throw new Error(`The text has ${bytes(sizeOf(text))}, but this chain allows at most ${bytes(params.max_data_bytes)}. Record a file’s SHA-256 instead.`);
     const account = await get("/v1/accounts/" + key.address);
     const genesis = (await get("/v1/status")).genesis;
-    const raw = await sign(key, { amount: 0, data: text, fee: Number(fee.value), nonce: account.next_nonce, to: "" }, genesis);
-    const { id } = await post("/v1/transactions", raw);
+    if (unanswered?.text !== text) {
+      unanswered = { text, signed: await sign(key, { amount: 0, data: text, fee: Number(fee.value), nonce: account.next_nonce, to: "" }, genesis) };
+    }
+    const { id } = await post("/v1/transactions", unanswered.signed);
+    unanswered = null;
     follow(id);
     data.value = "";
     const status = h("span", {}, "It is waiting for a block.");
@@ -153,7 +158,8 @@ function recordForm(app, key, data, signal) {
     try {
       await submit();
     } catch (error) {
-      fill(message, errorMessage(error));
+      if (error instanceof Problem && error.status < 500) unanswered = null; // the node has refused it
+      fill(message, errorMessage(error), error instanceof Unreachable && h("p", {}, "Press the button again. The text will not be recorded twice."));
     }
     button.removeAttribute("aria-disabled");
   } },
