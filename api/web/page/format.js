@@ -94,14 +94,14 @@ export function bytes(bytes) {
 }
 
 /**
- * Returns the file that a record names, as `lp2pnode record FILE` writes it, or null.
+ * Returns the file that a record names, as `lp2pnode record FILE` writes it with or without --embed, or null.
  * @param {string} data
  * @returns {{name: string, sha256: string, size: number} | null}
  */
 export function fileOf(data) {
   try {
     const f = JSON.parse(data);
-    const complete = Object.keys(f).join() === "name,sha256,size" && typeof f.name === "string" && /^[0-9a-f]{64}$/.test(f.sha256) && Number.isSafeInteger(f.size);
+    const complete = /^(base64,)?name,sha256,size(,text)?$/.test(Object.keys(f).join()) && typeof f.name === "string" && /^[0-9a-f]{64}$/.test(f.sha256) && Number.isSafeInteger(f.size);
     return complete ? f : null;
   } catch {
     return null;

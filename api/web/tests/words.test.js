@@ -7,7 +7,7 @@ import { balanceSteps } from "../page/account.js";
 import { thin } from "../page/chart.js";
 import { inOrder } from "../page/dom.js";
 import { outcome, progress } from "../page/follow.js";
-import { ago, bytes, count, duration, nodeName, origin, plural, rough, short } from "../page/format.js";
+import { ago, bytes, count, duration, fileOf, nodeName, origin, plural, rough, short } from "../page/format.js";
 import { activity, chartPoints, networkRate } from "../page/network.js";
 import { agreement, groupByTip } from "../page/nodemap.js";
 import { encode } from "../page/qr.js";
@@ -190,4 +190,10 @@ test("a transaction is on its way until it is final, or has 6 confirmations", ()
   assert.equal(outcome(included(6), false), "The record “a text” has 6 confirmations.");
   assert.equal(outcome(included(2, true), true), "The record “a text” is final.");
   assert.equal(outcome(/** @type {any} */ ({ id: "ab", state: "expired" }), true), "Transaction ab left the pool before a block included it.");
+});
+
+test("a record names its file, also if it has the content", () => {
+  const file = { name: "a.txt", sha256: "ab".repeat(32), size: 1 };
+  for (const record of [file, { ...file, text: "a" }, { base64: "/w==", ...file }]) assert.equal(fileOf(JSON.stringify(record))?.name, "a.txt");
+  assert.equal(fileOf(JSON.stringify({ ...file, other: 1 })), null);
 });
