@@ -316,7 +316,8 @@ func TestOfflineVerifierWorksWithoutNetwork(t *testing.T) {
 	dir := t.TempDir()
 	report := []byte("a file\n")
 	sum := sha256.Sum256(report)
-	tx := n.send(1, chain.Transaction{Data: record("a.txt", hex.EncodeToString(sum[:]), len(report))})
+	other := []byte("a fake\n") // its SHA-256 is in the record too, but only in the name
+	tx := n.send(1, chain.Transaction{Data: record(fmt.Sprintf("%x-a.txt", sha256.Sum256(other)), hex.EncodeToString(sum[:]), len(report))})
 	n.mine(4, "", 4)
 	receipt, err := n.Ledger().Receipt(tx.ID())
 	if err != nil {
@@ -344,16 +345,17 @@ func TestOfflineVerifierWorksWithoutNetwork(t *testing.T) {
 		b.do(chromedp.SetUploadFiles(chromedp.CSS("#receiptfile"), []string{path}))
 		b.awaitText("#verdict", "NOT PROVED YET")
 		b.await(`document.querySelectorAll(".steps li.valid").length === 8 && !document.querySelector(".verdict.valid")`)
-		b.do(chromedp.SetUploadFiles(chromedp.CSS("#thefile"), []string{file}))
-		b.awaitText("#filefound", "SHA-256")
-		b.await(`!document.querySelector("#filefound .valid")`)
 	}
 	b.do(chromedp.Focus(chromedp.CSS("#trust")), chromedp.KeyEvent(receipt.Tip.Hash.String()))
 	b.awaitText("#trusted", "The hashes are the same")
 	b.awaitText("#verdict", "VALID: on record by ")
 	b.await(`document.querySelector(".verdict.valid")`)
 	b.do(chromedp.SetUploadFiles(chromedp.CSS("#thefile"), []string{file}))
-	b.awaitText("#filefound", "contains this file’s SHA-256")
+	b.awaitText(".verdict.valid #verdict", "VALID: a.txt was on record by ")
+	write(t, file, other)
+	b.do(chromedp.SetUploadFiles(chromedp.CSS("#thefile"), []string{file}))
+	b.awaitText(".verdict.invalid #verdict", "NOT VALID: a.txt is not the file on record")
+	b.await(`document.querySelector("#print").hidden`)
 	b.do(chromedp.SetUploadFiles(chromedp.CSS("#receiptfile"), []string{bad}))
 	b.await(`document.querySelector(".steps li.invalid")?.dataset.step === "transaction path"`)
 	for _, url := range b.requests() {

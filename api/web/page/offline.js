@@ -9,20 +9,14 @@ import { dropZone, receiptForm } from "./receiptview.js";
 
 /** @typedef {{genesis: any, from: number, hashes: string, at: string}} Trusted as package web writes it */
 
-let recorded = "";
-
 async function startOffline() {
-  const [place, file, about, json] = ["place", "file", "about", "trusted"].map((id) => /** @type {HTMLElement} */ (document.getElementById(id)));
+  const [place, file, outcome, about, json] = ["place", "file", "outcome", "about", "trusted"].map((id) => /** @type {HTMLElement} */ (document.getElementById(id)));
   /** @type {Trusted | null} */
   const trusted = JSON.parse(json.textContent || "null");
   const out = h("div", { role: "status", id: "filefound" });
-  const checked = (/** @type {import("./receipt.js").Verdict} */ v) => {
-    fill(out);
-    recorded = v.receipt && v.consistent ? v.receipt.transaction.data : "";
-  };
   let form;
   if (trusted === null) {
-    form = receiptForm({ checked });
+    form = receiptForm({});
   } else {
     const genesis = await parseGenesis(utf8(JSON.stringify(trusted.genesis)));
     const hashes = toHex(fromBase64(trusted.hashes)).match(/.{64}/g) || [];
@@ -30,17 +24,21 @@ async function startOffline() {
     fill(about, `This page knows the chain ${genesis.name}`, genesis.validators !== null && " and its validators",
       hashes.length > 0 && `, with its blocks ${count(trusted.from)} to ${count(trusted.from + hashes.length - 1)} of ${trusted.at}`,
       ". If you trust the person who gave it to you, there is nothing else to compare for these blocks", genesis.validators !== null && ", and for all final ones", ".");
-    form = receiptForm({ checked, genesis, knownAt: async (height) => {
+    form = receiptForm({ genesis, knownAt: async (height) => {
       const hash = hashes[height - trusted.from];
       return hash === undefined ? null : { hash, place };
     } });
   }
-  place.append(form.form, form.out);
+  const { compareFile } = form;
+  place.append(form.form);
+  outcome.append(form.out);
   file.append(dropZone("thefile", "Choose the file or drop it here", async (chosen) => {
-    const digest = toHex(await sha256OfBlob(chosen));
-    const named = recorded.toLowerCase().includes(digest);
-    fill(out, h("p", {}, "SHA-256 ", h("code", {}, digest)),
-      h("p", { class: named ? "" : "invalid" }, recorded === "" ? "First verify a valid receipt." : named ? "The record contains this file’s SHA-256." : "The record does not contain this file’s SHA-256."));
+    const sha256 = toHex(await sha256OfBlob(chosen));
+    compareFile({ name: chosen.name, sha256, size: chosen.size });
+    fill(out, h("p", { class: "note" }, `${chosen.name} has the SHA-256 `, h("code", {}, sha256), " ", h("button", { type: "button", class: "small", click: () => {
+      compareFile(null);
+      fill(out);
+    } }, "Remove")));
   }), out);
 }
 

@@ -2,6 +2,7 @@
 
 import { fromHex, shorten, toHex, utf8 } from "./bytes.js";
 import { canonical, parseOrdinary } from "./canonical.js";
+import { fileOf } from "./format.js";
 import { checkProof } from "./merkle.js";
 import { checkFinality, recoveriesOf, wantProof } from "./finality.js";
 import { hasSeal, checkFields, checkHeaderForm, checkTransactionForm, hashOf, signatureIsValid, targetOf, transactionID } from "./protocol.js";
@@ -15,6 +16,7 @@ import { hasSeal, checkFields, checkHeaderForm, checkTransactionForm, hashOf, si
  * @typedef {"valid" | "invalid" | "skipped"} Outcome
  * @typedef {{name: string, title: string, about: string, outcome: Outcome, detail: string}} Step
  * @typedef {{steps: Step[], consistent: boolean, unaccepted: string[], final: boolean, signed: boolean, receipt: Receipt | null, id: string}} Verdict unaccepted has SHA-256 of the recoveries that the user has to trust first
+ * @typedef {{name: string, sha256: string, size: number}} ChosenFile a file that the user compares with the record
  * @typedef {{hash: string, place: string}} Known the hash that somebody has at the tip's height, and where
  */
 
@@ -233,9 +235,10 @@ export function provenTime(r) {
  * @param {Verdict} v
  * @param {string} trustedHash the hash that the user entered; "" for none
  * @param {Known | null} [known]
+ * @param {ChosenFile | null} [file]
  * @returns {{state: "valid" | "unproved" | "invalid", words: string, basis: string}}
  */
-export function conclude(v, trustedHash, known = null) {
+export function conclude(v, trustedHash, known = null, file = null) {
   const invalid = (/** @type {string} */ why) => ({ state: /** @type {const} */ ("invalid"), words: `NOT VALID: ${why}.`, basis: "" });
   if (v.unaccepted.length > 0) {
     return {
@@ -248,8 +251,11 @@ export function conclude(v, trustedHash, known = null) {
     const failed = v.steps.find((s) => s.outcome === "invalid");
     return invalid(`this check fails: ${failed ? failed.title : ""}`);
   }
-  const { tip } = v.receipt;
-  const valid = (/** @type {string} */ basis) => ({ state: /** @type {const} */ ("valid"), words: `VALID: on record by ${provenTime(/** @type {Receipt} */ (v.receipt))}.`, basis });
+  const { tip, transaction } = v.receipt;
+  const recorded = fileOf(transaction.data);
+  if (file && !recorded) return invalid(`the record is a text, not the file ${file.name}`);
+  if (file && recorded && (file.sha256 !== recorded.sha256 || file.size !== recorded.size)) return invalid(`${file.name} is not the file on record`);
+  const valid = (/** @type {string} */ basis) => ({ state: /** @type {const} */ ("valid"), words: `VALID: ${file ? file.name + " was " : ""}on record by ${provenTime(/** @type {Receipt} */ (v.receipt))}.`, basis });
   if (trustedHash !== "") {
     return trustedHash === tip.hash ? valid(`Block ${tip.height} has the hash that you entered.`) : invalid(`block ${tip.height} of this receipt does not have the hash that you entered`);
   }

@@ -11,6 +11,7 @@ import { checkReceipt, conclude, provenTime } from "./receipt.js";
  * @typedef {import("./finality.js").Genesis} Genesis
  * @typedef {import("./receipt.js").Verdict} Verdict
  * @typedef {import("./receipt.js").Known} Known
+ * @typedef {import("./receipt.js").ChosenFile} ChosenFile
  * @typedef {(height: number) => Promise<Known | null>} KnownAt returns the trusted hash at a height, if there is one
  */
 
@@ -20,8 +21,9 @@ import { checkReceipt, conclude, provenTime } from "./receipt.js";
  * @param {Verdict} v
  * @param {KnownAt | undefined} knownAt
  * @param {string} chainName
+ * @param {() => ChosenFile | null} file
  */
-function showVerdict(v, knownAt, chainName) {
+function showVerdict(v, knownAt, chainName, file) {
   const r = v.receipt;
   let trustedHash = "";
   /** @type {Known | null} */
@@ -33,7 +35,7 @@ function showVerdict(v, knownAt, chainName) {
   const compare = /** @type {HTMLDetailsElement} */ (h("details", { id: "comparing" }));
   const all = h("div", {});
   const update = () => {
-    const found = conclude(v, trustedHash, known);
+    const found = conclude(v, trustedHash, known, file());
     all.className = "verdict " + found.state;
     lead.className = "lead " + found.state;
     setText(lead, found.words);
@@ -58,7 +60,7 @@ function showVerdict(v, knownAt, chainName) {
       update();
     }, () => {}); // without a trusted hash nothing is proved
   }
-  return all;
+  return { element: all, update };
 }
 
 /**
@@ -107,15 +109,22 @@ function compareTip(hash, height, compared) {
 }
 
 /**
- * Returns a form that takes a receipt as a file or as text.
- * @param {{checked?: (v: Verdict) => void, knownAt?: KnownAt, genesis?: Genesis | null}} use checked is called
- * with each verdict. genesis is that of the chain, if it is known
+ * Returns a form that takes a receipt as a file or as text. After compareFile, each verdict is also about that file.
+ * @param {{knownAt?: KnownAt, genesis?: Genesis | null}} use genesis is that of the chain, if it is known
  */
-export function receiptForm({ checked, knownAt, genesis = null }) {
+export function receiptForm({ knownAt, genesis = null }) {
   const out = h("div", { id: "result" });
   let latest = 0;
   /** @type {Uint8Array | null} */
   let receipt = null;
+  /** @type {ChosenFile | null} */
+  let chosen = null;
+  /** @type {ReturnType<typeof showVerdict> | null} */
+  let shown = null;
+  const compareFile = (/** @type {ChosenFile | null} */ file) => {
+    chosen = file;
+    shown?.update();
+  };
   const trust = genesisForm(genesis, () => receipt && check(receipt));
   const check = async (/** @type {Uint8Array} */ raw) => {
     const mine = ++latest;
@@ -123,9 +132,9 @@ export function receiptForm({ checked, knownAt, genesis = null }) {
     fill(out, h("p", { class: "quiet" }, "Checking…"));
     const verdict = await checkReceipt(raw, trust.genesis, trust.recoveries);
     if (mine !== latest) return; // there is a newer receipt
-    if (checked) checked(verdict);
     const known = trust.genesis === genesis ? knownAt : undefined; // its hashes are those of its own chain
-    fill(out, showVerdict(verdict, known, trust.genesis ? trust.genesis.name : ""));
+    shown = showVerdict(verdict, known, trust.genesis ? trust.genesis.name : "", () => chosen);
+    fill(out, shown.element);
   };
   const text = /** @type {HTMLTextAreaElement} */ (h("textarea", { id: "receipt", rows: 4, spellcheck: "false", placeholder: '{"header":{…' }));
   const form = h("div", {},
@@ -135,7 +144,7 @@ export function receiptForm({ checked, knownAt, genesis = null }) {
       check(utf8(text.value.trim()));
     } }, h("label", { for: "receipt" }, "Text of the receipt"), text, h("button", {}, "Verify"))),
     trust.form);
-  return { form, out, check };
+  return { form, out, check, compareFile };
 }
 
 /**
