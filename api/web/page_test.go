@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
@@ -20,7 +21,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/web"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/merkle"
-	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
@@ -429,7 +429,6 @@ func TestOfflineVerifierProvesFinality(t *testing.T) {
 // TestOfflineVerifierKnowsItsChain uses a file with the chain's latest blocks: its users need to
 // compare nothing.
 func TestOfflineVerifierKnowsItsChain(t *testing.T) {
-	tier.Need(t, tier.Long) // the page with 2,000 blocks takes half a minute
 	b := openTab(t, desktopWidth, desktopHeight)
 	n := newNode(t, params(), "lp2pnode/1.0 (one)")
 	tx := n.send(1, chain.Transaction{Data: "a text"})
@@ -467,6 +466,19 @@ func TestOfflineVerifierKnowsItsChain(t *testing.T) {
 	if held := eval[bool](b, `document.querySelector(".verdict.valid") !== null && !document.querySelector("#print").closest("[hidden]")`); !held {
 		t.Error("the valid receipt is not shown as valid, or cannot be printed")
 	}
+	call(b, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Media: "print"})
+	paper := eval[string](b, `document.body.innerText.trim()`)
+	if !strings.HasPrefix(paper, "Certificate of a record") || !strings.HasSuffix(paper, receipt.Tip.Hash.String()) {
+		t.Errorf("want only the certificate on paper, got:\n%s", paper)
+	}
+	dated := time.UnixMilli(int64(receipt.Header.Timestamp)).UTC().Format("02 Jan 2006 15:04:05 UTC")
+	for _, want := range []string{"VALID: on record by ", "a text", string(tx.From), dated + ", as stated by the producer of block 1", "as the maker of this page knew it"} {
+		if !strings.Contains(paper, want) {
+			t.Errorf("want %q on paper, got:\n%s", want, paper)
+		}
+	}
+	b.save("certificate")
+	call(b, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{})
 	choose(forgeReceipt(t, tx.From))
 	b.awaitText("#verdict", "NOT VALID")
 

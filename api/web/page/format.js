@@ -60,6 +60,11 @@ export function clock(time) {
   return `${d.getFullYear()}-${two(d.getMonth() + 1)}-${two(d.getDate())} ${two(d.getHours())}:${two(d.getMinutes())}:${two(d.getSeconds())}`;
 }
 
+/** @param {number} time Unix ms */
+export function utc(time) {
+  return new Date(time).toUTCString().slice(5, 25) + " UTC";
+}
+
 /**
  * Returns the time zone of a time, such as UTC+1.
  * @param {number | string} time Unix ms, or a date in RFC 3339

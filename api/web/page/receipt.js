@@ -2,7 +2,7 @@
 
 import { fromHex, shorten, toHex, utf8 } from "./bytes.js";
 import { canonical, parseOrdinary } from "./canonical.js";
-import { fileOf } from "./format.js";
+import { fileOf, utc } from "./format.js";
 import { checkProof } from "./merkle.js";
 import { checkFinality, recoveriesOf, wantProof } from "./finality.js";
 import { hasSeal, checkFields, checkHeaderForm, checkTransactionForm, hashOf, signatureIsValid, targetOf, transactionID } from "./protocol.js";
@@ -226,7 +226,7 @@ export async function checkReceipt(bytes, genesis = null, recoveries = []) {
  * @param {Receipt} r
  */
 export function provenTime(r) {
-  return new Date(Math.ceil(r.tip.timestamp / 1000) * 1000).toUTCString().slice(5, 25) + " UTC";
+  return utc(Math.ceil(r.tip.timestamp / 1000) * 1000);
 }
 
 /**

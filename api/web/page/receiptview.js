@@ -3,7 +3,7 @@
 
 import { utf8 } from "./bytes.js";
 import { fill, h, setText } from "./dom.js";
-import { bytes, count, fileOf } from "./format.js";
+import { bytes, count, fileOf, utc } from "./format.js";
 import { parseGenesis } from "./finality.js";
 import { checkReceipt, conclude, provenTime } from "./receipt.js";
 
@@ -51,7 +51,7 @@ function showVerdict(v, knownAt, chainName, file) {
     }));
   }
   update();
-  fill(all, lead, basis, v.consistent && r && [claims, h("p", {}, print), compare],
+  fill(all, h("h2", { class: "printed" }, "Certificate of a record"), lead, basis, v.consistent && r && [claims, h("p", {}, print), compare],
   h("details", { open: !v.consistent }, h("summary", {}, "Every step of the check"), h("ol", { class: "steps" }, v.steps.map((x) => h("li", { class: x.outcome, "data-step": x.name },
     h("h3", {}, h("span", { class: "mark" }, x.outcome), " ", x.title), h("p", { class: "about" }, x.about), h("p", { class: "detail" }, x.detail))))));
   if (v.consistent && r && knownAt) {
@@ -76,8 +76,9 @@ function claimsOf(v, proved, chainName) {
     file ? [row("Recorded file", `${file.name}, ${bytes(file.size)}`), row("SHA-256", h("code", {}, file.sha256))]
       : row("Recorded text", h("pre", { class: "text", tabindex: "0" }, data || "(no data)")),
     row("On record by", provenTime(r)),
+    row("Date of its block", `${utc(r.header.timestamp)}, as stated by the producer of block ${count(r.header.height)}`),
     row(proved || v.signed ? "Signed by" : "Sender, not proved", h("code", {}, from)),
-    row("Place", `transaction ${count(r.tx_index + 1)} of ${count(r.tx_count)} in block ${count(r.header.height)}${chainName && " of the chain " + chainName}`),
+    row("Position", `transaction ${count(r.tx_index + 1)} of ${count(r.tx_count)} in block ${count(r.header.height)}${chainName && " of the chain " + chainName}`),
     row("Transaction", h("code", {}, v.id)),
     row("Leads to block", [count(r.tip.height) + ", ", h("code", {}, r.tip.hash)]),
   ].flat();
