@@ -94,6 +94,14 @@ func TestNetworkShowsWhoFollowsWhichBlock(t *testing.T) {
 	b.checkPage(n.url)
 }
 
+func TestWallShowsHowToJoin(t *testing.T) {
+	b := openTab(t, desktopWidth, desktopHeight)
+	n := cluster(t, params(), "lp2pnode/1.0 one")[0]
+	b.open(n.url + "/#/wall")
+	b.awaitText(".join:has(.qr)", "--bootstrap 127.0.0.1:")
+	b.awaitText(".join", "--api 0.0.0.0:9471")
+}
+
 // TestPageSaysWhetherAnythingIsWrong has a disk that fills up and has room again.
 func TestPageSaysWhetherAnythingIsWrong(t *testing.T) {
 	b := openTab(t, phoneWidth, phoneHeight)

@@ -67,6 +67,22 @@ export function invitation(status, chainID) {
   return "lp2pnode" + (chainID === "lan" ? "" : " --genesis FILE") + (address ? " --bootstrap " + address : "");
 }
 
+/**
+ * Shows how others join. The QR code leads to this page. If the page is at an address that only this
+ * machine reaches, the code on a wall has the command.
+ * @param {string} command
+ */
+function howToJoin(command) {
+  const wall = location.hash.startsWith("#/wall");
+  const local = /^(localhost|127\..*|\[::1\])$/.test(location.hostname);
+  if (wall) command = command.replace(/\/ip4\/([\d.]+)\/tcp\/(\d+)\/p2p\/\w+$/, "$1:$2"); // people have to type it
+  return h("div", { class: "join" }, local ? wall && qrCode(command) : qrCode(location.origin + "/"), h("div", {},
+    h("p", {}, "To join from another machine: ", h("code", {}, command), h("span", { class: "about" }, ". ", h("a", { href: "#/wall" }, "Show this view on a wall"), ".")),
+    !local && h("p", {}, "Open this page on a phone: ", h("code", {}, location.origin)),
+    local && wall && h("p", { class: "quiet" }, "For phones, start this node with ", h("code", {}, "--api 0.0.0.0:9471"), " and open this page at the machine’s network address.")),
+  wall && h("a", { class: "leave", href: "#/network" }, "Leave the wall"));
+}
+
 /** @param {import("./main.js").App} app @param {HTMLElement} main @param {string[]} _args @param {AbortSignal} signal */
 export async function show(app, main, _args, signal) {
   const { live, params } = app;
@@ -86,9 +102,7 @@ export async function show(app, main, _args, signal) {
         h("p", { class: "since" }, since), bar,
         h("p", { class: "about" }, `Transactions are grouped in blocks. The network adjusts the difficulty so that miners find one every ${duration(params.block_interval_ms)} on average.`))),
     map.element,
-    h("p", { class: "join" }, "To join from another machine: ", h("code", {}, invitation(live.status, params.chain_id)), h("span", { class: "about" }, ". ", h("a", { href: "#/wall" }, "Show this view on a wall"), "."),
-      location.hash.startsWith("#/wall") && [h("a", { class: "leave", href: "#/network" }, "Leave the wall")]),
-    !/^(localhost|127\..*|\[::1\])$/.test(location.hostname) && h("p", { class: "join" }, qrCode(location.origin + "/"), h("span", {}, "Open this page on a phone: ", h("code", {}, location.origin))),
+    howToJoin(invitation(live.status, params.chain_id)),
     facts, plots);
 
   await live.loadHeads();
