@@ -69,12 +69,13 @@ const goTo = `(async (hash) => {
 	const began = performance.now();
 	location.hash = hash;
 	while (document.querySelector(".view") === old) await new Promise((done) => setTimeout(done, 1));
+	while (document.querySelector(".nodemap") && document.querySelectorAll(".group li").length < 100) await new Promise((done) => setTimeout(done, 1));
 	await new Promise((done) => requestAnimationFrame(() => requestIdleCallback(done)));
 	return performance.now() - began;
 })`
 
 // TestViewsAreQuickWithAHundredNodes has a block of 5,000 transactions too. On an idle machine, each view is interactive
-// within 300 ms. The test logs how long that takes, and limits the processor time of the page until then, which other
+// within 300 ms. The test fails on a busy machine. It also logs the processor time of the page, which other
 // programs hardly change.
 func TestViewsAreQuickWithAHundredNodes(t *testing.T) {
 	tier.Need(t, tier.Long) // it takes half a minute
@@ -119,8 +120,8 @@ func TestViewsAreQuickWithAHundredNodes(t *testing.T) {
 			call(b, heapprofiler.CollectGarbage, cdp.Empty{})
 			heap := call(b, cdpruntime.GetHeapUsage, cdp.Empty{}).UsedSize / 1e6
 			t.Logf("%-10.10s interactive after %4.0f ms, %4.0f ms of processor, heap %4.1f MB", hash, waited, took, heap)
-			if took > 900 || heap > 50 {
-				t.Errorf("%s: want less than 300 ms of processor and 50 MB, got %.0f ms and %.1f MB", hash, took, heap)
+			if waited > 300 || heap > 50 {
+				t.Errorf("%s: want at most 300 ms and 50 MB, got %.0f ms and %.1f MB", hash, waited, heap)
 			}
 		}
 	}
