@@ -40,7 +40,7 @@ of the network. Keep a copy of node.key elsewhere: it owns what the node mined.`
 		b, err := from.Backup(ctx, dir, bar.show)
 		bar.end()
 		return show(c, func(out io.Writer, b *client.Backup) error {
-			_, err := fmt.Fprintf(out, "%s has chain %s up to block %d, %s: copied from %s and verified\n", dir, source.ChainID, b.Height, b.Tip, source.Place)
+			_, err := fmt.Fprintf(out, "%s has chain %s up to block %d, %s: copied from %s and verified\n", dir, source.ChainID, b.Height, b.Tip, source.Location)
 			return err
 		})(b, err)
 	})

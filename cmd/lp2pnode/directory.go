@@ -34,13 +34,13 @@ type chainSource interface {
 
 // chainInfo says which chain a command works on.
 type chainInfo struct {
-	ChainID string `json:"chain_id"`
-	Height  uint64 `json:"height"`
-	Place   string `json:"place"` // the data directory, or the URL of a node on another machine
+	ChainID  string `json:"chain_id"`
+	Height   uint64 `json:"height"`
+	Location string `json:"location"` // the data directory, or the URL of a node on another machine
 }
 
-// String names the chain and its place: "chain our-lab in /home/ann/our-lab".
-func (i *chainInfo) String() string { return fmt.Sprintf("chain %s in %s", i.ChainID, i.Place) }
+// String names the chain and its location: "chain our-lab in /home/ann/our-lab".
+func (i *chainInfo) String() string { return fmt.Sprintf("chain %s in %s", i.ChainID, i.Location) }
 
 // withChain completes cmd as one that works on a chain. run gets the chain that openChain
 // chooses.

@@ -531,7 +531,7 @@ func printVerdict(out io.Writer, v *verdict) error {
 	about.row("transaction", v.Transaction)
 	about.transaction(&r.Transaction)
 	about.row("block", fmt.Sprintf("%d, %s", v.Height, v.Block))
-	about.row("place", fmt.Sprintf("transaction %d of %d in the block", r.TxIndex+1, r.TxCount))
+	about.row("position", fmt.Sprintf("transaction %d of %d in the block", r.TxIndex+1, r.TxCount))
 	about.row("block time", time.UnixMilli(int64(v.Timestamp)).UTC().Format("2006-01-02 15:04:05 UTC"))
 	about.row("leads to", fmt.Sprintf("block %d, %s", v.Tip.Height, v.Tip.Hash))
 	if r.Tip.Signature == (chain.Signature{}) {
