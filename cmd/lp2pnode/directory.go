@@ -69,7 +69,7 @@ func (c *command) openChain(ctx context.Context, access node.Access) (chainSourc
 	}
 	api, dir := o.values["api"], o.values["data-dir"]
 	if api.source == fromFlag || dir.source == fromDefault && api.text != "off" {
-		from, err := c.askNode(ctx, o, dir.source == fromFlag || o.values["genesis"].source == fromFlag)
+		from, err := c.askNode(ctx, o)
 		if err == nil || api.source == fromFlag || !client.Refused(err) {
 			return from, err
 		}
@@ -87,16 +87,29 @@ func (c *command) openChain(ctx context.Context, access node.Access) (chainSourc
 	return runningChain{o.client(locked.Holder.API)}, nil
 }
 
-// askNode returns the chain of the node that --api names. With sameChain, it has to be the one of
-// the settings.
-func (c *command) askNode(ctx context.Context, o *options, sameChain bool) (chainSource, error) {
+// askNode returns the chain of the node that --api names. The node must match the flags --genesis
+// and --data-dir.
+func (c *command) askNode(ctx context.Context, o *options) (chainSource, error) {
 	api, status, err := c.operator(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if want, err := genesisHash(o.node.Params); sameChain && (err != nil || want != status.Genesis) {
-		return nil, errors.Join(err, fmt.Errorf("the node at %s keeps chain %s, but %s is for chain %s: pass either --api or --data-dir",
-			api.URL(), status.ChainID, o.node.DataDir, o.node.Params.ChainID))
+	if o.values["genesis"].source == fromFlag {
+		want, err := genesisHash(o.node.Params)
+		if err != nil {
+			return nil, err
+		}
+		if want != status.Genesis {
+			return nil, fmt.Errorf("the node at %s keeps chain %s, genesis %s, but %s is chain %s, genesis %s: leave out --genesis, or name another node with --api",
+				api.URL(), printable(status.ChainID), status.Genesis.Short(), o.genesisFile, o.node.Params.ChainID, want.Short())
+		}
+	}
+	if o.values["data-dir"].source == fromFlag {
+		// A node in a container has another path for its directory, so the time of its start identifies it.
+		if holder, err := store.ReadHolder(vfs.Default, o.node.DataDir); err != nil || !holder.Started.Equal(status.Started) {
+			return nil, fmt.Errorf("the node at %s keeps chain %s, but not in %s: pass either --api or --data-dir",
+				api.URL(), printable(status.ChainID), o.node.DataDir)
+		}
 	}
 	return runningChain{api}, nil
 }
