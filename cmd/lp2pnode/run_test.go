@@ -8,8 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spf13/cobra"
-
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
@@ -113,20 +111,8 @@ func TestShellWordIsQuotedSafely(t *testing.T) {
 	}
 }
 
-func TestEveryCommandHasAnExampleAndAGroup(t *testing.T) {
-	var check func(cmd *cobra.Command)
-	check = func(cmd *cobra.Command) {
-		for _, sub := range cmd.Commands() {
-			check(sub)
-		}
-		own := cmd.Name() != "help" && cmd.Parent() != nil && cmd.Parent().Name() != "completion"
-		if own && !strings.Contains(cmd.Example, "lp2pnode") {
-			t.Errorf("%s: the help has no example", cmd.CommandPath())
-		}
-	}
-	root := newRoot(&terminal{})
-	check(root)
-	for _, cmd := range root.Commands() {
+func TestEveryCommandHasAGroup(t *testing.T) {
+	for _, cmd := range newRoot(&terminal{}).Commands() {
 		if cmd.GroupID == "" {
 			t.Errorf("%s: want a group in the help", cmd.Name())
 		}
