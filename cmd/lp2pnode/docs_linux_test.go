@@ -40,6 +40,9 @@ func TestDocumentedCommands(t *testing.T) {
 					t.Logf("NOT TESTED: %s: %v", line, err)
 					continue
 				}
+				if page == "docs/classroom.md" && line == "lp2pnode forks" {
+					r.forkAndHeal()
+				}
 				r.do(line)
 				ran++
 			}
@@ -196,23 +199,23 @@ func (r *reader) do(line string) {
 		}
 		r.env = append(r.env, "HASH="+found.Tip.Hash)
 	}
-	if strings.HasPrefix(typed, "lp2pnode ban remove") {
-		r.heal(typed)
-		return
-	}
 	r.output(typed)
 }
 
-// heal removes a ban after both nodes have mined for some time, and waits until one of them
-// has switched to the other's branch.
-func (r *reader) heal(line string) {
+// forkAndHeal does what the lesson does with Wi-Fi: it separates two nodes until each has its own
+// blocks, and waits until one of them has switched to the other's branch.
+func (r *reader) forkAndHeal() {
 	r.t.Helper()
-	at := max(r.status("").Height, r.status(peerAPI).Height)
-	nodetest.Await(r.t, "a fork", func() bool { return min(r.status("").Height, r.status(peerAPI).Height) >= at+5 })
-	r.output(line)
-	nodetest.Await(r.t, "a reorg", func() bool {
-		return strings.Contains(r.output("lp2pnode forks")+r.output("lp2pnode forks"+peerAPI), "The node reverted")
-	})
+	r.join("lp2pnode --name desk-8 --genesis lan.json --bootstrap 127.0.0.1:9470")
+	r.output("lp2pnode ban add $PEER")
+	nodetest.Await(r.t, "no connection", func() bool { return r.status("").Peers+r.status(peerAPI).Peers == 0 })
+	height := max(r.status("").Height, r.status(peerAPI).Height) + 1
+	nodetest.Await(r.t, "a fork", func() bool { return min(r.status("").Height, r.status(peerAPI).Height) >= height })
+	r.output("lp2pnode ban remove $PEER")
+	nodetest.Await(r.t, "one chain", func() bool { return r.status("").Tip == r.status(peerAPI).Tip })
+	if out := r.output("lp2pnode forks") + r.output("lp2pnode forks"+peerAPI); !strings.Contains(out, "The node reverted") {
+		r.t.Errorf("want a reorg, got:\n%s", out)
+	}
 }
 
 // start replaces the running node by a new one, and waits for some blocks.
