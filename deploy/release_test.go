@@ -91,11 +91,14 @@ func installArchive(t *testing.T, out string) {
 	}
 }
 
-// followLinks checks that the archive has the files to which its README links.
+// followLinks checks that the archive has the examples, and the files to which its README links.
 func followLinks(t *testing.T, archive string) {
 	dir := t.TempDir()
 	if log, err := exec.Command("tar", "-xzf", archive, "--strip-components=1", "-C", dir).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, log)
+	}
+	for _, example := range []string{"record.go", "record.mjs", "record.py"} {
+		only(t, dir, "examples/"+example)
 	}
 	readme, err := os.ReadFile(filepath.Join(dir, "README.md"))
 	if err != nil {

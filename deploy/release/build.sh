@@ -98,7 +98,7 @@ for target; do
 	files+=(--prefix "$name/")
 	for file in "$binary" "$work"/{lp2pnode.1.gz,THIRD-PARTY-LICENSES.txt,sbom.cdx.json}; do files+=(--add-file "$file"); done
 	git -c tar.umask=022 archive --format "$format" -o "$OUT/$name.$format" "${files[@]}" HEAD \
-		LICENSE README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md "docs/*.md" docs/images
+		LICENSE README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md "docs/*.md" docs/images "examples/record.*"
 	built+=("$name.$format")
 
 	[ "$os" = linux ] || continue
