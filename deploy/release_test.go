@@ -126,6 +126,10 @@ func installPackage(t *testing.T, file, tool string) {
 	if err := os.Link(file, filepath.Join(dir, filepath.Base(file))); err != nil {
 		t.Fatal(err)
 	}
+	archive := only(t, filepath.Dir(file), "*.tar.gz")
+	if log, err := exec.Command("bash", "testdata/older.sh", archive, filepath.Join(dir, "older"+filepath.Ext(file))).CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, log)
+	}
 	if log, err := exec.Command("testdata/boot.sh", dir, "testdata/package.sh").CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, log)
 	}
