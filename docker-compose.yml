@@ -5,6 +5,7 @@
 # look at them all. `docker-compose down -v` removes everything, the chain too.
 #
 # These variables change it:
+#   LP2P_GENESIS                  your own genesis file, such as ./union.json
 #   LP2P_API_PORT, LP2P_P2P_PORT  ports of this machine that lead to the first
 #                                 node: 9471 on loopback, and 9470
 #   LP2P_DOCKERFILE, LP2P_IMAGE   where the golang image cannot be pulled, run
@@ -25,6 +26,14 @@ x-node: &node
 
 x-environment: &environment
   LP2P_API: 0.0.0.0:9471 # for Prometheus; from elsewhere, writing takes the token
+  LP2P_GENESIS: /host/${LP2P_GENESIS:-../data/genesis.json} # yours, or that of setup
+
+# Your genesis file appears below /host. Without one, an empty file does.
+x-genesis: &genesis
+  type: bind
+  source: ${LP2P_GENESIS:-/dev/null}
+  target: /host/${LP2P_GENESIS:-none}
+  read_only: true
 
 services:
   # Makes the keys of the four nodes and the genesis file that names them as
@@ -49,8 +58,8 @@ services:
   node1: &validator
     <<: *node
     depends_on: {setup: {condition: service_completed_successfully}}
-    volumes: ["cluster:/data"]
-    environment: {<<: *environment, LP2P_GENESIS: /data/genesis.json, LP2P_DATA_DIR: /data/node1}
+    volumes: ["cluster:/data", *genesis]
+    environment: {<<: *environment, LP2P_DATA_DIR: /data/node1}
     ports:
       - "${LP2P_P2P_PORT:-9470}:9470"
       - "${LP2P_P2P_PORT:-9470}:9470/udp"
@@ -58,24 +67,24 @@ services:
 
   node2: &other
     <<: *validator
-    environment: {<<: *environment, LP2P_GENESIS: /data/genesis.json, LP2P_DATA_DIR: /data/node2}
+    environment: {<<: *environment, LP2P_DATA_DIR: /data/node2}
     ports: []
 
   node3:
     <<: *other
-    environment: {<<: *environment, LP2P_GENESIS: /data/genesis.json, LP2P_DATA_DIR: /data/node3}
+    environment: {<<: *environment, LP2P_DATA_DIR: /data/node3}
 
   node4:
     <<: *other
-    environment: {<<: *environment, LP2P_GENESIS: /data/genesis.json, LP2P_DATA_DIR: /data/node4}
+    environment: {<<: *environment, LP2P_DATA_DIR: /data/node4}
 
   # None unless asked for by --scale. Each has a volume that has no name and
   # goes with `down -v`.
   node:
     <<: *other
     scale: 0
-    environment: {<<: *environment, LP2P_GENESIS: /cluster/genesis.json}
-    volumes: ["cluster:/cluster:ro"]
+    environment: {<<: *environment, LP2P_GENESIS: "/host/${LP2P_GENESIS:-../cluster/genesis.json}"}
+    volumes: ["cluster:/cluster:ro", *genesis]
 
   # Only with --profile monitoring: http://127.0.0.1:3000 has the dashboard, and
   # http://127.0.0.1:9090/alerts what is wrong.

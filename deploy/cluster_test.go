@@ -148,6 +148,7 @@ func TestClusterOfContainers(t *testing.T) {
 		{"blocks become final while one validator is stopped", checkOneStopped},
 		{"down and up keep all volumes", checkVolumes},
 		{"added nodes find the others by mDNS", checkScale},
+		{"one variable names another genesis file", checkOwnGenesis},
 	} {
 		if !t.Run(step.claim, func(t *testing.T) { step.check(t, c) }) {
 			return // the next steps need this one
@@ -305,6 +306,23 @@ func checkScale(t *testing.T, c *cluster) {
 		return allFinal(all, 1)
 	})
 	t.Logf("block %d is final on %d nodes, %d of them new, %s after `up` began", all[0].Final.Height, len(all), count, time.Since(begin).Round(100*time.Millisecond))
+}
+
+func checkOwnGenesis(t *testing.T, c *cluster) {
+	genesis := c.docker(t, "run", "--rm", c.image, "genesis", "new", "--chain-id=own")
+	path := filepath.Join(t.TempDir(), "own.json")
+	if err := errors.Join(os.WriteFile(path, []byte(genesis), 0o600), os.Chmod(path, 0o644)); err != nil {
+		t.Fatal(err)
+	}
+	own := *c
+	own.env = append(slices.Clone(c.env), "LP2P_GENESIS="+path)
+	for _, service := range []string{"node2", "node"} {
+		id := strings.TrimSpace(own.must(t, "run", "-d", "--no-deps", "-e", "LP2P_DATA_DIR=/data/own", "-e", "LP2P_MINE=false", service))
+		defer c.docker(t, "rm", "-f", "-v", id)
+		if all, _ := c.await(t, "a status", []string{id}, func([]*client.Status) bool { return true }); all[0].ChainID != "own" {
+			t.Errorf("%s: want chain own, got %s", service, all[0].ChainID)
+		}
+	}
 }
 
 // cluster is a running docker-compose.yml with a project name of its own.
