@@ -12,7 +12,9 @@ import (
 	"time"
 
 	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 
+	"github.com/lp2pnode/lp2pnode/api/web"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
@@ -116,6 +118,23 @@ func healthy(t *testing.T) *liveNode {
 	return n
 }
 
+// offlineFiles writes the offline verifier and the receipt of a transaction, and returns their paths.
+func offlineFiles(t *testing.T, n *liveNode, tx *chain.Transaction) (verifier, receipt string) {
+	t.Helper()
+	page, err := web.Checker(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := n.Ledger().Receipt(tx.ID())
+	if err != nil {
+		t.Fatal(err)
+	}
+	verifier, receipt = filepath.Join(t.TempDir(), "verify.html"), filepath.Join(t.TempDir(), "receipt.json")
+	write(t, verifier, page)
+	write(t, receipt, r.Canonical())
+	return verifier, receipt
+}
+
 // TestScreens saves pictures of each view in the directory LP2P_SCREENS.
 func TestScreens(t *testing.T) {
 	dir := os.Getenv("LP2P_SCREENS")
@@ -128,6 +147,7 @@ func TestScreens(t *testing.T) {
 	if err := os.WriteFile(file, report, 0o600); err != nil {
 		t.Fatal(err)
 	}
+	verifier, receipt := offlineFiles(t, n, recorded)
 	calm := healthy(t)
 	views := []struct{ name, hash string }{
 		{"chain", "#/chain"},
@@ -139,6 +159,7 @@ func TestScreens(t *testing.T) {
 		{"receipt", "#/receipt/" + recorded.ID().String()},
 		{"account", "#/account/" + string(recorded.From)},
 		{"pool", "#/pool"},
+		{"mine", "#/mine"},
 	}
 	for _, size := range []struct {
 		name          string
@@ -147,6 +168,7 @@ func TestScreens(t *testing.T) {
 		for _, scheme := range []string{"light", "dark"} {
 			t.Run(size.name+"-"+scheme, func(t *testing.T) {
 				shoot := func(b *tab, view string) {
+					b.await(`!document.querySelector(".nodemap") || document.querySelector(".group")`)
 					b.await(`document.getAnimations().length === 0`)
 					png, err := run(b, chromedp.FullScreenshot(100))
 					if err != nil {
@@ -174,9 +196,33 @@ func TestScreens(t *testing.T) {
 						b.do(chromedp.SetUploadFiles(chromedp.CSS("#findfile"), []string{file}))
 						b.awaitText("#found", "Recorded")
 					}
+					if v.name == "mine" {
+						b.awaitText("#said", "All blocks are valid")
+						b.do(chromedp.SendKeys(chromedp.CSS("#note3"), "0"))
+					}
 					shoot(b, v.name)
 				}
+				me := eval[string](b, `import(new URL("keys.js", document.querySelector("script[src]").src)).then((keys) => (keys.makeKey(), keys.storedKey().address))`)
+				n.send(1, chain.Transaction{To: chain.Address(me), Amount: 1000})
+				follow(n.mine(4, "", 1), nodes...)
+				b.view("#/pay/" + string(recorded.From))
+				b.do(chromedp.SendKeys(chromedp.CSS("#amount"), "250"))
+				shoot(b, "pay")
+				b.do(chromedp.KeyEvent(kb.Enter))
+				b.awaitText("#confirm", "Pay 250 units?")
+				shoot(b, "pay-confirm")
 				b.checkPage(n.url)
+
+				b.do(chromedp.Navigate("file://"+verifier), chromedp.SetUploadFiles(chromedp.CSS("#thefile"), []string{file}),
+					chromedp.SetUploadFiles(chromedp.CSS("#receiptfile"), []string{receipt}))
+				b.awaitText("#verdict", "NOT PROVED YET")
+				shoot(b, "offline")
+
+				b.open(startLab(t, 6, time.Second) + "/#/lab")
+				b.await(`document.querySelectorAll(".blocks li").length > 3`)
+				b.do(chromedp.Click(chromedp.CSS("#do-split")))
+				b.awaitText(".events", "no longer reach")
+				shoot(b, "lab")
 			})
 		}
 	}
