@@ -19,6 +19,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
+	"github.com/lp2pnode/lp2pnode/node/simnet"
 )
 
 // liveNode is a node on loopback with its API. The test mines its blocks.
@@ -170,9 +171,7 @@ func (n *liveNode) fill(count int, step func(i int) (ms uint64)) {
 }
 
 func (n *liveNode) seal(h chain.Header, txs []*chain.Transaction) *chain.Block {
-	for h.Hash = h.ComputeHash(); n.Rules().Engine.VerifySeal(&h) != nil; h.Hash = h.ComputeHash() {
-		h.Nonce++
-	}
+	simnet.Grind(&h, 0)
 	return chain.NewBlock(h, txs)
 }
 

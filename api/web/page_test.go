@@ -430,7 +430,9 @@ func TestOfflineVerifierProvesFinality(t *testing.T) {
 // compare nothing.
 func TestOfflineVerifierKnowsItsChain(t *testing.T) {
 	b := openTab(t, desktopWidth, desktopHeight)
-	n := newNode(t, params(), "lp2pnode/1.0 (one)")
+	p := params()
+	p.RetargetWindow = 0 // otherwise each quick block makes the next one harder
+	n := newNode(t, p, "lp2pnode/1.0 (one)")
 	tx := n.send(1, chain.Transaction{Data: "a text"})
 	n.mine(4, "", 8)
 	hashes, err := n.Ledger().Store().Hashes(2, 4)
