@@ -64,6 +64,9 @@ func main() {
 	} {
 		screen = append(append(screen, "", "$ "+typed), read(terminal(typed), "")...)
 	}
+	for i, line := range screen {
+		screen[i] = strings.ReplaceAll(line, dir, "~")
+	}
 	draw(screen)
 }
 
