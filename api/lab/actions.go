@@ -29,7 +29,7 @@ type Action struct {
 func Actions() []Action {
 	return []Action{
 		{"split", "Split the network", "Each half goes on alone. The chain forks.", false, (*Lab).split},
-		{"join", "Join it again", "The branch with the most work wins. The other half drops its blocks.", false, (*Lab).join},
+		{"join", "Join it again", "The branch with the most work wins. If both have the same, the next block decides.", false, (*Lab).join},
 		{"add", "Add a miner", "The new node fetches the chain, and then mines.", false, (*Lab).add},
 		{"slow", "Slow a link", "The blocks of this node arrive late, so they lose more often. Press again to end it.", true, (*Lab).slowLink},
 		{"spend", "Spend twice", "The same units go to two people. Only one payment can stay.", false, (*Lab).spend},
@@ -48,6 +48,8 @@ type Event struct {
 // ErrBusy means that another action is under way.
 var ErrBusy = errors.New("another action is under way; wait until it ends")
 
+var errOneNode = errors.New("only one node runs: start another one, or add a miner")
+
 // Do carries out an action, waits until its effect can be seen, and returns what happened. If the action
 // is about one node, name says which; "" is the last one.
 func (l *Lab) Do(ctx context.Context, action, name string) (Event, error) {
@@ -64,21 +66,17 @@ func (l *Lab) Do(ctx context.Context, action, name string) (Event, error) {
 		}
 		n = nodes[j]
 	}
-	select {
-	case l.doing <- struct{}{}:
-		defer func() { <-l.doing }()
-	default:
+	if !l.begin(action) {
 		return Event{}, ErrBusy
 	}
-	l.setRunning(action)
-	defer l.setRunning("")
 	text, err := a.do(l, ctx, n)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.running = "" // together with the event, so that a client that sees it can start the next action
 	if err != nil {
 		return Event{}, err
 	}
 	e := Event{At: time.Now(), Action: action, Text: text}
-	l.mu.Lock()
-	defer l.mu.Unlock()
 	l.events = append(l.events, e)
 	return e, nil
 }
@@ -100,19 +98,25 @@ func actionNames() string {
 	return strings.Join(names, ", ")
 }
 
-func (l *Lab) setRunning(action string) {
+// begin marks an action as running. It returns false if another one is.
+func (l *Lab) begin(action string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.running != "" {
+		return false
+	}
 	l.running = action
+	return true
 }
 
-// partition separates the nodes that are apart from the others.
-func (l *Lab) partition(apart func(i int, n *Node) bool) {
+// partition separates some nodes from the others. Without nodes, it ends the separation.
+func (l *Lab) partition(nodes ...Node) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var machines []*simnet.Machine
-	for i, n := range l.nodes {
-		if n.apart = apart(i, n); n.apart {
+	for _, n := range l.nodes {
+		n.partitioned = slices.ContainsFunc(nodes, func(m Node) bool { return m.Name == n.Name })
+		if n.partitioned {
 			machines = append(machines, n.machine)
 		}
 	}
@@ -120,28 +124,42 @@ func (l *Lab) partition(apart func(i int, n *Node) bool) {
 }
 
 func (l *Lab) isSplit() bool {
-	return slices.ContainsFunc(l.Nodes(), func(n *Node) bool { return n.apart })
+	return slices.ContainsFunc(l.Nodes(), func(n *Node) bool { return n.partitioned })
+}
+
+// checkSplittable returns an error unless the network is in one part and has nodes for two.
+func (l *Lab) checkSplittable() error {
+	if l.isSplit() {
+		return errors.New("the network is split: join it first")
+	}
+	if len(l.alive()) < 2 {
+		return errOneNode
+	}
+	return nil
 }
 
 func (l *Lab) split(ctx context.Context, _ *Node) (string, error) {
-	half := (len(l.Nodes()) + 1) / 2
-	l.partition(func(i int, _ *Node) bool { return i >= half })
+	if err := l.checkSplittable(); err != nil {
+		return "", err
+	}
+	alive := l.alive()
+	l.partition(alive[(len(alive)+1)/2:]...)
 	// The fork can be seen when both sides have found a block.
-	err := await(ctx, patience, func() bool {
+	err := await(ctx, func() bool {
 		here, there := l.sides()
-		return len(here) > 0 && len(there) > 0 && tipOf(here) != tipOf(there) && !onChain(here[0], tipOf(there)) && !onChain(there[0], tipOf(here))
+		return !onChain(here[0], tipOf(there)) && !onChain(there[0], tipOf(here))
 	})
 	if err != nil {
 		return "", fmt.Errorf("wait for blocks on both sides: %w", err)
 	}
 	here, there := l.sides()
-	return fmt.Sprintf("%s no longer reach %s. Each side has found its own block, and neither knows of the other’s.", list(here), list(there)), nil
+	return fmt.Sprintf("%s can no longer reach %s. Each side has found its own block, and neither knows of the other’s.", list(here), list(there)), nil
 }
 
 // sides returns the running nodes of both parts of a split network.
 func (l *Lab) sides() (here, there []Node) {
 	for _, n := range l.alive() {
-		if n.apart {
+		if n.partitioned {
 			there = append(there, n)
 		} else {
 			here = append(here, n)
@@ -155,22 +173,26 @@ func (l *Lab) join(ctx context.Context, _ *Node) (string, error) {
 		return "The network is not split.", nil
 	}
 	began := time.Now()
-	if err := l.reunite(ctx); err != nil {
+	if err := l.reconnect(ctx); err != nil {
 		return "", err
 	}
 	return fmt.Sprintf("One chain again after %.1f s. %s", time.Since(began).Seconds(), l.explainReorg(began)), nil
 }
 
-// reunite joins the network and waits until all nodes have the same tip.
-func (l *Lab) reunite(ctx context.Context) error {
+// reconnect joins the network and waits until all nodes have the same tip.
+func (l *Lab) reconnect(ctx context.Context) error {
 	_, there := l.sides()
-	l.partition(func(int, *Node) bool { return false })
+	l.partition()
 	for _, n := range there {
 		n.machine.ResetConnections() // both ends wait for answers that will not come
 	}
+	return awaitSameTip(ctx, l.alive())
+}
+
+// awaitSameTip lets nodes dial each other, and waits until they have the same tip.
+func awaitSameTip(ctx context.Context, alive []Node) error {
 	var retry time.Time
-	err := await(ctx, patience, func() bool {
-		alive := l.alive()
+	err := await(ctx, func() bool {
 		if time.Since(retry) > 500*time.Millisecond {
 			retry = time.Now()
 			for _, n := range alive {
@@ -221,7 +243,7 @@ func (l *Lab) add(ctx context.Context, _ *Node) (string, error) {
 	if err := l.start(n); err != nil {
 		return "", err
 	}
-	err = await(ctx, patience, func() bool {
+	err = await(ctx, func() bool {
 		tip := n.Ledger().Tip().Tip
 		return tip.Height > 0 && onChain(l.alive()[0], tip.Hash)
 	})
@@ -250,18 +272,16 @@ func (l *Lab) stopNode(ctx context.Context, n *Node) (string, error) {
 		if err := l.start(n); err != nil {
 			return "", err
 		}
-		return fmt.Sprintf("%s runs again, with the chain and the key that it had.", n.Name), l.reunite(ctx)
+		side, other := l.sides()
+		if n.partitioned {
+			side = other
+		}
+		return fmt.Sprintf("%s runs again, with the chain and the key that it had.", n.Name), awaitSameTip(ctx, side)
 	}
 	if err := l.halt(n); err != nil {
 		return "", err
 	}
-	running := 0
-	for _, other := range l.alive() {
-		if l.params.Validators[other.address] > 0 {
-			running++
-		}
-	}
-	all := len(l.params.Validators)
+	running, all := l.validators(l.alive())
 	switch {
 	case all == 0:
 		return fmt.Sprintf("%s has stopped. The others go on without it, and nothing is lost: each of them has the whole chain.", n.Name), nil
@@ -271,9 +291,22 @@ func (l *Lab) stopNode(ctx context.Context, n *Node) (string, error) {
 	return fmt.Sprintf("%s has stopped. Only %d of %d validators are left. The chain grows, but no block becomes final until one of the others returns.", n.Name, running, all), nil
 }
 
+// validators returns how many of these nodes are validators, and how many the chain has.
+func (l *Lab) validators(nodes []Node) (found, all int) {
+	for _, n := range nodes {
+		if l.params.Validators[n.address] > 0 {
+			found++
+		}
+	}
+	return found, len(l.params.Validators)
+}
+
 // spend pays the same units to two people, at two nodes at the same time.
 func (l *Lab) spend(ctx context.Context, _ *Node) (string, error) {
 	alive := l.alive()
+	if len(alive) < 2 {
+		return "", errOneNode
+	}
 	first, last := alive[0], alive[len(alive)-1]
 	ids, err := l.payTwice(ctx, first, last)
 	if err != nil {
@@ -281,7 +314,7 @@ func (l *Lab) spend(ctx context.Context, _ *Node) (string, error) {
 	}
 	var state [2]ledger.TxState
 	at := [2]Node{first, last}
-	err = await(ctx, patience, func() bool {
+	err = await(ctx, func() bool {
 		for i, n := range at {
 			if s, err := n.Ledger().Transaction(ids[i]); err == nil {
 				state[i] = s.State
@@ -320,31 +353,34 @@ func (l *Lab) payTwice(ctx context.Context, at ...Node) (ids [2]chain.Hash, err 
 // cheat lets the last node mine in secret with three times the hash power of all others, and publish
 // its chain when the others have buried a payment.
 func (l *Lab) cheat(ctx context.Context, _ *Node) (string, error) {
-	if l.isSplit() {
-		return "", errors.New("join the network first")
+	if err := l.checkSplittable(); err != nil {
+		return "", err
 	}
 	alive := l.alive()
-	victim, thief := alive[0], alive[len(alive)-1]
-	l.partition(func(_ int, n *Node) bool { return n.Name == thief.Name })
-	thief.power.Set(3 * hashPower * float64(len(alive)-1))
-	defer thief.power.Set(hashPower)
-	ids, err := l.payTwice(ctx, victim, thief)
+	victim, honest, attacker := alive[0], alive[:len(alive)-1], alive[len(alive)-1]
+	if voting, all := l.validators(honest); all > 0 && 3*voting <= 2*all {
+		return "", fmt.Errorf("without the attacker %s, only %d of %d validators run, so no payment becomes final: start the stopped nodes, or add a miner as the attacker", attacker.Name, voting, all)
+	}
+	l.partition(attacker)
+	attacker.power.Set(3 * hashPower * float64(len(honest)))
+	defer setPower(alive, hashPower)
+	ids, err := l.payTwice(ctx, victim, attacker)
 	if err != nil {
-		return "", errors.Join(err, l.reunite(ctx))
+		return "", errors.Join(err, l.reconnect(ctx))
 	}
 	var paid ledger.TxStatus
-	waitErr := await(ctx, patience, func() bool {
+	waitErr := await(ctx, func() bool {
 		paid, err = victim.Ledger().Transaction(ids[0])
-		secret, _ := thief.Ledger().Transaction(ids[1])
+		secret, _ := attacker.Ledger().Transaction(ids[1])
 		buried := paid.State == ledger.TxIncluded && paid.Confirmations >= 3 && secret.State == ledger.TxIncluded
 		if l.params.Validators != nil {
 			buried = buried && victim.Ledger().Final().Height >= paid.Location.Height
 		}
-		return err == nil && buried && thief.Ledger().Tip().Tip.Height > victim.Ledger().Tip().Tip.Height+1
+		return err == nil && buried && leads(attacker, honest)
 	})
-	length := thief.Ledger().Tip().Tip.Height
-	thief.power.Set(hashPower)
-	if err := l.reunite(ctx); err != nil {
+	length := attacker.Ledger().Tip().Tip.Height
+	setPower(honest, 0) // so that luck cannot undo the lead while the nodes connect
+	if err := l.reconnect(ctx); err != nil {
 		return "", err
 	}
 	if waitErr != nil {
@@ -354,12 +390,30 @@ func (l *Lab) cheat(ctx context.Context, _ *Node) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	if now.State == ledger.TxIncluded && l.params.Validators == nil {
+		return fmt.Sprintf("The fraud failed by chance: the payment to %s is still in the chain. Try again.", victim.Name), nil
+	}
 	if now.State == ledger.TxIncluded {
 		return fmt.Sprintf("The fraud failed. %s published a chain of %s with more work, but the validators had made block %d with the payment to %s final. No node took it over.",
-			thief.Name, blocks(length), paid.Location.Height, victim.Name), nil
+			attacker.Name, blocks(length), paid.Location.Height, victim.Name), nil
 	}
 	return fmt.Sprintf("The fraud worked. %s was paid in block %d, with %d confirmations. Then %s published its secret chain, which has more work and pays %[4]s instead. All nodes followed it. With validators, this fails: lp2pnode lab --validators.",
-		victim.Name, paid.Location.Height, paid.Confirmations, thief.Name), nil
+		victim.Name, paid.Location.Height, paid.Confirmations, attacker.Name), nil
+}
+
+// leads reports whether a node's chain has more work, and at least two blocks more, than those of others.
+func leads(n Node, others []Node) bool {
+	own := n.Ledger().Tip()
+	return !slices.ContainsFunc(others, func(other Node) bool {
+		theirs := other.Ledger().Tip()
+		return own.Tip.Height < theirs.Tip.Height+2 || own.Work.Cmp(theirs.Work) <= 0
+	})
+}
+
+func setPower(nodes []Node, hashesPerSecond float64) {
+	for _, n := range nodes {
+		n.power.Set(hashesPerSecond)
+	}
 }
 
 // payer is an account with units to spend.
@@ -384,12 +438,12 @@ func (p *payer) pay(n Node, to chain.Address, amount uint64) (*chain.Transaction
 	return n.Rules().DecodeTransaction(chain.NewTransaction(tx).Raw())
 }
 
-// patience is how long an action may take to have its effect. Blocks come at random times.
-const patience = 2 * time.Minute
+// actionTimeout is how long an action may take to have its effect. Blocks come at random times.
+const actionTimeout = 2 * time.Minute
 
-// await polls a condition until it holds.
-func await(ctx context.Context, within time.Duration, ok func() bool) error {
-	ctx, cancel := context.WithTimeout(ctx, within)
+// await polls a condition until it holds, for at most actionTimeout.
+func await(ctx context.Context, ok func() bool) error {
+	ctx, cancel := context.WithTimeout(ctx, actionTimeout)
 	defer cancel()
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()

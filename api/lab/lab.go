@@ -60,8 +60,6 @@ type Lab struct {
 	params chain.Params
 	payer  *payer
 
-	doing chan struct{} // holds one while an action is under way
-
 	mu      sync.Mutex
 	nodes   []*Node // guarded by mu
 	events  []Event // guarded by mu
@@ -77,14 +75,14 @@ type Node struct {
 	address chain.Address
 
 	// Guarded by the lab's mu.
-	*node.Node              // nil while it is stopped
-	config     node.Config  // of the last start
-	stop       func() error // ends Run and closes the node
-	apart      bool         // in the second part of a split network
-	slow       bool
+	*node.Node               // nil while it is stopped
+	config      node.Config  // of the last start
+	stop        func() error // ends Run and closes the node
+	partitioned bool         // in the second part of a split network
+	slow        bool
 }
 
-// New opens the nodes of a lab. They run from Run on.
+// New prepares the nodes of a lab. Open starts them.
 func New(cfg Config) (*Lab, error) {
 	if cfg.Nodes < 2 || cfg.Nodes > MaxNodes {
 		return nil, fmt.Errorf("nodes: want 2 to %d, got %d", MaxNodes, cfg.Nodes)
@@ -94,7 +92,7 @@ func New(cfg Config) (*Lab, error) {
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	cfg.Seed = cmp.Or(cfg.Seed, rand.Uint64())
-	l := &Lab{cfg: cfg, net: simnet.NewNetwork(simnet.OneLAN(), cfg.Seed), doing: make(chan struct{}, 1)}
+	l := &Lab{cfg: cfg, net: simnet.NewNetwork(simnet.OneLAN(), cfg.Seed)}
 	for range cfg.Nodes {
 		if _, err := l.prepare(); err != nil {
 			return nil, err

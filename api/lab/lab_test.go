@@ -8,10 +8,11 @@ import (
 	"time"
 )
 
-// play does actions in a new lab in virtual time, and returns what happened.
-func play(t *testing.T, cfg Config, actions ...string) []string {
+// withLab runs f with a new lab in virtual time. Keys and the order of goroutines differ in each run, so
+// a test must pass with any luck of the miners.
+func withLab(t *testing.T, cfg Config, f func(*testing.T, *Lab)) {
 	t.Helper()
-	var texts []string
+	cfg.Interval = time.Second
 	synctest.Test(t, func(t *testing.T) {
 		l, err := New(cfg)
 		if err != nil {
@@ -25,17 +26,27 @@ func play(t *testing.T, cfg Config, actions ...string) []string {
 		if err := l.Open(); err != nil {
 			t.Fatal(err)
 		}
-		for _, action := range actions {
-			time.Sleep(5 * cfg.Interval)
-			e, err := l.Do(t.Context(), action, "")
-			if err != nil {
-				t.Fatalf("%s: %v", action, err)
-			}
-			t.Logf("%s: %s", action, e.Text)
-			texts = append(texts, e.Text)
-		}
+		time.Sleep(2 * cfg.Interval) // the nodes connect
+		f(t, l)
 	})
-	return texts
+}
+
+// do carries out an action, and returns what happened.
+func do(t *testing.T, l *Lab, action, node string) string {
+	t.Helper()
+	e, err := l.Do(t.Context(), action, node)
+	if err != nil {
+		t.Fatalf("%s: %v", action, err)
+	}
+	t.Logf("%s: %s", action, e.Text)
+	return e.Text
+}
+
+func until(t *testing.T, what string, ok func() bool) {
+	t.Helper()
+	if err := await(t.Context(), ok); err != nil {
+		t.Fatalf("wait for %s: %v", what, err)
+	}
 }
 
 func requireWords(t *testing.T, text string, words ...string) {
@@ -48,22 +59,31 @@ func requireWords(t *testing.T, text string, words ...string) {
 }
 
 func TestSplitNetworkJoinsWithinSeconds(t *testing.T) {
-	texts := play(t, Config{Nodes: 6, Interval: 3 * time.Second, Seed: 7}, "split", "join", "add", "spend", "stop", "stop")
-	requireWords(t, texts[0], "ann, ben and chloe no longer reach dmitri, emre and fatima")
-	requireWords(t, texts[1], "more work")
-	var seconds float64
-	if _, err := fmt.Sscanf(texts[1], "One chain again after %f s.", &seconds); err != nil || seconds > 5 {
-		t.Errorf("want one chain within 5 s, got %q", texts[1])
-	}
-	requireWords(t, texts[2], "george had all ")
-	requireWords(t, texts[3], "got the 10 units")
-	requireWords(t, texts[4], "has stopped")
-	requireWords(t, texts[5], "runs again")
+	withLab(t, Config{Nodes: 6}, func(t *testing.T, l *Lab) {
+		requireWords(t, do(t, l, "split", ""), "ann, ben and chloe can no longer reach dmitri, emre and fatima")
+		// Branches with equal work stay until the next block, which can take any time. So only ann goes on.
+		nodes := l.alive()
+		setPower(nodes[1:], 0)
+		setPower(nodes[:1], 6*hashPower)
+		until(t, "a heavier branch", func() bool { return leads(nodes[0], nodes[3:]) })
+		text := do(t, l, "join", "")
+		requireWords(t, text, "dmitri, emre and fatima dropped", "more work")
+		var seconds float64
+		if _, err := fmt.Sscanf(text, "One chain again after %f s.", &seconds); err != nil || seconds > 5 {
+			t.Errorf("want one chain within 5 s, got %q", text)
+		}
+		requireWords(t, do(t, l, "spend", ""), "got the 10 units")
+		requireWords(t, do(t, l, "add", ""), "george had all ")
+	})
 }
 
 func TestMajorityRewritesOnlyAChainWithoutValidators(t *testing.T) {
-	requireWords(t, play(t, Config{Nodes: 6, Interval: 3 * time.Second, Seed: 7}, "cheat")[0], "The fraud worked.")
-	requireWords(t, play(t, Config{Nodes: 6, Interval: 3 * time.Second, Seed: 7, Validators: true}, "cheat")[0], "The fraud failed.", "final")
+	withLab(t, Config{Nodes: 4}, func(t *testing.T, l *Lab) {
+		requireWords(t, do(t, l, "cheat", ""), "The fraud worked.")
+	})
+	withLab(t, Config{Nodes: 4, Validators: true}, func(t *testing.T, l *Lab) {
+		requireWords(t, do(t, l, "cheat", ""), "The fraud failed.", "final")
+	})
 }
 
 func TestScenarioNamesItsMistakes(t *testing.T) {
@@ -75,6 +95,7 @@ func TestScenarioNamesItsMistakes(t *testing.T) {
 	for text, want := range map[string]string{
 		"[[step]]\ndo = \"explode\"":             "unknown action \"explode\": want one of split, join",
 		"[[step]]\ndo = \"split\"\nwait = \"5\"": "step 1: wait",
+		"nodes = 4":                              "there are no steps",
 		"knots = 4":                              "knots",
 		"interval = \"x\"":                       "interval",
 	} {
@@ -82,4 +103,69 @@ func TestScenarioNamesItsMistakes(t *testing.T) {
 			t.Errorf("%s: want an error with %q, got %v", text, want, err)
 		}
 	}
+}
+
+func TestRestartedNodeStaysOnItsSide(t *testing.T) {
+	withLab(t, Config{Nodes: 3}, func(t *testing.T, l *Lab) {
+		do(t, l, "split", "")
+		for _, name := range []string{"ben", "chloe"} {
+			requireWords(t, do(t, l, "stop", name), "has stopped")
+			requireWords(t, do(t, l, "stop", name), "runs again")
+		}
+		requireWords(t, do(t, l, "join", ""), "One chain again")
+	})
+}
+
+func TestActionsWithStoppedValidators(t *testing.T) {
+	withLab(t, Config{Nodes: 4, Validators: true}, func(t *testing.T, l *Lab) {
+		refused := func(action, why string) {
+			t.Helper()
+			_, err := l.Do(t.Context(), action, "")
+			requireWords(t, fmt.Sprint(err), why)
+		}
+		requireWords(t, do(t, l, "stop", "dmitri"), "3 of 4 validators", "still become final")
+		ann := l.alive()[0].Ledger()
+		height := ann.Tip().Tip.Height
+		until(t, "a new final block", func() bool { return ann.Final().Height > height })
+		refused("cheat", "only 2 of 4 validators run")
+		requireWords(t, do(t, l, "stop", "chloe"), "no block becomes final")
+		requireWords(t, do(t, l, "split", ""), "ann can no longer reach ben")
+		refused("split", "join it first")
+		do(t, l, "stop", "ben")
+		do(t, l, "join", "")
+		for _, action := range []string{"split", "cheat", "spend"} {
+			refused(action, "only one node runs")
+		}
+	})
+}
+
+func TestStatePrefersFinalBlocksToWork(t *testing.T) {
+	withLab(t, Config{Nodes: 4, Validators: true}, func(t *testing.T, l *Lab) {
+		honest, attacker := l.alive()[:3], l.alive()[3]
+		l.partition(attacker)
+		ann := honest[0].Ledger()
+		fork := ann.Tip().Tip.Height + 1
+		until(t, "a final block in the honest chain", func() bool { return ann.Tip().Final.Height > fork })
+		setPower(honest, 0)
+		attacker.power.Set(10 * hashPower)
+		until(t, "a heavier secret chain", func() bool { return leads(attacker, honest) })
+		s, err := l.State()
+		if err != nil || onChain(attacker, s.Tip) || !s.Nodes[3].Side {
+			t.Errorf("want the attacker on a side branch, got tip %s and %+v, %v", s.Tip, s.Nodes, err)
+		}
+	})
+}
+
+func TestPlayWaitsAndEndsAtAFailedStep(t *testing.T) {
+	withLab(t, Config{Nodes: 2}, func(t *testing.T, l *Lab) {
+		var events []Event
+		steps := []Step{{Do: "slow"}, {Wait: "3s", Do: "slow", Node: "ben"}, {Do: "stop", Node: "ann"}, {Do: "add"}}
+		err := l.Play(t.Context(), steps, func(e Event) { events = append(events, e) })
+		requireWords(t, fmt.Sprint(err), "stop: ann serves this page")
+		if len(events) != 2 || events[1].At.Sub(events[0].At) != 3*time.Second {
+			t.Fatalf("want two events with 3 s between them, got %+v", events)
+		}
+		requireWords(t, events[0].Text, "ben carries only 20 kbit/s")
+		requireWords(t, events[1].Text, "ben is fast again")
+	})
 }

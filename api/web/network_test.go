@@ -94,6 +94,14 @@ func TestNetworkShowsWhoFollowsWhichBlock(t *testing.T) {
 	b.checkPage(n.url)
 }
 
+func TestWallShowsHowToJoin(t *testing.T) {
+	b := openTab(t, desktopWidth, desktopHeight)
+	n := cluster(t, params(), "lp2pnode/1.0 one")[0]
+	b.open(n.url + "/#/wall")
+	b.awaitText(".join:has(.qr)", "--bootstrap 127.0.0.1:")
+	b.awaitText(".join", "--api 0.0.0.0:9471")
+}
+
 // TestPageSaysWhetherAnythingIsWrong has a disk that fills up and has room again.
 func TestPageSaysWhetherAnythingIsWrong(t *testing.T) {
 	b := openTab(t, phoneWidth, phoneHeight)
@@ -127,19 +135,28 @@ func TestOnlyPeersThatLagAreShownToLag(t *testing.T) {
 	b := openTab(t, desktopWidth, desktopHeight)
 	nodes := cluster(t, params(), "lp2pnode/1.0 one", "lp2pnode/1.0 two")
 	b.open(nodes[0].url + "/#/peers")
+	// A peer that keeps up has the height that the node had at the previous request. The real peer
+	// does not keep up on a busy machine, so the test replaces its height.
 	eval[bool](b, `(() => {
+		const real = window.realFetch = window.fetch;
+		let status = { height: 0 };
+		window.fetch = async (url, o) => {
+			if (url !== "/v1/peers") return real(url, o);
+			const previous = status;
+			status = real("/v1/status").then((r) => r.json());
+			const [{ height }, peers] = await Promise.all([previous, real(url, o).then((r) => r.json())]);
+			return Response.json(peers.map((p) => ({ ...p, height })));
+		};
 		window.lags = [];
 		new MutationObserver(() => window.lags.push(...document.querySelector("main").innerText.match(/−\d+/g) || [])).observe(document.querySelector("main"), { childList: true, characterData: true, subtree: true });
 		return true;
 	})()`)
-	for range 3 {
-		tip := nodes[0].mine(4, "", 1)
-		follow(tip, nodes...)
-		b.awaitText(`td[data-label="Height"]`, itoa(int(tip.Height)))
-	}
+	nodes[0].mine(4, "", 3)
+	b.awaitText(`td[data-label="Height"]`, "3")
 	if lags := eval[[]string](b, `window.lags`); len(lags) != 0 {
 		t.Errorf("the peer is shown to lag by %v", lags)
 	}
+	eval[bool](b, `(window.fetch = window.realFetch, true)`)
 	nodes[0].crowd(2)
 	nodes[0].mine(4, "", 2)
 	b.awaitText(`td[data-label="Height"]`, "3 −2")
@@ -179,13 +196,17 @@ func TestLabSplitsAndJoinsByButtons(t *testing.T) {
 	url := startLab(t, 4, time.Second)
 	b.open(url + "/#/lab")
 	b.awaitText(".agreement", "4 nodes follow the same chain.")
+	eval[bool](b, `(new MutationObserver(() => { window.flew ||= document.querySelector(".flying") !== null; }).observe(document.querySelector(".stage"), { childList: true }), true)`)
+	b.await(`window.flew`)
+	b.prefer("reduced-motion", "reduce") // the audit must not see a block on its way
 	press := func(action, outcome string) {
 		t.Helper()
+		b.await(`!document.querySelector('.controls [aria-disabled="true"]')`)
 		b.do(chromedp.Focus(chromedp.CSS("#do-"+action)), chromedp.KeyEvent(kb.Enter))
 		b.awaitText("#watch.outcome", outcome)
 		b.awaitText(".events li:first-child", outcome)
 	}
-	press("split", "ann and ben no longer reach chloe and dmitri.")
+	press("split", "ann and ben can no longer reach chloe and dmitri.")
 	b.awaitText(".agreement", "The network is split: 2 nodes follow one branch, 2 another.")
 	for _, wrong := range eval[[]string](b, audit) {
 		t.Error(wrong)

@@ -60,6 +60,11 @@ export function clock(time) {
   return `${d.getFullYear()}-${two(d.getMonth() + 1)}-${two(d.getDate())} ${two(d.getHours())}:${two(d.getMinutes())}:${two(d.getSeconds())}`;
 }
 
+/** @param {number} time Unix ms */
+export function utc(time) {
+  return new Date(time).toUTCString().slice(5, 25) + " UTC";
+}
+
 /**
  * Returns the time zone of a time, such as UTC+1.
  * @param {number | string} time Unix ms, or a date in RFC 3339
@@ -94,14 +99,14 @@ export function bytes(bytes) {
 }
 
 /**
- * Returns the file that a record names, as `lp2pnode record FILE` writes it, or null.
+ * Returns the file that a record names, as `lp2pnode record FILE` writes it with or without --embed, or null.
  * @param {string} data
  * @returns {{name: string, sha256: string, size: number} | null}
  */
 export function fileOf(data) {
   try {
     const f = JSON.parse(data);
-    const complete = Object.keys(f).join() === "name,sha256,size" && typeof f.name === "string" && /^[0-9a-f]{64}$/.test(f.sha256) && Number.isSafeInteger(f.size);
+    const complete = /^(base64,)?name,sha256,size(,text)?$/.test(Object.keys(f).join()) && typeof f.name === "string" && /^[0-9a-f]{64}$/.test(f.sha256) && Number.isSafeInteger(f.size);
     return complete ? f : null;
   } catch {
     return null;

@@ -8,7 +8,7 @@ import { errorMessage } from "./ui.js";
 
 /**
  * @typedef {{name: string, title: string, watch: string, node: boolean}} Action
- * @typedef {{id: string, name: string, height: number, tip: string, stopped?: boolean, slow?: boolean, apart?: boolean}} LabNode
+ * @typedef {{id: string, name: string, height: number, tip: string, side?: boolean, stopped?: boolean, slow?: boolean, partitioned?: boolean}} LabNode
  * @typedef {{nodes: LabNode[], blocks: import("./api.js").BlockInfo[], tip: string, final?: import("./api.js").Cursor, pool: number,
  *   actions: Action[], running?: string, events: {at: string, action: string, text: string}[]}} Lab
  */
@@ -53,15 +53,18 @@ export async function show(_app, main, _args, signal) {
     }
     map.draw({
       blocks: lab.blocks, tip: lab.tip, final: lab.final, pool: lab.pool,
-      members: lab.nodes.filter((n) => !n.stopped).map((n) => ({ id: n.id, name: n.name + (n.slow ? " 🐌" : ""), tip: n.tip, height: n.height })),
+      members: lab.nodes.filter((n) => !n.stopped).map((n) => ({ id: n.id, name: n.name + (n.slow ? " 🐌" : ""), tip: n.tip, height: n.height, side: n.side === true })),
       stopped: lab.nodes.filter((n) => n.stopped).map((n) => n.name),
     });
     update(log, lab.events.length === 0 ? h("li", { class: "quiet" }, "Nothing yet.")
       : lab.events.slice().reverse().map((e) => h("li", { "data-key": e.at }, h("time", {}, clock(e.at).slice(11)), " ", h("b", {}, (lab.actions.find((a) => a.name === e.action) || { title: e.action }).title), ": ", e.text)));
   };
+  let loading = false; // one request at a time, so that an old state never replaces a newer one
   const redraw = throttled(250, async () => {
-    if (signal.aborted) return;
+    if (signal.aborted || loading) return;
+    loading = true;
     lab = await get("/v1/lab", signal).catch(() => lab);
+    loading = false;
     if (!signal.aborted) draw();
   });
   main.addEventListener("shown", draw);

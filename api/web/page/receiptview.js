@@ -3,7 +3,7 @@
 
 import { utf8 } from "./bytes.js";
 import { fill, h, setText } from "./dom.js";
-import { bytes, count, fileOf } from "./format.js";
+import { bytes, count, fileOf, utc } from "./format.js";
 import { parseGenesis } from "./finality.js";
 import { checkReceipt, conclude, provenTime } from "./receipt.js";
 
@@ -11,10 +11,9 @@ import { checkReceipt, conclude, provenTime } from "./receipt.js";
  * @typedef {import("./finality.js").Genesis} Genesis
  * @typedef {import("./receipt.js").Verdict} Verdict
  * @typedef {import("./receipt.js").Known} Known
+ * @typedef {import("./receipt.js").ChosenFile} ChosenFile
  * @typedef {(height: number) => Promise<Known | null>} KnownAt returns the trusted hash at a height, if there is one
  */
-
-const WORDS = { holds: "valid", fails: "invalid", skipped: "skipped" };
 
 /**
  * Shows the conclusion, what the receipt says, and each step. The conclusion changes when the tip's hash
@@ -22,8 +21,9 @@ const WORDS = { holds: "valid", fails: "invalid", skipped: "skipped" };
  * @param {Verdict} v
  * @param {KnownAt | undefined} knownAt
  * @param {string} chainName
+ * @param {() => ChosenFile | null} file
  */
-function showVerdict(v, knownAt, chainName) {
+function showVerdict(v, knownAt, chainName, file) {
   const r = v.receipt;
   let trustedHash = "";
   /** @type {Known | null} */
@@ -35,32 +35,32 @@ function showVerdict(v, knownAt, chainName) {
   const compare = /** @type {HTMLDetailsElement} */ (h("details", { id: "comparing" }));
   const all = h("div", {});
   const update = () => {
-    const found = conclude(v, trustedHash, known);
+    const found = conclude(v, trustedHash, known, file());
     all.className = "verdict " + found.state;
     lead.className = "lead " + found.state;
     setText(lead, found.words);
     setText(basis, found.basis);
-    print.hidden = found.state !== "holds";
-    if (!compare.contains(document.activeElement)) compare.open = found.state === "open";
-    if (v.holds && r) fill(claims, claimsOf(v, found.state === "holds", chainName));
+    print.hidden = found.state !== "valid";
+    if (!compare.contains(document.activeElement)) compare.open = found.state === "unproved";
+    if (v.consistent && r) fill(claims, claimsOf(v, found.state === "valid", chainName));
   };
-  if (v.holds && r) {
+  if (v.consistent && r) {
     fill(compare, h("summary", {}, "Compare the hash with somebody you trust"), compareTip(r.tip.hash, r.tip.height, (hash) => {
       trustedHash = hash;
       update();
     }));
   }
   update();
-  fill(all, lead, basis, v.holds && r && [claims, h("p", {}, print), compare],
-  h("details", { open: !v.holds }, h("summary", {}, "Every step of the check"), h("ol", { class: "steps" }, v.steps.map((x) => h("li", { class: x.outcome, "data-step": x.name },
-    h("h3", {}, h("span", { class: "mark" }, WORDS[x.outcome]), " ", x.title), h("p", { class: "about" }, x.about), h("p", { class: "detail" }, x.detail))))));
-  if (v.holds && r && knownAt) {
+  fill(all, h("h2", { class: "printed" }, "Certificate of a record"), lead, basis, v.consistent && r && [claims, h("p", {}, print), compare],
+  h("details", { open: !v.consistent }, h("summary", {}, "Every step of the check"), h("ol", { class: "steps" }, v.steps.map((x) => h("li", { class: x.outcome, "data-step": x.name },
+    h("h3", {}, h("span", { class: "mark" }, x.outcome), " ", x.title), h("p", { class: "about" }, x.about), h("p", { class: "detail" }, x.detail))))));
+  if (v.consistent && r && knownAt) {
     knownAt(r.tip.height).then((hash) => {
       known = hash;
       update();
     }, () => {}); // without a trusted hash nothing is proved
   }
-  return all;
+  return { element: all, update };
 }
 
 /**
@@ -76,8 +76,9 @@ function claimsOf(v, proved, chainName) {
     file ? [row("Recorded file", `${file.name}, ${bytes(file.size)}`), row("SHA-256", h("code", {}, file.sha256))]
       : row("Recorded text", h("pre", { class: "text", tabindex: "0" }, data || "(no data)")),
     row("On record by", provenTime(r)),
+    row("Date of its block", `${utc(r.header.timestamp)}, as stated by the producer of block ${count(r.header.height)}`),
     row(proved || v.signed ? "Signed by" : "Sender, not proved", h("code", {}, from)),
-    row("Place", `transaction ${count(r.tx_index + 1)} of ${count(r.tx_count)} in block ${count(r.header.height)}${chainName && " of the chain " + chainName}`),
+    row("Position", `transaction ${count(r.tx_index + 1)} of ${count(r.tx_count)} in block ${count(r.header.height)}${chainName && " of the chain " + chainName}`),
     row("Transaction", h("code", {}, v.id)),
     row("Leads to block", [count(r.tip.height) + ", ", h("code", {}, r.tip.hash)]),
   ].flat();
@@ -96,7 +97,7 @@ function compareTip(hash, height, compared) {
       const got = /** @type {HTMLInputElement} */ (field).value.trim().toLowerCase();
       const complete = /^[0-9a-f]{64}$/.test(got);
       compared(complete ? got : "");
-      result.className = complete ? (got === hash ? "holds" : "fails") : "quiet";
+      result.className = complete ? (got === hash ? "valid" : "invalid") : "quiet";
       result.textContent = !complete ? (got === "" ? "" : "A hash has 64 hex digits.")
         : got === hash ? "The hashes are the same."
           : "The hashes differ. Do not trust this receipt.";
@@ -109,15 +110,22 @@ function compareTip(hash, height, compared) {
 }
 
 /**
- * Returns a form that takes a receipt as a file or as text.
- * @param {{checked?: (v: Verdict) => void, knownAt?: KnownAt, genesis?: Genesis | null}} use checked is called
- * with each verdict. genesis is that of the chain, if it is known
+ * Returns a form that takes a receipt as a file or as text. After compareFile, each verdict is also about that file.
+ * @param {{knownAt?: KnownAt, genesis?: Genesis | null}} use genesis is that of the chain, if it is known
  */
-export function receiptForm({ checked, knownAt, genesis = null }) {
+export function receiptForm({ knownAt, genesis = null }) {
   const out = h("div", { id: "result" });
   let latest = 0;
   /** @type {Uint8Array | null} */
   let receipt = null;
+  /** @type {ChosenFile | null} */
+  let chosen = null;
+  /** @type {ReturnType<typeof showVerdict> | null} */
+  let shown = null;
+  const compareFile = (/** @type {ChosenFile | null} */ file) => {
+    chosen = file;
+    shown?.update();
+  };
   const trust = genesisForm(genesis, () => receipt && check(receipt));
   const check = async (/** @type {Uint8Array} */ raw) => {
     const mine = ++latest;
@@ -125,9 +133,9 @@ export function receiptForm({ checked, knownAt, genesis = null }) {
     fill(out, h("p", { class: "quiet" }, "Checking…"));
     const verdict = await checkReceipt(raw, trust.genesis, trust.recoveries);
     if (mine !== latest) return; // there is a newer receipt
-    if (checked) checked(verdict);
     const known = trust.genesis === genesis ? knownAt : undefined; // its hashes are those of its own chain
-    fill(out, showVerdict(verdict, known, trust.genesis ? trust.genesis.name : ""));
+    shown = showVerdict(verdict, known, trust.genesis ? trust.genesis.name : "", () => chosen);
+    fill(out, shown.element);
   };
   const text = /** @type {HTMLTextAreaElement} */ (h("textarea", { id: "receipt", rows: 4, spellcheck: "false", placeholder: '{"header":{…' }));
   const form = h("div", {},
@@ -137,7 +145,7 @@ export function receiptForm({ checked, knownAt, genesis = null }) {
       check(utf8(text.value.trim()));
     } }, h("label", { for: "receipt" }, "Text of the receipt"), text, h("button", {}, "Verify"))),
     trust.form);
-  return { form, out, check };
+  return { form, out, check, compareFile };
 }
 
 /**

@@ -7,7 +7,7 @@ import { balanceSteps } from "../page/account.js";
 import { thin } from "../page/chart.js";
 import { inOrder } from "../page/dom.js";
 import { outcome, progress } from "../page/follow.js";
-import { ago, bytes, count, duration, nodeName, origin, plural, rough, short } from "../page/format.js";
+import { ago, bytes, count, duration, fileOf, nodeName, origin, plural, rough, short } from "../page/format.js";
 import { activity, chartPoints, networkRate } from "../page/network.js";
 import { agreement, groupByTip } from "../page/nodemap.js";
 import { encode } from "../page/qr.js";
@@ -155,6 +155,9 @@ test("nodes are grouped by the block that they follow", () => {
   assert.equal(agreement(groups), "The network is split: 2 nodes follow one branch, 1 another. 1 node cannot be placed: this node does not have the block.");
   assert.equal(agreement(groupByTip([at("c", 3)], rows)), "This node is alone.");
   assert.equal(agreement(groupByTip([at("c", 3), at("b", 2)], rows)), "2 nodes follow the same chain.");
+  const top = rows.filter((r) => r.block.height >= 3);
+  assert.equal(agreement(groupByTip([at("c", 3), at("c", 3), at("b", 2)], top)), "2 nodes follow the same chain. 1 node is further behind.");
+  assert.equal(agreement(groupByTip([at("c", 3), { ...at("x", 2), side: true }], top)), "The network is split: 1 node follows one branch, 1 another.");
 });
 
 test("charts and hash rate come from the headers", () => {
@@ -187,4 +190,10 @@ test("a transaction is on its way until it is final, or has 6 confirmations", ()
   assert.equal(outcome(included(6), false), "The record “a text” has 6 confirmations.");
   assert.equal(outcome(included(2, true), true), "The record “a text” is final.");
   assert.equal(outcome(/** @type {any} */ ({ id: "ab", state: "expired" }), true), "Transaction ab left the pool before a block included it.");
+});
+
+test("a record names its file, also if it has the content", () => {
+  const file = { name: "a.txt", sha256: "ab".repeat(32), size: 1 };
+  for (const record of [file, { ...file, text: "a" }, { base64: "/w==", ...file }]) assert.equal(fileOf(JSON.stringify(record))?.name, "a.txt");
+  assert.equal(fileOf(JSON.stringify({ ...file, other: 1 })), null);
 });
