@@ -161,6 +161,19 @@ func (o *Overlay) set(a Address, old, now Account) {
 	o.diff[i].New = now
 }
 
+// flush writes the register into the data of its account.
+func (o *Overlay) flush() {
+	if o.stale {
+		o.diff[o.index[RegisterAddress]].New.Data = string(mustMarshal(o.register))
+		o.stale = false
+	}
+}
+
+// isOrder reports whether t goes to the register of a chain that has one.
+func (r *Rules) isOrder(t *Transaction) bool {
+	return len(r.Params.Validators) > 0 && t.To == RegisterAddress
+}
+
 // Apply executes one transaction (protocol §5). If it fails, nothing has changed;
 // the error matches ErrInvalidState if the transaction breaks a rule.
 func (o *Overlay) Apply(t *Transaction) error {
@@ -243,8 +256,10 @@ func (p Params) RewardAt(height uint64) uint64 {
 // parent (protocol §5) and returns the changes. An error matches ErrInvalidState
 // if the block breaks a rule, or if it was another validator's turn.
 func (r *Rules) Execute(b *Block, parent Accounts) (Diff, error) {
-	if err := r.checkTurn(b, parent); err != nil {
-		return nil, err
+	if r.Params.ByTurns() {
+		if err := r.checkTurn(b, parent); err != nil {
+			return nil, err
+		}
 	}
 	return r.execute(b, parent)
 }
@@ -263,8 +278,10 @@ func (r *Rules) execute(b *Block, parent Accounts) (Diff, error) {
 	if err := o.Reward(b.Miner, r.Params.RewardAt(b.Height), fees); err != nil {
 		return nil, fmt.Errorf("reward of %s: %w", b.Miner, err)
 	}
-	if err := o.endBlock(); err != nil {
-		return nil, err
+	if r.Params.Consensus == "stake" {
+		if err := o.endBlock(); err != nil {
+			return nil, err
+		}
 	}
 	if recovery, ok := r.Recoveries[b.Hash]; ok {
 		if err := o.recover(&recovery); err != nil {

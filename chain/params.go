@@ -89,10 +89,6 @@ func (p Params) Check() error {
 	return p.checkValidators()
 }
 
-// ByTurns reports whether validators produce the blocks by turns, instead of proof of work
-// (protocol §12.3).
-func (p Params) ByTurns() bool { return p.Consensus == "authority" || p.Consensus == "stake" }
-
 // checkValidators applies the limits of protocol §12.1.
 func (p Params) checkValidators() error {
 	if p.Validators == nil && p.ByTurns() {

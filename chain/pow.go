@@ -37,6 +37,10 @@ func NewEngine(p Params) (Engine, error) {
 	}
 }
 
+// ByTurns reports whether validators produce the blocks by turns, instead of proof of work
+// (protocol §12.3).
+func (p Params) ByTurns() bool { return p.Consensus == "authority" || p.Consensus == "stake" }
+
 // maxHalvings limits k of protocol §6.
 const maxHalvings = 20
 

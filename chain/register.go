@@ -113,11 +113,6 @@ type (
 	}
 )
 
-// isOrder reports whether t goes to the register of a chain that has one.
-func (r *Rules) isOrder(t *Transaction) bool {
-	return len(r.Params.Validators) > 0 && t.To == RegisterAddress
-}
-
 // VerifyOrder applies the conditions of an order that do not depend on the register,
 // signatures in evidence included. It accepts all transactions that are no orders. An error
 // matches ErrInvalidState: no block can ever hold t.
@@ -217,14 +212,6 @@ func (o *Overlay) openRegister() (Account, error) {
 func (o *Overlay) changeRegister(old, now Account) {
 	o.set(RegisterAddress, old, now)
 	o.stale = true
-}
-
-// flush writes the register into the data of its account.
-func (o *Overlay) flush() {
-	if o.stale {
-		o.diff[o.index[RegisterAddress]].New.Data = string(mustMarshal(o.register))
-		o.stale = false
-	}
 }
 
 // applyOrder executes a transaction to the register. from is its sender before, and paid
@@ -351,13 +338,10 @@ func (r *Register) slash(a Address) {
 	r.Slashed = slices.Insert(r.Slashed, at, a)
 }
 
-// endBlock pays unbonding amounts and begins epochs (protocol §12.2). The block's
-// transactions and its reward were executed before.
+// endBlock pays unbonding amounts and begins epochs on a chain with stake (protocol §12.2).
+// The block's transactions and its reward were executed before.
 func (o *Overlay) endBlock() error {
 	p := &o.rules.Params
-	if p.Consensus != "stake" {
-		return nil
-	}
 	a, err := o.get(RegisterAddress)
 	if err != nil {
 		return err

@@ -113,9 +113,6 @@ func (r *Rules) verifyProducer(c *checker, v Validators, h *Header) bool {
 
 // checkTurn is VerifyProducer for the execution of a block, as one of the rules of its state.
 func (r *Rules) checkTurn(b *Block, parent Accounts) error {
-	if !r.Params.ByTurns() {
-		return nil
-	}
 	validators, err := ReadValidators(parent)
 	if err != nil {
 		return err
