@@ -24,8 +24,8 @@ func newBackup(t *terminal, s *settings) *cobra.Command {
 The running node makes the copy and continues meanwhile, so DIR is a path on its machine.
 Without a running node, the command copies the chain of the data directory.
 
-The backup does not have the node's key, because two nodes with one key shut each other out
-of the network. Keep a copy of node.key elsewhere: it owns what the node mined.`,
+The backup does not have the node's key, because only one node with this key can be
+in the network. Keep a copy of node.key elsewhere: it owns what the node mined.`,
 		Example: "  lp2pnode backup ~/backup-1",
 	}, node.ReadWrite, func(ctx context.Context, from chainSource, args []string) error {
 		dir, err := filepath.Abs(args[0])

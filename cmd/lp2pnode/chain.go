@@ -66,7 +66,8 @@ func newChainRollback(t *terminal, s *settings) *cobra.Command {
 		Short: "Remove all blocks above a height from the data directory of a stopped node.",
 		Long: `Make the block at HEIGHT the tip, and delete all blocks above it, those of side branches too.
 Their transactions wait for a block again. The other nodes keep their blocks: when the node
-runs again, it fetches the chain with the most work from its peers.`,
+runs again, it fetches the chain with the most work from its peers. The command refuses to
+remove a final block.`,
 		Example: "  lp2pnode chain rollback 1200 --data-dir ~/our-lab",
 	}
 	s.addFlags(cmd.Flags(), "data-dir", "genesis")
