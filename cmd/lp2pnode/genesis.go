@@ -37,7 +37,7 @@ func newGenesis(t *terminal) *cobra.Command {
 		},
 	}, &cobra.Command{
 		Use:     "hash [FILE]",
-		Short:   "Show the genesis hash. Nodes of one chain have the same.",
+		Short:   "Show the genesis hash. Nodes of one chain have the same hash.",
 		Example: "  lp2pnode genesis hash our-lab.json",
 		RunE: func(_ *cobra.Command, args []string) error {
 			params, err := genesisArg(t, args)
@@ -105,7 +105,7 @@ func newGenesisNew(t *terminal) *cobra.Command {
 
 With --validator, these nodes make blocks final, and no node ever reverts a final block.
 lp2pnode validator address shows the address of a node. For a node on this machine, its data
-directory will do. With --consensus authority or stake, the validators also produce the blocks,
+directory works too. With --consensus authority or stake, the validators also produce the blocks,
 and nobody mines. docs/consensus.md helps you to choose.`,
 		Example: `  lp2pnode genesis new our-lab.json --chain-id our-lab
   lp2pnode genesis new trust.json --validator 12D3KooW… --validator 12D3KooW… --consensus authority
@@ -142,7 +142,7 @@ and nobody mines. docs/consensus.md helps you to choose.`,
 	f.StringVar(&params.ChainID, "chain-id", params.ChainID, "`NAME` of the chain, of a-z, 0-9 and -.")
 	f.BoolVar(&keep, "keep", false, "Do nothing if FILE exists.")
 	f.StringSliceVar(&validators, "validator", nil, "A node that makes blocks final: `ADDRESS[=POWER]`, or its data directory, like ./node1. You can repeat it.")
-	f.StringVar(&params.Consensus, "consensus", params.Consensus, "Who produces blocks: `KIND` pow (everybody, by work), authority or stake (validators, by turns).")
+	f.StringVar(&params.Consensus, "consensus", params.Consensus, "`KIND` of chain: pow (everybody mines), authority or stake (validators take turns).")
 	f.Uint64Var(&params.EpochBlocks, "epoch", 0, "With stake, the number of `BLOCKS` after which bonds change the voting powers. Without it, about a day.")
 	f.Uint64Var(&params.MinBond, "min-bond", 0, "With stake, the least bond of a validator in `UNITS`. Without it, 1.")
 	f.Uint64Var(&params.UnbondingBlocks, "unbonding", 0, "With stake, the number of `BLOCKS` until an unbonded amount is paid out. Without it, 14 epochs.")

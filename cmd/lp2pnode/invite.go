@@ -140,7 +140,7 @@ func newJoin(t *terminal, s *settings) *cobra.Command {
 		Use:   "join TOKEN",
 		Short: "Join a network with an invitation, and run a node of it.",
 		Long: `Join a network with an invitation, and run a node of it. The token comes from lp2pnode invite on a
-node of the network. The command takes the flags of a node. It is needed once; after that, start
+node of the network. The command takes the flags of a node. You need it once. After that, start
 the node with the command that it prints.`,
 		Example: "  lp2pnode join lp2p1…",
 	}

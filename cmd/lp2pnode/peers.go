@@ -81,8 +81,8 @@ func newBan(t *terminal, s *settings) *cobra.Command {
 		Short: "List, add and remove bans of peers.",
 		Long: `List, add and remove bans of peers.
 
-The node does not connect to a banned peer until the ban ends. It bans by itself peers
-that send what only an attacker sends: for an hour at first, then for longer. Bans are by
+The node does not connect to a banned peer until the ban ends. It automatically bans peers
+that break the rules of the protocol, for an hour at first, then for longer. Bans are by
 peer id, not by address, and survive a restart.`,
 		Example: "  lp2pnode ban list",
 	}

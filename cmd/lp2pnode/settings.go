@@ -63,7 +63,7 @@ type setting struct {
 func (o *options) settings() []setting {
 	n := &o.node
 	return []setting{
-		{"bootstrap", "ADDRESS", "", "Address of a reachable node. One is enough.", list(&n.Bootstrap, checkBootstrap)},
+		{"bootstrap", "ADDRESS", "", "Address of a reachable node. Give two if one may be offline.", list(&n.Bootstrap, checkBootstrap)},
 		{"listen", "MULTIADDR", "", "Address to accept peers on. Without one, the node uses TCP and UDP port 9470.", list(&n.Listen, checkOwnAddress)},
 		{"announce", "MULTIADDR", "", "Address at which other nodes reach this one, if it is not an address of this machine.", list(&n.Announce, checkOwnAddress)},
 		{"data-dir", "DIR", o.env.dataDir(), "Directory of the node's key and chain.", text(o.setDataDir)},
@@ -71,14 +71,14 @@ func (o *options) settings() []setting {
 		{"genesis", "FILE", "", "Genesis file of the chain, for the first start on a data directory. Without one, the node uses the built-in chain lan.", text(o.setGenesis)},
 		{"name", "NAME", "", "Name of this node, at most 32 bytes. Its peers show it, and so do its blocks unless --block-data is set.", text(o.setName)},
 		{"mdns", "", "true", "Find nodes of the same chain on the local network.", boolean(&n.MDNS)},
-		{"reach", "", "true", "Find ways through routers to nodes in other networks, and relay for nodes that need it.", boolean(&n.Reach)},
+		{"reach", "", "true", "Connect through routers to nodes in other networks, and relay for nodes that need it.", boolean(&n.Reach)},
 		{"members-only", "", "false", "Admit only members: make a group that this node owns, or with --bootstrap, get the member list from there. Later starts do not need it.", boolean(&n.MembersOnly)},
 		{"mine", "", "true", "Mine blocks.", boolean(&n.Mine)},
 		{"mine-empty", "", "true", "Mine blocks without transactions too.", boolean(&n.MineEmpty)},
 		{"mine-alone", "", "false", "Mine before the node has connected to one of the nodes that it knows.", boolean(&n.MineAlone)},
 		{"miner-address", "ADDRESS", "", "Address that receives the rewards. Without one, the node's own key receives them.", text(o.setMinerAddress)},
 		{"miner-threads", "N", "1", "Number of processor threads that mine.", whole(1, 1024, func(count uint64) { n.MinerThreads = int(count) })},
-		{"max-hashrate", "N", "0", "Most hashes per second, over all threads. 0 is no limit.", field{number, o.setMaxHashrate}},
+		{"max-hashrate", "N", "0", "Limit of hashes per second, over all threads. 0 is no limit.", field{number, o.setMaxHashrate}},
 		{"block-data", "TEXT", "", "Text in each block that this node mines, at most 256 bytes.", text(o.setBlockData)},
 		{"min-fee", "UNITS", "0", "Lowest fee per 1,000 bytes at which this node accepts a transaction.", whole(0, canonical.MaxInteger, func(fee uint64) { n.MinFee = fee })},
 		{"api", "HOST:PORT", defaultAPI, "Address of the API and the web page, or off.", text(o.setAPI)},

@@ -305,7 +305,7 @@ until it is final: on a chain with validators, no node ever reverts a final bloc
 command fails if the transaction is replaced or expires, and if the node does not know it.`,
 		Example: "  lp2pnode tx ID --wait 6 --timeout 10m\n  lp2pnode tx ID --wait final",
 	}
-	cmd.Flags().StringVar(&until, "wait", "", "Wait for so many `CONFIRMATIONS`, or until it is final.")
+	cmd.Flags().StringVar(&until, "wait", "", "Wait for this number of `CONFIRMATIONS`. With --wait final, wait until the block is final.")
 	cmd.Flags().DurationVar(&timeout, "timeout", 0, "Stop waiting after `DURATION`, such as 10m.")
 	return c.withNode(cmd, func(ctx context.Context, node *client.Client, args []string) error {
 		id, err := parseID(args[0])
