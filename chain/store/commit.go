@@ -77,6 +77,10 @@ func (s *Store) Commit(b Batch) error {
 	defer s.committing.Unlock()
 	w, err := read(s, func(v view) (*writer, error) {
 		w := newWriter(v, s.db.NewBatchWithSize(b.size()))
+		if len(b.Apply) > 0 {
+			count := len(b.Apply[0].Diff)
+			w.keys, w.accounts = make(publicKeys, count), make(map[chain.Address]chain.Account, count)
+		}
 		return w, w.change(&b)
 	})
 	if err == nil {
@@ -125,6 +129,8 @@ func (s *Store) changePending(add []Pending, remove []chain.Hash, sync bool) err
 		for _, p := range add {
 			w.set(hashKey(pendingRow, p.ID), p.encode())
 		}
+		remove = slices.Clone(remove)
+		slices.SortFunc(remove, func(a, b chain.Hash) int { return bytes.Compare(a[:], b[:]) }) // Pebble inserts neighbours faster
 		for _, id := range remove {
 			w.remove(hashKey(pendingRow, id))
 		}

@@ -63,14 +63,19 @@ func (d *database) options(cacheBytes int64) *pebble.Options {
 		// While a node catches up, merges fall behind. Commits that wait for them (at 12
 		// tables) make more and smaller merges: a transfer costs 40 % more.
 		L0StopWritesThreshold: 32,
+		// Keys are hashes, so each merge rewrites the whole next level. This merges eight
+		// tables at a time instead of two.
+		L0CompactionThreshold: 16,
 	}
+	zstd := *sstable.ZstdCompression
+	zstd.DataBlocks.Level = 1 // higher levels search in vain for repetitions in hashes
 	for i := range o.Levels {
 		// Half of a block is hex digits, which only entropy coding makes smaller,
 		// and the rest is what all blocks share.
 		o.Levels[i].BlockSize = 16 << 10
 		// The first level is soon compressed again, merged with others: it has to be
 		// quick.
-		profile := sstable.ZstdCompression
+		profile := &zstd
 		if i == 0 {
 			profile = sstable.FastestCompression
 		}
@@ -80,7 +85,7 @@ func (d *database) options(cacheBytes int64) *pebble.Options {
 	return o
 }
 
-// commit writes a batch, and syncs it if sync is set.
+// commit writes a batch, and syncs it if sync is set. Pebble then reuses the batch's memory.
 func (d *database) commit(batch *pebble.Batch, sync bool) error {
 	if err := d.faults.check(); err != nil {
 		return err
@@ -92,7 +97,7 @@ func (d *database) commit(batch *pebble.Batch, sync bool) error {
 	if sync {
 		options = pebble.Sync
 	}
-	if err := d.faults.run(func() error { return batch.Commit(options) }); err != nil {
+	if err := d.faults.run(func() error { return errors.Join(batch.Commit(options), batch.Close()) }); err != nil {
 		d.faults.fail(err) // Pebble does not say what became of the batch
 	}
 	return d.faults.check()
