@@ -266,6 +266,7 @@ func (r *Rules) Execute(b *Block, parent Accounts) (Diff, error) {
 
 func (r *Rules) execute(b *Block, parent Accounts) (Diff, error) {
 	o, c := r.NewOverlay(parent, b.Height), checker{kind: ErrInvalidState}
+	o.diff, o.index = slices.Grow(o.diff, len(b.Transactions)), make(map[Address]int, len(b.Transactions))
 	var fees uint64
 	for i, t := range b.Transactions {
 		if err := o.Apply(t); err != nil {

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"slices"
 
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/chain/merkle"
@@ -58,8 +57,19 @@ type Block struct {
 // NewBlock returns a block with its canonical bytes. It does not change h:
 // TxCount and TxRoot come from TxSummary.
 func NewBlock(h Header, txs []*Transaction) *Block {
-	list := slices.Concat([]byte("["), bytes.Join(rawTransactions(txs), []byte(",")), []byte("]"))
-	return &Block{Header: h, Transactions: txs, raw: JoinBlock(h.Canonical(), list)}
+	empty := JoinBlock(h.Canonical(), []byte("[]"))
+	end, size := bytes.LastIndex(empty, afterList)-len("]"), len(empty)
+	for _, t := range txs {
+		size += len(t.raw) + len(",")
+	}
+	raw := append(make([]byte, 0, size), empty[:end]...)
+	for i, t := range txs {
+		if i > 0 {
+			raw = append(raw, ',')
+		}
+		raw = append(raw, t.raw...)
+	}
+	return &Block{Header: h, Transactions: txs, raw: append(raw, empty[end:]...)}
 }
 
 // Origin is how a block or transaction reached this node.

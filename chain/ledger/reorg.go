@@ -195,6 +195,9 @@ func (o *overlay) get(a chain.Address) (chain.Account, error) {
 }
 
 func (o *overlay) apply(diff chain.Diff) {
+	if len(o.changed) == 0 {
+		o.changed = make(map[chain.Address]chain.Account, len(diff))
+	}
 	for _, c := range diff {
 		o.changed[c.Address] = c.New
 	}

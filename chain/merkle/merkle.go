@@ -24,7 +24,10 @@ type Node struct {
 }
 
 // LeafHash returns the hash of a tree's leaf: SHA-256(0x00 ‖ entry).
-func LeafHash(entry []byte) Hash { return Hash(rfc6962.DefaultHasher.HashLeaf(entry)) }
+func LeafHash(entry []byte) Hash {
+	var buffer [1024]byte // most entries fit, and need no memory on the heap
+	return sha256.Sum256(append(buffer[:1], entry...))
+}
 
 // Frontier is the right edge of a growing tree: what is needed to append to it
 // and to compute its root. It is a value: Append does not change it. The zero

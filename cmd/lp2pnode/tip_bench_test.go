@@ -47,7 +47,7 @@ func BenchmarkTip(b *testing.B) {
 		{"nodes=2/empty", 2, 0, 40},
 		{"nodes=2/transfers=1000", 2, 1000, 20},
 		{"nodes=10/empty", 10, 0, 20},
-		{"nodes=10/transfers=1000", 10, 1000, 10},
+		{"nodes=10/transfers=1000", 10, 1000, 30},
 	} {
 		b.Run(c.name, func(b *testing.B) {
 			w := newWorkload(b, 1000, c.count)
