@@ -85,7 +85,7 @@ func (n *Node) checkTip() Check {
 		return passed("tip", "%s old, and the node is catching up", age)
 	}
 	params := n.cfg.rules.Params
-	if params.RetargetWindow == 0 {
+	if params.RetargetWindow == 0 && age > n.stuckAfter() {
 		// Its miners may wait for transactions, so only those show that it is stuck.
 		waiting := n.longestWait()
 		if waiting == 0 {
