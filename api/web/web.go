@@ -20,6 +20,7 @@ import (
 	"net/http"
 	"path"
 	"strings"
+	"sync"
 )
 
 //go:embed page
@@ -32,20 +33,24 @@ const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src
 
 // file is a file of the page.
 type file struct {
-	kind, etag       string
-	policy           string
-	content, gzipped []byte
+	kind, etag string
+	policy     string
+	content    []byte
+	gzipped    func() []byte // compresses at the first request, so that a node starts sooner
 }
 
-func newFile(name string, content []byte) (*file, error) {
+func newFile(name string, content []byte) *file {
 	sum := sha256.Sum256(content)
-	var b bytes.Buffer
-	w := gzip.NewWriter(&b)
-	_, err := w.Write(content)
-	err = errors.Join(err, w.Close())
 	return &file{
-		kind: kindOf(name), policy: policy, etag: `"` + base64.RawURLEncoding.EncodeToString(sum[:12]) + `"`, content: content, gzipped: b.Bytes(),
-	}, err
+		kind: kindOf(name), policy: policy, etag: `"` + base64.RawURLEncoding.EncodeToString(sum[:12]) + `"`, content: content,
+		gzipped: sync.OnceValue(func() []byte {
+			var b bytes.Buffer // which cannot fail
+			w := gzip.NewWriter(&b)
+			_, _ = w.Write(content)
+			_ = w.Close()
+			return b.Bytes()
+		}),
+	}
 }
 
 // Register adds the page to a mux at /, and its other files under /web/.
@@ -70,10 +75,7 @@ func Register(mux *http.ServeMux) error {
 			content = bytes.Replace(content, []byte("{{modules}}"), preload(names), 1)
 			content = bytes.Replace(content, []byte("{{start}}"), start, 1)
 		}
-		f, err := newFile(name, content)
-		if err != nil {
-			return fmt.Errorf("compress %s: %w", name, err)
-		}
+		f := newFile(name, content)
 		at := "GET /web/" + path.Base(name)
 		if path.Base(name) == "index.html" {
 			at = "GET /{$}"
@@ -111,7 +113,7 @@ func (f *file) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	content := f.content
 	if strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
 		h.Set("Content-Encoding", "gzip")
-		content = f.gzipped
+		content = f.gzipped()
 	}
 	_, _ = w.Write(content) // fails only if the client has left
 }
