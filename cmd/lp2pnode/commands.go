@@ -30,10 +30,8 @@ LP2P_MINE, or a key in the --config file.`,
 		RunE:          func(cmd *cobra.Command, _ []string) error { return runNode(cmd.Context(), t, s) },
 	}
 	root.SetFlagErrorFunc(flagError)
-	root.Version = version()
-	root.SetVersionTemplate("lp2pnode {{.Version}}\n")
 	s.addFlags(root.Flags())
-	root.Flags().BoolP("version", "v", false, "Show the version of this program.")
+	showVersion := root.Flags().BoolP("version", "v", false, "Show the version of this program.")
 	runCmd := &cobra.Command{
 		Use:     "run",
 		Short:   "Run a node, as lp2pnode does without a command.",
@@ -41,6 +39,13 @@ LP2P_MINE, or a key in the --config file.`,
 		RunE:    root.RunE,
 	}
 	s.addFlags(runCmd.Flags())
+	root.RunE = func(cmd *cobra.Command, args []string) error {
+		if *showVersion { // cobra's SetVersionTemplate would keep the linker from dropping unused methods
+			_, err := fmt.Fprintln(cmd.OutOrStdout(), "lp2pnode", version())
+			return err
+		}
+		return runCmd.RunE(cmd, args)
+	}
 	root.AddCommand(
 		runCmd, newLab(t, s), newOpen(t, s), newWatch(t, s), newForks(t, s),
 		newStatus(t, s), newBlocks(t, s), newBlock(t, s), newPeers(t, s), newBan(t, s), newInvite(t, s), newJoin(t, s), newMember(t, s),
