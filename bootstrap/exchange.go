@@ -58,6 +58,7 @@ type candidate struct {
 
 // source is a peer that was asked for others.
 type source struct {
+	answered  bool // its last answer named peers
 	asked     time.Time
 	pause     time.Duration   // until the next question
 	suggested []peer.AddrInfo // not tried yet
@@ -218,13 +219,13 @@ func maySuggest(conn network.Conn, a ma.Multiaddr) bool {
 }
 
 // findMore asks the connected peers for others and tries those, while this node lacks
-// outbound peers. It asks a configured peer once even if it lacks none.
+// outbound peers. Even if it lacks none, it asks a configured peer until that names some.
 // It returns when to call it again (zero: after the next poll).
 func (c *Connector) findMore(ctx context.Context, workers *sync.WaitGroup, now time.Time) (next time.Time) {
 	x := &c.exchange
 	for _, p := range x.known.Load().peers {
 		s := x.sources[p.id]
-		if !c.hasSlotFor(p.id) || s != nil && len(c.outbound) >= maxOutbound {
+		if !c.hasSlotFor(p.id) || s != nil && s.answered && len(c.outbound) >= maxOutbound {
 			continue
 		}
 		if s == nil {
@@ -242,7 +243,7 @@ func (c *Connector) findMore(ctx context.Context, workers *sync.WaitGroup, now t
 		workers.Go(func() {
 			found, err := c.askPeers(ctx, p.id)
 			c.send(ctx, func(time.Time) {
-				s.suggested = found
+				s.suggested, s.answered = found, len(found) > 0
 				c.log.Debug("asked a peer for others", "peer", p.id, "found", len(found), "error", err)
 			})
 		})

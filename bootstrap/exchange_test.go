@@ -282,7 +282,7 @@ func TestAccomplicesDoNotDisplaceHonestPeers(t *testing.T) {
 		for i := range len(liars) / 2 {
 			suggests(liars[i], liars[2*i+1:2*i+3])
 		}
-		suggests(honest[0], honest[1:])
+		suggests(honest[0], nil) // it has just started
 		c, err := New(a, Config{Network: testNetwork{host: a}, Entries: []Entry{entryOf(liars[0]), entryOf(honest[0])}})
 		if err := errors.Join(err, net.UnlinkPeers(a.ID(), honest[0].ID())); err != nil {
 			t.Fatal(err)
@@ -292,6 +292,8 @@ func TestAccomplicesDoNotDisplaceHonestPeers(t *testing.T) {
 		if _, err := net.LinkPeers(a.ID(), honest[0].ID()); err != nil {
 			t.Error(err)
 		}
+		time.Sleep(10 * time.Minute)
+		suggests(honest[0], honest[1:])
 		time.Sleep(10 * time.Minute)
 		stop()
 		kept := slices.DeleteFunc(honest[1:], func(h host.Host) bool { return !slices.Contains(c.outbound, h.ID()) })
