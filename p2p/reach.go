@@ -27,15 +27,14 @@ import (
 // for peers of their chain (protocol §8). libp2p then makes a direct connection through both
 // routers if they allow it, and this node closes the relayed one.
 const (
-	maxReservations       = 64                     // nodes that a relay serves
-	maxCircuits           = 32                     // relayed connections of each peer; one whose router allows no others needs them for all its peers
-	relayRetry            = 30 * time.Second       // between two searches for relays
-	relayBackoff          = time.Minute            // after a relay has refused
-	relayHandshakeTimeout = 3 * time.Second        // for the handshake of a peer that wants to be relayed
-	relayCloseDelay       = 500 * time.Millisecond // from a direct connection until the relayed one is closed
-	punchTimeout          = 3 * time.Second        // for a direct connection
-	punchInterval         = 5 * time.Second        // before the first retry of a hole punch; doubles
-	maxPunches            = 6                      // retries for each relayed connection; some routers never allow a direct one
+	maxReservations = 64                     // nodes that a relay serves
+	maxCircuits     = 32                     // relayed connections of each peer; one whose router allows no others needs them for all its peers
+	relayRetry      = 30 * time.Second       // between two searches for relays
+	relayBackoff    = time.Minute            // after a relay has refused
+	relayCloseDelay = 500 * time.Millisecond // from a direct connection until the relayed one is closed
+	punchTimeout    = 3 * time.Second        // for a direct connection
+	punchInterval   = 5 * time.Second        // before the first retry of a hole punch; doubles
+	maxPunches      = 6                      // retries for each relayed connection; some routers never allow a direct one
 )
 
 // relayResources are the limits of a relay. There is no limit of time or bytes: libp2p marks
@@ -323,24 +322,6 @@ func (p relayPolicy) AllowReserve(id peer.ID, _ ma.Multiaddr) bool { return p.n.
 // AllowConnect implements relay.ACLFilter.
 func (p relayPolicy) AllowConnect(from peer.ID, _ ma.Multiaddr, to peer.ID) bool {
 	return p.n.awaitHandshake(from) && p.n.awaitHandshake(to)
-}
-
-// awaitHandshake reports whether a peer is of this chain. If it has just connected, its
-// status may be on the way.
-func (n *Network) awaitHandshake(id peer.ID) bool {
-	timeout := time.After(relayHandshakeTimeout)
-	for {
-		changed := n.Changed()
-		r := n.remote(id)
-		if r == nil || slices.Contains(n.Handshaked(), id) {
-			return r != nil
-		}
-		select {
-		case <-changed:
-		case <-timeout:
-			return false
-		}
-	}
 }
 
 // preferDirect closes the relayed connections of a peer soon if there is a direct one too.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
@@ -277,4 +278,25 @@ func AnswerStatus(h host.Host, genesis chain.Hash, agent string) {
 		}
 		_ = st.Close()
 	})
+}
+
+// handshakeTimeout is how long a request of a new peer waits for the peer's status.
+const handshakeTimeout = 3 * time.Second
+
+// awaitHandshake reports whether a peer is of this chain. If it has just connected, its
+// status may be on the way.
+func (n *Network) awaitHandshake(id peer.ID) bool {
+	timeout := time.After(handshakeTimeout)
+	for {
+		changed := n.Changed()
+		r := n.remote(id)
+		if r == nil || slices.Contains(n.Handshaked(), id) {
+			return r != nil
+		}
+		select {
+		case <-changed:
+		case <-timeout:
+			return false
+		}
+	}
 }

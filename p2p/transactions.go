@@ -39,11 +39,11 @@ type links struct {
 
 	mu       sync.Mutex
 	boxes    map[*outbox]struct{}    // guarded by mu
-	checking map[chain.Hash]struct{} // guarded by mu; received and not yet added
+	inFlight map[chain.Hash]struct{} // guarded by mu; received and not yet added
 }
 
 func newLinks(n *Network) *links {
-	return &links{n: n, boxes: map[*outbox]struct{}{}, checking: map[chain.Hash]struct{}{}}
+	return &links{n: n, boxes: map[*outbox]struct{}{}, inFlight: map[chain.Hash]struct{}{}}
 }
 
 // open adds a link that a peer has opened, and reports whether there is another one to that peer.
@@ -269,9 +269,9 @@ func (l *links) receive(from peer.ID, lines [][]byte) error {
 		ids[i] = sha256.Sum256(raw)
 		set[ids[i]] = struct{}{}
 	}
-	claimed := l.markInFlight(from, set)
-	defer l.release(claimed)
-	missing, err := l.n.ledger.MissingTransactions(claimed)
+	marked := l.markInFlight(from, set)
+	defer l.release(marked)
+	missing, err := l.n.ledger.MissingTransactions(marked)
 	if err != nil {
 		return err
 	}
@@ -359,7 +359,9 @@ func (l *links) ignoreTransaction(id chain.Hash, from peer.ID, err error) bool {
 		l.n.log.Error("cannot add a transaction", "id", id, "peer", from, "error", err)
 	}
 	l.n.gossip.counters.count(topicTransactions, "ignore", rule)
-	l.n.reputation.Limits(from).Ignored.Reserve()
+	if !errors.Is(err, errNonceGap) { // which the pool has accepted
+		l.n.reputation.Limits(from).Ignored.Reserve()
+	}
 	return true
 }
 
@@ -371,7 +373,7 @@ func (l *links) rejectTransaction(from peer.ID, err error) error {
 
 // markInFlight removes transactions from the outboxes of a peer that has them. It returns the ids of
 // those that are not being checked, and marks them.
-func (l *links) markInFlight(has peer.ID, ids map[chain.Hash]struct{}) (claimed []chain.Hash) {
+func (l *links) markInFlight(has peer.ID, ids map[chain.Hash]struct{}) (marked []chain.Hash) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for box := range l.boxes {
@@ -380,18 +382,18 @@ func (l *links) markInFlight(has peer.ID, ids map[chain.Hash]struct{}) (claimed 
 		}
 	}
 	for id := range ids {
-		if _, taken := l.checking[id]; !taken {
-			l.checking[id] = struct{}{}
-			claimed = append(claimed, id)
+		if _, taken := l.inFlight[id]; !taken {
+			l.inFlight[id] = struct{}{}
+			marked = append(marked, id)
 		}
 	}
-	return claimed
+	return marked
 }
 
 func (l *links) release(ids []chain.Hash) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, id := range ids {
-		delete(l.checking, id)
+		delete(l.inFlight, id)
 	}
 }

@@ -284,7 +284,7 @@ func Printable(text string) string {
 type Limits struct {
 	Blocks       *rate.Limiter // new blocks by gossip
 	Transactions *rate.Limiter // all transactions by gossip
-	Ignored      *rate.Limiter // new ones among them that this node checked and did not relay
+	Ignored      *rate.Limiter // new ones among them that the pool refused
 	Votes        *rate.Limiter // new votes of validators by gossip
 	Statuses     *rate.Limiter // status exchanges that the peer opens
 	Requests     *rate.Limiter // sync requests of the peer

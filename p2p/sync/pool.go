@@ -89,7 +89,7 @@ func (s *Syncer) pull(ctx context.Context, id peer.ID) (equal bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	// Every other pull starts at a random place, so that transactions which the pool always
+	// Every other pull starts at a random position, so that transactions which the pool always
 	// refuses cannot hide the others.
 	if len(missing) > 0 && rand.IntN(2) == 0 {
 		at := rand.IntN(len(missing))
@@ -117,7 +117,7 @@ func (s *Syncer) fetchTransactions(ctx context.Context, id peer.ID, missing []ch
 			}
 			return nil
 		})
-		if err = cmp.Or(err, s.cfg.Safely(flush)); errors.Is(err, errRefused) {
+		if err = cmp.Or(s.cfg.Safely(flush), err); errors.Is(err, errRefused) {
 			return nil
 		}
 		if err != nil {
