@@ -201,7 +201,7 @@ func (f *finalizer) applyAnswer(a *answer) error {
 			_ = f.decision.AddVote(*line.Vote) // some are known
 		}
 	}
-	f.ownVotesKnown = f.ownVotesKnown || a.err == nil
+	f.ownVotesKnown = f.ownVotesKnown || a.err == nil && len(a.decisions) < maxHandovers // a full answer has no votes
 	f.votesAdded()
 	return nil
 }
