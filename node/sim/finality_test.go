@@ -165,6 +165,11 @@ func TestMajorityOfHashPowerCannotRewrite(t *testing.T) {
 		}
 		want := rest.Final().Height
 		s.Heal()
+		healed := time.Now()
+		for len(s.Nodes[0].Network().Handshaked()) == 0 && time.Since(healed) < time.Minute {
+			time.Sleep(100 * time.Millisecond)
+		}
+		t.Logf("connected after %v", time.Since(healed))
 		time.Sleep(5 * time.Second)
 		if final := alone.Final(); final.Height < want {
 			t.Errorf("want the last final block of the others, %d, got %d", want, final.Height)

@@ -11,14 +11,14 @@ import (
 	"github.com/lp2pnode/lp2pnode/node/simnet"
 )
 
-var nodes = flag.Int("nodes", 100, "how many nodes TestBlocksSpread runs; 1,000 need 6 GB and some minutes")
+var nodes = flag.Int("nodes", 100, "how many nodes TestBlocksSpread runs; 1,000 need 13 GB and some minutes")
 
 // TestBlocksSpread prints the table of docs/simulation.md about how blocks spread. Its limits
 // apply to a thousand nodes.
 func TestBlocksSpread(t *testing.T) {
 	tier.Need(t, tier.Long)
 	tier.Need(t, tier.Simulation)
-	defer debug.SetMemoryLimit(debug.SetMemoryLimit(5 << 30))
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(12 << 30))
 	began := time.Now()
 	synctest.Test(t, func(t *testing.T) {
 		const interval = 4 * time.Second
