@@ -72,7 +72,7 @@ func (o *options) settings() []setting {
 		{"name", "NAME", "", "Name of this node, at most 32 bytes. Its peers show it, and so do its blocks unless --block-data is set.", text(o.setName)},
 		{"mdns", "", "true", "Find nodes of the same chain on the local network.", boolean(&n.MDNS)},
 		{"reach", "", "true", "Connect through routers to nodes in other networks, and relay for nodes that need it.", boolean(&n.Reach)},
-		{"members-only", "", "false", "Admit only members: make a group that this node owns, or with --bootstrap, get the member list from there. Later starts do not need it.", boolean(&n.MembersOnly)},
+		{"members-only", "", "false", "Admit only members: make a group that this node owns, or with --bootstrap, get the member list from there. Once the node has the list, later starts do not need it.", boolean(&n.MembersOnly)},
 		{"mine", "", "true", "Mine blocks.", boolean(&n.Mine)},
 		{"mine-empty", "", "true", "Mine blocks without transactions too.", boolean(&n.MineEmpty)},
 		{"mine-alone", "", "false", "Mine before the node has connected to one of the nodes that it knows.", boolean(&n.MineAlone)},
