@@ -220,7 +220,7 @@ func BenchmarkStart(b *testing.B) {
 		{"blocks=0", 0, 0},
 		{"blocks=10000", 10_000, 0},
 		{"blocks=100000", 100_000, 0},
-		{"transfers=1000", 50, 1000},
+		{"transfers=1000", 400, 1000},
 	} {
 		b.Run(c.name, func(b *testing.B) {
 			w := newWorkload(b, c.blocks, c.transfers)
