@@ -57,7 +57,7 @@ func (d *database) options(cacheBytes int64) *pebble.Options {
 		FormatMajorVersion: pebble.FormatNewest,
 		Logger:             d.faults,
 		MaxOpenFiles:       256,
-		MemTableSize:       4 << 20, // a batch of half of it, some 2,000 transfers, is flushed at once
+		MemTableSize:       uint64(min(max(cacheBytes/8, 4<<20), 8<<20)), // a part of the cache; a block of 1,000 transfers takes 1.4 MB
 		ReadOnly:           d.readOnly,
 
 		// While a node catches up, merges fall behind. Commits that wait for them (at 12

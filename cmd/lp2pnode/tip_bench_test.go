@@ -117,6 +117,7 @@ func cluster(b *testing.B, w *workload, count int) []*node.Node {
 		cfg.DataDir, cfg.Params = b.TempDir(), w.rules.Params
 		cfg.Listen = []string{"/ip4/127.0.0.1/tcp/0"}
 		cfg.MDNS, cfg.Mine = false, false
+		cfg.CacheSize = 64 << 20 // as the program chooses on a laptop
 		for _, other := range nodes {
 			cfg.Bootstrap = append(cfg.Bootstrap, other.Addrs()...)
 		}
