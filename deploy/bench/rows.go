@@ -29,7 +29,7 @@ func stable() []suite {
 			{what: "mining: portable loop against the same", run: "BenchmarkScan/portable", result: "MH/s", reference: "Sum256-MH/s", ratio: "of-Sum256", min: 0.95},
 		}},
 		{"./chain", "BenchmarkBlock", "1s", []row{
-			{what: "signatures: a batch of 1,000 against one after another", run: "BenchmarkBlock/signatures", result: "per-s", reference: "single-per-s", ratio: "of-single", min: 2.5},
+			{what: "signatures: a batch of 1,000 against one after another", run: "BenchmarkBlock/signatures", result: "per-s", reference: "single-per-s", ratio: "of-single", min: 2.5, checkMin: 1.7},
 			{what: "decode a block of 1,000 transfers, against reading by reflection", run: "BenchmarkBlock/decode", result: "per-s", reference: "reflection-per-s", ratio: "of-reflection", min: 2},
 			{what: "decode: allocations of each transfer", run: "BenchmarkBlock/decode", result: "allocs/tx", max: 8},
 		}},
