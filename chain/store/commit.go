@@ -78,8 +78,10 @@ func (s *Store) Commit(b Batch) error {
 	w, err := read(s, func(v view) (*writer, error) {
 		w := newWriter(v, s.db.NewBatchWithSize(b.size()))
 		if len(b.Apply) > 0 {
-			count := len(b.Apply[0].Diff)
-			w.keys, w.accounts = make(publicKeys, count), make(map[chain.Address]chain.Account, count)
+			w.accounts = make(map[chain.Address]chain.Account, len(b.Apply[0].Diff))
+		}
+		if w.keys = s.keys; len(s.keys) > keptKeys {
+			clear(s.keys)
 		}
 		return w, w.change(&b)
 	})

@@ -79,6 +79,9 @@ var (
 // keptBodies is for clients that wait for their transactions, which are in the newest blocks.
 const keptBodies = 2
 
+// keptKeys is how many decoded addresses the store keeps from one commit to the next.
+const keptKeys = 8192
+
 // The stages that Options.Observe gets.
 const (
 	StageCommit  = "commit"  // a change of blocks, synced
@@ -106,6 +109,7 @@ type Store struct {
 	txs     *lru.Cache[chain.Hash, [][]byte] // of the last blocks from which IncludedTransaction took one
 
 	committing sync.Mutex     // one Commit at a time; taken before mu
+	keys       publicKeys     // of the accounts of recent commits; guarded by committing
 	copying    sync.WaitGroup // calls of Verify and Backup; Close waits for them
 
 	mu     sync.RWMutex // held for writing while a batch of blocks is committed
@@ -147,7 +151,7 @@ func Open(lock *Lock, rules *chain.Rules, opts Options) (*Store, error) {
 		return nil, cmp.Or(err, db.close())
 	}
 	txs, err := lru.New[chain.Hash, [][]byte](keptBodies)
-	return &Store{rules: rules, db: db, onStage: opts.Observe, txs: txs}, err
+	return &Store{rules: rules, db: db, onStage: opts.Observe, txs: txs, keys: publicKeys{}}, err
 }
 
 // Inspect returns the format of the rows in a data directory, 0 if it has no chain. It

@@ -358,7 +358,7 @@ func TestMigrationBuildsTheIndexesAndKeepsTheOldRows(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	old := &Store{rules: c.rules, db: db}
+	old := &Store{rules: c.rules, db: db, keys: publicKeys{}}
 	if format, err := (view{db, c.rules}).format(""); format != 2 || err != nil {
 		t.Errorf("format of the copy is %d, %v; want 2", format, err)
 	}
