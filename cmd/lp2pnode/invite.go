@@ -188,6 +188,11 @@ func join(ctx context.Context, t *terminal, s *settings, token invite.Token) err
 	if given {
 		again += " --data-dir " + shellWord(o.node.DataDir)
 	}
+	for _, name := range []string{"listen", "api"} {
+		if v := o.values[name]; v.source == fromFlag {
+			again += " --" + name + " " + shellWord(v.text)
+		}
+	}
 	fmt.Fprintf(t.out, "This node is in network %s. To start it again, type:\n\n    %s\n\n", params.ChainID, again)
 	if err := s.flags["data-dir"].Set(o.node.DataDir); err != nil {
 		return err
