@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -291,8 +292,12 @@ func TestStake(t *testing.T) {
 
 	first.await("a reward", func() bool { return balance(n.addresses[0]) >= 100 })
 	command(t, "key", "import", "miner", filepath.Join(first.Dir, "node.key"), "--no-passphrase", "--data-dir", first.Dir)
-	first.command("send", n.addresses[4], "60", "--wait", "final")
-	first.await("the payment", func() bool { return balance(n.addresses[4]) == 60 })
+	payment := regexp.MustCompile(`[0-9a-f]{64}`).FindString(first.command("send", n.addresses[4], "60"))
+	first.command("tx", payment, "--wait", "final")
+	if got := balance(n.addresses[4]); got != 60 {
+		t.Errorf("want 60 units after the payment is final, got %d", got)
+	}
+	awaitFinal(t, first.Status().Height, late)
 	late.command("validator", "bond", "50")
 	first.await("the new validator at the next epoch", func() bool { return power(n.addresses[4]) == 50 })
 	late.command("validator", "unbond", "50")
