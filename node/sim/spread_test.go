@@ -11,7 +11,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/node/simnet"
 )
 
-var nodes = flag.Int("nodes", 100, "how many nodes TestBlocksSpread runs; 1,000 need 13 GB and some minutes")
+var nodes = flag.Int("nodes", 100, "how many nodes TestBlocksSpread runs; 1,000 need 12 GB and 25 minutes")
 
 // TestBlocksSpread prints the table of docs/simulation.md about how blocks spread. Its limits
 // apply to a thousand nodes.
