@@ -128,13 +128,13 @@ func TestReconnectingKeepsPenalties(t *testing.T) {
 	rules := testRules(t, "one")
 	a, b := start(t, newMemory(rules), nil), start(t, newMemory(rules), nil)
 	b.dial(t, a)
-	await(t, "a handshake", func() bool { return a.peer(b).Handshaked })
+	awaitMesh(t, a, b) // GossipSub may dial again while it opens its streams
 	a.reputation.ReportFailure(b.host.ID(), reputation.ReasonFalseWork, errors.New("less"))
 	until := a.peer(b).PausedUntil
 	if err := b.host.Network().ClosePeer(a.host.ID()); err != nil {
 		t.Fatal(err)
 	}
-	await(t, "the end of the connection", func() bool { return !a.peer(b).DisconnectedAt.IsZero() })
+	await(t, "the end of the connection", func() bool { return a.eventOf(b, reputation.EventDisconnected).Times > 0 })
 	a.Network.mu.Lock()
 	for i := range 2 * maxDeparted { // throwaway identities push b out of the list of departed peers
 		a.depart(Peer{ID: peer.ID(strconv.Itoa(i))})
