@@ -44,7 +44,7 @@ func Restore(ctx context.Context, lock *Lock, from string, rules *chain.Rules, p
 
 // install puts the database that write copies in place, once it is verified.
 func (l *Lock) install(ctx context.Context, rules *chain.Rules, progress func(done, total uint64), write func(path string) error) (tip chain.State, err error) {
-	err = l.putInPlace(l.database(), func(temporary string) error {
+	err = l.putInPlace(func(temporary string) error {
 		if err := write(temporary); err != nil {
 			return err
 		}
@@ -54,13 +54,7 @@ func (l *Lock) install(ctx context.Context, rules *chain.Rules, progress func(do
 		}
 		rules := *rules // the copy has its own recoveries
 		v, s := view{db, &rules}, &Store{rules: &rules, db: db}
-		format, err := v.format(l.dir)
-		if err == nil && format < CurrentFormat {
-			err = buildIndexes(v, db)
-		}
-		if err == nil {
-			err = v.loadRecoveries()
-		}
+		err = cmp.Or(v.checkMeta(l.dir), v.loadRecoveries())
 		if err == nil {
 			err = s.Verify(ctx, progress)
 		}

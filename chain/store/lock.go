@@ -154,9 +154,9 @@ func IsForeign(dir string, files vfs.FS) bool {
 func (l *Lock) database() string { return l.fs.PathJoin(l.dir, databaseName) }
 
 // putInPlace calls write with the path of a directory to write a database to, and
-// renames it to path, which must not exist. After an error or a crash there is
-// nothing at path.
-func (l *Lock) putInPlace(path string, write func(temporary string) error) error {
+// makes it the database, which must not exist yet. After an error or a crash there is none.
+func (l *Lock) putInPlace(write func(temporary string) error) error {
+	path := l.database()
 	if _, err := l.fs.Stat(path); !errors.Is(err, fs.ErrNotExist) {
 		return cmp.Or(err, fmt.Errorf("%s exists: choose another directory, or move it away", path))
 	}

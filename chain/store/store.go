@@ -12,7 +12,7 @@
 // that they sort; numbers in values are uvarints (encoding/binary) in their shortest
 // form, unless their size is given. A source is a time (Unix ms), and length and text of
 // origin and peer; fork and tips have height and hash (32); a sum is the CRC-32C (4) of the
-// key and of the value so far. Format 2 lacks the rows c, d and r.
+// key and of the value so far.
 //
 //	key                                       value
 //	'm' 'f'                                   format of the rows, 8 bytes big-endian
@@ -37,6 +37,8 @@
 //	'f' 'h' seq (8)                           a decision after which the validators changed, likewise
 //	'f' 'v'                                   this validator's votes since the last decision, and what they rest on
 //	'f' 'c'                                   nothing; the store is a copy whose original may have cast other votes
+//	'f' 'x'                                   two decisions that conflict
+//	'f' 'r' hash (32)                         a recovery at that block, which the operator has adopted
 //
 // # Failure
 //
@@ -51,9 +53,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
-	"math"
 	"sync"
 	"time"
 
@@ -70,7 +70,7 @@ var (
 	ErrFailed      = errors.New("write to disk failed") // the program has to end
 	ErrReadOnly    = errors.New("store is open for reading only")
 	ErrOtherChain  = errors.New("directory has another chain")
-	ErrNewerFormat = errors.New("directory has a newer format")
+	ErrOtherFormat = errors.New("directory has another format")
 
 	errClosed  = errors.New("store is closed")
 	errDamaged = errors.New("damaged row")
@@ -117,18 +117,15 @@ type Store struct {
 }
 
 // Open opens the store in a locked data directory, or creates it. It returns
-// ErrOtherChain or ErrNewerFormat without writing anything. An older format is
-// migrated, after a copy beside the database.
+// ErrOtherChain or ErrOtherFormat without writing anything.
 func Open(lock *Lock, rules *chain.Rules, opts Options) (*Store, error) {
-	format, err := Inspect(lock, rules)
+	exists, err := Inspect(lock, rules)
 	switch {
 	case err != nil:
 		return nil, err
-	case opts.ReadOnly && format == 0:
+	case !exists && opts.ReadOnly:
 		return nil, fmt.Errorf("%w: %s has no chain", ErrNotFound, lock.dir)
-	case opts.ReadOnly && format < CurrentFormat:
-		return nil, fmt.Errorf("%s has format %d: start a node on it once to migrate it to format %d", lock.dir, format, CurrentFormat)
-	case format == 0:
+	case !exists:
 		if err := create(lock, rules, opts); err != nil {
 			return nil, fmt.Errorf("create the chain in %s: %w", lock.dir, err)
 		}
@@ -138,65 +135,49 @@ func Open(lock *Lock, rules *chain.Rules, opts Options) (*Store, error) {
 		return nil, err
 	}
 	v := view{db, rules}
-	if 0 < format && format < CurrentFormat {
-		err = migrate(lock, v, db, format)
-	}
-	if err == nil {
-		err = v.checkLastTip(db)
-	}
-	if err == nil {
-		err = v.loadRecoveries()
-	}
-	if err != nil {
+	if err := cmp.Or(v.checkLastTip(db), v.loadRecoveries()); err != nil {
 		return nil, cmp.Or(err, db.close())
 	}
 	txs, err := lru.New[chain.Hash, [][]byte](keptBodies)
 	return &Store{rules: rules, db: db, onStage: opts.Observe, txs: txs, keys: publicKeys{}}, err
 }
 
-// Inspect returns the format of the rows in a data directory, 0 if it has no chain. It
-// returns the errors of Open, and changes nothing.
-func Inspect(lock *Lock, rules *chain.Rules) (uint64, error) {
+// Inspect reports whether a data directory has a chain. It returns the errors of Open, and
+// changes nothing.
+func Inspect(lock *Lock, rules *chain.Rules) (exists bool, err error) {
 	if exists, err := Exists(lock.dir, lock.fs); err != nil || !exists {
-		return 0, err
+		return false, err
 	}
 	db, err := openDatabase(lock.fs, lock.database(), Options{ReadOnly: true})
 	if err != nil {
-		return 0, err
+		return true, err
 	}
-	format, err := view{db, rules}.format(lock.dir)
-	return format, cmp.Or(err, db.close())
+	return true, cmp.Or(view{db, rules}.checkMeta(lock.dir), db.close())
 }
 
-// format returns the format of the rows, and an error if they are not for this version
-// and chain.
-func (v view) format(dir string) (uint64, error) {
+// checkMeta returns an error if the rows are not for this version and chain.
+func (v view) checkMeta(dir string) error {
 	value, err := v.get(formatKey)
 	if err != nil {
-		return 0, required(formatKey, err)
+		return required(formatKey, err)
 	}
-	if len(value) != 8 || binary.BigEndian.Uint64(value) == 0 {
-		return 0, damaged(formatKey, "want 8 bytes, at least 1, got %x", value)
+	if len(value) != 8 {
+		return damaged(formatKey, "want 8 bytes, got %x", value)
 	}
-	format := binary.BigEndian.Uint64(value)
-	if format > CurrentFormat {
-		return 0, fmt.Errorf("%w: %s has format %d, this version knows up to %d: use the version that wrote it, or a newer one",
-			ErrNewerFormat, dir, format, CurrentFormat)
+	if format := binary.BigEndian.Uint64(value); format != CurrentFormat {
+		return fmt.Errorf("%w: %s has format %d, this version reads format %d: use the version that wrote it", ErrOtherFormat, dir, format, CurrentFormat)
 	}
 	genesis, err := v.requiredHash(genesisKey)
-	if err != nil {
-		return 0, err
-	}
-	if want := v.rules.Genesis().Hash; genesis != want {
-		return 0, fmt.Errorf("%w: %s has genesis %s, want %s: choose another directory, or that chain's genesis file",
+	if want := v.rules.Genesis().Hash; err == nil && genesis != want {
+		return fmt.Errorf("%w: %s has genesis %s, want %s: choose another directory, or that chain's genesis file",
 			ErrOtherChain, dir, genesis, want)
 	}
-	return format, nil
+	return err
 }
 
 // create makes a database with the genesis block.
 func create(lock *Lock, rules *chain.Rules, opts Options) error {
-	return lock.putInPlace(lock.database(), func(temporary string) error {
+	return lock.putInPlace(func(temporary string) error {
 		db, err := openDatabase(lock.fs, temporary, opts)
 		if err != nil {
 			return err
@@ -214,48 +195,6 @@ func create(lock *Lock, rules *chain.Rules, opts Options) error {
 		}
 		return cmp.Or(err, db.close())
 	})
-}
-
-// migrate brings the rows to the current format, after a copy of the old database beside
-// it. The copy of an earlier try stays.
-func migrate(lock *Lock, v view, db *database, from uint64) error {
-	backup := fmt.Sprintf("%s-format-%d", db.path, from)
-	_, err := lock.fs.Stat(backup)
-	if errors.Is(err, fs.ErrNotExist) {
-		err = lock.putInPlace(backup, db.checkpoint)
-	}
-	if err == nil {
-		err = buildIndexes(v, db)
-	}
-	if err != nil {
-		return fmt.Errorf("migrate from format %d: %w", from, err)
-	}
-	db.faults.log.Info("store migrated", "from", from, "to", CurrentFormat, "backup", backup)
-	return nil
-}
-
-// buildIndexes writes the indexes that format 2 lacks, in one batch.
-func buildIndexes(v view, db *database) error {
-	w := newWriter(v, db.NewBatch())
-	w.set(formatKey, binary.BigEndian.AppendUint64(nil, CurrentFormat))
-	best, err := collect(v.rows([]byte{heightRow}, after(heightRow), false), math.MaxInt, decodeHash)
-	if err != nil {
-		return err
-	}
-	for _, h := range best {
-		b, err := v.block(h)
-		if err != nil {
-			return err
-		}
-		rows, err := indexRows(publicKeys{}, b)
-		if err != nil {
-			return err
-		}
-		for _, r := range rows {
-			w.set(r.key, r.value)
-		}
-	}
-	return db.commit(w.batch, true)
 }
 
 // Wait returns the error of the first failed write, which matches ErrFailed, or nil when

@@ -235,23 +235,6 @@ func setFormat(t *testing.T, b *pebble.Batch, format uint64) {
 	}
 }
 
-// toFormat2 removes the rows that format 2 does not have.
-func toFormat2(t *testing.T) func(*pebble.Batch) {
-	return func(b *pebble.Batch) {
-		setFormat(t, b, 2)
-		strip(t, b, accountTxRow, dataHashRow)
-	}
-}
-
-func strip(t *testing.T, b *pebble.Batch, rows ...byte) {
-	t.Helper()
-	for _, row := range rows {
-		if err := b.DeleteRange([]byte{row}, []byte{row + 1}, nil); err != nil {
-			t.Fatal(err)
-		}
-	}
-}
-
 // recorder lists what changes the file system.
 type recorder struct {
 	mu  sync.Mutex
@@ -283,12 +266,12 @@ func TestRefusedDirectoryIsNotTouched(t *testing.T) {
 			[]string{dataDir, ours.genesis.Hash.String(), theirs.genesis.Hash.String()},
 		},
 		"newer format": {
-			ours.rules, func(b *pebble.Batch) { setFormat(t, b, 7) }, ErrNewerFormat,
-			[]string{dataDir, "format 7", "up to 3"},
+			ours.rules, func(b *pebble.Batch) { setFormat(t, b, 7) }, ErrOtherFormat,
+			[]string{dataDir, "format 7", "reads format 3"},
 		},
-		"newer format of another chain": {
-			theirs.rules, func(b *pebble.Batch) { setFormat(t, b, 4) }, ErrNewerFormat,
-			[]string{"format 4"},
+		"older format of another chain": {
+			theirs.rules, func(b *pebble.Batch) { setFormat(t, b, 2) }, ErrOtherFormat,
+			[]string{"format 2"},
 		},
 		"no format": {
 			ours.rules, func(b *pebble.Batch) { _ = b.Delete(formatKey, nil) }, errDamaged,
@@ -337,62 +320,6 @@ func TestDatabaseWithoutManifestIsRefused(t *testing.T) {
 	}
 	if len(ops.ops) > 0 {
 		t.Errorf("written: %q", ops.ops)
-	}
-}
-
-func TestMigrationBuildsTheIndexesAndKeepsTheOldRows(t *testing.T) {
-	c := newToy(t, "toy")
-	mem := vfs.NewMem()
-	tip, known := prepare(t, mem, c, toFormat2(t))
-	backup := dataDir + "/chain-format-2"
-	if err := mem.MkdirAll(backup+".tmp-1/rest", 0o700); err != nil { // left by an earlier attempt
-		t.Fatal(err)
-	}
-	s := open(t, mem, c.rules)
-	same(t, s, tip, known)
-	tx := tip.Transactions[0]
-	if at, err := s.History(tx.From, nil, 1); err != nil || len(at) != 1 || at[0].Block != tip.Hash {
-		t.Errorf("history of %s: %v, %v", tx.From, at, err)
-	}
-	db, err := openDatabase(mem, backup, Options{ReadOnly: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	old := &Store{rules: c.rules, db: db, keys: publicKeys{}}
-	if format, err := (view{db, c.rules}).format(""); format != 2 || err != nil {
-		t.Errorf("format of the copy is %d, %v; want 2", format, err)
-	}
-	if state, err := old.Tip(); err != nil || state.Tip.Hash != tip.Hash {
-		t.Errorf("tip of the copy is %s, %v; want %s", state.Tip.Hash, err, tip.Hash)
-	}
-	if err := old.Close(); err != nil {
-		t.Fatal(err)
-	}
-}
-
-func TestMigrationSurvivesPowerLossAtEachWrite(t *testing.T) {
-	t.Parallel()
-	c := newToy(t, "toy")
-	watch := newCrasher()
-	tip, known := prepare(t, watch.mem, c, toFormat2(t))
-	s, lock, err := openOn(errorfs.Wrap(watch.mem, watch), c.rules)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(s.Close(), lock.Close()); err != nil {
-		t.Fatal(err)
-	}
-	t.Logf("%d crashes", len(watch.crashes))
-	for i := 0; i < len(watch.crashes); i += step(t) {
-		crash := watch.crashes[i]
-		s, lock, err := openOn(crash.fs, c.rules)
-		if err != nil {
-			t.Fatal(err)
-		}
-		same(t, s, tip, known)
-		if err := errors.Join(s.Close(), lock.Close()); err != nil {
-			t.Fatal(err)
-		}
 	}
 }
 

@@ -211,8 +211,8 @@ func (e *examination) checkDirectory(context.Context) []Result {
 	switch {
 	case errors.Is(err, store.ErrOtherChain):
 		return []Result{problem("choose another directory with --data-dir, or pass that chain's file with --genesis", "%s", err)}
-	case errors.Is(err, store.ErrNewerFormat):
-		return []Result{problem("install the version that wrote it, or a newer one", "%s", err)}
+	case errors.Is(err, store.ErrOtherFormat):
+		return []Result{problem("install the version that wrote it", "%s", err)}
 	case err != nil:
 		return []Result{problem("restore a backup, or delete "+e.fs.PathJoin(dir, "chain")+": the node then downloads the chain from its peers", "%s", err)}
 	}
