@@ -162,6 +162,9 @@ func (v view) verifyFinality() (rows uint64, err error) {
 	if errors.Is(err, ErrNotFound) {
 		return 0, nil
 	}
+	if err != nil {
+		return 0, err
+	}
 	handovers, err := v.handovers(0, math.MaxInt)
 	if err != nil {
 		return 0, err

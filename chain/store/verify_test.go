@@ -193,3 +193,17 @@ func TestDamagedRowIsNotAChainError(t *testing.T) {
 		}
 	}
 }
+
+func TestVerifyReportsADamagedDecision(t *testing.T) {
+	c, mem := newToy(t, "toy"), vfs.NewMem()
+	prepare(t, mem, c, func(b *pebble.Batch) { _ = b.Set(decisionKey, []byte("{"), nil) })
+	s, lock, err := openOn(mem, c.rules)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer lock.Close()
+	defer s.Close()
+	if err := s.Verify(t.Context(), nil); !errors.Is(err, errDamaged) {
+		t.Errorf("got %v, want a damaged row", err)
+	}
+}
