@@ -168,6 +168,8 @@ func (l *Ledger) addWindow(ctx context.Context, w *window) (added uint64, err er
 			case <-ctx.Done():
 				return added, ctx.Err()
 			}
+		case err != nil && len(w.lines) == 0: // the blocks are valid, but a decision on them is not
+			return added, err
 		case err != nil:
 			return added, fmt.Errorf("line %d: %w", w.lines[0], err)
 		}

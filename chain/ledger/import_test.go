@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 )
@@ -142,4 +143,16 @@ func FuzzImport(f *testing.F) {
 			t.Errorf("the tip is %s, the store's %s: %v", w.ledger.Tip().Tip.Hash, tip.Tip.Hash, err)
 		}
 	})
+}
+
+func TestImportReportsAConflictThatItsLastBlockReveals(t *testing.T) {
+	w := newValidated(t, vfs.NewMem())
+	w.draw("g─a", nil)
+	wrong := chain.Validators{addressOf(w.rules, "carol"): 1}
+	if err := w.finalize(1, "a", w.rules.Params.Validators, wrong); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := w.ledger.Import(t.Context(), bytes.NewReader(w.blocks["a"].Raw()), nil); !errors.Is(err, ledger.ErrConflict) {
+		t.Errorf("got %v, want a conflict", err)
+	}
 }
