@@ -268,11 +268,13 @@ type verifier struct {
 	// validators returns those after a stored block. It is only called where they take turns,
 	// without mu.
 	validators func(chain.Cursor) (chain.Validators, error)
+	headers    *lru.Cache[chain.Hash, chain.State] // after verified headers, whose transactions may be missing
 	states     *lru.Cache[chain.Hash, chain.State] // after verified blocks, stored or not
 	invalid    *lru.Cache[chain.Hash, error]       // blocks that break a rule, and why
 }
 
 const (
+	keptHeaders = 16   // of blocks whose transactions are being fetched
 	keptStates  = 256  // 3 KB each; a fork is rarely deeper
 	keptInvalid = 4096 // each of them cost its miner the proof of work
 )
@@ -287,6 +289,7 @@ const (
 func newVerifier(l *Ledger) *verifier {
 	return &verifier{
 		rules: l.rules, reader: &l.Reader, now: l.now, validators: l.finality.validatorsAfter,
+		headers: newCache[chain.Hash, chain.State](keptHeaders),
 		states:  newCache[chain.Hash, chain.State](keptStates),
 		invalid: newCache[chain.Hash, error](keptInvalid),
 	}
@@ -352,10 +355,14 @@ func (v *verifier) verify(parent chain.State, b *chain.Block, unrequested bool) 
 func (v *verifier) verifyHeader(parent *chain.State, h *chain.Header, unrequested bool) (chain.State, error) {
 	after, verified := v.states.Get(h.Hash)
 	if !verified {
+		after, verified = v.headers.Get(h.Hash)
+	}
+	if !verified {
 		if err := parent.VerifyHeader(h); err != nil {
 			return chain.State{}, v.markInvalid(h.Hash, err)
 		}
 		after = parent.Extend(h)
+		v.headers.Add(h.Hash, after)
 	}
 	after.Final = parent.Final // a block may have become final since the state was cached
 	if unrequested {

@@ -693,3 +693,30 @@ func (d *fullDisk) MaybeError(op errorfs.Op) error {
 	}
 	return nil
 }
+
+// countingEngine counts how often the header rules run.
+type countingEngine struct {
+	chain.Engine
+	runs int
+}
+
+func (e *countingEngine) VerifyHeader(s *chain.State, h *chain.Header) error {
+	e.runs++
+	return e.Engine.VerifyHeader(s, h)
+}
+
+func TestHeaderRulesRunOnceForAGossipedBlock(t *testing.T) {
+	w := newWorld(t)
+	w.draw("g─a─b", nil)
+	engine := &countingEngine{Engine: w.rules.Engine}
+	w.rules.Engine = engine
+	if err := w.ledger.CheckHeader(&w.blocks["a"].Header); err != nil {
+		t.Fatal(err)
+	}
+	if err := w.ledger.CheckHeader(&w.blocks["b"].Header); !errors.Is(err, chain.ErrUnknownParent) {
+		t.Errorf("got %v, want that a header without its transactions is not a parent", err)
+	}
+	if err := w.gossip("a"); err != nil || engine.runs != 1 {
+		t.Errorf("got %d runs and %v, want 1", engine.runs, err)
+	}
+}
