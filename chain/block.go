@@ -24,6 +24,9 @@ func ParseHash(s string) (Hash, error) {
 
 func (h Hash) String() string { return hex.EncodeToString(h[:]) }
 
+// Compare orders hashes as big-endian numbers. It returns −1, 0 or 1.
+func (h Hash) Compare(o Hash) int { return bytes.Compare(h[:], o[:]) }
+
 // Short returns the first twelve digits, for logs.
 func (h Hash) Short() string { return hex.EncodeToString(h[:6]) }
 

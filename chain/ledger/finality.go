@@ -14,7 +14,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/store"
 )
 
-// ErrConflict means that a final block does not stand on the last final one, or that the
+// ErrConflict means that a final block does not descend from the last final one, or that the
 // validators after it are others than the certificate says. More than a third of the voting
 // power lied.
 var ErrConflict = errors.New("decisions of the validators conflict")
@@ -67,7 +67,7 @@ func (f *Finality) setFinal(d *chain.Handover) {
 	f.required = d.Block()
 }
 
-// Executed reports whether a stored block stands on the last final one and above it, can be
+// Executed reports whether a stored block descends from the last final one and above it, can be
 // executed, and leads to the validators that c names. It executes blocks of side branches.
 func (f *Finality) Executed(c chain.Candidate) (bool, error) {
 	f.ledger.mu.Lock()
@@ -86,7 +86,7 @@ func (f *Finality) Executed(c chain.Candidate) (bool, error) {
 	if on, err := f.ledger.contains(at, final, nil); err != nil || !on {
 		return false, err
 	}
-	validators, err := f.validatorsAt(at)
+	validators, err := f.validatorsAfterLocked(at)
 	if invalid := new(branchError); errors.As(err, &invalid) {
 		f.ledger.verifier.markBranchInvalid(invalid)
 		return false, nil
@@ -99,7 +99,7 @@ func (f *Finality) Validators() (chain.Cursor, chain.Validators, error) {
 	f.ledger.mu.Lock()
 	defer f.ledger.mu.Unlock()
 	tip := f.ledger.Tip()
-	validators, err := f.validatorsAt(tip.Tip.Cursor())
+	validators, err := f.validatorsAfterLocked(tip.Tip.Cursor())
 	return tip.Tip.Cursor(), validators, err
 }
 
@@ -111,15 +111,15 @@ func (f *Finality) validatorsAfter(c chain.Cursor) (chain.Validators, error) {
 	}
 	f.ledger.mu.Lock()
 	defer f.ledger.mu.Unlock()
-	validators, err := f.validatorsAt(c)
+	validators, err := f.validatorsAfterLocked(c)
 	if errors.Is(err, store.ErrNotFound) {
 		return nil, fmt.Errorf("%w %s", chain.ErrUnknownParent, c.Hash)
 	}
 	return validators, err
 }
 
-// validatorsAt returns the validators after a stored block. With mu held.
-func (f *Finality) validatorsAt(c chain.Cursor) (chain.Validators, error) {
+// validatorsAfterLocked returns the validators after a stored block. With mu held.
+func (f *Finality) validatorsAfterLocked(c chain.Cursor) (chain.Validators, error) {
 	if v, ok := f.validators.Get(c.Hash); ok {
 		return v, nil
 	}
@@ -170,7 +170,7 @@ func (f *Finality) compareWithFinal(d *chain.Handover) error {
 	if d.After().Seq > f.ledger.Final().Seq {
 		return nil // its block is still missing
 	}
-	on, err := f.ledger.onBestChain(d.Block())
+	on, err := f.ledger.store.OnBestChain(d.Block())
 	final := f.ledger.Final()
 	if on && d.After().Seq == final.Seq {
 		on = d.Block() == final.Cursor
@@ -243,7 +243,7 @@ func (f *Finality) finalizeStored(d *chain.Handover) error {
 	}
 	var validators chain.Validators
 	if on = on && c.Height > final.Height; on {
-		validators, err = f.validatorsAt(c)
+		validators, err = f.validatorsAfterLocked(c)
 		if err != nil && !errors.Is(err, chain.ErrInvalidState) {
 			return err
 		}
@@ -271,7 +271,7 @@ func (f *Finality) Require(c chain.Cursor) error {
 	}
 	final := f.ledger.Final().Cursor
 	if on, err := f.ledger.contains(c, final, nil); err != nil || !on || c.Height <= final.Height {
-		return errors.Join(err, fmt.Errorf("%w: block %d %s does not stand on the last final block %d", chain.ErrPolicy, c.Height, c.Hash, final.Height))
+		return errors.Join(err, fmt.Errorf("%w: block %d %s does not descend from the last final block %d", chain.ErrPolicy, c.Height, c.Hash, final.Height))
 	}
 	if err := f.moveTo(c, nil); err != nil {
 		return err
@@ -305,9 +305,9 @@ func (f *Finality) Recover(r chain.Recovery) error {
 		return err
 	}
 	f.adopt(r)
-	on, err := f.ledger.onBestChain(decision.Block())
+	on, err := f.ledger.store.OnBestChain(decision.Block())
 	if on {
-		err = f.revertTo(r.Height - 1)
+		_, err = f.ledger.revertTo(r.Height-1, chain.Source{Origin: chain.FromFinality})
 	}
 	if err != nil {
 		return err
@@ -340,7 +340,7 @@ func (f *Finality) adopt(r chain.Recovery) {
 	f.validators.Purge()
 }
 
-// tryRecovery returns an error if the block of a recovery does not stand on the last final
+// tryRecovery returns an error if the block of a recovery does not descend from the last final
 // block, or if the recovery cannot be executed after it.
 func (f *Finality) tryRecovery(r chain.Recovery) error {
 	b, err := f.ledger.block(r.Block, nil)
@@ -348,7 +348,7 @@ func (f *Finality) tryRecovery(r chain.Recovery) error {
 		return err
 	}
 	if on, err := f.ledger.contains(chain.Cursor{Height: r.Height, Hash: r.Block}, f.ledger.Final().Cursor, nil); err != nil || !on {
-		return errors.Join(err, fmt.Errorf("%w: block %d %s does not stand on the last final block %d", chain.ErrPolicy, r.Height, r.Block, f.ledger.Final().Height))
+		return errors.Join(err, fmt.Errorf("%w: block %d %s does not descend from the last final block %d", chain.ErrPolicy, r.Height, r.Block, f.ledger.Final().Height))
 	}
 	_, parent, err := f.ledger.reorgTo(chain.Cursor{Height: b.Height - 1, Hash: b.PrevHash}, nil)
 	if err != nil {
@@ -358,26 +358,6 @@ func (f *Finality) tryRecovery(r chain.Recovery) error {
 	rules.Recoveries = map[chain.Hash]chain.Recovery{r.Block: r}
 	_, err = rules.Execute(b, parent.get)
 	return err
-}
-
-// revertTo reverts the blocks of the best chain above a height. They stay stored.
-func (f *Finality) revertTo(height uint64) error {
-	if f.ledger.Tip().Tip.Height <= height {
-		return nil
-	}
-	h, err := f.ledger.headerAt(height)
-	if err != nil {
-		return err
-	}
-	to, err := f.ledger.StateAt(h.Hash)
-	if err != nil {
-		return err
-	}
-	batch, _, err := f.ledger.reorgTo(h.Cursor(), nil)
-	if err != nil {
-		return err
-	}
-	return f.ledger.commit(chain.Source{Origin: chain.FromFinality}, batch, to)
 }
 
 // moveTo moves to the best chain that contains a block, and saves a decision if there is
@@ -407,7 +387,7 @@ func (f *Finality) moveTo(c chain.Cursor, decision *chain.Handover) error {
 
 // bestWith returns the end of the best stored chain that contains a block. With mu held.
 func (f *Finality) bestWith(c chain.Cursor) (chain.State, error) {
-	if on, err := f.ledger.onBestChain(c); err != nil || on {
+	if on, err := f.ledger.store.OnBestChain(c); err != nil || on {
 		return f.ledger.Tip(), err
 	}
 	best, err := f.ledger.StateAt(c.Hash)
@@ -424,7 +404,7 @@ func (f *Finality) bestWith(c chain.Cursor) (chain.State, error) {
 				continue
 			}
 			children[h.Hash] = true
-			if b.Work.Cmp(best.Work) > 0 && err == nil {
+			if b.Head(best.Final).Better(best.Head()) && err == nil {
 				best, err = f.ledger.StateAt(h.Hash)
 			}
 		}

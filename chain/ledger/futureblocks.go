@@ -89,7 +89,7 @@ func (l *Ledger) LastDueBlock() (due chain.Header, next *chain.Header, err error
 		return tip, nil, nil
 	}
 	height := sort.Search(int(tip.Height), func(i int) bool { // timestamps rise
-		h, readErr := l.headerAt(uint64(i) + 1)
+		h, readErr := l.store.HeaderAt(uint64(i) + 1)
 		if readErr != nil {
 			err = readErr
 			return false
@@ -99,24 +99,11 @@ func (l *Ledger) LastDueBlock() (due chain.Header, next *chain.Header, err error
 	if err != nil {
 		return due, nil, err
 	}
-	if due, err = l.headerAt(uint64(height)); err != nil {
+	if due, err = l.store.HeaderAt(uint64(height)); err != nil {
 		return due, nil, err
 	}
-	after, err := l.headerAt(uint64(height) + 1)
+	after, err := l.store.HeaderAt(uint64(height) + 1)
 	return due, &after, err
-}
-
-// headerAt returns a header of the best chain.
-func (r *Reader) headerAt(height uint64) (chain.Header, error) {
-	hash, err := r.store.HashAt(height)
-	if err != nil {
-		return chain.Header{}, fmt.Errorf("read height %d: %w", height, err)
-	}
-	info, err := r.store.BlockInfo(hash)
-	if err != nil {
-		return chain.Header{}, fmt.Errorf("read header of %s: %w", hash, err)
-	}
-	return info.Header, nil
 }
 
 // revertStep is how many blocks RevertFuture reverts in one batch.
@@ -155,19 +142,8 @@ func (l *Ledger) revertFuture() (more bool, err error) {
 	if err != nil {
 		return false, fmt.Errorf("read header %s: %w", old.Hash, err)
 	}
-	h, err := l.headerAt(max(lowest, old.Height-min(old.Height, revertStep)))
+	batch, err := l.revertTo(max(lowest, old.Height-min(old.Height, revertStep)), record.Source)
 	if err != nil {
-		return false, err
-	}
-	to, err := l.StateAt(h.Hash)
-	if err != nil {
-		return false, err
-	}
-	batch, _, err := l.reorgTo(h.Cursor(), nil)
-	if err != nil {
-		return false, err
-	}
-	if err := l.commit(record.Source, batch, to); err != nil {
 		return false, err
 	}
 	l.future.add(record.Source, batch.Revert[0].Block, l.verifier.dueAt(&old))

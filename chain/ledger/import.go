@@ -12,7 +12,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/chain/store"
 )
 
 // A window of blocks is decoded on all processors while the one before it is
@@ -36,7 +35,7 @@ type Imported struct {
 // waits.
 func (l *Ledger) Import(ctx context.Context, r io.Reader, progress func(Imported)) (Imported, error) {
 	var sum Imported
-	d := &lineDecoder{l.rules, l.store}
+	d := importer{l}
 	windows := make(chan *window)
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
@@ -46,7 +45,7 @@ func (l *Ledger) Import(ctx context.Context, r io.Reader, progress func(Imported
 	g.Go(func() error {
 		for w := range windows {
 			sum.Known += w.known
-			added, err := l.addWindow(ctx, w)
+			added, err := d.addWindow(ctx, w)
 			if sum.Added += added; err != nil {
 				return err
 			}
@@ -68,16 +67,13 @@ type window struct {
 	err    error          // ends the import after the blocks
 }
 
-// lineDecoder decodes the lines of an import.
-type lineDecoder struct {
-	rules *chain.Rules
-	store *store.Store
-}
+// importer decodes the lines of an import and adds their blocks.
+type importer struct{ ledger *Ledger }
 
 // read sends windows until the end, or up to a line that is no valid block.
-func (d *lineDecoder) read(ctx context.Context, r io.Reader, to chan<- *window) error {
+func (d importer) read(ctx context.Context, r io.Reader, to chan<- *window) error {
 	lines := bufio.NewScanner(r)
-	lines.Buffer(make([]byte, 0, 64<<10), int(d.rules.Params.MaxBlockBytes)+2)
+	lines.Buffer(make([]byte, 0, 64<<10), int(d.ledger.rules.Params.MaxBlockBytes)+2)
 	number := uint64(1)
 	for more := true; more; {
 		var raws [][]byte
@@ -95,7 +91,7 @@ func (d *lineDecoder) read(ctx context.Context, r io.Reader, to chan<- *window) 
 		case w.err != nil:
 			more = false
 		case errors.Is(err, bufio.ErrTooLong):
-			w.err = fmt.Errorf("line %d: %w", number, chain.Invalid(chain.RuleSize, fmt.Sprintf("a block of at most %d bytes", d.rules.Params.MaxBlockBytes), "more"))
+			w.err = fmt.Errorf("line %d: %w", number, chain.Invalid(chain.RuleSize, fmt.Sprintf("a block of at most %d bytes", d.ledger.rules.Params.MaxBlockBytes), "more"))
 		case err != nil:
 			w.err = fmt.Errorf("line %d: %w", number, err)
 		}
@@ -109,7 +105,7 @@ func (d *lineDecoder) read(ctx context.Context, r io.Reader, to chan<- *window) 
 }
 
 // decodeWindow decodes lines on all processors, with their signatures checked.
-func (d *lineDecoder) decodeWindow(raws [][]byte, first uint64) *window {
+func (d importer) decodeWindow(raws [][]byte, first uint64) *window {
 	blocks, errs := make([]*chain.Block, len(raws)), make([]error, len(raws))
 	var g errgroup.Group
 	g.SetLimit(runtime.GOMAXPROCS(0))
@@ -137,28 +133,28 @@ func (d *lineDecoder) decodeWindow(raws [][]byte, first uint64) *window {
 }
 
 // decodeLine returns the block of a line, or nil if it is stored already.
-func (d *lineDecoder) decodeLine(raw []byte) (*chain.Block, error) {
-	b, err := d.rules.DecodeBlock(raw)
+func (d importer) decodeLine(raw []byte) (*chain.Block, error) {
+	b, err := d.ledger.rules.DecodeBlock(raw)
 	if rule := new(chain.RuleError); errors.As(err, &rule) && rule.Rule == chain.RuleHeight {
-		return nil, fmt.Errorf("block 0 is of another chain than %s, choose that chain's genesis file and another directory: %w", d.rules.Genesis().Hash, err)
+		return nil, fmt.Errorf("block 0 is of another chain than %s, choose that chain's genesis file and another directory: %w", d.ledger.rules.Genesis().Hash, err)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if here, err := d.store.Has(b.Hash); here || err != nil {
+	if here, err := d.ledger.store.Has(b.Hash); here || err != nil {
 		return nil, err
 	}
-	return b, d.rules.VerifyTransactions(b.Transactions)
+	return b, d.ledger.rules.VerifyTransactions(b.Transactions)
 }
 
 // addWindow adds a window's blocks. While writes are paused, it waits.
-func (l *Ledger) addWindow(ctx context.Context, w *window) (added uint64, err error) {
+func (d importer) addWindow(ctx context.Context, w *window) (added uint64, err error) {
 	for len(w.blocks) > 0 {
 		if err := ctx.Err(); err != nil {
 			return added, err
 		}
-		changed := l.Changed()
-		n, err := l.AddBlocks(chain.Source{Origin: chain.FromImport}, w.blocks...)
+		changed := d.ledger.Changed()
+		n, err := d.ledger.AddBlocks(chain.Source{Origin: chain.FromImport}, w.blocks...)
 		added += uint64(n)
 		w.blocks, w.lines = w.blocks[n:], w.lines[n:]
 		switch {

@@ -198,23 +198,13 @@ func (r *Reader) Has(hash chain.Hash) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("look for block %s: %w", hash, err)
 	}
-	return info.Work.Cmp(r.Tip().Work) <= 0, nil
+	tip := r.Tip()
+	return !info.Head(tip.Final).Better(tip.Head()), nil
 }
 
 // RawBlock returns the canonical bytes of a stored block. Its error matches
 // store.ErrNotFound if there is none.
 func (r *Reader) RawBlock(hash chain.Hash) ([]byte, error) { return r.store.RawBlock(hash) }
-
-func (r *Reader) onBestChain(c chain.Cursor) (bool, error) {
-	hash, err := r.store.HashAt(c.Height)
-	if errors.Is(err, store.ErrNotFound) {
-		return false, nil
-	}
-	if err != nil {
-		return false, fmt.Errorf("read height %d: %w", c.Height, err)
-	}
-	return hash == c.Hash, nil
-}
 
 // MaxDepth is the depth from which on reorgs are counted together.
 const MaxDepth = 1000

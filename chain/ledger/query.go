@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -48,7 +47,7 @@ func (r *Reader) RawHeadersAfter(locator []chain.Hash, limit int) ([][]byte, err
 		if err != nil {
 			return nil, fmt.Errorf("read header of %s: %w", hash, err)
 		}
-		on, err := r.onBestChain(info.Header.Cursor())
+		on, err := r.store.OnBestChain(info.Header.Cursor())
 		if err != nil {
 			return nil, err
 		}
@@ -90,7 +89,7 @@ func (r *Reader) Since(c chain.Cursor, n int) ([]chain.Step, chain.Cursor, error
 	}
 	at := c
 	for len(steps) < n {
-		on, err := r.onBestChain(at)
+		on, err := r.store.OnBestChain(at)
 		if err != nil {
 			return nil, c, err
 		}
@@ -149,7 +148,7 @@ func (r *Reader) Receipt(id chain.Hash) (*chain.Receipt, error) {
 		return nil, fmt.Errorf("transaction %s: %w", id, ErrNoHistory)
 	}
 	height := max(at.Height+1, newest-min(newest, receiptDepth))
-	finality, err := r.finalityProof()
+	finality, err := r.store.Finality().Proof()
 	if err != nil {
 		return nil, err
 	}
@@ -158,7 +157,7 @@ func (r *Reader) Receipt(id chain.Hash) (*chain.Receipt, error) {
 	} else {
 		finality = nil
 	}
-	tip, err := r.headerAt(height)
+	tip, err := r.store.HeaderAt(height)
 	if err != nil {
 		return nil, err
 	}
@@ -178,27 +177,6 @@ func (r *Reader) Receipt(id chain.Hash) (*chain.Receipt, error) {
 		receipt.Finality = nil
 	}
 	return receipt, nil
-}
-
-// finalityProof returns the proof that the last final block is final, or nil if there is none: at
-// first, on a chain without validators, and until the first decision after a recovery. With mu
-// held.
-func (r *Reader) finalityProof() (*chain.Proof, error) {
-	last, err := r.store.Finality().LastDecision()
-	if errors.Is(err, store.ErrNotFound) || err == nil && last.Certificate == nil {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read the last decision: %w", err)
-	}
-	handovers, err := r.store.Finality().Handovers(0, math.MaxInt)
-	if err != nil {
-		return nil, fmt.Errorf("read the handovers: %w", err)
-	}
-	if n := len(handovers); n > 0 && handovers[n-1].After().Seq == last.Certificate.Seq {
-		handovers = handovers[:n-1] // the last decision stands in the certificate
-	}
-	return &chain.Proof{Certificate: *last.Certificate, Handovers: handovers}, nil
 }
 
 // transaction returns the block of the best chain that holds a transaction, and where. Its
@@ -339,7 +317,7 @@ func (l *Ledger) Explain(raw []byte) ([]chain.RuleResult, error) {
 		if parent, err = l.storedState(h.PrevHash); err != nil {
 			return parent, nil, err
 		}
-		on, err := l.onBestChain(h.Cursor())
+		on, err := l.store.OnBestChain(h.Cursor())
 		if err != nil {
 			return parent, nil, err
 		}

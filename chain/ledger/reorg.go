@@ -32,7 +32,7 @@ func (l *Ledger) reorgTo(to chain.Cursor, staged []stagedBlock) (store.Batch, *o
 		return batch, accounts, err
 	}
 	for height := l.Tip().Tip.Height; height > fork.Height; height-- {
-		r, err := l.readUndoData(height)
+		r, err := l.store.BlockWithUndoData(height)
 		if err != nil {
 			return batch, accounts, err
 		}
@@ -43,7 +43,7 @@ func (l *Ledger) reorgTo(to chain.Cursor, staged []stagedBlock) (store.Batch, *o
 	if err != nil {
 		return batch, accounts, err
 	}
-	history, work := at.History(), at.Work
+	history := at.History()
 	for i, hash := range branch {
 		b, err := l.block(hash, staged)
 		if err != nil {
@@ -59,17 +59,32 @@ func (l *Ledger) reorgTo(to chain.Cursor, staged []stagedBlock) (store.Batch, *o
 		accounts.apply(diff)
 		var nodes []merkle.Node
 		history, nodes = history.Append(hash[:])
-		work = work.Add(l.rules.Engine.Work(&b.Header))
-		batch.Apply = append(batch.Apply, store.ConnectedBlock{Block: b, Work: work, Diff: diff, Nodes: nodes})
+		batch.Apply = append(batch.Apply, store.ConnectedBlock{Block: b, Diff: diff, Nodes: nodes})
 	}
 	return batch, accounts, nil
+}
+
+// revertTo reverts the blocks of the best chain above a height. They stay stored. With mu held.
+func (l *Ledger) revertTo(height uint64, src chain.Source) (batch store.Batch, err error) {
+	hash, err := l.store.HashAt(height)
+	if err != nil {
+		return batch, err
+	}
+	to, err := l.StateAt(hash)
+	if err != nil {
+		return batch, err
+	}
+	if batch, _, err = l.reorgTo(to.Tip.Cursor(), nil); err != nil {
+		return batch, err
+	}
+	return batch, l.commit(src, batch, to)
 }
 
 // branchTo returns the blocks that lead to a block from the best chain, lowest first, and
 // the last block that both chains have. With mu held.
 func (r *Reader) branchTo(to chain.Cursor, staged []stagedBlock) (branch []chain.Hash, fork chain.Cursor, err error) {
 	for fork = to; ; {
-		on, err := r.onBestChain(fork)
+		on, err := r.store.OnBestChain(fork)
 		if err != nil {
 			return nil, fork, err
 		}
@@ -92,31 +107,12 @@ func (r *Reader) branchTo(to chain.Cursor, staged []stagedBlock) (branch []chain
 	}
 }
 
-// readUndoData reads the block of the best chain at a height, and what it changed.
-func (r *Reader) readUndoData(height uint64) (d store.DisconnectedBlock, err error) {
-	hash, err := r.store.HashAt(height)
-	if err != nil {
-		return d, fmt.Errorf("read height %d: %w", height, err)
-	}
-	if d.Block, err = r.store.Block(hash); err != nil {
-		return d, fmt.Errorf("read block %s: %w", hash, err)
-	}
-	if d.Diff, err = r.store.UndoData(hash); err != nil {
-		return d, fmt.Errorf("read undo data of block %s: %w", hash, err)
-	}
-	return d, nil
-}
-
 // block returns a staged or stored block.
 func (r *Reader) block(hash chain.Hash, staged []stagedBlock) (*chain.Block, error) {
 	if s := find(staged, hash); s != nil {
 		return s.Block, nil
 	}
-	b, err := r.store.Block(hash)
-	if err != nil {
-		return nil, fmt.Errorf("read block %s: %w", hash, err)
-	}
-	return b, nil
+	return r.store.Block(hash)
 }
 
 // commit makes a batch durable, then updates the tip and the pool and notifies. With mu held.
@@ -126,7 +122,7 @@ func (l *Ledger) commit(src chain.Source, batch store.Batch, best chain.State) e
 	}
 	batch.At, batch.Source = l.now(), src
 	if err := l.store.Commit(batch); err != nil {
-		return fmt.Errorf("commit: %w", err)
+		return err
 	}
 	if batch.Decision != nil {
 		l.finality.setFinal(batch.Decision)
@@ -209,7 +205,7 @@ func (o *overlay) undo(diff chain.Diff) {
 	}
 }
 
-// aboveFinal refuses the children of a block that does not stand on the last final one.
+// aboveFinal refuses the children of a block that does not descend from the last final one.
 func (r *Reader) aboveFinal(parent *chain.State) error {
 	final := r.Final().Cursor
 	if final.Height == 0 || parent.Tip.Hash == r.Tip().Tip.Hash {
@@ -220,7 +216,7 @@ func (r *Reader) aboveFinal(parent *chain.State) error {
 		return nil // the parent was checked, but is not stored yet
 	}
 	if err == nil && !on {
-		err = fmt.Errorf("%w: it does not stand on the last final block %d", chain.ErrPolicy, final.Height)
+		err = fmt.Errorf("%w: it does not descend from the last final block %d", chain.ErrPolicy, final.Height)
 	}
 	return err
 }
@@ -234,5 +230,5 @@ func (r *Reader) contains(tip, c chain.Cursor, staged []stagedBlock) (bool, erro
 	if err != nil || fork.Height < c.Height {
 		return slices.Contains(branch, c.Hash), err
 	}
-	return r.onBestChain(c)
+	return r.store.OnBestChain(c)
 }

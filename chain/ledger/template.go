@@ -68,7 +68,7 @@ func (l *Ledger) nextTimestamp(miner chain.Address, tip *chain.Header) (uint64, 
 	if !p.ByTurns() {
 		return max(now, tip.Timestamp+1), nil
 	}
-	validators, err := l.finality.validatorsAt(tip.Cursor())
+	validators, err := l.finality.validatorsAfterLocked(tip.Cursor())
 	if err != nil {
 		return 0, err
 	}

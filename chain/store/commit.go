@@ -2,7 +2,6 @@ package store
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -32,13 +31,12 @@ type NewBlock struct {
 // of the history tree that it completes, as merkle.Frontier.Append gives them.
 type ConnectedBlock struct {
 	Block *chain.Block
-	Work  chain.Work
 	Diff  chain.Diff
 	Nodes []merkle.Node
 }
 
 // DisconnectedBlock is a block that leaves the best chain, and what it changed there, as
-// UndoData returns it.
+// BlockWithUndoData returns it.
 type DisconnectedBlock struct {
 	Block *chain.Block
 	Diff  chain.Diff
@@ -48,7 +46,7 @@ type DisconnectedBlock struct {
 // Revert from the best chain, the tip first, and connects those of Apply to it, the
 // lowest first. An applied block is in Put, or was stored before. The transactions of
 // reverted blocks wait again, unless an applied block has them. If Revert is not empty, At
-// and Source go into the store's list of reorganisations. Decision makes a block final.
+// and Source go into the store's list of reorgs. Decision makes a block final.
 type Batch struct {
 	At     time.Time
 	Source chain.Source
@@ -58,6 +56,8 @@ type Batch struct {
 
 	Decision *chain.Handover // with the validators after the block; nil: no new one
 	Handover bool            // they differ from those before
+
+	rollback bool // delete the blocks above the new tip, and record no reorg
 }
 
 // size returns about how many bytes the rows take. A batch that has to grow copies them.
@@ -88,7 +88,7 @@ func (s *Store) Commit(b Batch) error {
 	if err == nil {
 		err = s.write(w.batch)
 	}
-	if err == nil {
+	if err == nil && !b.rollback { // Rollback has written its target
 		err = s.db.writeLastTip(w.tip, false)
 	}
 	if err != nil {
@@ -113,7 +113,15 @@ func (s *Store) write(batch *pebble.Batch) error {
 // share a sync.
 func (s *Store) SavePending(txs []Pending, dropped []chain.Hash, sync bool) error {
 	defer s.observe(StagePending, time.Now())
-	return s.changePending(txs, dropped, sync)
+	return s.update(sync, func(w *writer) error {
+		for _, p := range txs {
+			w.set(hashKey(pendingRow, p.ID), p.encode())
+		}
+		for _, id := range slices.SortedFunc(slices.Values(dropped), chain.Hash.Compare) { // Pebble inserts neighbours faster
+			w.remove(hashKey(pendingRow, id))
+		}
+		return nil
+	})
 }
 
 // DeletePending deletes transactions that wait no longer. It ignores unknown ids.
@@ -121,27 +129,21 @@ func (s *Store) DeletePending(ids []chain.Hash) error {
 	if len(ids) == 0 {
 		return nil
 	}
-	return s.changePending(nil, ids, false)
+	return s.SavePending(nil, ids, false)
 }
 
-// changePending lets readers go on: no other row depends on these.
-func (s *Store) changePending(add []Pending, remove []chain.Hash, sync bool) error {
-	_, err := read(s, func(v view) (none struct{}, err error) {
-		w := newWriter(v, s.db.NewBatch())
-		for _, p := range add {
-			w.set(hashKey(pendingRow, p.ID), p.encode())
-		}
-		remove = slices.Clone(remove)
-		slices.SortFunc(remove, func(a, b chain.Hash) int { return bytes.Compare(a[:], b[:]) }) // Pebble inserts neighbours faster
-		for _, id := range remove {
-			w.remove(hashKey(pendingRow, id))
-		}
-		return none, s.db.commit(w.batch, sync)
-	})
-	if err != nil {
-		return fmt.Errorf("save waiting transactions: %w", err)
+// update commits rows on which no other row depends. It does not block readers.
+func (s *Store) update(sync bool, change func(*writer) error) error {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if err := s.usable(); err != nil {
+		return err
 	}
-	return nil
+	w := &writer{view: view{s.db, s.rules}, batch: s.db.NewBatch()}
+	if err := change(w); err != nil {
+		return err
+	}
+	return s.db.commit(w.batch, sync)
 }
 
 // writer makes the rows of a Batch.
@@ -158,7 +160,7 @@ func newWriter(v view, batch *pebble.Batch) *writer {
 	return &writer{view: v, batch: batch, put: map[chain.Hash]bool{}, keys: publicKeys{}, accounts: map[chain.Address]chain.Account{}}
 }
 
-// Without an index a batch takes everything.
+// Set and Delete fail only on an indexed batch, which the store does not use.
 func (w *writer) set(key, value []byte) { _ = w.batch.Set(key, value, nil) }
 func (w *writer) remove(key []byte)     { _ = w.batch.Delete(key, nil) }
 
@@ -178,9 +180,6 @@ func (w *writer) change(b *Batch) error {
 			return fmt.Errorf("revert block %s: %w", b.Revert[i].Block.Hash, err)
 		}
 	}
-	if len(b.Revert) > 0 {
-		w.requeueReverted(b)
-	}
 	fork := w.tip
 	for i := range b.Apply {
 		if err := w.connectBlock(&b.Apply[i]); err != nil {
@@ -188,7 +187,10 @@ func (w *writer) change(b *Batch) error {
 		}
 	}
 	w.set(tipKey, w.tip.Hash[:])
-	if len(b.Revert) > 0 {
+	if b.rollback {
+		err = w.deleteAbove(fork.Height)
+	} else if len(b.Revert) > 0 {
+		w.requeueReverted(b)
 		err = w.addReorg(Reorg{At: b.At, Source: b.Source, Fork: fork, Old: tip.Header.Cursor(), New: w.tip})
 	}
 	if b.Decision != nil {
@@ -334,137 +336,6 @@ func (w *writer) addReorg(r Reorg) error {
 	}
 	key := numberKey(reorgRow, r.Number)
 	w.set(key, encodeReorg(key, r))
-	return nil
-}
-
-const (
-	rollbackBytes = 64 << 10 // of rows in one batch of Rollback
-	maxRequeued   = 32 << 20 // bytes of transactions that wait again after Rollback
-)
-
-// Rollback makes the block at a height the tip and deletes all blocks above it, those
-// of side branches too. Their transactions wait again, those of the lowest blocks
-// first. It works in batches, each of which leaves a whole chain. It refuses to remove final
-// blocks. No ledger may use the store meanwhile. progress, if not nil, gets the number of
-// blocks removed.
-func (s *Store) Rollback(ctx context.Context, height uint64, progress func(done, total uint64)) error {
-	tip, err := s.Tip()
-	if err != nil {
-		return fmt.Errorf("roll back: %w", err)
-	}
-	from := tip.Tip.Height
-	if height > from {
-		return fmt.Errorf("roll back to block %d: the tip is block %d", height, from)
-	}
-	if last, err := s.Finality().LastDecision(); err == nil && last.Block().Height > height {
-		return fmt.Errorf("roll back to block %d: validators made block %d final, and no node removes it: start with an empty data directory instead", height, last.Block().Height)
-	}
-	target, err := s.HashAt(height)
-	if err == nil {
-		err = s.requeue(height+1, from)
-	}
-	if err == nil {
-		err = s.db.writeLastTip(chain.Cursor{Height: height, Hash: target}, true)
-	}
-	for at := from; err == nil; {
-		if at, err = s.rollbackStep(ctx, height); err == nil && progress != nil {
-			progress(from-at, from-height)
-		}
-		if at == height {
-			break
-		}
-	}
-	if err != nil {
-		return fmt.Errorf("roll back to block %d: %w", height, err)
-	}
-	return nil
-}
-
-// requeue stores the transactions of a range of heights as waiting ones, the lowest first.
-func (s *Store) requeue(from, to uint64) error {
-	w, err := read(s, func(v view) (*writer, error) {
-		w := newWriter(v, s.db.NewBatch())
-		for ; from <= to && w.batch.Len() < maxRequeued; from++ {
-			h, err := v.requiredHash(numberKey(heightRow, from))
-			if err != nil {
-				return nil, err
-			}
-			b, err := v.block(h)
-			if err != nil {
-				return nil, err
-			}
-			for _, t := range b.Transactions {
-				w.set(hashKey(pendingRow, t.ID()), Pending{Raw: t.Raw(), Seen: time.UnixMilli(int64(b.Timestamp))}.encode())
-			}
-		}
-		return w, nil
-	})
-	if err != nil {
-		return err
-	}
-	return s.write(w.batch)
-}
-
-// rollbackStep commits one batch of Rollback and returns the height it got to.
-func (s *Store) rollbackStep(ctx context.Context, height uint64) (uint64, error) {
-	s.committing.Lock()
-	defer s.committing.Unlock()
-	w, err := read(s, func(v view) (*writer, error) {
-		w := newWriter(v, s.db.NewBatch())
-		tip, err := v.tip()
-		if err != nil {
-			return nil, err
-		}
-		for w.tip = tip.Header.Cursor(); w.tip.Height > height && w.batch.Len() < rollbackBytes; {
-			b, err := v.block(w.tip.Hash)
-			if err != nil {
-				return nil, err
-			}
-			diff, err := v.undo(b.Hash)
-			if err != nil {
-				return nil, required(hashKey(undoRow, b.Hash), err)
-			}
-			if err := w.disconnectBlock(&DisconnectedBlock{b, diff}); err != nil {
-				return nil, err
-			}
-		}
-		w.set(tipKey, w.tip.Hash[:])
-		return w, errors.Join(ctx.Err(), w.setAccounts(), w.deleteAbove(w.tip.Height))
-	})
-	if err != nil {
-		return 0, err
-	}
-	return w.tip.Height, s.write(w.batch)
-}
-
-// deleteAbove deletes all blocks above a height, and the reorganisations from the
-// first on that has one of them.
-func (w *writer) deleteAbove(height uint64) error {
-	for r, err := range w.rows(numberKey(siblingRow, height+1), after(siblingRow), false) {
-		if err != nil {
-			return err
-		}
-		h, err := siblingHash(r.key)
-		if err != nil {
-			return err
-		}
-		w.remove(hashKey(headerRow, h))
-		w.remove(hashKey(bodyRow, h))
-		w.remove(r.key)
-	}
-	gone := false
-	for r, err := range w.rows([]byte{reorgRow}, after(reorgRow), false) {
-		if err != nil {
-			return err
-		}
-		reorg, err := decodeReorg(r.key, r.value)
-		if err != nil {
-			return err
-		}
-		if gone = gone || max(reorg.Old.Height, reorg.New.Height) > height; gone {
-			w.remove(r.key)
-		}
-	}
 	return nil
 }
 

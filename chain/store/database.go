@@ -60,10 +60,10 @@ func (d *database) options(cacheBytes int64) *pebble.Options {
 		MemTableSize:       uint64(min(max(cacheBytes/8, 4<<20), 8<<20)), // a part of the cache; a block of 1,000 transfers takes 1.4 MB
 		ReadOnly:           d.readOnly,
 
-		// While a node catches up, merges fall behind. Commits that wait for them (at 12
-		// tables) make more and smaller merges: a transfer costs 40 % more.
+		// While a node catches up, compactions fall behind. Commits that wait for them (at 12
+		// tables) make more and smaller ones: a transfer costs 40 % more.
 		L0StopWritesThreshold: 32,
-		// Keys are hashes, so each merge rewrites the whole next level. This merges eight
+		// Keys are hashes, so each compaction rewrites the whole next level. This merges eight
 		// tables at a time instead of two.
 		L0CompactionThreshold: 16,
 	}
@@ -247,7 +247,7 @@ func (d *databaseFS) Create(path string, c vfs.DiskWriteCategory) (vfs.File, err
 	}
 	f, err := d.FS.Create(path, c)
 	if err == nil && d.PathDir(path) == d.path && strings.HasSuffix(path, ".log") {
-		f = &vitalFile{f, d.faults}
+		f = &criticalFile{f, d.faults}
 	}
 	return f, err
 }
@@ -255,7 +255,7 @@ func (d *databaseFS) Create(path string, c vfs.DiskWriteCategory) (vfs.File, err
 func (d *databaseFS) ReuseForWrite(from, to string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	f, err := d.FS.ReuseForWrite(from, to, c)
 	if err == nil {
-		f = &vitalFile{f, d.faults}
+		f = &criticalFile{f, d.faults}
 	}
 	return f, err
 }
@@ -263,7 +263,7 @@ func (d *databaseFS) ReuseForWrite(from, to string, c vfs.DiskWriteCategory) (vf
 func (d *databaseFS) OpenDir(path string) (vfs.File, error) {
 	f, err := d.FS.OpenDir(path)
 	if err == nil && path == d.path {
-		f = &vitalFile{f, d.faults}
+		f = &criticalFile{f, d.faults}
 	}
 	return f, err
 }
@@ -287,22 +287,22 @@ func (d *databaseFS) beforeMarker(path string) error {
 	return syncDir(d.FS, d.path)
 }
 
-// vitalFile is a log or a directory.
-type vitalFile struct {
+// criticalFile is a log or a directory. A failed write to it ends the store.
+type criticalFile struct {
 	vfs.File
 	faults *faultHandler
 }
 
-func (f *vitalFile) Write(b []byte) (int, error) {
+func (f *criticalFile) Write(b []byte) (int, error) {
 	n, err := f.File.Write(b)
 	return n, f.check(err)
 }
 
-func (f *vitalFile) Sync() error     { return f.check(f.File.Sync()) }
-func (f *vitalFile) SyncData() error { return f.check(f.File.SyncData()) }
-func (f *vitalFile) Close() error    { return f.check(f.File.Close()) }
+func (f *criticalFile) Sync() error     { return f.check(f.File.Sync()) }
+func (f *criticalFile) SyncData() error { return f.check(f.File.SyncData()) }
+func (f *criticalFile) Close() error    { return f.check(f.File.Close()) }
 
-func (f *vitalFile) check(err error) error {
+func (f *criticalFile) check(err error) error {
 	if err != nil {
 		f.faults.stop(err)
 	}

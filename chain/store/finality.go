@@ -7,8 +7,6 @@ import (
 	"math"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2"
-
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 )
@@ -48,6 +46,27 @@ func (v view) handovers(seq uint64, limit int) ([]chain.Handover, error) {
 	return collect(v.rows(handoverKey(seq), []byte{finalityRow, 'h' + 1}, false), limit, decodeJSON[chain.Handover])
 }
 
+// Proof returns the proof that the last final block is final, or nil if there is none: at
+// first, on a chain without validators, and until the first decision after a recovery. The
+// caller must not commit a decision meanwhile.
+func (f Finality) Proof() (*chain.Proof, error) {
+	last, err := f.LastDecision()
+	if errors.Is(err, ErrNotFound) || err == nil && last.Certificate == nil {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the last decision: %w", err)
+	}
+	handovers, err := f.Handovers(0, math.MaxInt)
+	if err != nil {
+		return nil, fmt.Errorf("read the handovers: %w", err)
+	}
+	if n := len(handovers); n > 0 && handovers[n-1].After().Seq == last.Certificate.Seq {
+		handovers = handovers[:n-1] // the last decision stands in the certificate
+	}
+	return &chain.Proof{Certificate: *last.Certificate, Handovers: handovers}, nil
+}
+
 // ProofStart returns who makes a decision, and since when.
 func (f Finality) ProofStart(seq uint64) (chain.ProofStart, error) {
 	before, err := read(f.store, func(v view) ([]chain.Handover, error) {
@@ -63,14 +82,7 @@ func (f Finality) ProofStart(seq uint64) (chain.ProofStart, error) {
 // nil. Before that, the validator must not send them.
 func (f Finality) SaveVotes(votes []chain.Vote) error {
 	defer f.store.observe(StageVotes, time.Now())
-	raw, err := canonical.Marshal(votes)
-	if err == nil {
-		err = f.write(func(w *pebble.Batch) error { return w.Set(votesKey, raw, nil) })
-	}
-	if err != nil {
-		return fmt.Errorf("save votes: %w", err)
-	}
-	return nil
+	return f.store.update(true, func(w *writer) error { return w.setJSON(votesKey, votes) })
 }
 
 // Votes returns what SaveVotes has saved since the last decision.
@@ -84,11 +96,7 @@ func (f Finality) Votes() ([]chain.Vote, error) {
 
 // SaveConflict keeps two decisions that cannot both be honest, until SaveRecovery.
 func (f Finality) SaveConflict(decisions [2]chain.Handover) error {
-	raw, err := canonical.Marshal(decisions)
-	if err != nil {
-		return err
-	}
-	return f.write(func(w *pebble.Batch) error { return w.Set(conflictKey, raw, nil) })
+	return f.store.update(true, func(w *writer) error { return w.setJSON(conflictKey, decisions) })
 }
 
 // Conflict returns what SaveConflict has kept; ErrNotFound.
@@ -98,12 +106,9 @@ func (f Finality) Conflict() ([2]chain.Handover, error) {
 
 // SaveRecovery keeps a recovery that the operator has adopted. Open gives it to the rules.
 func (f Finality) SaveRecovery(r chain.Recovery) error {
-	raw, err := canonical.Marshal(r)
-	if err != nil {
-		return err
-	}
-	return f.write(func(w *pebble.Batch) error {
-		return errors.Join(w.Set(recoveryKey(r.Block), raw, nil), w.Delete(conflictKey, nil))
+	return f.store.update(true, func(w *writer) error {
+		w.remove(conflictKey)
+		return w.setJSON(recoveryKey(r.Block), r)
 	})
 }
 
@@ -126,33 +131,22 @@ func (f Finality) IsCopy() (bool, error) {
 
 // MarkOriginal ends what IsCopy reports.
 func (f Finality) MarkOriginal() error {
-	return f.write(func(w *pebble.Batch) error { return w.Delete(copiedKey, nil) })
+	return f.store.update(true, func(w *writer) error { return w.batch.Delete(copiedKey, nil) })
 }
 
-// write commits a change and syncs it. It does not block readers.
-func (f Finality) write(change func(*pebble.Batch) error) error {
-	_, err := read(f.store, func(view) (none struct{}, err error) {
-		batch := f.store.db.NewBatch()
-		if err := change(batch); err != nil {
-			return none, err
-		}
-		return none, f.store.db.commit(batch, true)
-	})
+func (w *writer) setJSON(key []byte, v any) error {
+	raw, err := canonical.Marshal(v)
+	w.set(key, raw)
 	return err
 }
 
 // setDecision writes a decision, and forgets the votes that led to it.
 func (w *writer) setDecision(d *chain.Handover, handover bool) error {
-	raw, err := canonical.Marshal(d)
-	if err != nil {
+	w.remove(votesKey)
+	if err := w.setJSON(decisionKey, d); err != nil || !handover {
 		return err
 	}
-	w.set(decisionKey, raw)
-	if handover {
-		w.set(handoverKey(d.After().Seq), raw)
-	}
-	w.remove(votesKey)
-	return nil
+	return w.setJSON(handoverKey(d.After().Seq), d)
 }
 
 // verifyFinality checks that the decisions prove each other, and that their blocks are on the

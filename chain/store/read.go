@@ -23,6 +23,12 @@ type BlockInfo struct {
 	Source chain.Source
 }
 
+// Head returns what the fork choice compares of the chain that ends in this block, given its
+// last final block.
+func (b *BlockInfo) Head(final chain.Cursor) chain.Head {
+	return chain.Head{Tip: b.Header.Cursor(), Work: b.Work, Final: final}
+}
+
 // Location is the position of a transaction on the best chain, with its block.
 type Location struct {
 	Height, Index uint64
@@ -92,6 +98,35 @@ func (s *Store) Block(hash chain.Hash) (*chain.Block, error) {
 // above the tip.
 func (s *Store) HashAt(height uint64) (chain.Hash, error) {
 	return read(s, func(v view) (chain.Hash, error) { return v.hash(numberKey(heightRow, height)) })
+}
+
+// HeaderAt returns the header of the best chain's block at a height; ErrNotFound above the tip.
+func (s *Store) HeaderAt(height uint64) (chain.Header, error) {
+	return read(s, func(v view) (chain.Header, error) {
+		hash, err := v.hash(numberKey(heightRow, height))
+		if err != nil {
+			return chain.Header{}, err
+		}
+		info, err := v.requiredInfo(hash)
+		return info.Header, err
+	})
+}
+
+// OnBestChain reports whether a block is on the best chain.
+func (s *Store) OnBestChain(c chain.Cursor) (bool, error) {
+	return read(s, func(v view) (bool, error) { return v.onBestChain(c) })
+}
+
+// BlockWithUndoData returns what is needed to revert the best chain's block at a height.
+func (s *Store) BlockWithUndoData(height uint64) (DisconnectedBlock, error) {
+	defer s.observe(StageBlock, time.Now())
+	return read(s, func(v view) (d DisconnectedBlock, err error) {
+		if d.Block, err = v.blockAt(height); err != nil {
+			return d, err
+		}
+		d.Diff, err = v.undo(d.Block.Hash)
+		return d, required(hashKey(undoRow, d.Block.Hash), err)
+	})
 }
 
 // Hashes returns the hashes of the best chain from a height upwards, at most
@@ -222,7 +257,7 @@ func (s *Store) Tip() (chain.State, error) {
 	})
 }
 
-// Reorgs returns the reorganisations, the latest first: at most limit of them,
+// Reorgs returns the reorgs, the latest first: at most limit of them,
 // before a number if there is one.
 func (s *Store) Reorgs(before *uint64, limit int) ([]Reorg, error) {
 	return read(s, func(v view) ([]Reorg, error) { return v.reorgs(before, limit) })
@@ -262,7 +297,7 @@ func (v view) has(key []byte) (bool, error) {
 	return err == nil, err
 }
 
-// required makes damage of ErrNotFound, for a row that another row refers to.
+// required reports ErrNotFound as damage, because another row refers to this one.
 func required(key []byte, err error) error {
 	if errors.Is(err, ErrNotFound) {
 		return damaged(key, "is missing")
@@ -364,7 +399,7 @@ func (v view) rawBlock(h chain.Hash) ([]byte, error) {
 		return nil, required(key, err)
 	}
 	if !bytes.Contains(value.header, []byte(`,"tx_count":`)) {
-		return nil, damaged(hashKey(headerRow, h), "is no header")
+		return nil, damaged(hashKey(headerRow, h), "is not a header")
 	}
 	return chain.JoinBlock(value.header, body), nil
 }
@@ -382,6 +417,22 @@ func (v view) block(h chain.Hash) (*chain.Block, error) {
 		return nil, damaged(hashKey(headerRow, h), "has block %s", b.Hash)
 	}
 	return b, nil
+}
+
+func (v view) blockAt(height uint64) (*chain.Block, error) {
+	h, err := v.requiredHash(numberKey(heightRow, height))
+	if err != nil {
+		return nil, err
+	}
+	return v.block(h)
+}
+
+func (v view) onBestChain(c chain.Cursor) (bool, error) {
+	hash, err := v.hash(numberKey(heightRow, c.Height))
+	if errors.Is(err, ErrNotFound) {
+		return false, nil
+	}
+	return err == nil && hash == c.Hash, err
 }
 
 func (v view) undo(h chain.Hash) (chain.Diff, error) {
@@ -470,11 +521,11 @@ func (v view) stateAt(h chain.Hash) (chain.State, error) {
 	}
 	var branch []chain.Header // highest first
 	for {
-		best, err := v.hash(numberKey(heightRow, at.Header.Height))
-		if err != nil && !errors.Is(err, ErrNotFound) {
+		on, err := v.onBestChain(at.Header.Cursor())
+		if err != nil {
 			return chain.State{}, err
 		}
-		if err == nil && best == at.Header.Hash {
+		if on {
 			break
 		}
 		branch = append(branch, at.Header)

@@ -175,7 +175,7 @@ func kindName(kind byte) string {
 	names := map[byte]string{
 		metaRow: "meta", headerRow: "header", bodyRow: "body", heightRow: "height", siblingRow: "sibling",
 		accountRow: "account", undoRow: "undo", nodeRow: "history node", txRow: "transaction", accountTxRow: "account transaction",
-		dataHashRow: "data hash", reorgRow: "reorganisation", pendingRow: "waiting transaction", finalityRow: "finality",
+		dataHashRow: "data hash", reorgRow: "reorg", pendingRow: "waiting transaction", finalityRow: "finality",
 	}
 	if name := names[kind]; name != "" {
 		return name

@@ -31,7 +31,7 @@
 //	'c' public key (32) height (8) index (4)  nothing; that transaction names the account, or the account
 //	                                          mined that block, if index is its number of transactions
 //	'd' SHA-256 (32) height (8) index (4)     nothing; that transaction records the hash
-//	'r' number (8)                            a reorganisation: source, fork, old tip, new tip, sum
+//	'r' number (8)                            a reorg: source, fork, old tip, new tip, sum
 //	'p' transaction id (32)                   a waiting transaction: source, canonical transaction
 //	'f' 'd'                                   the last decision of the validators, and who they are since
 //	'f' 'h' seq (8)                           a decision after which the validators changed, likewise
@@ -85,7 +85,7 @@ const keptKeys = 8192
 // The stages that Options.Observe gets.
 const (
 	StageCommit  = "commit"  // a change of blocks, synced
-	StagePending = "pending" // saving a waiting transaction
+	StagePending = "pending" // saving and deleting waiting transactions
 	StageVotes   = "votes"   // saving a validator's votes, synced
 	StageBlock   = "block"   // reading a whole block
 )

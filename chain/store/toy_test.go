@@ -125,7 +125,7 @@ func (c *toy) chain(tb testing.TB, parent *block, n, txs int) []*block {
 }
 
 func (b *block) applied() ConnectedBlock {
-	return ConnectedBlock{Block: b.Block, Work: b.state.Work, Diff: b.diff, Nodes: b.nodes}
+	return ConnectedBlock{Block: b.Block, Diff: b.diff, Nodes: b.nodes}
 }
 
 func (b *block) entry() NewBlock {

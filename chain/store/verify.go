@@ -8,9 +8,9 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/merkle"
@@ -79,30 +79,16 @@ func replayChain(ctx context.Context, v view, db *database, progress func(done, 
 	}
 	r := replay{view: v, accounts: view{scratch, v.rules}, scratch: scratch}
 	total := tip.Header.Height + 2 // the last part is to look for rows that should not exist
-	g, loading := errgroup.WithContext(ctx)
-	heights := make(chan []loaded)
-	g.Go(func() error {
-		defer close(heights)
-		return r.load(loading, heights)
-	})
-	height := uint64(0)
-	g.Go(func() error {
-		for window := range heights {
-			for _, at := range window {
-				if err := loading.Err(); err != nil {
-					return err
-				}
-				if err := r.next(height, at); err != nil {
-					return fmt.Errorf("height %d: %w", height, err)
-				}
-				height++
-				progress(min(height, total-1), total)
-			}
+	var height uint64
+	for at := range r.load {
+		if err := ctx.Err(); err != nil {
+			return err
 		}
-		return nil
-	})
-	if err := g.Wait(); err != nil {
-		return err
+		if err := r.next(height, at); err != nil {
+			return fmt.Errorf("height %d: %w", height, err)
+		}
+		height++
+		progress(min(height, total-1), total)
 	}
 	if height <= tip.Header.Height {
 		return damaged(numberKey(heightRow, height), "has no block")
@@ -120,34 +106,24 @@ type loaded struct {
 	err    error
 }
 
-// load reads all heights, some at a time on all processors.
-func (r *replay) load(ctx context.Context, to chan<- []loaded) error {
-	for from := uint64(0); ; {
-		window := make([]loaded, 2*runtime.GOMAXPROCS(0))
-		var g errgroup.Group
-		g.SetLimit(runtime.GOMAXPROCS(0))
-		for i := range window {
-			g.Go(func() error {
-				window[i].blocks, window[i].err = r.loadHeight(from + uint64(i))
-				return nil
-			})
+// load iterates over all heights that have blocks. It reads ahead on all processors.
+func (r *replay) load(yield func(loaded) bool) {
+	var loading sync.WaitGroup
+	defer loading.Wait()
+	var ahead []chan loaded
+	for height := uint64(0); ; height++ {
+		done := make(chan loaded, 1)
+		loading.Go(func() {
+			blocks, err := r.loadHeight(height)
+			done <- loaded{blocks, err}
+		})
+		if ahead = append(ahead, done); len(ahead) < 2*runtime.GOMAXPROCS(0) {
+			continue
 		}
-		_ = g.Wait() // each height has its own error
-		from += uint64(len(window))
-		end := len(window)
-		for i, at := range window {
-			if len(at.blocks) == 0 && at.err == nil {
-				end = min(end, i)
-			}
+		if at := <-ahead[0]; len(at.blocks) == 0 && at.err == nil || !yield(at) {
+			return
 		}
-		select {
-		case to <- window[:end]:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-		if end < len(window) {
-			return nil
-		}
+		ahead = ahead[1:]
 	}
 }
 
