@@ -82,7 +82,7 @@ func (r *Rules) DecodeCompactBlock(raw []byte) (*CompactBlock, error) {
 	return b, nil
 }
 
-// Index returns the place of a transaction in the block by its short id, or -1.
+// Index returns the position of a transaction in the block by its short id, or -1.
 func (b *CompactBlock) Index(tx Hash) int {
 	if i, ok := b.indexes[shortID(b.Hash, tx)]; ok {
 		return i
@@ -90,13 +90,13 @@ func (b *CompactBlock) Index(tx Hash) int {
 	return -1
 }
 
-// Set puts a transaction in its place, which is below TxCount.
+// Set puts a transaction at a position, which is below TxCount.
 func (b *CompactBlock) Set(index int, t *Transaction) { b.txs[index] = t }
 
 // Clear removes all transactions.
 func (b *CompactBlock) Clear() { clear(b.txs) }
 
-// Missing returns the places without a transaction, ascending.
+// Missing returns the positions without a transaction, ascending.
 func (b *CompactBlock) Missing() []int {
 	var missing []int
 	for i, t := range b.txs {

@@ -155,13 +155,7 @@ func (p Params) checkAllocations() error {
 }
 
 // Canonical returns the parameters' canonical JSON.
-func (p Params) Canonical() []byte {
-	raw, err := canonical.Marshal(p)
-	if err != nil {
-		panic(fmt.Sprintf("chain: Params without Check: %v", err))
-	}
-	return raw
-}
+func (p Params) Canonical() []byte { return mustMarshal(p) }
 
 // BlockInterval returns T, the target time between blocks.
 func (p Params) BlockInterval() time.Duration {

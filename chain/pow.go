@@ -1,7 +1,6 @@
 package chain
 
 import (
-	"bytes"
 	"encoding/binary"
 	"fmt"
 	"math"
@@ -64,7 +63,7 @@ func (ProofOfWork) VerifySeal(h *Header) error {
 	if h.Difficulty == 0 {
 		return Invalid(RuleDifficulty, "at least 1", 0)
 	}
-	if target := Target(h.Difficulty); bytes.Compare(h.Hash[:], target[:]) > 0 {
+	if target := Target(h.Difficulty); h.Hash.Compare(target) > 0 {
 		return Invalid(RuleWork, fmt.Sprintf("a hash of at most %s", target), h.Hash)
 	}
 	return nil

@@ -54,13 +54,7 @@ func convert[To, From ~[32]byte](hashes []From) []To {
 }
 
 // Canonical returns the receipt's canonical JSON.
-func (r *Receipt) Canonical() []byte {
-	raw, err := canonical.Marshal(r)
-	if err != nil {
-		panic(fmt.Sprintf("chain: receipt with text that is not UTF-8: %v", err))
-	}
-	return raw
-}
+func (r *Receipt) Canonical() []byte { return mustMarshal(r) }
 
 // DecodeReceipt reads a canonical receipt and checks its proofs and the seals of
 // its headers. Errors match ErrInvalid. The caller must compare Tip.Hash with a
@@ -75,10 +69,11 @@ func DecodeReceipt(raw []byte) (*Receipt, error) {
 	}
 	var c checker
 	for _, h := range []*Header{&r.Header, &r.Tip} {
-		engine := Engine(ProofOfWork{})
+		consensus := "pow" // a receipt does not name it, and "stake" has the seal of "authority"
 		if h.Signature != (Signature{}) {
-			engine = Turns{}
+			consensus = "authority"
 		}
+		engine, _ := NewEngine(Params{Consensus: consensus})
 		if !h.verifyFields(&c, h.Seal()) || !verifySeal(&c, engine, h) {
 			return nil, fmt.Errorf("header of height %d: %w", h.Height, c.err)
 		}

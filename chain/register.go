@@ -114,7 +114,7 @@ type (
 )
 
 // VerifyOrder applies the conditions of an order that do not depend on the register,
-// signatures in evidence included. It accepts all transactions that are no orders. An error
+// signatures in evidence included. It accepts all transactions that are not orders. An error
 // matches ErrInvalidState: no block can ever hold t.
 func (r *Rules) VerifyOrder(t *Transaction) error {
 	if !r.isOrder(t) {
@@ -137,7 +137,7 @@ func (r *Rules) CheckOrder(t *Transaction, register *Register) error {
 	return c.err
 }
 
-// decodeOrder returns a bond, *unbond, *evidence or *Ballot; nil if t is no order of this
+// decodeOrder returns a bond, *unbond, *evidence or *Ballot; nil if t is not an order of this
 // chain, or one that breaks a condition that depends neither on the register nor on a
 // signature.
 func (r *Rules) decodeOrder(c *checker, t *Transaction) any {

@@ -274,7 +274,7 @@ func DataHashes(data string) []Hash {
 			hashes = append(hashes, Hash(h))
 		}
 	}
-	slices.SortFunc(hashes, func(a, b Hash) int { return slices.Compare(a[:], b[:]) })
+	slices.SortFunc(hashes, Hash.Compare)
 	return slices.Compact(hashes)
 }
 

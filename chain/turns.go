@@ -2,7 +2,9 @@ package chain
 
 import (
 	"fmt"
+	"maps"
 	"math/bits"
+	"slices"
 	"unicode/utf8"
 
 	"github.com/oasisprotocol/curve25519-voi/primitives/ed25519"
@@ -120,4 +122,16 @@ func (r *Rules) checkTurn(b *Block, parent Accounts) error {
 	c := checker{kind: ErrInvalidState}
 	r.verifyProducer(&c, validators, &b.Header)
 	return c.err
+}
+
+// Owner returns the validator whose turn slot s is (protocol §12.3). v must not be empty.
+func (v Validators) Owner(s uint64) Address {
+	x := turn(s, v.Total())
+	var sum uint64
+	for _, a := range slices.Sorted(maps.Keys(v)) {
+		if sum += v[a]; sum > x {
+			return a
+		}
+	}
+	panic("chain: Owner of a slot without validators")
 }

@@ -45,8 +45,8 @@ type Ledger interface {
 // Sealer finds proofs of work, or signs blocks.
 type Sealer interface {
 	// Seal returns h with a valid proof, or ctx.Err() as soon as ctx ends. After
-	// ErrRenew, the miner calls it at once with a new template. Any other error means that it cannot work now; the miner calls it again
-	// later. Only one call runs at a time.
+	// ErrRenew, the miner calls it at once with a new template. Any other error means that
+	// it cannot work now; the miner calls it again later. Only one call runs at a time.
 	Seal(ctx context.Context, h chain.Header) (chain.Header, error)
 	// Hashes returns how many hashes were tried since the Sealer was made. It is
 	// safe for concurrent use.
@@ -262,7 +262,7 @@ func (m *Miner) mine(ctx context.Context, policyChanged <-chan struct{}) error {
 }
 
 // submitBlock submits a block even if its template is stale by now: our own
-// ledger judges it like every other.
+// ledger validates it like every other.
 func (m *Miner) submitBlock(ctx context.Context, b *chain.Block) error {
 	took := m.cfg.Now().Sub(m.started).Round(time.Millisecond)
 	switch err := m.submit(ctx, b); {
@@ -308,7 +308,7 @@ var ErrRenew = errors.New("the template is out of date")
 // searching for a proof of work.
 type Signer struct {
 	Seed []byte           // of the miner's Ed25519 key, 32 bytes
-	Now  func() time.Time // the clock that tells when a slot begins
+	Now  func() time.Time // decides when a slot begins
 }
 
 // Hashes returns 0.

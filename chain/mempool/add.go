@@ -12,7 +12,7 @@ import (
 // Added is the result of adding a transaction.
 type Added struct {
 	Replaced  *chain.Transaction   // it had the same sender and nonce; nil if none
-	Evicted   []*chain.Transaction // to make room
+	Evicted   []*chain.Transaction // to make space
 	Waiting   bool                 // behind a gap in nonces: do not relay it yet
 	Unblocked []*chain.Transaction // they waited for this one: relay them after it
 }
@@ -114,7 +114,7 @@ func (p *Pool) checkZeroFee(tx *chain.Transaction, src chain.Source) error {
 	return nil
 }
 
-// insert adds tx if its sender can pay for all and there is room. Otherwise it leaves the
+// insert adds tx if its sender can pay for all and there is space. Otherwise it leaves the
 // pool as it was.
 func (p *Pool) insert(s *sender, tx *chain.Transaction, src chain.Source, seen, now time.Time) (Added, error) {
 	if err := s.checkBalance(tx); err != nil {
@@ -150,11 +150,11 @@ func (p *Pool) insert(s *sender, tx *chain.Transaction, src chain.Source, seen, 
 	return added, nil
 }
 
-// undo reverts what insert has done, and returns why there was no room.
+// undo reverts what insert has done, and returns why there was no space.
 func (p *Pool) undo(e, old *entry, out []*entry) error {
 	p.unlink(e)
 	p.refresh(e.sender)
-	err := p.noRoom(e)
+	err := p.fullError(e)
 	if old != nil {
 		out = append(out, old)
 	}
@@ -165,15 +165,15 @@ func (p *Pool) undo(e, old *entry, out []*entry) error {
 	return err
 }
 
-// noRoom returns why there is no room for e, which is out again while others are still out
+// fullError returns why there is no space for e, which is out again while others are still out
 // for it.
-func (p *Pool) noRoom(e *entry) error {
+func (p *Pool) fullError(e *entry) error {
 	size := len(e.tx.Raw())
 	if e.tx.Fee == 0 && p.zeroFee+e.cost > p.cfg.maxZeroFee() {
 		return refused("the pool's share for transactions without fee is full: pay a fee, or send it later")
 	}
 	if e.waiting {
-		return refused("there is no room for nonce %d behind a gap: send nonce %d first", e.tx.Nonce, e.sender.nextNonce())
+		return refused("there is no space for nonce %d behind a gap: send nonce %d first", e.tx.Nonce, e.sender.nextNonce())
 	}
 	least := uint64(p.worst.items[0].last.rate*float64(size)) + 1
 	return refused("the pool is full of transactions that pay as much as fee %d for %d bytes: want at least %d", e.tx.Fee, size, least)

@@ -130,8 +130,8 @@ func (m *model) freed(t fatal, txs []*chain.Transaction) {
 // another miner.
 func (m *model) block(t *rapid.T) []*chain.Transaction {
 	if rapid.Bool().Draw(t, "ours") {
-		room := uint64(rapid.IntRange(0, 9000).Draw(t, "room"))
-		txs, err := m.p.Select(overlay(m.view), TemplateLimits{Bytes: room, ZeroFeeBytes: room})
+		space := uint64(rapid.IntRange(0, 9000).Draw(t, "space"))
+		txs, err := m.p.Select(overlay(m.view), TemplateLimits{Bytes: space, ZeroFeeBytes: space})
 		if err != nil {
 			t.Fatalf("select: %v", err)
 		}
@@ -139,8 +139,8 @@ func (m *model) block(t *rapid.T) []*chain.Transaction {
 		for _, tx := range txs {
 			size += uint64(len(tx.Raw())) + 1
 		}
-		if size > room+1 {
-			t.Fatalf("%d transactions of %d bytes, want at most %d", len(txs), size, room)
+		if size > space+1 {
+			t.Fatalf("%d transactions of %d bytes, want at most %d", len(txs), size, space)
 		}
 		return txs
 	}

@@ -314,7 +314,7 @@ type Step struct {
 type TipUpdate struct {
 	Restored  []*chain.Transaction // of reverted blocks, and can be mined again: others may lack them
 	Unblocked []*chain.Transaction // waited for a nonce that is used now: relay them
-	Dropped   []*chain.Transaction // no longer valid, or no room
+	Dropped   []*chain.Transaction // no longer valid, or no space
 }
 
 // slot is what only one transaction of a chain can have.
@@ -520,7 +520,7 @@ func (p *Pool) Removal(id chain.Hash) (Removal, bool) {
 }
 
 // Expire removes the transactions that have waited for maxAge, and returns all that were
-// removed: the later ones of their senders now wait, and there is less room for those.
+// removed: the later ones of their senders now wait, and there is less space for those.
 func (p *Pool) Expire(now time.Time) []*chain.Transaction {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 // before Select returns.
 const maxMisses = 2000
 
-// TemplateLimits is the room for transactions in a block, and what its miner gets.
+// TemplateLimits is the space for transactions in a block, and what its miner gets.
 type TemplateLimits struct {
 	Bytes        uint64        // for all transactions, with the commas between them
 	ZeroFeeBytes uint64        // of these, for transactions that no fee pays for
@@ -24,7 +24,7 @@ type TemplateLimits struct {
 // can be executed. It executes them on accounts, and removes none from the pool. If ZeroFeeBytes
 // is too small for a transaction, the later ones without a fee wait too, so that space for it
 // can be saved up.
-// An error that matches chain.ErrInvalidState means that the miner's balance has no room for
+// An error that matches chain.ErrInvalidState means that the miner's balance has no space for
 // the reward; others are those of accounts.
 func (p *Pool) Select(accounts *chain.Overlay, space TemplateLimits) ([]*chain.Transaction, error) {
 	p.mu.RLock()
@@ -95,7 +95,7 @@ func (t *template) add(entries []*entry, paid bool) (all bool, err error) {
 		if len(t.txs) > 0 {
 			size++ // the comma before it
 		}
-		// The reward comes last in a block, so no transaction may take its room.
+		// The reward comes last in a block, so no transaction may take its space.
 		earned := t.earnedWith(e.tx)
 		if t.full() || e.tx.Fee > canonical.MaxInteger-t.fees || earned > max(t.earned, canonical.MaxInteger) {
 			return false, nil
