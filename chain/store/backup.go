@@ -159,7 +159,7 @@ func (s *Store) Rollback(ctx context.Context, height uint64, progress func(done,
 // requeue stores the transactions of a range of heights as waiting ones, the lowest first.
 func (w *writer) requeue(from, to uint64) error {
 	for ; from <= to && w.batch.Len() < maxRequeued; from++ {
-		b, err := w.blockAt(from)
+		b, err := w.disk.blockAt(from)
 		if err != nil {
 			return err
 		}
@@ -187,7 +187,7 @@ func (s *Store) rollbackStep(ctx context.Context, tip, target uint64) (uint64, e
 // deleteAbove deletes all blocks above a height, and the reorgs from the
 // first on that has one of them.
 func (w *writer) deleteAbove(height uint64) error {
-	for r, err := range w.rows(numberKey(siblingRow, height+1), after(siblingRow), false) {
+	for r, err := range w.disk.rows(numberKey(siblingRow, height+1), after(siblingRow), false) {
 		if err != nil {
 			return err
 		}
@@ -200,7 +200,7 @@ func (w *writer) deleteAbove(height uint64) error {
 		w.remove(r.key)
 	}
 	gone := false
-	for r, err := range w.rows([]byte{reorgRow}, after(reorgRow), false) {
+	for r, err := range w.disk.rows([]byte{reorgRow}, after(reorgRow), false) {
 		if err != nil {
 			return err
 		}

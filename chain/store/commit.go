@@ -139,7 +139,7 @@ func (s *Store) update(sync bool, change func(*writer) error) error {
 	if err := s.usable(); err != nil {
 		return err
 	}
-	w := &writer{view: view{s.db, s.rules}, batch: s.db.NewBatch()}
+	w := &writer{disk: view{s.db, s.rules}, batch: s.db.NewBatch()}
 	if err := change(w); err != nil {
 		return err
 	}
@@ -148,7 +148,7 @@ func (s *Store) update(sync bool, change func(*writer) error) error {
 
 // writer makes the rows of a Batch.
 type writer struct {
-	view     // of what is on disk
+	disk     view // without this batch
 	batch    *pebble.Batch
 	tip      chain.Cursor
 	put      map[chain.Hash]bool // blocks that this batch stores
@@ -157,7 +157,7 @@ type writer struct {
 }
 
 func newWriter(v view, batch *pebble.Batch) *writer {
-	return &writer{view: v, batch: batch, put: map[chain.Hash]bool{}, keys: publicKeys{}, accounts: map[chain.Address]chain.Account{}}
+	return &writer{disk: v, batch: batch, put: map[chain.Hash]bool{}, keys: publicKeys{}, accounts: map[chain.Address]chain.Account{}}
 }
 
 // Set and Delete fail only on an indexed batch, which the store does not use.
@@ -165,7 +165,7 @@ func (w *writer) set(key, value []byte) { _ = w.batch.Set(key, value, nil) }
 func (w *writer) remove(key []byte)     { _ = w.batch.Delete(key, nil) }
 
 func (w *writer) change(b *Batch) error {
-	tip, err := w.view.tip()
+	tip, err := w.disk.tip()
 	if err != nil {
 		return err
 	}
@@ -205,7 +205,7 @@ func (w *writer) putNew(b *NewBlock) error {
 		return nil
 	}
 	if !w.put[b.Block.PrevHash] { // the child of a new block is new: looking for it would read a table
-		if has, err := w.has(hashKey(headerRow, b.Block.Hash)); has || err != nil {
+		if has, err := w.disk.has(hashKey(headerRow, b.Block.Hash)); has || err != nil {
 			return err
 		}
 	}
@@ -272,7 +272,7 @@ func (w *writer) connectBlock(a *ConnectedBlock) error {
 		return fmt.Errorf("the tip is %d %s", w.tip.Height, w.tip.Hash)
 	}
 	if !w.put[b.Hash] {
-		if _, err := w.get(hashKey(headerRow, b.Hash)); err != nil {
+		if _, err := w.disk.get(hashKey(headerRow, b.Hash)); err != nil {
 			return err
 		}
 	}
@@ -327,7 +327,7 @@ func (w *writer) setAccounts() error {
 }
 
 func (w *writer) addReorg(r Reorg) error {
-	last, err := w.reorgs(nil, 1)
+	last, err := w.disk.reorgs(nil, 1)
 	if err != nil {
 		return err
 	}
