@@ -33,7 +33,7 @@ var packages = []struct{ path, purpose, imports string }{
 	{"chain/ledger", "the single writer: best chain and pool", "chain chain/canonical chain/merkle chain/mempool chain/store"},
 	{"p2p/reputation", "penalties, pauses and bans of peers", "chain"},
 	{"p2p/sync", "catching up with peers that have a better chain", "chain p2p/reputation"},
-	{"p2p", "gossip, exchange of statuses, answers to peers", "chain chain/canonical p2p/reputation p2p/sync"},
+	{"p2p", "gossip, exchange of statuses, answers to peers", "chain chain/canonical chain/finality p2p/reputation p2p/sync"},
 	{"bootstrap", "finding and keeping peers", "chain/canonical"},
 	{"miner", "mining blocks", "chain"},
 	{"node/members", "the nodes that a group admits", "chain chain/canonical"},

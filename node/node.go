@@ -314,11 +314,11 @@ func (n *Node) SubmitTransaction(ctx context.Context, t *chain.Transaction) erro
 
 // SubmitTransactions is SubmitTransaction for many, with one sync of the disk. It returns an
 // error for each, or nil.
-func (n *Node) SubmitTransactions(ctx context.Context, txs ...*chain.Transaction) []error {
+func (n *Node) SubmitTransactions(_ context.Context, txs ...*chain.Transaction) []error {
 	errs := make([]error, len(txs))
 	for i, added := range n.ledger.AddTransactions(chain.Source{Origin: chain.FromAPI}, txs...) {
 		if errs[i] = added.Err; added.Ready {
-			errs[i] = n.net.PublishTransaction(ctx, txs[i])
+			n.net.PublishTransaction(txs[i])
 		}
 	}
 	return errs

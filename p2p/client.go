@@ -9,13 +9,15 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
-	"time"
 
+	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
+	"github.com/multiformats/go-multistream"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/finality"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
 )
@@ -24,8 +26,8 @@ import (
 // /lp2p/sync/1.
 type client struct{ n *Network }
 
-// Peers returns the connected peers and those that may come back, with their claims.
-func (c client) Peers() []chainsync.Peer {
+// Peers returns the connected peers and those that may come back, if their claims match.
+func (c client) Peers(match func(chain.Head) bool) []chainsync.Peer {
 	n := c.n
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -36,8 +38,11 @@ func (c client) Peers() []chainsync.Peer {
 		if head.Final.Height >= certified.Height { // what it claims beyond that is not proved
 			head.Final = certified
 		}
+		if !match(head) {
+			return
+		}
 		list = append(list, chainsync.Peer{
-			ID: p.ID, Head: head, Conn: p.claimedOver, Online: online, Configured: n.configured(p.ID),
+			ID: p.ID, Head: head, Conn: p.claimedOver, Online: online, Configured: n.cfg.Configured(p.ID),
 			Outbound: p.Direction == outbound, Connected: p.Connected, Latency: p.Latency, Reason: p.Reason,
 		})
 	}
@@ -66,27 +71,27 @@ func (c client) AskStatus(ctx context.Context, p chainsync.Peer) (chain.Head, er
 	if r == nil {
 		return chain.Head{}, network.ErrNoConn
 	}
-	theirs, err := c.n.exchange(ctx, r, p.Conn)
+	theirs, err := r.askStatus(ctx, p.Conn)
 	return theirs.head(), err
 }
 
 // AskHeaders asks for the headers after a locator, over the connection of the claim.
 func (c client) AskHeaders(ctx context.Context, p chainsync.Peer, locator []chain.Hash, take func([]byte) error) error {
 	request := headersRequest{Limit: chainsync.MaxHeaders, Locator: locator, Type: "headers"}
-	return c.ask(ctx, p.ID, p.Conn, syncProtocol, request, chainsync.MaxHeaders, chain.MaxHeaderBytes, take)
+	return c.ask(ctx, p.ID, p.Conn, request, chainsync.MaxHeaders, take)
 }
 
 // AskBlocks asks for blocks, over the connection of the claim.
 func (c client) AskBlocks(ctx context.Context, p chainsync.Peer, hashes []chain.Hash, take func([]byte) error) error {
 	request := blocksRequest{Hashes: hashes, Type: "blocks"}
-	return c.ask(ctx, p.ID, p.Conn, syncProtocol, request, len(hashes), int(c.n.rules.Params.MaxBlockBytes), take)
+	return c.ask(ctx, p.ID, p.Conn, request, len(hashes), take)
 }
 
 // AskPool asks for the ids of the peer's pool.
 func (c client) AskPool(ctx context.Context, id peer.ID, ours []chain.Hash) (theirs []chain.Hash, err error) {
 	const maxLines = (chainsync.MaxPool + chainsync.MaxTransactions - 1) / chainsync.MaxTransactions
 	request := poolRequest{Digest: poolDigest(ours), Type: "pool"}
-	err = c.ask(ctx, id, nil, syncProtocol, request, maxLines, maxLine, func(raw []byte) error {
+	err = c.ask(ctx, id, nil, request, maxLines, func(raw []byte) error {
 		ids, err := parsePoolLine(raw)
 		if err != nil {
 			return reputation.Errorf(reputation.ReasonBadAnswer, "%w", err)
@@ -101,39 +106,40 @@ func (c client) AskPool(ctx context.Context, id peer.ID, ours []chain.Hash) (the
 // because a block has included them meanwhile.
 func (c client) AskTransactions(ctx context.Context, id peer.ID, ids []chain.Hash, take func([]byte) error) error {
 	request := transactionsRequest{Hashes: ids, Type: "transactions"}
-	return c.ask(ctx, id, nil, syncProtocol, request, len(ids), int(c.n.rules.Params.MaxBlockBytes), take)
+	return c.ask(ctx, id, nil, request, len(ids), take)
 }
 
 // ask sends a request, and again a few times if the peer is busy.
-func (c client) ask(ctx context.Context, id peer.ID, over network.Conn, proto protocol.ID, request any, maxLines, lineLimit int, take func([]byte) error) error {
-	if proto == syncProtocol {
-		if known, err := c.n.host.Peerstore().SupportsProtocols(id, compressedProtocol); err == nil && len(known) > 0 {
-			proto = compressedProtocol
-		}
-	}
+func (c client) ask(ctx context.Context, id peer.ID, over network.Conn, request any, maxLines int, take func([]byte) error) error {
 	for tries := 1; ; tries++ {
 		if err := c.n.reputation.Limits(id).Asked.Wait(ctx); err != nil {
 			return fmt.Errorf("wait before a request: %w", errors.Join(ctx.Err(), err))
 		}
-		err := c.askOnce(ctx, id, over, proto, request, maxLines, lineLimit, take)
+		err := c.askOnce(ctx, id, over, request, maxLines, take)
 		if err == nil || reputation.ReasonOf(err) != reputation.ReasonBusy || tries == 3 {
 			return err
 		}
-		select {
-		case <-time.After(time.Second + rand.N(time.Second)):
-		case <-ctx.Done():
-			return ctx.Err()
-		}
+		sleep(ctx, retryDelay+rand.N(retryDelay), nil)
 	}
 }
 
-func (c client) askOnce(ctx context.Context, id peer.ID, over network.Conn, proto protocol.ID, request any, maxLines, lineLimit int, take func([]byte) error) error {
-	ctx, cancel := context.WithTimeout(ctx, c.n.timing.request)
+func (c client) askOnce(ctx context.Context, id peer.ID, over network.Conn, request any, maxLines int, take func([]byte) error) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	return c.n.converse(ctx, id, over, proto, func(st deadlineStream) error {
-		if _, parts := request.(partsRequest); parts {
-			st.silence = min(st.silence, c.n.timing.parts)
-		}
+	proto, lineLimit, silence := protocol.ID(syncProtocol), maxBlockLine(c.n.rules), idleTimeout
+	if supports(c.n.host, id, compressedProtocol) {
+		proto = compressedProtocol
+	}
+	switch request.(type) {
+	case headersRequest, poolRequest:
+		lineLimit = maxLine
+	case blockTxsRequest:
+		silence = blockTxsTimeout
+	case finality.Request:
+		proto, lineLimit = finalityProtocol, finality.MaxLineBytes
+	}
+	return c.withStream(ctx, id, over, proto, func(st deadlineStream) error {
+		st.silence = silence
 		if err := st.send(line(request)); err != nil {
 			return err
 		}
@@ -148,7 +154,7 @@ func (c client) askOnce(ctx context.Context, id peer.ID, over network.Conn, prot
 func readAnswer(r io.Reader, maxLines, lineLimit int, take func([]byte) error) error {
 	in := bufio.NewReaderSize(r, bufferBytes)
 	for size, count := 0, 0; ; count++ {
-		raw, err := readLine(in, max(lineLimit, maxLine))
+		raw, err := readLine(in, lineLimit)
 		switch {
 		case errors.Is(err, io.EOF):
 			return nil
@@ -171,4 +177,45 @@ func readAnswer(r io.Reader, maxLines, lineLimit int, take func([]byte) error) e
 			return err
 		}
 	}
+}
+
+// withStream opens a stream and hands it to use. It resets the stream if ctx ends or use fails.
+func (c client) withStream(ctx context.Context, id peer.ID, over network.Conn, proto protocol.ID, use func(deadlineStream) error) error {
+	st, err := c.openStream(ctx, id, over, proto)
+	if err != nil {
+		return fmt.Errorf("open %s: %w", proto, err)
+	}
+	return useStream(ctx, st, func(st deadlineStream) error {
+		return c.n.safely(func() error { return use(st) })
+	})
+}
+
+// openStream opens a stream to a connected peer, over a certain connection unless that is
+// nil.
+func (c client) openStream(ctx context.Context, id peer.ID, over network.Conn, proto protocol.ID) (network.Stream, error) {
+	ctx = network.WithNoDial(ctx, string(proto))
+	st, err := c.n.host.NewStream(ctx, id, proto)
+	if err != nil || over == nil || st.Conn() == over {
+		return st, err
+	}
+	_ = st.Reset()
+	if st, err = over.NewStream(ctx); err != nil {
+		return nil, err
+	}
+	stop := context.AfterFunc(ctx, func() { _ = st.Reset() })
+	defer stop()
+	if err = st.SetProtocol(proto); err == nil {
+		err = multistream.SelectProtoOrFail(proto, st)
+	}
+	if err != nil {
+		_ = st.Reset()
+		return nil, errors.Join(ctx.Err(), err)
+	}
+	return st, nil
+}
+
+// supports reports whether a peer has said that it speaks a protocol.
+func supports(h host.Host, id peer.ID, proto protocol.ID) bool {
+	found, err := h.Peerstore().FirstSupportedProtocol(id, proto)
+	return err == nil && found != ""
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/finality"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
 )
@@ -27,12 +28,6 @@ type Finality interface {
 	CatchUp(ctx context.Context, from peer.ID, seq uint64, final chain.Cursor)
 }
 
-// The limits of an answer (protocol §12.7).
-const (
-	maxFinalityLines = 5000
-	maxFinalityLine  = 64 << 10 // a certificate and a set of 100 validators take 20 KB
-)
-
 // finalityTimeout limits a request. A peer that needs longer is paused like one that is silent.
 const finalityTimeout = 10 * time.Second
 
@@ -40,20 +35,20 @@ const finalityTimeout = 10 * time.Second
 type finalityRequest []byte
 
 func (g *gossip) addVote(_ context.Context, from peer.ID, m *pubsub.Message) error {
-	return g.n.finality.AddVote(from, m.GetData())
+	return g.n.cfg.Finality.AddVote(from, m.GetData())
 }
 
 // PublishVote publishes a vote of this node.
 func (n *Network) PublishVote(ctx context.Context, v *chain.Vote) error {
-	return n.publish(ctx, n.gossip.votes, v.Canonical())
+	return n.gossip.votes.Publish(ctx, v.Canonical())
 }
 
 // AskFinality asks a peer for votes and certificates. take gets each line of the answer, and
 // returns an error if the line is not valid.
-func (n *Network) AskFinality(ctx context.Context, id peer.ID, request any, take func(line []byte) error) error {
+func (n *Network) AskFinality(ctx context.Context, id peer.ID, request finality.Request, take func(line []byte) error) error {
 	asking, cancel := context.WithTimeout(ctx, finalityTimeout)
 	defer cancel()
-	err := client{n}.ask(asking, id, nil, finalityProtocol, request, maxFinalityLines, maxFinalityLine, func(line []byte) error {
+	err := n.client.ask(asking, id, nil, request, finality.MaxLines, func(line []byte) error {
 		if err := take(line); err != nil {
 			return reputation.Errorf(reputation.ReasonBadAnswer, "%w", err)
 		}

@@ -4,9 +4,9 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -14,6 +14,7 @@ import (
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	pb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
 	"golang.org/x/time/rate"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -44,24 +45,19 @@ const (
 	seenTTL = 5 * time.Minute
 )
 
-// The stages of a block from gossip, for Config.Observe.
-const (
-	StageDecode   = "decode"   // how long decoding took, with proof of work, roots and fetching missing transactions
-	StageReceived = "received" // from the block's timestamp until it was decoded
-	StageAccepted = "accepted" // from the block's timestamp until it was relayed
-)
-
 // gossip relays blocks and votes over GossipSub.
 type gossip struct {
-	n         *Network
-	topics    map[string]*topic // by name; not changed
-	blocks    *pubsub.Topic
-	votes     *pubsub.Topic        // nil on a chain without validators
-	relayed   *pubsub.Subscription // the blocks that were accepted, for addLoop
-	stopRelay []pubsub.RelayCancelFunc
-	parents   chan struct{}                  // holds one while the missing parent of a block is fetched
-	recent    *lru.Cache[chain.Hash, []byte] // the last blocks that were published or relayed
-	counters  *counters
+	n              *Network
+	topics         map[string]*topic // by name; not changed
+	blocks         *pubsub.Topic
+	votes          *pubsub.Topic                  // nil on a chain without validators
+	relayed        *pubsub.Subscription           // the blocks that were accepted, for addLoop
+	fetchingParent sync.Mutex                     // held while the missing parent of a block is fetched
+	recent         *lru.Cache[chain.Hash, []byte] // the last blocks that were published or relayed
+
+	mu     sync.Mutex
+	counts map[MessageCount]uint64 // guarded by mu; keys have Count 0
+	mesh   map[peer.ID]struct{}    // guarded by mu; of the topic blocks
 }
 
 // topic is how one topic is validated.
@@ -87,19 +83,19 @@ func messageID(m *pb.Message) string {
 	return string(h.Sum(nil))
 }
 
-func (n *Network) newGossip(ctx context.Context) (*gossip, error) {
-	recent, err := lru.New[chain.Hash, []byte](recentBlocks)
-	if err != nil {
-		return nil, err
+// newGossip starts GossipSub, which runs until ctx ends.
+func newGossip(ctx context.Context, n *Network) (*gossip, error) {
+	g := &gossip{
+		n: n, recent: must(lru.New[chain.Hash, []byte](recentBlocks)),
+		counts: map[MessageCount]uint64{}, mesh: map[peer.ID]struct{}{},
 	}
-	g := &gossip{n: n, parents: make(chan struct{}, 1), counters: newCounters(), recent: recent}
 	g.topics = map[string]*topic{
 		topicBlocks: {
 			check: g.checkBlock, reason: reputation.ReasonBadBlock, maxValidators: int32(blockValidators(n.rules.Params)),
 			limit: func(l *reputation.Limits) *rate.Limiter { return l.Blocks },
 		},
 	}
-	if n.finality != nil {
+	if n.cfg.Finality != nil {
 		g.topics[topicFinality] = &topic{
 			check: g.addVote, reason: reputation.ReasonBadVote, maxValidators: voteValidators,
 			limit: func(l *reputation.Limits) *rate.Limiter { return l.Votes },
@@ -117,13 +113,14 @@ func (n *Network) newGossip(ctx context.Context) (*gossip, error) {
 		pubsub.WithPeerOutboundQueueSize(outboundQueue),
 		pubsub.WithValidateQueueSize(validateQueue),
 		pubsub.WithSeenMessagesTTL(seenTTL),
-		pubsub.WithGossipSubParams(params), // without flood publishing: a block of 1 MB is announced in 36 kB, too much for a slow link to a hundred peers
+		// No flood publishing: a block of 1 MB is announced in 36 kB, too much for a slow link to a hundred peers.
+		pubsub.WithGossipSubParams(params),
 		pubsub.WithPeerScore(score, thresholds),
 		pubsub.WithSubscriptionFilter(pubsub.NewAllowlistSubscriptionFilter(names...)),
 		pubsub.WithAppSpecificRpcInspector(func(from peer.ID, rpc *pubsub.RPC) error {
 			return n.safely(func() error { g.inspect(from, rpc); return nil })
 		}),
-		pubsub.WithBlacklist(n.reputation),
+		pubsub.WithBlacklist(blacklist{n.reputation}),
 		pubsub.WithRawTracer(tracer{g}),
 	)
 	if err != nil {
@@ -136,21 +133,13 @@ func (n *Network) newGossip(ctx context.Context) (*gossip, error) {
 	if g.relayed, err = g.blocks.Subscribe(pubsub.WithBufferSize(blockValidators(n.rules.Params))); err != nil {
 		return nil, err
 	}
-	if n.finality != nil {
-		g.votes, err = g.joinRelay(ps, topicFinality)
+	if n.cfg.Finality != nil {
+		if g.votes, err = g.join(ps, topicFinality); err != nil {
+			return nil, err
+		}
+		_, err = g.votes.Relay() // the validator does everything with a vote
 	}
 	return g, err
-}
-
-// joinRelay joins a topic whose validator has done everything with a message.
-func (g *gossip) joinRelay(ps *pubsub.PubSub, name string) (*pubsub.Topic, error) {
-	t, err := g.join(ps, name)
-	if err != nil {
-		return nil, err
-	}
-	stop, err := t.Relay()
-	g.stopRelay = append(g.stopRelay, stop)
-	return t, err
 }
 
 func (g *gossip) join(ps *pubsub.PubSub, name string) (*pubsub.Topic, error) {
@@ -164,17 +153,11 @@ func (g *gossip) join(ps *pubsub.PubSub, name string) (*pubsub.Topic, error) {
 	return ps.Join(name)
 }
 
-func (g *gossip) close() error {
-	g.relayed.Cancel()
-	for _, stop := range g.stopRelay {
-		stop()
-	}
-	err := g.blocks.Close()
-	if g.votes != nil {
-		err = errors.Join(err, g.votes.Close())
-	}
-	return err
-}
+// blacklist makes GossipSub ignore banned peers. Only the Tracker adds bans.
+type blacklist struct{ bans *reputation.Tracker }
+
+func (b blacklist) Contains(id peer.ID) bool { return b.bans.IsBanned(id) }
+func (blacklist) Add(peer.ID) bool           { return false }
 
 // inspect removes the messages that this node will not validate. GossipSub marks all
 // others as seen and drops their copies from other peers, so the node must validate every
@@ -182,19 +165,18 @@ func (g *gossip) close() error {
 // announcements: the node would ask for messages that it then ignores.
 func (g *gossip) inspect(from peer.ID, rpc *pubsub.RPC) {
 	n := g.n
-	n.mu.Lock()
-	r := n.remotes[from]
-	known := r != nil && r.Handshaked
-	n.mu.Unlock()
-	if !known {
+	if !n.isHandshaked(from) {
 		for _, m := range rpc.Publish {
-			g.counters.count(m.GetTopic(), "ignore", ruleNoStatus)
-			n.kickOne(from) // its status shows what is ignored here
+			g.count(m.GetTopic(), "ignore", ruleNoStatus, 1)
+			n.refreshStatus(from, 0) // its status shows what is ignored here
 		}
 		rpc.Publish = nil
 		if rpc.Control != nil {
 			rpc.Control.Ihave = nil
 		}
+		return
+	}
+	if len(rpc.Publish) == 0 {
 		return
 	}
 	limits := n.reputation.Limits(from)
@@ -211,14 +193,14 @@ func (g *gossip) inspect(from peer.ID, rpc *pubsub.RPC) {
 			if g.topics[name] != nil {
 				n.reputation.AddEvent(from, reputation.EventRefused, reputation.ReasonTooMany, name+" by gossip")
 			}
-			g.counters.count(name, "ignore", ruleRate)
+			g.count(name, "ignore", ruleRate, 1)
 		case free[name] < 0:
-			g.counters.count(name, "dropped", "")
+			g.count(name, "dropped", "", 1)
 		default:
 			return false
 		}
 		if name == topicBlocks {
-			n.kickOne(from) // its status wakes sync, which fetches the block
+			n.refreshStatus(from, 0) // its status wakes sync, which fetches the block
 		}
 		return true
 	})
@@ -229,27 +211,32 @@ func (g *gossip) inspect(from peer.ID, rpc *pubsub.RPC) {
 func (g *gossip) validate(ctx context.Context, from peer.ID, m *pubsub.Message) pubsub.ValidationResult {
 	n, name := g.n, m.GetTopic()
 	if from == n.host.ID() {
-		g.counters.count(name, "own", "")
+		g.count(name, "own", "", 1)
 		return pubsub.ValidationAccept
 	}
 	t := g.topics[name]
 	defer t.validating.Add(-1)
 	t.limit(n.reputation.Limits(from)).Reserve() // this may exceed the limit; inspect then removes what follows
-	err := n.safely(func() error { return t.check(ctx, from, m) })
-	rule := ruleOf(err)
+	return g.recordResult(name, from, t.reason, n.safely(func() error { return t.check(ctx, from, m) }))
+}
+
+// recordResult counts a message whose check has returned err. If the message breaks a rule, its
+// sender is reported for this reason.
+func (g *gossip) recordResult(name string, from peer.ID, reason reputation.Reason, err error) pubsub.ValidationResult {
+	n, rule := g.n, ruleOf(err)
 	if rule == ruleInternal && !errors.Is(err, errPanic) { // which safely has logged
 		n.log.Error("cannot check gossip", "topic", name, "peer", from, "error", err)
 	}
 	switch {
 	case err == nil:
-		g.counters.count(name, "accept", "")
+		g.count(name, "accept", "", 1)
 		return pubsub.ValidationAccept
 	case breaksRule(err):
-		g.counters.count(name, "reject", rule)
-		n.reputation.ReportFailure(from, t.reason, err)
+		g.count(name, "reject", rule, 1)
+		n.reputation.ReportFailure(from, reason, err)
 		return pubsub.ValidationReject
 	}
-	g.counters.count(name, "ignore", rule)
+	g.count(name, "ignore", rule, 1)
 	return pubsub.ValidationIgnore
 }
 
@@ -277,11 +264,10 @@ var (
 // ruleOf returns the label of counters for why a message is not relayed: the rule that it
 // breaks, or one of a few other names. It is ruleInternal if the fault is this node's.
 func ruleOf(err error) string {
-	var broken *chain.RuleError
 	if err == nil {
 		return ""
 	}
-	if errors.As(err, &broken) {
+	if broken, ok := errors.AsType[*chain.RuleError](err); ok {
 		return string(broken.Rule)
 	}
 	for _, row := range []struct {
@@ -310,133 +296,116 @@ func gossipSource(from peer.ID) chain.Source {
 	return chain.Source{Origin: chain.FromGossip, Peer: from.String()}
 }
 
-// checkBlock rebuilds and checks a block. After nil, GossipSub relays it, and addLoop adds it
-// to the ledger.
-func (g *gossip) checkBlock(ctx context.Context, from peer.ID, m *pubsub.Message) error {
-	n, began := g.n, time.Now()
-	compact, err := n.rules.DecodeCompactBlock(m.GetData())
-	if err != nil {
-		return reputation.DecodeError(m.GetData(), err)
-	}
-	if err = n.ledger.CheckHeader(&compact.Header); errors.Is(err, chain.ErrUnknownParent) {
-		err = g.handleOrphan(ctx, from, &compact.Header)
-	}
-	if err != nil {
-		return err
-	}
-	b, err := g.rebuildBlock(ctx, from, compact)
-	if err != nil {
-		return err
-	}
-	decode, age := time.Since(began), n.now().Sub(time.UnixMilli(int64(b.Timestamp)))
-	n.observe(StageDecode, decode)
-	n.observe(StageReceived, age)
-	n.log.Debug("block received", "height", b.Height, "hash", b.Hash, "peer", from,
-		"bytes", len(b.Raw()), "since_timestamp", age, "decode", decode)
-	if err = n.ledger.CheckBlock(gossipSource(from), b); err != nil {
-		return err
-	}
-	m.ValidatorData = b
-	g.recent.Add(b.Hash, b.Raw())
-	age = n.now().Sub(time.UnixMilli(int64(b.Timestamp)))
-	n.observe(StageAccepted, age)
-	n.log.Debug("block relayed", "height", b.Height, "hash", b.Hash, "since_timestamp", age)
-	return nil
+// MessageCount is how many messages of a topic had an outcome: "accept", "reject",
+// "ignore", "own" (published here), "duplicate", "dropped" (all validators were busy) or
+// "unsent" (the queue of a peer was full). Rule says why a message was ignored or rejected.
+type MessageCount struct {
+	Topic   string
+	Outcome string
+	Rule    string
+	Count   uint64
 }
 
-// addLoop adds the blocks to the ledger that gossip has relayed.
-func (g *gossip) addLoop(ctx context.Context) {
-	for {
-		m, err := g.relayed.Next(ctx)
-		if err != nil {
-			return
-		}
-		b, ok := m.ValidatorData.(*chain.Block)
-		if !ok {
-			continue // this node has published it
-		}
-		err = g.addBlock(gossipSource(m.ReceivedFrom), b)
-		if errors.Is(err, chain.ErrUnknownParent) {
-			g.n.awaitBlock(m.ReceivedFrom, b.Height) // the parent found the queue full
-		}
+func (g *gossip) count(topic, outcome, rule string, messages int) {
+	if messages == 0 || topic != topicTransactions && g.topics[topic] == nil { // peers cannot add names
+		return
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.counts[MessageCount{Topic: topic, Outcome: outcome, Rule: rule}] += uint64(messages)
+}
+
+// MessageCounts returns the counts since the start, in any order.
+func (n *Network) MessageCounts() (list []MessageCount) {
+	n.gossip.mu.Lock()
+	defer n.gossip.mu.Unlock()
+	for c, count := range n.gossip.counts {
+		c.Count = count
+		list = append(list, c)
+	}
+	return list
+}
+
+// Mesh returns the peers with which this node exchanges new blocks directly.
+func (n *Network) Mesh() []peer.ID {
+	n.gossip.mu.Lock()
+	defer n.gossip.mu.Unlock()
+	return slices.Collect(maps.Keys(n.gossip.mesh))
+}
+
+// tracer gets events of GossipSub that validators do not see.
+type tracer struct{ g *gossip }
+
+// Graft exchanges statuses with a new peer of the mesh, because neither side has sent the
+// other the blocks that were published just before.
+func (t tracer) Graft(id peer.ID, topic string) {
+	if topic != topicBlocks {
+		return
+	}
+	t.g.mu.Lock()
+	t.g.mesh[id] = struct{}{}
+	t.g.mu.Unlock()
+	t.g.n.refreshStatus(id, 0)
+}
+
+// Prune removes a peer from the mesh.
+func (t tracer) Prune(id peer.ID, topic string) {
+	if topic == topicBlocks {
+		t.OnClosedOutboundStream(id)
 	}
 }
 
-// addBlock adds a block that was checked. No peer is to blame if that fails.
-func (g *gossip) addBlock(src chain.Source, b *chain.Block) error {
-	err := g.n.safely(func() error {
-		_, err := g.n.ledger.AddBlocks(src, b)
-		return err
-	})
-	if ruleOf(err) == ruleInternal && !errors.Is(err, errPanic) {
-		g.n.log.Error("cannot add a block", "height", b.Height, "hash", b.Hash, "error", err)
-	}
-	return err
+// OnClosedOutboundStream removes a peer that has disconnected from the mesh.
+func (t tracer) OnClosedOutboundStream(id peer.ID) {
+	t.g.mu.Lock()
+	defer t.g.mu.Unlock()
+	delete(t.g.mesh, id)
 }
 
-// publishLoop adds and publishes blocks that came too early when they are due, and
-// publishes transactions that waited for an earlier one. Other nodes do not send them
-// again, because they did so before.
-func (g *gossip) publishLoop(ctx context.Context) {
-	n := g.n
-	for ctx.Err() == nil {
-		changed := n.ledger.Changed()
-		b, src, next := n.ledger.DueBlock()
-		if b != nil {
-			if n.ledger.CheckBlock(src, b) == nil && g.addBlock(src, b) == nil {
-				g.logPublish(ctx, n.PublishBlock(ctx, b))
-			}
-			continue
-		}
-		for _, tx := range n.ledger.UnblockedTransactions() {
-			g.logPublish(ctx, n.PublishTransaction(ctx, tx))
-		}
-		var due <-chan time.Time
-		if !next.IsZero() {
-			due = time.After(max(next.Sub(n.now()), 10*time.Millisecond))
-		}
-		select {
-		case <-changed:
-		case <-due:
-		case <-ctx.Done():
+// RejectMessage counts messages that were dropped without validation.
+func (t tracer) RejectMessage(m *pubsub.Message, reason string) {
+	switch reason {
+	case pubsub.RejectValidationThrottled:
+		t.g.topics[m.GetTopic()].validating.Add(-1)
+		fallthrough
+	case pubsub.RejectValidationQueueFull:
+		t.g.count(m.GetTopic(), "dropped", "", 1)
+		if m.GetTopic() == topicBlocks {
+			t.g.n.refreshStatus(m.ReceivedFrom, 0) // its status wakes sync, which fetches the block
 		}
 	}
 }
 
-func (g *gossip) logPublish(ctx context.Context, err error) {
-	if err != nil && ctx.Err() == nil {
-		g.n.log.Error("cannot publish what waited", "error", err)
+// ValidateMessage counts a message that is about to be validated.
+func (t tracer) ValidateMessage(m *pubsub.Message) { t.g.topics[m.GetTopic()].validating.Add(1) }
+
+// UndeliverableMessage asks for the status of a peer whose block was relayed, but found too
+// many others waiting for the ledger. The status wakes sync, which fetches the block.
+func (t tracer) UndeliverableMessage(m *pubsub.Message) {
+	if b, ok := m.ValidatorData.(*chain.Block); ok {
+		t.g.n.refreshStatus(m.ReceivedFrom, b.Height)
 	}
 }
 
-// ErrTooLarge is returned for what no message can hold.
-var ErrTooLarge = errors.New("too large to publish")
-
-// PublishBlock publishes a block that the ledger has accepted. It returns ErrTooLarge if
-// the block is larger than the chain allows.
-func (n *Network) PublishBlock(ctx context.Context, b *chain.Block) error {
-	if err := n.checkSize(topicBlocks, b.Raw()); err != nil {
-		return err
-	}
-	n.gossip.recent.Add(b.Hash, b.Raw())
-	return n.publish(ctx, n.gossip.blocks, b.Compact())
+// DuplicateMessage counts copies.
+func (t tracer) DuplicateMessage(m *pubsub.Message) {
+	t.g.count(m.GetTopic(), "duplicate", "", 1)
 }
 
-// publish checks the size, since GossipSub drops a message that is too large without an
-// error.
-func (n *Network) publish(ctx context.Context, topic *pubsub.Topic, raw []byte) error {
-	if err := n.checkSize(topic.String(), raw); err != nil {
-		return err
+// DropRPC counts the messages for which the queue of a peer was full.
+func (t tracer) DropRPC(rpc *pubsub.RPC, _ peer.ID) {
+	for _, m := range rpc.GetPublish() {
+		t.g.count(m.GetTopic(), "unsent", "", 1)
 	}
-	if err := topic.Publish(ctx, raw); err != nil {
-		return fmt.Errorf("publish on %s: %w", topic, err)
-	}
-	return nil
 }
 
-func (n *Network) checkSize(topic string, raw []byte) error {
-	if most := n.rules.Params.MaxBlockBytes; uint64(len(raw)) > most {
-		return fmt.Errorf("publish on %s: %w: %d bytes of at most %d", topic, ErrTooLarge, len(raw), most)
-	}
-	return nil
-}
+// The rest of pubsub.RawTracer is not needed.
+
+func (tracer) RecvRPC(*pubsub.RPC)                                  {}
+func (tracer) SendRPC(*pubsub.RPC, peer.ID)                         {}
+func (tracer) OnNewOutboundStream(peer.ID, protocol.ID)             {}
+func (tracer) Join(string)                                          {}
+func (tracer) Leave(string)                                         {}
+func (tracer) DeliverMessage(*pubsub.Message)                       {}
+func (tracer) ThrottlePeer(peer.ID)                                 {}
+func (tracer) SendRPCCompleted(*pubsub.RPC, peer.ID, time.Duration) {}

@@ -2,26 +2,31 @@ package p2p
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/node/simnet"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
-// testNode is a Network with its host on loopback and its ledger.
+// testNode is a Network with its host and its ledger.
 type testNode struct {
 	*Network
 	*memory
@@ -48,61 +53,66 @@ func (l *logs) String() string {
 
 func (l *logs) count(text string) int { return strings.Count(l.String(), text) }
 
-// newTestHost returns a host that does not listen yet.
-func newTestHost(t testing.TB) host.Host { t.Helper(); return hostWith(t, nil) }
+// networks holds the *simnet.Network of each test that runs in simulate.
+var networks sync.Map
 
-func hostWith(t testing.TB, bans *reputation.Tracker) host.Host {
-	t.Helper()
+// simulate runs a test in virtual time. Its hosts are on a simulated LAN.
+func simulate(t *testing.T, test func(t *testing.T)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		networks.Store(t, simnet.NewNetwork(simnet.OneLAN(), 1))
+		t.Cleanup(func() {
+			networks.Delete(t)
+			time.Sleep(time.Hour) // until the last timeouts of libp2p have ended their goroutines
+		})
+		test(t)
+	})
+}
+
+func newKey() crypto.PrivKey {
 	key, _, err := crypto.GenerateEd25519Key(rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	h, err := NewHost(HostConfig{Key: key, Agent: "test", Reputation: bans})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = h.Close() })
+	return must(key, err)
+}
+
+// newTestHost returns a host that does not listen yet.
+func newTestHost(t testing.TB) host.Host {
+	h, _ := hostWith(t, HostConfig{Key: newKey()})
 	return h
 }
 
-// start runs a node. The network uses ledger, or m if ledger is nil. prepare may change
-// timings.
-func start(t testing.TB, m *memory, ledger Ledger, prepare ...func(*Network)) *testNode {
-	t.Helper()
-	return startWith(t, reputation.Config{}, m, ledger, prepare...)
+// hostWith returns a host and an address on which it can listen. Outside simulate, that is on loopback.
+func hostWith(t testing.TB, cfg HostConfig) (host.Host, ma.Multiaddr) {
+	addr := "/ip4/127.0.0.1/tcp/0"
+	if lan, ok := networks.Load(t); ok {
+		m := must(lan.(*simnet.Network).AddMachine(0, simnet.Bandwidth{Up: 1e9, Down: 1e9}))
+		addr = fmt.Sprintf("/ip4/%s/tcp/9470", m.Addr())
+		cfg.Options = onMachine(m)
+	}
+	h := must(NewHost(cfg))
+	t.Cleanup(func() { _ = h.Close() })
+	return h, ma.StringCast(addr)
 }
 
-// startWith is like start, with settings for the reputation tracker.
-func startWith(t testing.TB, cfg reputation.Config, m *memory, ledger Ledger, prepare ...func(*Network)) *testNode {
+func onMachine(m *simnet.Machine) []libp2p.Option {
+	return []libp2p.Option{libp2p.NoTransports, libp2p.Transport(m.Transport()), libp2p.DisableIdentifyAddressDiscovery()}
+}
+
+// start runs a node. The network uses ledger, or m if ledger is nil.
+func start(t testing.TB, m *memory, ledger Ledger, options ...func(*Config)) *testNode {
 	t.Helper()
 	if ledger == nil {
 		ledger = m
 	}
-	var n *Network
-	cfg.Now = func() time.Time { // prepare may change the node's clock
-		if n == nil {
-			return time.Now()
-		}
-		return n.now()
-	}
 	out := &logs{}
 	log := slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{Level: slog.LevelDebug}))
-	cfg.Logger = log
-	bans := reputation.New(cfg)
-	h := hostWith(t, bans)
-	var err error
-	n, err = New(h, ledger, Config{Rules: m.rules, Agent: "test/1", Reputation: bans, Logger: log})
-	if err != nil {
-		t.Fatal(err)
+	cfg := Config{Rules: m.rules, Agent: "test/1", Logger: log}
+	for _, set := range options {
+		set(&cfg)
 	}
-	n.timing.status, n.timing.retry = time.Second, 100*time.Millisecond
-	// On a busy machine, the real timeouts would end connections that no test dials again.
-	n.timing.silence, n.timing.parts = 5*time.Minute, 5*time.Minute
-	for _, f := range prepare {
-		f(n)
-	}
-	loopback := Address{Addr: ma.StringCast("/ip4/127.0.0.1/tcp/0"), Named: true}
-	if err := Listen(h, []Address{loopback}, log); err != nil {
+	cfg.Reputation = cmp.Or(cfg.Reputation, reputation.New(reputation.Config{Logger: log, Now: cfg.Now}))
+	h, addr := hostWith(t, HostConfig{Key: newKey(), Reputation: cfg.Reputation})
+	n := must(New(h, ledger, cfg))
+	if err := Listen(h, []Address{{Addr: addr, Named: true}}, log); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -141,26 +151,32 @@ func (a *testNode) dial(t testing.TB, others ...*testNode) {
 // closing, or because libp2p pauses after a failure.
 func (a *testNode) dialUntil(t testing.TB, b *testNode, what string, cond func() bool) {
 	t.Helper()
-	await(t, what, func() bool {
+	awaitWithin(t, time.Minute, what, func() bool {
 		_ = a.host.Connect(t.Context(), b.info()) // cond reports success
 		return cond()
 	})
 }
 
-// await polls until cond holds. It fails shortly before the test binary times out.
+// await polls until cond holds. It fails before a regular status exchange or a pull of a pool can
+// make up for what gossip has lost.
 func await(t testing.TB, what string, cond func() bool) {
 	t.Helper()
-	end := time.Now().Add(time.Hour)
-	if test, ok := t.(*testing.T); ok {
-		if d, ok := test.Deadline(); ok {
-			end = d.Add(-10 * time.Second)
+	awaitWithin(t, 3*time.Second, what, cond)
+}
+
+func awaitWithin(t testing.TB, limit time.Duration, what string, cond func() bool) {
+	t.Helper()
+	_, virtual := networks.Load(t)
+	for end := time.Now().Add(limit); ; time.Sleep(2 * time.Millisecond) {
+		if virtual {
+			synctest.Wait()
 		}
-	}
-	for !cond() {
-		if time.Now().After(end) {
+		if cond() {
+			return
+		}
+		if virtual && time.Now().After(end) {
 			t.Fatalf("timed out waiting for %s", what)
 		}
-		time.Sleep(2 * time.Millisecond)
 	}
 }
 
@@ -173,20 +189,16 @@ func awaitTip(t testing.TB, a *testNode, want chain.Hash) {
 func awaitMesh(t testing.TB, a, b *testNode) {
 	t.Helper()
 	sees := func(x, y *testNode) bool {
-		return slices.Contains(x.Handshaked(), y.host.ID()) && slices.Contains(x.Mesh(), y.host.ID()) && x.hasLink(y)
+		return slices.Contains(x.Handshaked(), y.host.ID()) && slices.Contains(x.Mesh(), y.host.ID()) && x.hasTxStream(y)
 	}
 	await(t, "two nodes to join each other's mesh", func() bool { return sees(a, b) && sees(b, a) })
+	time.Sleep(retryDelay / 2) // for the status exchanges that follow
 }
 
-func (a *testNode) hasLink(b *testNode) bool {
-	a.links.mu.Lock()
-	defer a.links.mu.Unlock()
-	for box := range a.links.boxes {
-		if box.peer == b.host.ID() {
-			return true
-		}
-	}
-	return false
+func (a *testNode) hasTxStream(b *testNode) bool {
+	a.txRelay.mu.Lock()
+	defer a.txRelay.mu.Unlock()
+	return a.txRelay.hasStream(b.host.ID())
 }
 
 // peer returns what a knows about b, connected or not.

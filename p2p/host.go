@@ -2,19 +2,26 @@ package p2p
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"log/slog"
 	"math"
+	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/libp2p/go-libp2p"
+	"github.com/libp2p/go-libp2p/core/control"
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
+	"github.com/libp2p/go-libp2p/core/transport"
 	rcmgr "github.com/libp2p/go-libp2p/p2p/host/resource-manager"
 	"github.com/libp2p/go-libp2p/p2p/net/connmgr"
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/proto"
@@ -25,6 +32,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/transport/websocket"
 	"github.com/libp2p/go-libp2p/x/rate"
 	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
@@ -72,7 +80,14 @@ func NewHost(cfg HostConfig) (host.Host, error) {
 		libp2p.NoTransports,
 		libp2p.Transport(tcp.NewTCPTransport),
 	}
-	opts = append(opts, transports(slices.Concat(cfg.Listen, cfg.Dial))...)
+	used := slices.Concat(slices.Concat(cfg.Listen, cfg.Dial)...) // the components of all addresses
+	if has(used, ma.P_WS, ma.P_WSS) {
+		// One port may then serve both /tcp and /ws.
+		opts = append(opts, libp2p.Transport(websocket.New), libp2p.ShareTCPListener())
+	}
+	if has(used, ma.P_QUIC_V1) {
+		opts = append(opts, libp2p.Transport(quic.NewTransport))
+	}
 	if cfg.Reach {
 		opts = append(opts, reachOptions()...)
 	} else {
@@ -84,9 +99,8 @@ func NewHost(cfg HostConfig) (host.Host, error) {
 		opts = append(opts, libp2p.DisableMetrics())
 	}
 	if len(cfg.Announce) > 0 {
-		announce := cfg.Announce
 		opts = append(opts, libp2p.AddrsFactory(func(own []ma.Multiaddr) []ma.Multiaddr {
-			return slices.Concat(announce, ma.FilterAddrs(own, isRelayed))
+			return slices.Concat(cfg.Announce, ma.FilterAddrs(own, isRelayed))
 		}))
 	}
 	if cfg.Reputation != nil {
@@ -100,44 +114,132 @@ func NewHost(cfg HostConfig) (host.Host, error) {
 	return h, nil
 }
 
-// gater refuses banned peers, and those that admits does not accept.
+// gater is the host's connmgr.ConnectionGater. It refuses banned peers, and those that admits does
+// not accept. Such a peer proves its id, and learns nothing else.
 type gater struct {
-	*reputation.Tracker
-	admits func(peer.ID) bool // may be nil
+	reputation *reputation.Tracker
+	admits     func(peer.ID) bool // may be nil
 }
 
-// InterceptPeerDial implements connmgr.ConnectionGater.
 func (g gater) InterceptPeerDial(id peer.ID) bool {
-	return (g.admits == nil || g.admits(id)) && g.Tracker.InterceptPeerDial(id)
+	return (g.admits == nil || g.admits(id)) && !g.reputation.IsBanned(id)
 }
 
-// InterceptSecured implements connmgr.ConnectionGater. The peer has proved its id, and learns
-// nothing else.
-func (g gater) InterceptSecured(dir network.Direction, id peer.ID, addrs network.ConnMultiaddrs) bool {
-	return (g.admits == nil || g.admits(id)) && g.Tracker.InterceptSecured(dir, id, addrs)
+func (g gater) InterceptSecured(_ network.Direction, id peer.ID, _ network.ConnMultiaddrs) bool {
+	return (g.admits == nil || g.admits(id)) && g.reputation.AllowConnection(id)
 }
 
-// transports returns the options for the transports beside TCP that addrs need.
-func transports(addrs []ma.Multiaddr) []libp2p.Option {
-	var ws, quicV1 bool
+func (gater) InterceptAddrDial(peer.ID, ma.Multiaddr) bool                    { return true }
+func (gater) InterceptAccept(network.ConnMultiaddrs) bool                     { return true }
+func (gater) InterceptUpgraded(network.Conn) (bool, control.DisconnectReason) { return true, 0 }
+
+// has reports whether an address contains one of the protocols.
+func has(a ma.Multiaddr, protocols ...int) bool {
+	return slices.ContainsFunc(a, func(c ma.Component) bool { return slices.Contains(protocols, c.Code()) })
+}
+
+// Address is an address to listen on.
+type Address struct {
+	Addr  ma.Multiaddr
+	Named bool // the user named it; otherwise it is a default
+}
+
+// Listen makes the host listen on each address. libp2p itself would ignore addresses that
+// fail, and share a TCP port with another program. The error is one line that says what
+// failed and what to do. On a machine without IPv6, a default address is only a warning.
+func Listen(h host.Host, addrs []Address, log *slog.Logger) error {
+	var done []ma.Multiaddr
+	probed := map[string]bool{}
 	for _, a := range addrs {
-		ws = ws || has(a, ma.P_WS) || has(a, ma.P_WSS)
-		quicV1 = quicV1 || has(a, ma.P_QUIC_V1)
+		if slices.ContainsFunc(done, a.Addr.Equal) {
+			continue
+		}
+		err := listenOne(h, a.Addr, probed)
+		noIPv6 := has(a.Addr, ma.P_IP6) && (errors.Is(err, errNoFamily) || errors.Is(err, errNoAddress))
+		if noIPv6 && !a.Named {
+			log.Warn("cannot listen on IPv6", "addr", a.Addr, "error", err)
+			continue
+		}
+		if err != nil {
+			return fmt.Errorf("listen on %s: %w", a.Addr, err)
+		}
+		done = append(done, a.Addr)
 	}
-	var opts []libp2p.Option
-	if ws {
-		// One port may then serve both /tcp and /ws.
-		opts = append(opts, libp2p.Transport(websocket.New), libp2p.ShareTCPListener())
+	if len(done) == 0 && len(addrs) > 0 {
+		return errors.New("listen: this machine has none of the default addresses; name one that it has")
 	}
-	if quicV1 {
-		opts = append(opts, libp2p.Transport(quic.NewTransport))
-	}
-	return opts
+	return nil
 }
 
-func has(a ma.Multiaddr, protocol int) bool {
-	_, err := a.ValueForProtocol(protocol)
-	return err == nil
+// listenOne first listens on a TCP port without libp2p's SO_REUSEPORT, to find out whether
+// another program uses it. probed holds the ports that are this node's: /tcp and /ws may
+// share one.
+func listenOne(h host.Host, a ma.Multiaddr, probed map[string]bool) error {
+	plain, rest := ma.SplitFunc(a, func(c ma.Component) bool {
+		code := c.Protocol().Code
+		return code == ma.P_WS || code == ma.P_WSS || code == ma.P_TLS
+	})
+	network, where, err := manet.DialArgs(plain)
+	if err == nil && strings.HasPrefix(network, "tcp") && !probed[where] && usesSocket(h, a) {
+		l, err := net.Listen(network, where)
+		if err == nil {
+			err = l.Close()
+		}
+		if err != nil {
+			return listenError(err)
+		}
+		_, port, _ := net.SplitHostPort(where)
+		probed[where] = port != "0"
+	}
+	if err := h.Network().Listen(a); err != nil {
+		if len(rest) == 0 && !strings.HasPrefix(network, "tcp") {
+			return fmt.Errorf("%w; want a form like /ip4/0.0.0.0/tcp/9470", err)
+		}
+		return listenError(err)
+	}
+	return nil
+}
+
+// usesSocket reports whether listening on an address uses a port of this machine. On a
+// simulated network it does not.
+func usesSocket(h host.Host, a ma.Multiaddr) bool {
+	swarm, ok := h.Network().(interface {
+		TransportForListening(ma.Multiaddr) transport.Transport
+	})
+	if !ok {
+		return true
+	}
+	switch swarm.TransportForListening(a).(type) {
+	case nil, *tcp.TcpTransport, *websocket.WebsocketTransport:
+		return true
+	}
+	return false
+}
+
+var (
+	errNoFamily  = errors.New("this kind of address is disabled on this machine")
+	errNoAddress = errors.New("this machine does not have this address; choose one that it has (0.0.0.0 and :: are all)")
+)
+
+// PortInUse reports whether err means that another program listens at an address.
+func PortInUse(err error) bool {
+	const windows = syscall.Errno(10048) // WSAEADDRINUSE, which is not EADDRINUSE
+	return errors.Is(err, syscall.EADDRINUSE) || errors.Is(err, windows)
+}
+
+// listenError turns an error of the system into one that says what to do.
+func listenError(err error) error {
+	switch {
+	case PortInUse(err):
+		return errors.New("already in use (stop the other program, or choose another port; 0 is any free one)")
+	case errors.Is(err, syscall.EADDRNOTAVAIL):
+		return errNoAddress
+	case errors.Is(err, syscall.EACCES):
+		return errors.New("not allowed; choose a port above 1023")
+	case errors.Is(err, syscall.EAFNOSUPPORT):
+		return errNoFamily
+	}
+	return err
 }
 
 // managers adds the resource manager and the connection manager, unless Options contained
@@ -148,7 +250,7 @@ func managers(c *HostConfig) libp2p.Option {
 		if cfg.ResourceManager == nil {
 			m, err := newResourceManager(maxPeers, c.Registerer != nil)
 			if err != nil {
-				return err
+				return fmt.Errorf("make resource manager: %w", err)
 			}
 			cfg.ResourceManager = connectionLimits{m, c.OnRefused}
 		}
@@ -157,7 +259,7 @@ func managers(c *HostConfig) libp2p.Option {
 			if err != nil {
 				return fmt.Errorf("make connection manager: %w", err)
 			}
-			cfg.ConnManager = newPruner(m)
+			cfg.ConnManager = &pruner{BasicConnMgr: m}
 		}
 		return nil
 	}
@@ -170,14 +272,14 @@ type connectionLimits struct {
 	onRefused func() // may be nil
 }
 
-// overRelay is an address without limits. libp2p would count all relayed connections for the
+// unlimitedAddr is an address without limits. libp2p would count all relayed connections for the
 // address of the relay, so nodes that have only one relay could not connect to more than seven.
-var overRelay = ma.StringCast("/ip4/127.0.0.1/p2p-circuit")
+var unlimitedAddr = ma.StringCast("/ip4/127.0.0.1/p2p-circuit")
 
 // OpenConnection implements network.ResourceManager.
 func (r connectionLimits) OpenConnection(dir network.Direction, usefd bool, from ma.Multiaddr) (network.ConnManagementScope, error) {
 	if isRelayed(from) {
-		from = overRelay
+		from = unlimitedAddr
 	}
 	scope, err := r.ResourceManager.OpenConnection(dir, usefd, from)
 	if err != nil && dir == network.DirInbound && r.onRefused != nil {
@@ -190,21 +292,17 @@ func (r connectionLimits) OpenConnection(dir network.Direction, usefd bool, from
 // otherwise they would seem to have disconnected themselves.
 type pruner struct {
 	*connmgr.BasicConnMgr
-	notifiee *network.NotifyBundle
-	onPrune  atomic.Pointer[func(peer.ID)] // called before the connection is closed; may be nil
-}
-
-func newPruner(m *connmgr.BasicConnMgr) *pruner {
-	p, inner := &pruner{BasicConnMgr: m}, m.Notifee()
-	p.notifiee = &network.NotifyBundle{
-		ConnectedF:    func(on network.Network, c network.Conn) { inner.Connected(on, prunedConn{c, p}) },
-		DisconnectedF: func(on network.Network, c network.Conn) { inner.Disconnected(on, prunedConn{c, p}) },
-	}
-	return p
+	onPrune atomic.Pointer[func(peer.ID)] // called before the connection is closed; may be nil
 }
 
 // Notifee implements connmgr.ConnManager.
-func (p *pruner) Notifee() network.Notifiee { return p.notifiee }
+func (p *pruner) Notifee() network.Notifiee {
+	inner := p.BasicConnMgr.Notifee()
+	return &network.NotifyBundle{
+		ConnectedF:    func(on network.Network, c network.Conn) { inner.Connected(on, prunedConn{c, p}) },
+		DisconnectedF: func(on network.Network, c network.Conn) { inner.Disconnected(on, prunedConn{c, p}) },
+	}
+}
 
 // prunedConn is a connection as the manager sees it. It is comparable, because the manager
 // uses it as a key.
@@ -223,20 +321,13 @@ func (c prunedConn) CloseWithError(code network.ConnErrorCode) error {
 
 // lanPrefixes are the address ranges in which many nodes may share an address (a lab, a
 // Docker bridge, a test): loopback, private, link-local and shared (RFC 6598) ones.
-// libp2p's limits per address do not apply there.
-func lanPrefixes() (v4, v6 []netip.Prefix) {
-	for _, s := range []string{"127.0.0.0/8", "10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "169.254.0.0/16", "100.64.0.0/10"} {
-		v4 = append(v4, netip.MustParsePrefix(s))
-	}
-	for _, s := range []string{"::1/128", "fc00::/7", "fe80::/10"} {
-		v6 = append(v6, netip.MustParsePrefix(s))
-	}
-	return v4, v6
+var lanPrefixes = []string{
+	"127.0.0.0/8", "10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "169.254.0.0/16", "100.64.0.0/10",
+	"::1/128", "fc00::/7", "fe80::/10",
 }
 
 // newResourceManager returns libp2p's default limits, raised for maxPeers peers and for a
-// LAN whose nodes start all at once. Limits per address do not apply to LANs. Elsewhere an
-// address gets 8 connections, and 16 new ones at once, then one per 5 s.
+// LAN whose nodes start all at once.
 func newResourceManager(maxPeers int, metrics bool) (network.ResourceManager, error) {
 	limits := rcmgr.DefaultLimits
 	libp2p.SetDefaultServiceLimits(&limits)
@@ -247,18 +338,7 @@ func newResourceManager(maxPeers int, metrics bool) (network.ResourceManager, er
 		l.FD = max(l.FD, 4*maxPeers)
 	}
 	limitStreams(&limits, 2*maxPeers)
-	v4, v6 := lanPrefixes()
-	unlimited := func(defaults []rcmgr.NetworkPrefixLimit, lan []netip.Prefix) []rcmgr.NetworkPrefixLimit {
-		all := slices.Clone(defaults)
-		for _, p := range lan {
-			all = append(all, rcmgr.NetworkPrefixLimit{Network: p, ConnCount: math.MaxInt})
-		}
-		return all
-	}
-	opts := []rcmgr.Option{
-		rcmgr.WithNetworkPrefixLimit(unlimited(rcmgr.DefaultNetworkPrefixLimitV4, v4), unlimited(rcmgr.DefaultNetworkPrefixLimitV6, v6)),
-		rcmgr.WithConnRateLimiters(connectionRates(append(v4, v6...))),
-	}
+	opts := addressLimits()
 	if metrics {
 		reporter, err := rcmgr.NewStatsTraceReporter()
 		if err != nil {
@@ -266,11 +346,7 @@ func newResourceManager(maxPeers int, metrics bool) (network.ResourceManager, er
 		}
 		opts = append(opts, rcmgr.WithTraceReporter(reporter))
 	}
-	m, err := rcmgr.NewResourceManager(rcmgr.NewFixedLimiter(limits.AutoScale()), opts...)
-	if err != nil {
-		return nil, fmt.Errorf("make resource manager: %w", err)
-	}
-	return m, nil
+	return rcmgr.NewResourceManager(rcmgr.NewFixedLimiter(limits.AutoScale()), opts...)
 }
 
 // limitStreams limits the streams that each peer may have open at a time. An honest peer
@@ -286,7 +362,10 @@ func limitStreams(limits *rcmgr.ScalingLimitConfig, peers int) {
 		l.Streams = max(l.Streams, l.StreamsInbound+l.StreamsOutbound)
 		l.Memory = max(l.Memory, int64(l.Streams)*window)
 	}
-	for id, perPeer := range map[protocol.ID]int{statusProtocol: 8, syncProtocol: 4 * slotsPerPeer, compressedProtocol: 4 * slotsPerPeer, transactionsProtocol: 8, finalityProtocol: 4 * slotsPerPeer} {
+	for id, perPeer := range map[protocol.ID]int{
+		statusProtocol: 8, transactionsProtocol: 8,
+		syncProtocol: 4 * slotsPerPeer, compressedProtocol: 4 * slotsPerPeer, finalityProtocol: 4 * slotsPerPeer,
+	} {
 		base := func(streams int) rcmgr.BaseLimit {
 			return rcmgr.BaseLimit{Streams: 2 * streams, StreamsInbound: streams, StreamsOutbound: streams, Memory: int64(2*streams) * window}
 		}
@@ -303,10 +382,10 @@ func limitStreams(limits *rcmgr.ScalingLimitConfig, peers int) {
 	limits.AddProtocolLimit(proto.ProtoIDv2Stop, relaying, rcmgr.BaseLimitIncrease{})
 }
 
-// connectionRates returns libp2p's rates of new connections per subnet, which it does not
-// export, without limits for LANs.
-func connectionRates(lan []netip.Prefix) *rate.Limiter {
-	r := &rate.Limiter{
+// addressLimits exempts LANs from libp2p's limits per address. Elsewhere an address gets 8
+// connections, and 16 new ones at once, then one per 5 s.
+func addressLimits() []rcmgr.Option {
+	rates := &rate.Limiter{ // libp2p's defaults, which it does not export
 		SubnetRateLimiter: rate.SubnetLimiter{
 			IPv4SubnetLimits: []rate.SubnetLimit{{PrefixLength: 32, Limit: rate.Limit{RPS: 0.2, Burst: 16}}},
 			IPv6SubnetLimits: []rate.SubnetLimit{
@@ -316,8 +395,11 @@ func connectionRates(lan []netip.Prefix) *rate.Limiter {
 			GracePeriod: time.Minute,
 		},
 	}
-	for _, p := range lan {
-		r.NetworkPrefixLimits = append(r.NetworkPrefixLimits, rate.PrefixLimit{Prefix: p}) // no limit
+	var counts []rcmgr.NetworkPrefixLimit // serves both IP versions: a prefix of the other one never matches
+	for _, text := range lanPrefixes {
+		lan := netip.MustParsePrefix(text)
+		counts = append(counts, rcmgr.NetworkPrefixLimit{Network: lan, ConnCount: math.MaxInt})
+		rates.NetworkPrefixLimits = append(rates.NetworkPrefixLimits, rate.PrefixLimit{Prefix: lan}) // no limit
 	}
-	return r
+	return []rcmgr.Option{rcmgr.WithNetworkPrefixLimit(counts, counts), rcmgr.WithConnRateLimiters(rates)}
 }

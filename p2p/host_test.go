@@ -3,15 +3,14 @@ package p2p
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
 	"fmt"
 	"log/slog"
 	"net"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
-	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -20,6 +19,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/lp2pnode/lp2pnode/node/simnet"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -117,10 +117,7 @@ func TestHostsWithDifferentClocksConnect(t *testing.T) {
 
 func TestAnnouncedAddressesReplaceTheOthers(t *testing.T) {
 	t.Parallel()
-	key, _, err := crypto.GenerateEd25519Key(rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
+	key := newKey()
 	public := ma.StringCast("/dns4/node.example/tcp/9470")
 	h, err := NewHost(HostConfig{Key: key, Announce: []ma.Multiaddr{public}})
 	if err != nil {
@@ -141,10 +138,7 @@ func TestListenAddressSelectsTransport(t *testing.T) {
 		addr := ma.StringCast(text)
 		var hosts []host.Host
 		for range 2 {
-			key, _, err := crypto.GenerateEd25519Key(rand.Reader)
-			if err != nil {
-				t.Fatal(err)
-			}
+			key := newKey()
 			h, err := NewHost(HostConfig{Key: key, Listen: []ma.Multiaddr{addr}})
 			if err != nil {
 				t.Fatal(err)
@@ -195,21 +189,23 @@ func TestFiftyConnectionsFromOnePrivateAddressAreAllowed(t *testing.T) {
 }
 
 func TestFiftyNodesBehindOneAddressConnect(t *testing.T) {
-	t.Parallel()
-	if testing.Short() {
-		t.Skip("makes fifty hosts; not with -short")
-	}
-	rules := testRules(t, "one")
-	a := start(t, newMemory(rules), nil)
-	var dials errgroup.Group
-	for range 50 {
-		b := start(t, newMemory(rules), nil, gossipOnly)
-		dials.Go(func() error { return b.host.Connect(t.Context(), a.info()) })
-	}
-	if err := dials.Wait(); err != nil {
-		t.Fatal(err)
-	}
-	await(t, "50 handshakes", func() bool { return len(a.Handshaked()) == 50 })
+	simulate(t, func(t *testing.T) {
+		rules := testRules(t, "one")
+		a := start(t, newMemory(rules), nil)
+		lan, _ := networks.Load(t)
+		shared := must(lan.(*simnet.Network).AddMachine(0, simnet.Bandwidth{Up: 1e9, Down: 1e9}))
+		var dials errgroup.Group
+		for range 50 {
+			h := must(NewHost(HostConfig{Key: newKey(), Options: onMachine(shared)}))
+			defer h.Close()
+			AnswerStatus(h, rules.Genesis().Hash, "test")
+			dials.Go(func() error { return h.Connect(t.Context(), a.info()) })
+		}
+		if err := dials.Wait(); err != nil {
+			t.Fatal(err)
+		}
+		await(t, "50 handshakes", func() bool { return len(a.Handshaked()) == 50 })
+	})
 }
 
 func TestStreamsPerPeerAreBounded(t *testing.T) {
@@ -274,39 +270,40 @@ func TestStreamsPerPeerAreBounded(t *testing.T) {
 
 // TestPrunedPeersAreReported also checks that a protected peer is never pruned.
 func TestPrunedPeersAreReported(t *testing.T) {
-	t.Parallel()
-	rules := testRules(t, "one")
-	a := start(t, newMemory(rules), nil)
-	manager, err := connmgr.NewConnManager(1, 2, connmgr.WithGracePeriod(0))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer manager.Close()
-	wrapped := newPruner(manager)
-	wrapped.onPrune.Store(a.host.ConnManager().(*pruner).onPrune.Load())
-	a.host.Network().Notify(wrapped.Notifee())
-	defer a.host.Network().StopNotify(wrapped.Notifee())
-	kept := start(t, newMemory(rules), nil)
-	wrapped.Protect(kept.host.ID(), "test")
-	kept.dial(t, a)
-	var others []*testNode
-	for range 3 {
-		b := start(t, newMemory(rules), nil)
-		b.dial(t, a)
-		others = append(others, b)
-	}
-	await(t, "the manager to know all four peers", func() bool { return len(a.Handshaked()) == 4 && manager.GetInfo().ConnCount == 4 })
-	wrapped.TrimOpenConns(context.Background())
-	await(t, "two peers to be pruned", func() bool {
-		pruned := 0
-		for _, b := range others {
-			if p := a.peer(b); p.Reason == reputation.ReasonPruned && !p.DisconnectedAt.IsZero() {
-				pruned++
-			}
+	simulate(t, func(t *testing.T) {
+		rules := testRules(t, "one")
+		a := start(t, newMemory(rules), nil)
+		manager, err := connmgr.NewConnManager(1, 2, connmgr.WithGracePeriod(0))
+		if err != nil {
+			t.Fatal(err)
 		}
-		return pruned == 2
+		defer manager.Close()
+		wrapped := &pruner{BasicConnMgr: manager}
+		wrapped.onPrune.Store(a.host.ConnManager().(*pruner).onPrune.Load())
+		a.host.Network().Notify(wrapped.Notifee())
+		kept := start(t, newMemory(rules), nil)
+		wrapped.Protect(kept.host.ID(), "test")
+		kept.dial(t, a)
+		var others []*testNode
+		for range 3 {
+			b := start(t, newMemory(rules), nil)
+			b.dial(t, a)
+			others = append(others, b)
+		}
+		await(t, "the manager to know all four peers", func() bool { return len(a.Handshaked()) == 4 && manager.GetInfo().ConnCount == 4 })
+		time.Sleep(time.Second) // GossipSub dials again while it opens its streams
+		wrapped.TrimOpenConns(context.Background())
+		await(t, "two peers to be pruned", func() bool {
+			pruned := 0
+			for _, b := range others {
+				if p := a.peer(b); p.Reason == reputation.ReasonPruned && !p.DisconnectedAt.IsZero() {
+					pruned++
+				}
+			}
+			return pruned == 2
+		})
+		if p := a.peer(kept); !p.DisconnectedAt.IsZero() {
+			t.Errorf("want the protected peer connected, got %+v", p)
+		}
 	})
-	if p := a.peer(kept); !p.DisconnectedAt.IsZero() {
-		t.Errorf("want the protected peer connected, got %+v", p)
-	}
 }

@@ -8,10 +8,12 @@
 package p2p
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
+	"runtime/debug"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,7 +23,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/prometheus/client_golang/prometheus"
-	"golang.org/x/sync/errgroup"
 	"golang.org/x/time/rate"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -83,73 +84,62 @@ type Config struct {
 	Configured func(peer.ID) bool
 }
 
-// timing are the periods of the network. Tests shorten them.
-type timing struct {
-	status  time.Duration // between status exchanges, which also show that a peer is alive
-	retry   time.Duration // after a failed exchange
-	silence time.Duration // after which a stream fails (protocol §8)
-	parts   time.Duration // the same, if other peers can answer too
-	request time.Duration // for a request and its answer
-}
-
-var defaultTiming = timing{status: 10 * time.Second, retry: time.Second, silence: 10 * time.Second, parts: 2 * time.Second, request: time.Minute}
-
 // Network is a node's part of the network. It is safe for concurrent use.
 type Network struct {
-	peerList
-	ledger  Ledger
-	agent   string
-	timing  timing // not changed after Run
-	observe func(stage string, d time.Duration)
+	host       host.Host
+	ledger     Ledger
+	cfg        Config
+	rules      *chain.Rules
+	log        *slog.Logger
+	reputation *reputation.Tracker
 
-	finality    Finality // nil on a chain without validators
-	sync        *chainsync.Syncer
-	gossip      *gossip
-	links       *links
-	slots       *slots
-	compression *compression
-	handlers    sync.RWMutex   // read-locked by each handler of a stream
+	client  client
+	server  *server
+	sync    *chainsync.Syncer
+	gossip  *gossip
+	txRelay *txRelay
+
+	compression compression
 	panics      rate.Sometimes // those that are logged
 	notifiee    *network.NotifyBundle
-	identified  event.Subscription    // to what peers say about themselves and this node
-	stop        context.CancelFunc    // ends gossip and the handlers
-	reach       bool                  // use relays, and be one
-	registerer  prometheus.Registerer // for libp2p's metrics; nil is none
-	reachable   atomic.Bool           // peers in other networks can dial this node
+	identified  event.Subscription // to what peers say about themselves and this node
+	stop        context.CancelFunc // ends gossip and the handlers
+	reachable   atomic.Bool        // peers in other networks can dial this node
+
+	mu       sync.Mutex
+	changed  chan struct{}       // guarded by mu; closed at the next change
+	remotes  map[peer.ID]*remote // guarded by mu, and so are their fields
+	departed []Peer              // guarded by mu; disconnected peers, oldest first
 }
 
-// New adds the protocols to a host, which should not listen yet. Only GossipSub starts
+// New adds the protocols to a host, which must not have connections yet. Only GossipSub starts
 // goroutines before Run.
 func New(h host.Host, l Ledger, cfg Config) (*Network, error) {
 	if len(cfg.Agent) > maxAgent {
 		return nil, fmt.Errorf("agent %q has %d bytes, more than %d", cfg.Agent, len(cfg.Agent), maxAgent)
 	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	if cfg.Now == nil {
+		cfg.Now = time.Now
+	}
+	if cfg.Observe == nil {
+		cfg.Observe = func(string, time.Duration) {}
+	}
+	if cfg.Configured == nil {
+		cfg.Configured = func(peer.ID) bool { return false }
+	}
+	if cfg.Reputation == nil {
+		cfg.Reputation = reputation.New(reputation.Config{BlockInterval: cfg.Rules.Params.BlockInterval(), Logger: cfg.Logger, Now: cfg.Now})
+	}
 	n := &Network{
-		peerList: peerList{
-			host: h, rules: cfg.Rules, log: cfg.Logger, now: cfg.Now, reputation: cfg.Reputation, configured: cfg.Configured,
-			arrived: make(chan struct{}, 1), changed: make(chan struct{}), remotes: map[peer.ID]*remote{},
-		},
-		ledger: l, agent: cfg.Agent, finality: cfg.Finality, reach: cfg.Reach, registerer: cfg.Registerer, timing: defaultTiming, observe: cfg.Observe,
-		slots: newSlots(), compression: newCompression(), panics: rate.Sometimes{First: 3, Interval: time.Minute},
+		host: h, ledger: l, cfg: cfg, rules: cfg.Rules, log: cfg.Logger, reputation: cfg.Reputation,
+		panics:  rate.Sometimes{First: 3, Interval: time.Minute},
+		changed: make(chan struct{}), remotes: map[peer.ID]*remote{},
 	}
-	n.links = newLinks(n)
-	if n.log == nil {
-		n.log = slog.New(slog.DiscardHandler)
-	}
-	if n.now == nil {
-		n.now = time.Now
-	}
-	if n.observe == nil {
-		n.observe = func(string, time.Duration) {}
-	}
-	if n.configured == nil {
-		n.configured = func(peer.ID) bool { return false }
-	}
-	if n.reputation == nil {
-		n.reputation = reputation.New(reputation.Config{BlockInterval: cfg.Rules.Params.BlockInterval(), Logger: n.log, Now: n.now})
-	}
-	n.sync = chainsync.New(l, client{n}, chainsync.Config{
-		Rules: n.rules, Reputation: n.reputation, Logger: n.log, Now: func() time.Time { return n.now() }, MaxBytes: cfg.Ahead, OnChange: n.notify, Safely: n.safely,
+	n.client, n.server, n.txRelay = client{n}, &server{n: n, slots: newSlots()}, newTxRelay(n)
+	n.sync = chainsync.New(l, n.client, chainsync.Config{
+		Rules: n.rules, Reputation: n.reputation, Logger: n.log, Now: cfg.Now,
+		MaxBytes: cfg.Ahead, OnChange: n.notify, Safely: n.safely,
 	})
 	ctx, stop := context.WithCancel(context.Background())
 	n.stop = stop
@@ -162,75 +152,112 @@ func New(h host.Host, l Ledger, cfg Config) (*Network, error) {
 
 // register starts gossip and registers the handlers of the host.
 func (n *Network) register(ctx context.Context) (err error) {
-	if n.gossip, err = n.newGossip(ctx); err != nil {
+	if n.gossip, err = newGossip(ctx, n); err != nil {
 		return fmt.Errorf("start gossip: %w", err)
 	}
 	if n.identified, err = n.host.EventBus().Subscribe(new(event.EvtPeerIdentificationCompleted)); err != nil {
-		return errors.Join(fmt.Errorf("subscribe to events of the host: %w", err), n.gossip.close())
+		return fmt.Errorf("subscribe to events of the host: %w", err)
 	}
 	n.reputation.OnChange(n.reputationChanged)
 	if p, ours := n.host.ConnManager().(*pruner); ours {
 		onPrune := func(id peer.ID) {
 			if r := n.remote(id); r != nil {
-				n.setReason(r, reputation.ReasonPruned, "this node has too many connections, and others are more useful")
+				r.setReason(reputation.ReasonPruned, "this node has too many connections, and others are more useful")
 			}
 		}
 		p.onPrune.Store(&onPrune)
 	}
-	n.host.SetStreamHandler(statusProtocol, n.handler(ctx, n.serveStatus))
-	n.host.SetStreamHandler(syncProtocol, n.handler(ctx, n.serveSync))
-	n.host.SetStreamHandler(compressedProtocol, n.handler(ctx, n.serveSync))
-	n.host.SetStreamHandler(transactionsProtocol, n.handler(ctx, func(st deadlineStream) error { return n.links.serveTransactions(ctx, st) }))
-	if n.finality != nil {
-		n.host.SetStreamHandler(finalityProtocol, n.handler(ctx, n.serveSync))
+	n.server.handle(ctx, statusProtocol, serveStatus)
+	n.server.handle(ctx, syncProtocol, n.server.serveRequest)
+	n.server.handle(ctx, compressedProtocol, n.server.serveRequest)
+	n.server.handle(ctx, transactionsProtocol, n.txRelay.serve)
+	if n.cfg.Finality != nil {
+		n.server.handle(ctx, finalityProtocol, n.server.serveRequest)
 	}
 	n.notifiee = &network.NotifyBundle{ConnectedF: n.connected, DisconnectedF: n.disconnected}
 	n.host.Network().Notify(n.notifiee)
-	for _, c := range n.host.Network().Conns() { // if the host was connected before
-		n.connected(n.host.Network(), c)
-		if c.IsClosed() {
-			n.disconnected(n.host.Network(), c)
-		}
-	}
 	return nil
 }
 
 // Run keeps up with the peers until ctx ends.
 func (n *Network) Run(ctx context.Context) error {
-	g, ctx := errgroup.WithContext(ctx)
-	spawn := func(f func(context.Context)) {
-		g.Go(func() error {
-			f(ctx)
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	tasks.Go(func() { n.sync.Run(ctx) })
+	tasks.Go(func() { n.gossip.addLoop(ctx) })
+	tasks.Go(func() { n.gossip.publishLoop(ctx) })
+	for range txStreams {
+		tasks.Go(func() { n.txRelay.keepStream(ctx) })
+	}
+	if n.cfg.Reach {
+		tasks.Go(func() { runReach(ctx, n) })
+	}
+	for {
+		changed := n.Changed()
+		n.watchNewPeers(ctx, &tasks)
+		select {
+		case <-changed:
+		case e := <-n.identified.Out():
+			n.setObserved(e.(event.EvtPeerIdentificationCompleted))
+		case <-ctx.Done():
 			return nil
-		})
+		}
 	}
-	spawn(func(ctx context.Context) { n.watchPeers(ctx, spawn) })
-	spawn(n.sync.Run)
-	for range ownLinks {
-		spawn(n.links.keepLink)
-	}
-	spawn(n.gossip.addLoop)
-	spawn(n.gossip.publishLoop)
-	if n.reach {
-		spawn(n.runReach)
-	}
-	return g.Wait()
 }
 
 // Close ends the handlers and gossip. The caller then closes the host.
 func (n *Network) Close() error {
-	n.host.RemoveStreamHandler(statusProtocol)
-	n.host.RemoveStreamHandler(syncProtocol)
-	n.host.RemoveStreamHandler(compressedProtocol)
-	n.host.RemoveStreamHandler(transactionsProtocol)
-	n.host.RemoveStreamHandler(finalityProtocol)
 	n.host.Network().StopNotify(n.notifiee)
-	err := errors.Join(n.identified.Close(), n.gossip.close())
 	n.stop()
-	n.handlers.Lock() // waits for the handlers
-	defer n.handlers.Unlock()
-	return err
+	n.server.handlers.Lock() // waits for the handlers
+	defer n.server.handlers.Unlock()
+	return n.identified.Close()
 }
 
 // Sync returns the state of sync.
 func (n *Network) Sync() chainsync.State { return n.sync.State() }
+
+var errPanic = fmt.Errorf("%w: panic", chainsync.ErrInternal)
+
+// safely turns a panic into errPanic. It logs some of them, because a peer may be able to
+// cause one again and again.
+func (n *Network) safely(f func() error) (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("%w: %v", errPanic, p)
+			stack := debug.Stack()
+			n.panics.Do(func() { n.log.Error("panic while handling data of a peer", "panic", p, "stack", string(stack)) })
+		}
+	}()
+	return f()
+}
+
+// signal puts a value into a channel unless it is full.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// sleep waits for a time, or until ctx ends or wake has a value.
+func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) {
+	select {
+	case <-time.After(d):
+	case <-wake:
+	case <-ctx.Done():
+	}
+}
+
+// must returns the result of a call that fails only because of a mistake in this package.
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// without removes an element from a list.
+func without[T comparable](list []T, v T) []T {
+	return slices.DeleteFunc(list, func(other T) bool { return other == v })
+}

@@ -18,7 +18,7 @@ func (g *gossip) handleOrphan(ctx context.Context, from peer.ID, h *chain.Header
 	g.fetchParent(ctx, from, h)
 	err := g.n.ledger.CheckHeader(h)
 	if errors.Is(err, chain.ErrUnknownParent) {
-		g.n.awaitBlock(from, h.Height) // its status wakes sync if its chain has more work
+		g.n.refreshStatus(from, h.Height) // its status wakes sync if its chain has more work
 	}
 	return err
 }
@@ -27,12 +27,10 @@ func (g *gossip) handleOrphan(ctx context.Context, from peer.ID, h *chain.Header
 // round trip. It fetches one parent at a time, so that orphans cannot occupy all
 // validators.
 func (g *gossip) fetchParent(ctx context.Context, from peer.ID, h *chain.Header) {
-	select {
-	case g.parents <- struct{}{}:
-		defer func() { <-g.parents }()
-	default:
+	if !g.fetchingParent.TryLock() {
 		return
 	}
+	defer g.fetchingParent.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	parents, err := g.n.sync.FetchBlocks(ctx, chainsync.Peer{ID: from}, []chain.Hash{h.PrevHash})

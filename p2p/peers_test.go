@@ -36,192 +36,199 @@ func (a *testNode) eventOf(b *testNode, kind reputation.Event) reputation.PeerEv
 }
 
 func TestSecondBadBlockBansItsSenderAndNotItsRelayer(t *testing.T) {
-	t.Parallel()
-	rules := testRules(t, "one")
-	a, b, c := start(t, newMemory(rules), nil), start(t, newMemory(rules), nil), start(t, newMemory(rules), nil)
-	a.dial(t, b)
-	b.dial(t, c)
-	awaitMesh(t, a, b)
-	awaitMesh(t, b, c)
-	good := child(a.memory.Tip(), "good")
-	for i, raw := range []string{" " + string(good.Compact()), strings.Replace(string(good.Compact()), `"height":1`, `"height":2`, 1)} {
-		if err := a.gossip.blocks.Publish(t.Context(), []byte(raw)); err != nil {
+	simulate(t, func(t *testing.T) {
+		rules := testRules(t, "one")
+		a, b, c := start(t, newMemory(rules), nil), start(t, newMemory(rules), nil), start(t, newMemory(rules), nil)
+		a.dial(t, b)
+		b.dial(t, c)
+		awaitMesh(t, a, b)
+		awaitMesh(t, b, c)
+		good := child(a.memory.Tip(), "good")
+		for i, raw := range []string{" " + string(good.Compact()), strings.Replace(string(good.Compact()), `"height":1`, `"height":2`, 1)} {
+			if err := a.gossip.blocks.Publish(t.Context(), []byte(raw)); err != nil {
+				t.Fatal(err)
+			}
+			await(t, "a rejection", func() bool { return b.messageCount(topicBlocks, "reject") == uint64(i+1) })
+			if _, banned := b.banned(a); banned != (i == 1) {
+				t.Fatalf("after bad block %d: got banned %t", i+1, banned)
+			}
+		}
+		await(t, "the end of the connection", func() bool { return !b.peer(a).DisconnectedAt.IsZero() })
+		p := b.peer(a)
+		if p.Reason != reputation.ReasonBanned || !strings.Contains(p.Detail, string(reputation.ReasonBadBlock)) || p.BannedUntil.IsZero() {
+			t.Errorf("want a peer banned for a bad block, got %+v", p)
+		}
+		if d := b.eventOf(a, reputation.EventPenalized); d.Times != 2 || d.Reason != reputation.ReasonBadBlock || time.Since(d.At) > time.Minute {
+			t.Errorf("want two penalties for bad blocks, got %+v", d)
+		}
+		// The banned peer cannot connect, and is not dialled.
+		a.dialUntil(t, b, "the connection to be refused", func() bool { return b.eventOf(a, reputation.EventRefused).Reason == reputation.ReasonBanned })
+		if err := b.host.Connect(t.Context(), a.info()); err == nil {
+			t.Error("want no connection to a banned peer, got one")
+		}
+		if !b.Banned(a.host.ID()) {
+			t.Error("want the peer reported as banned")
+		}
+		// The peer that only relayed is not penalized.
+		if err := b.gossip.blocks.Publish(t.Context(), good.Compact()); err != nil {
 			t.Fatal(err)
 		}
-		await(t, "a rejection", func() bool { return b.messageCount(topicBlocks, "reject") == uint64(i+1) })
-		if _, banned := b.banned(a); banned != (i == 1) {
-			t.Fatalf("after bad block %d: got banned %t", i+1, banned)
+		awaitTip(t, c, good.Hash)
+		if len(c.Bans()) != 0 || c.eventOf(b, reputation.EventPenalized).Times != 0 {
+			t.Errorf("want no penalty for the relaying peer, got %+v", c.peer(b).Events)
 		}
-	}
-	await(t, "the end of the connection", func() bool { return !b.peer(a).DisconnectedAt.IsZero() })
-	p := b.peer(a)
-	if p.Reason != reputation.ReasonBanned || !strings.Contains(p.Detail, string(reputation.ReasonBadBlock)) || p.BannedUntil.IsZero() {
-		t.Errorf("want a peer banned for a bad block, got %+v", p)
-	}
-	if d := b.eventOf(a, reputation.EventPenalized); d.Times != 2 || d.Reason != reputation.ReasonBadBlock || time.Since(d.At) > time.Minute {
-		t.Errorf("want two penalties for bad blocks, got %+v", d)
-	}
-	// The banned peer cannot connect, and is not dialled.
-	a.dialUntil(t, b, "the connection to be refused", func() bool { return b.eventOf(a, reputation.EventRefused).Reason == reputation.ReasonBanned })
-	if err := b.host.Connect(t.Context(), a.info()); err == nil {
-		t.Error("want no connection to a banned peer, got one")
-	}
-	if !b.Banned(a.host.ID()) {
-		t.Error("want the peer reported as banned")
-	}
-	// The peer that only relayed is not penalized.
-	if err := b.gossip.blocks.Publish(t.Context(), good.Compact()); err != nil {
-		t.Fatal(err)
-	}
-	awaitTip(t, c, good.Hash)
-	if len(c.Bans()) != 0 || c.eventOf(b, reputation.EventPenalized).Times != 0 {
-		t.Errorf("want no penalty for the relaying peer, got %+v", c.peer(b).Events)
-	}
-	want := map[reputation.EventCount]bool{
-		{Event: reputation.EventPenalized, Reason: reputation.ReasonBadBlock, Count: 2}: true, {Event: reputation.EventBanned, Reason: reputation.ReasonBadBlock, Count: 1}: true, {Event: reputation.EventDisconnected, Reason: reputation.ReasonBanned, Count: 1}: true,
-	}
-	for _, got := range b.EventCounts() {
-		delete(want, got)
-	}
-	if len(want) > 0 {
-		t.Errorf("got events %v, want also %v", b.EventCounts(), want)
-	}
-	// After an unban the peer can connect again.
-	if unbanned, err := b.Unban(a.host.ID()); err != nil || !unbanned {
-		t.Fatalf("want the peer unbanned, got %t, %v", unbanned, err)
-	}
-	a.dialUntil(t, b, "another handshake", func() bool { return b.peer(a).Handshaked })
+		want := map[reputation.EventCount]bool{
+			{Event: reputation.EventPenalized, Reason: reputation.ReasonBadBlock, Count: 2}: true, {Event: reputation.EventBanned, Reason: reputation.ReasonBadBlock, Count: 1}: true, {Event: reputation.EventDisconnected, Reason: reputation.ReasonBanned, Count: 1}: true,
+		}
+		for _, got := range b.EventCounts() {
+			delete(want, got)
+		}
+		if len(want) > 0 {
+			t.Errorf("got events %v, want also %v", b.EventCounts(), want)
+		}
+		// After an unban the peer can connect again.
+		if unbanned, err := b.Unban(a.host.ID()); err != nil || !unbanned {
+			t.Fatalf("want the peer unbanned, got %t, %v", unbanned, err)
+		}
+		a.dialUntil(t, b, "another handshake", func() bool { return b.peer(a).Handshaked })
+	})
 }
 
 func TestBlockOfLaterVersionIsNotPenalized(t *testing.T) {
-	t.Parallel()
-	rules := testRules(t, "one")
-	a, b := start(t, newMemory(rules), nil, gossipOnly), start(t, newMemory(rules), nil, gossipOnly)
-	a.dial(t, b)
-	awaitMesh(t, a, b)
-	good := string(child(a.memory.Tip(), "good").Compact())
-	later := []string{
-		strings.Replace(good, `"version":1}`, `"version":2}`, 1),
-		strings.Replace(good, `"version":1}`, `"version":2,"witness":"x"}`, 1),
-	}
-	for i, raw := range later {
-		if err := a.gossip.blocks.Publish(t.Context(), []byte(raw)); err != nil {
+	simulate(t, func(t *testing.T) {
+		rules := testRules(t, "one")
+		a, b := start(t, newMemory(rules), nil), start(t, newMemory(rules), nil)
+		a.dial(t, b)
+		awaitMesh(t, a, b)
+		good := string(child(a.memory.Tip(), "good").Compact())
+		later := []string{
+			strings.Replace(good, `"version":1}`, `"version":2}`, 1),
+			strings.Replace(good, `"version":1}`, `"version":2,"witness":"x"}`, 1),
+		}
+		for i, raw := range later {
+			if err := a.gossip.blocks.Publish(t.Context(), []byte(raw)); err != nil {
+				t.Fatal(err)
+			}
+			await(t, "the block to be ignored", func() bool { return b.messageCount(topicBlocks, "ignore") == uint64(i+1) })
+		}
+		// GossipSub's score of the sender is unchanged, so the sender's other messages are accepted.
+		block, tx := child(a.memory.Tip(), "of this version"), rules.Sign(chain.Transaction{}, make([]byte, 32))
+		if err := a.PublishBlock(t.Context(), block); err != nil {
 			t.Fatal(err)
 		}
-		await(t, "the block to be ignored", func() bool { return b.messageCount(topicBlocks, "ignore") == uint64(i+1) })
-	}
-	// GossipSub's score of the sender is unchanged, so the sender's other messages are accepted.
-	block, tx := child(a.memory.Tip(), "of this version"), rules.Sign(chain.Transaction{}, make([]byte, 32))
-	if err := errors.Join(a.PublishBlock(t.Context(), block), a.PublishTransaction(t.Context(), tx)); err != nil {
-		t.Fatal(err)
-	}
-	await(t, "the sender's other messages", func() bool {
-		return b.messageCount(topicBlocks, "accept") == 1 && b.messageCount(topicTransactions, "accept") == 1
+		a.PublishTransaction(tx)
+		await(t, "the sender's other messages", func() bool {
+			return b.messageCount(topicBlocks, "accept") == 1 && b.messageCount(topicTransactions, "accept") == 1
+		})
+		if d := b.eventOf(a, reputation.EventPenalized); d.Times != 0 {
+			t.Errorf("want no penalty, got %+v", d)
+		}
 	})
-	if d := b.eventOf(a, reputation.EventPenalized); d.Times != 0 {
-		t.Errorf("want no penalty, got %+v", d)
-	}
 }
 
 func TestReconnectingKeepsPenalties(t *testing.T) {
-	t.Parallel()
-	rules := testRules(t, "one")
-	a, b := start(t, newMemory(rules), nil), start(t, newMemory(rules), nil)
-	b.dial(t, a)
-	awaitMesh(t, a, b) // GossipSub may dial again while it opens its streams
-	a.reputation.ReportFailure(b.host.ID(), reputation.ReasonFalseWork, errors.New("less"))
-	until := a.peer(b).PausedUntil
-	if err := b.host.Network().ClosePeer(a.host.ID()); err != nil {
-		t.Fatal(err)
-	}
-	await(t, "the end of the connection", func() bool { return a.eventOf(b, reputation.EventDisconnected).Times > 0 })
-	a.Network.mu.Lock()
-	for i := range 2 * maxDeparted { // throwaway identities push b out of the list of departed peers
-		a.depart(Peer{ID: peer.ID(strconv.Itoa(i))})
-	}
-	a.Network.mu.Unlock()
-	b.dial(t, a)
-	await(t, "another handshake", func() bool { return a.peer(b).Handshaked })
-	if got := a.peer(b); !got.PausedUntil.Equal(until) || got.PauseReason != reputation.ReasonFalseWork {
-		t.Errorf("got a sync pause until %s (%s), want %s", got.PausedUntil, got.PauseReason, until)
-	}
-	if a.eventOf(b, reputation.EventPenalized).Times != 1 || a.eventOf(b, reputation.EventDisconnected).Times != 1 {
-		t.Errorf("want one penalty and one disconnection, got %+v", a.peer(b).Events)
-	}
-	for range 3 {
+	simulate(t, func(t *testing.T) {
+		rules := testRules(t, "one")
+		a, b := start(t, newMemory(rules), nil), start(t, newMemory(rules), nil)
+		b.dial(t, a)
+		awaitMesh(t, a, b) // GossipSub may dial again while it opens its streams
 		a.reputation.ReportFailure(b.host.ID(), reputation.ReasonFalseWork, errors.New("less"))
-	}
-	if _, banned := a.banned(b); !banned {
-		t.Error("want a ban after four false claims, got none")
-	}
+		until := a.peer(b).PausedUntil
+		if err := b.host.Network().ClosePeer(a.host.ID()); err != nil {
+			t.Fatal(err)
+		}
+		await(t, "the end of the connection", func() bool { return a.eventOf(b, reputation.EventDisconnected).Times > 0 })
+		a.Network.mu.Lock()
+		for i := range 2 * maxDeparted { // throwaway identities push b out of the list of departed peers
+			a.depart(Peer{ID: peer.ID(strconv.Itoa(i))})
+		}
+		a.Network.mu.Unlock()
+		b.dial(t, a)
+		await(t, "another handshake", func() bool { return a.peer(b).Handshaked })
+		if got := a.peer(b); !got.PausedUntil.Equal(until) || got.PauseReason != reputation.ReasonFalseWork {
+			t.Errorf("got a sync pause until %s (%s), want %s", got.PausedUntil, got.PauseReason, until)
+		}
+		if a.eventOf(b, reputation.EventPenalized).Times != 1 || a.eventOf(b, reputation.EventDisconnected).Times != 1 {
+			t.Errorf("want one penalty and one disconnection, got %+v", a.peer(b).Events)
+		}
+		for range 3 {
+			a.reputation.ReportFailure(b.host.ID(), reputation.ReasonFalseWork, errors.New("less"))
+		}
+		if _, banned := a.banned(b); !banned {
+			t.Error("want a ban after four false claims, got none")
+		}
+	})
 }
 
 func TestFloodOfStatusExchangesEndsTheConnection(t *testing.T) {
-	t.Parallel()
-	rules := testRules(t, "one")
-	a := start(t, newMemory(rules), nil)
-	b := start(t, newMemory(rules), nil, gossipOnly)
-	b.dial(t, a)
-	await(t, "a handshake", func() bool { return a.peer(b).Handshaked })
-	s := a.reputation.Limits(b.host.ID())
-	s.Statuses.SetLimit(0)
-	s.Statuses.SetBurst(0)
-	s.Refusals.SetLimit(0)
-	s.Refusals.SetBurst(3)
-	flood := b.remote(a.host.ID())
-	await(t, "the end of the connection", func() bool {
-		if flood != nil {
-			_, _ = b.exchange(t.Context(), flood, nil)
+	simulate(t, func(t *testing.T) {
+		rules := testRules(t, "one")
+		a := start(t, newMemory(rules), nil)
+		b := start(t, newMemory(rules), nil)
+		b.dial(t, a)
+		awaitMesh(t, a, b)
+		s := a.reputation.Limits(b.host.ID())
+		s.Statuses.SetLimit(0)
+		s.Statuses.SetBurst(0)
+		s.Refusals.SetLimit(0)
+		s.Refusals.SetBurst(3)
+		flood := b.remote(a.host.ID())
+		await(t, "the end of the connection", func() bool {
+			if flood != nil {
+				_, _ = flood.askStatus(t.Context(), nil)
+			}
+			return a.peer(b).Reason == reputation.ReasonFlooding
+		})
+		if d := a.eventOf(b, reputation.EventRefused); d.Reason != reputation.ReasonTooMany || d.Times < 3 {
+			t.Errorf("want refusals for too many requests, got %+v", a.peer(b).Events)
 		}
-		return a.peer(b).Reason == reputation.ReasonFlooding
+		await(t, "the penalty", func() bool { return a.eventOf(b, reputation.EventPenalized).Reason == reputation.ReasonFlooding })
 	})
-	if d := a.eventOf(b, reputation.EventRefused); d.Reason != reputation.ReasonTooMany || d.Times < 3 {
-		t.Errorf("want refusals for too many requests, got %+v", a.peer(b).Events)
-	}
-	await(t, "the penalty", func() bool { return a.eventOf(b, reputation.EventPenalized).Reason == reputation.ReasonFlooding })
 }
 
 func TestSavedBansHoldAfterRestart(t *testing.T) {
-	t.Parallel()
-	var saved []reputation.Ban
-	save := func(list []reputation.Ban) error { saved = list; return nil }
-	rules := testRules(t, "one")
-	b := start(t, newMemory(rules), nil)
-	first := reputation.New(reputation.Config{Save: save})
-	if _, err := first.BanManually(b.host.ID(), time.Hour, "a test"); err != nil {
-		t.Fatal(err)
-	}
-	a := startWith(t, reputation.Config{Bans: saved, Save: save}, newMemory(rules), nil)
-	b.dialUntil(t, a, "the connection to be refused", func() bool { return a.peer(b).Reason == reputation.ReasonBanned })
-	if d := a.eventOf(b, reputation.EventRefused); d.Detail != "manual: a test" {
-		t.Errorf("want the refusal to give the reason of the ban, got %+v", d)
-	}
-	if unbanned, err := a.Unban(b.host.ID()); !unbanned || err != nil || len(saved) != 0 {
-		t.Errorf("want the peer unbanned and no ban saved, got %t, %v, %v", unbanned, err, saved)
-	}
-	b.dialUntil(t, a, "a handshake", func() bool { return a.peer(b).Handshaked })
+	simulate(t, func(t *testing.T) {
+		var saved []reputation.Ban
+		save := func(list []reputation.Ban) error { saved = list; return nil }
+		rules := testRules(t, "one")
+		b := start(t, newMemory(rules), nil)
+		first := reputation.New(reputation.Config{Save: save})
+		if _, err := first.BanManually(b.host.ID(), time.Hour, "a test"); err != nil {
+			t.Fatal(err)
+		}
+		a := start(t, newMemory(rules), nil, func(c *Config) { c.Reputation = reputation.New(reputation.Config{Bans: saved, Save: save}) })
+		b.dialUntil(t, a, "the connection to be refused", func() bool { return a.peer(b).Reason == reputation.ReasonBanned })
+		if d := a.eventOf(b, reputation.EventRefused); d.Detail != "manual: a test" {
+			t.Errorf("want the refusal to give the reason of the ban, got %+v", d)
+		}
+		if unbanned, err := a.Unban(b.host.ID()); !unbanned || err != nil || len(saved) != 0 {
+			t.Errorf("want the peer unbanned and no ban saved, got %t, %v, %v", unbanned, err, saved)
+		}
+		b.dialUntil(t, a, "a handshake", func() bool { return a.peer(b).Handshaked })
+	})
 }
 
 // TestClockChangeShowsInPeerOffsets checks that offsets change without another exchange of
 // statuses.
 func TestClockChangeShowsInPeerOffsets(t *testing.T) {
-	t.Parallel()
-	rules := testRules(t, "one")
-	var clockOffset atomic.Int64
-	a := start(t, newMemory(rules), nil, func(n *Network) {
-		n.now = func() time.Time { return time.Now().Add(time.Duration(clockOffset.Load())) }
-	})
-	b := start(t, newMemory(rules), nil, func(n *Network) {
-		n.now = func() time.Time { return time.Now().Add(time.Hour) }
-	})
-	a.dial(t, b)
-	await(t, "the peer's clock", func() bool { return len(a.Clocks()) == 1 })
-	for _, set := range []time.Duration{0, 2 * time.Hour, -24 * time.Hour} {
-		clockOffset.Store(int64(set))
-		if got, want := a.Clocks()[b.host.ID()], time.Hour-set; (got - want).Abs() > 10*time.Second {
-			t.Errorf("own clock set ahead by %s: want the peer ahead by %s, got %s", set, want, got)
+	simulate(t, func(t *testing.T) {
+		rules := testRules(t, "one")
+		var clockOffset atomic.Int64
+		a := start(t, newMemory(rules), nil, func(c *Config) {
+			c.Now = func() time.Time { return time.Now().Add(time.Duration(clockOffset.Load())) }
+		})
+		b := start(t, newMemory(rules), nil, func(c *Config) {
+			c.Now = func() time.Time { return time.Now().Add(time.Hour) }
+		})
+		a.dial(t, b)
+		await(t, "the peer's clock", func() bool { return len(a.Clocks()) == 1 })
+		for _, set := range []time.Duration{0, 2 * time.Hour, -24 * time.Hour} {
+			clockOffset.Store(int64(set))
+			if got, want := a.Clocks()[b.host.ID()], time.Hour-set; (got - want).Abs() > 10*time.Second {
+				t.Errorf("own clock set ahead by %s: want the peer ahead by %s, got %s", set, want, got)
+			}
 		}
-	}
+	})
 }
 
 func TestMoreThanHalfOfTheClocksMoveTheMedian(t *testing.T) {
@@ -244,20 +251,21 @@ func TestMoreThanHalfOfTheClocksMoveTheMedian(t *testing.T) {
 }
 
 func TestPeersReportObservedAddress(t *testing.T) {
-	t.Parallel()
-	rules := testRules(t, "one")
-	a, b := start(t, newMemory(rules), nil), start(t, newMemory(rules), nil)
-	a.dial(t, b)
-	for _, n := range []*testNode{a, b} {
-		await(t, "the address that the peer observed", func() bool { return slices.Equal(n.ObservedAddrs(), []string{"127.0.0.1"}) })
-	}
+	simulate(t, func(t *testing.T) {
+		rules := testRules(t, "one")
+		a, b := start(t, newMemory(rules), nil), start(t, newMemory(rules), nil)
+		a.dial(t, b)
+		for _, n := range []*testNode{a, b} {
+			await(t, "the address that the peer observed", func() bool { return slices.Equal(n.ObservedAddrs(), []string{n.host.Addrs()[0][0].Value()}) })
+		}
+	})
 }
 
 // TestMostReportedAddressComesFirst checks that a single peer, or a peer without a handshake,
 // cannot change the first address.
 func TestMostReportedAddressComesFirst(t *testing.T) {
 	t.Parallel()
-	n := &peerList{remotes: map[peer.ID]*remote{}}
+	n := &Network{remotes: map[peer.ID]*remote{}}
 	for id, ip := range map[peer.ID]string{"a": "192.0.2.9", "b": "192.0.2.9", "c": "192.0.2.1", "d": "192.0.2.2", "e": "192.0.2.3", "f": "192.0.2.4"} {
 		n.remotes[id] = &remote{Peer: Peer{Handshaked: true}, observed: ma.StringCast("/ip4/" + ip + "/tcp/9470")}
 	}

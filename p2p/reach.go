@@ -57,6 +57,8 @@ func reachOptions() []libp2p.Option {
 
 func isRelayed(a ma.Multiaddr) bool { return has(a, ma.P_CIRCUIT) }
 
+func overRelay(c network.Conn) bool { return isRelayed(c.RemoteMultiaddr()) }
+
 func isPublicIPv4(a ma.Multiaddr) bool { return has(a, ma.P_IP4) && manet.IsPublicAddr(a) }
 
 // reachability is what runReach knows of this node's own reachability.
@@ -70,7 +72,7 @@ type reachability struct {
 }
 
 // runReach finds relays while this node is private, and relays while it is public.
-func (n *Network) runReach(ctx context.Context) {
+func runReach(ctx context.Context, n *Network) {
 	r := &reachability{n: n}
 	if err := r.watch(ctx); err != nil {
 		n.log.Error("cannot find out whether this node can be reached from outside", "error", err)
@@ -92,7 +94,7 @@ func (r *reachability) watch(ctx context.Context) error {
 	defer changes.Close()
 	events, err := bus.Subscribe([]any{
 		new(event.EvtHostReachableAddrsChanged), new(event.EvtLocalAddressesUpdated),
-		new(event.EvtPeerConnectednessChanged), new(event.EvtPeerIdentificationCompleted),
+		new(event.EvtPeerConnectednessChanged),
 		new(event.EvtPeerProtocolsUpdated), new(event.EvtLocalProtocolsUpdated),
 	})
 	if err != nil {
@@ -109,12 +111,12 @@ func (r *reachability) watch(ctx context.Context) error {
 	defer r.close()
 	punch := time.NewTicker(punchInterval)
 	defer punch.Stop()
-	for {
-		changed := r.n.Changed()
+	for changed := r.n.Changed(); ; {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
+			changed = r.n.Changed()
 		case <-punch.C:
 			r.retryPunches()
 		case e := <-changes.Out():
@@ -136,8 +138,6 @@ func (r *reachability) handle(e any) {
 	switch e := e.(type) {
 	case event.EvtHostReachableAddrsChanged:
 		r.autoNATv2 = slices.ContainsFunc(e.Reachable, manet.IsPublicAddr)
-	case event.EvtPeerIdentificationCompleted:
-		r.n.setObserved(e) // startPuncher needs it now
 	case event.EvtPeerConnectednessChanged:
 		if at := dialledAt(r.n.host.Network().ConnsToPeer(e.Peer)); at != nil {
 			r.dialled = at
@@ -158,7 +158,7 @@ func (r *reachability) handle(e any) {
 // retryPunches tries again to replace relayed connections by direct ones.
 func (r *reachability) retryPunches() {
 	for _, c := range r.n.host.Network().Conns() {
-		if isRelayed(c.RemoteMultiaddr()) && punchDue(time.Since(c.Stat().Opened)) {
+		if overRelay(c) && punchDue(time.Since(c.Stat().Opened)) {
 			r.punch(c.RemotePeer())
 		}
 	}
@@ -186,21 +186,17 @@ func (r *reachability) update() (public bool) {
 		r.service = service
 		r.n.log.Info("this node can be reached from outside, and relays for peers that cannot")
 	case !public && r.service != nil:
-		r.stopRelaying()
+		_ = r.service.Close()
+		r.service = nil
 		r.n.log.Info("this node cannot be reached from outside any more")
 	}
 	return public
 }
 
-func (r *reachability) stopRelaying() {
+func (r *reachability) close() {
 	if r.service != nil {
 		_ = r.service.Close()
-		r.service = nil
 	}
-}
-
-func (r *reachability) close() {
-	r.stopRelaying()
 	if r.puncher != nil {
 		_ = r.puncher.Close()
 	}
@@ -217,8 +213,8 @@ func (r *reachability) startPuncher() (err error) {
 		return fmt.Errorf("%T does not identify its peers", r.n.host)
 	}
 	opts := []holepunch.Option{holepunch.DirectDialTimeout(punchTimeout)}
-	if r.n.registerer != nil {
-		opts = append(opts, holepunch.WithMetricsTracer(holepunch.NewMetricsTracer(holepunch.WithRegisterer(r.n.registerer))))
+	if r.n.cfg.Registerer != nil {
+		opts = append(opts, holepunch.WithMetricsTracer(holepunch.NewMetricsTracer(holepunch.WithRegisterer(r.n.cfg.Registerer))))
 	}
 	r.puncher, err = holepunch.NewService(r.n.host, h.IDService(), r.punchAddrs, opts...)
 	return err
@@ -244,13 +240,12 @@ func (r *reachability) punchAddrs() []ma.Multiaddr {
 func (r *reachability) punch(id peer.ID) {
 	dialled := false
 	for _, c := range r.n.host.Network().ConnsToPeer(id) {
-		if !isRelayed(c.RemoteMultiaddr()) {
+		if !overRelay(c) {
 			return
 		}
 		dialled = dialled || c.Stat().Direction == network.DirInbound
 	}
-	theirs, err := r.n.host.Peerstore().SupportsProtocols(id, holepunch.Protocol)
-	if err != nil || len(theirs) == 0 || !dialled || r.puncher == nil {
+	if !dialled || r.puncher == nil || !supports(r.n.host, id, holepunch.Protocol) {
 		return
 	}
 	puncher := r.puncher
@@ -265,7 +260,7 @@ func (r *reachability) punch(id peer.ID) {
 // AutoNAT needs several peers with public addresses for its answer, and the first node of a
 // network has none.
 func dialledAt(conns []network.Conn) ma.Multiaddr {
-	if slices.ContainsFunc(conns, func(c network.Conn) bool { return isRelayed(c.RemoteMultiaddr()) }) {
+	if slices.ContainsFunc(conns, overRelay) {
 		return nil // the direct connection went through a firewall with the help of the relayed one
 	}
 	for _, c := range conns {
@@ -297,8 +292,7 @@ func (r *reachability) knownRelays(_ context.Context, most int) <-chan peer.Addr
 	found := make(chan peer.AddrInfo, most)
 	defer close(found)
 	for _, id := range r.n.Handshaked() {
-		supported, err := r.n.host.Peerstore().SupportsProtocols(id, proto.ProtoIDv2Hop)
-		if err == nil && len(supported) > 0 && len(found) < most {
+		if len(found) < most && supports(r.n.host, id, proto.ProtoIDv2Hop) {
 			found <- peer.AddrInfo{ID: id, Addrs: r.n.host.Peerstore().Addrs(id)}
 		}
 	}
@@ -307,8 +301,8 @@ func (r *reachability) knownRelays(_ context.Context, most int) <-chan peer.Addr
 
 func (r *reachability) newRelay() (*relay.Relay, error) {
 	opts := []relay.Option{relay.WithResources(relayResources), relay.WithACL(relayPolicy{r.n})}
-	if r.n.registerer != nil {
-		opts = append(opts, relay.WithMetricsTracer(relay.NewMetricsTracer(relay.WithRegisterer(r.n.registerer))))
+	if r.n.cfg.Registerer != nil {
+		opts = append(opts, relay.WithMetricsTracer(relay.NewMetricsTracer(relay.WithRegisterer(r.n.cfg.Registerer))))
 	}
 	return relay.New(r.n.host, opts...)
 }
@@ -317,42 +311,33 @@ func (r *reachability) newRelay() (*relay.Relay, error) {
 type relayPolicy struct{ n *Network }
 
 // AllowReserve implements relay.ACLFilter.
-func (p relayPolicy) AllowReserve(id peer.ID, _ ma.Multiaddr) bool { return p.n.awaitHandshake(id) }
+func (p relayPolicy) AllowReserve(id peer.ID, _ ma.Multiaddr) bool {
+	return p.n.awaitHandshake(context.Background(), id)
+}
 
 // AllowConnect implements relay.ACLFilter.
 func (p relayPolicy) AllowConnect(from peer.ID, _ ma.Multiaddr, to peer.ID) bool {
-	return p.n.awaitHandshake(from) && p.n.awaitHandshake(to)
+	return p.AllowReserve(from, nil) && p.AllowReserve(to, nil)
 }
 
 // preferDirect closes the relayed connections of a peer soon if there is a direct one too.
 // Otherwise gossip would stay on the relay. The caller holds mu.
-func (l *peerList) preferDirect(r *remote) {
-	var relayed []network.Conn
-	var direct network.Conn
-	for c := range r.conns {
-		if isRelayed(c.RemoteMultiaddr()) {
-			relayed = append(relayed, c)
-		} else {
-			direct = c
-		}
-	}
-	if len(relayed) == 0 || direct == nil {
+func (r *remote) preferDirect() {
+	isDirect := func(c network.Conn) bool { return !overRelay(c) }
+	direct := slices.IndexFunc(r.conns, isDirect)
+	if direct < 0 || !slices.ContainsFunc(r.conns, overRelay) {
 		return
 	}
-	r.setAddr(direct)
+	r.setAddr(r.conns[direct])
 	time.AfterFunc(relayCloseDelay, func() {
-		for _, c := range l.host.Network().ConnsToPeer(r.ID) {
-			if isRelayed(c.RemoteMultiaddr()) {
-				continue
+		conns := r.n.host.Network().ConnsToPeer(r.ID)
+		direct := slices.IndexFunc(conns, isDirect)
+		for _, c := range conns {
+			if direct >= 0 && overRelay(c) {
+				_ = c.Close()
+				r.n.log.Info("peer connected directly, and not over a relay any more", "peer", r.ID,
+					"addr", conns[direct].RemoteMultiaddr(), "after", time.Since(c.Stat().Opened).Round(time.Millisecond))
 			}
-			for _, old := range relayed {
-				if !old.IsClosed() {
-					_ = old.Close()
-					l.log.Info("peer connected directly, and not over a relay any more", "peer", r.ID, "addr", c.RemoteMultiaddr(),
-						"after", time.Since(old.Stat().Opened).Round(time.Millisecond))
-				}
-			}
-			return
 		}
 	})
 }

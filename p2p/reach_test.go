@@ -11,48 +11,50 @@ import (
 )
 
 func TestOnlyPeersOfTheChainGetRelayed(t *testing.T) {
-	t.Parallel()
-	rules := testRules(t, "one")
-	relay, member, other := start(t, newMemory(rules), nil), start(t, newMemory(rules), nil), newTestHost(t)
-	service, err := (&reachability{n: relay.Network}).newRelay()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer service.Close()
-	member.dial(t, relay)
-	if err := other.Connect(t.Context(), relay.info()); err != nil {
-		t.Fatal(err)
-	}
-	for _, row := range []struct {
-		name string
-		host host.Host
-		ok   bool
-	}{{"a peer of the chain", member.host, true}, {"a stranger", other, false}} {
-		got, err := relayclient.Reserve(t.Context(), row.host, relay.info())
-		if (err == nil) != row.ok {
-			t.Errorf("%s: want a reservation: %t, got %v", row.name, row.ok, err)
+	simulate(t, func(t *testing.T) {
+		rules := testRules(t, "one")
+		relay, member, other := start(t, newMemory(rules), nil), start(t, newMemory(rules), nil), newTestHost(t)
+		service, err := (&reachability{n: relay.Network}).newRelay()
+		if err != nil {
+			t.Fatal(err)
 		}
-		if row.ok && (got.LimitData != 0 || got.LimitDuration != 0) {
-			t.Errorf("want relayed connections without limits, got %+v", got)
+		defer service.Close()
+		member.dial(t, relay)
+		if err := other.Connect(t.Context(), relay.info()); err != nil {
+			t.Fatal(err)
 		}
-	}
-	if (relayPolicy{relay.Network}).AllowConnect(other.ID(), nil, member.host.ID()) {
-		t.Error("want no relayed connection from a stranger")
-	}
+		for _, row := range []struct {
+			name string
+			host host.Host
+			ok   bool
+		}{{"a peer of the chain", member.host, true}, {"a stranger", other, false}} {
+			got, err := relayclient.Reserve(t.Context(), row.host, relay.info())
+			if (err == nil) != row.ok {
+				t.Errorf("%s: want a reservation: %t, got %v", row.name, row.ok, err)
+			}
+			if row.ok && (got.LimitData != 0 || got.LimitDuration != 0) {
+				t.Errorf("want relayed connections without limits, got %+v", got)
+			}
+		}
+		if (relayPolicy{relay.Network}).AllowConnect(other.ID(), nil, member.host.ID()) {
+			t.Error("want no relayed connection from a stranger")
+		}
+	})
 }
 
 func TestRouterIsNotAskedWithoutPeersElsewhere(t *testing.T) {
-	t.Parallel()
-	h, other := newTestHost(t), start(t, newMemory(testRules(t, "one")), nil)
-	m := newPortMapper(h.Network())
-	defer m.Close()
-	if err := h.Connect(t.Context(), other.info()); err != nil {
-		t.Fatal(err)
-	}
-	m.connected(h.Network(), h.Network().Conns()[0])
-	if m.current() != nil {
-		t.Error("a connection on this machine started the search for a router")
-	}
+	simulate(t, func(t *testing.T) {
+		h, other := newTestHost(t), start(t, newMemory(testRules(t, "one")), nil)
+		m := newPortMapper(h.Network())
+		defer m.Close()
+		if err := h.Connect(t.Context(), other.info()); err != nil {
+			t.Fatal(err)
+		}
+		m.connected(h.Network(), h.Network().Conns()[0])
+		if m.current() != nil {
+			t.Error("a connection on this machine started the search for a router")
+		}
+	})
 }
 
 func TestHolePunchIsRetriedSoonAndThenRarely(t *testing.T) {

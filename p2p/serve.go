@@ -2,7 +2,7 @@ package p2p
 
 import (
 	"bufio"
-	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -15,7 +15,10 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
 
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
 )
@@ -30,16 +33,169 @@ const (
 	// maxSilent is how many streams may wait for their request at a time.
 	maxSilent = 256
 
-	// If all slots are taken, a peer that has read less than minPace bytes per second for
+	// If all slots are taken, a peer that has read less than minReadRate bytes per second for
 	// slowAfter loses its slot to the next peer. For slowFor it then gets free slots only.
 	// While there are free slots, slow peers keep theirs.
-	slowAfter = 5 * time.Second
-	minPace   = 64_000
-	slowFor   = 10 * time.Minute
+	slowAfter   = 5 * time.Second
+	minReadRate = 64_000
+	slowFor     = 10 * time.Minute
 
-	writeBytes  = 16 << 10 // written at a time, so that a slow reader of a large block does not time out
-	bufferBytes = 16 << 10
+	writeBytes = 16 << 10 // written at a time, so that a slow reader of a large block does not time out
 )
+
+// server answers the streams that peers open.
+type server struct {
+	n        *Network
+	slots    *slots
+	handlers sync.RWMutex // read-locked by each handler of a stream
+}
+
+// handle sets the handler of a protocol. An error or a panic of serve ends only the stream. When
+// ctx ends, so do all streams.
+func (s *server) handle(ctx context.Context, proto protocol.ID, serve func(context.Context, *remote, deadlineStream) error) {
+	s.n.host.SetStreamHandler(proto, func(st network.Stream) {
+		s.handlers.RLock() // Close waits for it
+		defer s.handlers.RUnlock()
+		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+		defer cancel()
+		r := s.n.remote(st.Conn().RemotePeer())
+		if r == nil || ctx.Err() != nil { // the peer has just disconnected, or the network is closed
+			_ = st.Reset()
+			return
+		}
+		err := useStream(ctx, st, func(st deadlineStream) error {
+			return s.n.safely(func() error { return serve(ctx, r, st) })
+		})
+		if err != nil {
+			s.n.log.Debug("stream failed", "protocol", proto, "peer", r.ID, "error", err)
+		}
+	})
+}
+
+// serveRequest answers one request of /lp2p/sync/1 or /lp2p/finality/1 (protocol §8, §12.7).
+func (s *server) serveRequest(_ context.Context, r *remote, st deadlineStream) error {
+	stream := &syncStream{deadlineStream: st, peer: r.ID, inbound: r.Direction == inbound}
+	s.slots.enter(stream)
+	defer s.slots.leave(stream)
+	// The timeout counts for the request as a whole, not for each read.
+	late := time.AfterFunc(idleTimeout, func() { _ = st.Reset() })
+	raw, err := readLine(bufio.NewReader(st), maxLine)
+	late.Stop()
+	if err != nil {
+		if !s.allow(r.ID, nil) {
+			r.refuse(tooMany)
+		}
+		if errors.Is(err, errLongLine) {
+			s.n.reputation.ReportFailure(r.ID, reputation.ReasonBadRequest, err)
+		}
+		return fmt.Errorf("read request: %w", err)
+	}
+	if st.Protocol() == compressedProtocol {
+		return s.n.compression.compress(stream, func(out io.Writer) error { return s.respond(r, stream, out, raw) })
+	}
+	return s.respond(r, stream, stream, raw)
+}
+
+// respond writes an answer or a refusal to out, which leads to the stream.
+func (s *server) respond(r *remote, stream *syncStream, out io.Writer, raw []byte) (err error) {
+	var request any = finalityRequest(raw)
+	if stream.Protocol() != finalityProtocol {
+		request, err = parseRequest(raw)
+	}
+	switch {
+	case !s.allow(r.ID, request):
+		r.refuse(tooMany)
+		return writeRefusal(out, tooMany)
+	case err != nil:
+		return writeRefusal(out, err.Error())
+	case !s.slots.serve(stream):
+		r.refuse(tooMany + " at a time")
+		return writeRefusal(out, tooMany+" at a time")
+	}
+	a := &answer{out: bufio.NewWriterSize(out, bufferBytes)}
+	if err = s.answer(a, request); err == nil {
+		return a.out.Flush()
+	}
+	s.n.log.Error("cannot answer a request of a peer", "request", fmt.Sprintf("%T", request), "error", err)
+	if a.size > 0 {
+		return err
+	}
+	return writeRefusal(out, "this node cannot read its own chain")
+}
+
+// allow reports whether a peer's request is within its limits.
+func (s *server) allow(id peer.ID, request any) bool {
+	limits := s.n.reputation.Limits(id)
+	if _, pool := request.(poolRequest); pool && !limits.PoolRequests.Allow() {
+		return false
+	}
+	return limits.Requests.Allow()
+}
+
+// answer adds the lines that a request asks for. It returns errors of this node.
+func (s *server) answer(a *answer, request any) (err error) {
+	ledger := s.n.ledger
+	var lines [][]byte
+	switch r := request.(type) {
+	case headersRequest:
+		lines, err = ledger.RawHeadersAfter(r.Locator, int(min(r.Limit, chainsync.MaxHeaders)))
+	case blocksRequest:
+		for _, hash := range r.Hashes { // one block in memory at a time
+			if raw, err := storedBlock(ledger, hash); err != nil || raw == nil || !a.add(raw) {
+				return err // the answer ends at the first unknown block
+			}
+		}
+	case poolRequest:
+		if ids := ledger.TransactionIDs(chainsync.MaxPool); poolDigest(ids) != r.Digest {
+			for some := range slices.Chunk(ids, chainsync.MaxTransactions) {
+				lines = append(lines, must(canonical.Marshal(poolLine{some})))
+			}
+		}
+	case transactionsRequest:
+		lines = ledger.RawTransactions(r.Hashes)
+	case blockTxsRequest:
+		lines, err = s.n.gossip.blockTxs(r)
+	case finalityRequest:
+		if lines, err = s.n.cfg.Finality.Answer(r); err != nil {
+			return writeRefusal(a.out, err.Error())
+		}
+	}
+	if err == nil {
+		a.add(lines...)
+	}
+	return err
+}
+
+// storedBlock returns the bytes of a block, or nil if the ledger does not have it.
+func storedBlock(l Ledger, hash chain.Hash) ([]byte, error) {
+	if known, err := l.Has(hash); err != nil || !known {
+		return nil, err
+	}
+	return l.RawBlock(hash)
+}
+
+// answer writes the lines of one answer, up to its limit.
+type answer struct {
+	out  *bufio.Writer
+	size int
+}
+
+// add writes lines. It returns false if the answer is full or cannot be written.
+func (a *answer) add(lines ...[]byte) bool {
+	for _, raw := range lines {
+		if a.size > 0 && a.size+len(raw)+1 > maxAnswer || writeLine(a.out, raw) != nil {
+			return false
+		}
+		a.size += len(raw) + 1
+	}
+	return true
+}
+
+// writeRefusal writes a refusal, which is the only line of its answer.
+func writeRefusal(out io.Writer, text string) error {
+	_, err := out.Write(line(refusal{strings.ToValidUTF8(fmt.Sprintf("%.1000s", text), "?")}))
+	return err
+}
 
 // syncStream is an inbound sync stream that counts the bytes written to it.
 type syncStream struct {
@@ -62,10 +218,10 @@ func (s *syncStream) Write(b []byte) (written int, err error) {
 }
 
 // isSlow reports whether the peer had its slot for slowAfter and has read less than
-// minPace since. The caller holds the slots' mu.
+// minReadRate since. The caller holds the slots' mu.
 func (s *syncStream) isSlow(now time.Time) bool {
 	age := now.Sub(s.since)
-	return age > slowAfter && float64(s.sent.Load()) < minPace*age.Seconds()
+	return age > slowAfter && float64(s.sent.Load()) < minReadRate*age.Seconds()
 }
 
 // slots limits how many sync streams are open at a time. If there are too many, it closes
@@ -79,13 +235,7 @@ type slots struct {
 	slow *lru.Cache[peer.ID, time.Time] // peers that read slowly while others waited, and until when that counts
 }
 
-func newSlots() *slots {
-	slow, err := lru.New[peer.ID, time.Time](1024)
-	if err != nil {
-		panic(err) // only for a size below 1
-	}
-	return &slots{slow: slow}
-}
+func newSlots() *slots { return &slots{slow: must(lru.New[peer.ID, time.Time](1024))} }
 
 func (s *slots) isSlow(id peer.ID) bool {
 	until, known := s.slow.Peek(id)
@@ -164,168 +314,4 @@ func (s *slots) leave(st *syncStream) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.waiting, s.served = without(s.waiting, st), without(s.served, st)
-}
-
-func without(list []*syncStream, st *syncStream) []*syncStream {
-	return slices.DeleteFunc(list, func(other *syncStream) bool { return other == st })
-}
-
-// serveSync answers one request of /lp2p/sync/1 or /lp2p/finality/1 (protocol §8, §12.7).
-func (n *Network) serveSync(st deadlineStream) error {
-	r := n.remote(st.Conn().RemotePeer())
-	if r == nil {
-		return network.ErrNoConn // it has just disconnected
-	}
-	stream := &syncStream{deadlineStream: st, peer: r.ID, inbound: r.Direction == inbound}
-	n.slots.enter(stream)
-	defer n.slots.leave(stream)
-	// The silence counts for the request as a whole, not for each read.
-	late := time.AfterFunc(n.timing.silence, func() { _ = st.Reset() })
-	raw, err := readLine(bufio.NewReader(st), maxLine)
-	late.Stop()
-	if err != nil {
-		if !n.allow(r.ID, nil) {
-			n.refuse(r, tooMany)
-		}
-		if errors.Is(err, errLongLine) {
-			n.reputation.ReportFailure(r.ID, reputation.ReasonBadRequest, err)
-		}
-		return fmt.Errorf("read request: %w", err)
-	}
-	if st.Protocol() == compressedProtocol {
-		return n.compression.compress(stream, func(out io.Writer) error { return n.answerRequest(r, stream, out, raw) })
-	}
-	return n.answerRequest(r, stream, stream, raw)
-}
-
-// answerRequest writes the answer to a request to out, which leads to the stream.
-func (n *Network) answerRequest(r *remote, stream *syncStream, out io.Writer, raw []byte) (err error) {
-	a := &answer{out: bufio.NewWriterSize(out, bufferBytes)}
-	var request any = finalityRequest(raw)
-	if stream.Protocol() != finalityProtocol {
-		request, err = parseRequest(raw)
-	}
-	switch {
-	case !n.allow(r.ID, request):
-		n.refuse(r, tooMany)
-		return a.refuse(tooMany)
-	case err != nil:
-		return a.refuse(err.Error())
-	case !n.slots.serve(stream):
-		n.refuse(r, tooMany+" at a time")
-		return a.refuse(tooMany + " at a time")
-	}
-	if err := n.answer(a, request); err != nil {
-		return err
-	}
-	return a.out.Flush()
-}
-
-// allow reports whether a peer's request is within its limits.
-func (n *Network) allow(id peer.ID, request any) bool {
-	limits := n.reputation.Limits(id)
-	if _, pool := request.(poolRequest); pool && !limits.PoolRequests.Allow() {
-		return false
-	}
-	return limits.Requests.Allow()
-}
-
-// answer writes the lines of one answer, up to its limit.
-type answer struct {
-	out  *bufio.Writer
-	size int
-}
-
-// add writes a line. It returns false if the answer has no space for it.
-func (a *answer) add(raw []byte) (bool, error) {
-	if a.size > 0 && a.size+len(raw)+1 > maxAnswer {
-		return false, nil
-	}
-	a.size += len(raw) + 1
-	_, err := a.out.Write(raw)
-	if err == nil {
-		err = a.out.WriteByte('\n')
-	}
-	if err != nil {
-		return false, fmt.Errorf("write answer: %w", err)
-	}
-	return true, nil
-}
-
-// addAll writes lines until the answer is full.
-func (a *answer) addAll(lines [][]byte) error {
-	for _, raw := range lines {
-		if more, err := a.add(raw); !more {
-			return err
-		}
-	}
-	return nil
-}
-
-// refuse writes a refusal, which is the only line of the answer.
-func (a *answer) refuse(text string) error {
-	text = strings.ToValidUTF8(fmt.Sprintf("%.1000s", text), "?")
-	if _, err := a.out.Write(line(refusal{text})); err != nil {
-		return fmt.Errorf("write refusal: %w", err)
-	}
-	return a.out.Flush()
-}
-
-// answer writes the answer to a request.
-func (n *Network) answer(a *answer, request any) (err error) {
-	switch r := request.(type) {
-	case headersRequest:
-		var headers [][]byte
-		if headers, err = n.ledger.RawHeadersAfter(r.Locator, int(min(r.Limit, chainsync.MaxHeaders))); err == nil {
-			return a.addAll(headers)
-		}
-	case blocksRequest:
-		for _, hash := range r.Hashes {
-			var known, more bool
-			var raw []byte
-			if known, err = n.ledger.Has(hash); err == nil && !known {
-				return nil // the answer ends at the first unknown block
-			}
-			if err == nil {
-				raw, err = n.ledger.RawBlock(hash)
-			}
-			if err != nil {
-				break
-			}
-			if more, err = a.add(raw); !more {
-				return err
-			}
-		}
-	case poolRequest:
-		ids := n.ledger.TransactionIDs(chainsync.MaxPool)
-		if poolDigest(ids) == r.Digest {
-			return nil
-		}
-		for part := range slices.Chunk(ids, chainsync.MaxTransactions) {
-			if more, err := a.add(bytes.TrimSuffix(line(poolLine{part}), []byte("\n"))); !more {
-				return err
-			}
-		}
-	case transactionsRequest:
-		return a.addAll(n.ledger.RawTransactions(r.Hashes))
-	case partsRequest:
-		var txs [][]byte
-		if txs, err = n.parts(r); err == nil {
-			return a.addAll(txs)
-		}
-	case finalityRequest:
-		lines, err := n.finality.Answer(r)
-		if err != nil {
-			return a.refuse(err.Error())
-		}
-		return a.addAll(lines)
-	}
-	if err == nil {
-		return nil
-	}
-	n.log.Error("cannot answer a request of a peer", "request", fmt.Sprintf("%T", request), "error", err)
-	if a.size > 0 {
-		return err
-	}
-	return a.refuse("this node cannot read its own chain")
 }

@@ -26,6 +26,7 @@ func holdSyncStreams(t *testing.T, a *testNode, identities int) {
 	t.Helper()
 	for range identities {
 		h := newTestHost(t)
+		AnswerStatus(h, a.rules().Genesis().Hash, "test")
 		if err := h.Connect(t.Context(), a.info()); err != nil {
 			t.Fatal(err)
 		}
@@ -44,26 +45,22 @@ func holdSyncStreams(t *testing.T, a *testNode, identities int) {
 }
 
 func TestInboundPeersCannotTakeAllSlots(t *testing.T) {
-	t.Parallel()
-	if testing.Short() {
-		t.Skip("makes forty hosts; not with -short")
-	}
-	rules := testRules(t, "one")
-	a := start(t, chainOf(t, rules, 2000, "a"), nil, func(n *Network) {
-		n.timing.retry = time.Hour // keep peers that do not answer status requests
+	simulate(t, func(t *testing.T) {
+		rules := testRules(t, "one")
+		a := start(t, chainOf(t, rules, 2000, "a"), nil)
+		holdSyncStreams(t, a, 40)
+		await(t, "all inbound slots to be taken", func() bool {
+			a.server.slots.mu.Lock()
+			defer a.server.slots.mu.Unlock()
+			return len(a.server.slots.served) == maxInboundSlots
+		})
+		b := start(t, newMemory(rules), nil)
+		a.dial(t, b)
+		awaitTip(t, b, a.memory.Tip().Tip.Hash)
+		if events := b.peer(a).Events; len(events) > 0 {
+			t.Errorf("want a dialled peer served at once, got %+v", events)
+		}
 	})
-	holdSyncStreams(t, a, 40)
-	await(t, "all inbound slots to be taken", func() bool {
-		a.slots.mu.Lock()
-		defer a.slots.mu.Unlock()
-		return len(a.slots.served) == maxInboundSlots
-	})
-	b := start(t, newMemory(rules), nil)
-	a.dial(t, b)
-	awaitTip(t, b, a.memory.Tip().Tip.Hash)
-	if events := b.peer(a).Events; len(events) > 0 {
-		t.Errorf("want a dialled peer served at once, got %+v", events)
-	}
 }
 
 // idleStream counts how often it is reset.
@@ -119,7 +116,7 @@ func TestSlowReaderLosesItsSlot(t *testing.T) {
 		}
 		quick := newSyncStream("quick", true)
 		s.serve(quick)
-		quick.sent.Add(100 * minPace)
+		quick.sent.Add(100 * minReadRate)
 		var slow []*syncStream
 		for i := range maxInboundSlots - 1 {
 			st := newSyncStream(fmt.Sprint("slow", i/slotsPerPeer), true)
@@ -131,7 +128,7 @@ func TestSlowReaderLosesItsSlot(t *testing.T) {
 		if s.serve(newSyncStream("early", true)) {
 			t.Error("want no slot taken from a peer before it had time to read")
 		}
-		read(minPace/4, slow...)
+		read(minReadRate/4, slow...)
 		for i := range 2 * maxInboundSlots { // each gets a slot and returns it
 			st := newSyncStream(fmt.Sprint("new peer", i), true)
 			if !s.serve(st) {
@@ -157,74 +154,75 @@ func TestSlowReaderLosesItsSlot(t *testing.T) {
 }
 
 func TestStalledReaderLosesItsSlot(t *testing.T) {
-	t.Parallel()
-	rules := testRules(t, "one")
-	a := start(t, chainOf(t, rules, 2000, "a"), nil, func(n *Network) {
-		n.timing.request = time.Second
-		n.timing.retry = time.Hour // keep b, which does not answer status requests
+	simulate(t, func(t *testing.T) {
+		rules := testRules(t, "one")
+		a := start(t, chainOf(t, rules, 2000, "a"), nil)
+		b := newTestHost(t)
+		AnswerStatus(b, rules.Genesis().Hash, "test")
+		if err := b.Connect(t.Context(), a.info()); err != nil {
+			t.Fatal(err)
+		}
+		st, err := b.NewStream(t.Context(), a.host.ID(), syncProtocol)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = st.Reset() }()
+		if _, err := st.Write(line(headersRequest{Limit: chainsync.MaxHeaders, Type: "headers"})); err != nil {
+			t.Fatal(err)
+		}
+		served := func() int {
+			a.server.slots.mu.Lock()
+			defer a.server.slots.mu.Unlock()
+			return len(a.server.slots.served)
+		}
+		await(t, "the stream to get a slot", func() bool { return served() == 1 })
+		awaitWithin(t, idleTimeout+time.Second, "the stream to lose its slot", func() bool { return served() == 0 })
 	})
-	b := newTestHost(t)
-	if err := b.Connect(t.Context(), a.info()); err != nil {
-		t.Fatal(err)
-	}
-	st, err := b.NewStream(t.Context(), a.host.ID(), syncProtocol)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = st.Reset() }()
-	if _, err := st.Write(line(headersRequest{Limit: chainsync.MaxHeaders, Type: "headers"})); err != nil {
-		t.Fatal(err)
-	}
-	served := func() int {
-		a.slots.mu.Lock()
-		defer a.slots.mu.Unlock()
-		return len(a.slots.served)
-	}
-	await(t, "the stream to get a slot", func() bool { return served() == 1 })
-	await(t, "the stream to lose its slot", func() bool { return served() == 0 })
 }
 
 func TestRequestsAreRateLimited(t *testing.T) {
-	t.Parallel()
-	n := &Network{peerList: peerList{reputation: reputation.New(reputation.Config{})}}
-	for i, row := range []struct {
-		request any
-		most    int
-	}{{poolRequest{}, 10}, {transactionsRequest{}, 800}, {headersRequest{}, 800}, {blocksRequest{}, 800}, {nil, 800}} {
-		allowed := 0
-		for range 2000 {
-			if n.allow(peer.ID(fmt.Sprint(i)), row.request) {
-				allowed++
+	simulate(t, func(t *testing.T) {
+		n := &server{n: &Network{reputation: reputation.New(reputation.Config{})}}
+		for i, row := range []struct {
+			request any
+			most    int
+		}{{poolRequest{}, 10}, {transactionsRequest{}, 800}, {headersRequest{}, 800}, {blocksRequest{}, 800}, {nil, 800}} {
+			allowed := 0
+			for range 2000 {
+				if n.allow(peer.ID(fmt.Sprint(i)), row.request) {
+					allowed++
+				}
+			}
+			if allowed != row.most {
+				t.Errorf("got %d %T allowed at once, want %d", allowed, row.request, row.most)
 			}
 		}
-		if allowed < row.most || allowed > row.most*3/2 {
-			t.Errorf("got %d %T allowed at once, want about %d", allowed, row.request, row.most)
-		}
-	}
+	})
 }
 
 func TestPeerOverItsRateIsRefused(t *testing.T) {
-	t.Parallel()
-	rules := testRules(t, "one")
-	a := start(t, chainOf(t, rules, 3, "a"), nil)
-	b := start(t, newMemory(rules), nil)
-	b.dial(t, a)
-	awaitTip(t, b, a.memory.Tip().Tip.Hash)
-	ask := func() (headers int, err error) { return b.askForHeaders(t.Context(), a) }
-	await(t, "a handshake", func() bool { return a.remote(b.host.ID()) != nil })
-	theirs := a.reputation.Limits(b.host.ID()).Requests
-	theirs.SetBurst(0)
-	if headers, err := ask(); headers != 0 || reputation.ReasonOf(err) != reputation.ReasonBusy {
-		t.Errorf("over the rate: got %d headers and error %v, want 0 and busy", headers, err)
-	}
-	theirs.SetBurst(800)
-	await(t, "a request to be allowed again", func() bool { headers, err := ask(); return headers == 3 && err == nil })
+	simulate(t, func(t *testing.T) {
+		rules := testRules(t, "one")
+		a := start(t, chainOf(t, rules, 3, "a"), nil)
+		b := start(t, newMemory(rules), nil)
+		b.dial(t, a)
+		awaitTip(t, b, a.memory.Tip().Tip.Hash)
+		ask := func() (headers int, err error) { return b.askForHeaders(t.Context(), a) }
+		await(t, "a handshake", func() bool { return a.remote(b.host.ID()) != nil })
+		theirs := a.reputation.Limits(b.host.ID()).Requests
+		theirs.SetBurst(0)
+		if headers, err := ask(); headers != 0 || reputation.ReasonOf(err) != reputation.ReasonBusy {
+			t.Errorf("over the rate: got %d headers and error %v, want 0 and busy", headers, err)
+		}
+		theirs.SetBurst(800)
+		await(t, "a request to be allowed again", func() bool { headers, err := ask(); return headers == 3 && err == nil })
+	})
 }
 
 // askForHeaders returns how many headers b sends.
 func (a *testNode) askForHeaders(ctx context.Context, b *testNode) (headers int, err error) {
-	err = client{a.Network}.askOnce(ctx, b.host.ID(), nil, syncProtocol, headersRequest{Limit: chainsync.MaxHeaders, Type: "headers"},
-		chainsync.MaxHeaders, maxLine, func([]byte) error { headers++; return nil })
+	err = a.client.askOnce(ctx, b.host.ID(), nil, headersRequest{Limit: chainsync.MaxHeaders, Type: "headers"},
+		chainsync.MaxHeaders, func([]byte) error { headers++; return nil })
 	return headers, err
 }
 
@@ -249,7 +247,7 @@ func TestEqualPoolsAreNotListed(t *testing.T) {
 	} {
 		var out bytes.Buffer
 		a := &answer{out: bufio.NewWriter(&out)}
-		if err := bare(t, nil, m).answer(a, poolRequest{Digest: poolDigest(row.theirs)}); err != nil {
+		if err := (&server{n: &Network{ledger: m}}).answer(a, poolRequest{Digest: poolDigest(row.theirs)}); err != nil {
 			t.Fatal(err)
 		}
 		if err := a.out.Flush(); err != nil {
@@ -263,19 +261,18 @@ func TestEqualPoolsAreNotListed(t *testing.T) {
 
 // TestEveryRequestHasADeadline checks that a request ends although the peer keeps sending.
 func TestEveryRequestHasADeadline(t *testing.T) {
-	t.Parallel()
-	rules := testRules(t, "one")
-	m := chainOf(t, rules, 300, "a")
-	a := start(t, m, slowReader{m})
-	b := start(t, newMemory(rules), nil, func(n *Network) { n.timing.request = 500 * time.Millisecond })
-	b.dial(t, a)
-	await(t, "the end of the request", func() bool { return b.peer(a).PauseReason == reputation.ReasonStalled })
-}
-
-// slowReader takes 20 ms to read a block.
-type slowReader struct{ *memory }
-
-func (s slowReader) RawBlock(hash chain.Hash) ([]byte, error) {
-	time.Sleep(20 * time.Millisecond)
-	return s.memory.RawBlock(hash)
+	simulate(t, func(t *testing.T) {
+		rules := testRules(t, "one")
+		a, b := start(t, newMemory(rules), nil), start(t, newMemory(rules), nil)
+		a.mine(t, 1, "a")
+		a.drip()
+		b.dial(t, a)
+		await(t, "a handshake", func() bool { return b.peer(a).Handshaked })
+		began := time.Now()
+		_, err := b.askForHeaders(t.Context(), a)
+		if took := time.Since(began); took != requestTimeout || reputation.ReasonOf(err) != reputation.ReasonStalled {
+			t.Errorf("want the request to time out after %s, got %v after %s", requestTimeout, err, took)
+		}
+		await(t, "sync to pause the peer", func() bool { return b.peer(a).PauseReason == reputation.ReasonStalled })
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
@@ -16,63 +17,56 @@ import (
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
-// watchPeers starts a watcher for each peer that connects.
-func (n *Network) watchPeers(ctx context.Context, spawn func(func(context.Context))) {
-	for {
-		n.mu.Lock()
-		fresh := n.fresh
-		n.fresh = nil
-		n.mu.Unlock()
-		for _, r := range fresh {
-			spawn(func(ctx context.Context) { n.watch(ctx, r, spawn) })
-		}
-		select {
-		case <-n.arrived:
-		case e := <-n.identified.Out():
-			n.setObserved(e)
-		case <-ctx.Done():
-			return
+const (
+	statusInterval   = 10 * time.Second // between status exchanges, which also show that a peer is alive
+	statusTimeout    = 5 * time.Second
+	handshakeTimeout = 3 * time.Second // for which a request of a new peer waits for the peer's status
+)
+
+// watchNewPeers starts watch for each peer that has connected since the last call.
+func (n *Network) watchNewPeers(ctx context.Context, tasks *sync.WaitGroup) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, r := range n.remotes {
+		if r.cancel == nil {
+			connected, cancel := context.WithCancel(ctx)
+			r.cancel = cancel
+			tasks.Go(func() { r.watch(connected, tasks) })
 		}
 	}
 }
 
-// watch exchanges statuses with a peer while it is connected: at once, regularly, when
-// kicked, and often while awaitBlock waits. It disconnects the peer after two failures in a row, and if the peer has another
+// watch exchanges statuses with a peer while it is connected: at once, regularly, and after
+// refreshStatus. It disconnects the peer after two failures in a row, and if the peer has another
 // genesis.
-func (n *Network) watch(ctx context.Context, r *remote, spawn func(func(context.Context))) {
-	if n.reputation.Contains(r.ID) { // it connected while it was being banned
+func (r *remote) watch(ctx context.Context, tasks *sync.WaitGroup) {
+	n := r.n
+	if n.reputation.IsBanned(r.ID) { // it connected while it was being banned
 		n.reputationChanged(r.ID)
 		return
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	spawn(func(context.Context) {
-		select {
-		case <-r.gone:
-			cancel()
-		case <-ctx.Done():
-		}
+	startPulling := sync.OnceFunc(func() {
+		tasks.Go(func() { n.sync.PullTransactions(ctx, r.ID) })
 	})
-	pulling := false
 	for failures := 0; ; {
-		theirs, err := n.exchange(ctx, r, nil)
-		wait := n.timing.status
+		theirs, err := r.askStatus(ctx, nil)
+		n.mu.Lock()
+		otherGenesis, relayed := r.Reason == reputation.ReasonOtherGenesis, r.relayed
+		n.mu.Unlock()
+		wait := retryDelay
 		switch {
 		case ctx.Err() != nil:
 			return
-		case n.hasOtherGenesis(r):
-			sleep(ctx, n.timing.retry/2, nil) // so that the peer can read this node's status
-			n.disconnect(r, reputation.ReasonOtherGenesis, "")
+		case otherGenesis: // shown in an exchange that either side opened
+			sleep(ctx, retryDelay/2, nil) // so that the peer can read this node's status
+			r.disconnect(reputation.ReasonOtherGenesis, "")
 			return
 		case err == nil:
 			failures = 0
-			if !n.hasStored(r, theirs.Height) {
-				wait = n.timing.retry
+			if theirs.Height >= relayed {
+				wait = statusInterval
 			}
-			if !pulling {
-				pulling = true
-				spawn(func(context.Context) { n.sync.PullTransactions(ctx, r.ID) })
-			}
+			startPulling()
 		default:
 			n.log.Debug("status exchange failed", "peer", r.ID, "error", err)
 			if failures++; failures == 2 {
@@ -80,44 +74,45 @@ func (n *Network) watch(ctx context.Context, r *remote, spawn func(func(context.
 				if errors.Is(err, errStatus) {
 					reason = reputation.ReasonBadStatus
 				}
-				n.disconnect(r, reason, err.Error())
+				r.disconnect(reason, err.Error())
 				n.reputation.ReportFailure(r.ID, reason, err)
 				return
 			}
-			wait = n.timing.retry
 		}
-		sleep(ctx, min(wait, n.timing.retry/4), nil) // however often it is kicked
-		sleep(ctx, wait, r.kick)
+		sleep(ctx, retryDelay/4, nil) // however often refreshStatus is called
+		sleep(ctx, wait, r.refresh)
 	}
 }
 
-// sleep waits for a time, or until ctx ends or kick has a value.
-func sleep(ctx context.Context, d time.Duration, kick <-chan struct{}) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-kick:
-	case <-ctx.Done():
-	}
-}
-
-// hasOtherGenesis reports whether the peer has shown another genesis, in an exchange that
-// either side opened.
-func (n *Network) hasOtherGenesis(r *remote) bool {
+// RefreshStatuses makes the node exchange statuses with every peer now. It does not wait for them.
+func (n *Network) RefreshStatuses() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return r.Reason == reputation.ReasonOtherGenesis
+	for _, r := range n.remotes {
+		signal(r.refresh)
+	}
+}
+
+// refreshStatus makes the node exchange statuses with a peer now, which wakes sync. If height is
+// not 0, the node asks again and again until the peer's chain is that high, because peers relay
+// blocks before they store them.
+func (n *Network) refreshStatus(id peer.ID, height uint64) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if r := n.remotes[id]; r != nil {
+		r.relayed = max(r.relayed, height)
+		signal(r.refresh)
+	}
 }
 
 // ownStatus returns this node's status line.
-func (n *Network) ownStatus() []byte {
+func ownStatus(n *Network) []byte {
 	tip := n.ledger.Tip()
 	own := status{
-		Agent:   n.agent,
+		Agent:   n.cfg.Agent,
 		Genesis: n.rules.Genesis().Hash,
 		Height:  tip.Tip.Height,
-		Time:    uint64(n.now().UnixMilli()),
+		Time:    uint64(n.cfg.Now().UnixMilli()),
 		Tip:     tip.Tip.Hash,
 		Work:    tip.Work,
 	}
@@ -130,41 +125,39 @@ func (n *Network) ownStatus() []byte {
 	return line(own)
 }
 
-// exchange opens a status exchange with a peer, over a certain connection unless that is
+// askStatus opens a status exchange with a peer, over a certain connection unless that is
 // nil.
-func (n *Network) exchange(ctx context.Context, r *remote, over network.Conn) (theirs status, err error) {
-	ctx, cancel := context.WithTimeout(ctx, n.timing.silence/2)
+func (r *remote) askStatus(ctx context.Context, over network.Conn) (theirs status, err error) {
+	n := r.n
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	err = n.converse(ctx, r.ID, over, statusProtocol, func(st deadlineStream) error {
+	err = n.client.withStream(ctx, r.ID, over, statusProtocol, func(st deadlineStream) error {
 		sent := time.Now()
-		if theirs, err = exchangeStatus(st, n.ownStatus()); err != nil {
+		if theirs, err = exchangeStatus(st, ownStatus(n)); err != nil {
 			return err
 		}
 		took := time.Since(sent)
-		if n.finality != nil && theirs.Final != nil && theirs.Genesis == n.rules.Genesis().Hash {
-			n.finality.CatchUp(ctx, r.ID, theirs.Final.Seq, theirs.head().Final)
+		if n.cfg.Finality != nil && theirs.Final != nil && theirs.Genesis == n.rules.Genesis().Hash {
+			n.cfg.Finality.CatchUp(ctx, r.ID, theirs.Final.Seq, theirs.head().Final)
 		}
-		n.setStatus(r, st.Conn(), theirs, sent, took)
+		r.setStatus(st.Conn(), theirs, sent, took)
 		return nil
 	})
 	return theirs, err
 }
 
 // serveStatus answers a status exchange that a peer has opened.
-func (n *Network) serveStatus(st deadlineStream) error {
-	r := n.remote(st.Conn().RemotePeer())
-	if r == nil {
-		return network.ErrNoConn // it has just disconnected
-	}
+func serveStatus(_ context.Context, r *remote, st deadlineStream) error {
+	n := r.n
 	if !n.reputation.Limits(r.ID).Statuses.Allow() {
-		n.refuse(r, "status exchanges")
+		r.refuse("status exchanges")
 		return errors.New("too many status exchanges")
 	}
-	theirs, err := exchangeStatus(st, n.ownStatus())
+	theirs, err := exchangeStatus(st, ownStatus(n))
 	if err != nil {
 		return err
 	}
-	n.setStatus(r, st.Conn(), theirs, time.Time{}, 0)
+	r.setStatus(st.Conn(), theirs, time.Time{}, 0)
 	return nil
 }
 
@@ -201,19 +194,20 @@ func readStatus(st deadlineStream) (status, error) {
 
 // setStatus records a peer's status, which came over this connection. If this node opened
 // the exchange, sent and took say when and how long; otherwise they are zero.
-func (n *Network) setStatus(r *remote, over network.Conn, theirs status, sent time.Time, took time.Duration) {
-	if n.reputation.Contains(r.ID) {
+func (r *remote) setStatus(over network.Conn, theirs status, sent time.Time, took time.Duration) {
+	n := r.n
+	if n.reputation.IsBanned(r.ID) {
 		return // it is about to be disconnected
-	}
-	if theirs.Genesis != n.rules.Genesis().Hash {
-		n.refuseGenesis(r, theirs.Genesis)
-		nudge(r.kick)
-		return
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if _, open := r.conns[over]; !open { // it was closed meanwhile
-		nudge(r.kick)
+	defer n.notifyLocked()
+	if theirs.Genesis != n.rules.Genesis().Hash {
+		r.refuseGenesis(theirs.Genesis)
+		return
+	}
+	if !slices.Contains(r.conns, over) { // it was closed meanwhile
+		signal(r.refresh)
 		return
 	}
 	joined := !r.Handshaked
@@ -226,9 +220,41 @@ func (n *Network) setStatus(r *remote, over network.Conn, theirs status, sent ti
 		r.Latency = took
 		r.clock, r.timed = time.UnixMilli(int64(theirs.Time)), sent.Add(took/2)
 	}
-	n.notifyLocked()
 	if joined {
 		n.log.Info("peer connected", "peer", r.ID, "addr", r.Addr, "direction", r.Direction, "agent", r.Agent, "height", theirs.Height)
+	}
+}
+
+// refuseGenesis records that a peer is on another chain, and logs it once. watch then disconnects
+// the peer. The caller holds mu.
+func (r *remote) refuseGenesis(theirs chain.Hash) {
+	r.Handshaked = false
+	signal(r.refresh)
+	if r.Reason == reputation.ReasonOtherGenesis {
+		return
+	}
+	r.Reason, r.Detail = reputation.ReasonOtherGenesis, "its genesis is "+theirs.String()
+	if r.n.reputation.PauseDialing(r.ID, r.Reason, r.Detail) {
+		r.n.log.Info("peer refused", "peer", r.ID, "addr", r.Addr, "reason", r.Reason, "ours", r.n.rules.Genesis().Hash, "theirs", theirs)
+	}
+}
+
+// awaitHandshake reports whether a peer is of this chain. If it has just connected, its
+// status may be on the way.
+func (n *Network) awaitHandshake(ctx context.Context, id peer.ID) bool {
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	defer cancel()
+	for {
+		changed := n.Changed()
+		r := n.remote(id)
+		if r == nil || n.isHandshaked(id) {
+			return r != nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return false
+		}
 	}
 }
 
@@ -238,7 +264,6 @@ type PeerStatus struct {
 	Genesis chain.Hash
 	Height  uint64
 	Offset  time.Duration // its clock minus this one
-	Took    time.Duration // the exchange
 }
 
 // QueryStatus exchanges statuses with a connected peer from a host without a Network. It
@@ -248,55 +273,28 @@ func QueryStatus(ctx context.Context, h host.Host, id peer.ID, rules *chain.Rule
 	if err != nil {
 		return PeerStatus{}, fmt.Errorf("open %s: %w", statusProtocol, err)
 	}
-	stop := context.AfterFunc(ctx, func() { _ = st.Reset() })
-	defer stop()
-	defer func() { _ = st.Close() }()
 	sent, genesis := time.Now(), rules.GenesisState()
-	theirs, err := exchangeStatus(deadlineStream{st, defaultTiming.silence}, line(status{
-		Agent: agent, Genesis: genesis.Tip.Hash, Time: uint64(sent.UnixMilli()), Tip: genesis.Tip.Hash, Work: genesis.Work,
-	}))
-	if err != nil {
-		return PeerStatus{}, err
-	}
-	took := time.Since(sent)
+	theirs, err := exchangeEmptyStatus(ctx, st, status{Agent: agent, Genesis: genesis.Tip.Hash, Work: genesis.Work})
 	return PeerStatus{
 		Agent: reputation.Printable(theirs.Agent), Genesis: theirs.Genesis, Height: theirs.Height,
-		Offset: time.UnixMilli(int64(theirs.Time)).Sub(sent.Add(took / 2)), Took: took,
-	}, nil
+		Offset: time.UnixMilli(int64(theirs.Time)).Sub(sent.Add(time.Since(sent) / 2)),
+	}, err
 }
 
 // AnswerStatus answers status exchanges on a host without a Network, so that nodes of this
 // chain accept it as a peer. It claims a chain that has only the first block.
 func AnswerStatus(h host.Host, genesis chain.Hash, agent string) {
 	h.SetStreamHandler(statusProtocol, func(st network.Stream) {
-		_, err := exchangeStatus(deadlineStream{st, defaultTiming.silence}, line(status{
-			Agent: agent, Genesis: genesis, Time: uint64(time.Now().UnixMilli()), Tip: genesis,
-		}))
-		if err != nil {
-			_ = st.Reset()
-			return
-		}
-		_ = st.Close()
+		_, _ = exchangeEmptyStatus(context.Background(), st, status{Agent: agent, Genesis: genesis}) // the peer asks again
 	})
 }
 
-// handshakeTimeout is how long a request of a new peer waits for the peer's status.
-const handshakeTimeout = 3 * time.Second
-
-// awaitHandshake reports whether a peer is of this chain. If it has just connected, its
-// status may be on the way.
-func (n *Network) awaitHandshake(id peer.ID) bool {
-	timeout := time.After(handshakeTimeout)
-	for {
-		changed := n.Changed()
-		r := n.remote(id)
-		if r == nil || slices.Contains(n.Handshaked(), id) {
-			return r != nil
-		}
-		select {
-		case <-changed:
-		case <-timeout:
-			return false
-		}
-	}
+// exchangeEmptyStatus completes the status of a chain without blocks, exchanges it and ends the stream.
+func exchangeEmptyStatus(ctx context.Context, st network.Stream, ours status) (theirs status, err error) {
+	ours.Tip, ours.Time = ours.Genesis, uint64(time.Now().UnixMilli())
+	err = useStream(ctx, st, func(st deadlineStream) error {
+		theirs, err = exchangeStatus(st, line(ours))
+		return err
+	})
+	return theirs, err
 }

@@ -7,16 +7,34 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"runtime/debug"
+	"sync"
 	"time"
 
+	"github.com/klauspost/compress/zstd"
 	"github.com/libp2p/go-libp2p/core/network"
-	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/core/protocol"
-	"github.com/multiformats/go-multistream"
 
-	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
+	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
+
+const (
+	idleTimeout    = 10 * time.Second // of silence, after which a stream fails (protocol §8)
+	requestTimeout = time.Minute      // for a request and its answer
+	retryDelay     = time.Second      // after a stream has failed
+
+	bufferBytes = 16 << 10
+	maxWindow   = 256 << 10 // bytes of a compressed answer that its rest may refer to (protocol §8)
+)
+
+// useStream calls use and closes the stream. It resets the stream if ctx ends or use fails.
+func useStream(ctx context.Context, st network.Stream, use func(deadlineStream) error) error {
+	stop := context.AfterFunc(ctx, func() { _ = st.Reset() })
+	defer stop()
+	if err := use(deadlineStream{st, idleTimeout}); err != nil {
+		_ = st.Reset()
+		return errors.Join(ctx.Err(), err)
+	}
+	return st.Close()
+}
 
 // deadlineStream renews the deadline before each Read and Write, so that the stream fails
 // after so much silence.
@@ -41,14 +59,10 @@ func (s deadlineStream) Write(b []byte) (int, error) {
 
 // send writes one line and ends this side of the stream.
 func (s deadlineStream) send(line []byte) error {
-	_, err := s.Write(line)
-	if err == nil {
-		err = s.CloseWrite()
-	}
-	if err != nil {
+	if _, err := s.Write(line); err != nil {
 		return fmt.Errorf("write: %w", err)
 	}
-	return nil
+	return s.CloseWrite()
 }
 
 var errLongLine = errors.New("line too long")
@@ -74,80 +88,62 @@ func readLine(r *bufio.Reader, limit int) ([]byte, error) {
 	}
 }
 
-// handler returns libp2p's handler of a protocol. An error or a panic of serve ends only
-// the stream. When ctx ends, so do all streams.
-func (n *Network) handler(ctx context.Context, serve func(deadlineStream) error) network.StreamHandler {
-	return func(st network.Stream) {
-		n.handlers.RLock() // Close waits for it
-		defer n.handlers.RUnlock()
-		ctx, cancel := context.WithTimeout(ctx, n.timing.request)
-		defer cancel()
-		stop := context.AfterFunc(ctx, func() { _ = st.Reset() })
-		defer stop()
-		err := ctx.Err()
-		if err == nil {
-			err = n.safely(func() error { return serve(deadlineStream{st, n.timing.silence}) })
-		}
-		if err != nil {
-			n.log.Debug("stream failed", "protocol", st.Protocol(), "peer", st.Conn().RemotePeer(), "error", err)
-			_ = st.Reset()
-			return
-		}
-		_ = st.Close()
-	}
+// writeLine writes raw and a newline. After an error, all writes and Flush return it too.
+func writeLine(out *bufio.Writer, raw []byte) error {
+	_, _ = out.Write(raw)
+	return out.WriteByte('\n')
 }
 
-var errPanic = fmt.Errorf("%w: panic", chainsync.ErrInternal)
+// compression keeps compressors and decompressors for the next answer. Half of a transaction is
+// hex digits, so compressed answers take half the bytes. Each Network has its own pools: their
+// values contain channels, which simulated networks must not share.
+type compression struct{ compressors, decompressors sync.Pool }
 
-// safely turns a panic into errPanic. It logs some of them, because a peer may be able to
-// cause one again and again.
-func (n *Network) safely(f func() error) (err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			err = fmt.Errorf("%w: %v", errPanic, p)
-			stack := debug.Stack()
-			n.panics.Do(func() { n.log.Error("panic while handling data of a peer", "panic", p, "stack", string(stack)) })
-		}
-	}()
-	return f()
+// compress compresses what write writes, and writes it to out.
+func (c *compression) compress(out io.Writer, write func(io.Writer) error) error {
+	e, ok := c.compressors.Get().(*zstd.Encoder)
+	if !ok {
+		e = must(zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
+			zstd.WithWindowSize(maxWindow), zstd.WithLowerEncoderMem(true)))
+	}
+	defer c.compressors.Put(e)
+	defer e.Reset(nil)
+	e.Reset(out)
+	if err := write(e); err != nil {
+		return err
+	}
+	return e.Close()
 }
 
-// openStream opens a stream to a connected peer, over a certain connection unless that is
-// nil.
-func (n *Network) openStream(ctx context.Context, id peer.ID, over network.Conn, proto protocol.ID) (network.Stream, error) {
-	ctx = network.WithNoDial(ctx, string(proto))
-	st, err := n.host.NewStream(ctx, id, proto)
-	if err != nil || over == nil || st.Conn() == over {
-		return st, err
+// decompress lets read read the decompressed data of in. Invalid data is a bad answer.
+func (c *compression) decompress(in io.Reader, read func(io.Reader) error) error {
+	d, ok := c.decompressors.Get().(*zstd.Decoder)
+	if !ok {
+		d = must(zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow), zstd.WithDecoderLowmem(true)))
 	}
-	_ = st.Reset()
-	if st, err = over.NewStream(ctx); err != nil {
-		return nil, err
+	defer c.decompressors.Put(d)
+	defer func() { _ = d.Reset(nil) }() // always nil
+	compressed, plain := &trackedReader{Reader: in}, &trackedReader{Reader: d}
+	if err := d.Reset(compressed); err != nil {
+		return fmt.Errorf("decompress: %w", err)
 	}
-	stop := context.AfterFunc(ctx, func() { _ = st.Reset() })
-	defer stop()
-	if err = st.SetProtocol(proto); err == nil {
-		err = multistream.SelectProtoOrFail(proto, st)
+	err := read(plain)
+	if plain.err != nil && compressed.err == nil && errors.Is(err, plain.err) {
+		return reputation.Errorf(reputation.ReasonBadAnswer, "compressed data: %w", err)
 	}
-	if err != nil {
-		_ = st.Reset()
-		return nil, errors.Join(ctx.Err(), err)
-	}
-	return st, nil
+	return err
 }
 
-// converse opens a stream and hands it to talk. It resets the stream if ctx ends or talk
-// fails.
-func (n *Network) converse(ctx context.Context, id peer.ID, over network.Conn, proto protocol.ID, talk func(deadlineStream) error) error {
-	st, err := n.openStream(ctx, id, over, proto)
-	if err != nil {
-		return fmt.Errorf("open %s: %w", proto, err)
+// trackedReader remembers why reading has failed.
+type trackedReader struct {
+	io.Reader
+	err error // never io.EOF
+}
+
+func (r *trackedReader) Read(b []byte) (int, error) {
+	n, err := r.Reader.Read(b)
+	if err != nil && !errors.Is(err, io.EOF) {
+		r.err = err
 	}
-	stop := context.AfterFunc(ctx, func() { _ = st.Reset() })
-	defer stop()
-	if err := n.safely(func() error { return talk(deadlineStream{st, n.timing.silence}) }); err != nil {
-		_ = st.Reset()
-		return errors.Join(ctx.Err(), err)
-	}
-	return st.Close()
+	return n, err
 }

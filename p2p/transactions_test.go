@@ -12,7 +12,11 @@ import (
 
 func TestOutboxIsBoundedAndSkipsWhatThePeerHas(t *testing.T) {
 	const excess = 10
-	txs := records(testRules(t, "one"), maxOutbox+excess)
+	txs := records(testRules(t, "one"), 1)
+	for tx := *txs[0]; len(txs) < maxOutbox+excess; { // the signatures do not matter
+		tx.Nonce++
+		txs = append(txs, chain.NewTransaction(tx))
+	}
 	box := newOutbox("")
 	if unsent := box.add(txs[:maxOutbox]); unsent != 0 {
 		t.Errorf("want room for %d transactions, but %d were dropped", maxOutbox, unsent)
@@ -21,7 +25,7 @@ func TestOutboxIsBoundedAndSkipsWhatThePeerHas(t *testing.T) {
 		t.Errorf("want %d dropped, got %d", excess, unsent)
 	}
 	txs = txs[excess:]
-	box.remove(map[chain.Hash]struct{}{txs[1].ID(): {}, {}: {}})
+	box.remove(map[chain.Hash][]byte{txs[1].ID(): txs[1].Raw(), {}: {}})
 	txs = slices.Delete(txs, 1, 2)
 	size := 0
 	for range 10 {
@@ -29,7 +33,7 @@ func TestOutboxIsBoundedAndSkipsWhatThePeerHas(t *testing.T) {
 		for _, tx := range got {
 			size += len(tx.Raw())
 		}
-		if size >= 2*maxGroupBytes || !slices.Equal(got, txs[:len(got)]) {
+		if size >= 2*maxBatchBytes || !slices.Equal(got, txs[:len(got)]) {
 			t.Fatalf("want the next transactions that fit into one write, got %d of %d bytes", len(got), size)
 		}
 		txs, size = txs[len(got):], 0
@@ -41,51 +45,49 @@ func TestOutboxIsBoundedAndSkipsWhatThePeerHas(t *testing.T) {
 
 // TestTransactionsReachEachNodeOfALine has one node in the middle, which must relay them.
 func TestTransactionsReachEachNodeOfALine(t *testing.T) {
-	t.Parallel()
-	rules := testRules(t, "one")
-	a, b, c := start(t, newMemory(rules), nil, gossipOnly), start(t, newMemory(rules), nil, gossipOnly), start(t, newMemory(rules), nil, gossipOnly)
-	a.dial(t, b)
-	b.dial(t, c)
-	awaitMesh(t, a, b)
-	awaitMesh(t, b, c)
-	txs := records(rules, 200)
-	b.reputation.Limits(a.host.ID()).Ignored.SetBurst(50) // accepted transactions do not count
-	for _, tx := range txs {
-		if err := a.PublishTransaction(t.Context(), tx); err != nil {
-			t.Fatal(err)
+	simulate(t, func(t *testing.T) {
+		rules := testRules(t, "one")
+		a, b, c := start(t, newMemory(rules), nil), start(t, newMemory(rules), nil), start(t, newMemory(rules), nil)
+		a.dial(t, b)
+		b.dial(t, c)
+		awaitMesh(t, a, b)
+		awaitMesh(t, b, c)
+		txs := records(rules, 200)
+		b.reputation.Limits(a.host.ID()).Ignored.SetBurst(50) // accepted transactions do not count
+		for _, tx := range txs {
+			a.PublishTransaction(tx)
 		}
-	}
-	await(t, "all transactions", func() bool { return len(c.TransactionIDs(len(txs))) == len(txs) })
-	if got := a.messageCount(topicTransactions, "duplicate"); got != 0 {
-		t.Errorf("want none sent back, got %d", got)
-	}
+		await(t, "all transactions", func() bool { return len(c.TransactionIDs(len(txs))) == len(txs) })
+		if got := a.messageCount(topicTransactions, "duplicate"); got != 0 {
+			t.Errorf("want none sent back, got %d", got)
+		}
+	})
 }
 
 func TestSenderOfABadTransactionIsPenalized(t *testing.T) {
-	t.Parallel()
-	rules := testRules(t, "one")
-	a, b, c := start(t, newMemory(rules), nil, gossipOnly), start(t, newMemory(rules), nil, gossipOnly), start(t, newMemory(rules), nil, gossipOnly)
-	a.dial(t, b)
-	b.dial(t, c)
-	awaitMesh(t, a, b)
-	awaitMesh(t, b, c)
-	good := records(rules, 1)[0]
-	forged := *good
-	forged.Data = "another text"
-	if err := a.PublishTransaction(t.Context(), chain.NewTransaction(forged)); err != nil {
-		t.Fatal(err)
-	}
-	await(t, "a penalty", func() bool { return b.eventOf(a, reputation.EventPenalized).Times > 0 })
-	if d := b.eventOf(a, reputation.EventPenalized); d.Times != 1 || d.Reason != reputation.ReasonBadTransaction {
-		t.Errorf("want one penalty, got %+v", d)
-	}
-	await(t, "the valid transaction", func() bool {
-		a.links.spread("", good) // again and again, because the rejection has ended the link
-		return len(c.TransactionIDs(10)) == 1
+	simulate(t, func(t *testing.T) {
+		rules := testRules(t, "one")
+		a, b, c := start(t, newMemory(rules), nil), start(t, newMemory(rules), nil), start(t, newMemory(rules), nil)
+		a.dial(t, b)
+		b.dial(t, c)
+		awaitMesh(t, a, b)
+		awaitMesh(t, b, c)
+		good := records(rules, 1)[0]
+		forged := *good
+		forged.Data = "another text"
+		a.PublishTransaction(chain.NewTransaction(forged))
+		await(t, "a penalty", func() bool { return b.eventOf(a, reputation.EventPenalized).Times > 0 })
+		if d := b.eventOf(a, reputation.EventPenalized); d.Times != 1 || d.Reason != reputation.ReasonBadTransaction {
+			t.Errorf("want one penalty, got %+v", d)
+		}
+		await(t, "the valid transaction", func() bool {
+			a.txRelay.broadcast("", good) // again and again, because the rejection has ended the stream
+			return len(c.TransactionIDs(10)) == 1
+		})
+		if d := c.eventOf(b, reputation.EventPenalized); d.Times != 0 {
+			t.Errorf("want no penalty for the relaying peer, got %+v", d)
+		}
 	})
-	if d := c.eventOf(b, reputation.EventPenalized); d.Times != 0 {
-		t.Errorf("want no penalty for the relaying peer, got %+v", d)
-	}
 }
 
 // panickingKeys is a cache of keys that panics when a certain sender's signature is checked.
@@ -101,27 +103,28 @@ func (k panickingKeys) Get(a chain.Address) (*ed25519.ExpandedPublicKey, bool) {
 func (panickingKeys) Add(chain.Address, *ed25519.ExpandedPublicKey) bool { return false }
 
 func TestPanicDropsOnlyOneTransactionOfABatch(t *testing.T) {
-	t.Parallel()
-	rules := testRules(t, "one")
-	var txs []*chain.Transaction
-	var lines [][]byte
-	for i := range 20 {
-		txs = append(txs, rules.Sign(chain.Transaction{}, slices.Repeat([]byte{byte(i)}, 32)))
-		lines = append(lines, txs[i].Raw())
-	}
-	bad := *rules
-	bad.KeyCache = panickingKeys{txs[7].From}
-	n := start(t, newMemory(&bad), nil, gossipOnly)
-	if err := n.links.receive("peer", lines); err != nil {
-		t.Fatal(err)
-	}
-	want := slices.Delete(txs, 7, 8)
-	for _, tx := range want {
-		if !slices.Contains(n.TransactionIDs(len(lines)), tx.ID()) {
-			t.Errorf("want transaction %s in the pool", tx.ID())
+	simulate(t, func(t *testing.T) {
+		rules := testRules(t, "one")
+		var txs []*chain.Transaction
+		var lines [][]byte
+		for i := range 20 {
+			txs = append(txs, rules.Sign(chain.Transaction{}, slices.Repeat([]byte{byte(i)}, 32)))
+			lines = append(lines, txs[i].Raw())
 		}
-	}
-	if got := n.messageCount(topicTransactions, "ignore"); got != 1 || len(n.TransactionIDs(len(lines))) != len(want) {
-		t.Errorf("want one ignored and the others in the pool, got %d", got)
-	}
+		bad := *rules
+		bad.KeyCache = panickingKeys{txs[7].From}
+		n := start(t, newMemory(&bad), nil)
+		if err := n.txRelay.receive("peer", lines); err != nil {
+			t.Fatal(err)
+		}
+		want := slices.Delete(txs, 7, 8)
+		for _, tx := range want {
+			if !slices.Contains(n.TransactionIDs(len(lines)), tx.ID()) {
+				t.Errorf("want transaction %s in the pool", tx.ID())
+			}
+		}
+		if got := n.messageCount(topicTransactions, "ignore"); got != 1 || len(n.TransactionIDs(len(lines))) != len(want) {
+			t.Errorf("want one ignored and the others in the pool, got %d", got)
+		}
+	})
 }

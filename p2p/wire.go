@@ -2,6 +2,7 @@ package p2p
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -25,6 +26,9 @@ const (
 	maxAgent  = 64       // bytes
 	maxAnswer = 16 << 20 // bytes of one answer, unless its first line is longer
 )
+
+// maxBlockLine returns the limit of a line that holds a block or a transaction.
+func maxBlockLine(rules *chain.Rules) int { return max(int(rules.Params.MaxBlockBytes), maxLine) }
 
 // status is the line that each side of /lp2p/status/1 writes.
 type status struct {
@@ -82,15 +86,12 @@ type (
 		Hashes []chain.Hash `json:"hashes"`
 		Type   string       `json:"type"`
 	}
-	poolRequest struct {
+	transactionsRequest blocksRequest
+	poolRequest         struct {
 		Digest chain.Hash `json:"digest"` // of the ids of the asking node's pool
 		Type   string     `json:"type"`
 	}
-	transactionsRequest struct {
-		Hashes []chain.Hash `json:"hashes"`
-		Type   string       `json:"type"`
-	}
-	partsRequest struct { // for transactions of a block
+	blockTxsRequest struct { // for transactions of a block, like getblocktxn of BIP 152
 		Block   chain.Hash `json:"block"`
 		Missing bitmap     `json:"missing"` // by their index in the block
 		Type    string     `json:"type"`
@@ -122,38 +123,32 @@ func (b *bitmap) UnmarshalText(text []byte) (err error) {
 // parseRequest reads a request line without its newline, and returns one of the five
 // request types. Its errors may be sent to the peer.
 func parseRequest(line []byte) (any, error) {
-	hashes, most := 0, 0
-	var request any
-	var err error
 	switch {
 	case bytes.HasSuffix(line, []byte(`"type":"headers"}`)):
-		var r headersRequest
-		if r, err = parse[headersRequest](line); err == nil && r.Limit < 1 {
+		r, err := parse[headersRequest](line)
+		if err == nil && r.Limit < 1 {
 			err = errors.New("want a limit of at least 1")
 		}
-		request, hashes, most = r, len(r.Locator), chainsync.MaxLocator
+		return r, cmp.Or(err, checkCount(r.Locator, chainsync.MaxLocator))
 	case bytes.HasSuffix(line, []byte(`"type":"blocks"}`)):
-		var r blocksRequest
-		r, err = parse[blocksRequest](line)
-		request, hashes, most = r, len(r.Hashes), chainsync.MaxBlocks
+		r, err := parse[blocksRequest](line)
+		return r, cmp.Or(err, checkCount(r.Hashes, chainsync.MaxBlocks))
 	case bytes.HasSuffix(line, []byte(`"type":"pool"}`)):
-		request, err = parse[poolRequest](line)
+		return parse[poolRequest](line)
 	case bytes.HasSuffix(line, []byte(`"type":"transactions"}`)):
-		var r transactionsRequest
-		r, err = parse[transactionsRequest](line)
-		request, hashes, most = r, len(r.Hashes), chainsync.MaxTransactions
+		r, err := parse[transactionsRequest](line)
+		return r, cmp.Or(err, checkCount(r.Hashes, chainsync.MaxTransactions))
 	case bytes.HasSuffix(line, []byte(`"type":"parts"}`)):
-		request, err = parse[partsRequest](line)
-	default:
-		err = errors.New(`want a canonical request of type "headers", "blocks", "pool", "transactions" or "parts"`)
+		return parse[blockTxsRequest](line)
 	}
-	if err == nil && hashes > most {
-		err = fmt.Errorf("want at most %d hashes, got %d", most, hashes)
+	return nil, errors.New(`want a canonical request of type "headers", "blocks", "pool", "transactions" or "parts"`)
+}
+
+func checkCount(hashes []chain.Hash, most int) error {
+	if len(hashes) > most {
+		return fmt.Errorf("want at most %d hashes, got %d", most, len(hashes))
 	}
-	if err != nil {
-		return nil, err
-	}
-	return request, nil
+	return nil
 }
 
 // poolLine is a line of the answer to a poolRequest.
@@ -164,10 +159,7 @@ type poolLine struct {
 // parsePoolLine reads such a line without its newline.
 func parsePoolLine(line []byte) ([]chain.Hash, error) {
 	l, err := parse[poolLine](line)
-	if err == nil && len(l.Hashes) > chainsync.MaxTransactions {
-		err = fmt.Errorf("want at most %d transaction ids in a line, got %d", chainsync.MaxTransactions, len(l.Hashes))
-	}
-	return l.Hashes, err
+	return l.Hashes, cmp.Or(err, checkCount(l.Hashes, chainsync.MaxTransactions))
 }
 
 // poolDigest returns SHA-256 over the ids in ascending order, so that equal pools have the
@@ -202,10 +194,4 @@ func parseRefusal(line []byte) (string, bool) {
 
 // line returns the canonical JSON of v and a newline. v is a type of this file, and its
 // strings are valid UTF-8.
-func line(v any) []byte {
-	raw, err := canonical.Marshal(v)
-	if err != nil {
-		panic(fmt.Sprintf("p2p: encode %T: %v", v, err))
-	}
-	return append(raw, '\n')
-}
+func line(v any) []byte { return append(must(canonical.Marshal(v)), '\n') }

@@ -6,20 +6,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"strings"
 	"testing"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	pb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
-	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
 )
 
@@ -187,19 +183,8 @@ func FuzzAnswer(f *testing.F) {
 
 // bare returns a Network that checks messages. Its host has no peers.
 func bare(t testing.TB, h host.Host, m *memory) *Network {
-	n := &Network{
-		peerList: peerList{
-			host: h, rules: m.rules, log: slog.New(slog.DiscardHandler), now: time.Now, reputation: reputation.New(reputation.Config{}),
-			changed: make(chan struct{}), remotes: map[peer.ID]*remote{},
-		},
-		ledger: m, timing: defaultTiming, observe: func(string, time.Duration) {},
-	}
-	n.links = newLinks(n)
-	recent, err := lru.New[chain.Hash, []byte](recentBlocks)
-	if err != nil {
-		t.Fatal(err)
-	}
-	n.gossip = &gossip{n: n, parents: make(chan struct{}), recent: recent, counters: newCounters()} // fetches no parents
+	n := must(New(h, m, Config{Rules: m.rules}))
+	t.Cleanup(func() { _ = n.Close() })
 	return n
 }
 
@@ -227,7 +212,7 @@ func FuzzGossip(f *testing.F) {
 			m.pool = []*chain.Transaction{tx}
 			err = n.gossip.checkBlock(t.Context(), "peer", message)
 		} else {
-			err = n.links.receive("peer", [][]byte{raw})
+			err = n.txRelay.receive("peer", [][]byte{raw})
 		}
 		if ruleOf(err) == ruleInternal {
 			t.Errorf("%q: internal error: %v", raw, err)

@@ -12,9 +12,9 @@ import (
 
 // The limits of an answer, and of one of its lines (protocol §12.7).
 const (
-	maxLines       = 5000
+	MaxLines       = 5000
 	maxAnswerBytes = 16 << 20
-	maxLineBytes   = 64 << 10 // a certificate and a set of 100 validators take 20 KB
+	MaxLineBytes   = 64 << 10 // a certificate and a set of 100 validators take 20 KB
 )
 
 // Request is the request line of /lp2p/finality/1: the decision and the round that are under way
@@ -51,8 +51,8 @@ type quorumLine struct {
 // ParseLine reads one canonical line of an answer. Its errors match chain.ErrInvalid.
 func ParseLine(raw []byte) (Line, error) {
 	switch {
-	case len(raw) > maxLineBytes:
-		return Line{}, chain.Invalid(chain.RuleSize, fmt.Sprintf("a line of at most %d bytes", maxLineBytes), len(raw))
+	case len(raw) > MaxLineBytes:
+		return Line{}, chain.Invalid(chain.RuleSize, fmt.Sprintf("a line of at most %d bytes", MaxLineBytes), len(raw))
 	case bytes.Contains(raw, []byte(`"certificate":`)), bytes.Contains(raw, []byte(`"recovery":`)):
 		return parseHandover(raw)
 	case bytes.Contains(raw, []byte(`"signatures":`)):
@@ -102,7 +102,7 @@ type answer struct {
 }
 
 func (a *answer) add(raw []byte) {
-	a.full = a.full || len(a.lines) == maxLines || a.bytes+len(raw)+1 > maxAnswerBytes
+	a.full = a.full || len(a.lines) == MaxLines || a.bytes+len(raw)+1 > maxAnswerBytes
 	if !a.full {
 		a.lines, a.bytes = append(a.lines, raw), a.bytes+len(raw)+1
 	}

@@ -75,13 +75,13 @@ func TestVotesOfLiarsTakeLimitedMemory(t *testing.T) {
 // can hold.
 func TestFullAnswersLeadOn(t *testing.T) {
 	t.Parallel()
-	const rounds = maxLines + 500
+	const rounds = MaxLines + 500
 	validators := equalValidators(1)
 	ahead, behind := NewDecision("", validators, 1, always), NewDecision("", validators, 1, always)
 	for n := range uint64(rounds) {
 		ahead.Restore(chain.NewVote(modelAddress(0), 1, n, chain.Skip, chain.Candidate{}))
 	}
-	for _, lines := range []int{maxLines, rounds - maxLines, 0} {
+	for _, lines := range []int{MaxLines, rounds - MaxLines, 0} {
 		answer := ahead.Answer(Request{Round: behind.Round(), Seq: 1}, nil)
 		if len(answer) != lines {
 			t.Errorf("in round %d: the answer has %d lines, want %d", behind.Round(), len(answer), lines)
@@ -109,7 +109,7 @@ func TestAnswersHaveAtMost16MiB(t *testing.T) {
 	}
 	answer := Decisions(Request{Seq: 1}, slices.Repeat([]chain.Handover{large}, 1000), nil)
 	line := len(answer[0]) + 1
-	if size := len(answer) * line; size > 16<<20 || size+line <= 16<<20 || line > maxLineBytes {
+	if size := len(answer) * line; size > 16<<20 || size+line <= 16<<20 || line > MaxLineBytes {
 		t.Errorf("%d lines of %d bytes, want as many as 16 MiB hold", len(answer), line)
 	}
 }
@@ -135,7 +135,7 @@ func TestOtherLinesAreRefused(t *testing.T) {
 		`{"certificate":null}`, `{"certificate": ` + certificate + `}`, `{"certificate":` + certificate + `,` + recovery + `}`,
 		`{` + recovery + `,"validators":{}}`, `{"validators":{}}`,
 		quorum(hash, "1", "skip"), quorum(hash, "1", "finalize"), quorum(hash, "0", "notarize"),
-		`{"certificate":` + strings.Repeat(" ", maxLineBytes) + certificate + `}`,
+		`{"certificate":` + strings.Repeat(" ", MaxLineBytes) + certificate + `}`,
 	} {
 		if line, err := ParseLine([]byte(bad)); !errors.Is(err, chain.ErrInvalid) {
 			t.Errorf("%.300s: got %+v and %v, want an error that matches ErrInvalid", bad, line, err)

@@ -238,8 +238,6 @@ func Censors(perSecond, total int) Behaviour {
 // publishTransactions sends transactions to all nodes that have subscribed to this peer.
 func (b *Bad) publishTransactions(ctx context.Context, txs ...*chain.Transaction) {
 	for _, tx := range txs {
-		if err := b.net.PublishTransaction(ctx, tx); err != nil && ctx.Err() == nil {
-			b.sim.t.Errorf("%s: %v", b, err)
-		}
+		b.net.PublishTransaction(tx)
 	}
 }

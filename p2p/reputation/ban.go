@@ -4,14 +4,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/control"
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	ma "github.com/multiformats/go-multiaddr"
 )
 
 const (
@@ -67,7 +65,7 @@ func (t *Tracker) BanManually(id peer.ID, lasts time.Duration, detail string) (B
 	if !added {
 		return Ban{}, fmt.Errorf("%w: %d peers are banned by hand; remove some bans first", ErrTooManyBans, MaxBans)
 	}
-	defer t.notify(id)
+	defer t.onChange(id)
 	if err := t.saveBans(); err != nil {
 		return ban, fmt.Errorf("the ban is in force, but ends with the next restart: %w", err)
 	}
@@ -78,11 +76,9 @@ func (t *Tracker) BanManually(id peer.ID, lasts time.Duration, detail string) (B
 // the list is full, the automatic ban that ends first is dropped; addBan returns false
 // if there is none. The caller holds mu.
 func (t *Tracker) addBan(ban Ban) bool {
-	for id, old := range t.bans {
-		if !ban.Since.Before(old.Until.Add(banMemory)) || old.Times == 0 && !old.Active(ban.Since) {
-			delete(t.bans, id)
-		}
-	}
+	maps.DeleteFunc(t.bans, func(_ peer.ID, old Ban) bool {
+		return !ban.Since.Before(old.Until.Add(banMemory)) || old.Times == 0 && !old.Active(ban.Since)
+	})
 	old, known := t.bans[ban.ID]
 	if !known && len(t.bans) >= MaxBans {
 		all := t.sortedBans()
@@ -120,7 +116,7 @@ func (t *Tracker) Unban(id peer.ID) (bool, error) {
 	if !known {
 		return false, nil
 	}
-	defer t.notify(id)
+	defer t.onChange(id)
 	if err := t.saveBans(); err != nil {
 		return active, fmt.Errorf("the ban has ended, but may return with the next restart: %w", err)
 	}
@@ -146,10 +142,7 @@ func (t *Tracker) FindBan(id peer.ID) (Ban, bool) {
 // sortedBans returns all bans that are remembered, those that end first before others.
 // The caller holds mu.
 func (t *Tracker) sortedBans() []Ban {
-	all := make([]Ban, 0, len(t.bans))
-	for _, ban := range t.bans {
-		all = append(all, ban)
-	}
+	all := slices.AppendSeq([]Ban{}, maps.Values(t.bans))
 	slices.SortFunc(all, func(x, y Ban) int { return cmp.Or(x.Until.Compare(y.Until), cmp.Compare(x.ID, y.ID)) })
 	return all
 }
@@ -166,34 +159,18 @@ func (t *Tracker) saveBans() error {
 	return t.cfg.Save(all)
 }
 
-// Contains implements pubsub.Blacklist.
-func (t *Tracker) Contains(id peer.ID) bool {
+// IsBanned reports whether a ban is in force on a peer.
+func (t *Tracker) IsBanned(id peer.ID) bool {
 	_, banned := t.FindBan(id)
 	return banned
 }
 
-// Add implements pubsub.Blacklist. It does nothing: Report and Ban add bans.
-func (t *Tracker) Add(peer.ID) bool { return false }
-
-// InterceptPeerDial implements connmgr.ConnectionGater.
-func (t *Tracker) InterceptPeerDial(id peer.ID) bool { return !t.Contains(id) }
-
-// InterceptAddrDial implements connmgr.ConnectionGater.
-func (t *Tracker) InterceptAddrDial(peer.ID, ma.Multiaddr) bool { return true }
-
-// InterceptAccept implements connmgr.ConnectionGater. The peer's id is not known yet.
-func (t *Tracker) InterceptAccept(network.ConnMultiaddrs) bool { return true }
-
-// InterceptSecured implements connmgr.ConnectionGater. It refuses banned peers.
-func (t *Tracker) InterceptSecured(_ network.Direction, id peer.ID, _ network.ConnMultiaddrs) bool {
+// AllowConnection reports whether a peer is not banned. If it is, the refusal is recorded.
+func (t *Tracker) AllowConnection(id peer.ID) bool {
 	ban, banned := t.FindBan(id)
-	if !banned {
-		return true
+	if banned {
+		t.AddEvent(id, EventRefused, ReasonBanned, ban.String())
+		t.onChange(id)
 	}
-	t.AddEvent(id, EventRefused, ReasonBanned, ban.String())
-	t.notify(id)
-	return false
+	return !banned
 }
-
-// InterceptUpgraded implements connmgr.ConnectionGater.
-func (t *Tracker) InterceptUpgraded(network.Conn) (bool, control.DisconnectReason) { return true, 0 }

@@ -1,14 +1,16 @@
 // Package reputation remembers how each peer has behaved, over all its connections,
 // and decides what follows.
 //
-// A Tracker keeps one record for each peer. Report adds a failure with its reason; the
-// table in reason.go says how long sync then leaves the peer alone and how many penalty
+// A Tracker keeps one record for each peer. ReportFailure adds a failure with its reason; the
+// table in score.go says how long sync then leaves the peer alone and how many penalty
 // points it gets. Points fade by 100 an hour. They lower the peer's score in GossipSub,
 // and at 100 points the peer is banned. docs/defence.md explains the table to users.
 package reputation
 
 import (
+	"cmp"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -59,25 +61,21 @@ type record struct {
 	limits     *Limits
 }
 
-// Tracker remembers peers and bans. It is safe for concurrent use, and is the host's
-// connection gater and pubsub's blacklist.
+// Tracker remembers peers and bans. It is safe for concurrent use.
 type Tracker struct {
-	cfg    Config
-	saving sync.Mutex // held while a list of bans is saved
+	cfg      Config
+	onChange func(peer.ID)
+	saving   sync.Mutex // held while a list of bans is saved
 
 	mu      sync.Mutex
 	records *lru.Cache[peer.ID, *record] // guarded by mu
 	bans    map[peer.ID]Ban              // guarded by mu; some have expired, see banMemory
 	counts  map[EventCount]uint64        // guarded by mu; keys have Count 0
-
-	onChange func(peer.ID) // guarded by mu; may be nil
 }
 
 // New returns a Tracker that starts with the saved bans.
 func New(cfg Config) *Tracker {
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
@@ -86,6 +84,7 @@ func New(cfg Config) *Tracker {
 		panic(err) // only for a size below 1
 	}
 	t := &Tracker{cfg: cfg, records: records, bans: map[peer.ID]Ban{}, counts: map[EventCount]uint64{}}
+	t.onChange = func(peer.ID) {}
 	for _, ban := range cfg.Bans {
 		t.bans[ban.ID] = ban
 	}
@@ -108,25 +107,12 @@ func (r *record) pointsAt(now time.Time) float64 {
 }
 
 // OnChange sets a function that is called after a peer was paused, banned or unbanned, and
-// for each connection of a banned peer that was refused.
-func (t *Tracker) OnChange(f func(peer.ID)) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.onChange = f
-}
-
-func (t *Tracker) notify(id peer.ID) {
-	t.mu.Lock()
-	f := t.onChange
-	t.mu.Unlock()
-	if f != nil {
-		f(id)
-	}
-}
+// for each connection of a banned peer that was refused. Call it before the Tracker is in use.
+func (t *Tracker) OnChange(f func(peer.ID)) { t.onChange = f }
 
 // ReportFailure records that a peer failed or broke a rule. err says how.
 func (t *Tracker) ReportFailure(id peer.ID, reason Reason, err error) {
-	defer t.notify(id)
+	defer t.onChange(id)
 	if t.penalize(id, reason, err) {
 		if err := t.saveBans(); err != nil {
 			t.cfg.Logger.Warn("cannot save the list of bans: this ban ends with the next restart", "peer", id, "error", err)
@@ -142,11 +128,11 @@ func (t *Tracker) penalize(id peer.ID, reason Reason, err error) (banned bool) {
 	if t.bans[id].Active(now) {
 		return false // the ban covers what was under way
 	}
-	r, follows, detail := t.record(id), consequences[reason], err.Error()
-	if follows.pause > 0 {
+	r, p, detail := t.record(id), penalties[reason], err.Error()
+	if p.pause > 0 {
 		t.pause(id, r, reason, detail, now)
 	}
-	points := follows.pointsFor(err)
+	points := p.pointsFor(err)
 	if points == 0 {
 		return false
 	}
@@ -164,10 +150,10 @@ func (t *Tracker) penalize(id peer.ID, reason Reason, err error) (banned bool) {
 // in a row. It is random by half, so that nodes do not come back to a busy peer all at
 // once. The caller holds mu.
 func (t *Tracker) pause(id peer.ID, r *record, reason Reason, detail string, now time.Time) {
-	follows := consequences[reason]
-	wait := min(follows.pause<<min(r.failures, 10), follows.longest)
+	p := penalties[reason]
+	wait := min(p.pause<<min(r.failures, 10), p.longest)
 	wait -= rand.N(wait / 2)
-	if follows.longest > follows.pause {
+	if p.longest > p.pause {
 		r.failures++
 	}
 	r.PausedUntil, r.PauseReason = now.Add(wait), reason
@@ -238,6 +224,51 @@ func (t *Tracker) Record(id peer.ID) Record {
 		shown.BannedUntil = ban.Until
 	}
 	return shown
+}
+
+// Event is something that this node did about a peer, or that happened to the
+// connection.
+type Event string
+
+// The events.
+const (
+	EventDisconnected Event = "disconnected" // by either side
+	EventRefused      Event = "refused"      // the connection or a request
+	EventPaused       Event = "paused"       // sync does not ask it for a while
+	EventPenalized    Event = "penalized"    // it got points
+	EventBanned       Event = "banned"
+	EventUnbanned     Event = "unbanned" // by the operator
+)
+
+// PeerEvent is an event in the record of a peer. The same event for the same reason
+// several times in a row is one PeerEvent.
+type PeerEvent struct {
+	Event  Event
+	Reason Reason
+	Detail string    // for people
+	At     time.Time // the last time
+	Times  int
+}
+
+// EventCount is how often an event happened for a reason, with all peers.
+type EventCount struct {
+	Event  Event
+	Reason Reason
+	Count  uint64
+}
+
+// EventCounts returns the counts since the start, by event and reason.
+func (t *Tracker) EventCounts() []EventCount {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	list := slices.Collect(maps.Keys(t.counts))
+	for i := range list {
+		list[i].Count = t.counts[list[i]]
+	}
+	slices.SortFunc(list, func(a, b EventCount) int {
+		return cmp.Or(cmp.Compare(a.Event, b.Event), cmp.Compare(a.Reason, b.Reason))
+	})
+	return list
 }
 
 // AddEvent records something that happened to a peer's connection and has no

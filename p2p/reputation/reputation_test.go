@@ -51,7 +51,7 @@ func TestHonestPeersGetNoPoints(t *testing.T) {
 		{ReasonClosed, any, 0},
 	} {
 		tracker := New(Config{})
-		if tracker.ReportFailure("peer", row.reason, fmt.Errorf("block: %w", row.err)); tracker.Contains("peer") {
+		if tracker.ReportFailure("peer", row.reason, fmt.Errorf("block: %w", row.err)); tracker.IsBanned("peer") {
 			t.Errorf("%s (%v): want no ban after one failure, got one", row.reason, row.err)
 		}
 		if got := -tracker.Score("peer"); got > row.want || got < row.want-0.1 {
@@ -77,7 +77,7 @@ func TestPointsDecay(t *testing.T) {
 		} {
 			time.Sleep(step.after)
 			tracker.ReportFailure("peer", step.reason, chain.ErrInvalid)
-			banned := tracker.Contains("peer")
+			banned := tracker.IsBanned("peer")
 			if got := int(0.5 - tracker.Score("peer")); got != int(step.points) || banned != step.banned {
 				t.Errorf("step %d: got %d points, banned %t, want %v, %t", i, got, banned, step.points, step.banned)
 			}
@@ -222,11 +222,11 @@ func TestBansExpireAndGetLonger(t *testing.T) {
 				t.Fatalf("ban %d: got %s, want %d h", i+1, b.Until.Sub(b.Since), want)
 			}
 			time.Sleep(want*time.Hour - time.Nanosecond)
-			if !tracker.Contains("peer") || tracker.InterceptPeerDial("peer") || tracker.MayDial("peer") {
+			if !tracker.IsBanned("peer") || tracker.AllowConnection("peer") || tracker.MayDial("peer") {
 				t.Error("want the ban in force until its end")
 			}
 			time.Sleep(time.Nanosecond)
-			if tracker.Contains("peer") || len(tracker.Bans()) != 0 {
+			if tracker.IsBanned("peer") || len(tracker.Bans()) != 0 {
 				t.Error("want no ban after its end")
 			}
 		}
@@ -253,7 +253,7 @@ func TestManualBansAreNeverDropped(t *testing.T) {
 	if _, err := tracker.BanManually(ids[MaxBans], time.Hour, ""); err != nil {
 		t.Fatal(err)
 	}
-	if !tracker.Contains(ids[0]) || tracker.Contains(ids[1]) || !tracker.Contains(ids[MaxBans]) || len(saved) != MaxBans {
+	if !tracker.IsBanned(ids[0]) || tracker.IsBanned(ids[1]) || !tracker.IsBanned(ids[MaxBans]) || len(saved) != MaxBans {
 		t.Errorf("want the automatic ban that ends first dropped; got %d saved bans", len(saved))
 	}
 	for i := range full {
@@ -273,7 +273,7 @@ func TestUnbannedPeerStartsWithoutPoints(t *testing.T) {
 		t.Fatalf("want one saved ban, got %v, %v", saved, err)
 	}
 	tracker = New(Config{Bans: saved, Save: func(list []Ban) error { saved = list; return nil }})
-	if !tracker.Contains(id) {
+	if !tracker.IsBanned(id) {
 		t.Error("want the saved ban in force")
 	}
 	if was, err := tracker.Unban(id); !was || err != nil || len(saved) != 0 || tracker.Score(id) != 0 {
@@ -295,7 +295,7 @@ func TestInvalidBansAreRejected(t *testing.T) {
 			t.Errorf("%s: got %v, want ErrBan", name, err)
 		}
 	}
-	if _, err := tracker.BanManually(id, time.Hour, ""); err == nil || !tracker.Contains(id) {
-		t.Errorf("want an error and the ban in force, got %v, %t", err, tracker.Contains(id))
+	if _, err := tracker.BanManually(id, time.Hour, ""); err == nil || !tracker.IsBanned(id) {
+		t.Errorf("want an error and the ban in force, got %v, %t", err, tracker.IsBanned(id))
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -58,7 +60,7 @@ func (s *Syncer) fetch(ctx context.Context, h *headerSync) error {
 // queueHeaders queues the blocks that this node does not have, and asks for more headers
 // until the peer has no more.
 func (s *Syncer) queueHeaders(ctx context.Context, h *headerSync, q *blockQueue) error {
-	hashes, err := s.refetchForgotten(ctx, h)
+	hashes, err := s.refetchDiscarded(ctx, h)
 	if err != nil {
 		return err
 	}
@@ -124,8 +126,8 @@ func source(id peer.ID) chain.Source {
 func (s *Syncer) runWorkers(ctx context.Context, h *headerSync, q *blockQueue, head chain.Head) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var workers errgroup.Group
-	defer func() { _ = workers.Wait() }()
+	var workers sync.WaitGroup
+	defer workers.Wait()
 	tried := map[peer.ID]bool{}
 	ended := make(chan bool, maxWorkers) // of each worker: whether all blocks have arrived
 	for running := 0; ; {
@@ -137,10 +139,7 @@ func (s *Syncer) runWorkers(ctx context.Context, h *headerSync, q *blockQueue, h
 			}
 			tried[p.ID] = true
 			running++
-			workers.Go(func() error {
-				ended <- s.work(ctx, p, h, q)
-				return nil
-			})
+			workers.Go(func() { ended <- s.work(ctx, p, h, q) })
 		}
 		if running == 0 {
 			return
@@ -163,12 +162,7 @@ func (s *Syncer) nextWorker(h *headerSync, head chain.Head, tried map[peer.ID]bo
 		return h.peer, true
 	}
 	ready, _, _ := s.betterPeers(head)
-	var untried []Peer
-	for _, p := range ready {
-		if !tried[p.ID] {
-			untried = append(untried, p)
-		}
-	}
+	untried := slices.DeleteFunc(ready, func(p Peer) bool { return tried[p.ID] })
 	if len(untried) == 0 {
 		return Peer{}, false
 	}
@@ -179,13 +173,13 @@ func (s *Syncer) nextWorker(h *headerSync, head chain.Head, tried map[peer.ID]bo
 // use.
 func (s *Syncer) work(ctx context.Context, p Peer, h *headerSync, q *blockQueue) (done bool) {
 	for {
-		b, hashes, ok := q.take(ctx, p.ID)
+		b, hashes, ok := q.reserve(ctx, p.ID)
 		if !ok {
 			return true
 		}
 		asked := time.Now()
 		blocks, err := s.FetchBlocks(ctx, p, hashes)
-		q.give(b, p.ID, blocks)
+		q.deliver(b, p.ID, blocks)
 		switch {
 		case ctx.Err() != nil:
 			if len(blocks) == 0 && time.Since(asked) > hedgeAfter {

@@ -312,11 +312,13 @@ func (n *testNode) pauseReason(p *testPeer, after time.Duration) reputation.Reas
 	return n.net.Record(p.ID).PauseReason
 }
 
-func (net *testNetwork) Peers() (list []Peer) {
+func (net *testNetwork) Peers(match func(chain.Head) bool) (list []Peer) {
 	net.mu.Lock()
 	defer net.mu.Unlock()
 	for _, p := range net.peers {
-		list = append(list, p.Peer)
+		if match(p.Head) {
+			list = append(list, p.Peer)
+		}
 	}
 	return list
 }

@@ -35,21 +35,21 @@ var (
 type headerSync struct {
 	peer      Peer
 	locator   []chain.Hash // of this node's chain at the start
-	turns     int          // that ended without a result
+	attempts  int          // that ended without a result
 	confirmed bool         // the claim is from a status that this node asked for after the headers ended
 
 	started bool
 	fork    chain.Hash  // the last block that both chains have
 	state   chain.State // after the last header
 
-	forgotten int          // headers between fork and keptFrom
+	discarded int          // headers between fork and keptFrom
 	better    bool         // the headers carry more work than this node's chain
 	keptFrom  chain.Hash   // the parent of the first kept header
 	kept      []chain.Hash // in order; taken out by fetch
 	ended     bool         // the peer has no more headers, or all that it claimed are here
 }
 
-// headerResult is how one turn of a headerSync ended.
+// headerResult is how one attempt of a headerSync ended.
 type headerResult struct {
 	h   *headerSync
 	err error // nil: the chain is better
@@ -59,14 +59,14 @@ type headerResult struct {
 // and so on. It returns the first chain that carries more work than this node's, or nil if
 // no peer claims more work any longer.
 func (s *Syncer) findBetterChain(ctx context.Context) (*headerSync, error) {
-	turnCtx, cancel := context.WithCancel(ctx)
+	attemptCtx, cancel := context.WithCancel(ctx)
 	results := make(chan headerResult)
 	running := map[peer.ID]bool{}
 	defer func() {
 		cancel()
 		for range running {
 			r := <-results
-			r.h.turns++
+			r.h.attempts++
 			if r.h.better {
 				delete(s.headers, r.h.peer.ID) // it will soon be out of date
 			}
@@ -92,7 +92,7 @@ func (s *Syncer) findBetterChain(ctx context.Context) (*headerSync, error) {
 			}
 			asked, running[p.ID] = asked+1, true
 			next.Reset(hedgeAfter)
-			go func() { results <- headerResult{h, s.checkChain(turnCtx, h)} }()
+			go func() { results <- headerResult{h, s.checkChain(attemptCtx, h)} }()
 		case <-changed:
 		case r := <-results:
 			delete(running, r.h.peer.ID)
@@ -122,7 +122,7 @@ func (s *Syncer) nextPeer(running map[peer.ID]bool, asked int) (Peer, bool) {
 	}
 	return choose(ready, asked, func(id peer.ID) int {
 		if h := s.headers[id]; h != nil {
-			return h.turns
+			return h.attempts
 		}
 		return 0
 	}), true
@@ -143,14 +143,11 @@ func (s *Syncer) headerSync(p Peer) (*headerSync, error) {
 }
 
 // checkChain checks headers until they carry more work than this node's chain. After
-// patience it returns errTimeSlice, so that other peers get a turn.
+// maxWait it returns errTimeSlice, so that other peers are asked too.
 func (s *Syncer) checkChain(ctx context.Context, h *headerSync) error {
-	for end := time.Now().Add(patience); ; {
-		if err := s.nextHeaders(ctx, h); err != nil {
+	for end := time.Now().Add(maxWait); ; {
+		if err := s.nextHeaders(ctx, h); err != nil || h.better {
 			return err
-		}
-		if h.better {
-			return nil
 		}
 		if time.Now().After(end) {
 			return errTimeSlice
@@ -158,12 +155,12 @@ func (s *Syncer) checkChain(ctx context.Context, h *headerSync) error {
 	}
 }
 
-// headersFailed deals with a turn that has found no better chain. It returns errors of
+// headersFailed deals with an attempt that has found no better chain. It returns errors of
 // this node.
 func (s *Syncer) headersFailed(ctx context.Context, r headerResult) error {
 	id := r.h.peer.ID
 	if errors.Is(r.err, errTimeSlice) || reputation.ReasonOf(r.err) == reputation.ReasonBusy {
-		r.h.turns++ // it goes on where it is
+		r.h.attempts++ // it goes on where it is
 	} else {
 		delete(s.headers, id)
 	}
@@ -188,9 +185,13 @@ func (s *Syncer) nextHeaders(ctx context.Context, h *headerSync) error {
 			}
 		}
 		count := 0
-		err := s.askHeaders(ctx, h, locator, func(header *chain.Header) error {
+		err := s.net.AskHeaders(ctx, h.peer, locator, func(line []byte) error {
+			header, err := s.cfg.Rules.DecodeHeader(line)
+			if err != nil {
+				return reputation.Errorf(reputation.ReasonBadHeaders, "decode header: %w", reputation.DecodeError(line, err))
+			}
 			count++
-			return s.checkHeader(h, header, count == 1)
+			return s.checkHeader(h, &header, count == 1)
 		})
 		if err != nil {
 			return err
@@ -204,20 +205,9 @@ func (s *Syncer) nextHeaders(ctx context.Context, h *headerSync) error {
 	return nil
 }
 
-// askHeaders asks for the headers after a locator, over the connection of the claim.
-func (s *Syncer) askHeaders(ctx context.Context, h *headerSync, locator []chain.Hash, take func(*chain.Header) error) error {
-	return s.net.AskHeaders(ctx, h.peer, locator, func(line []byte) error {
-		header, err := s.cfg.Rules.DecodeHeader(line)
-		if err != nil {
-			return reputation.Errorf(reputation.ReasonBadHeaders, "decode header: %w", reputation.DecodeError(line, err))
-		}
-		return take(&header)
-	})
-}
-
-// checkClaim judges a peer whose headers ended without more work than this node's chain.
+// checkClaim handles a peer whose headers ended without more work than this node's chain.
 // Its chain may have changed since it claimed more, so checkClaim asks for its status
-// again, and judges the peer by the headers that come after that.
+// again, and only the headers after that can prove the claim false.
 func (s *Syncer) checkClaim(ctx context.Context, h *headerSync) error {
 	tip := s.ledger.Tip()
 	if h.started && !h.peer.Head.Better(h.state.Head()) || !h.peer.Head.Better(tip.Head()) {
@@ -261,7 +251,7 @@ func (s *Syncer) checkHeader(h *headerSync, header *chain.Header, first bool) er
 	if h.better {
 		h.kept = append(h.kept, header.Hash)
 	} else {
-		h.forgotten++
+		h.discarded++
 	}
 	return nil
 }
@@ -279,21 +269,21 @@ func (s *Syncer) startAt(h *headerSync, hash chain.Hash, first bool) error {
 	if err != nil {
 		return fmt.Errorf("read the state after block %s: %w", hash, errors.Join(ErrInternal, err))
 	}
-	h.started, h.fork, h.state, h.forgotten = true, hash, state, 0
+	h.started, h.fork, h.state, h.discarded = true, hash, state, 0
 	return nil
 }
 
-// refetchForgotten asks again for the headers between the fork and keptFrom, and returns
+// refetchDiscarded asks again for the headers between the fork and keptFrom, and returns
 // their hashes. If they lead to keptFrom, they are the ones that were checked.
-func (s *Syncer) refetchForgotten(ctx context.Context, h *headerSync) ([]chain.Hash, error) {
+func (s *Syncer) refetchDiscarded(ctx context.Context, h *headerSync) ([]chain.Hash, error) {
 	again := &headerSync{peer: h.peer, locator: h.locator, better: true} // so that it keeps all
-	for len(again.kept) < h.forgotten && !again.ended {
+	for len(again.kept) < h.discarded && !again.ended {
 		if err := s.nextHeaders(ctx, again); err != nil {
 			return nil, err
 		}
 	}
-	if h.forgotten > 0 && (len(again.kept) < h.forgotten || again.kept[h.forgotten-1] != h.keptFrom) {
+	if h.discarded > 0 && (len(again.kept) < h.discarded || again.kept[h.discarded-1] != h.keptFrom) {
 		return nil, reputation.Errorf(reputation.ReasonBadHeaders, "other headers came when they were asked for again")
 	}
-	return again.kept[:h.forgotten], nil
+	return again.kept[:h.discarded], nil
 }

@@ -18,29 +18,14 @@ const (
 	// maxPulls is how many batches from pools are checked at a time, of all peers
 	// together. Waiting for a peer does not count, so a slow one delays no other.
 	maxPulls = 2
-	// spreadTime is how long a new transaction may take to reach this node without being asked
+	// relayDelay is how long a new transaction may take to reach this node without being asked
 	// for.
-	spreadTime = 500 * time.Millisecond
+	relayDelay = 500 * time.Millisecond
 	// maxRefused ends a pull after this node's pool has refused so many bytes.
 	maxRefused = 64 << 10
 	// batchBytes is how many bytes of transactions are checked together.
 	batchBytes = 16 << 10
 )
-
-// Pool is what sync needs of the ledger to exchange waiting transactions.
-type Pool interface {
-	TransactionIDs(limit int) []chain.Hash
-	MissingTransactions(ids []chain.Hash) ([]chain.Hash, error)
-	AddTransaction(src chain.Source, tx *chain.Transaction) (ready bool, err error)
-}
-
-// PoolClient asks a peer for the transactions of its pool.
-type PoolClient interface {
-	// AskPool returns the ids of a peer's pool, best first, or none if they are the same as
-	// ids.
-	AskPool(ctx context.Context, id peer.ID, ids []chain.Hash) ([]chain.Hash, error)
-	AskTransactions(ctx context.Context, id peer.ID, ids []chain.Hash, take func(line []byte) error) error
-}
 
 // PullTransactions fetches missing transactions from a peer's pool until ctx ends. Gossip
 // loses some: queues overflow, peers exceed their limits, and a full pool refuses what it
@@ -50,7 +35,7 @@ func (s *Syncer) PullTransactions(ctx context.Context, id peer.ID) {
 	period := min(max(s.cfg.Rules.Params.BlockInterval(), 5*time.Second), 10*time.Second)
 	for ctx.Err() == nil {
 		wait := period
-		if !s.State().MustCatchUp() { // otherwise the node cannot judge transactions
+		if !s.State().MustCatchUp() { // otherwise the node cannot check transactions
 			equal, err := s.pull(ctx, id)
 			if err != nil && ctx.Err() == nil {
 				s.log.Debug("cannot fetch transactions", "peer", id, "error", err)
@@ -81,7 +66,7 @@ func (s *Syncer) pull(ctx context.Context, id peer.ID) (equal bool, err error) {
 	missing, err := s.ledger.MissingTransactions(ids)
 	if err == nil && len(missing) > 0 {
 		select { // new transactions are on their way
-		case <-time.After(spreadTime):
+		case <-time.After(relayDelay):
 		case <-ctx.Done():
 		}
 		missing, err = s.ledger.MissingTransactions(missing)
@@ -136,13 +121,7 @@ func (s *Syncer) addPulled(ctx context.Context, from peer.ID, lines [][]byte) (r
 	case <-ctx.Done():
 		return 0, ctx.Err()
 	}
-	txs := make([]*chain.Transaction, len(lines))
-	for i := 0; i < len(lines) && err == nil; i++ {
-		txs[i], err = s.cfg.Rules.DecodeUnverified(lines[i])
-	}
-	if err == nil {
-		err = s.cfg.Rules.VerifyTransactions(txs)
-	}
+	txs, err := CheckTransactions(s.cfg.Rules, lines)
 	for i := 0; i < len(txs) && err == nil; i++ {
 		switch _, err = s.ledger.AddTransaction(source(from), txs[i]); {
 		case errors.Is(err, chain.ErrKnown):
@@ -155,4 +134,15 @@ func (s *Syncer) addPulled(ctx context.Context, from peer.ID, lines [][]byte) (r
 		err = reputation.Errorf(reputation.ReasonBadTransaction, "from its pool: %w", err)
 	}
 	return refused, err
+}
+
+// CheckTransactions decodes transactions and checks their signatures in one batch.
+func CheckTransactions(rules *chain.Rules, lines [][]byte) (txs []*chain.Transaction, err error) {
+	txs = make([]*chain.Transaction, len(lines))
+	for i, line := range lines {
+		if txs[i], err = rules.DecodeUnverified(line); err != nil {
+			return nil, err
+		}
+	}
+	return txs, rules.VerifyTransactions(txs)
 }

@@ -2,7 +2,6 @@ package sync
 
 import (
 	"context"
-	"math"
 	"slices"
 	"sync"
 	"time"
@@ -19,6 +18,7 @@ const (
 	gatherTime      = 100 * time.Millisecond // for more blocks to add at once
 	maxAddBytes     = 4 << 20                // of blocks to add at once: with more, collecting garbage takes longer than the syncs that this saves
 	batchTime       = time.Second            // that a request should take: slow peers are asked for less
+	forever         = 24 * time.Hour         // callers of wait check their condition again
 )
 
 // blockQueue holds the blocks to fetch. Hashes come in from the headers, batches of them
@@ -39,7 +39,7 @@ type blockQueue struct {
 	blocks  int           // that have arrived so far
 	size    int           // their bytes
 
-	pace map[peer.ID]time.Duration // that a peer takes for a block
+	perBlock map[peer.ID]time.Duration // that a peer takes for a block
 }
 
 // batch is a number of blocks that one request asks for. The queue's mu guards its fields.
@@ -56,7 +56,7 @@ type batch struct {
 func newBlockQueue(maxBytes, largest int) *blockQueue {
 	return &blockQueue{
 		maxBytes: maxBytes, first: min(max(maxBytes/largest, 1), firstBatch),
-		changed: make(chan struct{}), pace: map[peer.ID]time.Duration{},
+		changed: make(chan struct{}), perBlock: map[peer.ID]time.Duration{},
 	}
 }
 
@@ -66,18 +66,14 @@ func (q *blockQueue) notify() {
 	q.changed = make(chan struct{})
 }
 
-// wait releases mu until the next change, at most for a time if that is not 0.
+// wait releases mu until the next change, but at most for a time.
 func (q *blockQueue) wait(ctx context.Context, atMost time.Duration) error {
 	changed := q.changed
 	q.mu.Unlock()
 	defer q.mu.Lock()
-	var due <-chan time.Time
-	if atMost > 0 {
-		due = time.After(atMost)
-	}
 	select {
 	case <-changed:
-	case <-due:
+	case <-time.After(atMost):
 	case <-ctx.Done():
 	}
 	return ctx.Err()
@@ -93,7 +89,7 @@ func (q *blockQueue) push(ctx context.Context, hashes []chain.Hash) bool {
 		q.notify()
 	}
 	for len(q.hashes) > maxQueuedHashes {
-		if q.wait(ctx, 0) != nil {
+		if q.wait(ctx, forever) != nil {
 			return false
 		}
 	}
@@ -105,7 +101,7 @@ func (q *blockQueue) drain(ctx context.Context) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for !q.stopped && (q.adding || len(q.hashes)+len(q.batches) > 0) {
-		if q.wait(ctx, 0) != nil {
+		if q.wait(ctx, forever) != nil {
 			return false
 		}
 	}
@@ -131,9 +127,9 @@ func (q *blockQueue) stop() {
 	q.notify()
 }
 
-// take returns the next batch to ask a peer for. It waits if there is none, and returns
+// reserve returns the next batch to ask a peer for. It waits if there is none, and returns
 // false if there will be none.
-func (q *blockQueue) take(ctx context.Context, id peer.ID) (*batch, []chain.Hash, bool) {
+func (q *blockQueue) reserve(ctx context.Context, id peer.ID) (*batch, []chain.Hash, bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for {
@@ -156,7 +152,7 @@ func (b *batch) missing() bool { return b.blocks == nil }
 
 // choose returns a batch for a peer: one that another peer did not send, else one that
 // holds up others and is late, else a new one, else any that is late. If there is none, it
-// returns how long until one is late (0: none). The caller holds mu.
+// returns how long until one is late. The caller holds mu.
 func (q *blockQueue) choose(id peer.ID) (b *batch, soon time.Duration) {
 	const heldUp = 4 // batches that wait for the oldest one: it is worth asking twice
 	here := 0
@@ -179,16 +175,13 @@ func (q *blockQueue) choose(id peer.ID) (b *batch, soon time.Duration) {
 		q.notify()
 		return b, 0
 	}
-	soon = math.MaxInt64
+	soon = forever
 	for _, b := range q.batches {
 		late := q.lateIn(b, id)
 		if late == 0 {
 			return b, 0
 		}
 		soon = min(soon, late)
-	}
-	if soon == math.MaxInt64 {
-		soon = 0
 	}
 	return nil, soon
 }
@@ -197,11 +190,11 @@ func (q *blockQueue) choose(id peer.ID) (b *batch, soon time.Duration) {
 // asked for: until they have taken twice as long as this peer would need.
 func (q *blockQueue) lateIn(b *batch, id peer.ID) time.Duration {
 	if _, asked := b.asked[id]; asked || !b.missing() {
-		return math.MaxInt64
+		return forever
 	}
 	wait := hedgeAfter
-	if pace, known := q.pace[id]; known {
-		wait = max(2*pace*time.Duration(len(b.hashes)), 50*time.Millisecond)
+	if perBlock, known := q.perBlock[id]; known {
+		wait = max(2*perBlock*time.Duration(len(b.hashes)), 50*time.Millisecond)
 	}
 	return max(wait-time.Since(b.last), 0)
 }
@@ -213,16 +206,16 @@ func (q *blockQueue) batchSize(id peer.ID) int {
 		return q.first
 	}
 	most := min(max(q.maxBytes/8/max(q.size/q.blocks, 1), 1), MaxBlocks)
-	pace, known := q.pace[id]
+	perBlock, known := q.perBlock[id]
 	if !known {
 		return min(q.first, most)
 	}
-	return max(min(int(batchTime/pace), most), 1)
+	return max(min(int(batchTime/perBlock), most), 1)
 }
 
-// give takes what a peer sent of a batch: all of it, the first blocks, or nothing. The
+// deliver takes what a peer sent of a batch: all of it, the first blocks, or nothing. The
 // next worker gets what is missing.
-func (q *blockQueue) give(b *batch, id peer.ID, blocks []*chain.Block) {
+func (q *blockQueue) deliver(b *batch, id peer.ID, blocks []*chain.Block) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	defer q.notify()
@@ -231,11 +224,11 @@ func (q *blockQueue) give(b *batch, id peer.ID, blocks []*chain.Block) {
 	if len(blocks) == 0 {
 		return
 	}
-	pace := max(took/time.Duration(len(blocks)), 1)
-	if before, known := q.pace[id]; known {
-		pace = (before + pace + 1) / 2
+	perBlock := max(took/time.Duration(len(blocks)), 1)
+	if before, known := q.perBlock[id]; known {
+		perBlock = (before + perBlock + 1) / 2
 	}
-	q.pace[id] = pace
+	q.perBlock[id] = perBlock
 	at := slices.Index(q.batches, b)
 	if !b.missing() || at < 0 || len(blocks) > len(b.hashes) {
 		return // another peer was faster, or the fetch has ended
@@ -257,9 +250,9 @@ func (q *blockQueue) full(blocks, size int) bool {
 	return blocks >= MaxBlocks || size >= min(q.maxBytes/2, maxAddBytes)
 }
 
-// gathers reports whether more blocks will follow the oldest ones, which are less than the
+// expectsMore reports whether more blocks will follow the oldest ones, which are less than the
 // ledger adds at a time. The caller holds mu.
-func (q *blockQueue) gathers() bool {
+func (q *blockQueue) expectsMore() bool {
 	blocks, size := 0, 0
 	for _, b := range q.batches {
 		if b.missing() {
@@ -283,11 +276,11 @@ func (q *blockQueue) next(ctx context.Context) (*batch, bool) {
 	q.adding = false
 	q.notify()
 	for len(q.batches) == 0 || q.batches[0].missing() {
-		if len(q.batches) == 0 && (q.stopped || q.ended && len(q.hashes) == 0) || q.wait(ctx, 0) != nil {
+		if len(q.batches) == 0 && (q.stopped || q.ended && len(q.hashes) == 0) || q.wait(ctx, forever) != nil {
 			return nil, false
 		}
 	}
-	for due := time.Now().Add(gatherTime); q.gathers(); {
+	for due := time.Now().Add(gatherTime); q.expectsMore(); {
 		if left := time.Until(due); left <= 0 || q.wait(ctx, left) != nil {
 			break
 		}

@@ -51,7 +51,7 @@ func deliver(t *testing.T, blocks []*chain.Block, adding time.Duration, senders 
 		ids[id] = i
 		go func() {
 			for {
-				b, hashes, ok := q.take(ctx, id)
+				b, hashes, ok := q.reserve(ctx, id)
 				if !ok {
 					return
 				}
@@ -71,7 +71,7 @@ func deliver(t *testing.T, blocks []*chain.Block, adding time.Duration, senders 
 				for i, hash := range hashes {
 					sent[i] = byHash[hash]
 				}
-				q.give(b, id, sent)
+				q.deliver(b, id, sent)
 			}
 		}()
 	}
@@ -153,9 +153,9 @@ func TestBlocksThatArriveSoonAreAddedTogether(t *testing.T) {
 		q.end()
 		go func() {
 			for range 2 {
-				b, _, _ := q.take(t.Context(), "sender")
+				b, _, _ := q.reserve(t.Context(), "sender")
 				time.Sleep(gatherTime / 2)
-				q.give(b, "sender", []*chain.Block{chain.NewBlock(chain.Header{}, nil)})
+				q.deliver(b, "sender", []*chain.Block{chain.NewBlock(chain.Header{}, nil)})
 			}
 		}()
 		if b, ok := q.next(t.Context()); !ok || len(b.blocks) != 2 {

@@ -36,35 +36,29 @@ const (
 
 const (
 	hedgeAfter = 2 * time.Second  // then another peer is asked as well
-	patience   = 30 * time.Second // for claims, for missing blocks, and for the headers of one peer before others come first
+	maxWait    = 30 * time.Second // for claims, for missing blocks, and for the headers of one peer before others come first
 	retryAfter = 5 * time.Second  // an error of this node
 )
 
 // ErrInternal is wrapped by errors for which no peer is responsible.
 var ErrInternal = errors.New("internal error")
 
-// Headers is what sync needs of the ledger to check headers.
-type Headers interface {
+// Ledger is what sync needs of the ledger.
+type Ledger interface {
 	Tip() chain.State
 	StateAt(hash chain.Hash) (chain.State, error)
 	Locator() ([]chain.Hash, error)
 	// Certified returns the block of the newest certificate of the validators, which may be
 	// missing here. It is zero on chains without validators.
 	Certified() chain.Cursor
-}
 
-// Blocks is what sync needs of the ledger to add blocks.
-type Blocks interface {
 	Has(hash chain.Hash) (bool, error)
 	AddBlocks(src chain.Source, blocks ...*chain.Block) (int, error)
 	WritesPaused() error
-}
 
-// Ledger is what sync needs of the ledger.
-type Ledger interface {
-	Headers
-	Blocks
-	Pool
+	TransactionIDs(limit int) []chain.Hash
+	MissingTransactions(ids []chain.Hash) ([]chain.Hash, error) // in the order of ids
+	AddTransaction(src chain.Source, tx *chain.Transaction) (ready bool, err error)
 }
 
 // Peer is a peer with the chain that it claims to have.
@@ -82,30 +76,23 @@ type Peer struct {
 	record reputation.Record
 }
 
-// Peers is what sync needs to know of the peers.
-type Peers interface {
-	// Peers returns the peers that have sent a status, even if they have disconnected.
-	Peers() []Peer
+// Network is what sync needs of the network. Errors of requests carry the reason to report
+// (reputation.ReasonOf). take gets each line of the answer, in memory of its own.
+type Network interface {
+	// Peers returns the peers whose last status matches, even if they have disconnected.
+	Peers(match func(chain.Head) bool) []Peer
 	// Changed is closed at the next change of a peer.
 	Changed() <-chan struct{}
 	// Announce makes this node exchange statuses with all peers, so that they learn of
 	// its new blocks.
 	Announce()
-}
 
-// Client sends requests to a peer. Errors carry the reason to report (reputation.ReasonOf).
-// take gets each line of the answer, in memory of its own.
-type Client interface {
 	AskStatus(ctx context.Context, p Peer) (chain.Head, error)
 	AskHeaders(ctx context.Context, p Peer, locator []chain.Hash, take func(line []byte) error) error
 	AskBlocks(ctx context.Context, p Peer, hashes []chain.Hash, take func(line []byte) error) error
-}
-
-// Network is what sync needs of the network.
-type Network interface {
-	Peers
-	Client
-	PoolClient
+	// AskPool returns the ids of a peer's pool, best first, or none if they are the same as ids.
+	AskPool(ctx context.Context, id peer.ID, ids []chain.Hash) ([]chain.Hash, error)
+	AskTransactions(ctx context.Context, id peer.ID, ids []chain.Hash, take func(line []byte) error) error
 }
 
 // Config is what a Syncer needs beside its ledger and network.
@@ -127,21 +114,19 @@ type Syncer struct {
 	log    *slog.Logger
 
 	headers map[peer.ID]*headerSync // owned by Run
-	pulls   chan struct{}           // holds one for each pulled transaction that is being checked
+	pulls   chan struct{}           // holds one for each batch of pulled transactions that is being checked
 
-	mu       sync.Mutex
-	source   peer.ID   // guarded by mu; whose chain is being fetched
-	waitFrom time.Time // guarded by mu; since when the node waits for the next of its blocks; zero: it does not
-	useless  bool      // guarded by mu; the last fetch brought no block
-	started  time.Time // guarded by mu; of this node, plus the time in which blocks arrived
-	caughtUp bool      // guarded by mu; the node once had as much work as a configured peer
+	mu             sync.Mutex
+	source         peer.ID   // guarded by mu; whose chain is being fetched
+	waitFrom       time.Time // guarded by mu; since when the node waits for the next of its blocks; zero: it does not
+	lastFetchEmpty bool      // guarded by mu; the last fetch brought no block
+	started        time.Time // guarded by mu; of this node, plus the time in which blocks arrived
+	caughtUp       bool      // guarded by mu; the node once had as much work as a configured peer
 }
 
 // New returns a Syncer. Run starts it.
 func New(l Ledger, net Network, cfg Config) *Syncer {
-	if cfg.MaxBytes == 0 {
-		cfg.MaxBytes = 32 << 20
-	}
+	cfg.MaxBytes = cmp.Or(cfg.MaxBytes, 32<<20)
 	return &Syncer{
 		ledger: l, net: net, cfg: cfg, log: cfg.Logger, started: cfg.Now(),
 		headers: map[peer.ID]*headerSync{}, pulls: make(chan struct{}, maxPulls),
@@ -200,7 +185,7 @@ func (s *Syncer) catchUp(ctx context.Context) (next time.Time, err error) {
 
 // forgetHeaders drops the headerSyncs of peers that have disconnected.
 func (s *Syncer) forgetHeaders() {
-	peers := s.net.Peers()
+	peers := s.net.Peers(func(chain.Head) bool { return true })
 	maps.DeleteFunc(s.headers, func(id peer.ID, _ *headerSync) bool {
 		return !slices.ContainsFunc(peers, func(p Peer) bool { return p.ID == id && p.Online })
 	})
@@ -211,11 +196,11 @@ func (s *Syncer) forgetHeaders() {
 // next pause ends (zero: none).
 func (s *Syncer) betterPeers(head chain.Head) (ready, waiting []Peer, next time.Time) {
 	now := s.cfg.Now()
-	for _, p := range s.net.Peers() {
+	for _, p := range s.net.Peers(func(theirs chain.Head) bool { return theirs.Better(head) }) {
 		p.record = s.cfg.Reputation.Record(p.ID)
 		paused := now.Before(p.record.PausedUntil)
 		switch {
-		case !p.Head.Better(head), now.Before(p.record.BannedUntil):
+		case now.Before(p.record.BannedUntil):
 			continue
 		case p.Online && !paused:
 			ready = append(ready, p)
@@ -238,14 +223,14 @@ func (s *Syncer) betterPeers(head chain.Head) (ready, waiting []Peer, next time.
 // choose returns the peer to ask next; better holds the peers with a better chain, most
 // work first, and chosen is how many were chosen before. Claims and identities cost
 // nothing. So only every other choice follows the claimed work. The others prefer peers
-// that this node dialled, and then those that have been connected for longest. turns is
-// how often a peer had its turn without a result.
-func choose(better []Peer, chosen int, turns func(peer.ID) int) Peer {
+// that this node dialled, and then those that have been connected for longest. attempts is
+// how often a peer was asked without a result.
+func choose(better []Peer, chosen int, attempts func(peer.ID) int) Peer {
 	return slices.MinFunc(better, func(a, b Peer) int {
-		fewerTurns := turns(a.ID) - turns(b.ID)
+		fewerAttempts := attempts(a.ID) - attempts(b.ID)
 		switch {
-		case chosen%2 == 0 || a.Outbound == b.Outbound && fewerTurns != 0:
-			return fewerTurns
+		case chosen%2 == 0 || a.Outbound == b.Outbound && fewerAttempts != 0:
+			return fewerAttempts
 		case a.Outbound != b.Outbound && a.Outbound:
 			return -1
 		case a.Outbound != b.Outbound:
@@ -290,7 +275,7 @@ func (s *Syncer) State() State {
 	counting := slices.DeleteFunc(slices.Clone(better), func(p Peer) bool { return !s.claimCounts(p) })
 	state := State{
 		Behind:  len(ready) > 0,
-		Proven:  len(better) > 0 && s.cfg.Now().Sub(s.waitFrom) <= patience,
+		Proven:  len(better) > 0 && s.cfg.Now().Sub(s.waitFrom) <= maxWait,
 		Claimed: len(counting) > 0,
 		Height:  tip.Tip.Height,
 		Target:  tip.Tip.Height,
@@ -319,20 +304,20 @@ func (p Peer) waitReason(now time.Time) string {
 }
 
 // claimCounts reports whether this node waits for a peer because it claims more work. A
-// claim costs nothing, so the node waits for patience in all, not counting the time in
+// claim costs nothing, so the node waits for maxWait in all, not counting the time in
 // which blocks arrive. It waits longer for configured peers, but only until it has had as
 // much work as one of them. The caller holds mu.
 func (s *Syncer) claimCounts(p Peer) bool {
-	return s.cfg.Now().Sub(s.started) <= patience || p.Configured && !s.caughtUp
+	return s.cfg.Now().Sub(s.started) <= maxWait || p.Configured && !s.caughtUp
 }
 
 // updateCaughtUp notes when this node first has as much work as a configured peer.
 func (s *Syncer) updateCaughtUp(head chain.Head) {
-	level := func(p Peer) bool { return p.Configured && p.Online && !p.Head.Better(head) }
+	reached := func(theirs chain.Head) bool { return !theirs.Better(head) }
 	s.mu.Lock()
 	before := s.caughtUp
 	s.mu.Unlock()
-	if !before && slices.ContainsFunc(s.net.Peers(), level) {
+	if !before && slices.ContainsFunc(s.net.Peers(reached), func(p Peer) bool { return p.Configured && p.Online }) {
 		s.update(func() { s.caughtUp = true })
 	}
 }
@@ -351,10 +336,10 @@ func (s *Syncer) update(change func()) {
 func (s *Syncer) beginFetch(id peer.ID) {
 	s.update(func() {
 		s.source = id
-		if !s.useless {
+		if !s.lastFetchEmpty {
 			s.waitFrom = s.cfg.Now()
 		}
-		s.useless = true
+		s.lastFetchEmpty = true
 	})
 }
 
@@ -363,9 +348,9 @@ func (s *Syncer) blocksArrived() {
 	s.update(func() {
 		now := s.cfg.Now()
 		if !s.waitFrom.IsZero() {
-			s.started = s.started.Add(min(now.Sub(s.waitFrom), patience))
+			s.started = s.started.Add(min(now.Sub(s.waitFrom), maxWait))
 		}
-		s.waitFrom, s.useless = now, false
+		s.waitFrom, s.lastFetchEmpty = now, false
 	})
 }
 

@@ -205,8 +205,8 @@ func TestCheapHeadersAreForgotten(t *testing.T) {
 		}
 		state = state.Extend(&header)
 	}
-	if h.forgotten != count || h.kept != nil || h.better {
-		t.Errorf("%d cheap headers: got %d counted and %d kept, want all counted and none kept", count, h.forgotten, len(h.kept))
+	if h.discarded != count || h.kept != nil || h.better {
+		t.Errorf("%d cheap headers: got %d counted and %d kept, want all counted and none kept", count, h.discarded, len(h.kept))
 	}
 	if grown := int64(memory()) - int64(before); grown > count*32/4 {
 		t.Errorf("%d cheap headers take %d bytes, want less than a quarter of their hashes' %d bytes", count, grown, count*32)
@@ -262,7 +262,7 @@ func TestClaimsExpire(t *testing.T) {
 		n.connect(0, claimant)
 		time.Sleep(15 * time.Second)
 		requireWaiting("at the start", true)
-		time.Sleep(patience)
+		time.Sleep(maxWait)
 		requireWaiting("later", false)
 
 		set := func(change func()) {
@@ -296,10 +296,10 @@ func TestNodeWaitsForTheRestOfAChain(t *testing.T) {
 		if got := n.State(); !got.Proven || got.Height == 0 || got.Target != 2000 {
 			t.Errorf("want the node to wait for the rest, got %+v", got)
 		}
-		time.Sleep(3 * patience)
+		time.Sleep(3 * maxWait)
 		for range 100 { // the peer keeps sending the same headers
 			if got := n.State(); got.MustCatchUp() {
-				t.Fatalf("want the node to wait for at most %s, got %+v", patience, got)
+				t.Fatalf("want the node to wait for at most %s, got %+v", maxWait, got)
 			}
 			time.Sleep(time.Second)
 		}
@@ -344,11 +344,11 @@ func TestSecondForgedAnswerBans(t *testing.T) {
 		p := &testPeer{blocks: extend(rules, nil, 20, "a"), headers: func([][]byte) [][]byte { return [][]byte{[]byte("junk")} }}
 		n.connect(0, p)
 		time.Sleep(time.Second)
-		if n.net.Contains(p.ID) {
+		if n.net.IsBanned(p.ID) {
 			t.Error("want no ban after the first forged answer, got one")
 		}
 		time.Sleep(time.Minute)
-		if !n.net.Contains(p.ID) {
+		if !n.net.IsBanned(p.ID) {
 			t.Errorf("want a ban after the second forged answer, got %+v", n.net.Record(p.ID).Events)
 		}
 	})
@@ -398,8 +398,8 @@ func FuzzHeaders(f *testing.F) {
 				}
 				break
 			}
-			if h.state.Tip.Hash != header.Hash || h.forgotten+len(h.kept) != int(header.Height) {
-				t.Errorf("after %d headers: got %d forgotten and %d kept", count, h.forgotten, len(h.kept))
+			if h.state.Tip.Hash != header.Hash || h.discarded+len(h.kept) != int(header.Height) {
+				t.Errorf("after %d headers: got %d discarded and %d kept", count, h.discarded, len(h.kept))
 			}
 		}
 	})

@@ -16,7 +16,7 @@ func TestCompressedAnswersTakeHalfTheBytes(t *testing.T) {
 	for _, tx := range records(testRules(t, "one"), 1000) {
 		lines.Write(append(tx.Raw(), '\n'))
 	}
-	c := newCompression()
+	c := new(compression)
 	err := c.compress(&out, func(w io.Writer) error { _, err := w.Write(lines.Bytes()); return err })
 	if err != nil || out.Len() > lines.Len()/2 {
 		t.Errorf("want at most half of %d bytes, got %d and error %v", lines.Len(), out.Len(), err)
@@ -54,7 +54,7 @@ func TestSenderOfBadCompressedDataIsToBlame(t *testing.T) {
 		"too large a window":   {&far, reputation.ReasonBadAnswer},
 		"the connection broke": {io.MultiReader(bytes.NewReader(far.Bytes()[:2]), brokenReader{}), reputation.ReasonBroken},
 	} {
-		err := newCompression().decompress(c.in, func(r io.Reader) error { return readAnswer(r, 10, maxLine, func([]byte) error { return nil }) })
+		err := new(compression).decompress(c.in, func(r io.Reader) error { return readAnswer(r, 10, maxLine, func([]byte) error { return nil }) })
 		if err == nil || reputation.ReasonOf(err) != c.want {
 			t.Errorf("%s: want %s, got %v", name, c.want, err)
 		}
@@ -67,20 +67,21 @@ func (brokenReader) Read([]byte) (int, error) { return 0, io.ErrClosedPipe }
 
 // TestPeersSyncWithAndWithoutCompression checks that a node needs only one of both protocols.
 func TestPeersSyncWithAndWithoutCompression(t *testing.T) {
-	t.Parallel()
-	rules := testRules(t, "one")
-	for _, removed := range []string{syncProtocol, compressedProtocol} {
-		a := start(t, chainOf(t, rules, 50, "a"), nil)
-		a.host.RemoveStreamHandler(protocol.ID(removed))
-		b := start(t, newMemory(rules), nil)
-		b.dial(t, a)
-		awaitTip(t, b, a.memory.Tip().Tip.Hash)
-	}
+	simulate(t, func(t *testing.T) {
+		rules := testRules(t, "one")
+		for _, removed := range []string{syncProtocol, compressedProtocol} {
+			a := start(t, chainOf(t, rules, 50, "a"), nil)
+			a.host.RemoveStreamHandler(protocol.ID(removed))
+			b := start(t, newMemory(rules), nil)
+			b.dial(t, a)
+			awaitTip(t, b, a.memory.Tip().Tip.Hash)
+		}
+	})
 }
 
 // FuzzCompressedAnswer checks that no input expands beyond the limits of an answer.
 func FuzzCompressedAnswer(f *testing.F) {
-	c := newCompression()
+	c := new(compression)
 	for _, text := range []string{"{}\n", "x"} {
 		var seed bytes.Buffer
 		if err := c.compress(&seed, func(w io.Writer) error { _, err := w.Write(bytes.Repeat([]byte(text), 2*maxLine)); return err }); err != nil {
