@@ -1,7 +1,6 @@
 package node
 
 import (
-	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"os"
@@ -10,7 +9,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-	"github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
@@ -35,48 +34,34 @@ type Admission struct {
 // Admission returns the invitations and the members.
 func (n *Node) Admission() *Admission { return n.admission }
 
-// RevokeInvitation ends an invitation, and reports whether there was one. Nodes that have joined
-// stay.
-func (a *Admission) RevokeInvitation(id peer.ID) (bool, error) {
-	revoked, err := a.invited.Revoke(id)
-	if err == nil {
-		err = a.updateInvited()
-	}
-	return revoked, err
-}
-
 // relaySearchTime is how long a node behind a router needs at most to find relays.
 const relaySearchTime = time.Minute
 
-// serveInvitations lets nodes join that have an invitation of this one.
-func (a *Admission) serveInvitations() {
-	cfg := &a.node.cfg
-	a.invited = invite.NewList(invite.Config{
-		Invitations: loadList(cfg.FS, cfg.dir, inviteFile, a.node.log, decodeInvitations),
+func newAdmission(n *Node) (*Admission, error) {
+	cfg := &n.cfg
+	a := &Admission{node: n, invited: invite.NewList(invite.Config{
+		Invitations: loadList(cfg.FS, cfg.dir, inviteFile, n.log, decodeInvitations),
 		Save:        func(list []invite.Invitation) error { return saveList(cfg.FS, cfg.dir, inviteFile, list) },
 		Now:         cfg.Now,
-	})
-	joins := &invite.Server{List: a.invited, Params: cfg.rules.Params, Admit: a.admit, Logger: a.node.log}
-	a.node.host.SetStreamHandler(invite.Protocol, joins.Serve)
-	a.node.host.SetStreamHandler(members.Protocol, a.members.Serve)
+	})}
+	return a, a.openMembers()
+}
+
+// serve answers members, and nodes that join with an invitation.
+func (a *Admission) serve(h host.Host) {
+	joins := &invite.Server{List: a.invited, Params: a.node.cfg.rules.Params, Admit: a.admit, Logger: a.node.log}
+	h.SetStreamHandler(invite.Protocol, joins.Serve)
+	h.SetStreamHandler(members.Protocol, a.members.Serve)
 }
 
 // openMembers reads the list of the group that this node belongs to, or makes a new group. With
 // MembersOnly and bootstrap peers, a new node gets the list from these instead.
 // A damaged list stops the node, since without one it would admit everybody.
-func (a *Admission) openMembers(key crypto.PrivKey) error {
-	cfg := &a.node.cfg
-	self, err := addressOf(key)
-	if err != nil {
-		return err
-	}
-	private, err := key.Raw()
-	if err != nil {
-		return fmt.Errorf("private key: %w", err)
-	}
-	path, isNew := cfg.FS.PathJoin(cfg.dir, memberFile), a.node.ledger.Tip().Tip.Height == 0
+func (a *Admission) openMembers() error {
+	cfg, self := &a.node.cfg, a.node.key.address
+	path, isNew := cfg.path(memberFile), a.node.ledger.Tip().Tip.Height == 0
 	config := members.Config{
-		Genesis: cfg.rules.Genesis().Hash, Self: self, Seed: private[:ed25519.SeedSize],
+		Genesis: cfg.rules.Genesis().Hash, Self: self, Seed: a.node.key.seed,
 		Save:   func(line []byte) error { return store.WriteFile(cfg.FS, path, line) },
 		Trusts: func(id peer.ID) bool { return cfg.MembersOnly && a.node.connector.Configured(id) },
 	}
@@ -119,7 +104,7 @@ func (a *Admission) RemoveMember(member chain.Address) (bool, error) {
 
 func (a *Admission) ownsGroup() bool {
 	doc := a.members.Document()
-	return doc != nil && string(doc.Owner) == a.node.ID()
+	return doc != nil && doc.Owner == a.node.key.address
 }
 
 // admit makes a node that has joined a member, if the group admits only members.
@@ -147,12 +132,22 @@ func (a *Admission) updateInvited() error {
 // Invitations returns the invitations of this node.
 func (a *Admission) Invitations() *invite.List { return a.invited }
 
+// RevokeInvitation ends an invitation, and reports whether there was one. Nodes that have joined
+// stay.
+func (a *Admission) RevokeInvitation(id peer.ID) (bool, error) {
+	revoked, err := a.invited.Revoke(id)
+	if err == nil {
+		err = a.updateInvited()
+	}
+	return revoked, err
+}
+
 // ErrUnreachable means that nobody could use an invitation. Its text says what to do.
 var ErrUnreachable = errors.New("nobody could reach this node")
 
 // Invite makes an invitation. local reports that it works only in the local network.
 func (a *Admission) Invite(validFor time.Duration, uses int) (token string, i invite.Invitation, local bool, err error) {
-	if doc := a.members.Document(); doc != nil && string(doc.Owner) != a.node.ID() {
+	if doc := a.members.Document(); doc != nil && !a.ownsGroup() {
 		return "", i, false, fmt.Errorf("%w: ask %s", members.ErrNotOwner, doc.Owner)
 	}
 	reach, addrs := a.node.net.Reachability()

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"time"
@@ -21,6 +22,10 @@ const (
 	// DefaultPort is the TCP and UDP port of a node whose configuration names no address.
 	DefaultPort = 9470
 
+	// DefaultMinFree is the free space, in bytes, below which a node stops writing. The store
+	// merges its tables into new ones before it removes the old, which can take more than 64 MiB.
+	DefaultMinFree = 256 << 20
+
 	// cachedKeys is how many senders' keys are kept expanded, in about 7 MB.
 	cachedKeys = 4096
 )
@@ -33,9 +38,11 @@ type Config struct {
 	Announce  []string     // multiaddrs to announce instead of the observed ones
 	Bootstrap []string     // multiaddrs of peers, see bootstrap.ParseEntries
 	MDNS      bool         // find peers of the same chain on the LAN
-	Reach     bool         // find ways through routers, and relay for peers that cannot be reached
+	Reach     bool         // traverse NATs, and relay for peers that cannot be reached
 
-	MembersOnly bool // if the data directory has no members yet, get them from a Bootstrap peer; without one, make a group that this node owns
+	// MembersOnly gets the member list from a Bootstrap peer if the data directory has none.
+	// Without Bootstrap, it creates a group that this node owns.
+	MembersOnly bool
 
 	Mine         bool
 	MineEmpty    bool          // also mine blocks without transactions
@@ -94,7 +101,7 @@ func LANParams() chain.Params {
 	}
 }
 
-// settings is a valid Config without gaps, and its texts parsed.
+// settings is a valid Config with its defaults set and its addresses parsed.
 type settings struct {
 	Config
 	dir       string // DataDir, or a directory in memory
@@ -104,10 +111,10 @@ type settings struct {
 	bootstrap []bootstrap.Entry
 }
 
-// validate fills the gaps of a Config and checks it. It uses neither disk nor network.
+// validate sets the defaults of a Config and checks it. It uses neither disk nor network.
 func validate(cfg Config) (settings, error) {
 	s := settings{Config: cfg}
-	s.fill()
+	s.setDefaults()
 	var err error
 	if s.rules, err = chain.NewRules(s.Params); err != nil {
 		return s, fmt.Errorf("genesis: %w", err)
@@ -137,25 +144,17 @@ func validate(cfg Config) (settings, error) {
 	return s, s.checkMining()
 }
 
-func (s *settings) fill() {
+func (s *settings) setDefaults() {
 	if s.Params.Consensus == "" {
 		s.Params = LANParams()
-	}
-	if s.Logger == nil {
-		s.Logger = slog.New(slog.DiscardHandler)
 	}
 	if s.Now == nil {
 		s.Now = time.Now
 	}
-	if s.MinFree == 0 {
-		s.MinFree = DefaultMinFree
-	}
-	if s.Agent == "" {
-		s.Agent = "lp2pnode"
-	}
-	if s.dir = s.DataDir; s.dir == "" {
-		s.dir = "/lp2pnode"
-	}
+	s.Logger = cmp.Or(s.Logger, slog.New(slog.DiscardHandler))
+	s.MinFree = cmp.Or(s.MinFree, DefaultMinFree)
+	s.Agent = cmp.Or(s.Agent, "lp2pnode")
+	s.dir = cmp.Or(s.DataDir, "/lp2pnode")
 	if s.FS == nil {
 		s.FS = vfs.Default
 		if s.DataDir == "" {
@@ -163,6 +162,9 @@ func (s *settings) fill() {
 		}
 	}
 }
+
+// path returns the path of a file in the data directory.
+func (s *settings) path(file string) string { return s.FS.PathJoin(s.dir, file) }
 
 // defaultListen returns the addresses of a node whose configuration names none.
 func defaultListen(freePort bool) []p2p.Address {

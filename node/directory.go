@@ -2,11 +2,16 @@ package node
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"slices"
 	"sync"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
@@ -23,6 +28,9 @@ type Directory struct {
 	store   *store.Store
 	ledger  *ledger.Ledger
 	working sync.Mutex // held during a backup or verification
+
+	diskMu sync.Mutex
+	disk   Disk // guarded by diskMu
 }
 
 // Access is how a Directory is opened.
@@ -55,7 +63,7 @@ func OpenDirectory(cfg Config, access Access) (*Directory, error) {
 }
 
 func openDirectory(s settings, access Access, m *metrics) (*Directory, error) {
-	d := &Directory{cfg: s}
+	d := &Directory{cfg: s, disk: Disk{MinFree: s.MinFree}}
 	if err := d.open(access, m); err != nil {
 		return nil, errors.Join(err, d.Close())
 	}
@@ -63,7 +71,7 @@ func openDirectory(s settings, access Access, m *metrics) (*Directory, error) {
 }
 
 func (d *Directory) open(access Access, m *metrics) (err error) {
-	if _, err := d.cfg.FS.Stat(d.cfg.FS.PathJoin(d.cfg.dir, GenesisFile)); errors.Is(err, fs.ErrNotExist) && store.IsForeign(d.cfg.dir, d.cfg.FS) {
+	if _, err := d.cfg.FS.Stat(d.cfg.path(GenesisFile)); errors.Is(err, fs.ErrNotExist) && store.IsForeign(d.cfg.dir, d.cfg.FS) {
 		return fmt.Errorf("%s is not a data directory of lp2pnode; choose another", d.cfg.dir)
 	}
 	if d.lock, err = store.LockDir(d.cfg.dir, d.cfg.FS); err != nil {
@@ -134,8 +142,152 @@ func (d *Directory) Verify(ctx context.Context, progress Progress) error {
 	return d.store.Verify(ctx, progress)
 }
 
-// MonitorDisk pauses writes while the disk is full, as a running node does, until ctx
-// ends. onChange gets the reason, and "" when writes resume.
+// Disk is the state of a node's disk.
+type Disk struct {
+	Free    uint64 // bytes free for the data directory; 0 if Unknown
+	MinFree uint64 // bytes below which nothing is written
+	Unknown bool   // the free space cannot be measured, for example in memory
+	Paused  string // why nothing is written, or ""
+}
+
+// Disk measures the free space, and reports whether the node writes.
+func (d *Directory) Disk() Disk {
+	usage, err := d.cfg.FS.GetDiskUsage(d.cfg.dir)
+	d.diskMu.Lock()
+	defer d.diskMu.Unlock()
+	d.disk.Unknown, d.disk.Free = err != nil, usage.AvailBytes
+	return d.disk
+}
+
+// MonitorDisk pauses writes while free space is below MinFree, until ctx ends. onChange gets the
+// reason, and "" when writes resume. Node.Run calls it.
 func (d *Directory) MonitorDisk(ctx context.Context, onChange func(paused string)) error {
-	return newDiskMonitor(&d.cfg.Config, d.cfg.dir, d.ledger, onChange).run(ctx)
+	for tick := time.Tick(time.Second); ; {
+		d.updateDisk(onChange)
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick:
+		}
+	}
+}
+
+// updateDisk pauses or resumes writes. They resume at a quarter more than MinFree. Otherwise
+// each small file of another program would stop and start the node.
+func (d *Directory) updateDisk(onChange func(paused string)) {
+	disk := d.Disk()
+	paused, resume := "", disk.MinFree+disk.MinFree/4
+	if !disk.Unknown && (disk.Free < disk.MinFree || disk.Paused != "" && disk.Free < resume) {
+		paused = fmt.Sprintf("the disk is full: %d MiB have to be free in %s", (resume+1<<20-1)>>20, d.cfg.dir)
+	}
+	if paused == disk.Paused {
+		return
+	}
+	d.diskMu.Lock()
+	d.disk.Paused = paused
+	d.diskMu.Unlock()
+	d.ledger.PauseWrites(paused)
+	onChange(paused)
+	switch {
+	case disk.Paused == "":
+		d.cfg.Logger.Error("writes paused", "reason", paused, "free", disk.Free, "hint", "free some space; the node then resumes by itself")
+	case paused == "":
+		d.cfg.Logger.Info("writes resumed", "free", disk.Free)
+	}
+}
+
+// The errors of a backup or verification that was not started.
+var (
+	ErrBusy      = errors.New("another backup or verification is running")
+	ErrBackupDir = errors.New("want a new or empty directory")
+)
+
+// Backup describes a backup: the chain up to a tip, with all side branches and waiting
+// transactions. It never has the node's identity (two nodes with one key shut each other
+// out of the network), its API token, or the addresses of its peers.
+type Backup struct {
+	Agent   string     `json:"agent"` // that made it
+	ChainID string     `json:"chain_id"`
+	Genesis chain.Hash `json:"genesis"`
+	Height  uint64     `json:"height"`
+	Time    time.Time  `json:"time"`
+	Tip     chain.Hash `json:"tip"`
+	Work    chain.Work `json:"work"`
+}
+
+// Progress gets how much of a total is done.
+type Progress func(done, total uint64)
+
+// Backup writes a copy of the chain to dir, which must not exist or be empty, and verifies
+// it. The chain can be used meanwhile. After an error nothing is left of the copy. It
+// returns ErrBusy or ErrBackupDir if it cannot start.
+func (d *Directory) Backup(ctx context.Context, dir string, progress Progress) (*Backup, error) {
+	if !d.working.TryLock() {
+		return nil, ErrBusy
+	}
+	defer d.working.Unlock()
+	cfg, rules := &d.cfg, d.cfg.rules
+	switch names, err := cfg.FS.List(dir); {
+	case err != nil && !errors.Is(err, os.ErrNotExist):
+		return nil, fmt.Errorf("%w: backup to %s: %w", ErrBackupDir, dir, err)
+	case len(names) > 0:
+		return nil, fmt.Errorf("%w: %s is not empty; name a new one for each backup", ErrBackupDir, dir)
+	}
+	tip, err := d.store.Backup(ctx, dir, progress)
+	if errors.As(err, new(*store.LockedError)) {
+		return nil, fmt.Errorf("backup to %s: %w", dir, err)
+	}
+	b := newBackup(rules, tip)
+	b.Agent, b.Time = cfg.Agent, cfg.Now().UTC().Truncate(time.Second)
+	if err == nil {
+		err = writeGenesis(cfg.FS, dir, rules)
+	}
+	if err == nil {
+		var text []byte
+		text, err = json.MarshalIndent(b, "", "  ")
+		err = errors.Join(err, store.WriteFile(cfg.FS, cfg.FS.PathJoin(dir, backupFile), append(text, '\n')))
+	}
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("backup to %s: %w", dir, err), cfg.FS.RemoveAll(dir))
+	}
+	cfg.Logger.Info("backup made", "dir", dir, "height", b.Height, "tip", b.Tip)
+	return b, nil
+}
+
+func newBackup(rules *chain.Rules, tip chain.State) *Backup {
+	return &Backup{ChainID: rules.Params.ChainID, Genesis: rules.Genesis().Hash, Height: tip.Tip.Height, Tip: tip.Tip.Hash, Work: tip.Work}
+}
+
+// Restore makes a data directory of a backup: dir gets the verified chain and the chain's
+// genesis.json, and keeps a node's own files. It returns an error if dir has a chain or is
+// in use.
+func Restore(ctx context.Context, fs vfs.FS, backup, dir string, progress Progress) (b *Backup, err error) {
+	params, err := ReadGenesis(fs, backup)
+	if err != nil {
+		return nil, fmt.Errorf("%s is not a directory that lp2pnode backup wrote: %w", backup, err)
+	}
+	rules, err := chain.NewRules(params)
+	if err != nil {
+		return nil, err
+	}
+	lock, err := store.LockDir(dir, fs)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, lock.Close()) }()
+	exists, err := store.Exists(dir, fs)
+	if exists {
+		err = errors.New("it already has a chain: choose another directory, or move this one away")
+	}
+	if err == nil {
+		err = writeGenesis(fs, dir, rules) // before the chain, which needs it
+	}
+	var tip chain.State
+	if err == nil {
+		tip, err = store.Restore(ctx, lock, backup, rules, progress)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("restore to %s: %w", dir, err)
+	}
+	return newBackup(rules, tip), nil
 }

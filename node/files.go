@@ -1,6 +1,7 @@
 package node
 
 import (
+	"crypto/ed25519"
 	"crypto/rand"
 	"encoding/base64"
 	"encoding/hex"
@@ -9,6 +10,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -22,11 +24,16 @@ import (
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
-// The node's own files in its data directory.
+// GenesisFile is the name of the file in a data directory or backup that has the
+// chain's parameters, as --genesis takes them.
+const GenesisFile = "genesis.json"
+
+// The other files beside the store.
 const (
 	keyFile    = "node.key"     // Ed25519 key, base64 of libp2p's protobuf encoding
 	memberFile = "members.json" // the group that the node belongs to; without it, it admits everybody
 	tokenFile  = "api.token"    // allows writing through the API, hex
+	backupFile = "backup.json"  // describes a backup
 	bansFile   = "bans.json"
 	inviteFile = "invitations.json"
 
@@ -35,29 +42,58 @@ const (
 	maxListBytes   = 1 << 20
 )
 
+// ReadGenesis returns the parameters of the chain that a data directory or backup keeps. The
+// error matches os.ErrNotExist if the directory has none.
+func ReadGenesis(fs vfs.FS, dir string) (chain.Params, error) {
+	path := fs.PathJoin(dir, GenesisFile)
+	raw, err := readFile(fs, path, chain.MaxParamsBytes)
+	if err != nil {
+		return chain.Params{}, err
+	}
+	params, err := chain.ParseParams(raw)
+	if err != nil {
+		return chain.Params{}, fmt.Errorf("%s is damaged: %w (copy it from another machine of this chain)", path, err)
+	}
+	return params, nil
+}
+
+func writeGenesis(fs vfs.FS, dir string, rules *chain.Rules) error {
+	return store.WriteFile(fs, fs.PathJoin(dir, GenesisFile), append(rules.Params.Canonical(), '\n'))
+}
+
+// nodeKey is the identity of a node in the forms that libp2p and the chain need.
+type nodeKey struct {
+	private crypto.PrivKey
+	seed    []byte
+	address chain.Address
+}
+
 // loadKey returns the node's key. It creates one if the directory has none.
-func loadKey(fs vfs.FS, dir string) (crypto.PrivKey, error) {
+func loadKey(fs vfs.FS, dir string) (nodeKey, error) {
 	path := fs.PathJoin(dir, keyFile)
 	text, err := readFile(fs, path, maxSecretBytes)
 	if errors.Is(err, os.ErrNotExist) {
-		return createKey(fs, path)
+		raw, _ := crypto.MarshalPrivateKey(generateKey()) // never fails for Ed25519
+		text = []byte(base64.StdEncoding.EncodeToString(raw) + "\n")
+		err = store.WriteFile(fs, path, text)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("node key: %w", err)
+		return nodeKey{}, fmt.Errorf("node key: %w", err)
 	}
 	key, err := decodeKey(text)
 	if err != nil {
-		return nil, fmt.Errorf("node key %s is damaged: %w; restore the file, or remove the file to give the node a new identity", path, err)
+		return nodeKey{}, fmt.Errorf("node key %s is damaged: %w; restore the file, or remove the file to give the node a new identity", path, err)
 	}
-	return key, nil
+	raw, err := key.Raw()
+	return nodeKey{key, raw[:ed25519.SeedSize], chain.AddressOf(raw[ed25519.SeedSize:])}, err
 }
 
 // Address returns the address of the node that uses a data directory. It creates the node's key
 // if there is none.
 func Address(cfg Config) (chain.Address, error) {
 	s := settings{Config: cfg}
-	s.fill()
-	if _, missing := s.FS.Stat(s.FS.PathJoin(s.dir, keyFile)); errors.Is(missing, os.ErrNotExist) {
+	s.setDefaults()
+	if _, missing := s.FS.Stat(s.path(keyFile)); errors.Is(missing, os.ErrNotExist) {
 		lock, err := store.LockDir(s.dir, s.FS) // it creates the directory
 		if err != nil {
 			return "", err
@@ -65,18 +101,7 @@ func Address(cfg Config) (chain.Address, error) {
 		defer lock.Close()
 	}
 	key, err := loadKey(s.FS, s.dir)
-	if err != nil {
-		return "", err
-	}
-	return addressOf(key)
-}
-
-func addressOf(key crypto.PrivKey) (chain.Address, error) {
-	public, err := key.GetPublic().Raw()
-	if err != nil {
-		return "", fmt.Errorf("public key: %w", err)
-	}
-	return chain.AddressOf(public), nil
+	return key.address, err
 }
 
 func decodeKey(text []byte) (crypto.PrivKey, error) {
@@ -91,16 +116,9 @@ func decodeKey(text []byte) (crypto.PrivKey, error) {
 	return key, err
 }
 
-func createKey(fs vfs.FS, path string) (crypto.PrivKey, error) {
-	key, _, err := crypto.GenerateEd25519Key(rand.Reader)
-	if err != nil {
-		return nil, fmt.Errorf("generate node key: %w", err)
-	}
-	raw, err := crypto.MarshalPrivateKey(key)
-	if err != nil {
-		return nil, fmt.Errorf("encode node key: %w", err)
-	}
-	return key, store.WriteFile(fs, path, []byte(base64.StdEncoding.EncodeToString(raw)+"\n"))
+func generateKey() crypto.PrivKey {
+	key, _, _ := crypto.GenerateEd25519Key(rand.Reader) // rand.Reader never fails
+	return key
 }
 
 // loadToken returns the API token. It creates one if the directory has none.
@@ -115,8 +133,8 @@ func loadToken(fs vfs.FS, dir string) (string, error) {
 	return token, err
 }
 
-// ReadToken returns the API token of a data directory. It returns nothing from a file that has
-// anything else. The error matches os.ErrNotExist if the directory has no token.
+// ReadToken returns the API token of a data directory. It never returns other content
+// of the file. The error matches os.ErrNotExist if the directory has no token.
 func ReadToken(fs vfs.FS, dir string) (string, error) {
 	path := fs.PathJoin(dir, tokenFile)
 	text, err := readFile(fs, path, maxSecretBytes)
@@ -150,7 +168,7 @@ func loadList[T any](fs vfs.FS, dir, file string, log *slog.Logger, decode func(
 	return list
 }
 
-// saveList replaces such a list.
+// saveList replaces a list in the data directory.
 func saveList[T any](fs vfs.FS, dir, file string, list []T) error {
 	raw, err := json.Marshal(list, jsontext.WithIndent("  "))
 	if err != nil {
@@ -159,39 +177,32 @@ func saveList[T any](fs vfs.FS, dir, file string, list []T) error {
 	return store.WriteFile(fs, fs.PathJoin(dir, file), append(raw, '\n'))
 }
 
-func decodeInvitations(raw []byte) ([]invite.Invitation, error) {
-	var list []invite.Invitation
+// decodeList decodes a JSON array of at most limit valid entries.
+func decodeList[T any](raw []byte, limit int, invalid func(T) bool) ([]T, error) {
+	var list []T
 	if err := json.Unmarshal(raw, &list, json.RejectUnknownMembers(true)); err != nil {
 		return nil, err
 	}
-	if len(list) > invite.MaxInvitations {
-		return nil, fmt.Errorf("want at most %d invitations, got %d", invite.MaxInvitations, len(list))
+	if len(list) > limit {
+		return nil, fmt.Errorf("want at most %d entries, got %d", limit, len(list))
 	}
-	for _, i := range list {
-		if err := i.ID.Validate(); err != nil {
-			return nil, fmt.Errorf("invalid invitation: %w", err)
-		}
+	if i := slices.IndexFunc(list, invalid); i >= 0 {
+		return nil, fmt.Errorf("entry %d is invalid", i+1)
 	}
 	return list, nil
 }
 
-func decodeBans(raw []byte) ([]reputation.Ban, error) {
-	var bans []reputation.Ban
-	if err := json.Unmarshal(raw, &bans, json.RejectUnknownMembers(true)); err != nil {
-		return nil, err
-	}
-	if len(bans) > reputation.MaxBans {
-		return nil, fmt.Errorf("want at most %d bans, got %d", reputation.MaxBans, len(bans))
-	}
-	for _, b := range bans {
-		if b.ID.Validate() != nil || len(b.Detail) > reputation.MaxDetail || len(b.Reason) > reputation.MaxDetail || b.Times < 0 || b.Until.Before(b.Since) {
-			return nil, fmt.Errorf("invalid ban of %q", b.ID)
-		}
-	}
-	return bans, nil
+func decodeInvitations(raw []byte) ([]invite.Invitation, error) {
+	return decodeList(raw, invite.MaxInvitations, func(i invite.Invitation) bool { return i.ID.Validate() != nil })
 }
 
-// readFile returns the content of a regular file of at most so many bytes.
+func decodeBans(raw []byte) ([]reputation.Ban, error) {
+	return decodeList(raw, reputation.MaxBans, func(b reputation.Ban) bool {
+		return b.ID.Validate() != nil || max(len(b.Detail), len(b.Reason)) > reputation.MaxDetail || b.Times < 0 || b.Until.Before(b.Since)
+	})
+}
+
+// readFile returns the content of a regular file of at most limit bytes.
 func readFile(fs vfs.FS, path string, limit int64) ([]byte, error) {
 	f, err := store.OpenRegular(fs, path)
 	if err != nil {

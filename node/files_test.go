@@ -37,7 +37,7 @@ func TestKeyAndTokenAreKeptAndPrivate(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if again, err := loadKey(fs, dir); err != nil || !again.Equals(key) {
+			if again, err := loadKey(fs, dir); err != nil || !again.private.Equals(key.private) {
 				t.Errorf("want the same key at the second start, got %v, %v", again, err)
 			}
 			if again, err := loadToken(fs, dir); err != nil || again != token {
@@ -66,7 +66,7 @@ func TestAddressIsKnownBeforeTheFirstStart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want, err := addressOf(key); err != nil || address != want {
+	if want, err := peer.IDFromPrivateKey(key.private); err != nil || string(address) != want.String() {
 		t.Errorf("want %s, got %s, %v", want, address, err)
 	}
 	if again, err := Address(cfg); err != nil || again != address {
@@ -119,7 +119,7 @@ func FuzzSecretFiles(f *testing.F) {
 				if err != nil {
 					return "", err
 				}
-				raw, err := crypto.MarshalPrivateKey(key)
+				raw, err := crypto.MarshalPrivateKey(key.private)
 				return string(raw), err
 			},
 			tokenFile: loadToken,

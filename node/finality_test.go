@@ -56,7 +56,7 @@ func TestNoVotesWhileWritesArePaused(t *testing.T) {
 	n := openValidator(t, vfs.NewMem())
 	const full = "the disk is full"
 	n.ledger.PauseWrites(full)
-	if _, err := n.final.step(t.Context()); err != nil {
+	if _, err := n.finalizer.step(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	requireVoted(t, n, false)
@@ -64,13 +64,13 @@ func TestNoVotesWhileWritesArePaused(t *testing.T) {
 		t.Errorf("want the reason, got %q", state.Silent)
 	}
 	n.ledger.PauseWrites("")
-	if _, err := n.final.step(t.Context()); err != nil {
+	if _, err := n.finalizer.step(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	requireVoted(t, n, true)
 }
 
-func TestVoteThatCannotBeSavedDoesNotLeave(t *testing.T) {
+func TestVoteThatCannotBeSavedIsNotPublished(t *testing.T) {
 	var fails atomic.Bool
 	n := openValidator(t, errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if fails.Load() && op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
@@ -79,7 +79,7 @@ func TestVoteThatCannotBeSavedDoesNotLeave(t *testing.T) {
 		return nil
 	})))
 	fails.Store(true)
-	if _, err := n.final.step(t.Context()); !errors.Is(err, store.ErrFailed) {
+	if _, err := n.finalizer.step(t.Context()); !errors.Is(err, store.ErrFailed) {
 		t.Errorf("want an error that ends the node, got %v", err)
 	}
 	requireVoted(t, n, false)
@@ -95,7 +95,7 @@ type validatorNode struct {
 // mine adds a block with the transactions of the pool.
 func (n *validatorNode) mine() chain.Cursor {
 	n.t.Helper()
-	b, _, err := n.ledger.Template(n.final.me, "")
+	b, _, err := n.ledger.Template(n.key.address, "")
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -111,7 +111,7 @@ func (n *validatorNode) mine() chain.Cursor {
 // decide lets the node vote until nothing is left to decide.
 func (n *validatorNode) decide() {
 	n.t.Helper()
-	if _, err := n.final.step(n.t.Context()); err != nil {
+	if _, err := n.finalizer.step(n.t.Context()); err != nil {
 		n.t.Fatal(err)
 	}
 }
@@ -120,12 +120,12 @@ func (n *validatorNode) decide() {
 func (n *validatorNode) propose() {
 	n.t.Helper()
 	rules := n.Rules()
-	account, err := n.ledger.Account(n.final.me)
+	account, err := n.ledger.Account(n.key.address)
 	if err != nil {
 		n.t.Fatal(err)
 	}
 	order := chain.Transaction{To: chain.RegisterAddress, Data: chain.ProposeOrder(n.addressOf(n.carol), 1), Nonce: account.NextNonce}
-	if _, err := n.ledger.AddTransaction(chain.Source{}, rules.Sign(order, n.final.seed)); err != nil {
+	if _, err := n.ledger.AddTransaction(chain.Source{}, rules.Sign(order, n.key.seed)); err != nil {
 		n.t.Fatal(err)
 	}
 }
@@ -143,17 +143,23 @@ func (n *validatorNode) certificate(b chain.Cursor, seq uint64, now, next chain.
 	}}
 }
 
-// answer gives the node one line that answers its request, and returns whether it is refused.
-func (n *validatorNode) answer(a *answer, line chain.Handover) error {
+func (n *validatorNode) encode(line chain.Handover) []byte {
 	n.t.Helper()
 	raw, err := canonical.Marshal(line)
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	if err := a.add(raw); err != nil {
+	return raw
+}
+
+// answer gives the node one line that answers its request, and returns whether it is refused.
+func (n *validatorNode) answer(line chain.Handover) error {
+	n.t.Helper()
+	a := n.finalizer.newAnswer()
+	if err := a.add(n.encode(line)); err != nil {
 		return err
 	}
-	if err := n.final.applyAnswer(a); err != nil {
+	if err := n.finalizer.applyAnswer(a); err != nil {
 		n.t.Fatal(err)
 	}
 	return nil
@@ -167,13 +173,13 @@ func newValidatorNode(t *testing.T) *validatorNode {
 // asks from there on, and answers with a decision of those who were validators then.
 func TestFormerValidatorsDecideNothing(t *testing.T) {
 	n := newValidatorNode(t)
-	former := n.final.after.Validators
+	former := n.finalizer.final.Validators
 	n.decide()
 	n.propose()
 	n.mine()
 	n.decide()
 	b := n.mine()
-	_ = n.answer(n.final.newAnswer(2), n.certificate(b, 3, former, n.final.after.Validators, n.final.seed))
+	_ = n.finalizer.findConflict(n.encode(n.certificate(b, 3, former, n.finalizer.final.Validators, n.key.seed)))
 	if final := n.ledger.Final(); final.Seq != 2 || n.ledger.Finality().Conflict() != nil {
 		t.Errorf("want decision 2 as the last one, got %d, %v", final.Seq, n.ledger.Finality().Conflict())
 	}
@@ -183,15 +189,15 @@ func TestFormerValidatorsDecideNothing(t *testing.T) {
 func TestHandoverWithoutItsValidatorsIsRefused(t *testing.T) {
 	n := newValidatorNode(t)
 	next := chain.Validators{n.addressOf(n.carol): 1}
-	handover := n.certificate(chain.Cursor{Height: 50, Hash: chain.Hash{50}}, 1, n.final.after.Validators, next, n.final.seed)
-	if err := n.answer(n.final.newAnswer(0), handover); !errors.Is(err, chain.ErrInvalid) {
+	handover := n.certificate(chain.Cursor{Height: 50, Hash: chain.Hash{50}}, 1, n.finalizer.final.Validators, next, n.key.seed)
+	if err := n.answer(handover); !errors.Is(err, chain.ErrInvalid) {
 		t.Errorf("want a handover without its validators refused, got %v", err)
 	}
 	handover.Validators = next
-	if err := n.answer(n.final.newAnswer(0), handover); err != nil {
+	if err := n.answer(handover); err != nil {
 		t.Error(err)
 	}
-	if err := n.answer(n.final.newAnswer(0), n.certificate(chain.Cursor{Height: 60, Hash: chain.Hash{60}}, 2, next, next, n.carol)); err != nil {
+	if err := n.answer(n.certificate(chain.Cursor{Height: 60, Hash: chain.Hash{60}}, 2, next, next, n.carol)); err != nil {
 		t.Error(err)
 	}
 }
@@ -199,7 +205,7 @@ func TestHandoverWithoutItsValidatorsIsRefused(t *testing.T) {
 // TestLateVotesBlameNobody gives the node two decisions at once, and then a vote of the last one.
 func TestLateVotesBlameNobody(t *testing.T) {
 	n := newValidatorNode(t)
-	former := n.final.after.Validators
+	former := n.finalizer.final.Validators
 	n.decide()
 	n.propose()
 	b2, b3 := n.mine(), n.mine()
@@ -207,15 +213,15 @@ func TestLateVotesBlameNobody(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := n.final.finalize(n.certificate(b2, 2, former, now, n.final.seed), n.certificate(b3, 3, now, now, n.final.seed)); err != nil {
+	if err := n.finalizer.finalize(n.certificate(b2, 2, former, now, n.key.seed), n.certificate(b3, 3, now, now, n.key.seed)); err != nil {
 		t.Fatal(err)
 	}
-	if err := n.final.nextDecision(); err != nil {
+	if err := n.finalizer.nextDecision(); err != nil {
 		t.Fatal(err)
 	}
-	v := chain.NewVote(n.final.me, 3, 0, chain.Finalize, chain.Candidate{Block: b3.Hash, Height: b3.Height, Next: now.Hash()})
-	v.Sign(n.Rules().Genesis().Hash, now.Hash(), n.final.seed)
-	if err := n.final.AddVote("x", v.Canonical()); errors.Is(err, chain.ErrInvalid) {
+	v := chain.NewVote(n.key.address, 3, 0, chain.Finalize, chain.Candidate{Block: b3.Hash, Height: b3.Height, Next: now.Hash()})
+	v.Sign(n.Rules().Genesis().Hash, now.Hash(), n.key.seed)
+	if err := n.finalizer.AddVote("x", v.Canonical()); errors.Is(err, chain.ErrInvalid) {
 		t.Errorf("want a valid vote ignored, got %v", err)
 	}
 }
@@ -232,37 +238,66 @@ func newValidatorPair(t *testing.T) *validatorNode {
 
 func (n *validatorNode) skipVote(seed []byte, seq, round uint64) *chain.Vote {
 	v := chain.NewVote(n.addressOf(seed), seq, round, chain.Skip, chain.Candidate{})
-	v.Sign(n.final.genesis, n.final.after.Validators.Hash(), seed)
+	v.Sign(n.finalizer.genesis, n.finalizer.final.Validators.Hash(), seed)
 	return &v
 }
 
 func TestValidatorLearnsItsOwnVotesOnlyFromACompleteAnswer(t *testing.T) {
 	n := newValidatorPair(t)
-	n.final.pullDecisions(t.Context(), "a peer that is not connected", 0)
-	if !n.final.mustAsk() {
+	n.finalizer.fetchDecisions(t.Context(), "a peer that is not connected")
+	if !n.finalizer.mustAsk() {
 		t.Error("want no vote after a request that failed")
 	}
-	a, own := n.final.newAnswer(0), n.skipVote(n.final.seed, 3, 5).Canonical()
-	if err := errors.Join(a.add(own), n.final.applyAnswer(a)); err != nil {
+	a, own := n.finalizer.newAnswer(), n.skipVote(n.key.seed, 3, 5).Canonical()
+	if err := errors.Join(a.add(own), n.finalizer.applyAnswer(a)); err != nil {
 		t.Fatal(err)
 	}
-	lines, err := n.final.Answer([]byte(`{"round":0,"seq":3}`))
-	if err != nil || len(lines) != 1 || string(lines[0]) != string(own) || n.final.mustAsk() {
+	lines, err := n.finalizer.Answer([]byte(`{"round":0,"seq":3}`))
+	if err != nil || len(lines) != 1 || string(lines[0]) != string(own) || n.finalizer.mustAsk() {
 		t.Errorf("want the node to know its vote of a later round, got %q, %v", lines, err)
 	}
 }
 
 func TestFloodOfEarlyVotesDisplacesNoOthers(t *testing.T) {
 	n := newValidatorPair(t)
-	honest := n.skipVote(n.final.seed, 4, 0)
+	honest := n.skipVote(n.key.seed, 4, 0)
 	for round := range uint64(1000) {
 		forged := *honest
 		forged.Round = round + 1
-		_ = n.final.AddVote("x", forged.Canonical())
-		_ = n.final.AddVote("x", n.skipVote(n.carol, 4, round).Canonical())
+		_ = n.finalizer.AddVote("x", forged.Canonical())
+		_ = n.finalizer.AddVote("x", n.skipVote(n.carol, 4, round).Canonical())
 	}
-	_ = n.final.AddVote("x", honest.Canonical())
-	if !slices.Contains(n.final.early, *honest) {
-		t.Errorf("want the honest vote kept, got %d others", len(n.final.early))
+	_ = n.finalizer.AddVote("x", honest.Canonical())
+	if !slices.Contains(n.finalizer.early, *honest) {
+		t.Errorf("want the honest vote kept, got %d others", len(n.finalizer.early))
+	}
+}
+
+func TestOnlyAValidCertificateRaisesAConflict(t *testing.T) {
+	n := newValidatorNode(t)
+	n.decide()
+	validators, other := n.ledger.Final().Validators, chain.Cursor{Height: 1, Hash: chain.Hash{1}}
+	err := n.finalizer.findConflict(n.encode(n.certificate(other, 1, validators, validators, n.carol)))
+	if state, _ := n.Finality(); err == nil || state.Conflict != nil {
+		t.Errorf("want the certificate of a stranger refused, got %v, %v", err, state.Conflict)
+	}
+	err = n.finalizer.findConflict(n.encode(n.certificate(other, 1, validators, validators, n.key.seed)))
+	if state, _ := n.Finality(); err != nil || state.Conflict == nil {
+		t.Errorf("want a conflict, got %v, %v", err, state.Conflict)
+	}
+}
+
+// TestOwnVotesFromAPeerAreSaved matters because a validator that has votes on its disk asks no
+// peer after a restart. It could contradict the votes that it did not save.
+func TestOwnVotesFromAPeerAreSaved(t *testing.T) {
+	n := newValidatorPair(t)
+	a, own := n.finalizer.newAnswer(), n.skipVote(n.key.seed, 3, 0)
+	if err := errors.Join(a.add(own.Canonical()), n.finalizer.applyAnswer(a)); err != nil {
+		t.Fatal(err)
+	}
+	n.mine()
+	n.decide()
+	if saved, err := n.store.Finality().Votes(); err != nil || len(saved) != 2 || !slices.Contains(saved, *own) {
+		t.Errorf("want the earlier vote saved with the new one, got %v, %v", saved, err)
 	}
 }

@@ -9,12 +9,11 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/p2p"
 	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
 )
 
 const (
-	// A tip is stuck if it is older than so many block intervals, and than
+	// A tip is stuck if it is older than stuckIntervals block intervals and
 	// minStuckAge. A gap that long happens by chance once in 2^29 blocks.
 	stuckIntervals = 20
 	minStuckAge    = time.Minute
@@ -57,14 +56,14 @@ func (n *Node) Alive() []Check {
 // Checks checks whether the node can be used: peers, tip, sync, disk, clock, store,
 // identity, and finality on a chain with validators.
 func (n *Node) Checks() []Check {
-	checks := []Check{n.checkPeers(), n.checkTip(), checkSync(n.net.Sync()), n.checkDisk(), checkClock(n.Clock()), n.checkStore(), n.checkIdentity()}
+	checks := []Check{checkPeers(n), checkTip(n), checkSync(n.net.Sync()), checkDisk(n), checkClock(n.Clock()), checkStore(n), checkIdentity(n)}
 	if f, ok := n.Finality(); ok {
-		checks = append(checks, n.checkFinality(&f))
+		checks = append(checks, checkFinality(n, &f))
 	}
 	return checks
 }
 
-func (n *Node) checkPeers() Check {
+func checkPeers(n *Node) Check {
 	connected := len(n.net.Handshaked())
 	switch {
 	case connected > 0:
@@ -76,8 +75,8 @@ func (n *Node) checkPeers() Check {
 }
 
 // checkTip fails if the chain does not grow any more. While the node catches up, its tip is old.
-func (n *Node) checkTip() Check {
-	if future := n.futureTip(); future != "" {
+func checkTip(n *Node) Check {
+	if future := futureTip(n); future != "" {
 		return failed("tip", "", "%s", future)
 	}
 	age := max(0, n.TipAge())
@@ -85,24 +84,24 @@ func (n *Node) checkTip() Check {
 		return passed("tip", "%s old, and the node is catching up", age)
 	}
 	params := n.cfg.rules.Params
-	if params.RetargetWindow == 0 && age > n.stuckAfter() {
+	if params.RetargetWindow == 0 && age > n.cfg.stuckAfter() {
 		// Its miners may wait for transactions, so only those show that it is stuck.
-		waiting := n.longestWait()
+		waiting := longestWait(n)
 		if waiting == 0 {
 			return passed("tip", "%s old, and no transaction is waiting", age)
 		}
 		age = min(age, waiting)
 	}
-	if age > n.stuckAfter() {
+	if age > n.cfg.stuckAfter() {
 		age = age.Round(time.Second)
-		return failed("tip", "start mining on a node (lp2pnode --mine), and see that this one has peers", "no new block for %s, but one is expected every %s: nobody mines, or this node does not receive the blocks", age, params.BlockInterval())
+		return failed("tip", "start mining on a node (lp2pnode --mine), and check that this one has peers", "no new block for %s, but one is expected every %s: nobody mines, or this node does not receive the blocks", age, params.BlockInterval())
 	}
 	return passed("tip", "%s old", age)
 }
 
-// stuckAfter is the age from which on a tip counts as stuck.
-func (n *Node) stuckAfter() time.Duration {
-	return max(stuckIntervals*n.cfg.rules.Params.BlockInterval(), minStuckAge)
+// stuckAfter is the age at which a tip counts as stuck.
+func (s *settings) stuckAfter() time.Duration {
+	return max(stuckIntervals*s.Params.BlockInterval(), minStuckAge)
 }
 
 // TipAge returns the time since the tip's timestamp, to the millisecond. It is negative
@@ -119,7 +118,7 @@ func (n *Node) TipAge() time.Duration {
 
 // longestWait returns how long the oldest transaction that can be mined has waited, or
 // 0 if there is none.
-func (n *Node) longestWait() time.Duration {
+func longestWait(n *Node) time.Duration {
 	var longest time.Duration
 	for _, e := range n.ledger.Pool().Entries(maxWaiting) {
 		if !e.Waiting {
@@ -140,7 +139,7 @@ func checkSync(sync chainsync.State) Check {
 	return failed("sync", fix, "at height %d of %d", sync.Height, sync.Target)
 }
 
-func (n *Node) checkDisk() Check {
+func checkDisk(n *Node) Check {
 	const fix, space = "free disk space; the node continues by itself", "%d MiB free in %s, at least %d needed"
 	d := n.Disk()
 	switch {
@@ -169,7 +168,7 @@ func checkClock(c Clock) Check {
 }
 
 // checkStore reads the tip from the disk.
-func (n *Node) checkStore() Check {
+func checkStore(n *Node) Check {
 	tip := n.ledger.Tip().Tip
 	if _, err := n.store.RawHeader(tip.Hash); err != nil {
 		return failed("store", "read the node's log, and restart the node", "cannot read the tip: %v", err)
@@ -179,7 +178,7 @@ func (n *Node) checkStore() Check {
 
 // checkIdentity fails while the node stays out of the network because another one runs
 // with its key.
-func (n *Node) checkIdentity() Check {
+func checkIdentity(n *Node) Check {
 	if d := n.connector.Duplicate(); d != nil {
 		return Check{Name: "identity", OK: !d.Yield, Detail: d.String()} // which says what to do
 	}
@@ -187,18 +186,18 @@ func (n *Node) checkIdentity() Check {
 }
 
 // checkFinality fails if the chain grows, but no block becomes final.
-func (n *Node) checkFinality(f *Finality) Check {
+func checkFinality(n *Node, f *Finality) Check {
 	const gone = "tell the operators of the validators; docs/consensus.md says what to do if some are gone for good"
-	age := n.finalLag()
+	age := finalLag(n)
 	switch {
 	case f.Conflict != nil:
 		return failed("finality", gone, "%v", f.Conflict)
 	case f.Silent != "":
 		return failed("finality", "", "this validator does not vote: %s", f.Silent)
-	case age <= n.stuckAfter():
+	case age <= n.cfg.stuckAfter():
 		return passed("finality", "block %d is final", f.Final.Height)
 	}
-	found := fmt.Sprintf("no final block for %s: %s", age.Round(time.Second), f.missing(n.cfg.Now().Add(-age)))
+	found := fmt.Sprintf("no final block for %s: %s", age.Round(time.Second), f.describeSilent(n.cfg.Now().Add(-age)))
 	if cause := f.cutOff(n.ID(), n.net.Handshaked()); cause != "" {
 		return failed("finality", "see whether blocks become final on another node (lp2pnode status). If so, give this one the addresses of two nodes with --bootstrap",
 			"%s; %s", found, cause)
@@ -211,15 +210,14 @@ func (f *Finality) cutOff(me string, peers []peer.ID) string {
 	all, reached, others, connected := chain.Validators{}, uint64(0), 0, 0
 	for _, v := range f.Validators {
 		all[v.Address] = v.Power
-		own := string(v.Address) == me
-		if !own {
-			others++
-		}
-		if own || slices.ContainsFunc(peers, func(id peer.ID) bool { return id.String() == string(v.Address) }) {
+		if string(v.Address) == me {
 			reached += v.Power
-			if !own {
-				connected++
-			}
+			continue
+		}
+		others++
+		if slices.ContainsFunc(peers, func(id peer.ID) bool { return id.String() == string(v.Address) }) {
+			reached += v.Power
+			connected++
 		}
 	}
 	if all.HasQuorum(reached) {
@@ -228,8 +226,8 @@ func (f *Finality) cutOff(me string, peers []peer.ID) string {
 	return fmt.Sprintf("this node may be cut off, because it is connected to %d of %d other validators, too few to make blocks final", connected, others)
 }
 
-// missing names the validators that have not voted since a time.
-func (f *Finality) missing(since time.Time) string {
+// describeSilent names the validators that have not voted since a time.
+func (f *Finality) describeSilent(since time.Time) string {
 	var silent []string
 	for _, v := range f.Validators {
 		if v.LastVote.Before(since) {
@@ -243,7 +241,7 @@ func (f *Finality) missing(since time.Time) string {
 }
 
 // finalLag returns how old the first block is that is not final yet, or 0 if there is none.
-func (n *Node) finalLag() time.Duration {
+func finalLag(n *Node) time.Duration {
 	hash, err := n.store.HashAt(n.ledger.Final().Height + 1)
 	if err != nil {
 		return 0
@@ -262,73 +260,4 @@ func (n *Node) DuplicateWarning() string {
 		return d.String()
 	}
 	return ""
-}
-
-// Clock compares a node's clock with those of its peers.
-type Clock struct {
-	Offset  time.Duration // median of the peers' clocks minus this one
-	Peers   int           // how many peers that is
-	Warning string        // names the peers whose clocks differ, and what to do; "" if there are none
-	Wrong   bool          // configured peers agree that this clock is wrong, so the node does not mine
-}
-
-// Clock compares the node's clock with those of its peers (protocol §7).
-func (n *Node) Clock() Clock {
-	return compareClocks(n.net.Clocks(), n.connector.Configured, n.cfg.maxAhead())
-}
-
-// compareClocks compares this clock with those of the peers; ahead says by how much
-// each of them is ahead. An identity costs nothing, so only configured peers can call
-// this clock wrong. This clock has a vote too, so one configured peer alone cannot.
-func compareClocks(ahead map[peer.ID]time.Duration, configured func(peer.ID) bool, maxAhead time.Duration) Clock {
-	var all []time.Duration
-	votes := []time.Duration{0}
-	for id, offset := range ahead {
-		all = append(all, offset)
-		if configured(id) {
-			votes = append(votes, offset)
-		}
-	}
-	c := Clock{Offset: p2p.MedianOffset(all), Peers: len(all)}
-	vote := p2p.MedianOffset(votes)
-	c.Wrong = vote.Abs() > maxAhead
-	if !c.Wrong {
-		vote = c.Offset
-	}
-	if vote.Abs() <= maxAhead/2 {
-		return c
-	}
-	var others []string
-	for id, offset := range ahead {
-		if offset.Abs() > maxAhead/2 && (offset > 0) == (vote > 0) && (!c.Wrong || configured(id)) {
-			others = append(others, id.String())
-		}
-	}
-	side, unit := "behind", time.Second
-	if vote < 0 {
-		side = "ahead of"
-	}
-	switch { // so that the warning stays the same
-	case vote.Abs() >= 10*time.Minute:
-		unit = time.Minute
-	case vote.Abs() < 2*time.Second: // where validators take turns
-		unit = 100 * time.Millisecond
-	}
-	c.Warning = fmt.Sprintf("this clock is %s %s %s; compare it with a watch and correct the one that is wrong",
-		vote.Abs().Round(unit), side, clocksOf(others))
-	return c
-}
-
-// clocksOf names the first few of some peers.
-func clocksOf(ids []string) string {
-	const most = 3
-	slices.Sort(ids)
-	names := strings.Join(ids[:min(most, len(ids))], ", ")
-	switch {
-	case len(ids) == 1:
-		return "the clock of peer " + names
-	case len(ids) > most:
-		names += fmt.Sprintf(" and %d more", len(ids)-most)
-	}
-	return fmt.Sprintf("the clocks of %d peers (%s)", len(ids), names)
 }

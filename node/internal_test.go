@@ -22,7 +22,7 @@ import (
 func TestMiningIsBlockedForOneReason(t *testing.T) {
 	const (
 		waiting = "waiting for a known peer at the --bootstrap addresses (to mine without one, start with --mine-alone)"
-		former  = "waiting for a known peer of the last run, for at most a minute (to mine at once, start with --mine-alone)"
+		saved   = "waiting for a known peer of the last run, for at most a minute (to mine at once, start with --mine-alone)"
 		looking = "looking for peers on the LAN"
 		behind  = "catching up from height 3 to 9"
 	)
@@ -32,18 +32,18 @@ func TestMiningIsBlockedForOneReason(t *testing.T) {
 		want string
 	}{
 		{"alone, at first", miningConditions{}, looking},
-		{"alone, after the search", miningConditions{searched: true}, ""},
-		{"peers configured, at first", miningConditions{entries: true}, waiting},
-		{"peers configured, after the search", miningConditions{entries: true, searched: true, running: time.Hour}, waiting},
-		{"peers of the last run, at first", miningConditions{former: true, searched: true, running: 59 * time.Second}, former},
-		{"peers of the last run, after a minute", miningConditions{former: true, searched: true, running: time.Minute}, ""},
-		{"peers configured, one connected", miningConditions{entries: true, met: true}, ""},
-		{"an unknown peer connected at once", miningConditions{met: true}, ""},
-		{"wrong clock", miningConditions{met: true, clock: "this clock was set back"}, "this clock was set back"},
-		{"more work claimed, at first", miningConditions{met: true, sync: chainsync.State{Behind: true, Claimed: true, Height: 3, Target: 9}}, behind},
-		{"more work claimed, later", miningConditions{met: true, sync: chainsync.State{Behind: true, Height: 3, Target: 9}}, ""},
-		{"more work proven", miningConditions{met: true, sync: chainsync.State{Behind: true, Proven: true, Height: 3, Target: 9}}, behind},
-		{"another node with the same key", miningConditions{met: true, duplicate: "move node.key"}, "move node.key"},
+		{"alone, after the search", miningConditions{uptime: lanSearch}, ""},
+		{"peers configured, at first", miningConditions{hasBootstrap: true}, waiting},
+		{"peers configured, after the search", miningConditions{hasBootstrap: true, uptime: time.Hour}, waiting},
+		{"peers of the last run, at first", miningConditions{hasSaved: true, uptime: 59 * time.Second}, saved},
+		{"peers of the last run, after a minute", miningConditions{hasSaved: true, uptime: time.Minute}, ""},
+		{"peers configured, one connected", miningConditions{hasBootstrap: true, connected: true}, ""},
+		{"an unknown peer connected at once", miningConditions{connected: true}, ""},
+		{"wrong clock", miningConditions{connected: true, clock: "this clock was set back"}, "this clock was set back"},
+		{"more work claimed, at first", miningConditions{connected: true, sync: chainsync.State{Behind: true, Claimed: true, Height: 3, Target: 9}}, behind},
+		{"more work claimed, later", miningConditions{connected: true, sync: chainsync.State{Behind: true, Height: 3, Target: 9}}, ""},
+		{"more work proven", miningConditions{connected: true, sync: chainsync.State{Behind: true, Proven: true, Height: 3, Target: 9}}, behind},
+		{"another node with the same key", miningConditions{connected: true, duplicate: "move node.key"}, "move node.key"},
 	} {
 		if got := row.c.blocked(); got != row.want {
 			t.Errorf("%s: want %q, got %q", row.name, row.want, got)
@@ -51,8 +51,8 @@ func TestMiningIsBlockedForOneReason(t *testing.T) {
 	}
 }
 
-// TestNodeThatIsCutOffIsNotToldThatOthersAreGone has a node that is one of four validators.
-func TestNodeThatIsCutOffIsNotToldThatOthersAreGone(t *testing.T) {
+// TestNodeThatIsCutOffDoesNotBlameTheValidators has a node that is one of four validators.
+func TestNodeThatIsCutOffDoesNotBlameTheValidators(t *testing.T) {
 	var ids []peer.ID
 	f := Finality{}
 	for i := range 4 {

@@ -6,10 +6,7 @@
 package node
 
 import (
-	"cmp"
 	"context"
-	"crypto/ed25519"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -37,6 +34,7 @@ type Node struct {
 	log     *slog.Logger
 	started time.Time
 	metrics *metrics
+	key     nodeKey
 
 	host      host.Host
 	net       *p2p.Network
@@ -45,8 +43,7 @@ type Node struct {
 	cpu       *miner.CPU   // nil if the node does not mine with the CPU
 	admission *Admission
 	policy    *miningPolicy
-	disk      *diskMonitor
-	final     *finalizer    // nil on a chain without validators
+	finalizer *finalizer    // nil on a chain without validators
 	payee     chain.Address // gets the rewards
 	token     string        // allows writing through the API from other machines
 
@@ -63,7 +60,7 @@ func Open(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &Node{log: s.Logger, started: s.Now(), metrics: newMetrics(), ready: make(chan struct{}), policy: newMiningPolicy()}
+	n := &Node{log: s.Logger, started: s.Now(), metrics: newMetrics(), ready: make(chan struct{})}
 	if n.Directory, err = openDirectory(s, Create, n.metrics); err != nil {
 		return nil, err
 	}
@@ -73,152 +70,109 @@ func Open(cfg Config) (*Node, error) {
 	return n, nil
 }
 
-func (n *Node) assemble() error {
+func (n *Node) assemble() (err error) {
 	cfg := &n.cfg
 	if err := n.lock.SetHolder(store.LockHolder{PID: os.Getpid(), API: cfg.APIURL, Started: n.started}); err != nil {
 		return err
 	}
-	key, err := loadKey(cfg.FS, cfg.dir)
-	if err != nil {
+	if n.key, err = loadKey(cfg.FS, cfg.dir); err != nil {
 		return err
 	}
 	if n.token, err = loadToken(cfg.FS, cfg.dir); err != nil {
 		return err
 	}
-	n.disk = newDiskMonitor(&cfg.Config, cfg.dir, n.ledger, n.policy.setDisk)
-	if err = n.assembleNetwork(key); err != nil {
+	n.policy = newMiningPolicy(n)
+	n.updateDisk(n.policy.setDisk)
+	if n.admission, err = newAdmission(n); err != nil {
 		return err
 	}
-	if cfg.Mine {
-		if err = n.assembleMiner(key); err != nil {
+	if cfg.Params.Validators != nil {
+		if n.finalizer, err = newFinalizer(n); err != nil {
 			return err
 		}
 	}
-	return n.metrics.registry.Register(newCollector(n))
+	if err := n.assembleNetwork(); err != nil {
+		return err
+	}
+	if cfg.Mine {
+		if err := n.assembleMiner(); err != nil {
+			return err
+		}
+	}
+	return n.metrics.registry.Register(collector{n})
 }
 
-func (n *Node) assembleNetwork(key crypto.PrivKey) error {
+func (n *Node) assembleNetwork() (err error) {
 	cfg := &n.cfg
 	save := func(list []reputation.Ban) error { return saveList(cfg.FS, cfg.dir, bansFile, list) }
 	peers := reputation.New(reputation.Config{
 		Bans: loadList(cfg.FS, cfg.dir, bansFile, n.log, decodeBans), Save: save,
 		BlockInterval: cfg.rules.Params.BlockInterval(), Logger: n.log, Now: cfg.Now,
 	})
-	n.admission = &Admission{node: n}
-	if err := n.admission.openMembers(key); err != nil {
-		return err
-	}
-	hostConfig := p2p.HostConfig{
-		Key:        key,
-		Agent:      cfg.Agent,
-		Announce:   cfg.announce,
-		Reach:      cfg.Reach && cfg.Libp2p == nil, // a simulated network has no routers
-		MaxPeers:   cfg.MaxPeers,
-		OnRefused:  n.metrics.refused.Inc,
-		Reputation: peers,
-		Admits:     n.admission.members.Admits,
-		Options:    cfg.Libp2p,
-	}
-	for _, a := range cfg.listen {
-		hostConfig.Listen = append(hostConfig.Listen, a.Addr)
-	}
-	for _, e := range cfg.bootstrap {
-		hostConfig.Dial = append(hostConfig.Dial, e.Addr)
-	}
+	hostConfig := cfg.hostConfig(n.key.private)
+	hostConfig.Announce, hostConfig.MaxPeers = cfg.announce, cfg.MaxPeers
+	hostConfig.Reach = cfg.Reach && cfg.Libp2p == nil // a simulated network has no routers
+	hostConfig.Reputation, hostConfig.Admits = peers, n.admission.members.Admits
+	hostConfig.OnRefused = n.metrics.refused.Inc
 	if cfg.Metrics {
 		hostConfig.Registerer = n.metrics.registry
 	}
-	var err error
 	if n.host, err = p2p.NewHost(hostConfig); err != nil {
 		return err
 	}
 	config := p2p.Config{
-		Rules: cfg.rules, Agent: cfg.Agent, Reputation: peers, Logger: n.log, Now: cfg.Now, Reach: hostConfig.Reach, Registerer: hostConfig.Registerer, Ahead: cfg.SyncAhead,
+		Rules: cfg.rules, Agent: cfg.Agent, Reputation: peers, Logger: n.log, Now: cfg.Now,
+		Reach: hostConfig.Reach, Registerer: hostConfig.Registerer, Ahead: cfg.SyncAhead,
 		Observe:    n.metrics.observeBlock,
 		Configured: func(id peer.ID) bool { return n.connector != nil && n.connector.Configured(id) },
 	}
-	if cfg.Params.Validators != nil {
-		if n.final, err = newFinalizer(cfg, n.ledger, key); err != nil {
-			return err
-		}
-		config.Finality = n.final
+	if n.finalizer != nil {
+		config.Finality = n.finalizer
 	}
 	if n.net, err = p2p.New(n.host, n.ledger, config); err != nil {
 		return fmt.Errorf("set up the network: %w", err)
 	}
-	if n.final != nil {
-		n.final.net, n.final.submit = n.net, n.SubmitTransaction
-	}
-	machineAddrs := bootstrap.MachineAddrs
-	if cfg.Libp2p != nil { // the network is simulated
-		machineAddrs = nil
-	}
-	n.admission.serveInvitations()
-	probe := func() (host.Host, error) { return probeHost(hostConfig) }
-	inGroup := cfg.MembersOnly || n.admission.members.Document() != nil
-	if inGroup {
-		probe = nil // the others would refuse its key
-	}
-	n.connector, err = bootstrap.New(n.host, bootstrap.Config{
-		Entries:      cfg.bootstrap,
-		MDNS:         cfg.MDNS && !inGroup, // an announcement would show the chain to strangers
-		ServiceName:  MDNSService(cfg.rules.Genesis().Hash),
-		FS:           cfg.FS,
-		Path:         cfg.FS.PathJoin(cfg.dir, "peers.json"),
-		Network:      n.net,
-		ProbeHost:    probe,
-		MachineAddrs: machineAddrs,
-		Logger:       n.log,
-	})
+	n.admission.serve(n.host)
+	n.connector, err = bootstrap.New(n.host, n.bootstrapConfig())
 	return err
 }
 
-// probeHost returns a host like the node's own, but with a new key.
-func probeHost(like p2p.HostConfig) (host.Host, error) {
-	key, _, err := crypto.GenerateEd25519Key(rand.Reader)
-	if err != nil {
-		return nil, fmt.Errorf("generate the key of a probe: %w", err)
+// hostConfig returns what the node's host has in common with the hosts of its probes.
+func (s *settings) hostConfig(key crypto.PrivKey) p2p.HostConfig {
+	config := p2p.HostConfig{Key: key, Agent: s.Agent, Options: s.Libp2p}
+	for _, a := range s.listen {
+		config.Listen = append(config.Listen, a.Addr)
 	}
-	return p2p.NewHost(p2p.HostConfig{Key: key, Agent: like.Agent, Listen: like.Listen, Dial: like.Dial, Options: like.Options})
+	for _, e := range s.bootstrap {
+		config.Dial = append(config.Dial, e.Addr)
+	}
+	return config
+}
+
+func (n *Node) bootstrapConfig() bootstrap.Config {
+	cfg := &n.cfg
+	config := bootstrap.Config{
+		Entries:     cfg.bootstrap,
+		ServiceName: MDNSService(cfg.rules.Genesis().Hash),
+		FS:          cfg.FS,
+		Path:        cfg.path("peers.json"),
+		Network:     n.net,
+		Logger:      n.log,
+	}
+	if cfg.Libp2p == nil { // the network is real
+		config.MachineAddrs = bootstrap.MachineAddrs
+	}
+	// In a group, mDNS would show the chain to strangers, and members would refuse a probe's key.
+	if !cfg.MembersOnly && n.admission.members.Document() == nil {
+		config.MDNS = cfg.MDNS
+		config.ProbeHost = func() (host.Host, error) { return p2p.NewHost(cfg.hostConfig(generateKey())) }
+	}
+	return config
 }
 
 // MDNSService returns the service name of a chain (protocol §8).
 func MDNSService(genesis chain.Hash) string {
 	return "_lp2p-" + genesis.String()[:8] + "._udp"
-}
-
-func (n *Node) assembleMiner(key crypto.PrivKey) error {
-	cfg := &n.cfg
-	own, err := addressOf(key)
-	if err != nil {
-		return err
-	}
-	n.payee = cmp.Or(cfg.MinerAddress, own)
-	sealer := cfg.Sealer
-	switch {
-	case cfg.Params.ByTurns() && n.payee != own:
-		return fmt.Errorf("miner address %s: on chain %q, a validator can only mine for its own address %s; remove --miner-address", n.payee, cfg.Params.ChainID, own)
-	case sealer != nil:
-	case cfg.Params.ByTurns():
-		private, err := key.Raw()
-		if err != nil {
-			return fmt.Errorf("private key: %w", err)
-		}
-		sealer = &miner.Signer{Seed: private[:ed25519.SeedSize], Now: cfg.Now}
-	default:
-		n.cpu = miner.NewCPU(cfg.MinerThreads, cfg.MaxHashrate)
-		sealer = n.cpu
-	}
-	n.miner, err = miner.New(n.ledger, n.SubmitBlock, miner.Config{
-		Address: n.payee,
-		Note:    cfg.BlockData,
-		Sealer:  sealer,
-		Empty:   cfg.MineEmpty,
-		Policy:  n.policy,
-		Logger:  n.log,
-		Now:     cfg.Now,
-	})
-	return err
 }
 
 // Run listens, connects to peers, syncs and mines. It returns nil after ctx has ended
@@ -231,25 +185,20 @@ func (n *Node) Run(ctx context.Context) error {
 		return err
 	}
 	close(n.ready)
-	_, decided := n.policy.Blocked() // before runMiningPolicy decides, perhaps for good
+	n.policy.update() // before the miner asks
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return n.net.Run(ctx) })
 	g.Go(func() error { return n.connector.Run(ctx) })
 	g.Go(func() error { return n.admission.members.Run(ctx, n.host, n.net, n.log, n.admission.updateInvited) })
-	g.Go(func() error { return n.runMiningPolicy(ctx) })
+	g.Go(func() error { return n.policy.run(ctx) })
 	g.Go(func() error { return n.store.Wait(ctx) })
-	g.Go(func() error { return n.disk.run(ctx) })
-	if n.final != nil {
-		g.Go(func() error { return n.final.run(ctx) })
+	g.Go(func() error { return n.MonitorDisk(ctx, n.policy.setDisk) })
+	if n.finalizer != nil {
+		g.Go(func() error { return n.finalizer.run(ctx) })
+		g.Go(func() error { return n.finalizer.pollPeers(ctx) })
 	}
 	if n.miner != nil {
-		g.Go(func() error {
-			select {
-			case <-decided:
-			case <-ctx.Done():
-			}
-			return n.miner.Run(ctx)
-		})
+		g.Go(func() error { return n.miner.Run(ctx) })
 	}
 	err := g.Wait()
 	if failed := n.store.Wait(ctx); failed != nil {
@@ -270,7 +219,9 @@ func (n *Node) Reload(cfg Config) error {
 	}
 	n.connector.SetEntries(s.bootstrap)
 	n.ledger.Pool().SetMinFee(s.MinFee)
-	n.disk.setMinFree(s.MinFree)
+	n.diskMu.Lock()
+	n.disk.MinFree = s.MinFree
+	n.diskMu.Unlock()
 	if n.cpu != nil {
 		n.cpu.SetMaxHashrate(s.MaxHashrate)
 	}
@@ -326,9 +277,6 @@ func (n *Node) SubmitTransactions(_ context.Context, txs ...*chain.Transaction) 
 
 // Ready is closed once the node listens.
 func (n *Node) Ready() <-chan struct{} { return n.ready }
-
-// Disk returns the state of the disk, and whether the node writes to it.
-func (n *Node) Disk() Disk { return n.disk.state() }
 
 // Network returns the node's peers.
 func (n *Node) Network() *p2p.Network { return n.net }

@@ -125,9 +125,9 @@ func (a *answer) addVotes(voteSets []*voteSet) {
 		return
 	}
 	var votes [][]byte
-	for _, b := range voteSets {
-		for from := range b.signatures {
-			v := b.by(from)
+	for _, s := range voteSets {
+		for from := range s.signatures {
+			v := s.voteOf(from)
 			votes = append(votes, v.Canonical())
 		}
 	}
@@ -165,29 +165,29 @@ func (d *Decision) Answer(r Request, decisions [][]byte) [][]byte {
 	rounds := slices.Sorted(maps.Keys(d.rounds))
 	if d.seq == r.Seq {
 		// Of the rounds that the asker has left, only this matters.
-		if b := d.notarizedBefore(r.Round); b != nil {
-			a.addJSON(quorumLine{*b.certificate(), chain.Notarize})
+		if s := d.notarizedBefore(r.Round); s != nil {
+			a.addJSON(quorumLine{*s.certificate(), chain.Notarize})
 		}
 		start, _ := slices.BinarySearch(rounds, r.Round)
-		a.addVotes(d.voteSets(rounds[:start], func(b *voteSet) bool { return b.vote.Step == chain.Finalize }))
+		a.addVotes(d.voteSets(rounds[:start], func(s *voteSet) bool { return s.vote.Step == chain.Finalize }))
 		rounds = rounds[start:]
 	}
 	for _, n := range rounds {
 		for _, step := range []chain.VoteStep{chain.Notarize, chain.Skip} {
-			for _, b := range d.voteSets([]uint64{n}, func(b *voteSet) bool { return b.quorum && b.vote.Step == step }) {
-				a.addJSON(quorumLine{*b.certificate(), step})
+			for _, s := range d.voteSets([]uint64{n}, func(s *voteSet) bool { return s.quorum && s.vote.Step == step }) {
+				a.addJSON(quorumLine{*s.certificate(), step})
 			}
 		}
-		a.addVotes(d.voteSets([]uint64{n}, func(b *voteSet) bool { return !b.quorum || b.vote.Step == chain.Finalize }))
+		a.addVotes(d.voteSets([]uint64{n}, func(s *voteSet) bool { return !s.quorum || s.vote.Step == chain.Finalize }))
 	}
 	return a.lines
 }
 
-func (d *Decision) voteSets(rounds []uint64, are func(*voteSet) bool) (found []*voteSet) {
+func (d *Decision) voteSets(rounds []uint64, match func(*voteSet) bool) (found []*voteSet) {
 	for _, n := range rounds {
-		for _, b := range d.rounds[n].voteSets {
-			if are(b) {
-				found = append(found, b)
+		for _, s := range d.rounds[n].voteSets {
+			if match(s) {
+				found = append(found, s)
 			}
 		}
 	}

@@ -30,17 +30,17 @@ const maxVotes = 2
 // Decision is one decision as one node sees it. It is not safe for concurrent use.
 //
 // After every change, the caller takes votes from Next until there is none. It signs each,
-// saves it together with its Basis, adds it, and only then publishes it.
+// saves it together with its Basis and OwnVotes, adds it, and only then publishes it.
 type Decision struct {
 	me         chain.Address
 	validators chain.Validators
 	seq        uint64
 	executed   func(chain.Candidate) bool
 
-	tip         chain.Candidate // of the own best chain
+	tip         chain.Candidate // of this node's best chain
 	round       uint64
 	deadline    time.Time // when the round's time is over; zero before the first vote
-	late        bool      // the round's time is over
+	timedOut    bool      // the round's time is over
 	rounds      map[uint64]round
 	certificate *chain.Certificate
 	evidence    [][2]chain.Vote
@@ -84,14 +84,14 @@ func (d *Decision) Evidence() [][2]chain.Vote { return d.evidence }
 
 // Deadline returns when Next must be called again even if nothing happens, or zero.
 func (d *Decision) Deadline() time.Time {
-	if d.late || d.certificate != nil {
+	if d.timedOut || d.certificate != nil {
 		return time.Time{}
 	}
 	return d.deadline
 }
 
 // AddVote counts a vote whose signature is valid. The error matches chain.ErrKnown if it was
-// counted before, and chain.ErrPolicy if protocol §12.7 has it ignored.
+// counted before, and chain.ErrPolicy if protocol §12.7 says to ignore it.
 func (d *Decision) AddVote(v chain.Vote) error {
 	switch {
 	case v.Seq != d.seq:
@@ -102,10 +102,10 @@ func (d *Decision) AddVote(v chain.Vote) error {
 		return fmt.Errorf("%w: a vote of round %d, but this node is in round %d", chain.ErrPolicy, v.Round, d.round)
 	}
 	r := d.rounds[v.Round]
-	switch b := r.voteSet(v.Step, v.Candidate()); {
-	case b.has(v.From):
+	switch s := r.voteSet(v.Step, v.Candidate()); {
+	case s.has(v.From):
 		return chain.ErrKnown
-	case (b == nil || !b.quorum) && r.votesWithoutQuorum(v.From, v.Step) >= maxVotes:
+	case (s == nil || !s.quorum) && r.votesWithoutQuorum(v.From, v.Step) >= maxVotes:
 		return fmt.Errorf("%w: %s has voted for %d other blocks in round %d", chain.ErrPolicy, v.From, maxVotes, v.Round)
 	}
 	d.count(v)
@@ -148,9 +148,9 @@ func (d *Decision) count(v chain.Vote) {
 	if v.Step == chain.Notarize && !r.voted(v.From, chain.Notarize) {
 		r.notarizers += power
 	}
-	for _, b := range r.voteSets {
-		if b.has(v.From) {
-			d.compare(v, b.by(v.From))
+	for _, s := range r.voteSets {
+		if s.has(v.From) {
+			d.addEvidence(v, s.voteOf(v.From))
 		}
 	}
 	if same == nil {
@@ -167,9 +167,9 @@ func (d *Decision) count(v chain.Vote) {
 	}
 }
 
-// compare keeps two votes as evidence if they are the first of their sender that contradict
+// addEvidence keeps two votes as evidence if they are the first of their sender that contradict
 // each other.
-func (d *Decision) compare(v, o chain.Vote) {
+func (d *Decision) addEvidence(v, o chain.Vote) {
 	known := func(e [2]chain.Vote) bool { return e[0].From == v.From }
 	if !v.Contradicts(&o) || slices.ContainsFunc(d.evidence, known) {
 		return
@@ -182,9 +182,9 @@ func (d *Decision) compare(v, o chain.Vote) {
 
 // voteSet returns the votes of a step for a block, or nil.
 func (r round) voteSet(step chain.VoteStep, c chain.Candidate) *voteSet {
-	for _, b := range r.voteSets {
-		if b.vote.Step == step && b.vote.Candidate() == c {
-			return b
+	for _, s := range r.voteSets {
+		if s.vote.Step == step && s.vote.Candidate() == c {
+			return s
 		}
 	}
 	return nil
@@ -192,9 +192,9 @@ func (r round) voteSet(step chain.VoteStep, c chain.Candidate) *voteSet {
 
 // quorum returns the votes of a step that have a quorum, or nil.
 func (r round) quorum(step chain.VoteStep) *voteSet {
-	for _, b := range r.voteSets {
-		if b.vote.Step == step && b.quorum {
-			return b
+	for _, s := range r.voteSets {
+		if s.vote.Step == step && s.quorum {
+			return s
 		}
 	}
 	return nil
@@ -202,50 +202,50 @@ func (r round) quorum(step chain.VoteStep) *voteSet {
 
 // voted reports whether a validator has voted for one of the steps.
 func (r round) voted(from chain.Address, steps ...chain.VoteStep) bool {
-	return slices.ContainsFunc(r.voteSets, func(b *voteSet) bool { return slices.Contains(steps, b.vote.Step) && b.has(from) })
+	return slices.ContainsFunc(r.voteSets, func(s *voteSet) bool { return slices.Contains(steps, s.vote.Step) && s.has(from) })
 }
 
 // votesWithoutQuorum returns for how many blocks without a quorum a validator has voted in a step.
 func (r round) votesWithoutQuorum(from chain.Address, step chain.VoteStep) (n int) {
-	for _, b := range r.voteSets {
-		if b.vote.Step == step && !b.quorum && b.has(from) {
+	for _, s := range r.voteSets {
+		if s.vote.Step == step && !s.quorum && s.has(from) {
 			n++
 		}
 	}
 	return n
 }
 
-// has reports whether a validator's vote is in the voteSet. b may be nil.
-func (b *voteSet) has(from chain.Address) bool {
-	if b == nil {
+// has reports whether a validator's vote is in the set. s may be nil.
+func (s *voteSet) has(from chain.Address) bool {
+	if s == nil {
 		return false
 	}
-	_, signed := b.signatures[from]
+	_, signed := s.signatures[from]
 	return signed
 }
 
-// by returns the vote of a validator that is in the voteSet.
-func (b *voteSet) by(from chain.Address) chain.Vote {
-	v := b.vote
-	v.From, v.Signature = from, b.signatures[from]
+// voteOf returns the vote of a validator that is in the set.
+func (s *voteSet) voteOf(from chain.Address) chain.Vote {
+	v := s.vote
+	v.From, v.Signature = from, s.signatures[from]
 	return v
 }
 
-func (b *voteSet) certificate() *chain.Certificate {
+func (s *voteSet) certificate() *chain.Certificate {
 	return &chain.Certificate{
-		Block: b.vote.Block, Height: b.vote.Height, Next: b.vote.Next, Round: b.vote.Round, Seq: b.vote.Seq,
-		Signatures: maps.Clone(b.signatures),
+		Block: s.vote.Block, Height: s.vote.Height, Next: s.vote.Next, Round: s.vote.Round, Seq: s.vote.Seq,
+		Signatures: maps.Clone(s.signatures),
 	}
 }
 
 // Notarized returns the block of the latest round that has a quorum of notarizations. The best
 // chain must contain it (protocol §12.6).
 func (d *Decision) Notarized() (chain.Candidate, bool) {
-	b := d.notarizedBefore(math.MaxUint64)
-	if b == nil {
+	s := d.notarizedBefore(math.MaxUint64)
+	if s == nil {
 		return chain.Candidate{}, false
 	}
-	return b.vote.Candidate(), true
+	return s.vote.Candidate(), true
 }
 
 // notarizedBefore returns the quorum of notarizations of the latest round before this one that
@@ -263,14 +263,23 @@ func (d *Decision) notarizedBefore(end uint64) (latest *voteSet) {
 // notarizations behind a finalize vote. Without them it could not show, after a restart, why
 // it may no longer skip the round.
 func (d *Decision) Basis(v chain.Vote) (votes []chain.Vote) {
-	b := d.rounds[v.Round].voteSet(chain.Notarize, v.Candidate())
-	if v.Step != chain.Finalize || b == nil {
+	s := d.rounds[v.Round].voteSet(chain.Notarize, v.Candidate())
+	if v.Step != chain.Finalize || s == nil {
 		return nil
 	}
-	for _, from := range slices.Sorted(maps.Keys(b.signatures)) {
+	for _, from := range slices.Sorted(maps.Keys(s.signatures)) {
 		if from != d.me {
-			votes = append(votes, b.by(from))
+			votes = append(votes, s.voteOf(from))
 		}
+	}
+	return votes
+}
+
+// OwnVotes returns the counted votes of this node, each after its Basis.
+func (d *Decision) OwnVotes() (votes []chain.Vote) {
+	for _, s := range d.voteSets(slices.Sorted(maps.Keys(d.rounds)), func(s *voteSet) bool { return s.has(d.me) }) {
+		own := s.voteOf(d.me)
+		votes = append(append(votes, d.Basis(own)...), own)
 	}
 	return votes
 }
@@ -294,7 +303,7 @@ func (d *Decision) updateTime(now time.Time) {
 	if d.deadline.IsZero() && len(d.rounds) > 0 {
 		d.deadline = now.Add(roundTime)
 	}
-	d.late = d.late || !d.deadline.IsZero() && !now.Before(d.deadline)
+	d.timedOut = d.timedOut || !d.deadline.IsZero() && !now.Before(d.deadline)
 }
 
 // vote applies rules 1 to 3 to the present round.
@@ -313,10 +322,10 @@ func (d *Decision) vote() (chain.Vote, bool) {
 	if r.voted(d.me, chain.Finalize, chain.Skip) {
 		return chain.Vote{}, false
 	}
-	if b := r.quorum(chain.Notarize); b != nil && d.executed(b.vote.Candidate()) {
-		return d.newVote(chain.Finalize, b.vote.Candidate()), true
+	if s := r.quorum(chain.Notarize); s != nil && d.executed(s.vote.Candidate()) {
+		return d.newVote(chain.Finalize, s.vote.Candidate()), true
 	}
-	if d.late || d.isSplit() {
+	if d.timedOut || d.isSplit() {
 		return d.newVote(chain.Skip, chain.Candidate{}), true
 	}
 	return chain.Vote{}, false
@@ -331,16 +340,16 @@ func (d *Decision) newVote(step chain.VoteStep, c chain.Candidate) chain.Vote {
 func (d *Decision) proposals() (blocks []chain.Candidate) {
 	if d.round > 0 {
 		if leader := d.validators.Owner(d.seq + d.round); leader != d.me {
-			for _, b := range d.rounds[d.round].voteSets {
-				if b.vote.Step == chain.Notarize && b.has(leader) {
-					blocks = append(blocks, b.vote.Candidate())
+			for _, s := range d.rounds[d.round].voteSets {
+				if s.vote.Step == chain.Notarize && s.has(leader) {
+					blocks = append(blocks, s.vote.Candidate())
 				}
 			}
 			return blocks
 		}
 	}
-	if b := d.notarizedBefore(d.round); b != nil {
-		return []chain.Candidate{b.vote.Candidate()}
+	if s := d.notarizedBefore(d.round); s != nil {
+		return []chain.Candidate{s.vote.Candidate()}
 	}
 	if d.tip != (chain.Candidate{}) {
 		return []chain.Candidate{d.tip}
@@ -354,7 +363,7 @@ func (d *Decision) allowed(c chain.Candidate) bool {
 	for n := d.round; n > 0; {
 		n--
 		r := d.rounds[n]
-		if b := r.voteSet(chain.Notarize, c); b != nil && b.quorum {
+		if s := r.voteSet(chain.Notarize, c); s != nil && s.quorum {
 			return true
 		}
 		if r.quorum(chain.Skip) == nil {
@@ -365,13 +374,13 @@ func (d *Decision) allowed(c chain.Candidate) bool {
 }
 
 // isSplit reports whether no block can reach a quorum of notarizations in the present round,
-// however those vote who have not yet.
+// no matter how the remaining validators vote.
 func (d *Decision) isSplit() bool {
 	r := d.rounds[d.round]
 	var most uint64
-	for _, b := range r.voteSets {
-		if b.vote.Step == chain.Notarize {
-			most = max(most, b.power)
+	for _, s := range r.voteSets {
+		if s.vote.Step == chain.Notarize {
+			most = max(most, s.power)
 		}
 	}
 	return !d.validators.HasQuorum(most + d.validators.Total() - r.notarizers)
@@ -381,11 +390,11 @@ func (d *Decision) isSplit() bool {
 func (d *Decision) enterNextRound(now time.Time) bool {
 	r := d.rounds[d.round]
 	ahead := 3*d.rounds[d.round+1].voters > d.validators.Total()
-	if r.quorum(chain.Skip) == nil && (r.quorum(chain.Notarize) == nil || !d.late && !ahead) {
+	if r.quorum(chain.Skip) == nil && (r.quorum(chain.Notarize) == nil || !d.timedOut && !ahead) {
 		return false
 	}
 	d.round++
 	d.deadline = now.Add(roundTime * time.Duration(min(d.round+1, maxRoundTimes)))
-	d.late = false
+	d.timedOut = false
 	return true
 }

@@ -71,9 +71,9 @@ func TestVotesOfLiarsTakeLimitedMemory(t *testing.T) {
 	}
 }
 
-// TestFullAnswersLeadOn has a node ask until it has caught up with more rounds than one answer
+// TestAskerContinuesAfterAFullAnswer has a node ask until it has caught up with more rounds than one answer
 // can hold.
-func TestFullAnswersLeadOn(t *testing.T) {
+func TestAskerContinuesAfterAFullAnswer(t *testing.T) {
 	t.Parallel()
 	const rounds = MaxLines + 500
 	validators := equalValidators(1)

@@ -74,7 +74,7 @@ var variants = []variant{
 		return d.newVote(chain.Finalize, b.vote.Candidate()), true
 	}},
 	{name: "skips although it finalized", want: errTwoBlocks, from: 55, rule: func(d *Decision) (chain.Vote, bool) {
-		return d.newVote(chain.Skip, chain.Candidate{}), d.late && !d.rounds[d.round].voted(d.me, chain.Skip)
+		return d.newVote(chain.Skip, chain.Candidate{}), d.timedOut && !d.rounds[d.round].voted(d.me, chain.Skip)
 	}},
 	{name: "notarizes any block of the leader", want: errTwoBlocks, from: 685, rule: func(d *Decision) (chain.Vote, bool) {
 		for _, c := range d.proposals() {

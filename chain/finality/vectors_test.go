@@ -74,7 +74,7 @@ func readVectors(t testing.TB) (v vectors) {
 	return v
 }
 
-func TestValidatorSaysWhatTheVectorsSay(t *testing.T) {
+func TestVotesMatchTheVectors(t *testing.T) {
 	t.Parallel()
 	v := readVectors(t)
 	seeds := map[chain.Address][]byte{}
@@ -152,7 +152,7 @@ func (s *transcript) hear(t *testing.T, d *finality.Decision, raw []byte) {
 	}
 }
 
-func TestAnswersAreThoseOfTheVectors(t *testing.T) {
+func TestAnswersMatchTheVectors(t *testing.T) {
 	t.Parallel()
 	for _, a := range readVectors(t).Answers {
 		var votes []chain.Vote

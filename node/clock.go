@@ -1,0 +1,149 @@
+package node
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	"golang.org/x/time/rate"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/p2p"
+)
+
+// Clock compares a node's clock with those of its peers.
+type Clock struct {
+	Offset  time.Duration // median of the peers' clocks minus this one
+	Peers   int           // how many peers that is
+	Warning string        // names the peers whose clocks differ, and what to do; "" if there are none
+	Wrong   bool          // configured peers agree that this clock is wrong, so the node does not mine
+}
+
+// Clock compares the node's clock with those of its peers (protocol §7).
+func (n *Node) Clock() Clock {
+	return compareClocks(n.net.Clocks(), n.connector.Configured, n.cfg.maxAhead())
+}
+
+// compareClocks compares this clock with those of the peers; ahead says by how much
+// each of them is ahead. An identity costs nothing, so only configured peers can call
+// this clock wrong. This clock has a vote too, so one configured peer alone cannot.
+func compareClocks(ahead map[peer.ID]time.Duration, configured func(peer.ID) bool, maxAhead time.Duration) Clock {
+	var all []time.Duration
+	votes := []time.Duration{0}
+	for id, offset := range ahead {
+		all = append(all, offset)
+		if configured(id) {
+			votes = append(votes, offset)
+		}
+	}
+	c := Clock{Offset: p2p.MedianOffset(all), Peers: len(all)}
+	vote := p2p.MedianOffset(votes)
+	c.Wrong = vote.Abs() > maxAhead
+	if !c.Wrong {
+		vote = c.Offset
+	}
+	if vote.Abs() <= maxAhead/2 {
+		return c
+	}
+	var others []string
+	for id, offset := range ahead {
+		if offset.Abs() > maxAhead/2 && (offset > 0) == (vote > 0) && (!c.Wrong || configured(id)) {
+			others = append(others, id.String())
+		}
+	}
+	side, unit := "behind", time.Second
+	if vote < 0 {
+		side = "ahead of"
+	}
+	switch { // so that the warning stays the same
+	case vote.Abs() >= 10*time.Minute:
+		unit = time.Minute
+	case vote.Abs() < 2*time.Second: // where validators take turns
+		unit = 100 * time.Millisecond
+	}
+	c.Warning = fmt.Sprintf("this clock is %s %s %s; compare it with a watch and correct the one that is wrong",
+		vote.Abs().Round(unit), side, clocksOf(others))
+	return c
+}
+
+// clocksOf names the first few of some peers.
+func clocksOf(ids []string) string {
+	const most = 3
+	slices.Sort(ids)
+	names := strings.Join(ids[:min(most, len(ids))], ", ")
+	switch {
+	case len(ids) == 1:
+		return "the clock of peer " + names
+	case len(ids) > most:
+		names += fmt.Sprintf(" and %d more", len(ids)-most)
+	}
+	return fmt.Sprintf("the clocks of %d peers (%s)", len(ids), names)
+}
+
+// futureTip returns what to do if the tip is too far ahead of this clock, or "". Only
+// a node whose clock was set back has such a tip.
+func futureTip(n *Node) string {
+	due, next, err := n.ledger.LastDueBlock()
+	if err != nil || next == nil {
+		return "" // the ledger returns the same error when the miner asks for a template
+	}
+	return fmt.Sprintf("block %d has the timestamp %s, which is ahead of this clock, so no other node accepts a block on it. "+
+		"Compare this clock with a watch. If it is wrong, correct it. If it is right and the node does not go back to block %d "+
+		"by itself within a minute, stop it, run lp2pnode chain rollback %d and start it again",
+		next.Height, time.UnixMilli(int64(next.Timestamp)).UTC().Format(time.DateTime+" MST"), due.Height, due.Height)
+}
+
+// clockMonitor notices when the clock of a node goes wrong, and when it is right again.
+type clockMonitor struct {
+	node        *Node
+	firstHeight uint64 // of the tip when the run began
+	limiter     *rate.Limiter
+	warned      bool
+	problem     string // the last result of check
+}
+
+func newClockMonitor(n *Node) clockMonitor {
+	// A comparison reads all peers, and they change many times a second. The burst covers the first handshakes.
+	return clockMonitor{node: n, firstHeight: n.ledger.Tip().Tip.Height, limiter: rate.NewLimiter(1, 32)}
+}
+
+// check returns why other nodes would reject the timestamps of new blocks, or "". It logs when
+// the warning about the clock appears and ends. If the clock was ahead and is right again, it
+// reverts the blocks that were accepted meanwhile.
+func (m *clockMonitor) check() string {
+	if !m.limiter.Allow() {
+		return m.problem
+	}
+	c := m.node.Clock()
+	if warned := c.Warning != ""; warned != m.warned {
+		if m.warned = warned; warned {
+			m.node.log.Warn("clock is off", "warning", c.Warning)
+		} else {
+			m.node.log.Info("clock is right again")
+		}
+	}
+	due, next, err := m.node.ledger.LastDueBlock()
+	if err == nil && next != nil && m.madeByWrongClock(c, &due, next) {
+		if err := m.node.ledger.RevertFuture(); err != nil {
+			m.node.log.Error("cannot revert the blocks that were made while the clock was ahead", "error", err)
+		}
+	}
+	if m.problem = c.Warning; !c.Wrong {
+		m.problem = futureTip(m.node)
+	}
+	return m.problem
+}
+
+// madeByWrongClock reports whether the blocks after due, which are in the future of
+// this clock, were accepted because the clock was ahead before. Otherwise the clock is
+// wrong now, as on a machine without a battery clock that boots in the past, and the
+// blocks are good. All of these must hold:
+//   - The blocks came in this run, so that the clock was set back meanwhile.
+//   - They begin after a gap that is too long for chance: the clock was set ahead before.
+//   - The peers' clocks agree with this one as it is now.
+func (m *clockMonitor) madeByWrongClock(c Clock, due, next *chain.Header) bool {
+	gap := time.Duration(next.Timestamp-due.Timestamp) * time.Millisecond
+	return due.Height >= m.firstHeight && gap > m.node.cfg.stuckAfter() && c.Peers > 0 && c.Offset.Abs() <= m.node.cfg.maxAhead()/2
+}
