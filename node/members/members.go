@@ -3,13 +3,20 @@
 package members
 
 import (
+	"bufio"
+	"context"
 	"crypto/ed25519"
 	"errors"
 	"fmt"
+	"io"
+	"log/slog"
+	"maps"
 	"slices"
-	"strings"
 	"sync"
+	"time"
 
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -136,16 +143,12 @@ func (l *List) Document() *Document {
 // Admits reports whether a peer may connect.
 func (l *List) Admits(id peer.ID) bool {
 	doc := l.Document()
-	if doc == nil {
-		return true
-	}
-	address := chain.Address(id.String())
-	for _, list := range [][]chain.Address{doc.Members, doc.Invited} {
-		if _, found := slices.BinarySearch(list, address); found {
-			return true
-		}
-	}
-	return false
+	return doc == nil || contains(doc.Members, chain.Address(id.String())) || contains(doc.Invited, chain.Address(id.String()))
+}
+
+func contains(sorted []chain.Address, a chain.Address) bool {
+	_, found := slices.BinarySearch(sorted, a)
+	return found
 }
 
 // Add adds a member. Only the owner can.
@@ -165,9 +168,8 @@ func (l *List) Remove(member chain.Address) (removed bool, err error) {
 		if member == d.Owner {
 			return fmt.Errorf("%w: %s owns the group", ErrChange, member)
 		}
-		before := len(d.Members)
+		removed = contains(d.Members, member)
 		d.Members = slices.DeleteFunc(d.Members, func(a chain.Address) bool { return a == member })
-		removed = len(d.Members) < before
 		return nil
 	})
 	return removed && err == nil, err
@@ -197,7 +199,7 @@ func (l *List) change(f func(*Document) error) error {
 		return err
 	}
 	for _, list := range []*[]chain.Address{&next.Members, &next.Invited} {
-		slices.SortFunc(*list, func(a, b chain.Address) int { return strings.Compare(string(a), string(b)) })
+		slices.Sort(*list)
 		*list = slices.Compact(*list)
 	}
 	if slices.Equal(next.Members, l.doc.Members) && slices.Equal(next.Invited, l.doc.Invited) {
@@ -241,7 +243,7 @@ func (l *List) adopt(from peer.ID, line []byte) error {
 	case next == nil:
 		return nil
 	case l.doc == nil:
-		if _, member := slices.BinarySearch(next.Members, l.cfg.Self); !member || l.cfg.Trusts == nil || !l.cfg.Trusts(from) {
+		if !contains(next.Members, l.cfg.Self) || l.cfg.Trusts == nil || !l.cfg.Trusts(from) {
 			return nil
 		}
 	case next.Owner != l.doc.Owner:
@@ -250,4 +252,141 @@ func (l *List) adopt(from peer.ID, line []byte) error {
 		return nil
 	}
 	return l.replace(next)
+}
+
+const (
+	// Protocol is the protocol with which members exchange their lists.
+	Protocol = "/lp2p/members/1"
+	timeout  = 10 * time.Second // of an exchange
+	retry    = 10 * time.Second // after a failed exchange
+)
+
+// Serve answers Protocol: it reads the list of a peer and sends the newest one that it knows.
+func (l *List) Serve(st network.Stream) {
+	defer time.AfterFunc(timeout, func() { _ = st.Reset() }).Stop()
+	line, err := readLine(st)
+	if err == nil {
+		err = l.adopt(st.Conn().RemotePeer(), line)
+	}
+	if err == nil {
+		_, err = st.Write(l.Document().Line())
+	}
+	if err != nil {
+		_ = st.Reset()
+		return
+	}
+	_ = st.Close()
+}
+
+func readLine(from io.Reader) ([]byte, error) {
+	return bufio.NewReader(io.LimitReader(from, MaxBytes+1)).ReadBytes('\n')
+}
+
+// exchange sends a line to a connected peer, and returns the answer.
+func exchange(ctx context.Context, h host.Host, id peer.ID, line []byte) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	st, err := h.NewStream(network.WithNoDial(ctx, Protocol), id, Protocol)
+	if err != nil {
+		return nil, fmt.Errorf("open %s: %w", Protocol, err)
+	}
+	defer context.AfterFunc(ctx, func() { _ = st.Reset() })()
+	if _, err = st.Write(line); err == nil {
+		err = st.CloseWrite()
+	}
+	if err == nil {
+		line, err = readLine(st)
+	}
+	if err != nil {
+		_ = st.Reset()
+		return nil, fmt.Errorf("exchange the members: %w", err)
+	}
+	return line, st.Close()
+}
+
+// Ask returns the list of a connected peer, or nil if it admits everybody.
+func Ask(ctx context.Context, h host.Host, id peer.ID, genesis chain.Hash) (*Document, error) {
+	line, err := exchange(ctx, h, id, (*Document)(nil).Line())
+	if err != nil {
+		return nil, err
+	}
+	return Parse(line, genesis)
+}
+
+// Network is what Run needs of p2p.
+type Network interface {
+	Handshaked() []peer.ID    // connected peers of this chain
+	Changed() <-chan struct{} // closed when Handshaked may have changed
+}
+
+// Run exchanges the list with each new peer, and with all after a change, until ctx ends. It
+// disconnects peers that the list does not admit any more. update is called every few seconds.
+func (l *List) Run(ctx context.Context, h host.Host, net Network, log *slog.Logger, update func() error) error {
+	if doc, changed := l.watch(); doc == nil { // until a member sends its list
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-changed:
+			log.Info("this node has become a member of a group, and admits only members from now on")
+		}
+	}
+	var workers sync.WaitGroup
+	defer workers.Wait()
+	sent := map[peer.ID]uint64{} // the newest version that each peer got
+	var failed sync.Map          // peers to try again at the next tick
+	for tick := time.Tick(retry); ; {
+		netChanged := net.Changed()
+		doc, changed := l.watch()
+		for _, id := range slices.DeleteFunc(h.Network().Peers(), l.Admits) {
+			log.Info("disconnecting a peer that is not a member", "peer", id)
+			_ = h.Network().ClosePeer(id)
+		}
+		connected := net.Handshaked()
+		maps.DeleteFunc(sent, func(id peer.ID, _ uint64) bool { return !slices.Contains(connected, id) })
+		for _, id := range connected {
+			if sent[id] == doc.Version || !l.Admits(id) {
+				continue
+			}
+			sent[id] = doc.Version
+			workers.Go(func() {
+				if err := l.send(ctx, h, id, doc); err != nil {
+					log.Debug("members not exchanged", "peer", id, "error", err)
+					failed.Store(id, nil)
+				}
+			})
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-changed:
+		case <-netChanged:
+		case <-tick:
+			for id := range failed.Range {
+				failed.Delete(id)
+				delete(sent, id.(peer.ID))
+			}
+			if err := update(); err != nil {
+				log.Error("cannot update the members", "error", err)
+			}
+		}
+	}
+}
+
+// watch returns the newest version, and a channel that is closed at the next one.
+func (l *List) watch() (*Document, <-chan struct{}) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.doc, l.changed
+}
+
+// send sends a document to a peer, and adopts the answer if it is newer.
+func (l *List) send(ctx context.Context, h host.Host, id peer.ID, doc *Document) error {
+	line, err := exchange(ctx, h, id, doc.Line())
+	if err != nil {
+		return err
+	}
+	if len(line) == 1 {
+		return errors.New("the peer has no list yet")
+	}
+	return l.adopt(id, line)
 }

@@ -3,9 +3,13 @@ package members
 import (
 	"crypto/ed25519"
 	"errors"
+	"io"
 	"strings"
 	"testing"
 
+	"github.com/libp2p/go-libp2p"
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -129,4 +133,34 @@ func TestFailedRemovalIsNotReportedAsDone(t *testing.T) {
 	if removed, err := owner.Remove(member); removed || err == nil {
 		t.Errorf("want only an error, got %t, %v", removed, err)
 	}
+}
+
+// TestFailedExchangeLeavesNoStreamOpen asks a peer that closes the stream without an answer.
+func TestFailedExchangeLeavesNoStreamOpen(t *testing.T) {
+	asker, silent := newHost(t), newHost(t)
+	silent.SetStreamHandler(Protocol, func(st network.Stream) {
+		_, _ = io.ReadAll(st)
+		_ = st.Close()
+	})
+	if err := asker.Connect(t.Context(), *host.InfoFromHost(silent)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Ask(t.Context(), asker, silent.ID(), genesis); err == nil {
+		t.Fatal("want an error without an answer")
+	}
+	for _, st := range asker.Network().Conns()[0].GetStreams() {
+		if st.Protocol() == Protocol {
+			t.Error("the stream is still open")
+		}
+	}
+}
+
+func newHost(t *testing.T) host.Host {
+	t.Helper()
+	h, err := libp2p.New(libp2p.DisableMetrics(), libp2p.DisableRelay(), libp2p.ListenAddrStrings("/ip4/127.0.0.1/tcp/0"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = h.Close() })
+	return h
 }
