@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
@@ -45,12 +47,12 @@ func awaitGrowth(t *testing.T, n *nodetest.Node) {
 
 // requirePaused checks that n neither writes nor mines, reports why, and still serves its
 // chain.
-func requirePaused(t *testing.T, n *nodetest.Node, why string) {
+func requirePaused(t *testing.T, n simulated, why string) {
 	t.Helper()
-	nodetest.Await(t, "a pause: "+why, func() bool {
-		s := n.Miner().State()
-		return strings.Contains(n.Disk().Paused, why) && !s.Mining && s.Reason == n.Disk().Paused
-	})
+	time.Sleep(2 * time.Second)
+	if s, paused := n.Miner().State(), n.Disk().Paused; !strings.Contains(paused, why) || s.Mining || s.Reason != paused {
+		t.Fatalf("want a pause because %s, got %q and the miner's state %+v", why, paused, s)
+	}
 	tip := n.State()
 	if _, err := n.Ledger().AddBlocks(chain.Source{Origin: chain.FromGossip}, n.Rules().Genesis()); !errors.Is(err, chain.ErrWritesPaused) {
 		t.Errorf("want ErrWritesPaused, got %v", err)
@@ -64,40 +66,42 @@ func requirePaused(t *testing.T, n *nodetest.Node, why string) {
 }
 
 func TestWritesPauseWhileDiskIsFull(t *testing.T) {
-	t.Parallel()
-	disk := vfs.NewMem()
-	setFree := func(bytes uint64) { disk.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: bytes, TotalBytes: 1 << 40}) }
-	setFree(400 << 20)
-	n := nodetest.Start(t, onDisk(disk))
-	awaitGrowth(t, n)
-	setFree(node.DefaultMinFree - 1)
-	requirePaused(t, n, "the disk is full: 320 MiB have to be free in /data")
-	setFree(node.DefaultMinFree * 5 / 4)
-	awaitGrowth(t, n)
-	if d := n.Disk(); d.Paused != "" || d.Free != node.DefaultMinFree*5/4 {
-		t.Errorf("want a disk with free space, got %+v", d)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		disk := vfs.NewMem()
+		setFree := func(bytes uint64) { disk.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: bytes, TotalBytes: 1 << 40}) }
+		setFree(400 << 20)
+		n := simulate(t, onDisk(disk))
+		n.requireMining(t)
+		setFree(node.DefaultMinFree - 1)
+		requirePaused(t, n, "the disk is full: 320 MiB have to be free in /data")
+		setFree(node.DefaultMinFree * 5 / 4)
+		n.requireMining(t)
+		if d := n.Disk(); d.Paused != "" || d.Free != node.DefaultMinFree*5/4 {
+			t.Errorf("want a disk with free space, got %+v", d)
+		}
+	})
 }
 
 func TestMinFreeIsReloaded(t *testing.T) {
-	t.Parallel()
-	disk := vfs.NewMem()
-	disk.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 400 << 20, TotalBytes: 1 << 40})
-	cfg := onDisk(disk)
-	n := nodetest.Start(t, cfg)
-	for _, minFree := range []uint64{401 << 20, 0} {
-		cfg.MinFree = minFree
-		if err := n.Reload(cfg); err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		disk := vfs.NewMem()
+		disk.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 400 << 20, TotalBytes: 1 << 40})
+		cfg := onDisk(disk)
+		n := simulate(t, cfg)
+		for _, minFree := range []uint64{401 << 20, 0} {
+			cfg.MinFree = minFree
+			if err := n.Reload(cfg); err != nil {
+				t.Fatal(err)
+			}
+			if minFree > 0 {
+				requirePaused(t, n, "the disk is full: 502 MiB have to be free in /data")
+			}
 		}
-		if minFree > 0 {
-			requirePaused(t, n, "the disk is full: 502 MiB have to be free in /data")
+		n.requireMining(t)
+		if d := n.Disk(); d.MinFree != node.DefaultMinFree {
+			t.Errorf("want the default of %d bytes, got %+v", node.DefaultMinFree, d)
 		}
-	}
-	awaitGrowth(t, n)
-	if d := n.Disk(); d.MinFree != node.DefaultMinFree {
-		t.Errorf("want the default of %d bytes, got %+v", node.DefaultMinFree, d)
-	}
+	})
 }
 
 // TestFailedWriteStopsNode checks that Run returns the reason, and that the next start has

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -26,7 +27,8 @@ func openIdleNode(t *testing.T, change func(*node.Config)) *idleNode {
 	w := &idleNode{disk: vfs.NewMem()}
 	cfg := nodetest.Config()
 	cfg.FS = w.disk
-	cfg.Now = func() time.Time { return time.Now().Add(time.Duration(w.clockOffset.Load())) }
+	began := time.Now()
+	cfg.Now = func() time.Time { return began.Add(time.Duration(w.clockOffset.Load())) }
 	cfg.Params.InitialDifficulty, cfg.Params.BlockIntervalMS, cfg.Params.RetargetWindow = 2, 1000, 45
 	change(&cfg)
 	w.Node = nodetest.Open(t, cfg)
@@ -119,14 +121,15 @@ func TestFullDiskIsNotReady(t *testing.T) {
 }
 
 func TestNodeBehindItsPeersIsNotReady(t *testing.T) {
-	n := nodetest.Start(t, nodetest.Config())
-	connectClaimant(t, n, "99999999999999999999")
-	nodetest.Await(t, "the claim to be received", func() bool { return n.Network().Sync().MustCatchUp() })
-	for _, c := range n.Checks() {
-		if c.Name == "sync" && (c.OK || !strings.Contains(c.Detail, "height 0 of 9")) {
-			t.Errorf("want the sync check to fail, got %+v", c)
+	synctest.Test(t, func(t *testing.T) {
+		n := simulate(t, nodetest.Config())
+		connectClaimant(t, n, "99999999999999999999")
+		for _, c := range n.Checks() {
+			if c.Name == "sync" && (c.OK || !strings.Contains(c.Detail, "height 0 of 9")) {
+				t.Errorf("want the sync check to fail, got %+v", c)
+			}
 		}
-	}
+	})
 }
 
 // TestNodeWithoutValidatorsIsNotReady also checks that a failed check says what to do.

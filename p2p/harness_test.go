@@ -94,7 +94,7 @@ func hostWith(t testing.TB, cfg HostConfig) (host.Host, ma.Multiaddr) {
 }
 
 func onMachine(m *simnet.Machine) []libp2p.Option {
-	return []libp2p.Option{libp2p.NoTransports, libp2p.Transport(m.Transport()), libp2p.DisableIdentifyAddressDiscovery()}
+	return m.HostOptions()
 }
 
 // start runs a node. The network uses ledger, or m if ledger is nil.

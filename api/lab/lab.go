@@ -158,7 +158,7 @@ func (l *Lab) start(n *Node) error {
 	cfg.Agent, cfg.BlockData = "lp2pnode/lab "+n.Name, n.Name
 	cfg.Logger = l.cfg.Logger.With("node", n.Name)
 	cfg.CacheSize = 1 << 20
-	cfg.Libp2p = []libp2p.Option{libp2p.NoTransports, libp2p.Transport(n.machine.Transport()), libp2p.ResourceManager(&network.NullResourceManager{}), libp2p.DisableIdentifyAddressDiscovery()}
+	cfg.Libp2p = append(n.machine.HostOptions(), libp2p.ResourceManager(&network.NullResourceManager{}))
 	for _, other := range l.nodes {
 		if other != n {
 			cfg.Bootstrap = append(cfg.Bootstrap, other.addr())

@@ -41,7 +41,7 @@ func (s *Sim) Attack(pauses int, pause, within time.Duration) Attack {
 	s.t.Helper()
 	a := Attack{Nodes: len(s.Nodes), Bad: len(s.Bad), Duration: time.Duration(pauses) * pause}
 	if len(s.Bad) > 0 {
-		a.Name = s.Bad[0].does.Name
+		a.Name = s.Bad[0].behaviour.Name
 	}
 	memory, height, sent := heap(), s.Height(), sentBytes(s.Running())
 	failures := map[string]bool{}
@@ -178,7 +178,7 @@ func heap() int64 {
 // AttackTable formats attacks as a Markdown table for docs/simulation.md.
 func AttackTable(rows ...Attack) string {
 	var b strings.Builder
-	b.WriteString("| behaviour | nodes + bad | time | blocks | forked | one tip after | newcomer | memory a node | sent a node | refused | over rate | found out | banned |\n")
+	b.WriteString("| behaviour | nodes + bad | time | blocks | forked | one tip after | newcomer | memory per node | sent per node | refused | over rate | detected | banned |\n")
 	b.WriteString("|---|---|---|---|---|---|---|---|---|---|---|---|---|\n")
 	for _, a := range rows {
 		fmt.Fprintf(&b, "| %s | %d + %d | %s | %d | %d | %.1f s | %.1f s | %+.1f MB | %.1f kB/s | %d | %d | %d of %d | %d |\n",

@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -22,16 +23,25 @@ func attackConfig(nodes int, bad ...Behaviour) Config {
 	params := ToyChain(30)
 	params.Allocations[fullAccount()] = fullBalance
 	params.Timestamp -= uint64(30 * 24 * time.Hour / time.Millisecond) // headers of low work need old timestamps
-	return Config{Nodes: nodes, Seed: 21, Chain: params, HashPower: Same(30 / float64(nodes)), Bad: bad}
+	return Config{Nodes: nodes, Seed: 21, Chain: params, HashPower: EqualPower(30 / float64(nodes)), Bad: bad}
+}
+
+// TestInvalidChainsHarmNobody runs the behaviours that attack gossip and sync without a flood.
+func TestInvalidChainsHarmNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := New(t, attackConfig(3, BadBlocks(2), Incomplete(), BadHeaders(), BadBodies(), Withheld(), FalseWork(), Stalls(), Equivocators(.05)))
+		s.requireHarmless(s.Attack(2, time.Minute, 2*interval), 1./3, 32)
+	})
 }
 
 // TestOneBadPeerOfEachKindHarmsNobody runs all behaviours at once in a small network.
 func TestOneBadPeerOfEachKindHarmsNobody(t *testing.T) {
+	tier.Need(t, tier.Simulation)
 	synctest.Test(t, func(t *testing.T) {
 		s := New(t, attackConfig(3,
 			BadBlocks(2), Incomplete(), EmptyLinks(), EndlessOffers(), BadHeaders(), BadBodies(), Withheld(), FalseWork(), EndlessHeaders(), Malformed(), Stalls(),
 			Orphans(2), Futures(2), Transactions(20, 500), Censors(20, 200), Equivocators(.05), Selfish(.05),
-			SilentStreams(), SlowReaders(16_000), WrongTime(time.Hour), Besiege(),
+			SilentStreams(), SlowReaders(16_000), WrongTime(time.Hour), Eclipse(),
 		))
 		s.requireHarmless(s.Attack(2, time.Minute, 2*interval), 1./3, 32)
 	})
@@ -63,7 +73,7 @@ func (s *Sim) requireHarmless(a Attack, share float64, megabytes int64) {
 
 // attackRow is an attack by peers with one behaviour.
 type attackRow struct {
-	does      Behaviour
+	behaviour Behaviour
 	bad       int   // number of bad peers
 	megabytes int64 // limit of a node's extra memory
 	flood     bool  // exceeds the rate limit of a peer
@@ -115,9 +125,9 @@ func TestManyBadPeersHarmNobody(t *testing.T) {
 func runAttacks(t *testing.T, nodes, pauses int, pause time.Duration, share float64, rows []attackRow) {
 	var done []Attack
 	for _, row := range rows {
-		t.Run(row.does.Name, func(t *testing.T) {
+		t.Run(row.behaviour.Name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := New(t, attackConfig(nodes, slices.Repeat([]Behaviour{row.does}, row.bad)...))
+				s := New(t, attackConfig(nodes, slices.Repeat([]Behaviour{row.behaviour}, row.bad)...))
 				time.Sleep(20 * time.Second)
 				a := s.Attack(pauses, pause, 2*interval)
 				done = append(done, a)
@@ -131,14 +141,14 @@ func runAttacks(t *testing.T, nodes, pauses int, pause time.Duration, share floa
 	t.Log("\n" + AttackTable(done...))
 }
 
-// TestEachBreachBreaksItsRule checks that each breach breaks its rule and no other one.
-func TestEachBreachBreaksItsRule(t *testing.T) {
+// TestEachViolationBreaksItsRule checks that each violation breaks its rule and no other one.
+func TestEachViolationBreaksItsRule(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := New(t, attackConfig(1, Behaviour{}))
 		s.AwaitHeight(2, 5*time.Minute)
 		time.Sleep(time.Second)
 		b := s.Bad[0]
-		for _, br := range breaches() {
+		for _, br := range violations() {
 			block, err := s.rules.DecodeBlock(br.make(b, string(br.rule)).Raw())
 			if err == nil {
 				_, err = b.ledger.AddBlocks(chain.Source{Origin: chain.FromGossip}, block)
@@ -151,24 +161,24 @@ func TestEachBreachBreaksItsRule(t *testing.T) {
 	})
 }
 
-// TestEveryRuleHasABreach excludes some rules. Gossip carries no message above the maximum
+// TestEveryRuleHasAViolation excludes some rules. Gossip carries no message above the maximum
 // size (see Malformed), a block with an unknown parent is an orphan (see Orphans), and only
 // receipts have the proof of RuleProof. The other three hold on chains with validators, which
 // the tests of chain/ledger have.
-func TestEveryRuleHasABreach(t *testing.T) {
+func TestEveryRuleHasAViolation(t *testing.T) {
 	want := slices.DeleteFunc(constants(t, "../../chain/explain.go", "Rule"), func(rule string) bool {
 		return slices.Contains([]chain.Rule{
 			chain.RuleSize, chain.RulePrevHash, chain.RuleProof, chain.RuleProducer, chain.RuleRegister, chain.RuleSeal,
 		}, chain.Rule(rule))
 	})
 	var got []string
-	for _, br := range breaches() {
+	for _, br := range violations() {
 		got = append(got, string(br.rule))
 	}
 	slices.Sort(want)
 	slices.Sort(got)
 	if !slices.Equal(got, want) {
-		t.Errorf("want breaches of %q, got %q", want, got)
+		t.Errorf("want violations of %q, got %q", want, got)
 	}
 }
 
@@ -235,12 +245,9 @@ func (n *Node) miners() map[chain.Address]int {
 func TestFiftyPeersCannotEclipseNode(t *testing.T) {
 	tier.Need(t, tier.Long)
 	tier.Need(t, tier.Simulation)
-	restarts := 1
-	if tier.Asked(tier.Long) {
-		restarts = 5
-	}
+	const restarts = 5
 	synctest.Test(t, func(t *testing.T) {
-		s := New(t, attackConfig(5, slices.Repeat([]Behaviour{Besiege()}, 50)...))
+		s := New(t, attackConfig(5, slices.Repeat([]Behaviour{Eclipse()}, 50)...))
 		victim := s.Nodes[0]
 		a := s.Attack(1, 2*time.Minute, 2*interval)
 		if peers := len(victim.Network().Handshaked()); peers < 40 {
@@ -282,7 +289,7 @@ func (s *Sim) requireNoFailures(except ...string) {
 	failures := map[string]bool{}
 	collectFailures(s.Running(), failures)
 	for text := range failures {
-		if !slices.ContainsFunc(except, func(reason string) bool { return len(text) > len(reason) && text[len(text)-len(reason):] == reason }) {
+		if !slices.ContainsFunc(except, func(reason string) bool { return strings.HasSuffix(text, reason) }) {
 			s.t.Errorf("want no recorded failure of a node, got %s", text)
 		}
 	}
@@ -295,14 +302,14 @@ func TestNewNodeSyncsWhileBadPeersHoldStreams(t *testing.T) {
 	tier.Need(t, tier.Simulation)
 	quiet := timeToSync(t, 0, Behaviour{})
 	for _, row := range []struct {
-		does Behaviour
-		bad  int
+		behaviour Behaviour
+		bad       int
 	}{
 		{SilentStreams(), 40},
 		{SlowReaders(16_000), 20},
 	} {
-		t.Run(row.does.Name, func(t *testing.T) {
-			took := timeToSync(t, row.bad, row.does)
+		t.Run(row.behaviour.Name, func(t *testing.T) {
+			took := timeToSync(t, row.bad, row.behaviour)
 			t.Logf("%d bad peers: synced in %s, without them in %s", row.bad, took, quiet)
 			if took > 3*quiet {
 				t.Errorf("want at most three times %s, got %s", quiet, took)
@@ -312,14 +319,14 @@ func TestNewNodeSyncsWhileBadPeersHoldStreams(t *testing.T) {
 }
 
 // timeToSync returns how long a new node takes to sync 12 MB of blocks.
-func timeToSync(t *testing.T, bad int, does Behaviour) (took time.Duration) {
+func timeToSync(t *testing.T, bad int, behaviour Behaviour) (took time.Duration) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		params := ToyChain(1)
 		params.RetargetWindow = 0
 		s := New(t, Config{
 			Nodes: 1, Seed: 7, Chain: params, Latencies: simnet.OneLAN(), HashPower: powers(0, 1),
-			Bad: slices.Repeat([]Behaviour{does}, bad),
+			Bad: slices.Repeat([]Behaviour{behaviour}, bad),
 		})
 		for range 120 {
 			s.Mine(s.Nodes[0], 100_000) // before the first connection, so that no node gets the block by gossip

@@ -28,15 +28,15 @@ import (
 
 // Behaviour describes how a bad peer differs from a node.
 type Behaviour struct {
-	Name     string
-	Ledger   func(*Bad) p2p.Ledger             // ledger that the peer's network uses; nil: the real one
-	Finality func(*Bad) p2p.Finality           // makes the peer a validator, which votes like this; nil: it is none
-	Streams  func(*Bad)                        // replaces stream handlers of the peer's host; may be nil
-	Run      func(ctx context.Context, b *Bad) // runs until ctx ends; may be nil
-	Besieges bool                              // the peer dials only the first node
-	Unlisted bool                              // the peer is in no node's bootstrap list
-	Ahead    time.Duration                     // how far the peer's clock is ahead
-	Up       float64                           // bandwidth in bits per second; 0: that of DSL50
+	Name           string
+	Ledger         func(*Bad) p2p.Ledger             // ledger that the peer's network uses; nil: the real one
+	Finality       func(*Bad) p2p.Finality           // makes the peer a validator, which votes like this; nil: it is none
+	Streams        func(*Bad)                        // replaces stream handlers of the peer's host; may be nil
+	Run            func(ctx context.Context, b *Bad) // runs until ctx ends; may be nil
+	DialsFirstNode bool                              // the peer dials only the first node
+	Unlisted       bool                              // the peer is in no node's bootstrap list
+	Ahead          time.Duration                     // how far the peer's clock is ahead
+	Up             float64                           // bandwidth in bits per second; 0: that of DSL50
 }
 
 // firstBad is the number of the first bad peer's identity.
@@ -48,34 +48,34 @@ type Bad struct {
 	Number  int
 	Machine *simnet.Machine
 
-	does    Behaviour
-	sim     *Sim
-	id      peer.ID
-	address chain.Address
-	seed    []byte // of its key
-	disk    *vfs.MemFS
-	rng     *rand.Rand // for Run
+	behaviour Behaviour
+	sim       *Sim
+	id        peer.ID
+	address   chain.Address
+	seed      []byte // of its key
+	disk      *vfs.MemFS
+	rng       *rand.Rand // for Run
 
-	host   host.Host
-	net    *p2p.Network
-	ledger *ledger.Ledger
-	shown  p2p.Ledger // the ledger that the network uses
-	finder *bootstrap.Connector
-	open   []io.Closer // closed in reverse order
-	cancel context.CancelFunc
-	done   chan error
-	stops  chan struct{} // closed by stop
+	host      host.Host
+	net       *p2p.Network
+	ledger    *ledger.Ledger
+	shown     p2p.Ledger // the ledger that the network uses
+	connector *bootstrap.Connector
+	open      []io.Closer // closed in reverse order
+	cancel    context.CancelFunc
+	done      chan error
+	stops     chan struct{} // closed by stop
 }
 
 // addBad adds a bad peer without starting it.
-func (s *Sim) addBad(does Behaviour) {
+func (s *Sim) addBad(behaviour Behaviour) {
 	s.t.Helper()
 	bandwidth := DSL50(0)
-	if does.Up > 0 {
-		bandwidth.Up = does.Up
+	if behaviour.Up > 0 {
+		bandwidth.Up = behaviour.Up
 	}
 	b := &Bad{
-		Number: len(s.Bad), Machine: s.addMachine(bandwidth), does: does, sim: s, disk: vfs.NewMem(),
+		Number: len(s.Bad), Machine: s.addMachine(bandwidth), behaviour: behaviour, sim: s, disk: vfs.NewMem(),
 		rng: rand.New(rand.NewPCG(s.cfg.Seed, 4<<32+uint64(len(s.Bad)))),
 	}
 	key, id, err := identity(s.cfg.Seed, firstBad+b.Number)
@@ -94,7 +94,7 @@ func (s *Sim) startBad() {
 	s.t.Helper()
 	for _, b := range s.Bad {
 		nodes := s.Nodes[:1]
-		if !b.does.Besieges {
+		if !b.behaviour.DialsFirstNode {
 			nodes = nil
 			for _, i := range s.rng.Perm(len(s.Nodes))[:min(s.cfg.Dials, len(s.Nodes))] {
 				nodes = append(nodes, s.Nodes[i])
@@ -135,8 +135,8 @@ func (b *Bad) assemble(entries []string) error {
 		return err
 	}
 	b.shown = b.ledger
-	if b.does.Ledger != nil {
-		b.shown = b.does.Ledger(b)
+	if b.behaviour.Ledger != nil {
+		b.shown = b.behaviour.Ledger(b)
 	}
 	key, _, err := identity(b.sim.cfg.Seed, firstBad+b.Number)
 	if err != nil {
@@ -147,10 +147,10 @@ func (b *Bad) assemble(entries []string) error {
 		return err
 	}
 	b.open = append(b.open, b.host)
-	now := func() time.Time { return time.Now().Add(b.does.Ahead) }
+	now := func() time.Time { return time.Now().Add(b.behaviour.Ahead) }
 	config := p2p.Config{Rules: rules, Agent: "lp2pnode", Now: now}
-	if b.does.Finality != nil {
-		config.Finality = b.does.Finality(b)
+	if b.behaviour.Finality != nil {
+		config.Finality = b.behaviour.Finality(b)
 	}
 	if b.net, err = p2p.New(b.host, b.shown, config); err != nil {
 		return err
@@ -160,11 +160,11 @@ func (b *Bad) assemble(entries []string) error {
 	if err != nil {
 		return err
 	}
-	if b.finder, err = bootstrap.New(b.host, bootstrap.Config{Entries: parsed, Network: b.net}); err != nil {
+	if b.connector, err = bootstrap.New(b.host, bootstrap.Config{Entries: parsed, Network: b.net}); err != nil {
 		return err
 	}
-	if b.does.Streams != nil {
-		b.does.Streams(b)
+	if b.behaviour.Streams != nil {
+		b.behaviour.Streams(b)
 	}
 	return nil
 }
@@ -177,10 +177,10 @@ func (b *Bad) run(ctx context.Context) error {
 	}
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return b.net.Run(ctx) })
-	g.Go(func() error { return b.finder.Run(ctx) })
-	if b.does.Run != nil {
+	g.Go(func() error { return b.connector.Run(ctx) })
+	if b.behaviour.Run != nil {
 		g.Go(func() error {
-			b.does.Run(ctx, b)
+			b.behaviour.Run(ctx, b)
 			return nil
 		})
 	}
@@ -228,7 +228,7 @@ func (b *Bad) write(ctx context.Context, p peer.ID, id protocol.ID, text string)
 
 // record returns an unsigned record of a new sender, and its key.
 func (b *Bad) record(data string) (chain.Transaction, ed25519.PrivateKey) {
-	return draft(b.rng.Uint64(), data)
+	return unsignedRecord(b.rng.Uint64(), data)
 }
 
 // randomHash returns a hash that matches no block.

@@ -17,38 +17,38 @@ import (
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
 
-// breach makes blocks that break one rule and no other.
-type breach struct {
+// violation makes blocks that break one rule and no other.
+type violation struct {
 	rule chain.Rule
 	make func(b *Bad, note string) *chain.Block
 }
 
-// breaches returns a breach of every rule that a gossiped block with a known parent can break.
+// violations returns a violation of every rule that a gossiped block with a known parent can break.
 // The genesis must allocate fullBalance to fullAccount.
-func breaches() []breach {
-	header := func(rule chain.Rule, change func(*Bad, *chain.Header)) breach {
-		return breach{rule, func(b *Bad, note string) *chain.Block {
+func violations() []violation {
+	header := func(rule chain.Rule, change func(*Bad, *chain.Header)) violation {
+		return violation{rule, func(b *Bad, note string) *chain.Block {
 			h := b.header(note)
 			change(b, &h)
 			simnet.Grind(&h, 0)
 			return chain.NewBlock(h, nil)
 		}}
 	}
-	proof := func(rule chain.Rule, change func(*chain.Header)) breach {
-		return breach{rule, func(b *Bad, note string) *chain.Block {
+	proof := func(rule chain.Rule, change func(*chain.Header)) violation {
+		return violation{rule, func(b *Bad, note string) *chain.Block {
 			h := seal(b.header(note)).Header
 			change(&h)
 			return chain.NewBlock(h, nil)
 		}}
 	}
-	transaction := func(rule chain.Rule, change func(*Bad, *chain.Transaction)) breach {
-		return breach{rule, func(b *Bad, note string) *chain.Block {
+	transaction := func(rule chain.Rule, change func(*Bad, *chain.Transaction)) violation {
+		return violation{rule, func(b *Bad, note string) *chain.Block {
 			t, key := b.record(note)
 			change(b, &t)
 			return seal(b.header(note), b.sim.sign(t, key))
 		}}
 	}
-	return []breach{
+	return []violation{
 		transaction(chain.RuleForm, func(_ *Bad, t *chain.Transaction) { t.To = "nobody" }),
 		header(chain.RuleVersion, func(_ *Bad, h *chain.Header) { h.Version = chain.Version + 1 }),
 		header(chain.RuleData, func(_ *Bad, h *chain.Header) { h.Data = fmt.Sprintf("%*s", chain.MaxNoteBytes+1, h.Data) }),
@@ -88,7 +88,7 @@ const fullBalance = canonical.MaxInteger
 // BadBlocks publishes perSecond blocks a second. Each breaks another rule.
 func BadBlocks(perSecond int) Behaviour {
 	return Behaviour{Name: "bad blocks of each rule", Run: func(ctx context.Context, b *Bad) {
-		list, count := breaches(), b.Number
+		list, count := violations(), b.Number
 		every(ctx, time.Second/time.Duration(perSecond), func() {
 			block := list[count%len(list)].make(b, fmt.Sprint(b.Number, count))
 			count++

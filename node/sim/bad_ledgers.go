@@ -218,7 +218,7 @@ func Withheld() Behaviour { return forking("withheld bodies", func(*fork) {}) }
 // rule.
 func BadHeaders() Behaviour {
 	return forking("headers that break rules", func(f *fork) {
-		list := slices.DeleteFunc(breaches(), func(br breach) bool {
+		list := slices.DeleteFunc(violations(), func(br violation) bool {
 			return slices.Contains([]chain.Rule{
 				chain.RuleForm, chain.RuleTxCount, chain.RuleTxRoot, chain.RuleSignature, chain.RuleNonce, chain.RuleBalance, chain.RuleOverflow,
 			}, br.rule) // these need the transactions
@@ -233,7 +233,7 @@ func BadHeaders() Behaviour {
 
 // BadBodies sends valid headers and wrong blocks. Each peer sends another kind of wrong block.
 func BadBodies() Behaviour {
-	return forking("bodies without sense", func(f *fork) {
+	return forking("invalid bodies", func(f *fork) {
 		b := f.bad
 		f.body = func(block *chain.Block) []byte { return block.Raw() }
 		with := func(tx func(i int) *chain.Transaction) func(chain.State, int) *chain.Block {
@@ -292,11 +292,11 @@ func (l stuckAtGenesis) WritesPaused() error {
 	return nil
 }
 
-// Besiege dials only the first node, sends it no block and forwards nothing. If all peers of a
+// Eclipse dials only the first node, sends it no block and forwards nothing. If all peers of a
 // node do this, the node is cut off.
-func Besiege() Behaviour {
+func Eclipse() Behaviour {
 	return Behaviour{
-		Name: "eclipse of one node", Besieges: true, Unlisted: true,
+		Name: "eclipse of one node", DialsFirstNode: true, Unlisted: true,
 		Ledger: func(b *Bad) p2p.Ledger { return stuckAtGenesis{Ledger: b.ledger, genesis: b.sim.rules.GenesisState()} },
 		Streams: func(b *Bad) {
 			for _, id := range gossipProtocols() {

@@ -94,8 +94,8 @@ func halfway(ctx context.Context, st network.Stream, answer []byte) {
 	<-ctx.Done()
 }
 
-// dripping writes a byte every 9 s, just before a node times out.
-func dripping(ctx context.Context, st network.Stream, answer []byte) {
+// slowloris writes a byte every 9 s, just before a node times out.
+func slowloris(ctx context.Context, st network.Stream, answer []byte) {
 	for _, c := range answer {
 		if _, err := st.Write([]byte{c}); err != nil || sleep(ctx, 9*time.Second) != nil {
 			return
@@ -120,7 +120,7 @@ type stage struct {
 func stages() []stage {
 	var list []stage
 	for _, request := range []string{"blocks", "headers", "status", "pool"} {
-		for _, respond := range []responder{silent, halfway, dripping} {
+		for _, respond := range []responder{silent, halfway, slowloris} {
 			list = append(list, stage{request: request, respond: respond})
 		}
 	}
@@ -135,19 +135,19 @@ func stages() []stage {
 
 // Stalls stalls at a stage of a protocol. Each peer uses another stage.
 func Stalls() Behaviour {
-	does := forking("stalling at every stage", func(f *fork) {
+	behaviour := forking("stalling at every stage", func(f *fork) {
 		f.body = func(block *chain.Block) []byte { return block.Raw() }
 	})
 	stageOf := func(b *Bad) stage { return stages()[b.Number%len(stages())] }
-	forked := does.Ledger
-	does.Ledger = func(b *Bad) p2p.Ledger {
+	forked := behaviour.Ledger
+	behaviour.Ledger = func(b *Bad) p2p.Ledger {
 		if r := stageOf(b).request; r != "blocks" && r != "headers" {
 			return b.ledger // these stages need no fork
 		}
 		return forked(b)
 	}
-	does.Streams = func(b *Bad) { b.stall(stageOf(b)) }
-	does.Run = func(ctx context.Context, b *Bad) {
+	behaviour.Streams = func(b *Bad) { b.stall(stageOf(b)) }
+	behaviour.Run = func(ctx context.Context, b *Bad) {
 		if f, ok := b.shown.(*fork); ok {
 			every(ctx, time.Second, f.grow)
 		}
@@ -155,7 +155,7 @@ func Stalls() Behaviour {
 			run(ctx, b)
 		}
 	}
-	return does
+	return behaviour
 }
 
 // stall replaces the stream handlers for a stage.
@@ -302,12 +302,12 @@ func SlowReaders(perSecond int) Behaviour {
 // holdStreams keeps this number of sync streams open at the first node and calls use for each.
 // The peer itself neither syncs nor gossips.
 func holdStreams(name string, streams int, use func(context.Context, *Bad, network.Stream)) Behaviour {
-	does := Besiege()
-	does.Name = name
-	does.Ledger = func(b *Bad) p2p.Ledger {
+	behaviour := Eclipse()
+	behaviour.Name = name
+	behaviour.Ledger = func(b *Bad) p2p.Ledger {
 		return stuckAtGenesis{Ledger: b.ledger, genesis: b.sim.rules.GenesisState(), noSync: true}
 	}
-	does.Run = func(ctx context.Context, b *Bad) {
+	behaviour.Run = func(ctx context.Context, b *Bad) {
 		var all sync.WaitGroup
 		for range streams {
 			all.Go(func() {
@@ -325,7 +325,7 @@ func holdStreams(name string, streams int, use func(context.Context, *Bad, netwo
 		}
 		all.Wait()
 	}
-	return does
+	return behaviour
 }
 
 // Malformed sends invalid data in every protocol, as requests and as answers.
@@ -420,7 +420,7 @@ func rpcMessage(topic, data string) []byte {
 // FalsePeers suggests peers that do not exist, at a machine that is off. It dials the first
 // node only.
 func FalsePeers() Behaviour {
-	return Behaviour{Name: "false peers", Besieges: true, Unlisted: true, Streams: func(b *Bad) {
+	return Behaviour{Name: "false peers", DialsFirstNode: true, Unlisted: true, Streams: func(b *Bad) {
 		off := b.sim.addMachine(DSL50(0))
 		off.PowerOff()
 		var invented []string

@@ -14,14 +14,14 @@ import (
 // LyingValidators returns the behaviour of a validator that agrees with everybody: it notarizes
 // and finalizes each block that somebody votes for, and skips each round.
 func LyingValidators() Behaviour {
-	return Behaviour{Name: "lying validators", Finality: func(b *Bad) p2p.Finality { return &liar{b: b, said: map[chain.Vote]bool{}} }}
+	return Behaviour{Name: "lying validators", Finality: func(b *Bad) p2p.Finality { return &liar{b: b, voted: map[chain.Vote]bool{}} }}
 }
 
 // liar implements p2p.Finality for a validator that contradicts itself.
 type liar struct {
-	b    *Bad
-	mu   sync.Mutex
-	said map[chain.Vote]bool // without signatures; guarded by mu
+	b     *Bad
+	mu    sync.Mutex
+	voted map[chain.Vote]bool // without signatures; guarded by mu
 }
 
 // AddVote implements p2p.Finality.
@@ -37,18 +37,18 @@ func (l *liar) AddVote(_ peer.ID, raw []byte) error {
 		} else if c == (chain.Candidate{}) {
 			continue
 		}
-		l.say(chain.NewVote(l.b.address, heard.Seq, heard.Round, step, c))
+		l.vote(chain.NewVote(l.b.address, heard.Seq, heard.Round, step, c))
 	}
 	return nil
 }
 
-func (l *liar) say(v chain.Vote) {
+func (l *liar) vote(v chain.Vote) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.said[v] {
+	if l.voted[v] {
 		return
 	}
-	l.said[v] = true
+	l.voted[v] = true
 	rules := l.b.sim.rules
 	v.Sign(rules.Genesis().Hash, rules.Params.Validators.Hash(), l.b.seed[:ed25519.SeedSize])
 	go func() { _ = l.b.net.PublishVote(context.Background(), &v) }() // not from within GossipSub

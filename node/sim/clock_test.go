@@ -76,7 +76,7 @@ func TestNodeRecoversAfterClockWasAhead(t *testing.T) {
 		t.Run("first node of a chain, "+ahead.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				cfg := clockChain()
-				cfg.Nodes, cfg.HashPower = 1, Same(20)
+				cfg.Nodes, cfg.HashPower = 1, EqualPower(20)
 				cfg.Clock = func(i int) time.Duration { return []time.Duration{ahead, 0}[i] }
 				s := New(t, cfg)
 				first := s.Nodes[0]
@@ -122,7 +122,7 @@ func TestTwoNodesWithDifferentClocksKeepMining(t *testing.T) {
 		t.Run(ahead.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				cfg := clockChain()
-				cfg.Nodes, cfg.HashPower = 2, Same(10)
+				cfg.Nodes, cfg.HashPower = 2, EqualPower(10)
 				cfg.Chain.Timestamp -= uint64(24 * time.Hour / time.Millisecond)
 				cfg.Clock = func(i int) time.Duration { return []time.Duration{0, ahead}[i] }
 				s := New(t, cfg)
@@ -171,7 +171,7 @@ func TestNewNodeWithSlowClockDoesNotMine(t *testing.T) {
 	tier.Need(t, tier.Simulation)
 	synctest.Test(t, func(t *testing.T) {
 		cfg := clockChain()
-		cfg.Nodes, cfg.HashPower = 1, Same(10)
+		cfg.Nodes, cfg.HashPower = 1, EqualPower(10)
 		cfg.Chain.Timestamp -= uint64(24 * time.Hour / time.Millisecond)
 		cfg.Clock = func(i int) time.Duration { return []time.Duration{0, -2 * time.Hour}[i] }
 		s := New(t, cfg)
@@ -199,7 +199,7 @@ func TestMinersWithWrongClocksAgree(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		s := New(t, Config{
-			Nodes: nodes, Seed: 5, HashPower: Same(3),
+			Nodes: nodes, Seed: 5, HashPower: EqualPower(3),
 			Clock: func(i int) time.Duration { return time.Duration(i*20/(nodes-1)-10) * time.Second },
 		})
 		for range hours {

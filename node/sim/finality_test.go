@@ -74,10 +74,10 @@ func TestBlocksBecomeFinalAtOnce(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				cfg := Config{
 					Nodes: c.validators, Validators: c.validators, Seed: 1, Latencies: c.latencies,
-					HashPower: Same(40 / float64(c.validators)), Chain: chainEvery(c.interval), Bad: c.bad,
+					HashPower: EqualPower(40 / float64(c.validators)), Chain: chainEvery(c.interval), Bad: c.bad,
 				}
 				if strings.HasSuffix(c.name, "by turns") {
-					cfg.HashPower, cfg.Chain = Same(1), turnsConfig(c.interval).Chain
+					cfg.HashPower, cfg.Chain = EqualPower(1), turnsConfig(c.interval).Chain
 				}
 				s := New(t, cfg)
 				for _, n := range s.Nodes[:c.silent] {
@@ -108,7 +108,7 @@ func TestFinalBlocksStayDuringFaults(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := New(t, Config{
-					Nodes: 6, Validators: 6, Seed: uint64(seed), HashPower: Same(40.0 / 6),
+					Nodes: 6, Validators: 6, Seed: uint64(seed), HashPower: EqualPower(40.0 / 6),
 					Chain: chainEvery(2 * time.Second), Bad: []Behaviour{LyingValidators()},
 				})
 				for began := time.Now(); time.Since(began) < lasts; {

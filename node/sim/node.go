@@ -132,11 +132,7 @@ func (n *Node) open() error {
 
 // hostOptions returns the libp2p options of every host on a machine.
 func (s *Sim) hostOptions(m *simnet.Machine) []libp2p.Option {
-	options := []libp2p.Option{
-		libp2p.NoTransports,
-		libp2p.Transport(m.Transport()),
-		libp2p.DisableIdentifyAddressDiscovery(), // address discovery would stop virtual time
-	}
+	options := m.HostOptions()
 	if len(s.cfg.Bad) == 0 {
 		options = append(options, libp2p.ResourceManager(&network.NullResourceManager{}))
 	}

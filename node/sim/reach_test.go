@@ -56,7 +56,7 @@ func TestNetworkGrowsFromOneAddress(t *testing.T) {
 	}
 }
 
-// requirePeers checks that each node is connected to at least so many peers.
+// requirePeers checks that each node is connected to at least want peers.
 func (s *Sim) requirePeers(want int) {
 	s.t.Helper()
 	least, most := len(s.Nodes)+len(s.Bad), 0

@@ -34,12 +34,12 @@ func (s *Sim) Join() *Node {
 	s.t.Helper()
 	running := s.Running()
 	n := s.addNode()
-	n.entries = s.drawEntries(n, running)
+	n.entries = s.randomEntries(n, running)
 	s.start(n)
 	return n
 }
 
-// Leave stops a node regularly.
+// Leave stops a node gracefully.
 func (s *Sim) Leave(n *Node) {
 	s.t.Helper()
 	if err := n.stop(); err != nil {
@@ -201,8 +201,8 @@ func (s *Sim) MineRandomly(count, bytes int, interval time.Duration, unknown flo
 	return blocks
 }
 
-// Settle mines blocks until all running nodes are on one tip, so that no tie remains.
-func (s *Sim) Settle(interval time.Duration) {
+// BreakTie mines blocks until all running nodes are on one tip, so that no tie remains.
+func (s *Sim) BreakTie(interval time.Duration) {
 	s.t.Helper()
 	for range 10 {
 		if time.Sleep(interval); len(s.Tips()) == 1 {
@@ -220,7 +220,7 @@ func seal(h chain.Header, txs ...*chain.Transaction) *chain.Block {
 	return chain.NewBlock(h, txs)
 }
 
-// records returns records that fill a block of about this size. Each has so many bytes of data.
+// records returns records that fill a block of about this size. each is the bytes of data in one.
 func (s *Sim) records(bytes, each int) []*chain.Transaction {
 	var txs []*chain.Transaction
 	for size := 800; size < bytes || len(txs) == 0; {
@@ -228,7 +228,7 @@ func (s *Sim) records(bytes, each int) []*chain.Transaction {
 		for i := range data {
 			data[i] = byte(s.rng.Uint32())
 		}
-		tx := s.sign(draft(s.rng.Uint64(), hex.EncodeToString(data)))
+		tx := s.sign(unsignedRecord(s.rng.Uint64(), hex.EncodeToString(data)))
 		txs = append(txs, tx)
 		size += len(tx.Raw())
 	}
@@ -239,15 +239,15 @@ func (s *Sim) records(bytes, each int) []*chain.Transaction {
 func (s *Sim) Record(numbers ...int) chain.Hash {
 	s.t.Helper()
 	n := s.Nodes[numbers[s.rng.IntN(len(numbers))]]
-	tx := s.sign(draft(s.rng.Uint64(), fmt.Sprint("from ", n)))
+	tx := s.sign(unsignedRecord(s.rng.Uint64(), fmt.Sprint("from ", n)))
 	if err := n.SubmitTransaction(s.t.Context(), tx); err != nil {
 		s.t.Fatalf("%s: submit a record: %v", n, err)
 	}
 	return tx.ID()
 }
 
-// draft returns an unsigned record of the sender with this seed, and its key.
-func draft(seed uint64, data string) (chain.Transaction, ed25519.PrivateKey) {
+// unsignedRecord returns an unsigned record of the sender with this seed, and its key.
+func unsignedRecord(seed uint64, data string) (chain.Transaction, ed25519.PrivateKey) {
 	var bytes [ed25519.SeedSize]byte
 	binary.BigEndian.PutUint64(bytes[:], seed)
 	key := ed25519.NewKeyFromSeed(bytes[:])

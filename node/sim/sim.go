@@ -56,8 +56,8 @@ type Config struct {
 // DSL50 returns a bandwidth of 50 Mbit/s in both directions.
 func DSL50(int) simnet.Bandwidth { return simnet.Bandwidth{Up: 50e6, Down: 50e6} }
 
-// Same gives every node the same hash power.
-func Same(perSecond float64) func(int) float64 { return func(int) float64 { return perSecond } }
+// EqualPower gives every node the same hash power.
+func EqualPower(perSecond float64) func(int) float64 { return func(int) float64 { return perSecond } }
 
 // ToyChain returns the parameters of a chain that begins now. It has a block every ten seconds
 // if all miners together try perSecond hashes per second.
@@ -111,12 +111,12 @@ func New(t testing.TB, cfg Config) *Sim {
 	for range cfg.Nodes {
 		s.addNode()
 	}
-	for _, does := range cfg.Bad {
-		s.addBad(does)
+	for _, behaviour := range cfg.Bad {
+		s.addBad(behaviour)
 	}
 	for i, n := range s.Nodes {
 		if cfg.Knows == nil {
-			n.entries = s.drawEntries(n, s.Nodes)
+			n.entries = s.randomEntries(n, s.Nodes)
 			continue
 		}
 		for _, known := range cfg.Knows(i) {
@@ -132,8 +132,8 @@ func New(t testing.TB, cfg Config) *Sim {
 	return s
 }
 
-// Before lets each node know only the one before it.
-func Before(i int) []int {
+// InLine lets each node know only the one before it.
+func InLine(i int) []int {
 	if i == 0 {
 		return nil
 	}
@@ -151,7 +151,7 @@ func (cfg *Config) fill() {
 		cfg.Bandwidth = DSL50
 	}
 	if cfg.HashPower == nil {
-		cfg.HashPower = Same(0)
+		cfg.HashPower = EqualPower(0)
 	}
 	if cfg.Clock == nil {
 		cfg.Clock = func(int) time.Duration { return 0 }
@@ -175,8 +175,8 @@ func (cfg *Config) fill() {
 	for i := range cfg.Validators {
 		add(i)
 	}
-	for i, does := range cfg.Bad {
-		if does.Finality != nil {
+	for i, behaviour := range cfg.Bad {
+		if behaviour.Finality != nil {
 			add(firstBad + i)
 		}
 	}
@@ -215,9 +215,9 @@ func (s *Sim) addNode() *Node {
 	return n
 }
 
-// drawEntries selects a random bootstrap list from other nodes and bad peers. It contains one
+// randomEntries selects a random bootstrap list from other nodes and bad peers. It contains one
 // node that was added earlier, so that the network is connected.
-func (s *Sim) drawEntries(n *Node, others []*Node) []string {
+func (s *Sim) randomEntries(n *Node, others []*Node) []string {
 	var entries, candidates []string
 	earlier := others[:min(n.Index, len(others))]
 	if len(earlier) > 0 {
@@ -229,7 +229,7 @@ func (s *Sim) drawEntries(n *Node, others []*Node) []string {
 		}
 	}
 	for _, b := range s.Bad {
-		if !b.does.Unlisted {
+		if !b.behaviour.Unlisted {
 			candidates = append(candidates, b.Addr())
 		}
 	}

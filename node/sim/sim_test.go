@@ -120,7 +120,7 @@ func TestRequireOneTipFailsOnForkAndTie(t *testing.T) {
 func TestLateNodeCatchesUp(t *testing.T) {
 	tier.Need(t, tier.Simulation)
 	synctest.Test(t, func(t *testing.T) {
-		s := New(t, Config{Nodes: 5, Seed: 2, HashPower: Same(10)})
+		s := New(t, Config{Nodes: 5, Seed: 2, HashPower: EqualPower(10)})
 		time.Sleep(30 * time.Minute)
 		n := s.Join()
 		s.RequireOneTip(2 * interval)
@@ -138,7 +138,7 @@ func TestLateNodeCatchesUp(t *testing.T) {
 func TestPowerCutLosesNoBlock(t *testing.T) {
 	tier.Need(t, tier.Simulation)
 	synctest.Test(t, func(t *testing.T) {
-		s := New(t, Config{Nodes: 5, Seed: 3, HashPower: Same(10)})
+		s := New(t, Config{Nodes: 5, Seed: 3, HashPower: EqualPower(10)})
 		time.Sleep(time.Minute)
 		for i := range 8 {
 			n := s.Nodes[i%4]
@@ -159,7 +159,7 @@ func TestPowerCutLosesNoBlock(t *testing.T) {
 func TestChainSurvivesPowerCutOfAllNodes(t *testing.T) {
 	tier.Need(t, tier.Simulation)
 	synctest.Test(t, func(t *testing.T) {
-		s := New(t, Config{Nodes: 5, Seed: 4, HashPower: Same(10)})
+		s := New(t, Config{Nodes: 5, Seed: 4, HashPower: EqualPower(10)})
 		time.Sleep(5 * time.Minute)
 		height := s.Height()
 		for _, n := range s.Nodes {
@@ -181,7 +181,7 @@ func TestNodesAgreeOverLossyLinks(t *testing.T) {
 	tier.Need(t, tier.Simulation)
 	synctest.Test(t, func(t *testing.T) {
 		s := New(t, Config{
-			Nodes: 8, Seed: 6, HashPower: Same(10), Loss: 0.02,
+			Nodes: 8, Seed: 6, HashPower: EqualPower(10), Loss: 0.02,
 			Bandwidth: func(int) simnet.Bandwidth { return simnet.Bandwidth{Up: 5e6, Down: 5e6} },
 		})
 		for range 5 {
@@ -195,7 +195,7 @@ func TestNodesAgreeOverLossyLinks(t *testing.T) {
 func TestNodesReconnectAfterResets(t *testing.T) {
 	tier.Need(t, tier.Simulation)
 	synctest.Test(t, func(t *testing.T) {
-		s := New(t, Config{Nodes: 8, Seed: 7, Dials: 2, HashPower: Same(10)})
+		s := New(t, Config{Nodes: 8, Seed: 7, Dials: 2, HashPower: EqualPower(10)})
 		for range 5 {
 			time.Sleep(time.Minute)
 			for _, n := range s.Nodes {
@@ -218,7 +218,7 @@ func TestNodeMinesAloneWithoutItsFormerPeer(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := New(t, Config{Nodes: 2, Knows: Before, Seed: 1, HashPower: Same(1)}) // the second dials the first
+				s := New(t, Config{Nodes: 2, Knows: InLine, Seed: 1, HashPower: EqualPower(1)}) // the second dials the first
 				former, n := s.Nodes[0], s.Nodes[1]
 				s.AwaitHeight(3, 10*time.Minute)
 				s.Leave(former)
@@ -257,7 +257,7 @@ func (n *Node) checkNamed(name string) node.Check {
 func TestCopyOfNodeStaysDisconnected(t *testing.T) {
 	tier.Need(t, tier.Simulation)
 	synctest.Test(t, func(t *testing.T) {
-		s := New(t, Config{Nodes: 2, Seed: 1, HashPower: Same(10)})
+		s := New(t, Config{Nodes: 2, Seed: 1, HashPower: EqualPower(10)})
 		original, third := s.Nodes[0], s.Nodes[1]
 		s.AwaitHeight(10, 10*time.Minute)
 		copied := s.runCopy(original, original, third)

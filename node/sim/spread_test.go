@@ -29,7 +29,7 @@ func TestBlocksSpread(t *testing.T) {
 		small := s.Measure(5, 10_000, interval, 0)
 		large := s.Measure(3, 100_000, interval, 0)
 		unknown := s.Measure(1, 100_000, interval, 1)
-		s.Settle(interval)
+		s.BreakTie(interval)
 		s.CheckSome(10)
 		t.Log("\n" + SpreadTable(small, large, unknown))
 		if missing := small.Missing + large.Missing + unknown.Missing; missing > 0 {

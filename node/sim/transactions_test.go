@@ -18,7 +18,7 @@ import (
 
 // recordsInALine returns a network of three nodes in a line. Only the last one mines.
 func recordsInALine() Config {
-	return Config{Nodes: 3, Seed: 31, Knows: Before, HashPower: powers(0, 0, 30)}
+	return Config{Nodes: 3, Seed: 31, Knows: InLine, HashPower: powers(0, 0, 30)}
 }
 
 // awaitEmptyPool waits until the pool of a node is empty.
@@ -57,7 +57,7 @@ func TestRecordsWithNonceGapsDoNotBlockOthers(t *testing.T) {
 	tier.Need(t, tier.Simulation)
 	synctest.Test(t, func(t *testing.T) {
 		cfg := recordsInALine()
-		cfg.HashPower = Same(0)
+		cfg.HashPower = EqualPower(0)
 		s := New(t, cfg)
 		time.Sleep(10 * time.Second)
 		signed := func(sender, nonce int) *chain.Transaction {
@@ -127,7 +127,7 @@ func TestTransactionsSpreadQuickly(t *testing.T) {
 	tier.Need(t, tier.Simulation)
 	synctest.Test(t, func(t *testing.T) {
 		const count, pause = 300, 10 * time.Millisecond
-		s := New(t, Config{Nodes: 50, Seed: 3, HashPower: Same(0), Lean: true})
+		s := New(t, Config{Nodes: 50, Seed: 3, HashPower: EqualPower(0), Lean: true})
 		time.Sleep(10 * time.Second)
 		sent := sentBytes(s.Nodes)
 		time.Sleep(count * pause)

@@ -16,7 +16,7 @@ import (
 func turnsConfig(interval time.Duration) Config {
 	p := ToyChain(1)
 	p.Consensus, p.RetargetWindow, p.InitialDifficulty, p.BlockIntervalMS = "authority", 0, 1, uint64(interval.Milliseconds())
-	return Config{Nodes: 4, Validators: 4, Seed: 1, Latencies: simnet.OneLAN(), HashPower: Same(1), Chain: p}
+	return Config{Nodes: 4, Validators: 4, Seed: 1, Latencies: simnet.OneLAN(), HashPower: EqualPower(1), Chain: p}
 }
 
 // runSlots lets a number of slots pass, and returns who made a block in each of them.

@@ -19,20 +19,14 @@ type Latencies [][]time.Duration
 // FiveRegions returns latencies for Europe, eastern and western North America, eastern Asia
 // and Oceania. They are 5 ms within a region and up to 130 ms between two.
 func FiveRegions() Latencies {
-	ms := [][]int{
-		{5, 40, 70, 110, 130},
-		{40, 5, 30, 85, 100},
-		{70, 30, 5, 55, 75},
-		{110, 85, 55, 5, 60},
-		{130, 100, 75, 60, 5},
+	const ms = time.Millisecond
+	return Latencies{
+		{5 * ms, 40 * ms, 70 * ms, 110 * ms, 130 * ms},
+		{40 * ms, 5 * ms, 30 * ms, 85 * ms, 100 * ms},
+		{70 * ms, 30 * ms, 5 * ms, 55 * ms, 75 * ms},
+		{110 * ms, 85 * ms, 55 * ms, 5 * ms, 60 * ms},
+		{130 * ms, 100 * ms, 75 * ms, 60 * ms, 5 * ms},
 	}
-	l := make(Latencies, len(ms))
-	for i, row := range ms {
-		for _, n := range row {
-			l[i] = append(l[i], time.Duration(n)*time.Millisecond)
-		}
-	}
-	return l
 }
 
 // OneLAN returns a single region with a latency of half a millisecond.
@@ -46,13 +40,11 @@ type Bandwidth struct{ Up, Down float64 }
 type Network struct {
 	latencies Latencies
 	epoch     time.Time
-	buffers   buffers
 
-	mu        sync.Mutex
-	rng       *rand.Rand                   // guarded by mu
-	loss      float64                      // share of TCP segments lost; guarded by mu
-	machines  map[netip.Addr]*Machine      // guarded by mu
-	listeners map[netip.AddrPort]*listener // guarded by mu
+	mu       sync.Mutex
+	rng      *rand.Rand              // guarded by mu
+	loss     float64                 // share of TCP segments lost; guarded by mu
+	machines map[netip.Addr]*Machine // guarded by mu
 }
 
 // NewNetwork returns an empty network. The seed decides which segments are lost.
@@ -62,7 +54,6 @@ func NewNetwork(latencies Latencies, seed uint64) *Network {
 		epoch:     time.Now(),
 		rng:       rand.New(rand.NewPCG(seed, 1)),
 		machines:  map[netip.Addr]*Machine{},
-		listeners: map[netip.AddrPort]*listener{},
 	}
 }
 
@@ -73,13 +64,13 @@ type Machine struct {
 	region Region
 
 	// All guarded by net.mu.
-	up    uplink
-	down  downlink
-	group int // of the partition; machines reach only those of their own group
-	off   bool
-	boots int // increases at each power cut; connections from before are lost
-	port  uint16
-	pipes map[*pipe]struct{} // open connections
+	up        uplink
+	down      downlink
+	group     int // of the partition; machines reach only those of their own group
+	off       bool
+	port      uint16               // of the last dialled connection
+	conns     map[*conn]struct{}   // open connections
+	listeners map[uint16]*listener // by port
 }
 
 // AddMachine adds a machine. Its address in 10.0.0.0/8 contains its region and number.
@@ -94,7 +85,7 @@ func (n *Network) AddMachine(region Region, b Bandwidth) (*Machine, error) {
 	defer n.mu.Unlock()
 	number := len(n.machines) + 1
 	m := &Machine{
-		net: n, region: region, port: firstPort, pipes: map[*pipe]struct{}{},
+		net: n, region: region, port: firstPort, conns: map[*conn]struct{}{}, listeners: map[uint16]*listener{},
 		addr: netip.AddrFrom4([4]byte{10, byte(region), byte(number >> 8), byte(number)}),
 		up:   uplink{perSecond: b.Up / 8},
 		down: downlink{perSecond: b.Down / 8, epoch: n.epoch},
@@ -143,22 +134,15 @@ func (n *Network) Partition(groups ...[]*Machine) {
 	}
 }
 
-// PowerOff stops a machine without closing its connections. The machine does not answer until
+// PowerOff stops a machine without notice to its peers. The machine does not answer until
 // PowerOn.
 func (m *Machine) PowerOff() {
 	m.net.mu.Lock()
+	defer m.net.mu.Unlock()
 	m.off = true
-	m.boots++
-	lost := m.pipes
-	m.pipes = map[*pipe]struct{}{}
-	for at := range m.net.listeners {
-		if at.Addr() == m.addr {
-			delete(m.net.listeners, at)
-		}
-	}
-	m.net.mu.Unlock()
-	for p := range lost {
-		p.breakEnd(m)
+	clear(m.listeners)
+	for c := range m.conns {
+		c.closeLocked()
 	}
 }
 
@@ -173,11 +157,10 @@ func (m *Machine) PowerOn() {
 // has lost its state.
 func (m *Machine) ResetConnections() {
 	m.net.mu.Lock()
-	open := m.pipes
-	m.pipes = map[*pipe]struct{}{}
-	m.net.mu.Unlock()
-	for p := range open {
-		p.reset()
+	defer m.net.mu.Unlock()
+	for c := range m.conns {
+		c.reset(time.Now())
+		c.remote.reset(time.Now())
 	}
 }
 
@@ -264,25 +247,5 @@ func (d *downlink) removeBefore(number int64) {
 	if past := number - d.first; past > 0 {
 		d.used = append(d.used[:0], d.used[min(past, int64(len(d.used))):]...)
 		d.first = number
-	}
-}
-
-// buffers are reused for data in transit.
-type buffers struct{ pool sync.Pool }
-
-func (b *buffers) copy(data []byte) []byte {
-	if len(data) <= chunkBytes/4 {
-		return append([]byte(nil), data...)
-	}
-	free, ok := b.pool.Get().(*[chunkBytes]byte)
-	if !ok {
-		free = new([chunkBytes]byte)
-	}
-	return append(free[:0], data...)
-}
-
-func (b *buffers) put(data []byte) {
-	if cap(data) == chunkBytes {
-		b.pool.Put((*[chunkBytes]byte)(data[:chunkBytes]))
 	}
 }

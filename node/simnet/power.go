@@ -76,14 +76,12 @@ func (p *Power) search(ctx context.Context, difficulty uint64) (found bool, err 
 	if perSecond > 0 {
 		seconds = min(luck*float64(difficulty)/perSecond, seconds)
 	}
-	timer := time.NewTimer(time.Duration(seconds * float64(time.Second)))
-	defer timer.Stop()
 	select {
 	case <-ctx.Done():
 		return false, ctx.Err()
 	case <-changed:
 		return false, nil
-	case <-timer.C:
+	case <-time.After(time.Duration(seconds * float64(time.Second))):
 		return perSecond > 0, nil
 	}
 }

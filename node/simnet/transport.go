@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/transport"
@@ -17,35 +18,34 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 )
 
-// Transport is a libp2p transport over simulated TCP. Encryption and multiplexing are
+// tcpTransport is a libp2p transport over simulated TCP. Encryption and multiplexing are
 // libp2p's own.
-type Transport struct {
+type tcpTransport struct {
 	machine  *Machine
 	upgrader transport.Upgrader
 	rcmgr    network.ResourceManager
 }
 
-// Transport returns the constructor of this machine's transport, for libp2p.Transport.
-func (m *Machine) Transport() func(transport.Upgrader, network.ResourceManager) (*Transport, error) {
-	return func(u transport.Upgrader, r network.ResourceManager) (*Transport, error) {
-		if r == nil {
-			r = &network.NullResourceManager{}
-		}
-		return &Transport{machine: m, upgrader: u, rcmgr: r}, nil
+// HostOptions returns the options that put a libp2p host on this machine.
+func (m *Machine) HostOptions() []libp2p.Option {
+	return []libp2p.Option{
+		libp2p.NoTransports,
+		libp2p.Transport(func(u transport.Upgrader, r network.ResourceManager) *tcpTransport { return &tcpTransport{m, u, r} }),
+		libp2p.DisableIdentifyAddressDiscovery(), // it would stop virtual time
 	}
 }
 
 // CanDial implements transport.Transport. It accepts /ip4/…/tcp/… only.
-func (t *Transport) CanDial(a ma.Multiaddr) bool {
+func (t *tcpTransport) CanDial(a ma.Multiaddr) bool {
 	_, err := tcpAddr(a)
 	return err == nil
 }
 
 // Protocols implements transport.Transport.
-func (t *Transport) Protocols() []int { return []int{ma.P_TCP} }
+func (t *tcpTransport) Protocols() []int { return []int{ma.P_TCP} }
 
 // Proxy implements transport.Transport.
-func (t *Transport) Proxy() bool { return false }
+func (t *tcpTransport) Proxy() bool { return false }
 
 func tcpAddr(a ma.Multiaddr) (netip.AddrPort, error) {
 	if na, err := manet.ToNetAddr(a); err == nil && len(a) == 2 {
@@ -58,20 +58,16 @@ func tcpAddr(a ma.Multiaddr) (netip.AddrPort, error) {
 }
 
 // Dial implements transport.Transport.
-func (t *Transport) Dial(ctx context.Context, a ma.Multiaddr, id peer.ID) (transport.CapableConn, error) {
+func (t *tcpTransport) Dial(ctx context.Context, a ma.Multiaddr, id peer.ID) (_ transport.CapableConn, err error) {
 	scope, err := t.rcmgr.OpenConnection(network.DirOutbound, true, a)
 	if err != nil {
 		return nil, fmt.Errorf("open connection: %w", err)
 	}
-	c, err := t.dial(ctx, a, id, scope)
-	if err != nil {
-		scope.Done()
-		return nil, err
-	}
-	return c, nil
-}
-
-func (t *Transport) dial(ctx context.Context, a ma.Multiaddr, id peer.ID, scope network.ConnManagementScope) (transport.CapableConn, error) {
+	defer func() {
+		if err != nil {
+			scope.Done()
+		}
+	}()
 	if err := scope.SetPeer(id); err != nil {
 		return nil, fmt.Errorf("set peer: %w", err)
 	}
@@ -91,7 +87,7 @@ func (t *Transport) dial(ctx context.Context, a ma.Multiaddr, id peer.ID, scope 
 }
 
 // Listen implements transport.Transport. It accepts the machine's own address only.
-func (t *Transport) Listen(a ma.Multiaddr) (transport.Listener, error) {
+func (t *tcpTransport) Listen(a ma.Multiaddr) (transport.Listener, error) {
 	at, err := tcpAddr(a)
 	if err != nil {
 		return nil, err
@@ -120,7 +116,7 @@ const (
 // listener is a listening port. It implements net.Listener.
 type listener struct {
 	at       netip.AddrPort
-	net      *Network
+	machine  *Machine
 	incoming chan *conn
 	done     chan struct{}
 	once     sync.Once
@@ -131,11 +127,11 @@ func (m *Machine) listen(port uint16) (*listener, error) {
 	m.net.mu.Lock()
 	defer m.net.mu.Unlock()
 	at := netip.AddrPortFrom(m.addr, port)
-	if _, taken := m.net.listeners[at]; taken {
+	if _, taken := m.listeners[port]; taken {
 		return nil, opError("listen", at, syscall.EADDRINUSE)
 	}
-	l := &listener{at: at, net: m.net, incoming: make(chan *conn, backlog), done: make(chan struct{})}
-	m.net.listeners[at] = l
+	l := &listener{at: at, machine: m, incoming: make(chan *conn, backlog), done: make(chan struct{})}
+	m.listeners[port] = l
 	return l, nil
 }
 
@@ -159,10 +155,10 @@ func (l *listener) Addr() net.Addr { return net.TCPAddrFromAddrPort(l.at) }
 // Close implements net.Listener.
 func (l *listener) Close() error {
 	l.once.Do(func() { close(l.done) })
-	l.net.mu.Lock()
-	defer l.net.mu.Unlock()
-	if l.net.listeners[l.at] == l {
-		delete(l.net.listeners, l.at)
+	l.machine.net.mu.Lock()
+	defer l.machine.net.mu.Unlock()
+	if l.machine.listeners[l.at.Port()] == l {
+		delete(l.machine.listeners, l.at.Port())
 	}
 	return nil
 }
@@ -170,28 +166,25 @@ func (l *listener) Close() error {
 // Dial connects a machine to a port. That takes a round trip, and longer if packets are
 // lost.
 func (m *Machine) Dial(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, dialTimeout, syscall.ETIMEDOUT)
 	defer cancel()
 	for retry := synRetry; ; retry *= 2 {
-		roundTrip, lost, err := m.sendSYN(to)
+		wait, lost, err := m.sendSYN(to)
 		if err != nil {
 			return nil, opError("dial", to, err)
 		}
 		if lost {
-			roundTrip = retry
+			wait = retry
 		}
-		if err := sleep(ctx, roundTrip); err != nil {
-			return nil, opError("dial", to, err)
+		select {
+		case <-ctx.Done():
+			return nil, opError("dial", to, context.Cause(ctx))
+		case <-time.After(wait):
 		}
 		if !lost {
-			break
+			return m.connect(to)
 		}
 	}
-	c, err := m.connect(to)
-	if err != nil {
-		return nil, opError("dial", to, err)
-	}
-	return c, nil
 }
 
 // sendSYN returns how long a handshake takes, and whether it is lost.
@@ -209,41 +202,20 @@ func (m *Machine) sendSYN(to netip.AddrPort) (roundTrip time.Duration, lost bool
 }
 
 // connect creates the connection. It fails if nothing listens, or in a partition.
-func (m *Machine) connect(to netip.AddrPort) (*conn, error) {
+func (m *Machine) connect(to netip.AddrPort) (net.Conn, error) {
 	m.net.mu.Lock()
 	defer m.net.mu.Unlock()
 	far := m.net.machines[to.Addr()]
 	if !connected(m, far) {
-		return nil, syscall.EHOSTUNREACH
+		return nil, opError("dial", to, syscall.EHOSTUNREACH)
 	}
-	l := m.net.listeners[to]
-	if l == nil {
-		return nil, syscall.ECONNREFUSED
+	l := far.listeners[to.Port()]
+	if l == nil || len(l.incoming) == backlog {
+		return nil, opError("dial", to, syscall.ECONNREFUSED)
 	}
 	m.port = max(m.port+1, firstPort)
-	from := netip.AddrPortFrom(m.addr, m.port)
-	near, remote := m.net.newPipe(m, far, net.TCPAddrFromAddrPort(from), net.TCPAddrFromAddrPort(to))
-	select {
-	case l.incoming <- remote:
-		return near, nil
-	default: // the backlog is full
-		delete(m.pipes, near.pipe)
-		delete(far.pipes, near.pipe)
-		return nil, syscall.ECONNREFUSED
-	}
-}
-
-// sleep returns nil after d, or an error when ctx ends.
-func sleep(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-			return syscall.ETIMEDOUT
-		}
-		return ctx.Err()
-	}
+	dialled, accepted := m.newConn(m.port, far), far.newConn(to.Port(), m)
+	dialled.remote, accepted.remote = accepted, dialled
+	l.incoming <- accepted
+	return dialled, nil
 }
