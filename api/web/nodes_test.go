@@ -2,10 +2,8 @@ package web_test
 
 import (
 	"bytes"
-	"context"
 	"crypto/ed25519"
 	"encoding/json"
-	"errors"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -68,10 +66,7 @@ func openNode(t testing.TB, cfg node.Config, others ...*liveNode) *liveNode {
 	for _, o := range others {
 		cfg.Bootstrap = append(cfg.Bootstrap, o.Addrs()[0])
 	}
-	n, err := node.Open(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
+	n := nodetest.Open(t, cfg)
 	s, err := api.New(n, api.Config{})
 	if err != nil {
 		t.Fatal(err)
@@ -90,24 +85,14 @@ func openNode(t testing.TB, cfg node.Config, others ...*liveNode) *liveNode {
 		s.ServeHTTP(w, r)
 	}))
 	l.api, l.url = server, server.URL
-	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan error, 1)
-	started := false
-	l.run = sync.OnceFunc(func() {
-		started = true
-		go func() { done <- n.Run(ctx) }()
-		<-n.Ready()
-	})
-	t.Cleanup(func() {
+	closeServer := func() {
 		server.CloseClientConnections()
 		server.Close()
-		cancel()
-		if !started {
-			done <- nil
-		}
-		if err := errors.Join(<-done, n.Close()); err != nil {
-			t.Error(err)
-		}
+	}
+	t.Cleanup(closeServer)
+	l.run = sync.OnceFunc(func() {
+		nodetest.Run(t, n)
+		t.Cleanup(closeServer) // before the node stops
 	})
 	return l
 }

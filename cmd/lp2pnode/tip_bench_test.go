@@ -1,7 +1,6 @@
 package main_test
 
 import (
-	"context"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/binary"
@@ -29,6 +28,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/mempool"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/nodetest"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
 
@@ -112,7 +112,7 @@ func median(all []time.Duration) float64 {
 func cluster(b *testing.B, w *workload, count int) []*node.Node {
 	b.Helper()
 	var nodes []*node.Node
-	for i := range count {
+	for range count {
 		cfg := node.DefaultConfig()
 		cfg.DataDir, cfg.Params = b.TempDir(), w.rules.Params
 		cfg.Listen = []string{"/ip4/127.0.0.1/tcp/0"}
@@ -121,24 +121,7 @@ func cluster(b *testing.B, w *workload, count int) []*node.Node {
 		for _, other := range nodes {
 			cfg.Bootstrap = append(cfg.Bootstrap, other.Addrs()...)
 		}
-		n, err := node.Open(cfg)
-		if err != nil {
-			b.Fatal(err)
-		}
-		ctx, cancel := context.WithCancel(context.Background())
-		done := make(chan error, 1)
-		go func() { done <- n.Run(ctx) }()
-		b.Cleanup(func() {
-			cancel()
-			if err := <-done; err != nil {
-				b.Errorf("node %d: %v", i, err)
-			}
-			if err := n.Close(); err != nil {
-				b.Errorf("node %d: %v", i, err)
-			}
-		})
-		<-n.Ready()
-		nodes = append(nodes, n)
+		nodes = append(nodes, nodetest.Start(b, cfg).Node)
 	}
 	for _, n := range nodes {
 		for len(n.Network().Handshaked()) < count-1 || len(n.Network().Mesh()) == 0 {
