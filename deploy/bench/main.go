@@ -8,11 +8,10 @@
 package main
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -28,31 +27,27 @@ func main() {
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	missed, err := run(ctx, os.Stdout, *check)
-	if err != nil {
+	if err := run(ctx, *check); err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
-		os.Exit(1)
-	}
-	if *check && missed > 0 {
-		fmt.Fprintf(os.Stderr, "bench: %d goals missed\n", missed)
 		os.Exit(1)
 	}
 }
 
-// run prints the table and returns how many goals were missed.
-func run(ctx context.Context, out io.Writer, check bool) (missed int, err error) {
+// run prints the table. With check, a missed goal is an error.
+func run(ctx context.Context, check bool) error {
 	suites := stable()
 	if !check {
-		suites = append(suites, whole()...)
+		suites = append(suites, timed()...)
 	}
-	fmt.Fprintf(out, "%s, %s/%s, %d processors, %s, commit %s, %s\n\n", processor(), runtime.GOOS, runtime.GOARCH,
+	fmt.Printf("%s, %s/%s, %d processors, %s, commit %s, %s\n\n", processor(), runtime.GOOS, runtime.GOARCH,
 		runtime.NumCPU(), runtime.Version(), commit(ctx), time.Now().UTC().Format(time.DateTime))
-	fmt.Fprintln(out, "| | result | reference | ratio | goal | |")
-	fmt.Fprintln(out, "|---|---|---|---|---|---|")
+	fmt.Println("| | result | reference | ratio | goal | |")
+	fmt.Println("|---|---|---|---|---|---|")
+	missed := 0
 	for _, s := range suites {
 		metrics, err := measure(ctx, s)
 		if err != nil {
-			return missed, err
+			return err
 		}
 		for _, r := range s.rows {
 			if check {
@@ -62,21 +57,23 @@ func run(ctx context.Context, out io.Writer, check bool) (missed int, err error)
 			if strings.HasPrefix(verdict, "missed") {
 				missed++
 			}
-			fmt.Fprintln(out, r.line(metrics[r.run], verdict))
+			fmt.Println(r.line(metrics[r.run], verdict))
 		}
 	}
-	return missed, nil
+	if check && missed > 0 {
+		return fmt.Errorf("%d goals missed", missed)
+	}
+	return nil
 }
 
 // measure runs a suite and returns the metrics of each benchmark by unit.
 func measure(ctx context.Context, s suite) (map[string]map[string]float64, error) {
 	cmd := exec.CommandContext(ctx, "go", "test", "-run", "^$", "-bench", s.bench, "-benchtime", s.time, "-timeout", "20m", s.dir)
-	var text bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &text, &text
-	if err := cmd.Run(); err != nil {
-		return nil, fmt.Errorf("go test -bench '%s' %s: %w\n%s", s.bench, s.dir, err, &text)
+	text, err := cmd.CombinedOutput()
+	if err != nil {
+		return nil, fmt.Errorf("go test -bench '%s' %s: %w\n%s", s.bench, s.dir, err, text)
 	}
-	return parse(text.String()), nil
+	return parse(string(text)), nil
 }
 
 var resultLine = regexp.MustCompile(`(?m)^(Benchmark\S+?)(?:-\d+)?\s+\d+\s+(.*)$`)
@@ -98,21 +95,14 @@ func parse(text string) map[string]map[string]float64 {
 
 // relaxed returns the row with a goal that a busy machine can meet.
 func (r row) relaxed() row {
-	r.min, r.max = r.min*0.8, r.max*1.25
-	if r.checkMin > 0 {
-		r.min = r.checkMin
-	}
+	r.min, r.max = cmp.Or(r.checkMin, r.min*0.8), r.max*1.25
 	return r
 }
 
 // verdict returns whether the goal is met. Without a result it is missed, unless the
 // machine may lack what the benchmark needs.
 func (r row) verdict(metrics map[string]float64) string {
-	unit := r.ratio
-	if unit == "" {
-		unit = r.result
-	}
-	v, measured := metrics[unit]
+	v, measured := metrics[cmp.Or(r.ratio, r.result)]
 	switch {
 	case !measured && r.needs != "":
 		return "not measured: needs " + r.needs
@@ -125,11 +115,8 @@ func (r row) verdict(metrics map[string]float64) string {
 }
 
 func (r row) line(metrics map[string]float64, verdict string) string {
-	goal := ""
-	switch {
-	case r.min > 0:
-		goal = "≥ " + number(r.min)
-	case r.max > 0:
+	goal := "≥ " + number(r.min)
+	if r.max > 0 {
 		goal = "≤ " + number(r.max)
 	}
 	ratio := cell(metrics, r.ratio)
@@ -173,4 +160,102 @@ func processor() string {
 		return name
 	}
 	return "processor unknown"
+}
+
+// row is a line of the table: a metric of a benchmark, and its goal.
+type row struct {
+	what      string
+	run       string // the benchmark, without the number of processors
+	result    string // unit of the metric
+	reference string // unit of the reference's metric; "" is none
+	ratio     string // unit of the metric that the goal is about; "" is result
+	min       float64
+	max       float64 // a goal has a min or a max
+	checkMin  float64 // min for -check, if it is not 20 % lower
+	needs     string  // what some machines lack; without it there may be no result
+}
+
+// suite is the benchmarks of a package.
+type suite struct {
+	dir   string
+	bench string // of go test
+	time  string // of go test
+	rows  []row
+}
+
+// stable returns the benchmarks that also work on a busy machine.
+func stable() []suite {
+	return []suite{
+		{"./miner", "BenchmarkScan", "1s", []row{
+			{what: "mining: kernel against a loop over Sum256", run: "BenchmarkScan/kernel", result: "MH/s", reference: "Sum256-MH/s", ratio: "of-Sum256", min: 5, checkMin: 2.5, needs: "SHA-NI or AVX-512"}, // 3 with Intel's SHA-NI
+			{what: "mining: portable loop against the same", run: "BenchmarkScan/portable", result: "MH/s", reference: "Sum256-MH/s", ratio: "of-Sum256", min: 0.95},
+		}},
+		{"./chain", "BenchmarkBlock", "1s", []row{
+			{what: "signatures: a batch of 1,000 against one after another", run: "BenchmarkBlock/signatures", result: "per-s", reference: "single-per-s", ratio: "of-single", min: 2.5, checkMin: 1.7},
+			{what: "decode a block of 1,000 transfers, against reading by reflection", run: "BenchmarkBlock/decode", result: "per-s", reference: "reflection-per-s", ratio: "of-reflection", min: 2},
+			{what: "decode: allocations per transfer", run: "BenchmarkBlock/decode", result: "allocs/tx", max: 8},
+		}},
+	}
+}
+
+// timed returns the benchmarks that need an idle machine.
+func timed() []suite {
+	const catchUp, tip, start = "BenchmarkCatchUp/", "BenchmarkTip/", "BenchmarkStart/"
+	return []suite{
+		{"./miner", "BenchmarkThreads|BenchmarkStop|BenchmarkMaxHashrate|BenchmarkScan/kernel", "1s", []row{
+			{what: "mining: kernel against C with intrinsics", run: "BenchmarkScan/kernel", result: "MH/s", reference: "C-MH/s", ratio: "of-C", min: 0.90, needs: "SHA-NI and gcc"},
+			{what: "mining: two threads against twice one", run: "BenchmarkThreads", result: "of-linear", min: 0.95},
+			{what: "mining: from a stale template until all threads stop, µs", run: "BenchmarkStop", result: "p50-µs", max: 5000},
+			{what: "the same, 99th percentile, µs", run: "BenchmarkStop", result: "p99-µs", max: 5000},
+			{what: "mining: deviation from --max-hashrate, %", run: "BenchmarkMaxHashrate", result: "off-%", max: 2},
+		}},
+		{"./chain", "BenchmarkBlock/sig|AllProcessors", "2s", []row{
+			{what: "signatures of 1,000 new senders, per processor", run: "BenchmarkBlock/signatures", result: "per-s", reference: "standard-per-s", ratio: "of-standard", min: 3},
+			{what: "signatures of cached senders, per processor", run: "BenchmarkBlock/signatures", result: "warm-per-s", reference: "standard-per-s", ratio: "warm-of-standard", min: 4},
+			{what: "signatures of new senders, all processors, against the standard library on one", run: "BenchmarkSignaturesOnAllProcessors", result: "per-s", reference: "standard-per-s", ratio: "of-standard", min: 3},
+		}},
+		{"./chain/store", "BenchmarkVerify", "1s", []row{
+			{what: "chain verify on all processors, against one, ms", run: "BenchmarkVerify", result: "all-ms", reference: "one-ms", ratio: "speed-up", min: 1.5, needs: "several processors"},
+		}},
+		{"./cmd/lp2pnode", "BenchmarkCatchUp|BenchmarkTip|BenchmarkTemplate|BenchmarkAPI|BenchmarkStart", "1x", []row{
+			{what: "catching up: 10,000 empty blocks, per second", run: catchUp + "empty=10000", result: "per-s", reference: "composed-per-s", min: 6000},
+			{what: "catching up: 30,000", run: catchUp + "empty=30000", result: "per-s", reference: "composed-per-s", min: 6000},
+			{what: "catching up: 100,000", run: catchUp + "empty=100000", result: "per-s", reference: "composed-per-s", min: 6000},
+			{what: "catching up: the cost of one of 100,000 blocks against one of 10,000", run: catchUp + "empty=100000", result: "of-shortest", max: 1.5},
+			{what: "catching up: blocks for each sync of the disk, 100,000 empty ones", run: catchUp + "empty=100000", result: "per-sync", min: 100},
+			{what: "catching up: blocks of 1,000 transfers, transfers per second", run: catchUp + "transfers=1000", result: "per-s", reference: "composed-per-s", min: 25_000},
+			{what: "the same, against the composed pipeline", run: catchUp + "transfers=1000", result: "per-s", reference: "composed-per-s", ratio: "of-composed", min: 0.7},
+			{what: "peak memory, 100,000 empty blocks, MB", run: catchUp + "empty=100000", result: "peak-MB", max: 200},
+			{what: "peak memory, blocks of 1,000 transfers, MB", run: catchUp + "transfers=1000", result: "peak-MB", max: 200},
+			{what: "at the tip: empty block, ms", run: tip + "nodes=2/empty", result: "p50-ms", reference: "gossip-ms", max: 3},
+			{what: "at the tip: syncs of the disk for a block", run: tip + "nodes=2/empty", result: "syncs", max: 1},
+			{what: "at the tip: 1,000 known transactions, ms", run: tip + "nodes=2/transfers=1000", result: "p50-ms", reference: "gossip-ms", max: 15},
+			{what: "ten nodes, empty block, against GossipSub and one check", run: tip + "nodes=10/empty", result: "p50-ms", reference: "gossip-ms", ratio: "of-gossip", max: 1.5},
+			{what: "ten nodes, 1,000 known transactions, against GossipSub and one check", run: tip + "nodes=10/transfers=1000", result: "p50-ms", reference: "gossip-ms", ratio: "of-gossip", max: 1.5},
+			{what: "ten nodes, empty block, against GossipSub and ten checks on these processors", run: tip + "nodes=10/empty", result: "p50-ms", reference: "gossip-ms", ratio: "of-shared", max: 1.5},
+			{what: "ten nodes, 1,000 known transactions, against GossipSub and ten checks", run: tip + "nodes=10/transfers=1000", result: "p50-ms", reference: "gossip-ms", ratio: "of-shared", max: 1.5},
+			{what: "ten nodes, 1,000 known transactions, until the last has the block, ms", run: tip + "nodes=10/transfers=1000", result: "p50-ms", max: 60},
+			{what: "template of 1,000 from a pool of 50,000, ms", run: "BenchmarkTemplate", result: "p50-ms", max: 5},
+			{what: "API: transactions accepted per second, 64 clients", run: "BenchmarkAPI/submit", result: "per-s", min: 5000},
+			{what: "API: /v1/blocks/{height} per second", run: "BenchmarkAPI/blocks", result: "per-s", min: 20_000},
+			{what: "API: /v1/transactions/{id} per second, in a block of 3,000", run: "BenchmarkAPI/transaction", result: "per-s", min: 5000},
+			{what: "the same, processor time of each, µs", run: "BenchmarkAPI/transaction", result: "cpu-µs", max: 150},
+			{what: "start to listening, empty, ms", run: start + "blocks=0", result: "p50-ms", max: 60},
+			{what: "start, 10,000 blocks, ms", run: start + "blocks=10000", result: "p50-ms", max: 60},
+			{what: "start, 100,000 blocks, ms", run: start + "blocks=100000", result: "p50-ms", max: 150},
+			{what: "memory when idle, empty, MB", run: start + "blocks=0", result: "idle-MB", max: 80},
+			{what: "memory when idle, 100,000 blocks, MB", run: start + "blocks=100000", result: "idle-MB", max: 120},
+			{what: "stripped binary, MB", run: start + "blocks=0", result: "binary-MB", max: 45},
+			{what: "disk space of an empty block, bytes", run: start + "blocks=100000", result: "disk-B", max: 1024},
+			{what: "disk space of a transfer, bytes", run: start + "transfers=1000", result: "disk-B", max: 400},
+		}},
+		{"./cmd/lp2pnode", "BenchmarkNetwork", "1x", []row{
+			{what: "network of four nodes: transactions accepted per second, 64 clients", run: "BenchmarkNetwork", result: "taken-per-s", min: 1000},
+			{what: "the same until all nodes have them in blocks, against another program", run: "BenchmarkNetwork", result: "per-s", reference: "base-per-s", ratio: "of-base", min: 2, needs: "LP2P_BENCH_BASE"},
+			{what: "processor time of a transaction and node, µs, against it", run: "BenchmarkNetwork", result: "cpu-µs", reference: "base-cpu-µs", ratio: "cpu-of-base", max: 0.5, needs: "LP2P_BENCH_BASE"},
+			{what: "against CometBFT with its key-value example, which checks no signatures", run: "BenchmarkNetwork", result: "per-s", reference: "comet-per-s", ratio: "of-comet", min: 0.5, needs: "LP2P_BENCH_COMETBFT"},
+			{what: "from acceptance until all nodes have the block, median, ms", run: "BenchmarkNetwork", result: "p50-ms", reference: "base-p50-ms", max: 3000},
+			{what: "the same, 99th percentile, ms", run: "BenchmarkNetwork", result: "p99-ms", max: 8000},
+		}},
+	}
 }
