@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -9,7 +10,6 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 )
 
@@ -23,16 +23,13 @@ func (h *handlers) account(_ context.Context, in *accountInput) (*output[client.
 		return nil, err
 	}
 	a, err := h.node.Ledger().Account(in.Address)
-	if err != nil {
-		return nil, err
-	}
-	return ok(client.Account{Address: in.Address, Balance: a.Balance, Nonce: a.Nonce, NextNonce: a.NextNonce, Pending: a.Pending}), nil
+	return ok(client.Account{Address: in.Address, Balance: a.Balance, Nonce: a.Nonce, NextNonce: a.NextNonce, Pending: a.Pending}), err
 }
 
-// checkAddress refuses a text that looks like an address but has no key in it.
+// checkAddress returns a problem if a path does not have a valid address.
 func checkAddress(a chain.Address) error {
 	if _, err := chain.ParseAddress(string(a)); err != nil {
-		return newProblem(http.StatusUnprocessableEntity, "path.address: "+err.Error())
+		return newProblem(http.StatusUnprocessableEntity, "path.address: %v", err)
 	}
 	return nil
 }
@@ -82,10 +79,10 @@ func parseBefore(s string) (*store.TxPos, error) {
 	height, index, _ := strings.Cut(s, ":")
 	var p store.TxPos
 	var err, indexErr error
-	p.Height, err = strconv.ParseUint(height, 10, 64)
+	p.Height, err = strconv.ParseUint(height, 10, 53)
 	p.Index, indexErr = strconv.ParseUint(index, 10, 32)
-	if err != nil || indexErr != nil || p.Height > canonical.MaxInteger {
-		return nil, newProblem(http.StatusUnprocessableEntity, fmt.Sprintf("query.before: want height:index, the field next of another page; got %.80q", s))
+	if err != nil || indexErr != nil {
+		return nil, newProblem(http.StatusUnprocessableEntity, "query.before: want height:index, the field next of another page; got %.80q", s)
 	}
 	return &p, nil
 }
@@ -147,4 +144,57 @@ func (h *handlers) records(ctx context.Context, in *recordsInput) (*output[[]cli
 		}
 	}
 	return ok(list), nil
+}
+
+// blockReader reads blocks. Several reads in a row are often of the same one.
+type blockReader struct {
+	store *store.Store
+	last  *chain.Block
+	diff  chain.Diff // of last, once balance has read it
+	bytes int        // of all blocks read
+}
+
+func (r *blockReader) read(ctx context.Context, hash chain.Hash) (*chain.Block, error) {
+	if r.last != nil && r.last.Hash == hash {
+		return r.last, nil
+	}
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	b, err := r.store.Block(hash)
+	if err != nil {
+		return nil, fmt.Errorf("read block %s: %w", hash, err)
+	}
+	r.last, r.diff, r.bytes = b, nil, r.bytes+len(b.Raw())
+	return b, nil
+}
+
+// balance returns the balance of an account after the last block read. It returns nil if the block did not
+// change the account, or has just left the best chain.
+func (r *blockReader) balance(a chain.Address) (*uint64, error) {
+	if r.diff == nil {
+		diff, err := r.store.UndoData(r.last.Hash)
+		if err != nil && !errors.Is(err, store.ErrNotFound) {
+			return nil, fmt.Errorf("read what block %s changed: %w", r.last.Hash, err)
+		}
+		r.diff = diff
+	}
+	for _, c := range r.diff {
+		if c.Address == a {
+			return &c.New.Balance, nil
+		}
+	}
+	return nil, nil
+}
+
+// transaction returns a transaction at a location that an index of the store gave.
+func (r *blockReader) transaction(ctx context.Context, at store.Location) (*chain.Block, *chain.Transaction, error) {
+	b, err := r.read(ctx, at.Block)
+	if err != nil {
+		return nil, nil, err
+	}
+	if at.Index >= uint64(len(b.Transactions)) {
+		return nil, nil, fmt.Errorf("block %s has %d transactions, but an index names number %d", b.Hash, len(b.Transactions), at.Index)
+	}
+	return b, b.Transactions[at.Index], nil
 }

@@ -1,107 +1,134 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"log/slog"
+	"math"
 	"net/http"
 	"path/filepath"
-	"strconv"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/invite"
+	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
-// localInput reports whether the request comes from a program on this machine.
-type localInput struct {
-	local bool
+// adminHandlers implements the operations under /v1/admin, which need the token.
+type adminHandlers struct {
+	node *node.Node
+	log  *slog.Logger
 }
 
-// Resolve implements huma.Resolver.
-func (in *localInput) Resolve(ctx huma.Context) []error {
-	r, _ := humago.Unwrap(ctx)
-	in.local = isLocal(r)
-	return nil
+type idInput struct {
+	ID string `query:"id" required:"true" doc:"id of the peer, member or invitation"`
 }
 
-func (h *handlers) status(_ context.Context, in *localInput) (*output[client.Status], error) {
-	tip := h.node.Ledger().Tip()
-	rules := h.node.Rules()
-	network := h.node.Network()
-	sync, clock, disk := network.Sync(), h.node.Clock(), h.node.Disk()
-	reachability, _ := network.Reachability()
-	s := client.Status{
-		Agent:         h.node.Agent(),
-		ChainID:       rules.Params.ChainID,
-		Consensus:     rules.Params.Consensus,
-		Genesis:       rules.Genesis().Hash,
-		Height:        tip.Tip.Height,
-		Tip:           tip.Tip.Hash,
-		TipTimestamp:  tip.Tip.Timestamp,
-		Difficulty:    tip.Tip.Difficulty,
-		Work:          tip.Work,
-		PeerID:        h.node.ID(),
-		Duplicate:     h.node.DuplicateWarning(),
-		Addresses:     append([]string{}, h.node.Addrs()...),
-		ObservedAddrs: network.ObservedAddrs(),
-		Reachability:  string(reachability),
-		Peers:         len(network.Handshaked()),
-		Synced:        !sync.MustCatchUp(),
-		Pool:          h.node.Ledger().Pool().Len(),
-		TimeOffset:    clock.Offset.Milliseconds(),
-		TimeWarning:   clock.Warning,
-		DiskFree:      disk.Free,
-		WritesPaused:  disk.Paused,
-		Miner:         h.node.MinerAddress(),
-		Started:       h.node.Started(),
+func parsePeerID(text string) (peer.ID, error) {
+	id, err := peer.Decode(text)
+	if err != nil {
+		return "", newProblem(http.StatusUnprocessableEntity, "want a peer id such as 12D3KooW…, got %.100q; lp2pnode peers --wide lists them", text)
 	}
-	for _, c := range h.node.Checks() {
-		if !c.OK {
-			s.Problems = append(s.Problems, client.Check(c))
-		}
-	}
-	if f, ok := h.node.Finality(); ok {
-		s.Final = &f.Final.Cursor
-	}
-	if in.local {
-		s.DataDir = h.node.Path()
-	}
-	if sync.MustCatchUp() {
-		s.SyncTarget, s.SyncWaiting = sync.Target, sync.Waiting
-	}
-	if m := h.node.Miner(); m != nil {
-		state := m.State()
-		s.Mining, s.MiningPaused, s.Hashrate = state.Mining, state.Reason, m.Hashrate()
-	}
-	return ok(s), nil
+	return id, nil
 }
 
-// livez fails only for what a restart cures.
-func (h *handlers) livez(context.Context, *struct{}) (*output[client.Health], error) {
-	return healthOf(h.node.Alive()), nil
+// seconds returns a number of seconds as a duration, without overflow.
+func seconds(n int64) time.Duration {
+	return min(time.Duration(n), math.MaxInt64/time.Second) * time.Second
 }
 
-func (h *handlers) readyz(context.Context, *struct{}) (*output[client.Health], error) {
-	return healthOf(h.node.Checks()), nil
+const defaultBan = 24 * time.Hour
+
+func banInfo(b reputation.Ban) client.Ban {
+	return client.Ban{ID: b.ID.String(), Reason: string(b.Reason), Detail: b.Detail, Since: b.Since, Until: b.Until, Times: b.Times}
 }
 
-func healthOf(checks []node.Check) *output[client.Health] {
-	out := ok(client.Health{OK: node.Healthy(checks), Checks: make([]client.Check, len(checks))})
-	if !out.Body.OK {
-		out.Status = http.StatusServiceUnavailable
+func (h adminHandlers) bans(context.Context, *struct{}) (*output[[]client.Ban], error) {
+	return ok(convert(h.node.Network().Bans(), banInfo)), nil
+}
+
+func (h adminHandlers) ban(_ context.Context, in *input[client.BanRequest]) (*output[client.Ban], error) {
+	id, err := parsePeerID(in.Body.ID)
+	if err != nil {
+		return nil, err
 	}
-	for i, c := range checks {
-		out.Body.Checks[i] = client.Check(c)
+	ban, err := h.node.Network().Ban(id, cmp.Or(seconds(in.Body.Seconds), defaultBan), in.Body.Detail)
+	return ok(banInfo(ban)), err
+}
+
+// unban ends a ban. If there is none, that is no error: a client that lost the response can
+// ask again.
+func (h adminHandlers) unban(_ context.Context, in *idInput) (*output[client.Unbanned], error) {
+	id, err := parsePeerID(in.ID)
+	if err != nil {
+		return nil, err
 	}
-	return out
+	unbanned, err := h.node.Network().Unban(id)
+	return ok(client.Unbanned{ID: id.String(), Unbanned: unbanned}), err
+}
+
+func invitationInfo(i invite.Invitation) client.Invitation {
+	joined := convert(i.Joined, peer.ID.String)
+	return client.Invitation{ID: i.ID.String(), Since: i.Since, Until: i.Until, Uses: i.Uses, Joined: joined}
+}
+
+func (h adminHandlers) invitations(context.Context, *struct{}) (*output[[]client.Invitation], error) {
+	return ok(convert(h.node.Admission().Invitations().All(), invitationInfo)), nil
+}
+
+func (h adminHandlers) invite(_ context.Context, in *input[client.InvitationRequest]) (*output[client.Invitation], error) {
+	token, i, local, err := h.node.Admission().Invite(seconds(in.Body.Seconds), in.Body.Uses)
+	out := invitationInfo(i)
+	out.Token, out.Local = token, local
+	return ok(out), err
+}
+
+// revoke ends an invitation. If there is none, that is no error, as in unban.
+func (h adminHandlers) revoke(_ context.Context, in *idInput) (*output[client.Revoked], error) {
+	id, err := parsePeerID(in.ID)
+	if err != nil {
+		return nil, err
+	}
+	revoked, err := h.node.Admission().RevokeInvitation(id)
+	return ok(client.Revoked{ID: id.String(), Revoked: revoked}), err
+}
+
+func (h adminHandlers) members(context.Context, *struct{}) (*output[client.Members], error) {
+	doc := h.node.Admission().Members().Document()
+	if doc == nil {
+		return ok(client.Members{Open: true, Members: []chain.Address{}}), nil
+	}
+	return ok(client.Members{Owner: doc.Owner, Version: doc.Version, Members: doc.Members}), nil
+}
+
+func (h adminHandlers) addMember(ctx context.Context, in *input[client.MemberRequest]) (*output[client.Members], error) {
+	id, err := chain.ParseAddress(in.Body.ID)
+	if err != nil {
+		return nil, newProblem(http.StatusUnprocessableEntity, "%v", err)
+	}
+	if err := h.node.Admission().Members().Add(id); err != nil {
+		return nil, err
+	}
+	return h.members(ctx, nil)
+}
+
+func (h adminHandlers) removeMember(ctx context.Context, in *idInput) (*output[client.Members], error) {
+	removed, err := h.node.Admission().RemoveMember(chain.Address(in.ID))
+	if err != nil {
+		return nil, err
+	}
+	if !removed {
+		return nil, newProblem(http.StatusNotFound, "%s is not a member; lp2pnode member list shows all", in.ID)
+	}
+	return h.members(ctx, nil)
 }
 
 const taskDescription = `Lines of JSON: the progress every half second, then the result or an error. The task
@@ -112,13 +139,9 @@ const (
 	progressInterval = 500 * time.Millisecond
 )
 
-type backupInput struct {
-	Body client.BackupRequest
-}
-
-func (h *handlers) backup(_ context.Context, in *backupInput) (*huma.StreamResponse, error) {
+func (h adminHandlers) backup(_ context.Context, in *input[client.BackupRequest]) (*huma.StreamResponse, error) {
 	if !filepath.IsAbs(in.Body.Dir) {
-		return nil, newProblem(http.StatusUnprocessableEntity, fmt.Sprintf("body.dir: want an absolute path on the node's machine, got %.200q", in.Body.Dir))
+		return nil, newProblem(http.StatusUnprocessableEntity, "body.dir: want an absolute path on the node's machine, got %.200q", in.Body.Dir)
 	}
 	return h.runTask("backup", func(ctx context.Context, progress node.Progress) (*client.TaskProgress, error) {
 		b, err := h.node.Backup(ctx, filepath.Clean(in.Body.Dir), progress)
@@ -126,14 +149,14 @@ func (h *handlers) backup(_ context.Context, in *backupInput) (*huma.StreamRespo
 	}), nil
 }
 
-func (h *handlers) verify(context.Context, *struct{}) (*huma.StreamResponse, error) {
+func (h adminHandlers) verify(context.Context, *struct{}) (*huma.StreamResponse, error) {
 	return h.runTask("verify", func(ctx context.Context, progress node.Progress) (*client.TaskProgress, error) {
 		return &client.TaskProgress{}, h.node.Verify(ctx, progress)
 	}), nil
 }
 
 // runTask runs a task and writes its progress and its result as lines of JSON.
-func (h *handlers) runTask(name string, task func(context.Context, node.Progress) (*client.TaskProgress, error)) *huma.StreamResponse {
+func (h adminHandlers) runTask(name string, task func(context.Context, node.Progress) (*client.TaskProgress, error)) *huma.StreamResponse {
 	return &huma.StreamResponse{Body: func(ctx huma.Context) {
 		r, w := humago.Unwrap(ctx)
 		conn := http.NewResponseController(w)
@@ -152,59 +175,15 @@ func (h *handlers) runTask(name string, task func(context.Context, node.Progress
 				write(client.TaskProgress{Done: done, Total: total})
 			}
 		})
-		switch {
-		case errors.Is(err, node.ErrBusy):
-			newProblem(http.StatusConflict, err.Error()).write(w)
+		if errors.Is(err, node.ErrBusy) || errors.Is(err, node.ErrBackupDir) { // the task has not begun
+			problemOf(r.Context(), h.log, name, err).write(w)
 			return
-		case errors.Is(err, node.ErrBackupDir):
-			newProblem(http.StatusUnprocessableEntity, err.Error()).write(w)
-			return
-		case err != nil:
+		}
+		if err != nil {
 			h.log.Error("api task failed", "task", name, "error", err)
 			result = &client.TaskProgress{Error: err.Error()}
 		}
 		result.Finished = true
 		write(*result)
 	}}
-}
-
-// metrics are those of the API itself.
-type metrics struct {
-	registry *prometheus.Registry
-	requests *prometheus.CounterVec
-}
-
-func newMetrics(l *limits) *metrics {
-	m := &metrics{
-		registry: prometheus.NewRegistry(),
-		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "lp2pnode_api_requests_total",
-			Help: "Requests that the API has answered, by the first digit of the status.",
-		}, []string{"class"}),
-	}
-	for _, class := range []string{"2xx", "3xx", "4xx", "5xx"} {
-		m.requests.WithLabelValues(class)
-	}
-	m.registry.MustRegister(m.requests,
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "lp2pnode_api_event_streams",
-			Help: "Open event streams.",
-		}, func() float64 { return float64(len(l.streams.slots)) }),
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "lp2pnode_api_requests_in_flight",
-			Help: "Requests being answered, without event streams, health checks and metrics.",
-		}, func() float64 { return float64(len(l.reads.slots) + len(l.writes.slots) + len(l.uploads.slots)) }),
-	)
-	return m
-}
-
-// count counts a response. Status 0 means that the handler sent nothing, which is 200.
-func (m *metrics) count(status int) {
-	m.requests.WithLabelValues(strconv.Itoa(max(status, http.StatusOK)/100) + "xx").Inc()
-}
-
-// handler serves the metrics of the node and of the API.
-func (m *metrics) handler(node prometheus.Gatherer, log *slog.Logger) http.Handler {
-	return promhttp.HandlerFor(prometheus.Gatherers{node, m.registry},
-		promhttp.HandlerOpts{ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelWarn)})
 }

@@ -68,7 +68,7 @@ func TestBackupIsVerifiedAndHasNoSecrets(t *testing.T) {
 // serveTask returns a client of a server that runs task for every request.
 func serveTask(t *testing.T, task func(context.Context, node.Progress) error) *client.Client {
 	t.Helper()
-	h := &handlers{log: slog.New(slog.DiscardHandler)}
+	h := adminHandlers{log: slog.New(slog.DiscardHandler)}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body) // as Server does, since r's context ends with the client only after that
 		h.runTask("test", func(ctx context.Context, progress node.Progress) (*client.TaskProgress, error) {

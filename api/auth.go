@@ -2,7 +2,6 @@ package api
 
 import (
 	"crypto/subtle"
-	"fmt"
 	"net"
 	"net/http"
 	"net/netip"
@@ -28,10 +27,8 @@ type access struct {
 }
 
 func newAccess(cfg Config) access {
-	a := access{hosts: []string{"localhost"}, token: cfg.Token, origin: http.NewCrossOriginProtection()}
-	for _, h := range cfg.Hosts {
-		a.hosts = append(a.hosts, strings.ToLower(h))
-	}
+	hosts := append(convert(cfg.Hosts, strings.ToLower), "localhost")
+	a := access{hosts: hosts, token: cfg.Token, origin: http.NewCrossOriginProtection()}
 	if name, err := os.Hostname(); err == nil && name != "" {
 		name = strings.ToLower(name)
 		a.self = []string{name, name + ".local"}
@@ -41,11 +38,11 @@ func newAccess(cfg Config) access {
 
 // check returns nil if the node may answer a request, and otherwise what to answer instead.
 func (a *access) check(r *http.Request) *problem {
-	if host, ok := hostName(r.Host); !ok || !a.isOurs(host, cameByLoopback(r)) {
-		return newProblem(http.StatusForbidden, fmt.Sprintf("unknown host %.100q: call the node localhost or by its IP address, or allow the name with --api-hosts", r.Host))
+	if host, ok := hostName(r.Host); !ok || !a.allowsHost(host, cameByLoopback(r)) {
+		return newProblem(http.StatusForbidden, "unknown host %.100q: call the node localhost or by its IP address, or allow the name with --api-hosts", r.Host)
 	}
 	if a.origin.Check(r) != nil {
-		return newProblem(http.StatusForbidden, fmt.Sprintf("web pages of other origins cannot write to this node: got Origin %.100q; use the page at http://%s/", r.Header.Get("Origin"), r.Host))
+		return newProblem(http.StatusForbidden, "web pages of other origins cannot write to this node: got Origin %.100q; use the page at http://%s/", r.Header.Get("Origin"), r.Host)
 	}
 	needsToken := strings.HasPrefix(r.URL.Path, adminPath) || strings.HasPrefix(r.URL.Path, debugPath)
 	if !needsToken && (isRead(r) || isLocal(r) || strings.HasPrefix(r.URL.Path, submitPath)) {
@@ -63,10 +60,10 @@ func (a *access) check(r *http.Request) *problem {
 	return nil
 }
 
-// isOurs reports whether host, without port, names this node. An IP address cannot be rebound,
+// allowsHost reports whether host, without port, names this node. An IP address cannot be rebound,
 // so any will do except on loopback: routers translate addresses, and the node does not know
 // all of its own.
-func (a *access) isOurs(host string, loopback bool) bool {
+func (a *access) allowsHost(host string, loopback bool) bool {
 	if slices.Contains(a.hosts, host) {
 		return true
 	}

@@ -20,10 +20,7 @@ import (
 // listen serves a node until the test ends, and returns the address.
 func listen(t *testing.T, cfg Config) string {
 	t.Helper()
-	s, err := New(newNode(t).Node, cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := New(newNode(t).Node, cfg)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -67,7 +64,7 @@ func FuzzHost(f *testing.F) {
 	a := newAccess(Config{})
 	f.Fuzz(func(t *testing.T, host string) {
 		name, ok := hostName(host)
-		if !ok || !a.isOurs(name, true) {
+		if !ok || !a.allowsHost(name, true) {
 			return
 		}
 		u, err := url.Parse("http://" + host + "/")
@@ -85,10 +82,7 @@ func FuzzHost(f *testing.F) {
 // loopback. Such a page can also point its own name to loopback, so that the browser treats
 // the node as the page's origin.
 func TestForeignHostsAndOriginsAreRefused(t *testing.T) {
-	s, err := New(newNode(t).Node, Config{Hosts: []string{"Ledger.example"}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := New(newNode(t).Node, Config{Hosts: []string{"Ledger.example"}})
 	self, err := os.Hostname()
 	if err != nil {
 		t.Fatal(err)
@@ -247,10 +241,7 @@ func TestRemoteWritesNeedTheToken(t *testing.T) {
 		{"admin of a node without token", "", here, "localhost", "POST", "/v1/admin/backup", "Bearer ", 401},
 	} {
 		t.Run(row.name, func(t *testing.T) {
-			s, err := New(n.Node, Config{Hosts: []string{"ledger.example"}, Token: row.token})
-			if err != nil {
-				t.Fatal(err)
-			}
+			s := New(n.Node, Config{Hosts: []string{"ledger.example"}, Token: row.token})
 			addr := &net.TCPAddr{IP: net.ParseIP(row.bound), Port: 9471}
 			ctx := context.WithValue(t.Context(), http.LocalAddrContextKey, addr)
 			r := httptest.NewRequestWithContext(ctx, row.method, row.path, strings.NewReader("{}"))

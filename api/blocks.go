@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"slices"
 	"strconv"
@@ -11,14 +12,13 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 )
 
 const (
 	maxPageBytes            = 4 << 20 // a page of blocks ends after this, but has at least one
-	maxBranchBlocks         = 200     // shown of each branch of a reorganisation
+	maxBranchBlocks         = 200     // shown of each branch of a reorg
 	maxRevertedTransactions = 1000
 )
 
@@ -39,13 +39,14 @@ func (h *handlers) block(_ context.Context, in *blockInput) (*cacheable[block], 
 	}
 	raw, err := h.node.Ledger().RawBlock(hash)
 	if errors.Is(err, store.ErrNotFound) {
-		return nil, newProblem(http.StatusNotFound, fmt.Sprintf("this node does not have block %s", hash))
+		return nil, newProblem(http.StatusNotFound, "this node does not have block %s", hash)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read block %s: %w", hash, err)
 	}
-	out := &cacheable[block]{Status: http.StatusOK, ETag: `"` + hash.String() + `"`, CacheControl: "no-cache", Body: raw}
-	if in.Ref == hash.String() { // a height may get another block
+	digits := hash.String()
+	out := &cacheable[block]{Status: http.StatusOK, ETag: `"` + digits + `"`, CacheControl: "no-cache", Body: raw}
+	if in.Ref == digits { // a height may get another block
 		out.CacheControl = "public, max-age=31536000, immutable"
 	}
 	return out.unlessMatches(in.IfNoneMatch), nil
@@ -71,26 +72,28 @@ func matches(ifNoneMatch, etag string) bool {
 
 // blockHash returns the hash of the block that ref means: a height, a hash or latest.
 func (h *handlers) blockHash(ref string) (chain.Hash, error) {
-	tip := h.node.Ledger().Tip().Tip
 	if ref == client.Latest {
-		return tip.Hash, nil
+		return h.node.Ledger().Tip().Tip.Hash, nil
 	}
-	if hash, err := chain.ParseHash(ref); err == nil {
-		return hash, nil
+	if height, err := strconv.ParseUint(ref, 10, 53); err == nil && strconv.FormatUint(height, 10) == ref {
+		hash, err := h.node.Ledger().Store().HashAt(height)
+		if errors.Is(err, store.ErrNotFound) {
+			tip := h.node.Ledger().Tip().Tip
+			err = newProblem(http.StatusNotFound, "there is no block of height %d; the tip is at %d", height, tip.Height)
+		}
+		return hash, err
 	}
-	height, err := strconv.ParseUint(ref, 10, 64)
-	if err != nil || height > canonical.MaxInteger || strconv.FormatUint(height, 10) != ref {
-		return chain.Hash{}, newProblem(http.StatusUnprocessableEntity,
-			fmt.Sprintf("want a height, a hash of 64 lowercase hex digits, or latest; got %.80q", ref))
-	}
-	hash, err := h.node.Ledger().Store().HashAt(height)
-	if errors.Is(err, store.ErrNotFound) {
-		return hash, newProblem(http.StatusNotFound, fmt.Sprintf("there is no block of height %d; the tip is at %d", height, tip.Height))
-	}
+	hash, err := chain.ParseHash(ref)
 	if err != nil {
-		return hash, fmt.Errorf("read height %d: %w", height, err)
+		err = newProblem(http.StatusUnprocessableEntity, "want a height, a hash of 64 lowercase hex digits, or latest; got %.80q", ref)
 	}
-	return hash, nil
+	return hash, err
+}
+
+// onBestChain reports whether a block is on the best chain.
+func onBestChain(st *store.Store, block chain.Cursor) (bool, error) {
+	best, err := st.Hashes(block.Height, 1)
+	return slices.Contains(best, block.Hash), err
 }
 
 type blocksInput struct {
@@ -112,22 +115,17 @@ func (h *handlers) headers(ctx context.Context, in *headersInput) (*cacheable[[]
 }
 
 // page joins canonical bytes of the best chain to one array. All of a page are from one branch.
-// A reorganisation between two pages shows in prev_hash.
+// A reorg between two pages shows in prev_hash.
 func page[T any](ctx context.Context, h *handlers, path string, from optional[uint64], limit int, read func(chain.Hash) ([]byte, error)) (*cacheable[[]T], error) {
 	tip := h.node.Ledger().Tip().Tip.Height
-	first := from.Value
-	if !from.Set {
-		first = tip + 1 - min(tip+1, uint64(limit))
-	}
+	first := from.or(tip + 1 - min(tip+1, uint64(limit)))
 	hashes, err := h.node.Ledger().Store().Hashes(first, limit)
 	if err != nil {
 		return nil, fmt.Errorf("read heights from %d: %w", first, err)
 	}
 	body, count, err := joinPage(ctx, hashes, read)
-	if err != nil {
-		return nil, err
-	}
-	return &cacheable[[]T]{Status: http.StatusOK, Link: pageLinks(path, first, first+uint64(count), tip, uint64(limit)), Body: body}, nil
+	links := pageLinks(path, first, first+uint64(count), tip, uint64(limit))
+	return &cacheable[[]T]{Status: http.StatusOK, Link: links, Body: body}, err
 }
 
 // joinPage returns a JSON array of what read returns for the hashes, and its length: at least
@@ -175,10 +173,7 @@ type forksInput struct {
 func (h *handlers) forks(ctx context.Context, in *forksInput) (*output[[]client.BlockInfo], error) {
 	st := h.node.Ledger().Store()
 	tip := h.node.Ledger().Tip().Tip.Height
-	high := tip
-	if in.To.Set {
-		high = in.To.Value
-	}
+	high := in.To.or(tip)
 	low := high - min(high, in.Depth)
 	best, err := st.Hashes(low, int(high-low)+1)
 	if err != nil {
@@ -220,17 +215,13 @@ func BlockInfo(b store.BlockInfo, best bool) client.BlockInfo {
 
 type reorgsInput struct {
 	Before optional[uint64] `query:"before" maximum:"9007199254740991" doc:"a number; only earlier ones are returned"`
-	Limit  int              `query:"limit" minimum:"1" maximum:"100" default:"20" doc:"number of reorganisations"`
+	Limit  int              `query:"limit" minimum:"1" maximum:"100" default:"20" doc:"number of reorgs"`
 }
 
 func (h *handlers) reorgs(_ context.Context, in *reorgsInput) (*output[[]client.Reorg], error) {
-	var before *uint64
-	if in.Before.Set {
-		before = &in.Before.Value
-	}
-	found, err := h.node.Ledger().Store().Reorgs(before, in.Limit)
+	found, err := h.node.Ledger().Store().Reorgs(new(in.Before.or(math.MaxUint64)), in.Limit)
 	if err != nil {
-		return nil, fmt.Errorf("read reorganisations: %w", err)
+		return nil, fmt.Errorf("read reorgs: %w", err)
 	}
 	list := make([]client.Reorg, len(found))
 	for i, r := range found {
@@ -242,24 +233,23 @@ func (h *handlers) reorgs(_ context.Context, in *reorgsInput) (*output[[]client.
 }
 
 type reorgInput struct {
-	Number uint64 `path:"number" maximum:"9007199254740991" doc:"the reorganisation's number, from 0"`
+	Number uint64 `path:"number" maximum:"9007199254740991" doc:"the reorg's number, from 0"`
 }
 
 func (h *handlers) reorg(ctx context.Context, in *reorgInput) (*output[client.Reorg], error) {
-	before := in.Number + 1
-	found, err := h.node.Ledger().Store().Reorgs(&before, 1)
+	found, err := h.node.Ledger().Store().Reorgs(new(in.Number+1), 1)
 	if err != nil {
-		return nil, fmt.Errorf("read reorganisation %d: %w", in.Number, err)
+		return nil, fmt.Errorf("read reorg %d: %w", in.Number, err)
 	}
 	if len(found) == 0 || found[0].Number != in.Number {
-		return nil, newProblem(http.StatusNotFound, fmt.Sprintf("there is no reorganisation %d on this node", in.Number))
+		return nil, newProblem(http.StatusNotFound, "there is no reorg %d on this node", in.Number)
 	}
 	r, err := h.reorgInfo(found[0])
 	if err != nil {
 		return nil, err
 	}
 	for _, branch := range []*client.Branch{&r.Old, &r.New} {
-		if branch.Blocks, err = h.branchBlocks(ctx, branch.Tip, branch.Length); err != nil {
+		if branch.Blocks, err = h.branchBlocks(branch.Tip, branch.Length); err != nil {
 			return nil, err
 		}
 	}
@@ -284,22 +274,19 @@ func (h *handlers) reorgInfo(r store.Reorg) (client.Reorg, error) {
 }
 
 // branchBlocks returns the last blocks of a branch, ascending.
-func (h *handlers) branchBlocks(ctx context.Context, tip chain.Cursor, length uint64) ([]client.BlockInfo, error) {
+func (h *handlers) branchBlocks(tip chain.Cursor, length uint64) ([]client.BlockInfo, error) {
 	st := h.node.Ledger().Store()
 	blocks := []client.BlockInfo{}
 	for hash := tip.Hash; uint64(len(blocks)) < min(length, maxBranchBlocks); {
-		if err := ctx.Err(); err != nil {
-			return nil, err
-		}
 		b, err := st.BlockInfo(hash)
 		if err != nil {
 			return nil, fmt.Errorf("read header of %s: %w", hash, err)
 		}
-		best, err := st.Hashes(b.Header.Height, 1)
+		best, err := onBestChain(st, b.Header.Cursor())
 		if err != nil {
 			return nil, fmt.Errorf("read height %d: %w", b.Header.Height, err)
 		}
-		blocks = append(blocks, BlockInfo(b, len(best) > 0 && best[0] == hash))
+		blocks = append(blocks, BlockInfo(b, best))
 		hash = b.Header.PrevHash
 	}
 	slices.Reverse(blocks)
@@ -328,64 +315,10 @@ func (h *handlers) revertedTransactions(ctx context.Context, blocks []client.Blo
 			}
 			t := client.RevertedTransaction{ID: tx.ID(), Was: client.Location{Height: info.Height, Index: uint64(i), Block: info.Hash}, State: client.TxState(s.State)}
 			if s.State == ledger.TxIncluded {
-				now := client.Location(s.Location)
-				t.Now = &now
+				t.Now = new(client.Location(s.Location))
 			}
 			list = append(list, t)
 		}
 	}
 	return list, nil
-}
-
-// blockReader reads blocks. Several reads in a row are often of the same one.
-type blockReader struct {
-	store *store.Store
-	last  *chain.Block
-	diff  chain.Diff // of last, once balance has read it
-	bytes int        // of all blocks read
-}
-
-func (r *blockReader) read(ctx context.Context, hash chain.Hash) (*chain.Block, error) {
-	if r.last != nil && r.last.Hash == hash {
-		return r.last, nil
-	}
-	if err := ctx.Err(); err != nil {
-		return nil, err
-	}
-	b, err := r.store.Block(hash)
-	if err != nil {
-		return nil, fmt.Errorf("read block %s: %w", hash, err)
-	}
-	r.last, r.diff, r.bytes = b, nil, r.bytes+len(b.Raw())
-	return b, nil
-}
-
-// balance returns the balance of an account after the last block read. It returns nil if the block did not
-// change the account, or has just left the best chain.
-func (r *blockReader) balance(a chain.Address) (*uint64, error) {
-	if r.diff == nil {
-		diff, err := r.store.UndoData(r.last.Hash)
-		if err != nil && !errors.Is(err, store.ErrNotFound) {
-			return nil, fmt.Errorf("read what block %s changed: %w", r.last.Hash, err)
-		}
-		r.diff = diff
-	}
-	for _, c := range r.diff {
-		if c.Address == a {
-			return &c.New.Balance, nil
-		}
-	}
-	return nil, nil
-}
-
-// transaction returns a transaction at a location that an index of the store gave.
-func (r *blockReader) transaction(ctx context.Context, at store.Location) (*chain.Block, *chain.Transaction, error) {
-	b, err := r.read(ctx, at.Block)
-	if err != nil {
-		return nil, nil, err
-	}
-	if at.Index >= uint64(len(b.Transactions)) {
-		return nil, nil, fmt.Errorf("block %s has %d transactions, but an index names number %d", b.Hash, len(b.Transactions), at.Index)
-	}
-	return b, b.Transactions[at.Index], nil
 }

@@ -234,8 +234,8 @@ func TestReorgDetailsHaveBothBranchesAndRevertedTransactions(t *testing.T) {
 	if !reflect.DeepEqual(r.Transactions, want) {
 		t.Errorf("want %+v, got %+v", want, r.Transactions)
 	}
-	resp, body := call(t, "GET", url+"/v1/reorganisations/7")
-	wantProblem(t, resp, body, http.StatusNotFound, "no reorganisation 7")
+	resp, body := call(t, "GET", url+"/v1/reorgs/7")
+	wantProblem(t, resp, body, http.StatusNotFound, "no reorg 7")
 }
 
 func TestForksStartAtTheRequestedHeight(t *testing.T) {

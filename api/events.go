@@ -3,7 +3,7 @@ package api
 import (
 	"bytes"
 	"context"
-	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -17,6 +17,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
@@ -36,7 +37,7 @@ transactions and peers are not repeated. An idle stream sends a comment or ping 
 the position, it answers with status 410.`
 
 const (
-	heartbeat       = 15 * time.Second // between signs of life of an idle stream
+	heartbeat       = 15 * time.Second // between two pings of an idle stream
 	pongTimeout     = 10 * time.Second
 	maxTransactions = 64          // sent between two blocks
 	lastWrite       = time.Second // for a message under way when the node stops
@@ -72,7 +73,7 @@ func (h *handlers) stream(w http.ResponseWriter, r *http.Request, f *follower) {
 	}
 	if err := stream(w, r, f); err != nil {
 		h.log.Error("event stream failed", "error", err)
-		panic(http.ErrAbortHandler) // the client must not take it for a proper end
+		panic(http.ErrAbortHandler) // the client must see that the stream has failed
 	}
 }
 
@@ -90,21 +91,14 @@ func (h *handlers) position(in *eventsInput) (chain.Cursor, error) {
 	}
 	at, err := client.ParseEventID(text)
 	if err != nil {
-		return at, newProblem(http.StatusUnprocessableEntity, fmt.Sprintf("%s: %v", name, err))
+		return at, newProblem(http.StatusUnprocessableEntity, "%s: %v", name, err)
 	}
 	return at, nil
 }
 
-// event is one event of a stream. Its data is one line of JSON, or nil.
-type event struct {
-	kind client.EventKind
-	id   string
-	data []byte
-}
-
 // eventWriter sends events to one client. An error means that the client has left or is too slow.
 type eventWriter interface {
-	send(ctx context.Context, e event) error
+	send(ctx context.Context, e client.Message) error
 	ping(ctx context.Context) error
 }
 
@@ -113,29 +107,31 @@ type eventWriter interface {
 type follower struct {
 	node    *node.Node
 	headers bool
-	kinds   []client.EventKind       // that the client wants; empty: all
-	at      chain.Cursor             // the tip after the last event
-	pool    uint64                   // position in the log of the pool
-	peers   map[peer.ID]peerStanding // as last sent
-	final   uint64                   // height of the final block that was last sent
+	kinds   []client.EventKind      // that the client wants; empty: all
+	at      chain.Cursor            // the tip after the last event
+	pool    uint64                  // position in the log of the pool
+	peers   map[peer.ID]peerSummary // as last sent
+	final   uint64                  // height of the final block that was last sent
 }
 
-// peerStanding is what makes a peer event when it changes.
-type peerStanding struct {
+// peerSummary has the fields of a peer whose change is an event.
+type peerSummary struct {
 	state  client.PeerState
 	since  time.Time
 	reason string
 }
 
 // newFollower returns a follower of the blocks after a position, and of transactions and peers
-// from now on, as far as the client wants these kinds. It returns ledger.ErrUnknownCursor if the node does not know the position.
+// from now on. It returns a problem with status 410 if the node does not know the position.
 func newFollower(n *node.Node, at chain.Cursor, headers bool, kinds ...client.EventKind) (*follower, error) {
-	if _, _, err := n.Ledger().Since(at, 1); err != nil {
-		return nil, fmt.Errorf("from %s: %w", client.EventID(at), err)
+	_, _, err := n.Ledger().Since(at, 1)
+	if errors.Is(err, ledger.ErrUnknownCursor) {
+		return nil, newProblem(http.StatusGone, "from %s: %v; continue from a block that this node has "+
+			"(GET /v1/blocks/HEIGHT shows its hash), or read all blocks with from=genesis", client.EventID(at), err)
 	}
-	f := &follower{node: n, headers: headers, kinds: kinds, at: at, peers: map[peer.ID]peerStanding{}}
+	f := &follower{node: n, headers: headers, kinds: kinds, at: at}
 	_, f.pool = n.Ledger().Pool().AddedSince(0, 0)
-	_, err := f.peerEvents()
+	f.peerEvents()
 	return f, err
 }
 
@@ -148,7 +144,7 @@ func (f *follower) wants(kind client.EventKind) bool {
 func (f *follower) run(ctx context.Context, out eventWriter, heartbeat time.Duration) error {
 	idle := time.NewTicker(heartbeat)
 	defer idle.Stop()
-	events := []event{{kind: client.EventStart, id: client.EventID(f.at)}}
+	events := []client.Message{{Event: client.EventStart, ID: client.EventID(f.at)}}
 	for {
 		for _, e := range events {
 			if ctx.Err() != nil || out.send(ctx, e) != nil {
@@ -181,9 +177,7 @@ func (f *follower) run(ctx context.Context, out eventWriter, heartbeat time.Dura
 
 // next returns the next events: some transactions and the block after them, or changes of peers.
 // It returns none if the client has seen everything.
-func (f *follower) next() ([]event, error) {
-	var events []event
-	var err error
+func (f *follower) next() (events []client.Message, err error) {
 	if f.wants(client.EventTransaction) {
 		events, err = f.transactionEvents()
 	}
@@ -195,29 +189,28 @@ func (f *follower) next() ([]event, error) {
 	}
 	final := f.node.Ledger().Final()
 	if f.wants(client.EventFinal) && final.Height > f.final && (final.Height <= f.at.Height || !f.wants(client.EventBlock)) {
-		data, err := marshalLine(final.Cursor)
 		f.final = final.Height
-		return []event{{kind: client.EventFinal, data: data}}, err
+		return []client.Message{newEvent(client.EventFinal, final.Cursor)}, nil
 	}
 	if f.wants(client.EventPeer) {
-		return f.peerEvents()
+		return f.peerEvents(), nil
 	}
 	return nil, nil
 }
 
 // blockEvents appends the next new or reverted block to events.
-func (f *follower) blockEvents(events []event) ([]event, error) {
+func (f *follower) blockEvents(events []client.Message) ([]client.Message, error) {
 	steps, next, err := f.node.Ledger().Since(f.at, 1) // a block may have 8 MiB
 	if err != nil {
 		return nil, err
 	}
 	for _, step := range steps {
-		e := event{kind: client.EventBlock, id: client.EventID(next), data: step.Block.Raw()}
+		e := client.Message{Event: client.EventBlock, ID: client.EventID(next), Data: step.Block.Raw()}
 		if step.Revert {
-			e.kind = client.EventRevert
+			e.Event = client.EventRevert
 		}
 		if step.Revert || f.headers {
-			e.data = step.Block.Header.Canonical()
+			e.Data = step.Block.Header.Canonical()
 		}
 		events = append(events, e)
 	}
@@ -225,7 +218,7 @@ func (f *follower) blockEvents(events []event) ([]event, error) {
 	return events, nil
 }
 
-func (f *follower) transactionEvents() (events []event, err error) {
+func (f *follower) transactionEvents() (events []client.Message, err error) {
 	var ids []chain.Hash
 	ids, f.pool = f.node.Ledger().Pool().AddedSince(f.pool, maxTransactions)
 	for _, id := range ids {
@@ -237,43 +230,33 @@ func (f *follower) transactionEvents() (events []event, err error) {
 		} else if tx = s.Transaction; tx == nil {
 			continue // it has left the pool again
 		}
-		data, err := marshalLine(client.PoolTransaction{ID: id, Transaction: client.Transaction{Transaction: tx}})
-		if err != nil {
-			return nil, err
-		}
-		events = append(events, event{kind: client.EventTransaction, data: data})
+		data := client.PoolTransaction{ID: id, Transaction: client.Transaction{Transaction: tx}}
+		events = append(events, newEvent(client.EventTransaction, data))
 	}
 	return events, nil
 }
 
-func (f *follower) peerEvents() (events []event, err error) {
+func (f *follower) peerEvents() (events []client.Message) {
 	known := f.node.Network().Peers()
-	now := make(map[peer.ID]peerStanding, len(known))
+	now := make(map[peer.ID]peerSummary, len(known))
 	for _, p := range known {
 		info := peerInfo(p)
-		now[p.ID] = peerStanding{info.State, info.Since, info.Reason}
-		if f.peers[p.ID] == now[p.ID] {
-			continue
+		now[p.ID] = peerSummary{info.State, info.Since, info.Reason}
+		if f.peers[p.ID] != now[p.ID] {
+			events = append(events, newEvent(client.EventPeer, info))
 		}
-		data, err := marshalLine(info)
-		if err != nil {
-			return nil, err
-		}
-		events = append(events, event{kind: client.EventPeer, data: data})
 	}
 	f.peers = now
-	return events, nil
+	return events
 }
 
-// marshalLine returns one line of JSON, with canonical bytes in it unchanged.
-func marshalLine(v any) ([]byte, error) {
-	var b bytes.Buffer
-	enc := json.NewEncoder(&b)
-	enc.SetEscapeHTML(false)
-	if err := enc.Encode(v); err != nil {
-		return nil, fmt.Errorf("marshal an event: %w", err)
+// newEvent returns an event whose data is one line of JSON. Canonical bytes in it stay unchanged.
+func newEvent(kind client.EventKind, data any) client.Message {
+	var line bytes.Buffer
+	if err := marshalBody(&line, data); err != nil {
+		panic(err) // all types of data can be marshalled
 	}
-	return bytes.TrimSuffix(b.Bytes(), []byte{'\n'}), nil
+	return client.Message{Event: kind, Data: bytes.TrimSpace(line.Bytes())}
 }
 
 // streamSSE sends server-sent events (WHATWG HTML §9.2).
@@ -295,14 +278,14 @@ type sseWriter struct {
 	*http.ResponseController
 }
 
-func (w sseWriter) send(_ context.Context, e event) error {
-	b := make([]byte, 0, len(e.id)+len(e.data)+64)
-	if e.id != "" {
-		b = fmt.Appendf(b, "id: %s\n", e.id)
+func (w sseWriter) send(_ context.Context, e client.Message) error {
+	b := make([]byte, 0, len(e.ID)+len(e.Data)+64)
+	if e.ID != "" {
+		b = fmt.Appendf(b, "id: %s\n", e.ID)
 	}
-	b = fmt.Appendf(b, "event: %s\n", e.kind)
-	if e.data != nil {
-		b = fmt.Appendf(b, "data: %s\n", e.data)
+	b = fmt.Appendf(b, "event: %s\n", e.Event)
+	if e.Data != nil {
+		b = fmt.Appendf(b, "data: %s\n", e.Data)
 	}
 	return w.write(append(b, '\n'))
 }
@@ -343,15 +326,15 @@ func streamWebSocket(w http.ResponseWriter, r *http.Request, f *follower) error 
 type webSocketWriter struct{ conn *websocket.Conn }
 
 // send does not use ctx: the library cuts a connection whose write is canceled.
-func (w webSocketWriter) send(ctx context.Context, e event) error {
+func (w webSocketWriter) send(ctx context.Context, e client.Message) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), writeTimeout)
 	defer cancel()
-	b := fmt.Appendf(make([]byte, 0, len(e.id)+len(e.data)+64), `{"event":%q`, e.kind)
-	if e.id != "" {
-		b = fmt.Appendf(b, `,"id":%q`, e.id)
+	b := fmt.Appendf(make([]byte, 0, len(e.ID)+len(e.Data)+64), `{"event":%q`, e.Event)
+	if e.ID != "" {
+		b = fmt.Appendf(b, `,"id":%q`, e.ID)
 	}
-	if e.data != nil {
-		b = fmt.Appendf(b, `,"data":%s`, e.data)
+	if e.Data != nil {
+		b = fmt.Appendf(b, `,"data":%s`, e.Data)
 	}
 	return w.conn.Write(ctx, websocket.MessageText, append(b, '}'))
 }

@@ -416,11 +416,11 @@ func TestEventsWithHeadersHaveTheSameIDs(t *testing.T) {
 
 // stalledClient takes an event only when the test reads it.
 type stalledClient struct {
-	events chan event
+	events chan client.Message
 	pings  chan struct{}
 }
 
-func (s *stalledClient) send(ctx context.Context, e event) error {
+func (s *stalledClient) send(ctx context.Context, e client.Message) error {
 	select {
 	case s.events <- e:
 		return nil
@@ -447,18 +447,18 @@ func TestSlowClientGetsEveryEvent(t *testing.T) {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
-	slow := &stalledClient{events: make(chan event)}
+	slow := &stalledClient{events: make(chan client.Message)}
 	done := make(chan error, 1)
 	go func() { done <- f.run(ctx, slow, heartbeat) }()
-	if e := <-slow.events; e.kind != client.EventStart {
+	if e := <-slow.events; e.Event != client.EventStart {
 		t.Fatalf("got %+v", e)
 	}
 	const blocks = 300
 	n.grow(t, tip, "", blocks)
 	for i := range uint64(blocks) {
 		e := <-slow.events
-		if at, err := client.ParseEventID(e.id); err != nil || e.kind != client.EventBlock || at.Height != i+1 {
-			t.Fatalf("want block %d, got %s %s", i+1, e.kind, e.id)
+		if at, err := client.ParseEventID(e.ID); err != nil || e.Event != client.EventBlock || at.Height != i+1 {
+			t.Fatalf("want block %d, got %s %s", i+1, e.Event, e.ID)
 		}
 	}
 	cancel()
@@ -475,7 +475,7 @@ func TestIdleStreamSendsComments(t *testing.T) {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
-	c := &stalledClient{make(chan event, 1), make(chan struct{})}
+	c := &stalledClient{make(chan client.Message, 1), make(chan struct{})}
 	done := make(chan error, 1)
 	go func() { done <- f.run(ctx, c, time.Millisecond) }()
 	for range 3 {
@@ -494,10 +494,7 @@ type deadlineRecorder struct{ *httptest.ResponseRecorder }
 func (deadlineRecorder) SetWriteDeadline(time.Time) error { return nil }
 
 func TestStreamsEndProperlyWhenTheServerStops(t *testing.T) {
-	s, err := New(newNode(t).Node, Config{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := New(newNode(t).Node, Config{})
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -115,10 +115,7 @@ const adminToken = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789ab
 // serve returns the URL of a node's API and a client with the token.
 func serve(t testing.TB, n *testNode) (string, *client.Client) {
 	t.Helper()
-	s, err := New(n.Node, Config{Token: adminToken})
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := New(n.Node, Config{Token: adminToken})
 	server := httptest.NewServer(s)
 	t.Cleanup(server.Close)
 	c := client.New(server.URL)

@@ -20,7 +20,7 @@ const (
 	maxWrites    = 32 // requests with a body; as many again with a large one
 	maxStreams   = 256
 	maxProbes    = 16 // health checks and metrics
-	addrShare    = 4  // one address gets a fourth of the slots
+	addrShare    = 4  // one address gets a quarter of the slots
 	maxQueueing  = 5 * time.Second
 	maxSmallBody = 64 << 10 // bytes
 )
@@ -50,10 +50,7 @@ func (l *limits) of(r *http.Request) (*limiter, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.Body = struct {
-		io.Reader
-		io.Closer
-	}{io.MultiReader(bytes.NewReader(start), r.Body), r.Body}
+	r.Body = io.NopCloser(io.MultiReader(bytes.NewReader(start), r.Body)) // net/http closes the original
 	if len(start) > maxSmallBody {
 		return l.uploads, nil
 	}
@@ -73,7 +70,7 @@ func (l *limits) drain() {
 type limiter struct {
 	slots chan struct{}
 	addrs *lru.Cache[netip.Addr, chan struct{}] // slots of the latest addresses
-	// endsOldest makes room for a request by ending the oldest one of the address that has
+	// endsOldest frees a slot for a request by ending the oldest one of the address that has
 	// the most. So no address can shut out others from a stream that clients can resume.
 	endsOldest bool
 
@@ -87,26 +84,22 @@ type openRequest struct {
 }
 
 func newLimiter(slots int) *limiter {
-	addrs, err := lru.New[netip.Addr, chan struct{}](1024)
-	if err != nil {
-		panic(err) // the size is positive
-	}
+	addrs, _ := lru.New[netip.Addr, chan struct{}](1024) // the size is valid
 	return &limiter{slots: make(chan struct{}, slots), addrs: addrs}
 }
 
 // acquire waits for a slot for a request from an address, at most maxQueueing. The request
 // must use the returned context and call release when it ends.
 func (l *limiter) acquire(ctx context.Context, from netip.Addr) (_ context.Context, release func(), ok bool) {
-	waiting, cancel := context.WithTimeout(ctx, maxQueueing)
-	defer cancel()
+	deadline := time.Now().Add(maxQueueing)
 	share := l.share(from)
-	if !take(waiting, share) {
+	if !take(ctx, deadline, share) {
 		return nil, nil, false
 	}
 	if l.endsOldest && len(l.slots) == cap(l.slots) {
 		l.endOldest()
 	}
-	if !take(waiting, l.slots) {
+	if !take(ctx, deadline, l.slots) {
 		<-share
 		return nil, nil, false
 	}
@@ -128,13 +121,20 @@ func (l *limiter) acquire(ctx context.Context, from netip.Addr) (_ context.Conte
 	}, true
 }
 
-func take(ctx context.Context, slots chan struct{}) bool {
+// take waits for a free slot until a deadline.
+func take(ctx context.Context, deadline time.Time, slots chan struct{}) bool {
+	select {
+	case slots <- struct{}{}: // the usual case needs no timer
+		return true
+	default:
+	}
 	select {
 	case slots <- struct{}{}:
 		return true
+	case <-time.After(time.Until(deadline)):
 	case <-ctx.Done():
-		return false
 	}
+	return false
 }
 
 // share returns the slots of an address. The zero address has no limit of its own.
@@ -177,9 +177,7 @@ func remoteAddr(r *http.Request) netip.Addr {
 	}
 	ip := from.Addr().Unmap().WithZone("")
 	if ip.Is6() {
-		if network, err := ip.Prefix(64); err == nil {
-			return network.Addr()
-		}
+		return netip.PrefixFrom(ip, 64).Masked().Addr()
 	}
 	return ip
 }

@@ -3,7 +3,6 @@ package api
 import (
 	"bytes"
 	"context"
-	"embed"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -12,6 +11,7 @@ import (
 	"net/http"
 	"reflect"
 	"strings"
+	"sync"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
@@ -32,26 +32,26 @@ type handlers struct {
 }
 
 // addRoutes adds all operations to the mux, and their description at /openapi.json.
-func (s *Server) addRoutes(mux *http.ServeMux, n *node.Node) error {
-	h, network, admission := &handlers{n, s.log}, peerHandlers{n.Network()}, admissionHandlers{n.Admission()}
-	r := &routes{humago.New(mux, humaConfig()), h}
+func addRoutes(mux *http.ServeMux, n *node.Node, log *slog.Logger) {
+	h, admin := &handlers{n, log}, adminHandlers{n, log}
+	r := &routes{humago.New(mux, humaConfig()), log}
 	maxBlock := int64(n.Ledger().Rules().Params.MaxBlockBytes)
 
 	add(r, operation("GET /v1/status", "status", "Status of the node"), h.status)
-	add(r, operation("GET /v1/peers", "peers", "Peers, including disconnected and refused ones"), network.peers)
+	add(r, operation("GET /v1/peers", "peers", "Peers, including disconnected and refused ones"), h.peers)
 	add(r, operation("GET /v1/genesis", "genesis", "The parameters that define the chain"), h.genesis)
 	add(r, operation("GET /v1/blocks", "blocks", "Blocks of the best chain, ascending"), h.blocks)
 	add(r, operation("GET /v1/blocks/{ref}", "block", "One block, of the best chain or a side branch"), h.block)
 	add(r, operation("GET /v1/headers", "headers", "Headers of the best chain, ascending"), h.headers)
 	add(r, operation("GET /v1/forks", "forks", "All known blocks near the tip, including side branches"), h.forks)
-	add(r, operation("GET /v1/reorganisations", "reorganisations", "Changes of the best chain that reverted blocks, the latest first"), h.reorgs)
-	add(r, operation("GET /v1/reorganisations/{number}", "reorganisation", "One reorganisation, with the blocks of both branches and the reverted transactions"), h.reorg)
+	add(r, operation("GET /v1/reorgs", "reorgs", "Changes of the best chain that reverted blocks, the latest first"), h.reorgs)
+	add(r, operation("GET /v1/reorgs/{number}", "reorg", "One reorg, with the blocks of both branches and the reverted transactions"), h.reorg)
 	add(r, operation("GET /v1/pool", "pool", "Waiting transactions, in the order in which they would be mined"), h.pool)
 	add(r, operation("GET /v1/transactions/{id}", "transaction", "The state of a transaction"), h.transaction)
 	add(r, operation("GET /v1/transactions/{id}/receipt", "receipt", "A receipt, which proves to others that a transaction is in the chain"), h.receipt)
 	add(r, operation("GET /v1/accounts/{address}", "account", "An account at the tip"), h.account)
 	add(r, operation("GET /v1/accounts/{address}/history", "history", "Transactions and mined blocks of an account, the latest first"), h.history)
-	add(r, operation("GET /v1/validators", "validators", "Who makes blocks final, their last votes, and their register at the tip"), h.validators)
+	add(r, operation("GET /v1/validators", "validators", "The validators, their last votes, and their register at the tip"), h.validators)
 	add(r, operation("GET /v1/records/{sha256}", "records", "Transactions that record a SHA-256, the earliest first"), h.records)
 
 	submitted := add(r, withBody(operation("POST /v1/transactions", "submit", "Submit a signed transaction, in any JSON form. Its field signature says which bytes are signed"), maxBlock), h.submit)
@@ -61,47 +61,44 @@ func (s *Server) addRoutes(mux *http.ServeMux, n *node.Node) error {
 	add(r, withBody(operation("POST /v1/receipts/verify", "verifyReceipt", "Verify a receipt, in any JSON form"), chain.MaxReceiptBytes), h.verifyReceipt)
 	add(r, withBody(operation("POST /v1/explain", "explain", "Check every rule on a transaction, or on a block in its canonical bytes"), maxBodyBytes), h.explain)
 
-	add(r, streaming(operation("GET "+eventsPath, "events", "What happens, as it happens"), eventsDescription, map[string]*huma.MediaType{
+	add(r, streaming(operation("GET "+eventsPath, "events", "Stream of blocks, reverts, transactions, peers and final blocks"), eventsDescription, map[string]*huma.MediaType{
 		"text/event-stream": {Schema: &huma.Schema{Type: huma.TypeString}},
 		"application/json":  {Schema: schemaOf[client.Message](r)},
 	}), h.events)
 
 	const bans = adminPath + "bans"
-	add(r, operation("GET "+bans, "bans", "Bans in force, those that end first before others"), network.bans)
-	add(r, operation("POST "+bans, "ban", "Ban a peer: disconnect it and refuse it for a time"), network.ban)
-	add(r, operation("DELETE "+bans, "unban", "End a ban and clear the peer's record"), network.unban)
+	add(r, operation("GET "+bans, "bans", "Active bans, sorted by their end"), admin.bans)
+	add(r, operation("POST "+bans, "ban", "Ban a peer: disconnect it and refuse it for a time"), admin.ban)
+	add(r, operation("DELETE "+bans, "unban", "End a ban and clear the peer's record"), admin.unban)
 	const invitations = adminPath + "invitations"
-	add(r, operation("GET "+invitations, "invitations", "Invitations of the last month, the oldest first"), admission.invitations)
-	add(r, operation("POST "+invitations, "invite", "Make an invitation, with which new nodes join"), admission.invite)
-	add(r, operation("DELETE "+invitations, "revokeInvitation", "End an invitation. Nodes that have joined stay"), admission.revoke)
+	add(r, operation("GET "+invitations, "invitations", "Invitations of the last month, the oldest first"), admin.invitations)
+	add(r, operation("POST "+invitations, "invite", "Make an invitation, with which new nodes join"), admin.invite)
+	add(r, operation("DELETE "+invitations, "revokeInvitation", "End an invitation. Nodes that have joined stay"), admin.revoke)
 	const members = adminPath + "members"
-	add(r, operation("GET "+members, "members", "The nodes that the group of this node admits"), admission.members)
-	add(r, operation("POST "+members, "addMember", "Add a member. Only the owner of the group can"), admission.addMember)
-	add(r, operation("DELETE "+members, "removeMember", "Remove a member. All members disconnect it"), admission.removeMember)
+	add(r, operation("GET "+members, "members", "The nodes that the group of this node admits"), admin.members)
+	add(r, operation("POST "+members, "addMember", "Add a member. Only the owner of the group can"), admin.addMember)
+	add(r, operation("DELETE "+members, "removeMember", "Remove a member. All members disconnect it"), admin.removeMember)
 	lines := map[string]*huma.MediaType{linesType: {Schema: schemaOf[client.TaskProgress](r)}}
-	add(r, streaming(operation("POST "+adminPath+"backup", "backup", "Copy the chain to a directory on the node's machine, and verify the copy"), taskDescription, lines), h.backup)
-	add(r, streaming(operation("POST "+adminPath+"verify", "verify", "Verify everything that the node has stored"), taskDescription, lines), h.verify)
+	add(r, streaming(operation("POST "+adminPath+"backup", "backup", "Copy the chain to a directory on the node's machine, and verify the copy"), taskDescription, lines), admin.backup)
+	add(r, streaming(operation("POST "+adminPath+"verify", "verify", "Verify everything that the node has stored"), taskDescription, lines), admin.verify)
 
 	add(r, operation("GET "+livePath, "livez", "Whether the node works. If it does not, restart it"), h.livez)
 	ready := add(r, operation("GET "+readyPath, "readyz", "Whether the node is ready for use, with each check"), h.readyz)
 	ready["503"] = &huma.Response{Description: "The node is not ready", Content: ready["200"].Content}
 
-	var document []byte
-	add(r, operation("GET /openapi.json", "openapi", "This description"), func(context.Context, *struct{}) (*output[canonicalJSON[map[string]any]], error) {
-		return ok(canonicalJSON[map[string]any](document)), nil
+	// The description takes milliseconds to marshal, and most nodes are never asked for it.
+	document := sync.OnceValues(func() ([]byte, error) { return json.Marshal(r.OpenAPI()) })
+	add(r, operation("GET /openapi.json", "openapi", "This description"), func(context.Context, *struct{}) (*output[anyJSON], error) {
+		raw, err := document()
+		return ok(anyJSON(raw)), err
 	})
 	r.tidySchemas()
-	var err error
-	if document, err = json.Marshal(r.OpenAPI()); err != nil {
-		return fmt.Errorf("describe the API: %w", err)
-	}
-	return nil
 }
 
 // routes registers operations with huma.
 type routes struct {
 	huma.API
-	handlers *handlers
+	log *slog.Logger
 }
 
 const tokenScheme = "token"
@@ -175,10 +172,13 @@ func add[I, O any](r *routes, o huma.Operation, handle func(context.Context, *I)
 	huma.Register(r.API, o, func(ctx context.Context, in *I) (*O, error) {
 		out, err := handle(ctx, in)
 		if err != nil {
-			return nil, r.handlers.problemOf(ctx, o.OperationID, err)
+			return nil, problemOf(ctx, r.log, o.OperationID, err)
 		}
 		return out, nil
 	})
+	for _, content := range o.Responses["200"].Content {
+		content.Schema.Nullable = false // huma assumes that a list may be null
+	}
 	return o.Responses
 }
 
@@ -215,16 +215,8 @@ func (r *routes) tidySchemas() {
 		default:
 			s.AdditionalProperties = nil
 		}
-		notNull(s)
-	}
-	for _, path := range r.OpenAPI().Paths {
-		if path.Get == nil {
-			continue
-		}
-		for _, response := range path.Get.Responses {
-			for _, content := range response.Content {
-				notNull(content.Schema)
-			}
+		for _, property := range s.Properties {
+			property.Nullable = property.Nullable && property.Type != huma.TypeArray
 		}
 	}
 }
@@ -241,23 +233,25 @@ var transactionFields = map[string]string{
 	"to": "the address that gets the amount; empty if amount is 0",
 }
 
-func notNull(s *huma.Schema) {
-	if s.Type == huma.TypeArray {
-		s.Nullable = false
-		notNull(s.Items)
-	}
-	for _, property := range s.Properties {
-		notNull(property)
-	}
-}
+// input is a request that has only a body.
+type input[T any] struct{ Body T }
 
-// output is a response.
+// output is a response. If a handler also returns an error, the response is ignored.
 type output[T any] struct {
 	Status int
 	Body   T
 }
 
 func ok[T any](v T) *output[T] { return &output[T]{Status: http.StatusOK, Body: v} }
+
+// convert returns f of each element. The result is never nil, which would be null in JSON.
+func convert[A, B any](list []A, f func(A) B) []B {
+	out := make([]B, len(list))
+	for i, a := range list {
+		out[i] = f(a)
+	}
+	return out
+}
 
 // cacheable is a response that clients may keep, or one of several pages.
 type cacheable[T any] struct {
@@ -270,6 +264,9 @@ type cacheable[T any] struct {
 
 // canonicalJSON is a body that huma describes as a T, but reads and writes as it is.
 type canonicalJSON[T any] []byte
+
+// anyJSON is an object whose fields are not described.
+type anyJSON = canonicalJSON[map[string]any]
 
 // Schema implements huma.SchemaProvider.
 func (canonicalJSON[T]) Schema(r huma.Registry) *huma.Schema {
@@ -303,6 +300,14 @@ type optional[T any] struct {
 	Set   bool
 }
 
+// or returns the parameter's value, or fallback if it is absent.
+func (o optional[T]) or(fallback T) T {
+	if o.Set {
+		return o.Value
+	}
+	return fallback
+}
+
 func (o *optional[T]) Receiver() reflect.Value      { return reflect.ValueOf(o).Elem().Field(0) }
 func (o *optional[T]) OnParamSet(isSet bool, _ any) { o.Set = isSet }
 func (o optional[T]) Schema(r huma.Registry) *huma.Schema {
@@ -330,24 +335,8 @@ func (addressText) Schema(huma.Registry) *huma.Schema {
 	return text("^(12D3KooW[1-9A-HJ-NP-Za-km-z]{44})?$")
 }
 
-func text(pattern string) *huma.Schema { return &huma.Schema{Type: huma.TypeString, Pattern: pattern} }
-
-// The page at /docs shows /openapi.json. It loads nothing from elsewhere.
-//
-//go:embed docs/index.html docs/docs.css docs/docs.js
-var docs embed.FS
-
-const docsPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
-
-func addDocs(mux *http.ServeMux) {
-	for path, name := range map[string]string{
-		"/docs":          "docs/index.html",
-		"/docs/docs.css": "docs/docs.css",
-		"/docs/docs.js":  "docs/docs.js",
-	} {
-		mux.HandleFunc("GET "+path, func(w http.ResponseWriter, r *http.Request) {
-			w.Header().Set("Content-Security-Policy", docsPolicy)
-			http.ServeFileFS(w, r, docs, name)
-		})
-	}
+// text describes a string. The pattern is an extension, because huma would compile Schema.Pattern
+// for each field, which delays the start. The types check their texts themselves.
+func text(pattern string) *huma.Schema {
+	return &huma.Schema{Type: huma.TypeString, Extensions: map[string]any{"pattern": pattern}}
 }

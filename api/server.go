@@ -10,6 +10,7 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"context"
 	"encoding/json"
@@ -20,10 +21,14 @@ import (
 	"net/http"
 	"net/http/pprof"
 	"runtime/debug"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/web"
@@ -31,6 +36,9 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/invite"
+	"github.com/lp2pnode/lp2pnode/node/members"
+	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
 // Limits of one connection. Event streams and long tasks remove the read and write limits.
@@ -74,54 +82,45 @@ type Server struct {
 	log     *slog.Logger
 	access  access
 	limits  limits
-	metrics *metrics
 	handler http.Handler
+
+	metrics   *prometheus.Registry
+	responses [6]prometheus.Counter // by the first digit of the status
 }
 
 // New returns the API of a node. The node must stay open until Serve returns.
-func New(n *node.Node, cfg Config) (*Server, error) {
-	s := newServer(cfg)
+func New(n *node.Node, cfg Config) *Server {
 	mux := http.NewServeMux()
-	if err := s.addRoutes(mux, n); err != nil {
-		return nil, err
-	}
-	addDocs(mux)
-	mux.Handle("GET "+metricsPath, s.metrics.handler(n.Metrics(), s.log))
+	s := newServer(cfg, mux)
+	addRoutes(mux, n, s.log)
+	web.Register(mux)
+	mux.Handle("GET "+metricsPath, promhttp.HandlerFor(prometheus.Gatherers{n.Metrics(), s.metrics},
+		promhttp.HandlerOpts{ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelWarn)}))
 	if cfg.Debug {
-		addProfiles(mux)
+		mux.HandleFunc("GET "+debugPath, pprof.Index)
+		mux.HandleFunc("GET "+debugPath+"cmdline", pprof.Cmdline)
+		mux.HandleFunc("GET "+debugPath+"profile", pprof.Profile)
+		mux.HandleFunc("GET "+debugPath+"symbol", pprof.Symbol)
+		mux.HandleFunc("GET "+debugPath+"trace", pprof.Trace)
 	}
 	if cfg.Extend != nil {
 		cfg.Extend(mux)
 	}
-	if err := web.Register(mux); err != nil {
-		return nil, err
-	}
-	s.handler = mux
-	return s, nil
-}
-
-// newServer returns a server without a handler.
-func newServer(cfg Config) *Server {
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
-	s := &Server{log: cfg.Logger, access: newAccess(cfg), limits: newLimits(maxStreams)}
-	s.metrics = newMetrics(&s.limits)
 	return s
 }
 
-func addProfiles(mux *http.ServeMux) {
-	mux.HandleFunc("GET "+debugPath, pprof.Index)
-	mux.HandleFunc("GET "+debugPath+"cmdline", pprof.Cmdline)
-	mux.HandleFunc("GET "+debugPath+"profile", pprof.Profile)
-	mux.HandleFunc("GET "+debugPath+"symbol", pprof.Symbol)
-	mux.HandleFunc("GET "+debugPath+"trace", pprof.Trace)
+// newServer puts the API's permissions, limits and metrics around a handler.
+func newServer(cfg Config, handler http.Handler) *Server {
+	log := cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	s := &Server{log: log, access: newAccess(cfg), limits: newLimits(maxStreams), handler: handler}
+	s.metrics = s.registerMetrics()
+	return s
 }
 
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	out := &responseWriter{ResponseWriter: w, mayCompress: !cameByLoopback(r) && strings.Contains(r.Header.Get("Accept-Encoding"), "gzip")}
-	defer func() { s.metrics.count(out.status) }()
+	defer func() { s.responses[max(out.status, http.StatusOK)/100].Inc() }()
 	defer s.recoverPanic(out, r)
 	h := out.Header()
 	h.Set("Cache-Control", "no-store")
@@ -135,25 +134,29 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		p.write(out)
 		return
 	}
-	// net/http inspects the body of its own request to find unread bytes, which it would
-	// otherwise take for the next request. So only a copy gets another body.
-	r = r.WithContext(r.Context())
-	r.Body = http.MaxBytesReader(out, r.Body, maxBodyBytes)
+	if r.Body != http.NoBody || !isRead(r) {
+		// net/http inspects the body of its own request to find unread bytes, which it would
+		// otherwise take for the next request. So only a copy gets another body.
+		r = r.WithContext(r.Context())
+		r.Body = http.MaxBytesReader(out, r.Body, maxBodyBytes)
+	}
 	limiter, err := s.limits.of(r)
 	if err != nil {
-		newProblem(http.StatusRequestTimeout, fmt.Sprintf("cannot read the request body: %v", err)).write(out)
+		newProblem(http.StatusRequestTimeout, "cannot read the request body: %v", err).write(out)
 		return
 	}
 	ctx, release, ok := limiter.acquire(r.Context(), remoteAddr(r))
 	if !ok {
 		h.Set("Retry-After", "1")
-		newProblem(http.StatusServiceUnavailable, fmt.Sprintf("too many requests: the node answers %d of this kind at a time, a fourth of them for one address; try again", cap(limiter.slots))).write(out)
+		newProblem(http.StatusServiceUnavailable, "too many requests: the node answers %d of this kind at a time, "+
+			"a quarter of them for one address; try again", cap(limiter.slots)).write(out)
 		return
 	}
 	defer release()
 	s.handler.ServeHTTP(out, r.WithContext(ctx))
 	if out.gzip != nil {
 		_ = out.gzip.Close() // fails only if the client has left
+		gzipWriters.Put(out.gzip)
 	}
 }
 
@@ -168,7 +171,7 @@ func (s *Server) recoverPanic(w *responseWriter, r *http.Request) {
 	}
 	s.log.Error("api panic", "method", r.Method, "path", r.URL.Path, "panic", cause, "stack", string(debug.Stack()))
 	if w.status != 0 {
-		panic(http.ErrAbortHandler) // the client must not take a part for the whole
+		panic(http.ErrAbortHandler) // the client must see that the response is incomplete
 	}
 	internalProblem().write(w)
 }
@@ -204,6 +207,12 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	return err
 }
 
+// gzipWriters are reused, because each one takes a megabyte.
+var gzipWriters = sync.Pool{New: func() any {
+	w, _ := gzip.NewWriterLevel(nil, gzip.BestSpeed) // the level is valid
+	return w
+}}
+
 // responseWriter records the status. It turns plain-text errors of the mux and of libraries
 // into problems, and compresses lists for other machines.
 type responseWriter struct {
@@ -226,7 +235,8 @@ func (w *responseWriter) WriteHeader(status int) {
 	if h := w.Header(); w.mayCompress && status == http.StatusOK && h.Get("Content-Type") == "application/json" && h.Get("ETag") == "" {
 		h.Set("Content-Encoding", "gzip")
 		h.Set("Vary", "Accept-Encoding")
-		w.gzip, _ = gzip.NewWriterLevel(w.ResponseWriter, gzip.BestSpeed) // the level is valid
+		w.gzip = gzipWriters.Get().(*gzip.Writer)
+		w.gzip.Reset(w.ResponseWriter)
 	}
 	w.ResponseWriter.WriteHeader(status)
 }
@@ -241,7 +251,7 @@ func (w *responseWriter) Write(b []byte) (int, error) {
 		case detail == "404 page not found":
 			detail = "no such path; /openapi.json lists all paths"
 		}
-		newProblem(status, detail).write(w)
+		newProblem(status, "%s", detail).write(w)
 		return len(b), nil
 	}
 	if w.status == 0 {
@@ -262,8 +272,8 @@ const problemType = "application/problem+json" // RFC 9457
 // huma.StatusError and huma.ContentTypeFilter.
 type problem client.Problem
 
-func newProblem(status int, detail string) *problem {
-	return &problem{Title: http.StatusText(status), Status: status, Detail: detail}
+func newProblem(status int, format string, args ...any) *problem {
+	return &problem{Title: http.StatusText(status), Status: status, Detail: fmt.Sprintf(format, args...)}
 }
 
 // internalProblem is all that clients learn about a failure of the node.
@@ -282,42 +292,43 @@ func (p *problem) write(w http.ResponseWriter) {
 	_ = json.NewEncoder(w).Encode(p) // fails only if the client has left
 }
 
-// problemOf translates an error of the node. Unknown errors are logged, and the client does not
-// see them.
-func (h *handlers) problemOf(ctx context.Context, operation string, err error) *problem {
-	var p *problem
-	switch {
-	case errors.As(err, &p):
-		return p
-	case ctx.Err() != nil:
-		return newProblem(http.StatusServiceUnavailable, "the client has left, or the node is stopping")
-	case errors.Is(err, store.ErrNotFound):
-		return newProblem(http.StatusNotFound, err.Error())
-	case errors.Is(err, chain.ErrInvalid):
-		return ruleProblem(http.StatusUnprocessableEntity, err)
-	case errors.Is(err, chain.ErrInvalidState):
-		return ruleProblem(http.StatusConflict, err)
-	case errors.Is(err, chain.ErrWritesPaused):
-		return newProblem(http.StatusInsufficientStorage, err.Error())
-	case errors.Is(err, chain.ErrPolicy):
-		return newProblem(http.StatusTooManyRequests, err.Error())
-	case errors.Is(err, ledger.ErrNoHistory):
-		return newProblem(http.StatusConflict, err.Error())
-	case errors.Is(err, ledger.ErrUnknownCursor):
-		return newProblem(http.StatusGone, err.Error()+"; continue from a block that this node has (GET /v1/blocks/HEIGHT shows its hash), or read all blocks with from=genesis")
-	}
-	h.log.Error("api request failed", "operation", operation, "error", err)
-	return internalProblem()
+// errorStatuses lists the errors of the node that clients may see. The first match counts.
+var errorStatuses = []struct {
+	status int
+	errs   []error
+}{
+	{http.StatusNotFound, []error{store.ErrNotFound}},
+	{http.StatusUnprocessableEntity, []error{
+		chain.ErrInvalid, reputation.ErrBan, invite.ErrInvalid, members.ErrChange, node.ErrBackupDir,
+	}},
+	{http.StatusConflict, []error{
+		chain.ErrInvalidState, ledger.ErrNoHistory, reputation.ErrTooManyBans,
+		members.ErrOpen, members.ErrNotOwner, node.ErrUnreachable, node.ErrBusy,
+	}},
+	{http.StatusInsufficientStorage, []error{chain.ErrWritesPaused}},
+	{http.StatusTooManyRequests, []error{chain.ErrPolicy}},
 }
 
-// ruleProblem names the rule that was broken.
-func ruleProblem(status int, err error) *problem {
-	p := newProblem(status, err.Error())
-	var rule *chain.RuleError
-	if errors.As(err, &rule) {
-		p.Rule, p.Want, p.Got = string(rule.Rule), rule.Want, rule.Got
+// problemOf translates an error of the node. Unknown errors are logged, and the client does not
+// see them.
+func problemOf(ctx context.Context, log *slog.Logger, operation string, err error) *problem {
+	if p, ok := errors.AsType[*problem](err); ok {
+		return p
 	}
-	return p
+	if ctx.Err() != nil {
+		return newProblem(http.StatusServiceUnavailable, "the client has left, or the node is stopping")
+	}
+	for _, known := range errorStatuses {
+		if slices.ContainsFunc(known.errs, func(target error) bool { return errors.Is(err, target) }) {
+			p := newProblem(known.status, "%v", err)
+			if rule, ok := errors.AsType[*chain.RuleError](err); ok {
+				p.Rule, p.Want, p.Got = string(rule.Rule), rule.Want, rule.Got
+			}
+			return p
+		}
+	}
+	log.Error("api request failed", "operation", operation, "error", err)
+	return internalProblem()
 }
 
 // toProblem is a huma.Transformer that turns huma's own errors into problems.
@@ -326,12 +337,6 @@ func toProblem(_ huma.Context, _ string, v any) (any, error) {
 	if !ok {
 		return v, nil
 	}
-	details := make([]string, len(e.Errors))
-	for i, d := range e.Errors {
-		details[i] = fmt.Sprintf("%s: %s", d.Location, d.Message)
-	}
-	if len(details) == 0 {
-		details = []string{e.Detail}
-	}
-	return newProblem(e.Status, strings.Join(details, "; ")), nil
+	details := convert(e.Errors, func(d *huma.ErrorDetail) string { return d.Location + ": " + d.Message })
+	return newProblem(e.Status, "%s", cmp.Or(strings.Join(details, "; "), e.Detail)), nil
 }

@@ -80,10 +80,7 @@ func FuzzRequest(f *testing.F) {
 	}
 	n := newNode(f)
 	n.grow(f, n.ledger.Tip(), "", 3)
-	s, err := New(n.Node, Config{})
-	if err != nil {
-		f.Fatal(err)
-	}
+	s := New(n.Node, Config{})
 	f.Fuzz(func(t *testing.T, path, query string) {
 		if path == "v1/events" || path == "readyz" {
 			return // a stream does not end, and readyz fails because the tip is old
@@ -106,8 +103,7 @@ func FuzzRequest(f *testing.F) {
 // serverWith returns a server with another handler, and its log.
 func serverWith(handler http.HandlerFunc) (*Server, *bytes.Buffer) {
 	log := &bytes.Buffer{}
-	s := newServer(Config{Logger: slog.New(slog.NewTextHandler(log, nil))})
-	s.handler = handler
+	s := newServer(Config{Logger: slog.New(slog.NewTextHandler(log, nil))}, handler)
 	return s, log
 }
 
@@ -191,7 +187,7 @@ func TestErrorsHaveTheRightStatus(t *testing.T) {
 		t.Run(row.name, func(t *testing.T) {
 			s, log := serverWith(nil)
 			row.want.Title = http.StatusText(row.want.Status)
-			if got := client.Problem(*(&handlers{log: s.log}).problemOf(row.ctx, "test", row.err)); got != row.want {
+			if got := client.Problem(*problemOf(row.ctx, s.log, "test", row.err)); got != row.want {
 				t.Errorf("want %+v\ngot %+v", row.want, got)
 			}
 			if logged := strings.Contains(log.String(), row.err.Error()); logged != row.logged {
@@ -212,13 +208,9 @@ func TestOnlyErrorsOfHumaBecomeProblems(t *testing.T) {
 	}
 }
 
-// TestServeReturnsAfterTheLastRequest matters because the node may be closed after that.
 // TestListsForOtherMachinesAreCompressed checks that blocks, whose ETag stands for their bytes, are not.
 func TestListsForOtherMachinesAreCompressed(t *testing.T) {
-	s, err := New(newNode(t).Node, Config{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := New(newNode(t).Node, Config{})
 	get := func(path, ip string) *httptest.ResponseRecorder {
 		ctx := context.WithValue(t.Context(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.ParseIP(ip), Port: 9471})
 		r := httptest.NewRequestWithContext(ctx, http.MethodGet, "http://"+ip+":9471"+path, nil)
@@ -243,6 +235,7 @@ func TestListsForOtherMachinesAreCompressed(t *testing.T) {
 	}
 }
 
+// TestServeReturnsAfterTheLastRequest matters because the node may be closed after that.
 func TestServeReturnsAfterTheLastRequest(t *testing.T) {
 	entered := make(chan struct{})
 	finished := false

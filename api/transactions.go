@@ -12,7 +12,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
-	"github.com/lp2pnode/lp2pnode/chain/store"
 )
 
 type transactionInput struct {
@@ -41,13 +40,9 @@ func (h *handlers) transaction(_ context.Context, in *transactionInput) (*output
 // isFinal reports whether validators made the block of the best chain at a height final.
 func (h *handlers) isFinal(height uint64) bool { return height <= h.node.Ledger().Final().Height }
 
-type submitInput struct {
-	Body canonicalJSON[chain.Transaction]
-}
-
 // submit adds a transaction to the pool. If the node has it already, that is no error: a client
 // that lost the response can submit again.
-func (h *handlers) submit(ctx context.Context, in *submitInput) (*output[client.Submitted], error) {
+func (h *handlers) submit(ctx context.Context, in *input[canonicalJSON[chain.Transaction]]) (*output[client.Submitted], error) {
 	tx, err := h.decode(in.Body)
 	if err == nil {
 		err = h.node.Rules().VerifyTransactions([]*chain.Transaction{tx})
@@ -102,12 +97,12 @@ type submitAllInput struct {
 func (h *handlers) submitAll(ctx context.Context, in *submitAllInput) (*output[[]client.Outcome], error) {
 	lines := bytes.SplitN(bytes.TrimSuffix(in.RawBody, []byte("\n")), []byte("\n"), maxBatchLines+1)
 	if len(lines) > maxBatchLines {
-		return nil, newProblem(http.StatusRequestEntityTooLarge, fmt.Sprintf("the batch has more than %d lines; send it in several requests", maxBatchLines))
+		return nil, newProblem(http.StatusRequestEntityTooLarge, "the batch has more than %d lines; send it in several requests", maxBatchLines)
 	}
 	outcomes := make([]client.Outcome, len(lines))
 	refuse := func(i int, err error) {
 		if err != nil {
-			outcomes[i].Problem = (*client.Problem)(h.problemOf(ctx, "submitAll", err))
+			outcomes[i].Problem = (*client.Problem)(problemOf(ctx, h.log, "submitAll", err))
 		}
 	}
 	var txs []*chain.Transaction
@@ -121,7 +116,7 @@ func (h *handlers) submitAll(ctx context.Context, in *submitAllInput) (*output[[
 		outcomes[i].ID = tx.ID()
 		txs, from = append(txs, tx), append(from, i)
 	}
-	if h.node.Rules().VerifyTransactions(txs) != nil { // then each one has a verdict of its own
+	if h.node.Rules().VerifyTransactions(txs) != nil { // then find out which ones are invalid
 		valid := 0
 		for n, tx := range txs {
 			if err := h.node.Rules().VerifyTransactions([]*chain.Transaction{tx}); err != nil {
@@ -141,21 +136,14 @@ func (h *handlers) submitAll(ctx context.Context, in *submitAllInput) (*output[[
 	return ok(outcomes), nil
 }
 
-type explainInput struct {
-	Body canonicalJSON[map[string]any]
-}
-
 // explain checks every rule on a transaction or block that this node need not have.
-func (h *handlers) explain(_ context.Context, in *explainInput) (*output[[]chain.RuleResult], error) {
+func (h *handlers) explain(_ context.Context, in *input[anyJSON]) (*output[[]chain.RuleResult], error) {
 	raw, err := canonical.FromJSON(in.Body, &chain.Transaction{})
 	if err != nil { // perhaps a block, whose exact bytes are checked
 		raw = in.Body
 	}
 	results, err := h.node.Ledger().Explain(raw)
-	if err != nil {
-		return nil, err
-	}
-	return ok(results), nil
+	return ok(results), err
 }
 
 type poolInput struct {
@@ -210,19 +198,15 @@ func (h *handlers) noReceipt(id chain.Hash) error {
 	case err != nil:
 		return err
 	case s.State == ledger.TxPending:
-		return newProblem(http.StatusConflict, fmt.Sprintf("transaction %s is pending; it has a receipt one block after the block that includes it", id))
+		return newProblem(http.StatusConflict, "transaction %s is pending; it has a receipt one block after the block that includes it", id)
 	case s.Detail != "":
-		return newProblem(http.StatusNotFound, fmt.Sprintf("transaction %s is %s: %s", id, s.State, s.Detail))
+		return newProblem(http.StatusNotFound, "transaction %s is %s: %s", id, s.State, s.Detail)
 	}
-	return newProblem(http.StatusNotFound, fmt.Sprintf("transaction %s is not on the best chain", id))
-}
-
-type verifyReceiptInput struct {
-	Body canonicalJSON[chain.Receipt]
+	return newProblem(http.StatusNotFound, "transaction %s is not on the best chain", id)
 }
 
 // verifyReceipt checks a receipt by itself, and whether its tip is on this node's best chain.
-func (h *handlers) verifyReceipt(_ context.Context, in *verifyReceiptInput) (*output[client.ReceiptCheck], error) {
+func (h *handlers) verifyReceipt(_ context.Context, in *input[canonicalJSON[chain.Receipt]]) (*output[client.ReceiptCheck], error) {
 	raw, err := canonical.FromJSON(in.Body, &chain.Receipt{})
 	if err != nil {
 		return nil, chain.Invalid(chain.RuleForm, "a receipt as /openapi.json describes it", err)
@@ -237,14 +221,9 @@ func (h *handlers) verifyReceipt(_ context.Context, in *verifyReceiptInput) (*ou
 		Tip:         r.Tip.Cursor(),
 		Detail:      fmt.Sprintf("consistent, but not proved: anybody can make such a receipt, and its block %d is not on this node's best chain", r.Tip.Height),
 	}
-	hash, err := h.node.Ledger().Store().HashAt(r.Tip.Height)
-	switch {
-	case errors.Is(err, store.ErrNotFound):
-	case err != nil:
-		return nil, fmt.Errorf("read height %d: %w", r.Tip.Height, err)
-	case hash == r.Tip.Hash:
-		check.Proved = true
+	check.Proved, err = onBestChain(h.node.Ledger().Store(), check.Tip)
+	if check.Proved {
 		check.Detail = fmt.Sprintf("proved: the receipt's block %d is on this node's best chain", r.Tip.Height)
 	}
-	return ok(check), nil
+	return ok(check), err
 }

@@ -2,7 +2,6 @@ package api
 
 import (
 	"bytes"
-	"context"
 	"crypto/ed25519"
 	"encoding/json"
 	"errors"
@@ -12,7 +11,6 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -25,10 +23,7 @@ func fuzzBody(f *testing.F, path string, seeds [][]byte, n *testNode, accepted f
 	for _, seed := range append(seeds, nil, []byte("null"), []byte("{}"), []byte("[[[["), []byte(`{"amount":1e999}`), []byte("\xff\xfe\"")) {
 		f.Add(seed)
 	}
-	s, err := New(n.Node, Config{Token: adminToken})
-	if err != nil {
-		f.Fatal(err)
-	}
+	s := New(n.Node, Config{Token: adminToken})
 	f.Fuzz(func(t *testing.T, body []byte) {
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, path, bytes.NewReader(body))
 		r.Host = "localhost"
@@ -240,10 +235,7 @@ func TestChangedReceiptIsInvalid(t *testing.T) {
 		t.Errorf("want a consistent receipt of a reverted branch; got %+v, %v", v, err)
 	}
 
-	s, err := New(n.Node, Config{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := New(n.Node, Config{})
 	for i := range raw {
 		changed := bytes.Clone(raw)
 		changed[i] ^= 1
@@ -286,25 +278,23 @@ func TestWaitForReturnsAfterTheConfirmations(t *testing.T) {
 // TestWaitForReturnsWhenTheTransactionIsReplaced covers a replacement without a new block, and
 // one between two requests.
 func TestWaitForReturnsWhenTheTransactionIsReplaced(t *testing.T) {
-	for question := range 2 {
+	for request := range 2 {
 		n := newNode(t)
 		_, rich := keyOf(1)
 		n.mine(t, rich)
 		_, c := serve(t, n)
 		old := n.add(t, n.sign(1, chain.Transaction{Fee: 1}))
 		next := n.sign(1, chain.Transaction{Fee: 5})
-		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-		defer cancel()
 		asked := 0
-		_, err := c.WaitFor(ctx, old.ID(), 1, func(*client.TxStatus) {
-			if asked == question {
+		_, err := c.WaitFor(t.Context(), old.ID(), 1, func(*client.TxStatus) {
+			if asked == request {
 				n.add(t, next)
 			}
 			asked++
 		})
 		var lost *client.DroppedError
 		if !errors.As(err, &lost) || lost.Status.State != client.StateReplaced || lost.Status.ReplacedBy != next.ID() || !strings.HasSuffix(err.Error(), "send this one again with the next nonce") {
-			t.Errorf("replaced after request %d: got %v", question, err)
+			t.Errorf("replaced after request %d: got %v", request, err)
 		}
 	}
 }
@@ -413,10 +403,7 @@ func TestOrdinaryJSONIsAccepted(t *testing.T) {
 // rule for one reason each.
 func TestBatchHasAnOutcomeForEachTransaction(t *testing.T) {
 	n := newNode(t)
-	s, err := New(n.Node, Config{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := New(n.Node, Config{})
 	server := httptest.NewServer(s)
 	defer server.Close()
 	first, second, other := n.sign(1, chain.Transaction{Data: "a"}), n.sign(1, chain.Transaction{Data: "b", Nonce: 1}), n.sign(2, chain.Transaction{Data: "c"})

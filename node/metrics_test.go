@@ -69,10 +69,7 @@ func scrape(t *testing.T) []*dto.MetricFamily {
 		t.Fatal(err)
 	}
 	cfg.Params.Validators = chain.Validators{own: 1}
-	server, err := api.New(nodetest.Open(t, cfg), api.Config{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	server := api.New(nodetest.Open(t, cfg), api.Config{})
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost/metrics", nil)
 	w := httptest.NewRecorder()
 	server.ServeHTTP(w, r)

@@ -15,119 +15,16 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
-// Status is the status of a node, GET /v1/status.
-type Status struct {
-	Agent         string        `json:"agent" doc:"name and version of the software"`
-	ChainID       string        `json:"chain_id" doc:"name of the chain"`
-	Consensus     string        `json:"consensus" doc:"who produces blocks: pow, authority or stake"`
-	Genesis       chain.Hash    `json:"genesis" doc:"hash of block 0, which identifies the chain"`
-	Height        uint64        `json:"height" doc:"height of the tip"`
-	Tip           chain.Hash    `json:"tip" doc:"hash of the last block of the best chain"`
-	TipTimestamp  uint64        `json:"tip_timestamp" doc:"timestamp of the tip, Unix ms"`
-	Difficulty    uint64        `json:"difficulty" doc:"difficulty of the tip: expected number of hashes to find it"`
-	Work          chain.Work    `json:"work" doc:"sum of all difficulties, a decimal"`
-	Final         *chain.Cursor `json:"final,omitempty" doc:"the last final block, which no node reverts; absent on a chain without validators"`
-	PeerID        string        `json:"peer_id"`
-	Duplicate     string        `json:"duplicate,omitempty" doc:"set if another node runs with this node's key; says what to do"`
-	Addresses     []string      `json:"addresses" doc:"multiaddrs that others can dial, with the peer id"`
-	ObservedAddrs []string      `json:"observed_addresses,omitempty" doc:"IP addresses from which peers see this node's connections, the most frequent first, at most 4; not verified"`
-	Reachability  string        `json:"reachability" enum:"public,mapped,relayed,unreachable,local" doc:"how peers in other networks connect to this node: at its own address, at a port that the router forwards, over another node, or not at all; local if no peer of another network is connected"`
-	Peers         int           `json:"peers" doc:"connected peers of the same chain"`
-	Synced        bool          `json:"synced" doc:"no peer has more work, or claims it and has not been checked yet"`
-	SyncTarget    uint64        `json:"sync_target,omitempty" doc:"height that the node is catching up with"`
-	SyncWaiting   string        `json:"sync_waiting,omitempty" doc:"which peer with more work does not answer, why, and when the node asks again"`
-	Mining        bool          `json:"mining" doc:"the node is looking for a block now"`
-	MiningPaused  string        `json:"mining_paused,omitempty" doc:"why the node is not mining although mining is on"`
-	Miner         chain.Address `json:"miner,omitempty" doc:"address that gets the rewards"`
-	Hashrate      float64       `json:"hashrate" doc:"hashes per second of this node"`
-	Pool          int           `json:"pool" doc:"waiting transactions, counted up to 5000"`
-	TimeOffset    int64         `json:"time_offset_ms" doc:"median of the peers' clocks minus this one, ms"`
-	DataDir       string        `json:"data_dir,omitempty" doc:"the node's data directory; only for programs on its machine"`
-	DiskFree      uint64        `json:"disk_free,omitempty" doc:"free bytes for the data directory; absent if unknown"`
-	WritesPaused  string        `json:"writes_paused,omitempty" doc:"why the node writes nothing: the disk is full or has failed"`
-	TimeWarning   string        `json:"time_warning,omitempty" doc:"set if this clock is far from the median of the peers' clocks; says what to do"`
-	Problems      []Check       `json:"problems,omitempty" doc:"the checks of /readyz that fail"`
-	Started       time.Time     `json:"started"`
-}
-
-// Status returns the status of the node.
-func (c *Client) Status(ctx context.Context) (*Status, error) {
-	return get[*Status](ctx, c, "/v1/status", nil)
-}
-
-// Check is one check of a node's health.
-type Check struct {
-	Name   string `json:"name"`
-	OK     bool   `json:"ok"`
-	Detail string `json:"detail,omitempty" doc:"what the check found"`
-	Fix    string `json:"fix,omitempty" doc:"what to do if the check is not OK"`
-}
-
-// Health is the response of GET /livez and /readyz, with status 200 if OK and otherwise 503.
-type Health struct {
-	OK     bool    `json:"ok"`
-	Checks []Check `json:"checks"`
-}
-
-// Ready returns whether the node is ready, with each check. It is no error if it is not.
-func (c *Client) Ready(ctx context.Context) (*Health, error) {
-	return get[*Health](ctx, c, "/readyz", nil)
-}
-
-// PeerState is the state of a peer.
-type PeerState string
-
-// The states of a peer.
 const (
-	PeerConnected    PeerState = "connected"    // and on the same chain
-	PeerHandshaking  PeerState = "handshaking"  // connected, but its status has not come yet
-	PeerDisconnected PeerState = "disconnected" // Reason says why
-	PeerRefused      PeerState = "refused"      // by this node; Reason says why
-	PeerBanned       PeerState = "banned"       // by this node, until BannedUntil
+	bansPath        = adminPath + "bans"
+	invitationsPath = adminPath + "invitations"
+	membersPath     = adminPath + "members"
 )
-
-// Peer is another node, GET /v1/peers. Height, Tip and Work are from its last status.
-type Peer struct {
-	ID          string      `json:"id" doc:"peer id"`
-	State       PeerState   `json:"state" enum:"connected,handshaking,disconnected,refused,banned"`
-	Since       time.Time   `json:"since" doc:"when it connected or disconnected"`
-	Reason      string      `json:"reason,omitempty" doc:"why it is disconnected or refused"`
-	Detail      string      `json:"detail,omitempty" doc:"details of the reason"`
-	Address     string      `json:"address,omitempty" doc:"multiaddr of the other end"`
-	Direction   string      `json:"direction,omitempty" enum:"inbound,outbound" doc:"which side dialled"`
-	Transport   string      `json:"transport,omitempty" doc:"tcp, ws, quic-v1, relay or other"`
-	Agent       string      `json:"agent,omitempty"`
-	Height      uint64      `json:"height"`
-	Tip         chain.Hash  `json:"tip,omitzero"`
-	Work        chain.Work  `json:"work,omitzero"`
-	Latency     float64     `json:"latency_ms,omitzero" doc:"of the last status exchange, ms"`
-	Mesh        bool        `json:"mesh,omitempty" doc:"in the gossip mesh for blocks, so new blocks are exchanged with it directly"`
-	PausedUntil time.Time   `json:"paused_until,omitzero" doc:"this node fetches nothing from it until then"`
-	PauseReason string      `json:"pause_reason,omitempty"`
-	BannedUntil time.Time   `json:"banned_until,omitzero"`
-	Events      []PeerEvent `json:"events" doc:"what happened with it, over all its connections, the latest last, at most 8"`
-}
-
-// PeerEvent is something that happened with a peer. Repetitions in a row are one event.
-type PeerEvent struct {
-	Event  string    `json:"event" doc:"disconnected, refused, paused, penalized, banned or unbanned"`
-	Reason string    `json:"reason"`
-	Detail string    `json:"detail,omitempty" doc:"details of the reason"`
-	At     time.Time `json:"at" doc:"the last time"`
-	Times  int       `json:"times" minimum:"1" doc:"how often in a row"`
-}
-
-// Peers returns the connected peers, and then the disconnected and refused ones.
-func (c *Client) Peers(ctx context.Context) ([]Peer, error) {
-	return get[[]Peer](ctx, c, "/v1/peers", nil)
-}
-
-const bansPath = adminPath + "bans"
 
 // Ban is a ban of a peer.
 type Ban struct {
 	ID     string    `json:"id" doc:"peer id"`
-	Reason string    `json:"reason" doc:"the last offence, or manual"`
+	Reason string    `json:"reason" doc:"the reason of the last penalty, or manual"`
 	Detail string    `json:"detail,omitempty" doc:"details of the reason"`
 	Since  time.Time `json:"since"`
 	Until  time.Time `json:"until"`
@@ -147,25 +44,91 @@ type Unbanned struct {
 	Unbanned bool   `json:"unbanned" doc:"whether there was a ban"`
 }
 
-// Bans returns the bans in force, those that end first before others. It needs the token.
+// Bans returns the active bans, sorted by their end. It needs Client.Token.
 func (c *Client) Bans(ctx context.Context) ([]Ban, error) {
-	return get[[]Ban](ctx, c, bansPath, nil)
+	return get[[]Ban](ctx, c, bansPath)
 }
 
 // Ban bans a peer for a time in whole seconds; 0 is a day. It replaces an earlier ban. It needs
 // the token.
 func (c *Client) Ban(ctx context.Context, id string, length time.Duration, detail string) (*Ban, error) {
-	body, err := json.Marshal(BanRequest{ID: id, Seconds: int64(length / time.Second), Detail: detail})
-	if err != nil {
-		return nil, fmt.Errorf("ban %s: %w", id, err)
-	}
-	return post[*Ban](ctx, c, bansPath, body)
+	request := BanRequest{ID: id, Seconds: int64(length / time.Second), Detail: detail}
+	return call[*Ban](ctx, c, http.MethodPost, bansPath, request)
 }
 
-// Unban ends a ban and reports whether there was one. It needs the token.
+// Unban ends a ban and reports whether there was one. It needs Client.Token.
 func (c *Client) Unban(ctx context.Context, id string) (bool, error) {
-	u, err := call[Unbanned](ctx, c, http.MethodDelete, bansPath, url.Values{"id": {id}}, nil)
+	u, err := call[Unbanned](ctx, c, http.MethodDelete, bansPath+"?id="+url.QueryEscape(id), nil)
 	return u.Unbanned, err
+}
+
+// Invitation is an invitation of a node. Only the response to Invite has its token.
+type Invitation struct {
+	ID     string    `json:"id" doc:"names the invitation; it does not help to join"`
+	Token  string    `json:"token,omitempty" doc:"what a new node needs for lp2pnode join; the node does not keep it"`
+	Local  bool      `json:"local,omitempty" doc:"set with the token if it works in the local network only"`
+	Since  time.Time `json:"since"`
+	Until  time.Time `json:"until"`
+	Uses   int       `json:"uses" doc:"how many nodes may join"`
+	Joined []string  `json:"joined" doc:"peer ids of the nodes that have joined"`
+}
+
+// InvitationRequest is the body of POST /v1/admin/invitations.
+type InvitationRequest struct {
+	Seconds int64 `json:"seconds" minimum:"1" doc:"how long the invitation is valid"`
+	Uses    int   `json:"uses" minimum:"1" maximum:"1000" doc:"how many nodes may join"`
+}
+
+// Revoked is the response of DELETE /v1/admin/invitations.
+type Revoked struct {
+	ID      string `json:"id"`
+	Revoked bool   `json:"revoked" doc:"whether there was such an invitation"`
+}
+
+// Invite makes an invitation. It needs Client.Token.
+func (c *Client) Invite(ctx context.Context, validFor time.Duration, uses int) (*Invitation, error) {
+	request := InvitationRequest{Seconds: int64(validFor / time.Second), Uses: uses}
+	return call[*Invitation](ctx, c, http.MethodPost, invitationsPath, request)
+}
+
+// Invitations returns the invitations of the last month, the oldest first. It needs Client.Token.
+func (c *Client) Invitations(ctx context.Context) ([]Invitation, error) {
+	return get[[]Invitation](ctx, c, invitationsPath)
+}
+
+// RevokeInvitation ends an invitation and reports whether there was one. Nodes that have joined
+// stay. It needs Client.Token.
+func (c *Client) RevokeInvitation(ctx context.Context, id string) (bool, error) {
+	r, err := call[Revoked](ctx, c, http.MethodDelete, invitationsPath+"?id="+url.QueryEscape(id), nil)
+	return r.Revoked, err
+}
+
+// Members is the group that a node belongs to.
+type Members struct {
+	Open    bool            `json:"open" doc:"the node admits everybody, and the other fields are empty"`
+	Owner   chain.Address   `json:"owner" doc:"the node that can change the list"`
+	Version uint64          `json:"version"`
+	Members []chain.Address `json:"members" doc:"peer ids"`
+}
+
+// MemberRequest is the body of POST /v1/admin/members.
+type MemberRequest struct {
+	ID string `json:"id" maxLength:"128" doc:"peer id"`
+}
+
+// Members returns the group of the node. It needs Client.Token.
+func (c *Client) Members(ctx context.Context) (*Members, error) {
+	return get[*Members](ctx, c, membersPath)
+}
+
+// AddMember adds a member, and returns the group. It needs Client.Token.
+func (c *Client) AddMember(ctx context.Context, id string) (*Members, error) {
+	return call[*Members](ctx, c, http.MethodPost, membersPath, MemberRequest{id})
+}
+
+// RemoveMember removes a member, and returns the group. It needs Client.Token.
+func (c *Client) RemoveMember(ctx context.Context, id string) (*Members, error) {
+	return call[*Members](ctx, c, http.MethodDelete, membersPath+"?id="+url.QueryEscape(id), nil)
 }
 
 // TaskProgress is a line of the response to a long task: its progress or its result.
@@ -202,11 +165,7 @@ type Backup struct {
 // path, and verify the copy. It calls progress, if not nil. It needs the token and runs until it
 // is done or ctx ends.
 func (c *Client) Backup(ctx context.Context, dir string, progress func(done, total uint64)) (*Backup, error) {
-	body, err := json.Marshal(BackupRequest{Dir: dir})
-	if err != nil {
-		return nil, fmt.Errorf("backup: %w", err)
-	}
-	result, err := c.runTask(ctx, "backup", body, progress)
+	result, err := c.runTask(ctx, "backup", BackupRequest{dir}, progress)
 	if err != nil {
 		return nil, err
 	}
@@ -219,24 +178,20 @@ func (c *Client) Backup(ctx context.Context, dir string, progress func(done, tot
 // Verify makes the node verify all its data. It returns a *TaskError if the data is damaged.
 // Otherwise it is like Backup.
 func (c *Client) Verify(ctx context.Context, progress func(done, total uint64)) error {
-	_, err := c.runTask(ctx, "verify", []byte("{}"), progress)
+	_, err := c.runTask(ctx, "verify", struct{}{}, progress)
 	return err
 }
 
 // runTask starts a task and returns its result.
-func (c *Client) runTask(ctx context.Context, name string, body []byte, progress func(done, total uint64)) (*TaskProgress, error) {
-	req, err := c.request(ctx, http.MethodPost, adminPath+name, nil, body)
-	if err != nil {
-		return nil, err
-	}
-	lines, err := c.open(req, "application/x-ndjson")
+func (c *Client) runTask(ctx context.Context, name string, body any, progress func(done, total uint64)) (*TaskProgress, error) {
+	lines, err := c.open(ctx, http.MethodPost, adminPath+name, body, linesType)
 	if err != nil {
 		return nil, err
 	}
 	defer lines.Close()
 	result, err := readTask(lines, progress)
 	if err != nil {
-		return nil, fmt.Errorf("read the response of %s: %w", req.URL, cmp.Or(ctx.Err(), err))
+		return nil, fmt.Errorf("read the response of %s: %w", c.base, cmp.Or(ctx.Err(), err))
 	}
 	if result.Error != "" {
 		return nil, &TaskError{result.Error}

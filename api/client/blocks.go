@@ -18,14 +18,14 @@ const Latest = "latest"
 
 // Genesis returns the parameters of the node's chain (protocol §3).
 func (c *Client) Genesis(ctx context.Context) (*chain.Params, error) {
-	return get[*chain.Params](ctx, c, "/v1/genesis", nil)
+	return get[*chain.Params](ctx, c, "/v1/genesis")
 }
 
 // Block returns a block by its height on the best chain, its hash (side branches too) or Latest.
 // The client verifies the block's hash and that it is the one asked for, but not the other rules
 // of the chain.
 func (c *Client) Block(ctx context.Context, ref string) (*chain.Block, error) {
-	raw, err := c.fetch(ctx, http.MethodGet, "/v1/blocks/"+url.PathEscape(ref), nil, nil)
+	raw, err := c.fetch(ctx, http.MethodGet, "/v1/blocks/"+url.PathEscape(ref), nil)
 	if err != nil {
 		return nil, err
 	}
@@ -40,20 +40,20 @@ func (c *Client) Block(ctx context.Context, ref string) (*chain.Block, error) {
 }
 
 // Blocks returns blocks of the best chain from a height, ascending: at most limit, and fewer if
-// they are large or the chain ends. If the PrevHash of a page does not match the page before, the
-// chain was reorganised in between.
+// they are large or the chain ends. If the PrevHash of a page does not match the page before, there
+// was a reorg in between.
 func (c *Client) Blocks(ctx context.Context, from uint64, limit int) ([]*chain.Block, error) {
-	return list(ctx, c, "/v1/blocks", from, limit, parseBlock, func(b *chain.Block) uint64 { return b.Height })
+	return page(ctx, c, "/v1/blocks", from, limit, parseBlock)
 }
 
 // Headers is like Blocks, without transactions.
 func (c *Client) Headers(ctx context.Context, from uint64, limit int) ([]*chain.Header, error) {
-	return list(ctx, c, "/v1/headers", from, limit, parseHeader, func(h *chain.Header) uint64 { return h.Height })
+	return page(ctx, c, "/v1/headers", from, limit, parseHeader)
 }
 
-func list[T any](ctx context.Context, c *Client, path string, from uint64, limit int, parse func([]byte) (T, error), height func(T) uint64) ([]T, error) {
-	q := url.Values{"from": {strconv.FormatUint(from, 10)}, "limit": {strconv.Itoa(limit)}}
-	raws, err := get[[]json.RawMessage](ctx, c, path, q)
+// page fetches blocks or headers, and verifies that they have the requested heights.
+func page[T interface{ Cursor() chain.Cursor }](ctx context.Context, c *Client, path string, from uint64, limit int, parse func([]byte) (T, error)) ([]T, error) {
+	raws, err := get[[]json.RawMessage](ctx, c, fmt.Sprintf("%s?from=%d&limit=%d", path, from, limit))
 	if err != nil {
 		return nil, err
 	}
@@ -66,7 +66,7 @@ func list[T any](ctx context.Context, c *Client, path string, from uint64, limit
 		if out[i], err = parse(raw); err != nil {
 			return nil, fmt.Errorf("height %d from %s: %w", want, c.base, err)
 		}
-		if got := height(out[i]); got != want {
+		if got := out[i].Cursor().Height; got != want {
 			return nil, fmt.Errorf("height %d from %s: got height %d", want, c.base, got)
 		}
 	}
@@ -138,11 +138,11 @@ func (c *Client) Forks(ctx context.Context, depth uint64) ([]BlockInfo, error) {
 	if depth > 0 {
 		q.Set("depth", strconv.FormatUint(depth, 10))
 	}
-	return get[[]BlockInfo](ctx, c, "/v1/forks", q)
+	return get[[]BlockInfo](ctx, c, "/v1/forks?"+q.Encode())
 }
 
-// Reorg is a change of the best chain that reverted blocks, GET /v1/reorganisations. The blocks of
-// both branches and the transactions are only in GET /v1/reorganisations/{number}.
+// Reorg is a change of the best chain that reverted blocks, GET /v1/reorgs. The blocks of
+// both branches and the transactions are only in GET /v1/reorgs/{number}.
 type Reorg struct {
 	Number       uint64                `json:"number" doc:"from 0"`
 	At           time.Time             `json:"at" doc:"when this node switched branches"`
@@ -170,12 +170,12 @@ type RevertedTransaction struct {
 	Now   *Location  `json:"now,omitempty" doc:"set if it is included"`
 }
 
-// Reorgs returns the latest reorganisations, at most limit.
+// Reorgs returns the latest reorgs, at most limit.
 func (c *Client) Reorgs(ctx context.Context, limit int) ([]Reorg, error) {
-	return get[[]Reorg](ctx, c, "/v1/reorganisations", url.Values{"limit": {strconv.Itoa(limit)}})
+	return get[[]Reorg](ctx, c, "/v1/reorgs?limit="+strconv.Itoa(limit))
 }
 
-// Reorg returns one reorganisation, with blocks and transactions.
+// Reorg returns one reorg, with blocks and transactions.
 func (c *Client) Reorg(ctx context.Context, number uint64) (*Reorg, error) {
-	return get[*Reorg](ctx, c, "/v1/reorganisations/"+strconv.FormatUint(number, 10), nil)
+	return get[*Reorg](ctx, c, "/v1/reorgs/"+strconv.FormatUint(number, 10))
 }

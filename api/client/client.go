@@ -22,18 +22,16 @@ import (
 )
 
 const (
-	// Timeout bounds each call except streams.
-	Timeout          = 30 * time.Second
-	maxResponseBytes = 32 << 20 // a page of blocks and one more block
+	callTimeout      = 30 * time.Second // of each call except streams
+	maxResponseBytes = 32 << 20         // a page of blocks and one more block
 	adminPath        = "/v1/admin/"
+	jsonType         = "application/json"
+	linesType        = "application/x-ndjson"
 )
 
 // Client calls the API of one node. It is safe for concurrent use. Its methods return a *Problem
 // if the node refuses, an *UnreachableError if no node answers, and the context's error.
-type Client struct{ Endpoint }
-
-// Endpoint is where a Client sends its requests, and how.
-type Endpoint struct {
+type Client struct {
 	// HTTP sends the requests. Replace it only before the first call.
 	HTTP *http.Client
 	// Token is needed to write to a node on another machine and for admin calls, which are the
@@ -52,7 +50,7 @@ func New(baseURL string) *Client {
 		base = "http://" + base
 	}
 	base = strings.TrimRight(base, "/")
-	c := &Client{Endpoint{HTTP: &http.Client{CheckRedirect: noRedirect}, base: base}}
+	c := &Client{HTTP: &http.Client{CheckRedirect: noRedirect}, base: base}
 	u, err := url.Parse(base)
 	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || u.RawQuery != "" || u.Fragment != "" {
 		c.err = fmt.Errorf("invalid API address %.100q: want a URL such as http://127.0.0.1:9471", baseURL)
@@ -64,7 +62,7 @@ func New(baseURL string) *Client {
 func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
 // URL returns the address that the client calls.
-func (c *Endpoint) URL() string { return c.base }
+func (c *Client) URL() string { return c.base }
 
 // UnreachableError means that nothing answers at a URL.
 type UnreachableError struct {
@@ -105,120 +103,106 @@ type Problem struct {
 func (p *Problem) Error() string { return cmp.Or(p.Detail, p.Title, http.StatusText(p.Status)) }
 
 // Raw returns the response to GET path unparsed, with fields that this client does not know.
-func (c *Endpoint) Raw(ctx context.Context, path string, query url.Values) ([]byte, error) {
-	return c.fetch(ctx, http.MethodGet, path, query, nil)
+func (c *Client) Raw(ctx context.Context, path string, query url.Values) ([]byte, error) {
+	if len(query) > 0 {
+		path += "?" + query.Encode()
+	}
+	return c.fetch(ctx, http.MethodGet, path, nil)
 }
 
-func get[T any](ctx context.Context, c *Client, path string, query url.Values) (T, error) {
-	return call[T](ctx, c, http.MethodGet, path, query, nil)
-}
-
-func post[T any](ctx context.Context, c *Client, path string, body []byte) (T, error) {
-	return call[T](ctx, c, http.MethodPost, path, nil, body)
+func get[T any](ctx context.Context, c *Client, path string) (T, error) {
+	return call[T](ctx, c, http.MethodGet, path, nil)
 }
 
 // call sends a request and parses the JSON of the response.
-func call[T any](ctx context.Context, c *Client, method, path string, query url.Values, body []byte) (v T, err error) {
-	raw, err := c.fetch(ctx, method, path, query, body)
+func call[T any](ctx context.Context, c *Client, method, path string, body any) (v T, err error) {
+	raw, err := c.fetch(ctx, method, path, body)
 	if err != nil {
 		return v, err
 	}
-	if err := json.Unmarshal(raw, &v); err != nil {
-		return v, fmt.Errorf("%s%s: unexpected response: %w", c.base, path, err)
+	var parsed *T
+	if err := json.Unmarshal(raw, &parsed); err != nil || parsed == nil {
+		return v, fmt.Errorf("%s%s: unexpected response: %w", c.base, path, cmp.Or(err, errors.New("null")))
 	}
-	return v, nil
+	return *parsed, nil
 }
 
-// fetch sends a request and returns the body of the response.
-func (c *Endpoint) fetch(ctx context.Context, method, path string, query url.Values, body []byte) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
+// fetch sends a request and returns the JSON of the response.
+func (c *Client) fetch(ctx context.Context, method, path string, body any) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	req, err := c.request(ctx, method, path, query, body)
+	response, err := c.open(ctx, method, path, body, jsonType)
 	if err != nil {
 		return nil, err
 	}
-	resp, err := c.send(req)
-	if err != nil {
-		return nil, err
-	}
-	return c.read(resp)
-}
-
-// read returns the body of a response with JSON, or its problem.
-func (c *Endpoint) read(resp *http.Response) ([]byte, error) {
-	defer resp.Body.Close()
-	raw, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes+1))
+	defer response.Close()
+	raw, err := io.ReadAll(http.MaxBytesReader(nil, response, maxResponseBytes))
 	if err != nil {
 		return nil, fmt.Errorf("read the response of %s: %w", c.base, err)
 	}
-	if len(raw) > maxResponseBytes {
-		return nil, fmt.Errorf("%s: the response has more than %d bytes", c.base, maxResponseBytes)
-	}
-	return raw, c.check(resp, raw)
+	return raw, nil
 }
 
-// request returns a request that may write, with JSON and the token.
-func (c *Endpoint) request(ctx context.Context, method, path string, query url.Values, body []byte) (*http.Request, error) {
-	if c.err != nil {
-		return nil, c.err
-	}
-	req, err := http.NewRequestWithContext(ctx, method, c.base+path, bytes.NewReader(body))
-	if err != nil {
-		return nil, fmt.Errorf("API address %s: %w", c.base, err)
-	}
-	req.URL.RawQuery = query.Encode()
-	if method != http.MethodGet {
-		req.Header.Set("Content-Type", "application/json")
+// open sends a request and returns the body of a response of the wanted media type. The caller
+// must close it.
+func (c *Client) open(ctx context.Context, method, path string, body any, wantType string) (io.ReadCloser, error) {
+	req, err := newRequest(ctx, method, c.base+path, body)
+	if err = cmp.Or(c.err, err); err != nil {
+		return nil, err
 	}
 	if c.Token != "" && (method != http.MethodGet || strings.HasPrefix(path, adminPath)) {
 		req.Header.Set("Authorization", "Bearer "+c.Token)
 	}
-	return req, nil
-}
-
-// send returns the response, whose body the caller must close.
-func (c *Endpoint) send(req *http.Request) (*http.Response, error) {
 	resp, err := c.HTTP.Do(req)
-	if err != nil {
-		if u, ok := errors.AsType[*url.Error](err); ok {
-			err = u.Err // without method and URL
-		}
-		return nil, &UnreachableError{URL: c.base, Err: err}
+	if err != nil { // a *url.Error, which repeats method and URL
+		return nil, &UnreachableError{URL: c.base, Err: errors.Unwrap(err)}
 	}
-	return resp, nil
-}
-
-// open sends a request for a stream of a media type. The caller must close it.
-func (c *Endpoint) open(req *http.Request, mediaType string) (io.ReadCloser, error) {
-	resp, err := c.send(req)
-	if err != nil {
+	if err := checkResponse(c.base, resp, wantType); err != nil {
+		_ = resp.Body.Close()
 		return nil, err
 	}
-	if kind, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type")); kind == mediaType && resp.StatusCode == http.StatusOK {
-		return resp.Body, nil
-	}
-	raw, err := c.read(resp)
-	if err == nil {
-		err = c.notANode(resp, raw)
-	}
-	return nil, err
+	return resp.Body, nil
 }
 
-// check returns nil if a response has JSON that a node sent, and otherwise its problem.
-func (c *Endpoint) check(resp *http.Response, raw []byte) error {
-	kind, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type"))
-	switch {
-	case kind == "application/problem+json":
-		p := &Problem{}
-		if err := json.Unmarshal(raw, p); err == nil && p.Status == resp.StatusCode {
-			return p
+// jsonLines is a request body with one JSON value on each line.
+type jsonLines []byte
+
+// newRequest returns a request whose body is nil, bytes of JSON, jsonLines, or a value to marshal.
+func newRequest(ctx context.Context, method, url string, body any) (req *http.Request, err error) {
+	var raw []byte
+	contentType := jsonType
+	switch body := body.(type) {
+	case nil:
+	case []byte:
+		raw = body
+	case jsonLines:
+		raw, contentType = body, linesType
+	default:
+		if raw, err = json.Marshal(body); err != nil {
+			return nil, err
 		}
-	case kind == "application/json" && (resp.StatusCode < 300 || resp.StatusCode == http.StatusServiceUnavailable):
+	}
+	req, err = http.NewRequestWithContext(ctx, method, url, bytes.NewReader(raw))
+	if err == nil && body != nil {
+		req.Header.Set("Content-Type", contentType)
+	}
+	return req, err
+}
+
+// checkResponse returns nil if a response has the wanted media type, and otherwise its problem.
+// A node that is not ready sends its checks with status 503.
+func checkResponse(server string, resp *http.Response, wantType string) error {
+	mediaType, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type"))
+	if mediaType == wantType && (resp.StatusCode < 300 || resp.StatusCode == http.StatusServiceUnavailable) {
 		return nil
 	}
-	return c.notANode(resp, raw)
-}
-
-func (c *Endpoint) notANode(resp *http.Response, raw []byte) error {
-	return fmt.Errorf("the server at %s is not a node: it answers %s, %.60q", c.base, resp.Status, bytes.TrimSpace(raw))
+	raw, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
+	if err != nil {
+		return fmt.Errorf("read the response of %s: %w", server, err)
+	}
+	p := &Problem{}
+	if mediaType == "application/problem+json" && json.Unmarshal(raw, p) == nil && p.Status == resp.StatusCode {
+		return p
+	}
+	return fmt.Errorf("the server at %s is not a node: it answers %s, %.60q", server, resp.Status, bytes.TrimSpace(raw))
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -85,6 +86,12 @@ func TestOtherServersAreRecognised(t *testing.T) {
 	}
 }
 
+func TestNullResponseIsAnError(t *testing.T) {
+	if p, err := responds(t, 200, "application/json", "null").Pool(t.Context(), 1, 0); err == nil {
+		t.Errorf("want an error, got %+v", p)
+	}
+}
+
 func TestUnreadyNodeIsNotAnError(t *testing.T) {
 	h, err := responds(t, 503, "application/json", `{"ok":false,"checks":[{"name":"sync","ok":false,"detail":"at height 1 of 9"}]}`).Ready(t.Context())
 	if err != nil || h.OK || len(h.Checks) != 1 || h.Checks[0].Detail != "at height 1 of 9" {
@@ -109,8 +116,7 @@ func FuzzResponse(f *testing.F) {
 	f.Add(404, "application/problem+json", []byte(`{"status":404,"title":"Not Found","detail":"no","rule":"x","want":"1","got":"2"}`))
 	f.Add(503, "text/html", []byte("<html>"))
 	f.Fuzz(func(t *testing.T, code int, kind string, raw []byte) {
-		c := &Endpoint{base: "http://node"}
-		err := c.check(&http.Response{StatusCode: code, Status: http.StatusText(code), Header: http.Header{"Content-Type": {kind}}}, raw)
+		err := checkResponse("http://node", response(code, kind, io.NopCloser(bytes.NewReader(raw))), jsonType)
 		if err != nil {
 			var p *Problem
 			if errors.As(err, &p) && p.Status != code {

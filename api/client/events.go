@@ -3,6 +3,7 @@ package client
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -137,7 +138,7 @@ func (m *Message) parse(at chain.Cursor) (Event, error) {
 // zero cursor starts at the node's tip, and the genesis block's at the beginning. If the
 // connection breaks, Events reconnects and resumes after the last event, until ctx ends.
 //
-// It ends with an error that a new connection would not cure: ctx's, ErrUnknownBranch, a *Problem,
+// It ends with an error that a new connection would not fix: ctx's, ErrUnknownBranch, a *Problem,
 // an *UnreachableError if there was no node from the start, or an event that is invalid. Events of
 // unknown kinds are skipped.
 //
@@ -167,7 +168,7 @@ func (c *Client) follow(ctx context.Context, from chain.Cursor, kinds ...EventKi
 			case ctx.Err() != nil:
 				yield(Event{}, ctx.Err())
 				return
-			case !s.connected || isFinal(err):
+			case !s.connected || isPermanent(err):
 				yield(Event{}, err)
 				return
 			case s.received: // reconnect at once
@@ -183,8 +184,8 @@ func (c *Client) follow(ctx context.Context, from chain.Cursor, kinds ...EventKi
 	}
 }
 
-// isFinal reports whether a new connection would fail in the same way.
-func isFinal(err error) bool {
+// isPermanent reports whether a new connection would fail in the same way.
+func isPermanent(err error) bool {
 	if p, ok := errors.AsType[*Problem](err); ok {
 		return p.Status < http.StatusInternalServerError
 	}
@@ -207,22 +208,15 @@ func (s *subscription) connect(ctx context.Context) error {
 	defer cancel()
 	silence := time.AfterFunc(maxSilence, cancel)
 	defer silence.Stop()
-	query := url.Values{}
-	if len(s.kinds) > 0 {
-		names := make([]string, len(s.kinds))
-		for i, kind := range s.kinds {
-			names[i] = string(kind)
-		}
-		query.Set("kinds", strings.Join(names, ","))
+	var kinds []string
+	for _, kind := range s.kinds {
+		kinds = append(kinds, string(kind))
 	}
-	req, err := s.client.request(ctx, http.MethodGet, "/v1/events", query, nil)
-	if err != nil {
-		return err
-	}
+	query := url.Values{"kinds": {strings.Join(kinds, ",")}}
 	if s.at != (chain.Cursor{}) {
-		req.Header.Set("Last-Event-ID", EventID(s.at))
+		query.Set("from", EventID(s.at))
 	}
-	body, err := s.client.open(req, "text/event-stream")
+	body, err := s.client.open(ctx, http.MethodGet, "/v1/events?"+query.Encode(), nil, "text/event-stream")
 	if p, ok := errors.AsType[*Problem](err); ok && p.Status == http.StatusGone {
 		return fmt.Errorf("%w: %w", ErrUnknownBranch, err)
 	}
@@ -234,25 +228,19 @@ func (s *subscription) connect(ctx context.Context) error {
 	lines.Buffer(make([]byte, 4096), maxEventBytes)
 	m := &Message{}
 	for lines.Scan() {
-		silence.Reset(maxSilence)
-		if len(lines.Bytes()) > 0 {
-			if err := m.addLine(lines.Bytes()); err != nil {
-				return err
-			}
-			continue
-		}
 		silence.Stop() // the caller may take any time
-		if err := s.handle(m); err != nil {
+		if len(lines.Bytes()) > 0 {
+			err = m.addLine(lines.Bytes())
+		} else {
+			err = s.handle(m)
+			m = &Message{}
+		}
+		if err != nil {
 			return err
 		}
-		m = &Message{}
 		silence.Reset(maxSilence)
 	}
-	err = lines.Err()
-	if err == nil {
-		err = io.ErrUnexpectedEOF
-	}
-	return fmt.Errorf("events of %s: %w", s.client.base, err)
+	return fmt.Errorf("events of %s: %w", s.client.base, cmp.Or(lines.Err(), io.ErrUnexpectedEOF))
 }
 
 // addLine parses a line of server-sent events (WHATWG HTML §9.2). Comments have no name.

@@ -18,12 +18,12 @@ import (
 // script is a transport that answers each request for events with the next response.
 type script struct {
 	responses []func(r *http.Request) (*http.Response, error)
-	ids       []string    // Last-Event-ID of each request
+	ids       []string    // the position of each request
 	times     []time.Time // of each request
 }
 
 func (s *script) RoundTrip(r *http.Request) (*http.Response, error) {
-	s.ids = append(s.ids, r.Header.Get("Last-Event-ID"))
+	s.ids = append(s.ids, r.URL.Query().Get("from"))
 	s.times = append(s.times, time.Now())
 	respond := s.responses[min(len(s.ids), len(s.responses))-1]
 	return respond(r)

@@ -60,10 +60,7 @@ func serveNode(cfg node.Config) (url string, n *node.Node, stop func(), err erro
 	if n, err = node.Open(cfg); err != nil {
 		return "", nil, nil, err
 	}
-	server, err := api.New(n, api.Config{})
-	if err != nil {
-		return "", nil, nil, errors.Join(err, n.Close())
-	}
+	server := api.New(n, api.Config{})
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return "", nil, nil, errors.Join(err, n.Close())

@@ -94,17 +94,14 @@ type Submitted struct {
 // Submit submits a signed transaction made by chain.NewTransaction, and returns its id. You can
 // repeat a call whose response was lost: it is no error if the node has the transaction.
 func (c *Client) Submit(ctx context.Context, tx *chain.Transaction) (chain.Hash, error) {
-	s, err := post[Submitted](ctx, c, "/v1/transactions", tx.Raw())
-	if err != nil {
-		return chain.Hash{}, err
-	}
-	if s.ID != tx.ID() {
+	s, err := call[Submitted](ctx, c, http.MethodPost, "/v1/transactions", tx.Raw())
+	if err == nil && s.ID != tx.ID() {
 		return s.ID, fmt.Errorf("%s: submitted transaction %s, but the response is for %s", c.base, tx.ID(), s.ID)
 	}
-	return s.ID, nil
+	return s.ID, err
 }
 
-// Outcome is what became of one line of POST /v1/transactions/batch.
+// Outcome is the result of one line of POST /v1/transactions/batch.
 type Outcome struct {
 	ID      chain.Hash `json:"id,omitzero" doc:"of the transaction, if the line has one"`
 	Problem *Problem   `json:"problem,omitempty" doc:"why the node refused it; absent if the node has it"`
@@ -113,40 +110,20 @@ type Outcome struct {
 // SubmitAll submits up to 10,000 transactions and 9 MB in one request, and returns the outcome
 // of each. Like Submit, you can repeat it.
 func (c *Client) SubmitAll(ctx context.Context, txs []*chain.Transaction) ([]Outcome, error) {
-	const path = "/v1/transactions/batch"
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
-	defer cancel()
-	var lines bytes.Buffer
+	var lines jsonLines
 	for _, tx := range txs {
-		lines.Write(tx.Raw())
-		lines.WriteByte('\n')
+		lines = append(append(lines, tx.Raw()...), '\n')
 	}
-	req, err := c.request(ctx, http.MethodPost, path, nil, lines.Bytes())
-	if err != nil {
-		return nil, err
+	outcomes, err := call[[]Outcome](ctx, c, http.MethodPost, "/v1/transactions/batch", lines)
+	if err == nil && len(outcomes) != len(txs) {
+		return nil, fmt.Errorf("%s: submitted %d transactions, got %d outcomes", c.base, len(txs), len(outcomes))
 	}
-	req.Header.Set("Content-Type", "application/x-ndjson")
-	resp, err := c.send(req)
-	if err != nil {
-		return nil, err
-	}
-	raw, err := c.read(resp)
-	if err != nil {
-		return nil, err
-	}
-	var outcomes []Outcome
-	if err := json.Unmarshal(raw, &outcomes); err != nil {
-		return nil, fmt.Errorf("%s%s: unexpected response: %w", c.base, path, err)
-	}
-	if len(outcomes) != len(txs) {
-		return nil, fmt.Errorf("%s%s: submitted %d transactions, got %d outcomes", c.base, path, len(txs), len(outcomes))
-	}
-	return outcomes, nil
+	return outcomes, err
 }
 
 // Transaction returns the status of a transaction. An unknown one has StateUnknown.
 func (c *Client) Transaction(ctx context.Context, id chain.Hash) (*TxStatus, error) {
-	s, err := get[*TxStatus](ctx, c, "/v1/transactions/"+id.String(), nil)
+	s, err := get[*TxStatus](ctx, c, "/v1/transactions/"+id.String())
 	if err != nil {
 		return nil, err
 	}
@@ -217,7 +194,7 @@ func (c *Client) WaitFor(ctx context.Context, id chain.Hash, confirmations uint6
 // everything except that Tip.Hash is on the right chain. If the receipt has the field Finality,
 // chain.Rules.VerifyFinality verifies that too. Give others Receipt.Canonical.
 func (c *Client) Receipt(ctx context.Context, id chain.Hash) (*chain.Receipt, error) {
-	raw, err := c.fetch(ctx, http.MethodGet, "/v1/transactions/"+id.String()+"/receipt", nil, nil)
+	raw, err := c.fetch(ctx, http.MethodGet, "/v1/transactions/"+id.String()+"/receipt", nil)
 	if err != nil {
 		return nil, err
 	}
@@ -243,13 +220,13 @@ type ReceiptCheck struct {
 // VerifyReceipt asks the node whether a receipt, in any JSON form, is consistent, and whether the
 // node's best chain proves it. An inconsistent one is a *Problem.
 func (c *Client) VerifyReceipt(ctx context.Context, raw []byte) (*ReceiptCheck, error) {
-	return post[*ReceiptCheck](ctx, c, "/v1/receipts/verify", raw)
+	return call[*ReceiptCheck](ctx, c, http.MethodPost, "/v1/receipts/verify", raw)
 }
 
 // Explain checks every rule on the canonical bytes of a block or transaction, which the node need
 // not have. It returns the results in the order of the checks.
 func (c *Client) Explain(ctx context.Context, raw []byte) ([]chain.RuleResult, error) {
-	return post[[]chain.RuleResult](ctx, c, "/v1/explain", raw)
+	return call[[]chain.RuleResult](ctx, c, http.MethodPost, "/v1/explain", raw)
 }
 
 // Pool is the pool of waiting transactions, GET /v1/pool.
@@ -276,7 +253,7 @@ func (c *Client) Pool(ctx context.Context, limit, size int) (*Pool, error) {
 	if size > 0 {
 		q.Set("size", strconv.Itoa(size))
 	}
-	p, err := get[*Pool](ctx, c, "/v1/pool", q)
+	p, err := get[*Pool](ctx, c, "/v1/pool?"+q.Encode())
 	if err != nil {
 		return nil, err
 	}
@@ -299,7 +276,7 @@ type Account struct {
 
 // Account returns an account at the node's tip. An address that was never used has an empty one.
 func (c *Client) Account(ctx context.Context, a chain.Address) (*Account, error) {
-	return get[*Account](ctx, c, "/v1/accounts/"+url.PathEscape(string(a)), nil)
+	return get[*Account](ctx, c, "/v1/accounts/"+url.PathEscape(string(a)))
 }
 
 // History is a page of an account's history, GET /v1/accounts/{address}/history.
@@ -333,7 +310,7 @@ type HistoryEntry struct {
 // page, give its History.Next as before; the first page has "".
 func (c *Client) History(ctx context.Context, a chain.Address, before string, limit int) (*History, error) {
 	q := url.Values{"before": {before}, "limit": {strconv.Itoa(limit)}}
-	return get[*History](ctx, c, "/v1/accounts/"+url.PathEscape(string(a))+"/history", q)
+	return get[*History](ctx, c, "/v1/accounts/"+url.PathEscape(string(a))+"/history?"+q.Encode())
 }
 
 // Record is a transaction whose data has a SHA-256 in hex, or hashes to it, GET
@@ -350,5 +327,5 @@ type Record struct {
 
 // Records returns at most limit records of a SHA-256, the earliest first.
 func (c *Client) Records(ctx context.Context, sha256 chain.Hash, limit int) ([]Record, error) {
-	return get[[]Record](ctx, c, "/v1/records/"+sha256.String(), url.Values{"limit": {strconv.Itoa(limit)}})
+	return get[[]Record](ctx, c, fmt.Sprintf("/v1/records/%s?limit=%d", sha256, limit))
 }

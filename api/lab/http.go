@@ -13,15 +13,13 @@ import (
 	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/node"
 )
 
 // heights is how many heights below and above its tip State has.
 const heights = 16
 
-// noDeadline removes the limit of a response: an action can take a minute.
-var noDeadline time.Time
-
-// State is what everybody in the lab sees at a moment, GET /v1/lab.
+// State is the state of all nodes, GET /v1/lab.
 type State struct {
 	Nodes   []NodeState        `json:"nodes"`
 	Blocks  []client.BlockInfo `json:"blocks"` // of all nodes, ascending by height
@@ -29,7 +27,7 @@ type State struct {
 	Final   *chain.Cursor      `json:"final,omitempty"`
 	Pool    int                `json:"pool"`
 	Actions []Action           `json:"actions"`
-	Running string             `json:"running,omitempty"` // the action under way
+	Running string             `json:"running,omitempty"` // name of the running action
 	Events  []Event            `json:"events"`            // the latest last
 }
 
@@ -49,44 +47,37 @@ type NodeState struct {
 func (l *Lab) State() (State, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s := State{Actions: Actions(), Running: l.running, Events: append([]Event{}, l.events...)}
-	var running []Node
-	var best Node
-	var head chain.Head
-	for _, n := range l.nodes {
-		if n.Node == nil {
-			continue
+	s := State{Actions: actions, Running: l.running, Events: append([]Event{}, l.events...)}
+	best := l.hosts[0]
+	for _, h := range l.online() {
+		if h.head().Better(best.head()) {
+			best = h
 		}
-		running = append(running, *n)
-		if tip := n.Ledger().Tip(); best.Node == nil || tip.Head().Better(head) {
-			best, head = *n, tip.Head()
-		}
-		if f, ok := n.Finality(); ok && (s.Final == nil || f.Final.Height > s.Final.Height) {
+		if f, ok := h.node.Finality(); ok && (s.Final == nil || f.Final.Height > s.Final.Height) {
 			s.Final = &f.Final.Cursor
 		}
-		s.Pool = max(s.Pool, n.Ledger().Pool().Len())
+		s.Pool = max(s.Pool, h.ledger().Pool().Len())
 	}
-	for _, n := range l.nodes {
-		out := NodeState{ID: n.address, Name: n.Name, Stopped: n.Node == nil, Slow: n.slow, Partitioned: n.partitioned}
-		if n.Node != nil {
-			tip := n.Ledger().Tip().Tip
-			out.Height, out.Tip = tip.Height, tip.Hash
-			out.Side = !onChain(best, tip.Hash) && !onChain(*n, head.Tip.Hash)
+	bestTip := best.tip()
+	for _, h := range l.hosts {
+		out := NodeState{ID: h.address, Name: h.name, Stopped: h.stop == nil, Slow: h.slow, Partitioned: h.partitioned}
+		if !out.Stopped {
+			tip := h.tip()
+			out.Height, out.Tip, out.Side = tip.Height, tip.Hash, !best.has(tip) && !h.has(bestTip)
 		}
 		s.Nodes = append(s.Nodes, out)
 	}
-	var err error
-	s.Tip = head.Tip.Hash
-	s.Blocks, err = blocksAround(head.Tip.Height, running)
+	blocks, err := blocksAround(bestTip.Height, l.online())
+	s.Tip, s.Blocks = bestTip.Hash, blocks
 	return s, err
 }
 
 // blocksAround returns the blocks that any of the nodes has near a height, each as the first node saw it.
-func blocksAround(middle uint64, nodes []Node) ([]client.BlockInfo, error) {
+func blocksAround(middle uint64, nodes []*host) ([]client.BlockInfo, error) {
 	known := map[chain.Hash]client.BlockInfo{}
-	for _, n := range nodes {
-		for height := middle - min(middle, heights); height <= min(middle+heights, n.Ledger().Tip().Tip.Height); height++ {
-			found, err := n.Ledger().Store().At(height)
+	for _, h := range nodes {
+		for height := middle - min(middle, heights); height <= min(middle+heights, h.tip().Height); height++ {
+			found, err := h.ledger().Store().At(height)
 			if err != nil {
 				return nil, err
 			}
@@ -102,11 +93,14 @@ func blocksAround(middle uint64, nodes []Node) ([]client.BlockInfo, error) {
 	}), nil
 }
 
+// First returns the node that serves the page. It runs until Close.
+func (l *Lab) First() *node.Node { return l.hosts[0].node }
+
 // Register adds the lab to the API of one of its nodes: GET /v1/lab returns its State, and
 // POST /v1/lab/ACTION?node=NAME does an Action and returns its Event. An action goes on if the client leaves,
 // and ends with ctx.
 func (l *Lab) Register(ctx context.Context, mux *http.ServeMux) {
-	answer := func(w http.ResponseWriter, v any, err error) {
+	respond := func(w http.ResponseWriter, v any, err error) {
 		w.Header().Set("Content-Type", "application/json")
 		if err != nil {
 			status := http.StatusConflict
@@ -121,11 +115,11 @@ func (l *Lab) Register(ctx context.Context, mux *http.ServeMux) {
 	}
 	mux.HandleFunc("GET /v1/lab", func(w http.ResponseWriter, _ *http.Request) {
 		s, err := l.State()
-		answer(w, s, err)
+		respond(w, s, err)
 	})
 	mux.HandleFunc("POST /v1/lab/{action}", func(w http.ResponseWriter, r *http.Request) {
-		_ = http.NewResponseController(w).SetWriteDeadline(noDeadline)
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Time{}) // an action can take a minute
 		e, err := l.Do(ctx, r.PathValue("action"), r.URL.Query().Get("node"))
-		answer(w, e, err)
+		respond(w, e, err)
 	})
 }

@@ -4,11 +4,12 @@
 package lab
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"crypto/ed25519"
 	"errors"
 	"fmt"
-	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -17,9 +18,11 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/pelletier/go-toml/v2"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/simnet"
 )
@@ -28,8 +31,8 @@ const (
 	// MaxNodes is the largest number of nodes.
 	MaxNodes = 24
 
-	hashPower = 100 // hashes per second of each node
-	wallet    = 1000
+	hashPower = 100                                // hashes per second of each node
+	payerSeed = "the units of this key are a toy!" // of the account that actions pay from
 )
 
 // fast and slow are the links of the nodes, in bits per second.
@@ -49,8 +52,7 @@ type Config struct {
 	Nodes      int           // 2 to MaxNodes
 	Validators bool          // the nodes make blocks final, except those that are added later
 	Interval   time.Duration // between two blocks
-	Seed       uint64        // decides the luck of the miners; 0 is another one each time
-	Logger     *slog.Logger  // nil discards
+	Seed       uint64        // decides when miners find blocks; 0 is random
 }
 
 // Lab is a network of nodes. It is safe for concurrent use.
@@ -58,28 +60,48 @@ type Lab struct {
 	cfg    Config
 	net    *simnet.Network
 	params chain.Params
-	payer  *payer
+	payer  chain.Address
 
+	// mu guards these fields and those of the hosts. Only the running action changes hosts, so it
+	// may read them without mu.
 	mu      sync.Mutex
-	nodes   []*Node // guarded by mu
-	events  []Event // guarded by mu
-	running string  // action under way; guarded by mu
+	hosts   []*host
+	events  []Event
+	running string // name of the running action
 }
 
-// Node is one node of a lab. Its disk, key and machine stay when it is stopped.
-type Node struct {
-	Name    string
+// host is a machine that runs one node. Its disk and key stay when the node is stopped.
+type host struct {
+	name    string
+	address chain.Address
 	machine *simnet.Machine
 	power   *simnet.Power
-	disk    *vfs.MemFS
-	address chain.Address
+	config  node.Config
 
-	// Guarded by the lab's mu.
-	*node.Node               // nil while it is stopped
-	config      node.Config  // of the last start
+	node        *node.Node   // closed while stop is nil
 	stop        func() error // ends Run and closes the node
 	partitioned bool         // in the second part of a split network
 	slow        bool
+}
+
+func (h *host) ledger() *ledger.Ledger { return h.node.Ledger() }
+func (h *host) tip() chain.Cursor      { return h.head().Tip }
+
+func (h *host) head() chain.Head {
+	state := h.ledger().Tip()
+	return state.Head()
+}
+
+// status returns the status of a transaction.
+func (h *host) status(id chain.Hash) ledger.TxStatus {
+	s, _ := h.ledger().Transaction(id) // a disk in memory does not fail
+	return s
+}
+
+// has reports whether a block is on the node's best chain.
+func (h *host) has(block chain.Cursor) bool {
+	hash, err := h.ledger().Store().HashAt(block.Height)
+	return err == nil && hash == block.Hash
 }
 
 // New prepares the nodes of a lab. Open starts them.
@@ -90,18 +112,17 @@ func New(cfg Config) (*Lab, error) {
 	if cfg.Interval < 500*time.Millisecond {
 		return nil, fmt.Errorf("interval: want at least 500ms, got %s", cfg.Interval)
 	}
-	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	cfg.Seed = cmp.Or(cfg.Seed, rand.Uint64())
 	l := &Lab{cfg: cfg, net: simnet.NewNetwork(simnet.OneLAN(), cfg.Seed)}
 	for range cfg.Nodes {
-		if _, err := l.prepare(); err != nil {
+		if _, err := l.addHost(); err != nil {
 			return nil, err
 		}
 	}
-	l.payer = newPayer()
+	l.payer = chain.AddressOf(ed25519.NewKeyFromSeed([]byte(payerSeed)).Public().(ed25519.PublicKey))
 	perBlock := hashPower * float64(cfg.Nodes) * cfg.Interval.Seconds()
 	l.params = chain.Params{
-		Allocations:       map[chain.Address]uint64{l.payer.address: wallet},
+		Allocations:       map[chain.Address]uint64{l.payer: 1000},
 		BlockIntervalMS:   uint64(cfg.Interval.Milliseconds()),
 		ChainID:           "lab",
 		Consensus:         "pow",
@@ -114,118 +135,156 @@ func New(cfg Config) (*Lab, error) {
 	}
 	if cfg.Validators {
 		l.params.Validators = chain.Validators{}
-		for _, n := range l.nodes {
+		for _, n := range l.hosts {
 			l.params.Validators[n.address] = 1
 		}
 	}
 	return l, nil
 }
 
-// prepare adds a machine with an empty disk and a key.
-func (l *Lab) prepare() (*Node, error) {
+// addHost adds a machine with an empty disk and a key.
+func (l *Lab) addHost() (*host, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.nodes) == MaxNodes {
+	if len(l.hosts) == MaxNodes {
 		return nil, fmt.Errorf("want at most %d nodes", MaxNodes)
 	}
-	m, err := l.net.AddMachine(0, fast)
+	machine, err := l.net.AddMachine(0, fast)
 	if err != nil {
 		return nil, err
 	}
-	n := &Node{Name: names[len(l.nodes)], machine: m, disk: vfs.NewMem(), power: simnet.NewPower(hashPower, l.cfg.Seed+uint64(len(l.nodes)))}
-	if err := n.disk.MkdirAll("/lp2pnode", 0o700); err != nil {
+	name, power := names[len(l.hosts)], simnet.NewPower(hashPower, l.cfg.Seed+uint64(len(l.hosts)))
+	cfg := node.DefaultConfig()
+	cfg.FS, cfg.Sealer, cfg.MDNS, cfg.MineAlone = vfs.NewMem(), power, false, true
+	cfg.Listen = []string{fmt.Sprintf("/ip4/%s/tcp/%d", machine.Addr(), node.DefaultPort)}
+	cfg.Agent, cfg.BlockData = "lp2pnode/lab "+name, name
+	cfg.CacheSize = 1 << 20
+	cfg.Libp2p = append(machine.HostOptions(), libp2p.ResourceManager(&network.NullResourceManager{}))
+	if err := cfg.FS.MkdirAll("/lp2pnode", 0o700); err != nil {
 		return nil, err
 	}
-	if n.address, err = node.Address(node.Config{FS: n.disk}); err != nil {
+	address, err := node.Address(cfg)
+	if err != nil {
 		return nil, err
 	}
-	l.nodes = append(l.nodes, n)
-	return n, nil
+	h := &host{name: name, address: address, machine: machine, power: power, config: cfg}
+	l.hosts = append(l.hosts, h)
+	return h, nil
 }
 
-// addr returns the multiaddr of a node.
-func (n *Node) addr() string {
-	return fmt.Sprintf("/ip4/%s/tcp/%d/p2p/%s", n.machine.Addr(), node.DefaultPort, n.address)
-}
-
-// start opens and runs a node.
-func (l *Lab) start(n *Node) error {
+// start opens and runs the node of a host.
+func (l *Lab) start(h *host) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	cfg := node.DefaultConfig()
-	cfg.Params, cfg.FS, cfg.Sealer, cfg.MDNS, cfg.MineAlone = l.params, n.disk, n.power, false, true
-	cfg.Listen = []string{fmt.Sprintf("/ip4/%s/tcp/%d", n.machine.Addr(), node.DefaultPort)}
-	cfg.Agent, cfg.BlockData = "lp2pnode/lab "+n.Name, n.Name
-	cfg.Logger = l.cfg.Logger.With("node", n.Name)
-	cfg.CacheSize = 1 << 20
-	cfg.Libp2p = append(n.machine.HostOptions(), libp2p.ResourceManager(&network.NullResourceManager{}))
-	for _, other := range l.nodes {
-		if other != n {
-			cfg.Bootstrap = append(cfg.Bootstrap, other.addr())
+	h.config.Params, h.config.Bootstrap = l.params, nil
+	for _, other := range l.hosts {
+		if other != h {
+			h.config.Bootstrap = append(h.config.Bootstrap, other.config.Listen[0]+"/p2p/"+string(other.address))
 		}
 	}
-	opened, err := node.Open(cfg)
+	n, err := node.Open(h.config)
 	if err != nil {
-		return fmt.Errorf("open node %s: %w", n.Name, err)
+		return fmt.Errorf("open node %s: %w", h.name, err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
-	go func() { done <- opened.Run(ctx) }()
-	n.Node, n.config = opened, cfg
-	n.stop = func() error {
+	go func() { done <- n.Run(ctx) }()
+	h.node = n
+	h.stop = func() error {
 		cancel()
-		return errors.Join(<-done, opened.Close())
+		return errors.Join(<-done, n.Close())
 	}
 	return nil
 }
 
-// halt stops a node. Its disk stays.
-func (l *Lab) halt(n *Node) error {
+// stop stops the running node of a host.
+func (l *Lab) stop(h *host) error {
 	l.mu.Lock()
-	stop := n.stop
-	n.Node, n.stop = nil, nil
+	stop := h.stop
+	h.stop = nil
 	l.mu.Unlock()
-	if stop == nil {
-		return nil
-	}
 	return stop()
 }
 
 // Open starts the nodes. Call Close even if it fails.
 func (l *Lab) Open() error {
-	for _, n := range l.Nodes() {
-		if err := l.start(n); err != nil {
+	for _, h := range l.hosts {
+		if err := l.start(h); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// Close stops all nodes.
+// Close stops all nodes. No action may be running.
 func (l *Lab) Close() error {
 	var g errgroup.Group
-	for _, n := range l.Nodes() {
-		g.Go(func() error { return l.halt(n) })
+	for _, h := range l.online() {
+		g.Go(func() error { return l.stop(h) })
 	}
 	return g.Wait()
 }
 
-// Nodes returns all nodes, stopped ones included.
-func (l *Lab) Nodes() []*Node {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return slices.Clone(l.nodes)
+// online returns the hosts whose nodes run. The first host is always among them.
+func (l *Lab) online() []*host {
+	return slices.DeleteFunc(slices.Clone(l.hosts), func(h *host) bool { return h.stop == nil })
 }
 
-// alive returns the nodes that run, as they are now.
-func (l *Lab) alive() []Node {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	var all []Node
-	for _, n := range l.nodes {
-		if n.Node != nil {
-			all = append(all, *n)
+// Step is one step of a scenario.
+type Step struct {
+	Wait time.Duration // before the action
+	Do   string        // name of an Action
+	Node string        // "" is the last one
+}
+
+// ParseScenario reads a lab and its steps in TOML. Settings that are missing stay as in cfg.
+func ParseScenario(raw []byte, cfg Config) (_ Config, steps []Step, err error) {
+	file := struct {
+		Nodes      int
+		Validators bool
+		Interval   string
+		Seed       uint64
+		Step       []struct{ Wait, Do, Node string }
+	}{cfg.Nodes, cfg.Validators, cfg.Interval.String(), cfg.Seed, nil}
+	if err := toml.NewDecoder(bytes.NewReader(raw)).DisallowUnknownFields().Decode(&file); err != nil {
+		if strict, ok := errors.AsType[*toml.StrictMissingError](err); ok {
+			err = fmt.Errorf("unknown field:\n%s", strict.String())
 		}
+		return cfg, nil, err
 	}
-	return all
+	cfg.Nodes, cfg.Validators, cfg.Seed = file.Nodes, file.Validators, file.Seed
+	if cfg.Interval, err = time.ParseDuration(file.Interval); err != nil {
+		return cfg, nil, fmt.Errorf("interval: %w", err)
+	}
+	if len(file.Step) == 0 {
+		return cfg, nil, errors.New(`there are no steps: add a [[step]] with do = "split", for example`)
+	}
+	for i, step := range file.Step {
+		wait, err := time.ParseDuration(cmp.Or(step.Wait, "0"))
+		if err != nil {
+			return cfg, nil, fmt.Errorf("step %d: wait: %w", i+1, err)
+		}
+		if _, err := findAction(step.Do); err != nil {
+			return cfg, nil, fmt.Errorf("step %d: %w", i+1, err)
+		}
+		steps = append(steps, Step{wait, step.Do, step.Node})
+	}
+	return cfg, steps, nil
+}
+
+// Play does the steps one after the other, and reports what happened.
+func (l *Lab) Play(ctx context.Context, steps []Step, report func(Event)) error {
+	for _, step := range steps {
+		select {
+		case <-time.After(step.Wait):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		e, err := l.Do(ctx, step.Do, step.Node)
+		if err != nil {
+			return fmt.Errorf("%s: %w", step.Do, err)
+		}
+		report(e)
+	}
+	return nil
 }

@@ -44,8 +44,8 @@ func do(t *testing.T, l *Lab, action, node string) string {
 
 func until(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	if err := await(t.Context(), ok); err != nil {
-		t.Fatalf("wait for %s: %v", what, err)
+	if err := await(t.Context(), what, ok); err != nil {
+		t.Fatal(err)
 	}
 }
 
@@ -62,7 +62,7 @@ func TestSplitNetworkJoinsWithinSeconds(t *testing.T) {
 	withLab(t, Config{Nodes: 6}, func(t *testing.T, l *Lab) {
 		requireWords(t, do(t, l, "split", ""), "ann, ben and chloe can no longer reach dmitri, emre and fatima")
 		// Branches with equal work stay until the next block, which can take any time. So only ann goes on.
-		nodes := l.alive()
+		nodes := l.online()
 		setPower(nodes[1:], 0)
 		setPower(nodes[:1], 6*hashPower)
 		until(t, "a heavier branch", func() bool { return leads(nodes[0], nodes[3:]) })
@@ -124,7 +124,7 @@ func TestActionsWithStoppedValidators(t *testing.T) {
 			requireWords(t, fmt.Sprint(err), why)
 		}
 		requireWords(t, do(t, l, "stop", "dmitri"), "3 of 4 validators", "still become final")
-		ann := l.alive()[0].Ledger()
+		ann := l.online()[0].ledger()
 		height := ann.Tip().Tip.Height
 		until(t, "a new final block", func() bool { return ann.Final().Height > height })
 		refused("cheat", "only 2 of 4 validators run")
@@ -141,16 +141,16 @@ func TestActionsWithStoppedValidators(t *testing.T) {
 
 func TestStatePrefersFinalBlocksToWork(t *testing.T) {
 	withLab(t, Config{Nodes: 4, Validators: true}, func(t *testing.T, l *Lab) {
-		honest, attacker := l.alive()[:3], l.alive()[3]
+		honest, attacker := l.online()[:3], l.online()[3]
 		l.partition(attacker)
-		ann := honest[0].Ledger()
+		ann := honest[0].ledger()
 		fork := ann.Tip().Tip.Height + 1
 		until(t, "a final block in the honest chain", func() bool { return ann.Tip().Final.Height > fork })
 		setPower(honest, 0)
 		attacker.power.Set(10 * hashPower)
 		until(t, "a heavier secret chain", func() bool { return leads(attacker, honest) })
 		s, err := l.State()
-		if err != nil || onChain(attacker, s.Tip) || !s.Nodes[3].Side {
+		if err != nil || s.Tip == attacker.tip().Hash || !s.Nodes[3].Side {
 			t.Errorf("want the attacker on a side branch, got tip %s and %+v, %v", s.Tip, s.Nodes, err)
 		}
 	})
@@ -159,7 +159,7 @@ func TestStatePrefersFinalBlocksToWork(t *testing.T) {
 func TestPlayWaitsAndEndsAtAFailedStep(t *testing.T) {
 	withLab(t, Config{Nodes: 2}, func(t *testing.T, l *Lab) {
 		var events []Event
-		steps := []Step{{Do: "slow"}, {Wait: "3s", Do: "slow", Node: "ben"}, {Do: "stop", Node: "ann"}, {Do: "add"}}
+		steps := []Step{{Do: "slow"}, {Wait: 3 * time.Second, Do: "slow", Node: "ben"}, {Do: "stop", Node: "ann"}, {Do: "add"}}
 		err := l.Play(t.Context(), steps, func(e Event) { events = append(events, e) })
 		requireWords(t, fmt.Sprint(err), "stop: ann serves this page")
 		if len(events) != 2 || events[1].At.Sub(events[0].At) != 3*time.Second {

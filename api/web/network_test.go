@@ -178,10 +178,7 @@ func startLab(t *testing.T, nodes int, interval time.Duration) (url string) {
 	if err := l.Open(); err != nil {
 		t.Fatal(err)
 	}
-	s, err := api.New(l.Nodes()[0].Node, api.Config{Extend: func(mux *http.ServeMux) { l.Register(t.Context(), mux) }})
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := api.New(l.First(), api.Config{Extend: func(mux *http.ServeMux) { l.Register(t.Context(), mux) }})
 	server := httptest.NewServer(s)
 	t.Cleanup(func() {
 		server.CloseClientConnections()

@@ -67,10 +67,7 @@ func openNode(t testing.TB, cfg node.Config, others ...*liveNode) *liveNode {
 		cfg.Bootstrap = append(cfg.Bootstrap, o.Addrs()[0])
 	}
 	n := nodetest.Open(t, cfg)
-	s, err := api.New(n, api.Config{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := api.New(n, api.Config{})
 	l := &liveNode{Node: n, t: t}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		missing := l.missing.Load()

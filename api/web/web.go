@@ -7,94 +7,98 @@
 package web
 
 import (
-	"bytes"
 	"compress/gzip"
 	"crypto/sha256"
 	"embed"
 	"encoding/base64"
 	"encoding/json"
-	"errors"
 	"fmt"
+	"io"
 	"io/fs"
-	"mime"
 	"net/http"
 	"path"
+	"regexp"
 	"strings"
 	"sync"
 )
 
-//go:embed page
+//go:embed page docs
 var embedded embed.FS
 
-// policy allows the page only files and requests of its own node. Register adds the hash of start.js. Trusted Types prevent texts from
-// becoming markup.
-const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
-	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
+// source returns an embedded file. It panics if there is none.
+func source(name string) string {
+	content, err := embedded.ReadFile(name)
+	if err != nil {
+		panic(err)
+	}
+	return string(content)
+}
 
-// file is a file of the page.
+// basePolicy is a part of every content security policy. Trusted Types prevent texts from becoming markup.
+const basePolicy = "base-uri 'none'; form-action 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
+
+// mediaTypes replaces the machine's own table, which is slow to load and may be wrong for .js.
+var mediaTypes = map[string]string{
+	".css":  "text/css; charset=utf-8",
+	".html": "text/html; charset=utf-8",
+	".js":   "text/javascript; charset=utf-8",
+	".svg":  "image/svg+xml",
+}
+
+// Register adds the page to a mux at /, its other files under /web/, and the API's documentation
+// at /docs.
+func Register(mux *http.ServeMux) {
+	files := sync.OnceValue(loadFiles) // at the first request, so that a node starts sooner
+	for _, pattern := range []string{"/{$}", "/web/{name}", "/docs", "/docs/{name}"} {
+		mux.HandleFunc("GET "+pattern, func(w http.ResponseWriter, r *http.Request) {
+			if f, ok := files()[r.URL.Path]; ok {
+				f.ServeHTTP(w, r)
+			} else {
+				http.NotFound(w, r)
+			}
+		})
+	}
+}
+
+// loadFiles returns the files by the paths of their URLs.
+func loadFiles() map[string]*file {
+	start := source("page/start.js")
+	// The page may load only files of its own node, and run start.js inline.
+	policy := "default-src 'none'; script-src 'self' '" + hashSource(start) + "'; style-src 'self'; " +
+		"img-src 'self'; connect-src 'self'; frame-ancestors 'none'; " + basePolicy
+	load := func(name string) *file { return newFile(name, source(name), policy) }
+	files := map[string]*file{
+		"/web/style.css": load("page/style.css"),
+		"/web/icon.svg":  load("page/icon.svg"),
+		"/docs":          load("docs/index.html"),
+		"/docs/docs.css": load("docs/docs.css"),
+		"/docs/docs.js":  load("docs/docs.js"),
+	}
+	var preload []string                         // so that the browser fetches all modules at once
+	modules, _ := fs.Glob(embedded, "page/*.js") // the pattern is valid
+	for _, name := range modules {
+		if base := path.Base(name); base != "offline.js" && base != "start.js" {
+			files["/web/"+base] = load(name)
+			preload = append(preload, `<link rel="modulepreload" href="/web/`+base+`">`)
+		}
+	}
+	fill := strings.NewReplacer("{{start}}", start, "{{modules}}", strings.Join(preload, "\n"))
+	files["/"] = newFile("index.html", fill.Replace(source("page/index.html")), policy)
+	return files
+}
+
+// file is a file that is ready to be served.
 type file struct {
-	kind, etag string
-	policy     string
-	content    []byte
-	gzipped    func() []byte // compresses at the first request, so that a node starts sooner
+	mediaType, etag, policy string
+	content, gzipped        string
 }
 
-func newFile(name string, content []byte) *file {
-	sum := sha256.Sum256(content)
-	return &file{
-		kind: kindOf(name), policy: policy, etag: `"` + base64.RawURLEncoding.EncodeToString(sum[:12]) + `"`, content: content,
-		gzipped: sync.OnceValue(func() []byte {
-			var b bytes.Buffer // which cannot fail
-			w := gzip.NewWriter(&b)
-			_, _ = w.Write(content)
-			_ = w.Close()
-			return b.Bytes()
-		}),
-	}
-}
-
-// Register adds the page to a mux at /, and its other files under /web/.
-func Register(mux *http.ServeMux) error {
-	names, err := fs.Glob(embedded, "page/*")
-	if err != nil {
-		return fmt.Errorf("list the page's files: %w", err)
-	}
-	start, err := embedded.ReadFile("page/start.js")
-	if err != nil {
-		return fmt.Errorf("read the page: %w", err)
-	}
-	for _, name := range names {
-		if base := path.Base(name); base == "offline.html" || base == "start.js" {
-			continue // the template of Checker, and a part of index.html
-		}
-		content, err := embedded.ReadFile(name)
-		if err != nil {
-			return fmt.Errorf("read the page: %w", err)
-		}
-		if path.Base(name) == "index.html" {
-			content = bytes.Replace(content, []byte("{{modules}}"), preload(names), 1)
-			content = bytes.Replace(content, []byte("{{start}}"), start, 1)
-		}
-		f := newFile(name, content)
-		at := "GET /web/" + path.Base(name)
-		if path.Base(name) == "index.html" {
-			at = "GET /{$}"
-			f.policy = strings.Replace(policy, "script-src 'self'", "script-src 'self' '"+hashSource(string(start))+"'", 1)
-		}
-		mux.Handle(at, f)
-	}
-	return nil
-}
-
-// preload lists the page's modules, so that the browser fetches them all at once.
-func preload(names []string) []byte {
-	var links []byte
-	for _, name := range names {
-		if module := path.Base(name); path.Ext(module) == ".js" && module != "offline.js" && module != "start.js" {
-			links = fmt.Appendf(links, "<link rel=\"modulepreload\" href=\"/web/%s\">\n", module)
-		}
-	}
-	return bytes.TrimSuffix(links, []byte("\n"))
+func newFile(name, content, policy string) *file {
+	var gzipped strings.Builder // which cannot fail
+	w := gzip.NewWriter(&gzipped)
+	_, _ = io.WriteString(w, content)
+	_ = w.Close()
+	return &file{mediaTypes[path.Ext(name)], `"` + hashSource(content) + `"`, policy, content, gzipped.String()}
 }
 
 // ServeHTTP implements http.Handler. Browsers cache the file, but always ask whether it has changed.
@@ -102,7 +106,7 @@ func (f *file) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
 	h.Set("Cache-Control", "no-cache")
 	h.Set("Content-Security-Policy", f.policy)
-	h.Set("Content-Type", f.kind)
+	h.Set("Content-Type", f.mediaType)
 	h.Set("ETag", f.etag)
 	h.Set("Referrer-Policy", "no-referrer")
 	h.Set("Vary", "Accept-Encoding")
@@ -113,31 +117,19 @@ func (f *file) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	content := f.content
 	if strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
 		h.Set("Content-Encoding", "gzip")
-		content = f.gzipped()
+		content = f.gzipped
 	}
-	_, _ = w.Write(content) // fails only if the client has left
+	_, _ = io.WriteString(w, content) // fails only if the client has left
 }
 
-// kindOf returns the media type of a file. The machine's own table may be wrong for .js.
-func kindOf(name string) string {
-	switch path.Ext(name) {
-	case ".js":
-		return "text/javascript; charset=utf-8"
-	case ".css":
-		return "text/css; charset=utf-8"
-	case ".svg":
-		return "image/svg+xml"
-	}
-	return mime.TypeByExtension(".html")
+// checkerModules are the modules of the checker, each after its imports.
+var checkerModules = []string{
+	"bytes", "sha256", "sha512", "canonical", "merkle", "address", "ed25519", "protocol", "finality", "receipt",
+	"dom", "format", "receiptview", "offline",
 }
 
-// modules returns the modules of the checker, each after its imports.
-func modules() []string {
-	return []string{
-		"bytes", "sha256", "sha512", "canonical", "merkle", "address", "ed25519", "protocol", "finality", "receipt",
-		"dom", "format", "receiptview", "offline",
-	}
-}
+// moduleSyntax matches imports and exports. Without them, modules can be joined to one script.
+const moduleSyntax = `(?m)^import [^;]*;\n|^export `
 
 // Trusted is what a Checker knows of a chain. People who trust its maker need to compare nothing.
 type Trusted struct {
@@ -154,41 +146,14 @@ func Checker(trusted *Trusted) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("write what the receipt checker trusts: %w", err)
 	}
-	var script strings.Builder
-	script.WriteString("\"use strict\";\n")
-	for _, name := range modules() {
-		source, err := embedded.ReadFile("page/" + name + ".js")
-		if err != nil {
-			return nil, fmt.Errorf("read the receipt checker: %w", err)
-		}
-		script.WriteString("\n" + withoutModules(string(source)))
+	script, style := "", source("page/style.css")
+	for _, name := range checkerModules {
+		script += "\n" + source("page/"+name+".js")
 	}
-	style, err := embedded.ReadFile("page/style.css")
-	if err != nil {
-		return nil, fmt.Errorf("read the receipt checker: %w", err)
-	}
-	template, err := embedded.ReadFile("page/offline.html")
-	if err != nil {
-		return nil, fmt.Errorf("read the receipt checker: %w", err)
-	}
-	if strings.Contains(script.String(), "</script") || strings.Contains(string(style), "</style") {
-		return nil, errors.New("the script or style of the receipt checker contains its own end tag")
-	}
-	policy := fmt.Sprintf("default-src 'none'; script-src '%s'; style-src '%s'; base-uri 'none'; form-action 'none'; require-trusted-types-for 'script'; trusted-types 'none'",
-		hashSource(script.String()), hashSource(string(style)))
-	return []byte(strings.NewReplacer("{{policy}}", policy, "{{style}}", string(style), "{{script}}", script.String(), "{{trusted}}", string(data)).Replace(string(template))), nil
-}
-
-// withoutModules removes the imports and exports of a module, so that it can be part of one script.
-func withoutModules(source string) string {
-	var kept []string
-	for line := range strings.Lines(source) {
-		if strings.HasPrefix(line, "import ") && strings.Contains(line, `from "./`) {
-			continue
-		}
-		kept = append(kept, strings.TrimPrefix(line, "export "))
-	}
-	return strings.Join(kept, "")
+	script = regexp.MustCompile(moduleSyntax).ReplaceAllString(script, "")
+	policy := fmt.Sprintf("default-src 'none'; script-src '%s'; style-src '%s'; %s", hashSource(script), hashSource(style), basePolicy)
+	fill := strings.NewReplacer("{{policy}}", policy, "{{style}}", style, "{{script}}", script, "{{trusted}}", string(data))
+	return []byte(fill.Replace(source("page/offline.html"))), nil
 }
 
 // hashSource returns the source expression of an inline script or style for a policy (CSP 3 §8.4).

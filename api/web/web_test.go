@@ -20,9 +20,7 @@ import (
 func serve(t *testing.T) *httptest.Server {
 	t.Helper()
 	mux := http.NewServeMux()
-	if err := web.Register(mux); err != nil {
-		t.Fatal(err)
-	}
+	web.Register(mux)
 	server := httptest.NewServer(mux)
 	t.Cleanup(server.Close)
 	return server
@@ -137,6 +135,9 @@ func TestOfflineVerifierIsOneFile(t *testing.T) {
 		if strings.Contains(text, unwanted) {
 			t.Errorf("the file has %q in it", unwanted)
 		}
+	}
+	if strings.Count(text, "</script") != 2 || strings.Count(text, "</style") != 1 {
+		t.Error("the script or the style contains its own end tag")
 	}
 	for _, wanted := range []string{"default-src 'none'", "script-src 'sha256-", "style-src 'sha256-", "async function checkReceipt("} {
 		if !strings.Contains(text, wanted) {

@@ -98,11 +98,8 @@ func runLab(ctx context.Context, t *terminal, s *settings, cfg lab.Config, steps
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if listener != nil {
-		first := l.Nodes()[0].Node
-		server, err := api.New(first, api.Config{Token: first.APIToken(), Extend: func(mux *http.ServeMux) { l.Register(ctx, mux) }})
-		if err != nil {
-			return err
-		}
+		first := l.First()
+		server := api.New(first, api.Config{Token: first.APIToken(), Extend: func(mux *http.ServeMux) { l.Register(ctx, mux) }})
 		g.Go(func() error { return server.Serve(ctx, listener) })
 		page := "http://" + reachable(listener.Addr().String()) + "/#/lab"
 		if _, interactive := terminalOf(t.out); interactive && steps == nil {

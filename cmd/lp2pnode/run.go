@@ -65,10 +65,7 @@ func runNode(ctx context.Context, t *terminal, s *settings) error {
 func (o *options) serve(ctx context.Context, t *terminal, n *node.Node, listener net.Listener, r *reloader, greeted func()) error {
 	g, ctx := errgroup.WithContext(ctx)
 	if listener != nil {
-		server, err := api.New(n, api.Config{Logger: r.log, Hosts: o.apiHosts, Debug: o.debug, Token: n.APIToken()})
-		if err != nil {
-			return err
-		}
+		server := api.New(n, api.Config{Logger: r.log, Hosts: o.apiHosts, Debug: o.debug, Token: n.APIToken()})
 		g.Go(func() error { return server.Serve(ctx, listener) })
 	}
 	g.Go(func() error { return n.Run(ctx) })

@@ -45,7 +45,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} gave up more than ten blocks for a heavier branch"
-          description: A partition has healed, or somebody rewrites history. GET /v1/reorganisations shows both branches.
+          description: A partition has healed, or somebody rewrites history. GET /v1/reorgs shows both branches.
       - alert: WritesHeld
         expr: lp2pnode_writes_paused == 1
         for: 1m

@@ -133,13 +133,13 @@ function txTable(caption, list, me) {
 }
 
 /**
- * Returns where a transaction was before a reorganisation, or null.
+ * Returns where a transaction was before a reorg, or null.
  * @param {string} id @param {AbortSignal} signal
  */
 async function revertedFrom(id, signal) {
-  for (const { number } of await get("/v1/reorganisations?limit=5", signal)) {
+  for (const { number } of await get("/v1/reorgs?limit=5", signal)) {
     /** @type {import("./api.js").Reorg} */
-    const r = await get("/v1/reorganisations/" + number, signal);
+    const r = await get("/v1/reorgs/" + number, signal);
     const found = (r.transactions || []).find((t) => t.id === id);
     if (found) return { ...found.was, at: r.at };
   }

@@ -1,5 +1,5 @@
 // The view Forks: the tree of all known blocks near the tip, now or earlier, and the latest
-// reorganisations.
+// reorgs.
 
 import { get } from "./api.js";
 import { fill, h, s, setText, throttled, update } from "./dom.js";
@@ -32,7 +32,7 @@ export async function show(app, main, args, signal) {
       h("div", {},
         h("div", { class: "card treebox" }, drawing, list),
         h("div", { class: "card" }, h("div", { class: "slider" }, h("label", { for: "when" }, "Time"), slider, when, nav), branchList)),
-      section("Reorganisations", "When this node switched to another branch, and why. The latest is on top.", reorgs)));
+      section("Reorgs", "When this node switched to another branch, and why. The latest is on top.", reorgs)));
 
   /** @type {BlockInfo[]} */
   let blocks = [];
@@ -102,7 +102,7 @@ export async function show(app, main, args, signal) {
   const shownReorgs = new Map();
   const drawReorgs = async () => {
     /** @type {Reorg[]} */
-    const all = await get("/v1/reorganisations?limit=20", signal);
+    const all = await get("/v1/reorgs?limit=20", signal);
     if (all.length === 0) {
       fill(reorgs, h("p", { class: "quiet" }, "None yet. They are rare if blocks spread much faster than miners find them."));
       return;
@@ -130,7 +130,7 @@ export async function show(app, main, args, signal) {
 }
 
 /**
- * Returns one reorganisation. Its details are fetched when they are opened.
+ * Returns one reorg. Its details are fetched when they are opened.
  * @param {Reorg} r
  * @param {boolean} open
  * @param {AbortSignal} signal
@@ -140,7 +140,7 @@ async function reorgDetails(r, open, signal) {
   const more = async () => {
     if (body.childElementCount > 0) return;
     /** @type {Reorg} */
-    const full = await get("/v1/reorganisations/" + r.number, signal);
+    const full = await get("/v1/reorgs/" + r.number, signal);
     const list = full.transactions || [];
     fill(body,
       h("p", {}, h("a", { href: `#/forks/${full.new.tip.height}` }, "Show these blocks in the tree")),

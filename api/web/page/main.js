@@ -105,7 +105,7 @@ function watchReorgs(live) {
   const notice = byID("notice");
   const tell = throttled(500, async () => {
     /** @type {import("./api.js").Reorg[]} */
-    const [r] = await get("/v1/reorganisations?limit=1").catch(() => []);
+    const [r] = await get("/v1/reorgs?limit=1").catch(() => []);
     if (r === undefined) return;
     fill(notice, h("p", {}, `${plural(r.old.length, "block")} gave way to ${count(r.new.length)}. `,
       h("a", { href: `#/forks/${r.new.tip.height}` }, "What happened?"), " ",

@@ -1,4 +1,4 @@
-// Reorganisations in words, without a document.
+// Reorgs in words, without a document.
 
 import { clock, count, origin, plural, rough, short } from "./format.js";
 

@@ -85,7 +85,7 @@ const REORG = {
   old: { tip: { height: 9, hash: "o" }, length: 2, work: "120" }, new: { tip: { height: 10, hash: "n" }, length: 3, work: "130" },
 };
 
-test("a reorganisation is described with its blocks and the reason", () => {
+test("a reorg is described with its blocks and the reason", () => {
   const text = describe(REORG).join(" ");
   for (const words of ["reverted blocks 8 to 9 (2 blocks) and added blocks 8 to 10 (3 blocks)", "start after block 7", "30 hashes instead of 20", "received by gossip"]) assert.ok(text.includes(words), text);
   const shorter = { ...REORG, new: { tip: { height: 8, hash: "n" }, length: 1, work: "121" }, source: { origin: "miner" } };

@@ -1,0 +1,165 @@
+package client
+
+import (
+	"context"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// Status is the status of a node, GET /v1/status.
+type Status struct {
+	Agent         string        `json:"agent" doc:"name and version of the software"`
+	ChainID       string        `json:"chain_id" doc:"name of the chain"`
+	Consensus     string        `json:"consensus" doc:"who produces blocks: pow, authority or stake"`
+	Genesis       chain.Hash    `json:"genesis" doc:"hash of block 0, which identifies the chain"`
+	Height        uint64        `json:"height" doc:"height of the tip"`
+	Tip           chain.Hash    `json:"tip" doc:"hash of the last block of the best chain"`
+	TipTimestamp  uint64        `json:"tip_timestamp" doc:"timestamp of the tip, Unix ms"`
+	Difficulty    uint64        `json:"difficulty" doc:"difficulty of the tip: expected number of hashes to find it"`
+	Work          chain.Work    `json:"work" doc:"sum of all difficulties, a decimal"`
+	Final         *chain.Cursor `json:"final,omitempty" doc:"the last final block, which no node reverts; absent on a chain without validators"`
+	PeerID        string        `json:"peer_id"`
+	Duplicate     string        `json:"duplicate,omitempty" doc:"set if another node runs with this node's key; says what to do"`
+	Addresses     []string      `json:"addresses" doc:"multiaddrs that others can dial, with the peer id"`
+	ObservedAddrs []string      `json:"observed_addresses,omitempty" doc:"IP addresses from which peers see this node's connections, the most frequent first, at most 4; not verified"`
+	Reachability  string        `json:"reachability" enum:"public,mapped,relayed,unreachable,local" doc:"how peers in other networks connect to this node: at its own address, at a port that the router forwards, over another node, or not at all; local if no peer of another network is connected"`
+	Peers         int           `json:"peers" doc:"connected peers of the same chain"`
+	Synced        bool          `json:"synced" doc:"no peer has more work, or claims it and has not been checked yet"`
+	SyncTarget    uint64        `json:"sync_target,omitempty" doc:"height that the node is catching up with"`
+	SyncWaiting   string        `json:"sync_waiting,omitempty" doc:"which peer with more work does not answer, why, and when the node asks again"`
+	Mining        bool          `json:"mining" doc:"the node is looking for a block now"`
+	MiningPaused  string        `json:"mining_paused,omitempty" doc:"why the node is not mining although mining is on"`
+	Miner         chain.Address `json:"miner,omitempty" doc:"address that gets the rewards"`
+	Hashrate      float64       `json:"hashrate" doc:"hashes per second of this node"`
+	Pool          int           `json:"pool" doc:"waiting transactions, counted up to 5000"`
+	TimeOffset    int64         `json:"time_offset_ms" doc:"median of the peers' clocks minus this one, ms"`
+	DataDir       string        `json:"data_dir,omitempty" doc:"the node's data directory; only for programs on its machine"`
+	DiskFree      uint64        `json:"disk_free,omitempty" doc:"free bytes for the data directory; absent if unknown"`
+	WritesPaused  string        `json:"writes_paused,omitempty" doc:"why the node writes nothing: the disk is almost full"`
+	TimeWarning   string        `json:"time_warning,omitempty" doc:"set if this clock is far from the median of the peers' clocks; says what to do"`
+	Problems      []Check       `json:"problems,omitempty" doc:"the checks of /readyz that fail"`
+	Started       time.Time     `json:"started"`
+}
+
+// Status returns the status of the node.
+func (c *Client) Status(ctx context.Context) (*Status, error) {
+	return get[*Status](ctx, c, "/v1/status")
+}
+
+// Check is one check of a node's health.
+type Check struct {
+	Name   string `json:"name"`
+	OK     bool   `json:"ok"`
+	Detail string `json:"detail,omitempty" doc:"what the check found"`
+	Fix    string `json:"fix,omitempty" doc:"what to do if the check is not OK"`
+}
+
+// Health is the response of GET /livez and /readyz, with status 200 if OK and otherwise 503.
+type Health struct {
+	OK     bool    `json:"ok"`
+	Checks []Check `json:"checks"`
+}
+
+// Ready returns whether the node is ready, with each check. It is no error if it is not.
+func (c *Client) Ready(ctx context.Context) (*Health, error) {
+	return get[*Health](ctx, c, "/readyz")
+}
+
+// PeerState is the state of a peer.
+type PeerState string
+
+// The states of a peer.
+const (
+	PeerConnected    PeerState = "connected"    // and on the same chain
+	PeerHandshaking  PeerState = "handshaking"  // connected, but its status has not come yet
+	PeerDisconnected PeerState = "disconnected" // Reason says why
+	PeerRefused      PeerState = "refused"      // by this node; Reason says why
+	PeerBanned       PeerState = "banned"       // by this node, until BannedUntil
+)
+
+// Peer is another node, GET /v1/peers. Height, Tip and Work are from its last status.
+type Peer struct {
+	ID          string      `json:"id" doc:"peer id"`
+	State       PeerState   `json:"state" enum:"connected,handshaking,disconnected,refused,banned"`
+	Since       time.Time   `json:"since" doc:"when it connected or disconnected"`
+	Reason      string      `json:"reason,omitempty" doc:"why it is disconnected or refused"`
+	Detail      string      `json:"detail,omitempty" doc:"details of the reason"`
+	Address     string      `json:"address,omitempty" doc:"multiaddr of the other end"`
+	Direction   string      `json:"direction,omitempty" enum:"inbound,outbound" doc:"which side dialled"`
+	Transport   string      `json:"transport,omitempty" doc:"tcp, ws, quic-v1, relay or other"`
+	Agent       string      `json:"agent,omitempty"`
+	Height      uint64      `json:"height"`
+	Tip         chain.Hash  `json:"tip,omitzero"`
+	Work        chain.Work  `json:"work,omitzero"`
+	Latency     float64     `json:"latency_ms,omitzero" doc:"of the last status exchange, ms"`
+	Mesh        bool        `json:"mesh,omitempty" doc:"in the gossip mesh for blocks, so new blocks are exchanged with it directly"`
+	PausedUntil time.Time   `json:"paused_until,omitzero" doc:"this node fetches nothing from it until then"`
+	PauseReason string      `json:"pause_reason,omitempty"`
+	BannedUntil time.Time   `json:"banned_until,omitzero"`
+	Events      []PeerEvent `json:"events" doc:"what happened with it, over all its connections, the latest last, at most 8"`
+}
+
+// PeerEvent is something that happened with a peer. Repetitions in a row are one event.
+type PeerEvent struct {
+	Event  string    `json:"event" doc:"disconnected, refused, paused, penalized, banned or unbanned"`
+	Reason string    `json:"reason"`
+	Detail string    `json:"detail,omitempty" doc:"details of the reason"`
+	At     time.Time `json:"at" doc:"the last time"`
+	Times  int       `json:"times" minimum:"1" doc:"how often in a row"`
+}
+
+// Peers returns the connected peers, and then the disconnected and refused ones.
+func (c *Client) Peers(ctx context.Context) ([]Peer, error) {
+	return get[[]Peer](ctx, c, "/v1/peers")
+}
+
+// Validators is what a node knows of the validators of its chain, GET /v1/validators.
+type Validators struct {
+	Consensus  string            `json:"consensus" doc:"who produces blocks: pow, authority or stake"`
+	Final      chain.Cursor      `json:"final" doc:"the last final block"`
+	Decision   uint64            `json:"decision" doc:"number of the decision under way"`
+	Round      uint64            `json:"round" doc:"of the decision under way"`
+	Validators []Validator       `json:"validators" doc:"the validators of this decision, sorted by address"`
+	Silent     string            `json:"silent,omitempty" doc:"why this node does not vote although it is a validator"`
+	Conflict   string            `json:"conflict,omitempty" doc:"why nothing becomes final any more: validators with more than a third of the power lied"`
+	Proposals  []Proposal        `json:"proposals" doc:"open proposals, by voter; not with stake"`
+	Bonds      []Bond            `json:"bonds" doc:"by address; only with stake"`
+	Unbonding  []chain.Unbonding `json:"unbonding" doc:"amounts that will be paid out, in this order; only with stake"`
+}
+
+// Total returns the voting power of all validators.
+func (v *Validators) Total() (power uint64) {
+	for _, one := range v.Validators {
+		power += one.Power
+	}
+	return power
+}
+
+// Validator is one of the nodes that make blocks final.
+type Validator struct {
+	Address    chain.Address `json:"address"`
+	Power      uint64        `json:"power" doc:"voting power"`
+	Own        bool          `json:"own,omitempty" doc:"this node"`
+	Name       string        `json:"name,omitempty" doc:"name that the node gives itself, if it was a peer of this node; not verified"`
+	Connected  bool          `json:"connected" doc:"this node itself, or a connected peer; votes of the others come through peers"`
+	LastVote   time.Time     `json:"last_vote,omitzero" doc:"absent if this node has seen no vote since it was started"`
+	Contradict bool          `json:"contradicts,omitempty" doc:"it contradicted itself: it lies, or its key is used on two machines"`
+}
+
+// Proposal is a validator's open vote to change the voting power of an address.
+type Proposal struct {
+	Voter chain.Address `json:"voter"`
+	chain.Ballot
+}
+
+// Bond is the stake of an account.
+type Bond struct {
+	Address chain.Address `json:"address"`
+	Amount  uint64        `json:"amount"`
+}
+
+// Validators returns the validators. On a chain without them it returns a *Problem with status 404.
+func (c *Client) Validators(ctx context.Context) (*Validators, error) {
+	return get[*Validators](ctx, c, "/v1/validators")
+}

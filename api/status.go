@@ -1,0 +1,204 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+	"github.com/danielgtaylor/huma/v2/adapters/humago"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/p2p"
+	"github.com/lp2pnode/lp2pnode/p2p/reputation"
+)
+
+// localInput reports whether the request comes from a program on this machine.
+type localInput struct {
+	local bool
+}
+
+// Resolve implements huma.Resolver.
+func (in *localInput) Resolve(ctx huma.Context) []error {
+	r, _ := humago.Unwrap(ctx)
+	in.local = isLocal(r)
+	return nil
+}
+
+func (h *handlers) status(_ context.Context, in *localInput) (*output[client.Status], error) {
+	tip := h.node.Ledger().Tip()
+	rules := h.node.Rules()
+	network := h.node.Network()
+	sync, clock, disk := network.Sync(), h.node.Clock(), h.node.Disk()
+	reachability, _ := network.Reachability()
+	s := client.Status{
+		Agent:         h.node.Agent(),
+		ChainID:       rules.Params.ChainID,
+		Consensus:     rules.Params.Consensus,
+		Genesis:       rules.Genesis().Hash,
+		Height:        tip.Tip.Height,
+		Tip:           tip.Tip.Hash,
+		TipTimestamp:  tip.Tip.Timestamp,
+		Difficulty:    tip.Tip.Difficulty,
+		Work:          tip.Work,
+		PeerID:        h.node.ID(),
+		Duplicate:     h.node.DuplicateWarning(),
+		Addresses:     append([]string{}, h.node.Addrs()...),
+		ObservedAddrs: network.ObservedAddrs(),
+		Reachability:  string(reachability),
+		Peers:         len(network.Handshaked()),
+		Synced:        !sync.MustCatchUp(),
+		Pool:          h.node.Ledger().Pool().Len(),
+		TimeOffset:    clock.Offset.Milliseconds(),
+		TimeWarning:   clock.Warning,
+		DiskFree:      disk.Free,
+		WritesPaused:  disk.Paused,
+		Miner:         h.node.MinerAddress(),
+		Started:       h.node.Started(),
+	}
+	for _, c := range h.node.Checks() {
+		if !c.OK {
+			s.Problems = append(s.Problems, client.Check(c))
+		}
+	}
+	if f, ok := h.node.Finality(); ok {
+		s.Final = &f.Final.Cursor
+	}
+	if in.local {
+		s.DataDir = h.node.Path()
+	}
+	if sync.MustCatchUp() {
+		s.SyncTarget, s.SyncWaiting = sync.Target, sync.Waiting
+	}
+	if m := h.node.Miner(); m != nil {
+		state := m.State()
+		s.Mining, s.MiningPaused, s.Hashrate = state.Mining, state.Reason, m.Hashrate()
+	}
+	return ok(s), nil
+}
+
+// livez fails only for problems that a restart fixes.
+func (h *handlers) livez(context.Context, *struct{}) (*output[client.Health], error) {
+	return healthOf(h.node.Alive()), nil
+}
+
+func (h *handlers) readyz(context.Context, *struct{}) (*output[client.Health], error) {
+	return healthOf(h.node.Checks()), nil
+}
+
+func healthOf(checks []node.Check) *output[client.Health] {
+	out := ok(client.Health{OK: node.Healthy(checks)})
+	out.Body.Checks = convert(checks, func(c node.Check) client.Check { return client.Check(c) })
+	if !out.Body.OK {
+		out.Status = http.StatusServiceUnavailable
+	}
+	return out
+}
+
+// peers returns the connected peers, then those that are disconnected or refused. It then asks the peers for
+// their statuses, so the next response has their current tips.
+func (h *handlers) peers(context.Context, *struct{}) (*output[[]client.Peer], error) {
+	network := h.node.Network()
+	defer network.RefreshStatuses()
+	mesh := network.Mesh()
+	return ok(convert(network.Peers(), func(p p2p.Peer) client.Peer {
+		info := peerInfo(p)
+		info.Mesh = slices.Contains(mesh, p.ID)
+		return info
+	})), nil
+}
+
+func peerInfo(p p2p.Peer) client.Peer {
+	out := client.Peer{
+		ID: p.ID.String(), State: client.PeerDisconnected, Since: cmp.Or(p.DisconnectedAt, p.Connected),
+		Reason: string(p.Reason), Detail: p.Detail, Address: p.Addr, Direction: p.Direction, Transport: p.Transport, Agent: p.Agent,
+		Height: p.Head.Tip.Height, Tip: p.Head.Tip.Hash, Work: p.Head.Work, Latency: float64(p.Latency) / float64(time.Millisecond),
+		PausedUntil: p.PausedUntil, PauseReason: string(p.PauseReason), BannedUntil: p.BannedUntil,
+		Events: make([]client.PeerEvent, len(p.Events)),
+	}
+	for i, e := range p.Events {
+		out.Events[i] = client.PeerEvent{Event: string(e.Event), Reason: string(e.Reason), Detail: e.Detail, At: e.At, Times: e.Times}
+	}
+	switch {
+	case p.DisconnectedAt.IsZero() && p.Handshaked:
+		out.State = client.PeerConnected
+	case p.DisconnectedAt.IsZero():
+		out.State = client.PeerHandshaking
+	case !p.BannedUntil.IsZero():
+		out.State = client.PeerBanned
+	case p.Reason == reputation.ReasonOtherGenesis:
+		out.State = client.PeerRefused
+	}
+	return out
+}
+
+// validators returns the validators, and the register at the tip.
+func (h *handlers) validators(context.Context, *struct{}) (*output[client.Validators], error) {
+	params := h.node.Rules().Params
+	f, has := h.node.Finality()
+	if !has {
+		return nil, newProblem(http.StatusNotFound, "chain %s has no validators: lp2pnode genesis new --validator creates a chain with them", params.ChainID)
+	}
+	out := client.Validators{
+		Consensus: params.Consensus, Final: f.Final.Cursor, Decision: f.Final.Seq + 1, Round: f.Round, Silent: f.Silent,
+		Validators: []client.Validator{}, Proposals: []client.Proposal{}, Bonds: []client.Bond{}, Unbonding: []chain.Unbonding{},
+	}
+	if f.Conflict != nil {
+		out.Conflict = f.Conflict.Error()
+	}
+	known := map[string]p2p.Peer{h.node.ID(): {Agent: h.node.Agent(), Handshaked: true}}
+	for _, p := range h.node.Network().Peers() {
+		known[p.ID.String()] = p
+	}
+	for _, v := range f.Validators {
+		p := known[string(v.Address)]
+		_, name, _ := strings.Cut(p.Agent, " ")
+		out.Validators = append(out.Validators, client.Validator{
+			Address: v.Address, Power: v.Power, Own: string(v.Address) == h.node.ID(), Name: name, Connected: p.Handshaked && p.DisconnectedAt.IsZero(),
+			LastVote: v.LastVote, Contradict: v.Evidence != nil,
+		})
+	}
+	register, err := chain.ReadRegister(h.node.Ledger().Store().Account)
+	if err != nil {
+		return nil, err
+	}
+	for _, voter := range slices.Sorted(maps.Keys(register.Ballots)) {
+		out.Proposals = append(out.Proposals, client.Proposal{Voter: voter, Ballot: register.Ballots[voter]})
+	}
+	for _, a := range slices.Sorted(maps.Keys(register.Bonds)) {
+		out.Bonds = append(out.Bonds, client.Bond{Address: a, Amount: register.Bonds[a]})
+	}
+	out.Unbonding = append(out.Unbonding, register.Unbonding...)
+	return ok(out), nil
+}
+
+// registerMetrics returns the metrics of the API itself.
+func (s *Server) registerMetrics() *prometheus.Registry {
+	requests := prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "lp2pnode_api_requests_total",
+		Help: "Requests that the API has answered, by the first digit of the status.",
+	}, []string{"class"})
+	for class := 2; class < len(s.responses); class++ {
+		s.responses[class] = requests.WithLabelValues(strconv.Itoa(class) + "xx")
+	}
+	registry, l := prometheus.NewRegistry(), &s.limits
+	registry.MustRegister(requests,
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "lp2pnode_api_event_streams",
+			Help: "Open event streams.",
+		}, func() float64 { return float64(len(l.streams.slots)) }),
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "lp2pnode_api_requests_in_flight",
+			Help: "Requests being answered, without event streams, health checks and metrics.",
+		}, func() float64 { return float64(len(l.reads.slots) + len(l.writes.slots) + len(l.uploads.slots)) }),
+	)
+	return registry
+}
