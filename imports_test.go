@@ -34,7 +34,7 @@ var packages = []struct{ path, purpose, imports string }{
 	{"p2p/reputation", "penalties, pauses and bans of peers", "chain"},
 	{"p2p/sync", "catching up with peers that have a better chain", "chain p2p/reputation"},
 	{"p2p", "gossip, exchange of statuses, answers to peers", "chain chain/canonical chain/finality p2p/reputation p2p/sync"},
-	{"bootstrap", "finding and keeping peers", "chain/canonical"},
+	{"bootstrap", "finding and keeping peers", "chain/canonical chain/store"},
 	{"miner", "mining blocks", "chain"},
 	{"node/members", "the nodes that a group admits", "chain chain/canonical"},
 	{"node/invite", "invitations of new nodes", "bootstrap chain chain/canonical node/members p2p p2p/reputation"},

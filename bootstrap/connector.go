@@ -1,7 +1,7 @@
 // Package bootstrap finds peers and keeps them connected. Peers come from the user's
 // entries, from mDNS on the LAN, from other peers, and from the peer book, which remembers
-// them across restarts. The Connector dials them again and again until ctx ends. It speaks no protocol
-// of the chain: the network (p2p) reports which connected peers are of this chain.
+// them across restarts. The Connector dials them until it is stopped. It speaks no protocol of the
+// chain: the network (p2p) reports which connected peers are of this chain.
 package bootstrap
 
 import (
@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -24,14 +25,9 @@ import (
 )
 
 const (
-	pollAtLeast   = 10 * time.Second
-	pollAtMost    = 250 * time.Millisecond
-	pollForAddrs  = time.Second // while a peer has not said yet where it listens
-	repeatReport  = time.Hour
-	nextReport    = time.Minute
-	configuredTag = "lp2p-bootstrap"
-
-	unreachableFix = "check the address, that the node there runs, and that no firewall blocks its port"
+	maxPollInterval = 10 * time.Second
+	minPollInterval = 250 * time.Millisecond
+	pollForAddrs    = time.Second // while a peer has not said yet where it listens
 )
 
 // Network is what the Connector needs of p2p. All methods are safe for concurrent use and
@@ -87,17 +83,6 @@ type Connector struct {
 	exchange   exchange
 }
 
-// entryState is an entry of the user and what was found there. It is due while none of
-// its peers is connected.
-type entryState struct {
-	Entry
-	peers      []peer.ID
-	self       bool   // it leads to this node
-	reported   string // the last reported fix; "" once a peer is connected
-	reportedAt time.Time
-	attempts
-}
-
 // New reads the peer book. It does not dial.
 func New(h host.Host, cfg Config) (*Connector, error) {
 	switch {
@@ -135,7 +120,7 @@ func (c *Connector) Configured(id peer.ID) bool {
 	return c.host.ConnManager().IsProtected(id, configuredTag)
 }
 
-// DuplicateKey returns the other node that runs with this node's key, or nil.
+// Duplicate returns the other node that runs with this node's key, or nil.
 func (c *Connector) Duplicate() *DuplicateKey { return c.duplicates.current.Load() }
 
 // SetEntries replaces the user's entries, and makes the Connector try all peers again soon. Peers
@@ -190,9 +175,9 @@ func (c *Connector) Run(ctx context.Context) error {
 		case <-ctx.Done():
 		case <-timer.C:
 		case <-changed:
-			c.nextPoll = c.polled.Add(pollAtMost)
+			c.nextPoll = c.polled.Add(minPollInterval)
 		case <-c.wake:
-			c.nextPoll = c.polled.Add(pollAtMost)
+			c.nextPoll = c.polled.Add(minPollInterval)
 		case event := <-c.events:
 			event(time.Now())
 		}
@@ -211,51 +196,9 @@ func (c *Connector) send(ctx context.Context, event func(now time.Time)) {
 	}
 }
 
-// setEntries replaces the entries and keeps the state of those that stay.
-func (c *Connector) setEntries(entries []Entry, now time.Time) {
-	var states []*entryState
-	for _, e := range entries {
-		i := slices.IndexFunc(c.entries, func(s *entryState) bool { return s.Text == e.Text })
-		if i >= 0 {
-			states = append(states, c.entries[i])
-			continue
-		}
-		s := &entryState{Entry: e, self: e.ID == c.host.ID(), attempts: attempts{due: now}}
-		if e.ID != "" && !s.self {
-			s.peers = []peer.ID{e.ID}
-		}
-		states = append(states, s)
-	}
-	c.entries = states
-	c.updateConfigured()
-}
-
-// updateConfigured marks the peers to which entries lead. They are dialled first and are
-// never disconnected for others.
-func (c *Connector) updateConfigured() {
-	configured := map[peer.ID]bool{}
-	hasEntries := false
-	for _, e := range c.entries {
-		hasEntries = hasEntries || !e.self
-		for _, id := range e.peers {
-			configured[id] = true
-			c.book.add(id, true).configured = true
-			c.host.ConnManager().Protect(id, configuredTag)
-		}
-	}
-	for id, p := range c.book.peers {
-		if p.configured && !configured[id] {
-			p.configured = false
-			c.host.ConnManager().Unprotect(id, configuredTag)
-		}
-	}
-	c.hasEntries.Store(hasEntries)
-	c.hasPeers.Store(hasEntries || c.book.hasHandshaked())
-}
-
 // poll compares the peer book with the connections.
 func (c *Connector) poll(now time.Time) {
-	c.polled, c.nextPoll = now, now.Add(pollAtLeast)
+	c.polled, c.nextPoll = now, now.Add(maxPollInterval)
 	handshaked := c.cfg.Network.Handshaked()
 	if c.duplicates.yields() {
 		for _, id := range handshaked {
@@ -263,9 +206,9 @@ func (c *Connector) poll(now time.Time) {
 		}
 		return
 	}
-	crowded := c.crowded()
+	hasEnoughPeers := c.hasEnoughPeers()
 	for id, p := range c.book.peers {
-		p.observe(c.connected(id), now, p.longestWait(now, crowded))
+		p.observe(c.connected(id), now, p.longestWait(now, hasEnoughPeers))
 	}
 	for _, e := range c.entries {
 		e.observe(slices.ContainsFunc(e.peers, c.connected), now, shortWait)
@@ -308,7 +251,16 @@ func (c *Connector) connected(id peer.ID) bool {
 	return c.host.Network().Connectedness(id) == network.Connected
 }
 
-func (c *Connector) crowded() bool { return len(c.host.Network().Peers()) >= enoughPeers }
+func (c *Connector) hasEnoughPeers() bool { return len(c.host.Network().Peers()) >= enoughPeers }
+
+// peerInfo is a connected peer of this chain.
+type peerInfo struct {
+	id      peer.ID
+	addrs   []ma.Multiaddr // where it listens, the best first
+	seen    []ma.Multiaddr // those of addrs with the IP address at which this node sees the peer or its relay
+	subnet  string
+	dialled bool // by this node
+}
 
 // peerInfo describes a connected peer. The peer chooses the addresses that it reports, but not
 // its subnet.
@@ -338,8 +290,7 @@ func (c *Connector) peerInfo(id peer.ID) peerInfo {
 	slices.SortFunc(listens, func(a, b ma.Multiaddr) int {
 		return cmp.Or(trueFirst(ma.Contains(remotes, a[:1]), ma.Contains(remotes, b[:1])), trueFirst(relayed(a), relayed(b)), a.Compare(b))
 	})
-	at.addrs = unique(append(at.addrs, listens...))
-	at.addrs = at.addrs[:min(len(at.addrs), maxPeerAddrs)]
+	at.addrs = unique(append(at.addrs, listens...), maxPeerAddrs)
 	at.seen = ma.FilterAddrs(at.addrs, func(a ma.Multiaddr) bool {
 		if relayed(a) {
 			return c.isAt(relayOf(a), a[:1])
@@ -358,131 +309,7 @@ func (c *Connector) isAt(id peer.ID, ip ma.Multiaddr) bool {
 	return slices.ContainsFunc(c.host.Network().ConnsToPeer(id), func(conn network.Conn) bool { return matches(conn.RemoteMultiaddr()) })
 }
 
-// keepOutbound protects the outbound peers that chooseOutbound returns.
-func (c *Connector) keepOutbound(connected []outboundPeer) {
-	before := c.outbound
-	c.outbound = chooseOutbound(connected, before)
-	for _, id := range before {
-		if !slices.Contains(c.outbound, id) {
-			c.host.ConnManager().Unprotect(id, outboundTag)
-		}
-	}
-	for _, id := range c.outbound {
-		c.host.ConnManager().Protect(id, outboundTag)
-	}
-	c.book.setAnchors(c.outbound)
-}
-
-// startDue starts all lookups and dials that are due, and returns when to call it again.
-func (c *Connector) startDue(ctx context.Context, workers *sync.WaitGroup, now time.Time) time.Time {
-	if c.duplicates.yields() {
-		return c.nextPoll
-	}
-	next := earlier(c.nextPoll, c.startLookups(ctx, workers, now))
-	next = earlier(next, c.findMore(ctx, workers, now))
-	due, running, later := c.book.due(now)
-	next = earlier(next, later)
-	enough := c.crowded() && len(c.outbound) >= maxOutbound
-	for _, p := range due {
-		limit := maxOtherDials
-		if p.configured {
-			limit = maxDials
-		}
-		if running >= limit {
-			break // handleDial calls again
-		}
-		switch extra := enough && !p.configured; {
-		case c.cfg.Network.Banned(p.ID):
-			p.due = now.Add(shortWait)
-			continue
-		case extra && now.Before(c.extraAfter):
-			return earlier(next, c.extraAfter)
-		case extra:
-			c.extraAfter = now.Add(extraPause)
-		}
-		running++
-		p.running, p.anchor = true, false
-		info := peer.AddrInfo{ID: p.ID, Addrs: p.Addrs}
-		workers.Go(func() {
-			err := dial(ctx, c.host, info)
-			c.send(ctx, func(now time.Time) { c.handleDial(p, err, now) })
-		})
-	}
-	return next
-}
-
-// startLookups starts all lookups that are due, and returns when the next one is (zero:
-// none).
-func (c *Connector) startLookups(ctx context.Context, workers *sync.WaitGroup, now time.Time) (next time.Time) {
-	for _, e := range c.entries {
-		switch {
-		case !e.idle():
-		case !e.due.After(now):
-			e.running = true
-			workers.Go(func() {
-				found, err := c.lookUp(ctx, e.Entry)
-				c.send(ctx, func(now time.Time) { c.handleLookup(e, found, err, now) })
-			})
-		case next.IsZero() || e.due.Before(next):
-			next = e.due
-		}
-	}
-	return next
-}
-
-func (c *Connector) lookUp(ctx context.Context, e Entry) ([]peer.AddrInfo, error) {
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
-	defer cancel()
-	return e.FindPeers(ctx, c.host, c.cfg.Resolver)
-}
-
-// earlier returns a, or b if that is earlier and not zero.
-func earlier(a, b time.Time) time.Time {
-	if b.IsZero() || a.Before(b) {
-		return a
-	}
-	return b
-}
-
-// handleLookup takes up the peers that were found at an entry.
-func (c *Connector) handleLookup(e *entryState, found []peer.AddrInfo, err error, now time.Time) {
-	e.running = false
-	e.fail(now, shortWait) // until one of the peers is connected
-	if !slices.Contains(c.entries, e) {
-		return // the user removed it meanwhile
-	}
-	var ids []peer.ID
-	for _, info := range found {
-		if info.ID == c.host.ID() {
-			c.duplicates.suspect(info.Addrs)
-			continue
-		}
-		if !slices.Contains(ids, info.ID) {
-			ids = append(ids, info.ID)
-		}
-	}
-	if len(ids) > 0 {
-		e.peers = ids
-	}
-	if e.self = len(found) > 0 && len(ids) == 0; e.self {
-		c.log.Debug("a bootstrap entry leads to this node", "entry", e.Text)
-		e.due = now.Add(longWait)
-	}
-	c.updateConfigured()
-	for _, info := range found {
-		if p := c.book.peers[info.ID]; p != nil && p.idle() {
-			if e.ID == "" || !ma.Contains(p.Addrs, info.Addrs[0]) {
-				p.due = now // it has just answered, or may be at a new address
-			}
-			p.learn(info.Addrs)
-		}
-	}
-	if err != nil {
-		c.report(e, Reason(err), unreachableFix, now)
-	}
-}
-
-// handleAnnouncement takes up a peer that was announced on the LAN, and dials it at once.
+// handleAnnouncement records a peer that was announced on the LAN, and dials it at once.
 // Anybody can announce anything, so this is logged at debug level. An announcement of this
 // node's own id is from before, from a duplicate, or forged.
 func (c *Connector) handleAnnouncement(info peer.AddrInfo, now time.Time) {
@@ -490,77 +317,110 @@ func (c *Connector) handleAnnouncement(info peer.AddrInfo, now time.Time) {
 		c.duplicates.suspect(info.Addrs)
 		return
 	}
-	if p := c.book.find(info, now); p != nil && p.idle() {
+	if p := c.book.recordAnnouncement(info, now); p != nil && p.idle() {
 		c.log.Debug("peer found on the LAN", "peer", info.ID, "addresses", info.Addrs)
 		p.failures, p.due = 0, now
 	}
 }
 
-// handleDial records the result of a dial.
-func (c *Connector) handleDial(p *knownPeer, err error, now time.Time) {
-	p.running = false
-	if err == nil || c.connected(p.ID) {
-		p.connected, p.Seen = now, now
-		c.pollSoon()
-		return
-	}
-	p.fail(now, p.longestWait(now, c.crowded()))
-	c.log.Debug("peer not reached", "peer", p.ID, "error", Reason(err), "again_in", p.due.Sub(now))
-	problem, fix := Reason(err), unreachableFix
-	others := answers(err, c.host.ID())
-	named := slices.ContainsFunc(c.entries, func(e *entryState) bool { return e.ID == p.ID })
-	if named && len(others) > 0 {
-		at := others[0].Addrs[0].String()
-		problem = "another peer answers at " + at
-		fix = "check who runs the node there; to accept it, write " + at + "/p2p/" + others[0].ID.String()
-	}
-	for _, e := range c.entries {
-		if slices.Contains(e.peers, p.ID) && (named || len(others) == 0) {
-			c.report(e, problem, fix, now)
-		}
-	}
-	if !named {
-		for _, other := range others {
-			c.replacePeer(p, other, now)
-		}
-	}
-}
-
-// replacePeer handles another peer at an address of p: the address now belongs to the peer
-// that answers.
-func (c *Connector) replacePeer(p *knownPeer, other peer.AddrInfo, now time.Time) {
-	c.host.Peerstore().SetAddrs(p.ID, other.Addrs, 0)
-	p.Addrs = ma.FilterAddrs(p.Addrs, func(a ma.Multiaddr) bool { return !a.Equal(other.Addrs[0]) })
-	if len(p.Addrs) == 0 && !p.configured {
-		c.book.remove(p.ID)
-	}
-	c.handleAnnouncement(other, now)
-}
-
-// report logs a problem with an entry. It is silent for an hour if the user has to do the
-// same as after the last one, else for a minute.
-func (c *Connector) report(e *entryState, problem, fix string, now time.Time) {
-	silence := nextReport
-	if fix == e.reported {
-		silence = repeatReport
-	}
-	if e.reported != "" && now.Sub(e.reportedAt) < silence {
-		return
-	}
-	e.reported, e.reportedAt = fix, now
-	c.log.Warn("bootstrap entry not reached, trying again", "entry", e.Text, "error", problem, "fix", fix)
-}
-
 // retryAll makes everything due soon, because another network may reach every peer.
 func (c *Connector) retryAll(now time.Time) {
 	for _, p := range c.book.peers {
-		if p.idle() {
-			p.reset(now)
-		}
+		p.reset(now)
 	}
 	for _, e := range c.entries {
-		if e.idle() {
-			e.reset(now)
+		e.reset(now)
+	}
+}
+
+const (
+	checkMachine = time.Second
+	// After shortSleep, the node may have missed blocks or lost connections.
+	shortSleep = 3 * time.Second
+	// After longSleep without an answer, all peers have closed their connections.
+	longSleep = 30 * time.Second
+)
+
+// MachineAddrs returns the addresses of this machine's interfaces, without ports.
+func MachineAddrs() ([]ma.Multiaddr, error) {
+	up, err := listInterfaces()
+	return addrsOf(up), err
+}
+
+// watchMachine replaces connections that do not work any more because the machine has slept
+// or has moved to another network. Otherwise the node would notice that much later.
+func (c *Connector) watchMachine(ctx context.Context) {
+	before, _ := c.cfg.MachineAddrs()
+	last := time.Now()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(checkMachine):
+		}
+		now := time.Now()
+		slept := now.Round(0).Sub(last.Round(0)) // by the wall clock: the monotonic clock may stop during sleep
+		if last = now; slept > longSleep {
+			c.send(ctx, func(now time.Time) {
+				c.reconnect("this machine has slept", func(network.Conn) bool { return true }, now)
+			})
+		} else if slept > shortSleep {
+			c.cfg.Network.RefreshStatuses()
+		}
+		addrs, err := c.cfg.MachineAddrs()
+		if err != nil || slices.EqualFunc(addrs, before, ma.Multiaddr.Equal) {
+			continue
+		}
+		old := before
+		before = addrs
+		c.send(ctx, func(now time.Time) {
+			c.reconnect("this machine has moved to another network", func(conn network.Conn) bool { return isCutOff(conn, old, addrs) }, now)
+		})
+	}
+}
+
+// reconnect closes the connections that are lost, and dials all peers soon.
+func (c *Connector) reconnect(why string, lost func(network.Conn) bool, now time.Time) {
+	closed := 0
+	for _, conn := range c.host.Network().Conns() {
+		if lost(conn) {
+			_ = conn.Close()
+			closed++
 		}
 	}
+	if closed > 0 {
+		c.log.Info(why+", connecting again", "connections", closed)
+	}
+	c.retryAll(now)
+	c.pollSoon()
+}
+
+// isCutOff reports whether a connection cannot work any more after the machine's addresses
+// have changed.
+func isCutOff(conn network.Conn, before, now []ma.Multiaddr) bool {
+	local, remote := conn.LocalMultiaddr(), conn.RemoteMultiaddr()
+	if relayed(remote) || len(local) == 0 || manet.IsIPLoopback(remote) {
+		return false // a relayed connection ends with the one to the relay
+	}
+	if !manet.IsIPUnspecified(local) {
+		return !ma.Contains(now, local[:1])
+	}
+	// A QUIC connection sends from whatever address leads to the peer now.
+	source, err := sourceFor(remote)
+	return err != nil || !ma.Contains(before, source)
+}
+
+// sourceFor returns the address of this machine from which packets to another address leave.
+// It sends nothing.
+func sourceFor(remote ma.Multiaddr) (ma.Multiaddr, error) {
+	ip, err := manet.ToIP(remote)
+	if err != nil {
+		return nil, err
+	}
+	conn, err := net.DialUDP("udp", nil, &net.UDPAddr{IP: ip, Port: 9})
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	return manet.FromIP(conn.LocalAddr().(*net.UDPAddr).IP)
 }

@@ -443,7 +443,7 @@ func TestConfiguredPeersAreOutsideTheDialLimit(t *testing.T) {
 			t.Errorf("want %d dials at once, got %d", maxOtherDials, running)
 		}
 		c.setEntries(configured, now)
-		c.book.peers[configured[0].ID].learn(someAddrs(1))
+		c.book.peers[configured[0].ID].addAddrs(someAddrs(1))
 		c.startDue(ctx, &workers, now)
 		if _, running, _ := c.book.due(now); running != maxOtherDials+1 || !c.book.peers[configured[0].ID].running {
 			t.Errorf("want one more dial for the configured peer, got %d", running)

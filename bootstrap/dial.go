@@ -5,10 +5,10 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	mrand "math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
@@ -56,7 +56,12 @@ func (a *attempts) fail(now time.Time, longest time.Duration) {
 	a.due = now.Add(wait - mrand.N(wait/4+1))
 }
 
-func (a *attempts) reset(now time.Time) { a.failures, a.due = 0, now.Add(mrand.N(firstWait)) }
+// reset makes the next try due soon, unless one is under way or has succeeded.
+func (a *attempts) reset(now time.Time) {
+	if a.idle() {
+		a.failures, a.due = 0, now.Add(mrand.N(firstWait))
+	}
+}
 
 // observe records whether there is a connection. The loss of a short one counts as a
 // failure, because the peer or something between does not accept it.
@@ -76,9 +81,9 @@ func (a *attempts) observe(connected bool, now time.Time, longest time.Duration)
 }
 
 // longestWait returns the limit of the wait between two tries to reach the peer.
-func (p *knownPeer) longestWait(now time.Time, crowded bool) time.Duration {
+func (p *knownPeer) longestWait(now time.Time, hasEnoughPeers bool) time.Duration {
 	onLAN := slices.ContainsFunc(p.Addrs, manet.IsPrivateAddr)
-	if p.configured || p.handshaked && onLAN && !crowded && now.Sub(p.Seen) < recent {
+	if p.configured || p.handshaked && onLAN && !hasEnoughPeers && now.Sub(p.Seen) < recent {
 		return shortWait
 	}
 	return longWait
@@ -107,6 +112,93 @@ func trueFirst(a, b bool) int {
 	return 1
 }
 
+// startDue starts all lookups and dials that are due, and returns when to call it again.
+func (c *Connector) startDue(ctx context.Context, workers *sync.WaitGroup, now time.Time) time.Time {
+	if c.duplicates.yields() {
+		return c.nextPoll
+	}
+	next := earlier(c.nextPoll, c.startLookups(ctx, workers, now))
+	next = earlier(next, c.findMore(ctx, workers, now))
+	due, running, later := c.book.due(now)
+	next = earlier(next, later)
+	enough := len(due) > 0 && c.hasEnoughPeers() && len(c.outbound) >= maxOutbound
+	for _, p := range due {
+		limit := maxOtherDials
+		if p.configured {
+			limit = maxDials
+		}
+		if running >= limit {
+			break // handleDial calls again
+		}
+		switch extra := enough && !p.configured; {
+		case c.cfg.Network.Banned(p.ID):
+			p.due = now.Add(shortWait)
+			continue
+		case extra && now.Before(c.extraAfter):
+			return earlier(next, c.extraAfter)
+		case extra:
+			c.extraAfter = now.Add(extraPause)
+		}
+		running++
+		p.running, p.anchor = true, false
+		info := peer.AddrInfo{ID: p.ID, Addrs: p.Addrs}
+		workers.Go(func() {
+			err := dial(ctx, c.host, info)
+			c.send(ctx, func(now time.Time) { c.handleDial(p, err, now) })
+		})
+	}
+	return next
+}
+
+// earlier returns a, or b if that is earlier and not zero.
+func earlier(a, b time.Time) time.Time {
+	if b.IsZero() || a.Before(b) {
+		return a
+	}
+	return b
+}
+
+// handleDial records the result of a dial.
+func (c *Connector) handleDial(p *knownPeer, err error, now time.Time) {
+	p.running = false
+	if err == nil || c.connected(p.ID) {
+		p.connected, p.Seen = now, now
+		c.pollSoon()
+		return
+	}
+	p.fail(now, p.longestWait(now, c.hasEnoughPeers()))
+	c.log.Debug("peer not reached", "peer", p.ID, "error", Reason(err), "again_in", p.due.Sub(now))
+	problem, fix := Reason(err), unreachableFix
+	others := answers(err, c.host.ID())
+	named := slices.ContainsFunc(c.entries, func(e *entryState) bool { return e.ID == p.ID })
+	if named && len(others) > 0 {
+		at := others[0].Addrs[0].String()
+		problem = "another peer answers at " + at
+		fix = "check who runs the node there; to accept it, write " + at + "/p2p/" + others[0].ID.String()
+	}
+	for _, e := range c.entries {
+		if slices.Contains(e.peers, p.ID) && (named || len(others) == 0) {
+			c.report(e, problem, fix, now)
+		}
+	}
+	if !named {
+		for _, other := range others {
+			c.replacePeer(p, other, now)
+		}
+	}
+}
+
+// replacePeer handles another peer at an address of p: the address now belongs to the peer
+// that answers.
+func (c *Connector) replacePeer(p *knownPeer, other peer.AddrInfo, now time.Time) {
+	c.host.Peerstore().SetAddrs(p.ID, other.Addrs, 0)
+	p.Addrs = ma.FilterAddrs(p.Addrs, func(a ma.Multiaddr) bool { return !a.Equal(other.Addrs[0]) })
+	if len(p.Addrs) == 0 && !p.configured {
+		c.book.remove(p.ID)
+	}
+	c.handleAnnouncement(other, now)
+}
+
 // dial connects to a peer at the given addresses and at those in the peerstore. It
 // clears libp2p's own backoff, which grows beyond longWait.
 func dial(ctx context.Context, h host.Host, to peer.AddrInfo) error {
@@ -121,24 +213,19 @@ func dial(ctx context.Context, h host.Host, to peer.AddrInfo) error {
 // identify returns the peers that answer at the addresses. It dials a random peer id:
 // every handshake fails, and its error names the peer that answered.
 func identify(ctx context.Context, h host.Host, addrs []ma.Multiaddr) ([]peer.AddrInfo, error) {
-	nobody, err := randomPeerID()
-	if err != nil {
-		return nil, err
-	}
+	nobody := randomPeerID()
 	defer func() {
 		h.Peerstore().ClearAddrs(nobody)
 		h.Peerstore().RemovePeer(nobody)
 	}()
-	err = dial(ctx, h, peer.AddrInfo{ID: nobody, Addrs: addrs})
+	err := dial(ctx, h, peer.AddrInfo{ID: nobody, Addrs: addrs})
 	return answers(err, h.ID()), err
 }
 
-func randomPeerID() (peer.ID, error) {
-	_, public, err := crypto.GenerateEd25519Key(rand.Reader)
-	if err != nil {
-		return "", fmt.Errorf("make a random peer id: %w", err)
-	}
-	return peer.IDFromPublicKey(public)
+func randomPeerID() peer.ID {
+	_, public, _ := crypto.GenerateEd25519Key(rand.Reader) // rand.Reader never fails
+	id, _ := peer.IDFromPublicKey(public)                  // nor does this, for Ed25519
+	return id
 }
 
 // answers returns the peers that answered in place of the one that was dialled.

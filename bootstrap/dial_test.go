@@ -37,10 +37,10 @@ func TestLANPeersAreDialledEveryFifteenSeconds(t *testing.T) {
 	now := time.Unix(1_793_491_200, 0)
 	lan, public := someAddrs(1), addrs("/ip4/203.0.113.7/tcp/9470")
 	for _, row := range []struct {
-		name    string
-		peer    knownPeer
-		crowded bool
-		want    time.Duration
+		name           string
+		peer           knownPeer
+		hasEnoughPeers bool
+		want           time.Duration
 	}{
 		{"configured", knownPeer{Addrs: public, configured: true}, true, shortWait},
 		{"seen today", knownPeer{Addrs: lan, handshaked: true, Seen: now.Add(-time.Hour)}, false, shortWait},
@@ -49,7 +49,7 @@ func TestLANPeersAreDialledEveryFifteenSeconds(t *testing.T) {
 		{"announced and never connected", knownPeer{Addrs: lan, Seen: now}, false, longWait},
 		{"elsewhere", knownPeer{Addrs: public, handshaked: true, Seen: now}, false, longWait},
 	} {
-		if got := row.peer.longestWait(now, row.crowded); got != row.want {
+		if got := row.peer.longestWait(now, row.hasEnoughPeers); got != row.want {
 			t.Errorf("%s: want %s, got %s", row.name, row.want, got)
 		}
 	}

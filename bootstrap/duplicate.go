@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"log/slog"
 	"strconv"
 	"strings"
@@ -25,8 +24,7 @@ import (
 
 const (
 	uptimeProtocol = "/lp2p/uptime/1"
-	uptimeTimeout  = 10 * time.Second // for a connection and its answer
-	maxUptimeLine  = 14               // bytes: 13 digits and the newline
+	maxUptimeLine  = 14 // bytes: 13 digits and the newline
 
 	duplicateCheck   = 10 * time.Second // between two checks of a known duplicate
 	duplicateTimeout = time.Minute      // without an answer, a duplicate is gone
@@ -65,8 +63,8 @@ type duplicateWatch struct {
 	suspects chan []ma.Multiaddr // holds the latest
 
 	// Owned by run.
-	answered time.Time // when the duplicate answered last
-	apart    time.Time // when at most one of the two nodes was in the network last
+	answered      time.Time // when the duplicate answered last
+	conflictSince time.Time // since when both nodes are in the network
 }
 
 func newDuplicateWatch(h host.Host, probeHost func() (host.Host, error), log *slog.Logger, changed func()) *duplicateWatch {
@@ -119,13 +117,12 @@ func (w *duplicateWatch) run(ctx context.Context) {
 			if tries == 0 && w.current.Load() == nil {
 				timer.Reset(0)
 			}
-			addrs, tries = unique(append(found, addrs...)), suspectTries
-			addrs = addrs[:min(len(addrs), maxSuspects)]
+			addrs, tries = unique(append(found, addrs...), maxSuspects), suspectTries
 			continue
 		case <-timer.C:
 		}
 		if d := w.current.Load(); d != nil {
-			addrs = unique(append([]ma.Multiaddr{d.Addr}, addrs...)) // first, so that no announcement displaces it
+			addrs = unique(append([]ma.Multiaddr{d.Addr}, addrs...), maxSuspects) // first, so that no announcement displaces it
 		}
 		if len(addrs) > 0 {
 			w.update(w.find(ctx, addrs), time.Now())
@@ -142,15 +139,15 @@ func (w *duplicateWatch) run(ctx context.Context) {
 	}
 }
 
-// sighting is an answer of another node with this node's key.
-type sighting struct {
+// uptimeAnswer is an answer of another node with this node's key.
+type uptimeAnswer struct {
 	addr   ma.Multiaddr
 	uptime time.Duration
 }
 
 // find asks all addresses at once and returns the answer of a duplicate, or nil.
-func (w *duplicateWatch) find(ctx context.Context, addrs []ma.Multiaddr) *sighting {
-	found := make([]*sighting, len(addrs))
+func (w *duplicateWatch) find(ctx context.Context, addrs []ma.Multiaddr) *uptimeAnswer {
+	found := make([]*uptimeAnswer, len(addrs))
 	var wg sync.WaitGroup
 	for i, addr := range addrs {
 		wg.Go(func() {
@@ -159,7 +156,7 @@ func (w *duplicateWatch) find(ctx context.Context, addrs []ma.Multiaddr) *sighti
 				w.log.Debug("no other node with this node's key is there", "address", addr, "error", err)
 				return
 			}
-			found[i] = &sighting{addr, uptime}
+			found[i] = &uptimeAnswer{addr, uptime}
 		})
 	}
 	wg.Wait()
@@ -167,7 +164,7 @@ func (w *duplicateWatch) find(ctx context.Context, addrs []ma.Multiaddr) *sighti
 }
 
 // update records the result of a check, and decides which of the two nodes leaves.
-func (w *duplicateWatch) update(found *sighting, now time.Time) {
+func (w *duplicateWatch) update(found *uptimeAnswer, now time.Time) {
 	before := w.current.Load()
 	if found == nil {
 		if before != nil && now.Sub(w.answered) >= duplicateTimeout {
@@ -178,10 +175,10 @@ func (w *duplicateWatch) update(found *sighting, now time.Time) {
 		return
 	}
 	if found.uptime == 0 || before == nil {
-		w.apart = now
+		w.conflictSince = now
 	}
 	// This node's uptime is read after the answer: a delay cannot make both nodes leave.
-	d := &DuplicateKey{Addr: found.addr, Yield: found.uptime > w.uptime() || now.Sub(w.apart) > yieldAfter}
+	d := &DuplicateKey{Addr: found.addr, Yield: found.uptime > w.uptime() || now.Sub(w.conflictSince) > yieldAfter}
 	w.answered = now
 	w.current.Store(d)
 	if before != nil && before.Yield == d.Yield {
@@ -213,15 +210,7 @@ func (w *duplicateWatch) serveUptime(st network.Stream) {
 		_ = st.Reset()
 		return
 	}
-	err := st.SetWriteDeadline(time.Now().Add(uptimeTimeout))
-	if err == nil {
-		_, err = fmt.Fprintf(st, "%d\n", w.uptime().Milliseconds())
-	}
-	if err != nil {
-		_ = st.Reset()
-		return
-	}
-	_ = st.Close()
+	reply(st, fmt.Appendf(nil, "%d\n", w.uptime().Milliseconds()))
 }
 
 // askUptime returns the uptime of another node with this node's key. An announcement
@@ -229,7 +218,7 @@ func (w *duplicateWatch) serveUptime(st network.Stream) {
 // askUptime completes a handshake. It does so under another key, because a host does
 // not dial itself.
 func (w *duplicateWatch) askUptime(ctx context.Context, addr ma.Multiaddr) (time.Duration, error) {
-	ctx, cancel := context.WithTimeout(ctx, uptimeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	probe, err := w.probeHost()
 	if err != nil {
@@ -241,15 +230,9 @@ func (w *duplicateWatch) askUptime(ctx context.Context, addr ma.Multiaddr) (time
 	if err := probe.Connect(ctx, peer.AddrInfo{ID: w.host.ID(), Addrs: []ma.Multiaddr{addr}}); err != nil {
 		return 0, err
 	}
-	st, err := probe.NewStream(network.WithNoDial(ctx, uptimeProtocol), w.host.ID(), uptimeProtocol)
+	raw, _, err := ask(ctx, probe, w.host.ID(), uptimeProtocol, maxUptimeLine)
 	if err != nil {
-		return 0, fmt.Errorf("open %s: %w", uptimeProtocol, err)
-	}
-	stop := context.AfterFunc(ctx, func() { _ = st.Reset() })
-	defer stop()
-	raw, err := io.ReadAll(io.LimitReader(st, maxUptimeLine))
-	if err != nil {
-		return 0, fmt.Errorf("read uptime: %w", err)
+		return 0, err
 	}
 	return parseUptime(string(raw))
 }

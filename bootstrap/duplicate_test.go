@@ -20,12 +20,16 @@ func TestYoungerNodeWithSameKeyStaysDisconnected(t *testing.T) {
 	key := newKey(t)
 	a, copied, third := newHost(t, key, "0"), newHost(t, key, "0"), newHost(t, newKey(t), "0")
 	original := start(t, a, Config{ProbeHost: probeHost})
-	await(t, "the original to join the network", func() bool { return original.duplicates.uptime() > 100*time.Millisecond })
+	await(t, "the original to join the network", func() bool { return original.duplicates.uptime() > 0 })
+	original.duplicates.since.Store(new(time.Now().Add(-time.Hour)))
 	for _, entry := range []string{entryWithoutID(t, a), entryWithID(t, a)} {
 		f := start(t, copied, Config{Entries: entries(t, entry, entryWithID(t, third)), ProbeHost: probeHost})
 		await(t, "the copy to disconnect", func() bool { return f.duplicates.yields() && !connected(copied, third)() })
-		if !f.log.has("ERROR", "runs with this node's key", entryWithoutID(t, a), a.ID().String()) || f.duplicates.uptime() != 0 {
-			t.Errorf("want an error in the copy's log and no uptime, got uptime %s", f.duplicates.uptime())
+		await(t, "an error in the copy's log", func() bool {
+			return f.log.has("ERROR", "runs with this node's key", entryWithoutID(t, a), a.ID().String())
+		})
+		if f.duplicates.uptime() != 0 {
+			t.Errorf("want no uptime, got %s", f.duplicates.uptime())
 		}
 		original.SetEntries(entries(t, entryWithoutID(t, copied)))
 		await(t, "a warning of the original", func() bool {
@@ -115,7 +119,7 @@ func TestNodeReconnectsWhenDuplicateIsGone(t *testing.T) {
 	w := newDuplicateWatch(h, probeHost, (&logBuffer{}).logger(), func() { changes++ })
 	w.since.Store(&now)
 	at := addrs("/ip4/10.9.9.9/tcp/9470")[0]
-	w.update(&sighting{at, 100 * 365 * 24 * time.Hour}, now)
+	w.update(&uptimeAnswer{at, 100 * 365 * 24 * time.Hour}, now)
 	if !w.yields() || w.uptime() != 0 || changes != 1 {
 		t.Fatalf("want the younger node to disconnect, got %+v, %d changes", w.current.Load(), changes)
 	}
@@ -135,7 +139,7 @@ func TestOlderNodeDisconnectsIfDuplicateStays(t *testing.T) {
 	w := newDuplicateWatch(h, probeHost, (&logBuffer{}).logger(), func() {})
 	started := now.Add(-time.Hour)
 	w.since.Store(&started)
-	other := &sighting{addrs("/ip4/10.9.9.9/tcp/9470")[0], time.Minute}
+	other := &uptimeAnswer{addrs("/ip4/10.9.9.9/tcp/9470")[0], time.Minute}
 	w.update(other, now)
 	w.update(other, now.Add(yieldAfter))
 	if w.yields() {

@@ -51,23 +51,27 @@ type outboundPeer struct {
 	preferred bool // its source is a configured peer
 }
 
+// keepOutbound protects the outbound peers that chooseOutbound returns.
+func (c *Connector) keepOutbound(connected []outboundPeer) {
+	before := c.outbound
+	c.outbound = chooseOutbound(connected, before)
+	for _, id := range before {
+		if !slices.Contains(c.outbound, id) {
+			c.host.ConnManager().Unprotect(id, outboundTag)
+		}
+	}
+	for _, id := range c.outbound {
+		c.host.ConnManager().Protect(id, outboundTag)
+	}
+	c.book.setAnchors(c.outbound)
+}
+
 // chooseOutbound returns the peers to keep: preferred ones, then those kept before that are
 // still connected, then others, first from subnets that have fewest, then those connected for
 // longest. No peer has suggested more than maxFromSource of them.
 func chooseOutbound(connected []outboundPeer, before []peer.ID) []peer.ID {
 	var chosen []peer.ID
 	subnets, sources := map[string]int{}, map[peer.ID]int{}
-	take := func(i int) {
-		o := connected[i]
-		if connected = slices.Delete(connected, i, i+1); o.source != "" && sources[o.source] == maxFromSource {
-			return
-		}
-		chosen = append(chosen, o.id)
-		sources[o.source]++
-		if o.subnet != "" {
-			subnets[o.subnet]++
-		}
-	}
 	rank := func(o outboundPeer) int {
 		if i := slices.Index(before, o.id); i >= 0 {
 			return i
@@ -79,7 +83,15 @@ func chooseOutbound(connected []outboundPeer, before []peer.ID) []peer.ID {
 			return cmp.Or(trueFirst(a.preferred, b.preferred), cmp.Compare(rank(a), rank(b)),
 				cmp.Compare(subnets[a.subnet], subnets[b.subnet]), a.since.Compare(b.since), cmp.Compare(a.id, b.id))
 		})
-		take(slices.Index(connected, best))
+		connected = slices.DeleteFunc(connected, func(o outboundPeer) bool { return o.id == best.id })
+		if best.source != "" && sources[best.source] == maxFromSource {
+			continue
+		}
+		chosen = append(chosen, best.id)
+		sources[best.source]++
+		if best.subnet != "" {
+			subnets[best.subnet]++
+		}
 	}
 	return chosen
 }
@@ -97,20 +109,20 @@ func (b *peerBook) evictFor(subnet string, dialled bool) bool {
 			total++
 		}
 	}
-	crowd := subnet
+	evictFrom := subnet
 	if subnet == "" || sizes[subnet] < maxSubnetPeers {
 		if total < maxHandshaked {
 			return true
 		}
 		for other, size := range sizes {
-			if size > sizes[crowd] || size == sizes[crowd] && other < crowd {
-				crowd = other
+			if size > sizes[evictFrom] || size == sizes[evictFrom] && other < evictFrom {
+				evictFrom = other
 			}
 		}
 	}
 	var worst *knownPeer
 	for _, p := range b.peers {
-		if !p.handshaked || p.configured || p.Subnet != crowd {
+		if !p.handshaked || p.configured || p.Subnet != evictFrom {
 			continue
 		}
 		if worst == nil || cmp.Or(trueFirst(!p.Dialled, !worst.Dialled), p.Seen.Compare(worst.Seen), cmp.Compare(p.ID, worst.ID)) < 0 {

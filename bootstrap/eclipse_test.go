@@ -121,7 +121,7 @@ func TestAnchorsAreDialledFirstAfterRestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	configured := entries(t, "/ip4/192.0.2.1/tcp/1/p2p/"+someID)[0].ID
-	c.book.peers[configured].learn(someAddrs(1))
+	c.book.peers[configured].addAddrs(someAddrs(1))
 	order, _, _ := c.book.due(now)
 	if len(order) != 31 || order[0].ID != ids[5] || order[1].ID != ids[3] {
 		t.Errorf("want the anchors first, the most recently seen one before the other, got %v", order[:2])
@@ -205,7 +205,7 @@ func TestOutboundPeersAreNotPruned(t *testing.T) {
 		}
 		others = append(others, h)
 	}
-	await(t, "the other peers to connect", func() bool { return len(a.Network().Peers()) == 5 })
+	await(t, "the manager to know all peers", func() bool { return manager.GetInfo().ConnCount >= 5 })
 	manager.TrimOpenConns(t.Context())
 	await(t, "other peers to be pruned", func() bool { return len(a.Network().Peers()) <= 2 })
 	if !connected(a, outbound)() {
@@ -231,24 +231,24 @@ func TestForgedAnnouncementsDisplaceNoPeer(t *testing.T) {
 		t.Fatal(err)
 	}
 	now := time.Unix(1_793_491_200, 0)
-	ids := someIDs(t, maxFound+3)
+	ids := someIDs(t, maxBookPeers+3)
 	announce := func(id peer.ID) {
 		now = now.Add(time.Millisecond)
 		c.handleAnnouncement(peer.AddrInfo{ID: id, Addrs: someAddrs(1)}, now)
 	}
-	for _, id := range ids[:maxFound] {
+	for _, id := range ids[:maxBookPeers] {
 		announce(id)
 	}
 	for i, state := range []string{"none was tried yet", "some have failed", "all have failed"} {
-		honest := ids[maxFound+i]
+		honest := ids[maxBookPeers+i]
 		announce(honest)
-		if c.book.peers[honest] == nil || len(c.book.peers) != maxFound || !c.Configured(entries(t, "/ip4/192.168.1.5/tcp/1/p2p/"+someID)[0].ID) {
+		if c.book.peers[honest] == nil || len(c.book.peers) != maxBookPeers || !c.Configured(entries(t, "/ip4/192.168.1.5/tcp/1/p2p/"+someID)[0].ID) {
 			t.Fatalf("%s: want the honest peer and the configured one in the book", state)
 		}
 		if due, _, _ := c.book.due(now); due[0].ID != honest {
 			t.Errorf("%s: want the honest peer dialled next", state)
 		}
-		for j, id := range ids[:maxFound+i+1] {
+		for j, id := range ids[:maxBookPeers+i+1] {
 			if forged := c.book.peers[id]; forged != nil && (i > 0 || j%2 == 0) {
 				forged.failures = 1 + j
 			}
@@ -272,7 +272,7 @@ func TestAnnouncementsDoNotReplaceConfiguredAddress(t *testing.T) {
 	for forged := range slices.Chunk(someAddrs(10*maxPeerAddrs), maxPeerAddrs) {
 		c.handleAnnouncement(peer.AddrInfo{ID: entry.ID, Addrs: forged}, now)
 	}
-	found, err := c.lookUp(t.Context(), entry)
+	found, err := entry.FindPeers(t.Context(), h, nil)
 	c.handleLookup(c.entries[0], found, err, now)
 	p := c.book.peers[entry.ID]
 	if !p.Addrs[0].Equal(entry.Addr) || len(p.Addrs) > 2*maxPeerAddrs || p.due.After(now) {

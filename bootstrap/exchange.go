@@ -12,8 +12,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
@@ -25,7 +27,7 @@ import (
 // it lacks outbound peers, dials each suggestion once, and takes few peers from each source.
 const (
 	peersProtocol  = "/lp2p/peers/1"
-	peersTimeout   = 10 * time.Second // for a question and its answer
+	requestTimeout = 10 * time.Second // for a request and its answer
 	minAskInterval = 5 * time.Second  // after the first answer of a peer; doubles up to maxAskInterval
 	maxAskInterval = 2 * time.Minute  // between requests to one peer, and how long its answer stays the same
 
@@ -60,7 +62,7 @@ type candidate struct {
 type source struct {
 	answered  bool // its last answer named peers
 	asked     time.Time
-	pause     time.Duration   // until the next question
+	pause     time.Duration   // until the next request
 	suggested []peer.AddrInfo // not tried yet
 	failures  int             // suggested peers that were not reached
 }
@@ -72,17 +74,8 @@ type knownPeers struct {
 	seed  maphash.Seed // selects the peers of an answer
 }
 
-// peerInfo is a connected peer of this chain.
-type peerInfo struct {
-	id      peer.ID
-	addrs   []ma.Multiaddr // where it listens, the best first
-	seen    []ma.Multiaddr // those of addrs with the IP address at which this node sees the peer or its relay
-	subnet  string
-	dialled bool // by this node
-}
-
 // setKnown replaces the peers that this node suggests. The peers of one answer depend on the
-// asking peer for maxAskInterval, so repeated questions learn nothing new.
+// asking peer for maxAskInterval, so repeated requests learn nothing new.
 func (x *exchange) setKnown(peers []peerInfo, now time.Time) {
 	next := &knownPeers{peers: peers, since: now, seed: maphash.MakeSeed()}
 	if last := x.known.Load(); last != nil && now.Sub(last.since) < maxAskInterval {
@@ -93,15 +86,7 @@ func (x *exchange) setKnown(peers []peerInfo, now time.Time) {
 
 // serve answers peersProtocol.
 func (x *exchange) serve(st network.Stream) {
-	err := st.SetWriteDeadline(time.Now().Add(peersTimeout))
-	if err == nil {
-		_, err = st.Write(x.known.Load().answer(st.Conn().RemotePeer(), st.Conn().RemoteMultiaddr()))
-	}
-	if err != nil {
-		_ = st.Reset()
-		return
-	}
-	_ = st.Close()
+	reply(st, x.known.Load().answer(st.Conn().RemotePeer(), st.Conn().RemoteMultiaddr()))
 }
 
 // answer returns the line for a peer that asks from this address.
@@ -187,24 +172,40 @@ func parsePeers(raw []byte) ([]peer.AddrInfo, error) {
 
 // askPeers asks a connected peer for others.
 func (c *Connector) askPeers(ctx context.Context, id peer.ID) ([]peer.AddrInfo, error) {
-	ctx, cancel := context.WithTimeout(ctx, peersTimeout)
-	defer cancel()
-	st, err := c.host.NewStream(network.WithNoDial(ctx, peersProtocol), id, peersProtocol)
+	raw, conn, err := ask(ctx, c.host, id, peersProtocol, maxSuggestedBytes+1)
 	if err != nil {
-		return nil, fmt.Errorf("open %s: %w", peersProtocol, err)
-	}
-	stop := context.AfterFunc(ctx, func() { _ = st.Reset() })
-	defer stop()
-	raw, err := io.ReadAll(io.LimitReader(st, maxSuggestedBytes+1))
-	_ = st.Close()
-	if err != nil {
-		return nil, fmt.Errorf("read peers: %w", err)
+		return nil, err
 	}
 	peers, err := parsePeers(raw)
 	for i, p := range peers {
-		peers[i].Addrs = ma.FilterAddrs(p.Addrs, func(a ma.Multiaddr) bool { return maySuggest(st.Conn(), a) })
+		peers[i].Addrs = ma.FilterAddrs(p.Addrs, func(a ma.Multiaddr) bool { return maySuggest(conn, a) })
 	}
 	return slices.DeleteFunc(peers, func(p peer.AddrInfo) bool { return len(p.Addrs) == 0 }), err
+}
+
+// ask opens a stream to a connected peer and reads at most limit bytes, which reply has written.
+func ask(ctx context.Context, h host.Host, id peer.ID, proto protocol.ID, limit int64) ([]byte, network.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	st, err := h.NewStream(network.WithNoDial(ctx, string(proto)), id, proto)
+	if err != nil {
+		return nil, nil, fmt.Errorf("open %s: %w", proto, err)
+	}
+	defer st.Close()
+	stop := context.AfterFunc(ctx, func() { _ = st.Reset() })
+	defer stop()
+	raw, err := io.ReadAll(io.LimitReader(st, limit))
+	return raw, st.Conn(), err
+}
+
+// reply writes a line and ends the stream.
+func reply(st network.Stream, line []byte) {
+	_ = st.SetWriteDeadline(time.Now().Add(requestTimeout)) // if this fails, so does Write
+	if _, err := st.Write(line); err != nil {
+		_ = st.Reset()
+		return
+	}
+	_ = st.Close()
 }
 
 // maySuggest reports whether this node accepts an address from the peer of conn. A public peer
@@ -274,7 +275,7 @@ func (c *Connector) hasSlotFor(source peer.ID) bool {
 
 // nextSuggestion removes and returns the suggested peer to try next, and its source. Sources
 // whose other suggestions failed come last. A node with hardly any peers connects to more from
-// one source, but these do not take the places of outbound peers.
+// one source, but these do not take the slots of outbound peers.
 func (c *Connector) nextSuggestion() (info peer.AddrInfo, from peer.ID, ok bool) {
 	x, taken := &c.exchange, map[peer.ID]int{}
 	for _, t := range x.candidates {

@@ -80,7 +80,7 @@ func TestSuggestionsAreBounded(t *testing.T) {
 	}
 }
 
-func TestRepeatedQuestionsLearnNothingNew(t *testing.T) {
+func TestRepeatedRequestsGetTheSameAnswer(t *testing.T) {
 	ids, now, from := someIDs(t, 200), time.Unix(1_793_491_200, 0), ma.StringCast("/ip4/192.168.1.7/tcp/1")
 	var peers []peerInfo
 	for _, id := range ids {

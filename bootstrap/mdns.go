@@ -77,19 +77,20 @@ func (m *mdns) run(ctx context.Context) {
 // interfaces returns the interfaces to use, the names of the others, and the addresses to
 // announce.
 func (m *mdns) interfaces() (used []lanInterface, skipped []string, addrs []ma.Multiaddr, err error) {
-	all, err := listInterfaces()
-	if err != nil {
-		return nil, nil, nil, err
-	}
-	used, skipped = chooseInterfaces(all)
-	addrs = announced(m.host.Network().ListenAddresses(), used)
-	switch {
-	case len(used) == 0:
-		err = fmt.Errorf("no interface is up, skipped: %v", skipped)
-	case len(addrs) == 0:
+	used, skipped, err = lanInterfaces()
+	if addrs = announced(m.host.Network().ListenAddresses(), used); err == nil && len(addrs) == 0 {
 		err = errors.New("no address to announce")
 	}
 	return used, skipped, addrs, err
+}
+
+// lanInterfaces returns at least one interface to use, and the names of the others.
+func lanInterfaces() (used []lanInterface, skipped []string, err error) {
+	all, err := listInterfaces()
+	if used, skipped = chooseInterfaces(all); err == nil && len(used) == 0 {
+		err = fmt.Errorf("no interface is up, skipped: %v", skipped)
+	}
+	return used, skipped, err
 }
 
 // listInterfaces returns the interfaces that are up and have an address.
@@ -146,10 +147,7 @@ func chooseInterfaces(all []lanInterface) (used []lanInterface, skipped []string
 // node that listens on loopback only is announced there, to the nodes of this machine.
 // (libp2p knows the interfaces' addresses too, but up to a minute late.)
 func announced(listens []ma.Multiaddr, used []lanInterface) []ma.Multiaddr {
-	var here []ma.Multiaddr
-	for _, i := range used {
-		here = append(here, i.addrs...)
-	}
+	here := addrsOf(used)
 	var addrs, loopback []ma.Multiaddr
 	for _, listen := range listens {
 		resolved, err := manet.ResolveUnspecifiedAddress(listen, here)
@@ -168,9 +166,8 @@ func announced(listens []ma.Multiaddr, used []lanInterface) []ma.Multiaddr {
 	if len(addrs) == 0 {
 		addrs = loopback
 	}
-	addrs = unique(addrs)
-	slices.SortStableFunc(addrs, func(a, b ma.Multiaddr) int { return a[0].Protocol().Code - b[0].Protocol().Code })
-	return addrs[:min(len(addrs), maxPeerAddrs)]
+	slices.SortStableFunc(addrs, func(a, b ma.Multiaddr) int { return a[0].Code() - b[0].Code() })
+	return unique(addrs, maxPeerAddrs)
 }
 
 // serve announces this node and listens until ctx ends or the interfaces change. It
@@ -185,13 +182,11 @@ func (m *mdns) serve(ctx context.Context, used []lanInterface, addrs []ma.Multia
 	defer cancel()
 	ended := make(chan error, 1)
 	go func() { ended <- browse(ctx, m.service, used, m.found) }()
-	tick := time.NewTicker(checkInterfaces)
-	defer tick.Stop()
 	for {
 		select {
 		case err := <-ended:
 			return err
-		case <-tick.C:
+		case <-time.After(checkInterfaces):
 			if used, skipped, addrs, _ := m.interfaces(); fmt.Sprint(used, skipped, addrs) != before {
 				cancel()
 				<-ended
@@ -255,13 +250,9 @@ func browseVersion(ctx context.Context, service string, used []lanInterface, ver
 
 // Neighbours returns the peers that announce a service on the LAN until ctx ends.
 func Neighbours(ctx context.Context, service string) ([]peer.AddrInfo, error) {
-	all, err := listInterfaces()
+	used, _, err := lanInterfaces()
 	if err != nil {
 		return nil, err
-	}
-	used, skipped := chooseInterfaces(all)
-	if len(used) == 0 {
-		return nil, fmt.Errorf("no interface is up, skipped: %v", skipped)
 	}
 	var mu sync.Mutex
 	found := map[peer.ID]peer.AddrInfo{} // guarded by mu
@@ -276,18 +267,14 @@ func Neighbours(ctx context.Context, service string) ([]peer.AddrInfo, error) {
 // peersOf reads the records of an announcement and skips what it does not understand.
 // Loopback addresses count only if there is no other, because on another machine they lead
 // elsewhere.
-func peersOf(records []string) []peer.AddrInfo {
-	var addrs []ma.Multiaddr
-	for _, text := range records[:min(len(records), maxRecords)] {
-		if text, ours := strings.CutPrefix(text, txtPrefix); ours {
-			if addr, err := ma.NewMultiaddr(text); err == nil {
-				addrs = append(addrs, addr)
-			}
-		}
-	}
-	var peers []peer.AddrInfo
+func peersOf(records []string) (peers []peer.AddrInfo) {
 	byID := map[peer.ID][]ma.Multiaddr{}
-	for _, full := range addrs {
+	for _, record := range records[:min(len(records), maxRecords)] {
+		text, ours := strings.CutPrefix(record, txtPrefix)
+		full, err := ma.NewMultiaddr(text)
+		if !ours || err != nil {
+			continue
+		}
 		if addr, id := peer.SplitAddr(full); id != "" && usable(addr) {
 			byID[id] = append(byID[id], addr)
 		}
@@ -315,4 +302,11 @@ func names(used []lanInterface) []string {
 		texts[i] = u.Name
 	}
 	return texts
+}
+
+func addrsOf(list []lanInterface) (addrs []ma.Multiaddr) {
+	for _, i := range list {
+		addrs = append(addrs, i.addrs...)
+	}
+	return addrs
 }

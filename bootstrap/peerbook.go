@@ -17,20 +17,22 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/lp2pnode/lp2pnode/chain/store"
 )
 
 const (
 	bookVersion   = 1
 	maxHandshaked = 500  // peers of this chain
-	maxFound      = 1024 // all peers, but for configured ones
+	maxBookPeers  = 1024 // all peers, except configured ones
 	maxPeerAddrs  = 8
 	maxAddrSize   = 256     // bytes of text
 	maxBookSize   = 4 << 20 // bytes of the file
 
-	foundFor  = time.Hour        // a peer that was found and never connected is forgotten after that
-	saveEvery = 10 * time.Second // at most
-	saveRetry = time.Minute      // after a failed write
-	seenEvery = time.Hour        // how old Seen may be in the file
+	announcementTTL = time.Hour        // a peer that was found and never connected is forgotten after that
+	saveEvery       = 10 * time.Second // at most
+	saveRetry       = time.Minute      // after a failed write
+	seenEvery       = time.Hour        // how old Seen may be in the file
 )
 
 // peerBook holds every peer that the node may dial. Its file has those of this chain, so
@@ -87,35 +89,30 @@ func isPlainASCII(text string) bool {
 
 // relayed reports whether an address leads over a relay.
 func relayed(a ma.Multiaddr) bool {
-	return slices.ContainsFunc(a, func(c ma.Component) bool { return c.Protocol().Code == ma.P_CIRCUIT })
+	return slices.ContainsFunc(a, func(c ma.Component) bool { return c.Code() == ma.P_CIRCUIT })
 }
 
 // relayOf returns the relay of such an address.
 func relayOf(a ma.Multiaddr) peer.ID {
-	for _, c := range a {
-		if c.Protocol().Code == ma.P_P2P {
-			id, _ := peer.IDFromBytes(c.RawValue())
-			return id
-		}
-	}
-	return ""
+	text, _ := a.ValueForProtocol(ma.P_P2P)
+	id, _ := peer.Decode(text) // "" if there is none
+	return id
 }
 
-// unique removes repetitions and keeps the order, unlike ma.Unique.
-func unique(addrs []ma.Multiaddr) []ma.Multiaddr {
+// unique returns the first different addresses, at most limit. Unlike ma.Unique, it keeps the order.
+func unique(addrs []ma.Multiaddr, limit int) []ma.Multiaddr {
 	var once []ma.Multiaddr
 	for _, a := range addrs {
-		if !ma.Contains(once, a) {
+		if len(once) < limit && !ma.Contains(once, a) {
 			once = append(once, a)
 		}
 	}
 	return once
 }
 
-// learn puts addresses before those already known.
-func (p *knownPeer) learn(addrs []ma.Multiaddr) {
-	all := unique(slices.Concat(addrs, p.Addrs))
-	p.Addrs = all[:min(len(all), 2*maxPeerAddrs)]
+// addAddrs puts addresses before those already known.
+func (p *knownPeer) addAddrs(addrs []ma.Multiaddr) {
+	p.Addrs = unique(slices.Concat(addrs, p.Addrs), 2*maxPeerAddrs)
 }
 
 // add returns the peer, and makes a new one if needed. It returns nil if the book is full.
@@ -123,7 +120,7 @@ func (b *peerBook) add(id peer.ID, configured bool) *knownPeer {
 	if p := b.peers[id]; p != nil {
 		return p
 	}
-	if !configured && len(b.peers) >= maxFound && !b.removeFound() {
+	if !configured && len(b.peers) >= maxBookPeers && !b.evictAnnounced() {
 		return nil
 	}
 	p := &knownPeer{ID: id}
@@ -131,24 +128,24 @@ func (b *peerBook) add(id peer.ID, configured bool) *knownPeer {
 	return p
 }
 
-// find takes up a peer that is said to be at some addresses. Nothing is proven yet. It
+// recordAnnouncement records a peer that is said to be at some addresses. Nothing is proven yet. It
 // returns nil if no address is usable or the book is full.
-func (b *peerBook) find(info peer.AddrInfo, now time.Time) *knownPeer {
+func (b *peerBook) recordAnnouncement(info peer.AddrInfo, now time.Time) *knownPeer {
 	addrs := ma.FilterAddrs(info.Addrs, usable)
 	if len(addrs) == 0 {
 		return nil
 	}
 	p := b.add(info.ID, false)
 	if p != nil {
-		p.learn(addrs[:min(len(addrs), maxPeerAddrs)])
+		p.addAddrs(addrs[:min(len(addrs), maxPeerAddrs)])
 		p.announced, p.Seen = true, now
 	}
 	return p
 }
 
-// removeFound removes a peer that was found but never connected: the one with most
+// evictAnnounced removes a peer that was found but never connected: the one with most
 // failures, then the oldest. Finding costs an attacker nothing.
-func (b *peerBook) removeFound() bool {
+func (b *peerBook) evictAnnounced() bool {
 	var worst *knownPeer
 	for _, p := range b.peers {
 		if p.handshaked || p.configured || !p.idle() {
@@ -171,12 +168,11 @@ func (b *peerBook) recordHandshake(at peerInfo, now time.Time) *knownPeer {
 		if len(at.addrs) == 0 || !b.evictFor(at.subnet, at.dialled) {
 			return nil
 		}
-		if p = b.add(at.id, true); !p.handshaked {
-			p.handshaked, b.changed = true, true
-		}
+		p = b.add(at.id, true)
+		p.handshaked, b.changed = true, true
 	}
 	if len(at.addrs) > 0 && !slices.EqualFunc(at.addrs, p.Addrs[:min(len(at.addrs), len(p.Addrs))], ma.Multiaddr.Equal) {
-		p.learn(at.addrs)
+		p.addAddrs(at.addrs)
 		b.changed = true
 	}
 	b.changed = b.changed || p.Subnet != at.subnet || at.dialled && !p.Dialled
@@ -200,7 +196,7 @@ func (b *peerBook) remove(id peer.ID) {
 // expire removes peers that were found long ago and never connected.
 func (b *peerBook) expire(now time.Time) {
 	maps.DeleteFunc(b.peers, func(_ peer.ID, p *knownPeer) bool {
-		return !p.handshaked && !p.configured && p.idle() && now.Sub(p.Seen) > foundFor
+		return !p.handshaked && !p.configured && p.idle() && now.Sub(p.Seen) > announcementTTL
 	})
 }
 
@@ -263,19 +259,14 @@ func openBook(disk vfs.FS, path string, log *slog.Logger) *peerBook {
 	}
 	if err := b.decode(data); err != nil {
 		aside := path + ".damaged"
-		log.Warn("the peer book is damaged, starting with an empty one", "path", path, "error", err, "kept", aside)
-		if err := disk.Rename(path, aside); err != nil {
-			log.Warn("cannot rename the damaged peer book", "path", path, "error", err)
-		}
+		log.Warn("the peer book is damaged, starting with an empty one", "path", path, "kept", aside,
+			"error", errors.Join(err, disk.Rename(path, aside)))
 	}
 	return b
 }
 
 func readFile(disk vfs.FS, path string) ([]byte, error) {
-	if info, err := disk.Stat(path); err == nil && !info.Mode().IsRegular() {
-		return nil, errors.New("not a regular file") // opening a named pipe may block forever
-	}
-	f, err := disk.Open(path)
+	f, err := store.OpenRegular(disk, path)
 	if err != nil {
 		return nil, err
 	}
@@ -309,8 +300,10 @@ func (b *peerBook) decode(data []byte) error {
 func (b *peerBook) encode() ([]byte, error) {
 	file := bookFile{Version: bookVersion, Anchors: b.anchors}
 	for _, p := range b.peers {
-		if p.handshaked && !p.ephemeral {
-			file.Peers = append(file.Peers, *p)
+		saved := *p
+		saved.Addrs = ma.FilterAddrs(p.Addrs, usable) // decode accepts no others, and no peer without any
+		if p.handshaked && !p.ephemeral && len(saved.Addrs) > 0 {
+			file.Peers = append(file.Peers, saved)
 		}
 	}
 	slices.SortFunc(file.Peers, func(a, b knownPeer) int { return strings.Compare(string(a.ID), string(b.ID)) })
@@ -329,8 +322,7 @@ func (b *peerBook) save(now time.Time) {
 	if b.path == "" {
 		return
 	}
-	err := b.write()
-	if err != nil {
+	if err := b.write(); err != nil {
 		if !b.saveFailed {
 			b.log.Warn("cannot save the peer book, trying again", "path", b.path, "error", err)
 		}
@@ -346,24 +338,5 @@ func (b *peerBook) write() error {
 	if err != nil {
 		return err
 	}
-	tmp := b.path + ".tmp"
-	f, err := b.fs.Create(tmp, vfs.WriteCategoryUnspecified)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(append(data, '\n'))
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = b.fs.Rename(tmp, b.path)
-	}
-	if err != nil {
-		return errors.Join(err, b.fs.Remove(tmp))
-	}
-	dir, err := b.fs.OpenDir(b.fs.PathDir(b.path))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return store.WriteFile(b.fs, b.path, append(data, '\n'))
 }

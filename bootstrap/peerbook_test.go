@@ -23,11 +23,7 @@ func someIDs(t *testing.T, n int) []peer.ID {
 	t.Helper()
 	ids := make([]peer.ID, n)
 	for i := range ids {
-		id, err := randomPeerID()
-		if err != nil {
-			t.Fatal(err)
-		}
-		ids[i] = id
+		ids[i] = randomPeerID()
 	}
 	return ids
 }
@@ -76,7 +72,7 @@ func TestPeerBookIsRestored(t *testing.T) {
 	b := openBook(disk, "peers.json", (&logBuffer{}).logger())
 	b.recordHandshake(peerInfo{id: ids[0], addrs: someAddrs(2)}, now)
 	b.recordHandshake(peerInfo{id: ids[1], addrs: someAddrs(1), subnet: "203.0.0.0/16", dialled: true}, now.Add(time.Hour))
-	b.find(peer.AddrInfo{ID: ids[2], Addrs: someAddrs(1)}, now)
+	b.recordAnnouncement(peer.AddrInfo{ID: ids[2], Addrs: someAddrs(1)}, now)
 	b.add(ids[3], true).configured = true
 	b.setAnchors(ids[1:2])
 	b.save(now)
@@ -226,9 +222,9 @@ func FuzzDecodeBook(f *testing.F) {
 // it has stopped. A node that remembered it would wait for it in vain.
 func TestEphemeralPeerIsNotRemembered(t *testing.T) {
 	disk := vfs.NewMem()
-	a, lasting, ephemeral := newHost(t, newKey(t), "0"), newHost(t, newKey(t), "0"), newHost(t, newKey(t), "0")
+	a, persistent, ephemeral := newHost(t, newKey(t), "0"), newHost(t, newKey(t), "0"), newHost(t, newKey(t), "0")
 	f := start(t, a, Config{FS: disk, Path: "peers.json", Network: testNetwork{host: a, ephemeral: ephemeral.ID()}})
-	for _, h := range []host.Host{ephemeral, lasting} {
+	for _, h := range []host.Host{ephemeral, persistent} {
 		if err := a.Connect(t.Context(), peer.AddrInfo{ID: h.ID(), Addrs: h.Addrs()}); err != nil {
 			t.Fatal(err)
 		}
@@ -236,7 +232,26 @@ func TestEphemeralPeerIsNotRemembered(t *testing.T) {
 	await(t, "a remembered peer", f.HasPeers)
 	f.stop()
 	b := openBook(disk, "peers.json", (&logBuffer{}).logger())
-	if b.peers[lasting.ID()] == nil || b.peers[ephemeral.ID()] != nil {
-		t.Errorf("want only %s, got %v", lasting.ID(), slices.Collect(maps.Keys(b.peers)))
+	if b.peers[persistent.ID()] == nil || b.peers[ephemeral.ID()] != nil {
+		t.Errorf("want only %s, got %v", persistent.ID(), slices.Collect(maps.Keys(b.peers)))
+	}
+}
+
+// TestPeerWithoutAddressDoesNotDamagePeerBook covers a bootstrap node that comes back with a new
+// key. Its old identity loses its only address.
+func TestPeerWithoutAddressDoesNotDamagePeerBook(t *testing.T) {
+	h, disk, ids, now := newHost(t, newKey(t), "0"), vfs.NewMem(), someIDs(t, 2), time.Now()
+	c, err := New(h, Config{FS: disk, Path: "peers.json", Network: testNetwork{host: h}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	old := c.book.recordHandshake(peerInfo{id: ids[0], addrs: someAddrs(1)}, now)
+	old.configured = true
+	c.replacePeer(old, peer.AddrInfo{ID: ids[1], Addrs: someAddrs(1)}, now)
+	c.book.recordHandshake(peerInfo{id: ids[1], addrs: someAddrs(1)}, now)
+	c.book.save(now)
+	log := &logBuffer{}
+	if b := openBook(disk, "peers.json", log.logger()); b.peers[ids[1]] == nil {
+		t.Errorf("want the new peer remembered, got %s", log)
 	}
 }
