@@ -106,10 +106,11 @@ type Network struct {
 	stop        context.CancelFunc // ends gossip and the handlers
 	reachable   atomic.Bool        // peers in other networks can dial this node
 
-	mu       sync.Mutex
-	changed  chan struct{}       // guarded by mu; closed at the next change
-	remotes  map[peer.ID]*remote // guarded by mu, and so are their fields
-	departed []Peer              // guarded by mu; disconnected peers, oldest first
+	mu        sync.Mutex
+	changed   chan struct{}       // guarded by mu; closed at the next change
+	notifyDue bool                // guarded by mu; see notifySoon
+	remotes   map[peer.ID]*remote // guarded by mu, and so are their fields
+	departed  []Peer              // guarded by mu; disconnected peers, oldest first
 }
 
 // New adds the protocols to a host, which must not have connections yet. Only GossipSub starts

@@ -356,7 +356,8 @@ func (n *Network) setObserved(e event.EvtPeerIdentificationCompleted) {
 	}
 }
 
-// Changed is closed at the next change of the peers or of the state of sync.
+// Changed is closed at the next change of the peers or of the state of sync. After a routine status
+// of a peer, that takes up to a second.
 func (n *Network) Changed() <-chan struct{} {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -372,6 +373,16 @@ func (n *Network) notify() {
 
 // notifyLocked is notify for callers that hold mu.
 func (n *Network) notifyLocked() {
+	n.notifyDue = false
 	close(n.changed)
 	n.changed = make(chan struct{})
+}
+
+// notifySoon calls notify once for all changes within a second. Each receiver looks at all peers, so
+// a notification for each status would cost the square of their number. The caller holds mu.
+func (n *Network) notifySoon() {
+	if !n.notifyDue {
+		n.notifyDue = true
+		time.AfterFunc(time.Second, n.notify)
+	}
 }

@@ -275,3 +275,28 @@ func TestMostReportedAddressComesFirst(t *testing.T) {
 		t.Errorf("got %v", got)
 	}
 }
+
+// TestRoutineStatusesAreCheap matters for large networks: each notification makes several
+// goroutines look at all peers.
+func TestRoutineStatusesAreCheap(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		rules := testRules(t, "one")
+		a, b := start(t, newMemory(rules), nil), start(t, newMemory(rules), nil)
+		a.dial(t, b)
+		awaitMesh(t, a, b)
+		time.Sleep(2 * time.Second)
+		changed, r := a.Network.Changed(), a.remote(b.host.ID())
+		for range 10 {
+			must(r.askStatus(t.Context(), nil))
+		}
+		if a.Network.Changed() != changed {
+			t.Error("want no notification yet")
+		}
+		await(t, "one notification for all statuses", func() bool { return a.Network.Changed() != changed })
+		changed = a.Network.Changed()
+		b.mine(t, 1, "better")
+		if must(r.askStatus(t.Context(), nil)); a.Network.Changed() == changed {
+			t.Error("want a notification of a better chain at once")
+		}
+	})
+}

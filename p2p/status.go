@@ -174,7 +174,7 @@ func exchangeStatus(st deadlineStream, ours []byte) (status, error) {
 
 // readStatus reads one line and nothing after it.
 func readStatus(st deadlineStream) (status, error) {
-	in := bufio.NewReader(st)
+	in := bufio.NewReaderSize(st, 1024) // more than any valid status
 	raw, err := readLine(in, maxLine)
 	if err != nil && !errors.Is(err, errLongLine) {
 		return status{}, fmt.Errorf("read status: %w", err)
@@ -201,16 +201,21 @@ func (r *remote) setStatus(over network.Conn, theirs status, sent time.Time, too
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	defer n.notifyLocked()
 	if theirs.Genesis != n.rules.Genesis().Hash {
 		r.refuseGenesis(theirs.Genesis)
+		n.notifyLocked()
 		return
 	}
 	if !slices.Contains(r.conns, over) { // it was closed meanwhile
 		signal(r.refresh)
 		return
 	}
-	joined := !r.Handshaked
+	tip, joined := n.ledger.Tip(), !r.Handshaked
+	if r.timed.IsZero() || r.Head.Better(tip.Head()) || theirs.head().Better(tip.Head()) {
+		n.notifyLocked()
+	} else {
+		n.notifySoon() // nothing for sync to do
+	}
 	r.Handshaked, r.Agent = true, reputation.Printable(theirs.Agent)
 	// If another connection shows less work, it leads to another node with the same key.
 	if r.claimedOver == nil || r.claimedOver == over || !r.Head.Better(theirs.head()) {

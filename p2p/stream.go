@@ -115,15 +115,22 @@ func (c *compression) compress(out io.Writer, write func(io.Writer) error) error
 	return e.Close()
 }
 
-// decompress lets read read the decompressed data of in. Invalid data is a bad answer.
+// decompress lets read read the decompressed data of in, if there is any. Invalid data is a bad answer.
 func (c *compression) decompress(in io.Reader, read func(io.Reader) error) error {
+	// A decompressor takes 300 kB. Most requests are waiting for their answer, or get an empty one.
+	buffered := bufio.NewReaderSize(in, 16)
+	if _, err := buffered.Peek(1); errors.Is(err, io.EOF) {
+		return nil
+	} else if err != nil {
+		return fmt.Errorf("read answer: %w", err)
+	}
 	d, ok := c.decompressors.Get().(*zstd.Decoder)
 	if !ok {
 		d = must(zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow), zstd.WithDecoderLowmem(true)))
 	}
 	defer c.decompressors.Put(d)
 	defer func() { _ = d.Reset(nil) }() // always nil
-	compressed, plain := &trackedReader{Reader: in}, &trackedReader{Reader: d}
+	compressed, plain := &trackedReader{Reader: buffered}, &trackedReader{Reader: d}
 	if err := d.Reset(compressed); err != nil {
 		return fmt.Errorf("decompress: %w", err)
 	}

@@ -39,7 +39,7 @@ func TestOneBadPeerOfEachKindHarmsNobody(t *testing.T) {
 	tier.Need(t, tier.Simulation)
 	synctest.Test(t, func(t *testing.T) {
 		s := New(t, attackConfig(3,
-			BadBlocks(2), Incomplete(), EmptyLinks(), EndlessOffers(), BadHeaders(), BadBodies(), Withheld(), FalseWork(), EndlessHeaders(), Malformed(), Stalls(),
+			BadBlocks(2), Incomplete(), IdleTxStreams(), EndlessOffers(), BadHeaders(), BadBodies(), Withheld(), FalseWork(), EndlessHeaders(), Malformed(), Stalls(),
 			Orphans(2), Futures(2), Transactions(20, 500), Censors(20, 200), Equivocators(.05), Selfish(.05),
 			SilentStreams(), SlowReaders(16_000), WrongTime(time.Hour), Eclipse(),
 		))

@@ -240,10 +240,10 @@ func (b *Bad) openConnections(ctx context.Context) {
 	})
 }
 
-// EmptyLinks accepts links for transactions, and neither sends nor reads any.
-func EmptyLinks() Behaviour {
+// IdleTxStreams accepts streams for transactions, and neither sends nor reads any.
+func IdleTxStreams() Behaviour {
 	return Behaviour{
-		Name: "links without transactions",
+		Name: "streams without transactions",
 		Streams: func(b *Bad) {
 			b.host.SetStreamHandler(transactionsProtocol, func(st network.Stream) { b.respond(st, silent, nil) })
 		},

@@ -178,9 +178,9 @@ func TestFutureBlocksAreNotPenalized(t *testing.T) {
 	})
 }
 
-// TestCheapHeadersAreForgotten checks that a node keeps no headers while their total work is
+// TestCheapHeadersAreDiscarded checks that a node keeps no headers while their total work is
 // below that of its own chain (protocol §8).
-func TestCheapHeadersAreForgotten(t *testing.T) {
+func TestCheapHeadersAreDiscarded(t *testing.T) {
 	const count = 30_000
 	rules := testRules(t)
 	l := newTestLedger(rules, extend(rules, nil, 10, "ours"))
