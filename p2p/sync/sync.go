@@ -295,10 +295,10 @@ func (p Peer) waitReason(now time.Time) string {
 	switch {
 	case !p.Online:
 		return fmt.Sprintf("%sdisconnected (%s) and has sent no status since", claim, p.Reason)
+	case p.record.PauseReason == reputation.ReasonAhead && now.Sub(p.record.PausedUntil) < hedgeAfter: // also during the retry
+		return claim + "the next block is ahead of this node's clock: check the clocks of both, and correct the wrong one"
 	case !now.Before(p.record.PausedUntil):
 		return ""
-	case p.record.PauseReason == reputation.ReasonAhead:
-		return claim + "the next block is ahead of this node's clock: check the clocks of both, and correct the wrong one"
 	}
 	return fmt.Sprintf("%sdid not answer (%s); asking again in %s", claim, p.record.PauseReason, max(0, p.record.PausedUntil.Sub(now)).Round(time.Second))
 }

@@ -465,3 +465,18 @@ func TestChainWithoutTheFinalBlockIsNotFollowed(t *testing.T) {
 		}
 	})
 }
+
+func TestClockIsNamedWhileThePeerIsAskedAgain(t *testing.T) {
+	run(t, 0, func(n *testNode, rules *chain.Rules) {
+		n.clockOffset.Store(int64(-1000 * time.Hour))
+		n.connect(0, &testPeer{blocks: extend(rules, nil, 3, "theirs")})
+		time.Sleep(time.Second)
+		p := n.net.peers[0].Peer
+		p.record = n.net.Record(p.ID)
+		for after, want := range map[time.Duration]bool{-time.Second: true, time.Second: true, time.Minute: false} {
+			if got := p.waitReason(p.record.PausedUntil.Add(after)); strings.Contains(got, "clock") != want {
+				t.Errorf("%s after the pause: want the clock named: %t, got %q", after, want, got)
+			}
+		}
+	})
+}
