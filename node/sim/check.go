@@ -84,7 +84,7 @@ func (n *Node) check(ctx context.Context) error {
 // checkWork checks that no accepted block has more work than the tip, unless it is ahead of
 // the clock.
 func (n *Node) checkWork() error {
-	latest := uint64(n.Now().UnixMilli()) + n.Rules().Params.MaxAheadMS()
+	latest := uint64(n.Now().UnixMilli()) + n.Node.Rules().Params.MaxAheadMS()
 	tip := n.Ledger().Tip()
 	stored, err := n.Ledger().Store().Tip()
 	if err != nil {
@@ -112,7 +112,7 @@ func (n *Node) checkWork() error {
 // checkBalances checks that the sum of all balances equals allocations, first bonds and rewards,
 // without what slashed validators have lost.
 func (n *Node) checkBalances() error {
-	params := n.Rules().Params
+	params := n.Node.Rules().Params
 	var issued, total uint64
 	accounts := n.follower.allAccounts()
 	for a, units := range params.Allocations {

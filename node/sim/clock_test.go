@@ -34,11 +34,11 @@ func TestUnknownPeersCannotStopMining(t *testing.T) {
 			t.Errorf("want about 30 blocks in 5 minutes, got %d", got)
 		}
 		for _, n := range s.Nodes {
-			if c := n.Clock(); c.Wrong || !strings.Contains(c.Warning, "this clock is 1h0m0s behind the clocks of 3 peers") {
+			if c := n.Node.Clock(); c.Wrong || !strings.Contains(c.Warning, "this clock is 1h0m0s behind the clocks of 3 peers") {
 				t.Errorf("%s: want a warning about three peers, got %+v", n, c)
 			}
 			for _, id := range s.Bad {
-				if c := n.Clock(); !strings.Contains(c.Warning, id.id.String()) {
+				if c := n.Node.Clock(); !strings.Contains(c.Warning, id.id.String()) {
 					t.Errorf("%s: want %s named, got %s", n, id, c.Warning)
 				}
 			}
@@ -83,7 +83,7 @@ func TestNodeRecoversAfterClockWasAhead(t *testing.T) {
 				time.Sleep(20 * time.Second)
 				first.SetClock(0)
 				time.Sleep(10 * time.Second)
-				if state := first.Miner().State(); state.Mining || !strings.Contains(state.Reason, "lp2pnode chain rollback 0") {
+				if state := first.Node.Miner().State(); state.Mining || !strings.Contains(state.Reason, "lp2pnode chain rollback 0") {
 					t.Errorf("want a paused miner that advises a rollback, got %+v", state)
 				}
 				if c := first.checkNamed("tip"); c.OK || !strings.Contains(c.Detail, "ahead of this clock") {
@@ -108,7 +108,7 @@ func (s *Sim) requireRecovery(within time.Duration) {
 			return
 		}
 		if time.Since(began) > within {
-			s.t.Fatalf("not recovered within %s: %d tips, miner state %+v", within, len(s.Tips()), s.Nodes[0].Miner().State())
+			s.t.Fatalf("not recovered within %s: %d tips, miner state %+v", within, len(s.Tips()), s.Nodes[0].Node.Miner().State())
 		}
 	}
 }
@@ -128,11 +128,11 @@ func TestTwoNodesWithDifferentClocksKeepMining(t *testing.T) {
 				s := New(t, cfg)
 				time.Sleep(3 * time.Minute)
 				for _, n := range s.Nodes {
-					if c := n.Clock(); c.Peers != 1 || c.Wrong || !strings.Contains(c.Warning, "this clock is 2h0m0s ") {
+					if c := n.Node.Clock(); c.Peers != 1 || c.Wrong || !strings.Contains(c.Warning, "this clock is 2h0m0s ") {
 						t.Errorf("%s: want a warning about two hours, got %+v", n, c)
 					}
 					if n.Ledger().Tip().Tip.Height < 10 {
-						t.Errorf("%s: want at least 10 blocks, got miner state %+v", n, n.Miner().State())
+						t.Errorf("%s: want at least 10 blocks, got miner state %+v", n, n.Node.Miner().State())
 					}
 				}
 				s.Nodes[1].SetClock(0)
@@ -178,7 +178,7 @@ func TestNewNodeWithSlowClockDoesNotMine(t *testing.T) {
 		time.Sleep(10 * time.Minute)
 		n := s.Join()
 		time.Sleep(10 * time.Minute)
-		if state := n.Miner().State(); state.Mining {
+		if state := n.Node.Miner().State(); state.Mining {
 			t.Errorf("want a paused miner, got one at height %d while the other node is at %d", n.Ledger().Tip().Tip.Height, s.Nodes[0].Ledger().Tip().Tip.Height)
 		}
 		if c := n.checkNamed("sync"); c.OK || !strings.Contains(c.Detail, "ahead of this node's clock") {
@@ -212,7 +212,7 @@ func TestMinersWithWrongClocksAgree(t *testing.T) {
 		}
 		mined := s.Nodes[0].miners()
 		for _, n := range s.Nodes {
-			if blocks := float64(mined[n.MinerAddress()]); blocks < expected/float64(nodes)/2 {
+			if blocks := float64(mined[n.Node.MinerAddress()]); blocks < expected/float64(nodes)/2 {
 				t.Errorf("want about %.0f blocks of %s, got %.0f", expected/float64(nodes), n, blocks)
 			}
 		}

@@ -16,9 +16,11 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/simnet"
+	"github.com/lp2pnode/lp2pnode/p2p"
 )
 
 const (
@@ -40,11 +42,11 @@ type Node struct {
 	waits   bool         // whether it waits for a known peer before it mines
 	ahead   atomic.Int64 // how far its clock is ahead, in nanoseconds
 
-	*node.Node // nil while the node is stopped
-	follower   *follower
-	followed   <-chan struct{} // closed when the follower has stopped
-	cancel     context.CancelFunc
-	done       chan error // the result of Run
+	Node     *node.Node // nil while the node is stopped
+	follower *follower
+	followed <-chan struct{} // closed when the follower has stopped
+	cancel   context.CancelFunc
+	done     chan error // the result of Run
 }
 
 func newNode(s *Sim, i int, m *simnet.Machine) (*Node, error) {
@@ -93,6 +95,12 @@ func writeKey(disk *vfs.MemFS, key crypto.PrivKey) error {
 
 // String names the node in logs.
 func (n *Node) String() string { return fmt.Sprintf("node %d", n.Index) }
+
+// Ledger returns the ledger of a running node.
+func (n *Node) Ledger() *ledger.Ledger { return n.Node.Ledger() }
+
+// Network returns the network of a running node.
+func (n *Node) Network() *p2p.Network { return n.Node.Network() }
 
 // Addr is the multiaddr of the node.
 func (n *Node) Addr() string { return addrOf(n.Machine, n.id) }

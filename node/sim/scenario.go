@@ -169,7 +169,7 @@ func (s *Sim) mineWith(n *Node, txs []*chain.Transaction) *chain.Block {
 		s.t.Fatalf("%s: make a template: %v", n, err)
 	}
 	b := seal(template.Header, txs...)
-	if err := n.SubmitBlock(s.t.Context(), b); err != nil {
+	if err := n.Node.SubmitBlock(s.t.Context(), b); err != nil {
 		s.t.Fatalf("%s: submit a block: %v", n, err)
 	}
 	return b
@@ -240,7 +240,7 @@ func (s *Sim) Record(numbers ...int) chain.Hash {
 	s.t.Helper()
 	n := s.Nodes[numbers[s.rng.IntN(len(numbers))]]
 	tx := s.sign(unsignedRecord(s.rng.Uint64(), fmt.Sprint("from ", n)))
-	if err := n.SubmitTransaction(s.t.Context(), tx); err != nil {
+	if err := n.Node.SubmitTransaction(s.t.Context(), tx); err != nil {
 		s.t.Fatalf("%s: submit a record: %v", n, err)
 	}
 	return tx.ID()

@@ -227,7 +227,7 @@ func TestNodeMinesAloneWithoutItsFormerPeer(t *testing.T) {
 				s.Restart(n)
 				height := s.Height()
 				time.Sleep(30 * time.Second)
-				if state := n.Miner().State(); state.Mining || !strings.Contains(state.Reason, "known peer") {
+				if state := n.Node.Miner().State(); state.Mining || !strings.Contains(state.Reason, "known peer") {
 					t.Errorf("want the miner to wait for a known peer at first, got %+v", state)
 				}
 				s.AwaitHeight(height+3, 5*time.Minute)
@@ -247,7 +247,7 @@ func (s *Sim) runCopy(original *Node, known ...*Node) *Node {
 }
 
 func (n *Node) checkNamed(name string) node.Check {
-	checks := n.Checks()
+	checks := n.Node.Checks()
 	return checks[slices.IndexFunc(checks, func(c node.Check) bool { return c.Name == name })]
 }
 
@@ -265,7 +265,7 @@ func TestCopyOfNodeStaysDisconnected(t *testing.T) {
 		if c := copied.checkNamed("identity"); c.OK || !strings.Contains(c.Detail, "move node.key") {
 			t.Errorf("want the identity check of the copy to fail, got %+v", c)
 		}
-		if state := copied.Miner().State(); state.Mining || !strings.Contains(state.Reason, "this node's key") {
+		if state := copied.Node.Miner().State(); state.Mining || !strings.Contains(state.Reason, "this node's key") {
 			t.Errorf("want a paused miner in the copy, got %+v", state)
 		}
 		height := copied.Ledger().Tip().Tip.Height

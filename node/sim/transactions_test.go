@@ -71,7 +71,7 @@ func TestRecordsWithNonceGapsDoNotBlockOthers(t *testing.T) {
 			}
 		}
 		time.Sleep(2 * time.Minute)
-		if err := s.Nodes[0].SubmitTransaction(t.Context(), signed(0, 0)); err != nil {
+		if err := s.Nodes[0].Node.SubmitTransaction(t.Context(), signed(0, 0)); err != nil {
 			t.Fatal(err)
 		}
 		want := []chain.Hash{s.Record(1), signed(0, 0).ID(), signed(0, 1).ID()}
@@ -109,7 +109,7 @@ func TestPeerCannotCensorRecords(t *testing.T) {
 		for i := range 10 {
 			// If one record of a sender is lost, the later ones stay in the pool.
 			next := s.rules.Sign(chain.Transaction{Nonce: uint64(i)}, make([]byte, ed25519.SeedSize))
-			if err := s.Nodes[0].SubmitTransaction(t.Context(), next); err != nil {
+			if err := s.Nodes[0].Node.SubmitTransaction(t.Context(), next); err != nil {
 				t.Fatal(err)
 			}
 			ids = append(ids, next.ID(), s.Record(0))

@@ -48,7 +48,7 @@ func TestValidatorsFillTheirSlots(t *testing.T) {
 					t.Errorf("want a block in each of %d slots, got %d", slots, len(made))
 				}
 				gone := s.Nodes[3]
-				absent := gone.MinerAddress()
+				absent := gone.Node.MinerAddress()
 				s.Leave(gone)
 				made := s.runSlots(slots)
 				for _, miner := range made {
@@ -62,7 +62,7 @@ func TestValidatorsFillTheirSlots(t *testing.T) {
 				s.Restart(gone)
 				stranger := s.Join()
 				time.Sleep(5 * time.Second)
-				if state := stranger.Miner().State(); state.Mining || !strings.Contains(state.Reason, "only validators make blocks") {
+				if state := stranger.Node.Miner().State(); state.Mining || !strings.Contains(state.Reason, "only validators make blocks") {
 					t.Errorf("want a stranger that does not mine and says why, got %+v", state)
 				}
 				s.RequireOneTip(5 * interval)
@@ -86,7 +86,7 @@ func TestGreedyValidatorGetsItsShare(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		made, own := s.runSlots(slots), 0
 		for _, miner := range made {
-			if miner == s.Nodes[0].MinerAddress() {
+			if miner == s.Nodes[0].Node.MinerAddress() {
 				own++
 			}
 		}
@@ -107,7 +107,7 @@ func TestLiarsLoseTheirStake(t *testing.T) {
 		s := New(t, cfg)
 		time.Sleep(time.Minute)
 		liar := s.Bad[0].address
-		register, err := chain.ReadRegister(s.Nodes[0].Store().Account)
+		register, err := chain.ReadRegister(s.Nodes[0].Node.Store().Account)
 		if err != nil {
 			t.Fatal(err)
 		}
