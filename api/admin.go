@@ -3,12 +3,16 @@ package api
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"log/slog"
 	"math"
+	"net"
 	"net/http"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -170,7 +174,7 @@ func (h adminHandlers) runTask(name string, task func(context.Context, node.Prog
 		}
 		last := time.Now()
 		result, err := task(r.Context(), func(done, total uint64) {
-			if time.Since(last) >= progressInterval {
+			if time.Since(last) >= progressInterval || done == total {
 				last = time.Now()
 				write(client.TaskProgress{Done: done, Total: total})
 			}
@@ -186,4 +190,29 @@ func (h adminHandlers) runTask(name string, task func(context.Context, node.Prog
 		result.Finished = true
 		write(*result)
 	}}
+}
+
+// ServeDirectory calls use with a client of a data directory that no node uses. Only operations that
+// need no network work: those that read the chain, explain, backup and verify.
+func ServeDirectory(ctx context.Context, d *node.Directory, use func(*client.Client) error) error {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return err
+	}
+	var failures strings.Builder
+	secret := "/" + rand.Text() // keeps other programs of this machine out
+	mux := http.NewServeMux()
+	s := newServer(Config{Logger: slog.New(slog.NewTextHandler(&failures, nil))}, http.StripPrefix(secret, mux))
+	addRoutes(mux, &node.Node{Directory: d}, s.log)
+
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx)) // the server ends after its client
+	served := make(chan error)
+	go func() { served <- s.Serve(ctx, listener) }()
+	err = use(client.New(listener.Addr().String() + secret))
+	cancel()
+	err = errors.Join(err, <-served)
+	if p, ok := errors.AsType[*client.Problem](err); ok && p.Status == http.StatusInternalServerError {
+		return fmt.Errorf("cannot read %s: %s", d.Path(), &failures) // there is no log to look at
+	}
+	return err
 }

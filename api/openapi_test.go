@@ -201,8 +201,14 @@ func TestResponsesMatchTheDescription(t *testing.T) {
 			if kind == "text/event-stream" {
 				return
 			}
-			if err := schemas(at + "/responses/" + status + "/content/" + escape(kind) + "/schema").Validate(parsed(t, body)); err != nil {
-				t.Errorf("%v\n%s", err, body)
+			lines := [][]byte{body}
+			if kind == "application/x-ndjson" { // a task reports its progress before its result
+				lines = bytes.Split(bytes.TrimSpace(body), []byte("\n"))
+			}
+			for _, line := range lines {
+				if err := schemas(at + "/responses/" + status + "/content/" + escape(kind) + "/schema").Validate(parsed(t, line)); err != nil {
+					t.Errorf("%v\n%s", err, line)
+				}
 			}
 		})
 	}

@@ -3,8 +3,12 @@ package main
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
+	"strconv"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -12,8 +16,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
-func newBlocks(t *terminal, s *settings) *cobra.Command {
-	c := &command{t: t, settings: s}
+func newBlocks(c *cli) *cobra.Command {
 	var from, limit uint64
 	cmd := &cobra.Command{
 		Use:     "blocks",
@@ -34,13 +37,11 @@ func newBlocks(t *terminal, s *settings) *cobra.Command {
 			return fmt.Errorf("there is no block %d yet: the newest of the node at %s is %d", from, node.URL(), status.Height)
 		}
 		if !c.json {
-			return show(c, printHeaders)(all(ctx, from, limit, node.Headers))
+			return show(c, printHeaders)(readPages(ctx, from, limit, node.Headers))
 		}
-		blocks, err := all(ctx, from, limit, node.Blocks)
+		blocks, err := readPages(ctx, from, limit, node.Blocks)
 		for _, b := range blocks {
-			if _, err := fmt.Fprintf(t.out, "%s\n", b.Raw()); err != nil {
-				return err
-			}
+			c.out.printf("%s\n", b.Raw())
 		}
 		return err
 	})
@@ -51,8 +52,8 @@ func newBlocks(t *terminal, s *settings) *cobra.Command {
 // pageSize is the number of blocks in one request. A node may answer with fewer.
 const pageSize = 100
 
-// all calls list until it has limit entries or there are no more.
-func all[T any](ctx context.Context, from, limit uint64, list func(context.Context, uint64, int) ([]T, error)) ([]T, error) {
+// readPages calls list until it has limit entries or there are no more.
+func readPages[T any](ctx context.Context, from, limit uint64, list func(context.Context, uint64, int) ([]T, error)) ([]T, error) {
 	var entries []T
 	for uint64(len(entries)) < limit {
 		page, err := list(ctx, from+uint64(len(entries)), int(min(limit-uint64(len(entries)), pageSize)))
@@ -64,54 +65,220 @@ func all[T any](ctx context.Context, from, limit uint64, list func(context.Conte
 	return entries, nil
 }
 
-func printHeaders(out io.Writer, headers []*chain.Header) error {
-	table := newTable(out, "HEIGHT", "TIME", "HASH", "TXS", "DIFFICULTY", "MINER", "NOTE").fit("DIFFICULTY", "TXS")
+func printHeaders(out *printer, headers []*chain.Header) {
+	out.row("HEIGHT", "TIME", "HASH", "TXS", "DIFFICULTY", "MINER", "NOTE").fit("DIFFICULTY", "TXS")
 	for _, h := range headers {
-		table.row(h.Height, moment(h.Timestamp), h.Hash, h.TxCount, h.Difficulty, cmp.Or(h.Miner, chain.Address("-")), h.Data)
+		out.row(h.Height, timestampText(h.Timestamp), h.Hash, h.TxCount, h.Difficulty, cmp.Or(h.Miner, "-"), h.Data)
 	}
-	return table.flush()
 }
 
-func newBlock(t *terminal, s *settings) *cobra.Command {
-	c := &command{t: t, settings: s}
+func newBlock(c *cli) *cobra.Command {
 	return c.withNode(c.withWide(&cobra.Command{
 		Use:     "block BLOCK",
 		Short:   "Show one block. BLOCK is a height, a hash or latest.",
 		Example: "  lp2pnode block latest\n  lp2pnode block 7 --json",
 	}), func(ctx context.Context, node *client.Client, args []string) error {
 		b, err := node.Block(ctx, args[0])
-		if err != nil {
-			return err
+		if err == nil && c.json {
+			c.out.printf("%s\n", b.Raw()) // the canonical bytes
+			return nil
 		}
-		if c.json {
-			_, err := fmt.Fprintf(t.out, "%s\n", b.Raw()) // the canonical bytes
-			return err
-		}
-		return show(c, printBlock)(b, nil)
+		return show(c, printBlock)(b, err)
 	})
 }
 
-func printBlock(out io.Writer, b *chain.Block) error {
-	table := newTable(out)
-	table.row("height", b.Height)
-	table.row("hash", b.Hash)
-	table.row("parent", b.PrevHash)
-	table.row("time", moment(b.Timestamp))
-	table.row("difficulty", b.Difficulty)
-	table.row("nonce", b.Nonce)
-	table.row("miner", cmp.Or(b.Miner, chain.Address("-")))
-	table.row("note", cmp.Or(b.Data, "-"))
-	table.row("history root", b.HistoryRoot)
-	table.row("tx root", b.TxRoot)
-	table.row("transactions", b.TxCount)
-	table.row("size", fmt.Sprintf("%d bytes", len(b.Raw())))
-	if err := table.flush(); err != nil || len(b.Transactions) == 0 {
+func printBlock(out *printer, b *chain.Block) {
+	out.row("height", b.Height)
+	out.row("hash", b.Hash)
+	out.row("parent", b.PrevHash)
+	out.row("time", timestampText(b.Timestamp))
+	out.row("difficulty", b.Difficulty)
+	out.row("nonce", b.Nonce)
+	out.row("miner", cmp.Or(b.Miner, "-"))
+	out.row("note", cmp.Or(b.Data, "-"))
+	out.row("history root", b.HistoryRoot)
+	out.row("tx root", b.TxRoot)
+	out.row("transactions", b.TxCount)
+	out.row("size", fmt.Sprintf("%d bytes", len(b.Raw())))
+	if len(b.Transactions) == 0 {
+		return
+	}
+	out.printf("\n")
+	out.row("TRANSACTION", "FROM", "NONCE", "TO", "AMOUNT", "FEE", "DATA").fit("NONCE")
+	for _, tx := range b.Transactions {
+		out.row(tx.ID(), tx.From, tx.Nonce, cmp.Or(tx.To, "-"), tx.Amount, tx.Fee, shorten(tx.Data, 60))
+	}
+}
+
+func newWatch(c *cli) *cobra.Command {
+	var from uint64
+	var kinds []string
+	cmd := &cobra.Command{
+		Use:   "watch",
+		Short: "Show new and reverted blocks as they come.",
+		Long: `Show each new block of the best chain, and each block that is reverted because another
+branch has more work. With --kinds, show other events too. If the connection breaks, the
+command connects again and continues where it was. It runs until you press Ctrl-C.`,
+		Example: "  lp2pnode watch\n  lp2pnode watch --from 100 --json\n  lp2pnode watch --kinds transaction,final",
+	}
+	cmd.Flags().StringSliceVar(&kinds, "kinds", []string{string(client.EventBlock)}, "Show events of these `KINDS`: block, transaction, peer, final.")
+	cmd.Flags().Uint64Var(&from, "from", 0, "Begin with the block at this `HEIGHT`. Without it, begins with the next new block.")
+	c.withNode(cmd, func(ctx context.Context, node *client.Client, _ []string) error {
+		var after chain.Cursor // the zero cursor is the tip
+		if cmd.Flags().Changed("from") {
+			parent, err := node.Block(ctx, strconv.FormatUint(max(from, 1)-1, 10))
+			if err != nil {
+				return err
+			}
+			after = parent.Cursor()
+		} else if !c.json {
+			fmt.Fprintf(c.err, "Waiting for events of %s. Press Ctrl-C to stop.\n", node.URL())
+		}
+		var wanted []client.EventKind
+		for _, kind := range kinds {
+			wanted = append(wanted, client.EventKind(kind))
+		}
+		for e, err := range node.Events(ctx, after, wanted...) {
+			if err != nil {
+				return err
+			}
+			if err := printEvent(c, &e); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	cmd.Flags().Lookup("json").Usage = "Print each event as a line of JSON, in the form of GET /v1/events."
+	return cmd
+}
+
+// printEvent prints an event as a line of text, or in the form of the API.
+func printEvent(c *cli, e *client.Event) error {
+	var data any
+	var columns []string
+	at, shade, id := time.Now(), "", ""
+	switch e.Kind {
+	case client.EventBlock:
+		data, id = json.RawMessage(e.Block.Raw()), client.EventID(e.At)
+		at, shade = time.UnixMilli(int64(e.Block.Timestamp)), green
+		columns = []string{fmt.Sprintf("block %d", e.Block.Height), e.Block.Hash.String(), "by " + minerName(e.Block.Data, e.Block.Miner)}
+		if e.Block.TxCount > 0 {
+			columns = append(columns, count(e.Block.TxCount, "transaction"))
+		}
+	case client.EventRevert:
+		data, id = json.RawMessage(e.Header.Canonical()), client.EventID(e.At)
+		why := "another branch has more work"
+		if e.Header.TxCount > 0 {
+			why += "; " + count(e.Header.TxCount, "transaction") + " back to the pool"
+		}
+		shade, columns = magenta, []string{fmt.Sprintf("reverted block %d", e.Header.Height), e.Header.Hash.String(), why}
+	case client.EventTransaction:
+		tx := e.Transaction
+		data = client.PoolTransaction{ID: tx.ID(), Transaction: client.Transaction{Transaction: tx}}
+		columns = []string{"transaction", tx.ID().String(), "from " + string(tx.From)}
+		if tx.To != "" {
+			columns = append(columns, fmt.Sprintf("%d to %s", tx.Amount, tx.To))
+		}
+		if tx.Data != "" {
+			columns = append(columns, printable(shorten(tx.Data, 60)))
+		}
+	case client.EventPeer:
+		data, columns = e.Peer, []string{"peer " + string(e.Peer.State), printable(e.Peer.ID), printable(e.Peer.Agent)}
+	case client.EventFinal:
+		data, shade, columns = e.Final, cyan, []string{fmt.Sprintf("final block %d", e.Final.Height), e.Final.Hash.String()}
+	}
+	if !c.json {
+		_, err := io.WriteString(c.out, shortIDs(logLine(at, shade, columns, c.out.width > 0 && c.env.colour())))
 		return err
 	}
-	fmt.Fprintln(out)
-	txs := newTable(out, "TRANSACTION", "FROM", "NONCE", "TO", "AMOUNT", "FEE", "DATA").fit("NONCE")
-	for _, tx := range b.Transactions {
-		txs.row(tx.ID(), tx.From, tx.Nonce, cmp.Or(tx.To, chain.Address("-")), tx.Amount, tx.Fee, shorten(tx.Data, 60))
+	return newEncoder(c.out).Encode(struct {
+		Event client.EventKind `json:"event"`
+		ID    string           `json:"id,omitempty"`
+		Data  any              `json:"data"`
+	}{e.Kind, id, data})
+}
+
+// minerName returns the note of a block, which is the name of the miner's node by default,
+// or else the miner's address.
+func minerName(note string, miner chain.Address) string {
+	return cmp.Or(printable(shorten(note, maxNameBytes)), shortIDs(string(miner)), "-")
+}
+
+// forkReport is what the command forks shows.
+type forkReport struct {
+	Blocks []client.BlockInfo `json:"blocks"`
+	Reorgs []client.Reorg     `json:"reorgs"`
+}
+
+func newForks(c *cli) *cobra.Command {
+	var depth uint64
+	cmd := &cobra.Command{
+		Use:   "forks",
+		Short: "Show side branches near the tip, and when the node switched branches.",
+		Long: `Show side branches near the tip, and the latest reorganisations.
+
+Two miners can find a block at the same time. The chain then has two branches. Every node
+follows the branch with the most work. If the other branch gets more work, the node
+switches to it: it reverts its own blocks, and their transactions return to the pool. This
+is a reorganisation.`,
+		Example: "  lp2pnode forks\n  lp2pnode forks --depth 200",
 	}
-	return txs.flush()
+	cmd.Flags().Uint64Var(&depth, "depth", 50, "Look for branches in the last `N` heights.")
+	return c.withNode(c.withWide(cmd), func(ctx context.Context, node *client.Client, _ []string) error {
+		blocks, err := node.Forks(ctx, depth)
+		if err != nil {
+			return err
+		}
+		reorgs, err := node.Reorgs(ctx, 10)
+		return show(c, printForks)(&forkReport{blocks, reorgs}, err)
+	})
+}
+
+func printForks(out *printer, r *forkReport) {
+	if len(r.Blocks) == 0 {
+		return
+	}
+	sides := sideBranches(r.Blocks)
+	low, high := r.Blocks[0].Height, r.Blocks[len(r.Blocks)-1].Height
+	if len(sides) == 0 {
+		out.printf("No side branches: blocks %d to %d are one line.\n", low, high)
+	} else {
+		branches := "1 side branch"
+		if len(sides) > 1 {
+			branches = fmt.Sprintf("%d side branches", len(sides))
+		}
+		out.printf("%s between blocks %d and %d. The best chain has more work.\n\n", branches, low, high)
+		out.row("LEAVES AFTER", "LENGTH", "LAST BLOCK", "FIRST SEEN", "LAST MINED BY").fit()
+		for _, side := range sides {
+			first, last := side[0], side[len(side)-1]
+			out.row(fmt.Sprintf("block %d", first.Height-1), count(len(side), "block"), last.Hash, ago(first.Seen), minerName(last.Data, last.Miner))
+		}
+	}
+	if len(r.Reorgs) == 0 {
+		out.printf("\nNo reorganisations: this node has never reverted a block.\n")
+		return
+	}
+	out.printf("\nReorganisations, the latest first:\n")
+	for _, e := range r.Reorgs {
+		out.printf("\n%s  The node switched to a branch with more work.\n"+
+			"    Both branches start after block %d. The node reverted %s and added %d.\n",
+			e.At.Local().Format(time.DateTime), e.Fork.Height, count(e.Old.Length, "block"), e.New.Length)
+	}
+}
+
+// sideBranches returns the blocks of each side branch, ascending. A branch that leaves
+// another side branch begins where it leaves it.
+func sideBranches(blocks []client.BlockInfo) [][]client.BlockInfo {
+	var sides [][]client.BlockInfo
+	for _, b := range blocks { // ordered by height
+		if b.Best {
+			continue
+		}
+		i := slices.IndexFunc(sides, func(side []client.BlockInfo) bool { return side[len(side)-1].Hash == b.Parent })
+		if i < 0 {
+			sides, i = append(sides, nil), len(sides)
+		}
+		sides[i] = append(sides[i], b)
+	}
+	return sides
 }

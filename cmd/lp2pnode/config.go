@@ -2,94 +2,291 @@ package main
 
 import (
 	"bytes"
+	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
+	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/pelletier/go-toml/v2"
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
-	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/node"
 )
 
-func newConfig(t *terminal, s *settings) *cobra.Command {
-	var asJSON bool
-	cmd := &cobra.Command{
+func newConfig(c *cli) *cobra.Command {
+	cmd := c.withSettings(&cobra.Command{
 		Use:   "config",
 		Short: "Show every setting with its value, its source and its meaning.",
 		Long: `Show the settings that a node would run with, given the same flags, environment and
 --config file. Flags override LP2P_* variables, and these override the file.`,
 		Example: "  lp2pnode config --config node.toml\n  lp2pnode config check node.toml",
-		RunE: func(*cobra.Command, []string) error {
-			o, err := s.options()
-			if err != nil {
-				return err
-			}
-			return o.print(t.out, asJSON)
-		},
-	}
-	s.addFlags(cmd.Flags())
-	cmd.Flags().BoolVar(&asJSON, "json", false, jsonHelp)
-	cmd.AddCommand(&cobra.Command{
+	}, func(context.Context, []string) error {
+		var list []configEntry
+		for _, row := range c.settings.table {
+			v := c.options.values[row.name]
+			list = append(list, configEntry{row.name, json.RawMessage(row.show(v.text)), v.where, row.help})
+		}
+		return show(c, printConfig)(list, nil)
+	})
+	return group(c.withJSON(cmd), &cobra.Command{
 		Use:     "check FILE",
 		Short:   "Check a configuration file and show the line of each mistake.",
 		Example: "  lp2pnode config check node.toml",
 		RunE: func(_ *cobra.Command, args []string) error {
-			alone := newSettings(t)
-			alone.config = args[0]
-			alone.env = slices.DeleteFunc(slices.Clone(alone.env), func(entry string) bool { return strings.HasPrefix(entry, envPrefix) })
-			if _, err := alone.options(); err != nil {
+			isSetting := func(entry string) bool { return strings.HasPrefix(entry, envPrefix) }
+			s := newSettings(slices.DeleteFunc(slices.Clone(c.env), isSetting))
+			s.config = args[0]
+			if _, err := s.options(); err != nil {
 				return err
 			}
-			_, err := fmt.Fprintf(t.out, "%s is valid\n", args[0])
-			return err
+			c.out.printf("%s is valid\n", args[0])
+			return nil
 		},
 	})
-	return cmd
 }
 
-func (o *options) print(out io.Writer, asJSON bool) error {
-	type line struct {
-		Name    string          `json:"name"`
-		Value   json.RawMessage `json:"value"`
-		Source  string          `json:"source"`
-		Meaning string          `json:"meaning"`
-	}
-	var lines []line
-	table := newTable(out, "SETTING", "VALUE", "SOURCE", "MEANING")
-	for _, row := range o.settings() {
-		v := o.values[row.name]
-		lines = append(lines, line{row.name, json.RawMessage(row.show(v.text)), v.where, row.help})
-		table.row(row.name, row.show(v.text), v.where, row.help)
-	}
-	if asJSON {
-		return printJSON(out, lines)
-	}
-	return table.flush()
+// configEntry is a setting in the output of the config command.
+type configEntry struct {
+	Name    string          `json:"name"`
+	Value   json.RawMessage `json:"value"`
+	Source  string          `json:"source"`
+	Meaning string          `json:"meaning"`
 }
 
-// show returns a value as both TOML and JSON write it.
+func printConfig(out *printer, list []configEntry) {
+	out.row("SETTING", "VALUE", "SOURCE", "MEANING")
+	for _, e := range list {
+		out.row(e.Name, string(e.Value), e.Source, e.Meaning)
+	}
+}
+
+// show returns a valid value as both TOML and JSON write it.
 func (f field) show(s string) string {
 	var v any = s
 	switch f.kind {
-	case truth, number:
-		return strings.ToLower(s)
-	case texts:
+	case kindBool:
+		v, _ = strconv.ParseBool(s)
+	case kindNumber:
+		v, _ = strconv.ParseFloat(s, 64)
+	case kindList:
 		v = append([]string{}, splitList(s)...)
 	}
-	var b bytes.Buffer
-	enc := json.NewEncoder(&b)
-	enc.SetEscapeHTML(false)
-	if err := enc.Encode(v); err != nil {
-		panic(err) // texts can always be encoded
-	}
+	var b strings.Builder
+	_ = newEncoder(&b).Encode(v) // it cannot fail for these types
 	return strings.TrimSpace(b.String())
+}
+
+// source is where a value comes from. A greater source overrides a smaller one.
+type source int
+
+const (
+	fromDefault source = iota
+	fromFile
+	fromEnvironment
+	fromFlag
+)
+
+// value is the text of a setting and where it was given.
+type value struct {
+	text   string
+	source source
+	where  string // --api, LP2P_API, node.toml:3 or default
+}
+
+// at names the setting and its place, for errors.
+func (v value) at(name string) string {
+	if v.source == fromFile || v.source == fromDefault {
+		return v.where + ": " + name
+	}
+	return v.where
+}
+
+// settings finds the values in force: from flags, variables, the configuration file and
+// defaults.
+type settings struct {
+	env    environment
+	table  []setting // for their names, defaults and help
+	flags  map[string]*flagValue
+	config string // --config
+	memory uint64 // bytes that this process may use
+}
+
+func newSettings(env environment) *settings {
+	s := &settings{env: env, flags: map[string]*flagValue{}, memory: availableMemory()}
+	s.table = (&options{env: env}).settings()
+	for _, row := range s.table {
+		s.flags[row.name] = &flagValue{setting: row}
+	}
+	return s
+}
+
+// flagValue is a setting on the command line. It implements pflag.Value.
+type flagValue struct {
+	setting
+	given *string
+}
+
+// Set implements pflag.Value. The value is checked when all are known.
+func (f *flagValue) Set(s string) error {
+	if f.kind == kindList && f.given != nil {
+		s = *f.given + "," + s
+	}
+	f.given = &s
+	return nil
+}
+
+// String implements pflag.Value: the default, for the help.
+func (f *flagValue) String() string { return f.def }
+
+// Type implements pflag.Value: the name of the value, for the help.
+func (f *flagValue) Type() string { return cmp.Or(f.arg, "bool") }
+
+// addFlags adds --config and the flags of the named settings, or of all.
+func (s *settings) addFlags(to *pflag.FlagSet, names ...string) {
+	to.SortFlags = false
+	for _, row := range s.table {
+		if len(names) > 0 && !slices.Contains(names, row.name) || to.Lookup(row.name) != nil {
+			continue
+		}
+		if flag := to.VarPF(s.flags[row.name], row.name, "", row.help); row.kind == kindBool {
+			flag.NoOptDefVal = "true"
+		}
+	}
+	if to.Lookup("config") == nil {
+		to.StringVar(&s.config, "config", "", "TOML `FILE` with settings.")
+	}
+}
+
+// resolve returns the values in force, by name.
+func (s *settings) resolve() (map[string]value, error) {
+	file := cmp.Or(s.config, s.env.get(variable("config")))
+	values := map[string]value{}
+	if file != "" {
+		raw, err := readInput(file, nil, maxConfigBytes)
+		if err != nil {
+			return nil, asUsage(err)
+		}
+		if values, err = parseConfig(file, raw, s.table); err != nil {
+			return nil, err
+		}
+	}
+	for _, row := range s.table {
+		if _, ok := values[row.name]; !ok {
+			values[row.name] = value{row.def, fromDefault, "default"}
+		}
+		if given := s.env.get(variable(row.name)); given != "" {
+			values[row.name] = value{given, fromEnvironment, variable(row.name)}
+		}
+		if flag := s.flags[row.name]; flag.given != nil {
+			values[row.name] = value{*flag.given, fromFlag, "--" + row.name}
+		}
+	}
+	return values, nil
+}
+
+// options returns the settings in force. It checks only the named ones, if there are
+// names.
+func (s *settings) options(names ...string) (*options, error) {
+	values, err := s.resolve()
+	if err != nil {
+		return nil, err
+	}
+	o := &options{node: node.DefaultConfig(), memory: s.memory, env: s.env, values: values}
+	o.node.Agent, o.node.Metrics, o.node.Params = agent(persistentAgent, ""), true, node.LANParams()
+	var wrong problems
+	for _, row := range o.settings() {
+		if len(names) > 0 && !slices.Contains(names, row.name) {
+			continue
+		}
+		if err := row.set(values[row.name].text); err != nil {
+			wrong = append(wrong, fmt.Errorf("%s: %w", values[row.name].at(row.name), err))
+		}
+	}
+	if len(wrong) > 0 {
+		return nil, usageError{wrong}
+	}
+	if len(names) > 0 {
+		return o, nil
+	}
+	return o, asUsage(o.combine())
+}
+
+// chainOptions returns the settings in force for a command that works on a chain. Its --api can
+// be a URL, unlike that of a node.
+func (s *settings) chainOptions() (*options, error) {
+	var names []string
+	for _, row := range s.table {
+		if row.name != "api" {
+			names = append(names, row.name)
+		}
+	}
+	o, err := s.options(names...)
+	if err != nil {
+		return nil, err
+	}
+	return o, asUsage(o.combine())
+}
+
+// envPrefix begins the names of the program's variables.
+const envPrefix = "LP2P_"
+
+// variable returns the environment variable of a setting.
+func variable(setting string) string {
+	return envPrefix + strings.ToUpper(strings.ReplaceAll(setting, "-", "_"))
+}
+
+// environment is the environment of the process: NAME=value each.
+type environment []string
+
+// get returns the value of a variable, or "". The last entry of a name counts.
+func (e environment) get(name string) string {
+	for _, entry := range slices.Backward(e) {
+		if value, ok := strings.CutPrefix(entry, name+"="); ok {
+			return value
+		}
+	}
+	return ""
+}
+
+func (e environment) home() string { return cmp.Or(e.get("HOME"), e.get("USERPROFILE")) }
+
+// dataDir returns the default data directory, which follows the XDG base directory
+// specification, or "" if there is no home directory.
+func (e environment) dataDir() string {
+	if dir := e.get("XDG_DATA_HOME"); filepath.IsAbs(dir) {
+		return filepath.Join(dir, "lp2pnode")
+	}
+	if home := e.home(); home != "" {
+		return filepath.Join(home, ".local", "share", "lp2pnode")
+	}
+	return ""
+}
+
+// otherPrograms matches variables of docker-compose.yml and of tests.
+var otherPrograms = regexp.MustCompile(`^LP2P_(DOCKERFILE|IMAGE|API_PORT|P2P_PORT|TEST.*)$`)
+
+// unknownVariables lists variables that have the prefix but no meaning.
+func (s *settings) unknownVariables() []string {
+	known := []string{variable("config"), passphraseVariable, tokenVariable}
+	for name := range s.flags {
+		known = append(known, variable(name))
+	}
+	var unknown []string
+	for _, entry := range s.env {
+		name, _, _ := strings.Cut(entry, "=")
+		if strings.HasPrefix(name, envPrefix) && !slices.Contains(known, name) && !otherPrograms.MatchString(name) {
+			unknown = append(unknown, name)
+		}
+	}
+	return unknown
 }
 
 // maxConfigBytes bounds a configuration file: the decoder uses up to 2.5 kB of memory for
@@ -101,7 +298,7 @@ const maxConfigBytes = 64 << 10
 func parseConfig(path string, raw []byte, table []setting) (map[string]value, error) {
 	var tree map[string]any
 	if err := toml.Unmarshal(raw, &tree); err != nil {
-		if syntax := new(toml.DecodeError); errors.As(err, &syntax) {
+		if syntax, ok := errors.AsType[*toml.DecodeError](err); ok {
 			line, _ := syntax.Position()
 			return nil, usagef("%s:%d: %w (texts need quotes, lists brackets)", path, line, err)
 		}
@@ -146,11 +343,11 @@ func lineOf(raw []byte, key string) int {
 func (f field) fromTOML(v any) (string, bool) {
 	switch v := v.(type) {
 	case string:
-		return v, f.kind == quoted || f.kind == texts
+		return v, f.kind == kindString || f.kind == kindList
 	case bool:
-		return fmt.Sprint(v), f.kind == truth
+		return fmt.Sprint(v), f.kind == kindBool
 	case int64, float64:
-		return fmt.Sprint(v), f.kind == number
+		return fmt.Sprint(v), f.kind == kindNumber
 	case []any:
 		entries := make([]string, len(v))
 		for i, entry := range v {
@@ -160,29 +357,7 @@ func (f field) fromTOML(v any) (string, bool) {
 			}
 			entries[i] = s
 		}
-		return strings.Join(entries, ","), f.kind == texts
+		return strings.Join(entries, ","), f.kind == kindList
 	}
 	return "", false
-}
-
-// readBounded reads a regular file of at most limit bytes.
-func readBounded(path string, limit int64) ([]byte, error) {
-	f, err := store.OpenRegular(vfs.Default, path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	raw, err := io.ReadAll(io.LimitReader(f, limit+1))
-	if err == nil && int64(len(raw)) > limit {
-		return nil, fmt.Errorf("%s is too large: want at most %d bytes", path, limit)
-	}
-	return raw, err
-}
-
-// readInput reads a file of at most limit bytes, or stdin if path is "-".
-func readInput(path string, stdin io.Reader, limit int64) ([]byte, error) {
-	if path == "-" && stdin != nil {
-		return io.ReadAll(io.LimitReader(stdin, limit+1))
-	}
-	return readBounded(path, limit)
 }

@@ -13,24 +13,11 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/spf13/cobra"
 
+	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/api/client"
-	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/node"
 )
-
-// chainSource is the chain that a command works on: that of a running node, or that of
-// the data directory of a stopped one.
-type chainSource interface {
-	Describe(context.Context) (*chainInfo, error)
-	Blocks(ctx context.Context, from uint64, limit int) ([]*chain.Block, error)
-	// Object returns the canonical bytes of a block or transaction, or nil.
-	Object(context.Context, chain.Hash) ([]byte, error)
-	Explain(ctx context.Context, raw []byte) ([]chain.RuleResult, error)
-	Verify(ctx context.Context, progress func(done, total uint64)) error
-	Backup(ctx context.Context, dir string, progress func(done, total uint64)) (*client.Backup, error)
-	Close() error
-}
 
 // chainInfo says which chain a command works on.
 type chainInfo struct {
@@ -40,180 +27,98 @@ type chainInfo struct {
 }
 
 // String names the chain and its location: "chain our-lab in /home/ann/our-lab".
-func (i *chainInfo) String() string { return fmt.Sprintf("chain %s in %s", i.ChainID, i.Location) }
+func (i chainInfo) String() string { return printable("chain " + i.ChainID + " in " + i.Location) }
 
-// withChain completes cmd as one that works on a chain. run gets the chain that openChain
-// chooses.
-func (c *command) withChain(cmd *cobra.Command, access node.Access, run func(ctx context.Context, from chainSource, args []string) error) *cobra.Command {
-	c.addFlags(cmd.Flags())
-	c.settings.addFlags(cmd.Flags(), "genesis")
+// chainAction is the action of a command that reads a chain.
+type chainAction func(ctx context.Context, api *client.Client, info chainInfo, args []string) error
+
+// withChain makes a command work on the chain of the data directory that the user has named, or else
+// on that of the running node, or else on that of the default directory. run always gets an API. If no
+// node uses the directory, this process serves it.
+func (c *cli) withChain(cmd *cobra.Command, access node.Access, run chainAction) *cobra.Command {
+	c.settings.addFlags(c.withAPI(cmd).Flags(), "genesis")
 	cmd.Flags().Lookup("data-dir").Usage = "Data directory to use. Without one, the command asks the running node."
-	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		from, err := c.openChain(cmd.Context(), access)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		o, err := c.settings.chainOptions()
 		if err != nil {
 			return err
 		}
-		defer func() { err = errors.Join(err, from.Close()) }()
-		return run(cmd.Context(), from, args)
+		ctx := cmd.Context()
+		if o.isFlag("api") || !o.given("data-dir") && o.values["api"].text != "off" {
+			api, err := o.client()
+			if err != nil {
+				return err
+			}
+			if _, err := api.Status(ctx); o.isFlag("api") || !client.Refused(err) {
+				return o.askNode(ctx, api, run, args)
+			}
+		}
+		d, err := node.OpenDirectory(o.node, access)
+		if locked, ok := errors.AsType[*store.LockedError](err); ok && locked.Holder.API != "" {
+			return o.askNode(ctx, o.clientAt(locked.Holder.API), run, args)
+		} else if err != nil {
+			return directoryError(stopFirst(err))
+		}
+		return errors.Join(serveDirectory(ctx, d, run, args), d.Close())
 	}
 	return cmd
 }
 
-// openChain returns the chain of the data directory that the user has named, or else that of
-// the running node, or else that of the default directory. If a node uses the directory, it
-// asks that node.
-func (c *command) openChain(ctx context.Context, access node.Access) (chainSource, error) {
-	o, err := c.settings.chainOptions()
+// askNode calls run with a running node, which must match the flags --genesis and --data-dir.
+func (o *options) askNode(ctx context.Context, api *client.Client, run chainAction, args []string) error {
+	status, err := authorize(ctx, api)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	api, dir := o.values["api"], o.values["data-dir"]
-	if api.source == fromFlag || dir.source == fromDefault && api.text != "off" {
-		from, err := c.askNode(ctx, o)
-		if err == nil || api.source == fromFlag || !client.Refused(err) {
-			return from, err
-		}
+	if want := genesisHash(o.node.Params); o.isFlag("genesis") && want != status.Genesis {
+		return fmt.Errorf("the node at %s keeps chain %s, genesis %s, but %s is chain %s, genesis %s: leave out --genesis, or name another node with --api",
+			api.URL(), status.ChainID, status.Genesis.Short(), o.genesisFile, o.node.Params.ChainID, want.Short())
 	}
-	d, err := node.OpenDirectory(o.node, access)
-	locked := new(store.LockedError)
-	switch {
-	case err == nil:
-		return stoppedChain{d}, nil
-	case !errors.As(err, &locked):
-		return nil, o.directoryError(err)
-	case locked.Holder.API == "":
-		return nil, fmt.Errorf("data directory %s is in use by process %d, whose API is off: stop it first", locked.Dir, locked.Holder.PID)
-	}
-	return runningChain{o.client(locked.Holder.API)}, nil
-}
-
-// askNode returns the chain of the node that --api names. The node must match the flags --genesis
-// and --data-dir.
-func (c *command) askNode(ctx context.Context, o *options) (chainSource, error) {
-	api, status, err := c.operator(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if o.values["genesis"].source == fromFlag {
-		want, err := genesisHash(o.node.Params)
-		if err != nil {
-			return nil, err
-		}
-		if want != status.Genesis {
-			return nil, fmt.Errorf("the node at %s keeps chain %s, genesis %s, but %s is chain %s, genesis %s: leave out --genesis, or name another node with --api",
-				api.URL(), printable(status.ChainID), status.Genesis.Short(), o.genesisFile, o.node.Params.ChainID, want.Short())
-		}
-	}
-	if o.values["data-dir"].source == fromFlag {
+	if o.isFlag("data-dir") {
 		// A node in a container has another path for its directory, so the time of its start identifies it.
 		if holder, err := store.ReadHolder(vfs.Default, o.node.DataDir); err != nil || !holder.Started.Equal(status.Started) {
-			return nil, fmt.Errorf("the node at %s keeps chain %s, but not in %s: pass either --api or --data-dir",
-				api.URL(), printable(status.ChainID), o.node.DataDir)
+			return fmt.Errorf("the node at %s keeps chain %s, but not in %s: pass either --api or --data-dir", api.URL(), status.ChainID, o.node.DataDir)
 		}
 	}
-	return runningChain{api}, nil
+	return run(ctx, api, chainInfo{status.ChainID, status.Height, cmp.Or(status.DataDir, api.URL())}, args)
 }
 
-// runningChain is the chain of a running node.
-type runningChain struct{ *client.Client }
+// serveDirectory calls run with the API of a data directory that no node uses.
+func serveDirectory(ctx context.Context, d *node.Directory, run chainAction, args []string) error {
+	info := chainInfo{d.Rules().Params.ChainID, d.Ledger().Tip().Tip.Height, d.Path()}
+	return api.ServeDirectory(ctx, d, func(api *client.Client) error { return run(ctx, api, info, args) })
+}
 
-func (r runningChain) Close() error { return nil }
-
-func (r runningChain) Describe(ctx context.Context) (*chainInfo, error) {
-	status, err := r.Status(ctx)
+// editDirectory opens the data directory for writing, calls edit, and closes it. No node may use it.
+func (c *cli) editDirectory(access node.Access, edit func(*node.Directory) error) error {
+	o, err := c.settings.chainOptions()
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return &chainInfo{printable(status.ChainID), status.Height, printable(cmp.Or(status.DataDir, r.URL()))}, nil
-}
-
-func (r runningChain) Object(ctx context.Context, hash chain.Hash) ([]byte, error) {
-	b, err := r.Block(ctx, hash.String())
-	if err == nil {
-		return b.Raw(), nil
-	}
-	if problem := new(client.Problem); !errors.As(err, &problem) || problem.Status != 404 {
-		return nil, err
-	}
-	s, err := r.Transaction(ctx, hash)
-	if err != nil || s.Transaction.IsZero() {
-		return nil, err
-	}
-	return s.Transaction.Raw(), nil
-}
-
-// stoppedChain is the chain of a data directory that no node uses.
-type stoppedChain struct{ *node.Directory }
-
-func (s stoppedChain) Describe(context.Context) (*chainInfo, error) {
-	return &chainInfo{s.Rules().Params.ChainID, s.Ledger().Tip().Tip.Height, s.Path()}, nil
-}
-
-func (s stoppedChain) Blocks(ctx context.Context, from uint64, limit int) ([]*chain.Block, error) {
-	hashes, err := s.Store().Hashes(from, limit)
-	if err != nil {
-		return nil, err
-	}
-	blocks := make([]*chain.Block, len(hashes))
-	for i, hash := range hashes {
-		if blocks[i], err = s.Store().Block(hash); err != nil {
-			return nil, fmt.Errorf("block %d: %w", from+uint64(i), err)
-		}
-	}
-	return blocks, ctx.Err()
-}
-
-func (s stoppedChain) Object(_ context.Context, hash chain.Hash) ([]byte, error) {
-	raw, err := s.Store().RawBlock(hash)
-	if !errors.Is(err, store.ErrNotFound) {
-		return raw, err
-	}
-	tx, err := s.Ledger().Transaction(hash)
-	if err != nil || tx.Transaction == nil {
-		return nil, err
-	}
-	return tx.Transaction.Raw(), nil
-}
-
-func (s stoppedChain) Explain(_ context.Context, raw []byte) ([]chain.RuleResult, error) {
-	return s.Ledger().Explain(raw)
-}
-
-func (s stoppedChain) Verify(ctx context.Context, progress func(done, total uint64)) error {
-	return s.Store().Verify(ctx, progress)
-}
-
-func (s stoppedChain) Backup(ctx context.Context, dir string, progress func(done, total uint64)) (*client.Backup, error) {
-	b, err := s.Directory.Backup(ctx, dir, progress)
-	return (*client.Backup)(b), err
-}
-
-// openStopped opens the data directory for writing. No node may use it.
-func (o *options) openStopped(access node.Access) (*node.Directory, error) {
 	d, err := node.OpenDirectory(o.node, access)
-	return d, o.directoryError(stopFirst(err))
+	if err != nil {
+		return directoryError(stopFirst(err))
+	}
+	return errors.Join(edit(d), d.Close())
 }
 
 // stopFirst replaces the error for a directory in use.
 func stopFirst(err error) error {
-	if locked := new(store.LockedError); errors.As(err, &locked) {
+	if locked, ok := errors.AsType[*store.LockedError](err); ok {
 		return fmt.Errorf("data directory %s is in use by process %d: stop it first", locked.Dir, locked.Holder.PID)
 	}
 	return err
 }
 
-// inUse returns an error if another node uses the data directory. It writes nothing
+// checkUnlocked returns an error if another node uses the data directory. It writes nothing
 // there.
-func (o *options) inUse() error {
-	if o.node.DataDir == "" {
-		return nil
-	}
-	if _, err := os.Stat(filepath.Join(o.node.DataDir, "node.json")); err != nil {
+func (o *options) checkUnlocked() error {
+	if _, err := os.Stat(filepath.Join(o.node.DataDir, "node.json")); err != nil || o.ephemeral {
 		return nil // the start reports what is wrong with the directory
 	}
 	lock, err := store.LockDir(o.node.DataDir, vfs.Default)
 	if errors.As(err, new(*store.LockedError)) {
-		return o.directoryError(err)
+		return directoryError(err)
 	}
 	if err != nil {
 		return nil
@@ -222,7 +127,7 @@ func (o *options) inUse() error {
 }
 
 // directoryError adds to an error of the data directory what to do about it.
-func (o *options) directoryError(err error) error {
+func directoryError(err error) error {
 	switch {
 	case errors.As(err, new(*store.LockedError)):
 		return fmt.Errorf("%w with --data-dir; --ephemeral starts a temporary node beside it", err)
@@ -235,4 +140,64 @@ func (o *options) directoryError(err error) error {
 		return fmt.Errorf("%w: check that this user may write there, or choose another directory with --data-dir", err)
 	}
 	return err
+}
+
+func newBackup(c *cli) *cobra.Command {
+	return c.withChain(&cobra.Command{
+		Use:   "backup DIR",
+		Short: "Copy the chain to a new directory, and verify the copy.",
+		Long: `Copy the chain, with side branches and waiting transactions, to DIR, and verify the copy.
+The running node makes the copy and continues meanwhile, so DIR is a path on its machine.
+Without a running node, the command copies the chain of the data directory.
+
+The backup does not have the node's key, because only one node with this key can be
+in the network. Keep a copy of node.key elsewhere: it owns what the node mined.`,
+		Example: "  lp2pnode backup ~/backup-1",
+	}, node.ReadWrite, func(ctx context.Context, api *client.Client, info chainInfo, args []string) error {
+		dir, err := filepath.Abs(args[0])
+		if err != nil {
+			return err
+		}
+		bar := c.progress("verify the copy")
+		b, err := api.Backup(ctx, dir, bar.show)
+		bar.end()
+		return show(c, func(out *printer, b *client.Backup) {
+			out.printf("%s has chain %s up to block %d, %s: copied from %s and verified\n", dir, info.ChainID, b.Height, b.Tip, info.Location)
+		})(b, err)
+	})
+}
+
+func newRestore(c *cli) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "restore BACKUP",
+		Short: "Create a data directory from a backup.",
+		Long: `Copy the chain of a backup to a data directory that has none, and verify the copy. A node.key
+in the directory stays. Without one, the node gets a new identity. To move a node to another
+machine, copy its node.key too, and never start the old node again.
+
+A restored validator does not know how it voted since the backup, so it first waits until the
+others have made a new block final. If it has not voted since, --not-voted lets it vote at once.`,
+		Example: "  lp2pnode restore ~/backup-1 --data-dir ~/our-lab-2",
+	}
+	notVoted := cmd.Flags().Bool("not-voted", false, "Confirm that this validator has not voted since the backup.")
+	return c.withDataDir(cmd, func(ctx context.Context, args []string) error {
+		dir := c.options.node.DataDir
+		bar := c.progress("verify the copy")
+		b, err := node.Restore(ctx, vfs.Default, args[0], dir, bar.show)
+		bar.end()
+		if err == nil && *notVoted {
+			err = c.editDirectory(node.ReadWrite, func(d *node.Directory) error { return d.Store().Finality().MarkOriginal() })
+		}
+		if err != nil {
+			return stopFirst(err)
+		}
+		c.out.printf("%s has chain %s up to block %d, %s: copied and verified\n", dir, b.ChainID, b.Height, b.Tip)
+		start := "Start it"
+		if _, err := os.Stat(filepath.Join(dir, "node.key")); err != nil {
+			c.out.printf("If it replaces a node, first copy the node.key of that node there. Otherwise it gets a new identity.\n")
+			start = "Then start it"
+		}
+		c.out.printf("%s with lp2pnode --data-dir %s\n", start, shellQuote(dir))
+		return nil
+	})
 }

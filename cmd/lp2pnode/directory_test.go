@@ -3,6 +3,8 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -13,7 +15,11 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
 func TestUnusableDirectorySaysWhatToDo(t *testing.T) {
@@ -32,7 +38,7 @@ func TestUnusableDirectorySaysWhatToDo(t *testing.T) {
 		{fmt.Errorf("lock: %w", &os.PathError{Op: "open", Path: "LOCK", Err: syscall.EACCES}), "permission denied: check that"},
 		{fmt.Errorf("open: %w", &os.PathError{Op: "open", Path: "LOCK", Err: syscall.ENOSPC}), ": free some space on that disk, or choose another directory with --data-dir"},
 	} {
-		if got := (&options{}).directoryError(row.err).Error(); !strings.Contains(got, row.want) {
+		if got := directoryError(row.err).Error(); !strings.Contains(got, row.want) {
 			t.Errorf("want %q, got %q", row.want, got)
 		}
 	}
@@ -42,8 +48,37 @@ func TestUnusableDirectorySaysWhatToDo(t *testing.T) {
 		fmt.Errorf("open: %w", &os.PathError{Op: "open", Path: "000005.sst", Err: syscall.ENOENT}),
 		fmt.Errorf("listen: %w", &net.OpError{Op: "listen", Net: "tcp", Err: os.NewSyscallError("bind", syscall.EACCES)}),
 	} {
-		if got := (&options{}).directoryError(err); got.Error() != err.Error() {
+		if got := directoryError(err); got.Error() != err.Error() {
 			t.Errorf("want %q without advice, got %q", err, got)
 		}
+	}
+}
+
+// TestDirectoryIsServedOnlyToItsCaller matters because there is no token, and backup writes files.
+func TestDirectoryIsServedOnlyToItsCaller(t *testing.T) {
+	cfg := nodetest.Config()
+	cfg.DataDir, cfg.FS = "/data", vfs.NewMem()
+	d, err := node.OpenDirectory(cfg, node.Create)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer d.Close()
+	err = serveDirectory(t.Context(), d, func(ctx context.Context, api *client.Client, _ chainInfo, _ []string) error {
+		stranger := client.New(api.URL()[:strings.LastIndex(api.URL(), "/")])
+		if _, err := stranger.Block(ctx, "0"); err == nil || stranger.Verify(ctx, nil) == nil {
+			t.Error("a program that knows only the port gets answers")
+		}
+		b, err := api.Block(ctx, "0")
+		if err != nil {
+			return err
+		}
+		_, explain := api.Explain(ctx, b.Raw())
+		_, blocks := api.Blocks(ctx, 0, 1)
+		_, tx := api.Transaction(ctx, chain.Hash{})
+		_, backup := api.Backup(ctx, "/backup", nil)
+		return errors.Join(explain, blocks, tx, backup, api.Verify(ctx, nil))
+	}, nil)
+	if err != nil {
+		t.Error(err)
 	}
 }

@@ -13,9 +13,9 @@ func FuzzConfigFile(f *testing.F) {
 	f.Add("mine = false\nbootstrap = [\"/ip4/10.0.0.1/tcp/9470\"]\nmax-hashrate = 1e6\n")
 	f.Add("listen = \"/ip4/0.0.0.0/tcp/9470/ws\"\nmin-fee = 1\n[table]\nx = 1979-05-27T07:32:00Z\n")
 	f.Add("\"a\\u0062\" = inf\n'quoted' = nan\na.b.c = {}\n")
-	s := newSettings(&terminal{})
+	s := newSettings(nil)
 	f.Fuzz(func(t *testing.T, raw string) {
-		values, err := parseConfig("node.toml", []byte(raw), s.table())
+		values, err := parseConfig("node.toml", []byte(raw), s.table)
 		if err != nil && !strings.HasPrefix(err.Error(), "node.toml") {
 			t.Errorf("the error does not name the file: %v", err)
 		}
@@ -29,7 +29,7 @@ func FuzzConfigFile(f *testing.F) {
 
 // FuzzSettings checks that each setting accepts a text or returns an error that is not empty.
 func FuzzSettings(f *testing.F) {
-	for i, row := range newSettings(&terminal{}).table() {
+	for i, row := range newSettings(nil).table {
 		f.Add(uint(i), row.def)
 		f.Add(uint(i), "/dns4/node.example/tcp/9470,10.0.0.1:9470")
 	}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -16,52 +15,40 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
 
-func newGenesis(t *terminal) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:     "genesis",
-		Short:   "Create and show genesis files. A genesis file defines a chain.",
-		Example: "  lp2pnode genesis new our-lab.json --chain-id our-lab",
-	}
-	cmd.AddCommand(newGenesisNew(t), &cobra.Command{
+func newGenesis(c *cli) *cobra.Command {
+	show := c.withGenesis(&cobra.Command{
 		Use:     "show [FILE]",
 		Short:   "Show a genesis file. Without FILE, shows the built-in chain.",
 		Example: "  lp2pnode genesis show",
-		RunE: func(_ *cobra.Command, args []string) error {
-			params, err := genesisArg(t, args)
-			if err != nil {
-				return err
-			}
-			return printJSON(t.out, params)
-		},
-	}, &cobra.Command{
+	}, func(params chain.Params) error { return printJSON(c.out, params) })
+	hash := c.withGenesis(&cobra.Command{
 		Use:     "hash [FILE]",
 		Short:   "Show the genesis hash. Nodes of one chain have the same hash.",
 		Example: "  lp2pnode genesis hash our-lab.json",
-		RunE: func(_ *cobra.Command, args []string) error {
-			params, err := genesisArg(t, args)
-			if err != nil {
-				return err
-			}
-			hash, err := genesisHash(params)
-			if err != nil {
-				return err
-			}
-			_, err = fmt.Fprintln(t.out, hash)
-			return err
-		},
-	})
-	return cmd
+	}, func(params chain.Params) error { return c.out.row(genesisHash(params)).flush() })
+	return group(&cobra.Command{
+		Use:     "genesis",
+		Short:   "Create and show genesis files. A genesis file defines a chain.",
+		Example: "  lp2pnode genesis new our-lab.json --chain-id our-lab",
+	}, newGenesisNew(c), show, hash)
 }
 
-// genesisArg reads the optional FILE of args.
-func genesisArg(t *terminal, args []string) (chain.Params, error) {
-	if len(args) == 0 {
-		return node.LANParams(), nil
+// withGenesis makes a command work on the genesis file of its argument, or on the built-in chain.
+func (c *cli) withGenesis(cmd *cobra.Command, run func(chain.Params) error) *cobra.Command {
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		if len(args) == 0 {
+			return run(node.LANParams())
+		}
+		params, err := readGenesis(args[0], c.in)
+		if err != nil {
+			return asUsage(err)
+		}
+		return run(params)
 	}
-	params, err := readGenesis(args[0], t.in)
-	return params, asUsage(err)
+	return cmd
 }
 
 // getGenesis says how to get a genesis file.
@@ -83,16 +70,16 @@ func readGenesis(path string, stdin io.Reader) (chain.Params, error) {
 	return params, nil
 }
 
-// genesisHash returns the hash that identifies the chain of params.
-func genesisHash(params chain.Params) (chain.Hash, error) {
+// genesisHash returns the hash that identifies the chain of params, or the zero hash if they are invalid.
+func genesisHash(params chain.Params) chain.Hash {
 	rules, err := chain.NewRules(params)
 	if err != nil {
-		return chain.Hash{}, err
+		return chain.Hash{}
 	}
-	return rules.Genesis().Hash, nil
+	return rules.Genesis().Hash
 }
 
-func newGenesisNew(t *terminal) *cobra.Command {
+func newGenesisNew(c *cli) *cobra.Command {
 	params := node.LANParams()
 	params.ChainID = "private"
 	var interval time.Duration
@@ -112,9 +99,9 @@ and nobody mines. docs/consensus.md helps you to choose.`,
   lp2pnode genesis new shop.json --interval 2s --allocate 12D3KooW…=1000`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if keep {
-				kept, err := readGenesis(first(args), t.in)
+				kept, err := readGenesis(first(args), c.in)
 				if err == nil {
-					_, err = fmt.Fprintf(t.out, "kept %s: chain %s\n", first(args), kept.ChainID)
+					c.out.printf("kept %s: chain %s\n", first(args), kept.ChainID)
 				}
 				if !errors.Is(err, fs.ErrNotExist) {
 					return err
@@ -128,13 +115,7 @@ and nobody mines. docs/consensus.md helps you to choose.`,
 			if err := addValidators(&params, validators, cmd.Flags()); err != nil {
 				return err
 			}
-			if err := params.Check(); err != nil {
-				return asUsage(err)
-			}
-			if n := len(params.Validators); n > 0 && n < 4 {
-				fmt.Fprintf(t.err, "warning: with %s, no block becomes final while one of them is offline; with 4, one may fail\n", count(uint64(n), "validator"))
-			}
-			return writeGenesis(t, first(args), params)
+			return writeGenesis(c, first(args), params)
 		},
 	}
 	f := cmd.Flags()
@@ -185,7 +166,7 @@ func addValidators(params *chain.Params, entries []string, flags *pflag.FlagSet)
 		}
 	}
 	if params.Consensus == "stake" {
-		day := uint64(24 * time.Hour / params.BlockInterval())
+		day := uint64(24 * time.Hour / max(params.BlockInterval(), time.Millisecond))
 		params.EpochBlocks = cmp.Or(params.EpochBlocks, min(max(day, 200), 100_000))
 		params.MinBond = cmp.Or(params.MinBond, 1)
 		params.UnbondingBlocks = cmp.Or(params.UnbondingBlocks, 14*params.EpochBlocks)
@@ -246,23 +227,21 @@ func allocate(to map[chain.Address]uint64, entries []string) error {
 	return nil
 }
 
-// writeGenesis writes params to a new file, or prints them if path is "".
-func writeGenesis(t *terminal, path string, params chain.Params) error {
+// writeGenesis checks params and writes them to a new file, or prints them if path is "".
+func writeGenesis(c *cli, path string, params chain.Params) error {
+	if err := params.Check(); err != nil {
+		return asUsage(err)
+	}
+	if n := len(params.Validators); n > 0 && n < 4 {
+		fmt.Fprintf(c.err, "warning: with %s, no block becomes final while one of them is offline; with 4, one may fail\n", count(n, "validator"))
+	}
 	if path == "" {
-		return printJSON(t.out, params)
+		return printJSON(c.out, params)
 	}
-	var b bytes.Buffer
-	if err := printJSON(&b, params); err != nil {
+	if err := newfile.WriteFunc(path, 0o666, func(out io.Writer) error { return printJSON(out, params) }); err != nil {
 		return err
 	}
-	hash, err := genesisHash(params)
-	if err != nil {
-		return err
-	}
-	if err := writeNew(path, writeBytes(b.Bytes())); err != nil {
-		return err
-	}
-	_, err = fmt.Fprintf(t.out, "wrote %s: chain %s, genesis %s\nCopy it to every machine, and start a node there:\n\n    lp2pnode --genesis %[4]s --data-dir DIR\n",
-		path, params.ChainID, hash, shellWord(path))
-	return err
+	c.out.printf("wrote %s: chain %s, genesis %s\nCopy it to every machine, and start a node there:\n\n    lp2pnode --genesis %[4]s --data-dir DIR\n",
+		path, params.ChainID, genesisHash(params), shellQuote(path))
+	return nil
 }

@@ -13,11 +13,11 @@ import (
 func TestOnlyTerminalsGetAQRCode(t *testing.T) {
 	invitation := &client.Invitation{Token: "lp2p1token", Uses: 1}
 	var piped strings.Builder
-	if err := printInvitation(&piped, invitation); err != nil || strings.Contains(piped.String(), "█") {
+	if err := printTo(&piped, printInvitation, invitation); err != nil || strings.Contains(piped.String(), "█") {
 		t.Errorf("want no QR code in a pipe, got %v\n%s", err, &piped)
 	}
 	master, slave := OpenTerminal(t)
-	if err := printInvitation(slave, invitation); err != nil {
+	if err := printTo(slave, printInvitation, invitation); err != nil {
 		t.Fatal(err)
 	}
 	var rows [][]rune

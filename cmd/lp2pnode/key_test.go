@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/keys"
 )
 
@@ -13,14 +14,13 @@ import (
 func ring(t *testing.T, names ...string) *keyring {
 	t.Helper()
 	dir := t.TempDir()
-	terminal := &terminal{env: []string{"LP2P_DATA_DIR=" + dir}}
 	store := keys.Open(filepath.Join(dir, "keys"))
 	for _, name := range names {
-		if _, err := store.New(name, keys.Passphrase{}); err != nil {
+		if _, err := store.Add(name, keys.Generate(), keys.Passphrase{}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	return &keyring{command: command{t: terminal, settings: newSettings(terminal)}}
+	return &keyring{cli: &cli{options: &options{node: node.Config{DataDir: dir}}}}
 }
 
 func TestSignerIsTheNamedTheOnlyOrTheDefaultKey(t *testing.T) {
@@ -33,11 +33,15 @@ func TestSignerIsTheNamedTheOnlyOrTheDefaultKey(t *testing.T) {
 		"bob":     {"bob", []string{"alice", "default", "bob"}},
 	} {
 		k := ring(t, row.names...)
-		key, err := k.unlock(t.Context(), row.key)
+		chosen, err := k.choose(row.key)
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, entry, err := k.choose(string(key.Address()))
+		key, err := k.unlock(t.Context(), chosen)
+		if err != nil {
+			t.Fatal(err)
+		}
+		entry, err := k.choose(string(key.Address()))
 		if err != nil || entry.Name != want {
 			t.Errorf("want %s, got %s, %v", want, entry.Name, err)
 		}
@@ -52,7 +56,7 @@ func TestSignerIsTheNamedTheOnlyOrTheDefaultKey(t *testing.T) {
 		"no such key: carol":                {"carol", []string{"alice"}, false},
 		"want a key's name":                 {"../x", []string{"alice"}, true},
 	} {
-		_, err := ring(t, row.names...).unlock(t.Context(), row.key)
+		_, err := ring(t, row.names...).choose(row.key)
 		if err == nil || !strings.Contains(err.Error(), want) || errors.As(err, new(usageError)) != row.usage {
 			t.Errorf("want %q, wrong usage %v, got %v", want, row.usage, err)
 		}

@@ -5,16 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os/exec"
+	"runtime"
 	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lp2pnode/lp2pnode/api"
+	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/lab"
 )
 
-func newLab(t *terminal, s *settings) *cobra.Command {
+func newLab(c *cli) *cobra.Command {
 	cfg := lab.Config{Nodes: 6, Interval: 3 * time.Second}
 	cmd := &cobra.Command{
 		Use:   "lab",
@@ -26,15 +29,12 @@ with more than half of the hash power. Each says what to look for, and then what
 The network is simulated and the chain is in memory. With --validators, the nodes make blocks
 final, and the attack fails.`,
 		Example: "  lp2pnode lab\n  lp2pnode lab --nodes 8 --validators",
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return runLab(cmd.Context(), t, s, cfg, nil)
-		},
 	}
 	cmd.Flags().IntVar(&cfg.Nodes, "nodes", cfg.Nodes, fmt.Sprintf("`NUMBER` of nodes, 2 to %d.", lab.MaxNodes))
 	cmd.Flags().BoolVar(&cfg.Validators, "validators", false, "The nodes are validators, which make blocks final.")
 	cmd.Flags().DurationVar(&cfg.Interval, "interval", cfg.Interval, "`TIME` between two blocks, on average.")
-	s.addFlags(cmd.Flags(), "api")
-	run := &cobra.Command{
+	c.withSettings(cmd, func(ctx context.Context, _ []string) error { return runLab(ctx, c, cfg, nil) }, "api")
+	return group(cmd, c.withSettings(&cobra.Command{
 		Use:   "run SCENARIO",
 		Short: "Do the steps of a file, and print what happened.",
 		Long: `Do the steps of a file in a new network of nodes, print what happened, and stop. The file is TOML:
@@ -56,30 +56,22 @@ The same seed gives the miners the same random numbers, but timing can still cha
 The actions are split, join, add, slow, spend, cheat and stop.
 slow and stop take a node = "NAME".`,
 		Example: "  lp2pnode lab run scenario.toml",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			raw, err := readInput(args[0], t.in, 1<<20)
-			if err != nil {
-				return asUsage(err)
-			}
-			cfg, steps, err := lab.ParseScenario(raw, cfg)
-			if err != nil {
-				return usagef("%s: %w", args[0], err)
-			}
-			return runLab(cmd.Context(), t, s, cfg, steps)
-		},
-	}
-	s.addFlags(run.Flags(), "api")
-	cmd.AddCommand(run)
-	return cmd
+	}, func(ctx context.Context, args []string) error {
+		raw, err := readInput(args[0], c.in, 1<<20)
+		if err != nil {
+			return asUsage(err)
+		}
+		cfg, steps, err := lab.ParseScenario(raw, cfg)
+		if err != nil {
+			return usagef("%s: %w", args[0], err)
+		}
+		return runLab(ctx, c, cfg, steps)
+	}, "api"))
 }
 
 // runLab runs a lab until ctx ends, or until the steps are done if there are any.
-func runLab(ctx context.Context, t *terminal, s *settings, cfg lab.Config, steps []lab.Step) (err error) {
-	o, err := s.options("api")
-	if err != nil {
-		return err
-	}
-	listener, err := listenAPI(o.api)
+func runLab(ctx context.Context, c *cli, cfg lab.Config, steps []lab.Step) (err error) {
+	listener, err := listenAPI(c.options.api)
 	if err != nil {
 		return err
 	}
@@ -102,18 +94,47 @@ func runLab(ctx context.Context, t *terminal, s *settings, cfg lab.Config, steps
 		server := api.New(first, api.Config{Token: first.APIToken(), Extend: func(mux *http.ServeMux) { l.Register(ctx, mux) }})
 		g.Go(func() error { return server.Serve(ctx, listener) })
 		page := "http://" + reachable(listener.Addr().String()) + "/#/lab"
-		if _, interactive := terminalOf(t.out); interactive && steps == nil {
-			_ = browse(environment(t.env), page) // if it fails, the next line says what to do
+		if c.out.width > 0 && steps == nil {
+			_ = browse(c.env, page) // if it fails, the next line says what to do
 		}
-		if _, err := fmt.Fprintf(t.out, "%d nodes run. To see and change their network, open this page in a browser: %s\n", cfg.Nodes, page); err != nil {
-			return err
-		}
+		c.out.printf("%d nodes run. To see and change their network, open this page in a browser: %s\n", cfg.Nodes, page)
 	}
 	if steps != nil {
 		g.Go(func() error {
 			defer cancel()
-			return l.Play(ctx, steps, func(e lab.Event) { fmt.Fprintf(t.out, "%s: %s\n", e.Action, e.Text) })
+			return l.Play(ctx, steps, func(e lab.Event) { c.out.printf("%s: %s\n", e.Action, e.Text) })
 		})
 	}
 	return g.Wait()
+}
+
+func newOpen(c *cli) *cobra.Command {
+	return c.withNode(&cobra.Command{
+		Use:     "open",
+		Short:   "Open the web page of a running node in your browser.",
+		Example: "  lp2pnode open",
+	}, func(ctx context.Context, node *client.Client, _ []string) error {
+		if _, err := node.Status(ctx); err != nil {
+			return err
+		}
+		page := map[string]string{"url": node.URL()}
+		if browse(c.env, node.URL()) != nil {
+			return c.showf(page, "Open this page in a browser: %s\n", node.URL())
+		}
+		return c.showf(page, "opened %s\n", node.URL())
+	})
+}
+
+// browse opens a URL in the user's browser.
+func browse(env environment, url string) error {
+	program := []string{"xdg-open", url}
+	switch {
+	case runtime.GOOS == "darwin":
+		program[0] = "open"
+	case runtime.GOOS == "windows":
+		program = []string{"rundll32", "url.dll,FileProtocolHandler", url}
+	case env.get("DISPLAY") == "" && env.get("WAYLAND_DISPLAY") == "":
+		return errors.New("there is no graphical session")
+	}
+	return exec.Command(program[0], program[1:]...).Start() // it may run until the browser closes
 }

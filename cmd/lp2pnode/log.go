@@ -15,32 +15,39 @@ import (
 	"github.com/libp2p/go-libp2p/gologshim"
 )
 
-// newLogger returns the node's logger, a function that changes its level, and one to call
-// after the greeting. libp2p, whose logger is one for the process, logs errors only, or
-// everything at level debug.
-func newLogger(out io.Writer, o *options) (log *slog.Logger, setLevel func(slog.Level), greeted func()) {
-	ours, libp2ps := new(slog.LevelVar), new(slog.LevelVar)
-	setLevel = func(level slog.Level) {
-		ours.Set(level)
-		libp2ps.Set(slog.LevelError)
-		if level <= slog.LevelDebug {
-			libp2ps.Set(slog.LevelDebug)
-		}
-	}
-	setLevel(o.logLevel)
+// logger is the log of a node.
+type logger struct {
+	*slog.Logger
+	level, libp2pLevel slog.LevelVar
+	human              humanLog
+}
+
+// newLogger returns the node's logger, and sets that of libp2p, which is one for the process.
+func newLogger(out io.Writer, o *options) *logger {
 	_, interactive := terminalOf(out)
-	human := &humanLog{out: out, colour: interactive && o.env.colour(), hold: interactive}
+	l := &logger{human: humanLog{out: out, colour: interactive && o.env.colour(), hold: interactive}}
 	handler := func(level slog.Leveler) slog.Handler {
 		switch {
 		case o.logFormat == "json":
 			return slog.NewJSONHandler(out, &slog.HandlerOptions{Level: level})
 		case o.logFormat == "human" || o.logFormat == "auto" && interactive:
-			return humanHandler{log: human, level: level}
+			return humanHandler{log: &l.human, level: level}
 		}
 		return slog.NewTextHandler(out, &slog.HandlerOptions{Level: level})
 	}
-	gologshim.SetDefaultHandler(handler(libp2ps))
-	return slog.New(handler(ours)), setLevel, human.release
+	l.Logger = slog.New(handler(&l.level))
+	l.setLevel(o.logLevel)
+	gologshim.SetDefaultHandler(handler(&l.libp2pLevel))
+	return l
+}
+
+// setLevel sets the lowest level to log. libp2p logs only errors, or everything at level debug.
+func (l *logger) setLevel(level slog.Level) {
+	l.level.Set(level)
+	if level > slog.LevelDebug {
+		level = slog.LevelError
+	}
+	l.libp2pLevel.Set(level)
 }
 
 // colour reports whether terminals get colours (no-color.org).
@@ -201,7 +208,7 @@ func humanValue(v slog.Value) string {
 		if d = d.Round(time.Millisecond); d < time.Minute {
 			return fmt.Sprintf("%.2g s", d.Seconds())
 		}
-		return span(d)
+		return durationText(d)
 	}
 	return printable(strings.Join(strings.FieldsFunc(v.String(), func(r rune) bool { return r == '\n' || r == '\r' }), "; "))
 }

@@ -75,18 +75,18 @@ func TestColoursFollowTheEnvironment(t *testing.T) {
 	}
 }
 
-func TestOnlyWarningsAreLoggedBeforeTheGreeting(t *testing.T) {
+func TestOnlyWarningsAreLoggedBeforeTheBanner(t *testing.T) {
 	var b strings.Builder
 	human := &humanLog{out: &b, hold: true}
 	log := slog.New(humanHandler{log: human, level: slog.LevelInfo})
 	log.Info("looking for peers")
 	log.Warn("a setting is unknown")
 	if got := b.String(); strings.Contains(got, "looking") || !strings.Contains(got, "unknown") {
-		t.Errorf("before the greeting: got %q", got)
+		t.Errorf("before the banner: got %q", got)
 	}
 	human.release()
 	log.Info("mined")
 	if got := b.String(); !strings.Contains(got, "looking for peers\n") || !strings.Contains(got, "mined") {
-		t.Errorf("after the greeting: got %q", got)
+		t.Errorf("after the banner: got %q", got)
 	}
 }

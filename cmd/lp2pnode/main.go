@@ -5,6 +5,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,12 +15,14 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/spf13/cobra"
 )
 
 const (
-	exitDone        = 0
+	exitSuccess     = 0
 	exitFailure     = 1
-	exitWrongUse    = 2
+	exitUsage       = 2
 	exitInterrupted = 130
 )
 
@@ -46,7 +49,7 @@ func main() {
 		}
 		os.Exit(exitInterrupted)
 	}()
-	os.Exit(run(ctx, os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
+	os.Exit(run(ctx, os.Args[1:], os.Environ(), os.Stdin, os.Stdout, os.Stderr))
 }
 
 // stopSignal is the cause of a context that a signal has cancelled.
@@ -56,22 +59,56 @@ func (s stopSignal) Error() string { return s.String() }
 func (stopSignal) Unwrap() error   { return context.Canceled }
 
 // run executes a command line until ctx ends, and returns the exit status.
-func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	t := &terminal{in: stdin, out: stdout, err: stderr, env: os.Environ()}
-	root := newRoot(t)
+func run(ctx context.Context, args, env []string, stdin io.Reader, stdout, stderr io.Writer) int {
+	c := newCLI(env, stdin, stdout, stderr)
+	root := newRoot(c)
 	root.SetArgs(args)
-	root.SetIn(stdin)
-	root.SetOut(stdout)
+	root.SetOut(c.out)
 	root.SetErr(stderr)
-	return report(ctx, stderr, root.ExecuteContext(ctx))
+	err := root.ExecuteContext(ctx)
+	return report(ctx, stderr, cmp.Or(err, c.out.flush()))
 }
 
-// terminal holds the streams and the environment of the program.
-type terminal struct {
-	in  io.Reader
-	out io.Writer
-	err io.Writer
-	env []string // NAME=value
+// newRoot returns the tree of all commands.
+func newRoot(c *cli) *cobra.Command {
+	root := &cobra.Command{
+		Use:   "lp2pnode",
+		Short: "Run a node of a shared, tamper-evident ledger.",
+		Long: `lp2pnode keeps one append-only ledger together with the other nodes of its chain.
+
+Without a command it runs a node. The node finds others on the local network, mines, and
+keeps the chain in your data directory. Every setting is a flag, a variable such as
+LP2P_MINE, or a key in the --config file.`,
+		Example: "  lp2pnode\n  lp2pnode --bootstrap /dns4/ledger.example.org/tcp/9470\n  lp2pnode status",
+	}
+	root.SilenceErrors, root.SilenceUsage = true, true
+	root.SetFlagErrorFunc(flagError)
+	c.settings.addFlags(root.Flags())
+	showVersion := root.Flags().BoolP("version", "v", false, "Show the version of this program.")
+	root.RunE = func(cmd *cobra.Command, _ []string) error {
+		if *showVersion { // cobra's SetVersionTemplate would keep the linker from dropping unused methods
+			c.out.printf("lp2pnode %s\n", version())
+			return nil
+		}
+		return runNode(cmd.Context(), c)
+	}
+	section := func(title string, commands ...func(*cli) *cobra.Command) {
+		root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
+		for _, newCommand := range commands {
+			cmd := newCommand(c)
+			cmd.GroupID = title
+			root.AddCommand(cmd)
+		}
+	}
+	section("Run", newRun, newJoin, newInvite, newMember, newOpen, newDoctor, newLab)
+	section("Look", newStatus, newWatch, newBlocks, newBlock, newForks, newPeers, newPool, newTx, newAccount)
+	section("Record", newRecord, newReceipt, newVerify, newSend)
+	section("Keys", newKey)
+	section("Maintain", newConfig, newGenesis, newValidator, newBackup, newRestore, newChain, newBan)
+	section("Help", newExplain, newVersion)
+	checkArgs(root)
+	addHelpCommands(root)
+	return root
 }
 
 // usageError means that the user has to change the command line, the environment or a
@@ -100,7 +137,7 @@ func (p problems) Error() string { return errors.Join(p...).Error() }
 // report prints err and returns the exit status.
 func report(ctx context.Context, stderr io.Writer, err error) int {
 	if err == nil {
-		return exitDone
+		return exitSuccess
 	}
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		return exitInterrupted
@@ -111,7 +148,7 @@ func report(ctx context.Context, stderr io.Writer, err error) int {
 		fmt.Fprintf(stderr, "lp2pnode: %s\n", printable(oneLine(line)))
 	}
 	if errors.As(err, new(usageError)) {
-		return exitWrongUse
+		return exitUsage
 	}
 	return exitFailure
 }

@@ -101,7 +101,7 @@ func TestMistakesNameTheCure(t *testing.T) {
 func requireCure(t *testing.T, typed, cure string) {
 	t.Helper()
 	code, stdout, stderr := typeLine(t, typed)
-	if code == exitDone {
+	if code == exitSuccess {
 		t.Fatalf("lp2pnode %s succeeds: %s", typed, stdout)
 	}
 	if strings.HasPrefix(typed, "verify") {
@@ -119,13 +119,13 @@ func requireCure(t *testing.T, typed, cure string) {
 func typeLine(t *testing.T, typed string) (code int, stdout, stderr string) {
 	t.Helper()
 	var out, errs strings.Builder
-	code = run(t.Context(), strings.Fields(typed), strings.NewReader(""), &out, &errs)
+	code = run(t.Context(), strings.Fields(typed), os.Environ(), strings.NewReader(""), &out, &errs)
 	return code, out.String(), errs.String()
 }
 
 func must(t *testing.T, typed string) {
 	t.Helper()
-	if code, _, errs := typeLine(t, typed); code != exitDone {
+	if code, _, errs := typeLine(t, typed); code != exitSuccess {
 		t.Fatalf("lp2pnode %s: %s", typed, errs)
 	}
 }
@@ -172,7 +172,7 @@ func TestEveryHelpHasAnExample(t *testing.T) {
 			walk(sub)
 		}
 	}
-	walk(newRoot(&terminal{env: []string{"HOME=" + filepath.Join(t.TempDir(), "home")}}))
+	walk(newRoot(newCLI([]string{"HOME=" + filepath.Join(t.TempDir(), "home")}, nil, nil, nil)))
 	if commands < 30 {
 		t.Errorf("only %d commands were found", commands)
 	}

@@ -1,14 +1,10 @@
 package main
 
 import (
-	"crypto/rand"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
-	"path/filepath"
 	"regexp"
 	"runtime"
 	"slices"
@@ -18,136 +14,129 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
 	"golang.org/x/term"
-
-	"github.com/lp2pnode/lp2pnode/chain"
 )
 
-// table prints rows with aligned columns.
-type table struct {
-	out   io.Writer
-	rows  [][]string
-	width int      // columns of the terminal that the table has to fit, or 0
-	less  []string // headings of columns that are left out first
+// printer writes text and tables for people. Rows that follow each other form a table with aligned
+// columns. After an error it writes nothing more, and flush returns that error.
+type printer struct {
+	w     io.Writer
+	width int   // columns of the terminal, or 0
+	wide  bool  // --wide
+	table table // not written yet
+	err   error
 }
 
-// newTable returns a table, with a heading if there is one.
-func newTable(out io.Writer, heading ...any) *table {
-	t := &table{out: out}
-	if len(heading) > 0 {
-		t.row(heading...)
+func newPrinter(w io.Writer) *printer { return &printer{w: w, width: screenWidth(w)} }
+
+// Write implements io.Writer.
+func (p *printer) Write(b []byte) (n int, err error) {
+	if p.flush() == nil {
+		n, p.err = p.w.Write(b)
 	}
-	return t
+	return n, p.err
 }
 
-// fit makes a table with a heading fit the terminal, if there is one: it shortens hashes and
-// peer ids, leaves out these columns if necessary, and wraps the last column.
-func (t *table) fit(less ...string) *table {
-	t.width, t.less = screenWidth(t.out), less
-	return t
+// printf is like fmt.Printf, but makes the strings among args printable.
+func (p *printer) printf(format string, args ...any) {
+	for i, arg := range args {
+		if s, ok := arg.(string); ok {
+			args[i] = printable(s)
+		}
+	}
+	fmt.Fprintf(p, format, args...)
 }
 
-func (t *table) row(cells ...any) {
+// row adds a row to the table.
+func (p *printer) row(cells ...any) *printer {
 	texts := make([]string, len(cells))
 	for i, cell := range cells {
 		texts[i] = printable(fmt.Sprint(cell))
-		if t.width > 0 {
+		if p.table.width > 0 {
 			texts[i] = shortIDs(texts[i])
 		}
 	}
-	t.rows = append(t.rows, texts)
+	p.table.rows = append(p.table.rows, texts)
+	return p
 }
 
-// transaction adds the fields of a transaction.
-func (t *table) transaction(tx *chain.Transaction) {
-	t.row("from", tx.From)
-	if tx.To != "" {
-		t.row("to", tx.To)
-		t.row("amount", tx.Amount)
-	}
-	t.row("fee", tx.Fee)
-	t.row("nonce", tx.Nonce)
-	if tx.Data != "" {
-		t.row("data", shorten(tx.Data, 400))
+// fit follows the row of headings, and makes the table fit the terminal, if there is one. It shortens
+// hashes and peer ids, leaves out the optional columns if necessary, and wraps the last column.
+func (p *printer) fit(optional ...string) {
+	if !p.wide {
+		p.table.width, p.table.optional = p.width, optional
 	}
 }
 
-// flush prints the table.
-func (t *table) flush() error {
-	lines := t.lines()
-	for _, heading := range t.less {
-		if t.fits(lines) {
+// flush writes the table, and returns the first error of all writes.
+func (p *printer) flush() error {
+	if len(p.table.rows) > 0 && p.err == nil {
+		_, p.err = io.WriteString(p.w, p.table.format())
+	}
+	p.table = table{}
+	return p.err
+}
+
+// table is rows of texts.
+type table struct {
+	rows     [][]string
+	width    int      // columns that it has to fit, or 0
+	optional []string // headings of columns, in the order in which they are left out
+}
+
+// minLastColumn is the width that the last column gets before others are left out.
+const minLastColumn = 24
+
+func (t *table) format() string {
+	tooLong := func(line string) bool { return t.width > 0 && utf8.RuneCountInString(line) > t.width }
+	lines, last := t.align()
+	for _, heading := range t.optional {
+		if last+minLastColumn <= t.width || !slices.ContainsFunc(lines, tooLong) {
 			break
 		}
-		if i := slices.Index(t.rows[0], heading); i >= 0 {
-			for row, cells := range t.rows {
-				t.rows[row] = slices.Delete(cells, i, i+1)
-			}
-			lines = t.lines()
+		column := slices.Index(t.rows[0], heading)
+		for i, cells := range t.rows {
+			t.rows[i] = slices.Delete(cells, column, column+1)
+		}
+		lines, last = t.align()
+	}
+	for i, line := range lines {
+		if last+minLastColumn/2 <= t.width {
+			lines[i] = wrap(line, last, t.width)
 		}
 	}
-	for _, line := range lines {
-		if _, err := fmt.Fprintln(t.out, t.wrap(line)); err != nil {
-			return err
-		}
-	}
-	return nil
+	return strings.Join(lines, "\n") + "\n"
 }
 
-// lines returns the aligned rows without spaces at the ends.
-func (t *table) lines() []string {
+// align returns the rows with aligned columns, and where the last heading begins.
+func (t *table) align() (lines []string, last int) {
 	var text strings.Builder
 	tabs := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
 	for _, row := range t.rows {
 		fmt.Fprintln(tabs, strings.Join(row, "\t"))
 	}
 	_ = tabs.Flush() // a strings.Builder takes everything
-	lines := strings.Split(strings.TrimSuffix(text.String(), "\n"), "\n")
-	for i, line := range lines {
-		lines[i] = strings.TrimRight(line, " ")
+	for line := range strings.Lines(text.String()) {
+		lines = append(lines, strings.TrimRight(line, " \n"))
 	}
-	return lines
+	return lines, strings.LastIndex(lines[0], "  ") + 2
 }
 
-// minLastColumn is the width that the last column gets before others are left out.
-const minLastColumn = 24
-
-func (t *table) fits(lines []string) bool {
-	return t.width == 0 || t.lastColumn()+minLastColumn <= t.width ||
-		!slices.ContainsFunc(lines, func(line string) bool { return utf8.RuneCountInString(line) > t.width })
-}
-
-// lastColumn returns where the last column begins.
-func (t *table) lastColumn() int {
-	heading := t.lines()[0]
-	return utf8.RuneCountInString(heading) - utf8.RuneCountInString(t.rows[0][len(t.rows[0])-1])
-}
-
-// wrap breaks the last column of a line that is too long, at spaces if there are any.
-func (t *table) wrap(line string) string {
+// wrap breaks a line that is too long, at spaces if there are any, and indents the new lines.
+func wrap(line string, indent, width int) string {
 	letters := []rune(line)
-	if t.width == 0 || len(letters) <= t.width {
+	if len(letters) <= width {
 		return line
 	}
-	begin := t.lastColumn()
-	if begin+minLastColumn/2 > t.width {
-		return line
-	}
-	text, indent := letters[begin:], "\n"+strings.Repeat(" ", begin)
-	wrapped := string(letters[:begin])
-	for room := t.width - begin; len(text) > room; {
-		end := room
-		for i := room; i > room/2; i-- {
-			if text[i] == ' ' {
-				end = i
-				break
-			}
+	end := width
+	for i := width; i > (indent+width)/2; i-- {
+		if letters[i] == ' ' {
+			end = i
+			break
 		}
-		wrapped += strings.TrimRight(string(text[:end]), " ") + indent
-		text = []rune(strings.TrimLeft(string(text[end:]), " "))
 	}
-	return wrapped + string(text)
+	rest := strings.Repeat(" ", indent) + strings.TrimLeft(string(letters[end:]), " ")
+	return strings.TrimRight(string(letters[:end]), " ") + "\n" + wrap(rest, indent, width)
 }
 
 // printable replaces characters that could move the cursor or reorder the text: some texts
@@ -169,27 +158,33 @@ func shorten(text string, most int) string {
 	return text
 }
 
-// printJSON prints v indented.
-func printJSON(out io.Writer, v any) error {
+// newEncoder returns an encoder that leaves canonical JSON as it is.
+func newEncoder(out io.Writer) *json.Encoder {
 	enc := json.NewEncoder(out)
 	enc.SetEscapeHTML(false)
+	return enc
+}
+
+// printJSON prints v indented.
+func printJSON(out io.Writer, v any) error {
+	enc := newEncoder(out)
 	enc.SetIndent("", "  ")
 	return enc.Encode(v)
 }
 
-// moment shows Unix milliseconds as local time.
-func moment(ms uint64) string { return time.UnixMilli(int64(ms)).Format(time.DateTime) }
+// timestampText shows Unix milliseconds as local time.
+func timestampText(ms uint64) string { return time.UnixMilli(int64(ms)).Format(time.DateTime) }
 
 // ago shows how long ago a time was, or how far it is in the future.
 func ago(then time.Time) string {
 	if d := time.Until(then); d > 0 {
-		return "in " + span(d)
+		return "in " + durationText(d)
 	}
-	return span(time.Since(then)) + " ago"
+	return durationText(time.Since(then)) + " ago"
 }
 
-// span shows a duration in days, in hours and minutes, or in minutes and seconds.
-func span(d time.Duration) string {
+// durationText shows a duration in days, in hours and minutes, or in minutes and seconds.
+func durationText(d time.Duration) string {
 	switch {
 	case d >= 48*time.Hour:
 		return fmt.Sprintf("%d days", d/(24*time.Hour))
@@ -210,8 +205,8 @@ func count[N int | uint64](n N, thing string) string {
 // plainWord matches texts that a shell takes as they are.
 var plainWord = regexp.MustCompile(`^[\w./-]+$`)
 
-// shellWord quotes a text for a shell if it has to.
-func shellWord(s string) string {
+// shellQuote quotes a text for a shell if it has to.
+func shellQuote(s string) string {
 	if plainWord.MatchString(s) {
 		return s
 	}
@@ -219,62 +214,6 @@ func shellWord(s string) string {
 		return `"` + s + `"`
 	}
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
-}
-
-// writeNew writes a file that does not exist yet. It appears when it is complete and on disk.
-func writeNew(path string, write func(io.Writer) error) error {
-	if err := checkNew(path); err != nil {
-		return err
-	}
-	partial := path + ".partial-" + rand.Text()[:8]
-	f, err := os.OpenFile(partial, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o666)
-	if err != nil {
-		return err
-	}
-	err = write(f)
-	if err == nil {
-		err = f.Sync()
-	}
-	err = errors.Join(err, f.Close())
-	if err == nil {
-		err = checkNew(path) // writing may have taken long
-	}
-	if err == nil {
-		err = os.Rename(partial, path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(partial))
-	}
-	dir, err := vfs.Default.OpenDir(filepath.Dir(path)) // Windows cannot sync a directory, and vfs knows
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
-}
-
-// writeBytes returns a function that writes raw.
-func writeBytes(raw []byte) func(io.Writer) error {
-	return func(out io.Writer) error {
-		_, err := out.Write(raw)
-		return err
-	}
-}
-
-// checkNew returns an error if writeNew cannot create a file there, before the user waits.
-func checkNew(path string) error {
-	if _, err := os.Lstat(path); err == nil {
-		return existsError(path)
-	}
-	dir := filepath.Dir(path)
-	_, err := os.Stat(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("cannot write %s: create the directory %s first", path, dir)
-	}
-	return err
-}
-
-func existsError(path string) error {
-	return fmt.Errorf("%s exists: choose another name, or remove the file", path)
 }
 
 // terminalOf returns the file descriptor of a stream, and whether it is a terminal.
@@ -301,27 +240,29 @@ func screenWidth(stream any) int {
 // progress is a line on stderr that shows how far a task is. It shows nothing if stderr
 // is not a terminal.
 type progress struct {
-	out   io.Writer // nil if there is no terminal
-	width int       // columns
+	out   io.Writer
+	width int // columns; 0 if there is no terminal
 	task  string
 	began time.Time
 	shown time.Time
 }
 
-func (t *terminal) progress(task string) *progress {
-	p := &progress{task: task, began: time.Now()}
-	if width := screenWidth(t.err); width > 0 {
-		p.out, p.width = t.err, width
-	}
-	return p
+func (c *cli) progress(task string) *progress {
+	return &progress{out: c.err, width: screenWidth(c.err), task: task, began: time.Now()}
 }
 
 // line replaces the text of the line. It cuts off what does not fit.
 func (p *progress) line(text string) {
-	if p.out != nil {
+	if p.width > 0 {
 		letters := []rune(printable(text))
 		fmt.Fprintf(p.out, "\r\x1b[K%s", string(letters[:min(len(letters), p.width-1)]))
 	}
+}
+
+// note prints a line that stays, also without a terminal.
+func (p *progress) note(text string) {
+	p.end()
+	fmt.Fprintln(p.out, printable(text))
 }
 
 // progressInterval is the time between two changes of a progress bar.
@@ -329,7 +270,7 @@ const progressInterval = 100 * time.Millisecond
 
 // show draws a bar for done of total parts.
 func (p *progress) show(done, total uint64) {
-	if p.out == nil || total == 0 || (done < total && time.Since(p.shown) < progressInterval) {
+	if p.width == 0 || total == 0 || (done < total && time.Since(p.shown) < progressInterval) {
 		return
 	}
 	p.shown = time.Now()

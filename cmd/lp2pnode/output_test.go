@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"io"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -12,11 +13,16 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
+// printTo prints a value for people.
+func printTo[T any](w io.Writer, text func(*printer, T), v T) error {
+	return show(&cli{out: newPrinter(w)}, text)(v, nil)
+}
+
 func TestPeersShowsDisconnectReasons(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // with a fixed clock
 		now := time.Now()
 		var b strings.Builder
-		err := printPeers(&b, []client.Peer{
+		err := printTo(&b, printPeers, []client.Peer{
 			{ID: "12D3KooWA", State: client.PeerConnected, Since: now.Add(-90 * time.Second), Height: 7, Agent: "lp2pnode/1 desk-7", Latency: 1.25, Address: "/ip4/10.0.0.2/tcp/9470"},
 			{ID: "12D3KooWB", State: client.PeerRefused, Since: now.Add(-3 * time.Hour), Reason: "another genesis: 00ff"},
 			{ID: "12D3KooWC", State: client.PeerDisconnected, Since: now.Add(-72 * time.Hour), Agent: "evil\x1b[2J", Reason: "connection lost", Detail: "stream reset"},
@@ -54,7 +60,7 @@ func TestSilentValidatorIsShown(t *testing.T) {
 			{Address: "D", Power: 1, Contradict: true},
 		}, Proposals: []client.Proposal{{Voter: "A", Ballot: add}, {Voter: "B", Ballot: remove}, {Voter: "D", Ballot: add}}}
 		var b strings.Builder
-		if err := printValidators(&b, v); err != nil {
+		if err := printTo(&b, printValidators, v); err != nil {
 			t.Fatal(err)
 		}
 		want := `VALIDATOR  NAME   POWER   CONNECTED  LAST VOTE  NOTE
@@ -79,7 +85,7 @@ Proposal to remove C: 1 of 3 needed votes, from east.
 func TestStatusSpeaksOfMiningOnlyWhereNodesMine(t *testing.T) {
 	for consensus, want := range map[string]string{"pow": "mining paused: no peers", "authority": "makes blocks no: no peers"} {
 		var b strings.Builder
-		if err := printStatus(&b, &client.Status{Consensus: consensus, MiningPaused: "no peers"}); err != nil {
+		if err := printTo(&b, printStatus, &client.Status{Consensus: consensus, MiningPaused: "no peers"}); err != nil {
 			t.Fatal(err)
 		}
 		out := b.String()
@@ -102,14 +108,24 @@ func TestTableFitsTheTerminal(t *testing.T) {
 		{42, "PEER       NOTE   REASON\n…oaMtimQ5  hello  connection lost: stream\n                  reset by the peer\n"},
 	} {
 		var b strings.Builder
-		table := newTable(&b, "PEER", "NOTE", "ADDRESS", "REASON").fit("ADDRESS")
-		table.width = row.width
+		table := &printer{w: &b, width: row.width}
+		table.row("PEER", "NOTE", "ADDRESS", "REASON").fit("ADDRESS")
 		table.row(peer, "hello", "/ip4/10.0.0.2/tcp/9470", reason)
 		if err := table.flush(); err != nil {
 			t.Fatal(err)
 		}
 		if b.String() != row.want {
 			t.Errorf("%d columns: want\n%s\ngot\n%s", row.width, row.want, b.String())
+		}
+	}
+}
+
+func TestCommandFailsIfItCannotPrint(t *testing.T) {
+	_, closed := io.Pipe()
+	closed.Close()
+	for _, typed := range []string{"--version", "version", "version --json", "genesis hash", "explain nonce"} {
+		if code := run(t.Context(), strings.Fields(typed), nil, nil, closed, io.Discard); code != exitFailure {
+			t.Errorf("%s: exit %d", typed, code)
 		}
 	}
 }

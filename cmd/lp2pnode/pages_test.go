@@ -41,7 +41,7 @@ func TestPagesNameExistingCommands(t *testing.T) {
 // parseCommand returns an error if there is no such command or flag, or if it needs other
 // arguments.
 func parseCommand(args []string) error {
-	cmd, rest, err := newRoot(&terminal{}).Find(args)
+	cmd, rest, err := newRoot(newCLI(nil, nil, nil, nil)).Find(args)
 	if err == nil {
 		err = cmd.ParseFlags(rest)
 	}

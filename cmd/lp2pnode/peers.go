@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"strings"
 	"time"
 
@@ -13,8 +12,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 )
 
-func newPeers(t *terminal, s *settings) *cobra.Command {
-	c := &command{t: t, settings: s}
+func newPeers(c *cli) *cobra.Command {
 	return c.withNode(c.withWide(&cobra.Command{
 		Use:     "peers",
 		Short:   "List the peers of a running node, and say why others left or were refused.",
@@ -24,12 +22,12 @@ func newPeers(t *terminal, s *settings) *cobra.Command {
 	})
 }
 
-func printPeers(out io.Writer, peers []client.Peer) error {
+func printPeers(out *printer, peers []client.Peer) {
 	if len(peers) == 0 {
-		_, err := fmt.Fprintln(out, "no peers yet")
-		return err
+		out.printf("no peers yet\n")
+		return
 	}
-	table := newTable(out, "PEER", "NAME", "STATE", "SINCE", "HEIGHT", "LATENCY", "ADDRESS", "AGENT", "REASON").fit("AGENT", "ADDRESS", "LATENCY")
+	out.row("PEER", "NAME", "STATE", "SINCE", "HEIGHT", "LATENCY", "ADDRESS", "AGENT", "REASON").fit("AGENT", "ADDRESS", "LATENCY")
 	for _, p := range peers {
 		height, latency := "-", "-"
 		if p.Agent != "" {
@@ -39,9 +37,8 @@ func printPeers(out io.Writer, peers []client.Peer) error {
 			latency = fmt.Sprintf("%.1f ms", p.Latency)
 		}
 		agent, name, _ := strings.Cut(p.Agent, " ")
-		table.row(p.ID, cmp.Or(name, "-"), p.State, ago(p.Since), height, latency, cmp.Or(p.Address, "-"), cmp.Or(agent, "-"), peerReason(p))
+		out.row(p.ID, cmp.Or(name, "-"), p.State, ago(p.Since), height, latency, cmp.Or(p.Address, "-"), cmp.Or(agent, "-"), peerReason(p))
 	}
-	return table.flush()
 }
 
 // peerReason says why a peer left, was refused or is not asked for blocks.
@@ -58,7 +55,7 @@ func peerReason(p client.Peer) string {
 		parts = append(parts, "the ban ends "+ago(p.BannedUntil))
 	}
 	if time.Until(p.PausedUntil) > 0 {
-		parts = append(parts, "paused for "+span(time.Until(p.PausedUntil))+": "+p.PauseReason)
+		parts = append(parts, "paused for "+durationText(time.Until(p.PausedUntil))+": "+p.PauseReason)
 	}
 	return strings.Join(parts, "; ")
 }
@@ -75,8 +72,8 @@ func reasonText(reason, detail string) string {
 	return reason + ": " + detail
 }
 
-func newBan(t *terminal, s *settings) *cobra.Command {
-	cmd := &cobra.Command{
+func newBan(c *cli) *cobra.Command {
+	return group(&cobra.Command{
 		Use:   "ban",
 		Short: "List, add and remove bans of peers.",
 		Long: `List, add and remove bans of peers.
@@ -85,40 +82,31 @@ The node does not connect to a banned peer until the ban ends. It automatically 
 that break the rules of the protocol, for an hour at first, then for longer. Bans are by
 peer id, not by address, and survive a restart.`,
 		Example: "  lp2pnode ban list",
-	}
-	cmd.AddCommand(newBanList(t, s), newBanAdd(t, s), newBanRemove(t, s))
-	return cmd
+	}, newBanList(c), newBanAdd(c), newBanRemove(c))
 }
 
-func newBanList(t *terminal, s *settings) *cobra.Command {
-	c := &command{t: t, settings: s}
-	return c.withNode(c.withWide(&cobra.Command{
+func newBanList(c *cli) *cobra.Command {
+	return c.withAdmin(c.withWide(&cobra.Command{
 		Use:     "list",
 		Short:   "List the bans of a running node.",
 		Example: "  lp2pnode ban list",
-	}), func(ctx context.Context, _ *client.Client, _ []string) error {
-		node, _, err := c.operator(ctx)
-		if err != nil {
-			return err
-		}
+	}), func(ctx context.Context, node *client.Client, _ []string) error {
 		return show(c, printBans)(node.Bans(ctx))
 	})
 }
 
-func printBans(out io.Writer, bans []client.Ban) error {
+func printBans(out *printer, bans []client.Ban) {
 	if len(bans) == 0 {
-		_, err := fmt.Fprintln(out, "no peer is banned")
-		return err
+		out.printf("no peer is banned\n")
+		return
 	}
-	table := newTable(out, "PEER", "SINCE", "ENDS", "TIMES", "REASON").fit("TIMES")
+	out.row("PEER", "SINCE", "ENDS", "TIMES", "REASON").fit("TIMES")
 	for _, b := range bans {
-		table.row(b.ID, ago(b.Since), ago(b.Until), b.Times, reasonText(b.Reason, b.Detail))
+		out.row(b.ID, ago(b.Since), ago(b.Until), b.Times, reasonText(b.Reason, b.Detail))
 	}
-	return table.flush()
 }
 
-func newBanAdd(t *terminal, s *settings) *cobra.Command {
-	c := &command{t: t, settings: s}
+func newBanAdd(c *cli) *cobra.Command {
 	var duration time.Duration
 	var reason string
 	cmd := &cobra.Command{
@@ -128,39 +116,80 @@ func newBanAdd(t *terminal, s *settings) *cobra.Command {
 	}
 	cmd.Flags().DurationVar(&duration, "for", 24*time.Hour, "`DURATION` of the ban, such as 90m or 720h.")
 	cmd.Flags().StringVar(&reason, "reason", "", "`TEXT` for the list of bans.")
-	return c.withNode(cmd, func(ctx context.Context, _ *client.Client, args []string) error {
+	return c.withNode(cmd, func(ctx context.Context, node *client.Client, args []string) error {
 		if duration < time.Second {
 			return usagef("--for: want at least 1s, got %s", duration)
 		}
-		node, _, err := c.operator(ctx)
-		if err != nil {
+		if _, err := authorize(ctx, node); err != nil {
 			return err
 		}
-		return show(c, func(out io.Writer, ban *client.Ban) error {
-			_, err := fmt.Fprintf(out, "%s is banned until %s\n", args[0], ban.Until.Local().Format(time.DateTime))
-			return err
+		return show(c, func(out *printer, ban *client.Ban) {
+			out.printf("%s is banned until %s\n", args[0], ban.Until.Local().Format(time.DateTime))
 		})(node.Ban(ctx, args[0], duration, reason))
 	})
 }
 
-func newBanRemove(t *terminal, s *settings) *cobra.Command {
-	c := &command{t: t, settings: s}
-	return c.withNode(&cobra.Command{
+func newBanRemove(c *cli) *cobra.Command {
+	return c.withAdmin(&cobra.Command{
 		Use:     "remove PEER",
 		Short:   "Remove the ban of a peer, and forget what it did.",
 		Example: "  lp2pnode ban remove 12D3KooW…",
-	}, func(ctx context.Context, _ *client.Client, args []string) error {
-		node, _, err := c.operator(ctx)
-		if err != nil {
+	}, func(ctx context.Context, node *client.Client, args []string) error {
+		if removed, err := node.Unban(ctx, args[0]); err != nil {
 			return err
-		}
-		removed, err := node.Unban(ctx, args[0])
-		if err == nil && !removed {
+		} else if !removed {
 			return fmt.Errorf("%s is not banned; lp2pnode ban list shows all bans", args[0])
 		}
-		return show(c, func(out io.Writer, _ client.Unbanned) error {
-			_, err := fmt.Fprintf(out, "%s is no longer banned\n", args[0])
-			return err
-		})(client.Unbanned{ID: args[0], Unbanned: removed}, err)
+		return c.showf(client.Unbanned{ID: args[0], Unbanned: true}, "%s is no longer banned\n", args[0])
 	})
+}
+
+func newMember(c *cli) *cobra.Command {
+	list := c.withAdmin(&cobra.Command{
+		Use:     "list",
+		Short:   "List the members.",
+		Example: "  lp2pnode member list",
+	}, func(ctx context.Context, node *client.Client, _ []string) error {
+		return show(c, printMembers)(node.Members(ctx))
+	})
+	add := c.withAdmin(&cobra.Command{
+		Use:   "add PEER",
+		Short: "Add a node by its peer id. lp2pnode invite does this for you.",
+		Long: `Add a node by its peer id. lp2pnode invite does this for you. Without an invitation, start the
+new node with --members-only and the address of a member (--bootstrap). It gets the member list
+from there. Until then, it admits everybody.`,
+		Example: "  lp2pnode member add 12D3KooW…",
+	}, func(ctx context.Context, node *client.Client, args []string) error {
+		return show(c, printMembers)(node.AddMember(ctx, args[0]))
+	})
+	remove := c.withAdmin(&cobra.Command{
+		Use:     "remove PEER",
+		Short:   "Remove a node by its peer id. All members disconnect it, and its invitation ends.",
+		Example: "  lp2pnode member remove 12D3KooW…",
+	}, func(ctx context.Context, node *client.Client, args []string) error {
+		return show(c, printMembers)(node.RemoveMember(ctx, args[0]))
+	})
+	return group(&cobra.Command{
+		Use:   "member",
+		Short: "List, add and remove the members of a group that admits nobody else.",
+		Long: `List, add and remove the members of a group that admits nobody else.
+
+The first node of the group starts with --members-only and owns it. Only on this node can you
+invite others, and change the list. All members use a change within seconds.`,
+		Example: "  lp2pnode member list",
+	}, list, add, remove)
+}
+
+func printMembers(out *printer, group *client.Members) {
+	if group.Open {
+		out.printf("this node admits everybody\n")
+		return
+	}
+	for _, id := range group.Members {
+		note := ""
+		if id == group.Owner {
+			note = "  owner"
+		}
+		out.printf("%s%s\n", id, note)
+	}
 }

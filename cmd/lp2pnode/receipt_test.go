@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -56,7 +57,7 @@ func tipOf(t *testing.T, raw []byte) string {
 func runVerify(t *testing.T, raw []byte, args ...string) (code int, stdout, stderr string) {
 	t.Helper()
 	var out, err strings.Builder
-	code = run(t.Context(), append([]string{"verify", "-"}, args...), bytes.NewReader(raw), &out, &err)
+	code = run(t.Context(), append([]string{"verify", "-"}, args...), os.Environ(), bytes.NewReader(raw), &out, &err)
 	return code, out.String(), err.String()
 }
 
@@ -64,7 +65,7 @@ func TestVectorReceiptsVerify(t *testing.T) {
 	for i, raw := range vectorReceipts(t) {
 		for _, end := range []string{"", "\n"} {
 			code, out, err := runVerify(t, append(bytes.Clone(raw), end...), "--trust", tipOf(t, raw))
-			if code != exitDone || err != "" || !strings.HasPrefix(out, "VALID: ") {
+			if code != exitSuccess || err != "" || !strings.HasPrefix(out, "VALID: ") {
 				t.Errorf("receipt %d ending in %q: %d %s%s", i, end, code, out, err)
 			}
 		}
@@ -108,7 +109,7 @@ func TestGenesisFileProvesAReceipt(t *testing.T) {
 		for _, hash := range r.Trusted {
 			recoveries = append(recoveries, "--recovery", hash)
 		}
-		want, words := exitDone, "VALID: "
+		want, words := exitSuccess, "VALID: "
 		if !r.Valid {
 			want, words = exitFailure, "NOT VALID: "
 		}
@@ -118,17 +119,17 @@ func TestGenesisFileProvesAReceipt(t *testing.T) {
 		if code, out := verify(r.Receipt, "pow-votes", recoveries...); code != exitFailure {
 			t.Errorf("%s, with the genesis file of another chain: exit %d, %s", r.Why, code, out)
 		}
-		if code, out := verify(r.Receipt, r.Chain); r.Valid && r.Trusted != nil && (code != exitWrongUse || !strings.HasPrefix(out, "NOT PROVED YET: ") || !strings.Contains(out, "pass --recovery "+r.Trusted[0])) {
+		if code, out := verify(r.Receipt, r.Chain); r.Valid && r.Trusted != nil && (code != exitUsage || !strings.HasPrefix(out, "NOT PROVED YET: ") || !strings.Contains(out, "pass --recovery "+r.Trusted[0])) {
 			t.Errorf("%s, without --recovery: exit %d, %s", r.Why, code, out)
 		}
 	}
-	if code, out := verify(vectorReceipts(t)[0], "pow-fixed"); code != exitWrongUse || !strings.Contains(out, "The receipt does not prove that this block is final") {
+	if code, out := verify(vectorReceipts(t)[0], "pow-fixed"); code != exitUsage || !strings.Contains(out, "The receipt does not prove that this block is final") {
 		t.Errorf("a receipt without the field finality: exit %d, %s", code, out)
 	}
-	if code, out := verify(vectorReceipts(t)[0], "pow-plain"); code != exitWrongUse || !strings.Contains(out, "chain pow-plain-efa1 has no validators") {
+	if code, out := verify(vectorReceipts(t)[0], "pow-plain"); code != exitUsage || !strings.Contains(out, "chain pow-plain-efa1 has no validators") {
 		t.Errorf("a chain without validators: exit %d, %s", code, out)
 	}
-	if code, out, _ := runVerify(t, vectors.Receipts[0].Receipt, "--api", "off"); code != exitWrongUse || !strings.Contains(out, "pass it with --genesis") {
+	if code, out, _ := runVerify(t, vectors.Receipts[0].Receipt, "--api", "off"); code != exitUsage || !strings.Contains(out, "pass it with --genesis") {
 		t.Errorf("without the genesis file: exit %d, %s", code, out)
 	}
 }
@@ -149,7 +150,7 @@ func TestReceiptsVerifyInAnyJSONForm(t *testing.T) {
 		if err := json.Indent(&indented, reversed, "\r\n", "\t"); err != nil {
 			t.Fatal(err)
 		}
-		if code, out, err := runVerify(t, indented.Bytes(), "--trust", tipOf(t, raw)); code != exitDone || !strings.HasPrefix(out, "VALID: ") {
+		if code, out, err := runVerify(t, indented.Bytes(), "--trust", tipOf(t, raw)); code != exitSuccess || !strings.HasPrefix(out, "VALID: ") {
 			t.Errorf("receipt %d: exit %d, %s%s", i, code, out, err)
 		}
 	}
@@ -177,7 +178,7 @@ func TestEveryChangedByteIsFound(t *testing.T) {
 func TestReceiptIsNotProvedWithoutATrustedBlock(t *testing.T) {
 	for _, raw := range vectorReceipts(t) {
 		code, out, err := runVerify(t, raw, "--api", "off")
-		if code != exitWrongUse || err != "" || !strings.HasPrefix(out, "NOT PROVED YET: compare this hash with somebody you trust: "+tipOf(t, raw)+"\n") {
+		if code != exitUsage || err != "" || !strings.HasPrefix(out, "NOT PROVED YET: compare this hash with somebody you trust: "+tipOf(t, raw)+"\n") {
 			t.Errorf("exit %d, %q, %q", code, out, err)
 		}
 	}
@@ -214,7 +215,7 @@ func TestTimeOfAReceiptIsThatOfItsLastBlock(t *testing.T) {
 	summary, _, _ := strings.Cut(out, "\n")
 	_, text, _ := strings.Cut(summary, " was on record by ")
 	by, err := time.Parse("2 Jan 2006 15:04:05 UTC", text)
-	if tip := time.UnixMilli(int64(r.Tip.Timestamp)); code != exitDone || err != nil || by.Before(tip) || by.Sub(tip) >= time.Second {
+	if tip := time.UnixMilli(int64(r.Tip.Timestamp)); code != exitSuccess || err != nil || by.Before(tip) || by.Sub(tip) >= time.Second {
 		t.Errorf("want the second after %s, got %s, %v", tip.UTC(), summary, err)
 	}
 }
@@ -228,7 +229,7 @@ func TestVerdictThatCannotBePrintedIsNotAVerdict(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer closed.Close()
-	if code := run(t.Context(), []string{"verify", "-", "--trust", tipOf(t, raw)}, bytes.NewReader(raw), closed, io.Discard); code != exitWrongUse {
+	if code := run(t.Context(), []string{"verify", "-", "--trust", tipOf(t, raw)}, os.Environ(), bytes.NewReader(raw), closed, io.Discard); code != exitUsage {
 		t.Errorf("exit %d", code)
 	}
 }
@@ -258,7 +259,7 @@ func TestFileRecordsHaveOneForm(t *testing.T) {
 		if err != nil || got != row.want {
 			t.Errorf("%s: want %s\ngot %s, %v", row.name, row.want, got, err)
 		}
-		if _, err := checkFile(path, got); err != nil {
+		if err := checkFile(path, got); err != nil {
 			t.Errorf("%s does not match its own record: %v", row.name, err)
 		}
 	}
@@ -267,12 +268,12 @@ func TestFileRecordsHaveOneForm(t *testing.T) {
 		t.Fatal(err)
 	}
 	for content, says := range map[string]string{"same sire": "its SHA-256 is", "longer": "it has 6 bytes, the file on record has 9"} {
-		if _, err := checkFile(write("b", content), data); err == nil || !strings.Contains(err.Error(), says) {
+		if err := checkFile(write("b", content), data); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("%q: want an error that says %s, got %v", content, says, err)
 		}
 	}
 	for _, bad := range []string{"", "hello", "{}", `{"name":"a","sha256":"` + empty + `","size":0} `, `{"name":"a","size":0}`} {
-		if _, err := checkFile(write("nothing", ""), bad); err == nil || !strings.Contains(err.Error(), "records no file") {
+		if err := checkFile(write("nothing", ""), bad); err == nil || !strings.Contains(err.Error(), "records no file") {
 			t.Errorf("%q: got %v", bad, err)
 		}
 	}
@@ -308,8 +309,8 @@ func TestReceiptAfterAReorgWaitsAgain(t *testing.T) {
 		fmt.Fprintf(w, `{"id":%q,"state":"included","included":{"block":%q,"confirmations":6}}`, id, block)
 	}))
 	defer server.Close()
-	c := &command{t: &terminal{err: io.Discard}}
-	if _, err := c.awaitReceipt(t.Context(), client.New(server.URL), id); err != nil || receipts != 2 {
+	c := &cli{err: io.Discard}
+	if _, err := newWaiter(c, client.New(server.URL), id).receipt(t.Context()); err != nil || receipts != 2 {
 		t.Errorf("want the receipt asked for again, got %d, %v", receipts, err)
 	}
 }
@@ -339,9 +340,35 @@ func TestReceiptWaitsForAFinalTip(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	c := &command{t: &terminal{err: io.Discard}}
-	got, err := c.awaitReceipt(t.Context(), client.New(server.URL), id)
+	c := &cli{err: io.Discard}
+	got, err := newWaiter(c, client.New(server.URL), id).receipt(t.Context())
 	if err != nil || got.Finality == nil || len(asked) != 2 || asked[0] < 2 || asked[1] <= asked[0] {
 		t.Errorf("asked with %d confirmations, got %+v, %v", asked, got, err)
+	}
+}
+
+// TestReceiptSaysWhyFinalityWaits covers both blocks that have to become final: that of the
+// transaction, and a later one.
+func TestReceiptSaysWhyFinalityWaits(t *testing.T) {
+	id := chain.Hash{1}
+	for _, final := range []bool{false, true} {
+		ctx, interrupt := context.WithCancel(t.Context())
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Content-Type", "application/json")
+			switch r.URL.Path {
+			case "/v1/status":
+				fmt.Fprint(w, `{"mining":true,"final":{},"problems":[{"name":"finality","detail":"2 of 4 validators do not vote","fix":"call them"}]}`)
+			case "/v1/events":
+				interrupt()
+			default:
+				fmt.Fprintf(w, `{"id":%q,"state":"included","included":{"confirmations":1,"final":%t}}`, id, final)
+			}
+		}))
+		defer server.Close()
+		var stderr strings.Builder
+		run(ctx, []string{"receipt", id.String(), "--api", server.URL}, nil, nil, io.Discard, &stderr)
+		if want := "finality: 2 of 4 validators do not vote; call them\n"; strings.Count(stderr.String(), want) != 1 {
+			t.Errorf("final %t: want %q once, got %q", final, want, &stderr)
+		}
 	}
 }

@@ -7,12 +7,19 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
+	"os/signal"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
+	"syscall"
+	"time"
 
+	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
+	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lp2pnode/lp2pnode/api"
@@ -20,19 +27,30 @@ import (
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
 
+func newRun(c *cli) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "run",
+		Short:   "Run a node, as lp2pnode does without a command.",
+		Example: "  lp2pnode run --mine=false",
+		RunE:    func(cmd *cobra.Command, _ []string) error { return runNode(cmd.Context(), c) },
+	}
+	c.settings.addFlags(cmd.Flags())
+	return cmd
+}
+
 // runNode runs a node until ctx ends. It looks at the directory and the ports first, so
 // that it writes nothing if one of them is taken.
-func runNode(ctx context.Context, t *terminal, s *settings) error {
-	o, err := s.options()
+func runNode(ctx context.Context, c *cli) error {
+	o, err := c.settings.options()
 	if err != nil {
 		return err
 	}
-	log, setLevel, greeted := newLogger(t.err, o)
-	defer greeted()
-	for _, name := range s.unknownVariables() {
+	log := newLogger(c.err, o)
+	defer log.human.release()
+	for _, name := range c.settings.unknownVariables() {
 		log.Warn("unknown environment variable; lp2pnode config lists the settings", "name", name)
 	}
-	if err := o.inUse(); err != nil {
+	if err := o.checkUnlocked(); err != nil {
 		return err
 	}
 	listener, err := listenAPI(o.api)
@@ -46,43 +64,153 @@ func runNode(ctx context.Context, t *terminal, s *settings) error {
 	if err := o.checkPorts(); err != nil {
 		return err
 	}
-	o.limitHeap()
-	o.node.Logger = log
+	if c.env.get("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(o.heap)
+	}
+	o.node.Logger = log.Logger
 	n, err := node.Open(o.node)
 	if err != nil {
-		return o.directoryError(err)
+		return directoryError(err)
 	}
 	defer context.AfterFunc(ctx, func() { log.Info("stopping", "signal", context.Cause(ctx)) })()
-	r := &reloader{settings: s, log: log, setLevel: setLevel, values: o.values}
-	err = o.directoryError(o.serve(ctx, t, n, listener, r, greeted))
+	c.options = o
+	err = directoryError((&service{c, n, log}).run(ctx, listener))
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) || errors.Is(err, errTerminalClosed) {
 		err = nil
 	}
 	return errors.Join(err, n.Close())
 }
 
-// serve runs an open node with its API, and greets when both answer.
-func (o *options) serve(ctx context.Context, t *terminal, n *node.Node, listener net.Listener, r *reloader, greeted func()) error {
+// service is a running node with its API, as a terminal or systemd sees it.
+type service struct {
+	*cli
+	node *node.Node
+	log  *logger
+}
+
+// run runs the node and its API, and prints the banner when both answer.
+func (s *service) run(ctx context.Context, listener net.Listener) error {
 	g, ctx := errgroup.WithContext(ctx)
-	if listener != nil {
-		server := api.New(n, api.Config{Logger: r.log, Hosts: o.apiHosts, Debug: o.debug, Token: n.APIToken()})
+	if o := s.options; listener != nil {
+		server := api.New(s.node, api.Config{Logger: s.log.Logger, Hosts: o.apiHosts, Debug: o.debug, Token: s.node.APIToken()})
 		g.Go(func() error { return server.Serve(ctx, listener) })
 	}
-	g.Go(func() error { return n.Run(ctx) })
-	g.Go(func() error { return r.run(ctx, n, t.in) })
-	g.Go(func() error {
+	g.Go(func() error { return s.node.Run(ctx) })
+	g.Go(func() error { return s.handleHangups(ctx) })
+	select {
+	case <-ctx.Done():
+	case <-s.node.Ready():
+		if err := s.options.printBanner(s.out.w, s.node); err != nil {
+			s.log.Warn("cannot print the banner", "error", err)
+		}
+		s.log.human.release()
+		s.reportToSystemd(ctx)
+	}
+	return g.Wait()
+}
+
+// errTerminalClosed ends a node when its terminal is closed.
+var errTerminalClosed = errors.New("the terminal was closed")
+
+// handleHangups reloads the settings at each SIGHUP until ctx ends. A terminal sends the signal too when it is
+// closed: then it returns errTerminalClosed.
+func (s *service) handleHangups(ctx context.Context) error {
+	_, interactive := terminalOf(s.in)
+	hangups := make(chan os.Signal, 1)
+	signal.Notify(hangups, syscall.SIGHUP)
+	defer signal.Stop(hangups)
+	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-n.Ready():
+		case <-hangups:
+			if _, still := terminalOf(s.in); interactive && !still {
+				return errTerminalClosed
+			}
+			s.notify(daemon.SdNotifyReloading, daemon.SdNotifyMonotonicUsec())
+			s.reload()
+			s.notify(daemon.SdNotifyReady)
 		}
-		if err := o.greet(t.out, n); err != nil {
-			r.log.Warn("greeting not printed", "error", err)
+	}
+}
+
+// reload reads the settings again. If one is wrong, nothing changes.
+func (s *service) reload() {
+	o, err := s.settings.options()
+	if err == nil {
+		err = s.node.Reload(o.node)
+	}
+	if err != nil {
+		s.log.Error("configuration not reloaded", "error", oneLine(err))
+		return
+	}
+	s.log.setLevel(o.logLevel)
+	changed := []string{}
+	for _, row := range o.settings() {
+		before, now := s.options.values[row.name], o.values[row.name]
+		switch {
+		case before.text == now.text:
+		case slices.Contains(reloadable, row.name):
+			changed = append(changed, row.name)
+			s.options.values[row.name] = now
+		default:
+			s.log.Warn("restart the node to apply this setting", "setting", row.name,
+				"in_force", row.show(before.text), "configured", row.show(now.text), "source", now.where)
 		}
-		greeted()
-		return notifySystemd(ctx, n, r.log)
-	})
-	return g.Wait()
+	}
+	s.log.Info("configuration reloaded", "changed", changed)
+}
+
+// reportToSystemd reports the state of a ready node to systemd, if systemd started it, until
+// ctx ends. If the node hangs, the watchdog gets no message and systemd restarts the node.
+func (s *service) reportToSystemd(ctx context.Context) {
+	if !s.notify(daemon.SdNotifyReady, statusLine(s.node)) {
+		return
+	}
+	period := 10 * time.Second
+	watchdog, err := daemon.SdWatchdogEnabled(false)
+	if err != nil {
+		s.log.Warn("systemd's watchdog is not used", "error", err)
+	}
+	if watchdog > 0 {
+		period = min(period, watchdog/3)
+	}
+	for tick := time.Tick(period); ; {
+		select {
+		case <-ctx.Done():
+			s.notify(daemon.SdNotifyStopping)
+			return
+		case <-tick:
+			lines := []string{statusLine(s.node)}
+			if alive := s.node.Alive(); node.Healthy(alive) {
+				lines = append(lines, daemon.SdNotifyWatchdog)
+			} else {
+				s.log.Error("the node hangs; systemd restarts it if it has a watchdog", "checks", fmt.Sprint(alive))
+			}
+			s.notify(lines...)
+		}
+	}
+}
+
+// notify sends a message to systemd, and reports whether systemd listens.
+func (s *service) notify(lines ...string) bool {
+	sent, err := daemon.SdNotify(false, strings.Join(lines, "\n"))
+	if err != nil {
+		s.log.Warn("cannot notify systemd", "error", err)
+	}
+	return sent || err != nil
+}
+
+// statusLine is the text that `systemctl status` shows.
+func statusLine(n *node.Node) string {
+	state := "ready"
+	for _, c := range n.Checks() {
+		if !c.OK {
+			state = "not ready: " + c.Name + ": " + strings.ReplaceAll(c.Detail, "\n", " ")
+			break
+		}
+	}
+	return fmt.Sprintf("STATUS=height %d, %s, %s", n.Ledger().Tip().Tip.Height, count(len(n.Network().Handshaked()), "peer"), state)
 }
 
 // listenAPI opens the API's address, unless it is "".
@@ -142,7 +270,7 @@ func cannotListen(addr string, err error, instead string) error {
 	if p2p.PortInUse(err) {
 		return fmt.Errorf("cannot listen on %s: already in use (stop the other program, or pass %s)", addr, instead)
 	}
-	if op := new(net.OpError); errors.As(err, &op) {
+	if op, ok := errors.AsType[*net.OpError](err); ok {
 		err = op.Err // without the address
 	}
 	return fmt.Errorf("cannot listen on %s: %w (pass %s)", addr, err, instead)
@@ -160,36 +288,31 @@ func reachable(hostport string) string {
 	return net.JoinHostPort(host, port)
 }
 
-// greet prints what runs here, how another machine joins, and last where the page is.
-func (o *options) greet(out io.Writer, n *node.Node) error {
-	table := newTable(out)
-	table.row("lp2pnode", version())
-	table.row("chain", n.Rules().Params.ChainID+"  genesis "+n.Rules().Genesis().Hash.String())
-	table.row("peer id", n.ID())
+// printBanner prints what runs here, how another machine joins, and last where the page is.
+func (o *options) printBanner(w io.Writer, n *node.Node) error {
+	out := newPrinter(w)
+	out.row("lp2pnode", version())
+	out.row("chain", n.Rules().Params.ChainID+"  genesis "+n.Rules().Genesis().Hash.String())
+	out.row("peer id", n.ID())
 	addrs := sortAddrs(n.Addrs(), outboundIP())
 	for i, addr := range addrs {
-		table.row([]string{"addresses", ""}[min(i, 1)], addr)
+		out.row([]string{"addresses", ""}[min(i, 1)], addr)
 	}
-	table.row("data", cmp.Or(o.node.DataDir, "in memory, lost when the node stops"))
-	if err := table.flush(); err != nil {
-		return err
-	}
-	var text strings.Builder
+	out.row("data", cmp.Or(o.node.DataDir, "in memory, lost when the node stops"))
 	if len(addrs) > 0 {
 		machine := "another"
 		if isLoopback(addrs[0]) {
 			machine = "this"
 		}
-		fmt.Fprintf(&text, "\nTo join from %s machine, type:\n\n    %s\n\n%s\n", machine, o.invitation(addrs[0]), o.advice(addrs[0]))
+		out.printf("\nTo join from %s machine, type:\n\n    %s\n\n%s\n", machine, o.joinCommand(addrs[0]), o.advice(addrs[0]))
 	}
 	if o.publicAPI() {
-		text.WriteString("\nOther machines can read the web page and the API, and submit signed transactions. Everything else needs the token in api.token of the data directory.\n")
+		out.printf("\nOther machines can read the web page and the API, and submit signed transactions. Everything else needs the token in api.token of the data directory.\n")
 	}
 	if o.node.APIURL != "" {
-		fmt.Fprintf(&text, "\nTo see the chain, open this page in a browser: %s\n", o.node.APIURL)
+		out.printf("\nTo see the chain, open this page in a browser: %s\n", o.node.APIURL)
 	}
-	_, err := io.WriteString(out, text.String())
-	return err
+	return out.flush()
 }
 
 // publicAPI reports whether other machines may reach the API.
@@ -198,26 +321,26 @@ func (o *options) publicAPI() bool {
 	return err == nil && !isLocalHost(host)
 }
 
-// invitation returns the command that joins this node.
-func (o *options) invitation(addr string) string {
+// joinCommand returns the command that joins this node.
+func (o *options) joinCommand(addr string) string {
 	command := "lp2pnode"
 	switch {
 	case isLoopback(addr): // the other node runs on this machine too
 		if o.genesisFile != "" {
-			command += " --genesis " + shellWord(o.genesisFile)
+			command += " --genesis " + shellQuote(o.genesisFile)
 		}
 		command += " --ephemeral"
 	case o.genesisFile != "":
-		command += " --genesis " + shellWord(filepath.Base(o.genesisFile))
+		command += " --genesis " + shellQuote(filepath.Base(o.genesisFile))
 		// The default directory may hold another chain on that machine.
 		if dir, ok := strings.CutPrefix(o.node.DataDir, o.env.home()+"/"); ok && o.env.home() != "" && o.node.DataDir != o.env.dataDir() {
-			command += " --data-dir ~/" + shellWord(dir)
+			command += " --data-dir ~/" + shellQuote(dir)
 		}
 	}
 	return command + " --bootstrap " + addr
 }
 
-// advice returns what to know before typing the invitation.
+// advice returns what to know before typing the command that joins this node.
 func (o *options) advice(addr string) string {
 	if isLoopback(addr) {
 		return "This node accepts connections from this machine only."
@@ -230,7 +353,7 @@ func (o *options) advice(addr string) string {
 		sentences = append(sentences, "On the same local network you can usually leave out --bootstrap.")
 	}
 	second := "For a second node on this machine, add --ephemeral."
-	if strings.Contains(o.invitation(addr), "--data-dir") {
+	if strings.Contains(o.joinCommand(addr), "--data-dir") {
 		second = "For a second node on this machine, use --ephemeral instead of --data-dir."
 	}
 	return strings.Join(append(sentences, second), " ")

@@ -19,8 +19,8 @@ func TestErrorsAreOneLine(t *testing.T) {
 	}
 	b.Reset()
 	code = report(t.Context(), &b, usageError{problems{errors.New("one"), errors.New("two")}})
-	if want := "lp2pnode: one\nlp2pnode: two\n"; b.String() != want || code != exitWrongUse {
-		t.Errorf("want %q and %d, got %q and %d", want, exitWrongUse, b.String(), code)
+	if want := "lp2pnode: one\nlp2pnode: two\n"; b.String() != want || code != exitUsage {
+		t.Errorf("want %q and %d, got %q and %d", want, exitUsage, b.String(), code)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -52,7 +52,7 @@ func TestAddressForTheNextMachineComesFirst(t *testing.T) {
 	}
 }
 
-func TestInvitationNamesGenesisDirectoryAndPeer(t *testing.T) {
+func TestJoinCommandNamesGenesisDirectoryAndPeer(t *testing.T) {
 	for _, row := range []struct {
 		home, genesis, dir, addr, want string
 	}{
@@ -73,7 +73,7 @@ func TestInvitationNamesGenesisDirectoryAndPeer(t *testing.T) {
 		if err := o.setDataDir(row.dir); err != nil {
 			t.Fatal(err)
 		}
-		if got := o.invitation(row.addr); got != row.want {
+		if got := o.joinCommand(row.addr); got != row.want {
 			t.Errorf("want %q, got %q", row.want, got)
 		}
 	}
@@ -102,17 +102,17 @@ func TestAdviceDependsOnTheNetwork(t *testing.T) {
 	}
 }
 
-func TestShellWordIsQuotedSafely(t *testing.T) {
-	if got, want := shellWord("it's; rm -rf /"), `'it'\''s; rm -rf /'`; got != want {
+func TestShellQuoteIsSafe(t *testing.T) {
+	if got, want := shellQuote("it's; rm -rf /"), `'it'\''s; rm -rf /'`; got != want {
 		t.Errorf("want %s, got %s", want, got)
 	}
-	if got := shellWord("a/b-c_d.json"); strings.Contains(got, "'") {
+	if got := shellQuote("a/b-c_d.json"); strings.Contains(got, "'") {
 		t.Errorf("want no quotes, got %s", got)
 	}
 }
 
 func TestEveryCommandHasAGroup(t *testing.T) {
-	for _, cmd := range newRoot(&terminal{}).Commands() {
+	for _, cmd := range newRoot(newCLI(nil, nil, nil, nil)).Commands() {
 		if cmd.GroupID == "" {
 			t.Errorf("%s: want a group in the help", cmd.Name())
 		}

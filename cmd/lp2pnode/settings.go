@@ -14,13 +14,14 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/multiformats/go-multiaddr"
-	"github.com/spf13/pflag"
 
 	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -50,6 +51,12 @@ type options struct {
 	values map[string]value // of all settings, by name
 }
 
+// given reports whether the user has given a setting in any way.
+func (o *options) given(name string) bool { return o.values[name].source != fromDefault }
+
+// isFlag reports whether a setting is on the command line.
+func (o *options) isFlag(name string) bool { return o.values[name].source == fromFlag }
+
 // setting is a flag, a variable and a key of the configuration file.
 type setting struct {
 	name string // LP2P_NAME is the variable
@@ -77,16 +84,16 @@ func (o *options) settings() []setting {
 		{"mine-empty", "", "true", "Mine blocks without transactions too.", boolean(&n.MineEmpty)},
 		{"mine-alone", "", "false", "Mine before the node has connected to one of the nodes that it knows.", boolean(&n.MineAlone)},
 		{"miner-address", "ADDRESS", "", "Address that receives the rewards. Without one, the node's own key receives them.", text(o.setMinerAddress)},
-		{"miner-threads", "N", "1", "Number of processor threads that mine.", whole(1, 1024, func(count uint64) { n.MinerThreads = int(count) })},
-		{"max-hashrate", "N", "0", "Limit of hashes per second, over all threads. 0 is no limit.", field{number, o.setMaxHashrate}},
+		{"miner-threads", "N", "1", "Number of processor threads that mine.", integer(1, 1024, func(count uint64) { n.MinerThreads = int(count) })},
+		{"max-hashrate", "N", "0", "Limit of hashes per second, over all threads. 0 is no limit.", field{kindNumber, o.setMaxHashrate}},
 		{"block-data", "TEXT", "", "Text in each block that this node mines, at most 256 bytes.", text(o.setBlockData)},
-		{"min-fee", "UNITS", "0", "Lowest fee per 1,000 bytes at which this node accepts a transaction.", whole(0, canonical.MaxInteger, func(fee uint64) { n.MinFee = fee })},
+		{"min-fee", "UNITS", "0", "Lowest fee per 1,000 bytes at which this node accepts a transaction.", integer(0, canonical.MaxInteger, func(fee uint64) { n.MinFee = fee })},
 		{"api", "HOST:PORT", defaultAPI, "Address of the API and the web page, or off.", text(o.setAPI)},
 		{"api-hosts", "NAME", "", "Host name in requests to the API, such as a proxy's. localhost and IP addresses always work.", list(&o.apiHosts, checkHostName)},
 		{"profile", "NAME", "laptop", "How much of the machine to use: pi, laptop or server.", text(o.setProfile)},
-		{"cache-mib", "MIB", "0", "Memory for data read from disk, in MiB. 0 leaves it to the profile.", whole(1, maxMiB, func(size uint64) { n.CacheSize = int64(size * mib) })},
-		{"min-free-mib", "MIB", strconv.Itoa(node.DefaultMinFree / mib), "Free disk space below which the node stops writing, in MiB.", whole(1, maxMiB, func(size uint64) { n.MinFree = size * mib })},
-		{"max-peers", "N", "0", "Number of connections above which the node closes the least useful ones. 0 leaves it to the profile.", whole(minPeers, 10_000, func(count uint64) { n.MaxPeers = int(count) })},
+		{"cache-mib", "MIB", "0", "Memory for data read from disk, in MiB. 0 leaves it to the profile.", integer(1, maxMiB, func(size uint64) { n.CacheSize = int64(size * mib) })},
+		{"min-free-mib", "MIB", strconv.Itoa(node.DefaultMinFree / mib), "Free disk space below which the node stops writing, in MiB.", integer(1, maxMiB, func(size uint64) { n.MinFree = size * mib })},
+		{"max-peers", "N", "0", "Number of connections above which the node closes the least useful ones. 0 leaves it to the profile.", integer(minPeers, 10_000, func(count uint64) { n.MaxPeers = int(count) })},
 		{"debug", "", "false", "Serve Go profiles at /debug/pprof/ of the API, for requests with the token.", boolean(&o.debug)},
 		{"log-level", "LEVEL", "info", "Lowest level to log: debug, info, warn or error.", oneOf(func(s string) { _ = o.logLevel.UnmarshalText([]byte(s)) }, "debug", "info", "warn", "error")},
 		{"log-format", "FORMAT", "auto", "Format of the log: human, text or json. auto is human on a terminal and text elsewhere.", oneOf(func(s string) { o.logFormat = s }, "auto", "human", "text", "json")},
@@ -94,18 +101,16 @@ func (o *options) settings() []setting {
 }
 
 // reloadable names the settings that SIGHUP applies to a running node.
-func reloadable() []string {
-	return []string{"bootstrap", "max-hashrate", "min-fee", "min-free-mib", "log-level"}
-}
+var reloadable = []string{"bootstrap", "max-hashrate", "min-fee", "min-free-mib", "log-level"}
 
 // kind is the type of a setting in a TOML file.
 type kind string
 
 const (
-	quoted kind = `a text in quotes`
-	texts  kind = `a list like ["…", "…"]`
-	truth  kind = `true or false`
-	number kind = `a number`
+	kindString kind = `a text in quotes`
+	kindList   kind = `a list like ["…", "…"]`
+	kindBool   kind = `true or false`
+	kindNumber kind = `a number`
 )
 
 // field checks the text of a value and stores it.
@@ -114,10 +119,10 @@ type field struct {
 	set  func(string) error
 }
 
-func text(set func(string) error) field { return field{quoted, set} }
+func text(set func(string) error) field { return field{kindString, set} }
 
 func boolean(to *bool) field {
-	return field{truth, func(s string) (err error) {
+	return field{kindBool, func(s string) (err error) {
 		if *to, err = strconv.ParseBool(s); err != nil {
 			return fmt.Errorf("want true or false, got %.60q", s)
 		}
@@ -125,8 +130,8 @@ func boolean(to *bool) field {
 	}}
 }
 
-func whole(low, high uint64, set func(uint64)) field {
-	return field{number, func(s string) error {
+func integer(low, high uint64, set func(uint64)) field {
+	return field{kindNumber, func(s string) error {
 		n, err := strconv.ParseUint(s, 10, 64)
 		if err != nil || n < low || n > high {
 			return fmt.Errorf("want a whole number from %d to %d, got %.60q", low, high, s)
@@ -148,7 +153,7 @@ func oneOf(set func(string), choices ...string) field {
 
 // list takes texts with commas between them.
 func list(to *[]string, check func(string) error) field {
-	return field{texts, func(s string) error {
+	return field{kindList, func(s string) error {
 		*to = splitList(s)
 		for _, entry := range *to {
 			if err := check(entry); err != nil {
@@ -229,7 +234,7 @@ func (o *options) setName(s string) error {
 	if len(s) > maxNameBytes || odd || !utf8.ValidString(s) || strings.TrimSpace(s) != s {
 		return fmt.Errorf("want at most %d bytes of printable text, such as desk-7, got %.60q", maxNameBytes, s)
 	}
-	o.name, o.node.Agent = s, agent(lastingAgent, s)
+	o.name, o.node.Agent = s, agent(persistentAgent, s)
 	return nil
 }
 
@@ -269,162 +274,6 @@ func (o *options) setAPI(s string) error {
 	return nil
 }
 
-// source is where a value comes from. A greater source overrides a smaller one.
-type source int
-
-const (
-	fromDefault source = iota
-	fromFile
-	fromEnvironment
-	fromFlag
-)
-
-// value is the text of a setting and where it was given.
-type value struct {
-	text   string
-	source source
-	where  string // --api, LP2P_API, node.toml:3 or default
-}
-
-// at names the setting and its place, for errors.
-func (v value) at(name string) string {
-	if v.source == fromFile || v.source == fromDefault {
-		return v.where + ": " + name
-	}
-	return v.where
-}
-
-// settings finds the values in force: from flags, variables, the configuration file and
-// defaults.
-type settings struct {
-	env    environment
-	flags  map[string]*flagValue
-	config string // --config
-	memory uint64 // bytes that this process may use
-}
-
-func newSettings(t *terminal) *settings {
-	s := &settings{env: t.env, flags: map[string]*flagValue{}, memory: availableMemory()}
-	for _, row := range s.table() {
-		s.flags[row.name] = &flagValue{setting: row}
-	}
-	return s
-}
-
-// table returns the settings for their names, defaults and help.
-func (s *settings) table() []setting { return (&options{env: s.env}).settings() }
-
-// flagValue is a setting on the command line. It implements pflag.Value.
-type flagValue struct {
-	setting
-	given *string
-}
-
-// Set implements pflag.Value. The value is checked when all are known.
-func (f *flagValue) Set(s string) error {
-	if f.kind == texts && f.given != nil {
-		s = *f.given + "," + s
-	}
-	f.given = &s
-	return nil
-}
-
-// String implements pflag.Value: the default, for the help.
-func (f *flagValue) String() string { return f.def }
-
-// Type implements pflag.Value: the name of the value, for the help.
-func (f *flagValue) Type() string { return cmp.Or(f.arg, "bool") }
-
-// addFlags adds --config and the flags of the named settings, or of all.
-func (s *settings) addFlags(to *pflag.FlagSet, names ...string) {
-	to.SortFlags = false
-	for _, row := range s.table() {
-		if len(names) > 0 && !slices.Contains(names, row.name) || to.Lookup(row.name) != nil {
-			continue
-		}
-		if flag := to.VarPF(s.flags[row.name], row.name, "", row.help); row.kind == truth {
-			flag.NoOptDefVal = "true"
-		}
-	}
-	if to.Lookup("config") == nil {
-		to.StringVar(&s.config, "config", "", "TOML `FILE` with settings.")
-	}
-}
-
-// resolve returns the values in force, by name.
-func (s *settings) resolve() (map[string]value, error) {
-	file := s.config
-	if file == "" {
-		file = s.env.get(variable("config"))
-	}
-	values := map[string]value{}
-	if file != "" {
-		raw, err := readBounded(file, maxConfigBytes)
-		if err != nil {
-			return nil, asUsage(err)
-		}
-		if values, err = parseConfig(file, raw, s.table()); err != nil {
-			return nil, err
-		}
-	}
-	for _, row := range s.table() {
-		if _, ok := values[row.name]; !ok {
-			values[row.name] = value{row.def, fromDefault, "default"}
-		}
-		if given := s.env.get(variable(row.name)); given != "" {
-			values[row.name] = value{given, fromEnvironment, variable(row.name)}
-		}
-		if flag := s.flags[row.name]; flag.given != nil {
-			values[row.name] = value{*flag.given, fromFlag, "--" + row.name}
-		}
-	}
-	s.applyProfile(values)
-	return values, nil
-}
-
-// options returns the settings in force. It checks only the named ones, if there are
-// names.
-func (s *settings) options(names ...string) (*options, error) {
-	values, err := s.resolve()
-	if err != nil {
-		return nil, err
-	}
-	o := &options{node: node.DefaultConfig(), memory: s.memory, env: s.env, values: values}
-	o.node.Agent, o.node.Metrics, o.node.Params = agent(lastingAgent, ""), true, node.LANParams()
-	var wrong problems
-	for _, row := range o.settings() {
-		if len(names) > 0 && !slices.Contains(names, row.name) {
-			continue
-		}
-		if err := row.set(values[row.name].text); err != nil {
-			wrong = append(wrong, fmt.Errorf("%s: %w", values[row.name].at(row.name), err))
-		}
-	}
-	if len(wrong) > 0 {
-		return nil, usageError{wrong}
-	}
-	if len(names) > 0 {
-		return o, nil
-	}
-	return o, asUsage(o.combine())
-}
-
-// chainOptions returns the settings in force for a command that works on a chain. Its --api can
-// be a URL, unlike that of a node.
-func (s *settings) chainOptions() (*options, error) {
-	var names []string
-	for _, row := range s.table() {
-		if row.name != "api" {
-			names = append(names, row.name)
-		}
-	}
-	o, err := s.options(names...)
-	if err != nil {
-		return nil, err
-	}
-	return o, asUsage(o.combine())
-}
-
 // combine checks and applies settings that depend on others.
 func (o *options) combine() error {
 	o.node.BlockData = cmp.Or(o.node.BlockData, o.name)
@@ -436,7 +285,7 @@ func (o *options) combine() error {
 		o.node.DataDir = ""
 		o.node.Agent = agent(p2p.EphemeralAgent, o.name)
 		o.values["data-dir"] = value{"", ephemeral.source, ephemeral.where}
-		if o.values["api"].source == fromDefault {
+		if !o.given("api") {
 			o.api = "127.0.0.1:0"
 			o.values["api"] = value{o.api, ephemeral.source, ephemeral.where}
 		}
@@ -462,74 +311,73 @@ func (o *options) chooseChain() error {
 	if err != nil {
 		return err
 	}
-	hash, err := genesisHash(own)
-	if err != nil {
-		return err
+	hash, want := genesisHash(own), genesisHash(o.node.Params)
+	if hash != want && o.genesisFile != "" {
+		return fmt.Errorf("%s has chain %s, genesis %s, but %s is chain %s, genesis %s: leave out the genesis file, or choose another directory with --data-dir",
+			o.node.DataDir, own.ChainID, hash.Short(), o.genesisFile, o.node.Params.ChainID, want.Short())
 	}
-	if o.genesisFile != "" {
-		if want, err := genesisHash(o.node.Params); err != nil || want != hash {
-			return errors.Join(err, fmt.Errorf("%s has chain %s, genesis %s, but %s is chain %s, genesis %s: leave out the genesis file, or choose another directory with --data-dir",
-				o.node.DataDir, own.ChainID, hash.Short(), o.genesisFile, o.node.Params.ChainID, want.Short()))
-		}
-		return nil
-	}
-	if lan, err := genesisHash(node.LANParams()); err != nil || lan != hash {
+	if hash != want { // not the built-in chain
 		o.genesisFile = filepath.Join(o.node.DataDir, node.GenesisFile)
 	}
 	o.node.Params = own
 	return nil
 }
 
-// envPrefix begins the names of the program's variables.
-const envPrefix = "LP2P_"
+const (
+	mib      = 1 << 20
+	maxMiB   = 1 << 20 // largest size that a setting takes
+	minPeers = 48      // lowest limit: a node tries to have 32 peers
+)
 
-// variable returns the environment variable of a setting.
-func variable(setting string) string {
-	return envPrefix + strings.ToUpper(strings.ReplaceAll(setting, "-", "_"))
+// share is one part in so many of the memory, within limits.
+type share struct{ part, min, max uint64 }
+
+func (s share) of(memory uint64) uint64 { return min(max(memory/s.part, s.min), s.max) }
+
+// profile sets how much memory a node uses.
+type profile struct {
+	name    string
+	meaning string
+	cache   share // MiB
+	peers   share // connections
+	heap    int64 // bytes above which garbage is collected more often
 }
 
-// environment is the environment of the process: NAME=value each.
-type environment []string
+// profiles lists all profiles, the smallest first.
+var profiles = []profile{
+	{"pi", "a small board or container", share{128 * mib, 4, 32}, share{16 * mib, minPeers, 64}, 144 * mib},
+	{"laptop", "a machine that does other work too", share{128 * mib, 8, 64}, share{16 * mib, 64, 128}, 144 * mib},
+	{"server", "a machine for the node alone", share{8 * mib, 64, 4096}, share{16 * mib, 128, 1024}, math.MaxInt64},
+}
 
-// get returns the value of a variable, or "". The last entry of a name counts.
-func (e environment) get(name string) string {
-	for _, entry := range slices.Backward(e) {
-		if value, ok := strings.CutPrefix(entry, name+"="); ok {
-			return value
+// setProfile applies a profile. It replaces sizes of 0, which come later in the list of settings.
+func (o *options) setProfile(name string) error {
+	i := slices.IndexFunc(profiles, func(p profile) bool { return p.name == name })
+	p := profiles[max(i, 0)] // so that an unknown name is the only error
+	where := fmt.Sprintf("profile %s, %d MiB of memory", name, o.memory/mib)
+	for setting, size := range map[string]share{"cache-mib": p.cache, "max-peers": p.peers} {
+		if v := o.values[setting]; v.text == "0" {
+			o.values[setting] = value{fmt.Sprint(size.of(o.memory)), v.source, where}
 		}
 	}
-	return ""
+	if i < 0 {
+		return fmt.Errorf("want pi, laptop, server, got %.60q", name)
+	}
+	// The other half is for the program, for the kernel's buffers, and for what the
+	// database allocates outside the heap, which is 40 MiB while catching up.
+	o.heap = int64(min(uint64(p.heap), o.memory/2))
+	// A byte of blocks takes up to three of heap until it is on disk. Everything
+	// else takes about 40 MiB.
+	o.node.SyncAhead = int(min(max((o.heap-40*mib)/3, 4*mib), 32*mib))
+	return nil
 }
 
-func (e environment) home() string { return cmp.Or(e.get("HOME"), e.get("USERPROFILE")) }
-
-// dataDir returns the default data directory, which follows the XDG base directory
-// specification, or "" if there is no home directory.
-func (e environment) dataDir() string {
-	if dir := e.get("XDG_DATA_HOME"); filepath.IsAbs(dir) {
-		return filepath.Join(dir, "lp2pnode")
-	}
-	if home := e.home(); home != "" {
-		return filepath.Join(home, ".local", "share", "lp2pnode")
-	}
-	return ""
-}
-
-// otherPrograms matches variables of docker-compose.yml and of tests.
-var otherPrograms = regexp.MustCompile(`^LP2P_(DOCKERFILE|IMAGE|API_PORT|P2P_PORT|TEST.*)$`)
-
-// unknownVariables lists variables that have the prefix but no meaning.
-func (s *settings) unknownVariables() []string {
-	known := []string{variable("config"), passphraseVariable, tokenVariable}
-	for name := range s.flags {
-		known = append(known, variable(name))
-	}
-	var unknown []string
-	for _, entry := range s.env {
-		name, _, _ := strings.Cut(entry, "=")
-		if strings.HasPrefix(name, envPrefix) && !slices.Contains(known, name) && !otherPrograms.MatchString(name) {
-			unknown = append(unknown, name)
-		}
-	}
-	return unknown
-}
+// availableMemory returns the bytes of memory that this process may use: those of the
+// machine, or the limit of its cgroup.
+var availableMemory = sync.OnceValue(func() uint64 {
+	const unknown = 1 << 30
+	machine, _ := memlimit.FromSystem()
+	machine = cmp.Or(machine, unknown)
+	limit, _ := memlimit.FromCgroup()
+	return min(machine, cmp.Or(limit, machine))
+})

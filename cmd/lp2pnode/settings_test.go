@@ -21,7 +21,7 @@ var update = flag.Bool("update", false, "write the generated parts of docs")
 // parse returns the settings after parsing a command line.
 func parse(t *testing.T, env []string, args ...string) *settings {
 	t.Helper()
-	s := newSettings(&terminal{env: env})
+	s := newSettings(env)
 	flags := pflag.NewFlagSet("test", pflag.ContinueOnError)
 	s.addFlags(flags)
 	if err := flags.Parse(args); err != nil {
@@ -34,7 +34,7 @@ func parse(t *testing.T, env []string, args ...string) *settings {
 func samples(t *testing.T) map[string]string {
 	t.Helper()
 	genesis := filepath.Join(t.TempDir(), "g.json")
-	if code, _, errs := execute(t, nil, "genesis", "new", genesis, "--window", "0"); code != exitDone {
+	if code, _, errs := execute(t, nil, "genesis", "new", genesis, "--window", "0"); code != exitSuccess {
 		t.Fatal(errs)
 	}
 	return map[string]string{
@@ -48,7 +48,7 @@ func samples(t *testing.T) map[string]string {
 
 func TestEverySettingIsFlagVariableAndKey(t *testing.T) {
 	values := samples(t)
-	for _, row := range newSettings(&terminal{}).table() {
+	for _, row := range newSettings(nil).table {
 		want, ok := values[row.name]
 		if !ok {
 			t.Fatalf("setting %s has no sample", row.name)
@@ -111,7 +111,7 @@ func TestNameIsInTheAgentAndTheBlocks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := agent(lastingAgent, "") + " Ann’s desk"; o.node.Agent != want || o.node.BlockData != "Ann’s desk" {
+	if want := agent(persistentAgent, "") + " Ann’s desk"; o.node.Agent != want || o.node.BlockData != "Ann’s desk" {
 		t.Errorf("want agent %q, got %q, and blocks with %q", want, o.node.Agent, o.node.BlockData)
 	}
 	for _, bad := range []string{"a\nb", "\x1b[2J", "\u202eabc", "\xff", " a", strings.Repeat("x", 33)} {
@@ -141,9 +141,9 @@ func TestDataDirectoryFollowsXDG(t *testing.T) {
 }
 
 func TestUnknownVariablesAreFound(t *testing.T) {
-	s := newSettings(&terminal{env: []string{
+	s := newSettings([]string{
 		"LP2P_BOOTSTAP=x", "LP2P_MINE=true", "LP2P_CONFIG=", "LP2P_PASSPHRASE=x", "LP2P_TOKEN=x", "LP2P_TEST=lan", "LP2P_IMAGE=x", "LP2P_API_PORT=1", "PATH=/bin",
-	}})
+	})
 	if got := s.unknownVariables(); !slices.Equal(got, []string{"LP2P_BOOTSTAP"}) {
 		t.Errorf("want LP2P_BOOTSTAP, got %s", got)
 	}
@@ -230,16 +230,16 @@ func TestConfigurationPageIsCurrent(t *testing.T) {
 // settingsReference returns Markdown about all settings and profiles.
 func settingsReference() string {
 	var table, file strings.Builder
-	for _, row := range newSettings(&terminal{env: []string{"HOME=~"}}).table() {
+	for _, row := range newSettings([]string{"HOME=~"}).table {
 		reload := ""
-		if slices.Contains(reloadable(), row.name) {
+		if slices.Contains(reloadable, row.name) {
 			reload = "yes"
 		}
 		fmt.Fprintf(&table, "| `%s` | `%s` | `%s` | %s | %s |\n", strings.TrimSpace("--"+row.name+" "+row.arg), variable(row.name), row.show(row.def), reload, row.help)
 		fmt.Fprintf(&file, "# %s\n# %s = %s\n", row.help, row.name, row.show(row.def))
 	}
 	var sizes strings.Builder
-	for _, p := range profiles() {
+	for _, p := range profiles {
 		heap := "half of the memory"
 		if p.heap < math.MaxInt64 {
 			heap = fmt.Sprintf("%d MiB, or half of the memory if that is less", p.heap/mib)
@@ -266,7 +266,7 @@ func TestAllSettingsInAFileAreValid(t *testing.T) {
 	if err := os.WriteFile(path, []byte(strings.Join(lines, "\n")), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if code, _, errs := execute(t, nil, "config", "check", path); code != exitDone || len(lines) < 20 {
+	if code, _, errs := execute(t, nil, "config", "check", path); code != exitSuccess || len(lines) < 20 {
 		t.Errorf("%d lines, exit status %d: %s", len(lines), code, errs)
 	}
 }

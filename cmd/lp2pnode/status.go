@@ -2,18 +2,18 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"io"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/node/doctor"
 )
 
-func newStatus(t *terminal, s *settings) *cobra.Command {
-	c := &command{t: t, settings: s}
+func newStatus(c *cli) *cobra.Command {
 	return c.withNode(&cobra.Command{
 		Use:     "status",
 		Short:   "Show the height, the peers and the work of a running node.",
@@ -23,47 +23,45 @@ func newStatus(t *terminal, s *settings) *cobra.Command {
 	})
 }
 
-func printStatus(out io.Writer, s *client.Status) error {
-	table := newTable(out)
-	table.row("chain", s.ChainID)
-	table.row("genesis", s.Genesis)
-	table.row("height", s.Height)
-	table.row("tip", s.Tip)
-	table.row("tip time", moment(s.TipTimestamp)+", "+ago(time.UnixMilli(int64(s.TipTimestamp))))
+func printStatus(out *printer, s *client.Status) {
+	out.row("chain", s.ChainID)
+	out.row("genesis", s.Genesis)
+	out.row("height", s.Height)
+	out.row("tip", s.Tip)
+	out.row("tip time", timestampText(s.TipTimestamp)+", "+ago(time.UnixMilli(int64(s.TipTimestamp))))
 	if s.Final != nil {
-		table.row("final", finalText(s))
+		out.row("final", finalText(s))
 	}
 	if !byTurns(s) {
-		table.row("work", s.Work)
-		table.row("difficulty", s.Difficulty)
+		out.row("work", s.Work)
+		out.row("difficulty", s.Difficulty)
 	}
-	table.row("peers", s.Peers)
-	table.row("synced", syncText(s))
+	out.row("peers", s.Peers)
+	out.row("synced", syncText(s))
 	if byTurns(s) {
-		table.row("makes blocks", miningText(s))
+		out.row("makes blocks", miningText(s))
 	} else {
-		table.row("mining", miningText(s))
+		out.row("mining", miningText(s))
 	}
-	table.row("pool", count(s.Pool, "transaction"))
-	table.row("clock", clockText(s))
-	table.row("disk", diskText(s))
+	out.row("pool", count(s.Pool, "transaction"))
+	out.row("clock", clockText(s))
+	out.row("disk", diskText(s))
 	if s.DataDir != "" {
-		table.row("data", s.DataDir)
+		out.row("data", s.DataDir)
 	}
-	table.row("agent", s.Agent)
-	table.row("peer id", s.PeerID)
+	out.row("agent", s.Agent)
+	out.row("peer id", s.PeerID)
 	if s.Duplicate != "" {
-		table.row("", s.Duplicate)
+		out.row("", s.Duplicate)
 	}
 	for i, addr := range s.Addresses {
-		table.row([]string{"addresses", ""}[min(i, 1)], addr)
+		out.row([]string{"addresses", ""}[min(i, 1)], addr)
 	}
 	if len(s.ObservedAddrs) > 0 {
-		table.row("seen as", strings.Join(s.ObservedAddrs, ", "))
+		out.row("seen as", strings.Join(s.ObservedAddrs, ", "))
 	}
-	table.row("reachability", s.Reachability)
-	table.row("started", s.Started.Local().Format(time.DateTime)+", "+ago(s.Started))
-	return table.flush()
+	out.row("reachability", s.Reachability)
+	out.row("started", s.Started.Local().Format(time.DateTime)+", "+ago(s.Started))
 }
 
 func finalText(s *client.Status) string {
@@ -134,4 +132,71 @@ func hashrate(perSecond float64) string {
 		perSecond /= 1000
 	}
 	return fmt.Sprintf("%.3g %s", perSecond, []string{"H/s", "kH/s", "MH/s", "GH/s"}[unit])
+}
+
+func newDoctor(c *cli) *cobra.Command {
+	return c.withSettings(c.withJSON(&cobra.Command{
+		Use:   "doctor",
+		Short: "Find out why a node does not start, has no peers or gets no blocks.",
+		Long: `Check what keeps a node from working, and say what to do. Pass the flags of the node. If the
+node runs, the command asks it. It changes nothing. Exit status: 0 if all is well, 1 if there
+is a problem, 2 for wrong usage.`,
+		Example: "  lp2pnode doctor --bootstrap /dns4/ledger.example.org/tcp/9470",
+	}), func(ctx context.Context, _ []string) error {
+		o := c.options
+		o.useRunningNode(ctx)
+		results, problems := []doctor.Result{}, 0
+		err := doctor.Run(ctx, doctor.Config{Node: o.node, API: reachable(o.api), Ports: o.tryPorts}, func(r doctor.Result) {
+			results = append(results, r)
+			if !r.OK {
+				problems++
+			}
+			if !c.json {
+				printCheck(c.out, r)
+			}
+		})
+		if c.json && err == nil {
+			err = printJSON(c.out, results)
+		}
+		if err == nil && problems > 0 {
+			err = fmt.Errorf("doctor: %s", count(problems, "problem"))
+		}
+		return err
+	})
+}
+
+func printCheck(out *printer, r doctor.Result) {
+	state := "ok"
+	if !r.OK {
+		state = "problem"
+	}
+	out.printf("%-10s %-8s %s\n", r.Check, state, r.Found)
+	if r.Fix != "" {
+		out.printf("%-10s %-8s %s\n", "", "fix:", r.Fix)
+	}
+}
+
+// useRunningNode takes the data directory and the chain of the running node, unless the user has
+// named another.
+func (o *options) useRunningNode(ctx context.Context) {
+	if o.api == "" || o.given("data-dir") || o.given("genesis") {
+		return
+	}
+	api := client.New(reachable(o.api))
+	status, err := localStatus(ctx, api)
+	if err != nil || status.DataDir == "" {
+		return
+	}
+	if params, err := api.Genesis(ctx); err == nil {
+		o.node.DataDir, o.node.Params = status.DataDir, *params
+	}
+}
+
+// tryPorts listens for a moment where the node would.
+func (o *options) tryPorts() error {
+	api, err := listenAPI(o.api)
+	if api != nil {
+		err = errors.Join(err, api.Close())
+	}
+	return errors.Join(err, o.checkPorts())
 }

@@ -3,297 +3,19 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io"
-	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/chain/canonical"
-	"github.com/lp2pnode/lp2pnode/node/keys"
 )
 
-// maxTries bounds how often a transaction is signed again because another program has used
-// its nonce.
-const maxTries = 50
-
-// maxFeePerByte bounds the fee that a node can ask for without the user's consent.
-const maxFeePerByte = 10
-
-// sender is what the commands share that send transactions. It signs them itself, so that
-// the node never gets the key.
-type sender struct {
-	keyring
-	key string // --key
-	fee string // --fee
-
-	asNode bool // without --key, the node's own key signs
-}
-
-func newSender(t *terminal, s *settings, cmd *cobra.Command) *sender {
-	tx := &sender{keyring: keyring{command: command{t: t, settings: s}}}
-	tx.addFlags(cmd.Flags())
-	s.addFlags(cmd.Flags(), "genesis")
-	cmd.Flags().Lookup("genesis").Usage = "Genesis file of the chain to which the node must belong."
-	cmd.Flags().StringVar(&tx.fee, "fee", "", "Fee for the miner in `UNITS`. Without it, the lowest that the node accepts.")
-	cmd.Flags().StringVar(&tx.key, "key", "", "Sign with the key of this `NAME` or address. Without it, signs with your only key, or with default.")
-	tx.addPassphrase(cmd.Flags())
-	return tx
-}
-
-const aboutSending = `
-
-The command signs the transaction, so that the node never gets your key. It finds the
-nonce itself: you can send several in a row without waiting for a block.`
-
-func newSend(t *terminal, s *settings) *cobra.Command {
-	var data string
-	cmd := &cobra.Command{
-		Use:     "send TO AMOUNT",
-		Short:   "Send units to an address, or to one of your keys by its name.",
-		Long:    "Send units to an address, or to one of your keys by its name." + aboutSending,
-		Example: "  lp2pnode send alice 100\n  lp2pnode send 12D3KooW… 5 --key alice --data 'for the tea'",
-	}
-	cmd.Flags().StringVar(&data, "data", "", "Record this `TEXT` too.")
-	tx := newSender(t, s, cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		to, err := tx.address(args[0])
-		if err != nil {
-			return err
-		}
-		amount, err := parseUnits(args[1])
-		if err != nil {
-			return usagef("AMOUNT: %w", err)
-		}
-		_, t, err := tx.send(cmd.Context(), chain.Transaction{To: to, Amount: amount, Data: data})
-		if err != nil {
-			return err
-		}
-		return show(&tx.command, tx.print)(sent{ID: t.ID(), Transaction: client.Transaction{Transaction: t}}, nil)
-	}
-	return cmd
-}
-
-// parseUnits reads an amount.
-func parseUnits(s string) (uint64, error) {
-	n, err := strconv.ParseUint(s, 10, 64)
-	if err != nil || n > canonical.MaxInteger {
-		return 0, fmt.Errorf("want a whole number of units up to %d, got %.60q", uint64(canonical.MaxInteger), s)
-	}
-	return n, nil
-}
-
-// signer signs transactions for the chain of a node.
-type signer struct {
-	node  *client.Client
-	rules *chain.Rules
-	key   keys.Key
-	fees  map[int]uint64 // lowest fee by size; nil: the node is asked each time
-}
-
-// send completes, signs and submits a transaction. It returns the node that has it.
-func (s *sender) send(ctx context.Context, t chain.Transaction) (node *client.Client, tx *chain.Transaction, err error) {
-	if !utf8.ValidString(t.Data) {
-		return nil, nil, usagef("want text in UTF-8, got %.60q", t.Data)
-	}
-	by, err := s.signer(ctx, &t)
-	if err != nil {
-		return nil, nil, err
-	}
-	tx, err = s.submit(ctx, by, t)
-	return by.node, tx, s.explainBalance(ctx, by.key, err)
-}
-
-// explainBalance says how to get units if an error is about the balance.
-func (s *sender) explainBalance(ctx context.Context, key keys.Key, err error) error {
-	if refused := new(client.Problem); errors.As(err, &refused) && refused.Rule == string(chain.RuleBalance) {
-		err = fmt.Errorf("the balance of %s is too low: want %s, got %s", key.Address(), refused.Want, refused.Got)
-		if hint := s.rewards(ctx); hint != "" {
-			err = fmt.Errorf("%w (%s)", err, hint)
-		}
-	}
-	return err
-}
-
-// signer finds the node and the key for a transaction, and sets the fee of --fee.
-func (s *sender) signer(ctx context.Context, t *chain.Transaction) (by *signer, err error) {
-	if s.fee != "" {
-		if t.Fee, err = parseUnits(s.fee); err != nil {
-			return nil, usagef("--fee: %w", err)
-		}
-	}
-	asNode := s.asNode && s.key == ""
-	if _, _, err := s.choose(s.key); err != nil && !asNode { // before a node is asked
-		if none := new(noKeyError); t.Amount > 0 && errors.As(err, &none) {
-			none.fix = cmp.Or(s.rewards(ctx), none.fix)
-		}
-		return nil, err
-	}
-	by = &signer{}
-	if by.node, err = s.client(); err != nil {
-		return nil, err
-	}
-	if by.rules, err = s.rules(ctx, by.node); err != nil {
-		return nil, err
-	}
-	if t.To != "" && t.To != chain.RegisterAddress {
-		if err := s.checkReceiver(ctx, by.node, t); err != nil {
-			return nil, err
-		}
-	}
-	if asNode {
-		by.key, err = s.nodeKey(ctx, by.node)
-	} else {
-		by.key, err = s.unlock(ctx, s.key)
-	}
-	return by, err
-}
-
-// checkReceiver asks whether to pay an address that is new to the chain and to the user. An
-// address has no checksum, so it may be mistyped. Without a terminal it only prints a warning.
-func (s *sender) checkReceiver(ctx context.Context, node *client.Client, t *chain.Transaction) error {
-	store, err := s.open()
-	if err != nil {
-		return err
-	}
-	if own, _ := store.List(); slices.ContainsFunc(own, func(e keys.Entry) bool { return e.Address == t.To }) {
-		return nil
-	}
-	account, err := node.Account(ctx, t.To)
-	if err != nil || account.Balance > 0 || account.NextNonce > 0 {
-		return err
-	}
-	_, canAnswer := terminalOf(s.t.in)
-	if _, canRead := terminalOf(s.t.err); !canAnswer || !canRead {
-		fmt.Fprintf(s.t.err, "warning: nobody has used %s yet; if it is mistyped, the units are lost\n", t.To)
-		return nil
-	}
-	yes, err := s.t.confirm(ctx, fmt.Sprintf("Nobody has used %s yet. Send %s to it?", t.To, count(t.Amount, "unit")))
-	if err == nil && !yes {
-		err = errors.New("nothing was sent")
-	}
-	return err
-}
-
-// rules returns the rules of the node's chain. It checks that this is the chain of the
-// genesis file, if there is one: a signature is valid on one chain only.
-func (s *sender) rules(ctx context.Context, node *client.Client) (*chain.Rules, error) {
-	params, err := node.Genesis(ctx)
-	if err != nil {
-		return nil, err
-	}
-	rules, err := chain.NewRules(*params)
-	if err != nil {
-		return nil, err
-	}
-	o, err := s.settings.options("genesis")
-	if err != nil || o.genesisFile == "" {
-		return rules, err
-	}
-	want, err := genesisHash(o.node.Params)
-	if err == nil && want != rules.Genesis().Hash {
-		err = fmt.Errorf("the node at %s belongs to chain %s, genesis %s, but %s is chain %s, genesis %s",
-			node.URL(), params.ChainID, rules.Genesis().Hash, o.genesisFile, o.node.Params.ChainID, want)
-	}
-	return rules, err
-}
-
-// submit finds the nonce, signs and submits. If another program has used the nonce
-// meanwhile, it tries the next one, but never signs a payment twice.
-func (s *sender) submit(ctx context.Context, by *signer, t chain.Transaction) (*chain.Transaction, error) {
-	var refused error
-	for range maxTries {
-		account, err := by.node.Account(ctx, by.key.Address())
-		if err != nil {
-			return nil, err
-		}
-		if refused != nil && account.NextNonce == t.Nonce {
-			break
-		}
-		if refused != nil && t.Amount > 0 { // the node has a signed payment, and could use both
-			return nil, fmt.Errorf("the payment was refused, since another program has used its nonce %d: %w; if lp2pnode account shows that it was not paid, run the command again", t.Nonce, refused)
-		}
-		t.Nonce = account.NextNonce
-		tx, err := s.sign(ctx, by, t)
-		if err != nil {
-			return nil, err
-		}
-		if _, refused = by.node.Submit(ctx, tx); refused == nil {
-			return tx, nil
-		}
-		if problem := new(client.Problem); !errors.As(refused, &problem) {
-			return nil, fmt.Errorf("%w; lp2pnode tx %s shows whether the node has the transaction", refused, tx.ID())
-		}
-	}
-	return nil, refused
-}
-
-// sign signs t. Without --fee it first finds the lowest fee that the node accepts, which
-// depends on the size of the transaction and so on the fee itself.
-func (s *sender) sign(ctx context.Context, by *signer, t chain.Transaction) (*chain.Transaction, error) {
-	for {
-		tx := by.key.Sign(by.rules, t)
-		if s.fee != "" {
-			return tx, nil
-		}
-		least, err := by.minFee(ctx, len(tx.Raw()))
-		if err != nil || least <= t.Fee {
-			return tx, err
-		}
-		if least > maxFeePerByte*uint64(len(tx.Raw())) {
-			return nil, fmt.Errorf("the node at %s asks for a fee of %d units, which is unusually high: to pay it, pass --fee %[2]d", by.node.URL(), least)
-		}
-		t.Fee = least
-	}
-}
-
-// minFee returns the lowest fee that the node accepts for size bytes.
-func (by *signer) minFee(ctx context.Context, size int) (uint64, error) {
-	if least, known := by.fees[size]; known {
-		return least, nil
-	}
-	pool, err := by.node.Pool(ctx, 0, size)
-	if err != nil {
-		return 0, err
-	}
-	if by.fees != nil {
-		by.fees[size] = pool.MinFee
-	}
-	return pool.MinFee, nil
-}
-
-// sent is the JSON of a transaction that the node accepted.
-type sent struct {
-	ID          chain.Hash         `json:"id"`
-	Transaction client.Transaction `json:"transaction"`
-	Receipt     *written           `json:"receipt,omitempty"`
-}
-
-func printSent(out io.Writer, tx sent) error {
-	table := newTable(out)
-	table.row("transaction", tx.ID)
-	table.transaction(tx.Transaction.Transaction)
-	return table.flush()
-}
-
-// print prints a transaction, and on a terminal the next command.
-func (s *sender) print(out io.Writer, tx sent) error {
-	err := printSent(out, tx)
-	if _, ok := terminalOf(s.t.err); ok && err == nil {
-		fmt.Fprintf(s.t.err, "\nTo wait until it is confirmed, and get a receipt:\n\n    lp2pnode receipt %s --out receipt.json\n", tx.ID)
-	}
-	return err
-}
-
-func newTx(t *terminal, s *settings) *cobra.Command {
-	c := &command{t: t, settings: s}
+func newTx(c *cli) *cobra.Command {
 	var until string
 	var timeout time.Duration
 	cmd := &cobra.Command{
@@ -318,7 +40,9 @@ command fails if the transaction is replaced or expires, and if the node does no
 		}
 		var status *client.TxStatus
 		if confirmations > 0 {
-			status, err = c.wait(ctx, node, id, confirmations, unknownTimeout, timeout)
+			w := newWaiter(c, node, id)
+			w.timeout, w.final = timeout, confirmations == client.UntilFinal
+			status, err = w.wait(ctx, confirmations, waitText(confirmations))
 		} else {
 			status, err = node.Transaction(ctx, id)
 		}
@@ -363,24 +87,36 @@ func parseID(s string) (chain.Hash, error) {
 	return id, nil
 }
 
-func printTx(out io.Writer, s *client.TxStatus) error {
-	table := newTable(out)
-	table.row("transaction", s.ID)
-	table.row("state", txState(s))
+func printTx(out *printer, s *client.TxStatus) {
+	out.row("transaction", s.ID)
+	out.row("state", txState(s))
 	if in := s.Included; in != nil {
-		table.row("block", fmt.Sprintf("%d, %s", in.Height, in.Block))
-		table.row("index", in.Index)
+		out.row("block", fmt.Sprintf("%d, %s", in.Height, in.Block))
+		out.row("index", in.Index)
 	}
 	if s.ReplacedBy != (chain.Hash{}) {
-		table.row("replaced by", s.ReplacedBy)
+		out.row("replaced by", s.ReplacedBy)
 	}
 	if s.Detail != "" {
-		table.row("reason", s.Detail)
+		out.row("reason", s.Detail)
 	}
 	if !s.Transaction.IsZero() {
-		table.transaction(s.Transaction.Transaction)
+		printTransaction(out, s.Transaction.Transaction)
 	}
-	return table.flush()
+}
+
+// printTransaction adds the fields of a transaction to a table.
+func printTransaction(out *printer, tx *chain.Transaction) {
+	out.row("from", tx.From)
+	if tx.To != "" {
+		out.row("to", tx.To)
+		out.row("amount", tx.Amount)
+	}
+	out.row("fee", tx.Fee)
+	out.row("nonce", tx.Nonce)
+	if tx.Data != "" {
+		out.row("data", shorten(tx.Data, 400))
+	}
 }
 
 // txState shows a transaction's state and how far it is.
@@ -398,9 +134,103 @@ func txState(s *client.TxStatus) string {
 	return string(s.State)
 }
 
-// unknownTimeout is the time in which a transaction that the node does not know may arrive
-// from another node.
-const unknownTimeout = 30 * time.Second
+// waiter waits for the confirmations of a transaction. It shows on stderr how far the transaction
+// is, and why it does not get further.
+type waiter struct {
+	node    *client.Client
+	id      chain.Hash
+	arrival time.Duration // in which a transaction that the node does not know may come from another node
+	final   bool          // the user waits for a final block
+	timeout time.Duration // from the node's first answer; 0 is none
+	checks  <-chan time.Time
+	line    *progress
+
+	mu         sync.Mutex     // guards line and the following
+	state      client.TxState // that was shown last
+	noBlocks   string         // the reason that was shown last
+	noFinality string         // the advice that was shown last
+}
+
+func newWaiter(c *cli, node *client.Client, id chain.Hash) *waiter {
+	return &waiter{node: node, id: id, arrival: 30 * time.Second, checks: time.Tick(5 * time.Second), line: c.progress("")}
+}
+
+// wait waits for confirmations, which goal describes, and returns the status that has them.
+func (w *waiter) wait(ctx context.Context, confirmations uint64, goal string) (*client.TxStatus, error) {
+	waiting, cancel := context.WithCancelCause(ctx)
+	unknown := time.AfterFunc(w.arrival, func() {
+		cancel(fmt.Errorf("the node at %s still does not know transaction %s after %s", w.node.URL(), w.id, w.arrival))
+	})
+	var checker sync.WaitGroup
+	checker.Go(func() {
+		for {
+			select {
+			case <-waiting.Done():
+				return
+			case <-w.checks:
+				w.warn(waiting)
+			}
+		}
+	})
+	status, err := w.node.WaitFor(waiting, w.id, confirmations, func(s *client.TxStatus) {
+		if s.State != client.StateUnknown {
+			unknown.Stop()
+		}
+		text := w.id.Short() + ": " + txState(s)
+		if in := s.Included; in == nil || in.Confirmations < confirmations && !(in.Final && confirmations == client.UntilFinal) {
+			text += "; waiting for " + goal
+		}
+		if changed := w.show(s.State, text); !changed {
+			return
+		}
+		w.warn(waiting)
+		if w.timeout > 0 { // the first of these timers counts
+			time.AfterFunc(w.timeout, func() { cancel(fmt.Errorf("transaction %s still waits for %s after %s", w.id, goal, w.timeout)) })
+		}
+	})
+	cancel(err)
+	checker.Wait()
+	w.line.end()
+	if err != nil {
+		return nil, context.Cause(waiting)
+	}
+	return status, nil
+}
+
+// show shows how far the transaction is, and reports whether it waits in a new state. Without a
+// terminal it prints only new states.
+func (w *waiter) show(state client.TxState, text string) (changed bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	changed = state != w.state && state != client.StateReplaced && state != client.StateExpired
+	w.state = state
+	w.line.line(text)
+	if changed && w.line.width == 0 {
+		w.line.note(text)
+	}
+	return changed
+}
+
+// warn says once why no blocks come, and why none becomes final.
+func (w *waiter) warn(ctx context.Context) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	s, err := w.node.Status(ctx)
+	if err != nil {
+		return
+	}
+	if why := noBlocks(ctx, w.node, s); why != "" && why != w.noBlocks {
+		w.noBlocks = why
+		w.line.note(why)
+	}
+	for _, p := range s.Problems {
+		// The detail has a duration, so the advice shows whether the reason is new.
+		if fix := cmp.Or(p.Fix, "see lp2pnode validator list"); p.Name == "finality" && w.final && fix != w.noFinality {
+			w.noFinality = fix
+			w.line.note("finality: " + p.Detail + "; " + fix)
+		}
+	}
+}
 
 // A waiting user learns that no blocks come if the tip is older than stalledAfter, and older than
 // so many intervals of the chain.
@@ -410,9 +240,8 @@ const (
 )
 
 // noBlocks returns why the node gets no blocks, or "" if they come or may come soon.
-func noBlocks(ctx context.Context, node *client.Client) string {
-	s, err := node.Status(ctx)
-	if err != nil || s.Mining {
+func noBlocks(ctx context.Context, node *client.Client, s *client.Status) string {
+	if s.Mining {
 		return ""
 	}
 	others := "it has no peers"
@@ -429,72 +258,32 @@ func noBlocks(ctx context.Context, node *client.Client) string {
 	return fmt.Sprintf("no new blocks: this node does not mine, and %s. Mining is %s", others, miningText(s))
 }
 
-// wait waits for confirmations and returns the status that has them. It shows on stderr how far
-// the transaction is, and why no blocks come. It gives up if the node does not know the
-// transaction for the time unknown, or at the end of timeout after the first answer (0: never).
-func (c *command) wait(ctx context.Context, node *client.Client, id chain.Hash, confirmations uint64, unknown, timeout time.Duration) (confirmed *client.TxStatus, err error) {
-	waiting, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	timer := time.AfterFunc(unknown, func() {
-		cancel(fmt.Errorf("the node at %s still does not know transaction %s after %s", node.URL(), id, unknown))
-	})
-	defer timer.Stop()
-	states, done := make(chan *client.TxStatus), make(chan error, 1)
-	go func() {
-		var err error
-		confirmed, err = node.WaitFor(waiting, id, confirmations, func(s *client.TxStatus) {
-			select {
-			case states <- s:
-			case <-waiting.Done():
-			}
-		})
-		done <- err
-	}()
-	line := c.t.progress("")
-	defer line.end()
-	check := time.NewTicker(5 * time.Second)
-	defer check.Stop()
-	problem, shown := "", client.TxState("")
-	warn := func() {
-		if now := noBlocks(waiting, node); now != problem {
-			if problem = now; now != "" {
-				line.end()
-				fmt.Fprintln(c.t.err, printable(now))
-			}
-		}
+func newPool(c *cli) *cobra.Command {
+	var limit int
+	cmd := &cobra.Command{
+		Use:     "pool",
+		Short:   "List waiting transactions in the order of mining, and show the lowest fee.",
+		Example: "  lp2pnode pool --limit 5",
 	}
-	for {
-		select {
-		case err := <-done:
-			if err != nil && waiting.Err() != nil {
-				err = context.Cause(waiting)
-			}
-			return confirmed, err
-		case <-check.C:
-			warn()
-		case s := <-states:
-			if s.State == client.StateReplaced || s.State == client.StateExpired { // the error says so
-				continue
-			}
-			if s.State != client.StateUnknown {
-				timer.Stop()
-			}
-			text := fmt.Sprintf("%s: %s", id.Short(), txState(s))
-			if in := s.Included; in == nil || in.Confirmations < confirmations && !(in.Final && confirmations == client.UntilFinal) {
-				text += "; waiting for " + waitText(confirmations)
-			}
-			if line.line(text); line.out == nil && shown != s.State {
-				fmt.Fprintln(c.t.err, printable(text))
-			}
-			if shown != s.State {
-				warn()
-			}
-			if shown == "" && timeout > 0 {
-				defer time.AfterFunc(timeout, func() {
-					cancel(fmt.Errorf("transaction %s still waits for %s after %s", id, waitText(confirmations), timeout))
-				}).Stop()
-			}
-			shown = s.State
+	cmd.Flags().IntVar(&limit, "limit", 20, "List at most `N` transactions, up to 1000.")
+	return c.withNode(c.withWide(cmd), func(ctx context.Context, node *client.Client, _ []string) error {
+		return show(c, printPool)(node.Pool(ctx, limit, 0))
+	})
+}
+
+func printPool(out *printer, p *client.Pool) {
+	out.row("waiting", fmt.Sprintf("%s, %d bytes of memory", count(p.Count, "transaction"), p.Bytes))
+	out.row("lowest fee", fmt.Sprintf("%d per 1,000 bytes", p.MinFee))
+	if len(p.Transactions) == 0 {
+		return
+	}
+	out.printf("\n")
+	out.row("TRANSACTION", "FROM", "NONCE", "TO", "AMOUNT", "FEE", "BYTES", "SEEN", "STATE").fit("BYTES", "NONCE")
+	for _, e := range p.Transactions {
+		tx, state := e.Transaction, "ready"
+		if e.Waiting {
+			state = "waits for an earlier one"
 		}
+		out.row(e.ID, tx.From, tx.Nonce, cmp.Or(tx.To, "-"), tx.Amount, tx.Fee, len(tx.Raw()), ago(e.Seen), state)
 	}
 }

@@ -46,7 +46,7 @@ func (n *fakeNode) serve() (url, dir string) {
 	server := httptest.NewServer(n)
 	n.t.Cleanup(server.Close)
 	dir = n.t.TempDir()
-	if _, err := keys.Open(filepath.Join(dir, "keys")).New("default", keys.Passphrase{}); err != nil {
+	if _, err := keys.Open(filepath.Join(dir, "keys")).Add("default", keys.Generate(), keys.Passphrase{}); err != nil {
 		n.t.Fatal(err)
 	}
 	return server.URL, dir
@@ -113,10 +113,7 @@ func (n *fakeNode) submit(w http.ResponseWriter, r *http.Request) {
 func execute(t *testing.T, env []string, args ...string) (code int, stdout, stderr string) {
 	t.Helper()
 	var out, errs strings.Builder
-	root := newRoot(&terminal{in: strings.NewReader(""), out: &out, err: &errs, env: env})
-	root.SetArgs(args)
-	root.SetOut(&out)
-	code = report(t.Context(), &errs, root.ExecuteContext(t.Context()))
+	code = run(t.Context(), args, env, strings.NewReader(""), &out, &errs)
 	return code, out.String(), errs.String()
 }
 
@@ -124,7 +121,7 @@ func TestSeveralTransactionsCanBeSentInARow(t *testing.T) {
 	n := &fakeNode{t: t, next: 7}
 	url, dir := n.serve()
 	for range 3 {
-		if code, _, err := execute(t, nil, "record", "--text", "x", "--api", url, "--data-dir", dir); code != exitDone {
+		if code, _, err := execute(t, nil, "record", "--text", "x", "--api", url, "--data-dir", dir); code != exitSuccess {
 			t.Fatal(err)
 		}
 	}
@@ -137,7 +134,7 @@ func TestUsedNonceIsReplacedByTheNext(t *testing.T) {
 	n := &fakeNode{t: t, rivals: 2}
 	url, dir := n.serve()
 	code, out, err := execute(t, nil, "record", "--text", "x", "--api", url, "--data-dir", dir, "--json")
-	if code != exitDone {
+	if code != exitSuccess {
 		t.Fatalf("exit %d, %s%s", code, out, err)
 	}
 	var got struct{ ID chain.Hash }
@@ -155,14 +152,14 @@ func TestUsedNonceIsReplacedByTheNext(t *testing.T) {
 func TestFeeIsTheMinimumForTheSize(t *testing.T) {
 	n := &fakeNode{t: t, fee: func(size int) uint64 { return uint64(size) * 10 }}
 	url, dir := n.serve()
-	if code, _, err := execute(t, nil, "record", "--text", "x", "--api", url, "--data-dir", dir); code != exitDone {
+	if code, _, err := execute(t, nil, "record", "--text", "x", "--api", url, "--data-dir", dir); code != exitSuccess {
 		t.Fatal(err)
 	}
 	if got := n.accepted[0]; got.Fee != uint64(len(got.Raw()))*10 {
 		t.Errorf("fee %d of %d bytes", got.Fee, len(got.Raw()))
 	}
 	n.fee = nil
-	if code, _, err := execute(t, nil, "record", "--text", "x", "--fee", "5", "--api", url, "--data-dir", dir); code != exitDone || n.accepted[1].Fee != 5 {
+	if code, _, err := execute(t, nil, "record", "--text", "x", "--fee", "5", "--api", url, "--data-dir", dir); code != exitSuccess || n.accepted[1].Fee != 5 {
 		t.Errorf("a fee of 5: exit %d, %s", code, err)
 	}
 }
@@ -177,7 +174,7 @@ func TestPaymentToAnUnusedAddressWarns(t *testing.T) {
 		n := &fakeNode{t: t, next: test.next}
 		url, dir := n.serve()
 		code, _, stderr := execute(t, nil, "send", test.to, "5", "--api", url, "--data-dir", dir)
-		if code != exitDone || len(n.accepted) != 1 || strings.Contains(stderr, "nobody has used "+stranger) != test.warns {
+		if code != exitSuccess || len(n.accepted) != 1 || strings.Contains(stderr, "nobody has used "+stranger) != test.warns {
 			t.Errorf("send %s with next nonce %d: status %d, %d sent, %s", test.to, test.next, code, len(n.accepted), stderr)
 		}
 	}
@@ -185,7 +182,7 @@ func TestPaymentToAnUnusedAddressWarns(t *testing.T) {
 
 func TestOnlyYesConfirms(t *testing.T) {
 	for answer, want := range map[string]bool{"y\n": true, "Yes\r\n": true, "\n": false, "": false, "n\n": false, "yellow\n": false} {
-		terminal := &terminal{in: strings.NewReader(answer), err: io.Discard}
+		terminal := &cli{in: strings.NewReader(answer), err: io.Discard}
 		if got, err := terminal.confirm(t.Context(), "Send it?"); err != nil || got != want {
 			t.Errorf("%q: want %t, got %t, %v", answer, want, got, err)
 		}
@@ -244,7 +241,7 @@ func TestTokenIsSentOnlyToItsOwnNode(t *testing.T) {
 	} {
 		write("node.json", fmt.Sprintf(`{"pid":1,"api":%q}`, row.holder))
 		code, _, err := execute(t, row.env, "record", "--text", "x")
-		if got := n.tokens[len(n.tokens)-1]; code != exitDone || got != row.want {
+		if got := n.tokens[len(n.tokens)-1]; code != exitSuccess || got != row.want {
 			t.Errorf("%s: want %q, got %q, exit %d, %s", row.name, row.want, got, code, err)
 		}
 	}
@@ -259,7 +256,7 @@ func TestDataDirectoryChoosesItsNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	code, _, err := execute(t, nil, "record", "--text", "x", "--data-dir", dir)
-	if code != exitDone || len(n.accepted) != 1 {
+	if code != exitSuccess || len(n.accepted) != 1 {
 		t.Errorf("want the record in the chain of the directory, got exit %d, %s", code, err)
 	}
 }
@@ -285,12 +282,14 @@ func nodeWithTx(t *testing.T, id chain.Hash, status string) (url string) {
 
 func TestWaitEndsIfTheNodeDoesNotKnowTheTransaction(t *testing.T) {
 	id := chain.Hash{1}
-	c := &command{t: &terminal{err: io.Discard}}
-	_, err := c.wait(t.Context(), client.New(nodeWithTx(t, id, `"state":"unknown"`)), id, 3, 10*time.Millisecond, 0)
+	c := &cli{err: io.Discard}
+	w := newWaiter(c, client.New(nodeWithTx(t, id, `"state":"unknown"`)), id)
+	w.arrival = 10 * time.Millisecond
+	_, err := w.wait(t.Context(), 3, "")
 	if err == nil || !strings.Contains(err.Error(), "still does not know transaction "+id.String()) {
 		t.Errorf("got %v", err)
 	}
-	_, err = c.wait(t.Context(), client.New(nodeWithTx(t, id, `"state":"included","included":{"confirmations":3}`)), id, 3, time.Minute, 0)
+	_, err = newWaiter(c, client.New(nodeWithTx(t, id, `"state":"included","included":{"confirmations":3}`)), id).wait(t.Context(), 3, "")
 	if err != nil {
 		t.Errorf("with 3 confirmations: got %v", err)
 	}
@@ -323,16 +322,13 @@ func TestSlowChainIsNotStalled(t *testing.T) {
 	for interval, stalled := range map[time.Duration]bool{time.Hour: false, time.Second: true} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", "application/json")
-			if r.URL.Path == "/v1/genesis" {
-				params := node.LANParams()
-				params.BlockIntervalMS = uint64(interval.Milliseconds())
-				_, _ = w.Write(params.Canonical())
-				return
-			}
-			fmt.Fprintf(w, `{"genesis":%q,"tip":%[1]q,"work":"1","peers":1,"tip_timestamp":%d}`, chain.Hash{}, time.Now().Add(-30*time.Minute).UnixMilli())
+			params := node.LANParams()
+			params.BlockIntervalMS = uint64(interval.Milliseconds())
+			_, _ = w.Write(params.Canonical())
 		}))
 		defer server.Close()
-		if got := noBlocks(t.Context(), client.New(server.URL)); (got != "") != stalled {
+		status := &client.Status{Peers: 1, TipTimestamp: uint64(time.Now().Add(-30 * time.Minute).UnixMilli())}
+		if got := noBlocks(t.Context(), client.New(server.URL), status); (got != "") != stalled {
 			t.Errorf("a block every %s: got %q", interval, got)
 		}
 	}
@@ -356,7 +352,7 @@ func TestWaitReportsTheConfirmedStatus(t *testing.T) {
 	}))
 	defer server.Close()
 	code, out, err := execute(t, nil, "tx", id.String(), "--wait", "2", "--api", server.URL)
-	if code != exitDone || !strings.Contains(out, "2 confirmations") {
+	if code != exitSuccess || !strings.Contains(out, "2 confirmations") {
 		t.Errorf("exit %d, %s%s", code, out, err)
 	}
 }

@@ -6,11 +6,13 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/node/keys"
 )
@@ -42,7 +44,7 @@ func TestNodeCannotReadFilesThroughTheToken(t *testing.T) {
 		t.Fatal(err)
 	}
 	code, _, err := execute(t, []string{"HOME=" + t.TempDir()}, "ban", "list", "--api", server.URL)
-	if code != exitDone || !asked {
+	if code != exitSuccess || !asked {
 		t.Errorf("exit %d, %s", code, err)
 	}
 }
@@ -52,7 +54,7 @@ func TestNodeCannotReadFilesThroughTheToken(t *testing.T) {
 func TestNodeGetsOneSignedPayment(t *testing.T) {
 	n := &fakeNode{t: t, rivals: 100}
 	url, dir := n.serve()
-	to, err := keys.Open(filepath.Join(dir, "keys")).New("bob", keys.Passphrase{})
+	to, err := keys.Open(filepath.Join(dir, "keys")).Add("bob", keys.Generate(), keys.Passphrase{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,6 +70,26 @@ func TestNodeCannotChooseAHighFee(t *testing.T) {
 	code, _, err := execute(t, nil, "record", "--text", "x", "--api", url, "--data-dir", dir)
 	if code != exitFailure || len(n.tokens) != 0 || !strings.Contains(err, "pass --fee 1000000") {
 		t.Errorf("exit %d, %d submissions, %s", code, len(n.tokens), err)
+	}
+}
+
+// TestRemoteNodeCannotChooseTheKey checks a node on another machine that reports the data directory of
+// a validator on this one, whose key would then sign an order.
+func TestRemoteNodeCannotChooseTheKey(t *testing.T) {
+	dir := t.TempDir()
+	write(t, filepath.Join(dir, "node.key"), keys.Generate().Text())
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		fmt.Fprintf(w, `{"data_dir":%q}`, dir)
+	}))
+	defer server.Close()
+	if _, err := nodeKey(t.Context(), client.New(server.URL)); err != nil {
+		t.Errorf("a node on this machine: %v", err)
+	}
+	remote := client.New("node.example")
+	remote.HTTP.Transport = &http.Transport{Proxy: func(*http.Request) (*url.URL, error) { return url.Parse(server.URL) }}
+	if key, err := nodeKey(t.Context(), remote); err == nil || !strings.Contains(err.Error(), "runs on another machine") {
+		t.Errorf("a node on another machine: got %v, %v", key, err)
 	}
 }
 

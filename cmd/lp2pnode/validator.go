@@ -3,9 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -20,47 +18,36 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/keys"
+	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
 
-func newValidator(t *terminal, s *settings) *cobra.Command {
-	cmd := &cobra.Command{
+func newValidator(c *cli) *cobra.Command {
+	return group(&cobra.Command{
 		Use:     "validator",
 		Short:   "Show and change the validators, who make blocks final.",
 		Long:    "Show and change the validators of a chain, who make blocks final. docs/consensus.md explains them.",
 		Example: "  lp2pnode validator list\n  lp2pnode validator propose 12D3KooW…",
-	}
-	cmd.AddCommand(
-		newValidatorAddress(t, s), newValidatorList(t, s), newValidatorPropose(t, s),
-		newValidatorBond(t, s), newValidatorUnbond(t, s), newValidatorRecover(t, s),
-	)
-	return cmd
+	}, newValidatorAddress(c), newValidatorList(c), newValidatorPropose(c),
+		newValidatorBond(c), newValidatorUnbond(c), newValidatorRecover(c))
 }
 
-func newValidatorAddress(t *terminal, s *settings) *cobra.Command {
-	cmd := &cobra.Command{
+func newValidatorAddress(c *cli) *cobra.Command {
+	return c.withDataDir(&cobra.Command{
 		Use:   "address",
 		Short: "Show the address of the node of a data directory, for a genesis file.",
 		Long: `Show the address by which a genesis file or a proposal names the node of a data directory. If
 the directory has no node key yet, the command creates it.`,
 		Example: "  lp2pnode validator address",
-	}
-	s.addFlags(cmd.Flags(), "data-dir")
-	cmd.RunE = func(*cobra.Command, []string) error {
-		o, err := s.options("data-dir")
-		if err != nil {
-			return err
-		}
-		address, err := node.Address(o.node)
+	}, func(context.Context, []string) error {
+		address, err := node.Address(c.options.node)
 		if err == nil {
-			_, err = fmt.Fprintln(t.out, address)
+			c.out.row(address)
 		}
 		return err
-	}
-	return cmd
+	})
 }
 
-func newValidatorList(t *terminal, s *settings) *cobra.Command {
-	c := &command{t: t, settings: s}
+func newValidatorList(c *cli) *cobra.Command {
 	return c.withNode(c.withWide(&cobra.Command{
 		Use:     "list",
 		Short:   "Show the validators, their last votes, and open proposals.",
@@ -74,8 +61,8 @@ func newValidatorList(t *terminal, s *settings) *cobra.Command {
 // every block that becomes final.
 const silentAfter = time.Minute
 
-func printValidators(out io.Writer, v *client.Validators) error {
-	table := newTable(out, "VALIDATOR", "NAME", "POWER", "CONNECTED", "LAST VOTE", "NOTE")
+func printValidators(out *printer, v *client.Validators) {
+	out.row("VALIDATOR", "NAME", "POWER", "CONNECTED", "LAST VOTE", "NOTE")
 	total, newest := v.Total(), time.Time{}
 	for _, one := range v.Validators {
 		if one.LastVote.After(newest) {
@@ -100,31 +87,27 @@ func printValidators(out io.Writer, v *client.Validators) error {
 		if one.Contradict {
 			notes = append(notes, "contradicts itself")
 		}
-		table.row(one.Address, cmp.Or(one.Name, "-"), fmt.Sprintf("%d of %d", one.Power, total), connected, voted, strings.Join(notes, ", "))
+		out.row(one.Address, cmp.Or(one.Name, "-"), fmt.Sprintf("%d of %d", one.Power, total), connected, voted, strings.Join(notes, ", "))
 	}
-	if err := table.flush(); err != nil {
-		return err
-	}
-	fmt.Fprintf(out, "\nBlock %d is final. Decision %d is under way.\n", v.Final.Height, v.Decision)
+	out.printf("\nBlock %d is final. Decision %d is under way.\n", v.Final.Height, v.Decision)
 	for _, problem := range []string{v.Silent, v.Conflict} {
 		if problem != "" {
-			fmt.Fprintf(out, "%s\n", printable(problem))
+			out.printf("%s\n", problem)
 		}
 	}
 	shown := map[chain.Ballot]bool{}
 	for _, p := range v.Proposals {
 		if !shown[p.Ballot] {
-			fmt.Fprintf(out, "Proposal to %s.\n", ballotText(v, p.Ballot, ""))
+			out.printf("Proposal to %s.\n", ballotText(v, p.Ballot, ""))
 		}
 		shown[p.Ballot] = true
 	}
 	for _, b := range v.Bonds {
-		fmt.Fprintf(out, "%s has bonded %s\n", b.Address, count(b.Amount, "unit"))
+		out.printf("%s has bonded %s\n", b.Address, count(b.Amount, "unit"))
 	}
 	for _, u := range v.Unbonding {
-		fmt.Fprintf(out, "%s gets %s back at height %d\n", u.Address, count(u.Amount, "unit"), u.Height)
+		out.printf("%s gets %s back at height %d\n", u.Address, count(u.Amount, "unit"), u.Height)
 	}
-	return nil
 }
 
 // ballotText says what validators propose, who they are, and how many votes it needs. It counts the
@@ -142,7 +125,7 @@ func ballotText(v *client.Validators, b chain.Ballot, also chain.Address) string
 	for _, one := range v.Validators {
 		if voters[one.Address] {
 			votes += one.Power
-			names = append(names, printable(cmp.Or(one.Name, string(one.Address))))
+			names = append(names, cmp.Or(one.Name, string(one.Address)))
 		}
 		if one.Address == b.Validator {
 			change = fmt.Sprintf("give %s power %d", b.Validator, b.Power)
@@ -156,34 +139,18 @@ func ballotText(v *client.Validators, b chain.Ballot, also chain.Address) string
 	return fmt.Sprintf("%s: %d of %s, from %s", change, votes, count(v.Total()*2/3+1, "needed vote"), strings.Join(names, ", "))
 }
 
-// order is a command that sends an order to the register. The node's own key signs it, unless
+// withOrder makes a command send an order to the register. The node's own key signs it, unless
 // --key names another.
-func order(t *terminal, s *settings, cmd *cobra.Command, make func(args []string) (chain.Transaction, error)) *cobra.Command {
-	tx := newOrderSender(t, s, cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		order, err := make(args)
-		if err != nil {
-			return err
-		}
-		order.To = chain.RegisterAddress
-		_, signed, err := tx.send(cmd.Context(), order)
-		if err != nil {
-			return err
-		}
-		return show(&tx.command, printSent)(sent{ID: signed.ID(), Transaction: client.Transaction{Transaction: signed}}, nil)
-	}
+func (c *cli) withOrder(cmd *cobra.Command, run func(ctx context.Context, s *sender, arg string) error) *cobra.Command {
+	c.withSender(cmd, func(ctx context.Context, s *sender, args []string) error {
+		s.asNode = true
+		return run(ctx, s, args[0])
+	})
+	cmd.Flags().Lookup("key").Usage = "Sign with the key of this `NAME` or address. Without it, signs with the node's own key."
 	return cmd
 }
 
-func newOrderSender(t *terminal, s *settings, cmd *cobra.Command) *sender {
-	tx := newSender(t, s, cmd)
-	tx.asNode = true
-	cmd.Flags().Lookup("key").Usage = "Sign with the key of this `NAME` or address. Without it, signs with the node's own key."
-	return tx
-}
-
-func newValidatorPropose(t *terminal, s *settings) *cobra.Command {
-	power := "1"
+func newValidatorPropose(c *cli) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "propose ADDRESS",
 		Short: "Propose to add a validator, to change its power or to remove it.",
@@ -191,92 +158,69 @@ func newValidatorPropose(t *terminal, s *settings) *cobra.Command {
 takes effect once validators with more than two thirds of the power have made the same one.`,
 		Example: "  lp2pnode validator propose 12D3KooW…\n  lp2pnode validator propose 12D3KooW… --power 0",
 	}
-	cmd.Flags().StringVar(&power, "power", power, "Voting power `NUMBER`. 0 removes the validator.")
-	tx := newOrderSender(t, s, cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		validator, err := chain.ParseAddress(args[0])
+	var b chain.Ballot
+	cmd.Flags().Uint64Var(&b.Power, "power", 1, "Voting power `NUMBER`. 0 removes the validator.")
+	return c.withOrder(cmd, func(ctx context.Context, s *sender, address string) (err error) {
+		if b.Validator, err = chain.ParseAddress(address); err != nil {
+			return asUsage(err)
+		}
+		if b.Power > chain.MaxPower {
+			return usagef("--power: want 0 to %d, got %d", uint64(chain.MaxPower), b.Power)
+		}
+		before, err := s.node.Validators(ctx)
 		if err != nil {
-			return usagef("%w", err)
+			return err
 		}
-		n, err := parseUnits(power)
-		if err != nil || n > chain.MaxPower {
-			return usagef("--power: want 0 to %d, got %.60q", uint64(chain.MaxPower), power)
+		switch i := slices.IndexFunc(before.Validators, func(v client.Validator) bool { return v.Address == b.Validator }); {
+		case i < 0 && b.Power == 0:
+			return fmt.Errorf("%s is not a validator, so there is nothing to remove", b.Validator)
+		case i >= 0 && b.Power == before.Validators[i].Power:
+			return fmt.Errorf("%s is a validator already, with power %d", b.Validator, b.Power)
 		}
-		return tx.propose(cmd.Context(), chain.Ballot{Validator: validator, Power: n})
-	}
-	return cmd
+		tx, err := s.send(ctx, chain.Transaction{To: chain.RegisterAddress, Data: chain.ProposeOrder(b.Validator, b.Power)})
+		if err != nil {
+			return err
+		}
+		return c.showf(tx, "You propose to %s.\nIt takes effect when it has them all. lp2pnode validator list shows how far it is.\n", ballotText(before, b, s.key.Address()))
+	})
 }
 
-// propose sends a validator's vote to change the validators, unless there is nothing to change.
-func (s *sender) propose(ctx context.Context, b chain.Ballot) error {
-	node, err := s.client()
-	if err != nil {
-		return err
-	}
-	before, err := node.Validators(ctx)
-	if err != nil {
-		return err
-	}
-	var now uint64
-	for _, one := range before.Validators {
-		if one.Address == b.Validator {
-			now = one.Power
-		}
-	}
-	switch {
-	case now == b.Power && now == 0:
-		return fmt.Errorf("%s is not a validator, so there is nothing to remove", b.Validator)
-	case now == b.Power:
-		return fmt.Errorf("%s is a validator already, with power %d", b.Validator, now)
-	}
-	_, signed, err := s.send(ctx, chain.Transaction{To: chain.RegisterAddress, Data: chain.ProposeOrder(b.Validator, b.Power)})
-	if err != nil {
-		return err
-	}
-	return show(&s.command, func(out io.Writer, _ sent) error {
-		_, err := fmt.Fprintf(out, "You propose to %s.\nIt takes effect when it has them all. lp2pnode validator list shows how far it is.\n", ballotText(before, b, signed.From))
-		return err
-	})(sent{ID: signed.ID(), Transaction: client.Transaction{Transaction: signed}}, nil)
-}
-
-func newValidatorBond(t *terminal, s *settings) *cobra.Command {
-	return order(t, s, &cobra.Command{
+func newValidatorBond(c *cli) *cobra.Command {
+	return c.withBondOrder(&cobra.Command{
 		Use:     "bond UNITS",
 		Short:   "Add units to your bond, on a chain with stake.",
 		Long:    "Add units to your bond, on a chain with stake. From the next epoch on, they are your voting power.",
 		Example: "  lp2pnode validator bond 1000",
-	}, func(args []string) (chain.Transaction, error) {
-		units, err := positiveUnits(args[0])
-		return chain.Transaction{Amount: units}, err
-	})
+	}, func(units uint64) chain.Transaction { return chain.Transaction{Amount: units} })
 }
 
-func newValidatorUnbond(t *terminal, s *settings) *cobra.Command {
-	return order(t, s, &cobra.Command{
+func newValidatorUnbond(c *cli) *cobra.Command {
+	return c.withBondOrder(&cobra.Command{
 		Use:     "unbond UNITS",
 		Short:   "Take units out of your bond, on a chain with stake.",
 		Long:    "Take units out of your bond, on a chain with stake. They are paid out after the chain's unbonding_blocks.",
 		Example: "  lp2pnode validator unbond 1000",
-	}, func(args []string) (chain.Transaction, error) {
-		units, err := positiveUnits(args[0])
-		return chain.Transaction{Data: chain.UnbondOrder(units)}, err
+	}, func(units uint64) chain.Transaction { return chain.Transaction{Data: chain.UnbondOrder(units)} })
+}
+
+// withBondOrder makes a command send the order for its argument UNITS.
+func (c *cli) withBondOrder(cmd *cobra.Command, order func(units uint64) chain.Transaction) *cobra.Command {
+	return c.withOrder(cmd, func(ctx context.Context, s *sender, arg string) error {
+		units, err := parseUnits(arg)
+		if err != nil {
+			return usagef("UNITS: %w", err)
+		} else if units == 0 {
+			return usagef("UNITS: want at least 1 unit")
+		}
+		t := order(units)
+		t.To = chain.RegisterAddress
+		return show(c, printSent)(s.send(ctx, t))
 	})
 }
 
-func positiveUnits(text string) (uint64, error) {
-	units, err := parseUnits(text)
-	if err == nil && units == 0 {
-		err = errors.New("want at least 1 unit")
-	}
-	if err != nil {
-		return 0, usagef("UNITS: %w", err)
-	}
-	return units, nil
-}
-
 // nodeKey returns the key of the node, which runs on this machine.
-func (s *sender) nodeKey(ctx context.Context, node *client.Client) (keys.Key, error) {
-	status, err := node.Status(ctx)
+func nodeKey(ctx context.Context, node *client.Client) (keys.Key, error) {
+	status, err := localStatus(ctx, node)
 	if err != nil {
 		return keys.Key{}, err
 	}
@@ -290,11 +234,10 @@ func (s *sender) nodeKey(ctx context.Context, node *client.Client) (keys.Key, er
 	return keys.Decode(raw, keys.Passphrase{})
 }
 
-func newValidatorRecover(t *terminal, s *settings) *cobra.Command {
+func newValidatorRecover(c *cli) *cobra.Command {
 	var remaining []string
 	var out string
 	var check bool
-	c := &command{t: t, settings: s}
 	cmd := &cobra.Command{
 		Use:   "recover [FILE]",
 		Short: "Replace the validators after a third of the power is gone for good.",
@@ -306,37 +249,38 @@ and --out. The others compare its hash, which --check shows. Then each of them s
 runs the command with the file, and starts the node again.`,
 		Example: "  lp2pnode validator recover --validator 12D3KooW… --validator 12D3KooW… --out recovery.json\n  lp2pnode validator recover recovery.json --check\n  lp2pnode validator recover recovery.json --data-dir ~/union",
 	}
-	c.addFlags(cmd.Flags())
-	s.addFlags(cmd.Flags(), "genesis")
 	cmd.Flags().StringSliceVar(&remaining, "validator", nil, "A remaining validator: `ADDRESS[=POWER]`. You can repeat it.")
 	cmd.Flags().StringVar(&out, "out", "", "New `FILE` to make.")
 	cmd.Flags().BoolVar(&check, "check", false, "Show the hash and the content of the file, and change nothing.")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+	return c.withSettings(c.withAPI(cmd), func(ctx context.Context, args []string) error {
 		if (out == "") == (len(args) == 0) || (out == "") != (len(remaining) == 0) || check && out != "" {
 			return usagef("want either FILE, or --validator and --out; see lp2pnode validator recover --help")
 		}
 		if out != "" {
-			return c.makeRecovery(cmd.Context(), remaining, out)
+			return makeRecovery(ctx, c, remaining, out)
 		}
-		r, err := c.readRecovery(args[0])
-		switch {
-		case err != nil:
-			return err
-		case check:
+		raw, err := readInput(args[0], c.in, chain.MaxParamsBytes)
+		if err != nil {
+			return asUsage(err)
+		}
+		r := &chain.Recovery{}
+		if _, err := canonical.FromJSON(raw, r); err != nil {
+			return usagef("%s is not a recovery: %w; lp2pnode validator recover --out makes one", args[0], err)
+		}
+		if check {
 			return show(c, printRecovery)(r, nil)
 		}
-		return c.adoptRecovery(args[0], r)
-	}
-	return cmd
+		return adoptRecovery(c, args[0], r)
+	}, "data-dir", "genesis")
 }
 
 // makeRecovery writes the file with which operators replace the validators after the tip.
-func (c *command) makeRecovery(ctx context.Context, remaining []string, path string) error {
+func makeRecovery(ctx context.Context, c *cli, remaining []string, path string) error {
 	validators, err := parseValidators(remaining)
 	if err != nil {
 		return usagef("--validator: %w", err)
 	}
-	node, err := c.client()
+	node, err := c.options.client()
 	if err != nil {
 		return err
 	}
@@ -361,12 +305,12 @@ func (c *command) makeRecovery(ctx context.Context, remaining []string, path str
 	if err != nil {
 		return err
 	}
-	if err := writeNew(path, writeBytes(append(raw, '\n'))); err != nil {
+	if err := newfile.Write(path, append(raw, '\n'), 0o666); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(c.t.out, "wrote %s: %s\nIts hash is %s. Give the file to all operators. Each of them compares the hash:\n\n    lp2pnode validator recover %s --check\n\nThen each stops the node, runs this with its data directory, and starts the node again:\n\n    lp2pnode validator recover %[4]s --data-dir %s\n",
-		path, recoveryText(&r), r.Hash(), shellWord(path), shellWord(cmp.Or(status.DataDir, "DIR")))
-	return err
+	c.out.printf("wrote %s: %s\nIts hash is %s. Give the file to all operators. Each of them compares the hash:\n\n    lp2pnode validator recover %s --check\n\nThen each stops the node, runs this with its data directory, and starts the node again:\n\n    lp2pnode validator recover %[4]s --data-dir %s\n",
+		path, recoveryText(&r), r.Hash(), shellQuote(path), shellQuote(cmp.Or(status.DataDir, "DIR")))
+	return nil
 }
 
 // recoveryText says what a recovery does.
@@ -377,30 +321,16 @@ func recoveryText(r *chain.Recovery) string {
 	return fmt.Sprintf("after block %d, %d validators make blocks final", r.Height, len(r.Validators))
 }
 
-func printRecovery(out io.Writer, r *chain.Recovery) error {
-	table := newTable(out)
-	table.row("hash", r.Hash())
-	table.row("after block", fmt.Sprintf("%d, %s", r.Height, r.Block))
+func printRecovery(out *printer, r *chain.Recovery) {
+	out.row("hash", r.Hash())
+	out.row("after block", fmt.Sprintf("%d, %s", r.Height, r.Block))
 	for _, a := range slices.Sorted(maps.Keys(r.Validators)) {
-		table.row("validator", fmt.Sprintf("%s, power %d", a, r.Validators[a]))
+		out.row("validator", fmt.Sprintf("%s, power %d", a, r.Validators[a]))
 	}
-	return table.flush()
-}
-
-func (c *command) readRecovery(path string) (*chain.Recovery, error) {
-	raw, err := readInput(path, c.t.in, chain.MaxParamsBytes)
-	if err != nil {
-		return nil, asUsage(err)
-	}
-	r := &chain.Recovery{}
-	if _, err := canonical.FromJSON(raw, r); err != nil {
-		return nil, usagef("%s is not a recovery: %w; lp2pnode validator recover --out makes one", path, err)
-	}
-	return r, nil
 }
 
 // adoptRecovery replaces the validators in the data directory of a stopped node.
-func (c *command) adoptRecovery(path string, r *chain.Recovery) error {
+func adoptRecovery(c *cli, path string, r *chain.Recovery) error {
 	o, err := c.settings.chainOptions()
 	if err != nil {
 		return err
@@ -408,14 +338,9 @@ func (c *command) adoptRecovery(path string, r *chain.Recovery) error {
 	if o.node.Params.Validators == nil {
 		return usagef("chain %s has no validators: pass --data-dir with the directory of your node, or --genesis with the genesis file of your chain for a new one", o.node.Params.ChainID)
 	}
-	d, err := node.OpenDirectory(o.node, node.Create)
-	if err != nil {
-		return stopFirst(o.directoryError(err))
-	}
-	err = d.Recover(*r)
-	if err = errors.Join(err, d.Close()); err != nil {
+	if err := c.editDirectory(node.Create, func(d *node.Directory) error { return d.Recover(*r) }); err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
-	_, err = fmt.Fprintf(c.t.out, "adopted recovery %s: %s\nStart the node again.\n", r.Hash(), recoveryText(r))
-	return err
+	c.out.printf("adopted recovery %s: %s\nStart the node again.\n", r.Hash(), recoveryText(r))
+	return nil
 }

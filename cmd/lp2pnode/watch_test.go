@@ -25,7 +25,7 @@ func TestForksAreDescribed(t *testing.T) {
 	}}
 	report.Reorgs = []client.Reorg{{Fork: chain.Cursor{Height: 4}, Old: client.Branch{Length: 1}, New: client.Branch{Length: 2}}}
 	var b strings.Builder
-	if err := printForks(&b, report); err != nil {
+	if err := printTo(&b, printForks, report); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
@@ -37,7 +37,7 @@ func TestForksAreDescribed(t *testing.T) {
 		}
 	}
 	b.Reset()
-	if err := printForks(&b, &forkReport{Blocks: report.Blocks[:2]}); err != nil {
+	if err := printTo(&b, printForks, &forkReport{Blocks: report.Blocks[:2]}); err != nil {
 		t.Fatal(err)
 	}
 	if want := "No side branches: blocks 4 to 5 are one line.\n\nNo reorganisations: this node has never reverted a block.\n"; b.String() != want {
@@ -47,7 +47,7 @@ func TestForksAreDescribed(t *testing.T) {
 
 func TestWatchShowsEachKindOfEvent(t *testing.T) {
 	var b strings.Builder
-	c := &command{t: &terminal{out: &b}}
+	c := &cli{out: newPrinter(&b)}
 	header := chain.Header{Height: 7, Data: "desk-7\x1b[2J", TxCount: 2}
 	for _, e := range []client.Event{
 		{Kind: client.EventBlock, Block: chain.NewBlock(header, nil)},
@@ -56,7 +56,7 @@ func TestWatchShowsEachKindOfEvent(t *testing.T) {
 		{Kind: client.EventPeer, Peer: &client.Peer{ID: "desk-8", State: client.PeerConnected}},
 		{Kind: client.EventFinal, Final: chain.Cursor{Height: 6}},
 	} {
-		if err := c.printEvent(&e, false); err != nil {
+		if err := printEvent(c, &e); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -197,7 +197,7 @@ func TestClockIsWrongOnlyIfMostPeersDisagree(t *testing.T) {
 		{[]time.Duration{time.Minute, time.Hour, 0}, false},
 		{[]time.Duration{-time.Minute}, false},
 	} {
-		e := &examination{rules: rules, offsets: row.offsets}
+		e := &checker{rules: rules, offsets: row.offsets}
 		if r := e.checkClock(t.Context()); len(r) != 1 || r[0].OK != row.ok {
 			t.Errorf("%v: want one result with OK %t, got %+v", row.offsets, row.ok, r)
 		}
@@ -212,7 +212,7 @@ func TestReachabilityIsExplained(t *testing.T) {
 		"unreachable": "forward TCP and UDP port 9470",
 		"local":       "another network",
 	} {
-		got := (&examination{status: &client.Status{Reachability: reach}}).checkReach(t.Context())
+		got := (&checker{status: &client.Status{Reachability: reach}}).checkReach(t.Context())
 		if len(got) != 1 || got[0].OK != (reach != "unreachable") || !strings.HasPrefix(got[0].Found, reach+": ") || !strings.Contains(got[0].Found+got[0].Fix, want) {
 			t.Errorf("%s: want %q, got %+v", reach, want, got)
 		}

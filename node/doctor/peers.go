@@ -21,29 +21,29 @@ import (
 )
 
 const (
-	entryTimeout = 10 * time.Second // for one entry or neighbour
-	lanTimeout   = 3 * time.Second  // for neighbours to announce themselves
-	maxNeighbour = 5                // that are asked
-	maxOffset    = 5 * time.Second  // more than NTP leaves
+	entryTimeout  = 10 * time.Second // for one entry or neighbour
+	lanTimeout    = 3 * time.Second  // for neighbours to announce themselves
+	maxNeighbours = 5                // that are asked
+	maxOffset     = 5 * time.Second  // more than NTP leaves
 )
 
 // checkEntries connects to each bootstrap entry, as the node does, and compares the chains.
-func (e *examination) checkEntries(ctx context.Context) []Result {
-	entries, err := bootstrap.ParseEntries(e.cfg.Node.Bootstrap)
+func (c *checker) checkEntries(ctx context.Context) []Result {
+	entries, err := bootstrap.ParseEntries(c.cfg.Node.Bootstrap)
 	if err != nil {
 		return []Result{problem("", "%s", err)}
 	}
 	var results []Result
 	for _, entry := range entries {
-		results = append(results, e.checkEntry(ctx, entry))
+		results = append(results, c.checkEntry(ctx, entry))
 	}
 	return results
 }
 
-func (e *examination) checkEntry(ctx context.Context, entry bootstrap.Entry) Result {
+func (c *checker) checkEntry(ctx context.Context, entry bootstrap.Entry) Result {
 	ctx, cancel := context.WithTimeout(ctx, entryTimeout)
 	defer cancel()
-	h, err := e.newHost(entry.Addr)
+	h, err := c.newHost(entry.Addr)
 	if err != nil {
 		return problem("", "%s: %s", entry.Text, err)
 	}
@@ -54,7 +54,7 @@ func (e *examination) checkEntry(ctx context.Context, entry bootstrap.Entry) Res
 	}
 	var result Result
 	for _, info := range found { // one peer that answers is enough
-		if result = e.checkPeer(ctx, h, entry.Text, info); result.OK {
+		if result = c.checkPeer(ctx, h, entry.Text, info); result.OK {
 			break
 		}
 	}
@@ -62,31 +62,31 @@ func (e *examination) checkEntry(ctx context.Context, entry bootstrap.Entry) Res
 }
 
 // checkPeer exchanges statuses with a node.
-func (e *examination) checkPeer(ctx context.Context, h host.Host, name string, info peer.AddrInfo) Result {
-	if e.status != nil && e.status.PeerID == info.ID.String() {
+func (c *checker) checkPeer(ctx context.Context, h host.Host, name string, info peer.AddrInfo) Result {
+	if c.status != nil && c.status.PeerID == info.ID.String() {
 		return ok("%s is this node itself", name)
 	}
 	if err := h.Connect(ctx, info); err != nil {
 		return problem(dialFix(err), "%s: %s", name, bootstrap.Reason(err))
 	}
-	status, err := p2p.QueryStatus(ctx, h, info.ID, e.rules, e.cfg.Node.Agent)
+	status, err := p2p.QueryStatus(ctx, h, info.ID, c.rules, c.cfg.Node.Agent)
 	if err != nil {
-		return problem("see that the port is a node's p2p port (9470), and compare lp2pnode version on both machines", "%s answers, but not as a node: %s", name, bootstrap.Reason(err))
+		return problem("check that the port is a node's p2p port (9470), and compare lp2pnode version on both machines", "%s answers, but not as a node: %s", name, bootstrap.Reason(err))
 	}
-	e.offsets = append(e.offsets, status.Offset)
-	if ours := e.rules.Genesis().Hash; status.Genesis != ours {
+	c.offsets = append(c.offsets, status.Offset)
+	if ours := c.rules.Genesis().Hash; status.Genesis != ours {
 		return problem("pass the same --genesis file to both nodes", "%s has another chain: genesis %s, here %s", name, status.Genesis, ours)
 	}
 	return ok("%s: the same chain at height %d", name, status.Height)
 }
 
 // newHost returns a host with a new key that does not listen.
-func (e *examination) newHost(dial ...ma.Multiaddr) (host.Host, error) {
+func (c *checker) newHost(dial ...ma.Multiaddr) (host.Host, error) {
 	key, _, err := crypto.GenerateEd25519Key(rand.Reader)
 	if err != nil {
 		return nil, err
 	}
-	return p2p.NewHost(p2p.HostConfig{Key: key, Agent: e.cfg.Node.Agent, Dial: dial, Options: e.cfg.Node.Libp2p})
+	return p2p.NewHost(p2p.HostConfig{Key: key, Agent: c.cfg.Node.Agent, Dial: dial, Options: c.cfg.Node.Libp2p})
 }
 
 // dialFix returns what to do if a node cannot be reached.
@@ -99,50 +99,50 @@ func dialFix(err error) string {
 	case errors.Is(err, syscall.ENETUNREACH), errors.Is(err, syscall.EHOSTUNREACH):
 		return "check the address, and this machine's network"
 	}
-	return "check the address, see that the node runs there, and open its TCP port in the firewalls between"
+	return "check the address, check that the node runs there, and open its TCP port in the firewalls between"
 }
 
 // checkLAN looks for nodes of this chain that announce themselves, unless the running node
 // has peers.
-func (e *examination) checkLAN(ctx context.Context) []Result {
-	if !e.cfg.Node.MDNS || e.status != nil && e.status.Peers > 0 {
+func (c *checker) checkLAN(ctx context.Context) []Result {
+	if !c.cfg.Node.MDNS || c.status != nil && c.status.Peers > 0 {
 		return nil
 	}
 	listen, cancel := context.WithTimeout(ctx, lanTimeout)
 	defer cancel()
-	found, err := bootstrap.Neighbours(listen, node.MDNSService(e.rules.Genesis().Hash))
+	found, err := bootstrap.Neighbours(listen, node.MDNSService(c.rules.Genesis().Hash))
 	if err != nil {
 		return []Result{problem("connect this machine to a network, and allow UDP port 5353 in its firewall", "cannot look for nodes: %s", err)}
 	}
-	found = slices.DeleteFunc(found, func(i peer.AddrInfo) bool { return e.status != nil && e.status.PeerID == i.ID.String() })
+	found = slices.DeleteFunc(found, func(i peer.AddrInfo) bool { return c.status != nil && c.status.PeerID == i.ID.String() })
 	if len(found) == 0 {
 		return []Result{ok("no other node of this chain announces itself; if there is one, the network blocks multicast: use --bootstrap ADDRESS")}
 	}
 	var results []Result
-	for _, info := range found[:min(len(found), maxNeighbour)] {
-		results = append(results, e.checkNeighbour(ctx, info))
+	for _, info := range found[:min(len(found), maxNeighbours)] {
+		results = append(results, c.checkNeighbour(ctx, info))
 	}
 	return results
 }
 
-func (e *examination) checkNeighbour(ctx context.Context, info peer.AddrInfo) Result {
+func (c *checker) checkNeighbour(ctx context.Context, info peer.AddrInfo) Result {
 	ctx, cancel := context.WithTimeout(ctx, entryTimeout)
 	defer cancel()
-	h, err := e.newHost(info.Addrs...)
+	h, err := c.newHost(info.Addrs...)
 	if err != nil {
 		return problem("", "%s: %s", info.Addrs[0], err)
 	}
 	defer func() { _ = h.Close() }()
-	return e.checkPeer(ctx, h, info.Addrs[0].String(), info)
+	return c.checkPeer(ctx, h, info.Addrs[0].String(), info)
 }
 
 // checkReach says how nodes in other networks connect to the running node.
-func (e *examination) checkReach(context.Context) []Result {
+func (c *checker) checkReach(context.Context) []Result {
 	const forward = "forward TCP and UDP port 9470 of your router to this machine"
-	if e.status == nil {
+	if c.status == nil {
 		return nil
 	}
-	switch p2p.Reachability(e.status.Reachability) {
+	switch p2p.Reachability(c.status.Reachability) {
 	case p2p.ReachPublic:
 		return []Result{ok("public: other networks reach this node, and it relays for nodes that they cannot reach")}
 	case p2p.ReachMapped:
@@ -158,18 +158,18 @@ func (e *examination) checkReach(context.Context) []Result {
 
 // checkClock compares this clock with those of the nodes that answered. A running node has
 // compared it already.
-func (e *examination) checkClock(context.Context) []Result {
+func (c *checker) checkClock(context.Context) []Result {
 	const fix = "set this machine's clock (timedatectl set-ntp true)"
-	begins := time.UnixMilli(int64(e.rules.Params.Timestamp))
-	if ahead := time.Until(begins); ahead > time.Duration(e.rules.Params.MaxAheadMS())*time.Millisecond {
+	begins := time.UnixMilli(int64(c.rules.Params.Timestamp))
+	if ahead := time.Until(begins); ahead > time.Duration(c.rules.Params.MaxAheadMS())*time.Millisecond {
 		return []Result{problem(fix+", or the timestamp in the genesis file", "the chain begins in %s, at %s", ahead.Round(time.Second), begins.UTC().Format(time.RFC3339))}
 	}
-	if e.status != nil || len(e.offsets) == 0 {
+	if c.status != nil || len(c.offsets) == 0 {
 		return nil
 	}
-	offset := p2p.MedianOffset(e.offsets).Round(time.Millisecond)
+	offset := p2p.MedianOffset(c.offsets).Round(time.Millisecond)
 	if offset.Abs() > maxOffset {
-		return []Result{problem(fix, "the clocks of %d other nodes differ from this one by %s", len(e.offsets), offset)}
+		return []Result{problem(fix, "the clocks of %d other nodes differ from this one by %s", len(c.offsets), offset)}
 	}
-	return []Result{ok("%s off the clocks of %d other nodes", offset, len(e.offsets))}
+	return []Result{ok("%s off the clocks of %d other nodes", offset, len(c.offsets))}
 }

@@ -66,12 +66,10 @@ type Key struct {
 }
 
 // Generate returns a new random key.
-func Generate() (Key, error) {
-	_, private, err := ed25519.GenerateKey(rand.Reader)
-	if err != nil {
-		return Key{}, fmt.Errorf("generate key: %w", err)
-	}
-	return newKey(private), nil
+func Generate() Key {
+	seed := make([]byte, SeedBytes)
+	rand.Read(seed)
+	return newKey(ed25519.NewKeyFromSeed(seed))
 }
 
 func newKey(private ed25519.PrivateKey) Key {
@@ -89,15 +87,8 @@ func (k Key) Sign(rules *chain.Rules, t chain.Transaction) *chain.Transaction {
 
 // Text returns the secret: base64 of libp2p's protobuf form, like node.key.
 func (k Key) Text() string {
-	private, err := crypto.UnmarshalEd25519PrivateKey(k.private())
-	if err != nil {
-		panic(err) // it has the right size
-	}
-	raw, err := crypto.MarshalPrivateKey(private)
-	if err != nil {
-		panic(err) // two fields
-	}
-	return base64.StdEncoding.EncodeToString(raw)
+	const header = "\x08\x01\x12\x40" // type Ed25519, and 64 bytes of data
+	return base64.StdEncoding.EncodeToString(append([]byte(header), k.private()...))
 }
 
 // Passphrase encrypts a key. The zero Passphrase means no encryption.
@@ -134,7 +125,7 @@ func Decode(raw []byte, passphrase Passphrase) (Key, error) {
 	}
 	text := bytes.TrimSpace(raw)
 	switch {
-	case isAge(text):
+	case bytes.HasPrefix(text, []byte(armor.Header)):
 		return decrypt(text, passphrase)
 	case bytes.HasPrefix(text, []byte("{")):
 		f, err := parseFile(text)
@@ -145,14 +136,6 @@ func Decode(raw []byte, passphrase Passphrase) (Key, error) {
 	}
 	return decodePlain(text)
 }
-
-// Encrypted reports whether Decode needs a passphrase for raw.
-func Encrypted(raw []byte) bool {
-	f, err := parseFile(raw)
-	return isAge(bytes.TrimSpace(raw)) || err == nil && f.Age != ""
-}
-
-func isAge(text []byte) bool { return bytes.HasPrefix(text, []byte(armor.Header)) }
 
 // decodePlain reads a key that is not encrypted.
 func decodePlain(text []byte) (Key, error) {

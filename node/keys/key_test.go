@@ -140,10 +140,7 @@ func TestSignedTransactionIsValid(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	k, err := keys.Generate()
-	if err != nil {
-		t.Fatal(err)
-	}
+	k := keys.Generate()
 	tx := k.Sign(rules, chain.Transaction{Data: "hello"})
 	if tx.From != k.Address() {
 		t.Errorf("want a transaction of %s, got %s", k.Address(), tx.From)
@@ -184,14 +181,11 @@ func TestKeyIsTheSameInEveryForm(t *testing.T) {
 		}
 		want := fromHex(t, hex.EncodeToString(seed))
 		s := openFast(filepath.Join(dir, "keys"))
-		stored, err := s.Import("sealed", []byte(want.Text()), keys.Passphrase{}, p)
+		stored, err := s.Add("sealed", want, p)
 		if err != nil {
 			rt.Fatal(err)
 		}
-		text, err := s.Export("sealed")
-		if err != nil {
-			rt.Fatal(err)
-		}
+		text := stored.Age
 		file, err := os.ReadFile(stored.File)
 		if err != nil {
 			rt.Fatal(err)
@@ -205,7 +199,8 @@ func TestKeyIsTheSameInEveryForm(t *testing.T) {
 			if err != nil || got.Text() != want.Text() || got.Address() != want.Address() {
 				rt.Fatalf("%s: want %v, got %v, %v", name, want, got, err)
 			}
-			if encrypted := name == "age" || name == "file"; keys.Encrypted([]byte(form)) != encrypted {
+			_, err = keys.Decode([]byte(form), keys.Passphrase{})
+			if encrypted := name == "age" || name == "file"; errors.Is(err, keys.ErrLocked) != encrypted {
 				rt.Fatalf("%s: want encrypted %v", name, encrypted)
 			}
 		}
@@ -215,13 +210,14 @@ func TestKeyIsTheSameInEveryForm(t *testing.T) {
 // TestAgeDecryptsExportedKey checks that users can decrypt an exported key without lp2pnode.
 func TestAgeDecryptsExportedKey(t *testing.T) {
 	s := openFast(t.TempDir() + "/keys")
-	if _, err := s.New("alice", passphrase(t, "secret")); err != nil {
+	if _, err := s.Add("alice", keys.Generate(), passphrase(t, "secret")); err != nil {
 		t.Fatal(err)
 	}
-	text, err := s.Export("alice")
+	entry, err := s.Get("alice")
 	if err != nil {
 		t.Fatal(err)
 	}
+	text := entry.Age
 	identity, err := age.NewScryptIdentity("secret")
 	if err != nil {
 		t.Fatal(err)
@@ -356,7 +352,6 @@ func FuzzDecode(f *testing.F) {
 	f.Add([]byte(`{"address":"` + string(k.Address()) + `","age":"` + strings.ReplaceAll(text, "\n", `\n`) + `"}`))
 	opens := passphrase(f, "secret")
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		keys.Encrypted(raw)
 		got, err := keys.DecodeCheap(raw, opens)
 		if err != nil {
 			if !errors.Is(err, keys.ErrNotKey) && !errors.Is(err, keys.ErrWrongPassphrase) {

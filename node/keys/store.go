@@ -15,6 +15,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
 
 const (
@@ -24,14 +25,13 @@ const (
 
 // Errors of a Store. Most name the key or the file.
 var (
-	ErrName         = errors.New("want a key's name of 1 to 64 characters a-z, 0-9, - and _, or an address")
-	ErrNotFound     = errors.New("no such key")
-	ErrExists       = errors.New("keys are never replaced")
-	ErrNotEncrypted = errors.New("it is stored without a passphrase")
+	ErrName     = errors.New("want a key's name of 1 to 64 characters a-z, 0-9, - and _, or an address")
+	ErrNotFound = errors.New("no such key")
+	ErrExists   = errors.New("keys are never replaced")
 	// ErrDamaged means that a file is not as the store wrote it.
 	ErrDamaged = errors.New("damaged key file")
-	// ErrRights means that other users may read or change a file.
-	ErrRights = errors.New("other users may read or change it")
+	// ErrPermissions means that other users may read or change a file.
+	ErrPermissions = errors.New("other users may read or change it")
 )
 
 // Store is a directory of keys. It is safe for concurrent use, also by several
@@ -42,75 +42,46 @@ type Store struct {
 	dir        string
 }
 
-// Entry is the public part of a key.
+// Entry describes a stored key.
 type Entry struct {
 	Name      string        `json:"name"`
 	Address   chain.Address `json:"address"`
 	Encrypted bool          `json:"encrypted"`
 	File      string        `json:"file"`
+	Age       string        `json:"-"` // the key as armored age text, if it is encrypted
 }
 
-// Open returns the store in dir. New and Import create the directory.
+// Open returns the store in dir. Add creates the directory.
 func Open(dir string) *Store { return &Store{WorkFactor: workFactor, dir: dir} }
 
 // Dir returns the directory.
 func (s *Store) Dir() string { return s.dir }
 
-// New creates a key, encrypted unless the passphrase is zero. Errors match
-// ErrName, ErrExists or ErrRights, or come from the disk.
-func (s *Store) New(name string, passphrase Passphrase) (Entry, error) {
-	if err := s.Free(name); err != nil {
-		return Entry{}, err
-	}
-	k, err := Generate()
-	if err != nil {
-		return Entry{}, err
-	}
-	return s.put(name, k, passphrase)
-}
-
-// Import decodes a key with the passphrase before, and stores it with the
-// passphrase after. Errors are those of Decode and New. ErrExists also means that
-// the key is stored under another name.
-func (s *Store) Import(name string, raw []byte, before, after Passphrase) (Entry, error) {
-	if err := s.Free(name); err != nil {
-		return Entry{}, err
-	}
-	k, err := Decode(raw, before)
-	if err != nil {
-		return Entry{}, err
-	}
-	stored, err := s.find(k.address)
-	if err == nil {
-		return Entry{}, fmt.Errorf("key %s is stored as %s: %w", k.address, stored.Name, ErrExists)
-	}
-	if !errors.Is(err, ErrNotFound) {
-		return Entry{}, err
-	}
-	return s.put(name, k, after)
-}
-
-// Free returns nil if New can create a key of this name, or its error.
-func (s *Store) Free(name string) error {
+// CheckName returns an error if Add cannot store a key under this name.
+func (s *Store) CheckName(name string) error {
 	if !validName.MatchString(name) {
 		return fmt.Errorf("%w, got %.60q", ErrName, name)
 	}
 	if err := s.checkDir(); err != nil {
 		return err
 	}
-	_, err := os.Lstat(s.path(name))
-	if err == nil {
+	if _, err := os.Lstat(s.path(name)); err == nil {
 		return fmt.Errorf("there is a key named %s in %s: %w, so choose another name", name, s.dir, ErrExists)
-	}
-	if !errors.Is(err, fs.ErrNotExist) {
-		return err
 	}
 	return nil
 }
 
-func (s *Store) put(name string, k Key, passphrase Passphrase) (Entry, error) {
+// Add stores a key, encrypted unless the passphrase is zero. Errors match ErrName or
+// ErrPermissions, or ErrExists if the store has the name or the key, or come from the disk.
+func (s *Store) Add(name string, k Key, passphrase Passphrase) (Entry, error) {
+	if err := s.CheckName(name); err != nil {
+		return Entry{}, err
+	}
+	stored, err := s.find(k.address)
+	if err == nil {
+		return Entry{}, fmt.Errorf("key %s is stored as %s: %w", k.address, stored.Name, ErrExists)
+	}
 	f := keyFile{Address: k.address}
-	var err error
 	if passphrase.IsZero() {
 		f.Key = k.Text()
 	} else if f.Age, err = encrypt(k, passphrase, s.WorkFactor); err != nil {
@@ -121,12 +92,14 @@ func (s *Store) put(name string, k Key, passphrase Passphrase) (Entry, error) {
 		return Entry{}, err
 	}
 	if err = os.MkdirAll(s.dir, 0o700); err == nil {
-		err = syncDir(filepath.Dir(s.dir))
+		err = newfile.SyncDir(filepath.Dir(s.dir))
 	}
 	if err != nil {
 		return Entry{}, fmt.Errorf("create the directory of keys: %w", err)
 	}
-	if err := WriteNew(s.path(name), append(text, '\n')); err != nil {
+	if err := newfile.Write(s.path(name), append(text, '\n'), 0o600); errors.Is(err, newfile.ErrExists) {
+		return Entry{}, fmt.Errorf("another process has just stored key %s: %w", name, ErrExists)
+	} else if err != nil {
 		return Entry{}, fmt.Errorf("write key %s: %w", name, err)
 	}
 	return s.entry(name, f), nil
@@ -148,26 +121,38 @@ func (s *Store) List() (entries []Entry, errs []error) {
 		if !isKey || strings.HasPrefix(name, ".") {
 			continue
 		}
-		if entry, _, err := s.read(name); err != nil {
+		if f, err := s.read(name); err != nil {
 			errs = append(errs, err)
 		} else {
-			entries = append(entries, entry)
+			entries = append(entries, s.entry(name, f))
 		}
 	}
 	return entries, errs
 }
 
-// Get returns the public part of a key. Errors match ErrName, ErrNotFound,
-// ErrDamaged or ErrRights.
+// Get returns the entry of a key. Errors match ErrName, ErrNotFound, ErrDamaged or ErrPermissions.
 func (s *Store) Get(id string) (Entry, error) {
-	entry, _, err := s.get(id)
-	return entry, err
+	if address, err := chain.ParseAddress(id); err == nil {
+		return s.find(address)
+	}
+	if !validName.MatchString(id) {
+		return Entry{}, fmt.Errorf("%w, got %.60q", ErrName, id)
+	}
+	if err := s.checkDir(); err != nil {
+		return Entry{}, err
+	}
+	f, err := s.read(id)
+	return s.entry(id, f), err
 }
 
 // Unlock returns a key itself. It ignores the passphrase of a key that is not
 // encrypted. Errors are those of Get, ErrLocked and ErrWrongPassphrase.
 func (s *Store) Unlock(id string, passphrase Passphrase) (Key, error) {
-	entry, f, err := s.get(id)
+	entry, err := s.Get(id)
+	if err != nil {
+		return Key{}, err
+	}
+	f, err := s.read(entry.Name)
 	if err != nil {
 		return Key{}, err
 	}
@@ -179,34 +164,6 @@ func (s *Store) Unlock(id string, passphrase Passphrase) (Key, error) {
 		return Key{}, fmt.Errorf("key %s: %w", entry.Name, err)
 	}
 	return k, nil
-}
-
-// Export returns an encrypted key as age text, without its passphrase. Errors are
-// those of Get, and ErrNotEncrypted: use Unlock and Key.Text then.
-func (s *Store) Export(id string) (string, error) {
-	entry, f, err := s.get(id)
-	if err == nil && f.Age == "" {
-		err = fmt.Errorf("key %s: %w", entry.Name, ErrNotEncrypted)
-	}
-	return f.Age, err
-}
-
-func (s *Store) get(id string) (Entry, keyFile, error) {
-	if validName.MatchString(id) {
-		if err := s.checkDir(); err != nil {
-			return Entry{}, keyFile{}, err
-		}
-		return s.read(id)
-	}
-	address, err := chain.ParseAddress(id)
-	if err != nil {
-		return Entry{}, keyFile{}, fmt.Errorf("%w, got %.60q", ErrName, id)
-	}
-	entry, err := s.find(address)
-	if err != nil {
-		return Entry{}, keyFile{}, err
-	}
-	return s.read(entry.Name)
 }
 
 // find returns the key of an address. If it is not found, the error includes the
@@ -226,25 +183,25 @@ func (s *Store) find(address chain.Address) (Entry, error) {
 }
 
 // read reads the file of one key, and checks the key if it is not encrypted.
-func (s *Store) read(name string) (Entry, keyFile, error) {
+func (s *Store) read(name string) (keyFile, error) {
 	path := s.path(name)
 	if !validName.MatchString(name) {
-		return Entry{}, keyFile{}, damaged(path, errors.New("its name is not a key's"))
+		return keyFile{}, damaged(path, errors.New("its name is not a key's"))
 	}
 	raw, err := readPrivate(path, MaxBytes)
 	if errors.Is(err, fs.ErrNotExist) {
-		return Entry{}, keyFile{}, fmt.Errorf("%w: %s in %s", ErrNotFound, name, s.dir)
+		return keyFile{}, fmt.Errorf("%w: %s in %s", ErrNotFound, name, s.dir)
 	} else if err != nil {
-		return Entry{}, keyFile{}, err
+		return keyFile{}, err
 	}
 	f, err := parseFile(raw)
 	if err == nil && f.Age == "" {
 		_, err = f.key(Passphrase{})
 	}
 	if err != nil {
-		return Entry{}, keyFile{}, damaged(path, err)
+		return keyFile{}, damaged(path, err)
 	}
-	return s.entry(name, f), f, nil
+	return f, nil
 }
 
 func damaged(path string, err error) error {
@@ -252,7 +209,7 @@ func damaged(path string, err error) error {
 }
 
 func (s *Store) entry(name string, f keyFile) Entry {
-	return Entry{Name: name, Address: f.Address, Encrypted: f.Age != "", File: s.path(name)}
+	return Entry{Name: name, Address: f.Address, Encrypted: f.Age != "", File: s.path(name), Age: f.Age}
 }
 
 func (s *Store) path(name string) string { return filepath.Join(s.dir, name+extension) }
@@ -268,7 +225,7 @@ func (s *Store) checkDir() error {
 	case !info.IsDir():
 		return fmt.Errorf("%s: want a directory of keys, got a file", s.dir)
 	}
-	return checkRights(s.dir, info)
+	return checkPermissions(s.dir, info)
 }
 
 // validName matches names that are safe in every file system and shell. The
@@ -308,36 +265,6 @@ func (f keyFile) key(passphrase Passphrase) (k Key, err error) {
 	return k, err
 }
 
-// WriteNew writes a file that only its owner may read. After a crash it is either
-// complete or absent. If the file exists, it stays, and the error matches ErrExists.
-func WriteNew(path string, raw []byte) error {
-	dir := filepath.Dir(path)
-	tmp, err := os.CreateTemp(dir, ".*.tmp") // 0600
-	if err != nil {
-		return err
-	}
-	defer os.Remove(tmp.Name())
-	_, err = tmp.Write(raw)
-	if err = errors.Join(err, tmp.Sync(), tmp.Close()); err != nil {
-		return err
-	}
-	// A rename would replace an existing file; a link does not.
-	if err := os.Link(tmp.Name(), path); errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("%s exists: %w", path, ErrExists)
-	} else if err != nil {
-		return err
-	}
-	return syncDir(dir)
-}
-
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
-}
-
 // ReadPassphrase reads a passphrase from a file of one line that only its owner may
 // read, or from a pipe.
 func ReadPassphrase(path string) (Passphrase, error) {
@@ -368,7 +295,7 @@ func readPrivate(path string, limit int64) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := checkRights(path, info); err != nil {
+	if err := checkPermissions(path, info); err != nil {
 		return nil, err
 	}
 	raw, err := io.ReadAll(io.LimitReader(f, limit+1))
@@ -378,9 +305,9 @@ func readPrivate(path string, limit int64) ([]byte, error) {
 	return raw, err
 }
 
-// checkRights rejects a file or directory that other users may open. Pipes have no
-// owner, and Windows has no such rights.
-func checkRights(path string, info fs.FileInfo) error {
+// checkPermissions rejects a file or directory that other users may open. Pipes have no
+// owner, and Windows has no such permissions.
+func checkPermissions(path string, info fs.FileInfo) error {
 	mode := info.Mode()
 	if runtime.GOOS == "windows" || mode.Perm()&0o077 == 0 || (!mode.IsRegular() && !mode.IsDir()) {
 		return nil
@@ -389,5 +316,5 @@ func checkRights(path string, info fs.FileInfo) error {
 	if mode.IsDir() {
 		fix = "chmod 700"
 	}
-	return fmt.Errorf("%s: %w (mode %04o); run: %s %[1]s", path, ErrRights, mode.Perm(), fix)
+	return fmt.Errorf("%s: %w (mode %04o); run: %s %[1]s", path, ErrPermissions, mode.Perm(), fix)
 }

@@ -25,7 +25,7 @@ func mustNew(t testing.TB, s *keys.Store, name, words string) keys.Entry {
 	if words != "" {
 		p = passphrase(t, words)
 	}
-	entry, err := s.New(name, p)
+	entry, err := s.Add(name, keys.Generate(), p)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,8 +68,8 @@ func TestUnencryptedKeyIgnoresPassphrase(t *testing.T) {
 			t.Errorf("want the key of %s, got %v, %v", want.Address, k, err)
 		}
 	}
-	if _, err := s.Export("bob"); !errors.Is(err, keys.ErrNotEncrypted) {
-		t.Errorf("want %v, got %v", keys.ErrNotEncrypted, err)
+	if want.Age != "" {
+		t.Error("an unencrypted key has age text")
 	}
 }
 
@@ -134,17 +134,16 @@ func TestPermissionsForOthersAreRejected(t *testing.T) {
 		_, get := s.Get("alice")
 		_, find := s.Get(string(entry.Address))
 		_, unlock := s.Unlock("alice", passphrase(t, "secret"))
-		_, export := s.Export("alice")
 		entries, list := s.List()
-		for name, err := range map[string]error{"get": get, "find": find, "unlock": unlock, "export": export, "list": errors.Join(list...)} {
-			if !errors.Is(err, keys.ErrRights) || !strings.Contains(err.Error(), row.fix+" "+path) {
-				t.Errorf("%s with mode %o: want %v with %q, got %v", name, row.mode, keys.ErrRights, row.fix, err)
+		for name, err := range map[string]error{"get": get, "find": find, "unlock": unlock, "list": errors.Join(list...)} {
+			if !errors.Is(err, keys.ErrPermissions) || !strings.Contains(err.Error(), row.fix+" "+path) {
+				t.Errorf("%s with mode %o: want %v with %q, got %v", name, row.mode, keys.ErrPermissions, row.fix, err)
 			}
 		}
 		if len(entries) != 0 {
 			t.Errorf("mode %o: want no entries, got %v", row.mode, entries)
 		}
-		if _, err := s.New("bob", keys.Passphrase{}); row.dir != errors.Is(err, keys.ErrRights) {
+		if _, err := s.Add("bob", keys.Generate(), keys.Passphrase{}); row.dir != errors.Is(err, keys.ErrPermissions) {
 			t.Errorf("mode %o: got %v from New", row.mode, err)
 		}
 	}
@@ -180,7 +179,7 @@ func TestDamagedKeyFileIsNamedInError(t *testing.T) {
 		t.Errorf("want %v with the file's name, got %v", keys.ErrDamaged, err)
 	}
 	entries, errs := s.List()
-	if fmt.Sprint(entries) != fmt.Sprint([]keys.Entry{{Name: "alice", Address: alice.Address, Encrypted: true, File: alice.File}, good}) {
+	if len(entries) != 2 || entries[0].File != alice.File || entries[0].Address != alice.Address || !entries[0].Encrypted || entries[1] != good {
 		t.Errorf("want the readable entries, got %v", entries)
 	}
 	if len(errs) != 4 {
@@ -218,10 +217,13 @@ func TestKeysAreNeverOverwritten(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, again := s.New("alice", keys.Passphrase{})
-	_, imported := s.Import("alice", []byte(strings.Repeat("5c", 32)), keys.Passphrase{}, keys.Passphrase{})
-	_, twice := s.Import("twin", before, keys.Passphrase{}, keys.Passphrase{})
-	for name, err := range map[string]error{"new": again, "import": imported, "another name": twice, "free": s.Free("alice"), "write": keys.WriteNew(alice.File, []byte("x"))} {
+	_, again := s.Add("alice", keys.Generate(), keys.Passphrase{})
+	same, err := s.Unlock("alice", keys.Passphrase{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, twice := s.Add("twin", same, keys.Passphrase{})
+	for name, err := range map[string]error{"new": again, "another name": twice, "free": s.CheckName("alice")} {
 		if !errors.Is(err, keys.ErrExists) || !strings.Contains(err.Error(), "alice") {
 			t.Errorf("%s: want %v with alice's name, got %v", name, keys.ErrExists, err)
 		}
@@ -243,7 +245,7 @@ func TestConcurrentNewCreatesOneKey(t *testing.T) {
 	for i := range made {
 		all.Go(func() {
 			var entry keys.Entry
-			entry, made[i] = s.New("alice", keys.Passphrase{})
+			entry, made[i] = s.Add("alice", keys.Generate(), keys.Passphrase{})
 			addresses[i] = entry.Address
 		})
 	}
@@ -271,7 +273,7 @@ func TestConcurrentNewCreatesOneKey(t *testing.T) {
 func TestNamesCannotContainPaths(t *testing.T) {
 	s := newStore(t)
 	for _, name := range []string{"", ".", "..", "../x", "a/b", "a.b", "-x", "_x", "A", "ä", "a b", "a\x00", strings.Repeat("a", 65)} {
-		_, made := s.New(name, keys.Passphrase{})
+		_, made := s.Add(name, keys.Generate(), keys.Passphrase{})
 		_, got := s.Get(name)
 		for _, err := range []error{made, got} {
 			if !errors.Is(err, keys.ErrName) || strings.Contains(err.Error(), "\x00") {
@@ -305,7 +307,7 @@ func TestPassphraseFileMustBeOnePrivateLine(t *testing.T) {
 	if err := os.Chmod(path, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := keys.ReadPassphrase(path); !errors.Is(err, keys.ErrRights) || !strings.Contains(err.Error(), "chmod 600 "+path) {
-		t.Errorf("want %v with the fix, got %v", keys.ErrRights, err)
+	if _, err := keys.ReadPassphrase(path); !errors.Is(err, keys.ErrPermissions) || !strings.Contains(err.Error(), "chmod 600 "+path) {
+		t.Errorf("want %v with the fix, got %v", keys.ErrPermissions, err)
 	}
 }

@@ -1,4 +1,4 @@
-package main
+package newfile
 
 import (
 	"errors"
@@ -14,14 +14,14 @@ import (
 func TestNewFileIsCompleteAndReplacesNone(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "blocks")
 	full := errors.New("disk full")
-	if err := writeNew(path, func(out io.Writer) error {
+	if err := WriteFunc(path, 0o666, func(out io.Writer) error {
 		_, err := io.WriteString(out, "half")
 		return errors.Join(err, full)
 	}); !errors.Is(err, full) {
 		t.Errorf("want the error of writing, got %v", err)
 	}
-	err := writeNew(path, func(out io.Writer) error {
-		if err := writeNew(path, writeBytes([]byte("the other"))); err != nil {
+	err := WriteFunc(path, 0o666, func(out io.Writer) error {
+		if err := Write(path, []byte("the other"), 0o666); err != nil {
 			t.Error(err)
 		}
 		_, err := io.WriteString(out, "the first")

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -16,158 +14,11 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/web"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
-	"github.com/lp2pnode/lp2pnode/node"
 )
-
-// receiptConfirmations is how many a record needs before its receipt is written. A short reorg
-// then leaves the record, and the block that the receipt leads to, in the chain.
-const receiptConfirmations = 6
-
-func newReceipt(t *terminal, s *settings) *cobra.Command {
-	c := &command{t: t, settings: s}
-	var out string
-	cmd := &cobra.Command{
-		Use:   "receipt ID",
-		Short: "Get the receipt of a transaction, which proves it without a node.",
-		Long: `Get the receipt of a transaction. Everybody who knows the hash of one block can check it
-with lp2pnode verify. On a chain with validators, the genesis file is enough. The command waits
-until the transaction is final there, and elsewhere until it has 6 confirmations.`,
-		Example: "  lp2pnode receipt ID --out report.json",
-	}
-	cmd.Flags().StringVar(&out, "out", "", "New `FILE` for the receipt. Without it, the command prints the receipt.")
-	return c.withNode(cmd, func(ctx context.Context, node *client.Client, args []string) error {
-		id, err := parseID(args[0])
-		if err != nil {
-			return err
-		}
-		if out != "" {
-			return show(c, printWritten)(c.writeReceipt(ctx, node, id, out))
-		}
-		r, err := c.awaitReceipt(ctx, node, id)
-		if err == nil {
-			_, err = fmt.Fprintf(t.out, "%s\n", r.Canonical())
-		}
-		return err
-	})
-}
-
-// awaitReceipt waits for the confirmations of a transaction that the node knows, and returns
-// its receipt.
-func (c *command) awaitReceipt(ctx context.Context, node *client.Client, id chain.Hash) (*chain.Receipt, error) {
-	about, err := node.Status(ctx)
-	if err != nil {
-		return nil, err
-	}
-	confirmations := uint64(receiptConfirmations)
-	if about.Final != nil {
-		confirmations = client.UntilFinal
-	}
-	blocks := uint64(2) // a receipt leads to a later block than that of the transaction
-	for {
-		status, err := node.Transaction(ctx, id)
-		if err != nil {
-			return nil, err
-		}
-		in := status.Included
-		if status.Pending != nil || in != nil && in.Confirmations < confirmations && !in.Final {
-			if _, err := c.wait(ctx, node, id, confirmations, unknownTimeout, 0); err != nil {
-				return nil, err
-			}
-			continue
-		}
-		if in != nil && in.Confirmations < blocks { // the transaction is final, so nothing can go wrong any more
-			line := c.t.progress("")
-			line.line(id.Short() + ": final; waiting for the next final block, to which the receipt leads")
-			_, err := node.WaitFor(ctx, id, blocks, nil)
-			line.end()
-			if err != nil {
-				return nil, err
-			}
-			continue
-		}
-		r, err := node.Receipt(ctx, id)
-		if err == nil && in != nil && about.Final != nil && r.Finality == nil {
-			blocks = in.Confirmations + 1 // the later block is not final yet
-			continue
-		}
-		if err != nil || in == nil || r.Header.Hash == in.Block {
-			return r, err
-		}
-		// A reorg has moved the transaction to another block meanwhile.
-	}
-}
-
-// writeReceipt writes the receipt of a transaction to a new file.
-func (c *command) writeReceipt(ctx context.Context, node *client.Client, id chain.Hash, path string) (*written, error) {
-	if err := checkNew(path); err != nil {
-		return nil, err
-	}
-	r, err := c.awaitReceipt(ctx, node, id)
-	if err != nil {
-		return nil, err
-	}
-	w := &written{File: path, Transaction: id, Tip: r.Tip.Cursor(), Final: r.Finality != nil, genesis: genesisOf(ctx, node), recoveries: recoveriesOf(r)}
-	return w, writeNew(path, writeBytes(r.Canonical()))
-}
-
-// genesisOf returns the path of the genesis file of a node on this machine, or FILE.
-func genesisOf(ctx context.Context, api *client.Client) string {
-	status, err := api.Status(ctx)
-	if err != nil || localDir(api, status) == "" {
-		return "FILE"
-	}
-	return filepath.Join(status.DataDir, node.GenesisFile)
-}
-
-// recoveriesOf returns the hashes of the recoveries in the proof of a receipt.
-func recoveriesOf(r *chain.Receipt) (hashes []chain.Hash) {
-	if r.Finality == nil {
-		return nil
-	}
-	for _, h := range r.Finality.Handovers {
-		if h.Recovery != nil {
-			hashes = append(hashes, h.Recovery.Hash())
-		}
-	}
-	return hashes
-}
-
-// recoveryFlags returns the flags by which a user of verify trusts recoveries.
-func recoveryFlags(hashes []chain.Hash) (flags string) {
-	for _, h := range hashes {
-		flags += " --recovery " + h.String()
-	}
-	return flags
-}
-
-// written is the JSON about a receipt in a file.
-type written struct {
-	File        string       `json:"file"`
-	Transaction chain.Hash   `json:"transaction"`
-	Tip         chain.Cursor `json:"tip"`
-	Final       bool         `json:"final"` // the receipt proves that Tip is final
-
-	recorded   string       // path of the recorded file, if known
-	genesis    string       // path of the genesis file, or a placeholder
-	recoveries []chain.Hash // that the receipt depends on
-}
-
-func printWritten(out io.Writer, w *written) error {
-	file := ""
-	if w.recorded != "" {
-		file = " --file " + shellWord(w.recorded)
-	}
-	who, trust := fmt.Sprintf("trusts the hash of block %d", w.Tip.Height), "--trust "+w.Tip.Hash.String()
-	if w.Final {
-		who, trust = "has the genesis file of the chain", "--genesis "+shellWord(w.genesis)+recoveryFlags(w.recoveries)
-	}
-	_, err := fmt.Fprintf(out, "wrote %s\nEverybody who %s can check it:\n\n    lp2pnode verify %s%s %s\n", w.File, who, shellWord(w.File), file, trust)
-	return err
-}
 
 // verifier is the verify command.
 type verifier struct {
-	command
+	*cli
 	trust      string   // --trust
 	genesis    string   // --genesis
 	recoveries []string // --recovery
@@ -175,8 +26,8 @@ type verifier struct {
 	file       string   // --file
 }
 
-func newVerify(t *terminal, s *settings) *cobra.Command {
-	v := &verifier{command: command{t: t, settings: s}}
+func newVerify(c *cli) *cobra.Command {
+	v := &verifier{cli: c}
 	cmd := &cobra.Command{
 		Use:   "verify [RECEIPT]",
 		Short: "Check a receipt, from a file or from standard input (-).",
@@ -195,16 +46,14 @@ chain of your node and its latest blocks, the final ones if the chain has valida
 trust you have nothing to compare. With --genesis FILE it needs no node.`,
 		Example: "  lp2pnode verify report.json --file report.pdf\n  lp2pnode verify report.json --file report.pdf --trust HASH\n  lp2pnode verify report.json --genesis our-lab.json\n  lp2pnode verify --html > verify.html",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 && (v.file != "" || v.trust != "" || v.genesis != "" && !v.html) {
+			switch {
+			case len(args) == 0 && (v.file != "" || v.trust != "" || v.genesis != "" && !v.html):
 				return usagef("RECEIPT is missing; see lp2pnode verify --help")
-			}
-			if v.trust != "" && v.genesis != "" {
+			case v.trust != "" && v.genesis != "":
 				return usagef("want either --trust or --genesis; see lp2pnode verify --help")
-			}
-			if v.html == (len(args) > 0) {
+			case v.html == (len(args) > 0):
 				return usagef("want either RECEIPT or --html; see lp2pnode verify --help")
-			}
-			if v.html {
+			case v.html:
 				return v.writePage(cmd.Context())
 			}
 			return v.run(cmd.Context(), args[0])
@@ -215,8 +64,15 @@ trust you have nothing to compare. With --genesis FILE it needs no node.`,
 	cmd.Flags().StringSliceVar(&v.recoveries, "recovery", nil, "`HASH` of a recovery of the validators that you trust, with --genesis.")
 	cmd.Flags().StringVar(&v.file, "file", "", "`FILE` to compare with the recorded one.")
 	cmd.Flags().BoolVar(&v.html, "html", false, "Print a web page that checks receipts.")
-	v.addFlags(cmd.Flags())
-	return cmd
+	return c.withAPI(cmd)
+}
+
+// client returns a client of the user's node, or nil if the API is off.
+func (v *verifier) client() (_ *client.Client, err error) {
+	if v.options, err = v.settings.options("data-dir"); err != nil || v.options.values["api"].text == "off" {
+		return nil, err
+	}
+	return v.options.client()
 }
 
 // pageBlocks is how many blocks the page of verify --html knows.
@@ -230,7 +86,7 @@ func (v *verifier) writePage(ctx context.Context) error {
 	}
 	page, err := web.Checker(known)
 	if err == nil {
-		_, err = v.t.out.Write(page)
+		_, err = v.out.Write(page)
 	}
 	return err
 }
@@ -247,17 +103,13 @@ func (v *verifier) pageTrust(ctx context.Context) (*web.Trusted, error) {
 		known.Genesis = params.Canonical()
 		return known, nil
 	}
-	values, err := v.settings.resolve()
-	if err != nil || values["api"].text == "off" {
-		return nil, err
-	}
 	node, err := v.client()
-	if err != nil {
+	if node == nil {
 		return nil, err
 	}
 	status, err := node.Status(ctx)
-	if err != nil && ctx.Err() == nil && values["api"].source == fromDefault && values["data-dir"].source == fromDefault {
-		_, err := fmt.Fprintf(v.t.err, "lp2pnode: no node answers at %s, so the page knows no chain: its users have to compare a hash\n", node.URL())
+	if err != nil && ctx.Err() == nil && !v.options.given("api") && !v.options.given("data-dir") {
+		_, err := fmt.Fprintf(v.err, "lp2pnode: no node answers at %s, so the page knows no chain: its users have to compare a hash\n", node.URL())
 		return nil, err
 	}
 	if err != nil {
@@ -329,15 +181,15 @@ func (v *verifier) run(ctx context.Context, path string) error {
 	if err != nil {
 		return err
 	}
-	raw, err := readInput(path, v.t.in, 2*chain.MaxReceiptBytes) // people may have added white space
+	raw, err := readInput(path, v.in, 2*chain.MaxReceiptBytes) // people may have added white space
 	if err != nil {
 		return asUsage(err)
 	}
-	found, err := v.judge(ctx, path, raw, trusted)
+	found, err := v.check(ctx, path, raw, trusted)
 	if err != nil {
 		return err
 	}
-	if err := show(&v.command, printVerdict)(found, nil); err != nil {
+	if err := show(v.cli, printVerdict)(found, nil); err != nil {
 		return asUsage(err) // status 1 means NOT VALID
 	}
 	switch found.Result { // the verdict is on stdout, so there is no message
@@ -388,8 +240,8 @@ func (v *verifier) trusted() (t trusted, err error) {
 	return t, nil
 }
 
-// judge returns the verdict on the receipt in a file.
-func (v *verifier) judge(ctx context.Context, path string, raw []byte, t trusted) (*verdict, error) {
+// check returns the verdict on the receipt in a file.
+func (v *verifier) check(ctx context.Context, path string, raw []byte, t trusted) (*verdict, error) {
 	r := &chain.Receipt{}
 	raw, err := canonical.FromJSON(raw, r)
 	if err != nil {
@@ -401,11 +253,9 @@ func (v *verifier) judge(ctx context.Context, path string, raw []byte, t trusted
 	found := &verdict{evidence: newEvidence(r)}
 	subject := recorded(&r.Transaction)
 	if v.file != "" {
-		_, err := checkFile(v.file, r.Transaction.Data)
-		if errors.As(err, new(usageError)) {
+		if err := checkFile(v.file, r.Transaction.Data); errors.As(err, new(usageError)) {
 			return nil, err
-		}
-		if err != nil {
+		} else if err != nil {
 			found.Result, found.Summary = resultNotValid, err.Error()
 			found.Basis = "The receipt may be valid for another file."
 			return found, nil
@@ -418,22 +268,16 @@ func (v *verifier) judge(ctx context.Context, path string, raw []byte, t trusted
 	case t.rules != nil && r.Finality != nil:
 		found.checkFinality(t, v.genesis)
 	default:
-		if err := v.askNode(ctx, found); err != nil {
-			return nil, err
-		}
+		err = v.askNode(ctx, found)
 	}
 	if found.Result == resultValid {
 		// A miner can date its block back to the one before. So this is the time of the last
 		// block, which holds if one miner since the record was honest. It is rounded up.
 		by := time.UnixMilli(int64(r.Tip.Timestamp)).UTC().Add(time.Second - time.Millisecond).Truncate(time.Second)
 		found.Summary = fmt.Sprintf("%s was on record by %s", subject, by.Format("2 Jan 2006 15:04:05 UTC"))
+		found.Basis += fmt.Sprintf(" The time is that of block %d. It holds if at least one miner of blocks %d to %[1]d had the right time.", r.Tip.Height, r.Header.Height)
 	}
-	return found, nil
-}
-
-// aboutTime says on whose clocks the time in the summary depends.
-func aboutTime(e *evidence) string {
-	return fmt.Sprintf("The time is that of block %d. It holds if at least one miner of blocks %d to %[1]d had the right time.", e.Tip.Height, e.Height)
+	return found, err
 }
 
 // recorded says in a few words what a transaction records.
@@ -457,7 +301,7 @@ func (v *verdict) compareTip(trusted chain.Hash) {
 		return
 	}
 	v.Result = resultValid
-	v.Basis = fmt.Sprintf("This depends on the hash of block %d, which you gave. %s", tip.Height, aboutTime(v.evidence))
+	v.Basis = fmt.Sprintf("This depends on the hash of block %d, which you gave.", tip.Height)
 }
 
 // checkFinality checks that validators made the last block of the receipt final. It sets the result.
@@ -474,7 +318,7 @@ func (v *verdict) checkFinality(t trusted, genesis string) {
 		return
 	}
 	v.Result, v.Final = resultValid, true
-	v.Basis = fmt.Sprintf("This depends on the genesis file %s: the validators of chain %s made block %d final. %s", genesis, name, v.Tip.Height, aboutTime(v.evidence))
+	v.Basis = fmt.Sprintf("This depends on the genesis file %s: the validators of chain %s made block %d final.", genesis, name, v.Tip.Height)
 }
 
 // askNode compares the last block of the receipt with the chain of a node. It sets the result.
@@ -487,19 +331,12 @@ func (v *verifier) askNode(ctx context.Context, found *verdict) error {
 	} else if v.genesis != "" {
 		found.Basis += " The receipt does not prove that this block is final. Ask for a new one."
 	}
-	values, err := v.settings.resolve()
-	if err != nil {
-		return err
-	}
-	if values["api"].text == "off" {
-		return nil
-	}
 	node, err := v.client()
-	if err != nil {
+	if node == nil {
 		return err
 	}
 	headers, err := node.Headers(ctx, tip.Height, 1)
-	named := values["api"].source != fromDefault
+	named := v.options.given("api")
 	switch {
 	case ctx.Err() != nil:
 		return err
@@ -511,7 +348,7 @@ func (v *verifier) askNode(ctx context.Context, found *verdict) error {
 		found.Basis += fmt.Sprintf(" The node at %s does not have block %d yet.", node.URL(), tip.Height)
 	case headers[0].Hash == tip.Hash:
 		found.Result = resultValid
-		found.Basis = fmt.Sprintf("This depends on the node at %s, which has the receipt's block %d in its chain. %s", node.URL(), tip.Height, aboutTime(found.evidence))
+		found.Basis = fmt.Sprintf("This depends on the node at %s, which has the receipt's block %d in its chain.", node.URL(), tip.Height)
 	case named:
 		found.Result, found.Summary = resultNotValid, fmt.Sprintf("the chain of the node at %s does not have the receipt's block %d", node.URL(), tip.Height)
 		found.Basis = fmt.Sprintf("The receipt has %s there, the node has %s. The node may belong to another chain.", tip.Hash, headers[0].Hash)
@@ -521,22 +358,21 @@ func (v *verifier) askNode(ctx context.Context, found *verdict) error {
 	return nil
 }
 
-func printVerdict(out io.Writer, v *verdict) error {
-	if _, err := fmt.Fprintf(out, "%s: %s\n\n%s\n", v.Result, printable(v.Summary), printable(v.Basis)); err != nil || v.evidence == nil {
-		return err
+func printVerdict(out *printer, v *verdict) {
+	out.printf("%s: %s\n\n%s\n", v.Result, v.Summary, v.Basis)
+	if v.evidence == nil {
+		return
 	}
 	r := v.receipt
-	fmt.Fprintln(out)
-	about := newTable(out)
-	about.row("transaction", v.Transaction)
-	about.transaction(&r.Transaction)
-	about.row("block", fmt.Sprintf("%d, %s", v.Height, v.Block))
-	about.row("position", fmt.Sprintf("transaction %d of %d in the block", r.TxIndex+1, r.TxCount))
-	about.row("block time", time.UnixMilli(int64(v.Timestamp)).UTC().Format("2006-01-02 15:04:05 UTC"))
-	about.row("leads to", fmt.Sprintf("block %d, %s", v.Tip.Height, v.Tip.Hash))
+	out.printf("\n")
+	out.row("transaction", v.Transaction)
+	printTransaction(out, &r.Transaction)
+	out.row("block", fmt.Sprintf("%d, %s", v.Height, v.Block))
+	out.row("position", fmt.Sprintf("transaction %d of %d in the block", r.TxIndex+1, r.TxCount))
+	out.row("block time", time.UnixMilli(int64(v.Timestamp)).UTC().Format("2006-01-02 15:04:05 UTC"))
+	out.row("leads to", fmt.Sprintf("block %d, %s", v.Tip.Height, v.Tip.Hash))
 	if r.Tip.Signature == (chain.Signature{}) {
-		about.row("work", fmt.Sprintf("to forge both blocks takes %s hashes", v.Work))
+		out.row("work", fmt.Sprintf("to forge both blocks takes %s hashes", v.Work))
 	}
-	about.row("not checked", "signature and balance, which the nodes of the chain check")
-	return about.flush()
+	out.row("not checked", "signature and balance, which the nodes of the chain check")
 }

@@ -1,0 +1,257 @@
+package main
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"net/url"
+	"os"
+	"strings"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/spf13/cobra"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/node"
+)
+
+// tokenVariable holds the token of a node on another machine.
+const tokenVariable = envPrefix + "TOKEN"
+
+// cli is what all commands share. A process runs one command, so they share the values of flags too.
+type cli struct {
+	in       io.Reader
+	out      *printer
+	err      io.Writer
+	env      environment
+	settings *settings
+	options  *options // the settings of the command that runs; see withSettings
+	json     bool     // --json
+}
+
+func newCLI(env []string, stdin io.Reader, stdout, stderr io.Writer) *cli {
+	return &cli{in: stdin, out: newPrinter(stdout), err: stderr, env: env, settings: newSettings(env)}
+}
+
+// action is what a command does with its arguments.
+type action func(ctx context.Context, args []string) error
+
+// nodeAction is the action of a command that asks a running node.
+type nodeAction func(ctx context.Context, node *client.Client, args []string) error
+
+// group returns cmd with subcommands.
+func group(cmd *cobra.Command, subcommands ...*cobra.Command) *cobra.Command {
+	cmd.AddCommand(subcommands...)
+	return cmd
+}
+
+// withJSON adds --json to a command.
+func (c *cli) withJSON(cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().BoolVar(&c.json, "json", false, "Print JSON.")
+	return cmd
+}
+
+// withWide adds --wide to a command that prints tables.
+func (c *cli) withWide(cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().BoolVar(&c.out.wide, "wide", false, "Print all columns, with whole hashes and ids, as if the output was not a terminal.")
+	return cmd
+}
+
+// withAPI adds the flags of commands that ask a running node.
+func (c *cli) withAPI(cmd *cobra.Command) *cobra.Command {
+	c.settings.addFlags(cmd.Flags(), "api", "data-dir")
+	cmd.Flags().Lookup("api").Usage = "Address of the node's API: HOST:PORT or a URL."
+	return c.withJSON(cmd)
+}
+
+// withSettings adds the flags of the named settings, or of all, to a command. It reads these
+// settings into c.options before it calls run.
+func (c *cli) withSettings(cmd *cobra.Command, run action, names ...string) *cobra.Command {
+	c.settings.addFlags(cmd.Flags(), names...)
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		if c.options, err = c.settings.options(names...); err != nil {
+			return err
+		}
+		return run(cmd.Context(), args)
+	}
+	return cmd
+}
+
+// withDataDir is withSettings for commands that need only the path of the data directory.
+func (c *cli) withDataDir(cmd *cobra.Command, run action) *cobra.Command {
+	return c.withSettings(cmd, func(ctx context.Context, args []string) error {
+		if c.options.node.DataDir == "" {
+			return usagef("there is no home directory for the data: pass --data-dir")
+		}
+		return run(ctx, args)
+	}, "data-dir")
+}
+
+// withNode makes a command ask a running node.
+func (c *cli) withNode(cmd *cobra.Command, run nodeAction) *cobra.Command {
+	return c.withSettings(c.withAPI(cmd), func(ctx context.Context, args []string) error {
+		node, err := c.options.client()
+		if err != nil {
+			return err
+		}
+		return run(ctx, node, args)
+	}, "data-dir")
+}
+
+// withAdmin is withNode for commands that need the node's token.
+func (c *cli) withAdmin(cmd *cobra.Command, run nodeAction) *cobra.Command {
+	return c.withNode(cmd, func(ctx context.Context, node *client.Client, args []string) error {
+		if _, err := authorize(ctx, node); err != nil {
+			return err
+		}
+		return run(ctx, node, args)
+	})
+}
+
+// client returns a client of the node that --api, LP2P_API or --config names. If only a data
+// directory is named, it is the node that uses it, and not another one of this machine.
+func (o *options) client() (*client.Client, error) {
+	addr, dir := o.values["api"], o.node.DataDir
+	if addr.text == "off" {
+		return nil, usagef("%s is off: pass the address of a node with --api", addr.at("api"))
+	}
+	if !o.given("api") && o.given("data-dir") {
+		if holder, err := store.ReadHolder(vfs.Default, dir); err == nil && holder.API != "" {
+			return o.clientAt(holder.API), nil
+		}
+		// A directory without a chain has only keys, which any node can serve.
+		_, err := os.Stat(dir)
+		if found, _ := store.Exists(dir, vfs.Default); o.isFlag("data-dir") && (found || errors.Is(err, fs.ErrNotExist)) {
+			return nil, fmt.Errorf("no node with an API uses %s: start it with lp2pnode --data-dir %[1]s, or name another node with --api", shellQuote(dir))
+		}
+	}
+	return o.clientAt(reachable(addr.text)), nil
+}
+
+// clientAt returns a client with the token of LP2P_TOKEN, or else with that of the data directory.
+func (o *options) clientAt(url string) *client.Client {
+	api := client.New(url)
+	api.Token = cmp.Or(o.env.get(tokenVariable), tokenIn(o.node.DataDir, api))
+	return api
+}
+
+// authorize gives a client the token from the data directory that its node reports, unless it has
+// one. It returns the node's status.
+func authorize(ctx context.Context, api *client.Client) (*client.Status, error) {
+	status, err := localStatus(ctx, api)
+	if err == nil && api.Token == "" {
+		api.Token = tokenIn(status.DataDir, api)
+	}
+	return status, err
+}
+
+// tokenIn returns the token of a data directory if the client's node uses it, or "". No other node
+// may learn the token.
+func tokenIn(dir string, api *client.Client) string {
+	holder, err := store.ReadHolder(vfs.Default, dir)
+	if dir == "" || err != nil || holder.API != strings.Replace(api.URL(), "//localhost:", "//127.0.0.1:", 1) {
+		return ""
+	}
+	token, err := node.ReadToken(vfs.Default, dir)
+	if err != nil {
+		return ""
+	}
+	return token
+}
+
+// localStatus returns the status of a node, with DataDir only if the node is on this machine. Other
+// nodes must not choose which files of this machine are read.
+func localStatus(ctx context.Context, api *client.Client) (*client.Status, error) {
+	status, err := api.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if u, err := url.Parse(api.URL()); err != nil || !isLocalHost(u.Hostname()) {
+		status.DataDir = ""
+	}
+	return status, nil
+}
+
+// isLocalHost reports whether a host name or IP address always means this machine.
+func isLocalHost(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
+
+// problemOf returns why a node has rejected a request, or the zero Problem for other errors.
+func problemOf(err error) *client.Problem {
+	problem := new(client.Problem)
+	errors.As(err, &problem)
+	return problem
+}
+
+// show returns a function that prints an answer: as JSON for programs, with text for
+// people.
+func show[T any](c *cli, text func(*printer, T)) func(T, error) error {
+	return func(answer T, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case c.json:
+			return printJSON(c.out, answer)
+		}
+		text(c.out, answer)
+		return c.out.flush()
+	}
+}
+
+// showf prints an answer as JSON for programs, or a message for people.
+func (c *cli) showf(answer any, format string, args ...any) error {
+	return show(c, func(out *printer, _ any) { out.printf(format, args...) })(answer, nil)
+}
+
+// readInput reads a regular file of at most limit bytes. If stdin is not nil, the path "-" means stdin.
+func readInput(path string, stdin io.Reader, limit int64) ([]byte, error) {
+	if path == "-" && stdin != nil {
+		return io.ReadAll(io.LimitReader(stdin, limit+1))
+	}
+	f, err := store.OpenRegular(vfs.Default, path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	raw, err := io.ReadAll(io.LimitReader(f, limit+1))
+	if err == nil && int64(len(raw)) > limit {
+		return nil, fmt.Errorf("%s is too large: want at most %d bytes", path, limit)
+	}
+	return raw, err
+}
+
+// confirm asks a question on the terminal. Only y and yes mean yes.
+func (c *cli) confirm(ctx context.Context, question string) (bool, error) {
+	line, err := c.prompt(ctx, question+" [y/N] ", func() ([]byte, error) { return bufio.NewReader(c.in).ReadBytes('\n') })
+	line = strings.ToLower(strings.TrimSpace(line))
+	return line == "y" || line == "yes", err
+}
+
+// prompt prints a question and reads the answer, unless ctx ends first.
+func (c *cli) prompt(ctx context.Context, question string, read func() ([]byte, error)) (string, error) {
+	fmt.Fprint(c.err, question)
+	answer := make(chan []byte, 1)
+	go func() { // a read cannot be cancelled: it ends with the program
+		line, _ := read() // the end of the input ends the answer
+		answer <- line
+	}()
+	select {
+	case <-ctx.Done():
+		return "", ctx.Err()
+	case line := <-answer:
+		return string(line), nil
+	}
+}
+
+// first returns the first argument, or "".
+func first(args []string) string {
+	if len(args) == 0 {
+		return ""
+	}
+	return args[0]
+}

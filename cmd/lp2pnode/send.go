@@ -1,0 +1,309 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/node/keys"
+)
+
+const aboutSending = `
+
+The command signs the transaction, so that the node never gets your key. It finds the
+nonce itself: you can send several in a row without waiting for a block.`
+
+func newSend(c *cli) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "send TO AMOUNT",
+		Short:   "Send units to an address, or to one of your keys by its name.",
+		Long:    "Send units to an address, or to one of your keys by its name." + aboutSending,
+		Example: "  lp2pnode send alice 100\n  lp2pnode send 12D3KooW… 5 --key alice --data 'for the tea'",
+	}
+	data := cmd.Flags().String("data", "", "Record this `TEXT` too.")
+	return c.withSender(cmd, func(ctx context.Context, s *sender, args []string) error {
+		to, err := s.keys.address(args[0])
+		if err != nil {
+			return err
+		}
+		amount, err := parseUnits(args[1])
+		if err != nil {
+			return usagef("AMOUNT: %w", err)
+		}
+		return c.showSent(s.send(ctx, chain.Transaction{To: to, Amount: amount, Data: *data}))
+	})
+}
+
+// parseUnits reads an amount.
+func parseUnits(s string) (uint64, error) {
+	n, err := strconv.ParseUint(s, 10, 64)
+	if err != nil || n > canonical.MaxInteger {
+		return 0, fmt.Errorf("want a whole number of units up to %d, got %.60q", uint64(canonical.MaxInteger), s)
+	}
+	return n, nil
+}
+
+// maxTries bounds how often a transaction is signed again because another program has used
+// its nonce.
+const maxTries = 50
+
+// maxFeePerByte bounds the fee that a node can ask for without the user's consent.
+const maxFeePerByte = 10
+
+// sender signs and submits transactions, so that the node never gets the key.
+type sender struct {
+	keys    keyring
+	keyName string // --key
+	fee     string // --fee
+	asNode  bool   // without --key, the node's own key signs
+
+	node  *client.Client
+	rules *chain.Rules   // set by prepare
+	key   keys.Key       // set by prepare
+	fees  map[int]uint64 // lowest fee by size, since the last call of nextNonce
+}
+
+// withSender makes a command send transactions.
+func (c *cli) withSender(cmd *cobra.Command, run func(ctx context.Context, s *sender, args []string) error) *cobra.Command {
+	s := &sender{keys: keyring{cli: c}}
+	c.withSettings(c.withAPI(cmd), func(ctx context.Context, args []string) (err error) {
+		if s.node, err = c.options.client(); err != nil {
+			return err
+		}
+		return run(ctx, s, args)
+	}, "data-dir", "genesis")
+	cmd.Flags().Lookup("genesis").Usage = "Genesis file of the chain to which the node must belong."
+	cmd.Flags().StringVar(&s.fee, "fee", "", "Fee for the miner in `UNITS`. Without it, the lowest that the node accepts.")
+	cmd.Flags().StringVar(&s.keyName, "key", "", "Sign with the key of this `NAME` or address. Without it, signs with your only key, or with default.")
+	return s.keys.withPassphrase(cmd)
+}
+
+// send completes, signs and submits a transaction. If another program has used the nonce
+// meanwhile, it tries the next one, but never signs a payment twice.
+func (s *sender) send(ctx context.Context, t chain.Transaction) (*sent, error) {
+	if err := s.prepare(ctx, &t); err != nil {
+		return nil, err
+	}
+	var rejected error
+	for range maxTries {
+		nonce, err := s.nextNonce(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if rejected != nil && nonce == t.Nonce {
+			break
+		}
+		if rejected != nil && t.Amount > 0 { // the node has a signed payment, and could use both
+			return nil, fmt.Errorf("the payment was refused, since another program has used its nonce %d: %w; if lp2pnode account shows that it was not paid, run the command again", t.Nonce, rejected)
+		}
+		t.Nonce = nonce
+		tx, err := s.sign(ctx, t)
+		if err != nil {
+			return nil, err
+		}
+		if _, rejected = s.node.Submit(ctx, tx); rejected == nil {
+			return &sent{ID: tx.ID(), Transaction: client.Transaction{Transaction: tx}}, nil
+		}
+		if problemOf(rejected).Status == 0 {
+			return nil, fmt.Errorf("%w; lp2pnode tx %s shows whether the node has the transaction", rejected, tx.ID())
+		}
+	}
+	return nil, s.explainBalance(ctx, rejected)
+}
+
+// prepare checks a transaction, gives it the fee of --fee, and gets the rules and the key.
+func (s *sender) prepare(ctx context.Context, t *chain.Transaction) (err error) {
+	if !utf8.ValidString(t.Data) {
+		return usagef("want text in UTF-8, got %.60q", t.Data)
+	}
+	if t.Fee, err = parseUnits(cmp.Or(s.fee, "0")); err != nil {
+		return usagef("--fee: %w", err)
+	}
+	if s.asNode && s.keyName == "" {
+		if s.key, err = nodeKey(ctx, s.node); err != nil {
+			return err
+		}
+		return s.fetchRules(ctx)
+	}
+	entry, err := s.keys.choose(s.keyName)
+	if errors.Is(err, errNoKey) && t.Amount > 0 {
+		return s.keys.noKey(s.keys.rewardsHint(ctx, s.node))
+	} else if err != nil {
+		return err
+	}
+	if err := s.fetchRules(ctx); err != nil {
+		return err
+	}
+	if err := s.checkReceiver(ctx, t); err != nil {
+		return err
+	}
+	s.key, err = s.keys.unlock(ctx, entry)
+	return err
+}
+
+// fetchRules gets the rules of the node's chain. It checks that this is the chain of the
+// genesis file, if there is one: a signature is valid on one chain only.
+func (s *sender) fetchRules(ctx context.Context) error {
+	params, err := s.node.Genesis(ctx)
+	if err != nil {
+		return err
+	}
+	o := s.keys.options
+	if got, want := genesisHash(*params), genesisHash(o.node.Params); o.genesisFile != "" && got != want {
+		return fmt.Errorf("the node at %s belongs to chain %s, genesis %s, but %s is chain %s, genesis %s",
+			s.node.URL(), params.ChainID, got, o.genesisFile, o.node.Params.ChainID, want)
+	}
+	s.rules, err = chain.NewRules(*params)
+	return err
+}
+
+// checkReceiver asks whether to pay an address that is new to the chain and to the user. An
+// address has no checksum, so it may be mistyped. Without a terminal it only prints a warning.
+func (s *sender) checkReceiver(ctx context.Context, t *chain.Transaction) error {
+	if _, err := s.keys.choose(string(t.To)); err == nil || t.To == "" || t.To == chain.RegisterAddress {
+		return nil
+	}
+	account, err := s.node.Account(ctx, t.To)
+	if err != nil || account.Balance > 0 || account.NextNonce > 0 {
+		return err
+	}
+	c := s.keys.cli
+	if screenWidth(c.in) == 0 || screenWidth(c.err) == 0 {
+		fmt.Fprintf(c.err, "warning: nobody has used %s yet; if it is mistyped, the units are lost\n", t.To)
+		return nil
+	}
+	yes, err := c.confirm(ctx, fmt.Sprintf("Nobody has used %s yet. Send %s to it?", t.To, count(t.Amount, "unit")))
+	if err == nil && !yes {
+		err = errors.New("nothing was sent")
+	}
+	return err
+}
+
+// nextNonce returns the nonce for the next transaction.
+func (s *sender) nextNonce(ctx context.Context) (uint64, error) {
+	s.fees = map[int]uint64{} // they may have changed too
+	account, err := s.node.Account(ctx, s.key.Address())
+	if err != nil {
+		return 0, err
+	}
+	return account.NextNonce, nil
+}
+
+// sign signs t. Without --fee it first finds the lowest fee that the node accepts, which
+// depends on the size of the transaction and so on the fee itself.
+func (s *sender) sign(ctx context.Context, t chain.Transaction) (*chain.Transaction, error) {
+	for {
+		tx := s.key.Sign(s.rules, t)
+		size := len(tx.Raw())
+		if _, known := s.fees[size]; !known && s.fee == "" {
+			pool, err := s.node.Pool(ctx, 0, size)
+			if err != nil {
+				return nil, err
+			}
+			s.fees[size] = pool.MinFee
+		}
+		if t.Fee >= s.fees[size] {
+			return tx, nil
+		}
+		if t.Fee = s.fees[size]; t.Fee > maxFeePerByte*uint64(size) {
+			return nil, fmt.Errorf("the node at %s asks for a fee of %d units, which is unusually high: to pay it, pass --fee %[2]d", s.node.URL(), t.Fee)
+		}
+	}
+}
+
+// explainBalance says how to get units if an error is about the balance.
+func (s *sender) explainBalance(ctx context.Context, err error) error {
+	if p := problemOf(err); p.Rule == string(chain.RuleBalance) {
+		err = fmt.Errorf("the balance of %s is too low: want %s, got %s", s.key.Address(), p.Want, p.Got)
+		if hint := s.keys.rewardsHint(ctx, s.node); hint != "" {
+			err = fmt.Errorf("%w (%s)", err, hint)
+		}
+	}
+	return err
+}
+
+// sent is the JSON of a transaction that the node accepted.
+type sent struct {
+	ID          chain.Hash         `json:"id"`
+	Transaction client.Transaction `json:"transaction"`
+	Receipt     *receiptFile       `json:"receipt,omitempty"`
+}
+
+func printSent(out *printer, tx *sent) {
+	out.row("transaction", tx.ID)
+	printTransaction(out, tx.Transaction.Transaction)
+}
+
+// showSent prints a transaction, and on a terminal the next command.
+func (c *cli) showSent(tx *sent, err error) error {
+	if err = show(c, printSent)(tx, err); err == nil && !c.json && screenWidth(c.err) > 0 {
+		fmt.Fprintf(c.err, "\nTo wait until it is confirmed, and get a receipt:\n\n    lp2pnode receipt %s --out receipt.json\n", tx.ID)
+	}
+	return err
+}
+
+func newAccount(c *cli) *cobra.Command {
+	k := &keyring{cli: c}
+	return c.withNode(&cobra.Command{
+		Use:   "account [ADDRESS]",
+		Short: "Show an account's balance. Without an address, shows your own.",
+		Long: `Show an account's balance, and the nonce of its next transaction.
+
+ADDRESS may also be the name of one of your keys. Without it, the command shows the account
+of your only key, or of the key named default. If you have no key, it shows the account that
+receives the rewards of the node.`,
+		Example: "  lp2pnode account\n  lp2pnode account alice",
+	}, func(ctx context.Context, node *client.Client, args []string) error {
+		address, err := k.address(first(args))
+		if errors.Is(err, errNoKey) {
+			return showRewards(ctx, c, node)
+		} else if err != nil {
+			return err
+		}
+		return show(c, func(out *printer, a *client.Account) {
+			printAccount(out, a)
+			if a.Balance > 0 || len(args) > 0 {
+				return
+			}
+			if hint := k.rewardsHint(ctx, node); hint != "" {
+				out.printf("\nThis account has no units, but %s.\n", hint)
+			}
+		})(node.Account(ctx, address))
+	})
+}
+
+// showRewards shows the account that receives the rewards of the node, and how to spend them.
+func showRewards(ctx context.Context, c *cli, node *client.Client) error {
+	status, err := localStatus(ctx, node)
+	if err != nil {
+		return err
+	}
+	own := chain.Address(status.PeerID)
+	return show(c, func(out *printer, a *client.Account) {
+		printAccount(out, a)
+		switch {
+		case a.Address != own:
+			out.printf("\nThis account receives the rewards of the node. You have no key of your own; create one with lp2pnode key new.\n")
+		case status.DataDir == "":
+			out.printf("\nThis account belongs to the node's own key, which is on another machine or in memory.\n")
+		default:
+			out.printf("\nThis account belongs to the node's own key. To spend its units, add the key to yours:\n\n    %s\n", importNodeKey(status))
+		}
+	})(node.Account(ctx, cmp.Or(status.Miner, own)))
+}
+
+func printAccount(out *printer, a *client.Account) {
+	out.row("address", a.Address)
+	out.row("balance", a.Balance)
+	out.row("nonce", a.Nonce)
+	out.row("next nonce", a.NextNonce)
+	out.row("pending", count(a.Pending, "transaction"))
+}
