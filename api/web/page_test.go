@@ -98,7 +98,7 @@ func TestForksShowAReorg(t *testing.T) {
 	other := away.mine(5, "", 3)
 	b.open(nodes[0].url + "/#/forks")
 	b.awaitText(".tree-rows", "tip")
-	b.awaitText(".stories", "None yet")
+	b.awaitText(".reorgs", "None yet")
 	away.run()
 	follow(other, nodes...)
 	b.await(`document.querySelectorAll(".tree-rows li.side").length === 2`)
@@ -107,9 +107,9 @@ func TestForksShowAReorg(t *testing.T) {
 		"reverted blocks 4 to 5 (2 blocks) and added blocks 4 to 6 (3 blocks)", "Both branches start after block 3", "more work",
 		"The deciding block was fetched from peer", "had 1 transaction: 1 waiting in the pool", moves.ID().String()[:6],
 	} {
-		b.awaitText(".story", words)
+		b.awaitText(".reorg", words)
 	}
-	b.awaitText("#notice", "2 blocks gave way to 3")
+	b.awaitText("#notice", "2 blocks reverted, 3 added")
 	b.awaitText(".branches li.best", "6")
 	b.awaitText(".branches li.side", "behind")
 	// The slider goes back in time by keyboard, to genesis.

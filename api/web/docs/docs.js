@@ -36,14 +36,16 @@ function typeOf(schema) {
 }
 
 function bodies(content) {
-  return element("span", {}, ...Object.entries(content || {}).flatMap(([type, c], i) => [i ? "; " : "", type + ": ", typeOf(c.schema)]));
+  return element("span", {},
+    ...Object.entries(content || {}).flatMap(([type, c], i) => [i ? "; " : "", type + ": ", typeOf(c.schema)]));
 }
 
 function route(path, method, op) {
   const e = element("article", {},
     element("h3", { id: op.operationId }, element("span", { class: "method" }, method.toUpperCase()), path),
     element("p", {}, op.summary || ""),
-    table(["Parameter", "Type", "Description"], (op.parameters || []).map((p) => [p.name + " (" + p.in + ")", typeOf(p.schema), p.description || ""])));
+    table(["Parameter", "Type", "Description"],
+      (op.parameters || []).map((p) => [p.name + " (" + p.in + ")", typeOf(p.schema), p.description || ""])));
   if (op.requestBody) e.append(element("p", {}, "Request body: ", bodies(op.requestBody.content)));
   e.append(table(["Status", "Content", "Description"], Object.entries(op.responses || {}).map(([status, r]) =>
     [status, bodies(r.content), element("span", { class: "pre" }, r.description || "")])));
@@ -64,11 +66,19 @@ async function show() {
   if (!answer.ok) throw new Error("/openapi.json: " + answer.status);
   const api = await answer.json();
   about.textContent = api.info.description;
-  const routes = Object.entries(api.paths).flatMap(([path, ops]) => Object.entries(ops).map(([method, op]) => [path, method, op]));
-  document.getElementById("list").append(element("ul", {}, ...routes.map(([path, method, op]) =>
-    element("li", {}, element("span", { class: "method" }, method.toUpperCase()), element("a", { href: "#" + op.operationId }, path)))));
+  const routes = Object
+    .entries(api.paths)
+    .flatMap(([path, ops]) => Object.entries(ops).map(([method, op]) => [path, method, op]));
+  document
+    .getElementById("list")
+    .append(element("ul", {},
+      ...routes.map(([path, method, op]) =>
+        element("li", {}, element("span", { class: "method" }, method.toUpperCase()),
+          element("a", { href: "#" + op.operationId }, path)))));
   document.getElementById("routes").append(element("h2", {}, "Routes"), ...routes.map((r) => route(...r)));
-  document.getElementById("schemas").append(element("h2", {}, "Objects"), ...Object.entries(api.components.schemas).map(([n, s]) => schema(n, s)));
+  document
+    .getElementById("schemas")
+    .append(element("h2", {}, "Objects"), ...Object.entries(api.components.schemas).map(([n, s]) => schema(n, s)));
   if (location.hash) document.getElementById(location.hash.slice(1))?.scrollIntoView();
 }
 

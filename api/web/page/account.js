@@ -10,7 +10,6 @@ import { sign, sizeOf, storedKey } from "./keys.js";
 import { keyForm } from "./records.js";
 import { accountLink, blockLink, copyable, errorMessage, fact, moment, notA, section, table, txLink } from "./ui.js";
 
-/** @typedef {import("./main.js").App} App */
 /** @typedef {import("./api.js").Account} Account */
 /** @typedef {import("./api.js").HistoryEntry} HistoryEntry */
 
@@ -35,13 +34,16 @@ function checkAddress(text) {
  * @param {{balance: number, now: number, before?: number}} o before is the balance before the first entry, if known
  */
 export function balanceSteps(entries, o) {
-  const changes = entries.filter((e) => e.balance !== undefined).reverse().map((e) => ({ x: e.timestamp, y: /** @type {number} */ (e.balance) }));
+  const changes = entries
+    .filter((e) => e.balance !== undefined)
+    .reverse()
+    .map((e) => ({ x: e.timestamp, y: /** @type {number} */ (e.balance) }));
   if (changes.length > 0 && o.before !== undefined) changes.unshift({ x: changes[0].x, y: o.before });
   changes.push({ x: o.now, y: o.balance });
   return changes.flatMap((p, i) => (i === 0 || changes[i - 1].y === p.y ? [p] : [{ x: p.x, y: changes[i - 1].y }, p]));
 }
 
-/** @param {App} app @param {HTMLElement} main @param {string[]} args @param {AbortSignal} signal */
+/** @type {import("./main.js").View} */
 export async function showAccount({ live, params }, main, args, signal) {
   const address = args[0] || "";
   checkAddress(address);
@@ -51,11 +53,20 @@ export async function showAccount({ live, params }, main, args, signal) {
   const plot = h("div", { class: "plots", id: "balance" });
   const list = h("div", {});
   const more = h("button", { type: "button", click: () => older().catch(() => {}) }, "Older");
-  fill(main, h("h1", { tabindex: "-1" }, "Account"), h("p", {}, copyable(address)),
-    h("p", { class: "about" }, "An account belongs to a key. The private key signs its transactions, and the address is the public key."),
-    h("p", { class: "pager" }, mine ? [h("a", { class: "button", href: "#/pay" }, "Pay somebody"), h("span", { class: "quiet" }, "This is your account.")]
-      : h("a", { class: "button", href: "#/pay/" + address }, "Pay this account")),
-    facts, plot, section("History", "Its transactions and mined blocks, the latest first.", list, more));
+  fill(main,
+    h("h1", { tabindex: "-1" }, "Account"),
+    h("p", {}, copyable(address)),
+    h("p", { class: "about" },
+      "An account belongs to a key. The private key signs its transactions, and the address is the public key."),
+    h("p", { class: "pager" },
+      mine
+        ? [
+          h("a", { class: "button", href: "#/pay" }, "Pay somebody"),
+          h("span", { class: "quiet" }, "This is your account."),
+        ]
+        : h("a", { class: "button", href: "#/pay/" + address }, "Pay this account")),
+    facts, plot,
+    section("History", "Its transactions and mined blocks, the latest first.", list, more));
 
   /** @type {HistoryEntry[]} */
   let entries = [];
@@ -65,17 +76,25 @@ export async function showAccount({ live, params }, main, args, signal) {
   let account = null;
   const draw = () => {
     if (account === null) return;
-    update(facts, fact("Balance", count(account.balance), "Units at the tip."),
+    update(facts,
+      fact("Balance", count(account.balance), "Units at the tip."),
       fact("Nonce", count(account.nonce), "The number of its transactions."),
-      fact("Waiting", count(account.pending), `Its transactions in the pool. The next one needs nonce ${account.next_nonce}.`));
+      fact("Waiting", count(account.pending),
+        `Its transactions in the pool. The next one needs nonce ${account.next_nonce}.`));
     const first = entries[entries.length - 1];
-    fill(plot, first !== undefined && chart({
-      title: "Balance", format: count, span: duration(Date.now() - first.timestamp),
-      about: next === "" ? "Since its first transaction or mined block." : `Only its latest ${count(entries.length)} transactions and mined blocks. “Older” below adds more.`,
-      points: balanceSteps(entries, { balance: account.balance, now: Date.now(), before: next === "" ? (params.allocations[address] || 0) : undefined }),
-    }));
-    update(list, first === undefined ? h("p", { class: "quiet" }, "Nothing yet.") : table("History of the account", ["Block", "When", "Kind", "Units", "Balance", "With", "Data"],
-      entries.slice(0, rows).map((e) => [blockLink(e.block, count(e.height)), moment(e.timestamp), h("span", { class: "tag " + e.kind }, e.kind), ...historyCells(e, address)])));
+    fill(plot,
+      first !== undefined && chart({
+        title: "Balance", format: count, span: duration(Date.now() - first.timestamp),
+        about: next === ""
+          ? "Since its first transaction or mined block."
+          : `Only its latest ${count(entries.length)} transactions and mined blocks. “Older” below adds more.`,
+        points: balanceSteps(entries, {
+          balance: account.balance, now: Date.now(),
+          before: next === "" ? (params.allocations[address] || 0) : undefined,
+        }),
+      }));
+    update(list,
+      first === undefined ? h("p", { class: "quiet" }, "Nothing yet.") : historyTable(entries.slice(0, rows), address));
     more.hidden = next === "" && rows >= entries.length;
   };
   const load = async (/** @type {string} */ before) => {
@@ -92,13 +111,28 @@ export async function showAccount({ live, params }, main, args, signal) {
   const refresh = async () => {
     const before = account;
     account = /** @type {Account} */ (await get(url, signal));
-    // Somebody who reads older entries keeps them.
-    if (before === null || rows === ROWS && (account.balance !== before.balance || account.nonce !== before.nonce)) await load("");
+    // If the user has opened older entries, they stay.
+    if (before === null || rows === ROWS && (account.balance !== before.balance || account.nonce !== before.nonce)) {
+      await load("");
+    }
     draw();
   };
   await refresh();
   const again = throttled(1000, () => { refresh().catch(() => {}); });
   for (const kind of ["block", "revert", "transaction"]) live.on(kind, again, signal);
+}
+
+/**
+ * Returns the table of an account’s history.
+ * @param {HistoryEntry[]} entries @param {string} address
+ */
+function historyTable(entries, address) {
+  return table("History of the account", ["Block", "When", "Kind", "Units", "Balance", "With", "Data"],
+    entries.map((e) => [
+      blockLink(e.block, count(e.height)), moment(e.timestamp),
+      h("span", { class: "tag " + e.kind }, e.kind),
+      ...historyCells(e, address),
+    ]));
 }
 
 /** @param {HistoryEntry} e @param {string} address */
@@ -108,25 +142,40 @@ function historyCells(e, address) {
   if (!tx || !e.id) return ["+" + count(e.reward || 0), balance, h("span", { class: "quiet" }, "reward and fees"), ""];
   const out = tx.from === address;
   const units = out ? tx.amount + tx.fee : tx.amount;
-  return [(units === 0 ? "" : out ? "−" : "+") + count(units), balance, out ? accountLink(tx.to) : accountLink(tx.from), h("span", { class: "note" }, txLink(e.id), " ", summary(tx.data))];
+  return [
+    (units === 0 ? "" : out ? "−" : "+") + count(units),
+    balance,
+    out ? accountLink(tx.to) : accountLink(tx.from),
+    h("span", { class: "note" }, txLink(e.id), " ", summary(tx.data)),
+  ];
 }
 
-/** @param {App} app @param {HTMLElement} main @param {string[]} args @param {AbortSignal} signal */
+/** @type {import("./main.js").View} */
 export async function showPay({ live, params }, main, args, signal) {
   const body = h("div", {});
-  let unfunded = ""; // the person's address, while it has no units
-  fill(main, h("h1", { tabindex: "-1" }, "Pay"), h("p", { class: "about" }, "A payment moves units from your account to another one. Nobody can undo it."), body);
+  let unfunded = ""; // the user's address, while it has no units
+  fill(main,
+    h("h1", { tabindex: "-1" }, "Pay"),
+    h("p", { class: "about" }, "A payment moves units from your account to another one. Nobody can undo it."),
+    body);
   const draw = async () => {
     const key = storedKey();
     if (key === null) {
-      fill(body, section("Your account", "", keyForm(() => { draw().catch((error) => fill(body, errorMessage(error))); })));
+      fill(body,
+        section("Your account", "", keyForm(() => { draw().catch((error) => fill(body, errorMessage(error))); })));
       return;
     }
     /** @type {[Account, {min_fee: number}]} */
-    const [account, pool] = await Promise.all([get("/v1/accounts/" + key.address, signal), get("/v1/pool?limit=0", signal)]);
+    const [account, pool] = await Promise.all([
+      get("/v1/accounts/" + key.address, signal),
+      get("/v1/pool?limit=0", signal),
+    ]);
     unfunded = account.balance === 0 ? key.address : "";
     if (unfunded !== "") {
-      fill(body, section("Your account has no units yet", "", h("p", {}, "To receive some, mine a block, or give your address to somebody who pays you:"), h("p", {}, copyable(key.address))));
+      fill(body,
+        section("Your account has no units yet", "",
+          h("p", {}, "To receive some, mine a block, or give your address to somebody who pays you:"),
+          h("p", {}, copyable(key.address))));
       return;
     }
     const form = payForm(account, pool.min_fee, args[0] || "", params.max_data_bytes, async (payment) => {
@@ -149,43 +198,65 @@ export async function showPay({ live, params }, main, args, signal) {
 /** @typedef {{amount: number, data: string, fee: number, to: string}} Payment */
 
 /**
- * The first step of a payment. next gets what the person has entered.
- * @param {Account} from @param {number} minFee @param {string} to @param {number} maxBytes @param {(payment: Payment) => Promise<void>} next
+ * The first step of a payment. next gets what the user has entered.
+ * @param {Account} from
+ * @param {number} minFee
+ * @param {string} to
+ * @param {number} maxBytes
+ * @param {(payment: Payment) => Promise<void>} next
  */
 function payForm(from, minFee, to, maxBytes, next) {
-  const field = (/** @type {string} */ id, /** @type {Record<string, any>} */ attributes) => /** @type {HTMLInputElement} */ (h("input", { id, autocomplete: "off", ...attributes }));
-  const receiver = field("to", { required: true, value: to, spellcheck: "false", maxlength: 52, placeholder: "12D3KooW…" });
+  const field = (/** @type {string} */ id, /** @type {Record<string, any>} */ attributes) =>
+    /** @type {HTMLInputElement} */ (h("input", { id, autocomplete: "off", ...attributes }));
+  const receiver = field("to", {
+    required: true, value: to, spellcheck: "false", maxlength: 52, placeholder: "12D3KooW…",
+  });
   const amount = field("amount", { type: "number", min: 1, step: 1, required: true, inputmode: "numeric" });
   const fee = field("payfee", { type: "number", min: 0, step: 1, required: true, inputmode: "numeric", value: minFee });
   const text = field("reason", {});
   const message = h("div", { role: "alert" });
   const read = () => {
-    const payment = { amount: Number(amount.value), data: text.value, fee: Number(fee.value), to: receiver.value.trim() };
+    const payment = {
+      amount: Number(amount.value), data: text.value, fee: Number(fee.value), to: receiver.value.trim(),
+    };
     checkAddress(payment.to);
-    if (payment.to === from.address) throw new Error("This is your own address. Enter that of the receiver.");
-    if (payment.amount + payment.fee > from.balance) throw new Error(`You have ${plural(from.balance, "unit")}, but this payment takes ${count(payment.amount + payment.fee)}.`);
-    if (sizeOf(payment.data) > maxBytes) throw new Error(`The text has ${bytes(sizeOf(payment.data))}, but this chain allows at most ${bytes(maxBytes)}.`);
+    if (payment.to === from.address) throw new Error("This is your own address. Enter the receiver’s address.");
+    if (payment.amount + payment.fee > from.balance) {
+      throw new Error(
+        `You have ${plural(from.balance, "unit")}, but this payment takes ${count(payment.amount + payment.fee)}.`);
+    }
+    if (sizeOf(payment.data) > maxBytes) {
+      throw new Error(`The text has ${bytes(sizeOf(payment.data))}, but this chain allows at most ${bytes(maxBytes)}.`);
+    }
     return payment;
   };
-  return h("section", { class: "card pay" }, h("h2", {}, "New payment"), h("p", {}, "Your account ", accountLink(from.address), " has ", h("b", {}, plural(from.balance, "unit")), "."),
-    h("form", { submit: async (/** @type {Event} */ e) => {
-      e.preventDefault();
-      fill(message);
-      try {
-        await next(read());
-      } catch (error) {
-        fill(message, errorMessage(error));
-      }
-    } },
-    h("label", { for: "to" }, "Address of the receiver"), receiver,
-    h("label", { for: "amount" }, "Units"), amount,
-    h("label", { for: "reason" }, "Text, which everybody can read (optional)"), text,
-    h("label", { for: "payfee" }, "Fee for the miner, in units"), fee,
-    message, h("button", { class: "primary", id: "continue" }, "Continue")));
+  return h("section", { class: "card pay" },
+    h("h2", {}, "New payment"),
+    h("p", {}, "Your account ", accountLink(from.address), " has ", h("b", {}, plural(from.balance, "unit")), "."),
+    h("form", {
+      submit: async (/** @type {Event} */ e) => {
+        e.preventDefault();
+        fill(message);
+        try {
+          await next(read());
+        } catch (error) {
+          fill(message, errorMessage(error));
+        }
+      },
+    },
+      h("label", { for: "to" }, "Address of the receiver"),
+      receiver,
+      h("label", { for: "amount" }, "Units"),
+      amount,
+      h("label", { for: "reason" }, "Text, which everybody can read (optional)"),
+      text,
+      h("label", { for: "payfee" }, "Fee for the miner, in units"),
+      fee, message,
+      h("button", { class: "primary", id: "continue" }, "Continue")));
 }
 
 /**
- * The second step: the person sees what will be signed, and signs it or goes back.
+ * The second step: the user sees what will be signed, and signs it or goes back.
  * @param {import("./keys.js").Key} key @param {Account} from @param {Payment} payment @param {() => void} back
  */
 async function confirmation(key, from, payment, back) {
@@ -196,30 +267,41 @@ async function confirmation(key, from, payment, back) {
   let signed = ""; // if the response is lost, the same bytes are sent again: so nobody pays twice
   const pay = async () => {
     if (signed === "") {
-      const [{ next_nonce: nonce }, { genesis }] = await Promise.all([get("/v1/accounts/" + key.address), get("/v1/status")]);
+      const [{ next_nonce: nonce }, { genesis }] = await Promise.all([
+        get("/v1/accounts/" + key.address),
+        get("/v1/status"),
+      ]);
       signed = await sign(key, { ...payment, nonce }, genesis);
     }
     const { id } = await post("/v1/transactions", signed);
     follow(id);
     location.hash = "#/tx/" + id;
   };
-  const button = h("button", { type: "button", class: "primary", id: "pay", click: async () => {
-    if (button.getAttribute("aria-disabled") === "true") return;
-    button.setAttribute("aria-disabled", "true");
-    try {
-      await pay();
-    } catch (error) {
-      if (error instanceof Problem && error.status < 500) signed = ""; // the node has refused it
-      fill(message, errorMessage(error), error instanceof Unreachable && h("p", {}, "Press the button again. You will not pay twice."));
-      button.removeAttribute("aria-disabled");
-    }
-  } }, "Sign and pay");
-  return h("section", { class: "card pay", id: "confirm" }, h("h2", { tabindex: "-1" }, `Pay ${plural(payment.amount, "unit")}?`),
-    unused && h("p", { class: "lead unproved" }, "This address was never used. Compare it with that of the receiver. Nobody can get back units from a wrong address."),
+  const button = h("button", {
+    type: "button", class: "primary", id: "pay",
+    click: async () => {
+      if (button.getAttribute("aria-disabled") === "true") return;
+      button.setAttribute("aria-disabled", "true");
+      try {
+        await pay();
+      } catch (error) {
+        if (error instanceof Problem && error.status < 500) signed = ""; // the node has refused it
+        fill(message, errorMessage(error),
+          error instanceof Unreachable && h("p", {}, "Press the button again. You will not pay twice."));
+        button.removeAttribute("aria-disabled");
+      }
+    },
+  }, "Sign and pay");
+  return h("section", { class: "card pay", id: "confirm" },
+    h("h2", { tabindex: "-1" }, `Pay ${plural(payment.amount, "unit")}?`),
+    unused && h("p", { class: "lead unproved" },
+      "This address was never used. Compare it with that of the receiver. "
+        + "Nobody can get back units from a wrong address."),
     h("dl", { class: "fields claimed" },
       fact("To", h("code", {}, payment.to), ""),
       payment.data !== "" && fact("Text", h("span", { class: "text" }, payment.data), ""),
       fact("Fee", plural(payment.fee, "unit"), ""),
       fact("You keep", plural(from.balance - payment.amount - payment.fee, "unit"), "")),
-    message, h("p", { class: "pager" }, button, h("button", { type: "button", click: back }, "Change")));
+    message,
+    h("p", { class: "pager" }, button, h("button", { type: "button", click: back }, "Change")));
 }

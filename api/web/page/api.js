@@ -1,30 +1,39 @@
 // Requests to the node's API, and the types of its JSON.
 
 /**
- * @typedef {{agent: string, chain_id: string, genesis: string, height: number, tip: string, tip_timestamp: number, difficulty: number,
- *   work: string, peer_id: string, addresses: string[], peers: number, synced: boolean, sync_target?: number, sync_waiting?: string, mining: boolean,
- *   mining_paused?: string, miner?: string, hashrate: number, pool: number, time_offset_ms: number, started: string, final?: Cursor, duplicate?: string, time_warning?: string, writes_paused?: string, disk_free?: number, problems?: Check[]}} Status
+ * @typedef {{agent: string, chain_id: string, genesis: string, height: number, tip: string, tip_timestamp: number,
+ *   difficulty: number, work: string, peer_id: string, addresses: string[], peers: number, synced: boolean,
+ *   sync_target?: number, sync_waiting?: string, mining: boolean, mining_paused?: string, miner?: string,
+ *   hashrate: number, pool: number, time_offset_ms: number, started: string, final?: Cursor, duplicate?: string,
+ *   time_warning?: string, writes_paused?: string, disk_free?: number, problems?: Check[]}} Status
  * @typedef {{name: string, detail: string, fix?: string}} Check
- * @typedef {{block_interval_ms: number, chain_id: string, consensus: string, halving_interval: number, initial_difficulty: number,
- *   max_block_bytes: number, max_data_bytes: number, retarget_window: number, reward: number, timestamp: number, allocations: Record<string, number>}} Params
+ * @typedef {{block_interval_ms: number, chain_id: string, consensus: string, halving_interval: number,
+ *   initial_difficulty: number, max_block_bytes: number, max_data_bytes: number, retarget_window: number,
+ *   reward: number, timestamp: number, allocations: Record<string, number>}} Params
  * @typedef {{origin: string, peer?: string}} Source
- * @typedef {{height: number, hash: string, parent: string, work: string, difficulty: number, timestamp: number, miner: string,
- *   data?: string, tx_count: number, seen: string, source: Source, best: boolean}} BlockInfo
+ * @typedef {{height: number, hash: string, parent: string, work: string, difficulty: number, timestamp: number,
+ *   miner: string, data?: string, tx_count: number, seen: string, source: Source, best: boolean}} BlockInfo
  * @typedef {{height: number, hash: string}} Cursor
  * @typedef {{height: number, block: string, index: number}} Location
  * @typedef {{tip: Cursor, length: number, work: string, blocks?: BlockInfo[]}} Branch
  * @typedef {{id: string, was: Location, state: string, now?: Location}} RevertedTransaction
- * @typedef {{number: number, at: string, source: Source, fork: Cursor, fork_work: string, old: Branch, new: Branch, transactions?: RevertedTransaction[]}} Reorg
- * @typedef {{id: string, state: string, since: string, reason?: string, detail?: string, address?: string, direction?: string,
- *   transport?: string, agent?: string, height: number, tip?: string, work?: string, latency_ms?: number, mesh?: boolean,
- *   paused_until?: string, pause_reason?: string}} Peer
+ * @typedef {{number: number, at: string, source: Source, fork: Cursor, fork_work: string, old: Branch, new: Branch,
+ *   transactions?: RevertedTransaction[]}} Reorg
+ * @typedef {{id: string, state: string, since: string, reason?: string, detail?: string, address?: string,
+ *   direction?: string, transport?: string, agent?: string, height: number, tip?: string, work?: string,
+ *   latency_ms?: number, mesh?: boolean, paused_until?: string, pause_reason?: string}} Peer
  * @typedef {import("./protocol.js").Transaction} Transaction
- * @typedef {{id: string, state: string, pending?: {position: number, waiting: boolean}, included?: {block: string, height: number,
- *   index: number, confirmations: number, final?: boolean}, replaced_by?: string, detail?: string, transaction?: Transaction}} TxStatus
- * @typedef {Location & {kind: string, timestamp: number, balance?: number, reward?: number, id?: string, transaction?: Transaction}} HistoryEntry
- * @typedef {Location & {id: string, from: string, data: string, timestamp: number, confirmations: number, final?: boolean}} RecordEntry
- * @typedef {{address: string, power: number, own?: boolean, name?: string, connected: boolean, last_vote?: string, contradicts?: boolean}} Validator
- * @typedef {{consensus: string, final: Cursor, decision: number, round: number, validators: Validator[], silent?: string, conflict?: string}} Validators
+ * @typedef {{id: string, state: string, pending?: {position: number, waiting: boolean}, included?: {block: string,
+ *   height: number, index: number, confirmations: number, final?: boolean}, replaced_by?: string, detail?: string,
+ *   transaction?: Transaction}} TxStatus
+ * @typedef {Location & {kind: string, timestamp: number, balance?: number, reward?: number, id?: string,
+ *   transaction?: Transaction}} HistoryEntry
+ * @typedef {Location & {id: string, from: string, data: string, timestamp: number, confirmations: number,
+ *   final?: boolean}} RecordEntry
+ * @typedef {{address: string, power: number, own?: boolean, name?: string, connected: boolean, last_vote?: string,
+ *   contradicts?: boolean}} Validator
+ * @typedef {{consensus: string, final: Cursor, decision: number, round: number, validators: Validator[],
+ *   silent?: string, conflict?: string}} Validators
  * @typedef {{address: string, balance: number, nonce: number, next_nonce: number, pending: number}} Account
  */
 
@@ -46,7 +55,7 @@ export class Unreachable extends Error {
 }
 
 /**
- * Returns what read makes of a response.
+ * Sends a request and returns the result of read.
  * @template T
  * @param {string} path @param {(response: Response) => Promise<T>} read @param {RequestInit} [options]
  */
@@ -94,5 +103,7 @@ export async function getBytes(path) {
  * @returns {Promise<any>}
  */
 export async function post(path, body) {
-  return request(path, (response) => response.json(), { method: "POST", headers: { "Content-Type": "application/json" }, body });
+  return request(path,
+    (response) => response.json(),
+    { method: "POST", headers: { "Content-Type": "application/json" }, body });
 }

@@ -8,9 +8,10 @@ import { STATES, tracker } from "./follow.js";
 import { ago, bytes, count, fileOf, plural, summary } from "./format.js";
 import { merkleRoot } from "./merkle.js";
 import { hashOf, hasSeal, sealOf, signatureIsValid, targetOf, transactionID } from "./protocol.js";
-import { accountLink, blockLink, copyable, fact, glyph, hasReceipt, inParts, notA, saveAs, section, table, txLink, zoned } from "./ui.js";
+import {
+  accountLink, blockLink, copyable, fact, glyph, hasReceipt, pagedList, notA, saveAs, section, table, txLink, zoned,
+} from "./ui.js";
 
-/** @typedef {import("./main.js").App} App */
 /** @typedef {import("./protocol.js").Block} Block */
 /** @typedef {import("./protocol.js").Transaction} Transaction */
 
@@ -21,7 +22,10 @@ import { accountLink, blockLink, copyable, fact, glyph, hasReceipt, inParts, not
 function checks(made) {
   const summary = h("summary", {}, "Checking…");
   const list = h("ul", { class: "findings" });
-  const badge = h("details", { class: "checks" }, summary, h("p", { class: "about" }, "Your browser computed this from the bytes. It does not rely on the node."), list);
+  const badge = h("details", { class: "checks" },
+    summary,
+    h("p", { class: "about" }, "Your browser computed this from the bytes. It does not rely on the node."),
+    list);
   made.then((all) => {
     const ok = all.every((x) => x === false || x.classList.contains("valid"));
     badge.classList.add(ok ? "valid" : "invalid");
@@ -54,8 +58,10 @@ async function findings(block) {
   const root = await merkleRoot(entries);
   return [
     finding(toHex(await hashOf(block)) === block.hash, "the header hashes to the block’s hash"),
-    block.height > 0 && finding(hasSeal(block), block.signature ? "the producer has signed the block" : "the hash is below the target, which proves the work"),
-    finding(toHex(root) === block.tx_root && block.transactions.length === block.tx_count, "the transactions match tx_root"),
+    block.height > 0 && finding(hasSeal(block),
+      block.signature ? "the producer has signed the block" : "the hash is below the target, which proves the work"),
+    finding(toHex(root) === block.tx_root && block.transactions.length === block.tx_count,
+      "the transactions match tx_root"),
   ];
 }
 
@@ -68,56 +74,87 @@ async function findings(block) {
 function headerFacts(b, seal, me) {
   return h("dl", { class: "fields" },
     fact("height", count(b.height), "The number of blocks before this one."),
-    fact("hash", copyable(b.hash), "This identifies the block. It is computed from the seal and the nonce. It begins with zeros because small hashes are rare: this is the proof of work."),
-    fact("prev_hash", b.height === 0 ? copyable(b.prev_hash) : h("a", { class: "hash", href: "#/block/" + b.prev_hash }, glyph(b.prev_hash, 16), h("code", {}, b.prev_hash)),
-      b.height === 0 ? "Genesis has no block before it. This is the hash of the chain’s parameters." : "The hash of the block before. It links the blocks to a chain."),
-    fact("timestamp", zoned(b.timestamp), "The time by the miner’s clock. It must be later than that of the block before."),
-    fact("difficulty", count(b.difficulty), `The average number of hashes needed to find the block. The hash must be at most ${targetOf(b.difficulty).toString(16).padStart(64, "0").slice(0, 20)}…`),
+    fact("hash", copyable(b.hash),
+      "This identifies the block. It is computed from the seal and the nonce. "
+        + "It begins with zeros because small hashes are rare: this is the proof of work."),
+    fact("prev_hash",
+      b.height === 0
+        ? copyable(b.prev_hash)
+        : h("a", { class: "hash", href: "#/block/" + b.prev_hash }, glyph(b.prev_hash, 16), h("code", {}, b.prev_hash)),
+      b.height === 0
+        ? "Genesis has no block before it. This is the hash of the chain’s parameters."
+        : "The hash of the block before. It links the blocks to a chain."),
+    fact("timestamp", zoned(b.timestamp),
+      "The time by the miner’s clock. It must be later than that of the block before."),
+    fact("difficulty", count(b.difficulty),
+      "The average number of hashes needed to find the block. "
+        + `The hash must be at most ${targetOf(b.difficulty).toString(16).padStart(64, "0").slice(0, 20)}…`),
     fact("nonce", count(b.nonce), "The miner changed this number until the hash was small enough."),
     fact("miner", accountLink(b.miner, me), "The account that gets the reward and the fees."),
-    b.signature !== undefined && fact("signature", copyable(b.signature), "The miner’s signature over the hash. On this chain, validators take turns to produce blocks."),
-    fact("data", b.data === "" ? h("span", { class: "quiet" }, "empty") : h("span", { class: "text" }, b.data), "An optional note by the miner, at most 256 bytes."),
+    b.signature !== undefined && fact("signature", copyable(b.signature),
+      "The miner’s signature over the hash. On this chain, validators take turns to produce blocks."),
+    fact("data", b.data === "" ? h("span", { class: "quiet" }, "empty") : h("span", { class: "text" }, b.data),
+      "An optional note by the miner, at most 256 bytes."),
     fact("tx_count", count(b.tx_count), "The number of transactions in the block."),
-    fact("tx_root", copyable(b.tx_root), "One hash over all transactions (a Merkle root). A short path of hashes proves that a transaction is in the block."),
-    fact("history_root", copyable(b.history_root), "One hash over all earlier blocks. A short path of hashes proves that a block is among them."),
+    fact("tx_root", copyable(b.tx_root),
+      "One hash over all transactions (a Merkle root). "
+        + "A short path of hashes proves that a transaction is in the block."),
+    fact("history_root", copyable(b.history_root),
+      "One hash over all earlier blocks. A short path of hashes proves that a block is among them."),
     fact("version", count(b.version), "The version of the rules."),
-    fact("seal", copyable(seal), "SHA-256 of the header without hash and nonce. The block’s hash is SHA-256 of the seal followed by the nonce."));
+    fact("seal", copyable(seal),
+      "SHA-256 of the header without hash and nonce. The block’s hash is SHA-256 of the seal followed by the nonce."));
 }
 
-/** @param {App} app @param {HTMLElement} main @param {string[]} args @param {AbortSignal} signal */
+/** @type {import("./main.js").View} */
 export async function showBlock(app, main, args, signal) {
   const { live } = app;
-  if (!/^(\d+|[0-9a-f]{64}|latest)$/.test(args[0] || "")) throw notA(args[0] || "", "a height or the hash of a block, which has 64 hex digits");
+  if (!/^(\d+|[0-9a-f]{64}|latest)$/.test(args[0] || "")) {
+    throw notA(args[0] || "", "a height or the hash of a block, which has 64 hex digits");
+  }
   const raw = await getBytes("/v1/blocks/" + args[0]);
   const block = /** @type {Block} */ (parseCanonical(raw));
-  const me = (live.status && live.status.miner) || "";
+  const me = live.status?.miner || "";
   const status = h("p", { class: "lead" });
   const next = h("span", {});
   const list = h("div", {});
-  const shown = new Promise((done) => { main.addEventListener("shown", () => window.setTimeout(done), { once: true }); });
+  // The checks of a full block take a moment, so they begin after the view is shown.
+  const shown = new Promise((done) => {
+    main.addEventListener("shown", () => window.setTimeout(done), { once: true });
+  });
   fill(main,
     h("h1", { tabindex: "-1" }, glyph(block.hash, 40), `Block ${count(block.height)}`),
     status,
     h("nav", { class: "pager", "aria-label": "Neighbours" },
-      block.height > 0 && h("a", { class: "button", href: "#/block/" + block.prev_hash }, "Previous block"), next),
-    checks(shown.then(() => findings(block))), // a full block takes a moment
-    section("Header", "Everything in the block except its transactions. The hash is computed from it.", headerFacts(block, toHex(await sealOf(block)), me)),
-    section(plural(block.tx_count, "transaction"), block.tx_count === 0 ? "An empty block also adds work to the chain." : "In the order in which they were applied.",
+      block.height > 0 && h("a", { class: "button", href: "#/block/" + block.prev_hash }, "Previous block"),
+      next),
+    checks(shown.then(() => findings(block))),
+    section("Header", "Everything in the block except its transactions. The hash is computed from it.",
+      headerFacts(block, toHex(await sealOf(block)), me)),
+    section(plural(block.tx_count, "transaction"),
+      block.tx_count === 0 ? "An empty block also adds work to the chain." : "In the order in which they were applied.",
       list),
-    h("details", { class: "card" }, h("summary", {}, `Canonical JSON, ${bytes(raw.length)}`),
+    h("details", { class: "card" },
+      h("summary", {}, `Canonical JSON, ${bytes(raw.length)}`),
       h("p", { class: "about" }, "Every node has exactly these bytes."),
       h("button", { type: "button", click: () => saveAs(`block-${block.height}.json`, raw) }, "Save as a file"),
-      h("pre", { tabindex: "0" }, new TextDecoder().decode(raw.subarray(0, 200_000)) + (raw.length > 200_000 ? "…" : ""))));
+      h("pre", { tabindex: "0" },
+        new TextDecoder().decode(raw.subarray(0, 200_000)) + (raw.length > 200_000 ? "…" : ""))));
   if (block.tx_count > 0) {
-    inParts(block.tx_count, async (from, to) => Promise.all(block.transactions.slice(from, to).map(async (tx) => ({ id: await transactionID(tx), tx }))),
-      (all) => txTable("Transactions of the block", all, me)).then((table) => fill(list, table));
+    const load = (/** @type {number} */ from, /** @type {number} */ to) =>
+      Promise.all(block.transactions.slice(from, to).map(async (tx) => ({ id: await transactionID(tx), tx })));
+    pagedList(block.tx_count, load, (all) => txTable(all, me)).then((table) => fill(list, table));
   }
   const drawStatus = async () => {
     const headers = await get(`/v1/headers?from=${block.height}&limit=2`, signal);
     const best = headers.length > 0 && headers[0].hash === block.hash;
     const depth = Math.max(0, (live.status ? live.status.height : block.height) - block.height);
     const { final } = live.status || {};
-    const state = !final ? "" : block.height <= final.height ? " It is final: no node reverts it." : " The validators have not made it final yet.";
+    const state = !final
+      ? ""
+      : block.height <= final.height
+        ? " It is final: no node reverts it."
+        : " The validators have not made it final yet.";
     setText(status, best ? `On the best chain, ${plural(depth, "block")} below the tip.${state}`
       : "On a side branch. The best chain has another block of this height.");
     update(next, best && headers[1] && h("a", { class: "button", href: "#/block/" + headers[1].hash }, "Next block"));
@@ -126,10 +163,13 @@ export async function showBlock(app, main, args, signal) {
   live.on("status", () => { drawStatus().catch(() => {}); }, signal);
 }
 
-/** @param {string} caption @param {{id: string, tx: Transaction, when?: any}[]} list @param {string} me */
-function txTable(caption, list, me) {
-  return table(caption, ["Id", "From", "To", "Amount", "Fee", "Data"], list.map(({ id, tx }) =>
-    [txLink(id), accountLink(tx.from, me), accountLink(tx.to, me), count(tx.amount), count(tx.fee), h("span", { class: "note" }, summary(tx.data))]));
+/** @param {{id: string, tx: Transaction}[]} list @param {string} me */
+function txTable(list, me) {
+  return table("Transactions of the block", ["Id", "From", "To", "Amount", "Fee", "Data"],
+    list.map(({ id, tx }) => [
+      txLink(id), accountLink(tx.from, me), accountLink(tx.to, me), count(tx.amount), count(tx.fee),
+      h("span", { class: "note" }, summary(tx.data)),
+    ]));
 }
 
 /**
@@ -146,19 +186,22 @@ async function revertedFrom(id, signal) {
   return null;
 }
 
-/** @param {App} app @param {HTMLElement} main @param {string[]} args @param {AbortSignal} signal */
+/** @type {import("./main.js").View} */
 export async function showTransaction(app, main, args, signal) {
   const { live } = app;
   const id = args[0] || "";
   if (!/^[0-9a-f]{64}$/.test(id)) throw notA(id, "the id of a transaction, which has 64 hex digits");
-  const me = (live.status && live.status.miner) || "";
+  const me = live.status?.miner || "";
   const state = h("p", { class: "lead", role: "status" });
   const rest = h("div", {});
   const actions = h("p", { class: "pager" });
   const progressBar = tracker(id);
-  fill(main, h("h1", { tabindex: "-1" }, "Transaction"), h("p", {}, copyable(id)), state, progressBar.element, actions, rest);
+  fill(main,
+    h("h1", { tabindex: "-1" }, "Transaction"),
+    h("p", {}, copyable(id)),
+    state, progressBar.element, actions, rest);
   let drawn = false;
-  /** @type {string | undefined} state for which was is right */
+  /** @type {string | undefined} the state when revertedFrom was last called */
   let seen;
   /** @type {Awaited<ReturnType<typeof revertedFrom>>} */
   let was = null;
@@ -169,30 +212,33 @@ export async function showTransaction(app, main, args, signal) {
     if (st.state !== seen) was = at ? null : await revertedFrom(id, signal);
     seen = st.state;
     const [header] = at ? await get(`/v1/headers?from=${at.height}&limit=1`, signal) : [];
-    update(state, h("b", { class: "state " + st.state }, st.state), " It ", STATES[st.state] || st.state, " ",
-      at && h("span", {}, blockLink(at.block, `Block ${count(at.height)}`), at.final ? `, number ${at.index + 1}, is final. No node reverts it.` : [`, number ${at.index + 1}, with `, h("b", {}, plural(at.confirmations, "confirmation")), live.status && live.status.final ? ". The validators have not made it final yet." : ". Each further block makes it harder to revert."]),
-      st.pending && h("span", {}, st.pending.waiting ? "It cannot be mined yet: an earlier transaction of its sender is missing." : st.pending.position === 0 ? "It is the next to be mined." : `${plural(st.pending.position, "transaction")} would be mined before it.`),
+    update(state,
+      h("b", { class: "state " + st.state }, st.state),
+      " It ", STATES[st.state] || st.state, " ", position(st, live.status?.final !== undefined),
       header && [" It is dated ", zoned(header.timestamp), "."],
-      was && [" It was in ", blockLink(was.block, `block ${count(was.height)}`), ", until this node switched to another branch on ", zoned(was.at), "."],
-      st.detail && ` ${st.detail}.`, st.replaced_by && h("span", {}, " Replacement: ", txLink(st.replaced_by)));
+      was && [
+        " It was in ", blockLink(was.block, `block ${count(was.height)}`),
+        ", until this node switched to another branch on ",
+        zoned(was.at), ".",
+      ],
+      st.detail && ` ${st.detail}.`,
+      st.replaced_by && h("span", {}, " Replacement: ", txLink(st.replaced_by)));
     progressBar.draw(st, live.status?.final !== undefined);
     const ready = at && hasReceipt(at, live.status);
-    update(actions, ready && h("a", { class: "button", href: "#/receipt/" + id }, "Receipt"),
-      at && !ready && h("span", { class: "about" }, `It gets a receipt ${live.status && live.status.final ? "when a later block is final" : "with the next block"}.`));
+    update(actions,
+      ready && h("a", { class: "button", href: "#/receipt/" + id }, "Receipt"),
+      at && !ready && h("span", { class: "about" },
+        `It gets a receipt ${live.status?.final ? "when a later block is final" : "with the next block"}.`));
     if (st.transaction && !drawn) {
       drawn = true;
       const tx = st.transaction;
       const genesis = live.status ? live.status.genesis : "";
       fill(rest,
-        checks(transactionID(tx).then((got) => [finding(got === id, "the transaction hashes to its id"), finding(signatureIsValid(tx, genesis), "the signature is valid for this chain")])),
-        section("What it says", "", h("dl", { class: "fields" },
-          fact("from", accountLink(tx.from, me), "Who signed it, and pays."),
-          fact("to", accountLink(tx.to, me), "Who gets the amount. A mere record goes to nobody."),
-          fact("amount", count(tx.amount), "Units that change hands."),
-          fact("fee", count(tx.fee), "Units for the miner who puts it into a block."),
-          fact("nonce", count(tx.nonce), "The number of earlier transactions of the sender. It keeps them in order and prevents repeats."),
-          fact("data", tx.data === "" ? h("span", { class: "quiet" }, "empty") : [fileOf(tx.data) && h("p", {}, summary(tx.data)), h("pre", { class: "text", tabindex: "0" }, tx.data)], "The recorded text. Everybody can read it, and nobody can delete it."),
-          fact("signature", copyable(tx.signature), "Ed25519. Only the owner of the sender’s key can make it, and anybody can verify it."))));
+        checks(transactionID(tx).then((got) => [
+          finding(got === id, "the transaction hashes to its id"),
+          finding(signatureIsValid(tx, genesis), "the signature is valid for this chain"),
+        ])),
+        section("What it says", "", transactionFacts(tx, me)));
     }
   };
   await draw();
@@ -200,16 +246,65 @@ export async function showTransaction(app, main, args, signal) {
   for (const kind of ["block", "revert", "final"]) live.on(kind, redraw, signal);
 }
 
-/** @param {App} app @param {HTMLElement} main @param {string[]} _args @param {AbortSignal} signal */
+/**
+ * The fields of a transaction, with explanations.
+ * @param {Transaction} tx @param {string} me
+ */
+function transactionFacts(tx, me) {
+  return h("dl", { class: "fields" },
+    fact("from", accountLink(tx.from, me), "The account that signed it, and pays."),
+    fact("to", accountLink(tx.to, me), "The account that gets the amount. A record without a payment has none."),
+    fact("amount", count(tx.amount), "The units that are paid."),
+    fact("fee", count(tx.fee), "Units for the miner who puts it into a block."),
+    fact("nonce", count(tx.nonce),
+      "The number of earlier transactions of the sender. It keeps them in order and prevents repeats."),
+    fact("data",
+      tx.data === ""
+        ? h("span", { class: "quiet" }, "empty")
+        : [fileOf(tx.data) && h("p", {}, summary(tx.data)), h("pre", { class: "text", tabindex: "0" }, tx.data)],
+      "The recorded text. Everybody can read it, and nobody can delete it."),
+    fact("signature", copyable(tx.signature),
+      "Ed25519. Only the owner of the sender’s key can make it, and anybody can verify it."));
+}
+
+/**
+ * Says where a transaction is in the pool or in the chain.
+ * @param {import("./api.js").TxStatus} st @param {boolean} validators whether the chain has them
+ */
+function position({ pending, included: at }, validators) {
+  if (pending?.waiting) return "It cannot be mined yet: an earlier transaction of its sender is missing.";
+  if (pending?.position === 0) return "It is the next to be mined.";
+  if (pending) return `${plural(pending.position, "transaction")} would be mined before it.`;
+  if (!at) return null;
+  const where = [blockLink(at.block, `Block ${count(at.height)}`), `, number ${at.index + 1}, `];
+  if (at.final) return h("span", {}, where, "is final. No node reverts it.");
+  return h("span", {}, where, "with ", h("b", {}, plural(at.confirmations, "confirmation")),
+    validators ? ". The validators have not made it final yet." : ". Each further block makes it harder to revert.");
+}
+
+/** @type {import("./main.js").View} */
 export async function showPool(app, main, _args, signal) {
   const { live } = app;
   const body = h("div", {});
-  fill(main, h("h1", { tabindex: "-1" }, "Pool"), h("p", { class: "about" }, "Transactions that wait for a block, in the order in which they would be mined. Those with a higher fee per byte come first."), body);
+  fill(main,
+    h("h1", { tabindex: "-1" }, "Pool"),
+    h("p", { class: "about" },
+      "Transactions that wait for a block, in the order in which they would be mined. "
+        + "Those with a higher fee per byte come first."),
+    body);
   const draw = async () => {
     const pool = await get("/v1/pool?limit=100", signal);
-    update(body, h("p", { class: "lead" }, `${plural(pool.count, "transaction")}, ${bytes(pool.bytes)}.`, pool.count > 100 && " The first 100:"),
-      pool.count > 0 && table("Waiting transactions", ["Id", "From", "Amount", "Fee", "Since", "Data"], pool.transactions.map((/** @type {any} */ e) =>
-        [h("span", {}, txLink(e.id), e.waiting && h("span", { class: "tag" }, "an earlier one is missing")), accountLink(e.transaction.from), count(e.transaction.amount), count(e.transaction.fee), ago(Date.parse(e.seen)), h("span", { class: "note" }, summary(e.transaction.data))])));
+    update(body,
+      h("p", { class: "lead" },
+        `${plural(pool.count, "transaction")}, ${bytes(pool.bytes)}.`,
+        pool.count > 100 && " The first 100:"),
+      pool.count > 0 && table("Waiting transactions", ["Id", "From", "Amount", "Fee", "Since", "Data"],
+        pool.transactions.map((/** @type {any} */ e) => [
+          h("span", {}, txLink(e.id), e.waiting && h("span", { class: "tag" }, "an earlier one is missing")),
+          accountLink(e.transaction.from), count(e.transaction.amount), count(e.transaction.fee),
+          ago(Date.parse(e.seen)),
+          h("span", { class: "note" }, summary(e.transaction.data)),
+        ])));
   };
   await draw();
   live.on("status", () => { draw().catch(() => {}); }, signal);
@@ -239,4 +334,3 @@ export async function find(text) {
   }
   throw notA(wanted, "a height, a hash or id of 64 hex digits, or an address (12D3KooW…)");
 }
-

@@ -24,7 +24,9 @@ export function canonical(value, depth = 0) {
       if (value === null) break;
       if (Array.isArray(value)) return "[" + value.map((v) => canonical(v, depth + 1)).join(",") + "]";
       // Array.prototype.sort orders strings by UTF-16 code units, as RFC 8785 §3.2.3 requires.
-      return "{" + Object.keys(value).sort().map((k) => canonicalString(k) + ":" + canonical(value[k], depth + 1)).join(",") + "}";
+      return "{" + Object.keys(value).sort()
+        .map((k) => canonicalString(k) + ":" + canonical(value[k], depth + 1))
+        .join(",") + "}";
   }
   throw new Error(`want a string, an integer, an object or an array, got ${shorten(value)}`);
 }
@@ -87,7 +89,8 @@ export function parseCanonical(bytes) {
   if (!sameBytes(utf8(again), bytes)) {
     let at = 0;
     while (at < again.length && again[at] === text[at]) at++;
-    throw new Error(`not canonical: at character ${at} want ${shorten(again.slice(at, at + 20))}, got ${shorten(text.slice(at, at + 20))}`);
+    throw new Error(`not canonical: at character ${at} want ${shorten(again.slice(at, at + 20))}, `
+      + `got ${shorten(text.slice(at, at + 20))}`);
   }
   return value;
 }

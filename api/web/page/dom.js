@@ -49,13 +49,16 @@ function set(e, attributes) {
  * Replaces characters that reorder the text around them: some texts come from other nodes.
  * @param {string} text
  */
-export function inOrder(text) {
+export function withoutBidi(text) {
   return text.replace(/\p{Bidi_Control}/gu, "\ufffd");
 }
 
 /** @param {(Child | Child[])[]} children */
 function nodes(children) {
-  return children.flat().filter((c) => c !== null && c !== undefined && c !== false).map((c) => (c instanceof Node ? c : inOrder(String(c))));
+  return children
+    .flat()
+    .filter((c) => c !== null && c !== undefined && c !== false)
+    .map((c) => (c instanceof Node ? c : withoutBidi(String(c))));
 }
 
 /**
@@ -90,7 +93,11 @@ export function update(e, ...children) {
     if (kept[i] || !(w instanceof Element)) return kept[i] || w;
     const old = /** @type {Element | null} */ (take((x) => x instanceof Element && isVersionOf(x, w)));
     if (!old) return w;
-    for (const name of w.getAttributeNames()) if (old.getAttribute(name) !== w.getAttribute(name)) old.setAttribute(name, /** @type {string} */ (w.getAttribute(name)));
+    for (const name of w.getAttributeNames()) {
+      if (old.getAttribute(name) !== w.getAttribute(name)) {
+        old.setAttribute(name, /** @type {string} */ (w.getAttribute(name)));
+      }
+    }
     for (const name of old.getAttributeNames()) if (name !== "open" && !w.hasAttribute(name)) old.removeAttribute(name);
     update(old, ...w.childNodes);
     return old;
@@ -119,7 +126,7 @@ function isVersionOf(old, wanted) {
  * @param {string} text
  */
 export function setText(e, text) {
-  const shown = inOrder(text);
+  const shown = withoutBidi(text);
   if (e.textContent !== shown) e.textContent = shown;
 }
 

@@ -149,7 +149,9 @@ export function verifySignature(key, message, signature) {
 export async function verifySignatureFast(key, message, signature) {
   try {
     const imported = await crypto.subtle.importKey("raw", key, "Ed25519", false, ["verify"]);
-    if (littleEndian(signature.slice(32)) < L && await crypto.subtle.verify("Ed25519", imported, signature, message)) return true;
+    if (littleEndian(signature.slice(32)) < L && await crypto.subtle.verify("Ed25519", imported, signature, message)) {
+      return true;
+    }
   } catch {
     // This browser does not have Ed25519, or not on this page.
   }

@@ -9,8 +9,10 @@ import { sha256 } from "./sha256.js";
 
 /**
  * @typedef {Record<string, number>} Validators address → power
- * @typedef {{name: string, hash: string, byTurns: boolean, validators: Validators | null}} Genesis validators is null on a chain without them
- * @typedef {{block: string, height: number, next: string, round: number, seq: number, signatures: Record<string, string>}} Certificate
+ * @typedef {{name: string, hash: string, byTurns: boolean, validators: Validators | null}} Genesis validators is null
+ *   on a chain without them
+ * @typedef {{block: string, height: number, next: string, round: number, seq: number, signatures: Record<string,
+ *   string>}} Certificate
  * @typedef {{block: string, height: number, seq: number, validators: Validators}} Recovery
  * @typedef {{certificate?: Certificate, validators?: Validators, recovery?: Recovery}} Handover
  * @typedef {{certificate: Certificate, handovers: Handover[]}} Proof
@@ -51,7 +53,11 @@ function wantCertificate(v) {
 /** @param {any} v */
 function wantHandover(v) {
   if (typeof v === "object" && v !== null && Object.hasOwn(v, "recovery")) {
-    checkFields(v, { recovery: (r) => checkFields(r, { block: wantHash, height: wantInteger, seq: wantInteger, validators: wantValidators }, "recovery") }, "handover");
+    checkFields(v, {
+      recovery: (r) =>
+        checkFields(r, { block: wantHash, height: wantInteger, seq: wantInteger, validators: wantValidators },
+          "recovery"),
+    }, "handover");
   } else {
     checkFields(v, { certificate: wantCertificate, validators: wantValidators }, "handover");
   }
@@ -72,11 +78,14 @@ export function wantProof(v) {
  */
 export async function parseGenesis(bytes) {
   const p = parseOrdinary(bytes);
-  if (typeof p !== "object" || typeof p.chain_id !== "string" || typeof p.consensus !== "string") throw new Error("This is not a genesis file.");
+  if (typeof p !== "object" || typeof p.chain_id !== "string" || typeof p.consensus !== "string") {
+    throw new Error("This is not a genesis file.");
+  }
   if (Object.hasOwn(p, "validators")) wantValidators(p.validators);
   const block = await hashOf({
     data: "", difficulty: p.initial_difficulty, hash: "", height: 0, history_root: EMPTY_ROOT, miner: "", nonce: 0,
-    prev_hash: toHex(await sha256(utf8(canonical(p)))), timestamp: p.timestamp, tx_count: 0, tx_root: EMPTY_ROOT, version: 1,
+    prev_hash: toHex(await sha256(utf8(canonical(p)))),
+    timestamp: p.timestamp, tx_count: 0, tx_root: EMPTY_ROOT, version: 1,
   });
   return { name: p.chain_id, hash: toHex(block), byTurns: p.consensus !== "pow", validators: p.validators || null };
 }
@@ -87,20 +96,25 @@ async function hashOfJSON(value) {
 }
 
 /**
- * Throws why a certificate does not make its block final.
+ * Throws if a certificate does not make its block final.
  * @param {Certificate} c @param {string} genesis the genesis hash @param {Validators} validators
  */
 async function checkCertificate(c, genesis, validators) {
   const { signatures, ...vote } = c;
-  const signed = utf8(canonical({ ...vote, chain: genesis, step: "finalize", validators: await hashOfJSON(validators) }));
+  const signed = utf8(
+    canonical({ ...vote, chain: genesis, step: "finalize", validators: await hashOfJSON(validators) }));
   const total = Object.values(validators).reduce((sum, power) => sum + power, 0);
   let power = 0;
   for (const [from, signature] of Object.entries(signatures)) {
-    if (!Object.hasOwn(validators, from)) throw new Error(`${from} is no validator of decision ${c.seq}`);
-    if (!await verifySignatureFast(keyOf(from), signed, fromHex(signature, 64))) throw new Error(`the signature of ${from} for block ${c.height} is invalid`);
+    if (!Object.hasOwn(validators, from)) throw new Error(`${from} is not a validator of decision ${c.seq}`);
+    if (!await verifySignatureFast(keyOf(from), signed, fromHex(signature, 64))) {
+      throw new Error(`the signature of ${from} for block ${c.height} is invalid`);
+    }
     power += validators[from];
   }
-  if (3 * power <= 2 * total) throw new Error(`want more than two thirds of the voting power ${total} for block ${c.height}, got ${power}`);
+  if (3 * power <= 2 * total) {
+    throw new Error(`want more than two thirds of the voting power ${total} for block ${c.height}, got ${power}`);
+  }
 }
 
 /**
@@ -112,7 +126,7 @@ export function recoveriesOf(proof) {
 }
 
 /**
- * Throws why a proof does not show that its block is final. It accepts only recoveries whose SHA-256 is
+ * Throws if a proof does not show that its block is final. It accepts only recoveries whose SHA-256 is
  * trusted.
  * @param {Proof} proof @param {Genesis} genesis @param {string[]} trusted
  */
@@ -125,16 +139,22 @@ export async function checkFinality(proof, genesis, trusted) {
     if (decision.seq <= seq) throw new Error(`want a decision after number ${seq}, got number ${decision.seq}`);
     if (recovery) {
       const hash = await hashOfJSON(recovery);
-      if (!trusted.includes(hash)) throw new Error(`the validators were replaced by a recovery that you have not accepted, with SHA-256 ${hash}`);
+      if (!trusted.includes(hash)) {
+        throw new Error(`the validators were replaced by a recovery that you have not accepted, with SHA-256 ${hash}`);
+      }
       validators = recovery.validators;
     } else if (certificate && after) {
       await checkCertificate(certificate, genesis.hash, validators);
       const hash = await hashOfJSON(after);
-      if (hash !== certificate.next || hash === await hashOfJSON(validators)) throw new Error(`the validators after decision ${certificate.seq} are not those that it names`);
+      if (hash !== certificate.next || hash === await hashOfJSON(validators)) {
+        throw new Error(`the validators after decision ${certificate.seq} are not those that it names`);
+      }
       validators = after;
     }
     seq = decision.seq;
   }
-  if (proof.certificate.seq <= seq) throw new Error(`want a decision after number ${seq}, got number ${proof.certificate.seq}`);
+  if (proof.certificate.seq <= seq) {
+    throw new Error(`want a decision after number ${seq}, got number ${proof.certificate.seq}`);
+  }
   await checkCertificate(proof.certificate, genesis.hash, validators);
 }

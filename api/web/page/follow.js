@@ -1,7 +1,7 @@
 // Follows transactions until they are settled, and then says so in every view.
 
 import { get } from "./api.js";
-import { h, inOrder, setText, throttled, update } from "./dom.js";
+import { h, withoutBidi, setText, throttled, update } from "./dom.js";
 import { count, plural, short, summary } from "./format.js";
 
 /** @typedef {import("./api.js").TxStatus} TxStatus */
@@ -26,13 +26,25 @@ export function progress(st, validators) {
   const at = st.included;
   if (at === undefined && st.state !== "pending") return null;
   const confirmed = at === undefined ? 0 : Math.min(at.confirmations, CONFIRMATIONS);
-  const done = at === undefined ? 0.1 : validators ? (at.final ? 1 : 0.5) : 0.5 + 0.5 * (confirmed - 1) / (CONFIRMATIONS - 1);
-  return { done, stages: ["In the pool", at === undefined ? "In a block" : `In block ${count(at.height)}`,
-    validators ? "Final" : confirmed > 0 && done < 1 ? `${confirmed} of ${CONFIRMATIONS} confirmations` : `${CONFIRMATIONS} confirmations`] };
+  const done = at === undefined
+    ? 0.1
+    : validators ? (at.final ? 1 : 0.5) : 0.5 + 0.5 * (confirmed - 1) / (CONFIRMATIONS - 1);
+  return {
+    done,
+    stages: [
+      "In the pool",
+      at === undefined ? "In a block" : `In block ${count(at.height)}`,
+      validators
+        ? "Final"
+        : confirmed > 0 && done < 1
+          ? `${confirmed} of ${CONFIRMATIONS} confirmations`
+          : `${CONFIRMATIONS} confirmations`,
+    ],
+  };
 }
 
 /**
- * Returns what has become of a transaction in the end, in a sentence, or "" while it is on its way.
+ * Returns the outcome of a transaction in a sentence, or "" until it is settled.
  * @param {TxStatus} st @param {boolean} validators
  */
 export function outcome(st, validators) {
@@ -72,16 +84,16 @@ function mayAsk() {
 function notify(text, id) {
   if (!("Notification" in window) || Notification.permission !== "granted") return;
   try {
-    const n = new Notification("lp2pnode", { body: inOrder(text), tag: id });
+    const n = new Notification("lp2pnode", { body: withoutBidi(text), tag: id });
     n.addEventListener("click", () => {
       window.focus();
       location.hash = "#/tx/" + id;
     });
-  } catch { /* phones allow it only to service workers: there the notice in the page has to do */ }
+  } catch { /* phones allow it only to service workers: there only the page shows the notice */ }
 }
 
 /**
- * Tells in every view what became of the followed transactions.
+ * Shows a notice in every view with the outcome of the followed transactions.
  * @param {import("./live.js").Live} live @param {Element} before the notices come after this element
  */
 export function watchFollowed(live, before) {
@@ -94,7 +106,10 @@ export function watchFollowed(live, before) {
       const text = st && outcome(st, live.status?.final !== undefined);
       if (!st || !text || !followed().includes(id)) continue;
       unfollow(id);
-      const notice = h("p", { class: st.included ? "valid" : "invalid" }, text, " ", h("a", { href: "#/tx/" + id }, "Show it"), " ",
+      const notice = h("p", { class: st.included ? "valid" : "invalid" },
+        text, " ",
+        h("a", { href: "#/tx/" + id }, "Show it"),
+        " ",
         h("button", { type: "button", class: "small", click: () => notice.remove() }, "Close"));
       notices.append(notice);
       notify(text, id);
@@ -115,7 +130,10 @@ export function tracker(id) {
     else follow(id);
     drawButtons();
   } });
-  const allow = h("button", { type: "button", id: "allow", click: () => Notification.requestPermission().then(drawButtons) }, "Also notify me outside of this page");
+  const allow = h("button", {
+    type: "button", id: "allow",
+    click: () => Notification.requestPermission().then(drawButtons),
+  }, "Also notify me outside of this page");
   const buttons = h("p", { class: "pager" }, button, allow);
   const element = h("div", { class: "tracker", hidden: true }, bar, buttons);
   const drawButtons = () => {
@@ -127,8 +145,10 @@ export function tracker(id) {
     const reached = progress(st, validators);
     element.hidden = reached === null;
     if (reached === null) return;
-    update(bar, h("progress", { value: reached.done, "aria-label": "Progress of the transaction" }),
-      h("div", { class: "axis" }, reached.stages.map((text, i) => h("span", { class: reached.done >= i / 2 ? "done" : "" }, text))));
+    update(bar,
+      h("progress", { value: reached.done, "aria-label": "Progress of the transaction" }),
+      h("div", { class: "axis" },
+        reached.stages.map((text, i) => h("span", { class: reached.done >= i / 2 ? "done" : "" }, text))));
     buttons.hidden = reached.done === 1;
     drawButtons();
   };

@@ -14,24 +14,32 @@ import { blockLink, finalTag, section, txLink } from "./ui.js";
 const DEPTH = 30;
 const LANE = 22;
 
-/** @param {import("./main.js").App} app @param {HTMLElement} main @param {string[]} args @param {AbortSignal} signal */
+/** @type {import("./main.js").View} */
 export async function show(app, main, args, signal) {
   const { live } = app;
   const to = args[0] === undefined ? null : Number(args[0]);
   const drawing = s("svg", { class: "tree", "aria-hidden": "true" });
   const list = h("ol", { class: "tree-rows", "aria-label": "Blocks near the tip, the highest first" });
-  const slider = /** @type {HTMLInputElement} */ (h("input", { type: "range", id: "when", min: 0, max: 0, value: 0, input: () => { pinned = slider.value !== slider.max; draw(); } }));
+  const slider = /** @type {HTMLInputElement} */ (h("input", {
+    type: "range", id: "when", min: 0, max: 0, value: 0,
+    input: () => { pinned = slider.value !== slider.max; draw(); },
+  }));
   const when = h("output", { for: "when", class: "value" });
   const branchList = h("ul", { class: "branches" });
-  const reorgs = h("div", { class: "stories" });
+  const reorgs = h("div", { class: "reorgs" });
   const nav = h("nav", { class: "pager", "aria-label": "Heights" });
   fill(main,
     h("h1", { tabindex: "-1" }, "Forks"),
-    h("p", { class: "about" }, "Two miners can find a block at the same time, which gives two branches. Every node follows the branch with the most work, and the transactions of the other one return to the pool. This page shows all blocks that this node has received, including those of side branches."),
-    h("div", { class: "lens" },
+    h("p", { class: "about" },
+      "Two miners can find a block at the same time, which gives two branches. "
+        + "Every node follows the branch with the most work, and the transactions of the other one return to the pool. "
+        + "This page shows all blocks that this node has received, including those of side branches."),
+    h("div", { class: "forkgrid" },
       h("div", {},
         h("div", { class: "card treebox" }, drawing, list),
-        h("div", { class: "card" }, h("div", { class: "slider" }, h("label", { for: "when" }, "Time"), slider, when, nav), branchList)),
+        h("div", { class: "card" },
+          h("div", { class: "slider" }, h("label", { for: "when" }, "Time"), slider, when, nav),
+          branchList)),
       section("Reorgs", "When this node switched to another branch, and why. The latest is on top.", reorgs)));
 
   /** @type {BlockInfo[]} */
@@ -41,42 +49,29 @@ export async function show(app, main, args, signal) {
   let pinned = false; // the slider is not at its end
   let drawn = "";
 
-  const drawLines = (/** @type {import("./tree.js").Row[]} */ rows) => {
-    const items = /** @type {HTMLElement[]} */ ([...list.children]);
-    const y = items.map((e) => e.offsetTop + e.offsetHeight / 2);
-    const x = (/** @type {number} */ lane) => 14 + lane * LANE;
-    const at = new Map(rows.map((r, i) => [r.block.hash, i]));
-    const width = x(Math.max(0, ...rows.map((r) => r.lane))) + 14;
-    list.style.setProperty("--lanes", width + "px");
-    drawing.setAttribute("width", String(width));
-    drawing.setAttribute("height", String(list.offsetHeight));
-    const edges = rows.map((r, i) => {
-      const p = at.get(r.block.parent);
-      const end = p === undefined ? list.offsetHeight : y[p];
-      const to = p === undefined ? x(r.lane) : x(rows[p].lane);
-      const d = to === x(r.lane) ? `M${x(r.lane)} ${y[i]}V${end}` : `M${x(r.lane)} ${y[i]}V${Math.max(y[i], end - 34)}C${x(r.lane)} ${end - 8} ${to} ${end - 26} ${to} ${end}`;
-      return s("path", { d, class: r.best ? "best" : "side" });
-    });
-    fill(drawing, edges, rows.map((r, i) => s("circle", { cx: x(r.lane), cy: y[i], r: r.tip ? 7 : 5, class: (r.best ? "best" : "side") + (r.tip ? " tip" : "") })));
-  };
-
   const draw = () => {
     const at = pinned ? times[Number(slider.value)] : Infinity;
     const then = seenBy(blocks, at);
-    const now = pinned ? undefined : (blocks.filter((b) => b.best).sort((a, b) => b.height - a.height)[0] || { hash: undefined }).hash;
+    const now = pinned
+      ? undefined
+      : (blocks.filter((b) => b.best).sort((a, b) => b.height - a.height)[0] || { hash: undefined }).hash;
     const rows = layOut(then, now);
     setText(when, pinned ? clock(at) : "now");
     slider.setAttribute("aria-valuetext", pinned ? `${clock(at)}, ${plural(then.length, "block")}` : "now");
-    const key = rows.map((r) => r.block.hash + r.lane + r.best).join() + (live.status && live.status.final ? live.status.final.height : "");
-    update(branchList, branches(then, now).map((b) => h("li", { class: b.best ? "best" : "side" },
-      blockLink(b.tip.hash, count(b.tip.height)), h("span", {}, " work ", h("b", {}, rough(Number(b.tip.work))), b.best ? ", the most: this is the best chain" : `, ${rough(Number(b.behind))} hashes behind`))));
+    const key = rows.map((r) => r.block.hash + r.lane + r.best).join()
+      + (live.status?.final ? live.status.final.height : "");
+    update(branchList,
+      branches(then, now).map((b) =>
+        h("li", { class: b.best ? "best" : "side" },
+          blockLink(b.tip.hash, count(b.tip.height)),
+          h("span", {},
+            " work ",
+            h("b", {}, rough(Number(b.tip.work))),
+            b.best ? ", the most: this is the best chain" : `, ${rough(Number(b.behind))} hashes behind`))));
     if (key === drawn) return;
     drawn = key;
-    update(list, rows.map((r) => h("li", { "data-key": r.block.hash, class: r.best ? "best" : "side", "data-hash": r.block.hash },
-      h("span", { class: "what" }, blockLink(r.block.hash, h("b", {}, count(r.block.height))), r.tip && h("span", { class: "tag" }, "tip"), r.best && finalTag(r.block.height, live.status), !r.best && h("span", { class: "tag side" }, "side branch"),
-        r.block.tx_count > 0 && h("span", { class: "quiet" }, plural(r.block.tx_count, "tx", "txs"))),
-      h("span", { class: "who" }, [clock(r.block.seen).slice(11), (r.block.data || "").slice(0, 32), origin(r.block.source)].filter((x) => x).join(", ")))));
-    drawLines(rows);
+    update(list, rows.map((r) => blockItem(r, live.status)));
+    drawLines(drawing, list, rows);
   };
   const redraw = () => {
     drawn = "";
@@ -92,19 +87,94 @@ export async function show(app, main, args, signal) {
     slider.dataset.at = String(times[Number(slider.value)]);
     const heights = blocks.map((b) => b.height);
     const [low, high] = [Math.min(...heights), Math.max(...heights)];
-    update(nav, low > 0 && h("a", { class: "button", href: "#/forks/" + (low - 1) }, "Older heights"), to !== null && h("a", { class: "button", href: "#/forks" }, "The tip"),
-      h("span", { class: "quiet" }, `Heights ${count(low)} to ${count(high)}, over ${duration(times[times.length - 1] - times[0])}`));
+    update(nav,
+      low > 0 && h("a", { class: "button", href: "#/forks/" + (low - 1) }, "Older heights"),
+      to !== null && h("a", { class: "button", href: "#/forks" }, "The tip"),
+      h("span", { class: "quiet" },
+        `Heights ${count(low)} to ${count(high)}, over ${duration(times[times.length - 1] - times[0])}`));
     draw();
   };
   slider.addEventListener("input", () => { slider.dataset.at = String(times[Number(slider.value)]); });
 
+  const drawReorgs = reorgList(reorgs, signal);
+  await load();
+  await drawReorgs();
+  const reload = throttled(400, () => { if (!signal.aborted) load().catch(() => {}); });
+  live.on("block", reload, signal);
+  live.on("final", reload, signal);
+  live.on("revert", () => { reload(); window.setTimeout(() => drawReorgs().catch(() => {}), 300); }, signal);
+  // There are no events for blocks of side branches.
+  const timer = window.setInterval(() => { if (!document.hidden) reload(); }, 2000);
+  const watch = new ResizeObserver(redraw);
+  watch.observe(main);
+  signal.addEventListener("abort", () => {
+    window.clearInterval(timer);
+    watch.disconnect();
+  });
+}
+
+/**
+ * Draws the tree beside the list of its blocks.
+ * @param {SVGElement} drawing @param {HTMLElement} list @param {import("./tree.js").Row[]} rows
+ */
+function drawLines(drawing, list, rows) {
+  const items = /** @type {HTMLElement[]} */ ([...list.children]);
+  const y = items.map((e) => e.offsetTop + e.offsetHeight / 2);
+  const x = (/** @type {number} */ lane) => 14 + lane * LANE;
+  const at = new Map(rows.map((r, i) => [r.block.hash, i]));
+  const width = x(Math.max(0, ...rows.map((r) => r.lane))) + 14;
+  list.style.setProperty("--lanes", width + "px");
+  drawing.setAttribute("width", String(width));
+  drawing.setAttribute("height", String(list.offsetHeight));
+  const edges = rows.map((r, i) => {
+    const p = at.get(r.block.parent);
+    const end = p === undefined ? list.offsetHeight : y[p];
+    const to = p === undefined ? x(r.lane) : x(rows[p].lane);
+    const d = to === x(r.lane)
+      ? `M${x(r.lane)} ${y[i]}V${end}`
+      : `M${x(r.lane)} ${y[i]}V${Math.max(y[i], end - 34)}C${x(r.lane)} ${end - 8} ${to} ${end - 26} ${to} ${end}`;
+    return s("path", { d, class: r.best ? "best" : "side" });
+  });
+  fill(drawing, edges,
+    rows.map((r, i) =>
+      s("circle", {
+        cx: x(r.lane), cy: y[i],
+        r: r.tip ? 7 : 5,
+        class: (r.best ? "best" : "side") + (r.tip ? " tip" : ""),
+      })));
+}
+
+/**
+ * Returns a block of the list.
+ * @param {import("./tree.js").Row} r @param {import("./api.js").Status | null} status
+ */
+function blockItem(r, status) {
+  return h("li", { "data-key": r.block.hash, class: r.best ? "best" : "side", "data-hash": r.block.hash },
+    h("span", { class: "what" },
+      blockLink(r.block.hash, h("b", {}, count(r.block.height))),
+      r.tip && h("span", { class: "tag" }, "tip"),
+      r.best && finalTag(r.block.height, status),
+      !r.best && h("span", { class: "tag side" }, "side branch"),
+      r.block.tx_count > 0 && h("span", { class: "quiet" }, plural(r.block.tx_count, "tx", "txs"))),
+    h("span", { class: "who" },
+      [clock(r.block.seen).slice(11), (r.block.data || "").slice(0, 32), origin(r.block.source)]
+        .filter((x) => x)
+        .join(", ")));
+}
+
+/**
+ * Returns a function that draws the latest reorgs into an element.
+ * @param {HTMLElement} reorgs @param {AbortSignal} signal
+ */
+function reorgList(reorgs, signal) {
   /** @type {Map<number, HTMLElement>} those that are shown, which may be open */
   const shownReorgs = new Map();
-  const drawReorgs = async () => {
+  return async () => {
     /** @type {Reorg[]} */
     const all = await get("/v1/reorgs?limit=20", signal);
     if (all.length === 0) {
-      fill(reorgs, h("p", { class: "quiet" }, "None yet. They are rare if blocks spread much faster than miners find them."));
+      fill(reorgs,
+        h("p", { class: "quiet" }, "None yet. They are rare if blocks spread much faster than miners find them."));
       return;
     }
     for (const [i, r] of all.entries()) {
@@ -113,20 +183,6 @@ export async function show(app, main, args, signal) {
     const wanted = all.map((r) => /** @type {HTMLElement} */ (shownReorgs.get(r.number)));
     if (wanted.some((e, i) => e !== reorgs.children[i])) fill(reorgs, wanted);
   };
-
-  await load();
-  await drawReorgs();
-  const reload = throttled(400, () => { if (!signal.aborted) load().catch(() => {}); });
-  live.on("block", reload, signal);
-  live.on("final", reload, signal);
-  live.on("revert", () => { reload(); window.setTimeout(() => drawReorgs().catch(() => {}), 300); }, signal);
-  const timer = window.setInterval(() => { if (!document.hidden) reload(); }, 2000); // there are no events for blocks of side branches
-  const watch = new ResizeObserver(redraw);
-  watch.observe(main);
-  signal.addEventListener("abort", () => {
-    window.clearInterval(timer);
-    watch.disconnect();
-  });
 }
 
 /**
@@ -144,13 +200,16 @@ async function reorgDetails(r, open, signal) {
     const list = full.transactions || [];
     fill(body,
       h("p", {}, h("a", { href: `#/forks/${full.new.tip.height}` }, "Show these blocks in the tree")),
-      h("h4", {}, "Reverted blocks"), h("p", { class: "run side" }, (full.old.blocks || []).map((b) => blockLink(b.hash, count(b.height)))),
-      h("h4", {}, "New blocks"), h("p", { class: "run best" }, (full.new.blocks || []).map((b) => blockLink(b.hash, count(b.height)))),
+      h("h4", {}, "Reverted blocks"),
+      h("p", { class: "run side" }, (full.old.blocks || []).map((b) => blockLink(b.hash, count(b.height)))),
+      h("h4", {}, "New blocks"),
+      h("p", { class: "run best" }, (full.new.blocks || []).map((b) => blockLink(b.hash, count(b.height)))),
       h("p", {}, transactionSummary(list)),
-      list.length > 0 && h("ul", { class: "moved" }, list.slice(0, 50).map((m) => h("li", {}, txLink(m.id), " ", transactionMove(m)))),
+      list.length > 0 && h("ul", { class: "moved" },
+        list.slice(0, 50).map((m) => h("li", {}, txLink(m.id), " ", transactionMove(m)))),
       list.length > 50 && h("p", { class: "quiet" }, `and ${count(list.length - 50)} more`));
   };
-  const details = h("details", { class: "story", open, toggle: () => { more().catch(() => {}); } },
+  const details = h("details", { class: "reorg", open, toggle: () => { more().catch(() => {}); } },
     h("summary", {}, `${clock(r.at)}: ${plural(r.old.length, "block")} reverted, ${count(r.new.length)} added`),
     describe(r).map((t) => h("p", {}, t)), body);
   if (open) await more();

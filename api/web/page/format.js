@@ -57,7 +57,8 @@ export function ago(then, now = Date.now()) {
 export function clock(time) {
   const d = new Date(time);
   const two = (/** @type {number} */ n) => String(n).padStart(2, "0");
-  return `${d.getFullYear()}-${two(d.getMonth() + 1)}-${two(d.getDate())} ${two(d.getHours())}:${two(d.getMinutes())}:${two(d.getSeconds())}`;
+  return `${d.getFullYear()}-${two(d.getMonth() + 1)}-${two(d.getDate())} `
+    + `${two(d.getHours())}:${two(d.getMinutes())}:${two(d.getSeconds())}`;
 }
 
 /** @param {number} time Unix ms */
@@ -72,7 +73,10 @@ export function utc(time) {
 export function zone(time) {
   const minutes = -new Date(time).getTimezoneOffset();
   const [hours, rest] = [Math.floor(Math.abs(minutes) / 60), Math.abs(minutes) % 60];
-  return "UTC" + (minutes === 0 ? "" : (minutes < 0 ? "−" : "+") + hours + (rest === 0 ? "" : ":" + String(rest).padStart(2, "0")));
+  return "UTC"
+    + (minutes === 0
+      ? ""
+      : (minutes < 0 ? "−" : "+") + hours + (rest === 0 ? "" : ":" + String(rest).padStart(2, "0")));
 }
 
 /**
@@ -106,7 +110,8 @@ export function bytes(bytes) {
 export function fileOf(data) {
   try {
     const f = JSON.parse(data);
-    const complete = /^(base64,)?name,sha256,size(,text)?$/.test(Object.keys(f).join()) && typeof f.name === "string" && /^[0-9a-f]{64}$/.test(f.sha256) && Number.isSafeInteger(f.size);
+    const complete = /^(base64,)?name,sha256,size(,text)?$/.test(Object.keys(f).join()) && typeof f.name === "string"
+      && /^[0-9a-f]{64}$/.test(f.sha256) && Number.isSafeInteger(f.size);
     return complete ? f : null;
   } catch {
     return null;

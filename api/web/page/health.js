@@ -24,12 +24,14 @@ export function problems(st) {
 }
 
 /**
- * Returns the state of a node in one line, with what it has.
+ * Returns the peers, free disk space and version of a node in one line.
  * @param {Status} st
  */
-export function inventory(st) {
+export function nodeSummary(st) {
   const version = st.agent.split(" ")[0].replace("/", " ");
-  return [plural(st.peers, "peer"), st.disk_free && `${bytes(st.disk_free)} of disk free`, version].filter((x) => x).join(", ") + ".";
+  return [plural(st.peers, "peer"), st.disk_free && `${bytes(st.disk_free)} of disk free`, version]
+    .filter((x) => x)
+    .join(", ") + ".";
 }
 
 /**
@@ -40,12 +42,19 @@ export function watchHealth(line, live) {
   const draw = () => {
     const st = live.connected ? live.status : null;
     const found = st ? problems(st) : [];
-    const syncing = found.length > 0 && (st?.problems || []).length === found.length && (st?.problems || []).every((c) => c.name === "sync");
+    const syncing = found.length > 0 && (st?.problems || []).length === found.length
+      && (st?.problems || []).every((c) => c.name === "sync");
     line.className = found.length === 0 ? "good" : syncing ? "busy" : "wrong";
     // Only the first words are announced to screen readers, because the others change all the time.
-    update(line, st && h("p", {}, h("b", { role: "status" }, found.length === 0 ? "✓ Nothing is wrong." : syncing ? "This node is not ready yet." : "Something is wrong."),
-      " ", found.length === 0 ? inventory(st) : found.length === 1 ? [found[0].text, " ", h("span", { class: "fix" }, found[0].fix)] : ""),
-    found.length > 1 && h("ul", {}, found.map((p) => h("li", {}, p.text, " ", h("span", { class: "fix" }, p.fix)))));
+    update(line,
+      st && h("p", {},
+        h("b", { role: "status" },
+          found.length === 0 ? "✓ Nothing is wrong." : syncing ? "This node is not ready yet." : "Something is wrong."),
+        " ",
+        found.length === 0
+          ? nodeSummary(st)
+          : found.length === 1 ? [found[0].text, " ", h("span", { class: "fix" }, found[0].fix)] : ""),
+      found.length > 1 && h("ul", {}, found.map((p) => h("li", {}, p.text, " ", h("span", { class: "fix" }, p.fix)))));
   };
   live.addEventListener("status", draw);
   live.addEventListener("connection", draw);

@@ -10,7 +10,8 @@ import { signedBytes } from "./protocol.js";
 const NAME = "lp2pnode.key";
 const LIBP2P = Uint8Array.of(0x08, 0x01, 0x12, 0x40);
 // The start of an Ed25519 seed in PKCS #8 (RFC 8410 §7).
-const PKCS8 = Uint8Array.of(0x30, 0x2e, 0x02, 0x01, 0x00, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x04, 0x22, 0x04, 0x20);
+const PKCS8 = Uint8Array.of(0x30, 0x2e, 0x02, 0x01, 0x00, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x04, 0x22, 0x04,
+  0x20);
 
 /** @typedef {{seed: Uint8Array, public: Uint8Array, address: string}} Key */
 
@@ -32,14 +33,18 @@ function keyOfSeed(seed) {
  */
 export function readKey(text) {
   const trimmed = text.trim();
-  if (/^-----BEGIN AGE/.test(trimmed)) throw new Error("This key is encrypted. Export it with `lp2pnode key export --clear` first.");
+  if (/^-----BEGIN AGE/.test(trimmed)) {
+    throw new Error("This key is encrypted. Export it with `lp2pnode key export --clear` first.");
+  }
   let bytes;
   try {
     bytes = fromBase64(trimmed);
   } catch {
     throw new Error("This is not a key. Paste the line that `lp2pnode key export --clear` prints.");
   }
-  if (bytes.length !== 68 || !sameBytes(bytes.slice(0, 4), LIBP2P)) throw new Error("This is not an Ed25519 key in libp2p’s format.");
+  if (bytes.length !== 68 || !sameBytes(bytes.slice(0, 4), LIBP2P)) {
+    throw new Error("This is not an Ed25519 key in libp2p’s format.");
+  }
   const key = keyOfSeed(bytes.slice(4, 36));
   if (!sameBytes(key.public, bytes.slice(36))) throw new Error("The key is damaged: its public key does not match.");
   return key;

@@ -8,12 +8,13 @@ import { errorMessage } from "./ui.js";
 
 /**
  * @typedef {{name: string, title: string, watch: string, node: boolean}} Action
- * @typedef {{id: string, name: string, height: number, tip: string, side?: boolean, stopped?: boolean, slow?: boolean, partitioned?: boolean}} LabNode
- * @typedef {{nodes: LabNode[], blocks: import("./api.js").BlockInfo[], tip: string, final?: import("./api.js").Cursor, pool: number,
- *   actions: Action[], running?: string, events: {at: string, action: string, text: string}[]}} Lab
+ * @typedef {{id: string, name: string, height: number, tip: string, side?: boolean, stopped?: boolean, slow?: boolean,
+ *   partitioned?: boolean}} LabNode
+ * @typedef {{nodes: LabNode[], blocks: import("./api.js").BlockInfo[], tip: string, final?: import("./api.js").Cursor,
+ *   pool: number, actions: Action[], running?: string, events: {at: string, action: string, text: string}[]}} Lab
  */
 
-/** @param {import("./main.js").App} _app @param {HTMLElement} main @param {string[]} _args @param {AbortSignal} signal */
+/** @type {import("./main.js").View} */
 export async function show(_app, main, _args, signal) {
   /** @type {Lab} */
   let lab = await get("/v1/lab", signal);
@@ -34,8 +35,12 @@ export async function show(_app, main, _args, signal) {
     }
     redraw();
   };
-  const buttons = new Map(lab.actions.map((a) => [a.name, h("button", { type: "button", id: "do-" + a.name, title: a.watch, click: () => run(a) }, a.title)]));
-  const group = (/** @type {boolean} */ one) => lab.actions.filter((a) => a.node === one).map((a) => /** @type {HTMLElement} */ (buttons.get(a.name)));
+  const buttons = new Map(lab.actions.map((a) => [
+    a.name,
+    h("button", { type: "button", id: "do-" + a.name, title: a.watch, click: () => run(a) }, a.title),
+  ]));
+  const group = (/** @type {boolean} */ one) =>
+    lab.actions.filter((a) => a.node === one).map((a) => /** @type {HTMLElement} */ (buttons.get(a.name)));
   fill(main, h("h1", { tabindex: "-1" }, "Lab"),
     h("div", { class: "controls", role: "group", "aria-label": "Actions" }, group(false),
       h("span", { class: "one" }, h("label", { for: "node" }, "One node:"), choice, group(true))),
@@ -53,11 +58,27 @@ export async function show(_app, main, _args, signal) {
     }
     map.draw({
       blocks: lab.blocks, tip: lab.tip, final: lab.final, pool: lab.pool,
-      members: lab.nodes.filter((n) => !n.stopped).map((n) => ({ id: n.id, name: n.name + (n.slow ? " 🐌" : ""), tip: n.tip, height: n.height, side: n.side === true })),
+      members: lab.nodes
+        .filter((n) => !n.stopped)
+        .map((n) => ({
+          id: n.id,
+          name: n.name + (n.slow ? " 🐌" : ""),
+          tip: n.tip, height: n.height, side: n.side === true,
+        })),
       stopped: lab.nodes.filter((n) => n.stopped).map((n) => n.name),
     });
-    update(log, lab.events.length === 0 ? h("li", { class: "quiet" }, "Nothing yet.")
-      : lab.events.slice().reverse().map((e) => h("li", { "data-key": e.at }, h("time", {}, clock(e.at).slice(11)), " ", h("b", {}, (lab.actions.find((a) => a.name === e.action) || { title: e.action }).title), ": ", e.text)));
+    update(log,
+      lab.events.length === 0
+        ? h("li", { class: "quiet" }, "Nothing yet.")
+        : lab.events
+          .slice()
+          .reverse()
+          .map((e) =>
+            h("li", { "data-key": e.at },
+              h("time", {}, clock(e.at).slice(11)),
+              " ",
+              h("b", {}, (lab.actions.find((a) => a.name === e.action) || { title: e.action }).title),
+              ": ", e.text)));
   };
   let loading = false; // one request at a time, so that an old state never replaces a newer one
   const redraw = throttled(250, async () => {

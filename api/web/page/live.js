@@ -2,7 +2,10 @@
 
 import { get } from "./api.js";
 
-/** @typedef {{height: number, hash: string, timestamp: number, difficulty: number, miner: string, tx_count: number}} Head */
+/**
+ * @typedef {{height: number, hash: string, timestamp: number, difficulty: number, miner: string, tx_count: number}}
+ *   Head
+ */
 
 const KEPT = 500; // headers
 
@@ -89,13 +92,16 @@ export class Live extends EventTarget {
     source.addEventListener("open", () => this.setConnected(true));
     source.addEventListener("error", () => {
       this.setConnected(false);
-      if (source.readyState === EventSource.CLOSED) this.reopen(); // the browser does not reconnect after an error response
+      // The browser does not reconnect after an error response.
+      if (source.readyState === EventSource.CLOSED) this.reopen();
     });
   }
 
   reopen() {
     window.setTimeout(async () => {
-      const response = await fetch(`/v1/events?headers=true&from=${encodeURIComponent(this.lastID || "genesis")}`, { method: "HEAD" }).catch(() => null);
+      const response = await fetch(`/v1/events?headers=true&from=${encodeURIComponent(this.lastID || "genesis")}`, {
+        method: "HEAD",
+      }).catch(() => null);
       if (response && response.status === 410) { // another node, or one with other data
         this.lastID = "";
         this.emit("reset");

@@ -98,26 +98,26 @@ function watchConnection(app) {
 }
 
 /**
- * Tells in every view when the node switched to another branch.
+ * Shows a notice in every view when the node switched to another branch.
  * @param {Live} live
  */
 function watchReorgs(live) {
   const notice = byID("notice");
-  const tell = throttled(500, async () => {
+  const announce = throttled(500, async () => {
     /** @type {import("./api.js").Reorg[]} */
     const [r] = await get("/v1/reorgs?limit=1").catch(() => []);
     if (r === undefined) return;
-    fill(notice, h("p", {}, `${plural(r.old.length, "block")} gave way to ${count(r.new.length)}. `,
+    fill(notice, h("p", {}, `${plural(r.old.length, "block")} reverted, ${count(r.new.length)} added. `,
       h("a", { href: `#/forks/${r.new.tip.height}` }, "What happened?"), " ",
       h("button", { type: "button", class: "small", click: () => fill(notice) }, "Close")));
   });
-  live.addEventListener("revert", tell);
+  live.addEventListener("revert", announce);
 }
 
 function watchSearch() {
   const field = /** @type {HTMLInputElement} */ (byID("search"));
   const message = byID("searched");
-  byID("finder").addEventListener("submit", async (e) => {
+  byID("searchform").addEventListener("submit", async (e) => {
     e.preventDefault();
     if (field.value.trim() === "") return;
     message.textContent = "";
@@ -130,7 +130,10 @@ function watchSearch() {
     }
   });
   document.addEventListener("keydown", (e) => {
-    if (e.key !== "/" || e.ctrlKey || e.metaKey || e.altKey || /^(INPUT|TEXTAREA)$/.test(document.activeElement ? document.activeElement.tagName : "")) return;
+    if (e.key !== "/" || e.ctrlKey || e.metaKey || e.altKey
+      || /^(INPUT|TEXTAREA)$/.test(document.activeElement ? document.activeElement.tagName : "")) {
+      return;
+    }
     e.preventDefault();
     field.focus();
   });

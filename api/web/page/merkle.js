@@ -49,7 +49,9 @@ export function proofLength(index, size) {
 export async function rootOfProof(entry, index, size, proof) {
   if (index >= size) throw new Error(`want an index below ${size}, got ${index}`);
   const want = proofLength(index, size);
-  if (proof.length !== want) throw new Error(`want a proof of ${want} hashes for number ${index} of ${size}, got ${proof.length}`);
+  if (proof.length !== want) {
+    throw new Error(`want a proof of ${want} hashes for number ${index} of ${size}, got ${proof.length}`);
+  }
   let at = BigInt(index);
   let last = BigInt(size) - 1n;
   let hash = await leafHash(entry);

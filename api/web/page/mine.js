@@ -1,4 +1,4 @@
-// The view Mine: a small chain of the person’s own, whose blocks the browser mines. They have the headers of
+// The view Mine: a small chain of the user’s own, whose blocks the browser mines. They have the headers of
 // real blocks and follow the genesis of this chain, but no node gets them.
 
 import { fromHex, toHex } from "./bytes.js";
@@ -68,29 +68,53 @@ export async function findNonce(block, progress, signal) {
   }
 }
 
-/** @param {import("./main.js").App} app @param {HTMLElement} main @param {string[]} _args @param {AbortSignal} signal */
+/** @type {import("./main.js").View} */
 export async function show({ live, params }, main, _args, signal) {
   const status = live.status;
   if (!status) return;
   const empty = toHex(await merkleRoot([]));
   /** @type {Header[]} */
-  let blocks = await link(status.genesis, NOTES.map((data, i) => ({
-    data, difficulty: 16 ** ZEROS[1], hash: "", height: i + 1, history_root: "", miner: status.peer_id, nonce: 0, prev_hash: "",
-    timestamp: params.timestamp + (i + 1) * params.block_interval_ms, tx_count: 0, tx_root: empty, version: 1,
-  })));
+  let blocks = await link(status.genesis,
+    NOTES.map((data, i) => ({
+      data, difficulty: 16 ** ZEROS[1], hash: "", height: i + 1, history_root: "", miner: status.peer_id, nonce: 0,
+      prev_hash: "", timestamp: params.timestamp + (i + 1) * params.block_interval_ms,
+      tx_count: 0, tx_root: empty, version: 1,
+    })));
   const said = h("p", { class: "lead", role: "status", id: "said" });
-  const zeros = /** @type {HTMLSelectElement} */ (h("select", { id: "zeros", change: () => change((b) => ({ ...b, difficulty: 16 ** Number(zeros.value) })) },
-    ZEROS.map((n) => h("option", { value: n, selected: n === ZEROS[1] }, `${n} zeros, ${count(16 ** n)} tries on average`))));
+  const zeros = /** @type {HTMLSelectElement} */ (h("select", {
+    id: "zeros",
+    change: () => change((b) => ({ ...b, difficulty: 16 ** Number(zeros.value) })),
+  },
+    ZEROS.map((n) =>
+      h("option", { value: n, selected: n === ZEROS[1] }, `${n} zeros, ${count(16 ** n)} tries on average`))));
 
   const cards = blocks.map((b, i) => {
-    const text = /** @type {HTMLInputElement} */ (h("input", { id: "note" + b.height, value: b.data, maxlength: 60, autocomplete: "off", spellcheck: "false",
-      input: () => change((x, at) => (at === i ? { ...x, data: text.value } : x)) }));
-    const parts = { state: h("span", { class: "tag" }), before: h("dd", {}), nonce: h("dd", {}), hash: h("dd", {}), header: h("pre", { tabindex: "0" }) };
-    const button = h("button", { type: "button", id: "mine" + b.height, click: () => mine(i) }, `Mine block ${b.height}`);
-    const element = h("li", { class: "card" }, h("h2", {}, `Block ${b.height} `, parts.state),
-      h("label", { for: text.id }, "Data"), text,
-      h("dl", {}, h("dt", {}, "Hash of the block before"), parts.before, h("dt", {}, "Nonce"), parts.nonce, h("dt", {}, "Hash"), parts.hash),
-      button, h("details", {}, h("summary", {}, "Whole header"), parts.header));
+    const text = /** @type {HTMLInputElement} */ (h("input", {
+      id: "note" + b.height, value: b.data, maxlength: 60, autocomplete: "off", spellcheck: "false",
+      input: () => change((x, at) => (at === i ? { ...x, data: text.value } : x)),
+    }));
+    const parts = {
+      state: h("span", { class: "tag" }),
+      before: h("dd", {}),
+      nonce: h("dd", {}),
+      hash: h("dd", {}),
+      header: h("pre", { tabindex: "0" }),
+    };
+    const button = h("button", { type: "button", id: "mine" + b.height, click: () => mine(i) },
+      `Mine block ${b.height}`);
+    const element = h("li", { class: "card" },
+      h("h2", {}, `Block ${b.height} `, parts.state),
+      h("label", { for: text.id }, "Data"),
+      text,
+      h("dl", {},
+        h("dt", {}, "Hash of the block before"),
+        parts.before,
+        h("dt", {}, "Nonce"),
+        parts.nonce,
+        h("dt", {}, "Hash"),
+        parts.hash),
+      button,
+      h("details", {}, h("summary", {}, "Whole header"), parts.header));
     return { ...parts, button, element };
   });
 
@@ -115,7 +139,8 @@ export async function show({ live, params }, main, _args, signal) {
     const first = blocks.findIndex((_, i) => !isValid(i));
     if (first < 0) return "All blocks are valid. Change a letter in one of them.";
     if (first === blocks.length - 1) return `Block ${first + 1} is invalid now: its hash has changed.`;
-    return `Block ${first + 1} is invalid, because its hash has changed. So are all blocks after it, because each contains the hash of the one before.`;
+    return `Block ${first + 1} is invalid, because its hash has changed. So are all blocks after it, `
+      + "because each contains the hash of the one before.";
   };
 
   // Each change and each search ends the search before.
@@ -153,15 +178,24 @@ export async function show({ live, params }, main, _args, signal) {
       blocks = linked;
       draw();
     }
-    setText(said, (tries > 0 ? `Found after ${plural(tries, "try", "tries")} in ${duration(performance.now() - since)}. ` : "") + verdict());
+    setText(said,
+      (tries > 0 ? `Found after ${plural(tries, "try", "tries")} in ${duration(performance.now() - since)}. ` : "")
+        + verdict());
   };
 
-  fill(main, h("h1", { tabindex: "-1" }, "Mine a block"),
-    h("p", {}, "Each block contains the hash of the block before it, and its own hash has to begin with zeros. A miner finds such a hash only by trying one nonce after another."),
-    said, h("ol", { class: "own" }, cards.map((c) => c.element)),
+  fill(main,
+    h("h1", { tabindex: "-1" }, "Mine a block"),
+    h("p", {},
+      "Each block contains the hash of the block before it, and its own hash has to begin with zeros. "
+        + "A miner finds such a hash only by trying one nonce after another."),
+    said,
+    h("ol", { class: "own" }, cards.map((c) => c.element)),
     h("p", {}, h("label", { for: "zeros" }, "A hash has to begin with "), zeros),
-    h("p", { class: "about" }, params.consensus === "pow" ? "These blocks have the same header as those of this chain, and follow its first block. They stay in your browser."
-      : "On this chain, validators take turns to sign blocks instead. The blocks here stay in your browser."));
+    h("p", { class: "about" },
+      params.consensus === "pow"
+        ? "These blocks have the same header as those of this chain, and follow its first block. "
+          + "They stay in your browser."
+        : "On this chain, validators take turns to sign blocks instead. The blocks here stay in your browser."));
   draw();
   main.addEventListener("shown", () => mine(blocks.length - 1));
 }

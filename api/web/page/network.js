@@ -21,7 +21,8 @@ export function activity(status, rate) {
     const left = Math.max(0, (status.sync_target || 0) - status.height);
     if (left === 0) return "Asking the peers which chain has the most work.";
     const wait = rate > 0 ? `, about ${duration(left / rate * 1000)} to go` : "";
-    return `Syncing: ${plural(left, "block")} behind its peers (${count(status.height)} of ${count(/** @type {number} */ (status.sync_target))})${wait}.`;
+    return `Syncing: ${plural(left, "block")} behind its peers (${count(status.height)} of `
+      + `${count(/** @type {number} */ (status.sync_target))})${wait}.`;
   }
   if (status.mining) return `Mining at ${rough(status.hashrate, "H/s")}.`;
   if (status.mining_paused) return `Mining is paused: ${status.mining_paused}.`;
@@ -47,7 +48,9 @@ export function networkRate(heads) {
  */
 export function chartPoints(heads) {
   const after = heads.slice(heads.length > 0 && heads[0].height === 0 ? 2 : 1); // genesis was not mined
-  const times = after.map((b, i) => ({ x: b.timestamp, y: b.timestamp - heads[heads.length - after.length + i - 1].timestamp }));
+  const times = after.map((b, i) => ({
+    x: b.timestamp, y: b.timestamp - heads[heads.length - after.length + i - 1].timestamp,
+  }));
   const smooth = times.map((p, i) => {
     const window = times.slice(Math.max(0, i - 9), i + 1);
     return { x: p.x, y: window.reduce((n, q) => n + q.y, 0) / window.length };
@@ -62,8 +65,9 @@ export function chartPoints(heads) {
  * Returns the command that joins the network of this node.
  * @param {Status | null} status @param {string} chainID
  */
-export function invitation(status, chainID) {
-  const address = status && (status.addresses.find((a) => !/^\/ip4\/127\.|^\/ip6\/::1\//.test(a)) || status.addresses[0]);
+export function joinCommand(status, chainID) {
+  const address = status
+    && (status.addresses.find((a) => !/^\/ip4\/127\.|^\/ip6\/::1\//.test(a)) || status.addresses[0]);
   return "lp2pnode" + (chainID === "lan" ? "" : " --genesis FILE") + (address ? " --bootstrap " + address : "");
 }
 
@@ -76,14 +80,22 @@ function howToJoin(command) {
   const wall = location.hash.startsWith("#/wall");
   const local = /^(localhost|127\..*|\[::1\])$/.test(location.hostname);
   if (wall) command = command.replace(/\/ip4\/([\d.]+)\/tcp\/(\d+)\/p2p\/\w+$/, "$1:$2"); // people have to type it
-  return h("div", { class: "join" }, local ? wall && qrCode(command) : qrCode(location.origin + "/"), h("div", {},
-    h("p", {}, "To join from another machine: ", h("code", {}, command), h("span", { class: "about" }, ". ", h("a", { href: "#/wall" }, "Show this view on a wall"), ".")),
-    !local && h("p", {}, "Open this page on a phone: ", h("code", {}, location.origin)),
-    local && wall && h("p", { class: "quiet" }, "For phones, start this node with ", h("code", {}, "--api 0.0.0.0:9471"), " and open this page at the machine’s network address.")),
-  wall && h("a", { class: "leave", href: "#/network" }, "Leave the wall"));
+  return h("div", { class: "join" },
+    local ? wall && qrCode(command) : qrCode(location.origin + "/"),
+    h("div", {},
+      h("p", {},
+        "To join from another machine: ",
+        h("code", {}, command),
+        h("span", { class: "about" }, ". ", h("a", { href: "#/wall" }, "Show this view on a wall"), ".")),
+      !local && h("p", {}, "Open this page on a phone: ", h("code", {}, location.origin)),
+      local && wall && h("p", { class: "quiet" },
+        "For phones, start this node with ",
+        h("code", {}, "--api 0.0.0.0:9471"),
+        " and open this page at the machine’s network address.")),
+    wall && h("a", { class: "leave", href: "#/network" }, "Leave the wall"));
 }
 
-/** @param {import("./main.js").App} app @param {HTMLElement} main @param {string[]} _args @param {AbortSignal} signal */
+/** @type {import("./main.js").View} */
 export async function show(app, main, _args, signal) {
   const { live, params } = app;
   const height = h("p", { class: "big", id: "height" });
@@ -98,11 +110,15 @@ export async function show(app, main, _args, signal) {
     h("h1", { tabindex: "-1", class: "hidden" }, "Network"),
     h("section", { class: "hero" },
       h("div", {}, h("p", { class: "over" }, "Height of the chain"), height, tip),
-      h("div", { class: "pulse" }, activityLine,
-        h("p", { class: "since" }, since), bar,
-        h("p", { class: "about" }, `Transactions are grouped in blocks. The network adjusts the difficulty so that miners find one every ${duration(params.block_interval_ms)} on average.`))),
-    map.element,
-    howToJoin(invitation(live.status, params.chain_id)),
+      h("div", { class: "pulse" },
+        activityLine,
+        h("p", { class: "since" }, since),
+        bar,
+        h("p", { class: "about" },
+          "Transactions are grouped in blocks. "
+            + "The network adjusts the difficulty so that miners find one every "
+            + `${duration(params.block_interval_ms)} on average.`))),
+    map.element, howToJoin(joinCommand(live.status, params.chain_id)),
     facts, plots);
 
   await live.loadHeads();
@@ -111,21 +127,8 @@ export async function show(app, main, _args, signal) {
   let seenAt = 0;
   let rate = 0; // blocks a second while catching up
 
-  const drawPlots = () => {
-    const c = chartPoints(live.heads);
-    const span = c.times.length > 1 ? duration(c.times[c.times.length - 1].x - c.times[0].x) : "";
-    fill(plots,
-      chart({ title: "Time between blocks", about: "Average of ten blocks. The dashed line is the target.", points: c.times, format: duration, span, mark: params.block_interval_ms }),
-      chart({ title: "Difficulty", about: "Average number of hashes needed to find a block. It follows the hash rate of all miners.", points: c.difficulty, format: rough, span }));
-  };
-  const drawFacts = (/** @type {Status} */ st) => update(facts,
-    st.final && fact("Final", h("a", { href: "#/block/" + st.final.hash }, `Block ${count(st.final.height)}`), "Validators have voted for this block. No node reverts it, or any block before it."),
-    fact("Waiting", h("a", { href: "#/pool" }, plural(st.pool, "transaction")), "Transactions in the pool that no block includes yet."),
-    fact("Peers", h("a", { href: "#/peers" }, count(st.peers)), "Other nodes that this one is connected to."),
-    Math.abs(st.time_offset_ms) >= 1000 && fact("Clock", duration(st.time_offset_ms) + " off",
-      "This node’s clock compared with the median of its peers. Blocks have timestamps, so clocks must roughly agree."),
-    fact("Mined by all", rough(networkRate(live.heads), "H/s"), "Hashes per second of all miners, estimated from the last 60 blocks."),
-    fact("Node", nodeName(st.agent) || st.agent, `Peer id ${short(st.peer_id)}, running for ${duration(Date.now() - Date.parse(st.started))}.`));
+  const drawPlots = () => drawCharts(plots, live.heads, params);
+  const drawFacts = (/** @type {Status} */ st) => update(facts, nodeFacts(st, live.heads));
 
   const tick = () => {
     const passed = Math.max(0, Date.now() - tipTime);
@@ -152,20 +155,8 @@ export async function show(app, main, _args, signal) {
   const drawChain = throttled(250, () => { if (!signal.aborted) drawTip(); });
   const drawCurves = throttled(5000, () => { if (!signal.aborted) drawPlots(); });
 
-  const drawMap = async () => {
-    /** @type {[import("./api.js").BlockInfo[], import("./api.js").Peer[]]} */
-    const [blocks, peers] = await Promise.all([get(`/v1/forks?depth=${map.depth()}`, signal), get("/v1/peers", signal)]);
-    const st = live.status;
-    if (st === null || signal.aborted) return;
-    const best = blocks.filter((b) => b.best).pop();
-    const tip = best ? best.hash : st.tip;
-    map.draw({
-      blocks, tip, final: st.final, pool: st.pool,
-      members: [{ id: st.peer_id, name: nodeName(st.agent) || "this node", tip, height: best ? best.height : st.height, me: true },
-        ...peers.filter((p) => p.state === "connected").map((p) => ({ id: p.id, name: nodeName(p.agent) || short(p.id), tip: p.tip || "", height: p.height }))],
-    });
-  };
-  const redrawMap = throttled(300, () => { if (!signal.aborted) drawMap().catch(() => {}); }); // the next one comes soon
+  // If it fails, the next attempt comes soon.
+  const redrawMap = throttled(300, () => { if (!signal.aborted) drawMap(map, live, signal).catch(() => {}); });
 
   drawTip();
   drawPlots();
@@ -177,9 +168,78 @@ export async function show(app, main, _args, signal) {
   live.on("status", onStatus, signal);
   live.on("final", () => { if (live.status) drawFacts(live.status); }, signal);
   for (const kind of ["block", "revert", "final", "transaction", "peer"]) live.on(kind, redrawMap, signal);
-  const timers = [window.setInterval(tick, 500), window.setInterval(() => { if (!document.hidden) redrawMap(); }, 1500)]; // there are no events for the tips of peers
+  // There are no events for the tips of peers.
+  const timers = [
+    window.setInterval(tick, 500),
+    window.setInterval(() => { if (!document.hidden) redrawMap(); }, 1500),
+  ];
   signal.addEventListener("abort", () => {
     timers.forEach((t) => window.clearInterval(t));
     map.close();
+  });
+}
+
+/**
+ * Draws the time between blocks and the difficulty.
+ * @param {HTMLElement} plots @param {Head[]} heads @param {import("./api.js").Params} params
+ */
+function drawCharts(plots, heads, params) {
+  const c = chartPoints(heads);
+  const span = c.times.length > 1 ? duration(c.times[c.times.length - 1].x - c.times[0].x) : "";
+  fill(plots,
+    chart({
+      title: "Time between blocks", about: "Average of ten blocks. The dashed line is the target.",
+      points: c.times, format: duration, span, mark: params.block_interval_ms,
+    }),
+    chart({
+      title: "Difficulty",
+      about: "Average number of hashes needed to find a block. It follows the hash rate of all miners.",
+      points: c.difficulty, format: rough, span,
+    }));
+}
+
+/**
+ * Returns the numbers of this node and its network, with explanations.
+ * @param {Status} st @param {Head[]} heads
+ */
+function nodeFacts(st, heads) {
+  return [
+    st.final && fact("Final", h("a", { href: "#/block/" + st.final.hash }, `Block ${count(st.final.height)}`),
+      "Validators have voted for this block. No node reverts it, or any block before it."),
+    fact("Waiting", h("a", { href: "#/pool" }, plural(st.pool, "transaction")),
+      "Transactions in the pool that no block includes yet."),
+    fact("Peers", h("a", { href: "#/peers" }, count(st.peers)), "Other nodes that this one is connected to."),
+    Math.abs(st.time_offset_ms) >= 1000 && fact("Clock", duration(st.time_offset_ms) + " off",
+      "This node’s clock compared with the median of its peers. Blocks have timestamps, so clocks must roughly agree."),
+    fact("Mined by all", rough(networkRate(heads), "H/s"),
+      "Hashes per second of all miners, estimated from the last 60 blocks."),
+    fact("Node", nodeName(st.agent) || st.agent,
+      `Peer id ${short(st.peer_id)}, running for ${duration(Date.now() - Date.parse(st.started))}.`),
+  ];
+}
+
+/**
+ * Fetches the latest blocks and the peers, and draws them.
+ * @param {import("./nodemap.js").NodeMap} map @param {import("./live.js").Live} live @param {AbortSignal} signal
+ */
+async function drawMap(map, live, signal) {
+  /** @type {[import("./api.js").BlockInfo[], import("./api.js").Peer[]]} */
+  const [blocks, peers] = await Promise.all([get(`/v1/forks?depth=${map.depth()}`, signal), get("/v1/peers", signal)]);
+  const st = live.status;
+  if (st === null || signal.aborted) return;
+  const best = blocks.filter((b) => b.best).pop();
+  const tip = best ? best.hash : st.tip;
+  map.draw({
+    blocks, tip, final: st.final, pool: st.pool,
+    members: [
+      {
+        id: st.peer_id, name: nodeName(st.agent) || "this node", tip,
+        height: best ? best.height : st.height,
+        me: true,
+      },
+      ...peers
+        .filter((p) => p.state === "connected")
+        .map((p) => ({ id: p.id, name: nodeName(p.agent) || short(p.id), tip: p.tip || "", height: p.height })),
+    ],
   });
 }

@@ -10,7 +10,8 @@ import { dropZone, receiptForm } from "./receiptview.js";
 /** @typedef {{genesis: any, from: number, hashes: string, at: string}} Trusted as package web writes it */
 
 async function startOffline() {
-  const [place, file, outcome, about, json] = ["place", "file", "outcome", "about", "trusted"].map((id) => /** @type {HTMLElement} */ (document.getElementById(id)));
+  const [place, file, outcome, about, json] = ["place", "file", "outcome", "about", "trusted"].map((id) =>
+    /** @type {HTMLElement} */ (document.getElementById(id)));
   /** @type {Trusted | null} */
   const trusted = JSON.parse(json.textContent || "null");
   const out = h("div", { role: "status", id: "filefound" });
@@ -22,8 +23,11 @@ async function startOffline() {
     const hashes = toHex(fromBase64(trusted.hashes)).match(/.{64}/g) || [];
     const place = `the chain ${genesis.name}, as the maker of this page knew it on ${trusted.at}`;
     fill(about, `This page knows the chain ${genesis.name}`, genesis.validators !== null && " and its validators",
-      hashes.length > 0 && `, with its blocks ${count(trusted.from)} to ${count(trusted.from + hashes.length - 1)} of ${trusted.at}`,
-      ". If you trust the person who gave it to you, there is nothing else to compare for these blocks", genesis.validators !== null && ", and for all final ones", ".");
+      hashes.length > 0
+        && `, with its blocks ${count(trusted.from)} to ${count(trusted.from + hashes.length - 1)} of ${trusted.at}`,
+      ". If you trust the person who gave it to you, there is nothing else to compare for these blocks",
+      genesis.validators !== null && ", and for all final ones",
+      ".");
     form = receiptForm({ genesis, knownAt: async (height) => {
       const hash = hashes[height - trusted.from];
       return hash === undefined ? null : { hash, place };
@@ -32,14 +36,24 @@ async function startOffline() {
   const { compareFile } = form;
   place.append(form.form);
   outcome.append(form.out);
-  file.append(dropZone("thefile", "Choose the file or drop it here", async (chosen) => {
-    const sha256 = toHex(await sha256OfBlob(chosen));
-    compareFile({ name: chosen.name, sha256, size: chosen.size });
-    fill(out, h("p", { class: "note" }, `${chosen.name} has the SHA-256 `, h("code", {}, sha256), " ", h("button", { type: "button", class: "small", click: () => {
-      compareFile(null);
-      fill(out);
-    } }, "Remove")));
-  }), out);
+  file.append(
+    dropZone("thefile", "Choose the file or drop it here", async (chosen) => {
+      const sha256 = toHex(await sha256OfBlob(chosen));
+      compareFile({ name: chosen.name, sha256, size: chosen.size });
+      fill(out,
+        h("p", { class: "note" },
+          `${chosen.name} has the SHA-256 `,
+          h("code", {}, sha256),
+          " ",
+          h("button", {
+            type: "button", class: "small",
+            click: () => {
+              compareFile(null);
+              fill(out);
+            },
+          }, "Remove")));
+    }),
+    out);
 }
 
 startOffline();

@@ -8,7 +8,9 @@ import { accountLink, copyable, glyph, section, table } from "./ui.js";
 /** @typedef {import("./api.js").Peer} Peer */
 /** @typedef {import("./api.js").Validators} Validators */
 
-const TRANSPORTS = /** @type {Record<string, string>} */ ({ tcp: "TCP", ws: "WebSocket", "quic-v1": "QUIC", relay: "a relay", other: "other" });
+const TRANSPORTS = /** @type {Record<string, string>} */ ({
+  tcp: "TCP", ws: "WebSocket", "quic-v1": "QUIC", relay: "a relay", other: "other",
+});
 
 /**
  * Returns why a peer is disconnected or refused.
@@ -31,50 +33,62 @@ export function validatorState(v, now) {
 /** @param {Validators} all */
 function validatorSection(all) {
   const total = all.validators.reduce((sum, v) => sum + v.power, 0);
-  return section("Validators", "They vote for blocks. A block is final if validators with more than two thirds of the power have voted for it. The votes of those that are not connected come through other peers.",
+  return section("Validators",
+    "They vote for blocks. A block is final if validators with more than two thirds of the power have voted for it. "
+      + "The votes of those that are not connected come through other peers.",
     all.conflict && h("p", { class: "error", role: "alert" }, `Nothing becomes final any more: ${all.conflict}.`),
     all.silent && h("p", { class: "error", role: "alert" }, `This node does not vote: ${all.silent}.`),
-    h("p", {}, "Block ", h("a", { href: "#/block/" + all.final.hash }, count(all.final.height)), ` is final. The validators decide on the next one, in round ${count(all.round + 1)}.`),
-    table("Validators", ["Validator", "Connected", "Power", "State"], all.validators.map((v) => [
-      h("span", {}, h("b", {}, v.name || ""), " ", accountLink(v.address, v.own ? v.address : "")),
-      v.connected ? "yes" : h("span", { class: "quiet" }, "no"),
-      `${(v.power / total * 100).toFixed(v.power / total < 0.1 ? 1 : 0)} %`,
-      h("span", { class: v.contradicts ? "invalid" : "" }, validatorState(v, Date.now()))])));
+    h("p", {},
+      "Block ",
+      h("a", { href: "#/block/" + all.final.hash }, count(all.final.height)),
+      ` is final. The validators decide on the next one, in round ${count(all.round + 1)}.`),
+    table("Validators", ["Validator", "Connected", "Power", "State"],
+      all.validators.map((v) => [
+        h("span", {}, h("b", {}, v.name || ""), " ", accountLink(v.address, v.own ? v.address : "")),
+        v.connected ? "yes" : h("span", { class: "quiet" }, "no"),
+        `${(v.power / total * 100).toFixed(v.power / total < 0.1 ? 1 : 0)} %`,
+        h("span", { class: v.contradicts ? "invalid" : "" }, validatorState(v, Date.now())),
+      ])));
 }
 
-/** @param {import("./main.js").App} app @param {HTMLElement} main @param {string[]} _args @param {AbortSignal} signal */
+/** @type {import("./main.js").View} */
 export async function show(app, main, _args, signal) {
   const { live } = app;
   const body = h("div", {});
   // A request for the peers makes the node ask them for their heights, which only the next response has. So a peer
   // lags if it is below this node's height at the last request.
   let before = 0;
-  fill(main, h("h1", { tabindex: "-1" }, "Peers"),
-    h("p", { class: "about" }, "Peers are other nodes of the same chain. There is no server: each node connects to a few others and forwards new blocks and transactions."), body);
+  fill(main,
+    h("h1", { tabindex: "-1" }, "Peers"),
+    h("p", { class: "about" },
+      "Peers are other nodes of the same chain. There is no server: each node connects to a few others and forwards "
+        + "new blocks and transactions."),
+    body);
   const draw = async () => {
     const expected = before;
     before = live.status ? live.status.height : 0;
     /** @type {[Peer[], Validators | null]} */
-    const [all, validators] = await Promise.all([get("/v1/peers", signal), live.status && live.status.final ? get("/v1/validators", signal) : null]);
+    const [all, validators] = await Promise.all([
+      get("/v1/peers", signal),
+      live.status?.final ? get("/v1/validators", signal) : null,
+    ]);
     const connected = all.filter((p) => p.state === "connected" || p.state === "handshaking");
     const others = all.filter((p) => p.state !== "connected" && p.state !== "handshaking");
-    update(body,
-      validators !== null && validatorSection(validators),
-      section(plural(connected.length, "peer") + " connected", "Latency is the time of a request and its response. Height is from the peer’s last status. The node sends new blocks directly to the peers with the mark “mesh”, and only announces them to the others.",
-        connected.length === 0 ? h("p", { class: "quiet" }, "No peer is connected. Start another node on this network, or give the address of one with --bootstrap.") : table("Connected peers", ["Peer", "Software", "Height", "Latency", "Transport", "Direction", "Since"], connected.map((p) => [
-          h("span", { title: p.id }, glyph([...p.id.slice(-4)].map((c) => c.charCodeAt(0).toString(16)).join(""), 16), " ", h("b", {}, nodeName(p.agent)), " ", h("code", {}, short(p.id)), p.mesh && h("span", { class: "tag" }, "mesh"),
-            p.pause_reason && h("span", { class: "tag side" }, "paused: " + p.pause_reason)),
-          h("span", { class: "note" }, (p.agent || "").split(" ")[0] || (p.state === "handshaking" ? "handshaking" : "")),
-          h("span", {}, count(p.height), p.height < expected && h("span", { class: "quiet" }, ` −${count(expected - p.height)}`)),
-          p.latency_ms === undefined ? "" : duration(p.latency_ms),
-          h("span", { title: p.address }, TRANSPORTS[p.transport || "other"] || p.transport),
-          p.direction === "inbound" ? "inbound" : "outbound",
-          ago(Date.parse(p.since))]))),
+    update(body, validators !== null && validatorSection(validators),
+      section(plural(connected.length, "peer") + " connected",
+        "Latency is the time of a request and its response. Height is from the peer’s last status. "
+          + "The node sends new blocks directly to the peers with the mark “mesh”, "
+          + "and only announces them to the others.",
+        connected.length === 0
+          ? h("p", { class: "quiet" },
+            "No peer is connected. Start another node on this network, or give the address of one with --bootstrap.")
+          : connectedTable(connected, expected)),
       section("Disconnected peers", "Peers that disconnected or were refused, and why.",
-        others.length === 0 ? h("p", { class: "quiet" }, "None.") : table("Disconnected and refused peers", ["Peer", "State", "Why", "When", "Address"], others.map((p) => [
-          h("span", {}, h("b", {}, nodeName(p.agent)), " ", h("code", { title: p.id }, short(p.id))), h("span", { class: "tag " + (p.state === "refused" ? "side" : "") }, p.state), h("span", { class: "note" }, reason(p)), ago(Date.parse(p.since)), h("span", { class: "note" }, p.address || "")]))),
+        others.length === 0 ? h("p", { class: "quiet" }, "None.") : disconnectedTable(others)),
       section("Addresses of this node", "Others can join with one of these: lp2pnode --bootstrap ADDRESS",
-        live.status && live.status.addresses.length > 0 ? h("ul", { class: "plain" }, live.status.addresses.map((a) => h("li", {}, copyable(a)))) : h("p", { class: "quiet" }, "Unknown.")));
+        live.status && live.status.addresses.length > 0
+          ? h("ul", { class: "plain" }, live.status.addresses.map((a) => h("li", {}, copyable(a))))
+          : h("p", { class: "quiet" }, "Unknown.")));
   };
   await draw();
   const redraw = throttled(1000, () => {
@@ -83,4 +97,45 @@ export async function show(app, main, _args, signal) {
   live.on("peer", redraw, signal);
   live.on("final", redraw, signal);
   live.on("status", redraw, signal);
+}
+
+/**
+ * Lists the connected peers. Those below the expected height lag.
+ * @param {Peer[]} connected @param {number} expected
+ */
+function connectedTable(connected, expected) {
+  return table("Connected peers", ["Peer", "Software", "Height", "Latency", "Transport", "Direction", "Since"],
+    connected.map((p) => [
+      h("span", { title: p.id },
+        glyph([...p.id.slice(-4)].map((c) => c.charCodeAt(0).toString(16)).join(""), 16),
+        " ",
+        h("b", {}, nodeName(p.agent)),
+        " ",
+        h("code", {}, short(p.id)),
+        p.mesh && h("span", { class: "tag" }, "mesh"),
+        p.pause_reason && h("span", { class: "tag side" }, "paused: " + p.pause_reason)),
+      h("span", { class: "note" }, (p.agent || "").split(" ")[0] || (p.state === "handshaking" ? "handshaking" : "")),
+      h("span", {},
+        count(p.height),
+        p.height < expected && h("span", { class: "quiet" }, ` −${count(expected - p.height)}`)),
+      p.latency_ms === undefined ? "" : duration(p.latency_ms),
+      h("span", { title: p.address }, TRANSPORTS[p.transport || "other"] || p.transport),
+      p.direction === "inbound" ? "inbound" : "outbound",
+      ago(Date.parse(p.since)),
+    ]));
+}
+
+/**
+ * Lists the other peers, and why they are not connected.
+ * @param {Peer[]} others
+ */
+function disconnectedTable(others) {
+  return table("Disconnected and refused peers", ["Peer", "State", "Why", "When", "Address"],
+    others.map((p) => [
+      h("span", {}, h("b", {}, nodeName(p.agent)), " ", h("code", { title: p.id }, short(p.id))),
+      h("span", { class: "tag " + (p.state === "refused" ? "side" : "") }, p.state),
+      h("span", { class: "note" }, reason(p)),
+      ago(Date.parse(p.since)),
+      h("span", { class: "note" }, p.address || ""),
+    ]));
 }

@@ -9,8 +9,10 @@ import { sha256 } from "./sha256.js";
 
 /**
  * @typedef {{data: string, difficulty: number, hash: string, height: number, history_root: string, miner: string,
- *   nonce: number, prev_hash: string, signature?: string, timestamp: number, tx_count: number, tx_root: string, version: number}} Header
- * @typedef {{amount: number, data: string, fee: number, from: string, nonce: number, signature: string, to: string}} Transaction
+ *   nonce: number, prev_hash: string, signature?: string, timestamp: number, tx_count: number, tx_root: string,
+ *   version: number}} Header
+ * @typedef {{amount: number, data: string, fee: number, from: string, nonce: number, signature: string,
+ *   to: string}} Transaction
  * @typedef {Header & {transactions: Transaction[]}} Block
  * @typedef {Record<string, (value: any) => void>} Fields
  */
@@ -78,7 +80,9 @@ const TRANSACTION_FIELDS = {
  * @param {any} value @param {Fields} fields @param {string} what @param {string[]} [optional]
  */
 export function checkFields(value, fields, what, optional = []) {
-  if (typeof value !== "object" || value === null || Array.isArray(value)) throw new Error(`${what}: want an object, got ${shorten(value)}`);
+  if (typeof value !== "object" || value === null || Array.isArray(value)) {
+    throw new Error(`${what}: want an object, got ${shorten(value)}`);
+  }
   for (const name of Object.keys(value)) {
     if (!Object.hasOwn(fields, name)) throw new Error(`${what}: unknown field ${shorten(name)}`);
   }
@@ -148,7 +152,10 @@ export function targetOf(difficulty) {
  * @param {Header} header
  */
 export function hasSeal(header) {
-  if (header.signature !== undefined) return header.nonce === 0 && verifySignature(keyOf(header.miner), fromHex(header.hash, 32), fromHex(header.signature, 64));
+  if (header.signature !== undefined) {
+    return header.nonce === 0
+      && verifySignature(keyOf(header.miner), fromHex(header.hash, 32), fromHex(header.signature, 64));
+  }
   return header.height === 0 || toBigInt(fromHex(header.hash, 32)) <= targetOf(header.difficulty);
 }
 
@@ -197,8 +204,14 @@ export async function parseBlock(bytes) {
   if (!Array.isArray(transactions)) throw new Error("transactions: want an array");
   transactions.forEach((t, i) => checkTransactionForm(t, `transactions[${i}]`));
   if (toHex(await hashOf(header)) !== header.hash) throw new Error("the header does not hash to the block's hash");
-  if (!hasSeal(header)) throw new Error(header.signature ? "its producer has not signed it" : `its hash is above the target of difficulty ${header.difficulty}`);
-  if (header.tx_count !== transactions.length) throw new Error(`want ${header.tx_count} transactions, got ${transactions.length}`);
+  if (!hasSeal(header)) {
+    throw new Error(header.signature
+      ? "its producer has not signed it"
+      : `its hash is above the target of difficulty ${header.difficulty}`);
+  }
+  if (header.tx_count !== transactions.length) {
+    throw new Error(`want ${header.tx_count} transactions, got ${transactions.length}`);
+  }
   const root = await merkleRoot(transactions.map((t) => utf8(canonical(t))));
   if (toHex(root) !== header.tx_root) throw new Error("the transactions do not match tx_root");
   return block;

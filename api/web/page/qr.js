@@ -25,7 +25,9 @@ function correction(data, count) {
   const generator = new Array(count).fill(0);
   generator[count - 1] = 1;
   for (let i = 0, root = 1; i < count; i++, root = multiply(root, 2)) {
-    for (let j = 0; j < count; j++) generator[j] = multiply(generator[j], root) ^ (j + 1 < count ? generator[j + 1] : 0);
+    for (let j = 0; j < count; j++) {
+      generator[j] = multiply(generator[j], root) ^ (j + 1 < count ? generator[j + 1] : 0);
+    }
   }
   const rest = new Array(count).fill(0);
   for (const byte of data) {
@@ -55,9 +57,16 @@ export function encode(text) {
   const n = 21 + 4 * version;
   /** @type {(boolean | undefined)[][]} */
   const grid = Array.from({ length: n }, () => new Array(n).fill(undefined));
-  const set = (/** @type {number} */ x, /** @type {number} */ y, /** @type {boolean} */ dark) => { if (grid[y] && x >= 0 && x < n) grid[y][x] = dark; };
-  const square = (/** @type {number} */ x, /** @type {number} */ y, /** @type {number} */ radius, /** @type {number[]} */ light) => {
-    for (let dy = -radius; dy <= radius; dy++) for (let dx = -radius; dx <= radius; dx++) set(x + dx, y + dy, !light.includes(Math.max(Math.abs(dx), Math.abs(dy))));
+  const set = (/** @type {number} */ x, /** @type {number} */ y, /** @type {boolean} */ dark) => {
+    if (grid[y] && x >= 0 && x < n) grid[y][x] = dark;
+  };
+  /** @type {(x: number, y: number, radius: number, light: number[]) => void} */
+  const square = (x, y, radius, light) => {
+    for (let dy = -radius; dy <= radius; dy++) {
+      for (let dx = -radius; dx <= radius; dx++) {
+        set(x + dx, y + dy, !light.includes(Math.max(Math.abs(dx), Math.abs(dy))));
+      }
+    }
   };
   for (let i = 0; i < n; i++) {
     set(6, i, i % 2 === 0);
@@ -98,5 +107,7 @@ export function qrCode(text) {
   if (grid === null) return null;
   const d = grid.flatMap((row, y) => row.map((dark, x) => (dark ? `M${x + 4} ${y + 4}h1v1h-1z` : ""))).join("");
   const n = grid.length + 8;
-  return s("svg", { class: "qr", viewBox: `0 0 ${n} ${n}`, role: "img", "aria-label": "QR code of " + text }, s("path", { class: "light", d: `M0 0h${n}v${n}H0z` }), s("path", { d }));
+  return s("svg", { class: "qr", viewBox: `0 0 ${n} ${n}`, role: "img", "aria-label": "QR code of " + text },
+    s("path", { class: "light", d: `M0 0h${n}v${n}H0z` }),
+    s("path", { d }));
 }

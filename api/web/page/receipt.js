@@ -5,17 +5,22 @@ import { canonical, parseOrdinary } from "./canonical.js";
 import { fileOf, utc } from "./format.js";
 import { checkProof } from "./merkle.js";
 import { checkFinality, recoveriesOf, wantProof } from "./finality.js";
-import { hasSeal, checkFields, checkHeaderForm, checkTransactionForm, hashOf, signatureIsValid, targetOf, transactionID } from "./protocol.js";
+import {
+  hasSeal, checkFields, checkHeaderForm, checkTransactionForm, hashOf, signatureIsValid, targetOf, transactionID,
+  wantInteger,
+} from "./protocol.js";
 
 /**
  * @typedef {import("./protocol.js").Header} Header
  * @typedef {import("./protocol.js").Transaction} Transaction
  * @typedef {import("./finality.js").Genesis} Genesis
- * @typedef {{finality?: import("./finality.js").Proof, header: Header, history_proof: string[], history_size: number, tip: Header, transaction: Transaction,
- *   tx_count: number, tx_index: number, tx_proof: string[]}} Receipt
+ * @typedef {{finality?: import("./finality.js").Proof, header: Header, history_proof: string[], history_size: number,
+ *   tip: Header, transaction: Transaction, tx_count: number, tx_index: number, tx_proof: string[]}} Receipt
  * @typedef {"valid" | "invalid" | "skipped"} Outcome
  * @typedef {{name: string, title: string, about: string, outcome: Outcome, detail: string}} Step
- * @typedef {{steps: Step[], consistent: boolean, unaccepted: string[], final: boolean, signed: boolean, receipt: Receipt | null, id: string}} Verdict unaccepted has SHA-256 of the recoveries that the user has to trust first
+ * @typedef {{steps: Step[], consistent: boolean, unaccepted: string[], final: boolean, signed: boolean,
+ *   receipt: Receipt | null, id: string}} Verdict unaccepted has SHA-256 of the recoveries that the user has to trust
+ *   first
  * @typedef {{name: string, sha256: string, size: number}} ChosenFile a file that the user compares with the record
  * @typedef {{hash: string, place: string}} Known the hash that somebody has at the tip's height, and where
  */
@@ -28,20 +33,15 @@ function wantHashes(v) {
   v.forEach((h) => fromHex(h, 32));
 }
 
-/** @param {any} v */
-function wantCount(v) {
-  if (typeof v !== "number") throw new Error(`want an integer, got ${shorten(v)}`);
-}
-
 const RECEIPT_FIELDS = {
   finality: wantProof, // only on chains with validators
   header: (/** @type {any} */ v) => checkHeaderForm(v),
   history_proof: wantHashes,
-  history_size: wantCount,
+  history_size: wantInteger,
   tip: (/** @type {any} */ v) => checkHeaderForm(v, "tip"),
   transaction: (/** @type {any} */ v) => checkTransactionForm(v),
-  tx_count: wantCount,
-  tx_index: wantCount,
+  tx_count: wantInteger,
+  tx_index: wantInteger,
   tx_proof: wantHashes,
 };
 
@@ -52,51 +52,49 @@ const RECEIPT_FIELDS = {
  */
 const STEPS = [
   {
-    name: "header hash",
-    title: "The hash of the block is right",
+    name: "header hash", title: "The hash of the block is right",
     about: "The hash is computed from the header. If one letter of the header changes, the hash changes.",
     check: (r) => checkHash(r.header),
   },
   {
-    name: "tip hash",
-    title: "The hash of the tip is right",
+    name: "tip hash", title: "The hash of the tip is right",
     about: "The tip is a later block of the same chain. You compare its hash at the end.",
     check: (r) => checkHash(r.tip),
   },
   {
-    name: "header work",
-    title: "The block has enough work, or a signature",
-    about: "As a number, the hash must be below a target. Finding such a hash takes many attempts. Where validators take turns, the producer of the block signs it instead.",
+    name: "header work", title: "The block has enough work, or a signature",
+    about: "As a number, the hash must be below a target. Finding such a hash takes many attempts. "
+      + "Where validators take turns, the producer of the block signs it instead.",
     check: (r) => checkSeal(r.header),
   },
   {
-    name: "tip work",
-    title: "The tip has enough work, or a signature",
-    about: "The same check for the tip.",
+    name: "tip work", title: "The tip has enough work, or a signature", about: "The same check for the tip.",
     check: (r) => checkSeal(r.tip),
   },
   {
-    name: "places",
-    title: "The positions match",
+    name: "places", title: "The positions match",
     about: "The transaction has a position in the block, and the block is below the tip.",
     check: checkPositions,
   },
   {
-    name: "transaction path",
-    title: "The transaction is in the block",
-    about: "The hash of the transaction, combined with the hashes of its neighbours, must give tx_root in the block’s header.",
+    name: "transaction path", title: "The transaction is in the block",
+    about: "The hash of the transaction, combined with the hashes of its neighbours, "
+      + "must give tx_root in the block’s header.",
     check: async (r) => {
-      const steps = await checkProof(utf8(canonical(r.transaction)), r.tx_index, r.tx_count, hashes(r.tx_proof), fromHex(r.header.tx_root, 32));
-      return `${hashCount(steps.length)} from transaction ${r.tx_index + 1} of ${r.tx_count} to tx_root ${r.header.tx_root}`;
+      const steps = await checkProof(utf8(canonical(r.transaction)), r.tx_index, r.tx_count, hashes(r.tx_proof),
+        fromHex(r.header.tx_root, 32));
+      return `${hashCount(steps.length)} from transaction ${r.tx_index + 1} of ${r.tx_count} to tx_root `
+        + `${r.header.tx_root}`;
     },
   },
   {
-    name: "history path",
-    title: "The block is in the tip’s history",
+    name: "history path", title: "The block is in the tip’s history",
     about: "The hash of the block, combined with those of other blocks, must give history_root in the tip’s header.",
     check: async (r) => {
-      const steps = await checkProof(fromHex(r.header.hash, 32), r.header.height, r.history_size, hashes(r.history_proof), fromHex(r.tip.history_root, 32));
-      return `${hashCount(steps.length)} from block ${r.header.height} of ${r.history_size} to history_root ${r.tip.history_root}`;
+      const steps = await checkProof(fromHex(r.header.hash, 32), r.header.height, r.history_size,
+        hashes(r.history_proof), fromHex(r.tip.history_root, 32));
+      return `${hashCount(steps.length)} from block ${r.header.height} of ${r.history_size} to history_root `
+        + `${r.tip.history_root}`;
     },
   },
 ];
@@ -131,13 +129,22 @@ async function checkSeal(h) {
 
 /** @param {Receipt} r */
 async function checkPositions(r) {
-  if (r.history_size !== r.tip.height) throw new Error(`want history_size = tip.height = ${r.tip.height}, got ${r.history_size}`);
-  if (r.tip.height <= r.header.height) throw new Error(`want a tip above height ${r.header.height}, got ${r.tip.height}`);
-  if (r.tx_count !== r.header.tx_count) throw new Error(`want tx_count = header.tx_count = ${r.header.tx_count}, got ${r.tx_count}`);
+  if (r.history_size !== r.tip.height) {
+    throw new Error(`want history_size = tip.height = ${r.tip.height}, got ${r.history_size}`);
+  }
+  if (r.tip.height <= r.header.height) {
+    throw new Error(`want a tip above height ${r.header.height}, got ${r.tip.height}`);
+  }
+  if (r.tx_count !== r.header.tx_count) {
+    throw new Error(`want tx_count = header.tx_count = ${r.header.tx_count}, got ${r.tx_count}`);
+  }
   if (r.tx_index >= r.tx_count) throw new Error(`want a tx_index below ${r.tx_count}, got ${r.tx_index}`);
   const final = r.finality && r.finality.certificate;
-  if (final && (final.block !== r.tip.hash || final.height !== r.tip.height)) throw new Error(`the validators made block ${final.height} ${final.block} final, which is not the tip`);
-  return `transaction ${r.tx_index + 1} of ${r.tx_count} in block ${r.header.height}; the tip is ${r.tip.height - r.header.height} blocks higher`;
+  if (final && (final.block !== r.tip.hash || final.height !== r.tip.height)) {
+    throw new Error(`the validators made block ${final.height} ${final.block} final, which is not the tip`);
+  }
+  return `transaction ${r.tx_index + 1} of ${r.tx_count} in block ${r.header.height}; `
+    + `the tip is ${r.tip.height - r.header.height} blocks higher`;
 }
 
 /**
@@ -146,11 +153,16 @@ async function checkPositions(r) {
  */
 async function checkTip(r, genesis, recoveries) {
   for (const { height, signature } of [r.header, r.tip]) {
-    if (genesis.byTurns !== (signature !== undefined)) throw new Error(`block ${height} is of another chain: ${genesis.byTurns ? "its producer has not signed it" : "this chain has no signatures in blocks"}`);
+    if (genesis.byTurns !== (signature !== undefined)) {
+      throw new Error(`block ${height} is of another chain: `
+        + `${genesis.byTurns ? "its producer has not signed it" : "this chain has no signatures in blocks"}`);
+    }
   }
   const proof = /** @type {import("./finality.js").Proof} */ (r.finality);
   await checkFinality(proof, genesis, recoveries);
-  return `the validators of chain ${genesis.name} made block ${r.tip.height} final, with ${Object.keys(proof.certificate.signatures).length} signatures; they changed ${proof.handovers.length} times before`;
+  return `the validators of chain ${genesis.name} made block ${r.tip.height} final, `
+    + `with ${Object.keys(proof.certificate.signatures).length} signatures; `
+    + `they changed ${proof.handovers.length} times before`;
 }
 
 /**
@@ -202,22 +214,40 @@ export async function checkReceipt(bytes, genesis = null, recoveries = []) {
   };
   /** @type {Receipt | null} */
   let receipt = null;
-  await step("form", "The form is right", "A receipt has certain fields and no others. White space and the order of fields do not matter, because the next steps hash the canonical form.", async () => {
-    receipt = parseReceipt(bytes);
-    return `${bytes.length} bytes of JSON with exactly the fields of a receipt`;
-  });
+  await step("form", "The form is right",
+    "A receipt has certain fields and no others. White space and the order of fields do not matter, "
+      + "because the next steps hash the canonical form.",
+    async () => {
+      receipt = parseReceipt(bytes);
+      return `${bytes.length} bytes of JSON with exactly the fields of a receipt`;
+    });
   for (const s of STEPS) await step(s.name, s.title, s.about, () => s.check(/** @type {Receipt} */ (receipt)));
   const tip = /** @type {Receipt | null} */ (receipt);
   const provable = genesis !== null && genesis.validators !== null && tip !== null && tip.finality !== undefined;
   const consistentAlone = consistent;
-  if (provable) await step("finality", "Validators made the tip final", "Validators with more than two thirds of the voting power have signed the tip. The genesis file names the first validators.", () => checkTip(tip, genesis, recoveries));
+  if (provable) {
+    await step("finality", "Validators made the tip final",
+      "Validators with more than two thirds of the voting power have signed the tip. "
+        + "The genesis file names the first validators.",
+      () => checkTip(tip, genesis, recoveries));
+  }
   const unaccepted = consistentAlone && !consistent && provable ? await missingRecoveries(tip, genesis) : [];
-  if (genesis !== null) await step("signature", "The sender has signed it", "The signature is over the transaction and the hash of the chain’s first block. So it counts on this chain only.", async () => {
-    const { transaction } = /** @type {Receipt} */ (receipt);
-    if (!signatureIsValid(transaction, genesis.hash)) throw new Error(`${transaction.from} has not signed it for chain ${genesis.name}: it is forged, or of another chain`);
-    return `${transaction.from} has signed it for chain ${genesis.name}`;
-  });
-  return { steps, consistent, unaccepted, final: consistent && provable, signed: consistent && genesis !== null, receipt, id: receipt && consistent ? await transactionID(/** @type {Receipt} */ (receipt).transaction) : "" };
+  if (genesis !== null) {
+    await step("signature", "The sender has signed it",
+      "The signature is over the transaction and the hash of the chain’s first block. So it counts on this chain only.",
+      async () => {
+        const { transaction } = /** @type {Receipt} */ (receipt);
+        if (!signatureIsValid(transaction, genesis.hash)) {
+          throw new Error(
+            `${transaction.from} has not signed it for chain ${genesis.name}: it is forged, or of another chain`);
+        }
+        return `${transaction.from} has signed it for chain ${genesis.name}`;
+      });
+  }
+  return {
+    steps, consistent, unaccepted, final: consistent && provable, signed: consistent && genesis !== null, receipt,
+    id: receipt && consistent ? await transactionID(/** @type {Receipt} */ (receipt).transaction) : "",
+  };
 }
 
 /**
@@ -239,12 +269,14 @@ export function provenTime(r) {
  * @returns {{state: "valid" | "unproved" | "invalid", words: string, basis: string}}
  */
 export function conclude(v, trustedHash, known = null, file = null) {
-  const invalid = (/** @type {string} */ why) => ({ state: /** @type {const} */ ("invalid"), words: `NOT VALID: ${why}.`, basis: "" });
+  const invalid = (/** @type {string} */ why) => ({
+    state: /** @type {const} */ ("invalid"), words: `NOT VALID: ${why}.`, basis: "",
+  });
   if (v.unaccepted.length > 0) {
     return {
-      state: "unproved",
-      words: "NOT PROVED YET: the validators of this chain were replaced by a recovery.",
-      basis: `Ask an operator for the hash of the recovery. If it is ${v.unaccepted.join(" and ")}, enter it below the genesis file.`,
+      state: "unproved", words: "NOT PROVED YET: the validators of this chain were replaced by a recovery.",
+      basis: `Ask an operator for the hash of the recovery. If it is ${v.unaccepted.join(" and ")}, `
+        + "enter it below the genesis file.",
     };
   }
   if (!v.consistent || !v.receipt) {
@@ -254,16 +286,28 @@ export function conclude(v, trustedHash, known = null, file = null) {
   const { tip, transaction } = v.receipt;
   const recorded = fileOf(transaction.data);
   if (file && !recorded) return invalid(`the record is a text, not the file ${file.name}`);
-  if (file && recorded && (file.sha256 !== recorded.sha256 || file.size !== recorded.size)) return invalid(`${file.name} is not the file on record`);
-  const valid = (/** @type {string} */ basis) => ({ state: /** @type {const} */ ("valid"), words: `VALID: ${file ? file.name + " was " : ""}on record by ${provenTime(/** @type {Receipt} */ (v.receipt))}.`, basis });
+  if (file && recorded && (file.sha256 !== recorded.sha256 || file.size !== recorded.size)) {
+    return invalid(`${file.name} is not the file on record`);
+  }
+  const valid = (/** @type {string} */ basis) => ({
+    state: /** @type {const} */ ("valid"),
+    words: `VALID: ${file ? file.name + " was " : ""}on record by ${provenTime(/** @type {Receipt} */ (v.receipt))}.`,
+    basis,
+  });
   if (trustedHash !== "") {
-    return trustedHash === tip.hash ? valid(`Block ${tip.height} has the hash that you entered.`) : invalid(`block ${tip.height} of this receipt does not have the hash that you entered`);
+    return trustedHash === tip.hash
+      ? valid(`Block ${tip.height} has the hash that you entered.`)
+      : invalid(`block ${tip.height} of this receipt does not have the hash that you entered`);
   }
   if (v.final) return valid(`The validators of the chain made block ${tip.height} final.`);
-  if (known !== null) return known.hash === tip.hash ? valid(`Block ${tip.height} of the receipt is in ${known.place}.`) : invalid(`there is another block ${tip.height} in ${known.place}`);
+  if (known !== null) {
+    return known.hash === tip.hash
+      ? valid(`Block ${tip.height} of the receipt is in ${known.place}.`)
+      : invalid(`there is another block ${tip.height} in ${known.place}`);
+  }
   return {
-    state: "unproved",
-    words: "NOT PROVED YET: anybody can make such a receipt.",
-    basis: `${v.receipt.finality ? "Choose the chain’s genesis file, or compare" : "Compare"} the hash below with somebody you trust.`,
+    state: "unproved", words: "NOT PROVED YET: anybody can make such a receipt.",
+    basis: `${v.receipt.finality ? "Choose the chain’s genesis file, or compare" : "Compare"} the hash below with `
+      + "somebody you trust.",
   };
 }

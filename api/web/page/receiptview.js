@@ -31,7 +31,8 @@ function showVerdict(v, knownAt, chainName, file) {
   const lead = h("p", { role: "status", id: "verdict" });
   const basis = h("p", { id: "basis" });
   const claims = h("dl", { class: "fields claimed" });
-  const print = h("button", { type: "button", id: "print", hidden: true, click: () => window.print() }, "Print as a certificate");
+  const print = h("button", { type: "button", id: "print", hidden: true, click: () => window.print() },
+    "Print as a certificate");
   const compare = /** @type {HTMLDetailsElement} */ (h("details", { id: "comparing" }));
   const all = h("div", {});
   const update = () => {
@@ -45,15 +46,26 @@ function showVerdict(v, knownAt, chainName, file) {
     if (v.consistent && r) fill(claims, claimsOf(v, found.state === "valid", chainName));
   };
   if (v.consistent && r) {
-    fill(compare, h("summary", {}, "Compare the hash with somebody you trust"), compareTip(r.tip.hash, r.tip.height, (hash) => {
-      trustedHash = hash;
-      update();
-    }));
+    fill(compare,
+      h("summary", {}, "Compare the hash with somebody you trust"),
+      compareTip(r.tip.hash, r.tip.height, (hash) => {
+        trustedHash = hash;
+        update();
+      }));
   }
   update();
-  fill(all, h("h2", { class: "printed" }, "Certificate of a record"), lead, basis, v.consistent && r && [claims, h("p", {}, print), compare],
-  h("details", { open: !v.consistent }, h("summary", {}, "Every step of the check"), h("ol", { class: "steps" }, v.steps.map((x) => h("li", { class: x.outcome, "data-step": x.name },
-    h("h3", {}, h("span", { class: "mark" }, x.outcome), " ", x.title), h("p", { class: "about" }, x.about), h("p", { class: "detail" }, x.detail))))));
+  fill(all,
+    h("h2", { class: "printed" }, "Certificate of a record"),
+    lead, basis,
+    v.consistent && r && [claims, h("p", {}, print), compare],
+    h("details", { open: !v.consistent },
+      h("summary", {}, "Every step of the check"),
+      h("ol", { class: "steps" },
+        v.steps.map((x) =>
+          h("li", { class: x.outcome, "data-step": x.name },
+            h("h3", {}, h("span", { class: "mark" }, x.outcome), " ", x.title),
+            h("p", { class: "about" }, x.about),
+            h("p", { class: "detail" }, x.detail))))));
   if (v.consistent && r && knownAt) {
     knownAt(r.tip.height).then((hash) => {
       known = hash;
@@ -71,14 +83,19 @@ function claimsOf(v, proved, chainName) {
   const r = /** @type {import("./receipt.js").Receipt} */ (v.receipt);
   const { data, from } = r.transaction;
   const file = fileOf(data);
-  const row = (/** @type {string} */ label, /** @type {any} */ value) => h("div", { class: "fact" }, h("dt", {}, label), h("dd", { class: "value" }, value));
+  const row = (/** @type {string} */ label, /** @type {any} */ value) =>
+    h("div", { class: "fact" }, h("dt", {}, label), h("dd", { class: "value" }, value));
   return [
-    file ? [row("Recorded file", `${file.name}, ${bytes(file.size)}`), row("SHA-256", h("code", {}, file.sha256))]
+    file
+      ? [row("Recorded file", `${file.name}, ${bytes(file.size)}`), row("SHA-256", h("code", {}, file.sha256))]
       : row("Recorded text", h("pre", { class: "text", tabindex: "0" }, data || "(no data)")),
     row("On record by", provenTime(r)),
-    row("Date of its block", `${utc(r.header.timestamp)}, as stated by the producer of block ${count(r.header.height)}`),
+    row("Date of its block",
+      `${utc(r.header.timestamp)}, as stated by the producer of block ${count(r.header.height)}`),
     row(proved || v.signed ? "Signed by" : "Sender, not proved", h("code", {}, from)),
-    row("Position", `transaction ${count(r.tx_index + 1)} of ${count(r.tx_count)} in block ${count(r.header.height)}${chainName && " of the chain " + chainName}`),
+    row("Position",
+      `transaction ${count(r.tx_index + 1)} of ${count(r.tx_count)} in block `
+        + `${count(r.header.height)}${chainName && " of the chain " + chainName}`),
     row("Transaction", h("code", {}, v.id)),
     row("Leads to block", [count(r.tip.height) + ", ", h("code", {}, r.tip.hash)]),
   ].flat();
@@ -104,9 +121,12 @@ function compareTip(hash, height, compared) {
     },
   });
   return h("div", { class: "compare" },
-    h("p", {}, `Get the hash of block ${count(height)} from a source that you trust, such as another node or a colleague. It must be this one:`),
+    h("p", {},
+      `Get the hash of block ${count(height)} from a source that you trust, such as another node or a colleague. `
+        + "It must be this one:"),
     h("p", {}, h("code", { id: "tiphash" }, hash)),
-    h("label", { for: "trust" }, "Hash from a trusted source"), field, result);
+    h("label", { for: "trust" }, "Hash from a trusted source"),
+    field, result);
 }
 
 /**
@@ -137,13 +157,23 @@ export function receiptForm({ knownAt, genesis = null }) {
     shown = showVerdict(verdict, known, trust.genesis ? trust.genesis.name : "", () => chosen);
     fill(out, shown.element);
   };
-  const text = /** @type {HTMLTextAreaElement} */ (h("textarea", { id: "receipt", rows: 4, spellcheck: "false", placeholder: '{"header":{…' }));
+  const text = /** @type {HTMLTextAreaElement} */ (h("textarea", {
+    id: "receipt", rows: 4, spellcheck: "false", placeholder: '{"header":{…',
+  }));
   const form = h("div", {},
-    dropZone("receiptfile", "Choose a receipt or drop it here", async (file) => check(new Uint8Array(await file.arrayBuffer()))),
-    h("details", {}, h("summary", {}, "Paste the text of a receipt"), h("form", { submit: (/** @type {Event} */ e) => {
-      e.preventDefault();
-      check(utf8(text.value.trim()));
-    } }, h("label", { for: "receipt" }, "Text of the receipt"), text, h("button", {}, "Verify"))),
+    dropZone("receiptfile", "Choose a receipt or drop it here", async (file) =>
+      check(new Uint8Array(await file.arrayBuffer()))),
+    h("details", {},
+      h("summary", {}, "Paste the text of a receipt"),
+      h("form", {
+        submit: (/** @type {Event} */ e) => {
+          e.preventDefault();
+          check(utf8(text.value.trim()));
+        },
+      },
+        h("label", { for: "receipt" }, "Text of the receipt"),
+        text,
+        h("button", {}, "Verify"))),
     trust.form);
   return { form, out, check, compareFile };
 }
@@ -157,15 +187,25 @@ function genesisForm(genesis, changed) {
   const about = h("p", { role: "status", id: "genesis" });
   /** @type {{form: HTMLElement, genesis: Genesis | null, recoveries: string[]}} */
   const trust = { form: h("div", {}), genesis, recoveries: [] };
-  const describe = () => setText(about, trust.genesis === null ? "" : `Chain ${trust.genesis.name}, genesis hash ${trust.genesis.hash}`);
-  const recovery = h("input", { type: "text", id: "recovery", autocomplete: "off", spellcheck: "false", placeholder: "64 hex digits", input: () => {
-    const hash = /** @type {HTMLInputElement} */ (recovery).value.trim().toLowerCase();
-    trust.recoveries = [hash];
-    if (hash.length === 64) changed();
-  } });
+  const describe = () =>
+    setText(about, trust.genesis === null ? "" : `Chain ${trust.genesis.name}, genesis hash ${trust.genesis.hash}`);
+  const recovery = h("input", {
+    type: "text", id: "recovery", autocomplete: "off", spellcheck: "false", placeholder: "64 hex digits",
+    input: () => {
+      const hash = /** @type {HTMLInputElement} */ (recovery).value.trim().toLowerCase();
+      trust.recoveries = [hash];
+      if (hash.length === 64) changed();
+    },
+  });
   describe();
-  trust.form = h("details", { id: "genesisform" }, h("summary", {}, genesis ? "The receipt is of another chain, or its validators were replaced" : "You have the genesis file of the chain"),
-    h("p", { class: "about" }, "The genesis file shows whether the sender has signed the transaction. If the chain has validators, the file also proves that they made the receipt’s last block final. You then need no hash."),
+  trust.form = h("details", { id: "genesisform" },
+    h("summary", {},
+      genesis
+        ? "The receipt is of another chain, or its validators were replaced"
+        : "You have the genesis file of the chain"),
+    h("p", { class: "about" },
+      "The genesis file shows whether the sender has signed the transaction. If the chain has validators, "
+        + "the file also proves that they made the receipt’s last block final. You then need no hash."),
     dropZone("genesisfile", "Choose the genesis file or drop it here", async (file) => {
       try {
         trust.genesis = await parseGenesis(new Uint8Array(await file.arrayBuffer()));
@@ -175,8 +215,11 @@ function genesisForm(genesis, changed) {
         setText(about, /** @type {Error} */ (error).message);
       }
       changed();
-    }), about,
-    h("label", { for: "recovery" }, "SHA-256 of a recovery, if the validators of this chain were replaced by one that you trust"), recovery);
+    }),
+    about,
+    h("label", { for: "recovery" },
+      "SHA-256 of a recovery, if the validators of this chain were replaced by one that you trust"),
+    recovery);
   return trust;
 }
 

@@ -9,30 +9,50 @@ import { bytes, count, settled, summary } from "./format.js";
 import { deleteKey, exportKey, fileRecord, makeKey, readKey, sign, sizeOf, storedKey, storeKey } from "./keys.js";
 import { sha256OfBlob } from "./sha256.js";
 import { dropZone, receiptForm } from "./receiptview.js";
-import { accountLink, blockLink, copyable, errorMessage, hasReceipt, moment, saveAs, section, txLink, zoned } from "./ui.js";
+import {
+  accountLink, blockLink, copyable, errorMessage, hasReceipt, moment, saveAs, section, txLink, zoned,
+} from "./ui.js";
 
 /** @typedef {import("./main.js").App} App */
 
-/** @param {App} app @param {HTMLElement} main @param {string[]} args @param {AbortSignal} signal */
+/** @type {import("./main.js").View} */
 export async function show(app, main, args, signal) {
   const data = /** @type {HTMLTextAreaElement} */ (h("textarea", { id: "data", rows: 4, required: true }));
-  fill(main, h("h1", { tabindex: "-1" }, "Records"),
-    h("p", { class: "about" }, "A record proves that a file or text existed at a certain time. It contains the SHA-256 of a file, not the file itself. After a few blocks, nobody can change or remove it."),
-    h("div", { class: "columns" }, fileSection(app, args[0] === "find" ? args[1] : "", data), recordSection(app, data, signal)),
-    section("Verify a receipt", "A receipt proves to others that a transaction is in the chain.", h("p", {}, h("a", { class: "button", href: "#/receipt" }, "Choose a receipt"))));
+  fill(main,
+    h("h1", { tabindex: "-1" }, "Records"),
+    h("p", { class: "about" },
+      "A record proves that a file or text existed at a certain time. It contains the SHA-256 of a file, "
+        + "not the file itself. After a few blocks, nobody can change or remove it."),
+    h("div", { class: "columns" },
+      fileSection(app, args[0] === "find" ? args[1] : "", data),
+      recordSection(app, data, signal)),
+    section("Verify a receipt", "A receipt proves to others that a transaction is in the chain.",
+      h("p", {}, h("a", { class: "button", href: "#/receipt" }, "Choose a receipt"))));
 }
 
-/** @param {App} _app @param {HTMLElement} main @param {string[]} args */
+/** @type {import("./main.js").View} */
 export async function showReceipt(_app, main, args) {
   const id = args[0];
-  const [genesis, raw] = await Promise.all([getBytes("/v1/genesis").then(parseGenesis), id === undefined ? null : getBytes(`/v1/transactions/${encodeURIComponent(id)}/receipt`)]);
+  const [genesis, raw] = await Promise.all([
+    getBytes("/v1/genesis").then(parseGenesis),
+    id === undefined ? null : getBytes(`/v1/transactions/${encodeURIComponent(id)}/receipt`),
+  ]);
   const { form, out, check } = receiptForm({ genesis, knownAt: async (height) => {
     const [header] = await get(`/v1/headers?from=${height}&limit=1`);
     return header === undefined ? null : { hash: header.hash, place: "this node’s best chain" };
   } });
-  const about = h("p", { class: "about" }, "A receipt proves that a transaction is in the chain. This page verifies it in your browser. To let people without a node verify receipts, give them the page that this command writes: lp2pnode verify --html > verify.html");
-  fill(main, h("h1", { tabindex: "-1" }, "Receipt"), about,
-    raw !== null && h("p", {}, h("button", { type: "button", id: "savereceipt", class: "primary", click: () => saveAs(`receipt-${id.slice(0, 12)}.json`, raw) }, "Save the receipt")),
+  const about = h("p", { class: "about" },
+    "A receipt proves that a transaction is in the chain. This page verifies it in your browser. "
+      + "To let people without a node verify receipts, give them the page that this command writes: "
+      + "lp2pnode verify --html > verify.html");
+  fill(main,
+    h("h1", { tabindex: "-1" }, "Receipt"),
+    about,
+    raw !== null && h("p", {},
+      h("button", {
+        type: "button", id: "savereceipt", class: "primary",
+        click: () => saveAs(`receipt-${id.slice(0, 12)}.json`, raw),
+      }, "Save the receipt")),
     raw !== null && h("section", { class: "card" }, h("h2", { class: "hidden" }, "Verdict"), out),
     section(raw === null ? "Verify a receipt" : "Verify another receipt", "", form, raw === null && out));
   if (raw !== null) await check(raw);
@@ -48,24 +68,42 @@ function fileSection(app, hash, data) {
     /** @type {import("./api.js").RecordEntry[]} */
     const list = await get(`/v1/records/${digest}?limit=20`);
     fill(out,
-      h("p", { class: "lead " + (list.length > 0 ? "valid" : "") }, list.length === 0 ? `No block on this node’s best chain records ${what}.`
-        : ["Recorded ", list.length === 1 ? "once" : list.length + " times", `. The first time was in block ${count(list[0].height)}, dated `, zoned(list[0].timestamp), "."]),
+      h("p", { class: "lead " + (list.length > 0 ? "valid" : "") },
+        list.length === 0
+          ? `No block on this node’s best chain records ${what}.`
+          : [
+            "Recorded ",
+            list.length === 1 ? "once" : list.length + " times",
+            `. The first time was in block ${count(list[0].height)}, dated `,
+            zoned(list[0].timestamp), ".",
+          ]),
       h("p", { class: "about" }, "SHA-256 ", copyable(digest)),
-      list.length > 0 && h("ul", { class: "records" }, list.map((r) => h("li", {},
-        h("p", {}, h("b", {}, summary(r.data)), ", in ", blockLink(r.block, "block " + count(r.height)), ", ", moment(r.timestamp), ", ", settled(r), ", signed by ", accountLink(r.from)),
-        h("p", { class: "pager" }, h("a", { class: "button", href: "#/tx/" + r.id }, "Transaction"), hasReceipt(r, app.live.status) && h("a", { class: "button", href: "#/receipt/" + r.id }, "Receipt"))))));
+      list.length > 0 && h("ul", { class: "records" },
+        list.map((r) =>
+          h("li", {},
+            h("p", {},
+              h("b", {}, summary(r.data)),
+              ", in ", blockLink(r.block, "block " + count(r.height)), ", ", moment(r.timestamp), ", ", settled(r),
+              ", signed by ", accountLink(r.from)),
+            h("p", { class: "pager" },
+              h("a", { class: "button", href: "#/tx/" + r.id }, "Transaction"),
+              hasReceipt(r, app.live.status) && h("a", { class: "button", href: "#/receipt/" + r.id }, "Receipt"))))));
     return list.length > 0;
   };
   const showErrors = (/** @type {() => Promise<unknown>} */ f) => f().catch((error) => fill(out, errorMessage(error)));
   if (hash) showErrors(() => search(hash, "this hash"));
-  return section("Is a file recorded?", "Your browser computes the file’s SHA-256 and searches for it. It does not upload the file.",
-    dropZone("findfile", "Choose a file or drop it here", (file) => showErrors(async () => {
-      fill(out, h("p", { class: "quiet" }, `Hashing ${bytes(file.size)}…`));
-      const digest = toHex(await sha256OfBlob(file, (done) => fill(out, h("p", { class: "quiet" }, `Hashing: ${bytes(done)} of ${bytes(file.size)}`))));
-      if (await search(digest, file.name)) return;
-      data.value = fileRecord(file.name, digest, file.size);
-      out.append(h("p", {}, "You can record it now: its name, size and SHA-256 are in the text to record."));
-    })), out);
+  return section("Is a file recorded?",
+    "Your browser computes the file’s SHA-256 and searches for it. It does not upload the file.",
+    dropZone("findfile", "Choose a file or drop it here", (file) =>
+      showErrors(async () => {
+        fill(out, h("p", { class: "quiet" }, `Hashing ${bytes(file.size)}…`));
+        const digest = toHex(await sha256OfBlob(file, (done) =>
+          fill(out, h("p", { class: "quiet" }, `Hashing: ${bytes(done)} of ${bytes(file.size)}`))));
+        if (await search(digest, file.name)) return;
+        data.value = fileRecord(file.name, digest, file.size);
+        out.append(h("p", {}, "You can record it now: its name, size and SHA-256 are in the text to record."));
+      })),
+    out);
 }
 
 /** @param {App} app @param {HTMLTextAreaElement} data @param {AbortSignal} signal */
@@ -73,10 +111,13 @@ function recordSection(app, data, signal) {
   const body = h("div", {});
   const draw = () => {
     const key = storedKey();
-    fill(body, key === null ? [recordText(data), keyForm(draw)] : [recordForm(app, key, data, signal), keyInfo(key, draw)]);
+    fill(body,
+      key === null ? [recordText(data), keyForm(draw)] : [recordForm(app, key, data, signal), keyInfo(key, draw)]);
   };
   draw();
-  return section("Record a file or text", "The record is a signed transaction. Everybody can read it, and nobody can delete it.", body);
+  return section("Record a file or text",
+    "The record is a signed transaction. Everybody can read it, and nobody can delete it.",
+    body);
 }
 
 /** @param {HTMLTextAreaElement} data */
@@ -85,54 +126,91 @@ function recordText(data) {
 }
 
 /**
- * Lets the person create or import a key. Then it calls again.
- * @param {() => void} again
+ * Lets the user create or import a key, and then calls redraw.
+ * @param {() => void} redraw
  */
-export function keyForm(again) {
+export function keyForm(redraw) {
   const message = h("p", { class: "error", role: "alert", hidden: true });
   const text = /** @type {HTMLInputElement} */ (h("input", { type: "password", id: "importkey", autocomplete: "off" }));
   return h("div", {},
-    h("p", {}, "You need a key to sign with. Your browser creates and stores it, and never sends it to the node. Everybody who uses this browser profile can use the key."),
-    h("p", {}, h("button", { type: "button", id: "makekey", class: "primary", click: () => {
-      makeKey();
-      again();
-    } }, "Create a key")),
-    h("details", {}, h("summary", {}, "Import a key from the command line"), h("form", { submit: (/** @type {Event} */ e) => {
-      e.preventDefault();
-      try {
-        storeKey(readKey(text.value));
-        again();
-      } catch (error) {
-        message.hidden = false;
-        setText(message, /** @type {Error} */ (error).message);
-      }
-    } }, h("label", { for: "importkey" }, "Output of lp2pnode key export --clear"), text, h("button", {}, "Import"), message)));
+    h("p", {},
+      "You need a key to sign with. Your browser creates and stores it, and never sends it to the node. "
+        + "Everybody who uses this browser profile can use the key."),
+    h("p", {},
+      h("button", {
+        type: "button", id: "makekey", class: "primary",
+        click: () => {
+          makeKey();
+          redraw();
+        },
+      }, "Create a key")),
+    h("details", {},
+      h("summary", {}, "Import a key from the command line"),
+      h("form", {
+        submit: (/** @type {Event} */ e) => {
+          e.preventDefault();
+          try {
+            storeKey(readKey(text.value));
+            redraw();
+          } catch (error) {
+            message.hidden = false;
+            setText(message, /** @type {Error} */ (error).message);
+          }
+        },
+      },
+        h("label", { for: "importkey" }, "Output of lp2pnode key export --clear"),
+        text,
+        h("button", {}, "Import"),
+        message)));
 }
 
-/** @param {import("./keys.js").Key} key @param {() => void} again */
-function keyInfo(key, again) {
-  return h("p", {}, "Your account: ", accountLink(key.address), ". ", h("button", { type: "button", class: "small", click: () => saveAs(`lp2pnode-${key.address.slice(-8)}.key`, exportKey(key) + "\n") }, "Export key"), " ",
-    h("button", { type: "button", class: "small", click: () => {
-      if (!window.confirm("Delete the key? Without an exported copy, nobody can use this account again.")) return;
-      deleteKey();
-      again();
-    } }, "Delete key"));
+/** @param {import("./keys.js").Key} key @param {() => void} redraw */
+function keyInfo(key, redraw) {
+  return h("p", {},
+    "Your account: ", accountLink(key.address), ". ",
+    h("button", {
+      type: "button", class: "small",
+      click: () => saveAs(`lp2pnode-${key.address.slice(-8)}.key`, exportKey(key) + "\n"),
+    }, "Export key"),
+    " ",
+    h("button", {
+      type: "button", class: "small",
+      click: () => {
+        if (!window.confirm("Delete the key? Without an exported copy, nobody can use this account again.")) return;
+        deleteKey();
+        redraw();
+      },
+    }, "Delete key"));
 }
 
-/** @param {App} app @param {import("./keys.js").Key} key @param {HTMLTextAreaElement} data @param {AbortSignal} signal */
+/**
+ * @param {App} app
+ * @param {import("./keys.js").Key} key
+ * @param {HTMLTextAreaElement} data
+ * @param {AbortSignal} signal
+ */
 function recordForm(app, key, data, signal) {
   const { live, params } = app;
-  const fee = /** @type {HTMLInputElement} */ (h("input", { id: "fee", type: "number", min: 0, step: 1, value: 0, inputmode: "numeric" }));
+  const fee = /** @type {HTMLInputElement} */ (h("input", {
+    id: "fee", type: "number", min: 0, step: 1, value: 0, inputmode: "numeric",
+  }));
   const message = h("div", { role: "status", id: "recorded" });
-  /** @type {{text: string, signed: string} | null} if the response is lost, the same bytes are sent again */
+  /** @type {{text: string, signed: string} | null} if the response is lost, the same bytes are sent redraw */
   let unanswered = null;
   const submit = async () => {
     const text = data.value;
-    if (sizeOf(text) > params.max_data_bytes) throw new Error(`The text has ${bytes(sizeOf(text))}, but this chain allows at most ${bytes(params.max_data_bytes)}. Record a file’s SHA-256 instead.`);
+    if (sizeOf(text) > params.max_data_bytes) {
+      throw new Error(`The text has ${bytes(sizeOf(text))}, `
+        + `but this chain allows at most ${bytes(params.max_data_bytes)}. Record a file’s SHA-256 instead.`);
+    }
     const account = await get("/v1/accounts/" + key.address);
     const genesis = (await get("/v1/status")).genesis;
     if (unanswered?.text !== text) {
-      unanswered = { text, signed: await sign(key, { amount: 0, data: text, fee: Number(fee.value), nonce: account.next_nonce, to: "" }, genesis) };
+      unanswered = {
+        text,
+        signed: await sign(key, { amount: 0, data: text, fee: Number(fee.value), nonce: account.next_nonce, to: "" },
+          genesis),
+      };
     }
     const { id } = await post("/v1/transactions", unanswered.signed);
     unanswered = null;
@@ -140,30 +218,42 @@ function recordForm(app, key, data, signal) {
     data.value = "";
     const status = h("span", {}, "It is waiting for a block.");
     const receipt = h("a", { class: "button", href: "#/receipt/" + id, hidden: true }, "Receipt");
-    fill(message, h("p", { class: "lead" }, "Submitted: ", txLink(id)), h("p", { id: "recordstatus", class: "about" }, status, " ", receipt));
+    fill(message,
+      h("p", { class: "lead" }, "Submitted: ", txLink(id)),
+      h("p", { id: "recordstatus", class: "about" }, status, " ", receipt));
     const watch = async () => {
       const st = await get("/v1/transactions/" + id, signal);
       if (!message.contains(status)) return;
-      if (st.state !== "included") setText(status, `It is ${st.state}.`);
-      else fill(status, "It is in ", blockLink(st.included.block, "block " + count(st.included.height)), ", ", settled(st.included), ".");
-      receipt.hidden = st.state !== "included" || !hasReceipt(st.included, live.status); // otherwise the link stays and keeps the focus
+      if (st.state !== "included") {
+        setText(status, `It is ${st.state}.`);
+      } else {
+        fill(status, "It is in ", blockLink(st.included.block, "block " + count(st.included.height)), ", ",
+          settled(st.included), ".");
+      }
+      // Otherwise the link stays and keeps the focus.
+      receipt.hidden = st.state !== "included" || !hasReceipt(st.included, live.status);
     };
     for (const kind of ["block", "final"]) live.on(kind, () => { watch().catch(() => {}); }, signal);
   };
   const button = /** @type {HTMLButtonElement} */ (h("button", { class: "primary", id: "record" }, "Sign and record"));
-  return h("form", { submit: async (/** @type {Event} */ e) => {
-    e.preventDefault();
-    if (button.getAttribute("aria-disabled") === "true") return; // a second click must not record it twice
-    button.setAttribute("aria-disabled", "true");
-    try {
-      await submit();
-    } catch (error) {
-      if (error instanceof Problem && error.status < 500) unanswered = null; // the node has refused it
-      fill(message, errorMessage(error), error instanceof Unreachable && h("p", {}, "Press the button again. The text will not be recorded twice."));
-    }
-    button.removeAttribute("aria-disabled");
-  } },
-  recordText(data),
-  h("label", { for: "fee" }, "Fee, in units"), fee, h("p", { class: "about" }, "A record without a fee is mined if the block has space left."),
-  button, message);
+  return h("form", {
+    submit: async (/** @type {Event} */ e) => {
+      e.preventDefault();
+      if (button.getAttribute("aria-disabled") === "true") return; // a second click must not record it twice
+      button.setAttribute("aria-disabled", "true");
+      try {
+        await submit();
+      } catch (error) {
+        if (error instanceof Problem && error.status < 500) unanswered = null; // the node has refused it
+        fill(message, errorMessage(error),
+          error instanceof Unreachable && h("p", {}, "Press the button again. The text will not be recorded twice."));
+      }
+      button.removeAttribute("aria-disabled");
+    },
+  },
+    recordText(data),
+    h("label", { for: "fee" }, "Fee, in units"),
+    fee,
+    h("p", { class: "about" }, "A record without a fee is mined if the block has space left."),
+    button, message);
 }

@@ -1,4 +1,4 @@
-// Reorgs in words, without a document.
+// Descriptions of reorgs. This module does not use the document.
 
 import { clock, count, origin, plural, rough, short } from "./format.js";
 
@@ -24,10 +24,16 @@ export function describe(r) {
   const [before, after] = [BigInt(r.old.work) - base, BigInt(r.new.work) - base];
   const longer = r.new.length > r.old.length;
   const sentences = [
-    `At ${clock(r.at)} this node switched to another branch. It reverted ${heights(r.fork.height, r.old.length)} (${plural(r.old.length, "block")}) and added ${heights(r.fork.height, r.new.length)} (${plural(r.new.length, "block")}).`,
-    `Both branches start after block ${count(r.fork.height)}. The new one has more work: ${rough(Number(after))} hashes instead of ${rough(Number(before))}.${longer ? "" : " Work decides, not length."}`,
+    `At ${clock(r.at)} this node switched to another branch. `
+      + `It reverted ${heights(r.fork.height, r.old.length)} (${plural(r.old.length, "block")}) and added `
+      + `${heights(r.fork.height, r.new.length)} (${plural(r.new.length, "block")}).`,
+    `Both branches start after block ${count(r.fork.height)}. The new one has more work: `
+      + `${rough(Number(after))} hashes instead of `
+      + `${rough(Number(before))}.${longer ? "" : " Work decides, not length."}`,
   ];
-  sentences.push(r.source.origin === "miner" ? "The deciding block was mined by this node." : `The deciding block was ${origin(r.source)}.`);
+  sentences.push(r.source.origin === "miner"
+    ? "The deciding block was mined by this node."
+    : `The deciding block was ${origin(r.source)}.`);
   return sentences;
 }
 
@@ -45,7 +51,10 @@ const STATES_NOW = /** @type {[string, string][]} */ ([
  */
 export function transactionSummary(list) {
   if (list.length === 0) return "The reverted blocks had no transactions.";
-  const parts = STATES_NOW.map(([state, words]) => [list.filter((m) => m.state === state).length, words]).filter(([n]) => n !== 0).map(([n, words]) => `${n} ${words}`);
+  const parts = STATES_NOW
+    .map(([state, words]) => [list.filter((m) => m.state === state).length, words])
+    .filter(([n]) => n !== 0)
+    .map(([n, words]) => `${n} ${words}`);
   return `The reverted blocks had ${plural(list.length, "transaction")}: ${parts.join(", ")}.`;
 }
 

@@ -51,7 +51,9 @@ export function layOut(blocks, tip) {
   const byHash = new Map(blocks.map((b) => [b.hash, b]));
   const best = pathDown(byHash, (tip && byHash.get(tip)) || tipOf(blocks));
   const top = [...best][0];
-  const order = blocks.slice().sort((a, b) => b.height - a.height || Number(best.has(b.hash)) - Number(best.has(a.hash)) || Date.parse(a.seen) - Date.parse(b.seen));
+  const order = blocks.slice().sort((a, b) =>
+    b.height - a.height || Number(best.has(b.hash)) - Number(best.has(a.hash))
+      || Date.parse(a.seen) - Date.parse(b.seen));
   const rowOf = new Map(order.map((b, i) => [b.hash, i]));
   const parents = new Set(blocks.map((b) => b.parent));
   /** @type {Map<string, number>} */
@@ -71,7 +73,11 @@ export function layOut(blocks, tip) {
     used[lane].push([from, to]);
     for (const hash of branch) lanes.set(hash, lane + 1);
   }
-  return order.map((block) => ({ block, lane: best.has(block.hash) ? 0 : lanes.get(block.hash) || 1, best: best.has(block.hash), tip: block.hash === top }));
+  return order.map((block) => ({
+    block,
+    lane: best.has(block.hash) ? 0 : lanes.get(block.hash) || 1,
+    best: best.has(block.hash), tip: block.hash === top,
+  }));
 }
 
 /**
@@ -83,6 +89,8 @@ export function branches(blocks, tip) {
   const parents = new Set(blocks.map((b) => b.parent));
   const best = (tip && blocks.find((b) => b.hash === tip)) || tipOf(blocks);
   if (!best) return [];
-  return blocks.filter((b) => !parents.has(b.hash) || b === best).map((b) => ({ tip: b, best: b === best, behind: BigInt(best.work) - BigInt(b.work) }))
+  return blocks
+    .filter((b) => !parents.has(b.hash) || b === best)
+    .map((b) => ({ tip: b, best: b === best, behind: BigInt(best.work) - BigInt(b.work) }))
     .sort((a, b) => (a.best ? -1 : b.best ? 1 : a.behind < b.behind ? -1 : 1));
 }

@@ -11,7 +11,10 @@ import { clock, count, short, zone } from "./format.js";
  * @param {Record<string, any>} [attributes]
  */
 export function fact(label, value, about, attributes = {}) {
-  return h("div", { class: "fact", ...attributes }, h("dt", {}, label), h("dd", { class: "value" }, value), about && h("dd", { class: "about" }, about));
+  return h("div", { class: "fact", ...attributes },
+    h("dt", {}, label),
+    h("dd", { class: "value" }, value),
+    about && h("dd", { class: "about" }, about));
 }
 
 /**
@@ -36,7 +39,9 @@ export function glyph(hash, size = 20) {
 
 /** @param {string} hash @param {any} [text] */
 export function blockLink(hash, text) {
-  return h("a", { class: "hash", href: "#/block/" + hash, title: hash }, glyph(hash, 16), text === undefined ? short(hash) : text);
+  return h("a", { class: "hash", href: "#/block/" + hash, title: hash },
+    glyph(hash, 16),
+    text === undefined ? short(hash) : text);
 }
 
 /** @param {string} id */
@@ -47,7 +52,9 @@ export function txLink(id) {
 /** @param {string} address @param {string} [me] the address of this node */
 export function accountLink(address, me) {
   if (address === "") return h("span", { class: "quiet" }, "none");
-  return h("a", { class: "hash", href: "#/account/" + address, title: address }, short(address), address === me && h("span", { class: "tag" }, "this node"));
+  return h("a", { class: "hash", href: "#/account/" + address, title: address },
+    short(address),
+    address === me && h("span", { class: "tag" }, "this node"));
 }
 
 /**
@@ -123,7 +130,7 @@ export function notA(text, wanted) {
  * @param {(from: number, to: number) => Promise<T[]>} load returns a part
  * @param {(all: T[]) => HTMLElement} draw
  */
-export async function inParts(total, load, draw) {
+export async function pagedList(total, load, draw) {
   const PART = 50;
   /** @type {T[]} */
   const all = [];

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { summary } from "../page/format.js";
-import { inventory, problems } from "../page/health.js";
+import { nodeSummary, problems } from "../page/health.js";
 import { Live } from "../page/live.js";
 
 test("the record of a file is shown as its name and size", () => {
@@ -16,7 +16,7 @@ test("the record of a file is shown as its name and size", () => {
 test("a healthy node has no problems, and others say what is wrong and what to do", () => {
   const st = /** @type {any} */ ({ agent: "lp2pnode/0.1.0 desk", peers: 1, disk_free: 2e9 });
   assert.deepEqual(problems(st), []);
-  assert.equal(inventory(st), "1 peer, 2.00\u202fGB of disk free, lp2pnode 0.1.0.");
+  assert.equal(nodeSummary(st), "1 peer, 2.00\u202fGB of disk free, lp2pnode 0.1.0.");
   const disk = { name: "disk", detail: "12 MiB free", fix: "free disk space" };
   const duplicate = "another node runs with this node's key; stop it";
   const clock = "this clock is 40 s behind";

@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { balanceSteps } from "../page/account.js";
-import { thin } from "../page/chart.js";
-import { inOrder } from "../page/dom.js";
+import { downsample } from "../page/chart.js";
+import { withoutBidi } from "../page/dom.js";
 import { outcome, progress } from "../page/follow.js";
 import { ago, bytes, count, duration, fileOf, nodeName, origin, plural, rough, short } from "../page/format.js";
 import { activity, chartPoints, networkRate } from "../page/network.js";
@@ -15,7 +15,7 @@ import { describe, transactionMove, transactionSummary } from "../page/reorg.js"
 import { branches, layOut, seenBy, tipOf } from "../page/tree.js";
 
 test("a text of another node cannot reorder the line", () => {
-  assert.equal(inOrder("by \u202enna\u2066 שלום"), "by \ufffdnna\ufffd שלום");
+  assert.equal(withoutBidi("by \u202enna\u2066 שלום"), "by \ufffdnna\ufffd שלום");
 });
 
 test("numbers, times and hashes are readable", () => {
@@ -168,7 +168,7 @@ test("charts and hash rate come from the headers", () => {
   assert.ok(c.difficulty.every((p) => p.y > 0));
   assert.equal(networkRate(heads), 50);
   assert.equal(networkRate([]), 0);
-  assert.equal(thin(c.times, 7).length, 7);
+  assert.equal(downsample(c.times, 7).length, 7);
 });
 
 test("a balance changes in steps, and ends with the present one", () => {
