@@ -146,11 +146,11 @@ func (c *Client) Forks(ctx context.Context, depth uint64) ([]BlockInfo, error) {
 type Reorg struct {
 	Number       uint64                `json:"number" doc:"from 0"`
 	At           time.Time             `json:"at" doc:"when this node switched branches"`
-	Source       chain.Source          `json:"source" doc:"where the block came from that gave the new branch more work"`
+	Source       chain.Source          `json:"source" doc:"where the block came from that caused the reorg"`
 	Fork         chain.Cursor          `json:"fork" doc:"the last common block of both branches"`
 	ForkWork     chain.Work            `json:"fork_work" doc:"of the chain up to that block, a decimal"`
 	Old          Branch                `json:"old" doc:"the reverted branch"`
-	New          Branch                `json:"new" doc:"the branch with more work"`
+	New          Branch                `json:"new" doc:"the branch that became the best chain"`
 	Transactions []RevertedTransaction `json:"transactions,omitempty" doc:"of the reverted branch, at most 1000"`
 }
 

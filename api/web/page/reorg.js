@@ -23,18 +23,17 @@ export function describe(r) {
   const base = BigInt(r.fork_work);
   const [before, after] = [BigInt(r.old.work) - base, BigInt(r.new.work) - base];
   const longer = r.new.length > r.old.length;
-  const sentences = [
+  const why = after <= before
+    ? "The validators voted for the new one, and their votes count more than work."
+    : `The new one has more work: ${rough(Number(after))} hashes instead of ${rough(Number(before))}.`
+      + (longer ? "" : " Work decides, not length.");
+  return [
     `At ${clock(r.at)} this node switched to another branch. `
       + `It reverted ${heights(r.fork.height, r.old.length)} (${plural(r.old.length, "block")}) and added `
       + `${heights(r.fork.height, r.new.length)} (${plural(r.new.length, "block")}).`,
-    `Both branches start after block ${count(r.fork.height)}. The new one has more work: `
-      + `${rough(Number(after))} hashes instead of `
-      + `${rough(Number(before))}.${longer ? "" : " Work decides, not length."}`,
+    `Both branches start after block ${count(r.fork.height)}. ${why}`,
+    ...after > before ? [`The deciding block was ${origin(r.source)}.`] : [],
   ];
-  sentences.push(r.source.origin === "miner"
-    ? "The deciding block was mined by this node."
-    : `The deciding block was ${origin(r.source)}.`);
-  return sentences;
 }
 
 const STATES_NOW = /** @type {[string, string][]} */ ([

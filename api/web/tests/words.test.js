@@ -92,6 +92,12 @@ test("a reorg is described with its blocks and the reason", () => {
   assert.match(describe(shorter).join(" "), /added block 8 \(1 block\).*Work decides, not length.*mined by this node/);
 });
 
+test("a reorg to a final branch with less work is not explained by work", () => {
+  const text = describe({ ...REORG, new: { tip: { height: 8, hash: "n" }, length: 1, work: "110" } }).join(" ");
+  assert.match(text, /validators/);
+  assert.doesNotMatch(text, /has more work|Work decides/);
+});
+
 test("reverted transactions are summarised and described", () => {
   const was = { height: 8, block: "b".repeat(64), index: 0 };
   const list = [
