@@ -39,10 +39,12 @@ func newAccess(cfg Config) access {
 // check returns nil if the node may answer a request, and otherwise what to answer instead.
 func (a *access) check(r *http.Request) *problem {
 	if host, ok := hostName(r.Host); !ok || !a.allowsHost(host, cameByLoopback(r)) {
-		return newProblem(http.StatusForbidden, "unknown host %.100q: call the node localhost or by its IP address, or allow the name with --api-hosts", r.Host)
+		return newProblem(http.StatusForbidden, "unknown host %.100q: call the node localhost or by its IP address, "+
+			"or allow the name with --api-hosts", r.Host)
 	}
 	if a.origin.Check(r) != nil {
-		return newProblem(http.StatusForbidden, "web pages of other origins cannot write to this node: got Origin %.100q; use the page at http://%s/", r.Header.Get("Origin"), r.Host)
+		return newProblem(http.StatusForbidden, "web pages of other origins cannot write to this node: "+
+			"got Origin %.100q; use the page at http://%s/", r.Header.Get("Origin"), r.Host)
 	}
 	needsToken := strings.HasPrefix(r.URL.Path, adminPath) || strings.HasPrefix(r.URL.Path, debugPath)
 	if !needsToken && (isRead(r) || isLocal(r) || strings.HasPrefix(r.URL.Path, submitPath)) {
@@ -53,7 +55,8 @@ func (a *access) check(r *http.Request) *problem {
 	case a.token == "":
 		return newProblem(http.StatusUnauthorized, "this request needs a token, and this node has none; start it with a data directory")
 	case !ok:
-		return newProblem(http.StatusUnauthorized, "this request needs the header `Authorization: Bearer TOKEN`; the token is in the file api.token of the node's data directory")
+		return newProblem(http.StatusUnauthorized, "this request needs the header `Authorization: Bearer TOKEN`; "+
+			"the token is in the file api.token of the node's data directory")
 	case subtle.ConstantTimeCompare([]byte(token), []byte(a.token)) != 1:
 		return newProblem(http.StatusUnauthorized, "wrong token; the right one is in the file api.token of the node's data directory")
 	}

@@ -33,7 +33,7 @@ type handlers struct {
 
 // addRoutes adds all operations to the mux, and their description at /openapi.json.
 func addRoutes(mux *http.ServeMux, n *node.Node, log *slog.Logger) {
-	h, admin := &handlers{n, log}, adminHandlers{n, log}
+	h := &handlers{n, log}
 	r := &routes{humago.New(mux, humaConfig()), log}
 	maxBlock := int64(n.Ledger().Rules().Params.MaxBlockBytes)
 
@@ -54,18 +54,37 @@ func addRoutes(mux *http.ServeMux, n *node.Node, log *slog.Logger) {
 	add(r, operation("GET /v1/validators", "validators", "The validators, their last votes, and their register at the tip"), h.validators)
 	add(r, operation("GET /v1/records/{sha256}", "records", "Transactions that record a SHA-256, the earliest first"), h.records)
 
-	submitted := add(r, withBody(operation("POST /v1/transactions", "submit", "Submit a signed transaction, in any JSON form. Its field signature says which bytes are signed"), maxBlock), h.submit)
+	submitted := add(r, withBody(operation("POST /v1/transactions", "submit",
+		"Submit a signed transaction, in any JSON form. Its field signature says which bytes are signed"), maxBlock), h.submit)
 	submitted["202"] = &huma.Response{Description: "The transaction waits for a block", Content: submitted["200"].Content}
 	submitted["200"].Description = "The node has the transaction already, in the pool or in the chain"
-	add(r, withBody(operation("POST /v1/transactions/batch", "submitAll", "Submit many signed transactions, one on each line. The response has the outcome of each, in this order"), maxBodyBytes), h.submitAll)
+	add(r, withBody(operation("POST /v1/transactions/batch", "submitAll",
+		"Submit many signed transactions, one on each line. The response has the outcome of each, in this order"), maxBodyBytes), h.submitAll)
 	add(r, withBody(operation("POST /v1/receipts/verify", "verifyReceipt", "Verify a receipt, in any JSON form"), chain.MaxReceiptBytes), h.verifyReceipt)
 	add(r, withBody(operation("POST /v1/explain", "explain", "Check every rule on a transaction, or on a block in its canonical bytes"), maxBodyBytes), h.explain)
 
-	add(r, streaming(operation("GET "+eventsPath, "events", "Stream of blocks, reverts, transactions, peers and final blocks"), eventsDescription, map[string]*huma.MediaType{
+	add(r, streaming(operation("GET "+eventsPath, "events",
+		"Stream of blocks, reverts, transactions, peers and final blocks"), eventsDescription, map[string]*huma.MediaType{
 		"text/event-stream": {Schema: &huma.Schema{Type: huma.TypeString}},
 		"application/json":  {Schema: schemaOf[client.Message](r)},
 	}), h.events)
 
+	addAdminRoutes(r, adminHandlers{n, log})
+
+	add(r, operation("GET "+livePath, "livez", "Whether the node works. If it does not, restart it"), h.livez)
+	ready := add(r, operation("GET "+readyPath, "readyz", "Whether the node is ready for use, with each check"), h.readyz)
+	ready["503"] = &huma.Response{Description: "The node is not ready", Content: ready["200"].Content}
+
+	// The description takes milliseconds to marshal, and most nodes are never asked for it.
+	document := sync.OnceValues(func() ([]byte, error) { return json.Marshal(r.OpenAPI()) })
+	add(r, operation("GET /openapi.json", "openapi", "This description"), func(context.Context, *struct{}) (*output[anyJSON], error) {
+		raw, err := document()
+		return ok(anyJSON(raw)), err
+	})
+	r.tidySchemas()
+}
+
+func addAdminRoutes(r *routes, admin adminHandlers) {
 	const bans = adminPath + "bans"
 	add(r, operation("GET "+bans, "bans", "Active bans, sorted by their end"), admin.bans)
 	add(r, operation("POST "+bans, "ban", "Ban a peer: disconnect it and refuse it for a time"), admin.ban)
@@ -79,20 +98,9 @@ func addRoutes(mux *http.ServeMux, n *node.Node, log *slog.Logger) {
 	add(r, operation("POST "+members, "addMember", "Add a member. Only the owner of the group can"), admin.addMember)
 	add(r, operation("DELETE "+members, "removeMember", "Remove a member. All members disconnect it"), admin.removeMember)
 	lines := map[string]*huma.MediaType{linesType: {Schema: schemaOf[client.TaskProgress](r)}}
-	add(r, streaming(operation("POST "+adminPath+"backup", "backup", "Copy the chain to a directory on the node's machine, and verify the copy"), taskDescription, lines), admin.backup)
+	add(r, streaming(operation("POST "+adminPath+"backup", "backup",
+		"Copy the chain to a directory on the node's machine, and verify the copy"), taskDescription, lines), admin.backup)
 	add(r, streaming(operation("POST "+adminPath+"verify", "verify", "Verify everything that the node has stored"), taskDescription, lines), admin.verify)
-
-	add(r, operation("GET "+livePath, "livez", "Whether the node works. If it does not, restart it"), h.livez)
-	ready := add(r, operation("GET "+readyPath, "readyz", "Whether the node is ready for use, with each check"), h.readyz)
-	ready["503"] = &huma.Response{Description: "The node is not ready", Content: ready["200"].Content}
-
-	// The description takes milliseconds to marshal, and most nodes are never asked for it.
-	document := sync.OnceValues(func() ([]byte, error) { return json.Marshal(r.OpenAPI()) })
-	add(r, operation("GET /openapi.json", "openapi", "This description"), func(context.Context, *struct{}) (*output[anyJSON], error) {
-		raw, err := document()
-		return ok(anyJSON(raw)), err
-	})
-	r.tidySchemas()
 }
 
 // routes registers operations with huma.
@@ -192,7 +200,8 @@ func (r *routes) requireJSON(ctx huma.Context, next func(huma.Context)) {
 		next(ctx)
 		return
 	}
-	_ = huma.WriteErr(r.API, ctx, http.StatusUnsupportedMediaType, fmt.Sprintf("unsupported content type %.100q; send the header `Content-Type: %s`", ctx.Header("Content-Type"), want))
+	_ = huma.WriteErr(r.API, ctx, http.StatusUnsupportedMediaType,
+		fmt.Sprintf("unsupported content type %.100q; send the header `Content-Type: %s`", ctx.Header("Content-Type"), want))
 }
 
 func schemaOf[T any](r *routes) *huma.Schema {

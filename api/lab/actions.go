@@ -353,7 +353,8 @@ func (l *Lab) cheat(ctx context.Context, _ *host) (string, error) {
 			"%s published a chain of %s with more work, but the validators had made block %d with the payment to %s final. No node took it over.",
 			attacker.name, blocks(length), paid.Location.Height, victim.name), nil
 	}
-	return fmt.Sprintf("The fraud worked. %s was paid in block %d, with %d confirmations. Then %s published its secret chain, which has more work and pays %[4]s instead. "+
+	return fmt.Sprintf("The fraud worked. %s was paid in block %d, with %d confirmations. "+
+		"Then %s published its secret chain, which has more work and pays %[4]s instead. "+
 		"All nodes followed it. With validators, this fails: lp2pnode lab --validators.",
 		victim.name, paid.Location.Height, paid.Confirmations, attacker.name), nil
 }
