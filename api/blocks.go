@@ -309,7 +309,7 @@ func (h *handlers) revertedTransactions(ctx context.Context, blocks []client.Blo
 			if len(list) == maxRevertedTransactions {
 				return list, nil
 			}
-			s, err := h.node.Ledger().Transaction(tx.ID())
+			s, err := h.node.Ledger().Transactions().Status(tx.ID())
 			if err != nil {
 				return nil, err
 			}

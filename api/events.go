@@ -225,7 +225,7 @@ func (f *follower) transactionEvents() (events []client.Message, err error) {
 		var tx *chain.Transaction
 		if e, ok := f.node.Ledger().Pool().Get(id); ok {
 			tx = e.Transaction
-		} else if s, err := f.node.Ledger().Transaction(id); err != nil {
+		} else if s, err := f.node.Ledger().Transactions().Status(id); err != nil {
 			return nil, err
 		} else if tx = s.Transaction; tx == nil {
 			continue // it has left the pool again

@@ -20,7 +20,7 @@ type transactionInput struct {
 
 // transaction returns the state of a transaction. An unknown one is in state unknown.
 func (h *handlers) transaction(_ context.Context, in *transactionInput) (*output[client.TxStatus], error) {
-	s, err := h.node.Ledger().Transaction(in.ID)
+	s, err := h.node.Ledger().Transactions().Status(in.ID)
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +75,7 @@ func (h *handlers) unlessKnown(tx *chain.Transaction, err error) error {
 	if errors.Is(err, chain.ErrKnown) {
 		return nil
 	}
-	s, lookupErr := h.node.Ledger().Transaction(tx.ID())
+	s, lookupErr := h.node.Ledger().Transactions().Status(tx.ID())
 	if lookupErr != nil {
 		return errors.Join(err, lookupErr)
 	}
@@ -193,7 +193,7 @@ func (h *handlers) receipt(_ context.Context, in *receiptInput) (*cacheable[chai
 
 // noReceipt returns why a transaction has no receipt.
 func (h *handlers) noReceipt(id chain.Hash) error {
-	s, err := h.node.Ledger().Transaction(id)
+	s, err := h.node.Ledger().Transactions().Status(id)
 	switch {
 	case err != nil:
 		return err

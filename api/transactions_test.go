@@ -392,7 +392,7 @@ func TestOrdinaryJSONIsAccepted(t *testing.T) {
 			if want := fmt.Sprintf(`{"id":"%s"}`, tx.ID()); resp.StatusCode != http.StatusAccepted || string(bytes.TrimSpace(answer)) != want {
 				t.Errorf("%s\nwant 202 %s, got %s %s", body, want, resp.Status, answer)
 			}
-			if s, err := n.ledger.Transaction(tx.ID()); err != nil || s.Transaction == nil || !bytes.Equal(s.Transaction.Raw(), tx.Raw()) {
+			if s, err := n.ledger.Transactions().Status(tx.ID()); err != nil || s.Transaction == nil || !bytes.Equal(s.Transaction.Raw(), tx.Raw()) {
 				t.Errorf("the pool does not have its canonical bytes: %+v, %v", s, err)
 			}
 		})

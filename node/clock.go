@@ -85,7 +85,7 @@ func clocksOf(ids []string) string {
 // futureTip returns what to do if the tip is too far ahead of this clock, or "". Only
 // a node whose clock was set back has such a tip.
 func futureTip(n *Node) string {
-	due, next, err := n.ledger.LastDueBlock()
+	due, next, err := n.ledger.FutureBlocks().LastDueBlock()
 	if err != nil || next == nil {
 		return "" // the ledger returns the same error when the miner asks for a template
 	}
@@ -124,9 +124,9 @@ func (m *clockMonitor) check() string {
 			m.node.log.Info("clock is right again")
 		}
 	}
-	due, next, err := m.node.ledger.LastDueBlock()
+	due, next, err := m.node.ledger.FutureBlocks().LastDueBlock()
 	if err == nil && next != nil && m.madeByWrongClock(c, &due, next) {
-		if err := m.node.ledger.RevertFuture(); err != nil {
+		if err := m.node.ledger.FutureBlocks().Revert(); err != nil {
 			m.node.log.Error("cannot revert the blocks that were made while the clock was ahead", "error", err)
 		}
 	}

@@ -125,7 +125,7 @@ func (n *validatorNode) propose() {
 		n.t.Fatal(err)
 	}
 	order := chain.Transaction{To: chain.RegisterAddress, Data: chain.ProposeOrder(n.addressOf(n.carol), 1), Nonce: account.NextNonce}
-	if _, err := n.ledger.AddTransaction(chain.Source{}, rules.Sign(order, n.key.seed)); err != nil {
+	if _, err := n.ledger.Transactions().AddTransaction(chain.Source{}, rules.Sign(order, n.key.seed)); err != nil {
 		n.t.Fatal(err)
 	}
 }

@@ -129,7 +129,7 @@ func (n *Node) assembleNetwork() (err error) {
 	if n.finalizer != nil {
 		config.Finality = n.finalizer
 	}
-	if n.net, err = p2p.New(n.host, n.ledger, config); err != nil {
+	if n.net, err = p2p.New(n.host, n.ledger, n.ledger.Transactions(), config); err != nil {
 		return fmt.Errorf("set up the network: %w", err)
 	}
 	n.admission.serve(n.host)
@@ -246,7 +246,7 @@ func (n *Node) Close() error {
 // SubmitBlock adds a sealed block, with the same checks as a block of a peer, and
 // publishes it once it is on disk. Its errors are those of ledger.AddBlocks.
 func (n *Node) SubmitBlock(ctx context.Context, b *chain.Block) error {
-	own, err := n.ledger.DecodeBlock(b.Raw())
+	own, err := n.ledger.Transactions().DecodeBlock(b.Raw())
 	if err != nil {
 		return err
 	}
@@ -267,7 +267,7 @@ func (n *Node) SubmitTransaction(ctx context.Context, t *chain.Transaction) erro
 // error for each, or nil.
 func (n *Node) SubmitTransactions(_ context.Context, txs ...*chain.Transaction) []error {
 	errs := make([]error, len(txs))
-	for i, added := range n.ledger.AddTransactions(chain.Source{Origin: chain.FromAPI}, txs...) {
+	for i, added := range n.ledger.Transactions().AddTransactions(chain.Source{Origin: chain.FromAPI}, txs...) {
 		if errs[i] = added.Err; added.Ready {
 			n.net.PublishTransaction(txs[i])
 		}

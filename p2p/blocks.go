@@ -120,7 +120,7 @@ func (g *gossip) publishLoop(ctx context.Context) {
 			}
 			continue
 		}
-		for _, tx := range n.ledger.UnblockedTransactions() {
+		for _, tx := range n.pool.UnblockedTransactions() {
 			n.PublishTransaction(tx)
 		}
 		var due <-chan time.Time
@@ -139,7 +139,7 @@ func (g *gossip) publishLoop(ctx context.Context) {
 // transactions from the pool, and fetches those that are missing.
 func (g *gossip) rebuildBlock(ctx context.Context, from peer.ID, compact *chain.CompactBlock) (*chain.Block, error) {
 	n := g.n
-	if err := n.ledger.FillBlock(compact); err != nil {
+	if err := n.pool.FillBlock(compact); err != nil {
 		return nil, err
 	}
 	// The sender may answer slowly on purpose. Then sync fetches the block from another peer.

@@ -22,6 +22,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/node/simnet"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
@@ -97,11 +98,11 @@ func onMachine(m *simnet.Machine) []libp2p.Option {
 	return m.HostOptions()
 }
 
-// start runs a node. The network uses ledger, or m if ledger is nil.
-func start(t testing.TB, m *memory, ledger Ledger, options ...func(*Config)) *testNode {
+// start runs a node. The network uses l, or m if l is nil.
+func start(t testing.TB, m *memory, l Ledger, options ...func(*Config)) *testNode {
 	t.Helper()
-	if ledger == nil {
-		ledger = m
+	if l == nil {
+		l = m
 	}
 	out := &logs{}
 	log := slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{Level: slog.LevelDebug}))
@@ -111,7 +112,11 @@ func start(t testing.TB, m *memory, ledger Ledger, options ...func(*Config)) *te
 	}
 	cfg.Reputation = cmp.Or(cfg.Reputation, reputation.New(reputation.Config{Logger: log, Now: cfg.Now}))
 	h, addr := hostWith(t, HostConfig{Key: newKey(), Reputation: cfg.Reputation})
-	n := must(New(h, ledger, cfg))
+	pool, ok := l.(Pool)
+	if !ok {
+		pool = l.(*ledger.Ledger).Transactions()
+	}
+	n := must(New(h, l, pool, cfg))
 	if err := Listen(h, []Address{{Addr: addr, Named: true}}, log); err != nil {
 		t.Fatal(err)
 	}
@@ -167,6 +172,9 @@ func await(t testing.TB, what string, cond func() bool) {
 func awaitWithin(t testing.TB, limit time.Duration, what string, cond func() bool) {
 	t.Helper()
 	_, virtual := networks.Load(t)
+	if !virtual {
+		limit += 5 * time.Minute // the machine may be busy
+	}
 	for end := time.Now().Add(limit); ; time.Sleep(2 * time.Millisecond) {
 		if virtual {
 			synctest.Wait()
@@ -174,7 +182,7 @@ func awaitWithin(t testing.TB, limit time.Duration, what string, cond func() boo
 		if cond() {
 			return
 		}
-		if virtual && time.Now().After(end) {
+		if time.Now().After(end) {
 			t.Fatalf("timed out waiting for %s", what)
 		}
 	}

@@ -41,17 +41,11 @@ type Ledger interface {
 	Changed() <-chan struct{}
 	// CheckHeader returns nil if a block from gossip can be relayed as far as its header shows.
 	CheckHeader(h *chain.Header) error
-	// FillBlock puts the transactions of a block that the pool has in their places. It does not
-	// wait for a change that is under way.
-	FillBlock(b *chain.CompactBlock) error
 	// CheckBlock returns nil if a block from gossip can be relayed.
 	CheckBlock(src chain.Source, b *chain.Block) error
 	// DueBlock removes and returns a block that came too early and can be added now. If
 	// there is none, next says when the next one is due (zero: none is kept).
 	DueBlock() (b *chain.Block, src chain.Source, next time.Time)
-	// UnblockedTransactions removes and returns transactions that can be published now: an
-	// earlier one of their sender was missing, or their block was reverted.
-	UnblockedTransactions() []*chain.Transaction
 
 	// Final returns the last final block.
 	Final() chain.Final
@@ -60,12 +54,25 @@ type Ledger interface {
 	// RawHeadersAfter returns at most limit headers of the best chain after the first
 	// locator hash on it, or after genesis, ascending.
 	RawHeadersAfter(locator []chain.Hash, limit int) ([][]byte, error)
+}
+
+// Pool is what a Network needs of the transactions that wait for a block. It is safe for
+// concurrent use.
+type Pool interface {
+	chainsync.Pool
+
+	// FillBlock puts the transactions of a block that the pool has in their places. It does not
+	// wait for a change that is under way.
+	FillBlock(b *chain.CompactBlock) error
+	// UnblockedTransactions removes and returns transactions that can be published now: an
+	// earlier one of their sender was missing, or their block was reverted.
+	UnblockedTransactions() []*chain.Transaction
 	// RawTransactions returns the canonical bytes of the transactions with these ids that
 	// are in the pool, in the order of ids.
 	RawTransactions(ids []chain.Hash) [][]byte
 }
 
-// Config is what a Network needs beside its host and ledger.
+// Config is what a Network needs beside its host, ledger and pool.
 type Config struct {
 	Rules      *chain.Rules
 	Agent      string                // name and version for the peers, at most 64 bytes of UTF-8
@@ -88,6 +95,7 @@ type Config struct {
 type Network struct {
 	host       host.Host
 	ledger     Ledger
+	pool       Pool
 	cfg        Config
 	rules      *chain.Rules
 	log        *slog.Logger
@@ -115,7 +123,7 @@ type Network struct {
 
 // New adds the protocols to a host, which must not have connections yet. Only GossipSub starts
 // goroutines before Run.
-func New(h host.Host, l Ledger, cfg Config) (*Network, error) {
+func New(h host.Host, l Ledger, pool Pool, cfg Config) (*Network, error) {
 	if len(cfg.Agent) > maxAgent {
 		return nil, fmt.Errorf("agent %q has %d bytes, more than %d", cfg.Agent, len(cfg.Agent), maxAgent)
 	}
@@ -133,12 +141,12 @@ func New(h host.Host, l Ledger, cfg Config) (*Network, error) {
 		cfg.Reputation = reputation.New(reputation.Config{BlockInterval: cfg.Rules.Params.BlockInterval(), Logger: cfg.Logger, Now: cfg.Now})
 	}
 	n := &Network{
-		host: h, ledger: l, cfg: cfg, rules: cfg.Rules, log: cfg.Logger, reputation: cfg.Reputation,
+		host: h, ledger: l, pool: pool, cfg: cfg, rules: cfg.Rules, log: cfg.Logger, reputation: cfg.Reputation,
 		panics:  rate.Sometimes{First: 3, Interval: time.Minute},
 		changed: make(chan struct{}), remotes: map[peer.ID]*remote{},
 	}
 	n.client, n.server, n.txRelay = client{n}, &server{n: n, slots: newSlots()}, newTxRelay(n)
-	n.sync = chainsync.New(l, n.client, chainsync.Config{
+	n.sync = chainsync.New(l, pool, n.client, chainsync.Config{
 		Rules: n.rules, Reputation: n.reputation, Logger: n.log, Now: cfg.Now,
 		MaxBytes: cfg.Ahead, OnChange: n.notify, Safely: n.safely,
 	})

@@ -146,13 +146,13 @@ func (s *server) answer(a *answer, request any) (err error) {
 			}
 		}
 	case poolRequest:
-		if ids := ledger.TransactionIDs(chainsync.MaxPool); poolDigest(ids) != r.Digest {
+		if ids := s.n.pool.TransactionIDs(chainsync.MaxPool); poolDigest(ids) != r.Digest {
 			for some := range slices.Chunk(ids, chainsync.MaxTransactions) {
 				lines = append(lines, must(canonical.Marshal(poolLine{some})))
 			}
 		}
 	case transactionsRequest:
-		lines = ledger.RawTransactions(r.Hashes)
+		lines = s.n.pool.RawTransactions(r.Hashes)
 	case blockTxsRequest:
 		lines, err = s.n.gossip.blockTxs(r)
 	case finalityRequest:

@@ -202,7 +202,7 @@ func (t *txRelay) receive(from peer.ID, lines [][]byte) error {
 	}
 	marked := t.markInFlight(from, ids, byID)
 	defer t.release(marked)
-	missing, err := t.n.ledger.MissingTransactions(marked)
+	missing, err := t.n.pool.MissingTransactions(marked)
 	if err != nil {
 		return err
 	}
@@ -240,7 +240,7 @@ func (t *txRelay) add(from peer.ID, lines ...[]byte) error {
 	src := gossipSource(from)
 	for _, tx := range txs {
 		err := t.n.safely(func() error {
-			ready, err := t.n.ledger.AddTransaction(src, tx)
+			ready, err := t.n.pool.AddTransaction(src, tx)
 			if err == nil && !ready {
 				return errNonceGap
 			}

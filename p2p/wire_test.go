@@ -183,7 +183,7 @@ func FuzzAnswer(f *testing.F) {
 
 // bare returns a Network that checks messages. Its host has no peers.
 func bare(t testing.TB, h host.Host, m *memory) *Network {
-	n := must(New(h, m, Config{Rules: m.rules}))
+	n := must(New(h, m, m, Config{Rules: m.rules}))
 	t.Cleanup(func() { _ = n.Close() })
 	return n
 }

@@ -94,7 +94,7 @@ func (h *host) head() chain.Head {
 
 // status returns the status of a transaction.
 func (h *host) status(id chain.Hash) ledger.TxStatus {
-	s, _ := h.ledger().Transaction(id) // a disk in memory does not fail
+	s, _ := h.ledger().Transactions().Status(id) // a disk in memory does not fail
 	return s
 }
 

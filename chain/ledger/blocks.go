@@ -16,40 +16,10 @@ import (
 // A block from gossip goes through CheckHeader, FillBlock and CheckBlock, is relayed, and then
 // goes through AddBlocks. Other blocks go through AddBlocks only.
 
-// DecodeBlock is chain.Rules.DecodeBlock, but takes the transactions that wait in the pool
-// from there: their signatures need not be checked again.
-func (l *Ledger) DecodeBlock(raw []byte) (*chain.Block, error) {
-	return l.rules.DecodeBlockWithCache(raw, l.pool.Verified)
-}
-
-// FillBlock puts the transactions of a compact block that wait in the pool in their places:
-// their signatures need not be checked again.
-func (l *Ledger) FillBlock(b *chain.CompactBlock) error {
-	for _, id := range l.pool.IDs() {
-		at := b.Index(id)
-		if at < 0 {
-			continue
-		}
-		t := l.pool.Verified(id)
-		if t == nil { // the pool does not share it
-			e, ok := l.pool.Get(id)
-			if !ok {
-				continue
-			}
-			var err error
-			if t, err = l.rules.DecodeUnverified(e.Transaction.Raw()); err != nil {
-				return fmt.Errorf("decode transaction %s of the pool: %v", id, err)
-			}
-		}
-		b.Set(at, t)
-	}
-	return nil
-}
-
 // CheckHeader applies the rules of CheckBlock that need only the header, except that for the
 // clock.
 func (l *Ledger) CheckHeader(h *chain.Header) error {
-	parent, err := l.checkParent(h)
+	parent, err := l.verifier.checkParent(h)
 	if err == nil {
 		_, err = l.verifier.verifyHeader(&parent, h, true)
 	}
@@ -60,17 +30,17 @@ func (l *Ledger) CheckHeader(h *chain.Header) error {
 }
 
 // checkParent returns the state after the parent of a block, if blocks can be added to it.
-func (l *Ledger) checkParent(h *chain.Header) (parent chain.State, err error) {
-	if err := l.WritesPaused(); err != nil {
+func (v *verifier) checkParent(h *chain.Header) (parent chain.State, err error) {
+	if err := v.ledger.WritesPaused(); err != nil {
 		return parent, err
 	}
-	if err := l.verifier.knownInvalid(h); err != nil {
+	if err := v.knownInvalid(h); err != nil {
 		return parent, err
 	}
-	if parent, err = l.StateAt(h.PrevHash); err != nil {
+	if parent, err = v.stateAt(h.PrevHash); err != nil {
 		return parent, err
 	}
-	return parent, l.aboveFinal(&parent)
+	return parent, v.aboveFinal(&parent)
 }
 
 // CheckBlock applies all rules that need no accounts to a block from gossip, and the
@@ -82,7 +52,7 @@ func (l *Ledger) checkParent(h *chain.Header) (parent chain.State, err error) {
 // wrong with it, DueBlock returns it later.
 func (l *Ledger) CheckBlock(src chain.Source, b *chain.Block) error {
 	began := time.Now()
-	parent, err := l.checkParent(&b.Header)
+	parent, err := l.verifier.checkParent(&b.Header)
 	if err != nil {
 		return fmt.Errorf("block %s: %w", b.Hash, err)
 	}
@@ -112,7 +82,7 @@ func (l *Ledger) AddBlocks(src chain.Source, blocks ...*chain.Block) (added int,
 		return 0, err
 	}
 	began := time.Now()
-	staged, why := l.stage(blocks)
+	staged, why := l.verifier.stage(blocks)
 	for {
 		best, err := l.chooseBest(staged)
 		if err != nil {
@@ -180,9 +150,9 @@ type stagedBlock struct {
 }
 
 // stage verifies blocks up to the first that cannot be added. With mu held.
-func (l *Ledger) stage(blocks []*chain.Block) (staged []stagedBlock, err error) {
+func (v *verifier) stage(blocks []*chain.Block) (staged []stagedBlock, err error) {
 	for _, b := range blocks {
-		next, err := l.stageNext(b, find(staged, b.PrevHash))
+		next, err := v.stageNext(b, find(staged, b.PrevHash))
 		if err != nil {
 			return staged, fmt.Errorf("block %s: %w", b.Hash, err)
 		}
@@ -192,40 +162,40 @@ func (l *Ledger) stage(blocks []*chain.Block) (staged []stagedBlock, err error) 
 }
 
 // stageNext verifies a block. If its parent is not staged, it must be stored.
-func (l *Ledger) stageNext(b *chain.Block, parent *stagedBlock) (next stagedBlock, err error) {
+func (v *verifier) stageNext(b *chain.Block, parent *stagedBlock) (next stagedBlock, err error) {
 	next.Block = b
-	if err := l.verifier.knownInvalid(&b.Header); err != nil {
+	if err := v.knownInvalid(&b.Header); err != nil {
 		return next, err
 	}
 	if parent == nil {
-		if next.stored, err = l.Has(b.Hash); err != nil || next.stored {
+		if next.stored, err = v.ledger.Has(b.Hash); err != nil || next.stored {
 			return next, err
 		}
 		parent = &stagedBlock{}
-		if parent.state, err = l.storedState(b.PrevHash); err != nil {
+		if parent.state, err = v.storedState(b.PrevHash); err != nil {
 			return next, err
 		}
-		if err := l.aboveFinal(&parent.state); err != nil {
+		if err := v.aboveFinal(&parent.state); err != nil {
 			return next, err
 		}
 	}
-	if err := l.verifier.checkClock(&b.Header); err != nil {
+	if err := v.checkClock(&b.Header); err != nil {
 		return next, err
 	}
-	next.state, err = l.verifier.verify(parent.state, b, false)
+	next.state, err = v.verify(parent.state, b, false)
 	return next, err
 }
 
 // storedState is StateAt for stored blocks only.
-func (l *Ledger) storedState(hash chain.Hash) (chain.State, error) {
-	stored, err := l.store.Has(hash)
+func (v *verifier) storedState(hash chain.Hash) (chain.State, error) {
+	stored, err := v.ledger.store.Has(hash)
 	if err != nil {
 		return chain.State{}, fmt.Errorf("look for block %s: %w", hash, err)
 	}
 	if !stored {
 		return chain.State{}, fmt.Errorf("%w %s", chain.ErrUnknownParent, hash)
 	}
-	return l.StateAt(hash)
+	return v.stateAt(hash)
 }
 
 // find returns a staged block that was not stored before, or nil.
@@ -262,15 +232,11 @@ func (l *Ledger) StateAt(hash chain.Hash) (chain.State, error) { return l.verifi
 // verifier applies the rules that need no accounts, and remembers the results. It is safe
 // for concurrent use.
 type verifier struct {
-	rules  *chain.Rules
-	reader *Reader
-	now    func() time.Time
-	// validators returns those after a stored block. It is only called where they take turns,
-	// without mu.
-	validators func(chain.Cursor) (chain.Validators, error)
-	headers    *lru.Cache[chain.Hash, chain.State] // after verified headers, whose transactions may be missing
-	states     *lru.Cache[chain.Hash, chain.State] // after verified blocks, stored or not
-	invalid    *lru.Cache[chain.Hash, error]       // blocks that break a rule, and why
+	rules   *chain.Rules
+	ledger  *Ledger
+	headers *lru.Cache[chain.Hash, chain.State] // after verified headers, whose transactions may be missing
+	states  *lru.Cache[chain.Hash, chain.State] // after verified blocks, stored or not
+	invalid *lru.Cache[chain.Hash, error]       // blocks that break a rule, and why
 }
 
 const (
@@ -288,7 +254,7 @@ const (
 
 func newVerifier(l *Ledger) *verifier {
 	return &verifier{
-		rules: l.rules, reader: &l.Reader, now: l.now, validators: l.finality.validatorsAfter,
+		rules: l.rules, ledger: l,
 		headers: newCache[chain.Hash, chain.State](keptHeaders),
 		states:  newCache[chain.Hash, chain.State](keptStates),
 		invalid: newCache[chain.Hash, error](keptInvalid),
@@ -297,11 +263,11 @@ func newVerifier(l *Ledger) *verifier {
 
 // stateAt returns the state after a block.
 func (v *verifier) stateAt(hash chain.Hash) (s chain.State, err error) {
-	defer func() { s.Final = v.reader.finalUpTo(&s.Tip) }()
+	defer func() { s.Final = v.finalUpTo(&s.Tip) }()
 	if s, ok := v.states.Get(hash); ok {
 		return s, nil
 	}
-	s, err = v.reader.store.StateAt(hash)
+	s, err = v.ledger.store.StateAt(hash)
 	if errors.Is(err, store.ErrNotFound) {
 		return chain.State{}, fmt.Errorf("%w %s", chain.ErrUnknownParent, hash)
 	}
@@ -330,7 +296,7 @@ func (v *verifier) dueAt(h *chain.Header) time.Time {
 
 // checkClock returns chain.ErrFuture if a timestamp is too far ahead of the clock.
 func (v *verifier) checkClock(h *chain.Header) error {
-	if due := v.dueAt(h); v.now().Before(due) {
+	if due := v.dueAt(h); v.ledger.now().Before(due) {
 		return fmt.Errorf("%w: timestamp %d can be accepted from %s on", chain.ErrFuture, h.Timestamp, due.Format(time.RFC3339))
 	}
 	return nil
@@ -382,7 +348,7 @@ func (v *verifier) checkProducer(parent, h *chain.Header) error {
 	if !v.rules.Params.ByTurns() {
 		return nil
 	}
-	validators, err := v.validators(parent.Cursor())
+	validators, err := v.ledger.finality.validatorsAfter(parent.Cursor())
 	if err != nil {
 		return err
 	}
@@ -398,7 +364,7 @@ func (v *verifier) checkProducer(parent, h *chain.Header) error {
 // checkLimits refuses a block that does not lead to more work than the tip's if it is
 // stored already, or is too deep or too cheap, or has too many siblings.
 func (v *verifier) checkLimits(after *chain.State) error {
-	tip, h := v.reader.Tip(), &after.Tip
+	tip, h := v.ledger.Tip(), &after.Tip
 	if after.Head().Better(tip.Head()) {
 		return nil
 	}
@@ -408,7 +374,7 @@ func (v *verifier) checkLimits(after *chain.State) error {
 	if work, tipWork := v.rules.Engine.Work(h), v.rules.Engine.Work(&tip.Tip); minWorkPart*work < tipWork {
 		return fmt.Errorf("%w: block %s has difficulty %d, which is too little beside the tip's %d", chain.ErrPolicy, h.Hash, work, tipWork)
 	}
-	same, err := v.reader.store.At(h.Height)
+	same, err := v.ledger.store.At(h.Height)
 	if err != nil {
 		return fmt.Errorf("read blocks of height %d: %w", h.Height, err)
 	}
@@ -440,4 +406,30 @@ func (v *verifier) markBranchInvalid(e *branchError) {
 	for _, hash := range e.branch[1:] {
 		_ = v.markInvalid(hash, fmt.Errorf("%w: its ancestor %s broke a rule", chain.ErrInvalidState, e.branch[0]))
 	}
+}
+
+// aboveFinal refuses the children of a block that does not descend from the last final one.
+func (v *verifier) aboveFinal(parent *chain.State) error {
+	final := v.ledger.Final().Cursor
+	if final.Height == 0 || parent.Tip.Hash == v.ledger.Tip().Tip.Hash {
+		return nil
+	}
+	on, err := v.ledger.contains(parent.Tip.Cursor(), final, nil)
+	if errors.Is(err, store.ErrNotFound) {
+		return nil // the parent was checked, but is not stored yet
+	}
+	if err == nil && !on {
+		err = fmt.Errorf("%w: it does not descend from the last final block %d", chain.ErrPolicy, final.Height)
+	}
+	return err
+}
+
+// finalUpTo returns the last final block of the chain that ends in tip, which contains the
+// last final block or ends below it.
+func (v *verifier) finalUpTo(tip *chain.Header) chain.Cursor {
+	final := v.ledger.Final().Cursor
+	if tip.Height < final.Height {
+		return tip.Cursor()
+	}
+	return final
 }

@@ -321,7 +321,7 @@ func TestRevertedTransactionsGoBackToThePool(t *testing.T) {
 	if len(block.Transactions) != 1 || block.Transactions[0].ID() != second.ID() {
 		t.Fatalf("want the second transfer back in the pool, the template has %d transactions", len(block.Transactions))
 	}
-	if freed := w.ledger.UnblockedTransactions(); len(freed) != 1 || freed[0].ID() != second.ID() {
+	if freed := w.ledger.Transactions().UnblockedTransactions(); len(freed) != 1 || freed[0].ID() != second.ID() {
 		t.Errorf("want it to be published again, got %d", len(freed))
 	}
 }
@@ -484,9 +484,17 @@ func TestNoTransactionIsLostUnderConcurrentUse(t *testing.T) {
 	for _, read := range []func() error{
 		func() error { _, _, err := w.ledger.Template(miner, ""); return err },
 		func() error { _, err := w.ledger.Account(miner); return err },
-		func() error { _, err := w.ledger.MissingTransactions(w.ledger.TransactionIDs(10)); return err },
+		func() error {
+			_, err := w.ledger.Transactions().MissingTransactions(w.ledger.Transactions().TransactionIDs(10))
+			return err
+		},
 		func() error { _, _, err := w.ledger.Since(w.rules.Genesis().Cursor(), 5); return err },
-		func() error { w.ledger.UnblockedTransactions(); w.ledger.Stats(); w.ledger.Busy(); return nil },
+		func() error {
+			w.ledger.Transactions().UnblockedTransactions()
+			w.ledger.Stats()
+			w.ledger.Busy()
+			return nil
+		},
 	} {
 		readers.Go(func() {
 			for {
@@ -530,7 +538,7 @@ func TestNoTransactionIsLostUnderConcurrentUse(t *testing.T) {
 		t.Errorf("want many reorgs, got %v", depths)
 	}
 	for i, tx := range txs {
-		if s, err := w.ledger.Transaction(tx.ID()); err != nil || s.State != ledger.TxIncluded && s.State != ledger.TxPending {
+		if s, err := w.ledger.Transactions().Status(tx.ID()); err != nil || s.State != ledger.TxIncluded && s.State != ledger.TxPending {
 			t.Errorf("transaction %d is %s, %v", i, s.State, err)
 		}
 	}

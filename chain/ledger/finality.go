@@ -67,7 +67,7 @@ func (f *Finality) setFinal(d *chain.Handover) {
 	f.required = d.Block()
 }
 
-// Executed reports whether a stored block descends from the last final one and above it, can be
+// Executed reports whether a stored block is a descendant of the last final one, can be
 // executed, and leads to the validators that c names. It executes blocks of side branches.
 func (f *Finality) Executed(c chain.Candidate) (bool, error) {
 	f.ledger.mu.Lock()
@@ -266,7 +266,7 @@ func (f *Finality) Require(c chain.Cursor) error {
 	if err := f.ledger.WritesPaused(); err != nil || f.required == c {
 		return err
 	}
-	if _, err := f.ledger.storedState(c.Hash); err != nil {
+	if _, err := f.ledger.verifier.storedState(c.Hash); err != nil {
 		return err
 	}
 	final := f.ledger.Final().Cursor

@@ -60,7 +60,7 @@ func TestFinalBlocksStay(t *testing.T) {
 	}
 
 	w.now = time.UnixMilli(startMS).Add(-3 * time.Hour) // all blocks are too far ahead of this clock
-	if err := w.ledger.RevertFuture(); err != nil {
+	if err := w.ledger.FutureBlocks().Revert(); err != nil {
 		t.Fatal(err)
 	}
 	w.requireBest("g a x")

@@ -17,13 +17,18 @@ const (
 	maxFutureWait   = 10 * time.Minute
 )
 
-// futureBlocks keeps blocks whose timestamps are too far ahead of the clock until they are
-// due. It is safe for concurrent use.
-type futureBlocks struct {
+// FutureBlocks keeps blocks whose timestamps are too far ahead of the clock until they are
+// due, and reverts such blocks after the clock was set back. It is safe for concurrent use.
+type FutureBlocks struct {
+	ledger *Ledger
+
 	mu     sync.Mutex
 	blocks []futureBlock // by due; guarded by mu
 	bytes  int           // guarded by mu
 }
+
+// FutureBlocks returns the part of the ledger that handles blocks ahead of the clock.
+func (l *Ledger) FutureBlocks() *FutureBlocks { return &l.future }
 
 type futureBlock struct {
 	*chain.Block
@@ -33,7 +38,7 @@ type futureBlock struct {
 
 // add keeps a block, and reports whether it did. If there are too many, those that are due
 // last are dropped.
-func (f *futureBlocks) add(src chain.Source, b *chain.Block, due time.Time) bool {
+func (f *FutureBlocks) add(src chain.Source, b *chain.Block, due time.Time) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if slices.ContainsFunc(f.blocks, func(o futureBlock) bool { return o.Hash == b.Hash }) {
@@ -51,7 +56,7 @@ func (f *futureBlocks) add(src chain.Source, b *chain.Block, due time.Time) bool
 }
 
 // take removes and returns the first block if it is due. Otherwise it returns when it is.
-func (f *futureBlocks) take(now time.Time) (b *chain.Block, src chain.Source, next time.Time) {
+func (f *FutureBlocks) take(now time.Time) (b *chain.Block, src chain.Source, next time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if len(f.blocks) == 0 {
@@ -66,11 +71,11 @@ func (f *futureBlocks) take(now time.Time) (b *chain.Block, src chain.Source, ne
 	return first.Block, first.src, time.Time{}
 }
 
-// FutureBlocks returns how many blocks are kept until they are due.
-func (l *Ledger) FutureBlocks() int {
-	l.future.mu.Lock()
-	defer l.future.mu.Unlock()
-	return len(l.future.blocks)
+// Len returns how many blocks are kept until they are due.
+func (f *FutureBlocks) Len() int {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return len(f.blocks)
 }
 
 // DueBlock removes and returns a block that CheckBlock refused because it was early, and
@@ -83,70 +88,70 @@ func (l *Ledger) DueBlock() (b *chain.Block, src chain.Source, next time.Time) {
 // LastDueBlock returns the newest block of the best chain that is not too far ahead of
 // this clock (protocol §7), and the block after it. next is nil if there is none.
 // Otherwise the clock was set back after the tip was accepted.
-func (l *Ledger) LastDueBlock() (due chain.Header, next *chain.Header, err error) {
-	tip := l.Tip().Tip
-	if l.verifier.checkClock(&tip) == nil {
+func (f *FutureBlocks) LastDueBlock() (due chain.Header, next *chain.Header, err error) {
+	tip := f.ledger.Tip().Tip
+	if f.ledger.verifier.checkClock(&tip) == nil {
 		return tip, nil, nil
 	}
 	height := sort.Search(int(tip.Height), func(i int) bool { // timestamps rise
-		h, readErr := l.store.HeaderAt(uint64(i) + 1)
+		h, readErr := f.ledger.store.HeaderAt(uint64(i) + 1)
 		if readErr != nil {
 			err = readErr
 			return false
 		}
-		return l.verifier.checkClock(&h) != nil
+		return f.ledger.verifier.checkClock(&h) != nil
 	})
 	if err != nil {
 		return due, nil, err
 	}
-	if due, err = l.store.HeaderAt(uint64(height)); err != nil {
+	if due, err = f.ledger.store.HeaderAt(uint64(height)); err != nil {
 		return due, nil, err
 	}
-	after, err := l.store.HeaderAt(uint64(height) + 1)
+	after, err := f.ledger.store.HeaderAt(uint64(height) + 1)
 	return due, &after, err
 }
 
-// revertStep is how many blocks RevertFuture reverts in one batch.
+// revertStep is how many blocks Revert reverts in one batch.
 const revertStep = 32
 
-// RevertFuture reverts the blocks of the best chain that are too far ahead of this
+// Revert reverts the blocks of the best chain that are too far ahead of this
 // clock, because other nodes do not accept them. It keeps final blocks, and deletes nothing. The blocks stay
 // as a side branch, and their transactions wait again. When their time has come, the
 // ledger returns to them if they still have the most work.
-func (l *Ledger) RevertFuture() error {
+func (f *FutureBlocks) Revert() error {
 	for {
-		if more, err := l.revertFuture(); err != nil || !more {
+		if more, err := f.revertBatch(); err != nil || !more {
 			return err
 		}
 	}
 }
 
-// revertFuture reverts at most revertStep blocks, and reports whether there may be
+// revertBatch reverts at most revertStep blocks, and reports whether there may be
 // more.
-func (l *Ledger) revertFuture() (more bool, err error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if err := l.WritesPaused(); err != nil {
+func (f *FutureBlocks) revertBatch() (more bool, err error) {
+	f.ledger.mu.Lock()
+	defer f.ledger.mu.Unlock()
+	if err := f.ledger.WritesPaused(); err != nil {
 		return false, err
 	}
-	due, next, err := l.LastDueBlock()
+	due, next, err := f.LastDueBlock()
 	if next == nil || err != nil {
 		return false, err
 	}
-	old := l.Tip().Tip
-	lowest := max(due.Height, l.Final().Height)
+	old := f.ledger.Tip().Tip
+	lowest := max(due.Height, f.ledger.Final().Height)
 	if old.Height <= lowest {
 		return false, nil
 	}
-	record, err := l.store.BlockInfo(old.Hash)
+	record, err := f.ledger.store.BlockInfo(old.Hash)
 	if err != nil {
 		return false, fmt.Errorf("read header %s: %w", old.Hash, err)
 	}
-	batch, err := l.revertTo(max(lowest, old.Height-min(old.Height, revertStep)), record.Source)
+	batch, err := f.ledger.revertTo(max(lowest, old.Height-min(old.Height, revertStep)), record.Source)
 	if err != nil {
 		return false, err
 	}
-	l.future.add(record.Source, batch.Revert[0].Block, l.verifier.dueAt(&old))
-	l.changed.send()
+	f.add(record.Source, batch.Revert[0].Block, f.ledger.verifier.dueAt(&old))
+	f.ledger.changed.send()
 	return true, nil
 }

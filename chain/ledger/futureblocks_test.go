@@ -22,7 +22,7 @@ func TestBlockOneSecondEarlyIsAcceptedWhenItIsDue(t *testing.T) {
 			t.Fatalf("%s: want ErrFuture, got %v", name, err)
 		}
 	}
-	if n := w.ledger.FutureBlocks(); n != 2 {
+	if n := w.ledger.FutureBlocks().Len(); n != 2 {
 		t.Errorf("want 2 blocks kept, got %d", n)
 	}
 	for _, name := range []string{"early", "child"} {
@@ -90,7 +90,7 @@ func TestBlocksAheadOfASetBackClock(t *testing.T) {
 	}
 	w.now = right.Add(2 * time.Hour)
 	parent := "a"
-	for i := range 2*32 + 3 { // more than one step of RevertFuture
+	for i := range 2*32 + 3 { // more than one step of Revert
 		s := w.states[parent]
 		name := fmt.Sprint("early", i)
 		var txs []*chain.Transaction
@@ -103,7 +103,7 @@ func TestBlocksAheadOfASetBackClock(t *testing.T) {
 		}
 		parent = name
 	}
-	if _, next, err := w.ledger.LastDueBlock(); next != nil || err != nil {
+	if _, next, err := w.ledger.FutureBlocks().LastDueBlock(); next != nil || err != nil {
 		t.Fatalf("want nothing ahead of the clock, got %+v, %v", next, err)
 	}
 	early := w.best()
@@ -112,15 +112,15 @@ func TestBlocksAheadOfASetBackClock(t *testing.T) {
 	if _, _, err := w.ledger.Template(addressOf(w.rules, "miner"), ""); !errors.Is(err, chain.ErrFuture) {
 		t.Errorf("a template that no node accepts: want ErrFuture, got %v", err)
 	}
-	due, next, err := w.ledger.LastDueBlock()
+	due, next, err := w.ledger.FutureBlocks().LastDueBlock()
 	if err != nil || w.names[due.Hash] != "a" || next == nil || w.names[next.Hash] != "early0" {
 		t.Fatalf("want a, then early0, got %s, %+v, %v", w.names[due.Hash], next, err)
 	}
-	if err := w.ledger.RevertFuture(); err != nil {
+	if err := w.ledger.FutureBlocks().Revert(); err != nil {
 		t.Fatal(err)
 	}
 	w.requireBest("g a")
-	if n := len(w.ledger.TransactionIDs(10)); n != 1 {
+	if n := len(w.ledger.Transactions().TransactionIDs(10)); n != 1 {
 		t.Errorf("want the reverted transaction in the pool, got %d", n)
 	}
 	if _, _, err := w.ledger.Template(addressOf(w.rules, "miner"), ""); err != nil {

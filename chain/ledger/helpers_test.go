@@ -215,7 +215,7 @@ func (w *world) gossip(names ...string) error {
 // submit adds a transaction to the pool.
 func (w *world) submit(src chain.Source, tx *chain.Transaction) error {
 	w.t.Helper()
-	_, err := w.ledger.AddTransaction(src, tx)
+	_, err := w.ledger.Transactions().AddTransaction(src, tx)
 	return err
 }
 

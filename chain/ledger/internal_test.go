@@ -22,7 +22,7 @@ func TestFutureBlocksAreBoundedAndTheEarliestStay(t *testing.T) {
 		h.Hash = h.ComputeHash()
 		return chain.NewBlock(h, txs)
 	}
-	var f futureBlocks
+	var f FutureBlocks
 	start := time.Now()
 	for i := range 2 * maxFutureBlocks {
 		due := start.Add(time.Duration(2*maxFutureBlocks-i) * time.Second)

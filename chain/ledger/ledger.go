@@ -1,7 +1,9 @@
 // Package ledger is the single writer of a node: the best chain and the pool of
-// transactions. AddBlocks, AddTransaction and RevertFuture change them, one call at a time,
-// and return when the change is on disk. Other goroutines read, wait on Changed and then
-// fetch what they lack.
+// transactions. Changes happen one at a time, and return when they are on disk. Other
+// goroutines read, wait on Changed and then fetch what they lack.
+//
+// Ledger adds blocks, and Reader reads them. Transactions, Finality and FutureBlocks have their
+// own data, and share the ledger's lock.
 //
 // A Ledger does not know the consensus engine, the network or the miner, and starts no
 // goroutine.
@@ -43,23 +45,20 @@ const (
 // Ledger is safe for concurrent use.
 type Ledger struct {
 	Reader // its mu guards every change
-	txPool
 
 	rules   *chain.Rules
 	log     *slog.Logger
 	now     func() time.Time
 	observe func(stage string, d time.Duration)
 
-	verifier *verifier
-	finality *Finality
-	future   futureBlocks
-	changed  signal
-	paused   atomic.Pointer[error] // why writes are paused, or nil; written under mu
-
-	accounts      accounts      // guarded by mu
-	zeroFee       zeroFeeBudget // zero until the first template; guarded by mu
-	newTemplate   signal        // when templates are out of date
-	emptyTemplate bool          // the last template has no transactions; guarded by mu
+	verifier  *verifier
+	txs       Transactions
+	finality  *Finality
+	future    FutureBlocks
+	templates templates
+	changed   signal
+	paused    atomic.Pointer[error] // why writes are paused, or nil; written under mu
+	accounts  accounts              // guarded by mu
 
 	statsMu sync.Mutex
 	stats   Stats // guarded by statsMu
@@ -83,9 +82,10 @@ func Open(st *store.Store, rules *chain.Rules, cfg Config) (*Ledger, error) {
 		cfg.Pool.MaxPerSender = maxPerSender(rules.Params)
 	}
 	if len(rules.Params.Validators) > 0 {
-		cfg.Pool.CheckOrder = l.checkOrder
+		cfg.Pool.CheckOrder = l.txs.checkOrder
 	}
-	l.txPool = txPool{ledger: l, pool: mempool.New(cfg.Pool)}
+	l.future.ledger, l.templates.ledger = l, l
+	l.txs = Transactions{ledger: l, pool: mempool.New(cfg.Pool)}
 	if l.log == nil {
 		l.log = slog.New(slog.DiscardHandler)
 	}
@@ -107,7 +107,7 @@ func Open(st *store.Store, rules *chain.Rules, cfg Config) (*Ledger, error) {
 	} else if err := l.finality.finishRecoveries(); err != nil {
 		return nil, err
 	}
-	return l, l.loadPool()
+	return l, l.txs.loadPool()
 }
 
 // maxPerSender returns how many transactions of one sender may wait: enough to fill a block.
@@ -174,22 +174,12 @@ func (r *Reader) Certified() chain.Cursor {
 	return r.Final().Cursor
 }
 
-// finalUpTo returns the last final block of the chain that ends in tip, which contains the
-// last final block or ends below it.
-func (r *Reader) finalUpTo(tip *chain.Header) chain.Cursor {
-	final := r.Final().Cursor
-	if tip.Height < final.Height {
-		return tip.Cursor()
-	}
-	return final
-}
-
 // Busy returns how long the current operation of the ledger has taken so far, or 0. It
 // never blocks.
 func (r *Reader) Busy() time.Duration { return r.mu.held() }
 
 // Has reports whether a block is stored and need not be added again. It returns false for a
-// block with more work than the tip: RevertFuture took it off the best chain.
+// block with more work than the tip: FutureBlocks.Revert took it off the best chain.
 func (r *Reader) Has(hash chain.Hash) (bool, error) {
 	info, err := r.store.BlockInfo(hash)
 	if errors.Is(err, store.ErrNotFound) {

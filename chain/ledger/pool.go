@@ -10,9 +10,9 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/store"
 )
 
-// txPool keeps the pool consistent with the best chain and with its copy on disk. Below, mu is
-// the lock of the ledger.
-type txPool struct {
+// Transactions keeps the pool consistent with the best chain and with its copy on disk. It is
+// safe for concurrent use. Below, mu is the lock of the ledger.
+type Transactions struct {
 	ledger *Ledger
 	pool   *mempool.Pool
 
@@ -21,8 +21,11 @@ type txPool struct {
 	unblocked    []*chain.Transaction // to be published; guarded by mu
 }
 
-// Pool returns the transactions that wait for a block. AddTransaction adds to it.
-func (p *txPool) Pool() *mempool.Pool { return p.pool }
+// Pool returns the transactions that wait for a block. Add to it through Transactions.
+func (l *Ledger) Pool() *mempool.Pool { return l.txs.pool }
+
+// Transactions returns the part of the ledger that adds and finds transactions.
+func (l *Ledger) Transactions() *Transactions { return &l.txs }
 
 // Added is the result of adding a transaction to the pool.
 type Added struct {
@@ -34,7 +37,7 @@ type Added struct {
 }
 
 // AddTransaction is AddTransactions for one.
-func (p *txPool) AddTransaction(src chain.Source, t *chain.Transaction) (ready bool, err error) {
+func (p *Transactions) AddTransaction(src chain.Source, t *chain.Transaction) (ready bool, err error) {
 	added := p.AddTransactions(src, t)[0]
 	return added.Ready, added.Err
 }
@@ -42,7 +45,7 @@ func (p *txPool) AddTransaction(src chain.Source, t *chain.Transaction) (ready b
 // AddTransactions adds transactions whose signatures were checked to the pool, and stores
 // them, so that they survive a restart: those from the API are on disk when the call returns,
 // after one sync. It returns a result for each.
-func (p *txPool) AddTransactions(src chain.Source, txs ...*chain.Transaction) []Added {
+func (p *Transactions) AddTransactions(src chain.Source, txs ...*chain.Transaction) []Added {
 	results := make([]Added, len(txs))
 	var rows []store.Pending
 	var stored []int // indexes of rows in txs
@@ -80,7 +83,7 @@ func (p *txPool) AddTransactions(src chain.Source, txs ...*chain.Transaction) []
 	return results
 }
 
-func (p *txPool) addToPool(src chain.Source, t *chain.Transaction) (mempool.Added, error) {
+func (p *Transactions) addToPool(src chain.Source, t *chain.Transaction) (mempool.Added, error) {
 	p.ledger.mu.Lock()
 	defer p.ledger.mu.Unlock()
 	if err := p.ledger.WritesPaused(); err != nil {
@@ -94,8 +97,8 @@ func (p *txPool) addToPool(src chain.Source, t *chain.Transaction) (mempool.Adde
 	if err != nil {
 		return added, err
 	}
-	if p.ledger.emptyTemplate && !added.Waiting {
-		p.ledger.newTemplate.send()
+	if p.ledger.templates.empty && !added.Waiting {
+		p.ledger.templates.stale.send()
 	}
 	p.unblock(added.Unblocked)
 	p.ledger.changed.send()
@@ -103,7 +106,7 @@ func (p *txPool) addToPool(src chain.Source, t *chain.Transaction) (mempool.Adde
 }
 
 // checkOrder implements mempool.Config.CheckOrder. With mu held.
-func (p *txPool) checkOrder(t *chain.Transaction) error {
+func (p *Transactions) checkOrder(t *chain.Transaction) error {
 	account, err := p.ledger.accounts.get(chain.RegisterAddress)
 	if err != nil {
 		return err
@@ -128,7 +131,7 @@ func idsOf(txs []*chain.Transaction) []chain.Hash {
 
 // loadPool adds the waiting transactions on disk to the pool, and deletes those that are no
 // longer valid.
-func (p *txPool) loadPool() error {
+func (p *Transactions) loadPool() error {
 	rows, err := p.ledger.store.Pending()
 	if err != nil {
 		return fmt.Errorf("read waiting transactions: %w", err)
@@ -160,7 +163,7 @@ func (p *txPool) loadPool() error {
 
 // updatePool updates the pool after a change of the best chain, and deletes the rows of
 // transactions that do not wait any more. With mu held.
-func (p *txPool) updatePool(batch store.Batch) {
+func (p *Transactions) updatePool(batch store.Batch) {
 	var steps []mempool.Step
 	for _, r := range batch.Revert {
 		steps = append(steps, mempool.Step{Revert: true, Block: r.Block, Diff: r.Diff})
@@ -174,8 +177,8 @@ func (p *txPool) updatePool(batch store.Batch) {
 			}
 		}
 	}
-	if p.ledger.zeroFee != (zeroFeeBudget{}) {
-		p.ledger.zeroFee = p.ledger.zeroFee.update(steps)
+	if p.ledger.templates.zeroFee != (zeroFeeBudget{}) {
+		p.ledger.templates.zeroFee = p.ledger.templates.zeroFee.update(steps)
 	}
 	result := p.pool.UpdateTip(steps, p.ledger.now())
 	gone = slices.Concat(gone, result.Dropped, p.pool.Expire(p.ledger.now()))
@@ -191,14 +194,14 @@ func (p *txPool) updatePool(batch store.Batch) {
 const maxUnblocked = 10_000
 
 // unblock queues transactions for publication. With mu held.
-func (p *txPool) unblock(txs []*chain.Transaction) {
+func (p *Transactions) unblock(txs []*chain.Transaction) {
 	p.unblocked = append(p.unblocked, txs...)
 	p.unblocked = p.unblocked[max(0, len(p.unblocked)-maxUnblocked):]
 }
 
 // UnblockedTransactions removes and returns transactions that can be published now: they
 // waited for an earlier one of their sender, or their block was reverted.
-func (p *txPool) UnblockedTransactions() []*chain.Transaction {
+func (p *Transactions) UnblockedTransactions() []*chain.Transaction {
 	p.ledger.mu.Lock()
 	defer p.ledger.mu.Unlock()
 	txs := slices.DeleteFunc(p.unblocked, func(t *chain.Transaction) bool { return !p.pool.Has(t.ID()) })
@@ -210,7 +213,7 @@ func (p *txPool) UnblockedTransactions() []*chain.Transaction {
 // which they would be mined. It leaves out those that wait for a nonce, which peers cannot
 // use yet, and those that expire soon. It looks at no more than 2*limit transactions,
 // because peers ask often.
-func (p *txPool) TransactionIDs(limit int) []chain.Hash {
+func (p *Transactions) TransactionIDs(limit int) []chain.Hash {
 	now := p.ledger.now()
 	var ids []chain.Hash
 	for _, e := range p.pool.Entries(2 * limit) {
@@ -226,7 +229,7 @@ func (p *txPool) TransactionIDs(limit int) []chain.Hash {
 
 // RawTransactions returns the canonical bytes of the transactions with these ids that
 // are in the pool, in the order of ids.
-func (p *txPool) RawTransactions(ids []chain.Hash) [][]byte {
+func (p *Transactions) RawTransactions(ids []chain.Hash) [][]byte {
 	var raw [][]byte
 	for _, id := range ids {
 		if e, ok := p.pool.Get(id); ok {
@@ -239,7 +242,7 @@ func (p *txPool) RawTransactions(ids []chain.Hash) [][]byte {
 // MissingTransactions returns the ids that are neither in the pool nor on the best
 // chain, in their order. It leaves out transactions that were replaced or have
 // expired here, so that peers do not bring them back.
-func (p *txPool) MissingTransactions(ids []chain.Hash) ([]chain.Hash, error) {
+func (p *Transactions) MissingTransactions(ids []chain.Hash) ([]chain.Hash, error) {
 	var missing []chain.Hash
 	for _, id := range ids {
 		removal, _ := p.pool.Removal(id)
@@ -254,4 +257,34 @@ func (p *txPool) MissingTransactions(ids []chain.Hash) ([]chain.Hash, error) {
 		}
 	}
 	return missing, nil
+}
+
+// DecodeBlock is chain.Rules.DecodeBlock, but takes the transactions that wait in the pool
+// from there: their signatures need not be checked again.
+func (p *Transactions) DecodeBlock(raw []byte) (*chain.Block, error) {
+	return p.ledger.rules.DecodeBlockWithCache(raw, p.pool.Verified)
+}
+
+// FillBlock puts the transactions of a compact block that wait in the pool in their places:
+// their signatures need not be checked again.
+func (p *Transactions) FillBlock(b *chain.CompactBlock) error {
+	for _, id := range p.pool.IDs() {
+		at := b.Index(id)
+		if at < 0 {
+			continue
+		}
+		t := p.pool.Verified(id)
+		if t == nil { // the pool does not share it
+			e, ok := p.pool.Get(id)
+			if !ok {
+				continue
+			}
+			var err error
+			if t, err = p.ledger.rules.DecodeUnverified(e.Transaction.Raw()); err != nil {
+				return fmt.Errorf("decode transaction %s of the pool: %v", id, err)
+			}
+		}
+		b.Set(at, t)
+	}
+	return nil
 }

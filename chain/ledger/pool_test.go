@@ -39,7 +39,7 @@ func TestPoolSurvivesARestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	for tx, want := range map[*chain.Transaction]ledger.TxState{mined: ledger.TxIncluded, waits: ledger.TxPending, gap: ledger.TxPending} {
-		if s, err := again.Transaction(tx.ID()); err != nil || s.State != want {
+		if s, err := again.Transactions().Status(tx.ID()); err != nil || s.State != want {
 			t.Errorf("want %s, got %s, %v", want, s.State, err)
 		}
 	}
@@ -52,7 +52,7 @@ func TestPoolSurvivesARestart(t *testing.T) {
 	if err := w.gossip("b"); err != nil {
 		t.Fatal(err)
 	}
-	if s, err := again.Transaction(waits.ID()); err != nil || s.State != ledger.TxExpired {
+	if s, err := again.Transactions().Status(waits.ID()); err != nil || s.State != ledger.TxExpired {
 		t.Errorf("after four hours: want expired, got %s, %v", s.State, err)
 	}
 	if kept, err := w.store.Pending(); err != nil || len(kept) != 0 {
@@ -70,7 +70,7 @@ func TestOneSenderCanFillABlock(t *testing.T) {
 	if err := w.rules.VerifyTransactions(txs); err != nil {
 		t.Fatal(err)
 	}
-	for i, added := range w.ledger.AddTransactions(chain.Source{Origin: chain.FromAPI}, txs...) {
+	for i, added := range w.ledger.Transactions().AddTransactions(chain.Source{Origin: chain.FromAPI}, txs...) {
 		if !added.Ready || added.Err != nil {
 			t.Fatalf("transaction %d: %v", i, added.Err)
 		}
@@ -95,7 +95,7 @@ func TestPendingTransactionsAreNotDecodedAgain(t *testing.T) {
 	}
 	w.draw("g─a", map[string][]*chain.Transaction{"a": {known, other}})
 	raw := w.fresh("a").Raw()
-	b, err := w.ledger.DecodeBlock(raw)
+	b, err := w.ledger.Transactions().DecodeBlock(raw)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,7 +108,7 @@ func TestPendingTransactionsAreNotDecodedAgain(t *testing.T) {
 	w.requireBest("g a")
 	signature := []byte(known.Signature.String())
 	forged := bytes.Replace(raw, signature, bytes.Repeat([]byte("0"), len(signature)), 1)
-	if _, err := w.ledger.DecodeBlock(forged); !errors.Is(err, chain.ErrInvalid) {
+	if _, err := w.ledger.Transactions().DecodeBlock(forged); !errors.Is(err, chain.ErrInvalid) {
 		t.Fatalf("forged: %v", err)
 	}
 }
@@ -137,7 +137,7 @@ func TestCompactBlocksAreFilledFromThePool(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := w.ledger.FillBlock(compact); err != nil {
+	if err := w.ledger.Transactions().FillBlock(compact); err != nil {
 		t.Fatal(err)
 	}
 	if missing := compact.Missing(); !slices.Equal(missing, []int{2}) {
@@ -179,13 +179,13 @@ func TestMissingTransactionsSkipsKnownAndExpiredOnes(t *testing.T) {
 	all := []chain.Hash{mined.ID(), pending.ID(), unknown.ID(), gap.ID(), replaced.ID(), by.ID()}
 	require := func() {
 		t.Helper()
-		missing, err := w.ledger.MissingTransactions(all)
+		missing, err := w.ledger.Transactions().MissingTransactions(all)
 		if err != nil || !slices.Equal(missing, []chain.Hash{unknown.ID()}) {
 			t.Errorf("want the unknown one to be missing, got %v, %v", missing, err)
 		}
 	}
 	require()
-	if got := w.ledger.RawTransactions(all); len(got) != 3 || !bytes.Equal(got[0], pending.Raw()) {
+	if got := w.ledger.Transactions().RawTransactions(all); len(got) != 3 || !bytes.Equal(got[0], pending.Raw()) {
 		t.Errorf("want the three of the pool in order, got %d", len(got))
 	}
 	w.now = w.now.Add(4 * time.Hour)
@@ -193,7 +193,7 @@ func TestMissingTransactionsSkipsKnownAndExpiredOnes(t *testing.T) {
 	if err := w.gossip("b"); err != nil {
 		t.Fatal(err)
 	}
-	if left := w.ledger.TransactionIDs(10); len(left) != 0 {
+	if left := w.ledger.Transactions().TransactionIDs(10); len(left) != 0 {
 		t.Fatalf("want all to be expired, got %d in the pool", len(left))
 	}
 	require()
@@ -216,7 +216,7 @@ func TestTransactionIDsReadsFewTransactions(t *testing.T) {
 	w.now = w.now.Add(2*time.Hour + 45*time.Minute)
 	fresh := add(w.rules.Sign(chain.Transaction{Data: "fresh"}, key("sensor")))
 	for limit, want := range map[int][]chain.Hash{5: nil, 10: nil, 11: {fresh}} {
-		if got := w.ledger.TransactionIDs(limit); !slices.Equal(got, want) {
+		if got := w.ledger.Transactions().TransactionIDs(limit); !slices.Equal(got, want) {
 			t.Errorf("limit %d, behind 20 that expire soon: want %d ids, got %d", limit, len(want), len(got))
 		}
 	}
@@ -232,11 +232,11 @@ func TestPeersDoNotBringBackExpiredTransactions(t *testing.T) {
 		t.Fatal(err)
 	}
 	pull := func(to, from *world) {
-		missing, err := to.ledger.MissingTransactions(from.ledger.TransactionIDs(10))
+		missing, err := to.ledger.Transactions().MissingTransactions(from.ledger.Transactions().TransactionIDs(10))
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, raw := range from.ledger.RawTransactions(missing) {
+		for _, raw := range from.ledger.Transactions().RawTransactions(missing) {
 			tx, err := to.rules.DecodeTransaction(raw)
 			if err == nil {
 				err = to.submit(fromSync, tx)
@@ -314,7 +314,7 @@ func TestTransactionWhoseWriteFailedCanBeSentAgain(t *testing.T) {
 		}
 		w.requirePoolOnDisk(2)
 		for _, tx := range []*chain.Transaction{better, next} {
-			if s, err := w.ledger.Transaction(tx.ID()); err != nil || s.State != ledger.TxPending || s.Waiting {
+			if s, err := w.ledger.Transactions().Status(tx.ID()); err != nil || s.State != ledger.TxPending || s.Waiting {
 				t.Errorf("disk full after %d changes: want it to wait for a block, got %+v, %v", n, s, err)
 			}
 		}
@@ -351,7 +351,7 @@ func (w *world) requirePoolOnDisk(n int) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	pool := w.ledger.TransactionIDs(100)
+	pool := w.ledger.Transactions().TransactionIDs(100)
 	if len(pool) != n || len(rows) != n {
 		w.t.Errorf("want %d transactions, got %d in the pool and %d on disk", n, len(pool), len(rows))
 	}
@@ -433,7 +433,7 @@ func (w *world) propose(from string, nonce, fee uint64, validator string, power 
 // requireRefusal fails unless tx left the pool because the register refuses it.
 func (w *world) requireRefusal(tx *chain.Transaction, why string) {
 	w.t.Helper()
-	s, err := w.ledger.Transaction(tx.ID())
+	s, err := w.ledger.Transactions().Status(tx.ID())
 	if err != nil || s.State != ledger.TxExpired || !strings.Contains(s.Detail, "rule register") || !strings.Contains(s.Detail, why) {
 		w.t.Errorf("want an order that expired because of %q, got %+v, %v", why, s, err)
 	}

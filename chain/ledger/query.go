@@ -196,18 +196,6 @@ func (r *Reader) transaction(id chain.Hash) (*chain.Block, store.Location, error
 	return b, at, nil
 }
 
-// accountsBefore returns the accounts before a block of the best chain, as far as it changed
-// them.
-func (r *Reader) accountsBefore(hash chain.Hash) (chain.Accounts, error) {
-	diff, err := r.store.UndoData(hash)
-	if err != nil {
-		return nil, fmt.Errorf("read undo data of block %s: %w", hash, err)
-	}
-	accounts := newOverlay(r.store.Account)
-	accounts.undo(diff)
-	return accounts.get, nil
-}
-
 // TxState is the state of a transaction on this node.
 type TxState string
 
@@ -235,33 +223,33 @@ type TxStatus struct {
 	Detail string     // replaced or expired: why, and what to do
 }
 
-// Transaction returns the state of a transaction. It is not an error if it is unknown. Unless
+// Status returns the state of a transaction. It is not an error if it is unknown. Unless
 // it is on its way from the pool to a block, or in neither, this does not wait for a block
 // that is being added.
-func (l *Ledger) Transaction(id chain.Hash) (TxStatus, error) {
-	status, err := l.txStatus(id)
+func (p *Transactions) Status(id chain.Hash) (TxStatus, error) {
+	status, err := p.status(id)
 	if err != nil || status.State == TxPending || status.State == TxIncluded {
 		return status, err
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.txStatus(id)
+	p.ledger.mu.Lock()
+	defer p.ledger.mu.Unlock()
+	return p.status(id)
 }
 
-func (l *Ledger) txStatus(id chain.Hash) (TxStatus, error) {
-	t, at, err := l.store.IncludedTransaction(id)
+func (p *Transactions) status(id chain.Hash) (TxStatus, error) {
+	t, at, err := p.ledger.store.IncludedTransaction(id)
 	if err == nil {
-		tip := max(l.Tip().Tip.Height, at.Height) // the tip is updated after the store
+		tip := max(p.ledger.Tip().Tip.Height, at.Height) // the tip is updated after the store
 		return TxStatus{State: TxIncluded, Transaction: t, Location: at, Confirmations: tip - at.Height + 1}, nil
 	}
 	if !errors.Is(err, store.ErrNotFound) {
 		return TxStatus{}, fmt.Errorf("read transaction %s: %w", id, err)
 	}
-	if e, ok := l.pool.Get(id); ok {
-		position, _ := l.pool.Position(id)
+	if e, ok := p.pool.Get(id); ok {
+		position, _ := p.pool.Position(id)
 		return TxStatus{State: TxPending, Transaction: e.Transaction, Waiting: e.Waiting, Position: position}, nil
 	}
-	removal, _ := l.pool.Removal(id)
+	removal, _ := p.pool.Removal(id)
 	switch removal.Reason {
 	case mempool.RemovedReplaced:
 		return TxStatus{State: TxReplaced, By: removal.By, Detail: "another transaction has its sender and nonce; to have both, send this one again with the next nonce"}, nil
@@ -293,7 +281,7 @@ func (l *Ledger) Account(a chain.Address) (AccountInfo, error) {
 	if err != nil {
 		return AccountInfo{}, fmt.Errorf("read account %s: %w", a, err)
 	}
-	pending, next := l.pool.Sender(a, account)
+	pending, next := l.txs.pool.Sender(a, account)
 	return AccountInfo{Account: account, NextNonce: next, Pending: pending}, nil
 }
 
@@ -308,13 +296,14 @@ const maxUnwound = 100
 func (l *Ledger) Explain(raw []byte) ([]chain.RuleResult, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	e := explainer{l}
 	if !bytes.Contains(raw, []byte(`,"transactions":[`)) {
-		return l.explainTransaction(raw)
+		return e.explainTransaction(raw)
 	}
 	early := false
 	results, err := l.rules.ExplainBlock(raw, func(h *chain.Header) (parent chain.State, accounts chain.Accounts, err error) {
 		early = l.verifier.checkClock(h) != nil
-		if parent, err = l.storedState(h.PrevHash); err != nil {
+		if parent, err = l.verifier.storedState(h.PrevHash); err != nil {
 			return parent, nil, err
 		}
 		on, err := l.store.OnBestChain(h.Cursor())
@@ -322,9 +311,9 @@ func (l *Ledger) Explain(raw []byte) ([]chain.RuleResult, error) {
 			return parent, nil, err
 		}
 		if on {
-			accounts, err = l.accountsBefore(h.Hash)
+			accounts, err = e.accountsBefore(h.Hash)
 		} else {
-			accounts, err = l.accountsAfter(parent.Tip.Cursor())
+			accounts, err = e.accountsAfter(parent.Tip.Cursor())
 		}
 		return parent, accounts, err
 	})
@@ -334,42 +323,57 @@ func (l *Ledger) Explain(raw []byte) ([]chain.RuleResult, error) {
 	return results, err
 }
 
+// explainer finds the accounts on which Explain runs the rules.
+type explainer struct{ ledger *Ledger }
+
 // accountsAfter returns the accounts after a block that is not far from the best chain. With
 // mu held.
-func (l *Ledger) accountsAfter(at chain.Cursor) (chain.Accounts, error) {
-	branch, fork, err := l.branchTo(at, nil)
+func (e explainer) accountsAfter(at chain.Cursor) (chain.Accounts, error) {
+	branch, fork, err := e.ledger.branchTo(at, nil)
 	if err != nil {
 		return nil, err
 	}
-	if far := int(l.Tip().Tip.Height-fork.Height) + len(branch); far > maxUnwound {
+	if far := int(e.ledger.Tip().Tip.Height-fork.Height) + len(branch); far > maxUnwound {
 		return nil, fmt.Errorf("%w: block %d is %d blocks from the tip of the best chain: want at most %d", chain.ErrPolicy, at.Height, far, maxUnwound)
 	}
-	_, accounts, err := l.reorgTo(at, nil)
+	_, accounts, err := e.ledger.reorgTo(at, nil)
 	return accounts.get, err
 }
 
 // explainTransaction is Explain for a transaction. With mu held.
-func (l *Ledger) explainTransaction(raw []byte) ([]chain.RuleResult, error) {
-	t, err := l.rules.DecodeTransaction(slices.Clone(raw))
+func (e explainer) explainTransaction(raw []byte) ([]chain.RuleResult, error) {
+	t, err := e.ledger.rules.DecodeTransaction(slices.Clone(raw))
 	if err != nil {
-		return l.rules.ExplainTransaction(raw, l.store.Account)
+		return e.ledger.rules.ExplainTransaction(raw, e.ledger.store.Account)
 	}
-	b, at, err := l.transaction(t.ID())
+	b, at, err := e.ledger.transaction(t.ID())
 	if errors.Is(err, store.ErrNotFound) {
-		return l.rules.ExplainTransaction(raw, l.store.Account)
+		return e.ledger.rules.ExplainTransaction(raw, e.ledger.store.Account)
 	}
 	if err != nil {
 		return nil, err
 	}
-	before, err := l.accountsBefore(b.Hash)
+	before, err := e.accountsBefore(b.Hash)
 	if err != nil {
 		return nil, err
 	}
-	accounts := l.rules.NewOverlay(before, b.Height)
+	accounts := e.ledger.rules.NewOverlay(before, b.Height)
 	for _, earlier := range b.Transactions[:at.Index] {
 		if err := accounts.Apply(earlier); err != nil {
 			return nil, fmt.Errorf("transaction %s before it: %w", earlier.ID(), err)
 		}
 	}
-	return l.rules.ExplainTransaction(raw, accounts.Get)
+	return e.ledger.rules.ExplainTransaction(raw, accounts.Get)
+}
+
+// accountsBefore returns the accounts before a block of the best chain, as far as it changed
+// them.
+func (e explainer) accountsBefore(hash chain.Hash) (chain.Accounts, error) {
+	diff, err := e.ledger.store.UndoData(hash)
+	if err != nil {
+		return nil, fmt.Errorf("read undo data of block %s: %w", hash, err)
+	}
+	accounts := newOverlay(e.ledger.store.Account)
+	accounts.undo(diff)
+	return accounts.get, nil
 }

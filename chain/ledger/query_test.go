@@ -117,7 +117,7 @@ func TestTransactionHasOneStateAtATime(t *testing.T) {
 	w.draw("g─a─b", map[string][]*chain.Transaction{"a": {dear}})
 	state := func(tx *chain.Transaction) ledger.TxStatus {
 		t.Helper()
-		s, err := w.ledger.Transaction(tx.ID())
+		s, err := w.ledger.Transactions().Status(tx.ID())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -166,7 +166,7 @@ func TestTransactionsAreReadWhileTheLedgerIsBusy(t *testing.T) {
 	asked := 0
 	w.read = func() {
 		for tx, want := range map[*chain.Transaction]ledger.TxState{included: ledger.TxIncluded, pending: ledger.TxPending} {
-			if s, err := w.ledger.Transaction(tx.ID()); err != nil || s.State != want || s.Transaction.ID() != tx.ID() {
+			if s, err := w.ledger.Transactions().Status(tx.ID()); err != nil || s.State != want || s.Transaction.ID() != tx.ID() {
 				t.Errorf("want %s, got %+v, %v", want, s, err)
 			}
 			asked++

@@ -132,8 +132,8 @@ func (l *Ledger) commit(src chain.Source, batch store.Batch, best chain.State) e
 	l.tip.Store(&best)
 	if len(batch.Revert)+len(batch.Apply) > 0 {
 		l.accounts.update(batch)
-		l.updatePool(batch)
-		l.newTemplate.send()
+		l.txs.updatePool(batch)
+		l.templates.stale.send()
 		l.noteChange(old, batch)
 	}
 	l.changed.send()
@@ -203,22 +203,6 @@ func (o *overlay) undo(diff chain.Diff) {
 	for _, c := range diff {
 		o.changed[c.Address] = c.Old
 	}
-}
-
-// aboveFinal refuses the children of a block that does not descend from the last final one.
-func (r *Reader) aboveFinal(parent *chain.State) error {
-	final := r.Final().Cursor
-	if final.Height == 0 || parent.Tip.Hash == r.Tip().Tip.Hash {
-		return nil
-	}
-	on, err := r.contains(parent.Tip.Cursor(), final, nil)
-	if errors.Is(err, store.ErrNotFound) {
-		return nil // the parent was checked, but is not stored yet
-	}
-	if err == nil && !on {
-		err = fmt.Errorf("%w: it does not descend from the last final block %d", chain.ErrPolicy, final.Height)
-	}
-	return err
 }
 
 // contains reports whether the chain that ends in tip contains a block.

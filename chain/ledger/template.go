@@ -17,6 +17,14 @@ const (
 	signedBytes = 16 + len(`,"signature":""`) + 128 // count and signature
 )
 
+// templates is what the ledger remembers from one block template to the next.
+type templates struct {
+	ledger  *Ledger
+	stale   signal        // when templates are out of date
+	zeroFee zeroFeeBudget // zero until the first template; guarded by ledger.mu
+	empty   bool          // the last template has no transactions; guarded by ledger.mu
+}
+
 // Template returns a block on the tip for a miner to seal: every field but nonce, hash and
 // signature, with transactions from the pool and the present time (protocol §7). Where
 // validators take turns, its timestamp is the beginning of the miner's next slot, and the error
@@ -27,7 +35,7 @@ const (
 // ahead of this clock that no other node would accept a block on it. Any other error is this
 // node's own fault.
 func (l *Ledger) Template(miner chain.Address, note string) (*chain.Block, <-chan struct{}, error) {
-	if err := l.initZeroFeeBudget(); err != nil {
+	if err := l.templates.initZeroFeeBudget(); err != nil {
 		return nil, nil, err
 	}
 	l.mu.Lock()
@@ -36,7 +44,7 @@ func (l *Ledger) Template(miner chain.Address, note string) (*chain.Block, <-cha
 	if l.verifier.checkClock(&chain.Header{Timestamp: tip.Tip.Timestamp + 1}) != nil {
 		return nil, nil, fmt.Errorf("%w: the tip, block %d, has the timestamp %s", chain.ErrFuture, tip.Tip.Height, time.UnixMilli(int64(tip.Tip.Timestamp)).UTC().Format(time.RFC3339))
 	}
-	timestamp, err := l.nextTimestamp(miner, &tip.Tip)
+	timestamp, err := l.templates.nextTimestamp(miner, &tip.Tip)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -45,9 +53,9 @@ func (l *Ledger) Template(miner chain.Address, note string) (*chain.Block, <-cha
 	if l.rules.Params.ByTurns() {
 		space += minedBytes - signedBytes
 	}
-	txs, err := l.pool.Select(l.rules.NewOverlay(l.accounts.get, h.Height), mempool.TemplateLimits{
+	txs, err := l.txs.pool.Select(l.rules.NewOverlay(l.accounts.get, h.Height), mempool.TemplateLimits{
 		Bytes:        uint64(max(space, 0)),
-		ZeroFeeBytes: l.zeroFee.at(h.Timestamp),
+		ZeroFeeBytes: l.templates.zeroFee.at(h.Timestamp),
 		Miner:        miner,
 		Reward:       l.rules.Params.RewardAt(h.Height),
 	})
@@ -58,17 +66,17 @@ func (l *Ledger) Template(miner chain.Address, note string) (*chain.Block, <-cha
 		return nil, nil, fmt.Errorf("choose transactions: %w", err)
 	}
 	h.TxCount, h.TxRoot = chain.TxSummary(txs)
-	l.emptyTemplate = len(txs) == 0
-	return chain.NewBlock(h, txs), l.newTemplate.wait(), nil
+	l.templates.empty = len(txs) == 0
+	return chain.NewBlock(h, txs), l.templates.stale.wait(), nil
 }
 
 // nextTimestamp returns the timestamp of a miner's next block on the tip. With mu held.
-func (l *Ledger) nextTimestamp(miner chain.Address, tip *chain.Header) (uint64, error) {
-	now, p := uint64(l.now().UnixMilli()), &l.rules.Params
+func (t *templates) nextTimestamp(miner chain.Address, tip *chain.Header) (uint64, error) {
+	now, p := uint64(t.ledger.now().UnixMilli()), &t.ledger.rules.Params
 	if !p.ByTurns() {
 		return max(now, tip.Timestamp+1), nil
 	}
-	validators, err := l.finality.validatorsAfterLocked(tip.Cursor())
+	validators, err := t.ledger.finality.validatorsAfterLocked(tip.Cursor())
 	if err != nil {
 		return 0, err
 	}
@@ -137,24 +145,24 @@ func zeroFeeBytes(b *chain.Block) (sum uint64) {
 // initZeroFeeBudget computes the budget if it is not known yet. Reading the blocks can
 // take seconds, so it does not hold mu meanwhile. If the tip has changed, it reads only the
 // new blocks.
-func (l *Ledger) initZeroFeeBudget() error {
+func (t *templates) initZeroFeeBudget() error {
 	read := map[chain.Hash]blockUsage{}
 	for {
-		l.mu.Lock()
-		tip, known := l.Tip().Tip.Hash, l.zeroFee != (zeroFeeBudget{})
-		l.mu.Unlock()
+		t.ledger.mu.Lock()
+		tip, known := t.ledger.Tip().Tip.Hash, t.zeroFee != (zeroFeeBudget{})
+		t.ledger.mu.Unlock()
 		if known {
 			return nil
 		}
-		z, err := readZeroFeeBudget(l.store, tip, read)
+		z, err := readZeroFeeBudget(t.ledger.store, tip, read)
 		if err != nil {
 			return err
 		}
-		l.mu.Lock()
-		if l.Tip().Tip.Hash == tip {
-			l.zeroFee = z
+		t.ledger.mu.Lock()
+		if t.ledger.Tip().Tip.Hash == tip {
+			t.zeroFee = z
 		}
-		l.mu.Unlock()
+		t.ledger.mu.Unlock()
 	}
 }
 

@@ -41,7 +41,7 @@ func TestTemplateIsStaleWhenTheTipMovesOrThePoolFills(t *testing.T) {
 	if _, err := w.ledger.AddBlocks(chain.Source{Origin: chain.FromMiner}, chain.NewBlock(block.Header, block.Transactions)); err != nil {
 		t.Fatalf("the sealed template is not a valid block: %v", err)
 	}
-	if got := w.ledger.TransactionIDs(10); len(got) != 0 {
+	if got := w.ledger.Transactions().TransactionIDs(10); len(got) != 0 {
 		t.Errorf("after mining: want an empty pool, got %d", len(got))
 	}
 }
@@ -144,7 +144,7 @@ func TestZeroFeeRecordsCannotFillTheDisk(t *testing.T) {
 	}
 	mine(3)
 	for _, tx := range []*chain.Transaction{small, paying} {
-		if s, err := w.ledger.Transaction(tx.ID()); err != nil || s.State != ledger.TxIncluded {
+		if s, err := w.ledger.Transactions().Status(tx.ID()); err != nil || s.State != ledger.TxIncluded {
 			t.Errorf("after three blocks: want it included, got %s, %v", s.State, err)
 		}
 	}

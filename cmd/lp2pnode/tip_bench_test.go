@@ -142,7 +142,7 @@ func (w *workload) fillPool(b *testing.B, l *ledger.Ledger, txs []*chain.Transac
 		if err := w.rules.VerifyTransactions([]*chain.Transaction{own}); err != nil {
 			b.Fatal(err)
 		}
-		if _, err := l.AddTransaction(chain.Source{Origin: chain.FromSync}, own); err != nil && !errors.Is(err, chain.ErrKnown) {
+		if _, err := l.Transactions().AddTransaction(chain.Source{Origin: chain.FromSync}, own); err != nil && !errors.Is(err, chain.ErrKnown) {
 			b.Fatal(err)
 		}
 	}
@@ -176,7 +176,7 @@ func adopt(b *testing.B, nodes []*node.Node, block *chain.Block) time.Duration {
 func (w *workload) importTime(b *testing.B, l *ledger.Ledger, block *chain.Block) time.Duration {
 	b.Helper()
 	begin := time.Now()
-	own, err := l.DecodeBlock(block.Raw())
+	own, err := l.Transactions().DecodeBlock(block.Raw())
 	if err != nil {
 		b.Fatal(err)
 	}

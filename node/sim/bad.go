@@ -30,6 +30,7 @@ import (
 type Behaviour struct {
 	Name           string
 	Ledger         func(*Bad) p2p.Ledger             // ledger that the peer's network uses; nil: the real one
+	Pool           func(*Bad) p2p.Pool               // likewise
 	Finality       func(*Bad) p2p.Finality           // makes the peer a validator, which votes like this; nil: it is none
 	Streams        func(*Bad)                        // replaces stream handlers of the peer's host; may be nil
 	Run            func(ctx context.Context, b *Bad) // runs until ctx ends; may be nil
@@ -60,6 +61,7 @@ type Bad struct {
 	net       *p2p.Network
 	ledger    *ledger.Ledger
 	shown     p2p.Ledger // the ledger that the network uses
+	pool      p2p.Pool   // likewise
 	connector *bootstrap.Connector
 	open      []io.Closer // closed in reverse order
 	cancel    context.CancelFunc
@@ -134,7 +136,10 @@ func (b *Bad) assemble(entries []string) error {
 	if b.ledger, err = ledger.Open(st, rules, ledger.Config{}); err != nil {
 		return err
 	}
-	b.shown = b.ledger
+	b.shown, b.pool = b.ledger, b.ledger.Transactions()
+	if b.behaviour.Pool != nil {
+		b.pool = b.behaviour.Pool(b)
+	}
 	if b.behaviour.Ledger != nil {
 		b.shown = b.behaviour.Ledger(b)
 	}
@@ -152,7 +157,7 @@ func (b *Bad) assemble(entries []string) error {
 	if b.behaviour.Finality != nil {
 		config.Finality = b.behaviour.Finality(b)
 	}
-	if b.net, err = p2p.New(b.host, b.shown, config); err != nil {
+	if b.net, err = p2p.New(b.host, b.shown, b.pool, config); err != nil {
 		return err
 	}
 	b.open = append(b.open, b.net)

@@ -189,13 +189,13 @@ func Transactions(perSecond, total int) Behaviour {
 	}}
 }
 
-// censor is a ledger that accepts no transaction. It puts those from gossip into received.
+// censor is a pool that accepts no transaction. It puts those from gossip into received.
 type censor struct {
-	p2p.Ledger
+	p2p.Pool
 	received chan *chain.Transaction
 }
 
-// AddTransaction implements p2p.Ledger.
+// AddTransaction implements p2p.Pool.
 func (c censor) AddTransaction(src chain.Source, tx *chain.Transaction) (bool, error) {
 	if src.Origin == chain.FromGossip {
 		select {
@@ -212,12 +212,12 @@ func (c censor) AddTransaction(src chain.Source, tx *chain.Transaction) (bool, e
 // If a node treated later copies as known, it would never get the transaction.
 func Censors(perSecond, total int) Behaviour {
 	return Behaviour{
-		Name:   "transactions behind bursts",
-		Ledger: func(b *Bad) p2p.Ledger { return censor{b.ledger, make(chan *chain.Transaction, 100)} },
+		Name: "transactions behind bursts",
+		Pool: func(b *Bad) p2p.Pool { return censor{b.pool, make(chan *chain.Transaction, 100)} },
 		Run: func(ctx context.Context, b *Bad) {
 			for next, sent := time.After(0), 0; ; {
 				select {
-				case tx := <-b.shown.(censor).received:
+				case tx := <-b.pool.(censor).received:
 					b.publishTransactions(ctx, tx)
 				case <-next:
 					var burst []*chain.Transaction

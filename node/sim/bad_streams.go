@@ -64,7 +64,7 @@ func (b *Bad) answer(request string) []byte {
 			}
 		}
 	case strings.Contains(request, `"type":"pool"`):
-		for part := range slices.Chunk(b.shown.TransactionIDs(2000), 128) {
+		for part := range slices.Chunk(b.pool.TransactionIDs(2000), 128) {
 			line, err := json.Marshal(map[string]any{"hashes": part})
 			if err != nil {
 				b.sim.t.Error(err)
@@ -72,7 +72,7 @@ func (b *Bad) answer(request string) []byte {
 			raw = append(raw, line)
 		}
 	default:
-		raw = b.shown.RawTransactions(hashes)
+		raw = b.pool.RawTransactions(hashes)
 	}
 	return append(bytes.Join(raw, []byte{'\n'}), '\n')
 }

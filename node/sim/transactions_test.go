@@ -65,7 +65,7 @@ func TestRecordsWithNonceGapsDoNotBlockOthers(t *testing.T) {
 		}
 		unknown := chain.Source{Origin: chain.FromGossip, Peer: "unknown"}
 		for i := range 1100 {
-			ready, err := s.Nodes[1].Ledger().AddTransaction(unknown, signed(i, 1))
+			ready, err := s.Nodes[1].Ledger().Transactions().AddTransaction(unknown, signed(i, 1))
 			if ready || err != nil && !errors.Is(err, chain.ErrPolicy) {
 				t.Fatal(ready, err)
 			}
@@ -78,7 +78,7 @@ func TestRecordsWithNonceGapsDoNotBlockOthers(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		for _, n := range s.Nodes {
 			for i, id := range want {
-				if got, err := n.Ledger().Transaction(id); err != nil || got.State != ledger.TxPending {
+				if got, err := n.Ledger().Transactions().Status(id); err != nil || got.State != ledger.TxPending {
 					t.Errorf("%s: want record %d in the pool, got %q, %v", n, i, got.State, err)
 				}
 			}

@@ -241,7 +241,7 @@ func startNode(t *testing.T, rules *chain.Rules, blocks []*chain.Block) *testNod
 	n := &testNode{t: t, ledger: newTestLedger(rules, blocks)}
 	n.net = &testNetwork{Tracker: reputation.New(reputation.Config{}), changed: make(chan struct{})}
 	n.net.OnChange(func(peer.ID) { n.net.notify() })
-	n.Syncer = New(n.ledger, n.net, Config{
+	n.Syncer = New(n.ledger, n.ledger, n.net, Config{
 		Rules: rules, Reputation: n.net.Tracker, Logger: slog.New(slog.DiscardHandler), Now: func() time.Time { return time.Now().Add(time.Duration(n.clockOffset.Load())) }, OnChange: n.net.notify,
 		Safely: func(f func() error) error { return f() },
 	})

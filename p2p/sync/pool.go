@@ -59,17 +59,17 @@ var errRefused = errors.New("this node's pool refuses most transactions")
 // pull asks a peer for the ids of its pool, and then for the transactions that this node
 // does not have. It reports whether the pools are equal.
 func (s *Syncer) pull(ctx context.Context, id peer.ID) (equal bool, err error) {
-	ids, err := s.net.AskPool(ctx, id, s.ledger.TransactionIDs(MaxPool))
+	ids, err := s.net.AskPool(ctx, id, s.pool.TransactionIDs(MaxPool))
 	if err != nil || len(ids) == 0 {
 		return err == nil, err
 	}
-	missing, err := s.ledger.MissingTransactions(ids)
+	missing, err := s.pool.MissingTransactions(ids)
 	if err == nil && len(missing) > 0 {
 		select { // new transactions are on their way
 		case <-time.After(relayDelay):
 		case <-ctx.Done():
 		}
-		missing, err = s.ledger.MissingTransactions(missing)
+		missing, err = s.pool.MissingTransactions(missing)
 	}
 	if err != nil {
 		return false, err
@@ -123,7 +123,7 @@ func (s *Syncer) addPulled(ctx context.Context, from peer.ID, lines [][]byte) (r
 	}
 	txs, err := CheckTransactions(s.cfg.Rules, lines)
 	for i := 0; i < len(txs) && err == nil; i++ {
-		switch _, err = s.ledger.AddTransaction(source(from), txs[i]); {
+		switch _, err = s.pool.AddTransaction(source(from), txs[i]); {
 		case errors.Is(err, chain.ErrKnown):
 			err = nil
 		case errors.Is(err, chain.ErrInvalidState), errors.Is(err, chain.ErrPolicy), errors.Is(err, chain.ErrWritesPaused):

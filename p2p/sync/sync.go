@@ -55,7 +55,10 @@ type Ledger interface {
 	Has(hash chain.Hash) (bool, error)
 	AddBlocks(src chain.Source, blocks ...*chain.Block) (int, error)
 	WritesPaused() error
+}
 
+// Pool is what sync needs of the transactions that wait for a block.
+type Pool interface {
 	TransactionIDs(limit int) []chain.Hash
 	MissingTransactions(ids []chain.Hash) ([]chain.Hash, error) // in the order of ids
 	AddTransaction(src chain.Source, tx *chain.Transaction) (ready bool, err error)
@@ -109,6 +112,7 @@ type Config struct {
 // Syncer catches up with the peers. It is safe for concurrent use.
 type Syncer struct {
 	ledger Ledger
+	pool   Pool
 	net    Network
 	cfg    Config
 	log    *slog.Logger
@@ -125,10 +129,10 @@ type Syncer struct {
 }
 
 // New returns a Syncer. Run starts it.
-func New(l Ledger, net Network, cfg Config) *Syncer {
+func New(l Ledger, pool Pool, net Network, cfg Config) *Syncer {
 	cfg.MaxBytes = cmp.Or(cfg.MaxBytes, 32<<20)
 	return &Syncer{
-		ledger: l, net: net, cfg: cfg, log: cfg.Logger, started: cfg.Now(),
+		ledger: l, pool: pool, net: net, cfg: cfg, log: cfg.Logger, started: cfg.Now(),
 		headers: map[peer.ID]*headerSync{}, pulls: make(chan struct{}, maxPulls),
 	}
 }

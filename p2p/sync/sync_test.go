@@ -186,7 +186,7 @@ func TestCheapHeadersAreDiscarded(t *testing.T) {
 	l := newTestLedger(rules, extend(rules, nil, 10, "ours"))
 	locator, _ := l.Locator()
 	l.tip.Work = l.tip.Work.Add(1 << 40) // more than the headers have
-	s := New(l, nil, Config{Rules: rules, Now: time.Now, Logger: slog.New(slog.DiscardHandler)})
+	s := New(l, l, nil, Config{Rules: rules, Now: time.Now, Logger: slog.New(slog.DiscardHandler)})
 	h := &headerSync{locator: locator}
 	memory := func() uint64 {
 		runtime.GC()
@@ -383,7 +383,7 @@ func FuzzHeaders(f *testing.F) {
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		l := newTestLedger(rules, nil)
 		locator, _ := l.Locator()
-		s := New(l, nil, Config{Rules: rules, Now: time.Now, Logger: slog.New(slog.DiscardHandler)})
+		s := New(l, l, nil, Config{Rules: rules, Now: time.Now, Logger: slog.New(slog.DiscardHandler)})
 		h := &headerSync{locator: locator}
 		count := 0
 		for line := range splitLines(raw) {

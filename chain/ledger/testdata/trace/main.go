@@ -44,7 +44,7 @@ func main() {
 		check(coverage.ClearCounters())
 		compact := must(rules.DecodeCompactBlock(raw))
 		check(l.CheckHeader(&compact.Header))
-		check(l.FillBlock(compact))
+		check(l.Transactions().FillBlock(compact))
 		compact.Set(0, must(rules.DecodeUnverified(tx.Raw())))
 		b := must(rules.RebuildBlock(compact))
 		check(l.CheckBlock(src, b))
