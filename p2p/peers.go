@@ -351,8 +351,12 @@ func (n *Network) setObserved(e event.EvtPeerIdentificationCompleted) {
 	defer n.mu.Unlock()
 	_, err := manet.ToIP(e.ObservedAddr)
 	if r := n.remotes[e.Peer]; r != nil && err == nil && !isRelayed(e.ObservedAddr) {
+		if r.observed == nil {
+			n.notifyLocked()
+		} else {
+			n.notifySoon() // a peer can repeat this at any rate
+		}
 		r.observed = e.ObservedAddr
-		n.notifyLocked()
 	}
 }
 

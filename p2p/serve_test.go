@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -180,6 +181,29 @@ func TestStalledReaderLosesItsSlot(t *testing.T) {
 	})
 }
 
+func TestAnswerThatIsNeverIdleEndsAtItsDeadline(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		rules := testRules(t, "one")
+		a, b := start(t, newMemory(rules), nil), newTestHost(t)
+		a.server.handle(t.Context(), "/slow", func(_ context.Context, _ *remote, st deadlineStream) (err error) {
+			for end := time.Now().Add(2 * requestTimeout); err == nil && time.Now().Before(end); time.Sleep(time.Second) {
+				_, err = st.Write([]byte("\n"))
+			}
+			return err
+		})
+		AnswerStatus(b, rules.Genesis().Hash, "test")
+		if err := b.Connect(t.Context(), a.info()); err != nil {
+			t.Fatal(err)
+		}
+		began := time.Now()
+		_, err := io.Copy(io.Discard, must(b.NewStream(t.Context(), a.host.ID(), "/slow")))
+		if took := time.Since(began).Round(time.Second); err == nil || took != requestTimeout {
+			t.Errorf("got %v after %s, want a reset after %s", err, took, requestTimeout)
+		}
+		time.Sleep(2 * time.Second) // until the handler has returned
+	})
+}
+
 func TestRequestsAreRateLimited(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		n := &server{n: &Network{reputation: reputation.New(reputation.Config{})}}
@@ -247,7 +271,7 @@ func TestEqualPoolsAreNotListed(t *testing.T) {
 	} {
 		var out bytes.Buffer
 		a := &answer{out: bufio.NewWriter(&out)}
-		if err := (&server{n: &Network{ledger: m}}).answer(a, poolRequest{Digest: poolDigest(row.theirs)}); err != nil {
+		if err := (&server{n: &Network{ledger: m, pool: m}}).answer(a, poolRequest{Digest: poolDigest(row.theirs)}); err != nil {
 			t.Fatal(err)
 		}
 		if err := a.out.Flush(); err != nil {
