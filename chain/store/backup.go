@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -111,106 +110,4 @@ func copyDatabase(ctx context.Context, files vfs.FS, from, to string) error {
 		}
 	}
 	return syncDir(files, to)
-}
-
-const (
-	rollbackBytes = 256 << 10 // of blocks in one batch of Rollback
-	maxRequeued   = 32 << 20  // bytes of transactions that wait again after Rollback
-)
-
-// Rollback makes the block at a height the tip and deletes all blocks above it, those
-// of side branches too. Their transactions wait again, those of the lowest blocks
-// first. It works in batches, each of which leaves a whole chain. It refuses to remove final
-// blocks. No ledger may use the store meanwhile. progress, if not nil, gets the number of
-// blocks removed.
-func (s *Store) Rollback(ctx context.Context, height uint64, progress func(done, total uint64)) error {
-	tip, err := s.Tip()
-	if err != nil {
-		return fmt.Errorf("roll back: %w", err)
-	}
-	from := tip.Tip.Height
-	if height > from {
-		return fmt.Errorf("roll back to block %d: the tip is block %d", height, from)
-	}
-	if last, err := s.Finality().LastDecision(); err == nil && last.Block().Height > height {
-		return fmt.Errorf("roll back to block %d: validators made block %d final, and no node removes it: start with an empty data directory instead", height, last.Block().Height)
-	}
-	target, err := s.HashAt(height)
-	if err == nil {
-		err = s.update(true, func(w *writer) error { return w.requeue(height+1, from) })
-	}
-	if err == nil {
-		err = s.db.writeLastTip(chain.Cursor{Height: height, Hash: target}, true)
-	}
-	for at := from; err == nil; {
-		if at, err = s.rollbackStep(ctx, at, height); err == nil && progress != nil {
-			progress(from-at, from-height)
-		}
-		if at == height {
-			break
-		}
-	}
-	if err != nil {
-		return fmt.Errorf("roll back to block %d: %w", height, err)
-	}
-	return nil
-}
-
-// requeue stores the transactions of a range of heights as waiting ones, the lowest first.
-func (w *writer) requeue(from, to uint64) error {
-	for ; from <= to && w.batch.Len() < maxRequeued; from++ {
-		b, err := w.disk.blockAt(from)
-		if err != nil {
-			return err
-		}
-		for _, t := range b.Transactions {
-			w.set(hashKey(pendingRow, t.ID()), Pending{Raw: t.Raw(), Seen: time.UnixMilli(int64(b.Timestamp))}.encode())
-		}
-	}
-	return nil
-}
-
-// rollbackStep commits one batch of Rollback, and returns the height of the new tip.
-func (s *Store) rollbackStep(ctx context.Context, tip, target uint64) (uint64, error) {
-	batch := Batch{rollback: true}
-	for size := 0; tip > target && size < rollbackBytes; tip-- {
-		b, err := s.BlockWithUndoData(tip)
-		if err := cmp.Or(err, ctx.Err()); err != nil {
-			return 0, err
-		}
-		batch.Revert = append(batch.Revert, b)
-		size += len(b.Block.Raw())
-	}
-	return tip, s.Commit(batch)
-}
-
-// deleteAbove deletes all blocks above a height, and the reorgs from the
-// first on that has one of them.
-func (w *writer) deleteAbove(height uint64) error {
-	for r, err := range w.disk.rows(numberKey(siblingRow, height+1), after(siblingRow), false) {
-		if err != nil {
-			return err
-		}
-		h, err := siblingHash(r.key)
-		if err != nil {
-			return err
-		}
-		w.remove(hashKey(headerRow, h))
-		w.remove(hashKey(bodyRow, h))
-		w.remove(r.key)
-	}
-	gone := false
-	for r, err := range w.disk.rows([]byte{reorgRow}, after(reorgRow), false) {
-		if err != nil {
-			return err
-		}
-		reorg, err := decodeReorg(r.key, r.value)
-		if err != nil {
-			return err
-		}
-		if gone = gone || max(reorg.Old.Height, reorg.New.Height) > height; gone {
-			w.remove(r.key)
-		}
-	}
-	return nil
 }

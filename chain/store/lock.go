@@ -230,7 +230,7 @@ func WriteFile(fs vfs.FS, path string, content []byte) error {
 		err = os.Chmod(partial, 0o600)
 	}
 	if err == nil {
-		_, err = f.Write(content)
+		_, err = f.Write(slices.Clone(content)) // a vfs.File may change what it gets
 	}
 	if err == nil {
 		err = f.Sync()
