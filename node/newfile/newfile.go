@@ -52,9 +52,12 @@ func WriteFunc(path string, perm fs.FileMode, write func(io.Writer) error) error
 		return err
 	}
 	// A link never replaces a file, but some file systems have no links, such as those of USB sticks.
-	if os.Link(partial, path) != nil {
+	if noLink := os.Link(partial, path); noLink != nil {
 		if err := Check(path); err != nil {
 			return err
+		}
+		if perm&0o077 == 0 { // they have no permissions either, and a race must not replace a key
+			return fmt.Errorf("cannot write the secret %s safely: %w (choose another disk)", path, noLink)
 		}
 		if err := os.Rename(partial, path); err != nil {
 			return err
