@@ -90,12 +90,6 @@ func (h *handlers) blockHash(ref string) (chain.Hash, error) {
 	return hash, err
 }
 
-// onBestChain reports whether a block is on the best chain.
-func onBestChain(st *store.Store, block chain.Cursor) (bool, error) {
-	best, err := st.Hashes(block.Height, 1)
-	return slices.Contains(best, block.Hash), err
-}
-
 type blocksInput struct {
 	From  optional[uint64] `query:"from" maximum:"9007199254740991" doc:"height of the first block; if absent, the page ends at the tip"`
 	Limit int              `query:"limit" minimum:"1" maximum:"100" default:"20" doc:"number of blocks; a page also ends after 4 MiB"`
@@ -282,7 +276,7 @@ func (h *handlers) branchBlocks(tip chain.Cursor, length uint64) ([]client.Block
 		if err != nil {
 			return nil, fmt.Errorf("read header of %s: %w", hash, err)
 		}
-		best, err := onBestChain(st, b.Header.Cursor())
+		best, err := st.OnBestChain(b.Header.Cursor())
 		if err != nil {
 			return nil, fmt.Errorf("read height %d: %w", b.Header.Height, err)
 		}

@@ -221,7 +221,7 @@ func (h *handlers) verifyReceipt(_ context.Context, in *input[canonicalJSON[chai
 		Tip:         r.Tip.Cursor(),
 		Detail:      fmt.Sprintf("consistent, but not proved: anybody can make such a receipt, and its block %d is not on this node's best chain", r.Tip.Height),
 	}
-	check.Proved, err = onBestChain(h.node.Ledger().Store(), check.Tip)
+	check.Proved, err = h.node.Ledger().Store().OnBestChain(check.Tip)
 	if check.Proved {
 		check.Detail = fmt.Sprintf("proved: the receipt's block %d is on this node's best chain", r.Tip.Height)
 	}

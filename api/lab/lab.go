@@ -100,8 +100,8 @@ func (h *host) status(id chain.Hash) ledger.TxStatus {
 
 // has reports whether a block is on the node's best chain.
 func (h *host) has(block chain.Cursor) bool {
-	hash, err := h.ledger().Store().HashAt(block.Height)
-	return err == nil && hash == block.Hash
+	on, _ := h.ledger().Store().OnBestChain(block) // a disk in memory does not fail
+	return on
 }
 
 // New prepares the nodes of a lab. Open starts them.

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/lp2pnode/lp2pnode/chain"
 )
 
 // withLab runs f with a new lab in virtual time. Keys and the order of goroutines differ in each run, so
@@ -150,7 +152,11 @@ func TestStatePrefersFinalBlocksToWork(t *testing.T) {
 		attacker.power.Set(10 * hashPower)
 		until(t, "a heavier secret chain", func() bool { return leads(attacker, honest) })
 		s, err := l.State()
-		if err != nil || s.Tip == attacker.tip().Hash || !s.Nodes[3].Side {
+		if err != nil {
+			t.Fatal(err)
+		}
+		info, err := ann.Store().BlockInfo(s.Tip)
+		if err != nil || attacker.has(chain.Cursor{Height: info.Header.Height, Hash: s.Tip}) || !s.Nodes[3].Side {
 			t.Errorf("want the attacker on a side branch, got tip %s and %+v, %v", s.Tip, s.Nodes, err)
 		}
 	})
