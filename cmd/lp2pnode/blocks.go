@@ -215,12 +215,12 @@ func newForks(c *cli) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "forks",
 		Short: "Show side branches near the tip, and when the node switched branches.",
-		Long: `Show side branches near the tip, and the latest reorganisations.
+		Long: `Show side branches near the tip, and the latest reorgs.
 
 Two miners can find a block at the same time. The chain then has two branches. Every node
 follows the branch with the most work. If the other branch gets more work, the node
 switches to it: it reverts its own blocks, and their transactions return to the pool. This
-is a reorganisation.`,
+is a reorg.`,
 		Example: "  lp2pnode forks\n  lp2pnode forks --depth 200",
 	}
 	cmd.Flags().Uint64Var(&depth, "depth", 50, "Look for branches in the last `N` heights.")
@@ -255,10 +255,10 @@ func printForks(out *printer, r *forkReport) {
 		}
 	}
 	if len(r.Reorgs) == 0 {
-		out.printf("\nNo reorganisations: this node has never reverted a block.\n")
+		out.printf("\nNo reorgs: this node has never reverted a block.\n")
 		return
 	}
-	out.printf("\nReorganisations, the latest first:\n")
+	out.printf("\nReorgs, the latest first:\n")
 	for _, e := range r.Reorgs {
 		out.printf("\n%s  The node switched to a branch with more work.\n"+
 			"    Both branches start after block %d. The node reverted %s and added %d.\n",

@@ -235,15 +235,20 @@ func (c *cli) confirm(ctx context.Context, question string) (bool, error) {
 // prompt prints a question and reads the answer, unless ctx ends first.
 func (c *cli) prompt(ctx context.Context, question string, read func() ([]byte, error)) (string, error) {
 	fmt.Fprint(c.err, question)
-	answer := make(chan []byte, 1)
+	var line []byte
+	done := make(chan error, 1)
 	go func() { // a read cannot be cancelled: it ends with the program
-		line, _ := read() // the end of the input ends the answer
-		answer <- line
+		var err error
+		line, err = read()
+		done <- err
 	}()
 	select {
 	case <-ctx.Done():
 		return "", ctx.Err()
-	case line := <-answer:
+	case err := <-done:
+		if err != nil && !errors.Is(err, io.EOF) { // the end of the input ends the answer
+			return "", fmt.Errorf("cannot read the answer: %w", err)
+		}
 		return string(line), nil
 	}
 }

@@ -181,6 +181,9 @@ others have made a new block final. If it has not voted since, --not-voted lets 
 	}
 	notVoted := cmd.Flags().Bool("not-voted", false, "Confirm that this validator has not voted since the backup.")
 	return c.withDataDir(cmd, func(ctx context.Context, args []string) error {
+		if _, err := c.settings.chainOptions(); err != nil && *notVoted { // after the copy, it is too late to try again
+			return err
+		}
 		dir := c.options.node.DataDir
 		bar := c.progress("verify the copy")
 		b, err := node.Restore(ctx, vfs.Default, args[0], dir, bar.show)

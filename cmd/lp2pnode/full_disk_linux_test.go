@@ -102,10 +102,10 @@ func startOn(d *smallDisk, name string, args ...string) *process {
 func (p *process) requirePaused() {
 	p.t.Helper()
 	var s struct {
-		WritesHeld string `json:"writes_paused"`
+		WritesPaused string `json:"writes_paused"`
 	}
 	p.await("paused writes in the status", func() bool {
-		return p.get("/v1/status", &s) == nil && s.WritesHeld != ""
+		return p.get("/v1/status", &s) == nil && s.WritesPaused != ""
 	})
 	p.await("a response with a block", func() bool { return p.get("/v1/blocks/latest", nil) == nil })
 	if err := p.get("/livez", nil); err != nil {

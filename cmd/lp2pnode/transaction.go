@@ -219,9 +219,10 @@ func (w *waiter) warn(ctx context.Context) {
 	if err != nil {
 		return
 	}
-	if why := noBlocks(ctx, w.node, s); why != "" && why != w.noBlocks {
-		w.noBlocks = why
-		w.line.note(why)
+	if why := noBlocks(ctx, w.node, s); why != w.noBlocks {
+		if w.noBlocks = why; why != "" {
+			w.line.note(why)
+		}
 	}
 	for _, p := range s.Problems {
 		// The detail has a duration, so the advice shows whether the reason is new.

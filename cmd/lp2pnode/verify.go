@@ -325,7 +325,7 @@ func (v *verdict) checkFinality(t trusted, genesis string) {
 func (v *verifier) askNode(ctx context.Context, found *verdict) error {
 	tip := found.Tip
 	found.Result, found.Summary = resultNotProved, fmt.Sprintf("compare this hash with somebody you trust: %s", tip.Hash)
-	found.Basis = fmt.Sprintf("The receipt is consistent, but anybody can make such a receipt. It is proved if block %d of the chain has this hash: a node shows it with lp2pnode block %[1]d.", tip.Height)
+	found.Basis = fmt.Sprintf("The receipt is consistent, but anybody can make such a receipt. It is proved if block %d of the chain has this hash: a running node shows it with lp2pnode block %[1]d.", tip.Height)
 	if found.receipt.Finality != nil {
 		found.Basis += " The genesis file of the chain proves it too: pass it with --genesis."
 	} else if v.genesis != "" {

@@ -40,7 +40,7 @@ func TestForksAreDescribed(t *testing.T) {
 	if err := printTo(&b, printForks, &forkReport{Blocks: report.Blocks[:2]}); err != nil {
 		t.Fatal(err)
 	}
-	if want := "No side branches: blocks 4 to 5 are one line.\n\nNo reorganisations: this node has never reverted a block.\n"; b.String() != want {
+	if want := "No side branches: blocks 4 to 5 are one line.\n\nNo reorgs: this node has never reverted a block.\n"; b.String() != want {
 		t.Errorf("want %q, got %q", want, b.String())
 	}
 }

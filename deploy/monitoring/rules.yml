@@ -38,7 +38,7 @@ groups:
         annotations:
           summary: Nodes of one chain are {{ $value }} blocks apart
           description: Some do not hear of the others' blocks. Compare their tips and peers.
-      - alert: DeepReorganisation
+      - alert: DeepReorg
         expr: |
           increase(lp2pnode_reorg_depth_blocks_count[10m])
             - ignoring(le) increase(lp2pnode_reorg_depth_blocks_bucket{le=~"10(\\.0)?"}[10m]) > 0
@@ -46,7 +46,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} gave up more than ten blocks for a heavier branch"
           description: A partition has healed, or somebody rewrites history. GET /v1/reorgs shows both branches.
-      - alert: WritesHeld
+      - alert: WritesPaused
         expr: lp2pnode_writes_paused == 1
         for: 1m
         labels: {severity: critical}

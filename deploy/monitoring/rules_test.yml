@@ -56,7 +56,7 @@ tests:
         expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         exp_samples:
           - {labels: '{alertname="Behind", instance="a:9471"}', value: 1}
-  - name: WritesHeld
+  - name: WritesPaused
     interval: 1m
     input_series:
       - {series: 'lp2pnode_writes_paused{instance="a:9471", job="lp2pnode"}', values: '1x20'}
@@ -68,7 +68,7 @@ tests:
       - eval_time: 5m
         expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         exp_samples:
-          - {labels: '{alertname="WritesHeld", instance="a:9471"}', value: 1}
+          - {labels: '{alertname="WritesPaused", instance="a:9471"}', value: 1}
   - name: StoreUnwell
     interval: 1m
     input_series:
@@ -149,7 +149,7 @@ tests:
         expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         exp_samples:
           - {labels: '{alertname="NodesApart"}', value: 1}
-  - name: DeepReorganisation
+  - name: DeepReorg
     interval: 1m
     input_series:
       - {series: 'lp2pnode_reorg_depth_blocks_bucket{instance="a:9471", job="lp2pnode", le="10"}', values: '3x20'}
@@ -163,7 +163,7 @@ tests:
       - eval_time: 8m
         expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         exp_samples:
-          - {labels: '{alertname="DeepReorganisation", instance="a:9471"}', value: 1}
+          - {labels: '{alertname="DeepReorg", instance="a:9471"}', value: 1}
   - name: DiskSlow
     interval: 1m
     input_series:
