@@ -393,6 +393,9 @@ func (v view) rawBlock(h chain.Hash) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	if bytes.Contains(value.header, []byte(`,"tx_count":0,`)) { // most blocks of a quiet chain
+		return chain.JoinBlock(value.header, []byte("[]")), nil
+	}
 	key := hashKey(bodyRow, h)
 	body, err := v.get(key)
 	if err != nil {
