@@ -208,7 +208,7 @@ func (t *txRelay) receive(from peer.ID, lines [][]byte) error {
 	}
 	t.n.gossip.count(topicTransactions, "duplicate", "", len(lines)-len(missing))
 	if len(missing) > 0 && t.n.reputation.Limits(from).Ignored.Tokens() < 1 {
-		t.n.reputation.AddEvent(from, reputation.EventRefused, reputation.ReasonTooMany, topicTransactions)
+		t.n.reputation.AddEvent(from, reputation.EventRefused, reputation.ReasonTooMany, topicTransactions+" by gossip")
 		t.n.gossip.count(topicTransactions, "ignore", ruleRate, len(missing))
 		return nil
 	}
