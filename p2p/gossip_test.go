@@ -54,11 +54,7 @@ func (a *testNode) rules() *chain.Rules { return a.memory.rules }
 func TestBlocksAreGossiped(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		rules := testRules(t, "one")
-		a, b, c := start(t, newMemory(rules), nil), start(t, newMemory(rules), nil), start(t, newMemory(rules), nil)
-		a.dial(t, b)
-		b.dial(t, c)
-		awaitMesh(t, a, b)
-		awaitMesh(t, b, c)
+		a, b, c := startLine(t, rules)
 		block := a.mine(t, 1, "a")
 		if err := a.PublishBlock(t.Context(), block); err != nil {
 			t.Fatal(err)
@@ -214,11 +210,7 @@ func TestLargestBlockOfTheLargestChainIsGossipedAndFetched(t *testing.T) {
 func TestInvalidBytesAreRejectedAndNotRelayed(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		rules := testRules(t, "one")
-		a, b, c := start(t, newMemory(rules), nil), start(t, newMemory(rules), nil), start(t, newMemory(rules), nil)
-		a.dial(t, b)
-		b.dial(t, c)
-		awaitMesh(t, a, b)
-		awaitMesh(t, b, c)
+		a, b, c := startLine(t, rules)
 		good := child(a.memory.Tip(), "good")
 		for name, raw := range map[string][]byte{
 			"white space": append([]byte(" "), good.Compact()...),

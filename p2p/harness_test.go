@@ -193,6 +193,17 @@ func awaitTip(t testing.TB, a *testNode, want chain.Hash) {
 	await(t, "the tip "+want.Short(), func() bool { return a.memory.Tip().Tip.Hash == want })
 }
 
+// startLine runs three nodes, of which a and c reach each other only through b.
+func startLine(t testing.TB, rules *chain.Rules) (a, b, c *testNode) {
+	t.Helper()
+	a, b, c = start(t, newMemory(rules), nil), start(t, newMemory(rules), nil), start(t, newMemory(rules), nil)
+	a.dial(t, b)
+	b.dial(t, c)
+	awaitMesh(t, a, b)
+	awaitMesh(t, b, c)
+	return a, b, c
+}
+
 // awaitMesh waits until a and b are in each other's gossip mesh, and exchange transactions.
 func awaitMesh(t testing.TB, a, b *testNode) {
 	t.Helper()

@@ -38,11 +38,7 @@ func (a *testNode) eventOf(b *testNode, kind reputation.Event) reputation.PeerEv
 func TestSecondBadBlockBansItsSenderAndNotItsRelayer(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		rules := testRules(t, "one")
-		a, b, c := start(t, newMemory(rules), nil), start(t, newMemory(rules), nil), start(t, newMemory(rules), nil)
-		a.dial(t, b)
-		b.dial(t, c)
-		awaitMesh(t, a, b)
-		awaitMesh(t, b, c)
+		a, b, c := startLine(t, rules)
 		good := child(a.memory.Tip(), "good")
 		for i, raw := range []string{" " + string(good.Compact()), strings.Replace(string(good.Compact()), `"height":1`, `"height":2`, 1)} {
 			if err := a.gossip.blocks.Publish(t.Context(), []byte(raw)); err != nil {

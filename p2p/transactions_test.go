@@ -47,11 +47,7 @@ func TestOutboxIsBoundedAndSkipsWhatThePeerHas(t *testing.T) {
 func TestTransactionsReachEachNodeOfALine(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		rules := testRules(t, "one")
-		a, b, c := start(t, newMemory(rules), nil), start(t, newMemory(rules), nil), start(t, newMemory(rules), nil)
-		a.dial(t, b)
-		b.dial(t, c)
-		awaitMesh(t, a, b)
-		awaitMesh(t, b, c)
+		a, b, c := startLine(t, rules)
 		txs := records(rules, 200)
 		b.reputation.Limits(a.host.ID()).Ignored.SetBurst(50) // accepted transactions do not count
 		for _, tx := range txs {
@@ -67,11 +63,7 @@ func TestTransactionsReachEachNodeOfALine(t *testing.T) {
 func TestSenderOfABadTransactionIsPenalized(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		rules := testRules(t, "one")
-		a, b, c := start(t, newMemory(rules), nil), start(t, newMemory(rules), nil), start(t, newMemory(rules), nil)
-		a.dial(t, b)
-		b.dial(t, c)
-		awaitMesh(t, a, b)
-		awaitMesh(t, b, c)
+		a, b, c := startLine(t, rules)
 		good := records(rules, 1)[0]
 		forged := *good
 		forged.Data = "another text"
