@@ -107,7 +107,7 @@ type eventWriter interface {
 type follower struct {
 	node    *node.Node
 	headers bool
-	kinds   []client.EventKind      // that the client wants; empty: all
+	kinds   []client.EventKind      // that the client asked for; empty: all
 	at      chain.Cursor            // the tip after the last event
 	pool    uint64                  // position in the log of the pool
 	peers   map[peer.ID]peerSummary // as last sent
