@@ -15,6 +15,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/p2p/host/autorelay"
 	basichost "github.com/libp2p/go-libp2p/p2p/host/basic"
+	"github.com/libp2p/go-libp2p/p2p/host/eventbus"
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/proto"
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/relay"
 	"github.com/libp2p/go-libp2p/p2p/protocol/holepunch"
@@ -29,7 +30,7 @@ import (
 const (
 	maxReservations = 64                     // nodes that a relay serves
 	maxCircuits     = 32                     // relayed connections of each peer; one whose router allows no others needs them for all its peers
-	relayRetry      = 30 * time.Second       // between two searches for relays
+	relayRetry      = 10 * time.Second       // between two searches for relays
 	relayBackoff    = time.Minute            // after a relay has refused
 	relayCloseDelay = 500 * time.Millisecond // from a direct connection until the relayed one is closed
 	punchTimeout    = 3 * time.Second        // for a direct connection
@@ -81,7 +82,7 @@ func runReach(ctx context.Context, n *Network) {
 
 func (r *reachability) watch(ctx context.Context) error {
 	relays, err := autorelay.NewAutoRelay(r.n.host,
-		autorelay.WithPeerSource(r.knownRelays), autorelay.WithMinCandidates(1), autorelay.WithBootDelay(0),
+		autorelay.WithPeerSource(r.findRelays), autorelay.WithMinCandidates(1), autorelay.WithBootDelay(0),
 		autorelay.WithMinInterval(relayRetry), autorelay.WithBackoff(relayBackoff))
 	if err != nil {
 		return err
@@ -94,24 +95,33 @@ func (r *reachability) watch(ctx context.Context) error {
 	defer changes.Close()
 	events, err := bus.Subscribe([]any{
 		new(event.EvtHostReachableAddrsChanged), new(event.EvtLocalAddressesUpdated),
-		new(event.EvtPeerConnectednessChanged),
+		new(event.EvtPeerConnectednessChanged), new(event.EvtPeerIdentificationCompleted),
 		new(event.EvtPeerProtocolsUpdated), new(event.EvtLocalProtocolsUpdated),
 	})
 	if err != nil {
 		return err
 	}
 	defer events.Close()
-	emitter, err := bus.Emitter(new(event.EvtLocalReachabilityChanged))
+	emitter, err := bus.Emitter(new(event.EvtLocalReachabilityChanged), eventbus.Stateful) // AutoRelay may subscribe late
 	if err != nil {
 		return err
 	}
 	defer emitter.Close()
+	r.dialled = dialledAt(r.n.host.Network().Conns()) // the host listens before Run begins
 	relays.Start()
 	defer relays.Close()
 	defer r.close()
 	punch := time.NewTicker(punchInterval)
 	defer punch.Stop()
 	for changed := r.n.Changed(); ; {
+		if err := r.startPuncher(); err != nil {
+			return err
+		}
+		if public := r.update(); !public && r.autoNATv1 == network.ReachabilityUnknown && r.needsRelay() {
+			// AutoNAT finds this out after 17 s, and AutoRelay waits for it.
+			r.autoNATv1 = network.ReachabilityPrivate
+			_ = emitter.Emit(event.EvtLocalReachabilityChanged{Reachability: r.autoNATv1})
+		}
 		select {
 		case <-ctx.Done():
 			return nil
@@ -123,13 +133,6 @@ func (r *reachability) watch(ctx context.Context) error {
 			r.autoNATv1 = e.(event.EvtLocalReachabilityChanged).Reachability
 		case e := <-events.Out():
 			r.handle(e)
-		}
-		if err := r.startPuncher(); err != nil {
-			return err
-		}
-		if public := r.update(); !public && r.autoNATv1 == network.ReachabilityUnknown && r.needsRelay() {
-			// AutoNAT finds this out after 17 s, and AutoRelay waits for it.
-			_ = emitter.Emit(event.EvtLocalReachabilityChanged{Reachability: network.ReachabilityPrivate})
 		}
 	}
 }
@@ -149,13 +152,16 @@ func (r *reachability) handle(e any) {
 	case event.EvtLocalProtocolsUpdated:
 		if slices.Contains(e.Added, holepunch.Protocol) {
 			for _, id := range r.n.host.Network().Peers() {
-				r.punch(id)
+				if supports(r.n.host, id, holepunch.Protocol) {
+					r.punch(id)
+				}
 			}
 		}
 	}
 }
 
-// retryPunches tries again to replace relayed connections by direct ones.
+// retryPunches tries again to replace relayed connections by direct ones. It ignores the protocols
+// in the peerstore, which may be stale (see findRelays).
 func (r *reachability) retryPunches() {
 	for _, c := range r.n.host.Network().Conns() {
 		if overRelay(c) && punchDue(time.Since(c.Stat().Opened)) {
@@ -245,7 +251,7 @@ func (r *reachability) punch(id peer.ID) {
 		}
 		dialled = dialled || c.Stat().Direction == network.DirInbound
 	}
-	if !dialled || r.puncher == nil || !supports(r.n.host, id, holepunch.Protocol) {
+	if !dialled || r.puncher == nil {
 		return
 	}
 	puncher := r.puncher
@@ -279,23 +285,47 @@ func (r *reachability) listensAt(ip ma.Multiaddr) bool {
 	return err == nil && slices.ContainsFunc(own, func(a ma.Multiaddr) bool { return a[:1].Equal(ip) })
 }
 
-// needsRelay reports whether there is a relay, and this machine has only private IPv4 addresses.
+// needsRelay reports whether a peer may be a relay, and this machine has only private IPv4 addresses.
 func (r *reachability) needsRelay() bool {
 	own, err := r.n.host.Network().InterfaceListenAddresses()
-	return err == nil && !slices.ContainsFunc(own, isPublicIPv4) &&
-		len(r.knownRelays(context.Background(), 1)) > 0
+	return err == nil && !slices.ContainsFunc(own, isPublicIPv4) && slices.ContainsFunc(r.n.Handshaked(), r.mayRelay)
 }
 
-// knownRelays returns connected peers of this chain that relay. It implements
-// autorelay.PeerSource.
-func (r *reachability) knownRelays(_ context.Context, most int) <-chan peer.AddrInfo {
+// mayRelay reports whether a peer says that it relays, or has an address at which it could. IPv6
+// addresses do not count, because peers on the LAN have public ones too.
+func (r *reachability) mayRelay(id peer.ID) bool {
+	public := func(a ma.Multiaddr) bool { return manet.IsPublicAddr(a) && !has(a, ma.P_IP6, ma.P_CIRCUIT) }
+	return supports(r.n.host, id, proto.ProtoIDv2Hop) || slices.ContainsFunc(r.n.host.Peerstore().Addrs(id), public)
+}
+
+// findRelays returns connected peers of this chain that relay. It implements autorelay.PeerSource.
+//
+// It opens a stream to each peer that may relay, because the protocols in the peerstore can be
+// stale for good: libp2p drops identify pushes above a rate, and may read an older identify message
+// after a newer one. A negotiated stream corrects the peerstore, which AutoRelay reads.
+func (r *reachability) findRelays(ctx context.Context, most int) <-chan peer.AddrInfo {
 	found := make(chan peer.AddrInfo, most)
-	defer close(found)
+	var probes sync.WaitGroup
 	for _, id := range r.n.Handshaked() {
-		if len(found) < most && supports(r.n.host, id, proto.ProtoIDv2Hop) {
-			found <- peer.AddrInfo{ID: id, Addrs: r.n.host.Peerstore().Addrs(id)}
+		if !r.mayRelay(id) {
+			continue
 		}
+		probes.Go(func() {
+			st, err := r.n.client.openStream(ctx, id, nil, proto.ProtoIDv2Hop) // the host limits the time
+			if err != nil {
+				return
+			}
+			_ = st.Reset()
+			select {
+			case found <- peer.AddrInfo{ID: id}:
+			default:
+			}
+		})
 	}
+	go func() {
+		probes.Wait()
+		close(found)
+	}()
 	return found
 }
 

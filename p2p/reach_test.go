@@ -5,8 +5,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/event"
 	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
 	relayclient "github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/client"
+	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
 	ma "github.com/multiformats/go-multiaddr"
 )
 
@@ -40,6 +43,43 @@ func TestOnlyPeersOfTheChainGetRelayed(t *testing.T) {
 			t.Error("want no relayed connection from a stranger")
 		}
 	})
+}
+
+// The peerstore lacks a protocol if libp2p drops an identify push, or reads an older identify
+// message after it.
+func TestRelayIsFoundWithoutIdentifyPush(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		relay, home, stalling := startLine(t, testRules(t, "one"))
+		home.host.RemoveStreamHandler(identify.IDPush)
+		defer must((&reachability{n: relay.Network}).newRelay()).Close()
+		stalling.host.Network().SetStreamHandler(func(network.Stream) {})
+		await(t, "an address at the relay", searchRelay(t, home))
+	})
+}
+
+func TestRelayThatStartsLaterIsFound(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		relay, home, _ := startLine(t, testRules(t, "one"))
+		home.host.RemoveStreamHandler(identify.IDPush)
+		reserved := searchRelay(t, home)
+		time.Sleep(time.Second) // virtual time, for the first search
+		if reserved() {
+			t.Fatal("the node has an address at a peer that does not relay")
+		}
+		defer must((&reachability{n: relay.Network}).newRelay()).Close()
+		awaitWithin(t, 10*time.Second, "an address at the relay", reserved)
+	})
+}
+
+// searchRelay gives the peers of a node public addresses, and makes the node search for a relay.
+func searchRelay(t *testing.T, home *testNode) (reserved func() bool) {
+	for _, id := range home.Handshaked() {
+		home.host.Peerstore().AddAddr(id, ma.StringCast("/ip4/5.5.1.1/tcp/9470"), time.Hour)
+	}
+	updates := must(home.host.EventBus().Subscribe(new(event.EvtAutoRelayAddrsUpdated)))
+	t.Cleanup(func() { _ = updates.Close() })
+	go runReach(t.Context(), home.Network)
+	return func() bool { return len(updates.Out()) > 0 }
 }
 
 func TestRouterIsNotAskedWithoutPeersElsewhere(t *testing.T) {
