@@ -57,7 +57,7 @@ func checkArgs(cmd *cobra.Command) {
 
 // unexpectedArg returns the error for an argument too many, with what the user may have meant.
 func unexpectedArg(cmd *cobra.Command, arg string) error {
-	var booleans, commands []string
+	var booleans, commands, nested []string
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		if f.Value.Type() == "bool" && (arg == "true" || arg == "false") {
 			booleans = append(booleans, "--"+f.Name+"="+arg)
@@ -65,6 +65,9 @@ func unexpectedArg(cmd *cobra.Command, arg string) error {
 	})
 	for _, sub := range cmd.Commands() {
 		commands = append(commands, sub.Name())
+		if found, _, err := sub.Find([]string{arg}); err == nil && found != sub {
+			nested = append(nested, found.CommandPath())
+		}
 	}
 	path := cmd.CommandPath()
 	switch advice := alternatives[strings.TrimPrefix(path+" "+arg, "lp2pnode ")]; {
@@ -72,6 +75,8 @@ func unexpectedArg(cmd *cobra.Command, arg string) error {
 		return usagef("unexpected argument %q: write %s", arg, strings.Join(booleans, " or "))
 	case advice != "":
 		return usagef("unknown command %q: %s", arg, advice)
+	case len(nested) > 0:
+		return usagef("unknown command %q (did you mean %s?)", arg, strings.Join(nested, " or "))
 	case len(commands) > 0:
 		return usagef("unknown command %.60q%s; see %s --help", arg, didYouMean(arg, commands), path)
 	case cmd.Flags().Lookup("file") != nil:

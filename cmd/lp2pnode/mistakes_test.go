@@ -33,6 +33,7 @@ func TestMistakesNameTheCure(t *testing.T) {
 		{"preparation that is not needed", "init", "start it with lp2pnode"},
 		{"the peer id", "id", "lp2pnode status shows"},
 		{"the log", "logs", "journalctl -u lp2pnode"},
+		{"a command without its group", "export", "did you mean lp2pnode chain export"},
 		{"a typing error", "statsu", "did you mean status?"},
 		{"a flag of other programs", "--port 9000", "--listen /ip4/0.0.0.0/tcp/PORT"},
 		{"a port alone to listen on", "--listen 9470", "want an address like /ip4/0.0.0.0/tcp/9470"},
