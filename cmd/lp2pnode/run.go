@@ -90,13 +90,16 @@ type service struct {
 
 // run runs the node and its API, and prints the banner when both answer.
 func (s *service) run(ctx context.Context, listener net.Listener) error {
+	hangups := make(chan os.Signal, 1)
+	signal.Notify(hangups, syscall.SIGHUP) // before the node is ready, or an early reload would kill it
+	defer signal.Stop(hangups)
 	g, ctx := errgroup.WithContext(ctx)
 	if o := s.options; listener != nil {
 		server := api.New(s.node, api.Config{Logger: s.log.Logger, Hosts: o.apiHosts, Debug: o.debug, Token: s.node.APIToken()})
 		g.Go(func() error { return server.Serve(ctx, listener) })
 	}
 	g.Go(func() error { return s.node.Run(ctx) })
-	g.Go(func() error { return s.handleHangups(ctx) })
+	g.Go(func() error { return s.handleHangups(ctx, hangups) })
 	select {
 	case <-ctx.Done():
 	case <-s.node.Ready():
@@ -114,11 +117,8 @@ var errTerminalClosed = errors.New("the terminal was closed")
 
 // handleHangups reloads the settings at each SIGHUP until ctx ends. A terminal sends the signal too when it is
 // closed: then it returns errTerminalClosed.
-func (s *service) handleHangups(ctx context.Context) error {
+func (s *service) handleHangups(ctx context.Context, hangups <-chan os.Signal) error {
 	_, interactive := terminalOf(s.in)
-	hangups := make(chan os.Signal, 1)
-	signal.Notify(hangups, syscall.SIGHUP)
-	defer signal.Stop(hangups)
 	for {
 		select {
 		case <-ctx.Done():
