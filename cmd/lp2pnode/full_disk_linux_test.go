@@ -120,9 +120,13 @@ func (p *process) requirePaused() {
 	if p.metric("lp2pnode_writes_paused") != 1 {
 		p.t.Errorf("%s: want lp2pnode_writes_paused to be 1", p.name)
 	}
-	if !strings.Contains(p.Log(), "writes paused") {
-		p.t.Errorf("%s: want the paused writes in the log", p.name)
-	}
+	p.await("paused writes in the log", p.loggedPause)
+}
+
+// loggedPause reports whether the log shows a pause of writes that has not ended.
+func (p *process) loggedPause() bool {
+	log := p.Log()
+	return strings.LastIndex(log, `msg="writes paused"`) > strings.LastIndex(log, `msg="writes resumed"`)
 }
 
 // diskCheck returns the result of readyz for the disk.
@@ -150,7 +154,7 @@ func (p *process) diskCheck() client.Check {
 func (p *process) awaitWrites() {
 	p.t.Helper()
 	p.await("an end of the pause", func() bool {
-		return p.metric("lp2pnode_writes_paused") == 0 && p.diskCheck().OK
+		return p.metric("lp2pnode_writes_paused") == 0 && p.diskCheck().OK && !p.loggedPause()
 	})
 }
 
@@ -219,7 +223,7 @@ func (p *process) awaitFullDisk() (ended bool) {
 	p.t.Helper()
 	p.await("a reaction to the full disk", func() bool {
 		ended = strings.Contains(p.Log(), "lp2pnode: write to disk failed")
-		return ended || strings.Contains(p.Log(), "writes paused")
+		return ended || p.loggedPause()
 	})
 	if !ended {
 		return false

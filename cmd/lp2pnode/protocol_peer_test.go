@@ -222,8 +222,8 @@ func (s *protocolPeer) sendParts(st network.Stream) {
 	}
 }
 
-// publishOn is publish on another topic.
-func (s *protocolPeer) publishOn(name string, raw []byte) {
+// joinTopic returns a function like publish for another topic.
+func (s *protocolPeer) joinTopic(name string) (publish func(raw []byte)) {
 	s.t.Helper()
 	topic, err := s.ps.Join(name)
 	if err != nil {
@@ -233,7 +233,7 @@ func (s *protocolPeer) publishOn(name string, raw []byte) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	s.send(topic, joins, raw)
+	return func(raw []byte) { s.send(topic, joins, raw) }
 }
 
 // publishTransaction sends a transaction, or other bytes, to the node.

@@ -252,18 +252,17 @@ func TestRouterForwardsPort(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(router.kill)
+	router.await("its start", func() bool { return strings.Contains(router.log.String(), "listening") })
 
 	home.start("--mdns=false", "--mine=false", "--bootstrap", strings.Join(known, ","))
 	var s client.Status
-	took := home.await("a forwarded port", func() (ok bool) {
+	var i int
+	took := home.await("a forwarded TCP port", func() (ok bool) {
 		s, ok = ask[client.Status](home, "status")
-		return ok && s.Reachability == "mapped"
+		i = slices.IndexFunc(s.Addresses, func(a string) bool { return strings.HasPrefix(a, "/ip4/"+n.address(name)+"/tcp/") })
+		return ok && s.Reachability == "mapped" && i >= 0
 	})
 	t.Logf("the port is forwarded after %v: %s", took.Round(time.Millisecond), strings.Join(s.Addresses, " "))
-	i := slices.IndexFunc(s.Addresses, func(a string) bool { return strings.HasPrefix(a, "/ip4/"+n.address(name)+"/tcp/") })
-	if i < 0 {
-		t.Fatalf("no address of the router in %v", s.Addresses)
-	}
 	other := n.boot("--mdns=false", "--mine=false", "--bootstrap", s.Addresses[i])
 	showLogs(t, other)
 	other.await("the node at home", func() bool { return connectionTo(other, home).Transport == "tcp" })
@@ -285,8 +284,9 @@ func TestLaptopMoves(t *testing.T) {
 	laptop, server := n.laptop()
 	other := n.router(false)
 	n.ip("-n", n.prefix+laptop.name, "link", "del", "eth0")
+	moved := time.Now()
 	n.join(laptop.name, other)
-	requireConnected(t, laptop, server, "the move", time.Now(), 5*time.Second)
+	requireConnected(t, laptop, server, "the move", moved, 5*time.Second)
 }
 
 // TestLaptopSleeps stops a laptop for ten minutes.

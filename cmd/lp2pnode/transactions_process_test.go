@@ -188,14 +188,17 @@ func TestAcceptedTransactionsAreMinedOnce(t *testing.T) {
 	}
 
 	want := uint64(len(accepted))
-	a.nodes[0].await("every transaction in the chain", func() bool {
+	since := a.nodes[0].status().Height // the last height at which a transaction was missing
+	a.nodes[0].await("every transaction some blocks below the tip", func() bool {
+		height := a.nodes[0].status().Height
 		for i := range people {
 			var account struct{ Nonce uint64 }
 			if a.nodes[0].get(fmt.Sprintf("/v1/accounts/%s", s.address(i)), &account) != nil || account.Nonce != uint64(2*each) {
+				since = height
 				return false
 			}
 		}
-		return true
+		return height > since+3
 	})
 	_, tip := awaitSameTip(1, a.nodes...)
 	reorgs := 0

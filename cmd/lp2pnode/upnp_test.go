@@ -49,7 +49,12 @@ func upnpRouter() {
 		fmt.Fprintf(w, `<s:Envelope xmlns:s="http://schemas.xmlsoap.org/soap/envelope/"><s:Body><u:%sResponse xmlns:u="%s">%s</u:%[1]sResponse></s:Body></s:Envelope>`,
 			action, upnpService, answer)
 	})
-	log.Fatal(http.ListenAndServe(inside+":5000", nil))
+	listener, err := net.Listen("tcp", inside+":5000")
+	if err != nil {
+		log.Fatal(err)
+	}
+	log.Print("listening")
+	log.Fatal(http.Serve(listener, nil))
 }
 
 // interfaceAt returns the network interface with this address.

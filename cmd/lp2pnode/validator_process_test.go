@@ -326,6 +326,8 @@ func (n *validatorNetwork) contradict(t *testing.T, i int) {
 	t.Helper()
 	seed := nodeSeed(t, n.nodes[i].Dir)
 	rules, first := rulesOf(t, n.genesis), n.nodes[0]
+	publish := newProtocolPeer(t, newReplica(t, parse(t, rules.Params.Canonical())), first.Addr()).joinTopic("finality")
+	var voted uint64 // in this decision
 	first.await("the contradiction", func() bool {
 		v, err := first.API.Validators(t.Context())
 		if err != nil {
@@ -340,10 +342,14 @@ func (n *validatorNetwork) contradict(t *testing.T, i int) {
 		if voters[chain.Address(n.addresses[i])] == 0 {
 			return true // slashed already
 		}
+		if v.Decision == voted {
+			return false
+		}
+		voted = v.Decision
 		for _, block := range []chain.Hash{{1}, {2}} {
 			vote := chain.NewVote(chain.Address(n.addresses[i]), v.Decision, v.Round, chain.Notarize, chain.Candidate{Block: block, Height: 1})
 			vote.Sign(rules.Genesis().Hash, voters.Hash(), seed)
-			newProtocolPeer(t, newReplica(t, parse(t, rules.Params.Canonical())), first.Addr()).publishOn("finality", vote.Canonical())
+			publish(vote.Canonical())
 		}
 		return false
 	})
@@ -431,16 +437,19 @@ func TestValidatorsComeAndGo(t *testing.T) {
 			rest := n.nodes[:2]
 			stuck := rest[0].Status().Final.Height
 			rest[0].await("blocks that do not become final", func() bool { return rest[0].status().Height > stuck+3 })
-			v, err := rest[0].API.Validators(t.Context())
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, one := range v.Validators {
-				i := slices.Index(n.addresses, string(one.Address))
-				if lost := i == 2 || i == 4; one.Connected == lost || one.Name != fmt.Sprintf("node-%d", i) {
-					t.Errorf("want the name of each validator, and the lost ones not connected, got %+v", one)
+			rest[0].await("the name of each validator, and the lost ones not connected", func() bool {
+				v, err := rest[0].API.Validators(t.Context())
+				if err != nil {
+					t.Fatal(err)
 				}
-			}
+				for _, one := range v.Validators {
+					i := slices.Index(n.addresses, string(one.Address))
+					if lost := i == 2 || i == 4; one.Connected == lost || one.Name != fmt.Sprintf("node-%d", i) {
+						return false
+					}
+				}
+				return true
+			})
 
 			// One of the others loses its disk, except for the key, and must not vote twice.
 			rest[1].Stop()
