@@ -300,8 +300,8 @@ func (r *reachability) mayRelay(id peer.ID) bool {
 
 // findRelays returns connected peers of this chain that relay. It implements autorelay.PeerSource.
 //
-// It opens a stream to each peer that may relay, because the protocols in the peerstore can be
-// stale for good: libp2p drops identify pushes above a rate, and may read an older identify message
+// It opens a stream to each peer that may relay, because the protocols in the peerstore can stay
+// stale: libp2p drops identify pushes above a rate, and may read an older identify message
 // after a newer one. A negotiated stream corrects the peerstore, which AutoRelay reads.
 func (r *reachability) findRelays(ctx context.Context, most int) <-chan peer.AddrInfo {
 	found := make(chan peer.AddrInfo, most)
