@@ -17,6 +17,9 @@ const (
 	// maxHeaderSyncs is how many peers are asked for their headers at a time. As many
 	// again may be asked if this node dialled them.
 	maxHeaderSyncs = 4
+	// headersHedge is how long the node waits for headers before it asks another peer too. It is
+	// shorter than for blocks, because no download begins without headers.
+	headersHedge = time.Second
 	// headersTimeout is how long a peer may take for MaxHeaders headers, or for all that it
 	// has, in whatever portions.
 	headersTimeout = time.Minute
@@ -55,7 +58,7 @@ type headerResult struct {
 	err error // nil: the chain is better
 }
 
-// findBetterChain checks the headers of one peer, after hedgeAfter also those of another,
+// findBetterChain checks the headers of one peer, after headersHedge also those of another,
 // and so on. It returns the first chain that carries more work than this node's, or nil if
 // no peer claims more work any longer.
 func (s *Syncer) findBetterChain(ctx context.Context) (*headerSync, error) {
@@ -91,7 +94,7 @@ func (s *Syncer) findBetterChain(ctx context.Context) (*headerSync, error) {
 				return nil, err
 			}
 			asked, running[p.ID] = asked+1, true
-			next.Reset(hedgeAfter)
+			next.Reset(headersHedge)
 			go func() { results <- headerResult{h, s.checkChain(attemptCtx, h)} }()
 		case <-changed:
 		case r := <-results:

@@ -35,7 +35,7 @@ const (
 )
 
 const (
-	hedgeAfter = 2 * time.Second  // then another peer is asked as well
+	hedgeAfter = 2 * time.Second  // then another peer is asked for the same blocks
 	maxWait    = 30 * time.Second // for claims, for missing blocks, and for the headers of one peer before others come first
 	retryAfter = 5 * time.Second  // an error of this node
 )

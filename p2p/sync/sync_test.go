@@ -127,6 +127,17 @@ func TestPeerThatSendsHeadersSlowlyIsPaused(t *testing.T) {
 	}
 }
 
+func TestSlowHeadersDelaySyncByOneSecond(t *testing.T) {
+	run(t, 0, func(n *testNode, rules *chain.Rules) {
+		chain := extend(rules, nil, 10, "a")
+		n.connect(0, &testPeer{blocks: chain, delay: silent("headers")})
+		time.Sleep(time.Millisecond) // virtual time, so that the node asks this peer first
+		good := &testPeer{blocks: chain}
+		n.connect(0, good)
+		n.awaitTip(good, 1500*time.Millisecond)
+	})
+}
+
 func TestManyClaimsDoNotDelaySync(t *testing.T) {
 	run(t, 0, func(n *testNode, rules *chain.Rules) {
 		for range 5 * maxHeaderSyncs {
