@@ -311,18 +311,32 @@ func TestSlowPeerCostsLittle(t *testing.T) {
 		blocks, pairs = 2000, 7
 	}
 	c := makeChain(t, blocks, 50_000, nil)
-	serve := func(name string) string {
-		p := newProcess(t, name, c.copied(t), "--genesis", c.genesis, "--mine=false")
-		p.run()
-		return p.Addr()
+	var servers []*process
+	for _, name := range []string{"quick1", "quick2", "quick3", "slow"} {
+		servers = append(servers, newProcess(t, name, c.copied(t), "--genesis", c.genesis, "--mine=false"))
 	}
-	quick := []string{serve("quick1"), serve("quick2"), serve("quick3")}
-	slow, brought := behindSlowWire(t, serve("slow"), 64_000)
+	// The servers meet through a new node, and would then suggest the slow one without its
+	// wire. So they forget each other before each new node.
+	measure := func(withSlow bool) time.Duration {
+		var addrs []string
+		for _, p := range servers {
+			if err := os.RemoveAll(filepath.Join(p.Dir, "peers.json")); err != nil {
+				t.Fatal(err)
+			}
+			p.run()
+			defer p.Stop()
+			addrs = append(addrs, p.Addr())
+		}
+		if !withSlow {
+			return c.catchUp(t, addrs[:3], "", nil)
+		}
+		slow, brought := behindSlowWire(t, addrs[3], 64_000)
+		return c.catchUp(t, addrs[:3], slow, brought)
+	}
 
 	var ratios []float64
 	for i := range pairs {
-		without := c.catchUp(t, quick, "", nil)
-		with := c.catchUp(t, quick, slow, brought)
+		without, with := measure(false), measure(true)
 		ratios = append(ratios, float64(with)/float64(without))
 		t.Logf("pair %d: %.2f s without the slow peer, %.2f s with it", i+1, without.Seconds(), with.Seconds())
 	}
@@ -372,7 +386,6 @@ func (c chainOnDisk) catchUp(t *testing.T, quick []string, slow string, brought 
 	}
 	know()
 	if slow != "" {
-		brought.Store(0)
 		know(slow)
 	}
 	n := start(t, "newcomer", "--config", file, "--genesis", c.genesis, "--mine=false")
