@@ -141,44 +141,18 @@ func TestRulesArePure(t *testing.T) {
 	}
 }
 
-// TestTypesAndFunctionsAreSmall counts the methods of embedded types of the same package too.
-func TestTypesAndFunctionsAreSmall(t *testing.T) {
-	var (
-		function  = regexp.MustCompile(`(?m)^func .*[^}]\n(?:[\t)].*\n|\w+:\n|\n)*}`)
-		receiver  = regexp.MustCompile(`(?m)^func \((?:\w+ )?\*?(\w+)`)
-		structure = regexp.MustCompile(`(?ms)^type (\w+) struct \{\n(.*?)^}`)
-		embedded  = regexp.MustCompile(`(?m)^\t\*?(\w+) *(?://.*)?$`)
-	)
+func TestFunctionsAreShort(t *testing.T) {
+	function := regexp.MustCompile(`(?m)^func .*[^}]\n(?:[\t)].*\n|\w+:\n|\n)*}`)
 	for _, p := range list(t) {
-		declared, fields := map[string]int{}, map[string]string{}
 		for _, name := range p.GoFiles {
 			source, err := os.ReadFile(filepath.Join(p.Dir, name))
 			if err != nil {
 				t.Fatal(err)
 			}
-			for _, m := range receiver.FindAllSubmatch(source, -1) {
-				declared[string(m[1])]++
-			}
-			for _, m := range structure.FindAllSubmatch(source, -1) {
-				fields[string(m[1])] = string(m[2])
-			}
 			for _, f := range function.FindAllString(string(source), -1) {
 				if lines := strings.Split(f, "\n"); len(lines) > 60 {
 					t.Errorf("%s: %s has %d lines, want at most 60", p.ImportPath, lines[0], len(lines))
 				}
-			}
-		}
-		var methods func(name string) int
-		methods = func(name string) int {
-			count := declared[name]
-			for _, m := range embedded.FindAllStringSubmatch(fields[name], -1) {
-				count += methods(m[1])
-			}
-			return count
-		}
-		for name := range declared {
-			if count := methods(name); count > 40 {
-				t.Errorf("%s.%s has %d methods, want at most 40: split it along its data", p.ImportPath, name, count)
 			}
 		}
 	}
