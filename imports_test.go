@@ -55,6 +55,7 @@ var packages = []struct{ path, purpose, imports string }{
 	{"deploy", "containers, units and dashboards", ""},
 	{"deploy/tier", "chooses which of the slower tests run", ""},
 	{"deploy/bench", "runs the benchmarks", ""},
+	{"deploy/compat", "freezes what a release offers and stores; its tests hold later versions to that", ""},
 	{"docs/session", "takes the picture of a terminal for the README", ""},
 }
 

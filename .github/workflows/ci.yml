@@ -15,6 +15,7 @@ jobs:
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
+        with: {fetch-depth: 0} # tests build earlier releases from the history
       - uses: actions/setup-go@v5
         with: {go-version-file: go.mod}
       # As root it installs tools, creates networks and mounts file systems.
