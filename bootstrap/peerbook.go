@@ -276,9 +276,11 @@ func readFile(disk vfs.FS, path string) ([]byte, error) {
 
 // decode reads a book into an empty one. After an error, the book is still empty.
 func (b *peerBook) decode(data []byte) error {
-	var file bookFile
-	if err := json.Unmarshal(data, &file, json.RejectUnknownMembers(true)); err != nil {
-		return errors.New(oneLine(err))
+	file, legacy := decodeLegacyBook(data)
+	if !legacy {
+		if err := json.Unmarshal(data, &file, json.RejectUnknownMembers(true)); err != nil {
+			return errors.New(oneLine(err))
+		}
 	}
 	if file.Version != bookVersion || len(file.Peers) > maxHandshaked || len(file.Anchors) > maxAnchors || len(data) > maxBookSize {
 		return fmt.Errorf("version %d with %d peers, %d anchors and %d bytes, want version %d with at most %d, %d and %d",

@@ -199,7 +199,24 @@ func TestFailedSaveOfPeerBookIsReportedOnce(t *testing.T) {
 	}
 }
 
+const legacyBook = `{"version":2,"peers":[{"id":"` + someID + `","addresses":["/ip4/203.0.113.1/tcp/1","/ip6/fe80::1/tcp/1"],
+"seen":1793491200,"group":"203.0.0.0/16","tried":true}],"anchors":["` + someID + `"],
+"entries":[{"entry":"/dns4/ledger.example.org/tcp/9470","ids":["` + someID + `"]}]}`
+
+func TestPeerBookOfFirstReleaseIsRead(t *testing.T) {
+	b := newBook()
+	if err := b.decode([]byte(legacyBook)); err != nil {
+		t.Fatal(err)
+	}
+	const want = `{"version":1,"peers":[{"id":"` + someID + `","addresses":["/ip4/203.0.113.1/tcp/1","/dns4/ledger.example.org/tcp/9470"],` +
+		`"seen":"2026-11-01T00:00:00Z","subnet":"203.0.0.0/16","dialled":true}],"anchors":["` + someID + `"]}`
+	if got, err := b.encode(); err != nil || strings.Join(strings.Fields(string(got)), "") != want {
+		t.Errorf("got %s, %v, want %s", got, err, want)
+	}
+}
+
 func FuzzDecodeBook(f *testing.F) {
+	f.Add([]byte(legacyBook))
 	f.Add([]byte(`{"version":1,"peers":[{"id":"` + someID + `","addresses":["/ip4/10.0.0.1/tcp/1"],"seen":"2026-11-01T00:00:00Z"}],"anchors":["` + someID + `"]}`))
 	f.Add([]byte(`{"version":1}`))
 	f.Fuzz(func(t *testing.T, data []byte) {

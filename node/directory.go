@@ -71,7 +71,9 @@ func openDirectory(s settings, access Access, m *metrics) (*Directory, error) {
 }
 
 func (d *Directory) open(access Access, m *metrics) (err error) {
-	if _, err := d.cfg.FS.Stat(d.cfg.path(GenesisFile)); errors.Is(err, fs.ErrNotExist) && store.IsForeign(d.cfg.dir, d.cfg.FS) {
+	_, err = d.cfg.FS.Stat(d.cfg.path(GenesisFile))
+	noGenesis := errors.Is(err, fs.ErrNotExist)
+	if noGenesis && store.IsForeign(d.cfg.dir, d.cfg.FS) {
 		return fmt.Errorf("%s is not a data directory of lp2pnode; choose another", d.cfg.dir)
 	}
 	if d.lock, err = store.LockDir(d.cfg.dir, d.cfg.FS); err != nil {
@@ -87,6 +89,9 @@ func (d *Directory) open(access Access, m *metrics) (err error) {
 	d.store, err = store.Open(d.lock, d.cfg.rules, store.Options{
 		CacheBytes: d.cfg.CacheSize, Logger: d.cfg.Logger, ReadOnly: access == ReadOnly, Observe: m.observeStore,
 	})
+	if err == nil && exists && noGenesis && access != ReadOnly { // release d2e1cd1 wrote none
+		err = writeGenesis(d.cfg.FS, d.cfg.dir, d.cfg.rules)
+	}
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"crypto/ed25519"
 	"crypto/rand"
 	"encoding/base64"
@@ -197,9 +198,13 @@ func decodeInvitations(raw []byte) ([]invite.Invitation, error) {
 }
 
 func decodeBans(raw []byte) ([]reputation.Ban, error) {
-	return decodeList(raw, reputation.MaxBans, func(b reputation.Ban) bool {
+	bans, err := decodeList(unwrapLegacyBans(raw), reputation.MaxBans, func(b reputation.Ban) bool {
 		return b.ID.Validate() != nil || max(len(b.Detail), len(b.Reason)) > reputation.MaxDetail || b.Times < 0 || b.Until.Before(b.Since)
 	})
+	for i, b := range bans {
+		bans[i].Reason = cmp.Or(legacyReasons[b.Reason], b.Reason)
+	}
+	return bans, err
 }
 
 // readFile returns the content of a regular file of at most limit bytes.

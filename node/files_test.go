@@ -221,7 +221,27 @@ func TestDamagedBansCauseAWarning(t *testing.T) {
 	}
 }
 
+const legacyBans = `{"version":1,"bans":[{"id":"12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN","reason":"by hand",
+"detail":"spam","since":"2026-11-28T09:00:00Z","until":"2026-11-28T10:00:00Z","times":2}]}`
+
+func TestBansOfFirstReleaseAreRead(t *testing.T) {
+	id, _ := peer.Decode("12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN")
+	since := time.Date(2026, 11, 28, 9, 0, 0, 0, time.UTC)
+	for stored, reason := range map[string]reputation.Reason{
+		"by hand": reputation.ReasonManual, "no bodies": reputation.ReasonNoBlocks, "bad block": reputation.ReasonBadBlock,
+	} {
+		want := []reputation.Ban{{ID: id, Reason: reason, Detail: "spam", Since: since, Until: since.Add(time.Hour), Times: 2}}
+		if got, err := decodeBans([]byte(strings.Replace(legacyBans, "by hand", stored, 1))); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("got %v, %v, want %v", got, err, want)
+		}
+	}
+	if _, err := decodeBans([]byte(strings.Replace(legacyBans, `"version":1`, `"version":2`, 1))); err == nil {
+		t.Error("an unknown version was read")
+	}
+}
+
 func FuzzBans(f *testing.F) {
+	f.Add([]byte(legacyBans))
 	f.Add([]byte(`[{"id":"12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN","reason":"bad block","detail":"","since":"2026-11-28T09:00:00Z","until":"2026-11-28T10:00:00Z","times":1}]`))
 	f.Add([]byte(`[]`))
 	f.Fuzz(func(t *testing.T, raw []byte) {

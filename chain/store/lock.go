@@ -131,8 +131,9 @@ func ReadHolder(fs vfs.FS, dir string) (LockHolder, error) {
 
 // Exists reports whether a data directory has a chain. It does not lock it.
 func Exists(dir string, files vfs.FS) (bool, error) {
-	_, err := files.Stat(files.PathJoin(dir, databaseName))
-	if errors.Is(err, fs.ErrNotExist) {
+	path := files.PathJoin(dir, databaseName)
+	_, err := files.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) || isUnused(files, path) {
 		return false, nil
 	}
 	return err == nil, err
@@ -143,7 +144,7 @@ func Exists(dir string, files vfs.FS) (bool, error) {
 func IsForeign(dir string, files vfs.FS) bool {
 	path := files.PathJoin(dir, databaseName)
 	names, err := files.List(path)
-	if err != nil || len(names) == 0 {
+	if err != nil || len(names) == 0 || isUnused(files, path) {
 		return errors.Is(err, syscall.ENOTDIR)
 	}
 	db, err := pebble.Peek(path, files)
@@ -157,6 +158,11 @@ func (l *Lock) database() string { return l.fs.PathJoin(l.dir, databaseName) }
 // makes it the database, which must not exist yet. After an error or a crash there is none.
 func (l *Lock) putInPlace(write func(temporary string) error) error {
 	path := l.database()
+	if isUnused(l.fs, path) {
+		if err := l.fs.RemoveAll(path); err != nil {
+			return err
+		}
+	}
 	if _, err := l.fs.Stat(path); !errors.Is(err, fs.ErrNotExist) {
 		return cmp.Or(err, fmt.Errorf("%s exists: choose another directory, or move it away", path))
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"slices"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -188,6 +189,8 @@ func kindName(kind byte) string {
 type reader struct {
 	rest []byte
 	bad  bool
+
+	noData bool // the register is stored like any other account; see legacy.go
 }
 
 func (r *reader) bytes(n uint64) []byte {
@@ -215,7 +218,7 @@ func (r *reader) text() string { return string(r.bytes(r.uvarint())) }
 
 func (r *reader) account(public []byte) chain.Account {
 	a := chain.Account{Balance: r.uvarint(), Nonce: r.uvarint()}
-	if bytes.Equal(public, registerKey) {
+	if bytes.Equal(public, registerKey) && !r.noData {
 		a.Data = r.text()
 	}
 	return a
@@ -295,6 +298,10 @@ var registerKey, _ = chain.RegisterAddress.Key()
 func decodeAccount(key, value []byte) (chain.Account, error) {
 	r := reader{rest: value}
 	a := r.account(key[1:])
+	if r.bad {
+		r = reader{rest: value, noData: true}
+		a = r.account(key[1:])
+	}
 	if !r.done() {
 		return chain.Account{}, damaged(key, "want balance and nonce, got %x", value)
 	}
@@ -314,8 +321,18 @@ func encodeDiff(k publicKeys, d chain.Diff) ([]byte, error) {
 }
 
 func decodeDiff(key, value []byte) (chain.Diff, error) {
+	d, err := (&reader{rest: value}).diff(key)
+	if err != nil || slices.ContainsFunc(d, isMisread) {
+		if legacy, ok := decodeLegacyDiff(key, value); ok {
+			return legacy, nil
+		}
+	}
+	return d, err
+}
+
+func (r *reader) diff(key []byte) (chain.Diff, error) {
 	var d chain.Diff
-	for r := (reader{rest: value}); len(r.rest) > 0; {
+	for len(r.rest) > 0 {
 		public := r.bytes(keySize)
 		c := chain.AccountChange{Old: r.account(public), New: r.account(public)}
 		if r.bad {

@@ -48,7 +48,7 @@ func FuzzRows(f *testing.F) {
 		hash, err := decodeHash(key, value)
 		same("hash", err, hash[:])
 		diff, err := decodeDiff(key, value)
-		if err == nil {
+		if err == nil && !bytes.Equal(value, legacyDiff(diff)) {
 			again, err := encodeDiff(publicKeys{}, diff)
 			same("diff", err, again)
 		}

@@ -239,7 +239,7 @@ func (r *replay) same(want row) error {
 	if err != nil {
 		return required(want.key, err)
 	}
-	if !bytes.Equal(got, want.value) {
+	if !bytes.Equal(got, want.value) && !sameMeaning(want, got) {
 		return damaged(want.key, "want %x, got %x", want.value, got)
 	}
 	r.counted[want.key[0]]++

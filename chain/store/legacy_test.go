@@ -1,0 +1,62 @@
+package store
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// legacyDiff encodes an undo row as d2e1cd1 did.
+func legacyDiff(d chain.Diff) (value []byte) {
+	for _, c := range d {
+		key, _ := c.Address.Key()
+		value = encodeAccount(encodeAccount(append(value, key...), nil, c.Old), nil, c.New)
+	}
+	return value
+}
+
+func TestUndoRowsVerifyInAnyOrder(t *testing.T) {
+	s, tip, _ := forked(t, newToy(t, "toy"))
+	diff := slices.Clone(tip.diff)
+	slices.Reverse(diff)
+	reversed := row{hashKey(undoRow, tip.Hash), legacyDiff(diff)}
+	if err := errors.Join(s.db.Set(reversed.key, reversed.value, pebble.Sync), s.Verify(t.Context(), nil)); err != nil {
+		t.Fatal(err)
+	}
+	diff[0] = diff[1]
+	damage(t, s, "one change twice", &reversed, &row{reversed.key, legacyDiff(diff)})
+}
+
+func TestRegisterIsReadInBothLayouts(t *testing.T) {
+	other := chain.AccountChange{Address: newToy(t, "toy").address(0), New: chain.Account{Balance: 7, Nonce: 1}}
+	key := hashKey(undoRow, chain.Hash{})
+	for amount := range uint64(200) {
+		register := chain.AccountChange{Address: chain.RegisterAddress, New: chain.Account{Balance: amount}}
+		for _, want := range []chain.Diff{{other, register}, {register, other}, {register, other, other}} {
+			current, _ := encodeDiff(publicKeys{}, want)
+			for _, value := range [][]byte{current, legacyDiff(want)} {
+				if got, err := decodeDiff(key, value); err != nil || !slices.Equal(got, want) {
+					t.Fatalf("%x: got %v, %v, want %v", value, got, err, want)
+				}
+			}
+		}
+		if !sameMeaning(row{accountKey(registerKey), encodeAccount(nil, registerKey, register.New)}, encodeAccount(nil, nil, register.New)) {
+			t.Fatalf("the account row with balance %d is not read", amount)
+		}
+	}
+}
+
+func TestDirectoryThatWasOnlyLockedGetsAChain(t *testing.T) {
+	c, mem := newToy(t, "toy"), vfs.NewMem()
+	if err := errors.Join(mem.MkdirAll(dataDir+"/chain", dirMode), WriteFile(mem, dataDir+"/chain/LOCK", nil)); err != nil {
+		t.Fatal(err)
+	}
+	if IsForeign(dataDir, mem) || tipOf(t, open(t, mem, c.rules)) != c.genesis.Hash {
+		t.Error("want a new chain")
+	}
+}
