@@ -103,6 +103,20 @@ func TestDirectoryKeepsItsGenesis(t *testing.T) {
 	}
 }
 
+func TestDirectoryWithoutGenesisFileGetsOne(t *testing.T) {
+	mem := vfs.NewMem()
+	cfg := onDisk(mem)
+	for range 2 {
+		d, err := node.OpenDirectory(cfg, node.Create)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := errors.Join(d.Close(), mem.Remove(mem.PathJoin(cfg.DataDir, node.GenesisFile))); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 func TestDirectoryOfAnotherProgramIsLeftAlone(t *testing.T) {
 	dir := t.TempDir()
 	source := filepath.Join(dir, "chain", "main.go")

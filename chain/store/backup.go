@@ -53,7 +53,9 @@ func (l *Lock) install(ctx context.Context, rules *chain.Rules, progress func(do
 		}
 		rules := *rules // the copy has its own recoveries
 		v, s := view{db, &rules}, &Store{rules: &rules, db: db}
-		err = cmp.Or(v.checkMeta(l.dir), v.loadRecoveries())
+		if err = v.checkMeta(l.dir); err == nil {
+			err = cmp.Or(migrate(db, &rules), v.loadRecoveries())
+		}
 		if err == nil {
 			err = s.Verify(ctx, progress)
 		}

@@ -16,6 +16,10 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
+// pebbleFormat is the format of Pebble's files that all releases write. Pebble raises a database
+// to this format when it opens it, and older releases cannot read a higher one.
+const pebbleFormat = pebble.FormatValueSeparation
+
 // database is an open Pebble database. After a failed write all its methods return
 // ErrFailed.
 type database struct {
@@ -24,6 +28,8 @@ type database struct {
 	path     string
 	readOnly bool
 	faults   *faultHandler
+
+	temporary bool // close removes it
 }
 
 // openDatabase opens the database at path, or makes it.
@@ -54,7 +60,7 @@ func (d *database) options(cacheBytes int64) *pebble.Options {
 		DisableTableStats:  true, // they would read every table at each start
 		EventListener:      d.faults.events(),
 		FS:                 &databaseFS{FS: d.fs, path: d.path, faults: d.faults},
-		FormatMajorVersion: pebble.FormatNewest,
+		FormatMajorVersion: pebbleFormat,
 		Logger:             d.faults,
 		MaxOpenFiles:       256,
 		MemTableSize:       uint64(min(max(cacheBytes/8, 4<<20), 8<<20)), // a part of the cache; a block of 1,000 transfers takes 1.4 MB
@@ -121,6 +127,9 @@ func (d *database) close() error {
 		}
 		return errors.Join(err, d.Close())
 	})
+	if err == nil && d.temporary {
+		err = d.fs.RemoveAll(d.path)
+	}
 	if err != nil {
 		return fmt.Errorf("close database: %w", err)
 	}

@@ -17,6 +17,7 @@
 //	key                                       value
 //	'm' 'f'                                   format of the rows, 8 bytes big-endian
 //	'm' 'g'                                   hash of the genesis block
+//	'm' 'm'                                   the cursor of an unfinished migration to the format above
 //	'm' 't'                                   hash of the best tip
 //	'h' hash (32)                             work (16, big-endian), source, sum, canonical header
 //	'b' hash (32)                             the canonical array of the block's transactions
@@ -50,7 +51,6 @@ package store
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -116,8 +116,8 @@ type Store struct {
 	closed bool         // guarded by mu
 }
 
-// Open opens the store in a locked data directory, or creates it. It returns
-// ErrOtherChain or ErrOtherFormat without writing anything.
+// Open opens the store in a locked data directory, or creates it. It migrates the rows of an
+// earlier release. It returns ErrOtherChain or ErrOtherFormat without writing anything.
 func Open(lock *Lock, rules *chain.Rules, opts Options) (*Store, error) {
 	exists, err := Inspect(lock, rules)
 	switch {
@@ -130,7 +130,7 @@ func Open(lock *Lock, rules *chain.Rules, opts Options) (*Store, error) {
 			return nil, fmt.Errorf("create the chain in %s: %w", lock.dir, err)
 		}
 	}
-	db, err := openDatabase(lock.fs, lock.database(), opts)
+	db, err := openCurrent(lock, rules, opts)
 	if err != nil {
 		return nil, err
 	}
@@ -157,15 +157,8 @@ func Inspect(lock *Lock, rules *chain.Rules) (exists bool, err error) {
 
 // checkMeta returns an error if the rows are not for this version and chain.
 func (v view) checkMeta(dir string) error {
-	value, err := v.get(formatKey)
-	if err != nil {
-		return required(formatKey, err)
-	}
-	if len(value) != 8 {
-		return damaged(formatKey, "want 8 bytes, got %x", value)
-	}
-	if format := binary.BigEndian.Uint64(value); format != CurrentFormat {
-		return fmt.Errorf("%w: %s has format %d, this version reads format %d: use the version that wrote it", ErrOtherFormat, dir, format, CurrentFormat)
+	if err := v.checkFormat(dir); err != nil {
+		return err
 	}
 	genesis, err := v.requiredHash(genesisKey)
 	if want := v.rules.Genesis().Hash; err == nil && genesis != want {
@@ -185,7 +178,7 @@ func create(lock *Lock, rules *chain.Rules, opts Options) error {
 		w, genesis := newWriter(view{db, rules}, db.NewBatch()), rules.Genesis()
 		w.set(genesisKey, genesis.Hash[:])
 		w.set(tipKey, genesis.Hash[:])
-		w.set(formatKey, binary.BigEndian.AppendUint64(nil, CurrentFormat))
+		w.set(formatKey, encodeFormat(CurrentFormat))
 		err = errors.Join(
 			w.putBlock(&NewBlock{Block: genesis, Work: rules.GenesisState().Work, Seen: time.UnixMilli(int64(genesis.Timestamp))}),
 			w.connect(&ConnectedBlock{Block: genesis, Diff: rules.GenesisAccounts()}),

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"runtime"
@@ -250,7 +249,7 @@ func (r *replay) same(want row) error {
 func (r *replay) finish(ctx context.Context) error {
 	genesis := r.rules.Genesis().Hash
 	for _, want := range []row{
-		{formatKey, binary.BigEndian.AppendUint64(nil, CurrentFormat)}, {genesisKey, genesis[:]}, {tipKey, r.tip.Hash[:]},
+		{formatKey, encodeFormat(CurrentFormat)}, {genesisKey, genesis[:]}, {tipKey, r.tip.Hash[:]},
 	} {
 		if err := r.same(want); err != nil {
 			return err
