@@ -26,12 +26,8 @@ func TestDocumentedCommands(t *testing.T) {
 	}
 	for _, page := range []string{"README.md", "docs/operating.md", "docs/classroom.md", "docs/consortium.md", "docs/develop.md"} {
 		t.Run(page, func(t *testing.T) {
-			raw, err := os.ReadFile(filepath.Join("../..", page))
-			if err != nil {
-				t.Fatal(err)
-			}
 			r, ran := newReader(t), 0
-			for _, line := range indentedLines(string(raw)) {
+			for _, line := range documentedCommands(t, page) {
 				program, _, _ := strings.Cut(line, " ")
 				if slices.Contains(otherTools, program) {
 					continue
@@ -52,6 +48,24 @@ func TestDocumentedCommands(t *testing.T) {
 			}
 		})
 	}
+}
+
+// continuedBy has the pages whose examples go on with the chain of another page.
+var continuedBy = map[string][]string{
+	"docs/operating.md": {"docs/install.md", "docs/networks.md", "docs/groups.md", "docs/backup.md", "docs/monitoring.md", "docs/sizing.md"},
+}
+
+// documentedCommands returns the commands of a page and of those that continue it.
+func documentedCommands(t *testing.T, first string) (lines []string) {
+	t.Helper()
+	for _, page := range append([]string{first}, continuedBy[first]...) {
+		raw, err := os.ReadFile(filepath.Join("../..", page))
+		if err != nil {
+			t.Fatal(err)
+		}
+		lines = append(lines, indentedLines(string(raw))...)
+	}
+	return lines
 }
 
 // otherTools are programs that this test does not run. Tests in deploy run the containers
