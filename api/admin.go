@@ -72,7 +72,7 @@ func (h adminHandlers) unban(_ context.Context, in *idInput) (*output[client.Unb
 		return nil, err
 	}
 	unbanned, err := h.node.Network().Unban(id)
-	return ok(client.Unbanned{ID: id.String(), Unbanned: unbanned}), err
+	return ok(withDeprecatedUnbanned(client.Unbanned{ID: id.String(), Unbanned: unbanned})), err
 }
 
 func invitationInfo(i invite.Invitation) client.Invitation {
@@ -145,7 +145,7 @@ func (h adminHandlers) backup(_ context.Context, in *input[client.BackupRequest]
 	}
 	return h.runTask("backup", func(ctx context.Context, progress node.Progress) (*client.TaskProgress, error) {
 		b, err := h.node.Backup(ctx, filepath.Clean(in.Body.Dir), progress)
-		return &client.TaskProgress{Backup: (*client.Backup)(b)}, err
+		return &client.TaskProgress{Backup: withDeprecatedBackup(b)}, err
 	}), nil
 }
 

@@ -70,6 +70,7 @@ func addRoutes(mux *http.ServeMux, n *node.Node, log *slog.Logger) {
 	}), h.events)
 
 	addAdminRoutes(r, adminHandlers{n, log})
+	addDeprecatedRoutes(r, h)
 
 	add(r, operation("GET "+livePath, "livez", "Whether the node works. If it does not, restart it"), h.livez)
 	ready := add(r, operation("GET "+readyPath, "readyz", "Whether the node is ready for use, with each check"), h.readyz)

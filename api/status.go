@@ -82,7 +82,7 @@ func (h *handlers) status(_ context.Context, in *localInput) (*output[client.Sta
 		state := m.State()
 		s.Mining, s.MiningPaused, s.Hashrate = state.Mining, state.Reason, m.Hashrate()
 	}
-	return ok(s), nil
+	return ok(withDeprecatedStatus(s)), nil
 }
 
 // livez fails only for problems that a restart fixes.
@@ -137,7 +137,7 @@ func peerInfo(p p2p.Peer) client.Peer {
 	case p.Reason == reputation.ReasonOtherGenesis:
 		out.State = client.PeerRefused
 	}
-	return out
+	return withDeprecatedPeer(out)
 }
 
 // validators returns the validators, and the register at the tip.
@@ -190,7 +190,7 @@ func (s *Server) registerMetrics() *prometheus.Registry {
 		s.responses[class] = requests.WithLabelValues(strconv.Itoa(class) + "xx")
 	}
 	registry, l := prometheus.NewRegistry(), &s.limits
-	registry.MustRegister(requests,
+	registry.MustRegister(requests, deprecatedMetrics(l),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "lp2pnode_api_event_streams",
 			Help: "Open event streams.",

@@ -225,5 +225,5 @@ func (h *handlers) verifyReceipt(_ context.Context, in *input[canonicalJSON[chai
 	if check.Proved {
 		check.Detail = fmt.Sprintf("proved: the receipt's block %d is on this node's best chain", r.Tip.Height)
 	}
-	return ok(check), err
+	return ok(withDeprecatedCheck(check)), err
 }

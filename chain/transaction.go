@@ -242,8 +242,9 @@ func (t *Transaction) badSignature() error {
 // costs more than it saves once, so this is done for a sender's second signature.
 func (r *Rules) senderKey(t *Transaction) (key ed25519.PublicKey, expanded *ed25519.ExpandedPublicKey, err error) {
 	var found bool
-	if r.KeyCache != nil {
-		expanded, found = r.KeyCache.Get(t.From)
+	cache := r.keyCache()
+	if cache != nil {
+		expanded, found = cache.Get(t.From)
 	}
 	if expanded != nil {
 		return nil, expanded, nil
@@ -254,8 +255,8 @@ func (r *Rules) senderKey(t *Transaction) (key ed25519.PublicKey, expanded *ed25
 	if found {
 		expanded, _ = ed25519.NewExpandedPublicKey(key) // nil for a key off the curve, whose signature is invalid
 	}
-	if r.KeyCache != nil {
-		r.KeyCache.Add(t.From, expanded)
+	if cache != nil {
+		cache.Add(t.From, expanded)
 	}
 	return key, expanded, nil
 }

@@ -42,6 +42,9 @@ type BanRequest struct {
 type Unbanned struct {
 	ID       string `json:"id" doc:"peer id"`
 	Unbanned bool   `json:"unbanned" doc:"whether there was a ban"`
+
+	// Deprecated: Use Unbanned.
+	Lifted bool `json:"lifted" deprecated:"true" doc:"use unbanned"`
 }
 
 // Bans returns the active bans, sorted by their end. It needs Client.Token.
@@ -159,6 +162,9 @@ type Backup struct {
 	Time    time.Time  `json:"time"`
 	Tip     chain.Hash `json:"tip"`
 	Work    chain.Work `json:"work"`
+
+	// Deprecated: Use Time.
+	Made time.Time `json:"made,omitzero" deprecated:"true" doc:"use time"`
 }
 
 // Backup makes the node copy its chain to a new directory on its own machine, given as an absolute

@@ -124,6 +124,7 @@ func call[T any](ctx context.Context, c *Client, method, path string, body any) 
 	if err := json.Unmarshal(raw, &parsed); err != nil || parsed == nil {
 		return v, fmt.Errorf("%s%s: unexpected response: %w", c.base, path, cmp.Or(err, errors.New("null")))
 	}
+	setDeprecated(*parsed)
 	return *parsed, nil
 }
 

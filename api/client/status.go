@@ -40,6 +40,17 @@ type Status struct {
 	TimeWarning   string        `json:"time_warning,omitempty" doc:"set if this clock is far from the median of the peers' clocks; says what to do"`
 	Problems      []Check       `json:"problems,omitempty" doc:"the checks of /readyz that fail"`
 	Started       time.Time     `json:"started"`
+
+	// Deprecated: Use ObservedAddrs.
+	SeenAs []string `json:"seen_as,omitempty" deprecated:"true" doc:"use observed_addresses"`
+	// Deprecated: Use MiningPaused.
+	MiningHeld string `json:"mining_held,omitempty" deprecated:"true" doc:"use mining_paused"`
+	// Deprecated: Use WritesPaused.
+	WritesHeld string `json:"writes_held,omitempty" deprecated:"true" doc:"use writes_paused"`
+	// Deprecated: Use TipTimestamp.
+	TipTime uint64 `json:"-"`
+	// Deprecated: Use TimeWarning.
+	TimeOff string `json:"-"`
 }
 
 // Status returns the status of the node.
@@ -98,6 +109,9 @@ type Peer struct {
 	PauseReason string      `json:"pause_reason,omitempty"`
 	BannedUntil time.Time   `json:"banned_until,omitzero"`
 	Events      []PeerEvent `json:"events" doc:"what happened with it, over all its connections, the latest last, at most 8"`
+
+	// Deprecated: Use Events.
+	Deeds []Deed `json:"deeds,omitzero" deprecated:"true" doc:"use events"`
 }
 
 // PeerEvent is something that happened with a peer. Repetitions in a row are one event.

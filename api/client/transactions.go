@@ -215,6 +215,11 @@ type ReceiptCheck struct {
 	Tip    chain.Cursor `json:"tip" doc:"the tip when the receipt was made"`
 	Proved bool         `json:"proved" doc:"the tip is on this node's best chain; otherwise the receipt may be forged"`
 	Detail string       `json:"detail" doc:"the result in words"`
+
+	// Deprecated: Use Proved.
+	OnBestChain bool `json:"tip_on_best_chain" deprecated:"true" doc:"use proved"`
+	// Deprecated: Use Detail.
+	Trusted string `json:"trusted" deprecated:"true" doc:"use detail"`
 }
 
 // VerifyReceipt asks the node whether a receipt, in any JSON form, is consistent, and whether the
@@ -304,6 +309,9 @@ type HistoryEntry struct {
 	Reward      uint64      `json:"reward,omitempty" doc:"new units and fees of a mined block"`
 	ID          chain.Hash  `json:"id,omitzero" doc:"of the transaction"`
 	Transaction Transaction `json:"transaction,omitzero" doc:"set if sent or received"`
+
+	// Deprecated: Use Location.
+	Place Location `json:"-"`
 }
 
 // History returns at most limit entries of an account's history, the latest first. To get the next
@@ -323,6 +331,9 @@ type Record struct {
 	Timestamp     uint64        `json:"timestamp" doc:"of the block, Unix ms"`
 	Confirmations uint64        `json:"confirmations" doc:"number of blocks from its own to the tip, including both"`
 	Final         bool          `json:"final,omitempty" doc:"validators made the block final: no node reverts it"`
+
+	// Deprecated: Use Location.
+	Place Location `json:"-"`
 }
 
 // Records returns at most limit records of a SHA-256, the earliest first.
