@@ -189,6 +189,7 @@ func (s *settings) resolve() (map[string]value, error) {
 			values[row.name] = value{*flag.given, fromFlag, "--" + row.name}
 		}
 	}
+	replaceDeprecatedValues(values)
 	return values, nil
 }
 

@@ -1,18 +1,14 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"runtime/debug"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/docs"
 )
 
@@ -64,8 +60,11 @@ func unexpectedArg(cmd *cobra.Command, arg string) error {
 		}
 	})
 	for _, sub := range cmd.Commands() {
+		if sub.Hidden {
+			continue
+		}
 		commands = append(commands, sub.Name())
-		if found, _, err := sub.Find([]string{arg}); err == nil && found != sub {
+		if found, _, err := sub.Find([]string{arg}); err == nil && found != sub && !found.Hidden {
 			nested = append(nested, found.CommandPath())
 		}
 	}
@@ -79,7 +78,7 @@ func unexpectedArg(cmd *cobra.Command, arg string) error {
 		return usagef("unknown command %q (did you mean %s?)", arg, strings.Join(nested, " or "))
 	case len(commands) > 0:
 		return usagef("unknown command %.60q%s; see %s --help", arg, didYouMean(arg, commands), path)
-	case cmd.Flags().Lookup("file") != nil:
+	case cmd.Flags().Lookup("file") != nil && !cmd.Flags().Lookup("file").Hidden:
 		return usagef("unexpected argument %.60q (did you mean --file %s?); see %s --help", arg, shellQuote(arg), path)
 	}
 	return usagef("unexpected argument %.60q; see %s --help", arg, path)
@@ -120,7 +119,11 @@ func flagError(cmd *cobra.Command, err error) error {
 	similar := ""
 	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
 		var names []string
-		cmd.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, "--"+f.Name) })
+		cmd.Flags().VisitAll(func(f *pflag.Flag) {
+			if !f.Hidden {
+				names = append(names, "--"+f.Name)
+			}
+		})
 		name := "--" + unknown.GetSpecifiedName()
 		if _, err := strconv.Atoi(unknown.GetSpecifiedShortnames()); err == nil && strings.HasSuffix(cmd.Use, " AMOUNT") {
 			return usagef("AMOUNT must be positive")
@@ -170,99 +173,4 @@ docs/errors.md has the whole list.`,
 			return nil
 		},
 	}
-}
-
-// Builds that do not ask Git, such as releases and images, set these with
-// -ldflags "-X main.release=0.1.0 -X main.releaseCommit=7040a4c… -X main.releaseDate=2026-12-17T12:00:00Z".
-var release, releaseCommit, releaseDate string
-
-// build describes how the program was built.
-type build struct {
-	Version  string `json:"version"`           // the release, or else the start of the commit, or devel
-	Commit   string `json:"commit,omitempty"`  // of the Git clone
-	Changed  bool   `json:"changed,omitempty"` // the clone had changes that were not committed
-	Date     string `json:"date,omitempty"`    // of the release or commit, RFC 3339
-	Go       string `json:"go"`
-	Target   string `json:"target"`
-	Protocol int    `json:"protocol"`
-	Format   int    `json:"store_format"` // of the data directory
-}
-
-// thisBuild describes the running program.
-func thisBuild() build {
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		info = new(debug.BuildInfo)
-	}
-	return newBuild(info, release, releaseCommit, releaseDate)
-}
-
-// newBuild combines what Go knows of a build with the release, commit and date that the build set.
-func newBuild(info *debug.BuildInfo, release, commit, date string) build {
-	known := map[string]string{}
-	for _, s := range info.Settings {
-		known[s.Key] = s.Value
-	}
-	b := build{
-		Commit: cmp.Or(commit, known["vcs.revision"]), Changed: known["vcs.modified"] == "true",
-		Date: cmp.Or(date, known["vcs.time"]), Go: info.GoVersion, Target: known["GOOS"] + "/" + known["GOARCH"],
-		Protocol: chain.Version, Format: store.CurrentFormat,
-	}
-	tag := strings.TrimPrefix(info.Main.Version, "v") // with a Git tag, or after go install MODULE@VERSION
-	switch {
-	case release != "":
-		b.Version = strings.TrimPrefix(release, "v")
-	case tag != "" && tag != "(devel)" && !strings.HasPrefix(tag, "0.0.0-"):
-		b.Version = tag
-	case b.Commit != "":
-		b.Version = b.Commit[:min(len(b.Commit), 12)]
-		if b.Changed {
-			b.Version += "+changed"
-		}
-	default:
-		b.Version = "devel"
-	}
-	return b
-}
-
-func newVersion(c *cli) *cobra.Command {
-	return c.withJSON(&cobra.Command{
-		Use:     "version",
-		Short:   "Show the version of this program, and how it was built.",
-		Example: "  lp2pnode version",
-		RunE:    func(*cobra.Command, []string) error { return show(c, printBuild)(thisBuild(), nil) },
-	})
-}
-
-func printBuild(out *printer, b build) {
-	out.printf("lp2pnode %s\n", b.Version)
-	if b.Changed {
-		b.Commit += ", with changes"
-	}
-	if b.Commit != "" {
-		out.row("commit", b.Commit)
-	}
-	if b.Date != "" {
-		out.row("date", b.Date)
-	}
-	out.row("built with", b.Go)
-	out.row("target", b.Target)
-	out.row("protocol", b.Protocol)
-	out.row("store format", b.Format)
-}
-
-// version returns the release or the commit that the program was built from, or "devel".
-func version() string { return thisBuild().Version }
-
-// persistentAgent begins the agent of a node that keeps its key on disk.
-const persistentAgent = "lp2pnode/"
-
-// agent returns the program, its version and the node's name, if it has one, for peers (protocol
-// §8: at most 64 bytes).
-func agent(program, name string) string {
-	software := program + version()
-	if name != "" {
-		name = " " + name
-	}
-	return software[:min(len(software), 64-len(name))] + name
 }

@@ -106,6 +106,7 @@ LP2P_MINE, or a key in the --config file.`,
 	section("Keys", newKey)
 	section("Maintain", newConfig, newGenesis, newValidator, newBackup, newRestore, newChain, newBan)
 	section("Help", newExplain, newVersion)
+	addDeprecated(c, root)
 	checkArgs(root)
 	addHelpCommands(root)
 	return root

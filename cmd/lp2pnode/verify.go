@@ -150,6 +150,7 @@ type verdict struct {
 	Basis   string `json:"basis"`   // what the result depends on, or what to do
 	Final   bool   `json:"final"`   // validators have made the last block final
 	*evidence
+	deprecatedVerdict
 }
 
 // evidence is what a consistent receipt says.
@@ -271,6 +272,7 @@ func (v *verifier) check(ctx context.Context, path string, raw []byte, t trusted
 		err = v.askNode(ctx, found)
 	}
 	if found.Result == resultValid {
+		found.setDeprecated(v.file)
 		// A miner can date its block back to the one before. So this is the time of the last
 		// block, which holds if one miner since the record was honest. It is rounded up.
 		by := time.UnixMilli(int64(r.Tip.Timestamp)).UTC().Add(time.Second - time.Millisecond).Truncate(time.Second)

@@ -29,3 +29,16 @@ func TestVersionNamesTheReleaseOrTheCommit(t *testing.T) {
 		}
 	}
 }
+
+func TestVersionNamesTheCommitOfAnInstalledModule(t *testing.T) {
+	for module, want := range map[string][3]string{
+		"v0.0.0-20261217120000-7040a4c01234":   {"7040a4c01234", "7040a4c01234", "2026-12-17T12:00:00Z"},
+		"v0.1.1-0.20261217120000-7040a4c01234": {"0.1.1-0.20261217120000-7040a4c01234", "7040a4c01234", "2026-12-17T12:00:00Z"},
+		"v0.1.0":                               {"0.1.0", "", ""},
+	} {
+		b := newBuild(&debug.BuildInfo{Main: debug.Module{Version: module}}, "", "", "")
+		if got := [3]string{b.Version, b.Commit, b.Date}; got != want {
+			t.Errorf("%s: want %q, got %q", module, want, got)
+		}
+	}
+}
