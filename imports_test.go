@@ -52,6 +52,7 @@ var packages = []struct{ path, purpose, imports string }{
 	{"docs", "the pages that the program reads", ""},
 	{"cmd/lp2pnode", "the command line", "api api/client api/lab api/web bootstrap chain chain/canonical chain/ledger chain/store docs miner node node/doctor node/invite node/keys node/newfile p2p p2p/reputation"},
 	{"examples", "programs that record a text and follow the chain", "api/client chain"},
+	{"examples/subscribe", "prints the blocks on the topic, with libp2p alone", ""},
 	{"deploy", "containers, units and dashboards", ""},
 	{"deploy/tier", "chooses which of the slower tests run", ""},
 	{"deploy/bench", "runs the benchmarks", ""},

@@ -3,7 +3,6 @@ package p2p
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
@@ -13,19 +12,9 @@ import (
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
-// Gossip carries compact blocks: blocks without their transactions, which most peers have in their
-// pools (protocol §8).
-
-const (
-	// recentBlocks is how many blocks are kept for peers that lack transactions of them: a
-	// node relays a block before it has stored it.
-	recentBlocks = 4
-	// maxOtherPeers is how many peers of the mesh are asked if the sender of a block does not
-	// send its transactions.
-	maxOtherPeers = 3
-	// blockTxsTimeout is how long each of them may be silent.
-	blockTxsTimeout = 2 * time.Second
-)
+// recentBlocks is how many blocks are kept for peers that lack transactions of them: a
+// node relays a block before it has stored it.
+const recentBlocks = 4
 
 // The stages of a block from gossip, for Config.Observe.
 const (
@@ -36,25 +25,82 @@ const (
 
 // PublishBlock publishes a block that the ledger has accepted.
 func (n *Network) PublishBlock(ctx context.Context, b *chain.Block) error {
-	n.gossip.recent.Add(b.Hash, b.Raw())
-	return n.gossip.blocks.Publish(ctx, b.Compact())
+	return n.gossip.publishBlock(ctx, b, "")
 }
 
-// checkBlock rebuilds and checks a block. After nil, GossipSub relays it, and addLoop adds it
+func (g *gossip) publishBlock(ctx context.Context, b *chain.Block, from peer.ID, options ...pubsub.PubOpt) error {
+	message := b.Raw()
+	if formFor(b) == compactForm {
+		message = b.Compact()
+	}
+	g.recent.Add(b.Hash, b.Raw())
+	g.translator.add(message, b, from)
+	return g.blocks.Publish(ctx, message, options...)
+}
+
+// checkedBlock is a block from a peer that can be relayed.
+type checkedBlock struct {
+	*chain.Block
+	from peer.ID
+}
+
+// relayBlock returns the verdict on a valid message. If its form does not fit the block's size,
+// the node relays the other form in its place.
+func (g *gossip) relayBlock(ctx context.Context, message []byte, b checkedBlock) pubsub.ValidationResult {
+	if formOf(message) != formFor(b.Block) {
+		_ = g.publishBlock(ctx, b.Block, b.from, pubsub.WithValidatorData(b)) // fails only after the end
+		return pubsub.ValidationIgnore
+	}
+	g.recent.Add(b.Hash, b.Raw())
+	g.translator.add(message, b.Block, b.from)
+	return pubsub.ValidationAccept
+}
+
+// readBlock returns the block of a message in either form, if its header fits its parent.
+func (g *gossip) readBlock(ctx context.Context, from peer.ID, message []byte) (*chain.Block, error) {
+	if formOf(message) == wholeForm {
+		b, err := g.decodeWhole(message)
+		if err != nil {
+			return nil, reputation.DecodeError(message, err)
+		}
+		return b, g.checkHeader(ctx, from, &b.Header)
+	}
+	compact, err := g.n.rules.DecodeCompactBlock(message)
+	if err != nil {
+		return nil, reputation.DecodeError(message, err)
+	}
+	if err := g.checkHeader(ctx, from, &compact.Header); err != nil {
+		return nil, err
+	}
+	return g.rebuildBlock(ctx, from, compact)
+}
+
+// blockDecoder is a Pool that decodes blocks, so that the signatures of its transactions need no
+// second check.
+type blockDecoder interface {
+	DecodeBlock(raw []byte) (*chain.Block, error)
+}
+
+func (g *gossip) decodeWhole(message []byte) (*chain.Block, error) {
+	if pool, ok := g.n.pool.(blockDecoder); ok {
+		return pool.DecodeBlock(message)
+	}
+	return g.n.rules.DecodeBlock(message)
+}
+
+func (g *gossip) checkHeader(ctx context.Context, from peer.ID, h *chain.Header) error {
+	err := g.n.ledger.CheckHeader(h)
+	if errors.Is(err, chain.ErrUnknownParent) {
+		return g.handleOrphan(ctx, from, h)
+	}
+	return err
+}
+
+// checkBlock reads and checks a block. After nil, GossipSub relays it, and addLoop adds it
 // to the ledger.
 func (g *gossip) checkBlock(ctx context.Context, from peer.ID, m *pubsub.Message) error {
 	n, began := g.n, time.Now()
-	compact, err := n.rules.DecodeCompactBlock(m.GetData())
-	if err != nil {
-		return reputation.DecodeError(m.GetData(), err)
-	}
-	if err = n.ledger.CheckHeader(&compact.Header); errors.Is(err, chain.ErrUnknownParent) {
-		err = g.handleOrphan(ctx, from, &compact.Header)
-	}
-	if err != nil {
-		return err
-	}
-	b, err := g.rebuildBlock(ctx, from, compact)
+	b, err := g.readBlock(ctx, from, m.GetData())
 	if err != nil {
 		return err
 	}
@@ -66,8 +112,7 @@ func (g *gossip) checkBlock(ctx context.Context, from peer.ID, m *pubsub.Message
 	if err = n.ledger.CheckBlock(gossipSource(from), b); err != nil {
 		return err
 	}
-	m.ValidatorData = b
-	g.recent.Add(b.Hash, b.Raw())
+	m.ValidatorData = checkedBlock{b, from}
 	age = n.cfg.Now().Sub(time.UnixMilli(int64(b.Timestamp)))
 	n.cfg.Observe(StageAccepted, age)
 	n.log.Debug("block relayed", "height", b.Height, "hash", b.Hash, "since_timestamp", age)
@@ -81,13 +126,13 @@ func (g *gossip) addLoop(ctx context.Context) {
 		if err != nil {
 			return
 		}
-		b, ok := m.ValidatorData.(*chain.Block)
+		b, ok := m.ValidatorData.(checkedBlock)
 		if !ok {
 			continue // this node has published it
 		}
-		err = g.addBlock(gossipSource(m.ReceivedFrom), b)
+		err = g.addBlock(gossipSource(b.from), b.Block)
 		if errors.Is(err, chain.ErrUnknownParent) {
-			g.n.refreshStatus(m.ReceivedFrom, b.Height) // the parent found the queue full
+			g.n.refreshStatus(b.from, b.Height) // the parent found the queue full
 		}
 	}
 }
@@ -135,82 +180,10 @@ func (g *gossip) publishLoop(ctx context.Context) {
 	}
 }
 
-// rebuildBlock returns the block for which a message of the topic blocks stands. It takes the
-// transactions from the pool, and fetches those that are missing.
-func (g *gossip) rebuildBlock(ctx context.Context, from peer.ID, compact *chain.CompactBlock) (*chain.Block, error) {
-	n := g.n
-	if err := n.pool.FillBlock(compact); err != nil {
-		return nil, err
+// rawBlock returns the bytes of a block that was relayed or stored, or nil.
+func (g *gossip) rawBlock(hash chain.Hash) ([]byte, error) {
+	if raw, ok := g.recent.Get(hash); ok {
+		return raw, nil
 	}
-	// The sender may answer slowly on purpose. Then sync fetches the block from another peer.
-	defer time.AfterFunc(blockTxsTimeout, n.RefreshStatuses).Stop()
-	others := without(n.Mesh(), from)
-	err := g.fetchBlockTxs(ctx, from, compact)
-	for _, id := range others[:min(len(others), maxOtherPeers)] {
-		if err != nil && ctx.Err() == nil {
-			err = g.fetchBlockTxs(ctx, id, compact)
-		}
-	}
-	if err == nil {
-		b, invalid := n.rules.RebuildBlock(compact)
-		if ruleOf(invalid) != string(chain.RuleTxRoot) {
-			return b, invalid
-		}
-		// Another transaction of the pool may have the same short id. If all of them come from
-		// the sender and the block is still not valid, the sender is to blame.
-		compact.Clear()
-		if err = g.fetchBlockTxs(ctx, from, compact); err == nil {
-			return n.rules.RebuildBlock(compact)
-		}
-	}
-	n.RefreshStatuses() // a status wakes sync, which fetches the block
-	return nil, fmt.Errorf("%w: %v", errNotRebuilt, err)
-}
-
-// fetchBlockTxs fetches the missing transactions of a block from a peer, and reports the peer if
-// it fails. Those that arrive before a failure stay.
-func (g *gossip) fetchBlockTxs(ctx context.Context, id peer.ID, b *chain.CompactBlock) error {
-	n, missing := g.n, b.Missing()
-	if len(missing) == 0 {
-		return nil
-	}
-	request := blockTxsRequest{Block: b.Hash, Missing: newBitmap(b.TxCount, missing), Type: "parts"}
-	got := 0
-	err := n.client.ask(ctx, id, nil, request, len(missing), func(line []byte) error {
-		tx, err := n.rules.DecodeUnverified(line)
-		if err != nil {
-			return reputation.Errorf(reputation.ReasonBadAnswer, "transaction of block %s: %v", b.Hash, err) // which does not make the block invalid
-		}
-		b.Set(missing[got], tx)
-		got++
-		return nil
-	})
-	if err == nil && got < len(missing) {
-		return fmt.Errorf("peer %s sent %d of %d transactions of block %s", id, got, len(missing), b.Hash)
-	}
-	if err != nil && ctx.Err() == nil {
-		n.reputation.ReportFailure(id, reputation.ReasonOf(err), err)
-	}
-	return err
-}
-
-// blockTxs returns the transactions of a block that a peer asks for, in their order. There are
-// none if the block is not here.
-func (g *gossip) blockTxs(r blockTxsRequest) (found [][]byte, err error) {
-	raw, ok := g.recent.Get(r.Block)
-	if !ok {
-		if raw, err = storedBlock(g.n.ledger, r.Block); err != nil || raw == nil {
-			return nil, err
-		}
-	}
-	_, txs, err := chain.SplitBlock(raw)
-	if err != nil {
-		return nil, err
-	}
-	for i, tx := range chain.RawTransactions(txs) {
-		if r.Missing.has(i) {
-			found = append(found, tx)
-		}
-	}
-	return found, nil
+	return storedBlock(g.n.ledger, hash)
 }

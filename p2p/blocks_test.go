@@ -11,6 +11,9 @@ import (
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
+// manyRecords make a block so large that it travels compact.
+const manyRecords = 70
+
 // records returns signed transactions of one sender.
 func records(rules *chain.Rules, count int) []*chain.Transaction {
 	txs := make([]*chain.Transaction, count)
@@ -53,7 +56,7 @@ func (a *testNode) drip() {
 func TestBlocksAreRebuiltFromThePool(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		rules := testRules(t, "one")
-		txs := records(rules, 20)
+		txs := records(rules, manyRecords)
 		a := start(t, newMemory(rules), nil)
 		a.withhold() // so that b gets nothing else from it
 		b := start(t, newMemory(rules), nil)
@@ -74,7 +77,7 @@ func TestBlocksAreRebuiltFromThePool(t *testing.T) {
 func TestMissingTransactionsAreFetchedFromTheSender(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		rules := testRules(t, "one")
-		txs := records(rules, 20)
+		txs := records(rules, manyRecords)
 		a, b, c := startLine(t, rules)
 		fillPools(t, txs[:7], b)
 		fillPools(t, txs[5:], c)
@@ -94,7 +97,7 @@ func TestMissingTransactionsAreFetchedFromTheSender(t *testing.T) {
 func TestWithheldTransactionsAreFetchedFromOtherPeers(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		rules := testRules(t, "one")
-		txs := records(rules, 20)
+		txs := records(rules, manyRecords)
 		a := start(t, newMemory(rules), nil)
 		a.withhold()
 		b, c := start(t, newMemory(rules), nil), start(t, newMemory(rules), nil)
@@ -124,7 +127,7 @@ func TestWithheldTransactionsAreFetchedFromOtherPeers(t *testing.T) {
 func TestSenderOfWrongShortIDsIsPenalized(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		rules := testRules(t, "one")
-		txs := records(rules, 20)
+		txs := records(rules, manyRecords)
 		a, b, c := startLine(t, rules)
 		fillPools(t, txs, b, c)
 		block := child(a.memory.Tip(), "good", txs...)
@@ -167,9 +170,9 @@ func (c confused) FillBlock(b *chain.CompactBlock) error {
 func TestTransactionWithTheSameShortIDDoesNoHarm(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		rules := testRules(t, "one")
-		txs := records(rules, 20)
+		txs := records(rules, manyRecords)
 		m := newMemory(rules)
-		a, b := start(t, newMemory(rules), nil), start(t, m, confused{m, records(rules, 21)[20]})
+		a, b := start(t, newMemory(rules), nil), start(t, m, confused{m, records(rules, manyRecords+1)[manyRecords]})
 		a.dial(t, b)
 		awaitMesh(t, a, b)
 		fillPools(t, txs, b)
@@ -192,7 +195,7 @@ func TestSenderThatDripsTransactionsDoesNotHoldUpTheBlock(t *testing.T) {
 		b.dial(t, a, c)
 		awaitMesh(t, a, b)
 		awaitMesh(t, b, c)
-		block := child(a.memory.Tip(), "dripped", records(rules, 20)...)
+		block := child(a.memory.Tip(), "dripped", records(rules, manyRecords)...)
 		if _, err := c.memory.AddBlocks(chain.Source{}, block); err != nil {
 			t.Fatal(err)
 		}

@@ -14,7 +14,6 @@ import (
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	pb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/core/protocol"
 	"golang.org/x/time/rate"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -25,7 +24,7 @@ import (
 const (
 	topicBlocks       = "blocks"
 	topicFinality     = "finality"     // on chains with validators
-	topicTransactions = "transactions" // no topic of GossipSub, but counted like one
+	topicTransactions = "transactions" // only for some peers; the streams of transactions count under this name too
 )
 
 const (
@@ -41,6 +40,7 @@ const (
 	minBlockValidators = 4
 	blockBytes         = 64 << 20
 	voteValidators     = 1024
+	txValidators       = 64
 	// GossipSub recognizes copies of a message for seenTTL.
 	seenTTL = 5 * time.Minute
 )
@@ -50,7 +50,10 @@ type gossip struct {
 	n              *Network
 	topics         map[string]*topic // by name; not changed
 	blocks         *pubsub.Topic
-	votes          *pubsub.Topic                  // nil on a chain without validators
+	votes          *pubsub.Topic // nil on a chain without validators
+	transactions   *pubsub.Topic
+	txOutbox       *outbox // for the topic transactions
+	translator     *translator
 	relayed        *pubsub.Subscription           // the blocks that were accepted, for addLoop
 	fetchingParent sync.Mutex                     // held while the missing parent of a block is fetched
 	recent         *lru.Cache[chain.Hash, []byte] // the last blocks that were published or relayed
@@ -58,6 +61,7 @@ type gossip struct {
 	mu     sync.Mutex
 	counts map[MessageCount]uint64 // guarded by mu; keys have Count 0
 	mesh   map[peer.ID]struct{}    // guarded by mu; of the topic blocks
+	txMesh map[peer.ID]struct{}    // guarded by mu; of the topic transactions
 }
 
 // topic is how one topic is validated.
@@ -87,12 +91,18 @@ func messageID(m *pb.Message) string {
 func newGossip(ctx context.Context, n *Network) (*gossip, error) {
 	g := &gossip{
 		n: n, recent: must(lru.New[chain.Hash, []byte](recentBlocks)),
-		counts: map[MessageCount]uint64{}, mesh: map[peer.ID]struct{}{},
+		counts: map[MessageCount]uint64{}, mesh: map[peer.ID]struct{}{}, txMesh: map[peer.ID]struct{}{},
+		txOutbox: newOutbox(""),
 	}
+	g.translator = newTranslator(n.host, g.rawBlock)
 	g.topics = map[string]*topic{
 		topicBlocks: {
 			check: g.checkBlock, reason: reputation.ReasonBadBlock, maxValidators: int32(blockValidators(n.rules.Params)),
 			limit: func(l *reputation.Limits) *rate.Limiter { return l.Blocks },
+		},
+		topicTransactions: {
+			check: g.addTransaction, reason: reputation.ReasonBadTransaction, maxValidators: txValidators,
+			limit: func(l *reputation.Limits) *rate.Limiter { return l.Transactions },
 		},
 	}
 	if n.cfg.Finality != nil {
@@ -105,7 +115,7 @@ func newGossip(ctx context.Context, n *Network) (*gossip, error) {
 	params := pubsub.DefaultGossipSubParams()
 	params.HistoryLength, params.HistoryGossip = 12, 6 // heartbeats: messages are kept, and announced
 	score, thresholds := n.reputation.GossipScore(names...)
-	ps, err := pubsub.NewGossipSub(ctx, n.host,
+	ps, err := pubsub.NewGossipSub(ctx, g.translator,
 		pubsub.WithMessageSignaturePolicy(pubsub.StrictNoSign),
 		pubsub.WithNoAuthor(),
 		pubsub.WithMessageIdFn(messageID),
@@ -120,26 +130,38 @@ func newGossip(ctx context.Context, n *Network) (*gossip, error) {
 		pubsub.WithAppSpecificRpcInspector(func(from peer.ID, rpc *pubsub.RPC) error {
 			return n.safely(func() error { g.inspect(from, rpc); return nil })
 		}),
+		pubsub.WithPeerFilter(g.usesTopic),
 		pubsub.WithBlacklist(blacklist{n.reputation}),
 		pubsub.WithRawTracer(tracer{g}),
 	)
 	if err != nil {
 		return nil, err
 	}
+	return g, g.subscribe(ps)
+}
+
+// subscribe joins the topics.
+func (g *gossip) subscribe(ps *pubsub.PubSub) (err error) {
 	if g.blocks, err = g.join(ps, topicBlocks); err != nil {
-		return nil, err
+		return err
 	}
 	// GossipSub drops the blocks that do not fit into the buffer. Sync fetches them.
-	if g.relayed, err = g.blocks.Subscribe(pubsub.WithBufferSize(blockValidators(n.rules.Params))); err != nil {
-		return nil, err
+	if g.relayed, err = g.blocks.Subscribe(pubsub.WithBufferSize(blockValidators(g.n.rules.Params))); err != nil {
+		return err
 	}
-	if n.cfg.Finality != nil {
-		if g.votes, err = g.join(ps, topicFinality); err != nil {
-			return nil, err
-		}
-		_, err = g.votes.Relay() // the validator does everything with a vote
+	if g.transactions, err = g.relay(ps, topicTransactions); err == nil && g.n.cfg.Finality != nil {
+		g.votes, err = g.relay(ps, topicFinality)
 	}
-	return g, err
+	return err
+}
+
+// relay joins a topic whose validator does everything with a message.
+func (g *gossip) relay(ps *pubsub.PubSub, name string) (*pubsub.Topic, error) {
+	t, err := g.join(ps, name)
+	if err == nil {
+		_, err = t.Relay()
+	}
+	return t, err
 }
 
 func (g *gossip) join(ps *pubsub.PubSub, name string) (*pubsub.Topic, error) {
@@ -176,6 +198,7 @@ func (g *gossip) inspect(from peer.ID, rpc *pubsub.RPC) {
 		}
 		return
 	}
+	g.translator.restoreIDs(rpc.Control)
 	if len(rpc.Publish) == 0 {
 		return
 	}
@@ -211,13 +234,19 @@ func (g *gossip) inspect(from peer.ID, rpc *pubsub.RPC) {
 func (g *gossip) validate(ctx context.Context, from peer.ID, m *pubsub.Message) pubsub.ValidationResult {
 	n, name := g.n, m.GetTopic()
 	if from == n.host.ID() {
-		g.count(name, "own", "", 1)
+		if m.ValidatorData == nil { // otherwise it was counted when it arrived
+			g.count(name, "own", "", 1)
+		}
 		return pubsub.ValidationAccept
 	}
 	t := g.topics[name]
 	defer t.validating.Add(-1)
 	t.limit(n.reputation.Limits(from)).Reserve() // this may exceed the limit; inspect then removes what follows
-	return g.recordResult(name, from, t.reason, n.safely(func() error { return t.check(ctx, from, m) }))
+	result := g.recordResult(name, from, t.reason, n.safely(func() error { return t.check(ctx, from, m) }))
+	if b, ok := m.ValidatorData.(checkedBlock); ok && result == pubsub.ValidationAccept {
+		return g.relayBlock(ctx, m.GetData(), b)
+	}
+	return result
 }
 
 // recordResult counts a message whose check has returned err. If the message breaks a rule, its
@@ -307,7 +336,7 @@ type MessageCount struct {
 }
 
 func (g *gossip) count(topic, outcome, rule string, messages int) {
-	if messages == 0 || topic != topicTransactions && g.topics[topic] == nil { // peers cannot add names
+	if messages == 0 || g.topics[topic] == nil { // peers cannot add names
 		return
 	}
 	g.mu.Lock()
@@ -332,80 +361,3 @@ func (n *Network) Mesh() []peer.ID {
 	defer n.gossip.mu.Unlock()
 	return slices.Collect(maps.Keys(n.gossip.mesh))
 }
-
-// tracer gets events of GossipSub that validators do not see.
-type tracer struct{ g *gossip }
-
-// Graft exchanges statuses with a new peer of the mesh, because neither side has sent the
-// other the blocks that were published just before.
-func (t tracer) Graft(id peer.ID, topic string) {
-	if topic != topicBlocks {
-		return
-	}
-	t.g.mu.Lock()
-	t.g.mesh[id] = struct{}{}
-	t.g.mu.Unlock()
-	t.g.n.refreshStatus(id, 0)
-}
-
-// Prune removes a peer from the mesh.
-func (t tracer) Prune(id peer.ID, topic string) {
-	if topic == topicBlocks {
-		t.OnClosedOutboundStream(id)
-	}
-}
-
-// OnClosedOutboundStream removes a peer that has disconnected from the mesh.
-func (t tracer) OnClosedOutboundStream(id peer.ID) {
-	t.g.mu.Lock()
-	defer t.g.mu.Unlock()
-	delete(t.g.mesh, id)
-}
-
-// RejectMessage counts messages that were dropped without validation.
-func (t tracer) RejectMessage(m *pubsub.Message, reason string) {
-	switch reason {
-	case pubsub.RejectValidationThrottled:
-		t.g.topics[m.GetTopic()].validating.Add(-1)
-		fallthrough
-	case pubsub.RejectValidationQueueFull:
-		t.g.count(m.GetTopic(), "dropped", "", 1)
-		if m.GetTopic() == topicBlocks {
-			t.g.n.refreshStatus(m.ReceivedFrom, 0) // its status wakes sync, which fetches the block
-		}
-	}
-}
-
-// ValidateMessage counts a message that is about to be validated.
-func (t tracer) ValidateMessage(m *pubsub.Message) { t.g.topics[m.GetTopic()].validating.Add(1) }
-
-// UndeliverableMessage asks for the status of a peer whose block was relayed, but found too
-// many others waiting for the ledger. The status wakes sync, which fetches the block.
-func (t tracer) UndeliverableMessage(m *pubsub.Message) {
-	if b, ok := m.ValidatorData.(*chain.Block); ok {
-		t.g.n.refreshStatus(m.ReceivedFrom, b.Height)
-	}
-}
-
-// DuplicateMessage counts copies.
-func (t tracer) DuplicateMessage(m *pubsub.Message) {
-	t.g.count(m.GetTopic(), "duplicate", "", 1)
-}
-
-// DropRPC counts the messages for which the queue of a peer was full.
-func (t tracer) DropRPC(rpc *pubsub.RPC, _ peer.ID) {
-	for _, m := range rpc.GetPublish() {
-		t.g.count(m.GetTopic(), "unsent", "", 1)
-	}
-}
-
-// The rest of pubsub.RawTracer is not needed.
-
-func (tracer) RecvRPC(*pubsub.RPC)                                  {}
-func (tracer) SendRPC(*pubsub.RPC, peer.ID)                         {}
-func (tracer) OnNewOutboundStream(peer.ID, protocol.ID)             {}
-func (tracer) Join(string)                                          {}
-func (tracer) Leave(string)                                         {}
-func (tracer) DeliverMessage(*pubsub.Message)                       {}
-func (tracer) ThrottlePeer(peer.ID)                                 {}
-func (tracer) SendRPCCompleted(*pubsub.RPC, peer.ID, time.Duration) {}

@@ -195,6 +195,7 @@ func (n *Network) Run(ctx context.Context) error {
 	tasks.Go(func() { n.sync.Run(ctx) })
 	tasks.Go(func() { n.gossip.addLoop(ctx) })
 	tasks.Go(func() { n.gossip.publishLoop(ctx) })
+	tasks.Go(func() { n.gossip.publishTransactions(ctx) })
 	for range txStreams {
 		tasks.Go(func() { n.txRelay.keepStream(ctx) })
 	}

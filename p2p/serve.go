@@ -126,8 +126,11 @@ func (s *server) respond(r *remote, stream *syncStream, out io.Writer, raw []byt
 // allow reports whether a peer's request is within its limits.
 func (s *server) allow(id peer.ID, request any) bool {
 	limits := s.n.reputation.Limits(id)
-	if _, pool := request.(poolRequest); pool && !limits.PoolRequests.Allow() {
-		return false
+	switch request.(type) {
+	case poolRequest, wholePoolRequest:
+		if !limits.PoolRequests.Allow() {
+			return false
+		}
 	}
 	return limits.Requests.Allow()
 }
@@ -153,6 +156,8 @@ func (s *server) answer(a *answer, request any) (err error) {
 		}
 	case transactionsRequest:
 		lines = s.n.pool.RawTransactions(r.Hashes)
+	case wholePoolRequest:
+		lines = s.n.pool.RawTransactions(s.n.pool.TransactionIDs(maxWholePool))
 	case blockTxsRequest:
 		lines, err = s.n.gossip.blockTxs(r)
 	case finalityRequest:

@@ -47,6 +47,7 @@ func (r *remote) watch(ctx context.Context, tasks *sync.WaitGroup) {
 	}
 	startPulling := sync.OnceFunc(func() {
 		tasks.Go(func() { n.sync.PullTransactions(ctx, r.ID) })
+		tasks.Go(func() { n.gossip.pullWholePool(ctx, r.ID) })
 	})
 	for failures := 0; ; {
 		theirs, err := r.askStatus(ctx, nil)

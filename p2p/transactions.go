@@ -53,6 +53,7 @@ func (n *Network) PublishTransaction(tx *chain.Transaction) {
 
 // broadcast sends transactions to all peers with a stream, except for the one from which they came.
 func (t *txRelay) broadcast(from peer.ID, txs ...*chain.Transaction) {
+	t.n.gossip.queueForTopic(txs)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	done := map[peer.ID]bool{from: true} // two peers may open streams to each other at once
@@ -88,7 +89,7 @@ func (t *txRelay) keepStream(ctx context.Context) {
 
 // choosePeer adds and returns an outbox for a random peer that has no stream, or returns nil.
 func (t *txRelay) choosePeer() *outbox {
-	peers := t.n.Handshaked()
+	peers := slices.DeleteFunc(t.n.Handshaked(), t.n.gossip.inTxMesh)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if peers = slices.DeleteFunc(peers, t.hasStream); len(peers) == 0 {

@@ -20,6 +20,7 @@ const (
 	syncProtocol         = "/lp2p/sync/1"
 	compressedProtocol   = "/lp2p/sync/1/zstd" // the same, with compressed answers
 	transactionsProtocol = "/lp2p/transactions/1"
+	bothFormsProtocol    = "/lp2p/blocks/2"   // shows that a peer accepts whole and compact blocks
 	finalityProtocol     = "/lp2p/finality/1" // on chains with validators
 
 	maxLine   = 16384    // bytes of a request, status or error line
@@ -120,7 +121,7 @@ func (b *bitmap) UnmarshalText(text []byte) (err error) {
 	return err
 }
 
-// parseRequest reads a request line without its newline, and returns one of the five
+// parseRequest reads a request line without its newline, and returns one of the
 // request types. Its errors may be sent to the peer.
 func parseRequest(line []byte) (any, error) {
 	switch {
@@ -135,6 +136,8 @@ func parseRequest(line []byte) (any, error) {
 		return r, cmp.Or(err, checkCount(r.Hashes, chainsync.MaxBlocks))
 	case bytes.HasSuffix(line, []byte(`"type":"pool"}`)):
 		return parse[poolRequest](line)
+	case string(line) == `{"type":"transactions"}`:
+		return parse[wholePoolRequest](line)
 	case bytes.HasSuffix(line, []byte(`"type":"transactions"}`)):
 		r, err := parse[transactionsRequest](line)
 		return r, cmp.Or(err, checkCount(r.Hashes, chainsync.MaxTransactions))

@@ -63,6 +63,7 @@ func TestRequestLinesAreStrictAndBounded(t *testing.T) {
 		`{"hashes":[` + hashes(128) + `],"type":"blocks"}`,
 		`{"digest":"` + zeroHash + `","type":"pool"}`,
 		`{"hashes":[` + hashes(128) + `],"type":"transactions"}`,
+		`{"type":"transactions"}`,
 		`{"block":"` + zeroHash + `","missing":"","type":"parts"}`,
 		`{"block":"` + zeroHash + `","missing":"0a80","type":"parts"}`,
 	} {
@@ -81,7 +82,6 @@ func TestRequestLinesAreStrictAndBounded(t *testing.T) {
 		`{"hashes":[` + hashes(129) + `],"type":"blocks"}`,
 		`{"hashes":["00"],"type":"blocks"}`,
 		`{"hashes":[` + hashes(129) + `],"type":"transactions"}`,
-		`{"type":"transactions"}`,
 		`{"type":"pool"}`,
 		`{"block":"` + zeroHash + `","missing":"0A","type":"parts"}`,
 		`{"block":"` + zeroHash + `","missing":"0","type":"parts"}`,
@@ -199,6 +199,7 @@ func FuzzGossip(f *testing.F) {
 	tx := rules.Sign(chain.Transaction{Data: "x"}, make([]byte, 32))
 	for _, b := range []*chain.Block{parent, child(after, "orphan"), child(rules.GenesisState(), "full", tx)} {
 		f.Add(true, b.Compact())
+		f.Add(true, b.Raw())
 	}
 	lonely := newTestHost(f)
 	f.Add(false, tx.Raw())
@@ -219,7 +220,8 @@ func FuzzGossip(f *testing.F) {
 		}
 		switch {
 		case err == nil:
-			if block && !bytes.Equal(message.ValidatorData.(*chain.Block).Compact(), raw) || !block && !bytes.Equal(m.pool[0].Raw(), raw) {
+			b, _ := message.ValidatorData.(checkedBlock)
+			if block && !bytes.Equal(b.Compact(), raw) && !bytes.Equal(b.Raw(), raw) || !block && !bytes.Equal(m.pool[0].Raw(), raw) {
 				t.Errorf("%q was accepted with other bytes", raw)
 			}
 		case breaksRule(err):

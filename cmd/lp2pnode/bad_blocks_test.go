@@ -221,11 +221,10 @@ func listen(ctx context.Context, s *protocolPeer) *listener {
 }
 
 func (l *listener) has(raw []byte) bool {
-	message, _, _ := compact(raw)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, block := range l.blocks {
-		if bytes.Equal(block, message) {
+		if bytes.Equal(block, raw) {
 			return true
 		}
 	}
@@ -246,10 +245,15 @@ func (l *listener) await(t *testing.T, what string, ok func() bool) {
 }
 
 // TestSecondImplementationAgrees verifies the chain of a running node with a second
-// implementation of the protocol, and publishes every kind of bad block. The node accepts and
-// relays only the valid one.
+// implementation of the protocol, and publishes every kind of bad block in both forms. The node
+// accepts only the valid one, and relays it whole.
 func TestSecondImplementationAgrees(t *testing.T) {
 	tier.Need(t, tier.Processes)
+	t.Run("whole", func(t *testing.T) { testBadBlocks(t, (*protocolPeer).publishWhole) })
+	t.Run("compact", func(t *testing.T) { testBadBlocks(t, (*protocolPeer).publish) })
+}
+
+func testBadBlocks(t *testing.T, publish func(*protocolPeer, []byte)) {
 	seed := bytes.Repeat([]byte{7}, ed25519.SeedSize)
 	key := ed25519.NewKeyFromSeed(seed)
 	self := address(key.Public().(ed25519.PublicKey))
@@ -276,7 +280,7 @@ func TestSecondImplementationAgrees(t *testing.T) {
 		s := newProtocolPeer(t, newReplica(t, params), node.Addr())
 		s.follow()
 		raw := kind.make(&attacker{r: s.r, key: key, self: self})
-		s.publish(raw)
+		publish(s, raw)
 		bad = append(bad, sent{kind.what, raw, i < unexecutable})
 	}
 	if len(bad) < 30 {
@@ -287,7 +291,7 @@ func TestSecondImplementationAgrees(t *testing.T) {
 	good.follow()
 	w := &attacker{r: good.r, key: key, self: self}
 	block := canon(w.good(w.tx(object{"amount": 10, "fee": 1, "to": self, "data": "good"})))
-	good.publish(block)
+	publish(good, block)
 	hash := parse(t, block)["hash"].(string)
 	node.await("the valid block", func() bool { return node.get("/v1/blocks/"+hash, nil) == nil })
 	topic.await(t, "the valid block", func() bool { return topic.has(block) })

@@ -176,7 +176,13 @@ func (s *protocolPeer) nextBlock(ctx context.Context) ([]byte, error) {
 	return m.Data, nil
 }
 
-// publish publishes a block once the node is on the topic.
+// publishWhole publishes a whole block once the node is on the topic.
+func (s *protocolPeer) publishWhole(raw []byte) {
+	s.t.Helper()
+	s.send(s.tops, s.joins, raw)
+}
+
+// publish is publishWhole for the compact form.
 func (s *protocolPeer) publish(raw []byte) {
 	s.t.Helper()
 	message, hash, txs := compact(raw)

@@ -1,0 +1,43 @@
+package main
+
+import (
+	"bufio"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/node/nodetest"
+)
+
+func TestPrintsSmallAndLargeBlocksWhole(t *testing.T) {
+	tier.Need(t, tier.Processes)
+	cfg := nodetest.Config()
+	cfg.Mine, cfg.MineAlone, cfg.MaxHashrate, cfg.Params.MaxDataBytes = true, true, 3000, 30_000
+	n := nodetest.Start(t, cfg)
+	printed, out := io.Pipe()
+	defer printed.Close()
+	go func() { out.CloseWithError(subscribe(t.Context(), n.Addrs()[0], out)) }()
+	lines, rules := bufio.NewReader(printed), n.Ledger().Rules()
+	next := func() *chain.Block {
+		line, err := lines.ReadBytes('\n')
+		if err != nil {
+			t.Fatal(err)
+		}
+		b, err := rules.DecodeBlock(line[:len(line)-1])
+		if err != nil {
+			t.Fatalf("%v: %s", err, line)
+		}
+		return b
+	}
+	b := next()
+	for nonce, text := range []string{"small", strings.Repeat("large", 5000)} {
+		if err := n.SubmitTransaction(t.Context(), rules.Sign(chain.Transaction{Nonce: uint64(nonce), Data: text}, make([]byte, 32))); err != nil {
+			t.Fatal(err)
+		}
+		for b.TxCount == 0 || b.Transactions[0].Data != text {
+			b = next()
+		}
+	}
+}

@@ -1,0 +1,225 @@
+package p2p
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+	pb "github.com/libp2p/go-libp2p-pubsub/pb"
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
+	"github.com/multiformats/go-multistream"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// A message of the topic blocks is a whole or a compact block (protocol §8). This node's GossipSub
+// has each block in one form, chosen by its size. Some peers accept only one form, so the node
+// translates what GossipSub writes to them.
+
+const (
+	// maxWholeBlock is the size of the largest block that travels whole, in bytes.
+	maxWholeBlock = 16 << 10
+	// keptMessages is how many messages can be translated. GossipSub keeps each for 12 s.
+	keptMessages = 256
+)
+
+// blockForm is a set of forms of blocks.
+type blockForm uint8
+
+const (
+	wholeForm blockForm = 1 << iota
+	compactForm
+	bothForms = wholeForm | compactForm
+)
+
+// formOf returns the form that a message claims. A string cannot contain the mark, because a
+// quote there is escaped.
+func formOf(message []byte) blockForm {
+	if bytes.Contains(message, []byte(`,"tx_ids":`)) {
+		return compactForm
+	}
+	return wholeForm
+}
+
+// formFor returns the form in which a block travels between nodes that accept both.
+func formFor(b *chain.Block) blockForm {
+	if len(b.Raw()) > maxWholeBlock {
+		return compactForm
+	}
+	return wholeForm
+}
+
+func blockMessage(data []byte) *pb.Message { return &pb.Message{Topic: new(topicBlocks), Data: data} }
+
+// translation leads from a message to the other form of its block.
+type translation struct {
+	form    blockForm     // of the message
+	from    peer.ID       // the peer that sent the block
+	other   func() []byte // nil if the block is no longer here
+	otherID func() string
+}
+
+// translator is the host of GossipSub. Its streams give each peer a form that the peer accepts.
+type translator struct {
+	host.Host
+	rawBlock  func(chain.Hash) ([]byte, error)
+	messages  *lru.Cache[string, translation] // by message id
+	originals *lru.Cache[string, string]      // message ids, by the announced id of the other form
+}
+
+func newTranslator(h host.Host, rawBlock func(chain.Hash) ([]byte, error)) *translator {
+	h.SetStreamHandler(bothFormsProtocol, func(st network.Stream) { _ = st.Close() })
+	return &translator{
+		Host: h, rawBlock: rawBlock,
+		messages: must(lru.New[string, translation](keptMessages)), originals: must(lru.New[string, string](keptMessages)),
+	}
+}
+
+// add makes the message of a block translatable. The message has the form of formFor.
+func (t *translator) add(message []byte, b *chain.Block, from peer.ID) {
+	hash := b.Hash // the functions must not keep b in memory
+	other := func() []byte {
+		raw, _ := t.rawBlock(hash) // without it, the peer gets the block by sync
+		return raw
+	}
+	if formFor(b) == wholeForm {
+		compact := b.Compact()
+		other = func() []byte { return compact }
+	}
+	otherID := sync.OnceValue(func() string {
+		if data := other(); data != nil {
+			return messageID(blockMessage(data))
+		}
+		return ""
+	})
+	t.messages.ContainsOrAdd(messageID(blockMessage(message)), translation{formFor(b), from, other, otherID})
+}
+
+// restoreIDs replaces translated ids in a peer's IWANT by those that GossipSub knows.
+func (t *translator) restoreIDs(control *pb.ControlMessage) {
+	for _, iwant := range control.GetIwant() {
+		for i, id := range iwant.MessageIDs {
+			if original, ok := t.originals.Peek(id); ok {
+				iwant.MessageIDs[i] = original
+			}
+		}
+	}
+}
+
+// NewStream implements host.Host.
+func (t *translator) NewStream(ctx context.Context, id peer.ID, protocols ...protocol.ID) (network.Stream, error) {
+	st, err := t.Host.NewStream(ctx, id, protocols...) // waits for the peer's list of protocols
+	if err != nil {
+		return nil, err
+	}
+	forms, err := t.acceptedBy(ctx, id)
+	if err != nil {
+		return nil, errors.Join(err, st.Reset())
+	}
+	if forms == bothForms {
+		return st, nil
+	}
+	return &translatedStream{Stream: st, translator: t, form: forms}, nil
+}
+
+// listedForms returns the forms that a peer accepts according to its list of protocols.
+func listedForms(h host.Host, id peer.ID) blockForm {
+	switch {
+	case supports(h, id, bothFormsProtocol):
+		return bothForms
+	case supports(h, id, transactionsProtocol):
+		return compactForm
+	}
+	return wholeForm
+}
+
+// acceptedBy returns the forms that a peer accepts. The list of a peer that has just started may
+// be incomplete, so it asks before it relies on a missing protocol.
+func (t *translator) acceptedBy(ctx context.Context, id peer.ID) (blockForm, error) {
+	if forms := listedForms(t.Host, id); forms != wholeForm {
+		return forms, nil
+	}
+	st, err := t.Host.NewStream(network.WithNoDial(ctx, transactionsProtocol), id, transactionsProtocol)
+	if errors.Is(err, multistream.ErrNotSupported[protocol.ID]{}) {
+		return wholeForm, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	_ = st.Reset()
+	return compactForm, nil
+}
+
+// translatedStream is GossipSub's stream to a peer that accepts one form.
+type translatedStream struct {
+	network.Stream
+	translator *translator
+	form       blockForm
+}
+
+// Write translates one RPC with its length, which is what GossipSub writes at a time. Each block
+// gets an RPC of its own, because several whole ones may exceed the peer's limit.
+func (s *translatedStream) Write(frame []byte) (int, error) {
+	var rpc pb.RPC
+	if body, size := protowire.ConsumeBytes(frame); size != len(frame) || proto.Unmarshal(body, &rpc) != nil {
+		return 0, fmt.Errorf("translate gossip: %d bytes are not one RPC", len(frame))
+	}
+	messages := rpc.Publish
+	rpc.Publish = nil
+	for _, m := range messages {
+		if m.GetTopic() != topicBlocks || formOf(m.Data) == s.form {
+			rpc.Publish = append(rpc.Publish, m)
+		} else if err := s.writeOtherForm(m); err != nil {
+			return 0, err
+		}
+	}
+	for _, ihave := range rpc.GetControl().GetIhave() {
+		if ihave.GetTopicID() == topicBlocks {
+			ihave.MessageIDs = s.translateIDs(ihave.MessageIDs)
+		}
+	}
+	return len(frame), s.writeRPC(&rpc)
+}
+
+func (s *translatedStream) writeOtherForm(m *pb.Message) error {
+	t, ok := s.translator.messages.Peek(messageID(m))
+	if !ok || t.from == s.Conn().RemotePeer() {
+		return nil
+	}
+	if data := t.other(); data != nil {
+		return s.writeRPC(&pb.RPC{Publish: []*pb.Message{blockMessage(data)}})
+	}
+	return nil
+}
+
+// translateIDs returns the ids of the messages that the peer would get. GossipSub penalizes a node
+// that announces an id and then sends another message.
+func (s *translatedStream) translateIDs(ids []string) (translated []string) {
+	for _, id := range ids {
+		switch t, ok := s.translator.messages.Peek(id); {
+		case !ok || t.from == s.Conn().RemotePeer():
+		case t.form == s.form:
+			translated = append(translated, id)
+		case t.otherID() != "":
+			s.translator.originals.Add(t.otherID(), id)
+			translated = append(translated, t.otherID())
+		}
+	}
+	return translated
+}
+
+func (s *translatedStream) writeRPC(rpc *pb.RPC) error {
+	body, err := proto.Marshal(rpc)
+	if err == nil && len(body) > 0 {
+		_, err = s.Stream.Write(protowire.AppendBytes(nil, body))
+	}
+	return err
+}

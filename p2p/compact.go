@@ -1,0 +1,101 @@
+package p2p
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/p2p/reputation"
+)
+
+// Large blocks travel compact: without their transactions, which most peers have in their pools
+// (protocol §8).
+
+const (
+	// maxOtherPeers is how many peers of the mesh are asked if the sender of a block does not
+	// send its transactions.
+	maxOtherPeers = 3
+	// blockTxsTimeout is how long each of them may be silent.
+	blockTxsTimeout = 2 * time.Second
+)
+
+// rebuildBlock returns the block for which a compact one stands. It takes the
+// transactions from the pool, and fetches those that are missing.
+func (g *gossip) rebuildBlock(ctx context.Context, from peer.ID, compact *chain.CompactBlock) (*chain.Block, error) {
+	n := g.n
+	if err := n.pool.FillBlock(compact); err != nil {
+		return nil, err
+	}
+	// The sender may answer slowly on purpose. Then sync fetches the block from another peer.
+	defer time.AfterFunc(blockTxsTimeout, n.RefreshStatuses).Stop()
+	others := without(n.Mesh(), from)
+	err := g.fetchBlockTxs(ctx, from, compact)
+	for _, id := range others[:min(len(others), maxOtherPeers)] {
+		if err != nil && ctx.Err() == nil {
+			err = g.fetchBlockTxs(ctx, id, compact)
+		}
+	}
+	if err == nil {
+		b, invalid := n.rules.RebuildBlock(compact)
+		if ruleOf(invalid) != string(chain.RuleTxRoot) {
+			return b, invalid
+		}
+		// Another transaction of the pool may have the same short id. If all of them come from
+		// the sender and the block is still not valid, the sender is to blame.
+		compact.Clear()
+		if err = g.fetchBlockTxs(ctx, from, compact); err == nil {
+			return n.rules.RebuildBlock(compact)
+		}
+	}
+	n.RefreshStatuses() // a status wakes sync, which fetches the block
+	return nil, fmt.Errorf("%w: %v", errNotRebuilt, err)
+}
+
+// fetchBlockTxs fetches the missing transactions of a block from a peer, and reports the peer if
+// it fails. Those that arrive before a failure stay.
+func (g *gossip) fetchBlockTxs(ctx context.Context, id peer.ID, b *chain.CompactBlock) error {
+	n, missing := g.n, b.Missing()
+	if len(missing) == 0 {
+		return nil
+	}
+	request := blockTxsRequest{Block: b.Hash, Missing: newBitmap(b.TxCount, missing), Type: "parts"}
+	got := 0
+	err := n.client.ask(ctx, id, nil, request, len(missing), func(line []byte) error {
+		tx, err := n.rules.DecodeUnverified(line)
+		if err != nil {
+			return reputation.Errorf(reputation.ReasonBadAnswer, "transaction of block %s: %v", b.Hash, err) // which does not make the block invalid
+		}
+		b.Set(missing[got], tx)
+		got++
+		return nil
+	})
+	if err == nil && got < len(missing) {
+		return fmt.Errorf("peer %s sent %d of %d transactions of block %s", id, got, len(missing), b.Hash)
+	}
+	if err != nil && ctx.Err() == nil {
+		n.reputation.ReportFailure(id, reputation.ReasonOf(err), err)
+	}
+	return err
+}
+
+// blockTxs returns the transactions of a block that a peer asks for, in their order. There are
+// none if the block is not here.
+func (g *gossip) blockTxs(r blockTxsRequest) (found [][]byte, err error) {
+	raw, err := g.rawBlock(r.Block)
+	if err != nil || raw == nil {
+		return nil, err
+	}
+	_, txs, err := chain.SplitBlock(raw)
+	if err != nil {
+		return nil, err
+	}
+	for i, tx := range chain.RawTransactions(txs) {
+		if r.Missing.has(i) {
+			found = append(found, tx)
+		}
+	}
+	return found, nil
+}

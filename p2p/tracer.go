@@ -1,0 +1,99 @@
+package p2p
+
+import (
+	"time"
+
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
+)
+
+// tracer gets events of GossipSub that validators do not see.
+type tracer struct{ g *gossip }
+
+// Graft exchanges statuses with a new peer of the mesh, because neither side has sent the
+// other the blocks that were published just before.
+func (t tracer) Graft(id peer.ID, topic string) {
+	t.g.mu.Lock()
+	if mesh := t.meshOf(topic); mesh != nil {
+		mesh[id] = struct{}{}
+	}
+	t.g.mu.Unlock()
+	if topic == topicBlocks {
+		t.g.n.refreshStatus(id, 0)
+	}
+}
+
+// meshOf returns the mesh of a topic, or nil if the node does not track it. The caller holds mu.
+func (t tracer) meshOf(topic string) map[peer.ID]struct{} {
+	switch topic {
+	case topicBlocks:
+		return t.g.mesh
+	case topicTransactions:
+		return t.g.txMesh
+	}
+	return nil
+}
+
+// Prune removes a peer from the mesh.
+func (t tracer) Prune(id peer.ID, topic string) {
+	t.g.mu.Lock()
+	defer t.g.mu.Unlock()
+	delete(t.meshOf(topic), id)
+}
+
+// OnClosedOutboundStream removes a peer that has disconnected from the mesh.
+func (t tracer) OnClosedOutboundStream(id peer.ID) {
+	t.g.mu.Lock()
+	defer t.g.mu.Unlock()
+	delete(t.g.mesh, id)
+	delete(t.g.txMesh, id)
+}
+
+// RejectMessage counts messages that were dropped without validation.
+func (t tracer) RejectMessage(m *pubsub.Message, reason string) {
+	switch reason {
+	case pubsub.RejectValidationThrottled:
+		t.g.topics[m.GetTopic()].validating.Add(-1)
+		fallthrough
+	case pubsub.RejectValidationQueueFull:
+		t.g.count(m.GetTopic(), "dropped", "", 1)
+		if m.GetTopic() == topicBlocks {
+			t.g.n.refreshStatus(m.ReceivedFrom, 0) // its status wakes sync, which fetches the block
+		}
+	}
+}
+
+// ValidateMessage counts a message that is about to be validated.
+func (t tracer) ValidateMessage(m *pubsub.Message) { t.g.topics[m.GetTopic()].validating.Add(1) }
+
+// UndeliverableMessage asks for the status of a peer whose block was relayed, but found too
+// many others waiting for the ledger. The status wakes sync, which fetches the block.
+func (t tracer) UndeliverableMessage(m *pubsub.Message) {
+	if b, ok := m.ValidatorData.(checkedBlock); ok {
+		t.g.n.refreshStatus(b.from, b.Height)
+	}
+}
+
+// DuplicateMessage counts copies.
+func (t tracer) DuplicateMessage(m *pubsub.Message) {
+	t.g.count(m.GetTopic(), "duplicate", "", 1)
+}
+
+// DropRPC counts the messages for which the queue of a peer was full.
+func (t tracer) DropRPC(rpc *pubsub.RPC, _ peer.ID) {
+	for _, m := range rpc.GetPublish() {
+		t.g.count(m.GetTopic(), "unsent", "", 1)
+	}
+}
+
+// The rest of pubsub.RawTracer is not needed.
+
+func (tracer) RecvRPC(*pubsub.RPC)                                  {}
+func (tracer) SendRPC(*pubsub.RPC, peer.ID)                         {}
+func (tracer) OnNewOutboundStream(peer.ID, protocol.ID)             {}
+func (tracer) Join(string)                                          {}
+func (tracer) Leave(string)                                         {}
+func (tracer) DeliverMessage(*pubsub.Message)                       {}
+func (tracer) ThrottlePeer(peer.ID)                                 {}
+func (tracer) SendRPCCompleted(*pubsub.RPC, peer.ID, time.Duration) {}

@@ -1,0 +1,105 @@
+package p2p
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// Peers without /lp2p/transactions/1, such as nodes of the release d2e1cd1, exchange transactions
+// over the topic transactions, and ask for whole pools (protocol §8).
+
+// wholePoolRequest asks for the transactions of the pool.
+type wholePoolRequest struct {
+	Type string `json:"type"`
+}
+
+const (
+	maxWholePool      = 5000 // transactions of an answer
+	wholePoolInterval = 30 * time.Second
+)
+
+// usesTopic reports whether this node exchanges the messages of a topic with a peer.
+func (g *gossip) usesTopic(id peer.ID, name string) bool {
+	return name != topicTransactions || listedForms(g.n.host, id) == wholeForm
+}
+
+// inTxMesh reports whether a peer gets transactions over the topic.
+func (g *gossip) inTxMesh(id peer.ID) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	_, in := g.txMesh[id]
+	return in
+}
+
+// addTransaction adds a transaction of the topic to the pool, and sends it over the streams.
+func (g *gossip) addTransaction(_ context.Context, from peer.ID, m *pubsub.Message) error {
+	n := g.n
+	if n.reputation.Limits(from).Ignored.Tokens() < 1 {
+		return chain.ErrPolicy
+	}
+	tx, err := n.rules.DecodeTransaction(m.GetData())
+	if err != nil {
+		return err
+	}
+	switch ready, err := n.pool.AddTransaction(gossipSource(from), tx); {
+	case errors.Is(err, chain.ErrKnown):
+		return err
+	case err != nil:
+		n.reputation.Limits(from).Ignored.Reserve()
+		return err
+	case !ready:
+		return errNonceGap
+	}
+	n.txRelay.broadcast(from, tx)
+	return nil
+}
+
+// queueForTopic hands transactions to publishTransactions, if a peer is on the topic.
+func (g *gossip) queueForTopic(txs []*chain.Transaction) {
+	g.mu.Lock()
+	needed := len(g.txMesh) > 0
+	g.mu.Unlock()
+	if needed {
+		g.count(topicTransactions, "unsent", "", g.txOutbox.add(txs))
+	}
+}
+
+// publishTransactions publishes queued transactions until ctx ends.
+func (g *gossip) publishTransactions(ctx context.Context) {
+	for {
+		select {
+		case <-g.txOutbox.filled:
+		case <-ctx.Done():
+			return
+		}
+		for txs := g.txOutbox.take(); len(txs) > 0; txs = g.txOutbox.take() {
+			for _, tx := range txs {
+				_ = g.transactions.Publish(ctx, tx.Raw(), pubsub.WithValidatorData(tx)) // fails only after the end
+			}
+		}
+	}
+}
+
+// pullWholePool fetches the transactions that gossip lost from a peer of the topic, until ctx ends.
+func (g *gossip) pullWholePool(ctx context.Context, id peer.ID) {
+	n := g.n
+	for wait := retryDelay; ctx.Err() == nil && g.usesTopic(id, topicTransactions); {
+		sleep(ctx, wait, nil)
+		if !g.inTxMesh(id) || n.sync.State().MustCatchUp() {
+			continue
+		}
+		wait = wholePoolInterval
+		err := n.client.ask(ctx, id, nil, wholePoolRequest{Type: "transactions"}, maxWholePool, func(line []byte) error {
+			return n.txRelay.receive(id, [][]byte{line})
+		})
+		if err != nil {
+			n.log.Debug("cannot fetch transactions", "peer", id, "error", err)
+		}
+	}
+}
