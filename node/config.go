@@ -44,6 +44,10 @@ type Config struct {
 	// Without Bootstrap, it creates a group that this node owns.
 	MembersOnly bool
 
+	// Trust is the hash of a final block, or zero. The node follows only a chain that has this
+	// block, so that keys of former validators cannot mislead it (protocol §12.7).
+	Trust chain.Hash
+
 	Mine         bool
 	MineEmpty    bool          // also mine blocks without transactions
 	MineAlone    bool          // also mine before a configured peer has connected
@@ -137,6 +141,9 @@ func validate(cfg Config) (settings, error) {
 	}
 	if len(listen) == 0 {
 		s.listen = defaultListen(s.DataDir == "")
+	}
+	if s.Trust != (chain.Hash{}) && s.Params.Validators == nil {
+		return s, fmt.Errorf("trust: chain %q has no validators, so none of its blocks is final: remove the setting", s.Params.ChainID)
 	}
 	if err := s.checkGenesisTime(); err != nil {
 		return s, err
