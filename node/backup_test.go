@@ -2,9 +2,11 @@ package node_test
 
 import (
 	"errors"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -12,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
@@ -133,5 +136,83 @@ func TestDirectoryOfAnotherProgramIsLeftAlone(t *testing.T) {
 		if files, err := os.ReadDir(path); err != nil || len(files) != 1 || files[0].Name() != want {
 			t.Errorf("want only %s in %s, got %v, %v", want, path, files, err)
 		}
+	}
+}
+
+func fileText(t *testing.T, fs vfs.FS, path string) string {
+	t.Helper()
+	f, err := fs.Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	raw, err := io.ReadAll(f)
+	if err := errors.Join(err, f.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return string(raw)
+}
+
+func TestBackupHasTheMembersAndNoVotes(t *testing.T) {
+	mem := vfs.NewMem()
+	cfg := onDisk(mem)
+	cfg.MembersOnly = true
+	n := nodetest.Start(t, cfg)
+	errVotes := store.WriteFile(mem, "/data/votes", []byte("cast"))
+	_, err := n.Backup(t.Context(), "/backup", nil)
+	older := fileText(t, mem, "/data/members.json")
+	if err := errors.Join(errVotes, err, n.Admission().Members().Add(chain.AddressOf(make([]byte, 32)))); err != nil {
+		t.Fatal(err)
+	}
+	n.Stop()
+	names, _ := mem.List("/backup")
+	if slices.Sort(names); strings.Join(names, " ") != "LOCK backup.json chain genesis.json members.json" {
+		t.Errorf("the backup has %q", names)
+	}
+	for dir, want := range map[string]string{"/new": older, "/data": fileText(t, mem, "/data/members.json")} {
+		errRemove := mem.RemoveAll("/data/chain")
+		if _, err := node.Restore(t.Context(), mem, "/backup", dir, nil); err != nil || errRemove != nil {
+			t.Fatal(err, errRemove)
+		}
+		if got := fileText(t, mem, dir+"/members.json"); got != want {
+			t.Errorf("%s has the members %s, want %s", dir, got, want)
+		}
+	}
+	if got := fileText(t, mem, "/data/votes"); got != "cast" {
+		t.Errorf("the votes became %q", got)
+	}
+	for _, damage := range []func(string) error{func(path string) error { return store.WriteFile(mem, path, []byte(older[9:])) }, mem.Remove} {
+		if err := damage("/backup/members.json"); err != nil {
+			t.Fatal(err)
+		}
+		_, err := node.Restore(t.Context(), mem, "/backup", "/open", nil)
+		if exists, _ := store.Exists("/open", mem); exists || err == nil || !strings.Contains(err.Error(), "/backup/members.json") {
+			t.Errorf("want no chain and an error that names the list, got %t, %v", exists, err)
+		}
+	}
+}
+
+func TestBackupToAnEmptyDiskLeavesLostAndFound(t *testing.T) {
+	mem := vfs.NewMem()
+	if err := mem.MkdirAll("/disk/lost+found", 0o700); err != nil {
+		t.Fatal(err)
+	}
+	cfg := onDisk(mem)
+	backup := func(fs vfs.FS) error {
+		cfg.FS = fs
+		d, err := node.OpenDirectory(cfg, node.Create)
+		if err != nil {
+			return err
+		}
+		_, err = d.Backup(t.Context(), "/disk", nil)
+		return errors.Join(err, d.Close())
+	}
+	if err := backup(fullDisk{mem}); err == nil || !strings.Contains(err.Error(), "free some space") {
+		t.Errorf("want an error that advises to free some space, got %v", err)
+	}
+	if names, _ := mem.List("/disk"); !slices.Equal(names, []string{"lost+found"}) {
+		t.Errorf("the failed backup left %q", names)
+	}
+	if err := backup(mem); err != nil {
+		t.Error(err)
 	}
 }

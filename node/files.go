@@ -22,6 +22,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/node/invite"
+	"github.com/lp2pnode/lp2pnode/node/newfile"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -59,7 +60,7 @@ func ReadGenesis(fs vfs.FS, dir string) (chain.Params, error) {
 }
 
 func writeGenesis(fs vfs.FS, dir string, rules *chain.Rules) error {
-	return store.WriteFile(fs, fs.PathJoin(dir, GenesisFile), append(rules.Params.Canonical(), '\n'))
+	return newfile.Replace(fs, fs.PathJoin(dir, GenesisFile), append(rules.Params.Canonical(), '\n'))
 }
 
 // nodeKey is the identity of a node in the forms that libp2p and the chain need.
@@ -76,7 +77,7 @@ func loadKey(fs vfs.FS, dir string) (nodeKey, error) {
 	if errors.Is(err, os.ErrNotExist) {
 		raw, _ := crypto.MarshalPrivateKey(generateKey()) // never fails for Ed25519
 		text = []byte(base64.StdEncoding.EncodeToString(raw) + "\n")
-		err = store.WriteFile(fs, path, text)
+		err = newfile.Replace(fs, path, text)
 	}
 	if err != nil {
 		return nodeKey{}, fmt.Errorf("node key: %w", err)
@@ -129,7 +130,7 @@ func loadToken(fs vfs.FS, dir string) (string, error) {
 		raw := make([]byte, tokenBytes)
 		_, _ = rand.Read(raw) // never fails
 		token = hex.EncodeToString(raw)
-		return token, store.WriteFile(fs, fs.PathJoin(dir, tokenFile), []byte(token+"\n"))
+		return token, newfile.Replace(fs, fs.PathJoin(dir, tokenFile), []byte(token+"\n"))
 	}
 	return token, err
 }
@@ -175,7 +176,7 @@ func saveList[T any](fs vfs.FS, dir, file string, list []T) error {
 	if err != nil {
 		return fmt.Errorf("encode %s: %w", file, err)
 	}
-	return store.WriteFile(fs, fs.PathJoin(dir, file), append(raw, '\n'))
+	return newfile.Replace(fs, fs.PathJoin(dir, file), append(raw, '\n'))
 }
 
 // decodeList decodes a JSON array of at most limit valid entries.
@@ -209,7 +210,7 @@ func decodeBans(raw []byte) ([]reputation.Ban, error) {
 
 // readFile returns the content of a regular file of at most limit bytes.
 func readFile(fs vfs.FS, path string, limit int64) ([]byte, error) {
-	f, err := store.OpenRegular(fs, path)
+	f, err := newfile.OpenRegular(fs, path)
 	if err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
 
 // Backup writes a copy of the store to dir, which becomes a data directory with the same
@@ -26,7 +27,7 @@ func (s *Store) Backup(ctx context.Context, dir string, progress func(done, tota
 		return tip, err
 	}
 	defer func() { err = errors.Join(err, lock.Close()) }()
-	return lock.install(ctx, s.rules, progress, s.db.checkpoint)
+	return lock.install(ctx, s.rules, progress, func(path string) error { return s.db.checkpoint(ctx, path) })
 }
 
 // Restore copies the chain of the data directory from, usually a backup, to a locked
@@ -97,11 +98,11 @@ func copyDatabase(ctx context.Context, files vfs.FS, from, to string) error {
 		sizes[i] = info.Size()
 		total += sizes[i]
 	}
-	if err := makeDir(files, to); err != nil {
+	if err := newfile.MakeDir(files, to); err != nil {
 		return err
 	}
-	if disk, err := files.GetDiskUsage(to); err == nil && uint64(total) > disk.AvailBytes {
-		return fmt.Errorf("the copy takes %d MiB, and %d MiB are free: free some space, or choose another disk", total>>20, disk.AvailBytes>>20)
+	if err := checkSpace(files, to, uint64(total)); err != nil {
+		return err
 	}
 	for i, name := range names {
 		if err := ctx.Err(); err != nil {
@@ -111,5 +112,13 @@ func copyDatabase(ctx context.Context, files vfs.FS, from, to string) error {
 			return err
 		}
 	}
-	return syncDir(files, to)
+	return newfile.SyncDirOn(files, to)
+}
+
+// checkSpace returns an error if a copy of this many bytes does not fit into a directory.
+func checkSpace(files vfs.FS, to string, total uint64) error {
+	if disk, err := files.GetDiskUsage(to); err == nil && total > disk.AvailBytes {
+		return fmt.Errorf("the copy takes %d MiB, and %d MiB are free: free some space, or choose another disk", total>>20, disk.AvailBytes>>20)
+	}
+	return nil
 }

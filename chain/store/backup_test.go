@@ -1,8 +1,10 @@
 package store
 
 import (
+	"context"
 	"errors"
 	"math"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -79,6 +81,23 @@ func TestFullBackupDiskDoesNotHarmTheStore(t *testing.T) {
 		commit(t, s, change(blocks[0], blocks[1], blocks[1]))
 		if err == nil {
 			break
+		}
+	}
+}
+
+func TestCancelledBackupCopiesNoTable(t *testing.T) {
+	ops := &recorder{}
+	s := open(t, errorfs.Wrap(vfs.NewMem(), ops), newToy(t, "toy").rules)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := s.Backup(ctx, "/backup", nil); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want context.Canceled", err)
+	}
+	ops.mu.Lock()
+	defer ops.mu.Unlock()
+	for _, op := range ops.ops {
+		if strings.Contains(op, "/backup/") && strings.HasSuffix(op, ".sst") {
+			t.Errorf("written: %s", op)
 		}
 	}
 }

@@ -14,6 +14,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
 
 // pebbleFormat is the format of Pebble's files that all releases write. Pebble raises a database
@@ -29,7 +31,8 @@ type database struct {
 	readOnly bool
 	faults   *faultHandler
 
-	temporary bool // close removes it
+	temporary bool     // close removes it
+	copies    sync.Map // for the path of each running checkpoint, the Err of its context
 }
 
 // openDatabase opens the database at path, or makes it.
@@ -59,7 +62,7 @@ func (d *database) options(cacheBytes int64) *pebble.Options {
 		CacheSize:          cacheBytes,
 		DisableTableStats:  true, // they would read every table at each start
 		EventListener:      d.faults.events(),
-		FS:                 &databaseFS{FS: d.fs, path: d.path, faults: d.faults},
+		FS:                 &databaseFS{FS: d.fs, path: d.path, faults: d.faults, copies: &d.copies},
 		FormatMajorVersion: pebbleFormat,
 		Logger:             d.faults,
 		MaxOpenFiles:       256,
@@ -109,9 +112,21 @@ func (d *database) commit(batch *pebble.Batch, sync bool) error {
 	return d.faults.check()
 }
 
-// checkpoint makes Pebble write a copy of the database to path.
-func (d *database) checkpoint(path string) error {
-	return d.faults.run(func() error { return d.Checkpoint(path) })
+// checkpoint makes Pebble write a copy of the database to path. If ctx ends, it stops before the
+// next file.
+func (d *database) checkpoint(ctx context.Context, path string) error {
+	d.copies.Store(path, ctx.Err)
+	defer d.copies.Delete(path)
+	return d.faults.run(func() error {
+		m := d.Metrics()
+		if err := checkSpace(d.fs, d.fs.PathDir(path), m.Table.Local.LiveSize+m.WAL.Size); err != nil {
+			return err
+		}
+		if d.readOnly {
+			return d.Checkpoint(path)
+		}
+		return d.Checkpoint(path, pebble.WithFlushedWAL()) // with the transactions that were not synced
+	})
 }
 
 // close flushes what is in memory, so that the next start is quick, and closes the
@@ -248,9 +263,19 @@ type databaseFS struct {
 	vfs.FS
 	path   string // of the database
 	faults *faultHandler
+	copies *sync.Map // see database
 }
 
+// Link makes Pebble copy the tables of a checkpoint. With hard links, damage to the store would
+// damage its backups too.
+func (*databaseFS) Link(_, _ string) error { return errors.ErrUnsupported }
+
 func (d *databaseFS) Create(path string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	if ended, ok := d.copies.Load(d.PathDir(path)); ok {
+		if err := ended.(func() error)(); err != nil {
+			return nil, err
+		}
+	}
 	if err := d.beforeMarker(path); err != nil {
 		return nil, err
 	}
@@ -293,7 +318,7 @@ func (d *databaseFS) beforeMarker(path string) error {
 	if d.PathDir(path) != d.path || !strings.HasPrefix(d.PathBase(path), "marker.") {
 		return nil
 	}
-	return syncDir(d.FS, d.path)
+	return newfile.SyncDirOn(d.FS, d.path)
 }
 
 // criticalFile is a log or a directory. A failed write to it ends the store.

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -16,6 +15,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
 
 // The names in a data directory.
@@ -65,7 +66,8 @@ type Lock struct {
 // LockDir makes dir if it does not exist, and locks it. It returns a
 // *LockedError if another process, or another Lock of this process, holds it.
 func LockDir(dir string, fs vfs.FS) (*Lock, error) {
-	if err := makeDir(fs, dir); err != nil {
+	fs = newfile.KeepOwner(fs)
+	if err := newfile.MakeDir(fs, dir); err != nil {
 		return nil, fmt.Errorf("make data directory %s: %w", dir, err)
 	}
 	lock, err := fs.Lock(fs.PathJoin(dir, lockName))
@@ -108,7 +110,7 @@ func (l *Lock) SetHolder(h LockHolder) error {
 	if err != nil {
 		return fmt.Errorf("encode %s: %w", holderName, err)
 	}
-	if err := WriteFile(l.fs, l.fs.PathJoin(l.dir, holderName), append(raw, '\n')); err != nil {
+	if err := newfile.Replace(l.fs, l.fs.PathJoin(l.dir, holderName), append(raw, '\n')); err != nil {
 		return err
 	}
 	l.hasHolder = true
@@ -118,7 +120,7 @@ func (l *Lock) SetHolder(h LockHolder) error {
 // ReadHolder returns the process that uses a data directory, or that used it before a crash.
 func ReadHolder(fs vfs.FS, dir string) (LockHolder, error) {
 	var h LockHolder
-	f, err := OpenRegular(fs, fs.PathJoin(dir, holderName))
+	f, err := newfile.OpenRegular(fs, fs.PathJoin(dir, holderName))
 	if err != nil {
 		return h, err
 	}
@@ -171,7 +173,7 @@ func (l *Lock) putInPlace(write func(temporary string) error) error {
 		err = write(temporary)
 	}
 	if err == nil {
-		err = errors.Join(l.fs.Rename(temporary, path), syncDir(l.fs, l.dir))
+		err = errors.Join(l.fs.Rename(temporary, path), newfile.SyncDirOn(l.fs, l.dir))
 	}
 	if err != nil {
 		_ = l.fs.RemoveAll(temporary) // temporaryPath removes it too
@@ -189,63 +191,4 @@ func temporaryPath(fs vfs.FS, path string) (string, error) {
 		}
 	}
 	return path + ".tmp-" + rand.Text()[:8], err
-}
-
-// OpenRegular opens a file for reading. It returns an error for a named pipe or a
-// device, since opening or reading one may block for ever.
-func OpenRegular(fs vfs.FS, path string) (vfs.File, error) {
-	if info, err := fs.Stat(path); err == nil && !info.Mode().IsRegular() && !info.IsDir() {
-		return nil, fmt.Errorf("%s is not a regular file", path)
-	}
-	return fs.Open(path)
-}
-
-// makeDir makes a directory and its parents, and syncs them.
-func makeDir(fs vfs.FS, dir string) error {
-	if _, err := fs.Stat(dir); err == nil {
-		return nil
-	}
-	parent := fs.PathDir(dir)
-	if parent != dir {
-		if err := makeDir(fs, parent); err != nil {
-			return err
-		}
-	}
-	if err := fs.MkdirAll(dir, dirMode); err != nil {
-		return err
-	}
-	return syncDir(fs, parent)
-}
-
-func syncDir(fs vfs.FS, dir string) error {
-	d, err := fs.OpenDir(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
-}
-
-// WriteFile replaces a file atomically and syncs it. Only its owner may read it.
-func WriteFile(fs vfs.FS, path string, content []byte) error {
-	partial := path + ".partial"
-	f, err := fs.Create(partial, vfs.WriteCategoryUnspecified)
-	if err != nil {
-		return fmt.Errorf("write %s: %w", path, err)
-	}
-	if fs == vfs.Default {
-		err = os.Chmod(partial, 0o600)
-	}
-	if err == nil {
-		_, err = f.Write(slices.Clone(content)) // a vfs.File may change what it gets
-	}
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = errors.Join(fs.Rename(partial, path), syncDir(fs, fs.PathDir(path)))
-	}
-	if err != nil {
-		return fmt.Errorf("write %s: %w", path, err)
-	}
-	return nil
 }

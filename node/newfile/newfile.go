@@ -1,5 +1,6 @@
-// Package newfile writes the files that users ask for, such as keys and receipts. It never replaces
-// a file, and after a crash a file is either complete or absent.
+// Package newfile writes files safely: after a crash, a file has all of its new content or none.
+// Write is for the files that users ask for, such as keys and receipts, and never replaces one.
+// Replace is for the files of a data directory. What root writes gets the owner of its directory.
 package newfile
 
 import (
@@ -48,7 +49,7 @@ func WriteFunc(path string, perm fs.FileMode, write func(io.Writer) error) error
 		return err
 	}
 	defer os.Remove(partial)
-	if err := errors.Join(write(f), f.Sync(), f.Close()); err != nil {
+	if err := errors.Join(inheritOwner(partial), write(f), f.Sync(), f.Close()); err != nil {
 		return err
 	}
 	// A link never replaces a file, but some file systems have no links, such as those of USB sticks.
@@ -67,10 +68,4 @@ func WriteFunc(path string, perm fs.FileMode, write func(io.Writer) error) error
 }
 
 // SyncDir writes the names in a directory to the disk.
-func SyncDir(path string) error {
-	dir, err := vfs.Default.OpenDir(path) // unlike os.Open, this works on Windows too
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
-}
+func SyncDir(path string) error { return SyncDirOn(vfs.Default, path) }

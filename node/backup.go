@@ -1,0 +1,190 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/node/members"
+	"github.com/lp2pnode/lp2pnode/node/newfile"
+)
+
+// The errors of a backup or verification that was not started.
+var (
+	ErrBusy      = errors.New("another backup or verification is running")
+	ErrBackupDir = errors.New("want a new or empty directory")
+)
+
+// Backup describes a backup: the chain up to a tip, with all side branches, waiting transactions,
+// decisions and recoveries, and the member list. It never has the node's identity (two nodes with
+// one key shut each other out of the network), its votes, its API token, or the addresses of its peers.
+type Backup struct {
+	Agent   string     `json:"agent"` // that made it
+	ChainID string     `json:"chain_id"`
+	Genesis chain.Hash `json:"genesis"`
+	Height  uint64     `json:"height"`
+	Time    time.Time  `json:"time"`
+	Tip     chain.Hash `json:"tip"`
+	Work    chain.Work `json:"work"`
+}
+
+// backupManifest is the content of backupFile.
+type backupManifest struct {
+	*Backup
+	MembersOnly bool `json:"members_only,omitzero"` // the backup is not whole without memberFile
+}
+
+// lostAndFound is in the top directory of an empty disk.
+const lostAndFound = "lost+found"
+
+// Progress gets how much of a total is done.
+type Progress func(done, total uint64)
+
+// Backup writes a copy of the chain to dir, which must not exist or be empty, and verifies
+// it. The chain can be used meanwhile. After an error nothing is left of the copy. It
+// returns ErrBusy or ErrBackupDir if it cannot start.
+func (d *Directory) Backup(ctx context.Context, dir string, progress Progress) (*Backup, error) {
+	if !d.working.TryLock() {
+		return nil, ErrBusy
+	}
+	defer d.working.Unlock()
+	cfg, rules := &d.cfg, d.cfg.rules
+	switch names, err := cfg.FS.List(dir); {
+	case err != nil && !errors.Is(err, os.ErrNotExist):
+		return nil, fmt.Errorf("%w: backup to %s: %w", ErrBackupDir, dir, err)
+	case len(names) > 0 && !slices.Equal(names, []string{lostAndFound}):
+		return nil, fmt.Errorf("%w: %s is not empty; name a new one for each backup", ErrBackupDir, dir)
+	}
+	tip, err := d.store.Backup(ctx, dir, progress)
+	if errors.As(err, new(*store.LockedError)) {
+		return nil, fmt.Errorf("backup to %s: %w", dir, err)
+	}
+	b := newBackup(rules, tip)
+	b.Agent, b.Time = cfg.Agent, cfg.Now().UTC().Truncate(time.Second)
+	if err == nil {
+		err = d.finishBackup(dir, b)
+	}
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("backup to %s: %w", dir, err), removeBackup(cfg.FS, dir))
+	}
+	cfg.Logger.Info("backup made", "dir", dir, "height", b.Height, "tip", b.Tip)
+	return b, nil
+}
+
+// finishBackup writes the files beside the chain. The genesis file is last, so that Restore
+// refuses a backup that was interrupted.
+func (d *Directory) finishBackup(dir string, b *Backup) error {
+	fs := d.cfg.FS
+	membersOnly, err := copyMembers(fs, d.cfg.dir, dir, b.Genesis)
+	if err != nil {
+		return err
+	}
+	text, err := json.MarshalIndent(backupManifest{b, membersOnly}, "", "  ")
+	if err != nil {
+		return err
+	}
+	if err := newfile.Replace(fs, fs.PathJoin(dir, backupFile), append(text, '\n')); err != nil {
+		return err
+	}
+	return writeGenesis(fs, dir, d.cfg.rules)
+}
+
+// removeBackup removes what a failed backup has written.
+func removeBackup(fs vfs.FS, dir string) error {
+	names, err := fs.List(dir)
+	if !slices.Contains(names, lostAndFound) {
+		return fs.RemoveAll(dir)
+	}
+	for _, name := range names {
+		if name != lostAndFound {
+			err = errors.Join(err, fs.RemoveAll(fs.PathJoin(dir, name)))
+		}
+	}
+	return err
+}
+
+// copyMembers copies the member list of a directory, and reports whether there is one. A valid
+// list in the target stays, unless it is an older version.
+func copyMembers(fs vfs.FS, from, to string, genesis chain.Hash) (found bool, err error) {
+	read := func(dir string) ([]byte, *members.Document, error) {
+		line, err := readFile(fs, fs.PathJoin(dir, memberFile), members.MaxBytes)
+		if err != nil {
+			return nil, nil, err
+		}
+		doc, err := members.Parse(line, genesis)
+		return line, doc, err
+	}
+	line, doc, err := read(from)
+	if errors.Is(err, os.ErrNotExist) {
+		return false, nil
+	}
+	if err != nil {
+		return true, fmt.Errorf("members %s: %w; copy this file from another member of your group", fs.PathJoin(from, memberFile), err)
+	}
+	if _, own, _ := read(to); own != nil && (doc == nil || own.Version >= doc.Version) {
+		return true, nil
+	}
+	return true, newfile.Replace(fs, fs.PathJoin(to, memberFile), line)
+}
+
+// restoreMembers copies the member list of a backup. It returns an error if the backup has lost it.
+func restoreMembers(fs vfs.FS, backup, dir string, genesis chain.Hash) error {
+	if found, err := copyMembers(fs, backup, dir, genesis); found {
+		return err
+	}
+	var manifest backupManifest
+	raw, _ := readFile(fs, fs.PathJoin(backup, backupFile), maxListBytes) // a data directory has none
+	if json.Unmarshal(raw, &manifest) == nil && manifest.MembersOnly {
+		return fmt.Errorf("the backup of a closed group has lost %s: copy this file from another member", fs.PathJoin(backup, memberFile))
+	}
+	return nil
+}
+
+func newBackup(rules *chain.Rules, tip chain.State) *Backup {
+	return &Backup{ChainID: rules.Params.ChainID, Genesis: rules.Genesis().Hash, Height: tip.Tip.Height, Tip: tip.Tip.Hash, Work: tip.Work}
+}
+
+// Restore makes a data directory of a backup: dir gets the verified chain, its genesis.json and
+// the member list, and keeps a node's own files, such as its key and its votes. It returns an
+// error if dir has a chain or is in use.
+func Restore(ctx context.Context, fs vfs.FS, backup, dir string, progress Progress) (b *Backup, err error) {
+	params, err := ReadGenesis(fs, backup)
+	if err != nil {
+		return nil, fmt.Errorf("%s is not a directory that lp2pnode backup wrote: %w", backup, err)
+	}
+	rules, err := chain.NewRules(params)
+	if err != nil {
+		return nil, err
+	}
+	lock, err := store.LockDir(dir, fs)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, lock.Close()) }()
+	exists, err := store.Exists(dir, fs)
+	if exists {
+		err = errors.New("it already has a chain: choose another directory, or move this one away")
+	}
+	if err == nil {
+		err = restoreMembers(fs, backup, dir, rules.Genesis().Hash) // before the chain, which it protects
+	}
+	if err == nil {
+		err = writeGenesis(fs, dir, rules) // before the chain, which needs it
+	}
+	var tip chain.State
+	if err == nil {
+		tip, err = store.Restore(ctx, lock, backup, rules, progress)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("restore to %s: %w", dir, err)
+	}
+	return newBackup(rules, tip), nil
+}

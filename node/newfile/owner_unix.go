@@ -1,0 +1,48 @@
+//go:build unix
+
+package newfile
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"syscall"
+)
+
+// inheritOwner gives a file of root the user and group of its directory, unless everybody may
+// write there. That user may change the directory meanwhile, so inheritOwner follows no link.
+func inheritOwner(path string) error {
+	if os.Geteuid() != 0 {
+		return nil
+	}
+	path = filepath.Clean(path)
+	dir, err := os.OpenRoot(filepath.Dir(path))
+	if err != nil {
+		return unlessRefused(err)
+	}
+	defer dir.Close()
+	parent, err := dir.Stat(".")
+	if err != nil {
+		return err
+	}
+	owner := parent.Sys().(*syscall.Stat_t)
+	if owner.Uid == 0 || parent.Mode()&0o002 != 0 {
+		return nil
+	}
+	file, err := dir.Lstat(filepath.Base(path))
+	if err != nil {
+		return err
+	}
+	if now := file.Sys().(*syscall.Stat_t); now.Uid != 0 || !file.IsDir() && now.Nlink > 1 {
+		return nil
+	}
+	return unlessRefused(dir.Lchown(filepath.Base(path), int(owner.Uid), int(owner.Gid)))
+}
+
+// unlessRefused drops the errors of containers and file systems in which root cannot set owners.
+func unlessRefused(err error) error {
+	if errors.Is(err, os.ErrPermission) || errors.Is(err, errors.ErrUnsupported) || errors.Is(err, syscall.EINVAL) {
+		return nil
+	}
+	return err
+}
