@@ -3,6 +3,7 @@ package ledger
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,8 +35,33 @@ type Imported struct {
 // The error names the line. The blocks before it stay. While writes are paused, Import
 // waits.
 func (l *Ledger) Import(ctx context.Context, r io.Reader, progress func(Imported)) (Imported, error) {
-	var sum Imported
-	d := importer{l}
+	result, err := l.ImportWith(ctx, r, ImportOptions{Progress: progress})
+	return result.Imported, err
+}
+
+// ImportOptions are the options of ImportWith. Each may be nil.
+type ImportOptions struct {
+	Finality   io.Reader      // what ExportFinality wrote
+	Recoveries []chain.Hash   // that the operator trusts, besides those that were adopted before
+	Progress   func(Imported) // called after each batch
+}
+
+// ImportResult is what ImportWith has done.
+type ImportResult struct {
+	Imported
+	MissingFinal chain.Cursor // the first final block that was not among the blocks, or zero
+}
+
+// ImportWith is Import with the finality of an export. It verifies each decision, and applies it
+// when its block is stored. It stops at a recovery that is not trusted, with ErrUntrustedRecovery.
+// Nobody else may use the ledger while it adopts a recovery.
+//
+// If a chain with validators had no decision before, the store becomes a copy (store.Finality.IsCopy).
+func (l *Ledger) ImportWith(ctx context.Context, r io.Reader, opts ImportOptions) (sum ImportResult, err error) {
+	d := importer{ledger: l}
+	if d.decisions, err = newDecisionReader(l, opts); err != nil {
+		return sum, err
+	}
 	windows := make(chan *window)
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
@@ -49,13 +75,15 @@ func (l *Ledger) Import(ctx context.Context, r io.Reader, progress func(Imported
 			if sum.Added += added; err != nil {
 				return err
 			}
-			if progress != nil {
-				progress(sum)
+			if opts.Progress != nil {
+				opts.Progress(sum.Imported)
 			}
 		}
 		return nil
 	})
-	err := g.Wait()
+	if err = g.Wait(); d.decisions.next != nil {
+		sum.MissingFinal = d.decisions.next.Block()
+	}
 	return sum, err
 }
 
@@ -68,7 +96,10 @@ type window struct {
 }
 
 // importer decodes the lines of an import and adds their blocks.
-type importer struct{ ledger *Ledger }
+type importer struct {
+	ledger    *Ledger
+	decisions *decisionReader
+}
 
 // read sends windows until the end, or up to a line that is no valid block.
 func (d importer) read(ctx context.Context, r io.Reader, to chan<- *window) error {
@@ -147,28 +178,51 @@ func (d importer) decodeLine(raw []byte) (*chain.Block, error) {
 	return b, d.ledger.rules.VerifyTransactions(b.Transactions)
 }
 
-// addWindow adds a window's blocks. While writes are paused, it waits.
+// addWindow adds a window's blocks, and the decisions on them. While writes are paused, it waits.
 func (d importer) addWindow(ctx context.Context, w *window) (added uint64, err error) {
-	for len(w.blocks) > 0 {
-		if err := ctx.Err(); err != nil {
-			return added, err
-		}
+	total := len(w.blocks)
+	for ctx.Err() == nil {
 		changed := d.ledger.Changed()
-		n, err := d.ledger.AddBlocks(chain.Source{Origin: chain.FromImport}, w.blocks...)
-		added += uint64(n)
-		w.blocks, w.lines = w.blocks[n:], w.lines[n:]
-		switch {
-		case errors.Is(err, chain.ErrWritesPaused):
-			select {
-			case <-changed:
-			case <-ctx.Done():
-				return added, ctx.Err()
-			}
-		case err != nil && len(w.lines) == 0: // the blocks are valid, but a decision on them is not
-			return added, err
-		case err != nil:
-			return added, fmt.Errorf("line %d: %w", w.lines[0], err)
+		err := d.addRest(w)
+		if added = uint64(total - len(w.blocks)); !errors.Is(err, chain.ErrWritesPaused) {
+			return added, cmp.Or(err, w.err)
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
 		}
 	}
-	return added, w.err
+	return added, ctx.Err()
+}
+
+// addRest adds blocks, and removes them from the window.
+func (d importer) addRest(w *window) error {
+	for {
+		if err := d.decisions.applyDue(); err != nil || len(w.blocks) == 0 {
+			return err
+		}
+		if err := d.markCopy(); err != nil {
+			return err
+		}
+		n, err := d.ledger.AddBlocks(chain.Source{Origin: chain.FromImport}, d.decisions.upToNext(w.blocks)...)
+		w.blocks, w.lines = w.blocks[n:], w.lines[n:]
+		switch {
+		case err != nil && len(w.lines) == 0: // the blocks are valid, but a decision on them is not
+			return err
+		case err != nil:
+			return fmt.Errorf("line %d: %w", w.lines[0], err)
+		}
+	}
+}
+
+// markCopy marks a store that gets its history from a file, before the first block is on disk. A
+// store with decisions only catches up, as it would with a peer.
+func (d importer) markCopy() error {
+	if len(d.ledger.rules.Params.Validators) == 0 || d.ledger.Final().Seq > 0 {
+		return nil
+	}
+	if err := d.ledger.WritesPaused(); err != nil {
+		return err
+	}
+	return d.ledger.store.Finality().MarkCopy()
 }

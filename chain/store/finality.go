@@ -46,6 +46,28 @@ func (v view) handovers(seq uint64, limit int) ([]chain.Handover, error) {
 	return collect(v.rows(handoverKey(seq), []byte{finalityRow, 'h' + 1}, false), limit, decodeJSON[chain.Handover])
 }
 
+// Decisions returns the kept decisions from a seq on, ascending: the handovers and the last
+// decision. Only handovers name validators. It returns fewer than limit only at the end.
+func (f Finality) Decisions(seq uint64, limit int) ([]chain.Handover, error) {
+	return read(f.store, func(v view) ([]chain.Handover, error) {
+		list, err := v.handovers(seq, limit)
+		if err != nil || len(list) >= limit {
+			return list, err
+		}
+		if n := len(list); n > 0 {
+			seq = list[n-1].After().Seq + 1
+		}
+		last, err := load(v, decisionKey, decodeJSON[chain.Handover])
+		if errors.Is(err, ErrNotFound) {
+			return list, nil
+		}
+		if err == nil && last.After().Seq >= seq {
+			list = append(list, chain.Handover{Certificate: last.Certificate})
+		}
+		return list, err
+	})
+}
+
 // Proof returns the proof that the last final block is final, or nil if there is none: at
 // first, on a chain without validators, and until the first decision after a recovery. The
 // caller must not commit a decision meanwhile.
@@ -123,10 +145,15 @@ func (v view) loadRecoveries() error {
 	return err
 }
 
-// IsCopy reports whether the store came out of Backup or Restore, and MarkOriginal was not
+// IsCopy reports whether the store came out of Backup, Restore or an import, and MarkOriginal was not
 // called since. The votes that the original has cast since then are missing.
 func (f Finality) IsCopy() (bool, error) {
 	return read(f.store, func(v view) (bool, error) { return v.has(copiedKey) })
+}
+
+// MarkCopy makes IsCopy report true.
+func (f Finality) MarkCopy() error {
+	return f.store.update(true, func(w *writer) error { return w.batch.Set(copiedKey, nil, nil) })
 }
 
 // MarkOriginal ends what IsCopy reports.

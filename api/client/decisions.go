@@ -1,0 +1,22 @@
+package client
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// Decisions returns the decisions of the validators that the node keeps, ascending from a seq on:
+// handovers, recoveries and the last certificate. It returns fewer than limit only at the end. It
+// does not verify them.
+func (c *Client) Decisions(ctx context.Context, from uint64, limit int) ([]chain.Handover, error) {
+	decisions, err := get[[]chain.Handover](ctx, c, fmt.Sprintf("/v1/decisions?from=%d&limit=%d", from, limit))
+	for _, d := range decisions {
+		if d.Certificate == nil && d.Recovery == nil || d.After().Seq < from {
+			return nil, fmt.Errorf("%s/v1/decisions: want a certificate or recovery with a seq of at least %d", c.base, from)
+		}
+		from = d.After().Seq + 1
+	}
+	return decisions, err
+}

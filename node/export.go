@@ -1,0 +1,31 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"io"
+
+	"github.com/lp2pnode/lp2pnode/chain/ledger"
+)
+
+// Export writes the best chain to blocks, one block on each line, and the decisions of the
+// validators to finality. The chain can be used meanwhile. After ledger.ErrExportReorg, export again.
+func (d *Directory) Export(ctx context.Context, blocks, finality io.Writer, progress Progress) error {
+	src := d.ledger.ExportSource()
+	final, err := ledger.ExportFinality(ctx, src, finality, d.Rules().Genesis().Hash)
+	if err != nil {
+		return err
+	}
+	return ledger.ExportBlocks(ctx, src, blocks, 0, max(final.Height, d.ledger.Tip().Tip.Height), progress)
+}
+
+// Import verifies and adds what Export wrote; see ledger.Ledger.ImportWith. No node may run on
+// the directory. If the import adopts a recovery, it ends bans as Recover does.
+func (d *Directory) Import(ctx context.Context, blocks io.Reader, opts ledger.ImportOptions) (ledger.ImportResult, error) {
+	recoveries := len(d.Rules().Recoveries)
+	result, err := d.ledger.ImportWith(ctx, blocks, opts)
+	if len(d.Rules().Recoveries) > recoveries {
+		err = errors.Join(err, d.endAutomaticBans())
+	}
+	return result, err
+}
