@@ -1,27 +1,19 @@
 package main
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"strconv"
-	"strings"
 
-	"github.com/klauspost/compress/zstd"
 	"github.com/spf13/cobra"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/chain/canonical"
-	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/node"
-	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
 
 func newChain(c *cli) *cobra.Command {
@@ -147,158 +139,4 @@ func readObject(ctx context.Context, api *client.Client, name string, stdin io.R
 		return nil, fmt.Errorf("%s is no block or transaction that the node knows", hash)
 	}
 	return s.Transaction.Raw(), nil
-}
-
-const aboutFiles = `FILE has one block in canonical JSON on each line, the lowest first. If its name ends in
-.zst, it is compressed by Zstandard. - is standard output or input.`
-
-func newChainExport(c *cli) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:     "export FILE",
-		Short:   "Write the blocks of the best chain to a file.",
-		Long:    "Write the blocks of the best chain to a file. The node may be running or stopped.\n\n" + aboutFiles,
-		Example: "  lp2pnode chain export our-lab.jsonl.zst --data-dir ~/our-lab",
-	}
-	var from, to uint64
-	cmd.Flags().Uint64Var(&from, "from", 0, "`HEIGHT` of the first block.")
-	cmd.Flags().Uint64Var(&to, "to", 0, "`HEIGHT` of the last block. Without it, exports up to the tip.")
-	return c.withChain(cmd, node.ReadOnly, func(ctx context.Context, api *client.Client, info chainInfo, args []string) error {
-		toTip := !cmd.Flags().Changed("to")
-		if from > to && !toTip || from > canonical.MaxInteger {
-			return usagef("--from: want a height of at most --to, got %d", from)
-		}
-		tip := info.Height
-		if toTip {
-			to = max(from, tip)
-		}
-		if to > tip {
-			return fmt.Errorf("there is no block %d yet: the tip is block %d", to, tip)
-		}
-		bar := c.progress("export")
-		err := writeBlockFile(args[0], c.out, func(out io.Writer) error { return exportTo(ctx, api, out, from, to, bar.show) })
-		bar.end()
-		if err == nil && args[0] != "-" {
-			fmt.Fprintf(c.err, "%s has blocks %d to %d of %s\n", args[0], from, to, info)
-		}
-		return err
-	})
-}
-
-// errReorg means that the blocks read so far are not all on the best chain any more.
-var errReorg = errors.New("the best chain changed during the export: export again")
-
-func exportTo(ctx context.Context, api *client.Client, out io.Writer, from, to uint64, progress func(done, total uint64)) error {
-	var before chain.Hash
-	for height := from; height <= to; {
-		blocks, err := api.Blocks(ctx, height, int(min(pageSize, to-height+1)))
-		if err != nil {
-			return err
-		}
-		if len(blocks) == 0 {
-			return fmt.Errorf("block %d: %w", height, errReorg)
-		}
-		for _, b := range blocks {
-			if height > from && b.PrevHash != before {
-				return fmt.Errorf("block %d: %w", height, errReorg)
-			}
-			if _, err := fmt.Fprintf(out, "%s\n", b.Raw()); err != nil {
-				return fmt.Errorf("write block %d: %w", height, err)
-			}
-			before = b.Hash
-			height++
-		}
-		progress(height-from, to-from+1)
-	}
-	return nil
-}
-
-// writeBlockFile lets export write to a new file, or to stdout if path is "-". After a reorg it begins
-// the file again, at most twice.
-func writeBlockFile(path string, stdout io.Writer, export func(io.Writer) error) error {
-	write := func(out io.Writer) error {
-		buffered := bufio.NewWriterSize(out, 256<<10)
-		if !strings.HasSuffix(path, ".zst") {
-			return errors.Join(export(buffered), buffered.Flush())
-		}
-		z, err := zstd.NewWriter(buffered)
-		if err != nil {
-			return err
-		}
-		return errors.Join(export(z), z.Close(), buffered.Flush())
-	}
-	if path == "-" {
-		return write(stdout)
-	}
-	for tries := 1; ; tries++ {
-		if err := newfile.WriteFunc(path, 0o666, write); !errors.Is(err, errReorg) || tries == 3 {
-			return err
-		}
-	}
-}
-
-func newChainImport(c *cli) *cobra.Command {
-	return c.withSettings(&cobra.Command{
-		Use:   "import FILE",
-		Short: "Add the blocks of a file to the data directory of a stopped node.",
-		Long: `Add the blocks of a file to a data directory, which the command creates if it does not exist.
-Every block is checked against every rule. Known blocks are skipped, so you can repeat an
-import that was interrupted. While the disk is full, the import waits.
-
-` + aboutFiles,
-		Example: "  lp2pnode chain import our-lab.jsonl.zst --genesis our-lab.json --data-dir ~/our-lab-2",
-	}, func(ctx context.Context, args []string) error {
-		path, in, bar := args[0], c.in, c.progress("import")
-		showProgress := func(ledger.Imported) {}
-		if path != "-" {
-			file, err := os.Open(path)
-			if err != nil {
-				return err
-			}
-			defer file.Close()
-			in = file
-			if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
-				showProgress = func(ledger.Imported) {
-					read, _ := file.Seek(0, io.SeekCurrent)
-					bar.show(uint64(read), uint64(info.Size()))
-				}
-			}
-		}
-		if strings.HasSuffix(path, ".zst") {
-			// A hostile file may ask for much memory.
-			z, err := zstd.NewReader(in, zstd.WithDecoderMaxWindow(32<<20), zstd.WithDecoderMaxMemory(128<<20))
-			if err != nil {
-				return fmt.Errorf("read %s: %w", path, err)
-			}
-			defer z.Close()
-			in = z
-		}
-		return c.editDirectory(node.Create, func(d *node.Directory) error {
-			added, err := importBlocks(ctx, d, in, bar, showProgress)
-			tip := d.Ledger().Tip().Tip
-			c.out.printf("%s added, %d skipped: the tip is block %d, %s\n", count(added.Added, "block"), added.Known, tip.Height, tip.Hash)
-			if errors.As(err, new(*chain.RuleError)) && added.Added+added.Known == 0 {
-				return fmt.Errorf("import %s: %w; pass a file that lp2pnode chain export wrote for this chain", path, err)
-			} else if err != nil {
-				return fmt.Errorf("import %s: %w", path, err)
-			}
-			return nil
-		})
-	}, "data-dir", "genesis", "min-free-mib")
-}
-
-// importBlocks adds the blocks of a file, and waits while the disk is full.
-func importBlocks(ctx context.Context, d *node.Directory, in io.Reader, bar *progress, showProgress func(ledger.Imported)) (ledger.Imported, error) {
-	defer bar.end()
-	ctx, cancel := context.WithCancel(ctx)
-	var monitor errgroup.Group
-	monitor.Go(func() error {
-		return d.MonitorDisk(ctx, func(paused string) {
-			if paused != "" {
-				bar.note("lp2pnode: waiting: " + paused)
-			}
-		})
-	})
-	added, err := d.Ledger().Import(ctx, in, showProgress)
-	cancel()
-	return added, errors.Join(err, monitor.Wait())
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/url"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -24,6 +25,9 @@ type chainInfo struct {
 	ChainID  string `json:"chain_id"`
 	Height   uint64 `json:"height"`
 	Location string `json:"location"` // the data directory, or the URL of a node on another machine
+
+	local     bool            // a running node on this machine keeps it
+	directory *node.Directory // nil if a running node keeps it
 }
 
 // String names the chain and its location: "chain our-lab in /home/ann/our-lab".
@@ -39,9 +43,9 @@ func (c *cli) withChain(cmd *cobra.Command, access node.Access, run chainAction)
 	c.settings.addFlags(c.withAPI(cmd).Flags(), "genesis")
 	cmd.Flags().Lookup("data-dir").Usage = "Data directory to use. Without one, the command asks the running node."
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		o, err := c.settings.chainOptions()
-		if err != nil {
-			return err
+		o, errOptions := c.settings.chainOptions()
+		if errOptions != nil && (o == nil || o.node.DataDir != "") { // asking a node needs no home directory
+			return errOptions
 		}
 		ctx := cmd.Context()
 		if o.isFlag("api") || !o.given("data-dir") && o.values["api"].text != "off" {
@@ -52,6 +56,9 @@ func (c *cli) withChain(cmd *cobra.Command, access node.Access, run chainAction)
 			if _, err := api.Status(ctx); o.isFlag("api") || !client.Refused(err) {
 				return o.askNode(ctx, api, run, args)
 			}
+		}
+		if errOptions != nil {
+			return errOptions
 		}
 		d, err := node.OpenDirectory(o.node, access)
 		if locked, ok := errors.AsType[*store.LockedError](err); ok && locked.Holder.API != "" {
@@ -80,12 +87,14 @@ func (o *options) askNode(ctx context.Context, api *client.Client, run chainActi
 			return fmt.Errorf("the node at %s keeps chain %s, but not in %s: pass either --api or --data-dir", api.URL(), status.ChainID, o.node.DataDir)
 		}
 	}
-	return run(ctx, api, chainInfo{status.ChainID, status.Height, cmp.Or(status.DataDir, api.URL())}, args)
+	at, err := url.Parse(api.URL())
+	local := err == nil && isLocalHost(at.Hostname()) || tokenIn(o.node.DataDir, api) != ""
+	return run(ctx, api, chainInfo{ChainID: status.ChainID, Height: status.Height, Location: cmp.Or(status.DataDir, api.URL()), local: local}, args)
 }
 
 // serveDirectory calls run with the API of a data directory that no node uses.
 func serveDirectory(ctx context.Context, d *node.Directory, run chainAction, args []string) error {
-	info := chainInfo{d.Rules().Params.ChainID, d.Ledger().Tip().Tip.Height, d.Path()}
+	info := chainInfo{ChainID: d.Rules().Params.ChainID, Height: d.Ledger().Tip().Tip.Height, Location: d.Path(), directory: d}
 	return api.ServeDirectory(ctx, d, func(api *client.Client) error { return run(ctx, api, info, args) })
 }
 
@@ -140,67 +149,4 @@ func directoryError(err error) error {
 		return fmt.Errorf("%w: check that this user may write there, or choose another directory with --data-dir", err)
 	}
 	return err
-}
-
-func newBackup(c *cli) *cobra.Command {
-	return c.withChain(&cobra.Command{
-		Use:   "backup DIR",
-		Short: "Copy the chain to a new directory, and verify the copy.",
-		Long: `Copy the chain, with side branches and waiting transactions, to DIR, and verify the copy.
-The running node makes the copy and continues meanwhile, so DIR is a path on its machine.
-Without a running node, the command copies the chain of the data directory.
-
-The backup does not have the node's key, because only one node with this key can be
-in the network. Keep a copy of node.key elsewhere: it owns what the node mined.`,
-		Example: "  lp2pnode backup ~/backup-1",
-	}, node.ReadWrite, func(ctx context.Context, api *client.Client, info chainInfo, args []string) error {
-		dir, err := filepath.Abs(args[0])
-		if err != nil {
-			return err
-		}
-		bar := c.progress("verify the copy")
-		b, err := api.Backup(ctx, dir, bar.show)
-		bar.end()
-		return show(c, func(out *printer, b *client.Backup) {
-			out.printf("%s has chain %s up to block %d, %s: copied from %s and verified\n", dir, info.ChainID, b.Height, b.Tip, info.Location)
-		})(b, err)
-	})
-}
-
-func newRestore(c *cli) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "restore BACKUP",
-		Short: "Create a data directory from a backup.",
-		Long: `Copy the chain of a backup to a data directory that has none, and verify the copy. A node.key
-in the directory stays. Without one, the node gets a new identity. To move a node to another
-machine, copy its node.key too, and never start the old node again.
-
-A restored validator does not know how it voted since the backup, so it first waits until the
-others have made a new block final. If it has not voted since, --not-voted lets it vote at once.`,
-		Example: "  lp2pnode restore ~/backup-1 --data-dir ~/our-lab-2",
-	}
-	notVoted := cmd.Flags().Bool("not-voted", false, "Confirm that this validator has not voted since the backup.")
-	return c.withDataDir(cmd, func(ctx context.Context, args []string) error {
-		if _, err := c.settings.chainOptions(); err != nil && *notVoted { // after the copy, it is too late to try again
-			return err
-		}
-		dir := c.options.node.DataDir
-		bar := c.progress("verify the copy")
-		b, err := node.Restore(ctx, vfs.Default, args[0], dir, bar.show)
-		bar.end()
-		if err == nil && *notVoted {
-			err = c.editDirectory(node.ReadWrite, func(d *node.Directory) error { return d.Store().Finality().MarkOriginal() })
-		}
-		if err != nil {
-			return stopFirst(err)
-		}
-		c.out.printf("%s has chain %s up to block %d, %s: copied and verified\n", dir, b.ChainID, b.Height, b.Tip)
-		start := "Start it"
-		if _, err := os.Stat(filepath.Join(dir, "node.key")); err != nil {
-			c.out.printf("If it replaces a node, first copy the node.key of that node there. Otherwise it gets a new identity.\n")
-			start = "Then start it"
-		}
-		c.out.printf("%s with lp2pnode --data-dir %s\n", start, shellQuote(dir))
-		return nil
-	})
 }

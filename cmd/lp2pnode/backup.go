@@ -1,0 +1,108 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/spf13/cobra"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/node"
+)
+
+func newBackup(c *cli) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "backup DIR",
+		Short: "Copy the chain to a new directory, and verify the copy.",
+		Long: `Copy the chain, with side branches, waiting transactions, finality and the member list, to DIR,
+and verify the copy.
+
+The running node makes the copy and continues meanwhile, so DIR is a path on its machine.
+Without a running node, the command copies the chain of the data directory.
+
+The backup does not have the node's key, because only one node with this key can be
+in the network. Keep a copy of node.key elsewhere: it owns what the node mined.`,
+		Example: "  lp2pnode backup ~/backup-1",
+	}
+	remote := cmd.Flags().Bool("remote", false, "Do not look for the backup here: the node is in a container or behind a tunnel.")
+	return c.withChain(cmd, node.ReadWrite, func(ctx context.Context, api *client.Client, info chainInfo, args []string) error {
+		dir, err := filepath.Abs(args[0])
+		if err != nil {
+			return err
+		}
+		bar := c.progress("verify the copy")
+		b, err := api.Backup(ctx, dir, bar.show)
+		bar.end()
+		switch {
+		case err != nil || info.directory != nil:
+		case *remote || !info.local:
+			fmt.Fprintf(c.err, "%s is a path of the node at %s\n", dir, api.URL())
+		default:
+			err = c.findBackup(dir, b)
+		}
+		return show(c, func(out *printer, b *client.Backup) {
+			out.printf("%s has chain %s up to block %d, %s: copied from %s and verified\n", dir, info.ChainID, b.Height, b.Tip, info.Location)
+		})(b, err)
+	})
+}
+
+// findBackup returns an error if the backup that a node on this machine wrote is not in dir. A
+// service has temporary directories of its own, which vanish when it stops.
+func (c *cli) findBackup(dir string, want *client.Backup) error {
+	raw, err := readInput(filepath.Join(dir, "backup.json"), nil, 64<<10)
+	if errors.Is(err, os.ErrPermission) {
+		fmt.Fprintf(c.err, "lp2pnode: you may not read %s: check as root that the backup is there\n", dir)
+		return nil
+	}
+	var got client.Backup
+	if err == nil && json.Unmarshal(raw, &got) == nil && got.Tip == want.Tip && got.Time.Equal(want.Time) {
+		return nil
+	}
+	return fmt.Errorf("you cannot see the backup: the node has its own %s, which may vanish when it stops; name a directory below its data directory, or pass --remote if the path is on a volume or another machine", dir)
+}
+
+func newRestore(c *cli) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "restore BACKUP",
+		Short: "Create a data directory from a backup.",
+		Long: `Copy the chain of a backup to a data directory that has none, and verify the copy. A node.key
+in the directory stays. Without one, the node gets a new identity. To move a node to another
+machine, copy its node.key too, and never start the old node again.
+
+A restored validator does not know how it voted since the backup, so it first waits until the
+others have made a new block final. If it has not voted since, --not-voted lets it vote at once.`,
+		Example: "  lp2pnode restore ~/backup-1 --data-dir ~/our-lab-2",
+	}
+	notVoted := cmd.Flags().Bool("not-voted", false, "Confirm that this validator has not voted since the backup.")
+	return c.withDataDir(cmd, func(ctx context.Context, args []string) error {
+		if _, err := c.settings.chainOptions(); err != nil && *notVoted { // after the copy, it is too late to try again
+			return err
+		}
+		dir := c.options.node.DataDir
+		bar := c.progress("verify the copy")
+		b, err := node.Restore(ctx, vfs.Default, args[0], dir, bar.show)
+		bar.end()
+		if err == nil && *notVoted {
+			err = c.editDirectory(node.ReadWrite, func(d *node.Directory) error { return d.Store().Finality().MarkOriginal() })
+		}
+		if err != nil {
+			return stopFirst(err)
+		}
+		c.out.printf("%s has chain %s up to block %d, %s: copied and verified\n", dir, b.ChainID, b.Height, b.Tip)
+		if _, err := os.Stat(filepath.Join(dir, "members.json")); err != nil {
+			c.out.printf("It has no member list. If your group admits only members, first copy members.json there from one of them.\n")
+		}
+		start := "Start it"
+		if _, err := os.Stat(filepath.Join(dir, "node.key")); err != nil {
+			c.out.printf("If it replaces a node, first copy the node.key of that node there. Otherwise it gets a new identity.\n")
+			start = "Then start it"
+		}
+		c.out.printf("%s with lp2pnode --data-dir %s\n", start, shellQuote(dir))
+		return nil
+	})
+}

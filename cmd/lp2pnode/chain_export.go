@@ -1,0 +1,174 @@
+package main
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"strings"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/klauspost/compress/zstd"
+	"github.com/spf13/cobra"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/chain/ledger"
+	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/newfile"
+)
+
+const aboutFiles = `FILE has one block in canonical JSON on each line, the lowest first. If its name ends in
+.zst, it is compressed by Zstandard. - is standard output or input.
+
+On a chain with validators, FILE.finality proves which blocks are final. Keep the two
+files together. With -, name that file with --finality.`
+
+// finalitySuffix follows the name of an export in that of its second file.
+const finalitySuffix = ".finality"
+
+// exporter has the flags of chain export.
+type exporter struct {
+	*cli
+	from, to uint64
+	toTip    bool
+	finality string
+}
+
+func newChainExport(c *cli) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "export FILE",
+		Short:   "Write the blocks of the best chain to a file.",
+		Long:    "Write the blocks of the best chain to a file. The node may be running or stopped.\n\n" + aboutFiles,
+		Example: "  lp2pnode chain export our-lab.jsonl.zst --data-dir ~/our-lab",
+	}
+	e := &exporter{cli: c}
+	cmd.Flags().Uint64Var(&e.from, "from", 0, "`HEIGHT` of the first block.")
+	cmd.Flags().Uint64Var(&e.to, "to", 0, "`HEIGHT` of the last block. Without it, exports up to the tip.")
+	cmd.Flags().StringVar(&e.finality, "finality", "", "`PATH` to write instead of FILE.finality.")
+	return c.withChain(cmd, node.ReadOnly, func(ctx context.Context, api *client.Client, info chainInfo, args []string) error {
+		e.toTip = !cmd.Flags().Changed("to")
+		if e.from > e.to && !e.toTip || e.from > canonical.MaxInteger {
+			return usagef("--from: want a height of at most --to, got %d", e.from)
+		}
+		if e.finality == "-" || e.finality != "" && e.finality == args[0] {
+			return usagef("--finality: want the name of a second file, got %q", e.finality)
+		}
+		if e.toTip {
+			e.to = max(e.from, info.Height)
+		}
+		if e.to > info.Height {
+			return fmt.Errorf("there is no block %d yet: the tip is block %d", e.to, info.Height)
+		}
+		return e.export(ctx, api, info, args[0])
+	})
+}
+
+// export writes the finality first, so that the file of blocks never appears without it.
+func (e *exporter) export(ctx context.Context, api *client.Client, info chainInfo, path string) error {
+	if err := newfile.Check(path); err != nil && path != "-" {
+		return err
+	}
+	params, err := api.Genesis(ctx)
+	if err != nil {
+		return err
+	}
+	var src ledger.ExportSource = api
+	if info.directory != nil {
+		src = info.directory.Ledger().ExportSource()
+	}
+	var second string
+	var final chain.Cursor
+	if len(params.Validators) > 0 || e.finality != "" {
+		second, err = e.writeFinality(path, func(out io.Writer) (err error) {
+			final, err = ledger.ExportFinality(ctx, src, out, genesisHash(*params))
+			return err
+		})
+	}
+	if err != nil {
+		return err
+	}
+	if e.toTip {
+		e.to = max(e.to, final.Height)
+	}
+	bar := e.progress("export")
+	err = writeBlockFile(path, e.out, func(out io.Writer) error { return ledger.ExportBlocks(ctx, src, out, e.from, e.to, bar.show) })
+	bar.end()
+	if err == nil && path != "-" {
+		fmt.Fprintf(e.err, "%s has blocks %d to %d of %s\n", path, e.from, e.to, info)
+	}
+	switch {
+	case second == "":
+	case err != nil:
+		err = errors.Join(err, os.Remove(second))
+	default:
+		fmt.Fprintf(e.err, "%s proves that block %d is final: keep it with the blocks\n", second, final.Height)
+	}
+	return err
+}
+
+// writeFinality writes the second file of an export, and returns its name. If there can be none,
+// it warns and returns "".
+func (e *exporter) writeFinality(blocks string, write func(io.Writer) error) (string, error) {
+	path := e.finality
+	if path == "" && blocks == "-" {
+		fmt.Fprintln(e.err, "lp2pnode: the export has no finality: name a file for it with --finality")
+		return "", nil
+	}
+	if path == "" {
+		path = blocks + finalitySuffix
+		if isFinalityFile(path) { // of blocks that were removed, or of an export that was killed
+			_ = os.Remove(path) // WriteFunc reports it if the file stays
+		}
+	}
+	err := newfile.WriteFunc(path, 0o666, write)
+	if problemOf(err).Status != http.StatusNotFound {
+		return path, err
+	}
+	err = errors.New("the export has no finality, because the node does not serve it: upgrade or stop the node, and export again")
+	if e.finality != "" {
+		return "", err
+	}
+	fmt.Fprintln(e.err, "lp2pnode:", err)
+	return "", nil
+}
+
+// isFinalityFile reports whether an export wrote a file.
+func isFinalityFile(path string) bool {
+	f, err := newfile.OpenRegular(vfs.Default, path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	start, _ := io.ReadAll(io.LimitReader(f, 64))
+	return bytes.HasPrefix(start, []byte(`{"finality":1,"genesis":"`))
+}
+
+// writeBlockFile lets export write to a new file, or to stdout if path is "-". After a reorg it begins
+// the file again, at most twice.
+func writeBlockFile(path string, stdout io.Writer, export func(io.Writer) error) error {
+	write := func(out io.Writer) error {
+		buffered := bufio.NewWriterSize(out, 256<<10)
+		if !strings.HasSuffix(path, ".zst") {
+			return errors.Join(export(buffered), buffered.Flush())
+		}
+		z, err := zstd.NewWriter(buffered)
+		if err != nil {
+			return err
+		}
+		return errors.Join(export(z), z.Close(), buffered.Flush())
+	}
+	if path == "-" {
+		return write(stdout)
+	}
+	for tries := 1; ; tries++ {
+		if err := newfile.WriteFunc(path, 0o666, write); !errors.Is(err, ledger.ErrExportReorg) || tries == 3 {
+			return err
+		}
+	}
+}

@@ -1,0 +1,148 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/klauspost/compress/zstd"
+	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/ledger"
+	"github.com/lp2pnode/lp2pnode/node"
+)
+
+// importer has the flags of chain import.
+type importer struct {
+	*cli
+	finality string
+	notVoted bool
+	opts     ledger.ImportOptions
+}
+
+func newChainImport(c *cli) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "import FILE",
+		Short: "Add the blocks of a file to the data directory of a stopped node.",
+		Long: `Add the blocks of a file to a data directory, which the command creates if it does not exist.
+Every block is checked against every rule. Known blocks are skipped, so you can repeat an
+import that was interrupted. While the disk is full, the import waits.
+
+` + aboutFiles + `
+
+A validator whose chain comes from an import is as careful as a restored one. If it has not
+voted since the export, --not-voted lets it vote at once.`,
+		Example: "  lp2pnode chain import our-lab.jsonl.zst --genesis our-lab.json --data-dir ~/our-lab-2",
+	}
+	i := &importer{cli: c}
+	cmd.Flags().StringVar(&i.finality, "finality", "", "`PATH` to read instead of FILE.finality.")
+	cmd.Flags().BoolVar(&i.notVoted, "not-voted", false, "Confirm that this validator has not voted since the last final block of the export.")
+	recoveries := cmd.Flags().StringSlice("recovery", nil, "`HASH` of a recovery of the validators that you trust.")
+	return c.withSettings(cmd, func(ctx context.Context, args []string) error {
+		for _, text := range *recoveries {
+			hash, err := chain.ParseHash(text)
+			if err != nil {
+				return usagef("--recovery: want a hash of 64 hex digits, got %.80q", text)
+			}
+			i.opts.Recoveries = append(i.opts.Recoveries, hash)
+		}
+		if args[0] != "-" || i.finality != "" {
+			switch file, err := os.Open(cmp.Or(i.finality, args[0]+finalitySuffix)); {
+			case err == nil:
+				defer file.Close()
+				i.opts.Finality = file
+			case i.finality != "" || !errors.Is(err, os.ErrNotExist):
+				return err
+			}
+		}
+		if i.notVoted && i.opts.Finality == nil {
+			return usagef("--not-voted: the export has no finality, so the validator would repeat old decisions: name that file with --finality")
+		}
+		return i.importFile(ctx, args[0])
+	}, "data-dir", "genesis", "min-free-mib")
+}
+
+func (i *importer) importFile(ctx context.Context, path string) error {
+	in, bar := i.in, i.progress("import")
+	if path != "-" {
+		file, err := os.Open(path)
+		if err != nil {
+			return err
+		}
+		defer file.Close()
+		in = file
+		if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
+			i.opts.Progress = func(ledger.Imported) {
+				read, _ := file.Seek(0, io.SeekCurrent)
+				bar.show(uint64(read), uint64(info.Size()))
+			}
+		}
+	}
+	if strings.HasSuffix(path, ".zst") {
+		// A hostile file may ask for much memory.
+		z, err := zstd.NewReader(in, zstd.WithDecoderMaxWindow(32<<20), zstd.WithDecoderMaxMemory(128<<20))
+		if err != nil {
+			return fmt.Errorf("read %s: %w", path, err)
+		}
+		defer z.Close()
+		in = z
+	}
+	return i.editDirectory(node.Create, func(d *node.Directory) error {
+		if len(d.Rules().Params.Validators) == 0 && i.finality == "" {
+			i.opts.Finality = nil // it is of another chain
+		}
+		result, err := importBlocks(ctx, d, in, bar, i.opts)
+		tip := d.Ledger().Tip().Tip
+		i.out.printf("%s added, %d skipped: the tip is block %d, %s\n", count(result.Added, "block"), result.Known, tip.Height, tip.Hash)
+		switch {
+		case errors.Is(err, ledger.ErrUntrustedRecovery):
+			return fmt.Errorf("import %s: %w; compare its hash with the other operators, and pass it with --recovery", path, err)
+		case errors.As(err, new(*chain.RuleError)) && result.Added+result.Known == 0:
+			return fmt.Errorf("import %s: %w; pass a file that lp2pnode chain export wrote for this chain", path, err)
+		case err != nil:
+			return fmt.Errorf("import %s: %w", path, err)
+		case len(d.Rules().Params.Validators) == 0:
+			return nil
+		}
+		return i.finishFinality(d, result.MissingFinal)
+	})
+}
+
+// finishFinality says what is final, and applies --not-voted.
+func (i *importer) finishFinality(d *node.Directory, missing chain.Cursor) error {
+	fmt.Fprintf(i.err, "block %d is final\n", d.Ledger().Final().Height)
+	switch {
+	case i.opts.Finality == nil:
+		fmt.Fprintln(i.err, "lp2pnode: the export has no finality: import again with --finality, or the node fetches it from its peers")
+	case missing.Height > 0 && i.notVoted:
+		return fmt.Errorf("--not-voted: validators have made block %d final, which is not in the export: import the rest first", missing.Height)
+	case missing.Height > 0:
+		fmt.Fprintf(i.err, "lp2pnode: final block %d is not in the export: import the rest, or the node fetches it from its peers\n", missing.Height)
+	case i.notVoted:
+		return d.Store().Finality().MarkOriginal()
+	}
+	return nil
+}
+
+// importBlocks adds the blocks of a file, and waits while the disk is full.
+func importBlocks(ctx context.Context, d *node.Directory, in io.Reader, bar *progress, opts ledger.ImportOptions) (ledger.ImportResult, error) {
+	defer bar.end()
+	ctx, cancel := context.WithCancel(ctx)
+	var monitor errgroup.Group
+	monitor.Go(func() error {
+		return d.MonitorDisk(ctx, func(paused string) {
+			if paused != "" {
+				bar.note("lp2pnode: waiting: " + paused)
+			}
+		})
+	})
+	added, err := d.Import(ctx, in, opts)
+	cancel()
+	return added, errors.Join(err, monitor.Wait())
+}
