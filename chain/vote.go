@@ -180,6 +180,14 @@ type Certificate struct {
 // Candidate returns the final block.
 func (c *Certificate) Candidate() Candidate { return Candidate{c.Block, c.Height, c.Next} }
 
+// Power returns the voting power that the signers have among these validators.
+func (c *Certificate) Power(v Validators) (power uint64) {
+	for from := range c.Signatures {
+		power += v[from]
+	}
+	return power
+}
+
 // Verify checks a certificate with the validators of its decision.
 func (c *Certificate) Verify(genesis Hash, v Validators) error {
 	return c.VerifyStep(Finalize, genesis, v)

@@ -21,6 +21,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
 	"github.com/lp2pnode/lp2pnode/node/invite"
 	"github.com/lp2pnode/lp2pnode/node/newfile"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
@@ -74,7 +75,8 @@ type nodeKey struct {
 func loadKey(fs vfs.FS, dir string) (nodeKey, error) {
 	path := fs.PathJoin(dir, keyFile)
 	text, err := readFile(fs, path, maxSecretBytes)
-	if errors.Is(err, os.ErrNotExist) {
+	isNew := errors.Is(err, os.ErrNotExist)
+	if isNew {
 		raw, _ := crypto.MarshalPrivateKey(generateKey()) // never fails for Ed25519
 		text = []byte(base64.StdEncoding.EncodeToString(raw) + "\n")
 		err = newfile.Replace(fs, path, text)
@@ -87,7 +89,11 @@ func loadKey(fs vfs.FS, dir string) (nodeKey, error) {
 		return nodeKey{}, fmt.Errorf("node key %s is damaged: %w; restore the file, or remove the file to give the node a new identity", path, err)
 	}
 	raw, err := key.Raw()
-	return nodeKey{key, raw[:ed25519.SeedSize], chain.AddressOf(raw[ed25519.SeedSize:])}, err
+	address := chain.AddressOf(raw[ed25519.SeedSize:])
+	if err == nil && isNew {
+		err = finalizer.NoteNewKey(fs, dir, address)
+	}
+	return nodeKey{key, raw[:ed25519.SeedSize], address}, err
 }
 
 // Address returns the address of the node that uses a data directory. It creates the node's key

@@ -187,11 +187,13 @@ func checkIdentity(n *Node) Check {
 
 // checkFinality fails if the chain grows, but no block becomes final.
 func checkFinality(n *Node, f *Finality) Check {
-	const gone = "tell the operators of the validators; docs/consensus.md says what to do if some are gone for good"
+	const gone = "tell the operators of the validators; docs/recovery.md says what to do if some are gone for good"
 	age := finalLag(n)
 	switch {
 	case f.Conflict != nil:
 		return failed("finality", gone, "%v", f.Conflict)
+	case n.awaitsTrusted() != "":
+		return failed("finality", "", "%s", n.awaitsTrusted())
 	case f.Silent != "":
 		return failed("finality", "", "this validator does not vote: %s", f.Silent)
 	case age <= n.cfg.stuckAfter():

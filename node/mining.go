@@ -87,6 +87,7 @@ type miningConditions struct {
 	sync         chainsync.State
 	clock        string // why other nodes would reject this node's timestamps, or ""
 	duplicate    string // why the node stays out of the network, or ""
+	trust        string // why the node does not follow the network yet, or ""
 	hasBootstrap bool   // the user has configured peers
 	hasSaved     bool   // the node has saved peers in an earlier run
 	connected    bool   // a peer has connected in this run, or none is needed
@@ -100,6 +101,8 @@ func (c *miningConditions) blocked() string {
 		return c.duplicate
 	case c.sync.MustCatchUp():
 		return fmt.Sprintf("catching up from height %d to %d", c.sync.Height, c.sync.Target)
+	case c.trust != "":
+		return c.trust
 	case c.clock != "":
 		return c.clock
 	case c.connected:
@@ -117,7 +120,7 @@ func (c *miningConditions) blocked() string {
 // update reads the conditions and decides.
 func (p *miningPolicy) update() {
 	n, c := p.node, &p.conditions
-	c.clock = p.clock.check()
+	c.clock, c.trust = p.clock.check(), n.awaitsTrusted()
 	c.sync, c.duplicate = n.net.Sync(), ""
 	if d := n.connector.Duplicate(); d != nil && d.Yield {
 		c.duplicate = d.String()
@@ -137,7 +140,7 @@ func (p *miningPolicy) run(ctx context.Context) error {
 		}
 		p.conditions.uptime = time.Since(started)
 		p.update()
-		if !p.conditions.sync.MustCatchUp() {
+		if !p.conditions.sync.MustCatchUp() && p.conditions.trust == "" {
 			chainChanged = nil // a block of this node cannot change the reason
 		}
 		select {

@@ -23,6 +23,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/miner"
+	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
 	"github.com/lp2pnode/lp2pnode/p2p"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
@@ -43,9 +44,9 @@ type Node struct {
 	cpu       *miner.CPU   // nil if the node does not mine with the CPU
 	admission *Admission
 	policy    *miningPolicy
-	finalizer *finalizer    // nil on a chain without validators
-	payee     chain.Address // gets the rewards
-	token     string        // allows writing through the API from other machines
+	finalizer *finalizer.Finalizer // nil on a chain without validators
+	payee     chain.Address        // gets the rewards
+	token     string               // allows writing through the API from other machines
 
 	ready     chan struct{} // closed once Run listens
 	closeOnce sync.Once
@@ -127,10 +128,13 @@ func (n *Node) assembleNetwork() (err error) {
 		Configured: func(id peer.ID) bool { return n.connector != nil && n.connector.Configured(id) },
 	}
 	if n.finalizer != nil {
-		config.Finality = n.finalizer
+		config.Finality, config.MaySync = n.finalizer, n.finalizer.MaySync
 	}
 	if n.net, err = p2p.New(n.host, n.ledger, n.ledger.Transactions(), config); err != nil {
 		return fmt.Errorf("set up the network: %w", err)
+	}
+	if n.finalizer != nil {
+		n.finalizer.SetNetwork(n.net)
 	}
 	n.admission.serve(n.host)
 	n.connector, err = bootstrap.New(n.host, n.bootstrapConfig())
@@ -194,8 +198,7 @@ func (n *Node) Run(ctx context.Context) error {
 	g.Go(func() error { return n.store.Wait(ctx) })
 	g.Go(func() error { return n.MonitorDisk(ctx, n.policy.setDisk) })
 	if n.finalizer != nil {
-		g.Go(func() error { return n.finalizer.run(ctx) })
-		g.Go(func() error { return n.finalizer.pollPeers(ctx) })
+		g.Go(func() error { return n.finalizer.Run(ctx) })
 	}
 	if n.miner != nil {
 		g.Go(func() error { return n.miner.Run(ctx) })

@@ -38,7 +38,7 @@ func (c client) Peers(match func(chain.Head) bool) []chainsync.Peer {
 		if head.Final.Height >= certified.Height { // what it claims beyond that is not proved
 			head.Final = certified
 		}
-		if !match(head) {
+		if !match(head) || n.cfg.MaySync != nil && !n.cfg.MaySync(p.ID) {
 			return
 		}
 		list = append(list, chainsync.Peer{

@@ -2,8 +2,6 @@ package p2p
 
 import (
 	"context"
-	"fmt"
-	"slices"
 	"time"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
@@ -12,7 +10,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/finality"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
-	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
 )
 
 // Finality makes blocks final, on a chain with validators (protocol §12.7). It is safe for
@@ -58,31 +55,4 @@ func (n *Network) AskFinality(ctx context.Context, id peer.ID, request finality.
 		n.reputation.ReportFailure(id, reputation.ReasonOf(err), err)
 	}
 	return err
-}
-
-// maxBranch is how many blocks FetchBranch fetches. Sync fetches longer chains.
-const maxBranch = 100
-
-// FetchBranch fetches a block, and those before it that are missing here, and adds them to
-// the ledger, whatever their work.
-func (n *Network) FetchBranch(ctx context.Context, id peer.ID, to chain.Cursor) error {
-	var branch []*chain.Block
-	for hash := to.Hash; to.Height > 0 && to.Height <= n.ledger.Tip().Tip.Height+maxBranch; {
-		if has, err := n.ledger.Has(hash); err != nil || has && branch == nil {
-			return err
-		} else if has {
-			slices.Reverse(branch)
-			_, err := n.ledger.AddBlocks(chain.Source{Origin: chain.FromSync, Peer: id.String()}, branch...)
-			return err
-		}
-		blocks, err := n.sync.FetchBlocks(ctx, chainsync.Peer{ID: id}, []chain.Hash{hash})
-		if err != nil {
-			return err
-		}
-		if len(blocks) == 0 || len(branch) == maxBranch {
-			return fmt.Errorf("peer %s does not have block %s and those before it", id, hash)
-		}
-		branch, hash = append(branch, blocks[0]), blocks[0].PrevHash
-	}
-	return nil
 }

@@ -89,6 +89,8 @@ type Config struct {
 	// Configured reports whether the user named this peer; nil means that the user
 	// named none. It must not call methods of the Network.
 	Configured func(peer.ID) bool
+	// MaySync reports whether sync may fetch the chain of a peer; nil allows all. It must not block.
+	MaySync func(peer.ID) bool
 }
 
 // Network is a node's part of the network. It is safe for concurrent use.

@@ -216,7 +216,7 @@ func (l *Ledger) chooseBest(staged []stagedBlock) (chain.State, error) {
 			continue
 		}
 		if s.PrevHash != best.Tip.Hash {
-			if on, err := l.contains(s.Cursor(), l.finality.required, staged); err != nil || !on {
+			if on, err := l.contains(s.Cursor(), l.Required(), staged); err != nil || !on {
 				return best, err
 			}
 		}
@@ -402,10 +402,10 @@ func (v *verifier) markInvalid(hash chain.Hash, why error) error {
 
 // markBranchInvalid marks a block that cannot be executed, and those that build on it.
 func (v *verifier) markBranchInvalid(e *branchError) {
-	_ = v.markInvalid(e.branch[0], e.err)
 	for _, hash := range e.branch[1:] {
 		_ = v.markInvalid(hash, fmt.Errorf("%w: its ancestor %s broke a rule", chain.ErrInvalidState, e.branch[0]))
 	}
+	_ = v.markInvalid(e.branch[0], e.err) // last, so that a long branch does not push it out of the cache
 }
 
 // aboveFinal refuses the children of a block that does not descend from the last final one.

@@ -3,7 +3,6 @@ package ledger
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync/atomic"
 
@@ -27,12 +26,22 @@ type Finality struct {
 	conflict   atomic.Pointer[error]                    // of decisions, or nil; written under mu
 	decisions  []chain.Handover                         // whose blocks are not final yet, ascending; guarded by mu
 	// required is a block that the best chain must contain: the last final one, or a later one
-	// that a quorum has notarized. Guarded by mu.
-	required chain.Cursor
+	// that a quorum has notarized. Written under mu.
+	required atomic.Pointer[chain.Cursor]
+	trusted  trustedBlock // guarded by mu
 }
 
 // Finality returns the part of the ledger that makes blocks final.
 func (l *Ledger) Finality() *Finality { return l.finality }
+
+// Required returns the block that the best chain must contain: the last final one, or a later one
+// that a quorum has notarized. It never blocks.
+func (l *Ledger) Required() chain.Cursor {
+	if c := l.finality.required.Load(); c != nil {
+		return *c
+	}
+	return chain.Cursor{}
+}
 
 // Conflict returns an error that matches ErrConflict if there was one. The ledger then keeps the
 // final blocks that it has, and makes no others final until a recovery.
@@ -64,7 +73,7 @@ func (f *Finality) loadFinal() error {
 
 func (f *Finality) setFinal(d *chain.Handover) {
 	f.ledger.final.Store(&chain.Final{Cursor: d.Block(), ProofStart: d.After()})
-	f.required = d.Block()
+	f.required.Store(new(d.Block()))
 }
 
 // Executed reports whether a stored block is a descendant of the last final one, can be
@@ -165,6 +174,19 @@ func (f *Finality) Finalize(decisions ...chain.Handover) error {
 	return f.finalize()
 }
 
+// RefuseCertified records a conflict, after headers have shown that the missing block of a decision
+// does not descend from the last final one. It returns what Conflict returns then.
+func (f *Finality) RefuseCertified(c chain.Cursor) error {
+	f.ledger.mu.Lock()
+	defer f.ledger.mu.Unlock()
+	for _, d := range f.decisions {
+		if d.Block() == c {
+			return f.saveConflict(&d)
+		}
+	}
+	return f.Conflict()
+}
+
 // compareWithFinal checks a decision that is not new against the blocks that are final here.
 func (f *Finality) compareWithFinal(d *chain.Handover) error {
 	if d.After().Seq > f.ledger.Final().Seq {
@@ -207,8 +229,7 @@ func (f *Finality) setConflict(decisions *[2]chain.Handover) error {
 	err := fmt.Errorf("%w: decision %d made block %d %s final, and decision %d made block %d %s final",
 		ErrConflict, b.After().Seq, b.Block().Height, b.Block().Hash, a.After().Seq, a.Block().Height, a.Block().Hash)
 	f.conflict.Store(&err)
-	f.decisions = nil
-	f.ledger.certified.Store(nil)
+	f.dropDecisions()
 	return err
 }
 
@@ -249,8 +270,13 @@ func (f *Finality) finalizeStored(d *chain.Handover) error {
 		}
 		on = err == nil && (d.Certificate == nil || validators.Hash() == d.Certificate.Next)
 	}
+	if on {
+		if on, err = f.fitsTrusted(d); err != nil {
+			return err
+		}
+	}
 	if !on {
-		return f.saveConflict(d)
+		return f.refuse(d)
 	}
 	if d.Certificate != nil {
 		d.Validators = validators
@@ -263,7 +289,7 @@ func (f *Finality) finalizeStored(d *chain.Handover) error {
 func (f *Finality) Require(c chain.Cursor) error {
 	f.ledger.mu.Lock()
 	defer f.ledger.mu.Unlock()
-	if err := f.ledger.WritesPaused(); err != nil || f.required == c {
+	if err := f.ledger.WritesPaused(); err != nil || f.ledger.Required() == c {
 		return err
 	}
 	if _, err := f.ledger.verifier.storedState(c.Hash); err != nil {
@@ -276,88 +302,8 @@ func (f *Finality) Require(c chain.Cursor) error {
 	if err := f.moveTo(c, nil); err != nil {
 		return err
 	}
-	f.required = c
+	f.required.Store(&c)
 	return nil
-}
-
-// Recover adopts a recovery (protocol §12.9). If its block is stored here, it becomes final, and
-// the blocks on it are executed again. Otherwise this happens when the block arrives.
-func (f *Finality) Recover(r chain.Recovery) error {
-	f.ledger.mu.Lock()
-	defer f.ledger.mu.Unlock()
-	if err := f.ledger.WritesPaused(); err != nil {
-		return err
-	}
-	final, decision := f.ledger.Final(), &chain.Handover{Recovery: &r}
-	if r.Seq <= final.Seq || r.Height <= final.Height {
-		return fmt.Errorf("%w: it replaces decision %d at height %d, but decision %d has made block %d final", chain.ErrPolicy, r.Seq, r.Height, final.Seq, final.Height)
-	}
-	stored, err := f.ledger.store.Has(r.Block)
-	if err != nil {
-		return fmt.Errorf("look for block %s: %w", r.Block, err)
-	}
-	if stored {
-		if err := f.tryRecovery(r); err != nil {
-			return err
-		}
-	}
-	if err := f.ledger.store.Finality().SaveRecovery(r); err != nil || !stored {
-		return err
-	}
-	f.adopt(r)
-	on, err := f.ledger.store.OnBestChain(decision.Block())
-	if on {
-		_, err = f.ledger.revertTo(r.Height-1, chain.Source{Origin: chain.FromFinality})
-	}
-	if err != nil {
-		return err
-	}
-	return f.moveTo(decision.Block(), decision)
-}
-
-// finishRecoveries completes a Recover that was interrupted.
-func (f *Finality) finishRecoveries() error {
-	for _, r := range f.ledger.rules.Recoveries {
-		if stored, err := f.ledger.store.Has(r.Block); err != nil || r.Seq <= f.ledger.Final().Seq || !stored {
-			continue
-		}
-		if err := f.Recover(r); err != nil {
-			return fmt.Errorf("recovery at block %d: %w", r.Height, err)
-		}
-	}
-	return nil
-}
-
-// adopt makes the rules apply a recovery. With mu held, and while nobody else uses the ledger.
-func (f *Finality) adopt(r chain.Recovery) {
-	recoveries := maps.Clone(f.ledger.rules.Recoveries)
-	if recoveries == nil {
-		recoveries = map[chain.Hash]chain.Recovery{}
-	}
-	recoveries[r.Block] = r
-	f.ledger.rules.Recoveries = recoveries
-	f.conflict.Store(nil)
-	f.validators.Purge()
-}
-
-// tryRecovery returns an error if the block of a recovery does not descend from the last final
-// block, or if the recovery cannot be executed after it.
-func (f *Finality) tryRecovery(r chain.Recovery) error {
-	b, err := f.ledger.block(r.Block, nil)
-	if err != nil {
-		return err
-	}
-	if on, err := f.ledger.contains(chain.Cursor{Height: r.Height, Hash: r.Block}, f.ledger.Final().Cursor, nil); err != nil || !on {
-		return errors.Join(err, fmt.Errorf("%w: block %d %s does not descend from the last final block %d", chain.ErrPolicy, r.Height, r.Block, f.ledger.Final().Height))
-	}
-	_, parent, err := f.ledger.reorgTo(chain.Cursor{Height: b.Height - 1, Hash: b.PrevHash}, nil)
-	if err != nil {
-		return err
-	}
-	rules := *f.ledger.rules
-	rules.Recoveries = map[chain.Hash]chain.Recovery{r.Block: r}
-	_, err = rules.Execute(b, parent.get)
-	return err
 }
 
 // moveTo moves to the best chain that contains a block, and saves a decision if there is
@@ -391,7 +337,7 @@ func (f *Finality) bestWith(c chain.Cursor) (chain.State, error) {
 		return f.ledger.Tip(), err
 	}
 	best, err := f.ledger.StateAt(c.Hash)
-	parents := map[chain.Hash]bool{c.Hash: true}
+	head, parents := best.Head(), map[chain.Hash]bool{c.Hash: true}
 	for height := c.Height + 1; len(parents) > 0 && err == nil; height++ {
 		blocks, readErr := f.ledger.store.At(height)
 		if readErr != nil {
@@ -404,11 +350,14 @@ func (f *Finality) bestWith(c chain.Cursor) (chain.State, error) {
 				continue
 			}
 			children[h.Hash] = true
-			if b.Head(best.Final).Better(best.Head()) && err == nil {
-				best, err = f.ledger.StateAt(h.Hash)
+			if b.Head(best.Final).Better(head) {
+				head = b.Head(best.Final)
 			}
 		}
 		parents = children
 	}
-	return best, err
+	if err != nil {
+		return best, err
+	}
+	return f.ledger.StateAt(head.Tip.Hash) // only once, because it walks the branch
 }

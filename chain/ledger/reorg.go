@@ -57,6 +57,7 @@ func (l *Ledger) reorgTo(to chain.Cursor, staged []stagedBlock) (store.Batch, *o
 			return batch, accounts, fmt.Errorf("execute block %s: %w", hash, err)
 		}
 		accounts.apply(diff)
+		l.finality.noteExecuted(hash, accounts.get)
 		var nodes []merkle.Node
 		history, nodes = history.Append(hash[:])
 		batch.Apply = append(batch.Apply, store.ConnectedBlock{Block: b, Diff: diff, Nodes: nodes})

@@ -76,6 +76,7 @@ func (o *options) settings() []setting {
 		{"data-dir", "DIR", o.env.dataDir(), "Directory of the node's key and chain.", text(o.setDataDir)},
 		{"ephemeral", "", "false", "Keep everything in memory, and listen on free ports.", boolean(&o.ephemeral)},
 		{"genesis", "FILE", "", "Genesis file of the chain, for the first start on a data directory. Without one, the node uses the built-in chain lan.", text(o.setGenesis)},
+		{"trust", "HASH", "", "Hash of a recent final block, from a source that you trust. The node follows only a chain that has it.", text(o.setTrust)},
 		{"name", "NAME", "", "Name of this node, at most 32 bytes. Its peers show it, and so do its blocks unless --block-data is set.", text(o.setName)},
 		{"mdns", "", "true", "Find nodes of the same chain on the local network.", boolean(&n.MDNS)},
 		{"reach", "", "true", "Connect through routers to nodes in other networks, and relay for nodes that need it.", boolean(&n.Reach)},
@@ -228,6 +229,13 @@ func (o *options) setGenesis(path string) (err error) {
 
 // maxNameBytes leaves half of the agent string to the version.
 const maxNameBytes = 32
+
+func (o *options) setTrust(text string) (err error) {
+	if o.node.Trust = (chain.Hash{}); text != "" {
+		o.node.Trust, err = chain.ParseHash(strings.ToLower(text))
+	}
+	return err
+}
 
 func (o *options) setName(s string) error {
 	odd := strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) })

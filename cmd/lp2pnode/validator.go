@@ -28,7 +28,7 @@ func newValidator(c *cli) *cobra.Command {
 		Long:    "Show and change the validators of a chain, who make blocks final. docs/consensus.md explains them.",
 		Example: "  lp2pnode validator list\n  lp2pnode validator propose 12D3KooW…",
 	}, newValidatorAddress(c), newValidatorList(c), newValidatorPropose(c),
-		newValidatorBond(c), newValidatorUnbond(c), newValidatorRecover(c))
+		newValidatorBond(c), newValidatorUnbond(c), newValidatorRecover(c), newValidatorResume(c))
 }
 
 func newValidatorAddress(c *cli) *cobra.Command {

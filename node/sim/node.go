@@ -16,9 +16,11 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
 	"github.com/lp2pnode/lp2pnode/node/simnet"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
@@ -35,12 +37,13 @@ type Node struct {
 	Machine *simnet.Machine
 	Power   *simnet.Power
 
-	sim     *Sim
-	id      peer.ID
-	disk    *vfs.MemFS
-	entries []string     // addresses in the bootstrap list
-	waits   bool         // whether it waits for a known peer before it mines
-	ahead   atomic.Int64 // how far its clock is ahead, in nanoseconds
+	sim       *Sim
+	id        peer.ID
+	disk      *vfs.MemFS
+	entries   []string           // addresses in the bootstrap list
+	waits     bool               // whether it waits for a known peer before it mines
+	configure func(*node.Config) // changes the settings before each start, or nil
+	ahead     atomic.Int64       // how far its clock is ahead, in nanoseconds
 
 	Node     *node.Node // nil while the node is stopped
 	follower *follower
@@ -63,7 +66,7 @@ func newNode(s *Sim, i int, m *simnet.Machine) (*Node, error) {
 		return nil, err
 	}
 	n.id = id
-	return n, writeKey(n.disk, key)
+	return n, errors.Join(writeKey(n.disk, key), finalizer.NoteNewKey(n.disk, dataDir, chain.Address(id.String())))
 }
 
 // identity returns the key and peer id of the node with this number.
@@ -117,7 +120,12 @@ func (n *Node) Now() time.Time { return time.Now().Add(time.Duration(n.ahead.Loa
 // SetClock sets how far the node's clock is ahead. The node may be running.
 func (n *Node) SetClock(ahead time.Duration) { n.ahead.Store(int64(ahead)) }
 
-func (n *Node) open() error {
+func (n *Node) open() (err error) {
+	n.Node, err = node.Open(n.config())
+	return err
+}
+
+func (n *Node) config() node.Config {
 	cfg := node.DefaultConfig()
 	cfg.Params = n.sim.cfg.Chain
 	cfg.Listen = []string{listenAddr(n.Machine)}
@@ -133,9 +141,10 @@ func (n *Node) open() error {
 	}
 	cfg.Now = n.Now
 	cfg.Libp2p = n.sim.hostOptions(n.Machine)
-	var err error
-	n.Node, err = node.Open(cfg)
-	return err
+	if n.configure != nil {
+		n.configure(&cfg)
+	}
+	return cfg
 }
 
 // hostOptions returns the libp2p options of every host on a machine.

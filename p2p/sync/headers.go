@@ -241,6 +241,9 @@ func (s *Syncer) checkHeader(h *headerSync, header *chain.Header, first bool) er
 	if err := h.state.VerifyHeader(header); err != nil {
 		return reputation.Errorf(reputation.ReasonBadHeaders, "header %s at height %d: %w", header.Hash, header.Height, err)
 	}
+	if s.displacesRequired(h.peer, header) {
+		return errOvertaken
+	}
 	if final := s.ledger.Tip().Final; header.Height == final.Height && header.Hash != final.Hash {
 		return reputation.Errorf(reputation.ReasonFalseWork, "header %s at height %d: the validators have made %s final", header.Hash, header.Height, final.Hash)
 	}

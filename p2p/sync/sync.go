@@ -18,6 +18,7 @@ import (
 	"sync"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -118,7 +119,8 @@ type Syncer struct {
 	log    *slog.Logger
 
 	headers map[peer.ID]*headerSync // owned by Run
-	pulls   chan struct{}           // holds one for each batch of pulled transactions that is being checked
+	lacking *lru.Cache[peer.ID, lack]
+	pulls   chan struct{} // holds one for each batch of pulled transactions that is being checked
 
 	mu             sync.Mutex
 	source         peer.ID   // guarded by mu; whose chain is being fetched
@@ -131,9 +133,10 @@ type Syncer struct {
 // New returns a Syncer. Run starts it.
 func New(l Ledger, pool Pool, net Network, cfg Config) *Syncer {
 	cfg.MaxBytes = cmp.Or(cfg.MaxBytes, 32<<20)
+	lacking, _ := lru.New[peer.ID, lack](1024) // fails only without a size
 	return &Syncer{
 		ledger: l, pool: pool, net: net, cfg: cfg, log: cfg.Logger, started: cfg.Now(),
-		headers: map[peer.ID]*headerSync{}, pulls: make(chan struct{}, maxPulls),
+		headers: map[peer.ID]*headerSync{}, pulls: make(chan struct{}, maxPulls), lacking: lacking,
 	}
 }
 
@@ -204,7 +207,7 @@ func (s *Syncer) betterPeers(head chain.Head) (ready, waiting []Peer, next time.
 		p.record = s.cfg.Reputation.Record(p.ID)
 		paused := now.Before(p.record.PausedUntil)
 		switch {
-		case now.Before(p.record.BannedUntil):
+		case now.Before(p.record.BannedUntil), p.Head.Final.Height <= head.Final.Height && s.lacksRequired(p.ID):
 			continue
 		case p.Online && !paused:
 			ready = append(ready, p)

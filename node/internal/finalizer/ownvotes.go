@@ -1,0 +1,219 @@
+package finalizer
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// A validator must know how it has voted before it votes again (protocol §12.4, "On disk first").
+
+// launchWait is how long a new chain may wait for its validators before State reports it.
+const launchWait = 30 * time.Second
+
+// knowledge is what a node knows of the votes of its key.
+type knowledge int
+
+const (
+	known   knowledge = iota // the record is complete
+	perhaps                  // there is no record and no final block: the chain is new, or the disk is
+	lost                     // there is no record, and the key may have voted elsewhere
+)
+
+// ownVotes is how far this node's key has voted. Finalizer.mu guards it.
+type ownVotes struct {
+	knowledge knowledge
+	record    Record                 // if known
+	unsaved   bool                   // record is not on disk yet
+	asked     bool                   // a peer has answered since the start; its answer shows votes of a copied disk
+	answered  map[chain.Address]bool // validators that have answered in the decision under way
+}
+
+// loadOwnVotes finds out what the disk knows. A store is marked as a copy while the votes are lost,
+// so that a restart does not take it for one that keeps them, as that of 43feaf4 does.
+func (f *Finalizer) loadOwnVotes() error {
+	record, err := f.cfg.Votes.Load()
+	damaged := errors.Is(err, errDamaged)
+	if err != nil && !damaged {
+		return err
+	}
+	copied, copyErr := f.cfg.Store.IsCopy()
+	stored, err := f.cfg.Store.Votes()
+	if err := errors.Join(copyErr, err); err != nil {
+		return err
+	}
+	final := f.ledger.Final()
+	switch usable := f.isOwn(record); {
+	case usable && (copied || f.isAhead(record, final)):
+		f.own.record = *record
+	case copied || damaged || !usable && record != nil && final.Seq > 0:
+		f.own.knowledge = lost
+	case !usable && final.Seq == 0 && len(stored) == 0:
+		f.own.knowledge = perhaps
+	default:
+		if usable && record.Seq == final.Seq+1 {
+			stored = slices.Concat(slices.DeleteFunc(stored, func(v chain.Vote) bool { return slices.Contains(record.Votes, v) }), record.Votes)
+		}
+		f.own.record, f.own.unsaved = f.newRecord(final, stored), !usable || final.Validators[f.me] > 0 && final.Seq+uint64(len(stored)) > 0
+	}
+	return nil
+}
+
+// isOwn reports whether a record is that of this key on this chain.
+func (f *Finalizer) isOwn(r *Record) bool {
+	return r != nil && r.Address == f.me && (r.Genesis == chain.Hash{} || r.Genesis == f.genesis) && f.lastRecovery(r.Recovery) == r.Recovery
+}
+
+// lastRecovery returns the seq of the last adopted recovery up to a decision, or 0.
+func (f *Finalizer) lastRecovery(upTo uint64) (last uint64) {
+	for _, r := range f.ledger.Rules().Recoveries {
+		if r.Seq <= upTo {
+			last = max(last, r.Seq)
+		}
+	}
+	return last
+}
+
+// isAhead reports whether a record is of a later decision than the one after a final block. A
+// recovery ends all that came before it, on every branch.
+func (f *Finalizer) isAhead(r *Record, final chain.Final) bool {
+	return cmp.Or(cmp.Compare(r.Recovery, f.lastRecovery(final.Seq)), cmp.Compare(r.Seq, final.Seq+1)) > 0
+}
+
+func (f *Finalizer) newRecord(final chain.Final, votes []chain.Vote) Record {
+	r := Record{Address: f.me, Genesis: f.genesis, Recovery: f.lastRecovery(final.Seq), Seq: final.Seq + 1, Votes: votes}
+	if p := f.own.record.Previous; p != nil && p.Seq == final.Seq {
+		r.Previous = p
+	} else if last, err := f.cfg.Store.LastDecision(); err == nil {
+		r.Previous = last.Certificate
+	}
+	return r
+}
+
+// restoreOwnVotes gives a new decision what the record has of it. The caller holds mu.
+func (f *Finalizer) restoreOwnVotes() {
+	f.own.answered = map[chain.Address]bool{}
+	r, seq := &f.own.record, f.final.Seq+1
+	if c := r.Previous; c != nil && c.Seq == seq && c.Verify(f.genesis, f.final.Validators) == nil {
+		f.decision.AddQuorum(chain.Finalize, c)
+	}
+	for _, v := range r.Votes {
+		if v.Seq == seq && f.isSignedBy(&v, f.final.Validators) {
+			f.decision.Restore(v)
+			f.own.asked = true
+		}
+	}
+}
+
+// unanswered returns the other validators that have not said how this node voted, and their power.
+// The caller holds mu.
+func (f *Finalizer) unanswered() (missing []string, power uint64) {
+	for _, a := range slices.Sorted(maps.Keys(f.final.Validators)) {
+		if a != f.me && !f.own.answered[a] {
+			missing, power = append(missing, string(a)), power+f.final.Validators[a]
+		}
+	}
+	return missing, power
+}
+
+// learnedOwnVotes reports whether a node without a record has all votes of its key that still
+// matter. The caller holds mu.
+func (f *Finalizer) learnedOwnVotes() bool {
+	validators := f.final.Validators
+	missing, power := f.unanswered()
+	if f.own.knowledge == perhaps {
+		return validators[f.me] > 0 && validators.HasQuorum(validators.Total()-power)
+	}
+	// Only a validator that votes itself shows that it has not lost its votes too.
+	if validators[f.me] > 0 && len(missing) == 0 && f.seen.othersVote {
+		return true
+	}
+	// The lost disk cannot have voted after a block that is newer than this run.
+	header, err := f.ledger.Store().HeaderAt(f.final.Height)
+	return err == nil && f.final.Seq > 0 && int64(header.Timestamp) > f.opened.UnixMilli()+int64(f.ledger.Rules().Params.MaxAheadMS())
+}
+
+// updateOwnVotes saves a record as soon as the node knows one. Only step calls it.
+func (f *Finalizer) updateOwnVotes() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.own.knowledge != known && !f.isBehind() && f.learnedOwnVotes() {
+		f.own.knowledge, f.own.record, f.own.unsaved = known, f.newRecord(f.final, f.decision.OwnVotes()), true
+	}
+	if !f.own.unsaved || f.ledger.WritesPaused() != nil {
+		return nil
+	}
+	f.own.unsaved = false
+	return f.cfg.Votes.Save(f.own.record)
+}
+
+// beforeDecisions notes that the chain is not new, before the store gets decisions of others.
+func (f *Finalizer) beforeDecisions() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.own.knowledge != perhaps {
+		return nil
+	}
+	if err := f.ledger.WritesPaused(); err != nil {
+		return err
+	}
+	f.own.knowledge = lost
+	return f.cfg.Store.MarkCopy()
+}
+
+// mustAsk reports whether peers have to say how this node voted before it votes. The caller holds mu.
+func (f *Finalizer) mustAsk() bool {
+	return !f.own.asked && !f.final.Validators.HasQuorum(f.final.Validators[f.me])
+}
+
+// knowsOwnVotes reports whether a vote cannot contradict an earlier one. The caller holds mu.
+func (f *Finalizer) knowsOwnVotes() bool {
+	return f.own.knowledge == known && !f.isAhead(&f.own.record, f.final) && !f.mustAsk()
+}
+
+// whyUnsure returns for people why knowsOwnVotes is false, or "". The caller holds mu.
+func (f *Finalizer) whyUnsure() string {
+	const resume = "; see lp2pnode validator resume --help"
+	missing, _ := f.unanswered()
+	switch k := f.own.knowledge; {
+	case k == known && f.isAhead(&f.own.record, f.final):
+		return fmt.Sprintf("it had reached decision %d, but its chain has only decision %d: it votes again when a peer has sent the rest", f.own.record.Seq, f.final.Seq)
+	case k == known, k == perhaps && f.cfg.Now().Sub(f.opened) < launchWait:
+		return ""
+	case k == perhaps:
+		return "its key comes from another directory, where it may have voted: it votes once it is connected to more than two thirds of the validators" + resume
+	}
+	why := "it was restored from a backup or has lost its record of votes: it votes again after the next new block that the others make final"
+	if len(missing) > 0 {
+		why += ", or when it has asked " + strings.Join(missing, ", ")
+	}
+	return why + resume
+}
+
+// Resume takes the operator's word that the key has cast no vote that the chain does not show. It
+// reports false, and changes nothing, if the node has a record. Call it instead of Run.
+func (f *Finalizer) Resume() (bool, error) {
+	if f.own.knowledge == known {
+		return false, nil
+	}
+	return true, f.cfg.Votes.Save(f.newRecord(f.final, nil))
+}
+
+// keepVotesInStore lets the release 43feaf4 continue on this directory after a clean stop.
+func (f *Finalizer) keepVotesInStore() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.own.knowledge != known || f.isAhead(&f.own.record, f.final) || f.ledger.WritesPaused() != nil {
+		return nil
+	}
+	if votes := f.decision.OwnVotes(); len(votes) > 0 {
+		return f.cfg.Store.SaveVotes(votes)
+	}
+	return nil
+}

@@ -1,0 +1,109 @@
+package finalizer
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/go-json-experiment/json"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/node/newfile"
+)
+
+// VoteFileName is the name of the VoteFile in a data directory. It stands beside the key and not in
+// the store, because it must not be lost, copied or restored with the chain.
+const VoteFileName = "votes.jsonl"
+
+const (
+	rewriteBytes     = 256 << 10 // above which the next record replaces the file
+	maxVoteFileBytes = 64 << 20
+)
+
+// errDamaged means that there was a record, which cannot be read.
+var errDamaged = errors.New("the record of votes is damaged")
+
+// Record says how far a key has voted: in no decision after Seq, and in that one only as Votes say.
+type Record struct {
+	Address  chain.Address      `json:"address"`
+	Genesis  chain.Hash         `json:"genesis,omitzero"`  // zero: the key has never voted
+	Recovery uint64             `json:"recovery,omitzero"` // seq of the last recovery before Seq
+	Seq      uint64             `json:"seq,omitzero"`
+	Previous *chain.Certificate `json:"previous,omitzero"` // of the decision before, which no other node may have
+	Votes    []chain.Vote       `json:"votes,omitempty"`   // with those that they rest on
+}
+
+// VoteFile is a VoteStorage with one Record a line. The last complete line counts. Appending a line
+// takes one sync of the disk, and replacing a file takes two. It is not safe for concurrent use.
+type VoteFile struct {
+	FS  vfs.FS
+	Dir string
+
+	size int64 // of the file; 0 before the first Save, which removes an incomplete line
+}
+
+// NoteNewKey writes the record of a key that was just made in a directory, and so has never voted.
+func NoteNewKey(disk vfs.FS, dir string, key chain.Address) error {
+	return (&VoteFile{FS: disk, Dir: dir}).Save(Record{Address: key})
+}
+
+func (v *VoteFile) path() string { return v.FS.PathJoin(v.Dir, VoteFileName) }
+
+// Load implements VoteStorage.
+func (v *VoteFile) Load() (*Record, error) {
+	f, err := newfile.OpenRegular(v.FS, v.path())
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	raw, err := io.ReadAll(io.LimitReader(f, maxVoteFileBytes+1))
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", v.path(), err)
+	}
+	return lastRecord(raw)
+}
+
+// lastRecord ignores an incomplete line, because its vote was never published.
+func lastRecord(raw []byte) (*Record, error) {
+	lines := raw[:max(0, bytes.LastIndexByte(raw, '\n'))]
+	r := &Record{}
+	if len(raw) > maxVoteFileBytes || json.Unmarshal(lines[bytes.LastIndexByte(lines, '\n')+1:], r, json.RejectUnknownMembers(true)) != nil {
+		return nil, errDamaged
+	}
+	return r, nil
+}
+
+// Save implements VoteStorage. Its errors match store.ErrFailed.
+func (v *VoteFile) Save(r Record) error {
+	line, err := json.Marshal(r)
+	if err == nil {
+		err = v.write(append(line, '\n'))
+	}
+	if err != nil {
+		return fmt.Errorf("%w: save votes: %w", store.ErrFailed, err)
+	}
+	return nil
+}
+
+func (v *VoteFile) write(line []byte) error {
+	if v.size == 0 || v.size > rewriteBytes {
+		v.size = int64(len(line))
+		return newfile.Replace(v.FS, v.path(), line)
+	}
+	f, err := v.FS.OpenReadWrite(v.path(), vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return err
+	}
+	if _, err = f.WriteAt(line, v.size); err == nil {
+		err = f.SyncData()
+	}
+	v.size += int64(len(line))
+	return errors.Join(err, f.Close())
+}
