@@ -145,7 +145,7 @@ func (h adminHandlers) backup(_ context.Context, in *input[client.BackupRequest]
 	}
 	return h.runTask("backup", func(ctx context.Context, progress node.Progress) (*client.TaskProgress, error) {
 		b, err := h.node.Backup(ctx, filepath.Clean(in.Body.Dir), progress)
-		return &client.TaskProgress{Backup: withDeprecatedBackup(b)}, err
+		return &client.TaskProgress{Backup: (*client.Backup)(b)}, err
 	}), nil
 }
 

@@ -10,7 +10,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
-	"github.com/lp2pnode/lp2pnode/node"
 )
 
 // addDeprecatedRoutes adds the routes of release d2e1cd1, and describes the field via that
@@ -48,13 +47,6 @@ func withDeprecatedPeer(p client.Peer) client.Peer {
 func withDeprecatedUnbanned(u client.Unbanned) client.Unbanned {
 	u.Lifted = u.Unbanned
 	return u
-}
-
-func withDeprecatedBackup(b *node.Backup) *client.Backup {
-	if b == nil {
-		return nil
-	}
-	return &client.Backup{Agent: b.Agent, ChainID: b.ChainID, Genesis: b.Genesis, Height: b.Height, Time: b.Time, Tip: b.Tip, Work: b.Work, Made: b.Time}
 }
 
 func withDeprecatedCheck(c client.ReceiptCheck) client.ReceiptCheck {

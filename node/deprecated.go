@@ -125,6 +125,11 @@ func deprecatedCopy(f *dto.MetricFamily, name string) *dto.MetricFamily {
 
 // deprecated sends the metrics of release d2e1cd1 that have no current name.
 func (s scrape) deprecated(n *Node) {
+	rpcs := s.series(counter, "lp2pnode_pubsub_rpcs_total", "Deprecated: messages of pubsub's own protocol.", "fate")
+	//lint:ignore SA1019 The metric is deprecated too.
+	for fate, count := range n.net.RPCs() {
+		rpcs(float64(count), string(fate))
+	}
 	ended, cancel := context.WithCancel(context.Background())
 	cancel() // so that Wait returns at once
 	s.series(counter, "lp2pnode_disk_failures_total", "Deprecated: failed writes. The first one stops the node.")(oneIf(n.store.Wait(ended) != nil))

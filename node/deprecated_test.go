@@ -25,6 +25,9 @@ func TestDeprecatedNamesReportAFullDisk(t *testing.T) {
 	if free, err := w.FreeSpace(); free != 7 || err != nil || node.Fit(w.Checks()) {
 		t.Errorf("want 7 free bytes and a failed check, got %d, %v, %+v", free, err, w.Checks())
 	}
+	if d := w.Disk(); d.Held == "" || d.Held != d.Paused {
+		t.Errorf("want the reason in both fields, got %+v", d)
+	}
 	for name, want := range map[string]float64{"lp2pnode_writes_held": 1, "lp2pnode_disk_least_free_bytes": 5000, "lp2pnode_disk_failures_total": 0} {
 		if got := value(t, w.Node, name); got != want {
 			t.Errorf("%s: want %v, got %v", name, want, got)

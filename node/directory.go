@@ -153,6 +153,9 @@ type Disk struct {
 	MinFree uint64 // bytes below which nothing is written
 	Unknown bool   // the free space cannot be measured, for example in memory
 	Paused  string // why nothing is written, or ""
+
+	// Deprecated: Use Paused.
+	Held string
 }
 
 // Disk measures the free space, and reports whether the node writes.
@@ -189,7 +192,7 @@ func (d *Directory) updateDisk(onChange func(paused string)) {
 		return
 	}
 	d.diskMu.Lock()
-	d.disk.Paused = paused
+	d.disk.Paused, d.disk.Held = paused, paused
 	d.diskMu.Unlock()
 	d.ledger.PauseWrites(paused)
 	onChange(paused)
@@ -218,6 +221,9 @@ type Backup struct {
 	Time    time.Time  `json:"time"`
 	Tip     chain.Hash `json:"tip"`
 	Work    chain.Work `json:"work"`
+
+	// Deprecated: Use Time.
+	Made time.Time `json:"made,omitzero"`
 }
 
 // Progress gets how much of a total is done.
@@ -244,6 +250,7 @@ func (d *Directory) Backup(ctx context.Context, dir string, progress Progress) (
 	}
 	b := newBackup(rules, tip)
 	b.Agent, b.Time = cfg.Agent, cfg.Now().UTC().Truncate(time.Second)
+	b.Made = b.Time
 	if err == nil {
 		err = writeGenesis(cfg.FS, dir, rules)
 	}

@@ -57,6 +57,7 @@ type gossip struct {
 	relayed        *pubsub.Subscription           // the blocks that were accepted, for addLoop
 	fetchingParent sync.Mutex                     // held while the missing parent of a block is fetched
 	recent         *lru.Cache[chain.Hash, []byte] // the last blocks that were published or relayed
+	rpcs           rpcCounts
 
 	mu     sync.Mutex
 	counts map[MessageCount]uint64 // guarded by mu; keys have Count 0
