@@ -34,6 +34,9 @@ type Backup struct {
 	Time    time.Time  `json:"time"`
 	Tip     chain.Hash `json:"tip"`
 	Work    chain.Work `json:"work"`
+
+	// Deprecated: Use Time.
+	Made time.Time `json:"made,omitzero"`
 }
 
 // backupManifest is the content of backupFile.
@@ -69,6 +72,7 @@ func (d *Directory) Backup(ctx context.Context, dir string, progress Progress) (
 	}
 	b := newBackup(rules, tip)
 	b.Agent, b.Time = cfg.Agent, cfg.Now().UTC().Truncate(time.Second)
+	b.Made = b.Time
 	if err == nil {
 		err = d.finishBackup(dir, b)
 	}
