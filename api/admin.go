@@ -6,9 +6,11 @@ import (
 	"encoding/json"
 	"errors"
 	"log/slog"
+	"maps"
 	"math"
 	"net/http"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -102,19 +104,33 @@ func (h adminHandlers) revoke(_ context.Context, in *idInput) (*output[client.Re
 }
 
 func (h adminHandlers) members(context.Context, *struct{}) (*output[client.Members], error) {
-	doc := h.node.Admission().Members().Document()
+	list := h.node.Admission().Members()
+	waiting, doc, state := list.Waiting(), list.Document(), list.State()
 	if doc == nil {
-		return ok(client.Members{Open: true, Members: []chain.Address{}}), nil
+		return ok(client.Members{Open: !waiting, Waiting: waiting, Members: []chain.Address{}}), nil
 	}
-	return ok(client.Members{Owner: doc.Owner, Version: doc.Version, Members: doc.Members}), nil
+	power := state.Power()
+	nominees := convert(slices.Sorted(maps.Keys(power)), func(id chain.Address) client.Nominee {
+		return client.Nominee{ID: id, Power: power[id], Needed: state.Validators.Total()*2/3 + 1}
+	})
+	return ok(client.Members{Owner: doc.Owner, Version: doc.Version, Members: doc.Members, Nominees: nominees}), nil
 }
 
 func (h adminHandlers) addMember(ctx context.Context, in *input[client.MemberRequest]) (*output[client.Members], error) {
+	return h.changeGroup(ctx, in, h.node.Admission().Members().Add)
+}
+
+func (h adminHandlers) nominateOwner(ctx context.Context, in *input[client.MemberRequest]) (*output[client.Members], error) {
+	return h.changeGroup(ctx, in, h.node.Admission().NominateOwner)
+}
+
+// changeGroup calls change with the node that a request names, and returns the group.
+func (h adminHandlers) changeGroup(ctx context.Context, in *input[client.MemberRequest], change func(chain.Address) error) (*output[client.Members], error) {
 	id, err := chain.ParseAddress(in.Body.ID)
 	if err != nil {
 		return nil, newProblem(http.StatusUnprocessableEntity, "%v", err)
 	}
-	if err := h.node.Admission().Members().Add(id); err != nil {
+	if err := change(id); err != nil {
 		return nil, err
 	}
 	return h.members(ctx, nil)

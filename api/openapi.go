@@ -98,6 +98,7 @@ func addAdminRoutes(r *routes, admin adminHandlers) {
 	add(r, operation("GET "+members, "members", "The nodes that the group of this node admits"), admin.members)
 	add(r, operation("POST "+members, "addMember", "Add a member. Only the owner of the group can"), admin.addMember)
 	add(r, operation("DELETE "+members, "removeMember", "Remove a member. All members disconnect it"), admin.removeMember)
+	add(r, operation("POST "+adminPath+"nominations", "nominateOwner", "Name an owner of the group. Only a validator can"), admin.nominateOwner)
 	lines := map[string]*huma.MediaType{linesType: {Schema: schemaOf[client.TaskProgress](r)}}
 	add(r, streaming(operation("POST "+adminPath+"backup", "backup",
 		"Copy the chain to a directory on the node's machine, and verify the copy"), taskDescription, lines), admin.backup)

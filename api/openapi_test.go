@@ -75,7 +75,7 @@ func TestDescriptionListsEveryRoute(t *testing.T) {
 	url, _ := serve(t, newNode(t))
 	d, _ := describe(t, url)
 	want := []string{
-		"/livez", "/openapi.json", "/readyz", "/v1/accounts/{address}", "/v1/accounts/{address}/history", "/v1/admin/backup", "/v1/admin/bans", "/v1/admin/invitations", "/v1/admin/members", "/v1/admin/verify", "/v1/blocks", "/v1/blocks/{ref}",
+		"/livez", "/openapi.json", "/readyz", "/v1/accounts/{address}", "/v1/accounts/{address}/history", "/v1/admin/backup", "/v1/admin/bans", "/v1/admin/invitations", "/v1/admin/members", "/v1/admin/nominations", "/v1/admin/verify", "/v1/blocks", "/v1/blocks/{ref}",
 		"/v1/events", "/v1/explain", "/v1/forks", "/v1/genesis", "/v1/headers", "/v1/peers", "/v1/pool", "/v1/receipts/verify",
 		"/v1/records/{sha256}", "/v1/reorganisations", "/v1/reorganisations/{number}", "/v1/reorgs", "/v1/reorgs/{number}", "/v1/status",
 		"/v1/transactions", "/v1/transactions/batch", "/v1/transactions/{id}", "/v1/transactions/{id}/receipt", "/v1/validators",
@@ -292,6 +292,7 @@ func exchanges(t *testing.T, n *testNode, sender chain.Address, mined, waits *ch
 		{"members", "/v1/admin/members", nil, 200},
 		{"addMember", "/v1/admin/members", []byte(`{"id":"` + string(testAddress) + `"}`), 200},
 		{"addMember", "/v1/admin/members", []byte(`{"id":"somebody"}`), 422},
+		{"nominateOwner", "/v1/admin/nominations", []byte(`{"id":"` + string(testAddress) + `"}`), 422},
 		{"removeMember", "/v1/admin/members?id=" + string(testAddress), nil, 200},
 		{"removeMember", "/v1/admin/members?id=" + string(testAddress), nil, 404},
 		{"backup", "/v1/admin/backup", []byte(`{"dir":"here"}`), 422},

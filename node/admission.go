@@ -3,19 +3,17 @@ package node
 import (
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/node/invite"
 	"github.com/lp2pnode/lp2pnode/node/members"
 	"github.com/lp2pnode/lp2pnode/p2p"
@@ -28,7 +26,8 @@ type Admission struct {
 	invited *invite.List
 	members *members.List
 
-	updating sync.Mutex // held by updateInvited, so that older keys do not replace newer ones
+	updating     sync.Mutex  // held by updateInvited, so that older keys do not replace newer ones
+	trustReached atomic.Bool // Config.Trust is final here
 }
 
 // Admission returns the invitations and the members.
@@ -37,14 +36,16 @@ func (n *Node) Admission() *Admission { return n.admission }
 // relaySearchTime is how long a node behind a router needs at most to find relays.
 const relaySearchTime = time.Minute
 
-func newAdmission(n *Node) (*Admission, error) {
+// newAdmission reads the invitations and the group. firstRun says that no node has used the data
+// directory yet.
+func newAdmission(n *Node, firstRun bool) (*Admission, error) {
 	cfg := &n.cfg
 	a := &Admission{node: n, invited: invite.NewList(invite.Config{
 		Invitations: loadList(cfg.FS, cfg.dir, inviteFile, n.log, decodeInvitations),
 		Save:        func(list []invite.Invitation) error { return saveList(cfg.FS, cfg.dir, inviteFile, list) },
 		Now:         cfg.Now,
 	})}
-	return a, a.openMembers()
+	return a, a.openMembers(firstRun)
 }
 
 // serve answers members, and nodes that join with an invitation.
@@ -52,44 +53,53 @@ func (a *Admission) serve(h host.Host) {
 	joins := &invite.Server{List: a.invited, Params: a.node.cfg.rules.Params, Admit: a.admit, Logger: a.node.log}
 	h.SetStreamHandler(invite.Protocol, joins.Serve)
 	h.SetStreamHandler(members.Protocol, a.members.Serve)
-}
-
-// openMembers reads the list of the group that this node belongs to, or makes a new group. With
-// MembersOnly and bootstrap peers, a new node gets the list from these instead.
-// A damaged list stops the node, since without one it would admit everybody.
-func (a *Admission) openMembers() error {
-	cfg, self := &a.node.cfg, a.node.key.address
-	path, isNew := cfg.path(memberFile), a.node.ledger.Tip().Tip.Height == 0
-	config := members.Config{
-		Genesis: cfg.rules.Genesis().Hash, Self: self, Seed: a.node.key.seed,
-		Save:   func(line []byte) error { return store.WriteFile(cfg.FS, path, line) },
-		Trusts: func(id peer.ID) bool { return cfg.MembersOnly && a.node.connector.Configured(id) },
-	}
-	line, err := readFile(cfg.FS, path, members.MaxBytes)
-	missing := errors.Is(err, os.ErrNotExist)
-	if err == nil {
-		config.Document, err = members.Parse(line, config.Genesis)
-	}
-	if err != nil && !missing {
-		return fmt.Errorf("members %s: %w; copy this file from another member of your group", path, err)
-	}
-	a.members = members.New(config)
-	switch {
-	case !missing || !cfg.MembersOnly:
-	case len(cfg.bootstrap) == 0:
-		a.node.log.Info("this node owns a new group, and admits only its members")
-		return a.members.Create()
-	case isNew:
-		a.node.log.Warn("waiting for the member list of a bootstrap peer; until then, this node admits everybody",
-			"fix", "ask the owner of the group to run lp2pnode member add "+string(self)+"; to make a new group, start once without --bootstrap")
-	default: // while it waited, it would serve its blocks to everybody
-		return fmt.Errorf("--members-only: %s is missing; copy it from a member of your group, or start once without --bootstrap to make a new group", path)
-	}
-	return nil
+	h.SetStreamHandler(members.StateProtocol, a.members.Serve)
 }
 
 // Members returns the list of the group that this node belongs to.
 func (a *Admission) Members() *members.List { return a.members }
+
+// NominateOwner makes this validator name a member or a validator as the owner of the group. That
+// node takes over once validators with more than two thirds of the power have named it.
+func (a *Admission) NominateOwner(owner chain.Address) error {
+	return a.members.Nominate(owner, a.node.cfg.Now())
+}
+
+// isOpen reports whether the node admits everybody.
+func (a *Admission) isOpen() bool { return !a.members.Waiting() && a.members.Document() == nil }
+
+// finalValidators implements members.Config.Validators.
+func (a *Admission) finalValidators() (chain.ProofStart, <-chan struct{}) {
+	if a.node.cfg.Params.Validators == nil {
+		return chain.ProofStart{}, nil
+	}
+	changed := a.node.ledger.Changed()
+	if a.beforeTrusted() {
+		return chain.ProofStart{}, changed
+	}
+	return a.node.ledger.Final().ProofStart, changed
+}
+
+// beforeTrusted reports whether the node has a trusted block that is not final here yet.
+func (a *Admission) beforeTrusted() bool {
+	n := a.node
+	if n.cfg.Trust == (chain.Hash{}) || a.trustReached.Load() {
+		return false
+	}
+	if info, err := n.store.BlockInfo(n.cfg.Trust); err != nil || info.Header.Height > n.ledger.Final().Height {
+		return true
+	}
+	a.trustReached.Store(true)
+	return false
+}
+
+// trustedHash returns the newest block that this node knows to be final, or zero.
+func (a *Admission) trustedHash() chain.Hash {
+	if a.node.cfg.Params.Validators == nil || a.beforeTrusted() {
+		return a.node.cfg.Trust
+	}
+	return a.node.ledger.Final().Hash
+}
 
 // RemoveMember removes a member, and reports whether there was one. It first revokes the
 // invitations that the member has used, with which it could join again under any key.
@@ -109,7 +119,7 @@ func (a *Admission) ownsGroup() bool {
 
 // admit makes a node that has joined a member, if the group admits only members.
 func (a *Admission) admit(joiner chain.Address) error {
-	if a.members.Document() == nil {
+	if a.isOpen() {
 		return nil
 	}
 	return a.members.Add(joiner)
@@ -147,6 +157,9 @@ var ErrUnreachable = errors.New("nobody could reach this node")
 
 // Invite makes an invitation. local reports that it works only in the local network.
 func (a *Admission) Invite(validFor time.Duration, uses int) (token string, i invite.Invitation, local bool, err error) {
+	if a.members.Waiting() {
+		return "", i, false, members.ErrWaiting
+	}
 	if doc := a.members.Document(); doc != nil && !a.ownsGroup() {
 		return "", i, false, fmt.Errorf("%w: ask %s", members.ErrNotOwner, doc.Owner)
 	}
@@ -172,6 +185,7 @@ func (a *Admission) Invite(validFor time.Duration, uses int) (token string, i in
 		return "", i, local, err
 	}
 	t.Genesis, t.Inviter, t.Addrs = a.node.cfg.rules.Genesis().Hash, a.node.host.ID(), tokenAddrs(addrs)
+	t.Trust = a.trustedHash()
 	return t.String(), i, local, nil
 }
 
@@ -194,16 +208,4 @@ func tokenAddrs(addrs []ma.Multiaddr) []ma.Multiaddr {
 		}
 	}
 	return chosen[:min(len(chosen), invite.MaxAddrs)]
-}
-
-// Join prepares a data directory that has no chain. group is nil if the network admits everybody.
-func Join(fs vfs.FS, dir string, params chain.Params, group *members.Document) error {
-	rules, err := chain.NewRules(params)
-	if err == nil && group != nil {
-		err = store.WriteFile(fs, fs.PathJoin(dir, memberFile), group.Line())
-	}
-	if err != nil {
-		return err
-	}
-	return writeGenesis(fs, dir, rules)
 }

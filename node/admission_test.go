@@ -127,7 +127,7 @@ func TestNodeWithBlocksAndBootstrapPeersMakesNoGroup(t *testing.T) {
 	nodetest.AwaitHeight(t, 1, n)
 	n.Stop()
 	cfg.MembersOnly, cfg.Bootstrap = true, []string{"/ip4/127.0.0.1/tcp/1"}
-	if _, err := node.Open(cfg); err == nil || !strings.Contains(err.Error(), "without --bootstrap") {
-		t.Errorf("want an error that says what to do, got %v", err)
+	if list := nodetest.Open(t, cfg).Admission().Members(); !list.Waiting() || list.Admits("a stranger") {
+		t.Errorf("want a node that waits and admits no stranger, got %+v", list.Document())
 	}
 }

@@ -57,6 +57,9 @@ type Node struct {
 // another chain. Then it has written nothing.
 func Open(cfg Config) (*Node, error) {
 	s, err := validate(cfg)
+	if err == nil {
+		err = s.loadTrust()
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -78,12 +81,13 @@ func (n *Node) assemble() (err error) {
 	if n.key, err = loadKey(cfg.FS, cfg.dir); err != nil {
 		return err
 	}
+	_, noToken := cfg.FS.Stat(cfg.path(tokenFile)) // each node writes it, and no backup has it
 	if n.token, err = loadToken(cfg.FS, cfg.dir); err != nil {
 		return err
 	}
 	n.policy = newMiningPolicy(n)
 	n.updateDisk(n.policy.setDisk)
-	if n.admission, err = newAdmission(n); err != nil {
+	if n.admission, err = newAdmission(n, noToken != nil); err != nil {
 		return err
 	}
 	if cfg.Params.Validators != nil {
@@ -163,7 +167,7 @@ func (n *Node) bootstrapConfig() bootstrap.Config {
 		config.MachineAddrs = bootstrap.MachineAddrs
 	}
 	// In a group, mDNS would show the chain to strangers, and members would refuse a probe's key.
-	if !cfg.MembersOnly && n.admission.members.Document() == nil {
+	if n.admission.isOpen() {
 		config.MDNS = cfg.MDNS
 		config.ProbeHost = func() (host.Host, error) { return p2p.NewHost(cfg.hostConfig(generateKey())) }
 	}

@@ -121,9 +121,8 @@ type gater struct {
 	admits     func(peer.ID) bool // may be nil
 }
 
-func (g gater) InterceptPeerDial(id peer.ID) bool {
-	return (g.admits == nil || g.admits(id)) && !g.reputation.IsBanned(id)
-}
+// InterceptPeerDial does not ask admits: to learn who is at an address, a node dials a random id.
+func (g gater) InterceptPeerDial(id peer.ID) bool { return !g.reputation.IsBanned(id) }
 
 func (g gater) InterceptSecured(_ network.Direction, id peer.ID, _ network.ConnMultiaddrs) bool {
 	return (g.admits == nil || g.admits(id)) && g.reputation.AllowConnection(id)

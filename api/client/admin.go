@@ -111,10 +111,20 @@ type Members struct {
 	Open    bool            `json:"open" doc:"the node admits everybody, and the other fields are empty"`
 	Owner   chain.Address   `json:"owner" doc:"the node that can change the list"`
 	Version uint64          `json:"version"`
-	Members []chain.Address `json:"members" doc:"peer ids"`
+	Members []chain.Address `json:"members" doc:"peer ids; validators are admitted too"`
+
+	Waiting  bool      `json:"waiting,omitempty" doc:"the node has no list yet, and admits only its bootstrap peers"`
+	Nominees []Nominee `json:"nominees,omitempty" doc:"the nodes that validators name as the owner, sorted by id"`
 }
 
-// MemberRequest is the body of POST /v1/admin/members.
+// Nominee is a node that validators name as the owner of their group.
+type Nominee struct {
+	ID     chain.Address `json:"id" doc:"peer id"`
+	Power  uint64        `json:"power" doc:"voting power of the validators that name it"`
+	Needed uint64        `json:"needed" doc:"voting power with which it becomes the owner"`
+}
+
+// MemberRequest is the body of POST /v1/admin/members and /v1/admin/nominations.
 type MemberRequest struct {
 	ID string `json:"id" maxLength:"128" doc:"peer id"`
 }
@@ -132,6 +142,12 @@ func (c *Client) AddMember(ctx context.Context, id string) (*Members, error) {
 // RemoveMember removes a member, and returns the group. It needs Client.Token.
 func (c *Client) RemoveMember(ctx context.Context, id string) (*Members, error) {
 	return call[*Members](ctx, c, http.MethodDelete, membersPath+"?id="+url.QueryEscape(id), nil)
+}
+
+// NominateOwner makes the node, which is a validator, name an owner of its group. It returns the
+// group. It needs Client.Token.
+func (c *Client) NominateOwner(ctx context.Context, id string) (*Members, error) {
+	return call[*Members](ctx, c, http.MethodPost, adminPath+"nominations", MemberRequest{id})
 }
 
 // TaskProgress is a line of the response to a long task: its progress or its result.

@@ -186,5 +186,8 @@ func (o *options) acceptInvitation(ctx context.Context, token invite.Token) (par
 	if err != nil {
 		return params, err
 	}
+	if err := node.SaveTrust(vfs.Default, o.node.DataDir, token.Trust); err != nil {
+		return params, directoryError(err)
+	}
 	return params, directoryError(node.Join(vfs.Default, o.node.DataDir, params, group))
 }

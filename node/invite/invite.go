@@ -39,7 +39,12 @@ type Token struct {
 	Inviter peer.ID
 	Secret  [secretBytes]byte
 	Addrs   []ma.Multiaddr // of the inviter
+	Trust   chain.Hash     // a final block, or zero; it takes the place of the last of MaxAddrs addresses
 }
+
+// trustPrefix and a hash make the multiaddr /ip4/127.0.0.1/tcp/1/certhash/<SHA-256 multihash>. A
+// token has Trust in this form, which release 43feaf4 accepts and no transport dials.
+const trustPrefix = "\x04\x7f\x00\x00\x01\x06\x00\x01\xd2\x03\x22\x12\x20"
 
 // String returns the text of the token: lp2p1 and then base58 of the genesis hash, the inviter's
 // public key, the secret, the addresses, each after its length in one byte, and the first four
@@ -52,7 +57,11 @@ func (t Token) String() string {
 	}
 	key, _ := public.Raw() // an Ed25519 key always has its bytes
 	raw = append(append(raw, key...), t.Secret[:]...)
-	for _, a := range t.Addrs[:min(len(t.Addrs), MaxAddrs)] {
+	addrs := t.Addrs[:min(len(t.Addrs), MaxAddrs)]
+	if t.Trust != (chain.Hash{}) {
+		addrs = append(slices.Clone(addrs[:min(len(addrs), MaxAddrs-1)]), ma.Cast(append([]byte(trustPrefix), t.Trust[:]...)))
+	}
+	for _, a := range addrs {
 		if text := a.Bytes(); len(text) < 256 {
 			raw = append(append(raw, byte(len(text))), text...)
 		}
@@ -87,6 +96,10 @@ func Parse(text string) (Token, error) {
 		size := int(raw[0])
 		if len(raw) <= size || len(t.Addrs) == MaxAddrs {
 			return t, errDamaged
+		}
+		if hash, found := bytes.CutPrefix(raw[1:], []byte(trustPrefix)); found && len(hash) == len(t.Trust) && size == len(raw)-1 {
+			t.Trust = chain.Hash(hash)
+			break
 		}
 		addr, err := ma.NewMultiaddrBytes(raw[1 : 1+size])
 		if err != nil {

@@ -53,7 +53,7 @@ func TestOnlyNewerListsOfTheOwnerAreAdopted(t *testing.T) {
 		{"an older version", first.Line(), second, true},
 		{"no list", (*Document)(nil).Line(), second, true},
 	} {
-		err := member.adopt("", row.line)
+		err := member.adopt("", row.line, State{})
 		if got := member.Document(); (err == nil) != row.ok || got.Version != row.want.Version || got.Owner != row.want.Owner {
 			t.Errorf("%s: got version %d of %s, %v", row.name, got.Version, got.Owner, err)
 		}
@@ -84,7 +84,7 @@ func TestNewMemberGetsTheList(t *testing.T) {
 		from peer.ID
 		ok   bool
 	}{{"a stranger", stranger, "trusted", false}, {"a list from anybody", member, "other", false}, {"a new member", member, "trusted", true}} {
-		if err := row.node.adopt(row.from, owner.Document().Line()); err != nil || (row.node.Document() != nil) != row.ok {
+		if err := row.node.adopt(row.from, owner.Document().Line(), State{}); err != nil || (row.node.Document() != nil) != row.ok {
 			t.Errorf("%s: want the list: %t, got %+v, %v", row.name, row.ok, row.node.Document(), err)
 		}
 	}

@@ -1,0 +1,114 @@
+package node
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/node/members"
+	"github.com/lp2pnode/lp2pnode/node/newfile"
+)
+
+const (
+	groupFile = "group.json" // a members.State; a node that has it never admits everybody
+	trustFile = "trust.txt"  // the hash of a final block, from an invitation
+)
+
+// openMembers reads the list of the group that this node belongs to, or makes a new group. A
+// member without a list gets it from its bootstrap peers. A damaged list stops the node.
+func (a *Admission) openMembers(firstRun bool) error {
+	n, cfg := a.node, &a.node.cfg
+	genesis := cfg.rules.Genesis().Hash
+	doc, _, err := readGroupFile(cfg.FS, cfg.path(memberFile), genesis, members.ParseFile)
+	if err != nil {
+		return err
+	}
+	state, wasMember, err := readGroupFile(cfg.FS, cfg.path(groupFile), genesis, members.ParseState)
+	if err != nil {
+		return err
+	}
+	closed := cfg.MembersOnly || wasMember
+	config := members.Config{
+		Genesis: genesis, Self: n.key.address, Seed: n.key.seed, Logger: n.log,
+		Document: doc, State: state, Closed: closed, Restored: firstRun, Validators: a.finalValidators,
+		Save:      func(line []byte) error { return newfile.Replace(cfg.FS, cfg.path(memberFile), line) },
+		SaveState: func(line []byte) error { return newfile.Replace(cfg.FS, cfg.path(groupFile), line) },
+		Trusts:    func(id peer.ID) bool { return closed && n.connector.Configured(id) },
+	}
+	a.members = members.New(config)
+	switch {
+	case doc != nil && !wasMember:
+		return config.SaveState(state.Line())
+	case doc != nil || !closed:
+	case len(cfg.bootstrap) > 0:
+		n.log.Warn("waiting for the member list of a bootstrap peer; until then, this node admits no other peer",
+			"fix", "if this node is neither a member nor a validator, ask the owner of the group to run lp2pnode member add "+
+				string(n.key.address)+"; to make a new group, start once without --bootstrap")
+	case wasMember:
+		return fmt.Errorf("this node belongs to a closed group, but %s is missing; copy it from a member, or pass a member's address with --bootstrap (to leave the group, remove %s too)",
+			cfg.path(memberFile), groupFile)
+	default:
+		n.log.Info("this node owns a new group, and admits only its members")
+		return a.members.Create()
+	}
+	return nil
+}
+
+// readGroupFile reads memberFile or groupFile, and reports whether it exists.
+func readGroupFile[T any](fs vfs.FS, path string, genesis chain.Hash, parse func([]byte, chain.Hash) (T, error)) (v T, found bool, err error) {
+	text, err := readFile(fs, path, members.MaxBytes)
+	if errors.Is(err, os.ErrNotExist) {
+		return v, false, nil
+	}
+	if err == nil {
+		v, err = parse(text, genesis)
+	}
+	if err != nil {
+		return v, true, fmt.Errorf("members %s: %w; copy this file from another member of your group", path, err)
+	}
+	return v, true, nil
+}
+
+// Join prepares a data directory that has no chain. group is nil if the network admits everybody.
+func Join(fs vfs.FS, dir string, params chain.Params, group *members.Document) error {
+	rules, err := chain.NewRules(params)
+	if err == nil && group != nil {
+		err = newfile.Replace(fs, fs.PathJoin(dir, memberFile), group.Line())
+	}
+	if err != nil {
+		return err
+	}
+	return writeGenesis(fs, dir, rules)
+}
+
+// SaveTrust keeps the hash of a final block in a data directory, unless it is zero. Open uses it if
+// Config.Trust is zero. Call it before Join.
+func SaveTrust(fs vfs.FS, dir string, final chain.Hash) error {
+	if final == (chain.Hash{}) {
+		return nil
+	}
+	return newfile.Replace(fs, fs.PathJoin(dir, trustFile), []byte(final.String()+"\n"))
+}
+
+// loadTrust sets Trust to the hash that SaveTrust has kept, unless the user has given one.
+func (s *settings) loadTrust() error {
+	if s.Trust != (chain.Hash{}) || s.Params.Validators == nil {
+		return nil
+	}
+	if _, err := s.FS.Stat(s.path(GenesisFile)); err != nil {
+		return nil // Join has not prepared this directory
+	}
+	text, err := readFile(s.FS, s.path(trustFile), maxSecretBytes)
+	if err == nil {
+		err = s.Trust.UnmarshalText(bytes.TrimSpace(text))
+	}
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("trusted block %s: %w; write the hash of a final block into this file, or pass --trust", s.path(trustFile), err)
+	}
+	return nil
+}
