@@ -1,0 +1,32 @@
+package mempool
+
+import (
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// maxAge is how long a transaction may wait.
+const maxAge = 3 * time.Hour
+
+// Expire removes the transactions that have waited for maxAge, and returns all that were
+// removed: the later ones of their senders now wait, and there is less space for those.
+func (p *Pool) Expire(now time.Time) []*chain.Transaction {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	var out []*entry
+	for len(p.ages.items) > 0 && now.Sub(p.ages.items[0].seen) >= maxAge {
+		e := p.ages.items[0]
+		p.unlink(e)
+		p.refresh(e.sender)
+		out = append(out, e)
+	}
+	return append(p.noteRemoved(out, Removal{Reason: RemovedExpired}), p.enforceLimits(now)...)
+}
+
+// ExpiresSoon reports whether an entry has less than a sixth of its time left. It is then not
+// offered to peers: one that got it earlier may have dropped and forgotten it, and would
+// take it for a new one.
+func (e Entry) ExpiresSoon(now time.Time) bool {
+	return now.Sub(e.Seen) > maxAge-maxAge/6
+}

@@ -1,0 +1,34 @@
+package mempool
+
+import (
+	"errors"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+func (c *Config) isOrder(tx *chain.Transaction) bool {
+	return c.CheckOrder != nil && tx.To == chain.RegisterAddress
+}
+
+// checkOrder checks an order if it is the sender's next transaction. What later ones need can
+// still happen: they are checked when their turn comes.
+func (c *Config) checkOrder(s *sender, tx *chain.Transaction) error {
+	if !c.isOrder(tx) || tx.Nonce != s.account.Nonce {
+		return nil
+	}
+	return c.CheckOrder(tx)
+}
+
+// dropOrders removes the orders that would be next and cannot be executed. Later transactions
+// of their senders then wait. It adds the senders to those to refresh.
+func (p *Pool) dropOrders(touched map[chain.Address]*sender) (out []*chain.Transaction) {
+	for e := range p.orders {
+		if err := p.cfg.checkOrder(e.sender, e.tx); errors.Is(err, chain.ErrInvalidState) {
+			p.unlink(e)
+			touched[e.sender.address] = e.sender
+			p.removed.Add(e.tx.ID(), Removal{Reason: RemovedInvalid, Why: err.Error()})
+			out = append(out, e.tx)
+		}
+	}
+	return out
+}
