@@ -82,10 +82,10 @@ func Open(st *store.Store, rules *chain.Rules, cfg Config) (*Ledger, error) {
 		cfg.Pool.MaxPerSender = maxPerSender(rules.Params)
 	}
 	if len(rules.Params.Validators) > 0 {
-		cfg.Pool.CheckOrder = l.txs.checkOrder
+		cfg.Pool.CheckOrder = l.txs.register.checkOrder
 	}
 	l.future.ledger, l.templates.ledger = l, l
-	l.txs = Transactions{ledger: l, pool: mempool.New(cfg.Pool)}
+	l.txs = Transactions{ledger: l, pool: mempool.New(cfg.Pool), register: tipRegister{ledger: l}}
 	if l.log == nil {
 		l.log = slog.New(slog.DiscardHandler)
 	}

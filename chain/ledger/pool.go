@@ -16,9 +16,8 @@ type Transactions struct {
 	ledger *Ledger
 	pool   *mempool.Pool
 
-	register     *chain.Register      // that checkOrder has read last; guarded by mu
-	registerData string               // of its account; guarded by mu
-	unblocked    []*chain.Transaction // to be published; guarded by mu
+	register  tipRegister          // guarded by mu
+	unblocked []*chain.Transaction // to be published; guarded by mu
 }
 
 // Pool returns the transactions that wait for a block. Add to it through Transactions.
@@ -103,22 +102,6 @@ func (p *Transactions) addToPool(src chain.Source, t *chain.Transaction) (mempoo
 	p.unblock(added.Unblocked)
 	p.ledger.changed.send()
 	return added, nil
-}
-
-// checkOrder implements mempool.Config.CheckOrder. With mu held.
-func (p *Transactions) checkOrder(t *chain.Transaction) error {
-	account, err := p.ledger.accounts.get(chain.RegisterAddress)
-	if err != nil {
-		return err
-	}
-	if account.Data != p.registerData {
-		register, err := chain.ReadRegister(p.ledger.accounts.get)
-		if err != nil {
-			return err
-		}
-		p.register, p.registerData = register, account.Data
-	}
-	return p.ledger.rules.CheckOrder(t, p.register)
 }
 
 func idsOf(txs []*chain.Transaction) []chain.Hash {

@@ -1,6 +1,7 @@
 package mempool
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"time"
@@ -181,6 +182,11 @@ func (p *Pool) fullError(e *entry) error {
 
 func refused(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", chain.ErrPolicy, fmt.Sprintf(format, args...))
+}
+
+// isRefusal reports whether err is about a transaction, and not a fault of this node.
+func isRefusal(err error) bool {
+	return errors.Is(err, chain.ErrInvalidState) || errors.Is(err, chain.ErrPolicy)
 }
 
 // rateOf returns what a transaction pays, in units per byte.

@@ -1,10 +1,6 @@
 package mempool
 
-import (
-	"errors"
-
-	"github.com/lp2pnode/lp2pnode/chain"
-)
+import "github.com/lp2pnode/lp2pnode/chain"
 
 func (c *Config) isOrder(tx *chain.Transaction) bool {
 	return c.CheckOrder != nil && tx.To == chain.RegisterAddress
@@ -23,7 +19,7 @@ func (c *Config) checkOrder(s *sender, tx *chain.Transaction) error {
 // of their senders then wait. It adds the senders to those to refresh.
 func (p *Pool) dropOrders(touched map[chain.Address]*sender) (out []*chain.Transaction) {
 	for e := range p.orders {
-		if err := p.cfg.checkOrder(e.sender, e.tx); errors.Is(err, chain.ErrInvalidState) {
+		if err := p.cfg.checkOrder(e.sender, e.tx); isRefusal(err) {
 			p.unlink(e)
 			touched[e.sender.address] = e.sender
 			p.removed.Add(e.tx.ID(), Removal{Reason: RemovedInvalid, Why: err.Error()})

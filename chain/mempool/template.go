@@ -1,7 +1,6 @@
 package mempool
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -105,8 +104,11 @@ func (t *template) add(entries []*entry, paid bool) (all bool, err error) {
 			t.misses++
 			return false, nil
 		}
-		switch err := t.accounts.Apply(e.tx); {
-		case errors.Is(err, chain.ErrInvalidState):
+		if err = t.accounts.AdmitOrder(e.tx); err == nil {
+			err = t.accounts.Apply(e.tx)
+		}
+		switch {
+		case isRefusal(err):
 			return false, nil
 		case err != nil:
 			return false, err

@@ -1,0 +1,28 @@
+package ledger
+
+import "github.com/lp2pnode/lp2pnode/chain"
+
+// tipRegister answers the pool's questions about the register at the tip. It parses the register
+// once after each change. Its methods need the ledger's lock.
+type tipRegister struct {
+	ledger  *Ledger
+	account chain.Account // from which the other fields were read
+	overlay *chain.Overlay
+}
+
+func (r *tipRegister) update() error {
+	account, err := r.ledger.accounts.get(chain.RegisterAddress)
+	if err != nil || account.Data == r.account.Data {
+		return err
+	}
+	r.account, r.overlay = account, r.ledger.rules.NewOverlay(r.ledger.accounts.get, 0) // it executes nothing
+	return nil
+}
+
+// checkOrder implements mempool.Config.CheckOrder.
+func (r *tipRegister) checkOrder(t *chain.Transaction) error {
+	if err := r.update(); err != nil {
+		return err
+	}
+	return r.overlay.AdmitOrder(t)
+}
