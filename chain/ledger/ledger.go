@@ -82,7 +82,7 @@ func Open(st *store.Store, rules *chain.Rules, cfg Config) (*Ledger, error) {
 		cfg.Pool.MaxPerSender = maxPerSender(rules.Params)
 	}
 	if len(rules.Params.Validators) > 0 {
-		cfg.Pool.CheckOrder = l.txs.register.checkOrder
+		cfg.Pool.CheckOrder, cfg.Pool.IsValidator = l.txs.register.checkOrder, l.txs.register.isValidator
 	}
 	l.future.ledger, l.templates.ledger = l, l
 	l.txs = Transactions{ledger: l, pool: mempool.New(cfg.Pool), register: tipRegister{ledger: l}}

@@ -5,9 +5,10 @@ import "github.com/lp2pnode/lp2pnode/chain"
 // tipRegister answers the pool's questions about the register at the tip. It parses the register
 // once after each change. Its methods need the ledger's lock.
 type tipRegister struct {
-	ledger  *Ledger
-	account chain.Account // from which the other fields were read
-	overlay *chain.Overlay
+	ledger     *Ledger
+	account    chain.Account // from which the other fields were read
+	overlay    *chain.Overlay
+	validators chain.Validators
 }
 
 func (r *tipRegister) update() error {
@@ -15,8 +16,17 @@ func (r *tipRegister) update() error {
 	if err != nil || account.Data == r.account.Data {
 		return err
 	}
+	if r.validators, err = chain.ReadValidators(r.ledger.accounts.get); err != nil {
+		return err
+	}
 	r.account, r.overlay = account, r.ledger.rules.NewOverlay(r.ledger.accounts.get, 0) // it executes nothing
 	return nil
+}
+
+// isValidator implements mempool.Config.IsValidator. If the register cannot be read, checkOrder
+// returns the error.
+func (r *tipRegister) isValidator(a chain.Address) bool {
+	return r.update() == nil && r.validators[a] > 0
 }
 
 // checkOrder implements mempool.Config.CheckOrder.

@@ -1,6 +1,7 @@
 package mempool
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -34,10 +35,11 @@ func (p *Pool) Add(tx *chain.Transaction, src chain.Source, account chain.Accoun
 	if err != nil {
 		return Added{}, err
 	}
-	for _, check := range []error{p.cfg.checkWindow(s, tx), p.checkFee(s, tx, now), p.checkZeroFee(tx, src), p.cfg.checkOrder(s, tx)} {
-		if check != nil {
-			return Added{}, check
-		}
+	if !p.cfg.isExempt(s, tx) {
+		err = cmp.Or(p.cfg.checkWindow(s, tx), p.checkFee(tx, now), p.checkZeroFee(tx, src))
+	}
+	if err = cmp.Or(err, p.checkReplacement(s, tx), p.cfg.checkOrder(s, tx)); err != nil {
+		return Added{}, err
 	}
 	added, err := p.insert(s, tx, src, now, now)
 	if err == nil {
@@ -88,11 +90,16 @@ func (c *Config) checkWindow(s *sender, tx *chain.Transaction) error {
 	return chain.InvalidState(chain.RuleNonce, fmt.Sprintf("%d (or up to %d, to wait for it)", s.nextNonce(), end-1), tx.Nonce)
 }
 
-// checkFee compares the fee with the minimum, and with that of the transaction to replace.
-func (p *Pool) checkFee(s *sender, tx *chain.Transaction, now time.Time) error {
+// checkFee compares the fee with the minimum.
+func (p *Pool) checkFee(tx *chain.Transaction, now time.Time) error {
 	if least := p.minFee(len(tx.Raw()), now); tx.Fee < least {
 		return refused("fee %d is below this node's minimum: want at least %d for %d bytes", tx.Fee, least, len(tx.Raw()))
 	}
+	return nil
+}
+
+// checkReplacement compares the fee with that of the transaction to replace.
+func (p *Pool) checkReplacement(s *sender, tx *chain.Transaction) error {
 	old := s.at(tx.Nonce)
 	if old == nil {
 		return nil
@@ -131,6 +138,9 @@ func (p *Pool) insert(s *sender, tx *chain.Transaction, src chain.Source, seen, 
 	old, zeroFee := s.at(tx.Nonce), max(p.zeroFee, p.cfg.maxZeroFee()) // reverted blocks may have brought more
 	e := p.newEntry(s, kept, src, seen)
 	e.shared = shared
+	if p.cfg.isExempt(s, tx) {
+		zeroFee += e.cost
+	}
 	if old != nil {
 		p.unlink(old)
 	}

@@ -81,6 +81,7 @@ func (p *Pool) link(e *entry) {
 	p.ages.set(e, true)
 	if p.cfg.isOrder(e.tx) {
 		p.orders[e] = struct{}{}
+		s.validator = p.cfg.isValidatorOrder(e.tx)
 	}
 	p.count(e, 1)
 }
@@ -119,6 +120,7 @@ func (p *Pool) count(e *entry, by int) {
 // refresh updates a sender's place after its list or account changed, and returns the
 // entries whose gap has closed.
 func (p *Pool) refresh(s *sender) (unblocked []*entry) {
+	s.priority = p.cfg.countPriority(s)
 	s.order()
 	for i, e := range s.list {
 		switch waits := i >= s.ready; {
@@ -133,7 +135,7 @@ func (p *Pool) refresh(s *sender) (unblocked []*entry) {
 	}
 	p.best.set(s, s.ready > 0)
 	p.worst.set(s, len(s.list) > 0)
-	p.worstZeroFee.set(s, len(s.list) > 0 && s.list[len(s.list)-1].tx.Fee == 0)
+	p.worstZeroFee.set(s, len(s.list) > s.priority && s.list[len(s.list)-1].tx.Fee == 0)
 	if len(s.list) == 0 {
 		delete(p.senders, s.address)
 	}

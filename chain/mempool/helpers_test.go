@@ -69,7 +69,7 @@ func check(t fatal, p *Pool) {
 		if s.ready > 0 {
 			ready++
 		}
-		if free := s.list[len(s.list)-1].tx.Fee == 0; free != (s.worstZeroFeeAt >= 0) || free && p.worstZeroFee.items[s.worstZeroFeeAt] != s {
+		if free := s.list[len(s.list)-1].tx.Fee == 0 && s.priority < len(s.list); free != (s.worstZeroFeeAt >= 0) || free && p.worstZeroFee.items[s.worstZeroFeeAt] != s {
 			t.Fatalf("sender %s: index %d in worstZeroFee", a, s.worstZeroFeeAt)
 		}
 		for _, e := range s.list {
@@ -134,7 +134,7 @@ func checkSender(t fatal, s *sender) {
 	}
 	at := 0
 	for i, c := range s.packages {
-		if c.from != at || c.to <= c.from || i > 0 && s.packages[i-1].rate < c.rate {
+		if c.from != at || c.to <= c.from || i > 0 && s.packages[i-1].priority == 0 && s.packages[i-1].rate < c.rate {
 			t.Fatalf("sender %s: package %d of %v", s.address, i, s.packages)
 		}
 		at = c.to

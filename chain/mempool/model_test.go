@@ -76,6 +76,9 @@ func (m *model) draw(t *rapid.T) *chain.Transaction {
 		tx.To = senderAddress(rapid.IntRange(0, 7).Draw(t, "to"))
 		tx.Amount = uint64(rapid.IntRange(0, 60).Draw(t, "amount"))
 	}
+	if rapid.IntRange(0, 5).Draw(t, "order") == 5 {
+		tx.To = chain.RegisterAddress
+	}
 	return chain.NewTransaction(tx)
 }
 
@@ -217,6 +220,8 @@ func TestPoolKeepsItsInvariants(t *testing.T) {
 			p: New(Config{
 				MaxBytes:     uint64(rapid.SampledFrom([]int{12_000, 25_000, 200_000}).Draw(t, "cap")),
 				MaxPerSender: 8,
+				CheckOrder:   acceptOrder,
+				IsValidator:  firstTwo,
 			}),
 			accounts: map[chain.Address]chain.Account{},
 			now:      start,

@@ -12,15 +12,19 @@ import (
 
 // key is a position in the pool's order.
 type key struct {
-	waiting bool
-	rate    float64 // units per byte
-	turn    uint64  // the latest up to here
-	arrival uint64  // the latest up to here
+	waiting  bool
+	priority uint64  // 0: none
+	rate     float64 // units per byte
+	turn     uint64  // the latest up to here
+	arrival  uint64  // the latest up to here
 }
 
 func (k key) before(o key) bool {
 	if k.waiting != o.waiting {
 		return o.waiting
+	}
+	if k.priority != o.priority {
+		return k.priority > o.priority
 	}
 	return cmp.Or(cmp.Compare(o.rate, k.rate), cmp.Compare(k.turn, o.turn), cmp.Compare(k.arrival, o.arrival)) < 0
 }
@@ -34,12 +38,16 @@ type sender struct {
 	packages []feePackage  // of list[:ready], best first
 	last     key           // of the end of the list
 
+	validator bool // known while the list has an order
+	priority  int  // list[:priority] go before other transactions
+
 	// Indexes in the queues of Pool; −1: not in it.
 	bestAt, worstAt, worstZeroFeeAt int
 }
 
 // feePackage is a run of a sender's ready entries that pays a higher rate together than any
-// shorter run from its start. The packages of a sender have falling rates.
+// shorter run from its start. The packages of a sender have falling rates. Before them, the
+// entries with priority form one package.
 type feePackage struct {
 	key
 	from, to  int // list[from:to]
@@ -74,10 +82,13 @@ func (s *sender) order() {
 	}
 	s.packages = s.packages[:0]
 	for i, e := range s.list[:s.ready] {
-		next := feePackage{key{false, e.rate, e.turn, e.seq}, i, i + 1, e.tx.Fee, uint64(len(e.tx.Raw()))}
-		for n := len(s.packages); n > 0 && next.rate > s.packages[n-1].rate; n-- {
+		next := feePackage{key{false, 0, e.rate, e.turn, e.seq}, i, i + 1, e.tx.Fee, uint64(len(e.tx.Raw()))}
+		for n := len(s.packages); n > 0 && (i < s.priority || s.packages[n-1].priority == 0 && next.rate > s.packages[n-1].rate); n-- {
 			next = s.packages[n-1].join(next)
 			s.packages = s.packages[:n-1]
+		}
+		if i < s.priority {
+			next.priority = priorityOf(next.size)
 		}
 		if n := len(s.packages); n > 0 {
 			next.turn, next.arrival = max(next.turn, s.packages[n-1].turn), max(next.arrival, s.packages[n-1].arrival)
@@ -87,9 +98,9 @@ func (s *sender) order() {
 	}
 	for i, e := range s.list[s.ready:] {
 		if i == 0 {
-			s.last = key{true, e.rate, e.turn, e.seq}
+			s.last = key{true, 0, e.rate, e.turn, e.seq}
 		}
-		s.last = key{true, min(s.last.rate, e.rate), max(s.last.turn, e.turn), max(s.last.arrival, e.seq)}
+		s.last = key{true, 0, min(s.last.rate, e.rate), max(s.last.turn, e.turn), max(s.last.arrival, e.seq)}
 	}
 }
 
@@ -193,6 +204,12 @@ func (w *walk) more(c candidate) {
 	if i := c.number + 1; i < len(c.sender.packages) {
 		heap.Push(&w.open, candidate{c.sender.packages[i], c.sender, i, -1})
 	}
+}
+
+// demote returns the rest of a package to the walk, without priority.
+func (w *walk) demote(c candidate, taken int) {
+	c.priority, c.from, c.node = 0, c.from+taken, -1
+	heap.Push(&w.open, c)
 }
 
 func (c candidate) entries() []*entry { return c.sender.list[c.from:c.to] }

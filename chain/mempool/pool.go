@@ -4,7 +4,8 @@
 // per byte, then those that wait behind a gap in their sender's nonces. Templates are
 // filled from the front, and a full pool drops from the back. Transactions of one sender
 // are in the order of their nonces, and in packages that are worth most when they are mined
-// together, so that a high fee also pays for the transactions before it.
+// together, so that a high fee also pays for the transactions before it. Orders of
+// validators go before all others, within limits.
 //
 // Transactions without a fee take turns by origin (a peer, or this node's API): each origin
 // gets as many bytes into blocks as any other. If a peer floods the pool, its own
@@ -33,6 +34,9 @@ type Config struct {
 	// CheckOrder returns why an order to the register cannot be executed at the tip, although
 	// it is its sender's next transaction. It is nil on chains without validators.
 	CheckOrder func(*chain.Transaction) error
+	// IsValidator reports whether an address is a validator at the tip. If it or CheckOrder is
+	// nil, no order has priority.
+	IsValidator func(chain.Address) bool
 }
 
 // Shares of MaxBytes. Of the share for transactions without a fee, one peer gets an eighth.
@@ -50,7 +54,7 @@ type Pool struct {
 
 	best         queue[*sender]      // those with a ready transaction, best first
 	worst        queue[*sender]      // all, by the end of their list, worst first
-	worstZeroFee queue[*sender]      // those whose last transaction has no fee, worst first
+	worstZeroFee queue[*sender]      // those whose last transaction has no fee and no priority, worst first
 	ages         queue[*entry]       // oldest first
 	orders       map[*entry]struct{} // to the register, if there is one
 

@@ -22,13 +22,13 @@ type TemplateLimits struct {
 // Select returns transactions for a block on the tip, in the pool's order, so that the block
 // can be executed. It executes them on accounts, and removes none from the pool. If ZeroFeeBytes
 // is too small for a transaction, the later ones without a fee wait too, so that space for it
-// can be saved up.
+// can be saved up. It does not limit the orders of validators.
 // An error that matches chain.ErrInvalidState means that the miner's balance has no space for
 // the reward; others are those of accounts.
 func (p *Pool) Select(accounts *chain.Overlay, space TemplateLimits) ([]*chain.Transaction, error) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	t := template{accounts: accounts, space: space}
+	t := template{accounts: accounts, space: space, priority: space.maxPriority()}
 	miner, err := t.accounts.Get(space.Miner)
 	if err != nil {
 		return nil, fmt.Errorf("select transactions: %w", err)
@@ -37,15 +37,18 @@ func (p *Pool) Select(accounts *chain.Overlay, space TemplateLimits) ([]*chain.T
 	w := newWalk(p.best.items)
 	for t.misses < maxMisses && !t.full() {
 		c, ok := w.next()
-		if !ok || c.rate == 0 && t.mustSaveFor(c.entries()[0].tx) {
+		if !ok || c.priority == 0 && c.rate == 0 && t.mustSaveFor(c.entries()[0].tx) {
 			break
 		}
-		all, err := t.add(c.entries(), c.rate >= rateStep)
+		before := len(t.txs)
+		all, err := t.add(c.entries(), c.rate >= rateStep, c.priority > 0)
 		if err != nil {
 			return nil, fmt.Errorf("select transactions: %w", err)
 		}
 		if all {
 			w.more(c)
+		} else if c.priority > 0 {
+			w.demote(c, len(t.txs)-before)
 		}
 	}
 	if err := t.accounts.Reward(space.Miner, space.Reward, t.fees); err != nil {
@@ -59,6 +62,7 @@ type template struct {
 	accounts *chain.Overlay
 	txs      []*chain.Transaction
 	space    TemplateLimits // what is left
+	priority uint64         // bytes that are left for transactions with priority
 	fees     uint64
 	earned   uint64 // the miner's balance once the block is executed
 	misses   int    // too large, in a row
@@ -88,8 +92,11 @@ func (t *template) earnedWith(tx *chain.Transaction) uint64 {
 
 // add adds entries of one sender in order, until one does not fit. paid means that the fees
 // of some of them pay for the others.
-func (t *template) add(entries []*entry, paid bool) (all bool, err error) {
+func (t *template) add(entries []*entry, paid, priority bool) (all bool, err error) {
 	for _, e := range entries {
+		if priority && t.priority == 0 {
+			return false, nil
+		}
 		size := uint64(len(e.tx.Raw()))
 		if len(t.txs) > 0 {
 			size++ // the comma before it
@@ -99,7 +106,7 @@ func (t *template) add(entries []*entry, paid bool) (all bool, err error) {
 		if t.full() || e.tx.Fee > canonical.MaxInteger-t.fees || earned > max(t.earned, canonical.MaxInteger) {
 			return false, nil
 		}
-		zeroFee := e.tx.Fee == 0 && !paid
+		zeroFee := e.tx.Fee == 0 && !paid && !priority
 		if size > t.space.Bytes || zeroFee && size > t.space.ZeroFeeBytes {
 			t.misses++
 			return false, nil
@@ -119,6 +126,7 @@ func (t *template) add(entries []*entry, paid bool) (all bool, err error) {
 		}
 		t.txs = append(t.txs, tx)
 		t.space.Bytes -= size
+		t.priority -= min(t.priority, size)
 		if zeroFee {
 			t.space.ZeroFeeBytes -= size
 		}

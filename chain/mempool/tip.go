@@ -88,6 +88,7 @@ func (p *Pool) UpdateTip(steps []Step, now time.Time) TipUpdate {
 	p.served += (zeroFee - p.zeroFee) / max(1, origins)
 	restored := p.restoreReverted(c, touched, now, &result)
 	result.Dropped = append(result.Dropped, p.dropOrders(touched)...)
+	p.updateValidators(touched)
 	var unblocked []*entry
 	for _, a := range slices.Sorted(maps.Keys(touched)) {
 		result.Dropped = append(result.Dropped, p.dropUnpaid(touched[a])...)
