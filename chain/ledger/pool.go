@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
+	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/mempool"
@@ -15,6 +17,7 @@ import (
 type Transactions struct {
 	ledger *Ledger
 	pool   *mempool.Pool
+	pause  atomic.Pointer[time.Time] // when expiry pauses if no block comes; written under mu
 
 	register  tipRegister          // guarded by mu
 	unblocked []*chain.Transaction // to be published; guarded by mu
@@ -120,6 +123,10 @@ func (p *Transactions) loadPool() error {
 		return fmt.Errorf("read waiting transactions: %w", err)
 	}
 	slices.SortStableFunc(rows, func(a, b store.Pending) int { return a.Seen.Compare(b.Seen) })
+	oldest := p.ledger.now()
+	if len(rows) > 0 {
+		oldest = rows[0].Seen
+	}
 	var invalid []chain.Hash
 	for _, row := range rows {
 		t, err := p.ledger.rules.DecodeTransaction(row.Raw)
@@ -141,7 +148,7 @@ func (p *Transactions) loadPool() error {
 	if err := p.ledger.store.DeletePending(invalid); err != nil && !errors.Is(err, store.ErrReadOnly) {
 		return err
 	}
-	return nil
+	return p.restorePauses(oldest)
 }
 
 // updatePool updates the pool after a change of the best chain, and deletes the rows of
@@ -163,6 +170,7 @@ func (p *Transactions) updatePool(batch store.Batch) {
 	if p.ledger.templates.zeroFee != (zeroFeeBudget{}) {
 		p.ledger.templates.zeroFee = p.ledger.templates.zeroFee.update(steps)
 	}
+	p.noteBlock(p.ledger.now())
 	result := p.pool.UpdateTip(steps, p.ledger.now())
 	gone = slices.Concat(gone, result.Dropped, p.pool.Expire(p.ledger.now()))
 	if err := p.ledger.store.DeletePending(idsOf(gone)); err != nil {
@@ -197,7 +205,7 @@ func (p *Transactions) UnblockedTransactions() []*chain.Transaction {
 // use yet, and those that expire soon. It looks at no more than 2*limit transactions,
 // because peers ask often.
 func (p *Transactions) TransactionIDs(limit int) []chain.Hash {
-	now := p.ledger.now()
+	now := p.expiryTime()
 	var ids []chain.Hash
 	for _, e := range p.pool.Entries(2 * limit) {
 		if len(ids) >= limit || e.Waiting {

@@ -19,7 +19,7 @@ import (
 )
 
 func TestPoolSurvivesARestart(t *testing.T) {
-	w := newWorld(t)
+	w := newSlowWorld(t)
 	mined, waits, gap := w.pay("alice", "bob", 0, 1), w.pay("alice", "bob", 1, 1), w.pay("alice", "bob", 3, 1)
 	for _, tx := range []*chain.Transaction{mined, waits, gap} {
 		if err := w.submit(chain.Source{Origin: chain.FromAPI}, tx); err != nil {
@@ -48,10 +48,7 @@ func TestPoolSurvivesARestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.ledger = again
-	w.draw("g─a─b", nil)
-	if err := w.gossip("b"); err != nil {
-		t.Fatal(err)
-	}
+	w.pass(4 * time.Hour)
 	if s, err := again.Transactions().Status(waits.ID()); err != nil || s.State != ledger.TxExpired {
 		t.Errorf("after four hours: want expired, got %s, %v", s.State, err)
 	}
@@ -163,7 +160,7 @@ func TestCompactBlocksAreFilledFromThePool(t *testing.T) {
 // TestMissingTransactionsSkipsKnownAndExpiredOnes checks that a node does not ask its peers
 // for transactions that it has, that were replaced, or that have expired.
 func TestMissingTransactionsSkipsKnownAndExpiredOnes(t *testing.T) {
-	w := newWorld(t)
+	w := newSlowWorld(t)
 	mined, pending, gap := w.pay("alice", "bob", 0, 1), w.pay("alice", "bob", 1, 1), w.pay("alice", "bob", 4, 1)
 	replaced, by := w.pay("alice", "bob", 2, 1), w.rules.Sign(chain.Transaction{Nonce: 2, Fee: 2}, key("alice"))
 	for _, tx := range []*chain.Transaction{mined, pending, gap, replaced, by} {
@@ -188,11 +185,7 @@ func TestMissingTransactionsSkipsKnownAndExpiredOnes(t *testing.T) {
 	if got := w.ledger.Transactions().RawTransactions(all); len(got) != 3 || !bytes.Equal(got[0], pending.Raw()) {
 		t.Errorf("want the three of the pool in order, got %d", len(got))
 	}
-	w.now = w.now.Add(4 * time.Hour)
-	w.draw("g─a─b", nil)
-	if err := w.gossip("b"); err != nil {
-		t.Fatal(err)
-	}
+	w.pass(4 * time.Hour)
 	if left := w.ledger.Transactions().TransactionIDs(10); len(left) != 0 {
 		t.Fatalf("want all to be expired, got %d in the pool", len(left))
 	}
@@ -203,7 +196,7 @@ func TestMissingTransactionsSkipsKnownAndExpiredOnes(t *testing.T) {
 // TransactionIDs holds the ledger's lock and peers can call it often, so it must not read them
 // all.
 func TestTransactionIDsReadsFewTransactions(t *testing.T) {
-	w := newWorld(t)
+	w := newSlowWorld(t)
 	add := func(tx *chain.Transaction) chain.Hash {
 		if err := w.submit(fromPeer, tx); err != nil {
 			t.Fatal(err)
@@ -213,7 +206,7 @@ func TestTransactionIDsReadsFewTransactions(t *testing.T) {
 	for i := range 20 {
 		add(w.rules.Sign(chain.Transaction{Data: "old"}, key(fmt.Sprint(i))))
 	}
-	w.now = w.now.Add(2*time.Hour + 45*time.Minute)
+	w.pass(2*time.Hour + 45*time.Minute)
 	fresh := add(w.rules.Sign(chain.Transaction{Data: "fresh"}, key("sensor")))
 	for limit, want := range map[int][]chain.Hash{5: nil, 10: nil, 11: {fresh}} {
 		if got := w.ledger.Transactions().TransactionIDs(limit); !slices.Equal(got, want) {
@@ -227,6 +220,8 @@ func TestTransactionIDsReadsFewTransactions(t *testing.T) {
 // restarts, so it forgets what has expired. The record still leaves both pools.
 func TestPeersDoNotBringBackExpiredTransactions(t *testing.T) {
 	a, b := newWorld(t), newWorld(t)
+	a.extend()
+	b.extend()
 	record := a.rules.Sign(chain.Transaction{Data: "20.5 C"}, key("sensor"))
 	if err := a.submit(chain.Source{Origin: chain.FromAPI}, record); err != nil {
 		t.Fatal(err)
@@ -247,7 +242,7 @@ func TestPeersDoNotBringBackExpiredTransactions(t *testing.T) {
 		}
 	}
 	const lifetime = 3 * 60
-	parent := "g"
+	parent := a.names[a.ledger.Tip().Tip.Hash]
 	for minute := 1; minute <= 2*lifetime; minute++ {
 		name := fmt.Sprint(minute)
 		for _, w := range []*world{a, b} {

@@ -17,12 +17,15 @@ type Entry struct {
 	Seen        time.Time    // when it came first
 	Source      chain.Source // from whom it came first; zero after a reorg
 	Waiting     bool         // behind a gap in its sender's nonces: it cannot be mined or relayed yet
+
+	paused time.Duration // since Seen; it does not count towards expiry
 }
 
 // entry is an Entry with its places in the pool.
 type entry struct {
 	tx      *chain.Transaction
 	seen    time.Time
+	since   time.Time // from when its age counts
 	origin  *origin
 	sender  *sender
 	seq     uint64 // order of arrival; no two are equal
@@ -34,7 +37,9 @@ type entry struct {
 	shared  bool // tx is verified, so more than one block may hold it
 }
 
-func (e *entry) export() Entry { return Entry{e.tx, e.seen, e.origin.source, e.waiting} }
+func (e *entry) export() Entry {
+	return Entry{e.tx, e.seen, e.origin.source, e.waiting, e.since.Sub(e.seen)}
+}
 
 // origin counts the transactions from one source. What a peer published and what this node
 // fetched from its pool are two origins, so that a flood that the peer published does not
@@ -61,7 +66,7 @@ func (p *Pool) newEntry(s *sender, tx *chain.Transaction, src chain.Source, seen
 		o = &origin{source: src}
 	}
 	e := &entry{
-		tx: tx, seen: seen, origin: o, sender: s, seq: p.seq, cost: costOf(tx),
+		tx: tx, seen: seen, since: seen, origin: o, sender: s, seq: p.seq, cost: costOf(tx),
 		rate: rateOf(tx.Fee, uint64(len(tx.Raw()))), ageAt: -1,
 	}
 	if tx.Fee == 0 {

@@ -15,7 +15,7 @@ func (p *Pool) Expire(now time.Time) []*chain.Transaction {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var out []*entry
-	for len(p.ages.items) > 0 && now.Sub(p.ages.items[0].seen) >= maxAge {
+	for len(p.ages.items) > 0 && now.Sub(p.ages.items[0].since) >= maxAge {
 		e := p.ages.items[0]
 		p.unlink(e)
 		p.refresh(e.sender)
@@ -24,9 +24,19 @@ func (p *Pool) Expire(now time.Time) []*chain.Transaction {
 	return append(p.noteRemoved(out, Removal{Reason: RemovedExpired}), p.enforceLimits(now)...)
 }
 
+// PauseExpiry makes a past period not count towards expiry. Pass periods in their order, each once.
+func (p *Pool) PauseExpiry(from, to time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	skip := func(t time.Time) time.Time { return t.Add(max(0, min(to.Sub(from), to.Sub(t)))) }
+	for _, e := range p.ages.items { // their order stays
+		e.since = skip(e.since)
+	}
+}
+
 // ExpiresSoon reports whether an entry has less than a sixth of its time left. It is then not
 // offered to peers: one that got it earlier may have dropped and forgotten it, and would
 // take it for a new one.
 func (e Entry) ExpiresSoon(now time.Time) bool {
-	return now.Sub(e.Seen) > maxAge-maxAge/6
+	return now.Sub(e.Seen)-e.paused > maxAge-maxAge/6
 }

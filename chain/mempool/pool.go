@@ -95,7 +95,7 @@ func New(cfg Config) *Pool {
 		worst:        queue[*sender]{less: worseEnd, index: func(s *sender) *int { return &s.worstAt }},
 		worstZeroFee: queue[*sender]{less: worseEnd, index: func(s *sender) *int { return &s.worstZeroFeeAt }},
 		ages: queue[*entry]{
-			less:  func(a, b *entry) bool { return a.seen.Before(b.seen) },
+			less:  func(a, b *entry) bool { return a.since.Before(b.since) },
 			index: func(e *entry) *int { return &e.ageAt },
 		},
 	}

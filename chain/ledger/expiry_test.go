@@ -1,0 +1,55 @@
+package ledger_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/ledger"
+	"github.com/lp2pnode/lp2pnode/chain/mempool"
+)
+
+// newSlowWorld returns a world whose blocks are half an hour apart.
+func newSlowWorld(t *testing.T) *world {
+	return newWorldOn(t, vfs.NewMem(), func(p *chain.Params) { p.BlockIntervalMS = 30 * 60_000 })
+}
+
+// pass lets time pass, with an empty block at each interval.
+func (w *world) pass(d time.Duration) {
+	w.t.Helper()
+	for interval := w.rules.Params.BlockInterval(); d > 0; d -= interval {
+		w.now = w.now.Add(min(d, interval))
+		w.extend()
+	}
+}
+
+// TestTimeWithoutBlocksDoesNotCountTowardsExpiry has two outages of a day. The first hour of each
+// counts, because blocks of this chain can be so far apart.
+func TestTimeWithoutBlocksDoesNotCountTowardsExpiry(t *testing.T) {
+	for _, restarts := range []bool{false, true} {
+		w := newSlowWorld(t)
+		restart := func() {
+			if restarts {
+				w.reopen(mempool.Config{})
+			}
+		}
+		w.extend()
+		tx := w.pay("alice", "bob", 0, 1)
+		w.mustSubmit(tx)
+		for range 2 {
+			w.now = w.now.Add(24 * time.Hour)
+			restart()
+			if len(w.ledger.Transactions().TransactionIDs(1)) != 1 {
+				t.Error("the transaction is not offered to peers")
+			}
+			w.extend()
+			restart()
+		}
+		w.pass(59 * time.Minute)
+		w.requireState(ledger.TxPending, tx)
+		w.pass(time.Minute)
+		w.requireState(ledger.TxExpired, tx)
+	}
+}
