@@ -84,6 +84,7 @@ func Open(st *store.Store, rules *chain.Rules, cfg Config) (*Ledger, error) {
 	if len(rules.Params.Validators) > 0 {
 		cfg.Pool.CheckOrder, cfg.Pool.IsValidator = l.txs.register.checkOrder, l.txs.register.isValidator
 	}
+	cfg.Pool.Load = l.txs.load
 	l.future.ledger, l.templates.ledger = l, l
 	l.txs = Transactions{ledger: l, pool: mempool.New(cfg.Pool), register: tipRegister{ledger: l}}
 	if l.log == nil {

@@ -66,7 +66,7 @@ func (p *Transactions) AddTransactions(src chain.Source, txs ...*chain.Transacti
 		}
 		// A known transaction is written again, because gossip does not sync it.
 		if err == nil || fromAPI && errors.Is(err, chain.ErrKnown) {
-			rows, stored = append(rows, store.Pending{ID: t.ID(), Raw: t.Raw(), Seen: p.ledger.now(), Source: src}), append(stored, i)
+			rows, stored = append(rows, p.rowOf(t, src)), append(stored, i)
 		}
 		if err != nil {
 			results[i].Err = fmt.Errorf("transaction %s: %w", t.ID(), err)
@@ -83,6 +83,15 @@ func (p *Transactions) AddTransactions(src chain.Source, txs ...*chain.Transacti
 		}
 	}
 	return results
+}
+
+// rowOf returns the row of a transaction. It keeps the pool's source, which shows whether the
+// transaction was reverted.
+func (p *Transactions) rowOf(t *chain.Transaction, src chain.Source) store.Pending {
+	if e, ok := p.pool.Get(t.ID()); ok {
+		src = e.Source
+	}
+	return store.Pending{ID: t.ID(), Raw: t.Raw(), Seen: p.ledger.now(), Source: src}
 }
 
 func (p *Transactions) addToPool(src chain.Source, t *chain.Transaction) (mempool.Added, error) {
@@ -115,42 +124,6 @@ func idsOf(txs []*chain.Transaction) []chain.Hash {
 	return ids
 }
 
-// loadPool adds the waiting transactions on disk to the pool, and deletes those that are no
-// longer valid.
-func (p *Transactions) loadPool() error {
-	rows, err := p.ledger.store.Pending()
-	if err != nil {
-		return fmt.Errorf("read waiting transactions: %w", err)
-	}
-	slices.SortStableFunc(rows, func(a, b store.Pending) int { return a.Seen.Compare(b.Seen) })
-	oldest := p.ledger.now()
-	if len(rows) > 0 {
-		oldest = rows[0].Seen
-	}
-	var invalid []chain.Hash
-	for _, row := range rows {
-		t, err := p.ledger.rules.DecodeTransaction(row.Raw)
-		if err == nil {
-			var account chain.Account
-			if account, err = p.ledger.accounts.get(t.From); err != nil {
-				return fmt.Errorf("read account %s: %w", t.From, err)
-			}
-			_, err = p.pool.Restore(t, row.Source, account, row.Seen, p.ledger.now())
-		}
-		if err != nil {
-			p.ledger.log.Debug("waiting transaction dropped", "id", row.ID, "error", err)
-			invalid = append(invalid, row.ID)
-		}
-	}
-	if restored := len(rows) - len(invalid); restored > 0 {
-		p.ledger.log.Info("waiting transactions restored", "count", restored)
-	}
-	if err := p.ledger.store.DeletePending(invalid); err != nil && !errors.Is(err, store.ErrReadOnly) {
-		return err
-	}
-	return p.restorePauses(oldest)
-}
-
 // updatePool updates the pool after a change of the best chain, and deletes the rows of
 // transactions that do not wait any more. With mu held.
 func (p *Transactions) updatePool(batch store.Batch) {
@@ -173,7 +146,7 @@ func (p *Transactions) updatePool(batch store.Batch) {
 	p.noteBlock(p.ledger.now())
 	result := p.pool.UpdateTip(steps, p.ledger.now())
 	gone = slices.Concat(gone, result.Dropped, p.pool.Expire(p.ledger.now()))
-	if err := p.ledger.store.DeletePending(idsOf(gone)); err != nil {
+	if err := p.ledger.store.DeletePending(append(idsOf(gone), result.DroppedIDs...)); err != nil {
 		p.ledger.log.Error("cannot update the waiting transactions on disk", "error", err)
 	}
 	p.unblock(result.Restored)

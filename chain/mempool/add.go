@@ -36,12 +36,12 @@ func (p *Pool) Add(tx *chain.Transaction, src chain.Source, account chain.Accoun
 		return Added{}, err
 	}
 	if !p.cfg.isExempt(s, tx) {
-		err = cmp.Or(p.cfg.checkWindow(s, tx), p.checkFee(tx, now), p.checkZeroFee(tx, src))
+		err = cmp.Or(p.checkWindow(s, tx), p.checkBacklog(s, tx), p.checkFee(tx, now), p.checkZeroFee(tx, src))
 	}
 	if err = cmp.Or(err, p.checkReplacement(s, tx), p.cfg.checkOrder(s, tx)); err != nil {
 		return Added{}, err
 	}
-	added, err := p.insert(s, tx, src, now, now)
+	added, err := p.insert(p.verifiedEntry(s, tx, src, now), false, now)
 	if err == nil {
 		p.noteAdded(tx.ID())
 	}
@@ -50,6 +50,8 @@ func (p *Pool) Add(tx *chain.Transaction, src chain.Source, account chain.Accoun
 
 // Restore adds a transaction that an earlier run of this node held. It was first seen at
 // another time, and the minimum fee and the limits per sender and peer do not apply.
+// With Config.Load, what does not fit goes to the backlog, and so does a reverted transaction,
+// whose src is zero. Call UpdateTip without steps after the last one.
 func (p *Pool) Restore(tx *chain.Transaction, src chain.Source, account chain.Account, seen, now time.Time) (Added, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -57,20 +59,40 @@ func (p *Pool) Restore(tx *chain.Transaction, src chain.Source, account chain.Ac
 	if err != nil {
 		return Added{}, err
 	}
-	return p.insert(s, tx, src, seen, now)
+	e := p.verifiedEntry(s, tx, src, seen)
+	if p.cfg.Load == nil || s.at(tx.Nonce) != nil || p.backlog.at(tx.From, tx.Nonce) != nil {
+		return p.insert(e, true, now)
+	}
+	if e.reverted = src == (chain.Source{}); e.reverted {
+		e.since = now
+	}
+	if !e.reverted || p.cfg.isExempt(s, tx) {
+		if added, err := p.insert(e, true, now); err == nil {
+			return added, nil
+		}
+	}
+	p.backlog.add(tx, s.account, now)
+	return Added{Waiting: true}, nil
+}
+
+// verifiedEntry returns an entry for a transaction whose signature was checked.
+func (p *Pool) verifiedEntry(s *sender, tx *chain.Transaction, src chain.Source, seen time.Time) *entry {
+	if cap(tx.Raw()) > maxCap(tx) { // a copy lets go of the larger buffer
+		return p.newEntry(s, chain.NewTransaction(*tx), src, seen)
+	}
+	e := p.newEntry(s, tx, src, seen)
+	e.shared = true
+	return e
 }
 
 // senderOf returns the sender of a transaction that is new and has an unused nonce.
 func (p *Pool) senderOf(tx *chain.Transaction, account chain.Account) (*sender, error) {
-	if p.ids[tx.ID()] != nil {
+	if p.has(tx.ID()) {
 		return nil, fmt.Errorf("%w: transaction %s waits in the pool", chain.ErrKnown, tx.ID())
 	}
-	s := p.senders[tx.From]
-	if s == nil {
-		s = newSender(tx.From, account)
-	}
+	s := p.senderAt(tx.From, account)
 	if tx.Nonce < s.account.Nonce {
-		return nil, chain.InvalidState(chain.RuleNonce, s.nextNonce(), tx.Nonce)
+		return nil, chain.InvalidState(chain.RuleNonce, p.backlog.nextNonce(s), tx.Nonce)
 	}
 	if tx.Nonce >= canonical.MaxInteger {
 		return nil, chain.InvalidState(chain.RuleOverflow, "a nonce that can grow", tx.Nonce)
@@ -79,15 +101,16 @@ func (p *Pool) senderOf(tx *chain.Transaction, account chain.Account) (*sender, 
 }
 
 // checkWindow limits how far a nonce may be ahead of the account's.
-func (c *Config) checkWindow(s *sender, tx *chain.Transaction) error {
-	end := s.account.Nonce + c.MaxPerSender
-	switch {
-	case tx.Nonce < end || s.at(tx.Nonce) != nil:
+func (p *Pool) checkWindow(s *sender, tx *chain.Transaction) error {
+	end := s.account.Nonce + p.cfg.MaxPerSender
+	if tx.Nonce < end || s.at(tx.Nonce) != nil || p.backlog.at(tx.From, tx.Nonce) != nil {
 		return nil
-	case tx.Nonce == s.nextNonce():
-		return refused("%d transactions of this sender wait already: send more after the next block", s.ready)
 	}
-	return chain.InvalidState(chain.RuleNonce, fmt.Sprintf("%d (or up to %d, to wait for it)", s.nextNonce(), end-1), tx.Nonce)
+	next := p.backlog.nextNonce(s)
+	if tx.Nonce == next {
+		return refused("%d transactions of this sender wait already: send more after the next block", next-s.account.Nonce)
+	}
+	return chain.InvalidState(chain.RuleNonce, fmt.Sprintf("%d (or up to %d, to wait for it)", next, max(next, end-1)), tx.Nonce)
 }
 
 // checkFee compares the fee with the minimum.
@@ -100,13 +123,16 @@ func (p *Pool) checkFee(tx *chain.Transaction, now time.Time) error {
 
 // checkReplacement compares the fee with that of the transaction to replace.
 func (p *Pool) checkReplacement(s *sender, tx *chain.Transaction) error {
-	old := s.at(tx.Nonce)
+	old := p.backlog.at(tx.From, tx.Nonce)
+	if e := s.at(tx.Nonce); e != nil {
+		old = &backlogEntry{id: e.tx.ID(), fee: e.tx.Fee}
+	}
 	if old == nil {
 		return nil
 	}
-	if least := old.tx.Fee + max(1, (old.tx.Fee+9)/10); tx.Fee < least {
+	if least := old.fee + max(1, (old.fee+9)/10); tx.Fee < least {
 		return refused("nonce %d is taken by transaction %s with fee %d: to replace it, want a fee of at least %d; to send another, nonce %d",
-			tx.Nonce, old.tx.ID(), old.tx.Fee, least, s.nextNonce())
+			tx.Nonce, old.id, old.fee, least, p.backlog.nextNonce(s))
 	}
 	return nil
 }
@@ -122,22 +148,20 @@ func (p *Pool) checkZeroFee(tx *chain.Transaction, src chain.Source) error {
 	return nil
 }
 
-// insert adds tx if its sender can pay for all and there is space. Otherwise it leaves the
-// pool as it was.
-func (p *Pool) insert(s *sender, tx *chain.Transaction, src chain.Source, seen, now time.Time) (Added, error) {
+// insert adds e if its sender can pay for all and there is space. Otherwise it leaves the
+// pool as it was. keepAll is that of drop, for the entries that it evicts.
+func (p *Pool) insert(e *entry, keepAll bool, now time.Time) (Added, error) {
+	s, tx := e.sender, e.tx
 	if err := s.checkBalance(tx); err != nil {
 		return Added{}, err
 	}
 	if costOf(tx) > p.cfg.MaxBytes {
 		return Added{}, refused("%d bytes are more than the whole pool holds", len(tx.Raw()))
 	}
-	kept, shared := tx, true
-	if cap(tx.Raw()) > maxCap(tx) { // a copy lets go of the larger buffer
-		kept, shared = chain.NewTransaction(*tx), false
-	}
 	old, zeroFee := s.at(tx.Nonce), max(p.zeroFee, p.cfg.maxZeroFee()) // reverted blocks may have brought more
-	e := p.newEntry(s, kept, src, seen)
-	e.shared = shared
+	if e.reverted {
+		zeroFee = max(zeroFee, e.cost)
+	}
 	if p.cfg.isExempt(s, tx) {
 		zeroFee += e.cost
 	}
@@ -152,11 +176,15 @@ func (p *Pool) insert(s *sender, tx *chain.Transaction, src chain.Source, seen, 
 	}
 	p.minRate.raise(top, now)
 	added := Added{
-		Evicted: p.noteRemoved(out, Removal{Reason: RemovedEvicted}), Waiting: e.waiting, Unblocked: p.present(unblocked),
+		Evicted: p.drop(out, Removal{Reason: RemovedEvicted}, keepAll, now), Waiting: e.waiting, Unblocked: p.present(unblocked),
 	}
 	if old != nil {
 		added.Replaced = old.tx
 		p.removed.Add(old.tx.ID(), Removal{Reason: RemovedReplaced, By: tx.ID()})
+	}
+	if old := p.backlog.remove(tx.From, tx.Nonce); old != nil && old.id != tx.ID() {
+		added.Replaced, _ = p.cfg.Load(old.id) // it is replaced even if it cannot be read
+		p.removed.Add(old.id, Removal{Reason: RemovedReplaced, By: tx.ID()})
 	}
 	return added, nil
 }
@@ -182,6 +210,9 @@ func (p *Pool) fullError(e *entry) error {
 	size := len(e.tx.Raw())
 	if e.tx.Fee == 0 && p.zeroFee+e.cost > p.cfg.maxZeroFee() {
 		return refused("the pool's share for transactions without fee is full: pay a fee, or send it later")
+	}
+	if e.waiting && p.backlog.next(e.sender) != nil {
+		return errBehindBacklog
 	}
 	if e.waiting {
 		return refused("there is no space for nonce %d behind a gap: send nonce %d first", e.tx.Nonce, e.sender.nextNonce())

@@ -23,18 +23,19 @@ type Entry struct {
 
 // entry is an Entry with its places in the pool.
 type entry struct {
-	tx      *chain.Transaction
-	seen    time.Time
-	since   time.Time // from when its age counts
-	origin  *origin
-	sender  *sender
-	seq     uint64 // order of arrival; no two are equal
-	turn    uint64 // order among transactions without a fee; 0 if it has one
-	cost    uint64 // bytes of memory
-	rate    float64
-	ageAt   int  // index in Pool.ages
-	waiting bool // set by refresh
-	shared  bool // tx is verified, so more than one block may hold it
+	tx       *chain.Transaction
+	seen     time.Time
+	since    time.Time // from when its age counts
+	origin   *origin
+	sender   *sender
+	seq      uint64 // order of arrival; no two are equal
+	turn     uint64 // order among transactions without a fee; 0 if it has one
+	cost     uint64 // bytes of memory
+	rate     float64
+	ageAt    int  // index in Pool.ages
+	waiting  bool // set by refresh
+	reverted bool // or displaced by a reorg: it goes to the backlog instead of being evicted
+	shared   bool // tx is verified, so more than one block may hold it
 }
 
 func (e *entry) export() Entry {
@@ -75,6 +76,14 @@ func (p *Pool) newEntry(s *sender, tx *chain.Transaction, src chain.Source, seen
 	return e
 }
 
+// senderAt returns the sender with an address, or a new one with its account.
+func (p *Pool) senderAt(a chain.Address, account chain.Account) *sender {
+	if s := p.senders[a]; s != nil {
+		return s
+	}
+	return newSender(a, account)
+}
+
 // link adds e. The caller calls refresh(e.sender) next.
 func (p *Pool) link(e *entry) {
 	s := e.sender
@@ -113,6 +122,12 @@ func (p *Pool) count(e *entry, by int) {
 	e.origin.entries += by
 	p.bytes += uint64(by * len(e.tx.Raw()))
 	p.memory += cost
+	if e.reverted {
+		p.reverted += cost
+		if e.tx.Fee == 0 {
+			p.revertedZeroFee += cost
+		}
+	}
 	if e.waiting {
 		p.waiting += cost
 	}

@@ -37,11 +37,11 @@ func (p *Pool) evict(newcomer *entry, zeroFee uint64) (out []*entry, top float64
 	}
 }
 
-// enforceLimits evicts what is too much, and returns it.
-func (p *Pool) enforceLimits(now time.Time) []*chain.Transaction {
+// enforceLimits evicts what is too much, and returns it as drop does.
+func (p *Pool) enforceLimits(keepAll bool, now time.Time) []*chain.Transaction {
 	out, top, _ := p.evict(nil, math.MaxUint64)
 	if top > 0 {
 		p.minRate.raise(top, now)
 	}
-	return p.noteRemoved(out, Removal{Reason: RemovedEvicted})
+	return p.drop(out, Removal{Reason: RemovedEvicted}, keepAll, now)
 }

@@ -11,17 +11,23 @@ const maxAge = 3 * time.Hour
 
 // Expire removes the transactions that have waited for maxAge, and returns all that were
 // removed: the later ones of their senders now wait, and there is less space for those.
+// Reverted transactions can need longer, so they stay while blocks take any of them.
 func (p *Pool) Expire(now time.Time) []*chain.Transaction {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var out []*entry
 	for len(p.ages.items) > 0 && now.Sub(p.ages.items[0].since) >= maxAge {
 		e := p.ages.items[0]
+		if e.since.Before(p.revertedMined) && (e.reverted && !e.waiting || p.backlog.next(e.sender) != nil) {
+			e.since = p.revertedMined
+			p.ages.set(e, true)
+			continue
+		}
 		p.unlink(e)
 		p.refresh(e.sender)
 		out = append(out, e)
 	}
-	return append(p.noteRemoved(out, Removal{Reason: RemovedExpired}), p.enforceLimits(now)...)
+	return append(p.noteRemoved(out, Removal{Reason: RemovedExpired}), p.enforceLimits(false, now)...)
 }
 
 // PauseExpiry makes a past period not count towards expiry. Pass periods in their order, each once.
@@ -32,6 +38,10 @@ func (p *Pool) PauseExpiry(from, to time.Time) {
 	for _, e := range p.ages.items { // their order stays
 		e.since = skip(e.since)
 	}
+	for _, q := range p.backlog.senders {
+		q.since = skip(q.since)
+	}
+	p.revertedMined = skip(p.revertedMined)
 }
 
 // ExpiresSoon reports whether an entry has less than a sixth of its time left. It is then not

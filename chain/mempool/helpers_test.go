@@ -106,6 +106,7 @@ func check(t fatal, p *Pool) {
 		}
 	}
 	checkOrder(t, p)
+	checkBacklog(t, p)
 }
 
 // numbers are the counters of a pool.
@@ -115,7 +116,7 @@ type numbers struct {
 }
 
 func numbersOf(p *Pool) numbers {
-	return numbers{p.Len(), p.Bytes(), p.memory, p.waiting, p.zeroFee}
+	return numbers{p.Len() - len(p.backlog.ids), p.Bytes() - p.backlog.bytes, p.memory, p.waiting, p.zeroFee}
 }
 
 func checkSender(t fatal, s *sender) {
@@ -168,11 +169,11 @@ func checkOrder(t fatal, p *Pool) {
 		if got, ok := p.Position(tx.ID()); ok == e.Waiting || ok && got != i {
 			t.Fatalf("position %d (waiting %v): got %d, %v from Position", i, e.Waiting, got, ok)
 		}
-		if i == p.Len()-1 && p.worst.items[0].address != tx.From {
+		if i == len(p.ids)-1 && p.worst.items[0].address != tx.From {
 			t.Fatalf("want the last of the order evicted first")
 		}
 	}
-	if n != p.Len() {
+	if n != len(p.ids) {
 		t.Fatalf("the order has %d of %d", n, p.Len())
 	}
 }

@@ -31,7 +31,7 @@ type Removal struct {
 func (p *Pool) Removal(id chain.Hash) (Removal, bool) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	if p.ids[id] != nil {
+	if p.has(id) {
 		return Removal{}, false
 	}
 	return p.removed.Peek(id)

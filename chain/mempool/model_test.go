@@ -21,6 +21,7 @@ type model struct {
 	blocks   []Step // the best chain
 	now      time.Time
 	serial   uint64
+	disk     disk // of all transactions that were drawn
 }
 
 func (m *model) view(a chain.Address) (chain.Account, error) { return m.accounts[a], nil }
@@ -79,7 +80,7 @@ func (m *model) draw(t *rapid.T) *chain.Transaction {
 	if rapid.IntRange(0, 5).Draw(t, "order") == 5 {
 		tx.To = chain.RegisterAddress
 	}
-	return chain.NewTransaction(tx)
+	return m.disk.save(chain.NewTransaction(tx))
 }
 
 func (m *model) add(t *rapid.T) {
@@ -117,6 +118,9 @@ func (m *model) add(t *rapid.T) {
 func (m *model) at(tx *chain.Transaction) *chain.Transaction {
 	if s := m.p.senders[tx.From]; s != nil && s.at(tx.Nonce) != nil {
 		return s.at(tx.Nonce).tx
+	}
+	if e := m.p.backlog.at(tx.From, tx.Nonce); e != nil {
+		return m.disk[e.id]
 	}
 	return nil
 }
@@ -183,6 +187,9 @@ func (m *model) reorg(t *rapid.T) {
 		was[tx.ID()] = true
 	}
 	gone := map[chain.Hash]bool{}
+	for _, id := range moved.DroppedIDs {
+		moved.Dropped = append(moved.Dropped, m.disk[id])
+	}
 	for _, tx := range moved.Dropped {
 		if _, ok := m.p.Removal(tx.ID()); !ok || gone[tx.ID()] {
 			t.Fatalf("dropped without a reason, or twice: %s", tx.ID())
@@ -211,6 +218,9 @@ func ids(p *Pool) map[chain.Hash]bool {
 	for _, e := range p.Entries(math.MaxInt) {
 		set[e.Transaction.ID()] = true
 	}
+	for id := range p.backlog.ids {
+		set[id] = true
+	}
 	return set
 }
 
@@ -225,6 +235,10 @@ func TestPoolKeepsItsInvariants(t *testing.T) {
 			}),
 			accounts: map[chain.Address]chain.Account{},
 			now:      start,
+			disk:     disk{},
+		}
+		if rapid.Bool().Draw(t, "backlog") {
+			m.p.cfg.Load = m.disk.load
 		}
 		for i := range 5 {
 			m.accounts[senderAddress(i)] = chain.Account{Balance: uint64(i * 40)}
@@ -252,6 +266,11 @@ func TestPoolKeepsItsInvariants(t *testing.T) {
 // a template with all ready transactions.
 func (m *model) check(t *rapid.T) {
 	check(t, m.p)
+	for a, q := range m.p.backlog.senders {
+		if q.account != m.accounts[a] {
+			t.Fatalf("sender %s: the backlog has %+v, the chain %+v", a, q.account, m.accounts[a])
+		}
+	}
 	ready := 0
 	for a, s := range m.p.senders {
 		if s.account != m.accounts[a] {

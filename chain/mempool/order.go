@@ -256,10 +256,14 @@ func (p *Pool) Entries(limit int) []Entry {
 }
 
 // Position returns how many transactions would be mined before this one. It returns false if
-// the transaction is not in the pool or waits behind a gap.
+// the transaction is not in the pool or waits behind a gap. The whole backlog has the position
+// after those in memory.
 func (p *Pool) Position(id chain.Hash) (int, bool) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
+	if q := p.backlog.ids[id]; q != nil && !q.gap {
+		return len(p.ids), true
+	}
 	e := p.ids[id]
 	if e == nil || e.waiting {
 		return 0, false

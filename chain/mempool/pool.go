@@ -11,7 +11,10 @@
 // gets as many bytes into blocks as any other. If a peer floods the pool, its own
 // transactions are mined last and dropped first.
 //
-// A Pool has no clock, reads no disk, and checks no signatures.
+// A reorg can revert more than a pool holds. With Config.Load, the rest waits on the caller's
+// disk as a backlog, and moves into memory as blocks make space.
+//
+// A Pool has no clock, reads no disk itself, and checks no signatures.
 package mempool
 
 import (
@@ -19,6 +22,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
@@ -37,6 +41,10 @@ type Config struct {
 	// IsValidator reports whether an address is a validator at the tip. If it or CheckOrder is
 	// nil, no order has priority.
 	IsValidator func(chain.Address) bool
+	// Load reads a transaction that was added or reverted, and not mined or dropped since. It must
+	// be safe for concurrent use. If it is nil, there is no backlog, and a reorg evicts what does
+	// not fit. The backlog counts as part of the pool, except for Entries, IDs and Select.
+	Load func(id chain.Hash) (*chain.Transaction, error)
 }
 
 // Shares of MaxBytes. Of the share for transactions without a fee, one peer gets an eighth.
@@ -69,6 +77,11 @@ type Pool struct {
 	waiting uint64 // part of memory: behind a gap
 	zeroFee uint64 // part of memory: without a fee
 	served  uint64 // bytes without a fee that all blocks took, divided by the number of origins
+
+	backlog         backlog
+	reverted        uint64    // part of memory: reverted
+	revertedZeroFee uint64    // part of reverted: without a fee
+	revertedMined   time.Time // when a block last took a reverted transaction
 }
 
 // New returns an empty pool.
@@ -105,21 +118,24 @@ func New(cfg Config) *Pool {
 func (p *Pool) Len() int {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	return len(p.ids)
+	return len(p.ids) + len(p.backlog.ids)
 }
 
 // Bytes returns the sum of the transactions' canonical sizes.
 func (p *Pool) Bytes() uint64 {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	return p.bytes
+	return p.bytes + p.backlog.bytes
 }
 
 // Has reports whether a transaction is in the pool.
 func (p *Pool) Has(id chain.Hash) bool {
-	_, ok := p.Get(id)
-	return ok
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	return p.has(id)
 }
+
+func (p *Pool) has(id chain.Hash) bool { return p.ids[id] != nil || p.backlog.ids[id] != nil }
 
 // Get returns a transaction of the pool.
 func (p *Pool) Get(id chain.Hash) (Entry, bool) {
@@ -127,6 +143,11 @@ func (p *Pool) Get(id chain.Hash) (Entry, bool) {
 	defer p.mu.RUnlock()
 	if e := p.ids[id]; e != nil {
 		return e.export(), true
+	}
+	if q := p.backlog.ids[id]; q != nil {
+		if tx, err := p.cfg.Load(id); err == nil {
+			return Entry{Transaction: tx, Seen: q.since, Waiting: q.gap}, true
+		}
 	}
 	return Entry{}, false
 }
@@ -155,8 +176,9 @@ func (p *Pool) Verified(id chain.Hash) *chain.Transaction {
 func (p *Pool) Sender(a chain.Address, account chain.Account) (count int, nextNonce uint64) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	if s := p.senders[a]; s != nil {
-		return len(s.list), s.nextNonce()
+	if q := p.backlog.senders[a]; q != nil {
+		count = len(q.txs)
 	}
-	return 0, account.Nonce
+	s := p.senderAt(a, account)
+	return count + len(s.list), p.backlog.nextNonce(s)
 }

@@ -1,6 +1,10 @@
 package mempool
 
-import "github.com/lp2pnode/lp2pnode/chain"
+import (
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
 
 func (c *Config) isOrder(tx *chain.Transaction) bool {
 	return c.CheckOrder != nil && tx.To == chain.RegisterAddress
@@ -17,13 +21,12 @@ func (c *Config) checkOrder(s *sender, tx *chain.Transaction) error {
 
 // dropOrders removes the orders that would be next and cannot be executed. Later transactions
 // of their senders then wait. It adds the senders to those to refresh.
-func (p *Pool) dropOrders(touched map[chain.Address]*sender) (out []*chain.Transaction) {
+func (p *Pool) dropOrders(touched map[chain.Address]*sender, keepAll bool, now time.Time) (out []*chain.Transaction) {
 	for e := range p.orders {
 		if err := p.cfg.checkOrder(e.sender, e.tx); isRefusal(err) {
 			p.unlink(e)
 			touched[e.sender.address] = e.sender
-			p.removed.Add(e.tx.ID(), Removal{Reason: RemovedInvalid, Why: err.Error()})
-			out = append(out, e.tx)
+			out = append(out, p.drop([]*entry{e}, Removal{Reason: RemovedInvalid, Why: err.Error()}, keepAll, now)...)
 		}
 	}
 	return out

@@ -22,6 +22,8 @@ type TipUpdate struct {
 	Restored  []*chain.Transaction // of reverted blocks, and can be mined again: others may lack them
 	Unblocked []*chain.Transaction // waited for a nonce that is used now: relay them
 	Dropped   []*chain.Transaction // no longer valid, or no space
+
+	DroppedIDs []chain.Hash // dropped from the backlog
 }
 
 // slot is what only one transaction of a chain can have.
@@ -73,10 +75,12 @@ func sum(steps []Step) netChange {
 // same nonces, and those that their sender's balance no longer pays for. It adds reverted
 // transactions that were not mined again and are still valid, whatever the minimum fee and
 // the limits per sender. Of orders, it removes those that the register no longer accepts.
+// Then it moves transactions from the backlog into memory.
 func (p *Pool) UpdateTip(steps []Step, now time.Time) TipUpdate {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	c := sum(steps)
+	reorg := len(c.reverted) > 0
 	var result TipUpdate
 	zeroFee, origins := p.zeroFee, uint64(0)
 	for _, o := range p.origins {
@@ -84,19 +88,21 @@ func (p *Pool) UpdateTip(steps []Step, now time.Time) TipUpdate {
 			origins++
 		}
 	}
-	touched := p.updateAccounts(c, &result)
+	p.updateBacklog(c, now, &result)
+	touched := p.updateAccounts(c, now, &result)
 	p.served += (zeroFee - p.zeroFee) / max(1, origins)
 	restored := p.restoreReverted(c, touched, now, &result)
-	result.Dropped = append(result.Dropped, p.dropOrders(touched)...)
+	result.Dropped = append(result.Dropped, p.dropOrders(touched, reorg, now)...)
 	p.updateValidators(touched)
 	var unblocked []*entry
 	for _, a := range slices.Sorted(maps.Keys(touched)) {
-		result.Dropped = append(result.Dropped, p.dropUnpaid(touched[a])...)
+		result.Dropped = append(result.Dropped, p.dropUnpaid(touched[a], reorg, now)...)
 		unblocked = append(unblocked, p.refresh(touched[a])...)
 	}
-	result.Dropped = append(result.Dropped, p.enforceLimits(now)...)
+	result.Dropped = append(result.Dropped, p.enforceLimits(reorg, now)...)
+	restored = append(slices.DeleteFunc(restored, func(e *entry) bool { return e.waiting }), p.refill(now, &result)...)
 	result.Unblocked = p.present(unblocked)
-	result.Restored = p.present(slices.DeleteFunc(restored, func(e *entry) bool { return e.waiting }))
+	result.Restored = p.present(restored)
 	for _, tx := range result.Restored {
 		p.noteAdded(tx.ID())
 	}
@@ -105,7 +111,7 @@ func (p *Pool) UpdateTip(steps []Step, now time.Time) TipUpdate {
 
 // updateAccounts gives the senders in the pool their new accounts, and removes transactions
 // whose nonces are used. It returns the senders to refresh.
-func (p *Pool) updateAccounts(c netChange, result *TipUpdate) map[chain.Address]*sender {
+func (p *Pool) updateAccounts(c netChange, now time.Time, result *TipUpdate) map[chain.Address]*sender {
 	touched := make(map[chain.Address]*sender, min(len(c.accounts), len(p.senders)))
 	for a, acc := range c.accounts {
 		s := p.senders[a]
@@ -116,6 +122,9 @@ func (p *Pool) updateAccounts(c netChange, result *TipUpdate) map[chain.Address]
 		s.account = acc
 		for len(s.list) > 0 && s.list[0].tx.Nonce < acc.Nonce {
 			tx := s.list[0].tx
+			if s.list[0].reverted {
+				p.revertedMined = now
+			}
 			p.unlink(s.list[0])
 			if by := c.mined[slot{a, tx.Nonce}]; by != tx.ID() {
 				result.Dropped = append(result.Dropped, tx)
@@ -134,10 +143,7 @@ func (p *Pool) restoreReverted(c netChange, touched map[chain.Address]*sender, n
 	})
 	var restored []*entry
 	for _, tx := range reverted {
-		s := p.senders[tx.From]
-		if s == nil {
-			s = newSender(tx.From, c.accounts[tx.From])
-		}
+		s := p.senderAt(tx.From, c.accounts[tx.From])
 		touched[tx.From] = s
 		by, replaced := c.mined[slot{tx.From, tx.Nonce}]
 		if e := s.at(tx.Nonce); e != nil {
@@ -148,7 +154,13 @@ func (p *Pool) restoreReverted(c netChange, touched map[chain.Address]*sender, n
 			p.removed.Add(tx.ID(), Removal{Reason: RemovedReplaced, By: by})
 			continue
 		}
+		fits := p.backlog.at(tx.From, tx.Nonce-1) == nil && p.hasSpaceForReverted(s, tx.Nonce, tx.Fee, costOf(tx))
+		if p.cfg.Load != nil && !fits && !p.cfg.isExempt(s, tx) {
+			p.backlog.add(tx, s.account, now)
+			continue
+		}
 		e := p.newEntry(s, chain.NewTransaction(*tx), chain.Source{}, now)
+		e.reverted = true
 		p.link(e)
 		restored = append(restored, e)
 	}
@@ -157,7 +169,7 @@ func (p *Pool) restoreReverted(c netChange, touched map[chain.Address]*sender, n
 
 // dropUnpaid removes the transactions that the sender's balance does not pay for, in the
 // order of their nonces. Later ones then wait.
-func (p *Pool) dropUnpaid(s *sender) []*chain.Transaction {
+func (p *Pool) dropUnpaid(s *sender, keepAll bool, now time.Time) []*chain.Transaction {
 	var out []*entry
 	left := spendable(s.account.Balance)
 	for _, e := range s.list {
@@ -168,5 +180,5 @@ func (p *Pool) dropUnpaid(s *sender) []*chain.Transaction {
 	for _, e := range out {
 		p.unlink(e)
 	}
-	return p.noteRemoved(out, Removal{Reason: RemovedInvalid})
+	return p.drop(out, Removal{Reason: RemovedInvalid}, keepAll, now)
 }
