@@ -188,6 +188,7 @@ func (blacklist) Add(peer.ID) bool           { return false }
 // announcements: the node would ask for messages that it then ignores.
 func (g *gossip) inspect(from peer.ID, rpc *pubsub.RPC) {
 	n := g.n
+	g.repeatSubscriptions(from, rpc)
 	if !n.isHandshaked(from) {
 		for _, m := range rpc.Publish {
 			g.count(m.GetTopic(), "ignore", ruleNoStatus, 1)

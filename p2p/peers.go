@@ -61,6 +61,8 @@ type remote struct {
 	observed ma.Multiaddr // from which it sees this node's connection; nil: not yet known
 	relayed  uint64       // height of a block that it has relayed, and that this node could not add
 
+	subscriptions subscriptions
+
 	refresh chan struct{}      // holds one: exchange statuses now
 	cancel  context.CancelFunc // ends watch; nil before that runs
 }

@@ -44,6 +44,7 @@ func (t tracer) Prune(id peer.ID, topic string) {
 
 // OnClosedOutboundStream removes a peer that has disconnected from the mesh.
 func (t tracer) OnClosedOutboundStream(id peer.ID) {
+	t.g.streamClosed(id)
 	t.g.mu.Lock()
 	defer t.g.mu.Unlock()
 	delete(t.g.mesh, id)
