@@ -11,7 +11,7 @@ import (
 
 const (
 	rollbackBytes = 256 << 10 // of blocks in one batch of Rollback
-	maxRequeued   = 32 << 20  // bytes of transactions that wait again after Rollback
+	requeueBytes  = 32 << 20  // of transactions that are stored as waiting ones in one batch
 )
 
 // Rollback makes the block at a height the tip and deletes all blocks above it, those
@@ -32,8 +32,11 @@ func (s *Store) Rollback(ctx context.Context, height uint64, progress func(done,
 		return fmt.Errorf("roll back to block %d: validators made block %d final, and no node removes it: start with an empty data directory instead", height, last.Block().Height)
 	}
 	target, err := s.HashAt(height)
-	if err == nil {
-		err = s.update(true, func(w *writer) error { return w.requeue(height+1, from) })
+	for next := height + 1; err == nil && next <= from; {
+		err = s.update(true, func(w *writer) (err error) {
+			next, err = w.requeue(next, from)
+			return err
+		})
 	}
 	if err == nil {
 		err = s.db.writeLastTip(chain.Cursor{Height: height, Hash: target}, true)
@@ -52,18 +55,19 @@ func (s *Store) Rollback(ctx context.Context, height uint64, progress func(done,
 	return nil
 }
 
-// requeue stores the transactions of a range of heights as waiting ones, the lowest first.
-func (w *writer) requeue(from, to uint64) error {
-	for ; from <= to && w.batch.Len() < maxRequeued; from++ {
+// requeue stores the transactions of a range of heights as waiting ones, the lowest first. It
+// returns the first height that did not fit into the batch.
+func (w *writer) requeue(from, to uint64) (uint64, error) {
+	for ; from <= to && w.batch.Len() < requeueBytes; from++ {
 		b, err := w.disk.blockAt(from)
 		if err != nil {
-			return err
+			return from, err
 		}
 		for _, t := range b.Transactions {
 			w.set(hashKey(pendingRow, t.ID()), Pending{Raw: t.Raw(), Seen: time.UnixMilli(int64(b.Timestamp))}.encode())
 		}
 	}
-	return nil
+	return from, nil
 }
 
 // rollbackStep commits one batch of Rollback, and returns the height of the new tip.
