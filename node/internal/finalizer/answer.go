@@ -138,7 +138,7 @@ func (f *Finalizer) applyAnswer(a *answer) error {
 			f.decision.Restore(*line.Vote) // of any round
 		default:
 			if f.decision.AddVote(*line.Vote) == nil { // some are known
-				f.noteVote(line.Vote.From)
+				f.noteVote(line.Vote)
 			}
 		}
 	}

@@ -179,8 +179,10 @@ func (f *Finalizer) fetchDecisions(ctx context.Context, id peer.ID) {
 		}
 		more = a.endsInHandover() && f.halted() == nil
 	}
-	if c := f.ledger.Certified(); c.Height <= f.ledger.Tip().Tip.Height+syncFrom {
-		f.fetchBranch(ctx, id, c)
+	for _, c := range []chain.Cursor{f.ledger.Certified(), f.proposed()} {
+		if c.Height <= f.ledger.Tip().Tip.Height+syncFrom {
+			f.fetchBranch(ctx, id, c)
+		}
 	}
 	if c, ok := f.notarized(); ok {
 		f.fetchBranch(ctx, id, c)

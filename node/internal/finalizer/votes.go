@@ -19,7 +19,8 @@ type voteHistory struct {
 	evidence map[chain.Address][]chain.Vote // two votes of each validator that contradicted itself
 	orders   []string                       // to slash those, not submitted yet
 
-	othersVote bool // another validator has voted in the decision under way
+	othersVote bool       // another validator has voted in the decision under way
+	proposal   chain.Vote // the last notarization of a leader in its round
 }
 
 // AddVote implements p2p.Finality.
@@ -33,7 +34,12 @@ func (f *Finalizer) AddVote(from peer.ID, raw []byte) error {
 	if vote.Seq > f.final.Seq+1 || vote.Seq == f.final.Seq+1 && vote.Round > f.decision.Round()+1 {
 		trySend(f.ask, from)
 	}
-	return f.addVote(&vote)
+	if err = f.addVote(&vote); err == nil && f.seen.proposal == vote {
+		if has, _ := f.ledger.Has(vote.Block); !has {
+			trySend(f.ask, from)
+		}
+	}
+	return err
 }
 
 // addVote checks and counts a vote, or keeps it for the next decision. The caller holds mu.
@@ -60,15 +66,29 @@ func (f *Finalizer) addVote(v *chain.Vote) error {
 		}
 		return err
 	}
-	f.noteVote(v.From)
+	f.noteVote(v)
 	defer f.votesAdded()
 	return f.decision.AddVote(*v)
 }
 
 // noteVote notes that a validator has voted in the decision under way. The caller holds mu.
-func (f *Finalizer) noteVote(from chain.Address) {
-	f.seen.lastVote[from] = f.cfg.Now()
-	f.seen.othersVote = f.seen.othersVote || from != f.me
+func (f *Finalizer) noteVote(v *chain.Vote) {
+	f.seen.lastVote[v.From] = f.cfg.Now()
+	f.seen.othersVote = f.seen.othersVote || v.From != f.me
+	if v.Step == chain.Notarize && v.Round >= max(1, f.decision.Round()) && v.From == f.final.Validators.Owner(v.Seq+v.Round) {
+		f.seen.proposal = *v
+	}
+}
+
+// proposed returns the block of the last leader of the decision under way, or zero. Sync does not
+// fetch it if its branch has no more work than this node's.
+func (f *Finalizer) proposed() chain.Cursor {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if v := &f.seen.proposal; v.Seq == f.final.Seq+1 && !f.isBehind() {
+		return chain.Cursor{Height: v.Height, Hash: v.Block}
+	}
+	return chain.Cursor{}
 }
 
 func (f *Finalizer) isSignedBy(v *chain.Vote, validators chain.Validators) bool {

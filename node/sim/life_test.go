@@ -1,0 +1,243 @@
+package sim
+
+import (
+	"bytes"
+	"flag"
+	"fmt"
+	"io"
+	"log/slog"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/go-json-experiment/json"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
+)
+
+// life is a closed group of four validators over years of maintenance. Its operators follow the
+// manual; life_actions_test.go has what they do. This file has what must hold meanwhile.
+type life struct {
+	*Sim
+	team       []*Node // the present validators
+	owner      *Node
+	retired    []*Node
+	stranger   *Node
+	damaged    *Node // has lost data, and does not vote again yet
+	backup     *vfs.MemFS
+	export     [2]bytes.Buffer // blocks and finality
+	recoveries []chain.Recovery
+
+	final   map[uint64]chain.Hash
+	checked map[*follower]int // final blocks of each
+	votes   map[voteSlot][]chain.Vote
+	lines   map[string]bool               // of the files of votes, read already
+	holders map[chain.Hash]map[*Node]bool // of each record, the surviving disks that had it
+	slowest time.Duration                 // return of finality
+}
+
+// voteSlot has the votes that can contradict each other.
+type voteSlot struct {
+	from                 chain.Address
+	recovery, seq, round uint64
+}
+
+var lifeDebug = flag.Bool("life-debug", false, "print the logs of the nodes of TestLifeOfAConsortium")
+
+func TestLifeOfAConsortium(t *testing.T) {
+	tier.Need(t, tier.Simulation)
+	seeds, actions := 3, 40
+	if tier.Asked(tier.Long) {
+		seeds, actions = 50, 100
+	}
+	for seed := range seeds {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l := foundConsortium(t, uint64(seed))
+				for range actions {
+					l.act()
+					l.pass(l.rng.IntN(5))
+				}
+				l.settle()
+				l.requireRecordsOnce()
+				t.Logf("%d records in %d blocks, %d keys, %d recoveries; finality returned within %v",
+					len(l.holders), l.Height(), len(l.Nodes)-1, len(l.recoveries), l.slowest)
+			})
+		})
+	}
+}
+
+// foundConsortium starts with four validators or, for every other seed, with one that adds the others.
+func foundConsortium(t *testing.T, seed uint64) *life {
+	cfg := turnsConfig(2 * time.Second)
+	cfg.Seed, cfg.Nodes, cfg.Validators, cfg.Log = seed, 0, []int{4, 1}[seed%2], slog.LevelError+1 // retired keys log their own conflict
+	if *lifeDebug {
+		cfg.Log = slog.LevelDebug
+	}
+	l := &life{
+		Sim: New(t, cfg), final: map[uint64]chain.Hash{}, checked: map[*follower]int{}, lines: map[string]bool{},
+		votes: map[voteSlot][]chain.Vote{}, holders: map[chain.Hash]map[*Node]bool{},
+	}
+	l.owner = l.addNode()
+	l.team = []*Node{l.owner}
+	l.connect(l.owner, chain.Hash{})
+	for len(l.team) < cfg.Validators {
+		l.addMember()
+	}
+	l.settle()
+	l.fillTeam()
+	l.stranger = l.addNode()
+	l.strangerDials()
+	l.makeBackup()
+	l.makeExport()
+	return l
+}
+
+func (l *life) running() []*Node {
+	return slices.DeleteFunc(slices.Clone(l.team), func(n *Node) bool { return n.Node == nil })
+}
+
+// pass lets seconds pass, each with a record, and checks what must always hold.
+func (l *life) pass(seconds int) {
+	for range seconds {
+		if running := l.running(); len(running) > 0 {
+			n := l.pick(running)
+			l.holders[l.Record(n.Index)] = map[*Node]bool{n: true}
+		}
+		time.Sleep(time.Second)
+	}
+	l.check()
+}
+
+func (l *life) check() {
+	synctest.Wait()
+	for _, n := range l.team {
+		l.checkFinal(n)
+		l.checkVotes(n)
+	}
+	for _, n := range l.running() {
+		if conflict := n.finality().Conflict; conflict != nil {
+			l.t.Fatalf("%s halts: %v", n, conflict)
+		}
+	}
+	if s := l.stranger; s != nil && (s.Ledger().Tip().Tip.Height > 0 || len(s.Network().Handshaked()) > 0) {
+		l.t.Fatalf("a stranger is connected to %v, and has %d blocks", s.Network().Handshaked(), s.Ledger().Tip().Tip.Height)
+	}
+}
+
+func (l *life) checkFinal(n *Node) {
+	hashes, err := n.follower.finalChain()
+	if err != nil {
+		l.t.Fatalf("%s: %v", n, err)
+	}
+	for height := uint64(l.checked[n.follower]); height < uint64(len(hashes)); height++ {
+		if other, ok := l.final[height]; ok && other != hashes[height] {
+			l.t.Fatalf("two final blocks of height %d: %s, and %s at %s", height, other, hashes[height], n)
+		}
+		l.final[height] = hashes[height]
+	}
+	l.checked[n.follower] = len(hashes)
+}
+
+// checkVotes compares the votes on a disk with all earlier ones. Nodes themselves notice only
+// contradictions in the decision under way.
+func (l *life) checkVotes(n *Node) {
+	f, err := n.disk.Open(dataDir + "/" + finalizer.VoteFileName)
+	if err != nil {
+		return
+	}
+	defer f.Close()
+	for line := range bytes.Lines(must(io.ReadAll(f))) {
+		if l.lines[string(line)] {
+			continue
+		}
+		l.lines[string(line)] = true
+		var r finalizer.Record
+		must(0, json.Unmarshal(line, &r))
+		for _, v := range r.Votes {
+			slot := voteSlot{v.From, r.Recovery, v.Seq, v.Round}
+			if slices.ContainsFunc(l.votes[slot], func(o chain.Vote) bool { return v.Contradicts(&o) }) {
+				l.t.Fatalf("%s contradicts itself in decision %d, round %d", v.From, v.Seq, v.Round)
+			}
+			l.votes[slot] = append(l.votes[slot], v)
+		}
+	}
+}
+
+// destroy switches a node off whose chain is about to be lost. Records that only it had are excused.
+func (l *life) destroy(n *Node) {
+	l.check()
+	if n.Node != nil {
+		l.Crash(n)
+	}
+	for id, holders := range l.holders {
+		if !holders[n] {
+			continue
+		}
+		delete(holders, n)
+		for _, other := range l.running() {
+			if _, err := other.Node.Store().Transaction(id); err == nil {
+				holders[other] = true
+			}
+		}
+		if len(holders) == 0 {
+			delete(l.holders, id)
+		}
+	}
+}
+
+func (l *life) requireRecordsOnce() {
+	n, times, height := l.team[0], map[chain.Hash]int{}, uint64(1)
+	l.await("every record in a final block", time.Minute, func() bool {
+		for ; height <= n.Ledger().Final().Height; height++ {
+			for _, tx := range must(n.Node.Store().Block(must(n.Node.Store().HashAt(height)))).Transactions {
+				if times[tx.ID()]++; times[tx.ID()] > 1 {
+					l.t.Fatalf("transaction %s is there twice", tx.ID())
+				}
+			}
+		}
+		for id := range l.holders {
+			if times[id] == 0 {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+// bringBack starts these validators, connects them, and requires that finality returns in time.
+func (l *life) bringBack(nodes []*Node) {
+	var numbers []int
+	for _, n := range l.Nodes {
+		if slices.Contains(nodes, n) || !slices.Contains(l.team, n) {
+			numbers = append(numbers, n.Index)
+		}
+	}
+	l.Partition(numbers)
+	for _, n := range nodes {
+		if n.Node == nil {
+			l.Restart(n)
+		}
+	}
+	voters := slices.DeleteFunc(slices.Clone(nodes), func(n *Node) bool { return n == l.damaged })
+	l.slowest = max(l.slowest, l.awaitNewFinal(10*time.Second+2*l.interval(), voters...))
+}
+
+// settle ends all faults.
+func (l *life) settle() {
+	l.bringBack(l.team)
+	l.Heal()
+	if n := l.damaged; n != nil {
+		last := l.Height()
+		l.await(fmt.Sprint("votes of ", n), time.Minute, func() bool {
+			f := n.finality()
+			return f.Validates && f.Silent == "" && f.Final.Height > last
+		})
+	}
+	l.damaged = nil
+	l.check()
+}
