@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -115,33 +116,30 @@ func removeBackup(fs vfs.FS, dir string) error {
 	return err
 }
 
-// copyMembers copies the member list of a directory, and reports whether there is one. A valid
-// list in the target stays, unless it is an older version.
+// copyMembers copies the files of a closed group, and reports whether there is a member list.
+// Valid files in the target stay, except for an older version of the list.
 func copyMembers(fs vfs.FS, from, to string, genesis chain.Hash) (found bool, err error) {
-	read := func(dir string) ([]byte, *members.Document, error) {
-		line, err := readFile(fs, fs.PathJoin(dir, memberFile), members.MaxBytes)
-		if err != nil {
-			return nil, nil, err
+	doc, found, errList := readGroupFile(fs, fs.PathJoin(from, memberFile), genesis, members.ParseFile)
+	state, hasState, errState := readGroupFile(fs, fs.PathJoin(from, groupFile), genesis, members.ParseState)
+	if err := cmp.Or(errList, errState); err != nil {
+		return found, err
+	}
+	path := fs.PathJoin(to, groupFile)
+	if _, has, damaged := readGroupFile(fs, path, genesis, members.ParseState); hasState && (!has || damaged != nil) {
+		if err := newfile.Replace(fs, path, state.Line()); err != nil {
+			return found, err
 		}
-		doc, err := members.Parse(line, genesis)
-		return line, doc, err
 	}
-	line, doc, err := read(from)
-	if errors.Is(err, os.ErrNotExist) {
-		return false, nil
+	path = fs.PathJoin(to, memberFile)
+	if own, _, _ := readGroupFile(fs, path, genesis, members.ParseFile); doc == nil || own != nil && own.Version >= doc.Version {
+		return found, nil
 	}
-	if err != nil {
-		return true, fmt.Errorf("members %s: %w; copy this file from another member of your group", fs.PathJoin(from, memberFile), err)
-	}
-	if _, own, _ := read(to); own != nil && (doc == nil || own.Version >= doc.Version) {
-		return true, nil
-	}
-	return true, newfile.Replace(fs, fs.PathJoin(to, memberFile), line)
+	return true, newfile.Replace(fs, path, doc.Line())
 }
 
 // restoreMembers copies the member list of a backup. It returns an error if the backup has lost it.
 func restoreMembers(fs vfs.FS, backup, dir string, genesis chain.Hash) error {
-	if found, err := copyMembers(fs, backup, dir, genesis); found {
+	if found, err := copyMembers(fs, backup, dir, genesis); found || err != nil {
 		return err
 	}
 	var manifest backupManifest

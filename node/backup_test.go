@@ -165,7 +165,7 @@ func TestBackupHasTheMembersAndNoVotes(t *testing.T) {
 	}
 	n.Stop()
 	names, _ := mem.List("/backup")
-	if slices.Sort(names); strings.Join(names, " ") != "LOCK backup.json chain genesis.json members.json" {
+	if slices.Sort(names); strings.Join(names, " ") != "LOCK backup.json chain genesis.json group.json members.json" {
 		t.Errorf("the backup has %q", names)
 	}
 	for dir, want := range map[string]string{"/new": older, "/data": fileText(t, mem, "/data/members.json")} {
@@ -175,6 +175,9 @@ func TestBackupHasTheMembersAndNoVotes(t *testing.T) {
 		}
 		if got := fileText(t, mem, dir+"/members.json"); got != want {
 			t.Errorf("%s has the members %s, want %s", dir, got, want)
+		}
+		if got, want := fileText(t, mem, dir+"/group.json"), fileText(t, mem, "/backup/group.json"); got != want {
+			t.Errorf("%s has the group %s, want %s", dir, got, want)
 		}
 	}
 	if got := fileText(t, mem, "/data/votes"); got != "cast" {
