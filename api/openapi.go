@@ -52,6 +52,7 @@ func addRoutes(mux *http.ServeMux, n *node.Node, log *slog.Logger) {
 	add(r, operation("GET /v1/accounts/{address}", "account", "An account at the tip"), h.account)
 	add(r, operation("GET /v1/accounts/{address}/history", "history", "Transactions and mined blocks of an account, the latest first"), h.history)
 	add(r, operation("GET /v1/validators", "validators", "The validators, their last votes, and their register at the tip"), h.validators)
+	add(r, operation("GET /v1/decisions", "decisions", "Certificates, handovers and recoveries that the node keeps, ascending"), h.decisions)
 	add(r, operation("GET /v1/records/{sha256}", "records", "Transactions that record a SHA-256, the earliest first"), h.records)
 
 	submitted := add(r, withBody(operation("POST /v1/transactions", "submit",

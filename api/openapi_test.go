@@ -76,7 +76,7 @@ func TestDescriptionListsEveryRoute(t *testing.T) {
 	d, _ := describe(t, url)
 	want := []string{
 		"/livez", "/openapi.json", "/readyz", "/v1/accounts/{address}", "/v1/accounts/{address}/history", "/v1/admin/backup", "/v1/admin/bans", "/v1/admin/invitations", "/v1/admin/members", "/v1/admin/nominations", "/v1/admin/verify", "/v1/blocks", "/v1/blocks/{ref}",
-		"/v1/events", "/v1/explain", "/v1/forks", "/v1/genesis", "/v1/headers", "/v1/peers", "/v1/pool", "/v1/receipts/verify",
+		"/v1/decisions", "/v1/events", "/v1/explain", "/v1/forks", "/v1/genesis", "/v1/headers", "/v1/peers", "/v1/pool", "/v1/receipts/verify",
 		"/v1/records/{sha256}", "/v1/reorganisations", "/v1/reorganisations/{number}", "/v1/reorgs", "/v1/reorgs/{number}", "/v1/status",
 		"/v1/transactions", "/v1/transactions/batch", "/v1/transactions/{id}", "/v1/transactions/{id}/receipt", "/v1/validators",
 	}
@@ -301,6 +301,7 @@ func exchanges(t *testing.T, n *testNode, sender chain.Address, mined, waits *ch
 		{"backup", "/v1/admin/backup", []byte(`{"dir":"/backup"}`), 200},
 		{"verify", "/v1/admin/verify", []byte("{}"), 200},
 		{"validators", "/v1/validators", nil, 200},
+		{"decisions", "/v1/decisions?from=1", nil, 200},
 		{"livez", "/livez", nil, 200},
 		{"readyz", "/readyz", nil, 200},
 		{"openapi", "/openapi.json", nil, 200},
