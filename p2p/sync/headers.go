@@ -20,6 +20,9 @@ const (
 	// headersHedge is how long the node waits for headers before it asks another peer too. It is
 	// shorter than for blocks, because no download begins without headers.
 	headersHedge = time.Second
+	// firstHeadersHedge replaces headersHedge while only one peer is being asked. So one slow peer
+	// costs little time, and a slow link of this node is not filled with copies of the same headers.
+	firstHeadersHedge = 250 * time.Millisecond
 	// headersTimeout is how long a peer may take for MaxHeaders headers, or for all that it
 	// has, in whatever portions.
 	headersTimeout = time.Minute
@@ -58,7 +61,7 @@ type headerResult struct {
 	err error // nil: the chain is better
 }
 
-// findBetterChain checks the headers of one peer, after headersHedge also those of another,
+// findBetterChain checks the headers of one peer, after a while also those of another,
 // and so on. It returns the first chain that carries more work than this node's, or nil if
 // no peer claims more work any longer.
 func (s *Syncer) findBetterChain(ctx context.Context) (*headerSync, error) {
@@ -94,7 +97,11 @@ func (s *Syncer) findBetterChain(ctx context.Context) (*headerSync, error) {
 				return nil, err
 			}
 			asked, running[p.ID] = asked+1, true
-			next.Reset(headersHedge)
+			if len(running) == 1 {
+				next.Reset(firstHeadersHedge)
+			} else {
+				next.Reset(headersHedge)
+			}
 			go func() { results <- headerResult{h, s.checkChain(attemptCtx, h)} }()
 		case <-changed:
 		case r := <-results:

@@ -127,14 +127,14 @@ func TestPeerThatSendsHeadersSlowlyIsPaused(t *testing.T) {
 	}
 }
 
-func TestSlowHeadersDelaySyncByOneSecond(t *testing.T) {
+func TestSlowHeadersDelaySyncByAQuarterSecond(t *testing.T) {
 	run(t, 0, func(n *testNode, rules *chain.Rules) {
 		chain := extend(rules, nil, 10, "a")
 		n.connect(0, &testPeer{blocks: chain, delay: silent("headers")})
 		time.Sleep(time.Millisecond) // virtual time, so that the node asks this peer first
 		good := &testPeer{blocks: chain}
 		n.connect(0, good)
-		n.awaitTip(good, 1500*time.Millisecond)
+		n.awaitTip(good, 500*time.Millisecond)
 	})
 }
 
