@@ -164,8 +164,8 @@ func (c *Connector) Run(ctx context.Context) error {
 		changed := c.cfg.Network.Changed()
 		now := time.Now()
 		if entries := c.newEntries.Swap(nil); entries != nil {
+			c.retryAll(now) // first, so that its random wait does not delay new entries
 			c.setEntries(*entries, now)
-			c.retryAll(now)
 		}
 		if !now.Before(c.nextPoll) {
 			c.poll(now)

@@ -361,6 +361,24 @@ func entryOf(h host.Host) Entry {
 	return Entry{Text: addr.String() + "/p2p/" + h.ID().String(), Addr: addr, ID: h.ID()}
 }
 
+func TestNewEntryIsDialledAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		net, hosts := mesh(t, 2)
+		defer net.Close()
+		a, b := hosts[0], hosts[1]
+		f, err := New(a, Config{Network: testNetwork{host: a}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer runUntil(t, f)()
+		f.SetEntries([]Entry{entryOf(b)})
+		synctest.Wait()
+		if !connected(a, b)() {
+			t.Error("want a connection before any time has passed")
+		}
+	})
+}
+
 func TestLANPeerReconnectsWithinFifteenSeconds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net, hosts := mesh(t, 2)
