@@ -37,6 +37,7 @@ const (
 	maxFromSubnet     = 2        // peers of one public subnet in an answer
 	maxFromSource     = 2        // outbound peers that the same peer has suggested
 	maxCandidates     = 16       // suggested peers that are tried at a time
+	triesPerSlot      = 2        // of those, for each outbound peer that the node lacks
 )
 
 // peersLine is the answer of peersProtocol.
@@ -223,10 +224,10 @@ func maySuggest(conn network.Conn, a ma.Multiaddr) bool {
 // outbound peers. Even if it lacks none, it asks a configured peer until that names some.
 // It returns when to call it again (zero: after the next poll).
 func (c *Connector) findMore(ctx context.Context, workers *sync.WaitGroup, now time.Time) (next time.Time) {
-	x := &c.exchange
+	x, lacksPreferred := &c.exchange, c.lacksPreferred(c.takenFrom())
 	for _, p := range x.known.Load().peers {
 		s := x.sources[p.id]
-		if !c.hasSlotFor(p.id) || s != nil && s.answered && len(c.outbound) >= maxOutbound {
+		if len(c.outbound) >= maxOutbound && (!lacksPreferred || !c.book.isConfigured(p.id) || s != nil && s.answered) {
 			continue
 		}
 		if s == nil {
@@ -263,22 +264,22 @@ func (c *Connector) findMore(ctx context.Context, workers *sync.WaitGroup, now t
 	return next
 }
 
-// hasSlotFor reports whether a suggestion of source can become an outbound peer. Suggestions of
-// configured peers replace other outbound peers, which may all be accomplices of one liar.
-func (c *Connector) hasSlotFor(source peer.ID) bool {
-	replaceable := func(id peer.ID) bool {
-		p := c.book.peers[id]
-		return p == nil || !c.book.isConfigured(p.source)
+// lacksPreferred reports whether the node needs more suggestions of configured peers. These
+// replace other outbound peers, which may all be accomplices of one liar.
+func (c *Connector) lacksPreferred(taken map[peer.ID]int) bool {
+	preferred := 0
+	for source, count := range taken {
+		if c.book.isConfigured(source) {
+			preferred += min(count, maxFromSource)
+		}
 	}
-	return len(c.outbound) < maxOutbound || c.book.isConfigured(source) && slices.ContainsFunc(c.outbound, replaceable)
+	return preferred < maxOutbound
 }
 
-// nextSuggestion removes and returns the suggested peer to try next, and its source. Sources
-// whose other suggestions failed come last. A node with hardly any peers connects to more from
-// one source, but these do not take the slots of outbound peers.
-func (c *Connector) nextSuggestion() (info peer.AddrInfo, from peer.ID, ok bool) {
-	x, taken := &c.exchange, map[peer.ID]int{}
-	for _, t := range x.candidates {
+// takenFrom counts the outbound peers and candidates by the peer that has suggested them.
+func (c *Connector) takenFrom() map[peer.ID]int {
+	taken := map[peer.ID]int{}
+	for _, t := range c.exchange.candidates {
 		taken[t.source]++
 	}
 	for _, id := range c.outbound {
@@ -286,11 +287,23 @@ func (c *Connector) nextSuggestion() (info peer.AddrInfo, from peer.ID, ok bool)
 			taken[p.source]++
 		}
 	}
+	return taken
+}
+
+// nextSuggestion removes and returns the suggested peer to try next, and its source. Sources
+// whose other suggestions failed come last. A node with hardly any peers connects to more from
+// one source, but these do not take the slots of outbound peers.
+func (c *Connector) nextSuggestion() (info peer.AddrInfo, from peer.ID, ok bool) {
+	x, taken := &c.exchange, c.takenFrom()
+	// Each peer that is reached stays connected, even without a slot. So the node tries few more than it lacks.
+	lacksAny := len(x.candidates) < triesPerSlot*(maxOutbound-len(c.outbound))
+	lacksPreferred := c.lacksPreferred(taken)
 	fewPeers := len(x.known.Load().peers)+len(x.candidates) < maxOutbound
 	for {
 		var best *source
 		for id, s := range x.sources {
-			if len(s.suggested) > 0 && c.hasSlotFor(id) && (fewPeers || taken[id] < maxFromSource) && (best == nil || s.failures < best.failures) {
+			needed := lacksAny || lacksPreferred && c.book.isConfigured(id)
+			if len(s.suggested) > 0 && needed && (fewPeers || taken[id] < maxFromSource) && (best == nil || s.failures < best.failures) {
 				best, from = s, id
 			}
 		}

@@ -56,6 +56,26 @@ func TestNetworkGrowsFromOneAddress(t *testing.T) {
 	}
 }
 
+// TestNodesDialFewMorePeersThanTheyLack gives each node eight entries, which all suggest others.
+func TestNodesDialFewMorePeersThanTheyLack(t *testing.T) {
+	tier.Need(t, tier.Simulation)
+	synctest.Test(t, func(t *testing.T) {
+		s := New(t, Config{Nodes: 50, Seed: 1, Lean: true})
+		time.Sleep(10 * time.Second)
+		s.requirePeers(enoughPeers)
+		peers := 0
+		for _, n := range s.Nodes {
+			peers += len(n.Network().Handshaked())
+		}
+		average := peers / len(s.Nodes)
+		s.logf("%d peers on average", average)
+		// A node dials its entries, eight suggestions and a few more. It is dialled as often.
+		if most := 2 * (s.cfg.Dials + enoughPeers + 3); average > most {
+			t.Errorf("want at most %d peers on average, got %d", most, average)
+		}
+	})
+}
+
 // requirePeers checks that each node is connected to at least want peers.
 func (s *Sim) requirePeers(want int) {
 	s.t.Helper()

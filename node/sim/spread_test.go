@@ -11,14 +11,15 @@ import (
 	"github.com/lp2pnode/lp2pnode/node/simnet"
 )
 
-var nodes = flag.Int("nodes", 100, "how many nodes TestBlocksSpread runs; 1,000 need 12 GB and 25 minutes")
+var nodes = flag.Int("nodes", 100, "how many nodes TestBlocksSpread runs; 1,000 need 18 GB")
 
 // TestBlocksSpread prints the table of docs/simulation.md about how blocks spread. Its limits
 // apply to a thousand nodes.
 func TestBlocksSpread(t *testing.T) {
 	tier.Need(t, tier.Long)
 	tier.Need(t, tier.Simulation)
-	defer debug.SetMemoryLimit(debug.SetMemoryLimit(12 << 30))
+	// A thousand nodes keep 12 GB alive. With a limit near that, the garbage collector never stops.
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(17 << 30))
 	began := time.Now()
 	synctest.Test(t, func(t *testing.T) {
 		const interval = 4 * time.Second
