@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -25,6 +26,9 @@ type lan struct {
 	hosts  int    // number of machines
 }
 
+// switches numbers the switches, so that parallel tests have different namespaces.
+var switches atomic.Int64
+
 // newLAN makes a LAN without machines.
 func newLAN(t *testing.T) *lan { return newSwitch(t, fmt.Sprintf("10.77.%d", os.Getpid()%256)) }
 
@@ -34,7 +38,7 @@ func newSwitch(t *testing.T, subnet string) *lan {
 	if os.Geteuid() != 0 {
 		t.Skip("network namespaces need root")
 	}
-	l := &lan{t: t, prefix: fmt.Sprintf("lp2p%d-", os.Getpid()), subnet: subnet}
+	l := &lan{t: t, prefix: fmt.Sprintf("lp2p%d-%d-", os.Getpid(), switches.Add(1)), subnet: subnet}
 	if out, err := exec.Command("ip", "netns", "add", l.prefix+"switch").CombinedOutput(); err != nil {
 		t.Skipf("no network namespaces here: %v: %s", err, strings.TrimSpace(string(out)))
 	}

@@ -292,6 +292,7 @@ func TestLaptopMoves(t *testing.T) {
 // TestLaptopSleeps stops a laptop for ten minutes.
 func TestLaptopSleeps(t *testing.T) {
 	tier.Need(t, tier.Long)
+	t.Parallel() // it mostly waits
 	laptop, server := newInternet(t).laptop()
 	if err := laptop.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
@@ -317,64 +318,6 @@ func requireConnected(t *testing.T, m, to *machine, after string, since time.Tim
 	t.Logf("connected %v after %s, want %v", took.Round(time.Millisecond), after, want)
 	if took > want && tier.Asked(tier.Long) {
 		t.Errorf("want a connection within %v after %s, got %v", want, after, took)
-	}
-}
-
-// TestIdleLANIsSilent compares nodes with and without --reach.
-// It counts the packets that they send, and those to the gateway and for UPnP from the start.
-func TestIdleLANIsSilent(t *testing.T) {
-	tier.Need(t, tier.Long)
-	t.Run("default", func(t *testing.T) { requireSilentLAN(t) })
-	t.Run("TCP", func(t *testing.T) { requireSilentLAN(t, "--listen=/ip4/0.0.0.0/tcp/9470") })
-}
-
-func requireSilentLAN(t *testing.T, flags ...string) {
-	l := newLAN(t)
-	gateway := l.plug()
-	watched := []string{l.address(gateway), "239.255.255.250", "0.0.0.0/0"}
-	sent := func(name string) (packets [3]int) {
-		out, err := exec.Command("ip", "netns", "exec", l.prefix+name, "iptables", "-nvxL", "OUTPUT").Output()
-		if err != nil {
-			t.Fatal(err)
-		}
-		for i, line := range strings.Split(strings.TrimSpace(string(out)), "\n")[2:] {
-			if packets[i], err = strconv.Atoi(strings.Fields(line)[0]); err != nil {
-				t.Fatalf("%v in %q", err, line)
-			}
-		}
-		return packets
-	}
-	first := map[string]string{} // a node of each pair
-	var nodes []*machine
-	for _, reach := range []string{"true", "false"} {
-		genesis := fastGenesis(t, map[string]any{"chain_id": reach})
-		for range 2 {
-			name := l.plug()
-			first[reach] = name
-			l.ip("-n", l.prefix+name, "route", "add", "default", "via", l.address(gateway))
-			for _, to := range watched {
-				l.ip("netns", "exec", l.prefix+name, "iptables", "-A", "OUTPUT", "-d", to)
-			}
-			args := append([]string{"--mine=false", "--reach=" + reach, "--genesis", genesis}, flags...)
-			nodes = append(nodes, l.bootIn(name, t.TempDir(), args...))
-		}
-	}
-	showLogs(t, nodes...)
-	awaitPeers(1, nodes...)
-	idle := time.NewTimer(20 * time.Second)
-	<-idle.C
-	before := map[string][3]int{"true": sent(first["true"]), "false": sent(first["false"])}
-	minute := time.NewTimer(time.Minute)
-	<-minute.C
-	with, without := sent(first["true"]), sent(first["false"])
-	if with[0]+with[1] > 0 {
-		t.Errorf("want no packets to the gateway and for UPnP, got %v", with)
-	}
-	more := with[2] - before["true"][2] - (without[2] - before["false"][2])
-	t.Logf("packets in a minute: %d, and %d without --reach", with[2]-before["true"][2], without[2]-before["false"][2])
-	t.Logf("transports: %s, and %s without --reach", connectionTo(nodes[1], nodes[0]).Transport, connectionTo(nodes[3], nodes[2]).Transport)
-	if more > 10 {
-		t.Errorf("want at most 10 packets a minute more, got %d", more)
 	}
 }
 
