@@ -5,6 +5,7 @@ package web_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"syscall"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"github.com/chromedp/cdproto/heapprofiler"
 	"github.com/chromedp/cdproto/performance"
 	cdpruntime "github.com/chromedp/cdproto/runtime"
+	"github.com/chromedp/chromedp"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
@@ -75,8 +77,8 @@ const goTo = `(async (hash) => {
 })`
 
 // TestViewsAreQuickWithAHundredNodes has a block of 5,000 transactions too. On an idle machine, each view is interactive
-// within 300 ms. The test fails on a busy machine. It also logs the processor time of the page, which other
-// programs hardly change.
+// within 300 ms. Other programs can only add time, so the best of up to ten tries counts. The test also logs
+// the processor time of the page, which other programs hardly change.
 func TestViewsAreQuickWithAHundredNodes(t *testing.T) {
 	tier.Need(t, tier.Long) // it takes half a minute
 	b := openTab(t, desktopWidth, desktopHeight)
@@ -98,34 +100,49 @@ func TestViewsAreQuickWithAHundredNodes(t *testing.T) {
 	}
 	n.crowd(99)
 	call(b, performance.Enable, performance.EnableParams{TimeDomain: performance.EnableTimeDomainThreadTicks})
+	views := []string{
+		"#/network", "#/chain", "#/block/" + full.Hash.String(), "#/tx/" + tx.ID().String(), "#/account/" + string(tx.From), "#/pool",
+		"#/forks", "#/peers", "#/records", "#/receipt/" + tx.ID().String(), "#/wall",
+	}
+	slow := slices.Clone(views)
+	for try := 0; try < 10 && len(slow) > 0; try++ {
+		b.do(chromedp.Navigate("about:blank")) // so that each try begins with a new page
+		b.open(n.url + "/#/records")
+		worst := map[string]float64{}
+		for _, hash := range slices.Repeat(views, 2) { // the second time, the browser has compiled the page
+			worst[hash] = max(worst[hash], b.measureView(hash))
+		}
+		slow = slices.DeleteFunc(slow, func(hash string) bool { return worst[hash] <= 300 })
+	}
+	if len(slow) > 0 {
+		t.Errorf("want at most 300 ms, got more in each try for %q", slow)
+	}
+	b.checkPage(n.url)
+}
+
+// measureView goes to a view, checks its heap, and returns after how many milliseconds it was interactive.
+func (b *tab) measureView(hash string) float64 {
+	b.t.Helper()
 	busy := func() float64 {
 		for _, m := range call(b, performance.GetMetrics, cdp.Empty{}).Metrics {
 			if m.Name == "TaskDuration" {
 				return m.Value * 1000
 			}
 		}
-		t.Fatal("the browser does not report TaskDuration")
+		b.t.Fatal("the browser does not report TaskDuration")
 		return 0
 	}
-	b.open(n.url + "/#/records")
-	for range 2 { // the second time, the browser has compiled the page
-		for _, hash := range []string{
-			"#/network", "#/chain", "#/block/" + full.Hash.String(), "#/tx/" + tx.ID().String(), "#/account/" + string(tx.From), "#/pool",
-			"#/forks", "#/peers", "#/records", "#/receipt/" + tx.ID().String(), "#/wall",
-		} {
-			before := busy()
-			waited := eval[float64](b, goTo+"("+quote(hash)+")")
-			took := busy() - before
-			b.await(`document.querySelector(".checks > summary")?.innerText !== "Checking…"`) // in the background
-			call(b, heapprofiler.CollectGarbage, cdp.Empty{})
-			heap := call(b, cdpruntime.GetHeapUsage, cdp.Empty{}).UsedSize / 1e6
-			t.Logf("%-10.10s interactive after %4.0f ms, %4.0f ms of processor, heap %4.1f MB", hash, waited, took, heap)
-			if waited > 300 || heap > 50 {
-				t.Errorf("%s: want at most 300 ms and 50 MB, got %.0f ms and %.1f MB", hash, waited, heap)
-			}
-		}
+	before := busy()
+	waited := eval[float64](b, goTo+"("+quote(hash)+")")
+	took := busy() - before
+	b.await(`document.querySelector(".checks > summary")?.innerText !== "Checking…"`) // in the background
+	call(b, heapprofiler.CollectGarbage, cdp.Empty{})
+	heap := call(b, cdpruntime.GetHeapUsage, cdp.Empty{}).UsedSize / 1e6
+	b.t.Logf("%-10.10s interactive after %4.0f ms, %4.0f ms of processor, heap %4.1f MB", hash, waited, took, heap)
+	if heap > 50 {
+		b.t.Errorf("%s: want at most 50 MB, got %.1f", hash, heap)
 	}
-	b.checkPage(n.url)
+	return waited
 }
 
 func group(n uint64) string {
