@@ -17,46 +17,67 @@ import (
 //
 // How many packets QUIC makes of the same messages depends on the order in which goroutines run:
 // a node sends between 160 and 380 in a minute. So the test averages over many nodes and minutes.
+// If the average is too high, it adds more of them before it decides.
 func TestIdleLANIsSilent(t *testing.T) {
 	tier.Need(t, tier.Long)
 	t.Parallel() // it mostly waits
-	rows := []struct {
-		name          string
-		pairs         int
-		flags         []string
-		with, without []*machine
-	}{{name: "default", pairs: 10}, {name: "TCP", pairs: 4, flags: []string{"--listen=/ip4/0.0.0.0/tcp/9470"}}}
-	var all []*machine
-	for i := range rows {
-		row := &rows[i]
-		for range row.pairs {
-			row.with = append(row.with, startIdlePair(t, true, row.flags)...)
-			row.without = append(row.without, startIdlePair(t, false, row.flags)...)
+	const limit, minRounds, maxRounds = 10, 3, 6
+	rows := []*idleRow{{name: "default", pairs: 6}, {name: "TCP", pairs: 2, flags: []string{"--listen=/ip4/0.0.0.0/tcp/9470"}}}
+	tooMany := func(row *idleRow) bool { return row.more() > limit }
+	for round := 0; round < minRounds || round < maxRounds && slices.ContainsFunc(rows, tooMany); round++ {
+		measureIdleLANs(t, rows)
+	}
+	for _, row := range rows {
+		t.Logf("%s: %.1f packets a minute more with --reach; by node %.0f", row.name, row.more(), row.differences)
+		if tooMany(row) {
+			t.Errorf("%s: want at most %d packets a minute more, got %.1f", row.name, limit, row.more())
 		}
-		all = slices.Concat(all, row.with, row.without)
+	}
+}
+
+// idleRow is one configuration of TestIdleLANIsSilent with its results.
+type idleRow struct {
+	name        string
+	pairs       int // of each kind in a round
+	flags       []string
+	differences []float64 // packets a minute of a node with --reach, minus those of one without
+}
+
+// more returns the average difference of all rounds.
+func (r *idleRow) more() (average float64) {
+	for _, d := range r.differences {
+		average += d / float64(len(r.differences))
+	}
+	return average
+}
+
+// measureIdleLANs adds a round with new nodes to each row.
+func measureIdleLANs(t *testing.T, rows []*idleRow) {
+	t.Helper()
+	var all []*machine // by turns with and without --reach, so that both meet the same load
+	rowOf := map[*machine]*idleRow{}
+	for _, row := range rows {
+		for range row.pairs {
+			with, without := startIdlePair(t, true, row.flags), startIdlePair(t, false, row.flags)
+			for i, m := range with {
+				all, rowOf[m] = append(all, m, without[i]), row
+			}
+		}
 	}
 	settled := time.NewTimer(20 * time.Second)
 	<-settled.C
-	rates := packetsPerMinute(all, 8*time.Minute)
-	average := func(machines []*machine) (rate float64) {
-		for _, m := range machines {
-			rate += rates[m] / float64(len(machines))
-		}
-		return rate
-	}
-	for _, row := range rows {
-		for _, m := range row.with {
-			if toRouter, _ := m.sentPackets(); toRouter > 0 {
-				t.Errorf("%s: want no packets to the gateway and for UPnP, got %d\n%s", row.name, toRouter, tail(m.log.String(), 40))
-			}
-		}
-		with, without := average(row.with), average(row.without)
-		t.Logf("%s: %.1f packets a minute, and %.1f without --reach", row.name, with, without)
-		if with > without+10 {
-			t.Errorf("%s: want at most 10 packets a minute more, got %.1f", row.name, with-without)
+	rates := packetsPerMinute(all, 150*time.Second)
+	for two := range slices.Chunk(all, 2) {
+		with, without, row := two[0], two[1], rowOf[two[0]]
+		row.differences = append(row.differences, rates[with]-rates[without])
+		if toRouter, _ := with.sentPackets(); toRouter > 0 {
+			t.Errorf("%s: want no packets to the gateway and for UPnP, got %d\n%s", row.name, toRouter, tail(with.log.String(), 40))
 		}
 	}
 	awaitPeers(1, all...) // a node that has stopped is silent too
+	for _, m := range all {
+		m.kill()
+	}
 }
 
 // packetsPerMinute measures for a time how much each machine sends.

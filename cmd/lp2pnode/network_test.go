@@ -308,7 +308,7 @@ func TestSlowPeerCostsLittle(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	blocks, pairs := 500, 1
 	if tier.Asked(tier.Long) {
-		blocks, pairs = 2000, 7
+		blocks, pairs = 2000, 15
 	}
 	c := makeChain(t, blocks, 50_000, nil)
 	var servers []*process
