@@ -295,8 +295,9 @@ func (c *Connector) takenFrom() map[peer.ID]int {
 // one source, but these do not take the slots of outbound peers.
 func (c *Connector) nextSuggestion() (info peer.AddrInfo, from peer.ID, ok bool) {
 	x, taken := &c.exchange, c.takenFrom()
-	// Each peer that is reached stays connected, even without a slot. So the node tries few more than it lacks.
-	lacksAny := len(x.candidates) < triesPerSlot*(maxOutbound-len(c.outbound))
+	// Each peer that is reached stays connected, even without a slot. So a node that has some peers
+	// tries few more than it lacks.
+	lacksAny := len(x.known.Load().peers) < maxOutbound || len(x.candidates) < triesPerSlot*(maxOutbound-len(c.outbound))
 	lacksPreferred := c.lacksPreferred(taken)
 	fewPeers := len(x.known.Load().peers)+len(x.candidates) < maxOutbound
 	for {
