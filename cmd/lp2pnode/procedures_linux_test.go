@@ -1,0 +1,198 @@
+package main_test
+
+import (
+	"context"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/node/nodetest"
+)
+
+// manual types the documented commands on several machines, with real values for their placeholders.
+type manual struct {
+	t      *testing.T
+	dir    string // in which everybody types; operators send each other the files there
+	values map[string]string
+	typed  map[string]bool
+}
+
+// organisation is a machine with its own home directory and ports.
+type organisation struct {
+	*reader
+	manual          *manual
+	address, listen string
+}
+
+// commands returns the commands of a page, indented or fenced.
+func (m *manual) commands(page string) (lines []string) {
+	raw, err := os.ReadFile("../../docs/" + page + ".md")
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)\n```").FindAllStringSubmatch(string(raw), -1) {
+		lines = append(lines, strings.Split(block[1], "\n")...)
+	}
+	return append(indentedLines(string(raw)), lines...)
+}
+
+// line returns the first command of a page that matches a pattern.
+func (m *manual) line(page, pattern string) string {
+	m.t.Helper()
+	lines := m.commands(page)
+	i := slices.IndexFunc(lines, regexp.MustCompile(pattern).MatchString)
+	if i < 0 {
+		m.t.Fatalf("docs/%s.md has no command like %q", page, pattern)
+	}
+	m.typed[lines[i]] = true
+	var pairs []string
+	for placeholder, value := range m.values {
+		pairs = append(pairs, placeholder, value)
+	}
+	return strings.NewReplacer(pairs...).Replace(lines[i])
+}
+
+func (m *manual) organisation(name string) *organisation {
+	o := &organisation{reader: &reader{t: m.t, dir: m.dir, log: &lockedBuffer{}}, manual: m, listen: freeAddr(m.t)}
+	api := strings.Split(freeAddr(m.t), "/")
+	o.env = []string{
+		"PATH=" + os.Getenv("PATH"), "HOME=" + m.t.TempDir(), "LP2P_MDNS=false", "LP2P_LISTEN=" + o.listen, "LP2P_API=" + api[2] + ":" + api[4],
+	}
+	m.t.Cleanup(o.kill)
+	o.address = strings.TrimSpace(o.types("consortium", "validator address"))
+	m.values[strings.ToUpper(name)], m.values[name+".example.org"] = o.address, o.listen
+	return o
+}
+
+func (o *organisation) types(page, pattern string) string {
+	o.t.Helper()
+	return o.output(o.manual.line(page, pattern))
+}
+
+func (o *organisation) starts(page, pattern string, flags ...string) {
+	o.t.Helper()
+	o.node = o.shell(context.Background(), "exec "+o.manual.line(page, pattern)+" "+strings.Join(flags, " "))
+	o.node.Stdout, o.node.Stderr = o.log, o.log
+	if err := o.node.Start(); err != nil {
+		o.t.Fatal(err)
+	}
+	o.awaits("its API", func(*client.Validators) bool { return true })
+}
+
+func (o *organisation) api() *client.Client {
+	return client.New("http://" + strings.TrimPrefix(o.env[len(o.env)-1], "LP2P_API="))
+}
+
+// awaits waits for a state of the validators, and returns it. Nobody may lie meanwhile.
+func (o *organisation) awaits(what string, ok func(*client.Validators) bool) (v *client.Validators) {
+	o.t.Helper()
+	defer func() {
+		if o.t.Failed() {
+			o.t.Logf("%+v\n%s", v, tail(o.log.String(), 25))
+		}
+	}()
+	api := o.api()
+	nodetest.Await(o.t, what, func() bool {
+		var err error
+		if v, err = api.Validators(o.t.Context()); err != nil {
+			return false
+		}
+		if v.Conflict != "" || slices.ContainsFunc(v.Validators, func(one client.Validator) bool { return one.Contradict }) {
+			o.t.Fatal("a validator is said to lie")
+		}
+		return ok(v)
+	})
+	return v
+}
+
+// allVote waits until there are so many validators, each of these has voted, and a new block is final.
+func allVote(count int, voters ...*organisation) (v *client.Validators) {
+	voters[0].t.Helper()
+	since, decision := time.Now(), voters[0].awaits("its API", func(*client.Validators) bool { return true }).Decision
+	for _, o := range voters {
+		v = o.awaits("a vote and a new final block", func(v *client.Validators) bool {
+			voted := slices.ContainsFunc(v.Validators, func(one client.Validator) bool { return one.Own && one.LastVote.After(since) })
+			return voted && len(v.Validators) == count && v.Decision > decision
+		})
+	}
+	return v
+}
+
+func eachTypes(page, pattern string, all ...*organisation) {
+	for _, o := range all {
+		o.types(page, pattern)
+	}
+}
+
+// TestValidatorProceduresAsWritten follows the manual through the life of a closed group.
+func TestValidatorProceduresAsWritten(t *testing.T) {
+	tier.Need(t, tier.Processes)
+	t.Parallel() // it mostly waits
+	m := &manual{t: t, dir: t.TempDir(), values: map[string]string{"our-lab": "union"}, typed: map[string]bool{}}
+	north, east, south, west := m.organisation("north"), m.organisation("east"), m.organisation("south"), m.organisation("west")
+	north.types("consortium", "genesis new")
+	west.starts("groups", "--members-only") // the owner
+	for _, o := range []*organisation{north, east, south} {
+		o.starts("groups", "--members-only", "--bootstrap", west.listen)
+	}
+	allVote(4, north, east, south, west)
+	north.types("validators", "validator list")
+
+	t.Log("south loses its disk")
+	south.types("validators", "^cp -p ~")
+	south.types("validators", "backup ~")
+	allVote(4, south)
+	south.kill()
+	south.output("rm -r ~/union")
+	south.types("validators", "restore")
+	south.types("validators", "^cp -p node")
+	south.starts("validators", "^lp2pnode --data-dir")
+	m.values["HASH"] = allVote(4, north, south).Final.Hash.String()
+
+	t.Log("the owner is lost, and a fifth organisation replaces it")
+	west.kill()
+	fifth := m.organisation("fifth")
+	m.values["12D3KooW…"], m.values["ADDRESS"] = north.address, fifth.address
+	eachTypes("groups", "validator nominate", north, east, south)
+	nodetest.Await(t, "the new owner", func() bool { return north.shell(t.Context(), "lp2pnode member add "+fifth.address).Run() == nil })
+	fifth.starts("validators", "--trust HASH", "--members-only")
+	fifth.awaits("the chain", func(v *client.Validators) bool { return v.Final.Height > 0 })
+	eachTypes("validators", "propose ADDRESS$", north, east, south)
+	allVote(5, north, east, south, fifth)
+	m.values["ADDRESS"] = west.address
+	eachTypes("validators", "--power 0", north, east, south, fifth)
+	allVote(4, north, east, south, fifth)
+
+	t.Log("two are gone for good")
+	south.kill()
+	fifth.kill()
+	height := north.status("").Height
+	nodetest.Await(t, "blocks that wait", func() bool { return north.status("").Height > height+1 })
+	north.types("recovery", "--out recovery.json")
+	for _, o := range []*organisation{north, east} {
+		m.values["BLOCK"] = regexp.MustCompile(`after block.*, (\w+)`).FindStringSubmatch(o.types("recovery", "--check"))[1]
+		o.stop()
+		o.types("recovery", "recovery.json --data-dir")
+		o.starts("validators", "^lp2pnode --data-dir")
+	}
+	allVote(2, north, east)
+
+	t.Log("east abandons its chain")
+	east.stop()
+	for _, step := range []string{"chain export", "^mv", "recovery.json --data-dir"} {
+		east.types("recovery", step)
+	}
+	east.starts("recovery", "--trust BLOCK")
+	allVote(2, north, east)
+
+	for _, line := range slices.Concat(m.commands("validators"), m.commands("recovery")) {
+		if !m.typed[line] && !strings.Contains(line, "bond 400") { // TestStake has these
+			t.Errorf("this test does not run %q", line)
+		}
+	}
+}
