@@ -1,0 +1,30 @@
+package compat_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// readFiles gives the keys, receipts, data directories and exports of a release to a program.
+func readFiles(t *testing.T, r release, path string) {
+	dir, kept := r.unpack(t)
+	p := newProgram(t, path, dir)
+	for line, want := range kept.Commands {
+		r.report(t, differences(t, line, want, strings.ReplaceAll(p.run(line), dir+"/", "")))
+	}
+	for chain := range kept.Chains {
+		for _, export := range []string{chain + "/export.jsonl", chain + "/export.jsonl.zst"} {
+			flags := "--genesis " + chain + "/genesis.json --data-dir scratch/" + export
+			if _, err := os.Stat(filepath.Join(dir, chain, "recovery.json")); err == nil {
+				p.run("validator recover", chain+"/recovery.json", flags) // an export has only blocks
+			}
+			p.run("chain import", export, flags)
+			p.run("chain export", export+".again", flags)
+			if want, got := readFile(t, dir, chain, "export.jsonl"), readFile(t, dir, export+".again"); got != want {
+				t.Errorf("after the import of %s, want the blocks\n%s\ngot\n%s", export, want, got)
+			}
+		}
+	}
+}

@@ -1,0 +1,42 @@
+package compat_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/node/nodetest"
+)
+
+// TestProgramServesUsersOfReleases uses today's program as each release was used when it was frozen.
+func TestProgramServesUsersOfReleases(t *testing.T) {
+	tier.Need(t, tier.Processes)
+	t.Parallel()
+	today := newProgram(t, nodetest.Build(t), t.TempDir())
+	today.useEverything(parts{})
+	eachRelease(t, func(t *testing.T, r release) {
+		t.Run("interface", func(t *testing.T) {
+			frozen := facts{}
+			for line := range strings.Lines(readFile(t, r.file("interface.txt"))) {
+				frozen[strings.TrimSpace(line)] = true
+			}
+			r.report(t, today.breaks(frozen))
+		})
+		t.Run("files", func(t *testing.T) { readFiles(t, r, today.path) })
+	})
+}
+
+// breaks returns what the program no longer offers, and what an old route now requires.
+func (p *program) breaks(frozen facts) (list []string) {
+	for _, fact := range frozen.without(p.facts) {
+		if !strings.Contains(fact, " requires ") && !p.hasHidden(fact) {
+			list = append(list, fact)
+		}
+	}
+	for _, fact := range p.facts.without(frozen) {
+		if route, what, found := strings.Cut(fact, " requires "); found && frozen[route] {
+			list = append(list, route+" now requires "+what)
+		}
+	}
+	return list
+}

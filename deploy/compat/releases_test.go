@@ -1,0 +1,135 @@
+// Package compat_test checks that programs written against a release keep working, and that
+// what a release stored opens whole. Each release has a directory in testdata, named after
+// its commit:
+//
+//	interface.txt   its commands, flags, settings, routes, JSON fields and metrics
+//	data.zip        files that it wrote, and its answers about them
+//	exceptions.txt  what it cannot have any more, and why; optional
+//
+// `make freeze COMMIT=…` writes the first two. They never change after that.
+package compat_test
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var freeze = flag.String("freeze", "", "add the release of this commit to testdata")
+
+// facts is a set of statements about a program, such as "flag send --fee VALUE".
+type facts map[string]bool
+
+func (f facts) add(format string, args ...any) { f[fmt.Sprintf(format, args...)] = true }
+
+func (f facts) sorted() []string { return slices.Sorted(maps.Keys(f)) }
+
+// without returns the facts that other does not have.
+func (f facts) without(other facts) []string {
+	return slices.DeleteFunc(f.sorted(), func(fact string) bool { return other[fact] })
+}
+
+// release is the abbreviated commit of a release.
+type release string
+
+const firstRelease release = "d2e1cd1"
+
+func (r release) file(name string) string { return filepath.Join("testdata", string(r), name) }
+
+// eachRelease runs a parallel subtest for each release.
+func eachRelease(t *testing.T, test func(*testing.T, release)) {
+	dirs, err := os.ReadDir("testdata")
+	check(t, err)
+	for _, dir := range dirs {
+		if dir.IsDir() {
+			t.Run(dir.Name(), func(t *testing.T) {
+				t.Parallel()
+				test(t, release(dir.Name()))
+			})
+		}
+	}
+}
+
+// report fails the test for each break that is no exception of the release.
+func (r release) report(t *testing.T, breaks []string) {
+	t.Helper()
+	text, err := os.ReadFile(r.file("exceptions.txt"))
+	if !errors.Is(err, fs.ErrNotExist) {
+		check(t, err)
+	}
+	if breaks = withoutExceptions(breaks, string(text)); len(breaks) > 0 {
+		t.Errorf("users of release %s depend on these (restore them, see CONTRIBUTING.md):\n%s", r, strings.Join(breaks, "\n"))
+	}
+}
+
+// withoutExceptions removes the breaks that match a line of exceptions. There, * is any text.
+func withoutExceptions(breaks []string, exceptions string) []string {
+	for line := range strings.Lines(exceptions) {
+		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
+			pattern := regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(line), `\*`, ".*") + "$")
+			breaks = slices.DeleteFunc(breaks, pattern.MatchString)
+		}
+	}
+	return breaks
+}
+
+func TestExceptionsMatchWholeLines(t *testing.T) {
+	got := withoutExceptions([]string{"a .b", "a .bc", "a xb", "c [].d", "ac [].d"}, "# why *\n\na .b\nc []*\n")
+	if want := []string{"a .bc", "a xb", "ac [].d"}; !slices.Equal(got, want) {
+		t.Errorf("want %q, got %q", want, got)
+	}
+}
+
+// TestFreeze builds a release from the history, uses it, and keeps the results in testdata.
+func TestFreeze(t *testing.T) {
+	if *freeze == "" {
+		t.Skip("only make freeze runs it")
+	}
+	path := filepath.Join(t.TempDir(), "lp2pnode")
+	output(t, exec.Command("./build.sh", *freeze, path))
+	r := release(output(t, exec.Command("git", "rev-parse", *freeze+"^{commit}"))[:7])
+	if _, err := os.Stat(r.file("interface.txt")); err == nil {
+		t.Fatalf("%s exists: a release is frozen only once", r.file("interface.txt"))
+	}
+	p := newProgram(t, path, t.TempDir())
+	p.useEverything(parts{"key": (*program).writeEncryptedKey}) // only here, because encryption is slow
+	archive := p.pack()
+	check(t, os.MkdirAll(r.file(""), 0o755))
+	check(t, os.WriteFile(r.file("data.zip"), archive, 0o644))
+	check(t, os.WriteFile(r.file("interface.txt"), []byte(strings.Join(p.facts.sorted(), "\n")+"\n"), 0o644))
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func readFile(t *testing.T, path ...string) string {
+	t.Helper()
+	content, err := os.ReadFile(filepath.Join(path...))
+	check(t, err)
+	return string(content)
+}
+
+// output returns what a command prints. The command has to succeed.
+func output(t *testing.T, cmd *exec.Cmd) string {
+	t.Helper()
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s%s", cmd, err, out, &stderr)
+	}
+	return strings.TrimSpace(string(out))
+}
