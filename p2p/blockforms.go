@@ -3,7 +3,6 @@ package p2p
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 
@@ -13,7 +12,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
-	"github.com/multiformats/go-multistream"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
@@ -120,10 +118,7 @@ func (t *translator) NewStream(ctx context.Context, id peer.ID, protocols ...pro
 	if err != nil {
 		return nil, err
 	}
-	forms, err := t.acceptedBy(ctx, id)
-	if err != nil {
-		return nil, errors.Join(err, st.Reset())
-	}
+	forms := t.acceptedBy(ctx, id)
 	if forms == bothForms {
 		return st, nil
 	}
@@ -143,19 +138,14 @@ func listedForms(h host.Host, id peer.ID) blockForm {
 
 // acceptedBy returns the forms that a peer accepts. The list of a peer that has just started may
 // be incomplete, so it asks before it relies on a missing protocol.
-func (t *translator) acceptedBy(ctx context.Context, id peer.ID) (blockForm, error) {
-	if forms := listedForms(t.Host, id); forms != wholeForm {
-		return forms, nil
+func (t *translator) acceptedBy(ctx context.Context, id peer.ID) blockForm {
+	if listedForms(t.Host, id) == wholeForm {
+		if st, err := t.Host.NewStream(network.WithNoDial(ctx, transactionsProtocol), id, transactionsProtocol); err == nil {
+			_ = st.Reset()
+			return compactForm
+		}
 	}
-	st, err := t.Host.NewStream(network.WithNoDial(ctx, transactionsProtocol), id, transactionsProtocol)
-	if errors.Is(err, multistream.ErrNotSupported[protocol.ID]{}) {
-		return wholeForm, nil
-	}
-	if err != nil {
-		return 0, err
-	}
-	_ = st.Reset()
-	return compactForm, nil
+	return listedForms(t.Host, id)
 }
 
 // translatedStream is GossipSub's stream to a peer that accepts one form.
@@ -168,6 +158,9 @@ type translatedStream struct {
 // Write translates one RPC with its length, which is what GossipSub writes at a time. Each block
 // gets an RPC of its own, because several whole ones may exceed the peer's limit.
 func (s *translatedStream) Write(frame []byte) (int, error) {
+	if s.form == wholeForm && listedForms(s.translator.Host, s.Conn().RemotePeer()) == compactForm {
+		s.form = compactForm // it has added the protocol since
+	}
 	var rpc pb.RPC
 	if body, size := protowire.ConsumeBytes(frame); size != len(frame) || proto.Unmarshal(body, &rpc) != nil {
 		return 0, fmt.Errorf("translate gossip: %d bytes are not one RPC", len(frame))

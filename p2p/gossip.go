@@ -200,6 +200,7 @@ func (g *gossip) inspect(from peer.ID, rpc *pubsub.RPC) {
 		return
 	}
 	g.translator.restoreIDs(rpc.Control)
+	ignoreOfferedTransactions(rpc)
 	if len(rpc.Publish) == 0 {
 		return
 	}

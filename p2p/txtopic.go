@@ -3,10 +3,13 @@ package p2p
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	pb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"golang.org/x/time/rate"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 )
@@ -22,11 +25,21 @@ type wholePoolRequest struct {
 const (
 	maxWholePool      = 5000 // transactions of an answer
 	wholePoolInterval = 30 * time.Second
+	// topicRate is how many transactions the node publishes a second. Such peers take 300.
+	topicRate = 250
 )
 
 // usesTopic reports whether this node exchanges the messages of a topic with a peer.
 func (g *gossip) usesTopic(id peer.ID, name string) bool {
 	return name != topicTransactions || listedForms(g.n.host, id) == wholeForm
+}
+
+// ignoreOfferedTransactions removes the IHAVE of the topic. If a transaction came over a stream
+// before the answer to IWANT, GossipSub would penalize the peer for a broken promise.
+func ignoreOfferedTransactions(rpc *pubsub.RPC) {
+	if c := rpc.Control; c != nil {
+		c.Ihave = slices.DeleteFunc(c.Ihave, func(i *pb.ControlIHave) bool { return i.GetTopicID() == topicTransactions })
+	}
 }
 
 // inTxMesh reports whether a peer gets transactions over the topic.
@@ -72,7 +85,7 @@ func (g *gossip) queueForTopic(txs []*chain.Transaction) {
 
 // publishTransactions publishes queued transactions until ctx ends.
 func (g *gossip) publishTransactions(ctx context.Context) {
-	for {
+	for pace := rate.NewLimiter(topicRate, outboundQueue/4); ; {
 		select {
 		case <-g.txOutbox.filled:
 		case <-ctx.Done():
@@ -80,6 +93,9 @@ func (g *gossip) publishTransactions(ctx context.Context) {
 		}
 		for txs := g.txOutbox.take(); len(txs) > 0; txs = g.txOutbox.take() {
 			for _, tx := range txs {
+				if pace.Wait(ctx) != nil {
+					return
+				}
 				_ = g.transactions.Publish(ctx, tx.Raw(), pubsub.WithValidatorData(tx)) // fails only after the end
 			}
 		}
@@ -91,7 +107,7 @@ func (g *gossip) pullWholePool(ctx context.Context, id peer.ID) {
 	n := g.n
 	for wait := retryDelay; ctx.Err() == nil && g.usesTopic(id, topicTransactions); {
 		sleep(ctx, wait, nil)
-		if !g.inTxMesh(id) || n.sync.State().MustCatchUp() {
+		if !slices.Contains(g.transactions.ListPeers(), id) || n.sync.State().MustCatchUp() {
 			continue
 		}
 		wait = wholePoolInterval
