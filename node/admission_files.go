@@ -112,3 +112,13 @@ func (s *settings) loadTrust() error {
 	}
 	return nil
 }
+
+// replaceTrust lets the user's trusted block replace that of an invitation, which may be on a chain
+// that the group has abandoned.
+func (s *settings) replaceTrust() error {
+	text, err := readFile(s.FS, s.path(trustFile), maxSecretBytes)
+	if err != nil || string(bytes.TrimSpace(text)) == s.Trust.String() {
+		return nil
+	}
+	return SaveTrust(s.FS, s.dir, s.Trust)
+}

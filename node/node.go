@@ -86,6 +86,9 @@ func (n *Node) assemble() (err error) {
 	if n.token, err = loadToken(cfg.FS, cfg.dir); err != nil {
 		return err
 	}
+	if err := cfg.replaceTrust(); err != nil {
+		return err
+	}
 	n.policy = newMiningPolicy(n)
 	n.updateDisk(n.policy.setDisk)
 	if n.admission, err = newAdmission(n, noToken != nil); err != nil {

@@ -15,9 +15,10 @@ func newValidatorResume(c *cli) *cobra.Command {
 		Long: `Let a validator vote that has lost its record of votes, votes.jsonl. Stop the node first.
 
 Such a validator votes again by itself when the others make a new block final, or when it has
-asked all of them. Use this command only if neither can happen, and if you know that the key has
-not voted on the blocks that wait to be final: it was off, or has never run. Otherwise it may
-contradict itself. If you do not know, make a recovery instead (lp2pnode validator recover).`,
+asked all of them. Use this command only if neither can happen. First let the node catch up with
+its peers. Then you must know that the key has not voted, on any machine, since the last final
+block of this directory. Otherwise it may contradict itself. If you do not know, make a recovery
+instead (lp2pnode validator recover).`,
 		Example: "  lp2pnode validator resume --data-dir ~/union",
 	}, func(context.Context, []string) error {
 		return c.editDirectory(node.ReadWrite, func(d *node.Directory) error {
@@ -25,7 +26,7 @@ contradict itself. If you do not know, make a recovery instead (lp2pnode validat
 			case err != nil:
 				return err
 			case changed:
-				c.out.printf("The validator votes again. Start the node.\n")
+				c.out.printf("The validator votes again, after final block %d. Start the node.\n", d.Ledger().Final().Height)
 			default:
 				c.out.printf("Nothing changed: the validator has its record of votes.\n")
 			}

@@ -123,6 +123,14 @@ func (l *life) check() {
 		if conflict := n.finality().Conflict; conflict != nil {
 			l.t.Fatalf("%s halts: %v", n, conflict)
 		}
+		for id, holders := range l.holders {
+			if holders[n] {
+				continue
+			}
+			if _, err := n.Node.Store().Transaction(id); err == nil { // a relayed one in the pool is not synced
+				holders[n] = true
+			}
+		}
 	}
 	if s := l.stranger; s != nil && (s.Ledger().Tip().Tip.Height > 0 || len(s.Network().Handshaked()) > 0) {
 		l.t.Fatalf("a stranger is connected to %v, and has %d blocks", s.Network().Handshaked(), s.Ledger().Tip().Tip.Height)
@@ -175,16 +183,7 @@ func (l *life) destroy(n *Node) {
 		l.Crash(n)
 	}
 	for id, holders := range l.holders {
-		if !holders[n] {
-			continue
-		}
-		delete(holders, n)
-		for _, other := range l.running() {
-			if _, err := other.Node.Store().Transaction(id); err == nil {
-				holders[other] = true
-			}
-		}
-		if len(holders) == 0 {
+		if delete(holders, n); len(holders) == 0 {
 			delete(l.holders, id)
 		}
 	}

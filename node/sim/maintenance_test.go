@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -281,5 +282,22 @@ func TestPeopleEndARealConflict(t *testing.T) {
 		must(stays.Network().Unban(moves.id))
 		s.Restart(moves)
 		s.awaitNewFinal(time.Minute, stays, moves)
+	})
+}
+
+func TestSoleFounderWithoutItsDiskAsksAllValidators(t *testing.T) {
+	maintain(t, 3, 1, func(t *testing.T, s *Sim) {
+		founder := s.Nodes[0]
+		s.setPower(s.Nodes, s.Nodes[1], 1)
+		s.setPower(s.Nodes, s.Nodes[2], 1)
+		s.Leave(s.Nodes[2])
+		s.Leave(founder)
+		founder.loseDisk()
+		founder.waits = true
+		s.Restart(founder)
+		time.Sleep(10 * time.Second)
+		if why := founder.finality().Silent; !strings.Contains(why, string(s.Nodes[2].address())) {
+			t.Errorf("want it to wait for the absent validator, got %q", why)
+		}
 	})
 }

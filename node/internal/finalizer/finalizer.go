@@ -210,7 +210,7 @@ func (f *Finalizer) step(ctx context.Context) (time.Time, error) {
 		if vote == nil {
 			return deadline, nil
 		}
-		if err := f.cfg.Votes.Save(durable); err != nil {
+		if err := f.saveVotes(durable); err != nil {
 			return deadline, err // the vote must not be published
 		}
 		f.mu.Lock()

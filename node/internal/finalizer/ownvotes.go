@@ -31,12 +31,13 @@ type ownVotes struct {
 	knowledge knowledge
 	record    Record                 // if known
 	unsaved   bool                   // record is not on disk yet
+	marked    bool                   // the store was marked as a copy in this run
 	asked     bool                   // a peer has answered since the start; its answer shows votes of a copied disk
 	answered  map[chain.Address]bool // validators that have answered in the decision under way
 }
 
-// loadOwnVotes finds out what the disk knows. A store is marked as a copy while the votes are lost,
-// so that a restart does not take it for one that keeps them, as that of 43feaf4 does.
+// loadOwnVotes finds out what the disk knows. A store has all votes of its node, as in the release
+// 43feaf4, unless it is marked as a copy. So it has that mark from the first vote until a clean stop.
 func (f *Finalizer) loadOwnVotes() error {
 	record, err := f.cfg.Votes.Load()
 	damaged := errors.Is(err, errDamaged)
@@ -67,7 +68,12 @@ func (f *Finalizer) loadOwnVotes() error {
 
 // isOwn reports whether a record is that of this key on this chain.
 func (f *Finalizer) isOwn(r *Record) bool {
-	return r != nil && r.Address == f.me && (r.Genesis == chain.Hash{} || r.Genesis == f.genesis) && f.lastRecovery(r.Recovery) == r.Recovery
+	return r != nil && r.Address == f.me && (r.Genesis == chain.Hash{} || r.Genesis == f.genesis)
+}
+
+// lacksRecovery reports whether the key has voted after a recovery that the chain does not have.
+func (f *Finalizer) lacksRecovery() bool {
+	return f.lastRecovery(f.own.record.Recovery) != f.own.record.Recovery && f.isAhead(&f.own.record, f.final)
 }
 
 // lastRecovery returns the seq of the last adopted recovery up to a decision, or 0.
@@ -128,7 +134,9 @@ func (f *Finalizer) learnedOwnVotes() bool {
 	validators := f.final.Validators
 	missing, power := f.unanswered()
 	if f.own.knowledge == perhaps {
-		return validators[f.me] > 0 && validators.HasQuorum(validators.Total()-power)
+		// A sole founder waits for a block too. Its peers may show meanwhile that the chain is old.
+		ready := f.ledger.Tip().Tip.Height > 0 && (f.own.asked || len(f.net.Handshaked()) == 0)
+		return ready && validators[f.me] > 0 && validators.HasQuorum(validators.Total()-power)
 	}
 	// Only a validator that votes itself shows that it has not lost its votes too.
 	if validators[f.me] > 0 && len(missing) == 0 && f.seen.othersVote {
@@ -151,6 +159,17 @@ func (f *Finalizer) updateOwnVotes() error {
 	}
 	f.own.unsaved = false
 	return f.cfg.Votes.Save(f.own.record)
+}
+
+// saveVotes makes a record with a new vote durable. Only step calls it.
+func (f *Finalizer) saveVotes(r Record) error {
+	if !f.own.marked {
+		if err := f.cfg.Store.MarkCopy(); err != nil {
+			return err
+		}
+		f.own.marked = true
+	}
+	return f.cfg.Votes.Save(r)
 }
 
 // beforeDecisions notes that the chain is not new, before the store gets decisions of others.
@@ -182,9 +201,11 @@ func (f *Finalizer) whyUnsure() string {
 	const resume = "; see lp2pnode validator resume --help"
 	missing, _ := f.unanswered()
 	switch k := f.own.knowledge; {
+	case f.lacksRecovery():
+		return fmt.Sprintf("it has voted after a recovery of decision %d, which its chain does not have: adopt the recovery file again", f.own.record.Recovery)
 	case k == known && f.isAhead(&f.own.record, f.final):
 		return fmt.Sprintf("it had reached decision %d, but its chain has only decision %d: it votes again when a peer has sent the rest", f.own.record.Seq, f.final.Seq)
-	case k == known, k == perhaps && f.cfg.Now().Sub(f.opened) < launchWait:
+	case k == known, k == perhaps && (f.cfg.Now().Sub(f.opened) < launchWait || f.ledger.Tip().Tip.Height == 0):
 		return ""
 	case k == perhaps:
 		return "its key comes from another directory, where it may have voted: it votes once it is connected to more than two thirds of the validators" + resume
@@ -197,9 +218,9 @@ func (f *Finalizer) whyUnsure() string {
 }
 
 // Resume takes the operator's word that the key has cast no vote that the chain does not show. It
-// reports false, and changes nothing, if the node has a record. Call it instead of Run.
+// reports false, and changes nothing, if the node has a record for this chain. Call it instead of Run.
 func (f *Finalizer) Resume() (bool, error) {
-	if f.own.knowledge == known {
+	if f.own.knowledge == known && !f.lacksRecovery() {
 		return false, nil
 	}
 	return true, f.cfg.Votes.Save(f.newRecord(f.final, nil))
@@ -213,7 +234,9 @@ func (f *Finalizer) keepVotesInStore() error {
 		return nil
 	}
 	if votes := f.decision.OwnVotes(); len(votes) > 0 {
-		return f.cfg.Store.SaveVotes(votes)
+		if err := f.cfg.Store.SaveVotes(votes); err != nil {
+			return err
+		}
 	}
-	return nil
+	return f.cfg.Store.MarkOriginal()
 }

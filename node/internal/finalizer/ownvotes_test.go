@@ -3,6 +3,7 @@ package finalizer
 import (
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -28,8 +29,9 @@ func TestValidatorWithoutARecordAsksAllValidators(t *testing.T) {
 		"restored": func(n *validatorNode) error {
 			return errors.Join(n.disk.Remove(path), n.finalizer.cfg.Store.MarkCopy())
 		},
-		"damaged":        func(n *validatorNode) error { return newfile.Replace(n.disk, path, []byte("{\x00\x00}\n")) },
-		"of another key": func(n *validatorNode) error { return NoteNewKey(n.disk, "/data", n.addressOf(n.carol)) },
+		"removed after a power cut": func(n *validatorNode) error { return n.disk.Remove(path) },
+		"damaged":                   func(n *validatorNode) error { return newfile.Replace(n.disk, path, []byte("{\x00\x00}\n")) },
+		"of another key":            func(n *validatorNode) error { return NoteNewKey(n.disk, "/data", n.addressOf(n.carol)) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := newValidatorPair(t)
@@ -83,6 +85,17 @@ func TestResumeDoesNotOverruleARecord(t *testing.T) {
 	n.mine()
 	n.decide()
 	requireVoted(t, n, false)
+}
+
+func TestRecordOutlivesAChainWithARecovery(t *testing.T) {
+	n := newValidatorNode(t)
+	must(0, n.finalizer.cfg.Votes.Save(Record{Address: n.address, Genesis: n.finalizer.genesis, Recovery: 5, Seq: 7}))
+	n.restart()
+	n.decide()
+	requireVoted(t, n, false)
+	if why := n.finalizer.State().Silent; !strings.Contains(why, "adopt the recovery") {
+		t.Errorf("want to read what to do, got %q", why)
+	}
 }
 
 func TestVoteFileKeepsTheLastRecordOverPowerCuts(t *testing.T) {
