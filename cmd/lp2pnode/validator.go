@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -27,7 +28,7 @@ func newValidator(c *cli) *cobra.Command {
 		Short:   "Show and change the validators, who make blocks final.",
 		Long:    "Show and change the validators of a chain, who make blocks final. docs/consensus.md explains them.",
 		Example: "  lp2pnode validator list\n  lp2pnode validator propose 12D3KooW…",
-	}, newValidatorAddress(c), newValidatorList(c), newValidatorPropose(c),
+	}, newValidatorAddress(c), newValidatorList(c), newValidatorPropose(c), newValidatorNominate(c),
 		newValidatorBond(c), newValidatorUnbond(c), newValidatorRecover(c), newValidatorResume(c))
 }
 
@@ -155,7 +156,9 @@ func newValidatorPropose(c *cli) *cobra.Command {
 		Use:   "propose ADDRESS",
 		Short: "Propose to add a validator, to change its power or to remove it.",
 		Long: `Propose to add a validator, to change its power or, with --power 0, to remove it. The proposal
-takes effect once validators with more than two thirds of the power have made the same one.`,
+takes effect once validators with more than two thirds of the power have made the same one.
+
+If too few validators would be online after the change, the command warns. On a terminal, it asks.`,
 		Example: "  lp2pnode validator propose 12D3KooW…\n  lp2pnode validator propose 12D3KooW… --power 0",
 	}
 	var b chain.Ballot
@@ -177,12 +180,64 @@ takes effect once validators with more than two thirds of the power have made th
 		case i >= 0 && b.Power == before.Validators[i].Power:
 			return fmt.Errorf("%s is a validator already, with power %d", b.Validator, b.Power)
 		}
+		if err := c.confirmQuorum(ctx, s.node, before, b); err != nil {
+			return err
+		}
 		tx, err := s.send(ctx, chain.Transaction{To: chain.RegisterAddress, Data: chain.ProposeOrder(b.Validator, b.Power)})
 		if err != nil {
 			return err
 		}
 		return c.showf(tx, "You propose to %s.\nIt takes effect when it has them all. lp2pnode validator list shows how far it is.\n", ballotText(before, b, s.key.Address()))
 	})
+}
+
+// confirmQuorum warns if no block could become final after a change. On a terminal, it asks.
+func (c *cli) confirmQuorum(ctx context.Context, node *client.Client, v *client.Validators, b chain.Ballot) error {
+	peers, err := node.Peers(ctx)
+	if err != nil {
+		return err
+	}
+	online, needed := v.QuorumAfter(b, peers)
+	if online >= needed {
+		return nil
+	}
+	fmt.Fprintf(c.err, "warning: this change would lose the quorum: a final block would need power %d, and this node sees only %d online; first connect the missing nodes, or remove validators that are gone\n", needed, online)
+	if screenWidth(c.in) == 0 || screenWidth(c.err) == 0 {
+		return nil
+	}
+	yes, err := c.confirm(ctx, "Propose it anyway?")
+	if err == nil && !yes {
+		err = errors.New("nothing was sent")
+	}
+	return err
+}
+
+func newValidatorNominate(c *cli) *cobra.Command {
+	return c.withAdmin(&cobra.Command{
+		Use:   "nominate ADDRESS",
+		Short: "Name a new owner of a closed group.",
+		Long: `Name a member or a validator as the new owner of a closed group. It takes over once validators
+with more than two thirds of the power have named it. To withdraw, name the present owner.`,
+		Example: "  lp2pnode validator nominate 12D3KooW…",
+	}, func(ctx context.Context, node *client.Client, args []string) error {
+		if _, err := chain.ParseAddress(args[0]); err != nil {
+			return asUsage(err)
+		}
+		return show(c, printNominees)(node.NominateOwner(ctx, args[0]))
+	})
+}
+
+func printNominees(out *printer, group *client.Members) {
+	for _, n := range group.Nominees {
+		switch {
+		case n.ID == group.Owner:
+			out.printf("%s owns the group.\n", n.ID)
+		case n.Power >= n.Needed:
+			out.printf("%s has enough votes, and owns the group as soon as it hears of them.\n", n.ID)
+		default:
+			out.printf("%s has %d of %s to own the group.\n", n.ID, n.Power, count(n.Needed, "needed vote"))
+		}
+	}
 }
 
 func newValidatorBond(c *cli) *cobra.Command {

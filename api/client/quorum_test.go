@@ -1,0 +1,31 @@
+package client
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+func TestQuorumAfterABallot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		now := time.Now()
+		v := &Validators{Validators: []Validator{
+			{Address: "own", Power: 1, Connected: true, LastVote: now},
+			{Address: "peer", Power: 1, Connected: true, LastVote: now.Add(-5 * time.Second)},
+			{Address: "behind a peer", Power: 1, LastVote: now},
+			{Address: "gone", Power: 1, LastVote: now.Add(-5 * time.Second)},
+		}}
+		peers := []Peer{{ID: "new", State: PeerConnected}, {ID: "absent", State: PeerDisconnected}}
+		for _, row := range []struct {
+			who                   chain.Address
+			power, online, needed uint64
+		}{{"new", 1, 4, 4}, {"absent", 1, 3, 4}, {"gone", 0, 3, 3}, {"peer", 0, 2, 3}, {"gone", 3, 3, 5}} {
+			online, needed := v.QuorumAfter(chain.Ballot{Validator: row.who, Power: row.power}, peers)
+			if online != row.online || needed != row.needed {
+				t.Errorf("%+v: got %d online and %d needed", row, online, needed)
+			}
+		}
+	})
+}
