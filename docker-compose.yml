@@ -13,9 +13,6 @@
 #                                 deploy/Dockerfile.binary
 
 x-node: &node
-  build:
-    context: .
-    dockerfile: ${LP2P_DOCKERFILE:-Dockerfile}
   image: ${LP2P_IMAGE:-lp2pnode}
   restart: unless-stopped
   stop_grace_period: 10s # a node ends within 5 s
@@ -40,6 +37,10 @@ services:
   # validators. After the first time, it changes nothing.
   setup:
     <<: *node
+    # Only here: services that build one image at the same time can fail.
+    build:
+      context: .
+      dockerfile: ${LP2P_DOCKERFILE:-Dockerfile}
     restart: "no"
     volumes: ["cluster:/data"]
     command:
@@ -57,6 +58,7 @@ services:
 
   node1: &validator
     <<: *node
+    pull_policy: never # setup builds it
     depends_on: {setup: {condition: service_completed_successfully}}
     volumes: ["cluster:/data", *genesis]
     environment: {<<: *environment, LP2P_DATA_DIR: /data/node1}

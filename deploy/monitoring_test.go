@@ -197,9 +197,9 @@ func scrapeWith(t *testing.T, targets []string) string {
 		t.Fatal(err)
 	}
 	shipped := string(raw)
-	where := strings.Index(shipped, "    dns_sd_configs:")
+	where := strings.Index(shipped, "    static_configs:")
 	if where < 0 {
-		t.Fatal("prometheus.yml has no dns_sd_configs")
+		t.Fatal("prometheus.yml has no static_configs")
 	}
 	rules, err := filepath.Abs(rulesFile)
 	if err != nil {

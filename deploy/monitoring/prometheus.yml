@@ -8,9 +8,13 @@ rule_files: [rules.yml]
 
 scrape_configs:
   - job_name: lp2pnode
-    # The services of docker-compose.yml, and each container of a scaled one.
+    # The validators of docker-compose.yml. Docker drops the name of a stopped
+    # container, so a target from DNS would vanish before NodeDown fires.
+    static_configs:
+      - targets: ["node1:9471", "node2:9471", "node3:9471", "node4:9471"]
+    # Each container of the scaled service.
     dns_sd_configs:
-      - names: [node1, node2, node3, node4, node]
+      - names: [node]
         type: A
         port: 9471
         refresh_interval: 15s
