@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
 	"net"
-	"net/netip"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -20,17 +18,12 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/libp2p/go-libp2p/core/transport"
-	rcmgr "github.com/libp2p/go-libp2p/p2p/host/resource-manager"
 	"github.com/libp2p/go-libp2p/p2p/net/connmgr"
-	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/proto"
-	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/relay"
 	"github.com/libp2p/go-libp2p/p2p/security/noise"
 	quic "github.com/libp2p/go-libp2p/p2p/transport/quic"
 	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
 	"github.com/libp2p/go-libp2p/p2p/transport/websocket"
-	"github.com/libp2p/go-libp2p/x/rate"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 	"github.com/prometheus/client_golang/prometheus"
@@ -111,7 +104,20 @@ func NewHost(cfg HostConfig) (host.Host, error) {
 	if err != nil {
 		return nil, fmt.Errorf("make libp2p host: %w", err)
 	}
+	if err := h.Peerstore().Put(h.ID(), announcesKey, slices.ContainsFunc(cfg.Announce, manet.IsPublicAddr)); err != nil {
+		return nil, errors.Join(fmt.Errorf("make libp2p host: %w", err), h.Close())
+	}
 	return h, nil
+}
+
+const announcesKey = "lp2p/announces-public"
+
+// announcesPublic reports whether HostConfig.Announce had a public address. The host's addresses
+// do not show that, since they also have those that peers have observed.
+func announcesPublic(h host.Host) bool {
+	announces, _ := h.Peerstore().Get(h.ID(), announcesKey)
+	public, _ := announces.(bool)
+	return public
 }
 
 // gater is the host's connmgr.ConnectionGater. It refuses banned peers, and those that admits does
@@ -264,29 +270,6 @@ func managers(c *HostConfig) libp2p.Option {
 	}
 }
 
-// connectionLimits reports each inbound connection that the limits refuse. libp2p's metrics
-// do not count those over the limits per address.
-type connectionLimits struct {
-	network.ResourceManager
-	onRefused func() // may be nil
-}
-
-// unlimitedAddr is an address without limits. libp2p would count all relayed connections for the
-// address of the relay, so nodes that have only one relay could not connect to more than seven.
-var unlimitedAddr = ma.StringCast("/ip4/127.0.0.1/p2p-circuit")
-
-// OpenConnection implements network.ResourceManager.
-func (r connectionLimits) OpenConnection(dir network.Direction, usefd bool, from ma.Multiaddr) (network.ConnManagementScope, error) {
-	if isRelayed(from) {
-		from = unlimitedAddr
-	}
-	scope, err := r.ResourceManager.OpenConnection(dir, usefd, from)
-	if err != nil && dir == network.DirInbound && r.onRefused != nil {
-		r.onRefused()
-	}
-	return scope, err
-}
-
 // pruner is libp2p's connection manager. It also reports the peers that it disconnects:
 // otherwise they would seem to have disconnected themselves.
 type pruner struct {
@@ -316,89 +299,4 @@ func (c prunedConn) CloseWithError(code network.ConnErrorCode) error {
 		(*f)(c.RemotePeer())
 	}
 	return c.Conn.CloseWithError(code)
-}
-
-// lanPrefixes are the address ranges in which many nodes may share an address (a lab, a
-// Docker bridge, a test): loopback, private, link-local and shared (RFC 6598) ones.
-var lanPrefixes = []string{
-	"127.0.0.0/8", "10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "169.254.0.0/16", "100.64.0.0/10",
-	"::1/128", "fc00::/7", "fe80::/10",
-}
-
-// newResourceManager returns libp2p's default limits, raised for maxPeers peers and for a
-// LAN whose nodes start all at once.
-func newResourceManager(maxPeers int, metrics bool) (network.ResourceManager, error) {
-	limits := rcmgr.DefaultLimits
-	libp2p.SetDefaultServiceLimits(&limits)
-	for _, l := range []*rcmgr.BaseLimit{&limits.SystemBaseLimit, &limits.TransientBaseLimit} {
-		l.ConnsInbound = max(l.ConnsInbound, 2*maxPeers)
-		l.ConnsOutbound = max(l.ConnsOutbound, 2*maxPeers)
-		l.Conns = max(l.Conns, 4*maxPeers)
-		l.FD = max(l.FD, 4*maxPeers)
-	}
-	limitStreams(&limits, 2*maxPeers)
-	opts := addressLimits()
-	if metrics {
-		reporter, err := rcmgr.NewStatsTraceReporter()
-		if err != nil {
-			return nil, fmt.Errorf("make metrics of resources: %w", err)
-		}
-		opts = append(opts, rcmgr.WithTraceReporter(reporter))
-	}
-	return rcmgr.NewResourceManager(rcmgr.NewFixedLimiter(limits.AutoScale()), opts...)
-}
-
-// limitStreams limits the streams that each peer may have open at a time. An honest peer
-// has one exchange of statuses each way and slotsPerPeer requests; the rest is for streams
-// that are just ending. The limits for all peers together allow the full share of this many
-// peers. Otherwise a few identities could use them up and block a protocol for all.
-func limitStreams(limits *rcmgr.ScalingLimitConfig, peers int) {
-	const window = 256 << 10 // bytes that yamux reserves for each stream before it uses them
-	limits.PeerBaseLimit.StreamsInbound = streamsPerPeer
-	limits.PeerLimitIncrease.StreamsInbound = 0
-	for _, l := range []*rcmgr.BaseLimit{&limits.SystemBaseLimit, &limits.TransientBaseLimit} {
-		l.StreamsInbound = max(l.StreamsInbound, peers*streamsPerPeer)
-		l.Streams = max(l.Streams, l.StreamsInbound+l.StreamsOutbound)
-		l.Memory = max(l.Memory, int64(l.Streams)*window)
-	}
-	for id, perPeer := range map[protocol.ID]int{
-		statusProtocol: 8, transactionsProtocol: 8,
-		syncProtocol: 4 * slotsPerPeer, compressedProtocol: 4 * slotsPerPeer, finalityProtocol: 4 * slotsPerPeer,
-	} {
-		base := func(streams int) rcmgr.BaseLimit {
-			return rcmgr.BaseLimit{Streams: 2 * streams, StreamsInbound: streams, StreamsOutbound: streams, Memory: int64(2*streams) * window}
-		}
-		limits.AddProtocolLimit(id, base(peers*perPeer), rcmgr.BaseLimitIncrease{})
-		limits.AddProtocolPeerLimit(id, base(perPeer), rcmgr.BaseLimitIncrease{})
-	}
-	// A relay needs two streams for each connection. Others may fill a quarter of a node's inbound
-	// connections over relays, which have no limits per address.
-	const circuits = maxReservations * maxCircuits / 2
-	relaying := rcmgr.BaseLimit{Streams: 2 * circuits, StreamsInbound: circuits, StreamsOutbound: circuits, Memory: 32 << 20}
-	limits.AddServiceLimit(relay.ServiceName, relaying, rcmgr.BaseLimitIncrease{})
-	limits.AddProtocolLimit(proto.ProtoIDv2Hop, relaying, rcmgr.BaseLimitIncrease{})
-	relaying.StreamsInbound = peers / 4
-	limits.AddProtocolLimit(proto.ProtoIDv2Stop, relaying, rcmgr.BaseLimitIncrease{})
-}
-
-// addressLimits exempts LANs from libp2p's limits per address. Elsewhere an address gets 8
-// connections, and 16 new ones at once, then one per 5 s.
-func addressLimits() []rcmgr.Option {
-	rates := &rate.Limiter{ // libp2p's defaults, which it does not export
-		SubnetRateLimiter: rate.SubnetLimiter{
-			IPv4SubnetLimits: []rate.SubnetLimit{{PrefixLength: 32, Limit: rate.Limit{RPS: 0.2, Burst: 16}}},
-			IPv6SubnetLimits: []rate.SubnetLimit{
-				{PrefixLength: 56, Limit: rate.Limit{RPS: 0.2, Burst: 16}},
-				{PrefixLength: 48, Limit: rate.Limit{RPS: 0.5, Burst: 80}},
-			},
-			GracePeriod: time.Minute,
-		},
-	}
-	var counts []rcmgr.NetworkPrefixLimit // serves both IP versions: a prefix of the other one never matches
-	for _, text := range lanPrefixes {
-		lan := netip.MustParsePrefix(text)
-		counts = append(counts, rcmgr.NetworkPrefixLimit{Network: lan, ConnCount: math.MaxInt})
-		rates.NetworkPrefixLimits = append(rates.NetworkPrefixLimits, rate.PrefixLimit{Prefix: lan}) // no limit
-	}
-	return []rcmgr.Option{rcmgr.WithNetworkPrefixLimit(counts, counts), rcmgr.WithConnRateLimiters(rates)}
 }

@@ -85,16 +85,20 @@ func TestRelayedConnectionsAreNotCountedForTheRelay(t *testing.T) {
 	for _, row := range []struct {
 		from ma.Multiaddr
 		want int
-	}{{direct, 8}, {direct.Encapsulate(ma.StringCast("/p2p/" + h.ID().String() + "/p2p-circuit")), 32}} {
+	}{
+		{direct, 8 + 64}, // enough for thirty nodes behind one router, with two connections each
+		{ma.StringCast("/ip4/203.0.113.6/tcp/9470"), 8}, // the shared ones are in use
+		{direct.Encapsulate(ma.StringCast("/p2p/" + h.ID().String() + "/p2p-circuit")), 80},
+	} {
 		opened := 0
-		for range 32 {
+		for range 80 {
 			if scope, err := h.Network().ResourceManager().OpenConnection(network.DirInbound, false, row.from); err == nil {
 				defer scope.Done()
 				opened++
 			}
 		}
 		if opened != row.want {
-			t.Errorf("%s: want %d of 32 connections, got %d", row.from, row.want, opened)
+			t.Errorf("%s: want %d of 80 connections, got %d", row.from, row.want, opened)
 		}
 	}
 }

@@ -68,6 +68,7 @@ type reachability struct {
 	autoNATv1 network.Reachability // the answer of AutoNAT v1
 	autoNATv2 bool                 // AutoNAT v2 has confirmed a public address
 	dialled   ma.Multiaddr         // see dialledAt
+	forwarded []network.Conn       // see isForwarded; some may be closed
 	service   *relay.Relay         // nil while this node does not relay
 	puncher   *holepunch.Service   // makes direct connections through routers; nil until this node knows a public address of its own
 }
@@ -108,6 +109,7 @@ func (r *reachability) watch(ctx context.Context) error {
 	}
 	defer emitter.Close()
 	r.dialled = dialledAt(r.n.host.Network().Conns()) // the host listens before Run begins
+	r.noteForwarded(r.n.host.Network().Conns())
 	relays.Start()
 	defer relays.Close()
 	defer r.close()
@@ -142,7 +144,9 @@ func (r *reachability) handle(e any) {
 	case event.EvtHostReachableAddrsChanged:
 		r.autoNATv2 = slices.ContainsFunc(e.Reachable, manet.IsPublicAddr)
 	case event.EvtPeerConnectednessChanged:
-		if at := dialledAt(r.n.host.Network().ConnsToPeer(e.Peer)); at != nil {
+		conns := r.n.host.Network().ConnsToPeer(e.Peer)
+		r.noteForwarded(conns)
+		if at := dialledAt(conns); at != nil {
 			r.dialled = at
 		}
 	case event.EvtPeerProtocolsUpdated:
@@ -179,7 +183,7 @@ func punchDue(age time.Duration) bool {
 
 // update starts or stops to relay, and reports whether this node can be reached from outside.
 func (r *reachability) update() (public bool) {
-	public = r.autoNATv1 == network.ReachabilityPublic || r.autoNATv2 ||
+	public = r.autoNATv1 == network.ReachabilityPublic || r.autoNATv2 || r.isForwarded() ||
 		r.autoNATv1 == network.ReachabilityUnknown && r.dialled != nil && r.listensAt(r.dialled)
 	r.n.reachable.Store(public)
 	switch {
@@ -278,6 +282,26 @@ func dialledAt(conns []network.Conn) ma.Multiaddr {
 		}
 	}
 	return nil
+}
+
+// isForwarded reports whether this node announces a public address, and a peer from outside has
+// dialled it directly. AutoNAT does not test announced addresses, so its answer counts only after
+// all such connections have ended.
+func (r *reachability) isForwarded() bool {
+	return len(r.forwarded) > 0 && r.autoNATv1 == network.ReachabilityUnknown ||
+		slices.ContainsFunc(r.forwarded, func(c network.Conn) bool { return !c.IsClosed() })
+}
+
+// noteForwarded looks at the connections of a new peer. Later ones may come from a hole punch.
+func (r *reachability) noteForwarded(conns []network.Conn) {
+	if !announcesPublic(r.n.host) || slices.ContainsFunc(conns, overRelay) {
+		return
+	}
+	for _, c := range conns {
+		if c.Stat().Direction == network.DirInbound && isPublicIPv4(c.RemoteMultiaddr()) {
+			r.forwarded = append(slices.DeleteFunc(r.forwarded, network.Conn.IsClosed), c)
+		}
+	}
 }
 
 func (r *reachability) listensAt(ip ma.Multiaddr) bool {

@@ -6,11 +6,13 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/mr-tron/base58"
 	ma "github.com/multiformats/go-multiaddr"
@@ -240,4 +242,20 @@ func FuzzParseAnswer(f *testing.F) {
 			t.Fatalf("%q: got %v", line, err)
 		}
 	})
+}
+
+func TestJoinTriesAgainAfterALostConnection(t *testing.T) {
+	t.Parallel()
+	i := newInviter(t)
+	var asked atomic.Int32
+	i.SetStreamHandler(members.Protocol, func(st network.Stream) {
+		if asked.Add(1) == 1 {
+			_ = st.Conn().Close()
+			return
+		}
+		members.New(members.Config{Genesis: i.genesis}).Serve(st)
+	})
+	if _, _, err := Join(t.Context(), i.invite(t, 1), someAddress, "test"); err != nil {
+		t.Fatal(err)
+	}
 }

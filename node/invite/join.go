@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math/rand/v2"
+	"syscall"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -24,6 +26,8 @@ const (
 	// Protocol is the protocol of a node that joins.
 	Protocol    = "/lp2p/join/1"
 	joinTimeout = 30 * time.Second
+	maxAttempts = 6
+	retryFor    = time.Minute
 	maxRequest  = 256 // bytes
 	endedAdvice = "has expired, was revoked or is used up; ask for a new one"
 )
@@ -97,9 +101,32 @@ func readRequest(from io.Reader) (peer.ID, error) {
 	return peer.Decode(string(r.Peer))
 }
 
+// connectionError is a failure after which another attempt may succeed.
+type connectionError struct{ error }
+
+func (e connectionError) Unwrap() error { return e.error }
+
 // Join asks the inviter for the chain's parameters, and for the members of its group if it admits
 // only these. joiner is the new node.
+//
+// It tries again for up to a minute if the connection fails. All nodes with one invitation connect
+// with the same key, and the inviter accepts only eight connections of a key at a time.
 func Join(ctx context.Context, t Token, joiner chain.Address, agent string) (chain.Params, *members.Document, error) {
+	began := time.Now()
+	for attempt := 1; ; attempt++ {
+		params, group, err := joinOnce(ctx, t, joiner, agent)
+		if !errors.As(err, new(connectionError)) || attempt == maxAttempts || time.Since(began) > retryFor {
+			return params, group, err
+		}
+		select {
+		case <-ctx.Done():
+			return params, group, err
+		case <-time.After(rand.N(time.Duration(attempt) * time.Second)):
+		}
+	}
+}
+
+func joinOnce(ctx context.Context, t Token, joiner chain.Address, agent string) (chain.Params, *members.Document, error) {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	key, _ := t.key()
@@ -111,11 +138,15 @@ func Join(ctx context.Context, t Token, joiner chain.Address, agent string) (cha
 	p2p.AnswerStatus(h, t.Genesis, agent) // relays serve peers of their chain only
 	if err := h.Connect(ctx, peer.AddrInfo{ID: t.Inviter, Addrs: t.Addrs}); err != nil {
 		// A group refuses an ended invitation by closing the connection, which can fail the dial.
-		return chain.Params{}, nil, fmt.Errorf("cannot reach the inviter: %s; its node is offline, or the invitation %s", bootstrap.Reason(err), endedAdvice)
+		failure := fmt.Errorf("cannot reach the inviter: %s; its node is offline or has too many connections from your network, or the invitation %s", bootstrap.Reason(err), endedAdvice)
+		if len(t.Addrs) <= 1 && errors.Is(err, syscall.ECONNREFUSED) { // no node runs there
+			return chain.Params{}, nil, failure
+		}
+		return chain.Params{}, nil, connectionError{failure}
 	}
 	st, err := h.NewStream(network.WithNoDial(ctx, Protocol), t.Inviter, Protocol)
 	if err != nil {
-		return chain.Params{}, nil, errors.New("the inviter refuses this invitation: it " + endedAdvice)
+		return chain.Params{}, nil, connectionError{errors.New("the inviter refuses this invitation: it " + endedAdvice)}
 	}
 	defer context.AfterFunc(ctx, func() { _ = st.Reset() })()
 	line, err := canonical.Marshal(request{joiner})
@@ -129,14 +160,17 @@ func Join(ctx context.Context, t Token, joiner chain.Address, agent string) (cha
 		line, err = io.ReadAll(io.LimitReader(st, chain.MaxParamsBytes+maxRequest))
 	}
 	if err != nil {
-		return chain.Params{}, nil, fmt.Errorf("ask the inviter: %w", err)
+		return chain.Params{}, nil, connectionError{fmt.Errorf("ask the inviter: %w", err)}
 	}
 	params, err := parseAnswer(line, t.Genesis)
 	if err != nil {
 		return params, nil, err
 	}
 	group, err := members.Ask(ctx, h, t.Inviter, t.Genesis)
-	if err == nil && group != nil && string(group.Owner) != t.Inviter.String() {
+	if err != nil {
+		return params, nil, connectionError{err}
+	}
+	if group != nil && string(group.Owner) != t.Inviter.String() {
 		err = fmt.Errorf("the inviter does not own its group; ask %s for an invitation", group.Owner)
 	}
 	return params, group, err
