@@ -36,7 +36,8 @@ func TestGoAPIOfReleasesIsKept(t *testing.T) {
 		then, now := loadModule(t, source), loadModule(t, "../..")
 		breaks := jsonNames(then).without(jsonNames(now))
 		for _, change := range apidiff.ModuleChanges(then, now).Changes {
-			if !change.Compatible {
+			// A migration raises the number of the format.
+			if !change.Compatible && !strings.Contains(change.Message, "store.CurrentFormat: value changed") {
 				breaks = append(breaks, "go "+change.Message)
 			}
 		}
