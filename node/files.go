@@ -34,7 +34,7 @@ const GenesisFile = "genesis.json"
 // The other files beside the store.
 const (
 	keyFile    = "node.key"     // Ed25519 key, base64 of libp2p's protobuf encoding
-	memberFile = "members.json" // the group that the node belongs to; without it, it admits everybody
+	memberFile = "members.json" // the group that the node belongs to
 	tokenFile  = "api.token"    // allows writing through the API, hex
 	backupFile = "backup.json"  // describes a backup
 	bansFile   = "bans.json"

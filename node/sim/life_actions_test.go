@@ -81,7 +81,7 @@ func (l *life) healthy() *Node {
 func (l *life) makeBackup() {
 	n := l.healthy()
 	must(n.Node.Backup(l.t.Context(), "/backup", nil))
-	l.backup = vfs.NewMem()
+	l.backup, l.backedUp = vfs.NewMem(), slices.Clone(l.team)
 	must(vfs.Clone(n.disk, l.backup, "/backup", "/copy"))
 	must(0, n.disk.RemoveAll("/backup"))
 	must(0, must(n.disk.OpenDir("/")).Sync())
@@ -140,6 +140,9 @@ func (l *life) rebuild(lose func(*Node)) {
 		must(0, n.disk.RemoveAll("/copy"))
 		must(vfs.Clone(l.backup, n.disk, "/copy", "/copy"))
 		must(node.Restore(l.t.Context(), n.disk, "/copy", dataDir, nil))
+		if !slices.ContainsFunc(l.others(n), func(o *Node) bool { return slices.Contains(l.backedUp, o) }) {
+			must(0, n.disk.Remove(dataDir+"/members.json")) // it admits none of today's nodes
+		}
 	case "import":
 		options := ledger.ImportOptions{Finality: bytes.NewReader(l.export[1].Bytes())}
 		for _, r := range l.recoveries {

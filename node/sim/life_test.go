@@ -29,6 +29,7 @@ type life struct {
 	stranger   *Node
 	damaged    *Node // has lost data, and does not vote again yet
 	backup     *vfs.MemFS
+	backedUp   []*Node         // the team at that time
 	export     [2]bytes.Buffer // blocks and finality
 	recoveries []chain.Recovery
 
