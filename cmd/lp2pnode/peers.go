@@ -157,7 +157,7 @@ func newMember(c *cli) *cobra.Command {
 		Short: "Add a node by its peer id. lp2pnode invite does this for you.",
 		Long: `Add a node by its peer id. lp2pnode invite does this for you. Without an invitation, start the
 new node with --members-only and the address of a member (--bootstrap). It gets the member list
-from there. Until then, it admits everybody.`,
+from there. Until then, it admits only its bootstrap peers.`,
 		Example: "  lp2pnode member add 12D3KooW…",
 	}, func(ctx context.Context, node *client.Client, args []string) error {
 		return show(c, printMembers)(node.AddMember(ctx, args[0]))
@@ -167,6 +167,10 @@ from there. Until then, it admits everybody.`,
 		Short:   "Remove a node by its peer id. All members disconnect it, and its invitation ends.",
 		Example: "  lp2pnode member remove 12D3KooW…",
 	}, func(ctx context.Context, node *client.Client, args []string) error {
+		v, err := node.Validators(ctx) // fails on a chain without validators
+		if err == nil && slices.ContainsFunc(v.Validators, func(one client.Validator) bool { return string(one.Address) == args[0] }) {
+			fmt.Fprintf(c.err, "lp2pnode: %s stays admitted while it is a validator: see docs/validators.md for how to remove it\n", args[0])
+		}
 		return show(c, printMembers)(node.RemoveMember(ctx, args[0]))
 	})
 	return group(&cobra.Command{
@@ -184,6 +188,9 @@ func printMembers(out *printer, group *client.Members) {
 	if group.Open {
 		out.printf("this node admits everybody\n")
 		return
+	}
+	if group.Waiting {
+		out.printf("this node waits for the member list, and admits only its bootstrap peers\n")
 	}
 	for _, id := range group.Members {
 		note := ""

@@ -183,6 +183,7 @@ If too few validators would be online after the change, the command warns. On a 
 		if err := c.confirmQuorum(ctx, s.node, before, b); err != nil {
 			return err
 		}
+		s.fee = cmp.Or(s.fee, "0") // orders of validators need none
 		tx, err := s.send(ctx, chain.Transaction{To: chain.RegisterAddress, Data: chain.ProposeOrder(b.Validator, b.Power)})
 		if err != nil {
 			return err
