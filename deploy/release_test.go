@@ -36,8 +36,16 @@ func TestReleaseInstalls(t *testing.T) {
 	out := buildRelease(t, "..", "linux/amd64")
 	t.Run("archive", func(t *testing.T) { installArchive(t, out) })
 	t.Run("links", func(t *testing.T) { followLinks(t, only(t, out, "*.tar.gz")) })
-	t.Run("deb", func(t *testing.T) { installPackage(t, only(t, out, "*.deb"), "dpkg") })
-	t.Run("rpm", func(t *testing.T) { installPackage(t, only(t, out, "*.rpm"), "rpm") })
+	older := filepath.Join(t.TempDir(), "lp2pnode")
+	build := exec.CommandContext(t.Context(), "compat/build.sh", "43feaf4", older)
+	build.Env = append(os.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" -ldflags=-s") // less to compress
+	if log, err := build.CombinedOutput(); build.ProcessState.ExitCode() == 3 {
+		t.Skipf("packages: %s", log)
+	} else if err != nil {
+		t.Fatalf("%v\n%s", err, log)
+	}
+	t.Run("deb", func(t *testing.T) { installPackage(t, only(t, out, "*.deb"), "dpkg", older) })
+	t.Run("rpm", func(t *testing.T) { installPackage(t, only(t, out, "*.rpm"), "rpm", older) })
 }
 
 func only(t *testing.T, dir, pattern string) string {
@@ -116,7 +124,7 @@ func followLinks(t *testing.T, archive string) {
 }
 
 // installPackage installs, upgrades and removes a package in a copy of this system, where systemd runs.
-func installPackage(t *testing.T, file, tool string) {
+func installPackage(t *testing.T, file, tool, older string) {
 	for _, name := range []string{tool, "systemctl", "unshare"} {
 		if _, err := exec.LookPath(name); err != nil || os.Getuid() != 0 {
 			t.Skipf("needs root and %s", name)
@@ -127,7 +135,7 @@ func installPackage(t *testing.T, file, tool string) {
 		t.Fatal(err)
 	}
 	archive := only(t, filepath.Dir(file), "*.tar.gz")
-	if log, err := exec.Command("bash", "testdata/older.sh", archive, filepath.Join(dir, "older"+filepath.Ext(file))).CombinedOutput(); err != nil {
+	if log, err := exec.Command("bash", "testdata/older.sh", archive, filepath.Join(dir, "older"+filepath.Ext(file)), older).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, log)
 	}
 	if log, err := exec.Command("testdata/boot.sh", dir, "testdata/package.sh").CombinedOutput(); err != nil {

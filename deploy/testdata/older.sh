@@ -1,5 +1,6 @@
-# Packs the files of a release archive as version 0.0.1, from which a test can upgrade:
-#   older.sh ARCHIVE PACKAGE
+# Packs an older program with the other files of a release archive as version 0.0.1, from
+# which a test can upgrade:
+#   older.sh ARCHIVE PACKAGE PROGRAM
 set -euo pipefail
 nfpm=$(grep -o 'github.com/goreleaser/nfpm[^ ]*' release/build.sh)
 work=$(mktemp -d)
@@ -8,5 +9,5 @@ tar -xzf "$1" --strip-components=1 -C "$work"
 cp release/* lp2pnode.service "$work"
 cd "$work"
 sed -i '/^changelog:/d' nfpm.yaml
-echo older >>lp2pnode # it still runs, and differs from the new program
+cp "$3" lp2pnode
 ARCH=amd64 VERSION=0.0.1 go run "$nfpm" package -t "$2"
