@@ -103,7 +103,8 @@ func (p *program) useAuthority() {
 	other := p.start("scratch/second", "--mine-empty --mine=false join", n.ask("invite", "--for 8760h --uses 2")["$.token"])
 	other.await("/v1/status", "$.peers", "1")
 	other.stop()
-	other = p.start("scratch/second", "--bootstrap /ip4/127.0.0.1"+port+"/p2p/"+first)
+	// It only votes, so that each run has the same blocks.
+	other = p.start("scratch/second", "--mine=false --bootstrap /ip4/127.0.0.1"+port+"/p2p/"+first)
 	n.transact("validator propose", second, "--power 2")
 	other.transact("validator propose", second, "--power 2")
 	n.writeFinalReceipt("authority/receipt.json")
