@@ -21,7 +21,9 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
 	"github.com/lp2pnode/lp2pnode/node/invite"
+	"github.com/lp2pnode/lp2pnode/node/newfile"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -59,7 +61,7 @@ func ReadGenesis(fs vfs.FS, dir string) (chain.Params, error) {
 }
 
 func writeGenesis(fs vfs.FS, dir string, rules *chain.Rules) error {
-	return store.WriteFile(fs, fs.PathJoin(dir, GenesisFile), append(rules.Params.Canonical(), '\n'))
+	return newfile.Replace(fs, fs.PathJoin(dir, GenesisFile), append(rules.Params.Canonical(), '\n'))
 }
 
 // nodeKey is the identity of a node in the forms that libp2p and the chain need.
@@ -73,10 +75,11 @@ type nodeKey struct {
 func loadKey(fs vfs.FS, dir string) (nodeKey, error) {
 	path := fs.PathJoin(dir, keyFile)
 	text, err := readFile(fs, path, maxSecretBytes)
-	if errors.Is(err, os.ErrNotExist) {
+	isNew := errors.Is(err, os.ErrNotExist)
+	if isNew {
 		raw, _ := crypto.MarshalPrivateKey(generateKey()) // never fails for Ed25519
 		text = []byte(base64.StdEncoding.EncodeToString(raw) + "\n")
-		err = store.WriteFile(fs, path, text)
+		err = newfile.Replace(fs, path, text)
 	}
 	if err != nil {
 		return nodeKey{}, fmt.Errorf("node key: %w", err)
@@ -86,7 +89,11 @@ func loadKey(fs vfs.FS, dir string) (nodeKey, error) {
 		return nodeKey{}, fmt.Errorf("node key %s is damaged: %w; restore the file, or remove the file to give the node a new identity", path, err)
 	}
 	raw, err := key.Raw()
-	return nodeKey{key, raw[:ed25519.SeedSize], chain.AddressOf(raw[ed25519.SeedSize:])}, err
+	address := chain.AddressOf(raw[ed25519.SeedSize:])
+	if err == nil && isNew {
+		err = finalizer.NoteNewKey(fs, dir, address)
+	}
+	return nodeKey{key, raw[:ed25519.SeedSize], address}, err
 }
 
 // Address returns the address of the node that uses a data directory. It creates the node's key
@@ -129,7 +136,7 @@ func loadToken(fs vfs.FS, dir string) (string, error) {
 		raw := make([]byte, tokenBytes)
 		_, _ = rand.Read(raw) // never fails
 		token = hex.EncodeToString(raw)
-		return token, store.WriteFile(fs, fs.PathJoin(dir, tokenFile), []byte(token+"\n"))
+		return token, newfile.Replace(fs, fs.PathJoin(dir, tokenFile), []byte(token+"\n"))
 	}
 	return token, err
 }
@@ -175,7 +182,7 @@ func saveList[T any](fs vfs.FS, dir, file string, list []T) error {
 	if err != nil {
 		return fmt.Errorf("encode %s: %w", file, err)
 	}
-	return store.WriteFile(fs, fs.PathJoin(dir, file), append(raw, '\n'))
+	return newfile.Replace(fs, fs.PathJoin(dir, file), append(raw, '\n'))
 }
 
 // decodeList decodes a JSON array of at most limit valid entries.
@@ -209,7 +216,7 @@ func decodeBans(raw []byte) ([]reputation.Ban, error) {
 
 // readFile returns the content of a regular file of at most limit bytes.
 func readFile(fs vfs.FS, path string, limit int64) ([]byte, error) {
-	f, err := store.OpenRegular(fs, path)
+	f, err := newfile.OpenRegular(fs, path)
 	if err != nil {
 		return nil, err
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/miner"
+	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
 	"github.com/lp2pnode/lp2pnode/p2p"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
@@ -43,9 +44,9 @@ type Node struct {
 	cpu       *miner.CPU   // nil if the node does not mine with the CPU
 	admission *Admission
 	policy    *miningPolicy
-	finalizer *finalizer    // nil on a chain without validators
-	payee     chain.Address // gets the rewards
-	token     string        // allows writing through the API from other machines
+	finalizer *finalizer.Finalizer // nil on a chain without validators
+	payee     chain.Address        // gets the rewards
+	token     string               // allows writing through the API from other machines
 
 	ready     chan struct{} // closed once Run listens
 	closeOnce sync.Once
@@ -57,6 +58,9 @@ type Node struct {
 // another chain. Then it has written nothing.
 func Open(cfg Config) (*Node, error) {
 	s, err := validate(cfg)
+	if err == nil {
+		err = s.loadTrust()
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -78,12 +82,13 @@ func (n *Node) assemble() (err error) {
 	if n.key, err = loadKey(cfg.FS, cfg.dir); err != nil {
 		return err
 	}
+	_, noToken := cfg.FS.Stat(cfg.path(tokenFile)) // each node writes it, and no backup has it
 	if n.token, err = loadToken(cfg.FS, cfg.dir); err != nil {
 		return err
 	}
 	n.policy = newMiningPolicy(n)
 	n.updateDisk(n.policy.setDisk)
-	if n.admission, err = newAdmission(n); err != nil {
+	if n.admission, err = newAdmission(n, noToken != nil); err != nil {
 		return err
 	}
 	if cfg.Params.Validators != nil {
@@ -127,10 +132,13 @@ func (n *Node) assembleNetwork() (err error) {
 		Configured: func(id peer.ID) bool { return n.connector != nil && n.connector.Configured(id) },
 	}
 	if n.finalizer != nil {
-		config.Finality = n.finalizer
+		config.Finality, config.MaySync = n.finalizer, n.finalizer.MaySync
 	}
 	if n.net, err = p2p.New(n.host, n.ledger, n.ledger.Transactions(), config); err != nil {
 		return fmt.Errorf("set up the network: %w", err)
+	}
+	if n.finalizer != nil {
+		n.finalizer.SetNetwork(n.net)
 	}
 	n.admission.serve(n.host)
 	n.connector, err = bootstrap.New(n.host, n.bootstrapConfig())
@@ -163,7 +171,7 @@ func (n *Node) bootstrapConfig() bootstrap.Config {
 		config.MachineAddrs = bootstrap.MachineAddrs
 	}
 	// In a group, mDNS would show the chain to strangers, and members would refuse a probe's key.
-	if !cfg.MembersOnly && n.admission.members.Document() == nil {
+	if n.admission.isOpen() {
 		config.MDNS = cfg.MDNS
 		config.ProbeHost = func() (host.Host, error) { return p2p.NewHost(cfg.hostConfig(generateKey())) }
 	}
@@ -194,8 +202,7 @@ func (n *Node) Run(ctx context.Context) error {
 	g.Go(func() error { return n.store.Wait(ctx) })
 	g.Go(func() error { return n.MonitorDisk(ctx, n.policy.setDisk) })
 	if n.finalizer != nil {
-		g.Go(func() error { return n.finalizer.run(ctx) })
-		g.Go(func() error { return n.finalizer.pollPeers(ctx) })
+		g.Go(func() error { return n.finalizer.Run(ctx) })
 	}
 	if n.miner != nil {
 		g.Go(func() error { return n.miner.Run(ctx) })
