@@ -69,24 +69,35 @@ func (f Finality) Decisions(seq uint64, limit int) ([]chain.Handover, error) {
 }
 
 // Proof returns the proof that the last final block is final, or nil if there is none: at
-// first, on a chain without validators, and until the first decision after a recovery. The
-// caller must not commit a decision meanwhile.
-func (f Finality) Proof() (*chain.Proof, error) {
-	last, err := f.LastDecision()
+// first, on a chain without validators, and until the first decision after a recovery.
+func (f Finality) Proof() (*chain.Proof, error) { return read(f.store, view.lastProof) }
+
+func (v view) lastProof() (*chain.Proof, error) {
+	last, err := load(v, decisionKey, decodeJSON[chain.Handover])
 	if errors.Is(err, ErrNotFound) || err == nil && last.Certificate == nil {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read the last decision: %w", err)
 	}
-	handovers, err := f.Handovers(0, math.MaxInt)
+	return v.proofOf(last.Certificate)
+}
+
+func (v view) proofFrom(height uint64) (*chain.Proof, error) {
+	proof, err := v.lastProof()
+	if proof == nil || proof.Certificate.Height < height {
+		return nil, err
+	}
+	return proof, nil
+}
+
+// proofOf returns a certificate with the handovers before it.
+func (v view) proofOf(c *chain.Certificate) (*chain.Proof, error) {
+	handovers, err := collect(v.rows(handoverKey(0), handoverKey(c.Seq), false), math.MaxInt, decodeJSON[chain.Handover])
 	if err != nil {
 		return nil, fmt.Errorf("read the handovers: %w", err)
 	}
-	if n := len(handovers); n > 0 && handovers[n-1].After().Seq == last.Certificate.Seq {
-		handovers = handovers[:n-1] // the last decision stands in the certificate
-	}
-	return &chain.Proof{Certificate: *last.Certificate, Handovers: handovers}, nil
+	return &chain.Proof{Certificate: *c, Handovers: handovers}, nil
 }
 
 // ProofStart returns who makes a decision, and since when.

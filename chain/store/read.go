@@ -102,14 +102,7 @@ func (s *Store) HashAt(height uint64) (chain.Hash, error) {
 
 // HeaderAt returns the header of the best chain's block at a height; ErrNotFound above the tip.
 func (s *Store) HeaderAt(height uint64) (chain.Header, error) {
-	return read(s, func(v view) (chain.Header, error) {
-		hash, err := v.hash(numberKey(heightRow, height))
-		if err != nil {
-			return chain.Header{}, err
-		}
-		info, err := v.requiredInfo(hash)
-		return info.Header, err
-	})
+	return read(s, func(v view) (chain.Header, error) { return v.headerAt(height) })
 }
 
 // OnBestChain reports whether a block is on the best chain.
@@ -155,13 +148,7 @@ func (s *Store) UndoData(hash chain.Hash) (chain.Diff, error) {
 
 // Transaction returns the location of a transaction on the best chain; ErrNotFound.
 func (s *Store) Transaction(id chain.Hash) (Location, error) {
-	return read(s, func(v view) (Location, error) {
-		p, err := load(v, hashKey(txRow, id), decodeTxPos)
-		if err != nil {
-			return Location{}, err
-		}
-		return v.location(p)
-	})
+	return read(s, func(v view) (Location, error) { return v.transaction(id) })
 }
 
 // IncludedTransaction returns a transaction of the best chain and its location, as they were
@@ -428,6 +415,23 @@ func (v view) blockAt(height uint64) (*chain.Block, error) {
 		return nil, err
 	}
 	return v.block(h)
+}
+
+func (v view) headerAt(height uint64) (chain.Header, error) {
+	hash, err := v.hash(numberKey(heightRow, height))
+	if err != nil {
+		return chain.Header{}, err
+	}
+	info, err := v.requiredInfo(hash)
+	return info.Header, err
+}
+
+func (v view) transaction(id chain.Hash) (Location, error) {
+	p, err := load(v, hashKey(txRow, id), decodeTxPos)
+	if err != nil {
+		return Location{}, err
+	}
+	return v.location(p)
 }
 
 func (v view) onBestChain(c chain.Cursor) (bool, error) {

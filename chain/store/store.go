@@ -110,7 +110,7 @@ type Store struct {
 
 	committing sync.Mutex     // one Commit at a time; taken before mu
 	keys       publicKeys     // of the accounts of recent commits; guarded by committing
-	copying    sync.WaitGroup // calls of Verify and Backup; Close waits for them
+	copying    sync.WaitGroup // calls of Verify, Backup and WithSnapshot; Close waits for them
 
 	mu     sync.RWMutex // held for writing while a batch of blocks is committed
 	closed bool         // guarded by mu

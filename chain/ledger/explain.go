@@ -1,0 +1,104 @@
+package ledger
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/store"
+)
+
+// maxUnwound is how many blocks Explain undoes or executes for a block on a side branch.
+// No block is added meanwhile.
+const maxUnwound = 100
+
+// Explain runs every rule on the canonical bytes of a block or a transaction: a block on
+// its parent, which must be known; a transaction where it is on the best chain, or else at
+// the tip. It changes nothing. The error is this node's own fault, or matches
+// chain.ErrPolicy for a block too far from the best chain.
+func (l *Ledger) Explain(raw []byte) ([]chain.RuleResult, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	e := explainer{l}
+	if !bytes.Contains(raw, []byte(`,"transactions":[`)) {
+		return e.explainTransaction(raw)
+	}
+	early := false
+	results, err := l.rules.ExplainBlock(raw, func(h *chain.Header) (parent chain.State, accounts chain.Accounts, err error) {
+		early = l.verifier.checkClock(h) != nil
+		if parent, err = l.verifier.storedState(h.PrevHash); err != nil {
+			return parent, nil, err
+		}
+		on, err := l.store.OnBestChain(h.Cursor())
+		if err != nil {
+			return parent, nil, err
+		}
+		if on {
+			accounts, err = e.accountsBefore(h.Hash)
+		} else {
+			accounts, err = e.accountsAfter(parent.Tip.Cursor())
+		}
+		return parent, accounts, err
+	})
+	if early {
+		results = append(results, chain.RuleResult{Rule: chain.RuleTimestamp, Want: fmt.Sprintf("at most %d ms ahead of this clock", l.rules.Params.MaxAheadMS()), Got: "more: it is accepted later"})
+	}
+	return results, err
+}
+
+// explainer finds the accounts on which Explain runs the rules.
+type explainer struct{ ledger *Ledger }
+
+// accountsAfter returns the accounts after a block that is not far from the best chain. With
+// mu held.
+func (e explainer) accountsAfter(at chain.Cursor) (chain.Accounts, error) {
+	branch, fork, err := e.ledger.branchTo(at, nil)
+	if err != nil {
+		return nil, err
+	}
+	if far := int(e.ledger.Tip().Tip.Height-fork.Height) + len(branch); far > maxUnwound {
+		return nil, fmt.Errorf("%w: block %d is %d blocks from the tip of the best chain: want at most %d", chain.ErrPolicy, at.Height, far, maxUnwound)
+	}
+	_, accounts, err := e.ledger.reorgTo(at, nil)
+	return accounts.get, err
+}
+
+// explainTransaction is Explain for a transaction. With mu held.
+func (e explainer) explainTransaction(raw []byte) ([]chain.RuleResult, error) {
+	t, err := e.ledger.rules.DecodeTransaction(slices.Clone(raw))
+	if err != nil {
+		return e.ledger.rules.ExplainTransaction(raw, e.ledger.store.Account)
+	}
+	b, at, err := findTransaction(e.ledger.store, t.ID())
+	if errors.Is(err, store.ErrNotFound) {
+		return e.ledger.rules.ExplainTransaction(raw, e.ledger.store.Account)
+	}
+	if err != nil {
+		return nil, err
+	}
+	before, err := e.accountsBefore(b.Hash)
+	if err != nil {
+		return nil, err
+	}
+	accounts := e.ledger.rules.NewOverlay(before, b.Height)
+	for _, earlier := range b.Transactions[:at.Index] {
+		if err := accounts.Apply(earlier); err != nil {
+			return nil, fmt.Errorf("transaction %s before it: %w", earlier.ID(), err)
+		}
+	}
+	return e.ledger.rules.ExplainTransaction(raw, accounts.Get)
+}
+
+// accountsBefore returns the accounts before a block of the best chain, as far as it changed
+// them.
+func (e explainer) accountsBefore(hash chain.Hash) (chain.Accounts, error) {
+	diff, err := e.ledger.store.UndoData(hash)
+	if err != nil {
+		return nil, fmt.Errorf("read undo data of block %s: %w", hash, err)
+	}
+	accounts := newOverlay(e.ledger.store.Account)
+	accounts.undo(diff)
+	return accounts.get, nil
+}

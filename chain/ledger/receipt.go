@@ -1,0 +1,128 @@
+package ledger
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/merkle"
+	"github.com/lp2pnode/lp2pnode/chain/store"
+)
+
+// The errors of Receipt and ReceiptAt.
+var (
+	// ErrNotIncluded means that no block of the best chain holds the transaction.
+	ErrNotIncluded = errors.New("not in the chain")
+	// ErrNoHistory means that the transaction is in the tip block. The next block completes
+	// the receipt (protocol §9).
+	ErrNoHistory = errors.New("in the newest block, the receipt is complete with the next one")
+	// ErrReceiptHeight means that the chosen block is above the tip, or not after the transaction's.
+	ErrReceiptHeight = errors.New("no receipt leads to that block")
+)
+
+// receiptDepth is how many blocks follow the tip of a receipt, if the chain has them. A short
+// reorg removes the newest blocks, and with them the receipts that lead to one of them.
+const receiptDepth = 5
+
+// Receipt returns the receipt of a transaction against the first later block whose certificate
+// this node has, with the proof that it is final (protocol §12.8). While there is none, the receipt
+// leads to a recent block (protocol §9). Errors match ErrNotIncluded or ErrNoHistory, or are this
+// node's own fault. It delays no block.
+func (r *Reader) Receipt(id chain.Hash) (*chain.Receipt, error) { return r.receipt(id, nil) }
+
+// ReceiptAt is like Receipt, but the receipt leads to the best chain's block at a height. It has a
+// proof of finality only if this node has the certificate of that block. Errors match ErrNotIncluded
+// or ErrReceiptHeight, or are this node's own fault.
+func (r *Reader) ReceiptAt(id chain.Hash, height uint64) (*chain.Receipt, error) {
+	return r.receipt(id, &height)
+}
+
+func (r *Reader) receipt(id chain.Hash, chosen *uint64) (receipt *chain.Receipt, err error) {
+	err = r.store.WithSnapshot(func(s store.Snapshot) error {
+		b, at, err := findTransaction(s, id)
+		if errors.Is(err, store.ErrNotFound) {
+			return fmt.Errorf("transaction %s: %w", id, ErrNotIncluded)
+		}
+		if err != nil {
+			return err
+		}
+		height, finality, err := receiptTip(s, at.Height, chosen)
+		if err != nil {
+			return fmt.Errorf("transaction %s: %w", id, err)
+		}
+		if receipt, err = proveInclusion(s, b, at.Index, height); err != nil || finality == nil {
+			return err
+		}
+		receipt.Finality = finality
+		if len(receipt.Canonical()) > chain.MaxReceiptBytes { // the validators changed hundreds of times
+			receipt.Finality = nil
+		}
+		return nil
+	})
+	return receipt, err
+}
+
+// receiptTip returns the height that the receipts of a block lead to, and its proof of finality or nil.
+func receiptTip(s store.Snapshot, block uint64, chosen *uint64) (uint64, *chain.Proof, error) {
+	newest, err := s.Height()
+	switch {
+	case err != nil:
+		return 0, nil, err
+	case chosen == nil && block >= newest:
+		return 0, nil, ErrNoHistory
+	case chosen == nil:
+		proof, err := s.ProofFrom(block + 1)
+		if proof == nil {
+			return max(block+1, newest-min(newest, receiptDepth)), nil, err
+		}
+		return proof.Certificate.Height, proof, nil
+	case *chosen <= block:
+		return 0, nil, fmt.Errorf("%w: block %d is not after block %d, which has the transaction (choose a later one)", ErrReceiptHeight, *chosen, block)
+	case *chosen > newest:
+		return 0, nil, fmt.Errorf("%w: block %d is above the tip, block %d (wait, or choose an earlier one)", ErrReceiptHeight, *chosen, newest)
+	}
+	proof, err := s.ProofFrom(*chosen)
+	if proof != nil && proof.Certificate.Height != *chosen {
+		proof = nil
+	}
+	return *chosen, proof, err
+}
+
+// proveInclusion returns the receipt of a transaction of b against the block at a height.
+func proveInclusion(s store.Snapshot, b *chain.Block, index, height uint64) (*chain.Receipt, error) {
+	tip, err := s.HeaderAt(height)
+	if err != nil {
+		return nil, err
+	}
+	history, err := merkle.Proof(b.Height, tip.Height, func(level uint, index uint64) (merkle.Hash, error) {
+		hash, err := s.HistoryNode(level, index)
+		return hash, err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("prove block %d: %w", b.Height, err)
+	}
+	return chain.NewReceipt(b, index, tip, history)
+}
+
+// blockIndex is a store or its snapshot.
+type blockIndex interface {
+	Transaction(id chain.Hash) (store.Location, error)
+	Block(hash chain.Hash) (*chain.Block, error)
+}
+
+// findTransaction returns the block of the best chain that holds a transaction, and where. Its
+// error matches store.ErrNotFound if there is none.
+func findTransaction(from blockIndex, id chain.Hash) (*chain.Block, store.Location, error) {
+	at, err := from.Transaction(id)
+	if err != nil {
+		return nil, at, fmt.Errorf("look for transaction %s: %w", id, err)
+	}
+	b, err := from.Block(at.Block)
+	if err == nil && at.Index >= uint64(len(b.Transactions)) {
+		err = fmt.Errorf("it has %d transactions, the index points at number %d", len(b.Transactions), at.Index)
+	}
+	if err != nil {
+		return nil, at, fmt.Errorf("read block %s: %v", at.Block, err) // it must be there
+	}
+	return b, at, nil
+}

@@ -1,0 +1,99 @@
+package ledger
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/mempool"
+	"github.com/lp2pnode/lp2pnode/chain/store"
+)
+
+// TxState is the state of a transaction on this node.
+type TxState string
+
+// The states.
+const (
+	TxPending  TxState = "pending"  // in the pool
+	TxIncluded TxState = "included" // in a block of the best chain
+	TxReplaced TxState = "replaced" // by another transaction with its sender and nonce
+	TxExpired  TxState = "expired"  // it left the pool: too old, too cheap, or no longer valid
+	TxUnknown  TxState = "unknown"  // never here, or forgotten
+)
+
+// TxStatus describes where a transaction is.
+type TxStatus struct {
+	State       TxState
+	Transaction *chain.Transaction // nil unless pending or included
+
+	Waiting  bool // pending, behind a gap in its sender's nonces
+	Position int  // pending and not waiting: how many would be mined before it
+
+	Location      store.Location // included
+	Confirmations uint64         // included: blocks from its own to the tip, both counted
+
+	By     chain.Hash // replaced: the other transaction, if it is known
+	Detail string     // replaced or expired: why, and what to do
+}
+
+// Status returns the state of a transaction. It is not an error if it is unknown. Unless
+// it is on its way from the pool to a block, or in neither, this does not wait for a block
+// that is being added.
+func (p *Transactions) Status(id chain.Hash) (TxStatus, error) {
+	status, err := p.status(id)
+	if err != nil || status.State == TxPending || status.State == TxIncluded {
+		return status, err
+	}
+	p.ledger.mu.Lock()
+	defer p.ledger.mu.Unlock()
+	return p.status(id)
+}
+
+func (p *Transactions) status(id chain.Hash) (TxStatus, error) {
+	t, at, err := p.ledger.store.IncludedTransaction(id)
+	if err == nil {
+		tip := max(p.ledger.Tip().Tip.Height, at.Height) // the tip is updated after the store
+		return TxStatus{State: TxIncluded, Transaction: t, Location: at, Confirmations: tip - at.Height + 1}, nil
+	}
+	if !errors.Is(err, store.ErrNotFound) {
+		return TxStatus{}, fmt.Errorf("read transaction %s: %w", id, err)
+	}
+	if e, ok := p.pool.Get(id); ok {
+		position, _ := p.pool.Position(id)
+		return TxStatus{State: TxPending, Transaction: e.Transaction, Waiting: e.Waiting, Position: position}, nil
+	}
+	removal, _ := p.pool.Removal(id)
+	switch removal.Reason {
+	case mempool.RemovedReplaced:
+		return TxStatus{State: TxReplaced, By: removal.By, Detail: "another transaction has its sender and nonce; to have both, send this one again with the next nonce"}, nil
+	case mempool.RemovedExpired:
+		return TxStatus{State: TxExpired, Detail: "it waited too long for a block; send it again with a higher fee"}, nil
+	case mempool.RemovedEvicted:
+		return TxStatus{State: TxExpired, Detail: "the pool was full; send it again with a higher fee"}, nil
+	case mempool.RemovedInvalid:
+		if removal.Why != "" {
+			return TxStatus{State: TxExpired, Detail: "the register no longer accepts this order: " + removal.Why}, nil
+		}
+		return TxStatus{State: TxExpired, Detail: "its sender's balance no longer pays for it; send it again when the balance does"}, nil
+	}
+	return TxStatus{State: TxUnknown}, nil
+}
+
+// AccountInfo is an account at the tip, with its transactions in the pool.
+type AccountInfo struct {
+	chain.Account
+	NextNonce uint64 // of the sender's next transaction, after those in the pool
+	Pending   int    // the sender's transactions in the pool
+}
+
+// Account returns an account. It is zero if it was never used.
+func (l *Ledger) Account(a chain.Address) (AccountInfo, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	account, err := l.accounts.get(a)
+	if err != nil {
+		return AccountInfo{}, fmt.Errorf("read account %s: %w", a, err)
+	}
+	pending, next := l.txs.pool.Sender(a, account)
+	return AccountInfo{Account: account, NextNonce: next, Pending: pending}, nil
+}
