@@ -49,10 +49,10 @@ func withDeprecatedUnbanned(u client.Unbanned) client.Unbanned {
 	return u
 }
 
-func withDeprecatedCheck(c client.ReceiptCheck) client.ReceiptCheck {
-	c.OnBestChain = c.Proved
+func withDeprecatedCheck(c client.ReceiptCheck, onBestChain bool) client.ReceiptCheck {
+	c.OnBestChain = onBestChain
 	c.Trusted = fmt.Sprintf("block %s is not on this node's best chain: compare it with a hash that you trust", c.Tip.Hash)
-	if c.Proved {
+	if onBestChain {
 		c.Trusted = fmt.Sprintf("this node, which has block %s on its best chain", c.Tip.Hash)
 	}
 	return c

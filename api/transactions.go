@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"time"
 
@@ -166,64 +165,4 @@ func (h *handlers) pool(_ context.Context, in *poolInput) (*output[client.Pool],
 		})
 	}
 	return ok(pool), nil
-}
-
-type receiptInput struct {
-	ID          chain.Hash `path:"id" doc:"SHA-256 of the transaction's canonical bytes"`
-	IfNoneMatch string     `header:"If-None-Match" doc:"the ETag of a receipt that the client has"`
-}
-
-// receipt returns the receipt against the last final block, or a recent one (protocol §9, §12.8).
-// After the next block it may be another one, which proves the same.
-func (h *handlers) receipt(_ context.Context, in *receiptInput) (*cacheable[chain.Receipt], error) {
-	r, err := h.node.Ledger().Receipt(in.ID)
-	if errors.Is(err, ledger.ErrNotIncluded) {
-		return nil, h.noReceipt(in.ID)
-	}
-	if err != nil {
-		return nil, err
-	}
-	etag := fmt.Sprintf(`"%s-%s"`, in.ID, r.Tip.Hash)
-	if r.Finality != nil {
-		etag = fmt.Sprintf(`"%s-%s-final"`, in.ID, r.Tip.Hash)
-	}
-	out := &cacheable[chain.Receipt]{Status: http.StatusOK, ETag: etag, CacheControl: "no-cache", Body: r.Canonical()}
-	return out.unlessMatches(in.IfNoneMatch), nil
-}
-
-// noReceipt returns why a transaction has no receipt.
-func (h *handlers) noReceipt(id chain.Hash) error {
-	s, err := h.node.Ledger().Transactions().Status(id)
-	switch {
-	case err != nil:
-		return err
-	case s.State == ledger.TxPending:
-		return newProblem(http.StatusConflict, "transaction %s is pending; it has a receipt one block after the block that includes it", id)
-	case s.Detail != "":
-		return newProblem(http.StatusNotFound, "transaction %s is %s: %s", id, s.State, s.Detail)
-	}
-	return newProblem(http.StatusNotFound, "transaction %s is not on the best chain", id)
-}
-
-// verifyReceipt checks a receipt by itself, and whether its tip is on this node's best chain.
-func (h *handlers) verifyReceipt(_ context.Context, in *input[canonicalJSON[chain.Receipt]]) (*output[client.ReceiptCheck], error) {
-	raw, err := canonical.FromJSON(in.Body, &chain.Receipt{})
-	if err != nil {
-		return nil, chain.Invalid(chain.RuleForm, "a receipt as /openapi.json describes it", err)
-	}
-	r, err := chain.DecodeReceipt(raw)
-	if err != nil {
-		return nil, err
-	}
-	check := client.ReceiptCheck{
-		Transaction: chain.NewTransaction(r.Transaction).ID(),
-		Location:    client.Location{Height: r.Header.Height, Index: r.TxIndex, Block: r.Header.Hash},
-		Tip:         r.Tip.Cursor(),
-		Detail:      fmt.Sprintf("consistent, but not proved: anybody can make such a receipt, and its block %d is not on this node's best chain", r.Tip.Height),
-	}
-	check.Proved, err = h.node.Ledger().Store().OnBestChain(check.Tip)
-	if check.Proved {
-		check.Detail = fmt.Sprintf("proved: the receipt's block %d is on this node's best chain", r.Tip.Height)
-	}
-	return ok(withDeprecatedCheck(check)), err
 }

@@ -89,6 +89,9 @@ func (r *Rules) VerifyFinality(receipt *Receipt, trusted ...Hash) error {
 	if receipt.Finality == nil {
 		return Invalid(RuleProof, "a receipt with the field finality", "none")
 	}
+	if r.Params.Validators == nil {
+		return Invalid(RuleProof, "a chain with validators", r.Params.ChainID)
+	}
 	for _, h := range []*Header{&receipt.Header, &receipt.Tip} {
 		if r.Params.ByTurns() != (h.Signature != Signature{}) {
 			return Invalid(RuleForm, "headers of a chain with consensus "+r.Params.Consensus, h.Signature)

@@ -123,11 +123,10 @@ func TestGenesisFileProvesAReceipt(t *testing.T) {
 			t.Errorf("%s, without --recovery: exit %d, %s", r.Why, code, out)
 		}
 	}
-	if code, out := verify(vectorReceipts(t)[0], "pow-fixed"); code != exitUsage || !strings.Contains(out, "The receipt does not prove that this block is final") {
-		t.Errorf("a receipt without the field finality: exit %d, %s", code, out)
-	}
-	if code, out := verify(vectorReceipts(t)[0], "pow-plain"); code != exitUsage || !strings.Contains(out, "chain pow-plain-efa1 has no validators") {
-		t.Errorf("a chain without validators: exit %d, %s", code, out)
+	for _, other := range []string{"pow-fixed", "pow-plain"} {
+		if code, out := verify(vectorReceipts(t)[0], other); code != exitFailure || !strings.Contains(out, "has not signed the record for chain "+other) {
+			t.Errorf("a receipt without the field finality, and chain %s: exit %d, %s", other, code, out)
+		}
 	}
 	if code, out, _ := runVerify(t, vectors.Receipts[0].Receipt, "--api", "off"); code != exitUsage || !strings.Contains(out, "pass it with --genesis") {
 		t.Errorf("without the genesis file: exit %d, %s", code, out)

@@ -1,0 +1,117 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/ledger"
+	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/chain/store"
+)
+
+type receiptInput struct {
+	ID          chain.Hash `path:"id" doc:"SHA-256 of the transaction's canonical bytes"`
+	IfNoneMatch string     `header:"If-None-Match" doc:"the ETag of a receipt that the client has"`
+}
+
+// receipt returns the receipt against the last final block, or a recent one (protocol §9, §12.8).
+// After the next block it may be another one, which proves the same.
+func (h *handlers) receipt(_ context.Context, in *receiptInput) (*cacheable[chain.Receipt], error) {
+	r, err := h.node.Ledger().Receipt(in.ID)
+	if errors.Is(err, ledger.ErrNotIncluded) {
+		return nil, h.noReceipt(in.ID)
+	}
+	if err != nil {
+		return nil, err
+	}
+	etag := fmt.Sprintf(`"%s-%s"`, in.ID, r.Tip.Hash)
+	if r.Finality != nil {
+		etag = fmt.Sprintf(`"%s-%s-final"`, in.ID, r.Tip.Hash)
+	}
+	out := &cacheable[chain.Receipt]{Status: http.StatusOK, ETag: etag, CacheControl: "no-cache", Body: r.Canonical()}
+	return out.unlessMatches(in.IfNoneMatch), nil
+}
+
+// noReceipt returns why a transaction has no receipt.
+func (h *handlers) noReceipt(id chain.Hash) error {
+	s, err := h.node.Ledger().Transactions().Status(id)
+	switch {
+	case err != nil:
+		return err
+	case s.State == ledger.TxPending:
+		return newProblem(http.StatusConflict, "transaction %s is pending; it has a receipt one block after the block that includes it", id)
+	case s.Detail != "":
+		return newProblem(http.StatusNotFound, "transaction %s is %s: %s", id, s.State, s.Detail)
+	}
+	return newProblem(http.StatusNotFound, "transaction %s is not on the best chain", id)
+}
+
+type verifyInput struct {
+	From     string   `query:"from" doc:"address that must have signed the record"`
+	Trust    string   `query:"trust" doc:"hash of a block to which the receipt must lead; it replaces this node's chain"`
+	Recovery []string `query:"recovery" doc:"hashes of the recoveries of validators that you trust, with commas between them"`
+	Body     canonicalJSON[chain.Receipt]
+}
+
+func (in *verifyInput) options() (o record.Options, err error) {
+	if in.From != "" {
+		if o.From, err = chain.ParseAddress(in.From); err != nil {
+			return o, fmt.Errorf("query.from: %w", err)
+		}
+	}
+	if in.Trust != "" {
+		hash, err := chain.ParseHash(in.Trust)
+		if err != nil {
+			return o, fmt.Errorf("query.trust: %w", err)
+		}
+		o.Trust = &hash
+	}
+	for _, text := range in.Recovery {
+		hash, err := chain.ParseHash(text)
+		if err != nil {
+			return o, fmt.Errorf("query.recovery: %w", err)
+		}
+		o.Recoveries = append(o.Recoveries, hash)
+	}
+	return o, nil
+}
+
+// receiptCheck is the response of verifyReceipt.
+type receiptCheck struct {
+	client.ReceiptCheck
+	Result string    `json:"result" enum:"VALID,NOT VALID,NOT PROVED YET" doc:"the verdict of lp2pnode verify with this node"`
+	Basis  string    `json:"basis" doc:"what the result depends on, or what to do"`
+	Final  bool      `json:"final" doc:"the receipt is valid, and proves that validators made its tip final"`
+	Date   time.Time `json:"date,omitzero" doc:"by which the record existed; absent if that is not proved"`
+}
+
+// verifyReceipt returns the verdict for somebody who trusts this node. A receipt whose parts do
+// not fit together is an error.
+func (h *handlers) verifyReceipt(_ context.Context, in *verifyInput) (*output[receiptCheck], error) {
+	o, err := in.options()
+	if err != nil {
+		return nil, newProblem(http.StatusUnprocessableEntity, "%v", err)
+	}
+	r, err := record.ParseReceipt(in.Body)
+	if err != nil {
+		return nil, err
+	}
+	o.Node = &record.Node{Name: "this node", Genesis: h.node.Rules(), Final: h.isFinal(r.Tip.Height)}
+	if o.Node.Block, err = h.node.Ledger().Store().HashAt(r.Tip.Height); err != nil && !errors.Is(err, store.ErrNotFound) {
+		return nil, err
+	}
+	v := record.Verify(in.Body, o)
+	check := withDeprecatedCheck(client.ReceiptCheck{
+		Transaction: v.Receipt.Transaction.ID(),
+		Location:    client.Location{Height: r.Header.Height, Index: r.TxIndex, Block: r.Header.Hash},
+		Tip:         r.Tip.Cursor(),
+		Proved:      v.Result == record.Valid,
+		Detail:      v.String(),
+	}, o.Node.Block == r.Tip.Hash)
+	return ok(receiptCheck{check, string(v.Result), v.Basis, v.Final, v.Date}), nil
+}

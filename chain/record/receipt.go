@@ -1,0 +1,43 @@
+package record
+
+import (
+	"fmt"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/canonical"
+)
+
+// MaxInputBytes limits a receipt to which people have added white space.
+const MaxInputBytes = 2 * chain.MaxReceiptBytes
+
+// ParseReceipt reads a receipt in any JSON layout, and checks that its parts fit together.
+// Anybody can make such a receipt: only [Verify] says what it proves. Errors match
+// chain.ErrInvalid.
+func ParseReceipt(raw []byte) (*chain.Receipt, error) {
+	raw, err := canonicalReceipt(raw)
+	if err != nil {
+		return nil, chain.Invalid(chain.RuleForm, "a receipt", err)
+	}
+	r, err := chain.DecodeReceipt(raw)
+	if err != nil {
+		return nil, err
+	}
+	return r, nil
+}
+
+func canonicalReceipt(raw []byte) ([]byte, error) {
+	if len(raw) > MaxInputBytes {
+		return nil, fmt.Errorf("more than %d bytes", MaxInputBytes)
+	}
+	return canonical.FromJSON(raw, &chain.Receipt{})
+}
+
+// recoveriesOf returns the hashes of the recoveries in a proof.
+func recoveriesOf(p *chain.Proof) (hashes []chain.Hash) {
+	for _, h := range p.Handovers {
+		if h.Recovery != nil {
+			hashes = append(hashes, h.Recovery.Hash())
+		}
+	}
+	return hashes
+}

@@ -1,0 +1,68 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/api/web"
+)
+
+// pageBlocks is how many blocks the page of verify --html knows.
+const pageBlocks = 2000
+
+// writePage prints a web page that checks receipts.
+func (v *verifier) writePage(ctx context.Context) error {
+	known, err := v.pageTrust(ctx)
+	if err != nil {
+		return err
+	}
+	page, err := web.Checker(known)
+	if err == nil {
+		_, err = v.out.Write(page)
+	}
+	return err
+}
+
+// pageTrust returns what the page knows: the genesis file, or the chain of a node. It returns nil if
+// there is neither.
+func (v *verifier) pageTrust(ctx context.Context) (*web.Trusted, error) {
+	known := &web.Trusted{At: time.Now().UTC().Format("2 January 2006")}
+	if v.genesis != "" {
+		params, err := readGenesis(v.genesis, nil)
+		if err != nil {
+			return nil, usagef("--genesis: %w", err)
+		}
+		known.Genesis = params.Canonical()
+		return known, nil
+	}
+	node, err := v.client()
+	if node == nil {
+		return nil, err
+	}
+	status, err := node.Status(ctx)
+	if err != nil && ctx.Err() == nil && !v.options.given("api") && !v.options.given("data-dir") {
+		_, err := fmt.Fprintf(v.err, "lp2pnode: no node answers at %s, so the page knows no chain: its users have to compare a hash\n", node.URL())
+		return nil, err
+	}
+	if err != nil {
+		return nil, err
+	}
+	if !status.Synced {
+		return nil, fmt.Errorf("the node at %s is still catching up: try again when lp2pnode status says that it is synced", node.URL())
+	}
+	params, err := node.Genesis(ctx)
+	if err != nil {
+		return nil, err
+	}
+	last := status.Height - min(status.Height, receiptConfirmations-1) // newer blocks may still be reverted
+	if status.Final != nil {
+		last = status.Final.Height
+	}
+	known.Genesis, known.From = params.Canonical(), last+1-min(last+1, pageBlocks)
+	headers, err := node.Headers(ctx, known.From, int(last+1-known.From))
+	for _, h := range headers {
+		known.Hashes = append(known.Hashes, h.Hash[:]...)
+	}
+	return known, err
+}
