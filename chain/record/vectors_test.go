@@ -1,0 +1,257 @@
+package record_test
+
+//go:generate go test -run TestVectorsAreCurrent -update .
+
+import (
+	"bytes"
+	"crypto/ed25519"
+	"crypto/sha256"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/merkle"
+)
+
+var update = flag.Bool("update", false, "write testdata/verdicts.json")
+
+// vectorChain is an entry of testdata/verdicts.json, which docs/records.md describes.
+type vectorChain struct {
+	Genesis chain.Params     `json:"genesis"`
+	Blocks  []string         `json:"blocks"`
+	Final   []chain.Handover `json:"final,omitempty"`
+	Vectors []vector         `json:"vectors"`
+}
+
+type vector struct {
+	Name    string            `json:"name"`
+	Receipt string            `json:"receipt"`
+	Options given             `json:"options,omitempty"`
+	Want    map[string]string `json:"want"`
+}
+
+// given has the options trust, recovery, from, and the content of file.
+type given map[string]string
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// Keys 1 to 4 are the validators.
+const (
+	sender   = 5
+	stranger = 6
+)
+
+func seed(key byte) []byte { return bytes.Repeat([]byte{key}, 32) }
+
+func address(key byte) chain.Address {
+	return chain.AddressOf(ed25519.NewKeyFromSeed(seed(key))[32:])
+}
+
+// params returns a chain that begins at 12:00:00.500 on 15 January 2026, with a block every 2 s.
+func params(name, consensus string) chain.Params {
+	p := chain.Params{
+		Allocations: map[chain.Address]uint64{}, BlockIntervalMS: 2000, ChainID: name, Consensus: consensus,
+		InitialDifficulty: 100, MaxBlockBytes: 100_000, MaxDataBytes: 4096, Timestamp: 1_768_478_400_500,
+	}
+	if p.ByTurns() {
+		p.InitialDifficulty, p.Validators = 1, chain.Validators{address(1): 1, address(2): 1, address(3): 1, address(4): 1}
+	}
+	return p
+}
+
+// branch is a row of blocks from genesis on. Block 1 has the records.
+type branch struct {
+	rules  *chain.Rules
+	blocks []*chain.Block
+}
+
+// newBranch makes blocks up to a height. Its records name the sender, whoever signs them.
+func newBranch(p chain.Params, height uint64, signer byte, records ...string) branch {
+	rules := must(chain.NewRules(p))
+	var txs []*chain.Transaction
+	for i, data := range records {
+		tx := *rules.Sign(chain.Transaction{Data: data, Nonce: uint64(i)}, seed(signer))
+		tx.From = address(sender)
+		txs = append(txs, chain.NewTransaction(tx))
+	}
+	b, state := branch{rules, []*chain.Block{rules.Genesis()}}, rules.GenesisState()
+	for slot := uint64(1); slot <= height; slot++ {
+		producer := byte(1)
+		for p.ByTurns() && address(producer) != p.Validators.Owner(slot) {
+			producer++
+		}
+		h := state.NextHeader(address(producer), "", p.SlotStart(slot))
+		h.TxCount, h.TxRoot = chain.TxSummary(txs)
+		for h.Hash = h.ComputeHash(); (chain.ProofOfWork{}).VerifySeal(&h) != nil; h.Hash = h.ComputeHash() {
+			h.Nonce++
+		}
+		if p.ByTurns() {
+			h.Sign(seed(producer))
+		}
+		b.blocks, state, txs = append(b.blocks, chain.NewBlock(h, txs)), state.Extend(&h), nil
+	}
+	return b
+}
+
+func (b branch) hash(height int) string { return b.blocks[height].Hash.String() }
+
+func (b branch) certificate(height uint64, v chain.Validators, signers ...byte) chain.Certificate {
+	c := chain.Certificate{Block: b.blocks[height].Hash, Height: height, Next: v.Hash(), Seq: height, Signatures: map[chain.Address]chain.Signature{}}
+	for _, key := range signers {
+		vote := chain.NewVote(address(key), c.Seq, 0, chain.Finalize, c.Candidate())
+		vote.Sign(b.blocks[0].Hash, v.Hash(), seed(key))
+		c.Signatures[vote.From] = vote.Signature
+	}
+	return c
+}
+
+// receipt leads from a record to the block at height tip. Without signers it has no finality.
+func (b branch) receipt(index, tip uint64, signers ...byte) *chain.Receipt {
+	var history [][]byte
+	for _, block := range b.blocks[:tip] {
+		history = append(history, block.Hash[:])
+	}
+	r := must(chain.NewReceipt(b.blocks[1], index, b.blocks[tip].Header, must(merkle.EntryProof(history, 1))))
+	if signers != nil {
+		r.Finality = &chain.Proof{Certificate: b.certificate(tip, b.rules.Params.Validators, signers...)}
+	}
+	return r
+}
+
+// recovered returns a receipt of the first record whose tip the stranger has made final after a
+// recovery, and the option that trusts the recovery.
+func (b branch) recovered(tip uint64) (string, given) {
+	r := b.receipt(0, tip)
+	recovery := &chain.Recovery{Block: r.Header.Hash, Height: 1, Seq: 1, Validators: chain.Validators{address(stranger): 1}}
+	r.Finality = &chain.Proof{Certificate: b.certificate(tip, recovery.Validators, stranger), Handovers: []chain.Handover{{Recovery: recovery}}}
+	return text(r), given{"recovery": recovery.Hash().String()}
+}
+
+func (b branch) with(vectors []vector) vectorChain {
+	c := vectorChain{Genesis: b.rules.Params, Vectors: vectors}
+	for _, block := range b.blocks[1:] {
+		c.Blocks = append(c.Blocks, string(block.Raw()))
+	}
+	if v := c.Genesis.Validators; v != nil {
+		c.Final = []chain.Handover{{Certificate: new(b.certificate(4, v, 1, 2, 3))}}
+	}
+	return c
+}
+
+func text(r *chain.Receipt) string { return string(r.Canonical()) }
+
+const (
+	report = "annual report\n"
+
+	no      = "NOT VALID"
+	unknown = "NOT PROVED YET"
+	dated   = "VALID by 15 Jan 2026 12:00:17 UTC" // block 3 plus 10 s, rounded up
+)
+
+func want(alone, genesis, node string) map[string]string {
+	return map[string]string{"alone": alone, "genesis": genesis, "node": node}
+}
+
+func always(verdict string) map[string]string { return want(verdict, verdict, verdict) }
+
+var (
+	reportSum = sha256.Sum256([]byte(report))
+	records   = []string{
+		fmt.Sprintf(`{"name":"report.txt","sha256":"%x","size":14}`, reportSum),
+		fmt.Sprintf(`{"size": 14, "name": "r\u00e9port.txt", "sha256": "%x"}`, reportSum),
+		fmt.Sprintf(`{"name":"report.txt","sha256":"%064d","sha256":"%x","size":14}`, 0, reportSum),
+		"a text",
+	}
+)
+
+func rightVectors(b branch) []vector {
+	right, proved := text(b.receipt(0, 3, 1, 2, 3)), want(unknown, dated, dated)
+	indented := strings.ReplaceAll(string(must(json.MarshalIndent(json.RawMessage(right), "", "\t")))+"\n", "\n", "\r\n")
+	recovered, recovery := b.recovered(3)
+	return []vector{
+		{"right: a final record", right, nil, proved},
+		{"right: with its file", right, given{"file": report}, proved},
+		{"right: with its signer", right, given{"from": string(address(sender))}, proved},
+		{"right: with the hash of its tip", right, given{"trust": b.hash(3)}, want("VALID by block 3", dated, dated)},
+		{"right: with the hash of its own block", right, given{"trust": b.hash(1)}, always("VALID by block 1")},
+		{"right: made for a published hash", text(b.receipt(0, 4)), given{"trust": b.hash(4)}, always("VALID by block 4")},
+		{"right: after a trusted recovery", recovered, recovery, proved},
+		{"reformatted: indented, with CRLF", indented, nil, proved},
+		{"reformatted: reordered, with escapes", `{"tx_\u0069ndex":0,` + strings.Replace(right[1:], `"tx_index":0,`, "", 1), nil, proved},
+		{"reformatted: a record with spaces, escapes and another order", text(b.receipt(1, 3, 1, 2, 3)), given{"file": report}, proved},
+		{"incomplete: no certificate vouches for the date", text(b.receipt(0, 2)), nil, want(unknown, unknown, "VALID by block 2")},
+		{"incomplete: the recovery is not trusted", recovered, nil, want(unknown, unknown, "VALID by block 3")},
+		{"incomplete: it leads to another block", right, given{"trust": b.hash(4)}, always(no)},
+		{"incomplete: cut off", right[:300], nil, always(no)},
+		{"incomplete: a field is missing", strings.Replace(right, `"tx_index":0,`, "", 1), nil, always(no)},
+		{"foreign: another file of the same size", right, given{"file": strings.ToUpper(report)}, always(no)},
+		{"foreign: a text is no file", text(b.receipt(3, 3, 1, 2, 3)), given{"file": "a text"}, always(no)},
+		{"foreign: another signer", right, given{"from": string(address(stranger))}, always(no)},
+	}
+}
+
+// forgedVectors has branches that the first validators sign beside the chain, as they can after
+// they were replaced. The genesis file alone cannot tell these from the chain.
+func forgedVectors(b branch) []vector {
+	former := newBranch(b.rules.Params, 6, sender, "never recorded")
+	unsigned := newBranch(b.rules.Params, 3, stranger, "never signed")
+	other := newBranch(params("other", "authority"), 3, sender, records...)
+	recovered, _ := former.recovered(3)
+	stripped := b.receipt(0, 2)
+	stripped.Header.Signature, stripped.Tip.Signature = chain.Signature{}, chain.Signature{}
+	return []vector{
+		{"forged: a changed record", strings.Replace(text(b.receipt(0, 3, 1, 2, 3)), "report", "resort", 1), nil, always(no)},
+		{"forged: a record with two hashes", text(b.receipt(2, 3, 1, 2, 3)), given{"file": report}, always(no)},
+		{"forged: one validator vouches for an early date", text(b.receipt(0, 2, 1)), nil, want(unknown, no, no)},
+		{"forged: blocks by turns pose as mined ones, for an early date", text(stripped), given{"trust": b.hash(2)}, always("VALID by block 2")},
+		{"forged: the signature of the sender", text(unsigned.receipt(0, 3, 1, 2, 3)), nil, want(unknown, no, no)},
+		{"forged: a recovery", recovered, nil, want(unknown, unknown, no)},
+		{"forged: by former validators", text(former.receipt(0, 3, 1, 2, 3)), nil, want(unknown, dated, no)},
+		{"forged: by former validators, with a trusted hash", text(former.receipt(0, 3, 1, 2, 3)), given{"trust": b.hash(4)}, always(no)},
+		{"forged: by former validators, above the final block", text(former.receipt(0, 5, 1, 2, 3)), nil, want(unknown, "VALID by 15 Jan 2026 12:00:21 UTC", unknown)},
+		{"forged: by former validators, above the tip", text(former.receipt(0, 6, 1, 2, 3)), nil, want(unknown, "VALID by 15 Jan 2026 12:00:23 UTC", unknown)},
+		{"foreign: another chain with the same validators", text(other.receipt(0, 3, 1, 2, 3)), nil, want(unknown, no, no)},
+		{"foreign: another chain, with its hash", text(other.receipt(0, 3)), given{"trust": other.hash(3)}, want("VALID by block 3", no, no)},
+	}
+}
+
+func minedVectors(b branch) []vector {
+	const mined = "VALID by 15 Jan 2026 12:00:07 UTC" // block 3, rounded up
+	fork := newBranch(b.rules.Params, 3, sender, "never recorded")
+	recovered, recovery := fork.recovered(3)
+	return []vector{
+		{"right: a mined record", text(b.receipt(0, 3)), nil, want(unknown, unknown, mined)},
+		{"right: a mined record with the hash of its tip", text(b.receipt(0, 3)), given{"trust": b.hash(3)}, always(mined)},
+		{"forged: a mined branch", text(fork.receipt(0, 3)), nil, want(unknown, unknown, no)},
+		{"forged: finality on a chain without validators", recovered, recovery, want(unknown, no, no)},
+	}
+}
+
+var vectorChains = sync.OnceValue(func() []vectorChain {
+	union, mined := newBranch(params("union", "authority"), 5, sender, records...), newBranch(params("mined", "pow"), 3, sender, records[0])
+	return []vectorChain{union.with(slices.Concat(rightVectors(union), forgedVectors(union))), mined.with(minedVectors(mined))}
+})
+
+func TestVectorsAreCurrent(t *testing.T) {
+	const path = "testdata/verdicts.json"
+	want := append(must(json.MarshalIndent(vectorChains(), "", " ")), '\n')
+	if *update {
+		if err := os.WriteFile(path, want, 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got, err := os.ReadFile(path); err != nil || !bytes.Equal(got, want) {
+		t.Errorf("%s is out of date (%v): run go generate ./chain/record", path, err)
+	}
+}

@@ -1,0 +1,133 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/lp2pnode/lp2pnode/api"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/ledger"
+	"github.com/lp2pnode/lp2pnode/node/nodetest"
+)
+
+// verdictChain is a chain of the verdict vectors, which docs/records.md describes.
+type verdictChain struct {
+	Genesis chain.Params
+	Blocks  []string
+	Final   []chain.Handover
+	Vectors []struct {
+		Name, Receipt string
+		Options, Want map[string]string
+	}
+	url string // of a node with this chain
+}
+
+func serveVerdictChains(t *testing.T) (chains []*verdictChain) {
+	t.Helper()
+	raw, err := os.ReadFile("../../chain/record/testdata/verdicts.json")
+	if err = errors.Join(err, json.Unmarshal(raw, &chains)); err != nil || len(chains) == 0 {
+		t.Fatalf("no vectors: %v", err)
+	}
+	for _, c := range chains {
+		cfg := nodetest.Config()
+		cfg.Params, cfg.FS = c.Genesis, vfs.NewMem()
+		n := nodetest.Open(t, cfg)
+		_, err := n.Ledger().Import(t.Context(), strings.NewReader(strings.Join(c.Blocks, "\n")+"\n"), func(ledger.Imported) {})
+		if err == nil && c.Final != nil {
+			err = n.Ledger().Finality().Finalize(c.Final...)
+		}
+		if err := errors.Join(err, n.Close()); err != nil { // a node reads its final block when it opens
+			t.Fatal(err)
+		}
+		server := httptest.NewServer(api.New(nodetest.Open(t, cfg), api.Config{}))
+		t.Cleanup(server.Close)
+		c.url = server.URL
+	}
+	return chains
+}
+
+// verifyInput returns the path of a new file.
+func verifyInput(t *testing.T, content []byte) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "input")
+	if err := os.WriteFile(path, content, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+func TestVerdictVectorsInTheCommand(t *testing.T) {
+	status := map[string]int{"VALID": exitSuccess, "NOT VALID": exitFailure, "NOT PROVED YET": exitUsage}
+	chains := serveVerdictChains(t)
+	for i, c := range chains {
+		genesis := verifyInput(t, c.Genesis.Canonical())
+		for _, v := range c.Vectors {
+			var options []string
+			for name, value := range v.Options {
+				if name == "file" {
+					value = verifyInput(t, []byte(value))
+				}
+				options = append(options, "--"+name, value)
+			}
+			check := func(want string, flags ...string) {
+				code, out, stderr := runVerify(t, []byte(v.Receipt), append(flags, options...)...)
+				line, _, _ := strings.Cut(out, "\n")
+				if result, by, _ := strings.Cut(want, " by "); code != status[result] || !strings.HasPrefix(line, result+": ") || !strings.HasSuffix(line, by) {
+					t.Errorf("%s, %s: want %s, got exit %d, %s%s", v.Name, flags, want, code, out, stderr)
+				}
+			}
+			check(v.Want["alone"], "--api", "off")
+			check(v.Want["genesis"], "--api", "off", "--genesis", genesis)
+			check(v.Want["genesis"], "--api", chains[1-i].url, "--genesis", genesis)
+			if v.Options["trust"] == "" { // with a hash, the command asks no node
+				check(v.Want["node"], "--api", c.url)
+			}
+			if v.Want["node"] != "NOT PROVED YET" {
+				check(v.Want["node"], "--api", c.url, "--genesis", genesis)
+			}
+			check("NOT VALID", "--api", c.url, "--genesis", verifyInput(t, chains[1-i].Genesis.Canonical()))
+		}
+	}
+}
+
+func TestVerdictVectorsInTheAPI(t *testing.T) {
+	for _, c := range serveVerdictChains(t) {
+		for _, v := range c.Vectors {
+			query := url.Values{}
+			for name, value := range v.Options {
+				query.Set(name, value)
+			}
+			if query.Has("file") && v.Want["node"] == "NOT VALID" {
+				continue // the route takes no file, so it cannot find that one differs
+			}
+			query.Del("file")
+			resp, err := http.Post(c.url+"/v1/receipts/verify?"+query.Encode(), "application/json", strings.NewReader(v.Receipt))
+			if err != nil {
+				t.Fatal(err)
+			}
+			var got struct {
+				Result, Detail, Date string
+				Proved               bool
+			}
+			if err := errors.Join(json.NewDecoder(resp.Body).Decode(&got), resp.Body.Close()); err != nil {
+				t.Fatal(err)
+			}
+			if resp.StatusCode == http.StatusUnprocessableEntity && v.Options == nil && v.Want["alone"] == "NOT VALID" {
+				continue // the answer to a damaged receipt
+			}
+			result, by, _ := strings.Cut(v.Want["node"], " by ")
+			if got.Result != result || got.Proved != (result == "VALID") || !strings.HasSuffix(got.Detail, by) || (got.Date != "") != strings.HasSuffix(by, "UTC") {
+				t.Errorf("%s: want %s, got %s, %+v", v.Name, v.Want["node"], resp.Status, got)
+			}
+		}
+	}
+}
