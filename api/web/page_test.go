@@ -420,7 +420,7 @@ func TestOfflineVerifierProvesFinality(t *testing.T) {
 	}
 	choose("#genesisfile", "pow-plain")
 	b.awaitText("#genesis", "Chain pow-plain")
-	b.awaitText("#verdict", "NOT VALID: this check fails: The sender has signed it")
+	b.awaitText("#verdict", "NOT VALID: this check fails: Validators made the tip final")
 	if c := b.pageErrors(); len(c) > 0 {
 		t.Errorf("errors of the file: %q", c)
 	}

@@ -78,13 +78,21 @@ func loadFiles() map[string]*file {
 	modules, _ := fs.Glob(embedded, "page/*.js") // the pattern is valid
 	for _, name := range modules {
 		if base := path.Base(name); base != "offline.js" && base != "start.js" {
-			files["/web/"+base] = load(name)
+			files["/web/"+base] = newFile(name, withoutJSDoc(source(name)), policy)
 			preload = append(preload, `<link rel="modulepreload" href="/web/`+base+`">`)
 		}
 	}
 	fill := strings.NewReplacer("{{start}}", start, "{{modules}}", strings.Join(preload, "\n"))
 	files["/"] = newFile("index.html", fill.Replace(source("page/index.html")), policy)
 	return files
+}
+
+// withoutJSDoc removes the JSDoc comments that begin a line, which browsers need not load. The
+// numbers of the lines stay.
+func withoutJSDoc(module string) string {
+	return regexp.MustCompile(`(?ms)^/\*\*.*?\*/`).ReplaceAllStringFunc(module, func(comment string) string {
+		return strings.Repeat("\n", strings.Count(comment, "\n"))
+	})
 }
 
 // file is a file that is ready to be served.
@@ -125,7 +133,7 @@ func (f *file) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // checkerModules are the modules of the checker, each after its imports.
 var checkerModules = []string{
 	"bytes", "sha256", "sha512", "canonical", "merkle", "address", "ed25519", "protocol", "finality", "receipt",
-	"dom", "format", "receiptview", "offline",
+	"dom", "format", "verdict", "receiptview", "offline",
 }
 
 // moduleSyntax matches imports and exports. Without them, modules can be joined to one script.

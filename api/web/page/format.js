@@ -1,5 +1,8 @@
 // Numbers, times and hashes as people read them.
 
+import { utf8 } from "./bytes.js";
+import { parseOrdinary } from "./canonical.js";
+
 /** @param {number | bigint} n */
 export function count(n) {
   return n.toString().replace(/\B(?=(\d{3})+$)/g, "\u202f");
@@ -103,15 +106,17 @@ export function bytes(bytes) {
 }
 
 /**
- * Returns the file that a record names, as `lp2pnode record FILE` writes it with or without --embed, or null.
+ * Returns the file that a record names, in any JSON layout, or null.
  * @param {string} data
  * @returns {{name: string, sha256: string, size: number} | null}
  */
 export function fileOf(data) {
   try {
-    const f = JSON.parse(data);
-    const complete = /^(base64,)?name,sha256,size(,text)?$/.test(Object.keys(f).join()) && typeof f.name === "string"
-      && /^[0-9a-f]{64}$/.test(f.sha256) && Number.isSafeInteger(f.size);
+    const f = parseOrdinary(utf8(data));
+    const { size, ...texts } = f;
+    const complete = /^(base64,)?name,sha256,size(,text)?$/.test(Object.keys(f).sort().join())
+      && Object.values(texts).every((t) => typeof t === "string") && f.text !== "" && f.base64 !== ""
+      && /^[0-9a-f]{64}$/.test(f.sha256) && Number.isSafeInteger(size);
     return complete ? f : null;
   } catch {
     return null;

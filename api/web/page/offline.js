@@ -1,11 +1,10 @@
 // The script of the file that `lp2pnode verify --html` writes.
 
 import { fromBase64, toHex, utf8 } from "./bytes.js";
-import { fill, h } from "./dom.js";
+import { fill } from "./dom.js";
 import { parseGenesis } from "./finality.js";
 import { count } from "./format.js";
-import { sha256OfBlob } from "./sha256.js";
-import { dropZone, receiptForm } from "./receiptview.js";
+import { receiptForm } from "./receiptview.js";
 
 /** @typedef {{genesis: any, from: number, hashes: string, at: string}} Trusted as package web writes it */
 
@@ -14,7 +13,6 @@ async function startOffline() {
     /** @type {HTMLElement} */ (document.getElementById(id)));
   /** @type {Trusted | null} */
   const trusted = JSON.parse(json.textContent || "null");
-  const out = h("div", { role: "status", id: "filefound" });
   let form;
   if (trusted === null) {
     form = receiptForm({});
@@ -30,30 +28,12 @@ async function startOffline() {
       ".");
     form = receiptForm({ genesis, knownAt: async (height) => {
       const hash = hashes[height - trusted.from];
-      return hash === undefined ? null : { hash, place };
+      return hash === undefined ? null : { hash, place, final: genesis.validators !== null };
     } });
   }
-  const { compareFile } = form;
   place.append(form.form);
   outcome.append(form.out);
-  file.append(
-    dropZone("thefile", "Choose the file or drop it here", async (chosen) => {
-      const sha256 = toHex(await sha256OfBlob(chosen));
-      compareFile({ name: chosen.name, sha256, size: chosen.size });
-      fill(out,
-        h("p", { class: "note" },
-          `${chosen.name} has the SHA-256 `,
-          h("code", {}, sha256),
-          " ",
-          h("button", {
-            type: "button", class: "small",
-            click: () => {
-              compareFile(null);
-              fill(out);
-            },
-          }, "Remove")));
-    }),
-    out);
+  file.append(form.demands);
 }
 
 startOffline();

@@ -2,7 +2,6 @@
 
 import { fromHex, shorten, toHex, utf8 } from "./bytes.js";
 import { canonical, parseOrdinary } from "./canonical.js";
-import { fileOf, utc } from "./format.js";
 import { checkProof } from "./merkle.js";
 import { checkFinality, recoveriesOf, wantProof } from "./finality.js";
 import {
@@ -19,13 +18,11 @@ import {
  * @typedef {"valid" | "invalid" | "skipped"} Outcome
  * @typedef {{name: string, title: string, about: string, outcome: Outcome, detail: string}} Step
  * @typedef {{steps: Step[], consistent: boolean, unaccepted: string[], final: boolean, signed: boolean,
- *   receipt: Receipt | null, id: string}} Verdict unaccepted has SHA-256 of the recoveries that the user has to trust
- *   first
- * @typedef {{name: string, sha256: string, size: number}} ChosenFile a file that the user compares with the record
- * @typedef {{hash: string, place: string}} Known the hash that somebody has at the tip's height, and where
+ *   receipt: Receipt | null, genesis: Genesis | null, id: string}} Verdict unaccepted has SHA-256 of the recoveries
+ *   that the user has to trust first
  */
 
-const MAX_BYTES = 8388608 + 65536;
+const MAX_BYTES = 2 * (8388608 + 65536); // people may have added white space
 
 /** @param {any} v */
 function wantHashes(v) {
@@ -223,7 +220,7 @@ export async function checkReceipt(bytes, genesis = null, recoveries = []) {
     });
   for (const s of STEPS) await step(s.name, s.title, s.about, () => s.check(/** @type {Receipt} */ (receipt)));
   const tip = /** @type {Receipt | null} */ (receipt);
-  const provable = genesis !== null && genesis.validators !== null && tip !== null && tip.finality !== undefined;
+  const provable = genesis !== null && tip !== null && tip.finality !== undefined;
   const consistentAlone = consistent;
   if (provable) {
     await step("finality", "Validators made the tip final",
@@ -232,6 +229,7 @@ export async function checkReceipt(bytes, genesis = null, recoveries = []) {
       () => checkTip(tip, genesis, recoveries));
   }
   const unaccepted = consistentAlone && !consistent && provable ? await missingRecoveries(tip, genesis) : [];
+  if (unaccepted.length > 0) consistent = true; // a hash can still prove it
   if (genesis !== null) {
     await step("signature", "The sender has signed it",
       "The signature is over the transaction and the hash of the chain’s first block. So it counts on this chain only.",
@@ -245,69 +243,8 @@ export async function checkReceipt(bytes, genesis = null, recoveries = []) {
       });
   }
   return {
-    steps, consistent, unaccepted, final: consistent && provable, signed: consistent && genesis !== null, receipt,
+    steps, consistent, unaccepted, receipt, genesis,
+    final: consistent && provable && unaccepted.length === 0, signed: consistent && genesis !== null,
     id: receipt && consistent ? await transactionID(/** @type {Receipt} */ (receipt).transaction) : "",
-  };
-}
-
-/**
- * Returns the time by which the record existed: that of the last block, rounded up to a second. The record's
- * own block does not count, since its miner can date it back.
- * @param {Receipt} r
- */
-export function provenTime(r) {
-  return utc(Math.ceil(r.tip.timestamp / 1000) * 1000);
-}
-
-/**
- * Returns the conclusion in one sentence. Anybody can forge a consistent receipt, so only the
- * comparison of its tip with something trusted proves it. basis says with what.
- * @param {Verdict} v
- * @param {string} trustedHash the hash that the user entered; "" for none
- * @param {Known | null} [known]
- * @param {ChosenFile | null} [file]
- * @returns {{state: "valid" | "unproved" | "invalid", words: string, basis: string}}
- */
-export function conclude(v, trustedHash, known = null, file = null) {
-  const invalid = (/** @type {string} */ why) => ({
-    state: /** @type {const} */ ("invalid"), words: `NOT VALID: ${why}.`, basis: "",
-  });
-  if (v.unaccepted.length > 0) {
-    return {
-      state: "unproved", words: "NOT PROVED YET: the validators of this chain were replaced by a recovery.",
-      basis: `Ask an operator for the hash of the recovery. If it is ${v.unaccepted.join(" and ")}, `
-        + "enter it below the genesis file.",
-    };
-  }
-  if (!v.consistent || !v.receipt) {
-    const failed = v.steps.find((s) => s.outcome === "invalid");
-    return invalid(`this check fails: ${failed ? failed.title : ""}`);
-  }
-  const { tip, transaction } = v.receipt;
-  const recorded = fileOf(transaction.data);
-  if (file && !recorded) return invalid(`the record is a text, not the file ${file.name}`);
-  if (file && recorded && (file.sha256 !== recorded.sha256 || file.size !== recorded.size)) {
-    return invalid(`${file.name} is not the file on record`);
-  }
-  const valid = (/** @type {string} */ basis) => ({
-    state: /** @type {const} */ ("valid"),
-    words: `VALID: ${file ? file.name + " was " : ""}on record by ${provenTime(/** @type {Receipt} */ (v.receipt))}.`,
-    basis,
-  });
-  if (trustedHash !== "") {
-    return trustedHash === tip.hash
-      ? valid(`Block ${tip.height} has the hash that you entered.`)
-      : invalid(`block ${tip.height} of this receipt does not have the hash that you entered`);
-  }
-  if (v.final) return valid(`The validators of the chain made block ${tip.height} final.`);
-  if (known !== null) {
-    return known.hash === tip.hash
-      ? valid(`Block ${tip.height} of the receipt is in ${known.place}.`)
-      : invalid(`there is another block ${tip.height} in ${known.place}`);
-  }
-  return {
-    state: "unproved", words: "NOT PROVED YET: anybody can make such a receipt.",
-    basis: `${v.receipt.finality ? "Choose the chain’s genesis file, or compare" : "Compare"} the hash below with `
-      + "somebody you trust.",
   };
 }

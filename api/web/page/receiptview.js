@@ -1,17 +1,19 @@
 // The verification of a receipt as a form and a list of steps. The node's page and the offline file
 // use it.
 
-import { utf8 } from "./bytes.js";
+import { toHex } from "./bytes.js";
 import { fill, h, setText } from "./dom.js";
 import { bytes, count, fileOf, utc } from "./format.js";
 import { parseGenesis } from "./finality.js";
-import { checkReceipt, conclude, provenTime } from "./receipt.js";
+import { checkReceipt } from "./receipt.js";
+import { sha256OfBlob } from "./sha256.js";
+import { conclude } from "./verdict.js";
 
 /**
  * @typedef {import("./finality.js").Genesis} Genesis
  * @typedef {import("./receipt.js").Verdict} Verdict
- * @typedef {import("./receipt.js").Known} Known
- * @typedef {import("./receipt.js").ChosenFile} ChosenFile
+ * @typedef {import("./verdict.js").Known} Known
+ * @typedef {import("./verdict.js").ChosenFile} ChosenFile
  * @typedef {(height: number) => Promise<Known | null>} KnownAt returns the trusted hash at a height, if there is one
  */
 
@@ -19,15 +21,12 @@ import { checkReceipt, conclude, provenTime } from "./receipt.js";
  * Shows the conclusion, what the receipt says, and each step. The conclusion changes when the tip's hash
  * is compared.
  * @param {Verdict} v
- * @param {KnownAt | undefined} knownAt
- * @param {string} chainName
- * @param {() => ChosenFile | null} file
+ * @param {Known | null} known
+ * @param {{file: ChosenFile | null, from: string}} demands
  */
-function showVerdict(v, knownAt, chainName, file) {
+function showVerdict(v, known, demands) {
   const r = v.receipt;
   let trustedHash = "";
-  /** @type {Known | null} */
-  let known = null;
   const lead = h("p", { role: "status", id: "verdict" });
   const basis = h("p", { id: "basis" });
   const claims = h("dl", { class: "fields claimed" });
@@ -36,19 +35,19 @@ function showVerdict(v, knownAt, chainName, file) {
   const compare = /** @type {HTMLDetailsElement} */ (h("details", { id: "comparing" }));
   const all = h("div", {});
   const update = () => {
-    const found = conclude(v, trustedHash, known, file());
+    const found = conclude(v, trustedHash, known, demands.file, demands.from);
     all.className = "verdict " + found.state;
     lead.className = "lead " + found.state;
     setText(lead, found.words);
     setText(basis, found.basis);
     print.hidden = found.state !== "valid";
     if (!compare.contains(document.activeElement)) compare.open = found.state === "unproved";
-    if (v.consistent && r) fill(claims, claimsOf(v, found.state === "valid", chainName));
+    if (v.consistent && r) fill(claims, claimsOf(v, found.by));
   };
   if (v.consistent && r) {
     fill(compare,
       h("summary", {}, "Compare the hash with somebody you trust"),
-      compareTip(r.tip.hash, r.tip.height, (hash) => {
+      compareTip(r, (hash) => {
         trustedHash = hash;
         update();
       }));
@@ -58,7 +57,7 @@ function showVerdict(v, knownAt, chainName, file) {
     h("h2", { class: "printed" }, "Certificate of a record"),
     lead, basis,
     v.consistent && r && [claims, h("p", {}, print), compare],
-    h("details", { open: !v.consistent },
+    h("details", { open: v.steps.some((x) => x.outcome === "invalid") },
       h("summary", {}, "Every step of the check"),
       h("ol", { class: "steps" },
         v.steps.map((x) =>
@@ -66,20 +65,14 @@ function showVerdict(v, knownAt, chainName, file) {
             h("h3", {}, h("span", { class: "mark" }, x.outcome), " ", x.title),
             h("p", { class: "about" }, x.about),
             h("p", { class: "detail" }, x.detail))))));
-  if (v.consistent && r && knownAt) {
-    knownAt(r.tip.height).then((hash) => {
-      known = hash;
-      update();
-    }, () => {}); // without a trusted hash nothing is proved
-  }
   return { element: all, update };
 }
 
 /**
  * Returns what a consistent receipt says.
- * @param {Verdict} v @param {boolean} proved @param {string} chainName
+ * @param {Verdict} v @param {string} [by] by when the record existed, if it is proved
  */
-function claimsOf(v, proved, chainName) {
+function claimsOf(v, by) {
   const r = /** @type {import("./receipt.js").Receipt} */ (v.receipt);
   const { data, from } = r.transaction;
   const file = fileOf(data);
@@ -89,13 +82,13 @@ function claimsOf(v, proved, chainName) {
     file
       ? [row("Recorded file", `${file.name}, ${bytes(file.size)}`), row("SHA-256", h("code", {}, file.sha256))]
       : row("Recorded text", h("pre", { class: "text", tabindex: "0" }, data || "(no data)")),
-    row("On record by", provenTime(r)),
+    row("On record by", by ?? "not proved"),
     row("Date of its block",
       `${utc(r.header.timestamp)}, as stated by the producer of block ${count(r.header.height)}`),
-    row(proved || v.signed ? "Signed by" : "Sender, not proved", h("code", {}, from)),
+    row(by || v.signed ? "Signed by" : "Sender, not proved", h("code", {}, from)),
     row("Position",
       `transaction ${count(r.tx_index + 1)} of ${count(r.tx_count)} in block `
-        + `${count(r.header.height)}${chainName && " of the chain " + chainName}`),
+        + `${count(r.header.height)}${v.genesis ? " of the chain " + v.genesis.name : ""}`),
     row("Transaction", h("code", {}, v.id)),
     row("Leads to block", [count(r.tip.height) + ", ", h("code", {}, r.tip.hash)]),
   ].flat();
@@ -103,10 +96,10 @@ function claimsOf(v, proved, chainName) {
 
 /**
  * Shows the hash of the tip and a field for the hash from a trusted source.
- * @param {string} hash @param {number} height
+ * @param {import("./receipt.js").Receipt} r
  * @param {(hash: string) => void} compared is called with each complete hash, and otherwise with ""
  */
-function compareTip(hash, height, compared) {
+function compareTip({ header, tip: { hash, height } }, compared) {
   const result = h("p", { role: "status", id: "trusted" });
   const field = h("input", {
     type: "text", id: "trust", autocomplete: "off", spellcheck: "false", placeholder: "64 hex digits",
@@ -114,10 +107,10 @@ function compareTip(hash, height, compared) {
       const got = /** @type {HTMLInputElement} */ (field).value.trim().toLowerCase();
       const complete = /^[0-9a-f]{64}$/.test(got);
       compared(complete ? got : "");
-      result.className = complete ? (got === hash ? "valid" : "invalid") : "quiet";
+      const same = got === hash || got === header.hash;
+      result.className = complete ? (same ? "valid" : "invalid") : "quiet";
       result.textContent = !complete ? (got === "" ? "" : "A hash has 64 hex digits.")
-        : got === hash ? "The hashes are the same."
-          : "The hashes differ. Do not trust this receipt.";
+        : same ? "The hashes are the same." : "The hashes differ.";
     },
   });
   return h("div", { class: "compare" },
@@ -130,52 +123,78 @@ function compareTip(hash, height, compared) {
 }
 
 /**
- * Returns a form that takes a receipt as a file or as text. After compareFile, each verdict is also about that file.
+ * Returns a form that takes a receipt as a file or as text. demands is a form for its file and signer.
  * @param {{knownAt?: KnownAt, genesis?: Genesis | null}} use genesis is that of the chain, if it is known
  */
 export function receiptForm({ knownAt, genesis = null }) {
   const out = h("div", { id: "result" });
   let latest = 0;
-  /** @type {Uint8Array | null} */
+  /** @type {Blob | null} */
   let receipt = null;
-  /** @type {ChosenFile | null} */
-  let chosen = null;
   /** @type {ReturnType<typeof showVerdict> | null} */
   let shown = null;
-  const compareFile = (/** @type {ChosenFile | null} */ file) => {
-    chosen = file;
-    shown?.update();
-  };
+  const demands = demandsForm(() => shown?.update());
   const trust = genesisForm(genesis, () => receipt && check(receipt));
-  const check = async (/** @type {Uint8Array} */ raw) => {
+  const check = async (/** @type {Blob} */ file) => {
     const mine = ++latest;
-    receipt = raw;
+    receipt = file;
     fill(out, h("p", { class: "quiet" }, "Checking…"));
-    const verdict = await checkReceipt(raw, trust.genesis, trust.recoveries);
+    const raw = new Uint8Array(await file.arrayBuffer());
     if (mine !== latest) return; // there is a newer receipt
-    const known = trust.genesis === genesis ? knownAt : undefined; // its hashes are those of its own chain
-    shown = showVerdict(verdict, known, trust.genesis ? trust.genesis.name : "", () => chosen);
+    receipt = new Blob([raw]); // the file may change
+    const v = await checkReceipt(raw, trust.genesis, trust.recoveries);
+    const own = v.consistent && v.genesis?.hash === genesis?.hash; // knownAt has the hashes of its own chain
+    const known = own && v.receipt && knownAt ? await knownAt(v.receipt.tip.height) : null;
+    if (mine !== latest) return;
+    if (known && v.genesis !== genesis) known.required = false; // the user has chosen a genesis file
+    shown = showVerdict(v, known, demands);
     fill(out, shown.element);
   };
   const text = /** @type {HTMLTextAreaElement} */ (h("textarea", {
     id: "receipt", rows: 4, spellcheck: "false", placeholder: '{"header":{…',
   }));
   const form = h("div", {},
-    dropZone("receiptfile", "Choose a receipt or drop it here", async (file) =>
-      check(new Uint8Array(await file.arrayBuffer()))),
+    dropZone("receiptfile", "Choose a receipt or drop it here", check),
     h("details", {},
       h("summary", {}, "Paste the text of a receipt"),
       h("form", {
         submit: (/** @type {Event} */ e) => {
           e.preventDefault();
-          check(utf8(text.value.trim()));
+          check(new Blob([text.value.trim()]));
         },
       },
         h("label", { for: "receipt" }, "Text of the receipt"),
         text,
         h("button", {}, "Verify"))),
     trust.form);
-  return { form, out, check, compareFile };
+  return { form, out, check, demands: demands.form };
+}
+
+/**
+ * Returns a form for the file that must be on record, and for who must have signed it.
+ * @param {() => void} changed
+ */
+function demandsForm(changed) {
+  const demands = { form: h("div", {}), file: /** @type {ChosenFile | null} */ (null), from: "" };
+  const out = h("div", { role: "status", id: "filefound" });
+  const use = (/** @type {ChosenFile | null} */ file) => {
+    demands.file = file;
+    changed();
+    fill(out, file && h("p", { class: "note" }, `${file.name} has the SHA-256 `, h("code", {}, file.sha256), " ",
+      h("button", { type: "button", class: "small", click: () => use(null) }, "Remove")));
+  };
+  const from = h("input", {
+    type: "text", id: "from", autocomplete: "off", spellcheck: "false", placeholder: "12D3KooW…",
+    input: () => {
+      demands.from = /** @type {HTMLInputElement} */ (from).value.trim();
+      changed();
+    },
+  });
+  fill(demands.form,
+    dropZone("thefile", "Choose the file or drop it here", async (file) =>
+      use({ name: file.name, sha256: toHex(await sha256OfBlob(file)), size: file.size })),
+    out, h("label", { for: "from" }, "Address that must have signed the record"), from);
+  return demands;
 }
 
 /**
@@ -192,9 +211,9 @@ function genesisForm(genesis, changed) {
   const recovery = h("input", {
     type: "text", id: "recovery", autocomplete: "off", spellcheck: "false", placeholder: "64 hex digits",
     input: () => {
-      const hash = /** @type {HTMLInputElement} */ (recovery).value.trim().toLowerCase();
-      trust.recoveries = [hash];
-      if (hash.length === 64) changed();
+      const before = trust.recoveries.join();
+      trust.recoveries = /** @type {HTMLInputElement} */ (recovery).value.toLowerCase().match(/[0-9a-f]{64}/g) ?? [];
+      if (trust.recoveries.join() !== before) changed();
     },
   });
   describe();

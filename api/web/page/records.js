@@ -37,10 +37,7 @@ export async function showReceipt(_app, main, args) {
     getBytes("/v1/genesis").then(parseGenesis),
     id === undefined ? null : getBytes(`/v1/transactions/${encodeURIComponent(id)}/receipt`),
   ]);
-  const { form, out, check } = receiptForm({ genesis, knownAt: async (height) => {
-    const [header] = await get(`/v1/headers?from=${height}&limit=1`);
-    return header === undefined ? null : { hash: header.hash, place: "this node’s best chain" };
-  } });
+  const { form, out, check, demands } = receiptForm({ genesis, knownAt });
   const about = h("p", { class: "about" },
     "A receipt proves that a transaction is in the chain. This page verifies it in your browser. "
       + "To let people without a node verify receipts, give them the page that this command writes: "
@@ -54,8 +51,21 @@ export async function showReceipt(_app, main, args) {
         click: () => saveAs(`receipt-${id.slice(0, 12)}.json`, raw),
       }, "Save the receipt")),
     raw !== null && h("section", { class: "card" }, h("h2", { class: "hidden" }, "Verdict"), out),
-    section(raw === null ? "Verify a receipt" : "Verify another receipt", "", form, raw === null && out));
-  if (raw !== null) await check(raw);
+    section(raw === null ? "Verify a receipt" : "Verify another receipt", "", form, raw === null && out),
+    section("File and signer (optional)", "", demands));
+  if (raw !== null) await check(new Blob([raw]));
+}
+
+/** @type {import("./receiptview.js").KnownAt} */
+async function knownAt(height) {
+  const known = { hash: "", place: "this node’s best chain", required: true };
+  try {
+    const { final } = await get("/v1/status");
+    const [header] = await get(`/v1/headers?from=${height}&limit=1`);
+    return { ...known, hash: header?.hash ?? "", final: height <= final?.height };
+  } catch {
+    return known; // without an answer, the node proves nothing
+  }
 }
 
 /**

@@ -12,9 +12,10 @@ import { publicKeyOf, signMessage, verifySignature, verifySignatureFast } from "
 import { checkFinality, parseGenesis, wantProof } from "../page/finality.js";
 import { checkProof, merkleRoot, rootOfProof } from "../page/merkle.js";
 import { hashOf, parseBlock, parseTransaction, sealOf, signedBytes, targetOf, transactionID } from "../page/protocol.js";
-import { checkReceipt, conclude } from "../page/receipt.js";
+import { checkReceipt } from "../page/receipt.js";
 import { Sha256, portableSha256, sha256 } from "../page/sha256.js";
 import { sha512 } from "../page/sha512.js";
+import { conclude } from "../page/verdict.js";
 
 /** @param {string} name */
 const readVectors = (name) => JSON.parse(readFileSync(new URL("../../../chain/testdata/" + name, import.meta.url), "utf8"));

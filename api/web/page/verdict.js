@@ -1,0 +1,101 @@
+// The verdict on a checked receipt. It passes the vectors of package record.
+
+import { fileOf, utc } from "./format.js";
+
+/**
+ * @typedef {import("./receipt.js").Verdict} Verdict
+ * @typedef {import("./receipt.js").Receipt} Receipt
+ * @typedef {{name: string, sha256: string, size: number}} ChosenFile a file that the user compares with the record
+ * @typedef {{hash: string, place: string, final?: boolean, required?: boolean}} Known the hash that somebody has at
+ *   the tip's height, or "", and where. If it is required, a certificate does not replace it.
+ * @typedef {{state: "valid" | "unproved" | "invalid", words: string, basis: string, by?: string}} Conclusion
+ */
+
+const MAX_BEHIND_MS = 10000;
+
+/** @type {(why: string, basis?: string) => Conclusion} */
+const notValid = (why, basis = "") => ({ state: "invalid", words: `NOT VALID: ${why}.`, basis });
+
+/** @type {(why: string, basis: string) => Conclusion} */
+const notProved = (why, basis) => ({ state: "unproved", words: `NOT PROVED YET: ${why}.`, basis });
+
+/** @param {Verdict} v */
+function askForRecovery(v) {
+  return `Ask an operator for the hash of the recovery. If it is ${v.unaccepted.join(" and ")}, `
+    + "enter it below the genesis file.";
+}
+
+/**
+ * Returns by when the record existed, and why. One validator can date blocks back, so on a chain with
+ * validators only a certificate proves a date.
+ * @param {Verdict} v @param {Receipt} r
+ */
+function provenTime(v, { header, tip, finality }) {
+  const date = (/** @type {number} */ ms) => utc(Math.ceil(ms / 1000) * 1000);
+  if (v.final) {
+    return [date(tip.timestamp + MAX_BEHIND_MS), `The validators of the chain made block ${tip.height} final. `
+      + `The time is that of this block plus ${MAX_BEHIND_MS / 1000} s, because validators vote for no older block. `
+      + "Validators of release 43feaf4 do not check this."];
+  }
+  // Blocks by turns have difficulty 1 and nonce 0, also if somebody removes their signatures.
+  if (v.genesis ? v.genesis.validators : finality || tip.difficulty === 1 && tip.nonce === 0) {
+    return [`block ${tip.height}`, `Its producer dated it ${date(tip.timestamp)}, which is not proved. `
+      + (v.unaccepted.length > 0 ? askForRecovery(v)
+        : `To prove a date, ${finality ? "choose the genesis file" : "get a receipt that validators have signed"}.`)];
+  }
+  return [date(tip.timestamp),
+    `The time holds if at least one miner of blocks ${header.height} to ${tip.height} had the right time.`];
+}
+
+/**
+ * Returns the conclusion in one sentence. Anybody can forge a consistent receipt, so only the
+ * comparison of its tip with something trusted proves it. basis says with what.
+ * @param {Verdict} v
+ * @param {string} trustedHash the hash that the user entered; "" for none
+ * @param {Known | null} [known]
+ * @param {ChosenFile | null} [file]
+ * @param {string} [from] who must have signed the record
+ * @returns {Conclusion}
+ */
+export function conclude(v, trustedHash, known = null, file = null, from = "") {
+  const r = v.receipt;
+  if (!v.consistent || !r) {
+    return notValid(`this check fails: ${v.steps.filter((s) => s.outcome === "invalid").pop()?.title}`);
+  }
+  const { header, tip, transaction } = r;
+  const recorded = fileOf(transaction.data);
+  if (file && !recorded) return notValid(`the record is a text, not the file ${file.name}`);
+  if (file && recorded && (file.sha256 !== recorded.sha256 || file.size !== recorded.size)) {
+    return notValid(`${file.name} is not the file on record`);
+  }
+  if (from !== "" && from !== transaction.from) return notValid(`the record is not from ${from}`);
+  /** @type {(basis: string, time?: string[]) => Conclusion} */
+  const valid = (basis, [by, why] = provenTime(v, r)) => ({
+    state: "valid", words: `VALID: ${file ? file.name + " was " : ""}on record by ${by}.`, basis: `${basis} ${why}`, by,
+  });
+  if (trustedHash === tip.hash) return valid(`Block ${tip.height} has the hash that you entered.`);
+  if (trustedHash === header.hash) {
+    return valid(`Block ${header.height} has the hash that you entered.`,
+      [`block ${header.height}`, `Block ${tip.height} and its date are not proved.`]);
+  }
+  if (trustedHash !== "") {
+    return notValid(`block ${tip.height} of this receipt does not have the hash that you entered`,
+      `If your block comes after block ${header.height}, any node of the chain makes the right receipt: `
+        + `lp2pnode receipt ${v.id} --at ${trustedHash}`);
+  }
+  if (known?.hash === tip.hash) {
+    const open = v.genesis?.validators && !known.final && !v.final;
+    return valid(`Block ${tip.height} of the receipt is in ${known.place}${open ? ", but not final yet" : ""}.`);
+  }
+  if (known?.hash && (known.final || !v.final)) {
+    return notValid(`there is another block ${tip.height} in ${known.place}`);
+  }
+  if (v.final && !known?.required) {
+    return valid("This depends on the genesis file. To rule out keys of former validators, compare the hash below.");
+  }
+  if (v.unaccepted.length > 0) {
+    return notProved("the validators of this chain were replaced by a recovery", askForRecovery(v));
+  }
+  return notProved(known ? `block ${tip.height} was not found in ${known.place}` : "anybody can make such a receipt",
+    `${r.finality ? "Choose the chain’s genesis file, or compare" : "Compare"} the hash below with somebody you trust.`);
+}
