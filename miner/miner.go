@@ -70,6 +70,8 @@ type Config struct {
 	Logger  *slog.Logger  // nil logs nothing
 
 	Now func() time.Time // nil is time.Now
+	// Needed reports whether to make a block without transactions although Empty is false. nil: never.
+	Needed func() bool
 }
 
 // State is what a miner is doing.
@@ -121,6 +123,9 @@ func New(ledger Ledger, submit func(context.Context, *chain.Block) error, cfg Co
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
+	}
+	if cfg.Needed == nil {
+		cfg.Needed = func() bool { return false }
 	}
 	if cfg.Now == nil {
 		cfg.Now = time.Now
@@ -230,11 +235,8 @@ func (m *Miner) mine(ctx context.Context, policyChanged <-chan struct{}) error {
 	if err != nil {
 		return fmt.Errorf("make a template: %w", err)
 	}
-	if !m.cfg.Empty && len(block.Transactions) == 0 {
-		m.setState("waiting for transactions")
-		ctx, cancel := context.WithTimeout(ctx, emptyRenewAfter)
-		defer cancel()
-		wait(ctx, stale, policyChanged)
+	if !m.cfg.Empty && len(block.Transactions) == 0 && !m.isNeeded(stale) {
+		m.rest(ctx, stale, policyChanged)
 		return nil
 	}
 	if m.parent != block.PrevHash {
@@ -259,6 +261,34 @@ func (m *Miner) mine(ctx context.Context, policyChanged <-chan struct{}) error {
 		return fmt.Errorf("seal block %d: %w", block.Height, err)
 	}
 	return m.submitBlock(ctx, chain.NewBlock(sealed, block.Transactions))
+}
+
+// isNeeded reports whether a template without transactions has to become a block.
+func (m *Miner) isNeeded(stale <-chan struct{}) bool {
+	needed := m.cfg.Needed()
+	select {
+	case <-stale: // the answer may be about a later tip
+		return false
+	default:
+		return needed
+	}
+}
+
+// rest waits until there may be a reason to make a block.
+func (m *Miner) rest(ctx context.Context, stale, policyChanged <-chan struct{}) {
+	m.setState("waiting for transactions")
+	for range emptyRenewAfter / renewAfter {
+		select {
+		case <-ctx.Done():
+		case <-stale:
+		case <-policyChanged:
+		case <-time.After(renewAfter):
+			if !m.cfg.Needed() {
+				continue
+			}
+		}
+		return
+	}
 }
 
 // submitBlock submits a block even if its template is stale by now: our own

@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
 	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
 )
 
@@ -203,6 +204,9 @@ func checkFinality(n *Node, f *Finality) Check {
 	if cause := f.cutOff(n.ID(), n.net.Handshaked()); cause != "" {
 		return failed("finality", "see whether blocks become final on another node (lp2pnode status). If so, give this one the addresses of two nodes with --bootstrap",
 			"%s; %s", found, cause)
+	}
+	if late := n.finalizer.LateTip(); late != "" {
+		return failed("finality", finalizer.LateFix+". If so, "+gone, "%s; %s", found, late)
 	}
 	return failed("finality", gone, "%s", found)
 }

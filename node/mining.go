@@ -39,6 +39,7 @@ func (n *Node) assembleMiner() (err error) {
 		Note:    cfg.BlockData,
 		Sealer:  sealer,
 		Empty:   cfg.MineEmpty,
+		Needed:  n.ledger.NeedsBlock,
 		Policy:  n.policy,
 		Logger:  n.log,
 		Now:     cfg.Now,

@@ -36,6 +36,7 @@ type Decision struct {
 	validators chain.Validators
 	seq        uint64
 	executed   func(chain.Candidate) bool
+	timely     func(chain.Candidate) bool // nil: every block is
 
 	tip         chain.Candidate // of this node's best chain
 	round       uint64
@@ -67,6 +68,10 @@ type voteSet struct {
 func NewDecision(me chain.Address, validators chain.Validators, seq uint64, executed func(chain.Candidate) bool) *Decision {
 	return &Decision{me: me, validators: validators, seq: seq, executed: executed, rounds: map[uint64]round{}}
 }
+
+// SetTimely sets the rule for dates (protocol §12.4). timely reports whether this node had a block by
+// its timestamp + chain.Params.MaxBehindMS. Without it, the node's votes vouch for no date.
+func (d *Decision) SetTimely(timely func(chain.Candidate) bool) { d.timely = timely }
 
 // SetTip sets the tip of this node's best chain, which is zero while it has no block above the
 // last final one.
@@ -358,7 +363,8 @@ func (d *Decision) proposals() (blocks []chain.Candidate) {
 }
 
 // allowed reports whether a block can be notarized in the present round without endangering
-// a decision that an earlier round may have made.
+// a decision that an earlier round may have made. A block with an earlier quorum need not be
+// timely: that quorum has vouched for its date, and no other block may be possible.
 func (d *Decision) allowed(c chain.Candidate) bool {
 	for n := d.round; n > 0; {
 		n--
@@ -370,7 +376,7 @@ func (d *Decision) allowed(c chain.Candidate) bool {
 			return false
 		}
 	}
-	return true
+	return d.timely == nil || d.timely(c)
 }
 
 // isSplit reports whether no block can reach a quorum of notarizations in the present round,

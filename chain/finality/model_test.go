@@ -14,7 +14,8 @@ import (
 
 // The model plays random schedules of one decision: votes are lost, repeated and late, clocks
 // run apart, validators restart with what they saved, and liars with less than a third of the
-// power say what they like. Then the network is well again, but the liars go on.
+// power say what they like. Then the network is well again, but the liars go on. With dates,
+// some blocks are backdated, and others come too late for some validators.
 type model struct {
 	variant
 	rng        *rand.Rand
@@ -24,6 +25,7 @@ type model struct {
 	nodes      []*modelNode
 	blocks     []chain.Candidate // that can be executed; new ones are appended
 	decided    map[chain.Candidate]bool
+	backdated  map[chain.Candidate]bool // late for every honest validator
 }
 
 type modelNode struct {
@@ -33,6 +35,7 @@ type modelNode struct {
 	saved  []chain.Vote
 	inbox  []chain.Vote
 	blocks map[chain.Candidate]bool // executed
+	timely map[chain.Candidate]bool // of the blocks that it has got since its start
 }
 
 // variant is a way to break the rules. The model must notice each.
@@ -40,6 +43,11 @@ type variant struct {
 	name string
 	want error
 	from uint64 // a schedule soon after this one notices it
+
+	dates         bool // blocks can be late; this breaks no rule
+	ignoresDates  bool // when it notarizes
+	alwaysTimely  bool // demands it of a block with a quorum too
+	noFreshBlocks bool // after the trouble
 
 	manyLiars    bool                                 // with a third of the power or more
 	forgetsVotes bool                                 // after a restart
@@ -52,10 +60,14 @@ type variant struct {
 var (
 	errTwoBlocks    = errors.New("two blocks are final")
 	errInvalidBlock = errors.New("an invalid block is final")
+	errBackdated    = errors.New("a backdated block is final")
 	errNoDecision   = errors.New("no decision although the network is well")
 )
 
 var variants = []variant{
+	{name: "notarizes late blocks", want: errBackdated, dates: true, ignoresDates: true},
+	{name: "rejects a late block that has a quorum", want: errNoDecision, dates: true, alwaysTimely: true},
+	{name: "makes no block on a late tip", want: errNoDecision, dates: true, noFreshBlocks: true},
 	{name: "a third lies", want: errTwoBlocks, from: 290, manyLiars: true},
 	{name: "forgets its votes", want: errTwoBlocks, forgetsVotes: true},
 	{name: "forgets the quorum behind a finalize vote", want: errNoDecision, from: 325, forgetsBasis: true},
@@ -92,6 +104,7 @@ var variants = []variant{
 
 func newModel(seed uint64, v variant) *model {
 	m := &model{variant: v, rng: rand.New(rand.NewPCG(seed, 0)), validators: chain.Validators{}, decided: map[chain.Candidate]bool{}}
+	m.backdated = map[chain.Candidate]bool{}
 	m.reach, m.seq = 0.2+0.7*m.rng.Float64(), 1+m.rng.Uint64N(1000)
 	m.addBlock()
 	m.addBlock()
@@ -123,12 +136,19 @@ func modelAddress(i int) chain.Address { return chain.AddressOf([]byte(fmt.Sprin
 func (m *model) addBlock() {
 	n := len(m.blocks) + 1
 	m.blocks = append(m.blocks, chain.Candidate{Block: chain.Hash{byte(n), byte(n >> 8)}, Height: uint64(n)})
+	m.backdated[m.blocks[n-1]] = m.dates && m.rng.IntN(4) == 0
 }
 
 // restart starts a validator with what it has on disk.
 func (m *model) restart(i int) {
 	n := m.nodes[i]
-	n.Decision = NewDecision(modelAddress(i), m.validators, m.seq, func(c chain.Candidate) bool { return n.blocks[c] || m.executesAll })
+	n.Decision = NewDecision(modelAddress(i), m.validators, m.seq, func(c chain.Candidate) bool {
+		return n.blocks[c] && (n.timely[c] || !m.alwaysTimely) || m.executesAll
+	})
+	n.timely = map[chain.Candidate]bool{}
+	if m.dates && !m.ignoresDates {
+		n.SetTimely(func(c chain.Candidate) bool { return n.timely[c] })
+	}
 	if !m.forgetsVotes {
 		n.Restore(n.saved...)
 	}
@@ -139,8 +159,15 @@ func (m *model) restart(i int) {
 func (m *model) pick() chain.Candidate { return m.blocks[m.rng.IntN(len(m.blocks))] }
 
 func (m *model) execute(n *modelNode, tip chain.Candidate) {
-	n.blocks[tip] = true
+	m.receive(n, tip, !m.dates || m.rng.IntN(4) > 0)
 	n.SetTip(tip)
+}
+
+// receive gives a validator a block. Its first arrival decides whether it is timely.
+func (m *model) receive(n *modelNode, c chain.Candidate, quickly bool) {
+	if _, known := n.timely[c]; !known {
+		n.blocks[c], n.timely[c] = true, quickly && !m.backdated[c]
+	}
 }
 
 // vote casts the votes that are due. Each of the others gets them with a probability.
@@ -277,12 +304,13 @@ func (m *model) disturb() error {
 // every second. New blocks go on coming.
 func (m *model) settle() error {
 	const step = 100 * time.Millisecond
+	old := len(m.blocks)
 	silent := m.rng.IntN(2) == 0 // the liars
 	for _, n := range m.nodes {
 		n.inbox = nil // what has not arrived is lost
 	}
 	for now := time.Duration(0); now < 2*time.Minute; now += step {
-		if now%(5*time.Second) == 0 {
+		if now%(5*time.Second) == 0 && !m.noFreshBlocks {
 			m.addBlock()
 		}
 		open := false
@@ -293,8 +321,8 @@ func (m *model) settle() error {
 				}
 				continue
 			}
-			for _, c := range m.blocks {
-				n.blocks[c] = true
+			for k, c := range m.blocks {
+				m.receive(n, c, k >= old)
 			}
 			n.SetTip(m.blocks[len(m.blocks)-1])
 			n.now = n.now.Add(step)
@@ -321,6 +349,9 @@ func (m *model) check() error {
 	for c := range m.decided {
 		if !slices.Contains(m.blocks, c) {
 			return errInvalidBlock
+		}
+		if m.backdated[c] {
+			return errBackdated
 		}
 	}
 	if len(m.decided) > 1 {
@@ -361,8 +392,8 @@ func TestValidatorsDecideOnOneBlock(t *testing.T) {
 	if tier.Asked(tier.Long) {
 		schedules = 50000
 	}
-	for seed := range schedules {
-		m := newModel(seed, variant{})
+	for seed := range 2 * schedules {
+		m := newModel(seed, variant{dates: seed >= schedules})
 		if err := m.run(); err != nil {
 			t.Fatalf("schedule %d: %v", seed, err)
 		}

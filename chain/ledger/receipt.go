@@ -104,6 +104,26 @@ func proveInclusion(s store.Snapshot, b *chain.Block, index, height uint64) (*ch
 	return chain.NewReceipt(b, index, tip, history)
 }
 
+// NeedsBlock reports whether receipts wait for another block, even one without transactions
+// (protocol §9, §12.8).
+func (l *Ledger) NeedsBlock() bool {
+	state := l.Tip()
+	tip := &state.Tip
+	_, recovered := l.rules.Recoveries[tip.Hash] // it has no certificate
+	if tip.TxCount > 0 || recovered {
+		return true
+	}
+	if len(l.rules.Params.Validators) > 0 { // they may have got the tip too late
+		return tip.Height > state.Final.Height && l.now().UnixMilli() > int64(tip.Timestamp+l.rules.Params.MaxBehindMS())
+	}
+	for depth := range min(tip.Height, receiptDepth) {
+		if h, err := l.store.HeaderAt(tip.Height - 1 - depth); err == nil && h.TxCount > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // blockIndex is a store or its snapshot.
 type blockIndex interface {
 	Transaction(id chain.Hash) (store.Location, error)

@@ -184,6 +184,10 @@ func TestNotarizedBlockIsFetchedAtAnyDepth(t *testing.T) {
 			n.configure = func(cfg *node.Config) { cfg.Mine = false }
 		}
 		s.Restart(a)
+		fresh, _, err := a.Ledger().Template(a.address(), "") // validators notarize no old tip
+		time.Sleep(time.Until(time.UnixMilli(int64(must(fresh, err).Timestamp))))
+		fresh.Sign(a.seed())
+		must(0, a.Node.SubmitBlock(t.Context(), chain.NewBlock(fresh.Header, nil)))
 		for _, n := range []*Node{b, c} {
 			steps, _, err := a.Ledger().Since(final.Cursor, 1000)
 			n.edit(func(dir *node.Directory) error {

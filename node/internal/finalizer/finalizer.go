@@ -81,6 +81,7 @@ type Finalizer struct {
 	early     []chain.Vote       // of the decision after that
 	seen      voteHistory
 	own       ownVotes
+	warnLate  time.Time // from when on a late block is logged; zero until the decision has one
 }
 
 // New returns the Finalizer of a ledger. Call SetNetwork next, then Run.
@@ -151,6 +152,8 @@ func (f *Finalizer) start(final chain.Final) {
 		f.certified = final.ProofStart
 	}
 	f.decision, f.seen.othersVote = finality.NewDecision(f.me, final.Validators, final.Seq+1, f.executed), false
+	f.decision.SetTimely(f.timely)
+	f.warnLate = time.Time{}
 	f.restoreOwnVotes()
 	f.updateTrust(final)
 	early := f.early

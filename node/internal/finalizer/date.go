@@ -1,0 +1,55 @@
+package finalizer
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/store"
+)
+
+// A validator vouches for the date of a block that it notarizes (protocol §12.4, "Dates").
+
+// LateFix says what to do if blocks come too late to become final.
+const LateFix = "check that a node makes blocks, that its clock and those of the validators are right, and that their links are fast enough"
+
+// warnLateEvery is how long a decision has late blocks before each warning. A single one is normal after a start.
+const warnLateEvery = time.Minute
+
+// lateness returns how long after its timestamp this node had a block, and whether that is too late.
+// Arrival times from before this run do not count, because the store may be another member's backup.
+func (f *Finalizer) lateness(b *store.BlockInfo) (_ time.Duration, tooLate bool) {
+	had := min(max(b.Seen.UnixMilli(), f.opened.UnixMilli()), f.cfg.Now().UnixMilli()) // the clock may have been ahead
+	ms := had - int64(b.Header.Timestamp)
+	return time.Duration(ms) * time.Millisecond, ms > int64(f.ledger.Rules().Params.MaxBehindMS())
+}
+
+// timely reports whether this node can vouch for the date of a block. The caller holds mu.
+func (f *Finalizer) timely(c chain.Candidate) bool {
+	b, err := f.ledger.Store().BlockInfo(c.Block)
+	if err != nil {
+		return false // it has not arrived
+	}
+	by, tooLate := f.lateness(&b)
+	if now := time.Now(); tooLate && !f.isBehind() && now.After(f.warnLate) {
+		if !f.warnLate.IsZero() {
+			f.log.Warn("finality waits for a block that arrives in time", "height", b.Header.Height, "miner", b.Header.Miner, "after_timestamp", by, "hint", LateFix)
+		}
+		f.warnLate = now.Add(warnLateEvery)
+	}
+	return !tooLate
+}
+
+// LateTip returns for people that the tip came too late to become final, or "".
+func (f *Finalizer) LateTip() string {
+	b, err := f.ledger.Store().BlockInfo(f.ledger.Tip().Tip.Hash)
+	if err != nil {
+		return ""
+	}
+	by, tooLate := f.lateness(&b)
+	if !tooLate {
+		return ""
+	}
+	return fmt.Sprintf("block %d of %s was already %s old when this node got it or started, and validators accept at most %ds",
+		b.Header.Height, b.Header.Miner, by.Round(time.Second), f.ledger.Rules().Params.MaxBehindMS()/1000)
+}
