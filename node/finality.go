@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
@@ -78,6 +80,7 @@ func (d *Directory) finalizerConfig(key nodeKey) finalizer.Config {
 func newFinalizer(n *Node) (*finalizer.Finalizer, error) {
 	cfg := n.finalizerConfig(n.key)
 	cfg.Votes, cfg.SubmitOrder = timedVotes{cfg.Votes, n.metrics}, n.submitOrder
+	cfg.Configured = func(id peer.ID) bool { return n.connector.Configured(id) }
 	return finalizer.New(n.ledger, cfg)
 }
 

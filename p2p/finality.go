@@ -56,3 +56,32 @@ func (n *Network) AskFinality(ctx context.Context, id peer.ID, request finality.
 	}
 	return err
 }
+
+// AskCertificates asks a peer for certificates of past decisions, and does not verify them. With an
+// error, it returns those that have arrived. Only a malformed answer counts against the peer,
+// because earlier releases refuse the request.
+func (n *Network) AskCertificates(ctx context.Context, id peer.ID, request finality.RangeRequest) (certificates []*chain.Certificate, err error) {
+	ctx, cancel := context.WithTimeout(ctx, finalityTimeout)
+	defer cancel()
+	if err := n.reputation.Limits(id).Asked.Wait(ctx); err != nil {
+		return nil, err
+	}
+	take := func(raw []byte) error {
+		l, err := finality.ParseLine(raw)
+		if err != nil || l.Certificate == nil {
+			return reputation.Errorf(reputation.ReasonBadAnswer, "want a certificate, got %.80q", raw)
+		}
+		certificates = append(certificates, l.Certificate)
+		return nil
+	}
+	err = n.client.withStream(ctx, id, nil, finalityProtocol, func(st deadlineStream) error {
+		if err := st.send(line(request)); err != nil {
+			return err
+		}
+		return readAnswer(st, finality.MaxRangeLines, finality.MaxLineBytes, take)
+	})
+	if err != nil && reputation.ReasonOf(err) == reputation.ReasonBadAnswer {
+		n.reputation.ReportFailure(id, reputation.ReasonBadAnswer, err)
+	}
+	return certificates, err
+}

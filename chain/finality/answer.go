@@ -32,6 +32,16 @@ func ParseRequest(raw []byte) (r Request, err error) {
 	return r, nil
 }
 
+// RangeRequest is the other request line of /lp2p/finality/1. It asks for the kept certificates
+// between two decisions (protocol §12.8).
+type RangeRequest struct {
+	After  uint64 `json:"after"`
+	Before uint64 `json:"before"`
+}
+
+// MaxRangeLines limits the answer to a RangeRequest.
+const MaxRangeLines = 500
+
 // Line is one line of an answer. Exactly one field is set, or Quorum with its Step. Only the
 // form of the line was checked, no signature.
 type Line struct {

@@ -27,6 +27,10 @@ func newValidated(t *testing.T, disk vfs.FS) *world {
 // finalize gives the ledger the certificate of a decision, signed by alice and carol as far as
 // they are among its validators.
 func (w *world) finalize(seq uint64, name string, now, next chain.Validators) error {
+	return w.ledger.Finality().Finalize(chain.Handover{Certificate: w.certificate(seq, name, now, next)})
+}
+
+func (w *world) certificate(seq uint64, name string, now, next chain.Validators) *chain.Certificate {
 	b := w.blocks[name]
 	c := &chain.Certificate{Block: b.Hash, Height: b.Height, Next: next.Hash(), Seq: seq, Signatures: map[chain.Address]chain.Signature{}}
 	for _, name := range []string{"alice", "carol"} {
@@ -35,7 +39,7 @@ func (w *world) finalize(seq uint64, name string, now, next chain.Validators) er
 			c.Signatures[vote.From] = vote.Signature
 		}
 	}
-	return w.ledger.Finality().Finalize(chain.Handover{Certificate: c})
+	return c
 }
 
 // TestFinalBlocksStay makes a block of the lighter branch final.

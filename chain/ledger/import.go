@@ -183,7 +183,7 @@ func (d importer) addWindow(ctx context.Context, w *window) (added uint64, err e
 	total := len(w.blocks)
 	for ctx.Err() == nil {
 		changed := d.ledger.Changed()
-		err := d.addRest(w)
+		err := d.addRest(ctx, w)
 		if added = uint64(total - len(w.blocks)); !errors.Is(err, chain.ErrWritesPaused) {
 			return added, cmp.Or(err, w.err)
 		}
@@ -196,9 +196,9 @@ func (d importer) addWindow(ctx context.Context, w *window) (added uint64, err e
 }
 
 // addRest adds blocks, and removes them from the window.
-func (d importer) addRest(w *window) error {
+func (d importer) addRest(ctx context.Context, w *window) error {
 	for {
-		if err := d.decisions.applyDue(); err != nil || len(w.blocks) == 0 {
+		if err := d.decisions.applyDue(ctx); err != nil || len(w.blocks) == 0 {
 			return err
 		}
 		if err := d.markCopy(); err != nil {

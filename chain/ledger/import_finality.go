@@ -3,31 +3,38 @@ package ledger
 import (
 	"bufio"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/chain/store"
 )
 
 // maxDecisionBytes limits a line. A handover between two full sets of validators has 26 kB.
 const maxDecisionBytes = 64 << 10
 
+// maxHeld is how many certificates are stored together. Making each final by itself would undo all
+// stored blocks above it.
+const maxHeld = 1000
+
 // ErrUntrustedRecovery means that an export has a recovery which the operator has not accepted.
 var ErrUntrustedRecovery = errors.New("nobody signs a recovery, so you have to trust it")
 
-// decisionReader applies the finality of an export while its blocks arrive. It holds one decision
-// at a time. It verifies each with the validators that the ledger knows, so keys of former
-// validators cannot cause a conflict.
+// decisionReader applies the finality of an export while its blocks arrive. It verifies each decision
+// with the validators that the ledger knows, so keys of former validators cannot cause a conflict.
 type decisionReader struct {
 	ledger  *Ledger
-	trusted []chain.Hash    // recoveries
-	lines   *bufio.Scanner  // nil if the export has no finality
-	number  uint64          // of the last line read
-	seq     uint64          // of the last decision read
-	next    *chain.Handover // verified, and waits for its block; nil at the end
+	trusted []chain.Hash         // recoveries
+	lines   *bufio.Scanner       // nil if the export has no finality
+	number  uint64               // of the last line read
+	seq     uint64               // of the last decision read
+	next    *chain.Handover      // verified, and waits for its block; nil at the end
+	held    []*chain.Certificate // verified, no handovers, and their blocks are stored
 }
 
 func newDecisionReader(l *Ledger, opts ImportOptions) (*decisionReader, error) {
@@ -71,25 +78,25 @@ func (r *decisionReader) decode(v any) error {
 	return nil
 }
 
-// advance reads on to the next decision that the ledger does not have.
+// advance reads the next decision.
 func (r *decisionReader) advance() error {
-	for r.next = nil; r.next == nil; {
-		var d chain.Handover
-		if err := r.decode(&d); errors.Is(err, io.EOF) {
-			return nil
-		} else if err != nil {
-			return err
-		}
-		if err := r.verify(&d); err != nil {
-			return err
-		}
-		final, at := r.ledger.Final(), d.Block()
-		if r.seq = d.After().Seq; r.seq > final.Seq {
-			r.next = &d
-		} else if on, err := r.ledger.store.OnBestChain(at); err != nil || !on || at.Height > final.Height {
+	r.next = nil
+	var d chain.Handover
+	if err := r.decode(&d); errors.Is(err, io.EOF) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	if err := r.verify(&d); err != nil {
+		return err
+	}
+	final, at := r.ledger.Final(), d.Block()
+	if r.seq = d.After().Seq; r.seq <= final.Seq {
+		if on, err := r.ledger.store.OnBestChain(at); err != nil || !on || at.Height > final.Height {
 			return cmp.Or(err, fmt.Errorf("decision %d is for block %d %s, which is not final here: ask who made this file", r.seq, at.Height, at.Hash))
 		}
 	}
+	r.next = &d
 	return nil
 }
 
@@ -126,12 +133,13 @@ func (r *decisionReader) upToNext(blocks []*chain.Block) []*chain.Block {
 }
 
 // applyDue applies decisions as far as their blocks are stored.
-func (r *decisionReader) applyDue() error {
+func (r *decisionReader) applyDue(ctx context.Context) (err error) {
+	defer func() { err = cmp.Or(err, r.atLine(r.storeHeld(ctx))) }()
 	for r.next != nil {
 		if stored, err := r.ledger.store.Has(r.next.Block().Hash); err != nil || !stored {
 			return err
 		}
-		err := r.apply(r.next)
+		err := r.apply(ctx, r.next)
 		if err == nil {
 			err = r.advance()
 		}
@@ -142,12 +150,48 @@ func (r *decisionReader) applyDue() error {
 	return nil
 }
 
-func (r *decisionReader) apply(d *chain.Handover) error {
+func (r *decisionReader) apply(ctx context.Context, d *chain.Handover) error {
+	handover := d.After().Validators != nil
+	if handover || len(r.held) == maxHeld {
+		if err := r.storeHeld(ctx); err != nil {
+			return err
+		}
+	}
 	switch {
+	case !handover:
+		r.held = append(r.held, d.Certificate)
+		return nil
+	case d.After().Seq <= r.ledger.Final().Seq:
+		return nil
 	case d.Recovery == nil:
 		return r.ledger.Finality().Finalize(*d)
 	case !slices.Contains(r.trusted, d.Recovery.Hash()):
 		return fmt.Errorf("recovery %s replaces the validators after block %d: %w", d.Recovery.Hash(), d.Recovery.Height, ErrUntrustedRecovery)
 	}
 	return r.ledger.Finality().Recover(*d.Recovery)
+}
+
+// storeHeld makes the block of the last held certificate final, and fills the store's gaps with the others.
+func (r *decisionReader) storeHeld(ctx context.Context) error {
+	if len(r.held) == 0 {
+		return nil
+	}
+	first, last := r.held[0], r.held[len(r.held)-1]
+	isNew, err := last.Seq > r.ledger.Final().Seq, r.ledger.WritesPaused()
+	if isNew && err == nil {
+		err = r.ledger.Finality().Finalize(chain.Handover{Certificate: last})
+	}
+	var gaps []store.Gap
+	if err == nil && (first != last || !isNew) {
+		gaps, err = r.ledger.store.Finality().Gaps(math.MaxInt)
+	}
+	for _, g := range gaps {
+		if err == nil && g.After < last.Seq && g.Before > first.Seq {
+			_, err = r.ledger.store.Finality().FillGap(ctx, g, r.held)
+		}
+	}
+	if err == nil {
+		r.held = nil
+	}
+	return err
 }

@@ -77,7 +77,7 @@ func TestImportKeepsFinalityWhereverItWasInterrupted(t *testing.T) {
 	if e.blocks != original.lines(names...) {
 		t.Fatalf("want only blocks, got %s", e.blocks)
 	}
-	for cut, missing := range []uint64{1, 1, 3, 3, 4, 0, 0} {
+	for cut, missing := range []uint64{1, 1, 2, 3, 4, 0, 0} {
 		w := newValidated(t, vfs.NewMem())
 		result, err := w.importAll(export{original.lines(names[:cut]...), e.finality, e.recoveries})
 		copied, _ := w.store.Finality().IsCopy()
@@ -118,11 +118,11 @@ func TestImportVerifiesFinality(t *testing.T) {
 		{line[0] + "{}", "line 2: rule form", 0},
 		{line[0] + strings.Repeat("x", 100_000), "line 2: ", 0},
 		{strings.Replace(e.finality, `"round":0`, `"round":1`, 1), "line 2: rule signature", 0},
-		{line[0] + line[3], "line 2: rule signature", 0},
+		{line[0] + line[4], "line 2: rule signature", 0},
 		{line[0] + line[1] + line[1], "line 3: rule form", 1},
-		{strings.Replace(e.finality, `"seq":3`, `"seq":2`, 1), "you have to trust it", 1},
-		{strings.Replace(e.finality, `"seq":4`, `"seq":5`, 1), "line 4: rule signature", 3},
-		{e.finality[:len(e.finality)-9], "line 4: rule form", 3},
+		{line[0] + line[1] + strings.Replace(line[3], `"seq":3`, `"seq":2`, 1), "you have to trust it", 1},
+		{strings.Replace(e.finality, `"seq":4`, `"seq":5`, 1), "line 5: rule signature", 3},
+		{e.finality[:len(e.finality)-9], "line 5: rule form", 3},
 	} {
 		w := newValidated(t, vfs.NewMem())
 		_, err := w.importAll(export{e.blocks, row.finality, e.recoveries})

@@ -65,8 +65,8 @@ func TestReceiptHasFiveConfirmations(t *testing.T) {
 	}
 }
 
-// TestReceiptLeadsToTheLastFinalBlock makes blocks b and d final. In b, carol becomes a validator.
-func TestReceiptLeadsToTheLastFinalBlock(t *testing.T) {
+// TestReceiptLeadsToTheNextFinalBlock makes blocks b and d final. In b, carol becomes a validator.
+func TestReceiptLeadsToTheNextFinalBlock(t *testing.T) {
 	w := newValidated(t, vfs.NewMem())
 	alice, carol := addressOf(w.rules, "alice"), addressOf(w.rules, "carol")
 	first, change, last := w.pay("alice", "bob", 0, 1),
@@ -106,7 +106,8 @@ func TestReceiptLeadsToTheLastFinalBlock(t *testing.T) {
 	check(first, "b", 0)
 	check(change, "c", -1)
 	finalize(2, "d", both, both)
-	check(first, "d", 1)
+	check(first, "b", 0)
+	check(change, "d", 1)
 	check(last, "e", -1)
 }
 

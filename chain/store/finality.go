@@ -46,26 +46,15 @@ func (v view) handovers(seq uint64, limit int) ([]chain.Handover, error) {
 	return collect(v.rows(handoverKey(seq), []byte{finalityRow, 'h' + 1}, false), limit, decodeJSON[chain.Handover])
 }
 
-// Decisions returns the kept decisions from a seq on, ascending: the handovers and the last
-// decision. Only handovers name validators. It returns fewer than limit only at the end.
-func (f Finality) Decisions(seq uint64, limit int) ([]chain.Handover, error) {
-	return read(f.store, func(v view) ([]chain.Handover, error) {
-		list, err := v.handovers(seq, limit)
-		if err != nil || len(list) >= limit {
-			return list, err
-		}
-		if n := len(list); n > 0 {
-			seq = list[n-1].After().Seq + 1
-		}
-		last, err := load(v, decisionKey, decodeJSON[chain.Handover])
-		if errors.Is(err, ErrNotFound) {
-			return list, nil
-		}
-		if err == nil && last.After().Seq >= seq {
-			list = append(list, chain.Handover{Certificate: last.Certificate})
-		}
-		return list, err
+// Decisions returns the kept decisions from a seq on, ascending: the handovers, the certificates that
+// receipts need, and the last decision. Only handovers name validators. It returns fewer than limit
+// only at the end.
+func (f Finality) Decisions(seq uint64, limit int) (list []chain.Handover, err error) {
+	err = f.store.WithSnapshot(func(s Snapshot) error {
+		list, err = s.view.decisions(seq, limit)
+		return err
 	})
+	return list, err
 }
 
 // Proof returns the proof that the last final block is final, or nil if there is none: at
@@ -83,14 +72,6 @@ func (v view) lastProof() (*chain.Proof, error) {
 	return v.proofOf(last.Certificate)
 }
 
-func (v view) proofFrom(height uint64) (*chain.Proof, error) {
-	proof, err := v.lastProof()
-	if proof == nil || proof.Certificate.Height < height {
-		return nil, err
-	}
-	return proof, nil
-}
-
 // proofOf returns a certificate with the handovers before it.
 func (v view) proofOf(c *chain.Certificate) (*chain.Proof, error) {
 	handovers, err := collect(v.rows(handoverKey(0), handoverKey(c.Seq), false), math.MaxInt, decodeJSON[chain.Handover])
@@ -102,11 +83,13 @@ func (v view) proofOf(c *chain.Certificate) (*chain.Proof, error) {
 
 // ProofStart returns who makes a decision, and since when.
 func (f Finality) ProofStart(seq uint64) (chain.ProofStart, error) {
-	before, err := read(f.store, func(v view) ([]chain.Handover, error) {
-		return collect(v.rows(handoverKey(0), handoverKey(seq), true), 1, decodeJSON[chain.Handover])
-	})
+	return read(f.store, func(v view) (chain.ProofStart, error) { return v.proofStart(seq) })
+}
+
+func (v view) proofStart(seq uint64) (chain.ProofStart, error) {
+	before, err := collect(v.rows(handoverKey(0), handoverKey(seq), true), 1, decodeJSON[chain.Handover])
 	if err != nil || len(before) == 0 {
-		return chain.ProofStart{Validators: f.store.rules.Params.Validators}, err
+		return chain.ProofStart{Validators: v.rules.Params.Validators}, err
 	}
 	return before[0].After(), nil
 }
@@ -181,6 +164,9 @@ func (w *writer) setJSON(key []byte, v any) error {
 // setDecision writes a decision, and forgets the votes that led to it.
 func (w *writer) setDecision(d *chain.Handover, handover bool) error {
 	w.remove(votesKey)
+	if err := w.keepCertificates(d, handover); err != nil {
+		return err
+	}
 	if err := w.setJSON(decisionKey, d); err != nil || !handover {
 		return err
 	}

@@ -36,6 +36,9 @@
 //	'p' transaction id (32)                   a waiting transaction: source, canonical transaction
 //	'f' 'd'                                   the last decision of the validators, and who they are since
 //	'f' 'h' seq (8)                           a decision after which the validators changed, likewise
+//	'f' 'k' seq (8)                           the certificate of another decision that receipts need
+//	'f' 'g' seq (8)                           a Gap after that decision
+//	'f' 's'                                   nothing; without it, all before the last decision is a gap
 //	'f' 'v'                                   this validator's votes since the last decision, and what they rest on
 //	'f' 'c'                                   nothing; the store is a copy whose original may have cast other votes
 //	'f' 'x'                                   two decisions that conflict
@@ -110,6 +113,7 @@ type Store struct {
 
 	committing sync.Mutex     // one Commit at a time; taken before mu
 	keys       publicKeys     // of the accounts of recent commits; guarded by committing
+	filling    sync.Mutex     // one FillGap at a time; taken before mu
 	copying    sync.WaitGroup // calls of Verify, Backup and WithSnapshot; Close waits for them
 
 	mu     sync.RWMutex // held for writing while a batch of blocks is committed

@@ -267,7 +267,11 @@ func (r *replay) finish(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.counted[finalityRow] = decisions
+	kept, err := r.verifyCertificates(ctx)
+	if err != nil {
+		return err
+	}
+	r.counted[finalityRow] = decisions + kept
 	var found [256]uint64
 	for got, err := range r.view.rows(nil, nil, false) {
 		if err = errors.Join(err, ctx.Err()); err != nil {

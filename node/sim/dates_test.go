@@ -119,3 +119,27 @@ func TestSlowClockOfTheOnlyMinerIsReported(t *testing.T) {
 		s.awaitNewFinal(30*time.Second, s.Nodes...)
 	})
 }
+
+// TestEveryNodeProvesTheSameDate asks a node that was offline, and a new one after the signer has retired.
+func TestEveryNodeProvesTheSameDate(t *testing.T) {
+	maintain(t, 3, 1, func(t *testing.T, s *Sim) {
+		s.Leave(s.Nodes[2])
+		dates := map[chain.Hash]uint64{}
+		for range 3 {
+			id := s.Record(0)
+			dates[id] = s.awaitReceipt(s.Nodes[0], id, 5*time.Second).Tip.Timestamp
+			time.Sleep(5 * time.Second)
+		}
+		s.Restart(s.Nodes[2])
+		s.setPower(s.Nodes, s.Nodes[1], 1)
+		s.setPower(s.Nodes, s.Nodes[0], 0)
+		s.Join()
+		for id, want := range dates {
+			s.await("the first date", 10*time.Second, each(s.Nodes, func(n *Node) bool { return s.awaitReceipt(n, id, time.Minute).Tip.Timestamp == want }))
+		}
+		s.await("no gap", 10*time.Second, each(s.Nodes, func(n *Node) bool { return len(must(n.Node.Store().Finality().Gaps(1))) == 0 }))
+		for _, n := range s.Nodes {
+			s.requireNoPenalty(n)
+		}
+	})
+}

@@ -42,6 +42,7 @@ type Network interface {
 	RefreshStatuses()
 	PublishVote(ctx context.Context, v *chain.Vote) error
 	AskFinality(ctx context.Context, id peer.ID, request finality.Request, take func(line []byte) error) error
+	AskCertificates(ctx context.Context, id peer.ID, request finality.RangeRequest) ([]*chain.Certificate, error)
 	FetchBranch(ctx context.Context, id peer.ID, to chain.Cursor) error
 	FetchHeaders(ctx context.Context, id peer.ID, locator []chain.Hash, to chain.Cursor, visit func(*chain.Header)) error
 }
@@ -53,6 +54,7 @@ type Config struct {
 	Store       store.Finality
 	Trust       chain.Hash                                    // of a final block, or zero
 	SubmitOrder func(ctx context.Context, order string) error // to the register, from the node's key
+	Configured  func(peer.ID) bool                            // the operator has named this peer; needed by Run
 	Logger      *slog.Logger
 	Now         func() time.Time
 }
@@ -107,6 +109,7 @@ func (f *Finalizer) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return f.vote(ctx) })
 	g.Go(func() error { return f.pollPeers(ctx) })
+	g.Go(func() error { return f.fillGaps(ctx) })
 	if err := g.Wait(); err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/chain/finality"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 )
@@ -31,6 +32,9 @@ const (
 
 // Answer implements p2p.Finality.
 func (f *Finalizer) Answer(raw []byte) ([][]byte, error) {
+	if r := (finality.RangeRequest{}); canonical.Unmarshal(raw, &r) == nil {
+		return f.answerRange(r)
+	}
 	request, err := finality.ParseRequest(raw)
 	if err != nil {
 		return nil, err

@@ -1,0 +1,188 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// The store keeps the first certificate after each block with transactions, so that a receipt
+// has the same date whenever it is made (protocol §12.8).
+
+// maxCommitScan is how many headers a commit reads to find out that it need not keep a certificate.
+const maxCommitScan = 64
+
+var keepingKey = []byte{finalityRow, 's'}
+
+func certificateKey(seq uint64) []byte {
+	return binary.BigEndian.AppendUint64([]byte{finalityRow, 'k'}, seq)
+}
+
+func decodeKept(key, value []byte) (chain.Handover, error) {
+	c, err := decodeJSON[chain.Certificate](key, value)
+	if err == nil && !slices.Equal(key, certificateKey(c.Seq)) {
+		err = damaged(key, "has decision %d", c.Seq)
+	}
+	return chain.Handover{Certificate: &c}, err
+}
+
+func bySeq(a, b chain.Handover) int { return cmp.Compare(a.After().Seq, b.After().Seq) }
+
+// decisions is Finality.Decisions.
+func (v view) decisions(seq uint64, limit int) ([]chain.Handover, error) {
+	last, err := load(v, decisionKey, decodeJSON[chain.Handover])
+	if errors.Is(err, ErrNotFound) {
+		return nil, nil
+	}
+	handovers, handoversErr := v.handovers(seq, limit)
+	kept, keptErr := collect(v.rows(certificateKey(seq), []byte{finalityRow, 'k' + 1}, false), limit, decodeKept)
+	if err := cmp.Or(err, handoversErr, keptErr); err != nil {
+		return nil, err
+	}
+	list := append(handovers, kept...)
+	if last.Certificate != nil && last.Certificate.Seq >= seq {
+		list = append(list, chain.Handover{Certificate: last.Certificate})
+	}
+	slices.SortStableFunc(list, bySeq)
+	list = slices.CompactFunc(list, func(a, b chain.Handover) bool { return a.After().Seq == b.After().Seq })
+	return list[:min(len(list), max(limit, 0))], nil
+}
+
+// proofFrom is Snapshot.ProofFrom. Heights grow with seq, so it bisects the decisions.
+func (v view) proofFrom(height uint64) (*chain.Proof, error) {
+	last, err := load(v, decisionKey, decodeJSON[chain.Handover])
+	if errors.Is(err, ErrNotFound) {
+		return nil, nil
+	}
+	if err != nil || last.Block().Height < height {
+		return nil, err
+	}
+	first, high := last, last.After().Seq
+	for low := high - min(high, last.Block().Height-height); low < high; { // each decision takes a block
+		middle := low + (high-low)/2
+		next, err := v.decisions(middle, 1)
+		if len(next) == 0 {
+			return nil, err
+		}
+		if next[0].Block().Height >= height {
+			first, high = next[0], middle
+		} else {
+			low = next[0].After().Seq + 1
+		}
+	}
+	if first.Certificate == nil { // a recovery
+		return v.proofFrom(first.Block().Height + 1)
+	}
+	return v.proofOf(first.Certificate)
+}
+
+// keepCertificates keeps what receipts need of a new decision and of the one before it.
+func (w *writer) keepCertificates(d *chain.Handover, handover bool) error {
+	last, err := load(w.disk, decisionKey, decodeJSON[chain.Handover])
+	if errors.Is(err, ErrNotFound) {
+		last, err = noDecision(), nil
+	}
+	if err != nil {
+		return err
+	}
+	if err := w.startKeeping(&last); err != nil {
+		return err
+	}
+	depth, err := w.disk.deepestRecord(&last, d.Block())
+	if err == nil && depth > 0 && !handover {
+		err = w.keep(d)
+	}
+	if err != nil || depth < 2 {
+		return err
+	}
+	// The last certificate shows other nodes that no decision between the two gives an earlier date.
+	return errors.Join(w.keep(&last), w.setGap(Gap{last.After().Seq, d.After().Seq}))
+}
+
+// noDecision stands for genesis, the final block before decision 1.
+func noDecision() chain.Handover { return chain.Handover{Certificate: &chain.Certificate{}} }
+
+// startKeeping notes once that an earlier release has kept no certificate before its last one.
+func (w *writer) startKeeping(last *chain.Handover) error {
+	if has, err := w.disk.has(keepingKey); has || err != nil {
+		return err
+	}
+	w.set(keepingKey, nil)
+	return errors.Join(w.keep(last), w.setGap(Gap{0, last.After().Seq}))
+}
+
+// keep keeps the certificate of a decision, unless it is a stored handover.
+func (w *writer) keep(d *chain.Handover) error {
+	seq := d.After().Seq
+	if has, err := w.disk.has(handoverKey(seq)); has || err != nil || seq == 0 || d.Certificate == nil {
+		return err
+	}
+	return w.setJSON(certificateKey(seq), d.Certificate)
+}
+
+// deepestRecord returns how far below a block the lowest transaction is that has no certificate
+// above it after the last decision, or 0. If that takes too long to find out, it returns the most.
+func (v view) deepestRecord(last *chain.Handover, block chain.Cursor) (deepest uint64, err error) {
+	most := block.Height - last.Block().Height
+	if last.Recovery != nil || most > maxCommitScan {
+		return most, nil
+	}
+	hash := block.Hash // it may not be on the best chain yet
+	for depth := range most + 1 {
+		info, err := v.info(hash)
+		if errors.Is(err, ErrNotFound) { // it is in the same batch
+			return most, nil
+		}
+		if err != nil {
+			return 0, err
+		}
+		if hash = info.Header.PrevHash; info.Header.TxCount > 0 {
+			deepest = depth
+		}
+	}
+	return deepest, nil
+}
+
+// checkCertificate checks a certificate that is no handover against the best chain and the validators
+// of its decision. The error matches chain.ErrInvalid, or is one of the disk.
+func (v view) checkCertificate(c *chain.Certificate) error {
+	from, err := v.proofStart(c.Seq)
+	if err != nil {
+		return err
+	}
+	if on, err := v.onBestChain(chain.Cursor{Height: c.Height, Hash: c.Block}); err != nil || !on {
+		return cmp.Or[error](err, chain.Invalid(chain.RuleProof, "a block of the best chain", c.Block))
+	}
+	if c.Next != from.Validators.Hash() {
+		return chain.Invalid(chain.RuleProof, "the same validators after the block", c.Next)
+	}
+	return c.Verify(v.rules.Genesis().Hash, from.Validators)
+}
+
+// verifyCertificates checks the kept certificates and their gaps. It returns the number of rows.
+func (v view) verifyCertificates(ctx context.Context) (rows uint64, err error) {
+	for r, err := range v.rows(certificateKey(0), []byte{finalityRow, 'k' + 1}, false) {
+		if err := cmp.Or(err, ctx.Err()); err != nil {
+			return 0, err
+		}
+		d, err := decodeKept(r.key, r.value)
+		if err != nil {
+			return 0, err
+		}
+		if err := v.checkCertificate(d.Certificate); err != nil {
+			return 0, damaged(r.key, "%v", err)
+		}
+		rows++
+	}
+	keeping, keepingErr := v.has(keepingKey)
+	if keeping {
+		rows++
+	}
+	gaps, err := v.gaps(math.MaxInt)
+	return rows + uint64(len(gaps)), cmp.Or(err, keepingErr)
+}
