@@ -152,7 +152,7 @@ func TestTransactionHasOneStateAtATime(t *testing.T) {
 	}
 }
 
-// TestTransactionsAreReadWhileTheLedgerIsBusy asks for them while Receipt holds the ledger's
+// TestTransactionsAreReadWhileTheLedgerIsBusy asks for them while Since holds the ledger's
 // lock.
 func TestTransactionsAreReadWhileTheLedgerIsBusy(t *testing.T) {
 	w := newWorld(t)
@@ -173,8 +173,8 @@ func TestTransactionsAreReadWhileTheLedgerIsBusy(t *testing.T) {
 			asked++
 		}
 	}
-	if _, err := w.ledger.Receipt(included.ID()); err != nil || asked == 0 {
-		t.Errorf("want a receipt and answers meanwhile, got %d answers and error %v", asked, err)
+	if _, _, err := w.ledger.Since(w.blocks["g"].Cursor(), 1); err != nil || asked == 0 {
+		t.Errorf("want a block and answers meanwhile, got %d answers and error %v", asked, err)
 	}
 }
 
