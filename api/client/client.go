@@ -1,8 +1,8 @@
 // Package client calls the HTTP API of a node. It has the types of the API's JSON and a Go client.
 //
 // The client verifies every hash that it can compute. Blocks, receipts and events that do not
-// match are errors. Only Events retries. The package imports nothing of this module but chain, so
-// programs that use it do not include a node.
+// match are errors. Only the calls that wait retry. To record something, use a [Sender]. Programs
+// that use this package do not include a node.
 package client
 
 import (

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -194,7 +195,23 @@ func (c *Client) WaitFor(ctx context.Context, id chain.Hash, confirmations uint6
 // everything except that Tip.Hash is on the right chain. If the receipt has the field Finality,
 // chain.Rules.VerifyFinality verifies that too. Give others Receipt.Canonical.
 func (c *Client) Receipt(ctx context.Context, id chain.Hash) (*chain.Receipt, error) {
-	raw, err := c.fetch(ctx, http.MethodGet, "/v1/transactions/"+id.String()+"/receipt", nil)
+	return c.receipt(ctx, id, nil)
+}
+
+// ReceiptAt is like Receipt, but the receipt leads to a block that you choose by its height or hash.
+// The block must be on the best chain, after that of the transaction.
+func (c *Client) ReceiptAt(ctx context.Context, id chain.Hash, block string) (*chain.Receipt, error) {
+	r, err := c.receipt(ctx, id, url.Values{"at": {block}})
+	rejected := isPermanent(err) && strings.Contains(err.Error(), "unknown query parameter")
+	ignored := err == nil && block != r.Tip.Hash.String() && block != strconv.FormatUint(r.Tip.Height, 10)
+	if rejected || ignored {
+		return nil, fmt.Errorf("the node at %s cannot make a receipt that leads to block %s: upgrade it, or ask another node", c.base, block)
+	}
+	return r, err
+}
+
+func (c *Client) receipt(ctx context.Context, id chain.Hash, query url.Values) (*chain.Receipt, error) {
+	raw, err := c.Raw(ctx, "/v1/transactions/"+id.String()+"/receipt", query)
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,244 @@
+// Package outbox keeps the transactions that one key has signed for one chain, until the chain has
+// decided about their nonces. The programs of a machine share it under a lock.
+package outbox
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+const (
+	batchSuffix  = ".jsonl" // a canonical transaction on each line; the file never changes
+	markName     = "settled.json"
+	maxFileBytes = 32 << 20
+)
+
+// ErrBusy means that another program has the lock.
+var ErrBusy = errors.New("another program is sending with this key")
+
+// Mark says that all nonces below Nonce were used for good when the tip had the timestamp Time.
+type Mark struct {
+	Nonce uint64 `json:"nonce"`
+	Time  uint64 `json:"time"`
+}
+
+// Entry is a transaction in the outbox.
+type Entry struct {
+	*chain.Transaction
+	Added time.Time
+}
+
+// Outbox is not safe for concurrent use. Call its methods between Lock and Unlock.
+type Outbox struct {
+	dir     string
+	rules   *chain.Rules
+	lock    *os.File
+	mark    Mark
+	batches map[string][]Entry // by file name
+}
+
+// New returns the outbox in a directory, or one in memory if dir is "".
+func New(dir string, rules *chain.Rules) *Outbox {
+	return &Outbox{dir: dir, rules: rules, batches: map[string][]Entry{}}
+}
+
+// Lock waits for the lock, at most for limit, and reads what other programs have changed.
+func (o *Outbox) Lock(ctx context.Context, limit time.Duration) (err error) {
+	if o.dir == "" {
+		return nil
+	}
+	if err := os.MkdirAll(o.dir, 0o700); err != nil {
+		return err
+	}
+	if o.lock, err = os.OpenFile(filepath.Join(o.dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600); err != nil {
+		return err
+	}
+	deadline := time.Now().Add(limit)
+	for err = tryLock(o.lock); errors.Is(err, ErrBusy) && ctx.Err() == nil && time.Now().Before(deadline); err = tryLock(o.lock) {
+		time.Sleep(10 * time.Millisecond) // a blocking lock cannot be cancelled
+	}
+	if err == nil {
+		err = o.load()
+	}
+	if err != nil {
+		o.Unlock()
+	}
+	return err
+}
+
+// Unlock releases the lock. The end of the process does so too.
+func (o *Outbox) Unlock() {
+	if o.lock != nil {
+		_ = o.lock.Close() // nothing was written to it
+		o.lock = nil
+	}
+}
+
+func (o *Outbox) load() error {
+	files, err := os.ReadDir(o.dir)
+	if err != nil {
+		return err
+	}
+	known := o.batches
+	o.batches, o.mark = map[string][]Entry{}, Mark{}
+	for _, f := range files {
+		switch name := f.Name(); {
+		case known[name] != nil:
+			o.batches[name] = known[name]
+		case name == markName || strings.HasSuffix(name, batchSuffix) && name[0] != '.':
+			if err := o.read(name); err != nil {
+				return fmt.Errorf("cannot read %s: %w (if it is damaged, remove it when the key has no pending transactions)", filepath.Join(o.dir, name), err)
+			}
+		}
+	}
+	return nil
+}
+
+func (o *Outbox) read(name string) error {
+	path := filepath.Join(o.dir, name)
+	info, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+	if info.Size() > maxFileBytes {
+		return fmt.Errorf("it has more than %d bytes", maxFileBytes)
+	}
+	raw, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	if name == markName {
+		return json.Unmarshal(raw, &o.mark)
+	}
+	var batch []Entry
+	for line := range bytes.Lines(raw) {
+		tx, err := o.rules.DecodeUnverified(bytes.TrimSpace(line))
+		if err != nil {
+			return err
+		}
+		batch = append(batch, Entry{tx, info.ModTime()})
+	}
+	o.batches[name] = batch
+	return nil
+}
+
+// Mark returns what Prune was last called with.
+func (o *Outbox) Mark() Mark { return o.mark }
+
+// Entries returns the transactions from the mark on, by nonce and then by age, the oldest first.
+func (o *Outbox) Entries() []Entry {
+	all := slices.Concat(slices.Collect(maps.Values(o.batches))...)
+	all = slices.DeleteFunc(all, func(e Entry) bool { return e.Nonce < o.mark.Nonce })
+	slices.SortFunc(all, func(a, b Entry) int { return cmp.Or(cmp.Compare(a.Nonce, b.Nonce), a.Added.Compare(b.Added)) })
+	return all
+}
+
+// Add writes a batch of transactions to the disk, and returns its name.
+func (o *Outbox) Add(txs []*chain.Transaction) (name string, err error) {
+	if len(txs) == 0 {
+		return "", nil
+	}
+	name = fmt.Sprintf("%d-%s%s", txs[0].Nonce, rand.Text(), batchSuffix)
+	var lines []byte
+	var batch []Entry
+	for _, tx := range txs {
+		lines, batch = append(append(lines, tx.Raw()...), '\n'), append(batch, Entry{tx, time.Now()})
+	}
+	if err := o.write(name, lines); err != nil {
+		return "", err
+	}
+	o.batches[name] = batch
+	return name, nil
+}
+
+// Replace puts txs in the place of a batch. After a crash, the outbox may have both.
+func (o *Outbox) Replace(name string, txs []*chain.Transaction) error {
+	if _, err := o.Add(txs); err != nil || name == "" {
+		return err
+	}
+	return errors.Join(o.remove(name), o.syncDir())
+}
+
+// Prune raises the mark, and removes the batches below it.
+func (o *Outbox) Prune(m Mark) error {
+	if m.Nonce <= o.mark.Nonce {
+		return nil
+	}
+	return o.setMark(m, func(e Entry) bool { return e.Nonce >= m.Nonce })
+}
+
+// Clear removes all batches and the mark.
+func (o *Outbox) Clear() error { return o.setMark(Mark{}, func(Entry) bool { return false }) }
+
+func (o *Outbox) setMark(m Mark, keep func(Entry) bool) error {
+	raw, err := json.Marshal(m)
+	if err == nil {
+		err = o.write(markName, raw)
+	}
+	if err != nil {
+		return err
+	}
+	o.mark = m
+	for name, batch := range o.batches {
+		if !slices.ContainsFunc(batch, keep) {
+			err = errors.Join(err, o.remove(name))
+		}
+	}
+	return err
+}
+
+func (o *Outbox) remove(name string) error {
+	delete(o.batches, name)
+	if o.dir == "" {
+		return nil
+	}
+	return os.Remove(filepath.Join(o.dir, name))
+}
+
+// write replaces a file atomically. The module's other functions for this import the database,
+// which programs that use the client must not need.
+func (o *Outbox) write(name string, content []byte) error {
+	if o.dir == "" {
+		return nil
+	}
+	f, err := os.OpenFile(filepath.Join(o.dir, "partial"), os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(content)
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	if err := os.Rename(f.Name(), filepath.Join(o.dir, name)); err != nil {
+		return err
+	}
+	if err = o.syncDir(); err != nil && name != markName {
+		err = errors.Join(err, o.remove(name)) // the caller takes the batch as never sent
+	}
+	return err
+}
+
+func (o *Outbox) syncDir() error {
+	if o.dir == "" || runtime.GOOS == "windows" { // which cannot sync a directory
+		return nil
+	}
+	dir, err := os.Open(o.dir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
+}

@@ -1,0 +1,61 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// WaitForReceipt waits until a transaction has a receipt that leads to a final block, or has 6
+// confirmations on a chain without validators. It calls progress, if not nil, before each wait.
+// It fails if the node does not have the transaction. Once the node has answered, it may restart.
+func (c *Client) WaitForReceipt(ctx context.Context, id chain.Hash, progress func(*TxStatus)) (*chain.Receipt, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	node, err := c.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for changes := (watcher{client: c}); ctx.Err() == nil; changes.wait(ctx, nil) {
+		s, err := c.Transaction(ctx, id)
+		var r *chain.Receipt
+		if err == nil {
+			r, err = c.settledReceipt(ctx, s, node.Final != nil)
+		}
+		if r != nil || err != nil && !mayPass(err) {
+			return r, err
+		}
+		if s != nil && progress != nil {
+			progress(s)
+		}
+	}
+	return nil, ctx.Err()
+}
+
+// settledReceipt returns the receipt of a transaction, or nil if that is too early.
+func (c *Client) settledReceipt(ctx context.Context, s *TxStatus, validators bool) (*chain.Receipt, error) {
+	in := s.Included
+	switch {
+	case s.State == StateReplaced || s.State == StateExpired:
+		return nil, &DroppedError{s}
+	case s.Pending != nil,
+		in != nil && validators && (!in.Final || in.Confirmations < 2), // a receipt leads to a later block
+		in != nil && !validators && in.Confirmations < settledConfirmations:
+		return nil, nil
+	}
+	r, err := c.Receipt(ctx, s.ID) // for an unknown transaction, the node says what to do
+	if err != nil || in == nil || r.Header.Hash != in.Block || validators && r.Finality == nil {
+		return nil, err
+	}
+	return r, nil
+}
+
+// mayPass reports whether an error comes from a restart of the node, or from a reorg.
+func mayPass(err error) bool {
+	if p, ok := errors.AsType[*Problem](err); ok {
+		return p.Status == http.StatusServiceUnavailable || p.Status == http.StatusConflict
+	}
+	return errors.As(err, new(*UnreachableError))
+}

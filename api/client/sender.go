@@ -1,0 +1,247 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/record"
+)
+
+// Sender signs transactions with one key, and gets each into the chain exactly once. It chooses
+// nonces and fees, repeats lost requests, and signs again if another program has used a nonce.
+//
+// It is safe for concurrent use, and concurrent calls share their requests. It needs no Close.
+// docs/recording.md says what it guarantees, and why.
+type Sender struct {
+	client *Client
+	key    ed25519.PrivateKey
+	from   chain.Address
+	cfg    SenderConfig
+	wake   chan struct{} // there is a new job
+
+	driving sync.Mutex // held by the goroutine that runs driver
+	driver  driver
+
+	mu   sync.Mutex
+	jobs []*job             // guarded by mu
+	stop context.CancelFunc // ends the driver after the last job; guarded by mu
+}
+
+// SenderConfig has the settings of a Sender. The zero value works.
+type SenderConfig struct {
+	// Dir keeps signed transactions until the chain has decided about them. Programs that share
+	// it do not compete for nonces, and SendOptions.Once holds across their crashes.
+	Dir string
+	// Fee is the fee of each transaction. If it is nil, the Sender pays the lowest that the node
+	// accepts, up to 10 units a byte.
+	Fee *uint64
+	// Genesis, if not zero, is the hash of the only chain for which the Sender signs.
+	Genesis chain.Hash
+	// RetryFor is how long a node that has answered before may fail until calls give up. The
+	// default is 30 seconds.
+	RetryFor time.Duration
+}
+
+// NewSender returns a Sender that submits to the node of c. The node never gets the key. Like
+// package ed25519, it panics if the key has the wrong length.
+func NewSender(c *Client, key ed25519.PrivateKey, cfg SenderConfig) *Sender {
+	cfg.RetryFor = cmp.Or(cfg.RetryFor, 30*time.Second)
+	s := &Sender{client: c, key: key, from: chain.AddressOf(key[ed25519.SeedSize:ed25519.PrivateKeySize]), cfg: cfg, wake: make(chan struct{}, 1)}
+	s.driver = driver{Sender: s, batchSize: maxBatch}
+	return s
+}
+
+// SendOptions are the options of one call of a Sender.
+type SendOptions struct {
+	// Once reuses a record of this key with the same data, in the chain or on its way there. So
+	// you can repeat a call that was interrupted. It does not apply to transactions with To.
+	Once bool
+	// NoWait returns as soon as the node has the transactions, usually with SendPending.
+	NoWait bool
+	// Progress, if not nil, is called in the caller's goroutine while the call waits.
+	Progress func(SendProgress)
+}
+
+// SendProgress is how far a call is.
+type SendProgress struct {
+	Recorded, Pending, Refused int        // numbers of transactions
+	Next                       chain.Hash // the pending transaction with the lowest nonce, or zero
+	Delay                      error      // why the Sender has to try again, or nil
+}
+
+// SendState is what a Sender knows about a transaction.
+type SendState string
+
+// The states. Only the first two never change.
+const (
+	SendRecorded SendState = "recorded" // final, or with 6 confirmations on a chain without validators
+	SendRefused  SendState = "refused"  // not in the chain, and it never will be
+	SendPending  SendState = "pending"  // the node has it, but another one may still take its nonce
+	SendUnknown  SendState = "unknown"  // it may reach the chain or not
+)
+
+// ErrUndecided means that a call has ended before the outcome was known. If you send the same
+// again without SendOptions.Once, the chain may get it twice.
+var ErrUndecided = errors.New("the outcome is not known yet")
+
+// Sent is the result for one transaction.
+type Sent struct {
+	State       SendState
+	Transaction *chain.Transaction // as signed; nil if none is on its way
+	Location    Location           // if it is recorded
+	Reused      bool               // SendOptions.Once found it
+	Err         error              // why it is refused, or an error that matches ErrUndecided
+}
+
+// Send signs and submits transactions, of which you set only Data, To and Amount. It waits until
+// each is recorded or refused, or until ctx ends. It always returns a result for each, and the
+// first of their errors. If programs compete for the key, the order in the chain may differ.
+//
+// A payment is signed only once, so that a dishonest node cannot collect several. It is refused
+// if another transaction takes its nonce.
+func (s *Sender) Send(ctx context.Context, opts SendOptions, txs ...chain.Transaction) ([]Sent, error) {
+	items := make([]*item, len(txs))
+	for i, t := range txs {
+		items[i] = &item{
+			want: chain.Transaction{From: s.from, To: t.To, Amount: t.Amount, Data: t.Data},
+			once: opts.Once && t.To == "" && t.Amount == 0 && t.Data != "",
+		}
+	}
+	return s.await(ctx, opts, items)
+}
+
+// Record records a text, and returns its receipt. Equal texts are separate records. After an error
+// that does not match ErrUndecided, the text never reaches the chain.
+func (s *Sender) Record(ctx context.Context, text string) (*chain.Receipt, error) {
+	return s.record(ctx, SendOptions{}, text)
+}
+
+// RecordFile records the name, size and SHA-256 of a file, and returns the receipt. It uses
+// SendOptions.Once, so you can repeat it after an error.
+func (s *Sender) RecordFile(ctx context.Context, path string) (*chain.Receipt, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	file, err := record.HashFile(filepath.Base(path), f)
+	if err := errors.Join(err, f.Close()); err != nil {
+		return nil, err
+	}
+	data, err := file.Encode()
+	if err != nil {
+		return nil, err
+	}
+	return s.record(ctx, SendOptions{Once: true}, data)
+}
+
+func (s *Sender) record(ctx context.Context, opts SendOptions, data string) (*chain.Receipt, error) {
+	sent, err := s.Send(ctx, opts, chain.Transaction{Data: data})
+	if err != nil {
+		return nil, err
+	}
+	id := sent[0].Transaction.ID()
+	r, err := s.client.WaitForReceipt(ctx, id, nil)
+	if err != nil {
+		return nil, fmt.Errorf("transaction %s is recorded, but for its receipt %w: %w", id, ErrUndecided, err)
+	}
+	return r, nil
+}
+
+// job is one call of a Sender.
+type job struct {
+	items    []*item
+	noWait   bool
+	progress chan SendProgress // holds the latest
+	done     chan error        // gets nil, or why the driver gave up
+	ended    bool              // the call has its results, so nothing more may be signed; guarded by Sender.mu
+}
+
+// item is one transaction of a job. Only the driver changes it, and it changes Sent under Sender.mu.
+type item struct {
+	Sent // State is "" while nothing is signed
+
+	job     *job
+	want    chain.Transaction
+	once    bool
+	pinned  bool       // it replaces another transaction, so it has no other nonce
+	looked  bool       // once: the pool was searched for its data, and the chain up to checked
+	checked uint64     // a height
+	offered chain.Hash // the tip when it was last submitted again
+	tries   int        // refusals that count towards maxTries
+}
+
+func (it *item) unsigned() bool { return it.State == "" }
+func (it *item) inFlight() bool { return it.State == SendPending || it.State == SendUnknown }
+
+// await hands items to the driver, which runs while there are jobs, and waits for their results.
+func (s *Sender) await(ctx context.Context, opts SendOptions, items []*item) ([]Sent, error) {
+	j := &job{items: items, noWait: opts.NoWait, progress: make(chan SendProgress, 1), done: make(chan error, 1)}
+	for _, it := range items {
+		it.job = j
+	}
+	if len(items) == 0 || ctx.Err() != nil {
+		return s.end(j, context.Cause(ctx))
+	}
+	s.mu.Lock()
+	if s.jobs = append(s.jobs, j); len(s.jobs) == 1 {
+		var running context.Context
+		running, s.stop = context.WithCancel(context.WithoutCancel(ctx))
+		go s.driver.run(running)
+	}
+	s.mu.Unlock()
+	offer(s.wake, struct{}{})
+	for {
+		select {
+		case p := <-j.progress:
+			if opts.Progress != nil {
+				opts.Progress(p)
+			}
+		case err := <-j.done:
+			return s.end(j, err)
+		case <-ctx.Done():
+			return s.end(j, context.Cause(ctx))
+		}
+	}
+}
+
+// end takes a job from the driver, and returns its results. cause is nil if the job is complete.
+func (s *Sender) end(j *job, cause error) (results []Sent, first error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	j.ended = true
+	if s.jobs = slices.DeleteFunc(s.jobs, func(other *job) bool { return other == j }); len(s.jobs) == 0 && s.stop != nil {
+		s.stop()
+	}
+	for _, it := range j.items {
+		r := it.Sent
+		switch {
+		case it.unsigned() && !it.once:
+			r.State, r.Err = SendRefused, cause
+		case it.unsigned(): // an earlier call may have sent it
+			r.State, r.Err = SendUnknown, fmt.Errorf("%w: %w", ErrUndecided, cause)
+		case it.inFlight() && cause != nil:
+			r.Err = fmt.Errorf("transaction %s: %w: %w", r.Transaction.ID(), ErrUndecided, cause)
+		}
+		if results = append(results, r); first == nil {
+			first = r.Err
+		}
+	}
+	return results, first
+}
+
+// offer sends v unless the channel is full.
+func offer[T any](to chan<- T, v T) {
+	select {
+	case to <- v:
+	default:
+	}
+}

@@ -1,0 +1,241 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/api/client/internal/outbox"
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// driver works on all jobs of a Sender, in rounds.
+//
+// A chain has one transaction for each nonce of a key. So an item reaches the chain at most once
+// if it is in flight under one nonce only. It gets another nonce in two cases: a settled block
+// has given its nonce to another transaction, or the node has refused its first submission. A
+// block is settled if it is final, or has 6 confirmations on a chain without validators.
+type driver struct {
+	*Sender
+	rules *chain.Rules   // nil until the node has answered
+	box   *outbox.Outbox // likewise
+
+	settled   uint64 // all nonces below it are used in settled blocks
+	batchSize int    // shrinks while the node refuses transactions
+	refusedAt uint64 // the nonce of the last refusal, plus 1
+	scanned   scan   // what settle has last read
+
+	// Of the current round:
+	items   []*item
+	status  *Status
+	account *Account // read after status
+	delay   error    // why something has to be tried again
+	again   bool     // the next round need not wait
+}
+
+// lockWait is how long a round waits for the outbox.
+const lockWait = 5 * time.Second
+
+// run works until ctx ends.
+func (d *driver) run(ctx context.Context) {
+	d.driving.Lock()
+	defer d.driving.Unlock()
+	changes := watcher{client: d.client}
+	var failingSince time.Time
+	for ctx.Err() == nil {
+		jobs := d.collect()
+		err := d.round(ctx)
+		switch {
+		case ctx.Err() != nil:
+			return
+		case err == nil:
+			failingSince = time.Time{}
+		case errors.Is(err, outbox.ErrBusy):
+			d.delay, d.again, err = err, true, nil
+		case d.rules == nil || isPermanent(err):
+		case failingSince.IsZero():
+			failingSince, d.again, err = time.Now(), true, nil
+		case time.Since(failingSince) < d.cfg.RetryFor:
+			d.delay, d.again, err = err, false, nil
+		}
+		if !d.report(jobs, err) {
+			select {
+			case <-d.wake:
+			case <-ctx.Done():
+			}
+		} else if !d.again {
+			changes.wait(ctx, d.wake)
+		}
+	}
+}
+
+// collect begins a round with the open items of all jobs.
+func (d *driver) collect() []*job {
+	select {
+	case <-d.wake:
+	default:
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	jobs := slices.DeleteFunc(slices.Clone(d.jobs), func(j *job) bool { return j.ended })
+	d.items, d.delay, d.again = nil, nil, false
+	for _, j := range jobs {
+		d.items = append(d.items, j.items...)
+	}
+	d.items = d.filter(func(it *item) bool { return it.unsigned() || it.inFlight() })
+	return jobs
+}
+
+// report ends the jobs that are complete, or all if err is not nil. The others get their progress.
+func (d *driver) report(jobs []*job, err error) (open bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, j := range jobs {
+		p, lowest := SendProgress{Delay: d.delay}, uint64(0)
+		for _, it := range j.items {
+			switch it.State {
+			case SendRecorded:
+				p.Recorded++
+			case SendRefused:
+				p.Refused++
+			case SendPending:
+				if p.Pending++; p.Pending == 1 || it.Transaction.Nonce < lowest {
+					p.Next, lowest = it.Transaction.ID(), it.Transaction.Nonce
+				}
+			}
+		}
+		if left := len(j.items) - p.Recorded - p.Refused; err != nil || left == 0 || j.noWait && left == p.Pending {
+			j.ended = true
+			offer(j.done, err)
+			continue
+		}
+		select {
+		case <-j.progress:
+		default:
+		}
+		j.progress <- p
+		open = true
+	}
+	return open
+}
+
+// round reads what the chain has decided, and submits what the node does not have.
+func (d *driver) round(ctx context.Context) error {
+	if len(d.items) == 0 {
+		return nil
+	}
+	if err := runSteps(ctx, d.connect, d.look, d.settle, d.reuseFromNode); err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(d.items, func(it *item) bool { return it.unsigned() || d.isMissing(it) }) {
+		if d.settled > d.box.Mark().Nonce && d.box.Lock(ctx, 0) == nil {
+			defer d.box.Unlock()
+			_ = d.box.Prune(d.mark()) // the next submission prunes too, and reports errors
+		}
+		return nil
+	}
+	if err := d.box.Lock(ctx, lockWait); err != nil {
+		return err
+	}
+	defer d.box.Unlock()
+	return runSteps(ctx, d.look, d.checkNode, d.prune, d.reuse, d.resubmit, d.submitNew)
+}
+
+func runSteps(ctx context.Context, steps ...func(context.Context) error) error {
+	for _, step := range steps {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// connect learns the chain from the node's first answer.
+func (d *driver) connect(ctx context.Context) (err error) {
+	if d.rules != nil {
+		return nil
+	}
+	if d.rules, err = d.fetchRules(ctx); err != nil {
+		return err
+	}
+	d.box = outbox.New(d.boxDir(), d.rules)
+	return nil
+}
+
+func (d *driver) boxDir() string {
+	if d.cfg.Dir == "" {
+		return ""
+	}
+	return filepath.Join(d.cfg.Dir, fmt.Sprintf("%.32s-%s", d.rules.Genesis().Hash, d.from))
+}
+
+// look reads the status of the node, and the account.
+func (d *driver) look(ctx context.Context) (err error) {
+	if d.status, err = d.client.Status(ctx); err != nil {
+		return err
+	}
+	if err := d.checkChain(d.status.Genesis, d.rules.Genesis().Hash); err != nil {
+		return err
+	}
+	d.account, err = d.client.Account(ctx, d.from)
+	return err
+}
+
+// checkNode returns an error if the node cannot take transactions, or would give used nonces.
+func (d *driver) checkNode(ctx context.Context) error {
+	s, mark := d.status, d.box.Mark()
+	switch {
+	case s.WritesPaused != "":
+		return fmt.Errorf("the node at %s takes no transactions: %s", d.client.base, s.WritesPaused)
+	case s.SyncTarget > s.Height+settledConfirmations && s.SyncWaiting == "":
+		return fmt.Errorf("the node at %s is catching up: wait, or use another node", d.client.base)
+	case d.account.Nonce >= mark.Nonce:
+		return nil
+	}
+	// The node is behind, unless the chain was started again from its genesis or rolled back.
+	restarted := s.TipTimestamp > mark.Time || s.Peers == 0 && s.MiningPaused == ""
+	if s.Final != nil {
+		final, err := d.client.Headers(ctx, s.Final.Height, 1)
+		if err != nil {
+			return err
+		}
+		restarted = len(final) == 1 && final[0].Timestamp > mark.Time
+	}
+	if restarted {
+		d.settled = 0
+		return d.box.Clear()
+	}
+	err := fmt.Errorf("the node at %s is behind, and lacks recorded transactions of this key: wait, or use another node", d.client.base)
+	if d.cfg.Dir != "" {
+		err = fmt.Errorf("%w (if the chain was started again, remove %s)", err, d.boxDir())
+	}
+	return err
+}
+
+func (d *driver) filter(keep func(*item) bool) (items []*item) {
+	for _, it := range d.items {
+		if keep(it) {
+			items = append(items, it)
+		}
+	}
+	return items
+}
+
+// set changes the result of an item, and reports whether its caller will still see that.
+func (d *driver) set(it *item, to Sent) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if !it.job.ended {
+		it.Sent = to
+	}
+	return !it.job.ended
+}
+
+func (d *driver) setState(it *item, state SendState) {
+	d.set(it, Sent{State: state, Transaction: it.Transaction, Reused: it.Reused})
+}
+
+func (d *driver) refuse(it *item, why error) { d.set(it, Sent{State: SendRefused, Err: why}) }

@@ -1,0 +1,130 @@
+package client
+
+import (
+	"context"
+	"crypto/sha256"
+	"math"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// matches has a key for the data of each wanted record. The value is zero until one is found.
+type matches map[string]Sent
+
+func matchesFor(items []*item) matches {
+	m := matches{}
+	for _, it := range items {
+		m[it.want.Data] = Sent{}
+	}
+	return m
+}
+
+// add notes a transaction if it is wanted, in place of an earlier match.
+func (m matches) add(tx *chain.Transaction, state SendState, at Location) {
+	if _, wanted := m[tx.Data]; wanted && tx.To == "" {
+		m[tx.Data] = Sent{State: state, Transaction: tx, Location: at, Reused: true}
+	}
+}
+
+// reuseFromNode searches pool and chain for new items with SendOptions.Once. This can take long, so
+// it runs without the lock of the outbox.
+func (d *driver) reuseFromNode(ctx context.Context) error {
+	items := d.filter(func(it *item) bool { return it.once && it.unsigned() && !it.looked })
+	found := matchesFor(items)
+	if len(items) > 0 && d.account.Pending > 0 {
+		pending, err := d.client.pendingOf(ctx, d.from)
+		if err != nil {
+			return err
+		}
+		for _, tx := range pending {
+			found.add(tx, SendPending, Location{})
+		}
+	}
+	return d.adopt(ctx, items, found)
+}
+
+// reuse searches the outbox and the latest blocks, just before items with SendOptions.Once are
+// signed. What has left the outbox is in the node's chain or never will be: see checkNode.
+func (d *driver) reuse(ctx context.Context) error {
+	items := d.filter(func(it *item) bool { return it.once && it.unsigned() })
+	found := matchesFor(items)
+	for _, e := range d.box.Entries() {
+		found.add(e.Transaction, SendUnknown, Location{})
+	}
+	return d.adopt(ctx, items, found)
+}
+
+// adopt adds the matches in the chain to found, and gives each item its match.
+func (d *driver) adopt(ctx context.Context, items []*item, found matches) error {
+	if len(items) == 0 {
+		return nil
+	}
+	checked := uint64(math.MaxUint64)
+	for _, it := range items {
+		checked = min(checked, it.checked)
+	}
+	if err := d.searchChain(ctx, checked, found); err != nil {
+		return err
+	}
+	for _, it := range items {
+		it.looked, it.checked = true, d.settledHeight()
+		if match := found[it.want.Data]; match.Transaction != nil {
+			d.set(it, match)
+			d.again, d.scanned = true, scan{}
+		}
+	}
+	return nil
+}
+
+// searchChain finds the earliest matches above a height. It reads the key's history, unless a
+// request for each record takes fewer.
+func (d *driver) searchChain(ctx context.Context, height uint64, found matches) error {
+	if d.account.Nonce == 0 {
+		return nil
+	}
+	visit := func(tx *chain.Transaction, at Location) {
+		if at.Height <= d.settledHeight() {
+			found.add(tx, SendRecorded, at)
+		} else {
+			found.add(tx, SendPending, Location{})
+		}
+	}
+	if height > 0 || d.account.Nonce/maxPage < uint64(len(found)) {
+		if complete, err := d.history(ctx, height, 0, len(found), visit); complete || err != nil {
+			return err
+		}
+	}
+	for data := range found {
+		complete, err := d.lookUp(ctx, data, visit)
+		if err == nil && !complete {
+			_, err = d.history(ctx, height, 0, math.MaxInt, visit)
+		}
+		if !complete {
+			return err
+		}
+	}
+	return nil
+}
+
+// lookUp visits the key's earliest record of data. The search is not complete if the records of
+// others fill the node's answer.
+func (d *driver) lookUp(ctx context.Context, data string, visit func(*chain.Transaction, Location)) (complete bool, err error) {
+	records, err := d.client.Records(ctx, sha256.Sum256([]byte(data)), maxPage)
+	if err != nil {
+		return false, err
+	}
+	for _, r := range records {
+		if r.From != d.from {
+			continue
+		}
+		s, err := d.client.Transaction(ctx, r.ID)
+		if err != nil {
+			return false, err
+		}
+		if tx := s.Transaction.Transaction; s.Included != nil && tx != nil && tx.From == d.from && tx.To == "" && tx.Data == data {
+			visit(tx, s.Included.Location)
+			return true, nil
+		}
+	}
+	return len(records) < maxPage, nil
+}

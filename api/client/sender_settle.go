@@ -1,0 +1,129 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/lp2pnode/lp2pnode/api/client/internal/outbox"
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// settledConfirmations is how many a transaction needs on a chain without validators. A short reorg
+// then leaves it, and the block that its receipt leads to, in the chain.
+const settledConfirmations = 6
+
+// maxPage is the most entries that a node returns of a history, or of the records of a hash.
+const maxPage = 100
+
+// settledHeight returns the height of the last settled block.
+func (d *driver) settledHeight() uint64 {
+	if d.status.Final != nil {
+		return d.status.Final.Height
+	}
+	return d.status.Height - min(d.status.Height, settledConfirmations-1)
+}
+
+// scan is what the result of settle depends on, beside the items.
+type scan struct {
+	tip            chain.Hash
+	height, lowest uint64
+}
+
+// settle finds out which transactions got the nonces of the items in flight. It concludes nothing
+// from a transaction that the node does not know.
+func (d *driver) settle(ctx context.Context) error {
+	now := scan{d.status.Tip, d.settledHeight(), math.MaxUint64}
+	byNonce := map[uint64][]*item{}
+	for _, it := range d.filter((*item).inFlight) {
+		if n := it.Transaction.Nonce; n < d.account.Nonce {
+			byNonce[n], now.lowest = append(byNonce[n], it), min(now.lowest, n)
+		}
+	}
+	if len(byNonce) == 0 || now == d.scanned {
+		return nil
+	}
+	d.scanned = scan{}
+	_, err := d.history(ctx, 0, now.lowest, math.MaxInt, func(tx *chain.Transaction, at Location) {
+		if at.Height <= now.height {
+			d.settled = max(d.settled, tx.Nonce+1)
+		}
+		for _, it := range byNonce[tx.Nonce] {
+			d.decide(it, tx, at)
+		}
+	})
+	if err == nil && d.settled <= now.lowest {
+		d.scanned = now
+	}
+	return err
+}
+
+// decide updates an item whose nonce a block has given to winner.
+func (d *driver) decide(it *item, winner *chain.Transaction, at Location) {
+	if !it.inFlight() {
+		return
+	}
+	same := winner.Data == it.want.Data && winner.To == it.want.To && winner.Amount == it.want.Amount
+	won := winner.ID() == it.Transaction.ID() || same && (it.once || it.pinned || d.isReplacement(d.rules, winner))
+	switch settled := at.Height <= d.settledHeight(); {
+	case won && settled:
+		d.set(it, Sent{State: SendRecorded, Transaction: winner, Location: at, Reused: it.Reused})
+	case won:
+		d.setState(it, SendPending)
+	case !settled:
+		d.setState(it, SendUnknown)
+	case it.pinned || it.want.Amount > 0:
+		d.refuse(it, fmt.Errorf("transaction %s has used nonce %d: send yours again", winner.ID(), winner.Nonce))
+	default:
+		d.set(it, Sent{})
+	}
+}
+
+// history visits the key's transactions in the chain, the latest first, above a height and down to
+// a nonce. It reports whether so many pages were enough.
+func (d *driver) history(ctx context.Context, height, nonce uint64, pages int, visit func(*chain.Transaction, Location)) (complete bool, err error) {
+	before, limit := "", 10 // each entry may cost the node a block
+	for range pages {
+		page, err := d.client.History(ctx, d.from, before, limit)
+		if err != nil {
+			return false, err
+		}
+		for _, e := range page.Entries {
+			if e.Height <= height {
+				return true, nil
+			}
+			if tx := e.Transaction.Transaction; tx != nil && tx.From == d.from {
+				if visit(tx, e.Location); tx.Nonce <= nonce {
+					return true, nil
+				}
+			}
+		}
+		if before, limit = page.Next, maxPage; before == "" {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// prune removes settled transactions from the outbox. Nobody may have waited for them, so it asks
+// the node about a few, at growing distances from the latest.
+func (d *driver) prune(ctx context.Context) error {
+	used := slices.DeleteFunc(d.box.Entries(), func(e outbox.Entry) bool { return e.Nonce < d.settled || e.Nonce >= d.account.Nonce })
+	for back := 1; back <= len(used); back *= 4 {
+		tx := used[len(used)-back]
+		s, err := d.client.Transaction(ctx, tx.ID())
+		if err != nil {
+			return err
+		}
+		if s.Included != nil && s.Included.Height <= d.settledHeight() {
+			d.settled = tx.Nonce + 1
+			break
+		}
+	}
+	return d.box.Prune(d.mark())
+}
+
+func (d *driver) mark() outbox.Mark {
+	return outbox.Mark{Nonce: d.settled, Time: d.status.TipTimestamp}
+}

@@ -1,0 +1,244 @@
+package client
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+const (
+	maxBatch      = 1000    // transactions of one request
+	maxBatchBytes = 4 << 20 // of one request with several transactions
+	// maxTries bounds how many signed copies of a record a node can collect by refusing them.
+	maxTries = 50
+	// forwardFor is how long a transaction in the outbox keeps its nonce on nodes that lack it.
+	forwardFor = 10 * time.Minute
+)
+
+// isMissing reports whether an item is in flight, and should be submitted again.
+func (d *driver) isMissing(it *item) bool {
+	if !it.inFlight() || it.Transaction.Nonce < d.account.Nonce {
+		return false
+	}
+	n, next := it.Transaction.Nonce, d.account.NextNonce
+	return n == next || it.offered != d.status.Tip && (n > next || it.State == SendUnknown)
+}
+
+// reserved returns the transactions that have nonces from the node's next one on: the items in
+// flight, and those of the outbox that are recent or that the items wait for.
+func (d *driver) reserved() map[uint64]*chain.Transaction {
+	txs, highest := map[uint64]*chain.Transaction{}, uint64(0)
+	for _, it := range d.filter((*item).inFlight) {
+		txs[it.Transaction.Nonce], highest = it.Transaction, max(highest, it.Transaction.Nonce)
+	}
+	for _, e := range slices.Backward(d.box.Entries()) {
+		if txs[e.Nonce] == nil && (time.Since(e.Added) < forwardFor || e.Nonce < highest && e.To == "") {
+			txs[e.Nonce] = e.Transaction
+		}
+	}
+	maps.DeleteFunc(txs, func(n uint64, _ *chain.Transaction) bool { return n < d.account.NextNonce })
+	return txs
+}
+
+// forwards returns the reserved transactions that continue the node's nonces. It ends before one
+// that the node has dropped, since the node advises its owner to send a new one.
+func (d *driver) forwards(ctx context.Context) (txs []*chain.Transaction, err error) {
+	reserved := d.reserved()
+	for n := d.account.NextNonce; reserved[n] != nil; n++ {
+		if len(txs) == 0 || reserved[n].To != "" {
+			if s, err := d.client.Transaction(ctx, reserved[n].ID()); err != nil || s.State == StateExpired {
+				return txs, err
+			}
+		}
+		txs = append(txs, reserved[n])
+	}
+	return txs, nil
+}
+
+// resubmit gives the node signed transactions that it lacks, also those that other programs gave
+// to other nodes. The same bytes can be submitted any number of times. A refusal decides nothing
+// here, because another node may have them.
+func (d *driver) resubmit(ctx context.Context) error {
+	txs, err := d.forwards(ctx)
+	if err != nil {
+		return err
+	}
+	owners := map[chain.Hash][]*item{}
+	for _, tx := range txs {
+		owners[tx.ID()] = nil
+	}
+	for _, it := range d.filter(d.isMissing) {
+		others, listed := owners[it.Transaction.ID()]
+		if owners[it.Transaction.ID()] = append(others, it); !listed {
+			txs = append(txs, it.Transaction)
+		}
+	}
+	if len(txs) == 0 {
+		return nil
+	}
+	slices.SortFunc(txs, compareNonces)
+	for i, err := range d.client.submitEach(ctx, txs) {
+		if err != nil && !isPermanent(err) {
+			return err
+		}
+		for _, it := range owners[txs[i].ID()] {
+			if it.offered = d.status.Tip; err == nil {
+				d.setState(it, SendPending)
+			} else if d.setState(it, SendUnknown); d.delay == nil {
+				d.delay = err
+			}
+		}
+	}
+	d.account, err = d.client.Account(ctx, d.from)
+	return err
+}
+
+// submitNew signs and submits the next batch. A record is in the outbox before it leaves the
+// machine, and out of it before it is reported as refused. A payment enters the outbox only when
+// the node has it: if the user repeats one that was lost, it gets the same nonce.
+func (d *driver) submitNew(ctx context.Context) error {
+	items, txs, err := d.signBatch(ctx)
+	var name string
+	records := slices.DeleteFunc(slices.Clone(txs), func(tx *chain.Transaction) bool { return tx.To != "" })
+	if err == nil {
+		name, err = d.box.Add(records)
+	}
+	if err != nil || len(txs) == 0 {
+		for _, it := range items {
+			d.set(it, Sent{})
+		}
+		return err
+	}
+	errs := d.client.submitEach(ctx, txs)
+	var kept []*chain.Transaction
+	for i, err := range errs {
+		if err == nil || txs[i].To == "" && !isPermanent(err) && !Refused(err) {
+			kept = append(kept, txs[i])
+		}
+	}
+	if !slices.Equal(kept, records) {
+		if err := d.box.Replace(name, kept); err != nil {
+			return err
+		}
+	}
+	d.again, d.batchSize, d.delay = true, min(4*d.batchSize, maxBatch), nil
+	for i, it := range items {
+		switch problem, _ := errors.AsType[*Problem](errs[i]); {
+		case errs[i] == nil:
+			d.setState(it, SendPending)
+		case isPermanent(errs[i]):
+			d.handleRefusal(it, problem)
+		case Refused(errs[i]): // there was no connection
+			d.set(it, Sent{})
+			err = errs[i]
+		default:
+			err = errs[i]
+		}
+	}
+	return err
+}
+
+// handleRefusal decides whether to sign an item again whose first submission the node has refused.
+func (d *driver) handleRefusal(it *item, p *Problem) {
+	tx, nonceUsed := it.Transaction, p.Rule == string(chain.RuleNonce)
+	switch {
+	case !nonceUsed && p.Status != http.StatusTooManyRequests || it.tries >= maxTries:
+		d.refuse(it, p)
+		return
+	case tx.Amount > 0:
+		d.refuse(it, fmt.Errorf("the payment was refused: %w; if lp2pnode account shows that it was not paid, run the command again", p))
+		return
+	case d.delay == nil: // the later refusals of a batch follow from the first
+		d.again = d.refusedAt != tx.Nonce+1
+		d.delay, d.refusedAt, d.batchSize = p, tx.Nonce+1, 1
+		if d.again && (nonceUsed || tx.Fee > 0) {
+			it.tries++
+		}
+	}
+	d.set(it, Sent{})
+}
+
+// signBatch signs unsigned items with the next nonces. To leave no gap in the nonces, it refuses
+// what the node would refuse, and ends the batch with a transaction that it cannot judge.
+func (d *driver) signBatch(ctx context.Context) (items []*item, txs []*chain.Transaction, err error) {
+	nonce, reserved := d.account.NextNonce, d.reserved()
+	if slices.ContainsFunc(d.items, func(it *item) bool { return it.inFlight() && it.Transaction.Nonce == nonce }) {
+		return nil, nil, nil // the node does not take it yet
+	}
+	fees, signed, size, spent := feeTable{}, map[string]bool{}, 0, d.pendingCost()
+	for _, it := range d.filter((*item).unsigned) {
+		if it.once && signed[it.want.Data] {
+			continue // the next round finds it in the outbox
+		}
+		t := it.want
+		t.Nonce = nonce
+		lowest, err := d.setFee(ctx, &t, fees)
+		if err != nil {
+			return items, txs, err
+		}
+		if err := d.check(t, lowest); err != nil {
+			d.refuse(it, err)
+			continue
+		}
+		tx, err := d.sign(d.rules, t, rand.Reader)
+		if err != nil {
+			return items, txs, err
+		}
+		if !d.set(it, Sent{State: SendUnknown, Transaction: tx}) {
+			continue
+		}
+		items, txs, it.offered = append(items, it), append(txs, tx), chain.Hash{}
+		signed[t.Data], nonce, size, spent = true, nonce+1, size+len(tx.Raw()), spent+t.Fee+t.Amount
+		doubtful := t.To == chain.RegisterAddress || t.Fee+t.Amount > 0 && spent > d.account.Balance
+		if doubtful || reserved[nonce] != nil || len(txs) == d.batchSize || size >= maxBatchBytes {
+			break
+		}
+	}
+	return items, txs, nil
+}
+
+// pendingCost returns the units that the pending transactions of the outbox will spend.
+func (d *driver) pendingCost() (units uint64) {
+	for _, e := range d.box.Entries() {
+		if e.Nonce >= d.account.Nonce {
+			units += e.Fee + e.Amount
+		}
+	}
+	return units
+}
+
+// submitEach submits transactions in as few requests as it can, and returns an error or nil for each.
+func (c *Client) submitEach(ctx context.Context, txs []*chain.Transaction) (errs []error) {
+	for most := maxBatch; len(errs) < len(txs); {
+		rest := txs[len(errs):]
+		n := 1
+		for size := len(rest[0].Raw()); n < min(most, len(rest)) && size+len(rest[n].Raw()) <= maxBatchBytes; n++ {
+			size += len(rest[n].Raw())
+		}
+		if n == 1 {
+			_, err := c.Submit(ctx, rest[0])
+			errs = append(errs, err)
+			continue
+		}
+		outcomes, err := c.SubmitAll(ctx, rest[:n])
+		if p, ok := errors.AsType[*Problem](err); ok && (p.Status == http.StatusNotFound || p.Status == http.StatusMethodNotAllowed) {
+			most = 1 // release d2e1cd1 has no batches
+			continue
+		}
+		for i := range n {
+			if err == nil && outcomes[i].Problem != nil {
+				errs = append(errs, outcomes[i].Problem)
+			} else {
+				errs = append(errs, err)
+			}
+		}
+	}
+	return errs
+}

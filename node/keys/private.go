@@ -1,0 +1,9 @@
+package keys
+
+import (
+	"crypto/ed25519"
+	"slices"
+)
+
+// Private returns the secret in the form that client.NewSender takes.
+func (k Key) Private() ed25519.PrivateKey { return ed25519.PrivateKey(slices.Clone(k.private())) }
