@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strconv"
 	"unicode/utf8"
 
@@ -51,24 +53,20 @@ func parseUnits(s string) (uint64, error) {
 	return n, nil
 }
 
-// maxTries bounds how often a transaction is signed again because another program has used
-// its nonce.
-const maxTries = 50
-
-// maxFeePerByte bounds the fee that a node can ask for without the user's consent.
-const maxFeePerByte = 10
-
-// sender signs and submits transactions, so that the node never gets the key.
+// sender has the flags of commands that send transactions, and makes a client.Sender from them.
 type sender struct {
-	keys    keyring
-	keyName string // --key
-	fee     string // --fee
-	asNode  bool   // without --key, the node's own key signs
+	keys        keyring
+	keyName     string // --key
+	fee         string // --fee
+	wait        bool   // --wait
+	waitBriefly bool   // without --wait, wait while validators make blocks final within seconds
+	once        bool   // see client.SendOptions
+	asNode      bool   // without --key, the node's own key signs
 
-	node  *client.Client
-	rules *chain.Rules   // set by prepare
-	key   keys.Key       // set by prepare
-	fees  map[int]uint64 // lowest fee by size, since the last call of nextNonce
+	node    *client.Client
+	rules   *chain.Rules   // set by prepare
+	key     keys.Key       // set by prepare
+	library *client.Sender // set by prepare
 }
 
 // withSender makes a command send transactions.
@@ -83,43 +81,48 @@ func (c *cli) withSender(cmd *cobra.Command, run func(ctx context.Context, s *se
 	cmd.Flags().Lookup("genesis").Usage = "Genesis file of the chain to which the node must belong."
 	cmd.Flags().StringVar(&s.fee, "fee", "", "Fee for the miner in `UNITS`. Without it, the lowest that the node accepts.")
 	cmd.Flags().StringVar(&s.keyName, "key", "", "Sign with the key of this `NAME` or address. Without it, signs with your only key, or with default.")
+	cmd.Flags().BoolVar(&s.wait, "wait", false, "Wait until it is final, or has 6 confirmations. With --wait=false, do not wait for blocks.")
 	return s.keys.withPassphrase(cmd)
 }
 
-// send completes, signs and submits a transaction. If another program has used the nonce
-// meanwhile, it tries the next one, but never signs a payment twice.
+// send sends one transaction. With an error, it returns the transaction if that may still reach the chain.
 func (s *sender) send(ctx context.Context, t chain.Transaction) (*sent, error) {
 	if err := s.prepare(ctx, &t); err != nil {
 		return nil, err
 	}
-	var rejected error
-	for range maxTries {
-		nonce, err := s.nextNonce(ctx)
-		if err != nil {
-			return nil, err
-		}
-		if rejected != nil && nonce == t.Nonce {
-			break
-		}
-		if rejected != nil && t.Amount > 0 { // the node has a signed payment, and could use both
-			return nil, fmt.Errorf("the payment was refused, since another program has used its nonce %d: %w; if lp2pnode account shows that it was not paid, run the command again", t.Nonce, rejected)
-		}
-		t.Nonce = nonce
-		tx, err := s.sign(ctx, t)
-		if err != nil {
-			return nil, err
-		}
-		if _, rejected = s.node.Submit(ctx, tx); rejected == nil {
-			return &sent{ID: tx.ID(), Transaction: client.Transaction{Transaction: tx}}, nil
-		}
-		if problemOf(rejected).Status == 0 {
-			return nil, fmt.Errorf("%w; lp2pnode tx %s shows whether the node has the transaction", rejected, tx.ID())
-		}
-	}
-	return nil, s.explainBalance(ctx, rejected)
+	return s.conclude(ctx, s.sendAll(ctx, t)[0])
 }
 
-// prepare checks a transaction, gives it the fee of --fee, and gets the rules and the key.
+// sendAll sends transactions after prepare.
+func (s *sender) sendAll(ctx context.Context, txs ...chain.Transaction) []client.Sent {
+	results, _ := s.watch(ctx, len(txs), func(ctx context.Context, opts client.SendOptions) ([]client.Sent, error) {
+		return s.library.Send(ctx, opts, txs...)
+	})
+	return results // each has its error
+}
+
+// conclude adds to the error of a result what the user can do.
+func (s *sender) conclude(ctx context.Context, r client.Sent) (tx *sent, err error) {
+	if r.Transaction != nil {
+		tx = newSent(r)
+	}
+	switch {
+	case r.Err == nil:
+		return tx, nil
+	case r.State == client.SendRefused:
+		return nil, s.explainBalance(ctx, r.Err)
+	case s.once:
+		err = fmt.Errorf("%w; to continue, repeat the command", r.Err)
+	default:
+		err = fmt.Errorf("%w; it may still reach the chain, see lp2pnode tx %s", r.Err, tx.ID)
+	}
+	if ctx.Err() != nil { // the error of an interrupted command is not printed
+		fmt.Fprintln(s.keys.err, printable(err.Error()))
+	}
+	return tx, err
+}
+
+// prepare checks a transaction, gives it the fee of --fee, and makes the client.Sender.
 func (s *sender) prepare(ctx context.Context, t *chain.Transaction) (err error) {
 	if !utf8.ValidString(t.Data) {
 		return usagef("want text in UTF-8, got %.60q", t.Data)
@@ -127,6 +130,43 @@ func (s *sender) prepare(ctx context.Context, t *chain.Transaction) (err error) 
 	if t.Fee, err = parseUnits(cmp.Or(s.fee, "0")); err != nil {
 		return usagef("--fee: %w", err)
 	}
+	if err := s.loadKey(ctx, t); err != nil {
+		return err
+	}
+	cfg := client.SenderConfig{Dir: s.outboxDir(), Genesis: s.rules.Genesis().Hash}
+	if s.fee != "" {
+		cfg.Fee = new(t.Fee)
+	}
+	s.library = client.NewSender(s.node, s.key.Private(), cfg)
+	return nil
+}
+
+// outboxDir returns the directory for transactions that are on their way, or "". It is beside the
+// user's keys, or in the user's cache if those are read-only. Orders of a node's key need none.
+func (s *sender) outboxDir() string {
+	if s.asNode && s.keyName == "" {
+		return ""
+	}
+	dirs := []string{filepath.Join(s.keys.options.node.DataDir, "outbox")}
+	if cache, err := os.UserCacheDir(); err == nil {
+		dirs = append(dirs, filepath.Join(cache, "lp2pnode", "outbox"))
+	}
+	for i, dir := range dirs {
+		if uid := os.Geteuid(); uid >= 0 { // so that root leaves no files that stop the owner
+			dir += "-" + strconv.Itoa(uid)
+		}
+		if dirs[i] = dir; os.MkdirAll(dir, 0o700) == nil && os.WriteFile(filepath.Join(dir, "writable"), nil, 0o600) == nil {
+			return dir
+		}
+	}
+	if s.once {
+		s.keys.progress("").note("warning: cannot write to " + dirs[0] + ", so repeating this command after a crash may record a file twice")
+	}
+	return ""
+}
+
+// loadKey gets the rules and the key.
+func (s *sender) loadKey(ctx context.Context, t *chain.Transaction) (err error) {
 	if s.asNode && s.keyName == "" {
 		if s.key, err = nodeKey(ctx, s.node); err != nil {
 			return err
@@ -187,41 +227,18 @@ func (s *sender) checkReceiver(ctx context.Context, t *chain.Transaction) error 
 	return err
 }
 
-// nextNonce returns the nonce for the next transaction.
-func (s *sender) nextNonce(ctx context.Context) (uint64, error) {
-	s.fees = map[int]uint64{} // they may have changed too
-	account, err := s.node.Account(ctx, s.key.Address())
-	if err != nil {
-		return 0, err
+// brokenRule returns the rule that the node or the client found broken, or the zero RuleError.
+func brokenRule(err error) *chain.RuleError {
+	if rule, ok := errors.AsType[*chain.RuleError](err); ok {
+		return rule
 	}
-	return account.NextNonce, nil
-}
-
-// sign signs t. Without --fee it first finds the lowest fee that the node accepts, which
-// depends on the size of the transaction and so on the fee itself.
-func (s *sender) sign(ctx context.Context, t chain.Transaction) (*chain.Transaction, error) {
-	for {
-		tx := s.key.Sign(s.rules, t)
-		size := len(tx.Raw())
-		if _, known := s.fees[size]; !known && s.fee == "" {
-			pool, err := s.node.Pool(ctx, 0, size)
-			if err != nil {
-				return nil, err
-			}
-			s.fees[size] = pool.MinFee
-		}
-		if t.Fee >= s.fees[size] {
-			return tx, nil
-		}
-		if t.Fee = s.fees[size]; t.Fee > maxFeePerByte*uint64(size) {
-			return nil, fmt.Errorf("the node at %s asks for a fee of %d units, which is unusually high: to pay it, pass --fee %[2]d", s.node.URL(), t.Fee)
-		}
-	}
+	p := problemOf(err)
+	return &chain.RuleError{Rule: chain.Rule(p.Rule), Want: p.Want, Got: p.Got}
 }
 
 // explainBalance says how to get units if an error is about the balance.
 func (s *sender) explainBalance(ctx context.Context, err error) error {
-	if p := problemOf(err); p.Rule == string(chain.RuleBalance) {
+	if p := brokenRule(err); p.Rule == chain.RuleBalance {
 		err = fmt.Errorf("the balance of %s is too low: want %s, got %s", s.key.Address(), p.Want, p.Got)
 		if hint := s.keys.rewardsHint(ctx, s.node); hint != "" {
 			err = fmt.Errorf("%w (%s)", err, hint)
@@ -235,17 +252,28 @@ type sent struct {
 	ID          chain.Hash         `json:"id"`
 	Transaction client.Transaction `json:"transaction"`
 	Receipt     *receiptFile       `json:"receipt,omitempty"`
+	State       client.SendState   `json:"state"`
+	Reused      bool               `json:"reused,omitempty"`
+}
+
+func newSent(r client.Sent) *sent {
+	return &sent{ID: r.Transaction.ID(), Transaction: client.Transaction{Transaction: r.Transaction}, State: r.State, Reused: r.Reused}
 }
 
 func printSent(out *printer, tx *sent) {
 	out.row("transaction", tx.ID)
 	printTransaction(out, tx.Transaction.Transaction)
+	if tx.State == client.SendPending {
+		out.row("state", "pending: the node has it, but it is not recorded yet")
+	} else {
+		out.row("state", tx.State)
+	}
 }
 
 // showSent prints a transaction, and on a terminal the next command.
 func (c *cli) showSent(tx *sent, err error) error {
 	if err = show(c, printSent)(tx, err); err == nil && !c.json && screenWidth(c.err) > 0 {
-		fmt.Fprintf(c.err, "\nTo wait until it is confirmed, and get a receipt:\n\n    lp2pnode receipt %s --out receipt.json\n", tx.ID)
+		fmt.Fprintf(c.err, "\nTo get a receipt:\n\n    lp2pnode receipt %s --out receipt.json\n", tx.ID)
 	}
 	return err
 }

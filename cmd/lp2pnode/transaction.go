@@ -80,7 +80,7 @@ func waitText(confirmations uint64) string {
 
 // parseID reads the id of a transaction.
 func parseID(s string) (chain.Hash, error) {
-	id, err := chain.ParseHash(s)
+	id, err := chain.ParseHash(strings.TrimPrefix(strings.ToLower(strings.TrimSpace(s)), "0x"))
 	if err != nil {
 		return id, usagef("want the id of a transaction, 64 lowercase hex digits, got %.80q", s)
 	}
@@ -142,6 +142,8 @@ type waiter struct {
 	arrival time.Duration // in which a transaction that the node does not know may come from another node
 	final   bool          // the user waits for a final block
 	timeout time.Duration // from the node's first answer; 0 is none
+	at      string        // the block to which the receipt must lead, or ""
+	flags   string        // that chose the node and the keys, for a suggested command
 	checks  <-chan time.Time
 	line    *progress
 
@@ -149,10 +151,39 @@ type waiter struct {
 	state      client.TxState // that was shown last
 	noBlocks   string         // the reason that was shown last
 	noFinality string         // the advice that was shown last
+	stuck      string         // the reason that was shown last
+	since      *uint64        // the height at the first check
 }
 
+// checkInterval is how often a waiter looks for reasons why a transaction does not get further.
+const checkInterval = 5 * time.Second
+
 func newWaiter(c *cli, node *client.Client, id chain.Hash) *waiter {
-	return &waiter{node: node, id: id, arrival: 30 * time.Second, checks: time.Tick(5 * time.Second), line: c.progress("")}
+	w := &waiter{node: node, id: id, arrival: 30 * time.Second, checks: time.Tick(checkInterval), line: c.progress("")}
+	for _, name := range []string{"api", "data-dir"} {
+		if o := c.options; o != nil && o.given(name) {
+			w.flags += " --" + name + " " + shellQuote(o.values[name].text)
+		}
+	}
+	return w
+}
+
+// checkIsDue reports whether it is time to call warn again.
+func (w *waiter) checkIsDue() bool {
+	select {
+	case <-w.checks:
+		return true
+	default:
+		return false
+	}
+}
+
+// recordedText says what a transaction needs to count as recorded.
+func (w *waiter) recordedText() string {
+	if w.final {
+		return waitText(client.UntilFinal)
+	}
+	return waitText(receiptConfirmations)
 }
 
 // wait waits for confirmations, which goal describes, and returns the status that has them.
@@ -211,13 +242,14 @@ func (w *waiter) show(state client.TxState, text string) (changed bool) {
 	return changed
 }
 
-// warn says once why no blocks come, and why none becomes final.
-func (w *waiter) warn(ctx context.Context) {
+// warn says once why no blocks come, why none becomes final, and why they leave out the transaction.
+// It reports whether it has found such a reason.
+func (w *waiter) warn(ctx context.Context) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	s, err := w.node.Status(ctx)
 	if err != nil {
-		return
+		return false
 	}
 	if why := noBlocks(ctx, w.node, s); why != w.noBlocks {
 		if w.noBlocks = why; why != "" {
@@ -230,6 +262,30 @@ func (w *waiter) warn(ctx context.Context) {
 			w.noFinality = fix
 			w.line.note("finality: " + p.Detail + "; " + fix)
 		}
+	}
+	if w.since == nil {
+		w.since = &s.Height
+	} else if stuck, err := w.node.Stuck(ctx, w.id, *w.since); err == nil && stuck != nil {
+		w.showStuck(stuck)
+		return true
+	}
+	return w.noBlocks != "" || w.noFinality != ""
+}
+
+// showStuck prints a new reason, with the command that raises the fee.
+func (w *waiter) showStuck(s *client.Stuck) {
+	if s.Reason == w.stuck {
+		return
+	}
+	w.stuck = s.Reason
+	w.line.note(s.Reason)
+	if s.Replace == nil {
+		return
+	}
+	fmt.Fprintf(w.line.out, "To raise the fee, for which the key needs units:\n\n    lp2pnode record --replace %s --fee %d --key %s%s\n\n",
+		s.Replace.ID(), s.Fee, printable(shellQuote(string(s.Replace.From))), printable(w.flags))
+	if s.Pending > 1 {
+		fmt.Fprintf(w.line.out, "The key has %d pending transactions. To raise the fee of each, pass --replace all.\n", s.Pending)
 	}
 }
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -26,12 +27,13 @@ type fakeNode struct {
 	t        *testing.T
 	rules    *chain.Rules
 	next     uint64
+	balance  uint64
 	fee      func(size int) uint64
 	accepted []*chain.Transaction
 	// rivals is how many transactions of other programs use the next nonce before a
 	// transaction arrives.
 	rivals int
-	broken bool // sends no response to a submission
+	broken func() // if set, it is called in place of the response to a submission
 	tokens []string
 }
 
@@ -59,8 +61,10 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case r.URL.Path == "/v1/genesis":
 		_, _ = w.Write(n.rules.Params.Canonical())
+	case r.URL.Path == "/v1/status":
+		fmt.Fprintf(w, `{"genesis":%q,"mining":true}`, n.rules.Genesis().Hash)
 	case strings.HasPrefix(r.URL.Path, "/v1/accounts/"):
-		fmt.Fprintf(w, `{"address":%q,"next_nonce":%d}`, filepath.Base(r.URL.Path), n.next)
+		fmt.Fprintf(w, `{"address":%q,"balance":%d,"next_nonce":%d}`, filepath.Base(r.URL.Path), n.balance, n.next)
 	case r.URL.Path == "/v1/pool":
 		size := 0
 		_, _ = fmt.Sscan(r.URL.Query().Get("size"), &size)
@@ -103,7 +107,8 @@ func (n *fakeNode) submit(w http.ResponseWriter, r *http.Request) {
 	}
 	n.accepted = append(n.accepted, tx)
 	n.next++
-	if n.broken {
+	if n.broken != nil {
+		n.broken()
 		panic(http.ErrAbortHandler)
 	}
 	fmt.Fprintf(w, `{"id":%q}`, tx.ID())
@@ -150,7 +155,7 @@ func TestUsedNonceIsReplacedByTheNext(t *testing.T) {
 // TestFeeIsTheMinimumForTheSize covers a fee that makes the transaction longer, so that the
 // minimum rises.
 func TestFeeIsTheMinimumForTheSize(t *testing.T) {
-	n := &fakeNode{t: t, fee: func(size int) uint64 { return uint64(size) * 10 }}
+	n := &fakeNode{t: t, balance: 100_000, fee: func(size int) uint64 { return uint64(size) * 10 }}
 	url, dir := n.serve()
 	if code, _, err := execute(t, nil, "record", "--text", "x", "--api", url, "--data-dir", dir); code != exitSuccess {
 		t.Fatal(err)
@@ -190,12 +195,15 @@ func TestOnlyYesConfirms(t *testing.T) {
 }
 
 func TestLostResponseNamesTheTransaction(t *testing.T) {
-	n := &fakeNode{t: t, broken: true}
+	ctx, interrupt := context.WithCancel(t.Context())
+	n := &fakeNode{t: t, broken: interrupt}
 	url, dir := n.serve()
-	code, _, err := execute(t, nil, "record", "--text", "x", "--api", url, "--data-dir", dir)
+	var stderr strings.Builder
+	code := run(ctx, []string{"record", "--text", "x", "--api", url, "--data-dir", dir}, nil, nil, io.Discard, &stderr)
+	err := stderr.String()
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if code != exitFailure || len(n.accepted) == 0 || !strings.Contains(err, "lp2pnode tx "+n.accepted[0].ID().String()) {
+	if code != exitInterrupted || len(n.accepted) != 1 || !strings.Contains(err, "not known yet") || !strings.Contains(err, "lp2pnode tx "+n.accepted[0].ID().String()) {
 		t.Errorf("exit %d, %s", code, err)
 	}
 }

@@ -1,0 +1,159 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/newfile"
+)
+
+// receiptConfirmations is how many client.WaitForReceipt waits for on a chain without validators.
+const receiptConfirmations = 6
+
+func newReceipt(c *cli) *cobra.Command {
+	var out, at string
+	cmd := &cobra.Command{
+		Use:   "receipt ID",
+		Short: "Get the receipt of a transaction, which proves it without a node.",
+		Long: `Get the receipt of a transaction. Everybody who knows the hash of one block can check it
+with lp2pnode verify. On a chain with validators, the genesis file is enough. The command waits
+until the transaction is final there, and elsewhere until it has 6 confirmations.
+
+With --at, the receipt leads to a later block of your choice, such as one whose hash was
+published. The command then does not wait.`,
+		Example: "  lp2pnode receipt ID --out report.json\n  lp2pnode receipt ID --at HASH --out report.json",
+	}
+	cmd.Flags().StringVar(&out, "out", "", "New `FILE` for the receipt. Without it, the command prints the receipt.")
+	cmd.Flags().StringVar(&at, "at", "", "Make the receipt lead to the `BLOCK` with this height or hash.")
+	return c.withNode(cmd, func(ctx context.Context, node *client.Client, args []string) error {
+		id, err := parseID(args[0])
+		if err != nil {
+			return err
+		}
+		w := newWaiter(c, node, id)
+		if cmd.Flags().Changed("at") {
+			if w.at, err = parseAt(at); err != nil {
+				return err
+			}
+		}
+		if out != "" {
+			return show(c, printReceiptFile)(w.writeReceipt(ctx, out))
+		}
+		r, err := w.receipt(ctx)
+		if err == nil {
+			c.out.printf("%s\n", r.Canonical())
+		}
+		return err
+	})
+}
+
+// parseAt reads --at, and returns it in the form of the API.
+func parseAt(text string) (string, error) {
+	if hash, err := parseID(text); err == nil {
+		return hash.String(), nil
+	}
+	height, err := strconv.ParseUint(strings.TrimSpace(text), 10, 53)
+	if err != nil {
+		return "", usagef("--at: want the height or the hash of a block, got %.80q", text)
+	}
+	return strconv.FormatUint(height, 10), nil
+}
+
+// receipt waits for the confirmations of a transaction that the node knows, and returns its receipt.
+func (w *waiter) receipt(ctx context.Context) (*chain.Receipt, error) {
+	if w.at != "" {
+		return w.node.ReceiptAt(ctx, w.id, w.at)
+	}
+	about, err := w.node.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	w.final = about.Final != nil
+	defer w.line.end()
+	return w.node.WaitForReceipt(ctx, w.id, func(s *client.TxStatus) {
+		goal := w.recordedText()
+		if s.Included != nil && s.Included.Final {
+			goal = "the next final block, to which the receipt leads"
+		}
+		if w.show(s.State, w.id.Short()+": "+txState(s)+"; waiting for "+goal) || w.checkIsDue() {
+			w.warn(ctx)
+		}
+	})
+}
+
+// writeReceipt waits for the receipt, and writes it to a new file.
+func (w *waiter) writeReceipt(ctx context.Context, path string) (*receiptFile, error) {
+	if err := newfile.Check(path); err != nil {
+		return nil, err
+	}
+	r, err := w.receipt(ctx)
+	if err != nil {
+		return nil, err
+	}
+	f := &receiptFile{File: path, Transaction: w.id, Tip: r.Tip.Cursor(), Final: r.Finality != nil, genesis: "FILE", recoveries: recoveriesOf(r)}
+	if status, err := localStatus(ctx, w.node); err == nil && status.DataDir != "" {
+		f.genesis = filepath.Join(status.DataDir, node.GenesisFile)
+	}
+	return f, newfile.Write(path, r.Canonical(), 0o666)
+}
+
+// recoveriesOf returns the hashes of the recoveries in the proof of a receipt.
+func recoveriesOf(r *chain.Receipt) (hashes []chain.Hash) {
+	if r.Finality == nil {
+		return nil
+	}
+	for _, h := range r.Finality.Handovers {
+		if h.Recovery != nil {
+			hashes = append(hashes, h.Recovery.Hash())
+		}
+	}
+	return hashes
+}
+
+// recoveryFlags returns the flags by which a user of verify trusts recoveries.
+func recoveryFlags(hashes []chain.Hash) (flags string) {
+	for _, h := range hashes {
+		flags += " --recovery " + h.String()
+	}
+	return flags
+}
+
+// receiptFile is the JSON about a receipt in a file.
+type receiptFile struct {
+	File        string       `json:"file"`
+	Transaction chain.Hash   `json:"transaction"`
+	Tip         chain.Cursor `json:"tip"`
+	Final       bool         `json:"final"` // the receipt proves that Tip is final
+
+	recorded   string       // path of the recorded file, if known
+	genesis    string       // path of the genesis file, or a placeholder
+	recoveries []chain.Hash // that the receipt depends on
+}
+
+func printReceiptFile(out *printer, w *receiptFile) {
+	file := ""
+	if w.recorded != "" {
+		file = " --file " + pathArgument(w.recorded)
+	}
+	who, trust := fmt.Sprintf("trusts the hash of block %d", w.Tip.Height), "--trust "+w.Tip.Hash.String()
+	if w.Final {
+		who, trust = "has the genesis file of the chain", "--genesis "+shellQuote(w.genesis)+recoveryFlags(w.recoveries)
+	}
+	out.printf("wrote %s\nEverybody who %s can check it:\n\n    lp2pnode verify %s%s %s\n", w.File, who, pathArgument(w.File), file, trust)
+}
+
+// pathArgument returns a path for a suggested command, which must not take it for a flag.
+func pathArgument(path string) string {
+	if strings.HasPrefix(path, "-") {
+		path = "./" + path
+	}
+	return shellQuote(path)
+}

@@ -1,0 +1,94 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// briefWait is how long a command without --wait goes on while nothing changes.
+const briefWait = 30 * time.Second
+
+var errNoProgress = errors.New("stopped waiting (--wait keeps trying)")
+
+// sendProgress shows how far a call of client.Sender is, and decides when to stop waiting.
+type sendProgress struct {
+	*waiter
+	total   int  // transactions; 0 if the node has all of them from the start
+	verbose bool // show the states of one transaction also without a terminal
+	last    client.SendProgress
+	changed time.Time // when last did
+	noted   time.Time // when the counts were printed without a terminal
+	delayed bool      // a reason for a delay was shown since the last change
+}
+
+// watch runs a call of client.Sender with the options of the command, and shows its progress.
+func (s *sender) watch(ctx context.Context, total int, call func(context.Context, client.SendOptions) ([]client.Sent, error)) ([]client.Sent, error) {
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	view := &sendProgress{waiter: newWaiter(s.keys.cli, s.node, chain.Hash{}), total: total, verbose: s.wait, changed: time.Now(), noted: time.Now()}
+	view.final, view.line.task = len(s.rules.Params.Validators) > 0, "recording"
+	defer view.line.end()
+	waits := s.wait || s.waitBriefly && view.final && 3*s.rules.Params.BlockInterval() <= briefWait
+	results, err := call(ctx, client.SendOptions{Once: s.once, NoWait: !waits, Progress: func(p client.SendProgress) {
+		if err := view.update(ctx, p); err != nil && !s.wait {
+			stop(err)
+		}
+	}})
+	if len(results) > 0 {
+		err = nil
+	}
+	for i, r := range results {
+		if r.State == client.SendPending && errors.Is(r.Err, errNoProgress) {
+			results[i].Err = nil
+		}
+		err = cmp.Or(err, results[i].Err)
+	}
+	return results, err
+}
+
+// update shows p. It returns an error that matches errNoProgress if the rest may take long.
+func (v *sendProgress) update(ctx context.Context, p client.SendProgress) error {
+	delay := p.Delay
+	if p.Delay = nil; p != v.last {
+		v.last, v.changed, v.delayed = p, time.Now(), false
+	}
+	first := v.id == chain.Hash{} && p.Pending > 0
+	v.id = p.Next
+	v.draw(ctx, p)
+	stalled := (first || v.checkIsDue()) && v.warn(ctx)
+	idle := time.Since(v.changed)
+	if delay != nil && !v.delayed && idle > checkInterval {
+		v.delayed = true
+		v.line.note("trying again: " + delay.Error())
+	}
+	submitted := p.Recorded+p.Pending+p.Refused >= v.total
+	switch {
+	case submitted && (stalled || idle > briefWait):
+		return errNoProgress
+	case v.total == 1 && idle > briefWait && delay != nil:
+		return fmt.Errorf("%w; %w", delay, errNoProgress)
+	case v.total == 1 && idle > briefWait:
+		return errNoProgress
+	}
+	return nil
+}
+
+func (v *sendProgress) draw(ctx context.Context, p client.SendProgress) {
+	switch {
+	case v.total > 1 && v.line.width > 0: // submitting is one half of the work
+		v.line.show(uint64(2*(p.Recorded+p.Refused)+p.Pending), uint64(2*v.total))
+	case v.total > 1 && v.changed.Sub(v.noted) > checkInterval:
+		v.noted = time.Now()
+		v.line.note(fmt.Sprintf("%d of %d recorded, %d pending", p.Recorded, v.total, p.Pending))
+	case v.total <= 1 && p.Pending > 0 && (v.line.width > 0 || v.verbose):
+		if s, err := v.node.Transaction(ctx, v.id); err == nil {
+			v.show(s.State, v.id.Short()+": "+txState(s)+"; waiting for "+v.recordedText())
+		}
+	}
+}
