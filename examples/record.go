@@ -1,4 +1,4 @@
-// Record a text with an lp2pnode node, then follow the chain until a block has the record.
+// Record a text with an lp2pnode node, and wait until it is in the chain for good.
 //
 //	go run ./examples http://127.0.0.1:9471 "20.5 °C"
 package main
@@ -32,42 +32,14 @@ func record(ctx context.Context, node *client.Client, text string) error {
 	if err != nil {
 		return err
 	}
-	status, err := node.Status(ctx)
+	// The sender chooses nonce and fee, and tries again if a request or the nonce is lost.
+	sender := client.NewSender(node, key, client.SenderConfig{})
+	sent, err := sender.Send(ctx, client.SendOptions{}, chain.Transaction{Data: text})
 	if err != nil {
 		return err
 	}
-	from := chain.AddressOf(key.Public().(ed25519.PublicKey))
-	account, err := node.Account(ctx, from)
-	if err != nil {
-		return err
-	}
-	unsigned := chain.Transaction{From: from, Nonce: account.NextNonce, Data: text}
-	unsigned.Signature = chain.Signature(ed25519.Sign(key, unsigned.SignedBytes(status.Genesis)))
-	tx := chain.NewTransaction(unsigned)
-	if _, err := node.Submit(ctx, tx); err != nil {
-		return err
-	}
-	fmt.Println("recorded as", tx.ID())
-
-	// Follow the chain from the block that was the latest before. If the connection breaks,
-	// Events continues without a gap.
-	for event, err := range node.Events(ctx, chain.Cursor{Height: status.Height, Hash: status.Tip}) {
-		if err != nil {
-			return err
-		}
-		switch event.Kind {
-		case client.EventRevert:
-			fmt.Println("block", event.Header.Height, "left the chain")
-		case client.EventBlock:
-			for _, t := range event.Block.Transactions {
-				if t.ID() == tx.ID() {
-					fmt.Println("block", event.Block.Height, "has the record")
-					return nil
-				}
-			}
-			fmt.Println("block", event.Block.Height)
-		}
-	}
+	fmt.Println("sent as", sent[0].Transaction.ID())
+	fmt.Println("block", sent[0].Location.Height, "has the record")
 	return nil
 }
 

@@ -54,7 +54,7 @@ const nonce = (await get("/v1/accounts/" + from)).next_nonce;
 const signed = JSON.stringify({ amount: 0, chain: status.genesis, data: text, fee: 0, from, nonce, to: "" });
 const signature = sign(null, Buffer.from(signed), key).toString("hex");
 const sent = await request("/v1/transactions", { amount: 0, data: text, fee: 0, from, nonce, to: "", signature });
-console.log("recorded as", (await sent.json()).id);
+console.log("sent as", (await sent.json()).id);
 
 for await (const { event, data } of events(`${status.height}:${status.tip}`)) {
   if (event === "revert") console.log("block", JSON.parse(data).height, "left the chain");

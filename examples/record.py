@@ -48,7 +48,7 @@ tx["nonce"] = json.load(request("/v1/accounts/" + tx["from"]))["next_nonce"]
 # Sign the canonical JSON: sorted fields, no spaces, UTF-8. You can send any JSON.
 signed = json.dumps({**tx, "chain": status["genesis"]}, sort_keys=True, separators=(",", ":"), ensure_ascii=False)
 tx["signature"] = key.sign(signed.encode()).hex()
-print("recorded as", json.load(request("/v1/transactions", tx))["id"], flush=True)
+print("sent as", json.load(request("/v1/transactions", tx))["id"], flush=True)
 
 # Follow the chain from the block that was the latest before. To continue later without a
 # gap, keep the last id and pass it as from.

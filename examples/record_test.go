@@ -40,7 +40,7 @@ func TestProgramsRecordAText(t *testing.T) {
 				cmd := exec.CommandContext(t.Context(), command[0], append(command[1:], node.API.URL(), text)...)
 				cmd.Dir = dir
 				out, err := cmd.CombinedOutput()
-				said := regexp.MustCompile(`(?s)^recorded as ([0-9a-f]{64})\n(block \d+\n)*block \d+ has the record\n$`).FindSubmatch(out)
+				said := regexp.MustCompile(`(?s)^sent as ([0-9a-f]{64})\n(block \d+\n)*block \d+ has the record\n$`).FindSubmatch(out)
 				if err != nil || said == nil {
 					t.Fatalf("%v\n%s", err, out)
 				}
