@@ -3,8 +3,6 @@ package main
 import (
 	"strings"
 	"testing"
-
-	"github.com/lp2pnode/lp2pnode/chain/canonical"
 )
 
 // FuzzConfigFile checks that each key in a configuration file gives a setting with its line,
@@ -41,22 +39,6 @@ func FuzzSettings(f *testing.F) {
 		}
 		if err := row.set(value); err != nil && err.Error() == "" {
 			t.Errorf("%s %q: the error is empty", row.name, value)
-		}
-	})
-}
-
-// FuzzFileRecord checks that every accepted record of a file is encoded to the same text
-// again.
-func FuzzFileRecord(f *testing.F) {
-	f.Add(`{"name":"a","sha256":"` + strings.Repeat("0", 64) + `","size":0}`)
-	f.Add(`{"base64":"AA==","name":"é","sha256":"` + strings.Repeat("ab", 32) + `","size":9007199254740991,"text":"x"}`)
-	f.Fuzz(func(t *testing.T, data string) {
-		var r fileRecord
-		if canonical.Unmarshal([]byte(data), &r) != nil {
-			return
-		}
-		if again, err := canonical.Marshal(r); err != nil || string(again) != data {
-			t.Errorf("%q is encoded again as %q (%v)", data, again, err)
 		}
 	})
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/record"
 )
 
 // vectorReceipts returns the canonical receipts of the protocol's vectors.
@@ -258,26 +259,9 @@ func TestFileRecordsHaveOneForm(t *testing.T) {
 		if err != nil || got != row.want {
 			t.Errorf("%s: want %s\ngot %s, %v", row.name, row.want, got, err)
 		}
-		if err := checkFile(path, got); err != nil {
-			t.Errorf("%s does not match its own record: %v", row.name, err)
-		}
-	}
-	data, err := recordFile(write("a", "same size"), false)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for content, says := range map[string]string{"same sire": "its SHA-256 is", "longer": "it has 6 bytes, the file on record has 9"} {
-		if err := checkFile(write("b", content), data); err == nil || !strings.Contains(err.Error(), says) {
-			t.Errorf("%q: want an error that says %s, got %v", content, says, err)
-		}
-	}
-	for _, bad := range []string{"", "hello", "{}", `{"name":"a","sha256":"` + empty + `","size":0} `, `{"name":"a","size":0}`} {
-		if err := checkFile(write("nothing", ""), bad); err == nil || !strings.Contains(err.Error(), "records no file") {
-			t.Errorf("%q: got %v", bad, err)
-		}
 	}
 	huge := write("huge", "")
-	if err := os.Truncate(huge, maxEmbedBytes+1); err != nil {
+	if err := os.Truncate(huge, record.MaxEmbedBytes+1); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := recordFile(huge, true); err == nil || !strings.Contains(err.Error(), "leave out --embed") {

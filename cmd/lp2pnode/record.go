@@ -1,25 +1,19 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strconv"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
@@ -190,59 +184,4 @@ func encodeFile(name string, content io.Reader, embed bool) (string, error) {
 		return "", err
 	}
 	return file.Encode()
-}
-
-// fileRecord is the data of a transaction that records a file, as canonical JSON
-// (protocol §1). Text or Base64 is the content, if it is recorded too.
-type fileRecord struct {
-	Base64 string     `json:"base64,omitzero"` // standard, padded
-	Name   string     `json:"name"`            // without directories
-	SHA256 chain.Hash `json:"sha256"`          // of the content
-	Size   uint64     `json:"size"`            // of the content, in bytes
-	Text   string     `json:"text,omitzero"`
-}
-
-// maxEmbedBytes bounds a file that is recorded with its content: no chain takes more.
-const maxEmbedBytes = 8 << 20
-
-func readFileRecord(path string, embed bool) (r fileRecord, err error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return r, err
-	}
-	defer f.Close()
-	var content bytes.Buffer
-	from, sum := io.Reader(f), sha256.New()
-	if embed {
-		from = io.TeeReader(io.LimitReader(f, maxEmbedBytes+1), &content)
-	}
-	size, err := io.Copy(sum, from)
-	r = fileRecord{Name: filepath.Base(path), SHA256: chain.Hash(sum.Sum(nil)), Size: uint64(size)}
-	switch raw := content.Bytes(); {
-	case len(raw) > maxEmbedBytes:
-		return r, fmt.Errorf("%s has more than %d bytes: leave out --embed", path, maxEmbedBytes)
-	case utf8.Valid(raw):
-		r.Text = string(raw)
-	default:
-		r.Base64 = base64.StdEncoding.EncodeToString(raw)
-	}
-	return r, err
-}
-
-// checkFile compares a file with the record in a transaction's data. If it cannot read the file, it
-// returns a usageError.
-func checkFile(path, data string) error {
-	var want fileRecord
-	if err := canonical.Unmarshal([]byte(data), &want); err != nil {
-		return fmt.Errorf("the transaction records no file, but %s", shorten(strconv.Quote(data), 60))
-	}
-	switch got, err := readFileRecord(path, false); {
-	case err != nil:
-		return asUsage(err)
-	case got.Size != want.Size:
-		return fmt.Errorf("%s is not the file on record: it has %d bytes, the file on record has %d", path, got.Size, want.Size)
-	case got.SHA256 != want.SHA256:
-		return fmt.Errorf("%s is not the file on record: its SHA-256 is %s, not %s", path, got.SHA256, want.SHA256)
-	}
-	return nil
 }
