@@ -46,56 +46,50 @@ func (v view) handovers(seq uint64, limit int) ([]chain.Handover, error) {
 	return collect(v.rows(handoverKey(seq), []byte{finalityRow, 'h' + 1}, false), limit, decodeJSON[chain.Handover])
 }
 
-// Decisions returns the kept decisions from a seq on, ascending: the handovers and the last
-// decision. Only handovers name validators. It returns fewer than limit only at the end.
-func (f Finality) Decisions(seq uint64, limit int) ([]chain.Handover, error) {
-	return read(f.store, func(v view) ([]chain.Handover, error) {
-		list, err := v.handovers(seq, limit)
-		if err != nil || len(list) >= limit {
-			return list, err
-		}
-		if n := len(list); n > 0 {
-			seq = list[n-1].After().Seq + 1
-		}
-		last, err := load(v, decisionKey, decodeJSON[chain.Handover])
-		if errors.Is(err, ErrNotFound) {
-			return list, nil
-		}
-		if err == nil && last.After().Seq >= seq {
-			list = append(list, chain.Handover{Certificate: last.Certificate})
-		}
-		return list, err
+// Decisions returns the kept decisions from a seq on, ascending: the handovers, the certificates that
+// receipts need, and the last decision. Only handovers name validators. It returns fewer than limit
+// only at the end.
+func (f Finality) Decisions(seq uint64, limit int) (list []chain.Handover, err error) {
+	err = f.store.WithSnapshot(func(s Snapshot) error {
+		list, err = s.view.decisions(seq, limit)
+		return err
 	})
+	return list, err
 }
 
 // Proof returns the proof that the last final block is final, or nil if there is none: at
-// first, on a chain without validators, and until the first decision after a recovery. The
-// caller must not commit a decision meanwhile.
-func (f Finality) Proof() (*chain.Proof, error) {
-	last, err := f.LastDecision()
+// first, on a chain without validators, and until the first decision after a recovery.
+func (f Finality) Proof() (*chain.Proof, error) { return read(f.store, view.lastProof) }
+
+func (v view) lastProof() (*chain.Proof, error) {
+	last, err := load(v, decisionKey, decodeJSON[chain.Handover])
 	if errors.Is(err, ErrNotFound) || err == nil && last.Certificate == nil {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read the last decision: %w", err)
 	}
-	handovers, err := f.Handovers(0, math.MaxInt)
+	return v.proofOf(last.Certificate)
+}
+
+// proofOf returns a certificate with the handovers before it.
+func (v view) proofOf(c *chain.Certificate) (*chain.Proof, error) {
+	handovers, err := collect(v.rows(handoverKey(0), handoverKey(c.Seq), false), math.MaxInt, decodeJSON[chain.Handover])
 	if err != nil {
 		return nil, fmt.Errorf("read the handovers: %w", err)
 	}
-	if n := len(handovers); n > 0 && handovers[n-1].After().Seq == last.Certificate.Seq {
-		handovers = handovers[:n-1] // the last decision stands in the certificate
-	}
-	return &chain.Proof{Certificate: *last.Certificate, Handovers: handovers}, nil
+	return &chain.Proof{Certificate: *c, Handovers: handovers}, nil
 }
 
 // ProofStart returns who makes a decision, and since when.
 func (f Finality) ProofStart(seq uint64) (chain.ProofStart, error) {
-	before, err := read(f.store, func(v view) ([]chain.Handover, error) {
-		return collect(v.rows(handoverKey(0), handoverKey(seq), true), 1, decodeJSON[chain.Handover])
-	})
+	return read(f.store, func(v view) (chain.ProofStart, error) { return v.proofStart(seq) })
+}
+
+func (v view) proofStart(seq uint64) (chain.ProofStart, error) {
+	before, err := collect(v.rows(handoverKey(0), handoverKey(seq), true), 1, decodeJSON[chain.Handover])
 	if err != nil || len(before) == 0 {
-		return chain.ProofStart{Validators: f.store.rules.Params.Validators}, err
+		return chain.ProofStart{Validators: v.rules.Params.Validators}, err
 	}
 	return before[0].After(), nil
 }
@@ -170,6 +164,9 @@ func (w *writer) setJSON(key []byte, v any) error {
 // setDecision writes a decision, and forgets the votes that led to it.
 func (w *writer) setDecision(d *chain.Handover, handover bool) error {
 	w.remove(votesKey)
+	if err := w.keepCertificates(d, handover); err != nil {
+		return err
+	}
 	if err := w.setJSON(decisionKey, d); err != nil || !handover {
 		return err
 	}

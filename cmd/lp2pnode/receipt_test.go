@@ -18,6 +18,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/record"
 )
 
 // vectorReceipts returns the canonical receipts of the protocol's vectors.
@@ -123,11 +124,10 @@ func TestGenesisFileProvesAReceipt(t *testing.T) {
 			t.Errorf("%s, without --recovery: exit %d, %s", r.Why, code, out)
 		}
 	}
-	if code, out := verify(vectorReceipts(t)[0], "pow-fixed"); code != exitUsage || !strings.Contains(out, "The receipt does not prove that this block is final") {
-		t.Errorf("a receipt without the field finality: exit %d, %s", code, out)
-	}
-	if code, out := verify(vectorReceipts(t)[0], "pow-plain"); code != exitUsage || !strings.Contains(out, "chain pow-plain-efa1 has no validators") {
-		t.Errorf("a chain without validators: exit %d, %s", code, out)
+	for _, other := range []string{"pow-fixed", "pow-plain"} {
+		if code, out := verify(vectorReceipts(t)[0], other); code != exitFailure || !strings.Contains(out, "has not signed the record for chain "+other) {
+			t.Errorf("a receipt without the field finality, and chain %s: exit %d, %s", other, code, out)
+		}
 	}
 	if code, out, _ := runVerify(t, vectors.Receipts[0].Receipt, "--api", "off"); code != exitUsage || !strings.Contains(out, "pass it with --genesis") {
 		t.Errorf("without the genesis file: exit %d, %s", code, out)
@@ -259,26 +259,9 @@ func TestFileRecordsHaveOneForm(t *testing.T) {
 		if err != nil || got != row.want {
 			t.Errorf("%s: want %s\ngot %s, %v", row.name, row.want, got, err)
 		}
-		if err := checkFile(path, got); err != nil {
-			t.Errorf("%s does not match its own record: %v", row.name, err)
-		}
-	}
-	data, err := recordFile(write("a", "same size"), false)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for content, says := range map[string]string{"same sire": "its SHA-256 is", "longer": "it has 6 bytes, the file on record has 9"} {
-		if err := checkFile(write("b", content), data); err == nil || !strings.Contains(err.Error(), says) {
-			t.Errorf("%q: want an error that says %s, got %v", content, says, err)
-		}
-	}
-	for _, bad := range []string{"", "hello", "{}", `{"name":"a","sha256":"` + empty + `","size":0} `, `{"name":"a","size":0}`} {
-		if err := checkFile(write("nothing", ""), bad); err == nil || !strings.Contains(err.Error(), "records no file") {
-			t.Errorf("%q: got %v", bad, err)
-		}
 	}
 	huge := write("huge", "")
-	if err := os.Truncate(huge, maxEmbedBytes+1); err != nil {
+	if err := os.Truncate(huge, record.MaxEmbedBytes+1); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := recordFile(huge, true); err == nil || !strings.Contains(err.Error(), "leave out --embed") {
