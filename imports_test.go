@@ -27,6 +27,7 @@ var packages = []struct{ path, purpose, imports string }{
 	{"chain/canonical", "canonical JSON (RFC 8785)", ""},
 	{"chain/merkle", "Merkle trees (RFC 9162)", ""},
 	{"chain", "blocks, transactions, accounts and the rules over them, as pure functions", "chain/canonical chain/merkle"},
+	{"chain/record", "forms of records, and the verdict on a receipt", "chain chain/canonical"},
 	{"chain/finality", "votes of the validators, which make blocks final, as a pure state machine", "chain chain/canonical"},
 	{"node/newfile", "writes a file completely or not at all, with the owner of its directory", ""},
 	{"chain/store", "blocks, accounts and indexes on disk", "chain chain/canonical chain/merkle node/newfile"},
@@ -39,19 +40,21 @@ var packages = []struct{ path, purpose, imports string }{
 	{"miner", "mining blocks", "chain"},
 	{"node/members", "the nodes that a group admits", "chain chain/canonical"},
 	{"node/invite", "invitations of new nodes", "bootstrap chain chain/canonical node/members p2p p2p/reputation"},
-	{"node/internal/finalizer", "follows the decisions of the validators, and votes", "chain chain/finality chain/ledger chain/store node/newfile"},
+	{"node/internal/finalizer", "follows the decisions of the validators, and votes", "chain chain/canonical chain/finality chain/ledger chain/store node/newfile"},
 	{"node", "assembles and runs a node", "bootstrap chain chain/ledger chain/mempool chain/store miner node/internal/finalizer node/invite node/members node/newfile p2p p2p/reputation p2p/sync"},
 	{"node/keys", "encrypted keys of people", "chain node/newfile"},
 	{"node/simnet", "simulated machines, links and miners", "chain"},
 	{"node/sim", "networks of nodes in virtual time, for tests", "bootstrap chain chain/canonical chain/ledger chain/store node node/internal/finalizer node/simnet p2p p2p/reputation"},
-	{"api/client", "the HTTP API for Go programs", "chain"},
+	{"api/client/internal/outbox", "signed transactions that are not recorded yet, on disk", "chain"},
+	{"api/client", "the HTTP API for Go programs", "api/client/internal/outbox chain chain/record"},
 	{"api/web", "the web page", ""},
-	{"api", "HTTP API and event stream", "api/client api/web chain chain/canonical chain/ledger chain/mempool chain/merkle chain/store miner node node/invite node/members p2p p2p/reputation"},
+	{"api", "HTTP API and event stream", "api/client api/web chain chain/canonical chain/ledger chain/mempool chain/merkle chain/record chain/store miner node node/invite node/members p2p p2p/reputation"},
 	{"api/lab", "a simulated network of real nodes, for classes", "api api/client chain chain/ledger node node/simnet"},
 	{"node/nodetest", "starts nodes for tests", "api/client chain node"},
 	{"node/doctor", "finds what keeps a node from working", "api/client bootstrap chain chain/store miner node p2p"},
 	{"docs", "the pages that the program reads", ""},
-	{"cmd/lp2pnode", "the command line", "api api/client api/lab api/web bootstrap chain chain/canonical chain/ledger chain/store docs miner node node/doctor node/invite node/keys node/newfile p2p p2p/reputation"},
+	{"cmd/lp2pnode/internal/walk", "reads the files of a directory that is in use", ""},
+	{"cmd/lp2pnode", "the command line", "api api/client api/lab api/web bootstrap chain chain/canonical chain/ledger chain/record chain/store cmd/lp2pnode/internal/walk docs miner node node/doctor node/invite node/keys node/newfile p2p p2p/reputation"},
 	{"examples", "programs that record a text and follow the chain", "api/client chain"},
 	{"examples/subscribe", "prints the blocks on the topic, with libp2p alone", ""},
 	{"deploy", "containers, units and dashboards", ""},
@@ -65,7 +68,7 @@ var packages = []struct{ path, purpose, imports string }{
 // So they may import neither impure packages nor call what impureCode matches. (chain
 // imports crypto/rand only to verify signatures in batches.)
 var (
-	pure         = []string{"chain", "chain/canonical", "chain/finality", "chain/merkle"}
+	pure         = []string{"chain", "chain/canonical", "chain/finality", "chain/merkle", "chain/record"}
 	impure       = regexp.MustCompile(`^(context|io/fs|log|math/rand|net|os|runtime|sync|syscall|unsafe)\b|libp2p|pebble`)
 	impureCode   = regexp.MustCompile(`\btime\.(Now|Since|Until|Sleep|After|AfterFunc|NewTimer|NewTicker|Tick)\b|\brand\.(Read|Int|Text)\b|(?m)^\s*go (func|\w+\()|^func init\(`)
 	table        = regexp.MustCompile(`(?s)(<!-- packages: go generate \. -->\n).*?(<!-- end -->\n)`)

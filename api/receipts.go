@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -108,18 +107,9 @@ func (in *verifyInput) options() (o record.Options, err error) {
 	return o, nil
 }
 
-// receiptCheck is the response of verifyReceipt.
-type receiptCheck struct {
-	client.ReceiptCheck
-	Result string    `json:"result" enum:"VALID,NOT VALID,NOT PROVED YET" doc:"the verdict of lp2pnode verify with this node"`
-	Basis  string    `json:"basis" doc:"what the result depends on, or what to do"`
-	Final  bool      `json:"final" doc:"the receipt is valid, and proves that validators made its tip final"`
-	Date   time.Time `json:"date,omitzero" doc:"by which the record existed; absent if that is not proved"`
-}
-
 // verifyReceipt returns the verdict for somebody who trusts this node. A receipt whose parts do
 // not fit together is an error.
-func (h *handlers) verifyReceipt(_ context.Context, in *verifyInput) (*output[receiptCheck], error) {
+func (h *handlers) verifyReceipt(_ context.Context, in *verifyInput) (*output[client.ReceiptCheck], error) {
 	o, err := in.options()
 	if err != nil {
 		return nil, newProblem(http.StatusUnprocessableEntity, "%v", err)
@@ -140,5 +130,6 @@ func (h *handlers) verifyReceipt(_ context.Context, in *verifyInput) (*output[re
 		Proved:      v.Result == record.Valid,
 		Detail:      v.String(),
 	}, o.Node.Block == r.Tip.Hash)
-	return ok(receiptCheck{check, string(v.Result), v.Basis, v.Final, v.Date}), nil
+	check.Result, check.Basis, check.Final, check.Date = string(v.Result), v.Basis, v.Final, v.Date
+	return ok(check), nil
 }

@@ -230,8 +230,12 @@ type ReceiptCheck struct {
 	Transaction chain.Hash `json:"transaction" doc:"id of the transaction"`
 	Location
 	Tip    chain.Cursor `json:"tip" doc:"the tip when the receipt was made"`
-	Proved bool         `json:"proved" doc:"the tip is on this node's best chain; otherwise the receipt may be forged"`
+	Proved bool         `json:"proved" doc:"the result is VALID"`
 	Detail string       `json:"detail" doc:"the result in words"`
+	Result string       `json:"result" enum:"VALID,NOT VALID,NOT PROVED YET" doc:"the verdict of lp2pnode verify with this node"`
+	Basis  string       `json:"basis" doc:"what the result depends on, or what to do"`
+	Final  bool         `json:"final" doc:"the receipt is valid, and proves that validators made its tip final"`
+	Date   time.Time    `json:"date,omitzero" doc:"by which the record existed; absent if that is not proved"`
 
 	// Deprecated: Use Proved.
 	OnBestChain bool `json:"tip_on_best_chain" deprecated:"true" doc:"use proved"`
