@@ -98,7 +98,7 @@ func (w *waiter) writeReceipt(ctx context.Context, path string) (*receiptFile, e
 	if err != nil {
 		return nil, err
 	}
-	f := &receiptFile{File: path, Transaction: w.id, Tip: r.Tip.Cursor(), Final: r.Finality != nil, genesis: "FILE", recoveries: recoveriesOf(r)}
+	f := &receiptFile{File: path, Transaction: w.id, Tip: r.Tip.Cursor(), Final: r.Finality != nil, genesis: "FILE", recoveries: recoveriesOf(r), chosen: w.at != ""}
 	if status, err := localStatus(ctx, w.node); err == nil && status.DataDir != "" {
 		f.genesis = filepath.Join(status.DataDir, node.GenesisFile)
 	}
@@ -134,6 +134,7 @@ type receiptFile struct {
 	Final       bool         `json:"final"` // the receipt proves that Tip is final
 
 	recorded   string       // path of the recorded file, if known
+	chosen     bool         // the user chose Tip with --at
 	genesis    string       // path of the genesis file, or a placeholder
 	recoveries []chain.Hash // that the receipt depends on
 }
@@ -144,7 +145,7 @@ func printReceiptFile(out *printer, w *receiptFile) {
 		file = " --file " + pathArgument(w.recorded)
 	}
 	who, trust := fmt.Sprintf("trusts the hash of block %d", w.Tip.Height), "--trust "+w.Tip.Hash.String()
-	if w.Final {
+	if w.Final && !w.chosen {
 		who, trust = "has the genesis file of the chain", "--genesis "+shellQuote(w.genesis)+recoveryFlags(w.recoveries)
 	}
 	out.printf("wrote %s\nEverybody who %s can check it:\n\n    lp2pnode verify %s%s %s\n", w.File, who, pathArgument(w.File), file, trust)

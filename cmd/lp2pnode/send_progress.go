@@ -87,7 +87,7 @@ func (v *sendProgress) draw(ctx context.Context, p client.SendProgress) {
 		v.noted = time.Now()
 		v.line.note(fmt.Sprintf("%d of %d recorded, %d pending", p.Recorded, v.total, p.Pending))
 	case v.total <= 1 && p.Pending > 0 && (v.line.width > 0 || v.verbose):
-		if s, err := v.node.Transaction(ctx, v.id); err == nil {
+		if s, err := v.node.Transaction(ctx, v.id); err == nil && (s.Included == nil || !s.Included.Final) {
 			v.show(s.State, v.id.Short()+": "+txState(s)+"; waiting for "+v.recordedText())
 		}
 	}
