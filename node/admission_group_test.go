@@ -102,7 +102,8 @@ func TestInvitationCarriesAFinalHashThatTheNewNodeKeeps(t *testing.T) {
 	if err := errors.Join(err, node.SaveTrust(cfg.FS, cfg.DataDir, hash), node.Join(cfg.FS, cfg.DataDir, cfg.Params, nil)); err != nil {
 		t.Fatal(err)
 	}
-	for given, want := range map[chain.Hash]chain.Hash{{}: hash, {1}: {1}} {
+	for _, step := range [][2]chain.Hash{{{}, hash}, {{1}, {1}}, {{}, {1}}} {
+		given, want := step[0], step[1]
 		cfg.Trust = given
 		n := nodetest.Start(t, cfg)
 		if got := trustOf(n); got != want {

@@ -121,7 +121,7 @@ func TestRefusedConnectionsAreCounted(t *testing.T) {
 	}
 	defer n.Close()
 	refused := 0.0
-	for range 50 {
+	for range 100 {
 		scope, err := n.host.Network().ResourceManager().OpenConnection(network.DirInbound, true, multiaddr.StringCast("/ip4/203.0.113.7/tcp/1000"))
 		if err != nil {
 			refused++

@@ -8,7 +8,8 @@ import (
 )
 
 // Decisions returns the decisions of the validators that the node keeps, ascending from a seq on:
-// handovers, recoveries and the last certificate. It returns fewer than limit only at the end. It
+// handovers, recoveries, the certificates that receipts need, and the last one.
+// It returns fewer than limit only at the end. It
 // does not verify them.
 func (c *Client) Decisions(ctx context.Context, from uint64, limit int) ([]chain.Handover, error) {
 	decisions, err := get[[]chain.Handover](ctx, c, fmt.Sprintf("/v1/decisions?from=%d&limit=%d", from, limit))

@@ -43,6 +43,7 @@ func samples(t *testing.T) map[string]string {
 		"mine-empty": "false", "mine-alone": "true", "miner-address": "12D3KooWGC6TvWhfapngX6wvJHMYvKpDMXPb3ZnCZ6dMoaMtimQ5",
 		"miner-threads": "2", "max-hashrate": "1000", "block-data": "hello", "min-fee": "3", "api": "127.0.0.1:1", "api-hosts": "node.example.org",
 		"profile": "pi", "cache-mib": "5", "min-free-mib": "7", "max-peers": "50", "debug": "true", "log-level": "debug", "log-format": "json",
+		"trust": strings.Repeat("ab", 32),
 	}
 }
 

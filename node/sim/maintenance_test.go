@@ -305,3 +305,14 @@ func TestSoleFounderWithoutItsDiskAsksAllValidators(t *testing.T) {
 		}
 	})
 }
+
+func TestTwoValidatorsWithoutTheirDisksVoteAgain(t *testing.T) {
+	maintain(t, 4, 4, func(_ *testing.T, s *Sim) {
+		for _, n := range s.Nodes[:2] {
+			s.Leave(n)
+			n.loseDisk()
+		}
+		s.Restart(s.Nodes[:2]...)
+		s.awaitNewFinal(30*time.Second, s.Nodes...)
+	})
+}

@@ -17,6 +17,10 @@ import (
 // launchWait is how long a new chain may wait for its validators before State reports it.
 const launchWait = 30 * time.Second
 
+// othersWait is how long the other validators get to make a decision without one that has lost its
+// votes. That is safer than their answers, which lack a vote that reached none of them.
+const othersWait = 10 * time.Second
+
 // knowledge is what a node knows of the votes of its key.
 type knowledge int
 
@@ -28,12 +32,14 @@ const (
 
 // ownVotes is how far this node's key has voted. Finalizer.mu guards it.
 type ownVotes struct {
-	knowledge knowledge
-	record    Record                 // if known
-	unsaved   bool                   // record is not on disk yet
-	marked    bool                   // the store was marked as a copy in this run
-	asked     bool                   // a peer has answered since the start; its answer shows votes of a copied disk
-	answered  map[chain.Address]bool // validators that have answered in the decision under way
+	knowledge   knowledge
+	record      Record                 // if known
+	unsaved     bool                   // record is not on disk yet
+	marked      bool                   // the store was marked as a copy in this run
+	asked       bool                   // a peer has answered since the start; its answer shows votes of a copied disk
+	answered    map[chain.Address]bool // validators that have answered in the decision under way
+	allAnswered time.Time              // when all of them had, or zero
+	askedAgain  bool                   // othersWait after that
 }
 
 // loadOwnVotes finds out what the disk knows. A store has all votes of its node, as in the release
@@ -104,7 +110,7 @@ func (f *Finalizer) newRecord(final chain.Final, votes []chain.Vote) Record {
 
 // restoreOwnVotes gives a new decision what the record has of it. The caller holds mu.
 func (f *Finalizer) restoreOwnVotes() {
-	f.own.answered = map[chain.Address]bool{}
+	f.own.answered, f.own.allAnswered, f.own.askedAgain = map[chain.Address]bool{}, time.Time{}, false
 	r, seq := &f.own.record, f.final.Seq+1
 	if c := r.Previous; c != nil && c.Seq == seq && c.Verify(f.genesis, f.final.Validators) == nil {
 		f.decision.AddQuorum(chain.Finalize, c)
@@ -139,12 +145,28 @@ func (f *Finalizer) learnedOwnVotes() bool {
 		return ready && validators[f.me] > 0 && validators.HasQuorum(validators.Total()-power)
 	}
 	// Only a validator that votes itself shows that it has not lost its votes too.
-	if validators[f.me] > 0 && len(missing) == 0 && f.seen.othersVote {
+	if validators[f.me] > 0 && len(missing) == 0 && f.seen.othersVote && f.isNeeded() {
 		return true
 	}
 	// The lost disk cannot have voted after a block that is newer than this run.
 	header, err := f.ledger.Store().HeaderAt(f.final.Height)
 	return err == nil && f.final.Seq > 0 && int64(header.Timestamp) > f.opened.UnixMilli()+int64(f.ledger.Rules().Params.MaxAheadMS())
+}
+
+// isNeeded is called when all other validators have answered. It reports whether they make no
+// decision alone. If they could, it waits and asks them again. The caller holds mu.
+func (f *Finalizer) isNeeded() bool {
+	own, validators := &f.own, f.final.Validators
+	switch {
+	case own.askedAgain || !validators.HasQuorum(validators.Total()-validators[f.me]):
+		return true
+	case own.allAnswered.IsZero():
+		own.allAnswered = time.Now()
+	case time.Since(own.allAnswered) >= othersWait:
+		own.askedAgain = true
+		clear(own.answered)
+	}
+	return false
 }
 
 // updateOwnVotes saves a record as soon as the node knows one. Only step calls it.
