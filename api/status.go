@@ -71,6 +71,9 @@ func (h *handlers) status(_ context.Context, in *localInput) (*output[client.Sta
 	}
 	if f, ok := h.node.Finality(); ok {
 		s.Final = &f.Final.Cursor
+		if f.Awaits != "" {
+			s.Synced, s.SyncWaiting = false, f.Awaits
+		}
 	}
 	if in.local {
 		s.DataDir = h.node.Path()

@@ -27,6 +27,7 @@ type Admission struct {
 	members *members.List
 
 	updating     sync.Mutex  // held by updateInvited, so that older keys do not replace newer ones
+	ignoredList  atomic.Bool // a configured peer counts this node as a member, and the node has not taken its list
 	trustReached atomic.Bool // Config.Trust is final here
 }
 
@@ -63,6 +64,12 @@ func (a *Admission) Members() *members.List { return a.members }
 // node takes over once validators with more than two thirds of the power have named it.
 func (a *Admission) NominateOwner(owner chain.Address) error {
 	return a.members.Nominate(owner, a.node.cfg.Now())
+}
+
+func (a *Admission) noteIgnored(from peer.ID) {
+	if a.node.connector.Configured(from) {
+		a.ignoredList.Store(true)
+	}
 }
 
 // isOpen reports whether the node admits everybody.

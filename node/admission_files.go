@@ -34,7 +34,8 @@ func (a *Admission) openMembers(firstRun bool) error {
 	}
 	closed := cfg.MembersOnly || wasMember
 	config := members.Config{
-		Genesis: genesis, Self: n.key.address, Seed: n.key.seed, Logger: n.log,
+		OnIgnored: a.noteIgnored,
+		Genesis:   genesis, Self: n.key.address, Seed: n.key.seed, Logger: n.log,
 		Document: doc, State: state, Closed: closed, Restored: firstRun, Validators: a.finalValidators,
 		Save:      func(line []byte) error { return newfile.Replace(cfg.FS, cfg.path(memberFile), line) },
 		SaveState: func(line []byte) error { return newfile.Replace(cfg.FS, cfg.path(groupFile), line) },

@@ -21,6 +21,7 @@ type Finality struct {
 	Validators []Validator // that make it, ascending by address
 	Validates  bool        // this node is one of them
 	Silent     string      // why this node does not vote although it is a validator, or ""
+	Awaits     string      // why the node does not follow the network yet: it lacks its trusted block. Otherwise ""
 	Conflict   error       // why nothing becomes final any more: more than a third of the power lied
 }
 
@@ -43,7 +44,7 @@ func (n *Node) Finality() (Finality, bool) {
 	for _, a := range slices.Sorted(maps.Keys(validators)) {
 		s.Validators = append(s.Validators, Validator{a, validators[a], state.LastVote[a], state.Evidence[a]})
 	}
-	if s.Validates {
+	if s.Awaits = n.awaitsTrusted(); s.Validates {
 		s.Silent = state.Silent
 	}
 	return s, true

@@ -67,10 +67,12 @@ func (n *Node) Checks() []Check {
 func checkPeers(n *Node) Check {
 	connected := len(n.net.Handshaked())
 	switch {
+	case n.admission.ignoredList.Load() && n.admission.isOpen():
+		return failed("peers", "restart the node with --members-only", "its bootstrap peer belongs to a closed group, but this node serves the chain to everybody")
 	case connected > 0:
 		return passed("peers", "%d connected", connected)
 	case n.connector.HasEntries():
-		return failed("peers", "run lp2pnode peers: it says why the bootstrap addresses fail", "none connected")
+		return failed("peers", "run lp2pnode peers: it says why the bootstrap addresses fail. If they close the connection, their group may admit only members: ask for an invitation", "none connected")
 	}
 	return passed("peers", "none connected: no other node of this chain is running")
 }

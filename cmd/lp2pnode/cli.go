@@ -107,6 +107,9 @@ func (c *cli) withNode(cmd *cobra.Command, run nodeAction) *cobra.Command {
 // withAdmin is withNode for commands that need the node's token.
 func (c *cli) withAdmin(cmd *cobra.Command, run nodeAction) *cobra.Command {
 	return c.withNode(cmd, func(ctx context.Context, node *client.Client, args []string) error {
+		if err := c.options.requireOwnNode(); err != nil {
+			return err
+		}
 		if _, err := authorize(ctx, node); err != nil {
 			return err
 		}
@@ -128,10 +131,27 @@ func (o *options) client() (*client.Client, error) {
 		// A directory without a chain has only keys, which any node can serve.
 		_, err := os.Stat(dir)
 		if found, _ := store.Exists(dir, vfs.Default); o.isFlag("data-dir") && (found || errors.Is(err, fs.ErrNotExist)) {
-			return nil, fmt.Errorf("no node with an API uses %s: start it with lp2pnode --data-dir %[1]s, or name another node with --api", shellQuote(dir))
+			return nil, errNoNode(dir)
 		}
 	}
 	return o.clientAt(reachable(addr.text)), nil
+}
+
+func errNoNode(dir string) error {
+	return fmt.Errorf("no node with an API uses %s: start it with lp2pnode --data-dir %[1]s, or name another node with --api", shellQuote(dir))
+}
+
+// requireOwnNode keeps a command from acting in the name of another node, if --data-dir names one
+// that has a key but has never run.
+func (o *options) requireOwnNode() error {
+	dir := o.node.DataDir
+	if _, err := os.Stat(vfs.Default.PathJoin(dir, "node.key")); err != nil || o.given("api") || !o.isFlag("data-dir") {
+		return nil
+	}
+	if _, err := store.ReadHolder(vfs.Default, dir); err != nil {
+		return errNoNode(dir)
+	}
+	return nil
 }
 
 // clientAt returns a client with the token of LP2P_TOKEN, or else with that of the data directory.

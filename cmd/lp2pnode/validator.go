@@ -91,10 +91,10 @@ func printValidators(out *printer, v *client.Validators) {
 		out.row(one.Address, cmp.Or(one.Name, "-"), fmt.Sprintf("%d of %d", one.Power, total), connected, voted, strings.Join(notes, ", "))
 	}
 	out.printf("\nBlock %d is final. Decision %d is under way.\n", v.Final.Height, v.Decision)
-	for _, problem := range []string{v.Silent, v.Conflict} {
-		if problem != "" {
-			out.printf("%s\n", problem)
-		}
+	if v.Conflict != "" {
+		out.printf("%s\n", v.Conflict)
+	} else if v.Silent != "" {
+		out.printf("This validator does not vote: %s\n", v.Silent)
 	}
 	shown := map[chain.Ballot]bool{}
 	for _, p := range v.Proposals {
@@ -144,6 +144,9 @@ func ballotText(v *client.Validators, b chain.Ballot, also chain.Address) string
 // --key names another.
 func (c *cli) withOrder(cmd *cobra.Command, run func(ctx context.Context, s *sender, arg string) error) *cobra.Command {
 	c.withSender(cmd, func(ctx context.Context, s *sender, args []string) error {
+		if err := c.options.requireOwnNode(); err != nil && !cmd.Flags().Changed("key") {
+			return err
+		}
 		s.asNode = true
 		return run(ctx, s, args[0])
 	})
@@ -188,7 +191,7 @@ If too few validators would be online after the change, the command warns. On a 
 		if err != nil {
 			return err
 		}
-		return c.showf(tx, "You propose to %s.\nIt takes effect when it has them all. lp2pnode validator list shows how far it is.\n", ballotText(before, b, s.key.Address()))
+		return c.showf(tx, "You propose to %s.\nIt takes effect when blocks have all these votes. lp2pnode validator list shows how far it is.\n", ballotText(before, b, s.key.Address()))
 	})
 }
 

@@ -24,6 +24,8 @@ type Config struct {
 	Document *Document               // from an earlier run; nil admits everybody, unless Closed is set
 	Save     func(line []byte) error // makes a new document durable
 	Trusts   func(peer.ID) bool      // whether a node without a document may become a member of this peer's group; nil trusts nobody
+	// OnIgnored, if not nil, gets each other peer whose list admits this node. It must not call the List.
+	OnIgnored func(peer.ID)
 
 	Closed   bool // without a document, admit only the peers that Trusts accepts
 	Restored bool // Document may be old, so the owner changes it only after it has seen a peer's
@@ -234,7 +236,7 @@ func (l *List) adopt(from peer.ID, line []byte, theirs State) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.doc == nil {
-		return l.adoptFirst(next, theirs, trusted)
+		return l.adoptFirst(from, next, theirs, trusted)
 	}
 	// The document counts before the nominations, so that a new owner starts from the last list of
 	// the old one. It counts again after them, since they may name its owner.
@@ -251,11 +253,14 @@ func (l *List) adopt(from peer.ID, line []byte, theirs State) error {
 
 // adoptFirst takes the first list of a new member. It takes the peer's validators too, since the
 // chain of a new node begins with validators that may have left long ago. The caller holds mu.
-func (l *List) adoptFirst(next *Document, theirs State, trusted bool) error {
+func (l *List) adoptFirst(from peer.ID, next *Document, theirs State, trusted bool) error {
 	if !contains(next.Members, l.cfg.Self) && !theirs.admits(l.cfg.Self) {
 		return nil
 	}
 	if !trusted {
+		if l.cfg.OnIgnored != nil {
+			l.cfg.OnIgnored(from)
+		}
 		l.warnOpen.Do(func() {
 			l.cfg.Logger.Warn("a peer counts this node as a member of a closed group, but this node admits everybody",
 				"owner", next.Owner, "fix", "if this is your group, restart with --members-only and --bootstrap")

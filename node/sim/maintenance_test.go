@@ -316,3 +316,16 @@ func TestTwoValidatorsWithoutTheirDisksVoteAgain(t *testing.T) {
 		s.awaitNewFinal(30*time.Second, s.Nodes...)
 	})
 }
+
+func TestValidatorThatOpensItsGroupIsNotReady(t *testing.T) {
+	tier.Need(t, tier.Simulation)
+	synctest.Test(t, func(t *testing.T) {
+		l := foundConsortium(t, 0)
+		n := l.team[1]
+		l.Leave(n)
+		n.loseDisk()
+		n.configure, n.entries = nil, addrsOf(l.others(n))
+		l.Restart(n)
+		l.await("a failed check", time.Minute, func() bool { return strings.Contains(n.Node.Checks()[0].Fix, "--members-only") })
+	})
+}
