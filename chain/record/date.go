@@ -27,6 +27,9 @@ func (v *verifier) accept() {
 	default:
 		v.acceptDated(r.Tip.Timestamp)
 		v.explain("The time is that of block %d. It holds if at least one miner of blocks %d to %[1]d had the right time.", r.Tip.Height, r.Header.Height)
+		if v.rules == nil {
+			v.explain("It also assumes a chain without validators, which the receipt does not show. To check that, add --genesis FILE.")
+		}
 	}
 }
 

@@ -53,6 +53,7 @@ func TestVerdictVectors(t *testing.T) {
 func TestBasisNamesLimitsAndRemedies(t *testing.T) {
 	b := newBranch(params("union", "authority"), 4, sender, "a text")
 	final, plain := b.receipt(0, 3, 1, 2, 3), b.receipt(0, 3)
+	mined := newBranch(params("mined", "pow"), 4, sender, "a text").receipt(0, 3)
 	fetch := "lp2pnode receipt " + final.Transaction.ID().String()
 	foreign := &record.Node{Genesis: must(chain.NewRules(params("other", "pow"))), Block: plain.Tip.Hash}
 	for _, row := range []struct {
@@ -60,6 +61,7 @@ func TestBasisNamesLimitsAndRemedies(t *testing.T) {
 		options record.Options
 		want    string
 	}{
+		{mined, record.Options{Trust: &mined.Tip.Hash}, "It also assumes a chain without validators, which the receipt does not show. To check that, add --genesis"},
 		{final, record.Options{Genesis: b.rules}, "keys of former validators, add --trust"},
 		{final, record.Options{Genesis: b.rules}, "plus 10 s, because validators vote for no older block. Validators of release 43feaf4 do not"},
 		{final, record.Options{Trust: &b.blocks[4].Hash}, fetch + " --at " + b.hash(4)},

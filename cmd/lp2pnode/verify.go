@@ -51,6 +51,12 @@ trust you have nothing to compare. With --genesis FILE it needs no node.`,
 				return usagef("RECEIPT is missing; see lp2pnode verify --help")
 			case v.from == "" && cmd.Flags().Changed("from"):
 				return usagef("--from is empty: pass the address that must have signed the record")
+			case v.file == "" && cmd.Flags().Changed("file"):
+				return usagef("--file is empty: pass the file to compare with the recorded one")
+			case v.trust == "" && cmd.Flags().Changed("trust"):
+				return usagef("--trust is empty: pass the hash of a block that you trust")
+			case v.genesis == "" && cmd.Flags().Changed("genesis"):
+				return usagef("--genesis is empty: pass the genesis file of the chain")
 			case v.html == (len(args) > 0):
 				return usagef("want either RECEIPT or --html; see lp2pnode verify --help")
 			case v.html:

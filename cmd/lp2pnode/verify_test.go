@@ -131,3 +131,11 @@ func TestVerdictVectorsInTheAPI(t *testing.T) {
 		}
 	}
 }
+
+func TestEmptyFlagSkipsNoCheck(t *testing.T) {
+	for _, flag := range []string{"--file", "--trust", "--genesis", "--from"} {
+		if code, out, stderr := runVerify(t, vectorReceipts(t)[0], "--api", "off", flag, ""); code != exitUsage || !strings.Contains(stderr, flag+" is empty") {
+			t.Errorf("%s: exit %d, %s%s", flag, code, out, stderr)
+		}
+	}
+}

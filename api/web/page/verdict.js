@@ -44,7 +44,9 @@ function provenTime(v, { header, tip, finality }) {
         : `To prove a date, ${finality ? "choose the genesis file" : "get a receipt that validators have signed"}.`)];
   }
   return [date(tip.timestamp),
-    `The time holds if at least one miner of blocks ${header.height} to ${tip.height} had the right time.`];
+    `The time holds if at least one miner of blocks ${header.height} to ${tip.height} had the right time.`
+    + (v.genesis ? "" : " It also assumes a chain without validators, which the receipt does not show. "
+      + "To check that, choose the genesis file.")];
 }
 
 /**
