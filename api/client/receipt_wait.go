@@ -3,32 +3,48 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
+	"math"
 	"net/http"
+	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
 // WaitForReceipt waits until a transaction has a receipt that leads to a final block, or has 6
 // confirmations on a chain without validators. It calls progress, if not nil, before each wait.
-// It fails if the node does not have the transaction. Once the node has answered, it may restart.
+// It fails if the node does not have the transaction. Once the node has answered, it may be away
+// until ctx ends, as with WaitFor. Meanwhile progress gets the last status.
 func (c *Client) WaitForReceipt(ctx context.Context, id chain.Hash, progress func(*TxStatus)) (*chain.Receipt, error) {
+	return c.waitForReceipt(ctx, id, math.MaxInt64, progress)
+}
+
+// waitForReceipt gives up when the node has failed for longer than outage.
+func (c *Client) waitForReceipt(ctx context.Context, id chain.Hash, outage time.Duration, progress func(*TxStatus)) (*chain.Receipt, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	node, err := c.Status(ctx)
 	if err != nil {
 		return nil, err
 	}
+	last, answered := &TxStatus{ID: id, State: StateUnknown}, time.Now()
 	for changes := (watcher{client: c}); ctx.Err() == nil; changes.wait(ctx, nil) {
 		s, err := c.Transaction(ctx, id)
 		var r *chain.Receipt
 		if err == nil {
+			last = s
 			r, err = c.settledReceipt(ctx, s, node.Final != nil)
 		}
 		if r != nil || err != nil && !mayPass(err) {
 			return r, err
 		}
-		if s != nil && progress != nil {
-			progress(s)
+		if err == nil {
+			answered = time.Now()
+		} else if time.Since(answered) > outage {
+			return nil, fmt.Errorf("gave up after %s: %w", outage, err)
+		}
+		if progress != nil {
+			progress(last)
 		}
 	}
 	return nil, ctx.Err()

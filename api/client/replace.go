@@ -104,6 +104,7 @@ func compareNonces(a, b *chain.Transaction) int { return cmp.Compare(a.Nonce, b.
 
 // Replace signs a pending transaction again with a higher fee, and waits like Send. The nonce stays,
 // so the chain takes only one of the two. A Sender that waits for the old one accepts the new one.
+// Records in SenderConfig.Dir that the node lacks count as pending.
 //
 // The zero id means all of the key's transactions with a lower fee, among the first 1,000 of the
 // pool. If the node does not accept a replacement, Replace returns only an error.
@@ -112,7 +113,7 @@ func (s *Sender) Replace(ctx context.Context, opts SendOptions, id chain.Hash, f
 	if err != nil {
 		return nil, err
 	}
-	txs, err := s.replaceable(ctx, id, fee)
+	txs, err := s.replaceable(ctx, rules, id, fee)
 	if err != nil {
 		return nil, err
 	}
@@ -139,13 +140,23 @@ func (s *Sender) Replace(ctx context.Context, opts SendOptions, id chain.Hash, f
 }
 
 // replaceable returns the transactions that Replace is asked to replace.
-func (s *Sender) replaceable(ctx context.Context, id chain.Hash, fee uint64) ([]*chain.Transaction, error) {
+func (s *Sender) replaceable(ctx context.Context, rules *chain.Rules, id chain.Hash, fee uint64) ([]*chain.Transaction, error) {
+	unsent, err := s.unsent(ctx, rules, id)
+	if err != nil {
+		return nil, err
+	}
 	if id == (chain.Hash{}) {
 		txs, err := s.client.pendingOf(ctx, s.from)
+		txs = append(txs, unsent...)
+		slices.SortStableFunc(txs, compareNonces)
+		txs = slices.CompactFunc(txs, func(a, b *chain.Transaction) bool { return a.Nonce == b.Nonce })
 		if txs = slices.DeleteFunc(txs, func(tx *chain.Transaction) bool { return tx.Fee >= fee }); err == nil && len(txs) == 0 {
 			err = fmt.Errorf("%s has no pending transaction with a fee below %d", s.from, fee)
 		}
 		return txs, err
+	}
+	if len(unsent) > 0 {
+		return unsent[:1], nil
 	}
 	switch status, err := s.client.Transaction(ctx, id); {
 	case err != nil:

@@ -90,7 +90,7 @@ const (
 )
 
 // ErrUndecided means that a call has ended before the outcome was known. If you send the same
-// again without SendOptions.Once, the chain may get it twice.
+// again without SendOptions.Once, the chain may get it twice: use Sender.Resume.
 var ErrUndecided = errors.New("the outcome is not known yet")
 
 // Sent is the result for one transaction.
@@ -149,7 +149,7 @@ func (s *Sender) record(ctx context.Context, opts SendOptions, data string) (*ch
 		return nil, err
 	}
 	id := sent[0].Transaction.ID()
-	r, err := s.client.WaitForReceipt(ctx, id, nil)
+	r, err := s.client.waitForReceipt(ctx, id, s.cfg.RetryFor, nil)
 	if err != nil {
 		return nil, fmt.Errorf("transaction %s is recorded, but for its receipt %w: %w", id, ErrUndecided, err)
 	}
@@ -173,6 +173,7 @@ type item struct {
 	want    chain.Transaction
 	once    bool
 	pinned  bool       // it replaces another transaction, so it has no other nonce
+	resumed bool       // another call has signed it, so it has no other nonce
 	looked  bool       // once: the pool was searched for its data, and the chain up to checked
 	checked uint64     // a height
 	offered chain.Hash // the tip when it was last submitted again

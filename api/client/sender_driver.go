@@ -141,7 +141,7 @@ func (d *driver) round(ctx context.Context) error {
 		return err
 	}
 	defer d.box.Unlock()
-	return runSteps(ctx, d.look, d.checkNode, d.prune, d.reuse, d.resubmit, d.submitNew)
+	return runSteps(ctx, d.look, d.checkNode, d.prune, d.reuse, d.raiseFees, d.resubmit, d.submitNew)
 }
 
 func runSteps(ctx context.Context, steps ...func(context.Context) error) error {
@@ -161,15 +161,15 @@ func (d *driver) connect(ctx context.Context) (err error) {
 	if d.rules, err = d.fetchRules(ctx); err != nil {
 		return err
 	}
-	d.box = outbox.New(d.boxDir(), d.rules)
+	d.box = outbox.New(d.boxDir(d.rules), d.rules)
 	return nil
 }
 
-func (d *driver) boxDir() string {
-	if d.cfg.Dir == "" {
+func (s *Sender) boxDir(rules *chain.Rules) string {
+	if s.cfg.Dir == "" {
 		return ""
 	}
-	return filepath.Join(d.cfg.Dir, fmt.Sprintf("%.32s-%s", d.rules.Genesis().Hash, d.from))
+	return filepath.Join(s.cfg.Dir, fmt.Sprintf("%.32s-%s", rules.Genesis().Hash, s.from))
 }
 
 // look reads the status of the node, and the account.
@@ -196,7 +196,7 @@ func (d *driver) checkNode(ctx context.Context) error {
 		return nil
 	}
 	// The node is behind, unless the chain was started again from its genesis or rolled back.
-	restarted := s.TipTimestamp > mark.Time || s.Peers == 0 && s.MiningPaused == ""
+	restarted := s.TipTimestamp > mark.Time || s.Peers == 0 && s.Mining
 	if s.Final != nil {
 		final, err := d.client.Headers(ctx, s.Final.Height, 1)
 		if err != nil {
@@ -210,7 +210,7 @@ func (d *driver) checkNode(ctx context.Context) error {
 	}
 	err := fmt.Errorf("the node at %s is behind, and lacks recorded transactions of this key: wait, or use another node", d.client.base)
 	if d.cfg.Dir != "" {
-		err = fmt.Errorf("%w (if the chain was started again, remove %s)", err, d.boxDir())
+		err = fmt.Errorf("%w (if the chain was started again, remove %s)", err, d.boxDir(d.rules))
 	}
 	return err
 }

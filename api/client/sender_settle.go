@@ -73,7 +73,9 @@ func (d *driver) decide(it *item, winner *chain.Transaction, at Location) {
 		d.setState(it, SendPending)
 	case !settled:
 		d.setState(it, SendUnknown)
-	case it.pinned || it.want.Amount > 0:
+	case (it.pinned || it.resumed) && it.want.Amount == 0:
+		d.refuse(it, fmt.Errorf("transaction %s has lost nonce %d to %s; a command that waited for the record sends it again by itself, so send it again only if none did", it.Transaction.ID(), winner.Nonce, winner.ID()))
+	case it.want.Amount > 0:
 		d.refuse(it, fmt.Errorf("transaction %s has used nonce %d: send yours again", winner.ID(), winner.Nonce))
 	default:
 		d.set(it, Sent{})

@@ -112,3 +112,32 @@ func (d *driver) check(t chain.Transaction, lowestFee uint64) error {
 	}
 	return nil
 }
+
+// raiseFees replaces continued records that the node lacks, if a new record would pay more. Nonce
+// and data stay, so the entry in the outbox stands for the replacement too.
+func (d *driver) raiseFees(ctx context.Context) error {
+	fees, spent := feeTable{}, d.pendingCost()
+	raised := map[chain.Hash]*chain.Transaction{} // items with equal data share a transaction
+	for _, it := range d.filter(d.isMissing) {
+		old, t := it.Transaction, it.want
+		if !it.once && !it.resumed || t.To != "" || old.Nonce < d.account.NextNonce {
+			continue
+		}
+		if raised[old.ID()] == nil {
+			t.Nonce, t.Fee = old.Nonce, old.Fee
+			lowest, err := d.setFee(ctx, &t, fees)
+			if err != nil {
+				return err
+			}
+			if t.Fee <= old.Fee || spent+t.Fee-old.Fee > d.account.Balance || d.check(t, lowest) != nil {
+				continue
+			}
+			if raised[old.ID()], err = d.signReplacement(d.rules, t); err != nil {
+				return err
+			}
+			spent += t.Fee - old.Fee
+		}
+		d.set(it, Sent{State: SendUnknown, Transaction: raised[old.ID()], Reused: it.Reused})
+	}
+	return nil
+}

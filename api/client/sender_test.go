@@ -254,31 +254,62 @@ func TestWaitingSenderAcceptsTheReplacement(t *testing.T) {
 func TestOutboxDoesNotStopAChainThatWasStartedAgain(t *testing.T) {
 	old, fresh, cfg := newTestNode(t), newTestNode(t), client.SenderConfig{Dir: t.TempDir()}
 	send(t, old.sender(cfg), old.mining(func(chain.Hash) {}), "old")
+	nodetest.Await(t, "a later tip", func() bool {
+		fresh.mine(1)
+		a, errA := old.api.Status(t.Context())
+		b, errB := fresh.api.Status(t.Context())
+		return errA == nil && errB == nil && b.TipTimestamp > a.TipTimestamp
+	})
 	send(t, fresh.sender(cfg), noWait, "new")
 	fresh.want("new")
-}
-
-// withPeer is a transport by which a node reports a peer.
-type withPeer struct{}
-
-func (withPeer) RoundTrip(r *http.Request) (*http.Response, error) {
-	resp, err := http.DefaultTransport.RoundTrip(r)
-	if err != nil || r.URL.Path != "/v1/status" {
-		return resp, err
-	}
-	defer resp.Body.Close()
-	raw, err := io.ReadAll(resp.Body)
-	resp.Body = io.NopCloser(strings.NewReader(strings.Replace(string(raw), `"peers":0`, `"peers":1`, 1)))
-	return resp, err
 }
 
 // TestNodeThatIsBehindGetsNothing matters because "old" would get nonce 1, which is free.
 func TestNodeThatIsBehindGetsNothing(t *testing.T) {
 	ahead, behind, cfg := newTestNode(t), newTestNode(t), client.SenderConfig{Dir: t.TempDir(), RetryFor: time.Nanosecond}
-	behind.api.HTTP.Transport = withPeer{}
 	send(t, ahead.sender(cfg), ahead.mining(func(chain.Hash) {}), "old")
 	if _, err := behind.sender(cfg).Send(t.Context(), once, records("new", "old")...); err == nil || !strings.Contains(err.Error(), "is behind") {
 		t.Errorf("got %v", err)
 	}
 	behind.want()
+}
+
+func TestOutboxEntriesBelowTheMinimumFeeGetIn(t *testing.T) {
+	for _, how := range []string{"repeat", "fee", "resume", "replace", "replace all"} {
+		lost, n, cfg := newTestNode(t), newTestNode(t), client.SenderConfig{Dir: t.TempDir()}
+		id := send(t, lost.sender(cfg), once, "a")[0].Transaction.ID()
+		n.Ledger().Pool().SetMinFee(1)
+		fee := uint64(1)
+		if how == "fee" {
+			fee, cfg.Fee = 3, &fee
+		}
+		var sent []client.Sent
+		var err error
+		switch s := n.sender(cfg); how {
+		case "resume":
+			sent, err = s.Resume(t.Context(), noWait, id)
+		case "replace":
+			sent, err = s.Replace(t.Context(), noWait, id, fee)
+		case "replace all":
+			sent, err = s.Replace(t.Context(), noWait, chain.Hash{}, fee)
+		default:
+			sent = send(t, s, once, "a", "a")
+		}
+		if err != nil || sent[0].Transaction.Fee != fee {
+			t.Fatalf("%s: got %+v, %v", how, sent, err)
+		}
+		send(t, n.sender(cfg), once, "a", "b")
+		n.want("a", "b")
+	}
+}
+
+func TestLostReplacementWarnsOfTheWaitingCommand(t *testing.T) {
+	a, b := newTestNode(t), newTestNode(t)
+	send(t, b.sender(client.SenderConfig{}), noWait, "rival")
+	s := a.sender(client.SenderConfig{})
+	id := send(t, s, noWait, "x")[0].Transaction.ID()
+	if _, err := s.Replace(t.Context(), a.mining(func(chain.Hash) { b.mine(1, a) }), id, 1); err == nil || !strings.Contains(err.Error(), "only if none did") {
+		t.Errorf("got %v", err)
+	}
+	a.want("rival")
 }
