@@ -26,7 +26,8 @@ func newRecord(c *cli) *cobra.Command {
 can read a record, and nobody can remove it. If FILE is a directory, the command records each
 file in it and below it, and names what it leaves out. If FILE is -, it reads standard input.
 
-Your key records a file only once, so you can repeat a command that was interrupted.
+Your key records a file only once, so you can repeat a command that was interrupted. After
+--text, --again or standard input, use --resume instead.
 
 The state "recorded" means that the record is final, or has 6 confirmations on a chain without
 validators. Until then it is "pending". The command waits if validators can make it final
@@ -41,6 +42,7 @@ without a node.`,
 	cmd.Flags().BoolVar(&r.again, "again", false, "Record a file even if your key has recorded it before.")
 	cmd.Flags().StringVar(&r.receipt, "receipt", "", "Wait for confirmation, and write the receipt to this new `FILE`.")
 	cmd.Flags().StringVar(&r.replace, "replace", "", "Raise the fee of your pending transaction with this `ID`, or of all, to --fee.")
+	cmd.Flags().StringVar(&r.resume, "resume", "", "Continue your interrupted record with this `ID`, or all.")
 	return c.withSender(cmd, func(ctx context.Context, s *sender, args []string) error {
 		r.sender, s.wait, s.waitBriefly = s, s.wait || r.receipt != "", !cmd.Flags().Changed("wait")
 		return r.run(ctx, first(args))
@@ -51,17 +53,21 @@ without a node.`,
 type recorder struct {
 	*cli
 	*sender
-	text, receipt, replace string
-	embed, hidden, again   bool
+	text, receipt, replace, resume string
+	embed, hidden, again           bool
 }
 
 func (r *recorder) run(ctx context.Context, file string) error {
 	info, err := os.Stat(file)
 	switch {
+	case r.resume != "" && (file+r.text+r.receipt+r.replace != "" || r.embed || r.again):
+		return usagef("--resume makes no new record: leave out FILE, --text, --embed, --again, --receipt and --replace")
+	case r.resume != "":
+		return r.continueSent(ctx, "--resume", r.resume)
 	case r.replace != "" && (file+r.text+r.receipt != "" || r.embed || r.again):
 		return usagef("--replace changes only the fee: leave out FILE, --text, --embed, --again and --receipt")
 	case r.replace != "":
-		return r.raiseFee(ctx)
+		return r.continueSent(ctx, "--replace", r.replace)
 	case (r.text == "") == (file == ""):
 		return usagef("want either FILE or --text TEXT; see lp2pnode record --help")
 	case file == "" && r.embed:
@@ -124,15 +130,15 @@ func (r *recorder) explainSize(subject string, err error) error {
 	return err
 }
 
-// raiseFee is record --replace.
-func (r *recorder) raiseFee(ctx context.Context) (err error) {
+// continueSent is record --replace and record --resume.
+func (r *recorder) continueSent(ctx context.Context, flag, which string) (err error) {
 	var id chain.Hash
-	if r.replace != "all" {
-		if id, err = parseID(r.replace); err != nil || id == (chain.Hash{}) {
-			return usagef("--replace: want all, or the id of a transaction, got %.80q", r.replace)
+	if which != "all" {
+		if id, err = parseID(which); err != nil || id == (chain.Hash{}) {
+			return usagef("%s: want all, or the id of a transaction, got %.80q", flag, which)
 		}
 	}
-	if r.fee == "" {
+	if r.replace != "" && r.fee == "" {
 		return usagef("--replace needs the new fee: pass --fee UNITS")
 	}
 	var t chain.Transaction
@@ -140,18 +146,23 @@ func (r *recorder) raiseFee(ctx context.Context) (err error) {
 		return err
 	}
 	results, err := r.watch(ctx, 0, func(ctx context.Context, opts client.SendOptions) ([]client.Sent, error) {
+		if r.resume != "" {
+			return r.library.Resume(ctx, opts, id)
+		}
 		return r.library.Replace(ctx, opts, id, t.Fee)
 	})
-	if len(results) == 0 {
+	if len(results) == 0 && err != nil {
 		return r.explainBalance(ctx, err)
 	}
-	if r.replace != "all" {
+	if which != "all" {
 		return r.showSent(r.conclude(ctx, results[0]))
 	}
 	list := []*sent{}
 	for _, result := range results {
 		if result.Transaction != nil {
 			list = append(list, newSent(result))
+		} else if !errors.Is(err, result.Err) {
+			fmt.Fprintln(r.err, printable(result.Err.Error()))
 		}
 	}
 	return errors.Join(err, show(r.cli, func(out *printer, list []*sent) {

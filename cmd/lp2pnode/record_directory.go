@@ -28,6 +28,7 @@ type recordedFile struct {
 type directoryReport struct {
 	line   *progress
 	listed []recordedFile
+	resume string // with --again, the command that continues the signed records
 
 	recorded, pending int
 	skipped, failed   int // left out by rule, or after an error
@@ -55,7 +56,11 @@ func (r *recorder) recordDirectory(ctx context.Context, path string) error {
 	}
 	r.once = !r.again
 	report := &directoryReport{line: r.progress("reading"), listed: []recordedFile{}}
-	for next := 0; next < len(entries) && err == nil; {
+	if r.again {
+		report.resume = r.resumeCommand("all")
+	}
+	next := 0
+	for next < len(entries) && err == nil {
 		var files []string
 		var txs []chain.Transaction
 		for size := 0; next < len(entries) && size < maxChunkBytes && ctx.Err() == nil; next++ {
@@ -63,13 +68,16 @@ func (r *recorder) recordDirectory(ctx context.Context, path string) error {
 			file := filepath.Join(path, entries[next].Path)
 			if data, err := r.readEntry(ctx, dir, entries[next]); err == nil {
 				files, txs, size = append(files, file), append(txs, chain.Transaction{Data: data}), size+len(data)
-			} else if ctx.Err() == nil {
+			} else if ctx.Err() == nil || r.again {
 				report.leaveOut(file, err)
 			}
 		}
-		if err = ctx.Err(); err == nil {
+		if err = ctx.Err(); err == nil || r.again { // after an interrupt, this only names the files
 			err = r.recordChunk(ctx, report, files, txs)
 		}
+	}
+	for ; r.again && next < len(entries); next++ {
+		report.leaveOut(filepath.Join(path, entries[next].Path), cmp.Or(entries[next].Err, errors.New("the command ended before it")))
 	}
 	report.line.end()
 	err = cmp.Or(err, show(r.cli, printRecorded)(report.listed, nil))
@@ -99,6 +107,9 @@ func (r *recorder) recordChunk(ctx context.Context, report *directoryReport, fil
 			report.leaveOut(files[i], r.explainSize("it", result.Err))
 			continue
 		case client.SendUnknown:
+			if r.again {
+				report.line.note(fmt.Sprintf("not known yet %q: transaction %s", files[i], result.Transaction.ID()))
+			}
 			err = cmp.Or(err, result.Err)
 			continue
 		case client.SendPending:
@@ -151,10 +162,18 @@ func (d *directoryReport) summarize(path string, entries int) error {
 		d.line.note(fmt.Sprintf("Your key has sent %s before. To make new records, pass --again.", count(reused, "file")))
 	}
 	switch {
+	case d.resume != "" && unknown+d.pending+d.failed > 0:
+		d.line.note("Do not repeat the command: with --again it doubles records, and without it reports the earlier ones.")
+		if open := unknown + d.pending; open > 0 {
+			d.line.note(fmt.Sprintf("To finish %s, run %s", count(open, "open record"), d.resume))
+		}
+		if d.failed > 0 {
+			d.line.note("For each file that is left out, run lp2pnode record FILE --again.")
+		}
 	case unknown > 0:
-		d.line.note(fmt.Sprintf("The outcome of %s is not known yet. To continue, repeat the command (without --again).", count(unknown, "other file")))
+		d.line.note(fmt.Sprintf("The outcome of %s is not known yet. To continue, repeat the command.", count(unknown, "other file")))
 	case d.pending > 0:
-		d.line.note("Pending files are not recorded yet. To make sure, repeat the command with --wait (without --again).")
+		d.line.note("Pending files are not recorded yet. To make sure, repeat the command with --wait.")
 	}
 	switch {
 	case d.failed > 0:

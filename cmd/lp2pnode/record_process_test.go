@@ -3,14 +3,20 @@ package main_test
 import (
 	"bytes"
 	"context"
+	"crypto/ed25519"
 	"encoding/json"
 	"fmt"
 	"io/fs"
+	"maps"
 	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -109,7 +115,7 @@ func (j *recordingJob) run(t *testing.T, nodes []*process) {
 		ctx, kill := context.WithCancel(t.Context())
 		j.kill.Store(&kill)
 		listed, stderr := runRecord(ctx, nodes[rand.IntN(len(nodes))], j.args...)
-		if ctx.Err() != nil {
+		if ctx.Err() != nil && listed == nil {
 			j.kills++
 		}
 		kill()
@@ -151,12 +157,12 @@ func TestJobsThatShareAKeyRecordExactlyOnce(t *testing.T) {
 			a, err := p.API.Account(t.Context(), key.Address())
 			return t.Failed() || err == nil && a.NextNonce > uint64(crash*count*files/crashes)
 		})
-		p.Kill()
 		for _, i := range rand.Perm(count)[:count/2] {
 			if kill := jobs[i].kill.Load(); kill != nil {
 				(*kill)()
 			}
 		}
+		p.Kill()
 		p.Args = append(p.Args, "--api", strings.TrimPrefix(p.API.URL(), "http://")) // where jobs wait for it
 		p.run()
 	}
@@ -176,8 +182,8 @@ func TestJobsThatShareAKeyRecordExactlyOnce(t *testing.T) {
 		}
 	}
 	a, err := n.nodes[3].API.Account(t.Context(), key.Address())
-	if want := count*files + len(n.nodes); err != nil || len(onChain) != want || a.Pending != 0 {
-		t.Errorf("want %d transactions and none pending, got %d, %+v, %v", want, len(onChain), a, err)
+	if want := count*files + len(n.nodes); err != nil || len(onChain) != want || a.Pending != 0 || kills == 0 {
+		t.Errorf("want %d transactions after killed jobs, and none pending, got %d after %d, %+v, %v", want, len(onChain), kills, a, err)
 	}
 	t.Logf("%d transactions after %d killed jobs and %d killed nodes", len(onChain), kills, crashes)
 }
@@ -237,5 +243,53 @@ func TestSuggestedCommandGetsAStuckRecordIn(t *testing.T) {
 	command(t, strings.Fields(strings.NewReplacer("'", "", `"`, "").Replace(suggested.FindStringSubmatch(out.String())[1]))...)
 	if err := waiting.Wait(); err != nil || !regexp.MustCompile(`(?s)fee +1\n.*state +recorded`).MatchString(out.String()) || len(dataOnChain(t, p)) != 1 {
 		t.Errorf("want one record with fee 1, got %v\n%s", err, &out)
+	}
+}
+
+// beforeSubmission returns the URL of a proxy for a node. It drops the first submission unless pass
+// returns true.
+func beforeSubmission(t *testing.T, p *process, pass func() bool) string {
+	var seen atomic.Bool
+	proxy := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
+		r.Out.URL.Scheme, r.Out.URL.Host, _ = strings.Cut(p.API.URL(), "://")
+	}}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodPost || seen.Swap(true) || pass() {
+			proxy.ServeHTTP(w, r)
+		}
+	}))
+	t.Cleanup(server.Close)
+	return server.URL
+}
+
+func TestRefusalInABatchAndKilledTextDoubleNothing(t *testing.T) {
+	tier.Need(t, tier.Processes)
+	t.Parallel()
+	key := keys.Generate()
+	p, home := startValidators(t, 1, 0, authorityFor(key, "500ms"), func(int) []string { return nil }).nodes[0], homeWith(t, key)
+	rival := chain.Transaction{From: key.Address(), Nonce: 1, Fee: 9, Data: "rival"} // the node refuses the second file for it
+	rival.Signature = chain.Signature(ed25519.Sign(key.Private(), rival.SignedBytes(p.Status().Genesis)))
+	listed, stderr := runRecord(t.Context(), p, append(newRecordingJob(t, 1, 3, home).args, "--api", beforeSubmission(t, p, func() bool {
+		if _, err := p.API.Submit(t.Context(), chain.NewTransaction(rival)); err != nil {
+			t.Error(err)
+		}
+		return true
+	}))...)
+	if len(listed) != 3 {
+		t.Fatalf("want 3 files, got %v, %s", listed, stderr)
+	}
+
+	ctx, kill := context.WithCancel(t.Context())
+	defer kill()
+	dead := make(chan struct{})
+	_, stderr = runRecord(ctx, p, "--text", "killed", "--data-dir", home, "--api", beforeSubmission(t, p, func() bool { kill(); <-dead; return false }))
+	if close(dead); ctx.Err() == nil || len(dataOnChain(t, p)) != 4 {
+		t.Fatalf("the job was not killed at its submission: %s", stderr)
+	}
+	for range 2 {
+		command(t, "record", "--resume", "all", "--wait", "--api", p.API.URL(), "--data-dir", home)
+	}
+	if data := slices.Sorted(maps.Values(dataOnChain(t, p))); len(data) != 5 || data[0] != "killed" || data[1] != "rival" || len(slices.Compact(data)) != 5 {
+		t.Errorf("want two texts and three files, got %q", data)
 	}
 }

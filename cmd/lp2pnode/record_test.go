@@ -1,9 +1,11 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -14,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/lp2pnode/lp2pnode/api"
+	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
@@ -118,5 +121,50 @@ func TestReceiptNeedsNoThirdBlock(t *testing.T) {
 	defer server.Close()
 	if code, out, err := execute(t, nil, "receipt", id.String(), "--api", server.URL); code != exitSuccess || !strings.Contains(out, `"finality"`) {
 		t.Errorf("exit %d, %s%s", code, out, err)
+	}
+}
+
+// TestInterruptedRecordIsResumed interrupts commands at a submission that the node never gets.
+func TestInterruptedRecordIsResumed(t *testing.T) {
+	n, dir := nodetest.Open(t, nodetest.Config()), t.TempDir()
+	write(t, filepath.Join(dir, "a"), "x")
+	handler, interrupts := api.New(n, api.Config{}), make(chan func(), 1)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		if req.Method == http.MethodPost && len(interrupts) > 0 {
+			(<-interrupts)()
+			_, _ = io.Copy(io.Discard, req.Body)
+			<-req.Context().Done()
+			return
+		}
+		handler.ServeHTTP(w, req)
+	}))
+	defer server.Close()
+	env := []string{"LP2P_API=" + server.URL, "LP2P_DATA_DIR=" + t.TempDir()}
+	execute(t, env, "key", "new", "--no-passphrase")
+	for i, args := range [][]string{{"record", "--text", "x"}, {"record", dir, "--again"}, {"record", dir, "--again"}} {
+		ctx, interrupt := context.WithCancel(t.Context())
+		interrupts <- interrupt
+		var out strings.Builder
+		run(ctx, args, env, strings.NewReader(""), &out, &out)
+		advice := regexp.MustCompile(`record --resume \w+`).FindString(out.String())
+		if advice == "" {
+			t.Fatalf("%s: no advice in %s", args, &out)
+		}
+		for range 2 {
+			if code, out, err := execute(t, env, strings.Fields(advice)...); code != exitSuccess || n.Ledger().Pool().Len() != i+1 {
+				t.Fatalf("%s: exit %d, pool %d, %s%s", advice, code, n.Ledger().Pool().Len(), out, err)
+			}
+		}
+	}
+}
+
+func TestWaitSaysOnceThatTheNodeIsAway(t *testing.T) {
+	server := httptest.NewServer(http.NotFoundHandler())
+	defer server.Close()
+	var out strings.Builder
+	w := newWaiter(&cli{err: &out}, client.New(server.URL), chain.Hash{})
+	w.warn(t.Context())
+	if w.warn(t.Context()); strings.Count(out.String(), "to come back") != 1 {
+		t.Errorf("got %q", &out)
 	}
 }

@@ -113,6 +113,8 @@ func (s *sender) conclude(ctx context.Context, r client.Sent) (tx *sent, err err
 		return nil, s.explainBalance(ctx, r.Err)
 	case s.once:
 		err = fmt.Errorf("%w; to continue, repeat the command", r.Err)
+	case r.Transaction.To == "":
+		err = fmt.Errorf("%w; it may still reach the chain, so do not send it again, but run %s", r.Err, s.resumeCommand(tx.ID.String()))
 	default:
 		err = fmt.Errorf("%w; it may still reach the chain, see lp2pnode tx %s", r.Err, tx.ID)
 	}
@@ -120,6 +122,11 @@ func (s *sender) conclude(ctx context.Context, r client.Sent) (tx *sent, err err
 		fmt.Fprintln(s.keys.err, printable(err.Error()))
 	}
 	return tx, err
+}
+
+// resumeCommand returns the command that continues a record, or all.
+func (s *sender) resumeCommand(id string) string {
+	return fmt.Sprintf("lp2pnode record --resume %s --wait --key %s%s", id, s.key.Address(), s.keys.nodeFlags())
 }
 
 // prepare checks a transaction, gives it the fee of --fee, and makes the client.Sender.

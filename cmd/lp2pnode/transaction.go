@@ -49,7 +49,7 @@ command fails if the transaction is replaced or expires, and if the node does no
 		if err := show(c, printTx)(status, err); err != nil || status.State != client.StateUnknown {
 			return err
 		}
-		return fmt.Errorf("the node at %s does not know transaction %s: check the id, or ask another node with --api", node.URL(), id)
+		return fmt.Errorf("the node at %s does not know transaction %s: check the id, or ask another node with --api; if record left its outcome open, do not repeat that command, but run lp2pnode record --resume %[2]s", node.URL(), id)
 	})
 }
 
@@ -152,6 +152,7 @@ type waiter struct {
 	noBlocks   string         // the reason that was shown last
 	noFinality string         // the advice that was shown last
 	stuck      string         // the reason that was shown last
+	away       bool           // the node failed at the last check
 	since      *uint64        // the height at the first check
 }
 
@@ -159,13 +160,17 @@ type waiter struct {
 const checkInterval = 5 * time.Second
 
 func newWaiter(c *cli, node *client.Client, id chain.Hash) *waiter {
-	w := &waiter{node: node, id: id, arrival: 30 * time.Second, checks: time.Tick(checkInterval), line: c.progress("")}
+	return &waiter{flags: c.nodeFlags(), node: node, id: id, arrival: 30 * time.Second, checks: time.Tick(checkInterval), line: c.progress("")}
+}
+
+// nodeFlags returns the flags that chose the node and the keys, for a suggested command.
+func (c *cli) nodeFlags() (flags string) {
 	for _, name := range []string{"api", "data-dir"} {
 		if o := c.options; o != nil && o.given(name) {
-			w.flags += " --" + name + " " + shellQuote(o.values[name].text)
+			flags += " --" + name + " " + shellQuote(o.values[name].text)
 		}
 	}
-	return w
+	return flags
 }
 
 // checkIsDue reports whether it is time to call warn again.
@@ -248,7 +253,10 @@ func (w *waiter) warn(ctx context.Context) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	s, err := w.node.Status(ctx)
-	if err != nil {
+	if err != nil && !w.away && ctx.Err() == nil {
+		w.line.note("waiting for the node to come back: " + err.Error())
+	}
+	if w.away = err != nil; w.away {
 		return false
 	}
 	if why := noBlocks(ctx, w.node, s); why != w.noBlocks {
