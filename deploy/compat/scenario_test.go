@@ -42,13 +42,15 @@ func (p *program) useProofOfWork() {
 	reverted := n.transact("send", bob, "10 --fee 2 --data tea")
 	sideBlock := n.value("/v1/status", "$.tip")
 	peer.transact("send", alice, "20")
-	peer.transact("send", stranger, "30")
+	for range 7 { // more blocks than the other node makes for a receipt
+		peer.transact("send", stranger, "30")
+	}
 	n.stop()
 	peer.stop()
 
 	peer = p.start("scratch/peer", genesis, "--mine=false")
 	n = p.start("pow/node", genesis, "--bootstrap", peer.value("/v1/status", "$.addresses[0]"))
-	n.await("/v1/status", "$.height", "3") // the peer's blocks, and one for the reverted transfer
+	peer.await("/v1/accounts/"+alice, "$.nonce", "1") // the reverted transfer is on the peer's blocks
 	record := n.recordFile()
 	for range 5 { // a receipt needs six confirmations
 		n.transact("send", stranger, "40")
