@@ -187,6 +187,14 @@ func (d *driver) signBatch(ctx context.Context) (items []*item, txs []*chain.Tra
 			d.refuse(it, err)
 			continue
 		}
+		if held := reserved[nonce]; held != nil && held.To == "" {
+			if lowest, err = fees.get(ctx, d.client, len(held.Raw())); err != nil {
+				return items, txs, err
+			} else if held.Fee < lowest { // another node may have it, and nobody may wait to sign it again
+				d.refuse(it, fmt.Errorf("your earlier record %s has nonce %d and pays less than this node's minimum: first run record --resume all with the same --key, --api and --data-dir", held.ID(), nonce))
+				continue
+			}
+		}
 		tx, err := d.sign(d.rules, t, rand.Reader)
 		if err != nil {
 			return items, txs, err

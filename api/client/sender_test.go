@@ -303,6 +303,20 @@ func TestOutboxEntriesBelowTheMinimumFeeGetIn(t *testing.T) {
 	}
 }
 
+func TestRecordBelowTheMinimumFeeKeepsItsNonce(t *testing.T) {
+	follower, n, cfg := newTestNode(t), newTestNode(t), client.SenderConfig{Dir: t.TempDir()}
+	n.Ledger().Pool().SetMinFee(5)
+	send(t, follower.sender(cfg), noWait, "free")
+	if sent, _ := n.sender(cfg).Send(t.Context(), noWait, records("x")...); sent[0].State != client.SendRefused {
+		t.Fatalf("got %+v", sent)
+	}
+	if _, err := n.sender(cfg).Resume(t.Context(), noWait, chain.Hash{}); err != nil {
+		t.Fatal(err)
+	}
+	send(t, n.sender(cfg), noWait, "x")
+	n.want("free", "x")
+}
+
 func TestLostReplacementWarnsOfTheWaitingCommand(t *testing.T) {
 	a, b := newTestNode(t), newTestNode(t)
 	send(t, b.sender(client.SenderConfig{}), noWait, "rival")

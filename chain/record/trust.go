@@ -41,7 +41,7 @@ func (v *verifier) compareHash(trusted chain.Hash) {
 		v.explain("This depends on the hash of block %d, which you gave. The record existed when that hash became known. The receipt's block %d and its date are not proved.", r.Header.Height, r.Tip.Height)
 	default:
 		v.conclude(NotValid, "the receipt does not lead to the block that you trust")
-		v.explain("It leads to block %d, %s. The record may still be in the chain. If your block comes after block %d, any node of the chain makes the right receipt: lp2pnode receipt %s --at %s",
+		v.explain("It leads to block %d, %s. The record may still be in the chain. If your block comes after block %d, any node of the chain makes the right receipt: lp2pnode receipt %s --at %s --out new-receipt.json",
 			r.Tip.Height, r.Tip.Hash, r.Header.Height, r.Transaction.ID(), trusted)
 	}
 }

@@ -64,7 +64,7 @@ func TestBasisNamesLimitsAndRemedies(t *testing.T) {
 		{mined, record.Options{Trust: &mined.Tip.Hash}, "It also assumes a chain without validators, which the receipt does not show. To check that, add --genesis"},
 		{final, record.Options{Genesis: b.rules}, "keys of former validators, add --trust"},
 		{final, record.Options{Genesis: b.rules}, "plus 10 s, because validators vote for no older block. Validators of release 43feaf4 do not"},
-		{final, record.Options{Trust: &b.blocks[4].Hash}, fetch + " --at " + b.hash(4)},
+		{final, record.Options{Trust: &b.blocks[4].Hash}, fetch + " --at " + b.hash(4) + " --out new-receipt.json"},
 		{final, record.Options{Trust: &final.Tip.Hash}, "To prove a date, add --genesis"},
 		{plain, record.Options{Trust: &plain.Tip.Hash}, fetch},
 		{plain, record.Options{Genesis: b.rules}, "does not prove that this block is final"},

@@ -253,7 +253,7 @@ func (k *keyring) choose(id string) (keys.Entry, error) {
 	case len(names) == 0:
 		return keys.Entry{}, k.noKey("")
 	}
-	return keys.Entry{}, usagef("name one of your keys: %s", strings.Join(names, ", "))
+	return keys.Entry{}, usagef("name one of your keys: %s (to sign, pass --key NAME)", strings.Join(names, ", "))
 }
 
 var errNoKey = errors.New("there is no key")

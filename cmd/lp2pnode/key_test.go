@@ -51,10 +51,10 @@ func TestSignerIsTheNamedTheOnlyOrTheDefaultKey(t *testing.T) {
 		names []string
 		usage bool
 	}{
-		"create one with lp2pnode key new":  {"", nil, true},
-		"name one of your keys: alice, bob": {"", []string{"alice", "bob"}, true},
-		"no such key: carol":                {"carol", []string{"alice"}, false},
-		"want a key's name":                 {"../x", []string{"alice"}, true},
+		"create one with lp2pnode key new":                             {"", nil, true},
+		"name one of your keys: alice, bob (to sign, pass --key NAME)": {"", []string{"alice", "bob"}, true},
+		"no such key: carol":                                           {"carol", []string{"alice"}, false},
+		"want a key's name":                                            {"../x", []string{"alice"}, true},
 	} {
 		_, err := ring(t, row.names...).choose(row.key)
 		if err == nil || !strings.Contains(err.Error(), want) || errors.As(err, new(usageError)) != row.usage {

@@ -75,9 +75,12 @@ func (r *recorder) run(ctx context.Context, file string) error {
 	case err == nil && info.IsDir():
 		return r.recordDirectory(ctx, file)
 	}
+	var earlier *chain.Receipt
 	if r.receipt != "" {
 		if err := newfile.Check(r.receipt); err != nil {
-			return usagef("--receipt: %w", err)
+			if earlier = earlierReceipt(r.receipt); earlier == nil {
+				return usagef("--receipt: %w", err)
+			}
 		}
 	}
 	data := r.text
@@ -95,6 +98,9 @@ func (r *recorder) run(ctx context.Context, file string) error {
 		return usagef("%w (to record a text, pass --text %s)", err, shellQuote(file))
 	} else if err != nil {
 		return asUsage(err)
+	}
+	if earlier != nil {
+		return r.keepReceipt(ctx, earlier, data)
 	}
 	return r.recordOne(ctx, data, file)
 }
@@ -115,7 +121,7 @@ func (r *recorder) recordOne(ctx context.Context, data, file string) error {
 		tx.Receipt, err = newWaiter(r.cli, r.node, tx.ID).writeReceipt(ctx, r.receipt)
 	}
 	if err != nil {
-		fmt.Fprintf(r.err, "There is no receipt yet. To get it later:\n\n    lp2pnode receipt %s --out %s\n\n", tx.ID, printable(pathArgument(r.receipt)))
+		fmt.Fprintf(r.err, "There is no receipt yet. To get it later:\n\n    lp2pnode receipt %s --out %s%s\n\n", tx.ID, printable(pathArgument(r.receipt)), r.nodeFlags())
 		return err
 	}
 	tx.Receipt.recorded = file
@@ -125,6 +131,9 @@ func (r *recorder) recordOne(ctx context.Context, data, file string) error {
 // explainSize says what to do if an error is about the size of an embedded file.
 func (r *recorder) explainSize(subject string, err error) error {
 	if rule := brokenRule(err).Rule; r.embed && (rule == chain.RuleData || rule == chain.RuleSize) {
+		if rule == chain.RuleSize {
+			return fmt.Errorf("%s is too large for this chain: its max_data_bytes is %d, and the record must fit into a block (leave out --embed)", subject, r.rules.Params.MaxDataBytes)
+		}
 		return fmt.Errorf("%s is too large for this chain: %w (leave out --embed)", subject, err)
 	}
 	return err

@@ -116,7 +116,7 @@ func (s *sender) conclude(ctx context.Context, r client.Sent) (tx *sent, err err
 	case r.Transaction.To == "":
 		err = fmt.Errorf("%w; it may still reach the chain, so do not send it again, but run %s", r.Err, s.resumeCommand(tx.ID.String()))
 	default:
-		err = fmt.Errorf("%w; it may still reach the chain, see lp2pnode tx %s", r.Err, tx.ID)
+		err = fmt.Errorf("%w; it may still reach the chain, see lp2pnode tx %s%s", r.Err, tx.ID, s.keys.nodeFlags())
 	}
 	if ctx.Err() != nil { // the error of an interrupted command is not printed
 		fmt.Fprintln(s.keys.err, printable(err.Error()))
@@ -280,7 +280,7 @@ func printSent(out *printer, tx *sent) {
 // showSent prints a transaction, and on a terminal the next command.
 func (c *cli) showSent(tx *sent, err error) error {
 	if err = show(c, printSent)(tx, err); err == nil && !c.json && screenWidth(c.err) > 0 {
-		fmt.Fprintf(c.err, "\nTo get a receipt:\n\n    lp2pnode receipt %s --out receipt.json\n", tx.ID)
+		fmt.Fprintf(c.err, "\nTo get a receipt:\n\n    lp2pnode receipt %s --out receipt.json%s\n", tx.ID, c.nodeFlags())
 	}
 	return err
 }

@@ -83,7 +83,7 @@ export function conclude(v, trustedHash, known = null, file = null, from = "") {
   if (trustedHash !== "") {
     return notValid(`block ${tip.height} of this receipt does not have the hash that you entered`,
       `If your block comes after block ${header.height}, any node of the chain makes the right receipt: `
-        + `lp2pnode receipt ${v.id} --at ${trustedHash}`);
+        + `lp2pnode receipt ${v.id} --at ${trustedHash} --out new-receipt.json`);
   }
   if (known?.hash === tip.hash) {
     const open = v.genesis?.validators && !known.final && !v.final;
