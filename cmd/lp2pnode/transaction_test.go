@@ -203,7 +203,7 @@ func TestLostResponseNamesTheTransaction(t *testing.T) {
 	err := stderr.String()
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if code != exitInterrupted || len(n.accepted) != 1 || !strings.Contains(err, "not known yet") || !strings.Contains(err, "lp2pnode tx "+n.accepted[0].ID().String()) {
+	if code != exitInterrupted || len(n.accepted) != 1 || !strings.Contains(err, "not known yet") || !strings.Contains(err, "lp2pnode record --resume "+n.accepted[0].ID().String()) {
 		t.Errorf("exit %d, %s", code, err)
 	}
 }
