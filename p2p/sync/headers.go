@@ -208,9 +208,9 @@ func (s *Syncer) nextHeaders(ctx context.Context, h *headerSync) error {
 		}
 		total += count
 		h.ended = count == 0 || !h.peer.Head.Better(h.state.Head())
-		if h.ended && !h.better {
-			return s.checkClaim(ctx, h)
-		}
+	}
+	if h.ended && !h.better { // also if an earlier attempt was interrupted here
+		return s.checkClaim(ctx, h)
 	}
 	return nil
 }

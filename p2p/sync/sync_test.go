@@ -46,6 +46,21 @@ func TestBlocksAreFetchedOnlyAfterHeadersProveMoreWork(t *testing.T) {
 	})
 }
 
+func TestClaimIsCheckedAgainAfterAnInterruptedStatusRequest(t *testing.T) {
+	run(t, 100, func(n *testNode, rules *chain.Rules) {
+		liar := &testPeer{blocks: extend(rules, nil, 50, "theirs"), delay: silent("status")}
+		n.connect(1000, liar)
+		synctest.Wait()
+		good := &testPeer{blocks: extend(rules, nil, 110, "better")}
+		n.connect(0, good) // its chain ends the request for the status
+		n.awaitTip(good, time.Second)
+		synctest.Wait()
+		if got := n.asked(liar, "status"); got != 2 {
+			t.Errorf("want a second request for the status, got %d requests", got)
+		}
+	})
+}
+
 func TestPeerThatRevertedBlocksIsNotPaused(t *testing.T) {
 	run(t, 100, func(n *testNode, rules *chain.Rules) {
 		p := &testPeer{blocks: extend(rules, nil, 50, "theirs")}
