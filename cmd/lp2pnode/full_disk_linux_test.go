@@ -326,6 +326,11 @@ func TestDiskFullWhileImporting(t *testing.T) {
 		t.Fatal(err)
 	}
 	in(blocks[:520]...) // more than one batch
+	// The first batch reserves more space for the database's log than this watermark leaves.
+	source.await("the first batch on disk", func() bool {
+		tip, _ := os.ReadFile(filepath.Join(dir, "chain", "TIP"))
+		return strings.HasPrefix(string(tip), "0000000000000511 ")
+	})
 	d.fill(belowIt)
 	source.await("a waiting import", func() bool { return strings.Contains(said.String(), "lp2pnode: waiting: the disk") })
 	in(blocks[520:]...)
