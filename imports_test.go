@@ -27,7 +27,8 @@ var packages = []struct{ path, purpose, imports string }{
 	{"chain/canonical", "canonical JSON (RFC 8785)", ""},
 	{"chain/merkle", "Merkle trees (RFC 9162)", ""},
 	{"chain", "blocks, transactions, accounts and the rules over them, as pure functions", "chain/canonical chain/merkle"},
-	{"chain/record", "forms of records, and the verdict on a receipt", "chain chain/canonical"},
+	{"chain/input", "files and values as people save, paste and type them", "chain"},
+	{"chain/record", "forms of records, and the verdict on a receipt", "chain chain/canonical chain/input"},
 	{"chain/finality", "votes of the validators, which make blocks final, as a pure state machine", "chain chain/canonical"},
 	{"node/newfile", "writes a file completely or not at all, with the owner of its directory", ""},
 	{"chain/store", "blocks, accounts and indexes on disk", "chain chain/canonical chain/merkle node/newfile"},
@@ -68,7 +69,7 @@ var packages = []struct{ path, purpose, imports string }{
 // So they may import neither impure packages nor call what impureCode matches. (chain
 // imports crypto/rand only to verify signatures in batches.)
 var (
-	pure         = []string{"chain", "chain/canonical", "chain/finality", "chain/merkle", "chain/record"}
+	pure         = []string{"chain", "chain/canonical", "chain/finality", "chain/input", "chain/merkle", "chain/record"}
 	impure       = regexp.MustCompile(`^(context|io/fs|log|math/rand|net|os|runtime|sync|syscall|unsafe)\b|libp2p|pebble`)
 	impureCode   = regexp.MustCompile(`\btime\.(Now|Since|Until|Sleep|After|AfterFunc|NewTimer|NewTicker|Tick)\b|\brand\.(Read|Int|Text)\b|(?m)^\s*go (func|\w+\()|^func init\(`)
 	table        = regexp.MustCompile(`(?s)(<!-- packages: go generate \. -->\n).*?(<!-- end -->\n)`)
