@@ -140,10 +140,17 @@ func ReadAll(r io.Reader, limit int64) ([]byte, error) {
 		return nil, err
 	}
 	if int64(len(text)) > limit {
-		return nil, fmt.Errorf("%w: want at most %d bytes", ErrTooLarge, limit)
+		return nil, tooLarge(limit)
 	}
 	return text, nil
 }
 
-// Text is [ReadAll] for a text in memory, without a limit.
-func Text(raw []byte) ([]byte, error) { return io.ReadAll(NewReader(bytes.NewReader(raw))) }
+func tooLarge(limit int64) error { return fmt.Errorf("%w: want at most %d bytes", ErrTooLarge, limit) }
+
+// Text is [ReadAll] for a text in memory, without a limit. The result may be raw itself.
+func Text(raw []byte) ([]byte, error) {
+	if len(raw) > 1 && raw[0] == '{' && raw[1] != 0 { // what programs send
+		return raw, nil
+	}
+	return io.ReadAll(NewReader(bytes.NewReader(raw)))
+}

@@ -53,7 +53,7 @@ func Bool(s string) (bool, error) {
 	return false, fmt.Errorf("want true or false, got %.60q", s)
 }
 
-var leadingZeros = regexp.MustCompile(`^(0_?)+([0-9])`)
+var leadingZeros = regexp.MustCompile(`^(0_?)+([0-9][0-9_]*)$`)
 
 // Uint reads a whole number from low to high. It is decimal, also after zeros. As in TOML, it may
 // have underscores between its digits, or begin with 0x, 0o or 0b.
