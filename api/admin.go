@@ -19,6 +19,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	people "github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/invite"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
@@ -35,7 +36,7 @@ type idInput struct {
 }
 
 func parsePeerID(text string) (peer.ID, error) {
-	id, err := peer.Decode(text)
+	id, err := peer.Decode(people.Token(text))
 	if err != nil {
 		return "", newProblem(http.StatusUnprocessableEntity, "want a peer id such as 12D3KooW…, got %.100q; lp2pnode peers --wide lists them", text)
 	}
@@ -126,7 +127,7 @@ func (h adminHandlers) nominateOwner(ctx context.Context, in *input[client.Membe
 
 // changeGroup calls change with the node that a request names, and returns the group.
 func (h adminHandlers) changeGroup(ctx context.Context, in *input[client.MemberRequest], change func(chain.Address) error) (*output[client.Members], error) {
-	id, err := chain.ParseAddress(in.Body.ID)
+	id, err := people.Address(in.Body.ID)
 	if err != nil {
 		return nil, newProblem(http.StatusUnprocessableEntity, "%v", err)
 	}
@@ -137,7 +138,7 @@ func (h adminHandlers) changeGroup(ctx context.Context, in *input[client.MemberR
 }
 
 func (h adminHandlers) removeMember(ctx context.Context, in *idInput) (*output[client.Members], error) {
-	removed, err := h.node.Admission().RemoveMember(chain.Address(in.ID))
+	removed, err := h.node.Admission().RemoveMember(chain.Address(people.Token(in.ID)))
 	if err != nil {
 		return nil, err
 	}

@@ -305,6 +305,7 @@ func TestRefusedBodyIsNotReadAsTheNextRequest(t *testing.T) {
 	body := strings.Repeat(inner, (2<<20)/len(inner))
 	go func() {
 		_, _ = fmt.Fprintf(conn, "POST /v1/transactions HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", len(body), body)
+		_ = conn.(*net.TCPConn).CloseWrite() // or the node waits for the next request
 	}()
 	responses := bufio.NewReader(conn)
 	resp, err := http.ReadResponse(responses, nil)

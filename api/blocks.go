@@ -7,11 +7,12 @@ import (
 	"math"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	people "github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 )
@@ -72,10 +73,13 @@ func matches(ifNoneMatch, etag string) bool {
 
 // blockHash returns the hash of the block that ref means: a height, a hash or latest.
 func (h *handlers) blockHash(ref string) (chain.Hash, error) {
-	if ref == client.Latest {
+	if strings.EqualFold(people.Trim(ref), client.Latest) {
 		return h.node.Ledger().Tip().Tip.Hash, nil
 	}
-	if height, err := strconv.ParseUint(ref, 10, 53); err == nil && strconv.FormatUint(height, 10) == ref {
+	if hash, err := people.Hash(ref); err == nil {
+		return hash, nil
+	}
+	if height, err := people.Uint(ref, 0, canonical.MaxInteger); err == nil {
 		hash, err := h.node.Ledger().Store().HashAt(height)
 		if errors.Is(err, store.ErrNotFound) {
 			tip := h.node.Ledger().Tip().Tip
@@ -83,11 +87,7 @@ func (h *handlers) blockHash(ref string) (chain.Hash, error) {
 		}
 		return hash, err
 	}
-	hash, err := chain.ParseHash(ref)
-	if err != nil {
-		err = newProblem(http.StatusUnprocessableEntity, "want a height, a hash of 64 lowercase hex digits, or latest; got %.80q", ref)
-	}
-	return hash, err
+	return chain.Hash{}, newProblem(http.StatusUnprocessableEntity, "want a height, a hash of 64 hex digits, or latest; got %.80q", ref)
 }
 
 type blocksInput struct {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	people "github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
@@ -177,8 +178,9 @@ func add[I, O any](r *routes, o huma.Operation, handle func(context.Context, *I)
 		Description: "What went wrong",
 		Content:     map[string]*huma.MediaType{problemType: {Schema: schemaOf[problem](r)}},
 	}
+	o.Middlewares = huma.Middlewares{cleanParameters(reflect.TypeFor[I]())}
 	if o.Method == http.MethodPost {
-		o.Middlewares = huma.Middlewares{r.requireJSON}
+		o.Middlewares = append(o.Middlewares, r.requireJSON)
 	}
 	huma.Register(r.API, o, func(ctx context.Context, in *I) (*O, error) {
 		out, err := handle(ctx, in)
@@ -298,6 +300,10 @@ func marshalBody(w io.Writer, v any) error {
 }
 
 func unmarshalBody(data []byte, v any) error {
+	data, err := people.Text(data)
+	if err != nil {
+		return err
+	}
 	if body, ok := v.(interface{ setBytes([]byte) }); ok {
 		body.setBytes(bytes.Clone(data)) // huma reuses its buffer
 		return nil

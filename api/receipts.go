@@ -8,6 +8,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	people "github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/chain/store"
@@ -86,19 +87,19 @@ type verifyInput struct {
 
 func (in *verifyInput) options() (o record.Options, err error) {
 	if in.From != "" {
-		if o.From, err = chain.ParseAddress(in.From); err != nil {
+		if o.From, err = people.Address(in.From); err != nil {
 			return o, fmt.Errorf("query.from: %w", err)
 		}
 	}
 	if in.Trust != "" {
-		hash, err := chain.ParseHash(in.Trust)
+		hash, err := people.Hash(in.Trust)
 		if err != nil {
 			return o, fmt.Errorf("query.trust: %w", err)
 		}
 		o.Trust = &hash
 	}
 	for _, text := range in.Recovery {
-		hash, err := chain.ParseHash(text)
+		hash, err := people.Hash(text)
 		if err != nil {
 			return o, fmt.Errorf("query.recovery: %w", err)
 		}

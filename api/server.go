@@ -137,6 +137,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Body != http.NoBody || !isRead(r) {
 		// net/http inspects the body of its own request to find unread bytes, which it would
 		// otherwise take for the next request. So only a copy gets another body.
+		defer discardRefused(out, r.Body)
 		r = r.WithContext(r.Context())
 		r.Body = http.MaxBytesReader(out, r.Body, maxBodyBytes)
 	}

@@ -36,7 +36,7 @@ func TestEveryErrorIsAProblem(t *testing.T) {
 		{"DELETE", "/v1/blocks/1", 405, "GET, HEAD"},
 		{"GET", "/v1/blocks/" + unknown, 404, unknown},
 		{"GET", "/v1/blocks/1", 404, "no block of height 1; the tip is at 0"},
-		{"GET", "/v1/blocks/" + strings.ToUpper(unknown), 422, "lowercase"},
+		{"GET", "/v1/blocks/" + strings.ToUpper(unknown), 404, unknown},
 		{"GET", "/v1/blocks/-1", 422, `"-1"`},
 		{"GET", "/v1/blocks/01", 422, `"01"`},
 		{"GET", "/v1/blocks/9007199254740992", 422, "a height"},

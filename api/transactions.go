@@ -10,6 +10,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	people "github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 )
 
@@ -84,19 +85,19 @@ func (h *handlers) unlessKnown(tx *chain.Transaction, err error) error {
 	return err
 }
 
-// maxBatchLines bounds the memory for outcomes, since even an empty line has one.
+// maxBatchLines bounds the memory for outcomes, since even a line of one byte has one.
 const maxBatchLines = 10_000
 
 type submitAllInput struct {
-	RawBody []byte `contentType:"application/x-ndjson" required:"true" doc:"a transaction in any JSON form on each line, at most 10,000"`
+	RawBody []byte `contentType:"application/x-ndjson" required:"true" doc:"a transaction in any JSON form on each line, at most 10,000; a blank line has no outcome"`
 }
 
 // submitAll is submit for many transactions. Their signatures are checked in one batch, and the
 // disk is synced once.
 func (h *handlers) submitAll(ctx context.Context, in *submitAllInput) (*output[[]client.Outcome], error) {
-	lines := bytes.SplitN(bytes.TrimSuffix(in.RawBody, []byte("\n")), []byte("\n"), maxBatchLines+1)
-	if len(lines) > maxBatchLines {
-		return nil, newProblem(http.StatusRequestEntityTooLarge, "the batch has more than %d lines; send it in several requests", maxBatchLines)
+	lines, err := batchLines(in.RawBody)
+	if err != nil {
+		return nil, err
 	}
 	outcomes := make([]client.Outcome, len(lines))
 	refuse := func(i int, err error) {
@@ -135,11 +136,27 @@ func (h *handlers) submitAll(ctx context.Context, in *submitAllInput) (*output[[
 	return ok(outcomes), nil
 }
 
+// batchLines returns the lines of a batch that are not blank.
+func batchLines(body []byte) (lines [][]byte, err error) {
+	if body, err = people.Text(body); err != nil {
+		return nil, newProblem(http.StatusUnprocessableEntity, "%v", err)
+	}
+	for line := range bytes.Lines(body) {
+		if line = bytes.TrimSpace(line); len(line) == 0 {
+			continue
+		}
+		if lines = append(lines, line); len(lines) > maxBatchLines {
+			return nil, newProblem(http.StatusRequestEntityTooLarge, "the batch has more than %d lines; send it in several requests", maxBatchLines)
+		}
+	}
+	return lines, nil
+}
+
 // explain checks every rule on a transaction or block that this node need not have.
 func (h *handlers) explain(_ context.Context, in *input[anyJSON]) (*output[[]chain.RuleResult], error) {
 	raw, err := canonical.FromJSON(in.Body, &chain.Transaction{})
 	if err != nil { // perhaps a block, whose exact bytes are checked
-		raw = in.Body
+		raw = bytes.TrimSpace(in.Body)
 	}
 	results, err := h.node.Ledger().Explain(raw)
 	return ok(results), err

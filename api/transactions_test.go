@@ -433,7 +433,7 @@ func TestBatchHasAnOutcomeForEachTransaction(t *testing.T) {
 
 func TestBatchOfTooManyLinesIsRefused(t *testing.T) {
 	h := &handlers{node: newNode(t).Node}
-	_, err := h.submitAll(t.Context(), &submitAllInput{RawBody: []byte(strings.Repeat("\n", maxBatchLines+1))})
+	_, err := h.submitAll(t.Context(), &submitAllInput{RawBody: []byte(strings.Repeat("1\n", maxBatchLines+1))})
 	if p, ok := err.(*problem); !ok || p.Status != http.StatusRequestEntityTooLarge {
 		t.Errorf("want status 413, got %v", err)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/node/members"
 	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
@@ -106,7 +107,7 @@ func (s *settings) loadTrust() error {
 	}
 	text, err := readFile(s.FS, s.path(trustFile), maxSecretBytes)
 	if err == nil {
-		err = s.Trust.UnmarshalText(bytes.TrimSpace(text))
+		s.Trust, err = input.Hash(string(text))
 	}
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("trusted block %s: %w; write the hash of a final block into this file, or pass --trust", s.path(trustFile), err)

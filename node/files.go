@@ -8,11 +8,9 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"os"
 	"slices"
-	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/go-json-experiment/json"
@@ -20,6 +18,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
 	"github.com/lp2pnode/lp2pnode/node/invite"
@@ -113,7 +112,7 @@ func Address(cfg Config) (chain.Address, error) {
 }
 
 func decodeKey(text []byte) (crypto.PrivKey, error) {
-	raw, err := base64.StdEncoding.DecodeString(strings.TrimSpace(string(text)))
+	raw, err := base64.StdEncoding.DecodeString(input.Token(string(text)))
 	if err != nil {
 		return nil, err
 	}
@@ -149,7 +148,7 @@ func ReadToken(fs vfs.FS, dir string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("api token: %w", err)
 	}
-	token := strings.TrimSpace(string(text))
+	token := input.Token(string(text))
 	if raw, err := hex.DecodeString(token); err != nil || len(raw) != tokenBytes {
 		return "", fmt.Errorf("api token %s is damaged: want %d hex digits; remove the file and the node creates a new one", path, 2*tokenBytes)
 	}
@@ -214,17 +213,14 @@ func decodeBans(raw []byte) ([]reputation.Ban, error) {
 	return bans, err
 }
 
-// readFile returns the content of a regular file of at most limit bytes.
+// readFile returns the text of a regular file of at most limit bytes.
 func readFile(fs vfs.FS, path string, limit int64) ([]byte, error) {
 	f, err := newfile.OpenRegular(fs, path)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	raw, err := io.ReadAll(io.LimitReader(f, limit+1))
-	if err == nil && int64(len(raw)) > limit {
-		err = fmt.Errorf("larger than %d bytes", limit)
-	}
+	raw, err := input.ReadAll(f, limit)
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", path, err)
 	}

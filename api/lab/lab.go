@@ -22,6 +22,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/simnet"
@@ -246,6 +247,9 @@ func ParseScenario(raw []byte, cfg Config) (_ Config, steps []Step, err error) {
 		Seed       uint64
 		Step       []struct{ Wait, Do, Node string }
 	}{cfg.Nodes, cfg.Validators, cfg.Interval.String(), cfg.Seed, nil}
+	if raw, err = input.Text(raw); err != nil {
+		return cfg, nil, err
+	}
 	if err := toml.NewDecoder(bytes.NewReader(raw)).DisallowUnknownFields().Decode(&file); err != nil {
 		if strict, ok := errors.AsType[*toml.StrictMissingError](err); ok {
 			err = fmt.Errorf("unknown field:\n%s", strict.String())
@@ -253,14 +257,14 @@ func ParseScenario(raw []byte, cfg Config) (_ Config, steps []Step, err error) {
 		return cfg, nil, err
 	}
 	cfg.Nodes, cfg.Validators, cfg.Seed = file.Nodes, file.Validators, file.Seed
-	if cfg.Interval, err = time.ParseDuration(file.Interval); err != nil {
+	if cfg.Interval, err = input.Duration(file.Interval); err != nil {
 		return cfg, nil, fmt.Errorf("interval: %w", err)
 	}
 	if len(file.Step) == 0 {
 		return cfg, nil, errors.New(`there are no steps: add a [[step]] with do = "split", for example`)
 	}
 	for i, step := range file.Step {
-		wait, err := time.ParseDuration(cmp.Or(step.Wait, "0"))
+		wait, err := input.Duration(cmp.Or(step.Wait, "0"))
 		if err != nil {
 			return cfg, nil, fmt.Errorf("step %d: wait: %w", i+1, err)
 		}

@@ -1,7 +1,6 @@
 package ledger
 
 import (
-	"bufio"
 	"bytes"
 	"cmp"
 	"context"
@@ -13,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/input"
 )
 
 // A window of blocks is decoded on all processors while the one before it is
@@ -22,13 +22,16 @@ const (
 	windowBytes  = 4 << 20
 )
 
+// layoutFactor is by how much indentation and escapes may enlarge a line of an export.
+const layoutFactor = 4
+
 // Imported counts what Import has done.
 type Imported struct {
 	Added uint64 // blocks that were not here
 	Known uint64 // blocks that were
 }
 
-// Import adds blocks from r, each in its canonical JSON on a line of its own, parents
+// Import adds blocks from r, each as JSON that begins on a line of its own, parents
 // first. It checks every rule. It skips stored blocks quickly, so that an import that was
 // interrupted continues where it stopped. It calls progress, if not nil, after each batch.
 //
@@ -103,25 +106,23 @@ type importer struct {
 
 // read sends windows until the end, or up to a line that is no valid block.
 func (d importer) read(ctx context.Context, r io.Reader, to chan<- *window) error {
-	lines := bufio.NewScanner(r)
-	lines.Buffer(make([]byte, 0, 64<<10), int(d.ledger.rules.Params.MaxBlockBytes)+2)
-	number := uint64(1)
+	lines := input.NewScanner(r, layoutFactor*int(d.ledger.rules.Params.MaxBlockBytes))
 	for more := true; more; {
 		var raws [][]byte
+		var numbers []uint64
 		size := 0
 		for len(raws) < windowBlocks && size < windowBytes {
 			if more = lines.Scan(); !more {
 				break
 			}
-			raws = append(raws, bytes.Clone(lines.Bytes()))
+			raws, numbers = append(raws, bytes.Clone(lines.Bytes())), append(numbers, lines.Line())
 			size += len(lines.Bytes())
 		}
-		w := d.decodeWindow(raws, number)
-		number += uint64(len(raws))
+		w, number := d.decodeWindow(raws, numbers), lines.Line()
 		switch err := lines.Err(); {
 		case w.err != nil:
 			more = false
-		case errors.Is(err, bufio.ErrTooLong):
+		case errors.Is(err, input.ErrTooLarge):
 			w.err = fmt.Errorf("line %d: %w", number, chain.Invalid(chain.RuleSize, fmt.Sprintf("a block of at most %d bytes", d.ledger.rules.Params.MaxBlockBytes), "more"))
 		case err != nil:
 			w.err = fmt.Errorf("line %d: %w", number, err)
@@ -136,7 +137,7 @@ func (d importer) read(ctx context.Context, r io.Reader, to chan<- *window) erro
 }
 
 // decodeWindow decodes lines on all processors, with their signatures checked.
-func (d importer) decodeWindow(raws [][]byte, first uint64) *window {
+func (d importer) decodeWindow(raws [][]byte, numbers []uint64) *window {
 	blocks, errs := make([]*chain.Block, len(raws)), make([]error, len(raws))
 	var g errgroup.Group
 	g.SetLimit(runtime.GOMAXPROCS(0))
@@ -149,7 +150,7 @@ func (d importer) decodeWindow(raws [][]byte, first uint64) *window {
 	_ = g.Wait() // each line has its own error
 	w := &window{}
 	for i, b := range blocks {
-		line := first + uint64(i)
+		line := numbers[i]
 		switch {
 		case errs[i] != nil:
 			w.err = fmt.Errorf("line %d: %w", line, errs[i])
@@ -166,6 +167,11 @@ func (d importer) decodeWindow(raws [][]byte, first uint64) *window {
 // decodeLine returns the block of a line, or nil if it is stored already.
 func (d importer) decodeLine(raw []byte) (*chain.Block, error) {
 	b, err := d.ledger.rules.DecodeBlock(raw)
+	if err != nil {
+		if clean, notJSON := input.JSON(raw); notJSON == nil {
+			b, err = d.ledger.rules.DecodeBlock(clean)
+		}
+	}
 	if rule := new(chain.RuleError); errors.As(err, &rule) && rule.Rule == chain.RuleHeight {
 		return nil, fmt.Errorf("block 0 is of another chain than %s, choose that chain's genesis file and another directory: %w", d.ledger.rules.Genesis().Hash, err)
 	}

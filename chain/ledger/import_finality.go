@@ -1,7 +1,6 @@
 package ledger
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 )
 
@@ -30,8 +30,7 @@ var ErrUntrustedRecovery = errors.New("nobody signs a recovery, so you have to t
 type decisionReader struct {
 	ledger  *Ledger
 	trusted []chain.Hash         // recoveries
-	lines   *bufio.Scanner       // nil if the export has no finality
-	number  uint64               // of the last line read
+	lines   *input.Scanner       // nil if the export has no finality
 	seq     uint64               // of the last decision read
 	next    *chain.Handover      // verified, and waits for its block; nil at the end
 	held    []*chain.Certificate // verified, no handovers, and their blocks are stored
@@ -45,8 +44,7 @@ func newDecisionReader(l *Ledger, opts ImportOptions) (*decisionReader, error) {
 	for _, adopted := range l.rules.Recoveries {
 		r.trusted = append(r.trusted, adopted.Hash())
 	}
-	r.lines = bufio.NewScanner(opts.Finality)
-	r.lines.Buffer(nil, maxDecisionBytes)
+	r.lines = input.NewScanner(opts.Finality, layoutFactor*maxDecisionBytes)
 	var header finalityHeader
 	switch err, genesis := r.decode(&header), l.rules.Genesis().Hash; {
 	case err != nil:
@@ -63,17 +61,16 @@ func (r *decisionReader) atLine(err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("finality, line %d: %w", r.number, err)
+	return fmt.Errorf("finality, line %d: %w", r.lines.Line(), err)
 }
 
 // decode reads a line. It returns io.EOF after the last one.
 func (r *decisionReader) decode(v any) error {
-	r.number++
 	if !r.lines.Scan() {
 		return cmp.Or(r.lines.Err(), io.EOF)
 	}
-	if err := canonical.Unmarshal(r.lines.Bytes(), v); err != nil {
-		return chain.Invalid(chain.RuleForm, "canonical JSON", err.Error())
+	if _, err := canonical.FromJSON(r.lines.Bytes(), v); err != nil {
+		return chain.Invalid(chain.RuleForm, "the JSON of an export", err.Error())
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/chain/input"
 )
 
 // MaxInputBytes limits a receipt to which people have added white space.
@@ -28,6 +29,10 @@ func ParseReceipt(raw []byte) (*chain.Receipt, error) {
 func canonicalReceipt(raw []byte) ([]byte, error) {
 	if len(raw) > MaxInputBytes {
 		return nil, fmt.Errorf("more than %d bytes", MaxInputBytes)
+	}
+	raw, err := input.Text(raw)
+	if err != nil {
+		return nil, err
 	}
 	return canonical.FromJSON(raw, &chain.Receipt{})
 }

@@ -124,7 +124,7 @@ func readObject(ctx context.Context, api *client.Client, name string, stdin io.R
 	if err != nil {
 		const maxBytes = 8<<20 + 2 // a block of any chain, and a line end
 		raw, err := readInput(name, stdin, maxBytes)
-		return bytes.TrimSuffix(raw, []byte("\n")), err
+		return bytes.TrimSpace(raw), err
 	}
 	if b, err := api.Block(ctx, name); err == nil {
 		return b.Raw(), nil

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/node"
 )
@@ -36,7 +37,7 @@ type cli struct {
 }
 
 func newCLI(env []string, stdin io.Reader, stdout, stderr io.Writer) *cli {
-	return &cli{in: stdin, out: newPrinter(stdout), err: stderr, env: env, settings: newSettings(env)}
+	return &cli{in: stdin, out: newPrinter(stdout), err: escaper{stderr}, env: env, settings: newSettings(env)}
 }
 
 // action is what a command does with its arguments.
@@ -157,7 +158,7 @@ func (o *options) requireOwnNode() error {
 // clientAt returns a client with the token of LP2P_TOKEN, or else with that of the data directory.
 func (o *options) clientAt(url string) *client.Client {
 	api := client.New(url)
-	api.Token = cmp.Or(o.env.get(tokenVariable), tokenIn(o.node.DataDir, api))
+	api.Token = cmp.Or(input.Token(o.env.get(tokenVariable)), tokenIn(o.node.DataDir, api))
 	return api
 }
 
@@ -228,19 +229,23 @@ func (c *cli) showf(answer any, format string, args ...any) error {
 	return show(c, func(out *printer, _ any) { out.printf(format, args...) })(answer, nil)
 }
 
-// readInput reads a regular file of at most limit bytes. If stdin is not nil, the path "-" means stdin.
+// readInput returns the text of a regular file, at most limit bytes. If stdin is not nil, the path "-" means stdin.
 func readInput(path string, stdin io.Reader, limit int64) ([]byte, error) {
-	if path == "-" && stdin != nil {
-		return io.ReadAll(io.LimitReader(stdin, limit+1))
+	name := "standard input"
+	if path != "-" || stdin == nil {
+		f, err := store.OpenRegular(vfs.Default, path)
+		if err != nil {
+			return nil, err
+		}
+		defer f.Close()
+		name, stdin = path, f
 	}
-	f, err := store.OpenRegular(vfs.Default, path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	raw, err := io.ReadAll(io.LimitReader(f, limit+1))
-	if err == nil && int64(len(raw)) > limit {
-		return nil, fmt.Errorf("%s is too large: want at most %d bytes", path, limit)
+	raw, err := input.ReadAll(stdin, limit)
+	switch {
+	case errors.Is(err, input.ErrTooLarge):
+		return nil, fmt.Errorf("%s is %w", name, err)
+	case errors.Is(err, input.ErrEncoding):
+		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	return raw, err
 }

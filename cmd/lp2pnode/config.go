@@ -13,11 +13,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/pelletier/go-toml/v2"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
@@ -75,9 +77,9 @@ func (f field) show(s string) string {
 	case kindBool:
 		v, _ = strconv.ParseBool(s)
 	case kindNumber:
-		v, _ = strconv.ParseFloat(s, 64)
+		v, _ = input.Number(s)
 	case kindList:
-		v = append([]string{}, splitList(s)...)
+		v = append([]string{}, input.List(s)...)
 	}
 	var b strings.Builder
 	_ = newEncoder(&b).Encode(v) // it cannot fail for these types
@@ -167,9 +169,12 @@ func (s *settings) addFlags(to *pflag.FlagSet, names ...string) {
 
 // resolve returns the values in force, by name.
 func (s *settings) resolve() (map[string]value, error) {
-	file := cmp.Or(s.config, s.env.get(variable("config")))
 	values := map[string]value{}
-	if file != "" {
+	if file := cmp.Or(s.config, s.env.setting("config")); file != "" {
+		file, err := s.env.cleanSettingPath(file)
+		if err != nil {
+			return nil, usagef("--config: %w", err)
+		}
 		raw, err := readInput(file, nil, maxConfigBytes)
 		if err != nil {
 			return nil, asUsage(err)
@@ -182,7 +187,7 @@ func (s *settings) resolve() (map[string]value, error) {
 		if _, ok := values[row.name]; !ok {
 			values[row.name] = value{row.def, fromDefault, "default"}
 		}
-		if given := s.env.get(variable(row.name)); given != "" {
+		if given := s.env.setting(row.name); given != "" {
 			values[row.name] = value{given, fromEnvironment, variable(row.name)}
 		}
 		if flag := s.flags[row.name]; flag.given != nil {
@@ -191,6 +196,28 @@ func (s *settings) resolve() (map[string]value, error) {
 	}
 	replaceDeprecatedValues(values)
 	return values, nil
+}
+
+// clean gives the values their clean spelling, and returns the errors by name.
+func (s *settings) clean(values map[string]value) map[string]error {
+	wrong := map[string]error{}
+	for _, row := range s.table {
+		clean, _ := s.env.cleaner(row.arg)
+		switch {
+		case row.kind == kindBool:
+			clean = firstOf(cleanBool)
+		case row.kind == kindNumber:
+			clean = firstOf(cleanUint)
+		case row.kind == kindList:
+			clean = cleanList
+		case row.arg == "DIR" || row.arg == "FILE":
+			clean = s.env.cleanSettingPath
+		}
+		v := values[row.name]
+		v.text, wrong[row.name] = clean(v.text)
+		values[row.name] = v
+	}
+	return wrong
 }
 
 // options returns the settings in force. It checks only the named ones, if there are
@@ -203,11 +230,16 @@ func (s *settings) options(names ...string) (*options, error) {
 	o := &options{node: node.DefaultConfig(), memory: s.memory, env: s.env, values: values}
 	o.node.Agent, o.node.Metrics, o.node.Params = agent(persistentAgent, ""), true, node.LANParams()
 	var wrong problems
+	unclean := s.clean(values)
 	for _, row := range o.settings() {
 		if len(names) > 0 && !slices.Contains(names, row.name) {
 			continue
 		}
-		if err := row.set(values[row.name].text); err != nil {
+		err := unclean[row.name]
+		if err == nil {
+			err = row.set(values[row.name].text)
+		}
+		if err != nil {
 			wrong = append(wrong, fmt.Errorf("%s: %w", values[row.name].at(row.name), err))
 		}
 	}
@@ -257,6 +289,14 @@ func (e environment) get(name string) string {
 	return ""
 }
 
+// setting returns the variable of a setting, or "" if it has only the line end of a file.
+func (e environment) setting(name string) string {
+	if text := e.get(variable(name)); strings.Trim(text, "\r\n") != "" {
+		return text
+	}
+	return ""
+}
+
 func (e environment) home() string { return cmp.Or(e.get("HOME"), e.get("USERPROFILE")) }
 
 // dataDir returns the default data directory, which follows the XDG base directory
@@ -301,7 +341,7 @@ func parseConfig(path string, raw []byte, table []setting) (map[string]value, er
 	if err := toml.Unmarshal(raw, &tree); err != nil {
 		if syntax, ok := errors.AsType[*toml.DecodeError](err); ok {
 			line, _ := syntax.Position()
-			return nil, usagef("%s:%d: %w (texts need quotes, lists brackets)", path, line, err)
+			return nil, usagef("%s:%d: %w (%s)", path, line, err, syntaxAdvice(raw, line))
 		}
 		return nil, usagef("%s: %w", path, err)
 	}
@@ -331,6 +371,23 @@ func parseConfig(path string, raw []byte, table []setting) (map[string]value, er
 	return values, nil
 }
 
+// bareBool matches a key whose value is a word that only variables and flags take for true or false.
+var bareBool = regexp.MustCompile(`(?i)=\s*(yes|no|on|off|true|false)\s*(#|$)`)
+
+// syntaxAdvice says how to correct a line that is not TOML.
+func syntaxAdvice(raw []byte, number int) string {
+	lines := bytes.Split(raw, []byte("\n"))
+	switch line := lines[min(max(number, 1), len(lines))-1]; {
+	case !utf8.Valid(line):
+		return "save the file as UTF-8"
+	case bytes.Contains(line, []byte(`\`)):
+		return aboutBackslashes
+	case bareBool.Match(line):
+		return "write true or false in small letters, and texts in quotes"
+	}
+	return "texts need quotes, lists brackets"
+}
+
 // lineOf returns the first line that begins with a key, or 1.
 func lineOf(raw []byte, key string) int {
 	at := regexp.MustCompile(`(?m)^[\t ["']*` + regexp.QuoteMeta(key) + `\b`).FindIndex(raw)
@@ -344,10 +401,14 @@ func lineOf(raw []byte, key string) int {
 func (f field) fromTOML(v any) (string, bool) {
 	switch v := v.(type) {
 	case string:
-		return v, f.kind == kindString || f.kind == kindList
+		_, notBool := input.Bool(v)
+		_, notNumber := input.Number(v)
+		return v, (f.kind != kindBool || notBool == nil) && (f.kind != kindNumber || notNumber == nil)
 	case bool:
 		return fmt.Sprint(v), f.kind == kindBool
-	case int64, float64:
+	case int64:
+		return fmt.Sprint(v), f.kind == kindNumber || f.kind == kindBool && (v == 0 || v == 1)
+	case float64:
 		return fmt.Sprint(v), f.kind == kindNumber
 	case []any:
 		entries := make([]string, len(v))

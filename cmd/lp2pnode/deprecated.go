@@ -40,7 +40,7 @@ func deprecatedFlag(cmd *cobra.Command, name, replacement string) *string {
 
 // addFileFlag makes --file FILE mean the argument FILE.
 func addFileFlag(cmd *cobra.Command) {
-	file, run := deprecatedFlag(cmd, "file", "the argument FILE"), cmd.RunE
+	file, run := deprecatedFlag(cmd, "file", "the argument `FILE`"), cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		switch {
 		case *file == "":
@@ -54,7 +54,7 @@ func addFileFlag(cmd *cobra.Command) {
 
 // addTokenFlag makes --token override the variable with the token.
 func addTokenFlag(c *cli, cmd *cobra.Command) {
-	token := deprecatedFlag(cmd, "token", tokenVariable)
+	token := deprecatedFlag(cmd, "token", tokenVariable+" for the `TOKEN`")
 	cmd.PreRun = func(*cobra.Command, []string) {
 		if *token != "" {
 			c.settings.env = append(slices.Clone(c.settings.env), tokenVariable+"="+*token)
@@ -62,15 +62,11 @@ func addTokenFlag(c *cli, cmd *cobra.Command) {
 	}
 }
 
-// replaceDeprecatedValues translates the values of settings that only release d2e1cd1 documents or
-// accepts: an empty api, and a log level in capitals.
+// replaceDeprecatedValues translates an empty api, which only release d2e1cd1 documents.
 func replaceDeprecatedValues(values map[string]value) {
-	api, level := values["api"], values["log-level"]
-	if api.text == "" {
-		api.text = "off"
+	if api := values["api"]; api.text == "" {
+		values["api"] = value{"off", api.source, api.where}
 	}
-	level.text = strings.ToLower(level.text)
-	values["api"], values["log-level"] = api, level
 }
 
 func withDeprecatedUnbanned(u client.Unbanned) client.Unbanned {

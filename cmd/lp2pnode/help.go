@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/docs"
 )
 
@@ -54,8 +55,9 @@ func checkArgs(cmd *cobra.Command) {
 // unexpectedArg returns the error for an argument too many, with what the user may have meant.
 func unexpectedArg(cmd *cobra.Command, arg string) error {
 	var booleans, commands, nested []string
+	_, notBool := input.Bool(arg)
 	cmd.Flags().Visit(func(f *pflag.Flag) {
-		if f.Value.Type() == "bool" && (arg == "true" || arg == "false") {
+		if f.Value.Type() == "bool" && notBool == nil {
 			booleans = append(booleans, "--"+f.Name+"="+arg)
 		}
 	})
@@ -107,12 +109,14 @@ var alternatives = map[string]string{
 // flagError explains an error of pflag.
 func flagError(cmd *cobra.Command, err error) error {
 	if invalid, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
-		flag, want := invalid.GetFlag(), ""
+		flag, want := invalid.GetFlag(), ": "+invalid.Unwrap().Error()
 		switch flag.Value.Type() {
 		case "duration":
-			want = ": write for example 30s or 10m"
-		case "uint64":
+			want = ": write for example 30s, 10m or 7d"
+		case "uint64", "int":
 			want = ": write a whole number"
+		case "bool":
+			want = ": write true or false"
 		}
 		return usagef("--%s: invalid value %.60q%s; see %s --help", flag.Name, invalid.GetValue(), want, cmd.CommandPath())
 	}

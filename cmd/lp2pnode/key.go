@@ -358,7 +358,10 @@ func (k *keyring) newPassphrase(ctx context.Context, name string) (p keys.Passph
 	case k.noPassphrase:
 		return p, nil
 	case k.passphraseFile != "" || k.env.get(passphraseVariable) != "":
-		return k.passphrase(ctx, "")
+		if p, err = k.passphrase(ctx, ""); !p.IsText() {
+			fmt.Fprintln(k.err, "warning: the passphrase is not UTF-8, so typed words will not open the key: keep it exactly as it is saved")
+		}
+		return p, err
 	}
 	if p, err = k.askPassphrase(ctx, "New passphrase of key "+name+": "); err != nil {
 		return p, fmt.Errorf("%w, or pass --no-passphrase", err)

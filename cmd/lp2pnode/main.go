@@ -64,7 +64,7 @@ func run(ctx context.Context, args, env []string, stdin io.Reader, stdout, stder
 	root := newRoot(c)
 	root.SetArgs(args)
 	root.SetOut(c.out)
-	root.SetErr(stderr)
+	root.SetErr(c.err)
 	err := root.ExecuteContext(ctx)
 	return report(ctx, stderr, cmp.Or(err, c.out.flush()))
 }
@@ -108,6 +108,7 @@ LP2P_MINE, or a key in the --config file.`,
 	section("Help", newExplain, newVersion)
 	addDeprecated(c, root)
 	checkArgs(root)
+	c.env.cleanValues(root)
 	addHelpCommands(root)
 	return root
 }

@@ -5,13 +5,10 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"regexp"
-	"runtime"
 	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
-	"unicode"
 	"unicode/utf8"
 
 	"golang.org/x/term"
@@ -27,7 +24,13 @@ type printer struct {
 	err   error
 }
 
-func newPrinter(w io.Writer) *printer { return &printer{w: w, width: screenWidth(w)} }
+func newPrinter(w io.Writer) *printer {
+	p := &printer{w: w, width: screenWidth(w)}
+	if p.width > 0 { // programs get the exact bytes
+		p.w = escaper{unescaped(w)}
+	}
+	return p
+}
 
 // Write implements io.Writer.
 func (p *printer) Write(b []byte) (n int, err error) {
@@ -143,7 +146,7 @@ func wrap(line string, indent, width int) string {
 // come from other nodes.
 func printable(s string) string {
 	return strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) {
+		if movesCursor(r) {
 			return '�'
 		}
 		return r
@@ -202,22 +205,11 @@ func count[N int | uint64](n N, thing string) string {
 	return fmt.Sprintf("%d %s", n, thing)
 }
 
-// plainWord matches texts that a shell takes as they are.
-var plainWord = regexp.MustCompile(`^[\w./-]+$`)
-
-// shellQuote quotes a text for a shell if it has to.
-func shellQuote(s string) string {
-	if plainWord.MatchString(s) {
-		return s
-	}
-	if runtime.GOOS == "windows" { // whose older shell does not know single quotes
-		return `"` + s + `"`
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
-}
-
 // terminalOf returns the file descriptor of a stream, and whether it is a terminal.
 func terminalOf(stream any) (fd int, ok bool) {
+	if w, ok := stream.(io.Writer); ok {
+		stream = unescaped(w)
+	}
 	f, ok := stream.(*os.File)
 	if !ok {
 		return 0, false
@@ -255,7 +247,7 @@ func (c *cli) progress(task string) *progress {
 func (p *progress) line(text string) {
 	if p.width > 0 {
 		letters := []rune(printable(text))
-		fmt.Fprintf(p.out, "\r\x1b[K%s", string(letters[:min(len(letters), p.width-1)]))
+		fmt.Fprintf(unescaped(p.out), "\r\x1b[K%s", string(letters[:min(len(letters), p.width-1)]))
 	}
 }
 

@@ -60,7 +60,7 @@ func parseAt(text string) (string, error) {
 	if hash, err := parseID(text); err == nil {
 		return hash.String(), nil
 	}
-	height, err := strconv.ParseUint(strings.TrimSpace(text), 10, 53)
+	height, err := strconv.ParseUint(text, 10, 53)
 	if err != nil {
 		return "", usagef("--at: want the height or the hash of a block, got %.80q", text)
 	}
@@ -151,9 +151,10 @@ func printReceiptFile(out *printer, w *receiptFile) {
 	out.printf("wrote %s\nEverybody who %s can check it:\n\n    lp2pnode verify %s%s %s\n", w.File, who, pathArgument(w.File), file, trust)
 }
 
-// pathArgument returns a path for a suggested command, which must not take it for a flag.
+// pathArgument returns a path for a suggested command, which must take it neither for a flag nor for
+// the home directory.
 func pathArgument(path string) string {
-	if strings.HasPrefix(path, "-") {
+	if strings.HasPrefix(path, "-") || strings.HasPrefix(path, "~") {
 		path = "./" + path
 	}
 	return shellQuote(path)

@@ -3,23 +3,20 @@ package main
 import (
 	"context"
 	"fmt"
-	"os"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
 
 // earlierReceipt returns the receipt in a file, or nil.
 func earlierReceipt(path string) *chain.Receipt {
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() > chain.MaxReceiptBytes {
-		return nil
-	}
-	raw, err := os.ReadFile(path)
+	raw, err := readInput(path, nil, record.MaxInputBytes)
 	if err != nil {
 		return nil
 	}
-	receipt, err := chain.DecodeReceipt(raw)
+	receipt, err := record.ParseReceipt(raw)
 	if err != nil {
 		return nil
 	}

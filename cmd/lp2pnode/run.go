@@ -45,7 +45,7 @@ func runNode(ctx context.Context, c *cli) error {
 	if err != nil {
 		return err
 	}
-	log := newLogger(c.err, o)
+	log := newLogger(unescaped(c.err), o)
 	defer log.human.release()
 	for _, name := range c.settings.unknownVariables() {
 		log.Warn("unknown environment variable; lp2pnode config lists the settings", "name", name)

@@ -60,7 +60,7 @@ func TestJoinCommandNamesGenesisDirectoryAndPeer(t *testing.T) {
 		{"/home/a", "our lab.json", "", "/ip4/192.168.1.5/tcp/9470" + testPeer, "lp2pnode --genesis 'our lab.json' --bootstrap /ip4/192.168.1.5/tcp/9470" + testPeer},
 		{"/home/a", "", "", "/ip4/127.0.0.1/tcp/9470" + testPeer, "lp2pnode --ephemeral --bootstrap /ip4/127.0.0.1/tcp/9470" + testPeer},
 		{"/home/a", "lab.json", "/home/a/our-lab", "/ip4/192.168.1.5/tcp/9470" + testPeer, "lp2pnode --genesis lab.json --data-dir ~/our-lab --bootstrap /ip4/192.168.1.5/tcp/9470" + testPeer},
-		{"/home/a", "lab.json", "~/our lab", "/ip4/192.168.1.5/tcp/9470" + testPeer, "lp2pnode --genesis lab.json --data-dir ~/'our lab' --bootstrap /ip4/192.168.1.5/tcp/9470" + testPeer},
+		{"/home/a", "lab.json", "/home/a/our lab", "/ip4/192.168.1.5/tcp/9470" + testPeer, "lp2pnode --genesis lab.json --data-dir ~/'our lab' --bootstrap /ip4/192.168.1.5/tcp/9470" + testPeer},
 		{"/home/a", "lab.json", "/home/a/.local/share/lp2pnode", "/ip4/192.168.1.5/tcp/9470" + testPeer, "lp2pnode --genesis lab.json --bootstrap /ip4/192.168.1.5/tcp/9470" + testPeer},
 		{"/home/a", "lab.json", "/var/lib/lp2pnode", "/ip4/192.168.1.5/tcp/9470" + testPeer, "lp2pnode --genesis lab.json --bootstrap /ip4/192.168.1.5/tcp/9470" + testPeer},
 		{"/", "lab.json", "/var/lib/lp2pnode", "/ip4/192.168.1.5/tcp/9470" + testPeer, "lp2pnode --genesis lab.json --bootstrap /ip4/192.168.1.5/tcp/9470" + testPeer},

@@ -15,6 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/node/keys"
 )
 
@@ -46,8 +47,8 @@ func newSend(c *cli) *cobra.Command {
 
 // parseUnits reads an amount.
 func parseUnits(s string) (uint64, error) {
-	n, err := strconv.ParseUint(s, 10, 64)
-	if err != nil || n > canonical.MaxInteger {
+	n, err := input.Uint(s, 0, canonical.MaxInteger)
+	if err != nil {
 		return 0, fmt.Errorf("want a whole number of units up to %d, got %.60q", uint64(canonical.MaxInteger), s)
 	}
 	return n, nil

@@ -26,6 +26,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
@@ -124,18 +125,16 @@ func text(set func(string) error) field { return field{kindString, set} }
 
 func boolean(to *bool) field {
 	return field{kindBool, func(s string) (err error) {
-		if *to, err = strconv.ParseBool(s); err != nil {
-			return fmt.Errorf("want true or false, got %.60q", s)
-		}
-		return nil
+		*to, err = input.Bool(s)
+		return err
 	}}
 }
 
 func integer(low, high uint64, set func(uint64)) field {
 	return field{kindNumber, func(s string) error {
-		n, err := strconv.ParseUint(s, 10, 64)
-		if err != nil || n < low || n > high {
-			return fmt.Errorf("want a whole number from %d to %d, got %.60q", low, high, s)
+		n, err := input.Uint(s, low, high)
+		if err != nil {
+			return err
 		}
 		set(n)
 		return nil
@@ -155,7 +154,7 @@ func oneOf(set func(string), choices ...string) field {
 // list takes texts with commas between them.
 func list(to *[]string, check func(string) error) field {
 	return field{kindList, func(s string) error {
-		*to = splitList(s)
+		*to = input.List(s)
 		for _, entry := range *to {
 			if err := check(entry); err != nil {
 				return err
@@ -163,14 +162,6 @@ func list(to *[]string, check func(string) error) field {
 		}
 		return nil
 	}}
-}
-
-func splitList(s string) []string {
-	entries := strings.FieldsFunc(s, func(r rune) bool { return r == ',' })
-	for i := range entries {
-		entries[i] = strings.TrimSpace(entries[i])
-	}
-	return slices.DeleteFunc(entries, func(entry string) bool { return entry == "" })
 }
 
 func checkBootstrap(s string) error {
@@ -208,9 +199,6 @@ func (o *options) setDataDir(dir string) (err error) {
 	if dir == "" {
 		return nil
 	}
-	if rest, ok := strings.CutPrefix(dir, "~/"); ok {
-		dir = filepath.Join(o.env.home(), rest)
-	}
 	if o.node.DataDir, err = filepath.Abs(dir); err != nil {
 		return err
 	}
@@ -232,7 +220,7 @@ const maxNameBytes = 32
 
 func (o *options) setTrust(text string) (err error) {
 	if o.node.Trust = (chain.Hash{}); text != "" {
-		o.node.Trust, err = chain.ParseHash(strings.ToLower(text))
+		o.node.Trust, err = input.Hash(text)
 	}
 	return err
 }
@@ -254,8 +242,8 @@ func (o *options) setMinerAddress(s string) (err error) {
 }
 
 func (o *options) setMaxHashrate(s string) error {
-	rate, err := strconv.ParseFloat(s, 64)
-	if err != nil || math.IsNaN(rate) || math.IsInf(rate, 0) || rate < 0 {
+	rate, err := input.Number(s)
+	if err != nil {
 		return fmt.Errorf("want a number of hashes per second, or 0 for no limit, got %.60q", s)
 	}
 	o.node.MaxHashrate = rate
@@ -360,7 +348,7 @@ var profiles = []profile{
 
 // setProfile applies a profile. It replaces sizes of 0, which come later in the list of settings.
 func (o *options) setProfile(name string) error {
-	i := slices.IndexFunc(profiles, func(p profile) bool { return p.name == name })
+	i := slices.IndexFunc(profiles, func(p profile) bool { return strings.EqualFold(p.name, name) })
 	p := profiles[max(i, 0)] // so that an unknown name is the only error
 	where := fmt.Sprintf("profile %s, %d MiB of memory", name, o.memory/mib)
 	for setting, size := range map[string]share{"cache-mib": p.cache, "max-peers": p.peers} {

@@ -115,7 +115,7 @@ func TestNameIsInTheAgentAndTheBlocks(t *testing.T) {
 	if want := agent(persistentAgent, "") + " Ann’s desk"; o.node.Agent != want || o.node.BlockData != "Ann’s desk" {
 		t.Errorf("want agent %q, got %q, and blocks with %q", want, o.node.Agent, o.node.BlockData)
 	}
-	for _, bad := range []string{"a\nb", "\x1b[2J", "\u202eabc", "\xff", " a", strings.Repeat("x", 33)} {
+	for _, bad := range []string{"a\nb", "\x1b[2J", "\u202eabc", "\xff", strings.Repeat("x", 33)} {
 		if _, err := parse(t, []string{"HOME=/home/a"}, "--name", bad).options(); err == nil {
 			t.Errorf("name %q is accepted", bad)
 		}
@@ -267,7 +267,7 @@ func TestAllSettingsInAFileAreValid(t *testing.T) {
 	if err := os.WriteFile(path, []byte(strings.Join(lines, "\n")), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if code, _, errs := execute(t, nil, "config", "check", path); code != exitSuccess || len(lines) < 20 {
+	if code, _, errs := execute(t, []string{"HOME=" + t.TempDir()}, "config", "check", path); code != exitSuccess || len(lines) < 20 {
 		t.Errorf("%d lines, exit status %d: %s", len(lines), code, errs)
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/input"
 )
 
 func newTx(c *cli) *cobra.Command {
@@ -80,9 +81,9 @@ func waitText(confirmations uint64) string {
 
 // parseID reads the id of a transaction.
 func parseID(s string) (chain.Hash, error) {
-	id, err := chain.ParseHash(strings.TrimPrefix(strings.ToLower(strings.TrimSpace(s)), "0x"))
+	id, err := input.Hash(s)
 	if err != nil {
-		return id, usagef("want the id of a transaction, 64 lowercase hex digits, got %.80q", s)
+		return id, usagef("want the id of a transaction, 64 hex digits, got %.80q", s)
 	}
 	return id, nil
 }

@@ -368,7 +368,7 @@ func makeRecovery(ctx context.Context, c *cli, remaining []string, path string) 
 		return err
 	}
 	c.out.printf("wrote %s: %s\nIts hash is %s. Give the file to all operators. Each of them compares the hash:\n\n    lp2pnode validator recover %s --check\n\nThen each stops the node, runs this with its data directory, and starts the node again:\n\n    lp2pnode validator recover %[4]s --data-dir %s\n",
-		path, recoveryText(&r), r.Hash(), shellQuote(path), shellQuote(cmp.Or(status.DataDir, "DIR")))
+		path, recoveryText(&r), r.Hash(), pathArgument(path), shellQuote(cmp.Or(status.DataDir, "DIR")))
 	return nil
 }
 

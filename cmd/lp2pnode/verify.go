@@ -4,13 +4,13 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 )
 
@@ -147,14 +147,14 @@ func (v *verifier) run(ctx context.Context, path string) error {
 // parseFlags returns what the user trusts and demands.
 func (v *verifier) parseFlags() (o record.Options, err error) {
 	if v.trust != "" {
-		hash, err := chain.ParseHash(strings.ToLower(v.trust))
+		hash, err := input.Hash(v.trust)
 		if err != nil {
 			return o, usagef("--trust: %w", err)
 		}
 		o.Trust = &hash
 	}
 	for _, text := range v.recoveries {
-		hash, err := chain.ParseHash(strings.ToLower(text))
+		hash, err := input.Hash(text)
 		if err != nil {
 			return o, usagef("--recovery: %w", err)
 		}

@@ -21,6 +21,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/input"
 )
 
 const (
@@ -73,9 +74,12 @@ func (t Token) String() string {
 // Parse reads a token. White space in it, such as a line break of a chat, does not matter.
 func Parse(text string) (Token, error) {
 	var t Token
-	text = strings.Join(strings.Fields(text), "")
+	text = input.Token(text)
 	rest, ours := strings.CutPrefix(text, tokenPrefix)
-	if !ours || len(text) > maxTokenText {
+	if ours && len(text) > maxTokenText {
+		return t, fmt.Errorf("the invitation is too long: want at most %d characters, got %d; copy only the token", maxTokenText, len(text))
+	}
+	if !ours {
 		return t, fmt.Errorf("this is not an invitation to a lp2pnode network: it begins with %.10q, not with %s", text, tokenPrefix)
 	}
 	raw, err := base58.Decode(rest)

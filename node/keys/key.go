@@ -9,13 +9,14 @@ package keys
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/ed25519"
 	"crypto/rand"
 	"encoding/base64"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -24,6 +25,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/input"
 )
 
 const (
@@ -95,17 +97,22 @@ func (k Key) Text() string {
 type Passphrase struct {
 	redacted
 	text *string // a pointer for the same reason as in Key
+	// literal has the byte order mark and line end too, which earlier releases kept. It only decrypts.
+	literal *string
 }
 
-// NewPassphrase returns s as a passphrase. It must have 1 to 1024 bytes.
+// NewPassphrase returns s as a passphrase, without a byte order mark before it and a line end
+// after it. It must have 1 to 1024 bytes.
 func NewPassphrase(s string) (Passphrase, error) {
+	literal := s
+	s = cmp.Or(strings.TrimRight(strings.TrimPrefix(s, "\uFEFF"), "\r\n"), s)
 	if s == "" {
 		return Passphrase{}, errors.New("the passphrase is empty: give one")
 	}
 	if len(s) > maxPassphraseBytes {
 		return Passphrase{}, fmt.Errorf("want a passphrase of at most %d bytes, got %d", maxPassphraseBytes, len(s))
 	}
-	return Passphrase{"passphrase", &s}, nil
+	return Passphrase{"passphrase", &s, &literal}, nil
 }
 
 // IsZero reports whether p is the zero Passphrase.
@@ -123,10 +130,13 @@ func Decode(raw []byte, passphrase Passphrase) (Key, error) {
 	if len(raw) > MaxBytes {
 		return Key{}, fmt.Errorf("%w: want at most %d bytes", ErrNotKey, MaxBytes)
 	}
-	text := bytes.TrimSpace(raw)
-	switch {
+	text, err := input.Text(raw)
+	if err != nil {
+		return Key{}, fmt.Errorf("%w: %w", ErrNotKey, err)
+	}
+	switch text = bytes.TrimSpace(text); {
 	case bytes.HasPrefix(text, []byte(armor.Header)):
-		return decrypt(text, passphrase)
+		return decrypt(trimLines(text), passphrase)
 	case bytes.HasPrefix(text, []byte("{")):
 		f, err := parseFile(text)
 		if err != nil {
@@ -139,10 +149,10 @@ func Decode(raw []byte, passphrase Passphrase) (Key, error) {
 
 // decodePlain reads a key that is not encrypted.
 func decodePlain(text []byte) (Key, error) {
-	if seed, err := hex.DecodeString(string(text)); err == nil && len(seed) == SeedBytes {
-		return newKey(ed25519.NewKeyFromSeed(seed)), nil
+	if seed, err := input.Hash(string(text)); err == nil {
+		return newKey(ed25519.NewKeyFromSeed(seed[:])), nil
 	}
-	raw, err := base64.StdEncoding.Strict().DecodeString(string(text))
+	raw, err := base64.StdEncoding.Strict().DecodeString(input.Token(string(text)))
 	if err != nil || len(raw) == 0 {
 		return Key{}, fmt.Errorf("%w: want age text, base64 of libp2p's form, or a seed of 64 hex digits", ErrNotKey)
 	}
@@ -160,12 +170,31 @@ func decodePlain(text []byte) (Key, error) {
 	return newKey(pair), nil
 }
 
+// trimLines removes the indentation and the blank lines that age text gets in a mail.
+func trimLines(text []byte) (trimmed []byte) {
+	for line := range bytes.Lines(text) {
+		if line = bytes.TrimSpace(line); len(line) > 0 {
+			trimmed = append(append(trimmed, line...), '\n')
+		}
+	}
+	return trimmed
+}
+
 // decrypt reads armored age text.
 func decrypt(text []byte, passphrase Passphrase) (Key, error) {
 	if passphrase.IsZero() {
 		return Key{}, ErrLocked
 	}
-	identity, err := age.NewScryptIdentity(*passphrase.text)
+	k, err := decryptWith(text, *passphrase.text)
+	if errors.Is(err, ErrWrongPassphrase) && *passphrase.literal != *passphrase.text {
+		runtime.GC() // or the second scrypt doubles the memory
+		return decryptWith(text, *passphrase.literal)
+	}
+	return k, err
+}
+
+func decryptWith(text []byte, passphrase string) (Key, error) {
+	identity, err := age.NewScryptIdentity(passphrase)
 	if err != nil {
 		return Key{}, err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
 
@@ -241,6 +242,10 @@ type keyFile struct {
 
 // parseFile reads a keyFile. Its errors quote nothing.
 func parseFile(raw []byte) (keyFile, error) {
+	raw, err := input.Text(raw)
+	if err != nil {
+		return keyFile{}, err
+	}
 	var f keyFile
 	if json.Unmarshal(raw, &f, json.RejectUnknownMembers(true)) != nil {
 		return keyFile{}, errors.New("it is not JSON with an address and a key")
@@ -263,24 +268,6 @@ func (f keyFile) key(passphrase Passphrase) (k Key, err error) {
 		return Key{}, fmt.Errorf("%w: the address %s beside it belongs to another", ErrNotKey, f.Address)
 	}
 	return k, err
-}
-
-// ReadPassphrase reads a passphrase from a file of one line that only its owner may
-// read, or from a pipe.
-func ReadPassphrase(path string) (Passphrase, error) {
-	raw, err := readPrivate(path, maxPassphraseBytes+2)
-	if err != nil {
-		return Passphrase{}, err
-	}
-	line := strings.TrimSuffix(strings.TrimSuffix(string(raw), "\n"), "\r")
-	if strings.ContainsAny(line, "\n\r") {
-		return Passphrase{}, fmt.Errorf("%s: want the passphrase in one line, got several", path)
-	}
-	p, err := NewPassphrase(line)
-	if err != nil {
-		return Passphrase{}, fmt.Errorf("%s: %w", path, err)
-	}
-	return p, nil
 }
 
 // readPrivate reads a file of at most limit bytes that only its owner may read or
@@ -316,5 +303,13 @@ func checkPermissions(path string, info fs.FileInfo) error {
 	if mode.IsDir() {
 		fix = "chmod 700"
 	}
-	return fmt.Errorf("%s: %w (mode %04o); run: %s %[1]s", path, ErrPermissions, mode.Perm(), fix)
+	return fmt.Errorf("%s: %w (mode %04o); run: %s %s", path, ErrPermissions, mode.Perm(), fix, quotePath(path))
+}
+
+// quotePath returns a path for a suggested command, which must not take it for a flag.
+func quotePath(path string) string {
+	if strings.HasPrefix(path, "-") {
+		path = "./" + path
+	}
+	return input.Quote(path)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/chain/input"
 )
 
 const (
@@ -82,8 +83,11 @@ func Parse(line []byte, genesis chain.Hash) (*Document, error) {
 
 // ParseFile is Parse for a file, which may have any form of JSON. An empty file is an error.
 func ParseFile(text []byte, genesis chain.Hash) (*Document, error) {
-	text = bytes.TrimSpace(bytes.TrimPrefix(text, []byte("\ufeff")))
-	if len(text) == 0 {
+	text, err := input.Text(text)
+	if err != nil {
+		return nil, err
+	}
+	if text = bytes.TrimSpace(text); len(text) == 0 {
 		return nil, errors.New("the file is empty")
 	}
 	if len(text) > MaxBytes {

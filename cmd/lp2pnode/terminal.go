@@ -1,0 +1,39 @@
+package main
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"unicode"
+)
+
+// movesCursor reports whether a character could move the cursor or reorder the text.
+func movesCursor(c rune) bool { return unicode.IsControl(c) || unicode.Is(unicode.Bidi_Control, c) }
+
+// escaper writes control characters other than line feeds and tabs as escapes of JSON, so that
+// JSON keeps its meaning. It is the last defence: [printable] also keeps a name on its line.
+type escaper struct{ raw io.Writer }
+
+// Write implements io.Writer.
+func (e escaper) Write(p []byte) (int, error) {
+	var safe bytes.Buffer
+	for _, c := range string(p) {
+		if movesCursor(c) && c != '\n' && c != '\t' {
+			fmt.Fprintf(&safe, `\u%04x`, c)
+		} else {
+			safe.WriteRune(c)
+		}
+	}
+	if _, err := safe.WriteTo(e.raw); err != nil {
+		return 0, err
+	}
+	return len(p), nil
+}
+
+// unescaped returns the stream below an escaper, for this program's own escape sequences.
+func unescaped(w io.Writer) io.Writer {
+	if e, ok := w.(escaper); ok {
+		return e.raw
+	}
+	return w
+}

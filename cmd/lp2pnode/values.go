@@ -1,0 +1,204 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/lp2pnode/lp2pnode/chain/input"
+)
+
+// A cleaner turns a value as people type it into its one clean spelling. Commands see only that
+// spelling, whether the value is an argument, a flag, a variable or in the configuration file.
+type cleaner func(string) (string, error)
+
+// cleaner returns the cleaner for the name that the help gives a value, and whether it knows the name.
+func (e environment) cleaner(name string) (clean cleaner, known bool) {
+	switch strings.Trim(name, "[]") {
+	case "FILE", "DIR", "PATH", "BACKUP", "RECEIPT", "SCENARIO":
+		return e.cleanPath, true
+	case "FILE|HASH":
+		return func(s string) (string, error) { return e.cleanPath(orSame(cleanHash, s)) }, true
+	case "HASH", "ID":
+		return firstOf(cleanHash, cleanWord), true
+	case "ADDRESS", "PEER", "TO", "KEY", "INVITATION", "TOKEN":
+		return firstOf(cleanAddress, cleanTrimmed), true
+	case "HEIGHT", "UNITS", "AMOUNT", "CONFIRMATIONS", "BLOCK":
+		return firstOf(cleanHash, cleanUint, cleanWord), true
+	case "KIND", "LEVEL", "FORMAT":
+		return firstOf(cleanWord), true
+	case "NAME", "HOST:PORT":
+		return firstOf(cleanTrimmed), true
+	case "TEXT", "MESSAGE":
+		return firstOf(), true
+	}
+	return firstOf(), false
+}
+
+// firstOf returns the result of the first cleaner that takes a value. If none does, the value stays,
+// and the command says what it needs.
+func firstOf(cleaners ...cleaner) cleaner {
+	return func(s string) (string, error) {
+		for _, clean := range cleaners {
+			if cleaned, err := clean(s); err == nil && cleaned != "" {
+				return cleaned, nil
+			}
+		}
+		return s, nil
+	}
+}
+
+func orSame(clean cleaner, s string) string {
+	s, _ = firstOf(clean)(s)
+	return s
+}
+
+func spell[T any](value T, err error) (string, error) { return fmt.Sprint(value), err }
+
+func cleanHash(s string) (string, error)     { return spell(input.Hash(s)) }
+func cleanAddress(s string) (string, error)  { return spell(input.Address(s)) }
+func cleanUint(s string) (string, error)     { return spell(input.Uint(s, 0, math.MaxUint64)) }
+func cleanBool(s string) (string, error)     { return spell(input.Bool(s)) }
+func cleanDuration(s string) (string, error) { return spell(input.Duration(s)) }
+func cleanTrimmed(s string) (string, error)  { return input.Trim(s), nil }
+func cleanWord(s string) (string, error)     { return strings.ToLower(input.Trim(s)), nil }
+func cleanList(s string) (string, error)     { return strings.Join(input.List(s), ","), nil }
+
+func (e environment) cleanPath(s string) (string, error) { return input.Path(s, e.home()) }
+
+// cleanInt leaves a negative number to the command, which knows its range.
+func cleanInt(s string) (string, error) {
+	if n, err := strconv.ParseInt(input.Trim(s), 10, 64); err == nil {
+		return spell(n, nil)
+	}
+	return cleanUint(s)
+}
+
+// cleanSettingPath is cleanPath for a setting, which often comes from a file with line ends and
+// escapes of its own. A path that exists as it is written stays.
+func (e environment) cleanSettingPath(s string) (string, error) {
+	path, err := e.cleanPath(s)
+	if _, missing := os.Lstat(path); err != nil || missing == nil {
+		return path, err
+	}
+	if trimmed := input.Trim(s); trimmed != "" {
+		s = trimmed
+	}
+	if strings.ContainsFunc(s, unicode.IsControl) {
+		return "", fmt.Errorf("the path %.120q has a control character: %s", s, aboutBackslashes)
+	}
+	return e.cleanPath(s)
+}
+
+const aboutBackslashes = `in a TOML file, write a path with backslashes in single quotes, like 'C:\ledger'`
+
+// cleanEntries cleans a list whose entries are a word, an address or a directory, each perhaps with =NUMBER.
+func (e environment) cleanEntries(s string) (string, error) {
+	if strings.Contains(s, `"`) { // pflag reads it as CSV
+		return s, nil
+	}
+	var entries []string
+	for entry := range strings.SplitSeq(s, ",") {
+		name, number, has := strings.Cut(entry, "=")
+		if has {
+			number = "=" + number
+		}
+		switch address, err := input.Address(name); {
+		case err == nil:
+			entries = append(entries, string(address)+number)
+		case strings.ContainsAny(name, `/\`):
+			path, err := e.cleanPath(input.Trim(name))
+			if err != nil {
+				return "", err
+			}
+			entries = append(entries, path+number)
+		default:
+			entries = append(entries, input.List(orSame(cleanHash, entry))...)
+		}
+	}
+	if len(entries) == 0 && s != "" {
+		return "", errors.New("the list is empty")
+	}
+	return strings.Join(entries, ","), nil
+}
+
+// cleanValues makes cmd and its subcommands clean their flags and arguments. Call it after checkArgs.
+func (e environment) cleanValues(cmd *cobra.Command) {
+	for _, sub := range cmd.Commands() {
+		e.cleanValues(sub)
+	}
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		if _, isSetting := f.Value.(*flagValue); isSetting {
+			return // settings.resolve cleans it
+		}
+		clean, _ := e.flagCleaner(f)
+		if f.Value = (cleanedValue{f.Value, clean}); f.DefValue == "0s" || f.DefValue == "[]" {
+			f.DefValue = "" // pflag hides these only for its own types
+		}
+	})
+	names, check, run := strings.Fields(cmd.Use)[1:], cmd.Args, cmd.RunE
+	cmd.Args = func(cmd *cobra.Command, args []string) error { return check(cmd, joinWrapped(names, args)) }
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		args = joinWrapped(names, args)
+		for i, name := range names[:min(len(names), len(args))] {
+			clean, _ := e.cleaner(name)
+			if args[i], err = clean(args[i]); err != nil {
+				return usagef("%s: %w", strings.Trim(name, "[]"), err)
+			}
+		}
+		return run(cmd, args)
+	}
+}
+
+func (e environment) flagCleaner(f *pflag.Flag) (clean cleaner, known bool) {
+	switch f.Value.Type() {
+	case "bool":
+		return cleanBool, true
+	case "uint64":
+		return cleanUint, true
+	case "int":
+		return cleanInt, true
+	case "duration":
+		return cleanDuration, true
+	case "stringSlice":
+		return e.cleanEntries, true
+	}
+	name, _ := pflag.UnquoteUsage(f)
+	return e.cleaner(name)
+}
+
+// cleanedValue is a flag that cleans what it gets.
+type cleanedValue struct {
+	pflag.Value
+	clean cleaner
+}
+
+// Set implements pflag.Value.
+func (v cleanedValue) Set(s string) error {
+	s, err := v.clean(s)
+	if err != nil {
+		return err
+	}
+	return v.Value.Set(s)
+}
+
+// joinWrapped joins the words into which a shell has split a wrapped invitation, hash or address.
+func joinWrapped(names, args []string) []string {
+	if len(names) != 1 || len(args) < 2 || names[0] == "MESSAGE" || strings.Contains(names[0], "FILE") {
+		return args
+	}
+	joined := strings.Join(args, "")
+	_, notHash := input.Hash(joined)
+	_, notAddress := input.Address(joined)
+	if names[0] == "TOKEN" || notHash == nil || notAddress == nil {
+		return []string{joined}
+	}
+	return args
+}

@@ -1,0 +1,44 @@
+package keys
+
+import (
+	"fmt"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/lp2pnode/lp2pnode/chain/input"
+)
+
+// ReadPassphrase reads a passphrase from a private file or a pipe. It is the one line that is not
+// blank, with its spaces. The file may have a byte order mark, or be UTF-16.
+func ReadPassphrase(path string) (Passphrase, error) {
+	raw, err := readPrivate(path, 4*maxPassphraseBytes)
+	if err != nil {
+		return Passphrase{}, err
+	}
+	literal := strings.TrimSuffix(strings.TrimSuffix(string(raw), "\n"), "\r")
+	text, err := input.Text(raw)
+	if err != nil && strings.ContainsAny(literal, "\r\n") {
+		return Passphrase{}, fmt.Errorf("%s: %w", path, err)
+	} else if err != nil {
+		text = raw // random bytes
+	}
+	line := ""
+	for _, next := range strings.FieldsFunc(string(text), func(c rune) bool { return c == '\r' || c == '\n' }) {
+		if input.Trim(line) == "" {
+			line = next
+		} else if input.Trim(next) != "" {
+			return Passphrase{}, fmt.Errorf("%s: want the passphrase in one line, got several", path)
+		}
+	}
+	p, err := NewPassphrase(line)
+	if err != nil {
+		return Passphrase{}, fmt.Errorf("%s: %w", path, err)
+	}
+	if !strings.ContainsAny(literal, "\r\n") {
+		p.literal = &literal
+	}
+	return p, nil
+}
+
+// IsText reports whether people can type p, because it is UTF-8.
+func (p Passphrase) IsText() bool { return p.IsZero() || utf8.ValidString(*p.text) }
