@@ -106,9 +106,11 @@ func (l *life) trusted(n *Node) (hash chain.Hash) {
 }
 
 // connect starts a member with the addresses of the others.
-func (l *life) connect(n *Node, trusted chain.Hash) {
+func (l *life) connect(n *Node, trusted chain.Hash) { l.connectAs(n, trusted, true) }
+
+func (l *life) connectAs(n *Node, trusted chain.Hash, membersOnly bool) {
 	n.configure = func(cfg *node.Config) {
-		cfg.MembersOnly, cfg.Trust, cfg.Bootstrap, cfg.MineAlone = true, trusted, addrsOf(l.others(n)), false
+		cfg.MembersOnly, cfg.Trust, cfg.Bootstrap, cfg.MineAlone = membersOnly, trusted, addrsOf(l.others(n)), false
 	}
 	l.Restart(n)
 	synctest.Wait()
@@ -158,7 +160,7 @@ func (l *life) rebuild(lose func(*Node)) {
 	if len(l.retired) > 0 {
 		trusted = l.trusted(n)
 	}
-	l.connect(n, trusted)
+	l.connectAs(n, trusted, way != "restore") // a backup knows that the group is closed
 	l.strangerDials()
 }
 

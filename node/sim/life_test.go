@@ -90,6 +90,7 @@ func foundConsortium(t *testing.T, seed uint64) *life {
 		l.addMember()
 	}
 	l.settle()
+	l.pass(20) // a sole founder signs decisions that its key can later contradict
 	l.fillTeam()
 	l.stranger = l.addNode()
 	l.strangerDials()
