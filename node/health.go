@@ -10,6 +10,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
+	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
 )
 
@@ -59,7 +60,12 @@ func (n *Node) Alive() []Check {
 func (n *Node) Checks() []Check {
 	checks := []Check{checkPeers(n), checkTip(n), checkSync(n.net.Sync()), checkDisk(n), checkClock(n.Clock()), checkStore(n), checkIdentity(n)}
 	if f, ok := n.Finality(); ok {
-		checks = append(checks, checkFinality(n, &f))
+		check := checkFinality(n, &f)
+		if !check.OK && f.Conflict == nil && lacksRecovery(n) {
+			check.Detail += "; a peer follows a recovery that this node has not adopted"
+			check.Fix = "ask the other operators whether they made one; if so, adopt their file with lp2pnode validator recover (docs/recovery.md)"
+		}
+		checks = append(checks, check)
 	}
 	return checks
 }
@@ -69,6 +75,8 @@ func checkPeers(n *Node) Check {
 	switch {
 	case n.admission.ignoredList.Load() && n.admission.isOpen():
 		return failed("peers", "restart the node with --members-only", "its bootstrap peer belongs to a closed group, but this node serves the chain to everybody")
+	case n.admission.members.Waiting() && connected > 0 && n.cfg.Now().Sub(n.started) > minStuckAge:
+		return failed("peers", "give the address of a member with --bootstrap; if the group has no owner yet, start one node once without --bootstrap", "%d connected, but none has sent the member list", connected)
 	case connected > 0:
 		return passed("peers", "%d connected", connected)
 	case n.connector.HasEntries():
@@ -211,6 +219,11 @@ func checkFinality(n *Node, f *Finality) Check {
 		return failed("finality", finalizer.LateFix+". If so, "+gone, "%s; %s", found, late)
 	}
 	return failed("finality", gone, "%s", found)
+}
+
+// lacksRecovery reports whether a peer is banned because its proof had a recovery that this node does not trust.
+func lacksRecovery(n *Node) bool {
+	return slices.ContainsFunc(n.net.Bans(), func(b reputation.Ban) bool { return strings.Contains(b.Detail, "a recovery that you trust") })
 }
 
 // cutOff returns why a node that gets no final blocks may be cut off from the validators, or "".

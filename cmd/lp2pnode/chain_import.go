@@ -103,6 +103,8 @@ func (i *importer) importFile(ctx context.Context, path string) error {
 		switch {
 		case errors.Is(err, ledger.ErrUntrustedRecovery):
 			return fmt.Errorf("import %s: %w; compare its hash with the other operators, and pass it with --recovery", path, err)
+		case brokenRule(err).Rule == chain.RuleHeight && result.Added+result.Known == 0:
+			return fmt.Errorf("import %s: the export is of another chain than %s in %s: pass its genesis file with --genesis, and another directory with --data-dir", path, d.Rules().Params.ChainID, d.Path())
 		case errors.As(err, new(*chain.RuleError)) && result.Added+result.Known == 0:
 			return fmt.Errorf("import %s: %w; pass a file that lp2pnode chain export wrote for this chain", path, err)
 		case err != nil:

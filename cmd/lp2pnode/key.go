@@ -237,6 +237,9 @@ func (k *keyring) choose(id string) (keys.Entry, error) {
 	}
 	if id != "" {
 		entry, err := k.store().Get(id)
+		if errors.Is(err, keys.ErrNotFound) && k.keysElsewhere() != "" {
+			return entry, fmt.Errorf("%w; %s", err, k.keysElsewhere())
+		}
 		return entry, keyError(err)
 	}
 	entries, wrong := k.store().List()
@@ -258,18 +261,23 @@ func (k *keyring) choose(id string) (keys.Entry, error) {
 
 var errNoKey = errors.New("there is no key")
 
-// noKey returns errNoKey with what to do, which is advice unless that is "". If --data-dir names the
-// directory of a node, the keys are usually in the default directory.
+// noKey returns errNoKey with what to do, which is advice unless that is "".
 func (k *keyring) noKey(advice string) error {
 	fix := "create one with lp2pnode key new"
-	if o := k.options; o.given("data-dir") {
-		fix += " --data-dir " + shellQuote(o.node.DataDir)
-		usual := filepath.Join(k.env.dataDir(), "keys")
-		if entries, _ := keys.Open(usual).List(); len(entries) > 0 && k.env.dataDir() != "" {
-			fix = fmt.Sprintf("your keys are in %s: leave out %s", usual, o.values["data-dir"].at("data-dir"))
-		}
+	if k.options.given("data-dir") {
+		fix += " --data-dir " + shellQuote(k.options.node.DataDir)
 	}
-	return usagef("%w in %s; %s", errNoKey, k.store().Dir(), cmp.Or(advice, fix))
+	return usagef("%w in %s; %s", errNoKey, k.store().Dir(), cmp.Or(advice, k.keysElsewhere(), fix))
+}
+
+// keysElsewhere says what to do if --data-dir names the directory of a node, but the keys are in the
+// default directory. Otherwise it returns "".
+func (k *keyring) keysElsewhere() string {
+	usual := filepath.Join(k.env.dataDir(), "keys")
+	if entries, _ := keys.Open(usual).List(); len(entries) == 0 || k.env.dataDir() == "" || usual == k.store().Dir() {
+		return ""
+	}
+	return fmt.Sprintf("your keys are in %s: leave out %s, and name a node with --api", usual, k.options.values["data-dir"].at("data-dir"))
 }
 
 // importNodeKey returns the command that adds the own key of a node on this machine to the

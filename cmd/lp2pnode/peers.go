@@ -70,7 +70,7 @@ func reasonText(reason, detail string) string {
 	if detail == "" || detail == reason {
 		return reason
 	}
-	return reason + ": " + detail
+	return reason + ": " + strings.TrimPrefix(detail, reason+": ")
 }
 
 func newBan(c *cli) *cobra.Command {
@@ -199,5 +199,9 @@ func printMembers(out *printer, group *client.Members) {
 			note = "  owner"
 		}
 		out.printf("%s%s\n", id, note)
+	}
+	if slices.ContainsFunc(group.Nominees, func(n client.Nominee) bool { return n.ID != group.Owner }) {
+		out.printf("\n")
+		printNominees(out, group)
 	}
 }

@@ -44,8 +44,15 @@ func freeAddr(t *testing.T) string {
 		t.Skipf("this machine has no loopback address %s: %v", loopback(200), err)
 	}
 	defer ln.Close()
-	return fmt.Sprintf("/ip4/%s/tcp/%d", loopback(200), ln.Addr().(*net.TCPAddr).Port)
+	port := ln.Addr().(*net.TCPAddr).Port
+	if _, taken := givenPorts.LoadOrStore(port, true); taken {
+		return freeAddr(t)
+	}
+	return fmt.Sprintf("/ip4/%s/tcp/%d", loopback(200), port)
 }
+
+// givenPorts has the ports of freeAddr, on which their nodes may not listen yet.
+var givenPorts sync.Map
 
 // countsAny returns the metrics above 0 whose lines match, in any release.
 func (p *process) countsAny(pattern string) []string {

@@ -68,7 +68,7 @@ func finalText(s *client.Status) string {
 	if s.Final.Height == s.Height {
 		return "the tip"
 	}
-	return fmt.Sprintf("up to height %d, %s below the tip", s.Final.Height, count(s.Height-s.Final.Height, "block"))
+	return fmt.Sprintf("up to height %d, %s below the tip: %s", s.Final.Height, count(s.Height-s.Final.Height, "block"), s.Final.Hash)
 }
 
 func clockText(s *client.Status) string {

@@ -191,8 +191,26 @@ If too few validators would be online after the change, the command warns. On a 
 		if err != nil {
 			return err
 		}
-		return c.showf(tx, "You propose to %s.\nIt takes effect when blocks have all these votes. lp2pnode validator list shows how far it is.\n", ballotText(before, b, s.key.Address()))
+		return c.showProposal(ctx, s, tx, before, b)
 	})
+}
+
+// showProposal says how far a proposal is after the command has sent it.
+func (c *cli) showProposal(ctx context.Context, s *sender, tx *sent, v *client.Validators, b chain.Ballot) error {
+	if now, err := s.node.Validators(ctx); err == nil { // the order is sent, whatever this request does
+		v = now
+	}
+	var power uint64
+	if i := slices.IndexFunc(v.Validators, func(one client.Validator) bool { return one.Address == b.Validator }); i >= 0 {
+		power = v.Validators[i].Power
+	}
+	switch {
+	case power != b.Power:
+		return c.showf(tx, "You propose to %s.\nOther votes count once they are in a block. lp2pnode validator list shows how far it is.\n", ballotText(v, b, s.key.Address()))
+	case power == 0:
+		return c.showf(tx, "The proposal has taken effect: %s is no longer a validator.\n", b.Validator)
+	}
+	return c.showf(tx, "The proposal has taken effect: %s is a validator with power %d.\n", b.Validator, power)
 }
 
 // confirmQuorum warns if no block could become final after a change. On a terminal, it asks.
@@ -205,7 +223,7 @@ func (c *cli) confirmQuorum(ctx context.Context, node *client.Client, v *client.
 	if online >= needed {
 		return nil
 	}
-	fmt.Fprintf(c.err, "warning: this change would lose the quorum: a final block would need power %d, and this node sees only %d online; first connect the missing nodes, or remove validators that are gone\n", needed, online)
+	fmt.Fprintf(c.err, "warning: this change would lose the quorum: a final block would need power %d, and this node sees only %d online; first connect the missing nodes (in a closed group, after lp2pnode member add), or remove validators that are gone\n", needed, online)
 	if screenWidth(c.in) == 0 || screenWidth(c.err) == 0 {
 		return nil
 	}

@@ -415,9 +415,9 @@ func TestValidatorsComeAndGo(t *testing.T) {
 					return string(one.Address) == address && !one.LastVote.IsZero()
 				})
 			}
-			for _, p := range n.nodes[:3] {
-				if out := p.command("validator", "propose", n.addresses[4]); !strings.Contains(out, " of 3 needed votes") {
-					t.Errorf("want to read how many votes are missing, got\n%s", out)
+			for i, want := range []string{"1 of 3 needed votes", " of 3 needed votes", "has taken effect"} {
+				if out := n.nodes[i].command("validator", "propose", n.addresses[4], "--wait"); !strings.Contains(out, want) {
+					t.Errorf("want %q, got\n%s", want, out)
 				}
 			}
 			n.nodes[0].await("votes of the new validator", func() bool { return isValidator(n.nodes[0], n.addresses[4]) })

@@ -79,7 +79,7 @@ var (
 	// ErrChange means that a change of the list is impossible.
 	ErrChange = errors.New("invalid change of the members")
 	// ErrWaiting means that the node first needs the list of a peer. It matches ErrChange.
-	ErrWaiting = fmt.Errorf("%w: this node waits for the member list; connect it to a member (--bootstrap)", ErrChange)
+	ErrWaiting = fmt.Errorf("%w: this node waits for the member list; connect it to a member (--bootstrap), or to make a new group, start it once without --bootstrap", ErrChange)
 )
 
 // Create makes a new group, with this node as its owner and only member.

@@ -329,3 +329,31 @@ func TestValidatorThatOpensItsGroupIsNotReady(t *testing.T) {
 		l.await("a failed check", time.Minute, func() bool { return strings.Contains(n.Node.Checks()[0].Fix, "--members-only") })
 	})
 }
+
+func TestGroupWithoutAnOwnerIsNotReady(t *testing.T) {
+	maintain(t, 2, 2, func(_ *testing.T, s *Sim) {
+		for i, n := range s.Nodes {
+			s.Leave(n)
+			n.configure = func(cfg *node.Config) { cfg.MembersOnly, cfg.Bootstrap = true, []string{s.Nodes[1-i].Addr()} }
+		}
+		s.Restart(s.Nodes...)
+		s.await("a failed check", 2*time.Minute, each(s.Nodes, func(n *Node) bool { return strings.Contains(n.Node.Checks()[0].Fix, "no owner") }))
+	})
+}
+
+func TestNodeWithoutARecoveryNamesIt(t *testing.T) {
+	maintain(t, 4, 4, func(_ *testing.T, s *Sim) {
+		adopts, lacks := s.Nodes[0], s.Nodes[1]
+		s.Leave(s.Nodes[2])
+		s.Leave(s.Nodes[3])
+		s.await("blocks above the final one", time.Minute, func() bool { return adopts.Ledger().Tip().Tip.Height > adopts.Ledger().Final().Height+2 })
+		tip := adopts.Ledger().Tip().Tip
+		r := chain.Recovery{Block: tip.Hash, Height: tip.Height, Seq: adopts.Ledger().Final().Seq + 1, Validators: chain.Validators{adopts.address(): 1}}
+		s.Leave(adopts)
+		adopts.edit(func(d *node.Directory) error { return d.Recover(r) })
+		s.Restart(adopts)
+		s.await("advice to adopt it", 5*time.Minute, func() bool {
+			return slices.ContainsFunc(lacks.Node.Checks(), func(c node.Check) bool { return strings.Contains(c.Fix, "validator recover") })
+		})
+	})
+}
