@@ -7,15 +7,21 @@ import (
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/lp2pnode/lp2pnode/node/inuse"
 )
 
 // OpenRegular opens a file for reading. It returns an error for a named pipe or a
 // device, since opening or reading one may block for ever.
-func OpenRegular(fs vfs.FS, path string) (vfs.File, error) {
+func OpenRegular(fs vfs.FS, path string) (f vfs.File, err error) {
 	if info, err := fs.Stat(path); err == nil && !info.Mode().IsRegular() && !info.IsDir() {
 		return nil, fmt.Errorf("%s is not a regular file", path)
 	}
-	return fs.Open(path)
+	err = inuse.Retry(func() (err error) {
+		f, err = fs.Open(path)
+		return err
+	})
+	return f, err
 }
 
 // MakeDir makes a directory and its parents, and syncs them. Only their owner may use them.
@@ -44,10 +50,15 @@ func SyncDirOn(fs vfs.FS, dir string) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
-// Replace replaces a file atomically and syncs it. Only its owner may read it.
+// Replace replaces a file atomically and syncs it. Only its owner may read it. If another program
+// keeps the file open, it stays as it was, and inuse.Is reports that.
 func Replace(fs vfs.FS, path string, content []byte) error {
 	partial := path + ".partial"
-	f, err := fs.Create(partial, vfs.WriteCategoryUnspecified)
+	var f vfs.File
+	err := inuse.Retry(func() (err error) {
+		f, err = fs.Create(partial, vfs.WriteCategoryUnspecified)
+		return err
+	})
 	if err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
@@ -61,7 +72,7 @@ func Replace(fs vfs.FS, path string, content []byte) error {
 		err = f.Sync()
 	}
 	if err = errors.Join(err, f.Close()); err == nil {
-		err = errors.Join(fs.Rename(partial, path), SyncDirOn(fs, fs.PathDir(path)))
+		err = errors.Join(inuse.Retry(func() error { return fs.Rename(partial, path) }), SyncDirOn(fs, fs.PathDir(path)))
 	}
 	if err != nil {
 		return fmt.Errorf("write %s: %w", path, err)

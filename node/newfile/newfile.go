@@ -4,6 +4,7 @@
 package newfile
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -13,6 +14,8 @@ import (
 	"path/filepath"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/lp2pnode/lp2pnode/node/inuse"
 )
 
 // ErrExists means that the name of the new file is taken.
@@ -30,16 +33,30 @@ func Check(path string) error {
 	return err
 }
 
-// Write writes a new file.
+// Write writes a new file. If perm is for the owner alone, it refuses disks without permissions.
 func Write(path string, content []byte, perm fs.FileMode) error {
-	return WriteFunc(path, perm, func(w io.Writer) error {
-		_, err := w.Write(content)
-		return err
-	})
+	return WriteFunc(path, perm, writeAll(content))
 }
 
-// WriteFunc writes a new file with the content that write produces.
+// WriteEncrypted writes a new file that only its owner may read, or everybody on a disk without
+// permissions, such as a USB stick.
+func WriteEncrypted(path string, content []byte) error {
+	return create(path, 0o600, false, writeAll(content))
+}
+
+// WriteFunc is Write with the content that write produces.
 func WriteFunc(path string, perm fs.FileMode, write func(io.Writer) error) error {
+	return create(path, perm, perm&0o077 == 0, write)
+}
+
+func writeAll(content []byte) func(io.Writer) error {
+	return func(w io.Writer) error {
+		_, err := w.Write(content)
+		return err
+	}
+}
+
+func create(path string, perm fs.FileMode, secret bool, write func(io.Writer) error) error {
 	if err := Check(path); err != nil {
 		return err
 	}
@@ -48,24 +65,44 @@ func WriteFunc(path string, perm fs.FileMode, write func(io.Writer) error) error
 	if err != nil {
 		return err
 	}
-	defer os.Remove(partial)
+	defer remove(partial)
+	if secret {
+		// FAT and exFAT have neither permissions nor links. They must not get the secret even for a moment.
+		probe := partial + "-link"
+		if err := os.Link(partial, probe); err != nil {
+			_ = f.Close() // it is empty
+			return fmt.Errorf("cannot write the secret %s safely: %w (choose another disk, or encrypt it)", path, errors.Unwrap(err))
+		}
+		defer remove(probe)
+	}
 	if err := errors.Join(inheritOwner(partial), write(f), f.Sync(), f.Close()); err != nil {
 		return err
 	}
-	// A link never replaces a file, but some file systems have no links, such as those of USB sticks.
-	if noLink := os.Link(partial, path); noLink != nil {
-		if err := Check(path); err != nil {
-			return err
-		}
-		if perm&0o077 == 0 { // they have no permissions either, and a race must not replace a key
-			return fmt.Errorf("cannot write the secret %s safely: %w (choose another disk)", path, noLink)
-		}
-		if err := os.Rename(partial, path); err != nil {
+	if os.Link(partial, path) != nil { // a link never replaces a file
+		if err := renameToNew(partial, path); err != nil {
 			return err
 		}
 	}
 	return SyncDir(filepath.Dir(path))
 }
+
+// renameToNew first takes the name with an empty file, so that it replaces no file of another process.
+func renameToNew(from, to string) error {
+	f, err := os.OpenFile(to, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	if err != nil {
+		return cmp.Or(Check(to), err)
+	}
+	if err = f.Close(); err == nil {
+		err = inuse.Retry(func() error { return os.Rename(from, to) })
+	}
+	if err != nil {
+		remove(to)
+	}
+	return err
+}
+
+// remove removes a temporary file if it can.
+func remove(path string) { _ = inuse.Retry(func() error { return os.Remove(path) }) }
 
 // SyncDir writes the names in a directory to the disk.
 func SyncDir(path string) error { return SyncDirOn(vfs.Default, path) }
