@@ -17,6 +17,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/merkle"
+	"github.com/lp2pnode/lp2pnode/node/inuse"
 )
 
 // NewBlock is a block to store.
@@ -343,7 +344,7 @@ func (w *writer) addReorg(r Reorg) error {
 // committed: its height in 16 digits, a space, its hash and a line end. If Pebble's log is
 // damaged, Pebble opens the database without the rest of the log, and so without this
 // tip. The file is written after each commit, but not synced: after a power failure it may
-// name an older tip.
+// name an older tip. So it does while another program has it open.
 const lastTipName = "TIP"
 
 func encodeLastTip(c chain.Cursor) []byte { return fmt.Appendf(nil, "%016d %s\n", c.Height, c.Hash) }
@@ -359,16 +360,25 @@ func decodeLastTip(line []byte) (c chain.Cursor) {
 	return c
 }
 
+// writeLastTip leaves out a file that is in use, unless sync is set.
 func (d *database) writeLastTip(c chain.Cursor, sync bool) error {
-	f, err := d.fs.OpenReadWrite(d.fs.PathJoin(d.path, lastTipName), vfs.WriteCategoryUnspecified)
-	if err == nil {
-		_, err = f.WriteAt(encodeLastTip(c), 0)
-		if err == nil && sync {
+	write := func() error {
+		f, err := d.fs.OpenReadWrite(d.fs.PathJoin(d.path, lastTipName), vfs.WriteCategoryUnspecified)
+		if err != nil {
+			return err
+		}
+		if _, err = f.WriteAt(encodeLastTip(c), 0); err == nil && sync {
 			err = f.Sync()
 		}
-		err = errors.Join(err, f.Close())
+		return errors.Join(err, f.Close())
 	}
-	if err != nil {
+	err := write()
+	if sync && inuse.Is(err) {
+		if err = inuse.Retry(write); inuse.Is(err) {
+			return err
+		}
+	}
+	if err != nil && !inuse.Is(err) {
 		d.faults.fail(fmt.Errorf("write the last tip: %w", err))
 	}
 	return d.faults.check()

@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/lp2pnode/lp2pnode/node/inuse"
 	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
 
@@ -264,6 +265,8 @@ type databaseFS struct {
 	path   string // of the database
 	faults *faultHandler
 	copies *sync.Map // see database
+
+	obsolete obsoleteFiles
 }
 
 // Link makes Pebble copy the tables of a checkpoint. With hard links, damage to the store would
@@ -286,8 +289,25 @@ func (d *databaseFS) Create(path string, c vfs.DiskWriteCategory) (vfs.File, err
 	return f, err
 }
 
+// Open waits for a table as long as another program has it, since a failed compaction ends the store.
+func (d *databaseFS) Open(path string, opts ...vfs.OpenOption) (vfs.File, error) {
+	f, err := d.FS.Open(path, opts...)
+	if inuse.Is(err) && strings.HasSuffix(path, ".sst") {
+		d.faults.log.Warn("waiting for a file of the chain", "error", err)
+		for inuse.Is(err) && d.faults.check() == nil {
+			f, err = d.FS.Open(path, opts...) // retryFS pauses
+		}
+	}
+	return f, err
+}
+
+// ReuseForWrite makes a new log if the old one is in use.
 func (d *databaseFS) ReuseForWrite(from, to string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	f, err := d.FS.ReuseForWrite(from, to, c)
+	if inuse.Is(err) {
+		_ = d.Remove(from) // it is gone if only opening it has failed
+		return d.Create(to, c)
+	}
 	if err == nil {
 		f = &criticalFile{f, d.faults}
 	}
@@ -306,7 +326,7 @@ func (d *databaseFS) Remove(path string) error {
 	if err := d.beforeMarker(path); err != nil {
 		return err
 	}
-	return d.FS.Remove(path)
+	return d.obsolete.remove(d.FS, path)
 }
 
 func (d *databaseFS) MkdirAll(path string, _ os.FileMode) error { return d.FS.MkdirAll(path, dirMode) }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -16,6 +17,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/lp2pnode/lp2pnode/node/inuse"
 	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
 
@@ -66,7 +68,9 @@ type Lock struct {
 // LockDir makes dir if it does not exist, and locks it. It returns a
 // *LockedError if another process, or another Lock of this process, holds it.
 func LockDir(dir string, fs vfs.FS) (*Lock, error) {
-	fs = newfile.KeepOwner(fs)
+	if _, wrapped := fs.(retryFS); !wrapped {
+		fs = retryFS{newfile.KeepOwner(fs)}
+	}
 	if err := newfile.MakeDir(fs, dir); err != nil {
 		return nil, fmt.Errorf("make data directory %s: %w", dir, err)
 	}
@@ -89,6 +93,9 @@ func isHeld(err error) bool {
 	}
 	var number syscall.Errno
 	if errors.As(err, &number) {
+		if runtime.GOOS == "windows" { // where opening the file locks it
+			return inuse.Is(err)
+		}
 		return !slices.Contains([]syscall.Errno{syscall.ENOLCK, syscall.ENOSYS, syscall.EINVAL, syscall.ENOSPC}, number)
 	}
 	return true // held by this process
@@ -99,6 +106,9 @@ func (l *Lock) Close() error {
 	var err error
 	if l.hasHolder {
 		err = l.fs.Remove(l.fs.PathJoin(l.dir, holderName))
+		if inuse.Is(err) {
+			err = nil // it stays, as after a crash
+		}
 		l.hasHolder = false
 	}
 	return errors.Join(err, l.lock.Close())
@@ -145,9 +155,15 @@ func Exists(dir string, files vfs.FS) (bool, error) {
 // database. It writes nothing.
 func IsForeign(dir string, files vfs.FS) bool {
 	path := files.PathJoin(dir, databaseName)
-	names, err := files.List(path)
-	if err != nil || len(names) == 0 || isUnused(files, path) {
-		return errors.Is(err, syscall.ENOTDIR)
+	info, err := files.Stat(path)
+	if err != nil {
+		return errors.Is(err, syscall.ENOTDIR) && !errors.Is(err, fs.ErrNotExist) // Windows has one number for both
+	}
+	if !info.IsDir() {
+		return true
+	}
+	if names, err := files.List(path); err != nil || len(names) == 0 || isUnused(files, path) {
+		return false
 	}
 	db, err := pebble.Peek(path, files)
 	return err == nil && !db.Exists
