@@ -183,7 +183,7 @@ func (f *Finalizer) vote(ctx context.Context) error {
 	f.publish(ctx, saved...) // the last run may have ended before it published them
 	for {
 		changed := f.ledger.Changed()
-		deadline, err := f.step(ctx)
+		deadline, err := f.stepOrWait(ctx)
 		if err != nil {
 			return err
 		}

@@ -2,6 +2,7 @@ package finalizer
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -10,6 +11,8 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/node/inuse"
 )
 
 // A validator must know how it has voted before it votes again (protocol §12.4, "On disk first").
@@ -20,6 +23,9 @@ const launchWait = 30 * time.Second
 // othersWait is how long the other validators get to make a decision without one that has lost its
 // votes. That is safer than their answers, which lack a vote that reached none of them.
 const othersWait = 10 * time.Second
+
+// saveRetry is the time between two attempts to save a record that is in use.
+const saveRetry = 100 * time.Millisecond
 
 // knowledge is what a node knows of the votes of its key.
 type knowledge int
@@ -35,6 +41,7 @@ type ownVotes struct {
 	knowledge   knowledge
 	record      Record                 // if known
 	unsaved     bool                   // record is not on disk yet
+	inUse       error                  // why the last step could not save, or nil
 	marked      bool                   // the store was marked as a copy in this run
 	asked       bool                   // a peer has answered since the start; its answer shows votes of a copied disk
 	answered    map[chain.Address]bool // validators that have answered in the decision under way
@@ -179,8 +186,9 @@ func (f *Finalizer) updateOwnVotes() error {
 	if !f.own.unsaved || f.ledger.WritesPaused() != nil {
 		return nil
 	}
-	f.own.unsaved = false
-	return f.cfg.Votes.Save(f.own.record)
+	err := f.cfg.Votes.Save(f.own.record)
+	f.own.unsaved = err != nil
+	return err
 }
 
 // saveVotes makes a record with a new vote durable. Only step calls it.
@@ -192,6 +200,23 @@ func (f *Finalizer) saveVotes(r Record) error {
 		f.own.marked = true
 	}
 	return f.cfg.Votes.Save(r)
+}
+
+// stepOrWait is step. While another program has the record open, the node casts no vote and tries again.
+func (f *Finalizer) stepOrWait(ctx context.Context) (time.Time, error) {
+	deadline, err := f.step(ctx)
+	blocked := inuse.Is(err) && !errors.Is(err, store.ErrFailed)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !blocked {
+		f.own.inUse = nil
+		return deadline, err
+	}
+	if f.own.inUse == nil {
+		f.log.Warn("this validator does not vote until it can save its votes", "error", err)
+	}
+	f.own.inUse = err
+	return time.Now().Add(saveRetry), nil
 }
 
 // beforeDecisions notes that the chain is not new, before the store gets decisions of others.
@@ -218,11 +243,13 @@ func (f *Finalizer) knowsOwnVotes() bool {
 	return f.own.knowledge == known && !f.isAhead(&f.own.record, f.final) && !f.mustAsk()
 }
 
-// whyUnsure returns for people why knowsOwnVotes is false, or "". The caller holds mu.
+// whyUnsure returns for people why knowsOwnVotes is false or votes cannot be saved, or "". The caller holds mu.
 func (f *Finalizer) whyUnsure() string {
 	const resume = "; see lp2pnode validator resume --help"
 	missing, _ := f.unanswered()
 	switch k := f.own.knowledge; {
+	case f.own.inUse != nil:
+		return "it cannot " + f.own.inUse.Error()
 	case f.lacksRecovery():
 		return fmt.Sprintf("it has voted after a recovery of decision %d, which its chain does not have: adopt the recovery file again", f.own.record.Recovery)
 	case k == known && f.isAhead(&f.own.record, f.final):

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"runtime"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/go-json-experiment/json"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/node/inuse"
 	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
 
@@ -43,7 +45,8 @@ type VoteFile struct {
 	FS  vfs.FS
 	Dir string
 
-	size int64 // of the file; 0 before the first Save, which removes an incomplete line
+	size      int64 // of the file; 0 before the first Save, which removes an incomplete line
+	postponed int64 // the size at which the file was in use and could not be replaced, or 0
 }
 
 // NoteNewKey writes the record of a key that was just made in a directory, and so has never voted.
@@ -80,24 +83,47 @@ func lastRecord(raw []byte) (*Record, error) {
 	return r, nil
 }
 
-// Save implements VoteStorage. Its errors match store.ErrFailed.
+// Save implements VoteStorage. Its errors match store.ErrFailed, unless another program has the file
+// open: then the record is not saved, and Save may be called again.
 func (v *VoteFile) Save(r Record) error {
 	line, err := json.Marshal(r)
 	if err == nil {
 		err = v.write(append(line, '\n'))
 	}
-	if err != nil {
+	switch {
+	case inuse.Is(err):
+		return fmt.Errorf("save votes: %w", err)
+	case err != nil:
 		return fmt.Errorf("%w: save votes: %w", store.ErrFailed, err)
 	}
 	return nil
 }
 
 func (v *VoteFile) write(line []byte) error {
-	if v.size == 0 || v.size > rewriteBytes {
-		v.size = int64(len(line))
-		return newfile.Replace(v.FS, v.path(), line)
+	if v.size > 0 && v.size <= v.postponed+rewriteBytes {
+		return v.append(line)
 	}
-	f, err := v.FS.OpenReadWrite(v.path(), vfs.WriteCategoryUnspecified)
+	err := newfile.Replace(v.FS, v.path(), line)
+	if inuse.Is(err) && v.size > 0 && v.size < maxVoteFileBytes/2 {
+		v.postponed = v.size // many readers allow writing, but not replacing
+		return v.append(line)
+	}
+	if err != nil {
+		return err
+	}
+	v.size, v.postponed = int64(len(line)), 0
+	if runtime.GOOS == "windows" { // which cannot sync a directory, but saves a file's new name with the file
+		return v.append(nil)
+	}
+	return nil
+}
+
+func (v *VoteFile) append(line []byte) error {
+	var f vfs.File
+	err := inuse.Retry(func() (err error) {
+		f, err = v.FS.OpenReadWrite(v.path(), vfs.WriteCategoryUnspecified)
+		return err
+	})
 	if err != nil {
 		return err
 	}
@@ -105,5 +131,8 @@ func (v *VoteFile) write(line []byte) error {
 		err = f.SyncData()
 	}
 	v.size += int64(len(line))
-	return errors.Join(err, f.Close())
+	if err = errors.Join(err, f.Close()); err != nil {
+		v.size = 0 // the end of the file is unknown
+	}
+	return err
 }
