@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/node/inuse"
 )
 
 const (
@@ -64,7 +65,10 @@ func (o *Outbox) Lock(ctx context.Context, limit time.Duration) (err error) {
 	if err := os.MkdirAll(o.dir, 0o700); err != nil {
 		return err
 	}
-	if o.lock, err = os.OpenFile(filepath.Join(o.dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600); err != nil {
+	if o.lock, err = o.open("lock", os.O_RDWR); inuse.Is(err) {
+		o.lock, err = os.Open(filepath.Join(o.dir, "lock")) // Windows locks a file that is open for reading too
+	}
+	if err != nil {
 		return err
 	}
 	deadline := time.Now().Add(limit)
@@ -100,7 +104,9 @@ func (o *Outbox) load() error {
 		case known[name] != nil:
 			o.batches[name] = known[name]
 		case name == markName || strings.HasSuffix(name, batchSuffix) && name[0] != '.':
-			if err := o.read(name); err != nil {
+			if err := o.read(name); inuse.Is(err) {
+				return err
+			} else if err != nil {
 				return fmt.Errorf("cannot read %s: %w (if it is damaged, remove it when the key has no pending transactions)", filepath.Join(o.dir, name), err)
 			}
 		}
@@ -117,7 +123,11 @@ func (o *Outbox) read(name string) error {
 	if info.Size() > maxFileBytes {
 		return fmt.Errorf("it has more than %d bytes", maxFileBytes)
 	}
-	raw, err := os.ReadFile(path)
+	var raw []byte
+	err = inuse.Retry(func() (err error) {
+		raw, err = os.ReadFile(path)
+		return err
+	})
 	if err != nil {
 		return err
 	}
@@ -173,12 +183,15 @@ func (o *Outbox) Replace(name string, txs []*chain.Transaction) error {
 	return errors.Join(o.remove(name), o.syncDir())
 }
 
-// Prune raises the mark, and removes the batches below it.
+// Prune raises the mark, and removes the batches below it. It leaves files that are in use to a later call.
 func (o *Outbox) Prune(m Mark) error {
 	if m.Nonce <= o.mark.Nonce {
 		return nil
 	}
-	return o.setMark(m, func(e Entry) bool { return e.Nonce >= m.Nonce })
+	if err := o.setMark(m, func(e Entry) bool { return e.Nonce >= m.Nonce }); !inuse.Is(err) {
+		return err
+	}
+	return nil
 }
 
 // Clear removes all batches and the mark.
@@ -195,10 +208,12 @@ func (o *Outbox) setMark(m Mark, keep func(Entry) bool) error {
 	o.mark = m
 	for name, batch := range o.batches {
 		if !slices.ContainsFunc(batch, keep) {
-			err = errors.Join(err, o.remove(name))
+			if err := o.remove(name); err != nil {
+				return err
+			}
 		}
 	}
-	return err
+	return nil
 }
 
 func (o *Outbox) remove(name string) error {
@@ -206,7 +221,16 @@ func (o *Outbox) remove(name string) error {
 	if o.dir == "" {
 		return nil
 	}
-	return os.Remove(filepath.Join(o.dir, name))
+	return inuse.Retry(func() error { return os.Remove(filepath.Join(o.dir, name)) })
+}
+
+// open opens or creates a file.
+func (o *Outbox) open(name string, flag int) (f *os.File, err error) {
+	err = inuse.Retry(func() (err error) {
+		f, err = os.OpenFile(filepath.Join(o.dir, name), os.O_CREATE|flag, 0o600)
+		return err
+	})
+	return f, err
 }
 
 // write replaces a file atomically. The module's other functions for this import the database,
@@ -215,7 +239,7 @@ func (o *Outbox) write(name string, content []byte) error {
 	if o.dir == "" {
 		return nil
 	}
-	f, err := os.OpenFile(filepath.Join(o.dir, "partial"), os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+	f, err := o.open("partial", os.O_TRUNC|os.O_WRONLY)
 	if err != nil {
 		return err
 	}
@@ -223,7 +247,8 @@ func (o *Outbox) write(name string, content []byte) error {
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return err
 	}
-	if err := os.Rename(f.Name(), filepath.Join(o.dir, name)); err != nil {
+	if err := inuse.Retry(func() error { return os.Rename(f.Name(), filepath.Join(o.dir, name)) }); err != nil {
+		_ = os.Remove(f.Name()) // or a reader may open it, and block the next write
 		return err
 	}
 	if err = o.syncDir(); err != nil && name != markName {
