@@ -14,6 +14,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/node/inuse"
 	"github.com/lp2pnode/lp2pnode/node/members"
 	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
@@ -46,8 +47,12 @@ type backupManifest struct {
 	MembersOnly bool `json:"members_only,omitzero"` // the backup is not whole without memberFile
 }
 
-// lostAndFound is in the top directory of an empty disk.
-const lostAndFound = "lost+found"
+// isSystemFile reports whether Linux, Windows or macOS puts this name into the top directory of an empty disk.
+func isSystemFile(name string) bool {
+	return slices.Contains([]string{
+		"lost+found", "System Volume Information", "$RECYCLE.BIN", ".DS_Store", ".fseventsd", ".Spotlight-V100", ".TemporaryItems", ".Trashes",
+	}, name)
+}
 
 // Progress gets how much of a total is done.
 type Progress func(done, total uint64)
@@ -61,10 +66,13 @@ func (d *Directory) Backup(ctx context.Context, dir string, progress Progress) (
 	}
 	defer d.working.Unlock()
 	cfg, rules := &d.cfg, d.cfg.rules
+	if info, err := cfg.FS.Stat(dir); err == nil && !info.IsDir() { // on Windows, List says that it does not exist
+		return nil, fmt.Errorf("%w: %s is not a directory", ErrBackupDir, dir)
+	}
 	switch names, err := cfg.FS.List(dir); {
 	case err != nil && !errors.Is(err, os.ErrNotExist):
 		return nil, fmt.Errorf("%w: backup to %s: %w", ErrBackupDir, dir, err)
-	case len(names) > 0 && !slices.Equal(names, []string{lostAndFound}):
+	case len(slices.DeleteFunc(names, isSystemFile)) > 0:
 		return nil, fmt.Errorf("%w: %s is not empty; name a new one for each backup", ErrBackupDir, dir)
 	}
 	tip, err := d.store.Backup(ctx, dir, progress)
@@ -105,12 +113,12 @@ func (d *Directory) finishBackup(dir string, b *Backup) error {
 // removeBackup removes what a failed backup has written.
 func removeBackup(fs vfs.FS, dir string) error {
 	names, err := fs.List(dir)
-	if !slices.Contains(names, lostAndFound) {
-		return fs.RemoveAll(dir)
+	if !slices.ContainsFunc(names, isSystemFile) {
+		return inuse.Retry(func() error { return fs.RemoveAll(dir) })
 	}
 	for _, name := range names {
-		if name != lostAndFound {
-			err = errors.Join(err, fs.RemoveAll(fs.PathJoin(dir, name)))
+		if !isSystemFile(name) {
+			err = errors.Join(err, inuse.Retry(func() error { return fs.RemoveAll(fs.PathJoin(dir, name)) }))
 		}
 	}
 	return err

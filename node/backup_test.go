@@ -196,7 +196,7 @@ func TestBackupHasTheMembersAndNoVotes(t *testing.T) {
 
 func TestBackupToAnEmptyDiskLeavesLostAndFound(t *testing.T) {
 	mem := vfs.NewMem()
-	if err := mem.MkdirAll("/disk/lost+found", 0o700); err != nil {
+	if err := errors.Join(mem.MkdirAll("/disk/lost+found", 0o700), mem.MkdirAll("/disk/System Volume Information", 0o700)); err != nil {
 		t.Fatal(err)
 	}
 	cfg := onDisk(mem)
@@ -212,7 +212,7 @@ func TestBackupToAnEmptyDiskLeavesLostAndFound(t *testing.T) {
 	if err := backup(fullDisk{mem}); err == nil || !strings.Contains(err.Error(), "free some space") {
 		t.Errorf("want an error that advises to free some space, got %v", err)
 	}
-	if names, _ := mem.List("/disk"); !slices.Equal(names, []string{"lost+found"}) {
+	if names, _ := mem.List("/disk"); !slices.Equal(slices.Sorted(slices.Values(names)), []string{"System Volume Information", "lost+found"}) {
 		t.Errorf("the failed backup left %q", names)
 	}
 	if err := backup(mem); err != nil {
