@@ -82,9 +82,25 @@ func clocksOf(ids []string) string {
 	return fmt.Sprintf("the clocks of %d peers (%s)", len(ids), names)
 }
 
-// futureTip returns what to do if the tip is too far ahead of this clock, or "". Only
-// a node whose clock was set back has such a tip.
+// beforeGenesis returns what the node waits for if its chain has not begun by this clock, or "".
+func beforeGenesis(n *Node) string {
+	genesis, now := time.UnixMilli(int64(n.cfg.Params.Timestamp)), n.cfg.Now()
+	if n.ledger.Tip().Tip.Height > 0 {
+		now = now.Add(n.cfg.maxAhead()) // others have begun
+	}
+	if !now.Before(genesis) {
+		return ""
+	}
+	return fmt.Sprintf("waiting for the genesis time, %s (if that is wrong, correct this clock, or the timestamp in the genesis file: milliseconds since 1970)",
+		genesis.UTC().Format(time.DateTime+" MST"))
+}
+
+// futureTip returns what to do if the tip is too far ahead of this clock, or "". Only a node
+// that starts before the genesis time, or whose clock was set back, has such a tip.
 func futureTip(n *Node) string {
+	if waiting := beforeGenesis(n); waiting != "" {
+		return waiting
+	}
 	due, next, err := n.ledger.FutureBlocks().LastDueBlock()
 	if err != nil || next == nil {
 		return "" // the ledger returns the same error when the miner asks for a template

@@ -145,9 +145,6 @@ func validate(cfg Config) (settings, error) {
 	if s.Trust != (chain.Hash{}) && s.Params.Validators == nil {
 		return s, fmt.Errorf("trust: chain %q has no validators, so none of its blocks is final: remove the setting", s.Params.ChainID)
 	}
-	if err := s.checkGenesisTime(); err != nil {
-		return s, err
-	}
 	return s, s.checkMining()
 }
 
@@ -196,17 +193,6 @@ func parseAddrs(setting string, texts []string) ([]multiaddr.Multiaddr, error) {
 		addrs = append(addrs, a)
 	}
 	return addrs, nil
-}
-
-// checkGenesisTime rejects a chain whose genesis is still in the future: no node could
-// accept its first block.
-func (s *settings) checkGenesisTime() error {
-	genesis := time.UnixMilli(int64(s.Params.Timestamp))
-	if genesis.Sub(s.Now()) > s.maxAhead() {
-		return fmt.Errorf("genesis: timestamp %d is %s, in the future of this clock; correct the clock or the timestamp (milliseconds since 1970)",
-			s.Params.Timestamp, genesis.UTC().Format(time.RFC3339))
-	}
-	return nil
 }
 
 // maxAhead is F of protocol §7: how far a block's timestamp may be ahead of the clock.

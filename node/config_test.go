@@ -3,7 +3,6 @@ package node_test
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/node"
@@ -14,12 +13,11 @@ func TestInvalidConfigurationIsRejectedInOneLine(t *testing.T) {
 		change func(*node.Config)
 		want   string
 	}{
-		"a chain that begins in the future": {func(c *node.Config) { c.Params.Timestamp = uint64(time.Now().Add(time.Hour).UnixMilli()) }, "in the future"},
-		"an unknown engine":                 {func(c *node.Config) { c.Params.Consensus = "luck" }, `"consensus"`},
-		"a bad address to listen on":        {func(c *node.Config) { c.Listen = []string{"9470"} }, "/ip4/0.0.0.0/tcp/9470"},
-		"a bad announced address":           {func(c *node.Config) { c.Announce = []string{"me"} }, "announce"},
-		"a bad bootstrap entry":             {func(c *node.Config) { c.Bootstrap = []string{"/ip4/1.2.3.400/tcp/1"} }, "1.2.3.400"},
-		"a bad miner address":               {func(c *node.Config) { c.MinerAddress = "me" }, "miner address"},
+		"an unknown engine":          {func(c *node.Config) { c.Params.Consensus = "luck" }, `"consensus"`},
+		"a bad address to listen on": {func(c *node.Config) { c.Listen = []string{"9470"} }, "/ip4/0.0.0.0/tcp/9470"},
+		"a bad announced address":    {func(c *node.Config) { c.Announce = []string{"me"} }, "announce"},
+		"a bad bootstrap entry":      {func(c *node.Config) { c.Bootstrap = []string{"/ip4/1.2.3.400/tcp/1"} }, "1.2.3.400"},
+		"a bad miner address":        {func(c *node.Config) { c.MinerAddress = "me" }, "miner address"},
 		"a validator that mines for somebody else": {func(c *node.Config) {
 			c.Params.Consensus, c.Params.RetargetWindow, c.Params.InitialDifficulty = "authority", 0, 1
 			c.Params.Timestamp, c.MinerAddress = 0, chain.AddressOf(make([]byte, 32))

@@ -196,6 +196,9 @@ func (n *Node) Run(ctx context.Context) error {
 		return err
 	}
 	close(n.ready)
+	if waiting := beforeGenesis(n); waiting != "" && n.miner == nil { // a miner logs it itself
+		n.log.Info("the chain has not begun", "reason", waiting)
+	}
 	n.policy.update() // before the miner asks
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return n.net.Run(ctx) })
