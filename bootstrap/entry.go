@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -188,16 +189,24 @@ func (e Entry) resolve(ctx context.Context, resolver *madns.Resolver) ([]ma.Mult
 		}
 		addrs, err := resolver.Resolve(ctx, name)
 		if err != nil {
-			errs = append(errs, fmt.Errorf("resolve %s: %w", name[0].Value(), err))
+			errs = append(errs, resolveError(name[0].Value(), err))
 		} else if len(addrs) > 0 && needsName(name) {
 			addrs = []ma.Multiaddr{name}
 		}
 		found = append(found, addrs...)
 	}
 	if len(found) == 0 {
-		return nil, cmp.Or(errors.Join(errs...), fmt.Errorf("resolve %s: no address", e.Addr[0].Value()))
+		return nil, cmp.Or(errors.Join(errs...), resolveError(e.Addr[0].Value(), errors.New("no address")))
 	}
 	return found[:min(len(found), maxResolved)], nil
+}
+
+// resolveError explains why a name was not found. A static program cannot ask nss-mdns, as ping does.
+func resolveError(name string, err error) error {
+	if runtime.GOOS == "linux" && strings.HasSuffix(strings.ToLower(strings.TrimSuffix(name, ".")), ".local") {
+		return fmt.Errorf("resolve %s (for .local names this program asks only DNS, unlike ping: use the IP address): %w", name, err)
+	}
+	return fmt.Errorf("resolve %s: %w", name, err)
 }
 
 // needsName reports whether the transport needs the host's name, as TLS does.

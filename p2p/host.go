@@ -226,10 +226,17 @@ var (
 	errNoAddress = errors.New("this machine does not have this address; choose one that it has (0.0.0.0 and :: are all)")
 )
 
+// The sockets of Windows have their own error numbers, which match none of package syscall.
+const (
+	wsaAccess    syscall.Errno = 10013
+	wsaNoFamily  syscall.Errno = 10047
+	wsaInUse     syscall.Errno = 10048
+	wsaNoAddress syscall.Errno = 10049
+)
+
 // PortInUse reports whether err means that another program listens at an address.
 func PortInUse(err error) bool {
-	const windows = syscall.Errno(10048) // WSAEADDRINUSE, which is not EADDRINUSE
-	return errors.Is(err, syscall.EADDRINUSE) || errors.Is(err, windows)
+	return errors.Is(err, syscall.EADDRINUSE) || errors.Is(err, wsaInUse)
 }
 
 // listenError turns an error of the system into one that says what to do.
@@ -237,11 +244,13 @@ func listenError(err error) error {
 	switch {
 	case PortInUse(err):
 		return errors.New("already in use (stop the other program, or choose another port; 0 is any free one)")
-	case errors.Is(err, syscall.EADDRNOTAVAIL):
+	case errors.Is(err, syscall.EADDRNOTAVAIL), errors.Is(err, wsaNoAddress):
 		return errNoAddress
 	case errors.Is(err, syscall.EACCES):
 		return errors.New("not allowed; choose a port above 1023")
-	case errors.Is(err, syscall.EAFNOSUPPORT):
+	case errors.Is(err, wsaAccess):
+		return errors.New("reserved by Windows or by another program; choose another port")
+	case errors.Is(err, syscall.EAFNOSUPPORT), errors.Is(err, wsaNoFamily):
 		return errNoFamily
 	}
 	return err

@@ -18,6 +18,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/inuse"
 )
 
 const (
@@ -182,7 +183,7 @@ func (c *checker) checkDirectory(context.Context) []Result {
 	probe := c.fs.PathJoin(existing, "doctor.tmp")
 	f, err := c.fs.Create(probe, vfs.WriteCategoryUnspecified)
 	if err == nil {
-		err = errors.Join(f.Close(), c.fs.Remove(probe))
+		err = errors.Join(f.Close(), inuse.Retry(func() error { return c.fs.Remove(probe) }))
 	}
 	switch {
 	case err != nil:
@@ -191,12 +192,15 @@ func (c *checker) checkDirectory(context.Context) []Result {
 		return []Result{ok("%s has no chain yet; the first start creates it", dir)}
 	}
 	lock, err := store.LockDir(dir, c.fs)
-	if err != nil {
-		return []Result{problem(fix, "%s", err)}
+	if err == nil {
+		_, err = store.Inspect(lock, c.rules)
+		err = errors.Join(err, lock.Close())
 	}
-	_, err = store.Inspect(lock, c.rules)
-	err = errors.Join(err, lock.Close())
 	switch {
+	case inuse.Is(err):
+		return []Result{problem("", "%s", err)} // which says what to do
+	case lock == nil:
+		return []Result{problem(fix, "%s", err)}
 	case errors.Is(err, store.ErrOtherChain):
 		return []Result{problem("choose another directory with --data-dir, or pass that chain's file with --genesis", "%s", err)}
 	case errors.Is(err, store.ErrOtherFormat):

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"net"
+	"runtime"
 	"slices"
 	"syscall"
 	"time"
@@ -90,13 +91,18 @@ func (c *checker) newHost(dial ...ma.Multiaddr) (host.Host, error) {
 }
 
 // dialFix returns what to do if a node cannot be reached.
-func dialFix(err error) string {
+func dialFix(err error) string { return dialFixOn(runtime.GOOS, err) }
+
+func dialFixOn(system string, err error) string {
+	const noNetwork, noHost = syscall.Errno(10051), syscall.Errno(10065) // of Windows
 	switch {
 	case errors.As(err, new(*net.DNSError)):
 		return "check the spelling, or use the IP address"
 	case client.Refused(err):
 		return "start the node there, and compare the port with the addresses that lp2pnode status shows there"
-	case errors.Is(err, syscall.ENETUNREACH), errors.Is(err, syscall.EHOSTUNREACH):
+	case system == "darwin" && errors.Is(err, syscall.EHOSTUNREACH):
+		return "check the address, and allow your terminal in System Settings > Privacy & Security > Local Network"
+	case errors.Is(err, syscall.ENETUNREACH), errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, noNetwork), errors.Is(err, noHost):
 		return "check the address, and this machine's network"
 	}
 	return "check the address, check that the node runs there, and open its TCP port in the firewalls between"

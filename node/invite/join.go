@@ -139,7 +139,8 @@ func joinOnce(ctx context.Context, t Token, joiner chain.Address, agent string) 
 	if err := h.Connect(ctx, peer.AddrInfo{ID: t.Inviter, Addrs: t.Addrs}); err != nil {
 		// A group refuses an ended invitation by closing the connection, which can fail the dial.
 		failure := fmt.Errorf("cannot reach the inviter: %s; its node is offline or has too many connections from your network, or the invitation %s", bootstrap.Reason(err), endedAdvice)
-		if len(t.Addrs) <= 1 && errors.Is(err, syscall.ECONNREFUSED) { // no node runs there
+		const refusedOnWindows = syscall.Errno(10061)
+		if len(t.Addrs) <= 1 && (errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, refusedOnWindows)) { // no node runs there
 			return chain.Params{}, nil, failure
 		}
 		return chain.Params{}, nil, connectionError{failure}
