@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"runtime"
 	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -18,6 +19,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/inuse"
 )
 
 // chainInfo says which chain a command works on.
@@ -137,6 +139,7 @@ func (o *options) checkUnlocked() error {
 
 // directoryError adds to an error of the data directory what to do about it.
 func directoryError(err error) error {
+	const writeProtected = syscall.Errno(19) // EROFS of Windows
 	switch {
 	case errors.As(err, new(*store.LockedError)):
 		return fmt.Errorf("%w with --data-dir; --ephemeral starts a temporary node beside it", err)
@@ -144,8 +147,9 @@ func directoryError(err error) error {
 		return fmt.Errorf("%w; name them with --data-dir or --genesis", err)
 	case vfs.IsNoSpaceError(err):
 		return fmt.Errorf("%w: free some space on that disk, or choose another directory with --data-dir", err)
-	case errors.As(err, new(*fs.PathError)) &&
-		(errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.ENOTDIR)):
+	case runtime.GOOS == "windows" && (errors.Is(err, writeProtected) || errors.Is(err, fs.ErrPermission) && !inuse.Is(err)),
+		errors.As(err, new(*fs.PathError)) &&
+			(errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.ENOTDIR)):
 		return fmt.Errorf("%w: check that this user may write there, or choose another directory with --data-dir", err)
 	}
 	return err

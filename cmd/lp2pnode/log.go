@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"log"
 	"log/slog"
 	"os"
 	"regexp"
@@ -22,7 +23,7 @@ type logger struct {
 	human              humanLog
 }
 
-// newLogger returns the node's logger, and sets that of libp2p, which is one for the process.
+// newLogger returns the node's logger, and sets those of libp2p and package log, which are one for the process.
 func newLogger(out io.Writer, o *options) *logger {
 	_, interactive := terminalOf(out)
 	l := &logger{human: humanLog{out: out, colour: interactive && o.env.colour(), hold: interactive}}
@@ -38,7 +39,21 @@ func newLogger(out io.Writer, o *options) *logger {
 	l.Logger = slog.New(handler(&l.level))
 	l.setLevel(o.logLevel)
 	gologshim.SetDefaultHandler(handler(&l.libp2pLevel))
+	log.SetFlags(0)
+	log.SetOutput(libraryLog{l.Logger})
 	return l
+}
+
+// libraryLog gets the lines that libraries write to package log.
+type libraryLog struct{ *slog.Logger }
+
+func (l libraryLog) Write(line []byte) (int, error) {
+	text, level := strings.TrimSpace(string(line)), slog.LevelInfo
+	if strings.Contains(text, "mdns:") || strings.Contains(text, "zeroconf") { // repeated for some adapters of Windows
+		level = slog.LevelDebug
+	}
+	l.Log(context.Background(), level, "library", "text", text)
+	return len(line), nil
 }
 
 // setLevel sets the lowest level to log. libp2p logs only errors, or everything at level debug.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
@@ -88,5 +89,15 @@ func TestOnlyWarningsAreLoggedBeforeTheBanner(t *testing.T) {
 	log.Info("mined")
 	if got := b.String(); !strings.Contains(got, "looking for peers\n") || !strings.Contains(got, "mined") {
 		t.Errorf("after the banner: got %q", got)
+	}
+}
+
+func TestLinesOfLibrariesFollowTheLogLevel(t *testing.T) {
+	var out strings.Builder
+	libraries := libraryLog{slog.New(slog.NewTextHandler(&out, nil))}
+	fmt.Fprintln(libraries, "[WARN] mdns: Failed to set multicast interface")
+	fmt.Fprintln(libraries, "another line")
+	if got := out.String(); strings.Contains(got, "mdns") || !strings.Contains(got, `text="another line"`) {
+		t.Errorf("want only the other line at level info, got %q", got)
 	}
 }
