@@ -21,6 +21,21 @@ jobs:
       # As root it installs tools, creates networks and mounts file systems.
       - run: sudo --preserve-env=PATH .ci/run
 
+  platforms:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [windows-latest, macos-latest]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 40
+    steps:
+      - run: git config --global core.autocrlf true # as Git for Windows does
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with: {go-version-file: go.mod}
+      - run: go test -count=1 -v -timeout 30m ./deploy/platforms
+        env: {LP2P_TEST: processes}
+
   vulnerabilities:
     runs-on: ubuntu-latest
     steps:
@@ -31,7 +46,7 @@ jobs:
 
   release:
     if: startsWith(github.ref, 'refs/tags/v')
-    needs: check
+    needs: [check, platforms]
     runs-on: ubuntu-latest
     permissions:
       contents: write
