@@ -38,7 +38,7 @@ func TestEveryErrorIsAProblem(t *testing.T) {
 		{"GET", "/v1/blocks/1", 404, "no block of height 1; the tip is at 0"},
 		{"GET", "/v1/blocks/" + strings.ToUpper(unknown), 404, unknown},
 		{"GET", "/v1/blocks/-1", 422, `"-1"`},
-		{"GET", "/v1/blocks/1,0", 422, `"01"`},
+		{"GET", "/v1/blocks/1,0", 422, `"1,0"`},
 		{"GET", "/v1/blocks/9007199254740992", 422, "a height"},
 		{"GET", "/v1/blocks/%22%0a", 422, `want a height`},
 		{"GET", "/v1/blocks?limit=0", 422, "query.limit: expected number >= 1"},

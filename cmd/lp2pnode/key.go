@@ -146,7 +146,12 @@ libp2p's form.`,
 			_, err = io.WriteString(k.out, text)
 			return err
 		}
-		if err := newfile.Write(*path, []byte(text), 0o600); err != nil {
+		if *unencrypted {
+			err = newfile.Write(*path, []byte(text), 0o600)
+		} else {
+			err = newfile.WriteEncrypted(*path, []byte(text))
+		}
+		if err != nil {
 			return fmt.Errorf("export key %s: %w", entry.Name, err)
 		}
 		k.out.printf("wrote %s: key %s, %s\n", *path, entry.Name, entry.Address)

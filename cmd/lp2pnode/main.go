@@ -49,7 +49,7 @@ func main() {
 		}
 		os.Exit(exitInterrupted)
 	}()
-	os.Exit(run(ctx, os.Args[1:], os.Environ(), os.Stdin, os.Stdout, os.Stderr))
+	os.Exit(inConsole(ctx, os.Stdin, os.Stderr, func() int { return run(ctx, os.Args[1:], os.Environ(), os.Stdin, os.Stdout, os.Stderr) }))
 }
 
 // stopSignal is the cause of a context that a signal has cancelled.

@@ -16,6 +16,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/node/inuse"
 	"github.com/lp2pnode/lp2pnode/node/keys"
 )
 
@@ -163,7 +164,8 @@ func (s *sender) outboxDir() string {
 		if uid := os.Geteuid(); uid >= 0 { // so that root leaves no files that stop the owner
 			dir += "-" + strconv.Itoa(uid)
 		}
-		if dirs[i] = dir; os.MkdirAll(dir, 0o700) == nil && os.WriteFile(filepath.Join(dir, "writable"), nil, 0o600) == nil {
+		dirs[i] = dir
+		if err := cmp.Or(os.MkdirAll(dir, 0o700), os.WriteFile(filepath.Join(dir, "writable"), nil, 0o600)); err == nil || inuse.Is(err) {
 			return dir
 		}
 	}

@@ -202,7 +202,7 @@ func (o *options) setDataDir(dir string) (err error) {
 	if o.node.DataDir, err = filepath.Abs(dir); err != nil {
 		return err
 	}
-	if info, err := os.Stat(o.node.DataDir); err == nil && !info.IsDir() || errors.Is(err, syscall.ENOTDIR) {
+	if info, err := os.Stat(o.node.DataDir); err == nil && !info.IsDir() || errors.Is(err, syscall.ENOTDIR) && !errors.Is(err, os.ErrNotExist) { // Windows has one number for both
 		return fmt.Errorf("%s is not a directory", o.node.DataDir)
 	}
 	return nil

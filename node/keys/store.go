@@ -296,8 +296,11 @@ func readPrivate(path string, limit int64) ([]byte, error) {
 // owner, and Windows has no such permissions.
 func checkPermissions(path string, info fs.FileInfo) error {
 	mode := info.Mode()
-	if runtime.GOOS == "windows" || mode.Perm()&0o077 == 0 || (!mode.IsRegular() && !mode.IsDir()) {
+	if runtime.GOOS == "windows" || mode.Perm()&0o077 == 0 || (!mode.IsRegular() && !mode.IsDir()) || isMountedSecret(path, info) {
 		return nil
+	}
+	if isReadOnlyMount(path) {
+		return fmt.Errorf("%s: %w (mode %04o); mount it with mode 0400, or with 0440 and a group of this process", path, ErrPermissions, mode.Perm())
 	}
 	fix := "chmod 600"
 	if mode.IsDir() {
