@@ -23,7 +23,7 @@ import (
 
 const eventsDescription = `Server-sent events. With the header "Upgrade: websocket" the same events are messages
 {"event":…,"id":…,"data":…} of a WebSocket. The kinds are:
-start: the position where the stream begins; no data.
+start: the position where the stream begins. The data is its height and hash.
 block: a block joined the best chain. The data is the block, or its header if headers=true.
 revert: the last block left the best chain. The data is its header.
 transaction: a transaction came into the pool. The data is its id and the transaction.
@@ -144,7 +144,8 @@ func (f *follower) wants(kind client.EventKind) bool {
 func (f *follower) run(ctx context.Context, out eventWriter, heartbeat time.Duration) error {
 	idle := time.NewTicker(heartbeat)
 	defer idle.Stop()
-	events := []client.Message{{Event: client.EventStart, ID: client.EventID(f.at)}}
+	events := []client.Message{newEvent(client.EventStart, f.at)} // an EventSource drops an event without data
+	events[0].ID = client.EventID(f.at)
 	for {
 		for _, e := range events {
 			if ctx.Err() != nil || out.send(ctx, e) != nil {

@@ -14,6 +14,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -224,7 +225,7 @@ func TestBothKindsOfStreamSendTheSameEvents(t *testing.T) {
 	won := n.grow(t, left[1], "won", 5)
 	url, _ := serve(t, n)
 	from := url + "/v1/events?from=" + client.EventID(left[4].Tip.Cursor())
-	want := []client.Message{{Event: "start", ID: client.EventID(left[4].Tip.Cursor())}}
+	want := []client.Message{startAt(left[4].Tip.Cursor())}
 	for i := 4; i > 1; i-- {
 		want = append(want, client.Message{Event: "revert", ID: client.EventID(left[i-1].Tip.Cursor()), Data: left[i].Tip.Canonical()})
 	}
@@ -253,13 +254,18 @@ func TestBothKindsOfStreamSendTheSameEvents(t *testing.T) {
 	check(client.Message{Event: "block", ID: client.EventID(b.Cursor()), Data: b.Raw()})
 }
 
+// startAt returns the first event of a stream. It has data, because an EventSource drops events without any.
+func startAt(c chain.Cursor) client.Message {
+	return client.Message{Event: "start", ID: client.EventID(c), Data: fmt.Appendf(nil, `{"height":%d,"hash":"%s"}`, c.Height, c.Hash)}
+}
+
 func TestStreamStartsAtTheTipByDefault(t *testing.T) {
 	n := newNode(t)
 	states := n.grow(t, n.ledger.Tip(), "", 3)
 	url, _ := serve(t, n)
 	read := readSSE(t, url+"/v1/events")
-	if m := read(); m.Event != "start" || m.ID != client.EventID(states[3].Tip.Cursor()) || m.Data != nil {
-		t.Errorf("want the tip and no data, got %+v", m)
+	if m, want := read(), startAt(states[3].Tip.Cursor()); !reflect.DeepEqual(m, want) {
+		t.Errorf("want %s, got %s", want, m)
 	}
 	next := n.grow(t, states[3], "", 1)[1]
 	if m := read(); m.Event != "block" || m.ID != client.EventID(next.Tip.Cursor()) {
