@@ -44,7 +44,7 @@ func (a *access) check(r *http.Request) *problem {
 	}
 	if a.origin.Check(r) != nil {
 		return newProblem(http.StatusForbidden, "web pages of other origins cannot write to this node: "+
-			"got Origin %.100q; use the page at http://%s/", r.Header.Get("Origin"), r.Host)
+			"got Origin %.100q; use the page at http://%s%s/", r.Header.Get("Origin"), r.Host, prefixOf(r))
 	}
 	needsToken := strings.HasPrefix(r.URL.Path, adminPath) || strings.HasPrefix(r.URL.Path, debugPath)
 	if !needsToken && (isRead(r) || isLocal(r) || strings.HasPrefix(r.URL.Path, submitPath)) {
@@ -92,7 +92,7 @@ func isRead(r *http.Request) bool {
 }
 
 // proxyHeaders are what proxies add to requests that they forward.
-var proxyHeaders = []string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-Ip", "Via"}
+var proxyHeaders = []string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", prefixHeader, "X-Forwarded-Proto", "X-Real-Ip", "Via"}
 
 // isLocal reports whether a request comes from a program on this machine. A proxy on this
 // machine calls for others: it adds a header or passes on the name that its client used.

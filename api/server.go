@@ -119,7 +119,8 @@ func newServer(cfg Config, handler http.Handler) *Server {
 
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	out := &responseWriter{ResponseWriter: w, mayCompress: !cameByLoopback(r) && strings.Contains(r.Header.Get("Accept-Encoding"), "gzip")}
+	out := &responseWriter{ResponseWriter: w, prefix: prefixOf(r)}
+	out.mayCompress = !cameByLoopback(r) && strings.Contains(r.Header.Get("Accept-Encoding"), "gzip")
 	defer func() { s.responses[max(out.status, http.StatusOK)/100].Inc() }()
 	defer s.recoverPanic(out, r)
 	h := out.Header()
@@ -153,6 +154,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer release()
+	if out.prefix != "" {
+		ctx = context.WithValue(ctx, prefixKey{}, out.prefix)
+	}
 	s.handler.ServeHTTP(out, r.WithContext(ctx))
 	if out.gzip != nil {
 		_ = out.gzip.Close() // fails only if the client has left
@@ -217,6 +221,7 @@ var gzipWriters = sync.Pool{New: func() any {
 // into problems, and compresses lists for other machines.
 type responseWriter struct {
 	http.ResponseWriter
+	prefix      string       // the path below which a proxy serves the API
 	status      int          // 0 until something is sent
 	textError   int          // status of a plain-text error whose text follows
 	mayCompress bool         // the client is on another machine and accepts gzip
@@ -230,6 +235,9 @@ func (w *responseWriter) WriteHeader(status int) {
 	}
 	if w.status < http.StatusOK {
 		w.status = status
+	}
+	if w.prefix != "" {
+		prefixLinks(w.Header(), w.prefix)
 	}
 	// An ETag stands for exact bytes.
 	if h := w.Header(); w.mayCompress && status == http.StatusOK && h.Get("Content-Type") == "application/json" && h.Get("ETag") == "" {
