@@ -38,7 +38,7 @@ func TestDocsLoadNothingFromOtherServers(t *testing.T) {
 			t.Errorf("%s has a foreign address", path)
 		}
 		for _, m := range local.FindAllSubmatch(body, -1) {
-			if resp, _ := call(t, "GET", url+string(m[1])); resp.StatusCode != http.StatusOK {
+			if resp, _ := call(t, "GET", url+"/"+string(m[1])); resp.StatusCode != http.StatusOK {
 				t.Errorf("%s requests %s: %s", path, m[1], resp.Status)
 			}
 		}

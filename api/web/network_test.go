@@ -3,7 +3,6 @@ package web_test
 import (
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"testing"
@@ -100,6 +99,13 @@ func TestWallShowsHowToJoin(t *testing.T) {
 	b.open(n.url + "/#/wall")
 	b.awaitText(".join:has(.qr)", "--bootstrap 127.0.0.1:")
 	b.awaitText(".join", "--api 0.0.0.0:9471")
+	b.await(`document.querySelector(".qr").naturalWidth > 0`)
+	if text, command := eval[string](b, `new URL(document.querySelector(".qr").src).searchParams.get("text")`),
+		eval[string](b, `document.querySelector(".join code").textContent`); text != command {
+		t.Errorf("want a code of %q, got one of %q", command, text)
+	}
+	b.save("wall")
+	b.checkPage(n.url)
 }
 
 // TestPageSaysWhetherAnythingIsWrong has a disk that fills up and has room again.
@@ -141,7 +147,7 @@ func TestOnlyPeersThatLagAreShownToLag(t *testing.T) {
 		const real = window.realFetch = window.fetch;
 		let status = { height: 0 };
 		window.fetch = async (url, o) => {
-			if (url !== "/v1/peers") return real(url, o);
+			if (url !== "./v1/peers") return real(url, o);
 			const previous = status;
 			status = real("/v1/status").then((r) => r.json());
 			const [{ height }, peers] = await Promise.all([previous, real(url, o).then((r) => r.json())]);
@@ -179,12 +185,7 @@ func startLab(t *testing.T, nodes int, interval time.Duration) (url string) {
 		t.Fatal(err)
 	}
 	s := api.New(l.First(), api.Config{Extend: func(mux *http.ServeMux) { l.Register(t.Context(), mux) }})
-	server := httptest.NewServer(s)
-	t.Cleanup(func() {
-		server.CloseClientConnections()
-		server.Close()
-	})
-	return server.URL
+	return newServer(t, s).URL
 }
 
 // TestLabSplitsAndJoinsByButtons uses the page of a lab as a class would.

@@ -2,6 +2,7 @@ package web_test
 
 import (
 	"bytes"
+	"context"
 	"crypto/ed25519"
 	"encoding/json"
 	"net/http"
@@ -20,6 +21,55 @@ import (
 	"github.com/lp2pnode/lp2pnode/node/simnet"
 )
 
+// server is a test server that also ends WebSockets, of which package httptest loses track.
+type server struct {
+	*httptest.Server
+	handlers sync.WaitGroup
+
+	mu      sync.Mutex
+	cancels []context.CancelFunc // of requests; guarded by mu
+	stopped bool                 // guarded by mu
+}
+
+func newServer(t testing.TB, h http.Handler) *server {
+	s := &server{}
+	s.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		ctx, cancel := context.WithCancel(r.Context())
+		s.mu.Lock()
+		if s.cancels = append(s.cancels, cancel); s.stopped {
+			s.mu.Unlock()
+			panic(http.ErrAbortHandler)
+		}
+		s.handlers.Add(1)
+		s.mu.Unlock()
+		defer s.handlers.Done()
+		h.ServeHTTP(w, r.WithContext(ctx))
+	}))
+	t.Cleanup(s.stop)
+	return s
+}
+
+// disconnect ends all connections.
+func (s *server) disconnect() {
+	s.CloseClientConnections()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, cancel := range s.cancels {
+		cancel()
+	}
+	s.cancels = nil
+}
+
+// stop returns when no handler runs any more.
+func (s *server) stop() {
+	s.mu.Lock()
+	s.stopped = true
+	s.mu.Unlock()
+	s.disconnect()
+	s.Close()
+	s.handlers.Wait()
+}
+
 // liveNode is a node on loopback with its API. The test mines its blocks.
 type liveNode struct {
 	*node.Node
@@ -27,7 +77,7 @@ type liveNode struct {
 	url string
 	run func() // starts the node once
 
-	api  *httptest.Server
+	api  *server
 	down atomic.Bool // the API does not answer
 	// missing is the path of a file that does not arrive the next time.
 	missing atomic.Pointer[string]
@@ -69,7 +119,7 @@ func openNode(t testing.TB, cfg node.Config, others ...*liveNode) *liveNode {
 	n := nodetest.Open(t, cfg)
 	s := api.New(n, api.Config{})
 	l := &liveNode{Node: n, t: t}
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	l.api = newServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		missing := l.missing.Load()
 		if l.down.Load() || missing != nil && *missing == r.URL.Path && l.missing.CompareAndSwap(missing, nil) {
 			panic(http.ErrAbortHandler)
@@ -81,15 +131,10 @@ func openNode(t testing.TB, cfg node.Config, others ...*liveNode) *liveNode {
 		}
 		s.ServeHTTP(w, r)
 	}))
-	l.api, l.url = server, server.URL
-	closeServer := func() {
-		server.CloseClientConnections()
-		server.Close()
-	}
-	t.Cleanup(closeServer)
+	l.url = l.api.URL
 	l.run = sync.OnceFunc(func() {
 		nodetest.Run(t, n)
-		t.Cleanup(closeServer) // before the node stops
+		t.Cleanup(l.api.stop) // before the node stops
 	})
 	return l
 }

@@ -586,7 +586,7 @@ func TestPageResumesAfterALostConnection(t *testing.T) {
 	b.open(n.url + "/")
 	b.awaitText("#connection", "live")
 	n.down.Store(true)
-	n.api.CloseClientConnections()
+	n.api.disconnect()
 	b.awaitText("#connection", "connection lost")
 	b.await(`document.querySelector("main.old")`)
 	b.view("#/peers")

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -49,9 +48,7 @@ func serveVerdictChains(t *testing.T) (chains []*verdictChain) {
 		if err := errors.Join(err, n.Close()); err != nil { // a node reads its final block when it opens
 			t.Fatal(err)
 		}
-		server := httptest.NewServer(api.New(nodetest.Open(t, cfg), api.Config{}))
-		t.Cleanup(server.Close)
-		c.url = server.URL
+		c.url = newServer(t, api.New(nodetest.Open(t, cfg), api.Config{})).URL
 	}
 	return chains
 }

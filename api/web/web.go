@@ -11,8 +11,6 @@ import (
 	"crypto/sha256"
 	"embed"
 	"encoding/base64"
-	"encoding/json"
-	"fmt"
 	"io"
 	"io/fs"
 	"net/http"
@@ -25,13 +23,14 @@ import (
 //go:embed page docs
 var embedded embed.FS
 
-// source returns an embedded file. It panics if there is none.
-func source(name string) string {
-	content, err := embedded.ReadFile(name)
+// source returns an embedded file. It panics if there is none. Its lines end in LF, also if Git checked
+// it out with CRLF: browsers convert line ends before they hash an inline script.
+func source(sources fs.FS, name string) string {
+	content, err := fs.ReadFile(sources, name)
 	if err != nil {
 		panic(err)
 	}
-	return string(content)
+	return strings.ReplaceAll(string(content), "\r\n", "\n")
 }
 
 // basePolicy is a part of every content security policy. Trusted Types prevent texts from becoming markup.
@@ -46,9 +45,11 @@ var mediaTypes = map[string]string{
 }
 
 // Register adds the page to a mux at /, its other files under /web/, and the API's documentation
-// at /docs.
+// at /docs. They refer to each other by relative URLs, so a proxy can serve them below any path.
 func Register(mux *http.ServeMux) {
-	files := sync.OnceValue(loadFiles) // at the first request, so that a node starts sooner
+	// At the first request, so that a node starts sooner.
+	files := sync.OnceValue(func() map[string]*file { return loadFiles(embedded) })
+	mux.HandleFunc("GET /web/qr.png", serveQR)
 	for _, pattern := range []string{"/{$}", "/web/{name}", "/docs", "/docs/{name}"} {
 		mux.HandleFunc("GET "+pattern, func(w http.ResponseWriter, r *http.Request) {
 			if f, ok := files()[r.URL.Path]; ok {
@@ -61,12 +62,12 @@ func Register(mux *http.ServeMux) {
 }
 
 // loadFiles returns the files by the paths of their URLs.
-func loadFiles() map[string]*file {
-	start := source("page/start.js")
+func loadFiles(sources fs.FS) map[string]*file {
+	start := source(sources, "page/start.js")
 	// The page may load only files of its own node, and run start.js inline.
 	policy := "default-src 'none'; script-src 'self' '" + hashSource(start) + "'; style-src 'self'; " +
 		"img-src 'self'; connect-src 'self'; frame-ancestors 'none'; " + basePolicy
-	load := func(name string) *file { return newFile(name, source(name), policy) }
+	load := func(name string) *file { return newFile(name, source(sources, name), policy) }
 	files := map[string]*file{
 		"/web/style.css": load("page/style.css"),
 		"/web/icon.svg":  load("page/icon.svg"),
@@ -74,16 +75,16 @@ func loadFiles() map[string]*file {
 		"/docs/docs.css": load("docs/docs.css"),
 		"/docs/docs.js":  load("docs/docs.js"),
 	}
-	var preload []string                         // so that the browser fetches all modules at once
-	modules, _ := fs.Glob(embedded, "page/*.js") // the pattern is valid
+	var preload []string                        // so that the browser fetches all modules at once
+	modules, _ := fs.Glob(sources, "page/*.js") // the pattern is valid
 	for _, name := range modules {
 		if base := path.Base(name); base != "offline.js" && base != "start.js" {
-			files["/web/"+base] = newFile(name, withoutJSDoc(source(name)), policy)
-			preload = append(preload, `<link rel="modulepreload" href="/web/`+base+`">`)
+			files["/web/"+base] = newFile(name, withoutJSDoc(source(sources, name)), policy)
+			preload = append(preload, `<link rel="modulepreload" href="web/`+base+`">`)
 		}
 	}
 	fill := strings.NewReplacer("{{start}}", start, "{{modules}}", strings.Join(preload, "\n"))
-	files["/"] = newFile("index.html", fill.Replace(source("page/index.html")), policy)
+	files["/"] = newFile("index.html", fill.Replace(source(sources, "page/index.html")), policy)
 	return files
 }
 
@@ -128,40 +129,6 @@ func (f *file) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		content = f.gzipped
 	}
 	_, _ = io.WriteString(w, content) // fails only if the client has left
-}
-
-// checkerModules are the modules of the checker, each after its imports.
-var checkerModules = []string{
-	"bytes", "sha256", "sha512", "canonical", "merkle", "address", "ed25519", "protocol", "finality", "receipt",
-	"dom", "format", "verdict", "receiptview", "offline",
-}
-
-// moduleSyntax matches imports and exports. Without them, modules can be joined to one script.
-const moduleSyntax = `(?m)^import [^;]*;\n|^export `
-
-// Trusted is what a Checker knows of a chain. People who trust its maker need to compare nothing.
-type Trusted struct {
-	Genesis json.RawMessage `json:"genesis"` // parameters of the chain
-	From    uint64          `json:"from"`    // height of the first block of Hashes
-	Hashes  []byte          `json:"hashes"`  // of blocks in a row, 32 bytes each
-	At      string          `json:"at"`      // when the maker's node had these blocks
-}
-
-// Checker returns an HTML file that verifies receipts without a node. Its policy allows only its own script
-// and style, by their hashes, and no connection. If trusted is nil, its users have to compare hashes.
-func Checker(trusted *Trusted) ([]byte, error) {
-	data, err := json.Marshal(trusted) // escapes <, so that no text of the chain can end the element
-	if err != nil {
-		return nil, fmt.Errorf("write what the receipt checker trusts: %w", err)
-	}
-	script, style := "", source("page/style.css")
-	for _, name := range checkerModules {
-		script += "\n" + source("page/"+name+".js")
-	}
-	script = regexp.MustCompile(moduleSyntax).ReplaceAllString(script, "")
-	policy := fmt.Sprintf("default-src 'none'; script-src '%s'; style-src '%s'; %s", hashSource(script), hashSource(style), basePolicy)
-	fill := strings.NewReplacer("{{policy}}", policy, "{{style}}", style, "{{script}}", script, "{{trusted}}", string(data))
-	return []byte(fill.Replace(source("page/offline.html"))), nil
 }
 
 // hashSource returns the source expression of an inline script or style for a policy (CSP 3 §8.4).

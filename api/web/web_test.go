@@ -84,12 +84,12 @@ func TestPageIsSmallOnTheWire(t *testing.T) {
 	server := serve(t)
 	_, index := fetch(t, server.URL+"/")
 	total := len(index)
-	names := regexp.MustCompile(`href="(/web/[a-z0-9]+\.(?:js|css))"`).FindAllStringSubmatch(index, -1)
+	names := regexp.MustCompile(`href="(web/[a-z0-9]+\.(?:js|css))"`).FindAllStringSubmatch(index, -1)
 	if len(names) < 20 {
 		t.Errorf("the page names only %d files to load", len(names))
 	}
 	for _, name := range names {
-		resp, body := fetch(t, server.URL+name[1], "Accept-Encoding: gzip")
+		resp, body := fetch(t, server.URL+"/"+name[1], "Accept-Encoding: gzip")
 		if resp.Header.Get("Content-Encoding") != "gzip" || resp.StatusCode != http.StatusOK {
 			t.Errorf("%s is not compressed: %s", name[1], resp.Status)
 		}

@@ -62,7 +62,7 @@ function schema(name, s) {
 
 async function show() {
   const about = document.getElementById("about");
-  const answer = await fetch("/openapi.json");
+  const answer = await fetch("openapi.json");
   if (!answer.ok) throw new Error("/openapi.json: " + answer.status);
   const api = await answer.json();
   about.textContent = api.info.description;

@@ -6,6 +6,7 @@ import { chart } from "./chart.js";
 import { fill, h, throttled, update } from "./dom.js";
 import { follow } from "./follow.js";
 import { bytes, count, duration, plural, summary } from "./format.js";
+import { joinValue } from "./input.js";
 import { sign, sizeOf, storedKey } from "./keys.js";
 import { keyForm } from "./records.js";
 import { accountLink, blockLink, copyable, errorMessage, fact, moment, notA, section, table, txLink } from "./ui.js";
@@ -45,7 +46,7 @@ export function balanceSteps(entries, o) {
 
 /** @type {import("./main.js").View} */
 export async function showAccount({ live, params }, main, args, signal) {
-  const address = args[0] || "";
+  const address = joinValue(args[0] || "");
   checkAddress(address);
   const url = "/v1/accounts/" + address;
   const mine = storedKey()?.address === address;
@@ -208,16 +209,14 @@ export async function showPay({ live, params }, main, args, signal) {
 function payForm(from, minFee, to, maxBytes, next) {
   const field = (/** @type {string} */ id, /** @type {Record<string, any>} */ attributes) =>
     /** @type {HTMLInputElement} */ (h("input", { id, autocomplete: "off", ...attributes }));
-  const receiver = field("to", {
-    required: true, value: to, spellcheck: "false", maxlength: 52, placeholder: "12D3KooW…",
-  });
+  const receiver = field("to", { required: true, value: to, spellcheck: "false", placeholder: "12D3KooW…" });
   const amount = field("amount", { type: "number", min: 1, step: 1, required: true, inputmode: "numeric" });
   const fee = field("payfee", { type: "number", min: 0, step: 1, required: true, inputmode: "numeric", value: minFee });
   const text = field("reason", {});
   const message = h("div", { role: "alert" });
   const read = () => {
     const payment = {
-      amount: Number(amount.value), data: text.value, fee: Number(fee.value), to: receiver.value.trim(),
+      amount: Number(amount.value), data: text.value, fee: Number(fee.value), to: joinValue(receiver.value),
     };
     checkAddress(payment.to);
     if (payment.to === from.address) throw new Error("This is your own address. Enter the receiver’s address.");

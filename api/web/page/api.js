@@ -55,6 +55,14 @@ export class Unreachable extends Error {
 }
 
 /**
+ * Returns the URL of a path of the node. A proxy may serve the node below a path of its own.
+ * @param {string} path begins with a slash
+ */
+export function urlOf(path) {
+  return "." + path;
+}
+
+/**
  * Sends a request and returns the result of read.
  * @template T
  * @param {string} path @param {(response: Response) => Promise<T>} read @param {RequestInit} [options]
@@ -66,7 +74,7 @@ async function request(path, read, options = {}) {
   const timer = setTimeout(abort, options.method ? 120_000 : 30_000); // an action of the lab takes a minute
   if (signal) signal.addEventListener("abort", abort);
   try {
-    const response = await fetch(path, { ...options, signal: end.signal });
+    const response = await fetch(urlOf(path), { ...options, signal: end.signal });
     if (response.ok) return await read(response);
     throw new Problem(response.status, await response.json().catch(() => null));
   } catch (error) {

@@ -6,6 +6,7 @@ import { canonical, parseCanonical } from "./canonical.js";
 import { fill, h, setText, update } from "./dom.js";
 import { STATES, tracker } from "./follow.js";
 import { ago, bytes, count, fileOf, plural, summary } from "./format.js";
+import { joinValue, readHash, trimValue } from "./input.js";
 import { merkleRoot } from "./merkle.js";
 import { hashOf, hasSeal, sealOf, signatureIsValid, targetOf, transactionID } from "./protocol.js";
 import {
@@ -109,10 +110,11 @@ function headerFacts(b, seal, me) {
 /** @type {import("./main.js").View} */
 export async function showBlock(app, main, args, signal) {
   const { live } = app;
-  if (!/^(\d+|[0-9a-f]{64}|latest)$/.test(args[0] || "")) {
-    throw notA(args[0] || "", "a height or the hash of a block, which has 64 hex digits");
+  const ref = readHash(args[0] || "") || trimValue(args[0] || "");
+  if (!/^(\d+|[0-9a-f]{64}|latest)$/.test(ref)) {
+    throw notA(ref, "a height or the hash of a block, which has 64 hex digits");
   }
-  const raw = await getBytes("/v1/blocks/" + args[0]);
+  const raw = await getBytes("/v1/blocks/" + ref);
   const block = /** @type {Block} */ (parseCanonical(raw));
   const me = live.status?.miner || "";
   const status = h("p", { class: "lead" });
@@ -189,8 +191,8 @@ async function revertedFrom(id, signal) {
 /** @type {import("./main.js").View} */
 export async function showTransaction(app, main, args, signal) {
   const { live } = app;
-  const id = args[0] || "";
-  if (!/^[0-9a-f]{64}$/.test(id)) throw notA(id, "the id of a transaction, which has 64 hex digits");
+  const id = readHash(args[0] || "");
+  if (id === "") throw notA(args[0] || "", "the id of a transaction, which has 64 hex digits");
   const me = live.status?.miner || "";
   const state = h("p", { class: "lead", role: "status" });
   const rest = h("div", {});
@@ -316,11 +318,10 @@ export async function showPool(app, main, _args, signal) {
  * @param {string} text
  */
 export async function find(text) {
-  const wanted = text.trim();
-  if (/^\d[\d\u202f ,.]*$/.test(wanted) && wanted.length < 18) return "#/block/" + wanted.replace(/\D/g, "");
-  if (/^12D3KooW[1-9A-HJ-NP-Za-km-z]{44}$/.test(wanted)) return "#/account/" + wanted;
-  const hash = wanted.toLowerCase();
-  if (/^[0-9a-f]{64}$/.test(hash)) {
+  const [wanted, joined, hash] = [trimValue(text), joinValue(text), readHash(text)];
+  if (/^(\d{1,16}|\d{1,3}([\u202f ,.]\d{3}){1,5})$/.test(wanted)) return "#/block/" + wanted.replace(/\D/g, "");
+  if (/^12D3KooW[1-9A-HJ-NP-Za-km-z]{44}$/.test(joined)) return "#/account/" + joined;
+  if (hash !== "") {
     const tx = await get("/v1/transactions/" + hash);
     if (tx.state !== "unknown") return "#/tx/" + hash;
     if ((await get(`/v1/records/${hash}?limit=1`)).length > 0) return "#/records/find/" + hash;

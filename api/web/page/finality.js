@@ -19,6 +19,7 @@ import { sha256 } from "./sha256.js";
  */
 
 const EMPTY_ROOT = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
+export const MAX_GENESIS_BYTES = 16 << 20;
 const MAX_VALIDATORS = 100;
 const MAX_POWER = 2 ** 40;
 
@@ -78,8 +79,8 @@ export function wantProof(v) {
  */
 export async function parseGenesis(bytes) {
   const p = parseOrdinary(bytes);
-  if (typeof p !== "object" || typeof p.chain_id !== "string" || typeof p.consensus !== "string") {
-    throw new Error("This is not a genesis file.");
+  if (typeof p?.chain_id !== "string" || typeof p.consensus !== "string") {
+    throw new Error("it is not a genesis file");
   }
   if (Object.hasOwn(p, "validators")) wantValidators(p.validators);
   const block = await hashOf({

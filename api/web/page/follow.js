@@ -115,7 +115,7 @@ export function watchFollowed(live, before) {
       notify(text, id);
     }
   });
-  for (const kind of ["block", "final", "connection"]) live.addEventListener(kind, check);
+  for (const kind of ["block", "final", "status"]) live.addEventListener(kind, check);
   check();
 }
 

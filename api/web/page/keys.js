@@ -5,6 +5,7 @@ import { addressOf } from "./address.js";
 import { concat, fromBase64, sameBytes, utf8, toHex } from "./bytes.js";
 import { canonical } from "./canonical.js";
 import { publicKeyOf, signMessage } from "./ed25519.js";
+import { joinValue } from "./input.js";
 import { signedBytes } from "./protocol.js";
 
 const NAME = "lp2pnode.key";
@@ -32,13 +33,13 @@ function keyOfSeed(seed) {
  * @returns {Key}
  */
 export function readKey(text) {
-  const trimmed = text.trim();
-  if (/^-----BEGIN AGE/.test(trimmed)) {
+  const joined = joinValue(text);
+  if (joined.startsWith("-----BEGINAGE")) {
     throw new Error("This key is encrypted. Export it with `lp2pnode key export --clear` first.");
   }
   let bytes;
   try {
-    bytes = fromBase64(trimmed);
+    bytes = fromBase64(joined);
   } catch {
     throw new Error("This is not a key. Paste the line that `lp2pnode key export --clear` prints.");
   }

@@ -1,6 +1,7 @@
 // The node's event stream and status. After a lost connection, the stream resumes after the last event.
 
-import { get } from "./api.js";
+import { get, urlOf } from "./api.js";
+import { streamByEventSource, streamByWebSocket } from "./stream.js";
 
 /**
  * @typedef {{height: number, hash: string, timestamp: number, difficulty: number, miner: string, tx_count: number}}
@@ -8,6 +9,7 @@ import { get } from "./api.js";
  */
 
 const KEPT = 500; // headers
+const RETRY_MS = 1500;
 
 /**
  * Live emits these events: "block" and "revert" with a header, "transaction" and "peer" with their data,
@@ -18,12 +20,11 @@ export class Live extends EventTarget {
   constructor() {
     super();
     this.connected = false;
-    this.lostSince = 0;
+    this.lostSince = 0; // stays 0 until a connection is lost
     this.lastID = "";
     /** @type {import("./api.js").Status | null} */
     this.status = null;
-    /** @type {EventSource | null} */
-    this.source = null;
+    this.attempt = new AbortController(); // ends the current stream
     this.timer = 0;
     /** @type {Head[]} the latest headers of the best chain, ascending, from the first call of loadHeads on */
     this.heads = [];
@@ -73,46 +74,60 @@ export class Live extends EventTarget {
     this.addEventListener(kind, (e) => f(/** @type {CustomEvent} */ (e).detail), { signal });
   }
 
-  open() {
-    if (this.source) this.source.close();
-    const from = this.lastID === "" ? "" : "&from=" + encodeURIComponent(this.lastID);
-    const source = new EventSource("/v1/events?headers=true" + from);
-    this.source = source;
-    for (const kind of ["start", "block", "revert", "transaction", "peer", "final"]) {
-      source.addEventListener(kind, (e) => {
-        if (e.lastEventId !== "") this.lastID = e.lastEventId;
-        this.setConnected(true);
-        if (kind === "start") return;
-        const data = JSON.parse(e.data);
-        if (kind === "final" && this.status) this.status.final = data;
-        this.follow(kind, data);
-        this.emit(kind, data);
-      });
+  /** Follows the node's events for as long as the page is open. */
+  async open() {
+    document.addEventListener("visibilitychange", () => { if (!document.hidden) this.poll(); });
+    for (;;) {
+      this.attempt = new AbortController();
+      await this.connect(this.attempt.signal).catch(() => this.setConnected(false));
+      this.attempt.abort();
+      await new Promise((done) => window.setTimeout(done, RETRY_MS));
     }
-    source.addEventListener("open", () => this.setConnected(true));
-    source.addEventListener("error", () => {
-      this.setConnected(false);
-      // The browser does not reconnect after an error response.
-      if (source.readyState === EventSource.CLOSED) this.reopen();
+  }
+
+  /**
+   * Follows the events until the stream ends.
+   * @param {AbortSignal} signal
+   */
+  async connect(signal) {
+    const url = new URL(urlOf("/v1/events?headers=true"), location.href);
+    if (this.lastID !== "") url.searchParams.set("from", this.lastID);
+    let started = false;
+    const receive = (/** @type {import("./stream.js").Message} */ m) => {
+      started = true;
+      this.receive(m);
+    };
+    await streamByWebSocket(url, receive, signal).catch(() => {}); // a browser may forbid it
+    if (started) return this.setConnected(false);
+    // A WebSocket does not say why it failed.
+    const { ok, status } = await fetch(url, { method: "HEAD", signal });
+    if (status === 410) { // another node, or one with other data
+      this.lastID = "";
+      this.emit("reset");
+    }
+    if (!ok) return this.setConnected(false);
+    if (!document.hidden) await streamByEventSource(url, receive, signal);
+    if (!document.hidden || signal.aborted) return this.setConnected(false);
+    this.setConnected(true); // a hidden tab gets only the status, and later what it has missed
+    await new Promise((done) => {
+      document.addEventListener("visibilitychange", done, { signal });
+      signal.addEventListener("abort", done);
     });
   }
 
-  reopen() {
-    window.setTimeout(async () => {
-      const response = await fetch(`/v1/events?headers=true&from=${encodeURIComponent(this.lastID || "genesis")}`, {
-        method: "HEAD",
-      }).catch(() => null);
-      if (response && response.status === 410) { // another node, or one with other data
-        this.lastID = "";
-        this.emit("reset");
-      }
-      this.open();
-    }, 1500);
+  /** @param {import("./stream.js").Message} message */
+  receive({ event, id, data }) {
+    if (id) this.lastID = id;
+    this.setConnected(true);
+    if (event === "start") return;
+    if (event === "final" && this.status) this.status.final = data;
+    this.follow(event, data);
+    this.emit(event, data);
   }
 
   /** @param {boolean} now */
   setConnected(now) {
-    if (now === this.connected && (now || this.lostSince !== 0)) return;
+    if (now === this.connected) return;
     this.connected = now;
     this.lostSince = now ? 0 : Date.now();
     this.emit("connection", now);
@@ -126,10 +141,10 @@ export class Live extends EventTarget {
       const before = this.status;
       this.status = /** @type {import("./api.js").Status} */ (await get("/v1/status"));
       if (before && before.genesis !== this.status.genesis) this.emit("reset");
-      if (!this.connected && this.source && this.source.readyState === EventSource.CLOSED) this.open();
       this.emit("status", this.status);
     } catch {
       this.setConnected(false);
+      this.attempt.abort(); // a browser does not notice that a silent connection has ended
     }
     window.clearTimeout(this.timer);
     this.timer = window.setTimeout(() => this.poll(), document.hidden ? 30_000 : 3000);

@@ -9,6 +9,7 @@ import { watchFollowed } from "./follow.js";
 import { show as showForks } from "./forks.js";
 import { ago, count, plural, zone } from "./format.js";
 import { watchHealth } from "./health.js";
+import { trimValue } from "./input.js";
 import { show as showLab } from "./lab.js";
 import { Live } from "./live.js";
 import { show as showMine } from "./mine.js";
@@ -52,7 +53,7 @@ async function route(app) {
   current.abort();
   current = new AbortController();
   const { signal } = current;
-  const [name, ...args] = location.hash.replace(/^#\/?/, "").split("/").filter((x) => x !== "").map(decodeURIComponent);
+  const [name, ...args] = location.hash.replace(/^#\/?/, "").split("/").filter((x) => x !== "");
   const view = VIEWS[name === undefined ? "network" : name] || VIEWS.network;
   document.body.classList.toggle("wall", view === VIEWS.wall);
   document.title = `${view.title} – lp2pnode ${app.params.chain_id}`;
@@ -65,7 +66,7 @@ async function route(app) {
   failed = false;
   byID("main").setAttribute("aria-busy", "true");
   try {
-    await view.show(app, main, args, signal);
+    await view.show(app, main, args.map(decodeURIComponent), signal);
   } catch (error) {
     if (signal.aborted) return;
     failed = error instanceof Unreachable;
@@ -87,14 +88,16 @@ function watchConnection(app) {
   const { live } = app;
   const status = byID("connection");
   const draw = () => {
-    byID("main").classList.toggle("old", !live.connected);
-    status.className = live.connected ? "live" : "lost";
-    setText(status, live.connected ? "live" : `connection lost ${ago(live.lostSince)}, reconnecting`);
+    const lost = live.lostSince !== 0;
+    byID("main").classList.toggle("old", lost);
+    status.className = live.connected ? "live" : lost ? "lost" : "";
+    setText(status,
+      live.connected ? "live" : lost ? `connection lost ${ago(live.lostSince)}, reconnecting` : "connecting");
   };
   draw();
   live.addEventListener("connection", draw);
   live.addEventListener("status", () => { if (failed) route(app); });
-  window.setInterval(() => { if (!live.connected && live.lostSince !== 0) draw(); }, 5000);
+  window.setInterval(draw, 5000);
 }
 
 /**
@@ -119,7 +122,7 @@ function watchSearch() {
   const message = byID("searched");
   byID("searchform").addEventListener("submit", async (e) => {
     e.preventDefault();
-    if (field.value.trim() === "") return;
+    if (trimValue(field.value) === "") return;
     message.textContent = "";
     try {
       const to = await find(field.value);

@@ -1,11 +1,10 @@
 // The view Network: the latest blocks, who follows them, and the state of this node.
 
-import { get } from "./api.js";
+import { get, urlOf } from "./api.js";
 import { chart } from "./chart.js";
 import { fill, h, setText, throttled, update } from "./dom.js";
 import { ago, count, duration, nodeName, plural, rough, short } from "./format.js";
 import { nodeMap } from "./nodemap.js";
-import { qrCode } from "./qr.js";
 import { fact, glyph } from "./ui.js";
 
 /** @typedef {import("./api.js").Status} Status */
@@ -72,6 +71,17 @@ export function joinCommand(status, chainID) {
 }
 
 /**
+ * Returns the picture of a QR code, which the node draws. If the node cannot, the picture removes itself.
+ * @param {string} text
+ */
+function qrCode(text) {
+  return h("img", {
+    class: "qr", src: urlOf("/web/qr.png?" + new URLSearchParams({ text })), alt: "QR code of " + text,
+    error: (/** @type {Event} */ e) => /** @type {Element} */ (e.target).remove(),
+  });
+}
+
+/**
  * Shows how others join. The QR code leads to this page. If the page is at an address that only this
  * machine reaches, the code on a wall has the command.
  * @param {string} command
@@ -79,15 +89,16 @@ export function joinCommand(status, chainID) {
 function howToJoin(command) {
   const wall = location.hash.startsWith("#/wall");
   const local = /^(localhost|127\..*|\[::1\])$/.test(location.hostname);
+  const page = location.origin + location.pathname;
   if (wall) command = command.replace(/\/ip4\/([\d.]+)\/tcp\/(\d+)\/p2p\/\w+$/, "$1:$2"); // people have to type it
   return h("div", { class: "join" },
-    local ? wall && qrCode(command) : qrCode(location.origin + "/"),
+    local ? wall && qrCode(command) : qrCode(page),
     h("div", {},
       h("p", {},
         "To join from another machine: ",
         h("code", {}, command),
         h("span", { class: "about" }, ". ", h("a", { href: "#/wall" }, "Show this view on a wall"), ".")),
-      !local && h("p", {}, "Open this page on a phone: ", h("code", {}, location.origin)),
+      !local && h("p", {}, "Open this page on a phone: ", h("code", {}, page)),
       local && wall && h("p", { class: "quiet" },
         "For phones, start this node with ",
         h("code", {}, "--api 0.0.0.0:9471"),

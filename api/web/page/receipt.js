@@ -22,7 +22,7 @@ import {
  *   that the user has to trust first
  */
 
-const MAX_BYTES = 2 * (8388608 + 65536); // people may have added white space
+export const MAX_RECEIPT_BYTES = 2 * (8388608 + 65536); // people may have added white space
 
 /** @param {any} v */
 function wantHashes(v) {
@@ -177,7 +177,7 @@ async function missingRecoveries(r, genesis) {
  * @returns {Receipt}
  */
 export function parseReceipt(bytes) {
-  if (bytes.length > MAX_BYTES) throw new Error(`want at most ${MAX_BYTES} bytes, got ${bytes.length}`);
+  if (bytes.length > MAX_RECEIPT_BYTES) throw new Error(`want at most ${MAX_RECEIPT_BYTES} bytes, got ${bytes.length}`);
   const r = parseOrdinary(bytes);
   checkFields(r, RECEIPT_FIELDS, "receipt", ["finality"]);
   return r;

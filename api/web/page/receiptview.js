@@ -4,8 +4,9 @@
 import { toHex } from "./bytes.js";
 import { fill, h, setText } from "./dom.js";
 import { bytes, count, fileOf, utc } from "./format.js";
-import { parseGenesis } from "./finality.js";
-import { checkReceipt } from "./receipt.js";
+import { MAX_GENESIS_BYTES, parseGenesis } from "./finality.js";
+import { joinValue, readHash, readHashes, readText, trimValue } from "./input.js";
+import { checkReceipt, MAX_RECEIPT_BYTES } from "./receipt.js";
 import { sha256OfBlob } from "./sha256.js";
 import { conclude } from "./verdict.js";
 
@@ -104,12 +105,13 @@ function compareTip({ header, tip: { hash, height } }, compared) {
   const field = h("input", {
     type: "text", id: "trust", autocomplete: "off", spellcheck: "false", placeholder: "64 hex digits",
     input: () => {
-      const got = /** @type {HTMLInputElement} */ (field).value.trim().toLowerCase();
-      const complete = /^[0-9a-f]{64}$/.test(got);
-      compared(complete ? got : "");
+      const { value } = /** @type {HTMLInputElement} */ (field);
+      const got = readHash(value);
+      const complete = got !== "";
+      compared(got);
       const same = got === hash || got === header.hash;
       result.className = complete ? (same ? "valid" : "invalid") : "quiet";
-      result.textContent = !complete ? (got === "" ? "" : "A hash has 64 hex digits.")
+      result.textContent = !complete ? (joinValue(value) === "" ? "" : "A hash has 64 hex digits.")
         : same ? "The hashes are the same." : "The hashes differ.";
     },
   });
@@ -138,9 +140,11 @@ export function receiptForm({ knownAt, genesis = null }) {
   const check = async (/** @type {Blob} */ file) => {
     const mine = ++latest;
     receipt = file;
+    shown = null;
     fill(out, h("p", { class: "quiet" }, "Checking…"));
-    const raw = new Uint8Array(await file.arrayBuffer());
+    const raw = await readText(file, MAX_RECEIPT_BYTES).catch((error) => cannotRead(file, error));
     if (mine !== latest) return; // there is a newer receipt
+    if (raw instanceof Element) return fill(out, raw);
     receipt = new Blob([raw]); // the file may change
     const v = await checkReceipt(raw, trust.genesis, trust.recoveries);
     const own = v.consistent && v.genesis?.hash === genesis?.hash; // knownAt has the hashes of its own chain
@@ -160,7 +164,7 @@ export function receiptForm({ knownAt, genesis = null }) {
       h("form", {
         submit: (/** @type {Event} */ e) => {
           e.preventDefault();
-          check(new Blob([text.value.trim()]));
+          check(new Blob([trimValue(text.value)]));
         },
       },
         h("label", { for: "receipt" }, "Text of the receipt"),
@@ -186,13 +190,19 @@ function demandsForm(changed) {
   const from = h("input", {
     type: "text", id: "from", autocomplete: "off", spellcheck: "false", placeholder: "12D3KooW…",
     input: () => {
-      demands.from = /** @type {HTMLInputElement} */ (from).value.trim();
+      demands.from = joinValue(/** @type {HTMLInputElement} */ (from).value);
       changed();
     },
   });
   fill(demands.form,
-    dropZone("thefile", "Choose the file or drop it here", async (file) =>
-      use({ name: file.name, sha256: toHex(await sha256OfBlob(file)), size: file.size })),
+    dropZone("thefile", "Choose the file or drop it here", async (file) => {
+      try {
+        use({ name: file.name, sha256: toHex(await sha256OfBlob(file)), size: file.size });
+      } catch (error) {
+        use(null);
+        fill(out, cannotRead(file, error));
+      }
+    }),
     out, h("label", { for: "from" }, "Address that must have signed the record"), from);
   return demands;
 }
@@ -203,16 +213,19 @@ function demandsForm(changed) {
  * @param {() => void} changed
  */
 function genesisForm(genesis, changed) {
-  const about = h("p", { role: "status", id: "genesis" });
+  const about = h("div", { role: "status", id: "genesis" });
   /** @type {{form: HTMLElement, genesis: Genesis | null, recoveries: string[]}} */
   const trust = { form: h("div", {}), genesis, recoveries: [] };
   const describe = () =>
-    setText(about, trust.genesis === null ? "" : `Chain ${trust.genesis.name}, genesis hash ${trust.genesis.hash}`);
+    fill(about, trust.genesis && h("p", {}, `Chain ${trust.genesis.name}, genesis hash ${trust.genesis.hash}`));
+  const hint = h("p", { role: "status", class: "quiet" });
   const recovery = h("input", {
     type: "text", id: "recovery", autocomplete: "off", spellcheck: "false", placeholder: "64 hex digits",
     input: () => {
       const before = trust.recoveries.join();
-      trust.recoveries = /** @type {HTMLInputElement} */ (recovery).value.toLowerCase().match(/[0-9a-f]{64}/g) ?? [];
+      const entered = readHashes(/** @type {HTMLInputElement} */ (recovery).value);
+      setText(hint, entered ? "" : "A hash has 64 hex digits. Put commas between several.");
+      trust.recoveries = entered ?? [];
       if (trust.recoveries.join() !== before) changed();
     },
   });
@@ -227,19 +240,28 @@ function genesisForm(genesis, changed) {
         + "the file also proves that they made the receipt’s last block final. You then need no hash."),
     dropZone("genesisfile", "Choose the genesis file or drop it here", async (file) => {
       try {
-        trust.genesis = await parseGenesis(new Uint8Array(await file.arrayBuffer()));
+        trust.genesis = await parseGenesis(await readText(file, MAX_GENESIS_BYTES));
         describe();
       } catch (error) {
         trust.genesis = null;
-        setText(about, /** @type {Error} */ (error).message);
+        fill(about, cannotRead(file, error));
       }
       changed();
     }),
     about,
     h("label", { for: "recovery" },
       "SHA-256 of a recovery, if the validators of this chain were replaced by one that you trust"),
-    recovery);
+    recovery, hint);
   return trust;
+}
+
+/**
+ * Returns the message that a file cannot be used.
+ * @param {Blob} file @param {unknown} error
+ */
+function cannotRead(file, error) {
+  return h("p", { class: "error", role: "alert" },
+    `Cannot read ${file instanceof File ? file.name : "the text"}: ${/** @type {Error} */ (error).message}`);
 }
 
 /**

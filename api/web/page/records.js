@@ -6,6 +6,7 @@ import { fill, h, setText } from "./dom.js";
 import { parseGenesis } from "./finality.js";
 import { follow } from "./follow.js";
 import { bytes, count, settled, summary } from "./format.js";
+import { readHash } from "./input.js";
 import { deleteKey, exportKey, fileRecord, makeKey, readKey, sign, sizeOf, storedKey, storeKey } from "./keys.js";
 import { sha256OfBlob } from "./sha256.js";
 import { dropZone, receiptForm } from "./receiptview.js";
@@ -32,7 +33,7 @@ export async function show(app, main, args, signal) {
 
 /** @type {import("./main.js").View} */
 export async function showReceipt(_app, main, args) {
-  const id = args[0];
+  const id = args[0] && (readHash(args[0]) || args[0]);
   const [genesis, raw] = await Promise.all([
     getBytes("/v1/genesis").then(parseGenesis),
     id === undefined ? null : getBytes(`/v1/transactions/${encodeURIComponent(id)}/receipt`),
@@ -101,7 +102,7 @@ function fileSection(app, hash, data) {
     return list.length > 0;
   };
   const showErrors = (/** @type {() => Promise<unknown>} */ f) => f().catch((error) => fill(out, errorMessage(error)));
-  if (hash) showErrors(() => search(hash, "this hash"));
+  if (hash) showErrors(() => search(readHash(hash) || encodeURIComponent(hash), "this hash"));
   return section("Is a file recorded?",
     "Your browser computes the file’s SHA-256 and searches for it. It does not upload the file.",
     dropZone("findfile", "Choose a file or drop it here", (file) =>

@@ -2,7 +2,8 @@
 // answers: browsers abort their requests when the machine changes networks.
 
 addEventListener("error", (e) => {
-  if (e.target === window || document.body.dataset.ready) return; // an exception, or the page works
-  const again = () => { fetch("/livez").then(() => location.reload(), () => { setTimeout(again, 1000); }); };
+  // An exception, a QR code that the page can do without, or the page works already.
+  if (e.target === window || e.target instanceof HTMLImageElement || document.body?.dataset.ready) return;
+  const again = () => { fetch("livez").then(() => location.reload(), () => { setTimeout(again, 1000); }); };
   again();
 }, true);

@@ -10,7 +10,6 @@ import { outcome, progress } from "../page/follow.js";
 import { ago, bytes, count, duration, fileOf, nodeName, origin, plural, rough, short } from "../page/format.js";
 import { activity, chartPoints, networkRate } from "../page/network.js";
 import { agreement, groupByTip } from "../page/nodemap.js";
-import { encode } from "../page/qr.js";
 import { describe, transactionMove, transactionSummary } from "../page/reorg.js";
 import { branches, layOut, seenBy, tipOf } from "../page/tree.js";
 
@@ -120,37 +119,6 @@ test("the activity of the node is a sentence", () => {
   assert.match(activity({ ...st, synced: false, sync_target: 110 }, 10), /100 blocks behind.*about 10 s to go/);
   assert.match(activity({ ...st, synced: false, sync_target: 5 }, 0), /Asking the peers/);
   assert.match(activity({ ...st, synced: false, sync_target: 110, sync_waiting: "peer 12D3 did not answer" }, 0), /Waiting.*peer 12D3 did not answer/);
-});
-
-// zbarimg decodes it.
-const CODE = [
-  "#######...#.#.#######",
-  "#.....#.....#.#.....#",
-  "#.###.#.#.#...#.###.#",
-  "#.###.#.....#.#.###.#",
-  "#.###.#..#.##.#.###.#",
-  "#.....#..###..#.....#",
-  "#######.#.#.#.#######",
-  "........#.#..........",
-  "###.#####.#.###...#..",
-  "##.###.....#...###..#",
-  "...####.#..#.####.###",
-  "#.##.#....####.#.#.#.",
-  ".##.########..####.#.",
-  "........#.....####.##",
-  "#######.#.#.#..##..##",
-  "#.....#.##....#.#..#.",
-  "#.###.#.##..#.##.#...",
-  "#.###.#..###.#.###.#.",
-  "#.###.#.####.####.#.#",
-  "#.....#.#..###.##..#.",
-  "#######.##.#.###...##",
-];
-
-test("a QR code has the right modules", () => {
-  assert.deepEqual((encode("lp2pnode") || []).map((row) => row.map((dark) => (dark ? "#" : ".")).join("")), CODE);
-  assert.equal((encode("x".repeat(106)) || []).length, 37);
-  assert.equal(encode("x".repeat(107)), null);
 });
 
 test("nodes are grouped by the block that they follow", () => {
