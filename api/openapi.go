@@ -80,9 +80,9 @@ func addRoutes(mux *http.ServeMux, n *node.Node, log *slog.Logger) {
 
 	// The description takes milliseconds to marshal, and most nodes are never asked for it.
 	document := sync.OnceValues(func() ([]byte, error) { return json.Marshal(r.OpenAPI()) })
-	add(r, operation("GET /openapi.json", "openapi", "This description"), func(context.Context, *struct{}) (*output[anyJSON], error) {
+	add(r, operation("GET /openapi.json", "openapi", "This description"), func(ctx context.Context, _ *struct{}) (*output[anyJSON], error) {
 		raw, err := document()
-		return ok(anyJSON(raw)), err
+		return ok(anyJSON(withServer(ctx, raw))), err
 	})
 	r.tidySchemas()
 }
