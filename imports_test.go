@@ -27,7 +27,7 @@ var packages = []struct{ path, purpose, imports string }{
 	{"chain/canonical", "canonical JSON (RFC 8785)", ""},
 	{"chain/merkle", "Merkle trees (RFC 9162)", ""},
 	{"chain", "blocks, transactions, accounts and the rules over them, as pure functions", "chain/canonical chain/merkle"},
-	{"chain/input", "files and values as people save, paste and type them", "chain"},
+	{"chain/input", "files and values as people save, paste and type them", "chain chain/canonical"},
 	{"chain/record", "forms of records, and the verdict on a receipt", "chain chain/canonical chain/input"},
 	{"chain/finality", "votes of the validators, which make blocks final, as a pure state machine", "chain chain/canonical"},
 	{"node/inuse", "waits for files that another program has open", ""},

@@ -11,7 +11,6 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	people "github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/chain/store"
@@ -79,7 +78,7 @@ func (h *handlers) blockHash(ref string) (chain.Hash, error) {
 	if hash, err := people.Hash(ref); err == nil {
 		return hash, nil
 	}
-	if height, err := people.Uint(ref, 0, canonical.MaxInteger); err == nil {
+	if height, err := people.Height(ref); err == nil {
 		hash, err := h.node.Ledger().Store().HashAt(height)
 		if errors.Is(err, store.ErrNotFound) {
 			tip := h.node.Ledger().Tip().Tip

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -81,6 +82,9 @@ func (h *handlers) position(in *eventsInput) (chain.Cursor, error) {
 	name, text := "query.from", in.From
 	if in.LastEventID != "" {
 		name, text = "header.Last-Event-ID", in.LastEventID
+	}
+	if height, digits, found := strings.Cut(text, ":"); found {
+		text = cleanValue(reflect.TypeFor[uint64](), height) + ":" + cleanValue(reflect.TypeFor[chain.Hash](), digits)
 	}
 	switch text {
 	case "":

@@ -317,9 +317,8 @@ func TestUnknownPositionsAreExplained(t *testing.T) {
 		{"2", 422, "height:hash"},
 		{"2:", 422, "height:hash"},
 		{":" + unknown, 422, "height:hash"},
-		{"02:" + tip.Hash.String(), 422, "height:hash"},
 		{"-1:" + unknown, 422, "height:hash"},
-		{"2:" + strings.ToUpper(unknown), 422, "height:hash"},
+		{"02:" + strings.ToUpper(unknown), 410, "from=genesis"},
 		{"9007199254740992:" + unknown, 422, "height:hash"},
 		{"latest", 422, "height:hash"},
 	} {

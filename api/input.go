@@ -6,6 +6,7 @@ import (
 	"math"
 	"net/http"
 	"reflect"
+	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
@@ -55,6 +56,9 @@ func cleanQuery(r *http.Request, types map[string]reflect.Type) {
 func cleanValue(t reflect.Type, text string) string {
 	var value any = text
 	var err error
+	if t.Kind() == reflect.Slice {
+		t = reflect.TypeFor[[]string]()
+	}
 	switch reflect.Zero(t).Interface().(type) {
 	case chain.Hash, optional[chain.Hash]:
 		value, err = people.Hash(text)
@@ -64,6 +68,10 @@ func cleanValue(t reflect.Type, text string) string {
 		value, err = people.Uint(text, 0, math.MaxUint64)
 	case bool:
 		value, err = people.Bool(text)
+	case []string: // of hashes or words
+		if value, err = people.Hash(text); err != nil {
+			return strings.ToLower(strings.Join(people.List(text), ","))
+		}
 	}
 	if err != nil {
 		return text

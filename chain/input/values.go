@@ -12,6 +12,7 @@ import (
 	"unicode"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/canonical"
 )
 
 // isBlank matches white space, and the invisible characters that editors and mail programs add.
@@ -64,6 +65,15 @@ func Uint(s string, low, high uint64) (uint64, error) {
 		return 0, fmt.Errorf("want a whole number from %d to %d, got %.60q", low, high, s)
 	}
 	return n, nil
+}
+
+// Height reads the height of a block where its hash could stand too. It refuses what may be the
+// start of a hash.
+func Height(s string) (uint64, error) {
+	if digits := Trim(s); strings.HasPrefix(digits, "0") && (len(digits) > 4 || strings.Trim(digits, "0123456789") != "") {
+		return 0, fmt.Errorf("want a height or a whole hash, got %.80q", s)
+	}
+	return Uint(s, 0, canonical.MaxInteger)
 }
 
 // Number reads a finite number that is not negative, with a point before its fraction.

@@ -171,7 +171,7 @@ func (s *settings) addFlags(to *pflag.FlagSet, names ...string) {
 func (s *settings) resolve() (map[string]value, error) {
 	values := map[string]value{}
 	if file := cmp.Or(s.config, s.env.setting("config")); file != "" {
-		file, err := s.env.cleanSettingPath(file)
+		file, err := s.env.cleanSettingPath(file, fromEnvironment)
 		if err != nil {
 			return nil, usagef("--config: %w", err)
 		}
@@ -202,6 +202,7 @@ func (s *settings) resolve() (map[string]value, error) {
 func (s *settings) clean(values map[string]value) map[string]error {
 	wrong := map[string]error{}
 	for _, row := range s.table {
+		v := values[row.name]
 		clean, _ := s.env.cleaner(row.arg)
 		switch {
 		case row.kind == kindBool:
@@ -211,9 +212,8 @@ func (s *settings) clean(values map[string]value) map[string]error {
 		case row.kind == kindList:
 			clean = cleanList
 		case row.arg == "DIR" || row.arg == "FILE":
-			clean = s.env.cleanSettingPath
+			clean = func(path string) (string, error) { return s.env.cleanSettingPath(path, v.source) }
 		}
-		v := values[row.name]
 		v.text, wrong[row.name] = clean(v.text)
 		values[row.name] = v
 	}

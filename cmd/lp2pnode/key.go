@@ -100,18 +100,21 @@ func newKeyNew(k *keyring) *cobra.Command {
 			return err
 		}
 		return show(k.cli, func(out *printer, e keys.Entry) {
-			printNewKey(out, e)
+			k.printNewKey(out, e)
 			out.printf("\nTo let this key receive the rewards of a node, start the node with\n\n    lp2pnode --miner-address %s\n", e.Address)
 		})(k.store().Add(name, keys.Generate(), passphrase))
 	})
 }
 
 // printNewKey shows a new key, and how to keep it safe.
-func printNewKey(out *printer, e keys.Entry) {
+func (k *keyring) printNewKey(out *printer, e keys.Entry) {
 	printKey(out, e)
 	advice, flags := "Nobody can restore a forgotten passphrase.", ""
 	if !e.Encrypted {
 		advice, flags = "Everybody who can read the file can use the key.", " --clear"
+	}
+	if k.options.isFlag("data-dir") || k.options.values["data-dir"].source == fromFile {
+		flags += " --data-dir " + shellQuote(k.options.node.DataDir)
 	}
 	out.printf("\n%s Keep a copy of the key on another machine:\n\n    lp2pnode key export %s%s --out FILE\n", advice, e.Name, flags)
 }
@@ -198,7 +201,7 @@ passphrase, unless you add --no-passphrase.`,
 		if err == nil && path != "-" && !encrypted {
 			fmt.Fprintf(k.err, "%s still has the key without encryption\n", path)
 		}
-		return show(k.cli, printNewKey)(entry, err)
+		return show(k.cli, k.printNewKey)(entry, err)
 	})
 }
 
@@ -372,7 +375,7 @@ func (k *keyring) newPassphrase(ctx context.Context, name string) (p keys.Passph
 		return p, nil
 	case k.passphraseFile != "" || k.env.get(passphraseVariable) != "":
 		if p, err = k.passphrase(ctx, ""); !p.IsText() {
-			fmt.Fprintln(k.err, "warning: the passphrase is not UTF-8, so typed words will not open the key: keep it exactly as it is saved")
+			fmt.Fprintln(k.err, "warning: the passphrase is not UTF-8, or only a byte order mark, so typed words will not open the key: keep it exactly as it is saved")
 		}
 		return p, err
 	}

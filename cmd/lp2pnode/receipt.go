@@ -11,6 +11,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
@@ -60,7 +61,7 @@ func parseAt(text string) (string, error) {
 	if hash, err := parseID(text); err == nil {
 		return hash.String(), nil
 	}
-	height, err := strconv.ParseUint(text, 10, 53)
+	height, err := input.Height(text)
 	if err != nil {
 		return "", usagef("--at: want the height or the hash of a block, got %.80q", text)
 	}

@@ -1,10 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
 	"os"
+	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
@@ -30,11 +32,15 @@ func (e environment) cleaner(name string) (clean cleaner, known bool) {
 		return firstOf(cleanHash, cleanWord), true
 	case "ADDRESS", "PEER", "TO", "KEY", "INVITATION", "TOKEN":
 		return firstOf(cleanAddress, cleanTrimmed), true
-	case "HEIGHT", "UNITS", "AMOUNT", "CONFIRMATIONS", "BLOCK":
-		return firstOf(cleanHash, cleanUint, cleanWord), true
+	case "BLOCK":
+		return firstOf(cleanHash, cleanHeight, cleanWord), true
+	case "HEIGHT", "UNITS", "AMOUNT", "CONFIRMATIONS":
+		return firstOf(cleanUint, cleanWord), true
 	case "KIND", "LEVEL", "FORMAT":
 		return firstOf(cleanWord), true
-	case "NAME", "HOST:PORT":
+	case "HOST:PORT":
+		return firstOf(cleanOff, cleanTrimmed), true
+	case "NAME":
 		return firstOf(cleanTrimmed), true
 	case "TEXT", "MESSAGE":
 		return firstOf(), true
@@ -65,6 +71,7 @@ func spell[T any](value T, err error) (string, error) { return fmt.Sprint(value)
 func cleanHash(s string) (string, error)     { return spell(input.Hash(s)) }
 func cleanAddress(s string) (string, error)  { return spell(input.Address(s)) }
 func cleanUint(s string) (string, error)     { return spell(input.Uint(s, 0, math.MaxUint64)) }
+func cleanHeight(s string) (string, error)   { return spell(input.Height(s)) }
 func cleanBool(s string) (string, error)     { return spell(input.Bool(s)) }
 func cleanDuration(s string) (string, error) { return spell(input.Duration(s)) }
 func cleanTrimmed(s string) (string, error)  { return input.Trim(s), nil }
@@ -72,6 +79,14 @@ func cleanWord(s string) (string, error)     { return strings.ToLower(input.Trim
 func cleanList(s string) (string, error)     { return strings.Join(input.List(s), ","), nil }
 
 func (e environment) cleanPath(s string) (string, error) { return input.Path(s, e.home()) }
+
+// cleanOff takes the word off, and nothing else.
+func cleanOff(s string) (string, error) {
+	if strings.EqualFold(input.Trim(s), "off") {
+		return "off", nil
+	}
+	return "", nil
+}
 
 // cleanInt leaves a negative number to the command, which knows its range.
 func cleanInt(s string) (string, error) {
@@ -81,20 +96,21 @@ func cleanInt(s string) (string, error) {
 	return cleanUint(s)
 }
 
-// cleanSettingPath is cleanPath for a setting, which often comes from a file with line ends and
-// escapes of its own. A path that exists as it is written stays.
-func (e environment) cleanSettingPath(s string) (string, error) {
+// cleanSettingPath is cleanPath for a setting. A variable or a flag may have the line end of the
+// file that it came from, and TOML reads backslashes as escapes. A path that exists as it is
+// written stays.
+func (e environment) cleanSettingPath(s string, from source) (string, error) {
 	path, err := e.cleanPath(s)
 	if _, missing := os.Lstat(path); err != nil || missing == nil {
 		return path, err
 	}
-	if trimmed := input.Trim(s); trimmed != "" {
-		s = trimmed
+	if from != fromFile {
+		s = cmp.Or(strings.TrimRight(s, "\r\n"), s)
 	}
 	if strings.ContainsFunc(s, unicode.IsControl) {
 		return "", fmt.Errorf("the path %.120q has a control character: %s", s, aboutBackslashes)
 	}
-	return e.cleanPath(s)
+	return e.cleanPath(cmp.Or(input.Trim(s), s))
 }
 
 const aboutBackslashes = `in a TOML file, write a path with backslashes in single quotes, like 'C:\ledger'`
@@ -105,20 +121,17 @@ func (e environment) cleanEntries(s string) (string, error) {
 		return s, nil
 	}
 	var entries []string
-	for entry := range strings.SplitSeq(s, ",") {
-		name, number, has := strings.Cut(entry, "=")
-		if has {
-			number = "=" + number
-		}
+	for entry := range strings.SplitSeq(spaceAtEquals.ReplaceAllString(s, "="), ",") {
+		name, _, _ := strings.Cut(entry, "=")
 		switch address, err := input.Address(name); {
-		case err == nil:
-			entries = append(entries, string(address)+number)
-		case strings.ContainsAny(name, `/\`):
-			path, err := e.cleanPath(input.Trim(name))
+		case strings.ContainsAny(entry, `/\`):
+			path, err := e.cleanEntryPath(input.Trim(name))
 			if err != nil {
 				return "", err
 			}
-			entries = append(entries, path+number)
+			entries = append(entries, path+entry[len(name):])
+		case err == nil:
+			entries = append(entries, input.List(string(address)+entry[len(name):])...)
 		default:
 			entries = append(entries, input.List(orSame(cleanHash, entry))...)
 		}
@@ -128,6 +141,24 @@ func (e environment) cleanEntries(s string) (string, error) {
 	}
 	return strings.Join(entries, ","), nil
 }
+
+var spaceAtEquals = regexp.MustCompile(`\s*=\s*`)
+
+// cleanEntryPath refuses a new directory that looks like several entries.
+func (e environment) cleanEntryPath(s string) (string, error) {
+	path, err := e.cleanPath(s)
+	if _, missing := os.Stat(path); err != nil || missing == nil {
+		return path, err
+	}
+	for i, word := range input.List(s) {
+		if _, notAddress := input.Address(word); notAddress == nil || i > 0 && pathStart.MatchString(word) {
+			return "", errors.New("put a comma before and after each directory")
+		}
+	}
+	return path, nil
+}
+
+var pathStart = regexp.MustCompile(`^(\.{0,2}|~|[A-Za-z]:)[/\\]`)
 
 // cleanValues makes cmd and its subcommands clean their flags and arguments. Call it after checkArgs.
 func (e environment) cleanValues(cmd *cobra.Command) {

@@ -30,15 +30,21 @@ func ReadPassphrase(path string) (Passphrase, error) {
 			return Passphrase{}, fmt.Errorf("%s: want the passphrase in one line, got several", path)
 		}
 	}
+	oneLine := !strings.ContainsAny(literal, "\r\n")
+	if line == "" && oneLine {
+		line = literal // only a mark, which may be the passphrase of a key
+	}
 	p, err := NewPassphrase(line)
 	if err != nil {
 		return Passphrase{}, fmt.Errorf("%s: %w", path, err)
 	}
-	if !strings.ContainsAny(literal, "\r\n") {
+	if oneLine {
 		p.literal = &literal
 	}
 	return p, nil
 }
 
-// IsText reports whether people can type p, because it is UTF-8.
-func (p Passphrase) IsText() bool { return p.IsZero() || utf8.ValidString(*p.text) }
+// IsText reports whether people can type p: it is UTF-8, and more than a byte order mark.
+func (p Passphrase) IsText() bool {
+	return p.IsZero() || utf8.ValidString(*p.text) && strings.Trim(*p.text, "\uFEFF") != ""
+}

@@ -34,3 +34,15 @@ func TestMarkedPassphraseFileOpensOldKeysAndMakesCleanOnes(t *testing.T) {
 		}
 	}
 }
+
+func TestFileWithOnlyAMarkOpensItsKey(t *testing.T) {
+	mark, path := "\uFEFF", filepath.Join(t.TempDir(), "passphrase")
+	old, _ := encrypt(Generate(), Passphrase{text: &mark}, 1)
+	if err := os.WriteFile(path, []byte(mark+"\r\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	file, _ := ReadPassphrase(path)
+	if _, err := Decode([]byte(old), file); err != nil || file.IsText() {
+		t.Errorf("got %v, and a text: %t", err, file.IsText())
+	}
+}

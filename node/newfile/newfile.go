@@ -71,7 +71,7 @@ func create(path string, perm fs.FileMode, secret bool, write func(io.Writer) er
 		probe := partial + "-link"
 		if err := os.Link(partial, probe); err != nil {
 			_ = f.Close() // it is empty
-			return fmt.Errorf("cannot write the secret %s safely: %w (choose another disk, or encrypt it)", path, errors.Unwrap(err))
+			return fmt.Errorf("cannot write the secret %s safely: %w (choose another disk)", path, errors.Unwrap(err))
 		}
 		defer remove(probe)
 	}
