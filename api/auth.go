@@ -9,6 +9,8 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	people "github.com/lp2pnode/lp2pnode/chain/input"
 )
 
 // access decides which requests the node answers.
@@ -50,7 +52,8 @@ func (a *access) check(r *http.Request) *problem {
 	if !needsToken && (isRead(r) || isLocal(r) || strings.HasPrefix(r.URL.Path, submitPath)) {
 		return nil
 	}
-	token, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
+	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	token, ok := people.Token(token), strings.EqualFold(scheme, "Bearer")
 	switch {
 	case a.token == "":
 		return newProblem(http.StatusUnauthorized, "this request needs a token, and this node has none; start it with a data directory")

@@ -227,6 +227,7 @@ func TestRemoteWritesNeedTheToken(t *testing.T) {
 		{"writing through a proxy", token, here, "ledger.example", "POST", "/v1/receipts/verify", "", 401},
 		{"writing there with the token", token, there, there, "POST", "/v1/receipts/verify", "Bearer " + token, 422},
 		{"writing through a proxy with it", token, here, "ledger.example", "POST", "/v1/receipts/verify", "Bearer " + token, 422},
+		{"a pasted token", token, there, there, "POST", "/v1/receipts/verify", "bearer  " + token[:32] + " " + token[32:], 422},
 		{"another token", token, there, there, "POST", "/v1/receipts/verify", "Bearer " + strings.Repeat("0", 64), 401},
 		{"half a token", token, there, there, "POST", "/v1/receipts/verify", "Bearer " + token[:32], 401},
 		{"an empty token", token, there, there, "POST", "/v1/receipts/verify", "Bearer ", 401},

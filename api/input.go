@@ -5,7 +5,9 @@ import (
 	"io"
 	"math"
 	"net/http"
+	"net/url"
 	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -18,7 +20,7 @@ import (
 // cleanParameters returns a middleware that gives the hashes, addresses, numbers and booleans in a
 // URL their clean spelling. in is the type of the operation's input. A wrong value stays, and huma
 // reports it.
-func cleanParameters(in reflect.Type) func(huma.Context, func(huma.Context)) {
+func (routes *routes) cleanParameters(in reflect.Type) func(huma.Context, func(huma.Context)) {
 	path, query := map[string]reflect.Type{}, map[string]reflect.Type{}
 	for _, field := range reflect.VisibleFields(in) {
 		if name := field.Tag.Get("path"); name != "" {
@@ -33,24 +35,37 @@ func cleanParameters(in reflect.Type) func(huma.Context, func(huma.Context)) {
 			r.SetPathValue(name, cleanValue(t, r.PathValue(name)))
 		}
 		if len(query) > 0 && r.URL.RawQuery != "" {
-			cleanQuery(r, query)
+			if err := cleanQuery(r, query); err != nil {
+				_ = huma.WriteErr(routes.API, ctx, http.StatusUnprocessableEntity, err.Error())
+				return
+			}
 		}
 		next(ctx)
 	}
 }
 
-func cleanQuery(r *http.Request, types map[string]reflect.Type) {
-	values, changed := r.URL.Query(), false
-	for name, t := range types {
-		for i, value := range values[name] {
-			values[name][i] = cleanValue(t, value)
-			changed = changed || values[name][i] != value
+// cleanQuery refuses what huma would drop: a value that it cannot decode, and a second one.
+func cleanQuery(r *http.Request, types map[string]reflect.Type) error {
+	values, err := url.ParseQuery(r.URL.RawQuery)
+	if err != nil {
+		return fmt.Errorf("query: %w; write %% as %%25, and ; as %%3B", err)
+	}
+	for name, given := range values {
+		t := types[name]
+		if t == nil {
+			continue
 		}
+		for i := range given {
+			given[i] = cleanValue(t, given[i])
+		}
+		if given = slices.Compact(given); len(given) > 1 && t.Kind() != reflect.Slice {
+			return fmt.Errorf("query.%s: want one value, got %d", name, len(given))
+		}
+		values.Set(name, strings.Join(given, ","))
 	}
-	if changed {
-		url := *r.URL // the server's own request shares it
-		url.RawQuery, r.URL = values.Encode(), &url
-	}
+	own := *r.URL // the server's own request shares it
+	own.RawQuery, r.URL = values.Encode(), &own
+	return nil
 }
 
 func cleanValue(t reflect.Type, text string) string {

@@ -178,7 +178,7 @@ func add[I, O any](r *routes, o huma.Operation, handle func(context.Context, *I)
 		Description: "What went wrong",
 		Content:     map[string]*huma.MediaType{problemType: {Schema: schemaOf[problem](r)}},
 	}
-	o.Middlewares = huma.Middlewares{cleanParameters(reflect.TypeFor[I]())}
+	o.Middlewares = huma.Middlewares{r.cleanParameters(reflect.TypeFor[I]())}
 	if o.Method == http.MethodPost {
 		o.Middlewares = append(o.Middlewares, r.requireJSON)
 	}

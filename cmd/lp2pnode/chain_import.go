@@ -109,6 +109,8 @@ func (i *importer) importFile(ctx context.Context, path string) error {
 			return fmt.Errorf("import %s: %w; pass a file that lp2pnode chain export wrote for this chain", path, err)
 		case err != nil:
 			return fmt.Errorf("import %s: %w", path, err)
+		case result.Added+result.Known == 0 && i.opts.Finality == nil:
+			return fmt.Errorf("import %s: it has no blocks; pass a file that lp2pnode chain export wrote", path)
 		case len(d.Rules().Params.Validators) == 0:
 			return nil
 		}

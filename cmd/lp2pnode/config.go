@@ -363,6 +363,9 @@ func parseConfig(path string, raw []byte, table []setting) (map[string]value, er
 			wrong = append(wrong, fmt.Errorf("%s: %s: want %s, got %.60q", where, key, table[i].kind, fmt.Sprint(tree[key])))
 			continue
 		}
+		if thousands.Match(lineAt(raw, lineOf(raw, key))) {
+			wrong = append(wrong, fmt.Errorf("%s: %s: TOML reads this number as %s: write it without a point", where, key, text))
+		}
 		values[key] = value{text, fromFile, where}
 	}
 	if len(wrong) > 0 {
@@ -374,18 +377,31 @@ func parseConfig(path string, raw []byte, table []setting) (map[string]value, er
 // bareBool matches a key whose value is a word that only variables and flags take for true or false.
 var bareBool = regexp.MustCompile(`(?i)=\s*(yes|no|on|off|true|false)\s*(#|$)`)
 
+var (
+	leadingZero = regexp.MustCompile(`=\s*0[0-9]`)
+	thousands   = regexp.MustCompile(`^[^=]*=\s*[1-9][0-9]{0,2}\.000\b`) // TOML reads 1.000 as 1
+)
+
 // syntaxAdvice says how to correct a line that is not TOML.
 func syntaxAdvice(raw []byte, number int) string {
-	lines := bytes.Split(raw, []byte("\n"))
-	switch line := lines[min(max(number, 1), len(lines))-1]; {
+	switch line := lineAt(raw, number); {
 	case !utf8.Valid(line):
 		return "save the file as UTF-8"
 	case bytes.Contains(line, []byte(`\`)):
 		return aboutBackslashes
+	case bytes.ContainsAny(line, "“”„‘’\u00A0"):
+		return `write only plain spaces and straight quotes (")`
+	case leadingZero.Match(line):
+		return "write a number without zeros before it"
 	case bareBool.Match(line):
 		return "write true or false in small letters, and texts in quotes"
 	}
 	return "texts need quotes, lists brackets"
+}
+
+func lineAt(raw []byte, number int) []byte {
+	lines := bytes.Split(raw, []byte("\n"))
+	return lines[min(max(number, 1), len(lines))-1]
 }
 
 // lineOf returns the first line that begins with a key, or 1.

@@ -147,6 +147,9 @@ func TestEverySpellingInACommandOrURLGivesTheCleanResult(t *testing.T) {
 		{"genesis new --validator *", from + " ~/a"},
 		{"genesis new --validator *", "~/a ~/b"},
 		{"genesis new --validator *", from + "=1 ~/a"},
+		{"GET /v1/headers?from=5%", ""},
+		{"GET /v1/headers?from=1&from=*", "2"},
+		{"chain import - --min-free-mib=1", ""},
 		{"block *", "0x01"},
 		{"block *", "000001"},
 		{"GET /v1/blocks/*", "000000000001"},
@@ -191,7 +194,7 @@ func TestEveryFlagAndArgumentHasAKind(t *testing.T) {
 func TestAmbiguousSettingsNameTheCause(t *testing.T) {
 	for text, want := range map[string]string{
 		`data-dir = "D:\temp\node"`: "single quotes", `data-dir = "C:\Users\ann"`: "single quotes",
-		`data-dir = "\node"`: "single quotes", `data-dir = "D:\r"`: "single quotes", "mine = no\r\n": "true or false",
+		"min-fee = 1.000": "without a point", "min-fee = 050": "without zeros", "name = “x”": "straight quotes", `data-dir = "\node"`: "single quotes", `data-dir = "D:\r"`: "single quotes", "mine = no\r\n": "true or false",
 		"name = \"b\xfccher\"": "UTF-8", `min-fee = "1,000"`: "a number", `bootstrap = "10.0.0.1 9470"`: `"9470"`,
 	} {
 		if got := outcome(t, nil, "config", "check", save(t, filepath.Join(t.TempDir(), "node.toml"), text)); !strings.HasPrefix(got, "status 2") || !strings.Contains(got, want) {

@@ -7,3 +7,5 @@ import "io/fs"
 func isMountedSecret(string, fs.FileInfo) bool { return false }
 
 func isReadOnlyMount(string) bool { return false }
+
+func isForeign(fs.FileInfo) bool { return false }

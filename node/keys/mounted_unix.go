@@ -41,3 +41,9 @@ func isReadOnlyMount(path string) bool {
 	var stat syscall.Statfs_t
 	return syscall.Statfs(path, &stat) == nil && stat.Flags&readOnly != 0
 }
+
+// isForeign reports whether another user owns a file.
+func isForeign(info fs.FileInfo) bool {
+	owner, ok := info.Sys().(*syscall.Stat_t)
+	return ok && int(owner.Uid) != os.Geteuid()
+}

@@ -306,6 +306,9 @@ func checkPermissions(path string, info fs.FileInfo) error {
 	if mode.IsDir() {
 		fix = "chmod 700"
 	}
+	if isForeign(info) && os.Geteuid() != 0 {
+		return fmt.Errorf("%s: %w (mode %04o); its owner has to give it to a group of this process, and run: chmod o= %s", path, ErrPermissions, mode.Perm(), quotePath(path))
+	}
 	return fmt.Errorf("%s: %w (mode %04o); run: %s %s", path, ErrPermissions, mode.Perm(), fix, quotePath(path))
 }
 
