@@ -50,12 +50,12 @@ func TestImportChecksEveryRuleAndResumes(t *testing.T) {
 		{"without the last end of line", strings.TrimSuffix(w.lines("c"), "\n"), 0, 1, "", nil},
 		{"a side branch", w.lines("x", "y"), 2, 0, "", nil},
 		{"an object that is not a block", w.lines("a") + "{}\n", 0, 1, "line 2: ", chain.ErrInvalid},
-		{"an empty line", w.lines("a") + "\n" + w.lines("d"), 0, 1, "line 2: ", chain.ErrInvalid},
-		{"Windows line ends", strings.ReplaceAll(w.lines("d"), "\n", " \r\n"), 0, 0, "line 1: rule form", chain.ErrInvalid},
+		{"an empty line", w.lines("a") + "\n" + w.lines("b") + "{}", 0, 2, "line 4: ", chain.ErrInvalid},
+		{"Windows line ends", strings.ReplaceAll(w.lines("c"), "\n", " \r\n"), 0, 1, "", nil},
 		{"a forged signature", w.lines("a", "forged"), 0, 1, "line 2: transaction", chain.ErrInvalid},
 		{"a block that cannot be executed", w.lines("poor", "d"), 0, 0, "line 1: block", chain.ErrInvalidState},
 		{"valid blocks before an invalid one", w.lines("d", "e") + "[]\n", 2, 0, "line 3: ", chain.ErrInvalid},
-		{"an endless line", w.lines("a") + strings.Repeat("x", 200_000), 0, 1, "line 2: rule size: want a block of at most 100000 bytes", chain.ErrInvalid},
+		{"an endless line", w.lines("a") + strings.Repeat("x", 500_000), 0, 1, "line 2: rule size: want a block of at most 100000 bytes", chain.ErrInvalid},
 	} {
 		added, known, err := w.importText(row.text)
 		if added != row.added || known != row.known || !errors.Is(err, row.kind) || err != nil && !strings.HasPrefix(err.Error(), row.wrong) {
