@@ -1,0 +1,95 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"net/http"
+	"net/url"
+	"strconv"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/record"
+)
+
+// RecordQuery selects records of the best chain. Set one of SHA256, Subject and ID.
+type RecordQuery struct {
+	SHA256  chain.Hash // of a recorded file, or of a text without a subject
+	Subject string
+	ID      chain.Hash // of a transaction
+
+	From        chain.Address // if not empty, only its records
+	NewestFirst bool
+	After       string // RecordPage.Next of the page before
+	Limit       int    // of a page, at most 100; 0 is 20
+}
+
+// RecordPage is a page of records, GET /v1/records.
+type RecordPage struct {
+	Records []RecordEntry `json:"records"`
+	Next    string        `json:"next,omitempty" doc:"send it as after to get the next page; absent on the last one. A page with next may be short or empty."`
+	Height  uint64        `json:"height" doc:"of the node's tip, up to which the answer holds"`
+	Behind  string        `json:"behind,omitempty" doc:"why the node may lack the latest records"`
+}
+
+// RecordEntry is a record of the best chain.
+type RecordEntry struct {
+	Location
+	ID        chain.Hash    `json:"id" doc:"of the transaction"`
+	From      chain.Address `json:"from" doc:"account that signed it"`
+	Timestamp uint64        `json:"timestamp" doc:"of the block, Unix ms"`
+	Settled   bool          `json:"settled" doc:"its block is final, or has 6 confirmations on a chain without validators"`
+
+	Subject    string          `json:"subject,omitempty"`
+	File       *record.File    `json:"file,omitempty" doc:"set for a file, without its content"`
+	Text       string          `json:"text,omitempty" doc:"the first 1024 bytes of a text, or of the reason for a withdrawal"`
+	Withdrawal bool            `json:"withdrawal,omitempty" doc:"it withdraws the previous record of its issuer about the subject"`
+	Standing   record.Standing `json:"standing" doc:"whether its issuer has replaced or withdrawn it"`
+}
+
+// ErrNoLookup means that the node is of a release that cannot answer a RecordQuery.
+var ErrNoLookup = errors.New("cannot look up records: upgrade it, or ask another node")
+
+// FindRecords returns one page of records. It is the node's word: only a receipt proves a record,
+// and nothing proves that there is none.
+func (c *Client) FindRecords(ctx context.Context, q RecordQuery) (*RecordPage, error) {
+	page, err := get[*RecordPage](ctx, c, "/v1/records?"+q.values().Encode())
+	if p, ok := errors.AsType[*Problem](err); ok && p.Status == http.StatusNotFound {
+		return nil, fmt.Errorf("the node at %s %w", c.base, ErrNoLookup)
+	}
+	if err == nil && page.Next != "" && page.Next == q.After {
+		return nil, fmt.Errorf("%s/v1/records: the page after %.40q is its own next page", c.base, q.After)
+	}
+	return page, err
+}
+
+// RecordPages iterates over the pages of a query, up to the last one or an error. There is at least one.
+func (c *Client) RecordPages(ctx context.Context, q RecordQuery) iter.Seq2[*RecordPage, error] {
+	return func(yield func(*RecordPage, error) bool) {
+		for q := q; ; {
+			page, err := c.FindRecords(ctx, q)
+			if !yield(page, err) || err != nil || page.Next == "" {
+				return
+			}
+			q.After = page.Next
+		}
+	}
+}
+
+func (q RecordQuery) values() url.Values {
+	v := url.Values{}
+	set := func(name, value string, given bool) {
+		if given {
+			v.Set(name, value)
+		}
+	}
+	set("sha256", q.SHA256.String(), q.SHA256 != chain.Hash{} || q.Subject == "" && q.ID == chain.Hash{})
+	set("subject", q.Subject, q.Subject != "")
+	set("id", q.ID.String(), q.ID != chain.Hash{})
+	set("from", string(q.From), q.From != "")
+	set("order", "newest", q.NewestFirst)
+	set("after", q.After, q.After != "")
+	set("limit", strconv.Itoa(q.Limit), q.Limit != 0)
+	return v
+}
