@@ -1,6 +1,10 @@
 package record
 
-import "github.com/lp2pnode/lp2pnode/chain"
+import (
+	"fmt"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
 
 // Status says whether a record still holds.
 type Status string
@@ -27,4 +31,48 @@ type Successor struct {
 	Timestamp  uint64     `json:"timestamp" doc:"of its block, Unix ms"`
 	Settled    bool       `json:"settled" doc:"its block is final, or has 6 confirmations on a chain without validators"`
 	Withdrawal bool       `json:"withdrawal,omitempty"`
+}
+
+// addStanding says what became of a valid record, and applies Options.Current.
+func (v *verifier) addStanding() {
+	s := v.Options.Standing
+	if v.Status = Unknown; s != nil && s.Status == Current {
+		v.Status = Current
+	} else if s != nil && s.Successor != nil && (s.Status == Replaced || s.Status == Withdrawn) {
+		v.Status = s.Status
+	}
+	switch v.Status {
+	case Current:
+		v.Notice = "The node has no later record by which its issuer replaced or withdrew it."
+	case Unknown:
+		v.Notice = "A receipt cannot show whether its issuer replaced or withdrew the record later. Only a node that is up to date knows that."
+		if v.Options.Current {
+			v.conclude(NotProved, "%s, but it is not known whether the record still holds", v.Summary)
+		}
+	default:
+		v.Notice = s.describe()
+		if v.Summary += ", but its issuer has " + string(v.Status) + " it"; v.Options.Current {
+			v.Result = NotValid
+		}
+	}
+	v.Final = v.Final && v.Result == Valid
+}
+
+func (s *Standing) describe() string {
+	text := fmt.Sprintf("It was %s %s.", s.Status, s.Successor.describe())
+	switch {
+	case s.Latest == nil || s.Latest.ID == s.Successor.ID:
+		return text
+	case s.Latest.Withdrawal:
+		return fmt.Sprintf("%s The issuer's last record about the subject is a withdrawal, %s.", text, s.Latest.describe())
+	}
+	return fmt.Sprintf("%s The issuer's last version came %s.", text, s.Latest.describe())
+}
+
+func (s *Successor) describe() string {
+	text := fmt.Sprintf("on %s with transaction %s in block %d", roundUp(s.Timestamp).Format(dateLayout), s.ID, s.Height)
+	if !s.Settled {
+		text += ", which is not final yet"
+	}
+	return text
 }

@@ -32,6 +32,10 @@ type Options struct {
 	Node *Node
 	// Recoveries are the hashes of the recoveries of validators that you trust (protocol §12.9).
 	Recoveries []chain.Hash
+	// Standing is a node's word on what became of the record. It changes no Result without Current.
+	Standing *Standing
+	// Current demands that the issuer has neither replaced nor withdrawn the record.
+	Current bool
 
 	From chain.Address // who must have signed the record
 	File *File         // what must be on record; its Name is only for messages
@@ -57,6 +61,9 @@ type Verdict struct {
 	Final  bool      // the receipt is valid, and proves that validators made its last block final
 	Signed bool      // the signature of the sender was checked, and is valid for the chain
 
+	Status Status // whether the record still holds; empty if the receipt does not prove it
+	Notice string // the same for people
+
 	Receipt *chain.Receipt // nil if its parts do not fit together
 }
 
@@ -68,12 +75,15 @@ func Verify(receipt []byte, o Options) Verdict {
 	v := &verifier{Options: o, rules: o.Genesis}
 	foreign := o.Node != nil && o.Genesis != nil && o.Node.Genesis.Genesis().Hash != o.Genesis.Genesis().Hash
 	if foreign {
-		v.Node = nil
+		v.Node, v.Options.Standing = nil, nil
 	} else if o.Node != nil {
 		v.rules = o.Node.Genesis
 	}
 	if v.decode(receipt) && v.checkFile() && v.checkSender() && v.checkCertificate() {
 		v.decide()
+	}
+	if v.Result == Valid {
+		v.addStanding()
 	}
 	if foreign && v.Result == NotProved {
 		v.explain("The chain of %s has another genesis file, so that node proves nothing.", o.Node.Name)
@@ -125,8 +135,8 @@ func (v *verifier) checkFile() bool {
 		return true
 	}
 	data := v.Receipt.Transaction.Data
-	switch want, err := ParseFile(data); {
-	case err != nil:
+	switch want := Parse(data).File; {
+	case want == nil:
 		v.conclude(NotValid, "the transaction records no file, but %s", quote(data))
 	case v.File.Size != want.Size:
 		v.conclude(NotValid, "%s is not the file on record: it has %d bytes, the file on record has %d", v.subject(), v.File.Size, want.Size)
@@ -180,13 +190,19 @@ func (v *verifier) checkCertificate() bool {
 // subject says in a few words what is on record.
 func (v *verifier) subject() string {
 	tx := &v.Receipt.Transaction
-	switch file, err := ParseFile(tx.Data); {
+	r, about := Parse(tx.Data), ""
+	if r.Subject != "" {
+		about = " about " + quote(r.Subject)
+	}
+	switch {
 	case v.File != nil:
 		return cmp.Or(v.File.Name, "your file")
-	case err == nil:
-		return fmt.Sprintf("a file %s with SHA-256 %s", quote(file.Name), file.SHA256)
+	case r.File != nil:
+		return fmt.Sprintf("a file %s%s with SHA-256 %s", quote(r.File.Name), about, r.File.SHA256)
+	case r.Withdrawn:
+		return "a withdrawal of the record" + about
 	case tx.Data != "" || tx.To == "":
-		return "the text " + quote(tx.Data)
+		return "the text " + quote(r.Text) + about
 	case tx.Amount == 1:
 		return fmt.Sprintf("a payment of 1 unit to %s", tx.To)
 	}

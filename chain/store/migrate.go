@@ -72,8 +72,19 @@ func (v view) migrationState() (format uint64, cursor []byte, err error) {
 	return format - 1, bytes.Clone(cursor), nil
 }
 
-// migrate brings rows that have passed checkFormat to CurrentFormat.
+// migrate brings rows that have passed checkFormat to CurrentFormat, and adds those that an earlier
+// release has left out.
 func migrate(db *database, rules *chain.Rules) error {
+	if err := migrateFormat(db, rules); err != nil {
+		return err
+	}
+	if err := updateSubjects(db, view{db, rules}); err != nil {
+		return fmt.Errorf("index the subjects in %s: %w", db.path, err)
+	}
+	return nil
+}
+
+func migrateFormat(db *database, rules *chain.Rules) error {
 	v := view{db, rules}
 	from, cursor, err := v.migrationState()
 	if err != nil || from == CurrentFormat {

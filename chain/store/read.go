@@ -214,10 +214,7 @@ func (s *Store) History(a chain.Address, before *TxPos, limit int) ([]Location, 
 // TransactionsWithHash returns the transactions of the best chain that record a
 // hash, as chain.DataHashes finds it: the earliest first, at most limit of them.
 func (s *Store) TransactionsWithHash(h chain.Hash, limit int) ([]Location, error) {
-	return read(s, func(v view) ([]Location, error) {
-		end := TxPos{math.MaxUint64, math.MaxUint32}
-		return v.locations(txPosKey(dataHashRow, h[:], TxPos{}), txPosKey(dataHashRow, h[:], end), limit, false)
-	})
+	return s.TransactionsWithHashAfter(h, nil, limit)
 }
 
 // HistoryNode returns a complete node of the best chain's history tree

@@ -29,6 +29,8 @@ const (
 	txRow        = 't'
 	accountTxRow = 'c'
 	dataHashRow  = 'd'
+	subjectRow   = 'j'
+	issuerRow    = 'k'
 	reorgRow     = 'r'
 	pendingRow   = 'p'
 	finalityRow  = 'f'
@@ -131,6 +133,7 @@ func indexRows(k publicKeys, b *chain.Block) ([]row, error) {
 		for _, h := range chain.DataHashes(t.Data) {
 			rows = append(rows, row{key: txPosKey(dataHashRow, h[:], at)})
 		}
+		rows = appendSubjectRows(rows, t, at)
 	}
 	if b.Miner == "" { // genesis
 		return rows, nil
@@ -177,6 +180,7 @@ func kindName(kind byte) string {
 		metaRow: "meta", headerRow: "header", bodyRow: "body", heightRow: "height", siblingRow: "sibling",
 		accountRow: "account", undoRow: "undo", nodeRow: "history node", txRow: "transaction", accountTxRow: "account transaction",
 		dataHashRow: "data hash", reorgRow: "reorg", pendingRow: "waiting transaction", finalityRow: "finality",
+		subjectRow: "subject", issuerRow: "issuer's subject",
 	}
 	if name := names[kind]; name != "" {
 		return name

@@ -32,6 +32,9 @@
 //	'c' public key (32) height (8) index (4)  nothing; that transaction names the account, or the account
 //	                                          mined that block, if index is its number of transactions
 //	'd' SHA-256 (32) height (8) index (4)     nothing; that transaction records the hash
+//	'j' SHA-256 (32) height (8) index (4)     nothing; that transaction has the subject with this hash
+//	'k' SHA-256 (32) height (8) index (4)     its id (32), and 1 for a withdrawal or 0; the hash is of the
+//	                                          sender's address, a space and the subject
 //	'r' number (8)                            a reorg: source, fork, old tip, new tip, sum
 //	'p' transaction id (32)                   a waiting transaction: source, canonical transaction
 //	'f' 'd'                                   the last decision of the validators, and who they are since

@@ -21,7 +21,8 @@ type toy struct {
 	rules   *chain.Rules
 	seeds   [][]byte // of accounts with a balance
 	rng     *rand.Rand
-	data    int // bytes that each transaction records
+	data    int                        // bytes that each transaction records
+	record  func(parent *block) string // the data of a transaction, if it is not nil
 	genesis *block
 }
 
@@ -85,6 +86,9 @@ func (c *toy) on(tb testing.TB, parent *block, n int) *block {
 		t := chain.Transaction{
 			Amount: 1 + c.rng.Uint64N(10), Fee: c.rng.Uint64N(3), To: to, Data: c.noise(),
 			Nonce: parent.accounts[from].Nonce + nonces[from],
+		}
+		if c.record != nil {
+			t.Data = c.record(parent)
 		}
 		nonces[from]++
 		txs = append(txs, c.rules.Sign(t, c.seeds[i]))

@@ -1,0 +1,231 @@
+package store
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"errors"
+	"iter"
+	"math"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/record"
+)
+
+// A page ends after so much work, however few records it has.
+const (
+	maxPageRows      = 2000
+	maxPageBodyBytes = 32 << 20
+)
+
+// RecordQuery selects records of the best chain: by ID if it is set, else by Subject if that is
+// set, else by Hash.
+type RecordQuery struct {
+	ID      *chain.Hash
+	Subject string
+	Hash    chain.Hash // of a file, or of a text without a subject
+
+	From        chain.Address // "" is anybody
+	After       *TxPos        // in the order of the query
+	NewestFirst bool
+	Limit       int // at least 1
+}
+
+// RecordPage is a page of records.
+type RecordPage struct {
+	Records []Record
+	Next    *TxPos // After of the next page, or nil if there is none
+	Height  uint64 // of the tip
+}
+
+// Record is a transaction of the best chain, what it records, and what became of that.
+type Record struct {
+	Location
+	record.Record
+	Transaction *chain.Transaction
+	Timestamp   uint64          // of the block, Unix ms
+	Standing    record.Standing // without Successor.Settled
+}
+
+// Records returns a page of records, all read at one moment. Its work is limited whatever the
+// chain holds, so a page with Next may be short or empty.
+func (s *Store) Records(q RecordQuery) (page RecordPage, err error) {
+	err = s.WithSnapshot(func(snapshot Snapshot) error {
+		if page.Height, err = snapshot.Height(); err != nil {
+			return err
+		}
+		return (&recordSearch{view: snapshot.view, RecordQuery: q}).fill(&page)
+	})
+	return page, err
+}
+
+// TransactionsWithHashAfter is like TransactionsWithHash, but begins after a position if there is one.
+func (s *Store) TransactionsWithHashAfter(h chain.Hash, from *TxPos, limit int) ([]Location, error) {
+	return read(s, func(v view) ([]Location, error) {
+		low, high := txPosRange(dataHashRow, h[:], from, false)
+		return v.locations(low, high, limit, false)
+	})
+}
+
+// txPosRange returns the bounds of the index rows that follow a position in a direction.
+func txPosRange(kind byte, of []byte, from *TxPos, backwards bool) (low, high []byte) {
+	low, high = txPosKey(kind, of, TxPos{}), txPosKey(kind, of, TxPos{math.MaxUint64, math.MaxUint32})
+	if from == nil {
+		return low, high
+	}
+	key := txPosKey(kind, of, TxPos{min(from.Height, math.MaxInt64), min(from.Index, math.MaxUint32)})
+	if backwards {
+		return low, key
+	}
+	return append(key, 0), high
+}
+
+// recordSearch is one call of Records.
+type recordSearch struct {
+	view
+	RecordQuery
+
+	inBlock chain.Header // from which the last transaction was read
+	txs     [][]byte     // of inBlock
+	read    int          // bytes of all bodies
+}
+
+func (s *recordSearch) fill(page *RecordPage) error {
+	var last TxPos
+	rows := 0
+	for at, err := range s.candidates {
+		if err != nil {
+			return err
+		}
+		if rows > 0 && (len(page.Records) >= s.Limit || rows >= maxPageRows || s.read >= maxPageBodyBytes) {
+			page.Next = &last
+			break
+		}
+		last, rows = at, rows+1
+		r, ok, err := s.match(at)
+		if err != nil {
+			return err
+		}
+		if ok {
+			page.Records = append(page.Records, r)
+		}
+	}
+	return nil
+}
+
+// candidates iterates over the positions that an index has for the query.
+func (s *recordSearch) candidates(yield func(TxPos, error) bool) {
+	if s.ID != nil {
+		if at, err := load(s.view, hashKey(txRow, *s.ID), decodeTxPos); !errors.Is(err, ErrNotFound) {
+			yield(at, err)
+		}
+		return
+	}
+	kind, of := byte(dataHashRow), s.Hash[:]
+	switch {
+	case s.Subject != "" && s.From != "":
+		kind, of = issuerRow, issuerKey(s.From, s.Subject)
+	case s.Subject != "":
+		kind, of = subjectRow, subjectKey(s.Subject)
+	}
+	for r, err := range s.rowsAfter(kind, of, s.After, s.NewestFirst) {
+		var at TxPos
+		if err == nil {
+			at, err = splitTxPos(r.key)
+		}
+		if !yield(at, err) {
+			return
+		}
+	}
+}
+
+func (v view) rowsAfter(kind byte, of []byte, from *TxPos, backwards bool) iter.Seq2[row, error] {
+	low, high := txPosRange(kind, of, from, backwards)
+	return v.rows(low, high, backwards)
+}
+
+// match returns the record at a position, if the query selects it.
+func (s *recordSearch) match(at TxPos) (r Record, ok bool, err error) {
+	if s.From != "" && s.Subject == "" { // this spares reading the blocks of most other senders
+		public, err := s.From.Key()
+		if err != nil {
+			return r, false, err
+		}
+		if named, err := s.has(txPosKey(accountTxRow, public, at)); !named {
+			return r, false, err
+		}
+	}
+	tx, err := s.transactionAt(at)
+	if err != nil || s.From != "" && tx.From != s.From {
+		return r, false, err
+	}
+	r = Record{
+		Location: Location{at.Height, at.Index, s.inBlock.Hash},
+		Record:   record.Parse(tx.Data), Transaction: tx, Timestamp: s.inBlock.Timestamp,
+	}
+	if s.ID == nil && s.Subject == "" && !r.records(s.Hash) {
+		return r, false, nil
+	}
+	r.Standing, err = s.standing(issuerKey(tx.From, record.SubjectOf(tx)), at)
+	return r, err == nil, err
+}
+
+// records reports whether r puts the content with a hash on record, and does not only mention it.
+func (r *Record) records(h chain.Hash) bool {
+	if r.File != nil {
+		return r.File.SHA256 == h
+	}
+	return r.Subject == "" && sha256.Sum256([]byte(r.Text)) == h
+}
+
+// transactionAt decodes one transaction of the best chain.
+func (s *recordSearch) transactionAt(at TxPos) (_ *chain.Transaction, err error) {
+	if s.txs == nil || s.inBlock.Height != at.Height {
+		if s.inBlock, err = s.headerAt(at.Height); err != nil {
+			return nil, required(numberKey(heightRow, at.Height), err)
+		}
+		key := hashKey(bodyRow, s.inBlock.Hash)
+		body, err := s.get(key)
+		if err != nil {
+			return nil, required(key, err)
+		}
+		s.txs, s.read = s.txs[:0], s.read+len(body)
+		for _, raw := range chain.RawTransactions(body) {
+			s.txs = append(s.txs, raw)
+		}
+	}
+	if at.Index >= uint64(len(s.txs)) {
+		return nil, damaged(hashKey(bodyRow, s.inBlock.Hash), "has no transaction %d", at.Index)
+	}
+	tx, err := s.rules.DecodeUnverified(bytes.Clone(s.txs[at.Index])) // the block need not stay in memory
+	if err != nil {
+		return nil, damaged(hashKey(bodyRow, s.inBlock.Hash), "%v", err)
+	}
+	return tx, nil
+}
+
+// standing reads the first and the last row of an issuer's subject after a position.
+func (v view) standing(of []byte, at TxPos) (s record.Standing, err error) {
+	low, high := txPosRange(issuerRow, of, &at, false)
+	if s.Successor, err = v.firstSuccessor(v.rows(low, high, false)); s.Successor == nil {
+		return record.Standing{Status: record.Current}, err
+	}
+	if s.Status = record.Replaced; s.Successor.Withdrawal {
+		s.Status = record.Withdrawn
+	}
+	s.Latest, err = v.firstSuccessor(v.rows(low, high, true))
+	return s, err
+}
+
+// firstSuccessor returns nil if there are no rows.
+func (v view) firstSuccessor(rows iter.Seq2[row, error]) (*record.Successor, error) {
+	found, err := collect(rows, 1, decodeSuccessor)
+	if err != nil || len(found) == 0 {
+		return nil, err
+	}
+	header, err := v.headerAt(found[0].Height)
+	if err != nil {
+		return nil, required(numberKey(heightRow, found[0].Height), err)
+	}
+	found[0].Timestamp = header.Timestamp
+	return found[0], nil
+}
