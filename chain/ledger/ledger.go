@@ -30,6 +30,8 @@ type Config struct {
 	Logger *slog.Logger     // nil discards
 	Now    func() time.Time // nil is time.Now
 	Pool   mempool.Config
+	// FreeRate is how many bytes per second transactions without a fee get in templates; 0 is 1,600.
+	FreeRate uint64
 	// Observe receives how long each stage of a block took that came alone. nil ignores it.
 	// It must be quick, and must not call the ledger.
 	Observe func(stage string, d time.Duration)
@@ -86,6 +88,7 @@ func Open(st *store.Store, rules *chain.Rules, cfg Config) (*Ledger, error) {
 	}
 	cfg.Pool.Load = l.txs.load
 	l.future.ledger, l.templates.ledger = l, l
+	l.templates.limits = newZeroFeeLimits(cfg.FreeRate, &rules.Params)
 	l.txs = Transactions{ledger: l, pool: mempool.New(cfg.Pool), register: tipRegister{ledger: l}}
 	if l.log == nil {
 		l.log = slog.New(slog.DiscardHandler)

@@ -137,17 +137,6 @@ func (p *Pool) checkReplacement(s *sender, tx *chain.Transaction) error {
 	return nil
 }
 
-// checkZeroFee limits the transactions without a fee of a peer.
-func (p *Pool) checkZeroFee(tx *chain.Transaction, src chain.Source) error {
-	if tx.Fee > 0 {
-		return nil
-	}
-	if o := p.origins[src]; src.Peer != "" && o != nil && o.zeroFee+costOf(tx) > p.cfg.maxZeroFeePerPeer() {
-		return refused("too many transactions without fee from peer %s wait already: pay a fee, or send it later", src.Peer)
-	}
-	return nil
-}
-
 // insert adds e if its sender can pay for all and there is space. Otherwise it leaves the
 // pool as it was. keepAll is that of drop, for the entries that it evicts.
 func (p *Pool) insert(e *entry, keepAll bool, now time.Time) (Added, error) {

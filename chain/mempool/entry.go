@@ -49,6 +49,10 @@ type origin struct {
 	source  chain.Source
 	entries int
 	zeroFee uint64 // bytes of memory of the entries without a fee
+
+	shares map[chain.Address]share // the same by sender
+	single uint64                  // part of zeroFee: of senders with one entry
+	busy   uint64                  // number of senders with several
 }
 
 // costOf returns the bytes of memory that a transaction takes in the pool, which holds its
@@ -64,14 +68,14 @@ func (p *Pool) newEntry(s *sender, tx *chain.Transaction, src chain.Source, seen
 	p.seq++
 	o := p.origins[src]
 	if o == nil {
-		o = &origin{source: src}
+		o = &origin{source: src, shares: map[chain.Address]share{}}
 	}
 	e := &entry{
 		tx: tx, seen: seen, since: seen, origin: o, sender: s, seq: p.seq, cost: costOf(tx),
 		rate: rateOf(tx.Fee, uint64(len(tx.Raw()))), ageAt: -1,
 	}
 	if tx.Fee == 0 {
-		e.turn = p.served + o.zeroFee + e.cost
+		e.turn = p.turnOf(e)
 	}
 	return e
 }
@@ -134,6 +138,7 @@ func (p *Pool) count(e *entry, by int) {
 	if e.tx.Fee == 0 {
 		p.zeroFee += cost
 		e.origin.zeroFee += cost
+		e.origin.countShare(e, by)
 	}
 }
 

@@ -104,6 +104,14 @@ func check(t fatal, p *Pool) {
 		if got := p.origins[source]; got.entries != o.entries || got.zeroFee != o.zeroFee {
 			t.Fatalf("origin %v: want %+v, got %+v", source, o, *got)
 		}
+		var sum origin
+		for _, s := range p.origins[source].shares {
+			sum.zeroFee += s.cost
+			sum.countSender(s, 1)
+		}
+		if got := p.origins[source]; got.zeroFee != sum.zeroFee || got.single != sum.single || got.busy != sum.busy {
+			t.Fatalf("origin %v: its shares add up to %+v, got %+v", source, sum, *got)
+		}
 	}
 	checkOrder(t, p)
 	checkBacklog(t, p)

@@ -81,7 +81,12 @@ func (s *sender) order() {
 		s.ready++
 	}
 	s.packages = s.packages[:0]
+	var turn uint64
 	for i, e := range s.list[:s.ready] {
+		if e.tx.Fee == 0 { // a sender has one share, however many origins bring its transactions
+			e.turn = max(e.turn, turn+e.cost)
+			turn = e.turn
+		}
 		next := feePackage{key{false, 0, e.rate, e.turn, e.seq}, i, i + 1, e.tx.Fee, uint64(len(e.tx.Raw()))}
 		for n := len(s.packages); n > 0 && (i < s.priority || s.packages[n-1].priority == 0 && next.rate > s.packages[n-1].rate); n-- {
 			next = s.packages[n-1].join(next)

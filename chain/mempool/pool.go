@@ -9,7 +9,7 @@
 //
 // Transactions without a fee take turns by origin (a peer, or this node's API): each origin
 // gets as many bytes into blocks as any other. If a peer floods the pool, its own
-// transactions are mined last and dropped first.
+// transactions are mined last and dropped first. The senders of one origin take turns likewise.
 //
 // A reorg can revert more than a pool holds. With Config.Load, the rest waits on the caller's
 // disk as a backlog, and moves into memory as blocks make space.

@@ -90,7 +90,7 @@ func (p *Pool) UpdateTip(steps []Step, now time.Time) TipUpdate {
 	}
 	p.updateBacklog(c, now, &result)
 	touched := p.updateAccounts(c, now, &result)
-	p.served += (zeroFee - p.zeroFee) / max(1, origins)
+	mined := zeroFee - p.zeroFee
 	restored := p.restoreReverted(c, touched, now, &result)
 	result.Dropped = append(result.Dropped, p.dropOrders(touched, reorg, now)...)
 	p.updateValidators(touched)
@@ -101,6 +101,7 @@ func (p *Pool) UpdateTip(steps []Step, now time.Time) TipUpdate {
 	}
 	result.Dropped = append(result.Dropped, p.enforceLimits(reorg, now)...)
 	restored = append(slices.DeleteFunc(restored, func(e *entry) bool { return e.waiting }), p.refill(now, &result)...)
+	p.advanceTurns(mined / max(1, origins))
 	result.Unblocked = p.present(unblocked)
 	result.Restored = p.present(restored)
 	for _, tx := range result.Restored {

@@ -1,0 +1,162 @@
+package ledger
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/mempool"
+	"github.com/lp2pnode/lp2pnode/chain/store"
+)
+
+// Limits of the bytes that transactions without a fee take in the blocks of this
+// node. They are policy: other miners may choose others.
+const (
+	zeroFeePerSecond = 1600     // the default: 138 MB a day
+	maxZeroFeeRate   = 1 << 30  // more than any chain's blocks take
+	maxZeroFeeBytes  = 16 << 20 // that can be saved up: about 50,000 small records
+	// The budget is first computed from so many blocks, or bytes of blocks: about as
+	// many as it takes to save up the most.
+	zeroFeeBlocks    = 1000
+	zeroFeeReadBytes = 2 * maxZeroFeeBytes
+)
+
+// zeroFeeLimits is how fast the budget grows, in bytes per second, and how far.
+type zeroFeeLimits struct{ rate, most uint64 }
+
+// newZeroFeeLimits lets a rate below the default save up less, but enough for any transaction.
+func newZeroFeeLimits(rate uint64, p *chain.Params) zeroFeeLimits {
+	rate = min(cmp.Or(rate, zeroFeePerSecond), maxZeroFeeRate)
+	return zeroFeeLimits{rate, min(max(rate*maxZeroFeeBytes/zeroFeePerSecond, p.MaxBlockBytes), maxZeroFeeBytes)}
+}
+
+// FreeBudget returns how many bytes of transactions without a fee this node would put into blocks
+// now, and by how many that grows each second. The first call may read blocks for some seconds.
+func (l *Ledger) FreeBudget() (bytes, rate uint64, err error) {
+	if err := l.templates.initZeroFeeBudget(); err != nil {
+		return 0, 0, err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.templates.zeroFee.at(uint64(l.now().UnixMilli())), l.templates.limits.rate, nil
+}
+
+// zeroFeeBudget is how many bytes of transactions without a fee may follow the tip.
+// It grows with the chain's time, and shrinks by what any miner includes. Its zero
+// value means that it is not computed yet.
+type zeroFeeBudget struct {
+	zeroFeeLimits
+	bytes     uint64
+	timestamp uint64 // of the tip
+}
+
+// at returns the budget of a block with a later timestamp.
+func (z zeroFeeBudget) at(timestamp uint64) uint64 {
+	passed := min(max(timestamp, z.timestamp)-z.timestamp, z.most*1000/z.rate+1) // more would overflow
+	return min(z.bytes+passed*z.rate/1000, z.most)
+}
+
+// apply returns the budget after a block with so many bytes of transactions without
+// a fee.
+func (z zeroFeeBudget) apply(timestamp, bytes uint64) zeroFeeBudget {
+	left := z.at(timestamp)
+	return zeroFeeBudget{z.zeroFeeLimits, left - min(left, bytes), timestamp}
+}
+
+// update returns the budget after a change of the best chain. A reverted block does not take
+// back the growth since the block before it.
+func (z zeroFeeBudget) update(steps []mempool.Step) zeroFeeBudget {
+	for _, step := range steps {
+		if bytes := zeroFeeBytes(step.Block); step.Revert {
+			z.bytes = min(z.bytes+bytes, z.most)
+		} else {
+			z = z.apply(step.Block.Timestamp, bytes)
+		}
+	}
+	return z
+}
+
+func zeroFeeBytes(b *chain.Block) (sum uint64) {
+	for _, t := range b.Transactions {
+		if t.Fee == 0 {
+			sum += uint64(len(t.Raw()))
+		}
+	}
+	return sum
+}
+
+// initZeroFeeBudget computes the budget if it is not known yet. Reading the blocks can
+// take seconds, so it does not hold mu meanwhile. If the tip has changed, it reads only the
+// new blocks.
+func (t *templates) initZeroFeeBudget() error {
+	read := map[chain.Hash]blockUsage{}
+	for {
+		t.ledger.mu.Lock()
+		tip, known := t.ledger.Tip().Tip.Hash, t.zeroFee != (zeroFeeBudget{})
+		t.ledger.mu.Unlock()
+		if known {
+			return nil
+		}
+		z, err := readZeroFeeBudget(t.ledger.store, t.limits, tip, read)
+		if err != nil {
+			return err
+		}
+		t.ledger.mu.Lock()
+		if t.ledger.Tip().Tip.Hash == tip {
+			t.zeroFee = z
+		}
+		t.ledger.mu.Unlock()
+	}
+}
+
+// blockUsage is what the budget needs to know of a block.
+type blockUsage struct {
+	height, timestamp uint64
+	parent            chain.Hash
+	size              int    // of the block, or 0 if it has no transactions
+	zeroFee           uint64 // bytes of transactions without a fee
+}
+
+// readZeroFeeBudget computes the budget after a block from it and those before it. It
+// adds the blocks that it reads to read, and does not read those again.
+func readZeroFeeBudget(st *store.Store, limits zeroFeeLimits, hash chain.Hash, read map[chain.Hash]blockUsage) (zeroFeeBudget, error) {
+	var blocks []blockUsage // the last first
+	for size := 0; len(blocks) < zeroFeeBlocks && size < zeroFeeReadBytes; {
+		b, ok := read[hash]
+		if !ok {
+			var err error
+			if b, err = readUsage(st, hash); err != nil {
+				return zeroFeeBudget{}, err
+			}
+			read[hash] = b
+		}
+		size += b.size
+		if blocks = append(blocks, b); b.height == 0 {
+			break
+		}
+		hash = b.parent
+	}
+	z := zeroFeeBudget{zeroFeeLimits: limits, bytes: limits.most}
+	for _, b := range slices.Backward(blocks) {
+		z = z.apply(b.timestamp, b.zeroFee)
+	}
+	return z, nil
+}
+
+func readUsage(st *store.Store, hash chain.Hash) (blockUsage, error) {
+	info, err := st.BlockInfo(hash)
+	if err != nil {
+		return blockUsage{}, fmt.Errorf("read header of %s: %w", hash, err)
+	}
+	h := info.Header
+	u := blockUsage{height: h.Height, timestamp: h.Timestamp, parent: h.PrevHash}
+	if h.TxCount > 0 {
+		b, err := st.Block(hash)
+		if err != nil {
+			return blockUsage{}, fmt.Errorf("read block %s: %w", hash, err)
+		}
+		u.size, u.zeroFee = len(b.Raw()), zeroFeeBytes(b)
+	}
+	return u, nil
+}
