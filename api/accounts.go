@@ -44,7 +44,7 @@ func (h *handlers) history(ctx context.Context, in *historyInput) (*output[clien
 	if err := checkAddress(in.Address); err != nil {
 		return nil, err
 	}
-	before, err := parseBefore(in.Before)
+	before, err := parsePosition("before", in.Before)
 	if err != nil {
 		return nil, err
 	}
@@ -71,8 +71,8 @@ func (h *handlers) history(ctx context.Context, in *historyInput) (*output[clien
 	return ok(out), nil
 }
 
-// parseBefore parses the next of a page, height:index. It returns nil for "".
-func parseBefore(s string) (*store.TxPos, error) {
+// parsePosition parses the next of a page, height:index, in a query parameter. It returns nil for "".
+func parsePosition(name, s string) (*store.TxPos, error) {
 	if s == "" {
 		return nil, nil
 	}
@@ -82,7 +82,7 @@ func parseBefore(s string) (*store.TxPos, error) {
 	p.Height, err = strconv.ParseUint(height, 10, 53)
 	p.Index, indexErr = strconv.ParseUint(index, 10, 32)
 	if err != nil || indexErr != nil {
-		return nil, newProblem(http.StatusUnprocessableEntity, "query.before: want height:index, the field next of another page; got %.80q", s)
+		return nil, newProblem(http.StatusUnprocessableEntity, "query.%s: want height:index, the field next of another page; got %.80q", name, s)
 	}
 	return &p, nil
 }
@@ -117,14 +117,19 @@ func (h *handlers) historyEntry(ctx context.Context, reader *blockReader, a chai
 type recordsInput struct {
 	Hash  chain.Hash `path:"sha256" doc:"SHA-256 of a file or of a recorded text" example:"e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"`
 	Limit int        `query:"limit" minimum:"1" maximum:"100" default:"20" doc:"number of records"`
+	After string     `query:"after" doc:"height:index of the last record of the page before"`
 }
 
 // maxRecordData is how much of a record's data the list shows, in bytes.
 const maxRecordData = 1024
 
 func (h *handlers) records(ctx context.Context, in *recordsInput) (*output[[]client.Record], error) {
+	after, err := parsePosition("after", in.After)
+	if err != nil {
+		return nil, err
+	}
 	st := h.node.Ledger().Store()
-	found, err := st.TransactionsWithHash(in.Hash, in.Limit)
+	found, err := st.TransactionsWithHashAfter(in.Hash, after, in.Limit)
 	if err != nil {
 		return nil, fmt.Errorf("read records of %s: %w", in.Hash, err)
 	}
@@ -136,10 +141,8 @@ func (h *handlers) records(ctx context.Context, in *recordsInput) (*output[[]cli
 		if err != nil {
 			return nil, err
 		}
-		data := strings.ToValidUTF8(tx.Data[:min(len(tx.Data), maxRecordData)], "")
 		list[i] = client.Record{
-			Location: client.Location(at), ID: tx.ID(), From: tx.From, Timestamp: b.Timestamp,
-			Data:          strings.Clone(data), // a part of it would keep the whole block in memory
+			Location: client.Location(at), ID: tx.ID(), From: tx.From, Timestamp: b.Timestamp, Data: startOf(tx.Data),
 			Confirmations: tip - min(tip, at.Height) + 1, Final: h.isFinal(at.Height),
 		}
 	}

@@ -75,7 +75,7 @@ func FuzzBefore(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
-		at, err := parseBefore(s)
+		at, err := parsePosition("before", s)
 		switch {
 		case err != nil && strings.ContainsAny(err.Error(), "\n\r"):
 			t.Errorf("%q: the error has several lines: %q", s, err)

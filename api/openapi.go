@@ -53,7 +53,7 @@ func addRoutes(mux *http.ServeMux, n *node.Node, log *slog.Logger) {
 	add(r, operation("GET /v1/accounts/{address}/history", "history", "Transactions and mined blocks of an account, the latest first"), h.history)
 	add(r, operation("GET /v1/validators", "validators", "The validators, their last votes, and their register at the tip"), h.validators)
 	add(r, operation("GET /v1/decisions", "decisions", "Certificates, handovers and recoveries that the node keeps, ascending"), h.decisions)
-	add(r, operation("GET /v1/records/{sha256}", "records", "Transactions that record a SHA-256, the earliest first"), h.records)
+	addRecordRoutes(r, h)
 
 	submitted := add(r, withBody(operation("POST /v1/transactions", "submit",
 		"Submit a signed transaction, in any JSON form. Its field signature says which bytes are signed"), maxBlock), h.submit)
@@ -84,6 +84,12 @@ func addRoutes(mux *http.ServeMux, n *node.Node, log *slog.Logger) {
 		return ok(anyJSON(raw)), err
 	})
 	r.tidySchemas()
+}
+
+func addRecordRoutes(r *routes, h *handlers) {
+	add(r, operation("GET /v1/records", "findRecords", "Records of a file, a subject or a transaction, and whether they still hold"), h.findRecords)
+	add(r, operation("GET /v1/records/{sha256}", "records", "Transactions that record or mention a SHA-256, the earliest first"), h.records)
+	add(r, operation("GET /v1/budget", "budget", "The space in blocks for transactions without a fee"), h.budget)
 }
 
 func addAdminRoutes(r *routes, admin adminHandlers) {

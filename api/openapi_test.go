@@ -76,8 +76,8 @@ func TestDescriptionListsEveryRoute(t *testing.T) {
 	d, _ := describe(t, url)
 	want := []string{
 		"/livez", "/openapi.json", "/readyz", "/v1/accounts/{address}", "/v1/accounts/{address}/history", "/v1/admin/backup", "/v1/admin/bans", "/v1/admin/invitations", "/v1/admin/members", "/v1/admin/nominations", "/v1/admin/verify", "/v1/blocks", "/v1/blocks/{ref}",
-		"/v1/decisions", "/v1/events", "/v1/explain", "/v1/forks", "/v1/genesis", "/v1/headers", "/v1/peers", "/v1/pool", "/v1/receipts/verify",
-		"/v1/records/{sha256}", "/v1/reorganisations", "/v1/reorganisations/{number}", "/v1/reorgs", "/v1/reorgs/{number}", "/v1/status",
+		"/v1/budget", "/v1/decisions", "/v1/events", "/v1/explain", "/v1/forks", "/v1/genesis", "/v1/headers", "/v1/peers", "/v1/pool", "/v1/receipts/verify",
+		"/v1/records", "/v1/records/{sha256}", "/v1/reorganisations", "/v1/reorganisations/{number}", "/v1/reorgs", "/v1/reorgs/{number}", "/v1/status",
 		"/v1/transactions", "/v1/transactions/batch", "/v1/transactions/{id}", "/v1/transactions/{id}/receipt", "/v1/validators",
 	}
 	if got := slices.Sorted(maps.Keys(d.Paths)); !slices.Equal(got, want) {
@@ -251,6 +251,9 @@ func exchanges(t *testing.T, n *testNode, sender chain.Address, mined, waits *ch
 		{"history", "/v1/accounts/" + string(sender) + "/history", nil, 200},
 		{"history", "/v1/accounts/" + string(sender) + "/history?before=x", nil, 422},
 		{"records", "/v1/records/" + chain.DataHashes("a record")[0].String(), nil, 200},
+		{"findRecords", "/v1/records?sha256=" + chain.DataHashes("a record")[0].String(), nil, 200},
+		{"findRecords", "/v1/records", nil, 422},
+		{"budget", "/v1/budget", nil, 200},
 		{"reorganisations", "/v1/reorganisations", nil, 200},
 		{"reorganisation", "/v1/reorganisations/0", nil, 200},
 		{"reorgs", "/v1/reorgs", nil, 200},

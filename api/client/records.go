@@ -93,3 +93,12 @@ func (q RecordQuery) values() url.Values {
 	set("limit", strconv.Itoa(q.Limit), q.Limit != 0)
 	return v
 }
+
+// Standing returns what the page says about its first record, for record.Options. It returns nil if
+// there is none, or if the node is behind and so cannot say that the record is current.
+func (p *RecordPage) Standing() *record.Standing {
+	if len(p.Records) == 0 || p.Behind != "" && p.Records[0].Standing.Status == record.Current {
+		return nil
+	}
+	return &p.Records[0].Standing
+}

@@ -64,6 +64,7 @@ func NewSender(c *Client, key ed25519.PrivateKey, cfg SenderConfig) *Sender {
 type SendOptions struct {
 	// Once reuses a record of this key with the same data, in the chain or on its way there. So
 	// you can repeat a call that was interrupted. It does not apply to transactions with To.
+	// A record with a subject is reused only if it is the key's last one about that subject.
 	Once bool
 	// NoWait returns as soon as the node has the transactions, usually with SendPending.
 	NoWait bool
@@ -114,6 +115,9 @@ func (s *Sender) Send(ctx context.Context, opts SendOptions, txs ...chain.Transa
 		items[i] = &item{
 			want: chain.Transaction{From: s.from, To: t.To, Amount: t.Amount, Data: t.Data},
 			once: opts.Once && t.To == "" && t.Amount == 0 && t.Data != "",
+		}
+		if r, ok := record.ParseWithSubject(t.Data); ok {
+			items[i].subject = r.Subject
 		}
 	}
 	return s.await(ctx, opts, items)
@@ -178,6 +182,9 @@ type item struct {
 	checked uint64     // a height
 	offered chain.Hash // the tip when it was last submitted again
 	tries   int        // refusals that count towards maxTries
+
+	subject  string // of want, or ""
+	compared bool   // once with a subject: this round has compared it with the last record about that
 }
 
 func (it *item) unsigned() bool { return it.State == "" }

@@ -141,7 +141,7 @@ func (d *driver) round(ctx context.Context) error {
 		return err
 	}
 	defer d.box.Unlock()
-	return runSteps(ctx, d.look, d.checkNode, d.prune, d.reuse, d.raiseFees, d.resubmit, d.submitNew)
+	return runSteps(ctx, d.look, d.checkNode, d.prune, d.reuse, d.reuseSubjects, d.raiseFees, d.resubmit, d.submitNew)
 }
 
 func runSteps(ctx context.Context, steps ...func(context.Context) error) error {

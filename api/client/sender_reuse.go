@@ -29,7 +29,7 @@ func (m matches) add(tx *chain.Transaction, state SendState, at Location) {
 // reuseFromNode searches pool and chain for new items with SendOptions.Once. This can take long, so
 // it runs without the lock of the outbox.
 func (d *driver) reuseFromNode(ctx context.Context) error {
-	items := d.filter(func(it *item) bool { return it.once && it.unsigned() && !it.looked })
+	items := d.filter(func(it *item) bool { return it.once && it.subject == "" && it.unsigned() && !it.looked })
 	found := matchesFor(items)
 	if len(items) > 0 && d.account.Pending > 0 {
 		pending, err := d.client.pendingOf(ctx, d.from)
@@ -46,7 +46,7 @@ func (d *driver) reuseFromNode(ctx context.Context) error {
 // reuse searches the outbox and the latest blocks, just before items with SendOptions.Once are
 // signed. What has left the outbox is in the node's chain or never will be: see checkNode.
 func (d *driver) reuse(ctx context.Context) error {
-	items := d.filter(func(it *item) bool { return it.once && it.unsigned() })
+	items := d.filter(func(it *item) bool { return it.once && it.subject == "" && it.unsigned() })
 	found := matchesFor(items)
 	for _, e := range d.box.Entries() {
 		found.add(e.Transaction, SendUnknown, Location{})

@@ -174,6 +174,10 @@ func (d *driver) signBatch(ctx context.Context) (items []*item, txs []*chain.Tra
 	}
 	fees, signed, size, spent := feeTable{}, map[string]bool{}, 0, d.pendingCost()
 	for _, it := range d.filter((*item).unsigned) {
+		if it.once && it.subject != "" && (!it.compared || signed[it.want.Data]) {
+			d.again = true
+			break // versions keep their order
+		}
 		if it.once && signed[it.want.Data] {
 			continue // the next round finds it in the outbox
 		}

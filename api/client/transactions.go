@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/record"
 )
 
 // Transaction is a transaction in other JSON. It keeps its canonical bytes.
@@ -237,6 +238,9 @@ type ReceiptCheck struct {
 	Final  bool         `json:"final" doc:"the receipt is valid, and proves that validators made its tip final"`
 	Date   time.Time    `json:"date,omitzero" doc:"by which the record existed; absent if that is not proved"`
 
+	Status record.Status `json:"status,omitempty" enum:"current,replaced,withdrawn,unknown" doc:"whether the record of a valid receipt still holds"`
+	Notice string        `json:"notice,omitempty" doc:"the status in words"`
+
 	// Deprecated: Use Proved.
 	OnBestChain bool `json:"tip_on_best_chain" deprecated:"true" doc:"use proved"`
 	// Deprecated: Use Detail.
@@ -357,7 +361,8 @@ type Record struct {
 	Place Location `json:"-"`
 }
 
-// Records returns at most limit records of a SHA-256, the earliest first.
+// Records returns at most limit transactions that record or mention a SHA-256, the earliest first.
+// FindRecords leaves out the mentions, and has pages.
 func (c *Client) Records(ctx context.Context, sha256 chain.Hash, limit int) ([]Record, error) {
 	return get[[]Record](ctx, c, fmt.Sprintf("/v1/records/%s?limit=%d", sha256, limit))
 }

@@ -1,0 +1,132 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+	typed "github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/node"
+)
+
+// settledConfirmations is how many a record needs on a chain without validators.
+const settledConfirmations = 6
+
+type findInput struct {
+	SHA256  string `query:"sha256" doc:"select the records of a file, or of a text without a subject; a mention of the hash is none"`
+	Subject string `query:"subject" doc:"select the records about a subject"`
+	ID      string `query:"id" doc:"select the record of this transaction"`
+	From    string `query:"from" doc:"only the records that this address signed"`
+	Order   string `query:"order" enum:"oldest,newest" default:"oldest" doc:"which come first"`
+	After   string `query:"after" doc:"the field next of the page before, or height:index of a record"`
+	Limit   int    `query:"limit" minimum:"1" maximum:"100" default:"20" doc:"most records of the page"`
+}
+
+func (in *findInput) query() (q store.RecordQuery, err error) {
+	q = store.RecordQuery{NewestFirst: in.Order == "newest", Limit: in.Limit}
+	var name string
+	switch {
+	case in.SHA256 != "" && in.Subject+in.ID == "":
+		name = "sha256"
+		q.Hash, err = typed.Hash(in.SHA256)
+	case in.Subject != "" && in.SHA256+in.ID == "":
+		name = "subject"
+		q.Subject, err = record.CleanSubject(in.Subject)
+	case in.ID != "" && in.SHA256+in.Subject+in.After == "":
+		name, q.ID = "id", new(chain.Hash)
+		*q.ID, err = typed.Hash(in.ID)
+	default:
+		return q, newProblem(http.StatusUnprocessableEntity, "query: want exactly one of sha256, subject and id; id has no further page")
+	}
+	if err == nil && in.From != "" {
+		name = "from"
+		q.From, err = typed.Address(in.From)
+	}
+	if err != nil {
+		return q, newProblem(http.StatusUnprocessableEntity, "query.%s: %v", name, err)
+	}
+	q.After, err = parsePosition("after", in.After)
+	return q, err
+}
+
+func (h *handlers) findRecords(_ context.Context, in *findInput) (*output[client.RecordPage], error) {
+	q, err := in.query()
+	if err != nil {
+		return nil, err
+	}
+	page, err := h.recordPage(q)
+	return ok(page), err
+}
+
+func (h *handlers) recordPage(q store.RecordQuery) (client.RecordPage, error) {
+	behind, settled := h.behind(), h.node.Ledger().Final().Height // before the records, so that both hold for them
+	found, err := h.node.Ledger().Store().Records(q)
+	if err != nil {
+		return client.RecordPage{}, fmt.Errorf("read records: %w", err)
+	}
+	if len(h.node.Rules().Params.Validators) == 0 {
+		settled = found.Height - min(found.Height, settledConfirmations-1)
+	}
+	page := client.RecordPage{Height: found.Height, Behind: behind}
+	page.Records = convert(found.Records, func(r store.Record) client.RecordEntry { return recordEntry(r, settled) })
+	if found.Next != nil {
+		page.Next = fmt.Sprintf("%d:%d", found.Next.Height, found.Next.Index)
+	}
+	return page, nil
+}
+
+func recordEntry(r store.Record, settled uint64) client.RecordEntry {
+	e := client.RecordEntry{
+		Location: client.Location(r.Location), ID: r.Transaction.ID(), From: r.Transaction.From, Timestamp: r.Timestamp,
+		Settled: r.Height <= settled, Subject: r.Subject, Text: startOf(r.Text), Withdrawal: r.Withdrawn, Standing: r.Standing,
+	}
+	if r.File != nil {
+		e.File = &record.File{Name: startOf(r.File.Name), SHA256: r.File.SHA256, Size: r.File.Size}
+	}
+	for _, later := range []*record.Successor{e.Standing.Successor, e.Standing.Latest} {
+		if later != nil {
+			later.Settled = later.Height <= settled
+		}
+	}
+	return e
+}
+
+// startOf returns a copy of the first maxRecordData bytes. A part of the text would keep all of it in memory.
+func startOf(text string) string {
+	return strings.Clone(strings.ToValidUTF8(text[:min(len(text), maxRecordData)], ""))
+}
+
+// standingOf returns what became of the record of a transaction, or nil if the node cannot say.
+func (h *handlers) standingOf(id chain.Hash) (*record.Standing, error) {
+	page, err := h.recordPage(store.RecordQuery{ID: &id, Limit: 1})
+	return page.Standing(), err
+}
+
+// behind returns why the node may lack the latest blocks, or "".
+func (h *handlers) behind() string {
+	sync := h.node.Network().Sync()
+	finality, _ := h.node.Finality()
+	switch {
+	case h.node.Ledger().WritesPaused() != nil:
+		return "it stores no new blocks"
+	case sync.MustCatchUp() && sync.Target > h.node.Ledger().Tip().Tip.Height+1: // one block may be on its way
+		return fmt.Sprintf("it is catching up with block %d", sync.Target)
+	case finality.Awaits != "":
+		return "it is waiting for a final block"
+	case len(h.node.Network().Handshaked()) == 0 && h.needsPeers(finality.Final.Validators):
+		return "it has no peers"
+	}
+	return ""
+}
+
+// needsPeers reports whether other nodes make blocks too, as far as this one knows.
+func (h *handlers) needsPeers(validators chain.Validators) bool {
+	return h.node.Miner() == nil || len(validators) > 1 ||
+		slices.ContainsFunc(h.node.Checks(), func(c node.Check) bool { return c.Name == "peers" && !c.OK })
+}
