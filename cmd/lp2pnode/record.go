@@ -37,6 +37,7 @@ without a node.`,
 	}
 	r := &recorder{cli: c}
 	cmd.Flags().StringVar(&r.text, "text", "", "Record this `TEXT` and no file.")
+	cmd.Flags().StringVar(&r.subject, "subject", "", "Public `NAME` of what the record is about. It replaces your last record with this name.")
 	cmd.Flags().BoolVar(&r.embed, "embed", false, "Record the content of the file too.")
 	cmd.Flags().BoolVar(&r.hidden, "hidden", false, "With --embed, also record the hidden files of a directory.")
 	cmd.Flags().BoolVar(&r.again, "again", false, "Record a file even if your key has recorded it before.")
@@ -45,6 +46,9 @@ without a node.`,
 	cmd.Flags().StringVar(&r.resume, "resume", "", "Continue your interrupted record with this `ID`, or all.")
 	return c.withSender(cmd, func(ctx context.Context, s *sender, args []string) error {
 		r.sender, s.wait, s.waitBriefly = s, s.wait || r.receipt != "", !cmd.Flags().Changed("wait")
+		if err := r.checkSubject(cmd, first(args)); err != nil {
+			return err
+		}
 		return r.run(ctx, first(args))
 	})
 }
@@ -53,6 +57,7 @@ without a node.`,
 type recorder struct {
 	*cli
 	*sender
+	subject                        string
 	text, receipt, replace, resume string
 	embed, hidden, again           bool
 }
@@ -99,6 +104,9 @@ func (r *recorder) run(ctx context.Context, file string) error {
 	} else if err != nil {
 		return asUsage(err)
 	}
+	if data, err = r.withSubject(ctx, data, earlier); err != nil {
+		return err
+	}
 	if earlier != nil {
 		return r.keepReceipt(ctx, earlier, data)
 	}
@@ -110,6 +118,9 @@ func (r *recorder) recordOne(ctx context.Context, data, file string) error {
 	tx, err := r.send(ctx, chain.Transaction{Data: data})
 	if tx != nil && tx.Reused {
 		fmt.Fprintln(r.err, "Your key has sent this file before. To make another record, pass --again.")
+		if hasSuccessor(ctx, r.node, tx.ID) {
+			fmt.Fprintln(r.err, "warning: your key has replaced or withdrawn that record")
+		}
 	}
 	if r.receipt == "" || tx == nil {
 		return r.showSent(tx, r.explainSize(cmp.Or(file, "the input"), err))

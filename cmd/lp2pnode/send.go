@@ -63,6 +63,9 @@ type sender struct {
 	once        bool   // see client.SendOptions
 	asNode      bool   // without --key, the node's own key signs
 
+	planned       int  // transactions of a job that calls sendAll several times
+	budgetChecked bool // by warnOfBudget
+
 	node    *client.Client
 	rules   *chain.Rules   // set by prepare
 	key     keys.Key       // set by prepare
@@ -95,6 +98,7 @@ func (s *sender) send(ctx context.Context, t chain.Transaction) (*sent, error) {
 
 // sendAll sends transactions after prepare.
 func (s *sender) sendAll(ctx context.Context, txs ...chain.Transaction) []client.Sent {
+	s.warnOfBudget(ctx, txs)
 	results, _ := s.watch(ctx, len(txs), func(ctx context.Context, opts client.SendOptions) ([]client.Sent, error) {
 		return s.library.Send(ctx, opts, txs...)
 	})

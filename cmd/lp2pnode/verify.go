@@ -23,6 +23,8 @@ type verifier struct {
 	html       bool     // --html
 	file       string   // --file
 	from       string   // --from
+	current    bool     // --current
+	apiFlag    bool     // --api is on the command line
 }
 
 func newVerify(c *cli) *cobra.Command {
@@ -39,7 +41,8 @@ the chain has validators, FILE replaces HASH: their signatures in the receipt pr
 and its date. Pass both to rule out keys of former validators.
 
 The first line is the verdict, and so is the exit status: 0 VALID, 1 NOT VALID, 2 NOT PROVED
-YET.
+YET. A node also says whether the issuer has replaced or withdrawn the record. Such a receipt is
+still VALID, unless you pass --current.
 
 --html prints a web page that does the same in a browser without a network. The page knows the
 chain of your node and its latest blocks, the final ones if the chain has validators. So people who
@@ -47,7 +50,7 @@ trust you have nothing to compare. With --genesis FILE it needs no node.`,
 		Example: "  lp2pnode verify report.json --file report.pdf\n  lp2pnode verify report.json --file report.pdf --trust HASH\n  lp2pnode verify report.json --genesis our-lab.json\n  lp2pnode verify --html > verify.html",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
-			case len(args) == 0 && (v.file != "" || v.from != "" || v.trust != "" || v.genesis != "" && !v.html):
+			case len(args) == 0 && (v.file != "" || v.from != "" || v.trust != "" || v.current || v.genesis != "" && !v.html):
 				return usagef("RECEIPT is missing; see lp2pnode verify --help")
 			case v.from == "" && cmd.Flags().Changed("from"):
 				return usagef("--from is empty: pass the address that must have signed the record")
@@ -62,6 +65,7 @@ trust you have nothing to compare. With --genesis FILE it needs no node.`,
 			case v.html:
 				return v.writePage(cmd.Context())
 			}
+			v.apiFlag = cmd.Flags().Changed("api")
 			return v.run(cmd.Context(), args[0])
 		},
 	}
@@ -70,6 +74,7 @@ trust you have nothing to compare. With --genesis FILE it needs no node.`,
 	cmd.Flags().StringVar(&v.from, "from", "", "`ADDRESS` that must have signed the record.")
 	cmd.Flags().StringSliceVar(&v.recoveries, "recovery", nil, "`HASH` of a recovery of the validators that you trust.")
 	cmd.Flags().StringVar(&v.file, "file", "", "`FILE` to compare with the recorded one.")
+	cmd.Flags().BoolVar(&v.current, "current", false, "Demand that the record is neither replaced nor withdrawn. This asks a node.")
 	cmd.Flags().BoolVar(&v.html, "html", false, "Print a web page that checks receipts.")
 	return c.withAPI(cmd)
 }
@@ -90,6 +95,9 @@ type verdict struct {
 	Final   bool          `json:"final"`         // validators have made the last block final
 	Signed  bool          `json:"signed"`        // the signature of the sender was checked, and is valid
 	Date    time.Time     `json:"date,omitzero"` // by which the record existed, if that is proved
+
+	Status record.Status `json:"status,omitempty"` // whether the record still holds
+	Notice string        `json:"notice,omitempty"` // the same in words
 	*evidence
 	deprecatedVerdict
 }
@@ -187,14 +195,14 @@ func (v *verifier) hashFile() (*record.File, error) {
 	return &file, err
 }
 
-// check returns the verdict. It asks a node unless the flags settle it.
-func (v *verifier) check(ctx context.Context, raw []byte, o record.Options) (alone record.Verdict, err error) {
+// prove returns the verdict. It asks a node unless the flags settle it, and adds file and node to o.
+func (v *verifier) prove(ctx context.Context, raw []byte, o *record.Options) (alone record.Verdict, err error) {
 	if v.file != "" {
 		if o.File, err = v.hashFile(); err != nil {
 			return alone, asUsage(err)
 		}
 	}
-	alone = record.Verify(raw, o)
+	alone = record.Verify(raw, *o)
 	if alone.Result == record.NotValid || o.Trust != nil {
 		return alone, nil
 	}
@@ -207,13 +215,15 @@ func (v *verifier) check(ctx context.Context, raw []byte, o record.Options) (alo
 	}
 	named := v.options.given("api")
 	if o.Node, err = askAboutBlock(ctx, node, alone.Receipt.Tip.Height); err != nil {
+		o.Node = nil
 		if named {
 			alone.Basis += " " + oneLine(err) + "."
 		}
 		return alone, ctx.Err()
 	}
-	found := record.Verify(raw, o)
+	found := record.Verify(raw, *o)
 	if !found.Signed && !named { // the user has not said that the receipt is of this node's chain
+		o.Node = nil
 		alone.Basis += fmt.Sprintf(" The record is not signed for the chain of the node at %s. It may belong to another chain.", node.URL())
 		return alone, nil
 	}
@@ -243,6 +253,7 @@ func askAboutBlock(ctx context.Context, node *client.Client, height uint64) (*re
 
 func (v *verifier) newVerdict(found record.Verdict) *verdict {
 	out := &verdict{Result: found.Result, Summary: found.Summary, Basis: found.Basis, Final: found.Final, Signed: found.Signed, Date: found.Date}
+	out.Status, out.Notice = found.Status, found.Notice
 	if found.Receipt != nil {
 		out.evidence = newEvidence(found.Receipt)
 	}
@@ -254,6 +265,9 @@ func (v *verifier) newVerdict(found record.Verdict) *verdict {
 
 func printVerdict(out *printer, v *verdict) {
 	out.printf("%s: %s\n\n%s\n", v.Result, v.Summary, v.Basis)
+	if v.Notice != "" {
+		out.printf("\n%s\n", v.Notice)
+	}
 	if v.evidence == nil {
 		return
 	}

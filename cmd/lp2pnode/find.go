@@ -1,0 +1,266 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/node/newfile"
+)
+
+const aboutLookups = `
+
+The answer is the node's word. The exit status is 0 if the node has a record, 1 if it has none,
+and 2 if there is no answer.`
+
+// lookup is the part that find and history share.
+type lookup struct {
+	*cli
+	from, after, limit string
+	reverse            bool
+
+	node  *client.Client
+	query client.RecordQuery
+	most  int     // --limit
+	size  *uint64 // that a recorded file must have, if it is known
+}
+
+func newFind(c *cli) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "find FILE",
+		Short: "Show whether, when and by whom a file was recorded.",
+		Long: `Show whether, when and by whom a file was recorded, the oldest record first. FILE can be a
+SHA-256, or - for standard input. The node gets only the hash.
+
+The command cannot see the files of an archive or the lines of a log, because the chain has
+only their root. Check those with lp2pnode verify and their receipt file.` + aboutLookups,
+		Example: "  lp2pnode find report.pdf\n  lp2pnode find report.pdf --from 12D3KooW… --receipt report.json",
+	}
+	receipt := cmd.Flags().String("receipt", "", "Write the receipt of the first record to this new `FILE`.")
+	return c.withLookup(cmd, func(ctx context.Context, l *lookup, file string) error {
+		if cmd.Flags().Changed("receipt") {
+			if err := newfile.Check(*receipt); err != nil {
+				return usagef("--receipt: %w", err)
+			}
+		}
+		return l.find(ctx, file, *receipt)
+	})
+}
+
+func newHistory(c *cli) *cobra.Command {
+	return c.withLookup(&cobra.Command{
+		Use:   "history NAME",
+		Short: "Show the records about a subject, the newest first.",
+		Long: `Show the records about a subject, the newest first. You name a subject with lp2pnode record
+--subject. A record replaces or withdraws only the previous one of its own key, so each key
+has a current one.` + aboutLookups,
+		Example: "  lp2pnode history reports/2026\n  lp2pnode history pallet-17 --reverse --from 12D3KooW…",
+	}, func(ctx context.Context, l *lookup, name string) (err error) {
+		if l.query.Subject, _, err = resolveSubject(ctx, l.node, name); err != nil {
+			return err
+		}
+		l.query.NewestFirst = !l.reverse
+		page, err := l.read(ctx)
+		if err == nil {
+			err = show(c, printRecords)(page, nil)
+		}
+		if err != nil {
+			return err
+		}
+		return l.conclude(page, fmt.Sprintf("about %q", l.query.Subject))
+	})
+}
+
+// errNoRecord is the only error of a lookup that has exit status 1.
+var errNoRecord = errors.New("no record")
+
+// withLookup makes a command list records.
+func (c *cli) withLookup(cmd *cobra.Command, run func(ctx context.Context, l *lookup, argument string) error) *cobra.Command {
+	l := &lookup{cli: c}
+	cmd.Flags().StringVar(&l.from, "from", "", "Show only the records of this `ADDRESS`, or of your key with this name.")
+	cmd.Flags().StringVar(&l.limit, "limit", "20", "Show at most `N` records.")
+	cmd.Flags().StringVar(&l.after, "after", "", "Continue after this `POSITION`, which the command prints if there are more.")
+	cmd.Flags().BoolVar(&l.reverse, "reverse", false, "Reverse the order.")
+	return c.withSettings(c.withWide(c.withAPI(cmd)), func(ctx context.Context, args []string) error {
+		err := l.parseFlags(cmd)
+		if err == nil {
+			err = run(ctx, l, args[0])
+		}
+		if errors.Is(err, errNoRecord) {
+			return err
+		}
+		return asUsage(err)
+	}, "data-dir")
+}
+
+func (l *lookup) parseFlags(cmd *cobra.Command) error {
+	most, err := input.Uint(l.limit, 1, 100_000)
+	if err != nil {
+		return fmt.Errorf("--limit: %w", err)
+	}
+	l.most, l.query.After = int(most), input.Token(l.after)
+	if cmd.Flags().Changed("from") {
+		if input.Token(l.from) == "" {
+			return errors.New("--from is empty: pass the address that signed the records")
+		}
+		if l.query.From, err = (&keyring{cli: l.cli}).address(input.Token(l.from)); err != nil {
+			return fmt.Errorf("--from: %w", err)
+		}
+	}
+	l.node, err = l.options.client()
+	return err
+}
+
+// found is the JSON of find.
+type found struct {
+	*client.RecordPage
+	SHA256  chain.Hash   `json:"sha256"`
+	Receipt *receiptFile `json:"receipt,omitempty"`
+}
+
+func (l *lookup) find(ctx context.Context, file, receipt string) (err error) {
+	path, err := l.hash(file)
+	if err != nil {
+		return err
+	}
+	l.query.NewestFirst = l.reverse
+	answer := found{SHA256: l.query.SHA256}
+	if answer.RecordPage, err = l.read(ctx); err != nil {
+		return err
+	}
+	if !l.json {
+		printRecords(l.out, answer.RecordPage)
+		err = l.out.flush()
+	}
+	if err == nil && receipt != "" && len(answer.Records) > 0 {
+		if answer.Receipt, err = newWaiter(l.cli, l.node, answer.Records[0].ID).writeReceipt(ctx, receipt); err == nil && answer.Records[0].File != nil {
+			answer.Receipt.recorded = path
+		}
+	}
+	err = show(l.cli, func(out *printer, f found) {
+		if f.Receipt != nil {
+			out.printf("\n")
+			printReceiptFile(out, f.Receipt)
+		}
+	})(answer, err)
+	if err != nil {
+		return err
+	}
+	if err = l.conclude(answer.RecordPage, "of "+file); err == nil || l.query.After != "" {
+		return err
+	}
+	return fmt.Errorf("%w; find cannot see into archives and logs: check those with lp2pnode verify RECEIPT --file FILE", err)
+}
+
+// hash sets the hash of the query. It returns the path of the file, or "" if there is none.
+func (l *lookup) hash(argument string) (path string, err error) {
+	var content io.Reader
+	switch f, err := os.Open(argument); {
+	case err == nil:
+		defer f.Close()
+		if info, err := f.Stat(); err == nil && info.IsDir() {
+			return "", fmt.Errorf("%s is a directory: name one file, or check an archive with lp2pnode verify RECEIPT --file %s", argument, pathArgument(argument))
+		}
+		content, path = f, argument
+	case argument == "-":
+		content = l.in
+	default:
+		var notHash error
+		if l.query.SHA256, notHash = input.Hash(argument); notHash == nil {
+			return "", nil
+		} else if errors.Is(err, fs.ErrNotExist) {
+			err = fmt.Errorf("%.80q is neither a file nor a SHA-256 of 64 hex digits (for a subject, use lp2pnode history)", argument)
+		}
+		return "", err
+	}
+	file, err := record.HashFile("", content)
+	l.query.SHA256, l.size = file.SHA256, &file.Size
+	return path, err
+}
+
+// read joins the node's pages until they have the records of --limit.
+func (l *lookup) read(ctx context.Context) (*client.RecordPage, error) {
+	all, q := &client.RecordPage{Records: []client.RecordEntry{}}, l.query
+	for {
+		q.Limit = min(l.most-len(all.Records), 100)
+		page, err := l.node.FindRecords(ctx, q)
+		if err != nil {
+			return nil, err
+		}
+		all.Records = append(all.Records, slices.DeleteFunc(page.Records, func(r client.RecordEntry) bool {
+			return l.size != nil && r.File != nil && r.File.Size != *l.size // verify would reject it
+		})...)
+		all.Next, all.Height, all.Behind, q.After = page.Next, page.Height, page.Behind, page.Next
+		if page.Next == "" || len(all.Records) >= l.most {
+			return all, nil
+		}
+	}
+}
+
+// conclude says what the list lacks. Its error matches errNoRecord.
+func (l *lookup) conclude(page *client.RecordPage, what string) error {
+	if page.Behind != "" {
+		fmt.Fprintf(l.err, "warning: the node may lack the latest records, because %s\n", printable(page.Behind))
+	}
+	if page.Next != "" && !l.json {
+		fmt.Fprintf(l.err, "There may be more. To continue, repeat the command with --after %s\n", printable(page.Next))
+	}
+	if len(page.Records) > 0 {
+		return nil
+	}
+	if l.query.From != "" {
+		what += " from " + string(l.query.From)
+	}
+	if l.query.After != "" {
+		what += " after position " + l.query.After
+	}
+	return fmt.Errorf("the node at %s has %w %s, up to its block %d", l.node.URL(), errNoRecord, what, page.Height)
+}
+
+func printRecords(out *printer, page *client.RecordPage) {
+	if len(page.Records) == 0 {
+		return
+	}
+	out.row("TIME", "BLOCK", "FROM", "TRANSACTION", "STATUS", "RECORD").fit("BLOCK", "TRANSACTION")
+	for _, r := range page.Records {
+		out.row(timestampText(r.Timestamp), r.Height, r.From, r.ID, statusText(r), recordText(r))
+	}
+}
+
+// statusText shows whether a record holds, and whether that can still change.
+func statusText(r client.RecordEntry) string {
+	text := string(r.Standing.Status)
+	if r.Withdrawal && r.Standing.Status == record.Current {
+		text = "latest" // "current" would read as if the subject still held
+	}
+	if next := r.Standing.Successor; !r.Settled || next != nil && !next.Settled {
+		text += " (not final)"
+	}
+	return text
+}
+
+func recordText(r client.RecordEntry) string {
+	text := fmt.Sprintf("text %q", shorten(r.Text, 200))
+	switch {
+	case r.File != nil:
+		text = fmt.Sprintf("file %q, SHA-256 %s", shorten(r.File.Name, 200), r.File.SHA256.Short())
+	case r.Withdrawal && r.Text == "":
+		text = "withdrawal"
+	case r.Withdrawal:
+		text = fmt.Sprintf("withdrawal %q", shorten(r.Text, 200))
+	}
+	if r.Subject != "" {
+		text += fmt.Sprintf(", about %q", r.Subject)
+	}
+	return text
+}

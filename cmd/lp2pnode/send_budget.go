@@ -1,0 +1,48 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// minBudgetWait is the shortest wait for the budget that is worth a message.
+const minBudgetWait = 5 * time.Second
+
+// warnOfBudget says once, before a job sends, that the budget for free records will make it wait.
+// txs are its first transactions, and the others of sender.planned are taken to be like them.
+func (s *sender) warnOfBudget(ctx context.Context, txs []chain.Transaction) {
+	if fee, _ := parseUnits(s.fee); fee > 0 || s.budgetChecked || len(txs) == 0 || txs[0].To == chain.RegisterAddress {
+		return
+	}
+	s.budgetChecked = true
+	budget, err := s.node.Budget(ctx)
+	if err != nil {
+		return // earlier releases do not report it, and sending reports other errors
+	}
+	total, bytes := max(s.planned, len(txs)), 0
+	for i, t := range txs {
+		t.From, t.Nonce = s.key.Address(), uint64(i)
+		bytes += len(chain.NewTransaction(t).Raw())
+	}
+	wait := budget.Wait(uint64(float64(bytes) / float64(len(txs)) * float64(total)))
+	if wait < max(minBudgetWait, s.rules.Params.BlockInterval()) {
+		return
+	}
+	if pool, err := s.node.Pool(ctx, 0, 0); err == nil && pool.MinFee > 0 {
+		return // the transactions will pay a fee
+	}
+	out := s.keys.err
+	fmt.Fprintf(out, "warning: without a fee, %s will wait about %s for space in blocks.\n", count(total, "new record"), durationText(wait))
+	fmt.Fprintf(out, "The budget for free records has %d bytes left, and grows by %d a second. To avoid the wait:\n\n", budget.Bytes, budget.Rate)
+	ways := newPrinter(out)
+	if total > 1 {
+		ways.row("    record DIR --receipt FILE", "makes one record for a whole directory")
+	}
+	ways.row("    record --lines --receipt FILE", "makes one record for many lines of text")
+	ways.row("    --fee 1", "pays for each record, if your key has units")
+	ways.row("    --free-rate BYTES", "raises the budget, on the nodes that make blocks")
+	ways.printf("\n")
+}

@@ -1,0 +1,132 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/node/newfile"
+)
+
+// resolveSubject returns the subject that a typed name means. If that is the id of a transaction
+// which the node has, it is the subject of that transaction, and the function returns both.
+func resolveSubject(ctx context.Context, node *client.Client, name string) (string, *chain.Transaction, error) {
+	if id, err := input.Hash(name); err == nil {
+		s, err := node.Transaction(ctx, id)
+		if err != nil {
+			return "", nil, err
+		}
+		if tx := s.Transaction.Transaction; tx != nil {
+			return record.SubjectOf(tx), tx, nil
+		}
+	}
+	subject, err := record.CleanSubject(name)
+	return subject, nil, asUsage(err)
+}
+
+// checkSubject rejects a --subject that the command cannot record.
+func (r *recorder) checkSubject(cmd *cobra.Command, file string) error {
+	if !cmd.Flags().Changed("subject") {
+		return nil
+	}
+	if _, err := record.CleanSubject(r.subject); err != nil {
+		return usagef("--subject: %w", err)
+	}
+	if info, err := os.Stat(file); err == nil && info.IsDir() || r.resume+r.replace != "" || cmd.Flags().Changed("lines") {
+		return usagef("--subject is for one file or text: leave it out for a directory, --lines, --resume and --replace")
+	}
+	return nil
+}
+
+// withSubject adds --subject to the data of a record. earlier is the existing file of --receipt, or nil.
+func (r *recorder) withSubject(ctx context.Context, data string, earlier *chain.Receipt) (_ string, err error) {
+	if r.subject == "" {
+		return data, nil
+	}
+	about := record.Record{Text: r.text}
+	if r.text == "" {
+		about.File = record.Parse(data).File
+	}
+	if about.Subject, _, err = resolveSubject(ctx, r.node, r.subject); err != nil {
+		return "", err
+	}
+	if earlier != nil && hasSuccessor(ctx, r.node, chain.NewTransaction(earlier.Transaction).ID()) {
+		return "", usagef("--receipt: %w; it is for a record that no longer holds", newfile.Check(r.receipt))
+	}
+	data, err = about.Encode()
+	return data, asUsage(err)
+}
+
+// hasSuccessor reports whether a node says that a record is replaced or withdrawn.
+func hasSuccessor(ctx context.Context, node *client.Client, id chain.Hash) bool {
+	page, err := node.FindRecords(ctx, client.RecordQuery{ID: id})
+	return err == nil && len(page.Records) > 0 && page.Records[0].Standing.Successor != nil
+}
+
+func newWithdraw(c *cli) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "withdraw NAME",
+		Short: "Record that your last record about a subject no longer holds.",
+		Long: `Record that your last record about a subject no longer holds. NAME is its subject, or the id of
+its transaction. You must sign with the key that signed the record.
+
+The record stays in the chain. lp2pnode find, history and verify then show that it is withdrawn.
+You can repeat the command, and record a new version later.`,
+		Example: "  lp2pnode withdraw reports/2026 --reason 'wrong figures'\n  lp2pnode withdraw ID --wait",
+	}
+	reason := cmd.Flags().String("reason", "", "Record this `TEXT` too. Everybody can read it.")
+	return c.withSender(cmd, func(ctx context.Context, s *sender, args []string) error {
+		subject, named, err := resolveSubject(ctx, s.node, args[0])
+		if err != nil {
+			return err
+		}
+		t := chain.Transaction{}
+		if t.Data, err = (record.Record{Subject: subject, Text: *reason, Withdrawn: true}).Encode(); err != nil {
+			return usagef("--reason: %w", err)
+		}
+		s.once, s.waitBriefly = true, !cmd.Flags().Changed("wait")
+		if err := s.prepare(ctx, &t); err != nil {
+			return err
+		}
+		if err := s.checkWithdrawal(ctx, subject, named); err != nil {
+			return err
+		}
+		tx, err := s.conclude(ctx, s.sendAll(ctx, t)[0])
+		if tx != nil && tx.Reused {
+			fmt.Fprintln(c.err, "Your key has sent this withdrawal before.")
+		}
+		return c.showSent(tx, err)
+	})
+}
+
+// checkWithdrawal returns an error if a withdrawal would have no effect, or another than the user
+// expects. named is the transaction whose id the user gave, or nil.
+func (s *sender) checkWithdrawal(ctx context.Context, subject string, named *chain.Transaction) error {
+	own := s.key.Address()
+	if named != nil && named.From != own {
+		return fmt.Errorf("only its issuer can withdraw record %s: it is from %s, and your key is %s (pass --key)", named.ID().Short(), named.From, own)
+	}
+	page, err := s.node.FindRecords(ctx, client.RecordQuery{Subject: subject, From: own, NewestFirst: true, Limit: 1})
+	switch {
+	case errors.Is(err, client.ErrNoLookup) && named != nil:
+		return nil
+	case err != nil:
+		return err
+	case named != nil && len(page.Records) > 0 && !page.Records[0].Withdrawal && hasSuccessor(ctx, s.node, named.ID()):
+		return fmt.Errorf("a later version has replaced record %s: to withdraw that one, pass its id %s", named.ID().Short(), page.Records[0].ID)
+	case named != nil || len(page.Records) > 0:
+		return nil
+	}
+	advice := fmt.Sprintf("see lp2pnode history %s, or wait until your record is in a block", shellQuote(subject))
+	if page.Behind != "" {
+		advice += "; the node may lack it, because " + page.Behind
+	}
+	return fmt.Errorf("your key %s has no record about %q: %s", own, subject, advice)
+}
