@@ -15,6 +15,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/node/inuse"
 	"github.com/lp2pnode/lp2pnode/node/keys"
 )
 
@@ -46,8 +48,8 @@ func newSend(c *cli) *cobra.Command {
 
 // parseUnits reads an amount.
 func parseUnits(s string) (uint64, error) {
-	n, err := strconv.ParseUint(s, 10, 64)
-	if err != nil || n > canonical.MaxInteger {
+	n, err := input.Uint(s, 0, canonical.MaxInteger)
+	if err != nil {
 		return 0, fmt.Errorf("want a whole number of units up to %d, got %.60q", uint64(canonical.MaxInteger), s)
 	}
 	return n, nil
@@ -166,7 +168,8 @@ func (s *sender) outboxDir() string {
 		if uid := os.Geteuid(); uid >= 0 { // so that root leaves no files that stop the owner
 			dir += "-" + strconv.Itoa(uid)
 		}
-		if dirs[i] = dir; os.MkdirAll(dir, 0o700) == nil && os.WriteFile(filepath.Join(dir, "writable"), nil, 0o600) == nil {
+		dirs[i] = dir
+		if err := cmp.Or(os.MkdirAll(dir, 0o700), os.WriteFile(filepath.Join(dir, "writable"), nil, 0o600)); err == nil || inuse.Is(err) {
 			return dir
 		}
 	}
