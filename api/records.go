@@ -9,7 +9,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
-	typed "github.com/lp2pnode/lp2pnode/chain/input"
+	people "github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/node"
@@ -34,19 +34,19 @@ func (in *findInput) query() (q store.RecordQuery, err error) {
 	switch {
 	case in.SHA256 != "" && in.Subject+in.ID == "":
 		name = "sha256"
-		q.Hash, err = typed.Hash(in.SHA256)
+		q.Hash, err = people.Hash(in.SHA256)
 	case in.Subject != "" && in.SHA256+in.ID == "":
 		name = "subject"
 		q.Subject, err = record.CleanSubject(in.Subject)
 	case in.ID != "" && in.SHA256+in.Subject+in.After == "":
 		name, q.ID = "id", new(chain.Hash)
-		*q.ID, err = typed.Hash(in.ID)
+		*q.ID, err = people.Hash(in.ID)
 	default:
 		return q, newProblem(http.StatusUnprocessableEntity, "query: want exactly one of sha256, subject and id; id has no further page")
 	}
 	if err == nil && in.From != "" {
 		name = "from"
-		q.From, err = typed.Address(in.From)
+		q.From, err = people.Address(in.From)
 	}
 	if err != nil {
 		return q, newProblem(http.StatusUnprocessableEntity, "query.%s: %v", name, err)

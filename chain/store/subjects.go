@@ -13,6 +13,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/node/inuse"
 )
 
 // The index of subjects has two rows for each record with a subject. The rows of data hashes cannot
@@ -193,16 +194,16 @@ func (d *database) writeIndexed(c chain.Cursor) error {
 		_, err = f.WriteAt(encodeLastTip(c), 0)
 		err = errors.Join(err, f.Close())
 	}
-	if err != nil {
+	if err != nil && !inuse.Is(err) {
 		d.faults.fail(fmt.Errorf("write the last indexed block: %w", err))
 	}
 	return d.faults.check()
 }
 
-// readIndexed returns the zero value if the file is missing or damaged.
+// readIndexed returns the zero value if the file is missing, damaged or in use.
 func (d *database) readIndexed() (chain.Cursor, error) {
 	f, err := d.fs.Open(d.fs.PathJoin(d.path, indexedName))
-	if errors.Is(err, fs.ErrNotExist) {
+	if errors.Is(err, fs.ErrNotExist) || inuse.Is(err) {
 		return chain.Cursor{}, nil
 	} else if err != nil {
 		return chain.Cursor{}, fmt.Errorf("read the last indexed block: %w", err)

@@ -37,10 +37,10 @@ type lookup struct {
 
 func newFind(c *cli) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "find FILE",
+		Use:   "find FILE|HASH",
 		Short: "Show whether, when and by whom a file was recorded.",
-		Long: `Show whether, when and by whom a file was recorded, the oldest record first. FILE can be a
-SHA-256, or - for standard input. The node gets only the hash.
+		Long: `Show whether, when and by whom a file was recorded, the oldest record first. Give the file,
+- for standard input, or its SHA-256. The node gets only the hash.
 
 The command cannot see the files of an archive or the lines of a log, because the chain has
 only their root. Check those with lp2pnode verify and their receipt file.` + aboutLookups,
