@@ -49,8 +49,14 @@ func TestSubjectsThatLookAlikeHaveTheSameBytes(t *testing.T) {
 
 func TestRecordsOfNoFormAreNotEncoded(t *testing.T) {
 	for _, r := range []record.Record{
-		{}, {Subject: "a"}, {Withdrawn: true}, {Subject: " ", Text: "x"}, {Subject: "\xff", Text: "x"}, {Subject: "a", Text: "\xff"},
-		{Subject: "a", File: &record.File{}, Withdrawn: true}, {Subject: "a", File: &record.File{Name: "\xff"}},
+		{},
+		{Subject: "a"},
+		{Withdrawn: true},
+		{Subject: " ", Text: "x"},
+		{Subject: "\xff", Text: "x"},
+		{Subject: "a", Text: "\xff"},
+		{Subject: "a", File: &record.File{}, Withdrawn: true},
+		{Subject: "a", File: &record.File{Name: "\xff"}},
 	} {
 		if data, err := r.Encode(); err == nil {
 			t.Errorf("%+v is encoded as %s", r, data)
