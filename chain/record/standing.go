@@ -1,0 +1,78 @@
+package record
+
+import (
+	"fmt"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// Status says whether a record still holds.
+type Status string
+
+// The statuses. The next record of the same issuer about the same subject decides.
+const (
+	Current   Status = "current"   // there is none
+	Replaced  Status = "replaced"  // it is a file or a text
+	Withdrawn Status = "withdrawn" // it is a withdrawal
+	Unknown   Status = "unknown"   // no node has said
+)
+
+// Standing is a node's word on what the issuer of a record has recorded since, about its subject.
+type Standing struct {
+	Status    Status     `json:"status" enum:"current,replaced,withdrawn" doc:"by the successor; current if there is none"`
+	Successor *Successor `json:"successor,omitempty" doc:"the next record of the issuer about the subject"`
+	Latest    *Successor `json:"latest,omitempty" doc:"the last one, which may be the successor"`
+}
+
+// Successor is a later record of the same issuer about the same subject.
+type Successor struct {
+	ID         chain.Hash `json:"id" doc:"of the transaction"`
+	Height     uint64     `json:"height" doc:"of its block"`
+	Timestamp  uint64     `json:"timestamp" doc:"of its block, Unix ms"`
+	Settled    bool       `json:"settled" doc:"its block is final, or has 6 confirmations on a chain without validators"`
+	Withdrawal bool       `json:"withdrawal,omitempty"`
+}
+
+// addStanding says what became of a valid record, and applies Options.Current.
+func (v *verifier) addStanding() {
+	s := v.Options.Standing
+	if v.Status = Unknown; s != nil && s.Status == Current {
+		v.Status = Current
+	} else if s != nil && s.Successor != nil && (s.Status == Replaced || s.Status == Withdrawn) {
+		v.Status = s.Status
+	}
+	switch v.Status {
+	case Current:
+		v.Notice = "The node has no later record by which its issuer replaced or withdrew it."
+	case Unknown:
+		v.Notice = "A receipt cannot show whether its issuer replaced or withdrew the record later. Only a node that is up to date knows that."
+		if v.Options.Current {
+			v.conclude(NotProved, "%s, but it is not known whether the record still holds", v.Summary)
+		}
+	default:
+		v.Notice = s.describe()
+		if v.Summary += ", but its issuer has " + string(v.Status) + " it"; v.Options.Current {
+			v.Result = NotValid
+		}
+	}
+	v.Final = v.Final && v.Result == Valid
+}
+
+func (s *Standing) describe() string {
+	text := fmt.Sprintf("It was %s %s.", s.Status, s.Successor.describe())
+	switch {
+	case s.Latest == nil || s.Latest.ID == s.Successor.ID:
+		return text
+	case s.Latest.Withdrawal:
+		return fmt.Sprintf("%s The issuer's last record about the subject is a withdrawal, %s.", text, s.Latest.describe())
+	}
+	return fmt.Sprintf("%s The issuer's last version came %s.", text, s.Latest.describe())
+}
+
+func (s *Successor) describe() string {
+	text := fmt.Sprintf("on %s with transaction %s in block %d", roundUp(s.Timestamp).Format(dateLayout), s.ID, s.Height)
+	if !s.Settled {
+		text += ", which is not final yet"
+	}
+	return text
+}
