@@ -32,7 +32,7 @@ var packages = []struct{ path, purpose, imports string }{
 	{"chain/finality", "votes of the validators, which make blocks final, as a pure state machine", "chain chain/canonical"},
 	{"node/inuse", "waits for files that another program has open", ""},
 	{"node/newfile", "writes a file completely or not at all, with the owner of its directory", "node/inuse"},
-	{"chain/store", "blocks, accounts and indexes on disk", "chain chain/canonical chain/merkle node/inuse node/newfile"},
+	{"chain/store", "blocks, accounts and indexes on disk", "chain chain/canonical chain/merkle chain/record node/inuse node/newfile"},
 	{"chain/mempool", "transactions that wait for a block", "chain chain/canonical"},
 	{"chain/ledger", "the single writer: best chain and pool", "chain chain/canonical chain/input chain/mempool chain/merkle chain/store"},
 	{"p2p/reputation", "penalties, pauses and bans of peers", "chain"},

@@ -123,6 +123,9 @@ func (h *handlers) verifyReceipt(_ context.Context, in *verifyInput) (*output[cl
 	if o.Node.Block, err = h.node.Ledger().Store().HashAt(r.Tip.Height); err != nil && !errors.Is(err, store.ErrNotFound) {
 		return nil, err
 	}
+	if o.Standing, err = h.standingOf(chain.NewTransaction(r.Transaction).ID()); err != nil {
+		return nil, err
+	}
 	v := record.Verify(in.Body, o)
 	check := withDeprecatedCheck(client.ReceiptCheck{
 		Transaction: v.Receipt.Transaction.ID(),
@@ -132,5 +135,6 @@ func (h *handlers) verifyReceipt(_ context.Context, in *verifyInput) (*output[cl
 		Detail:      v.String(),
 	}, o.Node.Block == r.Tip.Hash)
 	check.Result, check.Basis, check.Final, check.Date = string(v.Result), v.Basis, v.Final, v.Date
+	check.Status, check.Notice = v.Status, v.Notice
 	return ok(check), nil
 }

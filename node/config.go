@@ -58,6 +58,7 @@ type Config struct {
 
 	MaxPeers int    // above it, the least useful connections are closed; 0 is 128
 	MinFee   uint64 // units per started 1,000 bytes that a transaction must pay to wait here
+	FreeRate uint64 // bytes per second for transactions without a fee in this node's blocks; 0 is 1,600
 	MinFree  uint64 // free bytes on disk below which writes pause; 0 is DefaultMinFree
 
 	Agent     string // name and version, which peers see

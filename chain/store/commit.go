@@ -92,6 +92,9 @@ func (s *Store) Commit(b Batch) error {
 	if err == nil && !b.rollback { // Rollback has written its target
 		err = s.db.writeLastTip(w.tip, false)
 	}
+	if err == nil {
+		err = s.db.writeIndexed(w.tip)
+	}
 	if err != nil {
 		return fmt.Errorf("commit: %w", err)
 	}

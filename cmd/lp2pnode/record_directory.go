@@ -54,7 +54,7 @@ func (r *recorder) recordDirectory(ctx context.Context, path string) error {
 	if err := r.prepare(ctx, &chain.Transaction{}); err != nil {
 		return err
 	}
-	r.once = !r.again
+	r.once, r.planned = !r.again, len(entries)
 	report := &directoryReport{line: r.progress("reading"), listed: []recordedFile{}}
 	if r.again {
 		report.resume = r.resumeCommand("all")

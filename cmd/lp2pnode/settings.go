@@ -90,6 +90,7 @@ func (o *options) settings() []setting {
 		{"max-hashrate", "N", "0", "Limit of hashes per second, over all threads. 0 is no limit.", field{kindNumber, o.setMaxHashrate}},
 		{"block-data", "TEXT", "", "Text in each block that this node mines, at most 256 bytes.", text(o.setBlockData)},
 		{"min-fee", "UNITS", "0", "Lowest fee per 1,000 bytes at which this node accepts a transaction.", integer(0, canonical.MaxInteger, func(fee uint64) { n.MinFee = fee })},
+		{"free-rate", "BYTES", "1600", "Bytes per second that records without a fee get in this node's blocks.", integer(1, 1<<30, func(rate uint64) { n.FreeRate = rate })},
 		{"api", "HOST:PORT", defaultAPI, "Address of the API and the web page, or off.", text(o.setAPI)},
 		{"api-hosts", "NAME", "", "Host name in requests to the API, such as a proxy's. localhost and IP addresses always work.", list(&o.apiHosts, checkHostName)},
 		{"profile", "NAME", "laptop", "How much of the machine to use: pi, laptop or server.", text(o.setProfile)},

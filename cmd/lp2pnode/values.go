@@ -34,13 +34,13 @@ func (e environment) cleaner(name string) (clean cleaner, known bool) {
 		return firstOf(cleanAddress, cleanTrimmed), true
 	case "BLOCK":
 		return firstOf(cleanHash, cleanHeight, cleanWord), true
-	case "HEIGHT", "UNITS", "AMOUNT", "CONFIRMATIONS":
+	case "HEIGHT", "UNITS", "AMOUNT", "CONFIRMATIONS", "N":
 		return firstOf(cleanUint, cleanWord), true
 	case "KIND", "LEVEL", "FORMAT":
 		return firstOf(cleanWord), true
 	case "HOST:PORT":
 		return firstOf(cleanOff, cleanTrimmed), true
-	case "NAME":
+	case "NAME", "POSITION":
 		return firstOf(cleanTrimmed), true
 	case "TEXT", "MESSAGE":
 		return firstOf(), true

@@ -37,7 +37,7 @@ func main() {
 func run(ctx context.Context, check bool) error {
 	suites := stable()
 	if !check {
-		suites = append(suites, timed()...)
+		suites = append(append(suites, timed()...), lookups())
 	}
 	fmt.Printf("%s, %s/%s, %d processors, %s, commit %s, %s\n\n", processor(), runtime.GOOS, runtime.GOARCH,
 		runtime.NumCPU(), runtime.Version(), commit(ctx), time.Now().UTC().Format(time.DateTime))
@@ -196,6 +196,14 @@ func stable() []suite {
 			{what: "decode: allocations per transfer", run: "BenchmarkBlock/decode", result: "allocs/tx", max: 8},
 		}},
 	}
+}
+
+// lookups is the suite for find and history.
+func lookups() suite {
+	return suite{"./chain/store", "BenchmarkRecords", "500x", []row{
+		{what: "find among 1,000,000 records, against 100,000, ms", run: "BenchmarkRecords/find", result: "large-ms", reference: "small-ms", ratio: "of-small", max: 2},
+		{what: "a page of history, likewise, ms", run: "BenchmarkRecords/history", result: "large-ms", reference: "small-ms", ratio: "of-small", max: 2},
+	}}
 }
 
 // timed returns the benchmarks that need an idle machine.

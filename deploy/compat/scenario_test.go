@@ -58,6 +58,11 @@ func (p *program) useProofOfWork() {
 	trusted := n.ask("receipt", record, "--out pow/receipt.json")["$.tip.hash"]
 	p.keepOutput("verify", "pow/receipt.json --file report.txt --trust", trusted)
 	n.look(alice)
+	if p.facts["command find"] {
+		n.transact("withdraw", record, "--reason wrong")
+		n.ask("find", "report.txt")
+		n.ask("history", record)
+	}
 	n.ask("ban add", stranger)
 	n.ask("ban remove", stranger)
 	n.ask("ban add", stranger, "--for 876000h --reason spam")
