@@ -1,0 +1,150 @@
+package record
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/input"
+)
+
+// lookAhead is how many lines after a difference are read to tell its kind.
+const lookAhead = 1000
+
+// linesOf returns the lines of a log whose first recorded line is first, or nil if that is not
+// known. If only the log has a byte order mark, an editor has added it, and the log is decoded.
+func linesOf(log io.Reader, first *Leaf) *LineReader {
+	buffered := bufio.NewReader(log)
+	start, _ := buffered.Peek(3) // the next read returns the error
+	for _, mark := range [][]byte{{0xef, 0xbb, 0xbf}, {0xff, 0xfe}, {0xfe, 0xff}} {
+		if bytes.HasPrefix(start, mark) && (first == nil || !first.isHashed() && !bytes.HasPrefix(first.Line, mark)) {
+			return NewLineReader(input.NewReader(buffered))
+		}
+	}
+	return NewLineReader(buffered)
+}
+
+// orEnd turns io.EOF into a nil leaf.
+func orEnd(l *Leaf, err error) (*Leaf, error) {
+	if errors.Is(err, io.EOF) {
+		return nil, nil
+	}
+	return l, err
+}
+
+// compareLog finds the first line that differs.
+func (c *comparison) compareLog(r *BatchReader) error {
+	var log *LineReader
+	for number := uint64(1); ; number++ {
+		want, err := orEnd(r.Next())
+		if err != nil {
+			return err
+		}
+		if log == nil {
+			log = linesOf(c.Content, want)
+		}
+		got, err := orEnd(log.Next())
+		switch {
+		case err != nil:
+			return fmt.Errorf("cannot read line %d of %s: %w", number, c.ContentName, err)
+		case want == nil && got == nil:
+			return nil
+		case want != nil && got != nil && want.IsErased():
+			if len(c.erasedLines) < 10 {
+				c.erasedLines = append(c.erasedLines, fmt.Sprint(number))
+			}
+		case want == nil || got == nil || !want.hasContentOf(got):
+			return c.describeLine(number, want, got, r.Next, log.Next)
+		}
+	}
+}
+
+// describeLine notes the first difference of a log.
+func (c *comparison) describeLine(number uint64, want, got *Leaf, nextWant, nextGot func() (*Leaf, error)) error {
+	if want != nil && !want.isHashed() && !want.IsErased() {
+		c.notes = append(c.notes, fmt.Sprintf("Line %d on record is %s.", number, quote(string(want.Line))))
+	}
+	recorded, err := sumsOf(want, nextWant)
+	if err != nil {
+		return err
+	}
+	present, err := sumsOf(got, nextGot)
+	if err != nil {
+		return fmt.Errorf("cannot read %s: %w", c.ContentName, err)
+	}
+	change := classify(recorded, present)
+	c.differences.add(Difference{Change: change, Line: number})
+	c.mismatch = fmt.Sprintf(map[Change]string{
+		Changed: "line %d of %s was changed", Missing: "line %d is missing from %s", Added: "line %d of %s was added: it is not on record",
+	}[change], number, c.ContentName)
+	if number > 1 {
+		c.notes = append(c.notes, "The lines before it agree with the receipt file.")
+	}
+	return nil
+}
+
+// sumsOf returns the hashes of a line and the next ones. That of an erased line is zero.
+func sumsOf(l *Leaf, next func() (*Leaf, error)) (sums []chain.Hash, err error) {
+	for ; l != nil && len(sums) < lookAhead; l, err = orEnd(next()) {
+		var sum chain.Hash
+		if !l.IsErased() {
+			_, sum = l.sum()
+		}
+		sums = append(sums, sum)
+	}
+	return sums, err
+}
+
+// classify says what happened to the first of two lists of lines. It looks for the nearest place
+// from which they agree again: for three lines, or else for one.
+func classify(recorded, present []chain.Hash) Change {
+	agree := func(i, j, lines int) bool {
+		for ; lines > 0 && i < len(recorded) && j < len(present); i, j, lines = i+1, j+1, lines-1 {
+			if recorded[i] != present[j] && recorded[i] != (chain.Hash{}) {
+				return false
+			}
+		}
+		return lines == 0 || i == len(recorded) && j == len(present) && i < lookAhead && j < lookAhead
+	}
+	for _, lines := range []int{3, 1} {
+		for d := 1; d <= lookAhead; d++ {
+			switch {
+			case len(present) == 0 || agree(d, 0, lines) && !agree(d, d, lines):
+				return Missing
+			case len(recorded) == 0 || agree(0, d, lines) && !agree(d, d, lines):
+				return Added
+			case agree(d, d, lines):
+				return Changed
+			}
+		}
+	}
+	return Changed
+}
+
+// findLine compares one line of a log with its leaf.
+func (c *comparison) findLine(want *Leaf, number uint64) error {
+	first := want
+	if number > 1 {
+		first = nil
+	}
+	log := linesOf(c.Content, first)
+	for n := uint64(1); ; n++ {
+		switch got, err := orEnd(log.Next()); {
+		case err != nil:
+			return fmt.Errorf("cannot read line %d of %s: %w", n, c.ContentName, err)
+		case got == nil:
+			c.differences.add(Difference{Change: Missing, Line: number})
+			c.mismatch = fmt.Sprintf("line %d is missing from %s", number, c.ContentName)
+			return nil
+		case n == number && !want.hasContentOf(got):
+			c.differences.add(Difference{Change: Changed, Line: number})
+			c.mismatch = fmt.Sprintf("line %d of %s is not the line on record", number, c.ContentName)
+			return nil
+		case n == number:
+			return nil
+		}
+	}
+}

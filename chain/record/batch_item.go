@@ -1,0 +1,118 @@
+package record
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/chain/merkle"
+)
+
+// itemProof is the receipt of one item (protocol §9.3).
+type itemProof struct {
+	Format  Format        `json:"format"`
+	Index   uint64        `json:"index"`
+	Leaf    leafFields    `json:"leaf"`
+	Proof   []chain.Hash  `json:"proof"`
+	Receipt chain.Receipt `json:"receipt"`
+}
+
+// check returns the leaf and its number in the archive or log, if the record of the receipt has it.
+func (p *itemProof) check() (l Leaf, number uint64, err error) {
+	if p.Format != ItemProof || p.Leaf.Check != nil {
+		return l, 0, fmt.Errorf("want the format %s, and a leaf without check", ItemProof)
+	}
+	if l, err = p.Leaf.leaf(); err != nil {
+		return l, 0, fmt.Errorf("the leaf: %w", err)
+	}
+	b, err := ParseBatch(p.Receipt.Transaction.Data)
+	if err != nil || (b.Files > 0) != (l.Path != "") {
+		return l, 0, errors.New("the transaction records no batch of such items")
+	}
+	path := make([]merkle.Hash, len(p.Proof))
+	for i, hash := range p.Proof {
+		path[i] = hash
+	}
+	if merkle.Verify(l.appendFields([]byte("{")), p.Index, b.Files+b.Lines, path, b.Root) != nil {
+		return l, 0, errors.New("the item is not in the batch on record")
+	}
+	return l, b.After + p.Index + 1, nil
+}
+
+// ErrNoItem means that a receipt file does not have an item, or has erased it.
+var ErrNoItem = errors.New("no such item")
+
+// Extract reads the whole file, and returns the proof of the first item that choose accepts.
+// Items are numbered from 1. Call it instead of Next.
+func (r *BatchReader) Extract(choose func(number uint64, l *Leaf) bool) ([]byte, error) {
+	p := itemProof{Format: ItemProof}
+	var found, sealed bool
+	var root chain.Hash
+	r.onBatch = func() error {
+		if !found || sealed {
+			return nil
+		}
+		index, path, err := r.open.tree.Proof()
+		for _, hash := range path {
+			p.Proof = append(p.Proof, hash)
+		}
+		p.Index, root, sealed = index, r.open.tree.Root(), true
+		return err
+	}
+	r.onReceipt = func(receipt *chain.Receipt) error {
+		if sealed && r.proved.Root == root {
+			p.Receipt = *receipt
+		}
+		return nil
+	}
+	for !found {
+		l, err := r.Next()
+		if errors.Is(err, io.EOF) {
+			break
+		} else if err != nil {
+			return nil, err
+		}
+		if found = !l.IsErased() && choose(r.items(), l); found {
+			r.open.tree.Track()
+			if err := canonical.Unmarshal(l.appendFields([]byte("{")), &p.Leaf); err != nil {
+				return nil, err
+			}
+		}
+	}
+	switch err := r.finish(); {
+	case err != nil:
+		return nil, err
+	case !found:
+		return nil, ErrNoItem
+	case p.Receipt.Transaction.Data == "":
+		return nil, errors.New("the batch of this item has no receipt yet: try again after the next blocks, or continue the log")
+	}
+	return canonical.Marshal(p)
+}
+
+// Erase copies the whole file, with only the hashes of the items that choose accepts. It also calls
+// choose for items that are erased already. Items are numbered from 1. Call it instead of Next.
+func (r *BatchReader) Erase(to io.Writer, choose func(number uint64, l *Leaf) bool) error {
+	w := NewBatchWriter(to, r.open.Format, r.open.From)
+	r.onLine = func(line []byte) error {
+		w.line = append(w.line[:0], line...)
+		return w.writeLine()
+	}
+	for {
+		l, err := r.Next()
+		if errors.Is(err, io.EOF) {
+			return errors.Join(r.finish(), w.Flush())
+		} else if err != nil {
+			return err
+		}
+		if choose(r.items(), l) {
+			l = &Leaf{erased: r.hash}
+		}
+		w.line, _ = l.appendLine(w.line[:0])
+		if err := w.writeLine(); err != nil {
+			return err
+		}
+	}
+}
