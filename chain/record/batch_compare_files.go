@@ -13,11 +13,13 @@ import (
 
 // Entry is a file of a directory, as [VerifyBatch] compares it.
 type Entry struct {
-	Path   string // as in a leaf (protocol §9.1); that of a directory with Err ends in a slash
+	Path   string // as in a leaf (protocol §9.1); that of a directory with Err is empty or ends in a slash
 	SHA256 chain.Hash
 	Size   uint64
 	Err    error // why it cannot be read, or nil
 }
+
+func (e Entry) isDirectory() bool { return e.Path == "" || strings.HasSuffix(e.Path, "/") }
 
 // nextFile returns the next leaf that is not erased, or nil at the end.
 func (r *BatchReader) nextFile() (*Leaf, error) {
@@ -45,8 +47,8 @@ func (c *comparison) compareDirectory(r *BatchReader) error {
 		if skip(Missing, func(path string) bool { return path < e.Path }); err != nil {
 			return err
 		}
-		switch isDir := strings.HasSuffix(e.Path, "/"); {
-		case isDir:
+		switch {
+		case e.isDirectory():
 			if !skip(Unreadable, func(path string) bool { return strings.HasPrefix(path, e.Path) }) {
 				c.differences.add(Difference{Change: Unreadable, Path: e.Path})
 			}
@@ -73,7 +75,7 @@ func (c *comparison) compareEntry(l *Leaf, e Entry) {
 // findEntry compares the file of one leaf, and ignores the rest of the directory.
 func (c *comparison) findEntry(l *Leaf) {
 	for e := range c.Directory {
-		if e.Path == l.Path || strings.HasSuffix(e.Path, "/") && strings.HasPrefix(l.Path, e.Path) {
+		if e.Path == l.Path || e.isDirectory() && strings.HasPrefix(l.Path, e.Path) {
 			c.compareEntry(l, e)
 			return
 		} else if e.Path > l.Path {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
@@ -41,12 +42,9 @@ func (p *itemProof) check() (l Leaf, number uint64, err error) {
 	return l, b.After + p.Index + 1, nil
 }
 
-// ErrNoItem means that a receipt file does not have an item, or has erased it.
-var ErrNoItem = errors.New("no such item")
-
-// Extract reads the whole file, and returns the proof of the first item that choose accepts.
-// Items are numbered from 1. Call it instead of Next.
-func (r *BatchReader) Extract(choose func(number uint64, l *Leaf) bool) ([]byte, error) {
+// Extract reads the whole file, and returns the proof of the item with a number from 1. Call it
+// instead of Next.
+func (r *BatchReader) Extract(number uint64) ([]byte, error) {
 	p := itemProof{Format: ItemProof}
 	var found, sealed bool
 	var root chain.Hash
@@ -74,7 +72,7 @@ func (r *BatchReader) Extract(choose func(number uint64, l *Leaf) bool) ([]byte,
 		} else if err != nil {
 			return nil, err
 		}
-		if found = !l.IsErased() && choose(r.items(), l); found {
+		if found = !l.IsErased() && r.items() == number; found {
 			r.open.tree.Track()
 			if err := canonical.Unmarshal(l.appendFields([]byte("{")), &p.Leaf); err != nil {
 				return nil, err
@@ -85,16 +83,17 @@ func (r *BatchReader) Extract(choose func(number uint64, l *Leaf) bool) ([]byte,
 	case err != nil:
 		return nil, err
 	case !found:
-		return nil, ErrNoItem
+		return nil, fmt.Errorf("item %d does not exist, or is erased", number)
 	case p.Receipt.Transaction.Data == "":
 		return nil, errors.New("the batch of this item has no receipt yet: try again after the next blocks, or continue the log")
 	}
 	return canonical.Marshal(p)
 }
 
-// Erase copies the whole file, with only the hashes of the items that choose accepts. It also calls
-// choose for items that are erased already. Items are numbered from 1. Call it instead of Next.
-func (r *BatchReader) Erase(to io.Writer, choose func(number uint64, l *Leaf) bool) error {
+// Erase copies the whole file, with only the hashes of the items that have these numbers from 1.
+// Call it instead of Next.
+func (r *BatchReader) Erase(to io.Writer, numbers ...uint64) error {
+	numbers = slices.Sorted(slices.Values(numbers))
 	w := NewBatchWriter(to, r.open.Format, r.open.From)
 	r.onLine = func(line []byte) error {
 		w.line = append(w.line[:0], line...)
@@ -107,7 +106,7 @@ func (r *BatchReader) Erase(to io.Writer, choose func(number uint64, l *Leaf) bo
 		} else if err != nil {
 			return err
 		}
-		if choose(r.items(), l) {
+		if _, chosen := slices.BinarySearch(numbers, r.items()); chosen {
 			l = &Leaf{erased: r.hash}
 		}
 		w.line, _ = l.appendLine(w.line[:0])

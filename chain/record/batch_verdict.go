@@ -227,7 +227,7 @@ func (c *comparison) conclude() {
 	case c.mismatch != "" || len(counts) > 1 || len(counts) == 1 && !unreadable:
 		c.override(NotValid, cmp.Or(c.mismatch, fmt.Sprintf("%s differs from the archive on record: %s", c.ContentName, strings.Join(counts, ", "))))
 	case unreadable:
-		c.override(NotProved, fmt.Sprintf("a part of %s cannot be read: check its permissions", c.ContentName))
+		c.override(NotProved, fmt.Sprintf("a part of %s cannot be read, so it was not compared", c.ContentName))
 	case c.Result == Valid && c.Unproved > 0:
 		c.override(NotProved, fmt.Sprintf("%s has no receipt yet from line %d of the log on", c.Name, c.Items-c.Unproved+1))
 	case c.Result == Valid:

@@ -1,0 +1,318 @@
+#!/usr/bin/env python3
+"""Checks the test vectors of archives and logs by §9.1 to §9.4 of docs/protocol.md.
+
+    python3 chain/testdata/batches.py chain/record/testdata/batches.json
+
+It needs Python's standard library, and finality.py for §1 to §9 and §12. It gives the verdict of
+somebody who has the genesis file. It holds a whole file in memory, to stay close to the text.
+"""
+
+import base64
+import json
+import re
+import sys
+import time
+import unicodedata
+from dataclasses import dataclass, field
+from typing import Any
+
+import finality as protocol
+from finality import Broken, canonical, has_fields, is_hex, is_integer, require, sha256
+
+Object = dict[str, Any]
+Difference = dict[str, Any]
+
+SALT = re.compile("[0-9a-f]{32}")
+NOT_VALID, NOT_PROVED = "NOT VALID", "NOT PROVED YET"
+MARKS = b"\xef\xbb\xbf", b"\xff\xfe", b"\xfe\xff"
+
+
+class Damaged(Exception):
+    """Has the line of the receipt file."""
+
+
+def load(text: str) -> Any:
+    """JSON in any layout, without repeated fields."""
+
+    def unique(pairs: list[tuple[str, Any]]) -> Object:
+        require(len(dict(pairs)) == len(pairs), "form")
+        return dict(pairs)
+
+    return json.loads(text, object_pairs_hook=unique)
+
+
+# §9.1 Batches
+
+
+def check_leaf(leaf: Object) -> None:
+    forms = "path salt sha256 size", "line salt", "line_base64 salt", "salt sha256 size"
+    require(any(has_fields(leaf, form) for form in forms) and is_hex(leaf["salt"], SALT), "form")
+    require(all(isinstance(leaf.get(f, ""), str) for f in ("path", "line", "line_base64")), "form")
+    if "sha256" in leaf:
+        require(is_hex(leaf["sha256"]) and is_integer(leaf["size"]), "form")
+    if "path" in leaf:
+        require(all(n not in ("", ".", "..") and "\0" not in n for n in leaf["path"].split("/")), "form")
+    if "line_base64" in leaf:
+        raw = base64.b64decode(leaf["line_base64"])
+        require(base64.b64encode(raw).decode() == leaf["line_base64"], "form")
+        require(raw.decode(errors="ignore").encode() != raw, "form")
+
+
+def bytes_of(leaf: Object) -> bytes:
+    """The line in a leaf; nothing if it has only a hash."""
+    return leaf["line"].encode() if "line" in leaf else base64.b64decode(leaf.get("line_base64", ""))
+
+
+def equals(leaf: Object, content: bytes) -> bool:
+    if "sha256" in leaf:
+        return (leaf["size"], leaf["sha256"]) == (len(content), sha256(content).hex())
+    return "erased" in leaf or bytes_of(leaf) == content
+
+
+def root_of(hashes: list[bytes]) -> bytes:
+    if len(hashes) == 1:
+        return hashes[0]
+    left = protocol.split(len(hashes))
+    return sha256(b"\1" + root_of(hashes[:left]) + root_of(hashes[left:]))
+
+
+def nfc(text: str) -> str:
+    return unicodedata.normalize("NFC", text)
+
+
+def paths_of(directory: dict[str, str]) -> dict[str, bytes]:
+    """The files of a directory by the paths that their leaves have."""
+    entries = {tuple(p.split("/")[:n]) for p in directory for n in range(1, p.count("/") + 2)}
+
+    def name(entry: tuple[str, ...]) -> str:
+        same = [e for e in entries if e[:-1] == entry[:-1] and nfc(e[-1]) == nfc(entry[-1])]
+        return entry[-1] if len(same) > 1 else nfc(entry[-1])
+
+    def path(names: list[str]) -> str:
+        return "/".join(name(tuple(names[: n + 1])) for n in range(len(names)))
+
+    return {path(p.split("/")): text.encode() for p, text in directory.items()}
+
+
+def lines_of(log: bytes, first: Object) -> list[bytes]:
+    for mark in MARKS:
+        if log.startswith(mark) and not bytes_of(first).startswith(mark):
+            log = log[3:] if len(mark) == 3 else log.decode("utf-16").encode()
+    lines = log.split(b"\n")
+    return [line.removesuffix(b"\r") for line in (lines if lines[-1] else lines[:-1])]
+
+
+# §9.2 and §9.3 Receipt files
+
+
+@dataclass
+class ReceiptFile:
+    genesis: Object
+    format: str = ""
+    sender: str = ""
+    items: list[Object] = field(default_factory=list)
+    hashes: list[bytes] = field(default_factory=list)  # since the last batch
+    batches: list[str] = field(default_factory=list)
+    proved: int = 0  # batches with a receipt
+    receipts: list[tuple[int, Object]] = field(default_factory=list)  # with their lines
+    number: int = 0  # of the line in the proof of one line
+
+    def add_item(self, item: Object) -> None:
+        archive = self.format == "lp2p-archive/1"
+        require(not (archive and self.batches), "order")
+        if "salt" in item:
+            check = item.pop("check", None)
+            check_leaf(item)
+            leaf_hash = sha256(b"\0" + canonical(item))
+            require(check == leaf_hash[:4].hex() and ("path" in item) == archive, "item")
+            require(all(i["path"].encode() < item["path"].encode() for i in self.items if "path" in i), "order")
+        else:
+            require(has_fields(item, "erased") and is_hex(item["erased"]), "form")
+            leaf_hash = bytes.fromhex(item["erased"])
+        self.items.append(item)
+        self.hashes.append(leaf_hash)
+
+    def add_batch(self, batch: Object) -> None:
+        require(self.hashes, "batch")
+        want: Object = {"root": root_of(self.hashes).hex()}
+        want["files" if self.format == "lp2p-archive/1" else "lines"] = len(self.hashes)
+        if self.batches:
+            want.update(after=len(self.items) - len(self.hashes), previous=sha256(self.batches[-1].encode()).hex())
+        require(canonical(batch) == canonical(want) and len(self.batches) - self.proved < 64, "batch")
+        self.batches.append(canonical(want).decode())
+        self.hashes = []
+
+    def add_receipt(self, line: int, receipt: Object) -> None:
+        check_parts(receipt, self.genesis)
+        data = receipt["transaction"]["data"]
+        require(receipt["transaction"]["from"] == self.sender, "sender")
+        if self.batches[self.proved : self.proved + 1] == [data]:
+            self.proved += 1
+        else:
+            require(self.receipts and self.receipts[-1][1]["transaction"]["data"] == data, "receipt")
+        self.receipts.append((line, receipt))
+
+    def add_line(self, line: int, value: Object) -> None:
+        if not self.format:
+            require(has_fields(value, "format from") and protocol.key_of(value["from"]), "form")
+            require(value["format"] in ("lp2p-archive/1", "lp2p-log/1"), "form")
+            self.format, self.sender = value["format"], value["from"]
+        elif "salt" in value or "erased" in value:
+            self.add_item(value)
+        elif "root" in value:
+            self.add_batch(value)
+        else:
+            self.add_receipt(line, value)
+
+    def add_proof(self, proof: Object) -> None:
+        require(has_fields(proof, "format index leaf proof receipt"), "form")
+        check_leaf(proof["leaf"])
+        check_parts(proof["receipt"], self.genesis)
+        batch = protocol.parse(proof["receipt"]["transaction"]["data"])
+        size = batch["files" if "path" in proof["leaf"] else "lines"]
+        require(protocol.proven_root(canonical(proof["leaf"]), proof["index"], size, proof["proof"]) == batch["root"], "proof")
+        self.format, self.items, self.receipts = proof["format"], [proof["leaf"]], [(1, proof["receipt"])]
+        self.number = batch.get("after", 0) + proof["index"] + 1
+
+
+def read(text: str, genesis: Object) -> ReceiptFile:
+    file, text, line = ReceiptFile(genesis), text.removeprefix("\ufeff"), 1
+    try:
+        if '"lp2p-item/1"' in text[:100]:
+            file.add_proof(load(text))
+            return file
+        for line, one in enumerate(text.removesuffix("\n").split("\n"), 1):
+            if one.strip(" \t\r"):
+                file.add_line(line, load(one))
+        require(file.format == "lp2p-log/1" or file.receipts, "receipt")
+    except (Broken, ValueError, KeyError, TypeError) as err:
+        raise Damaged(line) from err
+    return file
+
+
+# §9 and §12.8 Receipts
+
+
+def check_parts(receipt: Object, genesis: Object) -> None:
+    """The five checks of §9."""
+    header, tip, t = receipt["header"], receipt["tip"], receipt["transaction"]
+    protocol.check_header(genesis, header)
+    protocol.check_header(genesis, tip)
+    protocol.check_transaction(genesis, t)
+    require(receipt["history_size"] == tip["height"] > header["height"] and receipt["tx_count"] == header["tx_count"], "proof")
+    require(protocol.proven_root(canonical(t), receipt["tx_index"], header["tx_count"], receipt["tx_proof"]) == header["tx_root"], "proof")
+    root = protocol.proven_root(bytes.fromhex(header["hash"]), header["height"], tip["height"], receipt["history_proof"])
+    require(root == tip["history_root"], "proof")
+
+
+def verdict_on(receipt: Object, genesis: Object, options: dict[str, str]) -> str:
+    chain, t, tip = protocol.genesis_block(genesis)["hash"], receipt["transaction"], receipt["tip"]
+    signed = canonical({k: v for k, v in t.items() if k != "signature"} | {"chain": chain})
+    if not protocol.signed_by(t["from"], t["signature"], signed) or options.get("from", t["from"]) != t["from"]:
+        return NOT_VALID
+    if options.get("trust", tip["hash"]) != tip["hash"]:
+        return NOT_VALID
+    if "finality" not in receipt:
+        return f"VALID by block {tip['height']}" if "trust" in options else NOT_PROVED
+    try:
+        protocol.check_receipt(receipt, genesis, chain, [])
+    except Broken:
+        return NOT_VALID
+    date = time.gmtime(-(-(tip["timestamp"] + 10_000) // 1000))
+    return time.strftime(f"VALID by {date.tm_mday} %b %Y %H:%M:%S UTC", date)
+
+
+# §9.4 The verdict. A comparison returns the differences, or None for one that has no name.
+
+
+def compare_directory(items: list[Object], files: dict[str, bytes]) -> list[Difference]:
+    leaves, found = {item["path"]: item for item in items if "path" in item}, []
+    for path in sorted(set(leaves) | set(files), key=str.encode):
+        if path not in files or path not in leaves or not equals(leaves[path], files[path]):
+            change = "missing" if path not in files else "changed" if path in leaves else "new"
+            found.append({"change": change, "path": path})
+    return found
+
+
+def compare_file(items: list[Object], path: str, content: bytes) -> list[Difference] | None:
+    leaves = [item for item in items if "path" in item]
+    named = [leaf for leaf in leaves if nfc("/" + path).endswith(nfc("/" + leaf["path"]))]
+    if not named:
+        return [] if any(equals(leaf, content) for leaf in leaves) else None
+    leaf = max(named, key=lambda leaf: (leaf["path"].count("/"), ("/" + path).endswith("/" + leaf["path"])))
+    return [] if equals(leaf, content) else [{"change": "changed", "path": leaf["path"]}]
+
+
+def kind_of_change(items: list[Object], lines: list[bytes]) -> str:
+    if not items or not lines:
+        return "missing" if items else "new"
+    for count in 3, 1:
+        for d in range(1, max(len(items), len(lines)) + 1):
+            for change, i, j in ("changed", d, d), ("missing", d, 0), ("new", 0, d):
+                a, b = items[i : i + count], lines[j : j + count]
+                ends = len(items) - i == len(lines) - j >= 0
+                if (len(a) == len(b) == count or ends) and all(map(equals, a, b)):
+                    return change
+    return "changed"
+
+
+def compare_log(items: list[Object], lines: list[bytes]) -> list[Difference]:
+    for n in range(max(len(items), len(lines))):
+        if n >= min(len(items), len(lines)) or not equals(items[n], lines[n]):
+            return [{"change": kind_of_change(items[n:], lines[n:]), "line": n + 1}]
+    return []
+
+
+def compare(file: ReceiptFile, vector: Object) -> list[Difference] | None:
+    first = file.items[0] if file.items else {}
+    is_archive, is_log = file.format == "lp2p-archive/1", file.format == "lp2p-log/1"
+    if "directory" in vector:
+        files = paths_of(vector["directory"])
+        if is_archive:
+            return compare_directory(file.items, files)
+        return compare_directory(file.items, {p: files[p] for p in files if p == first["path"]}) if "path" in first else None
+    if "content" not in vector:
+        return []
+    content = base64.b64decode(vector["content"]["base64"])
+    if is_archive:
+        return compare_file(file.items, vector["content"]["path"], content)
+    if is_log:
+        return compare_log(file.items, lines_of(content, first))
+    if "path" in first:
+        return [] if equals(first, content) else [{"change": "changed", "path": first["path"]}]
+    line = lines_of(content, first if file.number == 1 else {})[file.number - 1 : file.number]
+    return [] if line and equals(first, line[0]) else [{"change": "changed" if line else "missing", "line": file.number}]
+
+
+def judge(vector: Object, genesis: Object) -> tuple[str, list[Difference], int, int]:
+    """The verdict, the differences, the erased items and the damaged line."""
+    try:
+        file = read(vector["receipt"], genesis)
+        for line, receipt in file.receipts[:-1]:
+            if file.format == "lp2p-log/1" and verdict_on(receipt, genesis, {}) == NOT_VALID:
+                raise Damaged(line)
+    except Damaged as damage:
+        return NOT_VALID, [], 0, damage.args[0]
+    erased = sum("erased" in item for item in file.items)
+    verdict = verdict_on(file.receipts[-1][1], genesis, vector.get("options", {})) if file.receipts else NOT_PROVED
+    differences = compare(file, vector) if verdict != NOT_VALID else None
+    if differences != []:
+        return NOT_VALID, differences or [], erased, 0
+    return NOT_PROVED if file.hashes or file.proved < len(file.batches) else verdict, [], erased, 0
+
+
+def main() -> int:
+    with open(sys.argv[1], encoding="utf-8") as f:
+        vectors = json.load(f)
+    wrong = 0
+    for v in vectors["vectors"]:
+        want = v["want"]["genesis"], v.get("differences", []), v.get("erased", 0), v.get("damaged_line", 0)
+        if (got := judge(v, vectors["genesis"])) != want:
+            wrong += 1
+            print(f"{v['name']}: want {want}, got {got}")
+    print(f"{len(vectors['vectors']) - wrong} of {len(vectors['vectors'])} vectors agree")
+    return 1 if wrong else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
