@@ -1,0 +1,184 @@
+// Package archive records a directory or the lines of a log in a few transactions, and verifies
+// them. The chain gets only salted roots. Names, hashes and lines stay in a receipt file, which
+// cannot be made again if it is lost. docs/archives.md is the manual.
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"iter"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/record"
+)
+
+// Sender gets the batches into the chain. A *client.Sender is one. Give that a Dir, so that a batch
+// is recorded only once across a crash.
+type Sender interface {
+	Address() chain.Address
+	Rules(context.Context) (*chain.Rules, error)
+	RecordOnce(ctx context.Context, text string) (*chain.Receipt, error)
+}
+
+// Options has functions that a call reports to, in the caller's goroutine. Each may be nil.
+type Options struct {
+	// LeftOut gets each entry of a directory that is not an item, and a log file's unfinished last line.
+	LeftOut func(path string, why error)
+	// Progress gets the number of items in the receipt file so far.
+	Progress func(items uint64)
+	// Delay gets the reason why the batches of a log have to wait.
+	Delay func(error)
+}
+
+func (o Options) withDefaults() Options {
+	if o.LeftOut == nil {
+		o.LeftOut = func(string, error) {}
+	}
+	if o.Progress == nil {
+		o.Progress = func(uint64) {}
+	}
+	if o.Delay == nil {
+		o.Delay = func(error) {}
+	}
+	return o
+}
+
+// Result is what a receipt file has after a call.
+type Result struct {
+	Items   uint64         // files or lines
+	New     uint64         // those that this call has added
+	Receipt *chain.Receipt // of the last batch that has one, or nil
+}
+
+var (
+	// ErrExists means that the receipt file exists, and is not that of this directory, log, key and chain.
+	ErrExists = errors.New("exists")
+	// ErrEmpty means that a directory has no file to record.
+	ErrEmpty = errors.New("has no files to record")
+	// ErrIncomplete means that an archive is recorded without some files, which could not be read.
+	ErrIncomplete = errors.New("could not be recorded")
+)
+
+func existsf(path, format string, args ...any) error {
+	return fmt.Errorf("%s %w, but %s", path, ErrExists, fmt.Sprintf(format, args...))
+}
+
+// Record records the files in and below a directory as one batch, and waits for its receipt. If the
+// receipt file exists, Record continues with it, so you can repeat the call after any failure.
+//
+// If the receipt file is on the disk, Record returns a Result also with an error.
+func Record(ctx context.Context, s Sender, dir, receiptFile string, o Options) (*Result, error) {
+	o = o.withDefaults()
+	rules, err := s.Rules(ctx)
+	if err != nil {
+		return nil, err
+	}
+	files, err := openTree(dir, receiptFile, o.LeftOut)
+	if err != nil {
+		return nil, err
+	}
+	defer files.close()
+	var differs error
+	f, err := openFile(ctx, receiptFile, record.Archive, s.Address(), nil)
+	if errors.Is(err, fs.ErrNotExist) {
+		f, err = createFile(receiptFile, record.Archive, s.Address(), func(f *file) error { return addFiles(ctx, f, files, o) })
+	} else if err == nil {
+		differs = compareAgain(ctx, f, files)
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer f.close()
+	if err := f.checkChain(rules); err != nil {
+		return nil, err
+	}
+	if differs != nil && (f.Receipt != nil || !errors.Is(differs, ErrExists)) {
+		return nil, differs
+	}
+	if err := proveArchive(ctx, s, f); err != nil { // also if the directory differs: the root may be on its way
+		return &f.Result, err
+	}
+	if differs == nil && files.failed > 0 {
+		return &f.Result, fmt.Errorf("%d of the entries of %s %w: see those that are left out", files.failed, dir, ErrIncomplete)
+	}
+	return &f.Result, differs
+}
+
+func addFiles(ctx context.Context, f *file, files *tree, o Options) error {
+	for e := range files.readable(ctx) {
+		if err := f.add(&record.Leaf{Path: e.Path, SHA256: e.SHA256, Size: e.Size}); err != nil {
+			return err
+		}
+		o.Progress(f.Items)
+	}
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case f.Items == 0 && files.failed > 0:
+		return fmt.Errorf("no file of %s can be read", files.root.Name())
+	case f.Items == 0:
+		return fmt.Errorf("%s %w", files.root.Name(), ErrEmpty)
+	}
+	_, err := f.seal()
+	return err
+}
+
+// readable returns the files that can be read, and reports the others.
+func (t *tree) readable(ctx context.Context) iter.Seq[record.Entry] {
+	return func(yield func(record.Entry) bool) {
+		for e := range t.entries(ctx) {
+			if e.Err == nil && !yield(e) {
+				return
+			}
+		}
+	}
+}
+
+// compareAgain returns an error that matches ErrExists unless an archive has the files of a directory.
+func compareAgain(ctx context.Context, f *file, files *tree) error {
+	if f.Receipt == nil && len(f.waiting) == 0 {
+		return fmt.Errorf("%s is cut off before its batch: get a whole copy, or choose another name", f.path)
+	}
+	r, err := record.NewBatchReader(f.reader(ctx))
+	if err != nil {
+		return err
+	}
+	first := ""
+	l, err := nextItem(r)
+	for e := range files.readable(ctx) {
+		if l == nil || l.Path != e.Path || l.SHA256 != e.SHA256 {
+			if first = e.Path; l != nil {
+				first = min(first, l.Path)
+			}
+			break
+		}
+		l, err = nextItem(r)
+	}
+	if first == "" && l != nil {
+		first = l.Path
+	}
+	if err = errors.Join(ctx.Err(), err); err != nil || first == "" {
+		return err
+	}
+	return existsf(f.path, "records %s as it was before %q changed: to record it as it is, choose another name", files.root.Name(), first)
+}
+
+// proveArchive gets the receipt. If the file has one, the node must confirm its block.
+func proveArchive(ctx context.Context, s Sender, f *file) error {
+	var data string
+	if f.Receipt != nil {
+		data = f.Receipt.Transaction.Data
+	} else {
+		data = f.waiting[0].String()
+	}
+	r, err := s.RecordOnce(ctx, data)
+	if err != nil || f.Receipt != nil && f.Receipt.Header.Hash == r.Header.Hash {
+		return err
+	}
+	if err := f.addReceipt(r); err != nil {
+		return err
+	}
+	return f.sync()
+}

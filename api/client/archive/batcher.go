@@ -1,0 +1,181 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+const (
+	// maxInFlight is how many batches wait for a receipt before the next one grows instead. So an
+	// outage of any length costs a few transactions. Six confirmations need seven.
+	maxInFlight = 8
+	// pause is the time between two syncs of the file, and between two tries of the node.
+	pause = time.Second
+	// patience is how long the node may be away after the input has ended.
+	patience = 30 * time.Second
+	// firstAnswer is how long the input waits for the node at the start.
+	firstAnswer = 2 * time.Second
+)
+
+// batcher seals the lines of a log, and writes the receipts in the order of the batches.
+type batcher struct {
+	Options
+	sender Sender
+	file   *file
+	rules  *chain.Rules // nil until the node has answered
+	input  chan error   // gets why the input has ended, or nil; is nil afterwards
+
+	inputErr error
+	endedAt  time.Time
+	due      bool                  // an interval has passed since the last batch
+	flights  []chan *chain.Receipt // of the batches without a receipt, the oldest first
+	failures chan error
+	running  sync.WaitGroup
+	synced   uint64    // items
+	reported time.Time // when Delay was called; zero after a success
+}
+
+func askForRules(ctx context.Context, s Sender) (*chain.Rules, error) {
+	ctx, cancel := context.WithTimeout(ctx, firstAnswer)
+	defer cancel()
+	return s.Rules(ctx)
+}
+
+// isAway reports whether an error may pass when the node is back.
+func isAway(err error) bool {
+	if p, ok := errors.AsType[*client.Problem](err); ok && (p.Status >= 500 || p.Status == http.StatusTooManyRequests) {
+		return true
+	}
+	return errors.Is(err, client.ErrUndecided) || errors.Is(err, context.DeadlineExceeded) || errors.As(err, new(*client.UnreachableError))
+}
+
+func (b *batcher) run(ctx context.Context) (err error) {
+	ctx, stop := context.WithCancel(ctx)
+	defer b.running.Wait()
+	defer stop()
+	b.failures = make(chan error)
+	blocks, syncs := time.NewTicker(time.Hour), time.NewTicker(pause)
+	defer blocks.Stop()
+	defer syncs.Stop()
+	connected := make(chan *chain.Rules, 1)
+	if b.rules != nil {
+		connected <- b.rules
+	} else {
+		connected = retry(ctx, b, func() (*chain.Rules, error) { return b.sender.Rules(ctx) })
+	}
+	for b.rules = nil; err == nil; {
+		if err := b.advance(ctx); err != nil || b.input == nil && b.rules != nil && len(b.flights) == 0 {
+			return errors.Join(b.inputErr, err)
+		}
+		var oldest chan *chain.Receipt
+		if len(b.flights) > 0 {
+			oldest = b.flights[0]
+		}
+		select {
+		case b.rules = <-connected:
+			blocks.Reset(b.rules.Params.BlockInterval())
+			err = b.file.checkChain(b.rules)
+		case r := <-oldest:
+			b.flights, b.reported, err = b.flights[1:], time.Time{}, b.file.addReceipt(r)
+		case <-blocks.C:
+			b.due = true
+		case <-syncs.C:
+			err = b.sync()
+		case b.inputErr = <-b.input:
+			b.input, b.endedAt = nil, time.Now()
+		case why := <-b.failures:
+			err = b.handle(why)
+		case <-ctx.Done():
+			b.drain()
+			err = context.Cause(ctx)
+		}
+	}
+	return err
+}
+
+// advance seals a batch if it is time, and sends the batches that are not on their way.
+func (b *batcher) advance(ctx context.Context) error {
+	if b.rules == nil {
+		return nil
+	}
+	if (b.due || b.input == nil) && len(b.flights)+len(b.file.waiting) < maxInFlight {
+		b.due = false
+		sealed, err := b.file.seal()
+		if err == nil && sealed {
+			err = b.file.sync()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for _, batch := range b.file.waiting {
+		b.flights = append(b.flights, retry(ctx, b, func() (*chain.Receipt, error) { return b.sender.RecordOnce(ctx, batch.String()) }))
+	}
+	b.file.waiting = nil
+	return nil
+}
+
+// retry calls try in a goroutine until it succeeds, and reports each failure to the batcher.
+func retry[T any](ctx context.Context, b *batcher, try func() (T, error)) chan T {
+	result := make(chan T, 1)
+	b.running.Go(func() {
+		for ctx.Err() == nil {
+			v, err := try()
+			if err == nil {
+				result <- v
+				return
+			}
+			select {
+			case b.failures <- err:
+			case <-ctx.Done():
+			}
+			select {
+			case <-time.After(pause):
+			case <-ctx.Done():
+			}
+		}
+	})
+	return result
+}
+
+// handle returns a failure of the node if it ends the call. None does while lines come, because
+// their program would stop too.
+func (b *batcher) handle(why error) error {
+	if errors.Is(why, context.Canceled) {
+		return nil // run ends by its context
+	}
+	if b.input == nil && (!isAway(why) || time.Since(b.endedAt) > patience) {
+		return why
+	}
+	if time.Since(b.reported) > time.Minute {
+		b.reported = time.Now()
+		b.Delay(why)
+	}
+	return nil
+}
+
+func (b *batcher) sync() error {
+	items := b.file.result().Items
+	if items == b.synced {
+		return b.file.flush() // a receipt, which can be fetched again
+	}
+	b.synced = items
+	b.Progress(items)
+	return b.file.sync()
+}
+
+// drain takes the last lines of a program that has got the same signal.
+func (b *batcher) drain() {
+	if b.input != nil {
+		select {
+		case <-b.input:
+		case <-time.After(pause):
+		}
+	}
+}

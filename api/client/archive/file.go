@@ -1,0 +1,274 @@
+package archive
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"sync"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/chain/record"
+)
+
+// file is a receipt file that this process has locked, and appends to.
+type file struct {
+	*locked
+	waiting []record.Batch // those that were sealed without a receipt before the file was opened, or by seal
+	salts   *bufio.Reader
+
+	mu     sync.Mutex
+	Result                     // guarded by mu
+	to     *record.BatchWriter // nil after close; guarded by mu
+}
+
+func newFile(l *locked) *file {
+	return &file{locked: l, salts: bufio.NewReaderSize(rand.Reader, 16<<10)}
+}
+
+// Write appends. The descriptor is not kept in the BatchWriter, because publish may change it.
+func (f *file) Write(p []byte) (int, error) { return f.f.Write(p) }
+
+// createFile makes a receipt file, which gets its name only with all that fill has added.
+func createFile(path string, format record.Format, from chain.Address, fill func(*file) error) (*file, error) {
+	l, err := lockPartial(path, 0o666)
+	if err != nil {
+		return nil, err
+	}
+	f := newFile(l)
+	f.to = record.NewBatchWriter(f, format, from)
+	if err = checkFree(path); err == nil {
+		err = fill(f)
+	}
+	if err == nil {
+		err = f.flush()
+	}
+	if err == nil {
+		err = checkFree(path)
+	}
+	if err == nil {
+		err = l.publish(path)
+	}
+	if err != nil {
+		l.discard()
+		return nil, err
+	}
+	return f, nil
+}
+
+func checkFree(path string) error {
+	if _, err := os.Lstat(path); err == nil {
+		return fmt.Errorf("%s %w: choose another name, or remove the file", path, ErrExists)
+	}
+	return nil
+}
+
+// openFile continues a receipt file. It gives each leaf to visit, unless that is nil.
+func openFile(ctx context.Context, path string, format record.Format, from chain.Address, visit func(*record.Leaf) error) (*file, error) {
+	l, err := lockExisting(path)
+	if err != nil {
+		return nil, err
+	}
+	f := newFile(l)
+	if err := f.load(ctx, format, from, visit); err != nil {
+		_ = l.f.Close() // nothing is buffered
+		return nil, err
+	}
+	return f, nil
+}
+
+func (f *file) load(ctx context.Context, format record.Format, from chain.Address, visit func(*record.Leaf) error) error {
+	r, err := record.NewBatchReader(f.reader(ctx))
+	switch {
+	case errors.As(err, new(*record.DamageError)), err == nil && r.Format() != format:
+		return existsf(f.path, "line 1 does not have the format %s: choose another name", format)
+	case err != nil:
+		return err
+	case r.From() != from:
+		return existsf(f.path, "belongs to the key %s: sign with that key, or choose another name", r.From())
+	}
+	for err == nil {
+		var l *record.Leaf
+		if l, err = r.Next(); err == nil {
+			if f.Items++; visit != nil {
+				err = visit(l)
+			}
+		}
+	}
+	damage, damaged := errors.AsType[*record.DamageError](err)
+	f.to, f.waiting, f.Receipt = r.Continue(f), r.Waiting(), r.Receipt()
+	switch {
+	case damaged && (!damage.Cut || format == record.Archive && f.to.Open() > 0):
+		return fmt.Errorf("%s is damaged in %w; use another copy, or choose another name", f.path, err)
+	case !damaged && !errors.Is(err, io.EOF):
+		return err
+	}
+	return f.prepareEnd(ctx, damaged)
+}
+
+// prepareEnd makes the file end with a whole line in UTF-8, and syncs it: a process that was killed
+// may have written a batch that is not on the disk yet.
+func (f *file) prepareEnd(ctx context.Context, cut bool) error {
+	var start [2]byte
+	if _, err := f.f.ReadAt(start[:], 0); err != nil {
+		return err
+	}
+	if isUTF16 := start[0] >= 0xfe || start[0] == 0 || start[1] == 0; isUTF16 {
+		if err := f.rewrite(func(to io.Writer) error {
+			_, err := io.Copy(to, input.NewReader(f.reader(ctx)))
+			return err
+		}); err != nil {
+			return err
+		}
+	}
+	whole, size, err := wholeLines(f.f)
+	if err == nil && cut {
+		err = f.f.Truncate(whole)
+	}
+	if err == nil {
+		_, err = f.f.Seek(0, io.SeekEnd)
+	}
+	if err == nil && !cut && whole < size {
+		_, err = f.f.WriteString("\n")
+	}
+	if err != nil {
+		return err
+	}
+	return f.f.Sync()
+}
+
+// wholeLines returns the size of a file up to its last line end, and its size.
+func wholeLines(f *os.File) (whole, size int64, err error) {
+	info, err := f.Stat()
+	if err != nil {
+		return 0, 0, err
+	}
+	block := make([]byte, 64<<10)
+	for end := info.Size(); end > 0; {
+		start := max(0, end-int64(len(block)))
+		if _, err := f.ReadAt(block[:end-start], start); err != nil {
+			return 0, 0, err
+		}
+		if i := bytes.LastIndexByte(block[:end-start], '\n'); i >= 0 {
+			return start + int64(i) + 1, info.Size(), nil
+		}
+		end = start
+	}
+	return 0, info.Size(), nil
+}
+
+// reader reads the file from its start, until ctx ends.
+func (l *locked) reader(ctx context.Context) io.Reader {
+	return untilDone(ctx, io.NewSectionReader(l.f, 0, math.MaxInt64))
+}
+
+type readerFunc func([]byte) (int, error)
+
+func (read readerFunc) Read(p []byte) (int, error) { return read(p) }
+
+func untilDone(ctx context.Context, r io.Reader) io.Reader {
+	return readerFunc(func(p []byte) (int, error) {
+		if err := ctx.Err(); err != nil {
+			return 0, err
+		}
+		return r.Read(p)
+	})
+}
+
+// nextItem returns the next leaf that is not erased, or nil at the end.
+func nextItem(r *record.BatchReader) (*record.Leaf, error) {
+	for {
+		if l, err := r.Next(); errors.Is(err, io.EOF) {
+			return nil, nil
+		} else if err != nil || !l.IsErased() {
+			return l, err
+		}
+	}
+}
+
+// checkChain returns an error if the file has receipts of another chain.
+func (f *file) checkChain(rules *chain.Rules) error {
+	if f.Receipt == nil || rules.VerifyTransactions([]*chain.Transaction{chain.NewTransaction(f.Receipt.Transaction)}) == nil {
+		return nil
+	}
+	return existsf(f.path, "is not signed for chain %s: use a node of its chain, or choose another name", rules.Params.ChainID)
+}
+
+// write runs a function that uses f.to, unless the file is closed.
+func (f *file) write(do func() error) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.to == nil {
+		return os.ErrClosed
+	}
+	return do()
+}
+
+// add gives a leaf its salt, and writes it.
+func (f *file) add(l *record.Leaf) error {
+	return f.write(func() error {
+		_, err := io.ReadFull(f.salts, l.Salt[:])
+		if err == nil {
+			err = f.to.Add(l)
+		}
+		if err == nil {
+			f.Items, f.New = f.Items+1, f.New+1
+		}
+		return err
+	})
+}
+
+// seal adds the batch of the open leaves to f.waiting, if there are any. Sync before you send it.
+func (f *file) seal() (sealed bool, err error) {
+	err = f.write(func() error {
+		if f.to.Open() == 0 {
+			return nil
+		}
+		b, err := f.to.Seal()
+		f.waiting, sealed = append(f.waiting, b), true
+		return err
+	})
+	return sealed, err
+}
+
+func (f *file) addReceipt(r *chain.Receipt) error {
+	return f.write(func() error {
+		f.Receipt = r
+		return f.to.AddReceipt(r)
+	})
+}
+
+func (f *file) flush() error { return f.write(func() error { return f.to.Flush() }) }
+
+// sync lets other goroutines add leaves while it waits for the disk.
+func (f *file) sync() error {
+	if err := f.flush(); err != nil {
+		return err
+	}
+	return f.f.Sync()
+}
+
+func (f *file) result() *Result {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return new(f.Result)
+}
+
+// close writes what is buffered, and releases the lock.
+func (f *file) close() error {
+	return f.write(func() error {
+		to := f.to
+		f.to = nil
+		if err := to.Flush(); err != nil {
+			_ = f.f.Close() // the first error says more
+			return err
+		}
+		return errors.Join(f.f.Sync(), f.f.Close())
+	})
+}

@@ -1,0 +1,129 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"path"
+	"strings"
+
+	"golang.org/x/text/unicode/norm"
+
+	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/chain/record"
+)
+
+// ErrNoItem means that a receipt file does not have an item.
+var ErrNoItem = errors.New("has no item")
+
+// Extract returns the proof of one item, which shows no other. The item is the path of a file below
+// the recorded directory, or the number of a line of a log.
+func Extract(ctx context.Context, receiptFile, item string) ([]byte, error) {
+	f, err := os.Open(receiptFile)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	var proof []byte
+	err = withItems(ctx, &locked{f, receiptFile}, []string{item}, func(r *record.BatchReader, numbers []uint64) (err error) {
+		proof, err = r.Extract(numbers[0])
+		return err
+	})
+	return proof, err
+}
+
+// Erase leaves only the salted hashes of some items in a receipt file. The other items still verify.
+// It changes the file completely or not at all. Items are named as for Extract.
+func Erase(ctx context.Context, receiptFile string, items ...string) error {
+	l, err := lockExisting(receiptFile)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = l.f.Close() }() // rewrite has synced it
+	return withItems(ctx, l, items, func(r *record.BatchReader, numbers []uint64) error {
+		return l.rewrite(func(to io.Writer) error { return r.Erase(to, numbers...) })
+	})
+}
+
+// withItems finds items, and calls do with their numbers and a reader at the start of the file.
+func withItems(ctx context.Context, l *locked, items []string, do func(*record.BatchReader, []uint64) error) error {
+	r, err := record.NewBatchReader(l.reader(ctx))
+	var numbers []uint64
+	if err == nil && r.Format() == record.Log {
+		numbers, err = findLines(r, items)
+	} else if err == nil {
+		numbers, err = findFiles(r, items)
+	}
+	if err == nil {
+		r, err = record.NewBatchReader(l.reader(ctx))
+	}
+	if err == nil {
+		err = do(r, numbers)
+	}
+	switch {
+	case errors.Is(err, ErrNoItem):
+		return fmt.Errorf("%s %w", l.path, err)
+	case errors.As(err, new(*record.DamageError)):
+		return fmt.Errorf("%s is damaged, or not the receipt file of an archive or a log: %w", l.path, err)
+	}
+	return err
+}
+
+func findLines(r *record.BatchReader, items []string) (numbers []uint64, err error) {
+	var highest, lines uint64
+	for _, item := range items {
+		n, err := input.Uint(item, 1, math.MaxUint64)
+		if err != nil {
+			return nil, fmt.Errorf("%w %.60q: give the number of a line of the log, from 1", ErrNoItem, item)
+		}
+		numbers, highest = append(numbers, n), max(highest, n)
+	}
+	for ; lines < highest; lines++ {
+		if _, err := r.Next(); errors.Is(err, io.EOF) {
+			return nil, fmt.Errorf("%w %d: its last line has the number %d", ErrNoItem, highest, lines)
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	return numbers, nil
+}
+
+// findFiles takes a path as it is typed, or else with the separators and Unicode form of a leaf.
+func findFiles(r *record.BatchReader, items []string) (numbers []uint64, err error) {
+	spellings := func(item string) []string {
+		return []string{path.Clean(item), norm.NFC.String(path.Clean(item)), norm.NFC.String(path.Clean(strings.ReplaceAll(item, `\`, "/")))}
+	}
+	found := map[string]uint64{}
+	for _, item := range items {
+		for _, s := range spellings(item) {
+			found[s] = 0
+		}
+	}
+	for n := uint64(1); ; n++ {
+		l, err := r.Next()
+		if errors.Is(err, io.EOF) {
+			break
+		} else if err != nil {
+			return nil, err
+		}
+		if _, wanted := found[l.Path]; wanted {
+			found[l.Path] = n
+		}
+	}
+	for _, item := range items {
+		var number uint64
+		for _, s := range spellings(item) {
+			if number = found[s]; number > 0 {
+				break
+			}
+		}
+		if number == 0 {
+			return nil, fmt.Errorf("%w %q, or it is erased: give the path of a file below the recorded directory, without the name of that directory", ErrNoItem, item)
+		}
+		numbers = append(numbers, number)
+	}
+	return numbers, nil
+}

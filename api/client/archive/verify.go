@@ -1,0 +1,65 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/lp2pnode/lp2pnode/chain/record"
+)
+
+// VerifyOptions are what you trust, and what you demand of a receipt file.
+type VerifyOptions struct {
+	record.Options // without File
+
+	// Text, if not nil, is read in place of the receipt file.
+	Text io.Reader
+	// VerifyReceipt is as in record.BatchOptions.
+	VerifyReceipt func(receipt []byte, o record.Options) (record.Verdict, error)
+	// LeftOut, if not nil, gets each entry of the directory that is no file or cannot be read.
+	LeftOut func(path string, why error)
+}
+
+// Verify returns the verdict on the receipt file of an archive, a log or one item. Unless path is
+// empty, the directory, file or log there must be on record. An error means that there is no verdict.
+func Verify(ctx context.Context, receiptFile, path string, o VerifyOptions) (*record.BatchVerdict, error) {
+	if o.Text == nil {
+		f, err := os.Open(receiptFile)
+		if err != nil {
+			return nil, err
+		}
+		defer f.Close()
+		o.Text = f
+	}
+	o.Name = cmp.Or(o.Name, receiptFile)
+	batch := record.BatchOptions{Options: o.Options, ContentName: path, VerifyReceipt: o.VerifyReceipt}
+	switch info, err := os.Stat(path); {
+	case path == "":
+	case err != nil:
+		return nil, err
+	case info.IsDir():
+		files, err := openTree(path, receiptFile, Options{LeftOut: o.LeftOut}.withDefaults().LeftOut)
+		if err != nil {
+			return nil, err
+		}
+		defer files.close()
+		batch.Directory = files.entries(ctx)
+	default:
+		f, err := os.Open(path)
+		if err != nil {
+			return nil, err
+		}
+		defer f.Close()
+		if path, err = filepath.Abs(path); err != nil {
+			return nil, err
+		}
+		batch.Content, batch.ContentPath = untilDone(ctx, f), filepath.ToSlash(path)
+	}
+	verdict, err := record.VerifyBatch(untilDone(ctx, o.Text), batch)
+	if ctx.Err() != nil { // the directory may have ended early
+		return nil, ctx.Err()
+	}
+	return verdict, err
+}

@@ -1,0 +1,18 @@
+package client
+
+import (
+	"context"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// Address returns the address of the Sender's key.
+func (s *Sender) Address() chain.Address { return s.from }
+
+// Rules asks the node for the rules of its chain. It fails if the Sender may not sign for that chain.
+func (s *Sender) Rules(ctx context.Context) (*chain.Rules, error) { return s.fetchRules(ctx) }
+
+// RecordOnce is like Record, but uses SendOptions.Once. So you can repeat it after an error.
+func (s *Sender) RecordOnce(ctx context.Context, text string) (*chain.Receipt, error) {
+	return s.record(ctx, SendOptions{Once: true}, text)
+}
