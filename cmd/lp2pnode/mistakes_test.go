@@ -56,7 +56,7 @@ func TestMistakesNameTheCure(t *testing.T) {
 		{"the program's removal", "uninstall", "stop the node, and delete the program"},
 		{"an upgrade", "upgrade", "install the new release"},
 		{"the removal of a key", "key delete bob", "lp2pnode key show NAME"},
-		{"one receipt for a directory", "record . --receipt all.json", "--receipt is for one file"},
+		{"a log without its receipt file", "record --lines", "pass --receipt FILE"},
 		{"a negative amount", "send default -5", "AMOUNT must be positive"},
 		{"no passphrase", "key new", "or pass --no-passphrase"},
 		{"a missing argument", "backup", "DIR is missing; see lp2pnode backup --help"},

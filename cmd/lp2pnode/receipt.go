@@ -33,7 +33,7 @@ published. The command then does not wait.`,
 	}
 	cmd.Flags().StringVar(&out, "out", "", "New `FILE` for the receipt. Without it, the command prints the receipt.")
 	cmd.Flags().StringVar(&at, "at", "", "Make the receipt lead to the `BLOCK` with this height or hash.")
-	return c.withNode(cmd, func(ctx context.Context, node *client.Client, args []string) error {
+	return c.withNode(group(cmd, newExtract(c), newErase(c)), func(ctx context.Context, node *client.Client, args []string) error {
 		id, err := parseID(args[0])
 		if err != nil {
 			return err
@@ -98,11 +98,19 @@ func (w *waiter) writeReceipt(ctx context.Context, path string) (*receiptFile, e
 	if err != nil {
 		return nil, err
 	}
-	f := &receiptFile{File: path, Transaction: w.id, Tip: r.Tip.Cursor(), Final: r.Finality != nil, genesis: "FILE", recoveries: recoveriesOf(r), chosen: w.at != ""}
-	if status, err := localStatus(ctx, w.node); err == nil && status.DataDir != "" {
+	f := describeReceipt(ctx, w.node, path, r)
+	f.chosen = w.at != ""
+	return f, newfile.Write(path, r.Canonical(), 0o666)
+}
+
+// describeReceipt returns what to say about a receipt in a file.
+func describeReceipt(ctx context.Context, api *client.Client, path string, r *chain.Receipt) *receiptFile {
+	id := chain.NewTransaction(r.Transaction).ID()
+	f := &receiptFile{File: path, Transaction: id, Tip: r.Tip.Cursor(), Final: r.Finality != nil, genesis: "FILE", recoveries: recoveriesOf(r)}
+	if status, err := localStatus(ctx, api); err == nil && status.DataDir != "" {
 		f.genesis = filepath.Join(status.DataDir, node.GenesisFile)
 	}
-	return f, newfile.Write(path, r.Canonical(), 0o666)
+	return f
 }
 
 // recoveriesOf returns the hashes of the recoveries in the proof of a receipt.

@@ -16,6 +16,9 @@ import (
 // maxChunkBytes bounds the records of a directory that are in memory at a time.
 const maxChunkBytes = 16 << 20
 
+// manyFiles is the size of a directory from which the command suggests an archive.
+const manyFiles = 1000
+
 // recordedFile is the JSON of a file of a directory that is recorded or pending.
 type recordedFile struct {
 	File   string           `json:"file"`
@@ -36,9 +39,6 @@ type directoryReport struct {
 
 // recordDirectory records the files of a directory, and names the other entries.
 func (r *recorder) recordDirectory(ctx context.Context, path string) error {
-	if r.receipt != "" {
-		return usagef("--receipt is for one file: record the directory without it, and pass the id of a record to lp2pnode receipt")
-	}
 	dir, err := walk.Open(path)
 	if err != nil {
 		return asUsage(err)
@@ -53,6 +53,9 @@ func (r *recorder) recordDirectory(ctx context.Context, path string) error {
 	}
 	if err := r.prepare(ctx, &chain.Transaction{}); err != nil {
 		return err
+	}
+	if len(entries) >= manyFiles && !r.embed {
+		r.progress("").note(fmt.Sprintf("This makes %s with public names. To make one record for all files, pass --receipt FILE.", count(len(entries), "record")))
 	}
 	r.once = !r.again
 	report := &directoryReport{line: r.progress("reading"), listed: []recordedFile{}}

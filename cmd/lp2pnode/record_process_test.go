@@ -33,7 +33,7 @@ import (
 )
 
 // homeWith returns a new data directory that has only a key.
-func homeWith(t *testing.T, key keys.Key) string {
+func homeWith(t testing.TB, key keys.Key) string {
 	dir := t.TempDir()
 	if _, err := keys.Open(filepath.Join(dir, "keys")).Add("default", key, keys.Passphrase{}); err != nil {
 		t.Fatal(err)

@@ -1,8 +1,9 @@
 // Command bench runs the benchmarks and prints a table: the result, the reference that ran
 // at the same time, their ratio, the goal, and whether it is met.
 //
-//	go run ./deploy/bench          all, about five minutes on an idle machine
-//	go run ./deploy/bench -check   those that also work on a busy machine; fails if one misses its goal
+//	go run ./deploy/bench                 all, about ten minutes on an idle machine
+//	go run ./deploy/bench -only Archive   those whose names match
+//	go run ./deploy/bench -check          those that also work on a busy machine; fails if one misses its goal
 //
 // Run it in the root of the repository.
 package main
@@ -17,6 +18,7 @@ import (
 	"os/signal"
 	"regexp"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -24,20 +26,24 @@ import (
 
 func main() {
 	check := flag.Bool("check", false, "run only benchmarks that also work on a busy machine, and fail if one misses its goal")
+	only := flag.String("only", "", "run only the suites that have a benchmark with this text in its name")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	if err := run(ctx, *check); err != nil {
+	if err := run(ctx, *check, *only); err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		os.Exit(1)
 	}
 }
 
 // run prints the table. With check, a missed goal is an error.
-func run(ctx context.Context, check bool) error {
+func run(ctx context.Context, check bool, only string) error {
 	suites := stable()
 	if !check {
 		suites = append(suites, timed()...)
+	}
+	if suites = slices.DeleteFunc(suites, func(s suite) bool { return !strings.Contains(s.bench, only) }); len(suites) == 0 {
+		return fmt.Errorf("no benchmark has %q in its name", only)
 	}
 	fmt.Printf("%s, %s/%s, %d processors, %s, commit %s, %s\n\n", processor(), runtime.GOOS, runtime.GOARCH,
 		runtime.NumCPU(), runtime.Version(), commit(ctx), time.Now().UTC().Format(time.DateTime))
@@ -257,5 +263,6 @@ func timed() []suite {
 			{what: "from acceptance until all nodes have the block, median, ms", run: "BenchmarkNetwork", result: "p50-ms", reference: "base-p50-ms", max: 3000},
 			{what: "the same, 99th percentile, ms", run: "BenchmarkNetwork", result: "p99-ms", max: 8000},
 		}},
+		archives(),
 	}
 }

@@ -1,0 +1,76 @@
+package main
+
+import (
+	"errors"
+	"io/fs"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lp2pnode/lp2pnode/api/client/archive"
+	"github.com/lp2pnode/lp2pnode/node/newfile"
+)
+
+const aboutItems = `
+
+FILE is the receipt file of an archive or a log. ITEM is the path of a file below the recorded
+directory, or the number of a line. The command needs no node.`
+
+func newExtract(c *cli) *cobra.Command {
+	var out string
+	cmd := &cobra.Command{
+		Use:     "extract FILE ITEM",
+		Short:   "Get the proof of one file of an archive, or of one line of a log.",
+		Long:    "Get the proof of one file of an archive, or of one line of a log. It is a small receipt for\nlp2pnode verify, and shows no other item." + aboutItems,
+		Example: "  lp2pnode receipt extract archive.jsonl 2025/report.pdf --out report.json\n  lp2pnode receipt extract app.jsonl 1207",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := newfile.Check(out); out != "" && err != nil {
+				return usagef("--out: %w", err)
+			}
+			proof, err := archive.Extract(cmd.Context(), args[0], args[1])
+			if err != nil {
+				return itemError(err)
+			}
+			if out == "" {
+				_, err := c.out.Write(append(proof, '\n'))
+				return err
+			}
+			if err := newfile.Write(out, proof, 0o666); err != nil {
+				return err
+			}
+			return c.showf(map[string]string{"file": out, "item": args[1]}, "wrote %s\n", out)
+		},
+	}
+	cmd.Flags().StringVar(&out, "out", "", "New `FILE` for the proof. Without it, the command prints the proof.")
+	return c.withJSON(cmd)
+}
+
+func newErase(c *cli) *cobra.Command {
+	return c.withJSON(&cobra.Command{
+		Use:   "erase FILE ITEM...",
+		Short: "Erase files or lines from the receipt file of an archive or a log.",
+		Long: `Erase files or lines from the receipt file of an archive or a log. Only a salted hash stays, so
+the other items still verify. You cannot undo this. The command does not change copies of FILE,
+the recorded directory or the log.` + aboutItems,
+		Example: "  lp2pnode receipt erase archive.jsonl staff/2019.csv\n  lp2pnode receipt erase app.jsonl 1207 1208",
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) < 2 {
+				return usagef("%s is missing; see lp2pnode receipt erase --help", []string{"FILE", "ITEM"}[len(args)])
+			}
+			return nil
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := archive.Erase(cmd.Context(), args[0], args[1:]...); err != nil {
+				return itemError(err)
+			}
+			return c.showf(map[string]any{"file": args[0], "erased": args[1:]},
+				"erased %s from %s\nRemove an erased file from its directory. In a log, replace the text of an erased line, but keep the line.\n", count(len(args)-1, "item"), args[0])
+		},
+	})
+}
+
+func itemError(err error) error {
+	if errors.Is(err, archive.ErrNoItem) || errors.Is(err, fs.ErrNotExist) {
+		return asUsage(err)
+	}
+	return err
+}

@@ -1,0 +1,193 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"runtime/debug"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/api/client/archive"
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// batchFlags are the flags of record for archives and logs.
+type batchFlags struct {
+	lines bool // --lines
+}
+
+func (b *batchFlags) addFlags(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&b.lines, "lines", false, "Record the lines of standard input or FILE as a log, into the file of --receipt.")
+}
+
+// isBatch reports whether the command records an archive or a log. info is that of FILE, or nil.
+func (r *recorder) isBatch(info fs.FileInfo) bool {
+	return r.batch.lines || r.receipt != "" && info != nil && info.IsDir()
+}
+
+// recordedBatch is the JSON of an archive or a log: that of its last batch, and the counts.
+type recordedBatch struct {
+	*sent
+	Items uint64 `json:"items"` // files or lines in the receipt file
+	New   uint64 `json:"new"`   // those that this command has added
+}
+
+// recordBatch is record DIR --receipt, and record --lines.
+func (r *recorder) recordBatch(ctx context.Context, path string) error {
+	switch {
+	case r.text+r.replace+r.resume != "" || r.embed:
+		return usagef("an archive or a log has only a root in the chain: leave out --text, --embed, --replace and --resume")
+	case r.again:
+		return usagef("each new file of --receipt makes a new record: leave out --again")
+	case r.receipt == "":
+		return usagef("--lines needs a file for the lines and their proofs: pass --receipt FILE")
+	}
+	defer r.collectSooner()()
+	line, thing, record := r.progress("recording"), "file", r.recordArchive
+	if r.batch.lines {
+		thing, record = "line", r.recordLog
+	}
+	result, err := record(ctx, path, archive.Options{
+		LeftOut: func(path string, why error) { line.note(fmt.Sprintf("left out %q: %v", path, why)) },
+		Delay:   func(why error) { line.note("The lines wait in " + r.receipt + ". Trying again: " + oneLine(why)) },
+		Progress: func(items uint64) {
+			if line.width > 0 && time.Since(line.shown) > progressInterval {
+				line.shown = time.Now()
+				line.line("read " + count(items, thing))
+			}
+		},
+	})
+	line.end()
+	if result != nil && (err == nil || errors.Is(err, archive.ErrIncomplete)) {
+		return cmp.Or(r.showBatch(ctx, result, thing, path), err)
+	}
+	if errors.Is(err, archive.ErrExists) || errors.Is(err, archive.ErrEmpty) {
+		return asUsage(err)
+	}
+	if result != nil {
+		line.note(fmt.Sprintf("%s has %s, but not all receipts yet. To get them, %s", r.receipt, count(result.Items, thing), r.howToFinish(path)))
+	}
+	return err
+}
+
+// collectSooner lowers the peak of memory, most of which is the names of one directory. It returns
+// the function that undoes this.
+func (c *cli) collectSooner() func() {
+	if c.env.get("GOGC") != "" {
+		return func() {}
+	}
+	before := debug.SetGCPercent(50)
+	return func() { debug.SetGCPercent(before) }
+}
+
+func (r *recorder) howToFinish(path string) string {
+	if info, err := os.Stat(path); r.batch.lines && (err != nil || !info.Mode().IsRegular()) {
+		return fmt.Sprintf("go on with the log, or run lp2pnode record --lines --receipt %s --key %s%s < %s", pathArgument(r.receipt), r.key.Address(), r.nodeFlags(), os.DevNull)
+	}
+	return "repeat the command."
+}
+
+// archiveSender sends the root of an archive like any record of the command, with its progress.
+type archiveSender struct {
+	*client.Sender
+	command *recorder
+}
+
+func (s archiveSender) Rules(context.Context) (*chain.Rules, error) { return s.command.rules, nil }
+
+func (s archiveSender) RecordOnce(ctx context.Context, data string) (*chain.Receipt, error) {
+	r := s.command
+	r.once = true
+	result := r.sendAll(ctx, chain.Transaction{Data: data})[0]
+	if result.Err != nil {
+		return nil, r.explainBalance(ctx, result.Err)
+	}
+	return newWaiter(r.cli, r.node, result.Transaction.ID()).receipt(ctx)
+}
+
+func (r *recorder) recordArchive(ctx context.Context, dir string, o archive.Options) (*archive.Result, error) {
+	if err := r.prepare(ctx, &chain.Transaction{}); err != nil {
+		return nil, err
+	}
+	return archive.Record(ctx, archiveSender{r.library, r}, dir, r.receipt, o)
+}
+
+func (r *recorder) recordLog(ctx context.Context, path string, o archive.Options) (*archive.Result, error) {
+	info, err := os.Stat(path)
+	isStdin := path == "" || path == "-" && err != nil
+	switch {
+	case isStdin:
+	case err != nil:
+		return nil, asUsage(err)
+	case info.IsDir():
+		return nil, usagef("%s is a directory: to record its files, leave out --lines", path)
+	}
+	s, err := r.logSender(ctx)
+	switch {
+	case err != nil:
+		return nil, err
+	case isStdin:
+		return archive.RecordLines(ctx, s, r.in, r.receipt, o)
+	case info.Mode().IsRegular():
+		return archive.RecordLog(ctx, s, path, r.receipt, o)
+	}
+	pipe, err := os.Open(path)
+	if err != nil {
+		return nil, asUsage(err)
+	}
+	defer pipe.Close()
+	return archive.RecordLines(ctx, s, pipe, r.receipt, o)
+}
+
+// logSender is like prepare, but asks no node: a log also begins while the node is away. The Sender
+// gives up early, so that the user hears of that. Package archive tries again.
+func (r *recorder) logSender(ctx context.Context) (*client.Sender, error) {
+	r.once = true
+	cfg := client.SenderConfig{RetryFor: 5 * time.Second}
+	if r.fee != "" {
+		fee, err := parseUnits(r.fee)
+		if err != nil {
+			return nil, usagef("--fee: %w", err)
+		}
+		cfg.Fee = &fee
+	}
+	if r.options.genesisFile != "" {
+		cfg.Genesis = genesisHash(r.options.node.Params)
+	}
+	entry, err := r.keys.choose(r.keyName)
+	if err != nil {
+		return nil, err
+	}
+	if r.key, err = r.keys.unlock(ctx, entry); err != nil {
+		return nil, err
+	}
+	cfg.Dir = r.outboxDir()
+	return client.NewSender(r.node, r.key.Private(), cfg), nil
+}
+
+func (r *recorder) showBatch(ctx context.Context, result *archive.Result, thing, path string) error {
+	answer := recordedBatch{Items: result.Items, New: result.New}
+	if result.Receipt == nil {
+		return r.showf(answer, "%s has no lines yet\n", r.receipt)
+	}
+	tx := chain.NewTransaction(result.Receipt.Transaction)
+	answer.sent = newSent(client.Sent{State: client.SendRecorded, Transaction: tx, Reused: result.New == 0})
+	answer.Receipt = describeReceipt(ctx, r.node, r.receipt, result.Receipt)
+	if info, err := os.Stat(path); err == nil && (info.IsDir() || info.Mode().IsRegular()) {
+		answer.Receipt.recorded = path
+	}
+	return show(r.cli, func(out *printer, b recordedBatch) {
+		out.row("transaction", b.ID)
+		out.row("from", tx.From)
+		out.row(thing+"s", fmt.Sprintf("%d, of which %d are new", b.Items, b.New))
+		out.row("state", b.State)
+		printReceiptFile(out, b.Receipt)
+		out.printf("\nKeep a copy of %s. The chain has only its root, so nobody can make it again.\n", r.receipt)
+	})(answer, nil)
+}
