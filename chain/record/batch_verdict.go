@@ -251,7 +251,7 @@ func (c *comparison) override(result Result, summary string) {
 	case c.Result == Valid && c.Format == Log:
 		c.Basis = fmt.Sprintf("Up to line %d, the log in %s was %s. %s", c.Items-c.Unproved, c.Name, c.onRecordBy(), c.Basis)
 	case c.Result == Valid:
-		c.Basis = fmt.Sprintf("What %s has was %s. %s", c.Name, c.onRecordBy(), c.Basis)
+		c.Basis = fmt.Sprintf("The content of %s was %s. %s", c.Name, c.onRecordBy(), c.Basis)
 	default:
 		c.Basis = fmt.Sprintf("%s itself is not proved yet: %s. %s", c.Name, c.Summary, c.Basis)
 	}

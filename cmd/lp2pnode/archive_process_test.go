@@ -99,7 +99,7 @@ func TestArchiveOfGoSourceNamesThreeChanges(t *testing.T) {
 	nodetest.Await(t, "the root in a block", func() bool { return len(n.transactions()) > 0 })
 	_ = killed.Process.Kill() // it may have ended
 	_ = killed.Wait()
-	n.expect(n.command("record", dir, "--receipt", receipt), 0, "recorded", "of which 0 are new")
+	n.expect(n.command("record", dir, "--receipt", receipt), 0, "recorded", "(0 new)")
 	if txs := n.transactions(); len(txs) != 1 {
 		t.Errorf("want one transaction, got %d", len(txs))
 	}

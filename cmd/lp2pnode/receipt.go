@@ -30,6 +30,15 @@ until the transaction is final there, and elsewhere until it has 6 confirmations
 With --at, the receipt leads to a later block of your choice, such as one whose hash was
 published. The command then does not wait.`,
 		Example: "  lp2pnode receipt ID --out report.json\n  lp2pnode receipt ID --at HASH --out report.json",
+		Args: func(_ *cobra.Command, args []string) error { // checkArgs would take the second for a command
+			switch {
+			case len(args) == 0:
+				return usagef("ID is missing; see lp2pnode receipt --help")
+			case len(args) > 1:
+				return usagef("unexpected argument %.60q after %.64q%s; see lp2pnode receipt --help", args[1], args[0], didYouMean(args[0], []string{"erase", "extract"}))
+			}
+			return nil
+		},
 	}
 	cmd.Flags().StringVar(&out, "out", "", "New `FILE` for the receipt. Without it, the command prints the receipt.")
 	cmd.Flags().StringVar(&at, "at", "", "Make the receipt lead to the `BLOCK` with this height or hash.")

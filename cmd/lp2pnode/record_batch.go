@@ -49,11 +49,11 @@ func (r *recorder) recordBatch(ctx context.Context, path string) error {
 		return usagef("--lines needs a file for the lines and their proofs: pass --receipt FILE")
 	}
 	defer r.collectSooner()()
-	line, thing, record := r.progress("recording"), "file", r.recordArchive
+	line, thing, run := r.progress("recording"), "file", r.recordArchive
 	if r.batch.lines {
-		thing, record = "line", r.recordLog
+		thing, run = "line", r.recordLog
 	}
-	result, err := record(ctx, path, archive.Options{
+	result, err := run(ctx, path, archive.Options{
 		LeftOut: func(path string, why error) { line.note(fmt.Sprintf("left out %q: %v", path, why)) },
 		Delay:   func(why error) { line.note("The lines wait in " + r.receipt + ". Trying again: " + oneLine(why)) },
 		Progress: func(items uint64) {
@@ -185,7 +185,7 @@ func (r *recorder) showBatch(ctx context.Context, result *archive.Result, thing,
 	return show(r.cli, func(out *printer, b recordedBatch) {
 		out.row("transaction", b.ID)
 		out.row("from", tx.From)
-		out.row(thing+"s", fmt.Sprintf("%d, of which %d are new", b.Items, b.New))
+		out.row(thing+"s", fmt.Sprintf("%d (%d new)", b.Items, b.New))
 		out.row("state", b.State)
 		printReceiptFile(out, b.Receipt)
 		out.printf("\nKeep a copy of %s. The chain has only its root, so nobody can make it again.\n", r.receipt)

@@ -2,7 +2,7 @@ package main
 
 // archives returns the benchmarks of archives and logs. The limit of a time is that of sha256sum
 // over the same files, plus two block intervals.
-func archives() suite {
+func archives() []suite {
 	const lines, tool = "BenchmarkArchive/lines", "Linux and sha256sum"
 	var rows []row
 	for _, files := range []struct{ what, name string }{
@@ -16,9 +16,9 @@ func archives() suite {
 			row{what: "the same: growth of the chain, bytes", run: run, result: "chain-B", max: 2000, needs: tool},
 		)
 	}
-	return suite{"./cmd/lp2pnode", "BenchmarkArchive", "1x", append(rows,
+	return []suite{{"./cmd/lp2pnode", "BenchmarkArchive", "1x", append(rows,
 		row{what: "log: 5,000,000 lines of 100 bytes until the last receipt, per second", run: lines, result: "per-s", min: 200_000, needs: tool},
 		row{what: "the same: verify, per second", run: lines, result: "verify-per-s", min: 200_000, needs: tool},
 		row{what: "the same: peak memory, MB, against that after 1,000,000 lines", run: lines, result: "peak-MB", reference: "early-MB", ratio: "of-early", max: 1.25, needs: tool},
-	)}
+	)}}
 }

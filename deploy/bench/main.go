@@ -40,7 +40,7 @@ func main() {
 func run(ctx context.Context, check bool, only string) error {
 	suites := stable()
 	if !check {
-		suites = append(suites, timed()...)
+		suites = slices.Concat(suites, timed(), archives())
 	}
 	if suites = slices.DeleteFunc(suites, func(s suite) bool { return !strings.Contains(s.bench, only) }); len(suites) == 0 {
 		return fmt.Errorf("no benchmark has %q in its name", only)
@@ -263,6 +263,5 @@ func timed() []suite {
 			{what: "from acceptance until all nodes have the block, median, ms", run: "BenchmarkNetwork", result: "p50-ms", reference: "base-p50-ms", max: 3000},
 			{what: "the same, 99th percentile, ms", run: "BenchmarkNetwork", result: "p99-ms", max: 8000},
 		}},
-		archives(),
 	}
 }

@@ -1,6 +1,9 @@
 package main
 
-import "testing"
+import (
+	"slices"
+	"testing"
+)
 
 const sample = `goos: linux
 BenchmarkScan/kernel-2         	      10	 123 ns/op	        66.20 MH/s	         6.000 of-Sum256
@@ -47,7 +50,7 @@ func TestEachRowShowsItsVerdict(t *testing.T) {
 
 // TestEachRowHasOneGoal checks that each row has either a minimum or a maximum.
 func TestEachRowHasOneGoal(t *testing.T) {
-	for _, s := range append(stable(), timed()...) {
+	for _, s := range slices.Concat(stable(), timed(), archives()) {
 		for _, r := range s.rows {
 			if (r.min > 0) == (r.max > 0) {
 				t.Errorf("%s: want one goal", r.what)

@@ -239,3 +239,20 @@ func TestLogContinuesAFileThatWasCutOrSavedAgain(t *testing.T) {
 	want(t, strings.Contains(fmt.Sprint(err), "damaged in line 3"), true)
 	want(t, string(must(os.ReadFile(receipt))), damaged)
 }
+
+// stalled is a node whose chain decides nothing.
+type stalled struct{ *notary }
+
+func (stalled) RecordOnce(ctx context.Context, _ string) (*chain.Receipt, error) {
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+func TestLogReportsAChainThatStandsStill(t *testing.T) {
+	receipt := filepath.Join(t.TempDir(), "r")
+	synctest.Test(t, func(t *testing.T) {
+		ctx, stop := context.WithCancelCause(t.Context())
+		result, err := archive.RecordLines(ctx, stalled{newNotary("a", 1)}, strings.NewReader("line"), receipt, archive.Options{Delay: stop})
+		want(t, result.Items == 1 && strings.Contains(fmt.Sprint(err), "no batch has got its receipt"), true)
+	})
+}

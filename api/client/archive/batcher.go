@@ -3,6 +3,7 @@ package archive
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"sync"
 	"time"
@@ -38,6 +39,7 @@ type batcher struct {
 	failures chan error
 	running  sync.WaitGroup
 	synced   uint64    // items
+	moved    time.Time // when a batch last got its receipt, or none waited
 	reported time.Time // when Delay was called; zero after a success
 }
 
@@ -59,7 +61,7 @@ func (b *batcher) run(ctx context.Context) (err error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer b.running.Wait()
 	defer stop()
-	b.failures = make(chan error)
+	b.failures, b.moved = make(chan error), time.Now()
 	blocks, syncs := time.NewTicker(time.Hour), time.NewTicker(pause)
 	defer blocks.Stop()
 	defer syncs.Stop()
@@ -82,10 +84,12 @@ func (b *batcher) run(ctx context.Context) (err error) {
 			blocks.Reset(b.rules.Params.BlockInterval())
 			err = b.file.checkChain(b.rules)
 		case r := <-oldest:
-			b.flights, b.reported, err = b.flights[1:], time.Time{}, b.file.addReceipt(r)
+			b.flights, b.reported, b.moved = b.flights[1:], time.Time{}, time.Now()
+			err = b.file.addReceipt(r)
 		case <-blocks.C:
 			b.due = true
 		case <-syncs.C:
+			b.checkStall()
 			err = b.sync()
 		case b.inputErr = <-b.input:
 			b.input, b.endedAt = nil, time.Now()
@@ -153,11 +157,24 @@ func (b *batcher) handle(why error) error {
 	if b.input == nil && (!isAway(why) || time.Since(b.endedAt) > patience) {
 		return why
 	}
+	b.report(why)
+	return nil
+}
+
+func (b *batcher) report(why error) {
 	if time.Since(b.reported) > time.Minute {
 		b.reported = time.Now()
 		b.Delay(why)
 	}
-	return nil
+}
+
+// checkStall reports a batch that the node has taken, but that the chain does not decide.
+func (b *batcher) checkStall() {
+	if len(b.flights) == 0 {
+		b.moved = time.Now()
+	} else if waited := time.Since(b.moved); waited > max(patience, 3*maxInFlight*b.rules.Params.BlockInterval()) {
+		b.report(fmt.Errorf("no batch has got its receipt for %s: check the chain with lp2pnode status, and the fee with lp2pnode pool", waited.Round(time.Second)))
+	}
 }
 
 func (b *batcher) sync() error {

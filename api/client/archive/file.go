@@ -20,7 +20,7 @@ import (
 // file is a receipt file that this process has locked, and appends to.
 type file struct {
 	*locked
-	waiting []record.Batch // those that were sealed without a receipt before the file was opened, or by seal
+	waiting []record.Batch // sealed, and neither proved nor on their way; only for the caller's goroutine
 	salts   *bufio.Reader
 
 	mu     sync.Mutex
