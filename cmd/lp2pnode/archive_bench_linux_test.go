@@ -16,7 +16,7 @@ import (
 )
 
 // BenchmarkArchive measures the released program with the four validators of the consortium's
-// tutorial. The files are in the page cache for all programs. It needs 5 GB of disk.
+// tutorial. It needs 5 GB of disk.
 func BenchmarkArchive(b *testing.B) {
 	if _, err := exec.LookPath("sha256sum"); err != nil {
 		b.Skip(err)
