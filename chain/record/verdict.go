@@ -190,6 +190,9 @@ func (v *verifier) checkCertificate() bool {
 // subject says in a few words what is on record.
 func (v *verifier) subject() string {
 	tx := &v.Receipt.Transaction
+	if b, err := ParseBatch(tx.Data); err == nil && v.File == nil {
+		return b.subject()
+	}
 	r, about := Parse(tx.Data), ""
 	if r.Subject != "" {
 		about = " about " + quote(r.Subject)

@@ -26,6 +26,10 @@ func newRecord(c *cli) *cobra.Command {
 can read a record, and nobody can remove it. If FILE is a directory, the command records each
 file in it and below it, and names what it leaves out. If FILE is -, it reads standard input.
 
+With --receipt, a directory becomes an archive: one record of a salted root, whatever its size.
+With --lines, the command records a log in such batches, about one for each block. Names and lines
+stay in the receipt file. If you lose that, nobody can make it again, and find cannot see them.
+
 Your key records a file only once, so you can repeat a command that was interrupted. After
 --text, --again or standard input, use --resume instead.
 
@@ -33,7 +37,7 @@ The state "recorded" means that the record is final, or has 6 confirmations on a
 validators. Until then it is "pending". The command waits if validators can make it final
 within seconds, and always with --wait or --receipt. A receipt proves the record to people
 without a node.`,
-		Example: "  lp2pnode record report.pdf --receipt report.json\n  lp2pnode record archive\n  lp2pnode record --text 'experiment 7: 23.5 °C'",
+		Example: "  lp2pnode record report.pdf --receipt report.json\n  lp2pnode record archive --receipt archive.jsonl\n  some-program | lp2pnode record --lines --receipt app.jsonl\n  lp2pnode record --text 'experiment 7: 23.5 °C'",
 	}
 	r := &recorder{cli: c}
 	cmd.Flags().StringVar(&r.text, "text", "", "Record this `TEXT` and no file.")
@@ -44,6 +48,7 @@ without a node.`,
 	cmd.Flags().StringVar(&r.receipt, "receipt", "", "Wait for confirmation, and write the receipt to this new `FILE`.")
 	cmd.Flags().StringVar(&r.replace, "replace", "", "Raise the fee of your pending transaction with this `ID`, or of all, to --fee.")
 	cmd.Flags().StringVar(&r.resume, "resume", "", "Continue your interrupted record with this `ID`, or all.")
+	r.batch.addFlags(cmd)
 	return c.withSender(cmd, func(ctx context.Context, s *sender, args []string) error {
 		r.sender, s.wait, s.waitBriefly = s, s.wait || r.receipt != "", !cmd.Flags().Changed("wait")
 		if err := r.checkSubject(cmd, first(args)); err != nil {
@@ -60,11 +65,14 @@ type recorder struct {
 	subject                        string
 	text, receipt, replace, resume string
 	embed, hidden, again           bool
+	batch                          batchFlags
 }
 
 func (r *recorder) run(ctx context.Context, file string) error {
 	info, err := os.Stat(file)
 	switch {
+	case r.isBatch(info):
+		return r.recordBatch(ctx, file)
 	case r.resume != "" && (file+r.text+r.receipt+r.replace != "" || r.embed || r.again):
 		return usagef("--resume makes no new record: leave out FILE, --text, --embed, --again, --receipt and --replace")
 	case r.resume != "":

@@ -40,6 +40,9 @@ With --genesis FILE the command checks that the sender has signed the record for
 the chain has validators, FILE replaces HASH: their signatures in the receipt prove the record
 and its date. Pass both to rule out keys of former validators.
 
+For the receipt file of an archive, --file is its directory or one of its files. For that of a
+log, it is the log. The command names each file that differs, or the first line.
+
 The first line is the verdict, and so is the exit status: 0 VALID, 1 NOT VALID, 2 NOT PROVED
 YET. A node also says whether the issuer has replaced or withdrawn the record. Such a receipt is
 still VALID, unless you pass --current.
@@ -73,7 +76,7 @@ trust you have nothing to compare. With --genesis FILE it needs no node.`,
 	cmd.Flags().StringVar(&v.genesis, "genesis", "", "Genesis `FILE` of the chain.")
 	cmd.Flags().StringVar(&v.from, "from", "", "`ADDRESS` that must have signed the record.")
 	cmd.Flags().StringSliceVar(&v.recoveries, "recovery", nil, "`HASH` of a recovery of the validators that you trust.")
-	cmd.Flags().StringVar(&v.file, "file", "", "`FILE` to compare with the recorded one.")
+	cmd.Flags().StringVar(&v.file, "file", "", "`FILE` or directory to compare with the recorded one.")
 	cmd.Flags().BoolVar(&v.current, "current", false, "Demand that the record is neither replaced nor withdrawn. This asks a node.")
 	cmd.Flags().BoolVar(&v.html, "html", false, "Print a web page that checks receipts.")
 	return c.withAPI(cmd)
@@ -129,6 +132,9 @@ func newEvidence(r *chain.Receipt) *evidence {
 func (v *verifier) run(ctx context.Context, path string) error {
 	o, err := v.parseFlags()
 	if err != nil {
+		return err
+	}
+	if handled, err := v.runBatch(ctx, path, o); handled {
 		return err
 	}
 	raw, err := readInput(path, v.in, record.MaxInputBytes)

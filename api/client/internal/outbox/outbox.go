@@ -18,6 +18,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lp2pnode/lp2pnode/api/client/internal/filelock"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/node/inuse"
 )
@@ -72,11 +73,13 @@ func (o *Outbox) Lock(ctx context.Context, limit time.Duration) (err error) {
 		return err
 	}
 	deadline := time.Now().Add(limit)
-	for err = tryLock(o.lock); errors.Is(err, ErrBusy) && ctx.Err() == nil && time.Now().Before(deadline); err = tryLock(o.lock) {
+	for err = filelock.Try(o.lock); errors.Is(err, filelock.ErrBusy) && ctx.Err() == nil && time.Now().Before(deadline); err = filelock.Try(o.lock) {
 		time.Sleep(10 * time.Millisecond) // a blocking lock cannot be cancelled
 	}
 	if err == nil {
 		err = o.load()
+	} else if errors.Is(err, filelock.ErrBusy) {
+		err = ErrBusy
 	}
 	if err != nil {
 		o.Unlock()
