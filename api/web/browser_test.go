@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -189,7 +190,8 @@ func (b *tab) await(expression string) {
 	b.t.Helper()
 	poll := chromedp.Poll[bool]("!!("+expression+")", chromedp.WithPollingInterval(20*time.Millisecond), chromedp.WithPollingTimeout(0))
 	_, err := run(b, poll)
-	for err != nil && (strings.Contains(err.Error(), "context was destroyed") || strings.Contains(err.Error(), "navigated or closed")) {
+	reloaded := regexp.MustCompile("context was destroyed|navigated or closed|Cannot find context")
+	for err != nil && reloaded.MatchString(err.Error()) {
 		_, err = run(b, poll)
 	}
 	if err != nil {

@@ -10,12 +10,6 @@ import (
 	"unicode/utf8"
 )
 
-// checkerModules are the modules of the checker, each after its imports.
-var checkerModules = []string{
-	"bytes", "input", "sha256", "sha512", "canonical", "merkle", "address", "ed25519", "protocol", "finality", "receipt",
-	"dom", "format", "verdict", "receiptview", "offline",
-}
-
 // moduleSyntax matches imports and exports. Without them, modules can be joined to one script.
 const moduleSyntax = `(?m)^import [^;]*;\n|^export `
 
@@ -39,8 +33,8 @@ func checkerOf(sources fs.FS, trusted *Trusted) ([]byte, error) {
 		return nil, fmt.Errorf("write what the receipt checker trusts: %w", err)
 	}
 	script := ""
-	for _, name := range checkerModules {
-		script += "\n" + source(sources, "page/"+name+".js")
+	for _, name := range withImports(sources, nil, "offline.js") {
+		script += "\n" + source(sources, "page/"+name)
 	}
 	script = toASCII(regexp.MustCompile(moduleSyntax).ReplaceAllString(script, ""), escapeScript)
 	style := toASCII(source(sources, "page/style.css"), escapeStyle)

@@ -264,7 +264,7 @@ func TestBothPagesSayWhyTheyCannotReadAFile(t *testing.T) {
 		b.do(chromedp.SetUploadFiles(chromedp.CSS("#genesisfile"), []string{huge}), chromedp.SetUploadFiles(chromedp.CSS("#receiptfile"), []string{huge}))
 		b.awaitText("#genesis", fmt.Sprintf("Cannot read huge.json: too large: want at most %d bytes", chain.MaxParamsBytes))
 		b.awaitText("#result", fmt.Sprintf("Cannot read huge.json: too large: want at most %d bytes", verdict.MaxInputBytes))
-		if read := eval[int](b, `window.bytesRead`); read == 0 || read > 100 {
+		if read := eval[int](b, `window.bytesRead`); read == 0 || read > 10_000 {
 			t.Errorf("want only the start of the files read, got %d bytes", read)
 		}
 		b.choose("#receiptfile", "cut.json", powerShell(string(receipt.Canonical()))[:101])

@@ -168,7 +168,7 @@ func TestSearchAndPaging(t *testing.T) {
 	b.awaitText(".lead", " UTC")
 	b.awaitText(".state", "included")
 	search(string(tx.From), "Account", "sent")
-	search(strings.Repeat("ab", 32), "Records", "Recorded once")
+	search(strings.Repeat("ab", 32), "Records", "mentions the hash: to be found")
 	b.slash()
 	b.do(chromedp.KeyEvent("nonsense" + kb.Enter))
 	b.awaitText("#searched", "is not a height, a hash")
@@ -228,7 +228,7 @@ func TestRecordAndVerifyAFile(t *testing.T) {
 		t.Errorf("got %d valid steps, want 9", n)
 	}
 	b.do(chromedp.Click(chromedp.CSS("#comparing summary")), chromedp.Focus(chromedp.CSS("#trust")), chromedp.KeyEvent(strings.Repeat("0", 64)))
-	b.awaitText("#trusted", "The hashes differ")
+	b.awaitText("#compared", "The hashes differ")
 	b.awaitText("#verdict", "NOT VALID: block")
 	b.await(`document.querySelector("#print").closest("[hidden]")`)
 
@@ -347,7 +347,7 @@ func TestOfflineVerifierWorksWithoutNetwork(t *testing.T) {
 		b.await(`document.querySelectorAll(".steps li.valid").length === 8 && !document.querySelector(".verdict.valid")`)
 	}
 	b.do(chromedp.Focus(chromedp.CSS("#trust")), chromedp.KeyEvent(receipt.Tip.Hash.String()))
-	b.awaitText("#trusted", "The hashes are the same")
+	b.awaitText("#compared", "The hashes are the same")
 	b.awaitText("#verdict", "VALID: on record by ")
 	b.await(`document.querySelector(".verdict.valid")`)
 	b.do(chromedp.SetUploadFiles(chromedp.CSS("#thefile"), []string{file}))

@@ -27,15 +27,32 @@ type verdictChain struct {
 	Vectors []struct {
 		Name, Receipt string
 		Options, Want map[string]string
+		batchVector
 	}
 	url string // of a node with this chain
 }
 
 func serveVerdictChains(t *testing.T) (chains []*verdictChain) {
 	t.Helper()
-	raw, err := os.ReadFile("../../chain/record/testdata/verdicts.json")
-	if err = errors.Join(err, json.Unmarshal(raw, &chains)); err != nil || len(chains) == 0 {
+	readVectors(t, "verdicts.json", &chains)
+	serveChains(t, chains...)
+	return chains
+}
+
+// readVectors reads a file of the vectors of package record.
+func readVectors(t *testing.T, name string, to any) {
+	t.Helper()
+	raw, err := os.ReadFile("../../chain/record/testdata/" + name)
+	if err = errors.Join(err, json.Unmarshal(raw, to)); err != nil {
 		t.Fatalf("no vectors: %v", err)
+	}
+}
+
+// serveChains starts a node for each chain.
+func serveChains(t *testing.T, chains ...*verdictChain) {
+	t.Helper()
+	if len(chains) == 0 || len(chains[0].Vectors) == 0 {
+		t.Fatal("no vectors")
 	}
 	for _, c := range chains {
 		cfg := nodetest.Config()
@@ -50,7 +67,6 @@ func serveVerdictChains(t *testing.T) (chains []*verdictChain) {
 		}
 		c.url = newServer(t, api.New(nodetest.Open(t, cfg), api.Config{})).URL
 	}
-	return chains
 }
 
 // fillReceiptForm is a function that enters a receipt and the options of a vector, and returns

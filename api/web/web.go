@@ -16,6 +16,7 @@ import (
 	"net/http"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 )
@@ -75,17 +76,32 @@ func loadFiles(sources fs.FS) map[string]*file {
 		"/docs/docs.css": load("docs/docs.css"),
 		"/docs/docs.js":  load("docs/docs.js"),
 	}
-	var preload []string                        // so that the browser fetches all modules at once
 	modules, _ := fs.Glob(sources, "page/*.js") // the pattern is valid
 	for _, name := range modules {
 		if base := path.Base(name); base != "offline.js" && base != "start.js" {
 			files["/web/"+base] = newFile(name, withoutJSDoc(source(sources, name)), policy)
-			preload = append(preload, `<link rel="modulepreload" href="web/`+base+`">`)
 		}
+	}
+	var preload []string // so that the browser fetches all modules at once
+	for _, name := range withImports(sources, nil, "main.js") {
+		preload = append(preload, `<link rel="modulepreload" href="web/`+name+`">`)
 	}
 	fill := strings.NewReplacer("{{start}}", start, "{{modules}}", strings.Join(preload, "\n"))
 	files["/"] = newFile("index.html", fill.Replace(source(sources, "page/index.html")), policy)
 	return files
+}
+
+// withImports appends a module and what it imports to a list, each once and after its imports. It leaves
+// out the modules that import() loads later.
+func withImports(sources fs.FS, list []string, module string) []string {
+	if slices.Contains(list, module) {
+		return list
+	}
+	imports := regexp.MustCompile(`(?m)^import [^;]* from "\./(.*)";`)
+	for _, found := range imports.FindAllStringSubmatch(source(sources, "page/"+module), -1) {
+		list = withImports(sources, list, found[1])
+	}
+	return append(list, module)
 }
 
 // withoutJSDoc removes the JSDoc comments that begin a line, which browsers need not load. The

@@ -28,8 +28,9 @@
  *   transaction?: Transaction}} TxStatus
  * @typedef {Location & {kind: string, timestamp: number, balance?: number, reward?: number, id?: string,
  *   transaction?: Transaction}} HistoryEntry
- * @typedef {Location & {id: string, from: string, data: string, timestamp: number, confirmations: number,
- *   final?: boolean}} RecordEntry
+ * @typedef {Location & {id: string, from: string, timestamp: number, settled: boolean, subject?: string, text?: string,
+ *   file?: import("./format.js").RecordedFile, withdrawal?: boolean, standing: import("./verdict.js").Standing}} RecordEntry
+ * @typedef {{records: RecordEntry[], next?: string, height: number, behind?: string}} RecordPage
  * @typedef {{address: string, power: number, own?: boolean, name?: string, connected: boolean, last_vote?: string,
  *   contradicts?: boolean}} Validator
  * @typedef {{consensus: string, final: Cursor, decision: number, round: number, validators: Validator[],

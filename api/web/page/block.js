@@ -5,12 +5,13 @@ import { toHex, utf8 } from "./bytes.js";
 import { canonical, parseCanonical } from "./canonical.js";
 import { fill, h, setText, update } from "./dom.js";
 import { STATES, tracker } from "./follow.js";
-import { ago, bytes, count, fileOf, plural, summary } from "./format.js";
+import { ago, batchOf, bytes, count, plural, recordOf, summary } from "./format.js";
 import { joinValue, readHash, trimValue } from "./input.js";
 import { merkleRoot } from "./merkle.js";
 import { hashOf, hasSeal, sealOf, signatureIsValid, targetOf, transactionID } from "./protocol.js";
 import {
-  accountLink, blockLink, copyable, fact, glyph, hasReceipt, pagedList, notA, saveAs, section, table, txLink, zoned,
+  accountLink, blockLink, copyable, fact, glyph, hasReceipt, historyLink, pagedList, notA, saveAs, section, table,
+  txLink, zoned,
 } from "./ui.js";
 
 /** @typedef {import("./protocol.js").Block} Block */
@@ -253,6 +254,7 @@ export async function showTransaction(app, main, args, signal) {
  * @param {Transaction} tx @param {string} me
  */
 function transactionFacts(tx, me) {
+  const { subject, text } = recordOf(tx.data);
   return h("dl", { class: "fields" },
     fact("from", accountLink(tx.from, me), "The account that signed it, and pays."),
     fact("to", accountLink(tx.to, me), "The account that gets the amount. A record without a payment has none."),
@@ -263,7 +265,10 @@ function transactionFacts(tx, me) {
     fact("data",
       tx.data === ""
         ? h("span", { class: "quiet" }, "empty")
-        : [fileOf(tx.data) && h("p", {}, summary(tx.data)), h("pre", { class: "text", tabindex: "0" }, tx.data)],
+        : [
+          (text !== tx.data || batchOf(tx.data)) && h("p", {}, summary(tx.data), " ", subject && historyLink(subject)),
+          h("pre", { class: "text", tabindex: "0" }, tx.data),
+        ],
       "The recorded text. Everybody can read it, and nobody can delete it."),
     fact("signature", copyable(tx.signature),
       "Ed25519. Only the owner of the sender’s key can make it, and anybody can verify it."));

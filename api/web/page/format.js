@@ -106,21 +106,73 @@ export function bytes(bytes) {
 }
 
 /**
- * Returns the file that a record names, in any JSON layout, or null.
+ * @typedef {{name: string, sha256: string, size: number}} RecordedFile
+ * @typedef {{subject?: string, file?: RecordedFile, text?: string, withdrawn?: boolean}} Recorded what a record says
+ * @typedef {{after?: number, files?: number, lines?: number, previous?: string, root: string}} Batch
+ */
+
+/** @param {any} f */
+function isRecordedFile(f) {
+  const { size, ...texts } = f;
+  return /^(base64,)?name,sha256,size(,text)?$/.test(Object.keys(f).sort().join())
+    && Object.values(texts).every((t) => typeof t === "string") && f.text !== "" && f.base64 !== ""
+    && /^[0-9a-f]{64}$/.test(f.sha256) && Number.isSafeInteger(size);
+}
+
+/**
+ * Returns what the data of a transaction says, in any JSON layout. Data of no other form is a text.
  * @param {string} data
- * @returns {{name: string, sha256: string, size: number} | null}
+ * @returns {Recorded}
+ */
+export function recordOf(data) {
+  try {
+    const { type, ...r } = JSON.parse(data);
+    // This throws for repeated fields and for fractions. It knows no true, which only withdrawn may be.
+    parseOrdinary(utf8(data.replace(/("[^"\\]*(?:\\.[^"\\]*)*")|true/g, (_, text) => text ?? "1")));
+    if (type === undefined && isRecordedFile(r)) return { file: r };
+    const isText = (/** @type {unknown} */ t) => typeof t === "string" && t !== "";
+    if (type === "lp2p.subject" && data.includes('"lp2p.subject"')
+      && /^(file,subject|subject,text|subject,(text,)?withdrawn)$/.test(Object.keys(r).sort().join())
+      && isText(r.subject) && utf8(r.subject).length <= 256 && !/\p{Cc}/u.test(r.subject)
+      && (r.file === undefined || isRecordedFile(r.file)) && isText(r.text ?? "none") && (r.withdrawn ?? true) === true) {
+      return r;
+    }
+  } catch { /* it is a text */ }
+  return { text: data };
+}
+
+/**
+ * Returns the file that a record names, or null.
+ * @param {string} data
  */
 export function fileOf(data) {
-  try {
-    const f = parseOrdinary(utf8(data));
-    const { size, ...texts } = f;
-    const complete = /^(base64,)?name,sha256,size(,text)?$/.test(Object.keys(f).sort().join())
-      && Object.values(texts).every((t) => typeof t === "string") && f.text !== "" && f.base64 !== ""
-      && /^[0-9a-f]{64}$/.test(f.sha256) && Number.isSafeInteger(size);
-    return complete ? f : null;
-  } catch {
-    return null;
-  }
+  return recordOf(data).file ?? null;
+}
+
+/**
+ * Returns the batch that a record is, or null. Only canonical JSON is a batch (protocol §9.1).
+ * @param {string} data
+ * @returns {Batch | null}
+ */
+export function batchOf(data) {
+  const [n, hash] = ["[1-9]\\d{0,15}", '"[0-9a-f]{64}"'];
+  const form = `^{("files":${n}|"lines":${n}|"after":${n},"lines":${n},"previous":${hash}),"root":${hash}}$`;
+  return typeof data === "string" && new RegExp(form).test(data) ? JSON.parse(data) : null;
+}
+
+/** @param {Batch} batch */
+export function batchSummary({ files, lines = 0 }) {
+  return files ? `an archive of ${plural(files, "file")}` : `a batch of ${plural(lines, "line")} of a log`;
+}
+
+/**
+ * Returns what a record says, in one line.
+ * @param {Recorded} record
+ */
+export function recordSummary({ subject, file, text = "", withdrawn }) {
+  const start = text.length > 80 ? text.slice(0, 80) + "…" : text;
+  const what = file ? `${file.name}, ${bytes(file.size)}` : withdrawn ? "Withdrawal" + (start && ": " + start) : start;
+  return subject ? `${what} (about ${subject})` : what;
 }
 
 /**
@@ -128,9 +180,8 @@ export function fileOf(data) {
  * @param {string} data
  */
 export function summary(data) {
-  const file = fileOf(data);
-  if (file) return `${file.name}, ${bytes(file.size)}`;
-  return data.length > 80 ? data.slice(0, 80) + "…" : data;
+  const batch = batchOf(data);
+  return batch ? batchSummary(batch) : recordSummary(recordOf(data));
 }
 
 /**

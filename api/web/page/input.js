@@ -48,12 +48,45 @@ export function readHashes(text) {
  */
 async function encodingOf(file) {
   const start = String.fromCharCode(...new Uint8Array(await file.slice(0, 3 * MAX_MARKS).arrayBuffer()));
-  if (/^(\xff\xfe\0\0|\0\0\xfe\xff)/.test(start)) throw new Error("the text is UTF-32: save it as UTF-8");
+  if (/^(\xff\xfe\0\0|\0\0\xfe\xff)/.test(start)) throw new UnfitText("the text is UTF-32: save it as UTF-8");
   const [encoding, mark] = /^(\xff\xfe|([\x01-\x7f]\0){2})/.test(start) ? ["utf-16le", "\xff\xfe"]
     : /^(\xfe\xff|(\0[\x01-\x7f]){2})/.test(start) ? ["utf-16be", "\xfe\xff"] : ["utf-8", "\xef\xbb\xbf"];
   let marks = 0;
   while (marks < MAX_MARKS * mark.length && start.startsWith(mark, marks)) marks += mark.length;
   return { encoding, marks };
+}
+
+/** A text is too large, or cannot be decoded. */
+export class UnfitText extends Error {}
+
+/**
+ * Yields the bytes of a file in parts.
+ * @param {Blob} file @param {number} [from]
+ */
+export async function* fileParts(file, from = 0) {
+  for (let at = from; at < file.size; at += CHUNK_BYTES) {
+    yield new Uint8Array(await file.slice(at, at + CHUNK_BYTES).arrayBuffer());
+  }
+}
+
+/**
+ * Yields the UTF-16 of a file in parts of UTF-8. It throws after the last character that it can decode.
+ * @param {Blob} file @param {number} from @param {string} encoding
+ */
+async function* decodedParts(file, from, encoding) {
+  const decoder = new TextDecoder(encoding, { ignoreBOM: true });
+  for (let at = from, size = 0; at < file.size; at += size) {
+    const part = new DataView(await file.slice(at, at + CHUNK_BYTES).arrayBuffer());
+    // The first six bits of a unit are 0x36 and 0x37 in the two halves of a surrogate pair.
+    const bits = (/** @type {number} */ i) => i + 2 > part.byteLength ? -1 : part.getUint16(i, encoding === "utf-16le") >> 10;
+    for (size = 0; ; size += bits(size) === 0x36 ? 4 : 2) {
+      if (bits(size) < 0 || bits(size) === 0x37 || bits(size) === 0x36 && bits(size + 2) !== 0x37) break;
+    }
+    if (size === 0) {
+      throw new UnfitText(`the text is UTF-16, but cut off or mixed with another encoding near byte ${at}: save it as UTF-8`);
+    }
+    yield utf8(decoder.decode(new Uint8Array(part.buffer, 0, size)));
+  }
 }
 
 /**
@@ -64,16 +97,10 @@ async function encodingOf(file) {
  */
 export async function* textParts(file, limit = Infinity) {
   const { encoding, marks } = await encodingOf(file);
-  const decoder = encoding === "utf-8" ? null : new TextDecoder(encoding, { fatal: true, ignoreBOM: true });
-  const tooLarge = new Error(`too large: want at most ${limit} bytes`);
-  if (file.size - marks > (decoder ? 2 : 1) * limit) throw tooLarge;
-  for (let at = marks, size = 0; at < file.size; at += CHUNK_BYTES) {
-    let part = new Uint8Array(await file.slice(at, at + CHUNK_BYTES).arrayBuffer());
-    try {
-      if (decoder) part = utf8(decoder.decode(part, { stream: at + CHUNK_BYTES < file.size }));
-    } catch {
-      throw new Error("the text is UTF-16, but cut off or mixed with another encoding: save it as UTF-8");
-    }
+  const tooLarge = new UnfitText(`too large: want at most ${limit} bytes`);
+  if (file.size - marks > (encoding === "utf-8" ? 1 : 2) * limit) throw tooLarge;
+  let size = 0;
+  for await (const part of encoding === "utf-8" ? fileParts(file, marks) : decodedParts(file, marks, encoding)) {
     size += part.length;
     if (size > limit) throw tooLarge;
     yield part;

@@ -9,6 +9,7 @@ import { watchFollowed } from "./follow.js";
 import { show as showForks } from "./forks.js";
 import { ago, count, plural, zone } from "./format.js";
 import { watchHealth } from "./health.js";
+import { show as showHistory } from "./history.js";
 import { trimValue } from "./input.js";
 import { show as showLab } from "./lab.js";
 import { Live } from "./live.js";
@@ -36,6 +37,7 @@ const VIEWS = {
   forks: { title: "Forks", tab: "forks", show: showForks },
   peers: { title: "Peers", tab: "peers", show: showPeers },
   records: { title: "Records", tab: "records", show: showRecords },
+  history: { title: "History", tab: "records", show: showHistory },
   receipt: { title: "Receipt", tab: "records", show: showReceipt },
 };
 

@@ -16,15 +16,33 @@ export function nodeHash(left, right) {
 /** @param {Uint8Array[]} entries @returns {Promise<Uint8Array>} */
 export async function merkleRoot(entries) {
   if (entries.length === 0) return sha256(new Uint8Array());
-  return subtreeRoot(await Promise.all(entries.map(leafHash)));
+  const tree = new TreeBuilder();
+  for (const entry of entries) await tree.add(await leafHash(entry));
+  return tree.root();
 }
 
-/** @param {Uint8Array[]} leaves @returns {Promise<Uint8Array>} */
-async function subtreeRoot(leaves) {
-  if (leaves.length === 1) return leaves[0];
-  let split = 1; // the largest power of two below the number of leaves
-  while (2 * split < leaves.length) split *= 2;
-  return nodeHash(await subtreeRoot(leaves.slice(0, split)), await subtreeRoot(leaves.slice(split)));
+/** Computes the root of a stream of leaf hashes. Its memory grows with the height of the tree. */
+export class TreeBuilder {
+  constructor() {
+    this.size = 0;
+    /** @type {Uint8Array[]} the roots of the full subtrees, the largest first */
+    this.roots = [];
+  }
+
+  /** @param {Uint8Array} hash of the next leaf */
+  async add(hash) {
+    for (let n = this.size++; n % 2 === 1; n = (n - 1) / 2) {
+      hash = await nodeHash(/** @type {Uint8Array} */ (this.roots.pop()), hash);
+    }
+    this.roots.push(hash);
+  }
+
+  /** Returns the root. The tree must have a leaf. */
+  async root() {
+    let hash = this.roots[this.roots.length - 1];
+    for (const left of this.roots.slice(0, -1).reverse()) hash = await nodeHash(left, hash);
+    return hash;
+  }
 }
 
 /**

@@ -1,209 +1,167 @@
-// The verification of a receipt as a form and a list of steps. The node's page and the offline file
-// use it.
+// The forms with which people verify a receipt. The node's page and the offline file use them.
 
+import { ARCHIVE, Damage, kindOfReceipt } from "./batch.js";
 import { toHex } from "./bytes.js";
-import { fill, h, setText } from "./dom.js";
-import { bytes, count, fileOf, utc } from "./format.js";
+import { compareBatch, compareItem, UnreadableLog } from "./compare.js";
+import { fill, h, setText, throttled } from "./dom.js";
+import { cannotRead, dropZone } from "./drop.js";
 import { MAX_GENESIS_BYTES, parseGenesis } from "./finality.js";
-import { joinValue, readHash, readHashes, readText, trimValue } from "./input.js";
+import { plural } from "./format.js";
+import { joinValue, readHashes, readText, trimValue } from "./input.js";
 import { checkReceipt, MAX_RECEIPT_BYTES } from "./receipt.js";
 import { sha256OfBlob } from "./sha256.js";
-import { conclude } from "./verdict.js";
+import { showVerdict } from "./verdictview.js";
 
 /**
  * @typedef {import("./finality.js").Genesis} Genesis
- * @typedef {import("./receipt.js").Verdict} Verdict
  * @typedef {import("./verdict.js").Known} Known
- * @typedef {import("./verdict.js").ChosenFile} ChosenFile
+ * @typedef {import("./verdictview.js").Demands} Demands
  * @typedef {(height: number) => Promise<Known | null>} KnownAt returns the trusted hash at a height, if there is one
+ * @typedef {{knownAt?: KnownAt, genesis?: Genesis | null,
+ *   standingOf?: (id: string) => Promise<import("./verdict.js").Standing | null>}} Chain what a page knows of its chain
  */
 
 /**
- * Shows the conclusion, what the receipt says, and each step. The conclusion changes when the tip's hash
- * is compared.
- * @param {Verdict} v
- * @param {Known | null} known
- * @param {{file: ChosenFile | null, from: string}} demands
+ * Reads a receipt, or compares the receipt file of a batch. raw is the receipt that decides.
+ * @param {Blob} file @param {Demands} demands @param {import("./batch.js").Trust} trust
+ * @param {(items: number) => void} progress
  */
-function showVerdict(v, known, demands) {
-  const r = v.receipt;
-  let trustedHash = "";
-  const lead = h("p", { role: "status", id: "verdict" });
-  const basis = h("p", { id: "basis" });
-  const claims = h("dl", { class: "fields claimed" });
-  const print = h("button", { type: "button", id: "print", hidden: true, click: () => window.print() },
-    "Print as a certificate");
-  const compare = /** @type {HTMLDetailsElement} */ (h("details", { id: "comparing" }));
-  const all = h("div", {});
-  const update = () => {
-    const found = conclude(v, trustedHash, known, demands.file, demands.from);
-    all.className = "verdict " + found.state;
-    lead.className = "lead " + found.state;
-    setText(lead, found.words);
-    setText(basis, found.basis);
-    print.hidden = found.state !== "valid";
-    if (!compare.contains(document.activeElement)) compare.open = found.state === "unproved";
-    if (v.consistent && r) fill(claims, claimsOf(v, found.by));
-  };
-  if (v.consistent && r) {
-    fill(compare,
-      h("summary", {}, "Compare the hash with somebody you trust"),
-      compareTip(r, (hash) => {
-        trustedHash = hash;
-        update();
-      }));
+async function readReceipt(file, { content }, trust, progress) {
+  const kind = await kindOfReceipt(file);
+  if (kind === "") return { raw: await readText(file, MAX_RECEIPT_BYTES), batch: null };
+  try {
+    const batch = await (kind === "item" ? compareItem(file, content) : compareBatch(file, content, trust, progress));
+    return { raw: batch.receipt, batch };
+  } catch (error) {
+    if (error instanceof Damage) return { raw: null, batch: error };
+    throw error;
   }
-  update();
-  fill(all,
-    h("h2", { class: "printed" }, "Certificate of a record"),
-    lead, basis,
-    v.consistent && r && [claims, h("p", {}, print), compare],
-    h("details", { open: v.steps.some((x) => x.outcome === "invalid") },
-      h("summary", {}, "Every step of the check"),
-      h("ol", { class: "steps" },
-        v.steps.map((x) =>
-          h("li", { class: x.outcome, "data-step": x.name },
-            h("h3", {}, h("span", { class: "mark" }, x.outcome), " ", x.title),
-            h("p", { class: "about" }, x.about),
-            h("p", { class: "detail" }, x.detail))))));
-  return { element: all, update };
 }
 
 /**
- * Returns what a consistent receipt says.
- * @param {Verdict} v @param {string} [by] by when the record existed, if it is proved
+ * Checks a receipt, and asks what the page knows about it.
+ * @param {Uint8Array} raw @param {import("./batch.js").Trust} trust @param {Chain} chain
  */
-function claimsOf(v, by) {
-  const r = /** @type {import("./receipt.js").Receipt} */ (v.receipt);
-  const { data, from } = r.transaction;
-  const file = fileOf(data);
-  const row = (/** @type {string} */ label, /** @type {any} */ value) =>
-    h("div", { class: "fact" }, h("dt", {}, label), h("dd", { class: "value" }, value));
-  return [
-    file
-      ? [row("Recorded file", `${file.name}, ${bytes(file.size)}`), row("SHA-256", h("code", {}, file.sha256))]
-      : row("Recorded text", h("pre", { class: "text", tabindex: "0" }, data || "(no data)")),
-    row("On record by", by ?? "not proved"),
-    row("Date of its block",
-      `${utc(r.header.timestamp)}, as stated by the producer of block ${count(r.header.height)}`),
-    row(by || v.signed ? "Signed by" : "Sender, not proved", h("code", {}, from)),
-    row("Position",
-      `transaction ${count(r.tx_index + 1)} of ${count(r.tx_count)} in block `
-        + `${count(r.header.height)}${v.genesis ? " of the chain " + v.genesis.name : ""}`),
-    row("Transaction", h("code", {}, v.id)),
-    row("Leads to block", [count(r.tip.height) + ", ", h("code", {}, r.tip.hash)]),
-  ].flat();
-}
-
-/**
- * Shows the hash of the tip and a field for the hash from a trusted source.
- * @param {import("./receipt.js").Receipt} r
- * @param {(hash: string) => void} compared is called with each complete hash, and otherwise with ""
- */
-function compareTip({ header, tip: { hash, height } }, compared) {
-  const result = h("p", { role: "status", id: "trusted" });
-  const field = h("input", {
-    type: "text", id: "trust", autocomplete: "off", spellcheck: "false", placeholder: "64 hex digits",
-    input: () => {
-      const { value } = /** @type {HTMLInputElement} */ (field);
-      const got = readHash(value);
-      const complete = got !== "";
-      compared(got);
-      const same = got === hash || got === header.hash;
-      result.className = complete ? (same ? "valid" : "invalid") : "quiet";
-      result.textContent = !complete ? (joinValue(value) === "" ? "" : "A hash has 64 hex digits.")
-        : same ? "The hashes are the same." : "The hashes differ.";
-    },
-  });
-  return h("div", { class: "compare" },
-    h("p", {},
-      `Get the hash of block ${count(height)} from a source that you trust, such as another node or a colleague. `
-        + "It must be this one:"),
-    h("p", {}, h("code", { id: "tiphash" }, hash)),
-    h("label", { for: "trust" }, "Hash from a trusted source"),
-    field, result);
+async function checkWithChain(raw, trust, { knownAt, standingOf, genesis = null }) {
+  const v = await checkReceipt(raw, trust.genesis, trust.recoveries);
+  const own = v.consistent && v.genesis?.hash === genesis?.hash ? v.receipt : null; // the page knows only its own chain
+  const [known = null, standing = null] = own ? await Promise.all([knownAt?.(own.tip.height), standingOf?.(v.id)]) : [];
+  if (known && v.genesis !== genesis) known.required = false; // the user has chosen a genesis file
+  return { v, known, standing };
 }
 
 /**
  * Returns a form that takes a receipt as a file or as text. demands is a form for its file and signer.
- * @param {{knownAt?: KnownAt, genesis?: Genesis | null}} use genesis is that of the chain, if it is known
+ * @param {Chain} chain
  */
-export function receiptForm({ knownAt, genesis = null }) {
+export function receiptForm(chain) {
   const out = h("div", { id: "result" });
-  let latest = 0;
+  let latest = new AbortController();
   /** @type {Blob | null} */
   let receipt = null;
   /** @type {ReturnType<typeof showVerdict> | null} */
   let shown = null;
-  const demands = demandsForm(() => shown?.update());
-  const trust = genesisForm(genesis, () => receipt && check(receipt));
+  const again = () => receipt && check(receipt);
+  const demands = demandsForm(again, () => shown?.update());
+  const trust = genesisForm(chain.genesis ?? null, again);
   const check = async (/** @type {Blob} */ file) => {
-    const mine = ++latest;
-    receipt = file;
-    shown = null;
-    fill(out, h("p", { class: "quiet" }, "Checking…"));
-    const raw = await readText(file, MAX_RECEIPT_BYTES).catch((error) => cannotRead(file, error));
-    if (mine !== latest) return; // there is a newer receipt
-    if (raw instanceof Element) return fill(out, raw);
-    receipt = new Blob([raw]); // the file may change
-    const v = await checkReceipt(raw, trust.genesis, trust.recoveries);
-    const own = v.consistent && v.genesis?.hash === genesis?.hash; // knownAt has the hashes of its own chain
-    const known = own && v.receipt && knownAt ? await knownAt(v.receipt.tip.height) : null;
-    if (mine !== latest) return;
-    if (known && v.genesis !== genesis) known.required = false; // the user has chosen a genesis file
-    shown = showVerdict(v, known, demands);
-    fill(out, shown.element);
+    latest.abort();
+    latest = new AbortController();
+    const { signal } = latest;
+    const waiting = h("p", { class: "quiet" }, "Checking…");
+    [receipt, shown] = [file, null];
+    fill(out, waiting);
+    if (demands.busy) return; // the form calls again
+    let done = 0;
+    const draw = throttled(200, () => setText(waiting, `Checking… ${plural(done, "item")} so far`));
+    try {
+      const { raw, batch } = await readReceipt(file, demands, trust, (items) => {
+        if (signal.aborted) throw signal.reason;
+        done = items;
+        draw();
+      });
+      if (raw && !batch && !signal.aborted) receipt = new Blob([raw]); // the file may change
+      const checked = raw ? await checkWithChain(raw, trust, chain) : { v: null, known: null, standing: null };
+      if (signal.aborted) return;
+      demands.askForPath(batch !== null && "format" in batch && batch.format === ARCHIVE);
+      shown = showVerdict({ ...checked, batch }, demands);
+      fill(out, shown.element);
+    } catch (error) {
+      if (signal.aborted) return;
+      fill(out, error instanceof UnreadableLog ? cannotRead(error.message, error.cause)
+        : cannotRead(file instanceof File ? file.name : "the text", error));
+    }
   };
+  const checkNew = (/** @type {Blob} */ file) => {
+    demands.trusted = ""; // it was for the last block of another receipt
+    return check(file);
+  };
+  const form = h("div", {},
+    dropZone("receiptfile", "Choose a receipt or drop it here", checkNew), pasteForm(checkNew), trust.form);
+  return { form, out, check: checkNew, demands: demands.form };
+}
+
+/** @param {(receipt: Blob) => void} check */
+function pasteForm(check) {
   const text = /** @type {HTMLTextAreaElement} */ (h("textarea", {
     id: "receipt", rows: 4, spellcheck: "false", placeholder: '{"header":{…',
   }));
-  const form = h("div", {},
-    dropZone("receiptfile", "Choose a receipt or drop it here", check),
-    h("details", {},
-      h("summary", {}, "Paste the text of a receipt"),
-      h("form", {
-        submit: (/** @type {Event} */ e) => {
-          e.preventDefault();
-          check(new Blob([trimValue(text.value)]));
-        },
+  return h("details", {},
+    h("summary", {}, "Paste the text of a receipt"),
+    h("form", {
+      submit: (/** @type {Event} */ e) => {
+        e.preventDefault();
+        check(new Blob([trimValue(text.value)]));
       },
-        h("label", { for: "receipt" }, "Text of the receipt"),
-        text,
-        h("button", {}, "Verify"))),
-    trust.form);
-  return { form, out, check, demands: demands.form };
+    },
+      h("label", { for: "receipt" }, "Text of the receipt"),
+      text,
+      h("button", {}, "Verify")));
 }
 
 /**
- * Returns a form for the file that must be on record, and for who must have signed it.
- * @param {() => void} changed
+ * Returns a form for the file or folder that must be on record, and for who must have signed it.
+ * @param {() => void} contentChanged @param {() => void} signerChanged
  */
-function demandsForm(changed) {
-  const demands = { form: h("div", {}), file: /** @type {ChosenFile | null} */ (null), from: "" };
+function demandsForm(contentChanged, signerChanged) {
   const out = h("div", { role: "status", id: "filefound" });
-  const use = (/** @type {ChosenFile | null} */ file) => {
-    demands.file = file;
-    changed();
-    fill(out, file && h("p", { class: "note" }, `${file.name} has the SHA-256 `, h("code", {}, file.sha256), " ",
-      h("button", { type: "button", class: "small", click: () => use(null) }, "Remove")));
+  const field = (/** @type {Record<string, any>} */ attributes) =>
+    /** @type {HTMLInputElement} */ (h("input", { type: "text", autocomplete: "off", spellcheck: "false", ...attributes }));
+  const from = field({ id: "from", placeholder: "12D3KooW…", input: () => {
+    demands.from = joinValue(from.value);
+    signerChanged();
+  } });
+  const path = field({ id: "filepath", change: () => {
+    if (demands.content && "path" in demands.content) demands.content.path = path.value;
+    contentChanged();
+  } });
+  const where = h("div", { hidden: true }, h("label", { for: "filepath" }, "Path of the file, with / between its folders"), path,
+    h("p", { class: "about" }, "A browser shows only the name. Add the folders to compare the file with that very path."));
+  const demands = {
+    form: h("div", { class: "demands" }), content: /** @type {Demands["content"]} */ (null), from: "", trusted: "", busy: false,
+    askForPath: (/** @type {boolean} */ ask) => { where.hidden = !ask || !demands.content || "entries" in demands.content; },
   };
-  const from = h("input", {
-    type: "text", id: "from", autocomplete: "off", spellcheck: "false", placeholder: "12D3KooW…",
-    input: () => {
-      demands.from = joinValue(/** @type {HTMLInputElement} */ (from).value);
-      changed();
-    },
-  });
-  fill(demands.form,
-    dropZone("thefile", "Choose the file or drop it here", async (file) => {
-      try {
-        use({ name: file.name, sha256: toHex(await sha256OfBlob(file)), size: file.size });
-      } catch (error) {
-        use(null);
-        fill(out, cannotRead(file, error));
-      }
-    }),
-    out, h("label", { for: "from" }, "Address that must have signed the record"), from);
+  let latest = 0;
+  /** @type {(reading: Promise<Demands["content"]> | null, name: string) => Promise<void>} */
+  const use = async (reading, name) => {
+    const mine = ++latest;
+    [demands.busy, demands.content, where.hidden, path.value] = [true, null, true, name];
+    fill(out, reading && h("p", { class: "quiet" }, `Reading ${name}…`));
+    contentChanged(); // the old verdict is not about this content
+    const content = await reading?.catch((error) => cannotRead(name, error)) ?? null;
+    if (mine !== latest) return;
+    [demands.busy, demands.content] = [false, content instanceof Element ? null : content];
+    fill(out, content instanceof Element ? content : content && h("p", { class: "note" },
+      "entries" in content ? `${name} has ${plural(content.entries.length, "file")}.`
+        : [`${name} has the SHA-256 `, h("code", {}, content.sha256)],
+      " ", h("button", { type: "button", class: "small", click: () => use(null, "") }, "Remove")));
+    contentChanged();
+  };
+  const useFile = (/** @type {File} */ blob) => use(sha256OfBlob(blob).then((hash) =>
+    ({ name: blob.name, path: blob.name, sha256: toHex(hash), size: blob.size, blob })), blob.name);
+  const useFolder = (/** @type {import("./folder.js").Folder} */ folder) => use(Promise.resolve(folder), folder.name);
+  fill(demands.form, dropZone("thefile", "Choose the file, or drop a file or folder here", useFile, useFolder),
+    out, where, h("label", { for: "from" }, "Address that must have signed the record"), from);
   return demands;
 }
 
@@ -244,7 +202,7 @@ function genesisForm(genesis, changed) {
         describe();
       } catch (error) {
         trust.genesis = null;
-        fill(about, cannotRead(file, error));
+        fill(about, cannotRead(file.name, error));
       }
       changed();
     }),
@@ -253,37 +211,4 @@ function genesisForm(genesis, changed) {
       "SHA-256 of a recovery, if the validators of this chain were replaced by one that you trust"),
     recovery, hint);
   return trust;
-}
-
-/**
- * Returns the message that a file cannot be used.
- * @param {Blob} file @param {unknown} error
- */
-function cannotRead(file, error) {
-  return h("p", { class: "error", role: "alert" },
-    `Cannot read ${file instanceof File ? file.name : "the text"}: ${/** @type {Error} */ (error).message}`);
-}
-
-/**
- * Returns a field for one file, on which files can also be dropped.
- * @param {string} id
- * @param {string} label
- * @param {(file: File) => any} use
- */
-export function dropZone(id, label, use) {
-  const field = /** @type {HTMLInputElement} */ (h("input", { type: "file", id, change: () => {
-    if (field.files && field.files[0]) use(field.files[0]);
-    field.value = "";
-  } }));
-  /** @type {HTMLElement} */
-  const zone = h("div", { class: "drop", dragover: (/** @type {Event} */ e) => {
-    e.preventDefault();
-    zone.classList.add("over");
-  }, dragleave: () => zone.classList.remove("over"), drop: (/** @type {DragEvent} */ e) => {
-    e.preventDefault();
-    zone.classList.remove("over");
-    const file = e.dataTransfer && e.dataTransfer.files[0];
-    if (file) use(file);
-  } }, h("label", { for: id }, label), field);
-  return zone;
 }

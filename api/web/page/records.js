@@ -3,15 +3,15 @@
 import { get, getBytes, post, Problem, Unreachable } from "./api.js";
 import { toHex } from "./bytes.js";
 import { fill, h, setText } from "./dom.js";
-import { parseGenesis } from "./finality.js";
+import { cannotRead, dropZone } from "./drop.js";
 import { follow } from "./follow.js";
 import { bytes, count, settled, summary } from "./format.js";
+import { recordList, standingOf, subjectForm } from "./history.js";
 import { readHash } from "./input.js";
 import { deleteKey, exportKey, fileRecord, makeKey, readKey, sign, sizeOf, storedKey, storeKey } from "./keys.js";
 import { sha256OfBlob } from "./sha256.js";
-import { dropZone, receiptForm } from "./receiptview.js";
 import {
-  accountLink, blockLink, copyable, errorMessage, hasReceipt, moment, saveAs, section, txLink, zoned,
+  accountLink, blockLink, copyable, errorMessage, hasReceipt, saveAs, section, txLink, zoned,
 } from "./ui.js";
 
 /** @typedef {import("./main.js").App} App */
@@ -27,18 +27,28 @@ export async function show(app, main, args, signal) {
     h("div", { class: "columns" },
       fileSection(app, args[0] === "find" ? args[1] : "", data),
       recordSection(app, data, signal)),
-    section("Verify a receipt", "A receipt proves to others that a transaction is in the chain.",
-      h("p", {}, h("a", { class: "button", href: "#/receipt" }, "Choose a receipt"))));
+    h("div", { class: "columns" },
+      section("Verify a receipt",
+        "A receipt proves to others that a transaction is in the chain. That of an archive proves a whole folder.",
+        h("p", {}, h("a", { class: "button", href: "#/receipt" }, "Choose a receipt"))),
+      section("History of a subject", "A record can name a subject, such as a document or an item.", subjectForm())));
 }
 
 /** @type {import("./main.js").View} */
-export async function showReceipt(_app, main, args) {
+export async function showReceipt({ live }, main, args) {
+  // Only this view needs the checker, so the page loads it here.
+  const [{ parseGenesis }, { receiptForm }] = await Promise.all([import("./finality.js"), import("./receiptview.js")])
+    .catch(() => { // a browser does not ask again for a module that did not arrive
+      live.addEventListener("status", () => location.reload());
+      throw new Unreachable();
+    });
   const id = args[0] && (readHash(args[0]) || args[0]);
   const [genesis, raw] = await Promise.all([
     getBytes("/v1/genesis").then(parseGenesis),
     id === undefined ? null : getBytes(`/v1/transactions/${encodeURIComponent(id)}/receipt`),
   ]);
-  const { form, out, check, demands } = receiptForm({ genesis, knownAt });
+  const { form, out, check, demands } = receiptForm({ genesis, knownAt, standingOf });
+  const verdict = h("section", { class: "card", id: "outcome" }, h("h2", { class: "hidden" }, "Verdict"), out);
   const about = h("p", { class: "about" },
     "A receipt proves that a transaction is in the chain. This page verifies it in your browser. "
       + "To let people without a node verify receipts, give them the page that this command writes: "
@@ -51,9 +61,11 @@ export async function showReceipt(_app, main, args) {
         type: "button", id: "savereceipt", class: "primary",
         click: () => saveAs(`receipt-${id.slice(0, 12)}.json`, raw),
       }, "Save the receipt")),
-    raw !== null && h("section", { class: "card" }, h("h2", { class: "hidden" }, "Verdict"), out),
-    section(raw === null ? "Verify a receipt" : "Verify another receipt", "", form, raw === null && out),
-    section("File and signer (optional)", "", demands));
+    raw !== null && verdict,
+    h("div", { class: "columns" },
+      section(raw === null ? "Verify a receipt" : "Verify another receipt", "", form),
+      section("File or folder, and signer (optional)", "", demands)),
+    raw === null && verdict);
   if (raw !== null) await check(new Blob([raw]));
 }
 
@@ -70,51 +82,66 @@ async function knownAt(height) {
 }
 
 /**
+ * Returns the records of a hash, and the history of the first one that has any.
+ * @param {App} app @param {string} sha256 @param {string} what is searched, in words
+ */
+async function findRecords(app, sha256, what) {
+  const { first: { records, next }, element } = await recordList(app, { sha256 });
+  const hash = h("p", { class: "about" }, "SHA-256 ", copyable(sha256));
+  if (records.length === 0) {
+    /** @type {{id: string, data: string}[]} */
+    const mentions = await get(`/v1/records/${sha256}?limit=5`);
+    return { found: false, shown: [
+      h("p", { class: "lead" }, `No block on this node’s best chain records ${what}.`), hash, element,
+      h("p", { class: "about" }, "The chain does not show the files of an archive. Verify those with its receipt file."),
+      ...mentions.map((m) => h("p", {}, "Transaction ", txLink(m.id), ` mentions the hash: ${summary(m.data)}`)),
+    ] };
+  }
+  const times = (next ? "at least " : "") + (records.length === 1 ? "once" : records.length + " times");
+  const holds = records.some((r) => r.standing.status === "current");
+  const told = records.find((r) => r.subject || r.standing.successor);
+  const history = told && await recordList(app, { subject: told.subject || told.id, from: told.from, order: "newest" });
+  return { found: true, shown: [
+    h("p", { class: holds ? "lead valid" : "lead unproved" },
+      `Recorded ${times}. The first time was in block ${count(records[0].height)}, dated `, zoned(records[0].timestamp), ".",
+      !holds && (records.length === 1 ? ` That record was ${records[0].standing.status}.`
+        : " Each record below was replaced or withdrawn.")),
+    hash, element,
+    history && told && h("div", { id: "history" },
+      h("h3", {}, told.subject ? `History of ${told.subject}` : "What came later", ", signed by ", accountLink(told.from)),
+      history.element),
+  ] };
+}
+
+/**
  * Returns the field for a file. It says whether the file is recorded, and otherwise prepares its record.
  * @param {App} app @param {string} hash @param {HTMLTextAreaElement} data
  */
 function fileSection(app, hash, data) {
-  const out = h("div", { id: "found", role: "status" });
-  const search = async (/** @type {string} */ digest, /** @type {string} */ what) => {
-    /** @type {import("./api.js").RecordEntry[]} */
-    const list = await get(`/v1/records/${digest}?limit=20`);
-    fill(out,
-      h("p", { class: "lead " + (list.length > 0 ? "valid" : "") },
-        list.length === 0
-          ? `No block on this node’s best chain records ${what}.`
-          : [
-            "Recorded ",
-            list.length === 1 ? "once" : list.length + " times",
-            `. The first time was in block ${count(list[0].height)}, dated `,
-            zoned(list[0].timestamp), ".",
-          ]),
-      h("p", { class: "about" }, "SHA-256 ", copyable(digest)),
-      list.length > 0 && h("ul", { class: "records" },
-        list.map((r) =>
-          h("li", {},
-            h("p", {},
-              h("b", {}, summary(r.data)),
-              ", in ", blockLink(r.block, "block " + count(r.height)), ", ", moment(r.timestamp), ", ", settled(r),
-              ", signed by ", accountLink(r.from)),
-            h("p", { class: "pager" },
-              h("a", { class: "button", href: "#/tx/" + r.id }, "Transaction"),
-              hasReceipt(r, app.live.status) && h("a", { class: "button", href: "#/receipt/" + r.id }, "Receipt"))))));
-    return list.length > 0;
+  const place = h("div", { id: "found", role: "status" });
+  /** @type {(f: (out: HTMLElement) => Promise<unknown>) => void} */
+  const search = (f) => {
+    const out = h("div", {}); // its own element, so that a slow search cannot overwrite the next
+    fill(place, out);
+    f(out).catch((error) => fill(out, errorMessage(error)));
   };
-  const showErrors = (/** @type {() => Promise<unknown>} */ f) => f().catch((error) => fill(out, errorMessage(error)));
-  if (hash) showErrors(() => search(readHash(hash) || encodeURIComponent(hash), "this hash"));
+  if (hash) search(async (out) => fill(out, (await findRecords(app, readHash(hash) || hash, "this hash")).shown));
   return section("Is a file recorded?",
     "Your browser computes the file’s SHA-256 and searches for it. It does not upload the file.",
     dropZone("findfile", "Choose a file or drop it here", (file) =>
-      showErrors(async () => {
+      search(async (out) => {
         fill(out, h("p", { class: "quiet" }, `Hashing ${bytes(file.size)}…`));
-        const digest = toHex(await sha256OfBlob(file, (done) =>
-          fill(out, h("p", { class: "quiet" }, `Hashing: ${bytes(done)} of ${bytes(file.size)}`))));
-        if (await search(digest, file.name)) return;
+        const digest = await sha256OfBlob(file, (done) =>
+          fill(out, h("p", { class: "quiet" }, `Hashing: ${bytes(done)} of ${bytes(file.size)}`)))
+          .then(toHex, (error) => fill(out, cannotRead(file.name, error)));
+        if (!digest) return;
+        const { found, shown } = await findRecords(app, digest, file.name);
+        fill(out, shown);
+        if (found || !place.contains(out)) return;
         data.value = fileRecord(file.name, digest, file.size);
         out.append(h("p", {}, "You can record it now: its name, size and SHA-256 are in the text to record."));
       })),
-    out);
+    place);
 }
 
 /** @param {App} app @param {HTMLTextAreaElement} data @param {AbortSignal} signal */

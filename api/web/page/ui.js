@@ -49,6 +49,11 @@ export function txLink(id) {
   return h("a", { class: "hash", href: "#/tx/" + id, title: id }, short(id));
 }
 
+/** @param {string} subject */
+export function historyLink(subject) {
+  return h("a", { class: "button", href: "#/history/" + encodeURIComponent(subject) }, "History");
+}
+
 /** @param {string} address @param {string} [me] the address of this node */
 export function accountLink(address, me) {
   if (address === "") return h("span", { class: "quiet" }, "none");

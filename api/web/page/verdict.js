@@ -8,16 +8,20 @@ import { fileOf, utc } from "./format.js";
  * @typedef {{name: string, sha256: string, size: number}} ChosenFile a file that the user compares with the record
  * @typedef {{hash: string, place: string, final?: boolean, required?: boolean}} Known the hash that somebody has at
  *   the tip's height, or "", and where. If it is required, a certificate does not replace it.
- * @typedef {{state: "valid" | "unproved" | "invalid", words: string, basis: string, by?: string}} Conclusion
+ * @typedef {{state: "valid" | "unproved" | "invalid", words: string, basis: string, by?: string, notice?: string,
+ *   status?: string, differences?: import("./compare.js").Difference[]}} Conclusion notice and status say what became
+ *   of a valid record
+ * @typedef {{id: string, height: number, timestamp: number, settled: boolean, withdrawal?: boolean}} Successor
+ * @typedef {{status: string, successor?: Successor, latest?: Successor}} Standing a node's word on that
  */
 
 const MAX_BEHIND_MS = 10000;
 
 /** @type {(why: string, basis?: string) => Conclusion} */
-const notValid = (why, basis = "") => ({ state: "invalid", words: `NOT VALID: ${why}.`, basis });
+export const notValid = (why, basis = "") => ({ state: "invalid", words: `NOT VALID: ${why}.`, basis });
 
 /** @type {(why: string, basis: string) => Conclusion} */
-const notProved = (why, basis) => ({ state: "unproved", words: `NOT PROVED YET: ${why}.`, basis });
+export const notProved = (why, basis) => ({ state: "unproved", words: `NOT PROVED YET: ${why}.`, basis });
 
 /** @param {Verdict} v */
 function askForRecovery(v) {
@@ -55,7 +59,7 @@ function provenTime(v, { header, tip, finality }) {
  * @param {Verdict} v
  * @param {string} trustedHash the hash that the user entered; "" for none
  * @param {Known | null} [known]
- * @param {ChosenFile | null} [file]
+ * @param {ChosenFile | import("./folder.js").Folder | null} [file]
  * @param {string} [from] who must have signed the record
  * @returns {Conclusion}
  */
@@ -66,6 +70,7 @@ export function conclude(v, trustedHash, known = null, file = null, from = "") {
   }
   const { header, tip, transaction } = r;
   const recorded = fileOf(transaction.data);
+  if (file && "entries" in file) return notValid(`${file.name} is a folder, but this is not the receipt file of an archive`);
   if (file && !recorded) return notValid(`the record is a text, not the file ${file.name}`);
   if (file && recorded && (file.sha256 !== recorded.sha256 || file.size !== recorded.size)) {
     return notValid(`${file.name} is not the file on record`);
@@ -100,4 +105,29 @@ export function conclude(v, trustedHash, known = null, file = null, from = "") {
   }
   return notProved(known ? `block ${tip.height} was not found in ${known.place}` : "anybody can make such a receipt",
     `${r.finality ? "Choose the chain’s genesis file, or compare" : "Compare"} the hash below with somebody you trust.`);
+}
+
+/**
+ * Adds what became of a valid record. It was on record all the same, so the conclusion stays valid.
+ * @param {Conclusion} found @param {Standing | null} standing null if no node has said
+ * @returns {Conclusion}
+ */
+export function withStanding(found, standing) {
+  if (found.state !== "valid") return found;
+  if (!standing) {
+    return { ...found, status: "unknown", notice: "This page cannot know whether the issuer replaced or withdrew the "
+      + "record later. Only a node of its chain that is up to date knows that." };
+  }
+  const { status, successor, latest } = standing;
+  if (!successor) {
+    return { ...found, status, notice: "The node has no later record by which its issuer replaced or withdrew it." };
+  }
+  const when = (/** @type {Successor} */ s) => `on ${utc(Math.ceil(s.timestamp / 1000) * 1000)} with transaction ${s.id} `
+    + `in block ${s.height}${s.settled ? "" : ", which is not final yet"}.`;
+  const last = !latest || latest.id === successor.id ? ""
+    : ` The issuer’s last ${latest.withdrawal ? "record about the subject is a withdrawal," : "version came"} ${when(latest)}`;
+  return {
+    ...found, status, words: `${found.words.slice(0, -1)}, but its issuer has ${status} it.`,
+    notice: `It was ${status} ${when(successor)}${last}`,
+  };
 }

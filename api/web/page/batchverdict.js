@@ -1,0 +1,69 @@
+// The verdict on an archive, a log or one item (protocol §9.4). It passes the vectors of package record.
+
+import { ARCHIVE, ITEM, LOG } from "./batch.js";
+import { count, plural } from "./format.js";
+import { notProved, notValid } from "./verdict.js";
+
+/**
+ * @typedef {import("./compare.js").Comparison} Comparison
+ * @typedef {import("./verdict.js").Conclusion} Conclusion
+ */
+
+/** @param {import("./batch.js").Damage} damage */
+export function concludeDamage({ line, message, cut }) {
+  return cut
+    ? notValid(`the receipt file is cut off at line ${line}: ${message}`,
+      "If lp2pnode record was interrupted, repeat that command. Otherwise get a whole copy of the receipt file.")
+    : notValid(`the receipt file is damaged or forged in line ${line}: ${message}`,
+      "Use another copy of the receipt file. The chain has only its root, so no node can make it again.");
+}
+
+/**
+ * Turns the conclusion about the receipt that decides into that about the items.
+ * @param {Comparison} c
+ * @param {Conclusion | null} ofReceipt null if there is no receipt
+ * @param {string} name of the user's folder or file
+ * @returns {Conclusion}
+ */
+export function concludeBatch(c, ofReceipt, name) {
+  const own = ofReceipt ?? notProved("no line of the receipt file has a receipt yet", "");
+  if (own.state === "invalid") { // so the items mean nothing
+    return c.format === ITEM ? own : { ...own, basis: own.basis.replace("--out new-receipt.json", ">> RECEIPT-FILE") };
+  }
+  const changes = ["changed", "missing", "new", "unreadable"]
+    .map((change) => ({ change, n: c.differences.filter((d) => d.change === change).length })).filter(({ n }) => n > 0);
+  const proved = c.items - c.unproved;
+  const about = own.state !== "valid" ? `The receipt file itself is not proved yet: ${own.words.replace(/^.*?: /, "")}`
+    : `${c.format === LOG ? `Up to line ${proved}, the log in the receipt file` : "The content of the receipt file"} `
+      + `was on record by ${own.by}.`;
+  const basis = `${about} ${own.basis}`;
+  let found = own;
+  if (c.mismatch || changes.some(({ change }) => change !== "unreadable")) {
+    const counts = changes.map(({ change, n }) => `${count(n)} ${change}`).join(", ");
+    found = notValid(c.mismatch || `${name} differs from the archive on record: ${counts}`, basis);
+  } else if (changes.length > 0) {
+    found = notProved(`a part of ${name} cannot be read: check its permissions, and choose it again`, basis);
+  } else if (own.state === "valid" && c.unproved > 0) {
+    found = notProved(`the receipt file has no receipt yet from line ${proved + 1} of the log on`, basis);
+  } else if (own.state === "valid") {
+    const except = c.erased > 0 && !c.item ? `, except for ${plural(c.erased, "erased item")}` : "";
+    found = { ...own, words: `VALID: ${c.subject} was on record by ${own.by}${except}.` };
+  }
+  return { ...found, by: own.by, basis: [found.basis, ...c.notes, ...limitsOf(c, found)].join(" "), differences: c.differences };
+}
+
+/**
+ * Says what a receipt file cannot show.
+ * @param {Comparison} c @param {Conclusion} found
+ */
+function limitsOf({ erased, format, item, unproved }, { state }) {
+  return [
+    erased > 0 && !item && `The receipt file has ${plural(erased, "erased item")}, of which it proves nothing. `
+      + "Everybody who had the file can have erased them.",
+    erased > 0 && format === ARCHIVE && state === "invalid" && "A file whose item is erased counts as new.",
+    unproved > 0 && "If lp2pnode record --lines still runs, try again after the next blocks. "
+      + "Otherwise start it again with this receipt file.",
+    format === LOG && state === "valid"
+      && "The date is that of the last batch. The receipt file cannot show whether the log went on after it.",
+  ].filter((sentence) => sentence !== false);
+}

@@ -1,0 +1,109 @@
+// Lists of records with what became of them, and the view History: the records about a subject.
+
+import { get } from "./api.js";
+import { fill, h } from "./dom.js";
+import { count, recordSummary } from "./format.js";
+import { trimValue } from "./input.js";
+import { accountLink, blockLink, errorMessage, hasReceipt, historyLink, moment } from "./ui.js";
+
+/**
+ * @typedef {import("./api.js").RecordEntry} RecordEntry
+ * @typedef {import("./api.js").RecordPage} RecordPage
+ * @typedef {import("./main.js").App} App
+ */
+
+/**
+ * Returns the next page of a query that has records, or else the last one.
+ * @param {Record<string, string>} query @returns {Promise<RecordPage>}
+ */
+async function loadPage(query) {
+  /** @type {RecordPage} */
+  const page = await get("/v1/records?" + new URLSearchParams(query));
+  return page.records.length === 0 && page.next ? loadPage({ ...query, after: page.next }) : page;
+}
+
+/**
+ * Returns what became of the record of a transaction, or null if the node cannot say.
+ * @param {string} id
+ */
+export async function standingOf(id) {
+  const page = await loadPage({ id }).catch(() => null);
+  const standing = page?.records[0]?.standing;
+  return !standing || page?.behind && standing.status === "current" ? null : standing;
+}
+
+/** @param {App} app @param {RecordEntry} r @param {RecordPage} page @param {boolean} linksHistory */
+function recordItem({ live }, r, page, linksHistory) {
+  const { status, successor } = r.standing;
+  const at = { height: r.height, confirmations: page.height - r.height + 1 };
+  return h("li", { "data-status": status, tabindex: "-1" },
+    h("p", {},
+      h("b", {}, recordSummary({ ...r, subject: linksHistory ? r.subject : "", withdrawn: r.withdrawal })), " ",
+      !(r.withdrawal && status === "current") && h("span", { class: successor ? "tag side" : "tag" }, status)),
+    h("p", {},
+      "In ", blockLink(r.block, "block " + count(r.height)), ", ", moment(r.timestamp), !r.settled && ", not final yet",
+      ", signed by ", accountLink(r.from), ".",
+      successor && [
+        ` The signer ${status === "withdrawn" ? "withdrew" : "replaced"} it on `,
+        h("a", { href: "#/tx/" + successor.id }, moment(successor.timestamp)),
+        successor.settled ? "." : ", which is not final yet.",
+      ]),
+    h("p", { class: "pager" },
+      h("a", { class: "button", href: "#/tx/" + r.id }, "Transaction"),
+      hasReceipt(at, live.status) && h("a", { class: "button", href: "#/receipt/" + r.id }, "Receipt"),
+      linksHistory && (r.subject || successor) && historyLink(r.subject || r.id)));
+}
+
+/**
+ * Returns the first page of a query, and a list of its records with a button for the next page.
+ * @param {App} app @param {Record<string, string>} query
+ */
+export async function recordList(app, query) {
+  const first = await loadPage(query);
+  const [list, notes] = [h("ul", { class: "records" }), h("div", {})];
+  let next = first.next;
+  const add = (/** @type {RecordPage} */ page) => {
+    const items = page.records.map((r) => recordItem(app, r, page, !query.subject));
+    list.append(...items);
+    fill(notes, page.behind && h("p", { class: "caution" }, `This node may lack the latest records: ${page.behind}.`));
+    next = page.next;
+    more.hidden = !next;
+    return items;
+  };
+  const more = h("button", { type: "button", class: "more", click: async () => {
+    const after = next;
+    try {
+      const page = await loadPage({ ...query, after: after ?? "" });
+      if (next === after) add(page)[0]?.focus(); // a second click adds nothing twice
+    } catch (error) {
+      fill(notes, errorMessage(error));
+    }
+  } }, "Show more");
+  add(first);
+  return { first, element: h("div", {}, list, more, notes) };
+}
+
+/** @param {string} [subject] */
+export function subjectForm(subject = "") {
+  const field = /** @type {HTMLInputElement} */ (h("input", { type: "text", id: "subject", required: true, value: subject }));
+  return h("form", {
+    submit: (/** @type {Event} */ e) => {
+      e.preventDefault();
+      location.hash = "#/history/" + encodeURIComponent(trimValue(field.value));
+    },
+  }, h("label", { for: "subject" }, "Subject"), field, h("button", {}, "Show its history"));
+}
+
+/** @type {import("./main.js").View} */
+export async function show(app, main, [subject = ""]) {
+  const found = subject === "" ? null : await recordList(app, { subject, order: "newest" });
+  fill(main,
+    h("h1", { tabindex: "-1" }, subject === "" ? "History" : `History of ${subject}`),
+    h("p", { class: "about" },
+      "These are the records about the subject, the newest first. Anybody can write about any subject, so look at the "
+        + "signer: a record replaces or withdraws only that of the same signer. The list is this node’s word."),
+    found && h("section", { class: "card", id: "history" },
+      found.first.records.length === 0 && h("p", { class: "lead" }, "This node’s best chain has no record about this subject."),
+      found.element),
+    h("section", { class: "card" }, subjectForm(subject)));
+}

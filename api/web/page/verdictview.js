@@ -1,0 +1,156 @@
+// A verdict with what the receipt says, the files that differ, and each step of the check.
+
+import { Damage } from "./batch.js";
+import { concludeBatch, concludeDamage } from "./batchverdict.js";
+import { fill, h, setText } from "./dom.js";
+import { batchOf, bytes, count, recordOf, summary, utc } from "./format.js";
+import { joinValue, readHash } from "./input.js";
+import { conclude, withStanding } from "./verdict.js";
+
+/**
+ * @typedef {import("./receipt.js").Verdict} Verdict
+ * @typedef {import("./compare.js").Comparison} Comparison
+ * @typedef {{content: import("./compare.js").Copy | import("./folder.js").Folder | null, from: string,
+ *   trusted: string}} Demands trusted is the hash of a block, as the user has entered it
+ * @typedef {{v: Verdict | null, batch: Comparison | Damage | null, known: import("./verdict.js").Known | null,
+ *   standing: import("./verdict.js").Standing | null}} Checked v is null if a receipt file has no receipt to check
+ */
+
+const SHOWN_DIFFERENCES = 200; // at first, and more with each click
+
+/** @param {Checked} checked @param {Demands} demands */
+function concludeChecked({ v, batch, known, standing }, { content, from, trusted }) {
+  if (batch instanceof Damage) return concludeDamage(batch);
+  const found = v && conclude(v, readHash(trusted), known, batch ? null : content, from);
+  return withStanding(batch ? concludeBatch(batch, found, content?.name ?? "") : /** @type {any} */ (found), standing);
+}
+
+/**
+ * Shows the conclusion, what the receipt says, and each step. The conclusion changes when the tip's hash
+ * is compared.
+ * @param {Checked} checked @param {Demands} demands
+ */
+export function showVerdict(checked, demands) {
+  const { v } = checked;
+  const r = v?.consistent ? v.receipt : null;
+  const batch = checked.batch instanceof Damage ? null : checked.batch;
+  const lead = h("p", { role: "status", id: "verdict" });
+  const [notice, basis] = [h("p", { id: "standing" }), h("p", { id: "basis" })];
+  const differences = differenceList(batch?.differences ?? []);
+  const claims = h("dl", { class: "fields claimed" });
+  const print = h("button", { type: "button", id: "print", hidden: true, click: () => window.print() },
+    "Print as a certificate");
+  const compare = /** @type {HTMLDetailsElement} */ (h("details", { id: "comparing" }));
+  const all = h("div", {});
+  const update = () => {
+    const found = concludeChecked(checked, demands);
+    all.className = "verdict " + found.state;
+    lead.className = "lead " + found.state;
+    setText(lead, found.words);
+    setText(basis, found.basis);
+    setText(notice, found.notice ?? "");
+    notice.className = found.status === "replaced" || found.status === "withdrawn" ? "caution" : "";
+    notice.hidden = !found.notice;
+    differences.hidden = !found.differences?.length;
+    print.hidden = found.state !== "valid";
+    if (!compare.contains(document.activeElement)) compare.open = found.state === "unproved";
+    if (v && r) fill(claims, claimsOf(v, found.by));
+  };
+  if (r) {
+    fill(compare,
+      h("summary", {}, "Compare the hash with somebody you trust"),
+      compareTip(r, demands.trusted, (text) => {
+        demands.trusted = text;
+        update();
+      }));
+  }
+  update();
+  fill(all,
+    h("h2", { class: "printed" }, "Certificate of a record"),
+    lead, differences, notice, basis,
+    r && [claims, h("p", {}, print), compare],
+    v && h("details", { open: v.steps.some((x) => x.outcome === "invalid") },
+      h("summary", {}, "Every step of the check"),
+      h("ol", { class: "steps" },
+        v.steps.map((x) =>
+          h("li", { class: x.outcome, "data-step": x.name },
+            h("h3", {}, h("span", { class: "mark" }, x.outcome), " ", x.title),
+            h("p", { class: "about" }, x.about),
+            h("p", { class: "detail" }, x.detail))))));
+  return { element: all, update };
+}
+
+/** @param {import("./compare.js").Difference[]} all */
+function differenceList(all) {
+  const list = h("ul", { "aria-label": "Differences" });
+  const add = () => {
+    const shown = list.childElementCount;
+    list.append(...all.slice(shown, shown + SHOWN_DIFFERENCES)
+      .map((d) => h("li", {}, h("b", {}, d.change), " ", h("code", {}, d.path ?? `line ${d.line}`))));
+    setText(more, `Show more (${count(list.childElementCount)} of ${count(all.length)})`);
+    more.hidden = list.childElementCount === all.length;
+  };
+  const more = h("button", { type: "button", click: add });
+  add();
+  return h("div", { id: "differences" }, list, more);
+}
+
+/**
+ * Returns what a consistent receipt says.
+ * @param {Verdict} v @param {string} [by] by when the record existed, if it is proved
+ */
+function claimsOf(v, by) {
+  const r = /** @type {import("./receipt.js").Receipt} */ (v.receipt);
+  const { data, from } = r.transaction;
+  const { subject, file, text, withdrawn } = recordOf(data);
+  const row = (/** @type {string} */ label, /** @type {any} */ value) =>
+    h("div", { class: "fact" }, h("dt", {}, label), h("dd", { class: "value" }, value));
+  return [
+    subject ? row(withdrawn ? "Withdraws the record about" : "Subject", subject) : [],
+    file
+      ? [row("Recorded file", `${file.name}, ${bytes(file.size)}`), row("SHA-256", h("code", {}, file.sha256))]
+      : batchOf(data) ? row("Recorded", summary(data))
+        : row(withdrawn ? "Reason" : "Recorded text", h("pre", { class: "text", tabindex: "0" }, text || "(no data)")),
+    row("On record by", by ?? "not proved"),
+    row("Date of its block",
+      `${utc(r.header.timestamp)}, as stated by the producer of block ${count(r.header.height)}`),
+    row(by || v.signed ? "Signed by" : "Sender, not proved", h("code", {}, from)),
+    row("Position",
+      `transaction ${count(r.tx_index + 1)} of ${count(r.tx_count)} in block `
+        + `${count(r.header.height)}${v.genesis ? " of the chain " + v.genesis.name : ""}`),
+    row("Transaction", h("code", {}, v.id)),
+    row("Leads to block", [count(r.tip.height) + ", ", h("code", {}, r.tip.hash)]),
+  ].flat();
+}
+
+/**
+ * Shows the hash of the tip and a field for the hash from a trusted source.
+ * @param {import("./receipt.js").Receipt} r
+ * @param {string} entered what the field has at first
+ * @param {(text: string) => void} changed
+ */
+function compareTip({ header, tip: { hash, height } }, entered, changed) {
+  const result = h("p", { role: "status", id: "compared" });
+  const draw = () => {
+    const got = readHash(field.value);
+    const same = got === hash || got === header.hash;
+    result.className = got === "" ? "quiet" : same ? "valid" : "invalid";
+    result.textContent = got === "" ? (joinValue(field.value) === "" ? "" : "A hash has 64 hex digits.")
+      : same ? "The hashes are the same." : "The hashes differ.";
+  };
+  const field = /** @type {HTMLInputElement} */ (h("input", {
+    type: "text", id: "trust", autocomplete: "off", spellcheck: "false", placeholder: "64 hex digits", value: entered,
+    input: () => {
+      changed(field.value);
+      draw();
+    },
+  }));
+  draw();
+  return h("div", { class: "compare" },
+    h("p", {},
+      `Get the hash of block ${count(height)} from a source that you trust, such as another node or a colleague. `
+        + "It must be this one:"),
+    h("p", {}, h("code", { id: "tiphash" }, hash)),
+    h("label", { for: "trust" }, "Hash from a trusted source"),
+    field, result);
+}
