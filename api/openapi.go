@@ -18,6 +18,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	people "github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
@@ -53,7 +54,7 @@ func addRoutes(mux *http.ServeMux, n *node.Node, log *slog.Logger) {
 	add(r, operation("GET /v1/accounts/{address}/history", "history", "Transactions and mined blocks of an account, the latest first"), h.history)
 	add(r, operation("GET /v1/validators", "validators", "The validators, their last votes, and their register at the tip"), h.validators)
 	add(r, operation("GET /v1/decisions", "decisions", "Certificates, handovers and recoveries that the node keeps, ascending"), h.decisions)
-	add(r, operation("GET /v1/records/{sha256}", "records", "Transactions that record a SHA-256, the earliest first"), h.records)
+	addRecordRoutes(r, h)
 
 	submitted := add(r, withBody(operation("POST /v1/transactions", "submit",
 		"Submit a signed transaction, in any JSON form. Its field signature says which bytes are signed"), maxBlock), h.submit)
@@ -79,11 +80,17 @@ func addRoutes(mux *http.ServeMux, n *node.Node, log *slog.Logger) {
 
 	// The description takes milliseconds to marshal, and most nodes are never asked for it.
 	document := sync.OnceValues(func() ([]byte, error) { return json.Marshal(r.OpenAPI()) })
-	add(r, operation("GET /openapi.json", "openapi", "This description"), func(context.Context, *struct{}) (*output[anyJSON], error) {
+	add(r, operation("GET /openapi.json", "openapi", "This description"), func(ctx context.Context, _ *struct{}) (*output[anyJSON], error) {
 		raw, err := document()
-		return ok(anyJSON(raw)), err
+		return ok(anyJSON(withServer(ctx, raw))), err
 	})
 	r.tidySchemas()
+}
+
+func addRecordRoutes(r *routes, h *handlers) {
+	add(r, operation("GET /v1/records", "findRecords", "Records of a file, a subject or a transaction, and whether they still hold"), h.findRecords)
+	add(r, operation("GET /v1/records/{sha256}", "records", "Transactions that record or mention a SHA-256, the earliest first"), h.records)
+	add(r, operation("GET /v1/budget", "budget", "The space in blocks for transactions without a fee"), h.budget)
 }
 
 func addAdminRoutes(r *routes, admin adminHandlers) {
@@ -177,8 +184,9 @@ func add[I, O any](r *routes, o huma.Operation, handle func(context.Context, *I)
 		Description: "What went wrong",
 		Content:     map[string]*huma.MediaType{problemType: {Schema: schemaOf[problem](r)}},
 	}
+	o.Middlewares = huma.Middlewares{cleanParameters(reflect.TypeFor[I]())}
 	if o.Method == http.MethodPost {
-		o.Middlewares = huma.Middlewares{r.requireJSON}
+		o.Middlewares = append(o.Middlewares, r.requireJSON)
 	}
 	huma.Register(r.API, o, func(ctx context.Context, in *I) (*O, error) {
 		out, err := handle(ctx, in)
@@ -298,6 +306,10 @@ func marshalBody(w io.Writer, v any) error {
 }
 
 func unmarshalBody(data []byte, v any) error {
+	data, err := people.Text(data)
+	if err != nil {
+		return err
+	}
 	if body, ok := v.(interface{ setBytes([]byte) }); ok {
 		body.setBytes(bytes.Clone(data)) // huma reuses its buffer
 		return nil

@@ -15,6 +15,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/node/inuse"
 	"github.com/lp2pnode/lp2pnode/node/keys"
 )
 
@@ -46,8 +48,8 @@ func newSend(c *cli) *cobra.Command {
 
 // parseUnits reads an amount.
 func parseUnits(s string) (uint64, error) {
-	n, err := strconv.ParseUint(s, 10, 64)
-	if err != nil || n > canonical.MaxInteger {
+	n, err := input.Uint(s, 0, canonical.MaxInteger)
+	if err != nil {
 		return 0, fmt.Errorf("want a whole number of units up to %d, got %.60q", uint64(canonical.MaxInteger), s)
 	}
 	return n, nil
@@ -62,6 +64,9 @@ type sender struct {
 	waitBriefly bool   // without --wait, wait while validators make blocks final within seconds
 	once        bool   // see client.SendOptions
 	asNode      bool   // without --key, the node's own key signs
+
+	planned       int  // transactions of a job that calls sendAll several times
+	budgetChecked bool // by warnOfBudget
 
 	node    *client.Client
 	rules   *chain.Rules   // set by prepare
@@ -95,6 +100,7 @@ func (s *sender) send(ctx context.Context, t chain.Transaction) (*sent, error) {
 
 // sendAll sends transactions after prepare.
 func (s *sender) sendAll(ctx context.Context, txs ...chain.Transaction) []client.Sent {
+	s.warnOfBudget(ctx, txs)
 	results, _ := s.watch(ctx, len(txs), func(ctx context.Context, opts client.SendOptions) ([]client.Sent, error) {
 		return s.library.Send(ctx, opts, txs...)
 	})
@@ -162,7 +168,8 @@ func (s *sender) outboxDir() string {
 		if uid := os.Geteuid(); uid >= 0 { // so that root leaves no files that stop the owner
 			dir += "-" + strconv.Itoa(uid)
 		}
-		if dirs[i] = dir; os.MkdirAll(dir, 0o700) == nil && os.WriteFile(filepath.Join(dir, "writable"), nil, 0o600) == nil {
+		dirs[i] = dir
+		if err := cmp.Or(os.MkdirAll(dir, 0o700), os.WriteFile(filepath.Join(dir, "writable"), nil, 0o600)); err == nil || inuse.Is(err) {
 			return dir
 		}
 	}
