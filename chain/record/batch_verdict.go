@@ -227,7 +227,7 @@ func (c *comparison) conclude() {
 	case c.mismatch != "" || len(counts) > 1 || len(counts) == 1 && !unreadable:
 		c.override(NotValid, cmp.Or(c.mismatch, fmt.Sprintf("%s differs from the archive on record: %s", c.ContentName, strings.Join(counts, ", "))))
 	case unreadable:
-		c.override(NotProved, fmt.Sprintf("a part of %s cannot be read: check its permissions", c.ContentName))
+		c.override(NotProved, fmt.Sprintf("a part of %s cannot be read, so it was not compared", c.ContentName))
 	case c.Result == Valid && c.Unproved > 0:
 		c.override(NotProved, fmt.Sprintf("%s has no receipt yet from line %d of the log on", c.Name, c.Items-c.Unproved+1))
 	case c.Result == Valid:
@@ -251,7 +251,7 @@ func (c *comparison) override(result Result, summary string) {
 	case c.Result == Valid && c.Format == Log:
 		c.Basis = fmt.Sprintf("Up to line %d, the log in %s was %s. %s", c.Items-c.Unproved, c.Name, c.onRecordBy(), c.Basis)
 	case c.Result == Valid:
-		c.Basis = fmt.Sprintf("What %s has was %s. %s", c.Name, c.onRecordBy(), c.Basis)
+		c.Basis = fmt.Sprintf("The content of %s was %s. %s", c.Name, c.onRecordBy(), c.Basis)
 	default:
 		c.Basis = fmt.Sprintf("%s itself is not proved yet: %s. %s", c.Name, c.Summary, c.Basis)
 	}
