@@ -63,6 +63,7 @@ func (b *tab) giveContent(give func()) {
 	b.t.Helper()
 	eval[bool](b, `(document.querySelector("#filefound button")?.click(), true)`)
 	if give != nil {
+		b.await(`!document.querySelector("#result > .quiet")`) // the next verdict may move the page under a drag
 		give()
 		b.await(`document.querySelector("#filefound :is(button, .error)")`)
 	}
