@@ -61,7 +61,7 @@ func (b *tab) drop(field, path string) {
 // giveContent replaces the file or folder that the page compares, and waits until the page has read it.
 func (b *tab) giveContent(give func()) {
 	b.t.Helper()
-	eval[bool](b, `(document.querySelector("#filefound button")?.click(), true)`)
+	eval[bool](b, `(document.querySelector("#filefound button")?.click(), document.querySelector("#filefound .error")?.remove(), true)`)
 	if give != nil {
 		b.await(`!document.querySelector("#result > .quiet")`) // the next verdict may move the page under a drag
 		give()
@@ -199,6 +199,8 @@ func TestPagesNameWhatDiffersInAFolder(t *testing.T) {
 			t.Error(wrong)
 		}
 		b.save("folder-" + page)
+		b.giveContent(func() { b.drop("#thefile", t.TempDir()) })
+		b.awaitText("#filefound", "it has no files")
 		b.giveContent(func() { b.drop("#thefile", other) })
 		b.awaitText("#differences button", "Show more (200 of 256)")
 		b.do(chromedp.Click(chromedp.CSS("#differences button")))

@@ -95,6 +95,7 @@ func TestPageIsSmallOnTheWire(t *testing.T) {
 		}
 		total += len(body)
 	}
+	t.Logf("%d bytes in %d files", total, len(names)+1)
 	if total > 90_000 {
 		t.Errorf("want at most 90 kB, got %d", total)
 	}

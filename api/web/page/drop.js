@@ -20,16 +20,15 @@ function fileField(attributes, chosen) {
  * @param {string} id
  * @param {string} label
  * @param {(file: File) => any} use
- * @param {(folder: import("./folder.js").Folder) => any} [useFolder]
+ * @param {(folder: Promise<import("./folder.js").Folder>, name: string) => any} [useFolder]
  */
 export function dropZone(id, label, use, useFolder) {
-  const folderField = (/** @type {Record<string, any>} */ attributes) =>
-    useFolder && fileField({ ...attributes, webkitdirectory: true }, (files) => useFolder(folderOf(files)));
+  let listed = (/** @type {File[]} */ _files) => {};
   // During a drag, this field covers the zone, so that the browser lists a dropped folder. Chromium gives scripts
   // no list in a page that is a file, or one without names that it finds unsafe.
-  const cover = folderField({
-    class: "cover", tabindex: "-1", "aria-label": "Drop a folder", cancel: () => useFolder?.(folderOf([])), // it is empty
-  });
+  const cover = useFolder && fileField({
+    class: "cover", webkitdirectory: true, tabindex: "-1", "aria-label": "Drop a folder", cancel: () => listed([]),
+  }, (files) => listed(files));
   const over = (/** @type {DragEvent} */ e) => {
     if (e.target !== cover) e.preventDefault();
     zone.classList.add("dragging");
@@ -40,13 +39,22 @@ export function dropZone(id, label, use, useFolder) {
   }, drop: (/** @type {DragEvent} */ e) => {
     window.setTimeout(() => zone.classList.remove("dragging")); // after the browser has used the cover
     const item = [...e.dataTransfer?.items ?? []].find(({ kind }) => kind === "file");
-    if (e.target === cover && item?.webkitGetAsEntry()?.isDirectory) return;
+    const entry = item?.webkitGetAsEntry();
+    if (e.target === cover && entry?.isDirectory) { // a large folder takes a while
+      useFolder?.(new Promise((done) => { listed = done; }).then(folderOf), entry.name);
+      return;
+    }
     e.preventDefault();
     const file = item?.getAsFile();
     if (file) use(file);
   } },
     h("label", { for: id }, label), fileField({ id }, ([file]) => file && use(file)),
-    cover && [h("label", { for: id + "s" }, "Or choose a folder"), folderField({ id: id + "s" }), cover]);
+    cover && [
+      h("label", { for: id + "s" }, "Or choose a folder"),
+      fileField({ id: id + "s", webkitdirectory: true },
+        (files) => useFolder(Promise.resolve(files).then(folderOf), files[0]?.webkitRelativePath.split("/")[0] ?? "the folder")),
+      cover,
+    ]);
   return zone;
 }
 

@@ -28,10 +28,11 @@ export function withArchivePaths(entries) {
  * @param {File[]} files @returns {Folder}
  */
 export function folderOf(files) {
+  if (files.length === 0) throw new Error("it has no files, or the browser has not listed them");
   const entries = files.map((file) => {
     // Chromium turns a backslash in the path into a slash, but not in the name.
     const folders = file.webkitRelativePath.slice(0, -file.name.length);
     return { path: folders.slice(folders.indexOf("/") + 1) + file.name, file };
   });
-  return { name: files[0]?.webkitRelativePath.split("/")[0] ?? "the folder", entries: withArchivePaths(entries) };
+  return { name: files[0].webkitRelativePath.split("/")[0], entries: withArchivePaths(entries) };
 }

@@ -159,8 +159,7 @@ function demandsForm(contentChanged, signerChanged) {
   };
   const useFile = (/** @type {File} */ blob) => use(sha256OfBlob(blob).then((hash) =>
     ({ name: blob.name, path: blob.name, sha256: toHex(hash), size: blob.size, blob })), blob.name);
-  const useFolder = (/** @type {import("./folder.js").Folder} */ folder) => use(Promise.resolve(folder), folder.name);
-  fill(demands.form, dropZone("thefile", "Choose the file, or drop a file or folder here", useFile, useFolder),
+  fill(demands.form, dropZone("thefile", "Choose the file, or drop a file or folder here", useFile, use),
     out, where, h("label", { for: "from" }, "Address that must have signed the record"), from);
   return demands;
 }
