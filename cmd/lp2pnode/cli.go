@@ -37,7 +37,7 @@ type cli struct {
 }
 
 func newCLI(env []string, stdin io.Reader, stdout, stderr io.Writer) *cli {
-	return &cli{in: stdin, out: newPrinter(stdout), err: escaper{stderr}, env: env, settings: newSettings(env)}
+	return &cli{in: stdin, out: newPrinter(stdout), err: &escaper{raw: stderr}, env: env, settings: newSettings(env)}
 }
 
 // action is what a command does with its arguments.

@@ -27,7 +27,7 @@ type printer struct {
 func newPrinter(w io.Writer) *printer {
 	p := &printer{w: w, width: screenWidth(w)}
 	if p.width > 0 { // programs get the exact bytes
-		p.w = escaper{unescaped(w)}
+		p.w = &escaper{raw: unescaped(w)}
 	}
 	return p
 }
