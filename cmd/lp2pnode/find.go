@@ -213,7 +213,7 @@ func (l *lookup) conclude(page *client.RecordPage, what string) error {
 		fmt.Fprintf(l.err, "warning: the node may lack the latest records, because %s\n", printable(page.Behind))
 	}
 	if page.Next != "" && !l.json {
-		fmt.Fprintf(l.err, "There may be more. To continue, repeat the command with --after %s\n", printable(page.Next))
+		fmt.Fprintf(l.err, "There may be more. To list them, repeat the command with --after %s, and without any --receipt\n", printable(page.Next))
 	}
 	if len(page.Records) > 0 {
 		return nil

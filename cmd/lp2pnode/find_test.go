@@ -101,6 +101,9 @@ func TestVersionsAreFoundReplacedAndWithdrawn(t *testing.T) {
 	d.want("withdraw café --reason wrong", exitSuccess, "nonce +2")
 	d.want("withdraw café --reason wrong", exitSuccess, "before.*nonce +2")
 	d.mine(6)
+	d.want("withdraw café", exitSuccess, "before.*nonce +2")
+	d.want("verify @r1 --file @", exitUsage, "is a directory, but .* is the receipt of one record")
+	d.want("verify @v1 --file @", exitFailure, "^NOT VALID")
 	d.want("verify @r1", exitSuccess, "last record about the subject is a withdrawal")
 	d.want("history café --from default", exitSuccess, `latest +withdrawal "wrong".*withdrawn +file "v2".*replaced +file "v1"`)
 	d.want("history café --limit 3", exitSuccess, `current +file "v2".*--after 3:0`)
@@ -159,4 +162,6 @@ func TestRecordSaysFirstThatTheBudgetMakesItWait(t *testing.T) {
 	if left := d.node.Ledger().Pool().Len(); left < 10 || left > 20 {
 		t.Errorf("%d records wait after three blocks, want those beyond 16,384 bytes", left)
 	}
+	d.want("record --text behind", exitSuccess, `^warning: without a fee, 1 new record will wait about 1h`)
+	d.want("record --text "+strings.Repeat("x", 1001), exitFailure, "^lp2pnode: ")
 }

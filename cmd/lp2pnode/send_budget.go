@@ -24,10 +24,20 @@ func (s *sender) warnOfBudget(ctx context.Context, txs []chain.Transaction) {
 	}
 	total, bytes := max(s.planned, len(txs)), 0
 	for i, t := range txs {
+		if uint64(len(t.Data)) > s.rules.Params.MaxDataBytes {
+			continue // it will be refused
+		}
 		t.From, t.Nonce = s.key.Address(), uint64(i)
 		bytes += len(chain.NewTransaction(t).Raw())
 	}
-	wait := budget.Wait(uint64(float64(bytes) / float64(len(txs)) * float64(total)))
+	needed := uint64(float64(bytes) / float64(len(txs)) * float64(total))
+	if needed > 0 && budget.Senders > 0 {
+		if own, err := s.node.Account(ctx, s.key.Address()); err == nil && own.Pending > 0 { // these come first
+			share := budget.WaitingBytes / uint64(budget.Senders)
+			needed, budget.WaitingBytes, budget.Senders = needed+share, budget.WaitingBytes-share, budget.Senders-1
+		}
+	}
+	wait := budget.Wait(needed)
 	if wait < max(minBudgetWait, s.rules.Params.BlockInterval()) {
 		return
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -98,12 +99,25 @@ You can repeat the command, and record a new version later.`,
 		if err := s.checkWithdrawal(ctx, subject, named); err != nil {
 			return err
 		}
+		if *reason == "" {
+			t.Data = cmp.Or(s.lastWithdrawal(ctx, subject), t.Data)
+		}
 		tx, err := s.conclude(ctx, s.sendAll(ctx, t)[0])
 		if tx != nil && tx.Reused {
 			fmt.Fprintln(c.err, "Your key has sent this withdrawal before.")
 		}
 		return c.showSent(tx, err)
 	})
+}
+
+// lastWithdrawal returns the data of the key's last record about a subject if that is a withdrawal, or "".
+func (s *sender) lastWithdrawal(ctx context.Context, subject string) string {
+	page, err := s.node.FindRecords(ctx, client.RecordQuery{Subject: subject, From: s.key.Address(), NewestFirst: true, Limit: 1})
+	if err != nil || len(page.Records) == 0 || !page.Records[0].Withdrawal {
+		return ""
+	}
+	data, _ := record.Record{Subject: subject, Text: page.Records[0].Text, Withdrawn: true}.Encode() // "" after an error
+	return data
 }
 
 // checkWithdrawal returns an error if a withdrawal would have no effect, or another than the user
@@ -124,7 +138,7 @@ func (s *sender) checkWithdrawal(ctx context.Context, subject string, named *cha
 	case named != nil || len(page.Records) > 0:
 		return nil
 	}
-	advice := fmt.Sprintf("see lp2pnode history %s, or wait until your record is in a block", shellQuote(subject))
+	advice := fmt.Sprintf("see lp2pnode history %s, or wait until your record is in a block; for a record without a subject, pass its whole id", shellQuote(subject))
 	if page.Behind != "" {
 		advice += "; the node may lack it, because " + page.Behind
 	}

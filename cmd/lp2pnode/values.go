@@ -42,7 +42,7 @@ func (e environment) cleaner(name string) (clean cleaner, known bool) {
 		return firstOf(cleanOff, cleanTrimmed), true
 	case "NAME", "POSITION":
 		return firstOf(cleanTrimmed), true
-	case "TEXT", "MESSAGE":
+	case "TEXT", "MESSAGE", "ITEM", "ITEM...":
 		return firstOf(), true
 	}
 	return firstOf(), false

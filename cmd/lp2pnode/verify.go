@@ -203,6 +203,12 @@ func (v *verifier) hashFile() (*record.File, error) {
 
 // prove returns the verdict. It asks a node unless the flags settle it, and adds file and node to o.
 func (v *verifier) prove(ctx context.Context, raw []byte, o *record.Options) (alone record.Verdict, err error) {
+	if info, err := os.Stat(v.file); err == nil && info.IsDir() {
+		if alone = record.Verify(raw, *o); alone.Receipt == nil {
+			return alone, nil
+		}
+		return alone, usagef("--file: %s is a directory, but %s is the receipt of one record: pass the recorded file, or the receipt file of the archive", v.file, o.Name)
+	}
 	if v.file != "" {
 		if o.File, err = v.hashFile(); err != nil {
 			return alone, asUsage(err)
