@@ -48,20 +48,24 @@ func (l *Ledger) FreeBudget() (bytes, rate uint64, err error) {
 type zeroFeeBudget struct {
 	zeroFeeLimits
 	bytes     uint64
+	fraction  uint64 // thousandths of a byte, beyond bytes
 	timestamp uint64 // of the tip
 }
 
 // at returns the budget of a block with a later timestamp.
-func (z zeroFeeBudget) at(timestamp uint64) uint64 {
+func (z zeroFeeBudget) at(timestamp uint64) uint64 { return z.thousandthsAt(timestamp) / 1000 }
+
+func (z zeroFeeBudget) thousandthsAt(timestamp uint64) uint64 {
 	passed := min(max(timestamp, z.timestamp)-z.timestamp, z.most*1000/z.rate+1) // more would overflow
-	return min(z.bytes+passed*z.rate/1000, z.most)
+	return min(z.bytes*1000+z.fraction+passed*z.rate, z.most*1000)
 }
 
 // apply returns the budget after a block with so many bytes of transactions without
 // a fee.
 func (z zeroFeeBudget) apply(timestamp, bytes uint64) zeroFeeBudget {
-	left := z.at(timestamp)
-	return zeroFeeBudget{z.zeroFeeLimits, left - min(left, bytes), timestamp}
+	left := z.thousandthsAt(timestamp)
+	left -= min(left, bytes*1000)
+	return zeroFeeBudget{z.zeroFeeLimits, left / 1000, left % 1000, timestamp}
 }
 
 // update returns the budget after a change of the best chain. A reverted block does not take
