@@ -30,10 +30,12 @@ type entry struct {
 	sender   *sender
 	seq      uint64 // order of arrival; no two are equal
 	turn     uint64 // order among transactions without a fee; 0 if it has one
+	passed   uint64 // bytes without a fee that were mined ahead of it although it was due
 	cost     uint64 // bytes of memory
 	rate     float64
 	ageAt    int  // index in Pool.ages
 	waiting  bool // set by refresh
+	wasFirst bool // in turn, after a block
 	reverted bool // or displaced by a reorg: it goes to the backlog instead of being evicted
 	shared   bool // tx is verified, so more than one block may hold it
 }

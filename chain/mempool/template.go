@@ -21,8 +21,8 @@ type TemplateLimits struct {
 
 // Select returns transactions for a block on the tip, in the pool's order, so that the block
 // can be executed. It executes them on accounts, and removes none from the pool. If ZeroFeeBytes
-// is too small for a transaction, the later ones without a fee wait too, so that space for it
-// can be saved up. It does not limit the orders of validators.
+// is too small for a transaction, the later ones without a fee get only a part of it, so that
+// space can be saved up. It does not limit the orders of validators.
 // An error that matches chain.ErrInvalidState means that the miner's balance has no space for
 // the reward; others are those of accounts.
 func (p *Pool) Select(accounts *chain.Overlay, space TemplateLimits) ([]*chain.Transaction, error) {
@@ -37,8 +37,12 @@ func (p *Pool) Select(accounts *chain.Overlay, space TemplateLimits) ([]*chain.T
 	w := newWalk(p.best.items)
 	for t.misses < maxMisses && !t.full() {
 		c, ok := w.next()
-		if !ok || c.priority == 0 && c.rate == 0 && t.mustSaveFor(c.entries()[0].tx) {
+		if !ok {
 			break
+		}
+		if first := c.entries()[0]; c.priority == 0 && c.rate == 0 && t.mustSaveFor(first.tx) {
+			t.saveFor(first)
+			continue
 		}
 		before := len(t.txs)
 		all, err := t.add(c.entries(), c.rate >= rateStep, c.priority > 0)
@@ -66,12 +70,22 @@ type template struct {
 	fees     uint64
 	earned   uint64 // the miner's balance once the block is executed
 	misses   int    // too large, in a row
+	saving   bool   // for a transaction without a fee
 }
 
 // mustSaveFor reports whether too little is left for tx, which has no fee. If smaller ones
-// used it, tx would never be mined.
+// used all of it, tx would never be mined.
 func (t *template) mustSaveFor(tx *chain.Transaction) bool {
 	return tx.Fee == 0 && uint64(len(tx.Raw())) >= t.space.ZeroFeeBytes // one byte more for a comma
+}
+
+// saveFor skips e, and keeps space for it if it is the first that does not fit. Over all blocks,
+// those that pass e get at most as much as is saved up. So e waits at most twice as long.
+func (t *template) saveFor(e *entry) {
+	if t.misses++; !t.saving {
+		t.saving = true
+		t.space.ZeroFeeBytes = (t.space.ZeroFeeBytes - min(t.space.ZeroFeeBytes, e.passed)) / 2
+	}
 }
 
 func (t *template) full() bool { return t.space.Bytes < chain.MinTransactionBytes }

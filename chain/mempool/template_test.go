@@ -128,8 +128,8 @@ func TestRichMinerMinesAgainOnceItPays(t *testing.T) {
 
 // TestSpaceForZeroFeesDoesNotDelayTransactionsThatPay starts with two large records without a
 // fee, for which there is no space. Transactions that pay are still selected, and so is a
-// record whose sender pays for it with a later one. Small records without a fee wait until
-// there is space for the large one before them.
+// record whose sender pays for it with a later one. Small records without a fee get half of the
+// space until there is enough for the large one before them.
 func TestSpaceForZeroFeesDoesNotDelayTransactionsThatPay(t *testing.T) {
 	p := New(Config{})
 	record := func(from int, size int) *chain.Transaction {
@@ -143,7 +143,7 @@ func TestSpaceForZeroFeesDoesNotDelayTransactionsThatPay(t *testing.T) {
 	view := func(chain.Address) (chain.Account, error) { return rich(0), nil }
 	for bytes, want := range map[uint64][]*chain.Transaction{
 		0:                                {cheap, paidFor, paying},
-		2 * uint64(len(small.Raw())+1):   {cheap, paidFor, paying},
+		2 * uint64(len(small.Raw())+1):   {cheap, paidFor, paying, small},
 		uint64(len(large.Raw())) + 1:     {cheap, paidFor, paying, large},
 		uint64(len(large.Raw())) + 1_000: {cheap, paidFor, paying, large, small, second},
 	} {

@@ -101,7 +101,7 @@ func (p *Pool) UpdateTip(steps []Step, now time.Time) TipUpdate {
 	}
 	result.Dropped = append(result.Dropped, p.enforceLimits(reorg, now)...)
 	restored = append(slices.DeleteFunc(restored, func(e *entry) bool { return e.waiting }), p.refill(now, &result)...)
-	p.advanceTurns(mined / max(1, origins))
+	p.advanceTurns(mined/max(1, origins), steps)
 	result.Unblocked = p.present(unblocked)
 	result.Restored = p.present(restored)
 	for _, tx := range result.Restored {

@@ -49,7 +49,7 @@ func (p *Pool) turnOf(e *entry) uint64 {
 // advanceTurns follows blocks that took so many bytes for each origin. That is only an estimate,
 // because other miners have other pools. So served stays within the turn of the first entry:
 // otherwise a new sender would wait behind a backlog, or hold up all others.
-func (p *Pool) advanceTurns(bytes uint64) {
+func (p *Pool) advanceTurns(bytes uint64, steps []Step) {
 	p.served += bytes
 	var first *entry
 	for _, s := range p.best.items {
@@ -57,9 +57,26 @@ func (p *Pool) advanceTurns(bytes uint64) {
 			first = e
 		}
 	}
-	if first != nil {
-		p.served = min(max(p.served, first.turn-first.cost), first.turn)
+	if first == nil {
+		return
 	}
+	if first.wasFirst && p.served > first.turn {
+		first.passed += addedZeroFee(steps)
+	}
+	first.wasFirst = true
+	p.served = min(max(p.served, first.turn-first.cost), first.turn)
+}
+
+// addedZeroFee returns the canonical size of the transactions without a fee in the new blocks.
+func addedZeroFee(steps []Step) (bytes uint64) {
+	for _, step := range steps {
+		for _, tx := range step.Block.Transactions {
+			if !step.Revert && tx.Fee == 0 {
+				bytes += uint64(len(tx.Raw()))
+			}
+		}
+	}
+	return bytes
 }
 
 // checkZeroFee limits the transactions without a fee of a peer, and of each sender among them.

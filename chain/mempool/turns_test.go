@@ -72,3 +72,44 @@ func TestTwoJobsThroughOneNodeShareTheBlocks(t *testing.T) {
 		t.Errorf("the second job has %d of %d, %v", second, all, err)
 	}
 }
+
+// TestLargeAndSmallRecordsBothGetTheirTurn has the default budget and a block each second. One key
+// floods records of 32 kB, each of which needs the budget of 21 blocks. New keys send small ones.
+func TestLargeAndSmallRecordsBothGetTheirTurn(t *testing.T) {
+	for _, perBlock := range []int{1, 8} { // 8 are more than the whole budget
+		m := &model{p: New(Config{}), accounts: map[chain.Address]chain.Account{}}
+		for nonce := range uint64(12) {
+			mustAdd(t, m.p, chain.NewTransaction(chain.Transaction{From: senderAddress(0), Nonce: nonce, Data: strings.Repeat("x", 32<<10)}), chain.Account{})
+		}
+		var budget uint64
+		var large int
+		sent := map[chain.Address]int{}
+		for block := range 200 {
+			for i := 0; i < perBlock && len(sent) < 16; i++ {
+				from := senderAddress(1 + block*perBlock + i)
+				mustAdd(t, m.p, chain.NewTransaction(chain.Transaction{From: from, Data: strings.Repeat("x", 100)}), chain.Account{})
+				sent[from] = block
+			}
+			budget += 1600
+			txs, err := m.p.Select(overlay(m.view), TemplateLimits{Bytes: 1 << 20, ZeroFeeBytes: budget})
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, tx := range txs {
+				budget -= uint64(len(tx.Raw()))
+				if delete(sent, tx.From); tx.From == senderAddress(0) {
+					large++
+				}
+			}
+			for _, at := range sent {
+				if perBlock == 1 && block-at >= 2 {
+					t.Fatalf("a small record is in none of the blocks %d to %d", at, block)
+				}
+			}
+			m.p.UpdateTip([]Step{m.apply(t, txs)}, start)
+		}
+		if large < 4 {
+			t.Errorf("with %d small records a block, want half of the budget for the large ones, got %d of them", perBlock, large)
+		}
+	}
+}
