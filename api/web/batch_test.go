@@ -114,6 +114,13 @@ func (b *tab) checkBatchVectors(c *verdictChain, with string, giveFolder func(di
 			strings.Contains(line, "the receipt file is ") != (v.DamagedLine > 0) || v.DamagedLine > 0 && !strings.Contains(line, fmt.Sprintf(" line %d: ", v.DamagedLine)) {
 			b.t.Errorf("%s, %s: want %s and the damaged line %d, got %s", v.Name, with, v.Want[with], v.DamagedLine, line)
 		}
+		if result == "VALID" && strings.Contains(line, "erased") != (v.Erased > 0) {
+			b.t.Errorf("%s, %s: the first line must say whether items are erased: %s", v.Name, with, line)
+		}
+		notice := eval[string](b, `document.querySelector("#standing")?.textContent ?? ""`)
+		if strings.Contains(notice, "has not checked whether the log goes on") != (result == "VALID" && strings.HasPrefix(v.Name, "log: ")) {
+			b.t.Errorf("%s, %s: the notice must say what is not checked of a log: %s", v.Name, with, notice)
+		}
 		var want []string
 		for _, d := range v.Differences {
 			if d.Line > 0 {
@@ -183,6 +190,7 @@ func TestPagesNameWhatDiffersInAFolder(t *testing.T) {
 	}
 	file, _ := n.archive(files)
 	whole, other := writeFolder(t, files), writeFolder(t, map[string]string{"notes.txt": ""})
+	write(t, filepath.Join(whole, "minutes", "papers.jsonl"), powerShell(string(file)))
 	delete(files, "minutes/<img src=x>.txt")
 	files["minutes/März.txt"], files["scans/new.png"] = "B", ""
 	changed := writeFolder(t, files)

@@ -39,6 +39,12 @@ func (b Batch) String() string {
 	return string(data)
 }
 
+// follows reports whether data is a batch of a log that ends before b begins.
+func (b Batch) follows(data string) bool {
+	earlier, err := ParseBatch(data)
+	return err == nil && earlier.Lines > 0 && earlier.After+earlier.Lines <= b.After
+}
+
 // subject says in a few words what the batch records.
 func (b Batch) subject() string {
 	if b.Files > 0 {

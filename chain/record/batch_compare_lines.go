@@ -15,14 +15,12 @@ import (
 const lookAhead = 1000
 
 // linesOf returns the lines of a log whose first recorded line is first, or nil if that is not
-// known. If only the log has a byte order mark, an editor has added it, and the log is decoded.
+// known. If only the log has the byte order mark of UTF-8, an editor has added it.
 func linesOf(log io.Reader, first *Leaf) *LineReader {
-	buffered := bufio.NewReader(log)
-	start, _ := buffered.Peek(3) // the next read returns the error
-	for _, mark := range [][]byte{{0xef, 0xbb, 0xbf}, {0xff, 0xfe}, {0xfe, 0xff}} {
-		if bytes.HasPrefix(start, mark) && (first == nil || !first.isHashed() && !bytes.HasPrefix(first.Line, mark)) {
-			return NewLineReader(input.NewReader(buffered))
-		}
+	buffered, mark := bufio.NewReader(log), []byte("\uFEFF")
+	start, _ := buffered.Peek(len(mark)) // the next read returns the error
+	if bytes.Equal(start, mark) && (first == nil || !first.isHashed() && !bytes.HasPrefix(first.Line, mark)) {
+		return NewLineReader(input.NewReader(buffered))
 	}
 	return NewLineReader(buffered)
 }

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"hash"
 	"io"
+
+	"github.com/lp2pnode/lp2pnode/chain/input"
 )
 
 // MaxLineBytes is the longest line of a log whose text a receipt file has. Of a longer line, it has
@@ -15,18 +17,40 @@ const MaxLineBytes = 1 << 20
 
 // LineReader splits a log into lines (protocol §9.1). Its memory is bounded.
 type LineReader struct {
-	from *bufio.Reader
-	leaf Leaf
-	long []byte // the end of a line that does not fit into the buffer of from
+	from  *bufio.Reader
+	begun bool // the encoding is known
+	leaf  Leaf
+	long  []byte // the end of a line that does not fit into the buffer of from
 }
 
-// NewLineReader returns a reader of the lines of a log.
+// NewLineReader returns a reader of the lines of a log. It converts a log that begins with the byte
+// order mark of UTF-16 to UTF-8.
 func NewLineReader(log io.Reader) *LineReader {
 	return &LineReader{from: bufio.NewReaderSize(log, 64<<10)}
 }
 
+// begin chooses the encoding. It waits for no more bytes than the first line has.
+func (r *LineReader) begin() error {
+	start, err := r.from.Peek(1)
+	if err == nil && start[0] >= 0xfe {
+		start, err = r.from.Peek(2)
+	}
+	if mark := string(start); mark == "\xff\xfe" || mark == "\xfe\xff" {
+		r.from = bufio.NewReaderSize(input.NewReader(r.from), r.from.Size())
+	}
+	if r.begun = true; len(start) > 0 && errors.Is(err, io.EOF) {
+		return nil
+	}
+	return err
+}
+
 // Next returns the next line as a leaf without salt, or io.EOF. The leaf is valid until the next call.
 func (r *LineReader) Next() (*Leaf, error) {
+	if !r.begun {
+		if err := r.begin(); err != nil {
+			return nil, err
+		}
+	}
 	var sum hash.Hash
 	var hashed int
 	line, err := r.from.ReadSlice('\n')

@@ -286,6 +286,8 @@ func (r *BatchReader) readReceipt(line []byte) error {
 		return fmt.Errorf("the receipt is from %s, but the first line names %s", tx.From, r.open.From)
 	case len(r.waiting) > 0 && tx.Data == r.waiting[0].String():
 		r.proved, r.waiting = r.waiting[0], r.waiting[1:]
+	case r.proved.follows(tx.Data):
+		return nil // somebody has appended it while the log went on
 	case r.receipt == nil || tx.Data != r.receipt.Transaction.Data:
 		return errors.New("the receipt is not that of the next batch: a line was removed, moved or replaced")
 	}

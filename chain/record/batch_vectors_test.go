@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/base64"
+	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"unicode/utf16"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/merkle"
@@ -93,6 +95,10 @@ func (s sample) String() string { return strings.Join(s, "\n") + "\n" }
 // splice replaces the lines from..to, which count from 1 and include both.
 func (s sample) splice(from, to int, lines ...string) sample {
 	return slices.Concat(s[:from-1], lines, s[to:])
+}
+
+func inUTF16(s string) string {
+	return string(must(binary.Append(nil, binary.LittleEndian, utf16.Encode([]rune("\uFEFF"+s)))))
 }
 
 func quoted(s string) string {
@@ -207,6 +213,7 @@ func (s *batchSamples) archiveVectors() []batchVector {
 		verdictOn("archive: one foreign file", whole, always(no)).file("copy.txt", "foreign"),
 		verdictOn("archive: erased, and the file is gone", without, proved).dir("2024/report.txt", "-").erasing(1),
 		verdictOn("archive: erased, and the file is there", without, always(no)).dir().erasing(1).finds(record.Added, "2024/report.txt", 0),
+		verdictOn("archive: one file in the place of an erased one", without, proved).file("/home/2024/report.txt", "next report\n").erasing(1),
 		damaged("archive: an edited path", 3, strings.Replace(whole, "2024/report", "2024/resort", 1)),
 		damaged("archive: a forged leaf", 10, a.splice(3, 3, checked(forged[1])...).String()),
 		damaged("archive: a forged leaf and batch", 11, a.splice(3, 3, checked(forged[1])...).splice(10, 10, fmt.Sprintf(`{"files":8,"root":"%s"}`, rootOf(forged))).String()),
@@ -247,6 +254,10 @@ func (s *batchSamples) logVectors() []batchVector {
 		verdictOn("log: the last batch has no receipt", l[:14].String(), always(unknown)).file("app.log", lines.String()),
 		verdictOn("log: leaves after the last batch", whole+checked(lineLeaf(8, "more"))[0], always(unknown)).file("app.log", lines.String()+"more\n"),
 		verdictOn("log: no receipt at all", l[:4].String(), always(unknown)),
+		verdictOn("log: an appended receipt of an earlier batch", whole+text(s.receipt(1, 4)), proved).file("app.log", lines.String()),
+		verdictOn("log: in UTF-16, with an erased first line", slices.Concat(l[:5], sample{s.final(1, 3)}).splice(2, 2, erased(s.lines[0])).String(), proved).
+			file("app.log", inUTF16(lines[:3].String())).erasing(1),
+		damaged("log: an appended receipt of an archive", 16, whole+s.final(0, 3)),
 		damaged("log: a dropped first batch", 4, l.splice(10, 10).splice(2, 5).String()),
 		damaged("log: a dropped batch", 10, l.splice(14, 14).splice(6, 8).String()),
 		damaged("log: swapped batches", 4, slices.Concat(l[:1], l[5:8], l[1:5], l[8:]).String()),
@@ -288,6 +299,7 @@ func (s *batchSamples) itemVectors() []batchVector {
 		verdictOn("item: with another signer", file, always(no)).given(given{"from": string(address(stranger))}),
 		verdictOn("item: a line", line, proved),
 		verdictOn("item: a line with its log", line, proved).file("app.log", sample(logged).String()),
+		verdictOn("item: a line with its log in UTF-16", s.item(s.lines[:3], 1, s.final(1, 3)), proved).file("app.log", inUTF16(sample(logged[:3]).String())),
 		verdictOn("item: a line with another log", line, always(no)).file("app.log", "\n"+sample(logged).String()).finds(record.Changed, "", 8),
 		damaged("item: an edited path", 1, strings.Replace(file, "2024/", "2023/", 1)),
 		damaged("item: another index", 1, strings.Replace(file, `"index":1`, `"index":0`, 1)),

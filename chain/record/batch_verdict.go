@@ -200,7 +200,7 @@ func (c *comparison) compareItem(l *Leaf, number uint64) error {
 func (c *comparison) rejectDamage(damage *DamageError) {
 	c.BatchVerdict = BatchVerdict{Format: c.Format, DamagedLine: damage.Line}
 	c.Result, c.Summary = NotValid, fmt.Sprintf("%s is damaged or forged in %v", c.Name, damage)
-	c.Basis = "Use another copy of the receipt file. The chain has only its root, so no node can make it again."
+	c.Basis = "If another program has added that line, remove it. Otherwise use another copy of the receipt file. The chain has only its root, so no node can make it again."
 	if damage.Cut || errors.Is(damage, errNoReceipt) {
 		c.Summary = fmt.Sprintf("%s is cut off at %v", c.Name, damage)
 		c.Basis = "If lp2pnode record was interrupted, repeat that command. Otherwise get a whole copy of the receipt file."
@@ -210,7 +210,12 @@ func (c *comparison) rejectDamage(damage *DamageError) {
 // conclude turns the verdict on the receipt into that on the items.
 func (c *comparison) conclude() {
 	if c.Format != ItemProof { // a later receipt replaces the one before
-		c.Basis = strings.Replace(c.Basis, " --out new-receipt.json", " >> "+c.Name, 1)
+		c.Basis = strings.Replace(c.Basis, " --out new-receipt.json", " >> COPY, where COPY is a copy of "+c.Name, 1)
+	}
+	if c.Notice != "" && c.Format == Log {
+		c.Notice = "The status of a log is that of its last batch. " + c.Notice
+	} else if c.Notice != "" && c.Format == ItemProof && c.Item == "" {
+		c.Notice = "The status of a line is that of its own batch. " + c.Notice
 	}
 	if c.Result == NotValid { // so the leaves mean nothing
 		c.differences = differences{}
@@ -234,6 +239,8 @@ func (c *comparison) conclude() {
 		c.Summary = c.subject + " was " + c.onRecordBy()
 		if c.Erased > 0 && c.Item == "" {
 			c.Summary += ", except for " + count(c.Erased, "erased item")
+		} else if c.Erased > 0 { // also after a match by path, because the erased path may be longer
+			c.Summary += ", but " + count(c.Erased, "erased item") + " may have had its path"
 		}
 	}
 	c.explainLimits()
@@ -261,7 +268,7 @@ func (c *comparison) override(result Result, summary string) {
 // explainLimits says what a receipt file cannot show.
 func (c *comparison) explainLimits() {
 	note := func(format string, args ...any) { c.notes = append(c.notes, fmt.Sprintf(format, args...)) }
-	if c.Erased > 0 && c.Item == "" {
+	if c.Erased > 0 {
 		note("%s has %s, of which it proves nothing. Everybody who had the file can have erased them.", c.Name, count(c.Erased, "erased item"))
 	}
 	if c.Erased > 0 && c.Format == Archive && c.Result == NotValid {

@@ -24,7 +24,7 @@ Difference = dict[str, Any]
 
 SALT = re.compile("[0-9a-f]{32}")
 NOT_VALID, NOT_PROVED = "NOT VALID", "NOT PROVED YET"
-MARKS = b"\xef\xbb\xbf", b"\xff\xfe", b"\xfe\xff"
+MARK, UTF16_MARKS = b"\xef\xbb\xbf", (b"\xff\xfe", b"\xfe\xff")
 
 
 class Damaged(Exception):
@@ -95,11 +95,19 @@ def paths_of(directory: dict[str, str]) -> dict[str, bytes]:
 
 
 def lines_of(log: bytes, first: Object) -> list[bytes]:
-    for mark in MARKS:
-        if log.startswith(mark) and not bytes_of(first).startswith(mark):
-            log = log[3:] if len(mark) == 3 else log.decode("utf-16").encode()
+    if log.startswith(UTF16_MARKS):
+        log = log.decode("utf-16").encode()
+    elif "sha256" not in first and not bytes_of(first).startswith(MARK):
+        log = log.removeprefix(MARK)
     lines = log.split(b"\n")
     return [line.removesuffix(b"\r") for line in (lines if lines[-1] else lines[:-1])]
+
+
+def ends_before(data: str, later: Object) -> bool:
+    """Whether data is a batch of a log that ends before another begins."""
+    batch = protocol.parse(data)
+    is_log = has_fields(batch, "lines root") or has_fields(batch, "after lines previous root")
+    return is_log and 0 < batch.get("after", 0) + batch["lines"] <= later.get("after", 0)
 
 
 # §9.2 and §9.3 Receipt files
@@ -148,6 +156,8 @@ class ReceiptFile:
         require(receipt["transaction"]["from"] == self.sender, "sender")
         if self.batches[self.proved : self.proved + 1] == [data]:
             self.proved += 1
+        elif self.proved and ends_before(data, json.loads(self.batches[self.proved - 1])):
+            return
         else:
             require(self.receipts and self.receipts[-1][1]["transaction"]["data"] == data, "receipt")
         self.receipts.append((line, receipt))

@@ -80,6 +80,7 @@ func Record(ctx context.Context, s Sender, dir, receiptFile string, o Options) (
 		return nil, err
 	}
 	defer files.close()
+	files.recording = true
 	var differs error
 	f, err := openFile(ctx, receiptFile, record.Archive, s.Address(), nil)
 	if errors.Is(err, fs.ErrNotExist) {

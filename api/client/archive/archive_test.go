@@ -121,8 +121,8 @@ func TestArchiveNamesEachChangeWhateverTheUnicodeForm(t *testing.T) {
 	wantError(t, os.RemoveAll(filepath.Join(dir, "e\u0301")), nil)
 	want(t, verify(t, receipt, write(t, dir, map[string]string{"\u00e9/\u00e9": "3"})), "VALID")
 	wantError(t, os.Remove(filepath.Join(dir, "many", "299")), nil)
-	write(t, dir, map[string]string{"f": files["f"][1:] + "!", "receipt.jsonl": ""})
-	want(t, verify(t, receipt, dir), "NOT VALID, changed f, missing many/299, new receipt.jsonl")
+	write(t, dir, map[string]string{"f": files["f"][1:] + "!", "receipt.jsonl": "", "a/receipt.jsonl.lp2p-partial": ""})
+	want(t, verify(t, receipt, dir), "NOT VALID, new a/receipt.jsonl.lp2p-partial, changed f, missing many/299, new receipt.jsonl")
 }
 
 func TestNamesWithOneNormalFormStayApart(t *testing.T) {
@@ -221,7 +221,7 @@ func TestLogMakesABatchABlockAndFewInAnOutage(t *testing.T) {
 }
 
 func TestLogContinuesAFileThatWasCutOrSavedAgain(t *testing.T) {
-	const first = "\xff\xfe not UTF-8\r\n\n\x00\"\n"
+	const first = "\xff not UTF-8\r\n\n\x00\"\n"
 	dir, n := t.TempDir(), newNotary("a", 1)
 	receipt, log := filepath.Join(dir, "r"), filepath.Join(write(t, dir, map[string]string{"log": first + "next\n"}), "log")
 	must(archive.RecordLines(t.Context(), n, strings.NewReader(first), receipt, archive.Options{}))
@@ -238,6 +238,49 @@ func TestLogContinuesAFileThatWasCutOrSavedAgain(t *testing.T) {
 	_, err := archive.RecordLines(t.Context(), n, strings.NewReader("more\n"), receipt, archive.Options{})
 	want(t, strings.Contains(fmt.Sprint(err), "damaged in line 3"), true)
 	want(t, string(must(os.ReadFile(receipt))), damaged)
+}
+
+func TestReceiptThatIsAppendedToARunningLogDoesNoHarm(t *testing.T) {
+	dir := write(t, t.TempDir(), map[string]string{"log": "0\n1\n2\n3\n"})
+	synctest.Test(t, func(t *testing.T) {
+		n, receipt := newNotary("a", 1), filepath.Join(dir, "r")
+		for _, numbers := range [][]int{{0, 1}, {2, 3}} { // it creates the file, and then continues it
+			lines, program := io.Pipe()
+			go func() {
+				defer program.Close()
+				for _, number := range numbers {
+					fmt.Fprintln(program, number)
+					<-time.After(5 * time.Second)
+					n.mu.Lock()
+					first := n.records[0]
+					n.mu.Unlock()
+					f := must(os.OpenFile(receipt, os.O_WRONLY|os.O_APPEND, 0))
+					must(fmt.Fprintf(f, "%s\n", must(n.RecordOnce(t.Context(), first)).Canonical()))
+					wantError(t, f.Close(), nil)
+				}
+			}()
+			_, err := archive.RecordLines(t.Context(), n, lines, receipt, archive.Options{})
+			wantError(t, err, nil)
+		}
+		want(t, verify(t, receipt, filepath.Join(dir, "log")), "VALID")
+	})
+}
+
+func TestLogInUTF16IsRecordedAsItsText(t *testing.T) {
+	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
+		const text = "\uFEFFone\r\n\u010a two\r\n"
+		encode := func(s string) string { return string(must(binary.Append(nil, order, utf16.Encode([]rune(s))))) }
+		// The unfinished line has the bytes of a line end across two characters.
+		dir, n := write(t, t.TempDir(), map[string]string{"log": encode(text+"3\n\u0a05\u0100\u0a05") + "x"}), newNotary("a", 1)
+		receipt, log := filepath.Join(dir, "r"), filepath.Join(dir, "log")
+		want(t, must(archive.RecordLines(t.Context(), n, strings.NewReader(encode(text)), receipt, archive.Options{})).Items, 2)
+		want(t, must(archive.RecordLog(t.Context(), n, log, receipt, archive.Options{})).Items, 3)
+		write(t, dir, map[string]string{"log": encode(text + "3\n"), "proof": string(must(archive.Extract(t.Context(), receipt, "2")))})
+		want(t, verify(t, receipt, log), "VALID")
+		want(t, verify(t, filepath.Join(dir, "proof"), log), "VALID")
+		wantError(t, archive.Erase(t.Context(), receipt, "1"), nil)
+		want(t, verify(t, receipt, log), "VALID")
+	}
 }
 
 // stalled is a node whose chain decides nothing.

@@ -129,10 +129,7 @@ func (f *file) prepareEnd(ctx context.Context, cut bool) error {
 	}
 	whole, size, err := wholeLines(f.f)
 	if err == nil && cut {
-		err = f.f.Truncate(whole)
-	}
-	if err == nil {
-		_, err = f.f.Seek(0, io.SeekEnd)
+		err = os.Truncate(f.path, whole) // Windows cannot truncate through a descriptor that appends
 	}
 	if err == nil && !cut && whole < size {
 		_, err = f.f.WriteString("\n")
@@ -149,18 +146,32 @@ func wholeLines(f *os.File) (whole, size int64, err error) {
 	if err != nil {
 		return 0, 0, err
 	}
-	block := make([]byte, 64<<10)
-	for end := info.Size(); end > 0; {
+	block, lineEnd := make([]byte, 64<<10), lineEndOf(f)
+	for end := info.Size() - info.Size()%int64(len(lineEnd)); end > 0; {
 		start := max(0, end-int64(len(block)))
 		if _, err := f.ReadAt(block[:end-start], start); err != nil {
 			return 0, 0, err
 		}
-		if i := bytes.LastIndexByte(block[:end-start], '\n'); i >= 0 {
-			return start + int64(i) + 1, info.Size(), nil
+		for ; end > start; end -= int64(len(lineEnd)) {
+			if bytes.HasSuffix(block[:end-start], lineEnd) {
+				return end, info.Size(), nil
+			}
 		}
-		end = start
 	}
 	return 0, info.Size(), nil
+}
+
+// lineEndOf returns LF in the encoding of a file (protocol §9.1).
+func lineEndOf(f *os.File) []byte {
+	var mark [2]byte
+	_, _ = f.ReadAt(mark[:], 0) // the next read returns the error
+	switch mark {
+	case [2]byte{0xff, 0xfe}:
+		return []byte{'\n', 0}
+	case [2]byte{0xfe, 0xff}:
+		return []byte{0, '\n'}
+	}
+	return []byte{'\n'}
 }
 
 // reader reads the file from its start, until ctx ends.

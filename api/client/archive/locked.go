@@ -19,7 +19,8 @@ const partialSuffix = ".lp2p-partial"
 // ErrBusy means that another program is writing the receipt file.
 var ErrBusy = errors.New("is in use by another command")
 
-// locked is an open file that no other call of this package writes.
+// locked is an open file that no other call of this package writes. Other programs ignore the lock,
+// so each write goes to the end of the file, after what they have appended.
 type locked struct {
 	f    *os.File
 	path string
@@ -58,7 +59,7 @@ func lockExisting(path string) (*locked, error) {
 	} else if !info.Mode().IsRegular() {
 		return nil, existsf(path, "is not a regular file: choose another name")
 	}
-	f, err := os.OpenFile(path, os.O_RDWR, 0)
+	f, err := os.OpenFile(path, os.O_RDWR|os.O_APPEND, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +69,7 @@ func lockExisting(path string) (*locked, error) {
 // lockPartial opens the empty file that publish will give the name path.
 func lockPartial(path string, perm fs.FileMode) (*locked, error) {
 	for {
-		f, err := os.OpenFile(path+partialSuffix, os.O_RDWR|os.O_CREATE|os.O_EXCL, perm)
+		f, err := os.OpenFile(path+partialSuffix, os.O_RDWR|os.O_APPEND|os.O_CREATE|os.O_EXCL, perm)
 		switch {
 		case err == nil:
 			return lock(f, path)
@@ -127,7 +128,6 @@ func (l *locked) publish(path string) error {
 		again, err := lockExisting(path)
 		if err == nil {
 			l.f = again.f
-			_, err = l.f.Seek(0, io.SeekEnd)
 		}
 		return err
 	}

@@ -44,6 +44,7 @@ type tree struct {
 	receiptDir    fs.FileInfo // nil if it is not known
 	receiptName   string
 	receiptNormal string // the name in NFC
+	recording     bool   // so the partial file is no part of the tree either
 }
 
 // openTree opens a directory, which may itself be a link. The receipt file is no part of it.
@@ -176,11 +177,14 @@ func (w *walk) list(ctx context.Context, dir *os.File, path string) {
 	w.send(c)
 }
 
-// checkNotReceipt returns errReceipt for the receipt file, and for its partial file. The file system
-// may ignore the case and the Unicode form of a name.
+// checkNotReceipt returns errReceipt for the receipt file, and for the partial file of a recording.
+// The file system may ignore the case and the Unicode form of a name.
 func (t *tree) checkNotReceipt(dir *os.File, inPath, onDisk string) error {
-	base := strings.TrimSuffix(onDisk, partialSuffix)
-	if t.receiptDir == nil || !strings.EqualFold(strings.TrimSuffix(inPath, partialSuffix), t.receiptNormal) && base != t.receiptName {
+	base := onDisk
+	if t.recording {
+		base, inPath = strings.TrimSuffix(onDisk, partialSuffix), strings.TrimSuffix(inPath, partialSuffix)
+	}
+	if t.receiptDir == nil || !strings.EqualFold(inPath, t.receiptNormal) && base != t.receiptName {
 		return nil
 	}
 	if info, err := dir.Stat(); err != nil || !os.SameFile(info, t.receiptDir) {

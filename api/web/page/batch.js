@@ -220,6 +220,8 @@ export class BatchReader {
     const { from, data } = (await consistentReceipt(raw)).transaction;
     if (from !== this.from) throw new Error(`the receipt is from ${from}, but the first line names ${this.from}`);
     const earlier = this.receipt;
+    const { after = 0, lines = 0 } = batchOf(data) ?? {};
+    if (lines > 0 && after + lines <= (earlier?.batch.after ?? 0)) return; // somebody has appended it while the log went on
     const batch = this.waiting[0] && data === canonical(this.waiting[0]) ? this.waiting.shift() : earlier?.batch;
     if (!batch || data !== canonical(batch)) {
       throw new Error("the receipt is not that of the next batch: a line was removed, moved or replaced");

@@ -15,7 +15,8 @@ export function concludeDamage({ line, message, cut }) {
     ? notValid(`the receipt file is cut off at line ${line}: ${message}`,
       "If lp2pnode record was interrupted, repeat that command. Otherwise get a whole copy of the receipt file.")
     : notValid(`the receipt file is damaged or forged in line ${line}: ${message}`,
-      "Use another copy of the receipt file. The chain has only its root, so no node can make it again.");
+      "If another program has added that line, remove it. Otherwise use another copy of the receipt file. "
+        + "The chain has only its root, so no node can make it again.");
 }
 
 /**
@@ -28,7 +29,8 @@ export function concludeDamage({ line, message, cut }) {
 export function concludeBatch(c, ofReceipt, name) {
   const own = ofReceipt ?? notProved("no line of the receipt file has a receipt yet", "");
   if (own.state === "invalid") { // so the items mean nothing
-    return c.format === ITEM ? own : { ...own, basis: own.basis.replace("--out new-receipt.json", ">> RECEIPT-FILE") };
+    const append = ">> COPY, where COPY is a copy of the receipt file";
+    return c.format === ITEM ? own : { ...own, basis: own.basis.replace("--out new-receipt.json", append) };
   }
   const changes = ["changed", "missing", "new", "unreadable"]
     .map((change) => ({ change, n: c.differences.filter((d) => d.change === change).length })).filter(({ n }) => n > 0);
@@ -46,19 +48,31 @@ export function concludeBatch(c, ofReceipt, name) {
   } else if (own.state === "valid" && c.unproved > 0) {
     found = notProved(`the receipt file has no receipt yet from line ${proved + 1} of the log on`, basis);
   } else if (own.state === "valid") {
-    const except = c.erased > 0 && !c.item ? `, except for ${plural(c.erased, "erased item")}` : "";
+    const erased = plural(c.erased, "erased item");
+    const except = c.erased === 0 ? "" : c.item ? `, but ${erased} may have had its path` : `, except for ${erased}`;
     found = { ...own, words: `VALID: ${c.subject} was on record by ${own.by}${except}.` };
   }
   return { ...found, by: own.by, basis: [found.basis, ...c.notes, ...limitsOf(c, found)].join(" "), differences: c.differences };
 }
 
 /**
+ * Adds to the notice which batch of a log it is about, and what the page has not checked.
+ * @param {Comparison} c @param {Conclusion} found @returns {Conclusion}
+ */
+export function withScope({ format, item }, found) {
+  if (!found.notice || format === ARCHIVE || item) return found;
+  return { ...found, notice: format === ITEM ? `The status of a line is that of its own batch. ${found.notice}`
+    : `The status of a log is that of its last batch. ${found.notice} This page has not checked whether the log goes on `
+      + "after that batch. To check that, run lp2pnode verify with --current." };
+}
+
+/**
  * Says what a receipt file cannot show.
  * @param {Comparison} c @param {Conclusion} found
  */
-function limitsOf({ erased, format, item, unproved }, { state }) {
+function limitsOf({ erased, format, unproved }, { state }) {
   return [
-    erased > 0 && !item && `The receipt file has ${plural(erased, "erased item")}, of which it proves nothing. `
+    erased > 0 && `The receipt file has ${plural(erased, "erased item")}, of which it proves nothing. `
       + "Everybody who had the file can have erased them.",
     erased > 0 && format === ARCHIVE && state === "invalid" && "A file whose item is erased counts as new.",
     unproved > 0 && "If lp2pnode record --lines still runs, try again after the next blocks. "

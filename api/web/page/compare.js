@@ -52,7 +52,7 @@ export async function compareBatch(file, content, trust, progress) {
   };
   if (content && "entries" in content) {
     if (r.format === LOG) c.mismatch = `${content.name} is a folder, but the receipt file records a log`;
-    else await compareFolder(c, nextFile, content);
+    else await compareFolder(c, nextFile, content, file);
     c.subject = `${content.name} with ${plural(r.items - r.erased, "file")}`;
   } else if (content) {
     await (r.format === ARCHIVE ? compareFile(c, nextFile, content) : compareLog(c, next, content));
@@ -121,11 +121,21 @@ function byPath(items) {
 }
 
 /**
- * Merges two lists that are sorted by path.
- * @param {Comparison} c @param {() => Promise<Leaf | null>} next @param {Folder} folder
+ * Reports whether a file of a folder has the name and the bytes of the receipt file. A browser shows no more of it.
+ * @param {import("./folder.js").FolderEntry} entry @param {Blob & {name?: string}} receipt
  */
-async function compareFolder(c, next, folder) {
+async function isReceiptFile({ path, file }, receipt) {
+  if (file.size !== receipt.size || path.split("/").pop()?.normalize() !== receipt.name?.normalize()) return false;
+  return Promise.all([file, receipt].map((blob) => sha256OfBlob(blob))).then(([a, b]) => toHex(a) === toHex(b), () => false);
+}
+
+/**
+ * Merges two lists that are sorted by path. The folder may have the receipt file once.
+ * @param {Comparison} c @param {() => Promise<Leaf | null>} next @param {Folder} folder @param {Blob} receipt
+ */
+async function compareFolder(c, next, folder, receipt) {
   let leaf = await next();
+  let skipped = false;
   const skipMissing = async (/** @type {(path: string) => boolean} */ isMissing) => {
     for (; leaf && isMissing(leaf.path); leaf = await next()) c.differences.push({ change: "missing", path: leaf.path });
   };
@@ -133,7 +143,8 @@ async function compareFolder(c, next, folder) {
   for (const entry of byPath(folder.entries)) {
     await skipMissing((path) => sortKey(path) < sortKey(entry.path));
     if (leaf?.path !== entry.path) {
-      c.differences.push({ change: "new", path: entry.path });
+      if (!skipped && await isReceiptFile(entry, receipt)) skipped = true;
+      else c.differences.push({ change: "new", path: entry.path });
     } else {
       if (hashing.push(compareEntry(c, leaf, entry)) === PARALLEL_FILES) await hashing.shift();
       leaf = await next();
@@ -175,8 +186,8 @@ async function compareFile(c, next, copy) {
 }
 
 /**
- * Returns a function that returns the sum of the log's next line, or null at its end. If only the log has a byte order
- * mark, an editor has added it, and the log is decoded.
+ * Returns a function that returns the sum of the log's next line, or null at its end. UTF-16 is decoded. If only the
+ * log has the byte order mark of UTF-8, an editor has added it.
  * @param {Copy} copy @param {Leaf | null} first the first recorded line, if it is known
  */
 async function linesOfLog({ name, blob: log }, first) {
@@ -184,8 +195,8 @@ async function linesOfLog({ name, blob: log }, first) {
   const markOf = (/** @type {Uint8Array} */ bytes) =>
     /^(efbbbf|fffe|feff)/.exec(toHex(bytes.subarray(0, 3)))?.[0];
   const mark = markOf(new Uint8Array(await log.slice(0, 3).arrayBuffer().catch(failed)));
-  const added = mark && (!first || first.sum === "" && mark !== markOf(first.line ?? new Uint8Array()));
-  const sums = lineSums(added ? textParts(log) : fileParts(log));
+  const decode = mark && (mark !== "efbbbf" || !first || first.sum === "" && mark !== markOf(first.line ?? new Uint8Array()));
+  const sums = lineSums(decode ? textParts(log) : fileParts(log));
   return () => sums.next().then(({ value }) => value ?? null, failed);
 }
 

@@ -1,7 +1,7 @@
 // A verdict with what the receipt says, the files that differ, and each step of the check.
 
 import { Damage } from "./batch.js";
-import { concludeBatch, concludeDamage } from "./batchverdict.js";
+import { concludeBatch, concludeDamage, withScope } from "./batchverdict.js";
 import { fill, h, setText } from "./dom.js";
 import { batchOf, bytes, count, recordOf, summary, utc } from "./format.js";
 import { joinValue, readHash } from "./input.js";
@@ -22,7 +22,8 @@ const SHOWN_DIFFERENCES = 200; // at first, and more with each click
 function concludeChecked({ v, batch, known, standing }, { content, from, trusted }) {
   if (batch instanceof Damage) return concludeDamage(batch);
   const found = v && conclude(v, readHash(trusted), known, batch ? null : content, from);
-  return withStanding(batch ? concludeBatch(batch, found, content?.name ?? "") : /** @type {any} */ (found), standing);
+  if (!batch) return withStanding(/** @type {any} */ (found), standing);
+  return withScope(batch, withStanding(concludeBatch(batch, found, content?.name ?? ""), standing));
 }
 
 /**

@@ -47,6 +47,14 @@ test("a file that cannot be read is neither changed nor equal", async () => {
   assert.deepEqual(c.differences, [{ change: "unreadable", path: "2024.txt" }]);
 });
 
+test("a folder may have its receipt file once, by name and bytes", async () => {
+  const v = vector("archive: with its directory");
+  const files = { ...v.directory, "a/r": v.receipt.replace("lp2p", "LP2P"), "b/other": v.receipt, "c/r": v.receipt, "d/r": v.receipt };
+  const entries = Object.entries(files).map(([path, text]) => ({ path, file: new Blob([text]) }));
+  const c = await compare(Object.assign(new Blob([v.receipt]), { name: "r" }), { name: "x", entries });
+  assert.deepEqual(c.differences, ["a/r", "b/other", "d/r"].map((path) => ({ change: "new", path })));
+});
+
 test("damage is found in its line, also in UTF-16 and in an indented proof", async () => {
   const lines = vector("archive: alone").receipt.split("\n");
   const wide = Buffer.from("\ufeff" + lines.slice(0, 4).join("\n"), "utf16le");
