@@ -159,4 +159,6 @@ func TestRecordSaysFirstThatTheBudgetMakesItWait(t *testing.T) {
 	if left := d.node.Ledger().Pool().Len(); left < 10 || left > 20 {
 		t.Errorf("%d records wait after three blocks, want those beyond 16,384 bytes", left)
 	}
+	write(t, filepath.Join(d.dir, "empty"), "")
+	d.want("record @empty --lines --receipt @log", exitSuccess, `^warning: without a fee, 1 new record will wait about .*wait:\s+--fee 1`)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/archive"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/record"
 )
 
 // batchFlags are the flags of record for archives and logs.
@@ -129,9 +130,11 @@ func (r *recorder) recordLog(ctx context.Context, path string, o archive.Options
 		return nil, usagef("%s is a directory: to record its files, leave out --lines", path)
 	}
 	s, err := r.logSender(ctx)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
+	}
+	r.warnOfBudgetForLog(ctx)
+	switch {
 	case isStdin:
 		return archive.RecordLines(ctx, s, r.in, r.receipt, o)
 	case info.Mode().IsRegular():
@@ -143,6 +146,19 @@ func (r *recorder) recordLog(ctx context.Context, path string, o archive.Options
 	}
 	defer pipe.Close()
 	return archive.RecordLines(ctx, s, pipe, r.receipt, o)
+}
+
+// warnOfBudgetForLog is warnOfBudget for one batch. It gives up early, because the lines wait.
+func (r *recorder) warnOfBudgetForLog(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	params, err := r.node.Genesis(ctx)
+	if err == nil {
+		r.rules, err = chain.NewRules(*params)
+	}
+	if err == nil { // package archive reports a node that is away
+		r.warnOfBudget(ctx, []chain.Transaction{{Data: record.Batch{After: 1, Lines: 1, Previous: chain.Hash{1}}.String()}})
+	}
 }
 
 // logSender is like prepare, but asks no node: a log also begins while the node is away. The Sender

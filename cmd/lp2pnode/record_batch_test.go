@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/lp2pnode/lp2pnode/api"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
@@ -31,6 +33,15 @@ func TestArchivesAndLogsFromTheCommandLine(t *testing.T) {
 	}
 	copyOf := func(from, to string) func() {
 		return func() { raw, _ := os.ReadFile(at(from)); write(t, at(to), string(raw)) }
+	}
+	old := func() *chain.Receipt { // of the first batch of the log
+		raw, _ := os.ReadFile(at("old"))
+		lines := strings.Split(strings.TrimSpace(string(raw)), "\n")
+		r, err := record.ParseReceipt([]byte(lines[len(lines)-1]))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return r
 	}
 	for _, row := range []struct {
 		before func()
@@ -65,6 +76,11 @@ func TestArchivesAndLogsFromTheCommandLine(t *testing.T) {
 		{nil, "verify @l --file @longer", exitSuccess, "^VALID: .* with 3 lines"},
 		{nil, "verify @l --file @other", exitFailure, `line 2 of .* was changed.*on record is "two".*changed  line 2`},
 		{nil, "verify @old --file @log", exitSuccess, "but the log goes on"},
+		{nil, "verify @old --trust TIP --api " + server.URL, exitSuccess, "^VALID[^\n]*but the log goes on"},
+		{nil, "verify @old --trust TIP --current", exitFailure, "^NOT VALID[^\n]*but the log goes on"},
+		{nil, "verify @old --current --json", exitFailure, `"result": "NOT VALID".*"continued": "`},
+		{nil, "verify @l --current", exitSuccess, "^VALID.*status of a log is that of its last batch"},
+		{nil, "withdraw ID", exitFailure, "a log that goes on in .* its last batch"},
 		{nil, "verify -", exitFailure, "- is not a receipt"},
 		{nil, "receipt extract @l 4", exitUsage, "its last line has the number 3"},
 	} {
@@ -75,6 +91,10 @@ func TestArchivesAndLogsFromTheCommandLine(t *testing.T) {
 		for i, arg := range args {
 			if name, ok := strings.CutPrefix(arg, "@"); ok {
 				args[i] = at(name)
+			} else if arg == "TIP" {
+				args[i] = old().Tip.Hash.String()
+			} else if arg == "ID" {
+				args[i] = chain.NewTransaction(old().Transaction).ID().String()
 			}
 		}
 		var out strings.Builder

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/record"
 )
 
 // minBudgetWait is the shortest wait for the budget that is worth a message.
@@ -41,7 +42,9 @@ func (s *sender) warnOfBudget(ctx context.Context, txs []chain.Transaction) {
 	if total > 1 {
 		ways.row("    record DIR --receipt FILE", "makes one record for a whole directory")
 	}
-	ways.row("    record --lines --receipt FILE", "makes one record for many lines of text")
+	if _, err := record.ParseBatch(txs[0].Data); err != nil {
+		ways.row("    record --lines --receipt FILE", "makes one record for many lines of text")
+	}
 	ways.row("    --fee 1", "pays for each record, if your key has units")
 	ways.row("    --free-rate BYTES", "raises the budget, on the nodes that make blocks")
 	ways.printf("\n")

@@ -113,6 +113,9 @@ func (s *sender) checkWithdrawal(ctx context.Context, subject string, named *cha
 	if named != nil && named.From != own {
 		return fmt.Errorf("only its issuer can withdraw record %s: it is from %s, and your key is %s (pass --key)", named.ID().Short(), named.From, own)
 	}
+	if err := s.checkLastBatch(ctx, named); err != nil {
+		return err
+	}
 	page, err := s.node.FindRecords(ctx, client.RecordQuery{Subject: subject, From: own, NewestFirst: true, Limit: 1})
 	switch {
 	case errors.Is(err, client.ErrNoLookup) && named != nil:
@@ -129,4 +132,20 @@ func (s *sender) checkWithdrawal(ctx context.Context, subject string, named *cha
 		advice += "; the node may lack it, because " + page.Behind
 	}
 	return fmt.Errorf("your key %s has no record about %q: %s", own, subject, advice)
+}
+
+// checkLastBatch returns an error if named is a batch of a log that goes on. Only the last batch
+// gives a log its status.
+func (s *sender) checkLastBatch(ctx context.Context, named *chain.Transaction) error {
+	if named == nil {
+		return nil
+	}
+	if b, _ := record.ParseBatch(named.Data); b.Lines == 0 {
+		return nil
+	}
+	if next, _ := nextBatch(ctx, s.node, named); next != (chain.Hash{}) { // without an answer, the note must do
+		return fmt.Errorf("record %s is a batch of a log that goes on in %s: to withdraw the log, stop it, and pass the id of its last batch, which lp2pnode verify prints", named.ID().Short(), next.Short())
+	}
+	fmt.Fprintln(s.keys.err, "The status of a log is that of its last batch. If the log goes on, verify no longer shows this withdrawal.")
+	return nil
 }

@@ -25,6 +25,7 @@ type verifier struct {
 	from       string   // --from
 	current    bool     // --current
 	apiFlag    bool     // --api is on the command line
+	askedNode  bool     // check has asked what became of the record
 }
 
 func newVerify(c *cli) *cobra.Command {
@@ -77,7 +78,7 @@ trust you have nothing to compare. With --genesis FILE it needs no node.`,
 	cmd.Flags().StringVar(&v.from, "from", "", "`ADDRESS` that must have signed the record.")
 	cmd.Flags().StringSliceVar(&v.recoveries, "recovery", nil, "`HASH` of a recovery of the validators that you trust.")
 	cmd.Flags().StringVar(&v.file, "file", "", "`FILE` or directory to compare with the recorded one.")
-	cmd.Flags().BoolVar(&v.current, "current", false, "Demand that the record is neither replaced nor withdrawn. This asks a node.")
+	cmd.Flags().BoolVar(&v.current, "current", false, "Demand that the record is neither replaced nor withdrawn, and that a log has no later batch. This asks a node.")
 	cmd.Flags().BoolVar(&v.html, "html", false, "Print a web page that checks receipts.")
 	return c.withAPI(cmd)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/archive"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
@@ -71,15 +72,13 @@ func (v *verifier) runBatch(ctx context.Context, path string, o record.Options) 
 	if err != nil {
 		return true, asUsage(err) // status 1 means NOT VALID
 	}
+	var next chain.Hash
+	if found.Format == record.Log && found.Result == record.Valid && alone.askedNode {
+		next = v.checkEndOfLog(ctx, &found.Verdict)
+	}
 	answer := batchVerdict{
 		verdict: v.newVerdict(found.Verdict), Format: found.Format, Items: found.Items, Erased: found.Erased,
-		Unproved: found.Unproved, Item: found.Item, DamagedLine: found.DamagedLine,
-	}
-	if found.Format == record.Log && found.Result == record.Valid && o.Trust == nil {
-		if answer.Continued = v.laterBatch(ctx, &found.Receipt.Transaction, o); answer.Continued != (chain.Hash{}) {
-			answer.Summary += ", but the log goes on"
-			answer.Basis += fmt.Sprintf(" The node has the next batch in transaction %s, so this receipt file is an old copy, or was cut.", answer.Continued)
-		}
+		Unproved: found.Unproved, Item: found.Item, DamagedLine: found.DamagedLine, Continued: next,
 	}
 	switch err := v.printBatchVerdict(answer, found); {
 	case err != nil:
@@ -92,26 +91,56 @@ func (v *verifier) runBatch(ctx context.Context, path string, o record.Options) 
 	return true, nil
 }
 
-// laterBatch returns the transaction that continues the last batch of a log, or zero. It asks the
-// node that check asks.
-func (v *verifier) laterBatch(ctx context.Context, last *chain.Transaction, o record.Options) (id chain.Hash) {
+// checkEndOfLog adds to a valid verdict whether the node has a later batch, and returns its transaction.
+func (v *verifier) checkEndOfLog(ctx context.Context, found *record.Verdict) (next chain.Hash) {
 	node, err := v.client()
-	if err != nil || node == nil || o.Genesis != nil && !v.options.given("api") {
-		return id
+	if err != nil || node == nil {
+		return next // the notice says why
 	}
-	previous := chain.Hash(sha256.Sum256([]byte(last.Data)))
-	mentions, _ := node.Records(ctx, previous, 100) // without an answer, the verdict says what it cannot know
+	result := record.NotValid
+	switch next, err = nextBatch(ctx, node, &found.Receipt.Transaction); {
+	case err != nil:
+		result = record.NotProved
+		found.Summary += ", but it is not known whether the log goes on"
+		found.Basis += " The search for a later batch failed: " + oneLine(err) + "."
+	case next != chain.Hash{}:
+		found.Summary += ", but the log goes on"
+		found.Basis += fmt.Sprintf(" The node has the next batch in transaction %s, so this receipt file is an old copy, or was cut.", next)
+	default:
+		return next
+	}
+	if v.current {
+		found.Result, found.Final = result, false
+	}
+	return next
+}
+
+// nextBatch returns the transaction that continues a batch of a log, or zero if the node has none.
+func nextBatch(ctx context.Context, node *client.Client, batch *chain.Transaction) (none chain.Hash, err error) {
+	const most = 100 // of one answer
+	previous := chain.Hash(sha256.Sum256([]byte(batch.Data)))
+	mentions, err := node.Records(ctx, previous, most)
+	if err != nil {
+		return none, err
+	}
 	for _, m := range mentions {
-		if m.From != last.From {
+		if m.From != batch.From {
 			continue
 		}
-		if s, err := node.Transaction(ctx, m.ID); err == nil && !s.Transaction.IsZero() {
-			if b, err := record.ParseBatch(s.Transaction.Data); err == nil && b.Previous == previous {
-				return m.ID
-			}
+		s, err := node.Transaction(ctx, m.ID)
+		if err != nil {
+			return none, err
+		} else if s.Transaction.IsZero() {
+			continue
+		}
+		if b, err := record.ParseBatch(s.Transaction.Data); err == nil && b.Previous == previous {
+			return m.ID, nil
 		}
 	}
-	return id
+	if len(mentions) == most {
+		return none, fmt.Errorf("%d or more other records mention the batch's hash %s", most, previous)
+	}
+	return none, nil
 }
 
 // printBatchVerdict prints the differences one by one, because there may be millions.

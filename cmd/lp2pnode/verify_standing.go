@@ -20,6 +20,7 @@ func (v *verifier) check(ctx context.Context, raw []byte, o record.Options) (rec
 		found.Notice += " To ask one, pass --current."
 		return found, nil
 	}
+	v.askedNode = true
 	var unknown error
 	o.Standing, unknown = v.askAboutStanding(ctx, found)
 	o.Current = v.current
