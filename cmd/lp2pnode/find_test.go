@@ -164,4 +164,6 @@ func TestRecordSaysFirstThatTheBudgetMakesItWait(t *testing.T) {
 	}
 	d.want("record --text behind", exitSuccess, `^warning: without a fee, 1 new record will wait about 1h`)
 	d.want("record --text "+strings.Repeat("x", 1001), exitFailure, "^lp2pnode: ")
+	write(t, filepath.Join(d.dir, "empty"), "")
+	d.want("record @empty --lines --receipt @log", exitSuccess, `^warning: without a fee, 1 new record will wait about .*wait:\s+--fee 1`)
 }
