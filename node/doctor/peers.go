@@ -136,10 +136,16 @@ func (c *checker) checkNeighbour(ctx context.Context, info peer.AddrInfo) Result
 	defer cancel()
 	h, err := c.newHost(info.Addrs...)
 	if err != nil {
-		return problem("", "%s: %s", info.Addrs[0], err)
+		return problem("", "%s: %s", neighbourName(info.Addrs), err)
 	}
 	defer func() { _ = h.Close() }()
-	return c.checkPeer(ctx, h, info.Addrs[0].String(), info)
+	return c.checkPeer(ctx, h, neighbourName(info.Addrs), info)
+}
+
+// neighbourName returns an address for TCP if there is one. A node announces its addresses in any order.
+func neighbourName(addrs []ma.Multiaddr) string {
+	isTCP := func(a ma.Multiaddr) bool { _, err := a.ValueForProtocol(ma.P_TCP); return err == nil }
+	return addrs[max(0, slices.IndexFunc(addrs, isTCP))].String()
 }
 
 // checkReach says how nodes in other networks connect to the running node.
