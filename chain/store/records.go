@@ -53,7 +53,7 @@ func (s *Store) Records(q RecordQuery) (page RecordPage, err error) {
 		if page.Height, err = snapshot.Height(); err != nil {
 			return err
 		}
-		return (&recordSearch{view: snapshot.view, RecordQuery: q}).fill(&page)
+		return (&recordSearch{view: snapshot.view, RecordQuery: q, headers: map[uint64]chain.Header{}}).fill(&page)
 	})
 	return page, err
 }
@@ -87,6 +87,19 @@ type recordSearch struct {
 	inBlock chain.Header // from which the last transaction was read
 	txs     [][]byte     // of inBlock
 	read    int          // bytes of all bodies
+
+	headers map[uint64]chain.Header // by height; the records of a page are mostly each other's successors
+}
+
+func (s *recordSearch) header(height uint64) (h chain.Header, err error) {
+	h, known := s.headers[height]
+	if !known {
+		if h, err = s.headerAt(height); err != nil {
+			return h, required(numberKey(heightRow, height), err)
+		}
+		s.headers[height] = h
+	}
+	return h, nil
 }
 
 func (s *recordSearch) fill(page *RecordPage) error {
@@ -180,8 +193,8 @@ func (r *Record) records(h chain.Hash) bool {
 // transactionAt decodes one transaction of the best chain.
 func (s *recordSearch) transactionAt(at TxPos) (_ *chain.Transaction, err error) {
 	if s.txs == nil || s.inBlock.Height != at.Height {
-		if s.inBlock, err = s.headerAt(at.Height); err != nil {
-			return nil, required(numberKey(heightRow, at.Height), err)
+		if s.inBlock, err = s.header(at.Height); err != nil {
+			return nil, err
 		}
 		key := hashKey(bodyRow, s.inBlock.Hash)
 		body, err := s.get(key)
@@ -204,27 +217,27 @@ func (s *recordSearch) transactionAt(at TxPos) (_ *chain.Transaction, err error)
 }
 
 // standing reads the first and the last row of an issuer's subject after a position.
-func (v view) standing(of []byte, at TxPos) (s record.Standing, err error) {
+func (s *recordSearch) standing(of []byte, at TxPos) (found record.Standing, err error) {
 	low, high := txPosRange(issuerRow, of, &at, false)
-	if s.Successor, err = v.firstSuccessor(v.rows(low, high, false)); s.Successor == nil {
+	if found.Successor, err = s.firstSuccessor(s.rows(low, high, false)); found.Successor == nil {
 		return record.Standing{Status: record.Current}, err
 	}
-	if s.Status = record.Replaced; s.Successor.Withdrawal {
-		s.Status = record.Withdrawn
+	if found.Status = record.Replaced; found.Successor.Withdrawal {
+		found.Status = record.Withdrawn
 	}
-	s.Latest, err = v.firstSuccessor(v.rows(low, high, true))
-	return s, err
+	found.Latest, err = s.firstSuccessor(s.rows(low, high, true))
+	return found, err
 }
 
 // firstSuccessor returns nil if there are no rows.
-func (v view) firstSuccessor(rows iter.Seq2[row, error]) (*record.Successor, error) {
+func (s *recordSearch) firstSuccessor(rows iter.Seq2[row, error]) (*record.Successor, error) {
 	found, err := collect(rows, 1, decodeSuccessor)
 	if err != nil || len(found) == 0 {
 		return nil, err
 	}
-	header, err := v.headerAt(found[0].Height)
+	header, err := s.header(found[0].Height)
 	if err != nil {
-		return nil, required(numberKey(heightRow, found[0].Height), err)
+		return nil, err
 	}
 	found[0].Timestamp = header.Timestamp
 	return found[0], nil

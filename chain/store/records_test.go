@@ -266,6 +266,12 @@ func BenchmarkRecords(b *testing.B) {
 				u.add(b, from, data...)
 			}
 		}
+		// The database merges its tables for some seconds after such a load, and reads are slower meanwhile.
+		for tick := time.Tick(10 * time.Millisecond); ; <-tick {
+			if m := s.db.Metrics(); m.Compact.NumInProgress+m.Flush.NumInProgress == 0 {
+				break
+			}
+		}
 		stores = append(stores, s)
 	}
 	for _, kind := range []string{"find", "history"} {
