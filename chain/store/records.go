@@ -53,7 +53,7 @@ func (s *Store) Records(q RecordQuery) (page RecordPage, err error) {
 		if page.Height, err = snapshot.Height(); err != nil {
 			return err
 		}
-		return (&recordSearch{view: snapshot.view, RecordQuery: q, headers: map[uint64]chain.Header{}}).fill(&page)
+		return (&recordSearch{view: snapshot.view, RecordQuery: q}).fill(&page)
 	})
 	return page, err
 }
@@ -103,6 +103,7 @@ func (s *recordSearch) header(height uint64) (h chain.Header, err error) {
 }
 
 func (s *recordSearch) fill(page *RecordPage) error {
+	s.headers = map[uint64]chain.Header{}
 	var last TxPos
 	rows := 0
 	for at, err := range s.candidates {
