@@ -99,16 +99,16 @@ async function findRecords(app, sha256, what) {
   }
   const times = (next ? "at least " : "") + (records.length === 1 ? "once" : records.length + " times");
   const holds = records.some((r) => r.standing.status === "current");
-  const told = records.find((r) => r.subject || r.standing.successor);
-  const history = told && await recordList(app, { subject: told.subject || told.id, from: told.from, order: "newest" });
+  const versioned = records.find((r) => r.subject || r.standing.successor);
+  const history = versioned && await recordList(app, { subject: versioned.subject || versioned.id, from: versioned.from, order: "newest" });
   return { found: true, shown: [
     h("p", { class: holds ? "lead valid" : "lead unproved" },
       `Recorded ${times}. The first time was in block ${count(records[0].height)}, dated `, zoned(records[0].timestamp), ".",
       !holds && (records.length === 1 ? ` That record was ${records[0].standing.status}.`
         : " Each record below was replaced or withdrawn.")),
     hash, element,
-    history && told && h("div", { id: "history" },
-      h("h3", {}, told.subject ? `History of ${told.subject}` : "What came later", ", signed by ", accountLink(told.from)),
+    history && versioned && h("div", { id: "history" },
+      h("h3", {}, versioned.subject ? `History of ${versioned.subject}` : "What came later", ", signed by ", accountLink(versioned.from)),
       history.element),
   ] };
 }
