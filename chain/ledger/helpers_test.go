@@ -26,6 +26,7 @@ type world struct {
 	names  map[chain.Hash]string
 	states map[string]chain.State
 	read   func() // if set, called for each block that the store reads
+	stored func() // if set, called after each commit of the store
 }
 
 const startMS = 1_790_000_000_000
@@ -74,6 +75,9 @@ func newWorldOn(t testing.TB, disk vfs.FS, change ...func(*chain.Params)) *world
 	st, err := store.Open(lock, rules, store.Options{Observe: func(stage string, _ time.Duration) {
 		if stage == store.StageBlock && w.read != nil {
 			w.read()
+		}
+		if stage == store.StageCommit && w.stored != nil {
+			w.stored()
 		}
 	}})
 	if err != nil {

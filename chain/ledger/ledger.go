@@ -192,8 +192,10 @@ func (r *Reader) Has(hash chain.Hash) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("look for block %s: %w", hash, err)
 	}
-	tip := r.Tip()
-	return !info.Head(tip.Final).Better(tip.Head()), nil
+	if tip := r.Tip(); !info.Head(tip.Final).Better(tip.Head()) {
+		return true, nil
+	}
+	return r.store.OnBestChain(info.Header.Cursor()) // the tip is updated after the store
 }
 
 // RawBlock returns the canonical bytes of a stored block. Its error matches
