@@ -23,7 +23,10 @@ func (h *handlers) account(_ context.Context, in *accountInput) (*output[client.
 		return nil, err
 	}
 	a, err := h.node.Ledger().Account(in.Address)
-	return ok(client.Account{Address: in.Address, Balance: a.Balance, Nonce: a.Nonce, NextNonce: a.NextNonce, Pending: a.Pending}), err
+	return ok(client.Account{
+		Address: in.Address, Balance: a.Balance, Nonce: a.Nonce, NextNonce: a.NextNonce, Pending: a.Pending,
+		Organisation: a.Writer().Name(), Writer: a.Writer(),
+	}), err
 }
 
 // checkAddress returns a problem if a path does not have a valid address.
@@ -111,7 +114,8 @@ func (h *handlers) historyEntry(ctx context.Context, reader *blockReader, a chai
 	if tx.From == a {
 		e.Kind = client.HistorySent
 	}
-	return e, nil
+	e.Organisation, err = nameOf(h.node, tx)
+	return e, err
 }
 
 type recordsInput struct {
@@ -144,6 +148,9 @@ func (h *handlers) records(ctx context.Context, in *recordsInput) (*output[[]cli
 		list[i] = client.Record{
 			Location: client.Location(at), ID: tx.ID(), From: tx.From, Timestamp: b.Timestamp, Data: startOf(tx.Data),
 			Confirmations: tip - min(tip, at.Height) + 1, Final: h.isFinal(at.Height),
+		}
+		if list[i].Organisation, err = nameOf(h.node, tx); err != nil {
+			return nil, err
 		}
 	}
 	return ok(list), nil

@@ -26,8 +26,9 @@ const eventsDescription = `Server-sent events. With the header "Upgrade: websock
 {"event":…,"id":…,"data":…} of a WebSocket. The kinds are:
 start: the position where the stream begins. The data is its height and hash.
 block: a block joined the best chain. The data is the block, or its header if headers=true.
+names: on a chain with organisations, it comes just before a block with transactions. The data maps each sender to its organisation.
 revert: the last block left the best chain. The data is its header.
-transaction: a transaction came into the pool. The data is its id and the transaction.
+transaction: a transaction came into the pool. The data is its id, the transaction and the sender's organisation.
 peer: a peer connected, disconnected or was refused. The data is as in /v1/peers.
 final: on a chain with validators, a block became final, and all before it. The data is its height and hash. Each
 stream begins with the last final block.
@@ -217,6 +218,11 @@ func (f *follower) blockEvents(events []client.Message) ([]client.Message, error
 		if step.Revert || f.headers {
 			e.Data = step.Block.Header.Canonical()
 		}
+		if names, err := namesOf(f.node, step.Block.Transactions...); err != nil {
+			return nil, err
+		} else if len(names) > 0 && !step.Revert {
+			events = append(events, newEvent("names", names))
+		}
 		events = append(events, e)
 	}
 	f.at = next
@@ -236,6 +242,9 @@ func (f *follower) transactionEvents() (events []client.Message, err error) {
 			continue // it has left the pool again
 		}
 		data := client.PoolTransaction{ID: id, Transaction: client.Transaction{Transaction: tx}}
+		if data.Organisation, err = nameOf(f.node, tx); err != nil {
+			return nil, err
+		}
 		events = append(events, newEvent(client.EventTransaction, data))
 	}
 	return events, nil

@@ -55,6 +55,7 @@ func addRoutes(mux *http.ServeMux, n *node.Node, log *slog.Logger) {
 	add(r, operation("GET /v1/validators", "validators", "The validators, their last votes, and their register at the tip"), h.validators)
 	add(r, operation("GET /v1/decisions", "decisions", "Certificates, handovers and recoveries that the node keeps, ascending"), h.decisions)
 	addRecordRoutes(r, h)
+	addOrganisationRoutes(r, h)
 
 	submitted := add(r, withBody(operation("POST /v1/transactions", "submit",
 		"Submit a signed transaction, in any JSON form. Its field signature says which bytes are signed"), maxBlock), h.submit)

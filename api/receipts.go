@@ -79,18 +79,13 @@ func (h *handlers) noReceipt(id chain.Hash) error {
 }
 
 type verifyInput struct {
-	From     string   `query:"from" doc:"address that must have signed the record"`
+	From     string   `query:"from" doc:"address that must have signed the record, or organisation that must have written it"`
 	Trust    string   `query:"trust" doc:"hash of a block to which the receipt must lead; it replaces this node's chain"`
 	Recovery []string `query:"recovery" doc:"hashes of the recoveries of validators that you trust, with commas between them"`
 	Body     canonicalJSON[chain.Receipt]
 }
 
 func (in *verifyInput) options() (o record.Options, err error) {
-	if in.From != "" {
-		if o.From, err = people.Address(in.From); err != nil {
-			return o, fmt.Errorf("query.from: %w", err)
-		}
-	}
 	if in.Trust != "" {
 		hash, err := people.Hash(in.Trust)
 		if err != nil {
@@ -115,6 +110,9 @@ func (h *handlers) verifyReceipt(_ context.Context, in *verifyInput) (*output[cl
 	if err != nil {
 		return nil, newProblem(http.StatusUnprocessableEntity, "%v", err)
 	}
+	if o.From, o.Organisation, err = h.issuer(in.From); err != nil {
+		return nil, err
+	}
 	r, err := record.ParseReceipt(in.Body)
 	if err != nil {
 		return nil, err
@@ -135,6 +133,6 @@ func (h *handlers) verifyReceipt(_ context.Context, in *verifyInput) (*output[cl
 		Detail:      v.String(),
 	}, o.Node.Block == r.Tip.Hash)
 	check.Result, check.Basis, check.Final, check.Date = string(v.Result), v.Basis, v.Final, v.Date
-	check.Status, check.Notice = v.Status, v.Notice
+	check.Status, check.Notice, check.Organisation = v.Status, v.Notice, v.Organisation
 	return ok(check), nil
 }

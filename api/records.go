@@ -22,7 +22,7 @@ type findInput struct {
 	SHA256  string `query:"sha256" doc:"select the records of a file, or of a text without a subject; a mention of the hash is none"`
 	Subject string `query:"subject" doc:"select the records about a subject"`
 	ID      string `query:"id" doc:"select the record of this transaction"`
-	From    string `query:"from" doc:"only the records that this address signed"`
+	From    string `query:"from" doc:"only the records of this address or organisation"`
 	Order   string `query:"order" enum:"oldest,newest" default:"oldest" doc:"which come first"`
 	After   string `query:"after" doc:"the field next of the page before, or height:index of a record"`
 	Limit   int    `query:"limit" minimum:"1" maximum:"100" default:"20" doc:"most records of the page"`
@@ -44,10 +44,6 @@ func (in *findInput) query() (q store.RecordQuery, err error) {
 	default:
 		return q, newProblem(http.StatusUnprocessableEntity, "query: want exactly one of sha256, subject and id; id has no further page")
 	}
-	if err == nil && in.From != "" {
-		name = "from"
-		q.From, err = people.Address(in.From)
-	}
 	if err != nil {
 		return q, newProblem(http.StatusUnprocessableEntity, "query.%s: %v", name, err)
 	}
@@ -59,6 +55,14 @@ func (h *handlers) findRecords(_ context.Context, in *findInput) (*output[client
 	q, err := in.query()
 	if err != nil {
 		return nil, err
+	}
+	if q.From, q.Organisation, err = h.issuer(in.From); err != nil {
+		return nil, err
+	}
+	if q.Organisation != "" {
+		if _, err := h.knownOrganisation("query.from", in.From); err != nil {
+			return nil, err
+		}
 	}
 	page, err := h.recordPage(q)
 	return ok(page), err
@@ -85,6 +89,7 @@ func recordEntry(r store.Record, settled uint64) client.RecordEntry {
 	e := client.RecordEntry{
 		Location: client.Location(r.Location), ID: r.Transaction.ID(), From: r.Transaction.From, Timestamp: r.Timestamp,
 		Settled: r.Height <= settled, Subject: r.Subject, Text: startOf(r.Text), Withdrawal: r.Withdrawn, Standing: r.Standing,
+		Organisation: r.Organisation,
 	}
 	if r.File != nil {
 		e.File = &record.File{Name: startOf(r.File.Name), SHA256: r.File.SHA256, Size: r.File.Size}

@@ -34,7 +34,8 @@ func (h *handlers) transaction(_ context.Context, in *transactionInput) (*output
 	case ledger.TxIncluded:
 		out.Included = &client.TxIncluded{Location: client.Location(s.Location), Confirmations: s.Confirmations, Final: h.isFinal(s.Location.Height)}
 	}
-	return ok(out), nil
+	out.Organisation, err = nameOf(h.node, s.Transaction)
+	return ok(out), err
 }
 
 // isFinal reports whether validators made the block of the best chain at a height final.
@@ -176,9 +177,13 @@ func (h *handlers) pool(_ context.Context, in *poolInput) (*output[client.Pool],
 		if size > maxPageBytes && len(pool.Transactions) > 0 {
 			break
 		}
+		name, err := nameOf(h.node, e.Transaction)
+		if err != nil {
+			return nil, err
+		}
 		pool.Transactions = append(pool.Transactions, client.PoolEntry{
 			ID: e.Transaction.ID(), Seen: e.Seen, Source: e.Source, Waiting: e.Waiting,
-			Transaction: client.Transaction{Transaction: e.Transaction},
+			Transaction: client.Transaction{Transaction: e.Transaction}, Organisation: name,
 		})
 	}
 	return ok(pool), nil

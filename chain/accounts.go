@@ -2,7 +2,6 @@ package chain
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -79,7 +78,8 @@ func scanAddress(s *canonical.Scanner) Address {
 type Account struct {
 	Balance uint64 `json:"balance"`
 	Nonce   uint64 `json:"nonce"` // number of transactions sent
-	// Data is the canonical JSON of a Register, on the register account only.
+	// Data is the canonical JSON of a Register on the register's account. On that of an
+	// organisation's key, it is what Writer reads.
 	Data string `json:"data,omitzero"`
 }
 
@@ -98,13 +98,19 @@ type Diff []AccountChange
 
 // GenesisAccounts returns the accounts of height 0, sorted by address.
 func (r *Rules) GenesisAccounts() Diff {
-	var diff Diff
-	for _, a := range slices.Sorted(maps.Keys(r.Params.Allocations)) {
-		diff = append(diff, AccountChange{Address: a, New: Account{Balance: r.Params.Allocations[a]}})
+	accounts := map[Address]Account{}
+	for a, units := range r.Params.Allocations {
+		accounts[a] = Account{Balance: units}
+	}
+	for name, a := range r.Params.Organisations {
+		accounts[a] = Account{Balance: accounts[a].Balance, Data: Writer{Organisation: name, State: WriterAdministrator}.data()}
 	}
 	if len(r.Params.Validators) > 0 {
-		at, _ := slices.BinarySearchFunc(diff, RegisterAddress, func(c AccountChange, a Address) int { return cmp.Compare(c.Address, a) })
-		diff = slices.Insert(diff, at, AccountChange{Address: RegisterAddress, New: r.Params.genesisRegister()})
+		accounts[RegisterAddress] = r.Params.genesisRegister()
+	}
+	var diff Diff
+	for _, a := range slices.Sorted(maps.Keys(accounts)) {
+		diff = append(diff, AccountChange{Address: a, New: accounts[a]})
 	}
 	return diff
 }
@@ -188,6 +194,9 @@ func (o *Overlay) Apply(t *Transaction) error {
 func (o *Overlay) apply(c *checker, t *Transaction) error {
 	from, err := o.get(t.From)
 	if err != nil {
+		return err
+	}
+	if ok, err := o.checkSender(c, t, from); !ok {
 		return err
 	}
 	ok := equal(c, RuleNonce, t.Nonce, from.Nonce) &&

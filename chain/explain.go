@@ -14,7 +14,7 @@ var (
 	// ErrInvalid means that it breaks a rule, as its sender could know.
 	ErrInvalid = errors.New("invalid")
 	// ErrInvalidState means that it cannot be executed on its parent's state
-	// (nonce, balance, overflow, register), or builds on a block that cannot.
+	// (nonce, balance, overflow, register, writer), or builds on a block that cannot.
 	ErrInvalidState = errors.New("does not fit the state")
 	// ErrUnknownParent means that its parent must be fetched first.
 	ErrUnknownParent = errors.New("unknown parent")
@@ -55,6 +55,7 @@ const (
 	RuleBalance     Rule = "balance"      // at least `amount` + `fee`
 	RuleOverflow    Rule = "overflow"     // no balance, nonce or sum of fees above MaxInteger
 	RuleRegister    Rule = "register"     // an order to the register whose conditions hold
+	RuleWriter      Rule = "writer"       // on a chain with organisations, `from` is a key that writes for one, or a validator that sends an order
 	RuleProof       Rule = "proof"        // sizes, indexes and both inclusion proofs
 )
 

@@ -5,6 +5,7 @@
 package chain
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"regexp"
@@ -30,6 +31,7 @@ type Params struct {
 	MaxBlockBytes     uint64             `json:"max_block_bytes"`
 	MaxDataBytes      uint64             `json:"max_data_bytes"`
 	MinBond           uint64             `json:"min_bond,omitzero"`
+	Organisations     map[string]Address `json:"organisations,omitzero"` // name → administration key
 	RetargetWindow    uint64             `json:"retarget_window"`
 	Reward            uint64             `json:"reward"`
 	Timestamp         uint64             `json:"timestamp"`
@@ -86,7 +88,7 @@ func (p Params) Check() error {
 	}); err != nil {
 		return err
 	}
-	return p.checkValidators()
+	return cmp.Or(p.checkValidators(), p.checkOrganisations())
 }
 
 // checkValidators applies the limits of protocol §12.1.

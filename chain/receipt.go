@@ -23,6 +23,8 @@ type Receipt struct {
 	TxCount      uint64      `json:"tx_count"`
 	TxIndex      uint64      `json:"tx_index"`
 	TxProof      []Hash      `json:"tx_proof"`
+
+	Writer *WriterProof `json:"writer,omitzero"` // of the sender's organisation; see Rules.Organisation
 }
 
 // NewReceipt returns the receipt of transaction index of block b against tip,
@@ -68,7 +70,11 @@ func DecodeReceipt(raw []byte) (*Receipt, error) {
 		return nil, Invalid(RuleForm, "a canonical receipt", err)
 	}
 	var c checker
-	for _, h := range []*Header{&r.Header, &r.Tip} {
+	headers := []*Header{&r.Header, &r.Tip}
+	if r.Writer != nil {
+		headers = append(headers, &r.Writer.Header)
+	}
+	for _, h := range headers {
 		consensus := "pow" // a receipt does not name it, and "stake" has the seal of "authority"
 		if h.Signature != (Signature{}) {
 			consensus = "authority"
@@ -109,7 +115,8 @@ func (r *Receipt) verifyProofs(c *checker) bool {
 		holds(c, RuleProof, r.TxIndex < r.TxCount, "tx_index < tx_count", r.TxIndex) &&
 		(r.Finality == nil || equal(c, RuleProof, r.Finality.Block(), r.Tip.Cursor())) &&
 		proves(c, "a tx_proof that leads to tx_root", tx.raw, r.TxIndex, r.TxCount, r.TxProof, r.Header.TxRoot) &&
-		proves(c, "a history_proof that leads to history_root", r.Header.Hash[:], r.Header.Height, r.HistorySize, r.HistoryProof, r.Tip.HistoryRoot)
+		proves(c, "a history_proof that leads to history_root", r.Header.Hash[:], r.Header.Height, r.HistorySize, r.HistoryProof, r.Tip.HistoryRoot) &&
+		(r.Writer == nil || r.Writer.verify(c, r))
 }
 
 // proves is the rule that entry is at index in a tree of size entries.

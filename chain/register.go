@@ -22,11 +22,17 @@ var RegisterAddress = func() Address {
 // Register is what the account of RegisterAddress holds in its data (protocol §12.2). With
 // consensus stake, the balance of the account is the sum of all bonds and unbonding amounts.
 type Register struct {
-	Ballots    map[Address]Ballot `json:"ballots"` // by voter; not with stake
-	Bonds      map[Address]uint64 `json:"bonds"`
-	Slashed    []Address          `json:"slashed"`   // ascending
-	Unbonding  []Unbonding        `json:"unbonding"` // in the order of payment
-	Validators Validators         `json:"validators"`
+	Ballots map[Address]Ballot `json:"ballots"` // by voter; not with stake
+	Bonds   map[Address]uint64 `json:"bonds"`
+
+	// On a chain with organisations: the open votes by voter, and the administration key by
+	// name. A removed organisation has the empty address.
+	OrganisationBallots map[Address]OrganisationBallot `json:"organisation_ballots,omitzero"`
+	Organisations       map[string]Address             `json:"organisations,omitzero"`
+
+	Slashed    []Address   `json:"slashed"`   // ascending
+	Unbonding  []Unbonding `json:"unbonding"` // in the order of payment
+	Validators Validators  `json:"validators"`
 }
 
 // Unbonding is a part of a bond that is paid out at a height.
@@ -121,14 +127,17 @@ func (r *Rules) VerifyOrder(t *Transaction) error {
 		return nil
 	}
 	c := checker{kind: ErrInvalidState}
-	if e, ok := r.decodeOrder(&c, t).(*evidence); ok {
+	order := r.decodeOrder(&c, t)
+	if e, ok := order.(*evidence); ok {
 		e.verify(&c, r.genesis.Hash)
 	}
+	r.verifyRequest(&c, order)
 	return c.err
 }
 
 // CheckOrder applies the conditions of an order that depend on the register, to one that
-// VerifyOrder has accepted. An error matches ErrInvalidState.
+// VerifyOrder has accepted. An error matches ErrInvalidState. The orders about organisations
+// depend on accounts too, so only Overlay.AdmitOrder checks them.
 func (r *Rules) CheckOrder(t *Transaction, register *Register) error {
 	c := checker{kind: ErrInvalidState}
 	if order := r.decodeOrder(&c, t); order != nil {
@@ -137,8 +146,8 @@ func (r *Rules) CheckOrder(t *Transaction, register *Register) error {
 	return c.err
 }
 
-// decodeOrder returns a bond, *unbond, *evidence or *Ballot; nil if t is not an order of this
-// chain, or one that breaks a condition that depends neither on the register nor on a
+// decodeOrder returns a bond, *unbond, *evidence, *Ballot or organisationOrder; nil if t is not an
+// order of this chain, or one that breaks a condition that depends neither on the register nor on a
 // signature.
 func (r *Rules) decodeOrder(c *checker, t *Transaction) any {
 	stake := r.Params.Consensus == "stake"
@@ -147,7 +156,12 @@ func (r *Rules) decodeOrder(c *checker, t *Transaction) any {
 		want = `an amount without data, to bond it; or {"unbond":n} or {"evidence":[vote,vote],"validators":hash} as data`
 	}
 	var o any
+	if r.Params.Organisations != nil {
+		want += `, or an order about an organisation (protocol §12.11)`
+		o = newOrganisationOrder(t.Data)
+	}
 	switch {
+	case o != nil:
 	case stake && t.Data == "" && t.Amount > 0:
 		return bond(t.Amount)
 	case stake && strings.HasPrefix(t.Data, `{"unbond":`):
@@ -173,6 +187,8 @@ func (r *Rules) decodeOrder(c *checker, t *Transaction) any {
 		ok = ok && atLeast(c, RuleRegister, o.Units, 1, "unit to unbond")
 	case *evidence:
 		ok = ok && o.checkForm(c)
+	case organisationOrder:
+		ok = ok && checkOrganisationForm(c, o)
 	}
 	if !ok {
 		return nil
@@ -223,6 +239,12 @@ func (o *Overlay) applyOrder(c *checker, t *Transaction, from, paid Account) err
 	}
 	old, err := o.openRegister()
 	if err != nil {
+		return err
+	}
+	if order, ok := order.(organisationOrder); ok {
+		own := *c // it escapes through the interface; c would make every transaction allocate
+		err := o.applyOrganisationOrder(&own, t, order, from, paid)
+		*c = own
 		return err
 	}
 	r, now := o.register, old
@@ -306,7 +328,13 @@ func (r *Register) vote(from Address, b Ballot) {
 	if r.Validators[b.Validator] = b.Power; b.Power == 0 {
 		delete(r.Validators, b.Validator)
 	}
+	r.voidBallots()
+}
+
+// voidBallots follows a change of the validators.
+func (r *Register) voidBallots() {
 	clear(r.Ballots)
+	r.OrganisationBallots = nil
 }
 
 func (r *Register) isSlashed(a Address) bool {
@@ -410,7 +438,7 @@ func (r *Register) elect(minBond uint64) Validators {
 
 // genesisRegister returns the register's account at height 0.
 func (p Params) genesisRegister() Account {
-	r := Register{Validators: p.Validators}
+	r := Register{Validators: p.Validators, Organisations: p.Organisations}
 	var sum uint64
 	if p.Consensus == "stake" {
 		r.Bonds, sum = p.Validators, p.Validators.Total()
@@ -448,7 +476,7 @@ func (o *Overlay) recover(recovery *Recovery) error {
 		}
 	}
 	r.Validators = v
-	clear(r.Ballots)
+	r.voidBallots()
 	o.changeRegister(a, a)
 	return nil
 }

@@ -1,6 +1,7 @@
 package chain
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 )
@@ -28,6 +29,10 @@ func (o *Overlay) AdmitOrder(t *Transaction) error {
 	}
 	r, c := o.register, checker{kind: ErrInvalidState}
 	order := o.rules.decodeOrder(&c, t)
+	if order, ok := order.(organisationOrder); ok {
+		_, err := o.checkOrganisationOrder(&c, t.From, order)
+		return cmp.Or(err, c.err)
+	}
 	if order == nil || !r.check(&c, t.From, order) {
 		return c.err
 	}

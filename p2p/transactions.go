@@ -2,6 +2,7 @@ package p2p
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -25,10 +26,11 @@ import (
 // it has. If all of them withhold a transaction, the node finds it in the pools of its other peers.
 
 const (
-	txStreams     = 3                    // that this node opens
-	flushDelay    = 5 * time.Millisecond // in which transactions gather for one write
-	maxBatchBytes = 1 << 20              // of transactions that are written or checked together
-	maxOutbox     = 8192                 // transactions
+	txStreams       = 3                    // that this node opens
+	flushDelay      = 5 * time.Millisecond // in which transactions gather for one write
+	maxBatchBytes   = 1 << 20              // of transactions that are written or checked together
+	maxOutbox       = 8192                 // transactions
+	maxOutboxOrders = 256                  // that go before them
 	// If two nodes open streams to each other, one ends after duplicateLifetime. So each node has
 	// streams to several peers, and the network does not fall apart.
 	duplicateLifetime = time.Second
@@ -210,8 +212,9 @@ func (t *txRelay) receive(from peer.ID, lines [][]byte) error {
 	t.n.gossip.count(topicTransactions, "duplicate", "", len(lines)-len(missing))
 	if len(missing) > 0 && t.n.reputation.Limits(from).Ignored.Tokens() < 1 {
 		t.n.reputation.AddEvent(from, reputation.EventRefused, reputation.ReasonTooMany, topicTransactions+" by gossip")
-		t.n.gossip.count(topicTransactions, "ignore", ruleRate, len(missing))
-		return nil
+		all := len(missing)
+		missing = slices.DeleteFunc(missing, func(id chain.Hash) bool { return !isOrder(byID[id]) || !t.n.reputation.Limits(from).Orders.Allow() })
+		t.n.gossip.count(topicTransactions, "ignore", ruleRate, all-len(missing))
 	}
 	unknown := make([][]byte, len(missing))
 	for i, id := range missing {
@@ -219,6 +222,12 @@ func (t *txRelay) receive(from peer.ID, lines [][]byte) error {
 	}
 	return t.add(from, unknown...)
 }
+
+var orderEnd = []byte(`"to":"` + chain.RegisterAddress + `"}`)
+
+// isOrder reports whether a canonical transaction goes to the register. Such a one passes a flood
+// of others, because it may revoke the key that floods.
+func isOrder(raw []byte) bool { return bytes.HasSuffix(raw, orderEnd) }
 
 // add checks transactions in one batch, adds them to the ledger and relays them. If one breaks a
 // rule, add drops the rest, reports the peer and returns the error.
@@ -300,10 +309,11 @@ func (t *txRelay) release(ids []chain.Hash) {
 // outbox holds the transactions that are to be sent over a stream.
 type outbox struct {
 	peer   peer.ID
-	filled chan struct{} // holds one if txs are not empty
+	filled chan struct{} // holds one if there is something to send
 
-	mu  sync.Mutex
-	txs []*chain.Transaction // guarded by mu
+	mu     sync.Mutex
+	txs    []*chain.Transaction // guarded by mu
+	orders []*chain.Transaction // guarded by mu; they go first
 }
 
 func newOutbox(id peer.ID) *outbox { return &outbox{peer: id, filled: make(chan struct{}, 1)} }
@@ -312,7 +322,13 @@ func newOutbox(id peer.ID) *outbox { return &outbox{peer: id, filled: make(chan 
 func (o *outbox) add(txs []*chain.Transaction) (unsent int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.txs = append(o.txs, txs...)
+	for _, tx := range txs {
+		if tx.To == chain.RegisterAddress && len(o.orders) < maxOutboxOrders {
+			o.orders = append(o.orders, tx)
+		} else {
+			o.txs = append(o.txs, tx)
+		}
+	}
 	unsent = max(0, len(o.txs)-maxOutbox)
 	o.txs = slices.Delete(o.txs, 0, unsent)
 	signal(o.filled)
@@ -323,6 +339,10 @@ func (o *outbox) add(txs []*chain.Transaction) (unsent int) {
 func (o *outbox) take() []*chain.Transaction {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	if orders := o.orders; len(orders) > 0 {
+		o.orders = nil
+		return orders
+	}
 	count, size := 0, 0
 	for ; count < len(o.txs) && size < maxBatchBytes; count++ {
 		size += len(o.txs[count].Raw())

@@ -37,19 +37,24 @@ const (
 	EventTransaction EventKind = "transaction" // a transaction came into the pool
 	EventPeer        EventKind = "peer"        // the state of a peer has changed
 	EventFinal       EventKind = "final"       // validators made a block final, and all before it
+
+	// eventNames comes before a block, and Events adds its data to that block's event.
+	eventNames EventKind = "names"
 )
 
 // Message is an event in JSON, GET /v1/events.
 type Message struct {
-	Event EventKind       `json:"event" enum:"start,block,revert,transaction,peer,final"`
+	Event EventKind       `json:"event" enum:"start,block,revert,transaction,peer,final,names"`
 	ID    string          `json:"id,omitempty" doc:"height:hash of the tip after it; the position to resume from"`
-	Data  json.RawMessage `json:"data,omitempty" doc:"a block, the header of a reverted block, a transaction with its id, a peer, or the height and hash of a final block"`
+	Data  json.RawMessage `json:"data,omitempty" doc:"a block, the header of a reverted block, a transaction with its id, a peer, the height and hash of a final block, or the organisations of the senders in the next block"`
 }
 
 // PoolTransaction is the data of an EventTransaction.
 type PoolTransaction struct {
 	ID          chain.Hash  `json:"id" doc:"SHA-256 of the canonical bytes"`
 	Transaction Transaction `json:"transaction"`
+
+	Organisation string `json:"organisation,omitempty" doc:"of its sender, on a chain with organisations"`
 }
 
 // Event is an event of a node. At is the tip after it. Of the other fields, only that of its kind
@@ -62,6 +67,16 @@ type Event struct {
 	Transaction *chain.Transaction // of EventTransaction
 	Peer        *Peer              // of EventPeer
 	Final       chain.Cursor       // of EventFinal
+
+	names *Names // a pointer keeps events comparable
+}
+
+// Organisation returns the organisation of a sender in the event's block or transaction, or "".
+func (e Event) Organisation(sender chain.Address) string {
+	if e.names == nil {
+		return ""
+	}
+	return (*e.names)[sender]
 }
 
 var (
@@ -120,7 +135,9 @@ func (m *Message) parse(at chain.Cursor) (Event, error) {
 		if err = json.Unmarshal(m.Data, &tx); err == nil && (tx.Transaction.IsZero() || tx.Transaction.ID() != tx.ID) {
 			err = fmt.Errorf("transaction %s has another id", tx.ID)
 		}
-		e.Transaction = tx.Transaction.Transaction
+		if e.Transaction = tx.Transaction.Transaction; err == nil && tx.Organisation != "" {
+			e.names = &Names{e.Transaction.From: tx.Organisation}
+		}
 		return e, err
 	case EventPeer:
 		e.Peer = &Peer{}
@@ -199,6 +216,7 @@ type subscription struct {
 	yield     func(Event, error) bool
 	at        chain.Cursor // the tip after the last event
 	connected bool         // at least once
+	names     *Names       // for the next block
 	received  bool         // an event other than start, by this connection
 }
 
@@ -265,6 +283,11 @@ func (m *Message) addLine(line []byte) error {
 func (s *subscription) handle(m *Message) error {
 	switch m.Event {
 	case EventStart, EventBlock, EventRevert, EventTransaction, EventPeer, EventFinal:
+	case eventNames:
+		if err := json.Unmarshal(m.Data, &s.names); err != nil {
+			return fmt.Errorf("%w: %s from %s: %w", errBadEvent, m.Event, s.client.base, err)
+		}
+		return nil
 	default:
 		return nil
 	}
@@ -272,7 +295,10 @@ func (s *subscription) handle(m *Message) error {
 	if err != nil {
 		return fmt.Errorf("%w: %s from %s: %w", errBadEvent, m.Event, s.client.base, err)
 	}
-	s.at, s.connected = e.At, true
+	if e.Kind == EventBlock {
+		e.names = s.names
+	}
+	s.at, s.connected, s.names = e.At, true, nil
 	s.received = s.received || e.Kind != EventStart
 	if !s.yield(e, nil) {
 		return errStopped

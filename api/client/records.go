@@ -19,10 +19,11 @@ type RecordQuery struct {
 	Subject string
 	ID      chain.Hash // of a transaction
 
-	From        chain.Address // if not empty, only its records
-	NewestFirst bool
-	After       string // RecordPage.Next of the page before
-	Limit       int    // of a page, at most 100; 0 is 20
+	From         chain.Address // if not empty, only its records
+	Organisation string        // instead of From: only the records of its keys
+	NewestFirst  bool
+	After        string // RecordPage.Next of the page before
+	Limit        int    // of a page, at most 100; 0 is 20
 }
 
 // RecordPage is a page of records, GET /v1/records.
@@ -41,6 +42,8 @@ type RecordEntry struct {
 	Timestamp uint64        `json:"timestamp" doc:"of the block, Unix ms"`
 	Settled   bool          `json:"settled" doc:"its block is final, or has 6 confirmations on a chain without validators"`
 
+	Organisation string `json:"organisation,omitempty" doc:"of its sender, on a chain with organisations"`
+
 	Subject    string          `json:"subject,omitempty"`
 	File       *record.File    `json:"file,omitempty" doc:"set for a file, without its content"`
 	Text       string          `json:"text,omitempty" doc:"the first 1024 bytes of a text, or of the reason for a withdrawal"`
@@ -55,7 +58,7 @@ var ErrNoLookup = errors.New("cannot look up records: upgrade it, or ask another
 // and nothing proves that there is none.
 func (c *Client) FindRecords(ctx context.Context, q RecordQuery) (*RecordPage, error) {
 	page, err := get[*RecordPage](ctx, c, "/v1/records?"+q.values().Encode())
-	if p, ok := errors.AsType[*Problem](err); ok && p.Status == http.StatusNotFound {
+	if p, ok := errors.AsType[*Problem](err); ok && p.Status == http.StatusNotFound && q.Organisation == "" {
 		return nil, fmt.Errorf("the node at %s %w", c.base, ErrNoLookup)
 	}
 	if err == nil && page.Next != "" && page.Next == q.After {
@@ -88,6 +91,7 @@ func (q RecordQuery) values() url.Values {
 	set("subject", q.Subject, q.Subject != "")
 	set("id", q.ID.String(), q.ID != chain.Hash{})
 	set("from", string(q.From), q.From != "")
+	set("from", q.Organisation, q.Organisation != "")
 	set("order", "newest", q.NewestFirst)
 	set("after", q.After, q.After != "")
 	set("limit", strconv.Itoa(q.Limit), q.Limit != 0)

@@ -85,10 +85,11 @@ func (d *driver) lastRecords(ctx context.Context, subjects map[string]bool) (las
 	return last, nil
 }
 
-// lookUpSubject visits the key's last record about a subject in the chain.
+// lookUpSubject visits the key's last record about a subject in the chain, unless another key of its
+// organisation has written a later one.
 func (d *driver) lookUpSubject(ctx context.Context, subject string, visit func(*chain.Transaction, Location)) error {
-	page, err := d.client.FindRecords(ctx, RecordQuery{Subject: subject, From: d.from, NewestFirst: true, Limit: 1})
-	if err != nil || len(page.Records) == 0 {
+	page, err := d.client.FindRecords(ctx, RecordQuery{Subject: subject, From: d.from, Organisation: d.account.Organisation, NewestFirst: true, Limit: 1})
+	if err != nil || len(page.Records) == 0 || page.Records[0].From != d.from {
 		return err
 	}
 	s, err := d.client.Transaction(ctx, page.Records[0].ID)

@@ -73,6 +73,8 @@ type TxStatus struct {
 	ReplacedBy  chain.Hash  `json:"replaced_by,omitzero" doc:"id of the transaction that replaced it, if known"`
 	Detail      string      `json:"detail,omitempty" doc:"why it was replaced or has expired, and what to do"`
 	Transaction Transaction `json:"transaction,omitzero" doc:"set if it is pending or included"`
+
+	Organisation string `json:"organisation,omitempty" doc:"of its sender, on a chain with organisations"`
 }
 
 // TxPending is the position of a transaction in the pool.
@@ -238,7 +240,9 @@ type ReceiptCheck struct {
 	Final  bool         `json:"final" doc:"the receipt is valid, and proves that validators made its tip final"`
 	Date   time.Time    `json:"date,omitzero" doc:"by which the record existed; absent if that is not proved"`
 
-	Status record.Status `json:"status,omitempty" enum:"current,replaced,withdrawn,unknown" doc:"whether the record of a valid receipt still holds"`
+	Organisation string `json:"organisation,omitempty" doc:"for which the sender wrote; absent if that is not proved"`
+
+	Status record.Status `json:"status,omitempty" enum:"current,replaced,withdrawn,stolen,unknown" doc:"whether the record of a valid receipt still holds"`
 	Notice string        `json:"notice,omitempty" doc:"the status in words"`
 
 	// Deprecated: Use Proved.
@@ -274,6 +278,8 @@ type PoolEntry struct {
 	Source      chain.Source `json:"source" doc:"how this node received it, and from which peer"`
 	Waiting     bool         `json:"waiting" doc:"it cannot be mined yet: an earlier nonce of its sender is missing"`
 	Transaction Transaction  `json:"transaction"`
+
+	Organisation string `json:"organisation,omitempty" doc:"of its sender, on a chain with organisations"`
 }
 
 // Pool returns the pool with its first limit transactions, at most 1000. MinFee is for a
@@ -302,6 +308,9 @@ type Account struct {
 	Nonce     uint64        `json:"nonce" doc:"number of its transactions in the chain"`
 	NextNonce uint64        `json:"next_nonce" doc:"nonce for its next transaction, after the waiting ones"`
 	Pending   int           `json:"pending" doc:"number of its waiting transactions"`
+
+	Organisation string       `json:"organisation,omitempty" doc:"in whose name the key writes or wrote"`
+	Writer       chain.Writer `json:"writer,omitzero" doc:"set for a key of an organisation, also for one that is only proposed"`
 }
 
 // Account returns an account at the node's tip. An address that was never used has an empty one.
@@ -335,6 +344,8 @@ type HistoryEntry struct {
 	ID          chain.Hash  `json:"id,omitzero" doc:"of the transaction"`
 	Transaction Transaction `json:"transaction,omitzero" doc:"set if sent or received"`
 
+	Organisation string `json:"organisation,omitempty" doc:"of its sender, on a chain with organisations"`
+
 	// Deprecated: Use Location.
 	Place Location `json:"-"`
 }
@@ -356,6 +367,8 @@ type Record struct {
 	Timestamp     uint64        `json:"timestamp" doc:"of the block, Unix ms"`
 	Confirmations uint64        `json:"confirmations" doc:"number of blocks from its own to the tip, including both"`
 	Final         bool          `json:"final,omitempty" doc:"validators made the block final: no node reverts it"`
+
+	Organisation string `json:"organisation,omitempty" doc:"of its sender, on a chain with organisations"`
 
 	// Deprecated: Use Location.
 	Place Location `json:"-"`

@@ -119,3 +119,31 @@ func Path(s, home string) (string, error) {
 	}
 	return filepath.Join(home, rest), nil
 }
+
+// Organisation reads the name of an organisation in any case.
+func Organisation(s string) (string, error) {
+	name := strings.Map(func(c rune) rune {
+		if c >= 'A' && c <= 'Z' { // ToLower would also make ASCII of other letters
+			return c + 'a' - 'A'
+		}
+		return c
+	}, Trim(s))
+	return name, chain.CheckOrganisation(name)
+}
+
+// Issuer reads an address, or else the name of an organisation. It returns one of them.
+func Issuer(s string) (key chain.Address, organisation string, err error) {
+	if strings.HasPrefix(strings.ToLower(Token(s)), "12d3koo") {
+		key, err = Address(s)
+		return key, "", err
+	}
+	if organisation, err = Organisation(s); err != nil {
+		return "", "", fmt.Errorf("want an address (12D3KooW…) or the name of an organisation, got %.60q", s)
+	}
+	return "", organisation, nil
+}
+
+// WriterRequest reads the line of a key that asks to write, which may be wrapped or in quotes.
+func WriterRequest(s string) (chain.WriterRequest, error) {
+	return chain.ParseWriterRequest(strings.Trim(Token(s), "\"'`“”‘’<>"))
+}

@@ -31,6 +31,7 @@ type Config struct {
 	Now    func() time.Time // nil is time.Now
 	Pool   mempool.Config
 	// FreeRate is how many bytes per second transactions without a fee get in templates; 0 is 1,600.
+	// A chain with organisations has no such limit.
 	FreeRate uint64
 	// Observe receives how long each stage of a block took that came alone. nil ignores it.
 	// It must be quick, and must not call the ledger.
@@ -85,6 +86,9 @@ func Open(st *store.Store, rules *chain.Rules, cfg Config) (*Ledger, error) {
 	}
 	if len(rules.Params.Validators) > 0 {
 		cfg.Pool.CheckOrder, cfg.Pool.IsValidator = l.txs.register.checkOrder, l.txs.register.isValidator
+	}
+	if rules.Params.Organisations != nil {
+		cfg.Pool.CheckWriter, cfg.FreeRate = l.txs.register.checkWriter, maxZeroFeeRate
 	}
 	cfg.Pool.Load = l.txs.load
 	l.future.ledger, l.templates.ledger = l, l

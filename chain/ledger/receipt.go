@@ -50,7 +50,10 @@ func (r *Reader) receipt(id chain.Hash, chosen *uint64) (receipt *chain.Receipt,
 		if err != nil {
 			return fmt.Errorf("transaction %s: %w", id, err)
 		}
-		if receipt, err = proveInclusion(s, b, at.Index, height); err != nil || finality == nil {
+		if receipt, err = proveInclusion(s, b, at.Index, height); err != nil {
+			return err
+		}
+		if receipt.Writer, err = proveWriter(s, b, &receipt.Transaction); err != nil || finality == nil {
 			return err
 		}
 		receipt.Finality = finality
@@ -94,14 +97,47 @@ func proveInclusion(s store.Snapshot, b *chain.Block, index, height uint64) (*ch
 	if err != nil {
 		return nil, err
 	}
-	history, err := merkle.Proof(b.Height, tip.Height, func(level uint, index uint64) (merkle.Hash, error) {
+	history, err := proveBlock(s, b.Height, tip.Height)
+	if err != nil {
+		return nil, err
+	}
+	return chain.NewReceipt(b, index, tip, history)
+}
+
+// proveBlock returns the proof of a block in the history of a later one.
+func proveBlock(s store.Snapshot, height, later uint64) ([]merkle.Hash, error) {
+	history, err := merkle.Proof(height, later, func(level uint, index uint64) (merkle.Hash, error) {
 		hash, err := s.HistoryNode(level, index)
 		return hash, err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("prove block %d: %w", b.Height, err)
+		return nil, fmt.Errorf("prove block %d: %w", height, err)
 	}
-	return chain.NewReceipt(b, index, tip, history)
+	return history, nil
+}
+
+// proveWriter returns the proof of the sender's organisation for a transaction of b, or nil if its
+// receipt has none (protocol §12.12).
+func proveWriter(s store.Snapshot, b *chain.Block, t *chain.Transaction) (*chain.WriterProof, error) {
+	w, err := s.Writer(t.From)
+	if err != nil || w.Added == 0 || t.To == chain.RegisterAddress {
+		return nil, err
+	}
+	if w.Added == b.Height {
+		return chain.NewWriterProof(b, t.From, nil)
+	}
+	history, err := proveBlock(s, w.Added, b.Height)
+	if err != nil {
+		return nil, err
+	}
+	header, err := s.HeaderAt(w.Added)
+	if err == nil {
+		b, err = s.Block(header.Hash)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read block %d, which added %s: %v", w.Added, t.From, err) // it must be there
+	}
+	return chain.NewWriterProof(b, t.From, history)
 }
 
 // NeedsBlock reports whether receipts wait for another block, even one without transactions

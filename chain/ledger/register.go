@@ -36,3 +36,11 @@ func (r *tipRegister) checkOrder(t *chain.Transaction) error {
 	}
 	return r.overlay.AdmitOrder(t)
 }
+
+// checkWriter implements mempool.Config.CheckWriter.
+func (r *tipRegister) checkWriter(a chain.Address, account chain.Account) error {
+	if err := r.update(); err != nil {
+		return err
+	}
+	return r.overlay.CheckWriter(a, account)
+}

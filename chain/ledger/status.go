@@ -70,6 +70,8 @@ func (p *Transactions) status(id chain.Hash) (TxStatus, error) {
 		return TxStatus{State: TxExpired, Detail: "it waited too long for a block; send it again with a higher fee"}, nil
 	case mempool.RemovedEvicted:
 		return TxStatus{State: TxExpired, Detail: "the pool was full; send it again with a higher fee"}, nil
+	case mempool.RemovedRevoked:
+		return TxStatus{State: TxExpired, Detail: "its key may no longer write: " + removal.Why}, nil
 	case mempool.RemovedInvalid:
 		if removal.Why != "" {
 			return TxStatus{State: TxExpired, Detail: "the register no longer accepts this order: " + removal.Why}, nil

@@ -23,8 +23,8 @@ type Added struct {
 //
 // Its errors match chain.ErrKnown; chain.ErrInvalidState with the rule nonce, balance or
 // overflow (protocol §5, after the sender's transactions in the pool); chain.ErrPolicy, with
-// the limit and what helps; or are those of Config.CheckOrder. After an error the pool is as
-// before.
+// the limit and what helps; or are those of Config.CheckOrder and Config.CheckWriter. After an
+// error the pool is as before.
 //
 // The pool keeps tx itself, so that a block with it need not be verified again (see
 // Verified). If the bytes of tx are a small part of a larger buffer, it keeps a copy.
@@ -33,6 +33,9 @@ func (p *Pool) Add(tx *chain.Transaction, src chain.Source, account chain.Accoun
 	defer p.mu.Unlock()
 	s, err := p.senderOf(tx, account)
 	if err != nil {
+		return Added{}, err
+	}
+	if err := p.cfg.checkWriter(s, tx); err != nil {
 		return Added{}, err
 	}
 	if !p.cfg.isExempt(s, tx) {
@@ -197,7 +200,10 @@ func (p *Pool) undo(e, old *entry, out []*entry) error {
 // for it.
 func (p *Pool) fullError(e *entry) error {
 	size := len(e.tx.Raw())
-	if e.tx.Fee == 0 && p.zeroFee+e.cost > p.cfg.maxZeroFee() {
+	if p.cfg.hasOrganisations() && !e.waiting {
+		return refused("the pool is full, and this organisation has its share of it: send more after the next block")
+	}
+	if e.fee == 0 && p.zeroFee+e.cost > p.cfg.maxZeroFee() {
 		return refused("the pool's share for transactions without fee is full: pay a fee, or send it later")
 	}
 	if e.waiting && p.backlog.next(e.sender) != nil {
@@ -264,6 +270,9 @@ func (p *Pool) MinFee(size int, now time.Time) uint64 {
 }
 
 func (p *Pool) minFee(size int, now time.Time) uint64 {
+	if p.cfg.hasOrganisations() {
+		return 0
+	}
 	configured := float64(p.cfg.MinFee) * float64((size+999)/1000)
 	return max(feeFor(p.minRate.at(now), size), uint64(min(configured, math.MaxInt64)))
 }

@@ -26,7 +26,9 @@ type entry struct {
 	tx       *chain.Transaction
 	seen     time.Time
 	since    time.Time // from when its age counts
+	source   chain.Source
 	origin   *origin
+	fee      uint64 // as Config.feeOf ranks it
 	sender   *sender
 	seq      uint64 // order of arrival; no two are equal
 	turn     uint64 // order among transactions without a fee; 0 if it has one
@@ -41,7 +43,7 @@ type entry struct {
 }
 
 func (e *entry) export() Entry {
-	return Entry{e.tx, e.seen, e.origin.source, e.waiting, e.since.Sub(e.seen)}
+	return Entry{e.tx, e.seen, e.source, e.waiting, e.since.Sub(e.seen)}
 }
 
 // origin counts the transactions from one source. What a peer published and what this node
@@ -68,15 +70,16 @@ func maxCap(tx *chain.Transaction) int { return 2*len(tx.Raw()) + 512 }
 
 func (p *Pool) newEntry(s *sender, tx *chain.Transaction, src chain.Source, seen time.Time) *entry {
 	p.seq++
-	o := p.origins[src]
+	key, fee := p.cfg.originKey(s, src), p.cfg.feeOf(tx)
+	o := p.origins[key]
 	if o == nil {
-		o = &origin{source: src, shares: map[chain.Address]share{}}
+		o = &origin{source: key, shares: map[chain.Address]share{}}
 	}
 	e := &entry{
-		tx: tx, seen: seen, since: seen, origin: o, sender: s, seq: p.seq, cost: costOf(tx),
-		rate: rateOf(tx.Fee, uint64(len(tx.Raw()))), ageAt: -1,
+		tx: tx, seen: seen, since: seen, source: src, origin: o, fee: fee, sender: s, seq: p.seq, cost: costOf(tx),
+		rate: rateOf(fee, uint64(len(tx.Raw()))), ageAt: -1,
 	}
-	if tx.Fee == 0 {
+	if fee == 0 {
 		e.turn = p.turnOf(e)
 	}
 	return e
@@ -101,7 +104,7 @@ func (p *Pool) link(e *entry) {
 	p.ages.set(e, true)
 	if p.cfg.isOrder(e.tx) {
 		p.orders[e] = struct{}{}
-		s.validator = p.cfg.isValidatorOrder(e.tx)
+		s.priorityOrders = p.cfg.priorityOrders(s)
 	}
 	p.count(e, 1)
 }
@@ -130,14 +133,14 @@ func (p *Pool) count(e *entry, by int) {
 	p.memory += cost
 	if e.reverted {
 		p.reverted += cost
-		if e.tx.Fee == 0 {
+		if e.fee == 0 {
 			p.revertedZeroFee += cost
 		}
 	}
 	if e.waiting {
 		p.waiting += cost
 	}
-	if e.tx.Fee == 0 {
+	if e.fee == 0 {
 		p.zeroFee += cost
 		e.origin.zeroFee += cost
 		e.origin.countShare(e, by)
@@ -162,7 +165,7 @@ func (p *Pool) refresh(s *sender) (unblocked []*entry) {
 	}
 	p.best.set(s, s.ready > 0)
 	p.worst.set(s, len(s.list) > 0)
-	p.worstZeroFee.set(s, len(s.list) > s.priority && s.list[len(s.list)-1].tx.Fee == 0)
+	p.worstZeroFee.set(s, len(s.list) > s.priority && s.list[len(s.list)-1].fee == 0)
 	if len(s.list) == 0 {
 		delete(p.senders, s.address)
 	}

@@ -17,13 +17,14 @@ const (
 	RemovedExpired  RemovalReason = "expired"  // it waited too long
 	RemovedEvicted  RemovalReason = "evicted"  // the pool was full
 	RemovedInvalid  RemovalReason = "invalid"  // its sender's balance no longer pays for it, or the register no longer accepts it
+	RemovedRevoked  RemovalReason = "revoked"  // its key was revoked, or its organisation removed
 )
 
 // Removal is what happened to a transaction.
 type Removal struct {
 	Reason RemovalReason
 	By     chain.Hash // of RemovedReplaced: the other transaction, if it is known
-	Why    string     // of RemovedInvalid: what the register says of an order; "" if the balance is too low
+	Why    string     // of RemovedInvalid and RemovedRevoked: the broken rule; "" if the balance is too low
 }
 
 // Removal returns why a transaction left lately. It may be in a block after all, so look

@@ -38,8 +38,8 @@ type sender struct {
 	packages []feePackage  // of list[:ready], best first
 	last     key           // of the end of the list
 
-	validator bool // known while the list has an order
-	priority  int  // list[:priority] go before other transactions
+	priorityOrders int // how many of its orders have priority; known while the list has an order
+	priority       int // list[:priority] go before other transactions
 
 	// Indexes in the queues of Pool; −1: not in it.
 	bestAt, worstAt, worstZeroFeeAt int
@@ -83,11 +83,11 @@ func (s *sender) order() {
 	s.packages = s.packages[:0]
 	var turn uint64
 	for i, e := range s.list[:s.ready] {
-		if e.tx.Fee == 0 { // a sender has one share, however many origins bring its transactions
+		if e.fee == 0 { // a sender has one share, however many origins bring its transactions
 			e.turn = max(e.turn, turn+e.cost)
 			turn = e.turn
 		}
-		next := feePackage{key{false, 0, e.rate, e.turn, e.seq}, i, i + 1, e.tx.Fee, uint64(len(e.tx.Raw()))}
+		next := feePackage{key{false, 0, e.rate, e.turn, e.seq}, i, i + 1, e.fee, uint64(len(e.tx.Raw()))}
 		for n := len(s.packages); n > 0 && (i < s.priority || s.packages[n-1].priority == 0 && next.rate > s.packages[n-1].rate); n-- {
 			next = s.packages[n-1].join(next)
 			s.packages = s.packages[:n-1]

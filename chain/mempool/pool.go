@@ -11,6 +11,8 @@
 // gets as many bytes into blocks as any other. If a peer floods the pool, its own
 // transactions are mined last and dropped first. The senders of one origin take turns likewise.
 //
+// On a chain with organisations, they take the turns, and fees count for nothing.
+//
 // A reorg can revert more than a pool holds. With Config.Load, the rest waits on the caller's
 // disk as a backlog, and moves into memory as blocks make space.
 //
@@ -41,6 +43,9 @@ type Config struct {
 	// IsValidator reports whether an address is a validator at the tip. If it or CheckOrder is
 	// nil, no order has priority.
 	IsValidator func(chain.Address) bool
+	// CheckWriter returns why a key with this account may not write at the tip. It is nil on chains
+	// without organisations. If it is set, fees count for nothing, and organisations take turns.
+	CheckWriter func(chain.Address, chain.Account) error
 	// Load reads a transaction that was added or reverted, and not mined or dropped since. It must
 	// be safe for concurrent use. If it is nil, there is no backlog, and a reorg evicts what does
 	// not fit. The backlog counts as part of the pool, except for Entries, IDs and Select.
@@ -49,8 +54,14 @@ type Config struct {
 
 // Shares of MaxBytes. Of the share for transactions without a fee, one peer gets an eighth.
 func (c *Config) maxWaiting() uint64        { return c.MaxBytes / 8 }
-func (c *Config) maxZeroFee() uint64        { return c.MaxBytes / 4 }
 func (c *Config) maxZeroFeePerPeer() uint64 { return c.maxZeroFee() / 8 }
+
+func (c *Config) maxZeroFee() uint64 {
+	if c.hasOrganisations() {
+		return c.MaxBytes
+	}
+	return c.MaxBytes / 4
+}
 
 // Pool holds the transactions that wait for a block. It is safe for concurrent use.
 type Pool struct {

@@ -7,11 +7,14 @@ import (
 )
 
 // The orders of a validator go before all other transactions, and so do its earlier
-// transactions, without which they cannot be executed. A key can be stolen, so the priority has
-// limits.
+// transactions, without which they cannot be executed. The same holds for an administration key,
+// so no flood delays a revocation. A key can be stolen, so the priority has limits.
 
-// maxPriorityOrders is how many orders of one validator have priority at a time.
-const maxPriorityOrders = 4
+// How many orders of one key have priority at a time.
+const (
+	maxPriorityOrders      = 4 // of a validator
+	maxAdministratorOrders = 64
+)
 
 // maxPriority returns the memory that the transactions with priority of one validator may take.
 func (c *Config) maxPriority() uint64 { return c.MaxBytes / 2 }
@@ -27,10 +30,21 @@ func (c *Config) isValidatorOrder(tx *chain.Transaction) bool {
 	return c.IsValidator != nil && c.isOrder(tx) && c.IsValidator(tx.From)
 }
 
-// isExempt reports whether tx is one of the few orders of a validator that need no fee and pass
+// priorityOrders returns how many orders of a sender have priority at the tip.
+func (c *Config) priorityOrders(s *sender) int {
+	switch {
+	case c.hasOrganisations() && s.account.Writer().State == chain.WriterAdministrator:
+		return maxAdministratorOrders
+	case c.IsValidator != nil && c.IsValidator(s.address):
+		return maxPriorityOrders
+	}
+	return 0
+}
+
+// isExempt reports whether tx is one of the few orders with priority, which need no fee and pass
 // the limits per sender and peer.
 func (c *Config) isExempt(s *sender, tx *chain.Transaction) bool {
-	if !c.isValidatorOrder(tx) {
+	if !c.isOrder(tx) {
 		return false
 	}
 	others := 0
@@ -39,13 +53,13 @@ func (c *Config) isExempt(s *sender, tx *chain.Transaction) bool {
 			others++
 		}
 	}
-	return others < maxPriorityOrders
+	return others < c.priorityOrders(s)
 }
 
 // countPriority returns how many of a sender's first entries have priority. An order behind a gap
 // counts, because the missing transactions may find space only after those before them are mined.
 func (c *Config) countPriority(s *sender) (count int) {
-	if !s.validator {
+	if s.priorityOrders == 0 {
 		return 0
 	}
 	fit, orders, cost := 0, 0, uint64(0)
@@ -53,7 +67,7 @@ func (c *Config) countPriority(s *sender) (count int) {
 		if cost += e.cost; cost <= c.maxPriority() {
 			fit++
 		}
-		if c.isOrder(e.tx) && orders < maxPriorityOrders {
+		if c.isOrder(e.tx) && orders < s.priorityOrders {
 			count, orders = i+1, orders+1
 		}
 	}
@@ -63,8 +77,8 @@ func (c *Config) countPriority(s *sender) (count int) {
 // updateValidators adds the senders of orders that gain or lose priority to those to refresh.
 func (p *Pool) updateValidators(touched map[chain.Address]*sender) {
 	for e := range p.orders {
-		if s := e.sender; s.validator != p.cfg.isValidatorOrder(e.tx) {
-			s.validator = !s.validator
+		if s, orders := e.sender, p.cfg.priorityOrders(e.sender); s.priorityOrders != orders {
+			s.priorityOrders = orders
 			touched[s.address] = s
 		}
 	}

@@ -40,7 +40,7 @@ func (p *Pool) Select(accounts *chain.Overlay, space TemplateLimits) ([]*chain.T
 		if !ok {
 			break
 		}
-		if first := c.entries()[0]; c.priority == 0 && c.rate == 0 && t.mustSaveFor(first.tx) {
+		if first := c.entries()[0]; c.priority == 0 && c.rate == 0 && t.mustSaveFor(first) {
 			t.saveFor(first)
 			continue
 		}
@@ -73,10 +73,10 @@ type template struct {
 	saving   bool   // for a transaction without a fee
 }
 
-// mustSaveFor reports whether too little is left for tx, which has no fee. If smaller ones
-// used all of it, tx would never be mined.
-func (t *template) mustSaveFor(tx *chain.Transaction) bool {
-	return tx.Fee == 0 && uint64(len(tx.Raw())) >= t.space.ZeroFeeBytes // one byte more for a comma
+// mustSaveFor reports whether too little is left for e, which has no fee. If smaller ones
+// used all of it, e would never be mined.
+func (t *template) mustSaveFor(e *entry) bool {
+	return e.fee == 0 && uint64(len(e.tx.Raw())) >= t.space.ZeroFeeBytes // one byte more for a comma
 }
 
 // saveFor skips e, and keeps space for it if it is the first that does not fit. Over all blocks,
@@ -120,7 +120,7 @@ func (t *template) add(entries []*entry, paid, priority bool) (all bool, err err
 		if t.full() || e.tx.Fee > canonical.MaxInteger-t.fees || earned > max(t.earned, canonical.MaxInteger) {
 			return false, nil
 		}
-		zeroFee := e.tx.Fee == 0 && !paid && !priority
+		zeroFee := e.fee == 0 && !paid && !priority
 		if size > t.space.Bytes || zeroFee && size > t.space.ZeroFeeBytes {
 			t.misses++
 			return false, nil

@@ -75,7 +75,7 @@ func sum(steps []Step) netChange {
 // same nonces, and those that their sender's balance no longer pays for. It adds reverted
 // transactions that were not mined again and are still valid, whatever the minimum fee and
 // the limits per sender. Of orders, it removes those that the register no longer accepts.
-// Then it moves transactions from the backlog into memory.
+// It removes the transactions of revoked keys. Then it moves transactions from the backlog into memory.
 func (p *Pool) UpdateTip(steps []Step, now time.Time) TipUpdate {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -92,6 +92,7 @@ func (p *Pool) UpdateTip(steps []Step, now time.Time) TipUpdate {
 	touched := p.updateAccounts(c, now, &result)
 	mined := zeroFee - p.zeroFee
 	restored := p.restoreReverted(c, touched, now, &result)
+	p.dropRevoked(c, touched, &result)
 	result.Dropped = append(result.Dropped, p.dropOrders(touched, reorg, now)...)
 	p.updateValidators(touched)
 	var unblocked []*entry

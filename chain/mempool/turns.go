@@ -37,6 +37,9 @@ func (o *origin) countSender(s share, by int) {
 // its sender's earlier entries.
 func (p *Pool) turnOf(e *entry) uint64 {
 	o := e.origin
+	if p.cfg.hasOrganisations() { // more keys must not get more turns
+		return p.served + o.zeroFee + e.cost
+	}
 	own, single, busy := o.shares[e.tx.From], o.single, o.busy
 	if own.entries == 1 {
 		single -= own.cost
@@ -53,7 +56,7 @@ func (p *Pool) advanceTurns(bytes uint64, steps []Step) {
 	p.served += bytes
 	var first *entry
 	for _, s := range p.best.items {
-		if e := s.list[0]; e.tx.Fee == 0 && (first == nil || e.turn < first.turn || e.turn == first.turn && e.seq < first.seq) {
+		if e := s.list[0]; e.fee == 0 && (first == nil || e.turn < first.turn || e.turn == first.turn && e.seq < first.seq) {
 			first = e
 		}
 	}
@@ -82,7 +85,7 @@ func addedZeroFee(steps []Step) (bytes uint64) {
 // checkZeroFee limits the transactions without a fee of a peer, and of each sender among them.
 func (p *Pool) checkZeroFee(tx *chain.Transaction, src chain.Source) error {
 	o, most := p.origins[src], p.cfg.maxZeroFeePerPeer()
-	if tx.Fee > 0 || src.Peer == "" || o == nil {
+	if tx.Fee > 0 || src.Peer == "" || o == nil || p.cfg.hasOrganisations() {
 		return nil
 	}
 	if o.zeroFee+costOf(tx) > most || o.shares[tx.From].cost > senderReserve*(most-o.zeroFee) {

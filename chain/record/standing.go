@@ -14,14 +14,17 @@ const (
 	Current   Status = "current"   // there is none
 	Replaced  Status = "replaced"  // it is a file or a text
 	Withdrawn Status = "withdrawn" // it is a withdrawal
+	Stolen    Status = "stolen"    // whatever came later: the organisation has reported the key as stolen for that time
 	Unknown   Status = "unknown"   // no node has said
 )
 
 // Standing is a node's word on what the issuer of a record has recorded since, about its subject.
 type Standing struct {
-	Status    Status     `json:"status" enum:"current,replaced,withdrawn" doc:"by the successor; current if there is none"`
+	Status    Status     `json:"status" enum:"current,replaced,withdrawn,stolen" doc:"by the successor; current if there is none; stolen if its key was reported stolen for that time"`
 	Successor *Successor `json:"successor,omitempty" doc:"the next record of the issuer about the subject"`
 	Latest    *Successor `json:"latest,omitempty" doc:"the last one, which may be the successor"`
+
+	StolenSince uint64 `json:"stolen_since,omitzero" doc:"with the status stolen, the height from which the key counts as stolen"`
 }
 
 // Successor is a later record of the same issuer about the same subject.
@@ -36,8 +39,8 @@ type Successor struct {
 // addStanding says what became of a valid record, and applies Options.Current.
 func (v *verifier) addStanding() {
 	s := v.Options.Standing
-	if v.Status = Unknown; s != nil && s.Status == Current {
-		v.Status = Current
+	if v.Status = Unknown; s != nil && (s.Status == Current || s.Status == Stolen) {
+		v.Status = s.Status
 	} else if s != nil && s.Successor != nil && (s.Status == Replaced || s.Status == Withdrawn) {
 		v.Status = s.Status
 	}
@@ -46,8 +49,16 @@ func (v *verifier) addStanding() {
 		v.Notice = "The node has no later record by which its issuer replaced or withdrew it."
 	case Unknown:
 		v.Notice = "A receipt cannot show whether its issuer replaced or withdrew the record later. Only a node that is up to date knows that."
+		if v.Verdict.Organisation != "" {
+			v.Notice = "A receipt cannot show whether its issuer replaced or withdrew the record later, or reported its key as stolen. Only a node that is up to date knows that."
+		}
 		if v.Options.Current {
 			v.conclude(NotProved, "%s, but it is not known whether the record still holds", v.Summary)
+		}
+	case Stolen:
+		v.Notice = fmt.Sprintf("Its organisation has reported the key %s as stolen since block %d, and the record is in block %d. Ask the organisation whether it wrote the record.", v.Receipt.Transaction.From, s.StolenSince, v.Receipt.Header.Height)
+		if v.Summary += ", but its key was reported stolen for that time"; v.Options.Current {
+			v.Result = NotValid
 		}
 	default:
 		v.Notice = s.describe()

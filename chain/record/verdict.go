@@ -34,8 +34,12 @@ type Options struct {
 	Recoveries []chain.Hash
 	// Standing is a node's word on what became of the record. It changes no Result without Current.
 	Standing *Standing
-	// Current demands that the issuer has neither replaced nor withdrawn the record.
+	// Current demands that the issuer has neither replaced nor withdrawn the record, nor reported
+	// its key as stolen for that time.
 	Current bool
+
+	// Organisation is the name for which the sender must have written. It needs Genesis or Node.
+	Organisation string
 
 	From chain.Address // who must have signed the record
 	File *File         // what must be on record; its Name is only for messages
@@ -61,6 +65,8 @@ type Verdict struct {
 	Final  bool      // the receipt is valid, and proves that validators made its last block final
 	Signed bool      // the signature of the sender was checked, and is valid for the chain
 
+	Organisation string // for which the sender wrote; empty if that is not proved
+
 	Status Status // whether the record still holds; empty if the receipt does not prove it
 	Notice string // the same for people
 
@@ -79,8 +85,11 @@ func Verify(receipt []byte, o Options) Verdict {
 	} else if o.Node != nil {
 		v.rules = o.Node.Genesis
 	}
-	if v.decode(receipt) && v.checkFile() && v.checkSender() && v.checkCertificate() {
+	if v.decode(receipt) && v.checkFile() && v.checkSender() && v.checkOrganisation() && v.checkCertificate() {
 		v.decide()
+	}
+	if v.Result == Valid {
+		v.addOrganisation()
 	}
 	if v.Result == Valid {
 		v.addStanding()
@@ -96,6 +105,7 @@ type verifier struct {
 	Options
 	Verdict
 	rules     *chain.Rules // of Genesis or Node; nil without both
+	name      string       // the organisation that the receipt shows, once rules have checked it
 	certified bool         // the certificate of the last block is valid
 	untrusted []chain.Hash // recoveries with which it would be valid
 }

@@ -237,7 +237,7 @@ func (w *writer) disconnectBlock(r *DisconnectedBlock) error {
 	for _, c := range r.Diff {
 		w.accounts[c.Address] = c.Old
 	}
-	rows, err := indexRows(w.keys, b)
+	rows, err := indexRows(w.keys, b, r.Diff)
 	if err != nil {
 		return err
 	}
@@ -296,7 +296,7 @@ func (w *writer) connect(a *ConnectedBlock) error {
 	for _, c := range a.Diff {
 		w.accounts[c.Address] = c.New
 	}
-	rows, err := indexRows(w.keys, b)
+	rows, err := indexRows(w.keys, b, a.Diff)
 	if err != nil {
 		return err
 	}

@@ -24,10 +24,11 @@ type RecordQuery struct {
 	Subject string
 	Hash    chain.Hash // of a file, or of a text without a subject
 
-	From        chain.Address // "" is anybody
-	After       *TxPos        // in the order of the query
-	NewestFirst bool
-	Limit       int // at least 1
+	From         chain.Address // "" is anybody
+	Organisation string        // of the sender; "" is any
+	After        *TxPos        // in the order of the query
+	NewestFirst  bool
+	Limit        int // at least 1
 }
 
 // RecordPage is a page of records.
@@ -41,9 +42,10 @@ type RecordPage struct {
 type Record struct {
 	Location
 	record.Record
-	Transaction *chain.Transaction
-	Timestamp   uint64          // of the block, Unix ms
-	Standing    record.Standing // without Successor.Settled
+	Transaction  *chain.Transaction
+	Organisation string          // of the sender, or ""
+	Timestamp    uint64          // of the block, Unix ms
+	Standing     record.Standing // without Successor.Settled
 }
 
 // Records returns a page of records, all read at one moment. Its work is limited whatever the
@@ -86,7 +88,9 @@ type recordSearch struct {
 
 	inBlock chain.Header // from which the last transaction was read
 	txs     [][]byte     // of inBlock
-	read    int          // bytes of all bodies
+	read    int          // bytes of all bodies, and of the rows of stolen keys
+
+	writers map[chain.Address]chain.Writer
 
 	headers map[uint64]chain.Header // by height; the records of a page are mostly each other's successors
 }
@@ -102,8 +106,25 @@ func (s *recordSearch) header(height uint64) (h chain.Header, err error) {
 	return h, nil
 }
 
+func (s *recordSearch) sender(key chain.Address) (w chain.Writer, err error) {
+	w, known := s.writers[key]
+	if !known {
+		if w, err = s.writer(key); err == nil {
+			s.writers[key] = w
+		}
+	}
+	return w, err
+}
+
 func (s *recordSearch) fill(page *RecordPage) error {
-	s.headers = map[uint64]chain.Header{}
+	s.headers, s.writers = map[uint64]chain.Header{}, map[chain.Address]chain.Writer{}
+	if s.From != "" && s.Organisation == "" {
+		w, err := s.sender(s.From)
+		if err != nil {
+			return err
+		}
+		s.Organisation = w.Name()
+	}
 	var last TxPos
 	rows := 0
 	for at, err := range s.candidates {
@@ -136,8 +157,8 @@ func (s *recordSearch) candidates(yield func(TxPos, error) bool) {
 	}
 	kind, of := byte(dataHashRow), s.Hash[:]
 	switch {
-	case s.Subject != "" && s.From != "":
-		kind, of = issuerRow, issuerKey(s.From, s.Subject)
+	case s.Subject != "" && (s.From != "" || s.Organisation != ""):
+		kind, of = issuerRow, issuerKey(s.Organisation, s.From, s.Subject)
 	case s.Subject != "":
 		kind, of = subjectRow, subjectKey(s.Subject)
 	}
@@ -159,7 +180,7 @@ func (v view) rowsAfter(kind byte, of []byte, from *TxPos, backwards bool) iter.
 
 // match returns the record at a position, if the query selects it.
 func (s *recordSearch) match(at TxPos) (r Record, ok bool, err error) {
-	if s.From != "" && s.Subject == "" { // this spares reading the blocks of most other senders
+	if s.From != "" && (s.Subject == "" || s.Organisation != "") { // this spares reading the blocks of most other senders
 		public, err := s.From.Key()
 		if err != nil {
 			return r, false, err
@@ -172,14 +193,22 @@ func (s *recordSearch) match(at TxPos) (r Record, ok bool, err error) {
 	if err != nil || s.From != "" && tx.From != s.From {
 		return r, false, err
 	}
+	sender, err := s.sender(tx.From)
+	if err != nil || s.Organisation != "" && sender.Name() != s.Organisation {
+		return r, false, err
+	}
 	r = Record{
-		Location: Location{at.Height, at.Index, s.inBlock.Hash},
-		Record:   record.Parse(tx.Data), Transaction: tx, Timestamp: s.inBlock.Timestamp,
+		Organisation: sender.Name(),
+		Location:     Location{at.Height, at.Index, s.inBlock.Hash},
+		Record:       record.Parse(tx.Data), Transaction: tx, Timestamp: s.inBlock.Timestamp,
 	}
 	if s.ID == nil && s.Subject == "" && !r.records(s.Hash) {
 		return r, false, nil
 	}
-	r.Standing, err = s.standing(issuerKey(tx.From, record.SubjectOf(tx)), at)
+	r.Standing, err = s.standing(issuerKey(sender.Organisation, tx.From, record.SubjectOf(tx)), at)
+	if sender.StolenAt(at.Height) {
+		r.Standing.Status, r.Standing.StolenSince = record.Stolen, sender.StolenSince
+	}
 	return r, err == nil, err
 }
 
@@ -230,16 +259,33 @@ func (s *recordSearch) standing(of []byte, at TxPos) (found record.Standing, err
 	return found, err
 }
 
-// firstSuccessor returns nil if there are no rows.
+// firstSuccessor returns nil if there are no rows. A thief replaces and withdraws nothing, so it
+// skips what a key wrote while it was stolen.
 func (s *recordSearch) firstSuccessor(rows iter.Seq2[row, error]) (*record.Successor, error) {
-	found, err := collect(rows, 1, decodeSuccessor)
-	if err != nil || len(found) == 0 {
-		return nil, err
+	var last []byte // the public key of sender
+	var sender chain.Writer
+	for r, err := range rows {
+		if err != nil {
+			return nil, err
+		}
+		found, public, err := decodeSuccessor(r.key, r.value)
+		if err == nil && !bytes.Equal(public, last) {
+			last = bytes.Clone(public)
+			sender, err = s.sender(chain.AddressOf(public))
+		}
+		if err != nil {
+			return nil, err
+		}
+		if sender.StolenAt(found.Height) {
+			s.read += len(r.key) + len(r.value)
+			continue
+		}
+		header, err := s.header(found.Height)
+		if err != nil {
+			return nil, err
+		}
+		found.Timestamp = header.Timestamp
+		return found, nil
 	}
-	header, err := s.header(found[0].Height)
-	if err != nil {
-		return nil, err
-	}
-	found[0].Timestamp = header.Timestamp
-	return found[0], nil
+	return nil, nil
 }

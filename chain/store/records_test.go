@@ -44,7 +44,7 @@ func (c *toy) someRecord(parent *block) string {
 func modelRecords(tip *block) (all []Record) {
 	for _, b := range tip.path() {
 		for i, tx := range b.Transactions {
-			all = append(all, Record{Location{b.Height, uint64(i), b.Hash}, record.Parse(tx.Data), tx, b.Timestamp, record.Standing{Status: record.Current}})
+			all = append(all, Record{Location{b.Height, uint64(i), b.Hash}, record.Parse(tx.Data), tx, "", b.Timestamp, record.Standing{Status: record.Current}})
 		}
 	}
 	for i := range all {

@@ -31,6 +31,7 @@ const (
 	dataHashRow  = 'd'
 	subjectRow   = 'j'
 	issuerRow    = 'k'
+	writerRow    = 'w'
 	reorgRow     = 'r'
 	pendingRow   = 'p'
 	finalityRow  = 'f'
@@ -111,10 +112,13 @@ func (k publicKeys) of(a chain.Address) ([]byte, error) {
 	return key, nil
 }
 
-// indexRows returns the rows of the transaction indexes for a block of the best
-// chain.
-func indexRows(k publicKeys, b *chain.Block) ([]row, error) {
-	rows := make([]row, 0, 3*len(b.Transactions)+1) // more if data hashes are recorded
+// indexRows returns the rows of the indexes for a block of the best chain that makes these changes.
+func indexRows(k publicKeys, b *chain.Block, diff chain.Diff) ([]row, error) {
+	rows, err := appendWriterRows(make([]row, 0, 3*len(b.Transactions)+1), k, b.Height, diff) // more if data hashes are recorded
+	if err != nil {
+		return nil, err
+	}
+	organisations := organisationsIn(diff)
 	addAccount := func(a chain.Address, at TxPos) error {
 		public, err := k.of(a)
 		rows = append(rows, row{key: txPosKey(accountTxRow, public, at)})
@@ -133,7 +137,7 @@ func indexRows(k publicKeys, b *chain.Block) ([]row, error) {
 		for _, h := range chain.DataHashes(t.Data) {
 			rows = append(rows, row{key: txPosKey(dataHashRow, h[:], at)})
 		}
-		rows = appendSubjectRows(rows, t, at)
+		rows = appendSubjectRows(rows, t, organisations[t.From], at)
 	}
 	if b.Miner == "" { // genesis
 		return rows, nil
@@ -180,7 +184,7 @@ func kindName(kind byte) string {
 		metaRow: "meta", headerRow: "header", bodyRow: "body", heightRow: "height", siblingRow: "sibling",
 		accountRow: "account", undoRow: "undo", nodeRow: "history node", txRow: "transaction", accountTxRow: "account transaction",
 		dataHashRow: "data hash", reorgRow: "reorg", pendingRow: "waiting transaction", finalityRow: "finality",
-		subjectRow: "subject", issuerRow: "issuer's subject",
+		subjectRow: "subject", issuerRow: "issuer's subject", writerRow: "writer",
 	}
 	if name := names[kind]; name != "" {
 		return name
@@ -222,8 +226,13 @@ func (r *reader) text() string { return string(r.bytes(r.uvarint())) }
 
 func (r *reader) account(public []byte) chain.Account {
 	a := chain.Account{Balance: r.uvarint(), Nonce: r.uvarint()}
-	if bytes.Equal(public, registerKey) && !r.noData {
-		a.Data = r.text()
+	if bytes.Equal(public, registerKey) {
+		if !r.noData {
+			a.Data = r.text()
+		}
+	} else if a.Nonce&hasData != 0 {
+		a.Nonce, a.Data = a.Nonce&^hasData, r.text()
+		r.bad = r.bad || a.Data == ""
 	}
 	return a
 }
@@ -289,14 +298,21 @@ func decodeHeaderValue(key, value []byte) (headerValue, error) {
 }
 
 func encodeAccount(b, public []byte, a chain.Account) []byte {
+	register := bytes.Equal(public, registerKey)
+	if a.Data != "" && !register {
+		a.Nonce |= hasData
+	}
 	b = binary.AppendUvarint(binary.AppendUvarint(b, a.Balance), a.Nonce)
-	if bytes.Equal(public, registerKey) {
+	if register || a.Data != "" {
 		b = append(binary.AppendUvarint(b, uint64(len(a.Data))), a.Data...)
 	}
 	return b
 }
 
-// registerKey is the public key of the only account with data.
+// hasData is added to the stored nonce of an organisation's key. No nonce is so large.
+const hasData = 1 << 53
+
+// registerKey is the public key of the account that always has data.
 var registerKey, _ = chain.RegisterAddress.Key()
 
 func decodeAccount(key, value []byte) (chain.Account, error) {

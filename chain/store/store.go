@@ -26,7 +26,8 @@
 //	'u' hash (32)                             what a block of the best chain changed: for each account
 //	                                          public key (32), then its row before and after
 //	'a' public key (32)                       balance, nonce at the best tip; no row if both are 0. The
-//	                                          register also has length and text of its data
+//	                                          register also has length and text of its data. So has a key
+//	                                          of an organisation, whose nonce is stored plus 2^53
 //	'i' level (1) index (8)                   hash of an interior node of the best chain's history tree
 //	't' transaction id (32)                   height and index on the best chain
 //	'c' public key (32) height (8) index (4)  nothing; that transaction names the account, or the account
@@ -34,7 +35,10 @@
 //	'd' SHA-256 (32) height (8) index (4)     nothing; that transaction records the hash
 //	'j' SHA-256 (32) height (8) index (4)     nothing; that transaction has the subject with this hash
 //	'k' SHA-256 (32) height (8) index (4)     its id (32), and 1 for a withdrawal or 0; the hash is of the
-//	                                          sender's address, a space and the subject
+//	                                          sender's organisation or else its address, a space and the
+//	                                          subject. With an organisation, the sender's public key follows
+//	'w' SHA-256 (32) height (8) index (4)     public key that joined the organisation whose name has this hash,
+//	                                          by that entry of the block's 'u' row
 //	'r' number (8)                            a reorg: source, fork, old tip, new tip, sum
 //	'p' transaction id (32)                   a waiting transaction: source, canonical transaction
 //	'f' 'd'                                   the last decision of the validators, and who they are since

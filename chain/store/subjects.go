@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -35,13 +36,13 @@ func subjectKey(subject string) []byte {
 }
 
 // issuerKey identifies the records that replace each other. It alone decides who the issuer of a
-// record is: the key that signed it.
-func issuerKey(from chain.Address, subject string) []byte {
-	return subjectKey(string(from) + " " + subject)
+// record is: the organisation of the key that signed it, or else that key.
+func issuerKey(organisation string, from chain.Address, subject string) []byte {
+	return subjectKey(cmp.Or(organisation, string(from)) + " " + subject)
 }
 
 // appendSubjectRows appends the rows of a transaction, if it has a subject.
-func appendSubjectRows(rows []row, t *chain.Transaction, at TxPos) []row {
+func appendSubjectRows(rows []row, t *chain.Transaction, organisation string, at TxPos) []row {
 	r, ok := record.ParseWithSubject(t.Data)
 	if !ok {
 		return rows
@@ -50,20 +51,26 @@ func appendSubjectRows(rows []row, t *chain.Transaction, at TxPos) []row {
 	if r.Withdrawn {
 		withdrawal = 1
 	}
+	value := append(id[:], withdrawal)
+	if organisation != "" {
+		public, _ := t.From.Key() // the block is valid
+		value = append(value, public...)
+	}
 	return append(rows,
 		row{key: txPosKey(subjectRow, subjectKey(r.Subject), at)},
-		row{txPosKey(issuerRow, issuerKey(t.From, r.Subject), at), append(id[:], withdrawal)})
+		row{txPosKey(issuerRow, issuerKey(organisation, t.From, r.Subject), at), value})
 }
 
-func decodeSuccessor(key, value []byte) (*record.Successor, error) {
+// decodeSuccessor also returns the sender's public key, if the row has one.
+func decodeSuccessor(key, value []byte) (_ *record.Successor, public []byte, _ error) {
 	at, err := splitTxPos(key)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	if len(value) != hashSize+1 || value[hashSize] > 1 {
-		return nil, damaged(key, "want an id and 0 or 1, got %x", value)
+	if len(value) != hashSize+1 && len(value) != hashSize+1+keySize || value[hashSize] > 1 {
+		return nil, nil, damaged(key, "want an id and 0 or 1, got %x", value)
 	}
-	return &record.Successor{ID: chain.Hash(value), Height: at.Height, Withdrawal: value[hashSize] == 1}, nil
+	return &record.Successor{ID: chain.Hash(value), Height: at.Height, Withdrawal: value[hashSize] == 1}, value[hashSize+1:], nil
 }
 
 // updateSubjects brings the index of subjects to the tip. If the database is read-only, it returns
@@ -161,7 +168,11 @@ func (w *writer) addSubjects(height, tip uint64, flush func(above int) error) er
 			continue
 		}
 		for i, t := range b.Transactions {
-			for _, r := range appendSubjectRows(nil, t, TxPos{b.Height, uint64(i)}) {
+			sender, err := w.disk.writer(t.From)
+			if err != nil {
+				return err
+			}
+			for _, r := range appendSubjectRows(nil, t, sender.Organisation, TxPos{b.Height, uint64(i)}) {
 				w.set(r.key, r.value)
 			}
 		}

@@ -316,6 +316,7 @@ type Limits struct {
 	Blocks       *rate.Limiter // new blocks by gossip
 	Transactions *rate.Limiter // all transactions by gossip
 	Ignored      *rate.Limiter // new ones among them that the pool refused
+	Orders       *rate.Limiter // orders to the register that pass although Ignored is used up
 	Votes        *rate.Limiter // new votes of validators by gossip
 	Statuses     *rate.Limiter // status exchanges that the peer opens
 	Requests     *rate.Limiter // sync requests of the peer
@@ -338,6 +339,7 @@ func newLimits(blockInterval time.Duration) *Limits {
 		Blocks:       rate.NewLimiter(blocks, 256),
 		Transactions: rate.NewLimiter(10_000, 10_000),
 		Ignored:      rate.NewLimiter(300, 3000),
+		Orders:       rate.NewLimiter(20, 200),
 		Votes:        rate.NewLimiter(2000, 6000), // 100 validators that say three things in 200 ms
 		Statuses:     rate.NewLimiter(10, 50),
 		Requests:     rate.NewLimiter(400, 800),
