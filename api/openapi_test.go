@@ -76,7 +76,8 @@ func TestDescriptionListsEveryRoute(t *testing.T) {
 	d, _ := describe(t, url)
 	want := []string{
 		"/livez", "/openapi.json", "/readyz", "/v1/accounts/{address}", "/v1/accounts/{address}/history", "/v1/admin/backup", "/v1/admin/bans", "/v1/admin/invitations", "/v1/admin/members", "/v1/admin/nominations", "/v1/admin/verify", "/v1/blocks", "/v1/blocks/{ref}",
-		"/v1/budget", "/v1/decisions", "/v1/events", "/v1/explain", "/v1/forks", "/v1/genesis", "/v1/headers", "/v1/peers", "/v1/pool", "/v1/receipts/verify",
+		"/v1/blocks/{ref}/names",
+		"/v1/budget", "/v1/decisions", "/v1/events", "/v1/explain", "/v1/forks", "/v1/genesis", "/v1/headers", "/v1/organisations", "/v1/organisations/{name}/writers", "/v1/peers", "/v1/pool", "/v1/receipts/verify",
 		"/v1/records", "/v1/records/{sha256}", "/v1/reorganisations", "/v1/reorganisations/{number}", "/v1/reorgs", "/v1/reorgs/{number}", "/v1/status",
 		"/v1/transactions", "/v1/transactions/batch", "/v1/transactions/{id}", "/v1/transactions/{id}/receipt", "/v1/validators",
 	}
@@ -168,6 +169,8 @@ func TestResponsesMatchTheDescription(t *testing.T) {
 	_, sender := keyOf(1)
 	cfg := toyConfig()
 	cfg.Params.Validators, cfg.Params.MaxDataBytes = chain.Validators{sender: 1}, 2048
+	_, another := keyOf(2)
+	cfg.Params.Organisations = map[string]chain.Address{"north": sender, "south": another}
 	cfg.Announce, cfg.MembersOnly = []string{"/ip4/203.0.113.5/tcp/9470"}, true // so that it can invite, and has members
 	n := openNode(t, cfg)
 	first := n.grow(t, n.ledger.Tip(), "first", 1)
@@ -253,6 +256,10 @@ func exchanges(t *testing.T, n *testNode, sender chain.Address, mined, waits *ch
 		{"records", "/v1/records/" + chain.DataHashes("a record")[0].String(), nil, 200},
 		{"findRecords", "/v1/records?sha256=" + chain.DataHashes("a record")[0].String(), nil, 200},
 		{"findRecords", "/v1/records", nil, 422},
+		{"organisations", "/v1/organisations", nil, 200},
+		{"writers", "/v1/organisations/north/writers", nil, 200},
+		{"writers", "/v1/organisations/east/writers", nil, 404},
+		{"blockNames", "/v1/blocks/latest/names", nil, 200},
 		{"budget", "/v1/budget", nil, 200},
 		{"reorganisations", "/v1/reorganisations", nil, 200},
 		{"reorganisation", "/v1/reorganisations/0", nil, 200},

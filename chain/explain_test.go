@@ -129,7 +129,7 @@ var ( // the two kinds, short for the tables
 func TestEveryRuleCanBeBroken(t *testing.T) {
 	covered := map[chain.Rule]bool{}
 	names, _ := ruleComments(t)
-	rows := slices.Concat(headerViolations, turnViolations, blockViolations, transactionViolations, receiptViolations(t))
+	rows := slices.Concat(headerViolations, turnViolations, blockViolations, transactionViolations, writerViolations, receiptViolations(t))
 	for _, row := range rows {
 		covered[row.rule] = true
 		t.Run(string(row.rule)+"/"+row.how, func(t *testing.T) {

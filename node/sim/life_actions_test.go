@@ -15,13 +15,15 @@ import (
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
+type action struct {
+	name   string
+	weight int
+	do     func()
+}
+
 // act does one thing that operators do, or that happens to them.
 func (l *life) act() {
-	actions := []struct {
-		name   string
-		weight int
-		do     func()
-	}{
+	actions := []action{
 		{"partition", 6, l.split},
 		{"heal", 3, l.Heal},
 		{"power cut", 6, l.cutPower},
@@ -35,6 +37,7 @@ func (l *life) act() {
 		{"start a retired key", 2, l.startRetired},
 		{"recovery", 1, l.recover},
 	}
+	actions = append(actions, l.organisationActions()...)
 	for {
 		if a := actions[l.rng.IntN(len(actions))]; l.rng.IntN(6) < a.weight {
 			l.logf("%s", a.name)

@@ -23,6 +23,8 @@ import (
 // manual; life_actions_test.go has what they do. This file has what must hold meanwhile.
 type life struct {
 	*Sim
+	*organisations // nil on a chain without them
+
 	team       []*Node // the present validators
 	owner      *Node
 	retired    []*Node
@@ -65,6 +67,7 @@ func TestLifeOfAConsortium(t *testing.T) {
 				}
 				l.settle()
 				l.requireRecordsOnce()
+				l.requireNames()
 				t.Logf("%d records in %d blocks, %d keys, %d recoveries; finality returned within %v",
 					len(l.holders), l.Height(), len(l.Nodes)-1, len(l.recoveries), l.slowest)
 			})
@@ -73,14 +76,20 @@ func TestLifeOfAConsortium(t *testing.T) {
 }
 
 // foundConsortium starts with four validators or, for every other seed, with one that adds the others.
+// Two of five chains have organisations.
 func foundConsortium(t *testing.T, seed uint64) *life {
 	cfg := turnsConfig(2 * time.Second)
 	cfg.Seed, cfg.Nodes, cfg.Validators, cfg.Log = seed, 0, []int{4, 1}[seed%2], slog.LevelError+1 // retired keys log their own conflict
 	if *lifeDebug {
 		cfg.Log = slog.LevelDebug
 	}
+	var named *organisations
+	if seed%5 == 1 || seed%5 == 4 {
+		named = foundOrganisations(&cfg.Chain)
+	}
 	l := &life{
-		Sim: New(t, cfg), final: map[uint64]chain.Hash{}, checked: map[*follower]int{}, lines: map[string]bool{},
+		organisations: named,
+		Sim:           New(t, cfg), final: map[uint64]chain.Hash{}, checked: map[*follower]int{}, lines: map[string]bool{},
 		votes: map[voteSlot][]chain.Vote{}, holders: map[chain.Hash]map[*Node]bool{},
 	}
 	l.owner = l.addNode()
@@ -108,7 +117,11 @@ func (l *life) pass(seconds int) {
 	for range seconds {
 		if running := l.running(); len(running) > 0 {
 			n := l.pick(running)
-			l.holders[l.Record(n.Index)] = map[*Node]bool{n: true}
+			if l.organisations == nil {
+				l.holders[l.Record(n.Index)] = map[*Node]bool{n: true}
+			} else if id, ok := l.recordAsWriter(n); ok {
+				l.holders[id] = map[*Node]bool{n: true}
+			}
 		}
 		time.Sleep(time.Second)
 	}
@@ -184,6 +197,9 @@ func (l *life) destroy(n *Node) {
 	if n.Node != nil {
 		l.Crash(n)
 	}
+	if l.organisations != nil {
+		delete(l.inUse, n)
+	}
 	for id, holders := range l.holders {
 		if delete(holders, n); len(holders) == 0 {
 			delete(l.holders, id)
@@ -240,5 +256,6 @@ func (l *life) settle() {
 		})
 	}
 	l.damaged = nil
+	l.addWriters()
 	l.check()
 }
