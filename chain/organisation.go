@@ -100,7 +100,8 @@ func requestIn(t *Transaction) (q WriterRequest, ok bool) {
 	if t.To != RegisterAddress || order == nil || canonical.Unmarshal([]byte(t.Data), order) != nil {
 		return q, false
 	}
-	return requestOf(order)
+	q, ok = requestOf(order)
+	return q, ok && CheckOrganisation(q.Organisation) == nil
 }
 
 // checkOrganisationForm applies the conditions that depend neither on the state nor on a signature.
