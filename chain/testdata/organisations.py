@@ -50,6 +50,10 @@ def is_signature(value: object) -> bool:
     return bool(protocol.is_hex(value, protocol.SIGNATURE))
 
 
+def is_height(value: object) -> bool:
+    return bool(protocol.is_integer(value, 1))
+
+
 def without(value: Object, field: str) -> Object:
     return {k: v for k, v in value.items() if k != field}
 
@@ -94,7 +98,7 @@ FIELDS: dict[str, Callable[[object], bool]] = {
     "remove": is_name,
     "revoke": is_key,
     "signature": is_signature,
-    "stolen_since": lambda n: protocol.is_integer(n, 1),
+    "stolen_since": is_height,
 }
 
 
@@ -243,8 +247,8 @@ def proves(root: str, entry: bytes, index: int, size: int, proof: list[str]) -> 
 
 
 def in_block(part: Object) -> bool:
-    header = part["header"]
-    return proves(header["tx_root"], canonical(part["transaction"]), part["tx_index"], header["tx_count"], part["tx_proof"])
+    header, entry = part["header"], canonical(part["transaction"])
+    return proves(header["tx_root"], entry, part["tx_index"], header["tx_count"], part["tx_proof"])
 
 
 def in_history(part: Object, later: Object) -> bool:
