@@ -1,6 +1,7 @@
 package chain
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -42,8 +43,8 @@ func RemoveOrganisationOrder(name string) string { return string(mustMarshal(vot
 type organisationOrder interface {
 	// key returns the key that the order is about, or "".
 	key() Address
-	// check applies the conditions that depend on the register and on the Writer of key.
-	check(c *checker, r *Register, from Address, w Writer) bool
+	// check applies the conditions that depend on the register and on the account of key.
+	check(c *checker, r *Register, from Address, key Account) bool
 	// apply executes the order, and returns the Writer of key after it.
 	apply(o *Overlay, from Address, w Writer) (Writer, error)
 }
@@ -136,8 +137,8 @@ func checkNewKey(c *checker, w Writer, organisation string) bool {
 		"a new key, because a key is admitted only once", fmt.Sprintf("a key of %s (%s)", w.Organisation, w.State))
 }
 
-func (a *addWriter) check(c *checker, r *Register, from Address, w Writer) bool {
-	return r.checkAdministrator(c, from, a.Organisation) && checkNewKey(c, w, a.Organisation)
+func (a *addWriter) check(c *checker, r *Register, from Address, key Account) bool {
+	return r.checkAdministrator(c, from, a.Organisation) && checkNewKey(c, key.Writer(), a.Organisation)
 }
 
 func (a *addWriter) apply(o *Overlay, _ Address, w Writer) (Writer, error) {
@@ -153,7 +154,8 @@ func (o *Overlay) bind(w Writer, organisation string, state WriterState) Writer 
 	return w
 }
 
-func (v *revokeWriter) check(c *checker, r *Register, from Address, w Writer) bool {
+func (v *revokeWriter) check(c *checker, r *Register, from Address, key Account) bool {
+	w := key.Writer()
 	return holds(c, RuleRegister, w.Name() != "", "a key that an organisation has admitted", v.Key) &&
 		r.checkAdministrator(c, from, w.Organisation) &&
 		holds(c, RuleRegister, w.State != WriterAdministrator, "another key than the administration key, which only the validators replace", v.Key) &&
@@ -170,12 +172,16 @@ func (v *revokeWriter) apply(o *Overlay, _ Address, w Writer) (Writer, error) {
 	return w, nil
 }
 
-func (v *voteAdministrator) check(c *checker, r *Register, from Address, w Writer) bool {
+// check also accepts an unused key of the organisation. A request is public, so the thief of an
+// administration key could otherwise add each successor as a writer, and never be replaced.
+func (v *voteAdministrator) check(c *checker, r *Register, from Address, key Account) bool {
+	w := key.Writer()
+	unused := w.Organisation == v.Organisation && w.State != WriterAdministrator && key.Nonce == 0
 	present, known := r.Organisations[v.Organisation]
 	return r.checkVoter(c, from, OrganisationBallot{v.Key, v.Organisation}) &&
 		holds(c, RuleRegister, !known || present != "", "another name, because that of a removed organisation is never used again", v.Organisation) &&
 		(known || atMost(c, RuleRegister, uint64(len(r.Organisations))+1, MaxOrganisations, "names of organisations")) &&
-		checkNewKey(c, w, v.Organisation)
+		(unused || checkNewKey(c, w, v.Organisation))
 }
 
 // apply binds the key with the first vote. So any vote in the chain proves the name of the key.
@@ -183,8 +189,9 @@ func (v *voteAdministrator) apply(o *Overlay, from Address, w Writer) (Writer, e
 	former := o.register.Organisations[v.Organisation]
 	decided, err := o.voteOnOrganisation(from, OrganisationBallot{v.Key, v.Organisation})
 	if err != nil || !decided {
-		return o.bind(w, v.Organisation, WriterProposed), err
+		return o.bind(w, v.Organisation, cmp.Or(w.State, WriterProposed)), err
 	}
+	w.Revoked, w.StolenSince = 0, 0
 	if former != "" {
 		err = o.changeWriter(former, func(w Writer) (Writer, error) {
 			w.State, w.Revoked = WriterRetired, o.height
@@ -194,7 +201,7 @@ func (v *voteAdministrator) apply(o *Overlay, from Address, w Writer) (Writer, e
 	return o.bind(w, v.Organisation, WriterAdministrator), err
 }
 
-func (v *voteRemoval) check(c *checker, r *Register, from Address, _ Writer) bool {
+func (v *voteRemoval) check(c *checker, r *Register, from Address, _ Account) bool {
 	return r.checkVoter(c, from, OrganisationBallot{"", v.Organisation}) &&
 		holds(c, RuleRegister, r.Organisations[v.Organisation] != "", "an organisation of this chain that is not removed yet", v.Organisation)
 }
@@ -261,7 +268,7 @@ func (o *Overlay) checkOrganisationOrder(c *checker, from Address, order organis
 			return false, err
 		}
 	}
-	return order.check(c, o.register, from, account.Writer()), nil
+	return order.check(c, o.register, from, account), nil
 }
 
 // applyOrganisationOrder is applyOrder for the orders of this file. The register is open.

@@ -174,24 +174,28 @@ class State:
     def order(self, sender: str, order: Object, height: int) -> None:
         if "add" in order:
             require(self.organisations.get(order["organisation"]) == sender, "register")
-            self.claim(order["add"], order, height).state = "writer"
+            key = self.claim(order["add"], order, height)
+            require(key.state == "proposed", "register")
+            key.state = "writer"
         elif "revoke" in order:
             self.revoke(sender, order["revoke"], order.get("stolen_since", 0), height)
         elif "administrator" in order:
-            name = order["organisation"]
+            name, address = order["organisation"], order["administrator"]
             require(self.organisations.get(name) != "", "register")
             require(name in self.organisations or len(self.organisations) < MAX_ORGANISATIONS, "register")
-            self.claim(order["administrator"], order, height)
-            self.vote(sender, name, order["administrator"], height)
+            key = self.claim(address, order, height)
+            earlier = self.base.account(address)[1] - (address == sender)
+            require(key.state == "proposed" or (key.state != "administrator" and earlier == 0), "register")
+            self.vote(sender, name, address, height)
         else:
             require(self.organisations.get(order["remove"]), "register")
             self.vote(sender, order["remove"], "", height)
 
     def claim(self, address: str, order: Object, height: int) -> Key:
-        """The key of an order with a request, which has to be new for the name."""
+        """The key of an order with a request, which belongs to no other name."""
         name = order["organisation"]
         key = self.keys.setdefault(address, Key(name, "proposed", height))
-        require((key.organisation, key.state) == (name, "proposed"), "register")
+        require(key.organisation == name, "register")
         require(is_request(self.chain, name, address, order["signature"]), "register")
         return key
 
@@ -216,7 +220,7 @@ class State:
         if address:
             if former := self.organisations.get(name):
                 self.keys[former].state, self.keys[former].revoked = "retired", height
-            self.keys[address].state = "administrator"
+            self.keys[address] = Key(name, "administrator", self.keys[address].added)
         self.organisations[name] = address
         self.ballots = {v: b for v, b in self.ballots.items() if b[0] != name}
 
