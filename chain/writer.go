@@ -121,8 +121,8 @@ func ParseWriterRequest(line string) (q WriterRequest, err error) {
 	if q.Key, err = ParseAddress(parts[1]); err != nil {
 		return WriterRequest{}, err
 	}
-	if err := q.Signature.UnmarshalText([]byte(parts[2])); err != nil {
-		return WriterRequest{}, fmt.Errorf("the signature at the end of the line is damaged or cut off: %w", err)
+	if q.Signature.UnmarshalText([]byte(parts[2])) != nil {
+		return WriterRequest{}, fmt.Errorf("the signature at the end of the line is damaged or cut off: want 128 of 0-9 and a-f, got %.140q", parts[2])
 	}
 	q.Organisation = parts[0]
 	return q, nil
