@@ -41,7 +41,7 @@ func readHex(to, text []byte) error {
 		return fmt.Errorf("want %d hex digits, got %d", 2*len(to), len(text))
 	}
 	if bytes.ContainsAny(text, "ABCDEF") {
-		return fmt.Errorf("want lowercase hex, got %s", text)
+		return fmt.Errorf("want lowercase hex, got %q", text)
 	}
 	_, err := hex.Decode(to, text)
 	return err

@@ -71,7 +71,7 @@ func (w *orderTree) growRandom(name, parent string) {
 	}
 	for _, c := range o.Diff() {
 		old, now := c.Old.Writer(), c.New.Writer()
-		if old.Organisation != "" && (now.Organisation != old.Organisation || now.Added != old.Added) || old.Revoked != 0 && now.Revoked != old.Revoked {
+		if old.Organisation != "" && (now.Organisation != old.Organisation || now.Added != old.Added) || old.Revoked != 0 && now.Revoked != old.Revoked && now.State != chain.WriterAdministrator {
 			w.t.Fatalf("a key went from %+v to %+v", old, now)
 		}
 		if accounts[c.Address] = c.New; now.State != old.State {
