@@ -1,0 +1,42 @@
+package api
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+)
+
+// Client returns a client that calls this server inside the process, without a port and without
+// Serve. It has the server's token. End its calls before you close the node.
+func (s *Server) Client() *client.Client {
+	server := &http.Server{Handler: s, ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelDebug)}
+	dial := func(context.Context, string, string) (net.Conn, error) {
+		ours, theirs := net.Pipe()
+		go func() { _ = server.Serve(&connListener{theirs}) }() // it returns at once; the connection stays
+		return ours, nil
+	}
+	c := client.New("localhost")
+	c.Token = s.access.token
+	c.HTTP.Transport = &http.Transport{
+		DialContext: dial, DisableCompression: true, MaxIdleConnsPerHost: maxRequests, IdleConnTimeout: 10 * time.Second,
+	}
+	return c
+}
+
+// connListener is a net.Listener that accepts one connection.
+type connListener struct{ conn net.Conn }
+
+func (l *connListener) Accept() (net.Conn, error) {
+	conn := l.conn
+	if l.conn = nil; conn == nil {
+		return nil, net.ErrClosed
+	}
+	return conn, nil
+}
+
+func (*connListener) Close() error   { return nil }
+func (*connListener) Addr() net.Addr { return pipeListener{}.Addr() }
