@@ -1,0 +1,60 @@
+package app
+
+import "context"
+
+// Read calls read with the current state, and returns its error or that of the disk. The state
+// stays the same during the call, while the application goes on.
+func (a *App) Read(read func(View) error) (err error) {
+	if err := a.use(); err != nil {
+		return err
+	}
+	defer a.users.Done()
+	v, release, err := a.db.view()
+	if err != nil {
+		return err
+	}
+	defer release()
+	defer func() {
+		if v.end(); v.failure != nil {
+			_ = recover() // of view.check; other panics go on
+			err = v.failure
+		}
+	}()
+	return read(View{v})
+}
+
+// Wait calls done with the current state, and again whenever final blocks were applied, until done
+// returns true. One call may stand for several blocks. Wait fails if ctx ends or the application
+// stops before that.
+func (a *App) Wait(ctx context.Context, done func(View) bool) error {
+	for {
+		a.mu.Lock()
+		changed := a.changed
+		a.mu.Unlock()
+		stopped, isDone := a.whyStopped(), false // before the read, which then sees the last state
+		err := a.Read(func(v View) error {
+			isDone = done(v)
+			return nil
+		})
+		if err != nil || isDone {
+			return err
+		}
+		if stopped != nil {
+			return stopped
+		}
+		select {
+		case <-changed:
+		case <-a.stopped:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// notify wakes all calls of Wait.
+func (a *App) notify() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	close(a.changed)
+	a.changed = make(chan struct{})
+}

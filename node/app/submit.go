@@ -1,0 +1,147 @@
+package app
+
+import (
+	"context"
+	"crypto/ed25519"
+	"fmt"
+	"unicode/utf8"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// maxSenders is how many keys keep their Sender. Two Senders of one key only compete for nonces.
+const maxSenders = 4096
+
+// Outcome is what Apply made of a transaction.
+type Outcome struct {
+	ID      chain.Hash `json:"id"`                // of the transaction
+	Height  uint64     `json:"height"`            // of its block
+	Result  string     `json:"result,omitempty"`  // of Apply, at most 64 KiB
+	Refusal string     `json:"refusal,omitempty"` // the text of Apply's error, cut to 1 KiB; "" if it was accepted
+}
+
+// Submit signs a transaction with data, which is text in UTF-8. It submits the transaction, and waits
+// until this instance has applied it. So a later Read sees its effect. Equal calls are separate
+// transactions, and concurrent calls may share a key.
+//
+// A refusal is an outcome, not an error. If the error matches client.ErrUndecided, the transaction
+// may still take effect: pass the ID of the returned Outcome to [App.Outcome]. After any other
+// error it never will.
+func (a *App) Submit(ctx context.Context, key ed25519.PrivateKey, data string) (Outcome, error) {
+	switch most := int(a.rules.Params.MaxDataBytes) - len(a.prefix); {
+	case len(key) != ed25519.PrivateKeySize:
+		return Outcome{}, fmt.Errorf("want an Ed25519 private key of %d bytes, got %d", ed25519.PrivateKeySize, len(key))
+	case !utf8.ValidString(data):
+		return Outcome{}, fmt.Errorf("want data in UTF-8, got %.60q: encode other bytes, for example in base64", data)
+	case len(data) > most:
+		return Outcome{}, fmt.Errorf("want at most %d bytes of data on this chain, got %d", most, len(data))
+	}
+	if err := a.whyStopped(); err != nil {
+		return Outcome{}, err
+	}
+	sending, cancel := a.untilStopped(ctx)
+	defer cancel()
+	sent, err := a.sender(key).Send(sending, client.SendOptions{}, chain.Transaction{Data: a.prefix + data})
+	if sent[0].Transaction == nil {
+		return Outcome{}, err
+	}
+	id := sent[0].Transaction.ID()
+	if err == nil {
+		return a.await(ctx, id)
+	}
+	if o, _, found, _ := a.lookUp(id); found { // it was applied before the Sender saw its block
+		return o, nil
+	}
+	return Outcome{ID: id}, err
+}
+
+func (a *App) sender(key ed25519.PrivateKey) *client.Sender {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	name := string(key)
+	s, found := a.senders.Get(name)
+	if !found {
+		s = client.NewSender(a.node, ed25519.PrivateKey(name), client.SenderConfig{Genesis: a.rules.Genesis().Hash})
+		a.senders.Add(name, s)
+	}
+	return s
+}
+
+// Outcome returns the outcome of a transaction, whoever sent it and whenever. It waits if the node
+// has the transaction and this instance has not applied it yet. If the node does not have it, or the
+// wait ends early, the error matches client.ErrUndecided.
+func (a *App) Outcome(ctx context.Context, id chain.Hash) (Outcome, error) {
+	for {
+		o, height, found, err := a.lookUp(id)
+		if found {
+			return o, nil
+		}
+		var status *client.TxStatus
+		if err == nil {
+			status, err = a.node.Transaction(ctx, id)
+		}
+		if err != nil {
+			return undecided(id, err)
+		}
+		if status.Transaction.IsZero() {
+			return undecided(id, fmt.Errorf("it is %s on the node at %s, but another node may have it", status.State, a.node.URL()))
+		}
+		if _, ours := a.data(status.Transaction.Transaction); !ours {
+			return Outcome{}, fmt.Errorf("transaction %s does not belong to application %s", id, a.cfg.Name)
+		}
+		if status.Included != nil && status.Included.Final {
+			return a.await(ctx, id)
+		}
+		if err := a.awaitBlock(ctx, height); err != nil {
+			return undecided(id, err)
+		}
+	}
+}
+
+// awaitBlock waits for a block above a height, but only briefly: a pool can drop a transaction
+// while no block comes.
+func (a *App) awaitBlock(ctx context.Context, height uint64) error {
+	brief, cancel := context.WithTimeout(ctx, a.poll)
+	defer cancel()
+	err := a.Wait(brief, func(v View) bool { return v.Height() > height })
+	if brief.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return err
+}
+
+// await waits for the outcome of a final transaction of the application.
+func (a *App) await(ctx context.Context, id chain.Hash) (o Outcome, err error) {
+	if err := a.Wait(ctx, func(v View) (found bool) {
+		o, found = v.v.outcome(id)
+		return found
+	}); err != nil {
+		return undecided(id, err)
+	}
+	return o, nil
+}
+
+// lookUp returns the outcome of a transaction if it is applied, and the height of the state.
+func (a *App) lookUp(id chain.Hash) (o Outcome, height uint64, found bool, err error) {
+	err = a.Read(func(v View) error {
+		o, found = v.v.outcome(id)
+		height = v.Height()
+		return nil
+	})
+	return o, height, found, err
+}
+
+func (v *view) outcome(id chain.Hash) (Outcome, bool) {
+	row, found := v.row(outcomeKey(id))
+	if !found {
+		return Outcome{}, false
+	}
+	o, err := decodeOutcome(id, row)
+	v.check(err)
+	return o, true
+}
+
+func undecided(id chain.Hash, cause error) (Outcome, error) {
+	return Outcome{ID: id}, fmt.Errorf("transaction %s: %w: %w", id, client.ErrUndecided, cause)
+}
