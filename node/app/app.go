@@ -131,11 +131,13 @@ func (a *App) Run(ctx context.Context) error {
 	}
 	ctx, cancel := a.untilStopped(ctx)
 	defer cancel()
+	stopped := fmt.Errorf("application %s has stopped", a.cfg.Name)
+	defer a.stop(stopped) // also if Apply ends the goroutine, as t.Fatal does
 	err := a.follow(ctx)
 	if err != nil {
-		err = fmt.Errorf("application %s has stopped: %w", a.cfg.Name, err)
+		err = fmt.Errorf("%w: %w", stopped, err)
+		a.stop(err)
 	}
-	a.stop(cmp.Or(err, fmt.Errorf("application %s has stopped", a.cfg.Name)))
 	return err
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
@@ -40,6 +41,34 @@ func TestApplyGetsOnlyFinalTransactionsOfItsApplication(t *testing.T) {
 	if err := a.ended(); err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %+v, %v, want %+v", got, err, want)
 	}
+}
+
+func TestOrganisationIsTheSameAfterARevocation(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, func(p *chain.Params) {
+		p.Organisations = map[string]chain.Address{"north": address("north"), "south": address("south")}
+	})
+	apply := func(s State, tx Transaction) (string, error) {
+		s.Set(tx.Data, tx.Organisation)
+		return "", nil
+	}
+	a := w.start(vfs.NewMem(), apply)
+	if _, err := a.Submit(t.Context(), key("ann"), "stranger"); err == nil || errors.Is(err, client.ErrUndecided) {
+		t.Errorf("a key without an organisation: got %v", err)
+	}
+	request := w.node.Rules().SignWriterRequest("north", key("ann").Seed())
+	w.submit("north", chain.Transaction{To: chain.RegisterAddress, Data: chain.AddWriterOrder(request)})
+	w.final()
+	w.submit("south", chain.Transaction{Data: "lp2p.app:test:administrator"})
+	w.final("first", "second")
+	const want = "administrator=south first=north second=north"
+	a.want(2, want)
+	w.submit("north", chain.Transaction{To: chain.RegisterAddress, Data: chain.RevokeWriterOrder(address("ann"), 2)})
+	w.final()
+	if account, err := w.client.Account(t.Context(), address("ann")); err != nil || account.Writer.State != chain.WriterStolen {
+		t.Fatalf("got %+v, %v", account, err)
+	}
+	w.start(vfs.NewMem(), apply).want(3, want)
 }
 
 func TestRefusalChangesNothing(t *testing.T) {

@@ -188,5 +188,17 @@ func (f *fetcher) transactions(ctx context.Context, b *chain.Block) (txs []Trans
 // organisation returns the organisation of the sender of a final transaction. A key belongs to one
 // organisation for ever, so the account at the tip has the answer for any block.
 func (f *fetcher) organisation(ctx context.Context, from chain.Address) (string, error) {
-	return "", nil
+	name, known := f.organisations.Get(from)
+	if known || f.rules.Params.Organisations == nil {
+		return name, nil
+	}
+	account, err := f.node.Account(ctx, from)
+	if err != nil {
+		return "", err
+	}
+	if account.Organisation == "" {
+		return "", fmt.Errorf("the node at %s knows no organisation of %s, which has a final transaction", f.node.URL(), from)
+	}
+	f.organisations.Add(from, account.Organisation)
+	return account.Organisation, nil
 }

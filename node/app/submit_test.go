@@ -48,6 +48,17 @@ func TestEqualCallsAllCountAndReadsSeeThem(t *testing.T) {
 	}
 }
 
+func TestRefusedTransactionHasAReceipt(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	ids := w.final("refuse")
+	w.final()
+	o := w.start(vfs.NewMem(), count).outcome(ids[0])
+	if r, err := w.client.Receipt(t.Context(), o.ID); o.Refusal == "" || err != nil || r.Transaction.Data != "lp2p.app:test:refuse" {
+		t.Errorf("got %+v, %+v, %v", o, r, err)
+	}
+}
+
 func TestApplicationsShareAChain(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
