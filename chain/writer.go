@@ -151,9 +151,15 @@ func (o *Overlay) CheckWriter(from Address, account Account) error {
 		return err
 	}
 	w := account.Writer()
+	return w.Check(from, o.register.Organisations[w.Organisation] == "")
+}
+
+// Check is Overlay.CheckWriter for a key of a chain with organisations, if you know whether the
+// validators have removed its organisation.
+func (w Writer) Check(from Address, removed bool) error {
 	var why string
 	switch {
-	case w.Organisation != "" && w.State != WriterProposed && o.register.Organisations[w.Organisation] == "":
+	case w.Name() != "" && removed:
 		why = fmt.Sprintf("is a key of %s, which the validators have removed", w.Organisation)
 	case w.State == WriterActive || w.State == WriterAdministrator:
 		return nil
