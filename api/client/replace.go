@@ -59,6 +59,11 @@ func (c *Client) Stuck(ctx context.Context, id chain.Hash, since uint64) (*Stuck
 		stuck.Fee, tx = tx.Fee, pending[0]
 		stuck.Reason += ", which waits for " + tx.ID().Short()
 	}
+	if account.Organisation != "" { // no fee helps
+		stuck.Reason += ": they are full, or the nodes that make them do not have it yet"
+		stuck.Fee = 0
+		return stuck, nil
+	}
 	stuck.Reason += fmt.Sprintf(": its fee of %d is probably too low for the nodes that make blocks", tx.Fee)
 	if tx.Fee == 0 {
 		stuck.Reason += ", or their budget for free records is used up"
