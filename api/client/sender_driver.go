@@ -26,6 +26,7 @@ type driver struct {
 	settled   uint64 // all nonces below it are used in settled blocks
 	batchSize int    // shrinks while the node refuses transactions
 	refusedAt uint64 // the nonce of the last refusal, plus 1
+	revokedBy uint64 // a height at which the key was seen to be revoked, or 0
 	scanned   scan   // what settle has last read
 
 	// Of the current round:
@@ -127,7 +128,7 @@ func (d *driver) round(ctx context.Context) error {
 	if len(d.items) == 0 {
 		return nil
 	}
-	if err := runSteps(ctx, d.connect, d.look, d.settle, d.reuseFromNode); err != nil {
+	if err := runSteps(ctx, d.connect, d.look, d.settle, d.settleRevoked, d.reuseFromNode); err != nil {
 		return err
 	}
 	if !slices.ContainsFunc(d.items, func(it *item) bool { return it.unsigned() || d.isMissing(it) }) {

@@ -150,7 +150,7 @@ func (d *driver) handleRefusal(it *item, p *Problem) {
 	tx, nonceUsed := it.Transaction, p.Rule == string(chain.RuleNonce)
 	switch {
 	case !nonceUsed && p.Status != http.StatusTooManyRequests || it.tries >= maxTries:
-		d.refuse(it, p)
+		d.refuse(it, d.markRevoked(p))
 		return
 	case tx.Amount > 0:
 		d.refuse(it, fmt.Errorf("the payment was refused: %w; if lp2pnode account shows that it was not paid, run the command again", p))

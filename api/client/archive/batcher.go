@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
@@ -36,6 +37,7 @@ type batcher struct {
 	endedAt  time.Time
 	due      bool                  // an interval has passed since the last batch
 	flights  []chan *chain.Receipt // of the batches without a receipt, the oldest first
+	revoked  atomic.Pointer[error] // why a flight has ended without a receipt
 	failures chan error
 	running  sync.WaitGroup
 	synced   uint64    // items
@@ -85,7 +87,7 @@ func (b *batcher) run(ctx context.Context) (err error) {
 			err = b.file.checkChain(b.rules)
 		case r := <-oldest:
 			b.flights, b.reported, b.moved = b.flights[1:], time.Time{}, time.Now()
-			err = b.file.addReceipt(r)
+			err = b.land(r)
 		case <-blocks.C:
 			b.due = true
 		case <-syncs.C:
@@ -119,10 +121,29 @@ func (b *batcher) advance(ctx context.Context) error {
 		}
 	}
 	for _, batch := range b.file.waiting {
-		b.flights = append(b.flights, retry(ctx, b, func() (*chain.Receipt, error) { return b.sender.RecordOnce(ctx, batch.String()) }))
+		b.flights = append(b.flights, retry(ctx, b, func() (*chain.Receipt, error) { return b.record(ctx, batch.String()) }))
 	}
 	b.file.waiting = nil
 	return nil
+}
+
+// record returns neither a receipt nor an error if the key is revoked. So the earlier batches get
+// their receipts before the log ends.
+func (b *batcher) record(ctx context.Context, batch string) (*chain.Receipt, error) {
+	r, err := b.sender.RecordOnce(ctx, batch)
+	if errors.Is(err, client.ErrRevoked) {
+		b.revoked.Store(&err)
+		return nil, nil
+	}
+	return r, err
+}
+
+// land takes the result of the oldest flight.
+func (b *batcher) land(r *chain.Receipt) error {
+	if r == nil {
+		return *b.revoked.Load()
+	}
+	return b.file.addReceipt(r)
 }
 
 // retry calls try in a goroutine until it succeeds, and reports each failure to the batcher.

@@ -1,0 +1,72 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// ErrRevoked means that a Sender's key once wrote for an organisation, and never will again: the key
+// is revoked, or the organisation is removed.
+var ErrRevoked = errors.New("the key may no longer write")
+
+// CheckWriter returns nil if a key may write at the node's tip, as every key may on a chain without
+// organisations. If it may not, the error has a *chain.RuleError, and says how to get admitted.
+func (c *Client) CheckWriter(ctx context.Context, key chain.Address) error {
+	account, err := c.Account(ctx, key)
+	if err != nil {
+		return err
+	}
+	all, err := c.Organisations(ctx)
+	if p, ok := errors.AsType[*Problem](err); ok && p.Status == http.StatusNotFound {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	return account.Writer.Check(key, slices.Contains(all.Organisations, Organisation{Name: account.Organisation}))
+}
+
+// settleRevoked refuses the transactions in flight of a key that a settled block has revoked. Their
+// nonces stay unused, so settle would never decide them. A validator may send orders with any key.
+func (d *driver) settleRevoked(ctx context.Context) error {
+	dropped := d.filter(func(it *item) bool {
+		return it.inFlight() && it.Transaction.Nonce >= d.account.NextNonce && it.want.To != chain.RegisterAddress
+	})
+	if d.account.Organisation == "" || len(dropped) == 0 {
+		d.revokedBy = 0
+		return nil
+	}
+	why := d.client.CheckWriter(ctx, d.from)
+	if _, revoked := errors.AsType[*chain.RuleError](why); !revoked {
+		d.revokedBy = 0
+		return why
+	}
+	if d.revokedBy == 0 { // the removal of an organisation has no height
+		now, err := d.client.Status(ctx)
+		if err != nil {
+			return err
+		}
+		d.revokedBy = now.Height
+	}
+	if height := d.account.Writer.Revoked; height > 0 {
+		d.revokedBy = height
+	}
+	if d.revokedBy <= d.settledHeight() {
+		for _, it := range dropped {
+			d.refuse(it, fmt.Errorf("transaction %s is not recorded, because %w: %w", it.Transaction.ID().Short(), ErrRevoked, why))
+		}
+	}
+	return nil
+}
+
+// markRevoked adds ErrRevoked to the refusal of a key that once wrote.
+func (d *driver) markRevoked(p *Problem) error {
+	if p.Rule == string(chain.RuleWriter) && d.account.Organisation != "" {
+		return fmt.Errorf("%w: %w", ErrRevoked, p)
+	}
+	return p
+}

@@ -1,0 +1,85 @@
+package client_test
+
+import (
+	"bytes"
+	"crypto/ed25519"
+	"errors"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"sync"
+	"testing"
+
+	"github.com/lp2pnode/lp2pnode/api"
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/keys"
+	"github.com/lp2pnode/lp2pnode/node/nodetest"
+)
+
+// startWithWriter runs a validator of a chain on which senderKey writes for north.
+func startWithWriter(t *testing.T) (c *client.Client, rules *chain.Rules, admin, validator *client.Sender) {
+	t.Helper()
+	cfg, adminKey := nodetest.Config(), ed25519.NewKeyFromSeed(bytes.Repeat([]byte{1}, ed25519.SeedSize))
+	cfg.DataDir, cfg.Mine, cfg.MineAlone = t.TempDir(), true, true
+	address, err := node.Address(cfg)
+	raw, readErr := os.ReadFile(filepath.Join(cfg.DataDir, "node.key"))
+	nodeKey, decodeErr := keys.Decode(raw, keys.Passphrase{})
+	if err := errors.Join(err, readErr, decodeErr); err != nil {
+		t.Fatal(err)
+	}
+	p := &cfg.Params
+	p.Consensus, p.InitialDifficulty, p.BlockIntervalMS, p.Validators = "authority", 1, 100, chain.Validators{address: 1}
+	p.Organisations = map[string]chain.Address{"north": chain.AddressOf(adminKey[ed25519.SeedSize:])}
+	n := nodetest.Start(t, cfg)
+	server := httptest.NewServer(api.New(n.Node, api.Config{}))
+	t.Cleanup(server.Close)
+	c, rules = client.New(server.URL), n.Rules()
+	admin, validator = client.NewSender(c, adminKey, client.SenderConfig{}), client.NewSender(c, nodeKey.Private(), client.SenderConfig{})
+	if rule, ok := errors.AsType[*chain.RuleError](c.CheckWriter(t.Context(), owner)); !ok || rule.Rule != chain.RuleWriter {
+		t.Errorf("want a stranger to break the rule writer, got %v", rule)
+	}
+	sendOrder(t, admin, chain.AddWriterOrder(rules.SignWriterRequest("north", senderKey.Seed())))
+	if err := c.CheckWriter(t.Context(), owner); err != nil {
+		t.Fatal(err)
+	}
+	return c, rules, admin, validator
+}
+
+func sendOrder(t *testing.T, s *client.Sender, data string) {
+	t.Helper()
+	if _, err := s.Send(t.Context(), client.SendOptions{}, chain.Transaction{To: chain.RegisterAddress, Data: data}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestWaitingRecordOfARevokedKeyIsRefused keeps the record in the pool by a gap in the nonces.
+func TestWaitingRecordOfARevokedKeyIsRefused(t *testing.T) {
+	tier.Need(t, tier.Processes)
+	for _, how := range []string{"revoked", "removed"} {
+		t.Run(how, func(t *testing.T) {
+			c, rules, admin, validator := startWithWriter(t)
+			tx := rules.Sign(chain.Transaction{Data: "x", Nonce: 1}, senderKey.Seed())
+			if _, err := c.Submit(t.Context(), tx); err != nil {
+				t.Fatal(err)
+			}
+			revoke := sync.OnceFunc(func() {
+				if how == "revoked" {
+					sendOrder(t, admin, chain.RevokeWriterOrder(owner, 0))
+				} else {
+					sendOrder(t, validator, chain.RemoveOrganisationOrder("north"))
+				}
+			})
+			s := client.NewSender(c, senderKey, client.SenderConfig{})
+			sent, err := s.Resume(t.Context(), client.SendOptions{Progress: func(client.SendProgress) { revoke() }}, tx.ID())
+			if !errors.Is(err, client.ErrRevoked) || errors.Is(err, client.ErrUndecided) || sent[0].State != client.SendRefused {
+				t.Errorf("want the waiting record refused, got %+v, %v", sent, err)
+			}
+			if _, err := s.Record(t.Context(), "y"); !errors.Is(err, client.ErrRevoked) {
+				t.Errorf("want a new record refused, got %v", err)
+			}
+		})
+	}
+}
