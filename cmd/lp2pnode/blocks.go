@@ -37,7 +37,7 @@ func newBlocks(c *cli) *cobra.Command {
 			return fmt.Errorf("there is no block %d yet: the newest of the node at %s is %d", from, node.URL(), status.Height)
 		}
 		if !c.json {
-			return show(c, printHeaders)(readPages(ctx, from, limit, node.Headers))
+			return showHeaders(ctx, c, node, from, limit)
 		}
 		blocks, err := readPages(ctx, from, limit, node.Blocks)
 		for _, b := range blocks {
@@ -65,6 +65,25 @@ func readPages[T any](ctx context.Context, from, limit uint64, list func(context
 	return entries, nil
 }
 
+// showHeaders lists blocks, with the organisations that wrote in each if the chain has any.
+func showHeaders(ctx context.Context, c *cli, node *client.Client, from, limit uint64) error {
+	headers, err := readPages(ctx, from, limit, node.Headers)
+	if err != nil || !hasOrganisations(ctx, node) {
+		return show(c, printHeaders)(headers, err)
+	}
+	c.out.row("HEIGHT", "TIME", "HASH", "TXS", "MINER", "NOTE", "WRITERS").fit("MINER", "TXS")
+	for _, h := range headers {
+		var names client.Names
+		if h.TxCount > 0 {
+			if names, err = node.BlockNames(ctx, h.Hash.String()); err != nil {
+				return err
+			}
+		}
+		c.out.row(h.Height, timestampText(h.Timestamp), h.Hash, h.TxCount, cmp.Or(h.Miner, "-"), cmp.Or(h.Data, "-"), cmp.Or(namesText(names), "-"))
+	}
+	return c.out.flush()
+}
+
 func printHeaders(out *printer, headers []*chain.Header) {
 	out.row("HEIGHT", "TIME", "HASH", "TXS", "DIFFICULTY", "MINER", "NOTE").fit("DIFFICULTY", "TXS")
 	for _, h := range headers {
@@ -83,11 +102,16 @@ func newBlock(c *cli) *cobra.Command {
 			c.out.printf("%s\n", b.Raw()) // the canonical bytes
 			return nil
 		}
-		return show(c, printBlock)(b, err)
+		var names client.Names
+		if err == nil && b.TxCount > 0 && hasOrganisations(ctx, node) {
+			names, err = node.BlockNames(ctx, b.Hash.String())
+		}
+		return show(c, func(out *printer, b *chain.Block) { printBlock(out, b, names) })(b, err)
 	})
 }
 
-func printBlock(out *printer, b *chain.Block) {
+// printBlock shows a block. names is nil on a chain without organisations.
+func printBlock(out *printer, b *chain.Block, names client.Names) {
 	out.row("height", b.Height)
 	out.row("hash", b.Hash)
 	out.row("parent", b.PrevHash)
@@ -106,7 +130,10 @@ func printBlock(out *printer, b *chain.Block) {
 	out.printf("\n")
 	out.row("TRANSACTION", "FROM", "NONCE", "TO", "AMOUNT", "FEE", "DATA").fit("NONCE")
 	for _, tx := range b.Transactions {
-		out.row(tx.ID(), tx.From, tx.Nonce, cmp.Or(tx.To, "-"), tx.Amount, tx.Fee, shorten(tx.Data, 60))
+		out.row(tx.ID(), senderText(tx.From, names[tx.From]), tx.Nonce, cmp.Or(tx.To, "-"), tx.Amount, tx.Fee, shorten(tx.Data, 60))
+	}
+	if names != nil {
+		dropUnitColumns(out, b.Transactions)
 	}
 }
 
@@ -165,6 +192,13 @@ func printEvent(c *cli, e *client.Event) error {
 		if e.Block.TxCount > 0 {
 			columns = append(columns, count(e.Block.TxCount, "transaction"))
 		}
+		if names := namesOfEvent(e); len(names) > 0 {
+			if columns = append(columns, "from "+namesText(names)); c.json {
+				if err := printEventJSON(c.out, "names", "", names); err != nil {
+					return err
+				}
+			}
+		}
 	case client.EventRevert:
 		data, id = json.RawMessage(e.Header.Canonical()), client.EventID(e.At)
 		why := "another branch has more work"
@@ -174,8 +208,8 @@ func printEvent(c *cli, e *client.Event) error {
 		shade, columns = magenta, []string{fmt.Sprintf("reverted block %d", e.Header.Height), e.Header.Hash.String(), why}
 	case client.EventTransaction:
 		tx := e.Transaction
-		data = client.PoolTransaction{ID: tx.ID(), Transaction: client.Transaction{Transaction: tx}}
-		columns = []string{"transaction", tx.ID().String(), "from " + string(tx.From)}
+		data = client.PoolTransaction{ID: tx.ID(), Transaction: client.Transaction{Transaction: tx}, Organisation: e.Organisation(tx.From)}
+		columns = []string{"transaction", tx.ID().String(), "from " + printable(senderText(tx.From, e.Organisation(tx.From)))}
 		if tx.To != "" {
 			columns = append(columns, fmt.Sprintf("%d to %s", tx.Amount, tx.To))
 		}
@@ -191,11 +225,15 @@ func printEvent(c *cli, e *client.Event) error {
 		_, err := io.WriteString(c.out, shortIDs(logLine(at, shade, columns, c.out.width > 0 && c.env.colour())))
 		return err
 	}
-	return newEncoder(c.out).Encode(struct {
+	return printEventJSON(c.out, e.Kind, id, data)
+}
+
+func printEventJSON(out io.Writer, kind client.EventKind, id string, data any) error {
+	return newEncoder(out).Encode(struct {
 		Event client.EventKind `json:"event"`
 		ID    string           `json:"id,omitempty"`
 		Data  any              `json:"data"`
-	}{e.Kind, id, data})
+	}{kind, id, data})
 }
 
 // minerName returns the note of a block, which is the name of the miner's node by default,

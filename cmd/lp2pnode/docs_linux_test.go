@@ -97,6 +97,7 @@ var examples = strings.NewReplacer(
 	"--bootstrap north.example.org,east.example.org", "--bootstrap 127.0.0.1:9470,127.0.0.1:9570",
 	"--chain-id our-lab", "--chain-id our-lab --interval 500ms --difficulty 2000",
 	"--interval 2s --validator NORTH --validator EAST --validator SOUTH --validator WEST", "--interval 500ms --validator ~/union",
+	"north=ADMIN1,east=ADMIN2,south=ADMIN3,west=ADMIN4", "north=$(lp2pnode key list | grep ^admin | grep -o '12D3KooW[^ ]*')",
 )
 
 // ownNetwork runs the calling test again in a process with its own empty network, where the

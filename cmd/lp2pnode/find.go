@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -62,8 +63,8 @@ func newHistory(c *cli) *cobra.Command {
 		Use:   "history NAME",
 		Short: "Show the records about a subject, the newest first.",
 		Long: `Show the records about a subject, the newest first. You name a subject with lp2pnode record
---subject. A record replaces or withdraws only the previous one of its own key, so each key
-has a current one.` + aboutLookups,
+--subject. A record replaces or withdraws only the previous one of its own issuer, so each
+issuer has a current one. That is the organisation if the chain has any, and otherwise the key.` + aboutLookups,
 		Example: "  lp2pnode history reports/2026\n  lp2pnode history pallet-17 --reverse --from 12D3KooW…",
 	}, func(ctx context.Context, l *lookup, name string) (err error) {
 		if l.query.Subject, _, err = resolveSubject(ctx, l.node, name); err != nil {
@@ -87,12 +88,12 @@ var errNoRecord = errors.New("no record")
 // withLookup makes a command list records.
 func (c *cli) withLookup(cmd *cobra.Command, run func(ctx context.Context, l *lookup, argument string) error) *cobra.Command {
 	l := &lookup{cli: c}
-	cmd.Flags().StringVar(&l.from, "from", "", "Show only the records of this `ADDRESS`, or of your key with this name.")
+	cmd.Flags().StringVar(&l.from, "from", "", "Show only the records of this `ADDRESS`, or of the organisation or your key with this name.")
 	cmd.Flags().StringVar(&l.limit, "limit", "20", "Show at most `N` records.")
 	cmd.Flags().StringVar(&l.after, "after", "", "Continue after this `POSITION`, which the command prints if there are more.")
 	cmd.Flags().BoolVar(&l.reverse, "reverse", false, "Reverse the order.")
 	return c.withSettings(c.withWide(c.withAPI(cmd)), func(ctx context.Context, args []string) error {
-		err := l.parseFlags(cmd)
+		err := l.parseFlags(ctx, cmd)
 		if err == nil {
 			err = run(ctx, l, args[0])
 		}
@@ -103,22 +104,42 @@ func (c *cli) withLookup(cmd *cobra.Command, run func(ctx context.Context, l *lo
 	}, "data-dir")
 }
 
-func (l *lookup) parseFlags(cmd *cobra.Command) error {
+func (l *lookup) parseFlags(ctx context.Context, cmd *cobra.Command) error {
 	most, err := input.Uint(l.limit, 1, 100_000)
 	if err != nil {
 		return fmt.Errorf("--limit: %w", err)
 	}
 	l.most, l.query.After = int(most), input.Token(l.after)
-	if cmd.Flags().Changed("from") {
-		if input.Token(l.from) == "" {
-			return errors.New("--from is empty: pass the address that signed the records")
+	if cmd.Flags().Changed("from") && input.Token(l.from) == "" {
+		return errors.New("--from is empty: pass the address that signed the records, or its organisation")
+	}
+	if l.node, err = l.options.client(); err != nil || l.from == "" {
+		return err
+	}
+	if err := l.parseFrom(ctx, input.Token(l.from)); err != nil {
+		return fmt.Errorf("--from: %w", err)
+	}
+	return nil
+}
+
+// parseFrom reads --from. If an organisation and one of the user's keys have the name, it means the organisation.
+func (l *lookup) parseFrom(ctx context.Context, from string) (err error) {
+	var unknown error
+	if _, name, _ := input.Issuer(from); name != "" && hasOrganisations(ctx, l.node) {
+		all, err := l.node.Organisations(ctx)
+		if err != nil {
+			return err
 		}
-		if l.query.From, err = (&keyring{cli: l.cli}).address(input.Token(l.from)); err != nil {
-			return fmt.Errorf("--from: %w", err)
+		var o client.Organisation
+		if o, unknown = activeOrganisation(all, name); o.Name != "" {
+			l.query.Organisation = name
+			return nil
 		}
 	}
-	l.node, err = l.options.client()
-	return err
+	if l.query.From, err = (&keyring{cli: l.cli}).address(from); err != nil {
+		return cmp.Or(unknown, err)
+	}
+	return nil
 }
 
 // found is the JSON of find.
@@ -218,8 +239,8 @@ func (l *lookup) conclude(page *client.RecordPage, what string) error {
 	if len(page.Records) > 0 {
 		return nil
 	}
-	if l.query.From != "" {
-		what += " from " + string(l.query.From)
+	if from := cmp.Or(l.query.Organisation, string(l.query.From)); from != "" {
+		what += " from " + from
 	}
 	if l.query.After != "" {
 		what += " after position " + l.query.After
@@ -233,7 +254,7 @@ func printRecords(out *printer, page *client.RecordPage) {
 	}
 	out.row("TIME", "BLOCK", "FROM", "TRANSACTION", "STATUS", "RECORD").fit("BLOCK", "TRANSACTION")
 	for _, r := range page.Records {
-		out.row(timestampText(r.Timestamp), r.Height, r.From, r.ID, statusText(r), recordText(r))
+		out.row(timestampText(r.Timestamp), r.Height, senderText(r.From, r.Organisation), r.ID, statusText(r), recordText(r))
 	}
 }
 
@@ -242,6 +263,9 @@ func statusText(r client.RecordEntry) string {
 	text := string(r.Standing.Status)
 	if r.Withdrawal && r.Standing.Status == record.Current {
 		text = "latest" // "current" would read as if the subject still held
+	}
+	if r.Standing.Status == record.Stolen {
+		text = "STOLEN KEY"
 	}
 	if next := r.Standing.Successor; !r.Settled || next != nil && !next.Settled {
 		text += " (not final)"

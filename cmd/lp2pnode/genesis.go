@@ -79,31 +79,33 @@ func genesisHash(params chain.Params) chain.Hash {
 	return rules.Genesis().Hash
 }
 
-func newGenesisNew(c *cli) *cobra.Command {
-	params := node.LANParams()
-	params.ChainID = "private"
-	var interval time.Duration
-	var allocations, validators []string
-	var keep bool
-	cmd := &cobra.Command{
-		Use:   "new [FILE]",
-		Short: "Create the genesis file of a new chain. Without FILE, prints it.",
-		Long: `Create the genesis file of a new chain. Without FILE, prints it.
+const aboutGenesisNew = `Create the genesis file of a new chain. Without FILE, prints it.
 
 With --validator, these nodes make blocks final, and no node ever reverts a final block.
 lp2pnode validator address shows the address of a node. For a node on this machine, its data
 directory works too. With --consensus authority or stake, the validators also produce the blocks,
-and nobody mines. docs/consensus.md helps you to choose.`,
+and nobody mines. docs/consensus.md helps you to choose.
+
+With --organisation, only the keys of organisations write, and receipts have their names.
+docs/organisations.md explains them.`
+
+func newGenesisNew(c *cli) *cobra.Command {
+	params := node.LANParams()
+	params.ChainID = "private"
+	var interval time.Duration
+	var allocations, validators, organisations []string
+	var keep bool
+	cmd := &cobra.Command{
+		Use:   "new [FILE]",
+		Short: "Create the genesis file of a new chain. Without FILE, prints it.",
+		Long:  aboutGenesisNew,
 		Example: `  lp2pnode genesis new our-lab.json --chain-id our-lab
   lp2pnode genesis new trust.json --validator 12D3KooW… --validator 12D3KooW… --consensus authority
+  lp2pnode genesis new union.json --validator 12D3KooW… --organisation north=12D3KooW…
   lp2pnode genesis new shop.json --interval 2s --allocate 12D3KooW…=1000`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if keep {
-				kept, err := readGenesis(first(args), c.in)
-				if err == nil {
-					c.out.printf("kept %s: chain %s\n", first(args), kept.ChainID)
-				}
-				if !errors.Is(err, fs.ErrNotExist) {
+				if err := keepGenesis(c, first(args)); !errors.Is(err, fs.ErrNotExist) {
 					return err
 				}
 			}
@@ -115,14 +117,19 @@ and nobody mines. docs/consensus.md helps you to choose.`,
 			if err := addValidators(&params, validators, cmd.Flags()); err != nil {
 				return err
 			}
+			if err := addOrganisations(&params, organisations, cmd.Flags()); err != nil {
+				return usagef("--organisation: %w", err)
+			}
 			return writeGenesis(c, first(args), params)
 		},
 	}
 	f := cmd.Flags()
 	f.SortFlags = false
+	f.SetNormalizeFunc(bothSpellings)
 	f.StringVar(&params.ChainID, "chain-id", params.ChainID, "`NAME` of the chain, of a-z, 0-9 and -.")
 	f.BoolVar(&keep, "keep", false, "Do nothing if FILE exists.")
 	f.StringSliceVar(&validators, "validator", nil, "A node that makes blocks final: `ADDRESS[=POWER]`, or its data directory, like ./node1. You can repeat it.")
+	f.StringSliceVar(&organisations, "organisation", nil, "An organisation that may write, and its administration key: `NAME=ADDRESS`. You can repeat it.")
 	f.StringVar(&params.Consensus, "consensus", params.Consensus, "`KIND` of chain: pow (everybody mines), authority or stake (validators take turns).")
 	f.Uint64Var(&params.EpochBlocks, "epoch", 0, "With stake, the number of `BLOCKS` after which bonds change the voting powers. Without it, about a day.")
 	f.Uint64Var(&params.MinBond, "min-bond", 0, "With stake, the least bond of a validator in `UNITS`. Without it, 1.")
@@ -136,6 +143,16 @@ and nobody mines. docs/consensus.md helps you to choose.`,
 	f.Uint64Var(&params.MaxDataBytes, "max-data-bytes", params.MaxDataBytes, "Largest `SIZE` of the data of a transaction.")
 	f.StringSliceVar(&allocations, "allocate", nil, "Give an account units at the start: `ADDRESS=UNITS`. You can repeat it.")
 	return cmd
+}
+
+// keepGenesis says that a genesis file stays, if it is valid.
+func keepGenesis(c *cli, path string) error {
+	kept, err := readGenesis(path, c.in)
+	if err == nil {
+		c.out.printf("kept %s: chain %s\n", path, kept.ChainID)
+		printGenesisOrganisations(c.out, kept)
+	}
+	return err
 }
 
 // addValidators adds the validators to params, and what their consensus needs. It keeps what
@@ -241,7 +258,8 @@ func writeGenesis(c *cli, path string, params chain.Params) error {
 	if err := newfile.WriteFunc(path, 0o666, func(out io.Writer) error { return printJSON(out, params) }); err != nil {
 		return err
 	}
-	c.out.printf("wrote %s: chain %s, genesis %s\nCopy it to every machine, and start a node there:\n\n    lp2pnode --genesis %[4]s --data-dir DIR\n",
-		path, params.ChainID, genesisHash(params), shellQuote(path))
+	c.out.printf("wrote %s: chain %s, genesis %s\n", path, params.ChainID, genesisHash(params))
+	printGenesisOrganisations(c.out, params)
+	c.out.printf("Copy it to every machine, and start a node there:\n\n    lp2pnode --genesis %s --data-dir DIR\n", shellQuote(path))
 	return nil
 }

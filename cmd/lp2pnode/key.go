@@ -14,6 +14,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/keys"
 	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
@@ -101,6 +102,10 @@ func newKeyNew(k *keyring) *cobra.Command {
 		}
 		return show(k.cli, func(out *printer, e keys.Entry) {
 			k.printNewKey(out, e)
+			if params, err := readGenesis(filepath.Join(k.options.node.DataDir, node.GenesisFile), nil); err == nil && params.Organisations != nil {
+				out.printf("\nTo let this key write, send its organisation's administrator the output of\n\n    lp2pnode writer request ORGANISATION --key %s%s\n", e.Name, k.nodeFlags())
+				return
+			}
 			out.printf("\nTo let this key receive the rewards of a node, start the node with\n\n    lp2pnode --miner-address %s\n", e.Address)
 		})(k.store().Add(name, keys.Generate(), passphrase))
 	})
@@ -301,7 +306,7 @@ func (k *keyring) rewardsHint(ctx context.Context, api *client.Client) string {
 		return ""
 	}
 	account, err := api.Account(ctx, chain.Address(status.PeerID))
-	if err != nil || account.Balance == 0 {
+	if err != nil || account.Balance == 0 || hasOrganisations(ctx, api) { // there, the node's key only votes
 		return ""
 	}
 	if entry, err := k.choose(status.PeerID); err == nil {

@@ -103,7 +103,7 @@ LP2P_MINE, or a key in the --config file.`,
 	section("Run", newRun, newJoin, newInvite, newMember, newOpen, newDoctor, newLab)
 	section("Look", newStatus, newWatch, newBlocks, newBlock, newForks, newPeers, newPool, newTx, newAccount)
 	section("Record", newRecord, newReceipt, newVerify, newFind, newHistory, newWithdraw, newSend)
-	section("Keys", newKey)
+	section("Keys", newKey, newWriter, newOrganisation)
 	section("Maintain", newConfig, newGenesis, newValidator, newBackup, newRestore, newChain, newBan)
 	section("Help", newExplain, newVersion)
 	addDeprecated(c, root)

@@ -2,6 +2,7 @@ package main_test
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"regexp"
 	"slices"
@@ -20,6 +21,8 @@ type manual struct {
 	dir    string // in which everybody types; operators send each other the files there
 	values map[string]string
 	typed  map[string]bool
+
+	machines int
 }
 
 // organisation is a machine with its own home directory and ports.
@@ -65,6 +68,8 @@ func (m *manual) organisation(name string) *organisation {
 	}
 	m.t.Cleanup(o.kill)
 	o.address = strings.TrimSpace(o.types("consortium", "validator address"))
+	m.machines++
+	m.values[fmt.Sprint("ADMIN", m.machines)] = o.newKey("consortium", "admin")
 	m.values[strings.ToUpper(name)], m.values[name+".example.org"] = o.address, o.listen
 	return o
 }
@@ -72,6 +77,12 @@ func (m *manual) organisation(name string) *organisation {
 func (o *organisation) types(page, pattern string) string {
 	o.t.Helper()
 	return o.output(o.manual.line(page, pattern))
+}
+
+// newKey makes a key as a page does, but without the slow passphrase. It returns the address.
+func (o *organisation) newKey(page, name string) string {
+	o.t.Helper()
+	return regexp.MustCompile(`12D3KooW\w+`).FindString(o.output(o.manual.line(page, "key new "+name+"$") + " --no-passphrase"))
 }
 
 func (o *organisation) starts(page, pattern string, flags ...string) {

@@ -70,6 +70,9 @@ type recorder struct {
 
 func (r *recorder) run(ctx context.Context, file string) error {
 	info, err := os.Stat(file)
+	if err := r.checkWriter(ctx, info); err != nil {
+		return err
+	}
 	switch {
 	case r.isBatch(info):
 		return r.recordBatch(ctx, file)
@@ -88,6 +91,11 @@ func (r *recorder) run(ctx context.Context, file string) error {
 	case err == nil && info.IsDir():
 		return r.recordDirectory(ctx, file)
 	}
+	return r.recordInput(ctx, file, info, err)
+}
+
+// recordInput records a file, standard input or a text. info and err are from os.Stat of the file.
+func (r *recorder) recordInput(ctx context.Context, file string, info fs.FileInfo, err error) error {
 	var earlier *chain.Receipt
 	if r.receipt != "" {
 		if err := newfile.Check(r.receipt); err != nil {
@@ -127,7 +135,7 @@ func (r *recorder) recordOne(ctx context.Context, data, file string) error {
 	if tx != nil && tx.Reused {
 		fmt.Fprintln(r.err, "Your key has sent this file before. To make another record, pass --again.")
 		if hasSuccessor(ctx, r.node, tx.ID) {
-			fmt.Fprintln(r.err, "warning: your key has replaced or withdrawn that record")
+			fmt.Fprintln(r.err, "warning: "+cmp.Or(r.name, "your key")+" has replaced or withdrawn that record")
 		}
 	}
 	if r.receipt == "" || tx == nil {
@@ -188,7 +196,7 @@ func (r *recorder) continueSent(ctx context.Context, flag, which string) (err er
 	list := []*sent{}
 	for _, result := range results {
 		if result.Transaction != nil {
-			list = append(list, newSent(result))
+			list = append(list, r.newSent(result))
 		} else if !errors.Is(err, result.Err) {
 			fmt.Fprintln(r.err, printable(result.Err.Error()))
 		}

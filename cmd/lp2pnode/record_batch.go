@@ -71,7 +71,9 @@ func (r *recorder) recordBatch(ctx context.Context, path string) error {
 	if errors.Is(err, archive.ErrExists) || errors.Is(err, archive.ErrEmpty) {
 		return asUsage(err)
 	}
-	if result != nil {
+	if result != nil && errors.Is(err, client.ErrRevoked) {
+		line.note(fmt.Sprintf("The receipts in %s stay valid, but it can get no further one. Record the rest with a new key, into a new file.", r.receipt))
+	} else if result != nil {
 		line.note(fmt.Sprintf("%s has %s, but not all receipts yet. To get them, %s", r.receipt, count(result.Items, thing), r.howToFinish(path)))
 	}
 	return err
@@ -193,14 +195,17 @@ func (r *recorder) showBatch(ctx context.Context, result *archive.Result, thing,
 		return r.showf(answer, "%s has no lines yet\n", r.receipt)
 	}
 	tx := chain.NewTransaction(result.Receipt.Transaction)
-	answer.sent = newSent(client.Sent{State: client.SendRecorded, Transaction: tx, Reused: result.New == 0})
+	if r.name == "" && r.rules != nil { // a log has not called prepare
+		r.name, _ = r.rules.Organisation(result.Receipt) // "" after an error
+	}
+	answer.sent = r.newSent(client.Sent{State: client.SendRecorded, Transaction: tx, Reused: result.New == 0})
 	answer.Receipt = describeReceipt(ctx, r.node, r.receipt, result.Receipt)
 	if info, err := os.Stat(path); err == nil && (info.IsDir() || info.Mode().IsRegular()) {
 		answer.Receipt.recorded = path
 	}
 	return show(r.cli, func(out *printer, b recordedBatch) {
 		out.row("transaction", b.ID)
-		out.row("from", tx.From)
+		out.row("from", senderText(tx.From, b.Organisation))
 		out.row(thing+"s", fmt.Sprintf("%d (%d new)", b.Items, b.New))
 		out.row("state", b.State)
 		printReceiptFile(out, b.Receipt)

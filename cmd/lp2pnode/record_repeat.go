@@ -42,7 +42,7 @@ func (r *recorder) keepReceipt(ctx context.Context, earlier *chain.Receipt, data
 	if current.Header.Hash != earlier.Header.Hash {
 		return exists
 	}
-	result := newSent(client.Sent{State: client.SendRecorded, Transaction: tx, Reused: true})
+	result := r.newSent(client.Sent{State: client.SendRecorded, Transaction: tx, Reused: true})
 	result.Receipt = &receiptFile{File: r.receipt, Transaction: tx.ID(), Tip: earlier.Tip.Cursor(), Final: earlier.Finality != nil}
 	fmt.Fprintf(r.err, "Your key has sent this file before, and %s is its receipt.\n", printable(r.receipt))
 	return show(r.cli, printSent)(result, nil)

@@ -64,6 +64,7 @@ type sender struct {
 	waitBriefly bool   // without --wait, wait while validators make blocks final within seconds
 	once        bool   // see client.SendOptions
 	asNode      bool   // without --key, the node's own key signs
+	untilVoid   bool   // stop waiting for an order that the register no longer accepts
 
 	planned       int  // transactions of a job that calls sendAll several times
 	budgetChecked bool // by warnOfBudget
@@ -72,6 +73,7 @@ type sender struct {
 	rules   *chain.Rules   // set by prepare
 	key     keys.Key       // set by prepare
 	library *client.Sender // set by prepare
+	name    string         // the organisation of key, or ""; set by prepare
 }
 
 // withSender makes a command send transactions.
@@ -110,7 +112,7 @@ func (s *sender) sendAll(ctx context.Context, txs ...chain.Transaction) []client
 // conclude adds to the error of a result what the user can do.
 func (s *sender) conclude(ctx context.Context, r client.Sent) (tx *sent, err error) {
 	if r.Transaction != nil {
-		tx = newSent(r)
+		tx = s.newSent(r)
 	}
 	switch {
 	case r.Err == nil:
@@ -145,6 +147,13 @@ func (s *sender) prepare(ctx context.Context, t *chain.Transaction) (err error) 
 	}
 	if err := s.loadKey(ctx, t); err != nil {
 		return err
+	}
+	if s.rules.Params.Organisations != nil {
+		account, err := s.node.Account(ctx, s.key.Address())
+		if err != nil {
+			return err
+		}
+		s.name = account.Organisation
 	}
 	cfg := client.SenderConfig{Dir: s.outboxDir(), Genesis: s.rules.Genesis().Hash}
 	if s.fee != "" {
@@ -268,15 +277,17 @@ type sent struct {
 	Receipt     *receiptFile       `json:"receipt,omitempty"`
 	State       client.SendState   `json:"state"`
 	Reused      bool               `json:"reused,omitempty"`
+
+	Organisation string `json:"organisation,omitempty"` // of the sender
 }
 
-func newSent(r client.Sent) *sent {
-	return &sent{ID: r.Transaction.ID(), Transaction: client.Transaction{Transaction: r.Transaction}, State: r.State, Reused: r.Reused}
+func (s *sender) newSent(r client.Sent) *sent {
+	return &sent{ID: r.Transaction.ID(), Transaction: client.Transaction{Transaction: r.Transaction}, State: r.State, Reused: r.Reused, Organisation: s.name}
 }
 
 func printSent(out *printer, tx *sent) {
 	out.row("transaction", tx.ID)
-	printTransaction(out, tx.Transaction.Transaction)
+	printTransaction(out, tx.Transaction.Transaction, tx.Organisation)
 	if tx.State == client.SendPending {
 		out.row("state", "pending: the node has it, but it is not recorded yet")
 	} else {
@@ -301,14 +312,20 @@ func newAccount(c *cli) *cobra.Command {
 
 ADDRESS may also be the name of one of your keys. Without it, the command shows the account
 of your only key, or of the key named default. If you have no key, it shows the account that
-receives the rewards of the node.`,
+receives the rewards of the node.
+
+On a chain with organisations, it shows for which of them the key writes.`,
 		Example: "  lp2pnode account\n  lp2pnode account alice",
 	}, func(ctx context.Context, node *client.Client, args []string) error {
 		address, err := k.address(first(args))
-		if errors.Is(err, errNoKey) {
+		named := (err == nil || errors.Is(err, errNoKey)) && hasOrganisations(ctx, node)
+		switch {
+		case errors.Is(err, errNoKey) && !named:
 			return showRewards(ctx, c, node)
-		} else if err != nil {
+		case err != nil:
 			return err
+		case named:
+			return showWriterAccount(ctx, c, node, address)
 		}
 		return show(c, func(out *printer, a *client.Account) {
 			printAccount(out, a)
@@ -342,9 +359,31 @@ func showRewards(ctx context.Context, c *cli, node *client.Client) error {
 	})(node.Account(ctx, cmp.Or(status.Miner, own)))
 }
 
+// showWriterAccount shows an account of a chain with organisations, and why its key may not write.
+func showWriterAccount(ctx context.Context, c *cli, node *client.Client, address chain.Address) error {
+	return show(c, func(out *printer, a *client.Account) {
+		out.row("address", a.Address)
+		out.row("organisation", cmp.Or(a.Writer.Organisation, "none"))
+		if a.Writer.State != "" {
+			out.row("state", writerState(a.Writer))
+		}
+		if a.Balance > 0 {
+			out.row("balance", a.Balance)
+		}
+		printNonces(out, a)
+		if why := node.CheckWriter(ctx, address); brokenRule(why).Rule == chain.RuleWriter {
+			out.printf("\nThis key may not write: %s\n", why.Error())
+		}
+	})(node.Account(ctx, address))
+}
+
 func printAccount(out *printer, a *client.Account) {
 	out.row("address", a.Address)
 	out.row("balance", a.Balance)
+	printNonces(out, a)
+}
+
+func printNonces(out *printer, a *client.Account) {
 	out.row("nonce", a.Nonce)
 	out.row("next nonce", a.NextNonce)
 	out.row("pending", count(a.Pending, "transaction"))

@@ -15,7 +15,7 @@ const minBudgetWait = 5 * time.Second
 // warnOfBudget says once, before a job sends, that the budget for free records will make it wait.
 // txs are its first transactions, and the others of sender.planned are taken to be like them.
 func (s *sender) warnOfBudget(ctx context.Context, txs []chain.Transaction) {
-	if fee, _ := parseUnits(s.fee); fee > 0 || s.budgetChecked || len(txs) == 0 || txs[0].To == chain.RegisterAddress {
+	if fee, _ := parseUnits(s.fee); fee > 0 || s.budgetChecked || len(txs) == 0 || txs[0].To == chain.RegisterAddress || s.rules.Params.Organisations != nil {
 		return
 	}
 	s.budgetChecked = true

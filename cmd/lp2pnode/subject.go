@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -76,7 +77,8 @@ func newWithdraw(c *cli) *cobra.Command {
 		Use:   "withdraw NAME",
 		Short: "Record that your last record about a subject no longer holds.",
 		Long: `Record that your last record about a subject no longer holds. NAME is its subject, or the id of
-its transaction. You must sign with the key that signed the record.
+its transaction. You must sign with the key that signed the record, or with another key of its
+organisation.
 
 The record stays in the chain. lp2pnode find, history and verify then show that it is withdrawn.
 You can repeat the command, and record a new version later.`,
@@ -110,9 +112,49 @@ You can repeat the command, and record a new version later.`,
 	})
 }
 
-// lastWithdrawal returns the data of the key's last record about a subject if that is a withdrawal, or "".
+// lastRecord returns a page with the issuer's last record about a subject, or with none. The records
+// of a stolen key do not count.
+func (s *sender) lastRecord(ctx context.Context, subject string) (*client.RecordPage, error) {
+	q := client.RecordQuery{Subject: subject, From: s.key.Address(), Organisation: s.name, NewestFirst: true, Limit: 1}
+	for {
+		page, err := s.node.FindRecords(ctx, q)
+		if err != nil {
+			return nil, err
+		}
+		page.Records = slices.DeleteFunc(page.Records, func(r client.RecordEntry) bool { return r.Standing.Status == record.Stolen })
+		if len(page.Records) > 0 || page.Next == "" {
+			return page, nil
+		}
+		q.After, q.Limit = page.Next, 100
+	}
+}
+
+// checkIssuer returns an error unless the key may withdraw a transaction.
+func (s *sender) checkIssuer(ctx context.Context, named *chain.Transaction) error {
+	var status client.TxStatus
+	if s.rules.Params.Organisations != nil {
+		found, err := s.node.Transaction(ctx, named.ID())
+		if err != nil {
+			return err
+		}
+		status = *found
+	}
+	if own := s.key.Address(); named.From != own && (s.name == "" || status.Organisation != s.name) {
+		return fmt.Errorf("only its issuer can withdraw record %s: it is from %s, and your key is %s (pass --key)", named.ID().Short(), senderText(named.From, status.Organisation), senderText(own, s.name))
+	}
+	if status.Included == nil {
+		return nil
+	}
+	account, err := s.node.Account(ctx, named.From)
+	if err == nil && account.Writer.StolenAt(status.Included.Height) {
+		err = fmt.Errorf("record %s needs no withdrawal: its key is %s, so it does not hold", named.ID().Short(), writerState(account.Writer))
+	}
+	return err
+}
+
+// lastWithdrawal returns the data of the issuer's last record about a subject if that is a withdrawal, or "".
 func (s *sender) lastWithdrawal(ctx context.Context, subject string) string {
-	page, err := s.node.FindRecords(ctx, client.RecordQuery{Subject: subject, From: s.key.Address(), NewestFirst: true, Limit: 1})
+	page, err := s.lastRecord(ctx, subject)
 	if err != nil || len(page.Records) == 0 || !page.Records[0].Withdrawal {
 		return ""
 	}
@@ -123,14 +165,20 @@ func (s *sender) lastWithdrawal(ctx context.Context, subject string) string {
 // checkWithdrawal returns an error if a withdrawal would have no effect, or another than the user
 // expects. named is the transaction whose id the user gave, or nil.
 func (s *sender) checkWithdrawal(ctx context.Context, subject string, named *chain.Transaction) error {
-	own := s.key.Address()
-	if named != nil && named.From != own {
-		return fmt.Errorf("only its issuer can withdraw record %s: it is from %s, and your key is %s (pass --key)", named.ID().Short(), named.From, own)
+	if s.rules.Params.Organisations != nil && s.name == "" {
+		if err := s.node.CheckWriter(ctx, s.key.Address()); err != nil {
+			return err
+		}
+	}
+	if named != nil {
+		if err := s.checkIssuer(ctx, named); err != nil {
+			return err
+		}
 	}
 	if err := s.checkLastBatch(ctx, named); err != nil {
 		return err
 	}
-	page, err := s.node.FindRecords(ctx, client.RecordQuery{Subject: subject, From: own, NewestFirst: true, Limit: 1})
+	page, err := s.lastRecord(ctx, subject)
 	switch {
 	case errors.Is(err, client.ErrNoLookup) && named != nil:
 		return nil
@@ -145,7 +193,7 @@ func (s *sender) checkWithdrawal(ctx context.Context, subject string, named *cha
 	if page.Behind != "" {
 		advice += "; the node may lack it, because " + page.Behind
 	}
-	return fmt.Errorf("your key %s has no record about %q: %s", own, subject, advice)
+	return fmt.Errorf("%s has no record about %q: %s", cmp.Or(s.name, "your key "+string(s.key.Address())), subject, advice)
 }
 
 // checkLastBatch returns an error if named is a batch of a log that goes on. Only the last batch

@@ -102,18 +102,20 @@ func printTx(out *printer, s *client.TxStatus) {
 		out.row("reason", s.Detail)
 	}
 	if !s.Transaction.IsZero() {
-		printTransaction(out, s.Transaction.Transaction)
+		printTransaction(out, s.Transaction.Transaction, s.Organisation)
 	}
 }
 
-// printTransaction adds the fields of a transaction to a table.
-func printTransaction(out *printer, tx *chain.Transaction) {
-	out.row("from", tx.From)
+// printTransaction adds the fields of a transaction to a table. organisation is that of its sender, or "".
+func printTransaction(out *printer, tx *chain.Transaction, organisation string) {
+	out.row("from", senderText(tx.From, organisation))
 	if tx.To != "" {
 		out.row("to", tx.To)
 		out.row("amount", tx.Amount)
 	}
-	out.row("fee", tx.Fee)
+	if organisation == "" || tx.Fee > 0 {
+		out.row("fee", tx.Fee)
+	}
 	out.row("nonce", tx.Nonce)
 	if tx.Data != "" {
 		out.row("data", shorten(tx.Data, 400))
@@ -333,23 +335,31 @@ func newPool(c *cli) *cobra.Command {
 	}
 	cmd.Flags().IntVar(&limit, "limit", 20, "List at most `N` transactions, up to 1000.")
 	return c.withNode(c.withWide(cmd), func(ctx context.Context, node *client.Client, _ []string) error {
-		return show(c, printPool)(node.Pool(ctx, limit, 0))
+		return show(c, func(out *printer, p *client.Pool) { printPool(out, p, hasOrganisations(ctx, node)) })(node.Pool(ctx, limit, 0))
 	})
 }
 
-func printPool(out *printer, p *client.Pool) {
+// printPool shows a pool. named says that its chain has organisations.
+func printPool(out *printer, p *client.Pool, named bool) {
 	out.row("waiting", fmt.Sprintf("%s, %d bytes of memory", count(p.Count, "transaction"), p.Bytes))
-	out.row("lowest fee", fmt.Sprintf("%d per 1,000 bytes", p.MinFee))
+	if !named {
+		out.row("lowest fee", fmt.Sprintf("%d per 1,000 bytes", p.MinFee))
+	}
 	if len(p.Transactions) == 0 {
 		return
 	}
 	out.printf("\n")
 	out.row("TRANSACTION", "FROM", "NONCE", "TO", "AMOUNT", "FEE", "BYTES", "SEEN", "STATE").fit("BYTES", "NONCE")
+	var txs []*chain.Transaction
 	for _, e := range p.Transactions {
 		tx, state := e.Transaction, "ready"
 		if e.Waiting {
 			state = "waits for an earlier one"
 		}
-		out.row(e.ID, tx.From, tx.Nonce, cmp.Or(tx.To, "-"), tx.Amount, tx.Fee, len(tx.Raw()), ago(e.Seen), state)
+		out.row(e.ID, senderText(tx.From, e.Organisation), tx.Nonce, cmp.Or(tx.To, "-"), tx.Amount, tx.Fee, len(tx.Raw()), ago(e.Seen), state)
+		txs = append(txs, tx.Transaction)
+	}
+	if named {
+		dropUnitColumns(out, txs)
 	}
 }

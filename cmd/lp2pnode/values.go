@@ -40,7 +40,9 @@ func (e environment) cleaner(name string) (clean cleaner, known bool) {
 		return firstOf(cleanWord), true
 	case "HOST:PORT":
 		return firstOf(cleanOff, cleanTrimmed), true
-	case "NAME", "POSITION":
+	case "KEY|LINE":
+		return firstOf(cleanAddress, cleanTrimmed), true
+	case "NAME", "POSITION", "LINE":
 		return firstOf(cleanTrimmed), true
 	case "TEXT", "MESSAGE", "ITEM", "ITEM...":
 		return firstOf(), true
@@ -220,7 +222,7 @@ func (v cleanedValue) Set(s string) error {
 	return v.Value.Set(s)
 }
 
-// joinWrapped joins the words into which a shell has split a wrapped invitation, hash or address.
+// joinWrapped joins the words into which a shell has split a wrapped invitation, request, hash or address.
 func joinWrapped(names, args []string) []string {
 	if len(names) != 1 || len(args) < 2 || names[0] == "MESSAGE" || strings.Contains(names[0], "FILE") {
 		return args
@@ -228,7 +230,8 @@ func joinWrapped(names, args []string) []string {
 	joined := strings.Join(args, "")
 	_, notHash := input.Hash(joined)
 	_, notAddress := input.Address(joined)
-	if names[0] == "TOKEN" || notHash == nil || notAddress == nil {
+	isRequest := strings.HasSuffix(names[0], "LINE") && strings.Count(joined, ":") == 2
+	if names[0] == "TOKEN" || isRequest || notHash == nil || notAddress == nil {
 		return []string{joined}
 	}
 	return args

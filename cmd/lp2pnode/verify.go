@@ -28,12 +28,7 @@ type verifier struct {
 	askedNode  bool     // check has asked what became of the record
 }
 
-func newVerify(c *cli) *cobra.Command {
-	v := &verifier{cli: c}
-	cmd := &cobra.Command{
-		Use:   "verify [RECEIPT]",
-		Short: "Check a receipt, from a file or from standard input (-).",
-		Long: `Check that a record is in a chain, from its receipt and the hash of one block that you
+const aboutVerify = `Check that a record is in a chain, from its receipt and the hash of one block that you
 trust. With --trust HASH you need no node and no network. Without it, the command compares
 the hash with your own node, or with the one that --api names.
 
@@ -48,16 +43,26 @@ The first line is the verdict, and so is the exit status: 0 VALID, 1 NOT VALID, 
 YET. A node also says whether the issuer has replaced or withdrawn the record. Such a receipt is
 still VALID, unless you pass --current.
 
+On a chain with organisations, the first line names the one that wrote the record. A node also
+says whether it has reported the key as stolen for that time, which fails --current too.
+
 --html prints a web page that does the same in a browser without a network. The page knows the
 chain of your node and its latest blocks, the final ones if the chain has validators. So people who
-trust you have nothing to compare. With --genesis FILE it needs no node.`,
-		Example: "  lp2pnode verify report.json --file report.pdf\n  lp2pnode verify report.json --file report.pdf --trust HASH\n  lp2pnode verify report.json --genesis our-lab.json\n  lp2pnode verify --html > verify.html",
+trust you have nothing to compare. With --genesis FILE it needs no node.`
+
+func newVerify(c *cli) *cobra.Command {
+	v := &verifier{cli: c}
+	cmd := &cobra.Command{
+		Use:     "verify [RECEIPT]",
+		Short:   "Check a receipt, from a file or from standard input (-).",
+		Long:    aboutVerify,
+		Example: "  lp2pnode verify report.json --file report.pdf\n  lp2pnode verify report.json --file report.pdf --trust HASH\n  lp2pnode verify report.json --genesis our-lab.json\n  lp2pnode verify report.json --genesis union.json --from north\n  lp2pnode verify --html > verify.html",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case len(args) == 0 && (v.file != "" || v.from != "" || v.trust != "" || v.current || v.genesis != "" && !v.html):
 				return usagef("RECEIPT is missing; see lp2pnode verify --help")
 			case v.from == "" && cmd.Flags().Changed("from"):
-				return usagef("--from is empty: pass the address that must have signed the record")
+				return usagef("--from is empty: pass the address that must have signed the record, or its organisation")
 			case v.file == "" && cmd.Flags().Changed("file"):
 				return usagef("--file is empty: pass the file to compare with the recorded one")
 			case v.trust == "" && cmd.Flags().Changed("trust"):
@@ -75,10 +80,10 @@ trust you have nothing to compare. With --genesis FILE it needs no node.`,
 	}
 	cmd.Flags().StringVar(&v.trust, "trust", "", "`HASH` of the last block of the receipt, from somebody you trust.")
 	cmd.Flags().StringVar(&v.genesis, "genesis", "", "Genesis `FILE` of the chain.")
-	cmd.Flags().StringVar(&v.from, "from", "", "`ADDRESS` that must have signed the record.")
+	cmd.Flags().StringVar(&v.from, "from", "", "`ADDRESS` that must have signed the record, or name of the organisation that must have written it.")
 	cmd.Flags().StringSliceVar(&v.recoveries, "recovery", nil, "`HASH` of a recovery of the validators that you trust.")
 	cmd.Flags().StringVar(&v.file, "file", "", "`FILE` or directory to compare with the recorded one.")
-	cmd.Flags().BoolVar(&v.current, "current", false, "Demand that the record is neither replaced nor withdrawn, and that a log has no later batch. This asks a node.")
+	cmd.Flags().BoolVar(&v.current, "current", false, "Demand that the record is neither replaced nor withdrawn nor of a stolen key, and that a log has no later batch. This asks a node.")
 	cmd.Flags().BoolVar(&v.html, "html", false, "Print a web page that checks receipts.")
 	return c.withAPI(cmd)
 }
@@ -99,6 +104,8 @@ type verdict struct {
 	Final   bool          `json:"final"`         // validators have made the last block final
 	Signed  bool          `json:"signed"`        // the signature of the sender was checked, and is valid
 	Date    time.Time     `json:"date,omitzero"` // by which the record existed, if that is proved
+
+	Organisation string `json:"organisation,omitempty"` // for which the sender wrote, if that is proved
 
 	Status record.Status `json:"status,omitempty"` // whether the record still holds
 	Notice string        `json:"notice,omitempty"` // the same in words
@@ -176,7 +183,7 @@ func (v *verifier) parseFlags() (o record.Options, err error) {
 		o.Recoveries = append(o.Recoveries, hash)
 	}
 	if v.from != "" {
-		if o.From, err = chain.ParseAddress(v.from); err != nil {
+		if o.From, o.Organisation, err = input.Issuer(v.from); err != nil {
 			return o, usagef("--from: %w", err)
 		}
 	}
@@ -266,7 +273,7 @@ func askAboutBlock(ctx context.Context, node *client.Client, height uint64) (*re
 
 func (v *verifier) newVerdict(found record.Verdict) *verdict {
 	out := &verdict{Result: found.Result, Summary: found.Summary, Basis: found.Basis, Final: found.Final, Signed: found.Signed, Date: found.Date}
-	out.Status, out.Notice = found.Status, found.Notice
+	out.Status, out.Notice, out.Organisation = found.Status, found.Notice, found.Organisation
 	if found.Receipt != nil {
 		out.evidence = newEvidence(found.Receipt)
 	}
@@ -287,7 +294,7 @@ func printVerdict(out *printer, v *verdict) {
 	r := v.receipt
 	out.printf("\n")
 	out.row("transaction", v.Transaction)
-	printTransaction(out, &r.Transaction)
+	printTransaction(out, &r.Transaction, v.Organisation)
 	out.row("block", fmt.Sprintf("%d, %s", v.Height, v.Block))
 	out.row("position", fmt.Sprintf("transaction %d of %d in the block", r.TxIndex+1, r.TxCount))
 	out.row("block time", time.UnixMilli(int64(v.Timestamp)).UTC().Format("2006-01-02 15:04:05 UTC"))

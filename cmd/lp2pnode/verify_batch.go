@@ -134,13 +134,23 @@ func nextBatch(ctx context.Context, node *client.Client, batch *chain.Transactio
 			continue
 		}
 		if b, err := record.ParseBatch(s.Transaction.Data); err == nil && b.Previous == previous {
-			return m.ID, nil
+			return unlessStolen(ctx, node, m)
 		}
 	}
 	if len(mentions) == most {
 		return none, fmt.Errorf("%d or more other records mention the batch's hash %s", most, previous)
 	}
 	return none, nil
+}
+
+// unlessStolen returns the id of a record, or zero if its key was stolen at that time.
+func unlessStolen(ctx context.Context, node *client.Client, r client.Record) (none chain.Hash, err error) {
+	if r.Organisation != "" {
+		if account, err := node.Account(ctx, r.From); err != nil || account.Writer.StolenAt(r.Height) {
+			return none, err
+		}
+	}
+	return r.ID, nil
 }
 
 // printBatchVerdict prints the differences one by one, because there may be millions.

@@ -1,0 +1,312 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/input"
+)
+
+const aboutVotes = `
+
+The vote takes effect once validators with more than two thirds of the power have cast the same
+one. A validator has one open vote on organisations, so its next vote replaces this one.`
+
+func newOrganisation(c *cli) *cobra.Command {
+	return group(&cobra.Command{
+		Use:     "organisation",
+		Aliases: []string{"organization"},
+		Short:   "Show, admit and remove the organisations that may write.",
+		Long:    "Show, admit and remove the organisations that may write. docs/organisations.md explains them.",
+		Example: "  lp2pnode organisation list\n  lp2pnode organisation admit fifth:12D3KooW…:5f0c…",
+	}, newOrganisationList(c), newOrganisationAdmit(c), newOrganisationReplaceKey(c), newOrganisationRemove(c))
+}
+
+var errRemoved = errors.New("a name is never used again")
+
+// activeOrganisation returns the organisation with a typed name. If the validators have removed it,
+// there is also an error that matches errRemoved.
+func activeOrganisation(all *client.Organisations, text string) (client.Organisation, error) {
+	name, err := input.Organisation(text)
+	if err != nil {
+		return client.Organisation{}, usagef("NAME: %w", err)
+	}
+	i := slices.IndexFunc(all.Organisations, func(o client.Organisation) bool { return o.Name == name })
+	switch {
+	case i < 0:
+		return client.Organisation{}, fmt.Errorf("there is no organisation %s%s; lp2pnode organisation list shows them", name, similarOrganisation(all, name))
+	case all.Organisations[i].Administrator == "":
+		return all.Organisations[i], fmt.Errorf("the validators have removed %s, and %w", name, errRemoved)
+	}
+	return all.Organisations[i], nil
+}
+
+func similarOrganisation(all *client.Organisations, name string) string {
+	var names []string
+	for _, o := range all.Organisations {
+		names = append(names, o.Name)
+	}
+	return didYouMean(name, names)
+}
+
+// organisationReport is the JSON of organisation list.
+type organisationReport struct {
+	*client.Organisations
+	Votes []tally `json:"votes"` // the proposals, counted
+}
+
+// tally is how far a vote on an organisation is.
+type tally struct {
+	Organisation  string        `json:"organisation"`
+	Administrator chain.Address `json:"administrator,omitempty"` // absent in a vote to remove it
+	Power         uint64        `json:"power"`                   // of the validators that have voted
+	Missing       uint64        `json:"missing"`                 // power
+
+	text string
+}
+
+// countVotes counts the votes for a ballot. These include the vote of also, which may not be in a block yet.
+func countVotes(all *client.Organisations, v *client.Validators, b chain.OrganisationBallot, also chain.Address) tally {
+	t := tally{Organisation: b.Organisation, Administrator: b.Administrator}
+	var names []string
+	for _, one := range v.Validators {
+		if one.Address == also || openBallot(all, one.Address) == b {
+			t.Power += one.Power
+			names = append(names, cmp.Or(one.Name, string(one.Address)))
+		}
+	}
+	needed := v.Total()*2/3 + 1
+	t.Missing = needed - min(needed, t.Power)
+	t.text = fmt.Sprintf("%s: %d of %s, from %s; %d missing", ballotGoal(all, b), t.Power, count(needed, "needed vote"), strings.Join(names, ", "), t.Missing)
+	return t
+}
+
+// ballotGoal says what a ballot would change.
+func ballotGoal(all *client.Organisations, b chain.OrganisationBallot) string {
+	if b.Administrator == "" {
+		return "remove " + b.Organisation
+	} else if _, unknown := activeOrganisation(all, b.Organisation); unknown != nil {
+		return fmt.Sprintf("admit %s with the administration key %s", b.Organisation, b.Administrator)
+	}
+	return fmt.Sprintf("replace the administration key of %s by %s", b.Organisation, b.Administrator)
+}
+
+// openBallot returns the open vote of a validator, or the zero ballot.
+func openBallot(all *client.Organisations, voter chain.Address) (b chain.OrganisationBallot) {
+	for _, p := range all.Proposals {
+		if p.Voter == voter {
+			b = chain.OrganisationBallot{Administrator: p.Administrator, Organisation: p.Organisation}
+		}
+	}
+	return b
+}
+
+func newOrganisationList(c *cli) *cobra.Command {
+	return c.withNode(&cobra.Command{
+		Use:     "list",
+		Short:   "Show the organisations, their administration keys, and open votes.",
+		Example: "  lp2pnode organisation list",
+	}, func(ctx context.Context, node *client.Client, _ []string) error {
+		all, err := node.Organisations(ctx)
+		if err != nil {
+			return err
+		}
+		v, err := node.Validators(ctx)
+		if err != nil {
+			return err
+		}
+		report := organisationReport{all, []tally{}}
+		for _, p := range all.Proposals {
+			if t := countVotes(all, v, openBallot(all, p.Voter), ""); !slices.Contains(report.Votes, t) {
+				report.Votes = append(report.Votes, t)
+			}
+		}
+		return show(c, printOrganisations)(report, nil)
+	})
+}
+
+func printOrganisations(out *printer, r organisationReport) {
+	out.row("ORGANISATION", "ADMINISTRATION KEY")
+	for _, o := range r.Organisations.Organisations {
+		out.row(o.Name, cmp.Or(o.Administrator, "removed"))
+	}
+	for _, t := range r.Votes {
+		out.printf("\nOpen vote to %s.\n", t.text)
+	}
+}
+
+func newOrganisationAdmit(c *cli) *cobra.Command {
+	return c.withVote(&cobra.Command{
+		Use:   "admit LINE",
+		Short: "Vote to admit a new organisation.",
+		Long: `Vote to admit a new organisation. It makes its administration key, runs lp2pnode writer request
+with that key, and sends the line to the validators.` + aboutLine + aboutVotes,
+		Example: "  lp2pnode organisation admit fifth:12D3KooW…:5f0c…\n  lp2pnode organisation admit request.txt",
+	}, func(s *sender, all *client.Organisations, arg string) (chain.OrganisationBallot, string, error) {
+		q, err := s.readRequest(arg, "")
+		if err == nil {
+			if o, why := activeOrganisation(all, q.Organisation); errors.Is(why, errRemoved) {
+				err = fmt.Errorf("%w: ask for a line with another name", why)
+			} else if why == nil && o.Administrator != q.Key {
+				err = fmt.Errorf("the organisation %s exists already: ask for a line with another name; if it has lost its key, see lp2pnode organisation replace-key --help", o.Name)
+			}
+		}
+		return chain.OrganisationBallot{Administrator: q.Key, Organisation: q.Organisation}, chain.AdministratorOrder(q), err
+	})
+}
+
+func newOrganisationReplaceKey(c *cli) *cobra.Command {
+	return c.withVote(&cobra.Command{
+		Use:   "replace-key LINE",
+		Short: "Vote to replace the lost or stolen administration key of an organisation.",
+		Long: `Vote to replace the lost or stolen administration key of an organisation. It makes a new key,
+runs lp2pnode writer request with that key, and sends the line to the validators. The old key is
+then retired, and the writers stay.` + aboutLine + aboutVotes,
+		Example: "  lp2pnode organisation replace-key north:12D3KooW…:5f0c…\n  lp2pnode organisation replace-key request.txt",
+	}, func(s *sender, all *client.Organisations, arg string) (chain.OrganisationBallot, string, error) {
+		q, err := s.readRequest(arg, "")
+		if err == nil {
+			if _, err = activeOrganisation(all, q.Organisation); err != nil && !errors.Is(err, errRemoved) {
+				err = fmt.Errorf("%w, and lp2pnode organisation admit adds one", err)
+			}
+		}
+		return chain.OrganisationBallot{Administrator: q.Key, Organisation: q.Organisation}, chain.AdministratorOrder(q), err
+	})
+}
+
+func newOrganisationRemove(c *cli) *cobra.Command {
+	return c.withVote(&cobra.Command{
+		Use:   "remove NAME",
+		Short: "Vote to remove an organisation for ever.",
+		Long: `Vote to remove an organisation for ever. None of its keys writes afterwards, and nobody can use
+its name again. Its records and their receipts keep the name. If it runs a validator, remove that
+with lp2pnode validator propose.` + aboutVotes,
+		Example: "  lp2pnode organisation remove fifth",
+	}, func(_ *sender, all *client.Organisations, arg string) (chain.OrganisationBallot, string, error) {
+		o, err := activeOrganisation(all, arg)
+		if errors.Is(err, errRemoved) {
+			err = nil
+		}
+		return chain.OrganisationBallot{Organisation: o.Name}, chain.RemoveOrganisationOrder(o.Name), err
+	})
+}
+
+// withVote makes a command send a validator's vote. parse returns its ballot and order.
+func (c *cli) withVote(cmd *cobra.Command, parse func(*sender, *client.Organisations, string) (chain.OrganisationBallot, string, error)) *cobra.Command {
+	return withoutFee(c.withOrder(cmd, func(ctx context.Context, s *sender, arg string) error {
+		all, err := s.beginOrder(ctx, cmd)
+		if err != nil {
+			return err
+		}
+		b, order, err := parse(s, all, arg)
+		if err != nil {
+			return err
+		}
+		return (&vote{sender: s, ballot: b, all: all}).cast(ctx, order)
+	}))
+}
+
+// vote is a vote that the command casts.
+type vote struct {
+	*sender
+	ballot     chain.OrganisationBallot
+	all        *client.Organisations
+	validators *client.Validators
+	order      *sent // nil if none was needed
+}
+
+func (v *vote) isDecided() bool {
+	return slices.Contains(v.all.Organisations, client.Organisation{Name: v.ballot.Organisation, Administrator: v.ballot.Administrator})
+}
+
+func (v *vote) isCounted() bool {
+	return v.isDecided() || openBallot(v.all, v.key.Address()) == v.ballot
+}
+
+// cast sends the order, unless the vote is decided or the validator has cast it before.
+func (v *vote) cast(ctx context.Context, order string) (err error) {
+	if v.isDecided() {
+		return v.show()
+	}
+	if err := v.check(ctx); err != nil {
+		return err
+	}
+	if v.isCounted() {
+		return v.show()
+	}
+	if open := openBallot(v.all, v.key.Address()); open.Organisation != "" {
+		fmt.Fprintf(v.keys.err, "warning: this replaces your open vote to %s\n", ballotGoal(v.all, open))
+	}
+	v.order, err = v.sendOrder(ctx, order, func() (bool, error) {
+		now, err := v.node.Organisations(ctx)
+		if err == nil {
+			v.all = now
+		}
+		return v.isCounted(), err
+	})
+	if err != nil {
+		return err
+	}
+	return v.show()
+}
+
+// check loads the key and the validators, and says why the vote cannot count.
+func (v *vote) check(ctx context.Context) (err error) {
+	if key := v.ballot.Administrator; key != "" {
+		account, err := v.node.Account(ctx, key)
+		if err != nil {
+			return err
+		}
+		// If it is the administrator, the last vote has arrived just now.
+		if w := account.Writer; w.State != chain.WriterAdministrator || w.Organisation != v.ballot.Organisation {
+			if err := checkNewKey(key, w, v.ballot.Organisation); err != nil {
+				return err
+			}
+		}
+	}
+	if err := v.prepare(ctx, &chain.Transaction{To: chain.RegisterAddress}); err != nil {
+		return err
+	}
+	if v.validators, err = v.node.Validators(ctx); err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(v.validators.Validators, func(one client.Validator) bool { return one.Address == v.key.Address() }) {
+		return fmt.Errorf("only validators vote, and %s is none: run the command on the machine of a validator, without --key", v.key.Address())
+	}
+	return nil
+}
+
+func (v *vote) show() error {
+	b := v.ballot
+	answer := struct {
+		tally
+		Decided bool  `json:"decided"`
+		Order   *sent `json:"order,omitempty"` // absent if none was needed
+	}{tally{Organisation: b.Organisation, Administrator: b.Administrator}, v.isDecided(), v.order}
+	if answer.Decided {
+		begin, result := "The vote has taken effect", fmt.Sprintf("%s is an organisation with the administration key %s", b.Organisation, b.Administrator)
+		if b.Administrator == "" {
+			result = b.Organisation + " is removed"
+		}
+		if v.order == nil {
+			begin = "The validators have decided already, so your vote is not needed"
+		}
+		return v.keys.showf(answer, "%s: %s.\n", begin, result)
+	}
+	answer.tally = countVotes(v.all, v.validators, b, v.key.Address())
+	switch {
+	case v.order == nil:
+		return v.keys.showf(answer, "You have voted already to %s.\n", answer.text)
+	case !v.isCounted():
+		return v.keys.showf(answer, "You vote to %s.\nYour vote is pending. lp2pnode organisation list shows it once a block has it.\n", answer.text)
+	}
+	return v.keys.showf(answer, "You vote to %s.\n", answer.text)
+}

@@ -1,0 +1,296 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/input"
+)
+
+func newWriter(c *cli) *cobra.Command {
+	return group(&cobra.Command{
+		Use:     "writer",
+		Short:   "Show, add and revoke the keys that write for an organisation.",
+		Long:    "Show, add and revoke the keys that write for an organisation. docs/organisations.md explains them.",
+		Example: "  lp2pnode writer add archive --key admin\n  lp2pnode writer list",
+	}, newWriterRequest(c), newWriterAdd(c), newWriterRevoke(c), newWriterList(c))
+}
+
+// withAdministrator makes a command send an order of an administration key.
+func (c *cli) withAdministrator(cmd *cobra.Command, run func(ctx context.Context, s *sender, all *client.Organisations, arg string) error) *cobra.Command {
+	c.withSender(cmd, func(ctx context.Context, s *sender, args []string) error {
+		all, err := s.beginOrder(ctx, cmd)
+		if err != nil {
+			return err
+		}
+		return run(ctx, s, all, args[0])
+	})
+	cmd.Flags().Lookup("key").Usage = "Sign with the administration key of this `NAME` or address. Without it, signs with the one that you have."
+	return withoutFee(cmd)
+}
+
+// chooseAdministrator sets the key that signs, and returns its organisation. That is the named one,
+// unless name is "".
+func (s *sender) chooseAdministrator(all *client.Organisations, name string) (string, error) {
+	candidates := all.Organisations
+	if name != "" {
+		o, err := activeOrganisation(all, name)
+		if err != nil {
+			return "", err
+		}
+		candidates = []client.Organisation{o}
+	}
+	entries, _ := s.keys.store().List()
+	if s.keyName != "" {
+		entry, err := s.keys.choose(s.keyName)
+		if err != nil {
+			return "", err
+		}
+		entries = append(entries[:0], entry)
+	}
+	var own []client.Organisation
+	for _, o := range candidates {
+		for _, e := range entries {
+			if e.Address == o.Administrator && !slices.Contains(own, o) {
+				own = append(own, o)
+			}
+		}
+	}
+	wanted := "an administration key (lp2pnode organisation list shows them)"
+	if name != "" {
+		wanted = fmt.Sprintf("the administration key of %s, which is %s", name, candidates[0].Administrator)
+	}
+	switch {
+	case len(own) > 1:
+		return "", usagef("you have the administration keys of %s and %s: choose one with --key", own[0].Name, own[1].Name)
+	case len(own) == 0 && s.keyName != "":
+		return "", fmt.Errorf("--key %s is not %s", s.keyName, wanted)
+	case len(own) == 0:
+		return "", fmt.Errorf("no key in %s is %s: run the command where that key is", s.keys.store().Dir(), wanted)
+	}
+	s.keyName = string(own[0].Administrator)
+	return own[0].Name, nil
+}
+
+// writerChange is the JSON of writer add and writer revoke.
+type writerChange struct {
+	client.WriterEntry       // at the node's tip
+	Done               bool  `json:"done"`            // the tip has the change
+	Order              *sent `json:"order,omitempty"` // absent if none was needed
+}
+
+// changeWriter sends an order unless the key has the state that done wants. goal says what the key
+// is then. order is called only if one is needed.
+func (s *sender) changeWriter(ctx context.Context, key chain.Address, goal string, done func(chain.Writer) bool, order func(chain.Writer) (string, error)) error {
+	answer := writerChange{WriterEntry: client.WriterEntry{Address: key}}
+	look := func() (bool, error) {
+		account, err := s.node.Account(ctx, key)
+		if err == nil {
+			answer.Writer, answer.Done = account.Writer, done(account.Writer)
+		}
+		return answer.Done, err
+	}
+	if already, err := look(); err != nil {
+		return err
+	} else if already {
+		return s.keys.showf(&answer, "Nothing was sent: %s is already %s.\n", key, goal)
+	}
+	data, err := order(answer.Writer)
+	if err != nil {
+		return err
+	}
+	if answer.Order, err = s.sendOrder(ctx, data, look); err != nil {
+		return err
+	}
+	if !answer.Done {
+		return s.keys.showf(&answer, "The order is pending. Once a block has it, %s is %s.\nTo wait for that: lp2pnode tx %s --wait final%s\n", key, goal, answer.Order.ID, s.keys.nodeFlags())
+	}
+	return s.keys.showf(&answer, "%s is now %s.\n", key, goal)
+}
+
+func newWriterAdd(c *cli) *cobra.Command {
+	return c.withAdministrator(&cobra.Command{
+		Use:   "add KEY|LINE",
+		Short: "Let a key write for your organisation.",
+		Long: `Let a key write for your organisation. KEY is the name or address of one of your keys. Both
+that key and the administration key sign then.
+
+If the key is on another machine, its holder runs lp2pnode writer request and sends you the line.` + aboutLine,
+		Example: "  lp2pnode writer add archive --key admin\n  lp2pnode writer add north:12D3KooW…:5f0c… --key admin\n  lp2pnode writer add request.txt --key admin",
+	}, func(ctx context.Context, s *sender, all *client.Organisations, arg string) (err error) {
+		var q chain.WriterRequest
+		local, notLocal := s.keys.choose(cmp.Or(arg, "-"))
+		if notLocal == nil {
+			q.Key = local.Address
+		} else if q.Key, err = chain.ParseAddress(arg); err != nil {
+			if q, err = s.readRequest(arg, "the name of one of your keys, "); err != nil {
+				return err
+			}
+		}
+		name, err := s.chooseAdministrator(all, q.Organisation)
+		if err != nil {
+			return err
+		}
+		writes := func(w chain.Writer) bool {
+			return w.Organisation == name && (w.State == chain.WriterActive || w.State == chain.WriterAdministrator)
+		}
+		return s.changeWriter(ctx, q.Key, "a writer of "+name, writes, func(w chain.Writer) (string, error) {
+			switch err := checkNewKey(q.Key, w, name); {
+			case err != nil:
+				return "", err
+			case notLocal == nil:
+				key, err := s.keys.unlock(ctx, local)
+				if err != nil {
+					return "", err
+				}
+				q = s.rules.SignWriterRequest(name, key.Private().Seed())
+			case q.Organisation == "":
+				return "", usagef("%s is not one of your keys, and a key has to agree: ask its holder to run lp2pnode writer request %s --key %[1]s, and pass the line that it prints", q.Key, name)
+			}
+			return chain.AddWriterOrder(q), nil
+		})
+	})
+}
+
+// checkNewKey says what to do if a key cannot join an organisation any more.
+func checkNewKey(key chain.Address, w chain.Writer, name string) error {
+	if w.Organisation == "" || w.Organisation == name && w.State == chain.WriterProposed {
+		return nil
+	}
+	return fmt.Errorf("%s belongs to %s (%s), and a key is admitted only once: make a new one with lp2pnode key new NAME", key, w.Organisation, writerState(w))
+}
+
+func newWriterRevoke(c *cli) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "revoke KEY",
+		Short: "Stop a key of your organisation from writing, for ever.",
+		Long: `Stop a key of your organisation from writing, for ever. KEY is its address, or the name of one
+of your keys. The key is then "retired", and its records still hold.
+
+With --stolen-since, the key is "stolen since block N". Nodes then mark its records from that
+block on, and these replace and withdraw nothing. If you do not know the block, choose an early one.
+
+To correct a revocation, run the command again with another block, or without --stolen-since.`,
+		Example: "  lp2pnode writer revoke archive --key admin\n  lp2pnode writer revoke 12D3KooW… --stolen-since 1200 --key admin",
+	}
+	block := cmd.Flags().String("stolen-since", "", "Height or hash of the first `BLOCK` in which a thief may have written.")
+	return c.withAdministrator(cmd, func(ctx context.Context, s *sender, all *client.Organisations, arg string) error {
+		if arg == "" {
+			return usagef("KEY is empty: pass an address from lp2pnode writer list")
+		}
+		key, err := s.keys.address(arg)
+		if err != nil {
+			return err
+		}
+		want := chain.Writer{State: chain.WriterRetired}
+		if cmd.Flags().Changed("stolen-since") {
+			want.State = chain.WriterStolen
+			if want.StolenSince, err = parseStolenSince(ctx, s.node, *block); err != nil {
+				return err
+			}
+		}
+		revoked := func(w chain.Writer) bool { return w.State == want.State && w.StolenSince == want.StolenSince }
+		return s.changeWriter(ctx, key, writerState(want), revoked, func(w chain.Writer) (string, error) {
+			if w.Name() == "" {
+				return "", fmt.Errorf("%s writes for no organisation, so there is nothing to revoke; lp2pnode writer list shows the keys", key)
+			} else if w.State == chain.WriterAdministrator {
+				return "", fmt.Errorf("%s is the administration key of %s, which only the validators replace; see lp2pnode organisation replace-key --help", key, w.Organisation)
+			}
+			_, err := s.chooseAdministrator(all, w.Organisation)
+			if err == nil && w.State == chain.WriterStolen && (want.StolenSince == 0 || want.StolenSince > w.StolenSince) {
+				fmt.Fprintf(c.err, "warning: the key was %s, so records that were in doubt will hold again; to undo this, pass --stolen-since %d\n", writerState(w), w.StolenSince)
+			}
+			return chain.RevokeWriterOrder(key, want.StolenSince), err
+		})
+	})
+}
+
+// parseStolenSince returns the height of --stolen-since.
+func parseStolenSince(ctx context.Context, node *client.Client, text string) (uint64, error) {
+	height, err := input.Height(text)
+	if hash, notHash := input.Hash(text); notHash == nil {
+		b, err := node.Block(ctx, hash.String())
+		if err != nil {
+			return 0, fmt.Errorf("--stolen-since: %w", err)
+		}
+		height = b.Height
+	} else if err != nil {
+		return 0, usagef("--stolen-since: want the height or the hash of a block, got %.80q; lp2pnode blocks shows their times", text)
+	}
+	status, err := node.Status(ctx)
+	if err == nil && (height == 0 || height > status.Height+1) {
+		err = usagef("--stolen-since: want a height from 1 to %d, which is the next block, got %d", status.Height+1, height)
+	}
+	return height, err
+}
+
+func newWriterList(c *cli) *cobra.Command {
+	k := &keyring{cli: c}
+	return c.withNode(&cobra.Command{
+		Use:     "list [NAME]",
+		Short:   "Show the keys that an organisation has or had. Without NAME, shows those of all.",
+		Example: "  lp2pnode writer list\n  lp2pnode writer list north --json",
+	}, func(ctx context.Context, node *client.Client, args []string) error {
+		all, err := node.Organisations(ctx)
+		if err != nil {
+			return err
+		}
+		if len(args) > 0 {
+			o, err := activeOrganisation(all, args[0])
+			if err != nil && !errors.Is(err, errRemoved) {
+				return err
+			}
+			all.Organisations = []client.Organisation{o}
+		}
+		list := []listedWriter{}
+		for _, o := range all.Organisations {
+			for w, err := range node.Writers(ctx, o.Name) {
+				if err != nil {
+					return err
+				}
+				list = append(list, listedWriter{w, o.Administrator == ""})
+			}
+		}
+		return show(c, k.printWriters)(list, nil)
+	})
+}
+
+// listedWriter is the JSON of a key in writer list.
+type listedWriter struct {
+	client.WriterEntry
+	Removed bool `json:"removed,omitempty"` // its organisation is removed, so it does not write
+}
+
+func (k *keyring) printWriters(out *printer, list []listedWriter) {
+	own := map[chain.Address]string{}
+	entries, _ := k.store().List()
+	for _, e := range entries {
+		own[e.Address] = e.Name
+	}
+	out.row("ORGANISATION", "ADDRESS", "YOUR KEY", "ADDED", "REVOKED", "STATE") // not shortened: writer revoke needs the address
+	for _, w := range list {
+		revoked, state := "-", writerState(w.Writer)
+		if w.Revoked > 0 {
+			revoked = fmt.Sprint(w.Revoked)
+		}
+		if w.Removed {
+			state += ", organisation removed"
+		}
+		out.row(w.Organisation, w.Address, cmp.Or(own[w.Address], "-"), w.Added, revoked, state)
+	}
+}
+
+// writerState shows what a key may do.
+func writerState(w chain.Writer) string {
+	if w.State == chain.WriterStolen {
+		return fmt.Sprintf("stolen since block %d", w.StolenSince)
+	}
+	return string(w.State)
+}

@@ -1,0 +1,160 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/input"
+)
+
+const aboutLine = `
+
+LINE is that line, a file that has it, or - for standard input. A mail program may have wrapped or
+quoted it. Anybody can make such a line for a key of their own, so check who has sent it.`
+
+// printedRequest is the JSON of writer request.
+type printedRequest struct {
+	Line         string        `json:"line"`
+	Organisation string        `json:"organisation"`
+	Address      chain.Address `json:"address"`
+}
+
+func newWriterRequest(c *cli) *cobra.Command {
+	k := &keyring{cli: c}
+	cmd := &cobra.Command{
+		Use:   "request NAME",
+		Short: "Print the line with which your key asks to write for an organisation.",
+		Long: `Print the line with which your key asks to write for the organisation NAME. The line is no
+secret. Send it to the organisation's administrator, who runs lp2pnode writer add.
+
+If the key is to become the administration key of NAME, send the line to the validators. They run
+lp2pnode organisation admit, or lp2pnode organisation replace-key.
+
+The line is valid on one chain. With --genesis, the command needs no node.`,
+		Example: "  lp2pnode writer request north --key sensor\n  lp2pnode writer request fifth --key admin --genesis union.json",
+	}
+	keyName := cmd.Flags().String("key", "", "Sign with the key of this `NAME` or address. Without it, signs with your only key, or with default.")
+	c.withSettings(c.withAPI(k.withPassphrase(cmd)), func(ctx context.Context, args []string) error {
+		name, err := input.Organisation(args[0])
+		if err != nil {
+			return usagef("NAME: %w", err)
+		}
+		entry, err := k.choose(*keyName)
+		if err != nil {
+			return err
+		}
+		rules, advice, err := c.prepareRequest(ctx, name, entry.Address)
+		if err != nil {
+			return err
+		}
+		key, err := k.unlock(ctx, entry)
+		if err != nil {
+			return err
+		}
+		line := rules.SignWriterRequest(name, key.Private().Seed()).String()
+		if err = c.showf(printedRequest{line, name, entry.Address}, "%s\n", line); err == nil && !c.json {
+			fmt.Fprintln(c.err, advice)
+		}
+		return err
+	}, "data-dir", "genesis")
+	cmd.Flags().Lookup("genesis").Usage = "Genesis file of the chain. With it, the command asks no node."
+	return cmd
+}
+
+// prepareRequest returns the chain of a request, and to whom the user has to send it. A node also
+// knows if the request is in vain.
+func (c *cli) prepareRequest(ctx context.Context, name string, key chain.Address) (_ *chain.Rules, advice string, err error) {
+	advice = fmt.Sprintf("Send this line to the administrator of %s, or to the validators if this is to be its administration key.", name)
+	if params := c.options.node.Params; c.options.genesisFile != "" {
+		if params.Organisations == nil {
+			return nil, "", fmt.Errorf("chain %s has no organisations, so every key may write", params.ChainID)
+		}
+		rules, err := chain.NewRules(params)
+		return rules, advice, err
+	}
+	node, err := c.options.client()
+	if err != nil {
+		return nil, "", fmt.Errorf("%w; without a node, pass --genesis FILE", err)
+	}
+	params, err := node.Genesis(ctx)
+	if err != nil {
+		return nil, "", fmt.Errorf("%w; without a node, pass --genesis FILE", err)
+	}
+	all, err := node.Organisations(ctx)
+	if err != nil {
+		return nil, "", err
+	}
+	if _, err := activeOrganisation(all, name); errors.Is(err, errRemoved) {
+		return nil, "", err
+	} else if err != nil {
+		advice = fmt.Sprintf("There is no organisation %s yet%s. To have it admitted with this administration key, send the line to the validators.", name, similarOrganisation(all, name))
+	}
+	account, err := node.Account(ctx, key)
+	if err != nil {
+		return nil, "", err
+	}
+	if w := account.Writer; w.Name() == name && w.Revoked == 0 {
+		advice = fmt.Sprintf("This key writes for %s already, so nobody needs the line.", name)
+	} else if err := checkNewKey(key, w, name); err != nil {
+		return nil, "", err
+	}
+	rules, err := chain.NewRules(*params)
+	return rules, advice, err
+}
+
+// maxMailBytes limits a file that has a request.
+const maxMailBytes = 1 << 20
+
+// readRequest reads the argument LINE, and checks its signature. others begins the list of what the
+// argument may be.
+func (s *sender) readRequest(arg, others string) (q chain.WriterRequest, err error) {
+	text, where := arg, "LINE"
+	path, _ := s.keys.env.cleanPath(arg)
+	if _, missing := os.Stat(path); arg == "-" || missing == nil {
+		raw, err := readInput(path, s.keys.in, maxMailBytes)
+		if err != nil {
+			return q, asUsage(err)
+		}
+		if text, where = string(raw), arg; arg == "-" {
+			where = "standard input"
+		}
+	} else if !strings.Contains(arg, ":") {
+		return q, usagef("want %sthe line that lp2pnode writer request prints, or a file that has it; got %.60q", others, arg)
+	}
+	if q, err = findRequest(text); err != nil {
+		return q, usagef("%s: %w", where, err)
+	}
+	if err := q.Verify(s.rules.Genesis().Hash); err != nil {
+		return q, usagef("%s: %w: the line was changed, or made for another chain than %s; ask for a new one", where, err, s.rules.Params.ChainID)
+	}
+	return q, nil
+}
+
+var (
+	mailQuote     = regexp.MustCompile(`(?m)^[ \t>]+`)
+	requestInMail = regexp.MustCompile(`[a-z0-9.-]+:\s*(\w\s*){52}:(\s*[0-9a-f]){128}`)
+)
+
+// findRequest returns the request of a text, which may be a whole mail.
+func findRequest(text string) (chain.WriterRequest, error) {
+	text = mailQuote.ReplaceAllString(text, "")
+	var lines []string
+	for _, line := range requestInMail.FindAllString(text, -1) {
+		lines = append(lines, input.Token(line))
+	}
+	switch lines = slices.Compact(lines); len(lines) {
+	case 0:
+		return input.WriterRequest(text) // it says what is wrong
+	case 1:
+		return chain.ParseWriterRequest(lines[0])
+	}
+	return chain.WriterRequest{}, errors.New("it has several requests: pass one at a time")
+}
