@@ -6,8 +6,10 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 
+	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
@@ -55,6 +57,20 @@ func allCast(command string, voters []*organisation) {
 	voters[0].catchesUp(voters[3])
 }
 
+// castAtOnce lets validators vote at the same time. The command of a vote that comes too late ends well too.
+func castAtOnce(command string, voters []*organisation) {
+	t, line := voters[0].t, voters[0].manual.line("organisations", command)+" --wait"
+	var votes sync.WaitGroup
+	for _, o := range voters {
+		votes.Go(func() {
+			if out, err := o.shell(t.Context(), line).CombinedOutput(); err != nil {
+				t.Errorf("%s: %v\n%s", line, err, out)
+			}
+		})
+	}
+	votes.Wait()
+}
+
 // startConsortium follows the tutorial up to its first receipt, with faster blocks.
 func startConsortium(t *testing.T) (*manual, []*organisation) {
 	m := &manual{t: t, dir: t.TempDir(), values: map[string]string{}, typed: map[string]bool{}}
@@ -76,19 +92,28 @@ func startConsortium(t *testing.T) (*manual, []*organisation) {
 	return m, all
 }
 
-// TestLifeOfOrganisationsAsWritten follows the tutorial and docs/organisations.md with four validators.
-func TestLifeOfOrganisationsAsWritten(t *testing.T) {
-	tier.Need(t, tier.Processes)
-	t.Parallel() // it mostly waits
-	m, all := startConsortium(t)
-	north := all[0]
-
-	t.Log("a fifth organisation is admitted, and writes through the node of north")
+// admitFifth admits an organisation without a node, which writes through that of the first validator.
+func admitFifth(m *manual, all []*organisation) *organisation {
+	m.t.Helper()
 	fifth := m.organisation("fifth")
-	fifth.env[len(fifth.env)-1] = north.env[len(north.env)-1]
+	fifth.env[len(fifth.env)-1] = all[0].env[len(all[0].env)-1]
 	m.values["LINE"] = strings.TrimSpace(fifth.types("organisations", "writer request fifth"))
 	allCast("organisation admit", all)
 	fifth.output("lp2pnode record --text hello --receipt fifth.json")
+	return fifth
+}
+
+func TestTutorialAdmitsAFifthOrganisation(t *testing.T) {
+	tier.Need(t, tier.Processes)
+	t.Parallel() // it mostly waits
+	admitFifth(startConsortium(t)).says("lp2pnode verify fifth.json", 0, "^VALID: .*, from fifth\n")
+}
+
+// TestLifeOfOrganisationsAsWritten follows the tutorial and docs/organisations.md with four validators.
+func TestLifeOfOrganisationsAsWritten(t *testing.T) {
+	tier.Need(t, tier.Long)
+	m, all := startConsortium(t)
+	north, fifth := all[0], admitFifth(m, all)
 
 	t.Log("north changes a key")
 	north.output("lp2pnode record --text v1 --subject plan --key archive")
@@ -116,7 +141,10 @@ func TestLifeOfOrganisationsAsWritten(t *testing.T) {
 	north.follows("writer list north", `(?s) admin .* retired\n.* archive .* retired\n.* archive-2 .* writer\n.* stolen since block \d+\n.* admin-2 .* administrator\n$`)
 
 	t.Log("the fifth organisation is removed")
-	allCast("organisation remove", all)
+	castAtOnce("organisation remove", all)
+	north.awaits("the removal", func(*client.Validators) bool {
+		return strings.Contains(north.output("lp2pnode organisation list"), "removed")
+	})
 	fifth.says("lp2pnode record --text again", 1, "which the validators have removed")
 	north.follows("writer list$", "fifth .*organisation removed")
 

@@ -265,11 +265,8 @@ func (v *vote) check(ctx context.Context) (err error) {
 		if err != nil {
 			return err
 		}
-		// If it is the administrator, the last vote has arrived just now.
-		if w := account.Writer; w.State != chain.WriterAdministrator || w.Organisation != v.ballot.Organisation {
-			if err := checkNewKey(key, w, v.ballot.Organisation); err != nil {
-				return err
-			}
+		if err := checkCandidate(account, v.ballot.Organisation); err != nil {
+			return err
 		}
 	}
 	if err := v.prepare(ctx, &chain.Transaction{To: chain.RegisterAddress}); err != nil {
@@ -282,6 +279,15 @@ func (v *vote) check(ctx context.Context) (err error) {
 		return fmt.Errorf("only validators vote, and %s is none: run the command on the machine of a validator, without --key", v.key.Address())
 	}
 	return nil
+}
+
+// checkCandidate says what to do if a key cannot become the administration key of an organisation.
+// A key of that organisation can, if it has never written (protocol §12.11).
+func checkCandidate(key *client.Account, name string) error {
+	if w := key.Writer; w.Organisation == name && (key.Nonce == 0 || w.State == chain.WriterAdministrator) {
+		return nil
+	}
+	return checkNewKey(key.Address, key.Writer, name)
 }
 
 func (v *vote) show() error {

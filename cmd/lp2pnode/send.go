@@ -287,7 +287,7 @@ func (s *sender) newSent(r client.Sent) *sent {
 
 func printSent(out *printer, tx *sent) {
 	out.row("transaction", tx.ID)
-	printTransaction(out, tx.Transaction.Transaction, tx.Organisation)
+	printTransaction(out, tx.Transaction.Transaction, tx.Organisation, tx.Organisation != "")
 	if tx.State == client.SendPending {
 		out.row("state", "pending: the node has it, but it is not recorded yet")
 	} else {

@@ -47,7 +47,8 @@ command fails if the transaction is replaced or expires, and if the node does no
 		} else {
 			status, err = node.Transaction(ctx, id)
 		}
-		if err := show(c, printTx)(status, err); err != nil || status.State != client.StateUnknown {
+		text := func(out *printer, s *client.TxStatus) { printTx(out, s, hasOrganisations(ctx, node)) }
+		if err := show(c, text)(status, err); err != nil || status.State != client.StateUnknown {
 			return err
 		}
 		return fmt.Errorf("the node at %s does not know transaction %s: check the id, or ask another node with --api; if record left its outcome open, do not repeat that command, but run lp2pnode record --resume %[2]s", node.URL(), id)
@@ -88,7 +89,7 @@ func parseID(s string) (chain.Hash, error) {
 	return id, nil
 }
 
-func printTx(out *printer, s *client.TxStatus) {
+func printTx(out *printer, s *client.TxStatus, named bool) {
 	out.row("transaction", s.ID)
 	out.row("state", txState(s))
 	if in := s.Included; in != nil {
@@ -102,18 +103,19 @@ func printTx(out *printer, s *client.TxStatus) {
 		out.row("reason", s.Detail)
 	}
 	if !s.Transaction.IsZero() {
-		printTransaction(out, s.Transaction.Transaction, s.Organisation)
+		printTransaction(out, s.Transaction.Transaction, s.Organisation, named)
 	}
 }
 
-// printTransaction adds the fields of a transaction to a table. organisation is that of its sender, or "".
-func printTransaction(out *printer, tx *chain.Transaction, organisation string) {
+// printTransaction adds the fields of a transaction to a table. organisation is that of its sender,
+// or "". named says that the chain has organisations, so that no fee is needed.
+func printTransaction(out *printer, tx *chain.Transaction, organisation string, named bool) {
 	out.row("from", senderText(tx.From, organisation))
 	if tx.To != "" {
 		out.row("to", tx.To)
 		out.row("amount", tx.Amount)
 	}
-	if organisation == "" || tx.Fee > 0 {
+	if !named || tx.Fee > 0 {
 		out.row("fee", tx.Fee)
 	}
 	out.row("nonce", tx.Nonce)

@@ -294,7 +294,7 @@ func printVerdict(out *printer, v *verdict) {
 	r := v.receipt
 	out.printf("\n")
 	out.row("transaction", v.Transaction)
-	printTransaction(out, &r.Transaction, v.Organisation)
+	printTransaction(out, &r.Transaction, v.Organisation, v.Organisation != "" || r.Writer != nil)
 	out.row("block", fmt.Sprintf("%d, %s", v.Height, v.Block))
 	out.row("position", fmt.Sprintf("transaction %d of %d in the block", r.TxIndex+1, r.TxCount))
 	out.row("block time", time.UnixMilli(int64(v.Timestamp)).UTC().Format("2006-01-02 15:04:05 UTC"))

@@ -102,9 +102,11 @@ func (c *cli) prepareRequest(ctx context.Context, name string, key chain.Address
 		return nil, "", err
 	}
 	if w := account.Writer; w.Name() == name && w.Revoked == 0 {
-		advice = fmt.Sprintf("This key writes for %s already, so nobody needs the line.", name)
-	} else if err := checkNewKey(key, w, name); err != nil {
+		advice = fmt.Sprintf("This key writes for %s already, so its administrator does not need the line.", name)
+	} else if err := checkCandidate(account, name); err != nil {
 		return nil, "", err
+	} else if w.Name() != "" {
+		advice = fmt.Sprintf("This key is %s, so nobody can add it again. Only the validators can use the line, to make it the administration key.", writerState(w))
 	}
 	rules, err := chain.NewRules(*params)
 	return rules, advice, err
