@@ -16,10 +16,9 @@ import (
 	"testing"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/chain/merkle"
 )
 
-var update = flag.Bool("update", false, "write testdata/verdicts.json")
+var update = flag.Bool("update", false, "write the vectors in testdata")
 
 // vectorChain is an entry of testdata/verdicts.json, which docs/records.md describes.
 type vectorChain struct {
@@ -85,8 +84,17 @@ func newBranch(p chain.Params, height uint64, signer byte, records ...string) br
 		tx.From = address(sender)
 		txs = append(txs, chain.NewTransaction(tx))
 	}
-	b, state := branch{rules, []*chain.Block{rules.Genesis()}}, rules.GenesisState()
+	return branchOf(rules, height, txs)
+}
+
+// branchOf makes blocks up to a height, given the transactions of the first ones.
+func branchOf(rules *chain.Rules, height uint64, contents ...[]*chain.Transaction) branch {
+	p, b, state := rules.Params, branch{rules, []*chain.Block{rules.Genesis()}}, rules.GenesisState()
 	for slot := uint64(1); slot <= height; slot++ {
+		var txs []*chain.Transaction
+		if slot <= uint64(len(contents)) {
+			txs = contents[slot-1]
+		}
 		producer := byte(1)
 		for p.ByTurns() && address(producer) != p.Validators.Owner(slot) {
 			producer++
@@ -99,7 +107,7 @@ func newBranch(p chain.Params, height uint64, signer byte, records ...string) br
 		if p.ByTurns() {
 			h.Sign(seed(producer))
 		}
-		b.blocks, state, txs = append(b.blocks, chain.NewBlock(h, txs)), state.Extend(&h), nil
+		b.blocks, state = append(b.blocks, chain.NewBlock(h, txs)), state.Extend(&h)
 	}
 	return b
 }
@@ -118,11 +126,7 @@ func (b branch) certificate(height uint64, v chain.Validators, signers ...byte) 
 
 // receipt leads from a record to the block at height tip. Without signers it has no finality.
 func (b branch) receipt(index, tip uint64, signers ...byte) *chain.Receipt {
-	var history [][]byte
-	for _, block := range b.blocks[:tip] {
-		history = append(history, block.Hash[:])
-	}
-	r := must(chain.NewReceipt(b.blocks[1], index, b.blocks[tip].Header, must(merkle.EntryProof(history, 1))))
+	r := must(chain.NewReceipt(b.blocks[1], index, b.blocks[tip].Header, b.history(1, tip)))
 	if signers != nil {
 		r.Finality = &chain.Proof{Certificate: b.certificate(tip, b.rules.Params.Validators, signers...)}
 	}
@@ -243,9 +247,12 @@ var vectorChains = sync.OnceValue(func() []vectorChain {
 	return []vectorChain{union.with(slices.Concat(rightVectors(union), forgedVectors(union))), mined.with(minedVectors(mined))}
 })
 
-func TestVectorsAreCurrent(t *testing.T) {
-	const path = "testdata/verdicts.json"
-	want := append(must(json.MarshalIndent(vectorChains(), "", " ")), '\n')
+func TestVectorsAreCurrent(t *testing.T) { checkCurrent(t, "testdata/verdicts.json", vectorChains()) }
+
+// checkCurrent compares a file with its vectors. With -update, it writes the file first.
+func checkCurrent(t *testing.T, path string, vectors any) {
+	t.Helper()
+	want := append(must(json.MarshalIndent(vectors, "", " ")), '\n')
 	if *update {
 		if err := os.WriteFile(path, want, 0o644); err != nil {
 			t.Fatal(err)
