@@ -34,7 +34,10 @@ type verdictChain struct {
 
 func serveVerdictChains(t *testing.T) (chains []*verdictChain) {
 	t.Helper()
+	var named []*verdictChain
 	readVectors(t, "verdicts.json", &chains)
+	readVectors(t, "names.json", &named)
+	chains = append(chains, named...)
 	serveChains(t, chains...)
 	return chains
 }
@@ -107,6 +110,9 @@ func TestVerdictVectorsInBothPages(t *testing.T) {
 		check := func(with string) {
 			b.await(`document.querySelector("#thefile")`)
 			for _, v := range c.Vectors {
+				if v.Options["current"] != "" {
+					continue // the pages always give the status, and have no such demand
+				}
 				args, err := json.Marshal([]any{v.Receipt, v.Options})
 				if err != nil {
 					t.Fatal(err)

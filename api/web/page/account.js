@@ -5,11 +5,13 @@ import { get, post, Problem, Unreachable } from "./api.js";
 import { chart } from "./chart.js";
 import { fill, h, throttled, update } from "./dom.js";
 import { follow } from "./follow.js";
-import { bytes, count, duration, plural, summary } from "./format.js";
+import { bytes, count, duration, plural } from "./format.js";
 import { joinValue } from "./input.js";
 import { sign, sizeOf, storedKey } from "./keys.js";
 import { keyForm } from "./records.js";
-import { accountLink, blockLink, copyable, errorMessage, fact, moment, notA, section, table, txLink } from "./ui.js";
+import { organisationLink, senderLink, stolenTag, transactionTable, txSummary } from "./senders.js";
+import { ifMined, traits } from "./traits.js";
+import { accountLink, blockLink, copyable, errorMessage, fact, moment, notA, section, txLink } from "./ui.js";
 
 /** @typedef {import("./api.js").Account} Account */
 /** @typedef {import("./api.js").HistoryEntry} HistoryEntry */
@@ -50,6 +52,8 @@ export async function showAccount({ live, params }, main, args, signal) {
   checkAddress(address);
   const url = "/v1/accounts/" + address;
   const mine = storedKey()?.address === address;
+  const made = ifMined("mined", "produced");
+  const pay = h("a", { class: "button", href: mine ? "#/pay" : "#/pay/" + address }, mine ? "Pay somebody" : "Pay this account");
   const facts = h("dl", { class: "facts" });
   const plot = h("div", { class: "plots", id: "balance" });
   const list = h("div", {});
@@ -59,15 +63,9 @@ export async function showAccount({ live, params }, main, args, signal) {
     h("p", {}, copyable(address)),
     h("p", { class: "about" },
       "An account belongs to a key. The private key signs its transactions, and the address is the public key."),
-    h("p", { class: "pager" },
-      mine
-        ? [
-          h("a", { class: "button", href: "#/pay" }, "Pay somebody"),
-          h("span", { class: "quiet" }, "This is your account."),
-        ]
-        : h("a", { class: "button", href: "#/pay/" + address }, "Pay this account")),
+    h("p", { class: "pager" }, pay, mine && h("span", { class: "quiet" }, "This is your account.")),
     facts, plot,
-    section("History", "Its transactions and mined blocks, the latest first.", list, more));
+    section("History", `Its transactions and ${made} blocks, the latest first.`, list, more));
 
   /** @type {HistoryEntry[]} */
   let entries = [];
@@ -77,25 +75,28 @@ export async function showAccount({ live, params }, main, args, signal) {
   let account = null;
   const draw = () => {
     if (account === null) return;
+    const units = !traits.organisations || account.balance > 0;
+    pay.hidden = !units;
     update(facts,
-      fact("Balance", count(account.balance), "Units at the tip."),
+      traits.organisations && writerFact(account.writer),
+      units && fact("Balance", count(account.balance), "Units at the tip."),
       fact("Nonce", count(account.nonce), "The number of its transactions."),
       fact("Waiting", count(account.pending),
         `Its transactions in the pool. The next one needs nonce ${account.next_nonce}.`));
     const first = entries[entries.length - 1];
     fill(plot,
-      first !== undefined && chart({
+      units && first !== undefined && chart({
         title: "Balance", format: count, span: duration(Date.now() - first.timestamp),
         about: next === ""
-          ? "Since its first transaction or mined block."
-          : `Only its latest ${count(entries.length)} transactions and mined blocks. “Older” below adds more.`,
+          ? `Since its first transaction or ${made} block.`
+          : `Only its latest ${count(entries.length)} transactions and ${made} blocks. “Older” below adds more.`,
         points: balanceSteps(entries, {
           balance: account.balance, now: Date.now(),
           before: next === "" ? (params.allocations[address] || 0) : undefined,
         }),
       }));
     update(list,
-      first === undefined ? h("p", { class: "quiet" }, "Nothing yet.") : historyTable(entries.slice(0, rows), address));
+      first === undefined ? h("p", { class: "quiet" }, "Nothing yet.") : historyTable(entries.slice(0, rows), account));
     more.hidden = next === "" && rows >= entries.length;
   };
   const load = async (/** @type {string} */ before) => {
@@ -123,16 +124,28 @@ export async function showAccount({ live, params }, main, args, signal) {
   for (const kind of ["block", "revert", "transaction"]) live.on(kind, again, signal);
 }
 
+/** @param {Account["writer"]} w */
+function writerFact(w) {
+  if (!w) return fact("Organisation", "none", "No organisation has admitted this key.");
+  if (w.state === "proposed") return fact("Organisation", "none", `Validators vote on it as administration key of ${w.organisation}.`);
+  return fact("Organisation", organisationLink(w.organisation),
+    w.stolen_since ? `The key was reported stolen since block ${count(w.stolen_since)}.`
+      : w.revoked ? `The key was retired in block ${count(w.revoked)}.` : `The key was admitted as ${w.state}.`);
+}
+
 /**
  * Returns the table of an account’s history.
- * @param {HistoryEntry[]} entries @param {string} address
+ * @param {HistoryEntry[]} entries @param {Account} account
  */
-function historyTable(entries, address) {
-  return table("History of the account", ["Block", "When", "Kind", "Units", "Balance", "With", "Data"],
+function historyTable(entries, account) {
+  return transactionTable("History of the account", ["Block", "When", "Kind", "Units", "Balance", "With", "Data"],
     entries.map((e) => [
       blockLink(e.block, count(e.height)), moment(e.timestamp),
-      h("span", { class: "tag " + e.kind }, e.kind),
-      ...historyCells(e, address),
+      [
+        h("span", { class: "tag " + e.kind }, e.transaction ? e.kind : ifMined(e.kind, "produced")),
+        e.kind === "sent" && stolenTag(account, e.height),
+      ],
+      ...historyCells(e, account.address),
     ]));
 }
 
@@ -140,14 +153,16 @@ function historyTable(entries, address) {
 function historyCells(e, address) {
   const balance = e.balance === undefined ? "" : count(e.balance);
   const tx = e.transaction;
-  if (!tx || !e.id) return ["+" + count(e.reward || 0), balance, h("span", { class: "quiet" }, "reward and fees"), ""];
+  if (!tx || !e.id) {
+    return ["+" + count(e.reward || 0), balance, !traits.organisations && h("span", { class: "quiet" }, "reward and fees"), ""];
+  }
   const out = tx.from === address;
   const units = out ? tx.amount + tx.fee : tx.amount;
   return [
     (units === 0 ? "" : out ? "−" : "+") + count(units),
     balance,
-    out ? accountLink(tx.to) : accountLink(tx.from),
-    h("span", { class: "note" }, txLink(e.id), " ", summary(tx.data)),
+    out ? accountLink(tx.to) : senderLink(tx.from, e.organisation),
+    h("span", { class: "note" }, txLink(e.id), " ", txSummary(tx)),
   ];
 }
 
@@ -175,7 +190,7 @@ export async function showPay({ live, params }, main, args, signal) {
     if (unfunded !== "") {
       fill(body,
         section("Your account has no units yet", "",
-          h("p", {}, "To receive some, mine a block, or give your address to somebody who pays you:"),
+          h("p", {}, `To receive some, ${ifMined("mine a block, or ", "")}give your address to somebody who pays you:`),
           h("p", {}, copyable(key.address))));
       return;
     }
@@ -249,7 +264,7 @@ function payForm(from, minFee, to, maxBytes, next) {
       amount,
       h("label", { for: "reason" }, "Text, which everybody can read (optional)"),
       text,
-      h("label", { for: "payfee" }, "Fee for the miner, in units"),
+      h("label", { for: "payfee" }, `Fee for the ${ifMined("miner", "validator")}, in units`),
       fee, message,
       h("button", { class: "primary", id: "continue" }, "Continue")));
 }

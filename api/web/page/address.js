@@ -6,6 +6,9 @@ const LETTERS = "123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz";
 const PREFIX = Uint8Array.of(0x00, 0x24, 0x08, 0x01, 0x12, 0x20);
 const ADDRESS_LENGTH = 52;
 
+/** The account to which orders go (protocol §12.2). */
+export const REGISTER = "12D3KooWCyQ94p5Xay1Qes5sdodbgWmcuCJGkvXwfbqY8BcFmnQE";
+
 /** @param {Uint8Array} key of 32 bytes */
 export function addressOf(key) {
   const bytes = concat(PREFIX, key);

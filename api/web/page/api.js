@@ -9,7 +9,8 @@
  * @typedef {{name: string, detail: string, fix?: string}} Check
  * @typedef {{block_interval_ms: number, chain_id: string, consensus: string, halving_interval: number,
  *   initial_difficulty: number, max_block_bytes: number, max_data_bytes: number, retarget_window: number,
- *   reward: number, timestamp: number, allocations: Record<string, number>}} Params
+ *   reward: number, timestamp: number, allocations: Record<string, number>,
+ *   organisations?: Record<string, string>}} Params
  * @typedef {{origin: string, peer?: string}} Source
  * @typedef {{height: number, hash: string, parent: string, work: string, difficulty: number, timestamp: number,
  *   miner: string, data?: string, tx_count: number, seen: string, source: Source, best: boolean}} BlockInfo
@@ -27,15 +28,21 @@
  *   height: number, index: number, confirmations: number, final?: boolean}, replaced_by?: string, detail?: string,
  *   transaction?: Transaction}} TxStatus
  * @typedef {Location & {kind: string, timestamp: number, balance?: number, reward?: number, id?: string,
- *   transaction?: Transaction}} HistoryEntry
+ *   transaction?: Transaction, organisation?: string}} HistoryEntry
  * @typedef {Location & {id: string, from: string, timestamp: number, settled: boolean, subject?: string, text?: string,
- *   file?: import("./format.js").RecordedFile, withdrawal?: boolean, standing: import("./verdict.js").Standing}} RecordEntry
+ *   file?: import("./format.js").RecordedFile, withdrawal?: boolean, organisation?: string,
+ *   standing: import("./verdict.js").Standing}} RecordEntry
  * @typedef {{records: RecordEntry[], next?: string, height: number, behind?: string}} RecordPage
  * @typedef {{address: string, power: number, own?: boolean, name?: string, connected: boolean, last_vote?: string,
  *   contradicts?: boolean}} Validator
  * @typedef {{consensus: string, final: Cursor, decision: number, round: number, validators: Validator[],
  *   silent?: string, conflict?: string}} Validators
- * @typedef {{address: string, balance: number, nonce: number, next_nonce: number, pending: number}} Account
+ * @typedef {{address: string, balance: number, nonce: number, next_nonce: number, pending: number,
+ *   organisation?: string, writer?: Writer}} Account
+ * @typedef {{organisation: string, state: string, added: number, revoked?: number, stolen_since?: number}} Writer
+ * @typedef {{name: string, administrator?: string}} Organisation a removed one has no administrator
+ * @typedef {{voter: string, organisation: string, administrator?: string}} Proposal
+ * @typedef {{organisations: Organisation[], proposals: Proposal[]}} Organisations
  */
 
 /** An error response of the node (RFC 9457). */
@@ -53,6 +60,19 @@ export class Unreachable extends Error {
   constructor() {
     super("the node does not answer");
   }
+}
+
+/**
+ * Waits for modules that the page loads later. A browser does not ask again for one that did not arrive, so the page
+ * then loads itself again when the node is back.
+ * @template T
+ * @param {EventTarget} live @param {Promise<T>} importing
+ */
+export function loaded(live, importing) {
+  return importing.catch(() => {
+    live.addEventListener("status", () => location.reload());
+    throw new Unreachable();
+  });
 }
 
 /**

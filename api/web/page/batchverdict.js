@@ -35,9 +35,10 @@ export function concludeBatch(c, ofReceipt, name) {
   const changes = ["changed", "missing", "new", "unreadable"]
     .map((change) => ({ change, n: c.differences.filter((d) => d.change === change).length })).filter(({ n }) => n > 0);
   const proved = c.items - c.unproved;
+  const from = own.organisation ? `, from ${own.organisation}` : "";
   const about = own.state !== "valid" ? `The receipt file itself is not proved yet: ${own.words.replace(/^.*?: /, "")}`
     : `${c.format === LOG ? `Up to line ${proved}, the log in the receipt file` : "The content of the receipt file"} `
-      + `was on record by ${own.by}.`;
+      + `was on record by ${own.by}${from}.`;
   const basis = `${about} ${own.basis}`;
   let found = own;
   if (c.mismatch || changes.some(({ change }) => change !== "unreadable")) {
@@ -50,7 +51,7 @@ export function concludeBatch(c, ofReceipt, name) {
   } else if (own.state === "valid") {
     const erased = plural(c.erased, "erased item");
     const except = c.erased === 0 ? "" : c.item ? `, but ${erased} may have had its path` : `, except for ${erased}`;
-    found = { ...own, words: `VALID: ${c.subject} was on record by ${own.by}${except}.` };
+    found = { ...own, words: `VALID: ${c.subject} was on record by ${own.by}${from}${except}.` };
   }
   return { ...found, by: own.by, basis: [found.basis, ...c.notes, ...limitsOf(c, found)].join(" "), differences: c.differences };
 }

@@ -5,15 +5,19 @@ import { toHex, utf8 } from "./bytes.js";
 import { canonical, parseCanonical } from "./canonical.js";
 import { fill, h, setText, update } from "./dom.js";
 import { STATES, tracker } from "./follow.js";
-import { ago, batchOf, bytes, count, plural, recordOf, summary } from "./format.js";
+import { ago, batchOf, bytes, count, plural, recordOf } from "./format.js";
 import { joinValue, readHash, trimValue } from "./input.js";
 import { merkleRoot } from "./merkle.js";
+import { orderOf, readName } from "./orders.js";
 import { hashOf, hasSeal, sealOf, signatureIsValid, targetOf, transactionID } from "./protocol.js";
+import { senderLink, sendersOf, stolenTag, transactionTable, txSummary } from "./senders.js";
+import { ifMined, traits } from "./traits.js";
 import {
-  accountLink, blockLink, copyable, fact, glyph, hasReceipt, historyLink, pagedList, notA, saveAs, section, table,
-  txLink, zoned,
+  accountLink, blockLink, copyable, errorMessage, fact, glyph, hasReceipt, historyLink, pagedList, notA, saveAs,
+  section, txLink, zoned,
 } from "./ui.js";
 
+/** @typedef {import("./api.js").Account} Account */
 /** @typedef {import("./protocol.js").Block} Block */
 /** @typedef {import("./protocol.js").Transaction} Transaction */
 
@@ -74,11 +78,12 @@ async function findings(block) {
  * @param {string} me
  */
 function headerFacts(b, seal, me) {
+  const maker = ifMined("miner", "producer");
   return h("dl", { class: "fields" },
     fact("height", count(b.height), "The number of blocks before this one."),
     fact("hash", copyable(b.hash),
-      "This identifies the block. It is computed from the seal and the nonce. "
-        + "It begins with zeros because small hashes are rare: this is the proof of work."),
+      "This identifies the block. It is computed from the seal and the nonce."
+        + ifMined(" It begins with zeros because small hashes are rare: this is the proof of work.", "")),
     fact("prev_hash",
       b.height === 0
         ? copyable(b.prev_hash)
@@ -87,16 +92,17 @@ function headerFacts(b, seal, me) {
         ? "Genesis has no block before it. This is the hash of the chain’s parameters."
         : "The hash of the block before. It links the blocks to a chain."),
     fact("timestamp", zoned(b.timestamp),
-      "The time by the miner’s clock. It must be later than that of the block before."),
-    fact("difficulty", count(b.difficulty),
+      `The time by the ${maker}’s clock. It must be later than that of the block before.`),
+    !traits.byTurns && fact("difficulty", count(b.difficulty),
       "The average number of hashes needed to find the block. "
         + `The hash must be at most ${targetOf(b.difficulty).toString(16).padStart(64, "0").slice(0, 20)}…`),
-    fact("nonce", count(b.nonce), "The miner changed this number until the hash was small enough."),
-    fact("miner", accountLink(b.miner, me), "The account that gets the reward and the fees."),
+    !traits.byTurns && fact("nonce", count(b.nonce), "The miner changed this number until the hash was small enough."),
+    fact(maker, accountLink(b.miner, me),
+      traits.organisations ? "The account that made the block." : "The account that gets the reward and the fees."),
     b.signature !== undefined && fact("signature", copyable(b.signature),
-      "The miner’s signature over the hash. On this chain, validators take turns to produce blocks."),
+      "The producer’s signature over the hash. On this chain, validators take turns to produce blocks."),
     fact("data", b.data === "" ? h("span", { class: "quiet" }, "empty") : h("span", { class: "text" }, b.data),
-      "An optional note by the miner, at most 256 bytes."),
+      `An optional note by the ${maker}, at most 256 bytes.`),
     fact("tx_count", count(b.tx_count), "The number of transactions in the block."),
     fact("tx_root", copyable(b.tx_root),
       "One hash over all transactions (a Merkle root). "
@@ -135,7 +141,7 @@ export async function showBlock(app, main, args, signal) {
     section("Header", "Everything in the block except its transactions. The hash is computed from it.",
       headerFacts(block, toHex(await sealOf(block)), me)),
     section(plural(block.tx_count, "transaction"),
-      block.tx_count === 0 ? "An empty block also adds work to the chain." : "In the order in which they were applied.",
+      block.tx_count === 0 ? ifMined("An empty block also adds work to the chain.", "") : "In the order in which they were applied.",
       list),
     h("details", { class: "card" },
       h("summary", {}, `Canonical JSON, ${bytes(raw.length)}`),
@@ -144,9 +150,13 @@ export async function showBlock(app, main, args, signal) {
       h("pre", { tabindex: "0" },
         new TextDecoder().decode(raw.subarray(0, 200_000)) + (raw.length > 200_000 ? "…" : ""))));
   if (block.tx_count > 0) {
-    const load = (/** @type {number} */ from, /** @type {number} */ to) =>
-      Promise.all(block.transactions.slice(from, to).map(async (tx) => ({ id: await transactionID(tx), tx })));
-    pagedList(block.tx_count, load, (all) => txTable(all, me)).then((table) => fill(list, table));
+    const load = async (/** @type {number} */ from, /** @type {number} */ to) => {
+      const part = block.transactions.slice(from, to);
+      const senders = await sendersOf(part);
+      return Promise.all(part.map(async (tx) => ({ id: await transactionID(tx), tx, sender: senders[tx.from] })));
+    };
+    pagedList(block.tx_count, load, (all) => txTable(all, block.height, me))
+      .catch(errorMessage).then((table) => fill(list, table));
   }
   const drawStatus = async () => {
     const headers = await get(`/v1/headers?from=${block.height}&limit=2`, signal);
@@ -166,12 +176,13 @@ export async function showBlock(app, main, args, signal) {
   live.on("status", () => { drawStatus().catch(() => {}); }, signal);
 }
 
-/** @param {{id: string, tx: Transaction}[]} list @param {string} me */
-function txTable(list, me) {
-  return table("Transactions of the block", ["Id", "From", "To", "Amount", "Fee", "Data"],
-    list.map(({ id, tx }) => [
-      txLink(id), accountLink(tx.from, me), accountLink(tx.to, me), count(tx.amount), count(tx.fee),
-      h("span", { class: "note" }, summary(tx.data)),
+/** @param {{id: string, tx: Transaction, sender?: Account}[]} list @param {number} height @param {string} me */
+function txTable(list, height, me) {
+  return transactionTable("Transactions of the block", ["Id", "From", "To", "Amount", "Fee", "Data"],
+    list.map(({ id, tx, sender }) => [
+      txLink(id), h("span", {}, senderLink(tx.from, sender?.organisation, me), stolenTag(sender, height)),
+      accountLink(tx.to, me), count(tx.amount), count(tx.fee),
+      h("span", { class: "note" }, txSummary(tx)),
     ]));
 }
 
@@ -196,7 +207,7 @@ export async function showTransaction(app, main, args, signal) {
   if (id === "") throw notA(args[0] || "", "the id of a transaction, which has 64 hex digits");
   const me = live.status?.miner || "";
   const state = h("p", { class: "lead", role: "status" });
-  const rest = h("div", {});
+  const [rest, from] = [h("div", {}), h("span", {})];
   const actions = h("p", { class: "pager" });
   const progressBar = tracker(id);
   fill(main,
@@ -215,6 +226,10 @@ export async function showTransaction(app, main, args, signal) {
     if (st.state !== seen) was = at ? null : await revertedFrom(id, signal);
     seen = st.state;
     const [header] = at ? await get(`/v1/headers?from=${at.height}&limit=1`, signal) : [];
+    if (st.transaction) {
+      const sender = (await sendersOf([st.transaction]))[st.transaction.from];
+      update(from, senderLink(st.transaction.from, sender?.organisation, me), stolenTag(sender, at?.height));
+    }
     update(state,
       h("b", { class: "state " + st.state }, st.state),
       " It ", STATES[st.state] || st.state, " ", position(st, live.status?.final !== undefined),
@@ -241,7 +256,7 @@ export async function showTransaction(app, main, args, signal) {
           finding(got === id, "the transaction hashes to its id"),
           finding(signatureIsValid(tx, genesis), "the signature is valid for this chain"),
         ])),
-        section("What it says", "", transactionFacts(tx, me)));
+        section("What it says", "", transactionFacts(tx, from, me)));
     }
   };
   await draw();
@@ -251,22 +266,25 @@ export async function showTransaction(app, main, args, signal) {
 
 /**
  * The fields of a transaction, with explanations.
- * @param {Transaction} tx @param {string} me
+ * @param {Transaction} tx @param {HTMLElement} from its sender @param {string} me
  */
-function transactionFacts(tx, me) {
+function transactionFacts(tx, from, me) {
+  const units = !traits.organisations || tx.amount + tx.fee > 0;
   const { subject, text } = recordOf(tx.data);
   return h("dl", { class: "fields" },
-    fact("from", accountLink(tx.from, me), "The account that signed it, and pays."),
-    fact("to", accountLink(tx.to, me), "The account that gets the amount. A record without a payment has none."),
-    fact("amount", count(tx.amount), "The units that are paid."),
-    fact("fee", count(tx.fee), "Units for the miner who puts it into a block."),
+    fact("from", from, `The account that signed it${units ? ", and pays" : ""}.`),
+    fact("to", accountLink(tx.to, me),
+      units ? "The account that gets the amount. A record without a payment has none." : "The receiver. A record has none."),
+    units && fact("amount", count(tx.amount), "The units that are paid."),
+    units && fact("fee", count(tx.fee), `Units for the ${ifMined("miner", "validator")} who puts it into a block.`),
     fact("nonce", count(tx.nonce),
       "The number of earlier transactions of the sender. It keeps them in order and prevents repeats."),
     fact("data",
       tx.data === ""
         ? h("span", { class: "quiet" }, "empty")
         : [
-          (text !== tx.data || batchOf(tx.data)) && h("p", {}, summary(tx.data), " ", subject && historyLink(subject)),
+          (text !== tx.data || batchOf(tx.data) || traits.organisations && orderOf(tx))
+            && h("p", {}, txSummary(tx), " ", subject && historyLink(subject)),
           h("pre", { class: "text", tabindex: "0" }, tx.data),
         ],
       "The recorded text. Everybody can read it, and nobody can delete it."),
@@ -279,9 +297,10 @@ function transactionFacts(tx, me) {
  * @param {import("./api.js").TxStatus} st @param {boolean} validators whether the chain has them
  */
 function position({ pending, included: at }, validators) {
-  if (pending?.waiting) return "It cannot be mined yet: an earlier transaction of its sender is missing.";
-  if (pending?.position === 0) return "It is the next to be mined.";
-  if (pending) return `${plural(pending.position, "transaction")} would be mined before it.`;
+  const mined = ifMined("mined", "included");
+  if (pending?.waiting) return `It cannot be ${mined} yet: an earlier transaction of its sender is missing.`;
+  if (pending?.position === 0) return `It is the next to be ${mined}.`;
+  if (pending) return `${plural(pending.position, "transaction")} would be ${mined} before it.`;
   if (!at) return null;
   const where = [blockLink(at.block, `Block ${count(at.height)}`), `, number ${at.index + 1}, `];
   if (at.final) return h("span", {}, where, "is final. No node reverts it.");
@@ -296,8 +315,8 @@ export async function showPool(app, main, _args, signal) {
   fill(main,
     h("h1", { tabindex: "-1" }, "Pool"),
     h("p", { class: "about" },
-      "Transactions that wait for a block, in the order in which they would be mined. "
-        + "Those with a higher fee per byte come first."),
+      `Transactions that wait for a block, in the order in which they would be ${ifMined("mined", "included")}. `
+        + (traits.organisations ? "The organisations take turns." : "Those with a higher fee per byte come first.")),
     body);
   const draw = async () => {
     const pool = await get("/v1/pool?limit=100", signal);
@@ -305,12 +324,12 @@ export async function showPool(app, main, _args, signal) {
       h("p", { class: "lead" },
         `${plural(pool.count, "transaction")}, ${bytes(pool.bytes)}.`,
         pool.count > 100 && " The first 100:"),
-      pool.count > 0 && table("Waiting transactions", ["Id", "From", "Amount", "Fee", "Since", "Data"],
+      pool.count > 0 && transactionTable("Waiting transactions", ["Id", "From", "Amount", "Fee", "Since", "Data"],
         pool.transactions.map((/** @type {any} */ e) => [
           h("span", {}, txLink(e.id), e.waiting && h("span", { class: "tag" }, "an earlier one is missing")),
-          accountLink(e.transaction.from), count(e.transaction.amount), count(e.transaction.fee),
+          senderLink(e.transaction.from, e.organisation), count(e.transaction.amount), count(e.transaction.fee),
           ago(Date.parse(e.seen)),
-          h("span", { class: "note" }, summary(e.transaction.data)),
+          h("span", { class: "note" }, txSummary(e.transaction)),
         ])));
   };
   await draw();
@@ -338,5 +357,6 @@ export async function find(text) {
       return "#/records/find/" + hash; // this view says that there is none
     }
   }
+  if (traits.organisations && readName(text)) return "#/organisations/" + readName(text);
   throw notA(wanted, "a height, a hash or id of 64 hex digits, or an address (12D3KooW…)");
 }

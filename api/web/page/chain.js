@@ -3,6 +3,7 @@
 import { get } from "./api.js";
 import { fill, h, throttled, update } from "./dom.js";
 import { ago, count, plural, rough } from "./format.js";
+import { ifMined, traits } from "./traits.js";
 import { accountLink, blockLink, finalTag, moment } from "./ui.js";
 
 const PAGE = 25;
@@ -20,15 +21,16 @@ export async function show(app, main, args, signal) {
     h("p", { class: "about" },
       "Each block contains the hash of the block before it. "
         + "Nobody can change an old block without changing all blocks after it. ",
-      h("a", { href: "#/mine" }, "Try it yourself"),
-      ". The newest is on top."),
+      !traits.byTurns && [h("a", { href: "#/mine" }, "Try it yourself"), ". "],
+      "The newest is on top."),
     nav,
     h("div", { class: "scroll", tabindex: "0", role: "region", "aria-label": "Blocks" },
       h("table", {},
         h("caption", { class: "hidden" }, "Blocks of the best chain, the newest first"),
         h("thead", {},
           h("tr", {},
-            ["Height", "Hash", "Found", "Transactions", "Difficulty", "Miner", "Note"].map((t) =>
+            ["Height", "Hash", ifMined("Found", "Time"), "Transactions",
+              ...ifMined(["Difficulty", "Miner"], ["Producer"]), "Note"].map((t) =>
               h("th", { scope: "col" }, t)))),
         rows)));
 
@@ -86,10 +88,10 @@ function blockRow(b, status) {
       h("a", { href: "#/block/" + b.hash, class: "number" }, count(b.height)),
       finalTag(b.height, status)),
     h("td", { "data-label": "Hash" }, blockLink(b.hash)),
-    h("td", { "data-label": "Found" }, h("span", { title: ago(b.timestamp) }, moment(b.timestamp))),
+    h("td", { "data-label": ifMined("Found", "Time") }, h("span", { title: ago(b.timestamp) }, moment(b.timestamp))),
     h("td", { "data-label": "Transactions" },
       b.tx_count === 0 ? h("span", { class: "quiet" }, "none") : plural(b.tx_count, "transaction")),
-    h("td", { "data-label": "Difficulty" }, rough(b.difficulty)),
-    h("td", { "data-label": "Miner" }, accountLink(b.miner, status?.miner)),
+    !traits.byTurns && h("td", { "data-label": "Difficulty" }, rough(b.difficulty)),
+    h("td", { "data-label": ifMined("Miner", "Producer") }, accountLink(b.miner, status?.miner)),
     h("td", { "data-label": "Note", class: "note" }, b.data));
 }

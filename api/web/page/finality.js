@@ -1,16 +1,17 @@
 // Proofs that validators made a block final (protocol §12.5), and the genesis file with which they begin.
 
-import { keyOf } from "./address.js";
+import { keyOf, REGISTER } from "./address.js";
 import { fromHex, shorten, toHex, utf8 } from "./bytes.js";
 import { canonical, parseOrdinary } from "./canonical.js";
 import { verifySignatureFast } from "./ed25519.js";
+import { isName } from "./orders.js";
 import { checkFields, hashOf, wantHash, wantInteger } from "./protocol.js";
 import { sha256 } from "./sha256.js";
 
 /**
  * @typedef {Record<string, number>} Validators address → power
- * @typedef {{name: string, hash: string, byTurns: boolean, validators: Validators | null}} Genesis validators is null
- *   on a chain without them
+ * @typedef {{name: string, hash: string, byTurns: boolean, validators: Validators | null,
+ *   organisations: Record<string, string> | null}} Genesis the last two are null on a chain without them
  * @typedef {{block: string, height: number, next: string, round: number, seq: number, signatures: Record<string,
  *   string>}} Certificate
  * @typedef {{block: string, height: number, seq: number, validators: Validators}} Recovery
@@ -21,6 +22,7 @@ import { sha256 } from "./sha256.js";
 const EMPTY_ROOT = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 export const MAX_GENESIS_BYTES = 16 << 20;
 const MAX_VALIDATORS = 100;
+const MAX_ORGANISATIONS = 1000;
 const MAX_POWER = 2 ** 40;
 
 /** @param {any} v @param {(value: any) => void} check */
@@ -40,6 +42,20 @@ function wantValidators(v) {
   });
   const n = Object.keys(v).length;
   if (n < 1 || n > MAX_VALIDATORS) throw new Error(`want 1 to ${MAX_VALIDATORS} validators, got ${n}`);
+}
+
+/** @param {any} p the parameters of a chain with organisations (protocol §12.11) */
+function wantOrganisations({ organisations: all, validators, consensus }) {
+  if (!validators || consensus === "stake") throw new Error("organisations need validators, and a chain without stake");
+  const keys = typeof all === "object" && all !== null && !Array.isArray(all) ? Object.values(all) : [];
+  if (keys.length < 1 || keys.length > MAX_ORGANISATIONS) {
+    throw new Error(`want 1 to ${MAX_ORGANISATIONS} organisations, got ${shorten(all)}`);
+  }
+  for (const name of Object.keys(all)) {
+    if (!isName(name)) throw new Error(`want the name of an organisation, got ${shorten(name)}`);
+    keyOf(all[name]);
+  }
+  if (new Set([...keys, REGISTER]).size <= keys.length) throw new Error("each organisation needs its own administration key");
 }
 
 /** @param {any} v */
@@ -83,12 +99,16 @@ export async function parseGenesis(bytes) {
     throw new Error("it is not a genesis file");
   }
   if (Object.hasOwn(p, "validators")) wantValidators(p.validators);
+  if (Object.hasOwn(p, "organisations")) wantOrganisations(p);
   const block = await hashOf({
     data: "", difficulty: p.initial_difficulty, hash: "", height: 0, history_root: EMPTY_ROOT, miner: "", nonce: 0,
     prev_hash: toHex(await sha256(utf8(canonical(p)))),
     timestamp: p.timestamp, tx_count: 0, tx_root: EMPTY_ROOT, version: 1,
   });
-  return { name: p.chain_id, hash: toHex(block), byTurns: p.consensus !== "pow", validators: p.validators || null };
+  return {
+    name: p.chain_id, hash: toHex(block), byTurns: p.consensus !== "pow", validators: p.validators || null,
+    organisations: p.organisations || null,
+  };
 }
 
 /** @param {any} value */

@@ -6,6 +6,7 @@ import { fill, h, s, setText, throttled, update } from "./dom.js";
 import { clock, count, duration, origin, plural, rough } from "./format.js";
 import { describe, transactionMove, transactionSummary } from "./reorg.js";
 import { branches, layOut, seenBy } from "./tree.js";
+import { ifMined } from "./traits.js";
 import { blockLink, finalTag, section, txLink } from "./ui.js";
 
 /** @typedef {import("./api.js").BlockInfo} BlockInfo */
@@ -31,8 +32,9 @@ export async function show(app, main, args, signal) {
   fill(main,
     h("h1", { tabindex: "-1" }, "Forks"),
     h("p", { class: "about" },
-      "Two miners can find a block at the same time, which gives two branches. "
-        + "Every node follows the branch with the most work, and the transactions of the other one return to the pool. "
+      ifMined("Two miners can find a block at the same time", "A validator can miss the block before its turn")
+        + `, which gives two branches. Every node follows the branch with the most ${ifMined("work", "blocks")}, `
+        + "and the transactions of the other one return to the pool. "
         + "This page shows all blocks that this node has received, including those of side branches."),
     h("div", { class: "forkgrid" },
       h("div", {},
@@ -174,7 +176,7 @@ function reorgList(reorgs, signal) {
     const all = await get("/v1/reorgs?limit=20", signal);
     if (all.length === 0) {
       fill(reorgs,
-        h("p", { class: "quiet" }, "None yet. They are rare if blocks spread much faster than miners find them."));
+        h("p", { class: "quiet" }, `None yet. They are rare if blocks spread much faster than ${ifMined("miners find", "validators make")} them.`));
       return;
     }
     for (const [i, r] of all.entries()) {

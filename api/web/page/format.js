@@ -2,6 +2,7 @@
 
 import { utf8 } from "./bytes.js";
 import { parseOrdinary } from "./canonical.js";
+import { ifMined } from "./traits.js";
 
 /** @param {number | bigint} n */
 export function count(n) {
@@ -199,7 +200,7 @@ export function settled(at) {
 export function origin(source) {
   const from = source.peer ? ` from peer ${short(source.peer)}` : "";
   switch (source.origin) {
-    case "miner": return "mined by this node";
+    case "miner": return ifMined("mined", "produced") + " by this node";
     case "api": return "submitted to this node’s API";
     case "gossip": return "received by gossip" + from;
     case "sync": return "fetched" + from;

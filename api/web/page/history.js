@@ -4,7 +4,9 @@ import { get } from "./api.js";
 import { fill, h } from "./dom.js";
 import { count, recordSummary } from "./format.js";
 import { trimValue } from "./input.js";
-import { accountLink, blockLink, errorMessage, hasReceipt, historyLink, moment } from "./ui.js";
+import { senderLink } from "./senders.js";
+import { traits } from "./traits.js";
+import { blockLink, errorMessage, hasReceipt, historyLink, moment } from "./ui.js";
 
 /**
  * @typedef {import("./api.js").RecordEntry} RecordEntry
@@ -34,17 +36,19 @@ export async function standingOf(id) {
 
 /** @param {App} app @param {RecordEntry} r @param {RecordPage} page @param {boolean} linksHistory */
 function recordItem({ live }, r, page, linksHistory) {
-  const { status, successor } = r.standing;
+  const { status, successor, stolen_since: since } = r.standing;
   const at = { height: r.height, confirmations: page.height - r.height + 1 };
   return h("li", { "data-status": status, tabindex: "-1" },
     h("p", {},
       h("b", {}, recordSummary({ ...r, subject: linksHistory ? r.subject : "", withdrawn: r.withdrawal })), " ",
-      !(r.withdrawal && status === "current") && h("span", { class: successor ? "tag side" : "tag" }, status)),
+      !(r.withdrawal && status === "current") && (status === "stolen" ? h("span", { class: "tag stolen" }, "stolen key")
+        : h("span", { class: successor ? "tag side" : "tag" }, status))),
     h("p", {},
       "In ", blockLink(r.block, "block " + count(r.height)), ", ", moment(r.timestamp), !r.settled && ", not final yet",
-      ", signed by ", accountLink(r.from), ".",
-      successor && [
-        ` The signer ${status === "withdrawn" ? "withdrew" : "replaced"} it on `,
+      ", signed by ", senderLink(r.from, r.organisation), ".",
+      since && ` The key was reported stolen since block ${count(since)}, so the record is in doubt.`,
+      successor && !since && [
+        ` ${r.organisation ?? "The signer"} ${status === "withdrawn" ? "withdrew" : "replaced"} it on `,
         h("a", { href: "#/tx/" + successor.id }, moment(successor.timestamp)),
         successor.settled ? "." : ", which is not final yet.",
       ]),
@@ -101,7 +105,8 @@ export async function show(app, main, [subject = ""]) {
     h("h1", { tabindex: "-1" }, subject === "" ? "History" : `History of ${subject}`),
     h("p", { class: "about" },
       "These are the records about the subject, the newest first. Anybody can write about any subject, so look at the "
-        + "signer: a record replaces or withdraws only that of the same signer. The list is this node’s word."),
+        + `signer: a record replaces or withdraws only that of the same ${traits.organisations ? "organisation" : "signer"}. `
+        + "The list is this node’s word."),
     found && h("section", { class: "card", id: "history" },
       found.first.records.length === 0 && h("p", { class: "lead" }, "This node’s best chain has no record about this subject."),
       found.element),

@@ -90,15 +90,17 @@ export function storedKey() {
  */
 export async function sign(key, tx, genesis) {
   const unsigned = { ...tx, from: key.address, signature: "" };
-  const message = signedBytes(unsigned, genesis);
-  let signature;
+  return canonical({ ...unsigned, signature: toHex(await signBytes(key, signedBytes(unsigned, genesis))) });
+}
+
+/** @param {Key} key @param {Uint8Array} message */
+export async function signBytes(key, message) {
   try {
     const imported = await crypto.subtle.importKey("pkcs8", concat(PKCS8, key.seed), "Ed25519", false, ["sign"]);
-    signature = new Uint8Array(await crypto.subtle.sign("Ed25519", imported, message));
+    return new Uint8Array(await crypto.subtle.sign("Ed25519", imported, message));
   } catch {
-    signature = signMessage(key.seed, message);
+    return signMessage(key.seed, message);
   }
-  return canonical({ ...unsigned, signature: toHex(signature) });
 }
 
 /**

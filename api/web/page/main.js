@@ -1,7 +1,7 @@
 // The page: navigation between views, search, and the state of the connection.
 
 import { showAccount, showPay } from "./account.js";
-import { get, Unreachable } from "./api.js";
+import { get, loaded, Unreachable } from "./api.js";
 import { find, showBlock, showPool, showTransaction } from "./block.js";
 import { show as showChain } from "./chain.js";
 import { fill, h, setText, throttled } from "./dom.js";
@@ -17,6 +17,7 @@ import { show as showMine } from "./mine.js";
 import { show as showNetwork } from "./network.js";
 import { show as showPeers } from "./peers.js";
 import { show as showRecords, showReceipt } from "./records.js";
+import { traits } from "./traits.js";
 import { errorMessage } from "./ui.js";
 
 /** @typedef {{live: Live, params: import("./api.js").Params}} App */
@@ -39,6 +40,10 @@ const VIEWS = {
   records: { title: "Records", tab: "records", show: showRecords },
   history: { title: "History", tab: "records", show: showHistory },
   receipt: { title: "Receipt", tab: "records", show: showReceipt },
+  organisations: {
+    title: "Organisations", tab: "organisations",
+    show: async (app, ...rest) => (await loaded(app.live, import("./organisations.js"))).show(app, ...rest),
+  },
 };
 
 /** @param {string} id */
@@ -169,6 +174,11 @@ async function start() {
     } catch {
       await new Promise((done) => window.setTimeout(done, 1500));
     }
+  }
+  traits.byTurns = params.consensus !== "pow";
+  traits.organisations = params.organisations !== undefined;
+  if (traits.organisations) {
+    document.querySelector("header nav")?.append(h("a", { href: "#/organisations", "data-tab": "organisations" }, "Organisations"));
   }
   setText(byID("chain"), params.chain_id);
   setText(byID("zone"), `Times are in ${zone(Date.now())}.`);

@@ -5,6 +5,7 @@ import { chart } from "./chart.js";
 import { fill, h, setText, throttled, update } from "./dom.js";
 import { ago, count, duration, nodeName, plural, rough, short } from "./format.js";
 import { nodeMap } from "./nodemap.js";
+import { ifMined, traits } from "./traits.js";
 import { fact, glyph } from "./ui.js";
 
 /** @typedef {import("./api.js").Status} Status */
@@ -18,10 +19,14 @@ export function activity(status, rate) {
   if (!status.synced) {
     if (status.sync_waiting) return `Waiting for a longer chain: ${status.sync_waiting}.`;
     const left = Math.max(0, (status.sync_target || 0) - status.height);
-    if (left === 0) return "Asking the peers which chain has the most work.";
+    if (left === 0) return `Asking the peers which chain has the most ${ifMined("work", "blocks")}.`;
     const wait = rate > 0 ? `, about ${duration(left / rate * 1000)} to go` : "";
     return `Syncing: ${plural(left, "block")} behind its peers (${count(status.height)} of `
       + `${count(/** @type {number} */ (status.sync_target))})${wait}.`;
+  }
+  if (traits.byTurns) {
+    if (status.mining) return "Synced. This node makes a block in each of its turns.";
+    return status.mining_paused ? `This node makes no block now: ${status.mining_paused}.` : "Synced.";
   }
   if (status.mining) return `Mining at ${rough(status.hashrate, "H/s")}.`;
   if (status.mining_paused) return `Mining is paused: ${status.mining_paused}.`;
@@ -127,8 +132,8 @@ export async function show(app, main, _args, signal) {
         bar,
         h("p", { class: "about" },
           "Transactions are grouped in blocks. "
-            + "The network adjusts the difficulty so that miners find one every "
-            + `${duration(params.block_interval_ms)} on average.`))),
+            + ifMined("The network adjusts the difficulty so that miners find one every ", "The validators make them in turns of ")
+            + duration(params.block_interval_ms) + ifMined(" on average.", ".")))),
     map.element, howToJoin(joinCommand(live.status, params.chain_id)),
     facts, plots);
 
@@ -202,7 +207,7 @@ function drawCharts(plots, heads, params) {
       title: "Time between blocks", about: "Average of ten blocks. The dashed line is the target.",
       points: c.times, format: duration, span, mark: params.block_interval_ms,
     }),
-    chart({
+    !traits.byTurns && chart({
       title: "Difficulty",
       about: "Average number of hashes needed to find a block. It follows the hash rate of all miners.",
       points: c.difficulty, format: rough, span,
@@ -222,7 +227,7 @@ function nodeFacts(st, heads) {
     fact("Peers", h("a", { href: "#/peers" }, count(st.peers)), "Other nodes that this one is connected to."),
     Math.abs(st.time_offset_ms) >= 1000 && fact("Clock", duration(st.time_offset_ms) + " off",
       "This node’s clock compared with the median of its peers. Blocks have timestamps, so clocks must roughly agree."),
-    fact("Mined by all", rough(networkRate(heads), "H/s"),
+    !traits.byTurns && fact("Mined by all", rough(networkRate(heads), "H/s"),
       "Hashes per second of all miners, estimated from the last 60 blocks."),
     fact("Node", nodeName(st.agent) || st.agent,
       `Peer id ${short(st.peer_id)}, running for ${duration(Date.now() - Date.parse(st.started))}.`),

@@ -8,18 +8,20 @@ import {
   hasSeal, checkFields, checkHeaderForm, checkTransactionForm, hashOf, signatureIsValid, targetOf, transactionID,
   wantInteger,
 } from "./protocol.js";
+import { checkAdmission, organisationIn } from "./receiptname.js";
 
 /**
  * @typedef {import("./protocol.js").Header} Header
  * @typedef {import("./protocol.js").Transaction} Transaction
  * @typedef {import("./finality.js").Genesis} Genesis
  * @typedef {{finality?: import("./finality.js").Proof, header: Header, history_proof: string[], history_size: number,
- *   tip: Header, transaction: Transaction, tx_count: number, tx_index: number, tx_proof: string[]}} Receipt
+ *   tip: Header, transaction: Transaction, tx_count: number, tx_index: number, tx_proof: string[],
+ *   writer?: import("./receiptname.js").WriterProof}} Receipt
  * @typedef {"valid" | "invalid" | "skipped"} Outcome
  * @typedef {{name: string, title: string, about: string, outcome: Outcome, detail: string}} Step
  * @typedef {{steps: Step[], consistent: boolean, unaccepted: string[], final: boolean, signed: boolean,
- *   receipt: Receipt | null, genesis: Genesis | null, id: string}} Verdict unaccepted has SHA-256 of the recoveries
- *   that the user has to trust first
+ *   receipt: Receipt | null, genesis: Genesis | null, id: string, organisation: string}} Verdict unaccepted has
+ *   SHA-256 of the recoveries that the user has to trust first. organisation is proved only if the receipt is.
  */
 
 export const MAX_RECEIPT_BYTES = 2 * (8388608 + 65536); // people may have added white space
@@ -40,6 +42,10 @@ const RECEIPT_FIELDS = {
   tx_count: wantInteger,
   tx_index: wantInteger,
   tx_proof: wantHashes,
+  writer: (/** @type {any} */ v) => checkFields(v, { // only on chains with organisations
+    header: checkHeaderForm, history_proof: wantHashes, transaction: checkTransactionForm, tx_index: wantInteger,
+    tx_proof: wantHashes,
+  }, "writer"),
 };
 
 /**
@@ -179,7 +185,7 @@ async function missingRecoveries(r, genesis) {
 export function parseReceipt(bytes) {
   if (bytes.length > MAX_RECEIPT_BYTES) throw new Error(`want at most ${MAX_RECEIPT_BYTES} bytes, got ${bytes.length}`);
   const r = parseOrdinary(bytes);
-  checkFields(r, RECEIPT_FIELDS, "receipt", ["finality"]);
+  checkFields(r, RECEIPT_FIELDS, "receipt", ["finality", "writer"]);
   return r;
 }
 
@@ -220,6 +226,12 @@ export async function checkReceipt(bytes, genesis = null, recoveries = []) {
     });
   for (const s of STEPS) await step(s.name, s.title, s.about, () => s.check(/** @type {Receipt} */ (receipt)));
   const tip = /** @type {Receipt | null} */ (receipt);
+  const writer = tip?.writer;
+  if (tip && writer) {
+    await step("admission", "An earlier order admitted the sender",
+      "The order names the sender’s key and its organisation. Paths of hashes lead from it to the block of the transaction.",
+      async () => `${await checkHash(writer.header)}; ${await checkSeal(writer.header)}; ${await checkAdmission(tip, writer)}`);
+  }
   const provable = genesis !== null && tip !== null && tip.finality !== undefined;
   const consistentAlone = consistent;
   if (provable) {
@@ -242,8 +254,17 @@ export async function checkReceipt(bytes, genesis = null, recoveries = []) {
         return `${transaction.from} has signed it for chain ${genesis.name}`;
       });
   }
+  let organisation = "";
+  if (tip && genesis && (writer || organisationIn(tip, genesis))) {
+    await step("organisation", "The sender’s key belongs to the organisation",
+      "The genesis file names the key, or the key has signed the name in the order. A key never changes its organisation.",
+      async () => {
+        organisation = organisationIn(tip, genesis);
+        return `${tip.transaction.from} is a key of ${organisation}`;
+      });
+  }
   return {
-    steps, consistent, unaccepted, receipt, genesis,
+    steps, consistent, unaccepted, receipt, genesis, organisation,
     final: consistent && provable && unaccepted.length === 0, signed: consistent && genesis !== null,
     id: receipt && consistent ? await transactionID(/** @type {Receipt} */ (receipt).transaction) : "",
   };

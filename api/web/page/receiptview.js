@@ -7,7 +7,7 @@ import { fill, h, setText, throttled } from "./dom.js";
 import { cannotRead, dropZone } from "./drop.js";
 import { MAX_GENESIS_BYTES, parseGenesis } from "./finality.js";
 import { plural } from "./format.js";
-import { joinValue, readHashes, readText, trimValue } from "./input.js";
+import { readHashes, readText, trimValue } from "./input.js";
 import { checkReceipt, MAX_RECEIPT_BYTES } from "./receipt.js";
 import { sha256OfBlob } from "./sha256.js";
 import { showVerdict } from "./verdictview.js";
@@ -127,8 +127,8 @@ function demandsForm(contentChanged, signerChanged) {
   const out = h("div", { role: "status", id: "filefound" });
   const field = (/** @type {Record<string, any>} */ attributes) =>
     /** @type {HTMLInputElement} */ (h("input", { type: "text", autocomplete: "off", spellcheck: "false", ...attributes }));
-  const from = field({ id: "from", placeholder: "12D3KooW…", input: () => {
-    demands.from = joinValue(from.value);
+  const from = field({ id: "from", placeholder: "12D3KooW… or a name", input: () => {
+    demands.from = from.value;
     signerChanged();
   } });
   const path = field({ id: "filepath", change: () => {
@@ -160,7 +160,7 @@ function demandsForm(contentChanged, signerChanged) {
   const useFile = (/** @type {File} */ blob) => use(sha256OfBlob(blob).then((hash) =>
     ({ name: blob.name, path: blob.name, sha256: toHex(hash), size: blob.size, blob })), blob.name);
   fill(demands.form, dropZone("thefile", "Choose the file, or drop a file or folder here", useFile, use),
-    out, where, h("label", { for: "from" }, "Address that must have signed the record"), from);
+    out, where, h("label", { for: "from" }, "Address or organisation that must have signed the record"), from);
   return demands;
 }
 

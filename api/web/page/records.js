@@ -1,6 +1,6 @@
 // The views Records and Receipt: search for a record, make one, and verify a receipt.
 
-import { get, getBytes, post, Problem, Unreachable } from "./api.js";
+import { get, getBytes, loaded, post, Problem, Unreachable } from "./api.js";
 import { toHex } from "./bytes.js";
 import { fill, h, setText } from "./dom.js";
 import { cannotRead, dropZone } from "./drop.js";
@@ -9,7 +9,9 @@ import { bytes, count, settled, summary } from "./format.js";
 import { recordList, standingOf, subjectForm } from "./history.js";
 import { readHash } from "./input.js";
 import { deleteKey, exportKey, fileRecord, makeKey, readKey, sign, sizeOf, storedKey, storeKey } from "./keys.js";
+import { organisationLink } from "./senders.js";
 import { sha256OfBlob } from "./sha256.js";
+import { ifMined, traits } from "./traits.js";
 import {
   accountLink, blockLink, copyable, errorMessage, hasReceipt, saveAs, section, txLink, zoned,
 } from "./ui.js";
@@ -19,6 +21,7 @@ import {
 /** @type {import("./main.js").View} */
 export async function show(app, main, args, signal) {
   const data = /** @type {HTMLTextAreaElement} */ (h("textarea", { id: "data", rows: 4, required: true }));
+  const gate = traits.organisations ? (await loaded(app.live, import("./admission.js"))).admission : null;
   fill(main,
     h("h1", { tabindex: "-1" }, "Records"),
     h("p", { class: "about" },
@@ -26,7 +29,7 @@ export async function show(app, main, args, signal) {
         + "not the file itself. After a few blocks, nobody can change or remove it."),
     h("div", { class: "columns" },
       fileSection(app, args[0] === "find" ? args[1] : "", data),
-      recordSection(app, data, signal)),
+      recordSection(app, data, gate, signal)),
     h("div", { class: "columns" },
       section("Verify a receipt",
         "A receipt proves to others that a transaction is in the chain. That of an archive proves a whole folder.",
@@ -37,11 +40,7 @@ export async function show(app, main, args, signal) {
 /** @type {import("./main.js").View} */
 export async function showReceipt({ live }, main, args) {
   // Only this view needs the checker, so the page loads it here.
-  const [{ parseGenesis }, { receiptForm }] = await Promise.all([import("./finality.js"), import("./receiptview.js")])
-    .catch(() => { // a browser does not ask again for a module that did not arrive
-      live.addEventListener("status", () => location.reload());
-      throw new Unreachable();
-    });
+  const [{ parseGenesis }, { receiptForm }] = await loaded(live, Promise.all([import("./finality.js"), import("./receiptview.js")]));
   const id = args[0] && (readHash(args[0]) || args[0]);
   const [genesis, raw] = await Promise.all([
     getBytes("/v1/genesis").then(parseGenesis),
@@ -100,15 +99,19 @@ async function findRecords(app, sha256, what) {
   const times = (next ? "at least " : "") + (records.length === 1 ? "once" : records.length + " times");
   const holds = records.some((r) => r.standing.status === "current");
   const versioned = records.find((r) => r.subject || r.standing.successor);
-  const history = versioned && await recordList(app, { subject: versioned.subject || versioned.id, from: versioned.from, order: "newest" });
+  const history = versioned && await recordList(app, {
+    subject: versioned.subject || versioned.id, from: versioned.organisation ?? versioned.from, order: "newest",
+  });
+  const stolen = records.some((r) => r.standing.status === "stolen");
   return { found: true, shown: [
     h("p", { class: holds ? "lead valid" : "lead unproved" },
       `Recorded ${times}. The first time was in block ${count(records[0].height)}, dated `, zoned(records[0].timestamp), ".",
-      !holds && (records.length === 1 ? ` That record was ${records[0].standing.status}.`
-        : " Each record below was replaced or withdrawn.")),
+      !holds && (records.length === 1 ? ` That record was ${stolen ? "signed with a stolen key" : records[0].standing.status}.`
+        : ` Each record below was replaced or withdrawn${stolen ? ", or signed with a stolen key" : ""}.`)),
     hash, element,
     history && versioned && h("div", { id: "history" },
-      h("h3", {}, versioned.subject ? `History of ${versioned.subject}` : "What came later", ", signed by ", accountLink(versioned.from)),
+      h("h3", {}, versioned.subject ? `History of ${versioned.subject}` : "What came later", ", signed by ",
+        versioned.organisation ? organisationLink(versioned.organisation) : accountLink(versioned.from)),
       history.element),
   ] };
 }
@@ -144,13 +147,27 @@ function fileSection(app, hash, data) {
     place);
 }
 
-/** @param {App} app @param {HTMLTextAreaElement} data @param {AbortSignal} signal */
-function recordSection(app, data, signal) {
+/**
+ * @param {App} app @param {HTMLTextAreaElement} data
+ * @param {typeof import("./admission.js").admission | null} gate on a chain with organisations
+ * @param {AbortSignal} signal
+ */
+function recordSection(app, data, gate, signal) {
   const body = h("div", {});
+  let ofKey = new AbortController(); // ends when the key or the view changes
+  signal.addEventListener("abort", () => ofKey.abort());
   const draw = () => {
+    ofKey.abort();
+    ofKey = new AbortController();
+    if (signal.aborted) return;
     const key = storedKey();
-    fill(body,
-      key === null ? [recordText(data), keyForm(draw)] : [recordForm(app, key, data, signal), keyInfo(key, draw)]);
+    if (key === null) {
+      fill(body, gate ? h("p", {}, "On this chain, an organisation has to admit your key first.") : recordText(data), keyForm(draw));
+      return;
+    }
+    const form = recordForm(app, key, data, ofKey.signal);
+    form.hidden = gate !== null;
+    fill(body, gate?.(app.live, key, form, ofKey.signal), form, keyInfo(key, draw));
   };
   draw();
   return section("Record a file or text",
@@ -290,8 +307,10 @@ function recordForm(app, key, data, signal) {
     },
   },
     recordText(data),
-    h("label", { for: "fee" }, "Fee, in units"),
-    fee,
-    h("p", { class: "about" }, "A record without a fee is mined if the block has space left."),
+    !traits.organisations && [
+      h("label", { for: "fee" }, "Fee, in units"),
+      fee,
+      h("p", { class: "about" }, `A record without a fee is ${ifMined("mined", "included")} if the block has space left.`),
+    ],
     button, message);
 }

@@ -1,6 +1,7 @@
 // Descriptions of reorgs. This module does not use the document.
 
 import { clock, count, origin, plural, rough, short } from "./format.js";
+import { traits } from "./traits.js";
 
 /** @typedef {import("./api.js").Reorg} Reorg */
 /** @typedef {import("./api.js").RevertedTransaction} RevertedTransaction */
@@ -25,7 +26,7 @@ export function describe(r) {
   const longer = r.new.length > r.old.length;
   const why = after <= before
     ? "The validators voted for the new one, and their votes count more than work."
-    : `The new one has more work: ${rough(Number(after))} hashes instead of ${rough(Number(before))}.`
+    : traits.byTurns ? "The new one has more blocks." : `The new one has more work: ${rough(Number(after))} hashes instead of ${rough(Number(before))}.`
       + (longer ? "" : " Work decides, not length.");
   return [
     `At ${clock(r.at)} this node switched to another branch. `

@@ -1,6 +1,9 @@
 // The verdict on a checked receipt. It passes the vectors of package record.
 
+import { REGISTER } from "./address.js";
 import { fileOf, utc } from "./format.js";
+import { joinValue } from "./input.js";
+import { readName } from "./orders.js";
 
 /**
  * @typedef {import("./receipt.js").Verdict} Verdict
@@ -9,10 +12,11 @@ import { fileOf, utc } from "./format.js";
  * @typedef {{hash: string, place: string, final?: boolean, required?: boolean}} Known the hash that somebody has at
  *   the tip's height, or "", and where. If it is required, a certificate does not replace it.
  * @typedef {{state: "valid" | "unproved" | "invalid", words: string, basis: string, by?: string, notice?: string,
- *   status?: string, differences?: import("./compare.js").Difference[]}} Conclusion notice and status say what became
- *   of a valid record
+ *   status?: string, organisation?: string, differences?: import("./compare.js").Difference[]}} Conclusion notice and
+ *   status say what became of a valid record. by and organisation are set if they are proved.
  * @typedef {{id: string, height: number, timestamp: number, settled: boolean, withdrawal?: boolean}} Successor
- * @typedef {{status: string, successor?: Successor, latest?: Successor}} Standing a node's word on that
+ * @typedef {{status: string, successor?: Successor, latest?: Successor, stolen_since?: number}} Standing a node's word
+ *   on what became of a record
  */
 
 const MAX_BEHIND_MS = 10000;
@@ -54,13 +58,54 @@ function provenTime(v, { header, tip, finality }) {
 }
 
 /**
+ * Reports whether another receipt of the transaction would name an organisation, although this one does not.
+ * @param {Verdict} v
+ */
+function lacksName({ organisation, genesis, receipt }) {
+  return organisation === "" && Boolean(genesis?.organisations) && receipt?.transaction.to !== REGISTER;
+}
+
+/**
+ * Returns the conclusion if the receipt contradicts who must have written the record, or null.
+ * @param {Verdict} v @param {Receipt} r @param {string} from an address, a name, or ""
+ */
+function wrongSender(v, r, from) {
+  const [name, key] = [readName(from), joinValue(from)];
+  if (name === "") return key === "" || key === r.transaction.from ? null : notValid(`the record is not from ${key}`);
+  if (!v.genesis || name === v.organisation || lacksName(v)) return null;
+  return notValid(`the record is not from ${name}`,
+    v.organisation ? `The receipt names ${v.organisation} as its organisation.`
+      : v.genesis.organisations ? "The transaction is an order to the register, and no record."
+        : `Chain ${v.genesis.name} has no organisations. Its records are from keys.`);
+}
+
+/**
+ * Adds the organisation to a valid conclusion, or how to prove it.
+ * @param {Conclusion} found @param {Verdict} v @param {string} name that the user demands, or ""
+ * @returns {Conclusion}
+ */
+function withOrganisation(found, v, name) {
+  const { organisation } = v;
+  const words = found.words.slice(0, -1);
+  if (organisation) return { ...found, organisation, words: `${words}, from ${organisation}.` };
+  let { basis } = found;
+  if (lacksName(v)) {
+    basis += ` The receipt does not prove the organisation of its sender. Get one that does: lp2pnode receipt ${v.id}`;
+  } else if (!v.genesis && (name || v.receipt?.writer)) {
+    basis += " To prove the organisation of its sender, choose the genesis file.";
+  }
+  if (name === "") return { ...found, basis };
+  return { ...notProved(`${words.replace("VALID: ", "")}, but it is not proved that it is from ${name}`, basis), by: found.by };
+}
+
+/**
  * Returns the conclusion in one sentence. Anybody can forge a consistent receipt, so only the
  * comparison of its tip with something trusted proves it. basis says with what.
  * @param {Verdict} v
  * @param {string} trustedHash the hash that the user entered; "" for none
  * @param {Known | null} [known]
  * @param {ChosenFile | import("./folder.js").Folder | null} [file]
- * @param {string} [from] who must have signed the record
+ * @param {string} [from] the address or organisation that must have written the record, as the user has entered it
  * @returns {Conclusion}
  */
 export function conclude(v, trustedHash, known = null, file = null, from = "") {
@@ -75,11 +120,12 @@ export function conclude(v, trustedHash, known = null, file = null, from = "") {
   if (file && recorded && (file.sha256 !== recorded.sha256 || file.size !== recorded.size)) {
     return notValid(`${file.name} is not the file on record`);
   }
-  if (from !== "" && from !== transaction.from) return notValid(`the record is not from ${from}`);
+  const wrong = wrongSender(v, r, from);
+  if (wrong) return wrong;
   /** @type {(basis: string, time?: string[]) => Conclusion} */
-  const valid = (basis, [by, why] = provenTime(v, r)) => ({
+  const valid = (basis, [by, why] = provenTime(v, r)) => withOrganisation({
     state: "valid", words: `VALID: ${file ? file.name + " was " : ""}on record by ${by}.`, basis: `${basis} ${why}`, by,
-  });
+  }, v, readName(from));
   if (trustedHash === tip.hash) return valid(`Block ${tip.height} has the hash that you entered.`);
   if (trustedHash === header.hash) {
     return valid(`Block ${header.height} has the hash that you entered.`,
@@ -116,7 +162,15 @@ export function withStanding(found, standing) {
   if (found.state !== "valid") return found;
   if (!standing) {
     return { ...found, status: "unknown", notice: "This page cannot know whether the issuer replaced or withdrew the "
-      + "record later. Only a node of its chain that is up to date knows that." };
+      + `record later${found.organisation ? ", or reported its key as stolen" : ""}. `
+      + "Only a node of its chain that is up to date knows that." };
+  }
+  if (standing.status === "stolen") {
+    return {
+      ...found, status: "stolen", words: `${found.words.slice(0, -1)}, but its key was reported stolen for that time.`,
+      notice: `Its organisation has reported the key as stolen since block ${standing.stolen_since}. `
+        + "Ask the organisation whether it wrote the record.",
+    };
   }
   const { status, successor, latest } = standing;
   if (!successor) {

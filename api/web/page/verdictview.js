@@ -46,16 +46,16 @@ export function showVerdict(checked, demands) {
   const update = () => {
     const found = concludeChecked(checked, demands);
     all.className = "verdict " + found.state;
-    lead.className = "lead " + found.state;
+    lead.className = "lead " + (found.status === "stolen" ? "unproved" : found.state);
     setText(lead, found.words);
     setText(basis, found.basis);
     setText(notice, found.notice ?? "");
-    notice.className = found.status === "replaced" || found.status === "withdrawn" ? "caution" : "";
+    notice.className = ["replaced", "withdrawn", "stolen"].includes(found.status ?? "") ? "caution" : "";
     notice.hidden = !found.notice;
     differences.hidden = !found.differences?.length;
     print.hidden = found.state !== "valid";
     if (!compare.contains(document.activeElement)) compare.open = found.state === "unproved";
-    if (v && r) fill(claims, claimsOf(v, found.by));
+    if (v && r) fill(claims, claimsOf(v, found));
   };
   if (r) {
     fill(compare,
@@ -98,9 +98,9 @@ function differenceList(all) {
 
 /**
  * Returns what a consistent receipt says.
- * @param {Verdict} v @param {string} [by] by when the record existed, if it is proved
+ * @param {Verdict} v @param {import("./verdict.js").Conclusion} found
  */
-function claimsOf(v, by) {
+function claimsOf(v, { by, organisation }) {
   const r = /** @type {import("./receipt.js").Receipt} */ (v.receipt);
   const { data, from } = r.transaction;
   const { subject, file, text, withdrawn } = recordOf(data);
@@ -115,6 +115,7 @@ function claimsOf(v, by) {
     row("On record by", by ?? "not proved"),
     row("Date of its block",
       `${utc(r.header.timestamp)}, as stated by the producer of block ${count(r.header.height)}`),
+    organisation ? row("Organisation", h("b", {}, organisation)) : [],
     row(by || v.signed ? "Signed by" : "Sender, not proved", h("code", {}, from)),
     row("Position",
       `transaction ${count(r.tx_index + 1)} of ${count(r.tx_count)} in block `

@@ -1,0 +1,101 @@
+// The view Organisations: who may write, with which keys, and the open votes of validators on that.
+
+import { get } from "./api.js";
+import { fill, h, throttled, update } from "./dom.js";
+import { count } from "./format.js";
+import { organisationLink } from "./senders.js";
+import { accountLink, section, table } from "./ui.js";
+
+/**
+ * @typedef {import("./api.js").Organisation} Organisation
+ * @typedef {import("./api.js").Proposal} Proposal
+ * @typedef {import("./api.js").Writer & {address: string}} WriterEntry
+ */
+
+const OPENED = 10; // if there are more organisations, each shows its keys only in its own view
+const [FEW_KEYS, MANY_KEYS] = [10, 100]; // among all organisations, and in the view of one
+
+/** @param {number} height */
+function heightLink(height) {
+  return h("a", { href: "#/block/" + height }, height === 0 ? "genesis" : "block " + count(height));
+}
+
+/** @param {WriterEntry} w @param {boolean} removed whether its organisation is */
+function keyRow({ address, state, added, revoked, stolen_since: since }, removed) {
+  const writes = !removed && (state === "writer" || state === "administrator");
+  return [
+    accountLink(address),
+    h("span", { class: since ? "tag stolen" : writes ? "tag" : "tag side" }, since ? `stolen since block ${count(since)}` : state),
+    heightLink(added),
+    revoked ? heightLink(revoked) : h("span", { class: "quiet" }, "no"),
+  ];
+}
+
+/**
+ * Returns an organisation with a page of its keys.
+ * @param {Organisation} o @param {number} limit of keys; 0 for none @param {string} after @param {AbortSignal} signal
+ */
+async function organisationCard({ name, administrator }, limit, after, signal) {
+  /** @type {{writers: WriterEntry[], next?: string} | null} */
+  const page = limit === 0 ? null
+    : await get(`/v1/organisations/${name}/writers?${new URLSearchParams({ limit: String(limit), after })}`, signal);
+  return h("section", { class: "card", "data-key": name },
+    h("h2", {}, organisationLink(name), !administrator && h("span", { class: "tag side" }, "removed")),
+    h("p", {}, administrator ? ["Administration key: ", accountLink(administrator)]
+      : "None of its keys writes any more. Its records keep their name."),
+    page && table(`Keys of ${name}`, ["Key", "State", "Added", "Revoked"], page.writers.map((w) => keyRow(w, !administrator))),
+    page?.next && h("p", {}, h("a", { class: "button", href: `#/organisations/${name}/${page.next}` }, "Later keys")));
+}
+
+/**
+ * Returns the open votes, with equal ones in one row.
+ * @param {Proposal[]} proposals @param {Organisation[]} known @param {import("./api.js").Validator[]} validators
+ */
+function voteTable(proposals, known, validators) {
+  const power = (/** @type {typeof validators} */ list) => list.reduce((sum, v) => sum + v.power, 0);
+  /** @type {(a: Proposal, b: Proposal) => boolean} */
+  const same = (a, b) => a.organisation === b.organisation && a.administrator === b.administrator;
+  const distinct = proposals.filter((p, i) => proposals.findIndex((q) => same(p, q)) === i);
+  return table("Open votes", ["Organisation", "Proposal", "Voters", "Power"], distinct.map((p) => {
+    const voters = proposals.filter((q) => same(p, q)).map((q) => q.voter);
+    const change = known.some((o) => o.name === p.organisation) ? "replace its administration key by " : "admit it with the key ";
+    return [
+      h("b", {}, p.organisation),
+      h("span", {}, p.administrator ? [change, accountLink(p.administrator)] : "remove it"),
+      h("span", {}, voters.flatMap((v) => [accountLink(v), " "])),
+      `${Math.floor(100 * power(validators.filter((v) => voters.includes(v.address))) / power(validators))} %`,
+    ];
+  }));
+}
+
+/** @type {import("./main.js").View} */
+export async function show({ live }, main, [name = "", after = ""], signal) {
+  const body = h("div", { class: "organisations" });
+  fill(main,
+    h("h1", { tabindex: "-1" }, name === "" ? "Organisations" : `Organisation ${name}`),
+    h("p", { class: "about" },
+      "On this chain, only the keys of organisations write. An administration key adds and revokes the other keys of its "
+        + "organisation. The records of a retired key hold. Those of a stolen key are in doubt from the reported block on."),
+    name !== "" && h("p", {}, h("a", { href: "#/organisations" }, "All organisations")),
+    body);
+  const wanted = (/** @type {string} */ other) => name === "" || other === name;
+  let latest = 0;
+  const draw = async () => {
+    const mine = ++latest;
+    /** @type {import("./api.js").Organisations} */
+    const { organisations, proposals } = await get("/v1/organisations", signal);
+    const [shown, votes] = [organisations.filter((o) => wanted(o.name)), proposals.filter((p) => wanted(p.organisation))];
+    const limit = name !== "" ? MANY_KEYS : shown.length <= OPENED ? FEW_KEYS : 0;
+    const cards = await Promise.all(shown.map((o) => organisationCard(o, limit, after, signal)));
+    const open = votes.length === 0 ? h("p", { class: "quiet" }, "None.")
+      : voteTable(votes, organisations, (await get("/v1/validators", signal)).validators);
+    if (mine !== latest) return;
+    update(body,
+      cards.length > 0 ? cards : h("p", { class: "lead" }, `This chain has no organisation ${name}.`),
+      section("Open votes", "Validators admit and remove organisations, and replace administration keys. "
+        + "A proposal needs more than two thirds of their power.", open));
+  };
+  await draw();
+  const redraw = throttled(1000, () => { draw().catch(() => {}); });
+  for (const kind of ["block", "revert"]) live.on(kind, (head) => { if (head.tx_count > 0) redraw(); }, signal);
+}
