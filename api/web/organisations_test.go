@@ -51,6 +51,8 @@ func newConsortium(t *testing.T) *liveNode {
 	return n
 }
 
+func seedOf(key byte) []byte { return bytes.Repeat([]byte{key}, ed25519.SeedSize) }
+
 func (n *liveNode) order(seed byte, data string) *chain.Transaction {
 	n.t.Helper()
 	return n.send(seed, chain.Transaction{To: chain.RegisterAddress, Data: data})
@@ -128,11 +130,11 @@ func (b *tab) checkCertificate(wanted ...string) {
 }
 
 func TestKeyOfThePageWritesForAnOrganisationUntilItIsStolen(t *testing.T) {
-	n := newConsortium(t)
 	b := openTab(t, desktopWidth, desktopHeight)
+	n := newConsortium(t)
 	first := n.sendRecord(northAdmin, version("draft"))
 	n.sendRecord(southAdmin, verdict.Record{Subject: testSubject, Withdrawn: true}) // withdraws nothing of north
-	n.order(minorValidator, chain.AdministratorOrder(n.Rules().SignWriterRequest("east", bytes.Repeat([]byte{eastAdmin}, ed25519.SeedSize))))
+	n.order(minorValidator, chain.AdministratorOrder(n.Rules().SignWriterRequest("east", seedOf(eastAdmin))))
 	b.open(n.url + "/#/records")
 	key := b.getAdmitted(n)
 	receipt := b.recordVersion(n, "final")
@@ -155,6 +157,10 @@ func TestKeyOfThePageWritesForAnOrganisationUntilItIsStolen(t *testing.T) {
 	n.order(northAdmin, chain.RevokeWriterOrder(key, receipt.Header.Height))
 	b.awaitText("#admission", "north has reported it as stolen")
 	b.await(`!document.querySelector("#record").checkVisibility()`)
+	waiting := n.Rules().Sign(chain.Transaction{Data: "after a gap", Nonce: 2}, seedOf(southAdmin))
+	if err := n.SubmitTransaction(t.Context(), waiting); err != nil {
+		t.Fatal(err)
+	}
 	b.checkViewsOfTheft(key, id, receipt.Header.Height)
 	b.view("#/receipt/" + first.ID().String())
 	b.awaitText("#verdict", " UTC, from north.") // a stolen key replaces nothing
@@ -185,15 +191,19 @@ func (b *tab) checkViewsOfTheft(key chain.Address, id string, height uint64) {
 		b.awaitText("main .tag.stolen", "stolen")
 		b.checkWords(screen)
 	}
-	for _, screen := range []string{"network", "chain", "pool", "forks"} {
+	for _, screen := range []string{"network", "chain", "forks", "pool"} {
 		b.view("#/" + screen)
 		b.checkWords(screen)
 	}
+	b.awaitText(`td[data-label="From"]`, "south")
 	b.do(chromedp.EmulateViewport(phoneWidth, phoneHeight))
 	b.view("#/organisations")
 	b.awaitText(`[aria-label="Open votes"]`, "admit it with the key")
 	b.awaitText(`[aria-label="Open votes"]`, "10 %")
 	b.checkWords("phone")
+	if eval[bool](b, `((nav) => nav.scrollWidth > nav.clientWidth)(document.querySelector("header nav"))`) {
+		b.t.Error("the tabs do not fit on a phone")
+	}
 	b.do(chromedp.EmulateViewport(desktopWidth, desktopHeight))
 	b.paste("#search", "South")
 	b.do(chromedp.KeyEvent(kb.Enter))
