@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -31,9 +32,12 @@ type verdictChain struct {
 	url string // of a node with this chain
 }
 
-func serveVerdictChains(t *testing.T) (chains []*verdictChain) {
+func serveVerdictChains(t *testing.T) []*verdictChain { return serveVectors(t, "verdicts.json") }
+
+// serveVectors starts a node for each chain in a file of the vectors of package record.
+func serveVectors(t *testing.T, file string) (chains []*verdictChain) {
 	t.Helper()
-	raw, err := os.ReadFile("../../chain/record/testdata/verdicts.json")
+	raw, err := os.ReadFile("../../chain/record/testdata/" + file)
 	if err = errors.Join(err, json.Unmarshal(raw, &chains)); err != nil || len(chains) == 0 {
 		t.Fatalf("no vectors: %v", err)
 	}
@@ -65,9 +69,13 @@ func verifyInput(t *testing.T, content []byte) string {
 	return path
 }
 
-func TestVerdictVectorsInTheCommand(t *testing.T) {
+func TestVerdictVectorsInTheCommand(t *testing.T) { checkVectorsInTheCommand(t, "verdicts.json") }
+
+func TestNameVectorsInTheCommand(t *testing.T) { checkVectorsInTheCommand(t, "names.json") }
+
+func checkVectorsInTheCommand(t *testing.T, file string) {
 	status := map[string]int{"VALID": exitSuccess, "NOT VALID": exitFailure, "NOT PROVED YET": exitUsage}
-	chains := serveVerdictChains(t)
+	chains := serveVectors(t, file)
 	for i, c := range chains {
 		genesis := verifyInput(t, c.Genesis.Canonical())
 		for _, v := range c.Vectors {
@@ -76,7 +84,7 @@ func TestVerdictVectorsInTheCommand(t *testing.T) {
 				if name == "file" {
 					value = verifyInput(t, []byte(value))
 				}
-				options = append(options, "--"+name, value)
+				options = append(options, "--"+name+"="+value)
 			}
 			check := func(want string, flags ...string) {
 				code, out, stderr := runVerify(t, []byte(v.Receipt), append(flags, options...)...)
@@ -100,7 +108,7 @@ func TestVerdictVectorsInTheCommand(t *testing.T) {
 }
 
 func TestVerdictVectorsInTheAPI(t *testing.T) {
-	for _, c := range serveVerdictChains(t) {
+	for _, c := range slices.Concat(serveVerdictChains(t), serveVectors(t, "names.json")) {
 		for _, v := range c.Vectors {
 			query := url.Values{}
 			for name, value := range v.Options {
@@ -108,6 +116,9 @@ func TestVerdictVectorsInTheAPI(t *testing.T) {
 			}
 			if query.Has("file") && v.Want["node"] == "NOT VALID" {
 				continue // the route takes no file, so it cannot find that one differs
+			}
+			if query.Has("current") || strings.Contains(v.Name, "an archive") {
+				continue // the route has no such demand, and takes no receipt file
 			}
 			query.Del("file")
 			resp, err := http.Post(c.url+"/v1/receipts/verify?"+query.Encode(), "application/json", strings.NewReader(v.Receipt))
@@ -124,8 +135,11 @@ func TestVerdictVectorsInTheAPI(t *testing.T) {
 			if resp.StatusCode == http.StatusUnprocessableEntity && v.Options == nil && v.Want["alone"] == "NOT VALID" {
 				continue // the answer to a damaged receipt
 			}
+			if resp.StatusCode == http.StatusUnprocessableEntity && c.Genesis.Organisations == nil && query.Get("from") == "north" {
+				continue // there, the route takes only an address
+			}
 			result, by, _ := strings.Cut(v.Want["node"], " by ")
-			if got.Result != result || got.Proved != (result == "VALID") || !strings.HasSuffix(got.Detail, by) || (got.Date != "") != strings.HasSuffix(by, "UTC") {
+			if got.Result != result || got.Proved != (result == "VALID") || !strings.HasSuffix(got.Detail, by) || (got.Date != "") != strings.Contains(by, "UTC") {
 				t.Errorf("%s: want %s, got %s, %+v", v.Name, v.Want["node"], resp.Status, got)
 			}
 		}
