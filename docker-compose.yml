@@ -49,7 +49,7 @@ services:
       - /data/genesis.json
       - --keep
       - --chain-id=cluster
-      - --interval=2s
+      - --interval=200ms
       - --consensus=authority
       - --validator=/data/node1
       - --validator=/data/node2

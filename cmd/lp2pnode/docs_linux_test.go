@@ -96,7 +96,7 @@ var examples = strings.NewReplacer(
 	"/dns4/ledger.example.org/tcp/9470", "/ip4/127.0.0.1/tcp/9470",
 	"--bootstrap north.example.org,east.example.org", "--bootstrap 127.0.0.1:9470,127.0.0.1:9570",
 	"--chain-id our-lab", "--chain-id our-lab --interval 500ms --difficulty 2000",
-	"--interval 2s --validator NORTH --validator EAST --validator SOUTH --validator WEST", "--interval 500ms --validator ~/union",
+	"--validator NORTH --validator EAST --validator SOUTH --validator WEST", "--validator ~/union",
 )
 
 // ownNetwork runs the calling test again in a process with its own empty network, where the
