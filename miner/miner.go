@@ -74,6 +74,9 @@ type Config struct {
 	Needed func() bool
 }
 
+// Idle is the Reason of a miner that makes no empty blocks and has no transactions.
+const Idle = "waiting for transactions"
+
 // State is what a miner is doing.
 type State struct {
 	Mining bool      // searching for a proof of work, or waiting for its turn
@@ -276,7 +279,7 @@ func (m *Miner) isNeeded(stale <-chan struct{}) bool {
 
 // rest waits until there may be a reason to make a block.
 func (m *Miner) rest(ctx context.Context, stale, policyChanged <-chan struct{}) {
-	m.setState("waiting for transactions")
+	m.setState(Idle)
 	for range emptyRenewAfter / renewAfter {
 		select {
 		case <-ctx.Done():

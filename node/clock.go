@@ -23,7 +23,7 @@ type Clock struct {
 
 // Clock compares the node's clock with those of its peers (protocol §7).
 func (n *Node) Clock() Clock {
-	return compareClocks(n.net.Clocks(), n.connector.Configured, n.cfg.maxAhead())
+	return compareClocks(n.net.Clocks(), n.connector.Configured, n.cfg.clockTolerance())
 }
 
 // compareClocks compares this clock with those of the peers; ahead says by how much
@@ -114,6 +114,7 @@ func futureTip(n *Node) string {
 // clockMonitor notices when the clock of a node goes wrong, and when it is right again.
 type clockMonitor struct {
 	node        *Node
+	slots       *slotClock
 	firstHeight uint64 // of the tip when the run began
 	limiter     *rate.Limiter
 	warned      bool
@@ -122,7 +123,7 @@ type clockMonitor struct {
 
 func newClockMonitor(n *Node) clockMonitor {
 	// A comparison reads all peers, and they change many times a second. The burst covers the first handshakes.
-	return clockMonitor{node: n, firstHeight: n.ledger.Tip().Tip.Height, limiter: rate.NewLimiter(1, 32)}
+	return clockMonitor{node: n, slots: &slotClock{node: n}, firstHeight: n.ledger.Tip().Tip.Height, limiter: rate.NewLimiter(1, 32)}
 }
 
 // check returns why other nodes would reject the timestamps of new blocks, or "". It logs when
@@ -132,6 +133,7 @@ func (m *clockMonitor) check() string {
 	if !m.limiter.Allow() {
 		return m.problem
 	}
+	m.slots.update()
 	c := m.node.Clock()
 	if warned := c.Warning != ""; warned != m.warned {
 		if m.warned = warned; warned {

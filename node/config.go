@@ -56,6 +56,10 @@ type Config struct {
 	MaxHashrate  float64       // hashes per second of all threads; 0 is no limit
 	BlockData    string        // the miner's note in each block, at most chain.MaxNoteBytes
 
+	// MineHeartbeat lets a validator without MineEmpty make a block without transactions if it has not
+	// voted since its start, or for five minutes. So an idle chain shows which validators work.
+	MineHeartbeat bool
+
 	MaxPeers int    // above it, the least useful connections are closed; 0 is 128
 	MinFee   uint64 // units per started 1,000 bytes that a transaction must pay to wait here
 	FreeRate uint64 // bytes per second for transactions without a fee in this node's blocks; 0 is 1,600
@@ -200,6 +204,9 @@ func parseAddrs(setting string, texts []string) ([]multiaddr.Multiaddr, error) {
 func (s *settings) maxAhead() time.Duration {
 	return time.Duration(s.Params.MaxAheadMS()) * time.Millisecond
 }
+
+// clockTolerance is how far the clocks of peers may differ before one of them counts as wrong.
+func (s *settings) clockTolerance() time.Duration { return max(s.maxAhead(), maxSlotLag) }
 
 func (s *settings) checkMining() error {
 	if s.MinerAddress != "" {

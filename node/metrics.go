@@ -181,7 +181,9 @@ func (s scrape) finality(n *Node) {
 	s.gauge("lp2pnode_final_lag_seconds", "Age of the first block that is not final yet, or 0. Absent on a chain without validators.", finalLag(n).Seconds())
 	silent := s.series(gauge, "lp2pnode_validator_silent_seconds", "Time since the last vote of a validator, or since the start.", "validator")
 	contradicts := s.series(gauge, "lp2pnode_validator_contradicts", "1 if a validator has contradicted itself.", "validator")
+	missing := s.series(gauge, "lp2pnode_validator_missing", "1 if another validator does not vote while others do, or has disconnected and not voted since.", "validator")
 	for _, v := range f.Validators {
+		missing(oneIf(v.Missing != ""), string(v.Address))
 		silent(n.cfg.Now().Sub(cmp.Or(v.LastVote, n.started)).Seconds(), string(v.Address))
 		contradicts(oneIf(v.Evidence != nil), string(v.Address))
 	}

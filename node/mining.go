@@ -29,17 +29,18 @@ func (n *Node) assembleMiner() (err error) {
 		return fmt.Errorf("miner address %s: on chain %q, a validator can only mine for its own address %s; remove --miner-address", n.payee, cfg.Params.ChainID, own)
 	case sealer != nil:
 	case cfg.Params.ByTurns():
-		sealer = &miner.Signer{Seed: n.key.seed, Now: cfg.Now}
+		sealer = &miner.Signer{Seed: n.key.seed, Now: n.policy.clock.slots.now}
 	default:
 		n.cpu = miner.NewCPU(cfg.MinerThreads, cfg.MaxHashrate)
 		sealer = n.cpu
 	}
-	n.miner, err = miner.New(n.ledger, n.SubmitBlock, miner.Config{
+	beat := &heartbeat{node: n}
+	n.miner, err = miner.New(n.policy.clock.slots, beat.submit, miner.Config{
 		Address: n.payee,
 		Note:    cfg.BlockData,
 		Sealer:  sealer,
 		Empty:   cfg.MineEmpty,
-		Needed:  n.ledger.NeedsBlock,
+		Needed:  beat.needsBlock,
 		Policy:  n.policy,
 		Logger:  n.log,
 		Now:     cfg.Now,

@@ -34,6 +34,12 @@ type templates struct {
 // ahead of this clock that no other node would accept a block on it. Any other error is this
 // node's own fault.
 func (l *Ledger) Template(miner chain.Address, note string) (*chain.Block, <-chan struct{}, error) {
+	return l.TemplateAt(miner, note, l.now())
+}
+
+// TemplateAt is Template for a miner that takes now as the present time. now must not be ahead of
+// the ledger's clock.
+func (l *Ledger) TemplateAt(miner chain.Address, note string, now time.Time) (*chain.Block, <-chan struct{}, error) {
 	if err := l.templates.initZeroFeeBudget(); err != nil {
 		return nil, nil, err
 	}
@@ -43,7 +49,7 @@ func (l *Ledger) Template(miner chain.Address, note string) (*chain.Block, <-cha
 	if l.verifier.checkClock(&chain.Header{Timestamp: tip.Tip.Timestamp + 1}) != nil {
 		return nil, nil, fmt.Errorf("%w: the tip, block %d, has the timestamp %s", chain.ErrFuture, tip.Tip.Height, time.UnixMilli(int64(tip.Tip.Timestamp)).UTC().Format(time.RFC3339))
 	}
-	timestamp, err := l.templates.nextTimestamp(miner, &tip.Tip)
+	timestamp, err := l.templates.nextTimestamp(miner, &tip.Tip, uint64(now.UnixMilli()))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -70,8 +76,8 @@ func (l *Ledger) Template(miner chain.Address, note string) (*chain.Block, <-cha
 }
 
 // nextTimestamp returns the timestamp of a miner's next block on the tip. With mu held.
-func (t *templates) nextTimestamp(miner chain.Address, tip *chain.Header) (uint64, error) {
-	now, p := uint64(t.ledger.now().UnixMilli()), &t.ledger.rules.Params
+func (t *templates) nextTimestamp(miner chain.Address, tip *chain.Header, now uint64) (uint64, error) {
+	p := &t.ledger.rules.Params
 	if !p.ByTurns() {
 		return max(now, tip.Timestamp+1), nil
 	}

@@ -1,0 +1,59 @@
+package node
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/p2p"
+)
+
+func TestOnlyValidatorsWithSignsOfFailureAreMissing(t *testing.T) {
+	now := time.Now()
+	ago := func(minutes int) time.Time { return now.Add(-time.Duration(minutes) * time.Minute) }
+	connected, never := p2p.Peer{Handshaked: true, Connected: ago(100)}, time.Time{}
+	left := p2p.Peer{Handshaked: true, Connected: ago(100), DisconnectedAt: ago(5)}
+	for name, row := range map[string]struct {
+		voted, newest time.Time
+		peer          p2p.Peer
+		want          string
+	}{
+		"idle":                     {ago(50), ago(50), connected, ""},
+		"idle, behind other nodes": {ago(50), ago(50), p2p.Peer{}, ""},
+		"nobody has voted":         {never, never, p2p.Peer{}, ""},
+		"votes through others":     {ago(2), ago(2), left, ""},
+		"restarting":               {ago(50), ago(50), p2p.Peer{Handshaked: true, DisconnectedAt: ago(0)}, ""},
+		"back":                     {ago(50), ago(3), p2p.Peer{Handshaked: true, Connected: ago(2)}, ""},
+		"stopped":                  {ago(50), ago(50), left, "disconnected 5m0s ago"},
+		"connected, but silent":    {ago(50), ago(3), connected, "not voted for 50m0s"},
+		"gone before the start":    {never, ago(100), p2p.Peer{}, "not voted for 1h40m0s"},
+	} {
+		if got := whyMissing(row.voted, row.peer, row.newest, ago(100), now); (got == "") != (row.want == "") || !strings.Contains(got, row.want) {
+			t.Errorf("%s: want %q, got %q", name, row.want, got)
+		}
+	}
+}
+
+func TestSlotsFollowOnlyValidatorsWithSlightlySlowClocks(t *testing.T) {
+	const ms = time.Millisecond
+	validator, stranger := peer.ID("validator"), peer.ID("stranger")
+	for name, row := range map[string]struct {
+		id                   peer.ID
+		ahead, latency, want time.Duration
+	}{
+		"behind":         {validator, -2000 * ms, 10 * ms, 2000 * ms},
+		"ahead":          {validator, 2000 * ms, 10 * ms, 0},
+		"close enough":   {validator, -90 * ms, 0, 0},
+		"slow to answer": {validator, -400 * ms, 800 * ms, 0},
+		"far behind":     {validator, -time.Hour, 10 * ms, 0},
+		"no validator":   {stranger, -2000 * ms, 10 * ms, 0},
+	} {
+		peers, clocks := []p2p.Peer{{ID: row.id, Latency: row.latency}}, map[peer.ID]time.Duration{row.id: row.ahead}
+		if got := slotLag(peers, clocks, chain.Validators{chain.Address(validator.String()): 1}, 100*ms); got != row.want {
+			t.Errorf("%s: want %s, got %s", name, row.want, got)
+		}
+	}
+}
