@@ -1,8 +1,9 @@
 # Four validators on one machine: `docker-compose up --build` (or `docker compose`),
-# then http://127.0.0.1:9471. Each block becomes final, also while one of the four
-# is stopped. Ten nodes more, which follow the chain: `docker-compose up --build
-# --scale node=10`. With `--profile monitoring` before `up`, Prometheus and Grafana
-# look at them all. `docker-compose down -v` removes everything, the chain too.
+# then http://127.0.0.1:9471. A record is final within a second, also while one of
+# the four is stopped. Ten nodes more, which follow the chain:
+# `docker-compose up --build --scale node=10`. With `--profile monitoring` before
+# `up`, Prometheus and Grafana look at them all.
+# `docker-compose down -v` removes everything, the chain too.
 #
 # These variables change it:
 #   LP2P_GENESIS                  your own genesis file, such as ./union.json

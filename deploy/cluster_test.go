@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
@@ -252,6 +253,7 @@ func checkOneStopped(t *testing.T, c *cluster) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	c.record(t)
 	all, took := c.await(t, "a final block that was made by three", others, func(all []*client.Status) bool {
 		return allFinal(all, before.Height+1)
 	})
@@ -260,6 +262,22 @@ func checkOneStopped(t *testing.T, c *cluster) {
 	c.await(t, "final blocks on the stopped node", c.containers(t), func(again []*client.Status) bool {
 		return allFinal(again, all[0].Final.Height)
 	})
+}
+
+// record gives the validators a reason to make a block.
+func (c *cluster) record(t *testing.T) {
+	t.Helper()
+	params, err := c.api.Genesis(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	rules, err := chain.NewRules(*params)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.api.Submit(t.Context(), rules.Sign(chain.Transaction{Data: "a record"}, make([]byte, 32))); err != nil {
+		t.Fatal(err)
+	}
 }
 
 func checkVolumes(t *testing.T, c *cluster) {

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/node/doctor"
 )
 
@@ -112,6 +113,8 @@ func miningText(s *client.Status) string {
 	switch {
 	case s.Mining && byTurns(s):
 		return "yes, by turns with the other validators"
+	case byTurns(s) && s.MiningPaused == miner.Idle:
+		return "yes, by turns with the other validators, when there are transactions"
 	case byTurns(s) && s.MiningPaused != "":
 		return "no: " + s.MiningPaused
 	case byTurns(s):
