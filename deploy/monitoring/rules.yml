@@ -32,7 +32,11 @@ groups:
           summary: "{{ $labels.instance }} has been behind its peers for a quarter of an hour"
           description: "{{ $labels.instance }} catches up too slowly, or the peers that claim more work do not bring it."
       - alert: NodesApart
-        expr: max by (job) (lp2pnode_height_blocks) - min by (job) (lp2pnode_height_blocks) > 10
+        # With short slots, many blocks come between the scrapes of two nodes.
+        expr: |
+          max by (job) (lp2pnode_height_blocks) - min by (job) (lp2pnode_height_blocks) > 10
+            unless (max by (job) (lp2pnode_height_blocks) - min by (job) (lp2pnode_height_blocks))
+              * max by (job) (lp2pnode_block_interval_seconds) < 60
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -106,11 +110,12 @@ groups:
         expr: |
           lp2pnode_validator_silent_seconds
             - on (instance, job) group_left min by (instance, job) (lp2pnode_validator_silent_seconds) > 600
+          or (lp2pnode_validator_silent_seconds > 600 and lp2pnode_validator_missing == 1)
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "validator {{ $labels.validator }} has not voted for {{ $value | humanizeDuration }}"
-          description: Others have voted meanwhile. Tell its operator. If more than a third of the power is silent, no block becomes final.
+          description: Others have voted meanwhile, or it has disconnected. Tell its operator. If more than a third of the power is silent, no block becomes final.
       - alert: ValidatorContradicts
         expr: lp2pnode_validator_contradicts == 1
         labels: {severity: critical}

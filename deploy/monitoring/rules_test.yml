@@ -149,6 +149,20 @@ tests:
         expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         exp_samples:
           - {labels: '{alertname="NodesApart"}', value: 1}
+  - name: NodesApart with short slots
+    interval: 1m
+    input_series:
+      - {series: 'lp2pnode_block_interval_seconds{instance="a:9471", job="lp2pnode"}', values: '0.2x40'}
+      - {series: 'lp2pnode_height_blocks{instance="a:9471", job="lp2pnode"}', values: '0+300x40'}
+      - {series: 'lp2pnode_height_blocks{instance="b:9471", job="lp2pnode"}', values: '70+300x20 6070x19'}
+    promql_expr_test:
+      - eval_time: 20m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples: []
+      - eval_time: 38m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="NodesApart"}', value: 1}
   - name: DeepReorg
     interval: 1m
     input_series:
@@ -221,6 +235,21 @@ tests:
         expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         exp_samples:
           - {labels: '{alertname="ValidatorSilent", instance="a:9471"}', value: 1}
+  - name: ValidatorSilent on an idle chain
+    interval: 1m
+    input_series:
+      - {series: 'lp2pnode_validator_silent_seconds{instance="a:9471", job="lp2pnode", validator="x"}', values: '0+60x30'}
+      - {series: 'lp2pnode_validator_silent_seconds{instance="a:9471", job="lp2pnode", validator="y"}', values: '0+60x30'}
+      - {series: 'lp2pnode_validator_missing{instance="a:9471", job="lp2pnode", validator="x"}', values: '0x15 1x14'}
+      - {series: 'lp2pnode_validator_missing{instance="a:9471", job="lp2pnode", validator="y"}', values: '0x30'}
+    promql_expr_test:
+      - eval_time: 15m
+        expr: count by (alertname, validator) (ALERTS{alertstate="firing"})
+        exp_samples: []
+      - eval_time: 20m
+        expr: count by (alertname, validator) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="ValidatorSilent", validator="x"}', value: 1}
   - name: ValidatorContradicts
     interval: 1m
     input_series:

@@ -32,7 +32,7 @@
  *   file?: import("./format.js").RecordedFile, withdrawal?: boolean, standing: import("./verdict.js").Standing}} RecordEntry
  * @typedef {{records: RecordEntry[], next?: string, height: number, behind?: string}} RecordPage
  * @typedef {{address: string, power: number, own?: boolean, name?: string, connected: boolean, last_vote?: string,
- *   contradicts?: boolean}} Validator
+ *   missing?: string, contradicts?: boolean}} Validator
  * @typedef {{consensus: string, final: Cursor, decision: number, round: number, validators: Validator[],
  *   silent?: string, conflict?: string}} Validators
  * @typedef {{address: string, balance: number, nonce: number, next_nonce: number, pending: number}} Account

@@ -23,10 +23,30 @@ export function activity(status, rate) {
     return `Syncing: ${plural(left, "block")} behind its peers (${count(status.height)} of `
       + `${count(/** @type {number} */ (status.sync_target))})${wait}.`;
   }
+  if (status.mining_paused === "waiting for transactions") return "Synced. Waiting for transactions.";
   if (status.mining) return `Mining at ${rough(status.hashrate, "H/s")}.`;
   if (status.mining_paused) return `Mining is paused: ${status.mining_paused}.`;
   if (status.miner) return "Synced. Mining starts soon.";
   return "Synced. This node does not mine.";
+}
+
+/**
+ * Reports whether an old tip is no problem: validators make no blocks while no transaction waits.
+ * @param {import("./api.js").Params} params @param {Status | null} status
+ */
+function mayRest(params, status) {
+  return params.consensus !== "pow" && !status?.problems?.some((p) => p.name === "tip");
+}
+
+/**
+ * Describes how often blocks come.
+ * @param {import("./api.js").Params} params
+ */
+function pace(params) {
+  const interval = duration(params.block_interval_ms);
+  return params.consensus === "pow"
+    ? `The network adjusts the difficulty so that miners find one every ${interval} on average.`
+    : `Validators take turns at making one, at most every ${interval}. They may rest while no transaction waits.`;
 }
 
 /**
@@ -126,9 +146,7 @@ export async function show(app, main, _args, signal) {
         h("p", { class: "since" }, since),
         bar,
         h("p", { class: "about" },
-          "Transactions are grouped in blocks. "
-            + "The network adjusts the difficulty so that miners find one every "
-            + `${duration(params.block_interval_ms)} on average.`))),
+          "Transactions are grouped in blocks. " + pace(params)))),
     map.element, howToJoin(joinCommand(live.status, params.chain_id)),
     facts, plots);
 
@@ -144,9 +162,10 @@ export async function show(app, main, _args, signal) {
   const tick = () => {
     const passed = Math.max(0, Date.now() - tipTime);
     setText(since, `Last block ${ago(tipTime)}`);
-    const part = Math.min(passed / params.block_interval_ms, 3) / 3;
+    const waited = mayRest(params, live.status) ? 0 : passed;
+    const part = Math.min(waited / params.block_interval_ms, 3) / 3;
     /** @type {HTMLElement} */ (bar.firstElementChild).style.inlineSize = `${(part * 100).toFixed(1)}%`;
-    bar.classList.toggle("late", passed > 3 * params.block_interval_ms);
+    bar.classList.toggle("late", waited > 3 * params.block_interval_ms);
   };
   const drawTip = () => {
     const b = live.heads[live.heads.length - 1];

@@ -26,6 +26,7 @@ export function reason(p) {
  */
 export function validatorState(v, now) {
   if (v.contradicts) return "contradicts itself: it lies, or its key is on two machines";
+  if (v.missing) return `missing: ${v.missing}`;
   if (!v.last_vote) return "no vote since this node started";
   return `voted ${ago(Date.parse(v.last_vote), now)}`;
 }
@@ -47,7 +48,7 @@ function validatorSection(all) {
         h("span", {}, h("b", {}, v.name || ""), " ", accountLink(v.address, v.own ? v.address : "")),
         v.connected ? "yes" : h("span", { class: "quiet" }, "no"),
         `${(v.power / total * 100).toFixed(v.power / total < 0.1 ? 1 : 0)} %`,
-        h("span", { class: v.contradicts ? "invalid" : "" }, validatorState(v, Date.now())),
+        h("span", { class: v.contradicts || v.missing ? "invalid" : "" }, validatorState(v, Date.now())),
       ])));
 }
 
