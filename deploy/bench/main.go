@@ -40,7 +40,7 @@ func main() {
 func run(ctx context.Context, check bool, only string) error {
 	suites := stable()
 	if !check {
-		suites = slices.Concat(suites, timed(), archives(), []suite{lookups()})
+		suites = slices.Concat(suites, timed(), archives(), []suite{lookups(), quick()})
 	}
 	if suites = slices.DeleteFunc(suites, func(s suite) bool { return !strings.Contains(s.bench, only) }); len(suites) == 0 {
 		return fmt.Errorf("no benchmark has %q in its name", only)
