@@ -245,7 +245,9 @@ func (r *reader) start(line string) {
 	if err := r.node.Start(); err != nil {
 		r.t.Fatal(err)
 	}
-	nodetest.Await(r.t, line, func() bool { return r.status("").Height >= 3 })
+	nodetest.Await(r.t, line, func() bool {
+		return r.status("").Height >= 3 || r.status("").Height > 0 && strings.Contains(r.output("lp2pnode status"), "when there are transactions")
+	})
 }
 
 // join starts a second node as on another machine, and waits until it is connected.
