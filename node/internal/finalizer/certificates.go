@@ -62,6 +62,7 @@ func (s *gapSearch) nextPeer(peers []peer.ID, validators chain.Validators) (next
 func (f *Finalizer) fillGaps(ctx context.Context) error {
 	searches := map[store.Gap]*gapSearch{}
 	for ctx.Err() == nil {
+		decided := f.ledger.Changed()
 		changed, err := f.fillGap(ctx, searches)
 		pause := askEvery
 		if err != nil && ctx.Err() == nil && !errors.Is(err, store.ErrFailed) {
@@ -73,9 +74,21 @@ func (f *Finalizer) fillGaps(ctx context.Context) error {
 			case <-ctx.Done():
 			case <-time.After(pause):
 			}
+			f.awaitGap(ctx, decided)
 		}
 	}
 	return nil
+}
+
+// awaitGap lets an idle node sleep: without a gap, it waits until the ledger has changed.
+func (f *Finalizer) awaitGap(ctx context.Context, changed <-chan struct{}) {
+	if gaps, err := f.cfg.Store.Gaps(1); err == nil && len(gaps) == 0 {
+		select {
+		case <-ctx.Done():
+		case <-changed:
+		case <-time.After(time.Minute):
+		}
+	}
 }
 
 // fillGap asks at most one peer, and reports whether a gap has changed.
