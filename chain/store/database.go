@@ -77,6 +77,9 @@ func (d *database) options(cacheBytes int64) *pebble.Options {
 		// tables at a time instead of two.
 		L0CompactionThreshold: 16,
 	}
+	// The default scheduler looks ten times a second whether more compactions may run, which is most
+	// of what an idle node does. Here the limit is always one, and each compaction starts the next.
+	o.Experimental.CompactionScheduler = pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()
 	zstd := *sstable.ZstdCompression
 	zstd.DataBlocks.Level = 1 // higher levels search in vain for repetitions in hashes
 	for i := range o.Levels {
