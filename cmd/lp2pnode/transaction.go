@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -14,6 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/miner"
 )
 
 func newTx(c *cli) *cobra.Command {
@@ -307,7 +309,7 @@ const (
 
 // noBlocks returns why the node gets no blocks, or "" if they come or may come soon.
 func noBlocks(ctx context.Context, node *client.Client, s *client.Status) string {
-	if s.Mining {
+	if s.Mining || s.MiningPaused == miner.Idle {
 		return ""
 	}
 	others := "it has no peers"
@@ -315,6 +317,9 @@ func noBlocks(ctx context.Context, node *client.Client, s *client.Status) string
 		params, err := node.Genesis(ctx)
 		if err != nil || time.Since(time.UnixMilli(int64(s.TipTimestamp))) < max(stalledAfter, stalledIntervals*params.BlockInterval()) {
 			return ""
+		}
+		if params.RetargetWindow == 0 && !slices.ContainsFunc(s.Problems, func(p client.Check) bool { return p.Name == "tip" }) {
+			return "" // the chain may rest, so an old tip shows nothing
 		}
 		others = "its peers send none"
 	}

@@ -84,6 +84,8 @@ func printValidators(out *printer, v *client.Validators) {
 		var notes []string
 		if !newest.IsZero() && newest.Sub(one.LastVote) > silentAfter {
 			notes = append(notes, "SILENT, while others vote")
+		} else if one.Missing != "" {
+			notes = append(notes, "MISSING: "+one.Missing)
 		}
 		if one.Contradict {
 			notes = append(notes, "contradicts itself")

@@ -17,6 +17,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/inuse"
 )
@@ -56,6 +57,7 @@ type checker struct {
 	rules   *chain.Rules
 	running bool            // a node uses the data directory
 	status  *client.Status  // of the node that runs; nil if it does not answer
+	url     string          // of its API
 	offsets []time.Duration // of the clocks of other nodes
 }
 
@@ -73,6 +75,7 @@ func Run(ctx context.Context, cfg Config, report func(Result)) error {
 	}{
 		{"node", c.checkNode},
 		{"mining", c.checkMining},
+		{"validators", c.checkValidators},
 		{"directory", c.checkDirectory},
 		{"space", c.checkSpace},
 		{"ports", c.checkPorts},
@@ -117,7 +120,7 @@ func (c *checker) checkNode(ctx context.Context) []Result {
 	case status.Genesis != c.rules.Genesis().Hash:
 		return []Result{ok("no node of this chain runs here; the one at %s has chain %s, genesis %s", url, status.ChainID, status.Genesis)}
 	}
-	c.running, c.status = true, status
+	c.running, c.status, c.url = true, status, url
 	results := []Result{ok("%s: chain %s at height %d, peers: %d", url, status.ChainID, status.Height, status.Peers)}
 	if status.Duplicate != "" {
 		results = append(results, problem("", "%s", status.Duplicate))
@@ -140,6 +143,8 @@ func (c *checker) checkMining(context.Context) []Result {
 		return nil
 	case s.Mining:
 		return []Result{ok("on")}
+	case s.MiningPaused == miner.Idle:
+		return []Result{ok("on, %s", miner.Idle)}
 	case s.MiningPaused == "":
 		return []Result{ok("off, so another node has to mine")}
 	case !s.Synced || time.Since(s.Started) < startTime || c.rules.Params.ByTurns(): // it may be no validator
@@ -147,6 +152,28 @@ func (c *checker) checkMining(context.Context) []Result {
 	default:
 		return []Result{problem("", "paused: %s", s.MiningPaused)}
 	}
+}
+
+// checkValidators names the validators that the running node misses.
+func (c *checker) checkValidators(ctx context.Context) (results []Result) {
+	if c.status == nil || c.status.Final == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
+	defer cancel()
+	all, err := client.New(c.url).Validators(ctx)
+	if err != nil {
+		return []Result{problem("read the node's log", "the node does not list them: %s", err)}
+	}
+	for _, v := range all.Validators {
+		if v.Missing != "" {
+			results = append(results, problem("tell its operator; until it is back, fewer others may fail", "%s %s is missing: %s", v.Name, v.Address, v.Missing))
+		}
+	}
+	if results == nil {
+		return []Result{ok("none of %d is missing", len(all.Validators))}
+	}
+	return results
 }
 
 // holder returns the node that uses the data directory.
