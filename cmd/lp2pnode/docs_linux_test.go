@@ -96,7 +96,7 @@ var examples = strings.NewReplacer(
 	"/dns4/ledger.example.org/tcp/9470", "/ip4/127.0.0.1/tcp/9470",
 	"--bootstrap north.example.org,east.example.org", "--bootstrap 127.0.0.1:9470,127.0.0.1:9570",
 	"--chain-id our-lab", "--chain-id our-lab --interval 500ms --difficulty 2000",
-	"--interval 2s --validator NORTH --validator EAST --validator SOUTH --validator WEST", "--interval 500ms --validator ~/union",
+	"--validator NORTH --validator EAST --validator SOUTH --validator WEST", "--validator ~/union",
 	"north=ADMIN1,east=ADMIN2,south=ADMIN3,west=ADMIN4", "north=$(lp2pnode key list | grep ^admin | grep -o '12D3KooW[^ ]*')",
 )
 
@@ -246,7 +246,9 @@ func (r *reader) start(line string) {
 	if err := r.node.Start(); err != nil {
 		r.t.Fatal(err)
 	}
-	nodetest.Await(r.t, line, func() bool { return r.status("").Height >= 3 })
+	nodetest.Await(r.t, line, func() bool {
+		return r.status("").Height >= 3 || r.status("").Height > 0 && strings.Contains(r.output("lp2pnode status"), "when there are transactions")
+	})
 }
 
 // join starts a second node as on another machine, and waits until it is connected.
