@@ -25,6 +25,7 @@ x-node: &node
 x-environment: &environment
   LP2P_API: 0.0.0.0:9471 # for Prometheus; from elsewhere, writing takes the token
   LP2P_GENESIS: /host/${LP2P_GENESIS:-../data/genesis.json} # yours, or that of setup
+  LP2P_MINE_HEARTBEAT: "true" # with authority, the chain rests while nobody writes
 
 # Your genesis file appears below /host. Without one, an empty file does.
 x-genesis: &genesis

@@ -16,7 +16,6 @@ import (
 	"strings"
 	"sync"
 	"syscall"
-	"time"
 	"unicode"
 	"unicode/utf8"
 
@@ -84,7 +83,8 @@ func (o *options) settings() []setting {
 		{"reach", "", "true", "Connect through routers to nodes in other networks, and relay for nodes that need it.", boolean(&n.Reach)},
 		{"members-only", "", "false", "Admit only members: make a group that this node owns, or with --bootstrap, get the member list from there. Once the node has the list, later starts do not need it.", boolean(&n.MembersOnly)},
 		{"mine", "", "true", "Mine blocks.", boolean(&n.Mine)},
-		{"mine-empty", "", "true", "Mine blocks without transactions too. On a chain with authority and an interval below 500ms, the default is one such block after five idle minutes.", boolean(&n.MineEmpty)},
+		{"mine-empty", "", "true", "Mine blocks without transactions too.", boolean(&n.MineEmpty)},
+		{"mine-heartbeat", "", "false", "On a chain with authority, make one block after five idle minutes instead of all empty blocks. If the chain has organisations, this is the default. --mine-empty overrides it.", boolean(&n.MineHeartbeat)},
 		{"mine-alone", "", "false", "Mine before the node has connected to one of the nodes that it knows.", boolean(&n.MineAlone)},
 		{"miner-address", "ADDRESS", "", "Address that receives the rewards. Without one, the node's own key receives them.", text(o.setMinerAddress)},
 		{"miner-threads", "N", "1", "Number of processor threads that mine.", integer(1, 1024, func(count uint64) { n.MinerThreads = int(count) })},
@@ -272,8 +272,17 @@ func (o *options) setAPI(s string) error {
 	return nil
 }
 
-// shortInterval is the interval below which validators leave their slots empty by default.
-const shortInterval = 500 * time.Millisecond
+// chooseEmptyBlocks lets a chain with authority rest. Other chains need their blocks: with stake
+// for a bond to count or to come back, and with work for the difficulty.
+func (o *options) chooseEmptyBlocks() {
+	n := &o.node
+	if n.Params.Organisations != nil && !o.given("mine-heartbeat") {
+		n.MineHeartbeat, o.values["mine-heartbeat"] = true, value{"true", fromDefault, "default with organisations"}
+	}
+	if n.MineHeartbeat && n.Params.Consensus == "authority" && !o.given("mine-empty") {
+		n.MineEmpty, o.values["mine-empty"] = false, value{"false", fromDefault, "default with mine-heartbeat"}
+	}
+}
 
 // combine checks and applies settings that depend on others.
 func (o *options) combine() error {
@@ -295,11 +304,7 @@ func (o *options) combine() error {
 	} else if err := o.chooseChain(); err != nil {
 		return err
 	}
-	// With stake, blocks have to pass for a bond to count or to come back.
-	if p := o.node.Params; p.Consensus == "authority" && p.BlockInterval() < shortInterval && !o.given("mine-empty") {
-		o.node.MineEmpty, o.node.MineHeartbeat = false, true
-		o.values["mine-empty"] = value{"false", fromDefault, "default for an interval below " + shortInterval.String()}
-	}
+	o.chooseEmptyBlocks()
 	if window := o.node.Params.RetargetWindow; !o.node.MineEmpty && window != 0 {
 		return fmt.Errorf("%s=false does not work with chain %s, which adjusts its difficulty to the time between blocks: leave it out, or make a chain with lp2pnode genesis new --window 0",
 			o.values["mine-empty"].at("mine-empty"), o.node.Params.ChainID)

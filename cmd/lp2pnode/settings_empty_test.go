@@ -5,20 +5,25 @@ import (
 	"testing"
 )
 
-func TestShortSlotsStayEmptyUnlessTheUserChooses(t *testing.T) {
+// A chain that a release could start keeps its empty blocks: programs may count them.
+func TestOnlyChainsWithOrganisationsRestByDefault(t *testing.T) {
+	const key = "12D3KooWGC6TvWhfapngX6wvJHMYvKpDMXPb3ZnCZ6dMoaMtimQ5"
+	const plain, named = "--chain-id=plain", "--organisation=north=" + key
 	for _, row := range []struct {
-		consensus, interval, flag string
-		empty, heartbeat          bool
+		consensus, chain, flag string
+		empty, heartbeat       bool
 	}{
-		{"authority", "200ms", "--mine", false, true},
-		{"authority", "200ms", "--mine-empty", true, false},
-		{"authority", "200ms", "--mine-empty=false", false, false},
-		{"authority", "500ms", "--mine", true, false},
-		{"stake", "200ms", "--mine", true, false},
-		{"pow", "200ms", "--mine", true, false},
+		{"authority", named, "--mine", false, true},
+		{"authority", named, "--mine-empty", true, true},
+		{"authority", named, "--mine-heartbeat=false", true, false},
+		{"authority", plain, "--mine", true, false},
+		{"authority", plain, "--mine-empty=false", false, false},
+		{"authority", plain, "--mine-heartbeat", false, true},
+		{"stake", plain, "--mine-heartbeat", true, true},
+		{"pow", named, "--mine", true, true},
 	} {
 		genesis := filepath.Join(t.TempDir(), "g.json")
-		args := []string{"genesis", "new", genesis, "--consensus", row.consensus, "--interval", row.interval, "--validator", "12D3KooWGC6TvWhfapngX6wvJHMYvKpDMXPb3ZnCZ6dMoaMtimQ5=1000"}
+		args := []string{"genesis", "new", genesis, "--consensus", row.consensus, row.chain, "--interval=200ms", "--validator", key + "=1000"}
 		if code, _, errs := execute(t, nil, args...); code != exitSuccess {
 			t.Fatal(errs)
 		}
