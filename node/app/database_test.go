@@ -3,6 +3,7 @@ package app
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -158,5 +159,39 @@ func TestFailedWriteStopsOnlyTheApplication(t *testing.T) {
 			t.Error("Close hides the failure")
 		}
 		w.start(disk.CrashClone(vfs.CrashCloneCfg{}), count).want(2, "a=2")
+	}
+}
+
+// TestStateOpensAfterAPowerCutDuringOpen keeps a part of what was not synced. Each start of Pebble
+// writes a manifest, and a marker that names it.
+func TestStateOpensAfterAPowerCutDuringOpen(t *testing.T) {
+	t.Parallel()
+	disk, id, log := vfs.NewCrashableMem(), identity{format, chain.Hash{1}, "test"}, slog.New(slog.DiscardHandler)
+	d, err := openDatabase(disk, "/app", id, log)
+	check(t, err)
+	at := position{Cursor: chain.Cursor{Height: 7}}
+	check(t, errors.Join(d.commit(d.NewBatch(), at, true), d.close()))
+	cuts := make(chan vfs.FS, 1000)
+	var afterMarker atomic.Bool
+	d, err = openDatabase(errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		changes := op.Kind == errorfs.OpCreate || op.Kind == errorfs.OpRemove
+		if afterMarker.Swap(changes && strings.Contains(op.Path, "marker.manifest")) {
+			for seed := range uint64(12) {
+				cuts <- disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50, RNG: rand.New(rand.NewPCG(seed, 1))})
+			}
+		}
+		return nil
+	})), "/app", id, log)
+	check(t, err)
+	check(t, d.close())
+	if len(cuts) == 0 {
+		t.Fatal("no cuts")
+	}
+	for range len(cuts) {
+		d, err := openDatabase(<-cuts, "/app", id, log)
+		check(t, err)
+		if check(t, d.close()); d.at != at {
+			t.Errorf("got %+v, want %+v", d.at, at)
+		}
 	}
 }

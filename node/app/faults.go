@@ -8,6 +8,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
 
 // faults keeps a failed write from ending the process, which may have a node too. Pebble would exit,
@@ -85,17 +87,37 @@ func (f *faults) events() *pebble.EventListener {
 	}
 }
 
-// faultFS reports failed writes to logs and directories, at which Pebble would panic.
+// faultFS reports failed writes to logs and directories, at which Pebble would panic. It also
+// keeps Pebble's markers valid across a power cut.
 type faultFS struct {
 	vfs.FS
 	faults *faults
 }
 
 func (fs faultFS) Create(path string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	if err := fs.beforeMarker(path); err != nil {
+		return nil, err
+	}
 	if strings.HasSuffix(path, ".log") {
 		return fs.watch(fs.FS.Create(path, c))
 	}
 	return fs.FS.Create(path, c)
+}
+
+func (fs faultFS) Remove(path string) error {
+	if err := fs.beforeMarker(path); err != nil {
+		return err
+	}
+	return fs.FS.Remove(path)
+}
+
+// beforeMarker syncs the directory before a marker is created or removed, as chain/store does. The
+// manifest must be on disk before the marker that names it, and that before the old marker goes.
+func (fs faultFS) beforeMarker(path string) error {
+	if !strings.HasPrefix(fs.PathBase(path), "marker.") {
+		return nil
+	}
+	return newfile.SyncDirOn(fs.FS, fs.PathDir(path))
 }
 
 func (fs faultFS) ReuseForWrite(from, to string, c vfs.DiskWriteCategory) (vfs.File, error) {
