@@ -32,7 +32,7 @@ type Config struct {
 	//
 	// Anybody who may write to the chain can send any data. Apply must depend on its arguments
 	// only, and change nothing but the state: after a crash it may get a transaction again whose
-	// writes were lost. Calls do not overlap.
+	// writes were lost. Calls do not overlap, and Apply must not call methods of the App.
 	Apply func(State, Transaction) (result string, refusal error)
 	// Dir keeps the state, and nothing else. If it is "", the state is in memory, and each start
 	// builds it from the chain.
@@ -118,8 +118,8 @@ func fetchRules(ctx context.Context, node *client.Client) (*chain.Rules, error) 
 //
 // After Run has returned, Read, Hash, Compare and Outcome still answer from the last state.
 func (a *App) Run(ctx context.Context) error {
-	if err := a.use(); err != nil {
-		return err
+	if a.use() != nil {
+		return nil // Close was faster than `go a.Run(ctx)`
 	}
 	defer a.users.Done()
 	a.mu.Lock()
@@ -141,7 +141,8 @@ func (a *App) Run(ctx context.Context) error {
 	return err
 }
 
-// Close ends Run and all calls, waits for them, and frees the directory. Further calls do nothing.
+// Close ends Run and the calls that wait, and frees the directory. Further calls do nothing. It waits
+// for Apply and for the functions given to Read and Wait, so these must not call it.
 func (a *App) Close() error {
 	a.mu.Lock()
 	again := a.closed

@@ -24,9 +24,10 @@ const (
 // errOtherChain means that asking the node again is useless.
 var errOtherChain = errors.New("the node has another chain")
 
+const otherChainAdvice = "if the node is right, as after a recovery that left final blocks, remove the application's directory and start again"
+
 func otherChain(applied chain.Cursor) error {
-	return fmt.Errorf("%w, without the applied block %d, %s: if the node is right, as after a recovery from a conflict, "+
-		"remove the application's directory and start again", errOtherChain, applied.Height, applied.Hash)
+	return fmt.Errorf("%w, without the applied block %d, %s: %s", errOtherChain, applied.Height, applied.Hash, otherChainAdvice)
 }
 
 // block is a final block with the transactions of the application.

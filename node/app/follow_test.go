@@ -1,6 +1,7 @@
 package app
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"sync/atomic"
@@ -125,4 +126,60 @@ func TestApplicationContinuesAfterTheNodeRestartsWithARecovery(t *testing.T) {
 	a.want(2, "a=2")
 	w.final("a")
 	a.want(3, "a=3")
+}
+
+// TestCallsFailOnANodeThatHasLostAppliedBlocks has a node whose chain went on from an older backup.
+func TestCallsFailOnANodeThatHasLostAppliedBlocks(t *testing.T) {
+	t.Parallel()
+	w, restored, disk := newWorld(t), newWorld(t), vfs.NewMem()
+	for range 3 {
+		w.final("a")
+	}
+	a := w.start(disk, count)
+	a.at(3)
+	check(t, a.Close())
+	restored.produce()
+	a = restored.start(disk, count)
+	o, err := a.Submit(t.Context(), key("bob"), "b")
+	if wantError(t, err, "another chain", "block 1"); !errors.Is(err, client.ErrUndecided) {
+		t.Errorf("got %v", err)
+	}
+	_, err = a.Outcome(t.Context(), o.ID)
+	wantError(t, err, "another chain")
+	if o := restored.start(vfs.NewMem(), count).outcome(o.ID); o.Result != "1" {
+		t.Errorf("a new instance: got %+v", o)
+	}
+}
+
+// silent is a node that gets requests and does not answer.
+type silent chan struct{}
+
+func (s silent) RoundTrip(r *http.Request) (*http.Response, error) {
+	close(s)
+	<-r.Context().Done()
+	return nil, context.Cause(r.Context())
+}
+
+func TestCloseEndsACallThatWaitsForTheNode(t *testing.T) {
+	t.Parallel()
+	a, err := Open(t.Context(), newWorld(t).client, Config{Name: "test", Apply: count})
+	check(t, err)
+	asked, ended := make(silent), make(chan error)
+	a.node = client.New("localhost")
+	a.node.HTTP.Transport = asked
+	go func() {
+		_, err := a.Outcome(t.Context(), chain.Hash{1})
+		ended <- err
+	}()
+	<-asked
+	check(t, a.Close())
+	wantError(t, <-ended, "closed")
+}
+
+func TestRunReturnsNilIfCloseWasFaster(t *testing.T) {
+	t.Parallel()
+	a, err := Open(t.Context(), newWorld(t).client, Config{Name: "test", Apply: count})
+	check(t, err)
+	check(t, a.Close())
+	check(t, a.Run(t.Context()))
 }

@@ -1,6 +1,7 @@
 package app
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"fmt"
@@ -48,7 +49,7 @@ func (a *App) Submit(ctx context.Context, key ed25519.PrivateKey, data string) (
 	}
 	id := sent[0].Transaction.ID()
 	if err == nil {
-		return a.await(ctx, id)
+		return a.await(ctx, id, sent[0].Location.Height)
 	}
 	if o, _, found, _ := a.lookUp(id); found { // it was applied before the Sender saw its block
 		return o, nil
@@ -72,6 +73,8 @@ func (a *App) sender(key ed25519.PrivateKey) *client.Sender {
 // has the transaction and this instance has not applied it yet. If the node does not have it, or the
 // wait ends early, the error matches client.ErrUndecided.
 func (a *App) Outcome(ctx context.Context, id chain.Hash) (Outcome, error) {
+	asking, cancel := a.untilStopped(ctx)
+	defer cancel()
 	for {
 		o, height, found, err := a.lookUp(id)
 		if found {
@@ -79,7 +82,9 @@ func (a *App) Outcome(ctx context.Context, id chain.Hash) (Outcome, error) {
 		}
 		var status *client.TxStatus
 		if err == nil {
-			status, err = a.node.Transaction(ctx, id)
+			if status, err = a.node.Transaction(asking, id); err != nil {
+				err = cmp.Or(context.Cause(asking), err)
+			}
 		}
 		if err != nil {
 			return undecided(id, err)
@@ -91,7 +96,7 @@ func (a *App) Outcome(ctx context.Context, id chain.Hash) (Outcome, error) {
 			return Outcome{}, fmt.Errorf("transaction %s does not belong to application %s", id, a.cfg.Name)
 		}
 		if status.Included != nil && status.Included.Final {
-			return a.await(ctx, id)
+			return a.await(ctx, id, status.Included.Height)
 		}
 		if err := a.awaitBlock(ctx, height); err != nil {
 			return undecided(id, err)
@@ -111,13 +116,17 @@ func (a *App) awaitBlock(ctx context.Context, height uint64) error {
 	return err
 }
 
-// await waits for the outcome of a final transaction of the application.
-func (a *App) await(ctx context.Context, id chain.Hash) (o Outcome, err error) {
-	if err := a.Wait(ctx, func(v View) (found bool) {
+// await waits for the outcome of a transaction of the application that is final at a height.
+func (a *App) await(ctx context.Context, id chain.Hash, height uint64) (o Outcome, err error) {
+	var found bool
+	if err := a.Wait(ctx, func(v View) bool {
 		o, found = v.v.outcome(id)
-		return found
+		return found || v.Height() >= height
 	}); err != nil {
 		return undecided(id, err)
+	}
+	if !found { // Run notices it only when the node reaches the height of the state
+		return undecided(id, fmt.Errorf("%w, with this transaction in block %d: %s", errOtherChain, height, otherChainAdvice))
 	}
 	return o, nil
 }
