@@ -11,9 +11,11 @@ import (
 )
 
 // Client returns a client that calls this server inside the process, without a port and without
-// Serve. It has the server's token. End its calls before you close the node.
+// Serve. It has the server's token, and limits of its own. End its calls before you close the node.
 func (s *Server) Client() *client.Client {
-	server := &http.Server{Handler: s, ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelDebug)}
+	own := *s
+	own.limits = newLimits(maxStreams) // when Serve ends, it waits for all of the server's slots and keeps them
+	server := &http.Server{Handler: &own, ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelDebug)}
 	dial := func(context.Context, string, string) (net.Conn, error) {
 		ours, theirs := net.Pipe()
 		go func() { _ = server.Serve(&connListener{theirs}) }() // it returns at once; the connection stays
