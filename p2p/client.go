@@ -1,7 +1,6 @@
 package p2p
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -152,7 +151,8 @@ func (c client) askOnce(ctx context.Context, id peer.ID, over network.Conn, requ
 
 // readAnswer calls take for each line of an answer.
 func readAnswer(r io.Reader, maxLines, lineLimit int, take func([]byte) error) error {
-	in := bufio.NewReaderSize(r, bufferBytes)
+	in := newReader(r)
+	defer freeReader(in)
 	for size, count := 0, 0; ; count++ {
 		raw, err := readLine(in, lineLimit)
 		switch {

@@ -79,7 +79,7 @@ func (s *server) serveRequest(_ context.Context, r *remote, st deadlineStream) e
 	defer s.slots.leave(stream)
 	// The timeout counts for the request as a whole, not for each read.
 	late := time.AfterFunc(idleTimeout, func() { _ = st.Reset() })
-	raw, err := readLine(bufio.NewReader(st), maxLine)
+	raw, err := readLine(bufio.NewReaderSize(st, 512), maxLine) // most requests are short
 	late.Stop()
 	if err != nil {
 		if !s.allow(r.ID, nil) {
@@ -112,7 +112,8 @@ func (s *server) respond(r *remote, stream *syncStream, out io.Writer, raw []byt
 		r.refuse(tooMany + " at a time")
 		return writeRefusal(out, tooMany+" at a time")
 	}
-	a := &answer{out: bufio.NewWriterSize(out, bufferBytes)}
+	a := &answer{out: newWriter(out)}
+	defer freeWriter(a.out)
 	if err = s.answer(a, request); err == nil {
 		return a.out.Flush()
 	}

@@ -65,6 +65,36 @@ func (s deadlineStream) send(line []byte) error {
 	return s.CloseWrite()
 }
 
+// readers and writers keep buffers of bufferBytes for the next stream.
+var (
+	readers = sync.Pool{New: func() any { return bufio.NewReaderSize(nil, bufferBytes) }}
+	writers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, bufferBytes) }}
+)
+
+// newReader returns a buffered reader. Pass it to freeReader after its last use.
+func newReader(r io.Reader) *bufio.Reader {
+	in := readers.Get().(*bufio.Reader)
+	in.Reset(r)
+	return in
+}
+
+func freeReader(in *bufio.Reader) {
+	in.Reset(nil)
+	readers.Put(in)
+}
+
+// newWriter returns a buffered writer. Pass it to freeWriter after its last use.
+func newWriter(w io.Writer) *bufio.Writer {
+	out := writers.Get().(*bufio.Writer)
+	out.Reset(w)
+	return out
+}
+
+func freeWriter(out *bufio.Writer) {
+	out.Reset(nil)
+	writers.Put(out)
+}
+
 var errLongLine = errors.New("line too long")
 
 // readLine returns the next line without its newline, in memory of its own. It returns
@@ -99,20 +129,37 @@ func writeLine(out *bufio.Writer, raw []byte) error {
 // values contain channels, which simulated networks must not share.
 type compression struct{ compressors, decompressors sync.Pool }
 
-// compress compresses what write writes, and writes it to out.
+// compress compresses what write writes, and writes it to out. An empty answer stays empty.
 func (c *compression) compress(out io.Writer, write func(io.Writer) error) error {
-	e, ok := c.compressors.Get().(*zstd.Encoder)
-	if !ok {
-		e = must(zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
-			zstd.WithWindowSize(maxWindow), zstd.WithLowerEncoderMem(true)))
-	}
-	defer c.compressors.Put(e)
-	defer e.Reset(nil)
-	e.Reset(out)
-	if err := write(e); err != nil {
+	w := &compressor{pool: &c.compressors, out: out}
+	err := write(w)
+	if w.encoder == nil {
 		return err
 	}
-	return e.Close()
+	defer c.compressors.Put(w.encoder)
+	defer w.encoder.Reset(nil)
+	if err != nil {
+		return err
+	}
+	return w.encoder.Close()
+}
+
+// compressor takes an encoder at the first write. Most answers are empty, and an encoder takes 500 kB.
+type compressor struct {
+	pool    *sync.Pool
+	out     io.Writer
+	encoder *zstd.Encoder
+}
+
+func (c *compressor) Write(b []byte) (int, error) {
+	if c.encoder == nil {
+		if c.encoder, _ = c.pool.Get().(*zstd.Encoder); c.encoder == nil {
+			c.encoder = must(zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
+				zstd.WithWindowSize(maxWindow), zstd.WithLowerEncoderMem(true)))
+		}
+		c.encoder.Reset(c.out)
+	}
+	return c.encoder.Write(b)
 }
 
 // decompress lets read read the decompressed data of in, if there is any. Invalid data is a bad answer.

@@ -33,6 +33,13 @@ func TestCompressedAnswersTakeHalfTheBytes(t *testing.T) {
 	}
 }
 
+func TestEmptyAnswerStaysEmpty(t *testing.T) {
+	var out bytes.Buffer
+	if err := new(compression).compress(&out, func(io.Writer) error { return nil }); err != nil || out.Len() > 0 {
+		t.Errorf("want no bytes, got %x and error %v", out.Bytes(), err)
+	}
+}
+
 func TestSenderOfBadCompressedDataIsToBlame(t *testing.T) {
 	t.Parallel()
 	var far bytes.Buffer // refers to more than a node keeps
