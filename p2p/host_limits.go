@@ -75,6 +75,8 @@ func newResourceManager(maxPeers int, metrics bool) (network.ResourceManager, er
 			return nil, fmt.Errorf("make metrics of resources: %w", err)
 		}
 		opts = append(opts, rcmgr.WithTraceReporter(reporter))
+	} else {
+		opts = append(opts, rcmgr.WithMetricsDisabled())
 	}
 	return rcmgr.NewResourceManager(rcmgr.NewFixedLimiter(limits.AutoScale()), opts...)
 }
