@@ -58,6 +58,7 @@ type remote struct {
 	conns    []network.Conn
 	clock    time.Time    // what its clock said
 	timed    time.Time    // when that was, by the monotonic clock; zero: not yet known
+	heard    time.Time    // when it last opened a status exchange, by the monotonic clock
 	observed ma.Multiaddr // from which it sees this node's connection; nil: not yet known
 	relayed  uint64       // height of a block that it has relayed, and that this node could not add
 

@@ -19,6 +19,7 @@ import (
 
 const (
 	statusInterval   = 10 * time.Second // between status exchanges, which also show that a peer is alive
+	maxAskPause      = 40 * time.Second // for which a node relies on the exchanges that a peer opens
 	statusTimeout    = 5 * time.Second
 	handshakeTimeout = 3 * time.Second // for which a request of a new peer waits for the peer's status
 )
@@ -81,7 +82,30 @@ func (r *remote) watch(ctx context.Context, tasks *sync.WaitGroup) {
 			}
 		}
 		sleep(ctx, retryDelay/4, nil) // however often refreshStatus is called
-		sleep(ctx, wait, r.refresh)
+		r.awaitNextStatus(ctx, wait)
+	}
+}
+
+// awaitNextStatus waits until this node has to open the next exchange. An exchange informs both
+// sides, so the node with the lower id leaves most of the regular ones to its peer. On a chain
+// with validators it does not, because only the side that asks catches up with decisions.
+func (r *remote) awaitNextStatus(ctx context.Context, wait time.Duration) {
+	n, began := r.n, time.Now()
+	relies := wait == statusInterval && n.cfg.Finality == nil && n.host.ID() < r.ID
+	for wait > 0 {
+		select {
+		case <-time.After(wait):
+		case <-r.refresh:
+			return
+		case <-ctx.Done():
+			return
+		}
+		if !relies {
+			return
+		}
+		n.mu.Lock()
+		wait = min(statusInterval+2*retryDelay-time.Since(r.heard), maxAskPause-time.Since(began))
+		n.mu.Unlock()
 	}
 }
 
@@ -225,6 +249,8 @@ func (r *remote) setStatus(over network.Conn, theirs status, sent time.Time, too
 	if !sent.IsZero() {
 		r.Latency = took
 		r.clock, r.timed = time.UnixMilli(int64(theirs.Time)), sent.Add(took/2)
+	} else if told := time.UnixMilli(int64(theirs.Time)); told.Sub(r.clock.Add(time.Since(r.timed))).Abs() < time.Second {
+		r.heard = time.Now() // otherwise its clock has changed, which only this node's own exchange can measure
 	}
 	if joined {
 		n.log.Info("peer connected", "peer", r.ID, "addr", r.Addr, "direction", r.Direction, "agent", r.Agent, "height", theirs.Height)
