@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"slices"
@@ -16,6 +17,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/libp2p/go-libp2p/core/event"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -140,6 +142,10 @@ func (c *Connector) pollSoon() {
 // Run finds and dials peers until ctx ends, then saves the peer book and returns nil. It
 // must be called at most once, after the host listens.
 func (c *Connector) Run(ctx context.Context) error {
+	identified, err := c.host.EventBus().Subscribe(new(event.EvtPeerIdentificationCompleted))
+	if err != nil {
+		return fmt.Errorf("subscribe to events of the host: %w", err)
+	}
 	wake := func(network.Network, network.Conn) { c.pollSoon() }
 	notifee := &network.NotifyBundle{ConnectedF: wake, DisconnectedF: wake}
 	c.host.Network().Notify(notifee)
@@ -175,13 +181,18 @@ func (c *Connector) Run(ctx context.Context) error {
 		case <-ctx.Done():
 		case <-timer.C:
 		case <-changed:
+			if !c.exchange.knowsExactly(c.cfg.Network.Handshaked()) { // most changes are routine statuses
+				c.nextPoll = c.polled.Add(minPollInterval)
+			}
+		case <-identified.Out(): // the addresses of a peer may have changed
 			c.nextPoll = c.polled.Add(minPollInterval)
 		case <-c.wake:
 			c.nextPoll = c.polled.Add(minPollInterval)
-		case event := <-c.events:
-			event(time.Now())
+		case handle := <-c.events:
+			handle(time.Now())
 		}
 	}
+	_ = identified.Close() // always nil
 	workers.Wait()
 	c.poll(time.Now())
 	c.book.save(time.Now())
@@ -217,8 +228,7 @@ func (c *Connector) poll(now time.Time) {
 			e.reported = ""
 		}
 	}
-	var known []peerInfo
-	var outbound []outboundPeer
+	known, outbound := make([]peerInfo, 0, len(handshaked)), make([]outboundPeer, 0, len(handshaked))
 	for _, id := range handshaked {
 		at := c.peerInfo(id)
 		known = append(known, at)

@@ -85,6 +85,16 @@ func (x *exchange) setKnown(peers []peerInfo, now time.Time) {
 	x.known.Store(next)
 }
 
+// knowsExactly reports whether these are the peers that this node suggests. It sorts ids.
+func (x *exchange) knowsExactly(ids []peer.ID) bool {
+	known := x.known.Load().peers
+	slices.Sort(ids)
+	return len(ids) == len(known) && !slices.ContainsFunc(known, func(p peerInfo) bool {
+		_, found := slices.BinarySearch(ids, p.id)
+		return !found
+	})
+}
+
 // serve answers peersProtocol.
 func (x *exchange) serve(st network.Stream) {
 	reply(st, x.known.Load().answer(st.Conn().RemotePeer(), st.Conn().RemoteMultiaddr()))
