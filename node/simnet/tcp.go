@@ -35,6 +35,7 @@ type conn struct {
 
 	writing            chan struct{} // held by Write; waiting for a mutex would stop virtual time
 	readable, writable chan struct{} // each holds one notification
+	readTimer          *time.Timer   // fires when Read has to look again; set under net.mu
 	done               chan struct{} // closed by Close
 
 	// All guarded by net.mu.
@@ -59,7 +60,7 @@ func (m *Machine) newConn(port uint16, to *Machine) *conn {
 	c := &conn{
 		net: m.net, machine: m, addr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(m.addr, port)),
 		writing: make(chan struct{}, 1), done: make(chan struct{}),
-		readable: make(chan struct{}, 1), writable: make(chan struct{}, 1),
+		readable: make(chan struct{}, 1), writable: make(chan struct{}, 1), readTimer: time.NewTimer(0),
 		out: sendWindow{latency: m.net.latency(m, to), size: firstWindow, threshold: maxWindow},
 	}
 	m.conns[c] = struct{}{}
@@ -69,42 +70,61 @@ func (m *Machine) newConn(port uint16, to *Machine) *conn {
 // Read implements net.Conn.
 func (c *conn) Read(b []byte) (int, error) {
 	for {
-		n, again, err := c.tryRead(b)
+		n, err := c.tryRead(b)
 		if n > 0 {
 			return n, nil // as with a socket, EOF comes with the next call
 		}
 		if err != nil || len(b) == 0 {
 			return 0, err
 		}
-		c.wait(again, c.readable)
+		select {
+		case <-c.readTimer.C:
+		case <-c.readable:
+		}
 	}
 }
 
-// tryRead reads data that has arrived. If there is none, it returns when to try again, or zero
-// to wait for a notification.
-func (c *conn) tryRead(b []byte) (n int, again time.Time, err error) {
+// tryRead reads data that has arrived. If there is none, it sets the timer for the next try.
+func (c *conn) tryRead(b []byte) (n int, err error) {
 	c.net.mu.Lock()
 	defer c.net.mu.Unlock()
 	now := time.Now()
 	if err := c.check(now, c.readDeadline); err != nil {
-		return 0, again, err
+		return 0, err
 	}
-	for n < len(b) && len(c.in) > 0 {
+	for n < len(b) && len(c.in) > 0 && !c.in[0].at.After(now) {
 		next := &c.in[0]
-		if next.at.After(now) {
-			again = next.at
-			break
-		}
 		if next.data == nil {
-			return n, again, io.EOF
+			return n, io.EOF
 		}
 		copied := copy(b[n:], next.data)
 		n += copied
 		if next.data = next.data[copied:]; len(next.data) == 0 {
-			next.data, c.in = nil, c.in[1:]
+			if next.data = nil; len(c.in) == 1 {
+				c.in = c.in[:0] // keeps the memory
+			} else {
+				c.in = c.in[1:]
+			}
 		}
 	}
-	return n, earliest(again, c.readDeadline, c.resetAt), nil
+	if n == 0 {
+		c.scheduleRead()
+	}
+	return n, nil
+}
+
+// scheduleRead wakes Read when data arrives or reading fails, and not before. The caller holds net.mu.
+func (c *conn) scheduleRead() {
+	at := earliest(c.readDeadline, c.resetAt)
+	if len(c.in) > 0 {
+		at = earliest(at, c.in[0].at)
+	}
+	switch wait := time.Until(at); {
+	case c.closed, !at.IsZero() && wait <= 0:
+		notify(c.readable) // in a synctest bubble, no timer fires while a goroutine waits for a lock
+	case !at.IsZero():
+		c.readTimer.Reset(wait)
+	}
 }
 
 // Write implements net.Conn. It returns when the last byte has left the machine, or will
@@ -195,14 +215,14 @@ func (c *conn) resendAfter(timeout time.Duration) {
 // deliver queues data for Read, which keeps the order of sending. The caller holds net.mu.
 func (c *conn) deliver(data []byte, at time.Time) {
 	if c.in = append(c.in, delivery{data, at}); len(c.in) == 1 {
-		notify(c.readable)
+		c.scheduleRead()
 	}
 }
 
 // reset makes reads and writes fail from this time on. The caller holds net.mu.
 func (c *conn) reset(at time.Time) {
 	c.resetAt = earliest(c.resetAt, at)
-	notify(c.readable)
+	c.scheduleRead()
 	notify(c.writable)
 }
 
@@ -254,6 +274,7 @@ func (c *conn) closeLocked() {
 	}
 	c.closed, c.in, c.lost = true, nil, nil
 	close(c.done)
+	c.scheduleRead()
 	delete(c.machine.conns, c)
 }
 
@@ -273,7 +294,7 @@ func (c *conn) SetReadDeadline(t time.Time) error {
 	c.net.mu.Lock()
 	defer c.net.mu.Unlock()
 	c.readDeadline = t
-	notify(c.readable)
+	c.scheduleRead()
 	return nil
 }
 
