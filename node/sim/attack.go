@@ -10,6 +10,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/lp2pnode/lp2pnode/p2p"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -80,8 +81,9 @@ func (s *Sim) Attack(pauses int, pause, within time.Duration) Attack {
 // collectFailures adds the nodes for which another node recorded a failure.
 func collectFailures(nodes []*Node, failures map[string]bool) {
 	for _, n := range nodes {
+		peers := n.Network().Peers()
 		for _, other := range nodes {
-			if r := n.failureOf(other.id); r != "" {
+			if r := n.failureAmong(peers, other.id); r != "" {
 				failures[fmt.Sprintf("%s by %s: %s", other, n, r)] = true
 			}
 		}
@@ -91,10 +93,15 @@ func collectFailures(nodes []*Node, failures map[string]bool) {
 // failureOf returns the reason of a failure that n has recorded for a peer, or "". Harmless
 // reasons do not count.
 func (n *Node) failureOf(id peer.ID) reputation.Reason {
+	return n.failureAmong(n.Network().Peers(), id)
+}
+
+// failureAmong is failureOf for a caller that has the peers of n.
+func (n *Node) failureAmong(peers []p2p.Peer, id peer.ID) reputation.Reason {
 	harmless := []reputation.Reason{"", reputation.ReasonClosed, reputation.ReasonBusy, reputation.ReasonAhead}
 	var reasons []reputation.Reason
-	for _, p := range n.Network().Peers() {
-		if p.ID == id {
+	for i := range peers {
+		if p := &peers[i]; p.ID == id {
 			reasons = append(reasons, p.Reason, p.PauseReason)
 			for _, e := range p.Events {
 				// A node that forwards a flood exceeds its rate limit too. This has no consequences.

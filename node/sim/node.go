@@ -27,7 +27,7 @@ import (
 
 const (
 	dataDir    = "/lp2pnode" // of a node in memory
-	cacheBytes = 256 << 10   // of its store
+	cacheBytes = 12 << 20    // of its store; new rows take the first 8 MiB
 )
 
 // Node is a node with its machine. The machine, disk, key and hash power stay the same
@@ -136,6 +136,9 @@ func (n *Node) config() node.Config {
 	cfg.CacheSize = cacheBytes
 	cfg.Logger = n.sim.log.named(n.String())
 	cfg.FS = n.disk
+	if n.sim.cfg.Lean {
+		cfg.FS = leanDisk{n.disk}
+	}
 	if !cfg.Params.ByTurns() {
 		cfg.Sealer = n.Power
 	}

@@ -46,8 +46,8 @@ type Config struct {
 	// as shipped.
 	Bad []Behaviour
 
-	// Lean nodes take less memory. They cannot Crash, and CheckAll does not compare the
-	// changes that they report.
+	// Lean nodes take less memory. Their disks keep no write-ahead log, so they cannot Crash.
+	// CheckAll does not compare the changes that they report.
 	Lean bool
 
 	Log slog.Level // minimum level of printed log lines; 0: errors only
@@ -263,7 +263,7 @@ func (s *Sim) start(nodes ...*Node) {
 	}
 }
 
-// close stops everything at once.
+// close stops everything.
 func (s *Sim) close() {
 	var all sync.WaitGroup
 	for _, b := range s.Bad {
@@ -280,8 +280,11 @@ func (s *Sim) close() {
 	for _, n := range running {
 		n.cancel()
 	}
+	closing := make(chan struct{}, 16) // a store needs memory to close
 	for _, n := range running {
 		all.Go(func() {
+			closing <- struct{}{}
+			defer func() { <-closing }()
 			if err := n.stop(); err != nil {
 				s.t.Errorf("%s: %v", n, err)
 			}

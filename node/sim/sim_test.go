@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"flag"
 	"os"
 	"runtime"
 	"runtime/debug"
@@ -22,11 +23,22 @@ import (
 // interval is the block interval of ToyChain.
 const interval = 10 * time.Second
 
+// ballastBytes count as live memory in long runs. So small networks collect garbage less often.
+const ballastBytes = 128 << 20
+
 // TestMain uses one processor, because a synctest bubble is twice as fast on one as on two.
 func TestMain(m *testing.M) {
 	runtime.GOMAXPROCS(1)
 	debug.SetGCPercent(300)
-	os.Exit(m.Run())
+	var ballast []byte
+	if tier.Asked(tier.Long) {
+		flag.Parse()
+		useHugePages(spreadBytes())
+		ballast = make([]byte, ballastBytes)
+	}
+	code := m.Run()
+	runtime.KeepAlive(ballast)
+	os.Exit(code)
 }
 
 func numbers(from, to int) []int {

@@ -11,15 +11,18 @@ import (
 	"github.com/lp2pnode/lp2pnode/node/simnet"
 )
 
-var nodes = flag.Int("nodes", 100, "how many nodes TestBlocksSpread runs; 1,000 need 18 GB")
+var nodes = flag.Int("nodes", 100, "how many nodes TestBlocksSpread runs; 1,000 need 15 GB")
+
+// spreadBytes returns how much memory TestBlocksSpread may use. A node keeps about 10 MB alive.
+// With a limit near that, the garbage collector never stops.
+func spreadBytes() int64 { return max(4<<30, int64(*nodes)*14e6) }
 
 // TestBlocksSpread prints the table of docs/simulation.md about how blocks spread. Its limits
 // apply to a thousand nodes.
 func TestBlocksSpread(t *testing.T) {
 	tier.Need(t, tier.Long)
 	tier.Need(t, tier.Simulation)
-	// A thousand nodes keep 12 GB alive. With a limit near that, the garbage collector never stops.
-	defer debug.SetMemoryLimit(debug.SetMemoryLimit(17 << 30))
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(spreadBytes()))
 	began := time.Now()
 	synctest.Test(t, func(t *testing.T) {
 		const interval = 4 * time.Second
