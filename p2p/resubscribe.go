@@ -17,8 +17,13 @@ import (
 // subscriptions are the topics of a peer. Only GossipSub's goroutine uses them.
 type subscriptions struct {
 	topics    map[string]bool
-	forgotten bool // by GossipSub
+	forgotten bool          // by GossipSub
+	reopens   time.Time     // when the stream is or was opened again
+	pause     time.Duration // before that
 }
+
+// maxReopenPause limits the pause before the next stream to a peer that ends each one at once.
+const maxReopenPause = 30 * time.Second
 
 // repeatSubscriptions notes the subscriptions in an RPC, and adds those that GossipSub has forgotten.
 func (g *gossip) repeatSubscriptions(from peer.ID, rpc *pubsub.RPC) {
@@ -49,8 +54,18 @@ func (g *gossip) streamClosed(id peer.ID) {
 	if r == nil {
 		return
 	}
-	r.subscriptions.forgotten = true
-	time.AfterFunc(retryDelay, func() {
+	s := &r.subscriptions
+	s.forgotten = true
+	switch lasted := time.Since(s.reopens); {
+	case lasted < 0:
+		return // the timer runs
+	case lasted < retryDelay:
+		s.pause = min(2*s.pause, maxReopenPause)
+	default:
+		s.pause = retryDelay
+	}
+	s.reopens = time.Now().Add(s.pause)
+	time.AfterFunc(s.pause, func() {
 		if g.n.remote(id) == nil {
 			return
 		}

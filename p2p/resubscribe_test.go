@@ -2,9 +2,11 @@ package p2p
 
 import (
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	"github.com/libp2p/go-libp2p/core/network"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -35,6 +37,25 @@ func TestGossipOutlivesTheLossOfItsStream(t *testing.T) {
 			if src := b.sourceOf(block.Hash); src.Origin != chain.FromGossip {
 				t.Fatalf("after loss %d, the block came from %+v", round+1, src)
 			}
+		}
+	})
+}
+
+func TestFewStreamsGoToAPeerThatResetsGossip(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		rules := testRules(t, "one")
+		a, b := start(t, newMemory(rules), nil), start(t, newMemory(rules), nil)
+		var streams atomic.Int32
+		for _, id := range pubsub.GossipSubDefaultProtocols {
+			b.host.SetStreamHandler(id, func(st network.Stream) {
+				streams.Add(1)
+				_ = st.Reset()
+			})
+		}
+		a.dial(t, b)
+		time.Sleep(5 * time.Minute)
+		if got := streams.Load(); got < 10 || got > 25 {
+			t.Errorf("want 10 to 25 streams in five minutes, got %d", got)
 		}
 	})
 }
