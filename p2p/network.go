@@ -98,6 +98,7 @@ type Network struct {
 	host       host.Host
 	ledger     Ledger
 	pool       Pool
+	poolIDs    *cachedIDs
 	cfg        Config
 	rules      *chain.Rules
 	log        *slog.Logger
@@ -148,7 +149,8 @@ func New(h host.Host, l Ledger, pool Pool, cfg Config) (*Network, error) {
 		changed: make(chan struct{}), remotes: map[peer.ID]*remote{},
 	}
 	n.client, n.server, n.txRelay = client{n}, &server{n: n, slots: newSlots()}, newTxRelay(n)
-	n.sync = chainsync.New(l, pool, n.client, chainsync.Config{
+	n.poolIDs = &cachedIDs{Pool: pool, ledger: l}
+	n.sync = chainsync.New(l, n.poolIDs, n.client, chainsync.Config{
 		Rules: n.rules, Reputation: n.reputation, Logger: n.log, Now: cfg.Now,
 		MaxBytes: cfg.Ahead, OnChange: n.notify, Safely: n.safely,
 	})

@@ -150,7 +150,7 @@ func (s *server) answer(a *answer, request any) (err error) {
 			}
 		}
 	case poolRequest:
-		if ids := s.n.pool.TransactionIDs(chainsync.MaxPool); poolDigest(ids) != r.Digest {
+		if ids := s.n.poolIDs.TransactionIDs(chainsync.MaxPool); poolDigest(ids) != r.Digest {
 			for some := range slices.Chunk(ids, chainsync.MaxTransactions) {
 				lines = append(lines, must(canonical.Marshal(poolLine{some})))
 			}

@@ -271,7 +271,7 @@ func TestEqualPoolsAreNotListed(t *testing.T) {
 	} {
 		var out bytes.Buffer
 		a := &answer{out: bufio.NewWriter(&out)}
-		if err := (&server{n: &Network{ledger: m, pool: m}}).answer(a, poolRequest{Digest: poolDigest(row.theirs)}); err != nil {
+		if err := (&server{n: &Network{ledger: m, poolIDs: &cachedIDs{Pool: m, ledger: m}}}).answer(a, poolRequest{Digest: poolDigest(row.theirs)}); err != nil {
 			t.Fatal(err)
 		}
 		if err := a.out.Flush(); err != nil {
