@@ -13,9 +13,9 @@ import (
 
 var nodes = flag.Int("nodes", 100, "how many nodes TestBlocksSpread runs; 1,000 need 15 GB")
 
-// spreadBytes returns how much memory TestBlocksSpread may use. A node keeps about 10 MB alive.
+// spreadBytes returns how much memory TestBlocksSpread may use. A node keeps about 11 MB alive.
 // With a limit near that, the garbage collector never stops.
-func spreadBytes() int64 { return max(4<<30, int64(*nodes)*14e6) }
+func spreadBytes() int64 { return max(4<<30, int64(*nodes)*15e6) }
 
 // TestBlocksSpread prints the table of docs/simulation.md about how blocks spread. Its limits
 // apply to a thousand nodes.
