@@ -1,24 +1,20 @@
 package record
 
-import (
-	"encoding/json"
-
-	"github.com/lp2pnode/lp2pnode/chain"
-)
+import "github.com/lp2pnode/lp2pnode/chain"
 
 // checkOrganisation compares the name in a receipt with the chain and with Options.Organisation.
 func (v *verifier) checkOrganisation() bool {
-	err := checkNameForm(v.Receipt.Writer)
-	if err == nil && v.rules != nil {
-		v.name, err = v.rules.Organisation(v.Receipt)
+	if v.rules == nil {
+		return true
 	}
-	if err != nil {
+	var err error
+	if v.name, err = v.rules.Organisation(v.Receipt); err != nil {
 		v.conclude(NotValid, "the name of the organisation in the receipt is forged")
 		v.explain("The reason: %v.", err)
 		return false
 	}
 	want := v.Options.Organisation
-	if want == "" || v.rules == nil || want == v.name || v.name == "" && v.lacksWriter() {
+	if want == "" || want == v.name || v.name == "" && v.lacksWriter() {
 		return true
 	}
 	v.conclude(NotValid, "the record is not from %s", want)
@@ -31,18 +27,6 @@ func (v *verifier) checkOrganisation() bool {
 		v.explain("The transaction is an order to the register, and no record.")
 	}
 	return false
-}
-
-// checkNameForm rejects an order with another text than a name, which would become a part of the verdict.
-func checkNameForm(p *chain.WriterProof) error {
-	if p == nil {
-		return nil
-	}
-	var order struct{ Organisation string }
-	if err := json.Unmarshal([]byte(p.Transaction.Data), &order); err != nil {
-		return err
-	}
-	return chain.CheckOrganisation(order.Organisation)
 }
 
 // lacksWriter reports whether a new receipt would name an organisation, although this one does not.
