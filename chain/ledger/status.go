@@ -63,13 +63,17 @@ func (p *Transactions) status(id chain.Hash) (TxStatus, error) {
 		return TxStatus{State: TxPending, Transaction: e.Transaction, Waiting: e.Waiting, Position: position}, nil
 	}
 	removal, _ := p.pool.Removal(id)
+	again := "send it again with a higher fee"
+	if p.ledger.rules.Params.Organisations != nil { // no fee helps
+		again = "send it again"
+	}
 	switch removal.Reason {
 	case mempool.RemovedReplaced:
 		return TxStatus{State: TxReplaced, By: removal.By, Detail: "another transaction has its sender and nonce; to have both, send this one again with the next nonce"}, nil
 	case mempool.RemovedExpired:
-		return TxStatus{State: TxExpired, Detail: "it waited too long for a block; send it again with a higher fee"}, nil
+		return TxStatus{State: TxExpired, Detail: "it waited too long for a block; " + again}, nil
 	case mempool.RemovedEvicted:
-		return TxStatus{State: TxExpired, Detail: "the pool was full; send it again with a higher fee"}, nil
+		return TxStatus{State: TxExpired, Detail: "the pool was full; " + again}, nil
 	case mempool.RemovedRevoked:
 		return TxStatus{State: TxExpired, Detail: "its key may no longer write: " + removal.Why}, nil
 	case mempool.RemovedInvalid:
