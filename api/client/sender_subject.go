@@ -88,11 +88,11 @@ func (d *driver) lastRecords(ctx context.Context, subjects map[string]bool) (las
 // lookUpSubject visits the key's last record about a subject in the chain, unless another key of its
 // organisation has written a later one.
 func (d *driver) lookUpSubject(ctx context.Context, subject string, visit func(*chain.Transaction, Location)) error {
-	page, err := d.client.FindRecords(ctx, RecordQuery{Subject: subject, From: d.from, Organisation: d.account.Organisation, NewestFirst: true, Limit: 1})
-	if err != nil || len(page.Records) == 0 || page.Records[0].From != d.from {
+	last, err := d.lastOfIssuer(ctx, subject)
+	if err != nil || last.From != d.from {
 		return err
 	}
-	s, err := d.client.Transaction(ctx, page.Records[0].ID)
+	s, err := d.client.Transaction(ctx, last.ID)
 	if err != nil {
 		return err
 	}
@@ -101,4 +101,25 @@ func (d *driver) lookUpSubject(ctx context.Context, subject string, visit func(*
 	}
 	visit(s.Transaction.Transaction, s.Included.Location)
 	return nil
+}
+
+// lastOfIssuer returns the issuer's last record about a subject, or the zero value. It skips what
+// other keys wrote while they were stolen, because that replaces nothing.
+func (d *driver) lastOfIssuer(ctx context.Context, subject string) (none RecordEntry, err error) {
+	q := RecordQuery{Subject: subject, From: d.from, Organisation: d.account.Organisation, NewestFirst: true, Limit: 1}
+	for {
+		page, err := d.client.FindRecords(ctx, q)
+		if err != nil {
+			return none, err
+		}
+		for _, r := range page.Records {
+			if r.From == d.from || r.Standing.Status != record.Stolen {
+				return r, nil
+			}
+		}
+		if page.Next == "" {
+			return none, nil
+		}
+		q.After, q.Limit = page.Next, 100
+	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/keys"
@@ -81,5 +82,31 @@ func TestWaitingRecordOfARevokedKeyIsRefused(t *testing.T) {
 				t.Errorf("want a new record refused, got %v", err)
 			}
 		})
+	}
+}
+
+func TestRecordOfAThiefDoesNotMakeOnceRecordAgain(t *testing.T) {
+	tier.Need(t, tier.Processes)
+	c, rules, admin, _ := startWithWriter(t)
+	thiefKey := ed25519.NewKeyFromSeed(bytes.Repeat([]byte{2}, ed25519.SeedSize))
+	request := rules.SignWriterRequest("north", thiefKey.Seed())
+	sendOrder(t, admin, chain.AddWriterOrder(request))
+	send := func(key ed25519.PrivateKey, text string) client.Sent {
+		t.Helper()
+		data, err := record.Record{Subject: "plan", Text: text}.Encode()
+		if err != nil {
+			t.Fatal(err)
+		}
+		sent, err := client.NewSender(c, key, client.SenderConfig{}).Send(t.Context(), client.SendOptions{Once: true}, chain.Transaction{Data: data})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return sent[0]
+	}
+	first := send(senderKey, "right")
+	send(thiefKey, "wrong")
+	sendOrder(t, admin, chain.RevokeWriterOrder(request.Key, 1))
+	if again := send(senderKey, "right"); !again.Reused || again.Transaction.ID() != first.Transaction.ID() {
+		t.Errorf("want the record that holds again, got another with nonce %d", again.Transaction.Nonce)
 	}
 }
