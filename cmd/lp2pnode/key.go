@@ -102,11 +102,13 @@ func newKeyNew(k *keyring) *cobra.Command {
 		}
 		return show(k.cli, func(out *printer, e keys.Entry) {
 			k.printNewKey(out, e)
-			if params, err := readGenesis(filepath.Join(k.options.node.DataDir, node.GenesisFile), nil); err == nil && params.Organisations != nil {
+			switch params, err := readGenesis(filepath.Join(k.options.node.DataDir, node.GenesisFile), nil); {
+			case err != nil: // the use of a key depends on the chain
+			case params.Organisations != nil:
 				out.printf("\nTo let this key write, send its organisation's administrator the output of\n\n    lp2pnode writer request ORGANISATION --key %s%s\n", e.Name, k.nodeFlags())
-				return
+			default:
+				out.printf("\nTo let this key receive the rewards of a node, start the node with\n\n    lp2pnode --miner-address %s\n", e.Address)
 			}
-			out.printf("\nTo let this key receive the rewards of a node, start the node with\n\n    lp2pnode --miner-address %s\n", e.Address)
 		})(k.store().Add(name, keys.Generate(), passphrase))
 	})
 }
