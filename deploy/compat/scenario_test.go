@@ -25,6 +25,9 @@ func (p *program) useEverything(parts parts) {
 		p.json("version")
 		parts["authority"], parts["stake"], parts["lab"] = (*program).useAuthority, (*program).useStake, (*program).listLabRoutes
 	}
+	if p.facts["command organisation"] {
+		parts["organisations"] = (*program).useOrganisations
+	}
 	p.runParts(parts)
 	p.listSettings(stranger)
 	p.json("config")
@@ -163,6 +166,41 @@ func (p *program) useStake() {
 	n.awaitFinal()
 	n.ask("validator list")
 	n.finish(alice, "/v1/validators")
+}
+
+// useOrganisations leaves keys in each state but proposed, a removed organisation, a subject that
+// goes on across keys, and a receipt with a name. The key default writes for north.
+func (p *program) useOrganisations() {
+	const genesis, dataDir = "--genesis organisations/genesis.json", "organisations/node"
+	alice, keys := p.newKey(dataDir), map[string]string{}
+	for _, name := range []string{"admin", "old", "lost", "south", "south-2"} {
+		keys[name] = p.json("key new", name, "--no-passphrase --data-dir", dataDir)["$.address"]
+	}
+	p.run("genesis new organisations/genesis.json --chain-id organisations --consensus authority --interval 100ms --validator",
+		p.run("validator address --data-dir", dataDir), "--organisation north="+keys["admin"], "--allocate", alice+"=1000")
+	p.noteOutput("genesis show", p.run("genesis show organisations/genesis.json"))
+	n := p.start(dataDir, genesis)
+	var record string
+	for _, key := range []string{"old", "default", "lost"} {
+		n.ask("writer add", key, "--key admin --wait")
+		record = n.ask("record", "report.txt --subject plan --wait --key", key, "--receipt organisations/"+key+".json")["$.id"]
+	}
+	n.ask("writer revoke", "old --key admin --wait")
+	n.ask("writer revoke", "lost --stolen-since 1 --key admin --wait")
+	n.ask("organisation admit", n.ask("writer request", "south --key south")["$.line"], "--wait")
+	n.ask("organisation replace-key", n.ask("writer request", "south --key south-2")["$.line"], "--wait")
+	n.ask("organisation remove", "south --wait")
+	n.ask("organisation list")
+	n.ask("writer list")
+	n.ask("account", keys["lost"])
+	n.ask("tx", record)
+	n.ask("find", "report.txt --from north")
+	n.ask("history", "plan")
+	n.watch()
+	p.keepOutput("verify", "organisations/old.json --file report.txt --from north", genesis)
+	n.awaitFinal()
+	n.finish(alice, "/v1/organisations", "/v1/organisations/north/writers", "/v1/organisations/south/writers", "/v1/blocks/1/names",
+		"/v1/records?subject=plan&from=north", "/v1/transactions/"+record+"/receipt")
 }
 
 // finish leaves a waiting transaction, a backup and exports. It keeps the answers of the restarted
