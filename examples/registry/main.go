@@ -113,6 +113,10 @@ func ownChain(ctx context.Context, dir string) *client.Client {
 func serve(ctx context.Context, c *client.Client, dir, listen string) {
 	a := must(app.Open(ctx, c, app.Config{Name: "registry", Apply: apply, Dir: filepath.Join(dir, "state")}))
 	go func() { log.Print(a.Run(ctx)) }() // the node goes on
+	log.Print("catching up with the chain")
+	if err := a.Sync(ctx); err != nil { // until then, names that have an owner would look free
+		log.Fatal(err)
+	}
 	path := filepath.Join(dir, "owner.key")
 	if err := newfile.Write(path, []byte(keys.Generate().Text()), 0o600); err != nil && !errors.Is(err, newfile.ErrExists) {
 		log.Fatal(err)

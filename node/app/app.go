@@ -28,7 +28,8 @@ type Config struct {
 	// Name separates the applications of a chain. It has 1 to 64 of a-z, 0-9 and -.
 	Name string
 	// Apply applies a final transaction to the state, and returns its result. An error is a
-	// refusal, which discards the transaction's writes. A panic stops the application.
+	// refusal, which discards the transaction's writes. A panic stops the application, and so does
+	// runtime.Goexit, which t.Fatal calls.
 	//
 	// Anybody who may write to the chain can send any data. Apply must depend on its arguments
 	// only, and change nothing but the state: after a crash it may get a transaction again whose
@@ -100,7 +101,7 @@ func open(ctx context.Context, node *client.Client, cfg Config, fs vfs.FS) (*App
 func fetchRules(ctx context.Context, node *client.Client) (*chain.Rules, error) {
 	params, err := node.Genesis(ctx)
 	if err != nil {
-		return nil, err
+		return nil, withoutFlag(err)
 	}
 	if len(params.Validators) == 0 {
 		return nil, fmt.Errorf("chain %q has no validators, so no transaction becomes final: create a chain with `lp2pnode genesis new --validator`", params.ChainID)
@@ -132,7 +133,7 @@ func (a *App) Run(ctx context.Context) error {
 	ctx, cancel := a.untilStopped(ctx)
 	defer cancel()
 	stopped := fmt.Errorf("application %s has stopped", a.cfg.Name)
-	defer a.stop(stopped) // also if Apply ends the goroutine, as t.Fatal does
+	defer a.stop(stopped)
 	err := a.follow(ctx)
 	if err != nil {
 		err = fmt.Errorf("%w: %w", stopped, err)

@@ -21,6 +21,8 @@ import (
 // maxBatchBytes is the size above which a batch is committed, also inside a block.
 const maxBatchBytes = 16 << 20
 
+const panicAdvice = "correct the code and start again; the application continues with this transaction"
+
 // Transaction is a final transaction of the application. It is the same on all instances.
 type Transaction struct {
 	ID           chain.Hash
@@ -39,14 +41,28 @@ type machine struct {
 	batch   *pebble.Batch
 	applied bool   // the batch has a transaction
 	buffer  []byte // for the running hash
+
+	calling Transaction // the one that Apply has now, or zero
 }
 
 // applyPage applies and commits blocks. If Apply panics or ctx ends, it commits what came before.
 func (m *machine) applyPage(ctx context.Context, page []block) error {
 	var err error
-	for i := 0; i < len(page) && err == nil; i++ {
-		err = m.applyBlock(ctx, page[i])
-	}
+	done := make(chan struct{})
+	go func() { // of its own, since Apply may end it
+		defer func() {
+			if tx := m.calling; tx.Height > 0 {
+				m.cfg.Logger.Error("Apply called runtime.Goexit", "transaction", tx.ID, "height", tx.Height, "stack", string(debug.Stack()))
+				err = fmt.Errorf("transaction %s of block %d: runtime.Goexit in Apply, as by t.Fatal (%s)", tx.ID, tx.Height, panicAdvice)
+				close(done)
+			}
+		}()
+		for i := 0; i < len(page) && err == nil; i++ {
+			err = m.applyBlock(ctx, page[i])
+		}
+		done <- struct{}{}
+	}()
+	<-done
 	return cmp.Or(m.commit(), err)
 }
 
@@ -63,7 +79,9 @@ func (m *machine) applyBlock(ctx context.Context, b block) error {
 				return err
 			}
 		}
+		m.calling = tx
 		outcome, writes, err := m.call(tx)
+		m.calling = Transaction{}
 		if err != nil {
 			return fmt.Errorf("transaction %s of block %d: %w", tx.ID, tx.Height, err)
 		}
@@ -89,7 +107,7 @@ func (m *machine) call(tx Transaction) (o Outcome, writes map[string]write, err 
 			o.Result, o.Refusal, writes = "", v.excess.Error(), nil
 		case cause != nil:
 			m.cfg.Logger.Error("Apply panicked", "transaction", tx.ID, "height", tx.Height, "panic", cause, "stack", string(debug.Stack()))
-			err = fmt.Errorf("panic in Apply: %.200q (correct the code and start again; the application continues with this transaction)", fmt.Sprint(cause))
+			err = fmt.Errorf("panic in Apply: %.200q (%s)", fmt.Sprint(cause), panicAdvice)
 		}
 	}()
 	result, refusal := m.cfg.Apply(State{View{v}}, tx)

@@ -86,6 +86,13 @@ func (d *database) view() (v *view, release func(), err error) {
 	return &view{rows: snapshot, height: d.at.Height}, func() { _ = d.faults.run(snapshot.Close) }, nil
 }
 
+// height returns the last block that the state has completely.
+func (d *database) height() uint64 {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	return d.at.Height
+}
+
 // commit adds the position to a batch, writes it and closes it.
 func (d *database) commit(batch *pebble.Batch, at position, sync bool) error {
 	d.mu.Lock()

@@ -43,7 +43,7 @@ func (a *App) follow(parent context.Context) error {
 	defer running.Wait()
 	defer cancel()
 	m := &machine{App: a, at: a.db.at, batch: a.db.NewIndexedBatch()}
-	f := &fetcher{App: a, at: m.at.Cursor, final: make(chan struct{}, 1)}
+	f := &fetcher{App: a, at: m.at.Cursor, reported: m.at.Height, final: make(chan struct{}, 1)}
 	f.organisations, _ = lru.New[chain.Address, string](maxCached) // the size is valid
 	pages, ended := make(chan []block), make(chan error, 1)
 	running.Go(func() { f.listen(ctx) })
@@ -71,6 +71,8 @@ type fetcher struct {
 	final         chan struct{}                // a block has become final
 	announced     atomic.Pointer[chain.Cursor] // that block, until next takes it
 	organisations *lru.Cache[chain.Address, string]
+	reported      uint64 // the highest final block of any status, or that of the state at the start
+	behind        bool   // the last status was behind the state
 }
 
 // listen reports final blocks until ctx ends. Each new stream begins with the last one.
@@ -104,7 +106,7 @@ func (f *fetcher) run(ctx context.Context, pages chan<- []block) error {
 		case errors.Is(err, errOtherChain):
 			return err
 		case err != nil && !failing && ctx.Err() == nil:
-			f.cfg.Logger.Warn("waiting for the node", "error", err)
+			f.cfg.Logger.Warn("waiting for the node", "error", withoutFlag(err))
 		case err == nil && failing:
 			f.cfg.Logger.Info("the node answers again")
 		}
@@ -138,7 +140,8 @@ func (f *fetcher) next(ctx context.Context) (page []block, more bool, err error)
 		return nil, false, fmt.Errorf("%w: want genesis %s, got %s from %s", errOtherChain, genesis, status.Genesis, f.node.URL())
 	case final.Height == f.at.Height && final.Hash != f.at.Hash:
 		return nil, false, otherChain(f.at)
-	case final.Height <= f.at.Height:
+	}
+	if f.noteFinal(status.Final.Height); final.Height <= f.at.Height {
 		return nil, false, nil
 	}
 	blocks, err := f.blocks(ctx, f.at.Height+1, min(final.Height-f.at.Height, pageBlocks))
@@ -161,6 +164,15 @@ func (f *fetcher) next(ctx context.Context) (page []block, more bool, err error)
 		page = append(page, block{last, txs})
 	}
 	return page, last.Height < final.Height, nil
+}
+
+// noteFinal logs when the node falls behind the state. A status that only lags an event does not count.
+func (f *fetcher) noteFinal(height uint64) {
+	behind := height < min(f.reported, f.at.Height)
+	if behind && !f.behind {
+		f.cfg.Logger.Warn("the node is behind the state; reads stay the same until it catches up", "final", height, "state", f.at.Height)
+	}
+	f.reported, f.behind = max(f.reported, height), behind
 }
 
 // data returns what a transaction says to the application, or false if it is not the application's.

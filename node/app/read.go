@@ -3,7 +3,7 @@ package app
 import "context"
 
 // Read calls read with the current state, and returns its error or that of the disk. The state
-// stays the same during the call, while the application goes on.
+// stays the same during the call, while the application goes on. After a start it may be old: see [App.Sync].
 func (a *App) Read(read func(View) error) (err error) {
 	if err := a.use(); err != nil {
 		return err

@@ -29,7 +29,15 @@ type Outcome struct {
 // A refusal is an outcome, not an error. If the error matches client.ErrUndecided, the transaction
 // may still take effect: pass the ID of the returned Outcome to [App.Outcome]. After any other
 // error it never will.
+//
+// If ctx ends, Submit asks the node what it has waited for, to say so in the error. That takes at
+// most a second. Outcome and Sync do the same.
 func (a *App) Submit(ctx context.Context, key ed25519.PrivateKey, data string) (Outcome, error) {
+	o, err := a.submit(ctx, key, data)
+	return o, a.explain(ctx, o.ID, err)
+}
+
+func (a *App) submit(ctx context.Context, key ed25519.PrivateKey, data string) (Outcome, error) {
 	switch most := int(a.rules.Params.MaxDataBytes) - len(a.prefix); {
 	case len(key) != ed25519.PrivateKeySize:
 		return Outcome{}, fmt.Errorf("want an Ed25519 private key of %d bytes, got %d", ed25519.PrivateKeySize, len(key))
@@ -43,9 +51,10 @@ func (a *App) Submit(ctx context.Context, key ed25519.PrivateKey, data string) (
 	}
 	sending, cancel := a.untilStopped(ctx)
 	defer cancel()
-	sent, err := a.sender(key).Send(sending, client.SendOptions{}, chain.Transaction{Data: a.prefix + data})
+	sender := a.sender(key)
+	sent, err := sender.Send(sending, client.SendOptions{}, chain.Transaction{Data: a.prefix + data})
 	if sent[0].Transaction == nil {
-		return Outcome{}, err
+		return Outcome{}, explainFee(sender.Address(), err)
 	}
 	id := sent[0].Transaction.ID()
 	if err == nil {
@@ -73,6 +82,11 @@ func (a *App) sender(key ed25519.PrivateKey) *client.Sender {
 // has the transaction and this instance has not applied it yet. If the node does not have it, or the
 // wait ends early, the error matches client.ErrUndecided.
 func (a *App) Outcome(ctx context.Context, id chain.Hash) (Outcome, error) {
+	o, err := a.findOutcome(ctx, id)
+	return o, a.explain(ctx, id, err)
+}
+
+func (a *App) findOutcome(ctx context.Context, id chain.Hash) (Outcome, error) {
 	asking, cancel := a.untilStopped(ctx)
 	defer cancel()
 	for {

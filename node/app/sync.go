@@ -1,0 +1,54 @@
+package app
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// syncInterval is how often Sync asks a node that is not ready.
+const syncInterval = 100 * time.Millisecond
+
+// Sync waits until the node is synced, and this instance has applied all that is final there at
+// that moment. Before that, reads may show an old or empty state.
+//
+// Sync also waits while the node is offline, is behind the state, or reaches none of its bootstrap
+// peers. It fails if ctx ends or the application stops.
+func (a *App) Sync(ctx context.Context) error {
+	asking, cancel := a.untilStopped(ctx)
+	defer cancel()
+	for asking.Err() == nil {
+		applied := a.db.height()
+		if s, err := a.node.Status(asking); err == nil && a.notReady(s, applied) == "" {
+			err := a.Wait(ctx, func(v View) bool { return v.Height() >= s.Final.Height })
+			return a.explain(ctx, chain.Hash{}, err)
+		}
+		select {
+		case <-time.After(min(a.poll, syncInterval)):
+		case <-asking.Done():
+		}
+	}
+	return a.explain(ctx, chain.Hash{}, context.Cause(asking))
+}
+
+// notReady says why the final block of a node may be old, or returns "". applied is the height
+// that the state had before the node gave its status.
+func (a *App) notReady(s *client.Status, applied uint64) string {
+	switch {
+	case s.Genesis != a.rules.Genesis().Hash || s.Final == nil:
+		return errOtherChain.Error()
+	case s.Final.Height < applied:
+		return fmt.Sprintf("the node is behind the state: its last final block is %d, and the state has block %d", s.Final.Height, applied)
+	case !s.Synced && s.SyncWaiting != "":
+		return "the node is not synced: " + s.SyncWaiting
+	case !s.Synced:
+		return fmt.Sprintf("the node is not synced: it has block %d of %d", s.Height, s.SyncTarget)
+	case s.Peers == 0 && slices.ContainsFunc(s.Problems, func(c client.Check) bool { return c.Name == "peers" }):
+		return "the node has no peers" // so it knows of nobody who has more
+	}
+	return ""
+}
