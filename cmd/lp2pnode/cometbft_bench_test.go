@@ -1,8 +1,10 @@
 package main_test
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/base64"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"net"
@@ -10,97 +12,84 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
+	"strconv"
 	"testing"
 	"time"
 
-	"golang.org/x/sync/errgroup"
+	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
-// cometNode is a process of CometBFT with its key-value example, which checks no signatures and
-// keeps transactions and state in memory.
-type cometNode struct {
-	host string // of its RPC
-	pid  int
+// cometNetwork is processes of CometBFT with its key-value example, which checks no signatures and
+// keeps its pool and state in memory. It implements loadTarget.
+type cometNetwork struct {
+	hosts []string // of the RPC
+	nodes []*exec.Cmd
 }
 
-// measureCometBFT gives four nodes of CometBFT the load of measureNetwork. It measures no delays.
-func measureCometBFT(b *testing.B, program string) (r networkLoad) {
+// bestCommitTimeout returns the timeout_commit with which CometBFT takes the most in a short run.
+func bestCommitTimeout(b *testing.B, c *consortium, program string, l load) (best time.Duration) {
 	b.Helper()
-	network := startCometBFT(b, program, 4)
-	var requests [loadClients][][]byte
-	for i := range loadCount {
-		data := fmt.Sprintf("k%d=%x", i, sha256.Sum256(fmt.Append(nil, i)))
-		data += strings.Repeat(data[len(data)-64:], 4)[:306-len(data)] // the size of a transfer
-		body := fmt.Sprintf(`{"jsonrpc":"2.0","id":1,"method":"broadcast_tx_sync","params":{"tx":%q}}`, base64.StdEncoding.EncodeToString([]byte(data)))
-		c := i % loadClients
-		requests[c] = append(requests[c], request(network[c%len(network)].host, "POST", "/", []byte(body)))
+	l.duration /= 6
+	var most float64
+	for _, timeout := range []time.Duration{10 * time.Millisecond, 300 * time.Millisecond, time.Second} {
+		rate := measureCometBFT(b, c, program, l, timeout).rate
+		b.Logf("CometBFT with timeout_commit %v: %.0f a second", timeout, rate)
+		if rate > most {
+			best, most = timeout, rate
+		}
 	}
-	var before time.Duration
-	for _, n := range network {
-		before += processorTimeOf(b, n.pid)
-	}
-	begin := time.Now()
-	var g errgroup.Group
-	for c := range loadClients {
-		g.Go(func() error {
-			_, err := submitAll(network[c%len(network)].host, http.StatusOK, requests[c])
-			return err
-		})
-	}
-	if err := g.Wait(); err != nil {
-		b.Fatal(err)
-	}
-	r.taken = float64(loadCount) / time.Since(begin).Seconds()
-	last := 0
-	for included := 0; included < loadCount; last++ {
-		network[0].awaitHeight(last + 1)
-		included += network[0].transactionsAt(b, last+1)
-	}
-	for _, n := range network {
-		n.awaitHeight(last)
-	}
-	r.included = float64(loadCount) / time.Since(begin).Seconds()
-	var after time.Duration
-	for _, n := range network {
-		after += processorTimeOf(b, n.pid)
-	}
-	r.cpu = float64((after - before).Microseconds()) / float64(loadCount*len(network))
-	return r
+	return best
 }
 
-// startCometBFT starts connected nodes that make a block a second, until the benchmark ends. Each
-// has a loopback address of its own.
-func startCometBFT(b *testing.B, program string, count int) []cometNode {
+func measureCometBFT(b *testing.B, c *consortium, program string, l load, timeout time.Duration) loadResult {
 	b.Helper()
-	dir := b.TempDir()
-	port := freePort(b)
-	out, err := exec.Command(program, "testnet", "--v", fmt.Sprint(count), "--o", dir, "--p2p-port", port,
+	var n cometNetwork
+	defer n.stop()
+	n.start(b, program, timeout)
+	return l.measure(b, c, &n)
+}
+
+// start starts connected nodes. Each has a loopback address of its own. The limits of their pools
+// and requests are raised, so that they refuse nothing.
+func (n *cometNetwork) start(b *testing.B, program string, timeout time.Duration) {
+	b.Helper()
+	dir, port, rpc := b.TempDir(), freePort(b), freePort(b)
+	out, err := exec.Command(program, "testnet", "--v", fmt.Sprint(loadNodes), "--o", dir, "--p2p-port", port,
 		"--populate-persistent-peers", "--starting-ip-address", "127.0.0.1").CombinedOutput()
 	if err != nil {
 		b.Fatalf("%v: %s", err, out)
 	}
-	var network []cometNode
-	rpc := freePort(b)
-	for i := range count {
+	for i := range loadNodes {
 		ip := fmt.Sprintf("127.0.0.%d", i+1)
 		cmd := exec.Command(program, "node", "--home", filepath.Join(dir, fmt.Sprint("node", i)), "--proxy_app", "kvstore",
 			"--rpc.laddr", "tcp://"+net.JoinHostPort(ip, rpc), "--p2p.laddr", "tcp://"+net.JoinHostPort(ip, port), "--log_level", "error")
-		cmd.Env = append(os.Environ(), "CMT_CONSENSUS_TIMEOUT_COMMIT=1s", "CMT_P2P_ADDR_BOOK_STRICT=false", "CMT_P2P_ALLOW_DUPLICATE_IP=true",
-			"CMT_MEMPOOL_SIZE=200000", "CMT_MEMPOOL_CACHE_SIZE=400000")
+		cmd.Env = append(os.Environ(), "CMT_CONSENSUS_TIMEOUT_COMMIT="+timeout.String(), "CMT_P2P_ADDR_BOOK_STRICT=false",
+			"CMT_P2P_ALLOW_DUPLICATE_IP=true", "CMT_P2P_PEX=false", "CMT_P2P_SEND_RATE=1000000000", "CMT_P2P_RECV_RATE=1000000000",
+			"CMT_MEMPOOL_SIZE=200000", "CMT_MEMPOOL_CACHE_SIZE=400000", "CMT_RPC_MAX_REQUEST_BATCH_SIZE=0",
+			"CMT_RPC_TIMEOUT_BROADCAST_TX_COMMIT=2m") // which is also the time to answer a request
 		if err := cmd.Start(); err != nil {
 			b.Fatal(err)
 		}
-		b.Cleanup(func() {
-			_ = cmd.Process.Kill()
-			_ = cmd.Wait()
+		n.hosts, n.nodes = append(n.hosts, net.JoinHostPort(ip, rpc)), append(n.nodes, cmd)
+	}
+	for i := range loadNodes {
+		nodetest.Await(b, "a block of CometBFT", func() bool {
+			var status struct {
+				Info struct {
+					Height     uint64 `json:"latest_block_height,string"`
+					CatchingUp bool   `json:"catching_up"`
+				} `json:"sync_info"`
+			}
+			return n.get(i, "/status", &status) == nil && status.Info.Height > 0 && !status.Info.CatchingUp
 		})
-		network = append(network, cometNode{net.JoinHostPort(ip, rpc), cmd.Process.Pid})
 	}
-	for _, n := range network {
-		n.awaitHeight(2)
+}
+
+func (n *cometNetwork) stop() {
+	for _, cmd := range n.nodes {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait()
 	}
-	return network
 }
 
 func freePort(b *testing.B) string {
@@ -117,48 +106,77 @@ func freePort(b *testing.B) string {
 	return port
 }
 
-func (n cometNode) get(path string, v any) error {
-	resp, err := http.Get("http://" + n.host + path)
+func (n *cometNetwork) get(node int, path string, result any) error {
+	resp, err := http.Get("http://" + n.hosts[node] + path)
 	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
-	return json.NewDecoder(resp.Body).Decode(v)
-}
-
-func (n cometNode) awaitHeight(height int) {
-	for n.height() < height {
-		<-time.After(10 * time.Millisecond)
+	answer := struct{ Result, Error any }{Result: result}
+	if err := json.NewDecoder(resp.Body).Decode(&answer); err != nil || answer.Error != nil {
+		return fmt.Errorf("%s: %v, %v", path, answer.Error, err)
 	}
+	return nil
 }
 
-// transactionsAt returns how many transactions a block has.
-func (n cometNode) transactionsAt(b *testing.B, height int) int {
-	b.Helper()
-	var chain struct {
-		Result struct {
+func (n *cometNetwork) endpoint(node int) (string, int) {
+	return n.hosts[node], n.nodes[node].Process.Pid
+}
+
+// encode turns each record into key=value of the same size.
+func (*cometNetwork) encode(host string, records [][]byte) (raw []byte, txs [][]byte) {
+	calls := make([][]byte, len(records))
+	for i, record := range records {
+		tx, key := bytes.ReplaceAll(record, []byte(":"), []byte(" ")), sha256.Sum256(record)
+		tx[hex.Encode(tx, key[:16])] = '='
+		call := strconv.AppendInt([]byte(`{"jsonrpc":"2.0","id":`), int64(i), 10)
+		call = base64.StdEncoding.AppendEncode(append(call, `,"method":"broadcast_tx_sync","params":{"tx":"`...), tx)
+		calls[i], txs = append(call, `"}}`...), append(txs, tx)
+	}
+	if len(calls) == 1 {
+		return request(host, "POST", "/", calls[0]), txs
+	}
+	return request(host, "POST", "/", fmt.Appendf(nil, "[%s]", bytes.Join(calls, []byte(",")))), txs
+}
+
+func (*cometNetwork) judge(status int, body []byte) (busy bool, err error) {
+	if status != http.StatusOK || bytes.Count(body, []byte(`"code":0`)) != bytes.Count(body, []byte(`"jsonrpc"`)) {
+		err = fmt.Errorf("status %d: %.300s", status, body[max(bytes.Index(body, []byte(`"error"`)), 0):])
+	}
+	return false, err
+}
+
+// finalHeight returns the last block that the node has committed.
+func (n *cometNetwork) finalHeight(node int) (uint64, error) {
+	var status struct {
+		Info struct {
+			Height uint64 `json:"latest_block_height,string"`
+		} `json:"sync_info"`
+	}
+	err := n.get(node, "/status", &status)
+	return status.Info.Height, err
+}
+
+func (n *cometNetwork) count(from, to uint64) (count int, err error) {
+	const perPage = 20
+	for ; from < to && err == nil; from += perPage {
+		var page struct {
 			Blocks []struct {
 				Count int `json:"num_txs,string"`
 			} `json:"block_metas"`
 		}
-	}
-	if err := n.get(fmt.Sprintf("/blockchain?minHeight=%d&maxHeight=%d", height, height), &chain); err != nil || len(chain.Result.Blocks) != 1 {
-		b.Fatalf("block %d: got %+v, %v", height, chain, err)
-	}
-	return chain.Result.Blocks[0].Count
-}
-
-// height returns the height of the last block, or 0 while the node does not answer.
-func (n cometNode) height() (height int) {
-	var status struct {
-		Result struct {
-			Info struct {
-				Height int `json:"latest_block_height,string"`
-			} `json:"sync_info"`
+		err = n.get(0, fmt.Sprintf("/blockchain?minHeight=%d&maxHeight=%d", from+1, min(to, from+perPage)), &page)
+		for _, block := range page.Blocks {
+			count += block.Count
 		}
 	}
-	if n.get("/status", &status) != nil {
-		return 0
+	return count, err
+}
+
+func (n *cometNetwork) transactions(height uint64) ([][]byte, error) {
+	var result struct {
+		Block struct{ Data struct{ Txs [][]byte } }
 	}
-	return status.Result.Info.Height
+	err := n.get(0, fmt.Sprint("/block?height=", height), &result)
+	return result.Block.Data.Txs, err
 }

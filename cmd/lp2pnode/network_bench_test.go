@@ -1,235 +1,175 @@
 package main_test
 
 import (
-	"bufio"
-	"encoding/json"
+	"cmp"
 	"fmt"
-	"net"
+	"io"
 	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"golang.org/x/sync/errgroup"
-
-	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
-// BenchmarkNetwork lets 64 clients submit transfers to four nodes as fast as the nodes take them.
-// All four mine, a block a second. The run ends when each transfer is in a block that all nodes
-// have. If LP2P_BENCH_BASE names another lp2pnode, such as an older one, it gets the same load in
-// the same run, and so does the CometBFT that LP2P_BENCH_COMETBFT names.
+// BenchmarkNetwork submits signed records to the four validators of the tutorial's chain, and
+// counts them when they are final on all nodes. With -benchtime 3x, each figure is the median of
+// three runs. It reads these variables:
+//
+//	LP2P_BENCH_COMETBFT  the program of CometBFT, which then gets the same load, by turns
+//	LP2P_BENCH_SECONDS   the length of a run, if not 30
+//	LP2P_BENCH_PROFILE   a file for the processor profile of one validator in the last run
 func BenchmarkNetwork(b *testing.B) {
-	ours, base := program(b), os.Getenv("LP2P_BENCH_BASE")
-	for b.Loop() {
-		r := measureNetwork(b, ours)
-		b.ReportMetric(0, "ns/op")
-		b.ReportMetric(r.taken, "taken-per-s")
-		b.ReportMetric(r.included, "per-s")
-		b.ReportMetric(r.cpu, "cpu-µs")
-		b.ReportMetric(median(r.delays), "p50-ms")
-		b.ReportMetric(r.delays[len(r.delays)*99/100].Seconds()*1000, "p99-ms")
-		if comet := os.Getenv("LP2P_BENCH_COMETBFT"); comet != "" {
-			other := measureCometBFT(b, comet)
-			b.ReportMetric(other.included, "comet-per-s")
-			b.ReportMetric(other.cpu, "comet-cpu-µs")
-			b.ReportMetric(r.included/other.included, "of-comet")
+	d := runLength(b)
+	c := newConsortium(b, d)
+	var highest float64 // of single, which half-load needs
+	b.Run("single", func(b *testing.B) { highest = compareNetworks(b, c, singles(d)) })
+	b.Run("batch", func(b *testing.B) { compareNetworks(b, c, batches(d)) })
+	b.Run("half-load", func(b *testing.B) {
+		if highest == 0 {
+			highest = c.measure(b, singles(d), "").rate
 		}
-		if base == "" {
-			continue
+		l, all := singles(d/3), figures{}
+		l.rate = highest / 2
+		for b.Loop() {
+			r := c.measure(b, l, "")
+			all.add("per-s", r.rate)
+			all.add("within-1s-%", r.shareWithin(time.Second))
+			all.addDelays("", r.loadResult)
 		}
-		old := measureNetwork(b, base)
-		b.ReportMetric(old.included, "base-per-s")
-		b.ReportMetric(r.included/old.included, "of-base")
-		b.ReportMetric(old.cpu, "base-cpu-µs")
-		b.ReportMetric(r.cpu/old.cpu, "cpu-of-base")
-		b.ReportMetric(median(old.delays), "base-p50-ms")
-	}
-}
-
-// networkLoad has the measurements of one network.
-type networkLoad struct {
-	taken    float64         // transactions that the nodes took, a second
-	included float64         // transactions a second until all nodes had all of them in blocks
-	cpu      float64         // µs of a processor for each transaction and node
-	delays   []time.Duration // from a transaction's acceptance until all nodes had its block, ascending
-}
-
-// The load of BenchmarkNetwork.
-const (
-	loadClients = 64
-	loadSenders = 1024
-	loadCount   = 36 * loadSenders // transactions
-)
-
-func measureNetwork(b *testing.B, program string) (r networkLoad) {
-	b.Helper()
-	const nodes, hashrate = 4, 20_000
-	w := newWorkload(b, 0, loadSenders, func(p *chain.Params) {
-		p.BlockIntervalMS, p.InitialDifficulty, p.RetargetWindow = 1000, nodes*hashrate, 0
-		p.MaxBlockBytes, p.Timestamp = 8_000_000, uint64(time.Now().UnixMilli())
+		all.report(b)
 	})
-	network := startNetwork(b, program, nodes, "--genesis", w.genesis, "--mine-alone", "--max-hashrate", fmt.Sprint(hashrate))
-	var requests [loadClients][][]byte
-	var ids [loadClients][]chain.Hash
-	for range loadCount / loadSenders {
-		for i, tx := range w.transactions(loadSenders) { // one client sends all transactions of a sender
-			c := i % loadClients
-			requests[c] = append(requests[c], request(network[c%nodes].host(), "POST", "/v1/transactions", tx.Raw()))
-			ids[c] = append(ids[c], tx.ID())
+}
+
+// compareNetworks returns how many records a second lp2pnode has made final.
+func compareNetworks(b *testing.B, c *consortium, l load) float64 {
+	b.Helper()
+	all, comet := figures{}, os.Getenv("LP2P_BENCH_COMETBFT")
+	var timeout time.Duration
+	if comet != "" {
+		timeout = bestCommitTimeout(b, c, comet, l)
+	}
+	for b.Loop() {
+		ours := c.measure(b, l, "")
+		all.add("per-s", ours.rate)
+		all.add("cpu-µs", ours.cpu)
+		all.add("peak-MB", ours.peakMB)
+		all.addDelays("", ours.loadResult)
+		if comet != "" {
+			other := measureCometBFT(b, c, comet, l, timeout)
+			all.add("comet-per-s", other.rate)
+			all.add("comet-cpu-µs", other.cpu)
+			all.add("comet-timeout-ms", float64(timeout.Milliseconds()))
+			all.add("of-comet", ours.rate/other.rate)
+			all.addDelays("comet-", other)
 		}
 	}
-	var before time.Duration
-	for _, n := range network {
-		before += processorTime(b, n)
-	}
-	watch := watchHeights(b, network)
+	all.report(b)
+	return all.median("per-s")
+}
 
-	begin := time.Now()
-	sent := make([][]time.Time, loadClients)
-	var g errgroup.Group
-	for c := range loadClients {
-		g.Go(func() (err error) {
-			sent[c], err = submitAll(network[c%nodes].host(), http.StatusAccepted, requests[c])
-			return err
-		})
-	}
-	if err := g.Wait(); err != nil {
+// BenchmarkLargeStore gives the load of BenchmarkNetwork/batch to validators that have 300,000
+// records, and to those that have 3,000,000. A run is half as long. It needs 5 GB of disk.
+func BenchmarkLargeStore(b *testing.B) {
+	l := batches(runLength(b) / 2)
+	c, small, large := newConsortium(b, l.duration), b.TempDir(), b.TempDir()
+	c.fill(b, small, 300_000)
+	if err := os.CopyFS(large, os.DirFS(small)); err != nil {
 		b.Fatal(err)
 	}
-	r.taken = loadCount / time.Since(begin).Seconds()
-	for _, n := range network {
-		n.await("an empty pool", func() bool {
-			pool, err := n.API.Pool(b.Context(), 0, 1000)
-			return err == nil && pool.Count == 0
-		})
+	c.fill(b, large, 3_000_000)
+	all := figures{}
+	for b.Loop() {
+		before, after := c.measure(b, l, small), c.measure(b, l, large)
+		all.add("small-per-s", before.rate)
+		all.add("small-cpu-µs", before.cpu)
+		all.add("small-MB", before.peakMB)
+		all.add("per-s", after.rate)
+		all.add("cpu-µs", after.cpu)
+		all.add("peak-MB", after.peakMB)
+		all.add("of-small", after.rate/before.rate)
 	}
-	height := network[0].status().Height
-	for _, n := range network {
-		n.await("the last block", func() bool { return n.status().Height >= height })
-	}
-	seen := watch()
-	var cpu time.Duration
-	for _, n := range network {
-		cpu += processorTime(b, n)
-	}
-	r.cpu = float64((cpu - before).Microseconds()) / (loadCount * nodes)
+	all.report(b)
+}
 
-	blockOf := includedAt(b, w.rules, network[0], height)
-	last := begin
-	for c := range loadClients {
-		for i, id := range ids[c] {
-			at, included := blockOf[id]
-			if !included {
-				b.Fatalf("transaction %s is in no block", id)
-			}
-			everywhere := slices.MaxFunc(seen, func(x, y map[uint64]time.Time) int { return x[at].Compare(y[at]) })[at]
-			r.delays = append(r.delays, everywhere.Sub(sent[c][i]))
-			if everywhere.After(last) {
-				last = everywhere
-			}
-		}
+func runLength(b *testing.B) time.Duration {
+	b.Helper()
+	text := cmp.Or(os.Getenv("LP2P_BENCH_SECONDS"), "30")
+	seconds, err := strconv.Atoi(text)
+	if err != nil || seconds < 1 {
+		b.Fatalf("LP2P_BENCH_SECONDS: want a whole number from 1 on, got %q", text)
 	}
-	slices.Sort(r.delays)
-	r.included = loadCount / last.Sub(begin).Seconds()
-	for _, n := range network {
-		n.Stop()
+	return time.Duration(seconds) * time.Second
+}
+
+type validatorResult struct {
+	loadResult
+	peakMB float64 // resident, of the node with the most
+}
+
+// measure puts a load on new validators. template is that of start.
+func (c *consortium) measure(b *testing.B, l load, template string) (r validatorResult) {
+	b.Helper()
+	path := os.Getenv("LP2P_BENCH_PROFILE")
+	n := c.start(b, template, "--debug="+strconv.FormatBool(path != ""))
+	defer n.remove()
+	var profile errgroup.Group
+	if path != "" {
+		profile.Go(func() error { return saveProfile(n.nodes[1], l.duration, path) })
+	}
+	r.loadResult = l.measure(b, c, n)
+	if err := profile.Wait(); err != nil {
+		b.Fatal(err)
+	}
+	for _, p := range n.nodes {
+		r.peakMB = max(r.peakMB, float64(memoryMB(b, p, "VmHWM:")))
 	}
 	return r
 }
 
-// startNetwork starts nodes that are all connected with each other.
-func startNetwork(b *testing.B, program string, count int, args ...string) []*process {
-	b.Helper()
-	var network []*process
-	var addrs []string
-	for i := range count {
-		p := &process{&nodetest.Process{Program: []string{program}, Args: slices.Clone(args)}, b, fmt.Sprint("node ", i)}
-		if i > 0 {
-			p.Args = append(p.Args, "--bootstrap", strings.Join(addrs, ","))
-		}
-		p.run()
-		network, addrs = append(network, p), append(addrs, p.Addr())
-	}
-	for _, n := range network {
-		n.await("all peers", func() bool { return n.status().Peers == count-1 })
-	}
-	return network
-}
-
-// submitAll sends requests over one connection, and returns when each was accepted with a status.
-func submitAll(host string, want int, requests [][]byte) (accepted []time.Time, err error) {
-	conn, err := net.Dial("tcp", host)
+func saveProfile(p *process, d time.Duration, path string) error {
+	token, err := os.ReadFile(filepath.Join(p.Dir, "api.token"))
 	if err != nil {
-		return nil, err
+		return err
 	}
-	defer conn.Close()
-	in := bufio.NewReader(conn)
-	for _, raw := range requests {
-		if _, err := conn.Write(raw); err != nil {
-			return nil, err
-		}
-		if status, err := skipResponse(in); err != nil || status != want {
-			return nil, fmt.Errorf("%s: status %d: %v", host, status, err)
-		}
-		accepted = append(accepted, time.Now())
+	req, err := http.NewRequest(http.MethodGet, fmt.Sprintf("%s/debug/pprof/profile?seconds=%.0f", p.API.URL(), d.Seconds()), nil)
+	if err != nil {
+		return err
 	}
-	return accepted, nil
+	req.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
+	response, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	raw, err := io.ReadAll(response.Body)
+	if err != nil || response.StatusCode != http.StatusOK {
+		return fmt.Errorf("profile of %s: %s: %v", p.name, response.Status, err)
+	}
+	return os.WriteFile(path, raw, 0o600)
 }
 
-// watchHeights asks each node for its height until stop is called, which returns when each node
-// first had each height. Events would cost the nodes more than the load.
-func watchHeights(b *testing.B, network []*process) (stop func() []map[uint64]time.Time) {
-	done := make(chan struct{})
-	seen := make([]map[uint64]time.Time, len(network))
-	var g errgroup.Group
-	for i, n := range network {
-		seen[i] = map[uint64]time.Time{}
-		g.Go(func() error {
-			for next := uint64(1); ; {
-				status, err := n.API.Status(b.Context())
-				if err != nil {
-					return err
-				}
-				for ; next <= status.Height; next++ {
-					seen[i][next] = time.Now()
-				}
-				select {
-				case <-done:
-					return nil
-				case <-time.After(10 * time.Millisecond):
-				}
-			}
-		})
-	}
-	return func() []map[uint64]time.Time {
-		close(done)
-		if err := g.Wait(); err != nil {
-			b.Fatal(err)
-		}
-		return seen
-	}
+// figures has the results of several runs by their unit.
+type figures map[string][]float64
+
+func (f figures) add(unit string, v float64) { f[unit] = append(f[unit], v) }
+
+func (f figures) addDelays(prefix string, r loadResult) {
+	f.add(prefix+"p50-ms", median(r.delays))
+	f.add(prefix+"p99-ms", r.delays[len(r.delays)*99/100].Seconds()*1000)
 }
 
-// includedAt returns the heights of all transactions up to a height.
-func includedAt(b *testing.B, rules *chain.Rules, n *process, height uint64) map[chain.Hash]uint64 {
-	b.Helper()
-	heights := map[chain.Hash]uint64{}
-	for h := uint64(1); h <= height; h++ {
-		var raw json.RawMessage
-		if err := n.get(fmt.Sprint("/v1/blocks/", h), &raw); err != nil {
-			b.Fatal(err)
-		}
-		block, err := rules.DecodeBlock(raw)
-		if err != nil {
-			b.Fatal(err)
-		}
-		for _, tx := range block.Transactions {
-			heights[tx.ID()] = h
-		}
+func (f figures) median(unit string) float64 {
+	return slices.Sorted(slices.Values(f[unit]))[len(f[unit])/2]
+}
+
+func (f figures) report(b *testing.B) {
+	b.ReportMetric(0, "ns/op")
+	for unit := range f {
+		b.ReportMetric(f.median(unit), unit)
 	}
-	return heights
 }
