@@ -544,7 +544,7 @@ func TestFailedStreamIsAborted(t *testing.T) {
 	}
 	f.at.Height = 7 // reading from here fails
 	var log bytes.Buffer
-	h := &handlers{n.Node, slog.New(slog.NewTextHandler(&log, nil))}
+	h := &handlers{node: n.Node, log: slog.New(slog.NewTextHandler(&log, nil))}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { h.stream(w, r, f) }))
 	resp, err := http.Get(server.URL)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -16,13 +17,14 @@ import (
 // How many requests the node answers at a time. Each kind has slots of its own, so that none
 // blocks the others.
 const (
-	maxRequests  = 64 // a page of blocks takes 4 MiB
-	maxWrites    = 32 // requests with a body; as many again with a large one
-	maxStreams   = 256
-	maxProbes    = 16 // health checks and metrics
-	addrShare    = 4  // one address gets a quarter of the slots
-	maxQueueing  = 5 * time.Second
-	maxSmallBody = 64 << 10 // bytes
+	maxRequests       = 64 // a page of blocks takes 4 MiB
+	maxWrites         = 32 // requests with a body; as many again with a large one
+	maxStreams        = 256
+	maxProbes         = 16 // health checks and metrics
+	addrShare         = 4  // one address gets a quarter of the slots
+	maxQueueing       = 5 * time.Second
+	maxSubmitQueueing = time.Second // clients that submit transactions hear of an overload sooner
+	maxSmallBody      = 64 << 10    // bytes
 )
 
 // limits has one limiter for each kind of request.
@@ -57,6 +59,14 @@ func (l *limits) of(r *http.Request) (*limiter, error) {
 	return l.writes, nil
 }
 
+// queueing returns how long a request waits for a slot, and its status if it gets none.
+func queueing(r *http.Request) (wait time.Duration, status int) {
+	if !isRead(r) && strings.HasPrefix(r.URL.Path, submitPath) {
+		return maxSubmitQueueing, http.StatusTooManyRequests
+	}
+	return maxQueueing, http.StatusServiceUnavailable
+}
+
 // drain waits until all requests have ended, and admits no others.
 func (l *limits) drain() {
 	for _, limiter := range []*limiter{l.reads, l.writes, l.uploads, l.streams, l.probes} {
@@ -88,10 +98,10 @@ func newLimiter(slots int) *limiter {
 	return &limiter{slots: make(chan struct{}, slots), addrs: addrs}
 }
 
-// acquire waits for a slot for a request from an address, at most maxQueueing. The request
+// acquire waits for a slot for a request from an address, at most for a time. The request
 // must use the returned context and call release when it ends.
-func (l *limiter) acquire(ctx context.Context, from netip.Addr) (_ context.Context, release func(), ok bool) {
-	deadline := time.Now().Add(maxQueueing)
+func (l *limiter) acquire(ctx context.Context, from netip.Addr, wait time.Duration) (_ context.Context, release func(), ok bool) {
+	deadline := time.Now().Add(wait)
 	share := l.share(from)
 	if !take(ctx, deadline, share) {
 		return nil, nil, false

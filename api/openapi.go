@@ -30,11 +30,14 @@ application/problem+json. Integers are at most 2^53-1; work is a decimal string.
 type handlers struct {
 	node *node.Node
 	log  *slog.Logger
+
+	submissions *submissions
 }
 
 // addRoutes adds all operations to the mux, and their description at /openapi.json.
 func addRoutes(mux *http.ServeMux, n *node.Node, log *slog.Logger) {
-	h := &handlers{n, log}
+	h := &handlers{node: n, log: log}
+	h.submissions = newSubmissions(h.verifyAndSubmit)
 	r := &routes{humago.New(mux, humaConfig()), log}
 	maxBlock := int64(n.Ledger().Rules().Params.MaxBlockBytes)
 

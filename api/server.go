@@ -17,11 +17,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/pprof"
 	"runtime/debug"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -34,6 +36,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/web"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
+	"github.com/lp2pnode/lp2pnode/chain/mempool"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/invite"
@@ -147,11 +150,13 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		newProblem(http.StatusRequestTimeout, "cannot read the request body: %v", err).write(out)
 		return
 	}
-	ctx, release, ok := limiter.acquire(r.Context(), remoteAddr(r))
+	wait, status := queueing(r)
+	ctx, release, ok := limiter.acquire(r.Context(), remoteAddr(r), wait)
 	if !ok {
-		h.Set("Retry-After", "1")
-		newProblem(http.StatusServiceUnavailable, "too many requests: the node answers %d of this kind at a time, "+
-			"a quarter of them for one address; try again", cap(limiter.slots)).write(out)
+		p := newProblem(status, "too many requests: the node answers %d of this kind at a time, "+
+			"a quarter of them for one address; try again", cap(limiter.slots))
+		p.RetryAfter = retryAfter
+		p.write(out)
 		return
 	}
 	defer release()
@@ -278,7 +283,7 @@ func (w *responseWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter 
 const problemType = "application/problem+json" // RFC 9457
 
 // problem is a client.Problem that handlers return as an error. It implements
-// huma.StatusError and huma.ContentTypeFilter.
+// huma.StatusError, huma.HeadersError and huma.ContentTypeFilter.
 type problem client.Problem
 
 func newProblem(status int, format string, args ...any) *problem {
@@ -294,8 +299,19 @@ func (p *problem) Error() string             { return p.Detail }
 func (p *problem) GetStatus() int            { return p.Status }
 func (p *problem) ContentType(string) string { return problemType }
 
+// retryAfter is the pause that an overloaded node asks for, in seconds.
+const retryAfter = 1
+
+func (p *problem) GetHeaders() http.Header {
+	if p.RetryAfter == 0 {
+		return nil
+	}
+	return http.Header{"Retry-After": {strconv.Itoa(p.RetryAfter)}}
+}
+
 // write sends the problem without huma.
 func (p *problem) write(w http.ResponseWriter) {
+	maps.Copy(w.Header(), p.GetHeaders())
 	w.Header().Set("Content-Type", problemType)
 	w.WriteHeader(p.Status)
 	_ = json.NewEncoder(w).Encode(p) // fails only if the client has left
@@ -332,6 +348,9 @@ func problemOf(ctx context.Context, log *slog.Logger, operation string, err erro
 			p := newProblem(known.status, "%v", err)
 			if rule, ok := errors.AsType[*chain.RuleError](err); ok {
 				p.Rule, p.Want, p.Got = string(rule.Rule), rule.Want, rule.Got
+			}
+			if errors.Is(err, mempool.ErrFull) {
+				p.RetryAfter = retryAfter
 			}
 			return p
 		}

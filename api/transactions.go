@@ -45,14 +45,11 @@ func (h *handlers) isFinal(height uint64) bool { return height <= h.node.Ledger(
 // that lost the response can submit again.
 func (h *handlers) submit(ctx context.Context, in *input[canonicalJSON[chain.Transaction]]) (*output[client.Submitted], error) {
 	tx, err := h.decode(in.Body)
-	if err == nil {
-		err = h.node.Rules().VerifyTransactions([]*chain.Transaction{tx})
-	}
 	if err != nil {
 		return nil, err
 	}
 	out := ok(client.Submitted{ID: tx.ID()})
-	if err := h.node.SubmitTransaction(ctx, tx); err != nil {
+	if err := h.submissions.add(ctx, tx); err != nil {
 		return out, h.unlessKnown(tx, err)
 	}
 	out.Status = http.StatusAccepted
@@ -75,6 +72,9 @@ func (h *handlers) decode(body []byte) (*chain.Transaction, error) {
 func (h *handlers) unlessKnown(tx *chain.Transaction, err error) error {
 	if errors.Is(err, chain.ErrKnown) {
 		return nil
+	}
+	if errors.Is(err, chain.ErrInvalid) { // no block has it
+		return err
 	}
 	s, lookupErr := h.node.Ledger().Transactions().Status(tx.ID())
 	if lookupErr != nil {
@@ -117,24 +117,32 @@ func (h *handlers) submitAll(ctx context.Context, in *submitAllInput) (*output[[
 		outcomes[i].ID = tx.ID()
 		txs, from = append(txs, tx), append(from, i)
 	}
-	if h.node.Rules().VerifyTransactions(txs) != nil { // then find out which ones are invalid
-		valid := 0
-		for n, tx := range txs {
-			if err := h.node.Rules().VerifyTransactions([]*chain.Transaction{tx}); err != nil {
-				refuse(from[n], err)
-				continue
-			}
-			txs[valid], from[valid] = tx, from[n]
-			valid++
-		}
-		txs = txs[:valid]
-	}
-	for n, err := range h.node.SubmitTransactions(ctx, txs...) {
+	for n, err := range h.verifyAndSubmit(ctx, txs) {
 		if err != nil {
 			refuse(from[n], h.unlessKnown(txs[n], err))
 		}
 	}
 	return ok(outcomes), nil
+}
+
+// verifyAndSubmit checks the signatures in one batch, and submits the valid transactions with one
+// sync of the disk. It returns an error or nil for each.
+func (h *handlers) verifyAndSubmit(ctx context.Context, txs []*chain.Transaction) []error {
+	if h.node.Rules().VerifyTransactions(txs) == nil {
+		return h.node.SubmitTransactions(ctx, txs...)
+	}
+	errs := make([]error, len(txs))
+	var valid []*chain.Transaction
+	var from []int // indexes of valid in txs
+	for i, tx := range txs {
+		if errs[i] = h.node.Rules().VerifyTransactions([]*chain.Transaction{tx}); errs[i] == nil {
+			valid, from = append(valid, tx), append(from, i)
+		}
+	}
+	for n, err := range h.node.SubmitTransactions(ctx, valid...) {
+		errs[from[n]] = err
+	}
+	return errs
 }
 
 // batchLines returns the lines of a batch that are not blank.

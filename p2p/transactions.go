@@ -26,11 +26,12 @@ import (
 // it has. If all of them withhold a transaction, the node finds it in the pools of its other peers.
 
 const (
-	txStreams       = 3                    // that this node opens
-	flushDelay      = 5 * time.Millisecond // in which transactions gather for one write
-	maxBatchBytes   = 1 << 20              // of transactions that are written or checked together
-	maxOutbox       = 8192                 // transactions
-	maxOutboxOrders = 256                  // that go before them
+	txStreams       = 3                     // that this node opens
+	flushDelay      = 5 * time.Millisecond  // in which transactions gather for one write
+	flushInterval   = 25 * time.Millisecond // between two writes: under load, larger batches cost both sides less
+	maxBatchBytes   = 1 << 20               // of transactions that are written or checked together
+	maxOutbox       = 8192                  // transactions
+	maxOutboxOrders = 256                   // that go before them
 	// If two nodes open streams to each other, one ends after duplicateLifetime. So each node has
 	// streams to several peers, and the network does not fall apart.
 	duplicateLifetime = time.Second
@@ -148,10 +149,11 @@ func (t *txRelay) exchange(ctx context.Context, st deadlineStream, box *outbox, 
 
 func (t *txRelay) writeLoop(ctx context.Context, st deadlineStream, box *outbox) error {
 	out := bufio.NewWriterSize(st, bufferBytes)
-	for open := true; open; {
+	var wrote time.Time
+	for open := true; open; wrote = time.Now() {
 		select {
 		case <-box.filled:
-			sleep(ctx, flushDelay, nil)
+			sleep(ctx, max(flushDelay, flushInterval-time.Since(wrote)), nil)
 		case <-ctx.Done():
 			t.remove(box) // then what it holds is all that is left to send
 			open = false
@@ -205,7 +207,7 @@ func (t *txRelay) receive(from peer.ID, lines [][]byte) error {
 	}
 	marked := t.markInFlight(from, ids, byID)
 	defer t.release(marked)
-	missing, err := t.n.pool.MissingTransactions(marked)
+	missing, err := t.batches().MissingRawTransactions(marked, byID)
 	if err != nil {
 		return err
 	}
@@ -230,11 +232,15 @@ var orderEnd = []byte(`"to":"` + chain.RegisterAddress + `"}`)
 func isOrder(raw []byte) bool { return bytes.HasSuffix(raw, orderEnd) }
 
 // add checks transactions in one batch, adds them to the ledger and relays them. If one breaks a
-// rule, add drops the rest, reports the peer and returns the error.
+// rule, add reports the peer and returns the error. If the check has found that, it drops all.
 func (t *txRelay) add(from peer.ID, lines ...[]byte) error {
 	var txs, accepted []*chain.Transaction
+	var ready []bool
+	var errs []error
 	err := t.n.safely(func() (err error) {
-		txs, err = chainsync.CheckTransactions(t.n.rules, lines)
+		if txs, err = chainsync.CheckTransactions(t.n.rules, lines); err == nil {
+			ready, errs = t.batches().AddEach(gossipSource(from), txs)
+		}
 		return err
 	})
 	if errors.Is(err, errPanic) && len(lines) > 1 { // leave out only those that cause it
@@ -247,24 +253,50 @@ func (t *txRelay) add(from peer.ID, lines ...[]byte) error {
 	if err != nil {
 		return t.recordResult(from, err)
 	}
-	src := gossipSource(from)
-	for _, tx := range txs {
-		err := t.n.safely(func() error {
-			ready, err := t.n.pool.AddTransaction(src, tx)
-			if err == nil && !ready {
-				return errNonceGap
-			}
-			return err
-		})
-		if err == nil {
+	for i, tx := range txs {
+		switch {
+		case errs[i] == nil && ready[i]:
 			accepted = append(accepted, tx)
-		}
-		if err = t.recordResult(from, err); err != nil {
-			return err
+		case errs[i] == nil:
+			_ = t.recordResult(from, errNonceGap) // the peer is not to blame
+		case err == nil:
+			err = t.recordResult(from, errs[i])
 		}
 	}
+	t.n.gossip.count(topicTransactions, "accept", "", len(accepted))
 	t.broadcast(from, accepted...)
-	return nil
+	return err
+}
+
+// batchPool is a Pool that takes less time for many transactions at once.
+type batchPool interface {
+	MissingRawTransactions(ids []chain.Hash, raw map[chain.Hash][]byte) ([]chain.Hash, error)
+	AddEach(src chain.Source, txs []*chain.Transaction) (ready []bool, errs []error)
+}
+
+func (t *txRelay) batches() batchPool {
+	if pool, ok := t.n.pool.(batchPool); ok {
+		return pool
+	}
+	return oneByOne{t.n}
+}
+
+// oneByOne is the batchPool of any other Pool.
+type oneByOne struct{ n *Network }
+
+func (o oneByOne) MissingRawTransactions(ids []chain.Hash, _ map[chain.Hash][]byte) ([]chain.Hash, error) {
+	return o.n.pool.MissingTransactions(ids)
+}
+
+func (o oneByOne) AddEach(src chain.Source, txs []*chain.Transaction) (ready []bool, errs []error) {
+	ready, errs = make([]bool, len(txs)), make([]error, len(txs))
+	for i, tx := range txs {
+		errs[i] = o.n.safely(func() (err error) {
+			ready[i], err = o.n.pool.AddTransaction(src, tx)
+			return err
+		})
+	}
+	return ready, errs
 }
 
 // recordResult counts a transaction whose check has returned err. It returns err if the peer is to

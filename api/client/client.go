@@ -98,6 +98,8 @@ type Problem struct {
 	Rule   string `json:"rule,omitempty" doc:"the rule of the protocol that was broken"`
 	Want   string `json:"want,omitempty" doc:"what the rule requires"`
 	Got    string `json:"got,omitempty" doc:"what was found instead"`
+
+	RetryAfter int `json:"retry_after,omitempty" doc:"set if the node is overloaded: seconds to wait before you try again, as in the header Retry-After"`
 }
 
 func (p *Problem) Error() string { return cmp.Or(p.Detail, p.Title, http.StatusText(p.Status)) }

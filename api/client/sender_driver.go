@@ -27,6 +27,7 @@ type driver struct {
 	batchSize int    // shrinks while the node refuses transactions
 	refusedAt uint64 // the nonce of the last refusal, plus 1
 	scanned   scan   // what settle has last read
+	overload  overload
 
 	// Of the current round:
 	items   []*item
@@ -135,6 +136,9 @@ func (d *driver) round(ctx context.Context) error {
 			defer d.box.Unlock()
 			_ = d.box.Prune(d.mark()) // the next submission prunes too, and reports errors
 		}
+		return nil
+	}
+	if d.paused() {
 		return nil
 	}
 	if err := d.box.Lock(ctx, lockWait); err != nil {

@@ -84,7 +84,7 @@ func (d *driver) resubmit(ctx context.Context) error {
 		return nil
 	}
 	slices.SortFunc(txs, compareNonces)
-	for i, err := range d.client.submitEach(ctx, txs) {
+	for i, err := range d.submit(ctx, txs) {
 		if err != nil && !isPermanent(err) {
 			return err
 		}
@@ -104,6 +104,9 @@ func (d *driver) resubmit(ctx context.Context) error {
 // machine, and out of it before it is reported as refused. A payment enters the outbox only when
 // the node has it: if the user repeats one that was lost, it gets the same nonce.
 func (d *driver) submitNew(ctx context.Context) error {
+	if d.paused() { // by resubmit
+		return nil
+	}
 	items, txs, err := d.signBatch(ctx)
 	var name string
 	records := slices.DeleteFunc(slices.Clone(txs), func(tx *chain.Transaction) bool { return tx.To != "" })
@@ -116,7 +119,7 @@ func (d *driver) submitNew(ctx context.Context) error {
 		}
 		return err
 	}
-	errs := d.client.submitEach(ctx, txs)
+	errs := d.submit(ctx, txs)
 	var kept []*chain.Transaction
 	for i, err := range errs {
 		if err == nil || txs[i].To == "" && !isPermanent(err) && !Refused(err) {

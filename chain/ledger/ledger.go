@@ -92,6 +92,7 @@ func Open(st *store.Store, rules *chain.Rules, cfg Config) (*Ledger, error) {
 	}
 	cfg.Pool.Load = l.txs.load
 	l.future.ledger, l.templates.ledger = l, l
+	l.templates.pace.absent = map[chain.Address]bool{}
 	l.templates.limits = newZeroFeeLimits(cfg.FreeRate, &rules.Params)
 	l.txs = Transactions{ledger: l, pool: mempool.New(cfg.Pool), register: tipRegister{ledger: l}}
 	if l.log == nil {

@@ -1,9 +1,11 @@
 package ledger
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -44,29 +46,35 @@ func (p *Transactions) AddTransaction(src chain.Source, t *chain.Transaction) (r
 	return added.Ready, added.Err
 }
 
+// AddEach is AddTransactions for packages that do not know Added.
+func (p *Transactions) AddEach(src chain.Source, txs []*chain.Transaction) (ready []bool, errs []error) {
+	ready, errs = make([]bool, len(txs)), make([]error, len(txs))
+	for i, added := range p.AddTransactions(src, txs...) {
+		ready[i], errs[i] = added.Ready, added.Err
+	}
+	return ready, errs
+}
+
 // AddTransactions adds transactions whose signatures were checked to the pool, and stores
 // them, so that they survive a restart: those from the API are on disk when the call returns,
 // after one sync. It returns a result for each.
 func (p *Transactions) AddTransactions(src chain.Source, txs ...*chain.Transaction) []Added {
 	results := make([]Added, len(txs))
-	var rows []store.Pending
-	var stored []int // indexes of rows in txs
-	var dropped []*chain.Transaction
-	fromAPI := src.Origin == chain.FromAPI
 	for i, t := range txs {
-		err := p.ledger.rules.VerifyOrder(t)
-		if err == nil {
-			var added mempool.Added
-			added, err = p.addToPool(src, t)
-			dropped = append(dropped, added.Evicted...)
-			if added.Replaced != nil {
-				dropped = append(dropped, added.Replaced)
-			}
-			results[i].Ready = err == nil && !added.Waiting
-		}
+		results[i].Err = p.ledger.rules.VerifyOrder(t)
+	}
+	var dropped []*chain.Transaction
+	for from := 0; from < len(txs); from += addsPerLock {
+		to := min(from+addsPerLock, len(txs))
+		dropped = append(dropped, p.addToPool(src, txs[from:to], results[from:to])...)
+	}
+	rows, stored := make([]store.Pending, 0, len(txs)), make([]int, 0, len(txs)) // stored has the indexes of rows in txs
+	fromAPI, now := src.Origin == chain.FromAPI, p.ledger.now()
+	for i, t := range txs {
+		err := results[i].Err
 		// A known transaction is written again, because gossip does not sync it.
 		if err == nil || fromAPI && errors.Is(err, chain.ErrKnown) {
-			rows, stored = append(rows, p.rowOf(t, src)), append(stored, i)
+			rows, stored = append(rows, p.rowOf(t, src, now)), append(stored, i)
 		}
 		if err != nil {
 			results[i].Err = fmt.Errorf("transaction %s: %w", t.ID(), err)
@@ -87,16 +95,40 @@ func (p *Transactions) AddTransactions(src chain.Source, txs ...*chain.Transacti
 
 // rowOf returns the row of a transaction. It keeps the pool's source, which shows whether the
 // transaction was reverted.
-func (p *Transactions) rowOf(t *chain.Transaction, src chain.Source) store.Pending {
+func (p *Transactions) rowOf(t *chain.Transaction, src chain.Source, now time.Time) store.Pending {
 	if e, ok := p.pool.Get(t.ID()); ok {
 		src = e.Source
 	}
-	return store.Pending{ID: t.ID(), Raw: t.Raw(), Seen: p.ledger.now(), Source: src}
+	return store.Pending{ID: t.ID(), Raw: t.Raw(), Seen: now, Source: src}
 }
 
-func (p *Transactions) addToPool(src chain.Source, t *chain.Transaction) (mempool.Added, error) {
+// addsPerLock is how many transactions a block may have to wait for.
+const addsPerLock = 128
+
+// addToPool adds the transactions whose result has no error yet, and returns those that have left
+// the pool for them.
+func (p *Transactions) addToPool(src chain.Source, txs []*chain.Transaction, results []Added) (dropped []*chain.Transaction) {
 	p.ledger.mu.Lock()
 	defer p.ledger.mu.Unlock()
+	changed := false
+	for i, t := range txs {
+		if results[i].Err != nil {
+			continue
+		}
+		added, err := p.addOne(src, t)
+		results[i], changed = Added{Ready: err == nil && !added.Waiting, Err: err}, changed || err == nil
+		if dropped = append(dropped, added.Evicted...); added.Replaced != nil {
+			dropped = append(dropped, added.Replaced)
+		}
+	}
+	if changed {
+		p.ledger.changed.send()
+	}
+	return dropped
+}
+
+// addOne adds a transaction to the pool. With mu held.
+func (p *Transactions) addOne(src chain.Source, t *chain.Transaction) (mempool.Added, error) {
 	if err := p.ledger.WritesPaused(); err != nil {
 		return mempool.Added{}, err
 	}
@@ -112,7 +144,6 @@ func (p *Transactions) addToPool(src chain.Source, t *chain.Transaction) (mempoo
 		p.ledger.templates.stale.send()
 	}
 	p.unblock(added.Unblocked)
-	p.ledger.changed.send()
 	return added, nil
 }
 
@@ -207,10 +238,22 @@ func (p *Transactions) RawTransactions(ids []chain.Hash) [][]byte {
 // chain, in their order. It leaves out transactions that were replaced or have
 // expired here, so that peers do not bring them back.
 func (p *Transactions) MissingTransactions(ids []chain.Hash) ([]chain.Hash, error) {
+	return p.MissingRawTransactions(ids, nil)
+}
+
+// MissingRawTransactions is MissingTransactions for a caller that has the bytes of the
+// transactions, which need not be valid. It seldom has to read the store.
+func (p *Transactions) MissingRawTransactions(ids []chain.Hash, raw map[chain.Hash][]byte) ([]chain.Hash, error) {
 	var missing []chain.Hash
 	for _, id := range ids {
-		removal, _ := p.pool.Removal(id)
-		if p.pool.Has(id) || removal.Reason == mempool.RemovedReplaced || removal.Reason == mempool.RemovedExpired {
+		if p.pool.Has(id) {
+			continue
+		}
+		if removal, _ := p.pool.Removal(id); removal.Reason == mempool.RemovedReplaced || removal.Reason == mempool.RemovedExpired {
+			continue
+		}
+		if p.hasUnusedNonce(raw[id]) {
+			missing = append(missing, id)
 			continue
 		}
 		switch _, err := p.ledger.store.Transaction(id); {
@@ -221,6 +264,20 @@ func (p *Transactions) MissingTransactions(ids []chain.Hash) ([]chain.Hash, erro
 		}
 	}
 	return missing, nil
+}
+
+// hasUnusedNonce reports whether raw names a recent sender, and a nonce that no transaction of the
+// best chain has. A string cannot contain the marks, because a quote there is escaped.
+func (p *Transactions) hasUnusedNonce(raw []byte) bool {
+	_, rest, _ := bytes.Cut(raw, []byte(`,"from":"`))
+	from, rest, _ := bytes.Cut(rest, []byte(`","nonce":`))
+	digits, _, found := bytes.Cut(rest, []byte(","))
+	if !found {
+		return false
+	}
+	nonce, err := strconv.ParseUint(string(digits), 10, 64)
+	account, recent := p.ledger.accounts.recent.Peek(chain.Address(from))
+	return err == nil && recent && nonce >= account.Nonce
 }
 
 // DecodeBlock is chain.Rules.DecodeBlock, but takes the transactions that wait in the pool

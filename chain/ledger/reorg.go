@@ -131,6 +131,7 @@ func (l *Ledger) commit(src chain.Source, batch store.Batch, best chain.State) e
 	old := l.Tip().Tip
 	best.Final = l.Final().Cursor
 	l.tip.Store(&best)
+	l.notePace(&old, &batch)
 	if len(batch.Revert)+len(batch.Apply) > 0 {
 		l.accounts.update(batch)
 		l.txs.updatePool(batch)

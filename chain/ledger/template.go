@@ -21,6 +21,7 @@ type templates struct {
 	stale   signal        // when templates are out of date
 	zeroFee zeroFeeBudget // zero until the first template; guarded by ledger.mu
 	limits  zeroFeeLimits
+	pace    pace
 	empty   bool // the last template has no transactions; guarded by ledger.mu
 }
 
@@ -79,8 +80,7 @@ func (t *templates) nextTimestamp(miner chain.Address, tip *chain.Header) (uint6
 	if err != nil {
 		return 0, err
 	}
-	// A slot can still be used until half of it is over.
-	next, ok := p.NextTurn(validators, miner, max(now-min(now, p.MaxAheadMS()), tip.Timestamp))
+	next, ok := p.NextTurn(validators, miner, t.pace.earliest(p, validators, tip, miner, now, t.ledger.now()))
 	if !ok {
 		return 0, fmt.Errorf("%w: only validators make blocks on this chain, and %s is not one", chain.ErrPolicy, miner)
 	}

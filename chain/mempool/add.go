@@ -111,7 +111,7 @@ func (p *Pool) checkWindow(s *sender, tx *chain.Transaction) error {
 	}
 	next := p.backlog.nextNonce(s)
 	if tx.Nonce == next {
-		return refused("%d transactions of this sender wait already: send more after the next block", next-s.account.Nonce)
+		return full("%d transactions of this sender wait already: send more after the next block", next-s.account.Nonce)
 	}
 	return chain.InvalidState(chain.RuleNonce, fmt.Sprintf("%d (or up to %d, to wait for it)", next, max(next, end-1)), tx.Nonce)
 }
@@ -161,7 +161,7 @@ func (p *Pool) insert(e *entry, keepAll bool, now time.Time) (Added, error) {
 		p.unlink(old)
 	}
 	p.link(e)
-	unblocked := p.refresh(s)
+	unblocked := p.refreshAfter(e)
 	out, top, ok := p.evict(e, zeroFee)
 	if !ok {
 		return Added{}, p.undo(e, old, out)
@@ -201,10 +201,10 @@ func (p *Pool) undo(e, old *entry, out []*entry) error {
 func (p *Pool) fullError(e *entry) error {
 	size := len(e.tx.Raw())
 	if p.cfg.hasOrganisations() && !e.waiting {
-		return refused("the pool is full, and this organisation has its share of it: send more after the next block")
+		return full("the pool is full, and this organisation has its share of it: send more after the next block")
 	}
 	if e.fee == 0 && p.zeroFee+e.cost > p.cfg.maxZeroFee() {
-		return refused("the pool's share for transactions without fee is full: pay a fee, or send it later")
+		return full("the pool's share for transactions without fee is full: pay a fee, or send it later")
 	}
 	if e.waiting && p.backlog.next(e.sender) != nil {
 		return errBehindBacklog
@@ -213,12 +213,22 @@ func (p *Pool) fullError(e *entry) error {
 		return refused("there is no space for nonce %d behind a gap: send nonce %d first", e.tx.Nonce, e.sender.nextNonce())
 	}
 	least := uint64(p.worst.items[0].last.rate*float64(size)) + 1
-	return refused("the pool is full of transactions that pay as much as fee %d for %d bytes: want at least %d", e.tx.Fee, size, least)
+	return full("the pool is full of transactions that pay as much as fee %d for %d bytes: want at least %d", e.tx.Fee, size, least)
 }
 
 func refused(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", chain.ErrPolicy, fmt.Sprintf(format, args...))
 }
+
+// ErrFull is a refusal, beside chain.ErrPolicy, that may end when blocks have made space.
+var ErrFull = errors.New("no space in the pool")
+
+// noSpace is a refusal that matches ErrFull.
+type noSpace struct{ error }
+
+func (e noSpace) Unwrap() []error { return []error{e.error, ErrFull} }
+
+func full(format string, args ...any) error { return noSpace{refused(format, args...)} }
 
 // isRefusal reports whether err is about a transaction, and not a fault of this node.
 func isRefusal(err error) bool {

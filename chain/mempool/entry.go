@@ -113,7 +113,11 @@ func (p *Pool) link(e *entry) {
 func (p *Pool) unlink(e *entry) {
 	s := e.sender
 	at, _ := s.find(e.tx.Nonce)
-	s.list = slices.Delete(s.list, at, at+1)
+	if at == 0 { // as for each transaction of a block, so the others must not move
+		s.list[0], s.list = nil, s.list[1:]
+	} else {
+		s.list = slices.Delete(s.list, at, at+1)
+	}
 	delete(p.ids, e.tx.ID())
 	p.ages.set(e, false)
 	if p.cfg.isOrder(e.tx) {
@@ -163,13 +167,30 @@ func (p *Pool) refresh(s *sender) (unblocked []*entry) {
 			unblocked = append(unblocked, e)
 		}
 	}
+	p.place(s)
+	return unblocked
+}
+
+// refreshAfter is refresh for a sender whose only change is the new entry e. In the usual case
+// that e continues the nonces, its time does not depend on the length of the list.
+func (p *Pool) refreshAfter(e *entry) (unblocked []*entry) {
+	s := e.sender
+	if s.priorityOrders > 0 || s.ready != len(s.list)-1 || e.tx.Nonce != s.nextNonce() {
+		return p.refresh(s)
+	}
+	s.extend()
+	p.place(s)
+	return nil
+}
+
+// place moves a sender to its places in the queues.
+func (p *Pool) place(s *sender) {
 	p.best.set(s, s.ready > 0)
 	p.worst.set(s, len(s.list) > 0)
 	p.worstZeroFee.set(s, len(s.list) > s.priority && s.list[len(s.list)-1].fee == 0)
 	if len(s.list) == 0 {
 		delete(p.senders, s.address)
 	}
-	return unblocked
 }
 
 // present returns the transactions of those entries that are still in the pool.

@@ -37,6 +37,7 @@ type sender struct {
 	ready    int           // list[:ready] have no gap before them; the others wait
 	packages []feePackage  // of list[:ready], best first
 	last     key           // of the end of the list
+	turn     uint64        // of the last ready entry without a fee
 
 	priorityOrders int // how many of its orders have priority; known while the list has an order
 	priority       int // list[:priority] go before other transactions
@@ -60,6 +61,11 @@ func newSender(a chain.Address, acc chain.Account) *sender {
 
 // find returns the index of a nonce in the list, or where it would be.
 func (s *sender) find(nonce uint64) (int, bool) {
+	if n := len(s.list); n == 0 || s.list[n-1].tx.Nonce < nonce { // where new transactions go
+		return n, false
+	} else if s.list[0].tx.Nonce == nonce { // where blocks take them
+		return 0, true
+	}
 	return slices.BinarySearchFunc(s.list, nonce, func(e *entry, n uint64) int { return cmp.Compare(e.tx.Nonce, n) })
 }
 
@@ -76,30 +82,9 @@ func (s *sender) nextNonce() uint64 { return s.account.Nonce + uint64(s.ready) }
 
 // order computes ready, packages and last from list and account.
 func (s *sender) order() {
-	s.ready = 0
+	s.ready, s.packages, s.turn = 0, s.packages[:0], 0
 	for s.ready < len(s.list) && s.list[s.ready].tx.Nonce == s.nextNonce() {
-		s.ready++
-	}
-	s.packages = s.packages[:0]
-	var turn uint64
-	for i, e := range s.list[:s.ready] {
-		if e.fee == 0 { // a sender has one share, however many origins bring its transactions
-			e.turn = max(e.turn, turn+e.cost)
-			turn = e.turn
-		}
-		next := feePackage{key{false, 0, e.rate, e.turn, e.seq}, i, i + 1, e.fee, uint64(len(e.tx.Raw()))}
-		for n := len(s.packages); n > 0 && (i < s.priority || s.packages[n-1].priority == 0 && next.rate > s.packages[n-1].rate); n-- {
-			next = s.packages[n-1].join(next)
-			s.packages = s.packages[:n-1]
-		}
-		if i < s.priority {
-			next.priority = priorityOf(next.size)
-		}
-		if n := len(s.packages); n > 0 {
-			next.turn, next.arrival = max(next.turn, s.packages[n-1].turn), max(next.arrival, s.packages[n-1].arrival)
-		}
-		s.packages = append(s.packages, next)
-		s.last = next.key
+		s.extend()
 	}
 	for i, e := range s.list[s.ready:] {
 		if i == 0 {
@@ -107,6 +92,29 @@ func (s *sender) order() {
 		}
 		s.last = key{true, 0, min(s.last.rate, e.rate), max(s.last.turn, e.turn), max(s.last.arrival, e.seq)}
 	}
+}
+
+// extend makes the entry after the ready ones ready too.
+func (s *sender) extend() {
+	i, e := s.ready, s.list[s.ready]
+	s.ready++
+	if e.fee == 0 { // a sender has one share, however many origins bring its transactions
+		e.turn = max(e.turn, s.turn+e.cost)
+		s.turn = e.turn
+	}
+	next := feePackage{key{false, 0, e.rate, e.turn, e.seq}, i, i + 1, e.fee, uint64(len(e.tx.Raw()))}
+	for n := len(s.packages); n > 0 && (i < s.priority || s.packages[n-1].priority == 0 && next.rate > s.packages[n-1].rate); n-- {
+		next = s.packages[n-1].join(next)
+		s.packages = s.packages[:n-1]
+	}
+	if i < s.priority {
+		next.priority = priorityOf(next.size)
+	}
+	if n := len(s.packages); n > 0 {
+		next.turn, next.arrival = max(next.turn, s.packages[n-1].turn), max(next.arrival, s.packages[n-1].arrival)
+	}
+	s.packages = append(s.packages, next)
+	s.last = next.key
 }
 
 func (c feePackage) join(next feePackage) feePackage {
@@ -136,6 +144,9 @@ func (left *spendable) pay(tx *chain.Transaction) bool {
 // checkBalance checks that the balance pays for all entries and tx, which replaces the one
 // with its nonce. Its error matches chain.ErrInvalidState.
 func (s *sender) checkBalance(tx *chain.Transaction) error {
+	if tx.Amount == 0 && tx.Fee == 0 {
+		return nil
+	}
 	at, taken := s.find(tx.Nonce)
 	later := s.list[at:]
 	if taken {

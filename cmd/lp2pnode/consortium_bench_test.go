@@ -25,7 +25,7 @@ import (
 )
 
 // tutorialInterval is the block interval of docs/consortium.md.
-const tutorialInterval = 100 * time.Millisecond
+const tutorialInterval = 200 * time.Millisecond
 
 // consortium is the chain of docs/consortium.md: four organisations, each with a validator, an
 // administration key and writers. All its networks start from genesis, so they take the same records.
