@@ -16,6 +16,7 @@ import (
 	"mime"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -205,6 +206,9 @@ func checkResponse(server string, resp *http.Response, wantType string) error {
 	}
 	p := &Problem{}
 	if mediaType == "application/problem+json" && json.Unmarshal(raw, p) == nil && p.Status == resp.StatusCode {
+		if seconds, err := strconv.Atoi(resp.Header.Get("Retry-After")); err == nil {
+			p.RetryAfter = seconds
+		}
 		return p
 	}
 	return fmt.Errorf("the server at %s is not a node: it answers %s, %.60q", server, resp.Status, bytes.TrimSpace(raw))
