@@ -108,7 +108,7 @@ func runLength(b *testing.B) time.Duration {
 
 type validatorResult struct {
 	loadResult
-	peakMB float64 // resident, of the node with the most
+	peakMB float64 // resident, without the program's file, of the node with the most
 }
 
 // measure puts a load on new validators. template is that of start.
@@ -126,7 +126,7 @@ func (c *consortium) measure(b *testing.B, l load, template string) (r validator
 		b.Fatal(err)
 	}
 	for _, p := range n.nodes {
-		r.peakMB = max(r.peakMB, float64(memoryMB(b, p, "VmHWM:")))
+		r.peakMB = max(r.peakMB, float64(memoryMB(b, p, "VmHWM:")-memoryMB(b, p, "RssFile:")))
 	}
 	return r
 }

@@ -1,7 +1,7 @@
 // Command bench runs the benchmarks and prints a table: the result, the reference that ran
 // at the same time, their ratio, the goal, and whether it is met.
 //
-//	go run ./deploy/bench                 all, about ten minutes on an idle machine
+//	go run ./deploy/bench                 all, about half an hour on an idle machine
 //	go run ./deploy/bench -only Archive   those whose names match
 //	go run ./deploy/bench -check          those that also work on a busy machine; fails if one misses its goal
 //
@@ -40,7 +40,7 @@ func main() {
 func run(ctx context.Context, check bool, only string) error {
 	suites := stable()
 	if !check {
-		suites = slices.Concat(suites, timed(), archives(), []suite{lookups(), quick()})
+		suites = slices.Concat(network(), suites, timed(), archives(), []suite{lookups(), quick()})
 	}
 	if suites = slices.DeleteFunc(suites, func(s suite) bool { return !strings.Contains(s.bench, only) }); len(suites) == 0 {
 		return fmt.Errorf("no benchmark has %q in its name", only)
@@ -262,14 +262,6 @@ func timed() []suite {
 			{what: "stripped binary, MB", run: start + "blocks=0", result: "binary-MB", max: 45},
 			{what: "disk space of an empty block, bytes", run: start + "blocks=100000", result: "disk-B", max: 1024},
 			{what: "disk space of a transfer, bytes", run: start + "transfers=1000", result: "disk-B", max: 400},
-		}},
-		{"./cmd/lp2pnode", "BenchmarkNetwork", "1x", []row{
-			{what: "network of four nodes: transactions accepted per second, 64 clients", run: "BenchmarkNetwork", result: "taken-per-s", min: 1000},
-			{what: "the same until all nodes have them in blocks, against another program", run: "BenchmarkNetwork", result: "per-s", reference: "base-per-s", ratio: "of-base", min: 2, needs: "LP2P_BENCH_BASE"},
-			{what: "processor time of a transaction and node, µs, against it", run: "BenchmarkNetwork", result: "cpu-µs", reference: "base-cpu-µs", ratio: "cpu-of-base", max: 0.5, needs: "LP2P_BENCH_BASE"},
-			{what: "against CometBFT with its key-value example, which checks no signatures", run: "BenchmarkNetwork", result: "per-s", reference: "comet-per-s", ratio: "of-comet", min: 0.5, needs: "LP2P_BENCH_COMETBFT"},
-			{what: "from acceptance until all nodes have the block, median, ms", run: "BenchmarkNetwork", result: "p50-ms", reference: "base-p50-ms", max: 3000},
-			{what: "the same, 99th percentile, ms", run: "BenchmarkNetwork", result: "p99-ms", max: 8000},
 		}},
 	}
 }
