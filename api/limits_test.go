@@ -190,7 +190,7 @@ func (zeroes) Read(b []byte) (int, error) { clear(b); return len(b), nil }
 func TestProbesAreAnsweredUnderLoad(t *testing.T) {
 	s, _ := serverWith(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusOK) })
 	for range maxRequests {
-		s.limits.reads.acquire(t.Context(), netip.Addr{})
+		s.limits.reads.acquire(t.Context(), netip.Addr{}, maxQueueing)
 	}
 	for _, path := range []string{livePath, readyPath, metricsPath} {
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, path, nil)

@@ -42,11 +42,11 @@ type txRelay struct {
 	n *Network
 
 	mu       sync.Mutex
-	outboxes []*outbox           // guarded by mu; one for each stream, oldest first
-	inFlight map[chain.Hash]bool // guarded by mu; received and not yet added
+	outboxes []*outbox                    // guarded by mu; one for each stream, oldest first
+	inFlight map[chain.Hash]chan struct{} // guarded by mu; received and not yet added, with a channel that closes then
 }
 
-func newTxRelay(n *Network) *txRelay { return &txRelay{n: n, inFlight: map[chain.Hash]bool{}} }
+func newTxRelay(n *Network) *txRelay { return &txRelay{n: n, inFlight: map[chain.Hash]chan struct{}{}} }
 
 // PublishTransaction sends a transaction that the ledger has accepted to the peers.
 func (n *Network) PublishTransaction(tx *chain.Transaction) {
@@ -205,8 +205,12 @@ func (t *txRelay) receive(from peer.ID, lines [][]byte) error {
 		ids[i] = sha256.Sum256(raw)
 		byID[ids[i]] = raw
 	}
-	marked := t.markInFlight(from, ids, byID)
-	defer t.release(marked)
+	done := make(chan struct{})
+	marked, earlier := t.markInFlight(from, ids, byID, done)
+	defer t.release(marked, done)
+	for _, other := range earlier { // otherwise the rest would wait in the pool behind a gap in nonces
+		<-other
+	}
 	missing, err := t.batches().MissingRawTransactions(marked, byID)
 	if err != nil {
 		return err
@@ -312,8 +316,9 @@ func (t *txRelay) recordResult(from peer.ID, err error) error {
 }
 
 // markInFlight removes transactions from the outboxes of the peer that sent them. It returns the
-// ids of those that are not being checked, and marks them.
-func (t *txRelay) markInFlight(from peer.ID, ids []chain.Hash, byID map[chain.Hash][]byte) (marked []chain.Hash) {
+// ids of those that are not being checked, and marks them with done. earlier has the marks of the
+// others that come before one of those.
+func (t *txRelay) markInFlight(from peer.ID, ids []chain.Hash, byID map[chain.Hash][]byte, done chan struct{}) (marked []chain.Hash, earlier []chan struct{}) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, box := range t.outboxes {
@@ -321,16 +326,20 @@ func (t *txRelay) markInFlight(from peer.ID, ids []chain.Hash, byID map[chain.Ha
 			box.remove(byID)
 		}
 	}
+	needed := 0
 	for _, id := range ids {
-		if !t.inFlight[id] {
-			t.inFlight[id] = true
-			marked = append(marked, id)
+		if other := t.inFlight[id]; other == nil {
+			t.inFlight[id] = done
+			marked, needed = append(marked, id), len(earlier)
+		} else if other != done && !slices.Contains(earlier, other) {
+			earlier = append(earlier, other)
 		}
 	}
-	return marked
+	return marked, earlier[:needed]
 }
 
-func (t *txRelay) release(ids []chain.Hash) {
+func (t *txRelay) release(ids []chain.Hash, done chan struct{}) {
+	defer close(done)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, id := range ids {

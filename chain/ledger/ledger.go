@@ -120,7 +120,7 @@ func Open(st *store.Store, rules *chain.Rules, cfg Config) (*Ledger, error) {
 }
 
 // maxPerSender returns how many transactions of one sender may wait: enough to fill a block.
-// With each of them, the pool looks at all others of their sender.
+// With each one that costs units, the pool looks at all others of their sender.
 func maxPerSender(p chain.Params) uint64 {
 	const least, most = 64, 4096
 	return min(max(p.MaxBlockBytes/chain.MinTransactionBytes, least), most)

@@ -156,8 +156,25 @@ func (p *Pool) count(e *entry, by int) {
 func (p *Pool) refresh(s *sender) (unblocked []*entry) {
 	s.priority = p.cfg.countPriority(s)
 	s.order()
-	for i, e := range s.list {
-		switch waits := i >= s.ready; {
+	return p.place(s, 0)
+}
+
+// refreshAfter is refresh for a sender whose only change is the new entry e. In the usual case
+// that e comes after the ready entries, it does not look at those.
+func (p *Pool) refreshAfter(e *entry) (unblocked []*entry) {
+	s, ready := e.sender, e.sender.ready
+	if s.priorityOrders > 0 || s.priority > 0 || e.tx.Nonce < s.nextNonce() {
+		return p.refresh(s)
+	}
+	s.orderRest()
+	return p.place(s, ready)
+}
+
+// place marks which entries of an ordered sender wait, from an index on, and moves the sender to
+// its places in the queues. It returns the entries that wait no longer.
+func (p *Pool) place(s *sender, from int) (unblocked []*entry) {
+	for i, e := range s.list[from:] {
+		switch waits := from+i >= s.ready; {
 		case waits && !e.waiting:
 			p.waiting += e.cost
 			e.waiting = true
@@ -167,30 +184,13 @@ func (p *Pool) refresh(s *sender) (unblocked []*entry) {
 			unblocked = append(unblocked, e)
 		}
 	}
-	p.place(s)
-	return unblocked
-}
-
-// refreshAfter is refresh for a sender whose only change is the new entry e. In the usual case
-// that e continues the nonces, its time does not depend on the length of the list.
-func (p *Pool) refreshAfter(e *entry) (unblocked []*entry) {
-	s := e.sender
-	if s.priorityOrders > 0 || s.ready != len(s.list)-1 || e.tx.Nonce != s.nextNonce() {
-		return p.refresh(s)
-	}
-	s.extend()
-	p.place(s)
-	return nil
-}
-
-// place moves a sender to its places in the queues.
-func (p *Pool) place(s *sender) {
 	p.best.set(s, s.ready > 0)
 	p.worst.set(s, len(s.list) > 0)
 	p.worstZeroFee.set(s, len(s.list) > s.priority && s.list[len(s.list)-1].fee == 0)
 	if len(s.list) == 0 {
 		delete(p.senders, s.address)
 	}
+	return unblocked
 }
 
 // present returns the transactions of those entries that are still in the pool.

@@ -83,6 +83,11 @@ func (s *sender) nextNonce() uint64 { return s.account.Nonce + uint64(s.ready) }
 // order computes ready, packages and last from list and account.
 func (s *sender) order() {
 	s.ready, s.packages, s.turn = 0, s.packages[:0], 0
+	s.orderRest()
+}
+
+// orderRest is order for a list whose ready entries have not changed.
+func (s *sender) orderRest() {
 	for s.ready < len(s.list) && s.list[s.ready].tx.Nonce == s.nextNonce() {
 		s.extend()
 	}
