@@ -74,14 +74,16 @@ func compareNetworks(b *testing.B, c *consortium, l load) float64 {
 
 // BenchmarkLargeStore gives the load of BenchmarkNetwork/batch to validators that have 300,000
 // records, and to those that have 3,000,000. A run is half as long. It needs 5 GB of disk.
+// LP2P_BENCH_SECONDS scales the stores too.
 func BenchmarkLargeStore(b *testing.B) {
-	l := batches(runLength(b) / 2)
+	d := runLength(b)
+	l, records := batches(d/2), 10_000*uint64(d.Seconds())
 	c, small, large := newConsortium(b, l.duration), b.TempDir(), b.TempDir()
-	c.fill(b, small, 300_000)
+	c.fill(b, small, records)
 	if err := os.CopyFS(large, os.DirFS(small)); err != nil {
 		b.Fatal(err)
 	}
-	c.fill(b, large, 3_000_000)
+	c.fill(b, large, 10*records)
 	all := figures{}
 	for b.Loop() {
 		before, after := c.measure(b, l, small), c.measure(b, l, large)
