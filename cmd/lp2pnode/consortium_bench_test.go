@@ -109,6 +109,13 @@ func (c *consortium) fill(b *testing.B, dir string, count uint64) {
 	random := rand.NewChaCha8([32]byte{byte(count >> 16)})
 	(&workload{rules: c.rules}).with(b, dir, func(l *ledger.Ledger) {
 		state := l.Tip()
+		register := sync.OnceValues(func() (chain.Account, error) { return l.Store().Account(chain.RegisterAddress) })
+		accounts := func(a chain.Address) (chain.Account, error) {
+			if a == chain.RegisterAddress { // each transaction reads it, and none changes it
+				return register()
+			}
+			return l.Store().Account(a)
+		}
 		for have := state.Tip.Height * perBlock; have < count; have += perBlock {
 			txs := make([]*chain.Transaction, perBlock)
 			for i := range txs {
@@ -122,7 +129,7 @@ func (c *consortium) fill(b *testing.B, dir string, count uint64) {
 			h.TxCount, h.TxRoot = chain.TxSummary(txs)
 			h.Sign(producer.private.Seed())
 			block := chain.NewBlock(h, txs)
-			diff, err := c.rules.Execute(block, l.Store().Account)
+			diff, err := c.rules.Execute(block, accounts)
 			_, nodes := state.History().Append(h.Hash[:])
 			if state = state.Extend(&h); err == nil {
 				err = l.Store().Commit(store.Batch{
