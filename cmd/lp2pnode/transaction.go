@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -14,6 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/miner"
 )
 
 func newTx(c *cli) *cobra.Command {
@@ -47,7 +49,8 @@ command fails if the transaction is replaced or expires, and if the node does no
 		} else {
 			status, err = node.Transaction(ctx, id)
 		}
-		if err := show(c, printTx)(status, err); err != nil || status.State != client.StateUnknown {
+		text := func(out *printer, s *client.TxStatus) { printTx(out, s, hasOrganisations(ctx, node)) }
+		if err := show(c, text)(status, err); err != nil || status.State != client.StateUnknown {
 			return err
 		}
 		return fmt.Errorf("the node at %s does not know transaction %s: check the id, or ask another node with --api; if record left its outcome open, do not repeat that command, but run lp2pnode record --resume %[2]s", node.URL(), id)
@@ -88,7 +91,7 @@ func parseID(s string) (chain.Hash, error) {
 	return id, nil
 }
 
-func printTx(out *printer, s *client.TxStatus) {
+func printTx(out *printer, s *client.TxStatus, named bool) {
 	out.row("transaction", s.ID)
 	out.row("state", txState(s))
 	if in := s.Included; in != nil {
@@ -102,18 +105,21 @@ func printTx(out *printer, s *client.TxStatus) {
 		out.row("reason", s.Detail)
 	}
 	if !s.Transaction.IsZero() {
-		printTransaction(out, s.Transaction.Transaction)
+		printTransaction(out, s.Transaction.Transaction, s.Organisation, named)
 	}
 }
 
-// printTransaction adds the fields of a transaction to a table.
-func printTransaction(out *printer, tx *chain.Transaction) {
-	out.row("from", tx.From)
+// printTransaction adds the fields of a transaction to a table. organisation is that of its sender,
+// or "". named says that the chain has organisations, so that no fee is needed.
+func printTransaction(out *printer, tx *chain.Transaction, organisation string, named bool) {
+	out.row("from", senderText(tx.From, organisation))
 	if tx.To != "" {
 		out.row("to", tx.To)
 		out.row("amount", tx.Amount)
 	}
-	out.row("fee", tx.Fee)
+	if !named || tx.Fee > 0 {
+		out.row("fee", tx.Fee)
+	}
 	out.row("nonce", tx.Nonce)
 	if tx.Data != "" {
 		out.row("data", shorten(tx.Data, 400))
@@ -307,7 +313,7 @@ const (
 
 // noBlocks returns why the node gets no blocks, or "" if they come or may come soon.
 func noBlocks(ctx context.Context, node *client.Client, s *client.Status) string {
-	if s.Mining {
+	if s.Mining || s.MiningPaused == miner.Idle {
 		return ""
 	}
 	others := "it has no peers"
@@ -315,6 +321,9 @@ func noBlocks(ctx context.Context, node *client.Client, s *client.Status) string
 		params, err := node.Genesis(ctx)
 		if err != nil || time.Since(time.UnixMilli(int64(s.TipTimestamp))) < max(stalledAfter, stalledIntervals*params.BlockInterval()) {
 			return ""
+		}
+		if params.RetargetWindow == 0 && !slices.ContainsFunc(s.Problems, func(p client.Check) bool { return p.Name == "tip" }) {
+			return "" // the chain may rest, so an old tip shows nothing
 		}
 		others = "its peers send none"
 	}
@@ -333,23 +342,31 @@ func newPool(c *cli) *cobra.Command {
 	}
 	cmd.Flags().IntVar(&limit, "limit", 20, "List at most `N` transactions, up to 1000.")
 	return c.withNode(c.withWide(cmd), func(ctx context.Context, node *client.Client, _ []string) error {
-		return show(c, printPool)(node.Pool(ctx, limit, 0))
+		return show(c, func(out *printer, p *client.Pool) { printPool(out, p, hasOrganisations(ctx, node)) })(node.Pool(ctx, limit, 0))
 	})
 }
 
-func printPool(out *printer, p *client.Pool) {
+// printPool shows a pool. named says that its chain has organisations.
+func printPool(out *printer, p *client.Pool, named bool) {
 	out.row("waiting", fmt.Sprintf("%s, %d bytes of memory", count(p.Count, "transaction"), p.Bytes))
-	out.row("lowest fee", fmt.Sprintf("%d per 1,000 bytes", p.MinFee))
+	if !named {
+		out.row("lowest fee", fmt.Sprintf("%d per 1,000 bytes", p.MinFee))
+	}
 	if len(p.Transactions) == 0 {
 		return
 	}
 	out.printf("\n")
 	out.row("TRANSACTION", "FROM", "NONCE", "TO", "AMOUNT", "FEE", "BYTES", "SEEN", "STATE").fit("BYTES", "NONCE")
+	var txs []*chain.Transaction
 	for _, e := range p.Transactions {
 		tx, state := e.Transaction, "ready"
 		if e.Waiting {
 			state = "waits for an earlier one"
 		}
-		out.row(e.ID, tx.From, tx.Nonce, cmp.Or(tx.To, "-"), tx.Amount, tx.Fee, len(tx.Raw()), ago(e.Seen), state)
+		out.row(e.ID, senderText(tx.From, e.Organisation), tx.Nonce, cmp.Or(tx.To, "-"), tx.Amount, tx.Fee, len(tx.Raw()), ago(e.Seen), state)
+		txs = append(txs, tx.Transaction)
+	}
+	if named {
+		dropUnitColumns(out, txs)
 	}
 }
