@@ -35,7 +35,7 @@ func TestAppendingEqualsOrderingAgain(t *testing.T) {
 		got := *s
 		got.packages = slices.Clone(s.packages)
 		unblocked := p.refresh(s)
-		if len(unblocked) > 0 || got.ready != s.ready || got.last != s.last || got.turn != s.turn || got.priority != s.priority ||
+		if len(unblocked) > 0 || got.ready != s.ready || got.last != s.last || got.priority != s.priority ||
 			got.bestAt != s.bestAt || got.worstAt != s.worstAt || !slices.Equal(got.packages, s.packages) {
 			t.Fatalf("after %+v: want %+v, got %+v", tx, *s, got)
 		}

@@ -37,7 +37,6 @@ type sender struct {
 	ready    int           // list[:ready] have no gap before them; the others wait
 	packages []feePackage  // of list[:ready], best first
 	last     key           // of the end of the list
-	turn     uint64        // of the last ready entry without a fee
 
 	priorityOrders int // how many of its orders have priority; known while the list has an order
 	priority       int // list[:priority] go before other transactions
@@ -82,7 +81,7 @@ func (s *sender) nextNonce() uint64 { return s.account.Nonce + uint64(s.ready) }
 
 // order computes ready, packages and last from list and account.
 func (s *sender) order() {
-	s.ready, s.packages, s.turn = 0, s.packages[:0], 0
+	s.ready, s.packages = 0, s.packages[:0]
 	s.orderRest()
 }
 
@@ -104,8 +103,11 @@ func (s *sender) extend() {
 	i, e := s.ready, s.list[s.ready]
 	s.ready++
 	if e.fee == 0 { // a sender has one share, however many origins bring its transactions
-		e.turn = max(e.turn, s.turn+e.cost)
-		s.turn = e.turn
+		var turn uint64 // the latest before e
+		if n := len(s.packages); n > 0 {
+			turn = s.packages[n-1].turn
+		}
+		e.turn = max(e.turn, turn+e.cost)
 	}
 	next := feePackage{key{false, 0, e.rate, e.turn, e.seq}, i, i + 1, e.fee, uint64(len(e.tx.Raw()))}
 	for n := len(s.packages); n > 0 && (i < s.priority || s.packages[n-1].priority == 0 && next.rate > s.packages[n-1].rate); n-- {
