@@ -16,6 +16,7 @@ import (
 	"mime"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -98,6 +99,8 @@ type Problem struct {
 	Rule   string `json:"rule,omitempty" doc:"the rule of the protocol that was broken"`
 	Want   string `json:"want,omitempty" doc:"what the rule requires"`
 	Got    string `json:"got,omitempty" doc:"what was found instead"`
+
+	RetryAfter int `json:"retry_after,omitempty" doc:"set if the node is overloaded: seconds to wait before you try again, as in the header Retry-After"`
 }
 
 func (p *Problem) Error() string { return cmp.Or(p.Detail, p.Title, http.StatusText(p.Status)) }
@@ -203,6 +206,9 @@ func checkResponse(server string, resp *http.Response, wantType string) error {
 	}
 	p := &Problem{}
 	if mediaType == "application/problem+json" && json.Unmarshal(raw, p) == nil && p.Status == resp.StatusCode {
+		if seconds, err := strconv.Atoi(resp.Header.Get("Retry-After")); err == nil {
+			p.RetryAfter = seconds
+		}
 		return p
 	}
 	return fmt.Errorf("the server at %s is not a node: it answers %s, %.60q", server, resp.Status, bytes.TrimSpace(raw))

@@ -28,6 +28,7 @@ type driver struct {
 	refusedAt uint64 // the nonce of the last refusal, plus 1
 	revokedBy uint64 // a height at which the key was seen to be revoked, or 0
 	scanned   scan   // what settle has last read
+	overload  overload
 
 	// Of the current round:
 	items   []*item
@@ -136,6 +137,9 @@ func (d *driver) round(ctx context.Context) error {
 			defer d.box.Unlock()
 			_ = d.box.Prune(d.mark()) // the next submission prunes too, and reports errors
 		}
+		return nil
+	}
+	if d.paused() {
 		return nil
 	}
 	if err := d.box.Lock(ctx, lockWait); err != nil {

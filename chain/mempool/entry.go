@@ -113,7 +113,11 @@ func (p *Pool) link(e *entry) {
 func (p *Pool) unlink(e *entry) {
 	s := e.sender
 	at, _ := s.find(e.tx.Nonce)
-	s.list = slices.Delete(s.list, at, at+1)
+	if at == 0 { // as for each transaction of a block, so the others must not move
+		s.list[0], s.list = nil, s.list[1:]
+	} else {
+		s.list = slices.Delete(s.list, at, at+1)
+	}
 	delete(p.ids, e.tx.ID())
 	p.ages.set(e, false)
 	if p.cfg.isOrder(e.tx) {
@@ -152,8 +156,25 @@ func (p *Pool) count(e *entry, by int) {
 func (p *Pool) refresh(s *sender) (unblocked []*entry) {
 	s.priority = p.cfg.countPriority(s)
 	s.order()
-	for i, e := range s.list {
-		switch waits := i >= s.ready; {
+	return p.place(s, 0)
+}
+
+// refreshAfter is refresh for a sender whose only change is the new entry e. In the usual case
+// that e comes after the ready entries, it does not look at those.
+func (p *Pool) refreshAfter(e *entry) (unblocked []*entry) {
+	s, ready := e.sender, e.sender.ready
+	if s.priorityOrders > 0 || s.priority > 0 || e.tx.Nonce < s.nextNonce() {
+		return p.refresh(s)
+	}
+	s.orderRest()
+	return p.place(s, ready)
+}
+
+// place marks which entries of an ordered sender wait, from an index on, and moves the sender to
+// its places in the queues. It returns the entries that wait no longer.
+func (p *Pool) place(s *sender, from int) (unblocked []*entry) {
+	for i, e := range s.list[from:] {
+		switch waits := from+i >= s.ready; {
 		case waits && !e.waiting:
 			p.waiting += e.cost
 			e.waiting = true

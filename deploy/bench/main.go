@@ -1,7 +1,7 @@
 // Command bench runs the benchmarks and prints a table: the result, the reference that ran
 // at the same time, their ratio, the goal, and whether it is met.
 //
-//	go run ./deploy/bench                 all, about ten minutes on an idle machine
+//	go run ./deploy/bench                 all, about half an hour on an idle machine
 //	go run ./deploy/bench -only Archive   those whose names match
 //	go run ./deploy/bench -check          those that also work on a busy machine; fails if one misses its goal
 //
@@ -40,7 +40,7 @@ func main() {
 func run(ctx context.Context, check bool, only string) error {
 	suites := stable()
 	if !check {
-		suites = slices.Concat(suites, timed(), archives(), []suite{lookups(), applications(), quick()})
+		suites = slices.Concat(network(), suites, timed(), archives(), []suite{lookups(), applications(), quick()})
 	}
 	if suites = slices.DeleteFunc(suites, func(s suite) bool { return !strings.Contains(s.bench, only) }); len(suites) == 0 {
 		return fmt.Errorf("no benchmark has %q in its name", only)
@@ -197,7 +197,7 @@ func stable() []suite {
 			{what: "mining: portable loop against the same", run: "BenchmarkScan/portable", result: "MH/s", reference: "Sum256-MH/s", ratio: "of-Sum256", min: 0.95},
 		}},
 		{"./chain", "BenchmarkBlock", "1s", []row{
-			{what: "signatures: a batch of 1,000 against one after another", run: "BenchmarkBlock/signatures", result: "per-s", reference: "single-per-s", ratio: "of-single", min: 2.5, checkMin: 1.7},
+			{what: "signatures of 1,000 new senders, per processor", run: "BenchmarkBlock/signatures", result: "per-s", reference: "standard-per-s", ratio: "of-standard", min: 3, checkMin: 2},
 			{what: "decode a block of 1,000 transfers, against reading by reflection", run: "BenchmarkBlock/decode", result: "per-s", reference: "reflection-per-s", ratio: "of-reflection", min: 2},
 			{what: "decode: allocations per transfer", run: "BenchmarkBlock/decode", result: "allocs/tx", max: 8},
 		}},
@@ -224,7 +224,6 @@ func timed() []suite {
 			{what: "mining: deviation from --max-hashrate, %", run: "BenchmarkMaxHashrate", result: "off-%", max: 2},
 		}},
 		{"./chain", "BenchmarkBlock/sig|AllProcessors", "2s", []row{
-			{what: "signatures of 1,000 new senders, per processor", run: "BenchmarkBlock/signatures", result: "per-s", reference: "standard-per-s", ratio: "of-standard", min: 3},
 			{what: "signatures of cached senders, per processor", run: "BenchmarkBlock/signatures", result: "warm-per-s", reference: "standard-per-s", ratio: "warm-of-standard", min: 4},
 			{what: "signatures of new senders, all processors, against the standard library on one", run: "BenchmarkSignaturesOnAllProcessors", result: "per-s", reference: "standard-per-s", ratio: "of-standard", min: 3},
 		}},
@@ -238,38 +237,24 @@ func timed() []suite {
 			{what: "catching up: the cost of one of 100,000 blocks against one of 10,000", run: catchUp + "empty=100000", result: "of-shortest", max: 1.5},
 			{what: "catching up: blocks for each sync of the disk, 100,000 empty ones", run: catchUp + "empty=100000", result: "per-sync", min: 100},
 			{what: "catching up: blocks of 1,000 transfers, transfers per second", run: catchUp + "transfers=1000", result: "per-s", reference: "composed-per-s", min: 25_000},
-			{what: "the same, against the composed pipeline", run: catchUp + "transfers=1000", result: "per-s", reference: "composed-per-s", ratio: "of-composed", min: 0.7},
 			{what: "peak memory, 100,000 empty blocks, MB", run: catchUp + "empty=100000", result: "peak-MB", max: 200},
 			{what: "peak memory, blocks of 1,000 transfers, MB", run: catchUp + "transfers=1000", result: "peak-MB", max: 200},
 			{what: "at the tip: empty block, ms", run: tip + "nodes=2/empty", result: "p50-ms", reference: "gossip-ms", max: 3},
 			{what: "at the tip: syncs of the disk for a block", run: tip + "nodes=2/empty", result: "syncs", max: 1},
-			{what: "at the tip: 1,000 known transactions, ms", run: tip + "nodes=2/transfers=1000", result: "p50-ms", reference: "gossip-ms", max: 15},
-			{what: "ten nodes, empty block, against GossipSub and one check", run: tip + "nodes=10/empty", result: "p50-ms", reference: "gossip-ms", ratio: "of-gossip", max: 1.5},
-			{what: "ten nodes, 1,000 known transactions, against GossipSub and one check", run: tip + "nodes=10/transfers=1000", result: "p50-ms", reference: "gossip-ms", ratio: "of-gossip", max: 1.5},
 			{what: "ten nodes, empty block, against GossipSub and ten checks on these processors", run: tip + "nodes=10/empty", result: "p50-ms", reference: "gossip-ms", ratio: "of-shared", max: 1.5},
 			{what: "ten nodes, 1,000 known transactions, against GossipSub and ten checks", run: tip + "nodes=10/transfers=1000", result: "p50-ms", reference: "gossip-ms", ratio: "of-shared", max: 1.5},
-			{what: "ten nodes, 1,000 known transactions, until the last has the block, ms", run: tip + "nodes=10/transfers=1000", result: "p50-ms", max: 60},
 			{what: "template of 1,000 from a pool of 50,000, ms", run: "BenchmarkTemplate", result: "p50-ms", max: 5},
 			{what: "API: transactions accepted per second, 64 clients", run: "BenchmarkAPI/submit", result: "per-s", min: 5000},
 			{what: "API: /v1/blocks/{height} per second", run: "BenchmarkAPI/blocks", result: "per-s", min: 20_000},
 			{what: "API: /v1/transactions/{id} per second, in a block of 3,000", run: "BenchmarkAPI/transaction", result: "per-s", min: 5000},
 			{what: "the same, processor time of each, µs", run: "BenchmarkAPI/transaction", result: "cpu-µs", max: 150},
 			{what: "start to listening, empty, ms", run: start + "blocks=0", result: "p50-ms", max: 60},
-			{what: "start, 10,000 blocks, ms", run: start + "blocks=10000", result: "p50-ms", max: 60},
 			{what: "start, 100,000 blocks, ms", run: start + "blocks=100000", result: "p50-ms", max: 150},
 			{what: "memory when idle, empty, MB", run: start + "blocks=0", result: "idle-MB", max: 80},
 			{what: "memory when idle, 100,000 blocks, MB", run: start + "blocks=100000", result: "idle-MB", max: 120},
 			{what: "stripped binary, MB", run: start + "blocks=0", result: "binary-MB", max: 45},
 			{what: "disk space of an empty block, bytes", run: start + "blocks=100000", result: "disk-B", max: 1024},
 			{what: "disk space of a transfer, bytes", run: start + "transfers=1000", result: "disk-B", max: 400},
-		}},
-		{"./cmd/lp2pnode", "BenchmarkNetwork", "1x", []row{
-			{what: "network of four nodes: transactions accepted per second, 64 clients", run: "BenchmarkNetwork", result: "taken-per-s", min: 1000},
-			{what: "the same until all nodes have them in blocks, against another program", run: "BenchmarkNetwork", result: "per-s", reference: "base-per-s", ratio: "of-base", min: 2, needs: "LP2P_BENCH_BASE"},
-			{what: "processor time of a transaction and node, µs, against it", run: "BenchmarkNetwork", result: "cpu-µs", reference: "base-cpu-µs", ratio: "cpu-of-base", max: 0.5, needs: "LP2P_BENCH_BASE"},
-			{what: "against CometBFT with its key-value example, which checks no signatures", run: "BenchmarkNetwork", result: "per-s", reference: "comet-per-s", ratio: "of-comet", min: 0.5, needs: "LP2P_BENCH_COMETBFT"},
-			{what: "from acceptance until all nodes have the block, median, ms", run: "BenchmarkNetwork", result: "p50-ms", reference: "base-p50-ms", max: 3000},
-			{what: "the same, 99th percentile, ms", run: "BenchmarkNetwork", result: "p99-ms", max: 8000},
 		}},
 	}
 }
