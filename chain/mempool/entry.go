@@ -9,7 +9,7 @@ import (
 
 // entryOverhead is what a small transaction costs in memory beside its canonical bytes and
 // its data. TestMemoryStaysWithinTheCap measures it.
-const entryOverhead = 1024
+const entryOverhead = 1072
 
 // Entry is a transaction in the pool.
 type Entry struct {
