@@ -40,7 +40,7 @@ func main() {
 func run(ctx context.Context, check bool, only string) error {
 	suites := stable()
 	if !check {
-		suites = slices.Concat(network(), suites, timed(), archives(), []suite{lookups(), applications(), quick()})
+		suites = slices.Concat(network(), suites, timed(), archives(), writers(), []suite{lookups(), applications(), quick()})
 	}
 	if suites = slices.DeleteFunc(suites, func(s suite) bool { return !strings.Contains(s.bench, only) }); len(suites) == 0 {
 		return fmt.Errorf("no benchmark has %q in its name", only)
