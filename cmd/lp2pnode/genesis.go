@@ -252,6 +252,7 @@ func writeGenesis(c *cli, path string, params chain.Params) error {
 	if n := len(params.Validators); n > 0 && n < 4 {
 		fmt.Fprintf(c.err, "warning: with %s, no block becomes final while one of them is offline; with 4, one may fail\n", count(n, "validator"))
 	}
+	warnOfSharedKeys(c.err, params)
 	if path == "" {
 		return printJSON(c.out, params)
 	}

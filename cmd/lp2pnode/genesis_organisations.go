@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -50,6 +51,15 @@ func addOrganisations(params *chain.Params, entries []string, flags *pflag.FlagS
 		params.Reward = 0
 	}
 	return nil
+}
+
+// warnOfSharedKeys names the organisations whose administration key is the key of a validator.
+func warnOfSharedKeys(out io.Writer, params chain.Params) {
+	for _, name := range slices.Sorted(maps.Keys(params.Organisations)) {
+		if _, shared := params.Validators[params.Organisations[name]]; shared {
+			fmt.Fprintf(out, "warning: the administration key of %s is a validator's node key, so whoever gets into that machine speaks for %[1]s; make a separate one with lp2pnode key new admin\n", name)
+		}
+	}
 }
 
 // printGenesisOrganisations names the organisations of a genesis file, if it has any.

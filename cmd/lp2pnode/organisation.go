@@ -210,7 +210,7 @@ func (c *cli) withVote(cmd *cobra.Command, parse func(*sender, *client.Organisat
 		if err != nil {
 			return err
 		}
-		return (&vote{sender: s, ballot: b, all: all}).cast(ctx, order)
+		return (&vote{sender: s, ballot: b, all: all, replaces: cmd.Name() == "replace-key"}).cast(ctx, order)
 	}))
 }
 
@@ -221,6 +221,7 @@ type vote struct {
 	all        *client.Organisations
 	validators *client.Validators
 	order      *sent // nil if none was needed
+	replaces   bool  // the organisation had another administration key
 }
 
 func (v *vote) isDecided() bool {
@@ -286,6 +287,8 @@ func (v *vote) check(ctx context.Context) (err error) {
 func checkCandidate(key *client.Account, name string) error {
 	if w := key.Writer; w.Organisation == name && (key.Nonce == 0 || w.State == chain.WriterAdministrator) {
 		return nil
+	} else if w.Organisation == name {
+		return fmt.Errorf("%s has sent %s for %s, and only an unused key can become the administration key: make a new one with lp2pnode key new NAME, and do not use it before the vote has taken effect", key.Address, count(key.Nonce, "transaction"), name)
 	}
 	return checkNewKey(key.Address, key.Writer, name)
 }
@@ -301,6 +304,9 @@ func (v *vote) show() error {
 		begin, result := "The vote has taken effect", fmt.Sprintf("%s is an organisation with the administration key %s", b.Organisation, b.Administrator)
 		if b.Administrator == "" {
 			result = b.Organisation + " is removed"
+		}
+		if v.replaces {
+			result += ".\nThe old key is retired, and the writers stay. If it was stolen, review them with lp2pnode writer list " + b.Organisation
 		}
 		if v.order == nil {
 			begin = "The validators have decided already, so your vote is not needed"

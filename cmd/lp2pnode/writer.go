@@ -145,6 +145,8 @@ If the key is on another machine, its holder runs lp2pnode writer request and se
 			switch err := checkNewKey(q.Key, w, name); {
 			case err != nil:
 				return "", err
+			case slices.ContainsFunc(all.Proposals, func(p client.OrganisationProposal) bool { return p.Administrator == q.Key }):
+				return "", fmt.Errorf("the validators are voting on %s as the administration key of %s, which it cannot become once it has written: for a writer, make another key", q.Key, name)
 			case notLocal == nil:
 				key, err := s.keys.unlock(ctx, local)
 				if err != nil {
@@ -164,6 +166,9 @@ func checkNewKey(key chain.Address, w chain.Writer, name string) error {
 	if w.Organisation == "" || w.Organisation == name && w.State == chain.WriterProposed {
 		return nil
 	}
+	if w.State == chain.WriterProposed {
+		return fmt.Errorf("a validator's vote has bound %s to the name %s for ever, even if that was a typo: make a new key with lp2pnode key new NAME", key, w.Organisation)
+	}
 	return fmt.Errorf("%s belongs to %s (%s), and a key is admitted only once: make a new one with lp2pnode key new NAME", key, w.Organisation, writerState(w))
 }
 
@@ -177,13 +182,18 @@ of your keys. The key is then "retired", and its records still hold.
 With --stolen-since, the key is "stolen since block N". Nodes then mark its records from that
 block on, and these replace and withdraw nothing. If you do not know the block, choose an early one.
 
-To correct a revocation, run the command again with another block, or without --stolen-since.`,
+To correct a report of a theft, run the command again with another block, or with --retired.
+Without either flag, a stolen key stays stolen.`,
 		Example: "  lp2pnode writer revoke archive --key admin\n  lp2pnode writer revoke 12D3KooW… --stolen-since 1200 --key admin",
 	}
 	block := cmd.Flags().String("stolen-since", "", "Height or hash of the first `BLOCK` in which a thief may have written.")
+	retired := cmd.Flags().Bool("retired", false, "Take back the report that the key is stolen, so that all its records hold again.")
 	return c.withAdministrator(cmd, func(ctx context.Context, s *sender, all *client.Organisations, arg string) error {
 		if arg == "" {
 			return usagef("KEY is empty: pass an address from lp2pnode writer list")
+		}
+		if *retired && cmd.Flags().Changed("stolen-since") {
+			return usagef("a key is either retired or stolen: leave out --retired or --stolen-since")
 		}
 		key, err := s.keys.address(arg)
 		if err != nil {
@@ -197,8 +207,11 @@ To correct a revocation, run the command again with another block, or without --
 			}
 		}
 		revoked := func(w chain.Writer) bool { return w.State == want.State && w.StolenSince == want.StolenSince }
-		return s.changeWriter(ctx, key, writerState(want), revoked, func(w chain.Writer) (string, error) {
-			if w.Name() == "" {
+		err = s.changeWriter(ctx, key, writerState(want), revoked, func(w chain.Writer) (string, error) {
+			if w.State == chain.WriterStolen && want.State == chain.WriterRetired && !*retired {
+				want = w
+				return "", errStaysStolen
+			} else if w.Name() == "" {
 				return "", fmt.Errorf("%s writes for no organisation, so there is nothing to revoke; lp2pnode writer list shows the keys", key)
 			} else if w.State == chain.WriterAdministrator {
 				return "", fmt.Errorf("%s is the administration key of %s, which only the validators replace; see lp2pnode organisation replace-key --help", key, w.Organisation)
@@ -209,8 +222,15 @@ To correct a revocation, run the command again with another block, or without --
 			}
 			return chain.RevokeWriterOrder(key, want.StolenSince), err
 		})
+		if errors.Is(err, errStaysStolen) {
+			answer := writerChange{WriterEntry: client.WriterEntry{Address: key, Writer: want}, Done: true}
+			return s.keys.showf(&answer, "Nothing was sent: %s is revoked already, and stays %s.\nIf it was not stolen, pass --retired.\n", key, writerState(want))
+		}
+		return err
 	})
 }
+
+var errStaysStolen = errors.New("only --retired takes back the report of a theft")
 
 // parseStolenSince returns the height of --stolen-since.
 func parseStolenSince(ctx context.Context, node *client.Client, text string) (uint64, error) {
@@ -225,10 +245,10 @@ func parseStolenSince(ctx context.Context, node *client.Client, text string) (ui
 		return 0, usagef("--stolen-since: want the height or the hash of a block, got %.80q; lp2pnode blocks shows their times", text)
 	}
 	status, err := node.Status(ctx)
-	if err == nil && (height == 0 || height > status.Height+1) {
-		err = usagef("--stolen-since: want a height from 1 to %d, which is the next block, got %d", status.Height+1, height)
+	if err == nil && height > status.Height+1 {
+		err = usagef("--stolen-since: want a height up to %d, which is the next block, got %d", status.Height+1, height)
 	}
-	return height, err
+	return max(height, 1), err // block 0 has no transactions
 }
 
 func newWriterList(c *cli) *cobra.Command {
