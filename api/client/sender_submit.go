@@ -129,18 +129,25 @@ func (d *driver) submitNew(ctx context.Context) error {
 		}
 	}
 	d.again, d.batchSize, d.delay = true, min(4*d.batchSize, maxBatch), nil
+	var revoked error
 	for i, it := range items {
 		switch problem, _ := errors.AsType[*Problem](errs[i]); {
 		case errs[i] == nil:
 			d.setState(it, SendPending)
 		case isPermanent(errs[i]):
 			d.handleRefusal(it, problem)
+			if errors.Is(it.Err, ErrRevoked) && revoked == nil {
+				revoked = it.Err
+			}
 		case Refused(errs[i]): // there was no connection
 			d.set(it, Sent{})
 			err = errs[i]
 		default:
 			err = errs[i]
 		}
+	}
+	if revoked != nil {
+		d.refuseUnsigned(revoked)
 	}
 	return err
 }

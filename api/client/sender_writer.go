@@ -63,6 +63,16 @@ func (d *driver) settleRevoked(ctx context.Context) error {
 	return nil
 }
 
+// refuseUnsigned refuses the items that wait for a nonce, after the node has refused one of a revoked
+// key. It leaves orders, and the items that SendOptions.Once may still find in the chain.
+func (d *driver) refuseUnsigned(why error) {
+	for _, it := range d.filter((*item).unsigned) {
+		if it.want.To != chain.RegisterAddress && (!it.once || it.subject == "" || it.compared) {
+			d.refuse(it, why)
+		}
+	}
+}
+
 // markRevoked adds ErrRevoked to the refusal of a key that once wrote.
 func (d *driver) markRevoked(p *Problem) error {
 	if p.Rule == string(chain.RuleWriter) && d.account.Organisation != "" {

@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"strconv"
 	"sync"
 	"testing"
 
@@ -108,5 +109,33 @@ func TestRecordOfAThiefDoesNotMakeOnceRecordAgain(t *testing.T) {
 	sendOrder(t, admin, chain.RevokeWriterOrder(request.Key, 1))
 	if again := send(senderKey, "right"); !again.Reused || again.Transaction.ID() != first.Transaction.ID() {
 		t.Errorf("want the record that holds again, got another with nonce %d", again.Transaction.Nonce)
+	}
+}
+
+// TestRevocationRefusesTheUnsignedRecordsAtOnce has more records than fit into one request.
+func TestRevocationRefusesTheUnsignedRecordsAtOnce(t *testing.T) {
+	tier.Need(t, tier.Processes)
+	c, _, admin, _ := startWithWriter(t)
+	s := client.NewSender(c, senderKey, client.SenderConfig{})
+	txs := make([]chain.Transaction, 1200)
+	for i := range txs {
+		txs[i].Data = strconv.Itoa(i)
+	}
+	last := len(txs) - 1
+	if _, err := s.Send(t.Context(), client.SendOptions{}, txs[last]); err != nil {
+		t.Fatal(err)
+	}
+	sendOrder(t, admin, chain.RevokeWriterOrder(owner, 0))
+	sent, _ := s.Send(t.Context(), client.SendOptions{Once: true}, txs...)
+	for i, r := range sent[:last] {
+		if r.State != client.SendRefused || !errors.Is(r.Err, client.ErrRevoked) {
+			t.Fatalf("record %d: want it refused, got %+v", i, r)
+		}
+	}
+	if first, unsigned := sent[0].Err, sent[last-1].Err; !errors.Is(unsigned, first) {
+		t.Errorf("want the node's first refusal for all, got a later one: %v", unsigned)
+	}
+	if sent[last].State != client.SendRecorded {
+		t.Errorf("want the earlier record found, got %+v", sent[last])
 	}
 }
