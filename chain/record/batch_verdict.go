@@ -227,6 +227,7 @@ func (c *comparison) conclude() {
 			counts = append(counts, fmt.Sprintf("%d %s", n, changes[i]))
 		}
 	}
+	named := c.Verdict.Organisation != ""
 	unreadable := c.differences.counts[len(changes)-1] > 0
 	switch {
 	case c.mismatch != "" || len(counts) > 1 || len(counts) == 1 && !unreadable:
@@ -234,7 +235,11 @@ func (c *comparison) conclude() {
 	case unreadable:
 		c.override(NotProved, fmt.Sprintf("a part of %s cannot be read, so it was not compared", c.ContentName))
 	case c.Result == Valid && c.Unproved > 0:
-		c.override(NotProved, fmt.Sprintf("%s has no receipt yet from line %d of the log on", c.Name, c.Items-c.Unproved+1))
+		summary := fmt.Sprintf("%s has no receipt yet from line %d of the log on", c.Name, c.Items-c.Unproved+1)
+		if named {
+			summary += "; the part before was " + c.onRecordBy()
+		}
+		c.override(NotProved, summary)
 	case c.Result == Valid:
 		c.Summary = c.subject + " was " + c.onRecordBy()
 		if c.Erased > 0 && c.Item == "" {
@@ -244,6 +249,9 @@ func (c *comparison) conclude() {
 		}
 	}
 	c.explainLimits()
+	if named && c.Unproved > 0 {
+		c.notes = append(c.notes, `If its key is revoked, no further receipt comes: to get VALID for the proved part, see "A log of a revoked key" in docs/organisations.md.`)
+	}
 	c.Basis = strings.TrimSpace(strings.Join(append([]string{c.Basis}, c.notes...), " "))
 }
 

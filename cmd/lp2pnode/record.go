@@ -133,7 +133,7 @@ func (r *recorder) recordInput(ctx context.Context, file string, info fs.FileInf
 func (r *recorder) recordOne(ctx context.Context, data, file string) error {
 	tx, err := r.send(ctx, chain.Transaction{Data: data})
 	if tx != nil && tx.Reused {
-		fmt.Fprintln(r.err, "Your key has sent this file before. To make another record, pass --again.")
+		fmt.Fprintln(r.err, "Your key has sent this file before.", r.howToRecordAgain(ctx))
 		if hasSuccessor(ctx, r.node, tx.ID) {
 			fmt.Fprintln(r.err, "warning: "+cmp.Or(r.name, "your key")+" has replaced or withdrawn that record")
 		}
@@ -194,14 +194,18 @@ func (r *recorder) continueSent(ctx context.Context, flag, which string) (err er
 		return r.showSent(r.conclude(ctx, results[0]))
 	}
 	list := []*sent{}
+	var revoked revokedRecords
 	for _, result := range results {
 		if result.Transaction != nil {
 			list = append(list, r.newSent(result))
-		} else if !errors.Is(err, result.Err) {
+		} else if !revoked.add(result.Err) && !errors.Is(err, result.Err) {
 			fmt.Fprintln(r.err, printable(result.Err.Error()))
 		}
 	}
-	return errors.Join(err, show(r.cli, func(out *printer, list []*sent) {
+	if revoked.n > 0 && errors.Is(err, client.ErrRevoked) {
+		err = nil
+	}
+	return errors.Join(err, revoked.err("transaction"), show(r.cli, func(out *printer, list []*sent) {
 		for _, tx := range list {
 			out.row(tx.ID, tx.State)
 		}

@@ -35,6 +35,8 @@ type directoryReport struct {
 
 	recorded, pending int
 	skipped, failed   int // left out by rule, or after an error
+
+	revoked revokedRecords // they count as failed, and get no line each
 }
 
 // recordDirectory records the files of a directory, and names the other entries.
@@ -132,6 +134,9 @@ func (d *directoryReport) leaveOut(path string, why error) {
 	} else {
 		d.failed++
 	}
+	if d.revoked.add(why) {
+		return
+	}
 	if errors.Is(why, walk.Hidden) {
 		why = fmt.Errorf("%w (to publish it, pass --hidden)", why)
 	}
@@ -161,7 +166,7 @@ func (d *directoryReport) summarize(path string, entries int) error {
 	}
 	unknown := entries - len(d.listed) - d.skipped - d.failed
 	d.line.note(fmt.Sprintf("%d recorded, %d pending, %d left out", d.recorded, d.pending, d.skipped+d.failed))
-	if reused := d.sentBefore(); reused > 0 {
+	if reused := d.sentBefore(); reused > 0 && d.revoked.n == 0 {
 		d.line.note(fmt.Sprintf("Your key has sent %s before. To make new records, pass --again.", count(reused, "file")))
 	}
 	switch {
@@ -170,7 +175,7 @@ func (d *directoryReport) summarize(path string, entries int) error {
 		if open := unknown + d.pending; open > 0 {
 			d.line.note(fmt.Sprintf("To finish %s, run %s", count(open, "open record"), d.resume))
 		}
-		if d.failed > 0 {
+		if d.failed > 0 && d.revoked.n == 0 {
 			d.line.note("For each file that is left out, run lp2pnode record FILE --again.")
 		}
 	case unknown > 0:
@@ -179,6 +184,8 @@ func (d *directoryReport) summarize(path string, entries int) error {
 		d.line.note("Pending files are not recorded yet. To make sure, repeat the command with --wait.")
 	}
 	switch {
+	case d.revoked.n > 0:
+		return d.revoked.err("file")
 	case d.failed > 0:
 		return fmt.Errorf("%s of %s could not be recorded: see the lines that begin with \"left out\"", count(d.failed, "file"), path)
 	case d.skipped == entries:

@@ -2,10 +2,14 @@ package main
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"io/fs"
 	"os"
+	"strings"
 	"time"
 
+	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
@@ -36,4 +40,36 @@ func (r *recorder) checkWriter(ctx context.Context, info fs.FileInfo) error {
 		}
 	}
 	return why
+}
+
+// howToRecordAgain says how to get another record of a file that the key has sent before.
+func (r *recorder) howToRecordAgain(ctx context.Context) string {
+	if r.rules.Params.Organisations != nil && brokenRule(r.node.CheckWriter(ctx, r.key.Address())).Rule == chain.RuleWriter {
+		return "It may no longer write, so another record needs a new key."
+	}
+	return "To make another record, pass --again."
+}
+
+// revokedRecords counts the records that were refused because their key is revoked.
+type revokedRecords struct {
+	n      int
+	reason string // the same for all, so without the transaction
+}
+
+// add counts a refusal if it has that reason, and reports whether it has.
+func (r *revokedRecords) add(why error) bool {
+	if !errors.Is(why, client.ErrRevoked) {
+		return false
+	}
+	_, details, _ := strings.Cut(why.Error(), client.ErrRevoked.Error())
+	r.n, r.reason = r.n+1, details
+	return true
+}
+
+// err returns one error for all of them, which are called thing, or nil if there are none.
+func (r *revokedRecords) err(thing string) error {
+	if r.n == 0 {
+		return nil
+	}
+	return fmt.Errorf("%s could not be recorded, because %w%s", count(r.n, thing), client.ErrRevoked, r.reason)
 }

@@ -47,7 +47,10 @@ command fails if the transaction is replaced or expires, and if the node does no
 		} else {
 			status, err = node.Transaction(ctx, id)
 		}
-		text := func(out *printer, s *client.TxStatus) { printTx(out, s, hasOrganisations(ctx, node)) }
+		text := func(out *printer, s *client.TxStatus) {
+			printTx(out, s, hasOrganisations(ctx, node))
+			printTheft(ctx, out, node, s)
+		}
 		if err := show(c, text)(status, err); err != nil || status.State != client.StateUnknown {
 			return err
 		}
@@ -104,6 +107,18 @@ func printTx(out *printer, s *client.TxStatus, named bool) {
 	}
 	if !s.Transaction.IsZero() {
 		printTransaction(out, s.Transaction.Transaction, s.Organisation, named)
+	}
+}
+
+// printTheft adds a row if the key of a transaction was reported stolen for the time of its block.
+func printTheft(ctx context.Context, out *printer, node *client.Client, s *client.TxStatus) {
+	if s.Organisation == "" || s.Included == nil || s.Transaction.IsZero() {
+		return
+	}
+	if account, err := node.Account(ctx, s.Transaction.From); err != nil {
+		out.row("warning", "it is not known whether its key was reported stolen: "+oneLine(err))
+	} else if account.Writer.StolenAt(s.Included.Height) {
+		out.row("warning", "STOLEN KEY: "+s.Organisation+" has reported it as "+writerState(account.Writer))
 	}
 }
 
