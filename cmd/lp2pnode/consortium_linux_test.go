@@ -117,11 +117,19 @@ func TestLifeOfOrganisationsAsWritten(t *testing.T) {
 
 	t.Log("north changes a key")
 	north.output("lp2pnode record --text v1 --subject plan --key archive")
+	north.output("echo one | tee app.log | lp2pnode record --lines --receipt app.jsonl --key archive")
 	north.newKey("organisations", "archive-2")
 	north.follows("writer add archive-2", "is now a writer of north")
 	north.follows("writer revoke archive", "is now retired")
 	north.says("lp2pnode record --text late --key archive", 1, "is a key of north that is retired")
 	north.output("lp2pnode record --text v2 --subject plan --key archive-2")
+
+	t.Log("its log keeps the proved part")
+	north.says("echo two | tee -a app.log | lp2pnode record --lines --receipt app.jsonl --key archive", 1, "no further one")
+	m.values["COUNT"] = "1"
+	north.types("organisations", "^awk")
+	north.types("organisations", "^head")
+	north.follows("verify proved.jsonl", "^VALID: proved.log with 1 line .*from north")
 
 	t.Log("a key is stolen")
 	m.values["ADDRESS"] = north.newKey("organisations", "sensor")

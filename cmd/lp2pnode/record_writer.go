@@ -53,7 +53,7 @@ func (r *recorder) howToRecordAgain(ctx context.Context) string {
 // revokedRecords counts the records that were refused because their key is revoked.
 type revokedRecords struct {
 	n      int
-	reason string // the same for all, so without the transaction
+	reason string // of the first
 }
 
 // add counts a refusal if it has that reason, and reports whether it has.
@@ -61,8 +61,9 @@ func (r *revokedRecords) add(why error) bool {
 	if !errors.Is(why, client.ErrRevoked) {
 		return false
 	}
-	_, details, _ := strings.Cut(why.Error(), client.ErrRevoked.Error())
-	r.n, r.reason = r.n+1, details
+	if r.n++; r.n == 1 {
+		_, r.reason, _ = strings.Cut(why.Error(), client.ErrRevoked.Error())
+	}
 	return true
 }
 
