@@ -117,11 +117,19 @@ func TestLifeOfOrganisationsAsWritten(t *testing.T) {
 
 	t.Log("north changes a key")
 	north.output("lp2pnode record --text v1 --subject plan --key archive")
+	north.output("echo one | tee app.log | lp2pnode record --lines --receipt app.jsonl --key archive")
 	north.newKey("organisations", "archive-2")
 	north.follows("writer add archive-2", "is now a writer of north")
 	north.follows("writer revoke archive", "is now retired")
 	north.says("lp2pnode record --text late --key archive", 1, "is a key of north that is retired")
 	north.output("lp2pnode record --text v2 --subject plan --key archive-2")
+
+	t.Log("its log keeps the proved part")
+	north.says("echo two | tee -a app.log | lp2pnode record --lines --receipt app.jsonl --key archive", 1, "no further one")
+	m.values["COUNT"] = "1"
+	north.types("organisations", "^awk")
+	north.types("organisations", "^head")
+	north.follows("verify proved.jsonl", "^VALID: proved.log with 1 line .*from north")
 
 	t.Log("a key is stolen")
 	m.values["ADDRESS"] = north.newKey("organisations", "sensor")
@@ -130,12 +138,15 @@ func TestLifeOfOrganisationsAsWritten(t *testing.T) {
 	m.values["BLOCK"] = fmt.Sprint(north.status("").Height + 1)
 	north.output("lp2pnode record --text forged --subject plan --key sensor --receipt forged.json")
 	north.follows("--stolen-since", "is now stolen since block "+m.values["BLOCK"])
+	north.says("lp2pnode writer revoke sensor --key admin", 0, "stays stolen since block "+m.values["BLOCK"])
 	north.says("lp2pnode history plan --from north", 0, `(?s)STOLEN KEY +text "forged".*current +text "v2".*replaced +text "v1"`)
 	north.says("lp2pnode verify forged.json --current", 1, "^NOT VALID: .*from north, but its key was reported stolen")
 
 	t.Log("north loses its administration key")
 	north.newKey("organisations", "admin-2")
 	m.values["LINE"] = strings.TrimSpace(north.types("organisations", "writer request north --key admin-2"))
+	north.follows("organisation replace-key", "1 of 3 needed votes")
+	north.says("lp2pnode writer add admin-2 --key admin", 1, "the validators are voting on")
 	allCast("organisation replace-key", all)
 	north.says("lp2pnode writer revoke archive-2 --key admin", 1, "is not the administration key of north")
 	north.follows("writer list north", `(?s) admin .* retired\n.* archive .* retired\n.* archive-2 .* writer\n.* stolen since block \d+\n.* admin-2 .* administrator\n$`)
