@@ -151,10 +151,26 @@ func (f *flagValue) String() string { return f.def }
 // Type implements pflag.Value: the name of the value, for the help.
 func (f *flagValue) Type() string { return cmp.Or(f.arg, "bool") }
 
+// everydaySettings come first in the help.
+var everydaySettings = []string{"bootstrap", "data-dir", "ephemeral", "genesis", "name", "mine", "api"}
+
+// inHelpOrder returns all settings, the everyday ones first.
+func (s *settings) inHelpOrder() []setting {
+	var everyday, others []setting
+	for _, row := range s.table {
+		if slices.Contains(everydaySettings, row.name) {
+			everyday = append(everyday, row)
+		} else {
+			others = append(others, row)
+		}
+	}
+	return append(everyday, others...)
+}
+
 // addFlags adds --config and the flags of the named settings, or of all.
 func (s *settings) addFlags(to *pflag.FlagSet, names ...string) {
 	to.SortFlags = false
-	for _, row := range s.table {
+	for _, row := range s.inHelpOrder() {
 		if len(names) > 0 && !slices.Contains(names, row.name) || to.Lookup(row.name) != nil {
 			continue
 		}

@@ -79,7 +79,8 @@ func newRoot(c *cli) *cobra.Command {
 Without a command it runs a node. The node finds others on the local network, mines, and
 keeps the chain in your data directory. Every setting is a flag, a variable such as
 LP2P_MINE, or a key in the --config file.`,
-		Example: "  lp2pnode\n  lp2pnode --bootstrap /dns4/ledger.example.org/tcp/9470\n  lp2pnode status",
+		Example: "  lp2pnode\n  lp2pnode --bootstrap /dns4/ledger.example.org/tcp/9470\n  lp2pnode status\n" +
+			"  lp2pnode record report.pdf --receipt report.json\n  lp2pnode verify report.json --file report.pdf",
 	}
 	root.SilenceErrors, root.SilenceUsage = true, true
 	root.SetFlagErrorFunc(flagError)
@@ -100,10 +101,11 @@ LP2P_MINE, or a key in the --config file.`,
 			root.AddCommand(cmd)
 		}
 	}
-	section("Run", newRun, newJoin, newInvite, newMember, newOpen, newDoctor, newLab)
-	section("Look", newStatus, newWatch, newBlocks, newBlock, newForks, newPeers, newPool, newTx, newAccount)
-	section("Record", newRecord, newReceipt, newVerify, newFind, newHistory, newWithdraw, newSend)
-	section("Keys", newKey, newWriter, newOrganisation)
+	section("Everyday", newStatus, newOpen, newKey, newRecord, newVerify, newFind, newDoctor)
+	section("Run", newRun, newJoin, newInvite, newMember, newLab)
+	section("Look", newWatch, newBlocks, newBlock, newForks, newPeers, newPool, newTx, newAccount)
+	section("Record", newReceipt, newHistory, newWithdraw, newSend)
+	section("Organisations", newWriter, newOrganisation)
 	section("Maintain", newConfig, newGenesis, newValidator, newBackup, newRestore, newChain, newBan)
 	section("Help", newExplain, newVersion)
 	addDeprecated(c, root)
