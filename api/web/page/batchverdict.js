@@ -47,7 +47,9 @@ export function concludeBatch(c, ofReceipt, name) {
   } else if (changes.length > 0) {
     found = notProved(`a part of ${name} cannot be read: check its permissions, and choose it again`, basis);
   } else if (own.state === "valid" && c.unproved > 0) {
-    found = notProved(`the receipt file has no receipt yet from line ${proved + 1} of the log on`, basis);
+    const before = from && `; the part before was on record by ${own.by}${from}`;
+    const revoked = from && " If its key is revoked, no further receipt comes: see “A log of a revoked key” in docs/organisations.md.";
+    found = notProved(`the receipt file has no receipt yet from line ${proved + 1} of the log on${before}`, basis + revoked);
   } else if (own.state === "valid") {
     const erased = plural(c.erased, "erased item");
     const except = c.erased === 0 ? "" : c.item ? `, but ${erased} may have had its path` : `, except for ${erased}`;
