@@ -34,6 +34,7 @@ func (in *localInput) Resolve(ctx huma.Context) []error {
 }
 
 func (h *handlers) status(_ context.Context, in *localInput) (*output[client.Status], error) {
+	final := h.node.Ledger().Final().Cursor // as in the events: the finalizer learns of it later
 	tip := h.node.Ledger().Tip()
 	rules := h.node.Rules()
 	network := h.node.Network()
@@ -70,7 +71,7 @@ func (h *handlers) status(_ context.Context, in *localInput) (*output[client.Sta
 		}
 	}
 	if f, ok := h.node.Finality(); ok {
-		s.Final = &f.Final.Cursor
+		s.Final = &chain.Cursor{Height: final.Height, Hash: cmp.Or(final.Hash, s.Genesis)}
 		if f.Awaits != "" {
 			s.Synced, s.SyncWaiting = false, f.Awaits
 		}

@@ -176,6 +176,9 @@ func TestReceiptOfAFinalBlockNeedsOnlyTheGenesis(t *testing.T) {
 	if v, err := c.Validators(t.Context()); err != nil || len(v.Validators) != 1 || v.Validators[0].Address != validator || v.Final.Height != 0 {
 		t.Errorf("got validators %+v, %v", v, err)
 	}
+	if s, err := c.Status(t.Context()); err != nil || *s.Final != n.Rules().Genesis().Cursor() {
+		t.Errorf("want the genesis block final, got %+v, %v", s, err)
+	}
 	path := url + "/v1/transactions/" + tx.ID().String() + "/receipt"
 	before, _ := call(t, "GET", path)
 	if r, err := c.Receipt(t.Context(), tx.ID()); err != nil || r.Finality != nil || n.Rules().VerifyFinality(r) == nil {
@@ -188,6 +191,10 @@ func TestReceiptOfAFinalBlockNeedsOnlyTheGenesis(t *testing.T) {
 		Block: tip.Hash, Height: tip.Height, Next: set, Seq: 1, Signatures: map[chain.Address]chain.Signature{validator: vote.Signature},
 	}}); err != nil {
 		t.Fatal(err)
+	}
+	// The finalizer has not seen the decision. A client that the event wakes must find it all the same.
+	if s, err := c.Status(t.Context()); err != nil || *s.Final != tip.Cursor() {
+		t.Errorf("want block %d final, got %+v, %v", tip.Height, s, err)
 	}
 	if resp, _ := call(t, "GET", path, "If-None-Match: "+before.Header.Get("Etag")); resp.StatusCode != http.StatusOK {
 		t.Errorf("the client has a receipt without the proof, and got %s", resp.Status)
