@@ -261,8 +261,9 @@ func TestBothPagesSayWhyTheyCannotReadAFile(t *testing.T) {
 	inBothPages(b, n.url, func(bool) {
 		eval[bool](b, `((read) => { window.bytesRead = 0; document.querySelector("#genesisform").open = true;
 			Blob.prototype.arrayBuffer = function () { window.bytesRead += this.size; return read.call(this); }; return true; })(Blob.prototype.arrayBuffer)`)
-		b.do(chromedp.SetUploadFiles(chromedp.CSS("#genesisfile"), []string{huge}), chromedp.SetUploadFiles(chromedp.CSS("#receiptfile"), []string{huge}))
+		b.do(chromedp.SetUploadFiles(chromedp.CSS("#genesisfile"), []string{huge}))
 		b.awaitText("#genesis", fmt.Sprintf("Cannot read huge.json: too large: want at most %d bytes", chain.MaxParamsBytes))
+		b.do(chromedp.SetUploadFiles(chromedp.CSS("#receiptfile"), []string{huge})) // a later genesis would have it read again
 		b.awaitText("#result", fmt.Sprintf("Cannot read huge.json: too large: want at most %d bytes", verdict.MaxInputBytes))
 		if read := eval[int](b, `window.bytesRead`); read == 0 || read > 10_000 {
 			t.Errorf("want only the start of the files read, got %d bytes", read)
