@@ -196,7 +196,7 @@ func checkIdentity(n *Node) Check {
 	return passed("identity", "no other node is known to run with this node's key")
 }
 
-// checkFinality fails if the chain grows, but no block becomes final.
+// checkFinality fails if the chain grows but no block becomes final, or if the next one could not.
 func checkFinality(n *Node, f *Finality) Check {
 	const gone = "tell the operators of the validators; docs/recovery.md says what to do if some are gone for good"
 	age := finalLag(n)
@@ -207,12 +207,15 @@ func checkFinality(n *Node, f *Finality) Check {
 		return failed("finality", "", "%s", n.awaitsTrusted())
 	case f.Silent != "":
 		return failed("finality", "", "this validator does not vote: %s", f.Silent)
+	case age == 0 && f.Validates && f.lacksQuorum(): // other nodes need not stay connected to the validators
+		return failed("finality", "lp2pnode validator list shows which ones. Check this node's network, and "+gone,
+			"so many validators are missing that the next record cannot become final")
 	case age <= n.cfg.stuckAfter():
 		return passed("finality", "block %d is final", f.Final.Height)
 	}
 	found := fmt.Sprintf("no final block for %s: %s", age.Round(time.Second), f.describeSilent(n.cfg.Now().Add(-age)))
 	if cause := f.cutOff(n.ID(), n.net.Handshaked()); cause != "" {
-		return failed("finality", "see whether blocks become final on another node (lp2pnode status). If so, give this one the addresses of two nodes with --bootstrap",
+		return failed("finality", "see whether blocks become final on another node (lp2pnode status). If so, give this one the addresses of two nodes with --bootstrap. If not, "+gone,
 			"%s; %s", found, cause)
 	}
 	if late := n.finalizer.LateTip(); late != "" {

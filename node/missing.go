@@ -48,3 +48,14 @@ func whyMissing(voted time.Time, p p2p.Peer, newest, started, now time.Time) str
 }
 
 func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
+
+// lacksQuorum reports whether the validators that are not missing are too few for a decision.
+func (f *Finality) lacksQuorum() bool {
+	var present uint64
+	for _, v := range f.Validators {
+		if v.Missing == "" {
+			present += v.Power
+		}
+	}
+	return !f.Final.Validators.HasQuorum(present)
+}

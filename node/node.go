@@ -209,6 +209,7 @@ func (n *Node) Run(ctx context.Context) error {
 	g.Go(func() error { return n.MonitorDisk(ctx, n.policy.setDisk) })
 	if n.finalizer != nil {
 		g.Go(func() error { return n.finalizer.Run(ctx) })
+		g.Go(func() error { return (&finalityLog{node: n}).run(ctx) })
 	}
 	if n.miner != nil {
 		g.Go(func() error { return n.miner.Run(ctx) })

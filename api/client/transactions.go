@@ -156,6 +156,7 @@ func (e *DroppedError) Error() string {
 const UntilFinal = math.MaxUint64
 
 // WaitFor waits until a transaction has a number of confirmations, and returns its status. It
+// also ends when a transaction of an organisation is final, because such a chain may rest. It
 // calls progress, if not nil, when the status may have changed. It returns a *DroppedError if the
 // transaction was replaced or has left the pool. It also waits for a transaction that the node
 // does not know yet. Other errors are those of Events.
@@ -171,7 +172,7 @@ func (c *Client) WaitFor(ctx context.Context, id chain.Hash, confirmations uint6
 			return true, &DroppedError{s}
 		}
 		in := s.Included
-		return s.State == StateIncluded && in != nil && (in.Confirmations >= confirmations || in.Final && confirmations == UntilFinal), nil
+		return s.State == StateIncluded && in != nil && (in.Confirmations >= confirmations || in.Final && (confirmations == UntilFinal || s.Organisation != "")), nil
 	}
 	status, err := c.Status(ctx) // before the first check, so that no event is missed
 	if err != nil {

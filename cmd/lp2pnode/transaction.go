@@ -235,7 +235,7 @@ func (w *waiter) wait(ctx context.Context, confirmations uint64, goal string) (*
 			unknown.Stop()
 		}
 		text := w.id.Short() + ": " + txState(s)
-		if in := s.Included; in == nil || in.Confirmations < confirmations && !(in.Final && confirmations == client.UntilFinal) {
+		if in := s.Included; in == nil || in.Confirmations < confirmations && !(in.Final && (confirmations == client.UntilFinal || s.Organisation != "")) {
 			text += "; waiting for " + goal
 		}
 		if changed := w.show(s.State, text); !changed {

@@ -82,7 +82,8 @@ func printValidators(out *printer, v *client.Validators) {
 			voted = ago(one.LastVote)
 		}
 		var notes []string
-		if !newest.IsZero() && newest.Sub(one.LastVote) > silentAfter {
+		justStarted := one.LastVote.IsZero() && one.Connected && one.Missing == "" && time.Since(newest) < silentAfter
+		if !newest.IsZero() && newest.Sub(one.LastVote) > silentAfter && !justStarted {
 			notes = append(notes, "SILENT, while others vote")
 		} else if one.Missing != "" {
 			notes = append(notes, "MISSING: "+one.Missing)

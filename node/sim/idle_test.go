@@ -1,7 +1,10 @@
 package sim
 
 import (
+	"bytes"
+	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -70,6 +73,12 @@ func TestDeadValidatorIsNoticedOnAnIdleChain(t *testing.T) {
 		s.Crash(dead)
 		s.await("a missing validator", 2*time.Minute, noticed)
 		s.Leave(others[0])
+		var log bytes.Buffer
+		configure := others[0].configure
+		others[0].configure = func(cfg *node.Config) {
+			configure(cfg)
+			cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		}
 		s.Restart(others[0])
 		s.await("a missing validator after a restart", 70*time.Second, noticed)
 		s.Restart(dead)
@@ -77,7 +86,14 @@ func TestDeadValidatorIsNoticedOnAnIdleChain(t *testing.T) {
 
 		s.Crash(dead)
 		s.Crash(others[2])
-		s.await("an alarm without a quorum", 7*time.Minute, each(others[:2], func(n *Node) bool { return !n.checkNamed("finality").OK }))
+		s.await("an alarm without a quorum", 2*time.Minute, each(others[:2], func(n *Node) bool { return !n.checkNamed("finality").OK }))
+		time.Sleep(20 * time.Second)
+		s.Leave(others[0])
+		for _, line := range []string{`WARN msg="a validator is missing" validator=` + string(others[2].address()), `WARN msg="blocks cannot become final"`} {
+			if got := strings.Count(log.String(), line); got != 1 {
+				t.Errorf("want one line with %s, got %d", line, got)
+			}
+		}
 	})
 }
 
