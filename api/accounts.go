@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -56,7 +57,7 @@ func (h *handlers) history(ctx context.Context, in *historyInput) (*output[clien
 		return nil, fmt.Errorf("read history of %s: %w", in.Address, err)
 	}
 	out := client.History{Entries: []client.HistoryEntry{}}
-	reader := blockReader{store: h.node.Ledger().Store()}
+	reader := blockReader{store: h.node.Ledger().Store(), shared: &h.historyBlock}
 	for _, at := range found {
 		e, err := h.historyEntry(ctx, &reader, in.Address, at)
 		if err != nil {
@@ -162,6 +163,8 @@ type blockReader struct {
 	last  *chain.Block
 	diff  chain.Diff // of last, once balance has read it
 	bytes int        // of all blocks read
+
+	shared *atomic.Pointer[chain.Block] // the last block of other readers; may be nil
 }
 
 func (r *blockReader) read(ctx context.Context, hash chain.Hash) (*chain.Block, error) {
@@ -171,12 +174,24 @@ func (r *blockReader) read(ctx context.Context, hash chain.Hash) (*chain.Block, 
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	b, err := r.store.Block(hash)
+	b, err := r.decode(hash)
 	if err != nil {
 		return nil, fmt.Errorf("read block %s: %w", hash, err)
 	}
 	r.last, r.diff, r.bytes = b, nil, r.bytes+len(b.Raw())
 	return b, nil
+}
+
+func (r *blockReader) decode(hash chain.Hash) (*chain.Block, error) {
+	if r.shared == nil {
+		return r.store.Block(hash)
+	}
+	if b := r.shared.Load(); b != nil && b.Hash == hash {
+		return b, nil
+	}
+	b, err := r.store.Block(hash)
+	r.shared.Store(b)
+	return b, err
 }
 
 // balance returns the balance of an account after the last block read. It returns nil if the block did not

@@ -12,6 +12,7 @@ import (
 	"reflect"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
@@ -31,7 +32,8 @@ type handlers struct {
 	node *node.Node
 	log  *slog.Logger
 
-	submissions *submissions
+	submissions  *submissions
+	historyBlock atomic.Pointer[chain.Block] // the next page of a busy account is mostly of the same block
 }
 
 // addRoutes adds all operations to the mux, and their description at /openapi.json.
