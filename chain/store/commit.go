@@ -121,6 +121,7 @@ func (s *Store) SavePending(txs []Pending, dropped []chain.Hash, sync bool) erro
 		for _, p := range txs {
 			w.set(hashKey(pendingRow, p.ID), p.encode())
 		}
+		s.db.burst.add(w.batch.Len(), time.Now(), func() uint64 { return s.db.Metrics().DiskSpaceUsage() })
 		for _, id := range slices.SortedFunc(slices.Values(dropped), chain.Hash.Compare) { // Pebble inserts neighbours faster
 			w.remove(hashKey(pendingRow, id))
 		}

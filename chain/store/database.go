@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
@@ -27,6 +28,7 @@ const pebbleFormat = pebble.FormatValueSeparation
 // ErrFailed.
 type database struct {
 	*pebble.DB
+	burst    burst
 	fs       vfs.FS
 	path     string
 	readOnly bool
@@ -88,11 +90,12 @@ func (d *database) options(cacheBytes int64) *pebble.Options {
 		o.Levels[i].BlockSize = 16 << 10
 		// The first level is soon compressed again, merged with others: it has to be
 		// quick.
-		profile := &zstd
-		if i == 0 {
-			profile = sstable.FastestCompression
+		o.Levels[i].Compression = func() *sstable.CompressionProfile {
+			if i == 0 || d.burst.hurries(i == len(o.Levels)-1, time.Now()) {
+				return sstable.FastestCompression
+			}
+			return &zstd
 		}
-		o.Levels[i].Compression = func() *sstable.CompressionProfile { return profile }
 		o.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
 	}
 	return o

@@ -11,6 +11,7 @@ import (
 
 // BenchmarkOneWriter sends 300,000 records of one key without units to the tutorial's validators,
 // with the Sender and its outbox, as the command does. Each tenth ends when its records are final.
+// With -benchtime 3x, each figure is the median of three runs.
 func BenchmarkOneWriter(b *testing.B) {
 	const tenth = 30_000
 	c, all := newConsortium(b, 0), figures{}
