@@ -26,11 +26,13 @@ type archiveNetwork struct {
 	t             testing.TB
 	nodes         []*process
 	genesis, home string
+	key           keys.Key // the one in home
 }
 
-func startArchiveNetwork(t testing.TB, program string, validators int, interval time.Duration) *archiveNetwork {
-	n := &archiveNetwork{t: t, genesis: filepath.Join(t.TempDir(), "genesis.json"), home: homeWith(t, keys.Generate())}
-	args := []string{"genesis", "new", n.genesis, "--chain-id", "test", "--consensus", "authority", "--interval", interval.String()}
+func startArchiveNetwork(t testing.TB, program string, validators int, interval time.Duration, genesisFlags ...string) *archiveNetwork {
+	n := &archiveNetwork{t: t, genesis: filepath.Join(t.TempDir(), "genesis.json"), key: keys.Generate()}
+	n.home = homeWith(t, n.key)
+	args := append([]string{"genesis", "new", n.genesis, "--chain-id", "test", "--consensus", "authority", "--interval", interval.String()}, genesisFlags...)
 	for i := range validators {
 		p := &process{&nodetest.Process{Program: []string{program}, Args: []string{"--genesis", n.genesis}, Dir: t.TempDir()}, t, fmt.Sprint("node ", i)}
 		n.nodes, args = append(n.nodes, p), append(args, "--validator", strings.TrimSpace(command(t, "validator", "address", "--data-dir", p.Dir)))

@@ -8,25 +8,45 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/node/keys"
 )
 
 // BenchmarkQuick measures the released program with the four validators of the consortium's
 // tutorial: how soon a receipt is final, and what a validator costs while nobody records.
+// With -benchtime 3x, each figure is the median of three runs.
 func BenchmarkQuick(b *testing.B) {
-	n := startArchiveNetwork(b, program(b), 4, 200*time.Millisecond)
+	administrator := keys.Generate()
+	n := startArchiveNetwork(b, program(b), 4, tutorialInterval, "--organisation", "north="+string(administrator.Address()))
 	for _, p := range n.nodes {
 		p.await("all peers", func() bool { return p.status().Peers == len(n.nodes)-1 })
 	}
+	sender := client.NewSender(n.nodes[0].API, administrator.Private(), client.SenderConfig{})
+	rules, err := sender.Rules(b.Context())
+	if err == nil {
+		order := chain.AddWriterOrder(rules.SignWriterRequest("north", n.key.Private().Seed()))
+		_, err = sender.Send(b.Context(), client.SendOptions{}, chain.Transaction{To: chain.RegisterAddress, Data: order})
+	}
+	if err != nil {
+		b.Fatal(err)
+	}
 	b.Run("receipt", func(b *testing.B) {
+		all := figures{}
 		for b.Loop() {
 			took := timeReceipts(b, n, 21)
-			report(b, map[string]float64{"p50-s": took[len(took)/2].Seconds(), "most-s": took[len(took)-1].Seconds()})
+			all.add("p50-s", took[len(took)/2].Seconds())
+			all.add("most-s", took[len(took)-1].Seconds())
 		}
+		all.report(b)
 	})
 	b.Run("idle", func(b *testing.B) {
+		all := figures{}
 		for b.Loop() {
-			benchmarkIdle(b, n)
+			measureIdle(b, n, all)
 		}
+		all.report(b)
 	})
 }
 
@@ -46,9 +66,9 @@ func timeReceipts(b *testing.B, n *archiveNetwork, count int) (took []time.Durat
 	return took
 }
 
-// benchmarkIdle reports the costliest validator. The run is shorter than the time between two
+// measureIdle measures the costliest validator. The run is shorter than the time between two
 // heartbeats. So it counts each heartbeat of a day as much as a block of some records took on disk.
-func benchmarkIdle(b *testing.B, n *archiveNetwork) {
+func measureIdle(b *testing.B, n *archiveNetwork, all figures) {
 	const day, heartbeats, quiet = 24 * time.Hour, 288, 22 * time.Second
 	first := n.nodes[0]
 	size := func() float64 { return float64(diskBytes(b, filepath.Join(first.Dir, "chain"))) }
@@ -68,9 +88,7 @@ func benchmarkIdle(b *testing.B, n *archiveNetwork) {
 		used[i] = processorTime(b, p) - used[i]
 	}
 	passed := time.Since(began).Seconds()
-	report(b, map[string]float64{
-		"cpu-%":      100 * slices.Max(used).Seconds() / passed,
-		"block-B":    perBlock,
-		"MB-per-day": (max(0, size()-before)*day.Seconds()/passed + heartbeats*perBlock) / 1e6,
-	})
+	all.add("cpu-%", 100*slices.Max(used).Seconds()/passed)
+	all.add("block-B", perBlock)
+	all.add("MB-per-day", (max(0, size()-before)*day.Seconds()/passed+heartbeats*perBlock)/1e6)
 }

@@ -40,7 +40,7 @@ func main() {
 func run(ctx context.Context, check bool, only string) error {
 	suites := stable()
 	if !check {
-		suites = slices.Concat(network(), suites, timed(), archives(), writers(), []suite{lookups(), applications(), quick()})
+		suites = slices.Concat(network(), suites, timed(), archives(), writers(), []suite{lookups(), applications(), quick(), simulation()})
 	}
 	if suites = slices.DeleteFunc(suites, func(s suite) bool { return !strings.Contains(s.bench, only) }); len(suites) == 0 {
 		return fmt.Errorf("no benchmark has %q in its name", only)
@@ -74,7 +74,7 @@ func run(ctx context.Context, check bool, only string) error {
 
 // measure runs a suite and returns the metrics of each benchmark by unit.
 func measure(ctx context.Context, s suite) (map[string]map[string]float64, error) {
-	cmd := exec.CommandContext(ctx, "go", "test", "-run", "^$", "-bench", s.bench, "-benchtime", s.time, "-timeout", "20m", s.dir)
+	cmd := exec.CommandContext(ctx, "go", "test", "-run", "^$", "-bench", s.bench, "-benchtime", s.time, "-timeout", "1h", s.dir)
 	text, err := cmd.CombinedOutput()
 	if err != nil {
 		return nil, fmt.Errorf("go test -bench '%s' %s: %w\n%s", s.bench, s.dir, err, text)
