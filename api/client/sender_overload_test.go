@@ -9,9 +9,11 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
 func TestSenderObeysRetryAfter(t *testing.T) {
+	tier.Need(t, tier.Faults) // it waits for a real second
 	t.Parallel()
 	n := newTestNode(t)
 	node := api.New(n.Node, api.Config{})

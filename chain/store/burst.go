@@ -7,7 +7,7 @@ import (
 )
 
 // Each merge of tables compresses old blocks again, which takes a third of a busy node's time. So
-// during a burst of new transactions, merges use a quicker compression, whose tables are about 60 %
+// during a burst of new transactions, merges use a quicker compression, whose tables are
 // larger. Later merges make them small again. The last level of a large database always gets the
 // strong compression, because it has nearly all the data and is seldom merged.
 const (

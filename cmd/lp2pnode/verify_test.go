@@ -17,6 +17,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
@@ -71,7 +72,10 @@ func verifyInput(t *testing.T, content []byte) string {
 
 func TestVerdictVectorsInTheCommand(t *testing.T) { checkVectorsInTheCommand(t, "verdicts.json") }
 
-func TestNameVectorsInTheCommand(t *testing.T) { checkVectorsInTheCommand(t, "names.json") }
+func TestNameVectorsInTheCommand(t *testing.T) {
+	tier.Need(t, tier.Processes)
+	checkVectorsInTheCommand(t, "names.json")
+}
 
 func checkVectorsInTheCommand(t *testing.T, file string) {
 	status := map[string]int{"VALID": exitSuccess, "NOT VALID": exitFailure, "NOT PROVED YET": exitUsage}

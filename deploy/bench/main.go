@@ -1,7 +1,7 @@
 // Command bench runs the benchmarks and prints a table: the result, the reference that ran
 // at the same time, their ratio, the goal, and whether it is met.
 //
-//	go run ./deploy/bench                 all, about half an hour on an idle machine
+//	go run ./deploy/bench                 all, about an hour on an idle machine
 //	go run ./deploy/bench -only Archive   those whose names match
 //	go run ./deploy/bench -check          those that also work on a busy machine; fails if one misses its goal
 //
