@@ -323,6 +323,13 @@ func (b sent) requireRefused(t *testing.T, node *process, topic *listener) {
 	if json.Unmarshal(b.raw, &o) != nil || o["hash"] == nil {
 		return
 	}
+	if b.mayRelay { // if the node mined a sibling first, it keeps this block as a side branch, unexecuted
+		var best struct{ Hash string }
+		if node.get(fmt.Sprintf("/v1/blocks/%d", number(parse(t, b.raw), "height")), &best) == nil && best.Hash == o["hash"] {
+			t.Errorf("%s: on the best chain", b.what)
+		}
+		return
+	}
 	if err := node.get(fmt.Sprintf("/v1/blocks/%v", o["hash"]), nil); err == nil && b.what != "wrong hash" {
 		if accepted(t, node, fmt.Sprint(o["hash"]), b.raw) {
 			t.Errorf("%s: accepted", b.what)
