@@ -1,9 +1,9 @@
 package main
 
-// simulation returns the benchmark of the simulator. It runs once, because it takes so long.
+// simulation returns the benchmark of the simulator. Each figure is the median of three runs.
 func simulation() suite {
 	const run, memory = "BenchmarkThousandNodes", "Linux with 16 GB of free memory"
-	return suite{"./node/sim", run, "1x", []row{
+	return suite{"./node/sim", run, "3x", []row{
 		{what: "1,000 simulated nodes, minutes of a processor", run: run, result: "cpu-min", max: 4, needs: memory},
 		{what: "the same: peak memory, GB", run: run, result: "peak-GB", max: 6, needs: memory},
 	}}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -19,6 +20,7 @@ func BenchmarkThousandNodes(b *testing.B) {
 	if _, _ = fmt.Sscan(available, &kB); kB < 16e6 {
 		b.Skipf("needs 16 GB of free memory, and has %d MB", kB/1000)
 	}
+	var minutes, peaks []float64
 	for b.Loop() {
 		cmd := exec.CommandContext(b.Context(), os.Args[0], "-test.run=TestBlocksSpread$", "-test.v", "-nodes=1000", "-test.cpuprofile="+os.Getenv("LP2P_BENCH_PROFILE"))
 		cmd.Env = append(os.Environ(), "LP2P_TEST=simulation,long")
@@ -28,7 +30,10 @@ func BenchmarkThousandNodes(b *testing.B) {
 		}
 		b.Logf("%s", out)
 		state := cmd.ProcessState
-		b.ReportMetric((state.UserTime() + state.SystemTime()).Minutes(), "cpu-min")
-		b.ReportMetric(float64(state.SysUsage().(*syscall.Rusage).Maxrss)*1024/1e9, "peak-GB")
+		minutes = append(minutes, (state.UserTime() + state.SystemTime()).Minutes())
+		peaks = append(peaks, float64(state.SysUsage().(*syscall.Rusage).Maxrss)*1024/1e9)
+	}
+	for unit, values := range map[string][]float64{"cpu-min": minutes, "peak-GB": peaks} {
+		b.ReportMetric(slices.Sorted(slices.Values(values))[len(values)/2], unit)
 	}
 }
