@@ -1,21 +1,16 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"maps"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
-	"github.com/pelletier/go-toml/v2"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
@@ -344,114 +339,4 @@ func (s *settings) unknownVariables() []string {
 		}
 	}
 	return unknown
-}
-
-// maxConfigBytes bounds a configuration file: the decoder uses up to 2.5 kB of memory for
-// each byte of nested keys.
-const maxConfigBytes = 64 << 10
-
-// parseConfig reads a TOML file whose keys are settings. Its error names every wrong key
-// and type with its line.
-func parseConfig(path string, raw []byte, table []setting) (map[string]value, error) {
-	var tree map[string]any
-	if err := toml.Unmarshal(raw, &tree); err != nil {
-		if syntax, ok := errors.AsType[*toml.DecodeError](err); ok {
-			line, _ := syntax.Position()
-			return nil, usagef("%s:%d: %w (%s)", path, line, err, syntaxAdvice(raw, line))
-		}
-		return nil, usagef("%s: %w", path, err)
-	}
-	names := make([]string, len(table))
-	for i, row := range table {
-		names[i] = row.name
-	}
-	values := map[string]value{}
-	var wrong problems
-	for _, key := range slices.SortedFunc(maps.Keys(tree), func(a, b string) int { return lineOf(raw, a) - lineOf(raw, b) }) {
-		where := fmt.Sprintf("%s:%d", path, lineOf(raw, key))
-		i := slices.Index(names, key)
-		if i < 0 {
-			wrong = append(wrong, fmt.Errorf("%s: unknown key %.60q%s", where, key, didYouMean(key, names)))
-			continue
-		}
-		text, ok := table[i].fromTOML(tree[key])
-		if !ok {
-			wrong = append(wrong, fmt.Errorf("%s: %s: want %s, got %.60q", where, key, table[i].kind, fmt.Sprint(tree[key])))
-			continue
-		}
-		if thousands.Match(lineAt(raw, lineOf(raw, key))) {
-			wrong = append(wrong, fmt.Errorf("%s: %s: TOML reads this number as %s: write it without a point", where, key, text))
-		}
-		values[key] = value{text, fromFile, where}
-	}
-	if len(wrong) > 0 {
-		return nil, usageError{wrong}
-	}
-	return values, nil
-}
-
-// bareBool matches a key whose value is a word that only variables and flags take for true or false.
-var bareBool = regexp.MustCompile(`(?i)=\s*(yes|no|on|off|true|false)\s*(#|$)`)
-
-var (
-	leadingZero = regexp.MustCompile(`=\s*0[0-9]`)
-	thousands   = regexp.MustCompile(`^[^=]*=\s*[1-9][0-9]{0,2}\.000\b`) // TOML reads 1.000 as 1
-)
-
-// syntaxAdvice says how to correct a line that is not TOML.
-func syntaxAdvice(raw []byte, number int) string {
-	switch line := lineAt(raw, number); {
-	case !utf8.Valid(line):
-		return "save the file as UTF-8"
-	case bytes.Contains(line, []byte(`\`)):
-		return aboutBackslashes
-	case bytes.ContainsAny(line, "“”„‘’\u00A0"):
-		return `write only plain spaces and straight quotes (")`
-	case leadingZero.Match(line):
-		return "write a number without zeros before it"
-	case bareBool.Match(line):
-		return "write true or false in small letters, and texts in quotes"
-	}
-	return "texts need quotes, lists brackets"
-}
-
-func lineAt(raw []byte, number int) []byte {
-	lines := bytes.Split(raw, []byte("\n"))
-	return lines[min(max(number, 1), len(lines))-1]
-}
-
-// lineOf returns the first line that begins with a key, or 1.
-func lineOf(raw []byte, key string) int {
-	at := regexp.MustCompile(`(?m)^[\t ["']*` + regexp.QuoteMeta(key) + `\b`).FindIndex(raw)
-	if at == nil {
-		return 1
-	}
-	return 1 + bytes.Count(raw[:at[0]], []byte("\n"))
-}
-
-// fromTOML returns a decoded value as text, if it has the right type.
-func (f field) fromTOML(v any) (string, bool) {
-	switch v := v.(type) {
-	case string:
-		_, notBool := input.Bool(v)
-		_, notNumber := input.Number(v)
-		return v, (f.kind != kindBool || notBool == nil) && (f.kind != kindNumber || notNumber == nil)
-	case bool:
-		return fmt.Sprint(v), f.kind == kindBool
-	case int64:
-		return fmt.Sprint(v), f.kind == kindNumber || f.kind == kindBool && (v == 0 || v == 1)
-	case float64:
-		return fmt.Sprint(v), f.kind == kindNumber
-	case []any:
-		entries := make([]string, len(v))
-		for i, entry := range v {
-			s, ok := entry.(string)
-			if !ok {
-				return "", false
-			}
-			entries[i] = s
-		}
-		return strings.Join(entries, ","), f.kind == kindList
-	}
-	return "", false
 }

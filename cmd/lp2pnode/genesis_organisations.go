@@ -57,7 +57,7 @@ func addOrganisations(params *chain.Params, entries []string, flags *pflag.FlagS
 func warnOfSharedKeys(out io.Writer, params chain.Params) {
 	for _, name := range slices.Sorted(maps.Keys(params.Organisations)) {
 		if _, shared := params.Validators[params.Organisations[name]]; shared {
-			fmt.Fprintf(out, "warning: the administration key of %s is a validator's node key, so whoever gets into that machine speaks for %[1]s; make a separate one with lp2pnode key new admin\n", name)
+			fmt.Fprintf(out, "warning: the administration key of %s is a validator's node key, so anybody with access to that machine can act for %[1]s; make a separate one with lp2pnode key new admin\n", name)
 		}
 	}
 }

@@ -23,6 +23,7 @@ type manual struct {
 	typed  map[string]bool
 
 	machines int
+	woken    time.Time // by the last record of wakeChain
 }
 
 // organisation is a machine with its own home directory and ports.
@@ -128,10 +129,23 @@ func allVote(count int, voters ...*organisation) (v *client.Validators) {
 	for _, o := range voters {
 		v = o.awaits("a vote and a new final block", func(v *client.Validators) bool {
 			voted := slices.ContainsFunc(v.Validators, func(one client.Validator) bool { return one.Own && one.LastVote.After(since) })
-			return voted && len(v.Validators) == count && v.Decision > decision
+			done := voted && len(v.Validators) == count && v.Decision > decision
+			if !done {
+				voters[0].wakeChain()
+			}
+			return done
 		})
 	}
 	return v
+}
+
+// wakeChain gives a resting chain a record, at most one a second. Otherwise the next vote would
+// come with the heartbeat.
+func (o *organisation) wakeChain() {
+	if m := o.manual; time.Since(m.woken) > time.Second {
+		m.woken = time.Now()
+		o.output(fmt.Sprintf("lp2pnode record --text %d --key admin", m.woken.UnixNano()))
+	}
 }
 
 func eachTypes(page, pattern string, all ...*organisation) {
@@ -182,7 +196,14 @@ func TestValidatorProceduresAsWritten(t *testing.T) {
 	t.Log("two are gone for good")
 	south.kill()
 	fifth.kill()
+	if s, err := north.api().Status(t.Context()); err == nil && s.Height == s.Final.Height { // the chain rests
+		out, _ := north.shell(t.Context(), m.line("recovery", "--out recovery.json")+" --out early.json").CombinedOutput()
+		if !strings.Contains(string(out), "record any text") && !strings.Contains(string(out), "wrote early.json") {
+			t.Errorf("want the way to get a block that waits, got %s", out)
+		}
+	}
 	height := north.status("").Height
+	north.output("lp2pnode record --text 'two are gone' --key admin")
 	nodetest.Await(t, "blocks that wait", func() bool { return north.status("").Height > height+1 })
 	north.types("recovery", "--out recovery.json")
 	for _, o := range []*organisation{north, east} {

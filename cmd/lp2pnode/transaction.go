@@ -328,7 +328,7 @@ const (
 
 // noBlocks returns why the node gets no blocks, or "" if they come or may come soon.
 func noBlocks(ctx context.Context, node *client.Client, s *client.Status) string {
-	if s.Mining || s.MiningPaused == miner.Idle {
+	if s.Mining || s.MiningPaused == miner.Idle || s.MiningPaused == "looking for peers on the LAN" { // that takes three seconds
 		return ""
 	}
 	others := "it has no peers"

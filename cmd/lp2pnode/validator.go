@@ -373,7 +373,7 @@ func makeRecovery(ctx context.Context, c *cli, remaining []string, path string) 
 		return err
 	}
 	if status.Height <= state.Final.Height {
-		return fmt.Errorf("block %d, the tip, is final: nothing has to be recovered", status.Height)
+		return fmt.Errorf("block %d, the tip, is final: nothing has to be recovered yet; if validators are gone while the chain rests, record any text and try again", status.Height)
 	}
 	for _, b := range state.Bonds {
 		if validators[b.Address] > 0 {

@@ -86,7 +86,7 @@ type writerChange struct {
 	Order              *sent `json:"order,omitempty"` // absent if none was needed
 }
 
-// changeWriter sends an order unless the key has the state that done wants. goal says what the key
+// changeWriter sends an order unless done accepts the key's state. goal says what the key
 // is then. order is called only if one is needed.
 func (s *sender) changeWriter(ctx context.Context, key chain.Address, goal string, done func(chain.Writer) bool, order func(chain.Writer) (string, error)) error {
 	answer := writerChange{WriterEntry: client.WriterEntry{Address: key}}
