@@ -51,7 +51,7 @@ var packages = []struct{ path, purpose, imports string }{
 	{"api/client/internal/outbox", "signed transactions that are not recorded yet, on disk", "api/client/internal/filelock chain node/inuse"},
 	{"api/client", "the HTTP API for Go programs", "api/client/internal/outbox chain chain/record"},
 	{"api/client/archive", "records and verifies directories and logs in batches", "api/client api/client/internal/filelock chain chain/input chain/record"},
-	{"node/app", "your own rules and state over final transactions", "api/client chain chain/input chain/store node/newfile"},
+	{"node/app", "your own rules and state over final transactions", "api/client chain chain/input chain/store node/inuse node/newfile"},
 	{"api/web", "the web page", ""},
 	{"api", "HTTP API and event stream", "api/client api/web chain chain/canonical chain/input chain/ledger chain/mempool chain/merkle chain/record chain/store miner node node/invite node/members p2p p2p/reputation"},
 	{"api/lab", "a simulated network of real nodes, for classes", "api api/client chain chain/input chain/ledger node node/simnet"},

@@ -101,6 +101,10 @@ func isHeld(err error) bool {
 	return true // held by this process
 }
 
+// FS returns the file system of the directory. It waits some seconds for a file that another program
+// has open, and what root creates on it gets the owner of the directory.
+func (l *Lock) FS() vfs.FS { return l.fs }
+
 // Close removes node.json and unlocks the directory. Close the Store first.
 func (l *Lock) Close() error {
 	var err error

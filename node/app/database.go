@@ -35,7 +35,7 @@ func openDatabase(fs vfs.FS, dir string, id identity, log *slog.Logger) (*databa
 		CacheSize:             32 << 20,
 		DisableTableStats:     true, // they would read every table at each start
 		EventListener:         d.faults.events(),
-		FS:                    faultFS{fs, d.faults},
+		FS:                    faultFS{lock.FS(), d.faults},
 		FormatMajorVersion:    pebble.FormatValueSeparation, // as in chain/store
 		L0CompactionThreshold: 8,                            // ids are hashes, so each compaction rewrites the next level
 		L0StopWritesThreshold: 32,

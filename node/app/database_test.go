@@ -7,8 +7,11 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
+	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -193,5 +196,36 @@ func TestStateOpensAfterAPowerCutDuringOpen(t *testing.T) {
 		if check(t, d.close()); d.at != at {
 			t.Errorf("got %+v, want %+v", d.at, at)
 		}
+	}
+}
+
+// A virus scanner on Windows keeps files open for a moment. The same error is EBUSY elsewhere.
+func TestApplicationWaitsForFilesThatAreInUse(t *testing.T) {
+	t.Parallel()
+	if runtime.GOOS == "windows" {
+		t.Skip("EBUSY does not mean there that a file is in use")
+	}
+	var tried sync.Map
+	var reused atomic.Bool
+	w := newWorld(t)
+	a := w.start(errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+		switch op.Kind {
+		case errorfs.OpReuseForWrite:
+			reused.Store(true)
+			return syscall.EBUSY
+		case errorfs.OpCreate, errorfs.OpOpen, errorfs.OpRename:
+			if _, again := tried.LoadOrStore(op, true); !again && strings.Contains(op.Path, databaseDir) {
+				return syscall.EBUSY
+			}
+		}
+		return nil
+	})), count)
+	for height := uint64(1); height <= 4; height++ { // each with a new log and a new table
+		w.final("a")
+		a.want(height, fmt.Sprint("a=", height))
+		check(t, a.db.faults.run(a.db.Flush))
+	}
+	if !reused.Load() {
+		t.Error("no log was reused")
 	}
 }

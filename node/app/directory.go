@@ -41,7 +41,7 @@ func lockDirectory(files vfs.FS, dir string, want identity) (*store.Lock, error)
 	isNew, err := checkDirectory(files, dir, want) // another process may have been faster
 	if isNew {
 		raw, _ := json.Marshal(want) // never fails
-		err = newfile.Replace(files, files.PathJoin(dir, identityFile), append(raw, '\n'))
+		err = newfile.Replace(lock.FS(), files.PathJoin(dir, identityFile), append(raw, '\n'))
 	}
 	if err != nil {
 		return nil, errors.Join(err, lock.Close())

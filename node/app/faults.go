@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/lp2pnode/lp2pnode/node/inuse"
 	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
 
@@ -120,8 +121,14 @@ func (fs faultFS) beforeMarker(path string) error {
 	return newfile.SyncDirOn(fs.FS, fs.PathDir(path))
 }
 
+// ReuseForWrite makes a new log if another program has the old one open.
 func (fs faultFS) ReuseForWrite(from, to string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	return fs.watch(fs.FS.ReuseForWrite(from, to, c))
+	f, err := fs.FS.ReuseForWrite(from, to, c)
+	if inuse.Is(err) {
+		_ = fs.Remove(from) // or Pebble removes it at the next start
+		return fs.Create(to, c)
+	}
+	return fs.watch(f, err)
 }
 
 func (fs faultFS) OpenDir(path string) (vfs.File, error) { return fs.watch(fs.FS.OpenDir(path)) }
