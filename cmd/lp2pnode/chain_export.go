@@ -51,7 +51,7 @@ func newChainExport(c *cli) *cobra.Command {
 	cmd.Flags().Uint64Var(&e.from, "from", 0, "`HEIGHT` of the first block.")
 	cmd.Flags().Uint64Var(&e.to, "to", 0, "`HEIGHT` of the last block. Without it, exports up to the tip.")
 	cmd.Flags().StringVar(&e.finality, "finality", "", "`PATH` to write instead of FILE.finality.")
-	return c.withChain(cmd, node.ReadOnly, func(ctx context.Context, api *client.Client, info chainInfo, args []string) error {
+	c.withChain(cmd, node.ReadOnly, func(ctx context.Context, api *client.Client, info chainInfo, args []string) error {
 		e.toTip = !cmd.Flags().Changed("to")
 		if e.from > e.to && !e.toTip || e.from > canonical.MaxInteger {
 			return usagef("--from: want a height of at most --to, got %d", e.from)
@@ -67,6 +67,8 @@ func newChainExport(c *cli) *cobra.Command {
 		}
 		return e.export(ctx, api, info, args[0])
 	})
+	_ = cmd.Flags().MarkHidden("json") // releases accept it, and it has no effect
+	return cmd
 }
 
 // export writes the finality first, so that the file of blocks never appears without it.
