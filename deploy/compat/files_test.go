@@ -7,12 +7,15 @@ import (
 	"testing"
 )
 
-// readFiles gives the keys, receipts, data directories and exports of a release to a program.
+// readFiles gives the keys, receipts, data directories, exports and outbox of a release to a program.
 func readFiles(t *testing.T, r release, path string) {
 	dir, kept := r.unpack(t)
 	p := newProgram(t, path, dir)
 	for line, want := range kept.Commands {
 		r.report(t, differences(t, line, want, strings.ReplaceAll(p.run(line), dir+"/", "")))
+	}
+	if _, err := os.Stat(filepath.Join(dir, "outbox")); err == nil {
+		p.resumeOutbox()
 	}
 	for chain := range kept.Chains {
 		for _, export := range []string{chain + "/export.jsonl", chain + "/export.jsonl.zst"} {

@@ -14,6 +14,9 @@ func TestProgramServesUsersOfReleases(t *testing.T) {
 	t.Parallel()
 	today := newProgram(t, nodetest.Build(t), t.TempDir())
 	today.useEverything(parts{})
+	if unused := today.unusedOutputs(); len(unused) > 0 {
+		t.Errorf("a release would not freeze the JSON of these commands (use them in scenario_test.go): %s", strings.Join(unused, ", "))
+	}
 	eachRelease(t, func(t *testing.T, r release) {
 		t.Run("interface", func(t *testing.T) {
 			frozen := facts{}
@@ -39,4 +42,15 @@ func (p *program) breaks(frozen facts) (list []string) {
 		}
 	}
 	return list
+}
+
+// unusedOutputs returns the commands that have --json, and whose fields are not noted.
+func (p *program) unusedOutputs() (commands []string) {
+	for _, fact := range p.facts.sorted() {
+		command, hasJSON := strings.CutSuffix(strings.TrimPrefix(fact, "flag "), " --json")
+		if hasJSON && !p.facts["output "+command+" $ object"] && !p.facts["output "+command+" $ array"] {
+			commands = append(commands, command)
+		}
+	}
+	return commands
 }

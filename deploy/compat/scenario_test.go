@@ -26,7 +26,7 @@ func (p *program) useEverything(parts parts) {
 		parts["authority"], parts["stake"], parts["lab"] = (*program).useAuthority, (*program).useStake, (*program).listLabRoutes
 	}
 	if p.facts["command organisation"] {
-		parts["organisations"] = (*program).useOrganisations
+		parts["organisations"], parts["archives"], parts["outbox"] = (*program).useOrganisations, (*program).useArchives, (*program).useOutbox
 	}
 	p.runParts(parts)
 	p.listSettings(stranger)
@@ -123,6 +123,9 @@ func (p *program) useAuthority() {
 	n.ask("invite list")
 	n.ask("member add", stranger)
 	n.ask("member remove", stranger)
+	if p.facts["command validator nominate"] {
+		n.ask("validator nominate", second) // one of the two that are needed
+	}
 	n.ask("member list")
 	n.awaitFinal()
 	n.ask("validator list")

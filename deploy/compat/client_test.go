@@ -1,0 +1,60 @@
+package compat_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+)
+
+// useArchives leaves the receipt files of a directory with an erased item and of a log, and the
+// proof of one item of each.
+func (p *program) useArchives() {
+	const genesis, dataDir = "--genesis archives/genesis.json", "scratch/archives"
+	p.newKey(dataDir)
+	p.write("archives/minutes/2024/märz.txt", "agreed")
+	p.write("archives/minutes/.hidden", "")
+	p.write("archives/minutes/private.txt", "to be erased")
+	p.run("genesis new archives/genesis.json --chain-id archives --consensus authority --interval 100ms --validator",
+		p.run("validator address --data-dir", dataDir))
+	n := p.start(dataDir, genesis)
+	n.ask("record", "archives/minutes --receipt archives/minutes.jsonl")
+	for _, log := range []string{"20.5 °C\n", "20.5 °C\nnot UTF-8: \xff\n"} { // two batches
+		p.write("archives/app.log", log)
+		n.ask("record", "archives/app.log --lines --receipt archives/app.jsonl")
+	}
+	n.stop()
+	p.json("receipt extract", "archives/minutes.jsonl 2024/märz.txt --out archives/item.json")
+	p.json("receipt extract", "archives/app.jsonl 2 --out archives/line.json")
+	p.json("receipt erase", "archives/minutes.jsonl private.txt")
+	check(p.t, os.Remove(filepath.Join(p.dir, "archives/minutes/private.txt")))
+	p.keepOutput("verify", "archives/minutes.jsonl --file archives/minutes", genesis)
+	p.keepOutput("verify", "archives/item.json --file archives/minutes/2024/märz.txt", genesis)
+	p.keepOutput("verify", "archives/app.jsonl --file archives/app.log", genesis)
+	p.keepOutput("verify", "archives/line.json", genesis)
+}
+
+// useOutbox leaves a record that only the outbox has.
+func (p *program) useOutbox() {
+	p.newKey("outbox/client")
+	p.run("genesis new outbox/genesis.json --chain-id outbox --interval 100ms --difficulty 16 --window 0")
+	n := p.start("scratch/outbox", "--genesis outbox/genesis.json --mine=false")
+	p.write("outbox/id.txt", p.json("record", "--text unsent --wait=false --data-dir outbox/client --api", n.hostPort())["$.id"])
+	n.stop()
+	check(p.t, os.Rename(ownOutbox(p.dir), filepath.Join(p.dir, "outbox/left")))
+}
+
+// ownOutbox returns where the commands of this user keep the outbox of useOutbox.
+func ownOutbox(dir string) string {
+	return filepath.Join(dir, fmt.Sprintf("outbox/client/outbox-%d", os.Getuid()))
+}
+
+// resumeOutbox gives the record of useOutbox to a new node.
+func (p *program) resumeOutbox() {
+	check(p.t, os.Rename(filepath.Join(p.dir, "outbox/left"), ownOutbox(p.dir)))
+	n := p.start("scratch/outbox", "--genesis outbox/genesis.json --mine-empty --reach=false")
+	defer n.stop()
+	got := p.json("record", "--resume all --wait --data-dir outbox/client --api", n.hostPort())
+	if id := readFile(p.t, p.dir, "outbox/id.txt"); got["$.id"] != id || got["$.state"] != "recorded" {
+		p.t.Errorf("want %s recorded from the outbox, got %v", id, got)
+	}
+}
