@@ -193,12 +193,12 @@ type suite struct {
 func stable() []suite {
 	return []suite{
 		{"./miner", "BenchmarkScan", "1s", []row{
-			{what: "mining: kernel against a loop over Sum256", run: "BenchmarkScan/kernel", result: "MH/s", reference: "Sum256-MH/s", ratio: "of-Sum256", min: 5, checkMin: 2.5, needs: "SHA-NI or AVX-512"}, // 3 with Intel's SHA-NI
-			{what: "mining: portable loop against the same", run: "BenchmarkScan/portable", result: "MH/s", reference: "Sum256-MH/s", ratio: "of-Sum256", min: 0.95},
+			{what: "mining: kernel against a loop over Sum256, MH/s", run: "BenchmarkScan/kernel", result: "MH/s", reference: "Sum256-MH/s", ratio: "of-Sum256", min: 5, checkMin: 2.5, needs: "SHA-NI or AVX-512"}, // 3 with Intel's SHA-NI
+			{what: "mining: portable loop against the same, MH/s", run: "BenchmarkScan/portable", result: "MH/s", reference: "Sum256-MH/s", ratio: "of-Sum256", min: 0.95},
 		}},
 		{"./chain", "BenchmarkBlock", "1s", []row{
-			{what: "signatures of 1,000 new senders, per processor", run: "BenchmarkBlock/signatures", result: "per-s", reference: "standard-per-s", ratio: "of-standard", min: 3, checkMin: 2},
-			{what: "decode a block of 1,000 transfers, against reading by reflection", run: "BenchmarkBlock/decode", result: "per-s", reference: "reflection-per-s", ratio: "of-reflection", min: 2},
+			{what: "signatures of 1,000 new senders, per second and processor, against the standard library", run: "BenchmarkBlock/signatures", result: "per-s", reference: "standard-per-s", ratio: "of-standard", min: 3, checkMin: 2},
+			{what: "decode a block of 1,000 transfers, transfers per second, against reading by reflection", run: "BenchmarkBlock/decode", result: "per-s", reference: "reflection-per-s", ratio: "of-reflection", min: 2},
 			{what: "decode: allocations per transfer", run: "BenchmarkBlock/decode", result: "allocs/tx", max: 8},
 		}},
 	}
@@ -217,32 +217,32 @@ func timed() []suite {
 	const catchUp, tip, start = "BenchmarkCatchUp/", "BenchmarkTip/", "BenchmarkStart/"
 	return []suite{
 		{"./miner", "BenchmarkThreads|BenchmarkStop|BenchmarkMaxHashrate|BenchmarkScan/kernel", "1s", []row{
-			{what: "mining: kernel against C with intrinsics", run: "BenchmarkScan/kernel", result: "MH/s", reference: "C-MH/s", ratio: "of-C", min: 0.90, needs: "SHA-NI and gcc"},
+			{what: "mining: kernel against C with intrinsics, MH/s", run: "BenchmarkScan/kernel", result: "MH/s", reference: "C-MH/s", ratio: "of-C", min: 0.90, needs: "SHA-NI and gcc"},
 			{what: "mining: two threads against twice one", run: "BenchmarkThreads", result: "of-linear", min: 0.95},
 			{what: "mining: from a stale template until all threads stop, µs", run: "BenchmarkStop", result: "p50-µs", max: 5000},
 			{what: "the same, 99th percentile, µs", run: "BenchmarkStop", result: "p99-µs", max: 5000},
 			{what: "mining: deviation from --max-hashrate, %", run: "BenchmarkMaxHashrate", result: "off-%", max: 2},
 		}},
 		{"./chain", "BenchmarkBlock/sig|AllProcessors", "2s", []row{
-			{what: "signatures of cached senders, per processor", run: "BenchmarkBlock/signatures", result: "warm-per-s", reference: "standard-per-s", ratio: "warm-of-standard", min: 4},
-			{what: "signatures of new senders, all processors, against the standard library on one", run: "BenchmarkSignaturesOnAllProcessors", result: "per-s", reference: "standard-per-s", ratio: "of-standard", min: 3},
+			{what: "signatures of cached senders, per second and processor, against the standard library", run: "BenchmarkBlock/signatures", result: "warm-per-s", reference: "standard-per-s", ratio: "warm-of-standard", min: 4},
+			{what: "signatures of new senders, per second on all processors, against the standard library on one", run: "BenchmarkSignaturesOnAllProcessors", result: "per-s", reference: "standard-per-s", ratio: "of-standard", min: 3},
 		}},
 		{"./chain/store", "BenchmarkVerify", "1s", []row{
 			{what: "chain verify on all processors, against one, ms", run: "BenchmarkVerify", result: "all-ms", reference: "one-ms", ratio: "speed-up", min: 1.5, needs: "several processors"},
 		}},
 		{"./cmd/lp2pnode", "BenchmarkCatchUp|BenchmarkTip|BenchmarkTemplate|BenchmarkAPI|BenchmarkStart", "1x", []row{
 			{what: "catching up: 10,000 empty blocks, per second", run: catchUp + "empty=10000", result: "per-s", reference: "composed-per-s", min: 6000},
-			{what: "catching up: 30,000", run: catchUp + "empty=30000", result: "per-s", reference: "composed-per-s", min: 6000},
-			{what: "catching up: 100,000", run: catchUp + "empty=100000", result: "per-s", reference: "composed-per-s", min: 6000},
+			{what: "catching up: 30,000, per second", run: catchUp + "empty=30000", result: "per-s", reference: "composed-per-s", min: 6000},
+			{what: "catching up: 100,000, per second", run: catchUp + "empty=100000", result: "per-s", reference: "composed-per-s", min: 6000},
 			{what: "catching up: the cost of one of 100,000 blocks against one of 10,000", run: catchUp + "empty=100000", result: "of-shortest", max: 1.5},
 			{what: "catching up: blocks for each sync of the disk, 100,000 empty ones", run: catchUp + "empty=100000", result: "per-sync", min: 100},
 			{what: "catching up: blocks of 1,000 transfers, transfers per second", run: catchUp + "transfers=1000", result: "per-s", reference: "composed-per-s", min: 25_000},
 			{what: "peak memory, 100,000 empty blocks, MB", run: catchUp + "empty=100000", result: "peak-MB", max: 200},
 			{what: "peak memory, blocks of 1,000 transfers, MB", run: catchUp + "transfers=1000", result: "peak-MB", max: 200},
-			{what: "at the tip: empty block, ms", run: tip + "nodes=2/empty", result: "p50-ms", reference: "gossip-ms", max: 3},
+			{what: "at the tip: empty block, ms, against GossipSub alone", run: tip + "nodes=2/empty", result: "p50-ms", reference: "gossip-ms", max: 3},
 			{what: "at the tip: syncs of the disk for a block", run: tip + "nodes=2/empty", result: "syncs", max: 1},
-			{what: "ten nodes, empty block, against GossipSub and ten checks on these processors", run: tip + "nodes=10/empty", result: "p50-ms", reference: "gossip-ms", ratio: "of-shared", max: 1.5},
-			{what: "ten nodes, 1,000 known transactions, against GossipSub and ten checks", run: tip + "nodes=10/transfers=1000", result: "p50-ms", reference: "gossip-ms", ratio: "of-shared", max: 1.5},
+			{what: "ten nodes, empty block, ms, against GossipSub; ratio with ten checks on these processors", run: tip + "nodes=10/empty", result: "p50-ms", reference: "gossip-ms", ratio: "of-shared", max: 1.5},
+			{what: "the same with 1,000 known transactions", run: tip + "nodes=10/transfers=1000", result: "p50-ms", reference: "gossip-ms", ratio: "of-shared", max: 1.5},
 			{what: "template of 1,000 from a pool of 50,000, ms", run: "BenchmarkTemplate", result: "p50-ms", max: 5},
 			{what: "API: transactions accepted per second, 64 clients", run: "BenchmarkAPI/submit", result: "per-s", min: 5000},
 			{what: "API: /v1/blocks/{height} per second", run: "BenchmarkAPI/blocks", result: "per-s", min: 20_000},
