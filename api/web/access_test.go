@@ -111,6 +111,18 @@ func (n *liveNode) branch(on chain.State, count int) (last *chain.Block) {
 }
 
 // TestFocusFollowsTheOrderOfThePage also checks that the focus is always visible.
+func TestNewViewTakesTheFocusUnlessASearchIsBeingTyped(t *testing.T) {
+	b := openTab(t, desktopWidth, desktopHeight)
+	b.open(newNode(t, params(), "lp2pnode/1.0 (one)").url + "/#/chain")
+	for _, c := range []struct{ typed, view, want string }{{"12", "#/peers", "INPUT"}, {"", "#/forks", "H1"}} {
+		b.paste("#search", c.typed)
+		b.view(c.view)
+		if got := eval[string](b, `document.activeElement.tagName`); got != c.want {
+			t.Errorf("with %q in the search field, the focus is on %s, want %s", c.typed, got, c.want)
+		}
+	}
+}
+
 func TestFocusFollowsTheOrderOfThePage(t *testing.T) {
 	b := openTab(t, desktopWidth, desktopHeight)
 	n := newNode(t, params(), "lp2pnode/1.0 (one)")

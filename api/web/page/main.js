@@ -86,7 +86,10 @@ async function route(app) {
   if (viewCount++ > 0) {
     window.scrollTo(0, 0);
     const title = main.querySelector("h1");
-    if (title instanceof HTMLElement) title.focus();
+    // The user may have begun the next search while the view was loading.
+    const search = /** @type {HTMLInputElement} */ (byID("search"));
+    const typing = document.activeElement === search && search.value !== "";
+    if (title instanceof HTMLElement && !typing) title.focus();
   }
 }
 
