@@ -101,8 +101,8 @@ func isHeld(err error) bool {
 	return true // held by this process
 }
 
-// FS returns the file system of the directory. It waits some seconds for a file that another program
-// has open, and what root creates on it gets the owner of the directory.
+// FS returns the file system of the directory. To create, open or rename a file that another program
+// has open, it waits some seconds. What root creates on it gets the owner of the directory.
 func (l *Lock) FS() vfs.FS { return l.fs }
 
 // Close removes node.json and unlocks the directory. Close the Store first.

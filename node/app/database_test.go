@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
@@ -228,4 +230,27 @@ func TestApplicationWaitsForFilesThatAreInUse(t *testing.T) {
 	if !reused.Load() {
 		t.Error("no log was reused")
 	}
+}
+
+func TestStateWaitsForATableAsLongAsItIsInUse(t *testing.T) {
+	t.Parallel()
+	if runtime.GOOS == "windows" {
+		t.Skip("EBUSY does not mean there that a file is in use")
+	}
+	synctest.Test(t, func(t *testing.T) {
+		free := time.Now().Add(time.Minute)
+		d, err := openDatabase(errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if op.Kind == errorfs.OpOpen && strings.HasSuffix(op.Path, ".sst") && time.Now().Before(free) {
+				return syscall.EBUSY
+			}
+			return nil
+		})), "/app", identity{format, chain.Hash{1}, "test"}, slog.New(slog.DiscardHandler))
+		check(t, err)
+		defer func() { check(t, d.close()) }()
+		check(t, errors.Join(d.commit(d.NewBatch(), position{Done: 7}, true), d.Flush()))
+		d.at = position{}
+		if check(t, d.loadPosition(chain.Hash{})); d.at.Done != 7 || time.Now().Before(free) {
+			t.Errorf("want the position from the table after a minute, got %+v", d.at)
+		}
+	})
 }

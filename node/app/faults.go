@@ -105,6 +105,16 @@ func (fs faultFS) Create(path string, c vfs.DiskWriteCategory) (vfs.File, error)
 	return fs.FS.Create(path, c)
 }
 
+// Open waits for a table as long as another program has it, since a failed compaction ends the state.
+func (fs faultFS) Open(path string, opts ...vfs.OpenOption) (vfs.File, error) {
+	f, err := fs.FS.Open(path, opts...)
+	for inuse.Is(err) && strings.HasSuffix(path, ".sst") && fs.faults.check() == nil {
+		fs.faults.log.Warn("waiting for a file of the state", "error", err)
+		f, err = fs.FS.Open(path, opts...) // it waits some seconds
+	}
+	return f, err
+}
+
 func (fs faultFS) Remove(path string) error {
 	if err := fs.beforeMarker(path); err != nil {
 		return err
