@@ -54,7 +54,7 @@ func (p *program) resumeOutbox() {
 	n := p.start("scratch/outbox", "--genesis outbox/genesis.json --mine-empty --reach=false")
 	defer n.stop()
 	got := p.json("record", "--resume all --wait --data-dir outbox/client --api", n.hostPort())
-	if id := readFile(p.t, p.dir, "outbox/id.txt"); got["$.id"] != id || got["$.state"] != "recorded" {
+	if id := readFile(p.t, p.dir, "outbox/id.txt"); got["$[0].id"] != id || got["$[0].state"] != "recorded" {
 		p.t.Errorf("want %s recorded from the outbox, got %v", id, got)
 	}
 }

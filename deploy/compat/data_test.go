@@ -26,7 +26,7 @@ import (
 var notStored = regexp.MustCompile(`/v1/status \$\.(agent|addresses|data_dir|disk_free|name|peers|reachability|seen_as|observed|started|synced|time_offset_ms)` +
 	`|/v1/validators \$\.(round|validators\[\d+\]\.(last_vote|name))` +
 	`|/v1/records\?\S* \$\.behind` +
-	`|^verify .* \$.*\.(summary|basis|found)$`)
+	`|^verify .* \$.*\.(summary|basis|found|notice)$`)
 
 // differences returns the values of the JSON text want that got does not have. It may have more fields.
 func differences(t *testing.T, question, want, got string) (list []string) {

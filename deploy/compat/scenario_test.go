@@ -124,7 +124,7 @@ func (p *program) useAuthority() {
 	n.ask("member add", stranger)
 	n.ask("member remove", stranger)
 	if p.facts["command validator nominate"] {
-		n.ask("validator nominate", second) // one of the two that are needed
+		n.ask("validator nominate", first)
 	}
 	n.ask("member list")
 	n.awaitFinal()
