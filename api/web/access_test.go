@@ -110,7 +110,6 @@ func (n *liveNode) branch(on chain.State, count int) (last *chain.Block) {
 	return last
 }
 
-// TestFocusFollowsTheOrderOfThePage also checks that the focus is always visible.
 func TestNewViewTakesTheFocusUnlessASearchIsBeingTyped(t *testing.T) {
 	b := openTab(t, desktopWidth, desktopHeight)
 	b.open(newNode(t, params(), "lp2pnode/1.0 (one)").url + "/#/chain")
@@ -123,6 +122,7 @@ func TestNewViewTakesTheFocusUnlessASearchIsBeingTyped(t *testing.T) {
 	}
 }
 
+// TestFocusFollowsTheOrderOfThePage also checks that the focus is always visible.
 func TestFocusFollowsTheOrderOfThePage(t *testing.T) {
 	b := openTab(t, desktopWidth, desktopHeight)
 	n := newNode(t, params(), "lp2pnode/1.0 (one)")
