@@ -11,6 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 )
 
@@ -134,9 +135,13 @@ func FuzzImport(f *testing.F) {
 	f.Add(w.lines("g", "a", "b"))
 	f.Add(w.lines("x", "y", "z") + "\n\n")
 	f.Add(w.lines("b", "a") + "{}")
+	f.Add(" ")
+	f.Add("\xff\xfe\r\x00\n\x00")
 	f.Fuzz(func(t *testing.T, text string) {
 		got, err := w.ledger.Import(t.Context(), strings.NewReader(text), nil)
-		if lines := uint64(strings.Count(text, "\n") + 1); got.Added+got.Known > lines || err == nil && got.Added+got.Known == 0 && text != "" {
+		decoded, notText := input.Text([]byte(text))
+		blank := notText == nil && input.Trim(string(decoded)) == ""
+		if lines := uint64(strings.Count(text, "\n") + 1); got.Added+got.Known > lines || err == nil && got.Added+got.Known == 0 && !blank {
 			t.Errorf("%+v of %d lines: %v", got, lines, err)
 		}
 		if tip, err := w.store.Tip(); err != nil || tip.Tip.Hash != w.ledger.Tip().Tip.Hash {
