@@ -192,7 +192,7 @@ func TestReceiptOfAFinalBlockNeedsOnlyTheGenesis(t *testing.T) {
 	}}); err != nil {
 		t.Fatal(err)
 	}
-	// The finalizer has not seen the decision. A client that the event wakes must find it all the same.
+	// The finalizer has not seen the decision. A client that gets the event must still find it in the status.
 	if s, err := c.Status(t.Context()); err != nil || *s.Final != tip.Cursor() {
 		t.Errorf("want block %d final, got %+v, %v", tip.Height, s, err)
 	}

@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-// Each merge of tables compresses old blocks again, which takes a third of a busy node's time. So
+// Each compaction (merge of tables) compresses old blocks again, which takes a third of a busy node's time. So
 // during a burst of new transactions, merges use a quicker compression, whose tables are
 // larger. Later merges make them small again. The last level of a large database always gets the
 // strong compression, because it has nearly all the data and is seldom merged.
 const (
-	burstBytes    = 2 << 20 // of new transactions,
+	burstBytes    = 2 << 20 // of new transactions within burstWindow start a burst
 	burstWindow   = 5 * time.Second
 	burstLasts    = 10 * time.Second
 	smallDatabase = 256 << 20 // bytes on disk
@@ -20,7 +20,7 @@ const (
 // burst notices when transactions arrive quickly. Catching up is no burst. It is safe for concurrent use.
 type burst struct {
 	until atomic.Int64 // Unix nanoseconds
-	large atomic.Bool  // the database is
+	large atomic.Bool  // the database exceeds smallDatabase
 
 	mu    sync.Mutex
 	since time.Time // guarded by mu
