@@ -111,6 +111,7 @@ func (n *fakeNode) submit(w http.ResponseWriter, r *http.Request) {
 	n.next++
 	if n.broken != nil {
 		n.broken()
+		<-r.Context().Done() // a sender that got an error earlier would go on to its next round
 		panic(http.ErrAbortHandler)
 	}
 	fmt.Fprintf(w, `{"id":%q}`, tx.ID())
