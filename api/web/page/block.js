@@ -2,12 +2,12 @@
 
 import { get, getBytes, Problem } from "./api.js";
 import { toHex, utf8 } from "./bytes.js";
-import { canonical, parseCanonical } from "./canonical.js";
+import { canonical, decode } from "./canonical.js";
 import { fill, h, setText, update } from "./dom.js";
 import { STATES, tracker } from "./follow.js";
 import { ago, batchOf, bytes, count, plural, recordOf } from "./format.js";
 import { joinValue, readHash, trimValue } from "./input.js";
-import { merkleRoot } from "./merkle.js";
+import { leafHash, merkleRoot, TreeBuilder } from "./merkle.js";
 import { orderOf, readName } from "./orders.js";
 import { hashOf, hasSeal, sealOf, signatureIsValid, targetOf, transactionID } from "./protocol.js";
 import { senderLink, sendersOf, stolenTag, transactionTable, txSummary } from "./senders.js";
@@ -32,13 +32,13 @@ function checks(made) {
     summary,
     h("p", { class: "about" }, "Your browser computed this from the bytes. It does not rely on the node."),
     list);
-  made.then((all) => {
+  made.catch((error) => [finding(false, error.message)]).then((all) => {
     const ok = all.every((x) => x === false || x.classList.contains("valid"));
     badge.classList.add(ok ? "valid" : "invalid");
     if (!ok) badge.setAttribute("open", "");
     setText(summary, ok ? "✓ Checked by this page" : "✗ A check of this page fails");
     fill(list, all);
-  }, (error) => fill(list, h("li", { class: "invalid" }, error.message)));
+  });
   return badge;
 }
 
@@ -54,15 +54,23 @@ function finding(ok, text) {
 /**
  * Checks a block by its bytes.
  * @param {Block} block
+ * @param {string} text from which it was parsed
  */
-async function findings(block) {
+async function findings(block, text) {
+  const tree = new TreeBuilder();
+  /** @type {string[]} */
   const entries = [];
   for (const t of block.transactions) {
-    entries.push(utf8(canonical(t)));
-    if (entries.length % 500 === 0) await new Promise((done) => window.setTimeout(done)); // the page stays responsive
+    const entry = canonical(t);
+    entries.push(entry);
+    await tree.add(await leafHash(utf8(entry)));
+    if (tree.size % 100 === 0) await new Promise((done) => window.setTimeout(done)); // the page stays responsive
   }
-  const root = await merkleRoot(entries);
+  const root = await (tree.size === 0 ? merkleRoot([]) : tree.root());
+  const again = canonical({ ...block, transactions: [] })
+    .replace('"transactions":[]', () => `"transactions":[${entries.join(",")}]`);
   return [
+    finding(again === text, "the bytes are canonical JSON"),
     finding(toHex(await hashOf(block)) === block.hash, "the header hashes to the block’s hash"),
     block.height > 0 && finding(hasSeal(block),
       block.signature ? "the producer has signed the block" : "the hash is below the target, which proves the work"),
@@ -122,14 +130,16 @@ export async function showBlock(app, main, args, signal) {
     throw notA(ref, "a height or the hash of a block, which has 64 hex digits");
   }
   const raw = await getBytes("/v1/blocks/" + ref);
-  const block = /** @type {Block} */ (parseCanonical(raw));
+  /** @type {{text: string, value: Block}} */
+  const { text, value: block } = decode(raw);
   const me = live.status?.miner || "";
   const status = h("p", { class: "lead" });
   const next = h("span", {});
   const list = h("div", {});
-  // The checks of a full block take a moment, so they begin after the view is shown.
+  // The checks of a full block take a moment, so they begin after the view is drawn.
   const shown = new Promise((done) => {
-    main.addEventListener("shown", () => window.setTimeout(done), { once: true });
+    const whenIdle = window.requestIdleCallback ?? window.setTimeout; // Safari has only the second
+    main.addEventListener("shown", () => window.requestAnimationFrame(() => whenIdle(done)), { once: true });
   });
   fill(main,
     h("h1", { tabindex: "-1" }, glyph(block.hash, 40), `Block ${count(block.height)}`),
@@ -137,7 +147,7 @@ export async function showBlock(app, main, args, signal) {
     h("nav", { class: "pager", "aria-label": "Neighbours" },
       block.height > 0 && h("a", { class: "button", href: "#/block/" + block.prev_hash }, "Previous block"),
       next),
-    checks(shown.then(() => findings(block))),
+    checks(shown.then(() => findings(block, text))),
     section("Header", "Everything in the block except its transactions. The hash is computed from it.",
       headerFacts(block, toHex(await sealOf(block)), me)),
     section(plural(block.tx_count, "transaction"),

@@ -1,6 +1,6 @@
 // Canonical JSON (protocol §1): RFC 8785, restricted to integers 0 … 2^53−1.
 
-import { sameBytes, shorten, utf8 } from "./bytes.js";
+import { shorten } from "./bytes.js";
 
 const MAX_DEPTH = 16;
 
@@ -35,17 +35,18 @@ export function canonical(value, depth = 0) {
 function canonicalString(text) {
   // A lone surrogate is no Unicode scalar value. JSON.stringify escapes the rest as RFC 8785
   // §3.2.2.2 requires.
-  if (/[\ud800-\udbff](?![\udc00-\udfff])|(?:[^\ud800-\udbff]|^)[\udc00-\udfff]/.test(text)) {
+  if (/\p{Surrogate}/u.test(text)) {
     throw new Error("a string has a lone surrogate");
   }
   return JSON.stringify(text);
 }
 
 /**
+ * Parses any JSON in UTF-8. The caller has to check its form.
  * @param {Uint8Array} bytes
  * @returns {{text: string, value: any}}
  */
-function decode(bytes) {
+export function decode(bytes) {
   let text;
   try {
     text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
@@ -86,7 +87,7 @@ export function parseOrdinary(bytes) {
 export function parseCanonical(bytes) {
   const { text, value } = decode(bytes);
   const again = canonical(value);
-  if (!sameBytes(utf8(again), bytes)) {
+  if (again !== text) {
     let at = 0;
     while (at < again.length && again[at] === text[at]) at++;
     throw new Error(`not canonical: at character ${at} want ${shorten(again.slice(at, at + 20))}, `
