@@ -2,6 +2,7 @@ package web_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -30,6 +31,7 @@ func TestPageNamesTheCheckThatAChangedBlockFails(t *testing.T) {
 		{`{"data"`, `{ "data"`, "✗ the bytes are canonical JSON"},
 		{`"amount":0`, `"amount":1,"amount":0`, "✗ the bytes are canonical JSON"},
 		{`"amount":0`, `"amount":0.5`, "✗ want an integer from 0 to 2^53 - 1, got 0.5"},
+		{`"amount":0`, `"amount":` + strings.Repeat("[", 14) + "0" + strings.Repeat("]", 14), "✗ nested too deep"},
 		{"😀 100", "😀 101", "✗ the transactions match tx_root"},
 	} {
 		eval[[]string](b, fmt.Sprintf("window.change = [%s, %s]", quote(row.old), quote(row.new)))

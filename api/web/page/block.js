@@ -55,13 +55,15 @@ function finding(ok, text) {
  * Checks a block by its bytes.
  * @param {Block} block
  * @param {string} text from which it was parsed
+ * @param {AbortSignal} signal
  */
-async function findings(block, text) {
+async function findings(block, text, signal) {
   const tree = new TreeBuilder();
   /** @type {string[]} */
   const entries = [];
   for (const t of block.transactions) {
-    const entry = canonical(t);
+    if (signal.aborted) throw signal.reason;
+    const entry = canonical(t, 2);
     entries.push(entry);
     await tree.add(await leafHash(utf8(entry)));
     if (tree.size % 100 === 0) await new Promise((done) => window.setTimeout(done)); // the page stays responsive
@@ -138,8 +140,11 @@ export async function showBlock(app, main, args, signal) {
   const list = h("div", {});
   // The checks of a full block take a moment, so they begin after the view is drawn.
   const shown = new Promise((done) => {
-    const whenIdle = window.requestIdleCallback ?? window.setTimeout; // Safari has only the second
-    main.addEventListener("shown", () => window.requestAnimationFrame(() => whenIdle(done)), { once: true });
+    const whenIdle = () => {
+      window.requestIdleCallback?.(done); // Safari has none
+      window.setTimeout(done, 200);
+    };
+    main.addEventListener("shown", () => window.requestAnimationFrame(whenIdle), { once: true });
   });
   fill(main,
     h("h1", { tabindex: "-1" }, glyph(block.hash, 40), `Block ${count(block.height)}`),
@@ -147,7 +152,7 @@ export async function showBlock(app, main, args, signal) {
     h("nav", { class: "pager", "aria-label": "Neighbours" },
       block.height > 0 && h("a", { class: "button", href: "#/block/" + block.prev_hash }, "Previous block"),
       next),
-    checks(shown.then(() => findings(block, text))),
+    checks(shown.then(() => findings(block, text, signal))),
     section("Header", "Everything in the block except its transactions. The hash is computed from it.",
       headerFacts(block, toHex(await sealOf(block)), me)),
     section(plural(block.tx_count, "transaction"),
@@ -155,7 +160,7 @@ export async function showBlock(app, main, args, signal) {
       list),
     h("details", { class: "card" },
       h("summary", {}, `Canonical JSON, ${bytes(raw.length)}`),
-      h("p", { class: "about" }, "Every node has exactly these bytes."),
+      h("p", { class: "about" }, "If the checks above pass, every node has exactly these bytes."),
       h("button", { type: "button", click: () => saveAs(`block-${block.height}.json`, raw) }, "Save as a file"),
       h("pre", { tabindex: "0" },
         new TextDecoder().decode(raw.subarray(0, 200_000)) + (raw.length > 200_000 ? "…" : ""))));
