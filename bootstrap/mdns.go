@@ -149,7 +149,9 @@ func chooseInterfaces(all []lanInterface) (used []lanInterface, skipped []string
 func announced(listens []ma.Multiaddr, used []lanInterface) []ma.Multiaddr {
 	here := addrsOf(used)
 	var addrs, loopback []ma.Multiaddr
-	for _, listen := range listens {
+	// libp2p lists its listeners in random order, which would look like a change of addresses.
+	byText := func(a, b ma.Multiaddr) int { return strings.Compare(a.String(), b.String()) }
+	for _, listen := range slices.SortedFunc(slices.Values(listens), byText) {
 		resolved, err := manet.ResolveUnspecifiedAddress(listen, here)
 		if err != nil {
 			continue // no address of this IP version

@@ -1,6 +1,7 @@
 package bootstrap
 
 import (
+	"fmt"
 	"net"
 	"slices"
 	"strings"
@@ -47,6 +48,19 @@ func TestOnlyReachableAddressesAreAnnounced(t *testing.T) {
 		}
 		if strings.Join(got, " ") != row.want {
 			t.Errorf("%s: got %v, want %s", row.listens, got, row.want)
+		}
+	}
+}
+
+// TestOrderOfListenersIsNoChange matters because each change starts the service again.
+func TestOrderOfListenersIsNoChange(t *testing.T) {
+	used, _ := chooseInterfaces(someInterfaces())
+	listens := addrs("/ip6/::/udp/1/quic-v1", "/ip4/0.0.0.0/udp/1/quic-v1", "/ip6/::/tcp/1", "/ip4/0.0.0.0/tcp/1")
+	want := "[/ip4/192.168.1.5/tcp/1 /ip4/192.168.1.5/udp/1/quic-v1 /ip6/fd00::5/tcp/1 /ip6/fd00::5/udp/1/quic-v1]"
+	for range listens {
+		listens = append(listens[1:], listens[0])
+		if got := fmt.Sprint(announced(listens, used)); got != want {
+			t.Errorf("%s: got %s, want %s", listens, got, want)
 		}
 	}
 }
