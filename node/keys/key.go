@@ -211,7 +211,8 @@ func decryptWith(text []byte, passphrase string) (Key, error) {
 		return Key{}, fmt.Errorf("%w: its age text is encrypted to a recipient, not with a passphrase", ErrNotKey)
 	}
 	if err != nil {
-		return Key{}, fmt.Errorf("%w: cannot decrypt its age text: %w", ErrNotKey, err)
+		reason, _, _ := strings.Cut(err.Error(), `"`) // age quotes a bad line, which may be the whole key
+		return Key{}, fmt.Errorf("%w: cannot decrypt its age text: %s", ErrNotKey, strings.TrimRight(reason, ": "))
 	}
 	return decodePlain(bytes.TrimSpace(secret))
 }
