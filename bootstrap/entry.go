@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"time"
+	"unicode"
 
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -121,6 +122,9 @@ func fromHostPort(text string) (string, error) {
 func checkAddr(addr ma.Multiaddr) error {
 	if len(addr) == 0 {
 		return errors.New("no address before /p2p")
+	}
+	if strings.ContainsFunc(addr.String(), unicode.IsSpace) {
+		return errors.New("a space in the address (put commas between several)")
 	}
 	switch first := addr[0]; first.Code() {
 	case ma.P_DNSADDR:
