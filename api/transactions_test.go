@@ -192,7 +192,7 @@ func TestReceiptOfAFinalBlockNeedsOnlyTheGenesis(t *testing.T) {
 	}}); err != nil {
 		t.Fatal(err)
 	}
-	// The finalizer has not seen the decision. A client that gets the event must still find it in the status.
+	// The finalizer has not processed the decision. The status must still show it to a client that gets the event.
 	if s, err := c.Status(t.Context()); err != nil || *s.Final != tip.Cursor() {
 		t.Errorf("want block %d final, got %+v, %v", tip.Height, s, err)
 	}

@@ -63,12 +63,13 @@ async function findings(block, text, signal) {
   const entries = [];
   for (const t of block.transactions) {
     if (signal.aborted) throw signal.reason;
-    const entry = canonical(t, 2);
+    const entry = canonical(t, 2); // its depth in the block
     entries.push(entry);
     await tree.add(await leafHash(utf8(entry)));
     if (tree.size % 100 === 0) await new Promise((done) => window.setTimeout(done)); // the page stays responsive
   }
   const root = await (tree.size === 0 ? merkleRoot([]) : tree.root());
+  // Reusing the entries avoids one long task that encodes all transactions again.
   const again = canonical({ ...block, transactions: [] })
     .replace('"transactions":[]', () => `"transactions":[${entries.join(",")}]`);
   return [
