@@ -111,6 +111,7 @@ func (v value) at(name string) string {
 type settings struct {
 	env    environment
 	table  []setting // for their names, defaults and help
+	listed []setting // the table in the order of the help
 	flags  map[string]*flagValue
 	config string // --config
 	memory uint64 // bytes that this process may use
@@ -119,6 +120,7 @@ type settings struct {
 func newSettings(env environment) *settings {
 	s := &settings{env: env, flags: map[string]*flagValue{}, memory: availableMemory()}
 	s.table = (&options{env: env}).settings()
+	s.listed = s.inHelpOrder()
 	for _, row := range s.table {
 		s.flags[row.name] = &flagValue{setting: row}
 	}
@@ -165,7 +167,7 @@ func (s *settings) inHelpOrder() []setting {
 // addFlags adds --config and the flags of the named settings, or of all.
 func (s *settings) addFlags(to *pflag.FlagSet, names ...string) {
 	to.SortFlags = false
-	for _, row := range s.inHelpOrder() {
+	for _, row := range s.listed {
 		if len(names) > 0 && !slices.Contains(names, row.name) || to.Lookup(row.name) != nil {
 			continue
 		}
