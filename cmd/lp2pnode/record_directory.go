@@ -167,7 +167,7 @@ func (d *directoryReport) summarize(path string, entries int) error {
 	unknown := entries - len(d.listed) - d.skipped - d.failed
 	d.line.note(fmt.Sprintf("%d recorded, %d pending, %d left out", d.recorded, d.pending, d.skipped+d.failed))
 	if reused := d.sentBefore(); reused > 0 && d.revoked.n == 0 {
-		d.line.note(fmt.Sprintf("Your key has sent %s before. To make new records, pass --again.", count(reused, "file")))
+		d.line.note(fmt.Sprintf("Your key has sent %s before. Pass --again only if you want every file recorded once more.", count(reused, "file")))
 	}
 	switch {
 	case d.resume != "" && unknown+d.pending+d.failed > 0:

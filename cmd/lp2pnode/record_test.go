@@ -42,7 +42,7 @@ func TestRecordSendsOnlyWhatItLists(t *testing.T) {
 	}{
 		{"key new --no-passphrase", exitSuccess, 0, "address"},
 		{"record DIR --embed", exitFailure, 2, `env": it is hidden.*a": it is too large.*32768.*link": it is a symbolic link.*0 recorded, 2 pending, 3 left out`},
-		{"record DIR --embed --hidden", exitFailure, 3, "3 pending, 2 left out.* sent 2 files before"},
+		{"record DIR --embed --hidden", exitFailure, 3, "3 pending, 2 left out.* sent 2 files before. Pass --again only if"},
 		{"record DIR", exitSuccess, 7, "4 pending, 1 left out"},
 		{"record DIR --json", exitSuccess, 7, `"state": "pending",\s+"reused": true`},
 		{"record DIR/b", exitSuccess, 7, "pass --again.*not recorded yet"},
