@@ -57,7 +57,7 @@ func (r *recorder) recordDirectory(ctx context.Context, path string) error {
 		return err
 	}
 	if len(entries) >= manyFiles && !r.embed {
-		r.progress("").note(fmt.Sprintf("This makes %s with public names. To make one record for all files, pass --receipt FILE.", count(len(entries), "record")))
+		r.progress("").note(fmt.Sprintf("Each of the %d files gets or keeps a record with a public name. To make one record for all files, pass --receipt FILE.", len(entries)))
 	}
 	r.once, r.planned = !r.again, len(entries)
 	report := &directoryReport{line: r.progress("reading"), listed: []recordedFile{}}

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -18,6 +19,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
@@ -167,4 +169,15 @@ func TestWaitSaysOnceThatTheNodeIsAway(t *testing.T) {
 	if w.warn(t.Context()); strings.Count(out.String(), "to come back") != 1 {
 		t.Errorf("got %q", &out)
 	}
+}
+
+// TestRepeatedLargeDirectoryPromisesNoNewRecords matters because the hint comes before the node is asked.
+func TestRepeatedLargeDirectoryPromisesNoNewRecords(t *testing.T) {
+	d := newDesk(t, func(*node.Config) {})
+	for i := range manyFiles {
+		write(t, filepath.Join(d.dir, strconv.Itoa(i)), "content")
+	}
+	const hint = `^Each of the 1000 files gets or keeps a record with a public name\. .*--receipt FILE.*1000 pending`
+	d.want("record @", exitSuccess, hint)
+	d.want("record @", exitSuccess, hint+".*sent 1000 files before")
 }
