@@ -192,7 +192,7 @@ func TestReceiptOfAFinalBlockNeedsOnlyTheGenesis(t *testing.T) {
 	}}); err != nil {
 		t.Fatal(err)
 	}
-	// The finalizer has not processed the decision. The status must still show it to a client that gets the event.
+	// The status must report the block as final before the finalizer reads the certificate.
 	if s, err := c.Status(t.Context()); err != nil || *s.Final != tip.Cursor() {
 		t.Errorf("want block %d final, got %+v, %v", tip.Height, s, err)
 	}
