@@ -6,11 +6,8 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
-	people "github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
-	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 )
 
@@ -76,63 +73,4 @@ func (h *handlers) noReceipt(id chain.Hash) error {
 		return newProblem(http.StatusNotFound, "transaction %s is %s: %s", id, s.State, s.Detail)
 	}
 	return newProblem(http.StatusNotFound, "transaction %s is not on the best chain", id)
-}
-
-type verifyInput struct {
-	From     string   `query:"from" doc:"address that must have signed the record, or organisation that must have written it"`
-	Trust    string   `query:"trust" doc:"hash of a block to which the receipt must lead; it replaces this node's chain"`
-	Recovery []string `query:"recovery" doc:"hashes of the recoveries of validators that you trust, with commas between them"`
-	Body     canonicalJSON[chain.Receipt]
-}
-
-func (in *verifyInput) options() (o record.Options, err error) {
-	if in.Trust != "" {
-		hash, err := people.Hash(in.Trust)
-		if err != nil {
-			return o, fmt.Errorf("query.trust: %w", err)
-		}
-		o.Trust = &hash
-	}
-	for _, text := range in.Recovery {
-		hash, err := people.Hash(text)
-		if err != nil {
-			return o, fmt.Errorf("query.recovery: %w", err)
-		}
-		o.Recoveries = append(o.Recoveries, hash)
-	}
-	return o, nil
-}
-
-// verifyReceipt returns the verdict for somebody who trusts this node. A receipt whose parts do
-// not fit together is an error.
-func (h *handlers) verifyReceipt(_ context.Context, in *verifyInput) (*output[client.ReceiptCheck], error) {
-	o, err := in.options()
-	if err != nil {
-		return nil, newProblem(http.StatusUnprocessableEntity, "%v", err)
-	}
-	if o.From, o.Organisation, err = h.issuer(in.From); err != nil {
-		return nil, err
-	}
-	r, err := record.ParseReceipt(in.Body)
-	if err != nil {
-		return nil, err
-	}
-	o.Node = &record.Node{Name: "this node", Genesis: h.node.Rules(), Final: h.isFinal(r.Tip.Height)}
-	if o.Node.Block, err = h.node.Ledger().Store().HashAt(r.Tip.Height); err != nil && !errors.Is(err, store.ErrNotFound) {
-		return nil, err
-	}
-	if o.Standing, err = h.standingOf(chain.NewTransaction(r.Transaction).ID()); err != nil {
-		return nil, err
-	}
-	v := record.Verify(in.Body, o)
-	check := withDeprecatedCheck(client.ReceiptCheck{
-		Transaction: v.Receipt.Transaction.ID(),
-		Location:    client.Location{Height: r.Header.Height, Index: r.TxIndex, Block: r.Header.Hash},
-		Tip:         r.Tip.Cursor(),
-		Proved:      v.Result == record.Valid,
-		Detail:      v.String(),
-	}, o.Node.Block == r.Tip.Hash)
-	check.Result, check.Basis, check.Final, check.Date = string(v.Result), v.Basis, v.Final, v.Date
-	check.Status, check.Notice, check.Organisation = v.Status, v.Notice, v.Organisation
-	return ok(check), nil
 }

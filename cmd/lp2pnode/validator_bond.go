@@ -1,0 +1,64 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/keys"
+)
+
+func newValidatorBond(c *cli) *cobra.Command {
+	return c.withBondOrder(&cobra.Command{
+		Use:     "bond UNITS",
+		Short:   "Add units to your bond, on a chain with stake.",
+		Long:    "Add units to your bond, on a chain with stake. From the next epoch on, they are your voting power.",
+		Example: "  lp2pnode validator bond 1000",
+	}, func(units uint64) chain.Transaction { return chain.Transaction{Amount: units} })
+}
+
+func newValidatorUnbond(c *cli) *cobra.Command {
+	return c.withBondOrder(&cobra.Command{
+		Use:     "unbond UNITS",
+		Short:   "Take units out of your bond, on a chain with stake.",
+		Long:    "Take units out of your bond, on a chain with stake. They are paid out after the chain's unbonding_blocks.",
+		Example: "  lp2pnode validator unbond 1000",
+	}, func(units uint64) chain.Transaction { return chain.Transaction{Data: chain.UnbondOrder(units)} })
+}
+
+// withBondOrder makes a command send the order for its argument UNITS.
+func (c *cli) withBondOrder(cmd *cobra.Command, order func(units uint64) chain.Transaction) *cobra.Command {
+	return c.withOrder(cmd, func(ctx context.Context, s *sender, arg string) error {
+		units, err := parseUnits(arg)
+		if err != nil {
+			return usagef("UNITS: %w", err)
+		} else if units == 0 {
+			return usagef("UNITS: want at least 1 unit")
+		}
+		t := order(units)
+		t.To = chain.RegisterAddress
+		return show(c, printSent)(s.send(ctx, t))
+	})
+}
+
+// nodeKey returns the key of the node, which runs on this machine.
+func nodeKey(ctx context.Context, node *client.Client) (keys.Key, error) {
+	status, err := localStatus(ctx, node)
+	if err != nil {
+		return keys.Key{}, err
+	}
+	if status.DataDir == "" {
+		return keys.Key{}, fmt.Errorf("the node at %s runs on another machine or in memory: run the command on its machine, or pass --key", node.URL())
+	}
+	raw, err := os.ReadFile(filepath.Join(status.DataDir, "node.key"))
+	if err != nil {
+		return keys.Key{}, fmt.Errorf("read the key of the node at %s: %w (run the command as the node's user)", node.URL(), err)
+	}
+	return keys.Decode(raw, keys.Passphrase{})
+}
