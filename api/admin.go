@@ -112,7 +112,7 @@ func (h adminHandlers) members(context.Context, *struct{}) (*output[client.Membe
 	}
 	power := state.Power()
 	nominees := convert(slices.Sorted(maps.Keys(power)), func(id chain.Address) client.Nominee {
-		return client.Nominee{ID: id, Power: power[id], Needed: state.Validators.Total()*2/3 + 1}
+		return client.Nominee{ID: id, Power: power[id], Needed: chain.Quorum(state.Validators.Total())}
 	})
 	return ok(client.Members{Owner: doc.Owner, Version: doc.Version, Members: doc.Members, Nominees: nominees}), nil
 }

@@ -386,7 +386,7 @@ func (o *Overlay) endBlock() error {
 	if err := o.payUnbonding(a); err != nil || !epoch {
 		return err
 	}
-	if next := o.register.elect(p.MinBond); len(next) > 0 && !maps.Equal(next, o.register.Validators) {
+	if next := o.register.Elect(p.MinBond); len(next) > 0 && !maps.Equal(next, o.register.Validators) {
 		o.register.Validators = next
 		if a, err = o.get(RegisterAddress); err == nil {
 			o.changeRegister(a, a)
@@ -417,8 +417,9 @@ func (o *Overlay) payUnbonding(account Account) error {
 	return nil
 }
 
-// elect returns the validators of the next epoch: the largest bonds.
-func (r *Register) elect(minBond uint64) Validators {
+// Elect returns the validators of the next epoch on a chain with stake: the largest bonds. If no
+// bond has minBond, it returns none, and the present validators stay.
+func (r *Register) Elect(minBond uint64) Validators {
 	var most []Address
 	for a, units := range r.Bonds {
 		if units >= minBond {

@@ -54,7 +54,10 @@ func (v Validators) Total() (sum uint64) {
 }
 
 // HasQuorum reports whether a power is more than two thirds of the total.
-func (v Validators) HasQuorum(power uint64) bool { return 3*power > 2*v.Total() }
+func (v Validators) HasQuorum(power uint64) bool { return power >= Quorum(v.Total()) }
+
+// Quorum returns the least power that is more than two thirds of a total.
+func Quorum(total uint64) uint64 { return 2*total/3 + 1 }
 
 // MaxVoteBytes limits a canonical vote (protocol §12.7).
 const MaxVoteBytes = 1024

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"slices"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -10,36 +9,49 @@ import (
 const (
 	// voteSpread is how far apart the votes of one decision usually arrive.
 	voteSpread = time.Second
-	// silentAfter is how far a connected validator may fall behind the votes of the others.
-	silentAfter = time.Minute
+	// missingAfter is how far a connected validator may fall behind the votes of the others. Nodes
+	// of the first releases do not set Validator.Missing then.
+	missingAfter = time.Minute
 )
 
-// QuorumAfter estimates the voting power that would be online after a ballot, and returns the power
-// that a final block would need. peers are those of the same node. A validator is online if it
-// took part in the newest votes, or if it is connected and has not fallen silent.
+// QuorumAfter is QuorumOf for the validators after a ballot.
 func (v *Validators) QuorumAfter(b chain.Ballot, peers []Peer) (online, needed uint64) {
+	next := chain.Validators{}
+	for _, one := range v.Validators {
+		next[one.Address] = one.Power
+	}
+	next[b.Validator] = b.Power
+	return v.QuorumOf(next, peers)
+}
+
+// QuorumOf estimates how much voting power would be online if next were the validators, and returns
+// the power that a final block would need. peers are those of the same node. A validator is online
+// if it is not missing, and if it is connected or took part in the newest votes.
+func (v *Validators) QuorumOf(next chain.Validators, peers []Peer) (online, needed uint64) {
+	isOnline := map[chain.Address]bool{}
+	for _, p := range peers {
+		isOnline[chain.Address(p.ID)] = p.State == PeerConnected
+	}
 	var newest time.Time
 	for _, one := range v.Validators {
 		if one.LastVote.After(newest) {
 			newest = one.LastVote
 		}
 	}
-	all := v.Validators
-	if !slices.ContainsFunc(all, func(one Validator) bool { return one.Address == b.Validator }) {
-		connected := slices.ContainsFunc(peers, func(p Peer) bool { return p.ID == string(b.Validator) && p.State == PeerConnected })
-		all = append(slices.Clone(all), Validator{Address: b.Validator, Connected: connected})
+	for _, one := range v.Validators {
+		isOnline[one.Address] = one.isOnline(newest)
 	}
-	var total uint64
-	for _, one := range all {
-		if one.Address == b.Validator {
-			one.Power = b.Power
-		}
-		total += one.Power
-		behind := newest.Sub(one.LastVote)
-		votes := behind <= voteSpread && time.Since(newest) < silentAfter
-		if votes || one.Connected && (behind <= silentAfter || one.LastVote.IsZero()) {
-			online += one.Power
+	for address, power := range next {
+		if isOnline[address] {
+			online += power
 		}
 	}
-	return online, total*2/3 + 1
+	return online, chain.Quorum(next.Total())
+}
+
+// isOnline reports whether there is a sign that a validator works. newest is the last vote of any.
+func (v Validator) isOnline(newest time.Time) bool {
+	behind := newest.Sub(v.LastVote)
+	votes := behind <= voteSpread && time.Since(newest) < missingAfter
+	return v.Missing == "" && (votes || v.Connected && (behind <= missingAfter || v.LastVote.IsZero()))
 }

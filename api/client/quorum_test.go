@@ -29,3 +29,13 @@ func TestQuorumAfterABallot(t *testing.T) {
 		}
 	})
 }
+
+func TestMissingValidatorIsNotOnline(t *testing.T) {
+	v := &Validators{Validators: []Validator{
+		{Address: "own", Power: 1, Connected: true, LastVote: time.Now()},
+		{Address: "connected", Power: 1, Connected: true, Missing: "it has not voted for 5m0s, and others have"},
+	}}
+	if online, needed := v.QuorumAfter(chain.Ballot{Validator: "own", Power: 2}, nil); online != 2 || needed != 3 {
+		t.Errorf("got %d online and %d needed, want 2 and 3", online, needed)
+	}
+}

@@ -28,7 +28,7 @@ func TestPeersShowsDisconnectReasons(t *testing.T) {
 			{ID: "12D3KooWC", State: client.PeerDisconnected, Since: now.Add(-72 * time.Hour), Agent: "evil\x1b[2J", Reason: "connection lost", Detail: "stream reset"},
 			{ID: "12D3KooWD", State: client.PeerConnected, Since: now, PausedUntil: now.Add(30 * time.Second), PauseReason: "too slow"},
 			{ID: "12D3KooWE", State: client.PeerBanned, Since: now.Add(-time.Minute), Reason: "banned", Detail: "bad block: rule work", BannedUntil: now.Add(59 * time.Minute)},
-			{ID: "12D3KooWF", State: client.PeerConnected, Since: now, Events: []client.PeerEvent{{Event: "paused", Reason: "stalled", At: now.Add(-5 * time.Minute)}}},
+			{ID: "12D3KooWF", State: client.PeerConnected, Since: now, Events: []client.PeerEvent{{Event: "paused", Reason: "stalled", At: now.Add(-5 * time.Minute), Missing: "it has not voted"}}},
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -55,9 +55,9 @@ func TestSilentValidatorIsShown(t *testing.T) {
 		add, remove := chain.Ballot{Validator: "E", Power: 1}, chain.Ballot{Validator: "C"}
 		v := &client.Validators{Final: chain.Cursor{Height: 7}, Decision: 8, Validators: []client.Validator{
 			{Address: "A", Power: 1, Own: true, Connected: true, Name: "north", LastVote: now},
-			{Address: "B", Power: 1, Connected: true, Name: "east", LastVote: now.Add(-silentAfter)},
-			{Address: "C", Power: 1, Name: "south", LastVote: now.Add(-5 * time.Minute)},
-			{Address: "D", Power: 1, Contradict: true},
+			{Address: "B", Power: 1, Connected: true, Name: "east", LastVote: now.Add(-time.Minute)},
+			{Address: "C", Power: 1, Name: "south", LastVote: now.Add(-5 * time.Minute), Missing: "it has not voted"},
+			{Address: "D", Power: 1, Missing: "it disconnected", Contradict: true},
 		}, Proposals: []client.Proposal{{Voter: "A", Ballot: add}, {Voter: "B", Ballot: remove}, {Voter: "D", Ballot: add}}}
 		var b strings.Builder
 		if err := printTo(&b, printValidators, v); err != nil {
@@ -66,8 +66,8 @@ func TestSilentValidatorIsShown(t *testing.T) {
 		want := `VALIDATOR  NAME   POWER   CONNECTED  LAST VOTE  NOTE
 A          north  1 of 4  this node  0s ago
 B          east   1 of 4  yes        1m0s ago
-C          south  1 of 4  no         5m0s ago   SILENT, while others vote
-D          -      1 of 4  no         none seen  SILENT, while others vote, contradicts itself
+C          south  1 of 4  no         5m0s ago   MISSING: it has not voted
+D          -      1 of 4  no         none seen  MISSING: it disconnected, contradicts itself
 
 Block 7 is final. Decision 8 is under way.
 Proposal to add E: 2 of 3 needed votes, from north, D.

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -52,18 +51,9 @@ func newValidatorList(c *cli) *cobra.Command {
 	})
 }
 
-// silentAfter is how much older than the newest vote the last vote of a validator may be. All vote on
-// every block that becomes final.
-const silentAfter = time.Minute
-
 func printValidators(out *printer, v *client.Validators) {
 	out.row("VALIDATOR", "NAME", "POWER", "CONNECTED", "LAST VOTE", "NOTE")
-	total, newest := v.Total(), time.Time{}
-	for _, one := range v.Validators {
-		if one.LastVote.After(newest) {
-			newest = one.LastVote
-		}
-	}
+	total := v.Total()
 	for _, one := range v.Validators {
 		connected, voted := "no", "none seen"
 		switch {
@@ -76,10 +66,7 @@ func printValidators(out *printer, v *client.Validators) {
 			voted = ago(one.LastVote)
 		}
 		var notes []string
-		justStarted := one.LastVote.IsZero() && one.Connected && one.Missing == "" && time.Since(newest) < silentAfter
-		if !newest.IsZero() && newest.Sub(one.LastVote) > silentAfter && !justStarted {
-			notes = append(notes, "SILENT, while others vote")
-		} else if one.Missing != "" {
+		if one.Missing != "" {
 			notes = append(notes, "MISSING: "+one.Missing)
 		}
 		if one.Contradict {
