@@ -99,6 +99,7 @@ type Problem struct {
 	Rule   string `json:"rule,omitempty" doc:"the rule of the protocol that was broken"`
 	Want   string `json:"want,omitempty" doc:"what the rule requires"`
 	Got    string `json:"got,omitempty" doc:"what was found instead"`
+	Code   string `json:"code,omitempty" doc:"names the problem for programs, such as not_final; absent if the status says all"`
 
 	RetryAfter int `json:"retry_after,omitempty" doc:"set if the node is overloaded: seconds to wait before you try again, as in the header Retry-After"`
 }

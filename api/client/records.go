@@ -32,6 +32,8 @@ type RecordPage struct {
 	Next    string        `json:"next,omitempty" doc:"send it as after to get the next page; absent on the last one. A page with next may be short or empty."`
 	Height  uint64        `json:"height" doc:"of the node's tip, up to which the answer holds"`
 	Behind  string        `json:"behind,omitempty" doc:"why the node may lack the latest records"`
+
+	BehindCode string `json:"behind_code,omitempty" doc:"the same for programs: writes_paused, catching_up, awaits_trust, conflict, no_peers or no_quorum"`
 }
 
 // RecordEntry is a record of the best chain.
