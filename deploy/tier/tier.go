@@ -20,7 +20,8 @@ const (
 	Memory     = "memory"     // limit memory by a cgroup
 	Containers = "containers" // need Docker
 	Monitoring = "monitoring" // need Prometheus tools
-	Long       = "long"       // proofs at full size; only in `.ci/run long`
+	Long       = "long"       // take up to a minute or two; only in `.ci/run long` and `.ci/run release`
+	Release    = "release"    // proofs at full size, with all seeds; only in `.ci/run release`
 )
 
 // Asked reports whether LP2P_TEST names the tier.
@@ -35,4 +36,16 @@ func Need(t testing.TB, name string) {
 	if !Asked(name) {
 		t.Skipf("set LP2P_TEST=%s to run it", name)
 	}
+}
+
+// Size returns the size of a test, such as its number of seeds, for the largest
+// tier that LP2P_TEST names.
+func Size[T any](usual, long, release T) T {
+	switch {
+	case Asked(Release):
+		return release
+	case Asked(Long):
+		return long
+	}
+	return usual
 }
