@@ -18,7 +18,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
-	"github.com/lp2pnode/lp2pnode/node/newfile"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 )
 
 const (
@@ -266,7 +266,7 @@ func openBook(disk vfs.FS, path string, log *slog.Logger) *peerBook {
 }
 
 func readFile(disk vfs.FS, path string) ([]byte, error) {
-	f, err := newfile.OpenRegular(disk, path)
+	f, err := datadir.OpenRegular(disk, path)
 	if err != nil {
 		return nil, err
 	}
@@ -340,5 +340,5 @@ func (b *peerBook) write() error {
 	if err != nil {
 		return err
 	}
-	return newfile.Replace(b.fs, b.path, append(data, '\n'))
+	return datadir.Replace(b.fs, b.path, append(data, '\n'))
 }

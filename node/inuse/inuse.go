@@ -2,51 +2,10 @@
 // backup program or virus scanner that reads a file keeps others from writing, renaming or removing it.
 package inuse
 
-import (
-	"errors"
-	"fmt"
-	"os"
-	"runtime"
-	"syscall"
-	"time"
-)
-
-// limit is longer than a scan of a file, and shorter than the time that a node has to stop.
-const limit = 3 * time.Second
-
-// The error numbers of Windows.
-const (
-	accessDenied     = 5
-	sharingViolation = 32
-	lockViolation    = 33
-	userMappedFile   = 1224
-)
-
-var errStillOpen = errors.New("another program has it open: close that program, or try again later")
+import "github.com/lp2pnode/lp2pnode/internal/safefile"
 
 // Is reports whether an operation failed because another program has the file open.
-func Is(err error) bool {
-	number, _ := errors.AsType[syscall.Errno](err)
-	if runtime.GOOS != "windows" {
-		return number == syscall.EBUSY
-	}
-	if number == accessDenied { // a rename gets it if the target, or a file in the directory, is open
-		return errors.As(err, new(*os.LinkError))
-	}
-	return number == sharingViolation || number == lockViolation || number == userMappedFile
-}
+func Is(err error) bool { return safefile.InUse(err) }
 
 // Retry calls op until the file is not in use, for a few seconds at most. It returns the last error.
-func Retry(op func() error) error {
-	began := time.Now()
-	for pause := time.Millisecond; ; pause = min(2*pause, 100*time.Millisecond) {
-		err := op()
-		switch {
-		case !Is(err) || errors.Is(err, errStillOpen):
-			return err
-		case time.Since(began) >= limit:
-			return fmt.Errorf("%w (%w)", err, errStillOpen)
-		}
-		time.Sleep(pause)
-	}
-}
+func Retry(op func() error) error { return safefile.Retry(op) }

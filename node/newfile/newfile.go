@@ -4,105 +4,55 @@
 package newfile
 
 import (
-	"cmp"
-	"crypto/rand"
-	"errors"
-	"fmt"
 	"io"
 	"io/fs"
-	"os"
-	"path/filepath"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/lp2pnode/lp2pnode/node/inuse"
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 )
 
 // ErrExists means that the name of the new file is taken.
-var ErrExists = errors.New("exists")
+var ErrExists = safefile.ErrExists
 
 // Check returns an error if the file exists, or if its directory does not.
-func Check(path string) error {
-	if _, err := os.Lstat(path); err == nil {
-		return fmt.Errorf("%s %w: choose another name, or remove the file", path, ErrExists)
-	}
-	_, err := os.Stat(filepath.Dir(path))
-	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("cannot write %s: create the directory %s first", path, filepath.Dir(path))
-	}
-	return err
-}
+func Check(path string) error { return safefile.Check(path) }
 
 // Write writes a new file. If perm is for the owner alone, it refuses disks without permissions.
 func Write(path string, content []byte, perm fs.FileMode) error {
-	return WriteFunc(path, perm, writeAll(content))
+	return safefile.Write(path, content, perm)
 }
 
 // WriteEncrypted writes a new file that only its owner may read, or everybody on a disk without
 // permissions, such as a USB stick.
-func WriteEncrypted(path string, content []byte) error {
-	return create(path, 0o600, false, writeAll(content))
-}
+func WriteEncrypted(path string, content []byte) error { return safefile.WriteEncrypted(path, content) }
 
 // WriteFunc is Write with the content that write produces.
 func WriteFunc(path string, perm fs.FileMode, write func(io.Writer) error) error {
-	return create(path, perm, perm&0o077 == 0, write)
+	return safefile.WriteFunc(path, perm, write)
 }
 
-func writeAll(content []byte) func(io.Writer) error {
-	return func(w io.Writer) error {
-		_, err := w.Write(content)
-		return err
-	}
+// SyncDir writes the names in a directory to the disk, if the file system and the user's rights allow that.
+func SyncDir(path string) error { return safefile.SyncDir(path) }
+
+// SyncDirOn syncs a data directory on any file system. It fails if that is impossible.
+func SyncDirOn(fs vfs.FS, dir string) error { return datadir.SyncDir(fs, dir) }
+
+// OpenRegular opens a file for reading. It returns an error for a named pipe or a
+// device, since opening or reading one may block for ever.
+func OpenRegular(fs vfs.FS, path string) (f vfs.File, err error) {
+	return datadir.OpenRegular(fs, path)
 }
 
-func create(path string, perm fs.FileMode, secret bool, write func(io.Writer) error) error {
-	if err := Check(path); err != nil {
-		return err
-	}
-	partial := path + ".partial-" + rand.Text()[:8]
-	f, err := os.OpenFile(partial, os.O_CREATE|os.O_EXCL|os.O_WRONLY, perm)
-	if err != nil {
-		return err
-	}
-	defer remove(partial)
-	if secret {
-		// FAT and exFAT have neither permissions nor links. They must not get the secret even for a moment.
-		probe := partial + "-link"
-		if err := os.Link(partial, probe); err != nil {
-			_ = f.Close() // it is empty
-			return fmt.Errorf("cannot write the secret %s safely: %w (choose another disk)", path, errors.Unwrap(err))
-		}
-		defer remove(probe)
-	}
-	if err := errors.Join(inheritOwner(partial), write(f), f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if os.Link(partial, path) != nil { // a link never replaces a file
-		if err := renameToNew(partial, path); err != nil {
-			return err
-		}
-	}
-	return SyncDir(filepath.Dir(path))
-}
+// MakeDir makes a directory and its parents, and syncs them. Only their owner may use them.
+func MakeDir(fs vfs.FS, dir string) error { return datadir.MakeDir(fs, dir) }
 
-// renameToNew first takes the name with an empty file, so that it replaces no file of another process.
-func renameToNew(from, to string) error {
-	f, err := os.OpenFile(to, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
-	if err != nil {
-		return cmp.Or(Check(to), err)
-	}
-	if err = f.Close(); err == nil {
-		err = inuse.Retry(func() error { return os.Rename(from, to) })
-	}
-	if err != nil {
-		remove(to)
-	}
-	return err
-}
+// Replace replaces a file atomically and syncs it. Only its owner may read it. If another program
+// keeps the file open, it stays as it was, and inuse.Is reports that.
+func Replace(fs vfs.FS, path string, content []byte) error { return datadir.Replace(fs, path, content) }
 
-// remove removes a temporary file if it can.
-func remove(path string) { _ = inuse.Retry(func() error { return os.Remove(path) }) }
-
-// SyncDir writes the names in a directory to the disk.
-func SyncDir(path string) error { return SyncDirOn(vfs.Default, path) }
+// KeepOwner returns a file system on which everything that root creates gets the owner of its
+// directory, so that a service can still use its data after maintenance. For other users, and
+// for any file system but vfs.Default, it returns fs.
+func KeepOwner(fs vfs.FS) vfs.FS { return datadir.KeepOwner(fs) }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
 // Sender gets the batches into the chain. A *client.Sender is one. Give that a Dir, so that a batch
@@ -54,7 +55,9 @@ type Result struct {
 
 var (
 	// ErrExists means that the receipt file exists, and is not that of this directory, log, key and chain.
-	ErrExists = errors.New("exists")
+	ErrExists = safefile.ErrExists
+	// ErrBusy means that another program is writing the receipt file.
+	ErrBusy = safefile.ErrBusy
 	// ErrEmpty means that a directory has no file to record.
 	ErrEmpty = errors.New("has no files to record")
 	// ErrIncomplete means that an archive is recorded without some files, which could not be read.
@@ -140,7 +143,7 @@ func (t *tree) readable(ctx context.Context) iter.Seq[record.Entry] {
 // compareAgain returns an error that matches ErrExists unless an archive has the files of a directory.
 func compareAgain(ctx context.Context, f *file, files *tree) error {
 	if f.Receipt == nil && len(f.waiting) == 0 {
-		return fmt.Errorf("%s is cut off before its batch: get a whole copy, or choose another name", f.path)
+		return fmt.Errorf("%s is cut off before its batch: get a whole copy, or choose another name", f.Path)
 	}
 	r, err := record.NewBatchReader(f.reader(ctx))
 	if err != nil {
@@ -163,7 +166,7 @@ func compareAgain(ctx context.Context, f *file, files *tree) error {
 	if err = errors.Join(ctx.Err(), err); err != nil || first == "" {
 		return err
 	}
-	return existsf(f.path, "records %s as it was before %q changed: to record it as it is, choose another name", files.root.Name(), first)
+	return existsf(f.Path, "records %s as it was before %q changed: to record it as it is, choose another name", files.root.Name(), first)
 }
 
 // proveArchive gets the receipt. If the file has one, the node must confirm its block.

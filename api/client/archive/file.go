@@ -15,11 +15,12 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
 // file is a receipt file that this process has locked, and appends to.
 type file struct {
-	*locked
+	*safefile.Locked
 	waiting []record.Batch // sealed, and neither proved nor on their way; only for the caller's goroutine
 	salts   *bufio.Reader
 
@@ -28,56 +29,46 @@ type file struct {
 	to     *record.BatchWriter // nil after close; guarded by mu
 }
 
-func newFile(l *locked) *file {
-	return &file{locked: l, salts: bufio.NewReaderSize(rand.Reader, 16<<10)}
+func newFile(l *safefile.Locked) *file {
+	return &file{Locked: l, salts: bufio.NewReaderSize(rand.Reader, 16<<10)}
 }
-
-// Write appends. The descriptor is not kept in the BatchWriter, because publish may change it.
-func (f *file) Write(p []byte) (int, error) { return f.f.Write(p) }
 
 // createFile makes a receipt file, which gets its name only with all that fill has added.
 func createFile(path string, format record.Format, from chain.Address, fill func(*file) error) (*file, error) {
-	l, err := lockPartial(path, 0o666)
+	l, err := safefile.LockPartial(path, 0o666)
 	if err != nil {
 		return nil, err
 	}
 	f := newFile(l)
 	f.to = record.NewBatchWriter(f, format, from)
-	if err = checkFree(path); err == nil {
+	if err = safefile.Check(path); err == nil {
 		err = fill(f)
 	}
 	if err == nil {
 		err = f.flush()
 	}
 	if err == nil {
-		err = checkFree(path)
+		err = safefile.Check(path)
 	}
 	if err == nil {
-		err = l.publish(path)
+		err = l.Publish(path)
 	}
 	if err != nil {
-		l.discard()
+		l.Discard()
 		return nil, err
 	}
 	return f, nil
 }
 
-func checkFree(path string) error {
-	if _, err := os.Lstat(path); err == nil {
-		return fmt.Errorf("%s %w: choose another name, or remove the file", path, ErrExists)
-	}
-	return nil
-}
-
 // openFile continues a receipt file. It gives each leaf to visit, unless that is nil.
 func openFile(ctx context.Context, path string, format record.Format, from chain.Address, visit func(*record.Leaf) error) (*file, error) {
-	l, err := lockExisting(path)
+	l, err := safefile.LockExisting(path)
 	if err != nil {
 		return nil, err
 	}
 	f := newFile(l)
 	if err := f.load(ctx, format, from, visit); err != nil {
-		_ = l.f.Close() // nothing is buffered
+		_ = l.Close() // nothing is buffered
 		return nil, err
 	}
 	return f, nil
@@ -87,11 +78,11 @@ func (f *file) load(ctx context.Context, format record.Format, from chain.Addres
 	r, err := record.NewBatchReader(f.reader(ctx))
 	switch {
 	case errors.As(err, new(*record.DamageError)), err == nil && r.Format() != format:
-		return existsf(f.path, "line 1 does not have the format %s: choose another name", format)
+		return existsf(f.Path, "line 1 does not have the format %s: choose another name", format)
 	case err != nil:
 		return err
 	case r.From() != from:
-		return existsf(f.path, "belongs to the key %s: sign with that key, or choose another name", r.From())
+		return existsf(f.Path, "belongs to the key %s: sign with that key, or choose another name", r.From())
 	}
 	for err == nil {
 		var l *record.Leaf
@@ -105,7 +96,7 @@ func (f *file) load(ctx context.Context, format record.Format, from chain.Addres
 	f.to, f.waiting, f.Receipt = r.Continue(f), r.Waiting(), r.Receipt()
 	switch {
 	case damaged && (!damage.Cut || format == record.Archive && f.to.Open() > 0):
-		return fmt.Errorf("%s is damaged in %w; use another copy, or choose another name", f.path, err)
+		return fmt.Errorf("%s is damaged in %w; use another copy, or choose another name", f.Path, err)
 	case !damaged && !errors.Is(err, io.EOF):
 		return err
 	}
@@ -116,28 +107,28 @@ func (f *file) load(ctx context.Context, format record.Format, from chain.Addres
 // may have written a batch that is not on the disk yet.
 func (f *file) prepareEnd(ctx context.Context, cut bool) error {
 	var start [2]byte
-	if _, err := f.f.ReadAt(start[:], 0); err != nil {
+	if _, err := f.ReadAt(start[:], 0); err != nil {
 		return err
 	}
 	if isUTF16 := start[0] >= 0xfe || start[0] == 0 || start[1] == 0; isUTF16 {
-		if err := f.rewrite(func(to io.Writer) error {
+		if err := f.Rewrite(func(to io.Writer) error {
 			_, err := io.Copy(to, input.NewReader(f.reader(ctx)))
 			return err
 		}); err != nil {
 			return err
 		}
 	}
-	whole, size, err := wholeLines(f.f)
+	whole, size, err := wholeLines(f.File)
 	if err == nil && cut {
-		err = os.Truncate(f.path, whole) // Windows cannot truncate through a descriptor that appends
+		err = f.Shorten(whole)
 	}
 	if err == nil && !cut && whole < size {
-		_, err = f.f.WriteString("\n")
+		_, err = f.WriteString("\n")
 	}
 	if err != nil {
 		return err
 	}
-	return f.f.Sync()
+	return f.Sync()
 }
 
 // wholeLines returns the size of a file up to its last line end, and its size.
@@ -175,8 +166,10 @@ func lineEndOf(f *os.File) []byte {
 }
 
 // reader reads the file from its start, until ctx ends.
-func (l *locked) reader(ctx context.Context) io.Reader {
-	return untilDone(ctx, io.NewSectionReader(l.f, 0, math.MaxInt64))
+func (f *file) reader(ctx context.Context) io.Reader { return fromStart(ctx, f) }
+
+func fromStart(ctx context.Context, f io.ReaderAt) io.Reader {
+	return untilDone(ctx, io.NewSectionReader(f, 0, math.MaxInt64))
 }
 
 type readerFunc func([]byte) (int, error)
@@ -208,7 +201,7 @@ func (f *file) checkChain(rules *chain.Rules) error {
 	if f.Receipt == nil || rules.VerifyTransactions([]*chain.Transaction{chain.NewTransaction(f.Receipt.Transaction)}) == nil {
 		return nil
 	}
-	return existsf(f.path, "is not signed for chain %s: use a node of its chain, or choose another name", rules.Params.ChainID)
+	return existsf(f.Path, "is not signed for chain %s: use a node of its chain, or choose another name", rules.Params.ChainID)
 }
 
 // write runs a function that uses f.to, unless the file is closed.
@@ -262,7 +255,7 @@ func (f *file) sync() error {
 	if err := f.flush(); err != nil {
 		return err
 	}
-	return f.f.Sync()
+	return f.Sync()
 }
 
 func (f *file) result() *Result {
@@ -277,9 +270,9 @@ func (f *file) close() error {
 		to := f.to
 		f.to = nil
 		if err := to.Flush(); err != nil {
-			_ = f.f.Close() // the first error says more
+			_ = f.Close() // the first error says more
 			return err
 		}
-		return errors.Join(f.f.Sync(), f.f.Close())
+		return errors.Join(f.Sync(), f.Close())
 	})
 }

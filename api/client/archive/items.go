@@ -14,6 +14,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
 // ErrNoItem means that a receipt file does not have an item.
@@ -22,13 +23,13 @@ var ErrNoItem = errors.New("has no item")
 // Extract returns the proof of one item, which shows no other. The item is the path of a file below
 // the recorded directory, or the number of a line of a log.
 func Extract(ctx context.Context, receiptFile, item string) ([]byte, error) {
-	f, err := os.Open(receiptFile)
+	f, err := safefile.RetryOpen(func() (*os.File, error) { return os.Open(receiptFile) })
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
 	var proof []byte
-	err = withItems(ctx, &locked{f, receiptFile}, []string{item}, func(r *record.BatchReader, numbers []uint64) (err error) {
+	err = withItems(ctx, f, []string{item}, func(r *record.BatchReader, numbers []uint64) (err error) {
 		proof, err = r.Extract(numbers[0])
 		return err
 	})
@@ -38,19 +39,19 @@ func Extract(ctx context.Context, receiptFile, item string) ([]byte, error) {
 // Erase leaves only the salted hashes of some items in a receipt file. The other items still verify.
 // It changes the file completely or not at all. Items are named as for Extract.
 func Erase(ctx context.Context, receiptFile string, items ...string) error {
-	l, err := lockExisting(receiptFile)
+	l, err := safefile.LockExisting(receiptFile)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = l.f.Close() }() // rewrite has synced it
-	return withItems(ctx, l, items, func(r *record.BatchReader, numbers []uint64) error {
-		return l.rewrite(func(to io.Writer) error { return r.Erase(to, numbers...) })
+	defer func() { _ = l.Close() }() // Rewrite has synced it
+	return withItems(ctx, l.File, items, func(r *record.BatchReader, numbers []uint64) error {
+		return l.Rewrite(func(to io.Writer) error { return r.Erase(to, numbers...) })
 	})
 }
 
 // withItems finds items, and calls do with their numbers and a reader at the start of the file.
-func withItems(ctx context.Context, l *locked, items []string, do func(*record.BatchReader, []uint64) error) error {
-	r, err := record.NewBatchReader(l.reader(ctx))
+func withItems(ctx context.Context, f *os.File, items []string, do func(*record.BatchReader, []uint64) error) error {
+	r, err := record.NewBatchReader(fromStart(ctx, f))
 	var numbers []uint64
 	if err == nil && r.Format() == record.Log {
 		numbers, err = findLines(r, items)
@@ -58,16 +59,16 @@ func withItems(ctx context.Context, l *locked, items []string, do func(*record.B
 		numbers, err = findFiles(r, items)
 	}
 	if err == nil {
-		r, err = record.NewBatchReader(l.reader(ctx))
+		r, err = record.NewBatchReader(fromStart(ctx, f))
 	}
 	if err == nil {
 		err = do(r, numbers)
 	}
 	switch {
 	case errors.Is(err, ErrNoItem):
-		return fmt.Errorf("%s %w", l.path, err)
+		return fmt.Errorf("%s %w", f.Name(), err)
 	case errors.As(err, new(*record.DamageError)):
-		return fmt.Errorf("%s is damaged, or not the receipt file of an archive or a log: %w", l.path, err)
+		return fmt.Errorf("%s is damaged, or not the receipt file of an archive or a log: %w", f.Name(), err)
 	}
 	return err
 }

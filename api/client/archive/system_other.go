@@ -23,6 +23,3 @@ func openEntry(dir *os.File, name string) (*os.File, error) {
 
 // hashSmall has no faster way on this system.
 func hashSmall(*os.File, string, []byte, *record.Entry) bool { return false }
-
-// copyAccess does nothing: on Windows, a new file inherits the rights of its directory.
-func copyAccess(*os.File, fs.FileInfo) {}

@@ -5,10 +5,8 @@ package archive
 import (
 	"crypto/sha256"
 	"errors"
-	"io/fs"
 	"os"
 	"path/filepath"
-	"syscall"
 
 	"golang.org/x/sys/unix"
 
@@ -51,12 +49,4 @@ func hashSmall(dir *os.File, name string, buffer []byte, e *record.Entry) bool {
 	}
 	e.SHA256, e.Size = sha256.Sum256(buffer[:info.Size]), uint64(info.Size)
 	return true
-}
-
-// copyAccess gives a file the owner and permissions of another, as far as user and file system allow.
-func copyAccess(to *os.File, from fs.FileInfo) {
-	if owner, ok := from.Sys().(*syscall.Stat_t); ok && to.Chown(int(owner.Uid), int(owner.Gid)) != nil {
-		_ = to.Chown(-1, int(owner.Gid))
-	}
-	_ = to.Chmod(from.Mode().Perm())
 }

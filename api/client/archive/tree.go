@@ -19,6 +19,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
 const (
@@ -182,7 +183,7 @@ func (w *walk) list(ctx context.Context, dir *os.File, path string) {
 func (t *tree) checkNotReceipt(dir *os.File, inPath, onDisk string) error {
 	base := onDisk
 	if t.recording {
-		base, inPath = strings.TrimSuffix(onDisk, partialSuffix), strings.TrimSuffix(inPath, partialSuffix)
+		base, inPath = strings.TrimSuffix(onDisk, safefile.LockedSuffix), strings.TrimSuffix(inPath, safefile.LockedSuffix)
 	}
 	if t.receiptDir == nil || !strings.EqualFold(inPath, t.receiptNormal) && base != t.receiptName {
 		return nil

@@ -13,14 +13,12 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/lp2pnode/lp2pnode/api/client/internal/filelock"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/node/inuse"
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
 const (
@@ -66,19 +64,21 @@ func (o *Outbox) Lock(ctx context.Context, limit time.Duration) (err error) {
 	if err := os.MkdirAll(o.dir, 0o700); err != nil {
 		return err
 	}
-	if o.lock, err = o.open("lock", os.O_RDWR); inuse.Is(err) {
-		o.lock, err = os.Open(filepath.Join(o.dir, "lock")) // Windows locks a file that is open for reading too
+	path := filepath.Join(o.dir, "lock")
+	o.lock, err = safefile.RetryOpen(func() (*os.File, error) { return os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600) })
+	if safefile.InUse(err) {
+		o.lock, err = os.Open(path) // Windows locks a file that is open for reading too
 	}
 	if err != nil {
 		return err
 	}
 	deadline := time.Now().Add(limit)
-	for err = filelock.Try(o.lock); errors.Is(err, filelock.ErrBusy) && ctx.Err() == nil && time.Now().Before(deadline); err = filelock.Try(o.lock) {
+	for err = safefile.TryLock(o.lock); errors.Is(err, safefile.ErrBusy) && ctx.Err() == nil && time.Now().Before(deadline); err = safefile.TryLock(o.lock) {
 		time.Sleep(10 * time.Millisecond) // a blocking lock cannot be cancelled
 	}
 	if err == nil {
 		err = o.load()
-	} else if errors.Is(err, filelock.ErrBusy) {
+	} else if errors.Is(err, safefile.ErrBusy) {
 		err = ErrBusy
 	}
 	if err != nil {
@@ -106,8 +106,10 @@ func (o *Outbox) load() error {
 		switch name := f.Name(); {
 		case known[name] != nil:
 			o.batches[name] = known[name]
+		case strings.HasSuffix(name, safefile.ReplaceSuffix):
+			_ = os.Remove(filepath.Join(o.dir, name)) // a crash has left it, and it does no harm
 		case name == markName || strings.HasSuffix(name, batchSuffix) && name[0] != '.':
-			if err := o.read(name); inuse.Is(err) {
+			if err := o.read(name); safefile.InUse(err) {
 				return err
 			} else if err != nil {
 				return fmt.Errorf("cannot read %s: %w (if it is damaged, remove it when the key has no pending transactions)", filepath.Join(o.dir, name), err)
@@ -126,11 +128,7 @@ func (o *Outbox) read(name string) error {
 	if info.Size() > maxFileBytes {
 		return fmt.Errorf("it has more than %d bytes", maxFileBytes)
 	}
-	var raw []byte
-	err = inuse.Retry(func() (err error) {
-		raw, err = os.ReadFile(path)
-		return err
-	})
+	raw, err := safefile.RetryOpen(func() ([]byte, error) { return os.ReadFile(path) })
 	if err != nil {
 		return err
 	}
@@ -191,7 +189,7 @@ func (o *Outbox) Prune(m Mark) error {
 	if m.Nonce <= o.mark.Nonce {
 		return nil
 	}
-	if err := o.setMark(m, func(e Entry) bool { return e.Nonce >= m.Nonce }); !inuse.Is(err) {
+	if err := o.setMark(m, func(e Entry) bool { return e.Nonce >= m.Nonce }); !safefile.InUse(err) {
 		return err
 	}
 	return nil
@@ -224,49 +222,25 @@ func (o *Outbox) remove(name string) error {
 	if o.dir == "" {
 		return nil
 	}
-	return inuse.Retry(func() error { return os.Remove(filepath.Join(o.dir, name)) })
+	return safefile.Retry(func() error { return os.Remove(filepath.Join(o.dir, name)) })
 }
 
-// open opens or creates a file.
-func (o *Outbox) open(name string, flag int) (f *os.File, err error) {
-	err = inuse.Retry(func() (err error) {
-		f, err = os.OpenFile(filepath.Join(o.dir, name), os.O_CREATE|flag, 0o600)
-		return err
-	})
-	return f, err
-}
-
-// write replaces a file atomically. The module's other functions for this import the database,
-// which programs that use the client must not need.
 func (o *Outbox) write(name string, content []byte) error {
 	if o.dir == "" {
 		return nil
 	}
-	f, err := o.open("partial", os.O_TRUNC|os.O_WRONLY)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(content)
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := inuse.Retry(func() error { return os.Rename(f.Name(), filepath.Join(o.dir, name)) }); err != nil {
-		_ = os.Remove(f.Name()) // or a reader may open it, and block the next write
-		return err
-	}
-	if err = o.syncDir(); err != nil && name != markName {
-		err = errors.Join(err, o.remove(name)) // the caller takes the batch as never sent
+	err := safefile.Replace(safefile.OS{}, filepath.Join(o.dir, name), content)
+	if err != nil && name != markName {
+		if left := o.remove(name); !errors.Is(left, os.ErrNotExist) { // the caller takes the batch as never sent
+			err = errors.Join(err, left)
+		}
 	}
 	return err
 }
 
 func (o *Outbox) syncDir() error {
-	if o.dir == "" || runtime.GOOS == "windows" { // which cannot sync a directory
+	if o.dir == "" {
 		return nil
 	}
-	dir, err := os.Open(o.dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return safefile.SyncDir(o.dir)
 }

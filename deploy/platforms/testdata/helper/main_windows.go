@@ -36,7 +36,7 @@ func hold(dir string, share uint32) {
 	held := map[string]bool{}
 	for range time.Tick(50 * time.Millisecond) {
 		_ = filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
-			if err != nil || entry.IsDir() || held[path] || entry.Name() == "partial" { // which chance alone would find
+			if err != nil || entry.IsDir() || held[path] || filepath.Ext(path) == ".partial" { // which chance alone would find
 				return nil
 			}
 			name, _ := syscall.UTF16PtrFromString(path)

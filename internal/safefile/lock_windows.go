@@ -1,4 +1,4 @@
-package filelock
+package safefile
 
 import (
 	"errors"
@@ -7,13 +7,12 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// Try locks a file until it is closed, or returns ErrBusy. Others can still read the file.
-func Try(f *os.File) error {
+func lockFile(f *os.File) error {
 	const flags = windows.LOCKFILE_EXCLUSIVE_LOCK | windows.LOCKFILE_FAIL_IMMEDIATELY
 	// Nobody else can read a locked byte, so this one is far beyond the end of the file.
 	err := windows.LockFileEx(windows.Handle(f.Fd()), flags, 0, 1, 0, &windows.Overlapped{OffsetHigh: 1 << 30})
 	if errors.Is(err, windows.ERROR_LOCK_VIOLATION) {
 		return ErrBusy
 	}
-	return os.NewSyscallError("lock "+f.Name(), err)
+	return err
 }

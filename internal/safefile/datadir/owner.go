@@ -1,4 +1,4 @@
-package newfile
+package datadir
 
 import (
 	"errors"
@@ -6,6 +6,8 @@ import (
 	"os"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
 // KeepOwner returns a file system on which everything that root creates gets the owner of its
@@ -48,7 +50,7 @@ func (o ownerFS) MkdirAll(dir string, perm os.FileMode) error {
 	if err := o.FS.MkdirAll(dir, perm); err != nil {
 		return err
 	}
-	return inheritOwner(dir)
+	return safefile.InheritOwner(dir)
 }
 
 // withOwner sets the owner of a file that was opened, unless that failed with err.
@@ -56,7 +58,7 @@ func withOwner[F io.Closer](path string, f F, err error) (none F, _ error) {
 	if err != nil {
 		return none, err
 	}
-	if err := inheritOwner(path); err != nil {
+	if err := safefile.InheritOwner(path); err != nil {
 		return none, errors.Join(err, f.Close())
 	}
 	return f, nil

@@ -1,17 +1,18 @@
 //go:build unix
 
-package newfile
+package safefile
 
 import (
 	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"syscall"
 )
 
-// inheritOwner gives a file of root the user and group of its directory, unless everybody may
-// write there. That user may change the directory meanwhile, so inheritOwner follows no link.
-func inheritOwner(path string) error {
+// InheritOwner gives a file of root the user and group of its directory, unless everybody may
+// write there. That user may change the directory meanwhile, so InheritOwner follows no link.
+func InheritOwner(path string) error {
 	if os.Geteuid() != 0 {
 		return nil
 	}
@@ -45,4 +46,12 @@ func unlessRefused(err error) error {
 		return nil
 	}
 	return err
+}
+
+// copyAccess gives a file the owner and permissions of another, as far as user and file system allow.
+func copyAccess(to *os.File, from fs.FileInfo) {
+	if owner, ok := from.Sys().(*syscall.Stat_t); ok && to.Chown(int(owner.Uid), int(owner.Gid)) != nil {
+		_ = to.Chown(-1, int(owner.Gid))
+	}
+	_ = to.Chmod(from.Mode().Perm())
 }

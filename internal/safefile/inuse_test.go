@@ -1,4 +1,4 @@
-package inuse
+package safefile
 
 import (
 	"io/fs"
@@ -30,7 +30,7 @@ func TestRetryWaitsOnlyForAReaderAndOnlyOnce(t *testing.T) {
 		}
 		began = time.Now()
 		err := Retry(func() error { return Retry(func() error { return busy }) })
-		if !Is(err) || strings.Count(err.Error(), "another program") != 1 || time.Since(began) > limit+time.Second {
+		if !InUse(err) || strings.Count(err.Error(), "another program") != 1 || time.Since(began) > limit+time.Second {
 			t.Errorf("want the cause once, got %v after %s", err, time.Since(began))
 		}
 	})
