@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Builds lp2pnode as it was at a commit, with the Go settings of the caller:
-#   deploy/compat/build.sh COMMIT OUTFILE
+# Builds lp2pnode or another package as it was at a commit, with the Go settings of the caller:
+#   deploy/compat/build.sh COMMIT OUTFILE [PACKAGE]
 # It exits with status 3 if this clone does not have the commit.
 set -euo pipefail
-if [ $# != 2 ]; then
-	echo "usage: deploy/compat/build.sh COMMIT OUTFILE" >&2
+if [ $# != 2 ] && [ $# != 3 ]; then
+	echo "usage: deploy/compat/build.sh COMMIT OUTFILE [PACKAGE]" >&2
 	exit 2
 fi
 out=$2
@@ -17,4 +17,4 @@ fi
 source=$(mktemp -d)
 trap 'rm -rf "$source"' EXIT
 git archive "$commit" | tar -x -C "$source"
-go build -C "$source" -buildvcs=false -o "$out" ./cmd/lp2pnode
+go build -C "$source" -buildvcs=false -o "$out" "${3:-./cmd/lp2pnode}"

@@ -1,6 +1,7 @@
 package compat_test
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -178,6 +179,19 @@ func TestValidatorsOfReleasesRememberTheirVotes(t *testing.T) {
 		votes, err := n.Store().Finality().Votes()
 		if err != nil || len(votes) == 0 || string(votes[0].From) != n.ID() || votes[0].Seq != n.Ledger().Final().Seq+1 {
 			t.Errorf("want a vote of %s in the open decision, got %+v, %v", n.ID(), votes, err)
+		}
+		if r == "43feaf4" {
+			return // it has no file of votes
+		}
+		// After a crash, the store has this mark, and only the file has the votes.
+		check(t, errors.Join(n.Store().Finality().MarkCopy(), n.Close()))
+		n = nodetest.Open(t, cfg)
+		if f, _ := n.Finality(); f.Silent != "" {
+			t.Errorf("want a validator that knows its votes from the file, got %q", f.Silent)
+		}
+		check(t, errors.Join(n.Close(), os.Remove(filepath.Join(cfg.DataDir, "votes.jsonl"))))
+		if f, _ := nodetest.Open(t, cfg).Finality(); f.Silent == "" {
+			t.Error("want a validator that does not vote without the file")
 		}
 	})
 }

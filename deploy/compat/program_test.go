@@ -110,13 +110,19 @@ func (p *program) start(dataDir string, words ...string) *process {
 	return n
 }
 
-// serve starts a command, and waits until it has printed the address of its API.
+// serve starts a command of lp2pnode that has an API.
 func (p *program) serve(words ...string) *process {
+	p.t.Helper()
+	return p.launch(append(words, "--api 127.0.0.1:0")...)
+}
+
+// launch starts the program, and waits until it has printed the address at which it answers.
+func (p *program) launch(words ...string) *process {
 	p.t.Helper()
 	log, err := os.Create(filepath.Join(p.t.TempDir(), "log"))
 	check(p.t, err)
 	defer log.Close()
-	n := &process{program: p, cmd: p.command(append(words, "--api 127.0.0.1:0")...), ended: make(chan error, 1)}
+	n := &process{program: p, cmd: p.command(words...), ended: make(chan error, 1)}
 	n.cmd.Stdout, n.cmd.Stderr = log, log
 	check(p.t, n.cmd.Start())
 	go func() {

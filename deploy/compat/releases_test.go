@@ -94,14 +94,16 @@ func TestFreeze(t *testing.T) {
 	if *freeze == "" {
 		t.Skip("only make freeze runs it")
 	}
-	path := filepath.Join(t.TempDir(), "lp2pnode")
+	path, registry := filepath.Join(t.TempDir(), "lp2pnode"), filepath.Join(t.TempDir(), "registry")
 	output(t, exec.Command("./build.sh", *freeze, path))
+	output(t, exec.Command("./build.sh", *freeze, registry, "./examples/registry"))
 	r := release(output(t, exec.Command("git", "rev-parse", *freeze+"^{commit}"))[:7])
 	if _, err := os.Stat(r.file("interface.txt")); err == nil {
 		t.Fatalf("%s exists: a release is frozen only once", r.file("interface.txt"))
 	}
 	p := newProgram(t, path, t.TempDir())
 	p.useEverything(parts{"key": (*program).writeEncryptedKey}) // only here, because encryption is slow
+	newProgram(t, registry, p.dir).useRegistry()
 	archive := p.pack()
 	check(t, os.MkdirAll(r.file(""), 0o755))
 	check(t, os.WriteFile(r.file("data.zip"), archive, 0o644))
