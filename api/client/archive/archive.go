@@ -83,7 +83,7 @@ func Record(ctx context.Context, s Sender, dir, receiptFile string, o Options) (
 		return nil, err
 	}
 	defer files.close()
-	files.recording = true
+	files.receipt.recording = true
 	var differs error
 	f, err := openFile(ctx, receiptFile, record.Archive, s.Address(), nil)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -121,9 +121,9 @@ func addFiles(ctx context.Context, f *file, files *tree, o Options) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case f.Items == 0 && files.failed > 0:
-		return fmt.Errorf("no file of %s can be read", files.root.Name())
+		return fmt.Errorf("no file of %s can be read", files.dir.Name())
 	case f.Items == 0:
-		return fmt.Errorf("%s %w", files.root.Name(), ErrEmpty)
+		return fmt.Errorf("%s %w", files.dir.Name(), ErrEmpty)
 	}
 	_, err := f.seal()
 	return err
@@ -166,7 +166,7 @@ func compareAgain(ctx context.Context, f *file, files *tree) error {
 	if err = errors.Join(ctx.Err(), err); err != nil || first == "" {
 		return err
 	}
-	return existsf(f.Path, "records %s as it was before %q changed: to record it as it is, choose another name", files.root.Name(), first)
+	return existsf(f.Path, "records %s as it was before %q changed: to record it as it is, choose another name", files.dir.Name(), first)
 }
 
 // proveArchive gets the receipt. If the file has one, the node must confirm its block.

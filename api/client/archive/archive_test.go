@@ -125,6 +125,22 @@ func TestArchiveNamesEachChangeWhateverTheUnicodeForm(t *testing.T) {
 	want(t, verify(t, receipt, dir), "NOT VALID, new a/receipt.jsonl.lp2p-partial, changed f, missing many/299, new receipt.jsonl")
 }
 
+func TestCopyOfADirectoryMayHaveOneExactCopyOfTheReceiptFile(t *testing.T) {
+	dir, copied := write(t, t.TempDir(), map[string]string{"a": "1"}), t.TempDir()
+	receipt, n := filepath.Join(dir, "r"), newNotary("a", 1)
+	must(archive.Record(t.Context(), n, dir, receipt, archive.Options{}))
+	text := string(must(os.ReadFile(receipt)))
+	wantError(t, os.CopyFS(copied, os.DirFS(dir)), nil)
+	want(t, verify(t, receipt, copied), "VALID")
+	must(archive.Record(t.Context(), n, copied, receipt, archive.Options{}))
+	want(t, verify(t, receipt, write(t, dir, map[string]string{"b": text})), "NOT VALID, new b")
+	want(t, verify(t, receipt, write(t, copied, map[string]string{"s": text})), "NOT VALID, new s")
+	wantError(t, os.Remove(filepath.Join(copied, "s")), nil)
+	want(t, verify(t, receipt, write(t, copied, map[string]string{"r": "!" + text[1:]})), "NOT VALID, new r")
+	wantError(t, os.Remove(filepath.Join(copied, "r")), nil)
+	want(t, verify(t, receipt, write(t, copied, map[string]string{"a": text})), "NOT VALID, missing a")
+}
+
 func TestNamesWithOneNormalFormStayApart(t *testing.T) {
 	files := map[string]string{"\u00e9/x": "1", "e\u0301/x": "2", "\u00f6": "3", "o\u0308/x": "4"}
 	dir, receipt := t.TempDir(), filepath.Join(t.TempDir(), "r")

@@ -16,6 +16,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
+	"github.com/lp2pnode/lp2pnode/internal/walk"
 )
 
 // file is a receipt file that this process has locked, and appends to.
@@ -176,14 +177,7 @@ type readerFunc func([]byte) (int, error)
 
 func (read readerFunc) Read(p []byte) (int, error) { return read(p) }
 
-func untilDone(ctx context.Context, r io.Reader) io.Reader {
-	return readerFunc(func(p []byte) (int, error) {
-		if err := ctx.Err(); err != nil {
-			return 0, err
-		}
-		return r.Read(p)
-	})
-}
+func untilDone(ctx context.Context, r io.Reader) io.Reader { return walk.UntilDone(ctx, r) }
 
 // nextItem returns the next leaf that is not erased, or nil at the end.
 func nextItem(r *record.BatchReader) (*record.Leaf, error) {

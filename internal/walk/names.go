@@ -1,14 +1,17 @@
-package archive
+package walk
 
 import (
 	"errors"
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"golang.org/x/text/unicode/norm"
+
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
 // name is an entry of a directory. It is one string, because all entries of a directory are in
@@ -52,14 +55,21 @@ func (n name) normal() string {
 	return strings.TrimSuffix(inPath, "/")
 }
 
-func kindOf(mode fs.FileMode) byte {
+// kindOf returns the kind of an entry of dir. On Windows, both the files of OneDrive and junctions are irregular.
+func kindOf(mode fs.FileMode, dir *os.File, name string) byte {
 	switch {
-	case mode.IsRegular():
-		return kindFile
 	case mode&fs.ModeSymlink != 0:
 		return kindLink
+	case mode&fs.ModeIrregular != 0:
+		if _, err := os.Readlink(filepath.Join(dir.Name(), name)); err == nil {
+			return kindLink
+		}
+	}
+	switch {
 	case mode.IsDir():
 		return kindDirectory
+	case safefile.IsFile(mode):
+		return kindFile
 	}
 	return kindSpecial
 }
@@ -76,7 +86,7 @@ func readNames(dir *os.File) (names []name, err error) {
 		}
 		for _, e := range entries {
 			inPath := norm.NFC.String(e.Name())
-			names, normalized = append(names, newName(inPath, e.Name(), kindOf(e.Type()))), normalized || inPath != e.Name()
+			names, normalized = append(names, newName(inPath, e.Name(), kindOf(e.Type(), dir, e.Name()))), normalized || inPath != e.Name()
 		}
 	}
 	if normalized {
