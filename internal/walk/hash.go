@@ -44,8 +44,9 @@ type digest struct {
 	size   uint64
 }
 
-// Hashes returns what List does with the hidden files, and the hash and size of each file. It needs
-// memory only for the names of the open directories. It ends early if ctx does.
+// Hashes returns the entries as an archive has them: also the hidden ones, each file with its hash and
+// size, and only paths in UTF-8. It needs memory only for the names of the open directories. It ends
+// early if ctx does.
 //
 // skip, unless it is nil, returns why a file is left out unread, or nil. It runs in another goroutine.
 func (d *Dir) Hashes(ctx context.Context, skip func(dir *os.File, name string) error) iter.Seq[Entry] {
@@ -79,7 +80,7 @@ func (h *hasher) list(ctx context.Context, root *os.File, skip func(*os.File, st
 	defer close(h.ordered)
 	defer close(h.work)
 	h.open = &chunk{dir: root}
-	w := walker{hidden: true}
+	w := walker{hidden: true, wholePaths: true}
 	w.visit = func(dir *os.File, name string, e Entry) {
 		if e.Err == nil && skip != nil {
 			e.Err = skip(dir, name)

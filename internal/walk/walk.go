@@ -63,7 +63,7 @@ func (d *Dir) Name() string { return d.root.Name() }
 func (d *Dir) Close() error { return d.root.Close() }
 
 // List returns all entries but the readable directories. Unless hidden is true, it leaves out the
-// names that begin with a dot.
+// names that begin with a dot. The names of directories need not be UTF-8.
 func (d *Dir) List(ctx context.Context, hidden bool) ([]Entry, error) {
 	var entries []Entry
 	w := walker{hidden: hidden, visit: func(_ *os.File, _ string, e Entry) { entries = append(entries, e) }}
@@ -97,9 +97,10 @@ func (d *Dir) Read(ctx context.Context, path string, read func(io.Reader) error)
 
 // walker is one pass over a tree. It keeps one directory open for each level.
 type walker struct {
-	hidden bool                                     // names that begin with a dot are not left out
-	visit  func(dir *os.File, name string, e Entry) // name is that of e in dir
-	leave  func(dir *os.File)                       // closes a directory below the root, after its last entry
+	hidden     bool                                     // names that begin with a dot are not left out
+	wholePaths bool                                     // the names of directories have to be UTF-8 too
+	visit      func(dir *os.File, name string, e Entry) // name is that of e in dir
+	leave      func(dir *os.File)                       // closes a directory below the root, after its last entry
 }
 
 // walk visits the entries in and below a directory.
@@ -134,7 +135,7 @@ func (w *walker) check(name string, kind byte) error {
 		return Link
 	case kind == kindSpecial:
 		return Special
-	case !utf8.ValidString(name):
+	case !utf8.ValidString(name) && (kind == kindFile || w.wholePaths):
 		return ErrName
 	}
 	return nil
