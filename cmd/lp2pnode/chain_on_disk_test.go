@@ -30,7 +30,7 @@ type chainOnDisk struct {
 
 // makeChain writes a chain with a number of blocks of about size bytes. Each has one signed
 // record.
-func makeChain(t *testing.T, blocks, size int, change map[string]any) chainOnDisk {
+func makeChain(t testing.TB, blocks, size int, change map[string]any) chainOnDisk {
 	t.Helper()
 	params := map[string]any{
 		"initial_difficulty": 1, "retarget_window": 0, "max_data_bytes": size,
@@ -105,7 +105,7 @@ func blocksAfter(s chain.State, rules *chain.Rules, count, size int) []*chain.Bl
 }
 
 // copied returns a copy of the data directory.
-func (c chainOnDisk) copied(t *testing.T) string {
+func (c chainOnDisk) copied(t testing.TB) string {
 	t.Helper()
 	dir := t.TempDir()
 	if err := os.CopyFS(filepath.Join(dir, "data"), os.DirFS(c.dir)); err != nil {

@@ -25,7 +25,7 @@ import (
 
 // protocolPeer is a libp2p host with the second implementation of the protocol.
 type protocolPeer struct {
-	t     *testing.T
+	t     testing.TB
 	host  host.Host
 	node  peer.ID
 	ps    *pubsub.PubSub
@@ -37,7 +37,7 @@ type protocolPeer struct {
 	txs   network.Stream // to the node, for transactions
 }
 
-func newProtocolPeer(t *testing.T, r *replica, addr string) *protocolPeer {
+func newProtocolPeer(t testing.TB, r *replica, addr string) *protocolPeer {
 	t.Helper()
 	key, _, err := crypto.GenerateEd25519Key(nil)
 	if err != nil {

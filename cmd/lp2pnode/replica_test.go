@@ -69,7 +69,7 @@ func quote(s string) []byte {
 }
 
 // paramsOf reads a genesis file, which need not be canonical.
-func paramsOf(t *testing.T, genesis string) object {
+func paramsOf(t testing.TB, genesis string) object {
 	t.Helper()
 	raw, err := os.ReadFile(genesis)
 	if err != nil {
@@ -78,7 +78,7 @@ func paramsOf(t *testing.T, genesis string) object {
 	return parseAny(t, raw)
 }
 
-func parseAny(t *testing.T, raw []byte) object {
+func parseAny(t testing.TB, raw []byte) object {
 	t.Helper()
 	dec := json.NewDecoder(bytes.NewReader(raw))
 	dec.UseNumber()
@@ -90,7 +90,7 @@ func parseAny(t *testing.T, raw []byte) object {
 }
 
 // parse reads JSON that must be canonical.
-func parse(t *testing.T, raw []byte) object {
+func parse(t testing.TB, raw []byte) object {
 	t.Helper()
 	o := parseAny(t, raw)
 	if again := canon(o); !bytes.Equal(again, raw) {
@@ -200,7 +200,7 @@ func transfer(key ed25519.PrivateKey, genesis string, fields object) object {
 
 // replica is a copy of the chain in the second implementation.
 type replica struct {
-	t        *testing.T
+	t        testing.TB
 	params   object
 	genesis  string
 	blocks   []object // genesis has only the fields that are needed
@@ -210,7 +210,7 @@ type replica struct {
 	work     *big.Int
 }
 
-func newReplica(t *testing.T, params object) *replica {
+func newReplica(t testing.TB, params object) *replica {
 	g := object{
 		"data": "", "difficulty": params["initial_difficulty"], "height": 0, "history_root": hex.EncodeToString(sum()),
 		"miner": "", "nonce": 0, "prev_hash": hex.EncodeToString(sum(canon(params))), "timestamp": params["timestamp"],

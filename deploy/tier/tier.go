@@ -30,10 +30,11 @@ func Asked(name string) bool {
 	return slices.Contains(asked, name) || slices.Contains(asked, "all")
 }
 
-// Need skips t unless LP2P_TEST names the tier.
+// Need skips a test unless LP2P_TEST names the tier. It never skips a benchmark, which runs
+// only if you name it.
 func Need(t testing.TB, name string) {
 	t.Helper()
-	if !Asked(name) {
+	if _, benchmark := t.(*testing.B); !benchmark && !Asked(name) {
 		t.Skipf("set LP2P_TEST=%s to run it", name)
 	}
 }
