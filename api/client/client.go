@@ -1,8 +1,12 @@
 // Package client calls the HTTP API of a node. It has the types of the API's JSON and a Go client.
 //
 // The client verifies every hash that it can compute. Blocks, receipts and events that do not
-// match are errors. Only the calls that wait retry. To record something, use a [Sender]. Programs
-// that use this package do not include a node.
+// match are errors. To record something, use a [Sender]. Programs that use this package do not
+// include a node.
+//
+// Errors have codes ([CodeOf]). The calls that wait go on after an error that may pass ([MayPass]).
+// The others repeat a request only if a proxy limits requests. No call sends a request before the
+// time that a proxy has named in Retry-After, and no error has the password of the URL.
 package client
 
 import (
@@ -13,12 +17,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"mime"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
-	"syscall"
+	"sync/atomic"
 	"time"
 )
 
@@ -26,6 +28,8 @@ const (
 	callTimeout      = 30 * time.Second // of each call except streams
 	maxResponseBytes = 32 << 20         // a page of blocks and one more block
 	adminPath        = "/v1/admin/"
+	submitPath       = "/v1/transactions"
+	batchPath        = submitPath + "/batch"
 	jsonType         = "application/json"
 	linesType        = "application/x-ndjson"
 )
@@ -39,22 +43,35 @@ type Client struct {
 	// only ones that send it. It is in the file api.token of the node's data directory.
 	Token string
 
-	base string // without final slash
-	err  error  // of the base URL
+	url  string // without final slash
+	base string // url without user and password, for messages
+	err  error  // of url
+
+	answered atomic.Pointer[time.Time] // when the node last did
+	away     atomic.Pointer[awayError] // the answer of a proxy whose pause ends last
 }
 
 // New returns a client of the API at a URL such as "http://127.0.0.1:9471". The scheme may be
-// missing. If the URL is invalid, every call returns an error.
+// missing. A user and a password in the URL go to a proxy as basic authentication. If the URL is
+// invalid, every call returns an error.
 func New(baseURL string) *Client {
-	base := baseURL
-	if !strings.Contains(base, "://") {
-		base = "http://" + base
+	address := baseURL
+	if !strings.Contains(address, "://") {
+		address = "http://" + address
 	}
-	base = strings.TrimRight(base, "/")
-	c := &Client{HTTP: &http.Client{CheckRedirect: noRedirect}, base: base}
-	u, err := url.Parse(base)
-	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || u.RawQuery != "" || u.Fragment != "" {
-		c.err = fmt.Errorf("invalid API address %.100q: want a URL such as http://127.0.0.1:9471", baseURL)
+	address = strings.TrimRight(address, "/")
+	c := &Client{HTTP: &http.Client{CheckRedirect: noRedirect}, url: address, base: address}
+	u, err := url.Parse(address)
+	switch {
+	case err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || u.RawQuery != "" || u.Fragment != "":
+		advice := ""
+		if c.base = baseURL[strings.LastIndexByte(baseURL, '@')+1:]; c.base != baseURL {
+			advice = ", and percent-encoding for special characters of a password"
+		}
+		c.err = fmt.Errorf("invalid API address %.100q: want a URL such as http://127.0.0.1:9471%s", c.base, advice)
+	case u.User != nil:
+		u.User = nil
+		c.base = u.String()
 	}
 	return c
 }
@@ -62,32 +79,11 @@ func New(baseURL string) *Client {
 // noRedirect keeps the token from going elsewhere. The API does not redirect.
 func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
-// URL returns the address that the client calls.
-func (c *Client) URL() string { return c.base }
+// URL returns the address that the client calls. It may have a password: in messages, use Redacted.
+func (c *Client) URL() string { return c.url }
 
-// UnreachableError means that nothing answers at a URL.
-type UnreachableError struct {
-	URL string
-	Err error
-}
-
-func (e *UnreachableError) Error() string {
-	if Refused(e.Err) {
-		return fmt.Sprintf("no node answers at %s; start one with `lp2pnode`, or name another with --api", e.URL)
-	}
-	if errors.Is(e.Err, context.DeadlineExceeded) {
-		return fmt.Sprintf("the node at %s does not answer in time", e.URL)
-	}
-	return fmt.Sprintf("cannot reach a node at %s: %v; name the address of its API with --api, usually 127.0.0.1:9471", e.URL, e.Err)
-}
-
-func (e *UnreachableError) Unwrap() error { return e.Err }
-
-// Refused reports whether err means that no program listens at the address of a connection.
-func Refused(err error) bool {
-	const windows = syscall.Errno(10061) // WSAECONNREFUSED, which is not ECONNREFUSED
-	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, windows)
-}
+// Redacted returns the address that the client calls, without user and password.
+func (c *Client) Redacted() string { return c.base }
 
 // Problem is an error response (RFC 9457). Rule, Want and Got are set if a rule of the protocol
 // was broken.
@@ -105,6 +101,8 @@ type Problem struct {
 }
 
 func (p *Problem) Error() string { return cmp.Or(p.Detail, p.Title, http.StatusText(p.Status)) }
+
+func (p *Problem) errorCode() Code { return cmp.Or(Code(p.Code), CodeRefused) }
 
 // Raw returns the response to GET path unparsed, with fields that this client does not know.
 func (c *Client) Raw(ctx context.Context, path string, query url.Values) ([]byte, error) {
@@ -133,7 +131,15 @@ func call[T any](ctx context.Context, c *Client, method, path string, body any) 
 }
 
 // fetch sends a request and returns the JSON of the response.
-func (c *Client) fetch(ctx context.Context, method, path string, body any) ([]byte, error) {
+func (c *Client) fetch(ctx context.Context, method, path string, body any) (raw []byte, err error) {
+	err = c.repeat(ctx, method, func() error {
+		raw, err = c.fetchOnce(ctx, method, path, body)
+		return err
+	})
+	return raw, err
+}
+
+func (c *Client) fetchOnce(ctx context.Context, method, path string, body any) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	response, err := c.open(ctx, method, path, body, jsonType)
@@ -142,8 +148,10 @@ func (c *Client) fetch(ctx context.Context, method, path string, body any) ([]by
 	}
 	defer response.Close()
 	raw, err := io.ReadAll(http.MaxBytesReader(nil, response, maxResponseBytes))
-	if err != nil {
+	if errors.As(err, new(*http.MaxBytesError)) {
 		return nil, fmt.Errorf("read the response of %s: %w", c.base, err)
+	} else if err != nil {
+		return nil, &UnreachableError{URL: c.base, Err: err}
 	}
 	return raw, nil
 }
@@ -151,8 +159,16 @@ func (c *Client) fetch(ctx context.Context, method, path string, body any) ([]by
 // open sends a request and returns the body of a response of the wanted media type. The caller
 // must close it.
 func (c *Client) open(ctx context.Context, method, path string, body any, wantType string) (io.ReadCloser, error) {
-	req, err := newRequest(ctx, method, c.base+path, body)
-	if err = cmp.Or(c.err, err); err != nil {
+	if c.err != nil {
+		return nil, c.err
+	}
+	if away := c.away.Load(); away != nil && time.Now().Before(away.until) {
+		return nil, &UnreachableError{URL: c.base, Err: away}
+	}
+	req, err := newRequest(ctx, method, c.url+path, body)
+	if e, ok := errors.AsType[*url.Error](err); ok { // it repeats the URL
+		return nil, fmt.Errorf("%s%.100q: %w", c.base, path, e.Err)
+	} else if err != nil {
 		return nil, err
 	}
 	if c.Token != "" && (method != http.MethodGet || strings.HasPrefix(path, adminPath)) {
@@ -162,7 +178,7 @@ func (c *Client) open(ctx context.Context, method, path string, body any, wantTy
 	if err != nil { // a *url.Error, which repeats method and URL
 		return nil, &UnreachableError{URL: c.base, Err: errors.Unwrap(err)}
 	}
-	if err := checkResponse(c.base, resp, wantType); err != nil {
+	if err := c.checkResponse(resp, path, wantType); err != nil {
 		_ = resp.Body.Close()
 		return nil, err
 	}
@@ -192,25 +208,4 @@ func newRequest(ctx context.Context, method, url string, body any) (req *http.Re
 		req.Header.Set("Content-Type", contentType)
 	}
 	return req, err
-}
-
-// checkResponse returns nil if a response has the wanted media type, and otherwise its problem.
-// A node that is not ready sends its checks with status 503.
-func checkResponse(server string, resp *http.Response, wantType string) error {
-	mediaType, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type"))
-	if mediaType == wantType && (resp.StatusCode < 300 || resp.StatusCode == http.StatusServiceUnavailable) {
-		return nil
-	}
-	raw, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
-	if err != nil {
-		return fmt.Errorf("read the response of %s: %w", server, err)
-	}
-	p := &Problem{}
-	if mediaType == "application/problem+json" && json.Unmarshal(raw, p) == nil && p.Status == resp.StatusCode {
-		if seconds, err := strconv.Atoi(resp.Header.Get("Retry-After")); err == nil {
-			p.RetryAfter = seconds
-		}
-		return p
-	}
-	return fmt.Errorf("the server at %s is not a node: it answers %s, %.60q", server, resp.Status, bytes.TrimSpace(raw))
 }

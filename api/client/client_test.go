@@ -35,7 +35,7 @@ func TestUnreachableNodeIsExplainedInOneLine(t *testing.T) {
 	}
 	addr := l.Addr().String()
 	_, err = New(addr).Status(t.Context())
-	want := "no node answers at http://" + addr + "; start one with `lp2pnode`, or name another with --api"
+	want := "no node answers at http://" + addr
 	var unreachable *UnreachableError
 	if !errors.As(err, &unreachable) || err.Error() != want {
 		t.Errorf("want %s\ngot %v", want, err)
@@ -116,7 +116,7 @@ func FuzzResponse(f *testing.F) {
 	f.Add(404, "application/problem+json", []byte(`{"status":404,"title":"Not Found","detail":"no","rule":"x","want":"1","got":"2"}`))
 	f.Add(503, "text/html", []byte("<html>"))
 	f.Fuzz(func(t *testing.T, code int, kind string, raw []byte) {
-		err := checkResponse("http://node", response(code, kind, io.NopCloser(bytes.NewReader(raw))), jsonType)
+		err := New("node").checkResponse(response(code, kind, io.NopCloser(bytes.NewReader(raw))), "/readyz", jsonType)
 		if err != nil {
 			var p *Problem
 			if errors.As(err, &p) && p.Status != code {

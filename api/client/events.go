@@ -156,7 +156,7 @@ func (m *Message) parse(at chain.Cursor) (Event, error) {
 // connection breaks, Events reconnects and resumes after the last event, until ctx ends.
 //
 // It ends with an error that a new connection would not fix: ctx's, ErrUnknownBranch, a *Problem,
-// an *UnreachableError if there was no node from the start, or an event that is invalid. Events of
+// an *UnreachableError if nothing answered from the start, or an event that is invalid. Events of
 // unknown kinds are skipped.
 //
 // If you name kinds, the node sends only these, which costs it less. EventBlock includes
@@ -185,28 +185,34 @@ func (c *Client) follow(ctx context.Context, from chain.Cursor, kinds ...EventKi
 			case ctx.Err() != nil:
 				yield(Event{}, ctx.Err())
 				return
-			case !s.connected || isPermanent(err):
+			case !worthWaiting(err, s.connected):
 				yield(Event{}, err)
 				return
 			case s.received: // reconnect at once
 				pause = minPause
 				continue
 			}
-			select {
-			case <-time.After(pause):
-			case <-ctx.Done():
-			}
+			sleep(ctx, max(pause, pauseOf(err)))
 			pause = min(2*pause, maxPause)
 		}
 	}
 }
 
-// isPermanent reports whether a new connection would fail in the same way.
-func isPermanent(err error) bool {
+// worthWaiting reports whether a call that waits goes on after an error. If the node has never
+// answered, the address may be wrong, unless a proxy says that the node is away.
+func worthWaiting(err error, answered bool) bool {
+	return MayPass(err) && (answered || CodeOf(err) == CodeAway)
+}
+
+// pauseOf returns how long the node or its proxy has asked to wait with an error, or 0.
+func pauseOf(err error) time.Duration {
 	if p, ok := errors.AsType[*Problem](err); ok {
-		return p.Status < http.StatusInternalServerError
+		return time.Duration(min(p.RetryAfter, maxRetryAfter)) * time.Second
 	}
-	return errors.Is(err, errBadEvent)
+	if away := awayOf(err); away != nil {
+		return max(0, time.Until(away.until))
+	}
+	return 0
 }
 
 // subscription is one call of Events, over all its connections.
@@ -258,7 +264,7 @@ func (s *subscription) connect(ctx context.Context) error {
 		}
 		silence.Reset(maxSilence)
 	}
-	return fmt.Errorf("events of %s: %w", s.client.base, cmp.Or(lines.Err(), io.ErrUnexpectedEOF))
+	return passing(CodeUnreachable, "events of %s: %w", s.client.base, cmp.Or(lines.Err(), io.ErrUnexpectedEOF))
 }
 
 // addLine parses a line of server-sent events (WHATWG HTML §9.2). Comments have no name.

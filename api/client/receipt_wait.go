@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"net/http"
@@ -35,7 +34,7 @@ func (c *Client) waitForReceipt(ctx context.Context, id chain.Hash, outage time.
 			last = s
 			r, err = c.settledReceipt(ctx, s, node.Final != nil)
 		}
-		if r != nil || err != nil && !mayPass(err) {
+		if r != nil || err != nil && !MayPass(err) && !isConflict(err) {
 			return r, err
 		}
 		if err == nil {
@@ -58,7 +57,7 @@ func (c *Client) settledReceipt(ctx context.Context, s *TxStatus, validators boo
 		return nil, &DroppedError{s}
 	case s.Pending != nil,
 		in != nil && validators && (!in.Final || in.Confirmations < 2), // a receipt leads to a later block
-		in != nil && !validators && in.Confirmations < settledConfirmations:
+		in != nil && !validators && in.Confirmations < SettledConfirmations:
 		return nil, nil
 	}
 	r, err := c.Receipt(ctx, s.ID) // for an unknown transaction, the node says what to do
@@ -68,10 +67,8 @@ func (c *Client) settledReceipt(ctx context.Context, s *TxStatus, validators boo
 	return r, nil
 }
 
-// mayPass reports whether an error comes from a restart of the node, or from a reorg.
-func mayPass(err error) bool {
-	if p, ok := errors.AsType[*Problem](err); ok {
-		return p.Status == http.StatusServiceUnavailable || p.Status == http.StatusConflict
-	}
-	return errors.As(err, new(*UnreachableError))
+// isConflict reports whether the node has no receipt because of a reorg.
+func isConflict(err error) bool {
+	p := refusal(err)
+	return p != nil && p.Status == http.StatusConflict
 }

@@ -114,6 +114,7 @@ func compareNonces(a, b *chain.Transaction) int { return cmp.Compare(a.Nonce, b.
 // The zero id means all of the key's transactions with a lower fee, among the first 1,000 of the
 // pool. If the node does not accept a replacement, Replace returns only an error.
 func (s *Sender) Replace(ctx context.Context, opts SendOptions, id chain.Hash, fee uint64) ([]Sent, error) {
+	ctx = KeepTrying(ctx, s.cfg.RetryFor, nil)
 	rules, err := s.fetchRules(ctx)
 	if err != nil {
 		return nil, err
@@ -135,7 +136,7 @@ func (s *Sender) Replace(ctx context.Context, opts SendOptions, id chain.Hash, f
 		items[i] = &item{Sent: Sent{State: SendPending, Transaction: txs[i]}, want: t, pinned: true}
 	}
 	for i, err := range s.client.submitEach(ctx, txs) {
-		if isPermanent(err) {
+		if refusal(err) != nil || undelivered(err) && !MayPass(err) {
 			return nil, fmt.Errorf("the transaction with nonce %d keeps its fee: %w", txs[i].Nonce, err)
 		} else if err != nil {
 			items[i].State = SendUnknown

@@ -202,7 +202,7 @@ func (s *Sender) await(ctx context.Context, opts SendOptions, items []*item) ([]
 	s.mu.Lock()
 	if s.jobs = append(s.jobs, j); len(s.jobs) == 1 {
 		var running context.Context
-		running, s.stop = context.WithCancel(context.WithoutCancel(ctx))
+		running, s.stop = context.WithCancel(KeepTrying(context.WithoutCancel(ctx), 0, nil)) // it reports delays itself
 		go s.driver.run(running)
 	}
 	s.mu.Unlock()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client/internal/outbox"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/node/inuse"
 )
 
 // driver works on all jobs of a Sender, in rounds.
@@ -57,7 +58,7 @@ func (d *driver) run(ctx context.Context) {
 			failingSince = time.Time{}
 		case errors.Is(err, outbox.ErrBusy):
 			d.delay, d.again, err = err, true, nil
-		case d.rules == nil || isPermanent(err):
+		case !worthWaiting(err, d.rules != nil) && !inuse.Is(err):
 		case failingSince.IsZero():
 			failingSince, d.again, err = time.Now(), true, nil
 		case time.Since(failingSince) < d.cfg.RetryFor:
@@ -143,7 +144,7 @@ func (d *driver) round(ctx context.Context) error {
 		return nil
 	}
 	if err := d.box.Lock(ctx, lockWait); err != nil {
-		return err
+		return &codedError{err, CodeOutbox, inuse.Is(err)}
 	}
 	defer d.box.Unlock()
 	return runSteps(ctx, d.look, d.checkNode, d.prune, d.reuse, d.reuseSubjects, d.raiseFees, d.resubmit, d.submitNew)
@@ -194,9 +195,9 @@ func (d *driver) checkNode(ctx context.Context) error {
 	s, mark := d.status, d.box.Mark()
 	switch {
 	case s.WritesPaused != "":
-		return fmt.Errorf("the node at %s takes no transactions: %s", d.client.base, s.WritesPaused)
-	case s.SyncTarget > s.Height+settledConfirmations && s.SyncWaiting == "":
-		return fmt.Errorf("the node at %s is catching up: wait, or use another node", d.client.base)
+		return passing(CodeWritesPaused, "the node at %s takes no transactions: %s", d.client.base, s.WritesPaused)
+	case s.SyncTarget > s.Height+SettledConfirmations && s.SyncWaiting == "":
+		return passing(CodeBehind, "the node at %s is catching up: wait, or use another node", d.client.base)
 	case d.account.Nonce >= mark.Nonce:
 		return nil
 	}
@@ -213,7 +214,7 @@ func (d *driver) checkNode(ctx context.Context) error {
 		d.settled = 0
 		return d.box.Clear()
 	}
-	err := fmt.Errorf("the node at %s is behind, and lacks recorded transactions of this key: wait, or use another node", d.client.base)
+	err := passing(CodeBehind, "the node at %s is behind, and lacks recorded transactions of this key: wait, or use another node", d.client.base)
 	if d.cfg.Dir != "" {
 		err = fmt.Errorf("%w (if the chain was started again, remove %s)", err, d.boxDir(d.rules))
 	}

@@ -22,7 +22,7 @@ func (d *driver) submit(ctx context.Context, txs []*chain.Transaction) []error {
 	errs := d.client.submitEach(ctx, txs)
 	for _, err := range errs {
 		if p, ok := errors.AsType[*Problem](err); ok && p.RetryAfter > 0 {
-			d.overload = overload{time.Now().Add(time.Duration(min(p.RetryAfter, maxRetryAfter)) * time.Second), p}
+			d.overload = overload{time.Now().Add(pauseOf(p)), p}
 			break
 		}
 	}

@@ -14,6 +14,7 @@ import (
 //
 // The zero id means all records in SenderConfig.Dir. If Resume cannot begin, it returns only an error.
 func (s *Sender) Resume(ctx context.Context, opts SendOptions, id chain.Hash) ([]Sent, error) {
+	ctx = KeepTrying(ctx, s.cfg.RetryFor, nil)
 	rules, err := s.fetchRules(ctx)
 	if err != nil {
 		return nil, err

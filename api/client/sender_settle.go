@@ -10,9 +10,9 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
-// settledConfirmations is how many a transaction needs on a chain without validators. A short reorg
+// SettledConfirmations is how many a transaction needs on a chain without validators. A short reorg
 // then leaves it, and the block that its receipt leads to, in the chain.
-const settledConfirmations = 6
+const SettledConfirmations = 6
 
 // maxPage is the most entries that a node returns of a history, or of the records of a hash.
 const maxPage = 100
@@ -22,7 +22,7 @@ func (d *driver) settledHeight() uint64 {
 	if d.status.Final != nil {
 		return d.status.Final.Height
 	}
-	return d.status.Height - min(d.status.Height, settledConfirmations-1)
+	return d.status.Height - min(d.status.Height, SettledConfirmations-1)
 }
 
 // scan is what the result of settle depends on, beside the items.

@@ -15,6 +15,18 @@ import (
 // maxFeePerByte bounds the fee that a node can ask for without the user's consent.
 const maxFeePerByte = 10
 
+// FeeError means that a node asks for a higher fee than a Sender pays without SenderConfig.Fee.
+type FeeError struct {
+	URL string // of the node, without user and password
+	Fee uint64
+}
+
+func (e *FeeError) Error() string {
+	return fmt.Sprintf("the node at %s asks for a fee of %d units, which is unusually high", e.URL, e.Fee)
+}
+
+func (*FeeError) errorCode() Code { return CodeHighFee }
+
 // fetchRules returns the rules of the node's chain, if the Sender may sign for it.
 func (s *Sender) fetchRules(ctx context.Context) (*chain.Rules, error) {
 	params, err := s.client.Genesis(ctx)
@@ -106,7 +118,7 @@ func (d *driver) check(t chain.Transaction, lowestFee uint64) error {
 	case t.Fee < lowestFee:
 		return fmt.Errorf("fee %d is below this node's minimum: want at least %d for %d bytes", t.Fee, lowestFee, len(raw))
 	case d.cfg.Fee == nil && t.Fee > maxFeePerByte*uint64(len(raw)):
-		return fmt.Errorf("the node at %s asks for a fee of %d units, which is unusually high: to pay it, pass --fee %[2]d", d.client.base, t.Fee)
+		return &FeeError{URL: d.client.base, Fee: t.Fee}
 	case t.Fee > d.account.Balance:
 		return chain.InvalidState(chain.RuleBalance, fmt.Sprintf("amount %d + fee %d", t.Amount, t.Fee), d.account.Balance)
 	}

@@ -97,7 +97,7 @@ func (d *driver) lookUpSubject(ctx context.Context, subject string, visit func(*
 		return err
 	}
 	if s.Included == nil || s.Transaction.IsZero() || s.Transaction.From != d.from {
-		return errors.New("the node's chain has changed during a lookup")
+		return passing(CodeBehind, "the node's chain has changed during a lookup")
 	}
 	visit(s.Transaction.Transaction, s.Included.Location)
 	return nil

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"maps"
 	"net/http"
 	"slices"
@@ -84,8 +83,8 @@ func (d *driver) resubmit(ctx context.Context) error {
 		return nil
 	}
 	slices.SortFunc(txs, compareNonces)
-	for i, err := range d.submit(ctx, txs) {
-		if err != nil && !isPermanent(err) {
+	for i, err := range d.submit(context.WithValue(ctx, persistenceKey{}, persistence{writes: true}), txs) {
+		if err != nil && refusal(err) == nil {
 			return err
 		}
 		for _, it := range owners[txs[i].ID()] {
@@ -122,7 +121,7 @@ func (d *driver) submitNew(ctx context.Context) error {
 	errs := d.submit(ctx, txs)
 	var kept []*chain.Transaction
 	for i, err := range errs {
-		if err == nil || txs[i].To == "" && !isPermanent(err) && !Refused(err) {
+		if err == nil || txs[i].To == "" && refusal(err) == nil && !undelivered(err) {
 			kept = append(kept, txs[i])
 		}
 	}
@@ -134,15 +133,15 @@ func (d *driver) submitNew(ctx context.Context) error {
 	d.again, d.batchSize, d.delay = true, min(4*d.batchSize, maxBatch), nil
 	var revoked error
 	for i, it := range items {
-		switch problem, _ := errors.AsType[*Problem](errs[i]); {
+		switch problem := refusal(errs[i]); {
 		case errs[i] == nil:
 			d.setState(it, SendPending)
-		case isPermanent(errs[i]):
+		case problem != nil:
 			d.handleRefusal(it, problem)
 			if errors.Is(it.Err, ErrRevoked) && revoked == nil {
 				revoked = it.Err
 			}
-		case Refused(errs[i]): // there was no connection
+		case undelivered(errs[i]):
 			d.set(it, Sent{})
 			err = errs[i]
 		default:
@@ -163,7 +162,7 @@ func (d *driver) handleRefusal(it *item, p *Problem) {
 		d.refuse(it, d.markRevoked(p))
 		return
 	case tx.Amount > 0:
-		d.refuse(it, fmt.Errorf("the payment was refused: %w; if lp2pnode account shows that it was not paid, run the command again", p))
+		d.refuse(it, lasting(CodePaymentRefused, "the payment was refused: %w", p))
 		return
 	case d.delay == nil: // the later refusals of a batch follow from the first
 		d.again = d.refusedAt != tx.Nonce+1
@@ -205,7 +204,7 @@ func (d *driver) signBatch(ctx context.Context) (items []*item, txs []*chain.Tra
 			if lowest, err = fees.get(ctx, d.client, len(held.Raw())); err != nil {
 				return items, txs, err
 			} else if held.Fee < lowest { // another node may have it, and nobody may wait to sign it again
-				d.refuse(it, fmt.Errorf("your earlier record %s has nonce %d and pays less than this node's minimum: first run record --resume all with the same --key, --api and --data-dir", held.ID(), nonce))
+				d.refuse(it, lasting(CodeUnderpaid, "your earlier record %s has nonce %d and pays less than this node's minimum: resume it first", held.ID(), nonce))
 				continue
 			}
 		}

@@ -14,6 +14,14 @@ import (
 // is revoked, or the organisation is removed.
 var ErrRevoked = errors.New("the key may no longer write")
 
+// RevokedError is ErrRevoked with its reason.
+type RevokedError struct{ Why error }
+
+func (e *RevokedError) Error() string { return fmt.Sprintf("%v: %v", ErrRevoked, e.Why) }
+
+// Unwrap returns ErrRevoked and the reason.
+func (e *RevokedError) Unwrap() []error { return []error{ErrRevoked, e.Why} }
+
 // CheckWriter returns nil if a key may write at the node's tip, as every key may on a chain without
 // organisations. If it may not, the error has a *chain.RuleError, and says how to get admitted.
 func (c *Client) CheckWriter(ctx context.Context, key chain.Address) error {
@@ -57,7 +65,7 @@ func (d *driver) settleRevoked(ctx context.Context) error {
 	}
 	if d.revokedBy <= d.settledHeight() {
 		for _, it := range dropped {
-			d.refuse(it, fmt.Errorf("transaction %s is not recorded, because %w: %w", it.Transaction.ID().Short(), ErrRevoked, why))
+			d.refuse(it, fmt.Errorf("transaction %s is not recorded, because %w", it.Transaction.ID().Short(), &RevokedError{why}))
 		}
 	}
 	return nil
@@ -76,7 +84,7 @@ func (d *driver) refuseUnsigned(why error) {
 // markRevoked adds ErrRevoked to the refusal of a key that once wrote.
 func (d *driver) markRevoked(p *Problem) error {
 	if p.Rule == string(chain.RuleWriter) && d.account.Organisation != "" {
-		return fmt.Errorf("%w: %w", ErrRevoked, p)
+		return &RevokedError{p}
 	}
 	return p
 }

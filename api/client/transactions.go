@@ -98,7 +98,7 @@ type Submitted struct {
 // Submit submits a signed transaction made by chain.NewTransaction, and returns its id. You can
 // repeat a call whose response was lost: it is no error if the node has the transaction.
 func (c *Client) Submit(ctx context.Context, tx *chain.Transaction) (chain.Hash, error) {
-	s, err := call[Submitted](ctx, c, http.MethodPost, "/v1/transactions", tx.Raw())
+	s, err := call[Submitted](ctx, c, http.MethodPost, submitPath, tx.Raw())
 	if err == nil && s.ID != tx.ID() {
 		return s.ID, fmt.Errorf("%s: submitted transaction %s, but the response is for %s", c.base, tx.ID(), s.ID)
 	}
@@ -118,7 +118,7 @@ func (c *Client) SubmitAll(ctx context.Context, txs []*chain.Transaction) ([]Out
 	for _, tx := range txs {
 		lines = append(append(lines, tx.Raw()...), '\n')
 	}
-	outcomes, err := call[[]Outcome](ctx, c, http.MethodPost, "/v1/transactions/batch", lines)
+	outcomes, err := call[[]Outcome](ctx, c, http.MethodPost, batchPath, lines)
 	if err == nil && len(outcomes) != len(txs) {
 		return nil, fmt.Errorf("%s: submitted %d transactions, got %d outcomes", c.base, len(txs), len(outcomes))
 	}
@@ -206,7 +206,7 @@ func (c *Client) Receipt(ctx context.Context, id chain.Hash) (*chain.Receipt, er
 // The block must be on the best chain, after that of the transaction.
 func (c *Client) ReceiptAt(ctx context.Context, id chain.Hash, block string) (*chain.Receipt, error) {
 	r, err := c.receipt(ctx, id, url.Values{"at": {block}})
-	rejected := isPermanent(err) && strings.Contains(err.Error(), "unknown query parameter")
+	rejected := refusal(err) != nil && strings.Contains(err.Error(), "unknown query parameter")
 	ignored := err == nil && block != r.Tip.Hash.String() && block != strconv.FormatUint(r.Tip.Height, 10)
 	if rejected || ignored {
 		return nil, fmt.Errorf("the node at %s cannot make a receipt that leads to block %s: upgrade it, or ask another node", c.base, block)

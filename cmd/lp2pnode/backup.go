@@ -41,7 +41,7 @@ in the network. Keep a copy of node.key elsewhere: it owns what the node mined.`
 		switch {
 		case err != nil || info.directory != nil:
 		case *remote || !info.local:
-			fmt.Fprintf(c.err, "%s is a path of the node at %s\n", dir, api.URL())
+			fmt.Fprintf(c.err, "%s is a path of the node at %s\n", dir, api.Redacted())
 		default:
 			err = c.findBackup(dir, b)
 		}

@@ -34,7 +34,7 @@ func newBlocks(c *cli) *cobra.Command {
 			from = status.Height + 1 - min(limit, status.Height+1)
 		}
 		if from > status.Height {
-			return fmt.Errorf("there is no block %d yet: the newest of the node at %s is %d", from, node.URL(), status.Height)
+			return fmt.Errorf("there is no block %d yet: the newest of the node at %s is %d", from, node.Redacted(), status.Height)
 		}
 		if !c.json {
 			return showHeaders(ctx, c, node, from, limit)
@@ -151,6 +151,7 @@ command connects again and continues where it was. It runs until you press Ctrl-
 	cmd.Flags().StringSliceVar(&kinds, "kinds", []string{string(client.EventBlock)}, "Show events of these `KINDS`: block, transaction, peer, final.")
 	cmd.Flags().Uint64Var(&from, "from", 0, "Begin with the block at this `HEIGHT`. Without it, begins with the next new block.")
 	c.withNode(cmd, func(ctx context.Context, node *client.Client, _ []string) error {
+		ctx = c.keepTrying(ctx)
 		var after chain.Cursor // the zero cursor is the tip
 		if cmd.Flags().Changed("from") {
 			parent, err := node.Block(ctx, strconv.FormatUint(max(from, 1)-1, 10))
@@ -159,7 +160,7 @@ command connects again and continues where it was. It runs until you press Ctrl-
 			}
 			after = parent.Cursor()
 		} else if !c.json {
-			fmt.Fprintf(c.err, "Waiting for events of %s. Press Ctrl-C to stop.\n", node.URL())
+			fmt.Fprintf(c.err, "Waiting for events of %s. Press Ctrl-C to stop.\n", node.Redacted())
 		}
 		var wanted []client.EventKind
 		for _, kind := range kinds {

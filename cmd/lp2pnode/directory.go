@@ -81,17 +81,17 @@ func (o *options) askNode(ctx context.Context, api *client.Client, run chainActi
 	}
 	if want := genesisHash(o.node.Params); o.isFlag("genesis") && want != status.Genesis {
 		return fmt.Errorf("the node at %s keeps chain %s, genesis %s, but %s is chain %s, genesis %s: leave out --genesis, or name another node with --api",
-			api.URL(), status.ChainID, status.Genesis.Short(), o.genesisFile, o.node.Params.ChainID, want.Short())
+			api.Redacted(), status.ChainID, status.Genesis.Short(), o.genesisFile, o.node.Params.ChainID, want.Short())
 	}
 	if o.isFlag("data-dir") {
 		// A node in a container has another path for its directory, so the time of its start identifies it.
 		if holder, err := store.ReadHolder(vfs.Default, o.node.DataDir); err != nil || !holder.Started.Equal(status.Started) {
-			return fmt.Errorf("the node at %s keeps chain %s, but not in %s: pass either --api or --data-dir", api.URL(), status.ChainID, o.node.DataDir)
+			return fmt.Errorf("the node at %s keeps chain %s, but not in %s: pass either --api or --data-dir", api.Redacted(), status.ChainID, o.node.DataDir)
 		}
 	}
-	at, err := url.Parse(api.URL())
+	at, err := url.Parse(api.Redacted())
 	local := err == nil && isLocalHost(at.Hostname()) || tokenIn(o.node.DataDir, api) != ""
-	return run(ctx, api, chainInfo{ChainID: status.ChainID, Height: status.Height, Location: cmp.Or(status.DataDir, api.URL()), local: local}, args)
+	return run(ctx, api, chainInfo{ChainID: status.ChainID, Height: status.Height, Location: cmp.Or(status.DataDir, api.Redacted()), local: local}, args)
 }
 
 // serveDirectory calls run with the API of a data directory that no node uses.

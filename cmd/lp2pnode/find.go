@@ -53,6 +53,7 @@ only their root. Check those with lp2pnode verify and their receipt file.` + abo
 			if err := newfile.Check(*receipt); err != nil {
 				return usagef("--receipt: %w", err)
 			}
+			ctx = c.keepTrying(ctx)
 		}
 		return l.find(ctx, file, *receipt)
 	})
@@ -221,7 +222,8 @@ func (l *lookup) read(ctx context.Context) (*client.RecordPage, error) {
 		all.Records = append(all.Records, slices.DeleteFunc(page.Records, func(r client.RecordEntry) bool {
 			return l.size != nil && r.File != nil && r.File.Size != *l.size // verify would reject it
 		})...)
-		all.Next, all.Height, all.Behind, q.After = page.Next, page.Height, page.Behind, page.Next
+		all.Next, all.Height, all.Behind, q.After = page.Next, page.Height, cmp.Or(all.Behind, page.Behind), page.Next
+		all.BehindCode = cmp.Or(all.BehindCode, page.BehindCode)
 		if page.Next == "" || len(all.Records) >= l.most {
 			return all, nil
 		}
@@ -245,7 +247,7 @@ func (l *lookup) conclude(page *client.RecordPage, what string) error {
 	if l.query.After != "" {
 		what += " after position " + l.query.After
 	}
-	return fmt.Errorf("the node at %s has %w %s, up to its block %d", l.node.URL(), errNoRecord, what, page.Height)
+	return fmt.Errorf("the node at %s has %w %s, up to its block %d", l.node.Redacted(), errNoRecord, what, page.Height)
 }
 
 func printRecords(out *printer, page *client.RecordPage) {

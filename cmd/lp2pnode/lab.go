@@ -117,11 +117,11 @@ func newOpen(c *cli) *cobra.Command {
 		if _, err := node.Status(ctx); err != nil {
 			return err
 		}
-		page := map[string]string{"url": node.URL()}
-		if browse(c.env, node.URL()) != nil {
-			return c.showf(page, "Open this page in a browser: %s\n", node.URL())
+		page := map[string]string{"url": node.Redacted()}
+		if browse(c.env, node.Redacted()) != nil { // the browser asks for a password, and other users see arguments
+			return c.showf(page, "Open this page in a browser: %s\n", node.Redacted())
 		}
-		return c.showf(page, "opened %s\n", node.URL())
+		return c.showf(page, "opened %s\n", node.Redacted())
 	})
 }
 

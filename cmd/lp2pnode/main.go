@@ -149,7 +149,7 @@ func report(ctx context.Context, stderr io.Writer, err error) int {
 	lines := problems{err}
 	errors.As(err, &lines)
 	for _, line := range lines {
-		fmt.Fprintf(stderr, "lp2pnode: %s\n", printable(oneLine(line)))
+		fmt.Fprintf(stderr, "lp2pnode: %s\n", printable(withHint(line)))
 	}
 	if errors.As(err, new(usageError)) {
 		return exitUsage

@@ -48,6 +48,7 @@ published. The command then does not wait.`,
 		if err != nil {
 			return err
 		}
+		ctx = c.keepTrying(ctx)
 		w := newWaiter(c, node, id)
 		if cmd.Flags().Changed("at") {
 			if w.at, err = parseAt(at); err != nil {

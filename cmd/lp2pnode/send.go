@@ -83,7 +83,7 @@ func (c *cli) withSender(cmd *cobra.Command, run func(ctx context.Context, s *se
 		if s.node, err = c.options.client(); err != nil {
 			return err
 		}
-		return run(ctx, s, args)
+		return run(c.keepTrying(ctx), s, args)
 	}, "data-dir", "genesis")
 	cmd.Flags().Lookup("genesis").Usage = "Genesis file of the chain to which the node must belong."
 	cmd.Flags().StringVar(&s.fee, "fee", "", "Fee for the miner in `UNITS`. Without it, the lowest that the node accepts.")
@@ -222,7 +222,7 @@ func (s *sender) fetchRules(ctx context.Context) error {
 	o := s.keys.options
 	if got, want := genesisHash(*params), genesisHash(o.node.Params); o.genesisFile != "" && got != want {
 		return fmt.Errorf("the node at %s belongs to chain %s, genesis %s, but %s is chain %s, genesis %s",
-			s.node.URL(), params.ChainID, got, o.genesisFile, o.node.Params.ChainID, want)
+			s.node.Redacted(), params.ChainID, got, o.genesisFile, o.node.Params.ChainID, want)
 	}
 	s.rules, err = chain.NewRules(*params)
 	return err

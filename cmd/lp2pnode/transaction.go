@@ -37,6 +37,9 @@ command fails if the transaction is replaced or expires, and if the node does no
 		if err != nil {
 			return err
 		}
+		if until != "" {
+			ctx = c.keepTrying(ctx)
+		}
 		confirmations, err := parseWait(ctx, node, until)
 		if err != nil {
 			return err
@@ -56,7 +59,7 @@ command fails if the transaction is replaced or expires, and if the node does no
 		if err := show(c, text)(status, err); err != nil || status.State != client.StateUnknown {
 			return err
 		}
-		return fmt.Errorf("the node at %s does not know transaction %s: check the id, or ask another node with --api; if record left its outcome open, do not repeat that command, but run lp2pnode record --resume %[2]s", node.URL(), id)
+		return fmt.Errorf("the node at %s does not know transaction %s: check the id, or ask another node with --api; if record left its outcome open, do not repeat that command, but run lp2pnode record --resume %[2]s", node.Redacted(), id)
 	})
 }
 
@@ -188,8 +191,16 @@ func newWaiter(c *cli, node *client.Client, id chain.Hash) *waiter {
 // nodeFlags returns the flags that chose the node and the keys, for a suggested command.
 func (c *cli) nodeFlags() (flags string) {
 	for _, name := range []string{"api", "data-dir"} {
-		if o := c.options; o != nil && o.given(name) {
-			flags += " --" + name + " " + shellQuote(o.values[name].text)
+		o := c.options
+		if o == nil || !o.given(name) {
+			continue
+		}
+		text := o.values[name].text
+		if name == "api" {
+			text = withoutPassword(text)
+		}
+		if text == o.values[name].text || o.values[name].source != fromEnvironment { // the variable still has the password
+			flags += " --" + name + " " + shellQuote(text)
 		}
 	}
 	return flags
@@ -217,7 +228,7 @@ func (w *waiter) recordedText() string {
 func (w *waiter) wait(ctx context.Context, confirmations uint64, goal string) (*client.TxStatus, error) {
 	waiting, cancel := context.WithCancelCause(ctx)
 	unknown := time.AfterFunc(w.arrival, func() {
-		cancel(fmt.Errorf("the node at %s still does not know transaction %s after %s", w.node.URL(), w.id, w.arrival))
+		cancel(fmt.Errorf("the node at %s still does not know transaction %s after %s", w.node.Redacted(), w.id, w.arrival))
 	})
 	var checker sync.WaitGroup
 	checker.Go(func() {
@@ -274,9 +285,10 @@ func (w *waiter) show(state client.TxState, text string) (changed bool) {
 func (w *waiter) warn(ctx context.Context) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	ctx = client.KeepTrying(ctx, 0, nil)
 	s, err := w.node.Status(ctx)
 	if err != nil && !w.away && ctx.Err() == nil {
-		w.line.note("waiting for the node to come back: " + err.Error())
+		w.line.note(awayText(err.Error()))
 	}
 	if w.away = err != nil; w.away {
 		return false

@@ -24,12 +24,12 @@ func (a *App) blocks(ctx context.Context, from, limit uint64) ([]*chain.Block, e
 	}
 	var values []jsontext.Value
 	if err := json.Unmarshal(raw, &values, jsontext.AllowDuplicateNames(true)); err != nil { // DecodeBlock rejects them
-		return nil, fmt.Errorf("blocks from %s: %w", a.node.URL(), err)
+		return nil, fmt.Errorf("blocks from %s: %w", a.node.Redacted(), err)
 	}
 	blocks := make([]*chain.Block, min(uint64(len(values)), limit))
 	for i := range blocks {
 		if blocks[i], err = a.rules.DecodeBlock(values[i]); err != nil {
-			return nil, fmt.Errorf("block %d from %s: %w", from+uint64(i), a.node.URL(), err)
+			return nil, fmt.Errorf("block %d from %s: %w", from+uint64(i), a.node.Redacted(), err)
 		}
 	}
 	return blocks, nil

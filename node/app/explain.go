@@ -15,7 +15,7 @@ import (
 // at most a.poll. id is zero if the call has no transaction.
 func (a *App) explain(ctx context.Context, id chain.Hash, err error) error {
 	if ctx.Err() == nil || !errors.Is(err, context.Cause(ctx)) {
-		return withoutFlag(err)
+		return err
 	}
 	brief, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.poll)
 	defer cancel()
@@ -29,9 +29,9 @@ func (a *App) explain(ctx context.Context, id chain.Hash, err error) error {
 	a.mu.Unlock()
 	reasons = append(reasons, a.obstacles(asking, id)...)
 	if len(reasons) == 0 || a.whyStopped() != nil { // a stop has cut the questions short
-		return withoutFlag(err)
+		return err
 	}
-	return fmt.Errorf("%w (%s)", withoutFlag(err), strings.Join(reasons, "; "))
+	return fmt.Errorf("%w (%s)", err, strings.Join(reasons, "; "))
 }
 
 // obstacles returns what keeps this instance from applying a transaction, or from catching up.
@@ -39,7 +39,7 @@ func (a *App) obstacles(ctx context.Context, id chain.Hash) (reasons []string) {
 	applied := a.db.height()
 	s, err := a.node.Status(ctx)
 	if err != nil {
-		return []string{"the node is offline: " + withoutFlag(err).Error()}
+		return []string{"the node is offline: " + err.Error()}
 	}
 	if why := a.notReady(s, applied); why != "" {
 		reasons = append(reasons, why)
@@ -61,23 +61,15 @@ func (a *App) obstacles(ctx context.Context, id chain.Hash) (reasons []string) {
 	return reasons
 }
 
-// reworded is an error with another text.
-type reworded struct {
-	cause error
-	text  string
-}
+// withoutFlag is about to go.
+func withoutFlag(err error) error { return explainAddress(err) }
 
-func (e *reworded) Error() string { return e.text }
-func (e *reworded) Unwrap() error { return e.cause }
-
-// withoutFlag replaces the client's advice to use --api, a flag that only lp2pnode has.
-func withoutFlag(err error) error {
-	var u *client.UnreachableError
-	if !errors.As(err, &u) || errors.Is(u, context.DeadlineExceeded) {
-		return err
+// explainAddress adds what to do if no node answers.
+func explainAddress(err error) error {
+	if code := client.CodeOf(err); code == client.CodeNoNode || code == client.CodeUnreachable {
+		return fmt.Errorf("%w; start a node, or give client.New the URL of its API", err)
 	}
-	text := fmt.Sprintf("no node answers at %s: %v; start one, or give client.New the URL of its API", u.URL, u.Err)
-	return &reworded{err, strings.Replace(err.Error(), u.Error(), text, 1)}
+	return err
 }
 
 // explainFee says what to do if a transaction was refused because its key cannot pay.

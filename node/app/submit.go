@@ -104,7 +104,7 @@ func (a *App) findOutcome(ctx context.Context, id chain.Hash) (Outcome, error) {
 			return undecided(id, err)
 		}
 		if status.Transaction.IsZero() {
-			return undecided(id, fmt.Errorf("it is %s on the node at %s, but another node may have it", status.State, a.node.URL()))
+			return undecided(id, fmt.Errorf("it is %s on the node at %s, but another node may have it", status.State, a.node.Redacted()))
 		}
 		if _, ours := a.data(status.Transaction.Transaction); !ours {
 			return Outcome{}, fmt.Errorf("transaction %s does not belong to application %s", id, a.cfg.Name)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -48,19 +47,14 @@ type batcher struct {
 func askForRules(ctx context.Context, s Sender) (*chain.Rules, error) {
 	ctx, cancel := context.WithTimeout(ctx, firstAnswer)
 	defer cancel()
-	return s.Rules(ctx)
+	return s.Rules(client.KeepTrying(ctx, 0, nil))
 }
 
-// isAway reports whether an error may pass when the node is back.
-func isAway(err error) bool {
-	if p, ok := errors.AsType[*client.Problem](err); ok && (p.Status >= 500 || p.Status == http.StatusTooManyRequests) {
-		return true
-	}
-	return errors.Is(err, client.ErrUndecided) || errors.Is(err, context.DeadlineExceeded) || errors.As(err, new(*client.UnreachableError))
-}
+// isAway is about to go.
+func isAway(err error) bool { return client.MayPass(err) }
 
 func (b *batcher) run(ctx context.Context) (err error) {
-	ctx, stop := context.WithCancel(ctx)
+	ctx, stop := context.WithCancel(client.KeepTrying(ctx, 0, nil)) // it reports delays itself
 	defer b.running.Wait()
 	defer stop()
 	b.failures, b.moved = make(chan error), time.Now()
@@ -175,7 +169,7 @@ func (b *batcher) handle(why error) error {
 	if errors.Is(why, context.Canceled) {
 		return nil // run ends by its context
 	}
-	if b.input == nil && (!isAway(why) || time.Since(b.endedAt) > patience) {
+	if b.input == nil && (!client.MayPass(why) || time.Since(b.endedAt) > patience) {
 		return why
 	}
 	b.report(why)
@@ -194,7 +188,7 @@ func (b *batcher) checkStall() {
 	if len(b.flights) == 0 {
 		b.moved = time.Now()
 	} else if waited := time.Since(b.moved); waited > max(patience, 3*maxInFlight*b.rules.Params.BlockInterval()) {
-		b.report(fmt.Errorf("no batch has got its receipt for %s: check the chain with lp2pnode status, and the fee with lp2pnode pool", waited.Round(time.Second)))
+		b.report(fmt.Errorf("no batch has got its receipt for %s: check that the chain makes blocks, and that the fee is high enough", waited.Round(time.Second)))
 	}
 }
 

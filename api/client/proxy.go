@@ -1,0 +1,188 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"mime"
+	"net/http"
+	"strconv"
+	"time"
+)
+
+const (
+	// maxProxyPause bounds the pause that a proxy can ask for.
+	maxProxyPause = 5 * time.Minute
+	// limitedFor is how long a read is repeated after status 503, counted from the node's last answer.
+	// A proxy that limits requests may use that status too, and nginx does by default.
+	limitedFor = 3 * time.Second
+)
+
+// awayError is the answer of a proxy that does not pass requests to the node for now.
+type awayError struct {
+	status int
+	pause  time.Duration // of the header Retry-After
+	until  time.Time     // the end of the pause
+}
+
+func (e *awayError) Error() string {
+	text := fmt.Sprintf("its proxy answers %d %s", e.status, http.StatusText(e.status))
+	if e.pause > 0 {
+		text += fmt.Sprintf(", and asks to wait %s", e.pause)
+	}
+	return text
+}
+
+// awayOf returns the awayError in err's chain, or nil.
+func awayOf(err error) *awayError {
+	away, _ := errors.AsType[*awayError](err)
+	return away
+}
+
+// retryAfter returns the pause that a response asks for, in seconds or by a date, or 0.
+func retryAfter(h http.Header) time.Duration {
+	if seconds, err := strconv.ParseUint(h.Get("Retry-After"), 10, 32); err == nil {
+		return time.Duration(seconds) * time.Second
+	}
+	end, err := http.ParseTime(h.Get("Retry-After"))
+	if err != nil {
+		return 0
+	}
+	now, err := http.ParseTime(h.Get("Date")) // the proxy's clock may differ from ours
+	if err != nil {
+		now = time.Now()
+	}
+	return max(0, end.Sub(now).Round(time.Second))
+}
+
+// checkResponse returns nil if a response is the node's and has the wanted media type. Otherwise it
+// returns the node's problem, or who has answered in its place.
+func (c *Client) checkResponse(resp *http.Response, path, wantType string) error {
+	status := resp.StatusCode
+	mediaType, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type"))
+	if mediaType == wantType && status < http.StatusMultipleChoices {
+		c.answered.Store(new(time.Now()))
+		return nil
+	}
+	raw, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
+	if err != nil {
+		return &UnreachableError{URL: c.base, Err: err}
+	}
+	if mediaType == wantType && status == http.StatusServiceUnavailable && isHealth(path, raw) {
+		_ = resp.Body.Close() // it is read to its end
+		resp.Body = io.NopCloser(bytes.NewReader(raw))
+		return nil
+	}
+	pause, p := retryAfter(resp.Header), &Problem{}
+	if mediaType == "application/problem+json" && json.Unmarshal(raw, p) == nil && p.Status == status && nodeUses(status, path) {
+		if pause > 0 {
+			p.RetryAfter = int(pause / time.Second)
+		}
+		return p
+	}
+	switch status {
+	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+		pause = min(pause, maxProxyPause)
+		away := &awayError{status, pause, time.Now().Add(pause)}
+		if last := c.away.Load(); last == nil || away.until.After(last.until) {
+			c.away.Store(away)
+		}
+		return &UnreachableError{URL: c.base, Err: away}
+	case http.StatusUnauthorized:
+		return lasting(CodeUnauthorized, "the proxy at %s answers 401 Unauthorized: it needs a valid user and password", c.base)
+	case http.StatusForbidden:
+		return lasting(CodeForbidden, "the proxy at %s answers 403 Forbidden: ask its operator for access", c.base)
+	}
+	err = fmt.Errorf("the server at %s is not a node: it answers %s, %.60q", c.base, resp.Status, bytes.TrimSpace(raw))
+	// Some proxies forget the route to a node while it restarts.
+	return &codedError{err, CodeNotANode, status >= http.StatusInternalServerError || c.answered.Load() != nil}
+}
+
+// isHealth reports whether a body has the checks that a node which is not ready sends with status 503.
+func isHealth(path string, raw []byte) bool {
+	var h Health
+	return (path == "/readyz" || path == "/livez") && json.Unmarshal(raw, &h) == nil && len(h.Checks) > 0
+}
+
+// nodeUses reports whether a node may answer a path with a status. Gateways send problems too.
+func nodeUses(status int, path string) bool {
+	if status == http.StatusTooManyRequests {
+		return path == submitPath || path == batchPath
+	}
+	return status != http.StatusBadGateway && status != http.StatusGatewayTimeout
+}
+
+// persistence says how the requests of a context deal with a proxy that says that the node is away.
+type persistence struct {
+	limit  time.Duration
+	report func(error)
+	writes bool // submissions are repeated like reads
+}
+
+type persistenceKey struct{}
+
+// KeepTrying returns a context whose calls repeat a read while a proxy says that the node is away,
+// for at most limit beyond the proxy's Retry-After. They call report, if not nil, before each pause,
+// and may do so concurrently.
+//
+// Use it for the reads before and after a wait. The calls that wait do not need it.
+func KeepTrying(ctx context.Context, limit time.Duration, report func(error)) context.Context {
+	return context.WithValue(ctx, persistenceKey{}, persistence{limit: limit, report: report})
+}
+
+// repeat calls try until it succeeds, or until a proxy's answer is no longer worth another try.
+func (c *Client) repeat(ctx context.Context, method string, try func() error) error {
+	p, _ := ctx.Value(persistenceKey{}).(persistence)
+	began := time.Now()
+	for pause := minPause; ; pause = min(2*pause, pollInterval) {
+		err := try()
+		away := awayOf(err)
+		if away == nil {
+			return err
+		}
+		wait := max(pause, time.Until(away.until)) + rand.N(min(pause, 4*minPause)) // concurrent requests spread out
+		if time.Since(began)+wait > c.patience(p, method, away, began) {
+			return err
+		}
+		if p.report != nil && away.status != http.StatusTooManyRequests {
+			p.report(err)
+		}
+		if !sleep(ctx, wait) {
+			return fmt.Errorf("%w: %w", err, ctx.Err())
+		}
+	}
+}
+
+// patience returns for how long a request is repeated.
+func (c *Client) patience(p persistence, method string, away *awayError, began time.Time) (limit time.Duration) {
+	if p.limit > 0 {
+		limit = p.limit + away.pause
+	}
+	switch {
+	case away.status == http.StatusTooManyRequests: // the node has not got the request
+		return max(limit, callTimeout)
+	case method != http.MethodGet && !p.writes:
+		return 0
+	case away.status != http.StatusServiceUnavailable:
+		return limit
+	}
+	var progress time.Duration
+	if last := c.answered.Load(); last != nil {
+		progress = min(max(0, last.Sub(began)), callTimeout)
+	}
+	return max(limit, progress+limitedFor)
+}
+
+// sleep waits for a time, and reports whether ctx has not ended.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

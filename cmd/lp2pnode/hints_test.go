@@ -1,0 +1,46 @@
+package main
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/node"
+)
+
+func TestCommandsPrintNoPassword(t *testing.T) {
+	d := newDesk(t, func(*node.Config) {})
+	api := strings.Replace(strings.TrimPrefix(d.env[0], "LP2P_API="), "//", "//ann:opensesame@", 1)
+	id := chain.Hash{1}.String()
+	for _, line := range []string{"find " + id, "history b", "tx " + id, "blocks --from 9", "record --resume " + id, "status --json"} {
+		if _, out, errs := execute(t, d.env, append(strings.Fields(line), "--api", api)...); strings.Contains(out+errs, "opensesame") {
+			t.Errorf("%s: got %s%s", line, out, errs)
+		}
+	}
+	for source, want := range map[source]string{fromFlag: "USER:PASSWORD@127.0.0.1", fromEnvironment: ""} {
+		c := &cli{options: &options{values: map[string]value{"api": {text: api, source: source}}}}
+		if got := c.nodeFlags(); !strings.Contains(got, want) || (got == "") != (want == "") {
+			t.Errorf("a suggested command: want %q, got %q", want, got)
+		}
+	}
+}
+
+func TestCommandsNameWhatAProxyAnswers(t *testing.T) {
+	for status, want := range map[int]string{401: "401 Unauthorized: it needs a valid user and password; pass them as --api", 403: "403 Forbidden", 503: "is away"} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", "application/json")
+			w.Header().Set("Retry-After", "60")
+			w.WriteHeader(status)
+			fmt.Fprint(w, `{"message":"no"}`)
+		}))
+		defer server.Close()
+		for line, exit := range map[string]int{"status": exitFailure, "pool": exitFailure, "find " + chain.Hash{1}.String(): exitUsage} {
+			if code, out, errs := execute(t, nil, append(strings.Fields(line), "--api", server.URL)...); code != exit || out != "" || !strings.Contains(errs, want) {
+				t.Errorf("%d, %s: exit %d, %s%s", status, line, code, out, errs)
+			}
+		}
+	}
+}
