@@ -26,7 +26,7 @@ type senders struct {
 }
 
 // fundedGenesis returns the genesis file of a chain with fast blocks and n funded accounts.
-func fundedGenesis(t *testing.T, n int, units uint64, change map[string]any) (string, *senders) {
+func fundedGenesis(t testing.TB, n int, units uint64, change map[string]any) (string, *senders) {
 	t.Helper()
 	bare, err := chain.NewRules(chain.Params{
 		BlockIntervalMS: 1000, ChainID: "x", Consensus: "pow", InitialDifficulty: 1, MaxBlockBytes: 4096,
@@ -91,7 +91,7 @@ type splitNetwork struct {
 func loopback(i int) net.IP { return net.IPv4(127, 0, 0, byte(10+i)) }
 
 // startSplitNetwork starts a node in each of these directories.
-func startSplitNetwork(t *testing.T, dirs []string, genesis string, flags func(i int) []string) *splitNetwork {
+func startSplitNetwork(t testing.TB, dirs []string, genesis string, flags func(i int) []string) *splitNetwork {
 	t.Helper()
 	a := &splitNetwork{}
 	for i, dir := range dirs {

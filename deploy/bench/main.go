@@ -36,11 +36,16 @@ func main() {
 	}
 }
 
+// all returns every suite.
+func all() []suite {
+	return slices.Concat(network(), stable(), timed(), archives(), writers(), delays(), []suite{lookups(), applications(), quick(), simulation()})
+}
+
 // run prints the table. With check, a missed goal is an error.
 func run(ctx context.Context, check bool, only string) error {
 	suites := stable()
 	if !check {
-		suites = slices.Concat(network(), suites, timed(), archives(), writers(), []suite{lookups(), applications(), quick(), simulation()})
+		suites = all()
 	}
 	if suites = slices.DeleteFunc(suites, func(s suite) bool { return !strings.Contains(s.bench, only) }); len(suites) == 0 {
 		return fmt.Errorf("no benchmark has %q in its name", only)
