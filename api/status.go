@@ -67,7 +67,7 @@ func (h *handlers) status(_ context.Context, in *localInput) (*output[client.Sta
 	}
 	for _, c := range h.node.Checks() {
 		if !c.OK {
-			s.Problems = append(s.Problems, client.Check(c))
+			s.Problems = append(s.Problems, checkOf(c))
 		}
 	}
 	if f, ok := h.node.Finality(); ok {
@@ -100,11 +100,15 @@ func (h *handlers) readyz(context.Context, *struct{}) (*output[client.Health], e
 
 func healthOf(checks []node.Check) *output[client.Health] {
 	out := ok(client.Health{OK: node.Healthy(checks)})
-	out.Body.Checks = convert(checks, func(c node.Check) client.Check { return client.Check(c) })
+	out.Body.Checks = convert(checks, checkOf)
 	if !out.Body.OK {
 		out.Status = http.StatusServiceUnavailable
 	}
 	return out
+}
+
+func checkOf(c node.Check) client.Check {
+	return client.Check{Name: c.Name, OK: c.OK, Detail: c.Detail, Fix: c.Fix}
 }
 
 // peers returns the connected peers, then those that are disconnected or refused. It then asks the peers for

@@ -64,6 +64,7 @@ type Check struct {
 	OK     bool   `json:"ok"`
 	Detail string `json:"detail,omitempty" doc:"what the check found"`
 	Fix    string `json:"fix,omitempty" doc:"what to do if the check is not OK"`
+	Code   string `json:"code,omitempty" doc:"names for programs why the check is not OK, such as no_peers; earlier releases send none"`
 }
 
 // Health is the response of GET /livez and /readyz, with status 200 if OK and otherwise 503.
