@@ -171,6 +171,25 @@ func (r *remote) askStatus(ctx context.Context, over network.Conn) (theirs statu
 	return theirs, err
 }
 
+// AskFinalHeight asks a connected peer for the height of its last final block now. If that is
+// above this node's, the node begins to catch up.
+func (n *Network) AskFinalHeight(ctx context.Context, id peer.ID) (uint64, error) {
+	var theirs status
+	err := n.client.withStream(ctx, id, nil, statusProtocol, func(st deadlineStream) (err error) {
+		theirs, err = exchangeStatus(st, ownStatus(n))
+		return err
+	})
+	switch {
+	case err != nil:
+		return 0, err
+	case theirs.Final == nil || theirs.Genesis != n.rules.Genesis().Hash:
+		return 0, fmt.Errorf("%w: it has no final block of this chain", errStatus)
+	case theirs.Final.Height > n.ledger.Final().Height:
+		n.refreshStatus(id, 0)
+	}
+	return theirs.Final.Height, nil
+}
+
 // serveStatus answers a status exchange that a peer has opened.
 func serveStatus(_ context.Context, r *remote, st deadlineStream) error {
 	n := r.n

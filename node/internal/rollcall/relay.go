@@ -1,0 +1,202 @@
+package rollcall
+
+import (
+	"bufio"
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"io"
+	"slices"
+	"sync"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
+	"github.com/multiformats/go-multistream"
+	"golang.org/x/time/rate"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/canonical"
+)
+
+const (
+	protocolID = "/lp2p/rollcall/1"
+	maxLine    = 512 // bytes
+	maxHops    = 8
+	maxRelays  = 16 // requests that a node relays at a time
+	relayRate  = 20 // requests of one peer that a node relays in a second
+)
+
+// earlierLine is the line of a response which says that the request has reached a node without this
+// protocol. Here it is an answer from earlierRelease.
+const earlierLine = `{"earlier":true}`
+
+// request is the line that opens a stream.
+type request struct {
+	Hops  uint64     `json:"hops"` // how often it may still be relayed
+	Nonce chain.Hash `json:"nonce"`
+}
+
+// answer is a line of the response: a validator's word, given after it saw the nonce.
+type answer struct {
+	Final     uint64          `json:"final"` // height of its last final block
+	From      chain.Address   `json:"from"`
+	Signature chain.Signature `json:"signature"`
+}
+
+// signedBytes has other fields than a vote, a header or a transaction, so the signature fits none of them.
+func (a *answer) signedBytes(genesis, nonce chain.Hash) []byte {
+	return marshal(struct {
+		Chain    chain.Hash    `json:"chain"`
+		Final    uint64        `json:"final"`
+		From     chain.Address `json:"from"`
+		RollCall chain.Hash    `json:"roll_call"`
+	}{genesis, a.Final, a.From, nonce})
+}
+
+func (a *answer) sign(genesis, nonce chain.Hash, seed []byte) {
+	a.Signature = chain.Signature(ed25519.Sign(ed25519.NewKeyFromSeed(seed), a.signedBytes(genesis, nonce)))
+}
+
+// parseAnswer reads a line, and reports whether it is a valid answer to the nonce.
+func parseAnswer(line []byte, genesis, nonce chain.Hash) (a answer, valid bool) {
+	if string(line) == earlierLine {
+		return answer{From: earlierRelease}, true
+	}
+	if canonical.Unmarshal(line, &a) != nil {
+		return a, false
+	}
+	key, err := a.From.Key()
+	return a, err == nil && ed25519.Verify(key, a.signedBytes(genesis, nonce), a.Signature[:])
+}
+
+// marshal returns the canonical JSON of a type of this file.
+func marshal(v any) []byte {
+	raw, err := canonical.Marshal(v)
+	if err != nil {
+		panic(err)
+	}
+	return raw
+}
+
+func (a *answer) line() []byte {
+	if a.From == earlierRelease {
+		return []byte(earlierLine)
+	}
+	return marshal(a)
+}
+
+func writeLine(w io.Writer, line []byte) error {
+	_, err := w.Write(append(line, '\n'))
+	return err
+}
+
+func newScanner(r io.Reader) *bufio.Scanner {
+	lines := bufio.NewScanner(r)
+	lines.Buffer(make([]byte, maxLine), maxLine)
+	return lines
+}
+
+// askPeers sends a request to peers. The channel has their valid answers, and is closed after the last.
+func (c *Caller) askPeers(ctx context.Context, peers []peer.ID, r request) <-chan answer {
+	answers := make(chan answer)
+	var asking sync.WaitGroup
+	for _, id := range peers {
+		asking.Go(func() { c.askPeer(ctx, id, r, answers) })
+	}
+	go func() { asking.Wait(); close(answers) }()
+	return answers
+}
+
+// askPeer ends at the first line that is not valid. The protocol is optional, so nobody is blamed.
+func (c *Caller) askPeer(ctx context.Context, id peer.ID, r request, answers chan<- answer) {
+	st, err := c.host.NewStream(network.WithNoDial(ctx, protocolID), id, protocolID)
+	if errors.Is(err, multistream.ErrNotSupported[protocol.ID]{}) {
+		send(ctx, answers, answer{From: earlierRelease})
+	}
+	if err != nil {
+		return
+	}
+	reset := func() { _ = st.Reset() }
+	defer reset()
+	defer context.AfterFunc(ctx, reset)()
+	if writeLine(st, marshal(r)) != nil || st.CloseWrite() != nil {
+		return
+	}
+	lines := newScanner(st)
+	for count := 0; count <= chain.MaxValidators && lines.Scan(); count++ {
+		a, valid := parseAnswer(lines.Bytes(), c.genesis, r.Nonce)
+		if !valid {
+			return
+		}
+		if a.From == earlierRelease || c.ledger.Final().Validators[a.From] > 0 {
+			send(ctx, answers, a)
+		}
+	}
+}
+
+// serve answers the request of a peer.
+func (c *Caller) serve(st network.Stream) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { _ = st.Reset() })()
+	defer func() { _ = st.Close() }()
+	var r request
+	if lines := newScanner(st); !lines.Scan() || canonical.Unmarshal(lines.Bytes(), &r) != nil {
+		return
+	}
+	final, me := c.ledger.Final(), addressOf(c.host.ID())
+	if final.Validators[me] > 0 {
+		own := answer{Final: final.Height, From: me}
+		own.sign(c.genesis, r.Nonce, c.seed)
+		if writeLine(st, own.line()) != nil {
+			return
+		}
+	}
+	from := st.Conn().RemotePeer()
+	if r.Hops == 0 || !c.takeRelay(from, r.Nonce) {
+		return
+	}
+	defer func() { <-c.relays }()
+	c.relay(ctx, from, r, st)
+}
+
+// takeRelay takes a place in relays, unless the nonce was relayed before or a limit is reached.
+func (c *Caller) takeRelay(from peer.ID, nonce chain.Hash) bool {
+	limiter := rate.NewLimiter(relayRate, 2*relayRate)
+	if known, found, _ := c.requests.PeekOrAdd(from, limiter); found {
+		limiter = known
+	}
+	if !limiter.Allow() {
+		return false
+	}
+	if seen, _ := c.relayed.ContainsOrAdd(nonce, struct{}{}); seen {
+		return false
+	}
+	select {
+	case c.relays <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
+// relay passes a request on, and writes one answer of each validator until they suffice. If the
+// connected validators have a quorum, the request goes no further than to them.
+func (c *Caller) relay(ctx context.Context, from peer.ID, r request, out io.Writer) {
+	peers := slices.DeleteFunc(c.net.Handshaked(), func(id peer.ID) bool { return id == from })
+	r.Hops = min(r.Hops, maxHops) - 1
+	if validators, suffice := c.validatorsAmong(peers); suffice {
+		peers, r.Hops = validators, 0
+	}
+	heard := c.ownHeight()
+	for a := range c.askPeers(ctx, peers, r) {
+		if _, known := heard[a.From]; known {
+			continue
+		}
+		heard[a.From] = a.Final
+		if writeLine(out, a.line()) != nil || heard.judge(c.ledger.Final()).Current {
+			return
+		}
+	}
+}

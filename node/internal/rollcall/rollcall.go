@@ -1,0 +1,236 @@
+// Package rollcall finds out whether a quorum of the validators is in reach, and whether one of
+// them knows a later final block than this node (protocol §12.7, "Roll call").
+//
+// Nobody votes on a resting chain, so silence shows nothing. The node asks when it needs to know.
+// Connected validators answer with their status. The others sign an answer, which peers relay.
+package rollcall
+
+import (
+	"context"
+	"crypto/rand"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"golang.org/x/time/rate"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+const (
+	// maxAge is how long the answers count, unless the peers change.
+	maxAge = time.Second
+	// timeout limits a roll call.
+	timeout = 3 * time.Second
+	// relayAfter is how long the node relies on connected validators that have a quorum.
+	relayAfter = 500 * time.Millisecond
+	// minPause is the mean time between two roll calls, however often the peers change. It keeps
+	// the node below its peers' limits.
+	minPause = 250 * time.Millisecond
+)
+
+// Ledger is what a Caller needs of the ledger.
+type Ledger interface {
+	Final() chain.Final
+	Changed() <-chan struct{}
+}
+
+// Network is what a Caller needs of p2p.Network.
+type Network interface {
+	Handshaked() []peer.ID
+	AskFinalHeight(ctx context.Context, id peer.ID) (uint64, error)
+}
+
+// Caller makes roll calls, and answers and relays those of peers. It is safe for concurrent use.
+type Caller struct {
+	host    host.Host
+	ledger  Ledger
+	net     Network
+	genesis chain.Hash
+	seed    []byte // of the host's key
+
+	relayed  *lru.Cache[chain.Hash, struct{}]   // nonces that this node has sent to all peers
+	requests *lru.Cache[peer.ID, *rate.Limiter] // of each peer, that this node relays
+	relays   chan struct{}                      // holds one for each request that is being relayed
+
+	calls *rate.Limiter
+	turn  chan struct{} // holds one during Check, and guards the fields below
+	peers []peer.ID     // at the start of the last roll call, ascending
+	heard heights       // in it
+	ended time.Time
+}
+
+// New returns a Caller, and lets the host answer roll calls. seed is that of the host's key.
+func New(h host.Host, seed []byte, genesis chain.Hash, l Ledger, n Network) *Caller {
+	c := &Caller{
+		host: h, ledger: l, net: n, genesis: genesis, seed: seed,
+		relays: make(chan struct{}, maxRelays), calls: rate.NewLimiter(rate.Every(minPause), 8), turn: make(chan struct{}, 1),
+	}
+	c.relayed, _ = lru.New[chain.Hash, struct{}](1024) // the sizes are valid
+	c.requests, _ = lru.New[peer.ID, *rate.Limiter](1024)
+	h.SetStreamHandler(protocolID, c.serve)
+	return c
+}
+
+// Result is what the validators have answered.
+type Result struct {
+	Current    bool   // a quorum has answered without a later final block than this node's
+	Later      uint64 // if a quorum has answered but Current is false: a final height that this node lacks
+	Answered   int    // validators, with this node if it is one
+	Validators int
+}
+
+// heights has the height of the last final block of each validator that has answered.
+type heights map[chain.Address]uint64
+
+// earlierRelease is a key of heights if the call has reached a node that can neither sign nor relay.
+const earlierRelease chain.Address = ""
+
+// assuming lets recent voters stand in for answers, if a node of an earlier release may have kept
+// them from coming. They count with the highest final block that a validator has named.
+func (h heights) assuming(voters []chain.Address) heights {
+	if _, met := h[earlierRelease]; !met {
+		return h
+	}
+	all, highest := heights{}, slices.Max(slices.Collect(maps.Values(h)))
+	for _, a := range voters {
+		all[a] = highest
+	}
+	maps.Copy(all, h)
+	return all
+}
+
+// judge compares the answers with this node's last final block. Any two quorums share an honest
+// validator, so a quorum knows of each final block.
+func (h heights) judge(final chain.Final) Result {
+	r := Result{Validators: len(final.Validators)}
+	var answered, current, later uint64
+	for a, height := range h {
+		power := final.Validators[a]
+		if power == 0 {
+			continue
+		}
+		r.Answered, answered = r.Answered+1, answered+power
+		if height <= final.Height {
+			current += power
+		} else if later == 0 || height < later { // a liar would name the highest
+			later = height
+		}
+	}
+	if r.Current = final.Validators.HasQuorum(current); !r.Current && final.Validators.HasQuorum(answered) {
+		r.Later = later
+	}
+	return r
+}
+
+// Check returns the result of a roll call that has ended within the last second, or makes one.
+// That takes a round trip, and at most three seconds. Concurrent calls share it.
+//
+// voters are validators that have voted lately and are no peers. They count as present only if the
+// roll call meets a node of an earlier release, because nothing else can be learned through it.
+func (c *Caller) Check(ctx context.Context, voters []chain.Address) Result {
+	select {
+	case c.turn <- struct{}{}:
+		defer func() { <-c.turn }()
+	case <-ctx.Done():
+		return heights{}.judge(c.ledger.Final())
+	}
+	peers := slices.Sorted(slices.Values(c.net.Handshaked()))
+	if time.Since(c.ended) > maxAge || !slices.Equal(peers, c.peers) {
+		c.heard, c.peers, c.ended = c.call(ctx, peers, voters), peers, time.Now()
+		if ctx.Err() != nil {
+			c.ended = time.Time{} // the next caller has more time
+		}
+	}
+	return c.heard.assuming(voters).judge(c.ledger.Final())
+}
+
+// call collects answers until they suffice, no more can come, or the time is over.
+func (c *Caller) call(ctx context.Context, peers []peer.ID, voters []chain.Address) heights {
+	heard := c.ownHeight()
+	if heard.judge(c.ledger.Final()).Current || len(peers) == 0 || c.calls.Wait(ctx) != nil {
+		return heard
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	for answers := c.askAll(ctx, peers); ; {
+		changed := c.ledger.Changed()
+		r := heard.judge(c.ledger.Final())
+		if answers == nil {
+			r = heard.assuming(voters).judge(c.ledger.Final())
+		}
+		if r.Current || answers == nil && r.Later == 0 { // on a busy chain, a later block is on its way
+			return heard
+		}
+		select {
+		case a, more := <-answers:
+			if _, known := heard[a.From]; !more {
+				answers = nil
+			} else if !known {
+				heard[a.From] = a.Final
+			}
+		case <-changed:
+		case <-ctx.Done():
+			return heard
+		}
+	}
+}
+
+func (c *Caller) ownHeight() heights { return heights{addressOf(c.host.ID()): c.ledger.Final().Height} }
+
+// askAll asks the connected validators for their status, which those of every release send. If they
+// do not suffice, it asks all peers to relay. The channel is closed after the last answer.
+func (c *Caller) askAll(ctx context.Context, peers []peer.ID) <-chan answer {
+	validators, suffice := c.validatorsAmong(peers)
+	answers := make(chan answer)
+	var asking sync.WaitGroup
+	for _, id := range validators {
+		asking.Go(func() {
+			if height, err := c.net.AskFinalHeight(ctx, id); err == nil {
+				send(ctx, answers, answer{Final: height, From: addressOf(id)})
+			}
+		})
+	}
+	asking.Go(func() {
+		if suffice {
+			select {
+			case <-time.After(relayAfter):
+			case <-ctx.Done():
+				return
+			}
+		}
+		r := request{Hops: maxHops}
+		_, _ = rand.Read(r.Nonce[:]) // never fails
+		c.relayed.Add(r.Nonce, struct{}{})
+		for a := range c.askPeers(ctx, peers, r) {
+			send(ctx, answers, a)
+		}
+	})
+	go func() { asking.Wait(); close(answers) }()
+	return answers
+}
+
+// validatorsAmong returns the peers that are validators, and whether they and this node have a quorum.
+func (c *Caller) validatorsAmong(peers []peer.ID) (ids []peer.ID, quorum bool) {
+	validators := c.ledger.Final().Validators
+	power := validators[addressOf(c.host.ID())]
+	for _, id := range peers {
+		if p := validators[addressOf(id)]; p > 0 {
+			ids, power = append(ids, id), power+p
+		}
+	}
+	return ids, validators.HasQuorum(power)
+}
+
+func addressOf(id peer.ID) chain.Address { return chain.Address(id.String()) }
+
+func send(ctx context.Context, to chan<- answer, a answer) {
+	select {
+	case to <- a:
+	case <-ctx.Done():
+	}
+}
