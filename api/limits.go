@@ -17,7 +17,7 @@ import (
 // How many requests the node answers at a time. Each kind has slots of its own, so that none
 // blocks the others.
 const (
-	maxRequests       = 64 // a page of blocks takes 4 MiB
+	maxRequests       = 64 // a page of blocks takes 4 MiB; as many again for receipts
 	maxWrites         = 32 // requests with a body; as many again with a large one
 	maxStreams        = 256
 	maxProbes         = 16 // health checks and metrics
@@ -28,10 +28,10 @@ const (
 )
 
 // limits has one limiter for each kind of request.
-type limits struct{ reads, writes, uploads, streams, probes *limiter }
+type limits struct{ reads, receipts, writes, uploads, streams, probes *limiter }
 
 func newLimits(streams int) limits {
-	l := limits{newLimiter(maxRequests), newLimiter(maxWrites), newLimiter(maxWrites), newLimiter(streams), newLimiter(maxProbes)}
+	l := limits{newLimiter(maxRequests), newLimiter(maxRequests), newLimiter(maxWrites), newLimiter(maxWrites), newLimiter(streams), newLimiter(maxProbes)}
 	l.streams.endsOldest = true
 	return l
 }
@@ -44,6 +44,9 @@ func (l *limits) of(r *http.Request) (*limiter, error) {
 		return l.streams, nil
 	case livePath, readyPath, metricsPath:
 		return l.probes, nil
+	}
+	if isRead(r) && strings.HasSuffix(r.URL.Path, "/receipt") { // they may wait for a certificate
+		return l.receipts, nil
 	}
 	if isRead(r) {
 		return l.reads, nil
@@ -69,7 +72,7 @@ func queueing(r *http.Request) (wait time.Duration, status int) {
 
 // drain waits until all requests have ended, and admits no others.
 func (l *limits) drain() {
-	for _, limiter := range []*limiter{l.reads, l.writes, l.uploads, l.streams, l.probes} {
+	for _, limiter := range []*limiter{l.reads, l.receipts, l.writes, l.uploads, l.streams, l.probes} {
 		for range cap(limiter.slots) {
 			limiter.slots <- struct{}{}
 		}

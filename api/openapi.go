@@ -54,7 +54,8 @@ func addRoutes(mux *http.ServeMux, n *node.Node, log *slog.Logger) {
 	add(r, operation("GET /v1/reorgs/{number}", "reorg", "One reorg, with the blocks of both branches and the reverted transactions"), h.reorg)
 	add(r, operation("GET /v1/pool", "pool", "Waiting transactions, in the order in which they would be mined"), h.pool)
 	add(r, operation("GET /v1/transactions/{id}", "transaction", "The state of a transaction"), h.transaction)
-	add(r, operation("GET /v1/transactions/{id}/receipt", "receipt", "A receipt, which proves to others that a transaction is in the chain"), h.receipt)
+	add(r, described(operation("GET /v1/transactions/{id}/receipt", "receipt",
+		"A receipt, which proves to others that a transaction is in the chain"), receiptDescription), h.receipt)
 	add(r, operation("GET /v1/accounts/{address}", "account", "An account at the tip"), h.account)
 	add(r, operation("GET /v1/accounts/{address}/history", "history", "Transactions and mined blocks of an account, the latest first"), h.history)
 	add(r, operation("GET /v1/validators", "validators", "The validators, their last votes, and their register at the tip"), h.validators)
@@ -168,6 +169,11 @@ func operation(route, id, summary string) huma.Operation {
 		o.Security = []map[string][]string{{}, {tokenScheme: {}}}
 	}
 	o.MaxBodyBytes, o.BodyReadTimeout = 16<<10, readTimeout
+	return o
+}
+
+func described(o huma.Operation, description string) huma.Operation {
+	o.Description = description
 	return o
 }
 

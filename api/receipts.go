@@ -1,30 +1,44 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
+	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 )
 
+const receiptDescription = `On a chain with validators, the genesis file proves a receipt that has the field finality.
+That certificate comes with the block after the record's, so the node holds the request for a final record up to 5 s.
+If the record is not final, or finality stalls, the receipt may lack it. With final=true it never does: the node
+waits up to 5 s, also for a pending transaction, and then answers with status 409 and the code not_final. Ask again then.
+Status 422 with the code receipt_too_large means that the validators have changed too often for one receipt. Use at then.`
+
+// certificateWait is how long a request waits for a block, and then for its certificate.
+const certificateWait = 5 * time.Second
+
 type receiptInput struct {
 	ID          chain.Hash `path:"id" doc:"SHA-256 of the transaction's canonical bytes"`
 	At          string     `query:"at" doc:"the block to which the receipt leads: a height or hash on the best chain, or latest. It must come after the block of the transaction."`
+	Final       bool       `query:"final" doc:"demand the certificate with which the genesis file proves the receipt; only on a chain with validators, and not with at"`
 	IfNoneMatch string     `header:"If-None-Match" doc:"the ETag of a receipt that the client has"`
 }
 
 // receipt returns the receipt against a chosen block, a final one or a recent one (protocol §9,
 // §12.8). Until its tip is final, the next request may get another one.
-func (h *handlers) receipt(_ context.Context, in *receiptInput) (*cacheable[chain.Receipt], error) {
-	r, err := h.receiptAt(in.ID, in.At)
-	if errors.Is(err, ledger.ErrNotIncluded) {
+func (h *handlers) receipt(ctx context.Context, in *receiptInput) (*cacheable[chain.Receipt], error) {
+	r, err := h.chooseReceipt(ctx, in)
+	switch {
+	case errors.Is(err, ledger.ErrNotIncluded):
 		return nil, h.noReceipt(in.ID)
-	}
-	if err != nil {
+	case errors.Is(err, ledger.ErrReceiptTooLarge):
+		return nil, newProblem(http.StatusUnprocessableEntity, "%v", err).withCode("receipt_too_large")
+	case err != nil:
 		return nil, err
 	}
 	etag := fmt.Sprintf(`"%s-%s"`, in.ID, r.Tip.Hash)
@@ -35,11 +49,93 @@ func (h *handlers) receipt(_ context.Context, in *receiptInput) (*cacheable[chai
 	return out.unlessMatches(in.IfNoneMatch), nil
 }
 
-// receiptAt returns the receipt that leads to the block that ref means. Without one, the ledger chooses.
-func (h *handlers) receiptAt(id chain.Hash, ref string) (*chain.Receipt, error) {
-	if ref == "" {
-		return h.node.Ledger().Receipt(id)
+func (h *handlers) chooseReceipt(ctx context.Context, in *receiptInput) (*chain.Receipt, error) {
+	params := h.node.Rules().Params
+	switch {
+	case in.Final && in.At != "":
+		return nil, newProblem(http.StatusUnprocessableEntity, "query: want at or final, not both; most blocks have no certificate of their own")
+	case in.Final && params.Validators == nil:
+		return nil, newProblem(http.StatusUnprocessableEntity, "query.final: chain %s has no validators, so none of its blocks is final; "+
+			"leave it out, and wait for %d confirmations", params.ChainID, settledConfirmations).withCode("no_validators")
+	case in.Final:
+		return h.certifiedReceipt(ctx, in.ID)
+	case in.At != "":
+		return h.receiptAt(in.ID, in.At)
 	}
+	if at, err := h.node.Store().Transaction(in.ID); err == nil && h.isFinal(at.Height) && !h.finalityStalls() {
+		if err := h.awaitCertificate(ctx, at.Height); err != nil {
+			return nil, err
+		}
+	}
+	return h.node.Ledger().Receipt(in.ID)
+}
+
+// awaitCertificate waits briefly until the block after a height is final. If that block is not made
+// in time, the receipt is an error. If it is, its certificate gets the whole time again, so that
+// only a stall leads to a receipt without one.
+func (h *handlers) awaitCertificate(ctx context.Context, height uint64) error {
+	l := h.node.Ledger()
+	if h.await(ctx, func() bool { return l.Tip().Tip.Height > height }) {
+		h.await(ctx, func() bool { return l.Final().Height > height })
+		return ctx.Err()
+	}
+	return cmp.Or(ctx.Err(), fmt.Errorf("the transaction is %w", ledger.ErrNoHistory))
+}
+
+// finalityStalls reports whether a block has waited for its certificate for longer than a request would.
+func (h *handlers) finalityStalls() bool {
+	hash, err := h.node.Store().HashAt(h.node.Ledger().Final().Height + 1)
+	if err != nil {
+		return false
+	}
+	info, err := h.node.Store().BlockInfo(hash)
+	return err == nil && min(time.Since(info.Seen), time.Since(h.node.Started())) > certificateWait
+}
+
+// certifiedReceipt waits briefly for a receipt with a certificate.
+func (h *handlers) certifiedReceipt(ctx context.Context, id chain.Hash) (r *chain.Receipt, err error) {
+	l := h.node.Ledger()
+	done := h.await(ctx, func() bool {
+		if _, pending := l.Pool().Get(id); pending {
+			return false
+		}
+		if at, err := l.Store().Transaction(id); err == nil && l.Final().Height <= at.Height {
+			return false // without reading the block
+		}
+		r, err = l.Receipt(id)
+		if errors.Is(err, ledger.ErrNotIncluded) {
+			s, statusErr := l.Transactions().Status(id) // it may be on its way from the pool into a block
+			return statusErr != nil || s.State != ledger.TxPending && s.State != ledger.TxIncluded
+		}
+		return err == nil && r.Finality != nil || err != nil && !errors.Is(err, ledger.ErrNoHistory)
+	})
+	if done {
+		return r, err
+	}
+	return nil, cmp.Or(ctx.Err(), error(newProblem(http.StatusConflict, "transaction %s has no certificate yet: a block after its own has to become final, "+
+		"and the last final block is %d; ask again", id, l.Final().Height).withCode("not_final")))
+}
+
+// await checks a condition after each change of the ledger, for certificateWait at most. It reports
+// whether the condition holds.
+func (h *handlers) await(ctx context.Context, holds func() bool) bool {
+	for timeout := time.After(certificateWait); ; {
+		changed := h.node.Ledger().Changed()
+		if holds() {
+			return true
+		}
+		select {
+		case <-changed:
+		case <-timeout:
+			return false
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+// receiptAt returns the receipt that leads to the block that ref means.
+func (h *handlers) receiptAt(id chain.Hash, ref string) (*chain.Receipt, error) {
 	hash, err := h.blockHash(ref)
 	if err != nil {
 		return nil, err

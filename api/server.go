@@ -290,6 +290,12 @@ func newProblem(status int, format string, args ...any) *problem {
 	return &problem{Title: http.StatusText(status), Status: status, Detail: fmt.Sprintf(format, args...)}
 }
 
+// withCode names the problem for programs.
+func (p *problem) withCode(code string) *problem {
+	p.Code = code
+	return p
+}
+
 // internalProblem is all that clients learn about a failure of the node.
 func internalProblem() *problem {
 	return newProblem(http.StatusInternalServerError, "the node failed to answer; see its log")

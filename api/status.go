@@ -206,7 +206,9 @@ func (s *Server) registerMetrics() *prometheus.Registry {
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "lp2pnode_api_requests_in_flight",
 			Help: "Requests being answered, without event streams, health checks and metrics.",
-		}, func() float64 { return float64(len(l.reads.slots) + len(l.writes.slots) + len(l.uploads.slots)) }),
+		}, func() float64 {
+			return float64(len(l.reads.slots) + len(l.receipts.slots) + len(l.writes.slots) + len(l.uploads.slots))
+		}),
 	)
 	return registry
 }

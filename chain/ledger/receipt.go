@@ -18,6 +18,9 @@ var (
 	ErrNoHistory = errors.New("in the newest block, the receipt is complete with the next one")
 	// ErrReceiptHeight means that the chosen block is above the tip, or not after the transaction's.
 	ErrReceiptHeight = errors.New("no receipt leads to that block")
+	// ErrReceiptTooLarge means that the proof of finality would make the receipt larger than
+	// chain.MaxReceiptBytes, because the validators have changed hundreds of times.
+	ErrReceiptTooLarge = errors.New("the receipt is too large with its proof of finality")
 )
 
 // receiptDepth is how many blocks follow the tip of a receipt, if the chain has them. A short
@@ -26,13 +29,13 @@ const receiptDepth = 5
 
 // Receipt returns the receipt of a transaction against the first later block whose certificate
 // this node has, with the proof that it is final (protocol §12.8). While there is none, the receipt
-// leads to a recent block (protocol §9). Errors match ErrNotIncluded or ErrNoHistory, or are this
-// node's own fault. It delays no block.
+// leads to a recent block (protocol §9). Errors match ErrNotIncluded, ErrNoHistory or
+// ErrReceiptTooLarge, or are this node's own fault. It delays no block.
 func (r *Reader) Receipt(id chain.Hash) (*chain.Receipt, error) { return r.receipt(id, nil) }
 
 // ReceiptAt is like Receipt, but the receipt leads to the best chain's block at a height. It has a
-// proof of finality only if this node has the certificate of that block. Errors match ErrNotIncluded
-// or ErrReceiptHeight, or are this node's own fault.
+// proof of finality only if this node has the certificate of that block, and it fits. Errors match
+// ErrNotIncluded or ErrReceiptHeight, or are this node's own fault.
 func (r *Reader) ReceiptAt(id chain.Hash, height uint64) (*chain.Receipt, error) {
 	return r.receipt(id, &height)
 }
@@ -57,12 +60,22 @@ func (r *Reader) receipt(id chain.Hash, chosen *uint64) (receipt *chain.Receipt,
 			return err
 		}
 		receipt.Finality = finality
-		if len(receipt.Canonical()) > chain.MaxReceiptBytes { // the validators changed hundreds of times
+		size := len(receipt.Canonical())
+		switch {
+		case size <= chain.MaxReceiptBytes:
+		case chosen != nil: // its reader trusts the chosen block, and needs no proof
 			receipt.Finality = nil
+		default:
+			return fmt.Errorf("transaction %s: %w: %d changes of the validators make it %d bytes, and the limit is %d "+
+				"(get a receipt that leads to a chosen final block, and let its readers trust that block's hash)",
+				id, ErrReceiptTooLarge, len(finality.Handovers), size, chain.MaxReceiptBytes)
 		}
 		return nil
 	})
-	return receipt, err
+	if err != nil {
+		return nil, err
+	}
+	return receipt, nil
 }
 
 // receiptTip returns the height that the receipts of a block lead to, and its proof of finality or nil.
