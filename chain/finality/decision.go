@@ -17,7 +17,7 @@ import (
 )
 
 // roundTime is how long round 0 lasts before a validator skips it. Later rounds last longer,
-// up to maxRoundTimes of it.
+// up to maxRoundTimes of it. After Resume, the times begin again with roundTime.
 const (
 	roundTime     = 500 * time.Millisecond
 	maxRoundTimes = 21
@@ -30,13 +30,16 @@ const maxVotes = 2
 // Decision is one decision as one node sees it. It is not safe for concurrent use.
 //
 // After every change, the caller takes votes from Next until there is none. It signs each,
-// saves it together with its Basis and OwnVotes, adds it, and only then publishes it.
+// saves what Durable returns for it, adds it, and only then publishes it.
 type Decision struct {
 	me         chain.Address
 	validators chain.Validators
 	seq        uint64
 	executed   func(chain.Candidate) bool
 	timely     func(chain.Candidate) bool // nil: every block is
+
+	summarizeFrom uint64   // the constant, except in tests
+	resumed       Progress // from before a restart, or zero
 
 	tip         chain.Candidate // of this node's best chain
 	round       uint64
@@ -66,7 +69,7 @@ type voteSet struct {
 // not among them, at a node that does not vote. executed reports whether this node has executed
 // a block that stands on the last final one and above it, and whose Next is right.
 func NewDecision(me chain.Address, validators chain.Validators, seq uint64, executed func(chain.Candidate) bool) *Decision {
-	return &Decision{me: me, validators: validators, seq: seq, executed: executed, rounds: map[uint64]round{}}
+	return &Decision{me: me, validators: validators, seq: seq, executed: executed, summarizeFrom: summarizeFrom, rounds: map[uint64]round{}}
 }
 
 // SetTimely sets the rule for dates (protocol §12.4). timely reports whether this node had a block by
@@ -97,13 +100,25 @@ func (d *Decision) Deadline() time.Time {
 
 // AddVote counts a vote whose signature is valid. The error matches chain.ErrKnown if it was
 // counted before, and chain.ErrPolicy if protocol §12.7 says to ignore it.
-func (d *Decision) AddVote(v chain.Vote) error {
+func (d *Decision) AddVote(v chain.Vote) error { return d.addVote(v, 1) }
+
+// AddAnswered is AddVote for a vote in a peer's answer. It also counts the skips of as many later
+// rounds as an answer holds: after a restart, each validator has only its own, and no quorum.
+func (d *Decision) AddAnswered(v chain.Vote) error {
+	if v.Step == chain.Skip {
+		return d.addVote(v, MaxLines)
+	}
+	return d.addVote(v, 1)
+}
+
+// addVote counts a vote that is at most so many rounds ahead.
+func (d *Decision) addVote(v chain.Vote, ahead uint64) error {
 	switch {
 	case v.Seq != d.seq:
 		return fmt.Errorf("%w: a vote of decision %d, not %d", chain.ErrPolicy, v.Seq, d.seq)
 	case d.validators[v.From] == 0:
 		return fmt.Errorf("%w: %s is not a validator of decision %d", chain.ErrPolicy, v.From, d.seq)
-	case v.Round > d.round+1:
+	case v.Round > d.round+ahead:
 		return fmt.Errorf("%w: a vote of round %d, but this node is in round %d", chain.ErrPolicy, v.Round, d.round)
 	}
 	r := d.rounds[v.Round]
@@ -281,8 +296,10 @@ func (d *Decision) Basis(v chain.Vote) (votes []chain.Vote) {
 }
 
 // OwnVotes returns the counted votes of this node, each after its Basis.
-func (d *Decision) OwnVotes() (votes []chain.Vote) {
-	for _, s := range d.voteSets(slices.Sorted(maps.Keys(d.rounds)), func(s *voteSet) bool { return s.has(d.me) }) {
+func (d *Decision) OwnVotes() []chain.Vote { return d.ownVotes(func(*voteSet) bool { return true }) }
+
+func (d *Decision) ownVotes(match func(*voteSet) bool) (votes []chain.Vote) {
+	for _, s := range d.voteSets(slices.Sorted(maps.Keys(d.rounds)), func(s *voteSet) bool { return s.has(d.me) && match(s) }) {
 		own := s.voteOf(d.me)
 		votes = append(append(votes, d.Basis(own)...), own)
 	}
@@ -317,6 +334,9 @@ func (d *Decision) vote() (chain.Vote, bool) {
 		return chain.Vote{}, false
 	}
 	r := d.rounds[d.round]
+	if r.quorum(chain.Skip) != nil && d.rounds[d.round+1].quorum(chain.Skip) != nil {
+		return chain.Vote{}, false // the node catches up, and each vote would cost a sync of the disk
+	}
 	if !r.voted(d.me, chain.Notarize) {
 		for _, c := range d.proposals() {
 			if d.allowed(c) && d.executed(c) {
@@ -330,7 +350,7 @@ func (d *Decision) vote() (chain.Vote, bool) {
 	if s := r.quorum(chain.Notarize); s != nil && d.executed(s.vote.Candidate()) {
 		return d.newVote(chain.Finalize, s.vote.Candidate()), true
 	}
-	if d.timedOut || d.isSplit() {
+	if d.timedOut || d.isSplit() || d.othersSkipped(d.round) && d.othersSkipped(d.round+1) {
 		return d.newVote(chain.Skip, chain.Candidate{}), true
 	}
 	return chain.Vote{}, false
@@ -366,17 +386,13 @@ func (d *Decision) proposals() (blocks []chain.Candidate) {
 // a decision that an earlier round may have made. A block with an earlier quorum need not be
 // timely: that quorum has vouched for its date, and no other block may be possible.
 func (d *Decision) allowed(c chain.Candidate) bool {
-	for n := d.round; n > 0; {
-		n--
-		r := d.rounds[n]
-		if s := r.voteSet(chain.Notarize, c); s != nil && s.quorum {
+	from := d.skippedFrom()
+	for n, r := range d.rounds {
+		if s := r.voteSet(chain.Notarize, c); s != nil && s.quorum && from <= n+1 && n < d.round {
 			return true
 		}
-		if r.quorum(chain.Skip) == nil {
-			return false
-		}
 	}
-	return d.timely == nil || d.timely(c)
+	return from == 0 && (d.timely == nil || d.timely(c))
 }
 
 // isSplit reports whether no block can reach a quorum of notarizations in the present round,
@@ -392,6 +408,13 @@ func (d *Decision) isSplit() bool {
 	return !d.validators.HasQuorum(most + d.validators.Total() - r.notarizers)
 }
 
+// othersSkipped reports whether so many have skipped a round that it can make no decision. If that
+// holds for the next round too, this node is catching up, and need not wait for the end of its time.
+func (d *Decision) othersSkipped(n uint64) bool {
+	s := d.rounds[n].voteSet(chain.Skip, chain.Candidate{})
+	return s != nil && 3*s.power > d.validators.Total()
+}
+
 // enterNextRound applies rule 4.
 func (d *Decision) enterNextRound(now time.Time) bool {
 	r := d.rounds[d.round]
@@ -400,7 +423,7 @@ func (d *Decision) enterNextRound(now time.Time) bool {
 		return false
 	}
 	d.round++
-	d.deadline = now.Add(roundTime * time.Duration(min(d.round+1, maxRoundTimes)))
+	d.deadline = now.Add(roundTime * time.Duration(min(d.round-d.resumed.Round+1, maxRoundTimes)))
 	d.timedOut = false
 	return true
 }

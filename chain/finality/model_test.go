@@ -26,6 +26,10 @@ type model struct {
 	blocks     []chain.Candidate // that can be executed; new ones are appended
 	decided    map[chain.Candidate]bool
 	backdated  map[chain.Candidate]bool // late for every honest validator
+
+	asksInTurn   bool          // the validators too, as nodes do; safety and liveness must not need it
+	contradicted bool          // an honest validator has; only checked if the variant summarizes
+	took         time.Duration // from the end of the trouble until all had decided
 }
 
 type modelNode struct {
@@ -33,9 +37,16 @@ type modelNode struct {
 	lies   bool
 	now    time.Time
 	saved  []chain.Vote
+	disk   modelDisk // in place of saved, if the variant summarizes
 	inbox  []chain.Vote
 	blocks map[chain.Candidate]bool // executed
 	timely map[chain.Candidate]bool // of the blocks that it has got since its start
+}
+
+// modelDisk is the last result of Durable.
+type modelDisk struct {
+	progress Progress
+	votes    []chain.Vote
 }
 
 // variant is a way to break the rules. The model must notice each.
@@ -49,6 +60,10 @@ type variant struct {
 	alwaysTimely  bool // demands it of a block with a quorum too
 	noFreshBlocks bool // after the trouble
 
+	summarizes  bool             // its votes from round 1 on, and sometimes all restart; this breaks no rule
+	changesDisk func(*modelDisk) // before a restart
+	owesNoSkips bool             // to peers in rounds that it has summarized
+
 	manyLiars    bool                                 // with a third of the power or more
 	forgetsVotes bool                                 // after a restart
 	forgetsBasis bool                                 // after a restart
@@ -58,16 +73,28 @@ type variant struct {
 }
 
 var (
-	errTwoBlocks    = errors.New("two blocks are final")
-	errInvalidBlock = errors.New("an invalid block is final")
-	errBackdated    = errors.New("a backdated block is final")
-	errNoDecision   = errors.New("no decision although the network is well")
+	errTwoBlocks     = errors.New("two blocks are final")
+	errInvalidBlock  = errors.New("an invalid block is final")
+	errBackdated     = errors.New("a backdated block is final")
+	errContradiction = errors.New("an honest validator contradicts itself")
+	errNoDecision    = errors.New("no decision although the network is well")
 )
 
 var variants = []variant{
 	{name: "notarizes late blocks", want: errBackdated, dates: true, ignoresDates: true},
 	{name: "rejects a late block that has a quorum", want: errNoDecision, dates: true, alwaysTimely: true},
 	{name: "makes no block on a late tip", want: errNoDecision, dates: true, noFreshBlocks: true},
+	{name: "takes all earlier rounds as skipped", want: errTwoBlocks, from: 122, summarizes: true, changesDisk: func(d *modelDisk) {
+		d.progress.SkippedFrom = 0
+		d.votes = slices.DeleteFunc(d.votes, func(v chain.Vote) bool { return v.Round < d.progress.Round && v.Step == chain.Notarize })
+	}},
+	{name: "returns to rounds that it has summarized", want: errContradiction, summarizes: true, changesDisk: func(d *modelDisk) { d.progress = Progress{} }},
+	{name: "forgets the latest quorum", want: errNoDecision, summarizes: true, changesDisk: func(d *modelDisk) {
+		if !slices.ContainsFunc(d.votes, func(v chain.Vote) bool { return v.Step == chain.Finalize }) {
+			d.votes = slices.DeleteFunc(d.votes, func(v chain.Vote) bool { return v.Round < d.progress.Round })
+		}
+	}},
+	{name: "leaves peers in rounds that it has summarized", want: errNoDecision, summarizes: true, owesNoSkips: true},
 	{name: "a third lies", want: errTwoBlocks, from: 290, manyLiars: true},
 	{name: "forgets its votes", want: errTwoBlocks, forgetsVotes: true},
 	{name: "forgets the quorum behind a finalize vote", want: errNoDecision, from: 325, forgetsBasis: true},
@@ -149,7 +176,15 @@ func (m *model) restart(i int) {
 	if m.dates && !m.ignoresDates {
 		n.SetTimely(func(c chain.Candidate) bool { return n.timely[c] })
 	}
-	if !m.forgetsVotes {
+	switch {
+	case m.summarizes:
+		if m.changesDisk != nil {
+			m.changesDisk(&n.disk)
+		}
+		n.summarizeFrom = 1
+		n.Restore(n.disk.votes...)
+		n.Resume(n.disk.progress)
+	case !m.forgetsVotes:
 		n.Restore(n.saved...)
 	}
 	n.inbox = nil
@@ -180,13 +215,22 @@ func (m *model) vote(n *modelNode, reach float64) {
 		if !m.forgetsBasis {
 			n.saved = append(n.saved, n.Basis(v)...)
 		}
-		n.saved = append(n.saved, v)
-		n.count(v)
+		if m.summarizes {
+			n.disk.progress, n.disk.votes = n.Durable(v)
+		}
+		m.cast(n, v)
 		m.send(v, reach)
 	}
 	if c := n.Certificate(); c != nil {
 		m.decided[c.Candidate()] = true
 	}
+}
+
+// cast notes a vote that a validator has signed.
+func (m *model) cast(n *modelNode, v chain.Vote) {
+	m.contradicted = m.contradicted || m.summarizes && slices.ContainsFunc(n.saved, func(o chain.Vote) bool { return v.Contradicts(&o) })
+	n.saved = append(n.saved, v)
+	n.count(v)
 }
 
 // next is Decision.Next with a wrong rule before the right ones.
@@ -222,11 +266,19 @@ func (m *model) hear(n *modelNode, v chain.Vote) {
 
 // ask has a validator ask another one, and read only a part of the answer if share is below 1.
 func (m *model) ask(n *modelNode, share float64) error {
-	peer := m.nodes[m.rng.IntN(len(m.nodes))]
+	return m.askPeer(n, m.nodes[m.rng.IntN(len(m.nodes))], share)
+}
+
+func (m *model) askPeer(n, peer *modelNode, share float64) error {
 	if peer.lies || peer == n {
 		return nil
 	}
 	request := Request{Round: n.Round(), Seq: m.seq}
+	for _, v := range peer.OwedSkips(request) {
+		if !m.owesNoSkips {
+			m.cast(peer, v)
+		}
+	}
 	answer := peer.Answer(request, Decisions(request, nil, peer.Certificate()))
 	for _, raw := range answer[:int(share*float64(len(answer)))] {
 		line, err := ParseLine(raw)
@@ -235,6 +287,8 @@ func (m *model) ask(n *modelNode, share float64) error {
 			return err
 		case line.Certificate != nil:
 			n.AddQuorum(chain.Finalize, line.Certificate)
+		case line.Vote != nil && !m.countsOnce:
+			_ = n.AddAnswered(*line.Vote)
 		case line.Vote != nil:
 			m.hear(n, *line.Vote)
 		case !m.countsOnce:
@@ -327,7 +381,11 @@ func (m *model) settle() error {
 			n.SetTip(m.blocks[len(m.blocks)-1])
 			n.now = n.now.Add(step)
 			if now%time.Second == time.Second-step {
-				if err := m.ask(n, 1); err != nil {
+				err := m.ask(n, 1)
+				if err == nil && m.asksInTurn {
+					err = m.askPeer(n, m.nodes[(i+1+int(now/time.Second)%(len(m.nodes)-1))%len(m.nodes)], 1)
+				}
+				if err != nil {
 					return err
 				}
 			}
@@ -338,7 +396,7 @@ func (m *model) settle() error {
 			m.vote(n, 1)
 			open = open || n.Certificate() == nil
 		}
-		if !open {
+		if m.took = now + step; !open {
 			return m.check()
 		}
 	}
@@ -346,6 +404,9 @@ func (m *model) settle() error {
 }
 
 func (m *model) check() error {
+	if m.contradicted {
+		return errContradiction
+	}
 	for c := range m.decided {
 		if !slices.Contains(m.blocks, c) {
 			return errInvalidBlock
@@ -360,9 +421,33 @@ func (m *model) check() error {
 	return nil
 }
 
+func (m *model) restartAll() {
+	for i := range m.nodes {
+		m.restart(i)
+	}
+}
+
+// disturbLaterRounds goes on disturbing, with all validators restarting now and then.
+func (m *model) disturbLaterRounds() error {
+	for range m.rng.IntN(4) {
+		for range 150 {
+			if err := m.disturb(); err != nil {
+				return err
+			}
+		}
+		m.restartAll()
+	}
+	return nil
+}
+
 func (m *model) run() error {
 	for range 20 + m.rng.IntN(200) {
 		if err := m.disturb(); err != nil {
+			return err
+		}
+	}
+	if m.summarizes {
+		if err := m.disturbLaterRounds(); err != nil {
 			return err
 		}
 	}
@@ -392,8 +477,8 @@ func TestValidatorsDecideOnOneBlock(t *testing.T) {
 	if tier.Asked(tier.Long) {
 		schedules = 50000
 	}
-	for seed := range 2 * schedules {
-		m := newModel(seed, variant{dates: seed >= schedules})
+	for seed := range 2*schedules + schedules/3 {
+		m := newModel(seed, variant{dates: seed >= schedules && (seed < 2*schedules || seed%2 == 0), summarizes: seed >= 2*schedules})
 		if err := m.run(); err != nil {
 			t.Fatalf("schedule %d: %v", seed, err)
 		}

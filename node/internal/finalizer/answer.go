@@ -137,7 +137,7 @@ func (f *Finalizer) applyAnswer(a *answer) error {
 		case line.Vote.From == f.me:
 			f.decision.Restore(*line.Vote) // of any round
 		default:
-			if f.decision.AddVote(*line.Vote) == nil { // some are known
+			if f.decision.AddAnswered(*line.Vote) == nil { // some are known
 				f.noteVote(line.Vote)
 			}
 		}

@@ -10,7 +10,6 @@ import (
 	"log/slog"
 	"maps"
 	"math"
-	"slices"
 	"sync"
 	"time"
 
@@ -233,12 +232,16 @@ func (f *Finalizer) nextVote() (vote *chain.Vote, durable Record, deadline time.
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	v, due := f.decision.Next(time.Now())
-	if due && f.halted() == nil && !f.isBehind() && f.knowsOwnVotes() {
+	if due && f.mayVote() {
 		f.cfg.Signer.SignVote(&v, f.genesis, f.final.Validators.Hash())
-		vote, durable = &v, f.newRecord(f.final, slices.Concat(f.decision.OwnVotes(), f.decision.Basis(v), []chain.Vote{v}))
+		vote, durable = &v, f.newRecord(f.final, nil)
+		durable.Progress, durable.Votes = f.decision.Durable(v)
 	}
 	return vote, durable, f.decision.Deadline()
 }
+
+// mayVote reports whether the node may sign a vote of the decision under way. The caller holds mu.
+func (f *Finalizer) mayVote() bool { return f.halted() == nil && !f.isBehind() && f.knowsOwnVotes() }
 
 func (f *Finalizer) publish(ctx context.Context, votes ...chain.Vote) {
 	for _, v := range votes {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/finality"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/node/inuse"
 )
@@ -71,10 +72,13 @@ func (f *Finalizer) loadOwnVotes() error {
 	case !usable && final.Seq == 0 && len(stored) == 0:
 		f.own.knowledge = perhaps
 	default:
+		var progress finality.Progress
 		if usable && record.Seq == final.Seq+1 {
+			progress = record.Progress
 			stored = slices.Concat(slices.DeleteFunc(stored, func(v chain.Vote) bool { return slices.Contains(record.Votes, v) }), record.Votes)
 		}
 		f.own.record, f.own.unsaved = f.newRecord(final, stored), !usable || final.Validators[f.me] > 0 && final.Seq+uint64(len(stored)) > 0
+		f.own.record.Progress = progress
 	}
 	return nil
 }
@@ -125,8 +129,21 @@ func (f *Finalizer) restoreOwnVotes() {
 	for _, v := range r.Votes {
 		if v.Seq == seq && f.isSignedBy(&v, f.final.Validators) {
 			f.decision.Restore(v)
-			f.own.asked = true
+			f.decision.Resume(r.Progress)
 		}
+	}
+}
+
+// signOwedSkips signs the skips that the record only stands for, if a peer is still in their rounds.
+// The caller holds mu.
+func (f *Finalizer) signOwedSkips(r finality.Request) {
+	if !f.mayVote() {
+		return
+	}
+	validators := f.final.Validators.Hash()
+	for _, v := range f.decision.OwedSkips(r) {
+		f.cfg.Signer.SignVote(&v, f.genesis, validators)
+		f.decision.Restore(v)
 	}
 }
 
@@ -157,7 +174,7 @@ func (f *Finalizer) learnedOwnVotes() bool {
 	}
 	// The lost disk cannot have voted after a block that is newer than this run.
 	header, err := f.ledger.Store().HeaderAt(f.final.Height)
-	return err == nil && f.final.Seq > 0 && int64(header.Timestamp) > f.opened.UnixMilli()+int64(f.ledger.Rules().Params.MaxAheadMS())
+	return err == nil && f.final.Seq > 0 && !f.isFuture(&header) && int64(header.Timestamp) > f.opened.UnixMilli()+int64(f.ledger.Rules().Params.MaxAheadMS())
 }
 
 // isNeeded is called when all other validators have answered. It reports whether they make no
@@ -281,6 +298,9 @@ func (f *Finalizer) keepVotesInStore() error {
 	defer f.mu.Unlock()
 	if f.own.knowledge != known || f.isAhead(&f.own.record, f.final) || f.ledger.WritesPaused() != nil {
 		return nil
+	}
+	if r := &f.own.record; r.Seq > f.final.Seq && r.Progress.Round > 0 {
+		return nil // that release would vote in the rounds that were left
 	}
 	if votes := f.decision.OwnVotes(); len(votes) > 0 {
 		if err := f.cfg.Store.SaveVotes(votes); err != nil {

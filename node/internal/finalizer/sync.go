@@ -60,6 +60,7 @@ func (f *Finalizer) Answer(raw []byte) ([][]byte, error) {
 	if f.final.Seq != last {
 		return lines, nil // there was a decision meanwhile
 	}
+	f.signOwedSkips(request)
 	return f.decision.Answer(request, lines), nil
 }
 

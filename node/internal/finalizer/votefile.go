@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"io/fs"
 	"runtime"
@@ -12,6 +13,7 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/finality"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/node/inuse"
 	"github.com/lp2pnode/lp2pnode/node/newfile"
@@ -29,13 +31,15 @@ const (
 // errDamaged means that there was a record, which cannot be read.
 var errDamaged = errors.New("the record of votes is damaged")
 
-// Record says how far a key has voted: in no decision after Seq, and in that one only as Votes say.
+// Record says how far a key has voted: in no decision after Seq, and in that one only as Progress
+// and Votes say.
 type Record struct {
 	Address  chain.Address      `json:"address"`
 	Genesis  chain.Hash         `json:"genesis,omitzero"`  // zero: the key has never voted
 	Recovery uint64             `json:"recovery,omitzero"` // seq of the last recovery before Seq
 	Seq      uint64             `json:"seq,omitzero"`
 	Previous *chain.Certificate `json:"previous,omitzero"` // of the decision before, which no other node may have
+	Progress finality.Progress  `json:"progress,omitzero"` // stands for the votes of earlier rounds
 	Votes    []chain.Vote       `json:"votes,omitempty"`   // with those that they rest on
 }
 
@@ -73,11 +77,34 @@ func (v *VoteFile) Load() (*Record, error) {
 	return lastRecord(raw)
 }
 
-// lastRecord ignores an incomplete line, because its vote was never published.
+// sumBytes is the length of the checksum after a record.
+const sumBytes = 32
+
+// appendSum adds a record's CRC-32 with a space for each 0 and a tab for each 1. Earlier releases
+// reject another member, but read past white space.
+func appendSum(record []byte) []byte {
+	sum := crc32.ChecksumIEEE(record)
+	for i := range sumBytes {
+		record = append(record, " \t"[sum>>i&1])
+	}
+	return record
+}
+
+func hasSum(line []byte) bool {
+	return len(line) > sumBytes && bytes.Equal(line, appendSum(bytes.Clone(line[:len(line)-sumBytes])))
+}
+
+// lastRecord ignores an incomplete line, because its vote was never published. A line of an earlier
+// release has no checksum.
 func lastRecord(raw []byte) (*Record, error) {
-	lines := raw[:max(0, bytes.LastIndexByte(raw, '\n'))]
-	r := &Record{}
-	if len(raw) > maxVoteFileBytes || json.Unmarshal(lines[bytes.LastIndexByte(lines, '\n')+1:], r, json.RejectUnknownMembers(true)) != nil {
+	end := bytes.LastIndexByte(raw, '\n')
+	if rest := raw[end+1:]; len(rest) > 0 && hasSum(rest[:len(rest)-1]) {
+		end = len(raw) - 1 // only the line end is damaged
+	}
+	lines := raw[:max(0, end)]
+	line, r := lines[bytes.LastIndexByte(lines, '\n')+1:], &Record{}
+	intact := hasSum(line) || bytes.HasSuffix(line, []byte("}"))
+	if len(raw) > maxVoteFileBytes || !intact || json.Unmarshal(line, r, json.RejectUnknownMembers(true)) != nil {
 		return nil, errDamaged
 	}
 	return r, nil
@@ -88,7 +115,7 @@ func lastRecord(raw []byte) (*Record, error) {
 func (v *VoteFile) Save(r Record) error {
 	line, err := json.Marshal(r)
 	if err == nil {
-		err = v.write(append(line, '\n'))
+		err = v.write(append(appendSum(line), '\n'))
 	}
 	switch {
 	case inuse.Is(err):
