@@ -123,7 +123,7 @@ type clockMonitor struct {
 
 func newClockMonitor(n *Node) clockMonitor {
 	// A comparison reads all peers, and they change many times a second. The burst covers the first handshakes.
-	return clockMonitor{node: n, slots: &slotClock{node: n}, firstHeight: n.ledger.Tip().Tip.Height, limiter: rate.NewLimiter(1, 32)}
+	return clockMonitor{node: n, slots: &slotClock{node: n, hold: newHoldback(n)}, firstHeight: n.ledger.Tip().Tip.Height, limiter: rate.NewLimiter(1, 32)}
 }
 
 // check returns why other nodes would reject the timestamps of new blocks, or "". It logs when

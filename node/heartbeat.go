@@ -19,11 +19,24 @@ const (
 // them work. Only the miner's goroutine uses it.
 type heartbeat struct {
 	node *Node
+	hold *holdback
 	next time.Time // no block is due before it
 }
 
 // needsBlock reports whether the miner has to make a block, even one without transactions.
-func (h *heartbeat) needsBlock() bool { return h.node.ledger.NeedsBlock() || h.isDue() }
+func (h *heartbeat) needsBlock() bool {
+	return h.node.ledger.NeedsBlock() || h.roundsWait() || h.isDue()
+}
+
+// roundsWait reports whether the validators skip rounds because they have no block. One vote for a
+// block that the others lack starts that, and only a decision ends it.
+func (h *heartbeat) roundsWait() bool {
+	if h.node.finalizer == nil {
+		return false
+	}
+	state := h.node.finalizer.State()
+	return state.Round > 0 && h.node.ledger.Tip().Tip.Height == state.Final.Height
+}
 
 func (h *heartbeat) isDue() bool {
 	n := h.node
@@ -37,7 +50,7 @@ func (h *heartbeat) isDue() bool {
 		return false
 	}
 	idle := n.ledger.Tip().Tip.Height == state.Final.Height
-	return idle && state.Final.Validators[n.key.address] > 0 && (n.cfg.MineHeartbeat || state.Silent != "")
+	return idle && state.Final.Validators[n.key.address] > 0 && (state.Silent != "" || n.cfg.MineHeartbeat && h.hold.heartbeat() == nil)
 }
 
 // submit submits a block of the miner. A validator that cannot vote on it does not make the next

@@ -34,7 +34,7 @@ func (n *Node) assembleMiner() (err error) {
 		n.cpu = miner.NewCPU(cfg.MinerThreads, cfg.MaxHashrate)
 		sealer = n.cpu
 	}
-	beat := &heartbeat{node: n}
+	beat := &heartbeat{node: n, hold: n.policy.clock.slots.hold}
 	n.miner, err = miner.New(n.policy.clock.slots, beat.submit, miner.Config{
 		Address: n.payee,
 		Note:    cfg.BlockData,

@@ -19,6 +19,7 @@ const maxSlotLag = 3 * time.Second
 // nothing about the blocks that this node accepts. It implements miner.Ledger.
 type slotClock struct {
 	node *Node
+	hold *holdback
 	lag  atomic.Int64 // nanoseconds behind the node's clock
 }
 
@@ -26,7 +27,11 @@ func (c *slotClock) now() time.Time { return c.node.cfg.Now().Add(-time.Duration
 
 // Template implements miner.Ledger.
 func (c *slotClock) Template(miner chain.Address, note string) (*chain.Block, <-chan struct{}, error) {
-	return c.node.ledger.TemplateAt(miner, note, c.now())
+	b, stale, err := c.node.ledger.TemplateAt(miner, note, c.now())
+	if err == nil && len(b.Transactions) == 0 {
+		err = c.hold.emptyBlock() // here, because the mining policy would notice a leap many slots too late
+	}
+	return b, stale, err
 }
 
 // update reads the clocks of the connected validators.
