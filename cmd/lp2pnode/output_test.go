@@ -28,7 +28,7 @@ func TestPeersShowsDisconnectReasons(t *testing.T) {
 			{ID: "12D3KooWC", State: client.PeerDisconnected, Since: now.Add(-72 * time.Hour), Agent: "evil\x1b[2J", Reason: "connection lost", Detail: "stream reset"},
 			{ID: "12D3KooWD", State: client.PeerConnected, Since: now, PausedUntil: now.Add(30 * time.Second), PauseReason: "too slow"},
 			{ID: "12D3KooWE", State: client.PeerBanned, Since: now.Add(-time.Minute), Reason: "banned", Detail: "bad block: rule work", BannedUntil: now.Add(59 * time.Minute)},
-			{ID: "12D3KooWF", State: client.PeerConnected, Since: now, Events: []client.PeerEvent{{Event: "paused", Reason: "stalled", At: now.Add(-5 * time.Minute), Missing: "it has not voted"}}},
+			{ID: "12D3KooWF", State: client.PeerConnected, Since: now, Events: []client.PeerEvent{{Event: "paused", Reason: "stalled", At: now.Add(-5 * time.Minute)}}},
 		})
 		if err != nil {
 			t.Fatal(err)
