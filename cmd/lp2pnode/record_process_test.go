@@ -136,7 +136,7 @@ func TestJobsThatShareAKeyRecordExactlyOnce(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel()
 	count, files, crashes, interval := 6, 30, 1, "500ms"
-	if tier.Asked(tier.Long) {
+	if tier.Asked(tier.Release) {
 		count, files, crashes, interval = 20, 500, 8, "2s"
 	}
 	key := keys.Generate()
