@@ -26,6 +26,7 @@ type Check struct {
 	OK     bool
 	Detail string // what was found and, if it is not OK, what is wrong
 	Fix    string // what to do if it is not OK
+	Code   string // names for programs why it is not OK, such as "no_peers" (docs/monitoring.md); "" if it is OK
 }
 
 func passed(name, format string, args ...any) Check {
@@ -36,6 +37,12 @@ func failed(name, fix, format string, args ...any) Check {
 	return Check{Name: name, Detail: fmt.Sprintf(format, args...), Fix: fix}
 }
 
+// withCode returns a failed check with the code of its cause.
+func (c Check) withCode(code string) Check {
+	c.Code = code
+	return c
+}
+
 // Healthy reports whether all checks are OK.
 func Healthy(checks []Check) bool {
 	return !slices.ContainsFunc(checks, func(c Check) bool { return !c.OK })
@@ -44,7 +51,7 @@ func Healthy(checks []Check) bool {
 // Alive checks what only a restart can repair. It never blocks.
 func (n *Node) Alive() []Check {
 	if busy := n.ledger.Busy(); busy > maxLedgerChange {
-		return []Check{failed("ledger", "restart the node", "one change has taken %s so far", busy.Round(time.Second))}
+		return []Check{failed("ledger", "restart the node", "one change has taken %s so far", busy.Round(time.Second)).withCode("ledger_stuck")}
 	}
 	return []Check{passed("ledger", "no change is stuck")}
 }
@@ -54,12 +61,7 @@ func (n *Node) Alive() []Check {
 func (n *Node) Checks() []Check {
 	checks := []Check{checkPeers(n), checkTip(n), checkSync(n.net.Sync()), checkDisk(n), checkClock(n.Clock()), checkStore(n), checkIdentity(n)}
 	if f, ok := n.Finality(); ok {
-		check := checkFinality(n, &f)
-		if !check.OK && f.Conflict == nil && lacksRecovery(n) {
-			check.Detail += "; a peer follows a recovery that this node has not adopted"
-			check.Fix = "ask the other operators whether they made one; if so, adopt their file with lp2pnode validator recover (docs/recovery.md)"
-		}
-		checks = append(checks, check)
+		checks = append(checks, checkFinality(n, &f))
 	}
 	return checks
 }
@@ -70,9 +72,9 @@ func checkSync(sync chainsync.State) Check {
 	case !sync.MustCatchUp():
 		return passed("sync", "no peer has shown more work")
 	case sync.Waiting != "":
-		return failed("sync", fix, "at height %d of %d: %s", sync.Height, sync.Target, sync.Waiting)
+		return failed("sync", fix, "at height %d of %d: %s", sync.Height, sync.Target, sync.Waiting).withCode("catching_up")
 	}
-	return failed("sync", fix, "at height %d of %d", sync.Height, sync.Target)
+	return failed("sync", fix, "at height %d of %d", sync.Height, sync.Target).withCode("catching_up")
 }
 
 func checkDisk(n *Node) Check {
@@ -80,11 +82,11 @@ func checkDisk(n *Node) Check {
 	d := n.Disk()
 	switch {
 	case d.Paused != "":
-		return failed("disk", fix, "nothing is written: %s", d.Paused)
+		return failed("disk", fix, "nothing is written: %s", d.Paused).withCode("writes_paused")
 	case d.Unknown:
 		return passed("disk", "the free space of %s is unknown", n.cfg.dir)
 	case d.Free < d.MinFree:
-		return failed("disk", fix, space, d.Free>>20, n.cfg.dir, d.MinFree>>20)
+		return failed("disk", fix, space, d.Free>>20, n.cfg.dir, d.MinFree>>20).withCode("disk_low")
 	}
 	return passed("disk", space, d.Free>>20, n.cfg.dir, d.MinFree>>20)
 }
@@ -93,7 +95,7 @@ func checkDisk(n *Node) Check {
 func checkStore(n *Node) Check {
 	tip := n.ledger.Tip().Tip
 	if _, err := n.store.RawHeader(tip.Hash); err != nil {
-		return failed("store", "read the node's log, and restart the node", "cannot read the tip: %v", err)
+		return failed("store", "read the node's log, and restart the node", "cannot read the tip: %v", err).withCode("store_unreadable")
 	}
 	return passed("store", "the tip is at %d", tip.Height)
 }
@@ -101,8 +103,11 @@ func checkStore(n *Node) Check {
 // checkIdentity fails while the node stays out of the network because another one runs
 // with its key.
 func checkIdentity(n *Node) Check {
-	if d := n.connector.Duplicate(); d != nil {
-		return Check{Name: "identity", OK: !d.Yield, Detail: d.String()} // which says what to do
+	switch d := n.connector.Duplicate(); {
+	case d != nil && d.Yield:
+		return failed("identity", "", "%s", d).withCode("duplicate_key") // which says what to do
+	case d != nil:
+		return passed("identity", "%s", d)
 	}
 	return passed("identity", "no other node is known to run with this node's key")
 }
