@@ -1,0 +1,188 @@
+package pebbledb
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/sstable"
+	"github.com/cockroachdb/pebble/v2/sstable/block"
+	"golang.org/x/time/rate"
+)
+
+// The pace of Watch.
+const (
+	scrubRate  = 8 << 20 // bytes a second
+	firstScrub = time.Minute
+	scrubPause = 24 * time.Hour // at least, and ten times as long as the last reading took
+)
+
+// Watch reads the whole database now and then, at a low rate. It returns the first damage that it or
+// any other read finds, or nil when ctx ends. full reports whether the disk is too full for a flush,
+// and may be nil.
+func (d *DB) Watch(ctx context.Context, full func() bool) error {
+	for pause := firstScrub; ; {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-d.DamageFound():
+			return d.Damage()
+		case <-time.After(pause):
+		}
+		began := time.Now()
+		if full == nil || !full() {
+			_ = d.Run(d.Flush) // tables can be checked, but a log's end cannot; Failure has the error
+		}
+		if err := d.Scrub(ctx, scrubRate); err != nil && ctx.Err() == nil && d.Damage() == nil {
+			d.log.Warn("cannot check the database for damage", "error", err)
+		}
+		pause = max(scrubPause, 10*time.Since(began))
+	}
+}
+
+// Scrub checks the manifest and the checksums of all tables, and returns the first damage. It reads
+// so many bytes a second, or as fast as it can if that is 0.
+func (d *DB) Scrub(ctx context.Context, bytesPerSecond int) error {
+	limit := rate.NewLimiter(rate.Inf, 0)
+	if bytesPerSecond > 0 {
+		limit = rate.NewLimiter(rate.Limit(bytesPerSecond), scrubStep)
+	}
+	if d.checkManifest() != nil { // perhaps Pebble was just changing to a new one
+		if err := d.checkManifest(); err != nil {
+			return d.note(err)
+		}
+	}
+	tables, err := d.liveTables()
+	rand.Shuffle(len(tables), func(i, j int) { tables[i], tables[j] = tables[j], tables[i] }) // short runs cover all in time
+	for _, t := range tables {
+		if err = cmp.Or(d.Damage(), ctx.Err()); err == nil {
+			err = d.scrubTable(ctx, t, limit)
+		}
+		if err != nil {
+			break
+		}
+	}
+	return cmp.Or(d.Damage(), err)
+}
+
+// checkManifest returns an error if a marker, the manifest or its mirror was damaged since the start.
+func (d *DB) checkManifest() error {
+	m, err := d.currentManifest()
+	if err == nil && m.worse != "" && !d.options.ReadOnly {
+		return Damaged("%s is missing or changed", m.worse)
+	}
+	return err
+}
+
+type table struct {
+	path string
+	size int64
+}
+
+func (d *DB) tables(db *pebble.DB) (list []table, err error) {
+	levels, err := db.SSTables()
+	for _, t := range slices.Concat(levels...) {
+		list = append(list, table{d.disk.PathJoin(d.path, t.BackingSSTNum.String()+".sst"), int64(t.Size)})
+	}
+	return list, err
+}
+
+func (d *DB) liveTables() ([]table, error) {
+	result := make(chan []table, 1)
+	if err := d.Run(func() error {
+		list, err := d.tables(d.DB)
+		result <- list
+		return err
+	}); err != nil {
+		return nil, err
+	}
+	return <-result, nil
+}
+
+func (d *DB) checkSize(t table) error {
+	info, err := d.disk.Stat(t.path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return Damaged("%s is missing", t.path)
+	}
+	if err == nil && info.Size() != t.size {
+		return Damaged("%s has %d bytes instead of %d", t.path, info.Size(), t.size)
+	}
+	return err
+}
+
+// scrubTable checks a table, unless a compaction has replaced it meanwhile.
+func (d *DB) scrubTable(ctx context.Context, t table, limit *rate.Limiter) error {
+	err := d.checkSize(t)
+	if err == nil {
+		err = d.readBlocks(ctx, t.path, limit)
+	}
+	if err == nil || ctx.Err() != nil {
+		return err
+	}
+	if now, failed := d.liveTables(); failed != nil || !slices.Contains(now, t) {
+		return failed
+	}
+	return d.note(err)
+}
+
+// scrubStep is how many bytes are read between two pauses.
+const scrubStep = 1 << 20
+
+// readBlocks reads all blocks of a table without decompressing its data, and past Pebble's cache.
+func (d *DB) readBlocks(ctx context.Context, path string, limit *rate.Limiter) error {
+	raw, err := d.disk.Open(path)
+	if err != nil {
+		return err
+	}
+	f := &tableFile{raw, path, d}
+	readable, err := sstable.NewSimpleReadable(f)
+	if err != nil {
+		return errors.Join(err, f.Close())
+	}
+	defaults := &pebble.Options{}
+	defaults.EnsureDefaults()
+	r, err := sstable.NewReader(ctx, readable, defaults.MakeReaderOptions())
+	if err != nil {
+		_ = f.Close() // nothing was written
+		return err
+	}
+	defer r.Close()
+	layout, err := r.Layout() // it reads the index
+	if err != nil {
+		return err
+	}
+	var buffer []byte
+	unpaid := 0
+	for _, h := range blocksOf(layout) {
+		size := int(h.Length) + block.TrailerLen
+		buffer = slices.Grow(buffer[:0], size)[:size]
+		if _, err := f.ReadAt(buffer, int64(h.Offset)); err != nil {
+			return err
+		}
+		if !hasChecksum(buffer) { // ReadAt leaves small blocks to Pebble
+			return Damaged("%s has a wrong checksum in the block at byte %d", path, h.Offset)
+		}
+		for unpaid += size; unpaid >= scrubStep; unpaid -= scrubStep {
+			if err := limit.WaitN(ctx, scrubStep); err != nil {
+				return err
+			}
+		}
+	}
+	return limit.WaitN(ctx, unpaid)
+}
+
+func blocksOf(l *sstable.Layout) (blocks []block.Handle) {
+	for _, b := range l.Data {
+		blocks = append(blocks, b.Handle)
+	}
+	for _, b := range l.Filter {
+		blocks = append(blocks, b.Handle)
+	}
+	blocks = slices.Concat(blocks, l.ValueBlock, l.Index, []block.Handle{l.ValueIndex, l.Properties, l.MetaIndex})
+	return slices.DeleteFunc(blocks, func(h block.Handle) bool { return h.Length == 0 })
+}
