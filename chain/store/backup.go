@@ -11,7 +11,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/node/newfile"
+	"github.com/lp2pnode/lp2pnode/internal/pebbledb"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 )
 
 // Backup writes a copy of the store to dir, which becomes a data directory with the same
@@ -82,7 +83,7 @@ func copyDatabase(ctx context.Context, files vfs.FS, from, to string) error {
 	if err != nil {
 		return err
 	}
-	names = slices.DeleteFunc(names, func(name string) bool { return name == lockName })
+	names = slices.DeleteFunc(names, func(name string) bool { return name == lockName || name == pebbledb.DamageFile }) // the caller checks the copy
 	if !slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, "MANIFEST-") }) {
 		return fmt.Errorf("%s has no chain: name a directory that lp2pnode backup has made", from)
 	}
@@ -98,7 +99,7 @@ func copyDatabase(ctx context.Context, files vfs.FS, from, to string) error {
 		sizes[i] = info.Size()
 		total += sizes[i]
 	}
-	if err := newfile.MakeDir(files, to); err != nil {
+	if err := datadir.MakeDir(files, to); err != nil {
 		return err
 	}
 	if err := checkSpace(files, to, uint64(total)); err != nil {
@@ -112,7 +113,7 @@ func copyDatabase(ctx context.Context, files vfs.FS, from, to string) error {
 			return err
 		}
 	}
-	return newfile.SyncDirOn(files, to)
+	return datadir.SyncDir(files, to)
 }
 
 // checkSpace returns an error if a copy of this many bytes does not fit into a directory.

@@ -4,20 +4,14 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
 	"maps"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/merkle"
-	"github.com/lp2pnode/lp2pnode/node/inuse"
 )
 
 // NewBlock is a block to store.
@@ -89,6 +83,9 @@ func (s *Store) Commit(b Batch) error {
 	if err == nil {
 		err = s.write(w.batch)
 	}
+	if err == nil {
+		err = s.noteCommit(w.tip, b.Decision)
+	}
 	if err == nil && !b.rollback { // Rollback has written its target
 		err = s.db.writeLastTip(w.tip, false)
 	}
@@ -108,7 +105,7 @@ func (s *Store) write(batch *pebble.Batch) error {
 	if err := s.usable(); err != nil {
 		return err
 	}
-	return s.db.commit(batch, true)
+	return s.commit(batch, true)
 }
 
 // SavePending stores waiting transactions and deletes the dropped ones in one batch.
@@ -148,7 +145,20 @@ func (s *Store) update(sync bool, change func(*writer) error) error {
 	if err := change(w); err != nil {
 		return err
 	}
-	return s.db.commit(w.batch, sync)
+	return s.commit(w.batch, sync)
+}
+
+// commit writes a batch, and passes it on to a repair that is under way. The caller holds mu.
+func (s *Store) commit(batch *pebble.Batch, sync bool) error {
+	if s.journal == nil {
+		return s.db.commit(batch, sync)
+	}
+	rows := bytes.Clone(batch.Repr())
+	err := s.db.commit(batch, sync)
+	if err == nil {
+		s.journal.add(rows)
+	}
+	return err
 }
 
 // writer makes the rows of a Batch.
@@ -341,84 +351,6 @@ func (w *writer) addReorg(r Reorg) error {
 	}
 	key := numberKey(reorgRow, r.Number)
 	w.set(key, encodeReorg(key, r))
-	return nil
-}
-
-// lastTipName is a file in the database's directory with the last tip that was
-// committed: its height in 16 digits, a space, its hash and a line end. If Pebble's log is
-// damaged, Pebble opens the database without the rest of the log, and so without this
-// tip. The file is written after each commit, but not synced: after a power failure it may
-// name an older tip. So it does while another program has it open.
-const lastTipName = "TIP"
-
-func encodeLastTip(c chain.Cursor) []byte { return fmt.Appendf(nil, "%016d %s\n", c.Height, c.Hash) }
-
-// decodeLastTip returns the zero value for a line that encodeLastTip did not make.
-func decodeLastTip(line []byte) (c chain.Cursor) {
-	height, hash, _ := strings.Cut(strings.TrimSpace(string(line)), " ")
-	c.Height, _ = strconv.ParseUint(height, 10, 64)
-	c.Hash, _ = chain.ParseHash(hash)
-	if !bytes.Equal(encodeLastTip(c), line) {
-		return chain.Cursor{}
-	}
-	return c
-}
-
-// writeLastTip leaves out a file that is in use, unless sync is set.
-func (d *database) writeLastTip(c chain.Cursor, sync bool) error {
-	write := func() error {
-		f, err := d.fs.OpenReadWrite(d.fs.PathJoin(d.path, lastTipName), vfs.WriteCategoryUnspecified)
-		if err != nil {
-			return err
-		}
-		if _, err = f.WriteAt(encodeLastTip(c), 0); err == nil && sync {
-			err = f.Sync()
-		}
-		return errors.Join(err, f.Close())
-	}
-	err := write()
-	if sync && inuse.Is(err) {
-		if err = inuse.Retry(write); inuse.Is(err) {
-			return err
-		}
-	}
-	if err != nil && !inuse.Is(err) {
-		d.faults.fail(fmt.Errorf("write the last tip: %w", err))
-	}
-	return d.faults.check()
-}
-
-// readLastTip returns the zero value if there is no last tip, or if the power failed
-// while the file was created.
-func (d *database) readLastTip() (chain.Cursor, error) {
-	f, err := d.fs.Open(d.fs.PathJoin(d.path, lastTipName))
-	if errors.Is(err, fs.ErrNotExist) {
-		return chain.Cursor{}, nil
-	}
-	if err != nil {
-		return chain.Cursor{}, fmt.Errorf("read the last tip: %w", err)
-	}
-	line, err := io.ReadAll(io.LimitReader(f, 1024))
-	return decodeLastTip(line), errors.Join(err, f.Close())
-}
-
-// checkLastTip warns if the database does not have the last tip.
-func (v view) checkLastTip(db *database) error {
-	last, err := db.readLastTip()
-	if last == (chain.Cursor{}) || err != nil {
-		return err
-	}
-	has, err := v.has(hashKey(headerRow, last.Hash))
-	if has || err != nil {
-		return err
-	}
-	tip, err := v.tip()
-	if err != nil {
-		return err
-	}
-	db.faults.log.Warn("blocks are missing that were on disk: the database's log is damaged",
-		"height", tip.Header.Height, "height_before", last.Height, "hash_before", last.Hash,
-		"hint", "the node fetches them again from its peers; what only this node had is lost: check the disk, and restore a backup if there are no peers")
 	return nil
 }
 

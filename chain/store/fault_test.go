@@ -301,7 +301,7 @@ func requireFailed(t *testing.T, s *Store, c *toy) {
 	}
 }
 
-// warnings opens the store on a disk, and returns its warnings and the height of its
+// warnings opens the store on a disk, and returns its warnings or ErrDamaged, and the height of its
 // tip.
 func warnings(t *testing.T, files vfs.FS, rules *chain.Rules) (log string, height uint64) {
 	t.Helper()
@@ -311,6 +311,9 @@ func warnings(t *testing.T, files vfs.FS, rules *chain.Rules) (log string, heigh
 	}
 	var out bytes.Buffer
 	s, err := Open(lock, rules, Options{Logger: slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelWarn}))})
+	if errors.Is(err, ErrDamaged) {
+		return err.Error(), 0
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -322,7 +325,7 @@ func warnings(t *testing.T, files vfs.FS, rules *chain.Rules) (log string, heigh
 }
 
 // TestDamagedLogIsReported flips one bit of the log after a power failure, at each of many
-// places. If the store then opens without the last blocks, it warns.
+// places. The store does not open without the last blocks.
 func TestDamagedLogIsReported(t *testing.T) {
 	t.Parallel()
 	c, rng := newToy(t, "toy"), rand.New(rand.NewPCG(5, 6))
@@ -356,8 +359,8 @@ func TestDamagedLogIsReported(t *testing.T) {
 			continue
 		}
 		lost++
-		if !strings.Contains(log, "blocks are missing") || !strings.Contains(log, "height_before=9") {
-			t.Errorf("byte %d: opened at height %d without a warning: %s", at, height, log)
+		if height != 0 || !strings.Contains(log, "had block 9") {
+			t.Errorf("byte %d: opened at height %d: %s", at, height, log)
 		}
 	}
 	t.Logf("%d flips lost blocks", lost)

@@ -3,13 +3,13 @@ package store
 import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/lp2pnode/lp2pnode/node/newfile"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 )
 
-// OpenRegular is [newfile.OpenRegular].
-func OpenRegular(fs vfs.FS, path string) (vfs.File, error) { return newfile.OpenRegular(fs, path) }
+// OpenRegular opens a file for reading. It returns an error for a named pipe or a device.
+func OpenRegular(fs vfs.FS, path string) (vfs.File, error) { return datadir.OpenRegular(fs, path) }
 
-// WriteFile is [newfile.Replace].
+// WriteFile replaces a file completely or not at all.
 func WriteFile(fs vfs.FS, path string, content []byte) error {
-	return newfile.Replace(fs, path, content)
+	return datadir.Replace(fs, path, content)
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"time"
 
@@ -78,7 +79,14 @@ func (v view) proofOf(c *chain.Certificate) (*chain.Proof, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the handovers: %w", err)
 	}
-	return &chain.Proof{Certificate: *c, Handovers: handovers}, nil
+	// A recovery that changes no validator proves nothing, and every verifier would have to trust it.
+	changes, validators := handovers[:0], v.rules.Params.Validators
+	for _, h := range handovers {
+		if next := h.After().Validators; h.Recovery == nil || !maps.Equal(next, validators) {
+			changes, validators = append(changes, h), next
+		}
+	}
+	return &chain.Proof{Certificate: *c, Handovers: changes}, nil
 }
 
 // ProofStart returns who makes a decision, and since when.
@@ -112,7 +120,7 @@ func (f Finality) Votes() ([]chain.Vote, error) {
 
 // SaveConflict keeps two decisions that cannot both be honest, until SaveRecovery.
 func (f Finality) SaveConflict(decisions [2]chain.Handover) error {
-	return f.store.update(true, func(w *writer) error { return w.setJSON(conflictKey, decisions) })
+	return f.store.updateKept(func(w *writer) error { return w.setJSON(conflictKey, decisions) })
 }
 
 // Conflict returns what SaveConflict has kept; ErrNotFound.
@@ -122,10 +130,25 @@ func (f Finality) Conflict() ([2]chain.Handover, error) {
 
 // SaveRecovery keeps a recovery that the operator has adopted. Open gives it to the rules.
 func (f Finality) SaveRecovery(r chain.Recovery) error {
-	return f.store.update(true, func(w *writer) error {
-		w.remove(conflictKey)
-		return w.setJSON(recoveryKey(r.Block), r)
-	})
+	return f.saveRecovery(r, func(*writer) error { return nil })
+}
+
+// saveRecovery is SaveRecovery with more changes in its batch, which may take back decisions.
+func (f Finality) saveRecovery(r chain.Recovery, more func(*writer) error) error {
+	s := f.store
+	s.committing.Lock()
+	defer s.committing.Unlock()
+	err := s.db.writeCursor(finalName, chain.Cursor{}, true) // the recovery may leave that block
+	if err == nil {
+		err = s.updateKept(func(w *writer) error {
+			w.remove(conflictKey)
+			return errors.Join(w.setJSON(recoveryKey(r.Block), r), more(w))
+		})
+	}
+	if err == nil {
+		_, err = read(s, func(v view) (any, error) { return nil, s.loadLast(v) })
+	}
+	return err
 }
 
 func (v view) loadRecoveries() error {

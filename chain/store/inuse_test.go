@@ -79,10 +79,9 @@ func TestStoreContinuesWhileItsFilesAreInUse(t *testing.T) {
 
 		table := reader.hold(s, ".sst", errorfs.OpOpen)[0]
 		time.AfterFunc(time.Minute, func() { reader.hold(s, "none") })
-		f, err := s.db.options(0).FS.Open(table)
-		if err != nil {
-			t.Fatalf("want the table after a minute, got %v", err)
+		began := time.Now()
+		if err := s.db.Copy(t.Context(), "/copy"); err != nil || time.Since(began) < time.Minute {
+			t.Fatalf("want %s after a minute, got %v after %s", table, err, time.Since(began))
 		}
-		_ = f.Close() // nothing was written
 	})
 }

@@ -53,7 +53,7 @@ func TestRegisterIsReadInBothLayouts(t *testing.T) {
 
 func TestDirectoryThatWasOnlyLockedGetsAChain(t *testing.T) {
 	c, mem := newToy(t, "toy"), vfs.NewMem()
-	if err := errors.Join(mem.MkdirAll(dataDir+"/chain", dirMode), WriteFile(mem, dataDir+"/chain/LOCK", nil)); err != nil {
+	if err := errors.Join(mem.MkdirAll(dataDir+"/chain", 0o700), WriteFile(mem, dataDir+"/chain/LOCK", nil)); err != nil {
 		t.Fatal(err)
 	}
 	if IsForeign(dataDir, mem) || tipOf(t, open(t, mem, c.rules)) != c.genesis.Hash {

@@ -17,8 +17,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/lp2pnode/lp2pnode/node/inuse"
-	"github.com/lp2pnode/lp2pnode/node/newfile"
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 )
 
 // The names in a data directory.
@@ -27,9 +27,6 @@ const (
 	lockName     = "LOCK"      // locked while the directory is in use
 	holderName   = "node.json" // the LockHolder
 )
-
-// dirMode is the mode of every directory that the store makes.
-const dirMode = 0o700
 
 // LockHolder is the process that uses a data directory.
 type LockHolder struct {
@@ -69,9 +66,9 @@ type Lock struct {
 // *LockedError if another process, or another Lock of this process, holds it.
 func LockDir(dir string, fs vfs.FS) (*Lock, error) {
 	if _, wrapped := fs.(retryFS); !wrapped {
-		fs = retryFS{newfile.KeepOwner(fs)}
+		fs = retryFS{datadir.KeepOwner(fs)}
 	}
-	if err := newfile.MakeDir(fs, dir); err != nil {
+	if err := datadir.MakeDir(fs, dir); err != nil {
 		return nil, fmt.Errorf("make data directory %s: %w", dir, err)
 	}
 	lock, err := fs.Lock(fs.PathJoin(dir, lockName))
@@ -81,6 +78,8 @@ func LockDir(dir string, fs vfs.FS) (*Lock, error) {
 	case isHeld(err):
 		holder, _ := ReadHolder(fs, dir) // only for the message
 		return nil, &LockedError{Dir: dir, Holder: holder}
+	case safefile.IsUnsupported(err):
+		return nil, fmt.Errorf("cannot lock the data directory %s: %w", dir, safefile.ErrNoLocks)
 	}
 	return nil, fmt.Errorf("lock data directory %s: %w", dir, err)
 }
@@ -88,13 +87,13 @@ func LockDir(dir string, fs vfs.FS) (*Lock, error) {
 // isHeld reports whether an error of vfs.FS.Lock means that somebody else holds the
 // lock, and not that the file cannot be locked.
 func isHeld(err error) bool {
-	if errors.As(err, new(*fs.PathError)) {
-		return false // the lock file cannot be opened
+	if errors.As(err, new(*fs.PathError)) || safefile.IsUnsupported(err) {
+		return false // the lock file cannot be opened or locked
 	}
 	var number syscall.Errno
 	if errors.As(err, &number) {
 		if runtime.GOOS == "windows" { // where opening the file locks it
-			return inuse.Is(err)
+			return safefile.InUse(err)
 		}
 		return !slices.Contains([]syscall.Errno{syscall.ENOLCK, syscall.ENOSYS, syscall.EINVAL, syscall.ENOSPC}, number)
 	}
@@ -110,7 +109,7 @@ func (l *Lock) Close() error {
 	var err error
 	if l.hasHolder {
 		err = l.fs.Remove(l.fs.PathJoin(l.dir, holderName))
-		if inuse.Is(err) {
+		if safefile.InUse(err) {
 			err = nil // it stays, as after a crash
 		}
 		l.hasHolder = false
@@ -124,7 +123,7 @@ func (l *Lock) SetHolder(h LockHolder) error {
 	if err != nil {
 		return fmt.Errorf("encode %s: %w", holderName, err)
 	}
-	if err := newfile.Replace(l.fs, l.fs.PathJoin(l.dir, holderName), append(raw, '\n')); err != nil {
+	if err := datadir.Replace(l.fs, l.fs.PathJoin(l.dir, holderName), append(raw, '\n')); err != nil {
 		return err
 	}
 	l.hasHolder = true
@@ -134,7 +133,7 @@ func (l *Lock) SetHolder(h LockHolder) error {
 // ReadHolder returns the process that uses a data directory, or that used it before a crash.
 func ReadHolder(fs vfs.FS, dir string) (LockHolder, error) {
 	var h LockHolder
-	f, err := newfile.OpenRegular(fs, fs.PathJoin(dir, holderName))
+	f, err := datadir.OpenRegular(fs, fs.PathJoin(dir, holderName))
 	if err != nil {
 		return h, err
 	}
@@ -149,6 +148,9 @@ func ReadHolder(fs vfs.FS, dir string) (LockHolder, error) {
 func Exists(dir string, files vfs.FS) (bool, error) {
 	path := files.PathJoin(dir, databaseName)
 	_, err := files.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		_, err = files.Stat(path + repairedSuffix) // Open puts it in place
+	}
 	if errors.Is(err, fs.ErrNotExist) || isUnused(files, path) {
 		return false, nil
 	}
@@ -193,7 +195,7 @@ func (l *Lock) putInPlace(write func(temporary string) error) error {
 		err = write(temporary)
 	}
 	if err == nil {
-		err = errors.Join(l.fs.Rename(temporary, path), newfile.SyncDirOn(l.fs, l.dir))
+		err = errors.Join(l.fs.Rename(temporary, path), datadir.SyncDir(l.fs, l.dir))
 	}
 	if err != nil {
 		_ = l.fs.RemoveAll(temporary) // temporaryPath removes it too

@@ -90,7 +90,7 @@ func migrateFormat(db *database, rules *chain.Rules) error {
 	if err != nil || from == CurrentFormat {
 		return err
 	}
-	db.faults.log.Info("migrating the store", "from", from, "to", CurrentFormat)
+	db.log.Info("migrating the store", "from", from, "to", CurrentFormat)
 	for format := from; format < CurrentFormat; {
 		w := newWriter(v, db.NewBatch())
 		if cursor, err = migrations[format-oldestFormat()](w, cursor); err != nil {
@@ -107,7 +107,7 @@ func migrateFormat(db *database, rules *chain.Rules) error {
 			return fmt.Errorf("migrate %s: %w (the next start continues)", db.path, err)
 		}
 	}
-	db.faults.log.Info("store migrated", "from", from, "to", CurrentFormat)
+	db.log.Info("store migrated", "from", from, "to", CurrentFormat)
 	return nil
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/merkle"
+	"github.com/lp2pnode/lp2pnode/internal/pebbledb"
 )
 
 // BlockInfo is a stored block without its transactions.
@@ -267,7 +268,7 @@ func (v view) get(key []byte) ([]byte, error) {
 		return nil, fmt.Errorf("%s: %w", rowName(key), ErrNotFound)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read row %s: %w", rowName(key), err)
+		return nil, fmt.Errorf("read row %s: %w", rowName(key), pebbledb.Classify(err))
 	}
 	value = append(make([]byte, 0, len(value)), value...)
 	return value, closer.Close()
@@ -298,7 +299,7 @@ func (v view) rows(low, high []byte, backwards bool) iter.Seq2[row, error] {
 	return func(yield func(row, error) bool) {
 		it, err := v.db.NewIter(&pebble.IterOptions{LowerBound: low, UpperBound: high})
 		if err != nil {
-			yield(row{}, fmt.Errorf("read rows: %w", err))
+			yield(row{}, fmt.Errorf("read rows: %w", pebbledb.Classify(err)))
 			return
 		}
 		first, next := it.First, it.Next
@@ -308,7 +309,7 @@ func (v view) rows(low, high []byte, backwards bool) iter.Seq2[row, error] {
 		for ok := first(); ok; ok = next() {
 			value, err := it.ValueAndErr()
 			if err != nil {
-				err = fmt.Errorf("read row %s: %w", rowName(it.Key()), err)
+				err = fmt.Errorf("read row %s: %w", rowName(it.Key()), pebbledb.Classify(err))
 			}
 			if !yield(row{it.Key(), value}, err) {
 				_ = it.Close() // the rows that were asked for are read
@@ -316,7 +317,7 @@ func (v view) rows(low, high []byte, backwards bool) iter.Seq2[row, error] {
 			}
 		}
 		if err := it.Close(); err != nil {
-			yield(row{}, fmt.Errorf("read rows: %w", err))
+			yield(row{}, fmt.Errorf("read rows: %w", pebbledb.Classify(err)))
 		}
 	}
 }
@@ -589,5 +590,5 @@ func (s *Store) usable() error {
 	if s.closed {
 		return errClosed
 	}
-	return s.db.faults.check()
+	return s.db.Failure()
 }

@@ -56,6 +56,17 @@
 // After a failed write the store returns ErrFailed to every call, as if the machine had
 // lost power. The program has to end: the next start continues from the last batch on
 // disk. Pebble's goroutines, and its lock on the database, stay until then.
+//
+// # Damage
+//
+// A read that meets a damaged file returns ErrDamaged, and other reads and writes go on. Repair
+// makes the store whole while it is in use. If it does not even open, SetAside makes room for a new one.
+//
+// Beside the files of the database, its directory has what must outlive their damage:
+//
+//	TIP    the last tip
+//	FINAL  a recent final block
+//	KEPT   a copy of the recoveries and the conflict, which no peer supplies
 package store
 
 import (
@@ -65,12 +76,14 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/pebbledb"
 )
 
 // The errors of a store. Any other error means a damaged row or a disk that cannot be
@@ -81,6 +94,8 @@ var (
 	ErrReadOnly    = errors.New("store is open for reading only")
 	ErrOtherChain  = errors.New("directory has another chain")
 	ErrOtherFormat = errors.New("directory has another format")
+	// ErrDamaged means that a file is missing, cut or changed, or that the disk cannot read it.
+	ErrDamaged = pebbledb.ErrDamaged
 
 	errClosed  = errors.New("store is closed")
 	errDamaged = errors.New("damaged row")
@@ -118,17 +133,36 @@ type Store struct {
 	onStage func(stage string, d time.Duration)
 	txs     *lru.Cache[chain.Hash, [][]byte] // of the last blocks from which IncludedTransaction took one
 
-	committing sync.Mutex     // one Commit at a time; taken before mu
-	keys       publicKeys     // of the accounts of recent commits; guarded by committing
-	filling    sync.Mutex     // one FillGap at a time; taken before mu
-	copying    sync.WaitGroup // calls of Verify, Backup and WithSnapshot; Close waits for them
+	committing sync.Mutex // one Commit at a time; taken before mu
+	keys       publicKeys // of the accounts of recent commits; guarded by committing
+	filling    sync.Mutex // one FillGap at a time; taken before mu
+	keeping    sync.Mutex // one updateKept at a time; taken before mu
+	copying    users      // calls of Verify, Backup, WithSnapshot, Watch and Repair; Close waits for them
 
-	mu     sync.RWMutex // held for writing while a batch of blocks is committed
-	closed bool         // guarded by mu
+	// Repair needs these even if their rows are damaged. They are guarded by committing.
+	tip      chain.Cursor
+	decision *chain.Handover // the last one, or nil
+
+	mu      sync.RWMutex // held for writing while a batch of blocks is committed
+	closed  bool         // guarded by mu
+	journal *journal     // of the repair under way, or nil; guarded by mu
 }
 
+// users counts those who use the database without holding the store's lock.
+type users struct {
+	sync.WaitGroup
+	count atomic.Int32
+}
+
+func (u *users) Add(n int) {
+	u.WaitGroup.Add(n)
+	u.count.Add(int32(n))
+}
+
+func (u *users) Done() { u.Add(-1) }
+
 // Open opens the store in a locked data directory, or creates it. It migrates the rows of an
-// earlier release. It returns ErrOtherChain or ErrOtherFormat without writing anything.
+// earlier release. It returns ErrOtherChain, ErrOtherFormat or ErrDamaged without writing anything.
 func Open(lock *Lock, rules *chain.Rules, opts Options) (*Store, error) {
 	exists, err := Inspect(lock, rules)
 	switch {
@@ -145,25 +179,33 @@ func Open(lock *Lock, rules *chain.Rules, opts Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
+	s := &Store{rules: rules, db: db, onStage: opts.Observe, keys: publicKeys{}}
+	s.txs, _ = lru.New[chain.Hash, [][]byte](keptBodies) // the size is valid
 	v := view{db, rules}
-	if err := cmp.Or(v.checkLastTip(db), v.loadRecoveries()); err != nil {
+	if err := cmp.Or(db.syncKept(v), v.loadRecoveries(), s.loadLast(v)); err != nil {
 		return nil, cmp.Or(err, db.close())
 	}
-	txs, err := lru.New[chain.Hash, [][]byte](keptBodies)
-	return &Store{rules: rules, db: db, onStage: opts.Observe, txs: txs, keys: publicKeys{}}, err
+	return s, nil
 }
 
 // Inspect reports whether a data directory has a chain. It returns the errors of Open, and
-// changes nothing.
+// changes nothing but for the last step of a Repair that a crash has interrupted.
 func Inspect(lock *Lock, rules *chain.Rules) (exists bool, err error) {
 	if exists, err := Exists(lock.dir, lock.fs); err != nil || !exists {
 		return false, err
 	}
-	db, err := openDatabase(lock.fs, lock.database(), Options{ReadOnly: true})
-	if err != nil {
+	if err := finishSwap(lock.fs, lock.database()); err != nil {
 		return true, err
 	}
-	return true, cmp.Or(view{db, rules}.checkMeta(lock.dir), db.close())
+	db, err := openDatabase(lock.fs, lock.database(), Options{ReadOnly: true})
+	if err != nil {
+		return true, withAdvice(err, lock.database())
+	}
+	v := view{db, rules}
+	if err = v.checkMeta(lock.dir); err == nil {
+		err = v.checkStart(db)
+	}
+	return true, withAdvice(cmp.Or(err, db.close()), lock.database())
 }
 
 // checkMeta returns an error if the rows are not for this version and chain.
@@ -186,14 +228,8 @@ func create(lock *Lock, rules *chain.Rules, opts Options) error {
 		if err != nil {
 			return err
 		}
-		w, genesis := newWriter(view{db, rules}, db.NewBatch()), rules.Genesis()
-		w.set(genesisKey, genesis.Hash[:])
-		w.set(tipKey, genesis.Hash[:])
-		w.set(formatKey, encodeFormat(CurrentFormat))
-		err = errors.Join(
-			w.putBlock(&NewBlock{Block: genesis, Work: rules.GenesisState().Work, Seen: time.UnixMilli(int64(genesis.Timestamp))}),
-			w.connect(&ConnectedBlock{Block: genesis, Diff: rules.GenesisAccounts()}),
-			w.setAccounts())
+		w := newWriter(view{db, rules}, db.NewBatch())
+		err = errors.Join(w.putGenesis(), w.inherit(lock))
 		if err == nil {
 			err = db.commit(w.batch, true)
 		}
@@ -201,14 +237,27 @@ func create(lock *Lock, rules *chain.Rules, opts Options) error {
 	})
 }
 
+// putGenesis writes the rows of an empty chain.
+func (w *writer) putGenesis() error {
+	rules := w.disk.rules
+	genesis := rules.Genesis()
+	w.set(genesisKey, genesis.Hash[:])
+	w.set(tipKey, genesis.Hash[:])
+	w.set(formatKey, encodeFormat(CurrentFormat))
+	return errors.Join(
+		w.putBlock(&NewBlock{Block: genesis, Work: rules.GenesisState().Work, Seen: time.UnixMilli(int64(genesis.Timestamp))}),
+		w.connect(&ConnectedBlock{Block: genesis, Diff: rules.GenesisAccounts()}),
+		w.setAccounts())
+}
+
 // Wait returns the error of the first failed write, which matches ErrFailed, or nil when
 // ctx ends.
 func (s *Store) Wait(ctx context.Context) error {
 	select {
-	case <-s.db.faults.failed:
+	case <-s.db.Failed():
 	case <-ctx.Done():
 	}
-	return s.db.faults.check()
+	return s.db.Failure()
 }
 
 // Close closes the store, after waiting for Verify and Backup. After a failed write it
@@ -221,7 +270,7 @@ func (s *Store) Close() error {
 	if closed {
 		return nil
 	}
-	if s.db.faults.check() == nil {
+	if s.db.Failure() == nil {
 		s.copying.Wait()
 	}
 	if err := s.db.close(); !errors.Is(err, ErrFailed) {

@@ -5,16 +5,11 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"errors"
-	"fmt"
-	"io"
-	"io/fs"
 	"iter"
-
-	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/node/inuse"
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
 // The index of subjects has two rows for each record with a subject. The rows of data hashes cannot
@@ -89,7 +84,7 @@ func updateSubjects(db *database, v view) error {
 		return err
 	}
 	if blocks := tip.Header.Height - fork; blocks > 1000 && !db.readOnly {
-		db.faults.log.Info("indexing the subjects of records", "blocks", blocks)
+		db.log.Info("indexing the subjects of records", "blocks", blocks)
 	}
 	w := newWriter(v, db.NewBatch())
 	flush := func(above int) (err error) {
@@ -199,26 +194,13 @@ func (v view) bodiesAbove(height, tip uint64) iter.Seq2[row, error] {
 	}
 }
 
-func (d *database) writeIndexed(c chain.Cursor) error {
-	f, err := d.fs.OpenReadWrite(d.fs.PathJoin(d.path, indexedName), vfs.WriteCategoryUnspecified)
-	if err == nil {
-		_, err = f.WriteAt(encodeLastTip(c), 0)
-		err = errors.Join(err, f.Close())
-	}
-	if err != nil && !inuse.Is(err) {
-		d.faults.fail(fmt.Errorf("write the last indexed block: %w", err))
-	}
-	return d.faults.check()
-}
+func (d *database) writeIndexed(c chain.Cursor) error { return d.writeCursor(indexedName, c, false) }
 
 // readIndexed returns the zero value if the file is missing, damaged or in use.
 func (d *database) readIndexed() (chain.Cursor, error) {
-	f, err := d.fs.Open(d.fs.PathJoin(d.path, indexedName))
-	if errors.Is(err, fs.ErrNotExist) || inuse.Is(err) {
+	c, err := readCursor(d.fs, d.path, indexedName)
+	if safefile.InUse(err) {
 		return chain.Cursor{}, nil
-	} else if err != nil {
-		return chain.Cursor{}, fmt.Errorf("read the last indexed block: %w", err)
 	}
-	line, err := io.ReadAll(io.LimitReader(f, int64(len(encodeLastTip(chain.Cursor{})))))
-	return decodeLastTip(line), errors.Join(err, f.Close())
+	return c, err
 }

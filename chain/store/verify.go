@@ -28,7 +28,10 @@ func (s *Store) Verify(ctx context.Context, progress func(done, total uint64)) e
 	defer s.copying.Done()
 	snapshot := s.db.NewSnapshot()
 	err := errors.Join(replayChain(ctx, view{snapshot, s.rules}, s.db, progress), snapshot.Close())
-	if errors.Is(err, errDamaged) || pebble.IsCorruptionError(err) {
+	switch {
+	case errors.Is(err, ErrDamaged):
+		err = withAdvice(err, s.db.path)
+	case errors.Is(err, errDamaged):
 		err = fmt.Errorf("%w: check the disk, and restore a backup or move the chain directory away to fetch the chain again", err)
 	}
 	if err != nil {
