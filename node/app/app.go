@@ -101,7 +101,7 @@ func open(ctx context.Context, node *client.Client, cfg Config, fs vfs.FS) (*App
 func fetchRules(ctx context.Context, node *client.Client) (*chain.Rules, error) {
 	params, err := node.Genesis(ctx)
 	if err != nil {
-		return nil, withoutFlag(err)
+		return nil, explainAddress(err)
 	}
 	if len(params.Validators) == 0 {
 		return nil, fmt.Errorf("chain %q has no validators, so no transaction becomes final: create a chain with `lp2pnode genesis new --validator`", params.ChainID)
@@ -114,8 +114,8 @@ func fetchRules(ctx context.Context, node *client.Client) (*chain.Rules, error) 
 }
 
 // Run applies final transactions until ctx ends or the App is closed, and then returns nil. While
-// the node is offline or behind, it waits. It returns an error if Apply panics, the disk fails, or
-// the node has another chain than the state. Call Run once.
+// the node is offline or behind, it waits. If the state is damaged, it builds it again. It returns an
+// error if Apply panics, the disk fails, or the node has another chain than the state. Call Run once.
 //
 // After Run has returned, Read, Hash, Compare and Outcome still answer from the last state.
 func (a *App) Run(ctx context.Context) error {
@@ -134,7 +134,7 @@ func (a *App) Run(ctx context.Context) error {
 	defer cancel()
 	stopped := fmt.Errorf("application %s has stopped", a.cfg.Name)
 	defer a.stop(stopped)
-	err := a.follow(ctx)
+	err := a.followAndRebuild(ctx)
 	if err != nil {
 		err = fmt.Errorf("%w: %w", stopped, err)
 		a.stop(err)

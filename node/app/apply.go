@@ -86,7 +86,7 @@ func (m *machine) applyBlock(ctx context.Context, b block) error {
 			return fmt.Errorf("transaction %s of block %d: %w", tx.ID, tx.Height, err)
 		}
 		if err := m.record(outcome, writes); err != nil {
-			return m.db.faults.fail(err) // the batch has a part of the transaction
+			return m.db.Fail(err) // the batch has a part of the transaction
 		}
 		m.at.Partial, m.at.Done = b.Hash, m.at.Done+1
 	}

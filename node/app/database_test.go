@@ -153,7 +153,7 @@ func TestFailedWriteStopsOnlyTheApplication(t *testing.T) {
 		broken.Store(true)
 		if suffix != ".log" {
 			go func() { _ = a.db.Flush() }()
-			<-a.db.faults.failed
+			<-a.db.Failed()
 		}
 		ids := w.final("a")
 		wantError(t, a.ended(), "bad disk")
@@ -225,7 +225,7 @@ func TestApplicationWaitsForFilesThatAreInUse(t *testing.T) {
 	for height := uint64(1); height <= 4; height++ { // each with a new log and a new table
 		w.final("a")
 		a.want(height, fmt.Sprint("a=", height))
-		check(t, a.db.faults.run(a.db.Flush))
+		check(t, a.db.Run(a.db.Flush))
 	}
 	if !reused.Load() {
 		t.Error("no log was reused")

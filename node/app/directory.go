@@ -12,7 +12,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/store"
-	"github.com/lp2pnode/lp2pnode/node/newfile"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 )
 
 // The names in an application's directory, beside its lock.
@@ -41,7 +41,7 @@ func lockDirectory(files vfs.FS, dir string, want identity) (*store.Lock, error)
 	isNew, err := checkDirectory(files, dir, want) // another process may have been faster
 	if isNew {
 		raw, _ := json.Marshal(want) // never fails
-		err = newfile.Replace(lock.FS(), files.PathJoin(dir, identityFile), append(raw, '\n'))
+		err = datadir.Replace(lock.FS(), files.PathJoin(dir, identityFile), append(raw, '\n'))
 	}
 	if err != nil {
 		return nil, errors.Join(err, lock.Close())
@@ -78,7 +78,7 @@ func checkDirectory(files vfs.FS, dir string, want identity) (isNew bool, err er
 }
 
 func readIdentity(files vfs.FS, path string) (id identity, err error) {
-	f, err := newfile.OpenRegular(files, path)
+	f, err := datadir.OpenRegular(files, path)
 	if err != nil {
 		return id, err
 	}

@@ -45,15 +45,17 @@ func (a *App) follow(parent context.Context) error {
 	m := &machine{App: a, at: a.db.at, batch: a.db.NewIndexedBatch()}
 	f := &fetcher{App: a, at: m.at.Cursor, reported: m.at.Height, final: make(chan struct{}, 1)}
 	f.organisations, _ = lru.New[chain.Address, string](maxCached) // the size is valid
-	pages, ended := make(chan []block), make(chan error, 1)
+	pages, ended := make(chan []block), make(chan error, 2)
+	running.Go(func() { ended <- a.db.Watch(ctx, nil) })
+	running.Go(func() { a.endRebuild(ctx) })
 	running.Go(func() { f.listen(ctx) })
 	running.Go(func() { ended <- f.run(ctx, pages) })
 	for {
 		select {
 		case err := <-ended:
 			return err
-		case <-a.db.faults.failed:
-			return a.db.faults.check()
+		case <-a.db.Failed():
+			return a.db.Failure()
 		case page := <-pages:
 			if err := m.applyPage(ctx, page); err != nil && !errors.Is(err, ctx.Err()) {
 				return err
@@ -106,7 +108,7 @@ func (f *fetcher) run(ctx context.Context, pages chan<- []block) error {
 		case errors.Is(err, errOtherChain):
 			return err
 		case err != nil && !failing && ctx.Err() == nil:
-			f.cfg.Logger.Warn("waiting for the node", "error", withoutFlag(err))
+			f.cfg.Logger.Warn("waiting for the node", "error", err)
 		case err == nil && failing:
 			f.cfg.Logger.Info("the node answers again")
 		}
@@ -137,7 +139,7 @@ func (f *fetcher) next(ctx context.Context) (page []block, more bool, err error)
 	}
 	switch genesis := f.rules.Genesis().Hash; {
 	case status.Genesis != genesis || final == nil:
-		return nil, false, fmt.Errorf("%w: want genesis %s, got %s from %s", errOtherChain, genesis, status.Genesis, f.node.URL())
+		return nil, false, fmt.Errorf("%w: want genesis %s, got %s from %s", errOtherChain, genesis, status.Genesis, f.node.Redacted())
 	case final.Height == f.at.Height && final.Hash != f.at.Hash:
 		return nil, false, otherChain(f.at)
 	}
@@ -154,7 +156,7 @@ func (f *fetcher) next(ctx context.Context) (page []block, more bool, err error)
 	last := f.at
 	for _, b := range blocks {
 		if b.PrevHash != last.Hash || b.Height != last.Height+1 || b.Height == final.Height && b.Hash != final.Hash {
-			return nil, false, fmt.Errorf("block %d from %s does not lead to its final block %d", b.Height, f.node.URL(), final.Height)
+			return nil, false, fmt.Errorf("block %d from %s does not lead to its final block %d", b.Height, f.node.Redacted(), final.Height)
 		}
 		txs, err := f.transactions(ctx, b)
 		if err != nil {
@@ -210,7 +212,7 @@ func (f *fetcher) organisation(ctx context.Context, from chain.Address) (string,
 		return "", err
 	}
 	if account.Organisation == "" {
-		return "", fmt.Errorf("the node at %s knows no organisation of %s, which has a final transaction", f.node.URL(), from)
+		return "", fmt.Errorf("the node at %s knows no organisation of %s, which has a final transaction", f.node.Redacted(), from)
 	}
 	f.organisations.Add(from, account.Organisation)
 	return account.Organisation, nil

@@ -186,7 +186,7 @@ func (w *world) start(fs vfs.FS, apply func(State, Transaction) (string, error),
 		if w.t.Failed() {
 			w.t.Log(log.text.String())
 		}
-		if err := a.Close(); err != nil && a.db.faults.check() == nil {
+		if err := a.Close(); err != nil && a.db.Failure() == nil {
 			w.t.Error(err)
 		}
 	})

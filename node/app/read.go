@@ -1,9 +1,15 @@
 package app
 
-import "context"
+import (
+	"context"
+	"errors"
+
+	"github.com/lp2pnode/lp2pnode/internal/pebbledb"
+)
 
 // Read calls read with the current state, and returns its error or that of the disk. The state
 // stays the same during the call, while the application goes on. After a start it may be old: see [App.Sync].
+// After damage, it returns ErrRebuilding until the state has caught up.
 func (a *App) Read(read func(View) error) (err error) {
 	if err := a.use(); err != nil {
 		return err
@@ -28,14 +34,15 @@ func (a *App) Read(read func(View) error) (err error) {
 // stops before that.
 func (a *App) Wait(ctx context.Context, done func(View) bool) error {
 	for {
-		a.mu.Lock()
-		changed := a.changed
-		a.mu.Unlock()
+		changed := a.nextChange()
 		stopped, isDone := a.whyStopped(), false // before the read, which then sees the last state
 		err := a.Read(func(v View) error {
 			isDone = done(v)
 			return nil
 		})
+		if stopped == nil && (errors.Is(err, ErrRebuilding) || errors.Is(err, pebbledb.ErrDamaged)) {
+			err = nil // Run builds the state again
+		}
 		if err != nil || isDone {
 			return err
 		}
@@ -49,6 +56,13 @@ func (a *App) Wait(ctx context.Context, done func(View) bool) error {
 			return context.Cause(ctx)
 		}
 	}
+}
+
+// nextChange returns a channel that the next commit closes.
+func (a *App) nextChange() <-chan struct{} {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.changed
 }
 
 // notify wakes all calls of Wait.

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/lp2pnode/lp2pnode/internal/pebbledb"
 )
 
 // Limits of one transaction. They decide outcomes, so they never change.
@@ -120,7 +122,7 @@ func (v *view) check(err error) {
 		panic("app: a View or State is used after the function that got it has returned")
 	}
 	if err != nil && v.failure == nil {
-		v.failure = fmt.Errorf("read the state: %w (check the disk; if you remove the application's directory, it builds the state again)", err)
+		v.failure = fmt.Errorf("read the state: %w (check the disk; if you remove the application's directory, it builds the state again)", pebbledb.Classify(err))
 	}
 	if v.failure != nil {
 		panic(v.failure)

@@ -21,18 +21,26 @@ const syncInterval = 100 * time.Millisecond
 func (a *App) Sync(ctx context.Context) error {
 	asking, cancel := a.untilStopped(ctx)
 	defer cancel()
-	for asking.Err() == nil {
-		applied := a.db.height()
-		if s, err := a.node.Status(asking); err == nil && a.notReady(s, applied) == "" {
-			err := a.Wait(ctx, func(v View) bool { return v.Height() >= s.Final.Height })
-			return a.explain(ctx, chain.Hash{}, err)
+	final, ok := a.awaitReadyNode(asking)
+	if !ok {
+		return a.explain(ctx, chain.Hash{}, context.Cause(asking))
+	}
+	return a.explain(ctx, chain.Hash{}, a.Wait(ctx, func(v View) bool { return v.Height() >= final }))
+}
+
+// awaitReadyNode returns the final height of the node once that is not old, or false if ctx ends.
+func (a *App) awaitReadyNode(ctx context.Context) (final uint64, ok bool) {
+	for ctx.Err() == nil {
+		applied := a.db.highest()
+		if s, err := a.node.Status(ctx); err == nil && a.notReady(s, applied) == "" {
+			return s.Final.Height, true
 		}
 		select {
 		case <-time.After(min(a.poll, syncInterval)):
-		case <-asking.Done():
+		case <-ctx.Done():
 		}
 	}
-	return a.explain(ctx, chain.Hash{}, context.Cause(asking))
+	return 0, false
 }
 
 // notReady says why the final block of a node may be old, or returns "". applied is the height
