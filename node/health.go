@@ -91,15 +91,6 @@ func checkDisk(n *Node) Check {
 	return passed("disk", space, d.Free>>20, n.cfg.dir, d.MinFree>>20)
 }
 
-// checkStore reads the tip from the disk.
-func checkStore(n *Node) Check {
-	tip := n.ledger.Tip().Tip
-	if _, err := n.store.RawHeader(tip.Hash); err != nil {
-		return failed("store", "read the node's log, and restart the node", "cannot read the tip: %v", err).withCode("store_unreadable")
-	}
-	return passed("store", "the tip is at %d", tip.Height)
-}
-
 // checkIdentity fails while the node stays out of the network because another one runs
 // with its key.
 func checkIdentity(n *Node) Check {

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -24,6 +25,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
+	"github.com/lp2pnode/lp2pnode/node/internal/rollcall"
 	"github.com/lp2pnode/lp2pnode/p2p"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
@@ -44,7 +46,9 @@ type Node struct {
 	cpu       *miner.CPU   // nil if the node does not mine with the CPU
 	admission *Admission
 	policy    *miningPolicy
+	repairs   repairs
 	finalizer *finalizer.Finalizer // nil on a chain without validators
+	rollCall  *rollcall.Caller     // nil on a chain without validators
 	payee     chain.Address        // gets the rewards
 	token     string               // allows writing through the API from other machines
 
@@ -55,7 +59,8 @@ type Node struct {
 
 // Open validates the configuration, locks the data directory and assembles the node.
 // If it fails, the configuration is invalid, or the directory is in use or belongs to
-// another chain. Then it has written nothing.
+// another chain. Then it has written nothing. The same holds for store.ErrDamaged, which Open
+// returns only if the node knows of no peer from which it could fetch the chain again.
 func Open(cfg Config) (*Node, error) {
 	s, err := validate(cfg)
 	if err == nil {
@@ -65,7 +70,8 @@ func Open(cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{log: s.Logger, started: s.Now(), metrics: newMetrics(), ready: make(chan struct{})}
-	if n.Directory, err = openDirectory(s, Create, n.metrics); err != nil {
+	n.repairs.node = n
+	if n.Directory, err = openOrSetAside(s, n.metrics); err != nil {
 		return nil, err
 	}
 	if err := n.assemble(); err != nil {
@@ -87,6 +93,9 @@ func (n *Node) assemble() (err error) {
 		return err
 	}
 	if err := cfg.replaceTrust(); err != nil {
+		return err
+	}
+	if err := n.loadAside(); err != nil {
 		return err
 	}
 	n.policy = newMiningPolicy(n)
@@ -143,6 +152,7 @@ func (n *Node) assembleNetwork() (err error) {
 	if n.finalizer != nil {
 		n.finalizer.SetNetwork(n.net)
 	}
+	n.rollCall = newRollCall(n)
 	n.admission.serve(n.host)
 	n.connector, err = bootstrap.New(n.host, n.bootstrapConfig())
 	return err
@@ -166,7 +176,7 @@ func (n *Node) bootstrapConfig() bootstrap.Config {
 		Entries:     cfg.bootstrap,
 		ServiceName: MDNSService(cfg.rules.Genesis().Hash),
 		FS:          cfg.FS,
-		Path:        cfg.path("peers.json"),
+		Path:        cfg.path(peersFile),
 		Network:     n.net,
 		Logger:      n.log,
 	}
@@ -188,9 +198,9 @@ func MDNSService(genesis chain.Hash) string {
 
 // Run listens, connects to peers, syncs and mines. It returns nil after ctx has ended
 // and everything has stopped, or an error if it cannot listen. While the disk is full, the
-// node pauses writes and serves what it has. After a failed write, Run returns an error that
-// matches store.ErrFailed. The process has to end then; the next start continues from what
-// is on disk. Call Run once.
+// node pauses writes and serves what it has. It repairs a damaged store.
+// After a failed write, Run returns an error that matches store.ErrFailed. The process has to
+// end then; the next start continues from what is on disk. Call Run once.
 func (n *Node) Run(ctx context.Context) error {
 	if err := p2p.Listen(n.host, n.cfg.listen, n.log); err != nil {
 		return err
@@ -206,9 +216,11 @@ func (n *Node) Run(ctx context.Context) error {
 	g.Go(func() error { return n.admission.members.Run(ctx, n.host, n.net, n.log, n.admission.updateInvited) })
 	g.Go(func() error { return n.policy.run(ctx) })
 	g.Go(func() error { return n.store.Wait(ctx) })
+	g.Go(func() error { return n.repairs.run(ctx) })
+	g.Go(func() error { return n.finishRefetch(ctx) })
 	g.Go(func() error { return n.MonitorDisk(ctx, n.policy.setDisk) })
 	if n.finalizer != nil {
-		g.Go(func() error { return n.finalizer.Run(ctx) })
+		g.Go(func() error { return despiteDamage(ctx, n.finalizer.Run) })
 		g.Go(func() error { return (&finalityLog{node: n}).run(ctx) })
 	}
 	if n.miner != nil {
@@ -280,6 +292,9 @@ func (n *Node) SubmitTransaction(ctx context.Context, t *chain.Transaction) erro
 // SubmitTransactions is SubmitTransaction for many, with one sync of the disk. It returns an
 // error for each, or nil.
 func (n *Node) SubmitTransactions(_ context.Context, txs ...*chain.Transaction) []error {
+	if why := n.Refetching(); why != "" { // it would judge them by an old state
+		return slices.Repeat([]error{fmt.Errorf("%w: %s", chain.ErrWritesPaused, why)}, len(txs))
+	}
 	errs := make([]error, len(txs))
 	for i, added := range n.ledger.Transactions().AddTransactions(chain.Source{Origin: chain.FromAPI}, txs...) {
 		if errs[i] = added.Err; added.Ready {

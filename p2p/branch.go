@@ -35,7 +35,7 @@ func (n *Network) FetchBranch(ctx context.Context, id peer.ID, to chain.Cursor) 
 			hashes = hashes[1:]
 			continue
 		}
-		blocks, err := n.fetchSome(ctx, id, hashes[:min(len(hashes), chainsync.MaxBlocks)])
+		blocks, err := n.FetchBlocks(ctx, id, hashes[:min(len(hashes), chainsync.MaxBlocks)])
 		if err == nil {
 			err = n.addFetched(id, blocks)
 		}
@@ -59,7 +59,7 @@ func (n *Network) fetchBackwards(ctx context.Context, id peer.ID, hash chain.Has
 		case len(branch) == limit:
 			return fmt.Errorf("block %s is not on the best chain of peer %s", branch[0].Hash, id)
 		}
-		blocks, err := n.fetchSome(ctx, id, []chain.Hash{hash})
+		blocks, err := n.FetchBlocks(ctx, id, []chain.Hash{hash})
 		if err != nil {
 			return err
 		}
@@ -67,8 +67,8 @@ func (n *Network) fetchBackwards(ctx context.Context, id peer.ID, hash chain.Has
 	}
 }
 
-// fetchSome returns at least the first of these blocks.
-func (n *Network) fetchSome(ctx context.Context, id peer.ID, hashes []chain.Hash) ([]*chain.Block, error) {
+// FetchBlocks returns the first blocks of a list from a peer, at least one. It does not add them to the ledger.
+func (n *Network) FetchBlocks(ctx context.Context, id peer.ID, hashes []chain.Hash) ([]*chain.Block, error) {
 	blocks, err := n.sync.FetchBlocks(ctx, chainsync.Peer{ID: id}, hashes)
 	if len(blocks) > 0 {
 		return blocks, nil

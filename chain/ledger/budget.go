@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -130,7 +131,9 @@ func readZeroFeeBudget(st *store.Store, limits zeroFeeLimits, hash chain.Hash, r
 		b, ok := read[hash]
 		if !ok {
 			var err error
-			if b, err = readUsage(st, hash); err != nil {
+			if b, err = readUsage(st, hash); errors.Is(err, store.ErrDamaged) && len(blocks) > 0 {
+				break // the newer blocks have to do
+			} else if err != nil {
 				return zeroFeeBudget{}, err
 			}
 			read[hash] = b
@@ -157,6 +160,9 @@ func readUsage(st *store.Store, hash chain.Hash) (blockUsage, error) {
 	u := blockUsage{height: h.Height, timestamp: h.Timestamp, parent: h.PrevHash}
 	if h.TxCount > 0 {
 		b, err := st.Block(hash)
+		if errors.Is(err, store.ErrDamaged) {
+			return u, nil // the budget is only policy
+		}
 		if err != nil {
 			return blockUsage{}, fmt.Errorf("read block %s: %w", hash, err)
 		}

@@ -1,0 +1,135 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/p2p"
+)
+
+// A store that does not open cannot be repaired in place. The node sets it aside and fetches the chain
+// again, as a new node would. Until it has come as far, it vouches for nothing and makes no blocks.
+
+const peersFile = "peers.json"
+
+// certificatesWait is how long peers get to supply the old certificates, before the node decides to keep
+// the damaged chain, which may have them.
+const certificatesWait = 10 * time.Minute
+
+// openOrSetAside opens the directory of a node. If its store is too damaged for that and the node has
+// peers, it begins with a new store.
+func openOrSetAside(s settings, m *metrics) (*Directory, error) {
+	d, damage := openDirectory(s, Create, m)
+	if !errors.Is(damage, store.ErrDamaged) || errors.Is(damage, store.ErrFailed) || !s.knowsPeers() {
+		return d, damage
+	}
+	if params, err := ReadGenesis(s.FS, s.dir); err != nil || !bytes.Equal(params.Canonical(), s.rules.Params.Canonical()) {
+		return nil, damage // it may be another chain than the peers have
+	}
+	lock, err := store.LockDir(s.dir, s.FS)
+	if err == nil {
+		err = errors.Join(lock.SetAside(), lock.Close())
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the node does not repair its chain: %w: %w", err, damage)
+	}
+	s.Logger.Error("store damaged; fetching the chain again from the peers", "error", damage)
+	return openDirectory(s, Create, m)
+}
+
+// knowsPeers reports whether there is a sign of another node of this chain.
+func (s *settings) knowsPeers() bool {
+	var book struct{ Peers []struct{} }
+	raw, _ := readFile(s.FS, s.path(peersFile), 16*maxListBytes) // without it, the node remembers none
+	return len(s.bootstrap) > 0 || len(s.Params.Validators) > 1 || json.Unmarshal(raw, &book) == nil && len(book.Peers) > 0
+}
+
+// loadAside finds out whether the node is fetching its chain again. Then it trusts a final block of the
+// old store, so that keys of former validators cannot mislead it.
+func (n *Node) loadAside() error {
+	aside, err := n.lock.Aside()
+	if aside == nil || err != nil {
+		return err
+	}
+	n.repairs.aside.Store(aside)
+	if aside.Final.Height > 0 && n.cfg.Params.Validators != nil {
+		n.cfg.Trust = aside.Final.Hash
+	}
+	return nil
+}
+
+// Refetching returns why the node lacks blocks that it once had, or "". It has then lost its store by
+// damage, and fetches the chain again. It never blocks.
+func (n *Node) Refetching() string {
+	switch aside := n.repairs.aside.Load(); {
+	case aside == nil:
+		return ""
+	case aside.Tip.Height == 0:
+		return "its store was damaged, and it is fetching the chain again"
+	default:
+		return fmt.Sprintf("its store was damaged, and it is fetching the chain again, up to block %d", aside.Tip.Height)
+	}
+}
+
+func (n *Node) refetchAdvice(aside *store.Aside) string {
+	return fmt.Sprintf("wait, and check the disk. If the height stands still, connect a node that has the chain (--bootstrap). "+
+		"If there is none, stop this node, move %s and %s out of the data directory, and restore a backup (docs/backup.md)", n.cfg.path("chain"), aside.Dir)
+}
+
+// hasRefetched reports whether the node has come as far as the damaged store, and as its peers.
+func (n *Node) hasRefetched(aside *store.Aside) bool {
+	tip := n.ledger.Tip()
+	if aside.Tip.Height == 0 { // only peers can tell how far that is
+		peers := slices.DeleteFunc(n.net.Peers(), func(p p2p.Peer) bool { return !p.Handshaked })
+		if len(peers) == 0 || slices.ContainsFunc(peers, func(p p2p.Peer) bool { return p.Head.Tip.Height > tip.Tip.Height }) {
+			return false
+		}
+	}
+	return tip.Tip.Height >= aside.Tip.Height && n.ledger.Final().Height >= aside.Final.Height && !n.net.Sync().MustCatchUp()
+}
+
+// finishRefetch waits until the node has caught up. It deletes the damaged chain only if the new one has
+// all of it.
+func (n *Node) finishRefetch(ctx context.Context) error {
+	aside := n.repairs.aside.Load()
+	if aside == nil {
+		return nil
+	}
+	for !n.hasRefetched(aside) {
+		if !sleep(ctx, 100*time.Millisecond) {
+			return nil
+		}
+	}
+	dir, err := n.lock.EndAside()
+	n.repairs.aside.Store(nil)
+	n.repairs.done.Add(1)
+	n.log.Warn("store repaired", "height", n.ledger.Tip().Tip.Height, "hint", "check the disk, which has lost or changed data")
+	if err != nil {
+		n.log.Warn("cannot rename the damaged chain; remove it yourself", "dir", aside.Dir, "error", err)
+		return nil
+	}
+	for began := time.Now(); !n.hasAllOf(aside); {
+		if time.Since(began) > certificatesWait || !sleep(ctx, time.Second) {
+			n.log.Warn("the damaged chain is kept, because it may have blocks or certificates that no peer has sent", "dir", dir,
+				"hint", "the node does not use it; remove it if you miss nothing")
+			return nil
+		}
+	}
+	if err := n.lock.FS().RemoveAll(dir); err != nil {
+		n.log.Warn("cannot remove the damaged chain", "dir", dir, "error", err)
+	}
+	return nil
+}
+
+// hasAllOf reports whether the store has the last tip of a damaged one, and all certificates.
+func (n *Node) hasAllOf(aside *store.Aside) bool {
+	has, _ := n.store.Has(aside.Tip.Hash) // false after an error
+	gaps, err := n.store.Finality().Gaps(1)
+	return has && err == nil && len(gaps) == 0
+}

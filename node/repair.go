@@ -1,0 +1,183 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/finality"
+	"github.com/lp2pnode/lp2pnode/chain/store"
+)
+
+// The pause between two attempts of a repair doubles.
+const (
+	firstRepairPause = 5 * time.Second
+	lastRepairPause  = time.Hour
+)
+
+// repairs watches the store of a node, and repairs it. docs/backup.md describes the two ways.
+type repairs struct {
+	node  *Node
+	aside atomic.Pointer[store.Aside] // the chain that the node is fetching again, or nil
+	done  atomic.Uint64               // repairs since the start
+
+	mu            sync.Mutex
+	height, total uint64 // of the attempt under way; guarded by mu
+	failure       error  // of the last attempt, or nil; guarded by mu
+}
+
+// run repairs all damage until ctx ends.
+func (r *repairs) run(ctx context.Context) error {
+	n := r.node
+	for n.store.Watch(ctx, func() bool { return n.Disk().Paused != "" }) != nil {
+		began := time.Now()
+		for pause := firstRepairPause; !r.attempt(ctx); pause = min(2*pause, lastRepairPause) {
+			if !r.awaitChance(ctx, pause) {
+				return nil
+			}
+		}
+		r.done.Add(1)
+		n.log.Warn("store repaired", "took", time.Since(began).Round(time.Millisecond), "hint", "check the disk, which has lost or changed data")
+	}
+	return nil
+}
+
+// attempt reports whether the store is whole again.
+func (r *repairs) attempt(ctx context.Context) bool {
+	n := r.node
+	minFree := n.Disk().MinFree
+	err := n.store.Repair(ctx, repairPeers{n}, minFree+minFree/4, func(height, total uint64) {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.height, r.total = height, total
+	})
+	r.mu.Lock()
+	r.height, r.total, r.failure = 0, 0, err
+	r.mu.Unlock()
+	if err != nil && ctx.Err() == nil {
+		_, fix := r.describe()
+		n.log.Error("cannot repair the store yet", "error", err, "hint", fix)
+	}
+	return err == nil
+}
+
+// awaitChance waits for a pause, and for a peer if the last attempt had none. It returns false if ctx ends.
+func (r *repairs) awaitChance(ctx context.Context, pause time.Duration) bool {
+	r.mu.Lock()
+	alone := errors.Is(r.failure, errNoPeer)
+	r.mu.Unlock()
+	for sleep(ctx, pause) {
+		if !alone || len(r.node.net.Handshaked()) > 0 {
+			return true
+		}
+		pause = firstRepairPause
+	}
+	return false
+}
+
+// sleep returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}
+
+// describe returns for people how far the repair is, and what to do.
+func (r *repairs) describe() (state, fix string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.failure == nil {
+		return fmt.Sprintf("the node is repairing it, and has copied %d of %d blocks", r.height, cmp.Or(r.total, r.node.ledger.Tip().Tip.Height)), "wait, and check the disk"
+	}
+	return fmt.Sprintf("the repair has failed, and the node tries again: %v", r.failure),
+		fmt.Sprintf("check the disk and its free space, and connect a node that has the chain (--bootstrap). If there is none, stop this node, move %s away and restore a backup (docs/backup.md)",
+			r.node.cfg.path("chain"))
+}
+
+// despiteDamage calls run until ctx ends or it returns an error that is not caused by damage. A task that
+// needs a damaged row continues after the repair.
+func despiteDamage(ctx context.Context, run func(context.Context) error) error {
+	for {
+		if err := run(ctx); !errors.Is(err, store.ErrDamaged) {
+			return err
+		}
+		if !sleep(ctx, time.Second) {
+			return nil
+		}
+	}
+}
+
+var errNoPeer = errors.New("no peer is connected")
+
+// repairPeers implements store.Peers. It asks the connected peers in turn.
+type repairPeers struct{ node *Node }
+
+// askAnyPeer returns the first good answer.
+func askAnyPeer[T any](n *Node, ask func(peer.ID) (T, error)) (answer T, err error) {
+	peers := n.net.Handshaked()
+	err = errNoPeer
+	for _, i := range rand.Perm(len(peers)) {
+		if answer, err = ask(peers[i]); err == nil {
+			break
+		}
+	}
+	return answer, err
+}
+
+func (p repairPeers) Blocks(ctx context.Context, hashes []chain.Hash) ([]*chain.Block, error) {
+	return askAnyPeer(p.node, func(id peer.ID) ([]*chain.Block, error) { return p.node.net.FetchBlocks(ctx, id, hashes) })
+}
+
+func (p repairPeers) Hashes(ctx context.Context, after chain.Hash, to chain.Cursor) ([]chain.Hash, error) {
+	return askAnyPeer(p.node, func(id peer.ID) (hashes []chain.Hash, err error) {
+		err = p.node.net.FetchHeaders(ctx, id, []chain.Hash{after}, to, func(h *chain.Header) { hashes = append(hashes, h.Hash) })
+		return hashes, err
+	})
+}
+
+func (p repairPeers) Handovers(ctx context.Context, last chain.ProofStart) ([]chain.Handover, error) {
+	return askAnyPeer(p.node, func(id peer.ID) ([]chain.Handover, error) { return p.handoversOf(ctx, id, last) })
+}
+
+// handoversOf asks one peer, and verifies its handovers from genesis on.
+func (p repairPeers) handoversOf(ctx context.Context, id peer.ID, last chain.ProofStart) (handovers []chain.Handover, err error) {
+	rules := p.node.cfg.rules
+	var recoveries []chain.Hash
+	for _, r := range rules.Recoveries {
+		recoveries = append(recoveries, r.Hash())
+	}
+	at, newest := chain.ProofStart{Validators: rules.Params.Validators}, uint64(0)
+	take := func(raw []byte) error {
+		line, err := finality.ParseLine(raw)
+		if line.Certificate != nil {
+			newest = line.Certificate.Seq
+		}
+		if h := line.Handover; err == nil && h != nil {
+			if newest = h.After().Seq; newest <= last.Seq {
+				at, err = h.Verify(rules.Genesis().Hash, at, recoveries...)
+				handovers = append(handovers, *h)
+			}
+		}
+		return err
+	}
+	for before := -1; err == nil && before < len(handovers) && newest < last.Seq; { // an answer has a limit
+		before = len(handovers)
+		err = p.node.net.AskFinality(ctx, id, finality.Request{Seq: at.Seq + 1}, take)
+	}
+	if err == nil && (newest < last.Seq || !maps.Equal(at.Validators, last.Validators)) {
+		err = fmt.Errorf("peer %s does not have decision %d", id, last.Seq)
+	}
+	return handovers, err
+}
