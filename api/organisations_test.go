@@ -144,7 +144,7 @@ func TestVerdictOfTheNodeNamesOrganisationAndTheft(t *testing.T) {
 		t.Fatal(err)
 	}
 	check, err := c.VerifyReceipt(t.Context(), receipt.Canonical())
-	if err != nil || check.Organisation != "north" || check.Status != record.Stolen || !strings.HasSuffix(check.Detail, ", from north, but its key was reported stolen for that time") {
+	if err != nil || check.Organisation != "north" || check.Status != record.Stolen || check.Code != record.CodeStolen || !strings.Contains(check.Detail, ", from north, but its key was reported stolen for that time") {
 		t.Errorf("got %+v, %v", check, err)
 	}
 	_, body := postJSON(t, url+"/v1/receipts/verify?from=south", receipt.Canonical())

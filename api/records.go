@@ -107,12 +107,6 @@ func startOf(text string) string {
 	return strings.Clone(strings.ToValidUTF8(text[:min(len(text), maxRecordData)], ""))
 }
 
-// standingOf returns what became of the record of a transaction, or nil if the node cannot say.
-func (h *handlers) standingOf(id chain.Hash) (*record.Standing, error) {
-	page, err := h.recordPage(store.RecordQuery{ID: &id, Limit: 1})
-	return page.Standing(), err
-}
-
 // behind returns why the node may lack the latest blocks, or "".
 func (h *handlers) behind() string {
 	sync := h.node.Network().Sync()

@@ -241,6 +241,8 @@ type ReceiptCheck struct {
 	Final  bool         `json:"final" doc:"the receipt is valid, and proves that validators made its tip final"`
 	Date   time.Time    `json:"date,omitzero" doc:"by which the record existed; absent if that is not proved"`
 
+	Code record.Code `json:"code" doc:"why it has this result; valid only if there is no reservation"`
+
 	Organisation string `json:"organisation,omitempty" doc:"for which the sender wrote; absent if that is not proved"`
 
 	Status record.Status `json:"status,omitempty" enum:"current,replaced,withdrawn,stolen,unknown" doc:"whether the record of a valid receipt still holds"`

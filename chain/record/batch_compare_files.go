@@ -1,12 +1,12 @@
 package record
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
 	"strings"
-
-	"golang.org/x/text/unicode/norm"
+	"unicode/utf8"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 )
@@ -35,11 +35,14 @@ func (r *BatchReader) nextFile() (*Leaf, error) {
 
 // compareDirectory merges two lists that are sorted by path.
 func (c *comparison) compareDirectory(r *BatchReader) error {
+	var spelled spellings
 	l, err := r.nextFile()
 	skip := func(change Change, while func(path string) bool) (found bool) {
 		for ; err == nil && l != nil && while(l.Path); l, err = r.nextFile() {
 			c.differences.add(Difference{Change: change, Path: l.Path})
-			found = true
+			if found = true; change == Missing {
+				spelled.add(Missing, Entry{Path: l.Path, SHA256: l.SHA256, Size: l.Size})
+			}
 		}
 		return found
 	}
@@ -52,16 +55,60 @@ func (c *comparison) compareDirectory(r *BatchReader) error {
 			if !skip(Unreadable, func(path string) bool { return strings.HasPrefix(path, e.Path) }) {
 				c.differences.add(Difference{Change: Unreadable, Path: e.Path})
 			}
+		case (l == nil || l.Path != e.Path) && e.Err != nil: // recording has left it out, too
+			c.differences.add(Difference{Change: Unreadable, Path: e.Path})
 		case l == nil || l.Path != e.Path:
 			c.differences.add(Difference{Change: Added, Path: e.Path})
+			spelled.add(Added, e)
 		default:
 			c.compareEntry(l, e)
 			l, err = r.nextFile()
 		}
 	}
 	skip(Missing, func(string) bool { return true })
+	c.differences = spelled.remove(c.differences)
 	c.subject = fmt.Sprintf("%s with %s", c.ContentName, count(r.items()-r.erased, "file"))
 	return err
+}
+
+// spellings finds pairs of a missing and a new file that are one file, whose path has two Unicode
+// forms. That happens if another version of Unicode wrote the path, or if its twin is erased.
+type spellings struct {
+	open   map[spelling][]Difference // of one kind
+	paired map[Difference]bool
+}
+
+type spelling struct {
+	path, sum chain.Hash
+	size      uint64
+}
+
+func (s *spellings) add(change Change, e Entry) {
+	if isASCII(e.Path) {
+		return
+	}
+	if s.open == nil {
+		s.open, s.paired = map[spelling][]Difference{}, map[Difference]bool{}
+	}
+	key, d := spelling{sha256.Sum256([]byte(comparableName(e.Path))), e.SHA256, e.Size}, Difference{Change: change, Path: e.Path}
+	if open := s.open[key]; len(open) > 0 && open[0].Change != change {
+		s.open[key], s.paired[open[0]], s.paired[d] = open[1:], true, true
+	} else {
+		s.open[key] = append(open, d)
+	}
+}
+
+// remove returns the differences without the pairs.
+func (s *spellings) remove(all differences) (rest differences) {
+	if len(s.paired) == 0 {
+		return all
+	}
+	for d := range all.all() {
+		if !s.paired[d] {
+			rest.add(d)
+		}
+	}
+	return rest
 }
 
 func (c *comparison) compareEntry(l *Leaf, e Entry) {
@@ -74,63 +121,21 @@ func (c *comparison) compareEntry(l *Leaf, e Entry) {
 
 // findEntry compares the file of one leaf, and ignores the rest of the directory.
 func (c *comparison) findEntry(l *Leaf) {
+	path, respelled := comparableName(l.Path), false
 	for e := range c.Directory {
 		if e.Path == l.Path || e.isDirectory() && strings.HasPrefix(l.Path, e.Path) {
 			c.compareEntry(l, e)
 			return
-		} else if e.Path > l.Path {
+		} else if e.Path > l.Path && isASCII(l.Path) {
 			break
 		}
+		respelled = respelled || e.Err == nil && e.SHA256 == l.SHA256 && e.Size == l.Size && comparableName(e.Path) == path
 	}
-	c.differences.add(Difference{Change: Missing, Path: l.Path})
+	if !respelled {
+		c.differences.add(Difference{Change: Missing, Path: l.Path})
+	}
 }
 
-// compareFile looks for one file in an archive. If its path ends in that of a leaf, the longest
-// such leaf decides. Otherwise one file could stand in for another.
-func (c *comparison) compareFile(r *BatchReader) error {
-	file, err := HashFile(c.ContentName, c.Content)
-	if err != nil {
-		return err
-	}
-	raw, normal := "/"+c.ContentPath, "/"+norm.NFC.String(c.ContentPath)
-	var byPath, byContent string
-	var best int
-	var matches bool
-	l, err := r.nextFile()
-	for ; l != nil; l, err = r.nextFile() {
-		same := l.Size == file.Size && l.SHA256 == file.SHA256
-		if same && byContent == "" {
-			byContent = l.Path
-		}
-		rank := 2 * (1 + strings.Count(l.Path, "/"))
-		if endsInPath(raw, l.Path) {
-			rank++ // two names may differ only in their Unicode form
-		} else if !endsInPath(normal, norm.NFC.String(l.Path)) {
-			continue
-		}
-		if rank > best {
-			best, byPath, matches = rank, l.Path, same
-		}
-	}
-	switch {
-	case byPath != "" && !matches:
-		c.differences.add(Difference{Change: Changed, Path: byPath})
-		c.mismatch = fmt.Sprintf("%s is not the file %q on record", c.ContentName, byPath)
-		if byContent != "" {
-			c.notes = append(c.notes, fmt.Sprintf("Its content is on record as %q.", byContent))
-		}
-	case byPath != "":
-		c.Item = byPath
-	case byContent != "":
-		c.Item = byContent
-	default:
-		c.mismatch = fmt.Sprintf("the archive has no file with the path or the content of %s", c.ContentName)
-	}
-	c.subject = fmt.Sprintf("%s, as %q,", c.ContentName, c.Item)
-	return err
-}
-
-func endsInPath(whole, path string) bool {
-	rest, ok := strings.CutSuffix(whole, path)
-	return ok && strings.HasSuffix(rest, "/")
+func isASCII(s string) bool {
+	return !strings.ContainsFunc(s, func(c rune) bool { return c >= utf8.RuneSelf })
 }

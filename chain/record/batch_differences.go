@@ -2,7 +2,10 @@ package record
 
 import (
 	"encoding/binary"
+	"fmt"
 	"iter"
+	"slices"
+	"strings"
 )
 
 // Change is how a file or a line differs from what is on record.
@@ -50,11 +53,26 @@ func (d *differences) add(one Difference) {
 	d.encoded, d.last = append(d.encoded, one.Path[shared:]...), one.Path
 }
 
+func (d *differences) count(change Change) uint64 { return d.counts[slices.Index(changes[:], change)] }
+
+// String says how many there are of each kind.
+func (d *differences) String() string {
+	var counts []string
+	for i, n := range d.counts {
+		if n > 0 {
+			counts = append(counts, fmt.Sprintf("%d %s", n, changes[i]))
+		}
+	}
+	return strings.Join(counts, ", ")
+}
+
 // Differences returns the files that differ by the order of their paths, or the first line that differs.
-func (v *BatchVerdict) Differences() iter.Seq[Difference] {
+func (v *BatchVerdict) Differences() iter.Seq[Difference] { return v.differences.all() }
+
+func (d *differences) all() iter.Seq[Difference] {
 	return func(yield func(Difference) bool) {
 		var one Difference
-		rest := v.differences.encoded
+		rest := d.encoded
 		number := func() uint64 {
 			n, size := binary.Uvarint(rest)
 			rest = rest[size:]

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
@@ -30,23 +29,15 @@ type DamageError struct {
 func (e *DamageError) Error() string { return fmt.Sprintf("line %d: %v", e.Line, e.Err) }
 func (e *DamageError) Unwrap() error { return e.Err }
 
-var (
-	itemMark  = regexp.MustCompile(`"format"\s*:\s*"lp2p-item|"leaf"\s*:\s*\{`)
-	batchMark = regexp.MustCompile(`"format"\s*:\s*"lp2p-|(?m)^\{"(check|erased)":`)
-)
-
-// IsBatchFile reports whether a text in UTF-8 is meant for [VerifyBatch] and not for [Verify]. Its
-// first few kilobytes are enough.
-func IsBatchFile(start []byte) bool { return batchMark.Match(start) || itemMark.Match(start) }
-
 // BatchReader reads the receipt file of an archive or a log, and checks that its lines fit together
 // (protocol §9.2). Anybody can make such a file: only [VerifyBatch] says what it proves. A leaf is
 // checked against its batch later, so rely on none before Next has returned io.EOF.
 type BatchReader struct {
 	open    openBatch
 	lines   *bufio.Scanner
-	number  uint64 // of the last line that was read
-	unended bool   // that line has no line end
+	read    uint64 // lines
+	number  uint64 // of the line on which the last value begins
+	unended bool   // the last line has no line end
 	first   uint64 // the line of the first open leaf
 	leaf    Leaf
 	hash    chain.Hash // of leaf
@@ -61,6 +52,7 @@ type BatchReader struct {
 	erased      uint64
 
 	onLine    func(line []byte) error    // gets each line that is no leaf
+	onFile    func(path string)          // gets each file that is not erased
 	onBatch   func() error               // runs before the open leaves are sealed
 	onReceipt func(*chain.Receipt) error // runs after proved is set
 }
@@ -88,7 +80,7 @@ func newBatchReader(text io.Reader) (*BatchReader, error) {
 		return nil, err
 	}
 	h := &r.open.fileHeader
-	if _, err = canonical.FromJSON(line, h); err == nil {
+	if _, err = canonical.FromJSON(r.join(line), h); err == nil {
 		_, err = chain.ParseAddress(string(h.From))
 	}
 	switch {
@@ -130,7 +122,8 @@ func (r *BatchReader) damage(why error) error { return &DamageError{Line: r.numb
 // readLine returns the next line that is not blank.
 func (r *BatchReader) readLine() ([]byte, error) {
 	for r.lines.Scan() {
-		r.number++
+		r.read++
+		r.number = r.read
 		if line := bytes.Trim(r.lines.Bytes(), " \t\r"); len(line) > 0 {
 			return line, nil
 		}
@@ -139,12 +132,47 @@ func (r *BatchReader) readLine() ([]byte, error) {
 	case err == nil:
 		return nil, io.EOF
 	case errors.Is(err, bufio.ErrTooLong):
-		return nil, &DamageError{Line: r.number + 1, Err: fmt.Errorf("it has more than %d bytes", MaxInputBytes)}
+		return nil, &DamageError{Line: r.read + 1, Err: fmt.Errorf("it has more than %d bytes", MaxInputBytes)}
 	case errors.Is(err, input.ErrEncoding):
-		return nil, &DamageError{Line: r.number + 1, Err: err}
+		return nil, &DamageError{Line: r.read + 1, Err: err}
 	default:
 		return nil, err
 	}
+}
+
+// join returns the value that begins with a line, in one line. If the value was indented, join reads
+// its other lines. If that gives no value, the result is no JSON either.
+func (r *BatchReader) join(line []byte) []byte {
+	if line[0] != '{' || jsontext.Value(line).IsValid() {
+		return line
+	}
+	rest := &laterLines{r: r, unread: append(bytes.Clone(line), '\n')}
+	dec := jsontext.NewDecoder(rest)
+	value, err := dec.ReadValue()
+	if err != nil || len(bytes.TrimSpace(dec.UnreadBuffer()))+len(bytes.TrimSpace(rest.unread)) > 0 || value.Compact() != nil {
+		return []byte("{")
+	}
+	return value
+}
+
+// laterLines gives a decoder at most one line for each read, so it takes none after its value.
+type laterLines struct {
+	r      *BatchReader
+	unread []byte
+	size   int
+}
+
+func (l *laterLines) Read(p []byte) (int, error) {
+	if len(l.unread) == 0 {
+		if l.size > MaxInputBytes || !l.r.lines.Scan() {
+			return 0, io.EOF
+		}
+		l.r.read++
+		l.unread = append(bytes.Clone(l.r.lines.Bytes()), '\n')
+	}
+	n := copy(p, l.unread)
+	l.unread, l.size = l.unread[n:], l.size+n
+	return n, nil
 }
 
 // Next returns the next leaf, or io.EOF. The leaf is valid until the next call.
@@ -159,7 +187,7 @@ func (r *BatchReader) Next() (*Leaf, error) {
 			return nil, err
 		}
 		if !r.readCanonicalLeaf(line) {
-			if isLeaf, err := r.readAny(line); err != nil {
+			if isLeaf, err := r.readAny(r.join(line)); err != nil {
 				return nil, err
 			} else if !isLeaf {
 				continue
@@ -170,6 +198,9 @@ func (r *BatchReader) Next() (*Leaf, error) {
 		}
 		if r.held = true; r.open.tree.Size() == 0 {
 			r.first = r.number
+		}
+		if r.onFile != nil && r.leaf.Path != "" {
+			r.onFile(r.leaf.Path)
 		}
 		return &r.leaf, nil
 	}
@@ -195,7 +226,7 @@ func (r *BatchReader) readAny(line []byte) (isLeaf bool, err error) {
 	switch err = json.Unmarshal(line, &has); {
 	case err != nil && r.lines.Err() != nil && !errors.Is(r.lines.Err(), input.ErrEncoding):
 		return false, r.lines.Err()
-	case err != nil && r.unended:
+	case err != nil && r.unended && r.number == r.read:
 		return false, &DamageError{Line: r.number, Cut: true, Err: errors.New("the file ends in the middle of this line")}
 	case err != nil:
 		err = errors.New("it is not a JSON object")

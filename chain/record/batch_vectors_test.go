@@ -30,7 +30,7 @@ type batchChain struct {
 }
 
 type batchVector struct {
-	vector
+	codedVector
 	Directory map[string]string `json:"directory,omitzero"`
 	Content   *content          `json:"content,omitzero"`
 
@@ -45,7 +45,7 @@ type content struct {
 }
 
 func verdictOn(name, file string, want map[string]string) batchVector {
-	return batchVector{vector: vector{Name: name, Receipt: file, Want: want}}
+	return batchVector{codedVector: codedVector{vector: vector{Name: name, Receipt: file, Want: want}}}
 }
 
 func damaged(name string, line uint64, file string) batchVector {
@@ -151,9 +151,9 @@ func header(format record.Format, key byte) string {
 // batchSamples has an archive, and a log of three batches, on one chain.
 type batchSamples struct {
 	branch
-	files, lines, twice []string // leaves
-	data                []string // of the archive, the three batches, and an archive that has a path twice
-	archive, log        sample
+	files, lines, twice, shop []string // leaves
+	data                      []string // of the archive, the three batches, an archive that has a path twice, and shop
+	archive, log              sample
 }
 
 func newBatchSamples() *batchSamples {
@@ -170,6 +170,8 @@ func newBatchSamples() *batchSamples {
 			part[0], part[1]-part[0], sha256.Sum256([]byte(s.data[len(s.data)-1])), rootOf(s.lines[part[0]:part[1]])))
 	}
 	s.data = append(s.data, fmt.Sprintf(`{"files":2,"root":"%s"}`, rootOf(s.twice)))
+	s.shop = []string{fileLeaf("README", "outer"), fileLeaf("docs/README", "docs"), fileLeaf("shop/README", "inner"), fileLeaf("x"+strings.Repeat("\u0316", 31), "marks")}
+	s.data = append(s.data, fmt.Sprintf(`{"files":4,"root":"%s"}`, rootOf(s.shop)))
 	s.branch = newBranch(params("union", "authority"), 5, sender, s.data...)
 	s.archive = slices.Concat(sample{header(record.Archive, sender)}, checked(s.files...), sample{s.data[0], s.final(0, 3)})
 	// Lines 2-4 are leaves, 5 a batch, 6-7 leaves, 8 a batch, 9 a leaf, 10 a receipt, 11-12 leaves, 13 a batch, 14-15 receipts.
@@ -199,21 +201,21 @@ func (s *batchSamples) archiveVectors() []batchVector {
 		verdictOn("archive: alone", whole, proved),
 		verdictOn("archive: with its directory", whole, proved).dir(),
 		verdictOn("archive: with its signer", whole, proved).given(given{"from": string(address(sender))}),
-		verdictOn("archive: with another signer", whole, always(no)).given(given{"from": string(address(stranger))}),
+		verdictOn("archive: with another signer", whole, always(wrongSender)).given(given{"from": string(address(stranger))}),
 		verdictOn("archive: a later receipt for a published hash", whole+text(s.receipt(0, 4)), always("VALID by block 4")).given(given{"trust": s.hash(4)}),
 		verdictOn("archive: saved with a mark, CRLF and blank lines", "\uFEFF"+strings.Join(a, " \r\n\r\n"), proved).dir(),
 		verdictOn("archive: a leaf in another layout", a.splice(2, 2, reordered).String(), proved).dir(),
 		verdictOn("archive: decomposed names", whole, proved).dir("caf\u00e9/\"menu\"\\.txt", "-", "cafe\u0301/\"menu\"\\.txt", "soup"),
-		verdictOn("archive: three changes", whole, always(no)).dir("2024/report.txt", strings.ToUpper(report), "2025/report.txt", "-", "2025/z", "").
+		verdictOn("archive: three changes", whole, always(differs)).dir("2024/report.txt", strings.ToUpper(report), "2025/report.txt", "-", "2025/z", "").
 			finds(record.Changed, "2024/report.txt", 0).finds(record.Missing, "2025/report.txt", 0).finds(record.Added, "2025/z", 0),
 		verdictOn("archive: one file", whole, proved).file("/home/2024/report.txt", report),
-		verdictOn("archive: one file under another name", whole, proved).file("copy.txt", report),
+		verdictOn("archive: one file under another name", whole, provedWith(record.CodeOtherName)).file("copy.txt", report),
 		verdictOn("archive: one of two names with the same NFC", whole, proved).file("twins/\u00e9", "composed"),
-		verdictOn("archive: one file in the place of another", whole, always(no)).file("/home/2025/report.txt", report).finds(record.Changed, "2025/report.txt", 0),
-		verdictOn("archive: one foreign file", whole, always(no)).file("copy.txt", "foreign"),
-		verdictOn("archive: erased, and the file is gone", without, proved).dir("2024/report.txt", "-").erasing(1),
-		verdictOn("archive: erased, and the file is there", without, always(no)).dir().erasing(1).finds(record.Added, "2024/report.txt", 0),
-		verdictOn("archive: one file in the place of an erased one", without, proved).file("/home/2024/report.txt", "next report\n").erasing(1),
+		verdictOn("archive: one file in the place of another", whole, always(differs)).file("/home/2025/report.txt", report).finds(record.Changed, "2025/report.txt", 0),
+		verdictOn("archive: one foreign file", whole, always(differs)).file("copy.txt", "foreign"),
+		verdictOn("archive: erased, and the file is gone", without, provedWith(record.CodeErased)).dir("2024/report.txt", "-").erasing(1),
+		verdictOn("archive: erased, and the file is there", without, always(differs)).dir().erasing(1).finds(record.Added, "2024/report.txt", 0),
+		verdictOn("archive: one file in the place of an erased one", without, provedWith(record.CodeErased)).file("/home/2024/report.txt", "next report\n").erasing(1),
 		damaged("archive: an edited path", 3, strings.Replace(whole, "2024/report", "2024/resort", 1)),
 		damaged("archive: a forged leaf", 10, a.splice(3, 3, checked(forged[1])...).String()),
 		damaged("archive: a forged leaf and batch", 11, a.splice(3, 3, checked(forged[1])...).splice(10, 10, fmt.Sprintf(`{"files":8,"root":"%s"}`, rootOf(forged))).String()),
@@ -242,20 +244,20 @@ func (s *batchSamples) logVectors() []batchVector {
 		verdictOn("log: with CRLF, and no end of the last line", whole, proved).file("app.log", strings.Join(lines, "\r\n")),
 		verdictOn("log: with a byte order mark", whole, proved).file("app.log", "\uFEFF"+lines.String()),
 		verdictOn("log: with the hash of the last tip", whole, want("VALID by block 3", dated, dated)).given(given{"trust": s.hash(3)}),
-		verdictOn("log: a changed line", whole, always(no)).file("app.log", lines.splice(4, 4, "latin-1: \xe8").String()).finds(record.Changed, "", 4),
-		verdictOn("log: a changed long line", whole, always(no)).file("app.log", lines.splice(7, 7, "other").String()).finds(record.Changed, "", 7),
-		verdictOn("log: a missing line", whole, always(no)).file("app.log", lines.splice(4, 4).String()).finds(record.Missing, "", 4),
-		verdictOn("log: an added line", whole, always(no)).file("app.log", lines.splice(2, 1, "added").String()).finds(record.Added, "", 2),
-		verdictOn("log: a missing end", whole, always(no)).file("app.log", lines[:6].String()).finds(record.Missing, "", 7),
-		verdictOn("log: an added end", whole, always(no)).file("app.log", lines.String()+"more\n").finds(record.Added, "", 9),
-		verdictOn("log: a directory is no log", whole, always(no)).dir(),
-		verdictOn("log: an erased line may have any text", without, proved).file("app.log", lines.splice(2, 2, "[erased]").String()).erasing(1),
+		verdictOn("log: a changed line", whole, always(differs)).file("app.log", lines.splice(4, 4, "latin-1: \xe8").String()).finds(record.Changed, "", 4),
+		verdictOn("log: a changed long line", whole, always(differs)).file("app.log", lines.splice(7, 7, "other").String()).finds(record.Changed, "", 7),
+		verdictOn("log: a missing line", whole, always(differs)).file("app.log", lines.splice(4, 4).String()).finds(record.Missing, "", 4),
+		verdictOn("log: an added line", whole, always(differs)).file("app.log", lines.splice(2, 1, "added").String()).finds(record.Added, "", 2),
+		verdictOn("log: a missing end", whole, always(differs)).file("app.log", lines[:6].String()).finds(record.Missing, "", 7),
+		verdictOn("log: an added end", whole, always(differs)).file("app.log", lines.String()+"more\n").finds(record.Added, "", 9),
+		verdictOn("log: a directory is no log", whole, always(differs)).dir(),
+		verdictOn("log: an erased line may have any text", without, provedWith(record.CodeErased)).file("app.log", lines.splice(2, 2, "[erased]").String()).erasing(1),
 		verdictOn("log: both files end after a batch", slices.Concat(l[:5], sample{s.final(1, 3)}).String(), proved).file("app.log", lines[:3].String()),
-		verdictOn("log: the last batch has no receipt", l[:14].String(), always(unknown)).file("app.log", lines.String()),
-		verdictOn("log: leaves after the last batch", whole+checked(lineLeaf(8, "more"))[0], always(unknown)).file("app.log", lines.String()+"more\n"),
-		verdictOn("log: no receipt at all", l[:4].String(), always(unknown)),
+		verdictOn("log: the last batch has no receipt", l[:14].String(), want(unknown, noReceiptYet, noReceiptYet)).file("app.log", lines.String()),
+		verdictOn("log: leaves after the last batch", whole+checked(lineLeaf(8, "more"))[0], want(unknown, noReceiptYet, noReceiptYet)).file("app.log", lines.String()+"more\n"),
+		verdictOn("log: no receipt at all", l[:4].String(), always(noReceiptYet)),
 		verdictOn("log: an appended receipt of an earlier batch", whole+text(s.receipt(1, 4)), proved).file("app.log", lines.String()),
-		verdictOn("log: in UTF-16, with an erased first line", slices.Concat(l[:5], sample{s.final(1, 3)}).splice(2, 2, erased(s.lines[0])).String(), proved).
+		verdictOn("log: in UTF-16, with an erased first line", slices.Concat(l[:5], sample{s.final(1, 3)}).splice(2, 2, erased(s.lines[0])).String(), provedWith(record.CodeErased)).
 			file("app.log", inUTF16(lines[:3].String())).erasing(1),
 		damaged("log: an appended receipt of an archive", 16, whole+s.final(0, 3)),
 		damaged("log: a dropped first batch", 4, l.splice(10, 10).splice(2, 5).String()),
@@ -292,15 +294,15 @@ func (s *batchSamples) itemVectors() []batchVector {
 	file, line := s.item(s.files, 1, s.final(0, 3)), s.item(s.lines[5:], 2, s.final(3, 3))
 	return []batchVector{
 		verdictOn("item: alone", file, proved),
-		verdictOn("item: with its file", file, proved).file("copy.txt", report),
-		verdictOn("item: indented", string(must(json.MarshalIndent(json.RawMessage(file), "", " "))), proved).file("copy.txt", report),
+		verdictOn("item: with its file", file, provedWith(record.CodeOtherName)).file("copy.txt", report),
+		verdictOn("item: indented", string(must(json.MarshalIndent(json.RawMessage(file), "", " "))), provedWith(record.CodeOtherName)).file("copy.txt", report),
 		verdictOn("item: with its directory", file, proved).dir("2025/report.txt", "-"),
-		verdictOn("item: with another file", file, always(no)).file("report.txt", "other").finds(record.Changed, "2024/report.txt", 0),
-		verdictOn("item: with another signer", file, always(no)).given(given{"from": string(address(stranger))}),
+		verdictOn("item: with another file", file, always(differs)).file("report.txt", "other").finds(record.Changed, "2024/report.txt", 0),
+		verdictOn("item: with another signer", file, always(wrongSender)).given(given{"from": string(address(stranger))}),
 		verdictOn("item: a line", line, proved),
 		verdictOn("item: a line with its log", line, proved).file("app.log", sample(logged).String()),
 		verdictOn("item: a line with its log in UTF-16", s.item(s.lines[:3], 1, s.final(1, 3)), proved).file("app.log", inUTF16(sample(logged[:3]).String())),
-		verdictOn("item: a line with another log", line, always(no)).file("app.log", "\n"+sample(logged).String()).finds(record.Changed, "", 8),
+		verdictOn("item: a line with another log", line, always(differs)).file("app.log", "\n"+sample(logged).String()).finds(record.Changed, "", 8),
 		damaged("item: an edited path", 1, strings.Replace(file, "2024/", "2023/", 1)),
 		damaged("item: another index", 1, strings.Replace(file, `"index":1`, `"index":0`, 1)),
 		damaged("item: the receipt of another batch", 1, s.item(s.files, 1, s.final(4, 3))),
@@ -309,11 +311,82 @@ func (s *batchSamples) itemVectors() []batchVector {
 	}
 }
 
+// demandVectors has demands, erased items, and files whose item is not certain.
+func (s *batchSamples) demandVectors() []batchVector {
+	a, lines := s.archive, sample(logged)
+	file, line := s.item(s.files, 1, s.final(0, 3)), s.item(s.lines[5:], 2, s.final(3, 3))
+	shop := slices.Concat(a[:1], checked(s.shop...), sample{s.data[5], s.final(5, 3)}).String()
+	noFile := slices.Clone(a)
+	for i, leaf := range s.files {
+		noFile[1+i] = erased(leaf)
+	}
+	noLine := slices.Concat(s.log[:1], sample{erased(s.lines[0]), erased(s.lines[1]), erased(s.lines[2]), s.data[1], s.final(1, 3)}).String()
+	empty := verdictOn("erased: all files, and the directory is empty", noFile.String(), always(unknown+"#all_erased")).erasing(8)
+	empty.Directory = map[string]string{}
+	marks := verdictOn("archive: a name with 31 combining marks", shop, proved)
+	marks.Directory = map[string]string{"README": "outer", "docs/README": "docs", "shop/README": "inner", "x" + strings.Repeat("\u0316", 31): "marks"}
+	complete, ambiguous := given{"complete": "true"}, always(unknown+"#ambiguous_path")
+	return []batchVector{
+		empty, marks,
+		verdictOn("erased: all lines", noLine, always(unknown+"#all_erased")).file("app.log", "any\ntext\nat all\n").erasing(3),
+		verdictOn("erased: one of two names with the same NFC", a.splice(7, 7, erased(s.files[5])).String(), provedWith(record.CodeErased)).dir("twins/\u00e9", "-").erasing(1),
+		verdictOn("demanded: a complete archive", a.String(), proved).dir().given(complete),
+		verdictOn("demanded: a complete log with an erased line", s.log.splice(3, 3, erased(s.lines[1])).String(), always(no+"#erased")).
+			file("app.log", lines.String()).given(complete).erasing(1),
+		verdictOn("demanded: a path in an archive", a.String(), proved).given(given{"name": "2024/report.txt"}),
+		verdictOn("demanded: a path, with its file", a.String(), proved).file("/home/2025/report.txt", report).given(given{"name": "2024/report.txt"}),
+		verdictOn("demanded: a path, with the file of another", a.String(), always(differs)).file("report.txt", report).given(given{"name": "2025/report.txt"}).
+			finds(record.Changed, "2025/report.txt", 0),
+		verdictOn("demanded: a path that the archive does not have", a.String(), always(wrongName)).file("report.txt", report).given(given{"name": "report.txt"}),
+		verdictOn("demanded: the path of an item", file, proved).file("report.txt", report).given(given{"name": "2024/report.txt"}),
+		verdictOn("demanded: another path of an item", file, always(wrongName)).file("report.txt", report).given(given{"name": "2025/report.txt"}),
+		verdictOn("demanded: a name of a log", s.log.String(), always(wrongName)).given(given{"name": "app.log"}),
+		verdictOn("demanded: a subject of an archive", a.String(), always(wrongSubject)).given(given{"subject": "minutes"}),
+		verdictOn("compared: the text of a line", line, proved).given(given{"text": "stop"}),
+		verdictOn("compared: another text than the line", line, always(differs)).given(given{"text": "start"}),
+		verdictOn("compared: a text with a log", s.log.String(), always(differs)).given(given{"text": "stop"}),
+		verdictOn("paths: two fit, and the file equals the longer one", shop, provedWith(record.CodeAmbiguousPath)).file("/home/shop/README", "inner"),
+		verdictOn("paths: two fit, and the file equals the shorter one", shop, ambiguous).file("/home/shop/README", "outer"),
+		verdictOn("paths: two fit, and the file equals none", shop, always(differs)).file("/home/shop/README", "other").finds(record.Changed, "shop/README", 0),
+		verdictOn("paths: only the name is known", shop, ambiguous).file("README", "docs"),
+		verdictOn("paths: only the name is known, and it fits", shop, proved).file("README", "outer"),
+	}
+}
+
+// layoutVectors has each kind of receipt file as JSON tools write it.
+func (s *batchSamples) layoutVectors() []batchVector {
+	indent := func(values sample) (indented sample) {
+		for _, value := range values {
+			indented = append(indented, string(must(json.MarshalIndent(json.RawMessage(value), "", "  "))))
+		}
+		return indented
+	}
+	file, blank := s.item(s.files, 1, s.final(0, 3)), strings.Repeat("\n", 5000)
+	start, receipt, _ := strings.Cut(file, `,"receipt":`)
+	reordered := `{"receipt":` + indent(sample{strings.TrimSuffix(receipt, "}")})[0] + blank + "," + start[1:] + "}"
+	escaped := strings.NewReplacer(`"format":"lp2p-`, `"\u0066ormat":"\u006cp2p-`, `{"check"`, `{ "check"`)
+	return []batchVector{
+		verdictOn("layout: an indented archive", indent(s.archive).String(), proved).dir(),
+		verdictOn("layout: an indented log with CRLF", strings.ReplaceAll(indent(s.log).String(), "\n", "\r\n"), proved).file("app.log", sample(logged).String()),
+		verdictOn("layout: commas at the start of lines", strings.ReplaceAll(s.archive.String(), `,"salt"`, "\n,\"salt\""), proved).dir(),
+		verdictOn("layout: an archive after many blank lines", blank+s.archive.String(), proved).dir(),
+		verdictOn("layout: an archive with escapes", escaped.Replace(s.archive.String()), proved).dir(),
+		verdictOn("layout: an item after many blank lines", blank+file, proved).file("report.txt", report),
+		verdictOn("layout: an item whose receipt comes first", reordered, proved).file("report.txt", report),
+		damaged("layout: an edited path in an indented archive", 5, strings.Replace(indent(s.archive).String(), "2024.txt", "2023.txt", 1)),
+		damaged("layout: an indented archive that is cut in an item", 5, strings.Join(strings.Split(indent(s.archive).String(), "\n")[:7], "\n")),
+	}
+}
+
 var (
 	samples      = sync.OnceValue(newBatchSamples)
 	batchVectors = sync.OnceValue(func() batchChain {
 		s := samples()
-		return batchChain{s.with(nil), slices.Concat(s.archiveVectors(), s.logVectors(), s.itemVectors())}
+		vectors := slices.Concat(s.archiveVectors(), s.logVectors(), s.itemVectors(), s.demandVectors(), s.layoutVectors())
+		for i, v := range vectors {
+			vectors[i].codedVector = coded(v.vector, v.Directory != nil || v.Content != nil)
+		}
+		return batchChain{s.with(nil), vectors}
 	})
 )
 

@@ -1,14 +1,12 @@
 package record
 
 import (
-	"bufio"
 	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"iter"
-	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
 
@@ -25,6 +23,10 @@ type BatchOptions struct {
 	Content     io.Reader       // the one file, or the log, that must be on record
 	ContentPath string          // where that file is, with slashes
 	ContentName string          // of Directory or Content, for messages
+
+	// Exists, if not nil, reports whether there is a file at a path of the form of ContentPath. If
+	// several items of an archive fit ContentPath, it shows which directory is the recorded one.
+	Exists func(path string) bool
 
 	// VerifyReceipt, if not nil, replaces [Verify] for the receipt that decides. With it you can ask
 	// a node about a block that you do not know in advance.
@@ -53,6 +55,10 @@ type comparison struct {
 	mismatch    string   // why the content is not, unless differences says it
 	notes       []string // sentences for the basis
 	erasedLines []string // the first numbers
+	named       bool     // an item has the path FileName
+	renamed     bool     // Content has another name than its item
+	rival       string   // the path of another item that Content may stand for, and from which it differs
+	doubtful    bool     // rival is likelier than Item
 }
 
 // VerifyBatch returns the verdict on the receipt file of an archive, a log or one item (protocol
@@ -63,9 +69,12 @@ func VerifyBatch(file io.Reader, o BatchOptions) (*BatchVerdict, error) {
 	}
 	o.Name, o.ContentName = cmp.Or(o.Name, "the receipt file"), cmp.Or(o.ContentName, "your copy")
 	c := &comparison{BatchOptions: o}
-	text := bufio.NewReader(input.NewReader(file))
+	format, text, err := Detect(file)
+	if err != nil && !errors.Is(err, input.ErrEncoding) { // the next read says where that is
+		return nil, err
+	}
 	read := c.readBatches
-	if start, _ := text.Peek(text.Size()); itemMark.Match(start) { // the next read returns the error
+	if format == ItemProof {
 		read = c.readItem
 	}
 	receipt, err := read(text)
@@ -75,18 +84,25 @@ func VerifyBatch(file io.Reader, o BatchOptions) (*BatchVerdict, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	switch {
-	case receipt == nil:
-		c.Result, c.Summary = NotProved, "no line of "+c.Name+" has a receipt yet"
-	case c.VerifyReceipt == nil:
-		c.Verdict = Verify(receipt.Canonical(), c.Options)
-	default:
-		if c.Verdict, err = c.VerifyReceipt(receipt.Canonical(), c.Options); err != nil {
-			return nil, err
-		}
+	if c.Verdict, err = c.verifyReceipt(receipt); err != nil {
+		return nil, err
 	}
 	c.conclude()
 	return &c.BatchVerdict, nil
+}
+
+// verifyReceipt returns the verdict on the receipt that decides, which may be nil.
+func (c *comparison) verifyReceipt(receipt *chain.Receipt) (Verdict, error) {
+	o := c.Options
+	o.FileName, o.Text = "", "" // they are about the items
+	o.format, o.wholeLog = c.Format, c.Format == Log && c.Unproved == 0
+	switch {
+	case receipt == nil:
+		return Verdict{Result: NotProved, Code: CodeNoReceiptYet, Summary: "no line of " + c.Name + " has a receipt yet"}, nil
+	case c.VerifyReceipt != nil:
+		return c.VerifyReceipt(receipt.Canonical(), o)
+	}
+	return Verify(receipt.Canonical(), o), nil
 }
 
 // readBatches reads an archive or a log, and returns its last receipt.
@@ -98,7 +114,12 @@ func (c *comparison) readBatches(text io.Reader) (*chain.Receipt, error) {
 	if c.Format = r.Format(); c.Genesis != nil && c.Format == Log {
 		r.onReceipt = c.checkEarlierReceipts(r)
 	}
+	if name := comparableName(c.FileName); name != "" && c.Format == Archive {
+		r.onFile = func(path string) { c.named = c.named || comparableName(path) == name }
+	}
 	switch {
+	case c.Text != "":
+		c.mismatch = fmt.Sprintf("%s records no single text: compare a file with it, or extract the proof of one line", c.Name)
 	case c.Directory != nil && c.Format == Archive:
 		err = c.compareDirectory(r)
 	case c.Directory != nil:
@@ -177,7 +198,12 @@ func (c *comparison) compareItem(l *Leaf, number uint64) error {
 	} else if l.Path == "" {
 		c.subject = fmt.Sprintf("line %d of a log, %s,", number, quote(string(l.Line)))
 	}
+	c.named = comparableName(l.Path) == comparableName(c.FileName)
 	switch {
+	case c.Text != "":
+		if l.Path != "" || !l.hasContentOf(&Leaf{Line: []byte(c.Text)}) {
+			c.mismatch = fmt.Sprintf("the text %s is not the item on record", quote(c.Text))
+		}
 	case c.Directory != nil && l.Path != "":
 		c.subject = fmt.Sprintf("the file %q of %s", l.Path, c.ContentName)
 		c.findEntry(l)
@@ -188,6 +214,7 @@ func (c *comparison) compareItem(l *Leaf, number uint64) error {
 		return c.findLine(l, number)
 	case c.Content != nil:
 		file, err := HashFile(c.ContentName, c.Content)
+		c.renamed = !sameBaseName(c.ContentPath, l.Path)
 		if c.subject = fmt.Sprintf("%s, as %q,", c.ContentName, l.Path); file.Size != l.Size || file.SHA256 != l.SHA256 {
 			c.differences.add(Difference{Change: Changed, Path: l.Path})
 			c.mismatch = fmt.Sprintf("%s is not the file %q on record", c.ContentName, l.Path)
@@ -199,99 +226,10 @@ func (c *comparison) compareItem(l *Leaf, number uint64) error {
 
 func (c *comparison) rejectDamage(damage *DamageError) {
 	c.BatchVerdict = BatchVerdict{Format: c.Format, DamagedLine: damage.Line}
-	c.Result, c.Summary = NotValid, fmt.Sprintf("%s is damaged or forged in %v", c.Name, damage)
+	c.Result, c.Code, c.Summary = NotValid, CodeDamaged, fmt.Sprintf("%s is damaged or forged in %v", c.Name, damage)
 	c.Basis = "If another program has added that line, remove it. Otherwise use another copy of the receipt file. The chain has only its root, so no node can make it again."
 	if damage.Cut || errors.Is(damage, errNoReceipt) {
 		c.Summary = fmt.Sprintf("%s is cut off at %v", c.Name, damage)
 		c.Basis = "If lp2pnode record was interrupted, repeat that command. Otherwise get a whole copy of the receipt file."
-	}
-}
-
-// conclude turns the verdict on the receipt into that on the items.
-func (c *comparison) conclude() {
-	if c.Format != ItemProof { // a later receipt replaces the one before
-		c.Basis = strings.Replace(c.Basis, " --out new-receipt.json", " >> COPY, where COPY is a copy of "+c.Name, 1)
-	}
-	if c.Notice != "" && c.Format == Log {
-		c.Notice = "The status of a log is that of its last batch. " + c.Notice
-	} else if c.Notice != "" && c.Format == ItemProof && c.Item == "" {
-		c.Notice = "The status of a line is that of its own batch. " + c.Notice
-	}
-	if c.Result == NotValid { // so the leaves mean nothing
-		c.differences = differences{}
-		return
-	}
-	var counts []string
-	for i, n := range c.differences.counts {
-		if n > 0 {
-			counts = append(counts, fmt.Sprintf("%d %s", n, changes[i]))
-		}
-	}
-	named := c.Verdict.Organisation != ""
-	unreadable := c.differences.counts[len(changes)-1] > 0
-	switch {
-	case c.mismatch != "" || len(counts) > 1 || len(counts) == 1 && !unreadable:
-		c.override(NotValid, cmp.Or(c.mismatch, fmt.Sprintf("%s differs from the archive on record: %s", c.ContentName, strings.Join(counts, ", "))))
-	case unreadable:
-		c.override(NotProved, fmt.Sprintf("a part of %s cannot be read, so it was not compared", c.ContentName))
-	case c.Result == Valid && c.Unproved > 0:
-		summary := fmt.Sprintf("%s has no receipt yet from line %d of the log on", c.Name, c.Items-c.Unproved+1)
-		if named {
-			summary += "; the part before was " + c.onRecordBy()
-		}
-		c.override(NotProved, summary)
-	case c.Result == Valid:
-		c.Summary = c.subject + " was " + c.onRecordBy()
-		if c.Erased > 0 && c.Item == "" {
-			c.Summary += ", except for " + count(c.Erased, "erased item")
-		} else if c.Erased > 0 { // also after a match by path, because the erased path may be longer
-			c.Summary += ", but " + count(c.Erased, "erased item") + " may have had its path"
-		}
-	}
-	c.explainLimits()
-	if named && c.Unproved > 0 {
-		c.notes = append(c.notes, `If its key is revoked, no further receipt comes: to get VALID for the proved part, see "A log of a revoked key" in docs/organisations.md.`)
-	}
-	c.Basis = strings.TrimSpace(strings.Join(append([]string{c.Basis}, c.notes...), " "))
-}
-
-// onRecordBy returns the end of the summary of a valid receipt.
-func (c *comparison) onRecordBy() string {
-	return c.Summary[max(0, strings.LastIndex(c.Summary, "on record by ")):]
-}
-
-// override replaces the result, and moves that of the receipt into the basis.
-func (c *comparison) override(result Result, summary string) {
-	switch {
-	case c.Result == Valid && c.Format == Log:
-		c.Basis = fmt.Sprintf("Up to line %d, the log in %s was %s. %s", c.Items-c.Unproved, c.Name, c.onRecordBy(), c.Basis)
-	case c.Result == Valid:
-		c.Basis = fmt.Sprintf("The content of %s was %s. %s", c.Name, c.onRecordBy(), c.Basis)
-	default:
-		c.Basis = fmt.Sprintf("%s itself is not proved yet: %s. %s", c.Name, c.Summary, c.Basis)
-	}
-	c.Verdict = Verdict{Result: result, Summary: summary, Basis: c.Basis, Signed: c.Signed, Receipt: c.Receipt}
-}
-
-// explainLimits says what a receipt file cannot show.
-func (c *comparison) explainLimits() {
-	note := func(format string, args ...any) { c.notes = append(c.notes, fmt.Sprintf(format, args...)) }
-	if c.Erased > 0 {
-		note("%s has %s, of which it proves nothing. Everybody who had the file can have erased them.", c.Name, count(c.Erased, "erased item"))
-	}
-	if c.Erased > 0 && c.Format == Archive && c.Result == NotValid {
-		note("A file whose item is erased counts as new.")
-	}
-	if n := len(c.erasedLines); n > 0 {
-		more := ""
-		if uint64(n) < c.Erased {
-			more = " and later ones"
-		}
-		note("An erased line keeps its place in the log, and may have any text. Not compared: line %s%s.", strings.Join(c.erasedLines, ", "), more)
-	}
-	if c.Unproved > 0 {
-		note("If lp2pnode record --lines still runs, try again after the next blocks. Otherwise start it again with this receipt file.")
-	} else if c.Format == Log && c.Result == Valid {
-		note("The date is that of the last batch. The receipt file cannot show whether the log went on after it.")
 	}
 }

@@ -3,6 +3,7 @@ package record_test
 import (
 	"bytes"
 	"crypto/sha256"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -26,8 +27,9 @@ func entries(dir map[string]string) (list []record.Entry) {
 
 func (c batchChain) verify(v batchVector, with string) *record.BatchVerdict {
 	o := record.BatchOptions{Options: c.options(v.vector, strings.TrimPrefix(with, "node"))}
-	o.VerifyReceipt = func(receipt []byte, _ record.Options) (record.Verdict, error) {
-		return record.Verify(receipt, c.options(vector{Receipt: string(receipt), Options: v.Options}, with)), nil
+	o.VerifyReceipt = func(receipt []byte, known record.Options) (record.Verdict, error) {
+		known.Node = c.options(vector{Receipt: string(receipt)}, with).Node
+		return record.Verify(receipt, known), nil
 	}
 	if v.Directory != nil {
 		o.Directory = slices.Values(entries(v.Directory))
@@ -46,8 +48,8 @@ func TestBatchVerdictVectors(t *testing.T) {
 		for with, want := range v.Want {
 			got := c.verify(v, with)
 			result, by, _ := strings.Cut(want, " by ")
-			if string(got.Result) != result || !strings.Contains(got.Summary, by) || got.Basis == "" || got.Date.IsZero() == strings.HasSuffix(by, "UTC") {
-				t.Errorf("%s, %s: want %s, got %s\n%s", v.Name, with, want, got, got.Basis)
+			if string(got.Result) != result || got.Code != v.Codes[with] || !strings.Contains(got.Summary, by) || got.Basis == "" || got.Date.IsZero() == strings.HasSuffix(by, "UTC") {
+				t.Errorf("%s, %s: want %s (%s), got %s (%s)\n%s", v.Name, with, want, v.Codes[with], got, got.Code, got.Basis)
 			}
 			if found := slices.Collect(got.Differences()); !slices.Equal(found, v.Differences) || got.Erased != v.Erased || got.DamagedLine != v.DamagedLine {
 				t.Errorf("%s, %s: got the differences %v, %d erased, and damage in line %d: %s", v.Name, with, found, got.Erased, got.DamagedLine, got)
@@ -56,5 +58,30 @@ func TestBatchVerdictVectors(t *testing.T) {
 				t.Errorf("%s, %s: the first line must say whether items are erased: %s", v.Name, with, got)
 			}
 		}
+	}
+}
+
+func TestOtherFilesShowWhichItemIsMeant(t *testing.T) {
+	s := samples()
+	shop := slices.Concat(s.archive[:1], checked(s.shop...), sample{s.data[5], s.final(5, 3)}).String()
+	onDisk := []string{"/home/shop/README", "/home/shop/docs/README", "/home/shop/shop/README"}
+	for i, path := range onDisk {
+		for j, content := range []string{"outer", "docs", "inner"} {
+			got := must(record.VerifyBatch(strings.NewReader(shop), record.BatchOptions{
+				Options: record.Options{Genesis: s.rules}, Content: strings.NewReader(content), ContentPath: path,
+				Exists: func(path string) bool { return slices.Contains(onDisk, path) },
+			}))
+			if want := map[bool]record.Code{true: record.CodeValid, false: record.CodeDiffers}[i == j]; got.Code != want {
+				t.Errorf("%s with the content %q: want %s, got %s (%s)", path, content, want, got, got.Code)
+			}
+		}
+	}
+}
+
+func TestUnreadableFileThatIsNotOnRecordIsNotNew(t *testing.T) {
+	s, files := samples(), slices.Insert(entries(archived), 0, record.Entry{Path: "0\xe9.txt", Err: os.ErrPermission})
+	got := must(record.VerifyBatch(strings.NewReader(s.archive.String()), record.BatchOptions{Options: record.Options{Genesis: s.rules}, Directory: slices.Values(files)}))
+	if got.Result != record.NotProved || got.Code != record.CodeUnreadable {
+		t.Errorf("got %s (%s)", got, got.Code)
 	}
 }

@@ -1,12 +1,25 @@
 package record
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
 const dateLayout = "2 Jan 2006 15:04:05 UTC"
+
+// checkDate rejects a receipt with a block that is not younger than its chain.
+func (v *verifier) checkDate() bool {
+	for _, h := range []*chain.Header{&v.Receipt.Header, &v.Receipt.Tip} {
+		if v.rules != nil && h.Timestamp <= v.rules.Params.Timestamp {
+			v.conclude(NotValid, CodeBeforeGenesis, "block %d of the receipt is dated before chain %s began", h.Height, v.rules.Params.ChainID)
+			v.explain("The block has the time %s, and the genesis file %s. No node accepts such a block.", roundUp(h.Timestamp).Format(dateLayout), roundUp(v.rules.Params.Timestamp).Format(dateLayout))
+			return false
+		}
+	}
+	return true
+}
 
 // accept makes the verdict valid, with the date that the last block proves.
 //
@@ -19,7 +32,7 @@ func (v *verifier) accept() {
 		behind := v.rules.Params.MaxBehindMS()
 		v.Final = true
 		v.acceptDated(r.Tip.Timestamp + behind)
-		v.explain("The time is that of block %d plus %g s, because validators vote for no older block. Validators of release 43feaf4 do not check this.", r.Tip.Height, float64(behind)/1000)
+		v.explain("The time is that of block %d plus %g s, because validators vote for no older block.", r.Tip.Height, float64(behind)/1000)
 	case v.hasValidators():
 		v.acceptUndated(&r.Tip)
 		v.explain("The record existed when the hash of that block became known. Its producer dated the block %s.", roundUp(r.Tip.Timestamp).Format(dateLayout))
@@ -35,11 +48,11 @@ func (v *verifier) accept() {
 
 func (v *verifier) acceptDated(timestampMS uint64) {
 	v.Date = roundUp(timestampMS)
-	v.conclude(Valid, "%s was on record by %s", v.subject(), v.Date.Format(dateLayout))
+	v.Result, v.Code, v.onRecord = Valid, CodeValid, "on record by "+v.Date.Format(dateLayout)
 }
 
 func (v *verifier) acceptUndated(by *chain.Header) {
-	v.conclude(Valid, "%s was on record by block %d", v.subject(), by.Height)
+	v.Result, v.Code, v.onRecord = Valid, CodeValid, fmt.Sprint("on record by block ", by.Height)
 }
 
 // askForCertificate says how to get a date for which validators vouch.

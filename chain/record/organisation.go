@@ -9,7 +9,7 @@ func (v *verifier) checkOrganisation() bool {
 	}
 	var err error
 	if v.name, err = v.rules.Organisation(v.Receipt); err != nil {
-		v.conclude(NotValid, "the name of the organisation in the receipt is forged")
+		v.conclude(NotValid, CodeForgedOrganisation, "the name of the organisation in the receipt is forged")
 		v.explain("The reason: %v.", err)
 		return false
 	}
@@ -17,7 +17,7 @@ func (v *verifier) checkOrganisation() bool {
 	if want == "" || want == v.name || v.name == "" && v.lacksWriter() {
 		return true
 	}
-	v.conclude(NotValid, "the record is not from %s", want)
+	v.conclude(NotValid, CodeWrongSender, "the record is not from %s", want)
 	switch {
 	case v.name != "":
 		v.explain("The receipt names %s as its organisation.", v.name)
@@ -40,7 +40,7 @@ func (v *verifier) addOrganisation() {
 	switch {
 	case v.name != "":
 		v.Verdict.Organisation = v.name
-		v.Summary += ", from " + v.name
+		v.onRecord += ", from " + v.name
 		return
 	case v.rules != nil && v.lacksWriter():
 		v.explain("The receipt does not prove the organisation of its sender. Get one that does: lp2pnode receipt %s", v.Receipt.Transaction.ID())
@@ -48,7 +48,6 @@ func (v *verifier) addOrganisation() {
 		v.explain("To prove the organisation of its sender, add --genesis FILE.")
 	}
 	if want != "" {
-		v.conclude(NotProved, "%s, but it is not proved that it is from %s", v.Summary, want)
-		v.Final = false
+		v.qualify(CodeOrganisationUnproved, "it is not proved that it is from "+want, true, NotProved)
 	}
 }

@@ -31,8 +31,8 @@ func TestNameVectors(t *testing.T) {
 			for with, want := range v.Want {
 				got := c.verify(v, with)
 				result, by, _ := strings.Cut(want, " by ")
-				if string(got.Result) != result || !strings.HasSuffix(got.Summary, by) || got.Basis == "" {
-					t.Errorf("%s, %s: want %s, got %s\n%s", v.Name, with, want, got, got.Basis)
+				if string(got.Result) != result || got.Code != v.Codes[with] || !strings.Contains(got.Summary, by) || got.Basis == "" {
+					t.Errorf("%s, %s: want %s (%s), got %s (%s)\n%s", v.Name, with, want, v.Codes[with], got, got.Code, got.Basis)
 				}
 				_, rest, _ := strings.Cut(by, ", from ")
 				name, _, _ := strings.Cut(rest, ",")

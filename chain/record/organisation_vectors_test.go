@@ -21,7 +21,7 @@ type nameChain struct {
 }
 
 type nameVector struct {
-	vector
+	codedVector
 	Standing *record.Standing `json:"standing,omitzero"`
 }
 
@@ -147,7 +147,7 @@ func from(name string) map[string]string {
 
 // unnamed turns a valid verdict into that for a demanded name which is not proved.
 func unnamed(valid, name string) string {
-	return unknown + strings.TrimPrefix(valid, "VALID") + ", but it is not proved that it is from " + name
+	return unknown + strings.TrimPrefix(valid, "VALID") + ", but it is not proved that it is from " + name + "#organisation_unproved"
 }
 
 func (c *consortium) rightVectors() []vector {
@@ -173,10 +173,10 @@ func (c *consortium) rightVectors() []vector {
 		{"demanded: the name of an administration key", byAdmin, north, from("north")},
 		{"demanded: the name of an archive", archive, north, from("north")},
 		{"demanded: only the genesis proves a name", right, given{"from": "north", "trust": c.hash(2)}, want(unnamed(own, "north"), own+", from north", own+", from north")},
-		{"demanded: another name", right, south, want(unknown, no, no)},
-		{"demanded: another name of an administration key", byAdmin, south, want(unknown, no, no)},
-		{"demanded: another name of an archive", archive, south, want(unknown, no, no)},
-		{"demanded: a name of an order", order, north, want(unknown, no, no)},
+		{"demanded: another name", right, south, want(unknown, wrongSender, wrongSender)},
+		{"demanded: another name of an administration key", byAdmin, south, want(unknown, wrongSender, wrongSender)},
+		{"demanded: another name of an archive", archive, south, want(unknown, wrongSender, wrongSender)},
+		{"demanded: a name of an order", order, north, want(unknown, wrongSender, wrongSender)},
 		{"incomplete: writer is removed", removed, nil, proved},
 		{"incomplete: writer is removed, and a name demanded", removed, south, want(unknown, unnamed(dated, "south"), unnamed(dated, "south"))},
 	}
@@ -204,22 +204,22 @@ func (c *consortium) forgedVectors() []vector {
 		{"forged: a writer in the receipt of an order", text(c.named(c.added[eastWriter], c.added[eastAdmin])), nil, always(no)},
 		{"forged: the path to the block of the order", changed(func(w *chain.WriterProof) { w.HistoryProof[0][0]++ }), nil, always(no)},
 		{"forged: the header of the order", changed(func(w *chain.WriterProof) { w.Header.Timestamp++ }), nil, always(no)},
-		{"forged: the block of the order poses as a mined one", changed(func(w *chain.WriterProof) { w.Header.Signature = chain.Signature{} }), nil, want(unknown, no, no)},
+		{"forged: the block of the order poses as a mined one", changed(func(w *chain.WriterProof) { w.Header.Signature = chain.Signature{} }), nil, want(unknown, forgedName, forgedName)},
 		{"forged: an order later in the same block", text(former.named(early, late)), nil, always(no)},
 		{"forged: an order in a later block", text(former.named(later, afterwards)), nil, always(no)},
 		{"forged: an order that is not canonical", text(former.named(later, spaced)), nil, always(no)},
-		{"forged: the key has signed another name", text(former.named(later, unasked)), nil, want(unknown, no, no)},
+		{"forged: the key has signed another name", text(former.named(later, unasked)), nil, want(unknown, forgedName, forgedName)},
 		{"forged: a name of a wrong form", text(former.named(later, misshapen)), nil, always(no)},
 	}
 }
 
 func (c *consortium) stolenVectors() []nameVector {
 	const end = " by 15 Jan 2026 12:00:17 UTC, from north, but "
-	const stolen = end + "its key was reported stolen for that time"
+	const stolen = end + "its key was reported stolen for that time#stolen"
 	receipt, standing := text(c.named(c.afterTheft, c.added[stolenKey])), &record.Standing{Status: record.Stolen, StolenSince: 2}
 	return []nameVector{
-		{vector{"stolen: only a node knows it", receipt, nil, want(unknown, dated+", from north", "VALID"+stolen)}, standing},
-		{vector{"stolen: current is demanded", receipt, given{"current": "true"}, want(unknown, unknown+end+"it is not known whether the record still holds", no+stolen)}, standing},
+		{coded(vector{"stolen: only a node knows it", receipt, nil, want(unknown, dated+", from north", "VALID"+stolen)}, false), standing},
+		{coded(vector{"stolen: current is demanded", receipt, given{"current": "true"}, want(unknown, unknown+end+"it is not known whether the record still holds#status_unknown", no+stolen)}, false), standing},
 	}
 }
 
@@ -231,14 +231,14 @@ func unnamedChain() nameChain {
 	b := s.branch()
 	north := given{"from": "north", "trust": b.hash(3)}
 	return nameChain{b.with(nil), withoutStanding([]vector{
-		{"forged: an order on a chain without organisations", text(b.named(tx, order)), given{"trust": b.hash(3)}, want(mined, no, no)},
-		{"demanded: a name on a chain without organisations", text(b.named(tx)), north, want(unnamed(mined, "north"), no, no)},
+		{"forged: an order on a chain without organisations", text(b.named(tx, order)), given{"trust": b.hash(3)}, want(mined, forgedName, forgedName)},
+		{"demanded: a name on a chain without organisations", text(b.named(tx)), north, want(unnamed(mined, "north"), wrongSender, wrongSender)},
 	})}
 }
 
 func withoutStanding(vectors []vector) (all []nameVector) {
 	for _, v := range vectors {
-		all = append(all, nameVector{vector: v})
+		all = append(all, nameVector{codedVector: coded(v, false)})
 	}
 	return all
 }

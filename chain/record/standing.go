@@ -48,25 +48,48 @@ func (v *verifier) addStanding() {
 	case Current:
 		v.Notice = "The node has no later record by which its issuer replaced or withdrew it."
 	case Unknown:
-		v.Notice = "A receipt cannot show whether its issuer replaced or withdrew the record later. Only a node that is up to date knows that."
-		if v.Verdict.Organisation != "" {
-			v.Notice = "A receipt cannot show whether its issuer replaced or withdrew the record later, or reported its key as stolen. Only a node that is up to date knows that."
-		}
-		if v.Options.Current {
-			v.conclude(NotProved, "%s, but it is not known whether the record still holds", v.Summary)
+		if v.Notice = v.whyUnknown(); v.Options.Current {
+			v.qualify(CodeStatusUnknown, "it is not known whether the record still holds", true, NotProved)
 		}
 	case Stolen:
 		v.Notice = fmt.Sprintf("Its organisation has reported the key %s as stolen since block %d, and the record is in block %d. Ask the organisation whether it wrote the record.", v.Receipt.Transaction.From, s.StolenSince, v.Receipt.Header.Height)
-		if v.Summary += ", but its key was reported stolen for that time"; v.Options.Current {
-			v.Result = NotValid
-		}
-	default:
+		v.qualify(CodeStolen, "its key was reported stolen for that time", v.Options.Current, NotValid)
+	case Withdrawn:
 		v.Notice = s.describe()
-		if v.Summary += ", but its issuer has " + string(v.Status) + " it"; v.Options.Current {
-			v.Result = NotValid
-		}
+		v.qualify(CodeWithdrawn, "its issuer has withdrawn it", v.Options.Current, NotValid)
+	case Replaced:
+		v.Notice = s.describe()
+		v.qualify(CodeReplaced, "its issuer has replaced it", v.Options.Current, NotValid)
 	}
-	v.Final = v.Final && v.Result == Valid
+}
+
+func (v *verifier) whyUnknown() string {
+	text := "A receipt cannot show whether its issuer replaced or withdrew the record later"
+	if v.Verdict.Organisation != "" {
+		text += ", or reported its key as stolen"
+	}
+	text += ". Only a node that is up to date knows that."
+	switch {
+	case v.Unanswered.Standing != nil:
+		return fmt.Sprintf("%s Here %v.", text, v.Unanswered.Standing)
+	case v.Node == nil && !v.Options.Current:
+		return text + " To ask one, pass --current."
+	}
+	return text
+}
+
+// addEndOfLog says whether the node has a later batch of a log, and applies Options.Current.
+func (v *verifier) addEndOfLog() {
+	switch {
+	case !v.wholeLog:
+	case v.Unanswered.Continued != nil:
+		v.explain("The search for a later batch failed: %v.", v.Unanswered.Continued)
+		v.qualify(CodeStatusUnknown, "it is not known whether the log goes on", v.Options.Current, NotProved)
+	case v.Options.Continued != chain.Hash{}:
+		v.Verdict.Continued = v.Options.Continued
+		v.explain("The node has the next batch in transaction %s, so this receipt file is an old copy, or was cut.", v.Options.Continued)
+		v.qualify(CodeLogGoesOn, "the log goes on", v.Options.Current, NotValid)
+	}
 }
 
 func (s *Standing) describe() string {

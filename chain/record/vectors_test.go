@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/record"
 )
 
 var update = flag.Bool("update", false, "write the vectors in testdata")
@@ -25,7 +26,7 @@ type vectorChain struct {
 	Genesis chain.Params     `json:"genesis"`
 	Blocks  []string         `json:"blocks"`
 	Final   []chain.Handover `json:"final,omitempty"`
-	Vectors []vector         `json:"vectors"`
+	Vectors []codedVector    `json:"vectors"`
 }
 
 type vector struct {
@@ -35,7 +36,7 @@ type vector struct {
 	Want    map[string]string `json:"want"`
 }
 
-// given has the options trust, recovery, from, and the content of file.
+// given has options named like the flags of verify. Its file is the content of report.txt.
 type given map[string]string
 
 func must[T any](v T, err error) T {
@@ -112,6 +113,19 @@ func branchOf(rules *chain.Rules, height uint64, contents ...[]*chain.Transactio
 	return b
 }
 
+// datedBack returns the blocks up to a height, sealed again with times before the genesis.
+func (b branch) datedBack(height uint64) branch {
+	early, state := branch{b.rules, b.blocks[:1:1]}, b.rules.GenesisState()
+	for _, block := range b.blocks[1 : height+1] {
+		h := state.NextHeader(address(1), "", 0)
+		h.Timestamp, h.TxCount, h.TxRoot = 1_577_880_000_000+h.Height, block.TxCount, block.TxRoot
+		h.Hash = h.ComputeHash()
+		h.Sign(seed(1))
+		early.blocks, state = append(early.blocks, chain.NewBlock(h, block.Transactions)), state.Extend(&h)
+	}
+	return early
+}
+
 func (b branch) hash(height int) string { return b.blocks[height].Hash.String() }
 
 func (b branch) certificate(height uint64, v chain.Validators, signers ...byte) chain.Certificate {
@@ -143,7 +157,10 @@ func (b branch) recovered(tip uint64) (string, given) {
 }
 
 func (b branch) with(vectors []vector) vectorChain {
-	c := vectorChain{Genesis: b.rules.Params, Vectors: vectors}
+	c := vectorChain{Genesis: b.rules.Params}
+	for _, v := range vectors {
+		c.Vectors = append(c.Vectors, coded(v, false))
+	}
 	for _, block := range b.blocks[1:] {
 		c.Blocks = append(c.Blocks, string(block.Raw()))
 	}
@@ -176,6 +193,10 @@ var (
 		fmt.Sprintf(`{"size": 14, "name": "r\u00e9port.txt", "sha256": "%x"}`, reportSum),
 		fmt.Sprintf(`{"name":"report.txt","sha256":"%064d","sha256":"%x","size":14}`, 0, reportSum),
 		"a text",
+		fmt.Sprintf(`{"file":{"name":"report.txt","sha256":"%x","size":14},"subject":"reports/caf`+"\u00e9"+`","type":"lp2p.subject"}`, reportSum),
+		`{"subject":"pallet-17","text":"left the port","type":"lp2p.subject"}`,
+		`{"subject":"pallet-18","text":"left the port","type":"lp2p.subject","withdrawn":true}`,
+		fmt.Sprintf(`{"files":1,"root":"%x"}`, reportSum),
 	}
 )
 
@@ -193,15 +214,39 @@ func rightVectors(b branch) []vector {
 		{"right: after a trusted recovery", recovered, recovery, proved},
 		{"reformatted: indented, with CRLF", indented, nil, proved},
 		{"reformatted: reordered, with escapes", `{"tx_\u0069ndex":0,` + strings.Replace(right[1:], `"tx_index":0,`, "", 1), nil, proved},
-		{"reformatted: a record with spaces, escapes and another order", text(b.receipt(1, 3, 1, 2, 3)), given{"file": report}, proved},
+		{"reformatted: a record with spaces, escapes and another order", text(b.receipt(1, 3, 1, 2, 3)), given{"file": report}, provedWith(record.CodeOtherName)},
 		{"incomplete: no certificate vouches for the date", text(b.receipt(0, 2)), nil, want(unknown, unknown, "VALID by block 2")},
-		{"incomplete: the recovery is not trusted", recovered, nil, want(unknown, unknown, "VALID by block 3")},
-		{"incomplete: it leads to another block", right, given{"trust": b.hash(4)}, always(no)},
+		{"incomplete: the recovery is not trusted", recovered, nil, want(unknown, unrecovered, "VALID by block 3")},
+		{"incomplete: it leads to another block", right, given{"trust": b.hash(4)}, always(otherHash)},
 		{"incomplete: cut off", right[:300], nil, always(no)},
 		{"incomplete: a field is missing", strings.Replace(right, `"tx_index":0,`, "", 1), nil, always(no)},
-		{"foreign: another file of the same size", right, given{"file": strings.ToUpper(report)}, always(no)},
-		{"foreign: a text is no file", text(b.receipt(3, 3, 1, 2, 3)), given{"file": "a text"}, always(no)},
-		{"foreign: another signer", right, given{"from": string(address(stranger))}, always(no)},
+		{"foreign: another file of the same size", right, given{"file": strings.ToUpper(report)}, always(differs)},
+		{"foreign: a text is no file", text(b.receipt(3, 3, 1, 2, 3)), given{"file": "a text"}, always(differs)},
+		{"foreign: another signer", right, given{"from": string(address(stranger))}, always(wrongSender)},
+	}
+}
+
+// demandVectors has what a user compares and demands.
+func demandVectors(b branch) []vector {
+	of := func(index uint64) string { return text(b.receipt(index, 3, 1, 2, 3)) }
+	file, renamed, plain, about, pallet, withdrawal, batch := of(0), of(1), of(3), of(4), of(5), of(6), of(7)
+	return []vector{
+		{"demanded: the name", file, given{"name": "report.txt", "file": report}, proved},
+		{"demanded: the name, without the file", file, given{"name": "report.txt"}, proved},
+		{"demanded: the name in another Unicode form", renamed, given{"name": "re\u0301port.txt"}, proved},
+		{"demanded: the name of the user's copy", renamed, given{"name": "report.txt", "file": report}, always(wrongName)},
+		{"demanded: the name of a text", plain, given{"name": "a text"}, always(wrongName)},
+		{"demanded: the subject", about, given{"subject": " reports/cafe\u0301", "file": report}, proved},
+		{"demanded: the id as the subject", file, given{"subject": b.blocks[1].Transactions[0].ID().String()}, proved},
+		{"demanded: another subject", about, given{"subject": "reports"}, always(wrongSubject)},
+		{"demanded: a subject of a record without one", file, given{"subject": "report.txt"}, always(wrongSubject)},
+		{"demanded: nothing erased", file, given{"complete": "true"}, proved},
+		{"compared: a text", plain, given{"text": "a text"}, proved},
+		{"compared: a text with a subject", pallet, given{"text": "left the port"}, proved},
+		{"compared: a text in the form of a file's record", file, given{"text": records[0]}, proved},
+		{"compared: another text", plain, given{"text": "a text "}, always(differs)},
+		{"compared: the reason of a withdrawal is no record", withdrawal, given{"text": "left the port"}, always(differs)},
+		{"compared: a file with only the root of its archive", batch, given{"file": report}, always(unknown + "#needs_receipt_file")},
 	}
 }
 
@@ -212,21 +257,27 @@ func forgedVectors(b branch) []vector {
 	unsigned := newBranch(b.rules.Params, 3, stranger, "never signed")
 	other := newBranch(params("other", "authority"), 3, sender, records...)
 	recovered, _ := former.recovered(3)
+	longer := newBranch(b.rules.Params, 6, sender, records...) // it has the blocks of b, and one more
+	early := former.datedBack(3)
 	stripped := b.receipt(0, 2)
 	stripped.Header.Signature, stripped.Tip.Signature = chain.Signature{}, chain.Signature{}
 	return []vector{
 		{"forged: a changed record", strings.Replace(text(b.receipt(0, 3, 1, 2, 3)), "report", "resort", 1), nil, always(no)},
-		{"forged: a record with two hashes", text(b.receipt(2, 3, 1, 2, 3)), given{"file": report}, always(no)},
-		{"forged: one validator vouches for an early date", text(b.receipt(0, 2, 1)), nil, want(unknown, no, no)},
+		{"forged: a record with two hashes", text(b.receipt(2, 3, 1, 2, 3)), given{"file": report}, always(differs)},
+		{"forged: one validator vouches for an early date", text(b.receipt(0, 2, 1)), nil, want(unknown, badCertificate, badCertificate)},
 		{"forged: blocks by turns pose as mined ones, for an early date", text(stripped), given{"trust": b.hash(2)}, always("VALID by block 2")},
-		{"forged: the signature of the sender", text(unsigned.receipt(0, 3, 1, 2, 3)), nil, want(unknown, no, no)},
-		{"forged: a recovery", recovered, nil, want(unknown, unknown, no)},
-		{"forged: by former validators", text(former.receipt(0, 3, 1, 2, 3)), nil, want(unknown, dated, no)},
-		{"forged: by former validators, with a trusted hash", text(former.receipt(0, 3, 1, 2, 3)), given{"trust": b.hash(4)}, always(no)},
-		{"forged: by former validators, above the final block", text(former.receipt(0, 5, 1, 2, 3)), nil, want(unknown, "VALID by 15 Jan 2026 12:00:21 UTC", unknown)},
-		{"forged: by former validators, above the tip", text(former.receipt(0, 6, 1, 2, 3)), nil, want(unknown, "VALID by 15 Jan 2026 12:00:23 UTC", unknown)},
-		{"foreign: another chain with the same validators", text(other.receipt(0, 3, 1, 2, 3)), nil, want(unknown, no, no)},
-		{"foreign: another chain, with its hash", text(other.receipt(0, 3)), given{"trust": other.hash(3)}, want("VALID by block 3", no, no)},
+		{"forged: the signature of the sender", text(unsigned.receipt(0, 3, 1, 2, 3)), nil, want(unknown, unsignedRecord, unsignedRecord)},
+		{"forged: a recovery", recovered, nil, want(unknown, unrecovered, otherBlock)},
+		{"forged: by former validators", text(former.receipt(0, 3, 1, 2, 3)), nil, want(unknown, dated, otherBlock)},
+		{"forged: by former validators, with a trusted hash", text(former.receipt(0, 3, 1, 2, 3)), given{"trust": b.hash(4)}, want(otherHash, otherHash, otherBlock)},
+		{"forged: by former validators, above the final block", text(former.receipt(0, 5, 1, 2, 3)), nil, want(unknown, "VALID by 15 Jan 2026 12:00:21 UTC", otherBlock)},
+		{"forged: by former validators, above the tip", text(former.receipt(0, 6, 1, 2, 3)), nil, want(unknown, "VALID by 15 Jan 2026 12:00:23 UTC", otherBlock)},
+		{"forged: by former validators, with its own hash", text(former.receipt(0, 6, 1, 2, 3)), given{"trust": former.hash(6)},
+			want("VALID by block 6", "VALID by 15 Jan 2026 12:00:23 UTC", otherBlock)},
+		{"forged: by former validators, before the genesis", text(early.receipt(0, 3, 1, 2, 3)), nil, want(unknown, beforeGenesis, beforeGenesis)},
+		{"incomplete: the node does not have the tip yet", text(longer.receipt(0, 6, 1, 2, 3)), nil, want(unknown, "VALID by 15 Jan 2026 12:00:23 UTC", unknown)},
+		{"foreign: another chain with the same validators", text(other.receipt(0, 3, 1, 2, 3)), nil, want(unknown, unsignedRecord, unsignedRecord)},
+		{"foreign: another chain, with its hash", text(other.receipt(0, 3)), given{"trust": other.hash(3)}, want("VALID by block 3", unsignedRecord, unsignedRecord)},
 	}
 }
 
@@ -234,17 +285,19 @@ func minedVectors(b branch) []vector {
 	const mined = "VALID by 15 Jan 2026 12:00:07 UTC" // block 3, rounded up
 	fork := newBranch(b.rules.Params, 3, sender, "never recorded")
 	recovered, recovery := fork.recovered(3)
+	reverted := branchOf(b.rules, 5, b.blocks[1].Transactions, nil, nil, fork.blocks[1].Transactions)
 	return []vector{
 		{"right: a mined record", text(b.receipt(0, 3)), nil, want(unknown, unknown, mined)},
 		{"right: a mined record with the hash of its tip", text(b.receipt(0, 3)), given{"trust": b.hash(3)}, always(mined)},
-		{"forged: a mined branch", text(fork.receipt(0, 3)), nil, want(unknown, unknown, no)},
-		{"forged: finality on a chain without validators", recovered, recovery, want(unknown, no, no)},
+		{"incomplete: a reorg of a few blocks has reverted the tip", text(reverted.receipt(0, 5)), nil, always(unknown)},
+		{"forged: a mined branch", text(fork.receipt(0, 3)), nil, want(unknown, unknown, otherBlock)},
+		{"forged: finality on a chain without validators", recovered, recovery, want(unknown, badCertificate, badCertificate)},
 	}
 }
 
 var vectorChains = sync.OnceValue(func() []vectorChain {
-	union, mined := newBranch(params("union", "authority"), 5, sender, records...), newBranch(params("mined", "pow"), 3, sender, records[0])
-	return []vectorChain{union.with(slices.Concat(rightVectors(union), forgedVectors(union))), mined.with(minedVectors(mined))}
+	union, mined := newBranch(params("union", "authority"), 5, sender, records...), newBranch(params("mined", "pow"), 8, sender, records[0])
+	return []vectorChain{union.with(slices.Concat(rightVectors(union), demandVectors(union), forgedVectors(union))), mined.with(minedVectors(mined))}
 })
 
 func TestVectorsAreCurrent(t *testing.T) { checkCurrent(t, "testdata/verdicts.json", vectorChains()) }

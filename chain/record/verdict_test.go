@@ -1,6 +1,7 @@
 package record_test
 
 import (
+	"io"
 	"strings"
 	"testing"
 
@@ -11,6 +12,7 @@ import (
 // options returns those of a vector, for somebody who has nothing else, the genesis file or a node.
 func (c vectorChain) options(v vector, with string) record.Options {
 	o, rules := record.Options{From: chain.Address(v.Options["from"])}, must(chain.NewRules(c.Genesis))
+	o.Text, o.FileName, o.Subject, o.Complete = v.Options["text"], v.Options["name"], v.Options["subject"], v.Options["complete"] != ""
 	if hash, ok := v.Options["trust"]; ok {
 		o.Trust = new(must(chain.ParseHash(hash)))
 	}
@@ -18,15 +20,25 @@ func (c vectorChain) options(v vector, with string) record.Options {
 		o.Recoveries = []chain.Hash{must(chain.ParseHash(hash))}
 	}
 	if content, ok := v.Options["file"]; ok {
-		o.File = new(must(record.HashFile("copy.txt", strings.NewReader(content))))
+		o.File = new(must(record.HashFile("report.txt", strings.NewReader(content))))
 	}
 	switch r, err := record.ParseReceipt([]byte(v.Receipt)); {
 	case with == "genesis":
 		o.Genesis = rules
 	case with == "node" && err == nil:
-		o.Node = &record.Node{Name: "the node", Genesis: rules, Final: c.Final != nil && r.Tip.Height <= c.Final[0].Block().Height}
-		if r.Tip.Height <= uint64(len(c.Blocks)) {
-			o.Node.Block = must(rules.DecodeBlock([]byte(c.Blocks[r.Tip.Height-1]))).Hash
+		final := uint64(max(0, len(c.Blocks)-5))
+		if c.Final != nil {
+			final = c.Final[0].Block().Height
+		}
+		at := func(height uint64) (none chain.Hash) {
+			if height > uint64(len(c.Blocks)) {
+				return none
+			}
+			return must(rules.DecodeBlock([]byte(c.Blocks[height-1]))).Hash
+		}
+		o.Node = &record.Node{
+			Name: "the node", Genesis: rules, Block: at(r.Tip.Height), Final: r.Tip.Height <= final,
+			RecordBlock: at(r.Header.Height), RecordFinal: r.Header.Height <= final,
 		}
 	}
 	return o
@@ -36,16 +48,52 @@ func TestVerdictVectors(t *testing.T) {
 	for _, c := range vectorChains() {
 		for _, v := range c.Vectors {
 			for with, want := range v.Want {
-				got := record.Verify([]byte(v.Receipt), c.options(v, with))
+				got := record.Verify([]byte(v.Receipt), c.options(v.vector, with))
 				result, by, _ := strings.Cut(want, " by ")
-				if string(got.Result) != result || !strings.HasSuffix(got.Summary, by) || got.Basis == "" {
-					t.Errorf("%s, %s: want %s, got %s\n%s", v.Name, with, want, got, got.Basis)
+				if string(got.Result) != result || got.Code != v.Codes[with] || !strings.Contains(got.Summary, by) || got.Basis == "" {
+					t.Errorf("%s, %s: want %s (%s), got %s (%s)\n%s", v.Name, with, want, v.Codes[with], got, got.Code, got.Basis)
 				}
 				hasDate := strings.HasSuffix(by, "UTC")
 				if got.Date.IsZero() == hasDate || got.Final != (hasDate && c.Final != nil) {
 					t.Errorf("%s, %s: want %s, got date %s, final %t", v.Name, with, want, got.Date, got.Final)
 				}
 			}
+		}
+	}
+}
+
+func TestFirstLineSaysWhatWasNotChecked(t *testing.T) {
+	s, b := samples(), newBranch(params("union", "authority"), 3, sender, records...)
+	file := b.receipt(0, 3, 1, 2, 3).Canonical()
+	single := func(o record.Options) record.Verdict { o.Genesis = b.rules; return record.Verify(file, o) }
+	named := func(name string) record.Options {
+		return record.Options{File: new(must(record.HashFile(name, strings.NewReader(report))))}
+	}
+	log := must(record.VerifyBatch(strings.NewReader(s.log.splice(3, 3, erased(s.lines[1])).splice(9, 9, erased(s.lines[5])).String()),
+		record.BatchOptions{Options: record.Options{Genesis: s.rules}, Content: strings.NewReader(sample(logged).String()), ContentName: "app.log"}))
+	const by = " was on record by 15 Jan 2026 12:00:17 UTC"
+	for _, row := range []struct {
+		got  record.Verdict
+		want string
+	}{
+		{single(named("dist/report.txt")), "dist/report.txt" + by},
+		{single(named("old-report.txt")), `old-report.txt, as "report.txt",` + by},
+		{single(record.Options{}), by + "; no file was compared"},
+		{single(record.Options{Unanswered: record.Unanswered{Node: io.EOF}}), by + ", but the node did not answer; no file was compared"},
+		{log.Verdict, "app.log with 8 lines" + by + ", except for 2 erased items: the text of lines 2, 6 is not proved"},
+	} {
+		if row.got.Result != record.Valid || !strings.HasSuffix(row.got.Summary, row.want) || strings.Contains(row.got.Basis, "43feaf4") {
+			t.Errorf("want %q, got %s\n%s", row.want, row.got, row.got.Basis)
+		}
+	}
+}
+
+func TestNodeThatIsBehindVouchesOnlyForFinalBlocks(t *testing.T) {
+	b := newBranch(params("union", "authority"), 3, sender, "a text")
+	r := b.receipt(0, 3)
+	for final, want := range map[bool]record.Code{false: record.CodeNodeLacksBlock, true: record.CodeValid} {
+		if got := record.Verify(r.Canonical(), record.Options{Node: &record.Node{Genesis: b.rules, Block: r.Tip.Hash, Final: final, Behind: true}}); got.Code != want {
+			t.Errorf("final %t: want %s, got %s (%s)", final, want, got, got.Code)
 		}
 	}
 }
@@ -63,7 +111,7 @@ func TestBasisNamesLimitsAndRemedies(t *testing.T) {
 	}{
 		{mined, record.Options{Trust: &mined.Tip.Hash}, "It also assumes a chain without validators, which the receipt does not show. To check that, add --genesis"},
 		{final, record.Options{Genesis: b.rules}, "keys of former validators, add --trust"},
-		{final, record.Options{Genesis: b.rules}, "plus 10 s, because validators vote for no older block. Validators of release 43feaf4 do not"},
+		{final, record.Options{Genesis: b.rules}, "plus 10 s, because validators vote for no older block."},
 		{final, record.Options{Trust: &b.blocks[4].Hash}, fetch + " --at " + b.hash(4) + " --out new-receipt.json"},
 		{final, record.Options{Trust: &final.Tip.Hash}, "To prove a date, add --genesis"},
 		{plain, record.Options{Trust: &plain.Tip.Hash}, fetch},

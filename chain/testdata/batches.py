@@ -13,6 +13,7 @@ import re
 import sys
 import time
 import unicodedata
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -23,8 +24,13 @@ Object = dict[str, Any]
 Difference = dict[str, Any]
 
 SALT = re.compile("[0-9a-f]{32}")
+VISIBLE = re.compile(r"[^ \t\r\n]")
 NOT_VALID, NOT_PROVED = "NOT VALID", "NOT PROVED YET"
 MARK, UTF16_MARKS = b"\xef\xbb\xbf", (b"\xff\xfe", b"\xfe\xff")
+
+
+class Uncertain(Exception):
+    """The file equals an item, but may stand for another one."""
 
 
 class Damaged(Exception):
@@ -78,6 +84,10 @@ def root_of(hashes: list[bytes]) -> bytes:
 
 def nfc(text: str) -> str:
     return unicodedata.normalize("NFC", text)
+
+
+def same_name(a: str, b: str) -> bool:
+    return nfc(a.replace("\u034f", "")) == nfc(b.replace("\u034f", ""))
 
 
 def paths_of(directory: dict[str, str]) -> dict[str, bytes]:
@@ -185,15 +195,27 @@ class ReceiptFile:
         self.number = batch.get("after", 0) + proof["index"] + 1
 
 
+def values_of(text: str) -> Iterator[tuple[int, Any]]:
+    """Each JSON value with the line on which it begins. Nothing else follows it on its last line."""
+    at = 0
+    while start := VISIBLE.search(text, at):
+        line = 1 + text.count("\n", 0, start.start())
+        try:
+            at = json.JSONDecoder().raw_decode(text, start.start())[1]
+            require(not text[at:].partition("\n")[0].strip(" \t\r"), "form")
+            yield line, load(text[start.start() : at])
+        except (Broken, ValueError) as err:
+            raise Damaged(line) from err
+
+
 def read(text: str, genesis: Object) -> ReceiptFile:
     file, text, line = ReceiptFile(genesis), text.removeprefix("\ufeff"), 1
     try:
-        if '"lp2p-item/1"' in text[:100]:
-            file.add_proof(load(text))
-            return file
-        for line, one in enumerate(text.removesuffix("\n").split("\n"), 1):
-            if one.strip(" \t\r"):
-                file.add_line(line, load(one))
+        for line, value in values_of(text):
+            if not file.format and "leaf" in value:
+                file.add_proof(load(text))
+                return file
+            file.add_line(line, value)
         require(file.format == "lp2p-log/1" or file.receipts, "receipt")
     except (Broken, ValueError, KeyError, TypeError) as err:
         raise Damaged(line) from err
@@ -220,6 +242,9 @@ def verdict_on(receipt: Object, genesis: Object, options: dict[str, str]) -> str
     signed = canonical({k: v for k, v in t.items() if k != "signature"} | {"chain": chain})
     if not protocol.signed_by(t["from"], t["signature"], signed) or options.get("from", t["from"]) != t["from"]:
         return NOT_VALID
+    identifier = sha256(canonical(t)).hex()  # a batch has no other subject
+    if options.get("subject", identifier) != identifier or min(receipt["header"]["timestamp"], tip["timestamp"]) <= genesis["timestamp"]:
+        return NOT_VALID
     if options.get("trust", tip["hash"]) != tip["hash"]:
         return NOT_VALID
     if "finality" not in receipt:
@@ -241,16 +266,28 @@ def compare_directory(items: list[Object], files: dict[str, bytes]) -> list[Diff
         if path not in files or path not in leaves or not equals(leaves[path], files[path]):
             change = "missing" if path not in files else "changed" if path in leaves else "new"
             found.append({"change": change, "path": path})
+    for gone in [d for d in found if d["change"] == "missing"]:
+        for new in [d for d in found if d["change"] == "new"]:
+            if gone in found and same_name(gone["path"], new["path"]) and equals(leaves[gone["path"]], files[new["path"]]):
+                found = [d for d in found if d not in (gone, new)]
     return found
 
 
-def compare_file(items: list[Object], path: str, content: bytes) -> list[Difference] | None:
+def compare_file(items: list[Object], path: str, content: bytes, name: str) -> list[Difference] | None:
     leaves = [item for item in items if "path" in item]
-    named = [leaf for leaf in leaves if nfc("/" + path).endswith(nfc("/" + leaf["path"]))]
-    if not named:
-        return [] if any(equals(leaf, content) for leaf in leaves) else None
-    leaf = max(named, key=lambda leaf: (leaf["path"].count("/"), ("/" + path).endswith("/" + leaf["path"])))
-    return [] if equals(leaf, content) else [{"change": "changed", "path": leaf["path"]}]
+    same = [leaf["path"] for leaf in leaves if equals(leaf, content)]
+    path = name or path
+    fit = [leaf["path"] for leaf in leaves if nfc("/" + path).endswith(nfc("/" + leaf["path"]))]
+    if not fit:
+        return [] if same else None
+    best = max(fit, key=lambda p: (p.count("/"), ("/" + path).endswith("/" + p)))
+    if best in same:
+        return []
+    shorter = any(p in same and p.count("/") < best.count("/") for p in fit)
+    namesake = "/" not in best and any("/" in p and same_name(p.rpartition("/")[2], best) for p in same)
+    if not name and (shorter or namesake):
+        raise Uncertain
+    return [{"change": "changed", "path": best}]
 
 
 def kind_of_change(items: list[Object], lines: list[bytes]) -> str:
@@ -276,6 +313,11 @@ def compare_log(items: list[Object], lines: list[bytes]) -> list[Difference]:
 def compare(file: ReceiptFile, vector: Object) -> list[Difference] | None:
     first = file.items[0] if file.items else {}
     is_archive, is_log = file.format == "lp2p-archive/1", file.format == "lp2p-log/1"
+    options = vector.get("options", {})
+    if "name" in options and not any(same_name(item.get("path", ""), options["name"]) for item in file.items):
+        return None
+    if "text" in options:
+        return [] if file.format == "lp2p-item/1" and "path" not in first and equals(first, options["text"].encode()) else None
     if "directory" in vector:
         files = paths_of(vector["directory"])
         if is_archive:
@@ -285,7 +327,7 @@ def compare(file: ReceiptFile, vector: Object) -> list[Difference] | None:
         return []
     content = base64.b64decode(vector["content"]["base64"])
     if is_archive:
-        return compare_file(file.items, vector["content"]["path"], content)
+        return compare_file(file.items, vector["content"]["path"], content, options.get("name", ""))
     if is_log:
         return compare_log(file.items, lines_of(content, first))
     if "path" in first:
@@ -305,7 +347,14 @@ def judge(vector: Object, genesis: Object) -> tuple[str, list[Difference], int, 
         return NOT_VALID, [], 0, damage.args[0]
     erased = sum("erased" in item for item in file.items)
     verdict = verdict_on(file.receipts[-1][1], genesis, vector.get("options", {})) if file.receipts else NOT_PROVED
-    differences = compare(file, vector) if verdict != NOT_VALID else None
+    if verdict == NOT_VALID or erased and "complete" in vector.get("options", {}):
+        return NOT_VALID, [], erased, 0
+    if erased and erased == len(file.items):
+        return NOT_PROVED, [], erased, 0
+    try:
+        differences = compare(file, vector)
+    except Uncertain:
+        return NOT_PROVED, [], erased, 0
     if differences != []:
         return NOT_VALID, differences or [], erased, 0
     return NOT_PROVED if file.hashes or file.proved < len(file.batches) else verdict, [], erased, 0

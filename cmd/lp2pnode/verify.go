@@ -2,13 +2,14 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/record"
@@ -22,10 +23,12 @@ type verifier struct {
 	recoveries []string // --recovery
 	html       bool     // --html
 	file       string   // --file
+	text       string   // --text
 	from       string   // --from
+	name       string   // --name
+	subject    string   // --subject
 	current    bool     // --current
-	apiFlag    bool     // --api is on the command line
-	askedNode  bool     // check has asked what became of the record
+	complete   bool     // --complete
 }
 
 const aboutVerify = `Check that a record is in a chain, from its receipt and the hash of one block that you
@@ -36,12 +39,16 @@ With --genesis FILE the command checks that the sender has signed the record for
 the chain has validators, FILE replaces HASH: their signatures in the receipt prove the record
 and its date. Pass both to rule out keys of former validators.
 
+Pass what was recorded with --file, or with --text. If you do not, the first line says that no
+file was compared. It also says if the record has another name than your file, and if items
+are erased. Such a receipt is VALID, unless it fails --name, --subject or --complete.
+
 For the receipt file of an archive, --file is its directory or one of its files. For that of a
 log, it is the log. The command names each file that differs, or the first line.
 
 The first line is the verdict, and so is the exit status: 0 VALID, 1 NOT VALID, 2 NOT PROVED
-YET. A node also says whether the issuer has replaced or withdrawn the record. Such a receipt is
-still VALID, unless you pass --current.
+YET. With --json, the field code says why. A node also says whether the issuer has replaced or
+withdrawn the record. Such a receipt is still VALID, unless you pass --current.
 
 On a chain with organisations, the first line names the one that wrote the record. A node also
 says whether it has reported the key as stolen for that time, which fails --current too.
@@ -58,23 +65,12 @@ func newVerify(c *cli) *cobra.Command {
 		Long:    aboutVerify,
 		Example: "  lp2pnode verify report.json --file report.pdf\n  lp2pnode verify report.json --file report.pdf --trust HASH\n  lp2pnode verify report.json --genesis our-lab.json\n  lp2pnode verify report.json --genesis union.json --from north\n  lp2pnode verify --html > verify.html",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			switch {
-			case len(args) == 0 && (v.file != "" || v.from != "" || v.trust != "" || v.current || v.genesis != "" && !v.html):
-				return usagef("RECEIPT is missing; see lp2pnode verify --help")
-			case v.from == "" && cmd.Flags().Changed("from"):
-				return usagef("--from is empty: pass the address that must have signed the record, or its organisation")
-			case v.file == "" && cmd.Flags().Changed("file"):
-				return usagef("--file is empty: pass the file to compare with the recorded one")
-			case v.trust == "" && cmd.Flags().Changed("trust"):
-				return usagef("--trust is empty: pass the hash of a block that you trust")
-			case v.genesis == "" && cmd.Flags().Changed("genesis"):
-				return usagef("--genesis is empty: pass the genesis file of the chain")
-			case v.html == (len(args) > 0):
-				return usagef("want either RECEIPT or --html; see lp2pnode verify --help")
-			case v.html:
+			if err := v.checkUse(cmd, args); err != nil {
+				return err
+			}
+			if v.html {
 				return v.writePage(cmd.Context())
 			}
-			v.apiFlag = cmd.Flags().Changed("api")
 			return v.run(cmd.Context(), args[0])
 		},
 	}
@@ -82,10 +78,41 @@ func newVerify(c *cli) *cobra.Command {
 	cmd.Flags().StringVar(&v.genesis, "genesis", "", "Genesis `FILE` of the chain.")
 	cmd.Flags().StringVar(&v.from, "from", "", "`ADDRESS` that must have signed the record, or name of the organisation that must have written it.")
 	cmd.Flags().StringSliceVar(&v.recoveries, "recovery", nil, "`HASH` of a recovery of the validators that you trust.")
-	cmd.Flags().StringVar(&v.file, "file", "", "`FILE` or directory to compare with the recorded one.")
+	cmd.Flags().StringVar(&v.file, "file", "", "`FILE` or directory to compare with the recorded one, or - for standard input.")
+	cmd.Flags().StringVar(&v.text, "text", "", "`TEXT` to compare with the recorded one.")
+	cmd.Flags().StringVar(&v.name, "name", "", "`NAME` that the file must have on record. In an archive, it is the path.")
+	cmd.Flags().StringVar(&v.subject, "subject", "", "`NAME` of the subject that the record must be about.")
+	cmd.Flags().BoolVar(&v.complete, "complete", false, "Demand that no item of an archive or a log is erased.")
 	cmd.Flags().BoolVar(&v.current, "current", false, "Demand that the record is neither replaced nor withdrawn nor of a stolen key, and that a log has no later batch. This asks a node.")
 	cmd.Flags().BoolVar(&v.html, "html", false, "Print a web page that checks receipts.")
 	return c.withAPI(cmd)
+}
+
+// checkUse refuses an empty value, because an unset variable must not drop a demand.
+func (v *verifier) checkUse(cmd *cobra.Command, args []string) error {
+	if len(args) == 0 && (v.file+v.text+v.from+v.name+v.subject+v.trust != "" || v.current || v.complete || v.genesis != "" && !v.html) {
+		return usagef("RECEIPT is missing; see lp2pnode verify --help")
+	}
+	for _, flag := range [][3]string{
+		{"from", v.from, "the address that must have signed the record, or its organisation"},
+		{"file", v.file, "the file to compare with the recorded one"},
+		{"text", v.text, "the text to compare with the recorded one"},
+		{"name", v.name, "the name that the file must have on record"},
+		{"subject", v.subject, "the subject that the record must be about"},
+		{"trust", v.trust, "the hash of a block that you trust"},
+		{"genesis", v.genesis, "the genesis file of the chain"},
+	} {
+		if flag[1] == "" && cmd.Flags().Changed(flag[0]) {
+			return usagef("--%s is empty: pass %s", flag[0], flag[2])
+		}
+	}
+	switch {
+	case v.html == (len(args) > 0):
+		return usagef("want either RECEIPT or --html; see lp2pnode verify --help")
+	case v.file != "" && v.text != "":
+		return usagef("want either --file or --text; see lp2pnode verify --help")
+	}
+	return nil
 }
 
 // client returns a client of the user's node, or nil if the API is off.
@@ -96,78 +123,64 @@ func (v *verifier) client() (_ *client.Client, err error) {
 	return v.options.client()
 }
 
-// verdict is the answer of verify.
-type verdict struct {
-	Result  record.Result `json:"result"`
-	Summary string        `json:"summary"`       // what is proved, or why not
-	Basis   string        `json:"basis"`         // what the result depends on, or what to do
-	Final   bool          `json:"final"`         // validators have made the last block final
-	Signed  bool          `json:"signed"`        // the signature of the sender was checked, and is valid
-	Date    time.Time     `json:"date,omitzero"` // by which the record existed, if that is proved
-
-	Organisation string `json:"organisation,omitempty"` // for which the sender wrote, if that is proved
-
-	Status record.Status `json:"status,omitempty"` // whether the record still holds
-	Notice string        `json:"notice,omitempty"` // the same in words
-	*evidence
-	deprecatedVerdict
-}
-
-// evidence is what a consistent receipt says.
-type evidence struct {
-	Transaction chain.Hash    `json:"transaction"`
-	From        chain.Address `json:"from"`
-	Data        string        `json:"data"`
-	Block       chain.Hash    `json:"block"`
-	Height      uint64        `json:"height"`
-	Timestamp   uint64        `json:"timestamp"` // of the block, Unix ms
-	Index       uint64        `json:"index"`
-	Tip         chain.Cursor  `json:"tip"`
-	Work        chain.Work    `json:"work"` // of both headers, in hashes
-
-	receipt *chain.Receipt
-}
-
-func newEvidence(r *chain.Receipt) *evidence {
-	tx := chain.NewTransaction(r.Transaction)
-	return &evidence{
-		Transaction: tx.ID(), From: tx.From, Data: tx.Data,
-		Block: r.Header.Hash, Height: r.Header.Height, Timestamp: r.Header.Timestamp, Index: r.TxIndex, Tip: r.Tip.Cursor(),
-		Work: chain.Work{}.Add(r.Header.Difficulty).Add(r.Tip.Difficulty), receipt: r,
-	}
-}
-
-func (v *verifier) run(ctx context.Context, path string) error {
-	o, err := v.parseFlags()
-	if err != nil {
+func (v *verifier) run(ctx context.Context, path string) (err error) {
+	o := job.VerifyOptions{Path: v.file, LeftOut: func(path string, why error) { v.progress("").note(fmt.Sprintf("left out %q: %v", path, why)) }}
+	if o.Options, err = v.parseFlags(); err != nil {
 		return err
 	}
-	if handled, err := v.runBatch(ctx, path, o); handled {
-		return err
+	if path == "-" {
+		o.Receipt = v.in
 	}
-	raw, err := readInput(path, v.in, record.MaxInputBytes)
+	if _, err := os.Stat(v.file); v.file == "-" && err != nil { // as in record, a file with that name comes first
+		if path == "-" {
+			return usagef("standard input cannot be both RECEIPT and --file: save one of them in a file")
+		}
+		o.Path, o.Content = "stdin", v.in
+	}
+	noNode := v.chooseNode(&o)
+	defer v.collectSooner()()
+	found, err := job.Verify(ctx, path, o)
 	if err != nil {
-		return asUsage(err)
-	}
-	o.Name = path
-	found, err := v.check(ctx, raw, o)
-	if err != nil {
-		return err
-	}
-	if err := show(v.cli, printVerdict)(v.newVerdict(found), nil); err != nil {
 		return asUsage(err) // status 1 means NOT VALID
 	}
-	switch found.Result { // the verdict is on stdout, so there is no message
-	case record.Valid:
-		return nil
-	case record.NotValid:
-		return problems{}
+	if noNode != nil && (found.Code == record.CodeNoTrust || found.Code == record.CodeUntrustedRecovery) {
+		return noNode
 	}
-	return usageError{problems{}}
+	switch err := v.showVerdict(found, o.Path); { // the verdict is on stdout, so there is no message
+	case err != nil:
+		return asUsage(err)
+	case found.Result == record.NotValid:
+		return problems{}
+	case found.Result == record.NotProved:
+		return usageError{problems{}}
+	}
+	return nil
 }
 
-// parseFlags returns what the user trusts and demands.
+// chooseNode adds the user's node to o. Its error matters only if nothing else proves the receipt.
+func (v *verifier) chooseNode(o *job.VerifyOptions) (err error) {
+	o.Client, err = v.client()
+	switch {
+	case o.Client != nil && o.Trust != nil:
+		o.IfNeeded = !v.options.isFlag("api")
+	case o.Client != nil:
+		o.IfNeeded = !v.options.given("api")
+	case o.Current && err != nil:
+		o.Unanswered.Standing = errors.New(oneLine(err))
+	case o.Current:
+		o.Unanswered.Standing = errors.New("the API is off: name a node with --api")
+	}
+	return err
+}
+
+// parseFlags// parseFlags returns what the user trusts and demands.
 func (v *verifier) parseFlags() (o record.Options, err error) {
+	o = record.Options{Text: v.text, FileName: v.name, Current: v.current, Complete: v.complete}
+	if v.subject != "" {
+		if o.Subject, err = record.CleanSubject(v.subject); err != nil {
+			return o, usagef("--subject: %w", err)
+		}
+	}
 	if v.trust != "" {
 		hash, err := input.Hash(v.trust)
 		if err != nil {
@@ -197,114 +210,4 @@ func (v *verifier) parseFlags() (o record.Options, err error) {
 		}
 	}
 	return o, nil
-}
-
-func (v *verifier) hashFile() (*record.File, error) {
-	f, err := os.Open(v.file)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	file, err := record.HashFile(v.file, f)
-	return &file, err
-}
-
-// prove returns the verdict. It asks a node unless the flags settle it, and adds file and node to o.
-func (v *verifier) prove(ctx context.Context, raw []byte, o *record.Options) (alone record.Verdict, err error) {
-	if info, err := os.Stat(v.file); err == nil && info.IsDir() {
-		if alone = record.Verify(raw, *o); alone.Receipt == nil {
-			return alone, nil
-		}
-		return alone, usagef("--file: %s is a directory, but %s is the receipt of one record: pass the recorded file, or the receipt file of the archive", v.file, o.Name)
-	}
-	if v.file != "" {
-		if o.File, err = v.hashFile(); err != nil {
-			return alone, asUsage(err)
-		}
-	}
-	alone = record.Verify(raw, *o)
-	if alone.Result == record.NotValid || o.Trust != nil {
-		return alone, nil
-	}
-	node, err := v.client()
-	if alone.Result == record.Valid && (err != nil || !v.options.given("api")) {
-		return alone, nil // the genesis file needs neither a node nor its settings
-	}
-	if node == nil {
-		return alone, err
-	}
-	named := v.options.given("api")
-	if o.Node, err = askAboutBlock(ctx, node, alone.Receipt.Tip.Height); err != nil {
-		o.Node = nil
-		if named {
-			alone.Basis += " " + oneLine(err) + "."
-		}
-		return alone, ctx.Err()
-	}
-	found := record.Verify(raw, *o)
-	if !found.Signed && !named { // the user has not said that the receipt is of this node's chain
-		o.Node = nil
-		alone.Basis += fmt.Sprintf(" The record is not signed for the chain of the node at %s. It may belong to another chain.", node.URL())
-		return alone, nil
-	}
-	return found, nil
-}
-
-// askAboutBlock returns what a node knows about the block at a height.
-func askAboutBlock(ctx context.Context, node *client.Client, height uint64) (*record.Node, error) {
-	status, err := node.Status(ctx) // before the block, which cannot change once it is final
-	if err != nil {
-		return nil, err
-	}
-	params, err := node.Genesis(ctx)
-	if err != nil {
-		return nil, err
-	}
-	known := &record.Node{Name: "the node at " + node.URL(), Final: status.Final != nil && height <= status.Final.Height}
-	if known.Genesis, err = chain.NewRules(*params); err != nil {
-		return nil, err
-	}
-	headers, err := node.Headers(ctx, height, 1)
-	if len(headers) > 0 {
-		known.Block = headers[0].Hash
-	}
-	return known, err
-}
-
-func (v *verifier) newVerdict(found record.Verdict) *verdict {
-	out := &verdict{Result: found.Result, Summary: found.Summary, Basis: found.Basis, Final: found.Final, Signed: found.Signed, Date: found.Date}
-	out.Status, out.Notice, out.Organisation = found.Status, found.Notice, found.Organisation
-	if found.Receipt != nil {
-		out.evidence = newEvidence(found.Receipt)
-	}
-	if found.Result == record.Valid {
-		out.setDeprecated(v.file)
-	}
-	return out
-}
-
-func printVerdict(out *printer, v *verdict) {
-	out.printf("%s: %s\n\n%s\n", v.Result, v.Summary, v.Basis)
-	if v.Notice != "" {
-		out.printf("\n%s\n", v.Notice)
-	}
-	if v.evidence == nil {
-		return
-	}
-	r := v.receipt
-	out.printf("\n")
-	out.row("transaction", v.Transaction)
-	printTransaction(out, &r.Transaction, v.Organisation, v.Organisation != "" || r.Writer != nil)
-	out.row("block", fmt.Sprintf("%d, %s", v.Height, v.Block))
-	out.row("position", fmt.Sprintf("transaction %d of %d in the block", r.TxIndex+1, r.TxCount))
-	out.row("block time", time.UnixMilli(int64(v.Timestamp)).UTC().Format("2006-01-02 15:04:05 UTC"))
-	out.row("leads to", fmt.Sprintf("block %d, %s", v.Tip.Height, v.Tip.Hash))
-	if r.Tip.Signature == (chain.Signature{}) {
-		out.row("work", fmt.Sprintf("to forge both blocks takes %s hashes", v.Work))
-	}
-	if v.Signed {
-		out.row("signature", "valid for this chain")
-	} else if v.Result != record.NotValid {
-		out.row("not checked", "signature and balance, which the nodes of the chain check")
-	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/web"
 )
 
@@ -42,20 +43,20 @@ func (v *verifier) pageTrust(ctx context.Context) (*web.Trusted, error) {
 	}
 	status, err := node.Status(ctx)
 	if err != nil && ctx.Err() == nil && !v.options.given("api") && !v.options.given("data-dir") {
-		_, err := fmt.Fprintf(v.err, "lp2pnode: no node answers at %s, so the page knows no chain: its users have to compare a hash\n", node.URL())
+		_, err := fmt.Fprintf(v.err, "lp2pnode: no node answers at %s, so the page knows no chain: its users have to compare a hash\n", node.Redacted())
 		return nil, err
 	}
 	if err != nil {
 		return nil, err
 	}
 	if !status.Synced {
-		return nil, fmt.Errorf("the node at %s is still catching up: try again when lp2pnode status says that it is synced", node.URL())
+		return nil, fmt.Errorf("the node at %s is still catching up: try again when lp2pnode status says that it is synced", node.Redacted())
 	}
 	params, err := node.Genesis(ctx)
 	if err != nil {
 		return nil, err
 	}
-	last := status.Height - min(status.Height, receiptConfirmations-1) // newer blocks may still be reverted
+	last := status.Height - min(status.Height, client.SettledConfirmations-1) // newer blocks may still be reverted
 	if status.Final != nil {
 		last = status.Final.Height
 	}

@@ -27,8 +27,8 @@ type verdictChain struct {
 	Blocks  []string
 	Final   []chain.Handover
 	Vectors []struct {
-		Name, Receipt string
-		Options, Want map[string]string
+		Name, Receipt        string
+		Options, Want, Codes map[string]string
 	}
 	url string // of a node with this chain
 }
@@ -63,7 +63,7 @@ func serveVectors(t *testing.T, file string) (chains []*verdictChain) {
 // verifyInput returns the path of a new file.
 func verifyInput(t *testing.T, content []byte) string {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), "input")
+	path := filepath.Join(t.TempDir(), "report.txt")
 	if err := os.WriteFile(path, content, 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -90,23 +90,22 @@ func checkVectorsInTheCommand(t *testing.T, file string) {
 				}
 				options = append(options, "--"+name+"="+value)
 			}
-			check := func(want string, flags ...string) {
-				code, out, stderr := runVerify(t, []byte(v.Receipt), append(flags, options...)...)
-				line, _, _ := strings.Cut(out, "\n")
-				if result, by, _ := strings.Cut(want, " by "); code != status[result] || !strings.HasPrefix(line, result+": ") || !strings.HasSuffix(line, by) {
-					t.Errorf("%s, %s: want %s, got exit %d, %s%s", v.Name, flags, want, code, out, stderr)
+			check := func(want, code string, flags ...string) {
+				exit, out, stderr := runVerify(t, []byte(v.Receipt), slices.Concat(flags, options, []string{"--json"})...)
+				var got struct{ Result, Code, Summary string }
+				err := json.Unmarshal([]byte(out), &got)
+				if result, by, _ := strings.Cut(want, " by "); err != nil || exit != status[result] || got.Result != result || code != "" && got.Code != code || !strings.Contains(got.Summary, by) {
+					t.Errorf("%s, %s: want %s (%s), got exit %d, %+v%s", v.Name, flags, want, code, exit, got, stderr)
 				}
 			}
-			check(v.Want["alone"], "--api", "off")
-			check(v.Want["genesis"], "--api", "off", "--genesis", genesis)
-			check(v.Want["genesis"], "--api", chains[1-i].url, "--genesis", genesis)
-			if v.Options["trust"] == "" { // with a hash, the command asks no node
-				check(v.Want["node"], "--api", c.url)
+			check(v.Want["alone"], v.Codes["alone"], "--api", "off")
+			check(v.Want["genesis"], v.Codes["genesis"], "--api", "off", "--genesis", genesis)
+			check(v.Want["genesis"], v.Codes["genesis"], "--api", chains[1-i].url, "--genesis", genesis)
+			if v.Options["trust"] == "" || v.Codes["node"] != "unsigned" { // beside a hash, a node of another chain is ignored
+				check(v.Want["node"], v.Codes["node"], "--api", c.url)
 			}
-			if v.Want["node"] != "NOT PROVED YET" {
-				check(v.Want["node"], "--api", c.url, "--genesis", genesis)
-			}
-			check("NOT VALID", "--api", c.url, "--genesis", verifyInput(t, chains[1-i].Genesis.Canonical()))
+			check(v.Want["node"], v.Codes["node"], "--api", c.url, "--genesis", genesis)
+			check("NOT VALID", "", "--api", c.url, "--genesis", verifyInput(t, chains[1-i].Genesis.Canonical()))
 		}
 	}
 }
@@ -118,20 +117,26 @@ func TestVerdictVectorsInTheAPI(t *testing.T) {
 			for name, value := range v.Options {
 				query.Set(name, value)
 			}
-			if query.Has("file") && v.Want["node"] == "NOT VALID" {
-				continue // the route takes no file, so it cannot find that one differs
+			code, compared := v.Codes["node"], query.Has("file") || query.Has("text")
+			if compared && (code == "differs" || code == "needs_receipt_file") {
+				continue // the route compares nothing
+			}
+			if query.Has("file") && (code == "valid" || code == "other_name") || query.Has("text") && strings.Contains(v.Name, "file") {
+				code = "not_compared"
 			}
 			if query.Has("current") || strings.Contains(v.Name, "an archive") {
 				continue // the route has no such demand, and takes no receipt file
 			}
 			query.Del("file")
+			query.Del("text")
+			query.Del("complete")
 			resp, err := http.Post(c.url+"/v1/receipts/verify?"+query.Encode(), "application/json", strings.NewReader(v.Receipt))
 			if err != nil {
 				t.Fatal(err)
 			}
 			var got struct {
-				Result, Detail, Date string
-				Proved               bool
+				Result, Code, Detail, Date string
+				Proved                     bool
 			}
 			if err := errors.Join(json.NewDecoder(resp.Body).Decode(&got), resp.Body.Close()); err != nil {
 				t.Fatal(err)
@@ -143,7 +148,7 @@ func TestVerdictVectorsInTheAPI(t *testing.T) {
 				continue // there, the route takes only an address
 			}
 			result, by, _ := strings.Cut(v.Want["node"], " by ")
-			if got.Result != result || got.Proved != (result == "VALID") || !strings.HasSuffix(got.Detail, by) || (got.Date != "") != strings.Contains(by, "UTC") {
+			if got.Result != result || got.Code != code || got.Proved != (result == "VALID") || !strings.Contains(got.Detail, by) || (got.Date != "") != strings.Contains(by, "UTC") {
 				t.Errorf("%s: want %s, got %s, %+v", v.Name, v.Want["node"], resp.Status, got)
 			}
 		}
@@ -151,7 +156,7 @@ func TestVerdictVectorsInTheAPI(t *testing.T) {
 }
 
 func TestEmptyFlagSkipsNoCheck(t *testing.T) {
-	for _, flag := range []string{"--file", "--trust", "--genesis", "--from"} {
+	for _, flag := range []string{"--file", "--trust", "--genesis", "--from", "--text", "--name", "--subject"} {
 		if code, out, stderr := runVerify(t, vectorReceipts(t)[0], "--api", "off", flag, ""); code != exitUsage || !strings.Contains(stderr, flag+" is empty") {
 			t.Errorf("%s: exit %d, %s%s", flag, code, out, stderr)
 		}

@@ -165,7 +165,7 @@ func TestLinksAndBadNamesAreLeftOutAndNamed(t *testing.T) {
 	result, err := archive.Record(t.Context(), newNotary("a", 1), dir, receipt, archive.Options{LeftOut: func(path string, _ error) { left = append(left, filepath.Base(path)) }})
 	wantError(t, err, archive.ErrIncomplete)
 	want(t, fmt.Sprint(result.Items, left), "1 [bad\xff link]")
-	want(t, verify(t, receipt, dir), "NOT VALID, new bad\xff")
+	want(t, verify(t, receipt, dir), "NOT PROVED YET, unreadable bad\xff")
 }
 
 func TestRepeatedRecordSendsTheSameRoot(t *testing.T) {

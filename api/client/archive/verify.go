@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
+	"github.com/lp2pnode/lp2pnode/internal/walk"
 )
 
 // VerifyOptions are what you trust, and what you demand of a receipt file.
@@ -16,6 +18,8 @@ type VerifyOptions struct {
 
 	// Text, if not nil, is read in place of the receipt file.
 	Text io.Reader
+	// Content, if not nil, is read in place of the file or log, which the path then only names.
+	Content io.Reader
 	// VerifyReceipt is as in record.BatchOptions.
 	VerifyReceipt func(receipt []byte, o record.Options) (record.Verdict, error)
 	// LeftOut, if not nil, gets each entry of the directory that is no file or cannot be read.
@@ -26,7 +30,7 @@ type VerifyOptions struct {
 // empty, the directory, file or log there must be on record. An error means that there is no verdict.
 func Verify(ctx context.Context, receiptFile, path string, o VerifyOptions) (*record.BatchVerdict, error) {
 	if o.Text == nil {
-		f, err := os.Open(receiptFile)
+		f, err := safefile.RetryOpen(func() (*os.File, error) { return os.Open(receiptFile) })
 		if err != nil {
 			return nil, err
 		}
@@ -36,6 +40,8 @@ func Verify(ctx context.Context, receiptFile, path string, o VerifyOptions) (*re
 	o.Name = cmp.Or(o.Name, receiptFile)
 	batch := record.BatchOptions{Options: o.Options, ContentName: path, VerifyReceipt: o.VerifyReceipt}
 	switch info, err := os.Stat(path); {
+	case o.Content != nil:
+		batch.Content, batch.ContentPath = walk.UntilDone(ctx, o.Content), path
 	case path == "":
 	case err != nil:
 		return nil, err
@@ -55,9 +61,13 @@ func Verify(ctx context.Context, receiptFile, path string, o VerifyOptions) (*re
 		if path, err = filepath.Abs(path); err != nil {
 			return nil, err
 		}
-		batch.Content, batch.ContentPath = untilDone(ctx, f), filepath.ToSlash(path)
+		batch.Content, batch.ContentPath = walk.UntilDone(ctx, f), filepath.ToSlash(path)
+		batch.Exists = func(path string) bool {
+			info, err := os.Lstat(filepath.FromSlash(path))
+			return err == nil && info.Mode().IsRegular()
+		}
 	}
-	verdict, err := record.VerifyBatch(untilDone(ctx, o.Text), batch)
+	verdict, err := record.VerifyBatch(walk.UntilDone(ctx, o.Text), batch)
 	if ctx.Err() != nil { // the directory may have ended early
 		return nil, ctx.Err()
 	}

@@ -1,0 +1,103 @@
+package job
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/api/client/archive"
+	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
+	"github.com/lp2pnode/lp2pnode/internal/walk"
+)
+
+// VerifyOptions say what to compare with a receipt, and which node to ask.
+type VerifyOptions struct {
+	// Options are what you trust and demand. Leave out File and the answers of a node, which Verify adds.
+	record.Options
+
+	Path    string    // of the file, directory or log that must be on record; a pipe works too
+	Content io.Reader // if not nil, it is read in place of Path, which then only names it
+	Receipt io.Reader // if not nil, it is read in place of the receipt's file
+
+	// Client is a node that you trust, or nil. Its chain must have the receipt's blocks.
+	Client *client.Client
+	// IfNeeded means that the node is just at hand. Verify then asks it only for Current, or if
+	// neither Trust nor Genesis can prove the receipt, and ignores it if it has another chain.
+	IfNeeded bool
+
+	// LeftOut, if not nil, gets each entry of a directory that is no file or cannot be read.
+	LeftOut func(path string, why error)
+}
+
+// Verify returns the verdict of lp2pnode verify on a receipt of any kind: that of one record, the
+// receipt file of an archive or a log, or the proof of one item. Format is empty for the first kind.
+//
+// An error means that an input cannot be read, so there is no verdict. A node that fails is no
+// error: the verdict says what is not known without it.
+func Verify(ctx context.Context, receiptFile string, o VerifyOptions) (*record.BatchVerdict, error) {
+	o.Name = cmp.Or(o.Name, receiptFile)
+	if o.Receipt == nil {
+		f, err := safefile.RetryOpen(func() (*os.File, error) { return os.Open(receiptFile) })
+		if err != nil {
+			return nil, err
+		}
+		defer f.Close()
+		o.Receipt = f
+	}
+	judge := func(receipt []byte, known record.Options) (record.Verdict, error) {
+		if r, err := record.ParseReceipt(receipt); err == nil && o.needsNode(r) {
+			o.askNode(ctx, r, &known)
+		}
+		return record.Verify(receipt, known), ctx.Err()
+	}
+	format, text, _ := record.Detect(walk.UntilDone(ctx, o.Receipt)) // text repeats the error
+	if format != "" {
+		return archive.Verify(ctx, receiptFile, o.Path, archive.VerifyOptions{
+			Options: o.Options, Text: text, Content: o.Content, VerifyReceipt: judge, LeftOut: o.LeftOut,
+		})
+	}
+	receipt, err := input.ReadAll(text, record.MaxInputBytes)
+	switch {
+	case errors.Is(err, input.ErrTooLarge):
+		return nil, fmt.Errorf("%s is %w", o.Name, err)
+	case errors.Is(err, input.ErrEncoding):
+		return nil, fmt.Errorf("%s: %w", o.Name, err)
+	case err != nil:
+		return nil, err
+	}
+	if err := o.hashFile(ctx, receipt); err != nil {
+		return nil, err
+	}
+	verdict, err := judge(receipt, o.Options)
+	if err != nil {
+		return nil, err
+	}
+	return &record.BatchVerdict{Verdict: verdict}, nil
+}
+
+// hashFile sets File to what the receipt of one record is compared with.
+func (o *VerifyOptions) hashFile(ctx context.Context, receipt []byte) error {
+	hash := func(content io.Reader) error {
+		file, err := record.HashFile(o.Path, content)
+		o.File = &file
+		return err
+	}
+	switch info, err := os.Stat(o.Path); {
+	case o.Content != nil:
+		return walk.Read(ctx, o.Content, hash)
+	case o.Path == "":
+		return nil
+	case err != nil || !info.IsDir():
+		return walk.ReadFile(ctx, o.Path, hash)
+	}
+	if _, err := record.ParseReceipt(receipt); err != nil {
+		return nil // the verdict says that it is damaged
+	}
+	return fmt.Errorf("%s is a directory, but %s is the receipt of one record: pass the recorded file, or the receipt file of the archive", o.Path, o.Name)
+}

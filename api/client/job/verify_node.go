@@ -1,0 +1,86 @@
+package job
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/record"
+)
+
+// needsNode reports whether the verdict on a receipt takes the node's answers.
+func (o *VerifyOptions) needsNode(r *chain.Receipt) bool {
+	switch {
+	case o.Client == nil:
+		return false
+	case !o.IfNeeded || o.Current:
+		return true
+	}
+	return o.Trust == nil && (o.Genesis == nil || o.Genesis.VerifyFinality(r, o.Recoveries...) != nil)
+}
+
+// askNode adds to facts all that the node knows about a receipt, or why it has not answered.
+func (o *VerifyOptions) askNode(ctx context.Context, r *chain.Receipt, facts *record.Options) {
+	node, err := askAboutBlocks(ctx, o.Client, r)
+	if err != nil {
+		if o.Current || o.Trust != nil {
+			facts.Unanswered.Standing = err
+		}
+		if !o.IfNeeded && o.Trust == nil {
+			facts.Unanswered.Node = err
+		}
+		return
+	}
+	facts.Node, node.Assumed = node, o.IfNeeded || o.Trust != nil
+	page, err := o.Client.FindRecords(ctx, client.RecordQuery{ID: chain.NewTransaction(r.Transaction).ID()})
+	switch {
+	case err != nil:
+		facts.Unanswered.Standing = err
+	case len(page.Records) == 0 || page.Records[0].Block != r.Header.Hash:
+		facts.Unanswered.Standing = fmt.Errorf("%s does not have the record's block", node.Name)
+	case page.Standing() == nil:
+		facts.Unanswered.Standing = fmt.Errorf("%s may lack the latest records, because %s", node.Name, page.Behind)
+	default:
+		facts.Standing = page.Standing()
+	}
+	node.Behind = err == nil && page.Behind != ""
+	if b, err := record.ParseBatch(r.Transaction.Data); err == nil && b.Lines > 0 {
+		facts.Continued, facts.Unanswered.Continued = nextBatch(ctx, o.Client, &r.Transaction)
+	}
+}
+
+// askAboutBlocks returns which blocks a node has at the heights of a receipt.
+func askAboutBlocks(ctx context.Context, c *client.Client, r *chain.Receipt) (*record.Node, error) {
+	status, err := c.Status(ctx) // before the blocks, which cannot change once they are final
+	if err != nil {
+		return nil, err
+	}
+	params, err := c.Genesis(ctx)
+	if err != nil {
+		return nil, err
+	}
+	final := status.Height - min(status.Height, client.SettledConfirmations-1)
+	if status.Final != nil {
+		final = status.Final.Height
+	}
+	node := &record.Node{Name: "the node at " + c.Redacted(), Final: r.Tip.Height <= final, RecordFinal: r.Header.Height <= final}
+	if node.Genesis, err = chain.NewRules(*params); err != nil {
+		return nil, err
+	}
+	if node.Block, err = hashAt(ctx, c, r.Tip.Height); err != nil || node.Block == r.Tip.Hash {
+		node.RecordBlock = r.Header.Hash // the history of that block has it
+		return node, err
+	}
+	node.RecordBlock, err = hashAt(ctx, c, r.Header.Height)
+	return node, err
+}
+
+// hashAt returns the hash of a block of the node's best chain, or zero if that is shorter.
+func hashAt(ctx context.Context, c *client.Client, height uint64) (none chain.Hash, err error) {
+	headers, err := c.Headers(ctx, height, 1)
+	if len(headers) == 0 {
+		return none, err
+	}
+	return headers[0].Hash, err
+}

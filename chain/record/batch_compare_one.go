@@ -1,0 +1,124 @@
+package record
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+)
+
+// candidate is an item of an archive for which the user's file may stand.
+type candidate struct {
+	path  string
+	names int  // in path
+	exact bool // it fits without a change of its Unicode form
+	equal bool // it has the content of the file
+}
+
+// candidates are the items of an archive that have something in common with the user's file.
+type candidates struct {
+	fitting  []candidate // the file's path ends in theirs; the longest comes first
+	namesake string      // the first other item with the file's name and content
+	equal    string      // the first item with its content
+}
+
+// compareFile looks for one file in an archive. If its path ends in that of an item, it must equal
+// that item. Otherwise one file could stand in for another.
+func (c *comparison) compareFile(r *BatchReader) error {
+	found, err := c.findCandidates(r)
+	if err != nil {
+		return err
+	}
+	if c.Exists != nil {
+		found.narrow(c.ContentPath, c.Exists)
+	}
+	fitting := found.fitting
+	equal := slices.IndexFunc(fitting, func(f candidate) bool { return f.equal })
+	switch {
+	case len(fitting) == 0:
+		if c.Item = cmp.Or(found.namesake, found.equal); c.Item == "" {
+			c.mismatch = fmt.Sprintf("the archive has no file with the path or the content of %s", c.ContentName)
+		}
+	case equal == 0:
+		c.Item = fitting[0].path
+		if other := slices.IndexFunc(fitting, func(f candidate) bool { return !f.equal }); other > 0 {
+			c.rival = fitting[other].path
+		}
+	case equal > 0:
+		c.Item, c.rival, c.doubtful = fitting[equal].path, fitting[0].path, true
+	case fitting[0].names == 1 && found.namesake != "": // it may have been copied out of its directory
+		c.Item, c.rival, c.doubtful = found.namesake, fitting[0].path, true
+	default:
+		c.differences.add(Difference{Change: Changed, Path: fitting[0].path})
+		c.mismatch = fmt.Sprintf("%s is not the file %q on record", c.ContentName, fitting[0].path)
+		if found.equal != "" {
+			c.notes = append(c.notes, fmt.Sprintf("Its content is on record as %q.", found.equal))
+		}
+	}
+	c.subject, c.renamed = fmt.Sprintf("%s, as %q,", c.ContentName, c.Item), !sameBaseName(c.ContentPath, c.Item)
+	return nil
+}
+
+// findCandidates reads the archive. If the user has named an item, only that one fits.
+func (c *comparison) findCandidates(r *BatchReader) (found candidates, err error) {
+	file, err := HashFile(c.ContentName, c.Content)
+	if err != nil {
+		return found, err
+	}
+	fits, raw := endsInPath, "/"+c.ContentPath
+	if c.FileName != "" {
+		fits, raw = func(name, path string) bool { return name == path }, c.FileName
+	}
+	normal := comparableName(raw)
+	l, err := r.nextFile()
+	for ; l != nil; l, err = r.nextFile() {
+		equal := l.Size == file.Size && l.SHA256 == file.SHA256
+		if equal {
+			found.equal = cmp.Or(found.equal, l.Path)
+		}
+		if exact := fits(raw, l.Path); exact || fits(normal, comparableName(l.Path)) {
+			found.add(candidate{l.Path, 1 + strings.Count(l.Path, "/"), exact, equal})
+		} else if equal && found.namesake == "" && c.FileName == "" && sameBaseName(raw, l.Path) {
+			found.namesake = l.Path
+		}
+	}
+	return found, err
+}
+
+// add keeps one item of each length. Two such items differ only in their Unicode form.
+func (found *candidates) add(c candidate) {
+	at, taken := slices.BinarySearchFunc(found.fitting, c, func(a, b candidate) int { return b.names - a.names })
+	if !taken {
+		found.fitting = slices.Insert(found.fitting, at, c)
+	} else if c.exact {
+		found.fitting[at] = c
+	}
+}
+
+// narrow keeps one candidate if the other files show where the recorded directory is. Each fitting
+// item implies such a directory, and the right one has the other candidates too.
+func (found *candidates) narrow(filePath string, exists func(string) bool) {
+	var confirmed []candidate
+	names := strings.Split(filePath, "/")
+	for _, c := range found.fitting {
+		root := names[:len(names)-min(len(names), c.names)]
+		has := func(item string) bool { return exists(strings.Join(append(slices.Clip(root), item), "/")) }
+		lacksOne := slices.ContainsFunc(found.fitting, func(other candidate) bool { return other != c && !has(other.path) })
+		if !lacksOne && (found.namesake == "" || has(found.namesake)) {
+			confirmed = append(confirmed, c)
+		}
+	}
+	if len(confirmed) == 1 {
+		found.fitting, found.namesake = confirmed, ""
+	}
+}
+
+func endsInPath(whole, path string) bool {
+	rest, ok := strings.CutSuffix(whole, path)
+	return ok && strings.HasSuffix(rest, "/")
+}
+
+func sameBaseName(a, b string) bool {
+	return comparableName(path.Base(a)) == comparableName(path.Base(b))
+}

@@ -1,0 +1,54 @@
+package record
+
+// Code says why a verdict has its result. Programs decide by it, because the words of a verdict may
+// change. Later releases may add codes.
+type Code string
+
+// CodeValid is a plain VALID: the record is proved, and there is nothing to add.
+const CodeValid Code = "valid"
+
+// The reservations of a proved record. The first line names all that apply, and the code is the
+// first of them in this order. If a reservation fails a demand, the result is not Valid.
+const (
+	CodeStolen        Code = "stolen"         // its key was reported stolen for that time
+	CodeWithdrawn     Code = "withdrawn"      // its issuer has withdrawn it
+	CodeReplaced      Code = "replaced"       // its issuer has replaced it
+	CodeLogGoesOn     Code = "log_goes_on"    // the node has a later batch of the log
+	CodeStatusUnknown Code = "status_unknown" // no node has said whether it still holds, or whether the log goes on
+	CodeErased        Code = "erased"         // items are erased
+	CodeAmbiguousPath Code = "ambiguous_path" // several items of the archive may be meant; NotProved unless it equals the likeliest
+	CodeOtherName     Code = "other_name"     // the content is on record under another name
+	CodeNotCompared   Code = "not_compared"   // the record is of a file, an archive or a log, and none was compared
+	CodeNodeSilent    Code = "node_silent"    // the genesis file proves it, and the named node did not answer
+)
+
+var reservations = []Code{
+	CodeStolen, CodeWithdrawn, CodeReplaced, CodeLogGoesOn, CodeStatusUnknown, CodeErased, CodeAmbiguousPath, CodeOtherName, CodeNotCompared, CodeNodeSilent,
+}
+
+// The codes of NotValid.
+const (
+	CodeDamaged            Code = "damaged"             // it is no receipt, or its parts do not fit together
+	CodeDiffers            Code = "differs"             // the file, text, directory or log is not the one on record
+	CodeWrongName          Code = "wrong_name"          // it fails Options.FileName
+	CodeWrongSubject       Code = "wrong_subject"       // it fails Options.Subject
+	CodeWrongSender        Code = "wrong_sender"        // it fails Options.From or Options.Organisation
+	CodeUnsigned           Code = "unsigned"            // the sender has not signed the record for the chain
+	CodeForgedOrganisation Code = "forged_organisation" // the proof of the sender's organisation is wrong
+	CodeBadCertificate     Code = "bad_certificate"     // the validators have not made the last block final
+	CodeBeforeGenesis      Code = "before_genesis"      // a block is dated before the chain began
+	CodeOtherHash          Code = "other_hash"          // the receipt does not lead to Options.Trust
+	CodeOtherBlock         Code = "other_block"         // the node has another final block
+)
+
+// The codes of NotProved.
+const (
+	CodeNoTrust              Code = "no_trust"              // nothing that you gave confirms the last block
+	CodeUntrustedRecovery    Code = "untrusted_recovery"    // the certificate depends on a recovery that you have not accepted
+	CodeNodeLacksBlock       Code = "node_lacks_block"      // the node does not have the last block, or cannot vouch for it
+	CodeOrganisationUnproved Code = "organisation_unproved" // the receipt neither meets nor fails Options.Organisation
+	CodeNeedsReceiptFile     Code = "needs_receipt_file"    // the receipt of a batch has no items to compare
+	CodeUnreadable           Code = "unreadable"            // a part of the directory cannot be read
+	CodeNoReceiptYet         Code = "no_receipt_yet"        // the last lines of the log have no receipt
+	CodeAllErased            Code = "all_erased"            // no item is left
+)
