@@ -17,10 +17,11 @@ import (
 )
 
 // roundTime is how long round 0 lasts before a validator skips it. Later rounds last longer,
-// up to maxRoundTimes of it. After Resume, the times begin again with roundTime.
+// up to maxRoundTimes of it. After a restart, the times begin again with roundTime.
 const (
 	roundTime     = 500 * time.Millisecond
 	maxRoundTimes = 21
+	longRound     = 4 // from which on a validator follows the skips of others
 )
 
 // maxVotes is how many blocks one validator can vote for in the same step and round. A vote
@@ -40,6 +41,7 @@ type Decision struct {
 
 	summarizeFrom uint64   // the constant, except in tests
 	resumed       Progress // from before a restart, or zero
+	restored      uint64   // the last round in which this node had voted then
 
 	tip         chain.Candidate // of this node's best chain
 	round       uint64
@@ -149,9 +151,13 @@ func (d *Decision) AddQuorum(step chain.VoteStep, c *chain.Certificate) {
 // basis. Call it before the node casts a vote.
 func (d *Decision) Restore(votes ...chain.Vote) {
 	for _, v := range votes {
-		if v.Seq == d.seq && d.validators[v.From] > 0 {
-			d.count(v)
+		if v.Seq != d.seq || d.validators[v.From] == 0 {
+			continue
 		}
+		if v.From == d.me && !d.rounds[v.Round].voted(d.me, v.Step) {
+			d.restored = max(d.restored, v.Round)
+		}
+		d.count(v)
 	}
 }
 
@@ -350,7 +356,7 @@ func (d *Decision) vote() (chain.Vote, bool) {
 	if s := r.quorum(chain.Notarize); s != nil && d.executed(s.vote.Candidate()) {
 		return d.newVote(chain.Finalize, s.vote.Candidate()), true
 	}
-	if d.timedOut || d.isSplit() || d.othersSkipped(d.round) && d.othersSkipped(d.round+1) {
+	if d.timedOut || d.isSplit() || d.isLate() {
 		return d.newVote(chain.Skip, chain.Candidate{}), true
 	}
 	return chain.Vote{}, false
@@ -408,11 +414,14 @@ func (d *Decision) isSplit() bool {
 	return !d.validators.HasQuorum(most + d.validators.Total() - r.notarizers)
 }
 
-// othersSkipped reports whether so many have skipped a round that it can make no decision. If that
-// holds for the next round too, this node is catching up, and need not wait for the end of its time.
-func (d *Decision) othersSkipped(n uint64) bool {
-	s := d.rounds[n].voteSet(chain.Skip, chain.Candidate{})
-	return s != nil && 3*s.power > d.validators.Total()
+// isLate reports whether this node need not wait for the end of the present round: more than a third
+// of the power has skipped it, and has skipped the next one too or the round is a long one.
+func (d *Decision) isLate() bool {
+	skipped := func(n uint64) bool {
+		s := d.rounds[n].voteSet(chain.Skip, chain.Candidate{})
+		return s != nil && 3*s.power > d.validators.Total()
+	}
+	return skipped(d.round) && (skipped(d.round+1) || d.round >= longRound)
 }
 
 // enterNextRound applies rule 4.
@@ -423,7 +432,7 @@ func (d *Decision) enterNextRound(now time.Time) bool {
 		return false
 	}
 	d.round++
-	d.deadline = now.Add(roundTime * time.Duration(min(d.round-d.resumed.Round+1, maxRoundTimes)))
+	d.deadline = now.Add(roundTime * time.Duration(min(d.round-min(d.round, d.restored)+1, maxRoundTimes)))
 	d.timedOut = false
 	return true
 }
