@@ -170,14 +170,12 @@ func lineEndOf(f *os.File) []byte {
 func (f *file) reader(ctx context.Context) io.Reader { return fromStart(ctx, f) }
 
 func fromStart(ctx context.Context, f io.ReaderAt) io.Reader {
-	return untilDone(ctx, io.NewSectionReader(f, 0, math.MaxInt64))
+	return walk.UntilDone(ctx, io.NewSectionReader(f, 0, math.MaxInt64))
 }
 
 type readerFunc func([]byte) (int, error)
 
 func (read readerFunc) Read(p []byte) (int, error) { return read(p) }
-
-func untilDone(ctx context.Context, r io.Reader) io.Reader { return walk.UntilDone(ctx, r) }
 
 // nextItem returns the next leaf that is not erased, or nil at the end.
 func nextItem(r *record.BatchReader) (*record.Leaf, error) {

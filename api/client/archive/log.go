@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 
+	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 )
@@ -63,7 +64,7 @@ func RecordLog(ctx context.Context, s Sender, logFile, receiptFile string, o Opt
 // recordLog calls skip, unless that is nil, for each line that the receipt file has already.
 func recordLog(ctx context.Context, s Sender, from io.Reader, path string, o Options, skip func(*record.Leaf, *record.LineReader) error) (*Result, error) {
 	rules, err := askForRules(ctx, s)
-	if err != nil && (ctx.Err() != nil || !isAway(err)) {
+	if err != nil && (ctx.Err() != nil || !client.MayPass(err)) {
 		return nil, err
 	}
 	var f *file
