@@ -23,7 +23,6 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/security/noise"
 	quic "github.com/libp2p/go-libp2p/p2p/transport/quic"
 	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
-	"github.com/libp2p/go-libp2p/p2p/transport/websocket"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 	"github.com/prometheus/client_golang/prometheus"
@@ -47,8 +46,8 @@ type HostConfig struct {
 	Key        crypto.PrivKey        // the node's identity
 	Agent      string                // for libp2p's identify
 	Announce   []ma.Multiaddr        // if any, peers see them instead of the addresses listened on
-	Listen     []ma.Multiaddr        // the addresses for Listen: they decide which transports there are beside TCP
-	Dial       []ma.Multiaddr        // addresses that will be dialled, for the same reason
+	Listen     []ma.Multiaddr        // the addresses for Listen
+	Dial       []ma.Multiaddr        // has no effect: a host can dial TCP, QUIC and WebSocket
 	Reach      bool                  // use NAT traversal, and relay for others
 	MaxPeers   int                   // connections above which the least useful are closed; 0 is 128
 	Registerer prometheus.Registerer // for libp2p's metrics; nil is none
@@ -72,14 +71,12 @@ func NewHost(cfg HostConfig) (host.Host, error) {
 		libp2p.Security(noise.ID, noise.New),
 		libp2p.NoTransports,
 		libp2p.Transport(tcp.NewTCPTransport),
+		// A remembered peer or a record of DNS may need any transport, whatever the settings name.
+		libp2p.Transport(newWebSocket),
+		libp2p.Transport(quic.NewTransport),
 	}
-	used := slices.Concat(slices.Concat(cfg.Listen, cfg.Dial)...) // the components of all addresses
-	if has(used, ma.P_WS, ma.P_WSS) {
-		// One port may then serve both /tcp and /ws.
-		opts = append(opts, libp2p.Transport(websocket.New), libp2p.ShareTCPListener())
-	}
-	if has(used, ma.P_QUIC_V1) {
-		opts = append(opts, libp2p.Transport(quic.NewTransport))
+	if has(slices.Concat(cfg.Listen...), ma.P_WS, ma.P_WSS) {
+		opts = append(opts, libp2p.ShareTCPListener()) // one port may then serve both /tcp and /ws
 	}
 	if cfg.Reach {
 		opts = append(opts, reachOptions()...)
@@ -215,7 +212,7 @@ func usesSocket(h host.Host, a ma.Multiaddr) bool {
 		return true
 	}
 	switch swarm.TransportForListening(a).(type) {
-	case nil, *tcp.TcpTransport, *websocket.WebsocketTransport:
+	case nil, *tcp.TcpTransport, webSocket:
 		return true
 	}
 	return false

@@ -136,14 +136,13 @@ func TestAnnouncedAddressesReplaceTheOthers(t *testing.T) {
 	}
 }
 
-func TestListenAddressSelectsTransport(t *testing.T) {
+func TestEveryHostDialsEachTransport(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"/ip4/127.0.0.1/tcp/0/ws", "/ip4/127.0.0.1/udp/0/quic-v1"} {
 		addr := ma.StringCast(text)
 		var hosts []host.Host
-		for range 2 {
-			key := newKey()
-			h, err := NewHost(HostConfig{Key: key, Listen: []ma.Multiaddr{addr}})
+		for _, listen := range [][]ma.Multiaddr{{addr}, nil} {
+			h, err := NewHost(HostConfig{Key: newKey(), Listen: listen})
 			if err != nil {
 				t.Fatal(err)
 			}

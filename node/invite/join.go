@@ -130,7 +130,7 @@ func joinOnce(ctx context.Context, t Token, joiner chain.Address, agent string) 
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	key, _ := t.key()
-	h, err := p2p.NewHost(p2p.HostConfig{Key: key, Agent: agent, Dial: t.Addrs, Reach: true})
+	h, err := p2p.NewHost(p2p.HostConfig{Key: key, Agent: agent, Reach: true})
 	if err != nil {
 		return chain.Params{}, nil, err
 	}
