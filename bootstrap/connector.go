@@ -74,6 +74,7 @@ type Connector struct {
 	wake       chan struct{}           // asks Run to poll soon
 	events     chan func(time.Time)    // run by Run
 	duplicates *duplicateWatch
+	isolation  atomic.Pointer[Isolation]
 
 	// Owned by Run once it runs.
 	book       *peerBook
@@ -83,6 +84,8 @@ type Connector struct {
 	nextPoll   time.Time
 	extraAfter time.Time // when a node with enough peers may dial another one
 	exchange   exchange
+
+	aloneSince, aloneReported time.Time // zero while a peer is connected
 }
 
 // New reads the peer book. It does not dial.
@@ -250,6 +253,8 @@ func (c *Connector) poll(now time.Time) {
 			outbound = append(outbound, outboundPeer{id, at.subnet, p.source, p.connected, c.book.isConfigured(p.source)})
 		}
 	}
+	c.rememberEntries()
+	c.updateIsolation(len(handshaked) > 0, now)
 	c.keepOutbound(outbound)
 	c.updateExchange(known, now)
 	c.book.expire(now)

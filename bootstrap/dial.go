@@ -143,7 +143,7 @@ func (c *Connector) startDue(ctx context.Context, workers *sync.WaitGroup, now t
 		p.running, p.anchor = true, false
 		info := peer.AddrInfo{ID: p.ID, Addrs: p.Addrs}
 		workers.Go(func() {
-			err := dial(ctx, c.host, info)
+			err := c.dialKnown(ctx, info)
 			c.send(ctx, func(now time.Time) { c.handleDial(p, err, now) })
 		})
 	}
@@ -162,13 +162,14 @@ func earlier(a, b time.Time) time.Time {
 func (c *Connector) handleDial(p *knownPeer, err error, now time.Time) {
 	p.running = false
 	if err == nil || c.connected(p.ID) {
-		p.connected, p.Seen = now, now
+		p.connected, p.Seen, p.problem = now, now, ""
 		c.pollSoon()
 		return
 	}
 	p.fail(now, p.longestWait(now, c.hasEnoughPeers()))
 	c.log.Debug("peer not reached", "peer", p.ID, "error", Reason(err), "again_in", p.due.Sub(now))
-	problem, fix := Reason(err), unreachableFix
+	p.problem = Reason(err)
+	problem, fix := p.problem, unreachableFix
 	others := answers(err, c.host.ID())
 	named := slices.ContainsFunc(c.entries, func(e *entryState) bool { return e.ID == p.ID })
 	if named && len(others) > 0 {

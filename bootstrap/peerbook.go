@@ -65,6 +65,7 @@ type knownPeer struct {
 	announced  bool    // found since the start
 	anchor     bool    // is dialled first after the start
 	source     peer.ID // that suggested it; "" if none did
+	problem    string  // why the last dial failed; "" if it did not
 	attempts   `json:"-"`
 }
 
@@ -112,7 +113,7 @@ func unique(addrs []ma.Multiaddr, limit int) []ma.Multiaddr {
 
 // addAddrs puts addresses before those already known.
 func (p *knownPeer) addAddrs(addrs []ma.Multiaddr) {
-	p.Addrs = unique(slices.Concat(addrs, p.Addrs), 2*maxPeerAddrs)
+	p.Addrs = trimAddrs(slices.Concat(addrs, p.Addrs))
 }
 
 // add returns the peer, and makes a new one if needed. It returns nil if the book is full.
