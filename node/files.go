@@ -2,9 +2,7 @@ package node
 
 import (
 	"cmp"
-	"crypto/ed25519"
 	"crypto/rand"
-	"encoding/base64"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -15,12 +13,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
-	"github.com/libp2p/go-libp2p/core/crypto"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
-	"github.com/lp2pnode/lp2pnode/chain/store"
-	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
 	"github.com/lp2pnode/lp2pnode/node/invite"
 	"github.com/lp2pnode/lp2pnode/node/newfile"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
@@ -61,71 +56,6 @@ func ReadGenesis(fs vfs.FS, dir string) (chain.Params, error) {
 
 func writeGenesis(fs vfs.FS, dir string, rules *chain.Rules) error {
 	return newfile.Replace(fs, fs.PathJoin(dir, GenesisFile), append(rules.Params.Canonical(), '\n'))
-}
-
-// nodeKey is the identity of a node in the forms that libp2p and the chain need.
-type nodeKey struct {
-	private crypto.PrivKey
-	seed    []byte
-	address chain.Address
-}
-
-// loadKey returns the node's key. It creates one if the directory has none.
-func loadKey(fs vfs.FS, dir string) (nodeKey, error) {
-	path := fs.PathJoin(dir, keyFile)
-	text, err := readFile(fs, path, maxSecretBytes)
-	isNew := errors.Is(err, os.ErrNotExist)
-	if isNew {
-		raw, _ := crypto.MarshalPrivateKey(generateKey()) // never fails for Ed25519
-		text = []byte(base64.StdEncoding.EncodeToString(raw) + "\n")
-		err = newfile.Replace(fs, path, text)
-	}
-	if err != nil {
-		return nodeKey{}, fmt.Errorf("node key: %w", err)
-	}
-	key, err := decodeKey(text)
-	if err != nil {
-		return nodeKey{}, fmt.Errorf("node key %s is damaged: %w; restore the file, or remove the file to give the node a new identity", path, err)
-	}
-	raw, err := key.Raw()
-	address := chain.AddressOf(raw[ed25519.SeedSize:])
-	if err == nil && isNew {
-		err = finalizer.NoteNewKey(fs, dir, address)
-	}
-	return nodeKey{key, raw[:ed25519.SeedSize], address}, err
-}
-
-// Address returns the address of the node that uses a data directory. It creates the node's key
-// if there is none.
-func Address(cfg Config) (chain.Address, error) {
-	s := settings{Config: cfg}
-	s.setDefaults()
-	if _, missing := s.FS.Stat(s.path(keyFile)); errors.Is(missing, os.ErrNotExist) {
-		lock, err := store.LockDir(s.dir, s.FS) // it creates the directory
-		if err != nil {
-			return "", err
-		}
-		defer lock.Close()
-	}
-	key, err := loadKey(s.FS, s.dir)
-	return key.address, err
-}
-
-func decodeKey(text []byte) (crypto.PrivKey, error) {
-	raw, err := base64.StdEncoding.DecodeString(input.Token(string(text)))
-	if err != nil {
-		return nil, err
-	}
-	key, err := crypto.UnmarshalPrivateKey(raw)
-	if err == nil && key.Type() != crypto.Ed25519 {
-		err = fmt.Errorf("want an Ed25519 key, got %s", key.Type())
-	}
-	return key, err
-}
-
-func generateKey() crypto.PrivKey {
-	key, _, _ := crypto.GenerateEd25519Key(rand.Reader) // rand.Reader never fails
-	return key
 }
 
 // loadToken returns the API token. It creates one if the directory has none.

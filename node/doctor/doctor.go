@@ -8,7 +8,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"strings"
 	"time"
 
@@ -19,7 +18,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/node"
-	"github.com/lp2pnode/lp2pnode/node/inuse"
 )
 
 const (
@@ -80,6 +78,7 @@ func Run(ctx context.Context, cfg Config, report func(Result)) error {
 		{"space", c.checkSpace},
 		{"ports", c.checkPorts},
 		{"bootstrap", c.checkEntries},
+		{"peers", c.checkRemembered},
 		{"lan", c.checkLAN},
 		{"reach", c.checkReach},
 		{"clock", c.checkClock},
@@ -110,7 +109,8 @@ func (c *checker) checkNode(ctx context.Context) []Result {
 	case url == "":
 		return []Result{ok("no node runs here")}
 	}
-	status, err := client.New(url).Status(ctx)
+	api := client.New(url)
+	status, err := api.Status(ctx)
 	switch {
 	case err != nil && c.running:
 		return []Result{problem(fmt.Sprintf("read the node's log, stop process %d, and start the node again", holder.PID),
@@ -118,15 +118,15 @@ func (c *checker) checkNode(ctx context.Context) []Result {
 	case err != nil:
 		return []Result{ok("no node runs here")}
 	case status.Genesis != c.rules.Genesis().Hash:
-		return []Result{ok("no node of this chain runs here; the one at %s has chain %s, genesis %s", url, status.ChainID, status.Genesis)}
+		return []Result{ok("no node of this chain runs here; the one at %s has chain %s, genesis %s", api.Redacted(), status.ChainID, status.Genesis)}
 	}
 	c.running, c.status, c.url = true, status, url
-	results := []Result{ok("%s: chain %s at height %d, peers: %d", url, status.ChainID, status.Height, status.Peers)}
+	results := []Result{ok("%s: chain %s at height %d, peers: %d", api.Redacted(), status.ChainID, status.Height, status.Peers)}
 	if status.Duplicate != "" {
 		results = append(results, problem("", "%s", status.Duplicate))
 	}
 	for _, p := range status.Problems {
-		if p.Detail != status.Duplicate {
+		if p.Name != "identity" { // which is the duplicate
 			results = append(results, problem(p.Fix, "%s: %s", p.Name, p.Detail))
 		}
 	}
@@ -179,7 +179,7 @@ func (c *checker) checkValidators(ctx context.Context) (results []Result) {
 // holder returns the node that uses the data directory.
 func (c *checker) holder() store.LockHolder {
 	dir := c.cfg.Node.DataDir
-	if dir == "" || !c.exists(c.fs.PathJoin(dir, "chain")) {
+	if !c.hasChain() {
 		return store.LockHolder{} // locking would create the directory
 	}
 	lock, err := store.LockDir(dir, c.fs)
@@ -192,59 +192,6 @@ func (c *checker) holder() store.LockHolder {
 		return taken.Holder
 	}
 	return store.LockHolder{}
-}
-
-func (c *checker) exists(path string) bool {
-	_, err := c.fs.Stat(path)
-	return !errors.Is(err, fs.ErrNotExist)
-}
-
-// checkDirectory checks that a node can open the data directory, unless one is running.
-func (c *checker) checkDirectory(context.Context) []Result {
-	dir := c.cfg.Node.DataDir
-	if dir == "" || c.running {
-		return nil
-	}
-	const fix = "give the directory to the user who runs the node (chown -R USER DIRECTORY), or choose another with --data-dir"
-	existing := c.existing()
-	probe := c.fs.PathJoin(existing, "doctor.tmp")
-	f, err := c.fs.Create(probe, vfs.WriteCategoryUnspecified)
-	if err == nil {
-		err = errors.Join(f.Close(), inuse.Retry(func() error { return c.fs.Remove(probe) }))
-	}
-	switch {
-	case err != nil:
-		return []Result{problem(fix, "%s cannot be written: %s", existing, err)}
-	case !c.exists(c.fs.PathJoin(dir, "chain")):
-		return []Result{ok("%s has no chain yet; the first start creates it", dir)}
-	}
-	lock, err := store.LockDir(dir, c.fs)
-	if err == nil {
-		_, err = store.Inspect(lock, c.rules)
-		err = errors.Join(err, lock.Close())
-	}
-	switch {
-	case inuse.Is(err):
-		return []Result{problem("", "%s", err)} // which says what to do
-	case lock == nil:
-		return []Result{problem(fix, "%s", err)}
-	case errors.Is(err, store.ErrOtherChain):
-		return []Result{problem("choose another directory with --data-dir, or pass that chain's file with --genesis", "%s", err)}
-	case errors.Is(err, store.ErrOtherFormat):
-		return []Result{problem("install the version that wrote it", "%s", err)}
-	case err != nil:
-		return []Result{problem("restore a backup, or delete "+c.fs.PathJoin(dir, "chain")+": the node then downloads the chain from its peers", "%s", err)}
-	}
-	return []Result{ok("%s can be used", dir)}
-}
-
-// existing returns the data directory, or the nearest one above it that exists.
-func (c *checker) existing() string {
-	dir := c.cfg.Node.DataDir
-	for !c.exists(dir) && c.fs.PathDir(dir) != dir {
-		dir = c.fs.PathDir(dir)
-	}
-	return dir
 }
 
 // checkSpace compares the free disk space with what a node needs.

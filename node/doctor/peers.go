@@ -44,7 +44,7 @@ func (c *checker) checkEntries(ctx context.Context) []Result {
 func (c *checker) checkEntry(ctx context.Context, entry bootstrap.Entry) Result {
 	ctx, cancel := context.WithTimeout(ctx, entryTimeout)
 	defer cancel()
-	h, err := c.newHost(entry.Addr)
+	h, err := c.newHost()
 	if err != nil {
 		return problem("", "%s: %s", entry.Text, err)
 	}
@@ -82,12 +82,12 @@ func (c *checker) checkPeer(ctx context.Context, h host.Host, name string, info 
 }
 
 // newHost returns a host with a new key that does not listen.
-func (c *checker) newHost(dial ...ma.Multiaddr) (host.Host, error) {
+func (c *checker) newHost() (host.Host, error) {
 	key, _, err := crypto.GenerateEd25519Key(rand.Reader)
 	if err != nil {
 		return nil, err
 	}
-	return p2p.NewHost(p2p.HostConfig{Key: key, Agent: c.cfg.Node.Agent, Dial: dial, Options: c.cfg.Node.Libp2p})
+	return p2p.NewHost(p2p.HostConfig{Key: key, Agent: c.cfg.Node.Agent, Options: c.cfg.Node.Libp2p})
 }
 
 // dialFix returns what to do if a node cannot be reached.
@@ -134,7 +134,7 @@ func (c *checker) checkLAN(ctx context.Context) []Result {
 func (c *checker) checkNeighbour(ctx context.Context, info peer.AddrInfo) Result {
 	ctx, cancel := context.WithTimeout(ctx, entryTimeout)
 	defer cancel()
-	h, err := c.newHost(info.Addrs...)
+	h, err := c.newHost()
 	if err != nil {
 		return problem("", "%s: %s", neighbourName(info.Addrs), err)
 	}

@@ -1,0 +1,148 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"sync"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
+	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
+)
+
+// DryRun does what Open does, on a disk that discards all writes, and closes the node again. It returns
+// a failed check for each cause for which Open would fail, or that needs an operator. Their names are
+// "settings", "store", "files" and those of Warnings. Each warning that Open would log is a passed check "log".
+func DryRun(cfg Config) (checks []Check) {
+	log := &warningLog{}
+	cfg.Logger = slog.New(log)
+	s, err := validate(cfg)
+	if err != nil {
+		return []Check{failed("settings", "", "%s", err)}
+	}
+	s.FS = dryFS{datadir.KeepOwner(s.FS), vfs.NewMem()}
+	if err := s.loadTrust(); err != nil {
+		checks = append(checks, failed("files", "", "%s", err))
+	}
+	n := &Node{log: s.Logger, started: s.Now(), metrics: newMetrics(), ready: make(chan struct{})}
+	n.repairs.node = n
+	if n.Directory, err = openExisting(s, n.metrics); err != nil {
+		checks = append(checks, failed("store", "", "%s", err))
+	}
+	if n.Directory == nil { // the other files are checked all the same
+		empty := s
+		empty.FS = vfs.NewMem()
+		if n.Directory, err = openDirectory(empty, Create, n.metrics); err != nil {
+			return append(checks, failed("settings", "", "%s", err))
+		}
+		n.cfg = s
+	}
+	defer n.Close()
+	if err := n.assemble(); err != nil {
+		return append(checks, failed("files", "", "%s", err))
+	}
+	if c := checkVoteFile(n); !c.OK {
+		checks = append(checks, c)
+	}
+	return append(append(checks, n.Warnings()...), log.taken()...)
+}
+
+// openExisting returns nil and no error if there is no store that can be opened without writing.
+func openExisting(s settings, m *metrics) (*Directory, error) {
+	if exists, err := store.Exists(s.dir, s.FS); err == nil && !exists {
+		return nil, nil
+	}
+	d, err := openDirectory(s, ReadOnly, m)
+	if errors.Is(err, errDryRun) { // the start migrates it
+		return nil, nil
+	}
+	return d, err
+}
+
+// checkVoteFile fails if a validator will start, but not know how it has voted.
+func checkVoteFile(n *Node) Check {
+	if _, err := (&finalizer.VoteFile{FS: n.cfg.FS, Dir: n.cfg.dir}).Load(); err != nil && n.ledger.Final().Validators[n.key.address] > 0 {
+		return failed("files", "start the node: it votes again once the other validators have decided without it or have answered (docs/validators.md)",
+			"%s: %s", n.cfg.path(finalizer.VoteFileName), err)
+	}
+	return passed("files", "the record of votes can be read")
+}
+
+var errDryRun = errors.New("a dry run writes nothing")
+
+// dryFS reads a file system. It discards the files that are replaced, and refuses other writes.
+type dryFS struct {
+	vfs.FS
+	scratch vfs.FS
+}
+
+func (s *settings) isDryRun() bool {
+	_, dry := s.FS.(dryFS)
+	return dry
+}
+
+func (dryFS) Unwrap() vfs.FS { return nil }
+
+func (d dryFS) Create(_ string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	return d.scratch.Create("discarded", c)
+}
+
+func (d dryFS) OpenDir(path string) (vfs.File, error) {
+	if dir, err := d.FS.OpenDir(path); !errors.Is(err, os.ErrNotExist) {
+		return dir, err
+	}
+	return d.scratch.OpenDir("") // Open would have made it
+}
+
+func (d dryFS) MkdirAll(path string, _ os.FileMode) error {
+	if _, err := d.Stat(path); err != nil {
+		return errDryRun
+	}
+	return nil
+}
+
+func (dryFS) OpenReadWrite(string, vfs.DiskWriteCategory, ...vfs.OpenOption) (vfs.File, error) {
+	return nil, errDryRun
+}
+
+func (dryFS) ReuseForWrite(string, string, vfs.DiskWriteCategory) (vfs.File, error) {
+	return nil, errDryRun
+}
+
+func (dryFS) Link(string, string) error   { return errDryRun }
+func (dryFS) Rename(string, string) error { return nil }
+func (dryFS) Remove(string) error         { return nil }
+func (dryFS) RemoveAll(string) error      { return nil }
+
+// warningLog is a slog.Handler that keeps the warnings as checks.
+type warningLog struct {
+	mu     sync.Mutex
+	checks []Check // guarded by mu
+}
+
+func (*warningLog) Enabled(_ context.Context, level slog.Level) bool { return level == slog.LevelWarn }
+func (w *warningLog) WithAttrs([]slog.Attr) slog.Handler             { return w }
+func (w *warningLog) WithGroup(string) slog.Handler                  { return w }
+
+func (w *warningLog) Handle(_ context.Context, r slog.Record) error {
+	c := passed("log", "%s", r.Message)
+	r.Attrs(func(a slog.Attr) bool {
+		c.Detail += fmt.Sprintf("; %s: %s", a.Key, a.Value)
+		return true
+	})
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.checks = append(w.checks, c)
+	return nil
+}
+
+func (w *warningLog) taken() []Check {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.checks
+}

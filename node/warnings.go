@@ -1,0 +1,11 @@
+package node
+
+// Warnings returns the problems that need an operator, although the node can be used and is ready.
+func (n *Node) Warnings() (problems []Check) {
+	for _, c := range []Check{checkFormerValidator(n), checkRemembered(n)} {
+		if !c.OK {
+			problems = append(problems, c)
+		}
+	}
+	return problems
+}
