@@ -163,63 +163,51 @@ func (m *Message) parse(at chain.Cursor) (Event, error) {
 // EventRevert.
 func (c *Client) Events(ctx context.Context, from chain.Cursor, kinds ...EventKind) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
-		for e, err := range c.follow(ctx, from, kinds...) {
-			if e.Kind != EventStart && !yield(e, err) {
-				return
-			}
+		s := &subscription{client: c, kinds: kinds, at: from}
+		s.yield = func(e Event) bool { return e.Kind == EventStart || yield(e, nil) }
+		if err := s.run(ctx); !errors.Is(err, errStopped) {
+			yield(Event{}, err)
 		}
 	}
 }
 
-// follow is like Events, with an EventStart for each connection. Events of transactions and peers
-// may be missing before it.
-func (c *Client) follow(ctx context.Context, from chain.Cursor, kinds ...EventKind) iter.Seq2[Event, error] {
-	return func(yield func(Event, error) bool) {
-		s := &subscription{client: c, kinds: kinds, at: from, yield: yield}
-		for pause := minPause; ; {
-			s.received = false
-			err := s.connect(ctx)
-			switch {
-			case errors.Is(err, errStopped):
-				return
-			case ctx.Err() != nil:
-				yield(Event{}, ctx.Err())
-				return
-			case !worthWaiting(err, s.connected):
-				yield(Event{}, err)
-				return
-			case s.received: // reconnect at once
-				pause = minPause
-				continue
-			}
+// changes returns a channel that is ready when the tip or the final block may have changed, until ctx
+// ends. It stays silent if the node refuses the stream.
+func (c *Client) changes(ctx context.Context) <-chan struct{} {
+	changed := make(chan struct{}, 1)
+	s := &subscription{client: c, kinds: []EventKind{EventBlock, EventFinal}, bare: true, connected: true}
+	s.yield = func(Event) bool { offer(changed, struct{}{}); return true }
+	go func() { _ = s.run(ctx) }() // a wait polls too
+	return changed
+}
+
+// run yields events, with an EventStart for each connection, and returns why it has ended.
+func (s *subscription) run(ctx context.Context) error {
+	for pause := minPause; ; {
+		s.received = false
+		err := s.connect(ctx)
+		switch {
+		case errors.Is(err, errStopped):
+			return err
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case !worthWaiting(err, s.connected):
+			return err
+		case s.received: // reconnect at once
+			pause = minPause
+		default:
 			sleep(ctx, max(pause, pauseOf(err)))
 			pause = min(2*pause, maxPause)
 		}
 	}
 }
 
-// worthWaiting reports whether a call that waits goes on after an error. If the node has never
-// answered, the address may be wrong, unless a proxy says that the node is away.
-func worthWaiting(err error, answered bool) bool {
-	return MayPass(err) && (answered || CodeOf(err) == CodeAway)
-}
-
-// pauseOf returns how long the node or its proxy has asked to wait with an error, or 0.
-func pauseOf(err error) time.Duration {
-	if p, ok := errors.AsType[*Problem](err); ok {
-		return time.Duration(min(p.RetryAfter, maxRetryAfter)) * time.Second
-	}
-	if away := awayOf(err); away != nil {
-		return max(0, time.Until(away.until))
-	}
-	return 0
-}
-
-// subscription is one call of Events, over all its connections.
+// subscription is one stream of events, over all its connections.
 type subscription struct {
 	client    *Client
 	kinds     []EventKind // none: all
-	yield     func(Event, error) bool
+	bare      bool        // events have only their kind, and a new connection begins at the tip
+	yield     func(Event) bool
 	at        chain.Cursor // the tip after the last event
 	connected bool         // at least once
 	names     *Names       // for the next block
@@ -237,7 +225,9 @@ func (s *subscription) connect(ctx context.Context) error {
 		kinds = append(kinds, string(kind))
 	}
 	query := url.Values{"kinds": {strings.Join(kinds, ",")}}
-	if s.at != (chain.Cursor{}) {
+	if s.bare {
+		query.Set("headers", "true")
+	} else if s.at != (chain.Cursor{}) {
 		query.Set("from", EventID(s.at))
 	}
 	body, err := s.client.open(ctx, http.MethodGet, "/v1/events?"+query.Encode(), nil, "text/event-stream")
@@ -297,6 +287,11 @@ func (s *subscription) handle(m *Message) error {
 	default:
 		return nil
 	}
+	if s.bare {
+		s.received = s.received || m.Event == EventBlock
+		s.yield(Event{Kind: m.Event})
+		return nil
+	}
 	e, err := m.parse(s.at)
 	if err != nil {
 		return fmt.Errorf("%w: %s from %s: %w", errBadEvent, m.Event, s.client.base, err)
@@ -306,7 +301,7 @@ func (s *subscription) handle(m *Message) error {
 	}
 	s.at, s.connected, s.names = e.At, true, nil
 	s.received = s.received || e.Kind != EventStart
-	if !s.yield(e, nil) {
+	if !s.yield(e) {
 		return errStopped
 	}
 	return nil

@@ -1,12 +1,14 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"iter"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -79,6 +81,25 @@ func (c *Client) RecordPages(ctx context.Context, q RecordQuery) iter.Seq2[*Reco
 			}
 			q.After = page.Next
 		}
+	}
+}
+
+// LastRecord returns a page with an issuer's last record about a subject, or with none. The issuer is
+// the organisation of key, or key itself if organisation is "". It skips what other keys wrote while
+// they were stolen, because that replaces nothing.
+func (c *Client) LastRecord(ctx context.Context, subject string, key chain.Address, organisation string) (*RecordPage, error) {
+	q := RecordQuery{Subject: subject, From: key, Organisation: organisation, NewestFirst: true, Limit: 1}
+	for behind, code := "", ""; ; q.Limit = maxPage {
+		page, err := c.FindRecords(ctx, q)
+		if err != nil {
+			return nil, err
+		}
+		behind, code = cmp.Or(behind, page.Behind), cmp.Or(code, page.BehindCode)
+		counting := slices.DeleteFunc(page.Records, func(r RecordEntry) bool { return r.From != key && r.Standing.Status == record.Stolen })
+		if len(counting) > 0 || page.Next == "" {
+			return &RecordPage{Records: counting[:min(1, len(counting))], Height: page.Height, Behind: behind, BehindCode: code}, nil
+		}
+		q.After = page.Next
 	}
 }
 

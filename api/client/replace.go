@@ -5,90 +5,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 )
-
-// stuckBlocks is how many blocks have to leave out a key's transactions until they count as stuck.
-const stuckBlocks = 5
-
-// Stuck says why blocks leave out a pending transaction.
-type Stuck struct {
-	Reason  string             // in one line
-	Replace *chain.Transaction // it or an earlier one, for Sender.Replace; nil if no fee helps
-	Fee     uint64             // to try; nodes do not publish their minimum to each other
-	Pending int                // number of the key's transactions that wait
-}
-
-// Stuck returns why a transaction is still pending, if the last five blocks are above the height
-// since and have none of its key. On a chain by turns, five turns without a block count too,
-// because validators may make no empty blocks. Otherwise it returns nil.
-func (c *Client) Stuck(ctx context.Context, id chain.Hash, since uint64) (*Stuck, error) {
-	status, err := c.Status(ctx)
-	if err != nil {
-		return nil, err
-	}
-	idle := c.isIdle(ctx, status)
-	if !idle && status.Height < since+stuckBlocks {
-		return nil, nil
-	}
-	s, err := c.Transaction(ctx, id)
-	if err != nil || s.Pending == nil || s.Transaction.IsZero() {
-		return nil, err
-	}
-	tx := s.Transaction.Transaction
-	recent := func(e HistoryEntry) bool { return e.Kind == HistorySent && e.Height+stuckBlocks > status.Height }
-	if h, err := c.History(ctx, tx.From, "", 4*stuckBlocks); err != nil || !idle && slices.ContainsFunc(h.Entries, recent) {
-		return nil, err
-	}
-	account, err := c.Account(ctx, tx.From)
-	if err != nil {
-		return nil, err
-	}
-	stuck := &Stuck{Reason: "blocks leave out transaction " + id.Short(), Pending: account.Pending}
-	if s.Pending.Waiting {
-		stuck.Reason += fmt.Sprintf(": the node has none with the earlier nonce %d; the next transaction of this key fills the gap", account.NextNonce)
-		return stuck, nil
-	}
-	pending, err := c.pendingOf(ctx, tx.From)
-	if err != nil {
-		return nil, err
-	}
-	if len(pending) > 0 && pending[0].Nonce < tx.Nonce {
-		stuck.Fee, tx = tx.Fee, pending[0]
-		stuck.Reason += ", which waits for " + tx.ID().Short()
-	}
-	if account.Organisation != "" { // no fee helps
-		stuck.Reason += ": they are full, or the nodes that make them do not have it yet"
-		stuck.Fee = 0
-		return stuck, nil
-	}
-	stuck.Reason += fmt.Sprintf(": its fee of %d is probably too low for the nodes that make blocks", tx.Fee)
-	if tx.Fee == 0 {
-		stuck.Reason += ", or their budget for free records is used up"
-	}
-	pool, err := c.Pool(ctx, 0, len(tx.Raw()))
-	if err != nil {
-		return nil, err
-	}
-	stuck.Replace, stuck.Fee = tx, max(stuck.Fee, 2*tx.Fee, pool.MinFee, uint64(len(tx.Raw())/1000+1))
-	return stuck, nil
-}
-
-// isIdle reports whether a chain by turns makes no blocks although the pool is not empty.
-func (c *Client) isIdle(ctx context.Context, s *Status) bool {
-	if s.Consensus == "pow" || s.Peers == 0 || s.Final == nil || s.Final.Height != s.Height {
-		return false
-	}
-	params, err := c.Genesis(ctx)
-	if err != nil {
-		return false
-	}
-	long := time.Now().Add(-stuckBlocks * max(params.BlockInterval(), time.Second))
-	pool, err := c.Pool(ctx, 1, 0)
-	return err == nil && len(pool.Transactions) > 0 && pool.Transactions[0].Seen.Before(long) && time.UnixMilli(int64(s.TipTimestamp)).Before(long)
-}
 
 // pendingOf returns an account's transactions among the first 1,000 of the pool, by nonce.
 func (c *Client) pendingOf(ctx context.Context, a chain.Address) (txs []*chain.Transaction, err error) {

@@ -6,14 +6,16 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
-	"os"
+	"io"
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/walk"
 )
 
 // Sender signs transactions with one key, and gets each into the chain exactly once. It chooses
@@ -27,6 +29,9 @@ type Sender struct {
 	from   chain.Address
 	cfg    SenderConfig
 	wake   chan struct{} // there is a new job
+
+	known   atomic.Pointer[chain.Rules] // nil until the node has answered
+	proving atomic.Int32                // calls with SendOptions.Receipt
 
 	driving sync.Mutex // held by the goroutine that runs driver
 	driver  driver
@@ -49,6 +54,8 @@ type SenderConfig struct {
 	// RetryFor is how long a node that has answered before may fail until calls give up. The
 	// default is 30 seconds.
 	RetryFor time.Duration
+	// Rules, if not nil, are those of the node's chain, which saves a request.
+	Rules *chain.Rules
 }
 
 // NewSender returns a Sender that submits to the node of c. The node never gets the key. Like
@@ -65,9 +72,15 @@ type SendOptions struct {
 	// Once reuses a record of this key with the same data, in the chain or on its way there. So
 	// you can repeat a call that was interrupted. It does not apply to transactions with To.
 	// A record with a subject is reused only if it is the key's last one about that subject.
+	//
+	// While the node says that it is behind, the call waits before it reuses a record with a subject
+	// or a final one. With NoWait it gives up after SenderConfig.RetryFor.
 	Once bool
 	// NoWait returns as soon as the node has the transactions, usually with SendPending.
 	NoWait bool
+	// Receipt waits for the receipts too, and overrides NoWait. If a recorded transaction gets none,
+	// its error matches ErrUndecided.
+	Receipt bool
 	// Progress, if not nil, is called in the caller's goroutine while the call waits.
 	Progress func(SendProgress)
 }
@@ -77,6 +90,7 @@ type SendProgress struct {
 	Recorded, Pending, Refused int        // numbers of transactions
 	Next                       chain.Hash // the pending transaction with the lowest nonce, or zero
 	Delay                      error      // why the Sender has to try again, or nil
+	Status                     *TxStatus  // of Next, while the call waits for its receipt; otherwise nil
 }
 
 // SendState is what a Sender knows about a transaction.
@@ -101,6 +115,7 @@ type Sent struct {
 	Location    Location           // if it is recorded
 	Reused      bool               // SendOptions.Once found it
 	Err         error              // why it is refused, or an error that matches ErrUndecided
+	Receipt     *chain.Receipt     // with SendOptions.Receipt
 }
 
 // Send signs and submits transactions, of which you set only Data, To and Amount. It waits until
@@ -130,14 +145,14 @@ func (s *Sender) Record(ctx context.Context, text string) (*chain.Receipt, error
 }
 
 // RecordFile records the name, size and SHA-256 of a file, and returns the receipt. It uses
-// SendOptions.Once, so you can repeat it after an error.
+// SendOptions.Once, so you can repeat it after an error. It fails if the file keeps changing.
 func (s *Sender) RecordFile(ctx context.Context, path string) (*chain.Receipt, error) {
-	f, err := os.Open(path)
+	var file record.File
+	err := walk.ReadFile(ctx, path, func(content io.Reader) (err error) {
+		file, err = record.HashFile(filepath.Base(path), content)
+		return err
+	})
 	if err != nil {
-		return nil, err
-	}
-	file, err := record.HashFile(filepath.Base(path), f)
-	if err := errors.Join(err, f.Close()); err != nil {
 		return nil, err
 	}
 	data, err := file.Encode()
@@ -148,40 +163,37 @@ func (s *Sender) RecordFile(ctx context.Context, path string) (*chain.Receipt, e
 }
 
 func (s *Sender) record(ctx context.Context, opts SendOptions, data string) (*chain.Receipt, error) {
+	opts.Receipt = true
 	sent, err := s.Send(ctx, opts, chain.Transaction{Data: data})
-	if err != nil {
-		return nil, err
-	}
-	id := sent[0].Transaction.ID()
-	r, err := s.client.waitForReceipt(ctx, id, s.cfg.RetryFor, nil)
-	if err != nil {
-		return nil, fmt.Errorf("transaction %s is recorded, but for its receipt %w: %w", id, ErrUndecided, err)
-	}
-	return r, nil
+	return sent[0].Receipt, err
 }
 
 // job is one call of a Sender.
 type job struct {
-	items    []*item
-	noWait   bool
-	progress chan SendProgress // holds the latest
-	done     chan error        // gets nil, or why the driver gave up
-	ended    bool              // the call has its results, so nothing more may be signed; guarded by Sender.mu
+	items        []*item
+	untilPending bool              // the goal; otherwise the items have to be settled
+	brief        bool              // the caller does not wait for blocks
+	err          error             // why the driver gives up on this job alone
+	progress     chan SendProgress // holds the latest
+	done         chan error        // gets nil, or why the driver gave up
+	ended        bool              // the call has its results, so nothing more may be signed; guarded by Sender.mu
 }
 
 // item is one transaction of a job. Only the driver changes it, and it changes Sent under Sender.mu.
 type item struct {
 	Sent // State is "" while nothing is signed
 
-	job     *job
-	want    chain.Transaction
-	once    bool
-	pinned  bool       // it replaces another transaction, so it has no other nonce
-	resumed bool       // another call has signed it, so it has no other nonce
-	looked  bool       // once: the pool was searched for its data, and the chain up to checked
-	checked uint64     // a height
-	offered chain.Hash // the tip when it was last submitted again
-	tries   int        // refusals that count towards maxTries
+	job      *job
+	want     chain.Transaction
+	once     bool
+	pinned   bool       // it replaces another transaction, so it has no other nonce
+	resumed  bool       // another call has signed it, so it has no other nonce
+	looked   bool       // once: the pool was searched for its data, and the chain up to checked
+	checked  uint64     // a height
+	searched *Account   // read before this round's search of the chain, or nil
+	held     time.Time  // since when it waits for a node that is behind, or zero
+	offered  chain.Hash // the tip when it was last submitted again
+	tries    int        // refusals that count towards maxTries
 
 	subject  string // of want, or ""
 	compared bool   // once with a subject: this round has compared it with the last record about that
@@ -190,9 +202,9 @@ type item struct {
 func (it *item) unsigned() bool { return it.State == "" }
 func (it *item) inFlight() bool { return it.State == SendPending || it.State == SendUnknown }
 
-// await hands items to the driver, which runs while there are jobs, and waits for their results.
-func (s *Sender) await(ctx context.Context, opts SendOptions, items []*item) ([]Sent, error) {
-	j := &job{items: items, noWait: opts.NoWait, progress: make(chan SendProgress, 1), done: make(chan error, 1)}
+// drive hands items to the driver, which runs while there are jobs, and waits for their results.
+func (s *Sender) drive(ctx context.Context, opts SendOptions, items []*item, untilPending bool) ([]Sent, error) {
+	j := &job{items: items, untilPending: untilPending, brief: opts.NoWait, progress: make(chan SendProgress, 1), done: make(chan error, 1)}
 	for _, it := range items {
 		it.job = j
 	}
@@ -202,7 +214,7 @@ func (s *Sender) await(ctx context.Context, opts SendOptions, items []*item) ([]
 	s.mu.Lock()
 	if s.jobs = append(s.jobs, j); len(s.jobs) == 1 {
 		var running context.Context
-		running, s.stop = context.WithCancel(KeepTrying(context.WithoutCancel(ctx), 0, nil)) // it reports delays itself
+		running, s.stop = context.WithCancel(context.WithoutCancel(ctx))
 		go s.driver.run(running)
 	}
 	s.mu.Unlock()

@@ -1,11 +1,13 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client/internal/outbox"
@@ -34,9 +36,10 @@ type driver struct {
 	// Of the current round:
 	items   []*item
 	status  *Status
-	account *Account // read after status
-	delay   error    // why something has to be tried again
-	again   bool     // the next round need not wait
+	account *Account       // read after status, once the round decides or signs anything
+	fees    map[int]uint64 // the lowest that the node accepts, by size
+	delay   error          // why something has to be tried again
+	again   bool           // the next round need not wait
 }
 
 // lockWait is how long a round waits for the outbox.
@@ -46,32 +49,24 @@ const lockWait = 5 * time.Second
 func (d *driver) run(ctx context.Context) {
 	d.driving.Lock()
 	defer d.driving.Unlock()
-	changes := watcher{client: d.client}
-	var failingSince time.Time
-	for ctx.Err() == nil {
-		jobs := d.collect()
+	var jobs []*job
+	failed := false // the round before
+	w := wait{client: d.client, limit: d.cfg.RetryFor, wake: d.wake}
+	w.step = func(ctx context.Context) (bool, error) {
+		jobs = d.collect()
 		err := d.round(ctx)
-		switch {
-		case ctx.Err() != nil:
-			return
-		case err == nil:
-			failingSince = time.Time{}
-		case errors.Is(err, outbox.ErrBusy):
-			d.delay, d.again, err = err, true, nil
-		case !worthWaiting(err, d.rules != nil) && !inuse.Is(err):
-		case failingSince.IsZero():
-			failingSince, d.again, err = time.Now(), true, nil
-		case time.Since(failingSince) < d.cfg.RetryFor:
-			d.delay, d.again, err = err, false, nil
+		w.answered = d.rules != nil
+		return false, err
+	}
+	w.report = func(err error) (again bool) {
+		if err != nil && failed {
+			d.delay = err
 		}
-		if !d.report(jobs, err) {
-			select {
-			case <-d.wake:
-			case <-ctx.Done():
-			}
-		} else if !d.again {
-			changes.wait(ctx, d.wake)
-		}
+		again, failed = err == nil && d.again || err != nil && !failed, err != nil
+		return !d.report(ctx, jobs, nil) || again
+	}
+	for err := w.run(ctx); ctx.Err() == nil; err = w.run(ctx) {
+		d.report(ctx, jobs, err)
 	}
 }
 
@@ -84,16 +79,31 @@ func (d *driver) collect() []*job {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	jobs := slices.DeleteFunc(slices.Clone(d.jobs), func(j *job) bool { return j.ended })
-	d.items, d.delay, d.again = nil, nil, false
+	d.items, d.fees, d.delay, d.again = nil, map[int]uint64{}, nil, false
 	for _, j := range jobs {
 		d.items = append(d.items, j.items...)
 	}
 	d.items = d.filter(func(it *item) bool { return it.unsigned() || it.inFlight() })
+	for _, it := range d.items {
+		it.searched = nil
+	}
 	return jobs
 }
 
-// report ends the jobs that are complete, or all if err is not nil. The others get their progress.
-func (d *driver) report(jobs []*job, err error) (open bool) {
+// report calls update, and waits for a new job if none is open.
+func (d *driver) report(ctx context.Context, jobs []*job, err error) (open bool) {
+	if d.update(jobs, err) {
+		return true
+	}
+	select {
+	case <-d.wake:
+	case <-ctx.Done():
+	}
+	return false
+}
+
+// update ends the jobs that are complete, or all if err is not nil. The others get their progress.
+func (d *driver) update(jobs []*job, err error) (open bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, j := range jobs {
@@ -110,7 +120,8 @@ func (d *driver) report(jobs []*job, err error) (open bool) {
 				}
 			}
 		}
-		if left := len(j.items) - p.Recorded - p.Refused; err != nil || left == 0 || j.noWait && left == p.Pending {
+		err := cmp.Or(err, j.err)
+		if left := len(j.items) - p.Recorded - p.Refused; err != nil || left == 0 || j.untilPending && left == p.Pending {
 			j.ended = true
 			offer(j.done, err)
 			continue
@@ -127,13 +138,17 @@ func (d *driver) report(jobs []*job, err error) (open bool) {
 
 // round reads what the chain has decided, and submits what the node does not have.
 func (d *driver) round(ctx context.Context) error {
-	if len(d.items) == 0 {
-		return nil
-	}
-	if err := runSteps(ctx, d.connect, d.look, d.settle, d.settleRevoked, d.reuseFromNode); err != nil {
+	if err := d.releaseHeld(ctx); err != nil || len(d.items) == 0 {
 		return err
 	}
-	if !slices.ContainsFunc(d.items, func(it *item) bool { return it.unsigned() || d.isMissing(it) }) {
+	steps := []step{d.look, d.settle, d.settleRevoked}
+	if len(d.items) > 1 { // a long search runs without the lock of the outbox
+		steps = append(steps, d.reuseFromNode)
+	}
+	if err := runSteps(ctx, steps...); err != nil {
+		return err
+	}
+	if !d.hasSubmissions() {
 		if d.settled > d.box.Mark().Nonce && d.box.Lock(ctx, 0) == nil {
 			defer d.box.Unlock()
 			_ = d.box.Prune(d.mark()) // the next submission prunes too, and reports errors
@@ -143,14 +158,43 @@ func (d *driver) round(ctx context.Context) error {
 	if d.paused() {
 		return nil
 	}
-	if err := d.box.Lock(ctx, lockWait); err != nil {
+	if err := d.box.Lock(ctx, lockWait); errors.Is(err, outbox.ErrBusy) {
+		d.delay, d.again = err, true
+		return nil
+	} else if err != nil {
 		return &codedError{err, CodeOutbox, inuse.Is(err)}
 	}
 	defer d.box.Unlock()
-	return runSteps(ctx, d.look, d.checkNode, d.prune, d.reuse, d.reuseSubjects, d.raiseFees, d.resubmit, d.submitNew)
+	if err := d.lookAgain(ctx); err != nil || !d.hasSubmissions() {
+		return err
+	}
+	err := runSteps(ctx, d.checkNode, d.prune, d.reuse, d.reuseSubjects, d.raiseFees, d.resubmit, d.submitNew)
+	if inuse.Is(err) {
+		return &codedError{err, CodeOutbox, true}
+	}
+	return err
 }
 
-func runSteps(ctx context.Context, steps ...func(context.Context) error) error {
+// hasSubmissions reports whether the node lacks an item.
+func (d *driver) hasSubmissions() bool {
+	return slices.ContainsFunc(d.items, func(it *item) bool { return it.unsigned() || d.isMissing(it) })
+}
+
+// step is a part of a round.
+type step = func(context.Context) error
+
+// together runs steps at the same time, which takes one round trip, and returns the first of their errors.
+func together(ctx context.Context, steps ...step) error {
+	errs := make([]error, len(steps))
+	var running sync.WaitGroup
+	for i, step := range steps {
+		running.Go(func() { errs[i] = step(ctx) })
+	}
+	running.Wait()
+	return cmp.Or(errs...)
+}
+
+func runSteps(ctx context.Context, steps ...step) error {
 	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return err
@@ -178,15 +222,38 @@ func (s *Sender) boxDir(rules *chain.Rules) string {
 	return filepath.Join(s.cfg.Dir, fmt.Sprintf("%.32s-%s", rules.Genesis().Hash, s.from))
 }
 
-// look reads the status of the node, and the account.
-func (d *driver) look(ctx context.Context) (err error) {
-	if d.status, err = d.client.Status(ctx); err != nil {
+// look reads the status of the node, and the account. To decide about an item in flight, the account
+// must not be older than the status. New items get such an account from lookAgain.
+func (d *driver) look(ctx context.Context) error {
+	read := together
+	if slices.ContainsFunc(d.items, (*item).inFlight) {
+		read = runSteps
+	}
+	err := read(ctx, d.connect, func(ctx context.Context) (err error) {
+		d.status, err = d.client.Status(ctx)
+		return err
+	}, func(ctx context.Context) (err error) {
+		d.account, err = d.client.Account(ctx, d.from)
+		return err
+	})
+	if err != nil {
 		return err
 	}
-	if err := d.checkChain(d.status.Genesis, d.rules.Genesis().Hash); err != nil {
+	return d.checkChain(d.status.Genesis, d.rules.Genesis().Hash)
+}
+
+// lookAgain reads the account under the lock of the outbox. In the same round trip it reads the fee,
+// and searches for SendOptions.Once with the account of look.
+func (d *driver) lookAgain(ctx context.Context) error {
+	var account *Account
+	err := together(ctx, d.reuseFromNode, func(ctx context.Context) (err error) {
+		account, err = d.client.Account(ctx, d.from)
 		return err
-	}
-	d.account, err = d.client.Account(ctx, d.from)
+	}, func(ctx context.Context) error {
+		_, err := d.lowestFee(ctx, int(d.rules.Params.MaxBlockBytes))
+		return err
+	})
+	d.account = account
 	return err
 }
 

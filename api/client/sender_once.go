@@ -9,7 +9,7 @@ import (
 // Address returns the address of the Sender's key.
 func (s *Sender) Address() chain.Address { return s.from }
 
-// Rules asks the node for the rules of its chain. It fails if the Sender may not sign for that chain.
+// Rules returns the rules of the node's chain, for which it asks once. It fails if the Sender may not sign for that chain.
 func (s *Sender) Rules(ctx context.Context) (*chain.Rules, error) { return s.fetchRules(ctx) }
 
 // RecordOnce is like Record, but uses SendOptions.Once. So you can repeat it after an error.

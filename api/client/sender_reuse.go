@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"math"
+	"slices"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 )
@@ -26,8 +27,7 @@ func (m matches) add(tx *chain.Transaction, state SendState, at Location) {
 	}
 }
 
-// reuseFromNode searches pool and chain for new items with SendOptions.Once. This can take long, so
-// it runs without the lock of the outbox.
+// reuseFromNode searches pool and chain for new items with SendOptions.Once.
 func (d *driver) reuseFromNode(ctx context.Context) error {
 	items := d.filter(func(it *item) bool { return it.once && it.subject == "" && it.unsigned() && !it.looked })
 	found := matchesFor(items)
@@ -56,23 +56,39 @@ func (d *driver) reuse(ctx context.Context) error {
 
 // adopt adds the matches in the chain to found, and gives each item its match.
 func (d *driver) adopt(ctx context.Context, items []*item, found matches) error {
-	if len(items) == 0 {
-		return nil
-	}
 	checked := uint64(math.MaxUint64)
 	for _, it := range items {
-		checked = min(checked, it.checked)
+		// A search is still complete if the key has got no transaction since just before it.
+		if a := it.searched; a == nil || a.Nonce != d.account.Nonce || a.NextNonce != d.account.NextNonce {
+			checked = min(checked, it.checked)
+		}
 	}
-	if err := d.searchChain(ctx, checked, found); err != nil {
-		return err
+	if checked < math.MaxUint64 {
+		if err := d.searchChain(ctx, checked, found); err != nil {
+			return err
+		}
+	}
+	var behind string
+	if hasValidators(d.rules) && slices.ContainsFunc(items, func(it *item) bool { return found[it.want.Data].State == SendRecorded }) {
+		var err error
+		if behind, err = d.client.behind(ctx); err != nil {
+			return err
+		}
 	}
 	for _, it := range items {
-		it.looked, it.checked = true, d.settledHeight()
-		if match := found[it.want.Data]; match.Transaction != nil {
+		it.looked, it.searched = true, d.account
+		if d.account.Nonce > 0 { // otherwise nothing was read, and the status may be newer than the account
+			it.checked = d.settledHeight()
+		}
+		switch match := found[it.want.Data]; {
+		case match.State == SendRecorded && behind != "":
+			d.hold(it, behind)
+		case match.Transaction != nil:
 			d.set(it, match)
 			d.again, d.scanned = true, scan{}
 		}
 	}
+	d.dropHeld()
 	return nil
 }
 
@@ -89,7 +105,7 @@ func (d *driver) searchChain(ctx context.Context, height uint64, found matches) 
 			found.add(tx, SendPending, Location{})
 		}
 	}
-	if height > 0 || d.account.Nonce/maxPage < uint64(len(found)) {
+	if height > 0 || d.account.Nonce/maxPage+1 < uint64(len(found)) {
 		if complete, err := d.history(ctx, height, 0, len(found), visit); complete || err != nil {
 			return err
 		}

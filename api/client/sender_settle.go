@@ -10,10 +10,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
-// SettledConfirmations is how many a transaction needs on a chain without validators. A short reorg
-// then leaves it, and the block that its receipt leads to, in the chain.
-const SettledConfirmations = 6
-
 // maxPage is the most entries that a node returns of a history, or of the records of a hash.
 const maxPage = 100
 

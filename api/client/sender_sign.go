@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -29,17 +30,20 @@ func (*FeeError) errorCode() Code { return CodeHighFee }
 
 // fetchRules returns the rules of the node's chain, if the Sender may sign for it.
 func (s *Sender) fetchRules(ctx context.Context) (*chain.Rules, error) {
-	params, err := s.client.Genesis(ctx)
-	if err != nil {
+	rules := cmp.Or(s.known.Load(), s.cfg.Rules)
+	if rules == nil {
+		params, err := s.client.Genesis(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if rules, err = chain.NewRules(*params); err != nil {
+			return nil, err
+		}
+	}
+	if err := s.checkChain(rules.Genesis().Hash, s.cfg.Genesis); err != nil {
 		return nil, err
 	}
-	rules, err := chain.NewRules(*params)
-	if err == nil {
-		err = s.checkChain(rules.Genesis().Hash, s.cfg.Genesis)
-	}
-	if err != nil {
-		return nil, err
-	}
+	s.known.Store(rules)
 	return rules, nil
 }
 
@@ -73,32 +77,30 @@ func (s *Sender) isReplacement(rules *chain.Rules, tx *chain.Transaction) bool {
 	return err == nil && again.ID() == tx.ID()
 }
 
-// feeTable has the lowest fees that the node accepts, by size.
-type feeTable map[int]uint64
-
-func (f feeTable) get(ctx context.Context, c *Client, size int) (uint64, error) {
-	if _, known := f[size]; !known {
-		pool, err := c.Pool(ctx, 0, size)
+// lowestFee returns the lowest fee that the node accepts for a size in this round.
+func (d *driver) lowestFee(ctx context.Context, size int) (uint64, error) {
+	if _, known := d.fees[size]; !known {
+		pool, err := d.client.Pool(ctx, 0, size)
 		if err != nil {
 			return 0, err
 		}
-		f[size] = pool.MinFee
+		d.fees[size] = pool.MinFee
 	}
-	return f[size], nil
+	return d.fees[size], nil
 }
 
 // setFee sets the fee of t, and returns the lowest that the node accepts. That depends on the size
 // of the transaction, and so on the fee itself.
-func (d *driver) setFee(ctx context.Context, t *chain.Transaction, fees feeTable) (lowest uint64, err error) {
+func (d *driver) setFee(ctx context.Context, t *chain.Transaction) (lowest uint64, err error) {
 	if d.cfg.Fee != nil {
 		t.Fee = *d.cfg.Fee
 	}
 	largest := int(d.rules.Params.MaxBlockBytes)
-	if lowest, err = fees.get(ctx, d.client, largest); err != nil || lowest <= t.Fee {
+	if lowest, err = d.lowestFee(ctx, largest); err != nil || lowest <= t.Fee {
 		return lowest, err
 	}
 	for {
-		lowest, err = fees.get(ctx, d.client, min(largest, len(chain.NewTransaction(*t).Raw())))
+		lowest, err = d.lowestFee(ctx, min(largest, len(chain.NewTransaction(*t).Raw())))
 		if err != nil || lowest <= t.Fee || d.cfg.Fee != nil {
 			return lowest, err
 		}
@@ -128,7 +130,7 @@ func (d *driver) check(t chain.Transaction, lowestFee uint64) error {
 // raiseFees replaces continued records that the node lacks, if a new record would pay more. Nonce
 // and data stay, so the entry in the outbox stands for the replacement too.
 func (d *driver) raiseFees(ctx context.Context) error {
-	fees, spent := feeTable{}, d.pendingCost()
+	spent := d.pendingCost()
 	raised := map[chain.Hash]*chain.Transaction{} // items with equal data share a transaction
 	for _, it := range d.filter(d.isMissing) {
 		old, t := it.Transaction, it.want
@@ -137,7 +139,7 @@ func (d *driver) raiseFees(ctx context.Context) error {
 		}
 		if raised[old.ID()] == nil {
 			t.Nonce, t.Fee = old.Nonce, old.Fee
-			lowest, err := d.setFee(ctx, &t, fees)
+			lowest, err := d.setFee(ctx, &t)
 			if err != nil {
 				return err
 			}

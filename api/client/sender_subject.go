@@ -1,9 +1,11 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
+	"slices"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
@@ -33,25 +35,34 @@ func (d *driver) reuseSubjects(ctx context.Context) error {
 	if len(subjects) == 0 {
 		return nil
 	}
-	last, err := d.lastRecords(ctx, subjects)
+	last, behind, err := d.lastRecords(ctx, subjects)
 	if err != nil {
 		return err
 	}
 	for _, it := range items[:min(len(items), d.batchSize)] {
-		if match := last[it.subject]; it.once && match.Transaction != nil && match.Transaction.Data == it.want.Data && match.Transaction.To == "" {
+		switch match := last[it.subject]; {
+		case !it.once || match.Transaction == nil || match.Transaction.Data != it.want.Data || match.Transaction.To != "":
+			delete(last, it.subject) // this item becomes the last
+		case behind != "" && !it.job.has(match.Transaction):
+			d.hold(it, behind)
+		default:
 			d.set(it, match)
 			d.again, d.scanned = true, scan{}
-		} else {
-			delete(last, it.subject) // this item becomes the last
 		}
 	}
+	d.dropHeld()
 	return nil
 }
 
+// has reports whether one of the job's items has a transaction.
+func (j *job) has(tx *chain.Transaction) bool {
+	return slices.ContainsFunc(j.items, func(it *item) bool { return it.Transaction != nil && it.Transaction.ID() == tx.ID() })
+}
+
 // lastRecords reads outbox, pool and chain in the order in which a transaction passes them, so it
-// misses none.
-func (d *driver) lastRecords(ctx context.Context, subjects map[string]bool) (lastRecords, error) {
-	last := lastRecords{}
+// misses none. behind is why the node may lack a later record, or "".
+func (d *driver) lastRecords(ctx context.Context, subjects map[string]bool) (last lastRecords, behind string, err error) {
+	last = lastRecords{}
 	for _, e := range d.box.Entries() {
 		if e.Nonce >= d.account.Nonce { // the others are in the chain, or have lost their nonce
 			last.add(e.Transaction, SendUnknown, Location{})
@@ -60,7 +71,7 @@ func (d *driver) lastRecords(ctx context.Context, subjects map[string]bool) (las
 	if d.account.Pending > 0 {
 		pending, err := d.client.pendingOf(ctx, d.from)
 		if err != nil {
-			return nil, err
+			return nil, "", err
 		}
 		for _, tx := range pending {
 			last.add(tx, SendPending, Location{})
@@ -74,52 +85,35 @@ func (d *driver) lastRecords(ctx context.Context, subjects map[string]bool) (las
 		}
 	}
 	for subject := range subjects {
-		err := d.lookUpSubject(ctx, subject, visit)
+		why, err := d.lookUpSubject(ctx, subject, visit)
 		if errors.Is(err, ErrNoLookup) {
 			_, err = d.history(ctx, 0, 0, math.MaxInt, visit)
-			return last, err
+			return last, "", err
 		} else if err != nil {
-			return nil, err
+			return nil, "", err
 		}
+		behind = cmp.Or(behind, why)
 	}
-	return last, nil
+	return last, behind, nil
 }
 
 // lookUpSubject visits the key's last record about a subject in the chain, unless another key of its
-// organisation has written a later one.
-func (d *driver) lookUpSubject(ctx context.Context, subject string, visit func(*chain.Transaction, Location)) error {
-	last, err := d.lastOfIssuer(ctx, subject)
-	if err != nil || last.From != d.from {
-		return err
-	}
-	s, err := d.client.Transaction(ctx, last.ID)
+// organisation has written a later one. It returns RecordPage.Behind.
+func (d *driver) lookUpSubject(ctx context.Context, subject string, visit func(*chain.Transaction, Location)) (behind string, err error) {
+	page, err := d.client.LastRecord(ctx, subject, d.from, d.account.Organisation)
 	if err != nil {
-		return err
+		return "", err
+	}
+	if len(page.Records) == 0 || page.Records[0].From != d.from {
+		return page.Behind, nil
+	}
+	s, err := d.client.Transaction(ctx, page.Records[0].ID)
+	if err != nil {
+		return "", err
 	}
 	if s.Included == nil || s.Transaction.IsZero() || s.Transaction.From != d.from {
-		return passing(CodeBehind, "the node's chain has changed during a lookup")
+		return "", passing(CodeBehind, "the node's chain has changed during a lookup")
 	}
 	visit(s.Transaction.Transaction, s.Included.Location)
-	return nil
-}
-
-// lastOfIssuer returns the issuer's last record about a subject, or the zero value. It skips what
-// other keys wrote while they were stolen, because that replaces nothing.
-func (d *driver) lastOfIssuer(ctx context.Context, subject string) (none RecordEntry, err error) {
-	q := RecordQuery{Subject: subject, From: d.from, Organisation: d.account.Organisation, NewestFirst: true, Limit: 1}
-	for {
-		page, err := d.client.FindRecords(ctx, q)
-		if err != nil {
-			return none, err
-		}
-		for _, r := range page.Records {
-			if r.From == d.from || r.Standing.Status != record.Stolen {
-				return r, nil
-			}
-		}
-		if page.Next == "" {
-			return none, nil
-		}
-		q.After, q.Limit = page.Next, 100
-	}
+	return page.Behind, nil
 }

@@ -181,7 +181,7 @@ func (d *driver) signBatch(ctx context.Context) (items []*item, txs []*chain.Tra
 	if slices.ContainsFunc(d.items, func(it *item) bool { return it.inFlight() && it.Transaction.Nonce == nonce }) {
 		return nil, nil, nil // the node does not take it yet
 	}
-	fees, signed, size, spent := feeTable{}, map[string]bool{}, 0, d.pendingCost()
+	signed, size, spent := map[string]bool{}, 0, d.pendingCost()
 	for _, it := range d.filter((*item).unsigned) {
 		if it.once && it.subject != "" && (!it.compared || signed[it.want.Data]) {
 			d.again = true
@@ -192,7 +192,7 @@ func (d *driver) signBatch(ctx context.Context) (items []*item, txs []*chain.Tra
 		}
 		t := it.want
 		t.Nonce = nonce
-		lowest, err := d.setFee(ctx, &t, fees)
+		lowest, err := d.setFee(ctx, &t)
 		if err != nil {
 			return items, txs, err
 		}
@@ -201,7 +201,7 @@ func (d *driver) signBatch(ctx context.Context) (items []*item, txs []*chain.Tra
 			continue
 		}
 		if held := reserved[nonce]; held != nil && held.To == "" {
-			if lowest, err = fees.get(ctx, d.client, len(held.Raw())); err != nil {
+			if lowest, err = d.lowestFee(ctx, len(held.Raw())); err != nil {
 				return items, txs, err
 			} else if held.Fee < lowest { // another node may have it, and nobody may wait to sign it again
 				d.refuse(it, lasting(CodeUnderpaid, "your earlier record %s has nonce %d and pays less than this node's minimum: resume it first", held.ID(), nonce))

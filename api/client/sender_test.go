@@ -38,6 +38,7 @@ type testNode struct {
 
 func newTestNode(t *testing.T) *testNode {
 	cfg := nodetest.Config()
+	cfg.Mine = true // so it needs no peers; it does not run
 	p := &cfg.Params
 	p.Timestamp, p.InitialDifficulty, p.MaxBlockBytes, p.MaxDataBytes = 1_700_000_000_000, 2, 16_384, 2000
 	p.Allocations = map[chain.Address]uint64{owner: 1000}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"math"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -150,49 +149,6 @@ func (e *DroppedError) Error() string {
 		text += " by " + s.ReplacedBy.String()
 	}
 	return fmt.Sprintf("transaction %s %s: %s", s.ID, text, s.Detail)
-}
-
-// UntilFinal makes WaitFor wait until the transaction is final.
-const UntilFinal = math.MaxUint64
-
-// WaitFor waits until a transaction has a number of confirmations, and returns its status. It
-// also ends when a transaction of an organisation is final, because such a chain may rest. It
-// calls progress, if not nil, when the status may have changed. It returns a *DroppedError if the
-// transaction was replaced or has left the pool. It also waits for a transaction that the node
-// does not know yet. Other errors are those of Events.
-func (c *Client) WaitFor(ctx context.Context, id chain.Hash, confirmations uint64, progress func(*TxStatus)) (s *TxStatus, err error) {
-	check := func() (done bool, err error) {
-		if s, err = c.Transaction(ctx, id); err != nil {
-			return false, err
-		}
-		if progress != nil {
-			progress(s)
-		}
-		if s.State == StateReplaced || s.State == StateExpired {
-			return true, &DroppedError{s}
-		}
-		in := s.Included
-		return s.State == StateIncluded && in != nil && (in.Confirmations >= confirmations || in.Final && (confirmations == UntilFinal || s.Organisation != "")), nil
-	}
-	status, err := c.Status(ctx) // before the first check, so that no event is missed
-	if err != nil {
-		return nil, err
-	}
-	if done, err := check(); done || err != nil {
-		return s, err
-	}
-	for e, err := range c.follow(ctx, chain.Cursor{Height: status.Height, Hash: status.Tip}) {
-		if err != nil {
-			return s, err
-		}
-		if e.Kind == EventPeer || e.Kind == EventTransaction && s.State != StatePending && e.Transaction.ID() != id {
-			continue // another transaction matters only if it may replace this one
-		}
-		if done, err := check(); done || err != nil {
-			return s, err
-		}
-	}
-	return s, ctx.Err()
 }
 
 // Receipt returns the receipt of a transaction against a recent block. The client verifies

@@ -9,9 +9,11 @@ import (
 	"io"
 	"io/fs"
 	"net"
+	"net/http"
 	"net/url"
 	"os"
 	"strings"
+	"sync"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/spf13/cobra"
@@ -139,7 +141,7 @@ func (o *options) client() (*client.Client, error) {
 }
 
 func errNoNode(dir string) error {
-	return fmt.Errorf("no node with an API uses %s: start it with lp2pnode --data-dir %[1]s, or name another node with --api", shellQuote(dir))
+	return fmt.Errorf("no node with an API uses %s: start it with lp2pnode --data-dir %[1]s (first stop it if it runs with --api off), or name another node with --api", shellQuote(dir))
 }
 
 // requireOwnNode keeps a command from acting in the name of another node, if --data-dir names one
@@ -158,9 +160,18 @@ func (o *options) requireOwnNode() error {
 // clientAt returns a client with the token of LP2P_TOKEN, or else with that of the data directory.
 func (o *options) clientAt(url string) *client.Client {
 	api := client.New(url)
+	api.HTTP.Transport = apiTransport()
 	api.Token = cmp.Or(input.Token(o.env.get(tokenVariable)), tokenIn(o.node.DataDir, api))
 	return api
 }
+
+// apiTransport keeps enough connections for the requests that a command makes at the same time. A new
+// one costs a round trip.
+var apiTransport = sync.OnceValue(func() http.RoundTripper {
+	t := http.DefaultTransport.(*http.Transport).Clone()
+	t.MaxIdleConnsPerHost = 8
+	return t
+})
 
 // authorize gives a client the token from the data directory that its node reports, unless it has
 // one. It returns the node's status.

@@ -16,6 +16,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/walk"
 	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
 
@@ -151,7 +152,7 @@ type found struct {
 }
 
 func (l *lookup) find(ctx context.Context, file, receipt string) (err error) {
-	path, err := l.hash(file)
+	path, err := l.hash(ctx, file)
 	if err != nil {
 		return err
 	}
@@ -185,17 +186,19 @@ func (l *lookup) find(ctx context.Context, file, receipt string) (err error) {
 }
 
 // hash sets the hash of the query. It returns the path of the file, or "" if there is none.
-func (l *lookup) hash(argument string) (path string, err error) {
-	var content io.Reader
-	switch f, err := os.Open(argument); {
+func (l *lookup) hash(ctx context.Context, argument string) (path string, err error) {
+	read := func(content io.Reader) error {
+		file, err := record.HashFile("", content)
+		l.query.SHA256, l.size = file.SHA256, &file.Size
+		return err
+	}
+	switch info, err := os.Stat(argument); {
+	case err == nil && info.IsDir():
+		return "", fmt.Errorf("%s is a directory: name one file, or check an archive with lp2pnode verify RECEIPT --file %s", argument, pathArgument(argument))
 	case err == nil:
-		defer f.Close()
-		if info, err := f.Stat(); err == nil && info.IsDir() {
-			return "", fmt.Errorf("%s is a directory: name one file, or check an archive with lp2pnode verify RECEIPT --file %s", argument, pathArgument(argument))
-		}
-		content, path = f, argument
+		return argument, walk.ReadFile(ctx, argument, read)
 	case argument == "-":
-		content = l.in
+		return "", read(l.in)
 	default:
 		var notHash error
 		if l.query.SHA256, notHash = input.Hash(argument); notHash == nil {
@@ -205,9 +208,6 @@ func (l *lookup) hash(argument string) (path string, err error) {
 		}
 		return "", err
 	}
-	file, err := record.HashFile("", content)
-	l.query.SHA256, l.size = file.SHA256, &file.Size
-	return path, err
 }
 
 // read joins the node's pages until they have the records of --limit.

@@ -17,7 +17,7 @@ import (
 )
 
 // receiptConfirmations is how many client.WaitForReceipt waits for on a chain without validators.
-const receiptConfirmations = 6
+const receiptConfirmations = client.SettledConfirmations
 
 func newReceipt(c *cli) *cobra.Command {
 	var out, at string
@@ -90,11 +90,7 @@ func (w *waiter) receipt(ctx context.Context) (*chain.Receipt, error) {
 	w.final = about.Final != nil
 	defer w.line.end()
 	return w.node.WaitForReceipt(ctx, w.id, func(s *client.TxStatus) {
-		goal := w.recordedText()
-		if s.Included != nil && s.Included.Final {
-			goal = "the next final block, to which the receipt leads"
-		}
-		if w.show(s.State, w.id.Short()+": "+txState(s)+"; waiting for "+goal) || w.checkIsDue() {
+		if w.show(s.State, w.receiptText(s)) || w.checkIsDue() {
 			w.warn(ctx)
 		}
 	})
@@ -116,9 +112,20 @@ func (w *waiter) writeReceipt(ctx context.Context, path string) (*receiptFile, e
 
 // describeReceipt returns what to say about a receipt in a file.
 func describeReceipt(ctx context.Context, api *client.Client, path string, r *chain.Receipt) *receiptFile {
+	status, _ := localStatus(ctx, api)
+	return newReceiptFile(status, path, r)
+}
+
+// describeReceipt is like the function, but makes no request after prepare.
+func (s *sender) describeReceipt(path string, r *chain.Receipt) *receiptFile {
+	return newReceiptFile(s.surveyed.status, path, r)
+}
+
+// newReceiptFile takes the path of the genesis file from the result of localStatus, which may be nil.
+func newReceiptFile(status *client.Status, path string, r *chain.Receipt) *receiptFile {
 	id := chain.NewTransaction(r.Transaction).ID()
 	f := &receiptFile{File: path, Transaction: id, Tip: r.Tip.Cursor(), Final: r.Finality != nil, genesis: "FILE", recoveries: recoveriesOf(r)}
-	if status, err := localStatus(ctx, api); err == nil && status.DataDir != "" {
+	if status != nil && status.DataDir != "" {
 		f.genesis = filepath.Join(status.DataDir, node.GenesisFile)
 	}
 	return f

@@ -18,7 +18,6 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/chain/record"
 )
 
 // vectorReceipts returns the canonical receipts of the protocol's vectors.
@@ -234,44 +233,6 @@ func TestVerdictThatCannotBePrintedIsNotAVerdict(t *testing.T) {
 	}
 }
 
-func TestFileRecordsHaveOneForm(t *testing.T) {
-	dir := t.TempDir()
-	write := func(name, content string) string {
-		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return path
-	}
-	const empty = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
-	for _, row := range []struct {
-		name, content string
-		embed         bool
-		want          string
-	}{
-		{"hi.txt", "hi\n", false, `{"name":"hi.txt","sha256":"98ea6e4f216f2fb4b69fff9b3a44842c38686ca685f3f55dc48c5d3fb1107be4","size":3}`},
-		{"hi.txt", "hi\n", true, `{"name":"hi.txt","sha256":"98ea6e4f216f2fb4b69fff9b3a44842c38686ca685f3f55dc48c5d3fb1107be4","size":3,"text":"hi\n"}`},
-		{"bytes", "\xff\x00", true, `{"base64":"/wA=","name":"bytes","sha256":"ea5dbf9596d187e9500f23e9a680109475341cf4e81f7e043f7d97152c10772f","size":2}`},
-		{"nothing", "", true, `{"name":"nothing","sha256":"` + empty + `","size":0}`},
-	} {
-		path := write(row.name, row.content)
-		got, err := recordFile(path, row.embed)
-		if err != nil || got != row.want {
-			t.Errorf("%s: want %s\ngot %s, %v", row.name, row.want, got, err)
-		}
-	}
-	huge := write("huge", "")
-	if err := os.Truncate(huge, record.MaxEmbedBytes+1); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := recordFile(huge, true); err == nil || !strings.Contains(err.Error(), "leave out --embed") {
-		t.Errorf("a huge file: %v", err)
-	}
-	if _, err := recordFile(huge, false); err != nil {
-		t.Errorf("a huge file by its hash: %v", err)
-	}
-}
-
 // TestReceiptAfterAReorgWaitsAgain checks a reorg between the last confirmation and the receipt,
 // which moves the transaction to another block.
 func TestReceiptAfterAReorgWaitsAgain(t *testing.T) {
@@ -325,7 +286,7 @@ func TestReceiptWaitsForAFinalTip(t *testing.T) {
 	defer server.Close()
 	c := &cli{err: io.Discard}
 	got, err := newWaiter(c, client.New(server.URL), id).receipt(t.Context())
-	if err != nil || got.Finality == nil || len(asked) != 2 || asked[0] < 2 || asked[1] <= asked[0] {
+	if err != nil || got.Finality == nil || len(asked) != 2 || asked[1] <= asked[0] {
 		t.Errorf("asked with %d confirmations, got %+v, %v", asked, got, err)
 	}
 }
@@ -343,6 +304,10 @@ func TestReceiptSaysWhyFinalityWaits(t *testing.T) {
 				fmt.Fprint(w, `{"mining":true,"final":{},"problems":[{"name":"finality","detail":"2 of 4 validators do not vote","fix":"call them"}]}`)
 			case "/v1/events":
 				interrupt()
+			case "/v1/transactions/" + id.String() + "/receipt":
+				w.Header().Set("Content-Type", "application/problem+json")
+				w.WriteHeader(http.StatusConflict)
+				fmt.Fprint(w, `{"status":409}`)
 			default:
 				fmt.Fprintf(w, `{"id":%q,"state":"included","included":{"confirmations":1,"final":%t}}`, id, final)
 			}

@@ -69,11 +69,12 @@ type sender struct {
 	planned       int  // transactions of a job that calls sendAll several times
 	budgetChecked bool // by warnOfBudget
 
-	node    *client.Client
-	rules   *chain.Rules   // set by prepare
-	key     keys.Key       // set by prepare
-	library *client.Sender // set by prepare
-	name    string         // the organisation of key, or ""; set by prepare
+	node     *client.Client
+	surveyed survey         // set by prepare
+	rules    *chain.Rules   // set by prepare
+	key      keys.Key       // set by prepare
+	library  *client.Sender // set by prepare
+	name     string         // the organisation of key, or ""; set by prepare
 }
 
 // withSender makes a command send transactions.
@@ -118,7 +119,9 @@ func (s *sender) conclude(ctx context.Context, r client.Sent) (tx *sent, err err
 	case r.Err == nil:
 		return tx, nil
 	case r.State == client.SendRefused:
-		return nil, s.explainBalance(ctx, r.Err)
+		return nil, s.nothingSent(ctx, s.explainBalance(ctx, r.Err))
+	case r.State == client.SendRecorded: // only the receipt is missing
+		err = r.Err
 	case s.once:
 		err = fmt.Errorf("%w; to continue, repeat the command", r.Err)
 	case r.Transaction.To == "":
@@ -130,6 +133,14 @@ func (s *sender) conclude(ctx context.Context, r client.Sent) (tx *sent, err err
 		fmt.Fprintln(s.keys.err, printable(err.Error()))
 	}
 	return tx, err
+}
+
+// nothingSent returns err. After an interrupt, whose error is not printed, it says that nothing is left.
+func (s *sender) nothingSent(ctx context.Context, err error) error {
+	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
+		fmt.Fprintln(s.keys.err, "Interrupted. Nothing was sent.")
+	}
+	return err
 }
 
 // resumeCommand returns the command that continues a record, or all.
@@ -146,16 +157,10 @@ func (s *sender) prepare(ctx context.Context, t *chain.Transaction) (err error) 
 		return usagef("--fee: %w", err)
 	}
 	if err := s.loadKey(ctx, t); err != nil {
-		return err
+		return s.nothingSent(ctx, err)
 	}
-	if s.rules.Params.Organisations != nil {
-		account, err := s.node.Account(ctx, s.key.Address())
-		if err != nil {
-			return err
-		}
-		s.name = account.Organisation
-	}
-	cfg := client.SenderConfig{Dir: s.outboxDir(), Genesis: s.rules.Genesis().Hash}
+	s.name = s.surveyed.account.Organisation
+	cfg := client.SenderConfig{Dir: s.outboxDir(), Rules: s.rules}
 	if s.fee != "" {
 		cfg.Fee = new(t.Fee)
 	}
@@ -194,7 +199,7 @@ func (s *sender) loadKey(ctx context.Context, t *chain.Transaction) (err error) 
 		if s.key, err = nodeKey(ctx, s.node); err != nil {
 			return err
 		}
-		return s.fetchRules(ctx)
+		return s.survey(ctx, s.key.Address())
 	}
 	entry, err := s.keys.choose(s.keyName)
 	if errors.Is(err, errNoKey) && t.Amount > 0 {
@@ -202,29 +207,13 @@ func (s *sender) loadKey(ctx context.Context, t *chain.Transaction) (err error) 
 	} else if err != nil {
 		return err
 	}
-	if err := s.fetchRules(ctx); err != nil {
+	if err := s.survey(ctx, entry.Address); err != nil {
 		return err
 	}
 	if err := s.checkReceiver(ctx, t); err != nil {
 		return err
 	}
 	s.key, err = s.keys.unlock(ctx, entry)
-	return err
-}
-
-// fetchRules gets the rules of the node's chain. It checks that this is the chain of the
-// genesis file, if there is one: a signature is valid on one chain only.
-func (s *sender) fetchRules(ctx context.Context) error {
-	params, err := s.node.Genesis(ctx)
-	if err != nil {
-		return err
-	}
-	o := s.keys.options
-	if got, want := genesisHash(*params), genesisHash(o.node.Params); o.genesisFile != "" && got != want {
-		return fmt.Errorf("the node at %s belongs to chain %s, genesis %s, but %s is chain %s, genesis %s",
-			s.node.Redacted(), params.ChainID, got, o.genesisFile, o.node.Params.ChainID, want)
-	}
-	s.rules, err = chain.NewRules(*params)
 	return err
 }
 
@@ -298,7 +287,11 @@ func printSent(out *printer, tx *sent) {
 // showSent prints a transaction, and on a terminal the next command.
 func (c *cli) showSent(tx *sent, err error) error {
 	if err = show(c, printSent)(tx, err); err == nil && !c.json && screenWidth(c.err) > 0 {
-		fmt.Fprintf(c.err, "\nTo get a receipt:\n\n    lp2pnode receipt %s --out receipt.json%s\n", tx.ID, c.nodeFlags())
+		file := "receipt.json"
+		if _, err := os.Lstat(file); err == nil {
+			file = "receipt-" + tx.ID.String()[:12] + ".json"
+		}
+		fmt.Fprintf(c.err, "\nTo get a receipt:\n\n    lp2pnode receipt %s --out %s%s\n", tx.ID, file, c.nodeFlags())
 	}
 	return err
 }

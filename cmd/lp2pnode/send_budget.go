@@ -19,8 +19,11 @@ func (s *sender) warnOfBudget(ctx context.Context, txs []chain.Transaction) {
 		return
 	}
 	s.budgetChecked = true
-	budget, err := s.node.Budget(ctx)
-	if err != nil {
+	budget := s.surveyed.budget
+	if s.library == nil { // a log has not called prepare
+		budget, _ = s.node.Budget(ctx)
+	}
+	if budget == nil {
 		return // earlier releases do not report it, and sending reports other errors
 	}
 	total, bytes := max(s.planned, len(txs)), 0
@@ -32,7 +35,7 @@ func (s *sender) warnOfBudget(ctx context.Context, txs []chain.Transaction) {
 		bytes += len(chain.NewTransaction(t).Raw())
 	}
 	needed := uint64(float64(bytes) / float64(len(txs)) * float64(total))
-	if needed > 0 && budget.Senders > 0 {
+	if needed > 0 && budget.Senders > 0 && budget.Wait(needed+budget.WaitingBytes) >= minBudgetWait {
 		if own, err := s.node.Account(ctx, s.key.Address()); err == nil && own.Pending > 0 { // these come first
 			share := budget.WaitingBytes / uint64(budget.Senders)
 			needed, budget.WaitingBytes, budget.Senders = needed+share, budget.WaitingBytes-share, budget.Senders-1

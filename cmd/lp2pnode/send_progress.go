@@ -57,15 +57,17 @@ func (s *sender) watch(ctx context.Context, total int, call func(context.Context
 // update shows p. It returns an error that matches errNoProgress if the rest may take long.
 func (v *sendProgress) update(ctx context.Context, p client.SendProgress) error {
 	delay := p.Delay
-	if p.Delay = nil; p != v.last {
-		v.last, v.changed, v.delayed = p, time.Now(), false
+	counts := client.SendProgress{Recorded: p.Recorded, Pending: p.Pending, Refused: p.Refused, Next: p.Next}
+	if counts != v.last {
+		v.last, v.changed, v.delayed = counts, time.Now(), false
 	}
-	first := v.id == chain.Hash{} && p.Pending > 0
+	first := v.id == chain.Hash{} && p.Pending > 0 && !v.verbose // the command may not have to wait at all
+	behind := client.CodeOf(delay) == client.CodeBehind
 	v.id = p.Next
 	v.draw(ctx, p)
 	stalled := (first || v.checkIsDue()) && v.warn(ctx)
 	idle := time.Since(v.changed)
-	if delay != nil && !v.delayed && idle > checkInterval {
+	if delay != nil && !v.delayed && (behind || idle > checkInterval) {
 		v.delayed = true
 		v.line.note("trying again: " + delay.Error())
 	}
@@ -73,7 +75,7 @@ func (v *sendProgress) update(ctx context.Context, p client.SendProgress) error 
 	switch {
 	case submitted && (stalled || idle > briefWait):
 		return errNoProgress
-	case v.total == 1 && idle > briefWait && delay != nil:
+	case (v.total == 1 || behind) && idle > briefWait && delay != nil:
 		return fmt.Errorf("%w; %w", delay, errNoProgress)
 	case v.total == 1 && idle > briefWait:
 		return errNoProgress
@@ -88,9 +90,11 @@ func (v *sendProgress) draw(ctx context.Context, p client.SendProgress) {
 	case v.total > 1 && v.changed.Sub(v.noted) > checkInterval:
 		v.noted = time.Now()
 		v.line.note(fmt.Sprintf("%d of %d recorded, %d pending", p.Recorded, v.total, p.Pending))
+	case v.total <= 1 && p.Status != nil:
+		v.show(p.Status.State, v.receiptText(p.Status))
 	case v.total <= 1 && p.Pending > 0 && (v.line.width > 0 || v.verbose):
-		if s, err := v.node.Transaction(ctx, v.id); err == nil && (s.Included == nil || !s.Included.Final) {
-			v.show(s.State, v.id.Short()+": "+txState(s)+"; waiting for "+v.recordedText())
+		if s, err := v.node.Transaction(client.KeepTrying(ctx, 0, nil), v.id); err == nil && (s.Included == nil || !s.Included.Final) {
+			v.show(s.State, v.receiptText(s))
 		}
 	}
 }

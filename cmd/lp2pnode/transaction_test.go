@@ -280,7 +280,7 @@ func nodeWithTx(t *testing.T, id chain.Hash, status string) (url string) {
 		w.Header().Set("Content-Type", "application/json")
 		switch r.URL.Path {
 		case "/v1/status":
-			fmt.Fprintf(w, `{"chain_id":"lan","genesis":%q,"tip":%[1]q,"work":"1","mining_paused":"waiting for a known peer"}`, chain.Hash{})
+			fmt.Fprintf(w, `{"chain_id":"lan","genesis":%q,"tip":%[1]q,"work":"1","mining_paused":"waiting for a known peer","problems":[{"name":"peers"}]}`, chain.Hash{})
 		case "/v1/transactions/" + id.String():
 			fmt.Fprintf(w, `{"id":%q,%s}`, id, status)
 		default: // events
@@ -324,23 +324,6 @@ func TestWaitExplainsWhyItStops(t *testing.T) {
 		code, out, errs := execute(t, nil, "tx", id.String(), "--wait", "2", "--timeout", "50ms", "--api", nodeWithTx(t, id, row.status))
 		if code != exitFailure || errs != row.want || out != "" {
 			t.Errorf("%s: exit status %d, %q, %q", row.status, code, out, errs)
-		}
-	}
-}
-
-// TestSlowChainIsNotStalled checks a chain with a block an hour, whose tip is half an hour old.
-func TestSlowChainIsNotStalled(t *testing.T) {
-	for interval, stalled := range map[time.Duration]bool{time.Hour: false, time.Second: true} {
-		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			w.Header().Set("Content-Type", "application/json")
-			params := node.LANParams()
-			params.BlockIntervalMS = uint64(interval.Milliseconds())
-			_, _ = w.Write(params.Canonical())
-		}))
-		defer server.Close()
-		status := &client.Status{Peers: 1, TipTimestamp: uint64(time.Now().Add(-30 * time.Minute).UnixMilli())}
-		if got := noBlocks(t.Context(), client.New(server.URL), status); (got != "") != stalled {
-			t.Errorf("a block every %s: got %q", interval, got)
 		}
 	}
 }

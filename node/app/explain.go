@@ -37,13 +37,13 @@ func (a *App) explain(ctx context.Context, id chain.Hash, err error) error {
 // obstacles returns what keeps this instance from applying a transaction, or from catching up.
 func (a *App) obstacles(ctx context.Context, id chain.Hash) (reasons []string) {
 	applied := a.db.height()
-	s, err := a.node.Status(ctx)
-	if err != nil {
-		return []string{"the node is offline: " + err.Error()}
+	s, found := a.node.Diagnose(ctx, chain.Hash{}, 0)
+	if s == nil {
+		return []string{"the node is offline: " + found[0].Detail}
 	}
-	if why := a.notReady(s, applied); why != "" {
+	if why := a.notReady(s, applied); why != "" && why != s.Lag() { // found has the lag
 		reasons = append(reasons, why)
-	} else if applied < s.Final.Height {
+	} else if why == "" && applied < s.Final.Height {
 		reasons = append(reasons, fmt.Sprintf("this instance has applied %d of %d final blocks", applied, s.Final.Height))
 	}
 	if id != (chain.Hash{}) {
@@ -55,14 +55,11 @@ func (a *App) obstacles(ctx context.Context, id chain.Hash) (reasons []string) {
 			reasons = append(reasons, fmt.Sprintf("the transaction is in block %d, which is not final", tx.Included.Height))
 		}
 	}
-	for _, p := range s.Problems {
-		reasons = append(reasons, strings.TrimSuffix(fmt.Sprintf("the node's check %q fails: %s: %s", p.Name, p.Detail, p.Fix), ": "))
+	for _, d := range found {
+		reasons = append(reasons, d.String())
 	}
 	return reasons
 }
-
-// withoutFlag is about to go.
-func withoutFlag(err error) error { return explainAddress(err) }
 
 // explainAddress adds what to do if no node answers.
 func explainAddress(err error) error {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/ed25519"
+	"errors"
 	"fmt"
 	"unicode/utf8"
 
@@ -60,7 +61,7 @@ func (a *App) submit(ctx context.Context, key ed25519.PrivateKey, data string) (
 	if err == nil {
 		return a.await(ctx, id, sent[0].Location.Height)
 	}
-	if o, _, found, _ := a.lookUp(id); found { // it was applied before the Sender saw its block
+	if o, found, _ := a.lookUp(id); found { // it was applied before the Sender saw its block
 		return o, nil
 	}
 	return Outcome{ID: id}, err
@@ -87,47 +88,30 @@ func (a *App) Outcome(ctx context.Context, id chain.Hash) (Outcome, error) {
 }
 
 func (a *App) findOutcome(ctx context.Context, id chain.Hash) (Outcome, error) {
-	asking, cancel := a.untilStopped(ctx)
-	defer cancel()
-	for {
-		o, height, found, err := a.lookUp(id)
-		if found {
-			return o, nil
-		}
-		var status *client.TxStatus
-		if err == nil {
-			if status, err = a.node.Transaction(asking, id); err != nil {
-				err = cmp.Or(context.Cause(asking), err)
-			}
-		}
-		if err != nil {
-			return undecided(id, err)
-		}
-		if status.Transaction.IsZero() {
-			return undecided(id, fmt.Errorf("it is %s on the node at %s, but another node may have it", status.State, a.node.Redacted()))
-		}
-		if _, ours := a.data(status.Transaction.Transaction); !ours {
-			return Outcome{}, fmt.Errorf("transaction %s does not belong to application %s", id, a.cfg.Name)
-		}
-		if status.Included != nil && status.Included.Final {
-			return a.await(ctx, id, status.Included.Height)
-		}
-		if err := a.awaitBlock(ctx, height); err != nil {
-			return undecided(id, err)
-		}
+	if o, found, err := a.lookUp(id); found {
+		return o, nil
+	} else if err != nil {
+		return undecided(id, err)
 	}
-}
-
-// awaitBlock waits for a block above a height, but only briefly: a pool can drop a transaction
-// while no block comes.
-func (a *App) awaitBlock(ctx context.Context, height uint64) error {
-	brief, cancel := context.WithTimeout(ctx, a.poll)
+	running, cancel := a.untilStopped(ctx)
 	defer cancel()
-	err := a.Wait(brief, func(v View) bool { return v.Height() > height })
-	if brief.Err() != nil {
-		return context.Cause(ctx)
+	asking, stop := context.WithCancelCause(running)
+	defer stop(nil)
+	foreign := fmt.Errorf("transaction %s does not belong to application %s", id, a.cfg.Name)
+	status, err := a.node.WaitFor(asking, id, client.UntilFinal, func(s *client.TxStatus) {
+		if s.Transaction.IsZero() {
+			stop(fmt.Errorf("it is %s on the node at %s, but another node may have it", s.State, a.node.Redacted()))
+		} else if _, ours := a.data(s.Transaction.Transaction); !ours {
+			stop(foreign)
+		}
+	})
+	switch err = cmp.Or(context.Cause(asking), err); {
+	case errors.Is(err, foreign):
+		return Outcome{}, err
+	case err != nil:
+		return undecided(id, err)
 	}
-	return err
+	return a.await(ctx, id, status.Included.Height)
 }
 
 // await waits for the outcome of a transaction of the application that is final at a height.
@@ -145,14 +129,16 @@ func (a *App) await(ctx context.Context, id chain.Hash, height uint64) (o Outcom
 	return o, nil
 }
 
-// lookUp returns the outcome of a transaction if it is applied, and the height of the state.
-func (a *App) lookUp(id chain.Hash) (o Outcome, height uint64, found bool, err error) {
+// lookUp returns the outcome of a transaction if it is applied.
+func (a *App) lookUp(id chain.Hash) (o Outcome, found bool, err error) {
 	err = a.Read(func(v View) error {
 		o, found = v.v.outcome(id)
-		height = v.Height()
 		return nil
 	})
-	return o, height, found, err
+	if errors.Is(err, ErrRebuilding) {
+		err = nil // not applied yet
+	}
+	return o, found, err
 }
 
 func (v *view) outcome(id chain.Hash) (Outcome, bool) {
