@@ -12,6 +12,9 @@ import (
 type Organisations struct {
 	Organisations []Organisation         `json:"organisations" doc:"by name, also the removed ones"`
 	Proposals     []OrganisationProposal `json:"proposals" doc:"open votes of validators"`
+
+	Behind     string `json:"behind,omitempty" doc:"why the node may lack the latest orders, such as a revocation"`
+	BehindCode string `json:"behind_code,omitempty" doc:"the same for programs, as in /v1/records"`
 }
 
 // Organisation is a name that the genesis file or the validators have admitted.
@@ -36,6 +39,9 @@ func (c *Client) Organisations(ctx context.Context) (*Organisations, error) {
 type WriterPage struct {
 	Writers []WriterEntry `json:"writers" doc:"the oldest first"`
 	Next    string        `json:"next,omitempty" doc:"send it as after to get the next page; absent on the last one"`
+
+	Behind     string `json:"behind,omitempty" doc:"why the node may lack the latest orders, such as a revocation"`
+	BehindCode string `json:"behind_code,omitempty" doc:"the same for programs, as in /v1/records"`
 }
 
 // WriterEntry is a key of an organisation.
