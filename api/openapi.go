@@ -20,6 +20,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	people "github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/jsonout"
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
@@ -195,6 +196,9 @@ func add[I, O any](r *routes, o huma.Operation, handle func(context.Context, *I)
 	o.Responses["default"] = &huma.Response{
 		Description: "What went wrong",
 		Content:     map[string]*huma.MediaType{problemType: {Schema: schemaOf[problem](r)}},
+		Headers: map[string]*huma.Param{"Retry-After": {
+			Description: "with status 429 or 503: seconds to wait before you try again", Schema: &huma.Schema{Type: huma.TypeInteger},
+		}},
 	}
 	o.Middlewares = huma.Middlewares{r.cleanParameters(reflect.TypeFor[I]())}
 	if o.Method == http.MethodPost {
@@ -210,13 +214,21 @@ func add[I, O any](r *routes, o huma.Operation, handle func(context.Context, *I)
 	for _, content := range o.Responses["200"].Content {
 		content.Schema.Nullable = false // huma assumes that a list may be null
 	}
+	if _, conditional := reflect.TypeFor[I]().FieldByName("IfNoneMatch"); conditional {
+		o.Responses["304"] = &huma.Response{Description: "If-None-Match has the present ETag", Headers: o.Responses["200"].Headers}
+	}
 	return o.Responses
 }
 
-// requireJSON refuses the content types that a form of any web page can send.
+// requireJSON refuses the content types that a form of any web page can send. An operation without
+// a body needs no type if it needs the token, which no form can send.
 func (r *routes) requireJSON(ctx huma.Context, next func(huma.Context)) {
-	want := "application/json"
-	if body := ctx.Operation().RequestBody; body != nil && body.Content[linesType] != nil {
+	body, want := ctx.Operation().RequestBody, "application/json"
+	if body == nil && strings.HasPrefix(ctx.Operation().Path, adminPath) {
+		next(ctx)
+		return
+	}
+	if body != nil && body.Content[linesType] != nil {
 		want = linesType
 	}
 	if kind, _, _ := mime.ParseMediaType(ctx.Header("Content-Type")); kind == want {
@@ -314,7 +326,7 @@ func marshalBody(w io.Writer, v any) error {
 		_, err := w.Write(body.bytes())
 		return err
 	}
-	return huma.DefaultJSONFormat.Marshal(w, v)
+	return jsonout.NewEncoder(w).Encode(v)
 }
 
 func unmarshalBody(data []byte, v any) error {

@@ -378,3 +378,42 @@ func strict(t *testing.T, raw []byte) func(pointer string) *jsonschema.Schema {
 		return s
 	}
 }
+
+// TestGeneratedClientsCanFollowTheDescription calls each POST without a body as such a client would.
+func TestGeneratedClientsCanFollowTheDescription(t *testing.T) {
+	url, _ := serve(t, newNode(t))
+	_, raw := describe(t, url)
+	var d struct {
+		Paths map[string]map[string]struct {
+			RequestBody any
+			Parameters  []struct{ Name string }
+			Responses   map[string]struct{ Headers map[string]any }
+		}
+	}
+	if err := json.Unmarshal(raw, &d); err != nil {
+		t.Fatal(err)
+	}
+	var posts, conditionals int
+	for path, methods := range d.Paths {
+		for method, op := range methods {
+			if method == "post" && op.RequestBody == nil {
+				posts++
+				if resp, body := call(t, "POST", url+path, "Authorization: Bearer "+adminToken); resp.StatusCode != http.StatusOK {
+					t.Errorf("POST %s: %s", path, body)
+				}
+			}
+			if slices.Contains(op.Parameters, struct{ Name string }{"If-None-Match"}) {
+				conditionals++
+				if op.Responses["304"].Headers["ETag"] == nil {
+					t.Errorf("%s %s: status 304 is not described", method, path)
+				}
+			}
+			if op.Responses["default"].Headers["Retry-After"] == nil {
+				t.Errorf("%s %s: Retry-After is not described", method, path)
+			}
+		}
+	}
+	if posts == 0 || conditionals == 0 {
+		t.Errorf("found %d operations without a body, and %d with If-None-Match", posts, conditionals)
+	}
+}

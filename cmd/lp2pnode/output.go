@@ -12,6 +12,8 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/term"
+
+	"github.com/lp2pnode/lp2pnode/internal/jsonout"
 )
 
 // printer writes text and tables for people. Rows that follow each other form a table with aligned
@@ -162,11 +164,7 @@ func shorten(text string, most int) string {
 }
 
 // newEncoder returns an encoder that leaves canonical JSON as it is.
-func newEncoder(out io.Writer) *json.Encoder {
-	enc := json.NewEncoder(out)
-	enc.SetEscapeHTML(false)
-	return enc
-}
+func newEncoder(out io.Writer) *json.Encoder { return jsonout.NewEncoder(out) }
 
 // printJSON prints v indented.
 func printJSON(out io.Writer, v any) error {
