@@ -48,8 +48,7 @@ func (a *access) check(r *http.Request) *problem {
 		return newProblem(http.StatusForbidden, "web pages of other origins cannot write to this node: "+
 			"got Origin %.100q; use the page at http://%s%s/", r.Header.Get("Origin"), r.Host, prefixOf(r))
 	}
-	needsToken := strings.HasPrefix(r.URL.Path, adminPath) || strings.HasPrefix(r.URL.Path, debugPath)
-	if !needsToken && (isRead(r) || isLocal(r) || strings.HasPrefix(r.URL.Path, submitPath)) {
+	if !needsToken(r) && (isRead(r) || isLocal(r) || strings.HasPrefix(r.URL.Path, submitPath)) {
 		return nil
 	}
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
@@ -64,6 +63,11 @@ func (a *access) check(r *http.Request) *problem {
 		return newProblem(http.StatusUnauthorized, "wrong token; the right one is in the file api.token of the node's data directory")
 	}
 	return nil
+}
+
+// needsToken reports whether a request needs the token even from this machine.
+func needsToken(r *http.Request) bool {
+	return strings.HasPrefix(r.URL.Path, adminPath) || strings.HasPrefix(r.URL.Path, debugPath)
 }
 
 // allowsHost reports whether host, without port, names this node. An IP address cannot be rebound,

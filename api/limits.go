@@ -180,12 +180,20 @@ func (l *limiter) endOldest() {
 	}
 }
 
-// remoteAddr returns the address that a request counts for. One machine has any number of IPv6
-// addresses, so they count by their network of 64 bits. Requests from this machine have no
+// remoteAddr returns the address that a request counts for. Requests from this machine have no
 // address: they may come from a proxy that calls for many clients.
 func remoteAddr(r *http.Request) netip.Addr {
-	from, err := netip.ParseAddrPort(r.RemoteAddr)
-	if err != nil || cameByLoopback(r) {
+	if cameByLoopback(r) {
+		return netip.Addr{}
+	}
+	return clientAddr(r.RemoteAddr)
+}
+
+// clientAddr returns the address in host:port, or zero. One machine has any number of IPv6
+// addresses, so they count by their network of 64 bits.
+func clientAddr(hostport string) netip.Addr {
+	from, err := netip.ParseAddrPort(hostport)
+	if err != nil {
 		return netip.Addr{}
 	}
 	ip := from.Addr().Unmap().WithZone("")

@@ -138,6 +138,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		p.write(out)
 		return
 	}
+	if needsToken(r) {
+		keepOpen(r) // a backup takes long
+	}
 	if r.Body != http.NoBody || !isRead(r) {
 		// net/http inspects the body of its own request to find unread bytes, which it would
 		// otherwise take for the next request. So only a copy gets another body.
@@ -188,7 +191,7 @@ func (s *Server) recoverPanic(w *responseWriter, r *http.Request) {
 
 // Serve answers requests on a listener until ctx ends. It closes the listener, and returns nil
 // when the last request has ended: then the node may be closed. The contexts of requests end
-// with ctx.
+// with ctx. Connections take at most three eighths of the files that the process may open.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	server := &http.Server{
 		Handler:           s,
@@ -201,7 +204,8 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 		ErrorLog:          slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
 	}
 	failed := make(chan error, 1)
-	go func() { failed <- server.Serve(l) }()
+	limited := limitConnections(server, l, connectionLimit, s.log)
+	go func() { failed <- server.Serve(limited) }()
 	var err error
 	select {
 	case err = <-failed:
