@@ -29,6 +29,7 @@ type Status struct {
 	SyncTarget    uint64        `json:"sync_target,omitempty" doc:"height that the node is catching up with"`
 	SyncWaiting   string        `json:"sync_waiting,omitempty" doc:"which peer with more work does not answer, why, and when the node asks again"`
 	Mining        bool          `json:"mining" doc:"the node is looking for a block now"`
+	Resting       bool          `json:"resting,omitempty" doc:"the miner waits for a transaction; mining_paused says so too"`
 	MiningPaused  string        `json:"mining_paused,omitempty" doc:"why the node is not mining although mining is on"`
 	Miner         chain.Address `json:"miner,omitempty" doc:"address that gets the rewards"`
 	Hashrate      float64       `json:"hashrate" doc:"hashes per second of this node"`
