@@ -30,7 +30,7 @@ const (
 	cachedKeys = 4096
 )
 
-// Config configures a node. Start with DefaultConfig.
+// Config configures a node. Start with ConfigFor.
 type Config struct {
 	DataDir   string       // "" keeps everything in memory and listens on free ports
 	Params    chain.Params // the chain; LANParams if zero
@@ -80,7 +80,7 @@ type Config struct {
 }
 
 // DefaultConfig returns the configuration of `lp2pnode` without flags, except for
-// DataDir, which is empty.
+// DataDir, which is empty, and for what depends on the chain or the machine. ConfigFor adds that.
 func DefaultConfig() Config {
 	return Config{
 		MDNS:         true,

@@ -9,9 +9,9 @@ import (
 
 // This example runs a node in memory, with a chain whose blocks need little work.
 func Example() {
-	cfg := node.DefaultConfig()
-	cfg.Params = node.LANParams()
-	cfg.Params.ChainID, cfg.Params.InitialDifficulty = "example", 1000
+	params := node.LANParams()
+	params.ChainID, params.InitialDifficulty = "example", 1000
+	cfg := node.ConfigFor(params)
 	cfg.Listen, cfg.MDNS, cfg.MineAlone = []string{"/ip4/127.0.0.1/tcp/0"}, false, true
 	n, err := node.Open(cfg)
 	if err != nil {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"crypto/ed25519"
 	"fmt"
+	"os"
+	"path/filepath"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -21,7 +23,16 @@ func recordAndVerify(ctx context.Context, url string, key ed25519.PrivateKey, ge
 	if err != nil {
 		return err
 	}
-	verdict := record.Verify(receipt.Canonical(), record.Options{Genesis: genesis})
+	content, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer content.Close()
+	file, err := record.HashFile(filepath.Base(path), content)
+	if err != nil {
+		return err
+	}
+	verdict := record.Verify(receipt.Canonical(), record.Options{Genesis: genesis, File: &file})
 	fmt.Println(verdict.Result)
 	return nil
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"math"
 	"net"
 	"os"
 	"path/filepath"
@@ -14,12 +13,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/multiformats/go-multiaddr"
 
@@ -27,6 +24,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/defaults"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
@@ -44,7 +42,7 @@ type options struct {
 	genesisFile string // "" is the built-in chain
 	debug       bool
 	memory      uint64 // bytes that this process may use
-	heap        int64  // bytes, see profile
+	heap        int64  // bytes, see defaults.Profile
 	logLevel    slog.Level
 	logFormat   string // "auto", "human", "text" or "json"
 
@@ -94,10 +92,10 @@ func (o *options) settings() []setting {
 		{"free-rate", "BYTES", "1600", "Bytes per second that records without a fee get in this node's blocks. A chain with organisations has no such limit.", integer(1, 1<<30, func(rate uint64) { n.FreeRate = rate })},
 		{"api", "HOST:PORT", defaultAPI, "Address of the API and the web page, or off.", text(o.setAPI)},
 		{"api-hosts", "NAME", "", "Host name in requests to the API, such as a proxy's. localhost and IP addresses always work.", list(&o.apiHosts, checkHostName)},
-		{"profile", "NAME", "laptop", "How much of the machine to use: pi, laptop or server.", text(o.setProfile)},
+		{"profile", "NAME", defaults.Laptop.Name, "How much of the machine to use: pi, laptop or server.", text(o.setProfile)},
 		{"cache-mib", "MIB", "0", "Memory for data read from disk, in MiB. 0 leaves it to the profile.", integer(1, maxMiB, func(size uint64) { n.CacheSize = int64(size * mib) })},
 		{"min-free-mib", "MIB", strconv.Itoa(node.DefaultMinFree / mib), "Free disk space below which the node stops writing, in MiB.", integer(1, maxMiB, func(size uint64) { n.MinFree = size * mib })},
-		{"max-peers", "N", "0", "Number of connections above which the node closes the least useful ones. 0 leaves it to the profile.", integer(minPeers, 10_000, func(count uint64) { n.MaxPeers = int(count) })},
+		{"max-peers", "N", "0", "Number of connections above which the node closes the least useful ones. 0 leaves it to the profile.", integer(defaults.MinPeers, 10_000, func(count uint64) { n.MaxPeers = int(count) })},
 		{"debug", "", "false", "Serve Go profiles at /debug/pprof/ of the API, for requests with the token.", boolean(&o.debug)},
 		{"log-level", "LEVEL", "info", "Lowest level to log: debug, info, warn or error.", oneOf(func(s string) { _ = o.logLevel.UnmarshalText([]byte(s)) }, "debug", "info", "warn", "error")},
 		{"log-format", "FORMAT", "auto", "Format of the log: human, text or json. auto is human on a terminal and text elsewhere.", oneOf(func(s string) { o.logFormat = s }, "auto", "human", "text", "json")},
@@ -266,20 +264,19 @@ func (o *options) setAPI(s string) error {
 	}
 	_, port, err := net.SplitHostPort(s)
 	if _, bad := strconv.ParseUint(port, 10, 16); err != nil || bad != nil {
-		return fmt.Errorf("want HOST:PORT like %s, or off, got %.120q", defaultAPI, s)
+		return fmt.Errorf("want HOST:PORT like %s, or off, got %.120q", defaultAPI, withoutPassword(s))
 	}
 	o.api = s
 	return nil
 }
 
-// chooseEmptyBlocks lets a chain with authority rest. Other chains need their blocks: with stake
-// for a bond to count or to come back, and with work for the difficulty.
+// chooseEmptyBlocks applies the defaults of the chain where the user has chosen nothing.
 func (o *options) chooseEmptyBlocks() {
 	n := &o.node
-	if n.Params.Organisations != nil && !o.given("mine-heartbeat") {
+	if node.ConfigFor(n.Params).MineHeartbeat && !o.given("mine-heartbeat") {
 		n.MineHeartbeat, o.values["mine-heartbeat"] = true, value{"true", fromDefault, "default with organisations"}
 	}
-	if n.MineHeartbeat && n.Params.Consensus == "authority" && !o.given("mine-empty") {
+	if n.MineHeartbeat && defaults.MayRest(n.Params) && !o.given("mine-empty") {
 		n.MineEmpty, o.values["mine-empty"] = false, value{"false", fromDefault, "default with mine-heartbeat"}
 	}
 }
@@ -335,60 +332,21 @@ func (o *options) chooseChain() error {
 }
 
 const (
-	mib      = 1 << 20
-	maxMiB   = 1 << 20 // largest size that a setting takes
-	minPeers = 48      // lowest limit: a node tries to have 32 peers
+	mib    = 1 << 20
+	maxMiB = 1 << 20 // largest size that a setting takes
 )
-
-// share is one part in so many of the memory, within limits.
-type share struct{ part, min, max uint64 }
-
-func (s share) of(memory uint64) uint64 { return min(max(memory/s.part, s.min), s.max) }
-
-// profile sets how much memory a node uses.
-type profile struct {
-	name    string
-	meaning string
-	cache   share // MiB
-	peers   share // connections
-	heap    int64 // bytes above which garbage is collected more often
-}
-
-// profiles lists all profiles, the smallest first.
-var profiles = []profile{
-	{"pi", "a small board or container", share{128 * mib, 4, 32}, share{16 * mib, minPeers, 64}, 144 * mib},
-	{"laptop", "a machine that does other work too", share{128 * mib, 8, 64}, share{16 * mib, 64, 128}, 144 * mib},
-	{"server", "a machine for the node alone", share{8 * mib, 64, 4096}, share{16 * mib, 128, 1024}, math.MaxInt64},
-}
 
 // setProfile applies a profile. It replaces sizes of 0, which come later in the list of settings.
 func (o *options) setProfile(name string) error {
-	i := slices.IndexFunc(profiles, func(p profile) bool { return strings.EqualFold(p.name, name) })
-	p := profiles[max(i, 0)] // so that an unknown name is the only error
+	p, err := defaults.FindProfile(name) // the sizes are set anyway, so that an unknown name is the only error
 	where := fmt.Sprintf("profile %s, %d MiB of memory", name, o.memory/mib)
-	for setting, size := range map[string]share{"cache-mib": p.cache, "max-peers": p.peers} {
+	for setting, size := range map[string]defaults.Share{"cache-mib": p.Cache, "max-peers": p.Peers} {
 		if v := o.values[setting]; v.text == "0" {
-			o.values[setting] = value{fmt.Sprint(size.of(o.memory)), v.source, where}
+			o.values[setting] = value{fmt.Sprint(size.Of(o.memory)), v.source, where}
 		}
 	}
-	if i < 0 {
-		return fmt.Errorf("want pi, laptop, server, got %.60q", name)
-	}
-	// The other half is for the program, for the kernel's buffers, and for what the
-	// database allocates outside the heap, which is 40 MiB while catching up.
-	o.heap = int64(min(uint64(p.heap), o.memory/2))
-	// A byte of blocks takes up to three of heap until it is on disk. Everything
-	// else takes about 40 MiB.
-	o.node.SyncAhead = int(min(max((o.heap-40*mib)/3, 4*mib), 32*mib))
-	return nil
+	o.heap, o.node.SyncAhead = p.Heap(o.memory), p.SyncAhead(o.memory)
+	return err
 }
 
-// availableMemory returns the bytes of memory that this process may use: those of the
-// machine, or the limit of its cgroup.
-var availableMemory = sync.OnceValue(func() uint64 {
-	const unknown = 1 << 30
-	machine, _ := memlimit.FromSystem()
-	machine = cmp.Or(machine, unknown)
-	limit, _ := memlimit.FromCgroup()
-	return min(machine, cmp.Or(limit, machine))
-})
+var availableMemory = defaults.Memory

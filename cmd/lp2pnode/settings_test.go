@@ -12,6 +12,9 @@ import (
 	"testing"
 
 	"github.com/spf13/pflag"
+
+	"github.com/lp2pnode/lp2pnode/internal/defaults"
+	"github.com/lp2pnode/lp2pnode/node"
 )
 
 //go:generate go test -run Page -update .
@@ -192,6 +195,39 @@ func TestProfileSetsSizesByTheAvailableMemory(t *testing.T) {
 	}
 }
 
+func TestProgramsGetTheDefaultsOfTheCommand(t *testing.T) {
+	const key = "12D3KooWGC6TvWhfapngX6wvJHMYvKpDMXPb3ZnCZ6dMoaMtimQ5"
+	for flags, rests := range map[string]bool{
+		"--window 0": false, "--consensus authority --validator " + key: false,
+		"--consensus authority --validator " + key + " --organisation north=" + key: true,
+	} {
+		genesis := filepath.Join(t.TempDir(), "g.json")
+		if code, _, errs := execute(t, nil, append([]string{"genesis", "new", genesis}, strings.Fields(flags)...)...); code != exitSuccess {
+			t.Fatal(errs)
+		}
+		for _, profile := range []string{"", "server"} {
+			args := []string{"--genesis", genesis}
+			if profile != "" {
+				args = append(args, "--profile", profile)
+			}
+			o, err := parse(t, []string{"HOME=/home/a"}, args...).options()
+			if err != nil {
+				t.Fatal(err)
+			}
+			got := node.ConfigFor(o.node.Params)
+			if profile != "" && got.SetProfile(profile) != nil || got.SetProfile("huge") == nil {
+				t.Errorf("want the profile %q accepted, and no unknown one", profile)
+			}
+			chosen := func(c node.Config) string {
+				return fmt.Sprint(c.Mine, c.MineEmpty, c.MineHeartbeat, c.MineAlone, c.MDNS, c.Reach, c.CacheSize, c.MaxPeers, c.SyncAhead)
+			}
+			if chosen(got) != chosen(o.node) || got.MineEmpty == rests {
+				t.Errorf("%s %s: want %s and rest %t, got %s", flags, profile, chosen(o.node), rests, chosen(got))
+			}
+		}
+	}
+}
+
 func TestGivenSizeOverridesTheProfile(t *testing.T) {
 	o, err := parse(t, []string{"HOME=/home/a", "LP2P_PROFILE=server", "LP2P_CACHE_MIB=12"}).options()
 	if err != nil {
@@ -240,13 +276,13 @@ func settingsReference() string {
 		fmt.Fprintf(&file, "# %s\n# %s = %s\n", row.help, row.name, row.show(row.def))
 	}
 	var sizes strings.Builder
-	for _, p := range profiles {
+	for _, p := range defaults.Profiles {
 		heap := "half of the memory"
-		if p.heap < math.MaxInt64 {
-			heap = fmt.Sprintf("%d MiB, or half of the memory if that is less", p.heap/mib)
+		if p.MaxHeap < math.MaxInt64 {
+			heap = fmt.Sprintf("%d MiB, or half of the memory if that is less", p.MaxHeap/mib)
 		}
-		fmt.Fprintf(&sizes, "| `%s` | %s | 1 per %d MiB, from %d to %d | 1 per %d MiB, from %d to %d | %s |\n", p.name, p.meaning,
-			p.cache.part/mib, p.cache.min, p.cache.max, p.peers.part/mib, p.peers.min, p.peers.max, heap)
+		fmt.Fprintf(&sizes, "| `%s` | %s | 1 per %d MiB, from %d to %d | 1 per %d MiB, from %d to %d | %s |\n", p.Name, p.Meaning,
+			p.Cache.Part/mib, p.Cache.Min, p.Cache.Max, p.Peers.Part/mib, p.Peers.Min, p.Peers.Max, heap)
 	}
 	return "\n## Settings\n\n| flag | variable | default | reloads | meaning |\n|---|---|---|---|---|\n" + table.String() +
 		"\n## Profiles\n\n| profile | for | `cache-mib` | `max-peers` | heap |\n|---|---|---|---|---|\n" + sizes.String() +

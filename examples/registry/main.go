@@ -98,12 +98,12 @@ func routes(a *app.App, key keys.Key) http.Handler {
 
 // ownChain starts a node in this process, as the only validator of a chain of its own.
 func ownChain(ctx context.Context, dir string) *client.Client {
-	cfg := node.DefaultConfig()
-	cfg.DataDir, cfg.Listen, cfg.Params = dir, []string{"/ip4/127.0.0.1/tcp/0"}, node.LANParams()
-	cfg.MDNS, cfg.Reach, cfg.MineAlone, cfg.MineEmpty = false, false, true, false
-	p := &cfg.Params
-	p.ChainID, p.Consensus, p.Validators = "registry", "authority", chain.Validators{must(node.Address(cfg)): 1}
+	p := node.LANParams()
+	p.ChainID, p.Consensus, p.Validators = "registry", "authority", chain.Validators{must(node.Address(node.Config{DataDir: dir})): 1}
 	p.BlockIntervalMS, p.InitialDifficulty, p.RetargetWindow, p.Timestamp = 100, 1, 0, 0
+	cfg := node.ConfigFor(p)
+	cfg.DataDir, cfg.Listen = dir, []string{"/ip4/127.0.0.1/tcp/0"}
+	cfg.MDNS, cfg.Reach, cfg.MineAlone, cfg.MineEmpty = false, false, true, false
 	n := must(node.Open(cfg))
 	go func() { log.Fatal(n.Run(ctx)) }()
 	return api.New(n, api.Config{}).Client()

@@ -1,0 +1,81 @@
+// Package defaults has the rules by which lp2pnode and package node choose settings that depend on
+// the chain or on the machine.
+package defaults
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// MayRest reports whether a heartbeat can replace a chain's empty blocks. Other chains need them:
+// with stake for a bond to count or to come back, and with work for the difficulty.
+func MayRest(p chain.Params) bool { return p.Consensus == "authority" }
+
+const (
+	mib = 1 << 20
+	// MinPeers is the lowest limit of connections: a node tries to have 32 peers.
+	MinPeers = 48
+)
+
+// Share is one part in so many of the memory, within limits.
+type Share struct{ Part, Min, Max uint64 }
+
+// Of returns the share of so many bytes.
+func (s Share) Of(memory uint64) uint64 { return min(max(memory/s.Part, s.Min), s.Max) }
+
+// Profile sets how much memory a node uses.
+type Profile struct {
+	Name    string
+	Meaning string
+	Cache   Share // MiB
+	Peers   Share // connections
+	MaxHeap int64 // bytes
+}
+
+// Laptop is the default profile.
+var Laptop = Profile{"laptop", "a machine that does other work too", Share{128 * mib, 8, 64}, Share{16 * mib, 64, 128}, 144 * mib}
+
+// Profiles lists all profiles, the smallest first.
+var Profiles = []Profile{
+	{"pi", "a small board or container", Share{128 * mib, 4, 32}, Share{16 * mib, MinPeers, 64}, 144 * mib},
+	Laptop,
+	{"server", "a machine for the node alone", Share{8 * mib, 64, 4096}, Share{16 * mib, 128, 1024}, math.MaxInt64},
+}
+
+// FindProfile returns the profile of a name. With an error, it returns the smallest.
+func FindProfile(name string) (Profile, error) {
+	i := slices.IndexFunc(Profiles, func(p Profile) bool { return strings.EqualFold(p.Name, name) })
+	if i < 0 {
+		return Profiles[0], fmt.Errorf("want pi, laptop, server, got %.60q", name)
+	}
+	return Profiles[i], nil
+}
+
+// Heap returns the bytes above which garbage is collected more often. The other half of the memory
+// is for the program, for the kernel's buffers, and for what the database allocates outside the
+// heap, which is 40 MiB while catching up.
+func (p Profile) Heap(memory uint64) int64 { return int64(min(uint64(p.MaxHeap), memory/2)) }
+
+// SyncAhead returns how many bytes of blocks a node fetches ahead. A byte of blocks takes up to
+// three of heap until it is on disk. Everything else takes about 40 MiB.
+func (p Profile) SyncAhead(memory uint64) int {
+	return int(min(max((p.Heap(memory)-40*mib)/3, 4*mib), 32*mib))
+}
+
+// Memory returns the bytes of memory that this process may use: those of the machine, or the limit
+// of its cgroup.
+var Memory = sync.OnceValue(func() uint64 {
+	const unknown = 1 << 30
+	machine, _ := memlimit.FromSystem()
+	machine = cmp.Or(machine, unknown)
+	limit, _ := memlimit.FromCgroup()
+	return min(machine, cmp.Or(limit, machine))
+})
