@@ -23,6 +23,9 @@ func (h *handlers) account(_ context.Context, in *accountInput) (*output[client.
 	if err := checkAddress(in.Address); err != nil {
 		return nil, err
 	}
+	if err := refetching(h.node); err != nil {
+		return nil, err
+	}
 	a, err := h.node.Ledger().Account(in.Address)
 	return ok(client.Account{
 		Address: in.Address, Balance: a.Balance, Nonce: a.Nonce, NextNonce: a.NextNonce, Pending: a.Pending,

@@ -76,8 +76,8 @@ func (h *handlers) verifyReceipt(ctx context.Context, in *verifyInput) (*output[
 }
 
 // addFacts adds what this node knows about a receipt.
-func (h *handlers) addFacts(_ context.Context, r *chain.Receipt, o *record.Options) error {
-	page, err := h.recordPage(store.RecordQuery{ID: new(chain.NewTransaction(r.Transaction).ID()), Limit: 1})
+func (h *handlers) addFacts(ctx context.Context, r *chain.Receipt, o *record.Options) error {
+	page, err := h.recordPage(ctx, store.RecordQuery{ID: new(chain.NewTransaction(r.Transaction).ID()), Limit: 1})
 	if err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -41,7 +42,7 @@ type handlers struct {
 func addRoutes(mux *http.ServeMux, n *node.Node, log *slog.Logger) {
 	h := &handlers{node: n, log: log}
 	h.submissions = newSubmissions(h.verifyAndSubmit)
-	r := &routes{humago.New(mux, humaConfig()), log}
+	r := &routes{humago.New(mux, humaConfig()), log, n}
 	maxBlock := int64(n.Ledger().Rules().Params.MaxBlockBytes)
 
 	add(r, operation("GET /v1/status", "status", "Status of the node"), h.status)
@@ -124,7 +125,8 @@ func addAdminRoutes(r *routes, admin adminHandlers) {
 // routes registers operations with huma.
 type routes struct {
 	huma.API
-	log *slog.Logger
+	log  *slog.Logger
+	node *node.Node
 }
 
 const tokenScheme = "token"
@@ -206,10 +208,14 @@ func add[I, O any](r *routes, o huma.Operation, handle func(context.Context, *I)
 	}
 	huma.Register(r.API, o, func(ctx context.Context, in *I) (*O, error) {
 		out, err := handle(ctx, in)
-		if err != nil {
-			return nil, problemOf(ctx, r.log, o.OperationID, err)
+		if err == nil {
+			return out, nil
 		}
-		return out, nil
+		p := problemOf(ctx, r.log, o.OperationID, err)
+		if denies := p.Status == http.StatusNotFound || p.Status == http.StatusGone; denies && !strings.HasPrefix(o.Path, adminPath) {
+			return nil, cmp.Or(refetching(r.node), error(p))
+		}
+		return nil, p
 	})
 	for _, content := range o.Responses["200"].Content {
 		content.Schema.Nullable = false // huma assumes that a list may be null

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/chain/store"
@@ -56,7 +57,7 @@ func (h *handlers) chooseReceipt(ctx context.Context, in *receiptInput) (*chain.
 		return nil, newProblem(http.StatusUnprocessableEntity, "query: want at or final, not both; most blocks have no certificate of their own")
 	case in.Final && params.Validators == nil:
 		return nil, newProblem(http.StatusUnprocessableEntity, "query.final: chain %s has no validators, so none of its blocks is final; "+
-			"leave it out, and wait for %d confirmations", params.ChainID, settledConfirmations).withCode("no_validators")
+			"leave it out, and wait for %d confirmations", params.ChainID, client.SettledConfirmations).withCode("no_validators")
 	case in.Final:
 		return h.certifiedReceipt(ctx, in.ID)
 	case in.At != "":

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
@@ -12,11 +11,7 @@ import (
 	people "github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/chain/store"
-	"github.com/lp2pnode/lp2pnode/node"
 )
-
-// settledConfirmations is how many a record needs on a chain without validators.
-const settledConfirmations = 6
 
 type findInput struct {
 	SHA256  string `query:"sha256" doc:"select the records of a file, or of a text without a subject; a mention of the hash is none"`
@@ -51,7 +46,7 @@ func (in *findInput) query() (q store.RecordQuery, err error) {
 	return q, err
 }
 
-func (h *handlers) findRecords(_ context.Context, in *findInput) (*output[client.RecordPage], error) {
+func (h *handlers) findRecords(ctx context.Context, in *findInput) (*output[client.RecordPage], error) {
 	q, err := in.query()
 	if err != nil {
 		return nil, err
@@ -64,20 +59,21 @@ func (h *handlers) findRecords(_ context.Context, in *findInput) (*output[client
 			return nil, err
 		}
 	}
-	page, err := h.recordPage(q)
+	page, err := h.recordPage(ctx, q)
 	return ok(page), err
 }
 
-func (h *handlers) recordPage(q store.RecordQuery) (client.RecordPage, error) {
-	behind, settled := h.behind(), h.node.Ledger().Final().Height // before the records, so that both hold for them
+func (h *handlers) recordPage(ctx context.Context, q store.RecordQuery) (client.RecordPage, error) {
+	code, behind := h.node.Behind(ctx)
+	settled := h.node.Ledger().Final().Height // before the records, so that both hold for them
 	found, err := h.node.Ledger().Store().Records(q)
 	if err != nil {
 		return client.RecordPage{}, fmt.Errorf("read records: %w", err)
 	}
 	if len(h.node.Rules().Params.Validators) == 0 {
-		settled = found.Height - min(found.Height, settledConfirmations-1)
+		settled = found.Height - min(found.Height, client.SettledConfirmations-1)
 	}
-	page := client.RecordPage{Height: found.Height, Behind: behind}
+	page := client.RecordPage{Height: found.Height, Behind: behind, BehindCode: code}
 	page.Records = convert(found.Records, func(r store.Record) client.RecordEntry { return recordEntry(r, settled) })
 	if found.Next != nil {
 		page.Next = fmt.Sprintf("%d:%d", found.Next.Height, found.Next.Index)
@@ -105,27 +101,4 @@ func recordEntry(r store.Record, settled uint64) client.RecordEntry {
 // startOf returns a copy of the first maxRecordData bytes. A part of the text would keep all of it in memory.
 func startOf(text string) string {
 	return strings.Clone(strings.ToValidUTF8(text[:min(len(text), maxRecordData)], ""))
-}
-
-// behind returns why the node may lack the latest blocks, or "".
-func (h *handlers) behind() string {
-	sync := h.node.Network().Sync()
-	finality, _ := h.node.Finality()
-	switch {
-	case h.node.Ledger().WritesPaused() != nil:
-		return "it stores no new blocks"
-	case sync.MustCatchUp() && sync.Target > h.node.Ledger().Tip().Tip.Height+1: // one block may be on its way
-		return fmt.Sprintf("it is catching up with block %d", sync.Target)
-	case finality.Awaits != "":
-		return "it is waiting for a final block"
-	case len(h.node.Network().Handshaked()) == 0 && h.needsPeers(finality.Final.Validators):
-		return "it has no peers"
-	}
-	return ""
-}
-
-// needsPeers reports whether other nodes make blocks too, as far as this one knows.
-func (h *handlers) needsPeers(validators chain.Validators) bool {
-	return h.node.Miner() == nil || len(validators) > 1 ||
-		slices.ContainsFunc(h.node.Checks(), func(c node.Check) bool { return c.Name == "peers" && !c.OK })
 }

@@ -65,11 +65,7 @@ func (h *handlers) status(_ context.Context, in *localInput) (*output[client.Sta
 		WritesPaused:  disk.Paused,
 		Miner:         h.node.MinerAddress(),
 		Started:       h.node.Started(),
-	}
-	for _, c := range h.node.Checks() {
-		if !c.OK {
-			s.Problems = append(s.Problems, checkOf(c))
-		}
+		Problems:      problemsOf(h.node.Checks()),
 	}
 	if f, ok := h.node.Finality(); ok {
 		s.Final = &chain.Cursor{Height: final.Height, Hash: cmp.Or(final.Hash, s.Genesis)}
@@ -82,6 +78,9 @@ func (h *handlers) status(_ context.Context, in *localInput) (*output[client.Sta
 	}
 	if sync.MustCatchUp() {
 		s.SyncTarget, s.SyncWaiting = sync.Target, sync.Waiting
+	}
+	if why := h.node.Refetching(); why != "" {
+		s.Synced, s.SyncWaiting = false, why
 	}
 	if m := h.node.Miner(); m != nil {
 		state := m.State()
@@ -109,8 +108,18 @@ func healthOf(checks []node.Check) *output[client.Health] {
 	return out
 }
 
+// problemsOf returns the checks that are not OK, or nil.
+func problemsOf(checks []node.Check) (problems []client.Check) {
+	for _, c := range checks {
+		if !c.OK {
+			problems = append(problems, checkOf(c))
+		}
+	}
+	return problems
+}
+
 func checkOf(c node.Check) client.Check {
-	return client.Check{Name: c.Name, OK: c.OK, Detail: c.Detail, Fix: c.Fix}
+	return client.Check{Name: c.Name, OK: c.OK, Detail: c.Detail, Fix: c.Fix, Code: c.Code}
 }
 
 // peers returns the connected peers, then those that are disconnected or refused. It then asks the peers for

@@ -21,6 +21,9 @@ type transactionInput struct {
 // transaction returns the state of a transaction. An unknown one is in state unknown.
 func (h *handlers) transaction(_ context.Context, in *transactionInput) (*output[client.TxStatus], error) {
 	s, err := h.node.Ledger().Transactions().Status(in.ID)
+	if err == nil && s.State == ledger.TxUnknown {
+		err = refetching(h.node)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,13 @@
 package node
 
-import "github.com/lp2pnode/lp2pnode/node/internal/rollcall"
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/node/internal/rollcall"
+)
 
 // newRollCall returns nil on a chain without validators.
 func newRollCall(n *Node) *rollcall.Caller {
@@ -8,4 +15,64 @@ func newRollCall(n *Node) *rollcall.Caller {
 		return nil
 	}
 	return rollcall.New(n.host, n.key.seed, n.cfg.rules.Genesis().Hash, n.ledger, n.net)
+}
+
+// Behind returns why the node may lack the latest records, as a code and a sentence, or two empty
+// strings. A node that is behind cannot say that a record is current, or that there is none. Call
+// Behind before you read what it has to hold for.
+//
+// The codes are writes_paused, catching_up, awaits_trust, conflict, no_peers and no_quorum.
+//
+// On a chain with validators, the node asks them unless it has done so within the last second. That
+// takes a round trip, and at most three seconds.
+func (n *Node) Behind(ctx context.Context) (code, why string) {
+	sync := n.net.Sync()
+	f, validated := n.Finality()
+	switch refetching := n.Refetching(); {
+	case n.ledger.WritesPaused() != nil:
+		return "writes_paused", "it stores no new blocks"
+	case refetching != "":
+		return "catching_up", refetching
+	case sync.MustCatchUp() && sync.Target > n.ledger.Tip().Tip.Height+1: // one block may be on its way
+		return catchingUp(sync.Target)
+	case f.Awaits != "":
+		return "awaits_trust", "it is waiting for a final block"
+	case f.Conflict != nil:
+		return "conflict", "validators have made two different blocks final"
+	case len(n.net.Handshaked()) == 0 && needsPeers(n, f.Final.Validators):
+		return "no_peers", "it has no peers"
+	case !validated:
+		return "", ""
+	}
+	switch r := n.rollCall.Check(ctx, distantVoters(n, &f)); {
+	case r.Current:
+		return "", ""
+	case r.Later > 0:
+		return catchingUp(r.Later)
+	default:
+		return "no_quorum", fmt.Sprintf("it reaches only %d of %d validators, too few to know the last final block", r.Answered, r.Validators)
+	}
+}
+
+func catchingUp(height uint64) (code, why string) {
+	return "catching_up", fmt.Sprintf("it is catching up with block %d", height)
+}
+
+// needsPeers reports whether other nodes make blocks too, as far as this one knows.
+func needsPeers(n *Node, validators chain.Validators) bool {
+	return n.miner == nil || len(validators) > 1 || !checkPeers(n).OK
+}
+
+// distantVoters returns the validators whose votes come through other nodes, and have come at the
+// last heartbeat or since. If a validator was a peer after its vote, that connection says more.
+func distantVoters(n *Node, f *Finality) (voters []chain.Address) {
+	peers := peersByAddress(n)
+	for _, v := range f.Validators {
+		p, known := peers[v.Address]
+		direct := known && (p.DisconnectedAt.IsZero() || p.DisconnectedAt.After(v.LastVote))
+		if !direct && v.Missing == "" && n.cfg.Now().Sub(v.LastVote) < heartbeatEvery+time.Minute {
+			voters = append(voters, v.Address)
+		}
+	}
+	return voters
 }

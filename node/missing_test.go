@@ -37,6 +37,25 @@ func TestOnlyValidatorsWithSignsOfFailureAreMissing(t *testing.T) {
 	}
 }
 
+func TestValidatorIsMissingIfABlockWaitsForItsVote(t *testing.T) {
+	now := time.Now()
+	ago := func(seconds int) time.Time { return now.Add(-time.Duration(seconds) * time.Second) }
+	for name, row := range map[string]struct {
+		voted, connected, waiting time.Time
+		missing                   bool
+	}{
+		"no block waits":     {ago(900), ago(999), time.Time{}, false},
+		"silent":             {ago(91), ago(999), ago(90), true},
+		"voted once":         {ago(90), ago(999), ago(90), false},
+		"the block is new":   {ago(900), ago(999), ago(30), false},
+		"it has just joined": {ago(900), ago(5), ago(90), false},
+	} {
+		if got := whyAwaited(row.voted, p2p.Peer{Connected: row.connected}, row.waiting, ago(999), now); (got != "") != row.missing {
+			t.Errorf("%s: want missing %t, got %q", name, row.missing, got)
+		}
+	}
+}
+
 func TestSlotsFollowOnlyValidatorsWithSlightlySlowClocks(t *testing.T) {
 	const ms = time.Millisecond
 	validator, stranger := peer.ID("validator"), peer.ID("stranger")

@@ -2,6 +2,7 @@ package p2p
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
@@ -47,7 +48,7 @@ func (n *Network) AskFinality(ctx context.Context, id peer.ID, request finality.
 	defer cancel()
 	err := n.client.ask(asking, id, nil, request, finality.MaxLines, func(line []byte) error {
 		if err := take(line); err != nil {
-			return reputation.Errorf(reputation.ReasonBadAnswer, "%w", err)
+			return reputation.Errorf(reasonOfRefused(line, err), "%w", err)
 		}
 		return nil
 	})
@@ -55,6 +56,17 @@ func (n *Network) AskFinality(ctx context.Context, id peer.ID, request finality.
 		n.reputation.ReportFailure(id, reputation.ReasonOf(err), err)
 	}
 	return err
+}
+
+// reasonOfRefused returns why a line of an answer was refused with err. A recovery has no signatures,
+// so the only proof that it can lack is the operator's word.
+func reasonOfRefused(raw []byte, err error) reputation.Reason {
+	l, malformed := finality.ParseLine(raw)
+	rule, broken := errors.AsType[*chain.RuleError](err)
+	if malformed == nil && l.Handover != nil && l.Handover.Recovery != nil && broken && rule.Rule == chain.RuleProof {
+		return reputation.ReasonUnknownRecovery
+	}
+	return reputation.ReasonBadAnswer
 }
 
 // AskCertificates asks a peer for certificates of past decisions, and does not verify them. With an

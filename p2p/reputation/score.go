@@ -43,6 +43,8 @@ const (
 	ReasonBadHeaders Reason = "bad headers" // a header broke a rule, or its headers changed
 	ReasonFalseWork  Reason = "false work"  // its headers carry less work than it claimed
 	ReasonBadBlocks  Reason = "bad blocks"  // a block broke a rule or could not be executed
+
+	ReasonUnknownRecovery Reason = "unknown recovery" // its decisions have a recovery that this node has not adopted
 )
 
 // The reasons for which a peer gets penalty points without a pause.
@@ -88,6 +90,8 @@ var penalties = map[Reason]penalty{
 	ReasonFalseWork:  {pause: 30 * time.Second, longest: 10 * time.Minute, points: minor},
 	ReasonBadHeaders: {pause: 30 * time.Second, longest: 10 * time.Minute, points: major},
 	ReasonBadBlocks:  {pause: 30 * time.Second, longest: 10 * time.Minute, points: major},
+
+	ReasonUnknownRecovery: {pause: 30 * time.Second, longest: 10 * time.Minute, points: minor},
 
 	ReasonBadBlock:       {points: major},
 	ReasonBadTransaction: {points: minor},
