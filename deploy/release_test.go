@@ -36,16 +36,21 @@ func TestReleaseInstalls(t *testing.T) {
 	out := buildRelease(t, "..", "linux/amd64")
 	t.Run("archive", func(t *testing.T) { installArchive(t, out) })
 	t.Run("links", func(t *testing.T) { followLinks(t, only(t, out, "*.tar.gz")) })
+	t.Run("deb", func(t *testing.T) { installPackage(t, only(t, out, "*.deb"), "dpkg", "868503c") })
+	t.Run("rpm", func(t *testing.T) { installPackage(t, only(t, out, "*.rpm"), "rpm", "43feaf4") })
+}
+
+// buildOlder builds the program of an earlier release from the history of this clone.
+func buildOlder(t *testing.T, release string) string {
 	older := filepath.Join(t.TempDir(), "lp2pnode")
-	build := exec.CommandContext(t.Context(), "compat/build.sh", "43feaf4", older)
+	build := exec.CommandContext(t.Context(), "compat/build.sh", release, older)
 	build.Env = append(os.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" -ldflags=-s") // less to compress
 	if log, err := build.CombinedOutput(); build.ProcessState.ExitCode() == 3 {
-		t.Skipf("packages: %s", log)
+		t.Skipf("%s", log)
 	} else if err != nil {
 		t.Fatalf("%v\n%s", err, log)
 	}
-	t.Run("deb", func(t *testing.T) { installPackage(t, only(t, out, "*.deb"), "dpkg", older) })
-	t.Run("rpm", func(t *testing.T) { installPackage(t, only(t, out, "*.rpm"), "rpm", older) })
+	return older
 }
 
 func only(t *testing.T, dir, pattern string) string {
@@ -123,8 +128,9 @@ func followLinks(t *testing.T, archive string) {
 	}
 }
 
-// installPackage installs, upgrades and removes a package in a copy of this system, where systemd runs.
-func installPackage(t *testing.T, file, tool, older string) {
+// installPackage installs the package of an earlier release, upgrades it to this one and removes
+// it, in a copy of this system where systemd runs.
+func installPackage(t *testing.T, file, tool, release string) {
 	for _, name := range []string{tool, "systemctl", "unshare"} {
 		if _, err := exec.LookPath(name); err != nil || os.Getuid() != 0 {
 			t.Skipf("needs root and %s", name)
@@ -134,7 +140,7 @@ func installPackage(t *testing.T, file, tool, older string) {
 	if err := os.Link(file, filepath.Join(dir, filepath.Base(file))); err != nil {
 		t.Fatal(err)
 	}
-	archive := only(t, filepath.Dir(file), "*.tar.gz")
+	archive, older := only(t, filepath.Dir(file), "*.tar.gz"), buildOlder(t, release)
 	if log, err := exec.Command("bash", "testdata/older.sh", archive, filepath.Join(dir, "older"+filepath.Ext(file)), older).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, log)
 	}
@@ -147,7 +153,7 @@ func installPackage(t *testing.T, file, tool, older string) {
 // format in a worktree of it. All targets are compiled by the same command. The second build has an
 // empty build cache: with a shared one Go would reuse the compiled packages, and compare them with themselves.
 func TestReleaseIsReproducible(t *testing.T) {
-	tier.Need(t, tier.Long)
+	tier.Need(t, tier.Release)
 	clone, worktree := filepath.Join(t.TempDir(), "clone"), filepath.Join(t.TempDir(), "worktree")
 	for _, args := range [][]string{{"clone", "-q", "..", clone}, {"-C", clone, "worktree", "add", "-q", worktree}} {
 		if log, err := exec.Command("git", args...).CombinedOutput(); err != nil {

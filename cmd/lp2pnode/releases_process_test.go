@@ -82,7 +82,8 @@ func requireNoPenalty(t *testing.T, nodes ...*process) {
 // and a second current one. Either end mines small blocks, and one of 1 MB.
 func TestReleasesShareANetwork(t *testing.T) {
 	tier.Need(t, tier.Processes)
-	for _, release := range []string{"d2e1cd1", "43feaf4"} {
+	t.Parallel() // it mostly waits
+	for _, release := range []string{"d2e1cd1", "43feaf4", "868503c"} {
 		t.Run(release, func(t *testing.T) {
 			program := releasedProgram(t, release)
 			t.Run("mines", func(t *testing.T) { testMixedNetwork(t, program, "lp2pnode") })
@@ -159,7 +160,15 @@ func (p *process) originOfLastRecord() (origin chain.Origin) {
 func TestValidatorsAreUpgradedUnderLoad(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel() // it mostly waits
-	old, genesis := releasedProgram(t, "43feaf4"), filepath.Join(t.TempDir(), "union.json")
+	t.Run("868503c", func(t *testing.T) { testUpgradeUnderLoad(t, releasedProgram(t, "868503c")) })
+	t.Run("43feaf4", func(t *testing.T) {
+		tier.Need(t, tier.Long)
+		testUpgradeUnderLoad(t, releasedProgram(t, "43feaf4"))
+	})
+}
+
+func testUpgradeUnderLoad(t *testing.T, old string) {
+	genesis := filepath.Join(t.TempDir(), "union.json")
 	create := []string{"genesis", "new", genesis, "--chain-id", "union", "--consensus", "authority", "--interval", "2s"}
 	addrs := []string{freeAddr(t), freeAddr(t), freeAddr(t), freeAddr(t)}
 	var nodes []*process
