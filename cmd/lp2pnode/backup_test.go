@@ -14,10 +14,7 @@ import (
 // backup is valid, also after it was restored.
 func TestBackupOfABusyNodeIsValid(t *testing.T) {
 	tier.Need(t, tier.Processes)
-	backups := 4
-	if tier.Asked(tier.Long) {
-		backups = 50
-	}
+	backups := tier.Size(4, 10, 50)
 	genesis := fastGenesis(t, map[string]any{"block_interval_ms": 100, "initial_difficulty": 300, "retarget_window": 0})
 	// Two miners of the same speed that get each other's blocks late cause many forks.
 	busy := start(t, "busy", "--genesis", genesis, "--mine-alone", "--max-hashrate=2500")

@@ -89,7 +89,7 @@ func (p *process) listedPeer(id string) (found listedPeer) {
 	return found
 }
 
-func (k listedPeer) requireBannedForBadBlocks(t *testing.T) {
+func (k listedPeer) requireBannedForBadBlocks(t *testing.T, since time.Time) {
 	t.Helper()
 	if k.Reason != "banned" || !strings.HasPrefix(k.Detail, "bad block: ") {
 		t.Errorf("got the banned peer %+v", k)
@@ -97,8 +97,8 @@ func (k listedPeer) requireBannedForBadBlocks(t *testing.T) {
 	acts := ""
 	for _, d := range k.Events {
 		acts += d.Event + " "
-		if time.Since(d.At) > time.Minute {
-			t.Errorf("want events of the last minute, got %+v", d)
+		if d.At.Before(since.Truncate(time.Second)) || d.At.After(time.Now()) {
+			t.Errorf("want events between %s and now, got %+v", since, d)
 		}
 	}
 	if !strings.Contains(acts, "penalized banned disconnected ") {
@@ -130,6 +130,7 @@ func (p *process) awaitMetrics(metrics ...string) {
 // kill and a restart, until the ban is removed. A manual ban disconnects it again.
 func TestBansSurviveARestart(t *testing.T) {
 	tier.Need(t, tier.Processes)
+	began := time.Now()
 	genesis := fastGenesis(t, map[string]any{"initial_difficulty": 1})
 	node := start(t, "node", "--genesis", genesis, "--mine=false")
 	params := paramsOf(t, genesis)
@@ -142,7 +143,7 @@ func TestBansSurviveARestart(t *testing.T) {
 
 	find := func() listedPeer { return node.listedPeer(id) }
 	node.await("the ban", func() bool { return find().State == "banned" })
-	find().requireBannedForBadBlocks(t)
+	find().requireBannedForBadBlocks(t, began)
 	if out := node.command("peers"); !strings.Contains(out, "banned: bad block: ") || !strings.Contains(out, "; the ban ends in ") {
 		t.Errorf("peers shows\n%s", out)
 	}

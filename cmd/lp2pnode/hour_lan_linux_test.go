@@ -147,7 +147,7 @@ func (h *hour) upgrade() {
 }
 
 // typed runs a command, requires that it succeeds, and returns its output.
-func typed(t *testing.T, cmd *exec.Cmd) string {
+func typed(t testing.TB, cmd *exec.Cmd) string {
 	t.Helper()
 	var errs strings.Builder
 	cmd.Stderr = &errs
@@ -158,7 +158,7 @@ func typed(t *testing.T, cmd *exec.Cmd) string {
 	return string(out)
 }
 
-func decoded(t *testing.T, text string, v any) {
+func decoded(t testing.TB, text string, v any) {
 	t.Helper()
 	if err := json.Unmarshal([]byte(text), v); err != nil {
 		t.Fatalf("%v in %q", err, text)
@@ -166,7 +166,7 @@ func decoded(t *testing.T, text string, v any) {
 }
 
 // replaceBinary installs a copy of the program, as an upgrade does.
-func replaceBinary(t *testing.T, path string) {
+func replaceBinary(t testing.TB, path string) {
 	t.Helper()
 	from, err := exec.LookPath("lp2pnode")
 	if err != nil {

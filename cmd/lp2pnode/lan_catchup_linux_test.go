@@ -75,41 +75,43 @@ func (l *lan) run(name string, args ...string) string {
 	return strings.TrimSpace(line)
 }
 
-// TestLANCatchesUpOverBadWires gives four peers slow connections that lose packets. Two of the
-// peers are bad. A new node fetches the chain from the four sooner than from the better good
-// one alone, and reports what is wrong with the bad ones.
+// badWires is a LAN with four peers whose connections are slow and lose packets. The first two are
+// good, and the others are bad.
+type badWires struct {
+	*lan
+	chain chainOnDisk
+	args  []string
+	peers []string
+}
+
+func newBadWires(t testing.TB, blocks int) *badWires {
+	w := &badWires{lan: newLAN(t), chain: makeChain(t, blocks, 4000, nil)}
+	w.args = []string{"--genesis", w.chain.genesis, "--mdns=false", "--mine=false"}
+	for _, manner := range []string{"good", "good", "hang", "garbage"} {
+		w.peers = append(w.peers, w.badlyWired(w.chain, manner, w.args))
+	}
+	return w
+}
+
+// catchUp lets a new node fetch the chain from these peers, and returns how long that took.
+func (w *badWires) catchUp(from ...string) (time.Duration, *machine) {
+	name, c := w.plug(), w.chain
+	w.lose(name)
+	m := w.bootIn(name, w.t.TempDir(), slices.Concat(w.args, []string{"--bootstrap", strings.Join(from, ",")})...)
+	done := fmt.Sprintf("height=%d tip=%s", c.height, c.tip[:8])
+	took := m.await("the whole chain", func() bool { return strings.Contains(m.log.String(), done) })
+	if s, ok := ask[client.Status](m, "status"); !ok || s.Tip.String() != c.tip {
+		w.t.Fatalf("%s is at %d %s, want %d %s", m.name, s.Height, s.Tip, c.height, c.tip)
+	}
+	return took, m
+}
+
+// TestLANCatchesUpOverBadWires checks that a new node gets the chain, and reports what is wrong
+// with the bad peers.
 func TestLANCatchesUpOverBadWires(t *testing.T) {
 	tier.Need(t, tier.Long)
-	l := newLAN(t)
-	blocks := 1500
-	if tier.Asked(tier.Long) {
-		blocks = 5000
-	}
-	c := makeChain(t, blocks, 4000, nil)
-	common := []string{"--genesis", c.genesis, "--mdns=false", "--mine=false"}
-	var peers []string
-	for _, manner := range []string{"good", "good", "hang", "garbage"} {
-		peers = append(peers, l.badlyWired(c, manner, common))
-	}
-	catchUp := func(from ...string) (time.Duration, *machine) {
-		name := l.plug()
-		l.lose(name)
-		m := l.bootIn(name, l.t.TempDir(), slices.Concat(common, []string{"--bootstrap", strings.Join(from, ",")})...)
-		done := fmt.Sprintf("height=%d tip=%s", c.height, c.tip[:8])
-		took := m.await("the whole chain", func() bool { return strings.Contains(m.log.String(), done) })
-		if s, ok := ask[client.Status](m, "status"); !ok || s.Tip.String() != c.tip {
-			t.Fatalf("%s is at %d %s, want %d %s", m.name, s.Height, s.Tip, c.height, c.tip)
-		}
-		return took, m
-	}
-	first, _ := catchUp(peers[0])
-	second, _ := catchUp(peers[1])
-	all, m := catchUp(peers...)
-	t.Logf("%d blocks, %d kB: from one good peer %.1f s, from the other %.1f s, from four of which two are bad %.1f s",
-		blocks, c.bytes/1000, first.Seconds(), second.Seconds(), all.Seconds())
-	if best := min(first, second); all >= best {
-		t.Errorf("four peers took %s, the best single one %s", all, best)
-	}
+	w := newBadWires(t, 5000)
+	_, m := w.catchUp(w.peers...)
 	reasons := map[string][]string{"hang": {"stalled"}, "garbage": {"bad headers", "bad answer", "bad blocks"}}
 	list, _ := ask[[]client.Peer](m, "peers")
 	for _, p := range list {

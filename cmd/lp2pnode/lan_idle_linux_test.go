@@ -19,7 +19,7 @@ import (
 // a node sends between 160 and 380 in a minute. So the test averages over many nodes and minutes.
 // If the average is too high, it adds more of them before it decides.
 func TestIdleLANIsSilent(t *testing.T) {
-	tier.Need(t, tier.Long)
+	tier.Need(t, tier.Release)
 	t.Parallel() // it mostly waits
 	const limit, minRounds, maxRounds = 10, 3, 6
 	rows := []*idleRow{{name: "default", pairs: 6}, {name: "TCP", pairs: 2, flags: []string{"--listen=/ip4/0.0.0.0/tcp/9470"}}}

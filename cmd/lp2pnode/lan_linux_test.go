@@ -20,7 +20,7 @@ import (
 // lan is a switch with machines. Each is a network namespace. The switch has its own too,
 // because a firewall on the host may drop bridged packets.
 type lan struct {
-	t      *testing.T
+	t      testing.TB
 	prefix string // of all namespace names
 	subnet string // the first three bytes of all addresses
 	hosts  int    // number of machines
@@ -30,9 +30,9 @@ type lan struct {
 var switches atomic.Int64
 
 // newLAN makes a LAN without machines.
-func newLAN(t *testing.T) *lan { return newSwitch(t, fmt.Sprintf("10.77.%d", os.Getpid()%256)) }
+func newLAN(t testing.TB) *lan { return newSwitch(t, fmt.Sprintf("10.77.%d", os.Getpid()%256)) }
 
-func newSwitch(t *testing.T, subnet string) *lan {
+func newSwitch(t testing.TB, subnet string) *lan {
 	t.Helper()
 	tier.Need(t, tier.LAN)
 	if os.Geteuid() != 0 {
@@ -111,7 +111,7 @@ func (l *lan) address(name string) string {
 
 // machine is a network namespace with a node. Only programs on the machine reach its API.
 type machine struct {
-	t      *testing.T
+	t      testing.TB
 	name   string
 	dir    string   // data directory
 	wrap   []string // runs a command on the machine

@@ -34,10 +34,7 @@ const slow = "--max-hashrate=20000"
 func TestFiveNodesInARowAgree(t *testing.T) {
 	tier.Need(t, tier.Long)
 	tier.Need(t, tier.Processes)
-	blocks, interval := uint64(30), 1000
-	if tier.Asked(tier.Long) {
-		blocks, interval = 500, 250
-	}
+	blocks, interval := tier.Size[uint64](0, 80, 500), 250
 	genesis := fastGenesis(t, map[string]any{"block_interval_ms": interval, "initial_difficulty": 5000})
 	nodes := []*process{start(t, "node1", "--genesis", genesis, slow)}
 	for i := 2; i <= 5; i++ {
@@ -60,10 +57,7 @@ func TestFiveNodesInARowAgree(t *testing.T) {
 // agree on the chain with more work, without a restart.
 func TestTwoGroupsJoin(t *testing.T) {
 	tier.Need(t, tier.Processes)
-	apart := 8 * time.Second
-	if tier.Asked(tier.Long) {
-		apart = time.Minute
-	}
+	apart := tier.Size(8*time.Second, 8*time.Second, time.Minute)
 	genesis := fastGenesis(t, nil)
 	group := func(name string, rate int) []*process {
 		flags := []string{"--genesis", genesis, fmt.Sprintf("--max-hashrate=%d", rate)}
@@ -94,10 +88,7 @@ func TestTwoGroupsJoin(t *testing.T) {
 // has every block that its API showed.
 func TestKilledMinerKeepsItsBlocks(t *testing.T) {
 	tier.Need(t, tier.Processes)
-	rounds := 5
-	if tier.Asked(tier.Long) {
-		rounds = 25
-	}
+	rounds := tier.Size(5, 10, 25)
 	path := fastGenesis(t, map[string]any{"block_interval_ms": 100, "initial_difficulty": 300, "retarget_window": 0})
 	rules := rulesOf(t, path)
 	node := start(t, "miner", "--genesis", path, "--mine-alone", "--max-hashrate=15000")
@@ -117,7 +108,7 @@ func TestKilledMinerKeepsItsBlocks(t *testing.T) {
 	node.Stop()
 }
 
-func requireStored(t *testing.T, dir string, rules *chain.Rules, announced status) uint64 {
+func requireStored(t testing.TB, dir string, rules *chain.Rules, announced status) uint64 {
 	t.Helper()
 	lock, err := store.LockDir(dir, vfs.Default)
 	if err != nil {
@@ -163,7 +154,7 @@ func TestNodeStopsCleanlyOnSignal(t *testing.T) {
 func TestFiftyProcessesOnOneMachine(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	count, blocks, difficulty := 8, 100, 80 // at 80 hashes a second
-	if tier.Asked(tier.Long) {
+	if tier.Asked(tier.Release) {
 		count, blocks, difficulty = 50, 1000, 400
 	}
 	const budget = 4 << 30 / 50 // bytes a node
@@ -196,7 +187,7 @@ func TestFiftyProcessesOnOneMachine(t *testing.T) {
 }
 
 // memory returns the resident bytes of a process, and its share if n processes share pages.
-func memory(t *testing.T, pid int) (resident, proportional int) {
+func memory(t testing.TB, pid int) (resident, proportional int) {
 	t.Helper()
 	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/smaps_rollup", pid))
 	if err != nil {
@@ -224,10 +215,11 @@ func memory(t *testing.T, pid int) (resident, proportional int) {
 func TestFloodOfTransactionsLeavesSpaceForOthers(t *testing.T) {
 	tier.Need(t, tier.Long)
 	tier.Need(t, tier.Processes)
-	count := 5_000
-	if tier.Asked(tier.Long) {
-		count = 100_000
-	}
+	withstandFlood(t, tier.Size(0, 20_000, 100_000))
+}
+
+// withstandFlood returns the average time between blocks during a flood of so many transactions.
+func withstandFlood(t testing.TB, count int) time.Duration {
 	genesis, s := fundedGenesis(t, 1, 1_000_000, map[string]any{"initial_difficulty": 5000})
 	node := start(t, "node", "--genesis", genesis, "--mine-alone", "--max-hashrate=5000")
 	node.await("a block", func() bool { return node.status().Height >= 1 })
@@ -260,10 +252,8 @@ func TestFloodOfTransactionsLeavesSpaceForOthers(t *testing.T) {
 	if after > before+200 {
 		t.Errorf("resident memory went from %d to %d MB", before, after)
 	}
-	if rate := took / time.Duration(max(blocks, 1)); rate > 5*time.Second {
-		t.Errorf("a block every %s during the flood, of a chain of 1 s", rate)
-	}
 	t.Logf("%d transactions in %s: memory %d to %d MB, %d blocks, %d honest records mined meanwhile", sent, took.Round(time.Second), before, after, blocks, honest)
+	return took / time.Duration(max(blocks, 1))
 }
 
 // flood publishes records without a fee, each from a new sender, and junk between them.
@@ -282,7 +272,7 @@ func flood(ctx context.Context, rules *chain.Rules, count int, publish func([]by
 	return count
 }
 
-func residentMB(t *testing.T, p *process) int {
+func residentMB(t testing.TB, p *process) int {
 	t.Helper()
 	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.PID()))
 	if err != nil {
@@ -301,57 +291,53 @@ func residentMB(t *testing.T, p *process) int {
 	return 0
 }
 
-// TestSlowPeerCostsLittle compares new nodes that fetch a chain from three peers with new
-// nodes that also have a slow peer and ask it first. The slow peer costs less than 20 % in the
-// median.
-func TestSlowPeerCostsLittle(t *testing.T) {
+// TestSlowPeerDeliversLittleOfTheChain lets a new node ask a slow peer first. A fair share for
+// that peer would be a quarter, and take 100 s.
+func TestSlowPeerDeliversLittleOfTheChain(t *testing.T) {
 	tier.Need(t, tier.Processes)
-	blocks, pairs := 500, 1
-	if tier.Asked(tier.Long) {
-		blocks, pairs = 2000, 15
+	s := newUnequalServers(t, 500)
+	if _, bytes := s.serve(t, true); bytes > int64(s.bytes/8) {
+		t.Errorf("want at most an eighth of %d bytes from the slow peer, got %d", s.bytes, bytes)
 	}
-	c := makeChain(t, blocks, 50_000, nil)
-	var servers []*process
-	for _, name := range []string{"quick1", "quick2", "quick3", "slow"} {
-		servers = append(servers, newProcess(t, name, c.copied(t), "--genesis", c.genesis, "--mine=false"))
-	}
-	// The servers meet through a new node, and would then suggest the slow one without its
-	// wire. So they forget each other before each new node.
-	measure := func(withSlow bool) time.Duration {
-		var addrs []string
-		for _, p := range servers {
-			if err := os.RemoveAll(filepath.Join(p.Dir, "peers.json")); err != nil {
-				t.Fatal(err)
-			}
-			p.run()
-			defer p.Stop()
-			addrs = append(addrs, p.Addr())
-		}
-		if !withSlow {
-			return c.catchUp(t, addrs[:3], "", nil)
-		}
-		slow, brought := behindSlowWire(t, addrs[3], 64_000)
-		return c.catchUp(t, addrs[:3], slow, brought)
-	}
+}
 
-	var ratios []float64
-	for i := range pairs {
-		without, with := measure(false), measure(true)
-		ratios = append(ratios, float64(with)/float64(without))
-		t.Logf("pair %d: %.2f s without the slow peer, %.2f s with it", i+1, without.Seconds(), with.Seconds())
+// unequalServers are three quick nodes and a slow one with the same chain.
+type unequalServers struct {
+	chainOnDisk
+	nodes []*process
+}
+
+func newUnequalServers(t testing.TB, blocks int) unequalServers {
+	s := unequalServers{chainOnDisk: makeChain(t, blocks, 50_000, nil)}
+	for _, name := range []string{"quick1", "quick2", "quick3", "slow"} {
+		s.nodes = append(s.nodes, newProcess(t, name, s.copied(t), "--genesis", s.genesis, "--mine=false"))
 	}
-	slices.Sort(ratios)
-	median := ratios[len(ratios)/2]
-	t.Logf("%d blocks, %d kB: with the slow peer %.2f times as long, median of %d pairs (%.2f to %.2f)",
-		blocks, c.bytes/1000, median, pairs, ratios[0], ratios[len(ratios)-1])
-	if tier.Asked(tier.Long) && median >= 1.2 {
-		t.Errorf("the slow peer costs %.0f %%, want less than 20 %%", 100*(median-1))
+	return s
+}
+
+// serve lets a new node catch up. It returns how long that took, and what the slow server sent.
+func (s unequalServers) serve(t testing.TB, withSlow bool) (took time.Duration, slowBytes int64) {
+	var addrs []string
+	for _, p := range s.nodes {
+		// The servers meet through a new node, and would then suggest the slow one without its wire.
+		if err := os.RemoveAll(filepath.Join(p.Dir, "peers.json")); err != nil {
+			t.Fatal(err)
+		}
+		p.run()
+		defer p.Stop()
+		addrs = append(addrs, p.Addr())
 	}
+	if !withSlow {
+		return s.catchUp(t, addrs[:3], "", nil), 0
+	}
+	slow, brought := behindSlowWire(t, addrs[3], 64_000)
+	took = s.catchUp(t, addrs[:3], slow, brought)
+	return took, brought.Load()
 }
 
 // behindSlowWire returns an address that leads to a node over a slow connection. brought
 // counts the bytes that the node sends.
-func behindSlowWire(t *testing.T, addr string, rate int) (slow string, brought *atomic.Int64) {
+func behindSlowWire(t testing.TB, addr string, rate int) (slow string, brought *atomic.Int64) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -370,7 +356,7 @@ func behindSlowWire(t *testing.T, addr string, rate int) (slow string, brought *
 
 // catchUp starts a new node, which first asks the slow peer if there is one. It returns the
 // time that the node needs for the chain after it knows the other peers.
-func (c chainOnDisk) catchUp(t *testing.T, quick []string, slow string, brought *atomic.Int64) time.Duration {
+func (c chainOnDisk) catchUp(t testing.TB, quick []string, slow string, brought *atomic.Int64) time.Duration {
 	t.Helper()
 	peers, file := []string{}, filepath.Join(t.TempDir(), "node.toml")
 	know := func(more ...string) {

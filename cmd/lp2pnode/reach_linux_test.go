@@ -24,7 +24,7 @@ type internet struct {
 	homes int
 }
 
-func newInternet(t *testing.T) *internet {
+func newInternet(t testing.TB) *internet {
 	l := newSwitch(t, "5.5.1")
 	if _, err := exec.LookPath("iptables"); err != nil {
 		t.Skip("iptables is not installed")
@@ -110,7 +110,7 @@ func connectionTo(m, to *machine) (p client.Peer) {
 }
 
 // showLogs prints the ends of all logs if the test fails.
-func showLogs(t *testing.T, machines ...*machine) {
+func showLogs(t testing.TB, machines ...*machine) {
 	t.Cleanup(func() {
 		for _, m := range machines {
 			if t.Failed() {
@@ -142,7 +142,8 @@ func TestHomesConnectThroughRouters(t *testing.T) {
 		m.awaitRelay() // so that the next one learns of it at once
 		homes = append(homes, m)
 		if i == 1 {
-			requireDirect(t, server, homes[0], m)
+			t.Logf("the homes left the relay %v after they met", awaitDirect(homes[0], m))
+			requireIdleRelay(t, server, homes[0], m)
 		}
 	}
 	direct, relayed := homes[:2], homes[2:]
@@ -161,9 +162,15 @@ func TestHomesConnectThroughRouters(t *testing.T) {
 }
 
 // TestManyHomesShareOneRelay starts homes whose routers allow no direct connections. They know only
-// the public node, which relays for all. Each finds others soon.
+// the public node, which relays for all. Each finds others.
 func TestManyHomesShareOneRelay(t *testing.T) {
 	tier.Need(t, tier.Long)
+	t.Parallel() // it mostly waits
+	shareOneRelay(t)
+}
+
+// shareOneRelay starts ten homes, and returns the longest time until one had found another.
+func shareOneRelay(t testing.TB) (longest time.Duration) {
 	n := newInternet(t)
 	server := n.boot("--mdns=false", "--mine=false")
 	for range 10 {
@@ -177,19 +184,15 @@ func TestManyHomesShareOneRelay(t *testing.T) {
 		})
 		took := time.Since(m.begun).Round(time.Millisecond)
 		t.Logf("home %d has peers after %v", n.homes, took)
-		if took > 30*time.Second {
-			t.Errorf("want peers within 30 s, got %v", took)
-		}
+		longest = max(longest, took)
 	}
+	return longest
 }
 
-// requireDirect waits until two homes have replaced their relayed connection by a direct one. It
-// checks how long that took if the tier long is asked. Then it measures what the
-// relay still carries for them.
-func requireDirect(t *testing.T, relay, a, b *machine) {
-	t.Helper()
-	const want = 2 * time.Second
-	var took time.Duration
+// awaitDirect waits until two homes have replaced their relayed connection by a direct one. It
+// returns how long after they met that was.
+func awaitDirect(a, b *machine) (took time.Duration) {
+	a.t.Helper()
 	a.await("a direct connection to the other home", func() bool {
 		_, line, _ := strings.Cut(a.log.String()+b.log.String(), "peer connected directly") // the first one to close the relayed connection logs it
 		_, after, _ := strings.Cut(line, " after=")
@@ -198,11 +201,12 @@ func requireDirect(t *testing.T, relay, a, b *machine) {
 		took, err = time.ParseDuration(after)
 		return whole && err == nil
 	})
-	t.Logf("the homes left the relay %v after they met, want %v", took, want)
-	if took > want && tier.Asked(tier.Long) {
-		t.Errorf("want a direct connection within %v, got %v", want, took)
-	}
+	return took
+}
 
+// requireIdleRelay measures what the relay still carries for two homes with a direct connection.
+func requireIdleRelay(t testing.TB, relay, a, b *machine) {
+	t.Helper()
 	before, begun := relay.relayedBytes(), time.Now()
 	height := connectionTo(a, b).Height
 	a.await("more blocks of the other home", func() bool {
@@ -278,21 +282,29 @@ func (n *internet) laptop() (laptop, server *machine) {
 	return laptop, server
 }
 
-// TestLaptopMoves takes a laptop from one home to another. It has its peer again soon.
-func TestLaptopMoves(t *testing.T) {
+func TestLaptopFindsItsPeerAfterAMove(t *testing.T) {
+	t.Logf("connected %v after the move", moveLaptop(t))
+}
+
+// moveLaptop takes a laptop from one home to another, and returns when it had its peer again.
+func moveLaptop(t testing.TB) time.Duration {
 	n := newInternet(t)
 	laptop, server := n.laptop()
 	other := n.router(false)
 	n.ip("-n", n.prefix+laptop.name, "link", "del", "eth0")
 	moved := time.Now()
 	n.join(laptop.name, other)
-	requireConnected(t, laptop, server, "the move", moved, 5*time.Second)
+	return laptop.awaitNewConnection(server, moved)
 }
 
-// TestLaptopSleeps stops a laptop for ten minutes.
-func TestLaptopSleeps(t *testing.T) {
-	tier.Need(t, tier.Long)
+func TestLaptopFindsItsPeerAfterSleep(t *testing.T) {
+	tier.Need(t, tier.Release)
 	t.Parallel() // it mostly waits
+	t.Logf("connected %v after the sleep", suspendLaptop(t))
+}
+
+// suspendLaptop stops a laptop for ten minutes, and returns when it had its peer again.
+func suspendLaptop(t testing.TB) time.Duration {
 	laptop, server := newInternet(t).laptop()
 	if err := laptop.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
@@ -303,22 +315,17 @@ func TestLaptopSleeps(t *testing.T) {
 	if err := laptop.cmd.Process.Signal(syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}
-	requireConnected(t, laptop, server, "the sleep", woke, 3*time.Second)
+	return laptop.awaitNewConnection(server, woke)
 }
 
-// requireConnected waits until a machine has a new connection to a peer. It checks how long that
-// took if the tier long is asked.
-func requireConnected(t *testing.T, m, to *machine, after string, since time.Time, want time.Duration) {
-	t.Helper()
-	var took time.Duration
-	m.await("the peer after "+after, func() bool {
+// awaitNewConnection waits for a connection that began after a time, and returns how long after.
+func (m *machine) awaitNewConnection(to *machine, since time.Time) (took time.Duration) {
+	m.t.Helper()
+	m.await("a new connection to its peer", func() bool {
 		took = connectionTo(m, to).Since.Sub(since)
 		return took > 0
 	})
-	t.Logf("connected %v after %s, want %v", took.Round(time.Millisecond), after, want)
-	if took > want && tier.Asked(tier.Long) {
-		t.Errorf("want a connection within %v after %s, got %v", want, after, took)
-	}
+	return took
 }
 
 // TestInvitationWorksThroughRouters lets a node at home invite another home with one line. Nobody
@@ -382,7 +389,7 @@ func TestInvitationWorksThroughRouters(t *testing.T) {
 }
 
 // otherChain returns a data directory that belongs to another chain.
-func otherChain(t *testing.T) string {
+func otherChain(t testing.TB) string {
 	t.Helper()
 	raw, err := os.ReadFile(fastGenesis(t, map[string]any{"chain_id": "other"}))
 	if err != nil {

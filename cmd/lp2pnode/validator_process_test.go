@@ -35,7 +35,7 @@ type validatorNetwork struct {
 
 // startValidators creates a chain by `genesis new` with these flags, and starts its validators and
 // some other nodes.
-func startValidators(t *testing.T, validators, others int, genesisFlags []string, flags func(i int) []string) *validatorNetwork {
+func startValidators(t testing.TB, validators, others int, genesisFlags []string, flags func(i int) []string) *validatorNetwork {
 	t.Helper()
 	n := &validatorNetwork{genesis: filepath.Join(t.TempDir(), "genesis.json")}
 	args := append([]string{"genesis", "new", n.genesis, "--chain-id", "test"}, genesisFlags...)
@@ -62,7 +62,7 @@ type finalBlocks struct {
 
 // follow reads the status of the nodes until the test ends. The test fails if there are two final
 // blocks of one height, or if a node forgets one.
-func (f *finalBlocks) follow(t *testing.T, nodes []*process) {
+func (f *finalBlocks) follow(t testing.TB, nodes []*process) {
 	f.blocks, f.last = map[uint64]chain.Hash{}, map[*process]uint64{}
 	ctx, stop := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
@@ -82,7 +82,7 @@ func (f *finalBlocks) follow(t *testing.T, nodes []*process) {
 	}
 }
 
-func (f *finalBlocks) add(t *testing.T, p *process, final chain.Cursor) {
+func (f *finalBlocks) add(t testing.TB, p *process, final chain.Cursor) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if before, known := f.blocks[final.Height]; known && before != final.Hash {
@@ -117,7 +117,7 @@ func (p *process) final(ctx context.Context) (chain.Cursor, error) {
 }
 
 // awaitFinal waits until all these nodes have a final block above a height.
-func awaitFinal(t *testing.T, above uint64, nodes ...*process) time.Duration {
+func awaitFinal(t testing.TB, above uint64, nodes ...*process) time.Duration {
 	t.Helper()
 	begin := time.Now()
 	for _, p := range nodes {
@@ -130,7 +130,7 @@ func awaitFinal(t *testing.T, above uint64, nodes ...*process) time.Duration {
 }
 
 // requireHonest fails if a node has seen a validator that contradicts itself.
-func requireHonest(t *testing.T, nodes ...*process) {
+func requireHonest(t testing.TB, nodes ...*process) {
 	t.Helper()
 	for _, p := range nodes {
 		v, err := p.API.Validators(t.Context())
@@ -154,10 +154,7 @@ func hashrate(n int) []string { return []string{fmt.Sprintf("--max-hashrate=%d",
 func TestValidatorsSurvivePowerCuts(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel() // it mostly waits
-	rounds := 5
-	if tier.Asked(tier.Long) {
-		rounds = 100
-	}
+	rounds := tier.Size(5, 15, 100)
 	n := startValidators(t, 4, 0, []string{"--interval", "500ms", "--difficulty", "8000", "--window", "20"}, func(int) []string { return hashrate(4000) })
 	awaitFinal(t, 0, n.nodes...)
 	var took []time.Duration
@@ -188,7 +185,12 @@ func TestMostHashPowerCannotRevertFinalBlocks(t *testing.T) {
 	tier.Need(t, tier.Long)
 	tier.Need(t, tier.Processes)
 	t.Parallel() // it mostly waits
-	const strong, alone = 4, 2 * time.Minute
+	cutOffStrongMiner(t, tier.Size(0, time.Minute, 2*time.Minute))
+}
+
+// cutOffStrongMiner returns how long after its first connection the miner had the final chain again.
+func cutOffStrongMiner(t testing.TB, alone time.Duration) time.Duration {
+	const strong = 4
 	n := startValidators(t, 4, 1, []string{"--interval", "500ms", "--difficulty", "10000", "--window", "20"}, func(i int) []string {
 		if i == strong {
 			return hashrate(36000)
@@ -211,54 +213,49 @@ func TestMostHashPowerCannotRevertFinalBlocks(t *testing.T) {
 	n.rejoin()
 	connected := miner.await("a peer", func() bool { return miner.status().Peers > 0 })
 	took := awaitFinal(t, others.Final.Height-1, miner)
-	if took > 5*time.Second {
-		t.Errorf("want the miner on the final chain within 5 s, got %v", took)
-	}
 	awaitFinal(t, n.final.highest(), n.nodes...)
 	requireHonest(t, n.nodes...)
 	t.Logf("alone for %v: %d blocks with work %s, the others %d with %s; connected after %v, on the final chain %v later", alone, own.Height, own.Work, others.Height, others.Work, connected, took)
+	return took
 }
 
-// TestValidatorsTakeTurns measures how soon blocks are final on a chain with authority.
+// TestValidatorsTakeTurns makes blocks final on chains with authority, and nobody contradicts itself.
 func TestValidatorsTakeTurns(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel() // it mostly waits
 	for _, interval := range []time.Duration{200 * time.Millisecond, time.Second} {
 		t.Run(interval.String(), func(t *testing.T) {
-			n := startValidators(t, 4, 0, []string{"--interval", interval.String(), "--consensus", "authority"}, func(int) []string { return nil })
-			awaitFinal(t, 2, n.nodes...)
-			blocks := 40
-			if interval == time.Second {
-				blocks = 8
-			}
-			ctx, stop := context.WithCancel(t.Context())
-			defer stop()
-			added := map[uint64]time.Time{}
-			var took []time.Duration
-			for e, err := range n.nodes[0].API.Events(ctx, chain.Cursor{}) {
-				if err != nil {
-					t.Fatal(err)
-				}
-				switch e.Kind {
-				case client.EventBlock:
-					added[e.Block.Height] = time.Now()
-				case client.EventFinal:
-					if at, ok := added[e.Final.Height]; ok {
-						took = append(took, time.Since(at))
-					}
-				}
-				if len(took) == blocks {
-					break
-				}
-			}
-			slices.Sort(took)
-			t.Logf("block to final: %v (median), %v (most)", took[len(took)/2], took[len(took)-1])
-			if tier.Asked(tier.Long) && took[len(took)/2] > 100*time.Millisecond {
-				t.Error("want at most 100 ms at the median")
-			}
-			requireHonest(t, n.nodes...)
+			t.Logf("block to final: %.0f ms at the median", median(takeTurns(t, interval)))
 		})
 	}
+}
+
+// takeTurns runs four validators for the blocks of eight seconds. It returns the time from each
+// block until it was final.
+func takeTurns(t testing.TB, interval time.Duration) (took []time.Duration) {
+	n := startValidators(t, 4, 0, []string{"--interval", interval.String(), "--consensus", "authority"}, func(int) []string { return nil })
+	awaitFinal(t, 2, n.nodes...)
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	added := map[uint64]time.Time{}
+	for e, err := range n.nodes[0].API.Events(ctx, chain.Cursor{}) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		switch e.Kind {
+		case client.EventBlock:
+			added[e.Block.Height] = time.Now()
+		case client.EventFinal:
+			if at, ok := added[e.Final.Height]; ok {
+				took = append(took, time.Since(at))
+			}
+		}
+		if len(took) == int(8*time.Second/interval) {
+			break
+		}
+	}
+	requireHonest(t, n.nodes...)
+	return took
 }
 
 // TestStake bonds, pays, unbonds and slashes on a chain with stake.
@@ -322,7 +319,7 @@ func TestStake(t *testing.T) {
 }
 
 // contradict publishes votes of a stopped validator for two blocks, until a node has noticed.
-func (n *validatorNetwork) contradict(t *testing.T, i int) {
+func (n *validatorNetwork) contradict(t testing.TB, i int) {
 	t.Helper()
 	seed := nodeSeed(t, n.nodes[i].Dir)
 	rules, first := rulesOf(t, n.genesis), n.nodes[0]
@@ -356,7 +353,7 @@ func (n *validatorNetwork) contradict(t *testing.T, i int) {
 }
 
 // nodeSeed returns the secret key of the node in a data directory.
-func nodeSeed(t *testing.T, dir string) []byte {
+func nodeSeed(t testing.TB, dir string) []byte {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(dir, "node.key"))
 	if err != nil {
@@ -377,7 +374,7 @@ func nodeSeed(t *testing.T, dir string) []byte {
 }
 
 // loseChain removes everything in the data directory of a stopped node except for its key.
-func (n *validatorNetwork) loseChain(t *testing.T, p *process) {
+func (n *validatorNetwork) loseChain(t testing.TB, p *process) {
 	t.Helper()
 	files, err := os.ReadDir(p.Dir)
 	if err != nil {

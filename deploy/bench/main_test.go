@@ -1,7 +1,6 @@
 package main
 
 import (
-	"slices"
 	"testing"
 )
 
@@ -50,7 +49,7 @@ func TestEachRowShowsItsVerdict(t *testing.T) {
 
 // TestEachRowHasOneGoal checks that each row has either a minimum or a maximum.
 func TestEachRowHasOneGoal(t *testing.T) {
-	for _, s := range slices.Concat(network(), stable(), timed(), archives(), writers(), []suite{lookups(), applications(), quick(), simulation()}) {
+	for _, s := range all() {
 		for _, r := range s.rows {
 			if (r.min > 0) == (r.max > 0) {
 				t.Errorf("%s: want one goal", r.what)
