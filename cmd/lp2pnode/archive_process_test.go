@@ -80,6 +80,8 @@ func (n *archiveNetwork) transactions() (txs []*chain.Transaction) {
 	return txs
 }
 
+// TestArchiveOfGoSourceNamesThreeChanges also kills the first command while it waits for the
+// receipt. It cannot have ended by then, because no block becomes final without the third validator.
 func TestArchiveOfGoSourceNamesThreeChanges(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel()
@@ -92,15 +94,22 @@ func TestArchiveOfGoSourceNamesThreeChanges(t *testing.T) {
 	if err := errors.Join(err, os.CopyFS(dir, os.DirFS(source))); err != nil {
 		t.Fatal(err)
 	}
-	n := startArchiveNetwork(t, "lp2pnode", 1, 200*time.Millisecond)
+	n := startArchiveNetwork(t, "lp2pnode", 3, 200*time.Millisecond)
 
+	n.nodes[2].Stop()
 	killed := n.command("record", dir, "--receipt", receipt)
 	if err := killed.Start(); err != nil {
 		t.Fatal(err)
 	}
 	nodetest.Await(t, "the root in a block", func() bool { return len(n.transactions()) > 0 })
-	_ = killed.Process.Kill() // it may have ended
-	_ = killed.Wait()
+	if err := errors.Join(killed.Process.Kill(), killed.Wait()); killed.ProcessState.Success() {
+		t.Fatalf("want a command that is killed before its end, got %v", err)
+	}
+	if items, _, proved := linesIn(receipt); len(items) == 0 || proved {
+		t.Fatalf("want a receipt file that has items and no receipt, got a receipt: %v", proved)
+	}
+	n.nodes[2].run()
+	awaitFinal(t, n.nodes[0].Status().Height-1, n.nodes...)
 	n.expect(n.command("record", dir, "--receipt", receipt), 0, "recorded", "(0 new)")
 	if txs := n.transactions(); len(txs) != 1 {
 		t.Errorf("want one transaction, got %d", len(txs))

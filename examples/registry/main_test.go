@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"go/build"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -117,9 +118,16 @@ func (p *process) hash(ctx context.Context, height uint64) (hash chain.Hash, err
 	return hash, err
 }
 
-func TestProgramIsShort(t *testing.T) {
-	if lines := bytes.Count(must(os.ReadFile("main.go")), []byte("\n")); lines > 150 {
-		t.Errorf("main.go has %d lines, want at most 150", lines)
+// People copy main.go into a module of their own, which cannot import internal packages.
+func TestProgramCanBeCopiedAsOneFile(t *testing.T) {
+	p := must(build.ImportDir(".", 0))
+	if len(p.GoFiles) != 1 {
+		t.Errorf("want only main.go, got %v", p.GoFiles)
+	}
+	for _, path := range p.Imports {
+		if strings.Contains(path+"/", "/internal/") {
+			t.Errorf("another module cannot import %s", path)
+		}
 	}
 }
 
