@@ -124,10 +124,7 @@ func (w *orderTree) requireNames() {
 
 // The store of each world also verifies itself by a replay when the test ends.
 func TestRandomOrdersWithReorgsLeaveTheStateOfAFreshSync(t *testing.T) {
-	seeds, states, reorgs := uint64(4), map[chain.WriterState]int{}, 0
-	if tier.Asked(tier.Long) {
-		seeds = 200
-	}
+	seeds, states, reorgs := tier.Size[uint64](4, 20, 200), map[chain.WriterState]int{}, 0
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			w := &orderTree{newConsortium(t, "bob"), rand.New(rand.NewPCG(seed, 29)), map[string]map[chain.Address]chain.Account{"g": {}}, map[string]chain.Address{}, states}

@@ -41,7 +41,7 @@ func onEachMachine(t *testing.T, test func(*machine)) {
 	t.Run("native", func(t *testing.T) { onNative(t, test) })
 	t.Run("wine", func(t *testing.T) { onWine(t, test) })
 	t.Run("armv7", func(t *testing.T) {
-		tier.Need(t, tier.Long)
+		tier.Need(t, tier.Release)
 		m := newMachine(t, "linux", "arm")
 		m.runner = []string{m.need("qemu-arm", "qemu-user")}
 		test(m.install())

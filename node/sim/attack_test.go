@@ -104,7 +104,7 @@ func TestBadPeersHarmNobody(t *testing.T) {
 // TestManyBadPeersHarmNobody prints the table of docs/simulation.md for 21 nodes. A third of
 // the peers are bad, for a quarter of an hour.
 func TestManyBadPeersHarmNobody(t *testing.T) {
-	tier.Need(t, tier.Long)
+	tier.Need(t, tier.Release)
 	runAttacks(t, 21, 15, time.Minute, .5, []attackRow{
 		{BadBlocks(10), 9, 4, false},
 		{Incomplete(), 9, 4, false},
@@ -210,7 +210,7 @@ func constants(t *testing.T, file, kind string) []string {
 func TestSelfishMinerGainsLittle(t *testing.T) {
 	tier.Need(t, tier.Simulation)
 	nodes, duration := 4, time.Hour
-	if tier.Asked(tier.Long) {
+	if tier.Asked(tier.Release) {
 		nodes, duration = 12, 8*time.Hour
 	}
 	synctest.Test(t, func(t *testing.T) {

@@ -98,12 +98,10 @@ func TestBlocksBecomeFinalAtOnce(t *testing.T) {
 // TestFinalBlocksStayDuringFaults cuts the power of nodes and the network while one validator
 // of seven lies. No node ever reverts a final block, and no two nodes have different ones.
 func TestFinalBlocksStayDuringFaults(t *testing.T) {
-	seeds, lasts := 1, 5*time.Minute
-	if tier.Asked(tier.Long) {
-		seeds, lasts = 20, time.Hour
-	} else {
+	if !tier.Asked(tier.Long) {
 		tier.Need(t, tier.Simulation)
 	}
+	seeds, lasts := tier.Size(1, 2, 20), tier.Size(5*time.Minute, 30*time.Minute, time.Hour)
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

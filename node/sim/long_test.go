@@ -22,7 +22,7 @@ func (s *Sim) randomGroups() [][]int {
 	return groups
 }
 
-// TestHundredNodesAgreeAfterRandomPartitions runs for an hour.
+// TestHundredNodesAgreeAfterRandomPartitions runs for an hour in the tier release.
 func TestHundredNodesAgreeAfterRandomPartitions(t *testing.T) {
 	tier.Need(t, tier.Long)
 	synctest.Test(t, func(t *testing.T) {
@@ -30,7 +30,7 @@ func TestHundredNodesAgreeAfterRandomPartitions(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		var took, ties []time.Duration
 		var records []chain.Hash
-		for time.Since(s.began) < time.Hour {
+		for time.Since(s.began) < tier.Size(0, 10*time.Minute, time.Hour) {
 			records = append(records, s.Record(numbers(0, 100)...))
 			groups := s.randomGroups()
 			s.Partition(groups...)
@@ -72,7 +72,7 @@ func TestNodesAgreeWhileHalfOfThemRestart(t *testing.T) {
 			}
 			return 0
 		}})
-		for time.Since(s.began) < 2*time.Hour {
+		for time.Since(s.began) < tier.Size(0, 20*time.Minute, 2*time.Hour) {
 			var away []*Node
 			for _, i := range s.rng.Perm(len(s.Nodes))[:len(s.Nodes)/2] {
 				n := s.Nodes[i]
