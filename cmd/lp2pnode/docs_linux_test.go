@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"flag"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,30 +18,19 @@ import (
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
-// TestDocumentedCommands runs the commands in the indented blocks of these pages in order. A
+// TestDocumentedCommands runs the commands of the readings in order, indented and fenced ones. A
 // node runs until the next one replaces it.
 func TestDocumentedCommands(t *testing.T) {
 	tier.Need(t, tier.Processes)
+	t.Parallel() // it mostly waits
 	if !ownNetwork(t) {
 		return
 	}
-	for _, page := range []string{"README.md", "docs/operating.md", "docs/classroom.md", "docs/consortium.md", "docs/develop.md"} {
-		t.Run(page, func(t *testing.T) {
+	for _, pages := range readings {
+		t.Run(filepath.Base(pages[0]), func(t *testing.T) {
 			r, ran := newReader(t), 0
-			for _, line := range documentedCommands(t, page) {
-				program, _, _ := strings.Cut(line, " ")
-				if slices.Contains(otherTools, program) {
-					continue
-				}
-				if _, err := exec.LookPath(program); err != nil && program != "source" {
-					t.Logf("NOT TESTED: %s: %v", line, err)
-					continue
-				}
-				if page == "docs/classroom.md" && line == "lp2pnode forks" {
-					r.forkAndHeal()
-				}
-				r.do(line)
-				ran++
+			for _, page := range pages {
+				ran += r.follow(page)
 			}
 			r.stop()
 			if ran < 5 {
@@ -50,55 +40,50 @@ func TestDocumentedCommands(t *testing.T) {
 	}
 }
 
-// continuedBy has the pages whose examples go on with the chain of another page.
-var continuedBy = map[string][]string{
-	"docs/operating.md": {"docs/install.md", "docs/networks.md", "docs/groups.md", "docs/backup.md", "docs/monitoring.md", "docs/sizing.md"},
+func TestEachPageWithAFencedCommandIsFollowed(t *testing.T) {
+	pages, err := filepath.Glob("../../docs/*.md")
+	if err != nil || len(pages) == 0 {
+		t.Fatalf("no pages: %v", err)
+	}
+	followed := append(slices.Concat(readings...), procedures...)
+	for _, path := range pages {
+		page := "docs/" + filepath.Base(path)
+		for _, c := range documentedCommands(t, page) {
+			if c.fenced && !notRun.MatchString(c.line) && !slices.Contains(followed, page) {
+				t.Errorf("%s: no test runs %q (add the page to readings in docs_examples_linux_test.go)", page, c.line)
+			}
+		}
+	}
 }
 
-// documentedCommands returns the commands of a page and of those that continue it.
-func documentedCommands(t *testing.T, first string) (lines []string) {
+// documentedCommand is a line of an indented block, or of one that is fenced as sh.
+type documentedCommand struct {
+	line   string // without its comment
+	fenced bool
+}
+
+// documentedCommands returns the commands of a page in their order.
+func documentedCommands(t *testing.T, page string) (commands []documentedCommand) {
 	t.Helper()
-	for _, page := range append([]string{first}, continuedBy[first]...) {
-		raw, err := os.ReadFile(filepath.Join("../..", page))
-		if err != nil {
-			t.Fatal(err)
-		}
-		lines = append(lines, indentedLines(string(raw))...)
+	raw, err := os.ReadFile(filepath.Join("../..", page))
+	if err != nil {
+		t.Fatal(err)
 	}
-	return lines
-}
-
-// otherTools are programs that this test does not run. Tests in deploy run the containers
-// and check the systemd unit.
-var otherTools = []string{"go", "sudo", "systemctl", "journalctl", "docker", "docker-compose"}
-
-// indentedLines returns the lines in the indented blocks of a page, without comments.
-func indentedLines(page string) []string {
-	page, _, _ = strings.Cut(page, "\n## Layout")
-	comment := regexp.MustCompile(`\s+# .*$`)
-	var lines []string
-	fenced := false
-	for line := range strings.Lines(page) {
-		if strings.HasPrefix(line, "```") {
-			fenced = !fenced
-		}
-		if command, ok := strings.CutPrefix(line, "    "); ok && !fenced {
-			lines = append(lines, comment.ReplaceAllString(strings.TrimSpace(command), ""))
+	text, _, _ := strings.Cut(string(raw), "\n## Layout")
+	comment := regexp.MustCompile(`(^|\s+)# .*$`)
+	fence := "" // the line that began it
+	for line := range strings.Lines(text) {
+		switch typed := comment.ReplaceAllString(strings.TrimSpace(line), ""); {
+		case strings.HasPrefix(typed, "```") && fence == "":
+			fence = typed
+		case strings.HasPrefix(typed, "```"):
+			fence = ""
+		case typed != "" && (fence == "```sh" || fence == "" && strings.HasPrefix(line, "    ")):
+			commands = append(commands, documentedCommand{typed, fence != ""})
 		}
 	}
-	return lines
+	return commands
 }
-
-// examples replaces the placeholders in the documented commands. It also makes the chains
-// fast.
-var examples = strings.NewReplacer(
-	"--trust HASH", "--trust $HASH", "TO AMOUNT", "default 1", "PEER", "$PEER", "ADDRESS", "miner",
-	"/dns4/ledger.example.org/tcp/9470", "/ip4/127.0.0.1/tcp/9470",
-	"--bootstrap north.example.org,east.example.org", "--bootstrap 127.0.0.1:9470,127.0.0.1:9570",
-	"--chain-id our-lab", "--chain-id our-lab --interval 500ms --difficulty 2000",
-	"--validator NORTH --validator EAST --validator SOUTH --validator WEST", "--validator ~/union",
-	"north=ADMIN1,east=ADMIN2,south=ADMIN3,west=ADMIN4", "north=$(lp2pnode key list | grep ^admin | grep -o '12D3KooW[^ ]*')",
-)
 
 // ownNetwork runs the calling test again in a process with its own empty network, where the
 // default ports are free. It reports whether this is that process.
@@ -120,12 +105,15 @@ func ownNetwork(t *testing.T) bool {
 	if out, err := probe.CombinedOutput(); err != nil {
 		t.Skipf("no network namespaces here: %v %s", err, out)
 	}
-	again := exec.CommandContext(t.Context(), "bash", "-c", script, "bash", os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v")
+	_, subtests, _ := strings.Cut(flag.Lookup("test.run").Value.String(), "/")
+	again := exec.CommandContext(t.Context(), "bash", "-c", script, "bash", os.Args[0], "-test.run=^"+t.Name()+"$/"+subtests, "-test.v")
 	again.SysProcAttr = attr
 	again.Env = append(os.Environ(), mark+"=1")
-	if out, err := again.CombinedOutput(); err != nil {
+	out, err := again.CombinedOutput()
+	if err != nil {
 		t.Fatalf("in its own network: %v\n%s", err, out)
 	}
+	t.Logf("%s", out)
 	return false
 }
 
@@ -138,6 +126,8 @@ type reader struct {
 	data string    // its data directory
 	peer *exec.Cmd // a second node, as on another machine
 	log  *lockedBuffer
+
+	printed string // by the last documented command
 }
 
 const defaultData = "~/.local/share/lp2pnode"
@@ -170,13 +160,17 @@ func newReader(t *testing.T) *reader {
 		t.Fatal(err)
 	}
 	r.output("lp2pnode genesis new lan.json --chain-id lan --interval 500ms --difficulty 2000")
-	t.Cleanup(r.kill)
+	t.Cleanup(func() {
+		if r.kill(); t.Failed() {
+			t.Logf("the log of the nodes ends:\n%s", tail(r.log.String(), 10))
+		}
+	})
 	return r
 }
 
 // shell returns a command as the reader types it.
 func (r *reader) shell(ctx context.Context, line string, env ...string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, "bash", "-c", line)
+	cmd := exec.CommandContext(ctx, "bash", "-o", "pipefail", "-c", line)
 	cmd.Dir, cmd.Env = r.dir, slices.Concat(r.env, env)
 	return cmd
 }
@@ -193,44 +187,92 @@ func (r *reader) output(line string) string {
 	return string(out)
 }
 
-func (r *reader) do(line string) {
+// field runs a command with --json, and returns the text at a path in its answer.
+func (r *reader) field(line string, path ...string) string {
 	r.t.Helper()
-	typed := strings.ReplaceAll(examples.Replace(line), defaultData+"/node.key", r.data+"/node.key")
-	if regexp.MustCompile(`^lp2pnode( run)?( --|$)`).MatchString(typed) {
-		if !regexp.MustCompile(`--(genesis|config|data-dir)`).MatchString(typed) {
+	var value any
+	out := r.output(line + " --json")
+	err := json.Unmarshal([]byte(out), &value)
+	for _, name := range path {
+		object, _ := value.(map[string]any)
+		value = object[name]
+	}
+	text, found := value.(string)
+	if !found {
+		r.t.Fatalf("%s: want a text at %v, got %v\n%s", line, path, err, out)
+	}
+	return text
+}
+
+// set gives a variable to the next commands.
+func (r *reader) set(name, value string) { r.env = append(r.env, name+"="+value) }
+
+// follow runs the commands of a page, and returns their number.
+func (r *reader) follow(page string) (ran int) {
+	r.t.Helper()
+	for _, c := range documentedCommands(r.t, page) {
+		if notRun.MatchString(c.line) {
+			continue
+		}
+		typed := examples.Replace(c.line)
+		program, _, _ := strings.Cut(typed, " ")
+		if _, err := exec.LookPath(program); err != nil && program != "source" {
+			r.t.Logf("NOT TESTED: %s: %v", c.line, err)
+			continue
+		}
+		r.prepare(page, c.line)
+		r.do(strings.ReplaceAll(typed, defaultData+"/node.key", r.data+"/node.key"))
+		ran++
+	}
+	return ran
+}
+
+// do runs a command until it ends or, if it starts a node, until that works.
+func (r *reader) do(typed string) {
+	r.t.Helper()
+	is := func(pattern string) bool { return regexp.MustCompile(pattern).MatchString(typed) }
+	switch {
+	case is(`^lp2pnode lab( |$)`):
+		r.lab(typed)
+	case is(`^lp2pnode join `):
+		r.join(typed)
+	case !is(`^lp2pnode( run)?( --|$)`):
+		r.printed = r.output(typed)
+	case is(peerAPI):
+		r.startPeer(typed)
+	default:
+		if !is(`--(genesis|config|data-dir)`) {
 			typed += " --genesis lan.json" // the built-in chain is slow
 		}
-		if r.node != nil && (strings.Contains(typed, "--ephemeral") || strings.Contains(typed, "--bootstrap")) {
+		if r.node != nil && is(`--ephemeral|--bootstrap`) {
 			r.join(typed)
 		} else {
 			r.start(typed)
 		}
-		return
 	}
-	if strings.Contains(typed, "$HASH") {
-		var found struct{ Tip struct{ Hash string } }
-		if err := json.Unmarshal([]byte(r.output("lp2pnode verify report.json --api 127.0.0.1:9471 --json")), &found); err != nil {
-			r.t.Fatal(err)
-		}
-		r.env = append(r.env, "HASH="+found.Tip.Hash)
-	}
-	r.output(typed)
 }
 
-// forkAndHeal does what the lesson does with Wi-Fi: it separates two nodes until each has its own
-// blocks, and waits until one of them has switched to the other's branch.
-func (r *reader) forkAndHeal() {
+// lab stops the nodes, and runs a scenario to its end or a lab until it answers.
+func (r *reader) lab(line string) {
 	r.t.Helper()
-	r.join("lp2pnode --name desk-8 --genesis lan.json --bootstrap 127.0.0.1:9470")
-	r.output("lp2pnode ban add $PEER")
-	nodetest.Await(r.t, "no connection", func() bool { return r.status("").Peers+r.status(peerAPI).Peers == 0 })
-	height := max(r.status("").Height, r.status(peerAPI).Height) + 1
-	nodetest.Await(r.t, "a fork", func() bool { return min(r.status("").Height, r.status(peerAPI).Height) >= height })
-	r.output("lp2pnode ban remove $PEER")
-	nodetest.Await(r.t, "one chain", func() bool { return r.status("").Tip == r.status(peerAPI).Tip })
-	if out := r.output("lp2pnode forks") + r.output("lp2pnode forks"+peerAPI); !strings.Contains(out, "The node reverted") {
-		r.t.Errorf("want a reorg, got:\n%s", out)
+	r.stop()
+	if strings.Contains(line, " run ") {
+		r.output(line)
+		return
 	}
+	r.node = r.launch(line)
+	nodetest.Await(r.t, line, func() bool { return r.shell(r.t.Context(), "curl -fs http://127.0.0.1:9471/v1/lab").Run() == nil })
+}
+
+// launch starts a command that runs until it is interrupted.
+func (r *reader) launch(line string, env ...string) *exec.Cmd {
+	r.t.Helper()
+	cmd := r.shell(context.Background(), "exec "+line, env...)
+	cmd.Stdout, cmd.Stderr = r.log, r.log
+	if err := cmd.Start(); err != nil {
+		r.t.Fatal(err)
+	}
+	return cmd
 }
 
 // start replaces the running node by a new one, and waits for some blocks.
@@ -241,11 +283,7 @@ func (r *reader) start(line string) {
 	if found := regexp.MustCompile(`--data-dir (\S+)`).FindStringSubmatch(line); found != nil {
 		r.data = found[1]
 	}
-	r.node = r.shell(context.Background(), "exec "+line)
-	r.node.Stdout, r.node.Stderr = r.log, r.log
-	if err := r.node.Start(); err != nil {
-		r.t.Fatal(err)
-	}
+	r.node = r.launch(line)
 	nodetest.Await(r.t, line, func() bool {
 		return r.status("").Height >= 3 || r.status("").Height > 0 && strings.Contains(r.output("lp2pnode status"), "when there are transactions")
 	})
@@ -254,13 +292,17 @@ func (r *reader) start(line string) {
 // join starts a second node as on another machine, and waits until it is connected.
 func (r *reader) join(line string) {
 	r.t.Helper()
-	r.end(&r.peer)
-	r.peer = r.shell(context.Background(), "exec "+line, "HOME="+r.t.TempDir(), "LP2P_API=127.0.0.1:9571", "LP2P_LISTEN=/ip4/127.0.0.1/tcp/9570")
-	if err := r.peer.Start(); err != nil {
-		r.t.Fatal(err)
-	}
+	r.startPeer(line, "HOME="+r.t.TempDir(), "LP2P_API=127.0.0.1:9571", "LP2P_LISTEN=/ip4/127.0.0.1/tcp/9570")
 	nodetest.Await(r.t, line, func() bool { return r.status(peerAPI).Peers > 0 })
-	r.env = append(r.env, "PEER="+r.status(peerAPI).PeerID)
+}
+
+// startPeer replaces the second node, and waits until its API answers.
+func (r *reader) startPeer(line string, env ...string) {
+	r.t.Helper()
+	r.end(&r.peer)
+	r.peer = r.launch(line, env...)
+	nodetest.Await(r.t, line, func() bool { return r.status(peerAPI).PeerID != "" })
+	r.set("PEER", r.status(peerAPI).PeerID)
 }
 
 // status returns what a node reports, or the zero value while it does not answer.

@@ -1,14 +1,19 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/spf13/cobra"
 )
 
-// TestPagesNameExistingCommands parses each line of the pages that calls lp2pnode.
+// TestPagesNameExistingCommands parses each line of the pages that calls lp2pnode, also at the end
+// of a pipe. Of a command in a sentence, which may lack arguments, it checks the name and the flags.
 // TestDocumentedCommands runs those of some pages.
 func TestPagesNameExistingCommands(t *testing.T) {
 	pages, err := filepath.Glob("../../docs/*.md")
@@ -17,19 +22,28 @@ func TestPagesNameExistingCommands(t *testing.T) {
 	}
 	count := 0
 	quoted, end := regexp.MustCompile(`"[^"]*"|'[^']*'`), regexp.MustCompile(`\s+[#|>&].*$`)
+	words := func(args string) []string {
+		return strings.Fields(end.ReplaceAllString(quoted.ReplaceAllString(args, "TEXT"), ""))
+	}
+	whole, inSentence := regexp.MustCompile("(?m)^(?:[^`|\\n]+\\| )* *(?:sudo )?lp2pnode (.*)$"), regexp.MustCompile("`lp2pnode ([^`]+)`")
 	for _, page := range append(pages, "../../README.md") {
 		raw, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)
 		}
-		for line := range strings.Lines(string(raw)) {
-			args, ok := strings.CutPrefix(strings.TrimSpace(line), "lp2pnode ")
-			if !ok {
-				continue
-			}
+		for _, found := range whole.FindAllStringSubmatch(string(raw), -1) {
 			count++
-			if err := parseCommand(strings.Fields(end.ReplaceAllString(quoted.ReplaceAllString(args, "TEXT"), ""))); err != nil {
-				t.Errorf("%s: %s%v", filepath.Base(page), line, err)
+			cmd, err := parseCommand(words(found[1]))
+			if err == nil {
+				err = cmd.ValidateArgs(cmd.Flags().Args())
+			}
+			if err != nil {
+				t.Errorf("%s: %s: %v", filepath.Base(page), found[0], err)
+			}
+		}
+		for _, found := range inSentence.FindAllStringSubmatch(string(raw), -1) {
+			if err := parseMention(words(found[1])); err != nil {
+				t.Errorf("%s: %s: %v", filepath.Base(page), found[0], err)
 			}
 		}
 	}
@@ -38,15 +52,30 @@ func TestPagesNameExistingCommands(t *testing.T) {
 	}
 }
 
-// parseCommand returns an error if there is no such command or flag, or if it needs other
-// arguments.
-func parseCommand(args []string) error {
+// parseCommand returns an error if there is no such command or flag.
+func parseCommand(args []string) (*cobra.Command, error) {
 	cmd, rest, err := newRoot(newCLI(nil, nil, nil, nil)).Find(args)
-	if err == nil {
-		err = cmd.ParseFlags(rest)
+	if err != nil {
+		return nil, err
 	}
-	if err == nil {
-		err = cmd.ValidateArgs(cmd.Flags().Args())
+	return cmd, cmd.ParseFlags(rest)
+}
+
+// parseMention is parseCommand for a command whose flags may lack values or have placeholders.
+func parseMention(args []string) error {
+	names := slices.IndexFunc(append(args, "-"), func(word string) bool { return strings.HasPrefix(word, "-") })
+	cmd, err := parseCommand(args[:names])
+	if err != nil {
+		return err
 	}
-	return err
+	if left := cmd.Flags().Args(); len(left) > 0 && left[0] != "COMMAND" && cmd.HasSubCommands() && cmd.ValidateArgs(left) != nil {
+		return fmt.Errorf("%s has no command %s", cmd.CommandPath(), left[0])
+	}
+	for _, word := range args[names:] {
+		name, _, _ := strings.Cut(word, "=")
+		if name, is := strings.CutPrefix(name, "--"); is && name != "help" && cmd.Flag(name) == nil {
+			return fmt.Errorf("%s has no flag --%s", cmd.CommandPath(), name)
+		}
+	}
+	return nil
 }

@@ -1,7 +1,6 @@
 package main_test
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"regexp"
@@ -35,14 +34,10 @@ type organisation struct {
 
 // commands returns the commands of a page, indented or fenced.
 func (m *manual) commands(page string) (lines []string) {
-	raw, err := os.ReadFile("../../docs/" + page + ".md")
-	if err != nil {
-		m.t.Fatal(err)
+	for _, c := range documentedCommands(m.t, "docs/"+page+".md") {
+		lines = append(lines, c.line)
 	}
-	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)\n```").FindAllStringSubmatch(string(raw), -1) {
-		lines = append(lines, strings.Split(block[1], "\n")...)
-	}
-	return append(indentedLines(string(raw)), lines...)
+	return lines
 }
 
 // line returns the first command of a page that matches a pattern.
@@ -88,11 +83,7 @@ func (o *organisation) newKey(page, name string) string {
 
 func (o *organisation) starts(page, pattern string, flags ...string) {
 	o.t.Helper()
-	o.node = o.shell(context.Background(), "exec "+o.manual.line(page, pattern)+" "+strings.Join(flags, " "))
-	o.node.Stdout, o.node.Stderr = o.log, o.log
-	if err := o.node.Start(); err != nil {
-		o.t.Fatal(err)
-	}
+	o.node = o.launch(o.manual.line(page, pattern) + " " + strings.Join(flags, " "))
 	o.awaits("its API", func(*client.Validators) bool { return true })
 }
 
