@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -58,7 +59,12 @@ const getGenesis = "copy the genesis file of your chain there, or create one wit
 func readGenesis(path string, stdin io.Reader) (chain.Params, error) {
 	raw, err := readInput(path, stdin, chain.MaxParamsBytes)
 	if errors.Is(err, fs.ErrNotExist) {
-		return chain.Params{}, fmt.Errorf("%w; %s", err, getGenesis)
+		// Docker mounts /host/../union.json as /union.json, and creates no /host.
+		missing := err
+		raw, err = readInput(filepath.Clean(path), nil, chain.MaxParamsBytes)
+		if errors.Is(err, fs.ErrNotExist) {
+			return chain.Params{}, fmt.Errorf("%w; %s", missing, getGenesis)
+		}
 	}
 	if err != nil {
 		return chain.Params{}, err
