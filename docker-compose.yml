@@ -58,12 +58,13 @@ services:
       - --validator=/data/node3
       - --validator=/data/node4
 
+  # Prometheus calls each validator by its name, which the node must allow.
   node1: &validator
     <<: *node
     pull_policy: never # setup builds it
     depends_on: {setup: {condition: service_completed_successfully}}
     volumes: ["cluster:/data", *genesis]
-    environment: {<<: *environment, LP2P_DATA_DIR: /data/node1}
+    environment: {<<: *environment, LP2P_DATA_DIR: /data/node1, LP2P_API_HOSTS: node1}
     ports:
       - "${LP2P_P2P_PORT:-9470}:9470"
       - "${LP2P_P2P_PORT:-9470}:9470/udp"
@@ -71,16 +72,16 @@ services:
 
   node2: &other
     <<: *validator
-    environment: {<<: *environment, LP2P_DATA_DIR: /data/node2}
+    environment: {<<: *environment, LP2P_DATA_DIR: /data/node2, LP2P_API_HOSTS: node2}
     ports: []
 
   node3:
     <<: *other
-    environment: {<<: *environment, LP2P_DATA_DIR: /data/node3}
+    environment: {<<: *environment, LP2P_DATA_DIR: /data/node3, LP2P_API_HOSTS: node3}
 
   node4:
     <<: *other
-    environment: {<<: *environment, LP2P_DATA_DIR: /data/node4}
+    environment: {<<: *environment, LP2P_DATA_DIR: /data/node4, LP2P_API_HOSTS: node4}
 
   # None unless asked for by --scale. Each has a volume that has no name and
   # goes with `down -v`.

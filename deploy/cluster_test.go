@@ -149,6 +149,7 @@ func TestClusterOfContainers(t *testing.T) {
 		{"blocks become final while one validator is stopped", checkOneStopped},
 		{"down and up keep all volumes", checkVolumes},
 		{"added nodes find the others by mDNS", checkScale},
+		{"Prometheus sees all nodes, and the validators by their names", checkScrapes},
 		{"one variable names another genesis file", checkOwnGenesis},
 	} {
 		if !t.Run(step.claim, func(t *testing.T) { step.check(t, c) }) {
@@ -332,9 +333,17 @@ func checkOwnGenesis(t *testing.T, c *cluster) {
 	if err := errors.Join(os.WriteFile(path, []byte(genesis), 0o600), os.Chmod(path, 0o644)); err != nil {
 		t.Fatal(err)
 	}
-	own := *c
-	own.env = append(slices.Clone(c.env), "LP2P_GENESIS="+path)
-	for _, service := range []string{"node2", "node"} {
+	clone, err := filepath.Abs("..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	above, err := filepath.Rel(clone, path) // it begins with ..
+	if err != nil {
+		t.Fatal(err)
+	}
+	for service, path := range map[string]string{"node2": path, "node3": above, "node": clone + "/" + above} {
+		own := *c
+		own.env = append(slices.Clone(c.env), "LP2P_GENESIS="+path)
 		id := strings.TrimSpace(own.must(t, "run", "-d", "--no-deps", "-e", "LP2P_DATA_DIR=/data/own", "-e", "LP2P_MINE=false", service))
 		defer c.docker(t, "rm", "-f", "-v", id)
 		if all, _ := c.await(t, "a status", []string{id}, func([]*client.Status) bool { return true }); all[0].ChainID != "own" {

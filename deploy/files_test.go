@@ -35,6 +35,35 @@ func TestStoppedValidatorsStayTargetsOfPrometheus(t *testing.T) {
 	}
 }
 
+func TestValidatorsAllowTheNamesThatPrometheusCalls(t *testing.T) {
+	allowed := findAll(t, "../docker-compose.yml", `LP2P_API_HOSTS: (\w+)`)
+	if called := findAll(t, "monitoring/prometheus.yml", `"(\w+):9471"`); len(called) == 0 || !slices.Equal(allowed, called) {
+		t.Errorf("want LP2P_API_HOSTS for each of %v, got %v", called, allowed)
+	}
+}
+
+// The packages depend on no other package.
+func TestUnitRunsOnlyProgramsThatEverySystemHas(t *testing.T) {
+	if programs := findAll(t, "lp2pnode.service", `(?m)^Exec\w+=(\S+)`); !slices.Equal(programs, []string{"lp2pnode", "/bin/sh"}) {
+		t.Errorf("want only lp2pnode and the shell, got %v", programs)
+	}
+}
+
+// A job that names a patch of Go, or takes it from go.mod, misses the later fixes.
+func TestWorkflowBuildsWithTheNewestPatchOfGo(t *testing.T) {
+	const workflow = "../.github/workflows/ci.yml"
+	oldest := findAll(t, "../go.mod", `(?m)^go (\d+\.\d+)`)[0]
+	newest := findAll(t, "../.ci/run", `(?m)^newest_go=go(\d+\.\d+)`)[0]
+	versions := findAll(t, workflow, `go-version: "([\d.]+)", check-latest: true`)
+	if all := findAll(t, workflow, `uses: (actions/setup-go)`); len(all) != len(versions) {
+		t.Errorf("want go-version and check-latest in all %d jobs, got them in %d", len(all), len(versions))
+	}
+	slices.Sort(versions)
+	if want := slices.Compact([]string{oldest, newest}); !slices.Equal(slices.Compact(versions), want) {
+		t.Errorf("want jobs with Go %v, got %v", want, versions)
+	}
+}
+
 // systemd reads variables only when it starts a service.
 func TestManualPutsSettingsWhereReloadReadsThem(t *testing.T) {
 	if variables := findAll(t, "../docs/install.md", `(?m)^(LP2P_\w+)=`); !slices.Equal(variables, []string{"LP2P_CONFIG"}) {

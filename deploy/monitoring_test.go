@@ -147,6 +147,56 @@ func TestMonitoringShowsEveryPanel(t *testing.T) {
 	}
 }
 
+// checkScrapes runs this machine's Prometheus in the network of the cluster, with the files that
+// docker-compose.yml mounts. So it needs no image of Prometheus.
+func checkScrapes(t *testing.T, c *cluster) {
+	needTool(t, "prometheus")
+	program, _ := exec.LookPath("prometheus")
+	libraries, _ := exec.Command("ldd", program).Output() // it fails for a static program
+	addr := freeAddress(t)
+	// The names of containers need no DNS server, and no other name leaves the container.
+	run := []string{"run", "-d", "--network", c.project + "_ledger", "--dns", "127.0.0.1", "-p", addr + ":9090", "--entrypoint", program}
+	for _, file := range append(regexp.MustCompile(`/\S+`).FindAllString(string(libraries), -1), program) {
+		run = append(run, "-v", file+":"+file+":ro")
+	}
+	clone, err := filepath.Abs("..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, mount := range findAll(t, "../docker-compose.yml", `- \./(\S+:/etc/prometheus/\S+)`) {
+		run = append(run, "-v", clone+"/"+mount)
+	}
+	id := c.docker(t, append(run, c.image, "--config.file=/etc/prometheus/prometheus.yml", "--storage.tsdb.path=/data")...)
+	defer c.docker(t, "rm", "-f", "-v", id)
+	awaitHTTP(t, "http://"+addr+"/-/ready")
+
+	want := len(c.containers(t)) + len(c.containers(t, "node"))
+	var up []string
+	nodetest.Await(t, "a scrape of each node", func() bool {
+		var targets struct {
+			Data struct {
+				ActiveTargets []struct{ ScrapeURL, Health, LastError string }
+			}
+		}
+		ask(t, "http://"+addr+"/api/v1/targets", &targets)
+		up = nil
+		for _, target := range targets.Data.ActiveTargets {
+			if strings.Contains(target.LastError, "HTTP status") {
+				t.Fatalf("%s: %s", target.ScrapeURL, target.LastError)
+			}
+			if target.Health == "up" {
+				up = append(up, target.ScrapeURL)
+			}
+		}
+		return len(up) == want
+	})
+	for _, name := range []string{"node1", "node2", "node3", "node4"} {
+		if !slices.Contains(up, "http://"+name+":9471/metrics") {
+			t.Errorf("want %s among the targets that are up, got %v", name, up)
+		}
+	}
+}
+
 // hasData runs a query like Grafana does and reports whether it returns a number.
 func hasData(t *testing.T, prometheus, expr string) bool {
 	t.Helper()

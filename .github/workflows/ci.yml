@@ -14,10 +14,10 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with: {fetch-depth: 0} # tests build earlier releases from the history
-      - uses: actions/setup-go@v5
-        with: {go-version-file: go.mod}
+      - uses: actions/setup-go@v7
+        with: {go-version: "1.26", check-latest: true}
       # As root it installs tools, creates networks and mounts file systems.
       - run: sudo --preserve-env=PATH .ci/run
 
@@ -30,30 +30,39 @@ jobs:
     timeout-minutes: 40
     steps:
       - run: git config --global core.autocrlf true # as Git for Windows does
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
-        with: {go-version-file: go.mod}
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
+        with: {go-version: "1.26", check-latest: true}
       - run: go test -count=1 -v -timeout 30m ./deploy/platforms
         env: {LP2P_TEST: processes}
+
+  newest-go:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
+        with: {go-version: "1.27", check-latest: true}
+      - run: go test ./...
 
   vulnerabilities:
     runs-on: ubuntu-latest
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
-        with: {go-version-file: go.mod}
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
+        with: {go-version: "1.26", check-latest: true}
       - run: go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./...
 
   release:
     if: startsWith(github.ref, 'refs/tags/v')
-    needs: [check, platforms]
+    needs: [check, platforms, newest-go, vulnerabilities]
     runs-on: ubuntu-latest
     permissions:
       contents: write
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
-        with: {go-version-file: go.mod}
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
+        with: {go-version: "1.26", check-latest: true}
       - run: make release
       # The tag has to be the newest version in CHANGELOG.md.
       - run: test -f "dist/lp2pnode-${GITHUB_REF_NAME#v}-linux-amd64.tar.gz"
