@@ -109,8 +109,8 @@ func (l *Lock) Close() error {
 	var err error
 	if l.hasHolder {
 		err = l.fs.Remove(l.fs.PathJoin(l.dir, holderName))
-		if safefile.InUse(err) {
-			err = nil // it stays, as after a crash
+		if safefile.InUse(err) || errors.Is(err, fs.ErrNotExist) {
+			err = nil // it stays, as after a crash, or is gone already
 		}
 		l.hasHolder = false
 	}

@@ -15,6 +15,7 @@ import (
 )
 
 const (
+	repairSuffix = ".repair" // of the new database, before that of temporaryPath
 	// repairedSuffix names a complete new database between the two renames that put it in place.
 	repairedSuffix = ".repaired"
 	// lastReplayBytes is how much of the journal may be left for the moment in which commits wait.
@@ -48,11 +49,11 @@ func (s *Store) Repair(ctx context.Context, peers Peers, reserve uint64, progres
 	}
 	defer s.copying.Done()
 	files := s.db.fs
-	path, err := temporaryPath(files, s.db.path+".repair")
+	path, err := temporaryPath(files, s.db.path+repairSuffix)
 	if err = cmp.Or(err, s.db.checkSpaceIn(s.db.path, reserve)); err != nil {
 		return err
 	}
-	defer func() { _, _ = temporaryPath(files, s.db.path+".repair") }() // removes what is left
+	defer s.db.removeRepairs()
 	db, err := openDatabase(files, path, Options{CacheBytes: 32 << 20})
 	if err != nil {
 		return err
@@ -173,4 +174,18 @@ func finishSwap(files vfs.FS, path string) error {
 		return err
 	}
 	return errors.Join(files.Rename(path+repairedSuffix, path), datadir.SyncDir(files, files.PathDir(path)))
+}
+
+// removeRepairs removes what repairs have left beside the database.
+func (d *database) removeRepairs() {
+	if d.readOnly || d.Failure() != nil { // a swap may have been cut short
+		return
+	}
+	_, err := temporaryPath(d.fs, d.path+repairSuffix)
+	if _, missing := d.fs.Stat(d.path + repairedSuffix); missing == nil {
+		err = errors.Join(err, d.fs.RemoveAll(d.path+repairedSuffix))
+	}
+	if err != nil {
+		d.log.Warn("cannot remove what a repair has left", "error", err)
+	}
 }

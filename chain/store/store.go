@@ -179,6 +179,7 @@ func Open(lock *Lock, rules *chain.Rules, opts Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
+	db.removeRepairs()
 	s := &Store{rules: rules, db: db, onStage: opts.Observe, keys: publicKeys{}}
 	s.txs, _ = lru.New[chain.Hash, [][]byte](keptBodies) // the size is valid
 	v := view{db, rules}

@@ -117,6 +117,9 @@ func (d *DB) whyNotOpen(err error) error {
 		}
 		defer db.Close()
 		list, err := d.tables(db)
+		if errors.Is(err, fs.ErrNotExist) {
+			return Damaged("%s has lost a table: %s", d.path, firstLine(err))
+		}
 		for _, t := range list {
 			err = cmp.Or(err, d.checkSize(t))
 		}
