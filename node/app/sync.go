@@ -3,7 +3,6 @@ package app
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
@@ -51,12 +50,6 @@ func (a *App) notReady(s *client.Status, applied uint64) string {
 		return errOtherChain.Error()
 	case s.Final.Height < applied:
 		return fmt.Sprintf("the node is behind the state: its last final block is %d, and the state has block %d", s.Final.Height, applied)
-	case !s.Synced && s.SyncWaiting != "":
-		return "the node is not synced: " + s.SyncWaiting
-	case !s.Synced:
-		return fmt.Sprintf("the node is not synced: it has block %d of %d", s.Height, s.SyncTarget)
-	case s.Peers == 0 && slices.ContainsFunc(s.Problems, func(c client.Check) bool { return c.Name == "peers" }):
-		return "the node has no peers" // so it knows of nobody who has more
 	}
-	return ""
+	return s.Lag()
 }
