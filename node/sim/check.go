@@ -14,6 +14,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
+	"github.com/lp2pnode/lp2pnode/chain/store"
 )
 
 // joinTime is how long a new node may take to sync.
@@ -262,6 +263,9 @@ func (f *follower) pull(l *ledger.Ledger) {
 	for f.err == nil {
 		final := l.Final().Cursor // first, so that the steps lead to it
 		steps, next, err := l.Since(f.cursor(), limit)
+		if errors.Is(err, store.ErrDamaged) {
+			return // until the next change
+		}
 		if err != nil {
 			f.err = fmt.Errorf("pull from %d: %w", f.cursor().Height, err)
 			return
