@@ -1,9 +1,20 @@
 package node
 
+import (
+	"fmt"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
+)
+
 // checkStore fails from the first damage that a read has met until the repair is complete.
 func checkStore(n *Node) Check {
 	if aside := n.repairs.aside.Load(); aside != nil {
-		return failed("store", n.refetchAdvice(aside), "%s", n.Refetching()).withCode("store_refetching")
+		return failed("store", refetchAdvice(aside), "%s", n.Refetching()).withCode("store_refetching")
+	}
+	if lacks := n.lacksVotedBlock(); lacks != "" {
+		const fix = "connect a node that has the block (--bootstrap). If none has it, make a recovery (docs/recovery.md)"
+		return failed("store", fix, "%s", lacks).withCode("store_incomplete")
 	}
 	if damage := n.store.Damage(); damage != nil {
 		state, fix := n.repairs.describe()
@@ -14,4 +25,47 @@ func checkStore(n *Node) Check {
 		return failed("store", "read the node's log, and restart the node", "cannot read the tip: %v", err).withCode("store_unreadable")
 	}
 	return passed("store", "the tip is at %d", tip.Height)
+}
+
+// votedBlock is the last block that a validator has voted to be final, or knew to be final when it voted.
+type votedBlock struct {
+	chain.Cursor
+	seq uint64 // of the decision
+}
+
+// loadVotedBlock notes if the store lacks a block that it had at the last vote. The votes are synced,
+// so they show a loss that nothing in the chain's directory shows after a power failure.
+func (n *Node) loadVotedBlock() {
+	r, _ := (&finalizer.VoteFile{FS: n.cfg.FS, Dir: n.cfg.dir}).Load() // the finalizer reports errors
+	if r == nil || r.Genesis != n.cfg.rules.Genesis().Hash {
+		return
+	}
+	for _, recovery := range n.cfg.rules.Recoveries {
+		if recovery.Seq > r.Recovery || recovery.Seq > n.ledger.Final().Seq {
+			return // it ends what came before
+		}
+	}
+	if c := r.Previous; c != nil {
+		n.voted.Store(&votedBlock{chain.Cursor{Height: c.Height, Hash: c.Block}, c.Seq})
+	}
+	for _, v := range r.Votes {
+		if v.Step == chain.Finalize && v.From == r.Address {
+			n.voted.Store(&votedBlock{chain.Cursor{Height: v.Height, Hash: v.Block}, v.Seq})
+		}
+	}
+}
+
+// lacksVotedBlock returns why the votes of this validator show that its store is out of date, or "".
+func (n *Node) lacksVotedBlock() string {
+	voted := n.voted.Load()
+	if voted == nil {
+		return ""
+	}
+	if has, err := n.store.Has(voted.Hash); has || n.ledger.Final().Seq >= voted.seq {
+		n.voted.Store(nil)
+		return ""
+	} else if err != nil {
+		return "" // the damage is reported
+	}
+	return fmt.Sprintf("its votes name block %d as final, which its store does not have", voted.Height)
 }

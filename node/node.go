@@ -13,6 +13,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
@@ -47,10 +48,11 @@ type Node struct {
 	admission *Admission
 	policy    *miningPolicy
 	repairs   repairs
-	finalizer *finalizer.Finalizer // nil on a chain without validators
-	rollCall  *rollcall.Caller     // nil on a chain without validators
-	payee     chain.Address        // gets the rewards
-	token     string               // allows writing through the API from other machines
+	voted     atomic.Pointer[votedBlock] // while the store may lack it
+	finalizer *finalizer.Finalizer       // nil on a chain without validators
+	rollCall  *rollcall.Caller           // nil on a chain without validators
+	payee     chain.Address              // gets the rewards
+	token     string                     // allows writing through the API from other machines
 
 	ready     chan struct{} // closed once Run listens
 	closeOnce sync.Once
@@ -88,6 +90,7 @@ func (n *Node) assemble() (err error) {
 	if n.key, err = loadKey(cfg.FS, cfg.dir); err != nil {
 		return err
 	}
+	n.logIdentity()
 	_, noToken := cfg.FS.Stat(cfg.path(tokenFile)) // each node writes it, and no backup has it
 	if n.token, err = loadToken(cfg.FS, cfg.dir); err != nil {
 		return err
@@ -107,6 +110,7 @@ func (n *Node) assemble() (err error) {
 		if n.finalizer, err = newFinalizer(n); err != nil {
 			return err
 		}
+		n.loadVotedBlock()
 	}
 	if err := n.assembleNetwork(); err != nil {
 		return err
@@ -164,9 +168,6 @@ func (s *settings) hostConfig(key crypto.PrivKey) p2p.HostConfig {
 	for _, a := range s.listen {
 		config.Listen = append(config.Listen, a.Addr)
 	}
-	for _, e := range s.bootstrap {
-		config.Dial = append(config.Dial, e.Addr)
-	}
 	return config
 }
 
@@ -176,7 +177,7 @@ func (n *Node) bootstrapConfig() bootstrap.Config {
 		Entries:     cfg.bootstrap,
 		ServiceName: MDNSService(cfg.rules.Genesis().Hash),
 		FS:          cfg.FS,
-		Path:        cfg.path(peersFile),
+		Path:        cfg.path(bootstrap.BookName),
 		Network:     n.net,
 		Logger:      n.log,
 	}

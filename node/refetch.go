@@ -3,20 +3,18 @@ package node
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
 
 // A store that does not open cannot be repaired in place. The node sets it aside and fetches the chain
 // again, as a new node would. Until it has come as far, it vouches for nothing and makes no blocks.
-
-const peersFile = "peers.json"
 
 // certificatesWait is how long peers get to supply the old certificates, before the node decides to keep
 // the damaged chain, which may have them.
@@ -45,9 +43,8 @@ func openOrSetAside(s settings, m *metrics) (*Directory, error) {
 
 // knowsPeers reports whether there is a sign of another node of this chain.
 func (s *settings) knowsPeers() bool {
-	var book struct{ Peers []struct{} }
-	raw, _ := readFile(s.FS, s.path(peersFile), 16*maxListBytes) // without it, the node remembers none
-	return len(s.bootstrap) > 0 || len(s.Params.Validators) > 1 || json.Unmarshal(raw, &book) == nil && len(book.Peers) > 0
+	remembered, _ := bootstrap.Remembered(s.FS, s.path(bootstrap.BookName)) // none after an error
+	return len(s.bootstrap) > 0 || len(s.Params.Validators) > 1 || len(remembered) > 0
 }
 
 // loadAside finds out whether the node is fetching its chain again. Then it trusts a final block of the
@@ -77,9 +74,9 @@ func (n *Node) Refetching() string {
 	}
 }
 
-func (n *Node) refetchAdvice(aside *store.Aside) string {
+func refetchAdvice(aside *store.Aside) string {
 	return fmt.Sprintf("wait, and check the disk. If the height stands still, connect a node that has the chain (--bootstrap). "+
-		"If there is none, stop this node, move %s and %s out of the data directory, and restore a backup (docs/backup.md)", n.cfg.path("chain"), aside.Dir)
+		"If there is none, stop this node and move %s out of the data directory: the node then goes on with the blocks that it has, or with a backup (docs/backup.md)", aside.Dir)
 }
 
 // hasRefetched reports whether the node has come as far as the damaged store, and as its peers.
