@@ -59,7 +59,7 @@ func ParseEntries(texts []string) ([]Entry, error) {
 			}
 			entry, err := parseEntry(text)
 			if err != nil {
-				return nil, fmt.Errorf("bootstrap %q: %s; write for example %s", shorten(text), oneLine(err), exampleEntries)
+				return nil, fmt.Errorf("bootstrap %w", fmt.Errorf("%q: %s; write for example %s", shorten(text), oneLine(err), exampleEntries))
 			}
 			entries = append(entries, entry)
 		}

@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
-	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/node/doctor"
 )
 
@@ -113,7 +112,7 @@ func miningText(s *client.Status) string {
 	switch {
 	case s.Mining && byTurns(s):
 		return "yes, by turns with the other validators"
-	case byTurns(s) && s.MiningPaused == miner.Idle:
+	case byTurns(s) && s.Resting:
 		return "yes, by turns with the other validators, when there are transactions"
 	case byTurns(s) && s.MiningPaused != "":
 		return "no: " + s.MiningPaused

@@ -143,7 +143,7 @@ func (c *checker) checkMining(context.Context) []Result {
 		return nil
 	case s.Mining:
 		return []Result{ok("on")}
-	case s.MiningPaused == miner.Idle:
+	case s.Resting:
 		return []Result{ok("on, %s", miner.Idle)}
 	case s.MiningPaused == "":
 		return []Result{ok("off, so another node has to mine")}

@@ -143,6 +143,8 @@ func TestRunningNodeReportsItsOwnProblems(t *testing.T) {
 	if len(results) != 4 || !strings.Contains(results[0].Found, "chain test at height 7, peers: 3") || results[3].Check != "reach" {
 		t.Errorf("want only the node's answer, got %+v", results)
 	}
+	status.Problems = []client.Check{{Name: "store", Detail: "damaged", Fix: "check the disk"}}
+	requireOnly(t, examine(t, diskWith{vfs.NewMem(), 0}, at), "node", "store: damaged", "check the disk")
 	status.Problems, status.Mining, status.MiningPaused = nil, false, "waiting for a known peer"
 	requireOnly(t, examine(t, diskWith{vfs.NewMem(), 0}, at), "mining", "paused: waiting for a known peer", "")
 	status.Genesis = chain.Hash{1}
