@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -15,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/userdir"
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
@@ -310,19 +310,10 @@ func (e environment) setting(name string) string {
 	return ""
 }
 
-func (e environment) home() string { return cmp.Or(e.get("HOME"), e.get("USERPROFILE")) }
+func (e environment) home() string { return userdir.Home(e.get) }
 
-// dataDir returns the default data directory, which follows the XDG base directory
-// specification, or "" if there is no home directory.
-func (e environment) dataDir() string {
-	if dir := e.get("XDG_DATA_HOME"); filepath.IsAbs(dir) {
-		return filepath.Join(dir, "lp2pnode")
-	}
-	if home := e.home(); home != "" {
-		return filepath.Join(home, ".local", "share", "lp2pnode")
-	}
-	return ""
-}
+// dataDir returns the default data directory, or "" if there is no home directory.
+func (e environment) dataDir() string { return userdir.Data(e.get) }
 
 // otherPrograms matches variables of docker-compose.yml and of tests.
 var otherPrograms = regexp.MustCompile(`^LP2P_(DOCKERFILE|IMAGE|API_PORT|P2P_PORT|TEST.*)$`)
