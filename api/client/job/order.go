@@ -1,0 +1,121 @@
+package job
+
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// Order sends a transaction to the register: a vote, a bond, or a change of a writer. Set its Data
+// with a function such as chain.ProposeOrder, or its Amount for a bond. node must be the node of s.
+//
+// If the order could stop finality, Order first calls confirm, and sends nothing if that returns an
+// error. If confirm is nil, the warning is the error.
+//
+// You can repeat a vote or a change of a writer. If the node refuses it because its effect is there
+// already, that is no error, and the Result has Done, but no transaction. If something may have been
+// sent, Order returns a Result also with an error.
+func Order(ctx context.Context, node *client.Client, s Sender, t chain.Transaction, confirm func(warning *Error) error) (*Result, error) {
+	rules, err := s.Rules(ctx)
+	if err != nil {
+		return nil, err
+	}
+	t.From, t.To = s.Address(), chain.RegisterAddress
+	o := parseOrder(&t)
+	warning, err := o.checkFinality(ctx, node, rules)
+	switch {
+	case warning != nil && confirm == nil:
+		err = warning
+	case warning != nil:
+		err = confirm(warning)
+	}
+	if err != nil {
+		return nil, err
+	}
+	result, err := sendUntilVoid(ctx, s, t)
+	if result == nil {
+		return nil, err
+	}
+	done, unknown := o.isDone(ctx, node, result.State == client.SendRecorded)
+	if done && isVoid(err) {
+		return &Result{Sent: client.Sent{State: client.SendRefused, Err: err}, Done: true}, nil
+	}
+	result.Done, result.Warning = done, warning
+	if err == nil && result.State == client.SendRecorded {
+		err = unknown
+	}
+	return result, err
+}
+
+// sendUntilVoid stops waiting for an order that the register no longer accepts.
+func sendUntilVoid(ctx context.Context, s Sender, t chain.Transaction) (*Result, error) {
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	return sendOne(ctx, s, client.SendOptions{Progress: func(p client.SendProgress) {
+		if isVoid(p.Delay) {
+			stop(p.Delay)
+		}
+	}}, t)
+}
+
+// isVoid reports whether the node has refused an order because it does not fit the register.
+func isVoid(err error) bool {
+	rule := brokenRule(err)
+	return rule == chain.RuleRegister || rule == chain.RuleWriter
+}
+
+// order has the fields of all orders (protocol §12.2 and §12.11).
+type order struct {
+	from chain.Address
+	bond uint64
+
+	chain.Ballot
+	chain.OrganisationBallot
+	Remove      string        `json:"remove"` // an organisation
+	Unbond      uint64        `json:"unbond"`
+	Add         chain.Address `json:"add"`
+	Revoke      chain.Address `json:"revoke"`
+	StolenSince uint64        `json:"stolen_since"`
+}
+
+// parseOrder returns what a transaction asks for. That is nothing if the node will refuse its form.
+func parseOrder(t *chain.Transaction) (o order) {
+	if t.Data == "" {
+		o.bond = t.Amount
+	} else if json.Unmarshal([]byte(t.Data), &o) != nil {
+		o = order{}
+	}
+	o.from = t.From
+	return o
+}
+
+// isDone reports whether the node's tip has the effect of the order, or has counted its vote.
+func (o order) isDone(ctx context.Context, node *client.Client, recorded bool) (bool, error) {
+	switch {
+	case o.Add != "":
+		account, err := node.Account(ctx, o.Add)
+		return err == nil && account.Writer.Organisation == o.Organisation && account.Writer.Check(o.Add, false) == nil, err
+	case o.Revoke != "":
+		account, err := node.Account(ctx, o.Revoke)
+		return err == nil && (account.Writer.State == chain.WriterRetired || account.Writer.State == chain.WriterStolen) && account.Writer.StolenSince == o.StolenSince, err
+	case recorded || o.Validator == "" && o.Administrator == "" && o.Remove == "":
+		return recorded, nil
+	}
+	v, err := node.Validators(ctx)
+	if err != nil {
+		return false, err
+	}
+	if o.Validator != "" {
+		return Count(o.Ballot, v, nil).has(o.from), nil
+	}
+	all, err := node.Organisations(ctx)
+	if err != nil {
+		return false, err
+	}
+	if o.Remove != "" {
+		o.Organisation = o.Remove
+	}
+	return Count(o.OrganisationBallot, v, all).has(o.from), nil
+}

@@ -1,0 +1,199 @@
+package job
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/api/client/archive"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
+)
+
+// RecordOptions say what [Record] records. Set Text, Path, or Stream.
+type RecordOptions struct {
+	Text   string
+	Path   string    // of a file, a pipe or a directory; with Stream, only its name
+	Stream io.Reader // the content of a file; without Path, its name is "stdin"
+
+	// Subject is the public name of what a text or a file is about, or the id of an earlier
+	// transaction about that. The record replaces the issuer's last one with this subject.
+	Subject string
+	Embed   bool // record the content of each file too
+	Hidden  bool // with Embed, also record the hidden files of a directory
+	Again   bool // record a file even if the key has recorded it before
+	Lines   bool // record the lines of Path or Stream as a log, which needs Receipt
+
+	// Receipt is the path of a new file for the receipt. With it, a directory becomes an archive:
+	// one record of a salted root. The file may exist if you repeat a call, or continue a log.
+	Receipt string
+
+	// These functions get reports about a directory or a log, in the caller's goroutine. Each may be nil.
+	archive.Options
+	// Listed gets the number of entries of a directory whose files get a record each.
+	Listed func(entries int)
+	// Sent gets the result for each of these files that is not left out.
+	Sent func(path string, sent client.Sent)
+}
+
+// Record records a text, a file, each file of a directory, an archive or a log, as the command
+// lp2pnode record does. node must be the node of s.
+//
+// A key records a regular file only once, so you can repeat the call after any failure. The name of
+// a file is recorded in Unicode form NFC. If a file changes while it is read, Record tries again,
+// and then fails. A text or a stream gets a new record each time: after an error that matches
+// client.ErrUndecided, use client.Sender.Resume.
+//
+// If something may have been sent, Record returns a Result also with an error.
+func Record(ctx context.Context, node *client.Client, s Sender, o RecordOptions) (*Result, error) {
+	r := &recording{RecordOptions: o, node: node, sender: s}
+	if o.Stream != nil {
+		r.Path = cmp.Or(o.Path, "stdin")
+	} else if o.Path != "" {
+		var err error
+		if r.info, err = os.Stat(o.Path); err != nil {
+			return nil, withCode("unreadable", err)
+		}
+	}
+	if err := r.checkOptions(); err != nil {
+		return nil, err
+	}
+	switch {
+	case r.isBatch():
+		return r.recordBatch(ctx)
+	case r.isDir():
+		return r.recordDirectory(ctx)
+	}
+	return r.recordOne(ctx)
+}
+
+// recording is a call of Record.
+type recording struct {
+	RecordOptions
+	node   *client.Client
+	sender Sender
+	info   fs.FileInfo // of Path; nil for a text or a stream
+}
+
+func (r *recording) isDir() bool   { return r.info != nil && r.info.IsDir() }
+func (r *recording) isFile() bool  { return r.info != nil && safefile.IsFile(r.info.Mode()) }
+func (r *recording) isBatch() bool { return r.Lines || r.Receipt != "" && r.isDir() }
+
+// once reports whether an earlier record of the same content is reused.
+func (r *recording) once() bool { return !r.Again && (r.isFile() || r.isDir()) }
+
+func (r *recording) checkOptions() error {
+	switch {
+	case (r.Text == "") == (r.Path == ""):
+		return errorf("options", "want either a text, or a path or a stream")
+	case r.Text != "" && (r.Embed || r.Lines):
+		return errorf("options", "a text can be neither embedded nor a log")
+	case r.Subject != "" && (r.Lines || r.isDir()):
+		return errorf("options", "a subject is for one file or text, not for a directory or a log")
+	case r.isBatch() && (r.Embed || r.Again):
+		return errorf("options", "an archive or a log has only a root in the chain, and each new receipt file makes a new record")
+	case r.Lines && r.Receipt == "":
+		return errorf("options", "a log needs a receipt file for its lines and their proofs")
+	case r.Lines && r.isDir():
+		return errorf("options", "%s is a directory, not a log", r.Path)
+	}
+	return nil
+}
+
+// recordOne records a text, a file or a stream.
+func (r *recording) recordOne(ctx context.Context) (*Result, error) {
+	earlier, err := r.existingReceipt()
+	if err != nil {
+		return nil, err
+	}
+	if r.Text == "" && (!r.isFile() || !r.Embed && r.info.Size() > quickBytes) {
+		if err := r.checkWriter(ctx); err != nil {
+			return nil, err
+		}
+	}
+	one, err := r.read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if earlier != nil {
+		return r.keepReceipt(ctx, earlier, one.data)
+	}
+	if err := r.useEarlierNames(ctx, []*item{one}); err != nil {
+		return nil, err
+	}
+	result, err := r.send(ctx, one.data)
+	if result == nil {
+		return nil, err
+	}
+	if result.State == client.SendRefused {
+		result.Err = r.explainSize(ctx, r.Path, result.Err)
+		return result, result.Err
+	}
+	if result.Reused && result.Transaction != nil {
+		if superseded, _ := isSuperseded(ctx, r.node, result.Transaction.ID()); superseded {
+			result.Warning = errorf("superseded", "record %s is replaced or withdrawn", result.Transaction.ID().Short())
+		}
+	}
+	return result, err
+}
+
+// send sends a record, and writes its receipt if the caller has asked for one.
+func (r *recording) send(ctx context.Context, data string) (*Result, error) {
+	result, err := sendOne(ctx, r.sender, client.SendOptions{Once: r.once(), Receipt: r.Receipt != ""}, chain.Transaction{Data: data})
+	if r.Receipt == "" || result == nil || result.State != client.SendRecorded {
+		return result, err
+	}
+	if err == nil {
+		err = safefile.Write(r.Receipt, result.Receipt.Canonical(), 0o666)
+	}
+	return result, withCode("no-receipt", err)
+}
+
+// explainSize gives a code to the refusal of an embedded file for its size.
+func (r *recording) explainSize(ctx context.Context, name string, why error) error {
+	rule := brokenRule(why)
+	if !r.Embed || rule != chain.RuleData && rule != chain.RuleSize {
+		return why
+	}
+	if rules, err := r.sender.Rules(ctx); err == nil && rule == chain.RuleSize {
+		return errorf("too-large", "%s is too large for this chain: its max_data_bytes is %d, and the record must fit into a block", name, rules.Params.MaxDataBytes)
+	}
+	return errorf("too-large", "%s is too large for this chain: %w", name, why)
+}
+
+// quickBytes is the size of a file that is read in less time than a question to a distant node takes.
+const quickBytes = record.MaxEmbedBytes
+
+// checkWriter refuses a key that may not write, before a job uses up a stream, reads much or creates
+// a file. It leaves other answers of the node to the later steps.
+func (r *recording) checkWriter(ctx context.Context) error {
+	if r.Lines { // the lines wait, and a log also begins while the node is away
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, 5*time.Second)
+		defer cancel()
+	}
+	rules, err := r.sender.Rules(ctx)
+	if err != nil && !r.Lines {
+		return err
+	}
+	if err != nil || rules.Params.Organisations == nil {
+		return nil
+	}
+	why := r.node.CheckWriter(ctx, r.sender.Address())
+	if brokenRule(why) != chain.RuleWriter {
+		return nil
+	}
+	// A revoked key may repeat a job, to learn its outcome and to get its receipts.
+	if _, err := os.Stat(r.Receipt); !errors.Is(err, fs.ErrNotExist) || !r.Lines && r.isFile() && r.once() {
+		if account, err := r.node.Account(ctx, r.sender.Address()); err != nil || account.Organisation != "" {
+			return nil
+		}
+	}
+	return why
+}

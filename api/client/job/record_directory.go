@@ -1,0 +1,168 @@
+package job
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/walk"
+)
+
+// maxChunkBytes bounds the records of a directory that are in memory at a time.
+const maxChunkBytes = 16 << 20
+
+// directory is a job that gives each file of a directory its own record.
+type directory struct {
+	*recording
+	dir     *walk.Dir
+	rules   *chain.Rules
+	entries []walk.Entry
+	next    int // the entry that is read next
+
+	result Result
+	failed int // entries that are left out after an error, and not by rule
+}
+
+// recordDirectory records the files of a directory, and reports the other entries.
+func (r *recording) recordDirectory(ctx context.Context) (_ *Result, err error) {
+	d := &directory{recording: r}
+	if d.dir, err = walk.Open(r.Path); err != nil {
+		return nil, withCode("unreadable", err)
+	}
+	defer d.dir.Close()
+	if err := d.list(ctx); err != nil {
+		return nil, err
+	}
+	for d.next < len(d.entries) && err == nil {
+		chunk := d.readChunk(ctx)
+		if err = ctx.Err(); err == nil || r.Again { // after an interrupt, this only reports the files
+			err = d.sendChunk(ctx, chunk)
+		}
+	}
+	if r.Again { // a repetition would double the others, so the caller needs these names
+		for _, e := range d.entries[d.next:] {
+			d.leaveOut(filepath.Join(r.Path, e.Path), cmp.Or(e.Err, errors.New("the job ended before it")))
+		}
+	}
+	switch {
+	case err != nil:
+	case d.failed == 1:
+		err = errorf("incomplete", "1 file of %s could not be recorded", r.Path)
+	case d.failed > 1:
+		err = errorf("incomplete", "%d files of %s could not be recorded", d.failed, r.Path)
+	case d.result.Items == 0:
+		err = errorf("empty", "%s has no files to record", r.Path)
+	}
+	return &d.result, err
+}
+
+// list finds the entries, and checks that the key may record them.
+func (d *directory) list(ctx context.Context) (err error) {
+	if d.entries, err = d.dir.List(ctx, d.Hidden || !d.Embed); err != nil {
+		return err
+	}
+	if len(d.entries) == 0 {
+		return errorf("empty", "%s has no files", d.Path)
+	}
+	if err := d.checkWriter(ctx); err != nil {
+		return err
+	}
+	if d.rules, err = d.sender.Rules(ctx); err == nil && d.Listed != nil {
+		d.Listed(len(d.entries))
+	}
+	return err
+}
+
+// readChunk returns the records of the next entries.
+func (d *directory) readChunk(ctx context.Context) (chunk []*item) {
+	for size := 0; d.next < len(d.entries) && size < maxChunkBytes && ctx.Err() == nil; d.next++ {
+		if d.Progress != nil {
+			d.Progress(uint64(d.next))
+		}
+		path := filepath.Join(d.Path, d.entries[d.next].Path)
+		if data, err := d.readEntry(ctx, d.entries[d.next]); err == nil {
+			chunk, size = append(chunk, &item{path: path, data: data}), size+len(data)
+		} else if ctx.Err() == nil || d.Again {
+			d.leaveOut(path, err)
+		}
+	}
+	return chunk
+}
+
+// readEntry returns the record of an entry, or why it is left out.
+func (d *directory) readEntry(ctx context.Context, e walk.Entry) (string, error) {
+	if e.Err != nil {
+		return "", withCode("unreadable", asSkipped(e.Err))
+	}
+	file, err := d.readFile(e.Path, func(read func(io.Reader) error) error { return asSkipped(d.dir.Read(ctx, e.Path, read)) })
+	if err != nil {
+		return "", err
+	}
+	data, err := file.Encode()
+	if limit := d.rules.Params.MaxDataBytes; err == nil && uint64(len(data)) > limit { // it would only fill the chunk
+		err = d.explainSize(ctx, "it", chain.Invalid(chain.RuleData, fmt.Sprintf("at most %d bytes", limit), len(data)))
+	}
+	return data, err
+}
+
+// asSkipped gives a code to the reasons for which an entry is left out by rule.
+func asSkipped(why error) error {
+	switch {
+	case errors.Is(why, walk.Hidden):
+		return withCode("hidden", why)
+	case errors.As(why, new(walk.Skipped)):
+		return withCode("skipped", why)
+	}
+	return why
+}
+
+// sendChunk sends the records of files. It returns an error if the job cannot go on.
+func (d *directory) sendChunk(ctx context.Context, chunk []*item) error {
+	if err := d.useEarlierNames(ctx, chunk); err != nil {
+		return err
+	}
+	txs := make([]chain.Transaction, len(chunk))
+	for i, it := range chunk {
+		txs[i].Data = it.data
+	}
+	results, err := d.sender.Send(ctx, client.SendOptions{Once: d.once()}, txs...)
+	if len(results) > 0 {
+		err = nil // each has its own
+	}
+	for i, sent := range results {
+		if sent.State == client.SendRefused {
+			d.leaveOut(chunk[i].path, d.explainSize(ctx, "it", sent.Err))
+			continue
+		}
+		err = cmp.Or(err, sent.Err)
+		d.count(sent)
+		if d.Sent != nil {
+			d.Sent(chunk[i].path, sent)
+		}
+	}
+	return cmp.Or(ctx.Err(), err)
+}
+
+func (d *directory) count(sent client.Sent) {
+	if sent.State == client.SendUnknown {
+		return
+	}
+	d.result.Items++
+	if !sent.Reused {
+		d.result.New++
+	}
+}
+
+func (d *directory) leaveOut(path string, why error) {
+	if !errors.As(why, new(walk.Skipped)) {
+		d.failed++
+	}
+	if d.LeftOut != nil {
+		d.LeftOut(path, why)
+	}
+}

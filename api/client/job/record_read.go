@@ -1,0 +1,58 @@
+package job
+
+import (
+	"context"
+	"errors"
+	"io"
+	"path/filepath"
+
+	"golang.org/x/text/unicode/norm"
+
+	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/walk"
+)
+
+// item is the record of one text or file.
+type item struct {
+	path    string // or ""
+	subject string // or ""
+	data    string // of its transaction
+}
+
+// read returns the record of the text, the file or the stream.
+func (r *recording) read(ctx context.Context) (_ *item, err error) {
+	about := record.Record{Text: r.Text}
+	if r.Stream != nil {
+		about.File, err = r.readFile(r.Path, func(read func(io.Reader) error) error { return walk.Read(ctx, r.Stream, read) })
+	} else if r.Path != "" {
+		about.File, err = r.readFile(r.Path, func(read func(io.Reader) error) error { return walk.ReadFile(ctx, r.Path, read) })
+	}
+	if err == nil && r.Subject != "" {
+		about.Subject, err = Subject(ctx, r.node, r.Subject)
+	}
+	if err != nil {
+		return nil, err
+	}
+	data, err := about.Encode()
+	return &item{r.Path, about.Subject, data}, withCode("options", err)
+}
+
+// readFile returns the record of a file. open is a function of package walk that passes on its content.
+func (r *recording) readFile(path string, open func(read func(io.Reader) error) error) (*record.File, error) {
+	name, describe := norm.NFC.String(filepath.Base(path)), record.HashFile
+	if r.Embed {
+		describe = record.EmbedFile
+	}
+	var file record.File
+	err := open(func(content io.Reader) (err error) {
+		file, err = describe(name, content)
+		return err
+	})
+	switch {
+	case errors.Is(err, record.ErrTooLarge):
+		return nil, errorf("cannot-embed", "%s is %w", name, err)
+	case errors.Is(err, walk.ErrChanged):
+		return nil, withCode("changed", err)
+	}
+	return &file, withCode("unreadable", err)
+}

@@ -1,0 +1,78 @@
+package job
+
+import (
+	"context"
+	"os"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
+)
+
+// existingReceipt returns the receipt that the receipt file has, or nil if that can be written.
+func (r *recording) existingReceipt() (*chain.Receipt, error) {
+	if r.Receipt == "" {
+		return nil, nil
+	}
+	taken := withCode("receipt-file", safefile.Check(r.Receipt))
+	if info, err := os.Stat(r.Receipt); taken == nil || !r.once() || err != nil || !safefile.IsFile(info.Mode()) {
+		return nil, taken
+	}
+	f, err := os.Open(r.Receipt)
+	if err != nil {
+		return nil, taken
+	}
+	defer f.Close()
+	raw, err := input.ReadAll(f, record.MaxInputBytes)
+	if err != nil {
+		return nil, taken
+	}
+	receipt, err := record.ParseReceipt(raw)
+	if err != nil {
+		return nil, taken
+	}
+	return receipt, nil
+}
+
+// keepReceipt ends a repeated job, if the existing receipt is that of its record. It sends nothing.
+func (r *recording) keepReceipt(ctx context.Context, earlier *chain.Receipt, data string) (*Result, error) {
+	tx := chain.NewTransaction(earlier.Transaction)
+	taken := errorf("receipt-file", "%s %w: choose another name, or remove the file", r.Receipt, safefile.ErrExists)
+	if r.Subject != "" {
+		switch superseded, behind := isSuperseded(ctx, r.node, tx.ID()); {
+		case superseded:
+			return nil, errorf(taken.Code, "%w; it is for a record that no longer holds", taken.Err)
+		case behind != "":
+			return nil, errorf(taken.Code, "%w; the node cannot say whether its record still holds, because %s", taken.Err, behind)
+		}
+	}
+	if inNFC(tx.Data) != data || tx.To != "" {
+		return nil, taken
+	}
+	if _, err := r.sender.Rules(ctx); err != nil {
+		return nil, err
+	}
+	if tx.From != r.sender.Address() {
+		return nil, taken
+	}
+	current, err := r.node.WaitForReceipt(ctx, tx.ID(), nil)
+	if err != nil {
+		return nil, errorf(taken.Code, "%w; the node does not confirm it: %w", taken.Err, err)
+	}
+	if current.Header.Hash != earlier.Header.Hash {
+		return nil, taken
+	}
+	return &Result{Sent: client.Sent{State: client.SendRecorded, Transaction: tx, Reused: true, Receipt: earlier}, Kept: true}, nil
+}
+
+// isSuperseded reports whether the node knows that a record is replaced or withdrawn. behind is why
+// it may not know.
+func isSuperseded(ctx context.Context, node *client.Client, id chain.Hash) (superseded bool, behind string) {
+	page, err := node.FindRecords(ctx, client.RecordQuery{ID: id})
+	if err != nil {
+		return false, "the lookup failed: " + err.Error()
+	}
+	return len(page.Records) > 0 && page.Records[0].Standing.Successor != nil, page.Behind
+}
