@@ -33,6 +33,9 @@ func (l *List) Nominate(owner chain.Address, now time.Time) error {
 	if err := l.followValidators(); err != nil {
 		return err
 	}
+	if len(l.state.Validators) == 0 {
+		return fmt.Errorf("%w: only validators can name an owner, and this chain has none", ErrChange)
+	}
 	if l.state.Validators[l.cfg.Self] == 0 {
 		return fmt.Errorf("%w: only validators can name an owner, and this node is none; lp2pnode validator list shows them", ErrChange)
 	}
