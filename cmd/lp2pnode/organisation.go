@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
 )
@@ -75,18 +75,8 @@ type tally struct {
 
 // countVotes counts the votes for a ballot. These include the vote of also, which may not be in a block yet.
 func countVotes(all *client.Organisations, v *client.Validators, b chain.OrganisationBallot, also chain.Address) tally {
-	t := tally{Organisation: b.Organisation, Administrator: b.Administrator}
-	var names []string
-	for _, one := range v.Validators {
-		if one.Address == also || openBallot(all, one.Address) == b {
-			t.Power += one.Power
-			names = append(names, cmp.Or(one.Name, string(one.Address)))
-		}
-	}
-	needed := v.Total()*2/3 + 1
-	t.Missing = needed - min(needed, t.Power)
-	t.text = fmt.Sprintf("%s: %d of %s, from %s; %d missing", ballotGoal(all, b), t.Power, count(needed, "needed vote"), strings.Join(names, ", "), t.Missing)
-	return t
+	t := job.Count(b, v, all, also)
+	return tally{b.Organisation, b.Administrator, t.Power, t.Needed - min(t.Needed, t.Power), ballotGoal(all, b) + ": " + t.String()}
 }
 
 // ballotGoal says what a ballot would change.
@@ -129,8 +119,16 @@ func newOrganisationList(c *cli) *cobra.Command {
 				report.Votes = append(report.Votes, t)
 			}
 		}
+		c.warnIfBehind(all)
 		return show(c, printOrganisations)(report, nil)
 	})
+}
+
+// warnIfBehind says that a list of organisations or keys may be out of date.
+func (c *cli) warnIfBehind(all *client.Organisations) {
+	if all.Behind != "" {
+		fmt.Fprintln(c.err, "warning: the node may lack the latest orders, such as a revocation, because", printable(all.Behind))
+	}
 }
 
 func printOrganisations(out *printer, r organisationReport) {
@@ -221,46 +219,42 @@ type vote struct {
 	all        *client.Organisations
 	validators *client.Validators
 	order      *sent // nil if none was needed
+	counted    bool  // the tip has order
 	replaces   bool  // the organisation had another administration key
 }
 
-func (v *vote) isDecided() bool {
-	return slices.Contains(v.all.Organisations, client.Organisation{Name: v.ballot.Organisation, Administrator: v.ballot.Administrator})
-}
-
-func (v *vote) isCounted() bool {
-	return v.isDecided() || openBallot(v.all, v.key.Address()) == v.ballot
-}
+func (v *vote) isDecided() bool { return job.Count(v.ballot, v.validators, v.all).Decided }
 
 // cast sends the order, unless the vote is decided or the validator has cast it before.
 func (v *vote) cast(ctx context.Context, order string) (err error) {
+	if v.validators, err = v.node.Validators(ctx); err != nil {
+		return err
+	}
 	if v.isDecided() {
 		return v.show()
 	}
 	if err := v.check(ctx); err != nil {
 		return err
 	}
-	if v.isCounted() {
+	switch open := openBallot(v.all, v.key.Address()); {
+	case open == v.ballot:
 		return v.show()
-	}
-	if open := openBallot(v.all, v.key.Address()); open.Organisation != "" {
+	case open.Organisation != "":
 		fmt.Fprintf(v.keys.err, "warning: this replaces your open vote to %s\n", ballotGoal(v.all, open))
 	}
-	v.order, err = v.sendOrder(ctx, order, func() (bool, error) {
-		now, err := v.node.Organisations(ctx)
-		if err == nil {
-			v.all = now
-		}
-		return v.isCounted(), err
-	})
-	if err != nil {
+	if v.order, v.counted, err = v.ensureOrder(ctx, order); err != nil {
+		return err
+	}
+	if now, err := v.node.Organisations(ctx); err == nil {
+		v.all = now
+	} else if v.counted {
 		return err
 	}
 	return v.show()
 }
 
-// check loads the key and the validators, and says why the vote cannot count.
-func (v *vote) check(ctx context.Context) (err error) {
+// check loads the key, and says why the vote cannot count.
+func (v *vote) check(ctx context.Context) error {
 	if key := v.ballot.Administrator; key != "" {
 		account, err := v.node.Account(ctx, key)
 		if err != nil {
@@ -273,10 +267,7 @@ func (v *vote) check(ctx context.Context) (err error) {
 	if err := v.prepare(ctx, &chain.Transaction{To: chain.RegisterAddress}); err != nil {
 		return err
 	}
-	if v.validators, err = v.node.Validators(ctx); err != nil {
-		return err
-	}
-	if !slices.ContainsFunc(v.validators.Validators, func(one client.Validator) bool { return one.Address == v.key.Address() }) {
+	if !isValidator(v.validators, v.key.Address()) {
 		return fmt.Errorf("only validators vote, and %s is none: run the command on the machine of a validator, without --key", v.key.Address())
 	}
 	return nil
@@ -305,11 +296,11 @@ func (v *vote) show() error {
 		if b.Administrator == "" {
 			result = b.Organisation + " is removed"
 		}
-		if v.replaces {
-			result += ".\nThe old key is retired, and the writers stay. If it was stolen, review them with lp2pnode writer list " + b.Organisation
-		}
 		if v.order == nil {
 			begin = "The validators have decided already, so your vote is not needed"
+		}
+		if v.replaces {
+			return v.keys.showf(answer, "%s: %s.\nThe old key is retired, and the writers stay. If it was stolen, review them with lp2pnode writer list %s.\n", begin, result, b.Organisation)
 		}
 		return v.keys.showf(answer, "%s: %s.\n", begin, result)
 	}
@@ -317,7 +308,7 @@ func (v *vote) show() error {
 	switch {
 	case v.order == nil:
 		return v.keys.showf(answer, "You have voted already to %s.\n", answer.text)
-	case !v.isCounted():
+	case !v.counted:
 		return v.keys.showf(answer, "You vote to %s.\nYour vote is pending. lp2pnode organisation list shows it once a block has it.\n", answer.text)
 	}
 	return v.keys.showf(answer, "You vote to %s.\n", answer.text)

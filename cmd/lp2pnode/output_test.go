@@ -70,13 +70,13 @@ C          south  1 of 4  no         5m0s ago   MISSING: it has not voted
 D          -      1 of 4  no         none seen  MISSING: it disconnected, contradicts itself
 
 Block 7 is final. Decision 8 is under way.
-Proposal to add E: 2 of 3 needed votes, from north, D.
-Proposal to remove C: 1 of 3 needed votes, from east.
+Proposal to add E: 2 of 3 needed votes, from north, D; 1 missing.
+Proposal to remove C: 1 of 3 needed votes, from east; 2 missing.
 `
 		if b.String() != want {
 			t.Errorf("want\n%s\ngot\n%s", want, b.String())
 		}
-		if got, want := ballotText(v, remove, "A"), "remove C: 2 of 3 needed votes, from north, east"; got != want {
+		if got, want := ballotText(v, remove, "A"), "remove C: 2 of 3 needed votes, from north, east; 1 missing"; got != want {
 			t.Errorf("with a vote that is not in a block: want %q, got %q", want, got)
 		}
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
 )
 
 func newPeers(c *cli) *cobra.Command {
@@ -124,10 +125,26 @@ func newBanAdd(c *cli) *cobra.Command {
 		if _, err := authorize(ctx, node); err != nil {
 			return err
 		}
+		if err := c.confirmBan(ctx, node, chain.Address(args[0])); err != nil {
+			return err
+		}
 		return show(c, func(out *printer, ban *client.Ban) {
 			out.printf("%s is banned until %s\n", args[0], ban.Until.Local().Format(time.DateTime))
 		})(node.Ban(ctx, args[0], duration, reason))
 	})
+}
+
+// confirmBan warns if the quorum needs the votes of a peer. On a terminal, it asks.
+func (c *cli) confirmBan(ctx context.Context, node *client.Client, peer chain.Address) error {
+	v, err := node.Validators(ctx) // fails on a chain without validators
+	if err != nil || !slices.ContainsFunc(v.Validators, func(one client.Validator) bool { return one.Address == peer && !one.Own }) {
+		return nil
+	}
+	online, _ := v.QuorumAfter(chain.Ballot{Validator: peer}, nil)
+	if needed := chain.Quorum(v.Total()); online < needed {
+		return c.warnAndAsk(ctx, fmt.Sprintf("%s is a validator, and the ban may lose the quorum: a final block needs power %d, and this node sees only %d online without it", peer, needed, online), "Ban it anyway?")
+	}
+	return nil
 }
 
 func newBanRemove(c *cli) *cobra.Command {

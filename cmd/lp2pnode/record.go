@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -13,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/node/newfile"
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
 func newRecord(c *cli) *cobra.Command {
@@ -69,13 +68,16 @@ type recorder struct {
 }
 
 func (r *recorder) run(ctx context.Context, file string) error {
-	info, err := os.Stat(file)
-	if err := r.checkWriter(ctx, info); err != nil {
-		return err
+	info, missing := os.Stat(file)
+	isDir := missing == nil && info.IsDir()
+	o := job.RecordOptions{Text: r.text, Path: file, Subject: r.subject, Embed: r.embed, Hidden: r.hidden, Again: r.again, Lines: r.batch.lines, Receipt: r.receipt}
+	if file == "-" && missing != nil || file == "" && o.Lines {
+		o.Path, o.Stream = "", r.in
 	}
+	r.once = o.Path != "" && !r.again // for the warning of outboxDir; the job decides
 	switch {
-	case r.isBatch(info):
-		return r.recordBatch(ctx, file)
+	case o.Lines || o.Receipt != "" && isDir:
+		return r.recordBatch(ctx, o, isDir)
 	case r.resume != "" && (file+r.text+r.receipt+r.replace != "" || r.embed || r.again):
 		return usagef("--resume makes no new record: leave out FILE, --text, --embed, --again, --receipt and --replace")
 	case r.resume != "":
@@ -88,82 +90,67 @@ func (r *recorder) run(ctx context.Context, file string) error {
 		return usagef("want either FILE or --text TEXT; see lp2pnode record --help")
 	case file == "" && r.embed:
 		return usagef("--embed is only for a file")
-	case err == nil && info.IsDir():
-		return r.recordDirectory(ctx, file)
+	case isDir:
+		return r.recordDirectory(ctx, o)
 	}
-	return r.recordInput(ctx, file, info, err)
+	return r.recordOne(ctx, o)
 }
 
-// recordInput records a file, standard input or a text. info and err are from os.Stat of the file.
-func (r *recorder) recordInput(ctx context.Context, file string, info fs.FileInfo, err error) error {
-	var earlier *chain.Receipt
-	if r.receipt != "" {
-		if err := newfile.Check(r.receipt); err != nil {
-			if earlier = earlierReceipt(r.receipt); earlier == nil {
-				return usagef("--receipt: %w", err)
-			}
-		}
+// recordOne records a file, standard input or a text.
+func (r *recorder) recordOne(ctx context.Context, o job.RecordOptions) error {
+	result, err := job.Record(ctx, r.node, jobSender{r.sender}, o)
+	switch code := jobCode(err); {
+	case code == "unreadable" && errors.Is(err, fs.ErrNotExist) && !r.embed:
+		return usagef("%w (to record a text, pass --text %s)", err, shellQuote(o.Path))
+	case code == "unreadable":
+		return r.nothingSent(ctx, explainJob(err))
+	case code == "receipt-file":
+		return usagef("--receipt: %w", err)
+	case result == nil || code == "too-large":
+		return explainJob(err)
+	case result.Kept:
+		return r.showKept(result)
 	}
-	data := r.text
-	switch {
-	case file == "":
-		err = nil
-	case file == "-" && err != nil:
-		file = ""
-		data, err = encodeFile("stdin", r.in, r.embed)
-	default:
-		r.once = !r.again && err == nil && info.Mode().IsRegular()
-		data, err = recordFile(file, r.embed)
-	}
-	if errors.Is(err, fs.ErrNotExist) {
-		return usagef("%w (to record a text, pass --text %s)", err, shellQuote(file))
-	} else if err != nil {
-		return asUsage(err)
-	}
-	if data, err = r.withSubject(ctx, data, earlier); err != nil {
-		return err
-	}
-	if earlier != nil {
-		return r.keepReceipt(ctx, earlier, data)
-	}
-	return r.recordOne(ctx, data, file)
-}
-
-// recordOne records a text, or the data about a file.
-func (r *recorder) recordOne(ctx context.Context, data, file string) error {
-	tx, err := r.send(ctx, chain.Transaction{Data: data})
+	tx, unsent := r.conclude(ctx, result.Sent)
+	err = cmp.Or(unsent, err)
 	if tx != nil && tx.Reused {
 		fmt.Fprintln(r.err, "Your key has sent this file before.", r.howToRecordAgain(ctx))
-		if hasSuccessor(ctx, r.node, tx.ID) {
-			fmt.Fprintln(r.err, "warning: "+cmp.Or(r.name, "your key")+" has replaced or withdrawn that record")
-		}
+	}
+	if jobCode(result.Warning) == "superseded" {
+		fmt.Fprintln(r.err, "warning: "+cmp.Or(r.name, "your key")+" has replaced or withdrawn that record")
 	}
 	if r.receipt == "" || tx == nil {
-		return r.showSent(tx, r.explainSize(cmp.Or(file, "the input"), err))
+		return r.showSent(tx, err)
 	}
 	if !r.json {
 		err = cmp.Or(err, show(r.cli, printSent)(tx, nil))
 	}
-	if err == nil {
-		tx.Receipt, err = newWaiter(r.cli, r.node, tx.ID).writeReceipt(ctx, r.receipt)
-	}
-	if err != nil {
+	if client.CodeOf(err) == client.CodeReceiptTooLarge { // no later request gets one
+		return err
+	} else if err != nil {
 		fmt.Fprintf(r.err, "There is no receipt yet. To get it later:\n\n    lp2pnode receipt %s --out %s%s\n\n", tx.ID, printable(pathArgument(r.receipt)), r.nodeFlags())
 		return err
 	}
-	tx.Receipt.recorded = file
+	tx.Receipt = r.describeReceipt(r.receipt, result.Receipt)
+	tx.Receipt.recorded = readableAgain(o.Path)
 	return show(r.cli, func(out *printer, tx *sent) { printReceiptFile(out, tx.Receipt) })(tx, nil)
 }
 
-// explainSize says what to do if an error is about the size of an embedded file.
-func (r *recorder) explainSize(subject string, err error) error {
-	if rule := brokenRule(err).Rule; r.embed && (rule == chain.RuleData || rule == chain.RuleSize) {
-		if rule == chain.RuleSize {
-			return fmt.Errorf("%s is too large for this chain: its max_data_bytes is %d, and the record must fit into a block (leave out --embed)", subject, r.rules.Params.MaxDataBytes)
-		}
-		return fmt.Errorf("%s is too large for this chain: %w (leave out --embed)", subject, err)
+// readableAgain returns the path of a file or a directory, and "" for a pipe, whose content is gone.
+func readableAgain(path string) string {
+	info, err := os.Stat(path)
+	if err != nil || !info.IsDir() && !safefile.IsFile(info.Mode()) || path == "/dev/stdin" || filepath.Dir(path) == "/dev/fd" {
+		return ""
 	}
-	return err
+	return path
+}
+
+// showKept ends a repeated command whose receipt exists.
+func (r *recorder) showKept(result *job.Result) error {
+	tx := r.newSent(result.Sent)
+	tx.Receipt = r.describeReceipt(r.receipt, result.Receipt)
+	fmt.Fprintf(r.err, "Your key has sent this file before, and %s is its receipt.\n", printable(r.receipt))
+	return show(r.cli, printSent)(tx, nil)
 }
 
 // continueSent is record --replace and record --resume.
@@ -210,29 +197,4 @@ func (r *recorder) continueSent(ctx context.Context, flag, which string) (err er
 			out.row(tx.ID, tx.State)
 		}
 	})(list, nil))
-}
-
-// recordFile returns the record of a file, with its content if embed is true.
-func recordFile(path string, embed bool) (string, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	return encodeFile(filepath.Base(path), f, embed)
-}
-
-// encodeFile is recordFile for any content.
-func encodeFile(name string, content io.Reader, embed bool) (string, error) {
-	read := record.HashFile
-	if embed {
-		read = record.EmbedFile
-	}
-	file, err := read(name, content)
-	if errors.Is(err, record.ErrTooLarge) {
-		return "", fmt.Errorf("%s is %w (leave out --embed)", name, err)
-	} else if err != nil {
-		return "", err
-	}
-	return file.Encode()
 }

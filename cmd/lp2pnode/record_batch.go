@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"runtime/debug"
 	"time"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/archive"
+	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 )
@@ -27,11 +27,6 @@ func (b *batchFlags) addFlags(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&b.lines, "lines", false, "Record the lines of standard input or FILE as a log, into the file of --receipt.")
 }
 
-// isBatch reports whether the command records an archive or a log. info is that of FILE, or nil.
-func (r *recorder) isBatch(info fs.FileInfo) bool {
-	return r.batch.lines || r.receipt != "" && info != nil && info.IsDir()
-}
-
 // recordedBatch is the JSON of an archive or a log: that of its last batch, and the counts.
 type recordedBatch struct {
 	*sent
@@ -40,7 +35,7 @@ type recordedBatch struct {
 }
 
 // recordBatch is record DIR --receipt, and record --lines.
-func (r *recorder) recordBatch(ctx context.Context, path string) error {
+func (r *recorder) recordBatch(ctx context.Context, o job.RecordOptions, isDir bool) (err error) {
 	switch {
 	case r.text+r.replace+r.resume != "" || r.embed:
 		return usagef("an archive or a log has only a root in the chain: leave out --text, --embed, --replace and --resume")
@@ -48,13 +43,22 @@ func (r *recorder) recordBatch(ctx context.Context, path string) error {
 		return usagef("each new file of --receipt makes a new record: leave out --again")
 	case r.receipt == "":
 		return usagef("--lines needs a file for the lines and their proofs: pass --receipt FILE")
+	case o.Lines && isDir:
+		return usagef("%s is a directory: to record its files, leave out --lines", o.Path)
 	}
 	defer r.collectSooner()()
-	line, thing, run := r.progress("recording"), "file", r.recordArchive
-	if r.batch.lines {
-		thing, run = "line", r.recordLog
+	line, thing, sender := r.progress("recording"), "file", job.Sender(jobSender{r.sender})
+	if o.Lines {
+		if _, err := os.Stat(o.Path); o.Stream == nil && err != nil {
+			return asUsage(err)
+		}
+		if sender, err = r.logSender(ctx); err != nil {
+			return err
+		}
+		thing = "line"
+		r.warnOfBudgetForLog(ctx)
 	}
-	result, err := run(ctx, path, archive.Options{
+	o.Options = archive.Options{
 		LeftOut: func(path string, why error) { line.note(fmt.Sprintf("left out %q: %v", path, why)) },
 		Delay:   func(why error) { line.note("The lines wait in " + r.receipt + ". Trying again: " + oneLine(why)) },
 		Progress: func(items uint64) {
@@ -63,13 +67,14 @@ func (r *recorder) recordBatch(ctx context.Context, path string) error {
 				line.line("read " + count(items, thing))
 			}
 		},
-	})
-	line.end()
-	if result != nil && (err == nil || errors.Is(err, archive.ErrIncomplete)) {
-		return cmp.Or(r.showBatch(ctx, result, thing, path), err)
 	}
-	if errors.Is(err, archive.ErrExists) || errors.Is(err, archive.ErrEmpty) {
-		return asUsage(err)
+	result, err := job.Record(ctx, r.node, sender, o)
+	line.end()
+	switch code := jobCode(err); {
+	case result != nil && (err == nil || code == "incomplete"):
+		return cmp.Or(r.showBatch(ctx, result, thing, o.Path), err)
+	case code != "":
+		return explainJob(err)
 	}
 	if result != nil && errors.Is(err, client.ErrRevoked) {
 		line.note(fmt.Sprintf("The receipts in %s stay valid, but it can get no further one. Record the rest with a new key, into a new file.", r.receipt))
@@ -77,9 +82,9 @@ func (r *recorder) recordBatch(ctx context.Context, path string) error {
 			line.note("Its last lines stay NOT PROVED YET. To get VALID for the lines before them, see \"A log of a revoked key\" in docs/organisations.md.")
 		}
 	} else if result != nil {
-		line.note(fmt.Sprintf("%s has %s, but not all receipts yet. To get them, %s", r.receipt, count(result.Items, thing), r.howToFinish(path)))
+		line.note(fmt.Sprintf("%s has %s, but not all receipts yet. To get them, %s", r.receipt, count(result.Items, thing), r.howToFinish(o.Path)))
 	}
-	return err
+	return r.explainBalance(ctx, err)
 }
 
 // collectSooner lowers the peak of memory, most of which is the names of one directory. It returns
@@ -93,64 +98,10 @@ func (c *cli) collectSooner() func() {
 }
 
 func (r *recorder) howToFinish(path string) string {
-	if info, err := os.Stat(path); r.batch.lines && (err != nil || !info.Mode().IsRegular()) {
+	if r.batch.lines && readableAgain(path) == "" {
 		return fmt.Sprintf("go on with the log, or run lp2pnode record --lines --receipt %s --key %s%s < %s", pathArgument(r.receipt), r.key.Address(), r.nodeFlags(), os.DevNull)
 	}
 	return "repeat the command."
-}
-
-// archiveSender sends the root of an archive like any record of the command, with its progress.
-type archiveSender struct {
-	*client.Sender
-	command *recorder
-}
-
-func (s archiveSender) Rules(context.Context) (*chain.Rules, error) { return s.command.rules, nil }
-
-func (s archiveSender) RecordOnce(ctx context.Context, data string) (*chain.Receipt, error) {
-	r := s.command
-	r.once = true
-	result := r.sendAll(ctx, chain.Transaction{Data: data})[0]
-	if result.Err != nil {
-		return nil, r.explainBalance(ctx, result.Err)
-	}
-	return newWaiter(r.cli, r.node, result.Transaction.ID()).receipt(ctx)
-}
-
-func (r *recorder) recordArchive(ctx context.Context, dir string, o archive.Options) (*archive.Result, error) {
-	if err := r.prepare(ctx, &chain.Transaction{}); err != nil {
-		return nil, err
-	}
-	return archive.Record(ctx, archiveSender{r.library, r}, dir, r.receipt, o)
-}
-
-func (r *recorder) recordLog(ctx context.Context, path string, o archive.Options) (*archive.Result, error) {
-	info, err := os.Stat(path)
-	isStdin := path == "" || path == "-" && err != nil
-	switch {
-	case isStdin:
-	case err != nil:
-		return nil, asUsage(err)
-	case info.IsDir():
-		return nil, usagef("%s is a directory: to record its files, leave out --lines", path)
-	}
-	s, err := r.logSender(ctx)
-	if err != nil {
-		return nil, err
-	}
-	r.warnOfBudgetForLog(ctx)
-	switch {
-	case isStdin:
-		return archive.RecordLines(ctx, s, r.in, r.receipt, o)
-	case info.Mode().IsRegular():
-		return archive.RecordLog(ctx, s, path, r.receipt, o)
-	}
-	pipe, err := os.Open(path)
-	if err != nil {
-		return nil, asUsage(err)
-	}
-	defer pipe.Close()
-	return archive.RecordLines(ctx, s, pipe, r.receipt, o)
 }
 
 // warnOfBudgetForLog is warnOfBudget for one batch. It gives up early, because the lines wait.
@@ -192,23 +143,20 @@ func (r *recorder) logSender(ctx context.Context) (*client.Sender, error) {
 	return client.NewSender(r.node, r.key.Private(), cfg), nil
 }
 
-func (r *recorder) showBatch(ctx context.Context, result *archive.Result, thing, path string) error {
+func (r *recorder) showBatch(ctx context.Context, result *job.Result, thing, path string) error {
 	answer := recordedBatch{Items: result.Items, New: result.New}
 	if result.Receipt == nil {
 		return r.showf(answer, "%s has no lines yet\n", r.receipt)
 	}
-	tx := chain.NewTransaction(result.Receipt.Transaction)
 	if r.name == "" && r.rules != nil { // a log has not called prepare
 		r.name, _ = r.rules.Organisation(result.Receipt) // "" after an error
 	}
-	answer.sent = r.newSent(client.Sent{State: client.SendRecorded, Transaction: tx, Reused: result.New == 0})
+	answer.sent = r.newSent(result.Sent)
 	answer.Receipt = describeReceipt(ctx, r.node, r.receipt, result.Receipt)
-	if info, err := os.Stat(path); err == nil && (info.IsDir() || info.Mode().IsRegular()) {
-		answer.Receipt.recorded = path
-	}
+	answer.Receipt.recorded = readableAgain(path)
 	return show(r.cli, func(out *printer, b recordedBatch) {
 		out.row("transaction", b.ID)
-		out.row("from", senderText(tx.From, b.Organisation))
+		out.row("from", senderText(result.Transaction.From, b.Organisation))
 		out.row(thing+"s", fmt.Sprintf("%d (%d new)", b.Items, b.New))
 		out.row("state", b.State)
 		printReceiptFile(out, b.Receipt)

@@ -14,10 +14,11 @@ func TestFilesOfARevokedKeyGetOneReason(t *testing.T) {
 	var out strings.Builder
 	report := &directoryReport{line: &progress{out: &out}}
 	for i := range 3 {
-		report.leaveOut(fmt.Sprint(i), fmt.Errorf("transaction %d is not recorded, because %w: it is retired", i, client.ErrRevoked))
+		report.leaveOut(fmt.Sprint(i), &client.RevokedError{Why: errors.New("it is retired")})
 	}
 	report.leaveOut("other", errors.New("unreadable"))
-	err := report.summarize("files", 4)
+	report.summarize(4)
+	err := report.revoked.err("file")
 	if want := "3 files could not be recorded, because the key may no longer write: it is retired"; err == nil || err.Error() != want {
 		t.Errorf("want %q, got %v", want, err)
 	}

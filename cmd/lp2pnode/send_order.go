@@ -3,10 +3,13 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
@@ -18,31 +21,66 @@ func withoutFee(cmd *cobra.Command) *cobra.Command {
 
 // beginOrder gets the rules and the organisations of the chain, for an order about them.
 func (s *sender) beginOrder(ctx context.Context, cmd *cobra.Command) (*client.Organisations, error) {
-	s.fee, s.waitBriefly, s.untilVoid = cmp.Or(s.fee, "0"), !cmd.Flags().Changed("wait"), true
+	s.fee, s.waitBriefly = cmp.Or(s.fee, "0"), !cmd.Flags().Changed("wait")
 	if err := s.fetchRules(ctx); err != nil {
 		return nil, err
 	}
 	return s.node.Organisations(ctx)
 }
 
-// sendOrder sends an order, and then calls done, which reports whether the tip has its effect. If
-// another order was faster, sendOrder returns neither a transaction nor an error.
-func (s *sender) sendOrder(ctx context.Context, data string, done func() (bool, error)) (*sent, error) {
-	t := chain.Transaction{To: chain.RegisterAddress, Data: data}
-	if s.library == nil {
+// runOrder sends a transaction to the register. If that could stop finality, it warns first.
+func (s *sender) runOrder(ctx context.Context, t chain.Transaction) (*job.Result, error) {
+	if t.To = chain.RegisterAddress; s.library == nil {
 		if err := s.prepare(ctx, &t); err != nil {
 			return nil, err
 		}
 	}
-	result := s.sendAll(ctx, t)[0]
-	reached, unknown := done()
-	if reached && isVoid(result.Err) {
-		return nil, nil
+	result, err := job.Order(ctx, s.node, jobSender{s}, t, func(warning *job.Error) error {
+		hint := ""
+		if warning.Code == "no-quorum" {
+			hint = "; see lp2pnode validator list (in a closed group, a new node first needs lp2pnode member add)"
+		}
+		return s.keys.warnAndAsk(ctx, warning.Error()+hint, "Send it anyway?")
+	})
+	if result != nil && result.Err != nil {
+		err = nil // conclude adds advice to it
 	}
-	if result.State == client.SendRecorded && unknown != nil {
-		return nil, unknown
+	return result, err
+}
+
+// sendOrder is like send, for an order.
+func (s *sender) sendOrder(ctx context.Context, t chain.Transaction) (*sent, error) {
+	result, err := s.runOrder(ctx, t)
+	if err != nil {
+		return nil, err
 	}
-	return s.conclude(ctx, result)
+	return s.conclude(ctx, result.Sent)
+}
+
+// ensureOrder sends an order, and reports whether the tip has its effect. If another order was
+// faster, it returns neither a transaction nor an error.
+func (s *sender) ensureOrder(ctx context.Context, data string) (tx *sent, done bool, err error) {
+	result, err := s.runOrder(ctx, chain.Transaction{Data: data})
+	if err != nil {
+		return nil, false, err
+	}
+	if result.Transaction != nil || !result.Done {
+		tx, err = s.conclude(ctx, result.Sent)
+	}
+	return tx, result.Done, err
+}
+
+// warnAndAsk prints a warning. On a terminal, it then returns an error unless the user agrees.
+func (c *cli) warnAndAsk(ctx context.Context, warning, question string) error {
+	fmt.Fprintln(c.err, "warning:", printable(warning))
+	if screenWidth(c.in) == 0 || screenWidth(c.err) == 0 {
+		return nil
+	}
+	yes, err := c.confirm(ctx, question)
+	if err == nil && !yes {
+		err = errors.New("nothing was sent")
+	}
+	return err
 }
 
 // isVoid reports whether the node has refused an order because it does not fit the register.

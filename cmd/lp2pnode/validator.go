@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,9 +10,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/node"
 )
+
+const aboutQuorum = `
+
+If too few validators would be online after the change, the command warns. On a terminal, it asks.`
 
 func newValidator(c *cli) *cobra.Command {
 	return group(&cobra.Command{
@@ -98,30 +102,20 @@ func printValidators(out *printer, v *client.Validators) {
 // ballotText says what validators propose, who they are, and how many votes it needs. It counts the
 // vote of also, which may not be in a block yet.
 func ballotText(v *client.Validators, b chain.Ballot, also chain.Address) string {
-	voters := map[chain.Address]bool{also: true}
-	for _, p := range v.Proposals {
-		if p.Ballot == b {
-			voters[p.Voter] = true
-		}
+	goal := "add " + string(b.Validator)
+	switch {
+	case b.Power == 0:
+		goal = "remove " + string(b.Validator)
+	case isValidator(v, b.Validator):
+		goal = fmt.Sprintf("give %s power %d", b.Validator, b.Power)
+	case b.Power > 1:
+		goal += fmt.Sprintf(" with power %d", b.Power)
 	}
-	var votes uint64
-	var names []string
-	change := "add " + string(b.Validator)
-	for _, one := range v.Validators {
-		if voters[one.Address] {
-			votes += one.Power
-			names = append(names, cmp.Or(one.Name, string(one.Address)))
-		}
-		if one.Address == b.Validator {
-			change = fmt.Sprintf("give %s power %d", b.Validator, b.Power)
-		}
-	}
-	if b.Power == 0 {
-		change = "remove " + string(b.Validator)
-	} else if b.Power > 1 && strings.HasPrefix(change, "add ") {
-		change += fmt.Sprintf(" with power %d", b.Power)
-	}
-	return fmt.Sprintf("%s: %d of %s, from %s", change, votes, count(v.Total()*2/3+1, "needed vote"), strings.Join(names, ", "))
+	return fmt.Sprintf("%s: %s", goal, job.Count(b, v, nil, also))
+}
+
+func isValidator(v *client.Validators, a chain.Address) bool {
+	return slices.ContainsFunc(v.Validators, func(one client.Validator) bool { return one.Address == a })
 }
 
 // withOrder makes a command send an order to the register. The node's own key signs it, unless
@@ -143,9 +137,7 @@ func newValidatorPropose(c *cli) *cobra.Command {
 		Use:   "propose ADDRESS",
 		Short: "Propose to add a validator, to change its power or to remove it.",
 		Long: `Propose to add a validator, to change its power or, with --power 0, to remove it. The proposal
-takes effect once validators with more than two thirds of the power have made the same one.
-
-If too few validators would be online after the change, the command warns. On a terminal, it asks.`,
+takes effect once validators with more than two thirds of the power have made the same one.` + aboutQuorum,
 		Example: "  lp2pnode validator propose 12D3KooW…\n  lp2pnode validator propose 12D3KooW… --power 0",
 	}
 	var b chain.Ballot
@@ -167,11 +159,8 @@ If too few validators would be online after the change, the command warns. On a 
 		case i >= 0 && b.Power == before.Validators[i].Power:
 			return fmt.Errorf("%s is a validator already, with power %d", b.Validator, b.Power)
 		}
-		if err := c.confirmQuorum(ctx, s.node, before, b); err != nil {
-			return err
-		}
 		s.fee = cmp.Or(s.fee, "0") // orders of validators need none
-		tx, err := s.send(ctx, chain.Transaction{To: chain.RegisterAddress, Data: chain.ProposeOrder(b.Validator, b.Power)})
+		tx, err := s.sendOrder(ctx, chain.Transaction{Data: chain.ProposeOrder(b.Validator, b.Power)})
 		if err != nil {
 			return err
 		}
@@ -184,38 +173,13 @@ func (c *cli) showProposal(ctx context.Context, s *sender, tx *sent, v *client.V
 	if now, err := s.node.Validators(ctx); err == nil { // the order is sent, whatever this request does
 		v = now
 	}
-	var power uint64
-	if i := slices.IndexFunc(v.Validators, func(one client.Validator) bool { return one.Address == b.Validator }); i >= 0 {
-		power = v.Validators[i].Power
-	}
 	switch {
-	case power != b.Power:
+	case !job.Count(b, v, nil).Decided:
 		return c.showf(tx, "You propose to %s.\nOther votes count once they are in a block. lp2pnode validator list shows how far it is.\n", ballotText(v, b, s.key.Address()))
-	case power == 0:
+	case b.Power == 0:
 		return c.showf(tx, "The proposal has taken effect: %s is no longer a validator.\n", b.Validator)
 	}
-	return c.showf(tx, "The proposal has taken effect: %s is a validator with power %d.\n", b.Validator, power)
-}
-
-// confirmQuorum warns if no block could become final after a change. On a terminal, it asks.
-func (c *cli) confirmQuorum(ctx context.Context, node *client.Client, v *client.Validators, b chain.Ballot) error {
-	peers, err := node.Peers(ctx)
-	if err != nil {
-		return err
-	}
-	online, needed := v.QuorumAfter(b, peers)
-	if online >= needed {
-		return nil
-	}
-	fmt.Fprintf(c.err, "warning: this change would lose the quorum: a final block would need power %d, and this node sees only %d online; first connect the missing nodes (in a closed group, after lp2pnode member add), or remove validators that are gone\n", needed, online)
-	if screenWidth(c.in) == 0 || screenWidth(c.err) == 0 {
-		return nil
-	}
-	yes, err := c.confirm(ctx, "Propose it anyway?")
-	if err == nil && !yes {
-		err = errors.New("nothing was sent")
-	}
-	return err
+	return c.showf(tx, "The proposal has taken effect: %s is a validator with power %d.\n", b.Validator, b.Power)
 }
 
 func newValidatorNominate(c *cli) *cobra.Command {
@@ -241,7 +205,7 @@ func printNominees(out *printer, group *client.Members) {
 		case n.Power >= n.Needed:
 			out.printf("%s has enough votes, and owns the group as soon as it hears of them.\n", n.ID)
 		default:
-			out.printf("%s has %d of %s to own the group.\n", n.ID, n.Power, count(n.Needed, "needed vote"))
+			out.printf("Open vote to let %s own the group: %s.\n", n.ID, job.Count(n, nil, nil))
 		}
 	}
 }

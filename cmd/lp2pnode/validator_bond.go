@@ -17,7 +17,7 @@ func newValidatorBond(c *cli) *cobra.Command {
 	return c.withBondOrder(&cobra.Command{
 		Use:     "bond UNITS",
 		Short:   "Add units to your bond, on a chain with stake.",
-		Long:    "Add units to your bond, on a chain with stake. From the next epoch on, they are your voting power.",
+		Long:    "Add units to your bond, on a chain with stake. From the next epoch on, they are your voting power." + aboutQuorum,
 		Example: "  lp2pnode validator bond 1000",
 	}, func(units uint64) chain.Transaction { return chain.Transaction{Amount: units} })
 }
@@ -26,7 +26,7 @@ func newValidatorUnbond(c *cli) *cobra.Command {
 	return c.withBondOrder(&cobra.Command{
 		Use:     "unbond UNITS",
 		Short:   "Take units out of your bond, on a chain with stake.",
-		Long:    "Take units out of your bond, on a chain with stake. They are paid out after the chain's unbonding_blocks.",
+		Long:    "Take units out of your bond, on a chain with stake. They are paid out after the chain's unbonding_blocks." + aboutQuorum,
 		Example: "  lp2pnode validator unbond 1000",
 	}, func(units uint64) chain.Transaction { return chain.Transaction{Data: chain.UnbondOrder(units)} })
 }
@@ -40,9 +40,7 @@ func (c *cli) withBondOrder(cmd *cobra.Command, order func(units uint64) chain.T
 		} else if units == 0 {
 			return usagef("UNITS: want at least 1 unit")
 		}
-		t := order(units)
-		t.To = chain.RegisterAddress
-		return show(c, printSent)(s.send(ctx, t))
+		return show(c, printSent)(s.sendOrder(ctx, order(units)))
 	})
 }
 
@@ -53,11 +51,11 @@ func nodeKey(ctx context.Context, node *client.Client) (keys.Key, error) {
 		return keys.Key{}, err
 	}
 	if status.DataDir == "" {
-		return keys.Key{}, fmt.Errorf("the node at %s runs on another machine or in memory: run the command on its machine, or pass --key", node.URL())
+		return keys.Key{}, fmt.Errorf("the node at %s runs on another machine or in memory: run the command on its machine, or pass --key", node.Redacted())
 	}
 	raw, err := os.ReadFile(filepath.Join(status.DataDir, "node.key"))
 	if err != nil {
-		return keys.Key{}, fmt.Errorf("read the key of the node at %s: %w (run the command as the node's user)", node.URL(), err)
+		return keys.Key{}, fmt.Errorf("read the key of the node at %s: %w (run the command as the node's user)", node.Redacted(), err)
 	}
 	return keys.Decode(raw, keys.Passphrase{})
 }

@@ -106,7 +106,10 @@ func (s *sender) changeWriter(ctx context.Context, key chain.Address, goal strin
 	if err != nil {
 		return err
 	}
-	if answer.Order, err = s.sendOrder(ctx, data, look); err != nil {
+	if answer.Order, _, err = s.ensureOrder(ctx, data); err != nil {
+		return err
+	}
+	if _, err := look(); err != nil && (answer.Order == nil || answer.Order.State == client.SendRecorded) {
 		return err
 	}
 	if !answer.Done {
@@ -218,7 +221,7 @@ Without either flag, a stolen key stays stolen.`,
 			}
 			_, err := s.chooseAdministrator(all, w.Organisation)
 			if err == nil && w.State == chain.WriterStolen && (want.StolenSince == 0 || want.StolenSince > w.StolenSince) {
-				fmt.Fprintf(c.err, "warning: the key was %s, so records that were in doubt will hold again; to undo this, pass --stolen-since %d\n", writerState(w), w.StolenSince)
+				fmt.Fprintf(c.err, "warning: the key was %s, so records that were in doubt will hold again; to undo this, run lp2pnode writer revoke %s --stolen-since %d%s\n", writerState(w), key, w.StolenSince, c.nodeFlags())
 			}
 			return chain.RevokeWriterOrder(key, want.StolenSince), err
 		})
@@ -278,6 +281,7 @@ func newWriterList(c *cli) *cobra.Command {
 				list = append(list, listedWriter{w, o.Administrator == ""})
 			}
 		}
+		c.warnIfBehind(all)
 		return show(c, k.printWriters)(list, nil)
 	})
 }

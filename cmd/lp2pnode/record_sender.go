@@ -1,0 +1,77 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/api/client/job"
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// jobSender is the job.Sender of a command. It unlocks the key when a job first needs it, shows the
+// progress, and waits as the flags say.
+type jobSender struct{ *sender }
+
+func (s jobSender) ensurePrepared(ctx context.Context) error {
+	if s.library != nil {
+		return nil
+	}
+	return s.prepare(ctx, &chain.Transaction{})
+}
+
+func (s jobSender) Address() chain.Address { return s.key.Address() }
+
+func (s jobSender) Rules(ctx context.Context) (*chain.Rules, error) {
+	err := s.ensurePrepared(ctx)
+	return s.rules, err
+}
+
+func (s jobSender) Send(ctx context.Context, wanted client.SendOptions, txs ...chain.Transaction) ([]client.Sent, error) {
+	s.once = wanted.Once
+	if err := s.ensurePrepared(ctx); err != nil {
+		return nil, err
+	}
+	s.warnOfBudget(ctx, txs)
+	return s.watch(ctx, len(txs), func(ctx context.Context, opts client.SendOptions) ([]client.Sent, error) {
+		opts.Receipt = wanted.Receipt
+		if draw := opts.Progress; wanted.Progress != nil {
+			opts.Progress = func(p client.SendProgress) {
+				wanted.Progress(p)
+				draw(p)
+			}
+		}
+		return s.library.Send(ctx, opts, txs...)
+	})
+}
+
+// jobCode returns the code of a job.Error, or "".
+func jobCode(err error) string {
+	if e, ok := errors.AsType[*job.Error](err); ok && e != nil {
+		return e.Code
+	}
+	return ""
+}
+
+// jobHints end the errors of jobs with what the user of a command can do, by their codes.
+var jobHints = map[string]string{
+	"cannot-embed":  " (leave out --embed)",
+	"too-large":     " (leave out --embed)",
+	"hidden":        " (to publish it, pass --hidden)",
+	"not-issuer":    " (pass --key)",
+	"log-continues": ", which lp2pnode verify prints",
+}
+
+// explainJob adds the hint and the exit status to the error of a job.
+func explainJob(err error) error {
+	code := jobCode(err)
+	if hint := jobHints[code]; hint != "" {
+		err = fmt.Errorf("%w%s", err, hint)
+	}
+	switch code {
+	case "options", "unreadable", "cannot-embed", "empty", "receipt-file":
+		return asUsage(err)
+	}
+	return err
+}
