@@ -29,12 +29,15 @@ func (h *handlers) organisationRegister() (*chain.Register, error) {
 	return chain.ReadRegister(h.node.Ledger().Store().Account)
 }
 
-func (h *handlers) organisations(context.Context, *struct{}) (*output[client.Organisations], error) {
+func (h *handlers) organisations(ctx context.Context, _ *struct{}) (*output[client.Organisations], error) {
+	out := client.Organisations{Proposals: []client.OrganisationProposal{}}
+	if h.node.Rules().Params.Organisations != nil {
+		out.BehindCode, out.Behind = h.node.Behind(ctx)
+	}
 	register, err := h.organisationRegister()
 	if err != nil {
 		return nil, err
 	}
-	out := client.Organisations{Proposals: []client.OrganisationProposal{}}
 	for _, name := range slices.Sorted(maps.Keys(register.Organisations)) {
 		out.Organisations = append(out.Organisations, client.Organisation{Name: name, Administrator: register.Organisations[name]})
 	}
@@ -82,7 +85,7 @@ type writersInput struct {
 	Limit int    `query:"limit" minimum:"1" maximum:"1000" default:"100" doc:"number of keys"`
 }
 
-func (h *handlers) writers(_ context.Context, in *writersInput) (*output[client.WriterPage], error) {
+func (h *handlers) writers(ctx context.Context, in *writersInput) (*output[client.WriterPage], error) {
 	after, err := parsePosition("after", in.After)
 	if err != nil {
 		return nil, err
@@ -91,11 +94,12 @@ func (h *handlers) writers(_ context.Context, in *writersInput) (*output[client.
 	if err != nil {
 		return nil, err
 	}
+	var page client.WriterPage
+	page.BehindCode, page.Behind = h.node.Behind(ctx)
 	found, err := h.node.Ledger().Store().Writers(name, after, in.Limit+1)
 	if err != nil {
 		return nil, fmt.Errorf("read the keys of %s: %w", name, err)
 	}
-	var page client.WriterPage
 	if len(found) > in.Limit {
 		found = found[:in.Limit]
 		last := found[in.Limit-1].Position

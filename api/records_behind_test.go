@@ -29,3 +29,11 @@ func TestPeerThatIsNoQuorumLeavesANodeBehind(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestListsOfKeysSayThatTheNodeIsBehind(t *testing.T) {
+	url, _ := serve(t, newConsortium(t))
+	for _, path := range []string{"/v1/organisations", "/v1/organisations/north/writers"} {
+		_, body := call(t, "GET", url+path)
+		wantParts(t, body, `"behind_code":"no_peers"`)
+	}
+}

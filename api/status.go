@@ -66,6 +66,7 @@ func (h *handlers) status(_ context.Context, in *localInput) (*output[client.Sta
 		Miner:         h.node.MinerAddress(),
 		Started:       h.node.Started(),
 		Problems:      problemsOf(h.node.Checks()),
+		Warnings:      convert(h.node.Warnings(), checkOf),
 	}
 	if f, ok := h.node.Finality(); ok {
 		s.Final = &chain.Cursor{Height: final.Height, Hash: cmp.Or(final.Hash, s.Genesis)}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -28,7 +29,7 @@ func newRollCall(n *Node) *rollcall.Caller {
 func (n *Node) Behind(ctx context.Context) (code, why string) {
 	sync := n.net.Sync()
 	f, validated := n.Finality()
-	switch refetching := n.Refetching(); {
+	switch refetching := cmp.Or(n.Refetching(), n.lacksVotedBlock()); {
 	case n.ledger.WritesPaused() != nil:
 		return "writes_paused", "it stores no new blocks"
 	case refetching != "":

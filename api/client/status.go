@@ -40,6 +40,7 @@ type Status struct {
 	WritesPaused  string        `json:"writes_paused,omitempty" doc:"why the node writes nothing: the disk is almost full"`
 	TimeWarning   string        `json:"time_warning,omitempty" doc:"set if this clock is far from the median of the peers' clocks; says what to do"`
 	Problems      []Check       `json:"problems,omitempty" doc:"the checks of /readyz that fail"`
+	Warnings      []Check       `json:"warnings,omitempty" doc:"problems that need an operator, although the node is ready"`
 	Started       time.Time     `json:"started"`
 
 	// Deprecated: Use ObservedAddrs.

@@ -166,7 +166,7 @@ func list(to *[]string, check func(string) error) field {
 
 func checkBootstrap(s string) error {
 	if _, err := bootstrap.ParseEntries([]string{s}); err != nil {
-		return errors.New(strings.TrimPrefix(err.Error(), "bootstrap ")) // the caller names the setting
+		return cmp.Or(errors.Unwrap(err), err) // the caller names the setting
 	}
 	return nil
 }
