@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 	"unicode/utf8"
@@ -209,11 +208,7 @@ func (m *Miner) Run(ctx context.Context) error {
 		case err == nil || ctx.Err() != nil:
 			retry = firstRetry
 		case errors.Is(err, chain.ErrFuture), errors.Is(err, chain.ErrPolicy): // a clock was set back, or this is not a validator; both may change soon
-			reason := err.Error()
-			if _, why, ok := strings.Cut(reason, chain.ErrPolicy.Error()+": "); ok {
-				reason = why
-			}
-			m.pause(reason)
+			m.pause(err.Error())
 			sleep(ctx, renewAfter)
 		default:
 			m.setState(err.Error())

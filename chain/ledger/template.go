@@ -88,7 +88,16 @@ func (t *templates) nextTimestamp(miner chain.Address, tip *chain.Header, now ui
 	}
 	next, ok := p.NextTurn(validators, miner, t.pace.earliest(p, validators, tip, miner, now, t.ledger.now()))
 	if !ok {
-		return 0, fmt.Errorf("%w: only validators make blocks on this chain, and %s is not one", chain.ErrPolicy, miner)
+		return 0, noTurnError{miner}
 	}
 	return next, nil
 }
+
+// noTurnError matches chain.ErrPolicy. Users read its text as the reason why a node makes no blocks.
+type noTurnError struct{ miner chain.Address }
+
+func (e noTurnError) Error() string {
+	return fmt.Sprintf("only validators make blocks on this chain, and %s is not one", e.miner)
+}
+
+func (noTurnError) Unwrap() error { return chain.ErrPolicy }

@@ -16,9 +16,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
 
-// receiptConfirmations is how many client.WaitForReceipt waits for on a chain without validators.
-const receiptConfirmations = client.SettledConfirmations
-
 func newReceipt(c *cli) *cobra.Command {
 	var out, at string
 	cmd := &cobra.Command{
@@ -124,24 +121,11 @@ func (s *sender) describeReceipt(path string, r *chain.Receipt) *receiptFile {
 // newReceiptFile takes the path of the genesis file from the result of localStatus, which may be nil.
 func newReceiptFile(status *client.Status, path string, r *chain.Receipt) *receiptFile {
 	id := chain.NewTransaction(r.Transaction).ID()
-	f := &receiptFile{File: path, Transaction: id, Tip: r.Tip.Cursor(), Final: r.Finality != nil, genesis: "FILE", recoveries: recoveriesOf(r)}
+	f := &receiptFile{File: path, Transaction: id, Tip: r.Tip.Cursor(), Final: r.Finality != nil, genesis: "FILE", recoveries: r.Finality.Recoveries()}
 	if status != nil && status.DataDir != "" {
 		f.genesis = filepath.Join(status.DataDir, node.GenesisFile)
 	}
 	return f
-}
-
-// recoveriesOf returns the hashes of the recoveries in the proof of a receipt.
-func recoveriesOf(r *chain.Receipt) (hashes []chain.Hash) {
-	if r.Finality == nil {
-		return nil
-	}
-	for _, h := range r.Finality.Handovers {
-		if h.Recovery != nil {
-			hashes = append(hashes, h.Recovery.Hash())
-		}
-	}
-	return hashes
 }
 
 // recoveryFlags returns the flags by which a user of verify trusts recoveries.

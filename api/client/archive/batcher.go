@@ -50,9 +50,6 @@ func askForRules(ctx context.Context, s Sender) (*chain.Rules, error) {
 	return s.Rules(client.KeepTrying(ctx, 0, nil))
 }
 
-// isAway is about to go.
-func isAway(err error) bool { return client.MayPass(err) }
-
 func (b *batcher) run(ctx context.Context) (err error) {
 	ctx, stop := context.WithCancel(client.KeepTrying(ctx, 0, nil)) // it reports delays itself
 	defer b.running.Wait()
