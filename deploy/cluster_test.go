@@ -344,7 +344,7 @@ func checkOwnGenesis(t *testing.T, c *cluster) {
 	for service, path := range map[string]string{"node2": path, "node3": above, "node": clone + "/" + above} {
 		own := *c
 		own.env = append(slices.Clone(c.env), "LP2P_GENESIS="+path)
-		id := strings.TrimSpace(own.must(t, "run", "-d", "--no-deps", "-e", "LP2P_DATA_DIR=/data/own", "-e", "LP2P_MINE=false", service))
+		id := strings.TrimSpace(own.must(t, "run", "-d", "--no-deps", "-e", "LP2P_DATA_DIR=/data/own-"+service, "-e", "LP2P_MINE=false", service))
 		defer c.docker(t, "rm", "-f", "-v", id)
 		if all, _ := c.await(t, "a status", []string{id}, func([]*client.Status) bool { return true }); all[0].ChainID != "own" {
 			t.Errorf("%s: want chain own, got %s", service, all[0].ChainID)
