@@ -35,7 +35,7 @@ type batchVector struct {
 }
 
 // writeFolder returns a new folder with files.
-func writeFolder(t *testing.T, files map[string]string) string {
+func writeFolder(t testing.TB, files map[string]string) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "papers")
 	for name, content := range files {
@@ -47,12 +47,12 @@ func writeFolder(t *testing.T, files map[string]string) string {
 	return dir
 }
 
-// drop drags a file or folder from the disk onto the zone of a field.
-func (b *tab) drop(field, path string) {
+// drop drags files or a folder from the disk onto the zone of a field.
+func (b *tab) drop(field string, paths ...string) {
 	b.t.Helper()
 	at := eval[[2]float64](b, fmt.Sprintf(`((zone) => { zone.scrollIntoView({ block: "center" }); const r = zone.getBoundingClientRect();
 		return [r.x + 10, r.y + 10]; })(document.querySelector(%s).closest(".drop"))`, quote(field)))
-	data := &cdpinput.DragData{Items: []*cdpinput.DragDataItem{}, Files: []string{path}, DragOperationsMask: 1}
+	data := &cdpinput.DragData{Items: []*cdpinput.DragDataItem{}, Files: paths, DragOperationsMask: 1}
 	for _, step := range []cdpinput.DispatchDragEventType{"dragEnter", "dragOver", "dragOver", "drop"} {
 		call(b, cdpinput.DispatchDragEvent, cdpinput.DispatchDragEventParams{Type: step, X: at[0], Y: at[1], Data: data})
 	}
@@ -74,26 +74,13 @@ func (b *tab) differences() []string {
 	return eval[[]string](b, `[...document.querySelectorAll("#differences:not([hidden]) li")].map((e) => e.textContent)`)
 }
 
-// enterBatch is a function that enters a receipt file with its options and the path of the compared file, and
-// returns the first line of the verdict.
-const enterBatch = `async (receipt, options, path) => {
-	const $ = (selector) => document.querySelector(selector);
-	const enter = (field, text = "", event = "input") => { field.value = text; field.dispatchEvent(new Event(event)); };
-	enter($("#from"), options?.from);
-	enter($("#filepath"), path, "change");
-	const list = new DataTransfer();
-	list.items.add(new File([receipt], "chosen"));
-	$("#receiptfile").files = list.files;
-	$("#receiptfile").dispatchEvent(new Event("change"));
-	while (!$("#verdict, #result .error")) await new Promise((next) => setTimeout(next));
-	if (options?.trust) enter($("#trust"), options.trust);
-	return $("#verdict, #result .error").textContent;
-}`
+// cutLogs are the vectors whose node has a later batch. Their codes are for a node that is not asked about it.
+var cutLogs = []string{"log: both files end after a batch", "log: in UTF-16, with an erased first line"}
 
 // checkBatchVectors enters each vector. A browser does not show the path of a single file, so the test types it.
 func (b *tab) checkBatchVectors(c *verdictChain, with string, giveFolder func(dir string)) {
 	for _, v := range c.Vectors {
-		if v.Want[with] == "" {
+		if v.Want[with] == "" || v.Directory != nil && len(v.Directory) == 0 { // a browser does not list an empty folder
 			continue
 		}
 		var give func()
@@ -108,18 +95,17 @@ func (b *tab) checkBatchVectors(c *verdictChain, with string, giveFolder func(di
 		if err != nil {
 			b.t.Fatal(err)
 		}
-		line := eval[string](b, fmt.Sprintf("(%s)(...%s)", enterBatch, args))
-		result, by, _ := strings.Cut(v.Want[with], " by ")
-		if !strings.HasPrefix(line, result+": ") || !strings.Contains(line, by) ||
-			strings.Contains(line, "the receipt file is ") != (v.DamagedLine > 0) || v.DamagedLine > 0 && !strings.Contains(line, fmt.Sprintf(" line %d: ", v.DamagedLine)) {
-			b.t.Errorf("%s, %s: want %s and the damaged line %d, got %s", v.Name, with, v.Want[with], v.DamagedLine, line)
+		line := eval[string](b, fmt.Sprintf("(%s)(...%s)", enterReceipt, args))
+		code := v.Codes[with]
+		if with == "node" && slices.Contains(cutLogs, v.Name) {
+			code = string(verdict.CodeLogGoesOn)
 		}
-		if result == "VALID" && strings.Contains(line, "erased") != (v.Erased > 0) {
+		b.checkVerdict(v.Name+", "+with, v.Want[with], code)
+		if v.DamagedLine > 0 && !strings.Contains(line, fmt.Sprintf(" line %d: ", v.DamagedLine)) {
+			b.t.Errorf("%s, %s: want the damaged line %d, got %s", v.Name, with, v.DamagedLine, line)
+		}
+		if strings.HasPrefix(line, "VALID") && strings.Contains(line, "erased") != (v.Erased > 0) {
 			b.t.Errorf("%s, %s: the first line must say whether items are erased: %s", v.Name, with, line)
-		}
-		notice := eval[string](b, `document.querySelector("#standing")?.textContent ?? ""`)
-		if strings.Contains(notice, "has not checked whether the log goes on") != (result == "VALID" && strings.HasPrefix(v.Name, "log: ")) {
-			b.t.Errorf("%s, %s: the notice must say what is not checked of a log: %s", v.Name, with, notice)
 		}
 		var want []string
 		for _, d := range v.Differences {

@@ -64,7 +64,7 @@ const tabLimit = 5 * time.Minute
 
 // tab is a tab of the browser. It records all requests and errors of its page.
 type tab struct {
-	t   *testing.T
+	t   testing.TB
 	ctx context.Context
 
 	mu     sync.Mutex
@@ -73,7 +73,7 @@ type tab struct {
 }
 
 // openTab opens an empty tab of a size in CSS pixels.
-func openTab(t *testing.T, width, height int64) *tab {
+func openTab(t testing.TB, width, height int64) *tab {
 	t.Helper()
 	tier.Need(t, tier.Browser)
 	browser.once.Do(func() {

@@ -61,7 +61,7 @@ func TestDroppedFileShowsItsRecordsAndHistory(t *testing.T) {
 	b.drop("#findfile", writeFolder(t, map[string]string{"copy.txt": "draft"})+"/copy.txt")
 	b.awaitText("#found .lead", "That record was replaced.")
 	b.awaitText("#history h3", "History of "+testSubject)
-	if got := b.statuses("#history"); !slices.Equal(got, []string{"current", "withdrawn", "replaced"}) {
+	if got := b.statuses("#history"); !slices.Equal(got, []string{"unknown", "withdrawn", "replaced"}) { // the node is behind
 		t.Errorf("want the signer's withdrawal and two versions, got %q", got)
 	}
 	b.awaitText("#found .caution", "This node may lack the latest records: it has no peers.")
@@ -74,13 +74,17 @@ func TestDroppedFileShowsItsRecordsAndHistory(t *testing.T) {
 	b.paste("#subject", " "+strings.Replace(testSubject, "ä", "a\u0308", 1))
 	b.do(chromedp.KeyEvent(kb.Enter), chromedp.EmulateViewport(phoneWidth, phoneHeight))
 	b.awaitText("h1", "History of minutes/2026 <b>")
-	if got := b.statuses("#history"); !slices.Equal(got, []string{"current", "current", "withdrawn", "replaced"}) {
+	if got := b.statuses("#history"); !slices.Equal(got, []string{"unknown", "unknown", "withdrawn", "replaced"}) {
 		t.Errorf("want the records of both signers, got %q", got)
 	}
 	for _, wrong := range eval[[]string](b, audit) {
 		t.Error(wrong)
 	}
 	b.save("history")
+	b.view("#/history/nothing")
+	b.awaitText("#history .lead.unproved", "no record about this subject, but this node may be out of date.")
+	b.view("#/records/find/" + strings.Repeat("ab", 32))
+	b.awaitText("#found .lead.unproved", "records this hash, but this node may be out of date.")
 	b.checkPage(n.url)
 }
 
@@ -113,7 +117,7 @@ func TestVerdictSaysWhatBecameOfARecord(t *testing.T) {
 				c.end, c.notice = " UTC.", "This page cannot know whether the issuer replaced or withdrew the record"
 			}
 			b.giveContent(func() { b.choose("#thefile", "copy.txt", []byte(c.content)) })
-			eval[string](b, fmt.Sprintf("(%s)(%s, null, 'copy.txt')", enterBatch, quote(string(c.receipt))))
+			eval[string](b, fmt.Sprintf("(%s)(%s, null, 'copy.txt')", enterReceipt, quote(string(c.receipt))))
 			b.paste("#trust", eval[string](b, `document.querySelector("#tiphash").textContent`))
 			got := eval[[2]string](b, `["#verdict", "#standing"].map((e) => document.querySelector(e).innerText)`)
 			if !strings.HasPrefix(got[0], "VALID: copy.txt") || !strings.HasSuffix(got[0], c.end) || !strings.Contains(got[1], c.notice) {

@@ -231,14 +231,14 @@ func TestBothPagesReadEveryFileInEveryForm(t *testing.T) {
 	n, receipt := recordedText(t)
 	receipts, geneses := layouts(t, receipt.Canonical()), layouts(t, n.Rules().Params.Canonical())
 	inBothPages(b, n.url, func(offline bool) {
-		want := map[bool]string{true: "NOT PROVED YET: anybody", false: "VALID: on record"}[offline]
+		want := map[bool]string{true: "NOT PROVED YET: anybody", false: "VALID: the text"}[offline]
 		for name, form := range fileForms {
 			for layout := range receipts {
 				b.forget("#genesis")
 				b.choose("#genesisfile", "genesis.json", form(geneses[layout]))
 				b.await(`document.querySelector("#genesis").textContent`)
 				check := func(text string) string {
-					return eval[string](b, fmt.Sprintf("(%s)(new Uint8Array(%s))", fillReceiptForm, strings.Join(strings.Fields(fmt.Sprint(form(text))), ",")))
+					return eval[string](b, fmt.Sprintf("(%s)(new Uint8Array(%s))", enterReceipt, strings.Join(strings.Fields(fmt.Sprint(form(text))), ",")))
 				}
 				genesis := eval[string](b, `document.querySelector("#genesis").textContent`)
 				good, changed := check(receipts[layout]), check(strings.Replace(receipts[layout], "größe", "grüße", 1))

@@ -147,8 +147,8 @@ func TestKeyOfThePageWritesForAnOrganisationUntilItIsStolen(t *testing.T) {
 		t.Errorf("want the versions of both keys of north, got %q", got)
 	}
 	b.view("#/receipt/" + id)
-	b.awaitText("#verdict", " UTC, from north.")
-	b.checkCertificate(" UTC, from north.")
+	b.awaitText("#verdict", " UTC, from north; no file was compared.")
+	b.checkCertificate(" UTC, from north; no file was compared.")
 	b.paste("#from", "south")
 	b.awaitText("#verdict", "NOT VALID: the record is not from south.")
 
@@ -163,14 +163,14 @@ func TestKeyOfThePageWritesForAnOrganisationUntilItIsStolen(t *testing.T) {
 	}
 	b.checkViewsOfTheft(key, id, receipt.Header.Height)
 	b.view("#/receipt/" + first.ID().String())
-	b.awaitText("#verdict", " UTC, from north.") // a stolen key replaces nothing
+	b.awaitText("#verdict", " UTC, from north; no file was compared.") // a stolen key replaces nothing
 	b.checkPage(n.url)
 
 	inBothPages(b, n.url, func(offline bool) {
-		end := ", from north, but its key was reported stolen for that time."
+		end := ", from north, but its key was reported stolen for that time; no file was compared."
 		notice := fmt.Sprintf("stolen since block %d.", receipt.Header.Height)
 		if offline {
-			end, notice = " UTC, from north.", "or reported its key as stolen"
+			end, notice = " UTC, from north; no file was compared.", "or reported its key as stolen"
 			b.choose("#genesisfile", "genesis.json", n.Rules().Params.Canonical())
 		}
 		b.choose("#receiptfile", "receipt.json", receipt.Canonical())

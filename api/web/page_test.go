@@ -222,10 +222,10 @@ func TestRecordAndVerifyAFile(t *testing.T) {
 	b.await(`document.querySelector("#recordstatus a.button:not([hidden])")`)
 	b.do(chromedp.Focus(chromedp.CSS("#recordstatus a.button:not([hidden])")), chromedp.KeyEvent(kb.Enter))
 	b.awaitText("#basis", "is in this node’s best chain")
-	b.await(`document.querySelector(".verdict.valid #verdict").getBoundingClientRect().bottom < innerHeight`)
+	b.await(`document.querySelector(".verdict.reserved #verdict").getBoundingClientRect().bottom < innerHeight`)
 	b.awaitText(".claimed", "minutes.txt")
-	if n := eval[int](b, `document.querySelectorAll(".steps li.valid").length`); n != 9 {
-		t.Errorf("got %d valid steps, want 9", n)
+	if n := eval[int](b, `document.querySelectorAll(".steps li.valid").length`); n != 10 {
+		t.Errorf("got %d valid steps, want 10", n)
 	}
 	b.do(chromedp.Click(chromedp.CSS("#comparing summary")), chromedp.Focus(chromedp.CSS("#trust")), chromedp.KeyEvent(strings.Repeat("0", 64)))
 	b.awaitText("#compared", "The hashes differ")
@@ -254,12 +254,12 @@ func TestRecordAndVerifyAFile(t *testing.T) {
 		write(t, path, bad)
 		b.do(chromedp.SetUploadFiles(chromedp.CSS("#receiptfile"), []string{path}))
 		b.await(fmt.Sprintf(`document.querySelector(".steps li.invalid")?.dataset.step === %q`, step))
-		b.awaitText("#verdict", "NOT VALID: this check fails")
+		b.awaitText("#verdict", "NOT VALID")
 	}
 	forged := filepath.Join(dir, "forged.json")
 	write(t, forged, forgeReceipt(t, txs[0].From))
 	b.do(chromedp.SetUploadFiles(chromedp.CSS("#receiptfile"), []string{forged}))
-	b.awaitText("#verdict", "NOT VALID: this check fails: The sender has signed it")
+	b.awaitText("#verdict", "NOT VALID: the sender has not signed")
 	b.await(`!document.querySelector(".verdict.valid")`)
 	b.view("#/records")
 	b.do(chromedp.SetUploadFiles(chromedp.CSS("#findfile"), []string{file}))
@@ -303,7 +303,7 @@ func flip(digits string) string {
 	return "a" + digits[1:]
 }
 
-func write(t *testing.T, path string, content []byte) {
+func write(t testing.TB, path string, content []byte) {
 	t.Helper()
 	if err := os.WriteFile(path, content, 0o600); err != nil {
 		t.Fatal(err)
@@ -348,10 +348,10 @@ func TestOfflineVerifierWorksWithoutNetwork(t *testing.T) {
 	}
 	b.do(chromedp.Focus(chromedp.CSS("#trust")), chromedp.KeyEvent(receipt.Tip.Hash.String()))
 	b.awaitText("#compared", "The hashes are the same")
-	b.awaitText("#verdict", "VALID: on record by ")
-	b.await(`document.querySelector(".verdict.valid")`)
+	b.awaitText("#verdict", "; no file was compared.")
+	b.await(`document.querySelector(".verdict.reserved")`)
 	b.do(chromedp.SetUploadFiles(chromedp.CSS("#thefile"), []string{file}))
-	b.awaitText(".verdict.valid #verdict", "VALID: a.txt was on record by ")
+	b.awaitText(".verdict.reserved #verdict", `-a.txt", was on record by `)
 	write(t, file, other)
 	b.do(chromedp.SetUploadFiles(chromedp.CSS("#thefile"), []string{file}))
 	b.awaitText(".verdict.invalid #verdict", "NOT VALID: a.txt is not the file on record")
@@ -408,7 +408,7 @@ func TestOfflineVerifierProvesFinality(t *testing.T) {
 		choose("#genesisfile", "pow-votes")
 		b.awaitText("#genesis", "Chain pow-votes")
 		choose("#receiptfile", "receipt.json")
-		b.awaitText("#verdict", "NOT VALID: this check fails: Validators made the tip final")
+		b.awaitText("#verdict", "NOT VALID: the sender has not signed")
 		choose("#genesisfile", r.Chain)
 		if r.Trusted != nil {
 			b.awaitText(".steps li.invalid", "a recovery that you have not accepted, with SHA-256 "+r.Trusted[0])
@@ -416,11 +416,11 @@ func TestOfflineVerifierProvesFinality(t *testing.T) {
 			b.do(chromedp.Focus(chromedp.CSS("#recovery")), chromedp.KeyEvent(r.Trusted[0]))
 		}
 		b.awaitText("#basis", "The validators of the chain made block")
-		b.await(`document.querySelector(".verdict.valid")`)
+		b.await(`document.querySelector("#verdict").dataset.result === "VALID"`)
 	}
 	choose("#genesisfile", "pow-plain")
 	b.awaitText("#genesis", "Chain pow-plain")
-	b.awaitText("#verdict", "NOT VALID: this check fails: Validators made the tip final")
+	b.awaitText("#verdict", "NOT VALID: the sender has not signed")
 	if c := b.pageErrors(); len(c) > 0 {
 		t.Errorf("errors of the file: %q", c)
 	}
@@ -462,7 +462,7 @@ func TestOfflineVerifierKnowsItsChain(t *testing.T) {
 		t.Fatal(err)
 	}
 	choose(receipt.Canonical())
-	b.awaitText("#verdict", "VALID: on record by ")
+	b.awaitText("#verdict", `VALID: the text "a text" was on record by `)
 	b.awaitText("#basis", "in the chain class-of-26, as the maker of this page knew it")
 	b.awaitText(".claimed", "Signed by")
 	if held := eval[bool](b, `document.querySelector(".verdict.valid") !== null && !document.querySelector("#print").closest("[hidden]")`); !held {
@@ -474,7 +474,7 @@ func TestOfflineVerifierKnowsItsChain(t *testing.T) {
 		t.Errorf("want only the certificate on paper, got:\n%s", paper)
 	}
 	dated := time.UnixMilli(int64(receipt.Header.Timestamp)).UTC().Format("02 Jan 2006 15:04:05 UTC")
-	for _, want := range []string{"VALID: on record by ", "a text", string(tx.From), dated + ", as stated by the producer of block 1", "as the maker of this page knew it"} {
+	for _, want := range []string{"VALID: the text ", "a text", string(tx.From), dated + ", as stated by the producer of block 1", "as the maker of this page knew it"} {
 		if !strings.Contains(paper, want) {
 			t.Errorf("want %q on paper, got:\n%s", want, paper)
 		}
@@ -497,9 +497,9 @@ func TestOfflineVerifierKnowsItsChain(t *testing.T) {
 	}
 }
 
-// TestViewsShowFinality uses a chain whose only validator is the node itself.
-func TestViewsShowFinality(t *testing.T) {
-	b := openTab(t, desktopWidth, desktopHeight)
+// newValidator starts the only validator of a mined chain.
+func newValidator(t *testing.T) *liveNode {
+	t.Helper()
 	cfg := nodetest.Config()
 	cfg.Params, cfg.Agent, cfg.FS = params(), "lp2pnode/1.0 one", vfs.NewMem()
 	if err := cfg.FS.MkdirAll("/lp2pnode", 0o700); err != nil {
@@ -512,13 +512,19 @@ func TestViewsShowFinality(t *testing.T) {
 	cfg.Params.Validators = chain.Validators{me: 1}
 	n := openNode(t, cfg)
 	n.run()
+	return n
+}
+
+func TestViewsShowFinality(t *testing.T) {
+	b := openTab(t, desktopWidth, desktopHeight)
+	n := newValidator(t)
 	tx := n.send(1, chain.Transaction{Data: "a text"})
 	n.mine(4, "", 2)
 	n.until("two final blocks", func() bool { return n.Ledger().Final().Height == 2 })
 	b.open(n.url + "/#/tx/" + tx.ID().String())
 	b.awaitText(".lead", "is final. No node reverts it.")
 	b.view("#/receipt/" + tx.ID().String())
-	b.awaitText("#verdict", "VALID: on record by ")
+	b.awaitText("#verdict", `VALID: the text "a text" was on record by `)
 	b.awaitText("#basis", "The validators of the chain made block 2 final.")
 	b.view("#/block/1")
 	b.awaitText(".lead", "It is final: no node reverts it.")
@@ -531,7 +537,8 @@ func TestViewsShowFinality(t *testing.T) {
 	b.await(`document.querySelectorAll("tbody .tag:not(.side)").length === 3`)
 	b.view("#/network")
 	b.awaitText(".facts", "Block 2")
-	paid := n.send(1, chain.Transaction{To: me, Amount: 7})
+	_, bob := keyOf(2)
+	paid := n.send(1, chain.Transaction{To: bob, Amount: 7})
 	b.view("#/tx/" + paid.ID().String())
 	b.do(chromedp.Click(chromedp.CSS("#follow")))
 	b.view("#/network")

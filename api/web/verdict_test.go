@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/lp2pnode/lp2pnode/api"
+	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/web"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
@@ -25,8 +26,8 @@ type verdictChain struct {
 	Blocks  []string
 	Final   []chain.Handover
 	Vectors []struct {
-		Name, Receipt string
-		Options, Want map[string]string
+		Name, Receipt        string
+		Options, Want, Codes map[string]string
 		batchVector
 	}
 	url string // of a node with this chain
@@ -72,63 +73,110 @@ func serveChains(t *testing.T, chains ...*verdictChain) {
 	}
 }
 
-// fillReceiptForm is a function that enters a receipt and the options of a vector, and returns
-// the first line of the verdict.
-const fillReceiptForm = `async (receipt, options) => {
+// enterReceipt is a function that enters a receipt, the options of a vector and the path of the compared file. It
+// returns the first line of the verdict.
+const enterReceipt = `async (receipt, options, path) => {
 	const $ = (selector) => document.querySelector(selector);
 	const until = async (selector) => { while (!$(selector)) await new Promise((next) => setTimeout(next)); };
-	const type = (field, text = "") => { field.value = text; field.dispatchEvent(new Event("input")); };
-	const choose = (field, content) => {
+	const type = (field, text = "", event = "input") => { field.value = text; field.dispatchEvent(new Event(event)); };
+	const choose = (field, content, name) => {
 		const list = new DataTransfer();
-		list.items.add(new File([content], "chosen"));
+		list.items.add(new File([content], name));
 		field.files = list.files;
 		field.dispatchEvent(new Event("change"));
 	};
-	$("#filefound button")?.click();
+	if (path === undefined) $("#filefound button")?.click();
+	else type($("#filepath"), path, "change");
 	if (options?.file) {
-		choose($("#thefile"), options.file);
+		choose($("#thefile"), options.file, "report.txt");
 		await until("#filefound button");
 	}
-	type($("#from"), options?.from);
-	type($("#recovery"), options?.recovery);
-	choose($("#receiptfile"), receipt);
-	await until("#verdict");
+	for (const name of ["from", "recovery"]) type($("#" + name), options?.[name]);
+	choose($("#receiptfile"), receipt, "chosen");
+	for (const name of ["text", "name", "subject"]) {
+		await until("#verdict, #result .error");
+		if ($("#demand" + name).value !== (options?.[name] ?? "")) type($("#demand" + name), options?.[name]);
+	}
+	if ($("#demandcomplete").checked !== Boolean(options?.complete)) $("#demandcomplete").click();
 	if (options?.trust && $("#trust")) type($("#trust"), options.trust);
-	return $("#verdict").textContent;
+	return $("#verdict, #result .error").textContent;
 }`
+
+// checkVerdict compares the shown verdict with that of a vector. Only a plain VALID has the colour of success.
+func (b *tab) checkVerdict(name, want, code string) {
+	b.t.Helper()
+	got := eval[struct {
+		Line, Code string
+		Green      bool
+	}](b, `((e) => ({ Line: e.textContent, Code: e.dataset.code, Green: e.matches(".valid, .valid *") }))(document.querySelector("#verdict"))`)
+	result, by, _ := strings.Cut(want, " by ")
+	if !strings.HasPrefix(got.Line, result+": ") || !strings.Contains(got.Line, by) || got.Code != code || got.Green != (code == "valid") {
+		b.t.Errorf("%s: want %s (%s), got %+v", name, want, code, got)
+	}
+}
+
+// openChecker opens a saved checker.
+func (b *tab) openChecker(known *web.Trusted) {
+	b.t.Helper()
+	page, err := web.Checker(known)
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	html := filepath.Join(b.t.TempDir(), "verify.html")
+	write(b.t, html, page)
+	b.do(chromedp.Navigate("file://" + html))
+	b.await(`document.querySelector("#thefile")`)
+}
+
+// finalBlocks returns what a checker knows that the chain's node has saved.
+func (c *verdictChain) finalBlocks(t *testing.T) *web.Trusted {
+	t.Helper()
+	last := max(0, len(c.Blocks)-client.SettledConfirmations+1)
+	if c.Final != nil {
+		last = int(c.Final[0].Block().Height)
+	}
+	known := &web.Trusted{Genesis: c.Genesis.Canonical(), From: 1, At: "16 January 2026"}
+	for _, raw := range c.Blocks[:last] {
+		var block struct{ Hash chain.Hash }
+		if err := json.Unmarshal([]byte(raw), &block); err != nil {
+			t.Fatal(err)
+		}
+		known.Hashes = append(known.Hashes, block.Hash[:]...)
+	}
+	return known
+}
 
 func TestVerdictVectorsInBothPages(t *testing.T) {
 	chains := serveVerdictChains(t) // first, so that the tab closes before the servers
 	b := openTab(t, desktopWidth, desktopHeight)
-	page, err := web.Checker(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	html, genesis := filepath.Join(t.TempDir(), "verify.html"), filepath.Join(t.TempDir(), "genesis.json")
-	write(t, html, page)
-	for _, c := range chains {
-		check := func(with string) {
-			b.await(`document.querySelector("#thefile")`)
+	for i, c := range chains {
+		check := func(way string) {
 			for _, v := range c.Vectors {
 				if v.Options["current"] != "" {
 					continue // the pages always give the status, and have no such demand
+				}
+				with := way
+				if way == "saved" { // it accepts later certified receipts
+					with = map[bool]string{true: "node", false: "genesis"}[v.Codes["node"] != "node_lacks_block"]
 				}
 				args, err := json.Marshal([]any{v.Receipt, v.Options})
 				if err != nil {
 					t.Fatal(err)
 				}
-				line := eval[string](b, fmt.Sprintf("(%s)(...%s)", fillReceiptForm, args))
-				if result, by, _ := strings.Cut(v.Want[with], " by "); !strings.HasPrefix(line, result+": ") || !strings.HasSuffix(line, by+".") {
-					t.Errorf("%s, %s: want %s, got %s", v.Name, with, v.Want[with], line)
-				}
+				eval[string](b, fmt.Sprintf("(%s)(...%s)", enterReceipt, args))
+				b.checkVerdict(v.Name+", "+way, v.Want[with], v.Codes[with])
 			}
 		}
-		b.do(chromedp.Navigate("file://" + html))
+		b.openChecker(nil)
 		check("alone")
-		write(t, genesis, c.Genesis.Canonical())
-		b.do(chromedp.Click(chromedp.CSS("#genesisform summary")), chromedp.SetUploadFiles(chromedp.CSS("#genesisfile"), []string{genesis}))
+		b.do(chromedp.Click(chromedp.CSS("#genesisform summary")))
+		b.choose("#genesisfile", "genesis.json", c.Genesis.Canonical())
 		b.awaitText("#genesis", "Chain "+c.Genesis.ChainID)
 		check("genesis")
+		if i < 2 { // those of verdicts.json, which have the forged branches
+			b.openChecker(c.finalBlocks(t))
+			check("saved")
+		}
 		b.open(c.url + "/#/receipt")
 		check("node")
 	}

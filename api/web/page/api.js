@@ -31,7 +31,7 @@
  *   transaction?: Transaction, organisation?: string}} HistoryEntry
  * @typedef {Location & {id: string, from: string, timestamp: number, settled: boolean, subject?: string, text?: string,
  *   file?: import("./format.js").RecordedFile, withdrawal?: boolean, organisation?: string,
- *   standing: import("./verdict.js").Standing}} RecordEntry
+ *   standing: import("./standing.js").Standing}} RecordEntry
  * @typedef {{records: RecordEntry[], next?: string, height: number, behind?: string}} RecordPage
  * @typedef {{address: string, power: number, own?: boolean, name?: string, connected: boolean, last_vote?: string,
  *   missing?: string, contradicts?: boolean}} Validator
@@ -52,14 +52,49 @@ export class Problem extends Error {
     super((body && body.detail) || (body && body.title) || `the node answered with status ${status}`);
     this.status = status;
     this.rule = (body && body.rule) || "";
+    this.code = (body && body.code) || "";
   }
 }
 
-/** The node does not answer. */
+/** The node does not answer, or something else answers in its place. */
 export class Unreachable extends Error {
-  constructor() {
-    super("the node does not answer");
+  /** @param {string} [why] */
+  constructor(why = "") {
+    super("the node does not answer" + (why && ": " + why));
+    this.why = why;
   }
+}
+
+const MAX_PAUSE_MS = 300_000; // that a proxy can ask for
+
+/** The pause that a proxy has asked for with the header Retry-After. */
+let pause = { until: 0, why: "" };
+
+/** @param {Response} response @param {string} type */
+function hasType(response, type) {
+  return response.headers.get("Content-Type")?.split(";")[0].trim() === type;
+}
+
+/**
+ * Returns the node's problem, or who has answered in its place. Gateways send problems too, so a status that they use
+ * says nothing about what was asked.
+ * @param {Response} response @param {boolean} submits the node itself may limit the request
+ */
+async function errorOf(response, submits) {
+  const { status, headers } = response;
+  const body = hasType(response, "application/problem+json") ? await response.json().catch(() => null) : null;
+  const isProblem = body?.status === status;
+  const away = [502, 503, 504].includes(status) || status === 429 && !(submits && isProblem);
+  if (isProblem && !away) return new Problem(status, body);
+  if (status === 401) return new Unreachable("its proxy answers 401 Unauthorized, so load the page again and sign in");
+  if (status === 403) return new Unreachable("its proxy answers 403 Forbidden, so ask its operator for access");
+  if (!away) return new Unreachable(`another server answers in its place, with status ${status}`);
+  if (isProblem && status === 503) return new Unreachable(`status 503, ${body.detail ?? body.title}`);
+  const after = headers.get("Retry-After") ?? "";
+  const ms = /^\d+$/.test(after) ? 1000 * Number(after) : Date.parse(after) - (Date.parse(headers.get("Date") ?? "") || Date.now());
+  const why = `its proxy answers with status ${status}`;
+  if (ms > 0) pause = { until: Date.now() + Math.min(ms, MAX_PAUSE_MS), why: why + ", and asks to wait" };
+  return new Unreachable(why);
 }
 
 /**
@@ -89,6 +124,7 @@ export function urlOf(path) {
  * @param {string} path @param {(response: Response) => Promise<T>} read @param {RequestInit} [options]
  */
 async function request(path, read, options = {}) {
+  if (Date.now() < pause.until) throw new Unreachable(pause.why);
   const { signal } = options;
   const end = new AbortController();
   const abort = () => end.abort();
@@ -96,10 +132,10 @@ async function request(path, read, options = {}) {
   if (signal) signal.addEventListener("abort", abort);
   try {
     const response = await fetch(urlOf(path), { ...options, signal: end.signal });
-    if (response.ok) return await read(response);
-    throw new Problem(response.status, await response.json().catch(() => null));
+    if (response.ok && hasType(response, "application/json")) return await read(response);
+    throw await errorOf(response, options.method === "POST");
   } catch (error) {
-    if (error instanceof Problem || signal && signal.aborted) throw error;
+    if (error instanceof Problem || error instanceof Unreachable || signal && signal.aborted) throw error;
     throw new Unreachable();
   } finally {
     clearTimeout(timer);

@@ -5,7 +5,7 @@ import { fromBase64, fromHex, shorten, toHex, utf8 } from "./bytes.js";
 import { canonical, parseOrdinary } from "./canonical.js";
 import { batchOf, batchSummary, plural } from "./format.js";
 import { readText, textParts, UnfitText } from "./input.js";
-import { wholeLines } from "./lines.js";
+import { jsonValues } from "./lines.js";
 import { checkProof, leafHash, TreeBuilder } from "./merkle.js";
 import { checkFields, wantHash, wantInteger } from "./protocol.js";
 import { checkReceipt, MAX_RECEIPT_BYTES } from "./receipt.js";
@@ -20,7 +20,7 @@ import { portableSha256 } from "./sha256.js";
 
 export const [ARCHIVE, LOG, ITEM] = ["lp2p-archive/1", "lp2p-log/1", "lp2p-item/1"];
 const MAX_WAITING = 64; // batches without a receipt
-const MARK_BYTES = 4096; // at the start of a file, which show its kind
+const MARK_LETTERS = 4096; // other than white space, at the start of a file, which show its kind
 const ZERO_HASH = "0".repeat(64);
 
 /** @type {Leaf} */
@@ -37,12 +37,59 @@ export class Damage extends Error {
 }
 
 /**
+ * Returns the start of a text that shows its kind. It ends early where the text cannot be decoded.
+ * @param {Blob} file
+ */
+async function startOfText(file) {
+  for (let size = 2 * MARK_LETTERS + 16; ; size *= 8) {
+    const decoder = new TextDecoder();
+    let start = "";
+    try {
+      for await (const part of textParts(file.slice(0, size))) start += decoder.decode(part, { stream: true });
+    } catch (error) {
+      if (!(error instanceof UnfitText)) throw error; // otherwise the reader of the whole file says where
+    }
+    if (size >= Math.min(file.size, 2 * MAX_RECEIPT_BYTES) || start.replace(/\s+/g, "").length >= MARK_LETTERS) return start;
+  }
+}
+
+/**
+ * Returns the kind of a text by the first field that only one kind has, or "". The order of fields is free.
+ * @param {string} start
+ */
+function kindByField(start) {
+  const textOf = (/** @type {string} */ token) => {
+    try {
+      return JSON.parse(token);
+    } catch {
+      return "";
+    }
+  };
+  let [depth, last, name] = [0, "", ""];
+  for (const [token] of start.matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"|[[\]{}:]/g)) {
+    if (token === "{" || token === "[") depth++;
+    if (token === "}" || token === "]") depth--;
+    if (depth <= 0) break;
+    if (depth === 1 && token === ":") {
+      name = textOf(last);
+      if (["index", "leaf", "proof", "receipt"].includes(name)) return "item";
+    } else if (depth === 1 && last === ":" && name === "format" && [ARCHIVE, LOG, ITEM].includes(textOf(token))) {
+      return textOf(token) === ITEM ? "item" : "batch";
+    }
+    last = token;
+  }
+  return "";
+}
+
+/**
  * Returns "item" for the proof of an item, "batch" for an archive or a log, and "" for any other file.
  * @param {Blob} file
  */
 export async function kindOfReceipt(file) {
-  const { value } = await textParts(file.slice(0, 2 * MARK_BYTES + 16)).next();
-  const start = new TextDecoder().decode(value ? value.subarray(0, MARK_BYTES) : undefined);
+  const start = await startOfText(file);
+  const kind = kindByField(start);
+  if (kind !== "") return kind;
+  // These marks find the kind of a text whose first value is damaged.
   if (/"format"\s*:\s*"lp2p-item|"leaf"\s*:\s*\{/.test(start)) return "item";
   return /"format"\s*:\s*"lp2p-|^\{"(check|erased)":/m.test(start) ? "batch" : "";
 }
@@ -100,9 +147,10 @@ export function sortKey(path) {
 export class BatchReader {
   /** @param {AsyncIterable<Uint8Array>} text @param {Trust} trust */
   constructor(text, trust) {
-    this.lines = wholeLines(text, MAX_RECEIPT_BYTES);
+    this.values = jsonValues(text, MAX_RECEIPT_BYTES);
     this.trust = trust;
-    this.number = 0; // of the last line that was read
+    this.read = 0; // lines
+    this.number = 0; // of the line on which the last value begins
     this.format = "";
     this.from = "";
     this.items = 0;
@@ -118,18 +166,18 @@ export class BatchReader {
   }
 
   /**
-   * Calls read with the next line that is not blank. Returns its result, or null at the end of the file.
+   * Calls read with the next value. Returns its result, or null at the end of the file.
    * @template T
    * @param {(value: any, raw: Uint8Array) => Promise<T>} read throws if the line is damaged
    */
   async readLine(read) {
     for (;;) {
-      const next = await this.lines.next().catch((error) => {
-        throw error instanceof RangeError || error instanceof UnfitText ? new Damage(this.number + 1, error.message) : error;
+      const next = await this.values.next().catch((error) => {
+        throw error instanceof RangeError || error instanceof UnfitText ? new Damage(this.read + 1, error.message) : error;
       });
       if (next.done) return null;
-      const { line, ended } = next.value;
-      this.number++;
+      const { line, lines, ended } = next.value;
+      [this.number, this.read] = [this.read + 1, this.read + lines];
       if (line.every((b) => b === 32 || b === 9 || b === 13)) continue;
       let value;
       try {
@@ -137,7 +185,7 @@ export class BatchReader {
         return await read(value, line);
       } catch (error) {
         if (error instanceof Damage) throw error;
-        const cut = value === undefined && !ended;
+        const cut = value === undefined && !ended && lines === 1;
         throw new Damage(this.number, cut ? "the file ends in the middle of this line" : /** @type {Error} */ (error).message, cut);
       }
     }

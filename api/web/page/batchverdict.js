@@ -1,86 +1,121 @@
 // The verdict on an archive, a log or one item (protocol §9.4). It passes the vectors of package record.
 
 import { ARCHIVE, ITEM, LOG } from "./batch.js";
+import { explain, NOT_VALID, notProved, notValid, reserve, sayProved, VALID } from "./conclusion.js";
+import { quoted } from "./content.js";
 import { count, plural } from "./format.js";
-import { notProved, notValid } from "./verdict.js";
+import { conclude } from "./verdict.js";
 
 /**
  * @typedef {import("./compare.js").Comparison} Comparison
- * @typedef {import("./verdict.js").Conclusion} Conclusion
+ * @typedef {import("./conclusion.js").Conclusion} Conclusion
+ * @typedef {import("./verdict.js").Demands} Demands
+ * @typedef {Conclusion & {differences?: import("./compare.js").Difference[]}} BatchConclusion
  */
 
 /** @param {import("./batch.js").Damage} damage */
 export function concludeDamage({ line, message, cut }) {
   return cut
-    ? notValid(`the receipt file is cut off at line ${line}: ${message}`,
+    ? notValid("damaged", `the receipt file is cut off at line ${line}: ${message}`,
       "If lp2pnode record was interrupted, repeat that command. Otherwise get a whole copy of the receipt file.")
-    : notValid(`the receipt file is damaged or forged in line ${line}: ${message}`,
+    : notValid("damaged", `the receipt file is damaged or forged in line ${line}: ${message}`,
       "If another program has added that line, remove it. Otherwise use another copy of the receipt file. "
         + "The chain has only its root, so no node can make it again.");
 }
 
 /**
- * Turns the conclusion about the receipt that decides into that about the items.
- * @param {Comparison} c
- * @param {Conclusion | null} ofReceipt null if there is no receipt
- * @param {string} name of the user's folder or file
- * @returns {Conclusion}
+ * Returns the conclusion about the items.
+ * @param {Comparison} c @param {import("./receipt.js").Verdict | null} v of the receipt that decides, if there is one
+ * @param {Demands} demands @param {import("./verdict.js").Facts} facts
+ * @returns {BatchConclusion}
  */
-export function concludeBatch(c, ofReceipt, name) {
-  const own = ofReceipt ?? notProved("no line of the receipt file has a receipt yet", "");
-  if (own.state === "invalid") { // so the items mean nothing
-    const append = ">> COPY, where COPY is a copy of the receipt file";
-    return c.format === ITEM ? own : { ...own, basis: own.basis.replace("--out new-receipt.json", append) };
-  }
-  const changes = ["changed", "missing", "new", "unreadable"]
-    .map((change) => ({ change, n: c.differences.filter((d) => d.change === change).length })).filter(({ n }) => n > 0);
-  const proved = c.items - c.unproved;
-  const from = own.organisation ? `, from ${own.organisation}` : "";
-  const about = own.state !== "valid" ? `The receipt file itself is not proved yet: ${own.words.replace(/^.*?: /, "")}`
-    : `${c.format === LOG ? `Up to line ${proved}, the log in the receipt file` : "The content of the receipt file"} `
-      + `was on record by ${own.by}${from}.`;
-  const basis = `${about} ${own.basis}`;
-  let found = own;
-  if (c.mismatch || changes.some(({ change }) => change !== "unreadable")) {
-    const counts = changes.map(({ change, n }) => `${count(n)} ${change}`).join(", ");
-    found = notValid(c.mismatch || `${name} differs from the archive on record: ${counts}`, basis);
-  } else if (changes.length > 0) {
-    found = notProved(`a part of ${name} cannot be read: check its permissions, and choose it again`, basis);
-  } else if (own.state === "valid" && c.unproved > 0) {
-    const before = from && `; the part before was on record by ${own.by}${from}`;
-    const revoked = from && " If its key is revoked, no further receipt comes: see “A log of a revoked key” in docs/organisations.md.";
-    found = notProved(`the receipt file has no receipt yet from line ${proved + 1} of the log on${before}`, basis + revoked);
-  } else if (own.state === "valid") {
-    const erased = plural(c.erased, "erased item");
-    const except = c.erased === 0 ? "" : c.item ? `, but ${erased} may have had its path` : `, except for ${erased}`;
-    found = { ...own, words: `VALID: ${c.subject} was on record by ${own.by}${from}${except}.` };
-  }
-  return { ...found, by: own.by, basis: [found.basis, ...c.notes, ...limitsOf(c, found)].join(" "), differences: c.differences };
+export function concludeBatch(c, v, demands, facts) {
+  const { subject, from, trusted } = demands; // the others are about the items
+  const within = { appends: c.format !== ITEM, wholeLog: c.format === LOG && c.unproved === 0 };
+  const own = v ? conclude(v, { subject, from, trusted }, facts, within)
+    : notProved("no_receipt_yet", "no line of the receipt file has a receipt yet");
+  if (own.result === NOT_VALID) return own; // so the items mean nothing
+  if (own.notice && c.format === LOG) own.notice = `The status of a log is that of its last batch. ${own.notice}`;
+  if (own.notice && c.format === ITEM && !c.item) own.notice = `The status of a line is that of its own batch. ${own.notice}`;
+  const objection = objectionTo(c, own, demands);
+  const found = objection ? { ...objection, by: own.by, basis: aboutReceipt(c, own) } : own;
+  if (found.result === VALID) acceptItems(c, found, demands);
+  explain(found, ...c.notes, ...limitsOf(c, found), c.unproved > 0 && own.organisation !== undefined
+    && "If its key is revoked, no further receipt comes: see “A log of a revoked key” in docs/organisations.md.");
+  return { ...found, differences: ["all_erased", "wrong_name"].includes(found.code) ? [] : c.differences };
 }
 
 /**
- * Adds to the notice which batch of a log it is about, and what the page has not checked.
- * @param {Comparison} c @param {Conclusion} found @returns {Conclusion}
+ * Returns the first reason why the items are not proved, whatever the receipt proves, or null.
+ * @param {Comparison} c @param {Conclusion} own about the receipt @param {Demands} demands
  */
-export function withScope({ format, item }, found) {
-  if (!found.notice || format === ARCHIVE || item) return found;
-  return { ...found, notice: format === ITEM ? `The status of a line is that of its own batch. ${found.notice}`
-    : `The status of a log is that of its last batch. ${found.notice} This page has not checked whether the log goes on `
-      + "after that batch. To check that, run lp2pnode verify with --current." };
+function objectionTo(c, own, { complete, name, content }) {
+  if (complete && c.erased > 0) return notValid("erased", `the receipt file is not complete: it has ${plural(c.erased, "erased item")}`);
+  if (c.erased > 0 && c.erased === c.items) return notProved("all_erased", "each item of the receipt file is erased, so it proves nothing");
+  if (name && !c.named) return notValid("wrong_name", `the receipt file has no file named ${quoted(name)}`);
+  const changes = ["changed", "missing", "new", "unreadable"]
+    .map((change) => ({ change, n: c.differences.filter((d) => d.change === change).length })).filter(({ n }) => n > 0);
+  if (c.mismatch || changes.some(({ change }) => change !== "unreadable")) {
+    const counts = changes.map(({ change, n }) => `${count(n)} ${change}`).join(", ");
+    return notValid("differs", c.mismatch || `${content?.name} differs from the archive on record: ${counts}`);
+  }
+  if (changes.length > 0) {
+    return notProved("unreadable", `a part of ${content?.name} cannot be read: check its permissions, and choose it again`);
+  }
+  if (c.doubtful) {
+    return notProved("ambiguous_path",
+      `${content?.name} is on record as ${quoted(c.item)}, but it may stand for ${quoted(c.rival)}, which has other content`);
+  }
+  if (own.result !== VALID || c.unproved === 0) return null;
+  return notProved("no_receipt_yet", `the receipt file has no receipt yet from line ${c.items - c.unproved + 1} of the log on`
+    + (own.organisation ? `; the part before was ${own.onRecord}` : ""));
+}
+
+/**
+ * Says what the receipt proves, if the items decide the result.
+ * @param {Comparison} c @param {Conclusion} own
+ */
+function aboutReceipt({ format, items, unproved }, own) {
+  if (own.result !== VALID) return `The receipt file itself is not proved yet: ${own.summary}. ${own.basis}`;
+  return `${format === LOG ? `Up to line ${items - unproved}, the log in` : "The content of"} the receipt file was ${own.onRecord}. ${own.basis}`;
+}
+
+/**
+ * Adds the reservations about the items to a valid conclusion.
+ * @param {Comparison} c @param {Conclusion} found @param {Demands} demands
+ */
+function acceptItems(c, found, { content, text }) {
+  if (c.renamed) reserve(found, "other_name");
+  if (c.rival) reserve(found, "ambiguous_path");
+  if (c.erased > 0) reserve(found, "erased");
+  const rival = c.rival && `, but its path also fits ${quoted(c.rival)}, which has other content`;
+  sayProved(found, c.subject, rival + exceptErased(c), Boolean(content || text));
+}
+
+/** @param {Comparison} c */
+function exceptErased({ erased, erasedLines: lines, item }) {
+  if (erased === 0) return "";
+  const items = plural(erased, "erased item");
+  if (item) return `, but ${items} may have had its path`; // also after a match by path, because that one may be longer
+  if (lines.length === 0) return `, except for ${items}`;
+  const more = erased > lines.length ? ` and ${count(erased - lines.length)} more` : "";
+  return `, except for ${items}: the text of ${erased === 1 ? "line" : "lines"} ${lines.join(", ")}${more} is not proved`;
 }
 
 /**
  * Says what a receipt file cannot show.
  * @param {Comparison} c @param {Conclusion} found
  */
-function limitsOf({ erased, format, unproved }, { state }) {
+function limitsOf({ erased, erasedLines, format, rival, unproved }, { result, code }) {
   return [
+    rival !== "" && "To say which item you mean, enter its path as the name on record.",
     erased > 0 && `The receipt file has ${plural(erased, "erased item")}, of which it proves nothing. `
       + "Everybody who had the file can have erased them.",
-    erased > 0 && format === ARCHIVE && state === "invalid" && "A file whose item is erased counts as new.",
+    erased > 0 && format === ARCHIVE && code === "differs" && "A file whose item is erased counts as new.",
+    erasedLines.length > 0 && "An erased line keeps its place in the log, and may have any text.",
     unproved > 0 && "If lp2pnode record --lines still runs, try again after the next blocks. "
       + "Otherwise start it again with this receipt file.",
-    format === LOG && state === "valid"
+    format === LOG && result === VALID
       && "The date is that of the last batch. The receipt file cannot show whether the log went on after it.",
-  ].filter((sentence) => sentence !== false);
+  ];
 }

@@ -369,7 +369,7 @@ export async function find(text) {
       await getBytes("/v1/blocks/" + hash);
       return "#/block/" + hash;
     } catch (error) {
-      if (!(error instanceof Problem)) throw error;
+      if (!(error instanceof Problem) || error.status !== 404) throw error;
       return "#/records/find/" + hash; // this view says that there is none
     }
   }

@@ -1,25 +1,40 @@
 // The comparison of a folder, a file or a log with its receipt file (protocol §9.4).
 
-import { ARCHIVE, BatchReader, ERASED, ITEM, LOG, readItem, sortKey, sumOf } from "./batch.js";
-import { shorten, toHex } from "./bytes.js";
+import { compareFile, rejectFile, sameBaseName } from "./archivefile.js";
+import { compareFolder, findEntry } from "./archivefolder.js";
+import { ARCHIVE, BatchReader, ERASED, ITEM, LOG, readItem, sumOf } from "./batch.js";
+import { toHex, utf8 } from "./bytes.js";
+import { comparableName, quoted, sameName } from "./content.js";
 import { batchSummary, plural } from "./format.js";
 import { fileParts, textParts } from "./input.js";
 import { lineSums } from "./lines.js";
-import { sha256OfBlob } from "./sha256.js";
 
 /**
  * @typedef {import("./batch.js").Leaf} Leaf
- * @typedef {import("./folder.js").Folder} Folder
- * @typedef {import("./verdict.js").ChosenFile & {path: string, blob: Blob}} Copy a file of the user, and where it is
+ * @typedef {import("./verdict.js").Demands} Demands
+ * @typedef {{name: string, sha256: string, size: number, path: string, blob: Blob}} Copy a file of the user, and where
+ *   it is
  * @typedef {"changed" | "missing" | "new" | "unreadable"} Change
  * @typedef {{change: Change, path?: string, line?: number}} Difference
- * @typedef {{format: string, receipt: Uint8Array | null, items: number, erased: number, unproved: number, item: string,
- *   subject: string, mismatch: string, differences: Difference[], notes: string[]}} Comparison receipt is the one that
- *   decides. item is the recorded path, if the comparison is about one file. subject is what is on record. mismatch
- *   says why the user's copy is not, unless differences does.
+ * @typedef {object} Comparison
+ * @property {string} format
+ * @property {Uint8Array | null} receipt the one that decides
+ * @property {number} items
+ * @property {number} erased
+ * @property {number[]} erasedLines the first numbers, if a log was compared
+ * @property {number} unproved the last lines of a log, which have no receipt yet
+ * @property {string} item the recorded path, if the comparison is about one file
+ * @property {boolean} renamed the user's file has another name than item
+ * @property {string} rival another path for which the file may stand, and from whose content it differs
+ * @property {boolean} doubtful rival is likelier than item
+ * @property {boolean} named an item has the demanded name
+ * @property {string} subject what is on record
+ * @property {string} mismatch why the user's copy is not, unless differences says it
+ * @property {Difference[]} differences
+ * @property {string[]} notes sentences for the basis
  */
 
-const PARALLEL_FILES = 8;
+const NAMED_LINES = 10; // of the erased ones
 const LOOK_AHEAD = 1000; // lines after a difference that tell its kind
 
 /** The user's log cannot be read. The message is its name. */
@@ -28,34 +43,40 @@ export class UnreadableLog extends Error {}
 /** @param {string} format @returns {Comparison} */
 function newComparison(format) {
   return {
-    format, receipt: null, items: 0, erased: 0, unproved: 0, item: "", subject: "", mismatch: "", differences: [], notes: [],
+    format, receipt: null, items: 0, erased: 0, erasedLines: [], unproved: 0, item: "", renamed: false, rival: "",
+    doubtful: false, named: false, subject: "", mismatch: "", differences: [], notes: [],
   };
 }
 
 /**
  * Compares the receipt file of an archive or a log. It throws a Damage if its lines do not fit together.
- * @param {Blob} file @param {Folder | Copy | null} content @param {import("./batch.js").Trust} trust
+ * @param {Blob} file @param {Demands} demands @param {import("./batch.js").Trust} trust
  * @param {(items: number) => void} progress is called often, and may throw to end the work
  */
-export async function compareBatch(file, content, trust, progress) {
+export async function compareBatch(file, { content, text, name = "" }, trust, progress) {
   const r = new BatchReader(textParts(file), trust);
   await r.start();
   const c = newComparison(r.format);
-  const next = () => {
+  const demanded = comparableName(name);
+  const next = async () => {
     progress(r.items);
-    return r.next();
+    const leaf = await r.next();
+    if (demanded && leaf?.path) c.named ||= comparableName(leaf.path) === demanded;
+    return leaf;
   };
   const nextFile = async () => {
     let leaf = await next();
     while (leaf === ERASED) leaf = await next();
     return leaf;
   };
-  if (content && "entries" in content) {
+  if (text) {
+    c.mismatch = "the receipt file records no single text: compare a file with it, or use the proof of one line";
+  } else if (content && "entries" in content) {
     if (r.format === LOG) c.mismatch = `${content.name} is a folder, but the receipt file records a log`;
     else await compareFolder(c, nextFile, content, file);
     c.subject = `${content.name} with ${plural(r.items - r.erased, "file")}`;
   } else if (content) {
-    await (r.format === ARCHIVE ? compareFile(c, nextFile, content) : compareLog(c, next, content));
+    await (r.format === ARCHIVE ? compareFile(c, nextFile, content, name) : compareLog(c, next, content));
   }
   while (await next());
   await r.finish();
@@ -70,119 +91,35 @@ export async function compareBatch(file, content, trust, progress) {
 
 /**
  * Compares the proof of one item. It throws a Damage if the proof does not hold.
- * @param {Blob} file @param {Folder | Copy | null} content
+ * @param {Blob} file @param {Demands} demands
  */
-export async function compareItem(file, content) {
+export async function compareItem(file, { content, text, name = "" }) {
   const { leaf, number, receipt } = await readItem(file);
   const { path } = leaf;
-  const c = { ...newComparison(ITEM), receipt, items: 1, item: path };
+  const c = { ...newComparison(ITEM), receipt, items: 1, item: path, named: sameName(path, name) };
   const hash = `with SHA-256 ${leaf.sum.split(":")[1]}`;
   if (!content) {
-    c.subject = path ? `a file “${path}” ${hash}` : `line ${number} of a log, ${leaf.line ? quoteLine(leaf.line) : hash},`;
+    c.subject = path ? `a file ${quoted(path)} ${hash}` : `line ${number} of a log, ${leaf.line ? quoteLine(leaf.line) : hash},`;
   } else if (!("entries" in content)) {
-    c.subject = path ? `${content.name}, as “${path}”,` : `line ${number} of ${content.name}`;
+    c.subject = path ? `${content.name}, as ${quoted(path)},` : `line ${number} of ${content.name}`;
+    c.renamed = path !== "" && !sameBaseName(content.path, path);
     if (!path) await findLine(c, leaf, number, content);
     else if (`${content.size}:${content.sha256}` !== leaf.sum) rejectFile(c, content, path);
   } else if (path) {
-    c.subject = `the file “${path}” of ${content.name}`;
-    const entry = content.entries.find((e) => e.path === path);
-    if (entry) await compareEntry(c, leaf, entry);
-    else c.differences.push({ change: "missing", path });
+    c.subject = `the file ${quoted(path)} of ${content.name}`;
+    await findEntry(c, leaf, content);
   } else {
     c.mismatch = `${content.name} is a folder, but the receipt file records a line`;
+  }
+  if (text && (path || sumOf({ ...leaf, line: utf8(text) }) !== sumOf(leaf))) {
+    c.mismatch = `the text ${quoted(text, 60)} is not the item on record`;
   }
   return c;
 }
 
 /** @param {Uint8Array} line */
 function quoteLine(line) {
-  return shorten(new TextDecoder().decode(line.subarray(0, 256)));
-}
-
-/** @param {Comparison} c @param {Leaf} leaf @param {import("./folder.js").FolderEntry} entry */
-async function compareEntry(c, { path, sum }, { file: blob }) {
-  try {
-    if (!sum.startsWith(blob.size + ":") || sum !== `${blob.size}:${toHex(await sha256OfBlob(blob))}`) {
-      c.differences.push({ change: "changed", path });
-    }
-  } catch {
-    c.differences.push({ change: "unreadable", path });
-  }
-}
-
-/**
- * Returns the items in the order of the bytes of their paths.
- * @template {{path?: string}} T
- * @param {T[]} items
- */
-function byPath(items) {
-  return items.map((item) => ({ item, key: sortKey(item.path ?? "") }))
-    .sort((a, b) => (a.key < b.key ? -1 : 1)).map(({ item }) => item);
-}
-
-/**
- * Reports whether a file of a folder has the name and the bytes of the receipt file. A browser shows no more of it.
- * @param {import("./folder.js").FolderEntry} entry @param {Blob & {name?: string}} receipt
- */
-async function isReceiptFile({ path, file }, receipt) {
-  if (file.size !== receipt.size || path.split("/").pop()?.normalize() !== receipt.name?.normalize()) return false;
-  return Promise.all([file, receipt].map((blob) => sha256OfBlob(blob))).then(([a, b]) => toHex(a) === toHex(b), () => false);
-}
-
-/**
- * Merges two lists that are sorted by path. The folder may have the receipt file once.
- * @param {Comparison} c @param {() => Promise<Leaf | null>} next @param {Folder} folder @param {Blob} receipt
- */
-async function compareFolder(c, next, folder, receipt) {
-  let leaf = await next();
-  let skipped = false;
-  const skipMissing = async (/** @type {(path: string) => boolean} */ isMissing) => {
-    for (; leaf && isMissing(leaf.path); leaf = await next()) c.differences.push({ change: "missing", path: leaf.path });
-  };
-  const hashing = [];
-  for (const entry of byPath(folder.entries)) {
-    await skipMissing((path) => sortKey(path) < sortKey(entry.path));
-    if (leaf?.path !== entry.path) {
-      if (!skipped && await isReceiptFile(entry, receipt)) skipped = true;
-      else c.differences.push({ change: "new", path: entry.path });
-    } else {
-      if (hashing.push(compareEntry(c, leaf, entry)) === PARALLEL_FILES) await hashing.shift();
-      leaf = await next();
-    }
-  }
-  await skipMissing(() => true);
-  await Promise.all(hashing);
-  c.differences = byPath(c.differences);
-}
-
-/** @param {Comparison} c @param {Copy} copy @param {string} path */
-function rejectFile(c, copy, path) {
-  c.differences.push({ change: "changed", path });
-  c.mismatch = `${copy.name} is not the file “${path}” on record`;
-}
-
-/**
- * Looks for one file in an archive. If its path ends in that of a leaf, the longest such leaf decides. Otherwise
- * one file could stand in for another.
- * @param {Comparison} c @param {() => Promise<Leaf | null>} next @param {Copy} copy
- */
-async function compareFile(c, next, copy) {
-  const [whole, sum] = ["/" + copy.path, `${copy.size}:${copy.sha256}`];
-  let [best, named, sameContent] = [0, /** @type {Leaf | null} */ (null), ""];
-  for (let leaf = await next(); leaf; leaf = await next()) {
-    if (leaf.sum === sum) sameContent ||= leaf.path;
-    const exact = whole.endsWith("/" + leaf.path); // two names may differ only in their Unicode form
-    const rank = 2 * leaf.path.split("/").length + Number(exact);
-    if (rank > best && (exact || whole.normalize().endsWith("/" + leaf.path.normalize()))) [best, named] = [rank, leaf];
-  }
-  if (named && named.sum !== sum) {
-    rejectFile(c, copy, named.path);
-    if (sameContent) c.notes.push(`Its content is on record as “${sameContent}”.`);
-  } else {
-    c.item = named?.path ?? sameContent;
-    if (!c.item) c.mismatch = `the archive has no file with the path or the content of ${copy.name}`;
-  }
-  c.subject = `${copy.name}, as “${c.item}”,`;
+  return quoted(new TextDecoder().decode(line.subarray(0, 256)), 60);
 }
 
 /**
@@ -215,13 +152,9 @@ async function compareLog(c, next, copy) {
   let want = await next();
   const nextLine = await linesOfLog(copy, want);
   let [got, number] = [await nextLine(), 1];
-  const erased = [];
   for (; want && got && (want === ERASED || sumOf(want) === got); number++) {
-    if (want === ERASED && erased.length <= 10) erased.push(erased.length < 10 ? number : "…");
+    if (want === ERASED && c.erasedLines.length < NAMED_LINES) c.erasedLines.push(number);
     [want, got] = [await next(), await nextLine()];
-  }
-  if (erased.length > 0) {
-    c.notes.push(`An erased line keeps its place in the log, and may have any text. Not compared: line ${erased.join(", ")}.`);
   }
   if (!want && !got) return;
   if (want?.line) c.notes.push(`Line ${number} on record is ${quoteLine(want.line)}.`);

@@ -1,6 +1,6 @@
 // Fields on which files and folders can be dropped.
 
-import { h } from "./dom.js";
+import { h, setText } from "./dom.js";
 import { folderOf } from "./folder.js";
 
 /**
@@ -16,13 +16,33 @@ function fileField(attributes, chosen) {
 }
 
 /**
- * Returns a field for one file. With useFolder, it also takes a folder.
+ * Returns a field for one file. With useFolder it also takes a folder, and with useSeveral several files. It says so
+ * if it does not take what was dropped.
  * @param {string} id
  * @param {string} label
  * @param {(file: File) => any} use
- * @param {(folder: Promise<import("./folder.js").Folder>, name: string) => any} [useFolder]
+ * @param {{useFolder?: (folder: Promise<import("./folder.js").Folder>, name: string) => any,
+ *   useSeveral?: (files: File[]) => any}} [more]
  */
-export function dropZone(id, label, use, useFolder) {
+export function dropZone(id, label, use, more = {}) {
+  const { useFolder, useSeveral } = more;
+  const refusal = h("p", { class: "error", role: "alert", hidden: true });
+  const refuse = (/** @type {string} */ why) => {
+    setText(refusal, why);
+    refusal.hidden = why === "";
+  };
+  const take = (/** @type {File[]} */ files) => {
+    refuse("");
+    if (files.length === 1) use(files[0]);
+    else if (files.length === 0) refuse("That was no file, so the page has not used it. Save it, and drop the file.");
+    else if (useSeveral) useSeveral(files);
+    else refuse(`You dropped ${files.length} files, and the page has used none. Drop one at a time.`);
+  };
+  /** @type {(files: Promise<File[]>, name: string) => void} */
+  const takeFolder = (files, name) => {
+    refuse("");
+    useFolder?.(files.then(folderOf), name);
+  };
   let listed = (/** @type {File[]} */ _files) => {};
   // During a drag, this field covers the zone, so that the browser lists a dropped folder. Chromium gives scripts
   // no list in a page that is a file, or one without names that it finds unsafe.
@@ -38,23 +58,23 @@ export function dropZone(id, label, use, useFolder) {
     if (!zone.contains(/** @type {Node | null} */ (e.relatedTarget))) zone.classList.remove("dragging");
   }, drop: (/** @type {DragEvent} */ e) => {
     window.setTimeout(() => zone.classList.remove("dragging")); // after the browser has used the cover
-    const item = [...e.dataTransfer?.items ?? []].find(({ kind }) => kind === "file");
-    const entry = item?.webkitGetAsEntry();
+    const items = [...e.dataTransfer?.items ?? []].filter(({ kind }) => kind === "file");
+    const entry = items.length === 1 ? items[0].webkitGetAsEntry() : null;
     if (e.target === cover && entry?.isDirectory) { // a large folder takes a while
-      useFolder?.(new Promise((done) => { listed = done; }).then(folderOf), entry.name);
+      takeFolder(new Promise((done) => { listed = done; }), entry.name);
       return;
     }
     e.preventDefault();
-    const file = item?.getAsFile();
-    if (file) use(file);
+    take(items.flatMap((item) => item.getAsFile() ?? []));
   } },
-    h("label", { for: id }, label), fileField({ id }, ([file]) => file && use(file)),
+    h("label", { for: id }, label), fileField({ id, multiple: Boolean(useSeveral) }, (files) => files.length > 0 && take(files)),
     cover && [
       h("label", { for: id + "s" }, "Or choose a folder"),
       fileField({ id: id + "s", webkitdirectory: true },
-        (files) => useFolder(Promise.resolve(files).then(folderOf), files[0]?.webkitRelativePath.split("/")[0] ?? "the folder")),
+        (files) => takeFolder(Promise.resolve(files), files[0]?.webkitRelativePath.split("/")[0] ?? "the folder")),
       cover,
-    ]);
+    ],
+    refusal);
   return zone;
 }
 

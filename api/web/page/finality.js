@@ -10,7 +10,7 @@ import { sha256 } from "./sha256.js";
 
 /**
  * @typedef {Record<string, number>} Validators address → power
- * @typedef {{name: string, hash: string, byTurns: boolean, validators: Validators | null,
+ * @typedef {{name: string, hash: string, timestamp: number, byTurns: boolean, validators: Validators | null,
  *   organisations: Record<string, string> | null}} Genesis the last two are null on a chain without them
  * @typedef {{block: string, height: number, next: string, round: number, seq: number, signatures: Record<string,
  *   string>}} Certificate
@@ -106,8 +106,8 @@ export async function parseGenesis(bytes) {
     timestamp: p.timestamp, tx_count: 0, tx_root: EMPTY_ROOT, version: 1,
   });
   return {
-    name: p.chain_id, hash: toHex(block), byTurns: p.consensus !== "pow", validators: p.validators || null,
-    organisations: p.organisations || null,
+    name: p.chain_id, hash: toHex(block), timestamp: p.timestamp, byTurns: p.consensus !== "pow",
+    validators: p.validators || null, organisations: p.organisations || null,
   };
 }
 

@@ -1,9 +1,21 @@
-// The files of a folder that the user has chosen or dropped, by their paths in an archive (protocol §9.1).
+// The files that the user has chosen or dropped: a single one, or those of a folder by their paths in an archive
+// (protocol §9.1).
+
+import { toHex } from "./bytes.js";
+import { sha256OfBlob } from "./sha256.js";
 
 /**
  * @typedef {{path: string, file: Blob}} FolderEntry
  * @typedef {{name: string, entries: FolderEntry[]}} Folder
  */
+
+/**
+ * Reads a single file. A browser shows only its name, which is its path until the user enters another.
+ * @param {Blob} blob @param {string} name @returns {Promise<import("./compare.js").Copy>}
+ */
+export async function copyOf(blob, name) {
+  return { name, path: name, sha256: toHex(await sha256OfBlob(blob)), size: blob.size, blob };
+}
 
 /**
  * Puts each name of the paths into form NFC, unless its folder has another one with the same NFC.

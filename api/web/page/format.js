@@ -143,14 +143,6 @@ export function recordOf(data) {
 }
 
 /**
- * Returns the file that a record names, or null.
- * @param {string} data
- */
-export function fileOf(data) {
-  return recordOf(data).file ?? null;
-}
-
-/**
  * Returns the batch that a record is, or null. Only canonical JSON is a batch (protocol §9.1).
  * @param {string} data
  * @returns {Batch | null}

@@ -25,24 +25,23 @@ async function loadPage(query) {
 }
 
 /**
- * Returns what became of the record of a transaction, or null if the node cannot say.
- * @param {string} id
+ * Says that the node has found no record. One that is behind cannot know that there is none.
+ * @param {string} words @param {string | undefined} behind
  */
-export async function standingOf(id) {
-  const page = await loadPage({ id }).catch(() => null);
-  const standing = page?.records[0]?.standing;
-  return !standing || page?.behind && standing.status === "current" ? null : standing;
+export function noRecord(words, behind) {
+  return h("p", { class: behind ? "lead unproved" : "lead" }, words, behind ? ", but this node may be out of date." : ".");
 }
 
 /** @param {App} app @param {RecordEntry} r @param {RecordPage} page @param {boolean} linksHistory */
 function recordItem({ live }, r, page, linksHistory) {
-  const { status, successor, stolen_since: since } = r.standing;
+  const { successor, stolen_since: since } = r.standing;
+  const status = page.behind && r.standing.status === "current" ? "unknown" : r.standing.status;
   const at = { height: r.height, confirmations: page.height - r.height + 1 };
   return h("li", { "data-status": status, tabindex: "-1" },
     h("p", {},
       h("b", {}, recordSummary({ ...r, subject: linksHistory ? r.subject : "", withdrawn: r.withdrawal })), " ",
-      !(r.withdrawal && status === "current") && (status === "stolen" ? h("span", { class: "tag stolen" }, "stolen key")
-        : h("span", { class: successor ? "tag side" : "tag" }, status))),
+      !(r.withdrawal && r.standing.status === "current") && (status === "stolen" ? h("span", { class: "tag stolen" }, "stolen key")
+        : h("span", { class: status === "current" ? "tag" : "tag side" }, status === "unknown" ? "status unknown" : status))),
     h("p", {},
       "In ", blockLink(r.block, "block " + count(r.height)), ", ", moment(r.timestamp), !r.settled && ", not final yet",
       ", signed by ", senderLink(r.from, r.organisation), ".",
@@ -108,7 +107,7 @@ export async function show(app, main, [subject = ""]) {
         + `signer: a record replaces or withdraws only that of the same ${traits.organisations ? "organisation" : "signer"}. `
         + "The list is this node’s word."),
     found && h("section", { class: "card", id: "history" },
-      found.first.records.length === 0 && h("p", { class: "lead" }, "This node’s best chain has no record about this subject."),
+      found.first.records.length === 0 && noRecord("This node’s best chain has no record about this subject", found.first.behind),
       found.element),
     h("section", { class: "card" }, subjectForm(subject)));
 }

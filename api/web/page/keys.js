@@ -110,7 +110,7 @@ export async function signBytes(key, message) {
  * @param {number} size
  */
 export function fileRecord(name, sha256, size) {
-  return canonical({ name, sha256, size });
+  return canonical({ name: name.normalize(), sha256, size });
 }
 
 /** @param {string} data */

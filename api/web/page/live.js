@@ -1,6 +1,6 @@
 // The node's event stream and status. After a lost connection, the stream resumes after the last event.
 
-import { get, urlOf } from "./api.js";
+import { get, Unreachable, urlOf } from "./api.js";
 import { streamByEventSource, streamByWebSocket } from "./stream.js";
 
 /**
@@ -21,6 +21,7 @@ export class Live extends EventTarget {
     super();
     this.connected = false;
     this.lostSince = 0; // stays 0 until a connection is lost
+    this.whyLost = ""; // who has answered in the node's place
     this.lastID = "";
     /** @type {import("./api.js").Status | null} */
     this.status = null;
@@ -141,8 +142,10 @@ export class Live extends EventTarget {
       const before = this.status;
       this.status = /** @type {import("./api.js").Status} */ (await get("/v1/status"));
       if (before && before.genesis !== this.status.genesis) this.emit("reset");
+      this.whyLost = "";
       this.emit("status", this.status);
-    } catch {
+    } catch (error) {
+      this.whyLost = error instanceof Unreachable ? error.why : "";
       this.setConnected(false);
       this.attempt.abort(); // a browser does not notice that a silent connection has ended
     }

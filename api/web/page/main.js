@@ -103,6 +103,7 @@ function watchConnection(app) {
     status.className = live.connected ? "live" : lost ? "lost" : "";
     setText(status,
       live.connected ? "live" : lost ? `connection lost ${ago(live.lostSince)}, reconnecting` : "connecting");
+    if (!live.connected && live.whyLost) status.append(` (${live.whyLost})`);
   };
   draw();
   live.addEventListener("connection", draw);
@@ -174,7 +175,8 @@ async function start() {
   while (params === null) {
     try {
       [params] = await Promise.all([get("/v1/genesis"), live.poll()]);
-    } catch {
+    } catch (error) {
+      fill(byID("main"), errorMessage(error));
       await new Promise((done) => window.setTimeout(done, 1500));
     }
   }

@@ -1,6 +1,7 @@
 // The script of the file that `lp2pnode verify --html` writes.
 
 import { fromBase64, toHex, utf8 } from "./bytes.js";
+import { savedChain } from "./check.js";
 import { fill } from "./dom.js";
 import { parseGenesis } from "./finality.js";
 import { count } from "./format.js";
@@ -15,21 +16,17 @@ async function startOffline() {
   const trusted = JSON.parse(json.textContent || "null");
   let form;
   if (trusted === null) {
-    form = receiptForm({});
+    form = receiptForm(null);
   } else {
     const genesis = await parseGenesis(utf8(JSON.stringify(trusted.genesis)));
     const hashes = toHex(fromBase64(trusted.hashes)).match(/.{64}/g) || [];
-    const place = `the chain ${genesis.name}, as the maker of this page knew it on ${trusted.at}`;
     fill(about, `This page knows the chain ${genesis.name}`, genesis.validators !== null && " and its validators",
       hashes.length > 0
         && `, with its blocks ${count(trusted.from)} to ${count(trusted.from + hashes.length - 1)} of ${trusted.at}`,
-      ". If you trust the person who gave it to you, there is nothing else to compare for these blocks",
-      genesis.validators !== null && ", and for all final ones",
-      ".");
-    form = receiptForm({ genesis, knownAt: async (height) => {
-      const hash = hashes[height - trusted.from];
-      return hash === undefined ? null : { hash, place, final: genesis.validators !== null };
-    } });
+      ".",
+      hashes.length > 0 && " If you trust the person who gave it to you, there is nothing else to compare for these blocks.",
+      genesis.validators !== null && " For other blocks it relies on the signatures of the validators.");
+    form = receiptForm(savedChain(genesis, trusted.from, hashes, trusted.at));
   }
   place.append(form.form);
   outcome.append(form.out);

@@ -4,6 +4,7 @@ import { fromHex, shorten, toHex, utf8 } from "./bytes.js";
 import { canonical, parseOrdinary } from "./canonical.js";
 import { checkProof } from "./merkle.js";
 import { checkFinality, recoveriesOf, wantProof } from "./finality.js";
+import { utc } from "./format.js";
 import {
   hasSeal, checkFields, checkHeaderForm, checkTransactionForm, hashOf, signatureIsValid, targetOf, transactionID,
   wantInteger,
@@ -19,9 +20,10 @@ import { checkAdmission, organisationIn } from "./receiptname.js";
  *   writer?: import("./receiptname.js").WriterProof}} Receipt
  * @typedef {"valid" | "invalid" | "skipped"} Outcome
  * @typedef {{name: string, title: string, about: string, outcome: Outcome, detail: string}} Step
- * @typedef {{steps: Step[], consistent: boolean, unaccepted: string[], final: boolean, signed: boolean,
- *   receipt: Receipt | null, genesis: Genesis | null, id: string, organisation: string}} Verdict unaccepted has
- *   SHA-256 of the recoveries that the user has to trust first. organisation is proved only if the receipt is.
+ * @typedef {{steps: Step[], fault: string, consistent: boolean, unaccepted: string[], final: boolean, signed: boolean,
+ *   receipt: Receipt | null, genesis: Genesis | null, id: string, organisation: string}} Verdict fault is the code of
+ *   the step that fails, or "" if the receipt is consistent. unaccepted has SHA-256 of the recoveries that the user has
+ *   to trust first. organisation is proved only if the receipt is.
  */
 
 export const MAX_RECEIPT_BYTES = 2 * (8388608 + 65536); // people may have added white space
@@ -190,82 +192,94 @@ export function parseReceipt(bytes) {
 }
 
 /**
- * Verifies a receipt. After the first step that fails, the others are skipped. The genesis file also shows
- * whether the sender has signed the transaction. Whether tip.hash is on the right chain is decided only if
- * the chain has validators (protocol §12.8).
+ * Adds a step to a verdict. After the first one that fails, the others are skipped.
+ * @param {Verdict} v @param {string} fault the code if it fails
+ * @param {string} name @param {string} title @param {string} about @param {() => Promise<string>} check
+ */
+async function addStep(v, fault, name, title, about, check) {
+  /** @type {Step} */
+  const step = { name, title, about, outcome: "skipped", detail: "skipped, because an earlier step fails" };
+  v.steps.push(step);
+  if (v.fault !== "") return;
+  try {
+    [step.outcome, step.detail] = ["valid", await check()];
+  } catch (error) {
+    [step.outcome, step.detail, v.fault] = ["invalid", /** @type {Error} */ (error).message, fault];
+  }
+}
+
+/**
+ * Adds the steps that need the genesis file.
+ * @param {Verdict} v @param {Receipt} r @param {Genesis} genesis @param {string[]} recoveries
+ */
+async function checkOnChain(v, r, genesis, recoveries) {
+  const { from } = r.transaction;
+  await addStep(v, "unsigned", "signature", "The sender has signed it",
+    "The signature is over the transaction and the hash of the chain’s first block. So it counts on this chain only.",
+    async () => {
+      v.signed = signatureIsValid(r.transaction, genesis.hash);
+      if (!v.signed) throw new Error(`${from} has not signed it for chain ${genesis.name}: it is forged, or of another chain`);
+      return `${from} has signed it for chain ${genesis.name}`;
+    });
+  if (r.writer || organisationIn(r, genesis)) {
+    await addStep(v, "forged_organisation", "organisation", "The sender’s key belongs to the organisation",
+      "The genesis file names the key, or the key has signed the name in the order. A key never changes its organisation.",
+      async () => {
+        v.organisation = organisationIn(r, genesis);
+        return `${from} is a key of ${v.organisation}`;
+      });
+  }
+  if (r.finality) {
+    await addStep(v, "bad_certificate", "finality", "Validators made the tip final",
+      "Validators with more than two thirds of the voting power have signed the tip. "
+        + "The genesis file names the first validators.",
+      () => checkTip(r, genesis, recoveries));
+    v.final = v.fault === "";
+    if (v.fault === "bad_certificate") v.unaccepted = await missingRecoveries(r, genesis);
+    if (v.unaccepted.length > 0) v.fault = ""; // a hash can still prove it
+  }
+  await addStep(v, "before_genesis", "date", "The blocks are younger than the chain",
+    "No node accepts a block that is dated before the chain began.",
+    async () => {
+      const early = [r.header, r.tip].find(({ timestamp }) => timestamp <= genesis.timestamp);
+      const began = `chain ${genesis.name} began on ${utc(genesis.timestamp)}`;
+      if (early) throw new Error(`block ${early.height} is dated ${utc(early.timestamp)}, and ${began}`);
+      return began;
+    });
+}
+
+/**
+ * Verifies a receipt. The genesis file also shows whether the sender has signed the transaction. Whether tip.hash is
+ * on the right chain is decided only if the chain has validators (protocol §12.8).
  * @param {Uint8Array} bytes
  * @param {Genesis | null} [genesis]
  * @param {string[]} [recoveries] SHA-256 of each recovery that the user trusts
- * @returns {Promise<Verdict>}
  */
 export async function checkReceipt(bytes, genesis = null, recoveries = []) {
-  /** @type {Step[]} */
-  const steps = [];
-  let consistent = true;
-  /** @type {(name: string, title: string, about: string, check: () => Promise<string>) => Promise<void>} */
-  const step = async (name, title, about, check) => {
-    if (!consistent) {
-      steps.push({ name, title, about, outcome: "skipped", detail: "skipped, because an earlier step fails" });
-      return;
-    }
-    try {
-      steps.push({ name, title, about, outcome: "valid", detail: await check() });
-    } catch (error) {
-      consistent = false;
-      steps.push({ name, title, about, outcome: "invalid", detail: /** @type {Error} */ (error).message });
-    }
+  /** @type {Verdict} */
+  const v = {
+    steps: [], fault: "", consistent: false, unaccepted: [], final: false, signed: false, receipt: null, genesis, id: "",
+    organisation: "",
   };
-  /** @type {Receipt | null} */
-  let receipt = null;
-  await step("form", "The form is right",
+  await addStep(v, "damaged", "form", "The form is right",
     "A receipt has certain fields and no others. White space and the order of fields do not matter, "
       + "because the next steps hash the canonical form.",
     async () => {
-      receipt = parseReceipt(bytes);
+      v.receipt = parseReceipt(bytes);
       return `${bytes.length} bytes of JSON with exactly the fields of a receipt`;
     });
-  for (const s of STEPS) await step(s.name, s.title, s.about, () => s.check(/** @type {Receipt} */ (receipt)));
-  const tip = /** @type {Receipt | null} */ (receipt);
-  const writer = tip?.writer;
-  if (tip && writer) {
-    await step("admission", "An earlier order admitted the sender",
+  const r = v.receipt;
+  for (const s of STEPS) await addStep(v, "damaged", s.name, s.title, s.about, () => s.check(/** @type {Receipt} */ (r)));
+  if (!r) return v;
+  const { writer } = r;
+  if (writer) {
+    await addStep(v, "damaged", "admission", "An earlier order admitted the sender",
       "The order names the sender’s key and its organisation. Paths of hashes lead from it to the block of the transaction.",
-      async () => `${await checkHash(writer.header)}; ${await checkSeal(writer.header)}; ${await checkAdmission(tip, writer)}`);
+      async () => `${await checkHash(writer.header)}; ${await checkSeal(writer.header)}; ${await checkAdmission(r, writer)}`);
   }
-  const provable = genesis !== null && tip !== null && tip.finality !== undefined;
-  const consistentAlone = consistent;
-  if (provable) {
-    await step("finality", "Validators made the tip final",
-      "Validators with more than two thirds of the voting power have signed the tip. "
-        + "The genesis file names the first validators.",
-      () => checkTip(tip, genesis, recoveries));
-  }
-  const unaccepted = consistentAlone && !consistent && provable ? await missingRecoveries(tip, genesis) : [];
-  if (unaccepted.length > 0) consistent = true; // a hash can still prove it
-  if (genesis !== null) {
-    await step("signature", "The sender has signed it",
-      "The signature is over the transaction and the hash of the chain’s first block. So it counts on this chain only.",
-      async () => {
-        const { transaction } = /** @type {Receipt} */ (receipt);
-        if (!signatureIsValid(transaction, genesis.hash)) {
-          throw new Error(
-            `${transaction.from} has not signed it for chain ${genesis.name}: it is forged, or of another chain`);
-        }
-        return `${transaction.from} has signed it for chain ${genesis.name}`;
-      });
-  }
-  let organisation = "";
-  if (tip && genesis && (writer || organisationIn(tip, genesis))) {
-    await step("organisation", "The sender’s key belongs to the organisation",
-      "The genesis file names the key, or the key has signed the name in the order. A key never changes its organisation.",
-      async () => {
-        organisation = organisationIn(tip, genesis);
-        return `${tip.transaction.from} is a key of ${organisation}`;
-      });
-  }
-  return {
-    steps, consistent, unaccepted, receipt, genesis, organisation,
-    final: consistent && provable && unaccepted.length === 0, signed: consistent && genesis !== null,
-    id: receipt && consistent ? await transactionID(/** @type {Receipt} */ (receipt).transaction) : "",
-  };
+  if (genesis) await checkOnChain(v, r, genesis, recoveries);
+  v.consistent = v.fault === "";
+  v.final &&= v.consistent;
+  v.id = await transactionID(r.transaction);
+  return v;
 }

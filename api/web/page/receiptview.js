@@ -1,90 +1,78 @@
 // The forms with which people verify a receipt. The node's page and the offline file use them.
 
-import { ARCHIVE, Damage, kindOfReceipt } from "./batch.js";
-import { toHex } from "./bytes.js";
-import { compareBatch, compareItem, UnreadableLog } from "./compare.js";
+import { ARCHIVE, kindOfReceipt } from "./batch.js";
+import { checkFile } from "./check.js";
+import { UnreadableLog } from "./compare.js";
+import { demandsForm } from "./demandsview.js";
 import { fill, h, setText, throttled } from "./dom.js";
 import { cannotRead, dropZone } from "./drop.js";
 import { MAX_GENESIS_BYTES, parseGenesis } from "./finality.js";
 import { plural } from "./format.js";
 import { readHashes, readText, trimValue } from "./input.js";
-import { checkReceipt, MAX_RECEIPT_BYTES } from "./receipt.js";
-import { sha256OfBlob } from "./sha256.js";
+import { MAX_RECEIPT_BYTES, parseReceipt } from "./receipt.js";
 import { showVerdict } from "./verdictview.js";
 
-/**
- * @typedef {import("./finality.js").Genesis} Genesis
- * @typedef {import("./verdict.js").Known} Known
- * @typedef {import("./verdictview.js").Demands} Demands
- * @typedef {(height: number) => Promise<Known | null>} KnownAt returns the trusted hash at a height, if there is one
- * @typedef {{knownAt?: KnownAt, genesis?: Genesis | null,
- *   standingOf?: (id: string) => Promise<import("./verdict.js").Standing | null>}} Chain what a page knows of its chain
- */
+/** @typedef {import("./finality.js").Genesis} Genesis */
 
 /**
- * Reads a receipt, or compares the receipt file of a batch. raw is the receipt that decides.
- * @param {Blob} file @param {Demands} demands @param {import("./batch.js").Trust} trust
- * @param {(items: number) => void} progress
+ * Returns the receipt and the document among files that came together. It throws if that would leave one out, or
+ * needs a guess. A genesis file is never taken from them, because a forger would send one too.
+ * @param {File[]} files
  */
-async function readReceipt(file, { content }, trust, progress) {
-  const kind = await kindOfReceipt(file);
-  if (kind === "") return { raw: await readText(file, MAX_RECEIPT_BYTES), batch: null };
-  try {
-    const batch = await (kind === "item" ? compareItem(file, content) : compareBatch(file, content, trust, progress));
-    return { raw: batch.receipt, batch };
-  } catch (error) {
-    if (error instanceof Damage) return { raw: null, batch: error };
-    throw error;
+async function sortFiles(files) {
+  const names = files.map((file) => file.name).join(", ");
+  const refusal = (/** @type {string} */ why) => new Error(`Nothing was checked, because ${why}.`);
+  if (files.length > 2) throw refusal(`you gave ${files.length} files. Give one receipt, and at most one file to compare with it`);
+  const succeeds = (/** @type {Promise<unknown>} */ reading) => reading.then(() => true, () => false);
+  const [first, second] = await Promise.all(files.map(async (file) =>
+    await kindOfReceipt(file).catch(() => "") !== "" || succeeds(readText(file, MAX_RECEIPT_BYTES).then(parseReceipt))));
+  if (first === second) {
+    throw refusal(`${first ? "both files are receipts" : "neither file is a readable receipt"}: ${names}. Give each one to its own field`);
   }
+  const [receipt, other] = first ? files : [files[1], files[0]];
+  if (!await succeeds(other.slice(0, 1).arrayBuffer())) {
+    throw refusal(`${other.name} is a folder, or cannot be read. Give it alone to the field for the file or folder`);
+  }
+  if (await succeeds(readText(other, MAX_GENESIS_BYTES).then(parseGenesis))) {
+    throw refusal(`${other.name} is a genesis file. If you trust it, give it to the field for the genesis file`);
+  }
+  return [receipt, other];
 }
 
 /**
- * Checks a receipt, and asks what the page knows about it.
- * @param {Uint8Array} raw @param {import("./batch.js").Trust} trust @param {Chain} chain
- */
-async function checkWithChain(raw, trust, { knownAt, standingOf, genesis = null }) {
-  const v = await checkReceipt(raw, trust.genesis, trust.recoveries);
-  const own = v.consistent && v.genesis?.hash === genesis?.hash ? v.receipt : null; // the page knows only its own chain
-  const [known = null, standing = null] = own ? await Promise.all([knownAt?.(own.tip.height), standingOf?.(v.id)]) : [];
-  if (known && v.genesis !== genesis) known.required = false; // the user has chosen a genesis file
-  return { v, known, standing };
-}
-
-/**
- * Returns a form that takes a receipt as a file or as text. demands is a form for its file and signer.
- * @param {Chain} chain
+ * Returns a form that takes a receipt as a file or as text. demands is a form for what must be on record.
+ * @param {import("./check.js").Chain | null} chain
  */
 export function receiptForm(chain) {
   const out = h("div", { id: "result" });
   let latest = new AbortController();
   /** @type {Blob | null} */
   let receipt = null;
-  /** @type {ReturnType<typeof showVerdict> | null} */
+  /** @type {ReturnType<typeof showVerdict> & {hasItems: boolean} | null} */
   let shown = null;
-  const again = () => receipt && check(receipt);
-  const demands = demandsForm(again, () => shown?.update());
-  const trust = genesisForm(chain.genesis ?? null, again);
-  const check = async (/** @type {Blob} */ file) => {
+  const begin = (/** @type {Blob | null} */ file) => {
     latest.abort();
-    latest = new AbortController();
-    const { signal } = latest;
     const waiting = h("p", { class: "quiet" }, "Checking…");
-    [receipt, shown] = [file, null];
+    [latest, receipt, shown] = [new AbortController(), file, null];
     fill(out, waiting);
+    return { signal: latest.signal, waiting };
+  };
+  const check = async (/** @type {Blob} */ file) => {
+    const { signal, waiting } = begin(file);
     if (demands.busy) return; // the form calls again
     let done = 0;
     const draw = throttled(200, () => setText(waiting, `Checking… ${plural(done, "item")} so far`));
     try {
-      const { raw, batch } = await readReceipt(file, demands, trust, (items) => {
+      const checked = await checkFile(file, demands, trust, chain, (items) => {
         if (signal.aborted) throw signal.reason;
         done = items;
         draw();
       });
-      if (raw && !batch && !signal.aborted) receipt = new Blob([raw]); // the file may change
-      const checked = raw ? await checkWithChain(raw, trust, chain) : { v: null, known: null, standing: null };
       if (signal.aborted) return;
+      const { raw, batch } = checked;
+      if (raw && !batch) receipt = new Blob([raw]); // the file may change
       demands.askForPath(batch !== null && "format" in batch && batch.format === ARCHIVE);
-      shown = showVerdict({ ...checked, batch }, demands);
+      shown = { ...showVerdict(checked, demands), hasItems: batch !== null };
       fill(out, shown.element);
     } catch (error) {
       if (signal.aborted) return;
@@ -96,8 +84,21 @@ export function receiptForm(chain) {
     demands.trusted = ""; // it was for the last block of another receipt
     return check(file);
   };
+  const useSeveral = async (/** @type {File[]} */ files) => {
+    const { signal } = begin(null);
+    const sorted = await sortFiles(files).catch((/** @type {Error} */ error) => error);
+    if (signal.aborted) return;
+    if (sorted instanceof Error) return fill(out, h("p", { class: "error", role: "alert" }, sorted.message));
+    demands.useFile(sorted[1]);
+    checkNew(sorted[0]);
+  };
+  const again = () => receipt && check(receipt);
+  const demands = demandsForm({
+    content: again, items: () => shown && !shown.hasItems ? shown.update() : again(), record: () => shown?.update(),
+  }, useSeveral);
+  const trust = genesisForm(chain?.genesis ?? null, again);
   const form = h("div", {},
-    dropZone("receiptfile", "Choose a receipt or drop it here", checkNew), pasteForm(checkNew), trust.form);
+    dropZone("receiptfile", "Choose a receipt or drop it here", checkNew, { useSeveral }), pasteForm(checkNew), trust.form);
   return { form, out, check: checkNew, demands: demands.form };
 }
 
@@ -117,51 +118,6 @@ function pasteForm(check) {
       h("label", { for: "receipt" }, "Text of the receipt"),
       text,
       h("button", {}, "Verify")));
-}
-
-/**
- * Returns a form for the file or folder that must be on record, and for who must have signed it.
- * @param {() => void} contentChanged @param {() => void} signerChanged
- */
-function demandsForm(contentChanged, signerChanged) {
-  const out = h("div", { role: "status", id: "filefound" });
-  const field = (/** @type {Record<string, any>} */ attributes) =>
-    /** @type {HTMLInputElement} */ (h("input", { type: "text", autocomplete: "off", spellcheck: "false", ...attributes }));
-  const from = field({ id: "from", placeholder: "12D3KooW… or a name", input: () => {
-    demands.from = from.value;
-    signerChanged();
-  } });
-  const path = field({ id: "filepath", change: () => {
-    if (demands.content && "path" in demands.content) demands.content.path = path.value;
-    contentChanged();
-  } });
-  const where = h("div", { hidden: true }, h("label", { for: "filepath" }, "Path of the file, with / between its folders"), path,
-    h("p", { class: "about" }, "A browser shows only the name. Add the folders to compare the file with that very path."));
-  const demands = {
-    form: h("div", { class: "demands" }), content: /** @type {Demands["content"]} */ (null), from: "", trusted: "", busy: false,
-    askForPath: (/** @type {boolean} */ ask) => { where.hidden = !ask || !demands.content || "entries" in demands.content; },
-  };
-  let latest = 0;
-  /** @type {(reading: Promise<Demands["content"]> | null, name: string) => Promise<void>} */
-  const use = async (reading, name) => {
-    const mine = ++latest;
-    [demands.busy, demands.content, where.hidden, path.value] = [true, null, true, name];
-    fill(out, reading && h("p", { class: "quiet" }, `Reading ${name}…`));
-    contentChanged(); // the old verdict is not about this content
-    const content = await reading?.catch((error) => cannotRead(name, error)) ?? null;
-    if (mine !== latest) return;
-    [demands.busy, demands.content] = [false, content instanceof Element ? null : content];
-    fill(out, content instanceof Element ? content : content && h("p", { class: "note" },
-      "entries" in content ? `${name} has ${plural(content.entries.length, "file")}.`
-        : [`${name} has the SHA-256 `, h("code", {}, content.sha256)],
-      " ", h("button", { type: "button", class: "small", click: () => use(null, "") }, "Remove")));
-    contentChanged();
-  };
-  const useFile = (/** @type {File} */ blob) => use(sha256OfBlob(blob).then((hash) =>
-    ({ name: blob.name, path: blob.name, sha256: toHex(hash), size: blob.size, blob })), blob.name);
-  fill(demands.form, dropZone("thefile", "Choose the file, or drop a file or folder here", useFile, use),
-    out, where, h("label", { for: "from" }, "Address or organisation that must have signed the record"), from);
-  return demands;
 }
 
 /**

@@ -6,7 +6,7 @@ import { fill, h, setText } from "./dom.js";
 import { cannotRead, dropZone } from "./drop.js";
 import { follow } from "./follow.js";
 import { bytes, count, settled, summary } from "./format.js";
-import { recordList, standingOf, subjectForm } from "./history.js";
+import { noRecord, recordList, subjectForm } from "./history.js";
 import { readHash } from "./input.js";
 import { deleteKey, exportKey, fileRecord, makeKey, readKey, sign, sizeOf, storedKey, storeKey } from "./keys.js";
 import { organisationLink } from "./senders.js";
@@ -37,47 +37,58 @@ export async function show(app, main, args, signal) {
       section("History of a subject", "A record can name a subject, such as a document or an item.", subjectForm())));
 }
 
+/**
+ * Returns the receipt of a transaction. On a chain with validators, it is null until their certificate proves it.
+ * @param {string} id @param {boolean} certified
+ */
+async function fetchReceipt(id, certified) {
+  try {
+    return await getBytes(`/v1/transactions/${encodeURIComponent(id)}/receipt${certified ? "?final=true" : ""}`);
+  } catch (error) {
+    if (error instanceof Problem && error.code === "not_final") return null;
+    throw error;
+  }
+}
+
 /** @type {import("./main.js").View} */
-export async function showReceipt({ live }, main, args) {
+export async function showReceipt({ live }, main, args, signal) {
   // Only this view needs the checker, so the page loads it here.
-  const [{ parseGenesis }, { receiptForm }] = await loaded(live, Promise.all([import("./finality.js"), import("./receiptview.js")]));
+  const [{ nodeChain }, { receiptForm }] = await loaded(live, Promise.all([import("./nodefacts.js"), import("./receiptview.js")]));
   const id = args[0] && (readHash(args[0]) || args[0]);
-  const [genesis, raw] = await Promise.all([
-    getBytes("/v1/genesis").then(parseGenesis),
-    id === undefined ? null : getBytes(`/v1/transactions/${encodeURIComponent(id)}/receipt`),
-  ]);
-  const { form, out, check, demands } = receiptForm({ genesis, knownAt, standingOf });
+  const chain = await nodeChain();
+  const { form, out, check, demands } = receiptForm(chain);
   const verdict = h("section", { class: "card", id: "outcome" }, h("h2", { class: "hidden" }, "Verdict"), out);
   const about = h("p", { class: "about" },
     "A receipt proves that a transaction is in the chain. This page verifies it in your browser. "
       + "To let people without a node verify receipts, give them the page that this command writes: "
       + "lp2pnode verify --html > verify.html");
+  const saving = h("div", {});
   fill(main,
     h("h1", { tabindex: "-1" }, "Receipt"),
     about,
-    raw !== null && h("p", {},
-      h("button", {
-        type: "button", id: "savereceipt", class: "primary",
-        click: () => saveAs(`receipt-${id.slice(0, 12)}.json`, raw),
-      }, "Save the receipt")),
-    raw !== null && verdict,
+    id !== undefined && [saving, verdict],
     h("div", { class: "columns" },
-      section(raw === null ? "Verify a receipt" : "Verify another receipt", "", form),
-      section("File or folder, and signer (optional)", "", demands)),
-    raw === null && verdict);
-  if (raw !== null) await check(new Blob([raw]));
-}
-
-/** @type {import("./receiptview.js").KnownAt} */
-async function knownAt(height) {
-  const known = { hash: "", place: "this node’s best chain", required: true };
-  try {
-    const { final } = await get("/v1/status");
-    const [header] = await get(`/v1/headers?from=${height}&limit=1`);
-    return { ...known, hash: header?.hash ?? "", final: height <= final?.height };
-  } catch {
-    return known; // without an answer, the node proves nothing
-  }
+      section(id === undefined ? "Verify a receipt" : "Verify another receipt", "", form),
+      section("File or folder, and demands (optional)", "", demands)),
+    id === undefined && verdict);
+  if (id === undefined) return;
+  let [asking, done] = [false, false];
+  const ask = async () => {
+    asking = true;
+    const raw = await fetchReceipt(id, chain.genesis.validators !== null).finally(() => { asking = false; });
+    if (raw === null) {
+      return fill(saving, h("p", { class: "caution", role: "status" },
+        "The receipt is not ready: the validators have to make a block after the record’s final. It will appear here."));
+    }
+    done = true;
+    fill(saving, h("p", {}, h("button", {
+      type: "button", id: "savereceipt", class: "primary", click: () => saveAs(`receipt-${id.slice(0, 12)}.json`, raw),
+    }, "Save the receipt")));
+    if (!out.hasChildNodes()) await check(new Blob([raw])); // otherwise the user has chosen another one meanwhile
+  };
+  await ask();
+  const again = () => { if (!asking && !done) ask().catch((error) => fill(saving, errorMessage(error))); };
+  for (const kind of ["final", "status"]) live.on(kind, again, signal);
 }
 
 /**
@@ -85,13 +96,13 @@ async function knownAt(height) {
  * @param {App} app @param {string} sha256 @param {string} what is searched, in words
  */
 async function findRecords(app, sha256, what) {
-  const { first: { records, next }, element } = await recordList(app, { sha256 });
+  const { first: { records, next, behind }, element } = await recordList(app, { sha256 });
   const hash = h("p", { class: "about" }, "SHA-256 ", copyable(sha256));
   if (records.length === 0) {
     /** @type {{id: string, data: string}[]} */
     const mentions = await get(`/v1/records/${sha256}?limit=5`);
     return { found: false, shown: [
-      h("p", { class: "lead" }, `No block on this node’s best chain records ${what}.`), hash, element,
+      noRecord(`No block on this node’s best chain records ${what}`, behind), hash, element,
       h("p", { class: "about" }, "The chain does not show the files of an archive. Verify those with its receipt file."),
       ...mentions.map((m) => h("p", {}, "Transaction ", txLink(m.id), ` mentions the hash: ${summary(m.data)}`)),
     ] };
@@ -104,8 +115,9 @@ async function findRecords(app, sha256, what) {
   });
   const stolen = records.some((r) => r.standing.status === "stolen");
   return { found: true, shown: [
-    h("p", { class: holds ? "lead valid" : "lead unproved" },
+    h("p", { class: holds && !behind ? "lead valid" : "lead unproved" },
       `Recorded ${times}. The first time was in block ${count(records[0].height)}, dated `, zoned(records[0].timestamp), ".",
+      holds && Boolean(behind) && " This node cannot say whether that still holds.",
       !holds && (records.length === 1 ? ` That record was ${stolen ? "signed with a stolen key" : records[0].standing.status}.`
         : ` Each record below was replaced or withdrawn${stolen ? ", or signed with a stolen key" : ""}.`)),
     hash, element,
@@ -117,11 +129,26 @@ async function findRecords(app, sha256, what) {
 }
 
 /**
+ * Returns the SHA-256 of a file, and shows the progress. If the file cannot be read, it shows why and returns "".
+ * @param {File} file @param {HTMLElement} out @param {string} doing
+ */
+async function hashFile(file, out, doing) {
+  fill(out, h("p", { class: "quiet" }, `${doing} ${bytes(file.size)}…`));
+  try {
+    return toHex(await sha256OfBlob(file, (done) => fill(out, h("p", { class: "quiet" }, `${doing}: ${bytes(done)} of ${bytes(file.size)}`))));
+  } catch (error) {
+    fill(out, cannotRead(file.name, error));
+    return "";
+  }
+}
+
+/**
  * Returns the field for a file. It says whether the file is recorded, and otherwise prepares its record.
  * @param {App} app @param {string} hash @param {HTMLTextAreaElement} data
  */
 function fileSection(app, hash, data) {
   const place = h("div", { id: "found", role: "status" });
+  let prepared = "";
   /** @type {(f: (out: HTMLElement) => Promise<unknown>) => void} */
   const search = (f) => {
     const out = h("div", {}); // its own element, so that a slow search cannot overwrite the next
@@ -133,15 +160,17 @@ function fileSection(app, hash, data) {
     "Your browser computes the file’s SHA-256 and searches for it. It does not upload the file.",
     dropZone("findfile", "Choose a file or drop it here", (file) =>
       search(async (out) => {
-        fill(out, h("p", { class: "quiet" }, `Hashing ${bytes(file.size)}…`));
-        const digest = await sha256OfBlob(file, (done) =>
-          fill(out, h("p", { class: "quiet" }, `Hashing: ${bytes(done)} of ${bytes(file.size)}`)))
-          .then(toHex, (error) => fill(out, cannotRead(file.name, error)));
+        if (data.value === prepared) data.value = ""; // it is the record of another file
+        const digest = await hashFile(file, out, "Hashing");
         if (!digest) return;
         const { found, shown } = await findRecords(app, digest, file.name);
+        // Not every browser notices a write while it reads, so a second reading has to agree.
+        const again = found ? digest : await hashFile(file, out, "Checking");
+        if (!again) return;
+        if (again !== digest) return fill(out, cannotRead(file.name, new Error("it changed while the page read it. Choose it again.")));
         fill(out, shown);
         if (found || !place.contains(out)) return;
-        data.value = fileRecord(file.name, digest, file.size);
+        data.value = prepared = fileRecord(file.name, digest, file.size);
         out.append(h("p", {}, "You can record it now: its name, size and SHA-256 are in the text to record."));
       })),
     place);

@@ -131,10 +131,15 @@ export async function sha256(bytes) {
  * @param {(done: number) => void} [progress] gets the number of bytes read
  */
 export async function sha256OfBlob(blob, progress) {
-  if (blob.size <= 16 << 20) return sha256(new Uint8Array(await blob.arrayBuffer()));
+  const read = async (/** @type {Blob} */ part) => {
+    const bytes = new Uint8Array(await part.arrayBuffer());
+    if (bytes.length !== part.size) throw new Error("it changed while the page read it. Choose it again.");
+    return bytes;
+  };
+  if (blob.size <= 16 << 20) return sha256(await read(blob));
   const hash = new Sha256();
   for (let at = 0; at < blob.size; at += 1 << 20) {
-    hash.update(new Uint8Array(await blob.slice(at, at + (1 << 20)).arrayBuffer()));
+    hash.update(await read(blob.slice(at, at + (1 << 20))));
     if (progress) progress(Math.min(at + (1 << 20), blob.size));
   }
   return hash.digest();

@@ -4,6 +4,8 @@
 addEventListener("error", (e) => {
   // An exception, a QR code that the page can do without, or the page works already.
   if (e.target === window || e.target instanceof HTMLImageElement || document.body?.dataset.ready) return;
-  const again = () => { fetch("livez").then(() => location.reload(), () => { setTimeout(again, 1000); }); };
+  const later = () => { setTimeout(again, 1000); };
+  const isAway = (/** @type {Response} */ r) => [429, 502, 503, 504].includes(r.status); // says a proxy
+  const again = () => { fetch("v1/genesis").then((r) => isAway(r) ? later() : location.reload(), later); };
   again();
 }, true);

@@ -1,30 +1,19 @@
 // A verdict with what the receipt says, the files that differ, and each step of the check.
 
 import { Damage } from "./batch.js";
-import { concludeBatch, concludeDamage, withScope } from "./batchverdict.js";
+import { concludeChecked } from "./check.js";
+import { firstLine, toneOf, VALID } from "./conclusion.js";
 import { fill, h, setText } from "./dom.js";
 import { batchOf, bytes, count, recordOf, summary, utc } from "./format.js";
 import { joinValue, readHash } from "./input.js";
-import { conclude, withStanding } from "./verdict.js";
 
 /**
  * @typedef {import("./receipt.js").Verdict} Verdict
- * @typedef {import("./compare.js").Comparison} Comparison
- * @typedef {{content: import("./compare.js").Copy | import("./folder.js").Folder | null, from: string,
- *   trusted: string}} Demands trusted is the hash of a block, as the user has entered it
- * @typedef {{v: Verdict | null, batch: Comparison | Damage | null, known: import("./verdict.js").Known | null,
- *   standing: import("./verdict.js").Standing | null}} Checked v is null if a receipt file has no receipt to check
+ * @typedef {import("./verdict.js").Demands} Demands
+ * @typedef {import("./check.js").Checked} Checked
  */
 
 const SHOWN_DIFFERENCES = 200; // at first, and more with each click
-
-/** @param {Checked} checked @param {Demands} demands */
-function concludeChecked({ v, batch, known, standing }, { content, from, trusted }) {
-  if (batch instanceof Damage) return concludeDamage(batch);
-  const found = v && conclude(v, readHash(trusted), known, batch ? null : content, from);
-  if (!batch) return withStanding(/** @type {any} */ (found), standing);
-  return withScope(batch, withStanding(concludeBatch(batch, found, content?.name ?? ""), standing));
-}
 
 /**
  * Shows the conclusion, what the receipt says, and each step. The conclusion changes when the tip's hash
@@ -45,22 +34,23 @@ export function showVerdict(checked, demands) {
   const all = h("div", {});
   const update = () => {
     const found = concludeChecked(checked, demands);
-    all.className = "verdict " + found.state;
-    lead.className = "lead " + (found.status === "stolen" ? "unproved" : found.state);
-    setText(lead, found.words);
+    all.className = "verdict " + toneOf(found);
+    lead.className = "lead " + toneOf(found);
+    Object.assign(lead.dataset, { result: found.result, code: found.code });
+    setText(lead, firstLine(found));
     setText(basis, found.basis);
     setText(notice, found.notice ?? "");
     notice.className = ["replaced", "withdrawn", "stolen"].includes(found.status ?? "") ? "caution" : "";
     notice.hidden = !found.notice;
     differences.hidden = !found.differences?.length;
-    print.hidden = found.state !== "valid";
-    if (!compare.contains(document.activeElement)) compare.open = found.state === "unproved";
+    print.hidden = found.result !== VALID;
+    if (!compare.contains(document.activeElement)) compare.open = ["no_trust", "node_lacks_block", "untrusted_recovery"].includes(found.code);
     if (v && r) fill(claims, claimsOf(v, found));
   };
   if (r) {
     fill(compare,
       h("summary", {}, "Compare the hash with somebody you trust"),
-      compareTip(r, demands.trusted, (text) => {
+      compareTip(r, demands.trusted ?? "", (text) => {
         demands.trusted = text;
         update();
       }));
@@ -98,7 +88,7 @@ function differenceList(all) {
 
 /**
  * Returns what a consistent receipt says.
- * @param {Verdict} v @param {import("./verdict.js").Conclusion} found
+ * @param {Verdict} v @param {import("./conclusion.js").Conclusion} found
  */
 function claimsOf(v, { by, organisation }) {
   const r = /** @type {import("./receipt.js").Receipt} */ (v.receipt);

@@ -17,7 +17,7 @@ const read = (/** @type {string} */ name) =>
 const vectors = read("batches.json").vectors;
 const vector = (/** @type {string} */ name) => vectors.find((v) => v.name === name);
 /** @type {(file: Blob, content?: any) => Promise<any>} */
-const compare = (file, content = null) => compareBatch(file, content, { genesis: null, recoveries: [] }, () => {});
+const compare = (file, content = null) => compareBatch(file, { content }, { genesis: null, recoveries: [] }, () => {});
 
 test("records with a subject are read as the vectors say", () => {
   for (const { name, data, want } of read("subjects.json")) assert.deepEqual(recordOf(data), want, name);
@@ -39,20 +39,21 @@ test("names become NFC unless they have a twin in their folder", () => {
   assert.deepEqual(withArchivePaths(entries).map((e) => e.path), [`${c}/${c}`, `${c}/x`, `a/${c}/1`, `a/${d}/${c}`]);
 });
 
-test("a file that cannot be read is neither changed nor equal", async () => {
+test("a file that cannot be read is neither changed, new nor equal", async () => {
   const v = vector("archive: with its directory");
-  const locked = { size: 0, arrayBuffer: () => Promise.reject(new Error("denied")) };
-  const entries = Object.entries(v.directory).map(([path, text]) => ({ path, file: path === "2024.txt" ? locked : new Blob([text]) }));
+  const locked = { size: 0, arrayBuffer: () => Promise.reject(new Error("denied")), slice: () => locked };
+  const paths = ["0-not-on-record", "2024.txt", "2024/report.txt"]; // the last one has another size on record
+  const entries = Object.entries({ ...v.directory, [paths[0]]: "" }).map(([path, text]) => ({ path, file: paths.includes(path) ? locked : new Blob([text]) }));
   const c = await compare(new Blob([v.receipt]), { name: "x", entries });
-  assert.deepEqual(c.differences, [{ change: "unreadable", path: "2024.txt" }]);
+  assert.deepEqual(c.differences, paths.map((path) => ({ change: "unreadable", path })));
 });
 
-test("a folder may have its receipt file once, by name and bytes", async () => {
+test("a folder may have its receipt file once, under any name", async () => {
   const v = vector("archive: with its directory");
   const files = { ...v.directory, "a/r": v.receipt.replace("lp2p", "LP2P"), "b/other": v.receipt, "c/r": v.receipt, "d/r": v.receipt };
   const entries = Object.entries(files).map(([path, text]) => ({ path, file: new Blob([text]) }));
-  const c = await compare(Object.assign(new Blob([v.receipt]), { name: "r" }), { name: "x", entries });
-  assert.deepEqual(c.differences, ["a/r", "b/other", "d/r"].map((path) => ({ change: "new", path })));
+  const c = await compare(new Blob([v.receipt]), { name: "x", entries });
+  assert.deepEqual(c.differences, ["a/r", "c/r", "d/r"].map((path) => ({ change: "new", path })));
 });
 
 test("damage is found in its line, also in UTF-16 and in an indented proof", async () => {
@@ -74,7 +75,7 @@ test("a changed bit before the receipt of an archive or a proof is damage", asyn
       const changed = Buffer.from(text);
       changed[random(text.indexOf('{"finality"'))] ^= 1 << random(8);
       const file = new Blob([changed]);
-      await assert.rejects(await kindOfReceipt(file) === "item" ? compareItem(file, null) : compare(file), Damage, `${name}, ${i}`);
+      await assert.rejects(await kindOfReceipt(file) === "item" ? compareItem(file, {}) : compare(file), Damage, `${name}, ${i}`);
     }
   }
 });

@@ -160,14 +160,16 @@ test("only the comparison of its tip proves a receipt", async () => {
   const receipt = vectors.receipts[0];
   const verdict = await checkReceipt(utf8(canonical(receipt)));
   const [tip, other] = [receipt.tip.hash, "ab".repeat(32)];
-  /** @type {[string, string, string][]} */
-  const rows = [
-    ["", "", "unproved"], ["", tip, "valid"], ["", other, "invalid"],
-    [tip, "", "valid"], [other, "", "invalid"], [other, tip, "invalid"], [tip, other, "valid"],
-  ];
-  for (const [trustedHash, nodeHash, state] of rows) assert.equal(conclude(verdict, trustedHash, nodeHash === "" ? null : { hash: nodeHash, place: "a chain" }).state, state, `trusted ${trustedHash}, on the node's chain ${nodeHash}`);
-  const broken = await checkReceipt(utf8("{}"));
-  assert.equal(conclude(broken, tip, { hash: tip, place: "a chain" }).state, "invalid");
+  const known = (/** @type {string} */ hash) => hash === "" ? {}
+    : { blocks: { place: "a chain", header: { hash: "", final: true }, tip: { hash, final: true } } };
+  for (const [trusted, nodeHash, code] of [
+    ["", "", "no_trust"], ["", tip, "valid"], ["", other, "other_block"],
+    [tip, "", "valid"], [other, "", "other_hash"], [other, tip, "other_hash"], [tip, other, "other_block"],
+  ]) {
+    const found = conclude(verdict, { trusted, text: receipt.transaction.data }, known(nodeHash));
+    assert.equal(found.code, code, `trusted ${trusted}, on the node's chain ${nodeHash}`);
+  }
+  assert.equal(conclude(await checkReceipt(utf8("{}")), { trusted: tip }, known(tip)).code, "damaged");
 });
 
 test("a receipt fails if any byte of its content changes", async () => {
@@ -244,21 +246,21 @@ test("a genesis file proves the receipts of its own chain only", async () => {
     const genesis = await genesisOf(chain);
     const verdict = await checkReceipt(bytes, genesis, trusted);
     assert.equal(verdict.final, valid, why);
-    assert.equal(conclude(verdict, "").state, valid ? "valid" : "invalid", why);
+    assert.equal(conclude(verdict).result, valid ? "VALID" : "NOT VALID", why);
     assert.equal((await checkReceipt(bytes, other, trusted)).consistent, false, why);
     if (trusted.length > 0) assert.equal((await checkReceipt(bytes, genesis)).steps.find((s) => s.name === "finality")?.outcome, "invalid");
     if (!valid) continue;
     if (trusted.length > 0) {
-      const found = conclude(await checkReceipt(bytes, genesis), "");
-      assert.ok(found.state === "unproved" && found.basis.includes(trusted[0]), why);
+      const found = conclude(await checkReceipt(bytes, genesis));
+      assert.ok(found.code === "untrusted_recovery" && found.basis.includes(trusted[0]), why);
     }
-    assert.equal(conclude(verdict, "ab".repeat(32)).state, "invalid", why);
+    assert.equal(conclude(verdict, { trusted: "ab".repeat(32) }).code, "other_hash", why);
     const alone = await checkReceipt(bytes);
     assert.ok(alone.consistent && !alone.final, why);
-    assert.equal(conclude(alone, "").state, "unproved", why);
+    assert.equal(conclude(alone).code, "no_trust", why);
   }
   const without = await checkReceipt(utf8(canonical(vectors.receipts[0])), other);
-  assert.equal(conclude(without, "").state, "invalid", "it is signed for another chain");
+  assert.equal(conclude(without).code, "unsigned", "it is signed for another chain");
 });
 
 test("a header without work fails at the step work", async () => {

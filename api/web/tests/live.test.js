@@ -39,7 +39,7 @@ test("headers are fetched once and follow the events", async (t) => {
   happens("revert", head(2)); // while the response is under way: it may have this already, or not
   happens("block", head(2, "b"));
   happens("block", head(3, "b"));
-  answer({ ok: true, json: async () => [head(0), head(1), head(2)] });
+  answer(Response.json([head(0), head(1), head(2)]));
   await loading;
   assert.deepEqual(live.heads.map((h) => h.hash), ["a0", "a1", "b2", "b3"]);
   happens("block", head(4, "b"));

@@ -7,7 +7,7 @@ import { balanceSteps } from "../page/account.js";
 import { downsample } from "../page/chart.js";
 import { withoutBidi } from "../page/dom.js";
 import { outcome, progress } from "../page/follow.js";
-import { ago, bytes, count, duration, fileOf, nodeName, origin, plural, rough, short } from "../page/format.js";
+import { ago, bytes, count, duration, nodeName, origin, plural, recordOf, rough, short } from "../page/format.js";
 import { activity, chartPoints, networkRate } from "../page/network.js";
 import { agreement, groupByTip } from "../page/nodemap.js";
 import { describe, transactionMove, transactionSummary } from "../page/reorg.js";
@@ -169,6 +169,6 @@ test("a transaction is on its way until it is final, or has 6 confirmations", ()
 
 test("a record names its file, also if it has the content", () => {
   const file = { name: "a.txt", sha256: "ab".repeat(32), size: 1 };
-  for (const record of [file, { ...file, text: "a" }, { base64: "/w==", ...file }]) assert.equal(fileOf(JSON.stringify(record))?.name, "a.txt");
-  assert.equal(fileOf(JSON.stringify({ ...file, other: 1 })), null);
+  for (const record of [file, { ...file, text: "a" }, { base64: "/w==", ...file }]) assert.equal(recordOf(JSON.stringify(record)).file?.name, "a.txt");
+  assert.equal(recordOf(JSON.stringify({ ...file, other: 1 })).file, undefined);
 });

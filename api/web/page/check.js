@@ -1,0 +1,70 @@
+// The whole check of a receipt of any kind: read it, gather what the page knows, and conclude. Both pages call this.
+
+import { Damage, kindOfReceipt } from "./batch.js";
+import { concludeBatch, concludeDamage } from "./batchverdict.js";
+import { compareBatch, compareItem } from "./compare.js";
+import { readText } from "./input.js";
+import { checkReceipt, MAX_RECEIPT_BYTES } from "./receipt.js";
+import { conclude } from "./verdict.js";
+
+/**
+ * @typedef {import("./receipt.js").Receipt} Receipt
+ * @typedef {import("./receipt.js").Verdict} Verdict
+ * @typedef {import("./verdict.js").Demands} Demands
+ * @typedef {import("./verdict.js").Facts} Facts
+ * @typedef {{genesis: import("./finality.js").Genesis, factsOf: (r: Receipt, id: string) => Promise<Facts>}} Chain
+ *   what a page knows of its chain
+ * @typedef {{raw: Uint8Array | null, v: Verdict | null, batch: import("./compare.js").Comparison | Damage | null,
+ *   facts: Facts}} Checked raw is the receipt that decides. It and v are null if a receipt file has none.
+ */
+
+/**
+ * @param {Blob} file @param {Demands} demands @param {import("./batch.js").Trust} trust
+ * @param {(items: number) => void} progress
+ */
+async function readReceipt(file, demands, trust, progress) {
+  const kind = await kindOfReceipt(file);
+  if (kind === "") return { raw: await readText(file, MAX_RECEIPT_BYTES), batch: null };
+  try {
+    const batch = await (kind === "item" ? compareItem(file, demands) : compareBatch(file, demands, trust, progress));
+    return { raw: batch.receipt, batch };
+  } catch (error) {
+    if (error instanceof Damage) return { raw: null, batch: error };
+    throw error;
+  }
+}
+
+/**
+ * Checks a receipt, and compares the items of a batch with the demanded content, text and name. It throws if a file
+ * cannot be read.
+ * @param {Blob} file @param {Demands} demands @param {import("./batch.js").Trust} trust @param {Chain | null} chain
+ * @param {(items: number) => void} [progress] is called often, and may throw to end the work
+ * @returns {Promise<Checked>}
+ */
+export async function checkFile(file, demands, trust, chain, progress = () => {}) {
+  const { raw, batch } = await readReceipt(file, demands, trust, progress);
+  const v = raw && await checkReceipt(raw, trust.genesis, trust.recoveries);
+  if (!v?.consistent || !v.receipt || !chain || v.genesis?.hash !== chain.genesis.hash) return { raw, v, batch, facts: {} };
+  return { raw, v, batch, facts: { ...await chain.factsOf(v.receipt, v.id), ownGenesis: v.genesis !== chain.genesis } };
+}
+
+/**
+ * @param {Checked} checked @param {Demands} demands
+ * @returns {import("./batchverdict.js").BatchConclusion}
+ */
+export function concludeChecked({ v, batch, facts }, demands) {
+  if (batch instanceof Damage) return concludeDamage(batch);
+  return batch ? concludeBatch(batch, v, demands, facts) : conclude(/** @type {Verdict} */ (v), demands, facts);
+}
+
+/**
+ * Returns the chain of a saved checker.
+ * @param {import("./finality.js").Genesis} genesis
+ * @param {number} from the height of the first hash @param {string[]} hashes of final blocks in a row
+ * @param {string} at when its maker knew them @returns {Chain}
+ */
+export function savedChain(genesis, from, hashes, at) {
+  const place = `the chain ${genesis.name}, as the maker of this page knew it on ${at}`;
+  const known = (/** @type {{height: number}} */ { height }) => ({ hash: hashes[height - from] ?? "", final: true });
+  return { genesis, factsOf: async (r) => ({ blocks: { place, header: known(r.header), tip: known(r.tip), saved: true } }) };
+}

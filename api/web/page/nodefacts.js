@@ -1,0 +1,54 @@
+// What the page's node knows about a receipt.
+
+import { get, getBytes } from "./api.js";
+import { toHex, utf8 } from "./bytes.js";
+import { parseGenesis } from "./finality.js";
+import { batchOf } from "./format.js";
+import { portableSha256 } from "./sha256.js";
+
+/** @typedef {import("./receipt.js").Receipt} Receipt */
+
+const SETTLED_CONFIRMATIONS = 6; // with which a block counts as final on a chain without validators
+const MOST_MENTIONS = 100; // of one answer
+
+/**
+ * Returns the transaction that continues a batch of a log, or "".
+ * @param {import("./protocol.js").Transaction} batch
+ */
+async function nextBatch({ data, from }) {
+  const previous = toHex(portableSha256(utf8(data)));
+  /** @type {{id: string, from: string, height: number, organisation?: string}[]} */
+  const mentions = await get(`/v1/records/${previous}?limit=${MOST_MENTIONS}`);
+  for (const { id, height, organisation } of mentions.filter((m) => m.from === from)) {
+    const { transaction } = await get("/v1/transactions/" + id);
+    if (batchOf(transaction?.data)?.previous !== previous) continue;
+    const { writer } = organisation ? await get("/v1/accounts/" + from) : { writer: null };
+    return writer?.state === "stolen" && writer.stolen_since <= height ? "" : id;
+  }
+  if (mentions.length === MOST_MENTIONS) throw new Error(`${MOST_MENTIONS} or more other records mention the batch’s hash ${previous}`);
+  return "";
+}
+
+/** @param {Receipt} r @param {string} id @returns {Promise<import("./verdict.js").Facts>} */
+async function askNode(r, id) {
+  /** @type {import("./api.js").Status} */
+  const status = await get("/v1/status"); // before the blocks, which cannot change once they are final
+  const lastFinal = status.final?.height ?? status.height - SETTLED_CONFIRMATIONS + 1;
+  const known = async (/** @type {{height: number}} */ { height }) =>
+    ({ hash: (await get(`/v1/headers?from=${height}&limit=1`))[0]?.hash ?? "", final: height <= lastFinal });
+  const [header, tip, { records: [record], behind }, continued] = await Promise.all([
+    known(r.header), known(r.tip), /** @type {Promise<import("./api.js").RecordPage>} */ (get("/v1/records?id=" + id)),
+    batchOf(r.transaction.data)?.lines ? nextBatch(r.transaction).catch((/** @type {Error} */ error) => error) : "",
+  ]);
+  // A node that is behind may lack a later record, but those that it has exist.
+  const vouches = record?.block === r.header.hash && !(behind && record.standing.status === "current");
+  return { blocks: { place: "this node’s best chain", header, tip, behind }, standing: vouches ? record.standing : undefined, continued };
+}
+
+/** @returns {Promise<import("./check.js").Chain>} */
+export async function nodeChain() {
+  return {
+    genesis: await parseGenesis(await getBytes("/v1/genesis")),
+    factsOf: (r, id) => askNode(r, id).catch((/** @type {Error} */ error) => ({ unanswered: error.message })),
+  };
+}

@@ -1,0 +1,52 @@
+// Gives the pages' verdict on files of the disk, for tests that compare it with that of the command.
+//
+// Each line of the standard input is a Question, and gets one line {"result", "code"}. If a file cannot be read, both
+// are empty and the line has an error.
+
+import { openAsBlob, readdirSync, statSync } from "node:fs";
+import { basename, resolve, sep } from "node:path";
+import { createInterface } from "node:readline";
+
+import { checkFile, concludeChecked } from "../page/check.js";
+import { MAX_GENESIS_BYTES, parseGenesis } from "../page/finality.js";
+import { copyOf, withArchivePaths } from "../page/folder.js";
+import { readText } from "../page/input.js";
+
+/**
+ * @typedef {{genesis: string, receipt: string, path?: string, options?: {text?: string, name?: string,
+ *   subject?: string, complete?: boolean | string, from?: string, trust?: string}}} Question path is that of a file
+ *   or a folder
+ */
+
+/**
+ * Lists a folder as a browser does: without links and devices.
+ * @param {string} dir @param {string} prefix @returns {Promise<import("../page/folder.js").FolderEntry[]>}
+ */
+async function entriesOf(dir, prefix) {
+  const entries = [];
+  for (const e of readdirSync(dir, { withFileTypes: true })) {
+    if (e.isDirectory()) entries.push(...await entriesOf(resolve(dir, e.name), prefix + e.name + "/"));
+    if (e.isFile()) entries.push({ path: prefix + e.name, file: await openAsBlob(resolve(dir, e.name)) });
+  }
+  return entries;
+}
+
+/** @param {string} path */
+async function contentOf(path) {
+  const name = basename(path);
+  if (statSync(path).isDirectory()) return { name, entries: withArchivePaths(await entriesOf(path, "")) };
+  return { ...await copyOf(await openAsBlob(path), name), path: resolve(path).replaceAll(sep, "/") };
+}
+
+/** @param {Question} question */
+async function judge({ genesis, receipt, path, options }) {
+  const { text, name, subject, complete, from, trust: trusted } = options ?? {};
+  const demands = { content: path ? await contentOf(path) : null, text, name, subject, complete: Boolean(complete), from, trusted };
+  const trust = { genesis: await parseGenesis(await readText(await openAsBlob(genesis), MAX_GENESIS_BYTES)), recoveries: [] };
+  const { result, code } = concludeChecked(await checkFile(await openAsBlob(receipt), demands, trust, null), demands);
+  return { result, code };
+}
+
+for await (const line of createInterface({ input: process.stdin })) {
+  console.log(JSON.stringify(await judge(JSON.parse(line)).catch((error) => ({ result: "", code: "", error: error.message }))));
+}

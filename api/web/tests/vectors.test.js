@@ -1,0 +1,167 @@
+// The verdict vectors of package record: alone, with the genesis file, with a node, and in a saved checker.
+
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { createHash } from "node:crypto";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { test } from "node:test";
+import { fileURLToPath } from "node:url";
+
+import { utf8 } from "../page/bytes.js";
+import { checkFile, concludeChecked, savedChain } from "../page/check.js";
+import { firstLine, toneOf } from "../page/conclusion.js";
+import { parseGenesis } from "../page/finality.js";
+import { copyOf, withArchivePaths } from "../page/folder.js";
+import { nodeChain } from "../page/nodefacts.js";
+
+const read = (/** @type {string} */ name) =>
+  JSON.parse(readFileSync(new URL("../../../chain/record/testdata/" + name, import.meta.url), "utf8"));
+const [singles, batches] = [read("verdicts.json"), read("batches.json")];
+/** @type {any[]} */
+const chains = [...singles, ...read("names.json"), batches];
+/** @type {(c: any, name: string) => any} */
+const vectorOf = (c, name) => c.vectors.find((/** @type {any} */ v) => v.name === name);
+const genesisOf = (/** @type {any} */ c) => parseGenesis(utf8(JSON.stringify(c.genesis)));
+const hashesOf = (/** @type {any} */ c) => c.blocks.map((/** @type {string} */ raw) => JSON.parse(raw).hash);
+
+/** @param {any} v */
+async function contentOf({ options, directory, content }) {
+  if (directory) {
+    return { name: "papers", entries: withArchivePaths(Object.entries(directory).map(([path, text]) => ({ path, file: new Blob([text]) }))) };
+  }
+  if (content) return copyOf(new Blob([Buffer.from(content.base64, "base64")]), content.path);
+  return options?.file === undefined ? null : copyOf(new Blob([options.file]), "report.txt");
+}
+
+/** @param {any} v @param {any} genesis @param {import("../page/check.js").Chain | null} chain */
+async function judge(v, genesis, chain) {
+  const { trust: trusted, recovery, ...options } = v.options ?? {};
+  const demands = { ...options, trusted, content: await contentOf(v) };
+  const checked = await checkFile(new Blob([v.receipt]), demands, { genesis, recoveries: recovery ? [recovery] : [] }, chain);
+  return { ...concludeChecked(checked, demands), batch: /** @type {any} */ (checked.batch) };
+}
+
+/**
+ * Judges a vector as the page of a node with its chain. An answer can replace that of a path.
+ * @param {any} t @param {any} c @param {any} v @param {Record<string, any>} [answers] @param {boolean} [ownGenesis]
+ */
+async function judgeAtNode(t, c, v, answers = {}, ownGenesis = false) {
+  const hashes = hashesOf(c);
+  const fetched = t.mock.method(globalThis, "fetch", async (/** @type {string} */ url) => {
+    const { pathname, searchParams } = new URL(url, "http://node");
+    const hash = hashes[Number(searchParams.get("from")) - 1];
+    const records = v.standing ? [{ block: JSON.parse(v.receipt).header.hash, standing: v.standing }] : [];
+    const answer = {
+      "/v1/genesis": c.genesis, "/v1/status": { height: hashes.length, final: c.final?.[0].certificate },
+      "/v1/headers": hash ? [{ hash }] : [], "/v1/records": { records }, ...answers,
+    }[pathname] ?? [];
+    return answer instanceof Response ? answer : Response.json(answer);
+  });
+  const chain = await nodeChain();
+  return judge(v, ownGenesis ? await genesisOf(c) : chain.genesis, chain).finally(() => fetched.mock.restore());
+}
+
+/** @param {any} v @param {string} way @param {Awaited<ReturnType<typeof judge>>} found */
+function checkVector(v, way, found) {
+  const [[result, by = ""], line] = [v.want[way].split(" by "), firstLine(found)];
+  const about = `${v.name}, ${way}: ${line}`;
+  assert.deepEqual([found.result, found.code], [result, v.codes[way]], about);
+  assert.ok(line.includes(by) && found.basis !== "" && !/43feaf4|undefined/.test(line + found.basis), about);
+  assert.equal(line.includes("no file was compared") && found.code === "valid", false, about);
+  assert.equal(toneOf(found) === "valid", found.code === "valid", about);
+  assert.deepEqual([found.differences ?? [], found.batch?.erased ?? 0], [v.differences ?? [], v.erased ?? 0], about);
+  if (v.damaged_line) assert.equal(found.batch.line, v.damaged_line, about);
+}
+
+test("each vector has its result and its code", async (t) => {
+  for (const c of chains) {
+    const genesis = await genesisOf(c);
+    for (const v of c.vectors.filter((/** @type {any} */ v) => !v.options?.current)) { // the pages have no such demand
+      if (v.want.alone) checkVector(v, "alone", await judge(v, null, null));
+      if (v.want.genesis) checkVector(v, "genesis", await judge(v, genesis, null));
+      if (v.want.node) checkVector(v, "node", await judgeAtNode(t, c, v));
+    }
+  }
+});
+
+test("a saved checker knows what its node knew, and accepts later certified receipts", async () => {
+  for (const c of singles) {
+    const genesis = await genesisOf(c);
+    const chain = savedChain(genesis, 1, hashesOf(c).slice(0, c.final?.[0].certificate.height ?? -5), "a day");
+    for (const v of c.vectors) checkVector(v, v.codes.node === "node_lacks_block" ? "genesis" : "node", await judge(v, genesis, chain));
+  }
+});
+
+test("a node that is behind vouches for no status, and for no block that is not final", async (t) => {
+  const [c] = singles;
+  const v = vectorOf(c, "incomplete: no certificate vouches for the date");
+  const records = [{ block: JSON.parse(v.receipt).header.hash, standing: { status: "current" } }];
+  for (const [behind, final, code, status] of [
+    ["", 1, "not_compared", "current"], ["it has no peers", 2, "not_compared", "unknown"], ["it has no peers", 1, "node_lacks_block", undefined],
+  ]) {
+    const found = await judgeAtNode(t, c, v, { "/v1/records": { records, behind }, "/v1/status": { height: 5, final: { height: final } } });
+    assert.deepEqual([found.code, found.status], [code, status]);
+    assert.ok(`${found.summary} ${found.notice}`.includes(String(behind)));
+  }
+});
+
+test("without the node's answer, only a genesis file of the user proves a receipt", async (t) => {
+  const [c] = singles;
+  const v = vectorOf(c, "right: with its file");
+  const away = () => ({ "/v1/headers": Response.json([], { status: 503 }) });
+  const [without, own] = [await judgeAtNode(t, c, v, away()), await judgeAtNode(t, c, v, away(), true)];
+  assert.deepEqual([without.result, without.code, own.result, own.code], ["NOT PROVED YET", "no_trust", "VALID", "node_silent"]);
+  assert.match(without.summary, /proxy answers with status 503/);
+  const later = await judgeAtNode(t, c, vectorOf(c, "incomplete: the node does not have the tip yet"), {}, true);
+  assert.equal(later.code, "node_lacks_block");
+});
+
+test("the node says whether a log goes on", async (t) => {
+  const v = vectorOf(batches, "log: both files end after a batch");
+  const [, first, second] = JSON.parse(batches.blocks[0]).transactions;
+  const mentions = "/v1/records/" + createHash("sha256").update(first.data).digest("hex");
+  for (const [answer, code] of [
+    [[{ id: "next", from: second.from }], "log_goes_on"], [[{ id: "next", from: "another" }], "valid"],
+    [new Response("", { status: 502 }), "status_unknown"],
+  ]) {
+    assert.equal((await judgeAtNode(t, batches, v, { [mentions]: answer, "/v1/transactions/next": { transaction: second } })).code, code);
+  }
+});
+
+test("the first line says what was not checked", async () => {
+  const by = " was on record by 15 Jan 2026 12:00:17 UTC";
+  for (const [c, name, want] of [
+    [singles[0], "right: a final record", `a file "report.txt"${by}; no file was compared`],
+    [singles[0], "reformatted: a record with spaces, escapes and another order", `report.txt, as "r\u00e9port.txt",${by}`],
+    [batches, "log: an erased line may have any text", `app.log with 8 lines${by}, except for 1 erased item: the text of line 2 is not proved`],
+  ]) {
+    assert.equal(firstLine(await judge(vectorOf(c, name), await genesisOf(c), null)), `VALID: ${want}.`);
+  }
+  const folder = await judge({ ...vectorOf(singles[0], "right: a final record"), directory: { a: "" } }, await genesisOf(singles[0]), null);
+  assert.deepEqual([folder.result, folder.code], ["NOT PROVED YET", "needs_receipt_file"]);
+});
+
+test("a receipt of each kind is read in UTF-16 after much white space", async () => {
+  for (const [c, name] of [[singles[0], "right: with its file"], [batches, "layout: an indented archive"], [batches, "layout: an item whose receipt comes first"]]) {
+    const v = vectorOf(c, name);
+    const receipt = Buffer.from("\ufeff" + " \r\n".repeat(9000) + v.receipt.replaceAll("\n", "\r\n"), "utf16le");
+    checkVector(v, "genesis", await judge({ ...v, receipt }, await genesisOf(c), null));
+  }
+});
+
+test("judge.js answers for files of the disk", (t) => {
+  const dir = mkdtempSync(join(tmpdir(), "judge"));
+  t.after(() => rmSync(dir, { recursive: true }));
+  const v = vectorOf(batches, "paths: two fit, and the file equals the shorter one");
+  const files = { genesis: JSON.stringify(batches.genesis), receipt: v.receipt, "shop/README": "outer", "shop/docs/README": "docs" };
+  for (const [name, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(dir, name)), { recursive: true });
+    writeFileSync(join(dir, name), text);
+  }
+  const input = [["", {}], ["shop", {}], ["shop/README", {}], ["shop/README", { name: "README" }], ["none", {}]]
+    .map(([path, options]) => JSON.stringify({ genesis: "genesis", receipt: "receipt", path, options }) + "\n").join("");
+  const out = execFileSync(process.execPath, [fileURLToPath(new URL("judge.js", import.meta.url))], { cwd: dir, input, encoding: "utf8" });
+  assert.deepEqual(out.trim().split("\n").map((line) => JSON.parse(line).code), ["not_compared", "differs", "ambiguous_path", "valid", ""]);
+});
