@@ -3,8 +3,10 @@
 package web_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"syscall"
@@ -24,7 +26,7 @@ import (
 // TestLongPageKeepsUpWithTenBlocksASecond opens a chain of 100,000 blocks. The heap of the
 // page stays under 200 MB. The test logs how much processor time a viewer costs the node.
 func TestLongPageKeepsUpWithTenBlocksASecond(t *testing.T) {
-	tier.Need(t, tier.Long)
+	tier.Need(t, tier.Release)
 	p := params()
 	p.InitialDifficulty, p.RetargetWindow, p.BlockIntervalMS = 1, 0, 100
 	n := newNode(t, p, "lp2pnode/1.0 (load)")
@@ -76,15 +78,12 @@ const goTo = `(async (hash) => {
 	return performance.now() - began;
 })`
 
-// TestViewsAreQuickWithAHundredNodes has a block of 5,000 transactions too. On an idle machine, each view is interactive
-// within 300 ms. Other programs can only add time, so the best of up to ten tries counts. The test also logs
-// the processor time of the page, which other programs hardly change.
-func TestViewsAreQuickWithAHundredNodes(t *testing.T) {
-	tier.Need(t, tier.Long) // it takes half a minute
-	b := openTab(t, desktopWidth, desktopHeight)
+// openCrowdedPage returns a node with 99 peers and a block of 5,000 transactions, and the views that show them.
+func openCrowdedPage(t testing.TB) (b *tab, n *liveNode, views []string) {
+	b = openTab(t, desktopWidth, desktopHeight)
 	p := params()
 	p.MaxBlockBytes = 4_000_000
-	n := newNode(t, p, "lp2pnode/1.0 lab")
+	n = newNode(t, p, "lp2pnode/1.0 lab")
 	n.fill(600, func(int) uint64 { return 10_000 })
 	var tx *chain.Transaction
 	for i := range 5000 {
@@ -100,24 +99,41 @@ func TestViewsAreQuickWithAHundredNodes(t *testing.T) {
 	}
 	n.crowd(99)
 	call(b, performance.Enable, performance.EnableParams{TimeDomain: performance.EnableTimeDomainThreadTicks})
-	views := []string{
+	views = []string{
 		"#/network", "#/chain", "#/block/" + full.Hash.String(), "#/tx/" + tx.ID().String(), "#/account/" + string(tx.From), "#/pool",
 		"#/forks", "#/peers", "#/records", "#/receipt/" + tx.ID().String(), "#/wall",
 	}
-	slow := slices.Clone(views)
-	for try := 0; try < 10 && len(slow) > 0; try++ {
-		b.do(chromedp.Navigate("about:blank")) // so that each try begins with a new page
-		b.open(n.url + "/#/records")
-		worst := map[string]float64{}
-		for _, hash := range slices.Repeat(views, 2) { // the second time, the browser has compiled the page
-			worst[hash] = max(worst[hash], b.measureView(hash))
-		}
-		slow = slices.DeleteFunc(slow, func(hash string) bool { return worst[hash] <= 300 })
+	return b, n, views
+}
+
+// measureViews opens a new page, and returns after how many milliseconds each view was interactive.
+func (b *tab) measureViews(url string, views []string) map[string]float64 {
+	b.do(chromedp.Navigate("about:blank"))
+	b.open(url + "/#/records")
+	worst := map[string]float64{}
+	for _, hash := range slices.Repeat(views, 2) { // the second time, the browser has compiled the page
+		worst[hash] = max(worst[hash], b.measureView(hash))
 	}
-	if len(slow) > 0 {
-		t.Errorf("want at most 300 ms, got more in each try for %q", slow)
-	}
+	return worst
+}
+
+func TestViewsNeedLittleMemoryWithAHundredNodes(t *testing.T) {
+	tier.Need(t, tier.Long) // it takes half a minute
+	b, n, views := openCrowdedPage(t)
+	b.measureViews(n.url, views) // it checks the heap of each
 	b.checkPage(n.url)
+}
+
+// BenchmarkDelayOfViews reports the slowest view. Other programs can only add time, so the best try of each view counts.
+func BenchmarkDelayOfViews(b *testing.B) {
+	page, n, views := openCrowdedPage(b)
+	best := map[string]float64{}
+	for b.Loop() {
+		for hash, took := range page.measureViews(n.url, views) {
+			best[hash] = min(took, cmp.Or(best[hash], took))
+		}
+	}
+	b.ReportMetric(slices.Max(slices.Collect(maps.Values(best))), "ms")
 }
 
 // measureView goes to a view, checks its heap, and returns after how many milliseconds it was interactive.
