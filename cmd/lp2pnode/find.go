@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/record"
@@ -69,8 +70,8 @@ func newHistory(c *cli) *cobra.Command {
 issuer has a current one. That is the organisation if the chain has any, and otherwise the key.` + aboutLookups,
 		Example: "  lp2pnode history reports/2026\n  lp2pnode history pallet-17 --reverse --from 12D3KooW…",
 	}, func(ctx context.Context, l *lookup, name string) (err error) {
-		if l.query.Subject, _, err = resolveSubject(ctx, l.node, name); err != nil {
-			return err
+		if l.query.Subject, err = job.Subject(ctx, l.node, name); err != nil {
+			return explainJob(err)
 		}
 		l.query.NewestFirst = !l.reverse
 		page, err := l.read(ctx)

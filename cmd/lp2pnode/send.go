@@ -6,17 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
-	"strconv"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/chain/input"
-	"github.com/lp2pnode/lp2pnode/node/inuse"
 	"github.com/lp2pnode/lp2pnode/node/keys"
 )
 
@@ -42,7 +40,11 @@ func newSend(c *cli) *cobra.Command {
 		if err != nil {
 			return usagef("AMOUNT: %w", err)
 		}
-		return c.showSent(s.send(ctx, chain.Transaction{To: to, Amount: amount, Data: *data}))
+		t := chain.Transaction{To: to, Amount: amount, Data: *data}
+		if to == chain.RegisterAddress {
+			return c.showSent(s.sendOrder(ctx, t))
+		}
+		return c.showSent(s.send(ctx, t))
 	})
 }
 
@@ -64,9 +66,8 @@ type sender struct {
 	waitBriefly bool   // without --wait, wait while validators make blocks final within seconds
 	once        bool   // see client.SendOptions
 	asNode      bool   // without --key, the node's own key signs
-	untilVoid   bool   // stop waiting for an order that the register no longer accepts
 
-	planned       int  // transactions of a job that calls sendAll several times
+	planned       int  // transactions of a job that sends in several calls
 	budgetChecked bool // by warnOfBudget
 
 	node     *client.Client
@@ -98,16 +99,11 @@ func (s *sender) send(ctx context.Context, t chain.Transaction) (*sent, error) {
 	if err := s.prepare(ctx, &t); err != nil {
 		return nil, err
 	}
-	return s.conclude(ctx, s.sendAll(ctx, t)[0])
-}
-
-// sendAll sends transactions after prepare.
-func (s *sender) sendAll(ctx context.Context, txs ...chain.Transaction) []client.Sent {
-	s.warnOfBudget(ctx, txs)
-	results, _ := s.watch(ctx, len(txs), func(ctx context.Context, opts client.SendOptions) ([]client.Sent, error) {
-		return s.library.Send(ctx, opts, txs...)
+	s.warnOfBudget(ctx, []chain.Transaction{t})
+	results, _ := s.watch(ctx, 1, func(ctx context.Context, opts client.SendOptions) ([]client.Sent, error) {
+		return s.library.Send(ctx, opts, t)
 	})
-	return results // each has its error
+	return s.conclude(ctx, results[0]) // it has the error
 }
 
 // conclude adds to the error of a result what the user can do.
@@ -174,23 +170,11 @@ func (s *sender) outboxDir() string {
 	if s.asNode && s.keyName == "" {
 		return ""
 	}
-	dirs := []string{filepath.Join(s.keys.options.node.DataDir, "outbox")}
-	if cache, err := os.UserCacheDir(); err == nil {
-		dirs = append(dirs, filepath.Join(cache, "lp2pnode", "outbox"))
+	dir, err := job.OutboxDir(s.keys.options.node.DataDir)
+	if err != nil && s.once {
+		s.keys.progress("").note("warning: " + err.Error() + ", so repeating this command after a crash may record a file twice")
 	}
-	for i, dir := range dirs {
-		if uid := os.Geteuid(); uid >= 0 { // so that root leaves no files that stop the owner
-			dir += "-" + strconv.Itoa(uid)
-		}
-		dirs[i] = dir
-		if err := cmp.Or(os.MkdirAll(dir, 0o700), os.WriteFile(filepath.Join(dir, "writable"), nil, 0o600)); err == nil || inuse.Is(err) {
-			return dir
-		}
-	}
-	if s.once {
-		s.keys.progress("").note("warning: cannot write to " + dirs[0] + ", so repeating this command after a crash may record a file twice")
-	}
-	return ""
+	return dir
 }
 
 // loadKey gets the rules and the key.

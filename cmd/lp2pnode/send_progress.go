@@ -36,9 +36,7 @@ func (s *sender) watch(ctx context.Context, total int, call func(context.Context
 	defer view.line.end()
 	waits := s.wait || s.waitBriefly && view.final && 3*s.rules.Params.BlockInterval() <= briefWait
 	results, err := call(ctx, client.SendOptions{Once: s.once, NoWait: !waits, Progress: func(p client.SendProgress) {
-		if s.untilVoid && isVoid(p.Delay) {
-			stop(p.Delay)
-		} else if err := view.update(ctx, p); err != nil && !s.wait {
+		if err := view.update(ctx, p); err != nil && !s.wait {
 			stop(err)
 		}
 	}})
