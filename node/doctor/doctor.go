@@ -130,6 +130,9 @@ func (c *checker) checkNode(ctx context.Context) []Result {
 			results = append(results, problem(p.Fix, "%s: %s", p.Name, p.Detail))
 		}
 	}
+	for _, w := range status.Warnings {
+		results = append(results, problem(w.Fix, "%s: %s", w.Name, w.Detail))
+	}
 	return results
 }
 

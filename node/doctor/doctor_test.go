@@ -145,7 +145,9 @@ func TestRunningNodeReportsItsOwnProblems(t *testing.T) {
 	}
 	status.Problems = []client.Check{{Name: "store", Detail: "damaged", Fix: "check the disk"}}
 	requireOnly(t, examine(t, diskWith{vfs.NewMem(), 0}, at), "node", "store: damaged", "check the disk")
-	status.Problems, status.Mining, status.MiningPaused = nil, false, "waiting for a known peer"
+	status.Problems, status.Warnings = nil, []client.Check{{Name: "identity", Detail: "a key is missing", Fix: "restore it"}}
+	requireOnly(t, examine(t, diskWith{vfs.NewMem(), 0}, at), "node", "identity: a key is missing", "restore it")
+	status.Warnings, status.Mining, status.MiningPaused = nil, false, "waiting for a known peer"
 	requireOnly(t, examine(t, diskWith{vfs.NewMem(), 0}, at), "mining", "paused: waiting for a known peer", "")
 	status.Genesis = chain.Hash{1}
 	if results := examine(t, diskWith{vfs.NewMem(), 1 << 40}, at); len(results) != 3 || !strings.Contains(results[0].Found, "no node of this chain") {
