@@ -91,6 +91,7 @@ func TestBondThatStopsFinalityGetsAWarning(t *testing.T) {
 	if jobCode(err) != "no-quorum" || d.node.Ledger().Pool().Len() > 0 {
 		t.Errorf("without a function that confirms, want the warning as the error, got %v", err)
 	}
+	d.want("validator propose "+string(sender.Address()), exitFailure, "^lp2pnode: .*bonds decide.*validator bond --help")
 	d.want("validator bond 49 --key desk", exitSuccess, quiet)
 	d.want("validator bond 1 --key desk", exitSuccess, lost+".*power 101, .* only 100 online.*no connected node has it.*pending")
 	d.want("validator bond 100 --key node", exitSuccess, quiet)

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -154,6 +155,8 @@ takes effect once validators with more than two thirds of the power have made th
 			return err
 		}
 		switch i := slices.IndexFunc(before.Validators, func(v client.Validator) bool { return v.Address == b.Validator }); {
+		case before.Consensus == "stake":
+			return errors.New("on this chain, bonds decide who the validators are, and nobody votes on them: see lp2pnode validator bond --help")
 		case i < 0 && b.Power == 0:
 			return fmt.Errorf("%s is not a validator, so there is nothing to remove", b.Validator)
 		case i >= 0 && b.Power == before.Validators[i].Power:

@@ -41,7 +41,7 @@ func (o order) checkFinality(ctx context.Context, node *client.Client, rules *ch
 	}
 	advice := "first connect the missing nodes, or remove validators that are gone"
 	if own, _ := v.QuorumOf(chain.Validators{o.from: 1}, peers); stake && own == 0 && o.bond > 0 {
-		advice = "the key " + string(o.from) + " would become a validator, but no connected node has it: bond with the key of a running node, or bond less"
+		advice = "the key " + string(o.from) + " would become a validator, but no connected node has it: bond with the key of a running node"
 	} else if stake {
 		advice = "first connect the missing nodes, or let the working ones bond more"
 	}
