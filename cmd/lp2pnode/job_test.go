@@ -99,6 +99,7 @@ func TestBondThatStopsFinalityGetsAWarning(t *testing.T) {
 	d.want("validator unbond 50 --key desk", exitSuccess, quiet)
 	d.want("validator unbond 100 --key node", exitSuccess, "^warning: this takes back the last bond.*pending")
 	d.want("validator bond 1 --key desk", exitSuccess, lost+".*power 1, .* only 0 online")
+	d.want("send "+string(chain.RegisterAddress)+" 1 --key desk", exitSuccess, lost)
 }
 
 func TestBanOfANeededValidatorGetsAWarning(t *testing.T) {

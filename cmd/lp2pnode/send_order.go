@@ -82,9 +82,3 @@ func (c *cli) warnAndAsk(ctx context.Context, warning, question string) error {
 	}
 	return err
 }
-
-// isVoid reports whether the node has refused an order because it does not fit the register.
-func isVoid(err error) bool {
-	rule := brokenRule(err).Rule
-	return rule == chain.RuleRegister || rule == chain.RuleWriter
-}

@@ -7,17 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/job"
-	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 )
-
-// resolveSubject is job.Subject with the exit status of its errors.
-func resolveSubject(ctx context.Context, node *client.Client, name string) (string, *chain.Transaction, error) {
-	subject, err := job.Subject(ctx, node, name)
-	return subject, nil, explainJob(err)
-}
 
 // checkSubject rejects a --subject that the command cannot record.
 func (r *recorder) checkSubject(cmd *cobra.Command, file string) error {
