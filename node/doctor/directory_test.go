@@ -151,9 +151,10 @@ func TestRememberedPeersOfAStoppedNodeAreTried(t *testing.T) {
 	nodetest.AwaitPeers(t, 1, n)
 	n.Stop()
 	cfg.Bootstrap = nil
-	if results := examineStopped(t, cfg); !slices.ContainsFunc(results, func(r Result) bool { return r.OK && r.Check == "peers" }) {
-		t.Errorf("want an answer, got %+v", results)
+	for _, want := range []string{"a remembered peer answers", "no remembered peer answers"} {
+		if results := examineStopped(t, cfg); !slices.ContainsFunc(results, func(r Result) bool { return r.OK && strings.HasPrefix(r.Found, want) }) {
+			t.Errorf("want %q, got %+v", want, results)
+		}
+		other.Stop()
 	}
-	other.Stop()
-	requireOnly(t, examineStopped(t, cfg), "peers", "no remembered peer answers", "--bootstrap")
 }

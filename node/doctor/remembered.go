@@ -18,6 +18,7 @@ import (
 const maxRemembered = 8
 
 // checkRemembered tries the peers that a stopped node remembers. A running node reports that itself.
+// That none answers is no problem yet, because an operator may have stopped all nodes.
 func (c *checker) checkRemembered(ctx context.Context) []Result {
 	if c.running || c.cfg.Node.DataDir == "" || len(c.cfg.Node.Bootstrap) > 0 {
 		return nil
@@ -51,7 +52,8 @@ func (c *checker) checkRemembered(ctx context.Context) []Result {
 		}
 	}
 	if !reached {
-		return []Result{problem(bootstrap.IsolationFix, "no remembered peer answers (%d tried): %s", min(len(peers), maxRemembered), bootstrap.Reason(first))}
+		return []Result{ok("no remembered peer answers (%d tried): %s; if one is running, check the firewalls, or give its address with --bootstrap",
+			min(len(peers), maxRemembered), bootstrap.Reason(first))}
 	}
 	return []Result{ok("a remembered peer answers")}
 }
