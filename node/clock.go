@@ -95,22 +95,6 @@ func beforeGenesis(n *Node) string {
 		genesis.UTC().Format(time.DateTime+" MST"))
 }
 
-// futureTip returns what to do if the tip is too far ahead of this clock, or "". Only a node
-// that starts before the genesis time, or whose clock was set back, has such a tip.
-func futureTip(n *Node) string {
-	if waiting := beforeGenesis(n); waiting != "" {
-		return waiting
-	}
-	due, next, err := n.ledger.FutureBlocks().LastDueBlock()
-	if err != nil || next == nil {
-		return "" // the ledger returns the same error when the miner asks for a template
-	}
-	return fmt.Sprintf("block %d has the timestamp %s, which is ahead of this clock, so no other node accepts a block on it. "+
-		"Compare this clock with a watch. If it is wrong, correct it. If it is right and the node does not go back to block %d "+
-		"by itself within a minute, stop it, run lp2pnode chain rollback %d and start it again",
-		next.Height, time.UnixMilli(int64(next.Timestamp)).UTC().Format(time.DateTime+" MST"), due.Height, due.Height)
-}
-
 // clockMonitor notices when the clock of a node goes wrong, and when it is right again.
 type clockMonitor struct {
 	node        *Node

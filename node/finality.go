@@ -120,8 +120,8 @@ func (n *Node) submitOrder(ctx context.Context, order string) error {
 
 // awaitsTrusted returns why the node does not follow the network yet, or "".
 func (n *Node) awaitsTrusted() string {
-	if n.finalizer == nil {
-		return ""
+	if why := n.Refetching(); why != "" || n.finalizer == nil {
+		return why
 	}
 	return n.finalizer.AwaitsTrusted()
 }

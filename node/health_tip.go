@@ -5,7 +5,7 @@ import "time"
 // checkTip fails if the chain does not grow any more. While the node catches up, its tip is old.
 func checkTip(n *Node) Check {
 	if future := futureTip(n); future != "" {
-		return failed("tip", "", "%s", future)
+		return failed("tip", "", "%s", future).withCode("future_tip")
 	}
 	age := max(0, n.TipAge())
 	if n.net.Sync().MustCatchUp() {
@@ -22,7 +22,7 @@ func checkTip(n *Node) Check {
 	}
 	if age > n.cfg.stuckAfter() {
 		age = age.Round(time.Second)
-		return failed("tip", "start mining on a node (lp2pnode --mine), and check that this one has peers", "no new block for %s, but one is expected every %s: nobody mines, or this node does not receive the blocks", age, params.BlockInterval())
+		return failed("tip", "start mining on a node (lp2pnode --mine), and check that this one has peers", "no new block for %s, but one is expected every %s: nobody mines, or this node does not receive the blocks", age, params.BlockInterval()).withCode("no_blocks")
 	}
 	return passed("tip", "%s old", age)
 }
@@ -61,7 +61,7 @@ func longestWait(n *Node) time.Duration {
 func checkClock(c Clock) Check {
 	switch {
 	case c.Wrong:
-		return failed("clock", "set this machine's clock (timedatectl set-ntp true)", "%s", c.Warning)
+		return failed("clock", "set this machine's clock (timedatectl set-ntp true)", "%s", c.Warning).withCode("clock_wrong")
 	case c.Warning != "":
 		return passed("clock", "%s", c.Warning)
 	case c.Peers == 0:

@@ -9,7 +9,8 @@ import (
 )
 
 // Recover adopts a recovery (protocol §12.9). If its block is stored here, it becomes final, and
-// the blocks on it are executed again. Otherwise this happens when the block arrives.
+// the blocks on it are executed again. Otherwise this happens when the block arrives. Adopting a
+// recovery again changes nothing.
 func (f *Finality) Recover(r chain.Recovery) error {
 	f.ledger.mu.Lock()
 	defer f.ledger.mu.Unlock()
@@ -17,8 +18,13 @@ func (f *Finality) Recover(r chain.Recovery) error {
 		return err
 	}
 	final, decision := f.ledger.Final(), &chain.Handover{Recovery: &r}
-	if r.Seq <= final.Seq || r.Height <= final.Height {
-		return fmt.Errorf("%w: it replaces decision %d at height %d, but decision %d has made block %d final", chain.ErrPolicy, r.Seq, r.Height, final.Seq, final.Height)
+	if adopted, ok := f.ledger.rules.Recoveries[r.Block]; ok && r.Seq <= final.Seq && adopted.Hash() == r.Hash() {
+		if on, err := f.ledger.store.OnBestChain(decision.Block()); on || err != nil {
+			return err
+		}
+	}
+	if err := checkNewer(&r, &final); err != nil {
+		return err
 	}
 	stored, err := f.ledger.store.Has(r.Block)
 	if err != nil {
@@ -41,6 +47,44 @@ func (f *Finality) Recover(r chain.Recovery) error {
 		return err
 	}
 	return f.moveTo(decision.Block(), decision)
+}
+
+func checkNewer(r *chain.Recovery, final *chain.Final) error {
+	if r.Seq <= final.Seq || r.Height <= final.Height {
+		return fmt.Errorf("%w: it replaces decision %d at height %d, but decision %d has made block %d final", chain.ErrPolicy, r.Seq, r.Height, final.Seq, final.Height)
+	}
+	return nil
+}
+
+// Abandon gives up the decisions about all blocks above a height, for a recovery on another branch
+// (protocol §12.9). Add the blocks of that branch next, and then call Recover. Nobody else may use
+// the ledger meanwhile.
+func (f *Finality) Abandon(r chain.Recovery, height uint64) error {
+	l := f.ledger
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.WritesPaused(); err != nil {
+		return err
+	}
+	final := l.Final()
+	final.Height = min(final.Height, height)
+	if err := checkNewer(&r, &final); err != nil {
+		return err
+	}
+	if err := l.store.Finality().Abandon(r, height); err != nil {
+		return err
+	}
+	f.adopt(r)
+	maps.DeleteFunc(l.rules.Recoveries, func(_ chain.Hash, o chain.Recovery) bool { return o.Seq <= final.Seq && o.Height > height })
+	f.dropDecisions()
+	f.required.Store(nil)
+	if err := f.loadFinal(); err != nil {
+		return err
+	}
+	tip := l.Tip()
+	tip.Final = l.Final().Cursor
+	l.tip.Store(&tip)
+	return nil
 }
 
 // finishRecoveries completes a Recover that was interrupted.

@@ -29,7 +29,8 @@ func (s *Store) Rollback(ctx context.Context, height uint64, progress func(done,
 		return fmt.Errorf("roll back to block %d: the tip is block %d", height, from)
 	}
 	if last, err := s.Finality().LastDecision(); err == nil && last.Block().Height > height {
-		return fmt.Errorf("roll back to block %d: validators made block %d final, and no node removes it: start with an empty data directory instead", height, last.Block().Height)
+		return fmt.Errorf("roll back to block %d: validators made block %d final, and no rollback removes it: choose that height or a later one; "+
+			"if the block is from the future, see lp2pnode validator recover --help", height, last.Block().Height)
 	}
 	target, err := s.HashAt(height)
 	for next := height + 1; err == nil && next <= from; {

@@ -3,55 +3,66 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/internal/recovery"
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
 	"github.com/lp2pnode/lp2pnode/node"
-	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
 
 func newValidatorRecover(c *cli) *cobra.Command {
 	var remaining []string
 	var out string
-	var check bool
+	var check, clock bool
 	cmd := &cobra.Command{
 		Use:   "recover [FILE]",
-		Short: "Replace the validators after a third of the power is gone for good.",
-		Long: `Replace the validators, after a third of the voting power is gone for good and no block can
-become final any more. All remaining operators have to use the same file.
+		Short: "Go on after validators are gone for good, or after a wrong clock.",
+		Long: `Go on after no block can become final any more. One operator makes a file. The others compare its
+hash, which --check shows. Then each of them stops the node, runs the command with the same file,
+and starts the node again.
 
-One operator makes the file while the node runs, with --validator for each remaining validator
-and --out. The others compare its hash, which --check shows. Then each of them stops the node,
-runs the command with the file, and starts the node again.`,
-		Example: "  lp2pnode validator recover --validator 12D3KooW… --validator 12D3KooW… --out recovery.json\n  lp2pnode validator recover recovery.json --check\n  lp2pnode validator recover recovery.json --data-dir ~/union",
+If a third of the voting power is gone for good, make the file while the node runs, with
+--validator for each remaining validator and --out.
+
+If blocks from the future have become final, correct all clocks, stop one validator, and make the
+file there with --clock and --out. It gives up these blocks, and has their records in new ones.`,
+		Example: "  lp2pnode validator recover --validator 12D3KooW… --validator 12D3KooW… --out recovery.json\n" +
+			"  lp2pnode validator recover --clock --out recovery.jsonl --data-dir ~/union\n" +
+			"  lp2pnode validator recover recovery.json --check\n  lp2pnode validator recover recovery.json --data-dir ~/union",
 	}
 	cmd.Flags().StringSliceVar(&remaining, "validator", nil, "A remaining validator: `ADDRESS[=POWER]`. You can repeat it.")
+	cmd.Flags().BoolVar(&clock, "clock", false, "Replace the blocks that are ahead of this machine's clock.")
 	cmd.Flags().StringVar(&out, "out", "", "New `FILE` to make.")
 	cmd.Flags().BoolVar(&check, "check", false, "Show the hash and the content of the file, and change nothing.")
 	return c.withSettings(c.withAPI(cmd), func(ctx context.Context, args []string) error {
-		if (out == "") == (len(args) == 0) || (out == "") != (len(remaining) == 0) || check && out != "" {
-			return usagef("want either FILE, or --validator and --out; see lp2pnode validator recover --help")
-		}
-		if out != "" {
+		makes, gone := out != "", len(remaining) > 0
+		switch {
+		case makes == (len(args) > 0), makes != (gone || clock), gone && clock, makes && check:
+			return usagef("want either FILE, or --validator and --out, or --clock and --out; see lp2pnode validator recover --help")
+		case clock:
+			return makeClockRecovery(ctx, c, out)
+		case gone:
 			return makeRecovery(ctx, c, remaining, out)
 		}
-		raw, err := readInput(args[0], c.in, chain.MaxParamsBytes)
+		raw, err := readInput(args[0], c.in, recovery.MaxFileBytes)
 		if err != nil {
 			return asUsage(err)
 		}
-		r := &chain.Recovery{}
-		if _, err := canonical.FromJSON(raw, r); err != nil {
+		f, err := recovery.Parse(raw)
+		if err != nil {
 			return usagef("%s is not a recovery: %w; lp2pnode validator recover --out makes one", args[0], err)
 		}
 		if check {
-			return show(c, printRecovery)(r, nil)
+			return show(c, func(out *printer, _ *chain.Recovery) { printRecovery(out, f) })(&f.Recovery, nil)
 		}
-		return adoptRecovery(c, args[0], r)
+		return adoptRecovery(ctx, c, args[0], f)
 	}, "data-dir", "genesis")
 }
 
@@ -73,45 +84,81 @@ func makeRecovery(ctx context.Context, c *cli, remaining []string, path string) 
 	if err != nil {
 		return err
 	}
-	if status.Height <= state.Final.Height {
-		return fmt.Errorf("block %d, the tip, is final: nothing has to be recovered yet; if validators are gone while the chain rests, record any text and try again", status.Height)
-	}
+	bonds := map[chain.Address]uint64{}
 	for _, b := range state.Bonds {
-		if validators[b.Address] > 0 {
-			validators[b.Address] = b.Amount // protocol §12.9
-		}
+		bonds[b.Address] = b.Amount
 	}
-	r := chain.Recovery{Block: status.Tip, Height: status.Height, Seq: state.Decision, Validators: validators}
-	raw, err := canonical.Marshal(r)
+	f, err := recovery.AtTip(chain.Cursor{Height: status.Height, Hash: status.Tip}, state.Final, state.Decision, validators, bonds)
+	switch {
+	case errors.Is(err, recovery.ErrTipIsFinal) && time.Until(time.UnixMilli(int64(status.TipTimestamp))) > time.Minute:
+		return fmt.Errorf("block %d, the tip, is final and ahead of this clock: that needs another recovery first; see --clock in lp2pnode validator recover --help", status.Height)
+	case errors.Is(err, recovery.ErrTipIsFinal):
+		return fmt.Errorf("block %d, the tip, is final: nothing has to be recovered yet; if validators are gone while the chain rests, record any text and try again", status.Height)
+	case err != nil:
+		return err
+	}
+	return writeRecovery(c, f, path, status.DataDir)
+}
+
+// makeClockRecovery writes the file with which operators replace the blocks from the future.
+func makeClockRecovery(ctx context.Context, c *cli, path string) error {
+	if err := safefile.Check(path); err != nil {
+		return err
+	}
+	return c.editDirectory(node.ReadOnly, func(d *node.Directory) error {
+		raw, err := d.MakeClockRecovery(ctx, func(until time.Time) {
+			fmt.Fprintf(c.err, "waiting until about %s: this validator needs one slot for each new block\n", recovery.TimeText(until))
+		})
+		if err != nil {
+			return err
+		}
+		f, err := recovery.Parse(raw)
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(c.err, "this clock shows %s: if that is wrong, correct it and remove the file\n", recovery.TimeText(time.Now()))
+		return writeRecovery(c, f, path, d.Path())
+	})
+}
+
+// writeRecovery writes a new file, and says how to adopt it.
+func writeRecovery(c *cli, f *recovery.File, path, dir string) error {
+	raw, err := f.Encode()
 	if err != nil {
 		return err
 	}
-	if err := newfile.Write(path, append(raw, '\n'), 0o666); err != nil {
+	if err := safefile.Write(path, raw, 0o666); err != nil {
 		return err
 	}
 	c.out.printf("wrote %s: %s\nIts hash is %s. Give the file to all operators. Each of them compares the hash:\n\n    lp2pnode validator recover %s --check\n\nThen each stops the node, runs this with its data directory, and starts the node again:\n\n    lp2pnode validator recover %[4]s --data-dir %s\n",
-		path, recoveryText(&r), r.Hash(), pathArgument(path), shellQuote(cmp.Or(status.DataDir, "DIR")))
+		path, recoveryText(f), f.Hash(), pathArgument(path), shellQuote(cmp.Or(dir, "DIR")))
 	return nil
 }
 
 // recoveryText says what a recovery does.
-func recoveryText(r *chain.Recovery) string {
-	if len(r.Validators) == 1 {
-		return fmt.Sprintf("after block %d, 1 validator makes blocks final", r.Height)
+func recoveryText(f *recovery.File) string {
+	switch {
+	case len(f.Blocks) > 0:
+		return fmt.Sprintf("all blocks after block %d are given up, and new blocks up to block %d have their records", f.Kept(), f.Height)
+	case len(f.Validators) == 1:
+		return fmt.Sprintf("after block %d, 1 validator makes blocks final", f.Height)
 	}
-	return fmt.Sprintf("after block %d, %d validators make blocks final", r.Height, len(r.Validators))
+	return fmt.Sprintf("after block %d, %d validators make blocks final", f.Height, len(f.Validators))
 }
 
-func printRecovery(out *printer, r *chain.Recovery) {
-	out.row("hash", r.Hash())
-	out.row("after block", fmt.Sprintf("%d, %s", r.Height, r.Block))
-	for _, a := range slices.Sorted(maps.Keys(r.Validators)) {
-		out.row("validator", fmt.Sprintf("%s, power %d", a, r.Validators[a]))
+func printRecovery(out *printer, f *recovery.File) {
+	out.row("hash", f.Hash())
+	if len(f.Blocks) > 0 {
+		out.row("gives up", fmt.Sprintf("all blocks after block %d", f.Kept()))
+	}
+	out.row("after block", fmt.Sprintf("%d, %s", f.Height, f.Block))
+	for _, a := range slices.Sorted(maps.Keys(f.Validators)) {
+		out.row("validator", fmt.Sprintf("%s, power %d", a, f.Validators[a]))
 	}
 }
 
-// adoptRecovery replaces the validators in the data directory of a stopped node.
-func adoptRecovery(c *cli, path string, r *chain.Recovery) error {
+// adoptRecovery adopts a file in the data directory of a stopped node.
+func adoptRecovery(ctx context.Context, c *cli, path string, f *recovery.File) error {
 	o, err := c.settings.chainOptions()
 	if err != nil {
 		return err
@@ -119,9 +166,43 @@ func adoptRecovery(c *cli, path string, r *chain.Recovery) error {
 	if o.node.Params.Validators == nil {
 		return usagef("chain %s has no validators: pass --data-dir with the directory of your node, or --genesis with the genesis file of your chain for a new one", o.node.Params.ChainID)
 	}
-	if err := c.editDirectory(node.Create, func(d *node.Directory) error { return d.Recover(*r) }); err != nil {
+	err = c.editDirectory(node.Create, func(d *node.Directory) error {
+		a, err := recovery.Prepare(d, f, time.Now())
+		if err != nil {
+			return err
+		}
+		if err := confirmLosses(ctx, c, a); err != nil {
+			return err
+		}
+		return a.Apply()
+	})
+	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
-	c.out.printf("adopted recovery %s: %s\nStart the node again.\n", r.Hash(), recoveryText(r))
+	c.out.printf("adopted recovery %s: %s\nStart the node again.\n", f.Hash(), recoveryText(f))
+	if len(f.Blocks) > 0 {
+		c.out.printf("Receipts that lead to a block after block %d are out of date: get new ones with lp2pnode receipt ID.\n"+
+			"If an application has applied such a block, remove its directory. It then builds its state again.\n", f.Kept())
+	}
 	return nil
+}
+
+// confirmLosses warns before final blocks are given up. In a terminal, it asks.
+func confirmLosses(ctx context.Context, c *cli, a *recovery.Adoption) error {
+	if a.Waiting > 0 {
+		fmt.Fprintf(c.err, "warning: the file lacks %s of this node's chain, which will wait in the pool; keep the node running until they are in a block\n", count(a.Waiting, "transaction"))
+	}
+	if a.GivenUp == 0 {
+		return nil
+	}
+	fmt.Fprintf(c.err, "warning: this gives up %s after block %d, dated %s to %s; this clock shows %s\n",
+		count(a.GivenUp, "final block"), a.Kept, recovery.TimeText(a.From), recovery.TimeText(a.To), recovery.TimeText(time.Now()))
+	if screenWidth(c.in) == 0 || screenWidth(c.err) == 0 {
+		return nil
+	}
+	yes, err := c.confirm(ctx, "Is this clock right, and do all operators adopt this file?")
+	if err == nil && !yes {
+		err = errors.New("nothing was changed")
+	}
+	return err
 }

@@ -3,6 +3,7 @@ package finalizer
 import (
 	"fmt"
 	"maps"
+	"math"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -96,6 +97,9 @@ func (f *Finalizer) certify(a *answer) error {
 	f.mu.Lock()
 	now := f.certified
 	f.mu.Unlock()
+	if a.certified.Seq < f.lastRecovery(math.MaxUint64) && len(a.decisions) < maxHandovers {
+		a.decisions = nil // the peer lacks the recovery, which may give up these decisions
+	}
 	signers, decisions := a.from.Validators, a.decisions
 	for ; len(decisions) > 0 && decisions[0].After().Seq <= now.Seq; decisions = decisions[1:] {
 		if next := decisions[0].After().Validators; next != nil {

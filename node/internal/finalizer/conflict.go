@@ -59,6 +59,9 @@ func (f *Finalizer) findConflict(raw []byte) error {
 	if err := c.Verify(f.genesis, start.Validators); err != nil {
 		return err
 	}
+	if c.Seq <= f.lastRecovery(math.MaxUint64) {
+		return nil // the operator of the peer may adopt the recovery later
+	}
 	if err := f.checkSigners(c); err != nil {
 		if on, _ := f.ledger.Store().OnBestChain(chain.Cursor{Height: c.Height, Hash: c.Block}); on {
 			return nil
@@ -77,7 +80,7 @@ func (f *Finalizer) checkSigners(c *chain.Certificate) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	present := f.certified.Validators
-	if c.Seq <= f.lastRecovery(math.MaxUint64) || 3*c.Power(present) < present.Total() {
+	if 3*c.Power(present) < present.Total() {
 		return fmt.Errorf("former validators made another block %d final, %s", c.Height, c.Block)
 	}
 	return nil

@@ -1,0 +1,44 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/internal/recovery"
+	"github.com/lp2pnode/lp2pnode/miner"
+	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
+)
+
+// MakeClockRecovery returns a recovery file that replaces the blocks ahead of this clock by blocks of
+// this node with the same transactions (docs/recovery.md). It changes nothing. If the node has had too
+// few slots so far, it calls waits and waits for more. No node may run on the directory.
+func (d *Directory) MakeClockRecovery(ctx context.Context, waits func(until time.Time)) ([]byte, error) {
+	cfg := &d.cfg
+	if cfg.Params.Validators == nil {
+		return nil, fmt.Errorf("chain %s has no validators, so no block is final: see lp2pnode chain rollback --help", cfg.Params.ChainID)
+	}
+	if _, err := cfg.FS.Stat(cfg.path(keyFile)); err != nil {
+		return nil, fmt.Errorf("%w: first copy the validator's key there", err)
+	}
+	key, err := loadKey(cfg.FS, cfg.dir)
+	if err != nil {
+		return nil, err
+	}
+	p := recovery.Producer{Address: key.address, Sealer: cfg.Sealer, Now: cfg.Now, Waits: waits}
+	switch {
+	case cfg.Params.ByTurns():
+		p.Sealer = &miner.Signer{Seed: key.seed, Now: cfg.Now}
+	case p.Sealer == nil:
+		p.Sealer = miner.NewCPU(cfg.MinerThreads, 0)
+	}
+	// A chain from a backup lacks decisions in which the key has voted. Without a record, the chain has to do.
+	if r, _ := (&finalizer.VoteFile{FS: cfg.FS, Dir: cfg.dir}).Load(); r != nil && r.Genesis == cfg.rules.Genesis().Hash {
+		p.Voted = r.Seq
+	}
+	file, err := recovery.ReplaceFuture(ctx, d.ledger, p)
+	if err != nil {
+		return nil, err
+	}
+	return file.Encode()
+}
