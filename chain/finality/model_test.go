@@ -473,10 +473,7 @@ func (m *model) accused() chain.Address {
 
 func TestValidatorsDecideOnOneBlock(t *testing.T) {
 	t.Parallel()
-	schedules := uint64(300)
-	if tier.Asked(tier.Long) {
-		schedules = 50000
-	}
+	schedules := tier.Size[uint64](300, 10_000, 50_000)
 	for seed := range 2*schedules + schedules/3 {
 		m := newModel(seed, variant{dates: seed >= schedules && (seed < 2*schedules || seed%2 == 0), summarizes: seed >= 2*schedules})
 		if err := m.run(); err != nil {

@@ -194,7 +194,7 @@ func TestNewNodeWithSlowClockDoesNotMine(t *testing.T) {
 func TestMinersWithWrongClocksAgree(t *testing.T) {
 	tier.Need(t, tier.Simulation)
 	nodes, hours := 6, 1
-	if tier.Asked(tier.Long) {
+	if tier.Asked(tier.Release) {
 		nodes, hours = 11, 12
 	}
 	synctest.Test(t, func(t *testing.T) {

@@ -36,6 +36,9 @@ func (l *life) act() {
 		{"lost owner", 1, func() { l.replace(l.owner, true) }},
 		{"start a retired key", 2, l.startRetired},
 		{"recovery", 1, l.recover},
+		{"damaged disk", 4, l.damageDisk},
+		{"one clock leaps", 4, l.oneClockLeaps},
+		{"all clocks leap", 2, l.allClocksLeap},
 	}
 	actions = append(actions, l.organisationActions()...)
 	for {
@@ -121,6 +124,10 @@ func (l *life) connectAs(n *Node, trusted chain.Hash, membersOnly bool) {
 
 func (l *life) adoptRecoveries(n *Node) {
 	for _, r := range l.recoveries {
+		if f := l.files[r.Block]; f != nil {
+			must(0, n.tryAdopt(f))
+			continue
+		}
 		n.edit(func(d *node.Directory) error {
 			if r.Seq <= d.Ledger().Final().Seq {
 				return nil

@@ -16,6 +16,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/internal/recovery"
 	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
 )
 
@@ -34,12 +35,14 @@ type life struct {
 	backedUp   []*Node         // the team at that time
 	export     [2]bytes.Buffer // blocks and finality
 	recoveries []chain.Recovery
+	files      map[chain.Hash]*recovery.File // of those that gave up blocks, by their block
 
 	final   map[uint64]chain.Hash
 	checked map[*follower]int // final blocks of each
 	votes   map[voteSlot][]chain.Vote
 	lines   map[string]bool               // of the files of votes, read already
 	holders map[chain.Hash]map[*Node]bool // of each record, the surviving disks that had it
+	made    map[chain.Hash]time.Time      // of each record, by a right clock
 	slowest time.Duration                 // return of finality
 }
 
@@ -53,10 +56,7 @@ var lifeDebug = flag.Bool("life-debug", false, "print the logs of the nodes of T
 
 func TestLifeOfAConsortium(t *testing.T) {
 	tier.Need(t, tier.Simulation)
-	seeds, actions := 3, 40
-	if tier.Asked(tier.Long) {
-		seeds, actions = 50, 100
-	}
+	seeds, actions := tier.Size(3, 6, 50), tier.Size(40, 100, 100)
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -68,6 +68,7 @@ func TestLifeOfAConsortium(t *testing.T) {
 				l.settle()
 				l.requireRecordsOnce()
 				l.requireNames()
+				l.requireDates()
 				t.Logf("%d records in %d blocks, %d keys, %d recoveries; finality returned within %v",
 					len(l.holders), l.Height(), len(l.Nodes)-1, len(l.recoveries), l.slowest)
 			})
@@ -91,6 +92,7 @@ func foundConsortium(t *testing.T, seed uint64) *life {
 		organisations: named,
 		Sim:           New(t, cfg), final: map[uint64]chain.Hash{}, checked: map[*follower]int{}, lines: map[string]bool{},
 		votes: map[voteSlot][]chain.Vote{}, holders: map[chain.Hash]map[*Node]bool{},
+		files: map[chain.Hash]*recovery.File{}, made: map[chain.Hash]time.Time{},
 	}
 	l.owner = l.addNode()
 	l.team = []*Node{l.owner}
@@ -118,14 +120,18 @@ func (l *life) pass(seconds int) {
 		if running := l.running(); len(running) > 0 {
 			n := l.pick(running)
 			if l.organisations == nil {
-				l.holders[l.Record(n.Index)] = map[*Node]bool{n: true}
+				l.noteRecord(l.Record(n.Index), n)
 			} else if id, ok := l.recordAsWriter(n); ok {
-				l.holders[id] = map[*Node]bool{n: true}
+				l.noteRecord(id, n)
 			}
 		}
 		time.Sleep(time.Second)
 	}
 	l.check()
+}
+
+func (l *life) noteRecord(id chain.Hash, n *Node) {
+	l.holders[id], l.made[id] = map[*Node]bool{n: true}, time.Now()
 }
 
 func (l *life) check() {
