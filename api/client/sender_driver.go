@@ -12,7 +12,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client/internal/outbox"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/node/inuse"
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
 // driver works on all jobs of a Sender, in rounds.
@@ -162,14 +162,14 @@ func (d *driver) round(ctx context.Context) error {
 		d.delay, d.again = err, true
 		return nil
 	} else if err != nil {
-		return &codedError{err, CodeOutbox, inuse.Is(err)}
+		return &codedError{err, CodeOutbox, safefile.InUse(err)}
 	}
 	defer d.box.Unlock()
 	if err := d.lookAgain(ctx); err != nil || !d.hasSubmissions() {
 		return err
 	}
 	err := runSteps(ctx, d.checkNode, d.prune, d.reuse, d.reuseSubjects, d.raiseFees, d.resubmit, d.submitNew)
-	if inuse.Is(err) {
+	if safefile.InUse(err) {
 		return &codedError{err, CodeOutbox, true}
 	}
 	return err

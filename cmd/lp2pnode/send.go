@@ -116,7 +116,7 @@ func (s *sender) conclude(ctx context.Context, r client.Sent) (tx *sent, err err
 		return tx, nil
 	case r.State == client.SendRefused:
 		return nil, s.nothingSent(ctx, s.explainBalance(ctx, r.Err))
-	case r.State == client.SendRecorded: // only the receipt is missing
+	case r.State == client.SendRecorded, r.Transaction == nil && !client.MayPass(r.Err): // repeating would not help
 		err = r.Err
 	case s.once:
 		err = fmt.Errorf("%w; to continue, repeat the command", r.Err)
