@@ -67,6 +67,9 @@ func VerifyBatch(file io.Reader, o BatchOptions) (*BatchVerdict, error) {
 	if o.File != nil {
 		return nil, errors.New("to compare a file with a batch, set Content and not File")
 	}
+	if o.Text != "" && (o.Content != nil || o.Directory != nil) {
+		return nil, errors.New("want either a text or a file to compare with a batch")
+	}
 	o.Name, o.ContentName = cmp.Or(o.Name, "the receipt file"), cmp.Or(o.ContentName, "your copy")
 	c := &comparison{BatchOptions: o}
 	format, text, err := Detect(file)

@@ -36,13 +36,3 @@ func canonicalReceipt(raw []byte) ([]byte, error) {
 	}
 	return canonical.FromJSON(raw, &chain.Receipt{})
 }
-
-// recoveriesOf returns the hashes of the recoveries in a proof.
-func recoveriesOf(p *chain.Proof) (hashes []chain.Hash) {
-	for _, h := range p.Handovers {
-		if h.Recovery != nil {
-			hashes = append(hashes, h.Recovery.Hash())
-		}
-	}
-	return hashes
-}

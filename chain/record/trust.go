@@ -51,14 +51,14 @@ func (v *verifier) contradiction() (*chain.Header, chain.Hash) {
 // acceptByNode decides on a receipt whose last block the node has.
 func (v *verifier) acceptByNode() {
 	node, height := v.Node, v.Receipt.Tip.Height
-	open := v.hasValidators() && !node.Final && !v.certified
+	open := !node.Final && !v.certified
 	if open && node.Behind {
 		v.conclude(NotProved, CodeNodeLacksBlock, "block %d is not final at %s, which may be out of date", height, node.Name)
 		v.explain("The other nodes may have another block there. Try again later, or ask another node.")
 		return
 	}
 	v.explain("This depends on %s, which has the receipt's block %d in its chain.", node.Name, height)
-	if open {
+	if open && v.hasValidators() {
 		v.explain("That block is not final yet.")
 	}
 	v.accept()

@@ -240,7 +240,7 @@ func (v *verifier) checkCertificate() bool {
 	if v.certified = err == nil; v.certified {
 		return true
 	}
-	if all := recoveriesOf(r.Finality); all != nil && v.rules.VerifyFinality(r, all...) == nil {
+	if all := r.Finality.Recoveries(); all != nil && v.rules.VerifyFinality(r, all...) == nil {
 		v.untrusted = all
 		return true
 	}

@@ -89,11 +89,13 @@ func TestFirstLineSaysWhatWasNotChecked(t *testing.T) {
 }
 
 func TestNodeThatIsBehindVouchesOnlyForFinalBlocks(t *testing.T) {
-	b := newBranch(params("union", "authority"), 3, sender, "a text")
-	r := b.receipt(0, 3)
-	for final, want := range map[bool]record.Code{false: record.CodeNodeLacksBlock, true: record.CodeValid} {
-		if got := record.Verify(r.Canonical(), record.Options{Node: &record.Node{Genesis: b.rules, Block: r.Tip.Hash, Final: final, Behind: true}}); got.Code != want {
-			t.Errorf("final %t: want %s, got %s (%s)", final, want, got, got.Code)
+	for _, consensus := range []string{"authority", "pow"} {
+		b := newBranch(params("union", consensus), 3, sender, "a text")
+		r := b.receipt(0, 3)
+		for final, want := range map[bool]record.Code{false: record.CodeNodeLacksBlock, true: record.CodeValid} {
+			if got := record.Verify(r.Canonical(), record.Options{Node: &record.Node{Genesis: b.rules, Block: r.Tip.Hash, Final: final, Behind: true}}); got.Code != want {
+				t.Errorf("%s, final %t: want %s, got %s (%s)", consensus, final, want, got, got.Code)
+			}
 		}
 	}
 }

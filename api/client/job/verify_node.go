@@ -2,6 +2,7 @@ package job
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
@@ -44,7 +45,7 @@ func (o *VerifyOptions) askNode(ctx context.Context, r *chain.Receipt, facts *re
 	default:
 		facts.Standing = page.Standing()
 	}
-	node.Behind = err == nil && page.Behind != ""
+	node.Behind = err == nil && page.Behind != "" || err != nil && !errors.Is(err, client.ErrNoLookup)
 	if b, err := record.ParseBatch(r.Transaction.Data); err == nil && b.Lines > 0 {
 		facts.Continued, facts.Unanswered.Continued = nextBatch(ctx, o.Client, &r.Transaction)
 	}
