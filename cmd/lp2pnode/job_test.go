@@ -88,7 +88,7 @@ func TestBondThatStopsFinalityGetsAWarning(t *testing.T) {
 	const quiet, lost = "^transaction", "^warning: this change would lose the quorum"
 	d, api, sender := newStakeDesk(t)
 	_, err := job.Order(t.Context(), api, sender, chain.Transaction{Amount: 100}, nil)
-	if jobCode(err) != "no-quorum" || d.node.Ledger().Pool().Len() > 0 {
+	if jobCode(err) != job.CodeNoQuorum || d.node.Ledger().Pool().Len() > 0 {
 		t.Errorf("without a function that confirms, want the warning as the error, got %v", err)
 	}
 	d.want("validator propose "+string(sender.Address()), exitFailure, "^lp2pnode: .*bonds decide.*validator bond --help")

@@ -100,13 +100,13 @@ func (r *recorder) run(ctx context.Context, file string) error {
 func (r *recorder) recordOne(ctx context.Context, o job.RecordOptions) error {
 	result, err := job.Record(ctx, r.node, jobSender{r.sender}, o)
 	switch code := jobCode(err); {
-	case code == "unreadable" && errors.Is(err, fs.ErrNotExist) && !r.embed:
+	case code == job.CodeUnreadable && errors.Is(err, fs.ErrNotExist) && !r.embed:
 		return usagef("%w (to record a text, pass --text %s)", err, shellQuote(o.Path))
-	case code == "unreadable":
+	case code == job.CodeUnreadable:
 		return r.nothingSent(ctx, explainJob(err))
-	case code == "receipt-file":
+	case code == job.CodeReceiptFile:
 		return usagef("--receipt: %w", err)
-	case result == nil || code == "too-large":
+	case result == nil || code == job.CodeTooLarge:
 		return explainJob(err)
 	case result.Kept:
 		return r.showKept(result)
@@ -116,7 +116,7 @@ func (r *recorder) recordOne(ctx context.Context, o job.RecordOptions) error {
 	if tx != nil && tx.Reused {
 		fmt.Fprintln(r.err, "Your key has sent this file before.", r.howToRecordAgain(ctx))
 	}
-	if jobCode(result.Warning) == "superseded" {
+	if jobCode(result.Warning) == job.CodeSuperseded {
 		fmt.Fprintln(r.err, "warning: "+cmp.Or(r.name, "your key")+" has replaced or withdrawn that record")
 	}
 	if r.receipt == "" || tx == nil {

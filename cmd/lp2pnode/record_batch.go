@@ -71,7 +71,7 @@ func (r *recorder) recordBatch(ctx context.Context, o job.RecordOptions, isDir b
 	result, err := job.Record(ctx, r.node, sender, o)
 	line.end()
 	switch code := jobCode(err); {
-	case result != nil && (err == nil || code == "incomplete"):
+	case result != nil && (err == nil || code == job.CodeIncomplete):
 		return cmp.Or(r.showBatch(ctx, result, thing, o.Path), err)
 	case code != "":
 		return explainJob(err)

@@ -60,7 +60,7 @@ func (r *recorder) recordDirectory(ctx context.Context, o job.RecordOptions) err
 	}
 	shown := show(r.cli, printRecorded)(report.listed, nil)
 	report.summarize(r.planned)
-	if jobCode(err) == "incomplete" {
+	if jobCode(err) == job.CodeIncomplete {
 		err = cmp.Or(report.revoked.err("file"), fmt.Errorf("%w: see the lines that begin with \"left out\"", err))
 	}
 	return cmp.Or(explainJob(err), shown)
@@ -83,7 +83,7 @@ func (d *directoryReport) add(path string, result client.Sent) {
 }
 
 func (d *directoryReport) leaveOut(path string, why error) {
-	if code := jobCode(why); code == "skipped" || code == "hidden" {
+	if code := jobCode(why); code == job.CodeSkipped || code == job.CodeHidden {
 		d.skipped++
 	} else {
 		d.failed++

@@ -47,7 +47,7 @@ func (s jobSender) Send(ctx context.Context, wanted client.SendOptions, txs ...c
 }
 
 // jobCode returns the code of a job.Error, or "".
-func jobCode(err error) string {
+func jobCode(err error) job.Code {
 	if e, ok := errors.AsType[*job.Error](err); ok && e != nil {
 		return e.Code
 	}
@@ -55,12 +55,12 @@ func jobCode(err error) string {
 }
 
 // jobHints end the errors of jobs with what the user of a command can do, by their codes.
-var jobHints = map[string]string{
-	"cannot-embed":  " (leave out --embed)",
-	"too-large":     " (leave out --embed)",
-	"hidden":        " (to publish it, pass --hidden)",
-	"not-issuer":    " (pass --key)",
-	"log-continues": ", which lp2pnode verify prints",
+var jobHints = map[job.Code]string{
+	job.CodeCannotEmbed:  " (leave out --embed)",
+	job.CodeTooLarge:     " (leave out --embed)",
+	job.CodeHidden:       " (to publish it, pass --hidden)",
+	job.CodeNotIssuer:    " (pass --key)",
+	job.CodeLogContinues: ", which lp2pnode verify prints",
 }
 
 // explainJob adds the hint and the exit status to the error of a job.
@@ -70,7 +70,7 @@ func explainJob(err error) error {
 		err = fmt.Errorf("%w%s", err, hint)
 	}
 	switch code {
-	case "options", "unreadable", "cannot-embed", "empty", "receipt-file":
+	case job.CodeOptions, job.CodeUnreadable, job.CodeCannotEmbed, job.CodeEmpty, job.CodeReceiptFile:
 		return asUsage(err)
 	}
 	return err

@@ -42,11 +42,11 @@ You can repeat the command, and record a new version later.`,
 		s.once, s.waitBriefly = true, !cmd.Flags().Changed("wait")
 		result, err := job.Withdraw(ctx, s.node, jobSender{s}, args[0], *reason)
 		switch {
-		case jobCode(err) == "no-record":
+		case jobCode(err) == job.CodeNoRecord:
 			return fmt.Errorf("%w; see lp2pnode history %s%s", err, shellQuote(args[0]), c.nodeFlags())
 		case result == nil:
 			return explainJob(err)
-		case jobCode(result.Warning) == "last-batch":
+		case jobCode(result.Warning) == job.CodeLastBatch:
 			fmt.Fprintln(c.err, "The status of a log is that of its last batch. If the log goes on, verify no longer shows this withdrawal.")
 		}
 		tx, err := s.conclude(ctx, result.Sent)

@@ -8,38 +8,44 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
+// Code names an [Error] for programs.
+type Code string
+
+// The codes of [Record].
+const (
+	CodeOptions     Code = "options"      // the options contradict each other, or one has an invalid value
+	CodeUnreadable  Code = "unreadable"   // the file or directory cannot be read
+	CodeChanged     Code = "changed"      // the file changed while it was read
+	CodeCannotEmbed Code = "cannot_embed" // the content is larger than any chain accepts
+	CodeTooLarge    Code = "too_large"    // the content is larger than this chain accepts
+	CodeEmpty       Code = "empty"        // the directory has no file to record
+	CodeSkipped     Code = "skipped"      // an entry of a directory is a link, or no regular file
+	CodeHidden      Code = "hidden"       // an entry of a directory is hidden
+	CodeIncomplete  Code = "incomplete"   // some files of the directory could not be recorded
+	CodeReceiptFile Code = "receipt_file" // the receipt file has other content, or its directory is missing
+	CodeNoReceipt   Code = "no_receipt"   // the record is in the chain, but its receipt is not in the file yet
+	CodeSuperseded  Code = "superseded"   // warning: the reused record is replaced or withdrawn
+)
+
+// The codes of [Withdraw], beside CodeOptions and CodeSuperseded.
+const (
+	CodeNoRecord     Code = "no_record"     // the issuer has no record about the subject
+	CodeNotIssuer    Code = "not_issuer"    // the record is from another issuer
+	CodeStolen       Code = "stolen"        // the record does not hold anyway, because its key was stolen
+	CodeLogContinues Code = "log_continues" // the record is a batch of a log, and not its last one
+	CodeLastBatch    Code = "last_batch"    // warning: the withdrawal holds only while the log does not go on
+)
+
+// The codes of [Order].
+const (
+	CodeNoQuorum Code = "no_quorum" // warning: too few validators would be online for a final block
+	CodeLastBond Code = "last_bond" // warning: no bond would be left that can make a validator
+)
+
 // Error is a failure or a warning that a job has found itself. The errors of the node and of the
 // Sender keep their own types. Decide by Code, because the text may change.
-//
-// Of [Record]:
-//
-//	options         the options contradict each other, or one has an invalid value
-//	unreadable      the file or directory cannot be read
-//	changed         the file changed while it was read
-//	cannot-embed    the content is larger than any chain accepts
-//	too-large       the content is larger than this chain accepts
-//	empty           the directory has no file to record
-//	skipped         an entry of a directory is a link, or no regular file
-//	hidden          an entry of a directory is hidden
-//	incomplete      some files of the directory could not be recorded
-//	receipt-file    the receipt file has other content, or its directory is missing
-//	no-receipt      the record is in the chain, but its receipt is not in the file yet
-//	superseded      warning: the reused record is replaced or withdrawn
-//
-// Of [Withdraw], beside options and superseded:
-//
-//	no-record       the issuer has no record about the subject
-//	not-issuer      the record is from another issuer
-//	stolen          the record does not hold anyway, because its key was stolen
-//	log-continues   the record is a batch of a log, and not its last one
-//	last-batch      warning: the withdrawal holds only while the log does not go on
-//
-// Of [Order]:
-//
-//	no-quorum       warning: too few validators would be online for a final block
-//	last-bond       warning: no bond would be left that can make a validator
 type Error struct {
-	Code string
+	Code Code
 	Err  error
 }
 
@@ -47,19 +53,19 @@ func (e *Error) Error() string { return e.Err.Error() }
 
 func (e *Error) Unwrap() error { return e.Err }
 
-func errorf(code, format string, args ...any) *Error {
+func errorf(code Code, format string, args ...any) *Error {
 	return &Error{code, fmt.Errorf(format, args...)}
 }
 
 // withCode gives an error a code, unless it is nil or has one.
-func withCode(code string, err error) error {
+func withCode(code Code, err error) error {
 	if err == nil || codeOf(err) != "" {
 		return err
 	}
 	return &Error{code, err}
 }
 
-func codeOf(err error) string {
+func codeOf(err error) Code {
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Code
 	}

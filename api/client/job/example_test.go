@@ -22,7 +22,7 @@ func ExampleRecord() {
 	node := client.New("127.0.0.1:9471")
 	sender := client.NewSender(node, key, client.SenderConfig{Dir: outbox})
 	result, err := job.Record(context.Background(), node, sender, job.RecordOptions{Path: "minutes", Receipt: "minutes.jsonl"})
-	if e, ok := errors.AsType[*job.Error](err); ok && e.Code == "incomplete" {
+	if e, ok := errors.AsType[*job.Error](err); ok && e.Code == job.CodeIncomplete {
 		log.Print("some files are left out")
 	} else if err != nil {
 		log.Fatal(err)

@@ -29,7 +29,7 @@ func (o order) checkFinality(ctx context.Context, node *client.Client, rules *ch
 	case maps.Equal(before, after), !stake && len(after) == 0: // the node refuses to remove the last validator
 		return nil, nil
 	case len(after) == 0:
-		return errorf("last-bond", "this takes back the last bond: the present validators stay without one, and whoever then bonds %d or more becomes the only validator, which stops the chain if that key runs no node", max(1, rules.Params.MinBond)), nil
+		return errorf(CodeLastBond, "this takes back the last bond: the present validators stay without one, and whoever then bonds %d or more becomes the only validator, which stops the chain if that key runs no node", max(1, rules.Params.MinBond)), nil
 	}
 	peers, err := node.Peers(ctx)
 	if err != nil {
@@ -45,7 +45,7 @@ func (o order) checkFinality(ctx context.Context, node *client.Client, rules *ch
 	} else if stake {
 		advice = "first connect the missing nodes, or let the working ones bond more"
 	}
-	return errorf("no-quorum", "this change would lose the quorum: a final block would need power %d, and this node sees only %d online; %s", needed, online, advice), nil
+	return errorf(CodeNoQuorum, "this change would lose the quorum: a final block would need power %d, and this node sees only %d online; %s", needed, online, advice), nil
 }
 
 // elect returns the validators that the next epoch would have without the order, and with it. The

@@ -58,7 +58,7 @@ func Record(ctx context.Context, node *client.Client, s Sender, o RecordOptions)
 	} else if o.Path != "" {
 		var err error
 		if r.info, err = os.Stat(o.Path); err != nil {
-			return nil, withCode("unreadable", err)
+			return nil, withCode(CodeUnreadable, err)
 		}
 	}
 	if err := r.checkOptions(); err != nil {
@@ -91,17 +91,17 @@ func (r *recording) once() bool { return !r.Again && (r.isFile() || r.isDir()) }
 func (r *recording) checkOptions() error {
 	switch {
 	case (r.Text == "") == (r.Path == ""):
-		return errorf("options", "want either a text, or a path or a stream")
+		return errorf(CodeOptions, "want either a text, or a path or a stream")
 	case r.Text != "" && (r.Embed || r.Lines):
-		return errorf("options", "a text can be neither embedded nor a log")
+		return errorf(CodeOptions, "a text can be neither embedded nor a log")
 	case r.Subject != "" && (r.Lines || r.isDir()):
-		return errorf("options", "a subject is for one file or text, not for a directory or a log")
+		return errorf(CodeOptions, "a subject is for one file or text, not for a directory or a log")
 	case r.isBatch() && (r.Embed || r.Again):
-		return errorf("options", "an archive or a log has only a root in the chain, and each new receipt file makes a new record")
+		return errorf(CodeOptions, "an archive or a log has only a root in the chain, and each new receipt file makes a new record")
 	case r.Lines && r.Receipt == "":
-		return errorf("options", "a log needs a receipt file for its lines and their proofs")
+		return errorf(CodeOptions, "a log needs a receipt file for its lines and their proofs")
 	case r.Lines && r.isDir():
-		return errorf("options", "%s is a directory, not a log", r.Path)
+		return errorf(CodeOptions, "%s is a directory, not a log", r.Path)
 	}
 	return nil
 }
@@ -137,7 +137,7 @@ func (r *recording) recordOne(ctx context.Context) (*Result, error) {
 	}
 	if result.Reused && result.Transaction != nil {
 		if superseded, _ := isSuperseded(ctx, r.node, result.Transaction.ID()); superseded {
-			result.Warning = errorf("superseded", "record %s is replaced or withdrawn", result.Transaction.ID().Short())
+			result.Warning = errorf(CodeSuperseded, "record %s is replaced or withdrawn", result.Transaction.ID().Short())
 		}
 	}
 	return result, err
@@ -152,7 +152,7 @@ func (r *recording) send(ctx context.Context, data string) (*Result, error) {
 	if err == nil {
 		err = safefile.Write(r.Receipt, result.Receipt.Canonical(), 0o666)
 	}
-	return result, withCode("no-receipt", err)
+	return result, withCode(CodeNoReceipt, err)
 }
 
 // explainSize gives a code to the refusal of an embedded file for its size.
@@ -162,9 +162,9 @@ func (r *recording) explainSize(ctx context.Context, name string, why error) err
 		return why
 	}
 	if rules, err := r.sender.Rules(ctx); err == nil && rule == chain.RuleSize {
-		return errorf("too-large", "%s is too large for this chain: its max_data_bytes is %d, and the record must fit into a block", name, rules.Params.MaxDataBytes)
+		return errorf(CodeTooLarge, "%s is too large for this chain: its max_data_bytes is %d, and the record must fit into a block", name, rules.Params.MaxDataBytes)
 	}
-	return errorf("too-large", "%s is too large for this chain: %w", name, why)
+	return errorf(CodeTooLarge, "%s is too large for this chain: %w", name, why)
 }
 
 // quickBytes is the size of a file that is read in less time than a question to a distant node takes.

@@ -18,11 +18,11 @@ func (r *recording) recordBatch(ctx context.Context) (*Result, error) {
 	file, err := r.writeBatches(ctx, batchSender{r.sender})
 	switch {
 	case errors.Is(err, archive.ErrExists):
-		err = withCode("receipt-file", err)
+		err = withCode(CodeReceiptFile, err)
 	case errors.Is(err, archive.ErrEmpty):
-		err = withCode("empty", err)
+		err = withCode(CodeEmpty, err)
 	case errors.Is(err, archive.ErrIncomplete):
-		err = withCode("incomplete", err)
+		err = withCode(CodeIncomplete, err)
 	}
 	if file == nil {
 		return nil, err
@@ -46,7 +46,7 @@ func (r *recording) writeBatches(ctx context.Context, s archive.Sender) (*archiv
 	}
 	pipe, err := os.Open(r.Path)
 	if err != nil {
-		return nil, withCode("unreadable", err)
+		return nil, withCode(CodeUnreadable, err)
 	}
 	defer pipe.Close()
 	return archive.RecordLines(ctx, s, pipe, r.Receipt, r.Options)

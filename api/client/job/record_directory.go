@@ -32,7 +32,7 @@ type directory struct {
 func (r *recording) recordDirectory(ctx context.Context) (_ *Result, err error) {
 	d := &directory{recording: r}
 	if d.dir, err = walk.Open(r.Path); err != nil {
-		return nil, withCode("unreadable", err)
+		return nil, withCode(CodeUnreadable, err)
 	}
 	defer d.dir.Close()
 	if err := d.list(ctx); err != nil {
@@ -52,11 +52,11 @@ func (r *recording) recordDirectory(ctx context.Context) (_ *Result, err error) 
 	switch {
 	case err != nil:
 	case d.failed == 1:
-		err = errorf("incomplete", "1 file of %s could not be recorded", r.Path)
+		err = errorf(CodeIncomplete, "1 file of %s could not be recorded", r.Path)
 	case d.failed > 1:
-		err = errorf("incomplete", "%d files of %s could not be recorded", d.failed, r.Path)
+		err = errorf(CodeIncomplete, "%d files of %s could not be recorded", d.failed, r.Path)
 	case d.result.Items == 0:
-		err = errorf("empty", "%s has no files to record", r.Path)
+		err = errorf(CodeEmpty, "%s has no files to record", r.Path)
 	}
 	return &d.result, err
 }
@@ -67,7 +67,7 @@ func (d *directory) list(ctx context.Context) (err error) {
 		return err
 	}
 	if len(d.entries) == 0 {
-		return errorf("empty", "%s has no files", d.Path)
+		return errorf(CodeEmpty, "%s has no files", d.Path)
 	}
 	if err := d.checkWriter(ctx); err != nil {
 		return err
@@ -97,7 +97,7 @@ func (d *directory) readChunk(ctx context.Context) (chunk []*item) {
 // readEntry returns the record of an entry, or why it is left out.
 func (d *directory) readEntry(ctx context.Context, e walk.Entry) (string, error) {
 	if e.Err != nil {
-		return "", withCode("unreadable", asSkipped(e.Err))
+		return "", withCode(CodeUnreadable, asSkipped(e.Err))
 	}
 	file, err := d.readFile(e.Path, func(read func(io.Reader) error) error { return asSkipped(d.dir.Read(ctx, e.Path, read)) })
 	if err != nil {
@@ -114,9 +114,9 @@ func (d *directory) readEntry(ctx context.Context, e walk.Entry) (string, error)
 func asSkipped(why error) error {
 	switch {
 	case errors.Is(why, walk.Hidden):
-		return withCode("hidden", why)
+		return withCode(CodeHidden, why)
 	case errors.As(why, new(walk.Skipped)):
-		return withCode("skipped", why)
+		return withCode(CodeSkipped, why)
 	}
 	return why
 }

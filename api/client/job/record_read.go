@@ -34,7 +34,7 @@ func (r *recording) read(ctx context.Context) (_ *item, err error) {
 		return nil, err
 	}
 	data, err := about.Encode()
-	return &item{r.Path, about.Subject, data}, withCode("options", err)
+	return &item{r.Path, about.Subject, data}, withCode(CodeOptions, err)
 }
 
 // readFile returns the record of a file. open is a function of package walk that passes on its content.
@@ -50,9 +50,9 @@ func (r *recording) readFile(path string, open func(read func(io.Reader) error) 
 	})
 	switch {
 	case errors.Is(err, record.ErrTooLarge):
-		return nil, errorf("cannot-embed", "%s is %w", name, err)
+		return nil, errorf(CodeCannotEmbed, "%s is %w", name, err)
 	case errors.Is(err, walk.ErrChanged):
-		return nil, withCode("changed", err)
+		return nil, withCode(CodeChanged, err)
 	}
-	return &file, withCode("unreadable", err)
+	return &file, withCode(CodeUnreadable, err)
 }

@@ -16,7 +16,7 @@ func (r *recording) existingReceipt() (*chain.Receipt, error) {
 	if r.Receipt == "" {
 		return nil, nil
 	}
-	taken := withCode("receipt-file", safefile.Check(r.Receipt))
+	taken := withCode(CodeReceiptFile, safefile.Check(r.Receipt))
 	if info, err := os.Stat(r.Receipt); taken == nil || !r.once() || err != nil || !safefile.IsFile(info.Mode()) {
 		return nil, taken
 	}
@@ -39,7 +39,7 @@ func (r *recording) existingReceipt() (*chain.Receipt, error) {
 // keepReceipt ends a repeated job, if the existing receipt is that of its record. It sends nothing.
 func (r *recording) keepReceipt(ctx context.Context, earlier *chain.Receipt, data string) (*Result, error) {
 	tx := chain.NewTransaction(earlier.Transaction)
-	taken := errorf("receipt-file", "%s %w: choose another name, or remove the file", r.Receipt, safefile.ErrExists)
+	taken := errorf(CodeReceiptFile, "%s %w: choose another name, or remove the file", r.Receipt, safefile.ErrExists)
 	if r.Subject != "" {
 		switch superseded, behind := isSuperseded(ctx, r.node, tx.ID()); {
 		case superseded:

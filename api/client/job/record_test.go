@@ -78,23 +78,23 @@ func TestFailuresHaveCodesAndSendNothing(t *testing.T) {
 	}
 	for _, row := range []struct {
 		RecordOptions
-		code, leftOut string
+		code, leftOut Code
 	}{
-		{RecordOptions{}, "options", ""},
-		{RecordOptions{Text: "a", Path: "a"}, "options", ""},
-		{RecordOptions{Text: "\xff"}, "options", ""},
-		{RecordOptions{Text: "a", Subject: "\x01"}, "options", ""},
-		{RecordOptions{Path: "empty", Subject: "s"}, "options", ""},
-		{RecordOptions{Path: "a", Lines: true}, "options", ""},
-		{RecordOptions{Path: "none"}, "unreadable", ""},
-		{RecordOptions{Path: "huge", Embed: true}, "cannot-embed", ""},
-		{RecordOptions{Path: "a", Receipt: "a"}, "receipt-file", ""},
-		{RecordOptions{Path: "a", Receipt: "none/r"}, "receipt-file", ""},
-		{RecordOptions{Path: "empty"}, "empty", ""},
-		{RecordOptions{Path: "hidden", Embed: true}, "empty", "hidden"},
-		{RecordOptions{Path: "large", Embed: true}, "incomplete", "too-large"},
+		{RecordOptions{}, CodeOptions, ""},
+		{RecordOptions{Text: "a", Path: "a"}, CodeOptions, ""},
+		{RecordOptions{Text: "\xff"}, CodeOptions, ""},
+		{RecordOptions{Text: "a", Subject: "\x01"}, CodeOptions, ""},
+		{RecordOptions{Path: "empty", Subject: "s"}, CodeOptions, ""},
+		{RecordOptions{Path: "a", Lines: true}, CodeOptions, ""},
+		{RecordOptions{Path: "none"}, CodeUnreadable, ""},
+		{RecordOptions{Path: "huge", Embed: true}, CodeCannotEmbed, ""},
+		{RecordOptions{Path: "a", Receipt: "a"}, CodeReceiptFile, ""},
+		{RecordOptions{Path: "a", Receipt: "none/r"}, CodeReceiptFile, ""},
+		{RecordOptions{Path: "empty"}, CodeEmpty, ""},
+		{RecordOptions{Path: "hidden", Embed: true}, CodeEmpty, CodeHidden},
+		{RecordOptions{Path: "large", Embed: true}, CodeIncomplete, CodeTooLarge},
 	} {
-		s, leftOut := &noter{}, ""
+		s, leftOut := &noter{}, Code("")
 		row.LeftOut = func(_ string, why error) { leftOut += codeOf(why) }
 		_, err := Record(t.Context(), nil, s, row.RecordOptions)
 		if codeOf(err) != row.code || leftOut != row.leftOut || len(s.data) > 0 || strings.Contains(err.Error(), "--") {
@@ -125,7 +125,7 @@ func TestFileThatChangesWhileItIsReadIsNotRecorded(t *testing.T) {
 		s, leftOut := &noter{}, error(nil)
 		o.LeftOut = func(_ string, why error) { leftOut = why }
 		_, err := Record(&touching{Context: t.Context(), path: "d/f"}, nil, s, o)
-		if err == nil || codeOf(cmp.Or(leftOut, err)) != "changed" || len(s.data) > 0 {
+		if err == nil || codeOf(cmp.Or(leftOut, err)) != CodeChanged || len(s.data) > 0 {
 			t.Errorf("%+v: got %v, left out %v, sent %q", o, err, leftOut, s.data)
 		}
 	}

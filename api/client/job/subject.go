@@ -27,5 +27,5 @@ func resolveSubject(ctx context.Context, node *client.Client, name string) (stri
 		}
 	}
 	subject, err := record.CleanSubject(name)
-	return subject, nil, withCode("options", err)
+	return subject, nil, withCode(CodeOptions, err)
 }

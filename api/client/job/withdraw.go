@@ -24,7 +24,7 @@ func Withdraw(ctx context.Context, node *client.Client, s Sender, name, reason s
 	}
 	data, err := record.Record{Subject: subject, Text: reason, Withdrawn: true}.Encode()
 	if err != nil {
-		return nil, errorf("options", "the reason: %w", err)
+		return nil, errorf(CodeOptions, "the reason: %w", err)
 	}
 	w := &withdrawal{node: node, sender: s, subject: subject, named: named}
 	if err := w.check(ctx); err != nil {
@@ -82,7 +82,7 @@ func (w *withdrawal) check(ctx context.Context) error {
 	if page.Behind != "" {
 		advice += "; the node may lack it, because " + page.Behind
 	}
-	return errorf("no-record", "%s has no record about %q: %s", cmp.Or(w.organisation, "your key "+string(w.sender.Address())), w.subject, advice)
+	return errorf(CodeNoRecord, "%s has no record about %q: %s", cmp.Or(w.organisation, "your key "+string(w.sender.Address())), w.subject, advice)
 }
 
 // findOrganisation sets the organisation. If the key needs one and has none, it says how to get one.
@@ -105,14 +105,14 @@ func (w *withdrawal) findOrganisation(ctx context.Context) error {
 func (w *withdrawal) checkIssuer(ctx context.Context) error {
 	id, from, own := w.named.ID.Short(), w.named.Transaction.From, w.sender.Address()
 	if from != own && (w.organisation == "" || w.named.Organisation != w.organisation) {
-		return errorf("not-issuer", "only its issuer can withdraw record %s: it is from %s, and your key is %s", id, issuerText(from, w.named.Organisation), issuerText(own, w.organisation))
+		return errorf(CodeNotIssuer, "only its issuer can withdraw record %s: it is from %s, and your key is %s", id, issuerText(from, w.named.Organisation), issuerText(own, w.organisation))
 	}
 	if w.organisation == "" || w.named.Included == nil {
 		return nil
 	}
 	account, err := w.node.Account(ctx, from)
 	if err == nil && account.Writer.StolenAt(w.named.Included.Height) {
-		return errorf("stolen", "record %s needs no withdrawal: its key is stolen since block %d, so it does not hold", id, account.Writer.StolenSince)
+		return errorf(CodeStolen, "record %s needs no withdrawal: its key is stolen since block %d, so it does not hold", id, account.Writer.StolenSince)
 	}
 	return err
 }
@@ -132,9 +132,9 @@ func (w *withdrawal) checkLastBatch(ctx context.Context) error {
 		return nil
 	}
 	if next, _ := nextBatch(ctx, w.node, batch); next != (chain.Hash{}) { // without an answer, the warning must do
-		return errorf("log-continues", "record %s is a batch of a log that goes on in %s: to withdraw the log, stop it, and pass the id of its last batch", w.named.ID.Short(), next.Short())
+		return errorf(CodeLogContinues, "record %s is a batch of a log that goes on in %s: to withdraw the log, stop it, and pass the id of its last batch", w.named.ID.Short(), next.Short())
 	}
-	w.warning = errorf("last-batch", "the status of a log is that of its last batch: if the log goes on, it no longer shows this withdrawal")
+	w.warning = errorf(CodeLastBatch, "the status of a log is that of its last batch: if the log goes on, it no longer shows this withdrawal")
 	return nil
 }
 
@@ -144,7 +144,7 @@ func (w *withdrawal) checkLatest(ctx context.Context) error {
 		return nil
 	}
 	if superseded, _ := isSuperseded(ctx, w.node, w.named.ID); superseded {
-		return errorf("superseded", "a later version has replaced record %s: to withdraw that one, pass its id %s", w.named.ID.Short(), w.last.ID)
+		return errorf(CodeSuperseded, "a later version has replaced record %s: to withdraw that one, pass its id %s", w.named.ID.Short(), w.last.ID)
 	}
 	return nil
 }
