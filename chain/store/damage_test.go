@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -382,5 +383,33 @@ func FuzzDecodeKeptRows(f *testing.F) {
 		if rows := decodeKeptRows(text); rows != nil && string(encodeKeptRows(rows)) != string(text) {
 			t.Errorf("got %q", rows)
 		}
+	})
+}
+
+func TestRepairEndsWhileSnapshotsOverlap(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newToy(t, "toy")
+		s := open(t, vfs.NewMem(), c.rules)
+		tip := extend(t, s, c, c.genesis, 2)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		var readers sync.WaitGroup
+		for i := range 2 {
+			readers.Go(func() {
+				for time.Sleep(time.Duration(i) * 3300 * time.Microsecond); ctx.Err() == nil; {
+					if err := s.WithSnapshot(func(at Snapshot) error {
+						time.Sleep(7 * time.Millisecond)
+						_, err := at.Block(tip.Hash)
+						return err
+					}); err != nil {
+						t.Error(err)
+					}
+				}
+			})
+		}
+		time.Sleep(time.Second)
+		err := s.Repair(ctx, &toyPeer{}, 0, nil)
+		cancel()
+		readers.Wait()
+		succeed(t, err)
 	})
 }

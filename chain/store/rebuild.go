@@ -15,7 +15,8 @@ import (
 const (
 	rebuildHeights = 1024    // whose hashes are read at once
 	rebuildBytes   = 2 << 20 // of blocks in one commit
-	fetchedBlocks  = 32      // of one request
+	fetchedBytes   = 8 << 20 // of one answer of a peer, about
+	fetchedBlocks  = 128     // of one request at most
 )
 
 // rebuild writes the content of a damaged database to a new one.
@@ -32,6 +33,7 @@ type rebuild struct {
 	size     int                             // of its blocks
 	accounts map[chain.Address]chain.Account // that it changes
 	fetched  map[chain.Hash]*chain.Block     // ahead of their turn
+	asked    int                             // how many blocks the next request names; 0 at first
 
 	lostFinality, lostReorgs bool // some rows of the kind were unreadable
 }
@@ -127,7 +129,7 @@ func (r *rebuild) block(ctx context.Context, hashes []chain.Hash) (*chain.Block,
 		}
 		missing := []chain.Hash{hashes[0]}
 		for _, h := range hashes[1:min(len(hashes), rebuildHeights)] {
-			if len(missing) == fetchedBlocks {
+			if len(missing) >= max(r.asked, 4) {
 				break
 			}
 			if _, err := r.from.rawBlock(h); err != nil {
@@ -138,8 +140,9 @@ func (r *rebuild) block(ctx context.Context, hashes []chain.Hash) (*chain.Block,
 		if err != nil {
 			return nil, err
 		}
+		r.asked = fetchedBlocks
 		for _, b := range blocks {
-			r.fetched[b.Hash] = b
+			r.fetched[b.Hash], r.asked = b, min(r.asked, fetchedBytes/len(b.Raw()))
 		}
 	}
 	b := r.fetched[hashes[0]]

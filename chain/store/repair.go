@@ -109,29 +109,38 @@ func (s *Store) endJournal() {
 
 // catchUpAndSwap replays the journal until a moment comes in which only the repair uses the database.
 func (s *Store) catchUpAndSwap(ctx context.Context, r *rebuild, j *journal) error {
-	for swapped, replayed := false, int64(0); !swapped; {
-		var err error
-		if replayed, err = j.replay(r.to.db); err != nil || ctx.Err() != nil {
-			return cmp.Or(err, ctx.Err())
+	for {
+		replayed, err := j.replay(r.to.db)
+		if err := cmp.Or(err, ctx.Err()); err != nil {
+			return err
 		}
 		if replayed > lastReplayBytes {
 			continue
 		}
-		err = s.exclusively(func() error {
-			if err := s.usable(); err != nil || s.copying.count.Load() > 1 {
-				return err
-			}
-			swapped = true
-			return s.swap(r, j)
-		})
-		if err != nil {
+		if swapped, err := s.trySwap(r, j); swapped || err != nil {
 			return err
 		}
-		if !swapped {
-			time.Sleep(10 * time.Millisecond) // a backup or a receipt is being made
-		}
+		time.Sleep(time.Second) // a backup is being made
 	}
-	return nil
+}
+
+// trySwap holds back new snapshots for a moment, so that the short ones end, and swaps if none is left.
+func (s *Store) trySwap(r *rebuild, j *journal) (swapped bool, err error) {
+	done := make(chan struct{})
+	s.swapping.Store(&done)
+	defer close(done)
+	defer s.swapping.Store(nil)
+	for i := 0; i < 50 && s.copying.count.Load() > 1; i++ {
+		time.Sleep(time.Millisecond)
+	}
+	err = s.exclusively(func() error {
+		if err := s.usable(); err != nil || s.copying.count.Load() > 1 {
+			return err
+		}
+		swapped = true
+		return s.swap(r, j)
+	})
+	return swapped, err
 }
 
 // swap completes the new database and puts it in place. The caller is in exclusively.

@@ -14,6 +14,9 @@ type Snapshot struct{ view view }
 // WithSnapshot calls f with the present content of the store, and returns its error. f must not
 // retain the snapshot. Close waits for f.
 func (s *Store) WithSnapshot(f func(Snapshot) error) (err error) {
+	if done := s.swapping.Load(); done != nil {
+		<-*done
+	}
 	snapshot, err := read(s, func(view) (*pebble.Snapshot, error) {
 		s.copying.Add(1)
 		return s.db.NewSnapshot(), nil

@@ -139,6 +139,8 @@ type Store struct {
 	keeping    sync.Mutex // one updateKept at a time; taken before mu
 	copying    users      // calls of Verify, Backup, WithSnapshot, Watch and Repair; Close waits for them
 
+	swapping atomic.Pointer[chan struct{}] // if it is set, WithSnapshot waits until it is closed
+
 	// Repair needs these even if their rows are damaged. They are guarded by committing.
 	tip      chain.Cursor
 	decision *chain.Handover // the last one, or nil
