@@ -98,9 +98,12 @@ func (n *Node) finishRefetch(ctx context.Context) error {
 	if aside == nil {
 		return nil
 	}
-	for !n.hasRefetched(aside) {
-		if !sleep(ctx, 100*time.Millisecond) {
+	for changed := n.ledger.Changed(); !n.hasRefetched(aside); changed = n.ledger.Changed() {
+		select {
+		case <-ctx.Done():
 			return nil
+		case <-changed:
+		case <-time.After(100 * time.Millisecond): // sync does not notify
 		}
 	}
 	dir, err := n.lock.EndAside()

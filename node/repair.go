@@ -70,18 +70,22 @@ func (r *repairs) attempt(ctx context.Context) bool {
 	return err == nil
 }
 
-// awaitChance waits for a pause, and for a peer if the last attempt had none. It returns false if ctx ends.
+// awaitChance waits for a peer if the last attempt had none, and else for a pause. It returns false if ctx ends.
 func (r *repairs) awaitChance(ctx context.Context, pause time.Duration) bool {
 	r.mu.Lock()
 	alone := errors.Is(r.failure, errNoPeer)
 	r.mu.Unlock()
-	for sleep(ctx, pause) {
-		if !alone || len(r.node.net.Handshaked()) > 0 {
-			return true
-		}
-		pause = firstRepairPause
+	if !alone {
+		return sleep(ctx, pause)
 	}
-	return false
+	for changed := r.node.net.Changed(); len(r.node.net.Handshaked()) == 0; changed = r.node.net.Changed() {
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return false
+		}
+	}
+	return true
 }
 
 // sleep returns false if ctx ends first.
