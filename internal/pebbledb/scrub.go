@@ -17,7 +17,7 @@ import (
 
 // The pace of Watch.
 const (
-	scrubRate  = 8 << 20 // bytes a second
+	ScrubRate  = 8 << 20 // bytes a second
 	firstScrub = time.Minute
 	scrubPause = 24 * time.Hour // at least, and ten times as long as the last reading took
 )
@@ -38,7 +38,7 @@ func (d *DB) Watch(ctx context.Context, full func() bool) error {
 		if full == nil || !full() {
 			_ = d.Run(d.Flush) // tables can be checked, but a log's end cannot; Failure has the error
 		}
-		if err := d.Scrub(ctx, scrubRate); err != nil && ctx.Err() == nil && d.Damage() == nil {
+		if err := d.Scrub(ctx, ScrubRate); err != nil && ctx.Err() == nil && d.Damage() == nil {
 			d.log.Warn("cannot check the database for damage", "error", err)
 		}
 		pause = max(scrubPause, 10*time.Since(began))
