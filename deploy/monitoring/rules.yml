@@ -69,8 +69,14 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} cannot read its own tip"
-          description: See its log and the disk; `lp2pnode chain verify` re-proves what is stored.
+          summary: "{{ $labels.instance }} has a damaged store"
+          description: The node repairs it if it reaches a peer. `lp2pnode doctor` says how far it is, or what to do.
+      - alert: StoreRepaired
+        expr: increase(lp2pnode_store_repairs_total[1d]) > 0 or (lp2pnode_store_repairs_total > 0 unless lp2pnode_store_repairs_total offset 1d)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has repaired its store"
+          description: Its disk has lost or changed data. Check the disk and the memory of the machine.
       - alert: DiskSlow
         expr: histogram_quantile(0.99, rate(lp2pnode_store_sync_seconds_bucket[10m])) > 1
         for: 10m

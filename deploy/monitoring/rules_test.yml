@@ -82,6 +82,19 @@ tests:
         expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         exp_samples:
           - {labels: '{alertname="StoreUnwell", instance="a:9471"}', value: 1}
+  - name: StoreRepaired
+    interval: 1m
+    input_series:
+      - {series: 'lp2pnode_store_repairs_total{instance="a:9471", job="lp2pnode"}', values: '0x4 1x20'}
+      - {series: 'lp2pnode_store_repairs_total{instance="b:9471", job="lp2pnode"}', values: '0x25'}
+    promql_expr_test:
+      - eval_time: 3m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples: []
+      - eval_time: 10m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="StoreRepaired", instance="a:9471"}', value: 1}
   - name: ClockOff
     interval: 1m
     input_series:
