@@ -11,7 +11,7 @@ import (
 // on with the chain of the first.
 var readings = [][]string{
 	{"README.md", "docs/faq.md"},
-	{"docs/operating.md", "docs/install.md", "docs/networks.md", "docs/groups.md", "docs/backup.md", "docs/monitoring.md", "docs/sizing.md"},
+	{"docs/operating.md", "docs/install.md", "docs/networks.md", "docs/groups.md", "docs/backup.md", "docs/monitoring.md", "docs/doctor.md", "docs/sizing.md"},
 	{"docs/classroom.md"},
 	{"docs/consortium.md", "docs/applications.md"},
 	{"docs/develop.md"},
@@ -38,6 +38,7 @@ var examples = strings.NewReplacer(
 	"lp2p1…", "$INVITATION", " 12D3KooW…", " $PEER", "some-program", "seq 3",
 	"/ip4/192.0.2.7/tcp/9470/p2p/12D3KooW…", "/ip4/127.0.0.1/tcp/9470/p2p/$NODE",
 	"/dns4/ledger.example.org/tcp/9470", "/ip4/127.0.0.1/tcp/9470",
+	"/dns4/p2p.example.org/tcp/443/wss", "/ip4/127.0.0.1/tcp/9472/ws", // without the proxy
 	"--bootstrap north.example.org,east.example.org", "--bootstrap 127.0.0.1:9470,127.0.0.1:9570",
 	"--chain-id our-lab", "--chain-id our-lab --interval 500ms --difficulty 2000",
 	"--validator NORTH --validator EAST --validator SOUTH --validator WEST", "--validator ~/union",
