@@ -73,7 +73,7 @@ func (f *Finalizer) loadOwnVotes() error {
 		f.own.knowledge = perhaps
 	default:
 		var progress finality.Progress
-		if usable && record.Seq == final.Seq+1 {
+		if usable && record.Seq == final.Seq+1 && record.Recovery == f.lastRecovery(final.Seq) {
 			progress = record.Progress
 			stored = slices.Concat(slices.DeleteFunc(stored, func(v chain.Vote) bool { return slices.Contains(record.Votes, v) }), record.Votes)
 		}
@@ -123,6 +123,9 @@ func (f *Finalizer) newRecord(final chain.Final, votes []chain.Vote) Record {
 func (f *Finalizer) restoreOwnVotes() {
 	f.own.answered, f.own.allAnswered, f.own.askedAgain = map[chain.Address]bool{}, time.Time{}, false
 	r, seq := &f.own.record, f.final.Seq+1
+	if r.Recovery < f.lastRecovery(f.final.Seq) {
+		return // the recovery has ended these decisions
+	}
 	if c := r.Previous; c != nil && c.Seq == seq && c.Verify(f.genesis, f.final.Validators) == nil {
 		f.decision.AddQuorum(chain.Finalize, c)
 	}
