@@ -58,7 +58,7 @@ func Record(ctx context.Context, node *client.Client, s Sender, o RecordOptions)
 	} else if o.Path != "" {
 		var err error
 		if r.info, err = os.Stat(o.Path); err != nil {
-			return nil, withCode(CodeUnreadable, err)
+			return nil, withCode(CodeUnreadable, &fs.PathError{Op: "open", Path: o.Path, Err: errors.Unwrap(err)})
 		}
 	}
 	if err := r.checkOptions(); err != nil {
