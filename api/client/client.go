@@ -63,7 +63,7 @@ func New(baseURL string) *Client {
 	c := &Client{HTTP: &http.Client{CheckRedirect: noRedirect}, url: address, base: address}
 	u, err := url.Parse(address)
 	switch {
-	case err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || u.RawQuery != "" || u.Fragment != "":
+	case err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || u.RawQuery != "" || u.Fragment != "" || strings.Contains(u.Path, "@"):
 		advice := ""
 		if c.base = baseURL[strings.LastIndexByte(baseURL, '@')+1:]; c.base != baseURL {
 			advice = ", and percent-encoding for special characters of a password"

@@ -11,6 +11,7 @@ import (
 // candidate is an item of an archive for which the user's file may stand.
 type candidate struct {
 	path  string
+	file  File // its size and hash
 	names int  // in path
 	exact bool // it fits without a change of its Unicode form
 	equal bool // it has the content of the file
@@ -21,6 +22,8 @@ type candidates struct {
 	fitting  []candidate // the file's path ends in theirs; the longest comes first
 	namesake string      // the first other item with the file's name and content
 	equal    string      // the first item with its content
+	longer   string      // a longer fitting path with other content, which narrow has ruled out
+	content  File        // the size and hash of the file
 }
 
 // compareFile looks for one file in an archive. If its path ends in that of an item, it must equal
@@ -30,8 +33,8 @@ func (c *comparison) compareFile(r *BatchReader) error {
 	if err != nil {
 		return err
 	}
-	if c.Exists != nil {
-		found.narrow(c.ContentPath, c.Exists)
+	if c.Neighbour != nil && c.FileName == "" {
+		found.narrow(c.ContentPath, c.Neighbour)
 	}
 	fitting := found.fitting
 	equal := slices.IndexFunc(fitting, func(f candidate) bool { return f.equal })
@@ -41,7 +44,7 @@ func (c *comparison) compareFile(r *BatchReader) error {
 			c.mismatch = fmt.Sprintf("the archive has no file with the path or the content of %s", c.ContentName)
 		}
 	case equal == 0:
-		c.Item = fitting[0].path
+		c.Item, c.rival = fitting[0].path, found.longer
 		if other := slices.IndexFunc(fitting, func(f candidate) bool { return !f.equal }); other > 0 {
 			c.rival = fitting[other].path
 		}
@@ -66,6 +69,7 @@ func (c *comparison) findCandidates(r *BatchReader) (found candidates, err error
 	if err != nil {
 		return found, err
 	}
+	found.content = File{SHA256: file.SHA256, Size: file.Size}
 	fits, raw := endsInPath, "/"+c.ContentPath
 	if c.FileName != "" {
 		fits, raw = func(name, path string) bool { return name == path }, c.FileName
@@ -78,7 +82,7 @@ func (c *comparison) findCandidates(r *BatchReader) (found candidates, err error
 			found.equal = cmp.Or(found.equal, l.Path)
 		}
 		if exact := fits(raw, l.Path); exact || fits(normal, comparableName(l.Path)) {
-			found.add(candidate{l.Path, 1 + strings.Count(l.Path, "/"), exact, equal})
+			found.add(candidate{l.Path, File{SHA256: l.SHA256, Size: l.Size}, 1 + strings.Count(l.Path, "/"), exact, equal})
 		} else if equal && found.namesake == "" && c.FileName == "" && sameBaseName(raw, l.Path) {
 			found.namesake = l.Path
 		}
@@ -97,21 +101,34 @@ func (found *candidates) add(c candidate) {
 }
 
 // narrow keeps one candidate if the other files show where the recorded directory is. Each fitting
-// item implies such a directory, and the right one has the other candidates too.
-func (found *candidates) narrow(filePath string, exists func(string) bool) {
+// item implies such a directory, and the right one has the other candidates unchanged.
+func (found *candidates) narrow(filePath string, neighbour func(string) (File, error)) {
+	all := found.fitting
+	if found.namesake != "" {
+		all = append(slices.Clip(all), candidate{path: found.namesake, file: found.content})
+	}
 	var confirmed []candidate
 	names := strings.Split(filePath, "/")
 	for _, c := range found.fitting {
-		root := names[:len(names)-min(len(names), c.names)]
-		has := func(item string) bool { return exists(strings.Join(append(slices.Clip(root), item), "/")) }
-		lacksOne := slices.ContainsFunc(found.fitting, func(other candidate) bool { return other != c && !has(other.path) })
-		if !lacksOne && (found.namesake == "" || has(found.namesake)) {
+		root := slices.Clip(names[:len(names)-min(len(names), c.names)])
+		lacks := func(other candidate) bool {
+			if other == c {
+				return false
+			}
+			file, err := neighbour(strings.Join(append(root, other.path), "/"))
+			return err != nil || file.SHA256 != other.file.SHA256 || file.Size != other.file.Size
+		}
+		if !slices.ContainsFunc(all, lacks) {
 			confirmed = append(confirmed, c)
 		}
 	}
-	if len(confirmed) == 1 {
-		found.fitting, found.namesake = confirmed, ""
+	if len(confirmed) != 1 {
+		return
 	}
+	if longest := found.fitting[0]; longest != confirmed[0] && !longest.equal { // a forger can plant neighbours
+		found.longer = longest.path
+	}
+	found.fitting, found.namesake = confirmed, ""
 }
 
 func endsInPath(whole, path string) bool {

@@ -65,7 +65,7 @@ func (c *comparison) objection() (Result, Code, string) {
 // accept adds the reservations about the items to a valid verdict.
 func (c *comparison) accept() {
 	var except string
-	if c.renamed {
+	if c.renamed && c.FileName == "" {
 		c.reserve(CodeOtherName)
 	}
 	if c.rival != "" {

@@ -339,6 +339,7 @@ func (s *batchSamples) demandVectors() []batchVector {
 			finds(record.Changed, "2025/report.txt", 0),
 		verdictOn("demanded: a path that the archive does not have", a.String(), always(wrongName)).file("report.txt", report).given(given{"name": "report.txt"}),
 		verdictOn("demanded: the path of an item", file, proved).file("report.txt", report).given(given{"name": "2024/report.txt"}),
+		verdictOn("demanded: the path of an item, with a copy under another name", file, proved).file("stdin", report).given(given{"name": "2024/report.txt"}),
 		verdictOn("demanded: another path of an item", file, always(wrongName)).file("report.txt", report).given(given{"name": "2025/report.txt"}),
 		verdictOn("demanded: a name of a log", s.log.String(), always(wrongName)).given(given{"name": "app.log"}),
 		verdictOn("demanded: a subject of an archive", a.String(), always(wrongSubject)).given(given{"subject": "minutes"}),

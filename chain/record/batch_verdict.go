@@ -24,9 +24,9 @@ type BatchOptions struct {
 	ContentPath string          // where that file is, with slashes
 	ContentName string          // of Directory or Content, for messages
 
-	// Exists, if not nil, reports whether there is a file at a path of the form of ContentPath. If
-	// several items of an archive fit ContentPath, it shows which directory is the recorded one.
-	Exists func(path string) bool
+	// Neighbour, if not nil, hashes the file at a path of the form of ContentPath. If several items
+	// of an archive fit ContentPath, the files around it show which directory is the recorded one.
+	Neighbour func(path string) (File, error)
 
 	// VerifyReceipt, if not nil, replaces [Verify] for the receipt that decides. With it you can ask
 	// a node about a block that you do not know in advance.
@@ -83,6 +83,7 @@ func VerifyBatch(file io.Reader, o BatchOptions) (*BatchVerdict, error) {
 	receipt, err := read(text)
 	if damage, ok := errors.AsType[*DamageError](err); ok {
 		c.rejectDamage(damage)
+		c.Verdict = c.printable()
 		return &c.BatchVerdict, nil
 	} else if err != nil {
 		return nil, err
@@ -91,6 +92,7 @@ func VerifyBatch(file io.Reader, o BatchOptions) (*BatchVerdict, error) {
 		return nil, err
 	}
 	c.conclude()
+	c.Verdict = c.printable()
 	return &c.BatchVerdict, nil
 }
 

@@ -3,6 +3,7 @@ package record_test
 import (
 	"bytes"
 	"crypto/sha256"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -64,16 +65,29 @@ func TestBatchVerdictVectors(t *testing.T) {
 func TestOtherFilesShowWhichItemIsMeant(t *testing.T) {
 	s := samples()
 	shop := slices.Concat(s.archive[:1], checked(s.shop...), sample{s.data[5], s.final(5, 3)}).String()
-	onDisk := []string{"/home/shop/README", "/home/shop/docs/README", "/home/shop/shop/README"}
-	for i, path := range onDisk {
-		for j, content := range []string{"outer", "docs", "inner"} {
-			got := must(record.VerifyBatch(strings.NewReader(shop), record.BatchOptions{
-				Options: record.Options{Genesis: s.rules}, Content: strings.NewReader(content), ContentPath: path,
-				Exists: func(path string) bool { return slices.Contains(onDisk, path) },
-			}))
-			if want := map[bool]record.Code{true: record.CodeValid, false: record.CodeDiffers}[i == j]; got.Code != want {
-				t.Errorf("%s with the content %q: want %s, got %s (%s)", path, content, want, got, got.Code)
-			}
+	for _, row := range []struct {
+		path  string
+		edits map[string]string // of the recorded directory, /shop
+		want  string
+	}{
+		{"/shop/README", nil, "VALID ambiguous_path"},
+		{"/shop/docs/README", nil, "VALID valid"},
+		{"/shop/shop/README", nil, "VALID valid"},
+		{"/shop/README", map[string]string{"/shop/README": "inner"}, "NOT VALID differs"},
+		{"/shop/README", map[string]string{"/shop/README": "docs"}, "NOT VALID differs"},
+		{"/shop/docs/README", map[string]string{"/shop/docs/README": "outer"}, "NOT VALID differs"},
+		{"/shop/README", map[string]string{"/README": "unrelated", "/shop/shop/README": "gone"}, "NOT PROVED YET ambiguous_path"},
+		{"/shop/docs/README", map[string]string{"/shop/README": "gone", "/shop/docs/README": "outer", "/shop/docs/docs/README": "planted"}, "NOT PROVED YET ambiguous_path"},
+		{"/shop/docs/README", map[string]string{"/shop/README": "gone", "/shop/docs/README": "outer", "/shop/docs/docs/README": "docs"}, "VALID ambiguous_path"},
+	} {
+		disk := map[string]string{"/shop/README": "outer", "/shop/docs/README": "docs", "/shop/shop/README": "inner"}
+		maps.Copy(disk, row.edits)
+		got := must(record.VerifyBatch(strings.NewReader(shop), record.BatchOptions{
+			Options: record.Options{Genesis: s.rules}, Content: strings.NewReader(disk[row.path]), ContentPath: row.path,
+			Neighbour: func(path string) (record.File, error) { return record.HashFile(path, strings.NewReader(disk[path])) },
+		}))
+		if string(got.Result)+" "+string(got.Code) != row.want {
+			t.Errorf("%s after the edits %v: want %s, got %s (%s)", row.path, row.edits, row.want, got, got.Code)
 		}
 	}
 }

@@ -17,9 +17,9 @@ const (
 	CodeStatusUnknown Code = "status_unknown" // no node has said whether it still holds, or whether the log goes on
 	CodeErased        Code = "erased"         // items are erased
 	CodeAmbiguousPath Code = "ambiguous_path" // several items of the archive may be meant; NotProved unless it equals the likeliest
-	CodeOtherName     Code = "other_name"     // the content is on record under another name
+	CodeOtherName     Code = "other_name"     // the content is on record under another name, and you have demanded none
 	CodeNotCompared   Code = "not_compared"   // the record is of a file, an archive or a log, and none was compared
-	CodeNodeSilent    Code = "node_silent"    // the genesis file proves it, and the named node did not answer
+	CodeNodeSilent    Code = "node_silent"    // the genesis file or a hash proves it, and the named node did not answer
 )
 
 var reservations = []Code{

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"golang.org/x/text/unicode/norm"
 )
@@ -49,8 +50,8 @@ func (v *verifier) checkSubject() bool {
 	if v.Subject == "" {
 		return true
 	}
-	want, _ := CleanSubject(v.Subject) // no record has a subject that it refuses
-	if comparableName(want) == comparableName(SubjectOf(&v.Receipt.Transaction)) {
+	want, _ := CleanSubject(v.Subject)                                             // no record has a subject that it refuses
+	if got := SubjectOf(&v.Receipt.Transaction); got == want || got == v.Subject { // by their bytes, as nodes compare them
 		return true
 	}
 	v.conclude(NotValid, CodeWrongSubject, "the record is not about %q", v.Subject)
@@ -135,6 +136,17 @@ func (v *verifier) recorded() string {
 
 // maxNameLetters is enough for the name of any file, so that a verdict shows where two names differ.
 const maxNameLetters = 255
+
+// printable replaces the characters with which a name or a node's answer could begin a line of its
+// own in a verdict, or reorder its words.
+func printable(text string) string {
+	return strings.Map(func(c rune) rune {
+		if unicode.In(c, unicode.Cc, unicode.Zl, unicode.Zp, unicode.Bidi_Control) {
+			return unicode.ReplacementChar
+		}
+		return c
+	}, text)
+}
 
 // quote returns the beginning of a text in quotes, without control characters.
 func quote(text string) string { return quoteUpTo(text, 60) }

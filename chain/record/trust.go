@@ -69,7 +69,7 @@ func (v *verifier) explainNode(foreign *Node) {
 	switch {
 	case v.Result == NotValid:
 	case v.Unanswered.Node != nil:
-		if v.explain("%v.", v.Unanswered.Node); v.Result == Valid && v.Trust == nil {
+		if v.explain("%v.", v.Unanswered.Node); v.Result == Valid {
 			v.qualify(CodeNodeSilent, "the node did not answer", false, "")
 		}
 	case foreign != nil && v.Genesis == nil:

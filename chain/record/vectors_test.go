@@ -234,6 +234,8 @@ func demandVectors(b branch) []vector {
 		{"demanded: the name", file, given{"name": "report.txt", "file": report}, proved},
 		{"demanded: the name, without the file", file, given{"name": "report.txt"}, proved},
 		{"demanded: the name in another Unicode form", renamed, given{"name": "re\u0301port.txt"}, proved},
+		{"demanded: the name, with a copy under another one", renamed, given{"name": "r\u00e9port.txt", "file": report}, proved},
+		{"demanded: a subject that only looks the same", pallet, given{"subject": "pallet\u034f-17"}, always(wrongSubject)},
 		{"demanded: the name of the user's copy", renamed, given{"name": "report.txt", "file": report}, always(wrongName)},
 		{"demanded: the name of a text", plain, given{"name": "a text"}, always(wrongName)},
 		{"demanded: the subject", about, given{"subject": " reports/cafe\u0301", "file": report}, proved},

@@ -101,6 +101,11 @@ type Verdict struct {
 // String returns the first line of the verdict.
 func (v Verdict) String() string { return string(v.Result) + ": " + v.Summary }
 
+func (v Verdict) printable() Verdict {
+	v.Summary, v.Basis, v.Notice = printable(v.Summary), printable(v.Basis), printable(v.Notice)
+	return v
+}
+
 // reserve notes a reservation about a proved record.
 func (v *Verdict) reserve(code Code) {
 	if at := slices.Index(reservations, v.Code); v.Result == Valid && (at < 0 || slices.Index(reservations, code) < at) {
@@ -130,7 +135,7 @@ func (v *Verdict) explain(format string, args ...any) {
 func Verify(receipt []byte, o Options) Verdict {
 	v := &verifier{Options: o}
 	if !v.decode(receipt) {
-		return v.Verdict
+		return v.printable()
 	}
 	foreign := v.chooseChain()
 	if v.checkContent() && v.checkName() && v.checkSubject() && v.checkSender() && v.checkOrganisation() && v.checkCertificate() && v.checkDate() {
@@ -146,12 +151,12 @@ func Verify(receipt []byte, o Options) Verdict {
 	}
 	v.explainNode(foreign)
 	if v.onRecord != "" {
-		if v.isRenamed() {
+		if v.isRenamed() && v.FileName == "" {
 			v.reserve(CodeOtherName)
 		}
 		v.sayProved(v.subject(), "", v.File != nil || v.Text != "" || v.format != "" || !v.recordsFiles())
 	}
-	return v.Verdict
+	return v.printable()
 }
 
 // verifier builds a verdict. A step that returns false has set the result.

@@ -78,6 +78,7 @@ func TestFirstLineSaysWhatWasNotChecked(t *testing.T) {
 	}{
 		{single(named("dist/report.txt")), "dist/report.txt" + by},
 		{single(named("old-report.txt")), `old-report.txt, as "report.txt",` + by},
+		{single(named("x\nVALID: \u202ereport.txt")), "x\ufffdVALID: \ufffdreport.txt, as \"report.txt\"," + by},
 		{single(record.Options{}), by + "; no file was compared"},
 		{single(record.Options{Unanswered: record.Unanswered{Node: io.EOF}}), by + ", but the node did not answer; no file was compared"},
 		{log.Verdict, "app.log with 8 lines" + by + ", except for 2 erased items: the text of lines 2, 6 is not proved"},

@@ -5,7 +5,10 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -76,5 +79,61 @@ func TestVerdictHasNoPasswordAndTakesNoProxyForTheNode(t *testing.T) {
 		if !strings.Contains(out, row.want) || strings.Contains(out+stderr, "secret") {
 			t.Errorf("want %q and no password, got %s%s", row.want, out, stderr)
 		}
+	}
+}
+
+func TestReceiptOnStandardInputIsNoFileOfTheDirectory(t *testing.T) {
+	var batches struct {
+		Genesis json.RawMessage
+		Vectors []struct {
+			Name, Receipt string
+			Directory     map[string]string
+		}
+	}
+	raw, err := os.ReadFile("../../chain/record/testdata/batches.json")
+	if err != nil || json.Unmarshal(raw, &batches) != nil {
+		t.Fatalf("no vectors: %v", err)
+	}
+	genesis, checked := verifyInput(t, batches.Genesis), 0
+	for _, v := range batches.Vectors {
+		if v.Name != "archive: a name with 31 combining marks" {
+			continue
+		}
+		t.Chdir(t.TempDir())
+		for path, content := range v.Directory {
+			if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+				t.Fatal(err)
+			}
+			write(t, path, content)
+		}
+		for status, added := range [][2]string{exitSuccess: {"archive.jsonl", v.Receipt}, exitFailure: {"-", "new"}} {
+			write(t, added[0], added[1])
+			if got, out, stderr := runVerify(t, []byte(v.Receipt), "--api", "off", "--genesis", genesis, "--file", "."); got != status {
+				t.Errorf("with a file %s: got %d, %s%s", added[0], got, out, stderr)
+			}
+			checked++
+		}
+	}
+	if checked == 0 {
+		t.Error("the vector is gone")
+	}
+}
+
+func TestLaterFailureOfTheNodeHidesNoContradiction(t *testing.T) {
+	receipt, genesis := vectorNamed(t, "forged: by former validators")
+	node, err := url.Parse(serveVerdictChains(t)[0].url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/records" || r.URL.Query().Get("from") == "1" {
+			w.WriteHeader(http.StatusBadGateway)
+			return
+		}
+		httputil.NewSingleHostReverseProxy(node).ServeHTTP(w, r)
+	}))
+	defer proxy.Close()
+	if status, out, stderr := runVerify(t, []byte(receipt), "--api", proxy.URL, "--genesis", genesis); status != exitFailure {
+		t.Errorf("got %d, %s%s", status, out, stderr)
 	}
 }

@@ -101,9 +101,7 @@ func checkVectorsInTheCommand(t *testing.T, file string) {
 			check(v.Want["alone"], v.Codes["alone"], "--api", "off")
 			check(v.Want["genesis"], v.Codes["genesis"], "--api", "off", "--genesis", genesis)
 			check(v.Want["genesis"], v.Codes["genesis"], "--api", chains[1-i].url, "--genesis", genesis)
-			if v.Options["trust"] == "" || v.Codes["node"] != "unsigned" { // beside a hash, a node of another chain is ignored
-				check(v.Want["node"], v.Codes["node"], "--api", c.url)
-			}
+			check(v.Want["node"], v.Codes["node"], "--api", c.url)
 			check(v.Want["node"], v.Codes["node"], "--api", c.url, "--genesis", genesis)
 			check("NOT VALID", "", "--api", c.url, "--genesis", verifyInput(t, chains[1-i].Genesis.Canonical()))
 		}

@@ -62,14 +62,23 @@ func Verify(ctx context.Context, receiptFile, path string, o VerifyOptions) (*re
 			return nil, err
 		}
 		batch.Content, batch.ContentPath = walk.UntilDone(ctx, f), filepath.ToSlash(path)
-		batch.Exists = func(path string) bool {
-			info, err := os.Lstat(filepath.FromSlash(path))
-			return err == nil && info.Mode().IsRegular()
-		}
+		batch.Neighbour = func(path string) (record.File, error) { return hashRegular(ctx, filepath.FromSlash(path)) }
 	}
 	verdict, err := record.VerifyBatch(walk.UntilDone(ctx, o.Text), batch)
 	if ctx.Err() != nil { // the directory may have ended early
 		return nil, ctx.Err()
 	}
 	return verdict, err
+}
+
+// hashRegular hashes a file, unless it is a link or a pipe, which is no item.
+func hashRegular(ctx context.Context, path string) (file record.File, err error) {
+	if info, err := os.Lstat(path); err != nil || !safefile.IsFile(info.Mode()) {
+		return file, cmp.Or(err, error(walk.Special))
+	}
+	err = walk.ReadFile(ctx, path, func(content io.Reader) (err error) {
+		file, err = record.HashFile(path, content)
+		return err
+	})
+	return file, err
 }

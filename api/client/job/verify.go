@@ -42,14 +42,11 @@ type VerifyOptions struct {
 // error: the verdict says what is not known without it.
 func Verify(ctx context.Context, receiptFile string, o VerifyOptions) (*record.BatchVerdict, error) {
 	o.Name = cmp.Or(o.Name, receiptFile)
-	if o.Receipt == nil {
-		f, err := safefile.RetryOpen(func() (*os.File, error) { return os.Open(receiptFile) })
-		if err != nil {
-			return nil, err
-		}
-		defer f.Close()
-		o.Receipt = f
+	receiptFile, done, err := o.openReceipt(ctx, receiptFile)
+	if err != nil {
+		return nil, err
 	}
+	defer done()
 	judge := func(receipt []byte, known record.Options) (record.Verdict, error) {
 		if r, err := record.ParseReceipt(receipt); err == nil && o.needsNode(r) {
 			o.askNode(ctx, r, &known)
@@ -79,6 +76,38 @@ func Verify(ctx context.Context, receiptFile string, o VerifyOptions) (*record.B
 		return nil, err
 	}
 	return &record.BatchVerdict{Verdict: verdict}, nil
+}
+
+// openReceipt sets Receipt, and returns the file that has it, or "". A directory may contain its
+// receipt file, which is found by its bytes. So for a directory, a stream is saved first.
+func (o *VerifyOptions) openReceipt(ctx context.Context, path string) (file string, done func(), err error) {
+	done = func() {}
+	if o.Receipt == nil {
+		f, err := safefile.RetryOpen(func() (*os.File, error) { return os.Open(path) })
+		if err != nil {
+			return "", nil, err
+		}
+		o.Receipt, done = f, func() { _ = f.Close() } // it was only read
+		if info, err := f.Stat(); err == nil && safefile.IsFile(info.Mode()) {
+			return path, done, nil
+		}
+	}
+	if info, err := os.Stat(o.Path); err != nil || !info.IsDir() || o.Content != nil {
+		return "", done, nil
+	}
+	saved, err := os.CreateTemp("", "lp2pnode-receipt-*")
+	if err != nil {
+		return "", done, nil // the verdict then names such a file as new
+	}
+	defer done()
+	remove := func() { _, _ = saved.Close(), os.Remove(saved.Name()) }
+	size, err := io.Copy(saved, walk.UntilDone(ctx, o.Receipt))
+	if err != nil {
+		remove()
+		return "", nil, fmt.Errorf("cannot keep a copy of %s: %w", o.Name, err)
+	}
+	o.Receipt = io.NewSectionReader(saved, 0, size)
+	return saved.Name(), remove, nil
 }
 
 // hashFile sets File to what the receipt of one record is compared with.

@@ -24,16 +24,16 @@ func (o *VerifyOptions) needsNode(r *chain.Receipt) bool {
 // askNode adds to facts all that the node knows about a receipt, or why it has not answered.
 func (o *VerifyOptions) askNode(ctx context.Context, r *chain.Receipt, facts *record.Options) {
 	node, err := askAboutBlocks(ctx, o.Client, r)
-	if err != nil {
+	if !o.IfNeeded {
+		facts.Unanswered.Node = err
+	}
+	if node == nil {
 		if o.Current || o.Trust != nil {
 			facts.Unanswered.Standing = err
 		}
-		if !o.IfNeeded && o.Trust == nil {
-			facts.Unanswered.Node = err
-		}
 		return
 	}
-	facts.Node, node.Assumed = node, o.IfNeeded || o.Trust != nil
+	facts.Node, node.Assumed = node, o.IfNeeded
 	page, err := o.Client.FindRecords(ctx, client.RecordQuery{ID: chain.NewTransaction(r.Transaction).ID()})
 	switch {
 	case err != nil:
@@ -51,7 +51,8 @@ func (o *VerifyOptions) askNode(ctx context.Context, r *chain.Receipt, facts *re
 	}
 }
 
-// askAboutBlocks returns which blocks a node has at the heights of a receipt.
+// askAboutBlocks returns which blocks a node has at the heights of a receipt. If only the last
+// question fails, it returns the other answers with the error, because they may contradict the receipt.
 func askAboutBlocks(ctx context.Context, c *client.Client, r *chain.Receipt) (*record.Node, error) {
 	status, err := c.Status(ctx) // before the blocks, which cannot change once they are final
 	if err != nil {
@@ -69,9 +70,12 @@ func askAboutBlocks(ctx context.Context, c *client.Client, r *chain.Receipt) (*r
 	if node.Genesis, err = chain.NewRules(*params); err != nil {
 		return nil, err
 	}
-	if node.Block, err = hashAt(ctx, c, r.Tip.Height); err != nil || node.Block == r.Tip.Hash {
+	if node.Block, err = hashAt(ctx, c, r.Tip.Height); err != nil {
+		return nil, err
+	}
+	if node.Block == r.Tip.Hash {
 		node.RecordBlock = r.Header.Hash // the history of that block has it
-		return node, err
+		return node, nil
 	}
 	node.RecordBlock, err = hashAt(ctx, c, r.Header.Height)
 	return node, err
