@@ -63,12 +63,14 @@ func New(baseURL string) *Client {
 	c := &Client{HTTP: &http.Client{CheckRedirect: noRedirect}, url: address, base: address}
 	u, err := url.Parse(address)
 	switch {
-	case err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || u.RawQuery != "" || u.Fragment != "" || strings.Contains(u.Path, "@"):
+	case err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || u.RawQuery != "" || u.Fragment != "":
 		advice := ""
 		if c.base = baseURL[strings.LastIndexByte(baseURL, '@')+1:]; c.base != baseURL {
 			advice = ", and percent-encoding for special characters of a password"
 		}
 		c.err = fmt.Errorf("invalid API address %.100q: want a URL such as http://127.0.0.1:9471%s", c.base, advice)
+	case strings.Contains(u.Path, "@"): // a password with a slash looks like a port and a path
+		c.base = "…" + address[strings.LastIndexByte(address, '@'):]
 	case u.User != nil:
 		u.User = nil
 		c.base = u.String()

@@ -163,3 +163,11 @@ func TestPasswordGoesOnlyToTheProxy(t *testing.T) {
 		}
 	})
 }
+
+func TestPasswordWithASlashIsRedacted(t *testing.T) {
+	for _, address := range []string{"http://ann:/sesame@node.test", "http://ann:123/sesame@node.test"} {
+		if got := New(address).Redacted(); strings.Contains(got, "sesame") || !strings.Contains(got, "node.test") {
+			t.Errorf("%s: got %s", address, got)
+		}
+	}
+}
