@@ -72,7 +72,7 @@ groups:
           summary: "{{ $labels.instance }} has a damaged store"
           description: The node repairs it if it reaches a peer. `lp2pnode doctor` says how far it is, or what to do.
       - alert: StoreRepaired
-        expr: increase(lp2pnode_store_repairs_total[1d]) > 0 or (lp2pnode_store_repairs_total > 0 unless lp2pnode_store_repairs_total offset 1d)
+        expr: increase(lp2pnode_store_damage_repaired_total[1d]) > 0 or (lp2pnode_store_damage_repaired_total > 0 unless lp2pnode_store_damage_repaired_total offset 1d)
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has repaired its store"

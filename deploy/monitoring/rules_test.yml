@@ -85,8 +85,8 @@ tests:
   - name: StoreRepaired
     interval: 1m
     input_series:
-      - {series: 'lp2pnode_store_repairs_total{instance="a:9471", job="lp2pnode"}', values: '0x4 1x20'}
-      - {series: 'lp2pnode_store_repairs_total{instance="b:9471", job="lp2pnode"}', values: '0x25'}
+      - {series: 'lp2pnode_store_damage_repaired_total{instance="a:9471", job="lp2pnode"}', values: '0x4 1x20'}
+      - {series: 'lp2pnode_store_damage_repaired_total{instance="b:9471", job="lp2pnode"}', values: '0x25'}
     promql_expr_test:
       - eval_time: 3m
         expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
