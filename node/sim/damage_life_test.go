@@ -13,7 +13,7 @@ func (l *life) damageDisk() {
 	l.destroy(n)
 	kind := []string{"chain/.sst", "chain/.sst", "chain/.log", "chain/MANIFEST-", "chain/marker.manifest..MANIFEST-"}[l.rng.IntN(5)]
 	if files := n.filesByKind()[kind]; len(files) > 0 {
-		file, harm := files[l.rng.IntN(len(files))], harms[max(0, l.rng.IntN(6)-2)]
+		file, harm := files[max(0, len(files)-1-l.rng.IntN(4)/3)], harms[max(0, l.rng.IntN(6)-2)]
 		l.logf("%s: %s %s", n, harm, file)
 		n.harm(file, harm, l.rng)
 	}

@@ -1,0 +1,71 @@
+package sim
+
+import (
+	"math"
+	"reflect"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
+)
+
+// TestValidatorThatIsNeededRepairsItselfWhileItRuns loses all tables, with the handovers and certificates.
+func TestValidatorThatIsNeededRepairsItselfWhileItRuns(t *testing.T) {
+	tier.Need(t, tier.Simulation)
+	synctest.Test(t, func(t *testing.T) {
+		s := newSweep(t, 1, 4)
+		n := s.victim
+		s.Leave(s.Nodes[1])
+		s.Leave(n)
+		s.Restart(n)
+		s.Nodes = slices.Delete(s.Nodes, 1, 2)
+		synctest.Wait()
+		decisions := func() []chain.Handover { return must(n.Node.Store().Finality().Decisions(0, math.MaxInt)) }
+		want := must(s.Nodes[1].Node.Store().Finality().Decisions(0, math.MaxInt))
+		for _, table := range n.filesByKind()["chain/.sst"] {
+			f := must(n.disk.OpenReadWrite(table, vfs.WriteCategoryUnspecified))
+			must(f.WriteAt(make([]byte, len(n.readFile(table))), 0))
+			must(0, f.Close())
+		}
+		s.record()
+		s.checkAnswers()
+		s.await("a whole store with all certificates", 2*time.Minute, func() bool {
+			return n.isWhole() && len(must(n.Node.Store().Finality().Gaps(1))) == 0
+		})
+		for _, d := range want[:len(want)-1] {
+			same := func(o chain.Handover) bool { return o.Block() == d.Block() && reflect.DeepEqual(o.After(), d.After()) }
+			if !slices.ContainsFunc(decisions(), same) {
+				t.Errorf("decision %d is lost", d.After().Seq)
+			}
+		}
+		s.record()
+		must(0, n.Node.Store().Verify(t.Context(), nil))
+	})
+}
+
+func TestFormerValidatorDoesNotMisleadARepair(t *testing.T) {
+	maintain(t, 4, 1, func(t *testing.T, s *Sim) {
+		founder, _ := retireFounder(s, time.Minute)
+		n := s.Nodes[3]
+		final := n.Ledger().Final()
+		s.Leave(n)
+		n.harm(n.filesByKind()["chain/marker.manifest..MANIFEST-"][0], "delete", s.rng)
+		n.follower, n.entries = newFollower(), addrsOf(s.Nodes[:3])
+		s.Partition([]int{founder.Index, n.Index})
+		s.Restart(n)
+		time.Sleep(30 * time.Second)
+		if n.Ledger().Tip().Tip.Height > 0 || n.Node.Refetching() == "" || len(n.Network().Handshaked()) == 0 {
+			t.Fatalf("with the peers %v, the node is at height %d", n.Network().Handshaked(), n.Ledger().Tip().Tip.Height)
+		}
+		s.Heal()
+		s.await("the repair", 5*time.Minute, n.isWhole)
+		if on := must(n.Node.Store().OnBestChain(final.Cursor)); !on {
+			t.Error("the node has lost its last final block")
+		}
+	})
+}
