@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/node/internal/rollcall"
@@ -45,7 +44,7 @@ func (n *Node) Behind(ctx context.Context) (code, why string) {
 	case !validated:
 		return "", ""
 	}
-	switch r := n.rollCall.Check(ctx, distantVoters(n, &f)); {
+	switch r := n.rollCall.Check(ctx); {
 	case r.Current:
 		return "", ""
 	case r.Later > 0:
@@ -62,18 +61,4 @@ func catchingUp(height uint64) (code, why string) {
 // needsPeers reports whether other nodes make blocks too, as far as this one knows.
 func needsPeers(n *Node, validators chain.Validators) bool {
 	return n.miner == nil || len(validators) > 1 || !checkPeers(n).OK
-}
-
-// distantVoters returns the validators whose votes come through other nodes, and have come at the
-// last heartbeat or since. If a validator was a peer after its vote, that connection says more.
-func distantVoters(n *Node, f *Finality) (voters []chain.Address) {
-	peers := peersByAddress(n)
-	for _, v := range f.Validators {
-		p, known := peers[v.Address]
-		direct := known && (p.DisconnectedAt.IsZero() || p.DisconnectedAt.After(v.LastVote))
-		if !direct && v.Missing == "" && n.cfg.Now().Sub(v.LastVote) < heartbeatEvery+time.Minute {
-			voters = append(voters, v.Address)
-		}
-	}
-	return voters
 }

@@ -150,24 +150,19 @@ func (s *Sim) restartWithoutRollCall(n *Node) {
 	s.await("its peers", time.Minute, func() bool { return len(n.Network().Handshaked()) == len(s.Nodes)-1 })
 }
 
-func TestFollowerOfAnEarlierReleaseGoesByVotes(t *testing.T) {
+func TestValidatorsOfAnEarlierReleaseCountOnlyAsPeers(t *testing.T) {
 	tier.Need(t, tier.Simulation)
 	synctest.Test(t, func(t *testing.T) {
 		s := newQuick(t, siteConfig())
 		for _, n := range s.Nodes[:4] {
 			s.restartWithoutRollCall(n)
 		}
-		near, far := s.Nodes[4], s.Nodes[5]
-		s.keepOnly(far, near)
-		s.keepOnly(near, s.Nodes[0], far)
-		time.Sleep(6 * time.Minute)
-		for range 4 {
-			s.requireBehind("after a heartbeat", "", s.Nodes...)
-			time.Sleep(100 * time.Second)
-		}
-		s.Partition([]int{0, 4, 5})
-		time.Sleep(6 * time.Minute)
-		s.requireBehind("without a heartbeat", "no_quorum", near, far)
+		follower := s.Nodes[4]
+		s.requireBehind("connected to all", "", s.Nodes...)
+		s.keepOnly(follower, s.Nodes[0])
+		s.Record(0)
+		s.awaitNewFinal(10*time.Second, s.Nodes...)
+		s.requireBehind("with recent votes, but no relay", "no_quorum", follower)
 	})
 }
 

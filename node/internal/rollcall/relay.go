@@ -4,15 +4,12 @@ import (
 	"bufio"
 	"context"
 	"crypto/ed25519"
-	"errors"
 	"io"
 	"slices"
 	"sync"
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/core/protocol"
-	"github.com/multiformats/go-multistream"
 	"golang.org/x/time/rate"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -26,10 +23,6 @@ const (
 	maxRelays  = 16 // requests that a node relays at a time
 	relayRate  = 20 // requests of one peer that a node relays in a second
 )
-
-// earlierLine is the line of a response which says that the request has reached a node without this
-// protocol. Here it is an answer from earlierRelease.
-const earlierLine = `{"earlier":true}`
 
 // request is the line that opens a stream.
 type request struct {
@@ -60,9 +53,6 @@ func (a *answer) sign(genesis, nonce chain.Hash, seed []byte) {
 
 // parseAnswer reads a line, and reports whether it is a valid answer to the nonce.
 func parseAnswer(line []byte, genesis, nonce chain.Hash) (a answer, valid bool) {
-	if string(line) == earlierLine {
-		return answer{From: earlierRelease}, true
-	}
 	if canonical.Unmarshal(line, &a) != nil {
 		return a, false
 	}
@@ -77,13 +67,6 @@ func marshal(v any) []byte {
 		panic(err)
 	}
 	return raw
-}
-
-func (a *answer) line() []byte {
-	if a.From == earlierRelease {
-		return []byte(earlierLine)
-	}
-	return marshal(a)
 }
 
 func writeLine(w io.Writer, line []byte) error {
@@ -111,9 +94,6 @@ func (c *Caller) askPeers(ctx context.Context, peers []peer.ID, r request) <-cha
 // askPeer ends at the first line that is not valid. The protocol is optional, so nobody is blamed.
 func (c *Caller) askPeer(ctx context.Context, id peer.ID, r request, answers chan<- answer) {
 	st, err := c.host.NewStream(network.WithNoDial(ctx, protocolID), id, protocolID)
-	if errors.Is(err, multistream.ErrNotSupported[protocol.ID]{}) {
-		send(ctx, answers, answer{From: earlierRelease})
-	}
 	if err != nil {
 		return
 	}
@@ -124,12 +104,12 @@ func (c *Caller) askPeer(ctx context.Context, id peer.ID, r request, answers cha
 		return
 	}
 	lines := newScanner(st)
-	for count := 0; count <= chain.MaxValidators && lines.Scan(); count++ {
+	for count := 0; count < chain.MaxValidators && lines.Scan(); count++ {
 		a, valid := parseAnswer(lines.Bytes(), c.genesis, r.Nonce)
 		if !valid {
 			return
 		}
-		if a.From == earlierRelease || c.ledger.Final().Validators[a.From] > 0 {
+		if c.ledger.Final().Validators[a.From] > 0 {
 			send(ctx, answers, a)
 		}
 	}
@@ -149,7 +129,7 @@ func (c *Caller) serve(st network.Stream) {
 	if final.Validators[me] > 0 {
 		own := answer{Final: final.Height, From: me}
 		own.sign(c.genesis, r.Nonce, c.seed)
-		if writeLine(st, own.line()) != nil {
+		if writeLine(st, marshal(own)) != nil {
 			return
 		}
 	}
@@ -195,7 +175,7 @@ func (c *Caller) relay(ctx context.Context, from peer.ID, r request, out io.Writ
 			continue
 		}
 		heard[a.From] = a.Final
-		if writeLine(out, a.line()) != nil || heard.judge(c.ledger.Final()).Current {
+		if writeLine(out, marshal(a)) != nil || heard.judge(c.ledger.Final()).Current {
 			return
 		}
 	}

@@ -8,7 +8,6 @@ package rollcall
 import (
 	"context"
 	"crypto/rand"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -87,23 +86,6 @@ type Result struct {
 // heights has the height of the last final block of each validator that has answered.
 type heights map[chain.Address]uint64
 
-// earlierRelease is a key of heights if the call has reached a node that can neither sign nor relay.
-const earlierRelease chain.Address = ""
-
-// assuming lets recent voters stand in for answers, if a node of an earlier release may have kept
-// them from coming. They count with the highest final block that a validator has named.
-func (h heights) assuming(voters []chain.Address) heights {
-	if _, met := h[earlierRelease]; !met {
-		return h
-	}
-	all, highest := heights{}, slices.Max(slices.Collect(maps.Values(h)))
-	for _, a := range voters {
-		all[a] = highest
-	}
-	maps.Copy(all, h)
-	return all
-}
-
 // judge compares the answers with this node's last final block. Any two quorums share an honest
 // validator, so a quorum knows of each final block.
 func (h heights) judge(final chain.Final) Result {
@@ -129,10 +111,7 @@ func (h heights) judge(final chain.Final) Result {
 
 // Check returns the result of a roll call that has ended within the last second, or makes one.
 // That takes a round trip, and at most three seconds. Concurrent calls share it.
-//
-// voters are validators that have voted lately and are no peers. They count as present only if the
-// roll call meets a node of an earlier release, because nothing else can be learned through it.
-func (c *Caller) Check(ctx context.Context, voters []chain.Address) Result {
+func (c *Caller) Check(ctx context.Context) Result {
 	select {
 	case c.turn <- struct{}{}:
 		defer func() { <-c.turn }()
@@ -141,16 +120,16 @@ func (c *Caller) Check(ctx context.Context, voters []chain.Address) Result {
 	}
 	peers := slices.Sorted(slices.Values(c.net.Handshaked()))
 	if time.Since(c.ended) > maxAge || !slices.Equal(peers, c.peers) {
-		c.heard, c.peers, c.ended = c.call(ctx, peers, voters), peers, time.Now()
+		c.heard, c.peers, c.ended = c.call(ctx, peers), peers, time.Now()
 		if ctx.Err() != nil {
 			c.ended = time.Time{} // the next caller has more time
 		}
 	}
-	return c.heard.assuming(voters).judge(c.ledger.Final())
+	return c.heard.judge(c.ledger.Final())
 }
 
 // call collects answers until they suffice, no more can come, or the time is over.
-func (c *Caller) call(ctx context.Context, peers []peer.ID, voters []chain.Address) heights {
+func (c *Caller) call(ctx context.Context, peers []peer.ID) heights {
 	heard := c.ownHeight()
 	if heard.judge(c.ledger.Final()).Current || len(peers) == 0 || c.calls.Wait(ctx) != nil {
 		return heard
@@ -160,9 +139,6 @@ func (c *Caller) call(ctx context.Context, peers []peer.ID, voters []chain.Addre
 	for answers := c.askAll(ctx, peers); ; {
 		changed := c.ledger.Changed()
 		r := heard.judge(c.ledger.Final())
-		if answers == nil {
-			r = heard.assuming(voters).judge(c.ledger.Final())
-		}
 		if r.Current || answers == nil && r.Later == 0 { // on a busy chain, a later block is on its way
 			return heard
 		}

@@ -13,19 +13,15 @@ func TestOnlyAQuorumWithoutALaterBlockIsCurrent(t *testing.T) {
 	final.Validators = chain.Validators{"a": 1, "b": 1, "c": 1, "d": 1}
 	for name, row := range map[string]struct {
 		heard   heights
-		voters  []chain.Address
 		current bool
 		later   uint64
 	}{
-		"a quorum":                   {heard: heights{"a": 10, "b": 10, "c": 9}, current: true},
-		"too few":                    {heard: heights{"a": 10, "b": 10, "stranger": 10}},
-		"a later block":              {heard: heights{"a": 10, "b": 12, "c": 999}, later: 12},
-		"one liar":                   {heard: heights{"a": 10, "b": 10, "c": 10, "d": 999}, current: true},
-		"votes are no answers":       {heard: heights{"a": 10}, voters: []chain.Address{"b", "c"}},
-		"votes through an old node":  {heard: heights{"a": 10, earlierRelease: 0}, voters: []chain.Address{"b", "c"}, current: true},
-		"votes, but a peer is ahead": {heard: heights{"a": 11, earlierRelease: 0}, voters: []chain.Address{"b", "c", "d"}, later: 11},
+		"a quorum":      {heard: heights{"a": 10, "b": 10, "c": 9}, current: true},
+		"too few":       {heard: heights{"a": 10, "b": 10, "stranger": 10}},
+		"a later block": {heard: heights{"a": 10, "b": 12, "c": 999}, later: 12},
+		"one liar":      {heard: heights{"a": 10, "b": 10, "c": 10, "d": 999}, current: true},
 	} {
-		if got := row.heard.assuming(row.voters).judge(final); got.Current != row.current || got.Later != row.later {
+		if got := row.heard.judge(final); got.Current != row.current || got.Later != row.later {
 			t.Errorf("%s: want current %t and later %d, got %+v", name, row.current, row.later, got)
 		}
 	}
@@ -37,18 +33,18 @@ func FuzzAnswer(f *testing.F) {
 	signed := func(genesis, nonce chain.Hash) []byte {
 		a := answer{Final: 7, From: chain.AddressOf(ed25519.NewKeyFromSeed(seed).Public().(ed25519.PublicKey))}
 		a.sign(genesis, nonce, seed)
-		return a.line()
+		return marshal(a)
 	}
 	right := signed(genesis, nonce)
 	for _, line := range [][]byte{
-		right, signed(genesis, chain.Hash{3}), signed(chain.Hash{3}, nonce), []byte(earlierLine),
-		bytes.Replace(right, []byte(`"final":7`), []byte(`"final":6`), 1), (&answer{From: "x"}).line(),
+		right, signed(genesis, chain.Hash{3}), signed(chain.Hash{3}, nonce), []byte("{}"),
+		bytes.Replace(right, []byte(`"final":7`), []byte(`"final":6`), 1), marshal(answer{From: "x"}),
 	} {
 		f.Add(line)
 	}
 	f.Fuzz(func(t *testing.T, line []byte) {
 		a, valid := parseAnswer(line, genesis, nonce)
-		if want := bytes.Equal(line, right) || string(line) == earlierLine; valid != want || valid && !bytes.Equal(a.line(), line) {
+		if want := bytes.Equal(line, right); valid != want || valid && !bytes.Equal(marshal(a), line) {
 			t.Errorf("%q: want valid %t, got %t", line, want, valid)
 		}
 	})
