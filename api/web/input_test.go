@@ -216,13 +216,16 @@ func inBothPages(b *tab, nodeURL string, test func(offline bool)) {
 // recordedText returns a node, and the receipt of a text on its chain.
 func recordedText(t *testing.T) (*liveNode, *chain.Receipt) {
 	t.Helper()
-	n := newNode(t, params(), "lp2pnode/1.0 (one)")
+	p := params()
+	p.RetargetWindow = 0 // otherwise each quick block makes the next one harder
+	n := newNode(t, p, "lp2pnode/1.0 (one)")
 	tx := n.send(1, chain.Transaction{Data: "größe \U0001F600"})
 	n.mine(4, "", 3)
 	receipt, err := n.Ledger().Receipt(tx.ID())
 	if err != nil {
 		t.Fatal(err)
 	}
+	n.mine(4, "", 5) // a node without peers vouches only for blocks with 6 confirmations
 	return n, receipt
 }
 

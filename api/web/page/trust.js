@@ -93,12 +93,12 @@ function compareBlocks(v, r, { place, tip, behind }) {
         : `The node does not have that block yet${behind ? `, and may be out of date: ${behind}` : ""}. `
           + "Try again later, or compare the hash below with somebody you trust."));
   }
-  const open = Boolean(v.genesis?.validators) && !tip.final && !v.final;
+  const open = !tip.final && !v.final;
   if (open && behind) {
     return notProved("node_lacks_block", `block ${height} is not final, and this node may be out of date: ${behind}`,
       "The other nodes may have another block there. Try again later, or ask another node.");
   }
-  return acceptTip(v, r, `Block ${height} of the receipt is in ${place}${open ? ", but not final yet" : ""}.`);
+  return acceptTip(v, r, `Block ${height} of the receipt is in ${place}${open && v.genesis?.validators ? ", but not final yet" : ""}.`);
 }
 
 /**
