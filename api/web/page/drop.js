@@ -15,6 +15,11 @@ function fileField(attributes, chosen) {
   } });
 }
 
+/** @param {DragEvent} e */
+function filesOf(e) {
+  return [...e.dataTransfer?.items ?? []].filter(({ kind }) => kind === "file");
+}
+
 /**
  * Returns a field for one file. With useFolder it also takes a folder, and with useSeveral several files. It says so
  * if it does not take what was dropped.
@@ -50,7 +55,8 @@ export function dropZone(id, label, use, more = {}) {
     class: "cover", webkitdirectory: true, tabindex: "-1", "aria-label": "Drop a folder", cancel: () => listed([]),
   }, (files) => listed(files));
   const over = (/** @type {DragEvent} */ e) => {
-    if (e.target !== cover) e.preventDefault();
+    const single = filesOf(e).length === 1;
+    if (e.target !== cover || !single) e.preventDefault(); // the cover would refuse anything else without a word
     zone.classList.add("dragging");
   };
   /** @type {HTMLElement} */
@@ -58,7 +64,7 @@ export function dropZone(id, label, use, more = {}) {
     if (!zone.contains(/** @type {Node | null} */ (e.relatedTarget))) zone.classList.remove("dragging");
   }, drop: (/** @type {DragEvent} */ e) => {
     window.setTimeout(() => zone.classList.remove("dragging")); // after the browser has used the cover
-    const items = [...e.dataTransfer?.items ?? []].filter(({ kind }) => kind === "file");
+    const items = filesOf(e);
     const entry = items.length === 1 ? items[0].webkitGetAsEntry() : null;
     if (e.target === cover && entry?.isDirectory) { // a large folder takes a while
       takeFolder(new Promise((done) => { listed = done; }), entry.name);

@@ -25,7 +25,7 @@ async function startOffline() {
         && `, with its blocks ${count(trusted.from)} to ${count(trusted.from + hashes.length - 1)} of ${trusted.at}`,
       ".",
       hashes.length > 0 && " If you trust the person who gave it to you, there is nothing else to compare for these blocks.",
-      genesis.validators !== null && " For other blocks it relies on the signatures of the validators.");
+      genesis.validators !== null && " For a block that it does not know, it relies on the signatures of the validators.");
     form = receiptForm(savedChain(genesis, trusted.from, hashes, trusted.at));
   }
   place.append(form.form);
