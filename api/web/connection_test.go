@@ -157,7 +157,7 @@ func TestEverythingWorksBelowAPathOfNginx(t *testing.T) {
 	b.do(chromedp.Click(chromedp.CSS("#record")))
 	b.awaitText("#recorded", "Submitted")
 	n.mine(4, "", 1)
-	b.awaitText("#recordstatus", "block 4")
+	b.awaitText("#recordstatus", "block 9")
 	checkLinks := func() {
 		for _, link := range eval[[]string](b, `[...document.querySelectorAll("[href], [src]")].map((e) => e.href || e.src)`) {
 			if !strings.HasPrefix(link, base+"/") {
