@@ -84,8 +84,8 @@ function aboutReceipt({ format, items, unproved }, own) {
  * Adds the reservations about the items to a valid conclusion.
  * @param {Comparison} c @param {Conclusion} found @param {Demands} demands
  */
-function acceptItems(c, found, { content, text }) {
-  if (c.renamed) reserve(found, "other_name");
+function acceptItems(c, found, { content, text, name }) {
+  if (c.renamed && !name) reserve(found, "other_name");
   if (c.rival) reserve(found, "ambiguous_path");
   if (c.erased > 0) reserve(found, "erased");
   const rival = c.rival && `, but its path also fits ${quoted(c.rival)}, which has other content`;

@@ -91,7 +91,7 @@ export function wrongContent(tx, { content, name, text }) {
  */
 export function wrongSubject(tx, id, demanded) {
   const { subject } = recordOf(tx.data);
-  if (!demanded || sameName(trimValue(demanded), subject ?? id)) return null;
+  if (!demanded || [demanded, trimValue(demanded).normalize()].includes(subject ?? id)) return null; // by bytes, as nodes do
   return notValid("wrong_subject", `the record is not about ${quoted(demanded)}`,
     subject ? `Its subject is ${quoted(subject)}.` : "It has no subject.");
 }

@@ -34,15 +34,21 @@ async function askNode(r, id) {
   /** @type {import("./api.js").Status} */
   const status = await get("/v1/status"); // before the blocks, which cannot change once they are final
   const lastFinal = status.final?.height ?? status.height - SETTLED_CONFIRMATIONS + 1;
-  const known = async (/** @type {{height: number}} */ { height }) =>
-    ({ hash: (await get(`/v1/headers?from=${height}&limit=1`))[0]?.hash ?? "", final: height <= lastFinal });
+  // A question that fails must not hide another answer, which may contradict the receipt.
+  const known = (/** @type {{height: number}} */ { height }) => get(`/v1/headers?from=${height}&limit=1`).then(
+    ([header]) => ({ hash: header?.hash ?? "", final: height <= lastFinal, failure: "" }),
+    (/** @type {Error} */ error) => ({ hash: "", final: false, failure: error.message }));
+  /** @type {Promise<Pick<import("./api.js").RecordPage, "records" | "behind">>} */
+  const page = get("/v1/records?id=" + id).catch((/** @type {Error} */ error) => ({ records: [], behind: error.message }));
   const [header, tip, { records: [record], behind }, continued] = await Promise.all([
-    known(r.header), known(r.tip), /** @type {Promise<import("./api.js").RecordPage>} */ (get("/v1/records?id=" + id)),
+    known(r.header), known(r.tip), page,
     batchOf(r.transaction.data)?.lines ? nextBatch(r.transaction).catch((/** @type {Error} */ error) => error) : "",
   ]);
+  const blocks = { place: "this node’s best chain", header, tip, behind };
+  if (tip.failure) return { blocks, unanswered: tip.failure };
   // A node that is behind may lack a later record, but those that it has exist.
   const vouches = record?.block === r.header.hash && !(behind && record.standing.status === "current");
-  return { blocks: { place: "this node’s best chain", header, tip, behind }, standing: vouches ? record.standing : undefined, continued };
+  return { blocks, standing: vouches ? record.standing : undefined, continued };
 }
 
 /** @returns {Promise<import("./check.js").Chain>} */

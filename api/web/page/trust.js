@@ -112,7 +112,7 @@ export function decide(v, r, { blocks, unanswered, ownGenesis }, trusted, append
   const contradicted = blocks && contradiction(r, blocks, trusted);
   if (contradicted) return contradicted;
   if (trusted !== "") return compareHash(v, r, trusted, appends);
-  if (blocks && (!blocks.saved || blocks.tip.hash === r.tip.hash)) return compareBlocks(v, r, blocks);
+  if (blocks && (blocks.tip.hash === r.tip.hash || !blocks.saved && !unanswered)) return compareBlocks(v, r, blocks);
   if (unanswered && !ownGenesis) {
     return notProved("no_trust", unanswered, "Try again later, or compare the hash below with somebody you trust.");
   }

@@ -107,10 +107,10 @@ export function conclude(v, demands = {}, facts = {}, within = null) {
   if (found.result === VALID) {
     addStanding(found, facts);
     if (within?.wholeLog) addEndOfLog(found, facts);
-    if (facts.unanswered && !readHash(trusted)) qualify(found, "node_silent", "the node did not answer");
+    if (facts.unanswered) qualify(found, "node_silent", "the node did not answer");
   }
   const { what, renamed, compared } = provedContent(tx, demands);
-  if (renamed) reserve(found, "other_name");
+  if (renamed && !demands.name) reserve(found, "other_name");
   sayProved(found, what, "", compared || within !== null);
   return found;
 }

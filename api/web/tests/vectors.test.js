@@ -57,7 +57,7 @@ async function judgeAtNode(t, c, v, answers = {}, ownGenesis = false) {
       "/v1/genesis": c.genesis, "/v1/status": { height: hashes.length, final: c.final?.[0].certificate },
       "/v1/headers": hash ? [{ hash }] : [], "/v1/records": { records }, ...answers,
     }[pathname] ?? [];
-    return answer instanceof Response ? answer : Response.json(answer);
+    return answer instanceof Response ? answer.clone() : Response.json(answer);
   });
   const chain = await nodeChain();
   return judge(v, ownGenesis ? await genesisOf(c) : chain.genesis, chain).finally(() => fetched.mock.restore());
@@ -118,6 +118,10 @@ test("without the node's answer, only a genesis file of the user proves a receip
   const [without, own] = [await judgeAtNode(t, c, v, away()), await judgeAtNode(t, c, v, away(), true)];
   assert.deepEqual([without.result, without.code, own.result, own.code], ["NOT PROVED YET", "no_trust", "VALID", "node_silent"]);
   assert.match(without.summary, /proxy answers with status 503/);
+  const hashed = await judgeAtNode(t, c, { ...v, options: { ...v.options, trust: hashesOf(c)[2] } }, away());
+  assert.equal(hashed.code, "node_silent");
+  const forged = await judgeAtNode(t, c, vectorOf(c, "forged: by former validators"), { "/v1/records": new Response("", { status: 502 }) }, true);
+  assert.equal(forged.code, "other_block", "a question that fails hides no other answer");
   const later = await judgeAtNode(t, c, vectorOf(c, "incomplete: the node does not have the tip yet"), {}, true);
   assert.equal(later.code, "node_lacks_block");
 });
