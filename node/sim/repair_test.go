@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"errors"
 	"math"
 	"reflect"
 	"slices"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/node"
 )
 
 // TestValidatorThatIsNeededRepairsItselfWhileItRuns loses all tables, with the handovers and certificates.
@@ -67,5 +69,36 @@ func TestFormerValidatorDoesNotMisleadARepair(t *testing.T) {
 		if on := must(n.Node.Store().OnBestChain(final.Cursor)); !on {
 			t.Error("the node has lost its last final block")
 		}
+	})
+}
+
+func TestSoleValidatorThatHasLostFinalBlocksFollowsTheAdvice(t *testing.T) {
+	tier.Need(t, tier.Simulation)
+	synctest.Test(t, func(t *testing.T) {
+		s := newSweep(t, 1, 1)
+		n := s.victim
+		s.record()
+		s.stop("killed")
+		n.harm(slices.Max(n.filesByKind()["chain/.log"]), "empty", s.rng)
+		if s.start() == nil {
+			t.Fatal("it starts without its newest blocks")
+		}
+		must(0, errors.Join(n.disk.Remove(dataDir+"/chain/TIP"), s.start()))
+		if code, _ := n.Node.Behind(t.Context()); code == "" || n.storeCheck().Code != "store_incomplete" {
+			t.Fatalf("behind: %q, check: %+v", code, n.storeCheck())
+		}
+		s.submit()
+		s.await("a block that waits", time.Minute, func() bool { return n.Ledger().Tip().Tip.Height > n.Ledger().Final().Height })
+		tip, final := n.Ledger().Tip().Tip, n.Ledger().Final()
+		s.Leave(n)
+		n.edit(func(d *node.Directory) error {
+			return d.Recover(chain.Recovery{Block: tip.Hash, Height: tip.Height, Seq: final.Seq + 1, Validators: final.Validators})
+		})
+		s.Restart(n)
+		tx := s.submit()
+		s.await("a final record", time.Minute, func() bool {
+			at, err := n.Node.Store().Transaction(tx.ID())
+			return err == nil && at.Height <= n.Ledger().Final().Height && n.isWhole()
+		})
 	})
 }
