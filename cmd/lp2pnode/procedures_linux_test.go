@@ -213,8 +213,10 @@ func TestValidatorProceduresAsWritten(t *testing.T) {
 	east.starts("recovery", "--trust BLOCK")
 	allVote(2, north, east)
 
+	// TestStake and TestAdviceAfterAFinalBlockFromTheFutureWorks have these.
+	elsewhere := regexp.MustCompile(`bond 400|recovery\.jsonl`)
 	for _, line := range slices.Concat(m.commands("validators"), m.commands("recovery")) {
-		if !m.typed[line] && !strings.Contains(line, "bond 400") { // TestStake has these
+		if !m.typed[line] && !elsewhere.MatchString(line) {
 			t.Errorf("this test does not run %q", line)
 		}
 	}
