@@ -23,8 +23,8 @@ type Progress struct {
 }
 
 // Durable returns what must be on disk before a new vote of this node is published. If the Progress
-// is not zero, the votes of earlier rounds are only the node's finalize votes with their Basis, and
-// the latest quorum of notarizations.
+// is not zero, the votes of earlier rounds are only those of rounds in which the node has finalized,
+// and the latest quorum of notarizations.
 func (d *Decision) Durable(v chain.Vote) (p Progress, votes []chain.Vote) {
 	if d.round >= d.summarizeFrom || d.resumed.Round > 0 {
 		p = Progress{Round: d.round, SkippedFrom: d.skippedFrom()}
@@ -35,7 +35,9 @@ func (d *Decision) Durable(v chain.Vote) (p Progress, votes []chain.Vote) {
 			votes = append(votes, s.voteOf(from))
 		}
 	}
-	kept := func(s *voteSet) bool { return s.vote.Round >= p.Round || s.vote.Step == chain.Finalize }
+	kept := func(s *voteSet) bool { // a Basis is a quorum only with the node's own notarization
+		return s.vote.Round >= p.Round || d.rounds[s.vote.Round].voted(d.me, chain.Finalize)
+	}
 	return p, slices.Concat(votes, d.ownVotes(kept), d.Basis(v), []chain.Vote{v})
 }
 

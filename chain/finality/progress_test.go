@@ -105,6 +105,13 @@ func TestDecisionResumesFromAllSkips(t *testing.T) {
 	m.requireDecisionAfterRestart(t, 10*time.Second)
 }
 
+func TestQuorumBehindAnOldFinalizeVoteSurvives(t *testing.T) {
+	t.Parallel()
+	if err := newModel(20168, variant{dates: true, summarizes: true}).run(); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestUsualDecisionsHaveNoProgress(t *testing.T) {
 	t.Parallel()
 	d, now := NewDecision(modelAddress(0), equalValidators(1), 1, always), time.Unix(1e9, 0)
