@@ -96,6 +96,9 @@ func (f *Finalizer) certify(a *answer) error {
 	defer f.nextDecision()
 	f.mu.Lock()
 	now := f.certified
+	if f.own.firstAnswer.seq == 0 && len(a.decisions) > 0 {
+		f.own.firstAnswer = sighting{a.certified.Seq, f.cfg.Now()}
+	}
 	f.mu.Unlock()
 	if a.certified.Seq < f.lastRecovery(math.MaxUint64) && len(a.decisions) < maxHandovers {
 		a.decisions = nil // the peer lacks the recovery, which may give up these decisions

@@ -26,15 +26,15 @@ func (f *Finalizer) lateness(b *store.BlockInfo) (_ time.Duration, tooLate bool)
 
 // isFuture reports whether a block was accepted by a clock that has been set back since, by more than
 // a time service does. If that block became final, no block could follow it until its time.
-func (f *Finalizer) isFuture(h *chain.Header) bool {
+func (f *Finalizer) isFuture(h *chain.Header, now time.Time) bool {
 	p := f.ledger.Rules().Params
-	return int64(h.Timestamp) > f.cfg.Now().UnixMilli()+int64(p.MaxAheadMS()+p.MaxBehindMS())
+	return int64(h.Timestamp) > now.UnixMilli()+int64(p.MaxAheadMS()+p.MaxBehindMS())
 }
 
 // timely reports whether this node can vouch for the date of a block. The caller holds mu.
 func (f *Finalizer) timely(c chain.Candidate) bool {
 	b, err := f.ledger.Store().BlockInfo(c.Block)
-	if err != nil || f.isFuture(&b.Header) {
+	if err != nil || f.isFuture(&b.Header, f.cfg.Now()) {
 		return false // it has not arrived, or should not have
 	}
 	by, tooLate := f.lateness(&b)

@@ -48,6 +48,8 @@ type ownVotes struct {
 	answered    map[chain.Address]bool // validators that have answered in the decision under way
 	allAnswered time.Time              // when all of them had, or zero
 	askedAgain  bool                   // othersWait after that
+	openedSeq   uint64                 // of the last decision in the store at the start
+	firstAnswer sighting               // with a decision
 }
 
 // loadOwnVotes finds out what the disk knows. A store has all votes of its node, as in the release
@@ -64,6 +66,7 @@ func (f *Finalizer) loadOwnVotes() error {
 		return err
 	}
 	final := f.ledger.Final()
+	f.own.openedSeq = final.Seq
 	switch usable := f.isOwn(record); {
 	case usable && (copied || f.isAhead(record, final)):
 		f.own.record = *record
@@ -177,7 +180,20 @@ func (f *Finalizer) learnedOwnVotes() bool {
 	}
 	// The lost disk cannot have voted after a block that is newer than this run.
 	header, err := f.ledger.Store().HeaderAt(f.final.Height)
-	return err == nil && f.final.Seq > 0 && !f.isFuture(&header) && int64(header.Timestamp) > f.opened.UnixMilli()+int64(f.ledger.Rules().Params.MaxAheadMS())
+	return err == nil && !f.wasKnownEarly(&header) && int64(header.Timestamp) > f.opened.UnixMilli()+int64(f.ledger.Rules().Params.MaxAheadMS())
+}
+
+// sighting is the newest decision that the node knew of at some time.
+type sighting struct {
+	seq uint64
+	at  time.Time
+}
+
+// wasKnownEarly reports whether the last final block, whose header this is, was decided before its
+// timestamp says. Its date then does not show that it is newer than this run. The caller holds mu.
+func (f *Finalizer) wasKnownEarly(h *chain.Header) bool {
+	first := f.own.firstAnswer
+	return f.final.Seq <= f.own.openedSeq || f.final.Seq <= first.seq && f.isFuture(h, first.at)
 }
 
 // isNeeded is called when all other validators have answered. It reports whether they make no

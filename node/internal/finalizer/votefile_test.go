@@ -6,6 +6,7 @@ import (
 	"io"
 	"reflect"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -27,5 +28,19 @@ func TestFlippedBitGivesNoOtherRecord(t *testing.T) {
 		if got, err := lastRecord(flipped); !errors.Is(err, errDamaged) && !reflect.DeepEqual(got, &last) {
 			t.Fatalf("bit %d: got %+v, %v", bit, got, err)
 		}
+	}
+}
+
+func TestFinalBlockFromTheFutureDoesNotReplaceLostVotes(t *testing.T) {
+	n := openValidator(t, vfs.NewMem())
+	n.decide()
+	must(0, n.disk.Remove("/data/"+VoteFileName))
+	cfg, now := n.finalizer.cfg, stoppedClock().Add(-5*time.Minute)
+	cfg.Votes, cfg.Now = &VoteFile{FS: n.disk, Dir: "/data"}, func() time.Time { return now }
+	n.finalizer = must(New(n.ledger, cfg))
+	n.finalizer.SetNetwork(n.net)
+	now = stoppedClock()
+	if n.decide(); n.finalizer.State().Silent == "" {
+		t.Error("want a validator that knows that it has lost its votes")
 	}
 }
