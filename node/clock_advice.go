@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/internal/recovery"
 )
@@ -23,11 +24,11 @@ func futureTip(n *Node) string {
 	}
 	return fmt.Sprintf("block %d has the timestamp %s, which is ahead of this clock, so no other node accepts a block on it. "+
 		"Compare this clock with a watch. If it is wrong, correct it. If it is right%s",
-		next.Height, recovery.TimeText(time.UnixMilli(int64(next.Timestamp))), futureAdvice(n, due.Height))
+		next.Height, recovery.TimeText(time.UnixMilli(int64(next.Timestamp))), futureAdvice(n, &due))
 }
 
-// futureAdvice says what works if the blocks above a height were made by a wrong clock.
-func futureAdvice(n *Node, due uint64) string {
+// futureAdvice says what works if the blocks after due were made by a wrong clock.
+func futureAdvice(n *Node, due *chain.Header) string {
 	final, dir := n.ledger.Final(), ""
 	if n.cfg.DataDir != "" {
 		dir = " --data-dir " + input.Quote(n.cfg.DataDir)
@@ -37,17 +38,37 @@ func futureAdvice(n *Node, due uint64) string {
 			return fmt.Sprintf(", stop the node and adopt the file of recovery %s again, because that was not finished (docs/recovery.md)", r.Hash())
 		}
 	}
-	if final.Height <= due {
-		return fmt.Sprintf(" and the node does not go back to block %d by itself within a minute, stop it, run lp2pnode chain rollback %[1]d%s and start it again", due, dir)
+	if final.Height <= due.Height {
+		return fmt.Sprintf(" and the node does not go back to block %d by itself within a minute, stop it, run lp2pnode chain rollback %[1]d%s and start it again", due.Height, dir)
 	}
-	last := time.UnixMilli(int64(n.ledger.Tip().Tip.Timestamp))
+	tip, params := n.ledger.Tip().Tip, &n.cfg.Params
+	last, ready := time.UnixMilli(int64(tip.Timestamp)), n.cfg.Now()
 	wait := ", the chain goes on by itself at " + recovery.TimeText(last)
-	switch {
-	case last.Sub(n.cfg.Now()) <= worthWaiting:
-		return wait
-	case n.cfg.Params.ByTurns() && final.Validators[n.key.address] == 0:
-		return wait + ". The block is final, so only a recovery is quicker: ask the operator of a validator for its file (docs/recovery.md)"
+	validators := validatorsAt(n, due.Height)
+	makes := !params.ByTurns() || validators[n.key.address] > 0
+	if makes && params.ByTurns() {
+		ready = latest(ready, recovery.SlotsUntil(params, validators, n.key.address, time.UnixMilli(int64(due.Timestamp)), tip.Height-due.Height))
 	}
-	return fmt.Sprintf("%s. The block is final, so only a recovery is quicker, for which all operators need the same file (docs/recovery.md). "+
+	switch {
+	case last.Sub(ready) <= worthWaiting:
+		return wait
+	case !makes:
+		return fmt.Sprintf("%s. The block is final, so only a recovery is quicker: ask for the file of an operator whose node was a validator at block %d (docs/recovery.md)", wait, due.Height)
+	}
+	return fmt.Sprintf("%s. The block is final, so only a recovery is quicker. Only one operator makes its file, and all adopt that one (docs/recovery.md). "+
 		"To make it, stop the node and run lp2pnode validator recover --clock --out recovery-%d.jsonl%s", wait, final.Height, dir)
+}
+
+// validatorsAt returns the validators after the last handover up to a height.
+func validatorsAt(n *Node, height uint64) chain.Validators {
+	for from := n.ledger.Final().Seq + 1; ; {
+		start, err := n.store.Finality().ProofStart(from)
+		if err != nil || start.Seq == 0 {
+			return n.cfg.Params.Validators // the check of the store reports an error
+		}
+		if h, err := n.store.Finality().Handovers(start.Seq, 1); err != nil || len(h) == 0 || h[0].Block().Height <= height {
+			return start.Validators
+		}
+		from = start.Seq
+	}
 }

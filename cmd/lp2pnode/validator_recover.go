@@ -116,6 +116,11 @@ func makeClockRecovery(ctx context.Context, c *cli, path string) error {
 		if err != nil {
 			return err
 		}
+		a, err := recovery.Prepare(d, f, time.Now())
+		if err != nil {
+			return err
+		}
+		warnOfWaiting(c, a)
 		fmt.Fprintf(c.err, "this clock shows %s: if that is wrong, correct it and remove the file\n", recovery.TimeText(time.Now()))
 		return writeRecovery(c, f, path, d.Path())
 	})
@@ -187,16 +192,27 @@ func adoptRecovery(ctx context.Context, c *cli, path string, f *recovery.File) e
 	return nil
 }
 
+// warnOfWaiting names the transactions that a file leaves out.
+func warnOfWaiting(c *cli, a *recovery.Adoption) {
+	if len(a.Waiting) > 0 {
+		fmt.Fprintf(c.err, "warning: the file lacks %s of this node's chain. The node tries to get them into a block again; check each with lp2pnode tx ID:\n", count(uint64(len(a.Waiting)), "transaction"))
+	}
+	for _, id := range a.Waiting {
+		fmt.Fprintf(c.err, "    %s\n", id)
+	}
+}
+
 // confirmLosses warns before final blocks are given up. In a terminal, it asks.
 func confirmLosses(ctx context.Context, c *cli, a *recovery.Adoption) error {
-	if a.Waiting > 0 {
-		fmt.Fprintf(c.err, "warning: the file lacks %s of this node's chain, which will wait in the pool; keep the node running until they are in a block\n", count(a.Waiting, "transaction"))
-	}
+	warnOfWaiting(c, a)
 	if a.GivenUp == 0 {
 		return nil
 	}
 	fmt.Fprintf(c.err, "warning: this gives up %s after block %d, dated %s to %s; this clock shows %s\n",
 		count(a.GivenUp, "final block"), a.Kept, recovery.TimeText(a.From), recovery.TimeText(a.To), recovery.TimeText(time.Now()))
+	if a.From.Before(time.Now()) {
+		fmt.Fprintln(c.err, "warning: not all of these blocks are ahead of this clock; if the file was made with a clock that was behind, nobody should adopt it")
+	}
 	if screenWidth(c.in) == 0 || screenWidth(c.err) == 0 {
 		return nil
 	}

@@ -17,10 +17,10 @@ type Directory interface {
 
 // Adoption is a file that was checked against a directory.
 type Adoption struct {
-	Kept     uint64    // the height of the last block that stays, if GivenUp is not 0
-	GivenUp  uint64    // how many final blocks the directory gives up
-	From, To time.Time // the timestamps of the first and the last of them
-	Waiting  uint64    // how many transactions of the best chain the file lacks; they go to the pool
+	Kept     uint64       // the height of the last block that stays, if GivenUp is not 0
+	GivenUp  uint64       // how many final blocks the directory gives up
+	From, To time.Time    // the timestamps of the first and the last of them
+	Waiting  []chain.Hash // the transactions of the best chain that the file lacks; they go to the pool
 
 	dir      Directory
 	recovery chain.Recovery
@@ -31,29 +31,56 @@ type Adoption struct {
 // nothing. now is the time of the directory's clock.
 func Prepare(d Directory, f *File, now time.Time) (*Adoption, error) {
 	a, l := &Adoption{dir: d, recovery: f.Recovery}, d.Ledger()
-	if adopted, ok := l.Rules().Recoveries[f.Block]; len(f.Blocks) == 0 || ok && adopted.Hash() == f.Hash() && l.Final().Seq >= f.Seq {
+	if adopted, ok := l.Rules().Recoveries[f.Block]; ok && adopted.Hash() == f.Hash() && l.Final().Seq >= f.Seq {
 		return a, nil
+	}
+	if len(f.Blocks) == 0 {
+		return a, checkComplete(l, f)
 	}
 	blocks, err := f.decodeBlocks(l.Rules())
 	if err != nil {
 		return nil, err
 	}
-	if final := l.Final(); final.Seq >= f.Seq {
-		return nil, fmt.Errorf("the file ends at decision %d, but this node has decision %d: if the chain still stands still, make a new file on this node, "+
-			"and let all adopt that one; otherwise see \"If a node refuses the file\" in docs/recovery.md", f.Seq, final.Seq)
+	if l.Final().Seq >= f.Seq {
+		return nil, outdated(l, f)
 	}
 	if last := blocks[len(blocks)-1]; int64(last.Timestamp) > now.UnixMilli()+int64(l.Rules().Params.MaxAheadMS()) {
 		return nil, fmt.Errorf("its last block is dated %s, but this clock shows %s: correct the clock that is wrong; if it was the other one, make a new file",
 			TimeText(timeOf(last.Timestamp)), TimeText(now))
 	}
-	if a.blocks, err = newBlocks(l, blocks); err != nil || len(a.blocks) == 0 {
-		return a, err
+	if a.blocks, err = newBlocks(l, blocks); err != nil {
+		return nil, err
+	}
+	if len(a.blocks) == 0 {
+		return a, checkComplete(l, f)
 	}
 	a.Kept = a.blocks[0].Height - 1
 	if err := a.try(l); err != nil {
 		return nil, err
 	}
 	return a, a.countLosses(l)
+}
+
+// outdated returns the error for a file that does not cover the decisions of a ledger.
+func outdated(l *ledger.Ledger, f *File) error {
+	advice := "see \"If a node refuses the file\" in docs/recovery.md"
+	if _, next, err := l.FutureBlocks().LastDueBlock(); err == nil && next != nil {
+		advice = "if the chain still stands still, make a new file on this node, and let all adopt that one; otherwise " + advice
+	}
+	return fmt.Errorf("the file ends at decision %d, but this node has decision %d: %s", f.Seq, l.Final().Seq, advice)
+}
+
+// checkComplete is for a file without a branch from the best chain. That is an error if final blocks
+// are ahead of the clock, because these would stay. The hash does not show that first lines are missing.
+func checkComplete(l *ledger.Ledger, f *File) error {
+	due, _, err := l.FutureBlocks().LastDueBlock()
+	if err != nil || due.Height >= l.Final().Height {
+		return err
+	}
+	if stored, err := l.Store().Has(f.Block); err != nil || stored {
+		return err
+	}
+	return fmt.Errorf("final block %d is ahead of this clock, and no block of the file replaces it: if the clock is right, the file is incomplete, so copy it again", due.Height+1)
 }
 
 // decodeBlocks returns the blocks of a file, if they lead to the block of its recovery.
@@ -137,7 +164,7 @@ func (a *Adoption) countLosses(l *ledger.Ledger) error {
 		}
 		for _, t := range old.Block.Transactions {
 			if !replaced[t.ID()] {
-				a.Waiting++
+				a.Waiting = append(a.Waiting, t.ID())
 			}
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -96,13 +97,14 @@ func (r *replacer) chooseSlots() error {
 	if r.after = params.SlotStart(slot); missing == 0 {
 		return nil
 	}
-	wait := float64(missing) * float64(params.BlockIntervalMS) * float64(validators.Total()) / float64(validators[r.Address])
-	until := time.UnixMilli(now.UnixMilli() + int64(min(wait, 1<<53)))
-	if due := timeOf(r.old.Timestamp); due.Before(until) {
-		return fmt.Errorf("this validator has enough slots for a recovery only after %s, when the chain goes on by itself: start the node and wait", TimeText(due))
-	}
-	r.Waits(until)
+	r.Waits(SlotsUntil(params, validators, r.Address, now, missing))
 	return nil
+}
+
+// SlotsUntil estimates when a validator has had so many slots after a time.
+func SlotsUntil(params *chain.Params, validators chain.Validators, me chain.Address, after time.Time, slots uint64) time.Time {
+	wait := float64(slots) * float64(params.BlockIntervalMS) * float64(validators.Total()) / float64(validators[me])
+	return time.UnixMilli(after.UnixMilli() + int64(min(wait, 1<<53)))
 }
 
 func (r *replacer) noValidator() error {
@@ -148,8 +150,9 @@ func (r *replacer) nextTimestamp() (uint64, error) {
 }
 
 // nextTransactions returns those of the old block at the next height. It leaves out any that cannot be
-// executed, such as a payment from a reward that now goes to another producer.
-func (r *replacer) nextTransactions() (txs []*chain.Transaction, err error) {
+// executed, such as a payment from a reward that now goes to another producer. It also leaves out a vote
+// that would remove the producer: the recovery has the validators that followed from it.
+func (r *replacer) nextTransactions() ([]*chain.Transaction, error) {
 	height := r.state.Tip.Height + 1
 	if height > r.old.Height {
 		return nil, nil
@@ -158,15 +161,32 @@ func (r *replacer) nextTransactions() (txs []*chain.Transaction, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("read block %d: %w", height, err)
 	}
-	overlay := r.rules.NewOverlay(r.account, height)
-	for _, t := range old.Block.Transactions {
-		if err := overlay.Apply(t); err == nil {
-			txs = append(txs, t)
-		} else if !errors.Is(err, chain.ErrInvalidState) {
-			return nil, err
+	for candidates := slices.Clone(old.Block.Transactions); ; {
+		txs, removal, err := r.execute(height, candidates)
+		if removal < 0 || err != nil {
+			return txs, err
 		}
+		candidates = slices.Delete(candidates, removal, removal+1)
 	}
-	return txs, nil
+}
+
+// execute returns the candidates that can be executed, or the index of one that takes the producer's slots.
+func (r *replacer) execute(height uint64, candidates []*chain.Transaction) (txs []*chain.Transaction, removal int, err error) {
+	overlay := r.rules.NewOverlay(r.account, height)
+	for i, t := range candidates {
+		if err := overlay.Apply(t); errors.Is(err, chain.ErrInvalidState) {
+			continue
+		} else if err != nil {
+			return nil, -1, err
+		}
+		if t.To == chain.RegisterAddress && r.rules.Params.ByTurns() {
+			if validators, err := chain.ReadValidators(overlay.Get); err != nil || validators[r.Address] == 0 {
+				return nil, i, err
+			}
+		}
+		txs = append(txs, t)
+	}
+	return txs, -1, nil
 }
 
 // validators returns those after the old tip. With stake, their powers are their bonds (protocol §12.9).

@@ -233,6 +233,28 @@ func TestClockRecoveryKeepsOrdersAndTheirRecords(t *testing.T) {
 	})
 }
 
+func TestValidatorThatLeftInTheFutureMakesTheClockRecovery(t *testing.T) {
+	resting(t, 2, 1, func(t *testing.T, s *Sim) {
+		founder, successor := s.Nodes[0], s.Nodes[1]
+		setClocks(s.Nodes, year)
+		s.setPower(s.Nodes, successor, 1)
+		s.setPower(s.Nodes, founder, 0)
+		id := s.Record(0)
+		s.awaitReceipt(founder, id, time.Minute)
+		setClocks(s.Nodes, 0)
+		time.Sleep(15 * time.Second)
+		founder.requireAdvice(clockAdvice)
+		successor.requireAdvice("ask for the file")
+		s.Leave(founder)
+		f := founder.makeClockRecovery()
+		s.adoptOneByOne(s.Nodes, f, 0)
+		s.awaitNewFinal(time.Minute, s.Nodes...)
+		if err := s.rules.VerifyFinality(must(successor.Ledger().Receipt(id)), f.Hash()); err != nil || len(f.Validators) != 1 || f.Validators[successor.address()] != 1 {
+			t.Errorf("want a receipt and the successor alone, got %v and %v", err, f.Validators)
+		}
+	})
+}
+
 // TestNodeThatIsAheadOfAClockRecoveryMakesANewOne lets the first maker stop while the clocks of the others are still wrong.
 func TestNodeThatIsAheadOfAClockRecoveryMakesANewOne(t *testing.T) {
 	resting(t, 4, 4, func(t *testing.T, s *Sim) {
@@ -264,7 +286,9 @@ func TestBadClockRecoveryGivesUpNothing(t *testing.T) {
 		s.Leave(n)
 		good := n.makeClockRecovery()
 		for want, change := range map[string]func(f *recovery.File){
-			"the file is incomplete": func(f *recovery.File) { f.Blocks = f.Blocks[:len(f.Blocks)-1] },
+			"the file is incomplete":           func(f *recovery.File) { f.Blocks = f.Blocks[:len(f.Blocks)-1] },
+			"no block of the file replaces it": func(f *recovery.File) { f.Blocks = f.Blocks[1:] },
+			"copy it again":                    func(f *recovery.File) { f.Blocks = nil },
 			"line 2": func(f *recovery.File) {
 				f.Blocks[0] = bytes.Replace(f.Blocks[0], []byte("from node"), []byte("from mode"), 1)
 			},

@@ -52,11 +52,14 @@ func (l *life) allClocksLeap() {
 
 // recoverClock excuses only final blocks that are from the future.
 func (l *life) recoverClock(maker *Node) {
-	due, _, err := maker.Ledger().FutureBlocks().LastDueBlock()
+	headers := maker.headers()
+	now := uint64(time.Now().UnixMilli())
 	l.Leave(maker)
 	f := maker.makeClockRecovery()
-	if err != nil || f.Kept() < due.Height {
-		l.t.Fatalf("the recovery gives up the blocks after %d, but block %d is not from the future (%v)", f.Kept(), due.Height, err)
+	for _, h := range headers {
+		if h.Height > f.Kept() && h.Timestamp <= now {
+			l.t.Fatalf("the recovery gives up block %d, which is not from the future", h.Height)
+		}
 	}
 	maps.DeleteFunc(l.final, func(height uint64, _ chain.Hash) bool { return height > f.Kept() })
 	l.recoveries, l.files[f.Block] = append(l.recoveries, f.Recovery), f
