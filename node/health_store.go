@@ -41,10 +41,11 @@ func (n *Node) loadVotedBlock() {
 		return
 	}
 	for _, recovery := range n.cfg.rules.Recoveries {
-		if recovery.Seq > r.Recovery || recovery.Seq > n.ledger.Final().Seq {
+		if recovery.Seq > r.Recovery {
 			return // it ends what came before
 		}
 	}
+	n.hasVotes = true
 	if c := r.Previous; c != nil {
 		n.voted.Store(&votedBlock{chain.Cursor{Height: c.Height, Hash: c.Block}, c.Seq})
 	}

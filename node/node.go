@@ -51,6 +51,7 @@ type Node struct {
 	voted     atomic.Pointer[votedBlock] // while the store may lack it
 	finalizer *finalizer.Finalizer       // nil on a chain without validators
 	rollCall  *rollcall.Caller           // nil on a chain without validators
+	hasVotes  bool                       // voted was taken from a record of votes
 	payee     chain.Address              // gets the rewards
 	token     string                     // allows writing through the API from other machines
 

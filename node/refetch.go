@@ -32,7 +32,7 @@ func openOrSetAside(s settings, m *metrics) (*Directory, error) {
 	}
 	lock, err := store.LockDir(s.dir, s.FS)
 	if err == nil {
-		err = errors.Join(lock.SetAside(), lock.Close())
+		err = errors.Join(lock.SetAside(s.rules), lock.Close())
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the node does not repair its chain: %w: %w", err, damage)
@@ -76,7 +76,8 @@ func (n *Node) Refetching() string {
 
 func refetchAdvice(aside *store.Aside) string {
 	return fmt.Sprintf("wait, and check the disk. If the height stands still, connect a node that has the chain (--bootstrap). "+
-		"If there is none, stop this node and move %s out of the data directory: the node then goes on with the blocks that it has, or with a backup (docs/backup.md)", aside.Dir)
+		"If there is none, stop this node and move the directory chain away. If only the newest blocks were lost, rename %s to chain and remove the file TIP in it. "+
+		"Otherwise move that away too, and restore a backup (docs/backup.md)", aside.Dir)
 }
 
 // hasRefetched reports whether the node has come as far as the damaged store, and as its peers.
@@ -127,8 +128,14 @@ func (n *Node) finishRefetch(ctx context.Context) error {
 	return nil
 }
 
-// hasAllOf reports whether the store has the last tip of a damaged one, and all certificates.
+// hasAllOf reports whether the store has the last tip of a damaged one, and all certificates. After a
+// power failure that tip may be old, so a node that makes blocks needs its votes as a witness.
 func (n *Node) hasAllOf(aside *store.Aside) bool {
+	validators := n.ledger.Final().Validators
+	makesBlocks := validators[n.key.address] > 0 || n.miner != nil && !n.cfg.Params.ByTurns()
+	if makesBlocks && !n.hasVotes || n.lacksVotedBlock() != "" {
+		return false
+	}
 	has, _ := n.store.Has(aside.Tip.Hash) // false after an error
 	gaps, err := n.store.Finality().Gaps(1)
 	return has && err == nil && len(gaps) == 0

@@ -165,3 +165,28 @@ func TestStoreThatDoesNotOpenIsFetchedAgain(t *testing.T) {
 		d.wantWhole(0)
 	}
 }
+
+func TestChainThatWasSetAsideInVainCanBePutBack(t *testing.T) {
+	t.Parallel()
+	d := newDamaged(t)
+	files := d.cfg.FS
+	d.must(store.WriteFile(files, "/data/chain/TIP", fmt.Appendf(nil, "%016d %s\n", 4, chain.Hash{0: 1, 31: 1}))) // a lost block
+	d.cfg.Bootstrap = []string{"/ip4/127.0.0.1/tcp/1"}
+	n := nodetest.Start(t, d.cfg)
+	d.wantAnswer(n, "/readyz", http.StatusServiceUnavailable, "remove the file TIP")
+	n.Stop()
+	d.must(errors.Join(files.Rename("/data/chain", "/away"), files.Rename("/data/chain.before-repair", "/data/chain"), files.Remove("/data/chain/TIP")))
+	d.wantWhole(0)
+}
+
+func TestSoleNodeStartsAndRepairsDamagedWaitingTransactions(t *testing.T) {
+	t.Parallel()
+	d := newDamaged(t)
+	n := nodetest.Open(t, d.cfg)
+	d.must(errors.Join(n.SubmitTransaction(t.Context(), n.Rules().Sign(chain.Transaction{Data: "waits"}, make([]byte, 32))), n.Close()))
+	f, err := d.cfg.FS.OpenReadWrite(d.newest(".sst"), vfs.WriteCategoryUnspecified)
+	d.must(err)
+	_, err = f.WriteAt([]byte("damage"), 5)
+	d.must(errors.Join(err, f.Close()))
+	d.wantWhole(1)
+}

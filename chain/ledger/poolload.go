@@ -21,12 +21,12 @@ func (p *Transactions) loadPool() error {
 		rows = append(rows, row)
 		return nil
 	})
-	if err != nil {
+	if unlessDamaged(err) != nil {
 		return fmt.Errorf("read waiting transactions: %w", err)
 	}
 	slices.SortStableFunc(rows, func(a, b store.Pending) int { return a.Seen.Compare(b.Seen) })
 	for _, row := range rows {
-		if err := p.restore(row); err != nil {
+		if err := p.restore(row); unlessDamaged(err) != nil {
 			return err
 		}
 	}
@@ -38,7 +38,16 @@ func (p *Transactions) loadPool() error {
 	if len(rows) > 0 {
 		oldest = rows[0].Seen
 	}
-	return errors.Join(p.restorePauses(oldest), p.deleteRows(append(idsOf(result.Dropped), result.DroppedIDs...)...))
+	return errors.Join(unlessDamaged(p.restorePauses(oldest)), p.deleteRows(append(idsOf(result.Dropped), result.DroppedIDs...)...))
+}
+
+// unlessDamaged lets a node start without the waiting transactions that it cannot read. The store reports
+// the damage.
+func unlessDamaged(err error) error {
+	if errors.Is(err, store.ErrDamaged) {
+		return nil
+	}
+	return err
 }
 
 // restore adds one row to the pool, or deletes it.

@@ -1,9 +1,15 @@
 package store
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"io/fs"
+	"os"
+	"syscall"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
@@ -26,25 +32,62 @@ type Aside struct {
 // SetAside moves a chain for which Open returns ErrDamaged. The next Open makes a new store with its
 // recoveries, which is marked as a copy. SetAside refuses a chain whose validators are in conflict,
 // because peers cannot tell which side is right.
-func (l *Lock) SetAside() error {
+func (l *Lock) SetAside(rules *chain.Rules) error {
 	path := l.database()
-	kept, err := readKept(l.fs, path)
-	if err != nil {
+	if err := checkMovable(l.fs, path); err != nil {
 		return err
+	}
+	kept, err := l.keptOfDamaged()
+	if err != nil && rules.Params.Validators != nil {
+		return errors.New("it cannot tell whether it has seen a recovery or a conflict of the validators: ask the other operators, move the chain away yourself, and adopt their recoveries")
 	}
 	if hasKey(kept, conflictKey) {
 		return errors.New("it has seen conflicting decisions of the validators: agree on a recovery with the other operators first")
 	}
 	to := path + asideSuffix
+	first := path                            // the one from which the next store inherits
 	if _, err := l.fs.Stat(to); err == nil { // this is the new store, which knows less than the first
-		if len(kept) > 0 {
-			if err := datadir.Replace(l.fs, l.fs.PathJoin(to, keptName), encodeKeptRows(kept)); err != nil {
-				return err
-			}
-		}
-		to = path + damagedSuffix + rand.Text()[:8]
+		first, to = to, damagedPath(path)
+	}
+	if err := datadir.Replace(l.fs, l.fs.PathJoin(first, keptName), encodeKeptRows(kept)); err != nil {
+		return err
 	}
 	return errors.Join(l.fs.Rename(path, to), datadir.SyncDir(l.fs, l.dir))
+}
+
+func damagedPath(path string) string { return path + damagedSuffix + rand.Text()[:8] }
+
+// keptOfDamaged returns the recoveries and the conflict of a store that does not open.
+func (l *Lock) keptOfDamaged() ([]row, error) {
+	rows, whole, err := readKept(l.fs, l.database())
+	if whole || err != nil {
+		return rows, err
+	}
+	db, err := openDatabase(l.fs, l.database(), Options{ReadOnly: true})
+	if err != nil {
+		return nil, err
+	}
+	rows, err = db.kept()
+	return rows, cmp.Or(err, db.close())
+}
+
+// checkMovable returns an error if the database's directory is a link or a mount point. A repair
+// renames it, and would write the new one to another disk.
+func checkMovable(files vfs.FS, path string) error {
+	refusal := fmt.Errorf("%s is a link or a mount point, so it cannot be replaced: link or mount the whole data directory instead", path)
+	if info, err := os.Lstat(path); vfs.Root(files) == vfs.Default && err == nil && info.Mode()&fs.ModeSymlink != 0 {
+		return refusal
+	}
+	outside, inside := path+repairSuffix+".tmp-probe", files.PathJoin(path, "probe")
+	if err := datadir.Replace(files, outside, nil); err != nil {
+		return err
+	}
+	err := files.Rename(outside, inside)
+	_, _ = files.Remove(outside), files.Remove(inside) // one of them exists
+	if errors.Is(err, syscall.EXDEV) {
+		return refusal
+	}
+	return err
 }
 
 // Aside returns the chain that SetAside has moved, or nil if there is none or EndAside was called.
@@ -62,7 +105,7 @@ func (l *Lock) Aside() (*Aside, error) {
 // EndAside notes that the new store has caught up. It deletes nothing, and returns where the damaged
 // chain is now.
 func (l *Lock) EndAside() (dir string, err error) {
-	dir = l.database() + damagedSuffix + rand.Text()[:8]
+	dir = damagedPath(l.database())
 	return dir, errors.Join(l.fs.Rename(l.database()+asideSuffix, dir), datadir.SyncDir(l.fs, l.dir))
 }
 
@@ -72,7 +115,7 @@ func (w *writer) inherit(l *Lock) error {
 	if aside == nil || err != nil {
 		return err
 	}
-	kept, err := readKept(l.fs, aside.Dir)
+	kept, _, err := readKept(l.fs, aside.Dir)
 	if w.setKept(kept); w.disk.rules.Params.Validators != nil {
 		w.set(copiedKey, nil) // the old one may have had votes
 	}

@@ -69,16 +69,8 @@ func (v view) checkStart(db *database) error {
 		_, tipErr = v.bestState(tip)
 	}
 	_, decisionErr := v.get(decisionKey)
+	_, votesErr := v.get(votesKey)
+	_, copiedErr := v.get(copiedKey)
 	_, keptErr := v.keptRows()
-	return onlyDamage(tipErr, decisionErr, keptErr, v.readable([]byte{pendingRow}, after(pendingRow)))
-}
-
-// readable returns the error of reading all rows from low to before high.
-func (v view) readable(low, high []byte) error {
-	for _, err := range v.rows(low, high, false) {
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return onlyDamage(tipErr, decisionErr, votesErr, copiedErr, keptErr)
 }

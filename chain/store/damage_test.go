@@ -350,7 +350,7 @@ func TestRecoveryAndConflictOutliveDamage(t *testing.T) {
 		lock, err := LockDir(dataDir, files)
 		succeed(t, err)
 		if _, err := Inspect(lock, &rules); errors.Is(err, ErrDamaged) {
-			if err := lock.SetAside(); err != nil {
+			if err := lock.SetAside(&rules); err != nil {
 				return nil, err
 			}
 		}
@@ -412,4 +412,65 @@ func TestRepairEndsWhileSnapshotsOverlap(t *testing.T) {
 		readers.Wait()
 		succeed(t, err)
 	})
+}
+
+// TestConflictOfAnEarlierReleaseIsNotSetAside has no copy of the conflict beside the database.
+func TestConflictOfAnEarlierReleaseIsNotSetAside(t *testing.T) {
+	t.Parallel()
+	c, mem := newToy(t, "toy"), vfs.NewCrashableMem()
+	s, rules := open(t, mem, c.rules), *c.rules
+	rules.Params.Validators = chain.Validators{c.address(0): 1}
+	succeed(t, s.Finality().SaveConflict([2]chain.Handover{}))
+	for part, want := range map[string]string{"INDEXED": "conflicting decisions", "marker.manifest": "cannot tell"} {
+		files := killed(mem)
+		lock, err := LockDir(dataDir, files)
+		succeed(t, err, files.Remove(chainDir+"/"+keptName), files.Remove(filesOf(t, files, part)[0]))
+		if err := lock.SetAside(&rules); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("without %s: got %v", part, err)
+		}
+	}
+}
+
+// damagedRows returns a disk on which a table with only these rows is damaged.
+func damagedRows(t *testing.T, c *toy, keys ...[]byte) *vfs.MemFS {
+	mem := vfs.NewCrashableMem()
+	s, lock, err := openOn(mem, c.rules)
+	succeed(t, err)
+	for _, key := range keys {
+		succeed(t, s.db.Set(key, []byte("[]"), nil))
+	}
+	succeed(t, s.Close(), lock.Close())
+	flip(t, mem, slices.Max(filesOf(t, mem, ".sst")), 5)
+	return mem
+}
+
+func TestOnlyRowsThatEachStartNeedsKeepAStoreClosed(t *testing.T) {
+	t.Parallel()
+	c := newToy(t, "toy")
+	refuses(t, damagedRows(t, c, copiedKey), c)
+	s := open(t, damagedRows(t, c, hashKey(pendingRow, chain.Hash{1})), c.rules)
+	if _, err := s.Pending(); !errors.Is(err, ErrDamaged) {
+		t.Fatalf("got %v", err)
+	}
+	succeed(t, s.Repair(t.Context(), &toyPeer{}, 0, nil), s.Verify(t.Context(), nil))
+}
+
+func TestRepairLeavesALinkedChainAlone(t *testing.T) {
+	t.Parallel()
+	c, dir, elsewhere := newToy(t, "toy"), t.TempDir(), filepath.Join(t.TempDir(), "chain")
+	lock, err := LockDir(dir, vfs.Default)
+	succeed(t, err, create(lock, c.rules, Options{}), os.Rename(lock.database(), elsewhere))
+	if err := os.Symlink(elsewhere, lock.database()); err != nil {
+		t.Skip(err)
+	}
+	s, err := Open(lock, c.rules, Options{})
+	succeed(t, err)
+	repairErr := s.Repair(t.Context(), &toyPeer{}, 0, nil)
+	succeed(t, s.Close())
+	for _, err := range []error{repairErr, lock.SetAside(c.rules)} {
+		if err == nil || !strings.Contains(err.Error(), "is a link") {
+			t.Errorf("got %v", err)
+		}
+	}
+	succeed(t, lock.Close())
 }

@@ -53,13 +53,23 @@ func decodeKeptRows(text []byte) (rows []row) {
 	return rows
 }
 
-// readKept returns no rows if the file is missing or damaged.
-func readKept(files vfs.FS, dir string) ([]row, error) {
+// readKept reports whether the file is there and whole. Earlier releases wrote none.
+func readKept(files vfs.FS, dir string) (rows []row, whole bool, err error) {
 	text, err := pebbledb.ReadFile(files, files.PathJoin(dir, keptName), maxKeptBytes)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
+		return nil, false, err
 	}
-	return decodeKeptRows(text), nil
+	rows = decodeKeptRows(text)
+	return rows, bytes.Equal(encodeKeptRows(rows), text), nil
+}
+
+// kept returns the kept rows from their copy, or else from the database.
+func (d *database) kept() ([]row, error) {
+	rows, whole, err := readKept(d.fs, d.path)
+	if whole || err != nil {
+		return rows, err
+	}
+	return view{db: d}.keptRows()
 }
 
 func isRecoveryKey(key []byte) bool { return bytes.HasPrefix(key, []byte{finalityRow, 'r'}) }
@@ -75,8 +85,8 @@ func (d *database) syncKept(v view) error {
 		return nil
 	}
 	rows, err := v.keptRows()
-	copied, copyErr := readKept(d.fs, d.path)
-	if err := cmp.Or(err, copyErr); err != nil || bytes.Equal(encodeKeptRows(rows), encodeKeptRows(copied)) {
+	copied, whole, copyErr := readKept(d.fs, d.path)
+	if err := cmp.Or(err, copyErr); err != nil || whole && bytes.Equal(encodeKeptRows(rows), encodeKeptRows(copied)) {
 		return err
 	}
 	lacks := func(list []row) func(row) bool {
@@ -101,14 +111,13 @@ func (d *database) writeKept(rows []row) error {
 	return datadir.Replace(d.fs, d.fs.PathJoin(d.path, keptName), encodeKeptRows(rows))
 }
 
-// updateKept commits a change of the kept rows, and then makes it in their copy. It reads no row,
-// since these may be damaged.
+// updateKept commits a change of the kept rows, and then makes it in their copy.
 func (s *Store) updateKept(change func(*writer) error) error {
 	s.keeping.Lock()
 	defer s.keeping.Unlock()
 	var rows []row
 	err := s.update(true, func(w *writer) (err error) {
-		if rows, err = readKept(s.db.fs, s.db.path); err == nil {
+		if rows, err = s.db.kept(); err == nil {
 			err = change(w)
 		}
 		for changes := w.batch.Reader(); err == nil; {

@@ -286,11 +286,11 @@ func (r *rebuild) fillLosses(s *Store) error {
 		if err != nil || !r.lostFinality || s.rules.Params.Validators == nil {
 			return err
 		}
-		if kept, err := readKept(s.db.fs, s.db.path); err != nil {
-			return err
-		} else if len(kept) > 0 {
-			w.setKept(kept)
+		kept, err := s.db.kept()
+		if err != nil {
+			return fmt.Errorf("recoveries and conflicts: %w", err)
 		}
+		w.setKept(kept)
 		if w.set(copiedKey, nil); s.decision == nil { // the votes may be lost
 			return nil
 		}

@@ -35,7 +35,7 @@ type Peers interface {
 // Repair writes the chain to a new database, and then replaces the damaged one. It takes each block from
 // the store if it can be read there, and derives all indexes again. The store can be used meanwhile, and
 // has the same content afterwards. Only unreadable side branches, reorgs and waiting transactions are
-// lost, and unreadable certificates become a Gap.
+// lost, and unreadable certificates become a Gap. Then the damaged database stays under another name.
 //
 // It needs space for a second copy, beside reserve bytes. After an error other than ErrFailed nothing has
 // changed. progress, if not nil, gets the height. Do not call it while Watch or another Repair runs.
@@ -49,6 +49,9 @@ func (s *Store) Repair(ctx context.Context, peers Peers, reserve uint64, progres
 	}
 	defer s.copying.Done()
 	files := s.db.fs
+	if err := checkMovable(files, s.db.path); err != nil {
+		return err
+	}
 	path, err := temporaryPath(files, s.db.path+repairSuffix)
 	if err = cmp.Or(err, s.db.checkSpaceIn(s.db.path, reserve)); err != nil {
 		return err
@@ -162,10 +165,16 @@ func (s *Store) swap(r *rebuild, j *journal) error {
 	if err != nil {
 		return err
 	}
+	old := fresh.path // Repair removes it there
+	if r.lostFinality && s.decision != nil {
+		old = damagedPath(path)
+		s.db.log.Warn("the damaged chain is kept, because it may have certificates that no peer has", "dir", old,
+			"hint", "the node does not use it; remove it if you miss nothing")
+	}
 	return s.db.Replace(func() error {
 		parent := files.PathDir(path)
 		err := files.RemoveAll(path + repairedSuffix)
-		for _, move := range [][2]string{{fresh.path, path + repairedSuffix}, {path, fresh.path}} { // Repair removes the old one there
+		for _, move := range [][2]string{{fresh.path, path + repairedSuffix}, {path, old}} {
 			if err == nil {
 				err = errors.Join(files.Rename(move[0], move[1]), datadir.SyncDir(files, parent))
 			}

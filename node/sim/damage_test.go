@@ -36,7 +36,7 @@ var (
 	// fileKinds has the names of files without their numbers.
 	fileKinds = slices.Concat([]string{
 		"chain/.sst", "chain/.log", "chain/MANIFEST-", "chain/MIRROR-", "chain/OPTIONS-", "chain/marker.manifest..MANIFEST-",
-		"chain/marker.format-version..", "chain/TIP", "chain/FINAL", "chain/INDEXED", "chain/LOCK",
+		"chain/marker.format-version..", "chain/TIP", "chain/FINAL", "chain/KEPT", "chain/INDEXED", "chain/LOCK",
 		"votes.jsonl", "peers.json", "bans.json", "invitations.json", "node.json", "LOCK",
 	}, ownFiles)
 
@@ -184,6 +184,10 @@ func (s *sweep) checkAnswers() {
 	synctest.Wait()
 	st, code := s.victim.Node.Store(), s.victim.storeCheck().Code
 	excused := code == "store_refetching" || code == "store_incomplete"
+	if excused {
+		behind, _ := s.victim.Node.Behind(s.t.Context())
+		excused = behind != ""
+	}
 	judge := func(what string, right, absent bool, err error) {
 		switch absent = absent && err == nil || errors.Is(err, store.ErrNotFound); {
 		case err == nil && right, absent && excused:
@@ -267,11 +271,19 @@ func (s *sweep) start() error {
 	return nil
 }
 
+func (s *sweep) restart() {
+	s.Leave(s.victim)
+	must(0, s.start())
+}
+
 // run damages the victim, and returns what became of it. If it is alone, it may not run afterwards.
 func (s *sweep) run(c damageCase) (outcome string) {
 	n := s.victim
+	keepsRunning := c.moment == "running" && s.rng.IntN(2) == 0 && !slices.Contains(ownFiles, c.kind)
 	if c.moment != "running" {
 		s.stop(c.moment)
+	} else if keepsRunning && n.filesByKind()[c.kind] != nil {
+		s.restart() // so that it reads its store soon
 	} else if n.filesByKind()[c.kind] == nil {
 		time.Sleep(firstScrub) // it saves its peers
 	}
@@ -283,15 +295,22 @@ func (s *sweep) run(c damageCase) (outcome string) {
 	content := n.readFile(file)
 	s.logf("%s %s of %d bytes, %s", c.harm, file, len(content), c.moment)
 	n.harm(file, c.harm, s.rng)
-	if c.moment == "running" {
-		if s.checkAnswers(); s.rng.IntN(2) == 0 {
-			time.Sleep(firstScrub)
-			s.checkAnswers()
+	if keepsRunning {
+		time.Sleep(firstScrub)
+		if outcome = s.awaitRepair(c); len(s.Nodes) > 1 {
+			s.restart() // which mends the files that only a start reads
 		}
+		return outcome + ", without a restart"
+	}
+	if c.moment == "running" {
+		s.checkAnswers()
 		s.stop(moments[s.rng.IntN(3)])
 	}
 	refusal := s.start()
 	if slices.Contains(ownFiles, c.kind) {
+		if refusal == nil && c.harm != "delete" && n.Node.ID() != n.id.String() {
+			s.t.Fatal("the node starts with another key")
+		}
 		if refusal == nil {
 			s.Leave(n)
 		}
@@ -314,7 +333,7 @@ func (s *sweep) awaitRepair(c damageCase) (outcome string) {
 		time.Sleep(firstScrub)
 	}
 	if s.checkAnswers(); len(s.Nodes) == 1 {
-		if check := n.storeCheck(); !check.OK && check.Fix != "" {
+		if check := n.storeCheck(); strings.Contains(check.Fix, "restore a backup") || strings.Contains(check.Fix, "make a recovery") {
 			return "alone: reports " + check.Code
 		} else if n.finality().Silent != "" && slices.Contains([]string{"votes.jsonl", "node.key"}, c.kind) {
 			return "alone: does not vote"

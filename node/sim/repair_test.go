@@ -5,6 +5,7 @@ import (
 	"math"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/node"
 )
@@ -24,6 +26,8 @@ func TestValidatorThatIsNeededRepairsItselfWhileItRuns(t *testing.T) {
 		n := s.victim
 		s.Leave(s.Nodes[1])
 		s.Leave(n)
+		configure := n.configure
+		n.configure = func(cfg *node.Config) { configure(cfg); cfg.CacheSize = 1 } // so that no row survives in memory
 		s.Restart(n)
 		s.Nodes = slices.Delete(s.Nodes, 1, 2)
 		synctest.Wait()
@@ -44,6 +48,9 @@ func TestValidatorThatIsNeededRepairsItselfWhileItRuns(t *testing.T) {
 			if !slices.ContainsFunc(decisions(), same) {
 				t.Errorf("decision %d is lost", d.After().Seq)
 			}
+		}
+		if !n.keepsDamagedChain() {
+			t.Error("the store with the unreadable certificates was deleted")
 		}
 		s.record()
 		must(0, n.Node.Store().Verify(t.Context(), nil))
@@ -100,5 +107,36 @@ func TestSoleValidatorThatHasLostFinalBlocksFollowsTheAdvice(t *testing.T) {
 			at, err := n.Node.Store().Transaction(tx.ID())
 			return err == nil && at.Height <= n.Ledger().Final().Height && n.isWhole()
 		})
+	})
+}
+
+func (n *Node) keepsDamagedChain() bool {
+	return slices.ContainsFunc(must(n.disk.List(dataDir)), func(name string) bool { return strings.HasPrefix(name, "chain.damaged-") })
+}
+
+// TestOnlyCopyOfFinalBlocksIsKept has an old TIP, as after a power failure, and a peer that is as old.
+func TestOnlyCopyOfFinalBlocksIsKept(t *testing.T) {
+	maintain(t, 2, 1, func(t *testing.T, s *Sim) {
+		n, peer := s.Nodes[0], s.Nodes[1]
+		s.awaitNewFinal(time.Minute, s.Nodes...)
+		synctest.Wait()
+		old := map[string][]byte{}
+		for _, name := range []string{"/chain/TIP", "/chain/FINAL"} {
+			old[dataDir+name] = n.readFile(dataDir + name)
+		}
+		s.awaitNewFinal(time.Minute, s.Nodes...)
+		s.Leave(peer)
+		time.Sleep(10 * time.Second)
+		s.Leave(n)
+		for file, content := range old {
+			must(0, store.WriteFile(n.disk, file, content))
+		}
+		n.harm(n.filesByKind()["chain/marker.manifest..MANIFEST-"][0], "delete", s.rng)
+		n.follower, n.entries, n.configure = newFollower(), []string{peer.Addr()}, func(cfg *node.Config) { cfg.Mine = false }
+		s.Restart(n, peer)
+		s.await("the peer's blocks", time.Minute, func() bool { return n.Node.Refetching() == "" })
+		if time.Sleep(time.Minute); !n.keepsDamagedChain() || n.storeCheck().Code != "store_incomplete" {
+			t.Errorf("the directory has %v, and the check is %+v", must(n.disk.List(dataDir)), n.storeCheck())
+		}
 	})
 }
