@@ -22,7 +22,7 @@ func TestPageNamesTheCheckThatAChangedBlockFails(t *testing.T) {
 		const real = fetch;
 		window.fetch = async (url, options) => {
 			const response = await real(url, options);
-			return String(url).includes("/v1/blocks/") ? new Response((await response.text()).replace(...change)) : response;
+			return String(url).includes("/v1/blocks/") ? new Response((await response.text()).replace(...change), response) : response;
 		};
 		return true;
 	})()`)
