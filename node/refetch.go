@@ -89,7 +89,8 @@ func (n *Node) hasRefetched(aside *store.Aside) bool {
 			return false
 		}
 	}
-	return tip.Tip.Height >= aside.Tip.Height && n.ledger.Final().Height >= aside.Final.Height && !n.net.Sync().MustCatchUp()
+	hasTip, _ := n.store.Has(aside.Tip.Hash) // the file may have a damaged height, or a damaged hash
+	return (hasTip || tip.Tip.Height >= aside.Tip.Height) && n.ledger.Final().Height >= aside.Final.Height && !n.net.Sync().MustCatchUp()
 }
 
 // finishRefetch waits until the node has caught up. It deletes the damaged chain only if the new one has

@@ -22,7 +22,8 @@ const (
 	// lastTipName has the last tip that was committed. If Pebble's log is damaged, Pebble opens
 	// the database without the rest of the log, and so without this tip.
 	lastTipName = "TIP"
-	// finalName has the final block before the last one, which the other validators know too.
+	// finalName has the final block before the last one, which the other validators know too. It
+	// has the line twice, because a node would wait for ever for a block with a flipped bit.
 	finalName = "FINAL"
 )
 
@@ -37,6 +38,13 @@ func decodeLastTip(line []byte) (c chain.Cursor) {
 		return chain.Cursor{}
 	}
 	return c
+}
+
+func encodeCursorFile(name string, c chain.Cursor) []byte {
+	if name == finalName {
+		return bytes.Repeat(encodeLastTip(c), 2)
+	}
+	return encodeLastTip(c)
 }
 
 func (d *database) writeLastTip(c chain.Cursor, sync bool) error {
@@ -55,7 +63,7 @@ func (d *database) writeCursor(name string, c chain.Cursor, sync bool) error {
 		if err != nil {
 			return err
 		}
-		if _, err = f.WriteAt(encodeLastTip(c), 0); err == nil && sync {
+		if _, err = f.WriteAt(encodeCursorFile(name, c), 0); err == nil && sync {
 			err = f.Sync()
 		}
 		return errors.Join(err, f.Close())
@@ -74,11 +82,14 @@ func (d *database) writeCursor(name string, c chain.Cursor, sync bool) error {
 
 // readCursor returns the zero value if the file is missing or has no valid line.
 func readCursor(files vfs.FS, dir, name string) (chain.Cursor, error) {
-	line, err := pebbledb.ReadFile(files, files.PathJoin(dir, name), int64(len(encodeLastTip(chain.Cursor{}))))
+	text, err := pebbledb.ReadFile(files, files.PathJoin(dir, name), int64(len(encodeCursorFile(name, chain.Cursor{}))))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return chain.Cursor{}, fmt.Errorf("read %s: %w", name, pebbledb.Classify(err))
 	}
-	return decodeLastTip(line), nil
+	if c := decodeLastTip(text[:bytes.IndexByte(text, '\n')+1]); bytes.Equal(encodeCursorFile(name, c), text) {
+		return c, nil
+	}
+	return chain.Cursor{}, nil
 }
 
 // checkLastTip returns ErrDamaged if the database does not have the last tip.
