@@ -152,7 +152,7 @@ func take(ctx context.Context, deadline time.Time, slots chan struct{}) bool {
 
 // share returns the slots of an address. The zero address has no limit of its own.
 func (l *limiter) share(from netip.Addr) chan struct{} {
-	if !from.IsValid() {
+	if !from.IsValid() || l.endsOldest { // the address may be that of a proxy
 		return make(chan struct{}, 1)
 	}
 	if share, ok := l.addrs.Get(from); ok {

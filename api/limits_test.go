@@ -69,6 +69,15 @@ func TestEventStreamsDoNotBlockRequests(t *testing.T) {
 	})
 }
 
+func TestUsersBehindOneAddressGetAllFreeStreams(t *testing.T) {
+	streams := newLimits(8).streams
+	for i := range 8 {
+		if _, _, ok := streams.acquire(t.Context(), netip.MustParseAddr("192.0.2.1"), 0); !ok {
+			t.Fatalf("stream %d is refused", i+1)
+		}
+	}
+}
+
 func TestRequestsAboveTheLimitWaitAndAreRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		leave := make(chan struct{})

@@ -16,7 +16,6 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/p2p"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
@@ -86,7 +85,7 @@ func (h *handlers) status(_ context.Context, in *localInput) (*output[client.Sta
 	if m := h.node.Miner(); m != nil {
 		state := m.State()
 		s.Mining, s.MiningPaused, s.Hashrate = state.Mining, state.Reason, m.Hashrate()
-		s.Resting = state.Reason == miner.Idle
+		s.Resting = state.Resting
 	}
 	return ok(withDeprecatedStatus(s)), nil
 }

@@ -92,10 +92,10 @@ func (c *Connector) dialKnown(ctx context.Context, to peer.AddrInfo) (err error)
 type Isolation struct {
 	Remembered int    // peers of the book
 	Reason     string // why the latest of them is not reached
+	Fix        string // what to do
 }
 
-// IsolationFix says what to do about an Isolation.
-const IsolationFix = "check that they run and that no firewall blocks them, or give a current address with --bootstrap; " +
+const isolationFix = "check that they run and that no firewall blocks them, or give a current address with --bootstrap; " +
 	"if they are gone for good, stop the node and remove " + BookName + " from its data directory"
 
 // Isolation returns nil unless the node has tried for some seconds, and has reached none of the peers that
@@ -104,7 +104,7 @@ func (c *Connector) Isolation() *Isolation { return c.isolation.Load() }
 
 // updateIsolation reports an isolation when it begins, and each hour.
 func (c *Connector) updateIsolation(connected bool, now time.Time) {
-	var state Isolation
+	state := Isolation{Fix: isolationFix}
 	var latest *knownPeer
 	for _, p := range c.book.peers {
 		if p.handshaked && !p.ephemeral {
@@ -131,7 +131,7 @@ func (c *Connector) updateIsolation(connected bool, now time.Time) {
 	c.isolation.Store(&state)
 	if !c.HasEntries() && (c.aloneReported.IsZero() || now.Sub(c.aloneReported) >= repeatReport) { // an entry has its own warning
 		c.aloneReported = now
-		c.log.Warn("no remembered peer reached, trying again", "remembered", state.Remembered, "error", state.Reason, "fix", IsolationFix)
+		c.log.Warn("no remembered peer reached, trying again", "remembered", state.Remembered, "error", state.Reason, "fix", state.Fix)
 	}
 }
 

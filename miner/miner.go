@@ -82,6 +82,8 @@ type State struct {
 	Reason string    // why not, if it is not
 	Since  time.Time // when Mining and Reason last changed
 	Blocks uint64    // mined since New and accepted by our own ledger
+
+	Resting bool // it makes no empty blocks, and waits for a transaction
 }
 
 // Miner makes blocks while Run runs. Call Run once; the other methods are safe for
@@ -149,9 +151,12 @@ func (m *Miner) State() State {
 
 // setState sets why the miner does not mine, "" if it does, and reports whether
 // that has changed.
-func (m *Miner) setState(reason string) (changed bool) {
+func (m *Miner) setState(reason string) (changed bool) { return m.enterState(reason, false) }
+
+func (m *Miner) enterState(reason string, resting bool) (changed bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.state.Resting = resting
 	if mining := reason == ""; m.state.Mining != mining || m.state.Reason != reason {
 		m.state.Mining, m.state.Reason, m.state.Since = mining, reason, m.cfg.Now()
 		return true
@@ -274,7 +279,7 @@ func (m *Miner) isNeeded(stale <-chan struct{}) bool {
 
 // rest waits until there may be a reason to make a block.
 func (m *Miner) rest(ctx context.Context, stale, policyChanged <-chan struct{}) {
-	m.setState(Idle)
+	m.enterState(Idle, true)
 	for range emptyRenewAfter / renewAfter {
 		select {
 		case <-ctx.Done():

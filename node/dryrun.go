@@ -114,10 +114,17 @@ func (dryFS) ReuseForWrite(string, string, vfs.DiskWriteCategory) (vfs.File, err
 	return nil, errDryRun
 }
 
-func (dryFS) Link(string, string) error   { return errDryRun }
-func (dryFS) Rename(string, string) error { return nil }
-func (dryFS) Remove(string) error         { return nil }
-func (dryFS) RemoveAll(string) error      { return nil }
+// Rename pretends to replace a file. A directory that moves would be opened next.
+func (d dryFS) Rename(from, _ string) error {
+	if info, err := d.Stat(from); err == nil && info.IsDir() {
+		return errDryRun
+	}
+	return nil
+}
+
+func (dryFS) Link(string, string) error { return errDryRun }
+func (dryFS) Remove(string) error       { return nil }
+func (dryFS) RemoveAll(string) error    { return nil }
 
 // warningLog is a slog.Handler that keeps the warnings as checks.
 type warningLog struct {

@@ -1,7 +1,5 @@
 package node
 
-import "github.com/lp2pnode/lp2pnode/bootstrap"
-
 func checkPeers(n *Node) Check {
 	connected := len(n.net.Handshaked())
 	switch {
@@ -23,7 +21,7 @@ func checkPeers(n *Node) Check {
 // checkRemembered fails while a node without bootstrap entries reaches none of the peers that it remembers.
 func checkRemembered(n *Node) Check {
 	if alone := n.connector.Isolation(); alone != nil && !n.connector.HasEntries() {
-		return failed("peers", bootstrap.IsolationFix, "none connected, %d remembered: %s", alone.Remembered, alone.Reason).withCode("remembered_unreachable")
+		return failed("peers", alone.Fix, "none connected, %d remembered: %s", alone.Remembered, alone.Reason).withCode("remembered_unreachable")
 	}
 	return passed("peers", "no remembered peer is missed")
 }

@@ -120,6 +120,7 @@ func setDeprecated(response any) {
 	switch v := response.(type) {
 	case *Status:
 		v.TipTime, v.TimeOff = v.TipTimestamp, v.TimeWarning
+		v.Resting = v.Resting || v.MiningPaused == "waiting for transactions" // releases up to 868503c send only this
 	case *History:
 		for i, e := range v.Entries {
 			v.Entries[i].Place = e.Location

@@ -2,7 +2,9 @@ package client
 
 import (
 	"context"
+	"crypto/ed25519"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"strings"
@@ -169,5 +171,48 @@ func TestPasswordWithASlashIsRedacted(t *testing.T) {
 		if got := New(address).Redacted(); strings.Contains(got, "sesame") || !strings.Contains(got, "node.test") {
 			t.Errorf("%s: got %s", address, got)
 		}
+	}
+}
+
+func TestSenderWaitsWhileAProxySaysThatTheNodeIsAway(t *testing.T) {
+	for _, row := range []struct {
+		cfg  SenderConfig
+		opts SendOptions
+		ends bool
+	}{
+		{SenderConfig{}, SendOptions{}, false},
+		{SenderConfig{}, SendOptions{Receipt: true}, false},
+		{SenderConfig{}, SendOptions{NoWait: true}, true},
+		{SenderConfig{RetryFor: time.Minute}, SendOptions{}, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+			defer cancel()
+			c := clientOf(func(*http.Request) (*http.Response, error) { return answer(502, "text/html", "") })
+			_, err := NewSender(c, ed25519.NewKeyFromSeed(make([]byte, 32)), row.cfg).Send(ctx, row.opts, chain.Transaction{Data: "a text"})
+			if ended := ctx.Err() == nil; ended != row.ends || err == nil {
+				t.Errorf("%+v: ended by itself: %t, %v", row, ended, err)
+			}
+		})
+	}
+}
+
+func TestWaitOutlastsTheProblemOfAGatewayButNotAFaultOfTheNode(t *testing.T) {
+	for status, ends := range map[int]bool{503: false, 500: true} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			first := status == 500 // the node answers once before it fails
+			c := clientOf(func(r *http.Request) (*http.Response, error) {
+				if strings.HasPrefix(r.URL.Path, "/v1/transactions/") && first {
+					first = false
+					return answer(200, jsonType, `{"state":"unknown"}`)
+				}
+				return answer(status, "application/problem+json", fmt.Sprintf(`{"status":%d}`, status))
+			})
+			if _, err := c.WaitFor(ctx, chain.Hash{1}, 1, nil); (ctx.Err() == nil) != ends || err == nil {
+				t.Errorf("%d: got %v", status, err)
+			}
+		})
 	}
 }

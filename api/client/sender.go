@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lp2pnode/lp2pnode/api/client/internal/spelling"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/walk"
@@ -29,6 +30,8 @@ type Sender struct {
 	from   chain.Address
 	cfg    SenderConfig
 	wake   chan struct{} // there is a new job
+
+	patient bool // see SenderConfig.RetryFor
 
 	known   atomic.Pointer[chain.Rules] // nil until the node has answered
 	proving atomic.Int32                // calls with SendOptions.Receipt
@@ -52,7 +55,7 @@ type SenderConfig struct {
 	// Genesis, if not zero, is the hash of the only chain for which the Sender signs.
 	Genesis chain.Hash
 	// RetryFor is how long a node that has answered before may fail until calls give up. The
-	// default is 30 seconds.
+	// default is 30 seconds, but for calls that wait it has no end while a proxy says that the node is away.
 	RetryFor time.Duration
 	// Rules, if not nil, are those of the node's chain, which saves a request.
 	Rules *chain.Rules
@@ -61,17 +64,23 @@ type SenderConfig struct {
 // NewSender returns a Sender that submits to the node of c. The node never gets the key. Like
 // package ed25519, it panics if the key has the wrong length.
 func NewSender(c *Client, key ed25519.PrivateKey, cfg SenderConfig) *Sender {
+	patient := cfg.RetryFor == 0
 	cfg.RetryFor = cmp.Or(cfg.RetryFor, 30*time.Second)
 	s := &Sender{client: c, key: key, from: chain.AddressOf(key[ed25519.SeedSize:ed25519.PrivateKeySize]), cfg: cfg, wake: make(chan struct{}, 1)}
+	s.patient = patient
 	s.driver = driver{Sender: s, batchSize: maxBatch}
 	return s
 }
+
+// outlasts reports whether a call that waits goes on after the node has failed for RetryFor.
+func (s *Sender) outlasts(err error) bool { return s.patient && CodeOf(err) == CodeAway }
 
 // SendOptions are the options of one call of a Sender.
 type SendOptions struct {
 	// Once reuses a record of this key with the same data, in the chain or on its way there. So
 	// you can repeat a call that was interrupted. It does not apply to transactions with To.
 	// A record with a subject is reused only if it is the key's last one about that subject.
+	// The name of a file may have another Unicode form.
 	//
 	// While the node says that it is behind, the call waits before it reuses a record with a subject
 	// or a final one. With NoWait it gives up after SenderConfig.RetryFor.
@@ -131,6 +140,7 @@ func (s *Sender) Send(ctx context.Context, opts SendOptions, txs ...chain.Transa
 			want: chain.Transaction{From: s.from, To: t.To, Amount: t.Amount, Data: t.Data},
 			once: opts.Once && t.To == "" && t.Amount == 0 && t.Data != "",
 		}
+		items[i].normal = spelling.Normal(t.Data)
 		if r, ok := record.ParseWithSubject(t.Data); ok {
 			items[i].subject = r.Subject
 		}
@@ -181,7 +191,8 @@ type job struct {
 
 // item is one transaction of a job. Only the driver changes it, and it changes Sent under Sender.mu.
 type item struct {
-	Sent // State is "" while nothing is signed
+	normal string // the data of want, by which SendOptions.Once compares
+	Sent          // State is "" while nothing is signed
 
 	job      *job
 	want     chain.Transaction

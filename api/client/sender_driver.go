@@ -121,6 +121,9 @@ func (d *driver) update(jobs []*job, err error) (open bool) {
 			}
 		}
 		err := cmp.Or(err, j.err)
+		if d.outlasts(err) && !j.brief {
+			err = j.err
+		}
 		if left := len(j.items) - p.Recorded - p.Refused; err != nil || left == 0 || j.untilPending && left == p.Pending {
 			j.ended = true
 			offer(j.done, err)

@@ -40,7 +40,7 @@ func (s *Sender) Resume(ctx context.Context, opts SendOptions, id chain.Hash) ([
 	}
 	items := make([]*item, len(txs))
 	for i, tx := range txs {
-		items[i] = &item{Sent: Sent{State: SendUnknown, Transaction: tx}, want: *tx, resumed: true}
+		items[i] = &item{Sent: Sent{State: SendUnknown, Transaction: tx}, want: *tx, normal: tx.Data, resumed: true}
 	}
 	return s.await(ctx, opts, items)
 }

@@ -6,24 +6,31 @@ import (
 	"math"
 	"slices"
 
+	"github.com/lp2pnode/lp2pnode/api/client/internal/spelling"
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
-// matches has a key for the data of each wanted record. The value is zero until one is found.
-type matches map[string]Sent
+// matches has a key for each wanted record, in its normal spelling.
+type matches map[string]match
+
+type match struct {
+	Sent        // zero until one is found
+	data string // as it is wanted
+}
 
 func matchesFor(items []*item) matches {
 	m := matches{}
 	for _, it := range items {
-		m[it.want.Data] = Sent{}
+		m[it.normal] = match{data: it.want.Data}
 	}
 	return m
 }
 
 // add notes a transaction if it is wanted, in place of an earlier match.
 func (m matches) add(tx *chain.Transaction, state SendState, at Location) {
-	if _, wanted := m[tx.Data]; wanted && tx.To == "" {
-		m[tx.Data] = Sent{State: state, Transaction: tx, Location: at, Reused: true}
+	key := spelling.Normal(tx.Data)
+	if old, wanted := m[key]; wanted && tx.To == "" {
+		m[key] = match{Sent{State: state, Transaction: tx, Location: at, Reused: true}, old.data}
 	}
 }
 
@@ -69,7 +76,7 @@ func (d *driver) adopt(ctx context.Context, items []*item, found matches) error 
 		}
 	}
 	var behind string
-	if hasValidators(d.rules) && slices.ContainsFunc(items, func(it *item) bool { return found[it.want.Data].State == SendRecorded }) {
+	if hasValidators(d.rules) && slices.ContainsFunc(items, func(it *item) bool { return found[it.normal].State == SendRecorded }) {
 		var err error
 		if behind, err = d.client.behind(ctx); err != nil {
 			return err
@@ -80,7 +87,7 @@ func (d *driver) adopt(ctx context.Context, items []*item, found matches) error 
 		if d.account.Nonce > 0 { // otherwise nothing was read, and the status may be newer than the account
 			it.checked = d.settledHeight()
 		}
-		switch match := found[it.want.Data]; {
+		switch match := found[it.normal].Sent; {
 		case match.State == SendRecorded && behind != "":
 			d.hold(it, behind)
 		case match.Transaction != nil:
@@ -95,7 +102,7 @@ func (d *driver) adopt(ctx context.Context, items []*item, found matches) error 
 // searchChain finds the earliest matches above a height. It reads the key's history, unless a
 // request for each record takes fewer.
 func (d *driver) searchChain(ctx context.Context, height uint64, found matches) error {
-	if d.account.Nonce == 0 {
+	if d.account.Nonce == 0 && d.account.Pending == 0 { // a pending one may have left the pool since
 		return nil
 	}
 	visit := func(tx *chain.Transaction, at Location) {
@@ -110,13 +117,15 @@ func (d *driver) searchChain(ctx context.Context, height uint64, found matches) 
 			return err
 		}
 	}
-	for data := range found {
-		complete, err := d.lookUp(ctx, data, visit)
-		if err == nil && !complete {
-			_, err = d.history(ctx, height, 0, math.MaxInt, visit)
-		}
-		if !complete {
-			return err
+	for _, wanted := range found {
+		for _, data := range spelling.Usual(wanted.data) {
+			complete, err := d.lookUp(ctx, data, visit)
+			if err == nil && !complete {
+				_, err = d.history(ctx, height, 0, math.MaxInt, visit)
+			}
+			if !complete {
+				return err
+			}
 		}
 	}
 	return nil

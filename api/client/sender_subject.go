@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/lp2pnode/lp2pnode/api/client/internal/spelling"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 )
@@ -41,7 +42,7 @@ func (d *driver) reuseSubjects(ctx context.Context) error {
 	}
 	for _, it := range items[:min(len(items), d.batchSize)] {
 		switch match := last[it.subject]; {
-		case !it.once || match.Transaction == nil || match.Transaction.Data != it.want.Data || match.Transaction.To != "":
+		case !it.once || match.Transaction == nil || spelling.Normal(match.Transaction.Data) != it.normal || match.Transaction.To != "":
 			delete(last, it.subject) // this item becomes the last
 		case behind != "" && !it.job.has(match.Transaction):
 			d.hold(it, behind)

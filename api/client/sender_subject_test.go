@@ -44,3 +44,21 @@ func TestOnceReusesOnlyTheLastRecordOfASubject(t *testing.T) {
 		n.want(a, b, a)
 	})
 }
+
+func TestOnceTakesBothUnicodeFormsOfANameForOne(t *testing.T) {
+	for _, subject := range []string{"", "menu"} {
+		for _, names := range [][2]string{{"caf\u00e9", "cafe\u0301"}, {"cafe\u0301", "caf\u00e9"}} {
+			n := newTestNode(t)
+			form := func(name string) string {
+				return encode(t, record.Record{Subject: subject, File: &record.File{Name: name}})
+			}
+			send(t, n.sender(client.SenderConfig{}), client.SendOptions{NoWait: true}, form(names[0]))
+			for _, blocks := range []int{0, 6} {
+				n.mine(blocks)
+				if sent := send(t, n.sender(client.SenderConfig{}), client.SendOptions{NoWait: true, Once: true}, form(names[1])); !sent[0].Reused {
+					t.Errorf("%+q about %q, after %d blocks: it was sent again", names, subject, blocks)
+				}
+			}
+		}
+	}
+}

@@ -183,11 +183,11 @@ func (d *driver) signBatch(ctx context.Context) (items []*item, txs []*chain.Tra
 	}
 	signed, size, spent := map[string]bool{}, 0, d.pendingCost()
 	for _, it := range d.filter((*item).unsigned) {
-		if it.once && it.subject != "" && (!it.compared || signed[it.want.Data]) {
+		if it.once && it.subject != "" && (!it.compared || signed[it.normal]) {
 			d.again = true
 			break // versions keep their order
 		}
-		if it.once && signed[it.want.Data] {
+		if it.once && signed[it.normal] {
 			continue // the next round finds it in the outbox
 		}
 		t := it.want
@@ -216,7 +216,7 @@ func (d *driver) signBatch(ctx context.Context) (items []*item, txs []*chain.Tra
 			continue
 		}
 		items, txs, it.offered = append(items, it), append(txs, tx), chain.Hash{}
-		signed[t.Data], nonce, size, spent = true, nonce+1, size+len(tx.Raw()), spent+t.Fee+t.Amount
+		signed[it.normal], nonce, size, spent = true, nonce+1, size+len(tx.Raw()), spent+t.Fee+t.Amount
 		doubtful := t.To == chain.RegisterAddress || t.Fee+t.Amount > 0 && spent > d.account.Balance
 		if doubtful || reserved[nonce] != nil || len(txs) == d.batchSize || size >= maxBatchBytes {
 			break

@@ -80,7 +80,16 @@ func (w *wait) run(ctx context.Context) error {
 // worthWaiting reports whether a call that waits goes on after an error. If the node has never
 // answered, the address may be wrong, unless a proxy says that the node is away.
 func worthWaiting(err error, answered bool) bool {
-	return MayPass(err) && (answered || CodeOf(err) == CodeAway)
+	p, _ := errors.AsType[*Problem](err) // gateways send problems too
+	return MayPass(err) && (answered || CodeOf(err) == CodeAway || p != nil && p.Status == http.StatusServiceUnavailable)
+}
+
+// unlessFault makes the node's own status 500 an error that ends a wait. Nothing else would show it.
+func unlessFault(err error) error {
+	if p, ok := errors.AsType[*Problem](err); ok && p.Status == http.StatusInternalServerError {
+		return &codedError{err, CodeOf(p), false}
+	}
+	return err
 }
 
 // pauseOf returns how long the node or its proxy has asked to wait with an error, or 0.
@@ -104,7 +113,7 @@ func (c *Client) WaitFor(ctx context.Context, id chain.Hash, confirmations uint6
 	w.step = func(ctx context.Context) (bool, error) {
 		s, err := c.Transaction(ctx, id)
 		if err != nil {
-			return false, err
+			return false, unlessFault(err)
 		}
 		last = s
 		if progress != nil {
@@ -178,7 +187,7 @@ type receiptGoal struct {
 func (g *receiptGoal) step(ctx context.Context) (done bool, err error) {
 	s, err := g.client.Transaction(ctx, g.last.ID)
 	if err != nil {
-		return false, err
+		return false, unlessFault(err)
 	}
 	g.last = s
 	switch {

@@ -86,9 +86,10 @@ func (w *waiter) receiptText(s *client.TxStatus) string {
 // wait waits for confirmations, which goal describes, and returns the status that has them.
 func (w *waiter) wait(ctx context.Context, confirmations uint64, goal string) (*client.TxStatus, error) {
 	waiting, cancel := context.WithCancelCause(ctx)
-	unknown := time.AfterFunc(w.arrival, func() {
+	var unknown *time.Timer // runs from the first answer that does not know the transaction
+	giveUp := func() {
 		cancel(fmt.Errorf("the node at %s still does not know transaction %s after %s", w.node.Redacted(), w.id, w.arrival))
-	})
+	}
 	var checker sync.WaitGroup
 	checker.Go(func() {
 		for {
@@ -101,6 +102,9 @@ func (w *waiter) wait(ctx context.Context, confirmations uint64, goal string) (*
 		}
 	})
 	status, err := w.node.WaitFor(waiting, w.id, confirmations, func(s *client.TxStatus) {
+		if unknown == nil {
+			unknown = time.AfterFunc(w.arrival, giveUp)
+		}
 		if s.State != client.StateUnknown {
 			unknown.Stop()
 		}

@@ -78,3 +78,6 @@ func (o order) changeBond(bonds map[chain.Address]uint64) {
 		bonds[o.from] = held - o.Unbond
 	}
 }
+
+// maxPoolPage is the most entries that a node puts into one answer.
+const maxPoolPage = 1000

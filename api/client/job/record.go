@@ -124,9 +124,6 @@ func (r *recording) recordOne(ctx context.Context) (*Result, error) {
 	if earlier != nil {
 		return r.keepReceipt(ctx, earlier, one.data)
 	}
-	if err := r.useEarlierNames(ctx, []*item{one}); err != nil {
-		return nil, err
-	}
 	result, err := r.send(ctx, one.data)
 	if result == nil {
 		return nil, err
@@ -148,6 +145,10 @@ func (r *recording) send(ctx context.Context, data string) (*Result, error) {
 	result, err := sendOne(ctx, r.sender, client.SendOptions{Once: r.once(), Receipt: r.Receipt != ""}, chain.Transaction{Data: data})
 	if r.Receipt == "" || result == nil || result.State != client.SendRecorded {
 		return result, err
+	}
+	if err != nil && ctx.Err() == nil && client.MayPass(err) { // only the receipt is missing, so wait for the node
+		result.Receipt, err = r.node.WaitForReceipt(ctx, result.Transaction.ID(), nil)
+		result.Err = err
 	}
 	if err == nil {
 		err = safefile.Write(r.Receipt, result.Receipt.Canonical(), 0o666)

@@ -123,9 +123,6 @@ func asSkipped(why error) error {
 
 // sendChunk sends the records of files. It returns an error if the job cannot go on.
 func (d *directory) sendChunk(ctx context.Context, chunk []*item) error {
-	if err := d.useEarlierNames(ctx, chunk); err != nil {
-		return err
-	}
 	txs := make([]chain.Transaction, len(chunk))
 	for i, it := range chunk {
 		txs[i].Data = it.data

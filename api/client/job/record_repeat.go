@@ -2,9 +2,12 @@ package job
 
 import (
 	"context"
+	"fmt"
 	"os"
+	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/api/client/internal/spelling"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/record"
@@ -41,14 +44,13 @@ func (r *recording) keepReceipt(ctx context.Context, earlier *chain.Receipt, dat
 	tx := chain.NewTransaction(earlier.Transaction)
 	taken := errorf(CodeReceiptFile, "%s %w: choose another name, or remove the file", r.Receipt, safefile.ErrExists)
 	if r.Subject != "" {
-		switch superseded, behind := isSuperseded(ctx, r.node, tx.ID()); {
-		case superseded:
+		if superseded, err := r.awaitStanding(ctx, tx.ID()); err != nil {
+			return nil, err
+		} else if superseded {
 			return nil, errorf(taken.Code, "%w; it is for a record that no longer holds", taken.Err)
-		case behind != "":
-			return nil, errorf(taken.Code, "%w; the node cannot say whether its record still holds, because %s", taken.Err, behind)
 		}
 	}
-	if inNFC(tx.Data) != data || tx.To != "" {
+	if spelling.Normal(tx.Data) != data || tx.To != "" {
 		return nil, taken
 	}
 	if _, err := r.sender.Rules(ctx); err != nil {
@@ -65,6 +67,24 @@ func (r *recording) keepReceipt(ctx context.Context, earlier *chain.Receipt, dat
 		return nil, taken
 	}
 	return &Result{Sent: client.Sent{State: client.SendRecorded, Transaction: tx, Reused: true, Receipt: earlier}, Kept: true}, nil
+}
+
+// awaitStanding is isSuperseded with a node that may need half a minute to catch up.
+func (r *recording) awaitStanding(ctx context.Context, id chain.Hash) (superseded bool, err error) {
+	for end := time.Now().Add(30 * time.Second); ; {
+		superseded, behind := isSuperseded(ctx, r.node, id)
+		switch {
+		case superseded || behind == "":
+			return superseded, nil
+		case time.Now().After(end):
+			return false, fmt.Errorf("the node cannot say whether the record of %s still holds, because %s: try again later, or ask another node", r.Receipt, behind)
+		}
+		select {
+		case <-time.After(time.Second):
+		case <-ctx.Done():
+			return false, ctx.Err()
+		}
+	}
 }
 
 // isSuperseded reports whether the node knows that a record is replaced or withdrawn. behind is why
