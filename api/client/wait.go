@@ -50,7 +50,7 @@ func (w *wait) run(ctx context.Context) error {
 			return ctx.Err()
 		case err == nil:
 			w.answered, failingSince = true, time.Time{}
-		case !worthWaiting(err, w.answered):
+		case !worthWaiting(err, w.answered || hasStatus(err, http.StatusServiceUnavailable)): // gateways send problems too
 			return err
 		case failingSince.IsZero():
 			failingSince = time.Now().Add(pauseOf(err))
@@ -80,14 +80,18 @@ func (w *wait) run(ctx context.Context) error {
 // worthWaiting reports whether a call that waits goes on after an error. If the node has never
 // answered, the address may be wrong, unless a proxy says that the node is away.
 func worthWaiting(err error, answered bool) bool {
-	p, _ := errors.AsType[*Problem](err) // gateways send problems too
-	return MayPass(err) && (answered || CodeOf(err) == CodeAway || p != nil && p.Status == http.StatusServiceUnavailable)
+	return MayPass(err) && (answered || CodeOf(err) == CodeAway)
+}
+
+func hasStatus(err error, status int) bool {
+	p, ok := errors.AsType[*Problem](err)
+	return ok && p.Status == status
 }
 
 // unlessFault makes the node's own status 500 an error that ends a wait. Nothing else would show it.
 func unlessFault(err error) error {
-	if p, ok := errors.AsType[*Problem](err); ok && p.Status == http.StatusInternalServerError {
-		return &codedError{err, CodeOf(p), false}
+	if hasStatus(err, http.StatusInternalServerError) {
+		return &codedError{err, CodeOf(err), false}
 	}
 	return err
 }
