@@ -46,7 +46,7 @@ func TestDeprecatedNamesReportAReorg(t *testing.T) {
 }
 
 func TestDeprecatedFieldsDescribeARecord(t *testing.T) {
-	n := newNode(t)
+	n := newMiner(t)
 	genesis := n.ledger.Tip()
 	tx := n.add(t, n.sign(1, chain.Transaction{Data: "a record"}))
 	b, tip := n.mine(t, testAddress), n.mine(t, testAddress)

@@ -30,6 +30,14 @@ func newNode(t testing.TB, bootstrap ...string) *testNode {
 	return openNode(t, toyConfig(bootstrap...))
 }
 
+// newMiner returns a node that needs no peers, and so is not behind. It does not run.
+func newMiner(t testing.TB) *testNode {
+	t.Helper()
+	cfg := toyConfig()
+	cfg.Mine = true
+	return openNode(t, cfg)
+}
+
 func openNode(t testing.TB, cfg node.Config) *testNode {
 	t.Helper()
 	n := nodetest.Open(t, cfg)

@@ -143,8 +143,12 @@ func TestVerdictOfTheNodeNamesOrganisationAndTheft(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	check, err := c.VerifyReceipt(t.Context(), receipt.Canonical())
-	if err != nil || check.Organisation != "north" || check.Status != record.Stolen || check.Code != record.CodeStolen || !strings.Contains(check.Detail, ", from north, but its key was reported stolen for that time") {
+	if check, err := c.VerifyReceipt(t.Context(), receipt.Canonical()); err != nil || check.Code != record.CodeNodeLacksBlock {
+		t.Errorf("a node without a quorum vouches for a block that is not final: %+v, %v", check, err)
+	}
+	var check client.ReceiptCheck
+	_, raw := postJSON(t, url+"/v1/receipts/verify?trust="+receipt.Tip.Hash.String(), receipt.Canonical())
+	if err := json.Unmarshal(raw, &check); err != nil || check.Organisation != "north" || check.Status != record.Stolen || check.Code != record.CodeStolen || !strings.Contains(check.Detail, ", from north, but its key was reported stolen for that time") {
 		t.Errorf("got %+v, %v", check, err)
 	}
 	_, body := postJSON(t, url+"/v1/receipts/verify?from=south", receipt.Canonical())

@@ -45,7 +45,7 @@ func TestRecordsBeyondTheFirstHundredCanBeReached(t *testing.T) {
 }
 
 func TestVerdictOfTheAPISaysThatARecordIsWithdrawn(t *testing.T) {
-	n := newNode(t)
+	n := newMiner(t)
 	_, c := serve(t, n)
 	id := n.add(t, n.sign(1, chain.Transaction{Data: "tea"})).ID()
 	n.grow(t, n.ledger.Tip(), "", 1)

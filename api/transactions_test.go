@@ -210,7 +210,7 @@ func TestReceiptOfAFinalBlockNeedsOnlyTheGenesis(t *testing.T) {
 
 // TestChangedReceiptIsInvalid changes each byte in turn.
 func TestChangedReceiptIsInvalid(t *testing.T) {
-	n := newNode(t)
+	n := newMiner(t)
 	tx := n.add(t, n.sign(1, chain.Transaction{Data: "a record"}))
 	n.mine(t, testAddress)
 	url, c := serve(t, n)
