@@ -48,7 +48,7 @@ var packages = []struct{ path, purpose, imports string }{
 	{"node/internal/finalizer", "follows the decisions of the validators, and votes", "chain chain/canonical chain/finality chain/ledger chain/store node/inuse node/newfile"},
 	{"internal/defaults", "settings that depend on the chain or the machine", "chain"},
 	{"node/internal/rollcall", "asks the validators whether a quorum is in reach", "chain chain/canonical"},
-	{"internal/recovery", "makes and adopts recoveries", "chain chain/canonical chain/ledger chain/store miner"},
+	{"internal/recovery", "makes and adopts recoveries", "chain chain/canonical chain/input chain/ledger chain/store miner"},
 	{"node", "assembles and runs a node", "bootstrap chain chain/finality chain/input chain/ledger chain/mempool chain/store internal/defaults internal/recovery internal/safefile/datadir miner node/internal/finalizer node/internal/rollcall node/inuse node/invite node/members node/newfile p2p p2p/reputation p2p/sync"},
 	{"node/keys", "encrypted keys of people", "chain chain/input node/newfile"},
 	{"node/simnet", "simulated machines, links and miners", "chain"},

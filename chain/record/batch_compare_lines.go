@@ -136,6 +136,7 @@ func (c *comparison) findLine(want *Leaf, number uint64) error {
 		case got == nil:
 			c.differences.add(Difference{Change: Missing, Line: number})
 			c.mismatch = fmt.Sprintf("line %d is missing from %s", number, c.ContentName)
+			c.notes = append(c.notes, "The file must be the whole log. To compare only the line, pass it with --text.")
 			return nil
 		case n == number && !want.hasContentOf(got):
 			c.differences.add(Difference{Change: Changed, Line: number})

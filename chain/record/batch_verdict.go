@@ -237,4 +237,7 @@ func (c *comparison) rejectDamage(damage *DamageError) {
 		c.Summary = fmt.Sprintf("%s is cut off at %v", c.Name, damage)
 		c.Basis = "If lp2pnode record was interrupted, repeat that command. Otherwise get a whole copy of the receipt file."
 	}
+	if c.Format == ItemProof {
+		c.Basis = "Use another copy of the proof, or make it again from the receipt file with lp2pnode receipt extract."
+	}
 }

@@ -56,7 +56,8 @@ var (
 func formatOf(start []byte) Format {
 	start = bytes.TrimLeft(start, " \t\r\n\uFEFF")
 	dec := jsontext.NewDecoder(bytes.NewReader(start))
-	for token, err := dec.ReadToken(); err == nil && dec.StackDepth() == 1; {
+	for _, err := dec.ReadToken(); err == nil && dec.StackDepth() == 1; {
+		var token jsontext.Token
 		if token, err = dec.ReadToken(); err != nil || token.Kind() != '"' {
 			break
 		}

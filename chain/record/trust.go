@@ -55,6 +55,9 @@ func (v *verifier) acceptByNode() {
 	if open && node.Behind {
 		v.conclude(NotProved, CodeNodeLacksBlock, "block %d is not final at %s, which may be out of date", height, node.Name)
 		v.explain("The other nodes may have another block there. Try again later, or ask another node.")
+		if v.Unanswered.Standing != nil {
+			v.explain("Here %v.", v.Unanswered.Standing)
+		}
 		return
 	}
 	v.explain("This depends on %s, which has the receipt's block %d in its chain.", node.Name, height)
@@ -69,7 +72,7 @@ func (v *verifier) explainNode(foreign *Node) {
 	switch {
 	case v.Result == NotValid:
 	case v.Unanswered.Node != nil:
-		if v.explain("%v.", v.Unanswered.Node); v.Result == Valid {
+		if v.explain("The node was not checked: %v.", v.Unanswered.Node); v.Result == Valid {
 			v.qualify(CodeNodeSilent, "the node did not answer", false, "")
 		}
 	case foreign != nil && v.Genesis == nil:

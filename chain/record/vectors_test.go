@@ -274,8 +274,11 @@ func forgedVectors(b branch) []vector {
 		{"forged: by former validators, with a trusted hash", text(former.receipt(0, 3, 1, 2, 3)), given{"trust": b.hash(4)}, want(otherHash, otherHash, otherBlock)},
 		{"forged: by former validators, above the final block", text(former.receipt(0, 5, 1, 2, 3)), nil, want(unknown, "VALID by 15 Jan 2026 12:00:21 UTC", otherBlock)},
 		{"forged: by former validators, above the tip", text(former.receipt(0, 6, 1, 2, 3)), nil, want(unknown, "VALID by 15 Jan 2026 12:00:23 UTC", otherBlock)},
-		{"forged: by former validators, with its own hash", text(former.receipt(0, 6, 1, 2, 3)), given{"trust": former.hash(6)},
-			want("VALID by block 6", "VALID by 15 Jan 2026 12:00:23 UTC", otherBlock)},
+		{
+			"forged: by former validators, with its own hash", text(former.receipt(0, 6, 1, 2, 3)),
+			given{"trust": former.hash(6)},
+			want("VALID by block 6", "VALID by 15 Jan 2026 12:00:23 UTC", otherBlock),
+		},
 		{"forged: by former validators, before the genesis", text(early.receipt(0, 3, 1, 2, 3)), nil, want(unknown, beforeGenesis, beforeGenesis)},
 		{"incomplete: the node does not have the tip yet", text(longer.receipt(0, 6, 1, 2, 3)), nil, want(unknown, "VALID by 15 Jan 2026 12:00:23 UTC", unknown)},
 		{"foreign: another chain with the same validators", text(other.receipt(0, 3, 1, 2, 3)), nil, want(unknown, unsignedRecord, unsignedRecord)},

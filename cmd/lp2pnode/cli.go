@@ -242,6 +242,11 @@ func (c *cli) showf(answer any, format string, args ...any) error {
 
 // readInput returns the text of a regular file, at most limit bytes. If stdin is not nil, the path "-" means stdin.
 func readInput(path string, stdin io.Reader, limit int64) ([]byte, error) {
+	return readInputWith(path, stdin, func(r io.Reader) ([]byte, error) { return input.ReadAll(r, limit) })
+}
+
+// readInputWith is readInput for a text whose limit depends on its content.
+func readInputWith(path string, stdin io.Reader, read func(io.Reader) ([]byte, error)) ([]byte, error) {
 	name := "standard input"
 	if path != "-" || stdin == nil {
 		f, err := store.OpenRegular(vfs.Default, path)
@@ -251,7 +256,7 @@ func readInput(path string, stdin io.Reader, limit int64) ([]byte, error) {
 		defer f.Close()
 		name, stdin = path, f
 	}
-	raw, err := input.ReadAll(stdin, limit)
+	raw, err := read(stdin)
 	switch {
 	case errors.Is(err, input.ErrTooLarge):
 		return nil, fmt.Errorf("%s is %w", name, err)

@@ -257,12 +257,15 @@ func printRecords(out *printer, page *client.RecordPage) {
 	}
 	out.row("TIME", "BLOCK", "FROM", "TRANSACTION", "STATUS", "RECORD").fit("BLOCK", "TRANSACTION")
 	for _, r := range page.Records {
-		out.row(timestampText(r.Timestamp), r.Height, senderText(r.From, r.Organisation), r.ID, statusText(r), recordText(r))
+		out.row(timestampText(r.Timestamp), r.Height, senderText(r.From, r.Organisation), r.ID, statusText(r, page.Behind != ""), recordText(r))
 	}
 }
 
 // statusText shows whether a record holds, and whether that can still change.
-func statusText(r client.RecordEntry) string {
+func statusText(r client.RecordEntry, behind bool) string {
+	if behind && r.Standing.Status == record.Current {
+		r.Standing.Status = record.Unknown
+	}
 	text := string(r.Standing.Status)
 	if r.Withdrawal && r.Standing.Status == record.Current {
 		text = "latest" // "current" would read as if the subject still held

@@ -127,7 +127,7 @@ func TestRecordWithoutASubjectIsWithdrawnByItsID(t *testing.T) {
 	d.want("record @v1", exitSuccess, `\{"name":"v1",`)
 	id := d.last
 	d.mine(6)
-	d.want("find @v1 --receipt @r1", exitSuccess, "current.*may lack the latest records, because it has no peers")
+	d.want("find @v1 --receipt @r1", exitSuccess, "unknown.*may lack the latest records, because it has no peers")
 	d.want("verify @r1 --current", exitUsage, "^NOT PROVED YET.*it has no peers")
 	d.want("withdraw "+strings.ToUpper(id), exitSuccess, `"subject":"`+id)
 	d.mine(1)

@@ -32,13 +32,15 @@ func withHint(err error) string {
 	return oneLine(err)
 }
 
-// awayFor is how long a command that waits lets the node be away outside its wait.
-const awayFor = 30 * time.Second
-
-// keepTrying returns the context of a command that waits: its reads outlast a restart of a node behind a proxy.
+// keepTrying returns the context of a command that waits: its reads go on while a proxy says that
+// the node is away.
 func (c *cli) keepTrying(ctx context.Context) context.Context {
+	return c.keepTryingFor(ctx, 365*24*time.Hour)
+}
+
+func (c *cli) keepTryingFor(ctx context.Context, limit time.Duration) context.Context {
 	var once sync.Once
-	return client.KeepTrying(ctx, awayFor, func(err error) {
+	return client.KeepTrying(ctx, limit, func(err error) {
 		once.Do(func() { c.progress("").note(awayText(err.Error())) })
 	})
 }

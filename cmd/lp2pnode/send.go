@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"time"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
@@ -85,7 +86,10 @@ func (c *cli) withSender(cmd *cobra.Command, run func(ctx context.Context, s *se
 		if s.node, err = c.options.client(); err != nil {
 			return err
 		}
-		return run(c.keepTrying(ctx), s, args)
+		if s.wait || cmd.Flags().Changed("receipt") && !cmd.Flags().Changed("lines") { // lines do not wait for the node
+			return run(c.keepTrying(ctx), s, args)
+		}
+		return run(c.keepTryingFor(ctx, 30*time.Second), s, args)
 	}, "data-dir", "genesis")
 	cmd.Flags().Lookup("genesis").Usage = "Genesis file of the chain to which the node must belong."
 	cmd.Flags().StringVar(&s.fee, "fee", "", "Fee for the miner in `UNITS`. Without it, the lowest that the node accepts.")

@@ -51,7 +51,7 @@ file there with --clock and --out. It gives up these blocks, and has their recor
 		case gone:
 			return makeRecovery(ctx, c, remaining, out)
 		}
-		raw, err := readInput(args[0], c.in, recovery.MaxFileBytes)
+		raw, err := readInputWith(args[0], c.in, recovery.ReadText)
 		if err != nil {
 			return asUsage(err)
 		}

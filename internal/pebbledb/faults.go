@@ -120,8 +120,10 @@ func (d *DB) events() *pebble.EventListener {
 			d.damage.stopsCompactions.Store(true)
 			_ = d.note(err) // Damage returns it
 		},
-		DataCorruption: func(info pebble.DataCorruptionInfo) { _ = d.note(Damaged("%s: %s", info.Path, firstLine(info.Details))) },
-		WALCreated:     func(info pebble.WALCreateInfo) { d.stopIf(info.Err) },
+		DataCorruption: func(info pebble.DataCorruptionInfo) {
+			_ = d.note(Damaged("%s: %s", info.Path, firstLine(info.Details)))
+		},
+		WALCreated: func(info pebble.WALCreateInfo) { d.stopIf(info.Err) },
 		WriteStallBegin: func(info pebble.WriteStallBeginInfo) {
 			if d.damage.stopsCompactions.Load() && strings.HasPrefix(info.Reason, "L0") { // it would never end
 				_ = d.Fail(fmt.Errorf("no more writes fit until the next start, because of %w", d.Damage()))

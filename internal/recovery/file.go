@@ -7,18 +7,21 @@
 package recovery
 
 import (
+	"bufio"
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/chain/input"
 )
 
-// MaxFileBytes limits a file. Its blocks are held in memory, as in any reorg.
-const MaxFileBytes = 1<<31 - 1
+// maxFileBytes limits a file. Its blocks are held in memory, as in any reorg.
+const maxFileBytes = 1<<31 - 1
 
 // File is a recovery. If that gives up final blocks, its line is followed by the blocks that replace
 // them, one on each line. They end with the block of the recovery, so its hash covers them.
@@ -27,13 +30,30 @@ type File struct {
 	Blocks [][]byte // the lowest first; Prepare checks them
 }
 
+// ReadText returns the text of a file for Parse. It reads beyond the size of a recovery only if
+// blocks follow. Its errors are those of input.ReadAll.
+func ReadText(r io.Reader) ([]byte, error) {
+	text := bufio.NewReaderSize(input.NewReader(r), 1<<20) // far more than the line of any recovery
+	start, _ := text.Peek(text.Size()) // the next read returns the error
+	if _, blocks := split(start); blocks == nil {
+		return input.ReadAll(text, chain.MaxParamsBytes)
+	}
+	return input.ReadAll(text, maxFileBytes)
+}
+
+// split returns the recovery of a file, and the lines of its blocks or nil.
+func split(raw []byte) (recovery, blocks []byte) {
+	first, rest, _ := bytes.Cut(bytes.TrimSpace(raw), []byte("\n"))
+	if !bytes.HasSuffix(bytes.TrimSpace(first), []byte("}")) || !bytes.HasPrefix(rest, []byte("{")) {
+		return raw, nil
+	}
+	return first, rest
+}
+
 // Parse reads a file. A recovery without blocks may have any layout.
 func Parse(raw []byte) (*File, error) {
 	f := &File{}
-	first, rest, _ := bytes.Cut(bytes.TrimSpace(raw), []byte("\n"))
-	if !bytes.HasSuffix(bytes.TrimSpace(first), []byte("}")) || !bytes.HasPrefix(rest, []byte("{")) {
-		first, rest = raw, nil
-	}
+	first, rest := split(raw)
 	if len(first) > chain.MaxParamsBytes {
 		return nil, fmt.Errorf("want a recovery of at most %d bytes, got %d", chain.MaxParamsBytes, len(first))
 	}

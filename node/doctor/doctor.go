@@ -173,6 +173,10 @@ func (c *checker) checkValidators(ctx context.Context) (results []Result) {
 			results = append(results, problem("tell its operator; until it is back, fewer others may fail", "%s %s is missing: %s", v.Name, v.Address, v.Missing))
 		}
 	}
+	// Only a lookup makes the node ask the validators. A failure has other checks.
+	if page, err := client.New(c.url).FindRecords(ctx, client.RecordQuery{Limit: 1}); results == nil && err == nil && page.BehindCode == "no_quorum" {
+		return []Result{problem("check this node's network, and ask the other operators whether their validators run", "the node is behind: %s", page.Behind)}
+	}
 	if results == nil {
 		return []Result{ok("none of %d is missing", len(all.Validators))}
 	}

@@ -174,7 +174,7 @@ func TestBootstrapEntriesAreDialled(t *testing.T) {
 		{address + "/p2p/" + h.ID().String(), id, "check the address"},
 		{h.Addrs()[0].String(), "answers, but not as a node", "lp2pnode version"},
 		{"127.0.0.1:1", "connection refused", "start the node there"},
-		{"no-such-host.onion", "no-such-host.onion", "check the spelling"}, // Go asks no name server for it
+		{"no-such-host-.invalid", "no-such-host-.invalid", "check the spelling"}, // no name ends in a hyphen, so no server is asked
 	} {
 		results := examine(t, diskWith{vfs.NewMem(), 1 << 40}, func(c *Config) {
 			c.Node.Params, c.Node.Bootstrap = cfg.Params, []string{row.entry}

@@ -48,6 +48,9 @@ func (o *VerifyOptions) askNode(ctx context.Context, r *chain.Receipt, facts *re
 	node.Behind = err == nil && page.Behind != "" || err != nil && !errors.Is(err, client.ErrNoLookup)
 	if b, err := record.ParseBatch(r.Transaction.Data); err == nil && b.Lines > 0 {
 		facts.Continued, facts.Unanswered.Continued = nextBatch(ctx, o.Client, &r.Transaction)
+		if node.Behind && facts.Continued == (chain.Hash{}) && facts.Unanswered.Continued == nil {
+			facts.Unanswered.Continued = fmt.Errorf("%s may be out of date", node.Name)
+		}
 	}
 }
 

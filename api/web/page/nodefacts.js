@@ -48,7 +48,10 @@ async function askNode(r, id) {
   if (tip.failure) return { blocks, unanswered: tip.failure };
   // A node that is behind may lack a later record, but those that it has exist.
   const vouches = record?.block === r.header.hash && !(behind && record.standing.status === "current");
-  return { blocks, standing: vouches ? record.standing : undefined, continued };
+  const unsure = behind && !continued && batchOf(r.transaction.data)?.lines;
+  return {
+    blocks, standing: vouches ? record.standing : undefined, continued: unsure ? new Error("this node may be out of date") : continued,
+  };
 }
 
 /** @returns {Promise<import("./check.js").Chain>} */
