@@ -270,7 +270,7 @@ func (s scrape) store(n *Node) {
 	s.gauge("lp2pnode_disk_min_free_bytes", "Free space below which writes pause.", float64(disk.MinFree))
 	s.gauge("lp2pnode_writes_paused", "1 while nothing is written because the disk is full.", oneIf(disk.Paused != ""))
 	s.gauge("lp2pnode_store_damaged", "1 from when the node finds damage in its store until it has repaired it.", oneIf(n.store.Damage() != nil || n.Refetching() != ""))
-	s.series(counter, "lp2pnode_store_damage_repaired_total", "Times that the node has repaired damage of its store.")(float64(n.repairs.done.Load()))
+	s.series(counter, "lp2pnode_store_damage_repaired_total", "Times that the node has repaired damage of its store.")(float64(n.repairs.done.Load()) + oneIf(n.store.Mended()))
 	if m, ok := n.store.Metrics(); ok {
 		s.gauge("lp2pnode_store_size_bytes", "Size of the store on disk.", float64(m.DiskSpaceUsage()))
 		s.syncs(m.LogWriter.FsyncLatency)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -30,15 +31,18 @@ func TestWaitOutlastsAProxyAndObeysIt(t *testing.T) {
 	for _, status := range []int{429, 502, 503, 504} {
 		synctest.Test(t, func(t *testing.T) {
 			id, back := chain.Hash{1}, time.Now().Add(time.Hour)
-			var next time.Time
+			var mu sync.Mutex
+			var asked, next time.Time
 			c := clientOf(func(r *http.Request) (*http.Response, error) {
-				if time.Now().Before(next) {
+				mu.Lock()
+				defer mu.Unlock()
+				if time.Now().After(asked) && time.Now().Before(next) { // one of the same moment was on its way
 					t.Errorf("%d: %s comes %s too early", status, r.URL.Path, time.Until(next))
 				}
 				if time.Now().After(back) || r.URL.Path == "/v1/events" {
 					return finalAt(id, nil)(r)
 				}
-				next = time.Now().Add(2 * time.Minute)
+				asked, next = time.Now(), time.Now().Add(2*time.Minute)
 				return answer(status, jsonType, "{}", "120")
 			})
 			if s, err := c.WaitFor(t.Context(), id, UntilFinal, nil); err != nil || !s.Included.Final {

@@ -13,6 +13,9 @@ import (
 // ErrDamaged. It never blocks.
 func (s *Store) Damage() error { return s.db.Damage() }
 
+// Mended reports whether Open has repaired the list of tables from its copy.
+func (s *Store) Mended() bool { return s.db.Mended() }
+
 // Watch reads the whole store now and then, at a low rate. It returns the error of Damage as soon as
 // there is one, or nil when ctx ends. While full reports true, it writes nothing. Close waits for it.
 func (s *Store) Watch(ctx context.Context, full func() bool) error {

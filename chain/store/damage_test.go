@@ -246,6 +246,21 @@ func TestTableThatIsCutWhileOpenIsDamage(t *testing.T) {
 	succeed(t, s.Close(), lock.Close())
 }
 
+func TestVerifyReadsTheDiskAndNotOnlyTheCache(t *testing.T) {
+	t.Parallel()
+	c := newToy(t, "toy")
+	mem, table, _ := stored(t, c)
+	lock, err := LockDir(dataDir, mem)
+	succeed(t, err)
+	s, err := Open(lock, c.rules, Options{})
+	succeed(t, err)
+	succeed(t, s.Verify(t.Context(), nil), mem.Remove(table))
+	if err := s.Verify(t.Context(), nil); !errors.Is(err, ErrDamaged) {
+		t.Errorf("got %v", err)
+	}
+	succeed(t, s.Close(), lock.Close())
+}
+
 // toyPeer has the chain of a tip, or nothing.
 type toyPeer struct {
 	tip  *block

@@ -28,6 +28,9 @@ func (s *Store) Verify(ctx context.Context, progress func(done, total uint64)) e
 	defer s.copying.Done()
 	snapshot := s.db.NewSnapshot()
 	err := errors.Join(replayChain(ctx, view{snapshot, s.rules}, s.db, progress), snapshot.Close())
+	if err == nil { // the rows may have come from the cache
+		err = s.db.Scrub(ctx, 0)
+	}
 	switch {
 	case errors.Is(err, ErrDamaged):
 		err = withAdvice(err, s.db.path)

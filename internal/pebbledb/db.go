@@ -20,6 +20,7 @@ import (
 	"log/slog"
 	"math"
 	"sync"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -50,7 +51,8 @@ type DB struct {
 	options Options
 	files   *databaseFS // what Pebble uses
 	damage  damage
-	copies  sync.Map // for the path of each running Copy, the Err of its context
+	mended  atomic.Bool // Open has restored the manifest from its mirror
+	copies  sync.Map    // for the path of each running Copy, the Err of its context
 }
 
 // Open opens the database in a directory. If its files do not have one whole state, the error

@@ -126,6 +126,7 @@ func (d *DB) currentManifest() (manifest, error) {
 // which an earlier release leaves behind.
 func (d *DB) mendManifest(m manifest) error {
 	if m.worse == m.path {
+		d.mended.Store(true)
 		d.log.Warn("the list of tables was incomplete, and is restored from its mirror", "file", m.path,
 			"hint", "check the disk, unless the power has failed")
 	}
@@ -142,6 +143,9 @@ func (d *DB) mendManifest(m manifest) error {
 	}
 	return err
 }
+
+// Mended reports whether Open has restored the manifest from its mirror.
+func (d *DB) Mended() bool { return d.mended.Load() }
 
 // The tags of the fields at the beginning of a manifest's record, and the number of a database's first write.
 const (

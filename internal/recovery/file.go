@@ -34,7 +34,7 @@ type File struct {
 // blocks follow. Its errors are those of input.ReadAll.
 func ReadText(r io.Reader) ([]byte, error) {
 	text := bufio.NewReaderSize(input.NewReader(r), 1<<20) // far more than the line of any recovery
-	start, _ := text.Peek(text.Size()) // the next read returns the error
+	start, _ := text.Peek(text.Size())                     // the next read returns the error
 	if _, blocks := split(start); blocks == nil {
 		return input.ReadAll(text, chain.MaxParamsBytes)
 	}

@@ -102,6 +102,8 @@ func (c *checker) checkStore(ctx context.Context) []Result {
 		return []Result{problem(ownerFix, "%s", err)}
 	case errors.Is(err, store.ErrOtherChain) && c.hasOwnGenesis():
 		return []Result{problem("copy the file from another machine of this chain", "%s is not that of the chain beside it: %s", c.fs.PathJoin(dir, node.GenesisFile), err)}
+	case errors.Is(err, store.ErrOtherChain) && c.lacksGenesis():
+		return []Result{problem("copy it from another machine of this chain, or pass that chain's file with --genesis", "%s is missing: %s", c.fs.PathJoin(dir, node.GenesisFile), err)}
 	case errors.Is(err, store.ErrOtherChain):
 		return []Result{problem("choose another directory with --data-dir, or pass that chain's file with --genesis", "%s", err)}
 	case errors.Is(err, store.ErrOtherFormat):
@@ -138,4 +140,9 @@ func (c *checker) existing() string {
 		dir = c.fs.PathDir(dir)
 	}
 	return dir
+}
+
+func (c *checker) lacksGenesis() bool {
+	_, err := node.ReadGenesis(c.fs, c.cfg.Node.DataDir)
+	return errors.Is(err, fs.ErrNotExist)
 }

@@ -174,7 +174,7 @@ func (c *checker) checkValidators(ctx context.Context) (results []Result) {
 		}
 	}
 	// Only a lookup makes the node ask the validators. A failure has other checks.
-	if page, err := client.New(c.url).FindRecords(ctx, client.RecordQuery{Limit: 1}); results == nil && err == nil && page.BehindCode == "no_quorum" {
+	if page, err := client.New(c.url).FindRecords(ctx, client.RecordQuery{Limit: 1}); results == nil && err == nil && (page.BehindCode == "no_quorum" || page.BehindCode == "no_peers" && len(all.Validators) > 1) {
 		return []Result{problem("check this node's network, and ask the other operators whether their validators run", "the node is behind: %s", page.Behind)}
 	}
 	if results == nil {
