@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
@@ -115,23 +116,32 @@ func TestLostLogBeforeAnotherIsNoticed(t *testing.T) {
 	t.Parallel()
 	c, mem, resume := newToy(t, "toy"), vfs.NewCrashableMem(), make(chan struct{})
 	var slow atomic.Bool
+	flushing := make(chan struct{})
 	s := open(t, errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
-		if slow.Load() && op.Kind == errorfs.OpCreate && strings.HasSuffix(op.Path, ".sst") {
+		if op.Kind == errorfs.OpCreate && strings.HasSuffix(op.Path, ".sst") && slow.Swap(false) {
+			close(flushing)
 			<-resume
 		}
 		return nil
 	})), c.rules)
 	defer close(resume)
+	succeed(t, s.db.Flush(), s.db.Set([]byte("zz"), nil, pebble.Sync), s.db.Delete([]byte("zz"), pebble.Sync), s.db.Flush())
 	tip := extend(t, s, c, c.genesis, 2)
 	first := slices.Max(filesOf(t, mem, ".log"))
 	slow.Store(true)
 	_, err := s.db.AsyncFlush()
 	succeed(t, err)
+	<-flushing
 	tip = extend(t, s, c, tip, 2)
-	requireTip(t, killed(mem), c, tip)
-	files := killed(mem)
-	succeed(t, files.Remove(first))
-	refuses(t, files, c)
+	for _, compact := range []bool{false, true} {
+		if compact { // the manifest then has the number of the last write
+			succeed(t, s.db.Compact(t.Context(), []byte("zz"), []byte("zzz"), false))
+		}
+		requireTip(t, killed(mem), c, tip)
+		files := killed(mem)
+		succeed(t, files.Remove(first))
+		refuses(t, files, c)
+	}
 }
 
 func TestAdviceForLostBlocksWorks(t *testing.T) {

@@ -51,6 +51,7 @@ type DB struct {
 	options Options
 	files   *databaseFS // what Pebble uses
 	damage  damage
+	running atomic.Bool // pebble.Open has returned
 	mended  atomic.Bool // Open has restored the manifest from its mirror
 	copies  sync.Map    // for the path of each running Copy, the Err of its context
 }
@@ -70,6 +71,7 @@ func Open(disk vfs.FS, path string, options Options) (*DB, error) {
 
 func (d *DB) open() error {
 	d.damage.reset()
+	d.running.Store(false)
 	if !d.options.Create {
 		if err := d.checkFiles(); err != nil {
 			return err
@@ -85,6 +87,7 @@ func (d *DB) open() error {
 		return d.whyNotOpen(err)
 	}
 	d.DB = <-opened
+	d.running.Store(true)
 	return nil
 }
 
@@ -93,7 +96,7 @@ func (d *DB) open() error {
 func (d *DB) checkFiles() error {
 	m, err := d.currentManifest()
 	if err == nil {
-		err = checkLogs(d.disk, d.path, m)
+		err = cmp.Or(checkLogs(d.disk, d.path, m), d.checkClosedLogs(m))
 	}
 	if err == nil {
 		err = d.loadDamage()

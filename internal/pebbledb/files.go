@@ -45,6 +45,9 @@ func (d *databaseFS) Create(path string, c vfs.DiskWriteCategory) (vfs.File, err
 	if err := d.beforeMarker(path); err != nil {
 		return nil, err
 	}
+	if d.is(path, "") && strings.HasSuffix(path, ".log") {
+		d.db.noteClosedLogs()
+	}
 	f, err := d.FS.Create(path, c)
 	switch {
 	case err != nil:
@@ -72,6 +75,7 @@ func (d *databaseFS) Open(path string, opts ...vfs.OpenOption) (vfs.File, error)
 
 // ReuseForWrite makes a new log if the old one is in use or gone.
 func (d *databaseFS) ReuseForWrite(from, to string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	d.db.noteClosedLogs()
 	f, err := d.FS.ReuseForWrite(from, to, c)
 	if safefile.InUse(err) || errors.Is(err, os.ErrNotExist) {
 		_ = d.Remove(from) // it is gone if only opening it has failed
