@@ -99,6 +99,8 @@ func (b *tab) checkBatchVectors(c *verdictChain, with string, giveFolder func(di
 		code := v.Codes[with]
 		if with == "node" && slices.Contains(cutLogs, v.Name) {
 			code = string(verdict.CodeLogGoesOn)
+		} else if with == "node" && strings.HasPrefix(v.Want[with], "VALID") && strings.Contains(v.Receipt, string(verdict.Log)) {
+			code = string(verdict.CodeStatusUnknown) // the node has no peers, so it may lack a later batch
 		}
 		b.checkVerdict(v.Name+", "+with, v.Want[with], code)
 		if v.DamagedLine > 0 && !strings.Contains(line, fmt.Sprintf(" line %d: ", v.DamagedLine)) {

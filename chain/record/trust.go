@@ -52,7 +52,7 @@ func (v *verifier) contradiction() (*chain.Header, chain.Hash) {
 func (v *verifier) acceptByNode() {
 	node, height := v.Node, v.Receipt.Tip.Height
 	open := !node.Final && !v.certified
-	if open && node.Behind {
+	if open && node.Behind && (v.hasValidators() || !node.RecordFinal) { // without validators, the record counts as settled
 		v.conclude(NotProved, CodeNodeLacksBlock, "block %d is not final at %s, which may be out of date", height, node.Name)
 		v.explain("The other nodes may have another block there. Try again later, or ask another node.")
 		if v.Unanswered.Standing != nil {

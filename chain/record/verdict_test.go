@@ -98,6 +98,10 @@ func TestNodeThatIsBehindVouchesOnlyForFinalBlocks(t *testing.T) {
 				t.Errorf("%s, final %t: want %s, got %s (%s)", consensus, final, want, got, got.Code)
 			}
 		}
+		settled := &record.Node{Genesis: b.rules, Block: r.Tip.Hash, RecordBlock: r.Header.Hash, RecordFinal: true, Behind: true}
+		if got := record.Verify(r.Canonical(), record.Options{Node: settled}); (got.Result == record.Valid) != (consensus == "pow") {
+			t.Errorf("%s, only the block of the record is final: got %s", consensus, got)
+		}
 	}
 }
 

@@ -85,7 +85,7 @@ function compareHash(v, r, trusted, appends) {
 }
 
 /** @param {Verdict} v @param {Receipt} r @param {Blocks} blocks */
-function compareBlocks(v, r, { place, tip, behind }) {
+function compareBlocks(v, r, { place, header, tip, behind }) {
   const { height, hash } = r.tip;
   if (tip.hash !== hash) {
     return notProved("node_lacks_block", `block ${height} was not found in ${place}`,
@@ -94,7 +94,7 @@ function compareBlocks(v, r, { place, tip, behind }) {
           + "Try again later, or compare the hash below with somebody you trust."));
   }
   const open = !tip.final && !v.final;
-  if (open && behind) {
+  if (open && behind && (v.genesis?.validators || !header.final)) { // without validators, the record counts as settled
     return notProved("node_lacks_block", `block ${height} is not final, and this node may be out of date: ${behind}`,
       "The other nodes may have another block there. Try again later, or ask another node.");
   }

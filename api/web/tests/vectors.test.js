@@ -105,7 +105,7 @@ test("a node that is behind vouches for no status, and for no block that is not 
     assert.deepEqual([found.code, found.status], [code, status]);
     assert.ok(`${found.summary} ${found.notice}`.includes(String(behind)));
   }
-  for (const [height, code] of [[7, "node_lacks_block"], [8, "not_compared"]]) { // its tip is block 3
+  for (const [height, code] of [[5, "node_lacks_block"], [6, "not_compared"]]) { // its record is in block 1
     const answers = { "/v1/records": { records: [], behind: "it has no peers" }, "/v1/status": { height } };
     assert.equal((await judgeAtNode(t, singles[1], vectorOf(singles[1], "right: a mined record"), answers)).code, code);
   }
