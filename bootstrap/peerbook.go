@@ -290,6 +290,9 @@ func (b *peerBook) decode(data []byte) error {
 	peers := map[peer.ID]*knownPeer{}
 	for _, p := range file.Peers {
 		unusable := func(a ma.Multiaddr) bool { return !usable(a) }
+		if p.ID == "" {
+			return errors.New("a peer has no id")
+		}
 		if peers[p.ID] != nil || len(p.Addrs) == 0 || len(p.Addrs) > 2*maxPeerAddrs || slices.ContainsFunc(p.Addrs, unusable) || len(p.Subnet) > maxAddrSize {
 			return fmt.Errorf("peer %s is there twice or has a bad address", p.ID)
 		}
