@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"runtime"
 	"testing"
 	"time"
@@ -33,8 +34,8 @@ func BenchmarkScrub(b *testing.B) {
 	}
 	work(400)
 	var plain, scrubbed time.Duration
-	for b.Loop() {
-		plain += work(50)
+	const turn = 20 // blocks; short turns in a random order share the compactions
+	read := func() {
 		ctx, cancel := context.WithCancel(b.Context())
 		ended := make(chan error)
 		go func() {
@@ -44,12 +45,22 @@ func BenchmarkScrub(b *testing.B) {
 			}
 			ended <- err
 		}()
-		scrubbed += work(100)
+		scrubbed += work(turn)
 		cancel()
 		if err := <-ended; err != nil && !errors.Is(err, context.Canceled) {
 			b.Fatal(err)
 		}
-		plain += work(50)
+	}
+	order := rand.New(rand.NewPCG(1, 2))
+	for b.Loop() {
+		first := order.IntN(2)
+		for i := range 2 {
+			if i == first {
+				read()
+			} else {
+				plain += work(turn)
+			}
+		}
 	}
 	began, size := time.Now(), s.db.Metrics().Table.Local.LiveSize
 	if err := s.db.Scrub(b.Context(), 0); err != nil {
@@ -57,8 +68,8 @@ func BenchmarkScrub(b *testing.B) {
 	}
 	busy := time.Since(began).Seconds() / float64(size) * pebbledb.ScrubRate
 	b.ReportMetric(0, "ns/op")
-	b.ReportMetric(100*float64(b.N)/scrubbed.Seconds(), "per-s")
-	b.ReportMetric(100*float64(b.N)/plain.Seconds(), "plain-per-s")
+	b.ReportMetric(turn*float64(b.N)/scrubbed.Seconds(), "per-s")
+	b.ReportMetric(turn*float64(b.N)/plain.Seconds(), "plain-per-s")
 	b.ReportMetric(plain.Seconds()/scrubbed.Seconds(), "of-plain")
 	b.ReportMetric(100*busy/11, "cpu-%")
 	if err := errors.Join(s.Close(), lock.Close()); err != nil {
