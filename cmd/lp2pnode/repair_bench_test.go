@@ -33,7 +33,14 @@ func BenchmarkRepair(b *testing.B) {
 				p.run()
 				p.await("a peer", func() bool { return p.status().Peers > 0 })
 				overwriteLargestTable(b, p.Dir)
-				_ = p.API.Verify(b.Context(), nil) // it meets the damage
+				token, err := os.ReadFile(filepath.Join(p.Dir, "api.token"))
+				if err != nil {
+					b.Fatal(err)
+				}
+				p.API.Token = strings.TrimSpace(string(token))
+				if p.API.Verify(b.Context(), nil) == nil {
+					b.Fatal("the node has not met the damage")
+				}
 				inPlace += p.awaitRepair(`msg="store damaged"`)
 
 				markers, _ := filepath.Glob(filepath.Join(p.Dir, "chain", "marker.manifest.*")) // the pattern is valid
