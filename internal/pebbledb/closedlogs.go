@@ -2,7 +2,9 @@ package pebbledb
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
+	"io"
 	"slices"
 	"strconv"
 
@@ -19,13 +21,24 @@ const closedLogsName = "LOGS"
 func logsWithWrites(disk vfs.FS, dir string) (numbers []uint64, err error) {
 	logs, err := wal.Scan(wal.Dir{FS: disk, Dirname: dir})
 	for _, log := range logs {
-		batches := log.OpenForRead()
-		if _, _, ok := nextBatch(batches); ok {
+		if _, path := log.SegmentLocation(0); beginsWithWrite(disk, path, uint32(log.Num)) {
 			numbers = append(numbers, uint64(log.Num))
 		}
-		_ = batches.Close() // it was only read
 	}
 	return numbers, err
+}
+
+// beginsWithWrite reads only the header of the first chunk, because a batch may have megabytes: a
+// checksum, a length, a type, and the log's number, which differs in what is left of a reused file.
+func beginsWithWrite(disk vfs.FS, path string, number uint32) bool {
+	f, err := disk.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	var header [11]byte
+	_, err = io.ReadFull(f, header[:])
+	return err == nil && binary.LittleEndian.Uint16(header[4:]) > 0 && binary.LittleEndian.Uint32(header[7:]) == number
 }
 
 // noteClosedLogs runs before Pebble begins a log, and so after it has closed and synced the others.
