@@ -36,7 +36,7 @@ var (
 	// fileKinds has the names of files without their numbers.
 	fileKinds = slices.Concat([]string{
 		"chain/.sst", "chain/.log", "chain/MANIFEST-", "chain/MIRROR-", "chain/OPTIONS-", "chain/marker.manifest..MANIFEST-",
-		"chain/marker.format-version..", "chain/TIP", "chain/FINAL", "chain/KEPT", "chain/INDEXED", "chain/LOCK",
+		"chain/marker.format-version..", "chain/TIP", "chain/LOGS", "chain/FINAL", "chain/KEPT", "chain/INDEXED", "chain/LOCK",
 		"votes.jsonl", "peers.json", "bans.json", "invitations.json", "node.json", "LOCK",
 	}, ownFiles)
 
