@@ -282,10 +282,11 @@ func (s *sweep) run(c damageCase) (outcome string) {
 	keepsRunning := c.moment == "running" && s.rng.IntN(2) == 0 && !slices.Contains(ownFiles, c.kind)
 	if c.moment != "running" {
 		s.stop(c.moment)
-	} else if keepsRunning && n.filesByKind()[c.kind] != nil {
-		s.restart() // so that it reads its store soon
 	} else if n.filesByKind()[c.kind] == nil {
-		time.Sleep(firstScrub) // it saves its peers
+		time.Sleep(firstScrub) // it saves its peers, and writes a table
+	}
+	if keepsRunning {
+		s.restart() // so that it reads its store soon, and not only the next day
 	}
 	files := n.filesByKind()[c.kind]
 	if len(files) == 0 { // such as node.json of a stopped node
