@@ -29,7 +29,7 @@ func (o order) checkFinality(ctx context.Context, node *client.Client, rules *ch
 	case maps.Equal(before, after), !stake && len(after) == 0: // the node refuses to remove the last validator
 		return nil, nil
 	case len(after) == 0:
-		return errorf(CodeLastBond, "this takes back the last bond: the present validators stay without one, and whoever then bonds %d or more becomes the only validator, which stops the chain if that key runs no node", max(1, rules.Params.MinBond)), nil
+		return errorf(CodeLastBond, "this takes back the last bond: the present validators stay without one, and the first key that then bonds %d or more becomes the only validator, which stops the chain if that key runs no node", max(1, rules.Params.MinBond)), nil
 	}
 	peers, err := node.Peers(ctx)
 	if err != nil {
