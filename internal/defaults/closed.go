@@ -1,0 +1,20 @@
+package defaults
+
+import (
+	"crypto/sha256"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// ClosedMark is an address whose key nobody has. A genesis that allocates 0 units to it belongs to
+// a closed group (protocol §3). A new field would make older verifiers refuse the genesis.
+var ClosedMark = func() chain.Address {
+	key := sha256.Sum256([]byte("lp2p closed"))
+	return chain.AddressOf(key[:])
+}()
+
+// Closed reports whether a genesis has the mark with which its nodes admit only members.
+func Closed(p chain.Params) bool {
+	_, marked := p.Allocations[ClosedMark]
+	return marked
+}
