@@ -39,6 +39,7 @@ const (
 	CodeBeforeGenesis      Code = "before_genesis"      // a block is dated before the chain began
 	CodeOtherHash          Code = "other_hash"          // the receipt does not lead to Options.Trust
 	CodeOtherBlock         Code = "other_block"         // the node has another final block
+	CodeOtherCheckpoint    Code = "other_checkpoint"    // a checkpoint that meets Options.Policy has another history
 )
 
 // The codes of NotProved.
@@ -51,4 +52,6 @@ const (
 	CodeUnreadable           Code = "unreadable"            // a part of the directory cannot be read
 	CodeNoReceiptYet         Code = "no_receipt_yet"        // the last lines of the log have no receipt
 	CodeAllErased            Code = "all_erased"            // no item is left
+	CodeNotWitnessed         Code = "not_witnessed"         // no checkpoint has the last block yet, or too few witnesses have cosigned it
+	CodeBadCheckpoint        Code = "bad_checkpoint"        // the checkpoint or its proof cannot be read, or is not for this policy or receipt
 )

@@ -69,6 +69,7 @@ func (v *verifier) askForCertificate() {
 }
 
 // hasValidators reports whether the genesis file, or else the receipt, shows a chain with validators.
+// Only such a chain has checkpoints.
 func (v *verifier) hasValidators() bool {
 	if v.rules != nil {
 		return v.rules.Params.Validators != nil
@@ -76,7 +77,7 @@ func (v *verifier) hasValidators() bool {
 	// The hash of a block does not cover its signature. With difficulty 1 and nonce 0, a block
 	// by turns whose signature was removed would pass as proof of work.
 	tip := &v.Receipt.Tip
-	return v.Receipt.Finality != nil || tip.Difficulty == 1 && tip.Nonce == 0
+	return v.Receipt.Finality != nil || v.Policy != nil || tip.Difficulty == 1 && tip.Nonce == 0
 }
 
 // roundUp returns the first whole second that is not before a timestamp.

@@ -23,7 +23,9 @@ func (v *verifier) decide() {
 		v.askForTrust()
 	case v.certified:
 		v.explain("This depends on the genesis file: the validators of chain %s made block %d final.", v.rules.Params.ChainID, tip.Height)
-		v.explain("The file cannot show whether they had been replaced before. To rule out keys of former validators, add --trust with the hash of a final block.")
+		if v.Policy == nil {
+			v.explain("The file cannot show whether they had been replaced before. To rule out keys of former validators, add --trust with the hash of a final block.")
+		}
 		v.accept()
 	case v.untrusted != nil:
 		v.conclude(NotProved, CodeUntrustedRecovery, "if you trust this recovery of the validators, pass%s", v.recoveryFlags())

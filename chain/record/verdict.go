@@ -20,7 +20,7 @@ const (
 )
 
 // Options are what you trust, and what you demand of a record. Each one is optional, but no
-// receipt is valid without Genesis, Trust or Node.
+// receipt is valid without Genesis, Trust, Node or Policy.
 type Options struct {
 	// Genesis is the chain for which the sender must have signed. If the chain has validators,
 	// their certificate in a receipt proves the record and its date.
@@ -36,7 +36,12 @@ type Options struct {
 	Standing *Standing
 	// Continued is a node's word on a log: the transaction of the batch after the receipt's, or zero.
 	Continued chain.Hash
-	// Unanswered says why Node, Standing or Continued is missing, although you have asked.
+	// Policy is the text of a policy of witnesses (protocol §9.6). If it is not nil, the last block of
+	// the receipt must also be in a checkpoint that meets it. Never take it from the receipt's sender.
+	Policy []byte
+	// TLogProof is the tlog-proof of that block, from anybody. It is ignored without Policy.
+	TLogProof []byte
+	// Unanswered says why Node, Standing, Continued or TLogProof is missing, although you have asked.
 	Unanswered Unanswered
 
 	// Current demands that the issuer has neither replaced nor withdrawn the record, nor reported
@@ -73,8 +78,8 @@ type Node struct {
 	Assumed bool // the receipt need not be of its chain; the node is then ignored
 }
 
-// Unanswered has the errors of questions to a node.
-type Unanswered struct{ Node, Standing, Continued error }
+// Unanswered has the errors of questions to a node, and that of reading the checkpoints.
+type Unanswered struct{ Node, Standing, Continued, Checkpoints error }
 
 // Verdict says what a receipt proves. Summary and Basis are for people, and their words may change.
 type Verdict struct {
@@ -88,6 +93,8 @@ type Verdict struct {
 	Signed bool      // the signature of the sender was checked, and is valid for the chain
 
 	Organisation string // for which the sender wrote; empty if that is not proved
+
+	Witnessed *Witnessed // nil unless the record is proved under Options.Policy
 
 	Status    Status     // whether the record still holds; empty if the receipt does not prove it
 	Notice    string     // the same for people
@@ -139,12 +146,16 @@ func Verify(receipt []byte, o Options) Verdict {
 	}
 	foreign := v.chooseChain()
 	if v.checkContent() && v.checkName() && v.checkSubject() && v.checkSender() && v.checkOrganisation() && v.checkCertificate() && v.checkDate() {
-		v.decide()
+		if v.Policy != nil {
+			v.decideWithPolicy()
+		} else {
+			v.decide()
+		}
 	}
 	if v.Result != NotValid && v.needsReceiptFile() {
 		v.askForReceiptFile()
 	}
-	for _, add := range []func(){v.addOrganisation, v.addStanding, v.addEndOfLog} {
+	for _, add := range []func(){v.addOrganisation, v.addWitnesses, v.addStanding, v.addEndOfLog} {
 		if v.Result == Valid {
 			add()
 		}
