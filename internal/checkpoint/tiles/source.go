@@ -1,0 +1,112 @@
+// Package tiles writes and reads the history of a chain as a tiled log (c2sp.org/tlog-tiles,
+// protocol §9.6): static files, in a directory or on any web server.
+package tiles
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
+)
+
+const fetchTimeout = 20 * time.Second // for each file
+
+// Source is where the files of a log are.
+type Source struct {
+	dir string
+	url *url.URL // nil for a directory
+}
+
+// NewSource takes a directory, or a URL with http or https.
+func NewSource(location string) (*Source, error) {
+	if !strings.Contains(location, "://") {
+		if info, err := os.Stat(location); err != nil || !info.IsDir() {
+			return nil, fmt.Errorf("%.200q is no directory: want the one that has the file checkpoint, or its URL with https://", location)
+		}
+		return &Source{dir: location}, nil
+	}
+	u, err := ParseURL(location)
+	return &Source{url: u}, err
+}
+
+// ParseURL reads the address of a log or a witness. Its error has no password.
+func ParseURL(text string) (*url.URL, error) {
+	u, err := url.Parse(text)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+		return nil, fmt.Errorf("want a URL that begins with https:// or http://, got %.200q", text[strings.LastIndexByte(text, '@')+1:])
+	}
+	return u, nil
+}
+
+// name returns where a file is, for messages.
+func (s *Source) name(path string) string {
+	if s.url != nil {
+		return s.url.JoinPath(path).Redacted()
+	}
+	return filepath.Join(s.dir, filepath.FromSlash(path))
+}
+
+// read returns a file of at most limit bytes. If there is none, the error matches fs.ErrNotExist.
+func (s *Source) read(ctx context.Context, path string, limit int) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+	defer cancel()
+	f, err := s.open(ctx, path)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read %s: %w", s.name(path), err)
+	}
+	defer f.Close()
+	raw, err := io.ReadAll(io.LimitReader(f, int64(limit)+1))
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("cannot read %s: %w", s.name(path), err)
+	case len(raw) > limit:
+		return nil, fmt.Errorf("%s is too large: want at most %d bytes", s.name(path), limit)
+	}
+	return raw, nil
+}
+
+func (s *Source) open(ctx context.Context, path string) (io.ReadCloser, error) {
+	if s.url == nil {
+		if info, err := os.Stat(s.name(path)); err == nil && !safefile.IsFile(info.Mode()) { // a pipe would block
+			return nil, errors.New("it is no regular file")
+		}
+		f, err := safefile.RetryOpen(func() (*os.File, error) { return os.Open(s.name(path)) })
+		if cause, ok := errors.AsType[*fs.PathError](err); ok {
+			err = cause.Err
+		}
+		return f, err
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, s.url.JoinPath(path).String(), nil)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return nil, errors.Unwrap(err) // a *url.Error repeats the address
+	}
+	if resp.StatusCode != http.StatusOK {
+		_ = resp.Body.Close()
+		return nil, statusError(resp.StatusCode)
+	}
+	return resp.Body, nil
+}
+
+type statusError int
+
+func (e statusError) Error() string {
+	return fmt.Sprintf("the server answers %d %s", int(e), http.StatusText(int(e)))
+}
+
+// Is counts status 403 as a missing file, because buckets that nobody may list answer so.
+func (e statusError) Is(target error) bool {
+	return target == fs.ErrNotExist && (e == http.StatusNotFound || e == http.StatusForbidden || e == http.StatusGone)
+}
