@@ -30,14 +30,21 @@ func (h *handlers) organisationRegister() (*chain.Register, error) {
 }
 
 func (h *handlers) organisations(ctx context.Context, _ *struct{}) (*output[client.Organisations], error) {
-	out := client.Organisations{Proposals: []client.OrganisationProposal{}}
+	var code, behind string
 	if h.node.Rules().Params.Organisations != nil {
-		out.BehindCode, out.Behind = h.node.Behind(ctx)
+		code, behind = h.node.Behind(ctx)
 	}
 	register, err := h.organisationRegister()
 	if err != nil {
 		return nil, err
 	}
+	out := organisationsOf(register)
+	out.BehindCode, out.Behind = code, behind
+	return ok(out), nil
+}
+
+func organisationsOf(register *chain.Register) client.Organisations {
+	out := client.Organisations{Proposals: []client.OrganisationProposal{}}
 	for _, name := range slices.Sorted(maps.Keys(register.Organisations)) {
 		out.Organisations = append(out.Organisations, client.Organisation{Name: name, Administrator: register.Organisations[name]})
 	}
@@ -45,7 +52,7 @@ func (h *handlers) organisations(ctx context.Context, _ *struct{}) (*output[clie
 		b := register.OrganisationBallots[voter]
 		out.Proposals = append(out.Proposals, client.OrganisationProposal{Voter: voter, Organisation: b.Organisation, Administrator: b.Administrator})
 	}
-	return ok(out), nil
+	return out
 }
 
 // knownOrganisation returns a name as the register has it, or a problem.

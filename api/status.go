@@ -33,7 +33,7 @@ func (in *localInput) Resolve(ctx huma.Context) []error {
 	return nil
 }
 
-func (h *handlers) status(_ context.Context, in *localInput) (*output[client.Status], error) {
+func (h *handlers) status(ctx context.Context, in *localInput) (*output[client.Status], error) {
 	final := h.node.Ledger().Final().Cursor // as in the events: the finalizer learns of it later
 	tip := h.node.Ledger().Tip()
 	rules := h.node.Rules()
@@ -71,6 +71,9 @@ func (h *handlers) status(_ context.Context, in *localInput) (*output[client.Sta
 		s.Final = &chain.Cursor{Height: final.Height, Hash: cmp.Or(final.Hash, s.Genesis)}
 		if f.Awaits != "" {
 			s.Synced, s.SyncWaiting = false, f.Awaits
+		}
+		if f.Validates {
+			s.WaitingVotes = h.waitingVotes(ctx)
 		}
 	}
 	if in.local {

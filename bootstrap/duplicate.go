@@ -42,9 +42,9 @@ type DuplicateKey struct {
 
 // String describes the problem and what to do.
 func (d *DuplicateKey) String() string {
-	const move = "move node.key out of its data directory (it owns what the node mined) and start it again"
+	const move = "move node.key out of its data directory (it owns the node's rewards) and start it again"
 	if d.Yield {
-		return fmt.Sprintf("another node at %s runs with this node's key, so this node stays out of the network and does not mine; stop this node, %s", d.Addr, move)
+		return fmt.Sprintf("another node at %s runs with this node's key, so this node stays out of the network and makes no blocks; stop this node, %s", d.Addr, move)
 	}
 	return fmt.Sprintf("another node at %s runs with a copy of this node's key and has to stay out of the network; stop that node, %s", d.Addr, move)
 }

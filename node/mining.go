@@ -26,7 +26,7 @@ func (n *Node) assembleMiner() (err error) {
 	sealer := cfg.Sealer
 	switch {
 	case cfg.Params.ByTurns() && n.payee != own:
-		return fmt.Errorf("miner address %s: on chain %q, a validator can only mine for its own address %s; remove --miner-address", n.payee, cfg.Params.ChainID, own)
+		return fmt.Errorf("miner address %s: on chain %q, a validator can only make blocks for its own address %s; remove --miner-address", n.payee, cfg.Params.ChainID, own)
 	case sealer != nil:
 	case cfg.Params.ByTurns():
 		sealer = &miner.Signer{Seed: n.key.seed, Now: n.policy.clock.slots.now}
@@ -110,9 +110,9 @@ func (c *miningConditions) blocked() string {
 	case c.connected:
 		return ""
 	case c.hasBootstrap:
-		return "waiting for a known peer at the --bootstrap addresses (to mine without one, start with --mine-alone)"
+		return "waiting for a known peer at the --bootstrap addresses (to make blocks without one, start with --mine-alone)"
 	case c.hasSaved && c.uptime < savedPeersWait:
-		return "waiting for a known peer of the last run, for at most a minute (to mine at once, start with --mine-alone)"
+		return "waiting for a known peer of the last run, for at most a minute (to make blocks at once, start with --mine-alone)"
 	case c.uptime < lanSearch:
 		return "looking for peers on the LAN"
 	}

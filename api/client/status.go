@@ -41,6 +41,7 @@ type Status struct {
 	TimeWarning   string        `json:"time_warning,omitempty" doc:"set if this clock is far from the median of the peers' clocks; says what to do"`
 	Problems      []Check       `json:"problems,omitempty" doc:"the checks of /readyz that fail"`
 	Warnings      []Check       `json:"warnings,omitempty" doc:"problems that need an operator, although the node is ready"`
+	WaitingVotes  []Check       `json:"waiting_votes,omitempty" doc:"open votes on organisations and validators that this validator has not cast; fix names the command"`
 	Started       time.Time     `json:"started"`
 
 	// Deprecated: Use ObservedAddrs.

@@ -26,7 +26,7 @@ The running node makes the copy and continues meanwhile, so DIR is a path on its
 Without a running node, the command copies the chain of the data directory.
 
 The backup does not have the node's key, because only one node with this key can be
-in the network. Keep a copy of node.key elsewhere: it owns what the node mined.`,
+in the network. Keep a copy of node.key elsewhere: it is the node's identity.`,
 		Example: "  lp2pnode backup ~/backup-1",
 	}
 	remote := cmd.Flags().Bool("remote", false, "Do not look for the backup here: the node is in a container or behind a tunnel.")

@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -37,7 +38,7 @@ func newBlocks(c *cli) *cobra.Command {
 			return fmt.Errorf("there is no block %d yet: the newest of the node at %s is %d", from, node.Redacted(), status.Height)
 		}
 		if !c.json {
-			return showHeaders(ctx, c, node, from, limit)
+			return showHeaders(ctx, c, node, from, limit, byTurns(status))
 		}
 		blocks, err := readPages(ctx, from, limit, node.Blocks)
 		for _, b := range blocks {
@@ -66,12 +67,12 @@ func readPages[T any](ctx context.Context, from, limit uint64, list func(context
 }
 
 // showHeaders lists blocks, with the organisations that wrote in each if the chain has any.
-func showHeaders(ctx context.Context, c *cli, node *client.Client, from, limit uint64) error {
+func showHeaders(ctx context.Context, c *cli, node *client.Client, from, limit uint64, turns bool) error {
 	headers, err := readPages(ctx, from, limit, node.Headers)
 	if err != nil || !hasOrganisations(ctx, node) {
-		return show(c, printHeaders)(headers, err)
+		return show(c, func(out *printer, headers []*chain.Header) { printHeaders(out, headers, turns) })(headers, err)
 	}
-	c.out.row("HEIGHT", "TIME", "HASH", "TXS", "MINER", "NOTE", "WRITERS").fit("MINER", "TXS")
+	c.out.row("HEIGHT", "TIME", "HASH", "TXS", makerColumn(turns), "NOTE", "WRITERS").fit(makerColumn(turns), "TXS")
 	for _, h := range headers {
 		var names client.Names
 		if h.TxCount > 0 {
@@ -84,7 +85,22 @@ func showHeaders(ctx context.Context, c *cli, node *client.Client, from, limit u
 	return c.out.flush()
 }
 
-func printHeaders(out *printer, headers []*chain.Header) {
+// makerColumn returns the heading for those who make blocks.
+func makerColumn(turns bool) string {
+	if turns {
+		return "VALIDATOR"
+	}
+	return "MINER"
+}
+
+func printHeaders(out *printer, headers []*chain.Header, turns bool) {
+	if turns {
+		out.row("HEIGHT", "TIME", "HASH", "TXS", "VALIDATOR", "NOTE").fit("TXS")
+		for _, h := range headers {
+			out.row(h.Height, timestampText(h.Timestamp), h.Hash, h.TxCount, cmp.Or(h.Miner, "-"), h.Data)
+		}
+		return
+	}
 	out.row("HEIGHT", "TIME", "HASH", "TXS", "DIFFICULTY", "MINER", "NOTE").fit("DIFFICULTY", "TXS")
 	for _, h := range headers {
 		out.row(h.Height, timestampText(h.Timestamp), h.Hash, h.TxCount, h.Difficulty, cmp.Or(h.Miner, "-"), h.Data)
@@ -102,23 +118,29 @@ func newBlock(c *cli) *cobra.Command {
 			c.out.printf("%s\n", b.Raw()) // the canonical bytes
 			return nil
 		}
+		if err != nil {
+			return err
+		}
+		params, err := node.Genesis(ctx)
 		var names client.Names
-		if err == nil && b.TxCount > 0 && hasOrganisations(ctx, node) {
+		if err == nil && b.TxCount > 0 && params.Organisations != nil {
 			names, err = node.BlockNames(ctx, b.Hash.String())
 		}
-		return show(c, func(out *printer, b *chain.Block) { printBlock(out, b, names) })(b, err)
+		return show(c, func(out *printer, b *chain.Block) { printBlock(out, b, names, params.ByTurns()) })(b, err)
 	})
 }
 
 // printBlock shows a block. names is nil on a chain without organisations.
-func printBlock(out *printer, b *chain.Block, names client.Names) {
+func printBlock(out *printer, b *chain.Block, names client.Names, turns bool) {
 	out.row("height", b.Height)
 	out.row("hash", b.Hash)
 	out.row("parent", b.PrevHash)
 	out.row("time", timestampText(b.Timestamp))
-	out.row("difficulty", b.Difficulty)
-	out.row("nonce", b.Nonce)
-	out.row("miner", cmp.Or(b.Miner, "-"))
+	if !turns {
+		out.row("difficulty", b.Difficulty)
+		out.row("nonce", b.Nonce)
+	}
+	out.row(strings.ToLower(makerColumn(turns)), cmp.Or(b.Miner, "-"))
 	out.row("note", cmp.Or(b.Data, "-"))
 	out.row("history root", b.HistoryRoot)
 	out.row("tx root", b.TxRoot)
@@ -287,7 +309,7 @@ func printForks(out *printer, r *forkReport) {
 			branches = fmt.Sprintf("%d side branches", len(sides))
 		}
 		out.printf("%s between blocks %d and %d. The best chain has more work.\n\n", branches, low, high)
-		out.row("LEAVES AFTER", "LENGTH", "LAST BLOCK", "FIRST SEEN", "LAST MINED BY").fit()
+		out.row("LEAVES AFTER", "LENGTH", "LAST BLOCK", "FIRST SEEN", "LAST MADE BY").fit()
 		for _, side := range sides {
 			first, last := side[0], side[len(side)-1]
 			out.row(fmt.Sprintf("block %d", first.Height-1), count(len(side), "block"), last.Hash, ago(first.Seen), minerName(last.Data, last.Miner))

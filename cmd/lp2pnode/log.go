@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/gologshim"
@@ -91,7 +92,8 @@ func paint(colour, text string, on bool) string {
 
 // humanLog is where humanHandler writes.
 type humanLog struct {
-	colour bool
+	colour  bool
+	byTurns atomic.Bool // validators take turns, so nobody mines
 
 	mu   sync.Mutex
 	out  io.Writer // guarded by mu
@@ -146,6 +148,7 @@ func (h humanHandler) WithGroup(string) slog.Handler { return h }
 // value is missing is left out.
 var sentences = map[string]struct{ colour, text string }{
 	"mined":          {green, "mined block $height\t$hash\t$took"},
+	"made block":     {green, "made block $height\t$hash"},
 	"adopted":        {cyan, "received block $height\t$hash\tfrom $peer"},
 	"reorg":          {magenta, "switched to another branch\t$hash\tblock $height, $depth reverted, $blocks added"},
 	"peer connected": {"", "peer connected\t$peer\t$agent"},
@@ -153,8 +156,20 @@ var sentences = map[string]struct{ colour, text string }{
 	"looking for peers on the LAN": {"", "looking for peers on the LAN"},
 }
 
+// messagesByTurns replace messages on a chain where nobody mines. The formats for programs keep them.
+var messagesByTurns = map[string]string{
+	"mined":          "made block",
+	"mined too late": "made a block too late",
+	"mining paused":  "not making blocks",
+	"mining resumed": "making blocks",
+	"mining failed":  "cannot make a block",
+}
+
 // Handle implements slog.Handler.
 func (h humanHandler) Handle(_ context.Context, r slog.Record) error {
+	if other := messagesByTurns[r.Message]; other != "" && h.log.byTurns.Load() {
+		r.Message = other
+	}
 	attrs := slices.Clone(h.attrs)
 	r.Attrs(func(a slog.Attr) bool {
 		attrs = append(attrs, a)

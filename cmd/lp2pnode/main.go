@@ -105,7 +105,7 @@ LP2P_MINE, or a key in the --config file.`,
 	section("Run", newRun, newJoin, newInvite, newMember, newLab)
 	section("Look", newWatch, newBlocks, newBlock, newForks, newPeers, newPool, newTx, newAccount)
 	section("Record", newReceipt, newHistory, newWithdraw, newSend)
-	section("Organisations", newWriter, newOrganisation)
+	section("Organisations", newWriter, newApprove, newOrganisation)
 	section("Maintain", newConfig, newGenesis, newValidator, newBackup, newRestore, newChain, newBan)
 	section("Help", newExplain, newVersion)
 	addDeprecated(c, root)

@@ -13,6 +13,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/ballot"
 )
 
 const aboutVotes = `
@@ -76,24 +77,14 @@ type tally struct {
 // countVotes counts the votes for a ballot. These include the vote of also, which may not be in a block yet.
 func countVotes(all *client.Organisations, v *client.Validators, b chain.OrganisationBallot, also chain.Address) tally {
 	t := job.Count(b, v, all, also)
-	return tally{b.Organisation, b.Administrator, t.Power, t.Needed - min(t.Needed, t.Power), ballotGoal(all, b) + ": " + t.String()}
-}
-
-// ballotGoal says what a ballot would change.
-func ballotGoal(all *client.Organisations, b chain.OrganisationBallot) string {
-	if b.Administrator == "" {
-		return "remove " + b.Organisation
-	} else if _, unknown := activeOrganisation(all, b.Organisation); unknown != nil {
-		return fmt.Sprintf("admit %s with the administration key %s", b.Organisation, b.Administrator)
-	}
-	return fmt.Sprintf("replace the administration key of %s by %s", b.Organisation, b.Administrator)
+	return tally{b.Organisation, b.Administrator, t.Power, t.Needed - min(t.Needed, t.Power), ballot.OrganisationGoal(all, b) + ": " + t.String()}
 }
 
 // openBallot returns the open vote of a validator, or the zero ballot.
 func openBallot(all *client.Organisations, voter chain.Address) (b chain.OrganisationBallot) {
 	for _, p := range all.Proposals {
 		if p.Voter == voter {
-			b = chain.OrganisationBallot{Administrator: p.Administrator, Organisation: p.Organisation}
+			b = ballot.OnOrganisation(p)
 		}
 	}
 	return b
@@ -151,14 +142,20 @@ with that key, and sends the line to the validators.` + aboutLine + aboutVotes,
 	}, func(s *sender, all *client.Organisations, arg string) (chain.OrganisationBallot, string, error) {
 		q, err := s.readRequest(arg, "")
 		if err == nil {
-			if o, why := activeOrganisation(all, q.Organisation); errors.Is(why, errRemoved) {
-				err = fmt.Errorf("%w: ask for a line with another name", why)
-			} else if why == nil && o.Administrator != q.Key {
-				err = fmt.Errorf("the organisation %s exists already: ask for a line with another name; if it has lost its key, see lp2pnode organisation replace-key --help", o.Name)
-			}
+			err = checkNewName(all, q)
 		}
 		return chain.OrganisationBallot{Administrator: q.Key, Organisation: q.Organisation}, chain.AdministratorOrder(q), err
 	})
+}
+
+// checkNewName says what to do if the name of a request belongs to another key, or to nobody any more.
+func checkNewName(all *client.Organisations, q chain.WriterRequest) error {
+	if o, why := activeOrganisation(all, q.Organisation); errors.Is(why, errRemoved) {
+		return fmt.Errorf("%w: ask for a line with another name", why)
+	} else if why == nil && o.Administrator != q.Key {
+		return fmt.Errorf("the organisation %s exists already: ask for a line with another name; if it has lost its key, see lp2pnode organisation replace-key --help", o.Name)
+	}
+	return nil
 }
 
 func newOrganisationReplaceKey(c *cli) *cobra.Command {
@@ -208,7 +205,12 @@ func (c *cli) withVote(cmd *cobra.Command, parse func(*sender, *client.Organisat
 		if err != nil {
 			return err
 		}
-		return (&vote{sender: s, ballot: b, all: all, replaces: cmd.Name() == "replace-key"}).cast(ctx, order)
+		v := &vote{sender: s, ballot: b, all: all, replaces: cmd.Name() == "replace-key"}
+		if err := v.cast(ctx, order); err != nil {
+			return err
+		}
+		result, text := v.result()
+		return c.showf(result, "%s", text)
 	}))
 }
 
@@ -231,16 +233,16 @@ func (v *vote) cast(ctx context.Context, order string) (err error) {
 		return err
 	}
 	if v.isDecided() {
-		return v.show()
+		return nil
 	}
 	if err := v.check(ctx); err != nil {
 		return err
 	}
 	switch open := openBallot(v.all, v.key.Address()); {
 	case open == v.ballot:
-		return v.show()
+		return nil
 	case open.Organisation != "":
-		fmt.Fprintf(v.keys.err, "warning: this replaces your open vote to %s\n", ballotGoal(v.all, open))
+		fmt.Fprintf(v.keys.err, "warning: this replaces your open vote to %s\n", ballot.OrganisationGoal(v.all, open))
 	}
 	if v.order, v.counted, err = v.ensureOrder(ctx, order); err != nil {
 		return err
@@ -250,7 +252,7 @@ func (v *vote) cast(ctx context.Context, order string) (err error) {
 	} else if v.counted {
 		return err
 	}
-	return v.show()
+	return nil
 }
 
 // check loads the key, and says why the vote cannot count.
@@ -267,7 +269,7 @@ func (v *vote) check(ctx context.Context) error {
 	if err := v.prepare(ctx, &chain.Transaction{To: chain.RegisterAddress}); err != nil {
 		return err
 	}
-	if !isValidator(v.validators, v.key.Address()) {
+	if !ballot.IsValidator(v.validators, v.key.Address()) {
 		return fmt.Errorf("only validators vote, and %s is none: run the command on the machine of a validator, without --key", v.key.Address())
 	}
 	return nil
@@ -284,13 +286,17 @@ func checkCandidate(key *client.Account, name string) error {
 	return checkNewKey(key.Address, key.Writer, name)
 }
 
-func (v *vote) show() error {
+// voteResult is the JSON of a vote on an organisation.
+type voteResult struct {
+	tally
+	Decided bool  `json:"decided"`
+	Order   *sent `json:"order,omitempty"` // absent if none was needed
+}
+
+// result says how far the vote is after cast.
+func (v *vote) result() (voteResult, string) {
 	b := v.ballot
-	answer := struct {
-		tally
-		Decided bool  `json:"decided"`
-		Order   *sent `json:"order,omitempty"` // absent if none was needed
-	}{tally{Organisation: b.Organisation, Administrator: b.Administrator}, v.isDecided(), v.order}
+	answer := voteResult{tally{Organisation: b.Organisation, Administrator: b.Administrator}, v.isDecided(), v.order}
 	if answer.Decided {
 		begin, result := "The vote has taken effect", fmt.Sprintf("%s is an organisation with the administration key %s", b.Organisation, b.Administrator)
 		if b.Administrator == "" {
@@ -300,16 +306,16 @@ func (v *vote) show() error {
 			begin = "The validators have decided already, so your vote is not needed"
 		}
 		if v.replaces {
-			return v.keys.showf(answer, "%s: %s.\nThe old key is retired, and the writers stay. If it was stolen, review them with lp2pnode writer list %s.\n", begin, result, b.Organisation)
+			return answer, fmt.Sprintf("%s: %s.\nThe old key is retired, and the writers stay. If it was stolen, review them with lp2pnode writer list %s.\n", begin, result, b.Organisation)
 		}
-		return v.keys.showf(answer, "%s: %s.\n", begin, result)
+		return answer, fmt.Sprintf("%s: %s.\n", begin, result)
 	}
 	answer.tally = countVotes(v.all, v.validators, b, v.key.Address())
 	switch {
 	case v.order == nil:
-		return v.keys.showf(answer, "You have voted already to %s.\n", answer.text)
+		return answer, fmt.Sprintf("You have voted already to %s.\n", answer.text)
 	case !v.counted:
-		return v.keys.showf(answer, "You vote to %s.\nYour vote is pending. lp2pnode organisation list shows it once a block has it.\n", answer.text)
+		return answer, fmt.Sprintf("You vote to %s.\nYour vote is pending. lp2pnode organisation list shows it once a block has it.\n", answer.text)
 	}
-	return v.keys.showf(answer, "You vote to %s.\n", answer.text)
+	return answer, fmt.Sprintf("You vote to %s.\n", answer.text)
 }

@@ -72,6 +72,7 @@ func runNode(ctx context.Context, c *cli) error {
 	if err != nil {
 		return directoryError(err)
 	}
+	log.human.byTurns.Store(n.Rules().Params.ByTurns())
 	defer context.AfterFunc(ctx, func() { log.Info("stopping", "signal", context.Cause(ctx)) })()
 	c.options = o
 	err = directoryError((&service{c, n, log}).run(ctx, listener))

@@ -92,7 +92,7 @@ func (c *cli) withSender(cmd *cobra.Command, run func(ctx context.Context, s *se
 		return run(c.keepTryingFor(ctx, 30*time.Second), s, args)
 	}, "data-dir", "genesis")
 	cmd.Flags().Lookup("genesis").Usage = "Genesis file of the chain to which the node must belong."
-	cmd.Flags().StringVar(&s.fee, "fee", "", "Fee for the miner in `UNITS`. Without it, the lowest that the node accepts.")
+	cmd.Flags().StringVar(&s.fee, "fee", "", "Fee for the maker of the block, in `UNITS`. Without it, the lowest that the node accepts.")
 	cmd.Flags().StringVar(&s.keyName, "key", "", "Sign with the key of this `NAME` or address. Without it, signs with your only key, or with default.")
 	cmd.Flags().BoolVar(&s.wait, "wait", false, "Wait until it is final, or has 6 confirmations. With --wait=false, do not wait for blocks.")
 	return s.keys.withPassphrase(cmd)

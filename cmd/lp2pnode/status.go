@@ -62,6 +62,10 @@ func printStatus(out *printer, s *client.Status) {
 	}
 	out.row("reachability", s.Reachability)
 	out.row("started", s.Started.Local().Format(time.DateTime)+", "+ago(s.Started))
+	for _, v := range s.WaitingVotes {
+		out.row("vote", v.Detail)
+		out.row("", v.Fix)
+	}
 }
 
 func finalText(s *client.Status) string {
@@ -152,6 +156,9 @@ is a problem, 2 for wrong usage.`,
 			results = append(results, r)
 			if !r.OK {
 				problems++
+			}
+			if r.Check == "mining" && o.node.Params.ByTurns() {
+				r.Check = "blocks"
 			}
 			if !c.json {
 				printCheck(c.out, r)

@@ -13,6 +13,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/ballot"
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
@@ -103,20 +104,7 @@ func printValidators(out *printer, v *client.Validators) {
 // ballotText says what validators propose, who they are, and how many votes it needs. It counts the
 // vote of also, which may not be in a block yet.
 func ballotText(v *client.Validators, b chain.Ballot, also chain.Address) string {
-	goal := "add " + string(b.Validator)
-	switch {
-	case b.Power == 0:
-		goal = "remove " + string(b.Validator)
-	case isValidator(v, b.Validator):
-		goal = fmt.Sprintf("give %s power %d", b.Validator, b.Power)
-	case b.Power > 1:
-		goal += fmt.Sprintf(" with power %d", b.Power)
-	}
-	return fmt.Sprintf("%s: %s", goal, job.Count(b, v, nil, also))
-}
-
-func isValidator(v *client.Validators, a chain.Address) bool {
-	return slices.ContainsFunc(v.Validators, func(one client.Validator) bool { return one.Address == a })
+	return fmt.Sprintf("%s: %s", ballot.ValidatorGoal(v, b), job.Count(b, v, nil, also))
 }
 
 // withOrder makes a command send an order to the register. The node's own key signs it, unless

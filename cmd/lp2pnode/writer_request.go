@@ -5,14 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/applicant"
 )
 
 const aboutLine = `
@@ -117,7 +116,13 @@ const maxMailBytes = 1 << 20
 
 // readRequest reads the argument LINE, and checks its signature. others begins the list of what the
 // argument may be.
-func (s *sender) readRequest(arg, others string) (q chain.WriterRequest, err error) {
+func (s *sender) readRequest(arg, others string) (chain.WriterRequest, error) {
+	line, err := s.readLine(arg, others)
+	return line.WriterRequest, err
+}
+
+// readLine is readRequest for a line that may also name a node.
+func (s *sender) readLine(arg, others string) (q applicant.Line, err error) {
 	text, where := arg, "LINE"
 	path, _ := s.keys.env.cleanPath(arg)
 	if _, missing := os.Stat(path); arg == "-" || missing == nil {
@@ -131,32 +136,11 @@ func (s *sender) readRequest(arg, others string) (q chain.WriterRequest, err err
 	} else if !strings.Contains(arg, ":") {
 		return q, usagef("want %sthe line that lp2pnode writer request prints, or a file that has it; got %.60q", others, arg)
 	}
-	if q, err = findRequest(text); err != nil {
+	if q, err = applicant.Find(text); err != nil {
 		return q, usagef("%s: %w", where, err)
 	}
 	if err := q.Verify(s.rules.Genesis().Hash); err != nil {
 		return q, usagef("%s: %w: the line was changed, or made for another chain than %s; ask for a new one", where, err, s.rules.Params.ChainID)
 	}
 	return q, nil
-}
-
-var (
-	mailQuote     = regexp.MustCompile(`(?m)^[ \t>]+`)
-	requestInMail = regexp.MustCompile(`[a-z0-9.-]+:\s*(\w\s*){52}:(\s*[0-9a-f]){128}`)
-)
-
-// findRequest returns the request of a text, which may be a whole mail.
-func findRequest(text string) (chain.WriterRequest, error) {
-	text = mailQuote.ReplaceAllString(text, "")
-	var lines []string
-	for _, line := range requestInMail.FindAllString(text, -1) {
-		lines = append(lines, input.Token(line))
-	}
-	switch lines = slices.Compact(lines); len(lines) {
-	case 0:
-		return input.WriterRequest(text) // it says what is wrong
-	case 1:
-		return chain.ParseWriterRequest(lines[0])
-	}
-	return chain.WriterRequest{}, errors.New("it has several requests: pass one at a time")
 }

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+
+	"github.com/lp2pnode/lp2pnode/internal/applicant"
 )
 
 var someRequest = "north.example-1:" + someAddress + ":" + strings.Repeat("0f", 64)
@@ -19,12 +21,12 @@ func TestRequestIsFoundInAMail(t *testing.T) {
 		"in an answer": "> > Hello: my key\n> > " + line[:72] + "\n> > " + line[72:] + "\n",
 		"twice":        line + "\n\n> " + line,
 	} {
-		if q, err := findRequest(text); err != nil || q.String() != line {
+		if q, err := applicant.Find(text); err != nil || q.String() != line {
 			t.Errorf("%s: got %s, %v", name, q, err)
 		}
 	}
 	for text, want := range map[string]string{"": "want the line", line[:150]: "cut off", line + "\nx" + line: "several"} {
-		if _, err := findRequest(text); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := applicant.Find(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: want %q, got %v", text, want, err)
 		}
 	}
@@ -33,7 +35,7 @@ func TestRequestIsFoundInAMail(t *testing.T) {
 func FuzzFindRequest(f *testing.F) {
 	f.Add("> " + someRequest)
 	f.Fuzz(func(t *testing.T, text string) {
-		if q, err := findRequest(text); err == nil {
+		if q, err := applicant.Find(text); err == nil {
 			if again, err := chain.ParseWriterRequest(q.String()); err != nil || again != q {
 				t.Errorf("%s became %s, %v", q, again, err)
 			}

@@ -74,6 +74,7 @@ func Run(ctx context.Context, cfg Config, report func(Result)) error {
 		{"node", c.checkNode},
 		{"mining", c.checkMining},
 		{"validators", c.checkValidators},
+		{"votes", c.checkVotes},
 		{"directory", c.checkDirectory},
 		{"space", c.checkSpace},
 		{"ports", c.checkPorts},
@@ -149,7 +150,7 @@ func (c *checker) checkMining(context.Context) []Result {
 	case s.Resting:
 		return []Result{ok("on, %s", miner.Idle)}
 	case s.MiningPaused == "":
-		return []Result{ok("off, so another node has to mine")}
+		return []Result{ok("off, so another node has to make the blocks")}
 	case !s.Synced || time.Since(s.Started) < startTime || c.rules.Params.ByTurns(): // it may be no validator
 		return []Result{ok("paused: %s", s.MiningPaused)}
 	default:
@@ -179,6 +180,17 @@ func (c *checker) checkValidators(ctx context.Context) (results []Result) {
 	}
 	if results == nil {
 		return []Result{ok("none of %d is missing", len(all.Validators))}
+	}
+	return results
+}
+
+// checkVotes names the open votes that the running node has not cast. They are no problem, because
+// its operator may disagree.
+func (c *checker) checkVotes(context.Context) (results []Result) {
+	if c.status != nil {
+		for _, v := range c.status.WaitingVotes {
+			results = append(results, ok("%s; %s", v.Detail, v.Fix))
+		}
 	}
 	return results
 }

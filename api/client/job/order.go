@@ -1,8 +1,10 @@
 package job
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -38,6 +40,9 @@ func Order(ctx context.Context, node *client.Client, s Sender, t chain.Transacti
 	if result == nil {
 		return nil, err
 	}
+	if o.Validator != "" && isVoid(err) {
+		awaitFinalTip(ctx, node)
+	}
 	done, unknown := o.isDone(ctx, node, result.State == client.SendRecorded)
 	if done && isVoid(err) {
 		return &Result{Sent: client.Sent{State: client.SendRefused, Err: err}, Done: true}, nil
@@ -58,6 +63,23 @@ func sendUntilVoid(ctx context.Context, s Sender, t chain.Transaction) (*Result,
 			stop(p.Delay)
 		}
 	}}, t)
+}
+
+// awaitFinalTip waits a few seconds at most until the node's present tip is final. The register at
+// the tip decides about an order, but a node lists the validators of its last final block.
+func awaitFinalTip(ctx context.Context, node *client.Client) {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	var tip uint64
+	for tick := time.Tick(100 * time.Millisecond); ; <-tick {
+		s, err := node.Status(ctx)
+		if err != nil || s.Final == nil {
+			return
+		}
+		if tip = cmp.Or(tip, s.Height); s.Final.Height >= tip {
+			return
+		}
+	}
 }
 
 // isVoid reports whether the node has refused an order because it does not fit the register.

@@ -3,7 +3,7 @@
 import { h, update } from "./dom.js";
 import { bytes, plural } from "./format.js";
 
-/** @typedef {import("./api.js").Status} Status */
+/** @typedef {import("./api.js").Status & {waiting_votes?: import("./api.js").Check[]}} Status */
 
 /** @param {string} text */
 function sentence(text) {
@@ -40,11 +40,12 @@ export function nodeSummary(st) {
  */
 export function watchHealth(line, live) {
   const draw = () => {
+    /** @type {Status | null} */
     const st = live.connected ? live.status : null;
     const found = st ? problems(st) : [];
     const syncing = found.length > 0 && (st?.problems || []).length === found.length
       && (st?.problems || []).every((c) => c.name === "sync");
-    line.className = found.length === 0 ? "good" : syncing ? "busy" : "wrong";
+    line.className = found.length > 0 && !syncing ? "wrong" : syncing || st?.waiting_votes ? "busy" : "good";
     // Only the first words are announced to screen readers, because the others change all the time.
     update(line,
       st && h("p", {},
@@ -54,7 +55,9 @@ export function watchHealth(line, live) {
         found.length === 0
           ? nodeSummary(st)
           : found.length === 1 ? [found[0].text, " ", h("span", { class: "fix" }, found[0].fix)] : ""),
-      found.length > 1 && h("ul", {}, found.map((p) => h("li", {}, p.text, " ", h("span", { class: "fix" }, p.fix)))));
+      found.length > 1 && h("ul", {}, found.map((p) => h("li", {}, p.text, " ", h("span", { class: "fix" }, p.fix)))),
+      (st?.waiting_votes || []).map((v) =>
+        h("p", { class: "vote" }, sentence(v.detail), " ", h("span", { class: "fix" }, sentence(v.fix || "")))));
   };
   live.addEventListener("status", draw);
   live.addEventListener("connection", draw);

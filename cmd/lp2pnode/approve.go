@@ -1,0 +1,132 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lp2pnode/lp2pnode/api/client/job"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/applicant"
+	"github.com/lp2pnode/lp2pnode/internal/ballot"
+)
+
+func newApprove(c *cli) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "approve LINE",
+		Short: "Vote to admit a new member, as an organisation and as a validator.",
+		Long: `Vote to admit a new member as an organisation, and with --validator also as a validator. The new
+member runs lp2pnode join with --organisation, and sends the line that it prints to each operator.` + aboutLine + `
+
+A vote takes effect once validators with more than two thirds of the power have cast it. The
+command waits until a block has your votes, and skips what is decided. You can repeat it.`,
+		Example: "  lp2pnode approve fifth:12D3KooW…:5f0c…:12D3KooW… --validator\n  lp2pnode approve mail.txt",
+	}
+	asValidator := cmd.Flags().Bool("validator", false, "Also vote to make its node a validator.")
+	withoutFee(c.withOrder(cmd, func(ctx context.Context, s *sender, arg string) error {
+		all, err := s.beginOrder(ctx, cmd)
+		if err != nil {
+			return err
+		}
+		line, err := s.readLine(arg, "")
+		if err != nil {
+			return err
+		}
+		if err := checkNewName(all, line.WriterRequest); err != nil {
+			return err
+		}
+		a := &approval{vote: vote{sender: s, ballot: line.Ballot(), all: all}, line: line, asValidator: *asValidator}
+		return a.run(ctx)
+	}))
+	cmd.Flags().Lookup("wait").Hidden = true // it always waits
+	return cmd
+}
+
+// approval is a vote on an organisation, and then perhaps on its node.
+type approval struct {
+	vote
+	line        applicant.Line
+	asValidator bool
+}
+
+// approved is the JSON of approve.
+type approved struct {
+	voteResult
+	Validator *validatorResult `json:"validator,omitempty"` // only with --validator
+}
+
+// validatorResult is how far the vote on a new validator is.
+type validatorResult struct {
+	Address chain.Address `json:"address"`
+	Decided bool          `json:"decided"`
+	Missing uint64        `json:"missing"` // power
+}
+
+// run votes on the organisation first, because a change of the validators ends all open votes.
+func (a *approval) run(ctx context.Context) error {
+	if err := a.checkApplicant(ctx); err != nil {
+		return err
+	}
+	a.wait = true // an order that comes too late is dropped, and the next one must not follow it
+	if err := a.cast(ctx, chain.AdministratorOrder(a.line.WriterRequest)); err != nil {
+		return err
+	}
+	result, text := a.result()
+	if !a.asValidator {
+		return a.keys.showf(approved{result, nil}, "%s", text)
+	}
+	node, more, err := a.voteOnNode(ctx)
+	if err != nil {
+		return fmt.Errorf("the vote on the organisation is done, but not that on its node: %w", err)
+	}
+	return a.keys.showf(approved{result, node}, "%s%s", text, more)
+}
+
+// checkApplicant says why not to vote now. It does not mind what is decided already.
+func (a *approval) checkApplicant(ctx context.Context) (err error) {
+	if a.asValidator && a.line.Node == "" {
+		return usagef("the line names no node: ask for the one that lp2pnode join --organisation prints, or leave out --validator")
+	}
+	if a.validators, err = a.node.Validators(ctx); err != nil {
+		return err
+	}
+	onNode := a.asValidator && !ballot.IsValidator(a.validators, a.line.Node)
+	if a.isDecided() && !onNode {
+		return nil
+	}
+	if goal := a.line.OtherVote(a.validators, a.all, onNode); goal != "" {
+		return fmt.Errorf("another vote is open, to %s: decide that first, or overrule it with lp2pnode organisation admit and lp2pnode validator propose", goal)
+	}
+	if !onNode {
+		return nil
+	}
+	return a.line.AwaitNode(ctx, a.node, a.validators.Final.Height)
+}
+
+func (a *approval) voteOnNode(ctx context.Context) (_ *validatorResult, text string, err error) {
+	b := chain.Ballot{Validator: a.line.Node, Power: 1}
+	if !ballot.IsValidator(a.validators, b.Validator) {
+		var done bool
+		if _, done, err = a.ensureOrder(ctx, chain.ProposeOrder(b.Validator, b.Power)); err == nil && !done {
+			err = errors.New("no block has it yet: repeat the command")
+		}
+		if err != nil {
+			return nil, "", err
+		}
+		if a.validators, err = a.node.Validators(ctx); err != nil {
+			return nil, "", err
+		}
+	}
+	result, t := &validatorResult{Address: b.Validator}, job.Count(b, a.validators, nil)
+	switch {
+	case ballot.IsValidator(a.validators, b.Validator):
+		result.Decided, text = true, fmt.Sprintf("The node of %s is a validator.\n", a.line.Organisation)
+	case t.Power == 0: // the votes are gone with the block that decided, which is not final yet
+		text = "The validators have just changed. lp2pnode validator list shows whether the new node is among them.\n"
+	default:
+		result.Missing, text = t.Needed-min(t.Needed, t.Power), fmt.Sprintf("You vote to make its node %s a validator: %s.\n", b.Validator, t)
+	}
+	return result, text, nil
+}
