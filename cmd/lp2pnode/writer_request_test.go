@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lp2pnode/lp2pnode/chain"
 
 	"github.com/lp2pnode/lp2pnode/internal/applicant"
 )
@@ -12,7 +11,12 @@ import (
 var someRequest = "north.example-1:" + someAddress + ":" + strings.Repeat("0f", 64)
 
 func TestRequestIsFoundInAMail(t *testing.T) {
-	line := someRequest
+	for _, line := range []string{someRequest, someRequest + ":" + someAddress} {
+		findsInAMail(t, line)
+	}
+}
+
+func findsInAMail(t *testing.T, line string) {
 	for name, text := range map[string]string{
 		"alone":        line + "\r\n",
 		"in quotes":    "“" + line + "”",
@@ -34,9 +38,10 @@ func TestRequestIsFoundInAMail(t *testing.T) {
 
 func FuzzFindRequest(f *testing.F) {
 	f.Add("> " + someRequest)
+	f.Add(someRequest + ":" + someAddress)
 	f.Fuzz(func(t *testing.T, text string) {
 		if q, err := applicant.Find(text); err == nil {
-			if again, err := chain.ParseWriterRequest(q.String()); err != nil || again != q {
+			if again, err := applicant.Find(q.String()); err != nil || again != q {
 				t.Errorf("%s became %s, %v", q, again, err)
 			}
 		}
