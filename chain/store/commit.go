@@ -202,6 +202,11 @@ func (w *writer) change(b *Batch) error {
 		}
 	}
 	w.set(tipKey, w.tip.Hash[:])
+	if listed, err := w.disk.isListed(tip.Header.Hash); err != nil {
+		return err
+	} else if listed {
+		w.set(listedKey, w.tip.Hash[:])
+	}
 	if b.rollback {
 		err = w.deleteAbove(fork.Height)
 	} else if len(b.Revert) > 0 {

@@ -81,6 +81,9 @@ func migrate(db *database, rules *chain.Rules) error {
 	if err := updateSubjects(db, view{db, rules}); err != nil {
 		return fmt.Errorf("index the subjects in %s: %w", db.path, err)
 	}
+	if err := updateList(db, view{db, rules}); err != nil {
+		return fmt.Errorf("index the list of records in %s: %w", db.path, err)
+	}
 	return nil
 }
 

@@ -280,6 +280,7 @@ func (r *rebuild) fetchHandovers(ctx context.Context) error {
 // fillLosses makes up for rows that were unreadable, when the new database has all commits of the store.
 func (r *rebuild) fillLosses(s *Store) error {
 	return r.to.update(true, func(w *writer) (err error) {
+		w.set(listedKey, s.tip.Hash[:]) // the commits in the journal lack it if the old list was incomplete
 		if r.lostReorgs {
 			err = w.renumberReorgs()
 		}

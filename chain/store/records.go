@@ -17,12 +17,17 @@ const (
 	maxPageBodyBytes = 32 << 20
 )
 
-// RecordQuery selects records of the best chain: by ID if it is set, else by Subject if that is
-// set, else by Hash.
+// RecordQuery selects records of the best chain: by All or ID if one is set, else by Subject if that
+// is set, else by Hash.
 type RecordQuery struct {
 	ID      *chain.Hash
 	Subject string
 	Hash    chain.Hash // of a file, or of a text without a subject
+
+	// All selects the transactions that have data and are no orders. Only it uses the next three fields.
+	All          bool
+	Prefix       string // of the file name or the subject; case and accents do not count
+	Since, Until uint64 // Unix ms of the block, from Since to before Until; 0 is no bound
 
 	From         chain.Address // "" is anybody
 	Organisation string        // of the sender; "" is any
@@ -125,6 +130,9 @@ func (s *recordSearch) fill(page *RecordPage) error {
 		}
 		s.Organisation = w.Name()
 	}
+	if s.All {
+		return (&listSearch{recordSearch: s}).fill(page)
+	}
 	var last TxPos
 	rows := 0
 	for at, err := range s.candidates {
@@ -202,7 +210,7 @@ func (s *recordSearch) match(at TxPos) (r Record, ok bool, err error) {
 		Location:     Location{at.Height, at.Index, s.inBlock.Hash},
 		Record:       record.Parse(tx.Data), Transaction: tx, Timestamp: s.inBlock.Timestamp,
 	}
-	if s.ID == nil && s.Subject == "" && !r.records(s.Hash) {
+	if !s.All && s.ID == nil && s.Subject == "" && !r.records(s.Hash) {
 		return r, false, nil
 	}
 	r.Standing, err = s.standing(issuerKey(sender.Organisation, tx.From, record.SubjectOf(tx)), at)

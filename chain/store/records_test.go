@@ -79,6 +79,9 @@ func allPages(t *testing.T, s *Store, q RecordQuery) (all []Record) {
 func sameRecords(t *testing.T, s *Store, c *toy, tip *block) {
 	t.Helper()
 	all := modelRecords(tip)
+	if _, err := s.Records(RecordQuery{All: true, Limit: 1}); !s.ReadOnly() || !errors.Is(err, errNotListed) {
+		sameList(t, s, c, all)
+	}
 	compare := func(q RecordQuery, selects func(Record) bool) {
 		q.Limit, q.NewestFirst = 1+c.rng.IntN(4), c.rng.IntN(2) == 0
 		want := slices.DeleteFunc(slices.Clone(all), func(r Record) bool { return !selects(r) || q.From != "" && q.From != r.Transaction.From })
@@ -137,30 +140,46 @@ func TestRecordsFollowReorgs(t *testing.T) {
 	}
 }
 
-// asEarlierRelease makes changes that leave the index of subjects and its file as they were.
-func asEarlierRelease(t *testing.T, fs vfs.FS, c *toy, changes func(*Store)) {
+// asEarlierRelease makes changes that leave the list as it was, and perhaps the index of subjects and its file.
+func asEarlierRelease(t *testing.T, fs vfs.FS, c *toy, hasSubjects bool, changes func(*Store)) {
 	t.Helper()
 	s, lock, err := openOn(fs, c.rules)
 	if err != nil {
 		t.Fatal(err)
 	}
 	indexed, err := s.db.readIndexed()
-	before := slices.DeleteFunc(rows(t, s), func(r row) bool { return r.key[0] != subjectRow && r.key[0] != issuerRow })
+	unknownRows := func() []row {
+		return slices.DeleteFunc(rows(t, s), func(r row) bool {
+			return !isOfList(r.key) && (hasSubjects || r.key[0] != subjectRow && r.key[0] != issuerRow)
+		})
+	}
+	before := unknownRows()
 	changes(s)
 	w := writer{batch: s.db.NewBatch()}
-	err = errors.Join(err, w.batch.DeleteRange([]byte{subjectRow}, after(issuerRow), nil))
-	for _, r := range before {
-		w.set(r.key, r.value)
+	for _, r := range unknownRows() {
+		w.remove(r.key)
 	}
-	if err = errors.Join(err, s.write(w.batch), s.db.writeIndexed(indexed)); indexed.Height == 0 {
-		err = errors.Join(err, fs.Remove(dataDir+"/chain/"+indexedName))
+	if indexed.Height > 0 { // else the earlier release has made the store
+		for _, r := range before {
+			w.set(r.key, r.value)
+		}
+	}
+	if err = errors.Join(err, s.write(w.batch)); !hasSubjects {
+		if err = errors.Join(err, s.db.writeIndexed(indexed)); indexed.Height == 0 {
+			err = errors.Join(err, fs.Remove(dataDir+"/chain/"+indexedName))
+		}
 	}
 	if err := errors.Join(err, s.Close(), lock.Close()); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func TestSubjectsAreIndexedAfterAnEarlierReleaseHasRun(t *testing.T) {
+func TestRecordsAreIndexedAfterAnEarlierReleaseHasRun(t *testing.T) {
+	t.Run("43feaf4", func(t *testing.T) { indexAfterEarlierRelease(t, false) })
+	t.Run("868503c", func(t *testing.T) { indexAfterEarlierRelease(t, true) })
+}
+
+func indexAfterEarlierRelease(t *testing.T, hasSubjects bool) {
 	c, fs := recordingToy(t, 1), vfs.NewMem()
 	blocks := c.chain(t, c.genesis, 14, 3)
 	tip := blocks[len(blocks)-1]
@@ -173,7 +192,7 @@ func TestSubjectsAreIndexedAfterAnEarlierReleaseHasRun(t *testing.T) {
 			}
 		},
 	} {
-		asEarlierRelease(t, fs, c, changes)
+		asEarlierRelease(t, fs, c, hasSubjects, changes)
 		for _, readOnly := range []bool{true, false} {
 			lock, err := LockDir(dataDir, fs)
 			if err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/merkle"
+	"github.com/lp2pnode/lp2pnode/chain/record"
 )
 
 // CurrentFormat is the version of the rows in the package comment.
@@ -35,6 +36,10 @@ const (
 	reorgRow     = 'r'
 	pendingRow   = 'p'
 	finalityRow  = 'f'
+
+	listRow         = 'l'
+	organisationRow = 'o'
+	termRow         = 'x'
 )
 
 const (
@@ -124,6 +129,7 @@ func indexRows(k publicKeys, b *chain.Block, diff chain.Diff) ([]row, error) {
 		rows = append(rows, row{key: txPosKey(accountTxRow, public, at)})
 		return err
 	}
+	var list []byte
 	for i, t := range b.Transactions {
 		at := TxPos{b.Height, uint64(i)}
 		rows = append(rows, row{hashKey(txRow, t.ID()), encodeTxPos(at)})
@@ -137,7 +143,12 @@ func indexRows(k publicKeys, b *chain.Block, diff chain.Diff) ([]row, error) {
 		for _, h := range chain.DataHashes(t.Data) {
 			rows = append(rows, row{key: txPosKey(dataHashRow, h[:], at)})
 		}
-		rows = appendSubjectRows(rows, t, organisations[t.From], at)
+		r, _ := record.ParseWithSubject(t.Data)
+		organisation := organisations[t.From]
+		rows, list = appendSubjectRows(rows, t, r, organisation, at), appendListEntry(list, t, r, organisation, i)
+	}
+	if rows, err = appendListRows(rows, b.Height, list); err != nil {
+		return nil, err
 	}
 	if b.Miner == "" { // genesis
 		return rows, nil
@@ -185,6 +196,7 @@ func kindName(kind byte) string {
 		accountRow: "account", undoRow: "undo", nodeRow: "history node", txRow: "transaction", accountTxRow: "account transaction",
 		dataHashRow: "data hash", reorgRow: "reorg", pendingRow: "waiting transaction", finalityRow: "finality",
 		subjectRow: "subject", issuerRow: "issuer's subject", writerRow: "writer",
+		listRow: "list", organisationRow: "organisation's block", termRow: "term",
 	}
 	if name := names[kind]; name != "" {
 		return name

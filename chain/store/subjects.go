@@ -36,10 +36,9 @@ func issuerKey(organisation string, from chain.Address, subject string) []byte {
 	return subjectKey(cmp.Or(organisation, string(from)) + " " + subject)
 }
 
-// appendSubjectRows appends the rows of a transaction, if it has a subject.
-func appendSubjectRows(rows []row, t *chain.Transaction, organisation string, at TxPos) []row {
-	r, ok := record.ParseWithSubject(t.Data)
-	if !ok {
+// appendSubjectRows appends the rows of a transaction, if its record has a subject.
+func appendSubjectRows(rows []row, t *chain.Transaction, r record.Record, organisation string, at TxPos) []row {
+	if r.Subject == "" {
 		return rows
 	}
 	id, withdrawal := t.ID(), byte(0)
@@ -167,7 +166,8 @@ func (w *writer) addSubjects(height, tip uint64, flush func(above int) error) er
 			if err != nil {
 				return err
 			}
-			for _, r := range appendSubjectRows(nil, t, sender.Organisation, TxPos{b.Height, uint64(i)}) {
+			parsed, _ := record.ParseWithSubject(t.Data)
+			for _, r := range appendSubjectRows(nil, t, parsed, sender.Organisation, TxPos{b.Height, uint64(i)}) {
 				w.set(r.key, r.value)
 			}
 		}

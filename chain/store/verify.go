@@ -62,6 +62,7 @@ type replay struct {
 	states   map[chain.Hash]chain.State // after each block at the last height
 	tip      chain.Cursor
 	counted  [256]uint64 // rows that are as they should be, by kind
+	skipList bool        // an earlier release has left the list behind, and the next start for writing completes it
 }
 
 func replayChain(ctx context.Context, v view, db *database, progress func(done, total uint64)) (err error) {
@@ -83,6 +84,11 @@ func replayChain(ctx context.Context, v view, db *database, progress func(done, 
 		progress = func(uint64, uint64) {}
 	}
 	r := replay{view: v, accounts: view{scratch, v.rules}, scratch: scratch}
+	listed, err := v.isListed(tip.Header.Hash)
+	if err != nil {
+		return err
+	}
+	r.skipList = !listed && db.readOnly
 	total := tip.Header.Height + 2 // the last part is to look for rows that should not exist
 	var height uint64
 	for at := range r.load {
@@ -240,6 +246,9 @@ func (r *replay) compare(batch *pebble.Batch) error {
 }
 
 func (r *replay) same(want row) error {
+	if r.skipList && isOfList(want.key) {
+		return nil
+	}
 	got, err := r.get(want.key)
 	if err != nil {
 		return required(want.key, err)
@@ -255,7 +264,7 @@ func (r *replay) same(want row) error {
 func (r *replay) finish(ctx context.Context) error {
 	genesis := r.rules.Genesis().Hash
 	for _, want := range []row{
-		{formatKey, encodeFormat(CurrentFormat)}, {genesisKey, genesis[:]}, {tipKey, r.tip.Hash[:]},
+		{formatKey, encodeFormat(CurrentFormat)}, {genesisKey, genesis[:]}, {tipKey, r.tip.Hash[:]}, {listedKey, r.tip.Hash[:]},
 	} {
 		if err := r.same(want); err != nil {
 			return err
@@ -278,10 +287,18 @@ func (r *replay) finish(ctx context.Context) error {
 		return err
 	}
 	r.counted[finalityRow] = decisions + kept
+	return r.countRows(ctx)
+}
+
+// countRows checks the rows that the replay cannot know, and that there are no others.
+func (r *replay) countRows(ctx context.Context) error {
 	var found [256]uint64
 	for got, err := range r.view.rows(nil, nil, false) {
 		if err = errors.Join(err, ctx.Err()); err != nil {
 			return err
+		}
+		if r.skipList && isOfList(got.key) {
+			continue
 		}
 		switch kind := got.key[0]; kind {
 		case pendingRow:

@@ -1,0 +1,200 @@
+package store
+
+import (
+	"bytes"
+	"errors"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/record"
+)
+
+// listedKey has the hash of the block up to which the list is complete. Commits move it with
+// the tip. The list does not change CurrentFormat, so earlier releases still open the store. They
+// leave this row and the list as they are.
+var listedKey = []byte{metaRow, 'l'}
+
+var errNotListed = errors.New("the list of records is incomplete, because the store is damaged or open for reading only")
+
+// isListed reports whether the list is complete up to the tip, which has this hash.
+func (v view) isListed(tip chain.Hash) (bool, error) {
+	value, err := v.get(listedKey)
+	if errors.Is(err, ErrNotFound) {
+		return false, nil
+	}
+	return bytes.Equal(value, tip[:]), err
+}
+
+func isOfList(key []byte) bool {
+	return key[0] == listRow || key[0] == organisationRow || key[0] == termRow || bytes.Equal(key, listedKey)
+}
+
+// listUpdate is one call of updateList.
+type listUpdate struct {
+	*writer
+	db *database
+}
+
+// updateList brings the list to the tip. Each of its batches also writes listedKey, so the next
+// call continues an interrupted one. The store is of use without the list, so this neither writes to
+// a read-only database nor fails on a damaged file, after which Repair makes the list.
+func updateList(db *database, v view) error {
+	if db.readOnly {
+		return nil
+	}
+	u := listUpdate{newWriter(v, db.NewBatch()), db}
+	err := u.run()
+	if errors.Is(err, ErrDamaged) {
+		db.log.Warn("cannot index the list of records", "error", err)
+		return nil
+	}
+	return err
+}
+
+func (u *listUpdate) run() error {
+	v := u.disk
+	tip, err := v.tip()
+	if err != nil {
+		return err
+	}
+	listed, err := v.listed()
+	if err != nil {
+		return err
+	}
+	fork, err := v.forkHeight(listed)
+	if err != nil {
+		return err
+	}
+	if blocks := tip.Header.Height - fork; blocks > 1000 {
+		u.db.log.Info("indexing the list of records", "blocks", blocks)
+	}
+	if err := u.removeAbove(fork); err != nil {
+		return err
+	}
+	if err := u.addAbove(fork, tip.Header.Height); err != nil {
+		return err
+	}
+	if u.batch.Empty() && listed == tip.Header.Cursor() {
+		return nil
+	}
+	return u.flush(tip.Header.Height, 0)
+}
+
+// listed returns the zero value if the store lacks the row, or the block that it names.
+func (v view) listed() (chain.Cursor, error) {
+	hash, err := v.hash(listedKey)
+	var info BlockInfo
+	if err == nil {
+		info, err = v.info(hash)
+	}
+	if errors.Is(err, ErrNotFound) || errors.Is(err, errDamaged) {
+		return chain.Cursor{}, nil
+	}
+	return info.Header.Cursor(), err
+}
+
+// flush commits the batch if it has at least so many bytes. The list is complete up to height.
+func (u *listUpdate) flush(height uint64, least int) error {
+	if u.batch.Len() < least {
+		return nil
+	}
+	hash, err := u.disk.requiredHash(numberKey(heightRow, height))
+	if err != nil {
+		return err
+	}
+	u.set(listedKey, hash[:])
+	err = u.db.commit(u.batch, true)
+	u.batch = u.db.NewBatch()
+	return err
+}
+
+// removeAbove removes the list above a height. It does not need the blocks, which may be gone.
+func (u *listUpdate) removeAbove(height uint64) error {
+	for list, err := range u.disk.rows(numberKey(listRow, height+1), after(listRow), false) {
+		if err != nil {
+			return err
+		}
+		at, err := heightIn(list.key)
+		if err != nil {
+			return err
+		}
+		rows, err := appendListRows(nil, at, list.value)
+		if err != nil {
+			return err
+		}
+		for _, r := range rows {
+			u.remove(r.key)
+		}
+		if err := u.flush(height, indexBatchBytes); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addAbove adds the best chain's blocks above a height to the list.
+func (u *listUpdate) addAbove(height, tip uint64) error {
+	hasTransactions, err := u.disk.heightsWithTransactions(height, tip)
+	if err != nil {
+		return err
+	}
+	for at := height + 1; at <= tip; at++ {
+		if !hasTransactions(at) {
+			continue
+		}
+		if err := u.add(at); err != nil {
+			return err
+		}
+		if err := u.flush(at, indexBatchBytes); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (u *listUpdate) add(height uint64) error {
+	b, err := u.disk.blockAt(height)
+	if err != nil {
+		return err
+	}
+	var entries []byte
+	organisations := map[chain.Address]string{}
+	for i, t := range b.Transactions {
+		if _, known := organisations[t.From]; !known {
+			sender, err := u.disk.writer(t.From)
+			if err != nil {
+				return err
+			}
+			organisations[t.From] = sender.Organisation
+		}
+		r, _ := record.ParseWithSubject(t.Data)
+		entries = appendListEntry(entries, t, r, organisations[t.From], i)
+	}
+	rows, err := appendListRows(nil, height, entries)
+	for _, r := range rows {
+		u.set(r.key, r.value)
+	}
+	return err
+}
+
+// heightsWithTransactions returns a function that is false only for empty blocks above a height.
+// For a large part of a chain, reading the rows of all transactions is much faster than reading
+// each empty block.
+func (v view) heightsWithTransactions(above, tip uint64) (func(uint64) bool, error) {
+	if tip-above <= tip/8 {
+		return func(uint64) bool { return true }, nil
+	}
+	has := make([]bool, tip-above)
+	for r, err := range v.rows([]byte{txRow}, after(txRow), false) {
+		if err != nil {
+			return nil, err
+		}
+		at, err := decodeTxPos(r.key, r.value)
+		if err != nil {
+			return nil, err
+		}
+		if above < at.Height && at.Height <= tip {
+			has[at.Height-above-1] = true
+		}
+	}
+	return func(height uint64) bool { return has[height-above-1] }, nil
+}
