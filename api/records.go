@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
@@ -17,16 +18,27 @@ type findInput struct {
 	SHA256  string `query:"sha256" doc:"select the records of a file, or of a text without a subject; a mention of the hash is none"`
 	Subject string `query:"subject" doc:"select the records about a subject"`
 	ID      string `query:"id" doc:"select the record of this transaction"`
+	Prefix  string `query:"prefix" maxLength:"1024" doc:"without sha256, subject and id: only records whose file name or subject begins so; case and accents do not count"`
+	Since   string `query:"since" doc:"likewise: only records from this month, day or time on, as 2026-03, 2026-03-31 or in RFC 3339; UTC unless it names a zone"`
+	Until   string `query:"until" doc:"likewise: only records up to the end of this month, day or time"`
 	From    string `query:"from" doc:"only the records of this address or organisation"`
 	Order   string `query:"order" enum:"oldest,newest" default:"oldest" doc:"which come first"`
 	After   string `query:"after" doc:"the field next of the page before, or height:index of a record"`
 	Limit   int    `query:"limit" minimum:"1" maximum:"100" default:"20" doc:"most records of the page"`
+
+	given url.Values
 }
 
 func (in *findInput) query() (q store.RecordQuery, err error) {
 	q = store.RecordQuery{NewestFirst: in.Order == "newest", Limit: in.Limit}
 	var name string
 	switch {
+	case in.isList():
+		if err := in.addListFilters(&q); err != nil {
+			return q, err
+		}
+	case in.Prefix+in.Since+in.Until != "":
+		return q, newProblem(http.StatusUnprocessableEntity, "query: prefix, since and until filter the list of all records: leave out sha256, subject and id")
 	case in.SHA256 != "" && in.Subject+in.ID == "":
 		name = "sha256"
 		q.Hash, err = people.Hash(in.SHA256)

@@ -10,16 +10,22 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 )
 
-// RecordQuery selects records of the best chain. Set one of SHA256, Subject and ID.
+// RecordQuery selects records of the best chain. Set one of SHA256, Subject, ID and All.
 type RecordQuery struct {
 	SHA256  chain.Hash // of a recorded file, or of a text without a subject
 	Subject string
 	ID      chain.Hash // of a transaction
+
+	// All selects every record. Each of the next three fields selects a part of them, and implies All.
+	All          bool
+	Prefix       string    // of the file name or the subject; case and accents do not count
+	Since, Until time.Time // of the block, both included; zero is no bound
 
 	From         chain.Address // if not empty, only its records
 	Organisation string        // instead of From: only the records of its keys
@@ -65,10 +71,22 @@ func (c *Client) FindRecords(ctx context.Context, q RecordQuery) (*RecordPage, e
 	if p, ok := errors.AsType[*Problem](err); ok && p.Status == http.StatusNotFound && q.Organisation == "" {
 		return nil, fmt.Errorf("the node at %s %w", c.base, ErrNoLookup)
 	}
+	if q.isList() && c.lacksList(ctx, err) {
+		return nil, fmt.Errorf("the node at %s %w", c.base, ErrNoLookup)
+	}
 	if err == nil && page.Next != "" && page.Next == q.After {
 		return nil, fmt.Errorf("%s/v1/records: the page after %.40q is its own next page", c.base, q.After)
 	}
 	return page, err
+}
+
+// lacksList reports whether err is the answer of a release that demands a hash, subject or id.
+func (c *Client) lacksList(ctx context.Context, err error) bool {
+	if !hasStatus(err, http.StatusUnprocessableEntity) {
+		return false
+	}
+	_, err = get[*RecordPage](ctx, c, "/v1/records?limit=1")
+	return hasStatus(err, http.StatusUnprocessableEntity)
 }
 
 // RecordPages iterates over the pages of a query, up to the last one or an error. There is at least one.
@@ -103,6 +121,10 @@ func (c *Client) LastRecord(ctx context.Context, subject string, key chain.Addre
 	}
 }
 
+func (q RecordQuery) isList() bool {
+	return q.All || q.Prefix != "" || !q.Since.IsZero() || !q.Until.IsZero()
+}
+
 func (q RecordQuery) values() url.Values {
 	v := url.Values{}
 	set := func(name, value string, given bool) {
@@ -110,9 +132,13 @@ func (q RecordQuery) values() url.Values {
 			v.Set(name, value)
 		}
 	}
-	set("sha256", q.SHA256.String(), q.SHA256 != chain.Hash{} || q.Subject == "" && q.ID == chain.Hash{})
+	set("sha256", q.SHA256.String(), q.SHA256 != chain.Hash{} || q.Subject == "" && q.ID == chain.Hash{} && !q.isList())
 	set("subject", q.Subject, q.Subject != "")
 	set("id", q.ID.String(), q.ID != chain.Hash{})
+	const milliseconds = "2006-01-02T15:04:05.000Z"
+	set("prefix", q.Prefix, q.Prefix != "")
+	set("since", q.Since.UTC().Format(milliseconds), !q.Since.IsZero())
+	set("until", q.Until.UTC().Format(milliseconds), !q.Until.IsZero())
 	set("from", string(q.From), q.From != "")
 	set("from", q.Organisation, q.Organisation != "")
 	set("order", "newest", q.NewestFirst)
