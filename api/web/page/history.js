@@ -32,16 +32,30 @@ export function noRecord(words, behind) {
   return h("p", { class: behind ? "lead unproved" : "lead" }, words, behind ? ", but this node may be out of date." : ".");
 }
 
+/** @param {RecordEntry} r @param {RecordPage} page */
+function statusOf(r, page) {
+  return page.behind && r.standing.status === "current" ? "unknown" : r.standing.status;
+}
+
+/**
+ * Returns the mark of what became of a record. The last withdrawal has none.
+ * @param {RecordEntry} r @param {RecordPage} page
+ */
+export function statusTag(r, page) {
+  const status = statusOf(r, page);
+  return !(r.withdrawal && r.standing.status === "current") && (status === "stolen" ? h("span", { class: "tag stolen" }, "stolen key")
+    : h("span", { class: status === "current" ? "tag" : "tag side" }, status === "unknown" ? "status unknown" : status));
+}
+
 /** @param {App} app @param {RecordEntry} r @param {RecordPage} page @param {boolean} linksHistory */
 function recordItem({ live }, r, page, linksHistory) {
   const { successor, stolen_since: since } = r.standing;
-  const status = page.behind && r.standing.status === "current" ? "unknown" : r.standing.status;
+  const status = statusOf(r, page);
   const at = { height: r.height, confirmations: page.height - r.height + 1 };
   return h("li", { "data-status": status, tabindex: "-1" },
     h("p", {},
       h("b", {}, recordSummary({ ...r, subject: linksHistory ? r.subject : "", withdrawn: r.withdrawal })), " ",
-      !(r.withdrawal && r.standing.status === "current") && (status === "stolen" ? h("span", { class: "tag stolen" }, "stolen key")
-        : h("span", { class: status === "current" ? "tag" : "tag side" }, status === "unknown" ? "status unknown" : status))),
+      statusTag(r, page)),
     h("p", {},
       "In ", blockLink(r.block, "block " + count(r.height)), ", ", moment(r.timestamp), !r.settled && ", not final yet",
       ", signed by ", senderLink(r.from, r.organisation), ".",
