@@ -188,12 +188,29 @@ func (l *List) watch() (*Document, <-chan struct{}) {
 
 // send sends what this node knows to a peer, and adopts what is new in the answer.
 func (l *List) send(ctx context.Context, h host.Host, id peer.ID) error {
-	m, err := exchange(ctx, h, id, l.message(), StateProtocol, Protocol)
+	own := l.message()
+	m, err := exchange(ctx, h, id, own, StateProtocol, Protocol)
 	if err != nil {
 		return err
 	}
 	if len(m.list) == 1 {
+		if len(own.list) > 1 { // a node that waits for a list has just taken this one
+			l.open.Store(id, nil)
+		}
 		return errors.New("the peer has no list yet")
 	}
+	l.open.Delete(id)
 	return l.receive(id, m)
+}
+
+// OpenPeers returns the members that admit everybody: they have ignored the list when this node
+// last sent it. It knows only of members that were connected in this run.
+func (l *List) OpenPeers() (open []peer.ID) {
+	for key := range l.open.Range {
+		if id := key.(peer.ID); l.Admits(id) {
+			open = append(open, id)
+		}
+	}
+	slices.Sort(open)
+	return open
 }

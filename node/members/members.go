@@ -51,6 +51,7 @@ type List struct {
 	restored bool          // guarded by mu; see Config.Restored
 
 	warnOpen sync.Once
+	open     sync.Map // has the ids of OpenPeers
 }
 
 // New returns a list.
