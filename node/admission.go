@@ -14,6 +14,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/founding"
 	"github.com/lp2pnode/lp2pnode/node/invite"
 	"github.com/lp2pnode/lp2pnode/node/members"
 	"github.com/lp2pnode/lp2pnode/p2p"
@@ -25,6 +26,8 @@ type Admission struct {
 	node    *Node
 	invited *invite.List
 	members *members.List
+
+	founding *founding.State // nil unless lp2pnode found or join has founded the chain here
 
 	updating     sync.Mutex  // held by updateInvited, so that older keys do not replace newer ones
 	ignoredList  atomic.Bool // a configured peer counts this node as a member, and the node has not taken its list
@@ -46,6 +49,9 @@ func newAdmission(n *Node, firstRun bool) (*Admission, error) {
 		Save:        func(list []invite.Invitation) error { return saveList(cfg.FS, cfg.dir, inviteFile, list) },
 		Now:         cfg.Now,
 	})}
+	if err := a.loadFounding(); err != nil {
+		return nil, err
+	}
 	return a, a.openMembers(firstRun)
 }
 
@@ -55,6 +61,9 @@ func (a *Admission) serve(h host.Host) {
 	h.SetStreamHandler(invite.Protocol, joins.Serve)
 	h.SetStreamHandler(members.Protocol, a.members.Serve)
 	h.SetStreamHandler(members.StateProtocol, a.members.Serve)
+	if a.founding != nil && a.founding.IsFounder() {
+		h.SetStreamHandler(founding.Protocol, a.founding.Serve)
+	}
 }
 
 // Members returns the list of the group that this node belongs to.
@@ -191,28 +200,7 @@ func (a *Admission) Invite(validFor time.Duration, uses int) (token string, i in
 	if err != nil {
 		return "", i, local, err
 	}
-	t.Genesis, t.Inviter, t.Addrs = a.node.cfg.rules.Genesis().Hash, a.node.host.ID(), tokenAddrs(addrs)
+	t.Genesis, t.Inviter, t.Addrs = a.node.cfg.rules.Genesis().Hash, a.node.host.ID(), founding.OnePerHost(addrs)
 	t.Trust = a.trustedHash()
 	return t.String(), i, local, nil
-}
-
-// tokenAddrs returns one address of each machine, so that a token stays short. Public ones
-// are first, and TCP before QUIC, because it passes more firewalls.
-func tokenAddrs(addrs []ma.Multiaddr) []ma.Multiaddr {
-	rank := func(a ma.Multiaddr) (r int) {
-		if !manet.IsPublicAddr(a) {
-			r += 2
-		}
-		if _, err := a.ValueForProtocol(ma.P_TCP); err != nil {
-			r++
-		}
-		return r
-	}
-	var chosen []ma.Multiaddr
-	for _, a := range slices.SortedStableFunc(slices.Values(addrs), func(a, b ma.Multiaddr) int { return rank(a) - rank(b) }) {
-		if !slices.ContainsFunc(chosen, func(b ma.Multiaddr) bool { return a[0].Equal(&b[0]) }) {
-			chosen = append(chosen, a)
-		}
-	}
-	return chosen[:min(len(chosen), invite.MaxAddrs)]
 }

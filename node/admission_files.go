@@ -11,6 +11,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/defaults"
 	"github.com/lp2pnode/lp2pnode/node/members"
 	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
@@ -33,7 +34,7 @@ func (a *Admission) openMembers(firstRun bool) error {
 	if err != nil {
 		return err
 	}
-	closed := cfg.MembersOnly || wasMember
+	closed := cfg.MembersOnly || wasMember || defaults.Closed(cfg.Params)
 	config := members.Config{
 		OnIgnored: a.noteIgnored,
 		Genesis:   genesis, Self: n.key.address, Seed: n.key.seed, Logger: n.log,
@@ -43,6 +44,7 @@ func (a *Admission) openMembers(firstRun bool) error {
 		Trusts:    func(id peer.ID) bool { return closed && n.connector.Configured(id) },
 	}
 	a.members = members.New(config)
+	cfg.bootstrap = a.entries(cfg.bootstrap)
 	switch {
 	case doc != nil && !wasMember:
 		return config.SaveState(state.Line())
@@ -51,6 +53,8 @@ func (a *Admission) openMembers(firstRun bool) error {
 		n.log.Warn("waiting for the member list of a bootstrap peer; until then, this node admits no other peer",
 			"fix", "if this node is neither a member nor a validator, ask the owner of the group to run lp2pnode member add "+
 				string(n.key.address)+"; to make a new group, start once without --bootstrap")
+	case defaults.Closed(cfg.Params) && !cfg.MembersOnly:
+		return fmt.Errorf("chain %s admits only members, and this node has no member list: if it is a member, pass another member's address with --bootstrap; if not, ask the owner of the group for an invitation", cfg.Params.ChainID)
 	case wasMember:
 		return fmt.Errorf("this node belongs to a closed group, but %s is missing; copy it from a member, or pass a member's address with --bootstrap (to leave the group, remove %s too)",
 			cfg.path(memberFile), groupFile)
@@ -79,6 +83,9 @@ func readGroupFile[T any](fs vfs.FS, path string, genesis chain.Hash, parse func
 // Join prepares a data directory that has no chain. group is nil if the network admits everybody.
 func Join(fs vfs.FS, dir string, params chain.Params, group *members.Document) error {
 	rules, err := chain.NewRules(params)
+	if err == nil {
+		err = checkFounding(fs, dir, rules)
+	}
 	if err == nil && group != nil {
 		err = newfile.Replace(fs, fs.PathJoin(dir, memberFile), group.Line())
 	}

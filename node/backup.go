@@ -184,6 +184,9 @@ func Restore(ctx context.Context, fs vfs.FS, backup, dir string, progress Progre
 		err = errors.New("it already has a chain: choose another directory, or move this one away")
 	}
 	if err == nil {
+		err = checkFounding(fs, dir, rules)
+	}
+	if err == nil {
 		err = restoreMembers(fs, backup, dir, rules.Genesis().Hash) // before the chain, which it protects
 	}
 	if err == nil {

@@ -75,6 +75,9 @@ func (d *Directory) open(access Access, m *metrics) (err error) {
 	if d.lock, err = store.LockDir(d.cfg.dir, d.cfg.FS); err != nil {
 		return err
 	}
+	if err := checkFounding(d.cfg.FS, d.cfg.dir, d.cfg.rules); err != nil {
+		return err
+	}
 	exists, err := store.Exists(d.cfg.dir, d.cfg.FS)
 	if err == nil && !exists && access == Create {
 		err = writeGenesis(d.cfg.FS, d.cfg.dir, d.cfg.rules) // before the chain, which needs it

@@ -216,6 +216,7 @@ func (n *Node) Run(ctx context.Context) error {
 	g.Go(func() error { return n.net.Run(ctx) })
 	g.Go(func() error { return n.connector.Run(ctx) })
 	g.Go(func() error { return n.admission.members.Run(ctx, n.host, n.net, n.log, n.admission.updateInvited) })
+	g.Go(func() error { return n.addFirstWriter(ctx) })
 	g.Go(func() error { return n.policy.run(ctx) })
 	g.Go(func() error { return n.store.Wait(ctx) })
 	g.Go(func() error { return n.repairs.run(ctx) })
@@ -245,7 +246,7 @@ func (n *Node) Reload(cfg Config) error {
 	if err != nil {
 		return err
 	}
-	n.connector.SetEntries(s.bootstrap)
+	n.connector.SetEntries(n.admission.entries(s.bootstrap))
 	n.ledger.Pool().SetMinFee(s.MinFee)
 	n.diskMu.Lock()
 	n.disk.MinFree = s.MinFree
