@@ -93,7 +93,10 @@ directory works too. With --consensus authority or stake, the validators also pr
 and nobody mines. docs/consensus.md helps you to choose.
 
 With --organisation, only the keys of organisations write, and receipts have their names.
-docs/organisations.md explains them.`
+docs/organisations.md explains them. For a closed ledger of several organisations, lp2pnode found
+does all of this.
+
+Validators and organisations can change later. Everything else in the file is permanent.`
 
 func newGenesisNew(c *cli) *cobra.Command {
 	params := node.LANParams()
@@ -255,9 +258,7 @@ func writeGenesis(c *cli, path string, params chain.Params) error {
 	if err := params.Check(); err != nil {
 		return asUsage(err)
 	}
-	if n := len(params.Validators); n > 0 && n < 4 {
-		fmt.Fprintf(c.err, "warning: with %s, no block becomes final while one of them is offline; with 4, one may fail\n", count(n, "validator"))
-	}
+	warnOfFewValidators(c.err, len(params.Validators))
 	warnOfSharedKeys(c.err, params)
 	if path == "" {
 		return printJSON(c.out, params)
@@ -267,6 +268,7 @@ func writeGenesis(c *cli, path string, params chain.Params) error {
 	}
 	c.out.printf("wrote %s: chain %s, genesis %s\n", path, params.ChainID, genesisHash(params))
 	printGenesisOrganisations(c.out, params)
+	printPermanent(c.out, params)
 	c.out.printf("Copy it to every machine, and start a node there:\n\n    lp2pnode --genesis %s --data-dir DIR\n", shellQuote(path))
 	return nil
 }

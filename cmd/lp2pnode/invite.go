@@ -12,6 +12,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/founding"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/invite"
 )
@@ -107,17 +108,31 @@ func newInviteRevoke(c *cli) *cobra.Command {
 }
 
 func newJoin(c *cli) *cobra.Command {
-	return c.withSettings(&cobra.Command{
+	p := newParticipant(c)
+	cmd := &cobra.Command{
 		Use:   "join TOKEN",
 		Short: "Join a network with an invitation, and run a node of it.",
 		Long: `Join a network with an invitation, and run a node of it. The token comes from lp2pnode invite on a
 node of the network. The command takes the flags of a node. You need it once. After that, start
-the node with the command that it prints.`,
-		Example: "  lp2pnode join lp2p1…",
-	}, func(ctx context.Context, args []string) error {
+the node with the command that it prints.
+
+If the token comes from lp2pnode found, pass the name of your organisation too. The command then
+makes your keys, waits for the others, and asks you to confirm the genesis hash. lp2pnode found --help
+says more.`,
+		Example: "  lp2pnode join lp2p1…\n  lp2pnode join lp2pf1… --organisation east",
+	}
+	return p.withFlags(cmd, func(ctx context.Context, args []string) error {
+		if founding.IsToken(args[0]) {
+			return p.joinFounding(ctx, args[0])
+		}
 		token, err := invite.Parse(args[0])
 		if err != nil {
 			return asUsage(err)
+		}
+		for _, name := range []string{"organisation", "confirm", "administrator"} {
+			if cmd.Flags().Changed(name) {
+				return usagef("--%s needs an invitation of lp2pnode found, and this one is to a network that exists", name)
+			}
 		}
 		if err := join(ctx, c, token); err != nil {
 			return err
@@ -134,14 +149,13 @@ func join(ctx context.Context, c *cli, token invite.Token) (err error) {
 	if o.ephemeral {
 		return usagef("a node that joins keeps its key: leave out --ephemeral; for a second node on this machine, pass --data-dir, --listen and --api")
 	}
-	given := o.given("data-dir")
 	params, genesis := chainIn(o.node.DataDir)
 	if genesis != token.Genesis && genesis != (chain.Hash{}) {
-		if given {
+		if o.given("data-dir") {
 			return fmt.Errorf("%s has chain %s, and the invitation is to another one: choose another directory with --data-dir", o.node.DataDir, params.ChainID)
 		}
-		given = true
 		o.node.DataDir += "-" + token.Genesis.String()[:8]
+		o.values["data-dir"] = value{o.node.DataDir, fromFlag, "--data-dir"}
 		params, genesis = chainIn(o.node.DataDir)
 	}
 	if genesis != token.Genesis {
@@ -149,16 +163,7 @@ func join(ctx context.Context, c *cli, token invite.Token) (err error) {
 			return err
 		}
 	}
-	again := "lp2pnode"
-	if given {
-		again += " --data-dir " + shellQuote(o.node.DataDir)
-	}
-	for _, name := range []string{"listen", "api"} {
-		if v := o.values[name]; v.source == fromFlag {
-			again += " --" + name + " " + shellQuote(v.text)
-		}
-	}
-	c.out.printf("This node is in network %s. To start it again, type:\n\n    %s\n\n", params.ChainID, again)
+	c.out.printf("This node is in network %s. To start it again, type:\n\n    lp2pnode%s\n\n", params.ChainID, c.startFlags())
 	c.settings.flags["data-dir"].given = &o.node.DataDir
 	c.settings.flags["bootstrap"].given = new(strings.Join(append(token.Entries(), o.node.Bootstrap...), ","))
 	return nil
@@ -177,6 +182,9 @@ func chainIn(dir string) (params chain.Params, genesis chain.Hash) {
 func (o *options) acceptInvitation(ctx context.Context, token invite.Token) (params chain.Params, err error) {
 	if err := o.checkUnlocked(); err != nil {
 		return params, err
+	}
+	if err := founding.CheckChain(vfs.Default, o.node.DataDir, chain.Hash{}); err != nil {
+		return params, directoryError(err)
 	}
 	address, err := node.Address(o.node)
 	if err != nil {

@@ -23,6 +23,9 @@ type survey struct {
 
 // survey gets the rules and the survey for a key in one round trip.
 func (s *sender) survey(ctx context.Context, key chain.Address) error {
+	if err := s.awaitFirstWriter(ctx, key); err != nil {
+		return err
+	}
 	silent := time.AfterFunc(silentFor, func() {
 		s.keys.progress("").note(fmt.Sprintf("waiting for an answer of the node at %s", s.node.Redacted()))
 	})

@@ -283,6 +283,7 @@ func (o *options) chooseEmptyBlocks() {
 
 // combine checks and applies settings that depend on others.
 func (o *options) combine() error {
+	o.nameAfterFounding()
 	o.node.BlockData = cmp.Or(o.node.BlockData, o.name)
 	if o.ephemeral {
 		ephemeral, dir := o.values["ephemeral"], o.values["data-dir"]

@@ -1,0 +1,343 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/multiformats/go-multiaddr"
+	"github.com/spf13/cobra"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/founding"
+	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/keys"
+	"github.com/lp2pnode/lp2pnode/p2p"
+)
+
+const (
+	foundingPoll = 500 * time.Millisecond
+	// deliverFor is how long a founder without a terminal waits until the others have the list.
+	deliverFor = 30 * time.Second
+)
+
+const aboutFound = `Found a closed ledger together with other organisations, and run its first node. NAME is the name
+of the ledger. The command prints one invitation. Send it to the others, who run lp2pnode join with it.
+
+When all have joined, everybody sees the same list and its genesis hash. Compare the hash with each
+of the others, for example by phone, and confirm it. Without a terminal, the command prints the list
+and exits. Run it again with --confirm then. If it is interrupted, the same command continues.
+
+Each organisation gets a validator, the administration key admin, and the writer default. The others
+have to reach this machine: at a public address, in one local network, or at the address of --announce.
+The command takes the flags of a node. docs/consortium.md is the tutorial.`
+
+func newFound(c *cli) *cobra.Command {
+	p := newParticipant(c)
+	var with []string
+	cmd := &cobra.Command{
+		Use:     "found NAME",
+		Short:   "Found a closed ledger with other organisations, and run a node of it.",
+		Long:    aboutFound,
+		Example: "  lp2pnode found union --organisation north --with east,south,west",
+	}
+	cmd.Flags().StringSliceVar(&with, "with", nil, "`NAMES` of the other organisations. Names are for ever.")
+	return p.withFlags(cmd, func(ctx context.Context, args []string) error {
+		chainID := args[0]
+		if err := founding.CheckChainID(chainID); err != nil {
+			return usagef("NAME: %w", err)
+		}
+		others, err := p.otherNames(with)
+		if err != nil {
+			return err
+		}
+		return p.run(ctx, chainID, func(s *founding.State) bool { return s.Founds(chainID, p.organisation, others) },
+			func(cfg founding.Config) (*founding.State, error) { return p.found(ctx, cfg, chainID, others) })
+	})
+}
+
+// joinFounding is the command join for an invitation of the command found.
+func (p *participant) joinFounding(ctx context.Context, text string) error {
+	token, err := founding.ParseToken(text)
+	if err != nil {
+		return asUsage(err)
+	}
+	if p.organisation == "" {
+		return usagef("this invitation founds the ledger %s: pass the name of your organisation with --organisation", token.ChainID())
+	}
+	return p.run(ctx, token.ChainID(), func(s *founding.State) bool { return s.Joins(token, p.organisation) },
+		func(cfg founding.Config) (*founding.State, error) {
+			s, err := founding.Join(ctx, cfg, token)
+			if err != nil {
+				return nil, err
+			}
+			return s, p.review(ctx, s)
+		})
+}
+
+// participant is an organisation that founds or joins a ledger.
+type participant struct {
+	*cli
+	keys         firstKeys
+	organisation string     // --organisation
+	compared     chain.Hash // --confirm, or the hash to which the user has said yes
+}
+
+func newParticipant(c *cli) *participant {
+	return &participant{cli: c, keys: firstKeys{keyring: keyring{cli: c}}}
+}
+
+// withFlags adds the flags of an organisation and those of a node, and checks them before it calls run.
+func (p *participant) withFlags(cmd *cobra.Command, run action) *cobra.Command {
+	f := cmd.Flags()
+	f.SortFlags = false
+	f.SetNormalizeFunc(bothSpellings)
+	organisation := f.String("organisation", "", "`NAME` of your organisation.")
+	confirm := f.String("confirm", "", "Genesis `HASH` of a founding, which you have compared with all others. With it, the command does not ask.")
+	administrator := f.String("administrator", "", "`ADDRESS` of an administration key on another machine. With it, the command makes no keys.")
+	f.BoolVar(&p.keys.noPassphrase, "no-passphrase", false, "Do not encrypt the new keys.")
+	return p.withSettings(p.keys.withPassphrase(cmd), func(ctx context.Context, args []string) (err error) {
+		if f.Changed("organisation") {
+			if p.organisation, err = input.Organisation(*organisation); err != nil {
+				return usagef("--organisation: %w", err)
+			}
+		}
+		if f.Changed("confirm") {
+			if p.compared, err = input.Hash(*confirm); err != nil || p.compared == (chain.Hash{}) {
+				return usagef("--confirm: want all 64 digits of the genesis hash, got %.80q", *confirm)
+			}
+		}
+		if f.Changed("administrator") {
+			if p.keys.elsewhere, err = input.Address(*administrator); err != nil {
+				return usagef("--administrator: %w", err)
+			}
+		}
+		return run(ctx, args)
+	})
+}
+
+// otherNames checks --with.
+func (p *participant) otherNames(with []string) (others []string, err error) {
+	switch {
+	case p.organisation == "":
+		return nil, usagef("pass the name of your organisation with --organisation")
+	case len(with) == 0:
+		return nil, usagef("pass the names of the other organisations with --with; for a chain of your own, see lp2pnode genesis new --help")
+	}
+	for _, text := range with {
+		name, err := input.Organisation(text)
+		if err != nil {
+			return nil, usagef("--with: %w", err)
+		}
+		others = append(others, name)
+	}
+	if err := founding.CheckNames(append([]string{p.organisation}, others...)); err != nil {
+		return nil, usagef("--with: %w", err)
+	}
+	return others, nil
+}
+
+// run takes a founding from where it is to a running node. ours recognises the founding of this
+// command. agree gets the list, and sets p.compared if the user confirms it.
+func (p *participant) run(ctx context.Context, chainID string, ours func(*founding.State) bool, agree func(founding.Config) (*founding.State, error)) error {
+	s, err := p.chooseDirectory(chainID, ours)
+	if err != nil {
+		return err
+	}
+	if s == nil || !hasChain(p.options.node.DataDir) {
+		if s, err = p.settle(ctx, s, agree); err != nil || !s.Confirmed {
+			return directoryError(err)
+		}
+	} else if p.compared != (chain.Hash{}) {
+		if err := s.Compare(p.compared); err != nil {
+			return err
+		}
+	}
+	p.printFounded(s)
+	p.settings.flags["data-dir"].given = &p.options.node.DataDir
+	return runNode(ctx, p.cli)
+}
+
+// hasChain also counts a damaged genesis file, and a directory of the first release, which has none.
+func hasChain(dir string) bool {
+	stored, _ := store.Exists(dir, vfs.Default)
+	_, err := vfs.Default.Stat(filepath.Join(dir, node.GenesisFile))
+	return stored || err == nil
+}
+
+// chooseDirectory returns the founding in the data directory, if ours accepts it. If the default
+// directory has another chain, it takes one beside it.
+func (p *participant) chooseDirectory(chainID string, ours func(*founding.State) bool) (*founding.State, error) {
+	o := p.options
+	switch {
+	case o.ephemeral:
+		return nil, usagef("a validator keeps its key: leave out --ephemeral; for a second node on this machine, pass --data-dir, --listen and --api")
+	case o.given("genesis"):
+		return nil, usagef("a founding makes its own genesis file: leave out %s", o.values["genesis"].at("genesis"))
+	}
+	for {
+		dir := o.node.DataDir
+		s, err := founding.Load(vfs.Default, dir)
+		params, genesis := chainIn(dir)
+		switch {
+		case !hasChain(dir) && s != nil && ours(s), s != nil && ours(s) && s.Confirmed && s.Rules().Genesis().Hash == genesis:
+			return s, nil
+		case !hasChain(dir):
+			return nil, directoryError(err)
+		case params.ChainID == chainID:
+			return nil, fmt.Errorf("%s has a chain %s already: start its node with lp2pnode%s, or for a new one, choose another directory with --data-dir", dir, chainID, p.startFlags())
+		case o.given("data-dir"):
+			return nil, fmt.Errorf("%s has another chain: choose another directory with --data-dir", dir)
+		}
+		o.node.DataDir += "-" + chainID
+		o.values["data-dir"] = value{o.node.DataDir, fromFlag, "--data-dir"}
+	}
+}
+
+// settle brings a directory without a chain as far as the user agrees. s is nil at first.
+func (p *participant) settle(ctx context.Context, s *founding.State, agree func(founding.Config) (*founding.State, error)) (_ *founding.State, err error) {
+	cfg, err := p.foundingConfig()
+	if err != nil {
+		return nil, err
+	}
+	lock, err := store.LockDir(cfg.Dir, vfs.Default)
+	if err != nil {
+		return nil, stopFirst(err)
+	}
+	defer func() { err = errors.Join(err, lock.Close()) }()
+	if cfg.FS = lock.FS(); s == nil || s.List == nil {
+		if cfg.Administrator, err = p.keys.administrator(ctx); err != nil {
+			return nil, err
+		}
+	} else if p.keys.elsewhere != "" && p.keys.elsewhere != s.Own.Administrator {
+		return nil, usagef("the list has the administration key %s already: leave out --administrator", s.Own.Administrator)
+	}
+	if s == nil || !s.Confirmed {
+		if s, err = agree(cfg); err != nil || p.compared == (chain.Hash{}) {
+			return s, err
+		}
+		if err := p.keys.saveFirstWriter(ctx, s.Rules(), s.Own.Organisation, s.Own.Administrator); err != nil {
+			return nil, err
+		}
+	} else if p.compared == (chain.Hash{}) {
+		p.compared = s.Rules().Genesis().Hash
+	}
+	if err := s.Confirm(cfg.FS, cfg.Dir, p.compared); err != nil {
+		return nil, err
+	}
+	return s, node.Join(cfg.FS, cfg.Dir, s.Rules().Params, &s.List.Group)
+}
+
+// foundingConfig makes the node's key. It first checks that the node will be able to start, since
+// the others would wait for it.
+func (p *participant) foundingConfig() (cfg founding.Config, err error) {
+	o := p.options
+	if err := errors.Join(stopFirst(o.checkUnlocked()), o.checkPorts()); err != nil {
+		return cfg, err
+	}
+	if l, err := listenAPI(o.api); err != nil {
+		return cfg, err
+	} else if l != nil {
+		_ = l.Close() // it has served nothing
+	}
+	if _, err := node.Address(o.node); err != nil {
+		return cfg, stopFirst(err)
+	}
+	raw, err := readInput(filepath.Join(o.node.DataDir, "node.key"), nil, keys.MaxBytes)
+	if err != nil {
+		return cfg, err
+	}
+	key, err := keys.Decode(raw, keys.Passphrase{})
+	if err != nil {
+		return cfg, err
+	}
+	cfg = founding.Config{Dir: o.node.DataDir, Key: key.Private(), Organisation: p.organisation, Agent: o.node.Agent, Poll: foundingPoll, Report: p.report}
+	for _, text := range o.node.Announce {
+		cfg.Announce = append(cfg.Announce, multiaddr.StringCast(text)) // the settings are checked
+	}
+	for _, text := range o.node.Listen {
+		cfg.Listen = append(cfg.Listen, p2p.Address{Addr: multiaddr.StringCast(text), Named: true})
+	}
+	if cfg.Listen == nil {
+		for _, host := range []string{"/ip4/0.0.0.0", "/ip6/::"} {
+			cfg.Listen = append(cfg.Listen, p2p.Address{Addr: multiaddr.StringCast(fmt.Sprintf("%s/tcp/%d", host, node.DefaultPort))})
+		}
+	}
+	return cfg, nil
+}
+
+// found invites the others, and answers them until the user has decided.
+func (p *participant) found(ctx context.Context, cfg founding.Config, chainID string, others []string) (*founding.State, error) {
+	f, err := founding.NewFounder(cfg, chainID, others)
+	if errors.Is(err, founding.ErrNoAddress) {
+		return nil, fmt.Errorf("%w; connect it, or pass its address with --announce", err)
+	} else if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	s, err := f.Listen()
+	if err != nil {
+		return nil, err
+	}
+	if s.List == nil {
+		p.printInvitation(s.Invitation, others)
+	}
+	if s, err = f.Gather(ctx); err != nil {
+		return nil, err
+	}
+	if err := p.review(ctx, s); err != nil || p.compared != (chain.Hash{}) {
+		return s, err // the node gives the list to those that come late
+	}
+	patience, cancel := context.WithTimeout(ctx, deliverFor)
+	defer cancel()
+	late, err := f.Deliver(patience)
+	if errors.Is(err, context.DeadlineExceeded) {
+		fmt.Fprintf(p.err, "warning: the list may not have reached %s; if it has not, run this command again while they run theirs\n", strings.Join(late, ", "))
+		return s, nil
+	}
+	return s, err
+}
+
+// review shows the list, and lets the user confirm its hash. Without a terminal and --confirm, it
+// leaves p.compared zero.
+func (p *participant) review(ctx context.Context, s *founding.State) error {
+	p.printList(s)
+	if err := p.out.flush(); err != nil {
+		return err
+	}
+	if p.compared != (chain.Hash{}) {
+		return s.Compare(p.compared)
+	}
+	others := joinNames(s.List.Others(s.Own.Organisation))
+	if _, interactive := terminalOf(p.in); !interactive {
+		p.out.printf("Nothing runs yet. When you have heard this hash from %s, run the same command again with\n\n    --confirm %s\n", others, s.Rules().Genesis().Hash)
+		return p.out.flush()
+	}
+	question := "Have " + others + " each told you this hash themselves?"
+	if len(s.List.Members) == 2 {
+		question = "Has " + others + " told you this hash directly?"
+	}
+	yes, err := p.confirm(ctx, question)
+	if err == nil && !yes {
+		err = fmt.Errorf("nothing was founded here: to be asked again, run the same command; to give up, remove %s", filepath.Join(p.options.node.DataDir, founding.FileName))
+	} else if err == nil {
+		p.compared = s.Rules().Genesis().Hash
+	}
+	return err
+}
+
+// nameAfterFounding gives a node without a name that of the organisation that has founded its chain.
+func (o *options) nameAfterFounding() {
+	if o.given("name") || o.ephemeral || o.node.DataDir == "" {
+		return
+	}
+	if s, _ := founding.Load(vfs.Default, o.node.DataDir); s != nil && o.setName(s.Own.Organisation) == nil { // the start reports damage
+		o.values["name"] = value{o.name, fromDefault, founding.FileName}
+	}
+}

@@ -1,0 +1,111 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/founding"
+	"github.com/lp2pnode/lp2pnode/node/keys"
+)
+
+// adminKey is the name of an organisation's administration key.
+const adminKey = "admin"
+
+// firstKeys makes the administration key of a new organisation, and its first writer. Both get one
+// passphrase. It uses the keys of these names if they exist, so a command can be repeated.
+type firstKeys struct {
+	keyring
+	elsewhere chain.Address // --administrator
+
+	admin  *keys.Key       // once it is unlocked
+	secret keys.Passphrase // of admin
+}
+
+// administrator returns the address of the administration key. It makes the key if there is none.
+func (k *firstKeys) administrator(ctx context.Context) (chain.Address, error) {
+	if k.elsewhere != "" {
+		return k.elsewhere, nil
+	}
+	entry, err := k.store().Get(adminKey)
+	if !errors.Is(err, keys.ErrNotFound) {
+		return entry.Address, err
+	}
+	if k.secret, err = k.newPassphrase(ctx, adminKey+" and key "+defaultKey); err != nil {
+		return "", err
+	}
+	k.admin = new(keys.Generate())
+	entry, err = k.store().Add(adminKey, *k.admin, k.secret)
+	return entry.Address, err
+}
+
+// unlockAdministrator returns the administration key with this address. It asks at most once.
+func (k *firstKeys) unlockAdministrator(ctx context.Context, address chain.Address) (key keys.Key, err error) {
+	if k.admin != nil {
+		return *k.admin, nil
+	}
+	entry, err := k.store().Get(string(address))
+	if err == nil && entry.Encrypted {
+		k.secret, err = k.passphrase(ctx, "Passphrase of key "+entry.Name+": ")
+	}
+	if err != nil {
+		return key, err
+	}
+	if key, err = k.store().Unlock(entry.Name, k.secret); err == nil {
+		k.admin = &key
+	}
+	return key, err
+}
+
+// saveFirstWriter saves the order that adds the key default, which the node then submits. It does
+// nothing if the administration key is on another machine.
+func (k *firstKeys) saveFirstWriter(ctx context.Context, rules *chain.Rules, organisation string, administrator chain.Address) error {
+	if k.elsewhere != "" {
+		return nil
+	}
+	admin, err := k.unlockAdministrator(ctx, administrator)
+	if errors.Is(err, keys.ErrNotFound) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	writer, err := k.store().Unlock(defaultKey, k.secret)
+	switch {
+	case errors.Is(err, keys.ErrNotFound):
+		writer = keys.Generate()
+		_, err = k.store().Add(defaultKey, writer, k.secret)
+	case errors.Is(err, keys.ErrLocked), errors.Is(err, keys.ErrWrongPassphrase): // the user has made it earlier
+		writer, err = k.unlock(ctx, keys.Entry{Name: defaultKey, Encrypted: true})
+	}
+	if err != nil || writer.Address() == administrator { // which writes anyway
+		return err
+	}
+	return founding.SaveFirstWriter(vfs.Default, k.options.node.DataDir, rules, organisation, admin.Private(), writer.Private())
+}
+
+// awaitFirstWriter waits while the node of the data directory has yet to get a key admitted.
+func (s *sender) awaitFirstWriter(ctx context.Context, key chain.Address) error {
+	dir := s.keys.options.node.DataDir
+	slow := time.AfterFunc(silentFor, func() {
+		s.keys.progress("").note("waiting for the block that admits this key; lp2pnode status says what the node waits for")
+	})
+	defer slow.Stop()
+	for tick := time.Tick(100 * time.Millisecond); dir != ""; {
+		if _, writer, _ := founding.FirstWriter(vfs.Default, dir); writer != key { // the node reports damage
+			break
+		}
+		if account, err := s.node.Account(ctx, key); err != nil || account.Organisation != "" {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("wait for the first writer: %w", ctx.Err())
+		case <-tick:
+		}
+	}
+	return nil
+}

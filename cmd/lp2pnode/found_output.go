@@ -1,0 +1,110 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/internal/founding"
+	"github.com/lp2pnode/lp2pnode/node"
+)
+
+// oldList is the age from which the time of a list needs an explanation.
+const oldList = time.Hour
+
+// joinNames returns "east, south and west".
+func joinNames(names []string) string {
+	if len(names) < 2 {
+		return strings.Join(names, "")
+	}
+	return strings.Join(names[:len(names)-1], ", ") + " and " + names[len(names)-1]
+}
+
+func (p *participant) report(e founding.Event) {
+	switch {
+	case e.Contested != "":
+		p.warnOfContest(e.Contested)
+	case e.Away != nil:
+		fmt.Fprintf(p.err, "Waiting for the founder to come back: %s\n", printable(e.Away.Error()))
+	default:
+		fmt.Fprintf(p.err, "Waiting for %s to join.\n", joinNames(e.Missing))
+	}
+}
+
+func (p *participant) warnOfContest(name string) {
+	fmt.Fprintf(p.err, "warning: a second node has claimed the name %s, and was refused; unless %[1]s can explain that, stop this command, remove %s, and send a new invitation\n",
+		name, printable(filepath.Join(p.options.node.DataDir, founding.FileName)))
+}
+
+func (p *participant) printInvitation(t founding.Token, others []string) {
+	p.out.printf("Send this line to %s, and to nobody else. Each runs it with its own name:\n\n    lp2pnode join %s --organisation NAME\n\n", joinNames(others), t)
+	switch t.Scope() {
+	case founding.ThisMachine:
+		p.out.printf("It works only on this machine.\n\n")
+	case founding.LocalNetwork:
+		p.out.printf("It works only in this local network. If the others are elsewhere, pass a public address with --announce, or let a member found that everybody can reach.\n\n")
+	}
+}
+
+// printList shows what the user is to confirm. All but the warnings is the same for everybody.
+func (p *participant) printList(s *founding.State) {
+	out, l, rules := p.out, s.List, s.Rules()
+	out.printf("\nThese organisations found the closed ledger %s. Each runs a validator with one vote.\n\n", rules.Params.ChainID)
+	for _, m := range l.Members {
+		out.row(m.Organisation, "node", m.Node)
+		out.row("", "administration key", m.Administrator)
+		out.row("", "reachable at", cmp.Or(strings.Join(m.Addresses, " "), "-"))
+	}
+	out.printf("\n%s owns the group, so its node invites further members.\n", l.Members[0].Organisation)
+	out.printf("The ledger begins on %s.\n\n", l.Time().UTC().Format("2 Jan 2006 15:04:05 UTC"))
+	printPermanent(out, rules.Params)
+	out.printf("Nothing limits how fast it grows, unless all validators start with --record-rate.\n")
+	out.printf("\nIts genesis hash is\n\n    %s\n\n", rules.Genesis().Hash)
+	warnOfFewValidators(p.err, len(l.Members))
+	if reachable := l.Reachable(); len(reachable) < 2 {
+		fmt.Fprintf(p.err, "warning: only %s has an address, so the others may not find each other while its node is off; give a second node a public address, and pass both with --bootstrap\n", joinNames(reachable))
+	}
+	if time.Since(l.Time()) > oldList {
+		fmt.Fprintf(p.err, "warning: the list was made %s; if the founding has not taken that long, this clock or the founder's is wrong\n", ago(l.Time()))
+	}
+	for _, name := range s.Contested {
+		p.warnOfContest(name)
+	}
+}
+
+// printFounded says what the user can do next.
+func (p *participant) printFounded(s *founding.State) {
+	out, flags, all := p.out, p.nodeFlags(), len(s.List.Members)
+	out.printf("\nThis node is the validator of %s in the ledger %s. Records become final while %d of the %d nodes run.\n", s.Own.Organisation, s.Invitation.ChainID(), all*2/3+1, all)
+	out.printf("To start it again, type:\n\n    lp2pnode%s\n\n", p.startFlags())
+	if admin, err := p.keys.store().Get(string(s.Own.Administrator)); err == nil && p.keys.elsewhere == "" {
+		out.printf("To record a file, type in another terminal:\n\n    lp2pnode record FILE --receipt FILE.json%s\n\n", flags)
+		out.printf("The key %s decides who writes for %s. Move %s to a machine that few people use, and keep a copy.\n", admin.Name, s.Own.Organisation, admin.File)
+	} else {
+		out.printf("To let a key write for %s, run lp2pnode writer add where its administration key is.\n", s.Own.Organisation)
+	}
+	out.printf("People outside check your receipts with %s.\n\n", filepath.Join(p.options.node.DataDir, node.GenesisFile))
+}
+
+// startFlags returns the flags with which the node of this command starts again.
+func (c *cli) startFlags() (flags string) {
+	o := c.options
+	if o.given("data-dir") {
+		flags = " --data-dir " + shellQuote(o.node.DataDir)
+	}
+	if c.settings.config != "" {
+		flags += " --config " + shellQuote(c.settings.config)
+	}
+	for _, row := range c.settings.table {
+		switch text := o.values[row.name].text; {
+		case !o.isFlag(row.name) || row.name == "data-dir":
+		case row.kind == kindBool:
+			flags += " --" + row.name + "=" + text
+		default:
+			flags += " --" + row.name + " " + shellQuote(text)
+		}
+	}
+	return flags
+}
