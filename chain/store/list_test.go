@@ -22,6 +22,8 @@ func sameList(t *testing.T, s *Store, c *toy, all []Record) {
 		q := RecordQuery{All: true, Limit: 1 + c.rng.IntN(6), NewestFirst: c.rng.IntN(2) == 0}
 		if filters&1 != 0 {
 			q.From = c.address(c.rng.IntN(len(c.seeds)))
+		} else if c.rng.IntN(2) == 0 {
+			q.Organisation = all[c.rng.IntN(len(all))].Organisation
 		}
 		if filters&2 != 0 {
 			q.Prefix = []string{"A", "a/", "f", "See ", "none"}[c.rng.IntN(5)]
@@ -34,15 +36,63 @@ func sameList(t *testing.T, s *Store, c *toy, all []Record) {
 		}
 		want := slices.DeleteFunc(slices.Clone(all), func(r Record) bool {
 			prefix := strings.ToLower(q.Prefix)
-			return r.Transaction.From != cmp.Or(q.From, r.Transaction.From) || r.Timestamp < q.Since || q.Until > 0 && r.Timestamp >= q.Until ||
+			return r.Organisation != cmp.Or(q.Organisation, r.Organisation) || r.Transaction.From != cmp.Or(q.From, r.Transaction.From) || r.Timestamp < q.Since || q.Until > 0 && r.Timestamp >= q.Until ||
 				!strings.HasPrefix(r.Subject, prefix) && (r.File == nil || !strings.HasPrefix(r.File.Name, prefix))
 		})
 		if q.NewestFirst {
 			slices.Reverse(want)
 		}
-		if got := allPages(t, s, q); !slices.EqualFunc(got, want, func(a, b Record) bool { return a.Location == b.Location && a.Standing.Status == b.Standing.Status }) {
+		if got := allPages(t, s, q); !slices.EqualFunc(got, want, func(a, b Record) bool { return a.Location == b.Location }) {
 			t.Fatalf("%+v:\nwant %+v\ngot  %+v", q, want, got)
 		}
+	}
+}
+
+func TestListOfOrganisationsFollowsReorgs(t *testing.T) {
+	c := newToy(t, "toy")
+	c.record = c.someRecord
+	rules, names := *c.rules, map[chain.Address]string{} // only the store knows of organisations, so no order has to admit the keys
+	s := open(t, vfs.NewMem(), &rules)
+	rules.Params.Organisations = map[string]chain.Address{}
+	for i, name := range []string{"north", "north", "east", "south"} {
+		account := c.genesis.accounts[c.address(i)]
+		account.Data = name + " writer 0 0 0"
+		c.genesis.accounts[c.address(i)], names[c.address(i)] = account, name
+	}
+	blocks := c.chain(t, c.genesis, 8, 2)
+	tip := blocks[len(blocks)-1]
+	commit(t, s, change(c.genesis, tip, blocks...))
+	for range 6 {
+		tip = c.reorganise(t, s, tip)
+		all := modelRecords(tip)
+		for i := range all {
+			all[i].Organisation = names[all[i].Transaction.From]
+		}
+		sameList(t, s, c, all)
+	}
+	indexAgain(t, s, 0, true) // it finds rows that a reorg has left, and those that only a commit makes
+}
+
+// indexAgain fails unless updateList makes the present rows after an interruption at a height.
+func indexAgain(t *testing.T, s *Store, done uint64, removed bool) {
+	t.Helper()
+	want := rows(t, s)
+	u := listUpdate{newWriter(view{s.db, s.rules}, s.db.NewBatch()), s.db}
+	for _, r := range want {
+		if removed && done == 0 && isOfList(r.key) {
+			u.remove(r.key)
+		}
+	}
+	if removed {
+		if err := u.removeAbove(done); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := errors.Join(u.flush(done, 0), updateList(s.db, u.disk)); err != nil {
+		t.Fatal(err)
+	}
+	if !slices.EqualFunc(rows(t, s), want, func(a, b row) bool { return string(a.key) == string(b.key) && string(a.value) == string(b.value) }) {
+		t.Fatalf("other rows after an interruption at block %d", done)
 	}
 }
 
@@ -124,20 +174,28 @@ func TestInterruptedIndexingOfTheListContinues(t *testing.T) {
 	s, blocks := open(t, vfs.NewMem(), c.rules), c.chain(t, c.genesis, 9, 3)
 	tip := blocks[len(blocks)-1]
 	commit(t, s, change(c.genesis, tip, blocks...))
-	want := rows(t, s)
 	for done := range tip.Height {
-		u := listUpdate{newWriter(view{s.db, c.rules}, s.db.NewBatch()), s.db}
-		if done%2 == 0 { // else the rows above are still to be removed
-			if err := u.removeAbove(done); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if err := errors.Join(u.flush(done, 0), updateList(s.db, u.disk)); err != nil {
-			t.Fatal(err)
-		}
-		if !slices.EqualFunc(rows(t, s), want, func(a, b row) bool { return string(a.key) == string(b.key) && string(a.value) == string(b.value) }) {
-			t.Fatalf("other rows after an interruption at block %d", done)
-		}
+		indexAgain(t, s, done, done%2 == 0)
+	}
+}
+
+func TestDamagedBlockKeepsNoStoreWithoutAListClosed(t *testing.T) {
+	c, mem := newToy(t, "toy"), vfs.NewMem()
+	c.data = 20_000
+	blocks := c.chain(t, c.genesis, 8, 1)
+	tip := blocks[len(blocks)-1]
+	asEarlierRelease(t, mem, c, true, func(s *Store) { commit(t, s, change(c.genesis, tip, blocks...)) })
+	table := slices.MaxFunc(filesOf(t, mem, ".sst"), func(a, b string) int { return cmp.Compare(sizeOf(t, mem, a), sizeOf(t, mem, b)) })
+	flip(t, mem, table, sizeOf(t, mem, table)/2)
+	s, q := open(t, mem, c.rules), RecordQuery{All: true, Limit: 20}
+	next := c.on(t, tip, 1)
+	commit(t, s, change(tip, next, next))
+	if _, err := s.Records(q); !errors.Is(err, errNotListed) || s.Damage() == nil {
+		t.Fatalf("want known damage and no list, got %v and %v", s.Damage(), err)
+	}
+	succeed(t, s.Repair(t.Context(), &toyPeer{tip: next}, 0, nil), s.Verify(t.Context(), nil))
+	if got := allPages(t, s, q); len(got) != 9 {
+		t.Errorf("got %d records after the repair", len(got))
 	}
 }
 

@@ -215,6 +215,8 @@ type unchecked struct {
 	store *Store
 	state chain.State
 	nonce uint64
+
+	organisation string // of the next sender, or ""
 }
 
 func (u *unchecked) add(tb testing.TB, from chain.Address, data ...string) *chain.Block {
@@ -230,7 +232,12 @@ func (u *unchecked) add(tb testing.TB, from chain.Address, data ...string) *chai
 	b := chain.NewBlock(h, txs)
 	_, nodes := u.state.History().Append(h.Hash[:])
 	u.state = u.state.Extend(&h)
-	commit(tb, u.store, Batch{Put: []NewBlock{{Block: b, Work: u.state.Work}}, Apply: []ConnectedBlock{{Block: b, Nodes: nodes}}})
+	var diff chain.Diff
+	if u.organisation != "" {
+		writer := chain.Account{Data: u.organisation + " writer 0 0 0"}
+		diff = chain.Diff{{Address: from, Old: writer, New: writer}}
+	}
+	commit(tb, u.store, Batch{Put: []NewBlock{{Block: b, Work: u.state.Work}}, Apply: []ConnectedBlock{{Block: b, Diff: diff, Nodes: nodes}}})
 	return b
 }
 
@@ -285,12 +292,7 @@ func BenchmarkRecords(b *testing.B) {
 				u.add(b, from, data...)
 			}
 		}
-		// The database merges its tables for some seconds after such a load, and reads are slower meanwhile.
-		for tick := time.Tick(10 * time.Millisecond); ; <-tick {
-			if m := s.db.Metrics(); m.Compact.NumInProgress+m.Flush.NumInProgress == 0 {
-				break
-			}
-		}
+		awaitCompactions(s)
 		stores = append(stores, s)
 	}
 	for _, kind := range []string{"find", "history"} {
@@ -309,10 +311,7 @@ func BenchmarkRecords(b *testing.B) {
 					took[i] = append(took[i], time.Since(began))
 				}
 			}
-			median := func(i int) float64 { return slices.Sorted(slices.Values(took[i]))[len(took[i])/2].Seconds() * 1000 }
-			b.ReportMetric(median(0), "small-ms")
-			b.ReportMetric(median(1), "large-ms")
-			b.ReportMetric(median(1)/median(0), "of-small")
+			reportSmallAndLarge(b, took)
 		})
 	}
 }

@@ -195,11 +195,11 @@ func processorTimeOf(b testing.TB, pid int) time.Duration {
 
 // program builds the program as it is released (static, stripped), puts it in PATH before the
 // test binary, and returns its path.
-func program(b *testing.B) string {
+func program(b *testing.B, flags ...string) string {
 	b.Helper()
 	dir := b.TempDir()
 	path := filepath.Join(dir, "lp2pnode")
-	build := exec.Command("go", "build", "-trimpath", "-ldflags", "-s -w", "-o", path, ".")
+	build := exec.Command("go", slices.Concat([]string{"build", "-trimpath", "-ldflags", "-s -w", "-o", path}, flags, []string{"."})...)
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		b.Fatalf("%v: %s", err, out)
