@@ -81,14 +81,15 @@ func (s *sender) chooseAdministrator(all *client.Organisations, name string) (st
 
 // writerChange is the JSON of writer add and writer revoke.
 type writerChange struct {
-	client.WriterEntry       // at the node's tip
-	Done               bool  `json:"done"`            // the tip has the change
-	Order              *sent `json:"order,omitempty"` // absent if none was needed
+	client.WriterEntry        // at the node's tip
+	Done               bool   `json:"done"`            // the tip has the change
+	Order              *sent  `json:"order,omitempty"` // absent if none was needed
+	Label              string `json:"label,omitempty"`
 }
 
 // changeWriter sends an order unless done accepts the key's state. goal says what the key
-// is then. order is called only if one is needed.
-func (s *sender) changeWriter(ctx context.Context, key chain.Address, goal string, done func(chain.Writer) bool, order func(chain.Writer) (string, error)) error {
+// is then. order is called only if one is needed. label, unless it is nil, becomes the key's label.
+func (s *sender) changeWriter(ctx context.Context, key chain.Address, label *string, goal string, done func(chain.Writer) bool, order func(chain.Writer) (string, error)) error {
 	answer := writerChange{WriterEntry: client.WriterEntry{Address: key}}
 	look := func() (bool, error) {
 		account, err := s.node.Account(ctx, key)
@@ -97,14 +98,21 @@ func (s *sender) changeWriter(ctx context.Context, key chain.Address, goal strin
 		}
 		return answer.Done, err
 	}
-	if already, err := look(); err != nil {
-		return err
-	} else if already {
-		return s.keys.showf(&answer, "Nothing was sent: %s is already %s.\n", key, goal)
+	var data string
+	already, err := look()
+	if err == nil && !already {
+		data, err = order(answer.Writer)
 	}
-	data, err := order(answer.Writer)
+	if err == nil && label != nil { // first, so that no interruption leaves a writer without it
+		err = s.keys.setLabel(key, *label)
+	}
 	if err != nil {
 		return err
+	}
+	answer.Label = s.keys.label(key)
+	who := labelled(key, answer.Label)
+	if already {
+		return s.keys.showf(&answer, "Nothing was sent: %s is already %s.\n", who, goal)
 	}
 	if answer.Order, _, err = s.ensureOrder(ctx, data); err != nil {
 		return err
@@ -113,54 +121,70 @@ func (s *sender) changeWriter(ctx context.Context, key chain.Address, goal strin
 		return err
 	}
 	if !answer.Done {
-		return s.keys.showf(&answer, "The order is pending. Once a block has it, %s is %s.\nTo wait for that: lp2pnode tx %s --wait final%s\n", key, goal, answer.Order.ID, s.keys.nodeFlags())
+		return s.keys.showf(&answer, "The order is pending. Once a block has it, %s is %s.\nTo wait for that: lp2pnode tx %s --wait final%s\n", who, goal, answer.Order.ID, s.keys.nodeFlags())
 	}
-	return s.keys.showf(&answer, "%s is now %s.\n", key, goal)
+	return s.keys.showf(&answer, "%s is now %s.\n", who, goal)
 }
 
 func newWriterAdd(c *cli) *cobra.Command {
-	return c.withAdministrator(&cobra.Command{
+	cmd := &cobra.Command{
 		Use:   "add KEY|LINE",
 		Short: "Let a key write for your organisation.",
 		Long: `Let a key write for your organisation. KEY is the name or address of one of your keys. Both
 that key and the administration key sign then.
 
-If the key is on another machine, its holder runs lp2pnode writer request and sends you the line.` + aboutLine,
-		Example: "  lp2pnode writer add archive --key admin\n  lp2pnode writer add north:12D3KooW…:5f0c… --key admin\n  lp2pnode writer add request.txt --key admin",
-	}, func(ctx context.Context, s *sender, all *client.Organisations, arg string) (err error) {
-		var q chain.WriterRequest
-		local, notLocal := s.keys.choose(cmp.Or(arg, "-"))
-		if notLocal == nil {
-			q.Key = local.Address
-		} else if q.Key, err = chain.ParseAddress(arg); err != nil {
-			if q, err = s.readRequest(arg, "the name of one of your keys, "); err != nil {
-				return err
-			}
+If the key is on another machine, its holder runs lp2pnode writer request and sends you the line.
+
+With --label, you note whose key it is. writer list and writer revoke show the label. It stays on
+this machine, beside your keys. To change it, run the command again with the key's address.` + aboutLine,
+		Example: "  lp2pnode writer add archive --key admin\n  lp2pnode writer add north:12D3KooW…:5f0c… --key admin\n  lp2pnode writer add request.txt --label \"Anna Berg, accounts\" --key admin",
+	}
+	typed := cmd.Flags().String("label", "", "Note whose key it is, in this `TEXT`, off the chain. An empty one removes the label.")
+	return c.withAdministrator(cmd, func(ctx context.Context, s *sender, all *client.Organisations, arg string) error {
+		if !cmd.Flags().Changed("label") {
+			return s.addWriter(ctx, all, arg, nil)
 		}
-		name, err := s.chooseAdministrator(all, q.Organisation)
+		label, err := cleanLabel(*typed)
 		if err != nil {
+			return usagef("--label: %w", err)
+		}
+		return s.addWriter(ctx, all, arg, &label)
+	})
+}
+
+func (s *sender) addWriter(ctx context.Context, all *client.Organisations, arg string, label *string) (err error) {
+	var q chain.WriterRequest
+	local, notLocal := s.keys.choose(cmp.Or(arg, "-"))
+	if notLocal == nil {
+		q.Key = local.Address
+	} else if q.Key, err = chain.ParseAddress(arg); err != nil {
+		if q, err = s.readRequest(arg, "the name of one of your keys, "); err != nil {
 			return err
 		}
-		writes := func(w chain.Writer) bool {
-			return w.Organisation == name && (w.State == chain.WriterActive || w.State == chain.WriterAdministrator)
-		}
-		return s.changeWriter(ctx, q.Key, "a writer of "+name, writes, func(w chain.Writer) (string, error) {
-			switch err := checkNewKey(q.Key, w, name); {
-			case err != nil:
+	}
+	name, err := s.chooseAdministrator(all, q.Organisation)
+	if err != nil {
+		return err
+	}
+	writes := func(w chain.Writer) bool {
+		return w.Organisation == name && (w.State == chain.WriterActive || w.State == chain.WriterAdministrator)
+	}
+	return s.changeWriter(ctx, q.Key, label, "a writer of "+name, writes, func(w chain.Writer) (string, error) {
+		switch err := checkNewKey(q.Key, w, name); {
+		case err != nil:
+			return "", err
+		case slices.ContainsFunc(all.Proposals, func(p client.OrganisationProposal) bool { return p.Administrator == q.Key }):
+			return "", fmt.Errorf("the validators are voting on %s as the administration key of %s, which it cannot become once it has written: for a writer, make another key", q.Key, name)
+		case notLocal == nil:
+			key, err := s.keys.unlock(ctx, local)
+			if err != nil {
 				return "", err
-			case slices.ContainsFunc(all.Proposals, func(p client.OrganisationProposal) bool { return p.Administrator == q.Key }):
-				return "", fmt.Errorf("the validators are voting on %s as the administration key of %s, which it cannot become once it has written: for a writer, make another key", q.Key, name)
-			case notLocal == nil:
-				key, err := s.keys.unlock(ctx, local)
-				if err != nil {
-					return "", err
-				}
-				q = s.rules.SignWriterRequest(name, key.Private().Seed())
-			case q.Organisation == "":
-				return "", usagef("%s is not one of your keys, and a key has to agree: ask its holder to run lp2pnode writer request %s --key %[1]s, and pass the line that it prints", q.Key, name)
 			}
-			return chain.AddWriterOrder(q), nil
-		})
+			q = s.rules.SignWriterRequest(name, key.Private().Seed())
+		case q.Organisation == "":
+			return "", usagef("%s is not one of your keys, and a key has to agree: ask its holder to run lp2pnode writer request %s --key %[1]s, and pass the line that it prints", q.Key, name)
+		}
+		return chain.AddWriterOrder(q), nil
 	})
 }
 
@@ -210,7 +234,7 @@ Without either flag, a stolen key stays stolen.`,
 			}
 		}
 		revoked := func(w chain.Writer) bool { return w.State == want.State && w.StolenSince == want.StolenSince }
-		err = s.changeWriter(ctx, key, writerState(want), revoked, func(w chain.Writer) (string, error) {
+		err = s.changeWriter(ctx, key, nil, writerState(want), revoked, func(w chain.Writer) (string, error) {
 			if w.State == chain.WriterStolen && want.State == chain.WriterRetired && !*retired {
 				want = w
 				return "", errStaysStolen
@@ -226,8 +250,8 @@ Without either flag, a stolen key stays stolen.`,
 			return chain.RevokeWriterOrder(key, want.StolenSince), err
 		})
 		if errors.Is(err, errStaysStolen) {
-			answer := writerChange{WriterEntry: client.WriterEntry{Address: key, Writer: want}, Done: true}
-			return s.keys.showf(&answer, "Nothing was sent: %s is revoked already, and stays %s.\nIf it was not stolen, pass --retired.\n", key, writerState(want))
+			answer := writerChange{WriterEntry: client.WriterEntry{Address: key, Writer: want}, Done: true, Label: s.keys.label(key)}
+			return s.keys.showf(&answer, "Nothing was sent: %s is revoked already, and stays %s.\nIf it was not stolen, pass --retired.\n", labelled(key, answer.Label), writerState(want))
 		}
 		return err
 	})
@@ -278,7 +302,7 @@ func newWriterList(c *cli) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				list = append(list, listedWriter{w, o.Administrator == ""})
+				list = append(list, listedWriter{w, o.Administrator == "", k.label(w.Address)})
 			}
 		}
 		c.warnIfBehind(all)
@@ -289,7 +313,8 @@ func newWriterList(c *cli) *cobra.Command {
 // listedWriter is the JSON of a key in writer list.
 type listedWriter struct {
 	client.WriterEntry
-	Removed bool `json:"removed,omitempty"` // its organisation is removed, so it does not write
+	Removed bool   `json:"removed,omitempty"` // its organisation is removed, so it does not write
+	Label   string `json:"label,omitempty"`
 }
 
 func (k *keyring) printWriters(out *printer, list []listedWriter) {
@@ -298,7 +323,11 @@ func (k *keyring) printWriters(out *printer, list []listedWriter) {
 	for _, e := range entries {
 		own[e.Address] = e.Name
 	}
-	out.row("ORGANISATION", "ADDRESS", "YOUR KEY", "ADDED", "REVOKED", "STATE") // not shortened: writer revoke needs the address
+	var heading string
+	if slices.ContainsFunc(list, func(w listedWriter) bool { return w.Label != "" }) {
+		heading = "LABEL"
+	}
+	out.row("ORGANISATION", "ADDRESS", "YOUR KEY", "ADDED", "REVOKED", "STATE", heading) // not shortened: writer revoke needs the address
 	for _, w := range list {
 		revoked, state := "-", writerState(w.Writer)
 		if w.Revoked > 0 {
@@ -307,7 +336,7 @@ func (k *keyring) printWriters(out *printer, list []listedWriter) {
 		if w.Removed {
 			state += ", organisation removed"
 		}
-		out.row(w.Organisation, w.Address, cmp.Or(own[w.Address], "-"), w.Added, revoked, state)
+		out.row(w.Organisation, w.Address, cmp.Or(own[w.Address], "-"), w.Added, revoked, state, w.Label)
 	}
 }
 
