@@ -97,7 +97,7 @@ func addRoutes(mux *http.ServeMux, n *node.Node, log *slog.Logger) {
 }
 
 func addRecordRoutes(r *routes, h *handlers) {
-	add(r, operation("GET /v1/records", "findRecords", "Records of a file, a subject or a transaction, and whether they still hold"), h.findRecords)
+	add(r, operation("GET /v1/records", "findRecords", "The list of records, or those of a file, a subject or a transaction, and whether they still hold; the node's word"), h.findRecords)
 	add(r, operation("GET /v1/records/{sha256}", "records", "Transactions that record or mention a SHA-256, the earliest first"), h.records)
 	add(r, operation("GET /v1/budget", "budget", "The space in blocks for transactions without a fee"), h.budget)
 }

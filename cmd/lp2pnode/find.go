@@ -26,7 +26,7 @@ const aboutLookups = `
 The answer is the node's word. The exit status is 0 if the node has a record, 1 if it has none,
 and 2 if there is no answer.`
 
-// lookup is the part that find and history share.
+// lookup is the part that find, history and records share.
 type lookup struct {
 	*cli
 	from, after, limit string
@@ -35,6 +35,7 @@ type lookup struct {
 	node  *client.Client
 	query client.RecordQuery
 	most  int     // --limit
+	taken int     // records so far
 	size  *uint64 // that a recorded file must have, if it is known
 }
 
@@ -91,11 +92,7 @@ var errNoRecord = errors.New("no record")
 // withLookup makes a command list records.
 func (c *cli) withLookup(cmd *cobra.Command, run func(ctx context.Context, l *lookup, argument string) error) *cobra.Command {
 	l := &lookup{cli: c}
-	cmd.Flags().StringVar(&l.from, "from", "", "Show only the records of this `ADDRESS`, or of the organisation or your key with this name.")
-	cmd.Flags().StringVar(&l.limit, "limit", "20", "Show at most `N` records.")
-	cmd.Flags().StringVar(&l.after, "after", "", "Continue after this `POSITION`, which the command prints if there are more.")
-	cmd.Flags().BoolVar(&l.reverse, "reverse", false, "Reverse the order.")
-	return c.withSettings(c.withWide(c.withAPI(cmd)), func(ctx context.Context, args []string) error {
+	return c.withSettings(l.addFlags(cmd), func(ctx context.Context, args []string) error {
 		err := l.parseFlags(ctx, cmd)
 		if err == nil {
 			err = run(ctx, l, args[0])
@@ -105,6 +102,14 @@ func (c *cli) withLookup(cmd *cobra.Command, run func(ctx context.Context, l *lo
 		}
 		return asUsage(err)
 	}, "data-dir")
+}
+
+func (l *lookup) addFlags(cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().StringVar(&l.from, "from", "", "Show only the records of this `ADDRESS`, or of the organisation or your key with this name.")
+	cmd.Flags().StringVar(&l.limit, "limit", "20", "Show at most `N` records.")
+	cmd.Flags().StringVar(&l.after, "after", "", "Continue after this `POSITION`, which the command prints if there are more.")
+	cmd.Flags().BoolVar(&l.reverse, "reverse", false, "Reverse the order.")
+	return l.withWide(l.withAPI(cmd))
 }
 
 func (l *lookup) parseFlags(ctx context.Context, cmd *cobra.Command) error {
@@ -213,32 +218,50 @@ func (l *lookup) hash(ctx context.Context, argument string) (path string, err er
 
 // read joins the node's pages until they have the records of --limit.
 func (l *lookup) read(ctx context.Context) (*client.RecordPage, error) {
-	all, q := &client.RecordPage{Records: []client.RecordEntry{}}, l.query
+	records := []client.RecordEntry{}
+	all, err := l.eachPage(ctx, func(page *client.RecordPage) error {
+		records = append(records, page.Records...)
+		return nil
+	})
+	all.Records = records
+	return all, err
+}
+
+// eachPage passes the node's pages to take, until they had the records of --limit. It returns what
+// holds for all of them, without the records.
+func (l *lookup) eachPage(ctx context.Context, take func(*client.RecordPage) error) (*client.RecordPage, error) {
+	all, q := &client.RecordPage{}, l.query
 	for {
-		q.Limit = min(l.most-len(all.Records), 100)
+		q.Limit = min(l.most-l.taken, 100)
 		page, err := l.node.FindRecords(ctx, q)
 		if err != nil {
-			return nil, err
+			return all, err
 		}
-		all.Records = append(all.Records, slices.DeleteFunc(page.Records, func(r client.RecordEntry) bool {
+		page.Records = slices.DeleteFunc(page.Records, func(r client.RecordEntry) bool {
 			return l.size != nil && r.File != nil && r.File.Size != *l.size // verify would reject it
-		})...)
+		})
+		l.taken += len(page.Records)
 		all.Next, all.Height, all.Behind, q.After = page.Next, page.Height, cmp.Or(all.Behind, page.Behind), page.Next
 		all.BehindCode = cmp.Or(all.BehindCode, page.BehindCode)
-		if page.Next == "" || len(all.Records) >= l.most {
-			return all, nil
+		if err := take(page); err != nil || page.Next == "" || l.taken >= l.most {
+			return all, err
 		}
+	}
+}
+
+// warn says what the list lacks. also ends the advice on how to get the next page.
+func (l *lookup) warn(page *client.RecordPage, also string) {
+	if page.Behind != "" {
+		fmt.Fprintf(l.err, "warning: the node may lack the latest records, because %s\n", printable(page.Behind))
+	}
+	if page.Next != "" && !l.json {
+		fmt.Fprintf(l.err, "There may be more. To list them, repeat the command with --after %s%s\n", printable(page.Next), also)
 	}
 }
 
 // conclude says what the list lacks. Its error matches errNoRecord.
 func (l *lookup) conclude(page *client.RecordPage, what string) error {
-	if page.Behind != "" {
-		fmt.Fprintf(l.err, "warning: the node may lack the latest records, because %s\n", printable(page.Behind))
-	}
-	if page.Next != "" && !l.json {
-		fmt.Fprintf(l.err, "There may be more. To list them, repeat the command with --after %s, and without any --receipt\n", printable(page.Next))
-	}
+	l.warn(page, ", and without any --receipt")
 	if len(page.Records) > 0 {
 		return nil
 	}
@@ -281,13 +304,17 @@ func statusText(r client.RecordEntry, behind bool) string {
 
 func recordText(r client.RecordEntry) string {
 	text := fmt.Sprintf("text %q", shorten(r.Text, 200))
-	switch {
+	switch batch, notBatch := record.ParseBatch(r.Text); {
 	case r.File != nil:
 		text = fmt.Sprintf("file %q, SHA-256 %s", shorten(r.File.Name, 200), r.File.SHA256.Short())
 	case r.Withdrawal && r.Text == "":
 		text = "withdrawal"
 	case r.Withdrawal:
 		text = fmt.Sprintf("withdrawal %q", shorten(r.Text, 200))
+	case notBatch == nil && batch.Files > 0:
+		text = "archive of " + count(batch.Files, "file")
+	case notBatch == nil:
+		text = count(batch.Lines, "line") + " of a log"
 	}
 	if r.Subject != "" {
 		text += fmt.Sprintf(", about %q", r.Subject)

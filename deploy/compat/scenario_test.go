@@ -185,7 +185,7 @@ func (p *program) useOrganisations() {
 	n := p.start(dataDir, genesis)
 	var record string
 	for _, key := range []string{"old", "default", "lost"} {
-		n.ask("writer add", key, "--key admin --wait")
+		n.ask("writer add", key, "--label clerk --key admin --wait")
 		record = n.ask("record", "report.txt --subject plan --wait --key", key, "--receipt organisations/"+key+".json")["$.id"]
 	}
 	n.ask("writer revoke", "old --key admin --wait")
@@ -199,11 +199,12 @@ func (p *program) useOrganisations() {
 	n.ask("tx", record)
 	n.ask("find", "report.txt --from north")
 	n.ask("history", "plan")
+	n.ask("records", "--from north --prefix plan")
 	n.watch()
 	p.keepOutput("verify", "organisations/old.json --file report.txt --from north", genesis)
 	n.awaitFinal()
 	n.finish(alice, "/v1/organisations", "/v1/organisations/north/writers", "/v1/organisations/south/writers", "/v1/blocks/1/names",
-		"/v1/records?subject=plan&from=north", "/v1/transactions/"+record+"/receipt")
+		"/v1/records?subject=plan&from=north", "/v1/records?prefix=plan", "/v1/transactions/"+record+"/receipt")
 }
 
 // finish leaves a waiting transaction, a backup and exports. It keeps the answers of the restarted

@@ -152,7 +152,10 @@ export function newestRecords({ live }, signal) {
   const [heading, body, notes] = [h("h2", {}, "Newest records"), h("div", {}), h("div", { role: "status" })];
   const pageButton = (/** @type {"newer" | "older"} */ side, /** @type {string} */ label) => h("button", {
     type: "button", id: "list-" + side, "aria-disabled": "true", // a disabled button would lose the focus
-    click: () => { if (next[side]) go(filters, next[side]); },
+    click: () => {
+      const to = next[side];
+      if (to) go(filters, to);
+    },
   }, label);
   const buttons = { newer: pageButton("newer", "Newer"), older: pageButton("older", "Older") };
 
