@@ -149,7 +149,7 @@ func TestLifeOfOrganisationsAsWritten(t *testing.T) {
 	north.says("lp2pnode writer add admin-2 --key admin", 1, "the validators are voting on")
 	allCast("organisation replace-key", all)
 	north.says("lp2pnode writer revoke archive-2 --key admin", 1, "is not the administration key of north")
-	north.follows("writer list north", `(?s) admin .* retired\n.* archive .* retired\n.* archive-2 .* writer\n.* stolen since block \d+\n.* admin-2 .* administrator\n$`)
+	north.follows("writer list north", `(?s) admin .* retired\n.* archive .* retired\n.* archive-2 .* writer\n.* stolen since block \d+ +Sensor in hall 2\n.* admin-2 .* administrator\n$`)
 
 	t.Log("the fifth organisation is removed")
 	castAtOnce("organisation remove", all)
