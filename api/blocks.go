@@ -184,6 +184,13 @@ func (h *handlers) forks(ctx context.Context, in *forksInput) (*output[[]client.
 		if len(found) == 0 && height > tip {
 			break
 		}
+		if height-low == uint64(len(best)) { // the best chain may have grown meanwhile
+			more, err := st.Hashes(height, 1)
+			if err != nil {
+				return nil, fmt.Errorf("read height %d: %w", height, err)
+			}
+			best = append(best, more...)
+		}
 		slices.SortStableFunc(found, func(a, b store.BlockInfo) int { return a.Seen.Compare(b.Seen) })
 		first := len(blocks)
 		for _, b := range found {
