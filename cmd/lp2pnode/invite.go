@@ -118,7 +118,10 @@ the node with the command that it prints.
 
 If the token comes from lp2pnode found, pass the name of your organisation too. The command then
 makes your keys, waits for the others, and asks you to confirm the genesis hash. lp2pnode found --help
-says more.`,
+says more.
+
+With --organisation and a token of lp2pnode invite, a further organisation asks to become a member. The
+command makes its keys, and prints a line for the operators, who run lp2pnode approve.`,
 		Example: "  lp2pnode join lp2p1…\n  lp2pnode join lp2pf1… --organisation east",
 	}
 	return p.withFlags(cmd, func(ctx context.Context, args []string) error {
@@ -129,12 +132,17 @@ says more.`,
 		if err != nil {
 			return asUsage(err)
 		}
-		for _, name := range []string{"organisation", "confirm", "administrator"} {
+		for _, name := range []string{"confirm", "administrator"} {
 			if cmd.Flags().Changed(name) {
 				return usagef("--%s needs an invitation of lp2pnode found, and this one is to a network that exists", name)
 			}
 		}
-		if err := join(ctx, c, token); err != nil {
+		if p.organisation == "" {
+			err = join(ctx, c, token)
+		} else {
+			err = p.apply(ctx, token)
+		}
+		if err != nil {
 			return err
 		}
 		return runNode(ctx, c)

@@ -1,0 +1,60 @@
+package main
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/applicant"
+	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/invite"
+)
+
+// apply joins a ledger that exists, makes the keys of a new organisation, and prints the line for
+// approve. It sends nothing, since a key writes only after the vote. You can repeat it.
+func (p *participant) apply(ctx context.Context, token invite.Token) error {
+	o := p.options
+	if !o.given("name") && o.setName(p.organisation) == nil {
+		o.values["name"], p.settings.flags["name"].given = value{p.organisation, fromFlag, "--name"}, &p.organisation
+	}
+	if err := join(ctx, p.cli, token); err != nil {
+		return err
+	}
+	params, _ := chainIn(o.node.DataDir)
+	switch _, taken := params.Organisations[p.organisation]; {
+	case params.Organisations == nil:
+		return usagef("chain %s has no organisations, so every key may write: leave out --organisation", params.ChainID)
+	case taken:
+		return usagef("%s is a founder of %s: for a new organisation, choose another name; for a further node of %[1]s, leave out --organisation", p.organisation, params.ChainID)
+	}
+	line, err := p.prepareApplication(ctx, params)
+	if err != nil {
+		return err
+	}
+	p.out.printf("Send this line to the operator of each validator, who runs it:\n\n    lp2pnode approve %s --validator\n\n", line)
+	p.out.printf("Without --validator, %s only writes. Keep this node running meanwhile. After the vote, record with:\n\n    lp2pnode record FILE --receipt FILE.json%s\n\n", p.organisation, p.nodeFlags())
+	p.out.printf("The key %s decides who writes for %s. Keep a copy of it, on a machine that few people use.\n\n", adminKey, p.organisation)
+	return p.out.flush()
+}
+
+// prepareApplication makes both keys, and leaves the order for the first writer to the node.
+func (p *participant) prepareApplication(ctx context.Context, params chain.Params) (line applicant.Line, err error) {
+	rules, err := chain.NewRules(params)
+	if err != nil {
+		return line, err
+	}
+	address, err := p.keys.administrator(ctx)
+	if err != nil {
+		return line, fmt.Errorf("%w; then repeat the command, which needs no new invitation", err)
+	}
+	admin, err := p.keys.unlockAdministrator(ctx, address)
+	if err != nil {
+		return line, err
+	}
+	if err := p.keys.saveFirstWriter(ctx, rules, p.organisation, address); err != nil {
+		return line, err
+	}
+	line.WriterRequest = rules.SignWriterRequest(p.organisation, admin.Private().Seed())
+	line.Node, err = node.Address(p.options.node)
+	return line, directoryError(err)
+}
