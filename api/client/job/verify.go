@@ -37,6 +37,7 @@ type VerifyOptions struct {
 
 // Verify returns the verdict of lp2pnode verify on a receipt of any kind: that of one record, the
 // receipt file of an archive or a log, or the proof of one item. Format is empty for the first kind.
+// Of a proof in HTML it takes the receipt, and neither the checker nor the genesis file.
 //
 // An error means that an input cannot be read, so there is no verdict. A node that fails is no
 // error: the verdict says what is not known without it.
@@ -44,7 +45,7 @@ func Verify(ctx context.Context, receiptFile string, o VerifyOptions) (*record.B
 	o.Name = cmp.Or(o.Name, receiptFile)
 	receiptFile, done, err := o.openReceipt(ctx, receiptFile)
 	if err != nil {
-		return nil, err
+		return unopened(err)
 	}
 	defer done()
 	judge := func(receipt []byte, known record.Options) (record.Verdict, error) {
@@ -89,8 +90,14 @@ func (o *VerifyOptions) openReceipt(ctx context.Context, path string) (file stri
 		}
 		o.Receipt, done = f, func() { _ = f.Close() } // it was only read
 		if info, err := f.Stat(); err == nil && safefile.IsFile(info.Mode()) {
-			return path, done, nil
+			file = path
 		}
+	}
+	if isProof, err := o.openProof(ctx); err != nil {
+		done()
+		return "", nil, err
+	} else if file != "" && !isProof {
+		return file, done, nil
 	}
 	if info, err := os.Stat(o.Path); err != nil || !info.IsDir() || o.Content != nil {
 		return "", done, nil
