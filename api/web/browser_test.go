@@ -199,10 +199,10 @@ func (b *tab) await(expression string) {
 	}
 }
 
-// awaitText waits until an element has a text in it.
+// awaitText waits until an element has a text in it. The details of a verdict count also while they are folded.
 func (b *tab) awaitText(selector, text string) {
 	b.t.Helper()
-	b.await(fmt.Sprintf(`[...document.querySelectorAll(%s)].some((e) => e.innerText.includes(%s))`, quote(selector), quote(text)))
+	b.await(fmt.Sprintf(`[...document.querySelectorAll(%s)].some((e) => (e.closest("#details") ? e.textContent : e.innerText).includes(%s))`, quote(selector), quote(text)))
 }
 
 // eval returns the value of an expression, which may be a promise.

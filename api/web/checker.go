@@ -32,15 +32,21 @@ func checkerOf(sources fs.FS, trusted *Trusted) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("write what the receipt checker trusts: %w", err)
 	}
+	return []byte(oneFile(sources, "offline", "{{trusted}}", toASCII(string(data), escapeScript))), nil
+}
+
+// oneFile returns the template name.html with the module name.js, its imports and the style in it.
+// more are further pairs of a placeholder and its text.
+func oneFile(sources fs.FS, name string, more ...string) string {
 	script := ""
-	for _, name := range withImports(sources, nil, "offline.js") {
-		script += "\n" + source(sources, "page/"+name)
+	for _, module := range withImports(sources, nil, name+".js") {
+		script += "\n" + source(sources, "page/"+module)
 	}
 	script = toASCII(regexp.MustCompile(moduleSyntax).ReplaceAllString(script, ""), escapeScript)
-	style := toASCII(source(sources, "page/style.css"), escapeStyle)
+	style := toASCII(styleOf(sources), escapeStyle)
 	policy := fmt.Sprintf("default-src 'none'; script-src '%s'; style-src '%s'; %s", hashSource(script), hashSource(style), basePolicy)
-	fill := strings.NewReplacer("{{policy}}", policy, "{{style}}", style, "{{script}}", script, "{{trusted}}", toASCII(string(data), escapeScript))
-	return []byte(fill.Replace(toASCII(source(sources, "page/offline.html"), escapeHTML))), nil
+	fill := strings.NewReplacer(append(more, "{{policy}}", policy, "{{style}}", style, "{{script}}", script)...)
+	return fill.Replace(toASCII(source(sources, "page/"+name+".html"), escapeHTML))
 }
 
 // toASCII replaces each character beyond ASCII with its escape.

@@ -119,7 +119,7 @@ func TestVerdictSaysWhatBecameOfARecord(t *testing.T) {
 			b.giveContent(func() { b.choose("#thefile", "copy.txt", []byte(c.content)) })
 			eval[string](b, fmt.Sprintf("(%s)(%s, null, 'copy.txt')", enterReceipt, quote(string(c.receipt))))
 			b.paste("#trust", eval[string](b, `document.querySelector("#tiphash").textContent`))
-			got := eval[[2]string](b, `["#verdict", "#standing"].map((e) => document.querySelector(e).innerText)`)
+			got := eval[[2]string](b, `["#verdict", "#standing"].map((e) => document.querySelector(e).textContent)`)
 			if !strings.HasPrefix(got[0], "VALID: copy.txt") || !strings.HasSuffix(got[0], c.end) || !strings.Contains(got[1], c.notice) {
 				t.Errorf("%s, offline %t: want %q and %q, got %q", c.content, offline, c.end, c.notice, got)
 			}

@@ -42,6 +42,7 @@ var mediaTypes = map[string]string{
 	".css":  "text/css; charset=utf-8",
 	".html": "text/html; charset=utf-8",
 	".js":   "text/javascript; charset=utf-8",
+	".json": "application/json",
 	".svg":  "image/svg+xml",
 }
 
@@ -51,6 +52,8 @@ func Register(mux *http.ServeMux) {
 	// At the first request, so that a node starts sooner.
 	files := sync.OnceValue(func() map[string]*file { return loadFiles(embedded) })
 	mux.HandleFunc("GET /web/qr.png", serveQR)
+	template := sync.OnceValue(func() *file { return proofTemplate(embedded) })
+	mux.HandleFunc("GET /web/proof.json", func(w http.ResponseWriter, r *http.Request) { template().ServeHTTP(w, r) })
 	for _, pattern := range []string{"/{$}", "/web/{name}", "/docs", "/docs/{name}"} {
 		mux.HandleFunc("GET "+pattern, func(w http.ResponseWriter, r *http.Request) {
 			if f, ok := files()[r.URL.Path]; ok {
@@ -70,7 +73,7 @@ func loadFiles(sources fs.FS) map[string]*file {
 		"img-src 'self'; connect-src 'self'; frame-ancestors 'none'; " + basePolicy
 	load := func(name string) *file { return newFile(name, source(sources, name), policy) }
 	files := map[string]*file{
-		"/web/style.css": load("page/style.css"),
+		"/web/style.css": newFile("style.css", styleOf(sources), policy),
 		"/web/icon.svg":  load("page/icon.svg"),
 		"/docs":          load("docs/index.html"),
 		"/docs/docs.css": load("docs/docs.css"),
@@ -78,7 +81,7 @@ func loadFiles(sources fs.FS) map[string]*file {
 	}
 	modules, _ := fs.Glob(sources, "page/*.js") // the pattern is valid
 	for _, name := range modules {
-		if base := path.Base(name); base != "offline.js" && base != "start.js" {
+		if base := path.Base(name); !strings.HasPrefix(base, "offline") && base != "start.js" {
 			files["/web/"+base] = newFile(name, withoutJSDoc(source(sources, name)), policy)
 		}
 	}
@@ -89,6 +92,11 @@ func loadFiles(sources fs.FS) map[string]*file {
 	fill := strings.NewReplacer("{{start}}", start, "{{modules}}", strings.Join(preload, "\n"))
 	files["/"] = newFile("index.html", fill.Replace(source(sources, "page/index.html")), policy)
 	return files
+}
+
+// styleOf returns the style of all pages.
+func styleOf(sources fs.FS) string {
+	return source(sources, "page/style.css") + "\n" + source(sources, "page/verdict.css")
 }
 
 // withImports appends a module and what it imports to a list, each once and after its imports. It leaves

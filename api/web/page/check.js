@@ -3,8 +3,10 @@
 import { Damage, kindOfReceipt } from "./batch.js";
 import { concludeBatch, concludeDamage } from "./batchverdict.js";
 import { compareBatch, compareItem } from "./compare.js";
+import { notValid } from "./conclusion.js";
 import { readText } from "./input.js";
-import { checkReceipt, MAX_RECEIPT_BYTES } from "./receipt.js";
+import { DamagedProof, isProof, readProof } from "./prooffile.js";
+import { checkReceipt, MAX_RECEIPT_BYTES, parseReceipt } from "./receipt.js";
 import { conclude } from "./verdict.js";
 
 /**
@@ -15,8 +17,21 @@ import { conclude } from "./verdict.js";
  * @typedef {{genesis: import("./finality.js").Genesis, factsOf: (r: Receipt, id: string) => Promise<Facts>}} Chain
  *   what a page knows of its chain
  * @typedef {{raw: Uint8Array | null, v: Verdict | null, batch: import("./compare.js").Comparison | Damage | null,
- *   facts: Facts}} Checked raw is the receipt that decides. It and v are null if a receipt file has none.
+ *   facts: Facts, damagedProof?: string}} Checked raw is the receipt that decides. It and v are null if a receipt file
+ *   has none, or if a proof is damaged.
  */
+
+/**
+ * Reports whether a file is a receipt of any kind, or a proof. It reads only the start of a large file.
+ * @param {Blob} file
+ */
+export async function isReceipt(file) {
+  try {
+    return await isProof(file) || await kindOfReceipt(file) !== "" || Boolean(parseReceipt(await readText(file, MAX_RECEIPT_BYTES)));
+  } catch {
+    return false;
+  }
+}
 
 /**
  * @param {Blob} file @param {Demands} demands @param {import("./batch.js").Trust} trust
@@ -35,14 +50,21 @@ async function readReceipt(file, demands, trust, progress) {
 }
 
 /**
- * Checks a receipt, and compares the items of a batch with the demanded content, text and name. It throws if a file
- * cannot be read.
+ * Checks a receipt, or that of a proof, and compares the items of a batch with the demanded content, text and name.
+ * It throws if a file cannot be read.
  * @param {Blob} file @param {Demands} demands @param {import("./batch.js").Trust} trust @param {Chain | null} chain
  * @param {(items: number) => void} [progress] is called often, and may throw to end the work
  * @returns {Promise<Checked>}
  */
 export async function checkFile(file, demands, trust, chain, progress = () => {}) {
-  const { raw, batch } = await readReceipt(file, demands, trust, progress);
+  let proof;
+  try {
+    proof = await readProof(file);
+  } catch (error) {
+    if (error instanceof DamagedProof) return { raw: null, v: null, batch: null, facts: {}, damagedProof: error.message };
+    throw error;
+  }
+  const { raw, batch } = await readReceipt(proof ? new Blob([proof.receipt]) : file, demands, trust, progress);
   const v = raw && await checkReceipt(raw, trust.genesis, trust.recoveries);
   if (!v?.consistent || !v.receipt || !chain || v.genesis?.hash !== chain.genesis.hash) return { raw, v, batch, facts: {} };
   return { raw, v, batch, facts: { ...await chain.factsOf(v.receipt, v.id), ownGenesis: v.genesis !== chain.genesis } };
@@ -52,7 +74,8 @@ export async function checkFile(file, demands, trust, chain, progress = () => {}
  * @param {Checked} checked @param {Demands} demands
  * @returns {import("./batchverdict.js").BatchConclusion}
  */
-export function concludeChecked({ v, batch, facts }, demands) {
+export function concludeChecked({ v, batch, facts, damagedProof }, demands) {
+  if (damagedProof) return notValid("damaged", "the proof was cut off or changed", `The reason: ${damagedProof}. Ask for another copy.`);
   if (batch instanceof Damage) return concludeDamage(batch);
   return batch ? concludeBatch(batch, v, demands, facts) : conclude(/** @type {Verdict} */ (v), demands, facts);
 }

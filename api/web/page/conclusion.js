@@ -3,8 +3,9 @@
 
 /**
  * @typedef {{result: string, code: string, summary: string, basis: string, onRecord?: string, by?: string,
- *   organisation?: string, status?: string, notice?: string}} Conclusion onRecord is the predicate of a proved record,
- *   with its reservations. by and organisation are set if they are proved. status and notice say what became of it.
+ *   organisation?: string, status?: string, notice?: string, uncompared?: boolean}} Conclusion onRecord is the predicate
+ *   of a proved record, with its reservations. by and organisation are set if they are proved. status and notice say
+ *   what became of it. With uncompared, the user has not given the content that it stands for.
  */
 
 export const [VALID, NOT_VALID, NOT_PROVED] = ["VALID", "NOT VALID", "NOT PROVED YET"];
@@ -57,6 +58,7 @@ export function sayProved(found, what, except, compared) {
   found.summary = `${what} was ${found.onRecord}${except}`;
   if (compared || found.result !== VALID) return;
   found.summary += "; no file was compared";
+  found.uncompared = true;
   reserve(found, "not_compared");
 }
 

@@ -24,24 +24,27 @@ function demandField(tag, label, attributes, entered) {
  * file or folder, items for a demand on the items of a batch, and record for any other.
  * @param {Record<"content" | "items" | "record", () => void>} changed
  * @param {(files: File[]) => void} useSeveral gets files that are dropped together
+ * @param {{label: string, folders: boolean}} [field] for the file
  */
-export function demandsForm(changed, useSeveral) {
+export function demandsForm(changed, useSeveral, field = { label: "Choose the file, or drop a file or folder here", folders: true }) {
   const out = h("div", { role: "status", id: "filefound" });
   const path = /** @type {HTMLInputElement} */ (h("input", {
     type: "text", id: "filepath", autocomplete: "off", spellcheck: "false", change: () => {
       if (demands.content && "path" in demands.content) demands.content.path = path.value || demands.content.name;
-      changed.content();
+      changed.items();
     },
   }));
   const where = h("div", { hidden: true }, h("label", { for: "filepath" }, "Path of the file, with / between its folders"), path,
     h("p", { class: "about" }, "A browser shows only the name. Add the folders to compare the file with that very path."));
   const demands = {
-    form: h("div", { class: "demands" }), content: /** @type {Demands["content"]} */ (null), busy: false,
+    fileForm: h("div", { class: "demands" }), otherForm: h("div", { class: "demands" }),
+    content: /** @type {Demands["content"]} */ (null), busy: false,
     text: "", name: "", subject: "", complete: false, from: "", trusted: "",
     askForPath: (/** @type {boolean} */ ask) => {
       where.hidden = !ask || !demands.content || "entries" in demands.content;
     },
     useFile: (/** @type {File} */ file) => { use(copyOf(file, file.name), file.name); },
+    refuse: (/** @type {string} */ name, /** @type {string} */ why) => { use(Promise.reject(new Error(why)), name); },
   };
   let latest = 0;
   /** @type {(reading: Promise<Demands["content"]> | null, name: string) => Promise<void>} */
@@ -64,8 +67,9 @@ export function demandsForm(changed, useSeveral) {
     Object.assign(demands, { [key]: field.type === "checkbox" ? field.checked : field.value });
     then();
   };
-  fill(demands.form,
-    dropZone("thefile", "Choose the file, or drop a file or folder here", demands.useFile, { useFolder: use, useSeveral }), out, where,
+  fill(demands.fileForm,
+    dropZone("thefile", field.label, demands.useFile, { useFolder: field.folders ? use : undefined, useSeveral }), out, where);
+  fill(demands.otherForm,
     demandField("input", "Address or organisation that must have signed the record",
       { type: "text", id: "from", placeholder: "12D3KooW… or a name" }, set("from", changed.record)),
     h("details", { id: "moredemands" }, h("summary", {}, "Compare a text, or demand more"),

@@ -1,7 +1,7 @@
 // The forms with which people verify a receipt. The node's page and the offline file use them.
 
-import { ARCHIVE, kindOfReceipt } from "./batch.js";
-import { checkFile } from "./check.js";
+import { ARCHIVE } from "./batch.js";
+import { checkFile, isReceipt } from "./check.js";
 import { UnreadableLog } from "./compare.js";
 import { demandsForm } from "./demandsview.js";
 import { fill, h, setText, throttled } from "./dom.js";
@@ -9,8 +9,7 @@ import { cannotRead, dropZone } from "./drop.js";
 import { MAX_GENESIS_BYTES, parseGenesis } from "./finality.js";
 import { plural } from "./format.js";
 import { readHashes, readText, trimValue } from "./input.js";
-import { MAX_RECEIPT_BYTES, parseReceipt } from "./receipt.js";
-import { showVerdict } from "./verdictview.js";
+import { bringIntoView, showVerdict } from "./verdictview.js";
 
 /** @typedef {import("./finality.js").Genesis} Genesis */
 
@@ -24,8 +23,7 @@ async function sortFiles(files) {
   const refusal = (/** @type {string} */ why) => new Error(`Nothing was checked, because ${why}.`);
   if (files.length > 2) throw refusal(`you gave ${files.length} files. Give one receipt, and at most one file to compare with it`);
   const succeeds = (/** @type {Promise<unknown>} */ reading) => reading.then(() => true, () => false);
-  const [first, second] = await Promise.all(files.map(async (file) =>
-    await kindOfReceipt(file).catch(() => "") !== "" || succeeds(readText(file, MAX_RECEIPT_BYTES).then(parseReceipt))));
+  const [first, second] = await Promise.all(files.map(isReceipt));
   if (first === second) {
     throw refusal(`${first ? "both files are receipts" : "neither file is a readable receipt"}: ${names}. Give each one to its own field`);
   }
@@ -40,10 +38,12 @@ async function sortFiles(files) {
 }
 
 /**
- * Returns a form that takes a receipt as a file or as text. demands is a form for what must be on record.
+ * Returns a form that takes a receipt as a file or as text. demands is a form for what must be on record, and parts has
+ * the pieces of both. check takes a receipt that the user has not chosen, so it leaves the focus where it is.
  * @param {import("./check.js").Chain | null} chain
+ * @param {{label: string, folders: boolean}} [onlyField] for the document, in a page that has one receipt for good
  */
-export function receiptForm(chain) {
+export function receiptForm(chain, onlyField) {
   const out = h("div", { id: "result" });
   let latest = new AbortController();
   /** @type {Blob | null} */
@@ -57,7 +57,11 @@ export function receiptForm(chain) {
     fill(out, waiting);
     return { signal: latest.signal, waiting };
   };
-  const check = async (/** @type {Blob} */ file) => {
+  const fail = (/** @type {HTMLElement} */ message, /** @type {boolean} */ reveal) => {
+    fill(out, message);
+    if (reveal) bringIntoView(message);
+  };
+  const check = async (/** @type {Blob} */ file, /** @type {boolean} */ reveal) => {
     const { signal, waiting } = begin(file);
     if (demands.busy) return; // the form calls again
     let done = 0;
@@ -72,34 +76,42 @@ export function receiptForm(chain) {
       const { raw, batch } = checked;
       if (raw && !batch) receipt = new Blob([raw]); // the file may change
       demands.askForPath(batch !== null && "format" in batch && batch.format === ARCHIVE);
-      shown = { ...showVerdict(checked, demands), hasItems: batch !== null };
+      shown = { ...showVerdict(checked, demands, onlyField ? undefined : chooseFile), hasItems: batch !== null };
       fill(out, shown.element);
+      if (reveal) shown.reveal();
     } catch (error) {
       if (signal.aborted) return;
-      fill(out, error instanceof UnreadableLog ? cannotRead(error.message, error.cause)
-        : cannotRead(file instanceof File ? file.name : "the text", error));
+      fail(error instanceof UnreadableLog ? cannotRead(error.message, error.cause)
+        : cannotRead(file instanceof File ? file.name : "the text", error), reveal);
     }
   };
-  const checkNew = (/** @type {Blob} */ file) => {
+  const checkNew = (/** @type {Blob} */ file, reveal = true) => {
     demands.trusted = ""; // it was for the last block of another receipt
-    return check(file);
+    return check(file, reveal);
   };
   const useSeveral = async (/** @type {File[]} */ files) => {
+    if (onlyField) return demands.refuse(plural(files.length, "file"), "give one document at a time.");
     const { signal } = begin(null);
     const sorted = await sortFiles(files).catch((/** @type {Error} */ error) => error);
     if (signal.aborted) return;
-    if (sorted instanceof Error) return fill(out, h("p", { class: "error", role: "alert" }, sorted.message));
+    if (sorted instanceof Error) return fail(h("p", { class: "error", role: "alert" }, sorted.message), true);
     demands.useFile(sorted[1]);
     checkNew(sorted[0]);
   };
-  const again = () => receipt && check(receipt);
+  const again = (reveal = false) => receipt && check(receipt, reveal);
   const demands = demandsForm({
-    content: again, items: () => shown && !shown.hasItems ? shown.update() : again(), record: () => shown?.update(),
-  }, useSeveral);
+    content: () => again(Boolean(demands.content)), // otherwise the form has a message, or the user goes on there
+    items: () => shown && !shown.hasItems ? shown.update() : again(), record: () => shown?.update(),
+  }, useSeveral, onlyField);
+  const chooseFile = () => /** @type {HTMLElement} */ (demands.fileForm.querySelector("#thefile")).click();
   const trust = genesisForm(chain?.genesis ?? null, again);
   const form = h("div", {},
-    dropZone("receiptfile", "Choose a receipt or drop it here", checkNew, { useSeveral }), pasteForm(checkNew), trust.form);
-  return { form, out, check: checkNew, demands: demands.form };
+    dropZone("receiptfile", "Choose a receipt or a proof, or drop it here", checkNew, { useSeveral }), pasteForm(checkNew), trust.form);
+  return {
+    form, out, check: (/** @type {Blob} */ file) => checkNew(file, false), demands: h("div", {}, demands.fileForm, demands.otherForm),
+    parts: { file: demands.fileForm, others: [demands.otherForm, trust.form] },
+    useFiles: (/** @type {File[]} */ files) => files.length === 1 ? demands.useFile(files[0]) : useSeveral(files),
+  };
 }
 
 /** @param {(receipt: Blob) => void} check */
@@ -123,7 +135,7 @@ function pasteForm(check) {
 /**
  * Returns a form for the genesis file of the receipt's chain, and for a recovery that the user trusts.
  * @param {Genesis | null} genesis that of the chain, if it is known
- * @param {() => void} changed
+ * @param {(reveal?: boolean) => void} changed
  */
 function genesisForm(genesis, changed) {
   const about = h("div", { role: "status", id: "genesis" });
@@ -159,7 +171,7 @@ function genesisForm(genesis, changed) {
         trust.genesis = null;
         fill(about, cannotRead(file.name, error));
       }
-      changed();
+      changed(trust.genesis !== null);
     }),
     about,
     h("label", { for: "recovery" },

@@ -54,14 +54,14 @@ async function fetchReceipt(id, certified) {
 export async function showReceipt({ live }, main, args, signal) {
   // Only this view needs the checker, so the page loads it here.
   const [{ nodeChain }, { receiptForm }] = await loaded(live, Promise.all([import("./nodefacts.js"), import("./receiptview.js")]));
+  const { proofButton } = await loaded(live, import("./proofsave.js"));
   const id = args[0] && (readHash(args[0]) || args[0]);
   const chain = await nodeChain();
   const { form, out, check, demands } = receiptForm(chain);
   const verdict = h("section", { class: "card", id: "outcome" }, h("h2", { class: "hidden" }, "Verdict"), out);
   const about = h("p", { class: "about" },
     "A receipt proves that a transaction is in the chain. This page verifies it in your browser. "
-      + "To let people without a node verify receipts, give them the page that this command writes: "
-      + "lp2pnode verify --html > verify.html");
+      + "A proof is a receipt that opens in a browser, for people without a node. Of a proof, this page uses only the receipt.");
   const saving = h("div", {});
   fill(main,
     h("h1", { tabindex: "-1" }, "Receipt"),
@@ -81,8 +81,8 @@ export async function showReceipt({ live }, main, args, signal) {
         "The receipt is not ready: the validators have to make a block after the record’s final. It will appear here."));
     }
     done = true;
-    fill(saving, h("p", {}, h("button", {
-      type: "button", id: "savereceipt", class: "primary", click: () => saveAs(`receipt-${id.slice(0, 12)}.json`, raw),
+    fill(saving, h("p", {}, proofButton(raw), " ", h("button", {
+      type: "button", id: "savereceipt", click: () => saveAs(`receipt-${id.slice(0, 12)}.json`, raw),
     }, "Save the receipt")));
     if (!out.hasChildNodes()) await check(new Blob([raw])); // otherwise the user has chosen another one meanwhile
   };

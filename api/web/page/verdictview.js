@@ -1,6 +1,7 @@
 // A verdict with what the receipt says, the files that differ, and each step of the check.
 
 import { Damage } from "./batch.js";
+import { certificateOf } from "./certificate.js";
 import { concludeChecked } from "./check.js";
 import { firstLine, toneOf, VALID } from "./conclusion.js";
 import { fill, h, setText } from "./dom.js";
@@ -16,25 +17,26 @@ import { joinValue, readHash } from "./input.js";
 const SHOWN_DIFFERENCES = 200; // at first, and more with each click
 
 /**
- * Shows the conclusion, what the receipt says, and each step. The conclusion changes when the tip's hash
- * is compared.
+ * Shows the conclusion in one sentence. What the receipt says, and each step, are folded below it. The conclusion
+ * changes when the tip's hash is compared. reveal brings the sentence into view.
  * @param {Checked} checked @param {Demands} demands
+ * @param {() => void} [chooseFile] opens the field for the document, if none was compared
  */
-export function showVerdict(checked, demands) {
+export function showVerdict(checked, demands, chooseFile) {
   const { v } = checked;
   const r = v?.consistent ? v.receipt : null;
   const batch = checked.batch instanceof Damage ? null : checked.batch;
-  const lead = h("p", { role: "status", id: "verdict" });
+  const lead = h("p", { role: "status", id: "verdict", tabindex: "-1" });
   const [notice, basis] = [h("p", { id: "standing" }), h("p", { id: "basis" })];
   const differences = differenceList(batch?.differences ?? []);
   const claims = h("dl", { class: "fields claimed" });
-  const print = h("button", { type: "button", id: "print", hidden: true, click: () => window.print() },
-    "Print as a certificate");
+  const choose = h("button", { type: "button", id: "choosefile", class: "primary", click: chooseFile }, "Choose the document");
+  const print = h("button", { type: "button", id: "print", click: () => window.print() }, "Print as a certificate");
   const compare = /** @type {HTMLDetailsElement} */ (h("details", { id: "comparing" }));
-  const all = h("div", {});
+  const [paper, all] = [h("div", { id: "certificate" }), h("div", {})];
   const update = () => {
     const found = concludeChecked(checked, demands);
-    all.className = "verdict " + toneOf(found);
+    all.className = `verdict ${toneOf(found)}${found.uncompared ? " uncompared" : ""}`;
     lead.className = "lead " + toneOf(found);
     Object.assign(lead.dataset, { result: found.result, code: found.code });
     setText(lead, firstLine(found));
@@ -43,9 +45,11 @@ export function showVerdict(checked, demands) {
     notice.className = ["replaced", "withdrawn", "stolen"].includes(found.status ?? "") ? "caution" : "";
     notice.hidden = !found.notice;
     differences.hidden = !found.differences?.length;
+    choose.hidden = !chooseFile || !found.uncompared;
     print.hidden = found.result !== VALID;
     if (!compare.contains(document.activeElement)) compare.open = ["no_trust", "node_lacks_block", "untrusted_recovery"].includes(found.code);
     if (v && r) fill(claims, claimsOf(v, found));
+    fill(paper, v && found.result === VALID && certificateOf(v, found, claimsOf(v, found), batch !== null));
   };
   if (r) {
     fill(compare,
@@ -58,17 +62,32 @@ export function showVerdict(checked, demands) {
   update();
   fill(all,
     h("h2", { class: "printed" }, "Certificate of a record"),
-    lead, differences, notice, basis,
-    r && [claims, h("p", {}, print), compare],
-    v && h("details", { open: v.steps.some((x) => x.outcome === "invalid") },
-      h("summary", {}, "Every step of the check"),
-      h("ol", { class: "steps" },
-        v.steps.map((x) =>
-          h("li", { class: x.outcome, "data-step": x.name },
-            h("h3", {}, h("span", { class: "mark" }, x.outcome), " ", x.title),
-            h("p", { class: "about" }, x.about),
-            h("p", { class: "detail" }, x.detail))))));
-  return { element: all, update };
+    lead, differences, h("p", { class: "actions" }, choose, print),
+    h("details", { id: "details" }, h("summary", {}, "Details"), notice, basis, r && claims, v && stepList(v)),
+    r && compare, paper);
+  return { element: all, update, reveal: () => bringIntoView(lead) };
+}
+
+/**
+ * Scrolls to a message and gives it the focus, so that a screen reader says it.
+ * @param {HTMLElement} message
+ */
+export function bringIntoView(message) {
+  message.tabIndex = -1;
+  message.scrollIntoView({ block: "nearest" });
+  message.focus({ preventScroll: true });
+}
+
+/** @param {Verdict} v */
+function stepList({ steps }) {
+  return h("details", { open: steps.some((x) => x.outcome === "invalid") },
+    h("summary", {}, "Every step of the check"),
+    h("ol", { class: "steps" },
+      steps.map((x) =>
+        h("li", { class: x.outcome, "data-step": x.name },
+          h("h3", {}, h("span", { class: "mark" }, x.outcome), " ", x.title),
+          h("p", { class: "about" }, x.about),
+          h("p", { class: "detail" }, x.detail)))));
 }
 
 /** @param {import("./compare.js").Difference[]} all */
@@ -112,6 +131,7 @@ function claimsOf(v, { by, organisation }) {
         + `${count(r.header.height)}${v.genesis ? " of the chain " + v.genesis.name : ""}`),
     row("Transaction", h("code", {}, v.id)),
     row("Leads to block", [count(r.tip.height) + ", ", h("code", {}, r.tip.hash)]),
+    v.genesis ? row("Hash of the chain", h("code", {}, v.genesis.hash)) : [],
   ].flat();
 }
 

@@ -1,0 +1,34 @@
+// What the print of a valid verdict has below its sentence. Its reader has no node and no page.
+
+import { h } from "./dom.js";
+import { recordOf, utc } from "./format.js";
+
+/**
+ * @param {import("./receipt.js").Verdict} v @param {import("./conclusion.js").Conclusion} found
+ * @param {HTMLElement[]} claims the rows of what the receipt says
+ * @param {boolean} isBatch the record is a root, so no node has the receipt of the document
+ */
+export function certificateOf({ genesis, id, receipt, final }, { status, notice, organisation }, claims, isBatch) {
+  const { tip, transaction } = /** @type {import("./receipt.js").Receipt} */ (receipt);
+  const byGenesis = final && genesis;
+  const hasDocument = isBatch || recordOf(transaction.data).file;
+  const command = (/** @type {string} */ text) => h("p", {}, h("code", {}, text));
+  return [
+    status !== "unknown" && status !== "current" && h("p", {}, notice),
+    h("dl", { class: "fields" }, claims),
+    h("h3", {}, "How to check this certificate"),
+    h("p", {}, "Anybody can print such a page, so the paper alone proves nothing."),
+    h("ol", {},
+      h("li", {}, `Get the proof or the receipt as a file${hasDocument ? ", and the document" : ""}. `,
+        isBatch ? "No node can make that receipt again." : "If the proof is lost, each member of the chain can make it again:",
+        !isBatch && command(`lp2pnode receipt ${id} --proof proof.html`)),
+      h("li", {}, byGenesis
+        ? `Ask a member of the chain ${genesis.name} whom you trust for its genesis file. The hash of the chain must be the one above.`
+        : `Ask somebody whom you trust for the hash of block ${tip.height} of the chain. It must be the one above.`),
+      h("li", {}, `Give ${hasDocument ? "the files" : "the file"} to a checker that this person has saved for you, or run:`,
+        command(`lp2pnode verify proof.html${hasDocument ? " --file DOCUMENT" : ""} ${byGenesis ? "--genesis GENESIS" : "--trust HASH"}`))),
+    h("p", {}, `Checked on ${utc(Date.now())}. `,
+      status === "unknown" ? "The check could not show whether the issuer has " : "Since then, the issuer may have ",
+      `replaced or withdrawn the record${organisation ? ", or reported its key as stolen" : ""}. A member of the chain can look that up.`),
+  ];
+}
