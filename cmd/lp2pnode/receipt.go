@@ -18,6 +18,7 @@ import (
 
 func newReceipt(c *cli) *cobra.Command {
 	var out, at string
+	var proof proofTarget
 	cmd := &cobra.Command{
 		Use:   "receipt ID",
 		Short: "Get the receipt of a transaction, which proves it without a node.",
@@ -26,21 +27,24 @@ with lp2pnode verify. On a chain with validators, the genesis file is enough. Th
 until the transaction is final there, and elsewhere until it has 6 confirmations.
 
 With --at, the receipt leads to a later block of your choice, such as one whose hash was
-published. The command then does not wait.`,
-		Example: "  lp2pnode receipt ID --out report.json\n  lp2pnode receipt ID --at HASH --out report.json",
+published. The command then does not wait.
+
+--proof writes the receipt as one HTML file, which people can check in a browser.`,
+		Example: "  lp2pnode receipt ID --out report.json\n  lp2pnode receipt ID --proof report.html\n  lp2pnode receipt ID --at HASH --out report.json",
 		Args: func(_ *cobra.Command, args []string) error { // checkArgs would take the second for a command
 			switch {
 			case len(args) == 0:
 				return usagef("ID is missing; see lp2pnode receipt --help")
 			case len(args) > 1:
-				return usagef("unexpected argument %.60q after %.64q%s; see lp2pnode receipt --help", args[1], args[0], didYouMean(args[0], []string{"erase", "extract"}))
+				return usagef("unexpected argument %.60q after %.64q%s; see lp2pnode receipt --help", args[1], args[0], didYouMean(args[0], []string{"erase", "extract", "pack"}))
 			}
 			return nil
 		},
 	}
 	cmd.Flags().StringVar(&out, "out", "", "New `FILE` for the receipt. Without it, the command prints the receipt.")
 	cmd.Flags().StringVar(&at, "at", "", "Make the receipt lead to the `BLOCK` with this height or hash.")
-	return c.withNode(group(cmd, newExtract(c), newErase(c)), func(ctx context.Context, node *client.Client, args []string) error {
+	proof.addFlag(cmd)
+	return c.withNode(group(cmd, newExtract(c), newErase(c), newPack(c)), func(ctx context.Context, node *client.Client, args []string) error {
 		id, err := parseID(args[0])
 		if err != nil {
 			return err
@@ -51,6 +55,9 @@ published. The command then does not wait.`,
 			if w.at, err = parseAt(at); err != nil {
 				return err
 			}
+		}
+		if cmd.Flags().Changed("proof") {
+			return show(c, printReceiptFile)(w.writeProof(ctx, cmd, proof, out))
 		}
 		if out != "" {
 			return show(c, printReceiptFile)(w.writeReceipt(ctx, out))
@@ -141,8 +148,10 @@ type receiptFile struct {
 	File        string       `json:"file"`
 	Transaction chain.Hash   `json:"transaction"`
 	Tip         chain.Cursor `json:"tip"`
-	Final       bool         `json:"final"` // the receipt proves that Tip is final
+	Final       bool         `json:"final"`           // the receipt proves that Tip is final
+	Proof       string       `json:"proof,omitempty"` // the file of --proof; it is File too if there is no other
 
+	proofKept  bool         // an earlier command has written Proof
 	recorded   string       // path of the recorded file, if known
 	chosen     bool         // the user chose Tip with --at
 	genesis    string       // path of the genesis file, or a placeholder
@@ -158,7 +167,11 @@ func printReceiptFile(out *printer, w *receiptFile) {
 	if w.Final && !w.chosen {
 		who, trust = "has the genesis file of the chain", "--genesis "+shellQuote(w.genesis)+recoveryFlags(w.recoveries)
 	}
-	out.printf("wrote %s\nEverybody who %s can check it:\n\n    lp2pnode verify %s%s %s\n", w.File, who, pathArgument(w.File), file, trust)
+	if w.File != w.Proof {
+		out.printf("wrote %s\n", w.File)
+	}
+	printProof(out, w)
+	out.printf("Everybody who %s can check it:\n\n    lp2pnode verify %s%s %s\n", who, pathArgument(w.File), file, trust)
 }
 
 // pathArgument returns a path for a suggested command, which must take it neither for a flag nor for

@@ -35,8 +35,8 @@ Your key records a file only once, so you can repeat a command that was interrup
 The state "recorded" means that the record is final, or has 6 confirmations on a chain without
 validators. Until then it is "pending". The command waits if validators can make it final
 within seconds, and always with --wait or --receipt. A receipt proves the record to people
-without a node.`,
-		Example: "  lp2pnode record report.pdf --receipt report.json\n  lp2pnode record archive --receipt archive.jsonl\n  some-program | lp2pnode record --lines --receipt app.jsonl\n  lp2pnode record --text 'experiment 7: 23.5 °C'",
+without a node. --proof writes it as one HTML file, which they can open in a browser.`,
+		Example: "  lp2pnode record report.pdf --receipt report.json\n  lp2pnode record report.pdf --proof report.html\n  lp2pnode record archive --receipt archive.jsonl\n  some-program | lp2pnode record --lines --receipt app.jsonl\n  lp2pnode record --text 'experiment 7: 23.5 °C'",
 	}
 	r := &recorder{cli: c}
 	cmd.Flags().StringVar(&r.text, "text", "", "Record this `TEXT` and no file.")
@@ -48,9 +48,13 @@ without a node.`,
 	cmd.Flags().StringVar(&r.replace, "replace", "", "Raise the fee of your pending transaction with this `ID`, or of all, to --fee.")
 	cmd.Flags().StringVar(&r.resume, "resume", "", "Continue your interrupted record with this `ID`, or all.")
 	r.batch.addFlags(cmd)
+	r.proof.target.addFlag(cmd)
 	return c.withSender(cmd, func(ctx context.Context, s *sender, args []string) error {
-		r.sender, s.wait, s.waitBriefly = s, s.wait || r.receipt != "", !cmd.Flags().Changed("wait")
+		r.sender, s.wait, s.waitBriefly = s, s.wait || r.receipt != "" || r.proof.target != "", !cmd.Flags().Changed("wait")
 		if err := r.checkSubject(cmd, first(args)); err != nil {
+			return err
+		}
+		if err := r.checkProof(ctx, cmd, first(args)); err != nil {
 			return err
 		}
 		return r.run(ctx, first(args))
@@ -65,6 +69,7 @@ type recorder struct {
 	text, receipt, replace, resume string
 	embed, hidden, again           bool
 	batch                          batchFlags
+	proof                          recordProof
 }
 
 func (r *recorder) run(ctx context.Context, file string) error {
@@ -109,7 +114,7 @@ func (r *recorder) recordOne(ctx context.Context, o job.RecordOptions) error {
 	case result == nil || code == job.CodeTooLarge:
 		return explainJob(err)
 	case result.Kept:
-		return r.showKept(result)
+		return r.showKept(ctx, result)
 	}
 	tx, unsent := r.conclude(ctx, result.Sent)
 	err = cmp.Or(unsent, err)
@@ -119,20 +124,26 @@ func (r *recorder) recordOne(ctx context.Context, o job.RecordOptions) error {
 	if jobCode(result.Warning) == job.CodeSuperseded {
 		fmt.Fprintln(r.err, "warning: "+cmp.Or(r.name, "your key")+" has replaced or withdrawn that record")
 	}
-	if r.receipt == "" || tx == nil {
+	if r.receipt == "" && r.proof.target == "" || tx == nil {
 		return r.showSent(tx, err)
 	}
 	if !r.json {
 		err = cmp.Or(err, show(r.cli, printSent)(tx, nil))
 	}
+	if err == nil && r.receipt == "" {
+		result.Receipt, err = r.node.WaitForReceipt(r.keepTrying(ctx), tx.ID, nil)
+	}
 	if client.CodeOf(err) == client.CodeReceiptTooLarge { // no later request gets one
 		return err
 	} else if err != nil {
-		fmt.Fprintf(r.err, "There is no receipt yet. To get it later:\n\n    lp2pnode receipt %s --out %s%s\n\n", tx.ID, printable(pathArgument(r.receipt)), r.nodeFlags())
+		fmt.Fprintf(r.err, "There is no receipt yet. To get it later:\n\n    lp2pnode receipt %s%s%s\n\n", tx.ID, r.receiptFlags(), r.nodeFlags())
 		return err
 	}
 	tx.Receipt = r.describeReceipt(r.receipt, result.Receipt)
 	tx.Receipt.recorded = readableAgain(o.Path)
+	if err := r.addProof(ctx, tx.Receipt, result.Receipt); err != nil {
+		return err
+	}
 	return show(r.cli, func(out *printer, tx *sent) { printReceiptFile(out, tx.Receipt) })(tx, nil)
 }
 
@@ -146,11 +157,15 @@ func readableAgain(path string) string {
 }
 
 // showKept ends a repeated command whose receipt exists.
-func (r *recorder) showKept(result *job.Result) error {
+func (r *recorder) showKept(ctx context.Context, result *job.Result) error {
 	tx := r.newSent(result.Sent)
 	tx.Receipt = r.describeReceipt(r.receipt, result.Receipt)
 	fmt.Fprintf(r.err, "Your key has sent this file before, and %s is its receipt.\n", printable(r.receipt))
-	return show(r.cli, printSent)(tx, nil)
+	err := r.addProof(ctx, tx.Receipt, result.Receipt)
+	return show(r.cli, func(out *printer, tx *sent) {
+		printSent(out, tx)
+		printProof(out, tx.Receipt)
+	})(tx, err)
 }
 
 // continueSent is record --replace and record --resume.

@@ -154,6 +154,9 @@ func (r *recorder) showBatch(ctx context.Context, result *job.Result, thing, pat
 	answer.sent = r.newSent(result.Sent)
 	answer.Receipt = describeReceipt(ctx, r.node, r.receipt, result.Receipt)
 	answer.Receipt.recorded = readableAgain(path)
+	if err := r.addProof(ctx, answer.Receipt, result.Receipt); err != nil {
+		return err
+	}
 	return show(r.cli, func(out *printer, b recordedBatch) {
 		out.row("transaction", b.ID)
 		out.row("from", senderText(result.Transaction.From, b.Organisation))

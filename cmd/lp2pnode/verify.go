@@ -46,6 +46,9 @@ are erased. Such a receipt is VALID, unless it fails --name, --subject or --comp
 For the receipt file of an archive, --file is its directory or one of its files. For that of a
 log, it is the log. The command names each file that differs, or the first line.
 
+RECEIPT may be a proof in HTML, as record --proof writes it. Its maker chose its code and its
+genesis file, so the command uses neither.
+
 The first line is the verdict, and so is the exit status: 0 VALID, 1 NOT VALID, 2 NOT PROVED
 YET. With --json, the field code says why. A node also says whether the issuer has replaced or
 withdrawn the record. Such a receipt is still VALID, unless you pass --current.

@@ -1,0 +1,125 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/text/unicode/norm"
+
+	"github.com/lp2pnode/lp2pnode/api/client/job"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/prooffile"
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
+)
+
+// recordProof is the flag --proof of record.
+type recordProof struct {
+	target   proofTarget
+	document string     // its name; empty for a text or a stream
+	existing chain.Hash // the transaction of a proof of that document which the target is already
+}
+
+// checkProof refuses --proof before anything is sent. As with --receipt, you can repeat a command.
+func (r *recorder) checkProof(ctx context.Context, cmd *cobra.Command, file string) error {
+	p := &r.proof
+	if !cmd.Flags().Changed("proof") {
+		return nil
+	}
+	info, missing := os.Stat(file)
+	if abs, err := filepath.Abs(file); missing == nil && err == nil {
+		p.document = norm.NFC.String(filepath.Base(abs))
+	}
+	path := p.target.path(p.document)
+	switch isDir := missing == nil && info.IsDir(); {
+	case r.batch.lines:
+		return usagef("a log grows, so --lines has no proof: make one later with lp2pnode receipt pack")
+	case r.resume+r.replace != "":
+		return usagef("--resume and --replace make no proof: get it later with lp2pnode receipt ID --proof FILE")
+	case isDir && r.receipt == "":
+		return usagef("the proof of a directory is made from its receipt file: pass --receipt FILE too")
+	case isDir && p.target != "" && isWithin(filepath.Dir(path), file):
+		return usagef("--proof: %s would be a new file in the recorded directory: choose a place outside it", path)
+	}
+	err := p.target.check(cmd, p.document, r.receipt)
+	if !errors.Is(err, safefile.ErrExists) || r.again || readableAgain(file) == "" || readableAgain(path) == "" {
+		return err
+	}
+	found, unread := job.Verify(ctx, path, job.VerifyOptions{Options: record.Options{Subject: r.subject}, Path: file})
+	if unread != nil || found.Code != record.CodeNoTrust || !isProofFile(path) {
+		return err
+	}
+	p.existing = found.Receipt.Transaction.ID()
+	return nil
+}
+
+func isProofFile(path string) (isProof bool) {
+	_, err := readInputWith(path, nil, func(file io.Reader) ([]byte, error) {
+		parts, _, err := prooffile.Read(file)
+		isProof = parts != nil
+		return nil, err
+	})
+	return isProof && err == nil
+}
+
+// isWithin reports whether a directory is another one, or lies below it.
+func isWithin(dir, top string) bool {
+	want, err := os.Stat(top)
+	if err != nil {
+		return false
+	}
+	for below := os.FileInfo(nil); ; dir += string(filepath.Separator) + ".." { // which follows links, unlike filepath.Dir
+		info, err := os.Stat(dir)
+		if err != nil || below != nil && os.SameFile(info, below) {
+			return false
+		}
+		if os.SameFile(info, want) {
+			return true
+		}
+		below = info
+	}
+}
+
+// addProof writes the proof of a record, if --proof asks for one.
+func (r *recorder) addProof(ctx context.Context, f *receiptFile, receipt *chain.Receipt) error {
+	p, raw := r.proof, receipt.Canonical()
+	if p.target == "" {
+		return nil
+	}
+	if p.existing == f.Transaction {
+		f.Proof, f.proofKept = p.target.path(p.document), true
+		f.File = cmp.Or(f.File, f.Proof)
+		return nil
+	}
+	later := "lp2pnode receipt " + f.Transaction.String()
+	var err error
+	if r.receipt != "" { // that of an archive has its items too
+		later = "lp2pnode receipt pack " + printable(pathArgument(r.receipt))
+		parts, unread := readProofParts(r.receipt, nil)
+		raw, err = parts.Receipt, unread
+	}
+	if err == nil {
+		err = p.target.addTo(ctx, r.node, f, cmp.Or(p.document, documentOf(receipt)), raw)
+	}
+	if err != nil {
+		return fmt.Errorf("it is recorded, but has no proof yet (to get it: %s --proof FILE%s): %w", later, r.nodeFlags(), err)
+	}
+	return nil
+}
+
+// receiptFlags returns the flags with which receipt ID writes the files that record could not.
+func (r *recorder) receiptFlags() (flags string) {
+	if r.receipt != "" {
+		flags = " --out " + pathArgument(r.receipt)
+	}
+	if r.proof.target != "" {
+		flags += " --proof " + pathArgument(string(r.proof.target))
+	}
+	return printable(flags)
+}
