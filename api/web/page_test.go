@@ -470,11 +470,11 @@ func TestOfflineVerifierKnowsItsChain(t *testing.T) {
 	}
 	call(b, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Media: "print"})
 	paper := eval[string](b, `document.body.innerText.trim()`)
-	if !strings.HasPrefix(paper, "Certificate of a record") || !strings.HasSuffix(paper, receipt.Tip.Hash.String()) {
+	if !strings.HasPrefix(paper, "Certificate of a record") || !strings.HasSuffix(paper, "A member of the chain can look that up.") {
 		t.Errorf("want only the certificate on paper, got:\n%s", paper)
 	}
 	dated := time.UnixMilli(int64(receipt.Header.Timestamp)).UTC().Format("02 Jan 2006 15:04:05 UTC")
-	for _, want := range []string{"VALID: the text ", "a text", string(tx.From), dated + ", as stated by the producer of block 1", "as the maker of this page knew it"} {
+	for _, want := range []string{"VALID: the text ", "a text", string(tx.From), dated + ", as stated by the producer of block 1", receipt.Tip.Hash.String(), "--trust HASH"} {
 		if !strings.Contains(paper, want) {
 			t.Errorf("want %q on paper, got:\n%s", want, paper)
 		}
