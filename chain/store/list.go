@@ -103,22 +103,16 @@ func (s *listSearch) setHeights(tip uint64) (err error) {
 	return err
 }
 
-// firstHeightAt returns the first height to search whose block is not older than a time, or else high.
+// firstHeightAt returns the first block with records that is not older than a time, or else high.
+// Each block is later than its parent.
 func (s *listSearch) firstHeightAt(timestamp uint64) (uint64, error) {
-	low, high := s.low, s.high
-	for low < high { // each block is later than its parent
-		middle := low + (high-low)/2
-		h, err := s.header(middle)
+	for r, err := range s.rows(numberKey(timeRow, timestamp), after(timeRow), false) {
 		if err != nil {
 			return 0, err
 		}
-		if h.Timestamp < timestamp {
-			low = middle + 1
-		} else {
-			high = middle
-		}
+		return heightIn(r.key)
 	}
-	return low, nil
+	return s.high, nil
 }
 
 // lists iterates over the list rows that may have records of the query. It reads the fewest that

@@ -18,8 +18,8 @@ import (
 )
 
 // The list has one row for each block with records, which has what a filter asks about each of
-// them. That costs far less than rows for each record and filter. Two more kinds of rows lead to the
-// blocks of an organisation and of a term. A term is the beginning of a name or subject, folded.
+// them. That costs far less than rows for each record and filter. Three more kinds of rows lead to the
+// blocks of a time, an organisation and a term. A term is the beginning of a name or subject, folded.
 
 const maxTermBytes = 128
 
@@ -76,10 +76,19 @@ func fileName(data string) string {
 	return file.Name
 }
 
+// newListRow returns a row without a value if the block has no records.
+func newListRow(b *chain.Block, entries []byte) row {
+	if len(entries) == 0 {
+		return row{}
+	}
+	return row{numberKey(listRow, b.Height), append(binary.AppendUvarint(nil, b.Timestamp), entries...)}
+}
+
 // listEntries iterates over the value of a list row. An error ends it.
 func listEntries(list row) iter.Seq2[listEntry, error] {
 	return func(yield func(listEntry, error) bool) {
-		for r := (reader{rest: list.value}); len(r.rest) > 0; {
+		r := reader{rest: list.value}
+		for r.uvarint(); len(r.rest) > 0; { // after the time
 			e := listEntry{index: r.uvarint()}
 			sender := r.bytes(4)
 			e.organisation, e.name, e.subject = r.bytes(r.uvarint()), r.bytes(r.uvarint()), r.bytes(r.uvarint())
@@ -95,11 +104,16 @@ func listEntries(list row) iter.Seq2[listEntry, error] {
 }
 
 // appendListRows appends the list row of a block and the rows that lead to it, if it has records.
-func appendListRows(rows []row, height uint64, entries []byte) ([]row, error) {
-	if len(entries) == 0 {
+func appendListRows(rows []row, list row) ([]row, error) {
+	if len(list.value) == 0 {
 		return rows, nil
 	}
-	list := row{numberKey(listRow, height), entries}
+	height, err := heightIn(list.key)
+	if err != nil {
+		return nil, err
+	}
+	timestamp, _ := binary.Uvarint(list.value)
+	rows = append(rows, row{key: binary.BigEndian.AppendUint64(numberKey(timeRow, timestamp), height)})
 	var terms [][]byte
 	organisations := map[string]bool{"": true}
 	for e, err := range listEntries(list) {
@@ -124,7 +138,7 @@ func appendListRows(rows []row, height uint64, entries []byte) ([]row, error) {
 	return append(rows, list), nil
 }
 
-// heightIn returns the height at the end of the key of a list row or a term row.
+// heightIn returns the height at the end of the key of a list row, a term row or a time row.
 func heightIn(key []byte) (uint64, error) {
 	if len(key) < 1+8 {
 		return 0, damaged(key, "want a height")

@@ -200,9 +200,9 @@ func TestDamagedBlockKeepsNoStoreWithoutAListClosed(t *testing.T) {
 }
 
 func FuzzListRow(f *testing.F) {
-	f.Add(appendListEntry(nil, &chain.Transaction{Data: fileRecord("a")}, record.Record{}, "north", 3))
+	f.Add(appendListEntry([]byte{1}, &chain.Transaction{Data: fileRecord("a")}, record.Record{}, "north", 3))
 	f.Fuzz(func(t *testing.T, value []byte) {
-		if _, err := appendListRows(nil, 1, value); err != nil && !errors.Is(err, errDamaged) {
+		if _, err := appendListRows(nil, row{numberKey(listRow, 1), value}); err != nil && !errors.Is(err, errDamaged) {
 			t.Error(err)
 		}
 	})

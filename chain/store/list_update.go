@@ -25,7 +25,7 @@ func (v view) isListed(tip chain.Hash) (bool, error) {
 }
 
 func isOfList(key []byte) bool {
-	return key[0] == listRow || key[0] == organisationRow || key[0] == termRow || bytes.Equal(key, listedKey)
+	return key[0] == listRow || key[0] == organisationRow || key[0] == termRow || key[0] == timeRow || bytes.Equal(key, listedKey)
 }
 
 // listUpdate is one call of updateList.
@@ -113,11 +113,7 @@ func (u *listUpdate) removeAbove(height uint64) error {
 		if err != nil {
 			return err
 		}
-		at, err := heightIn(list.key)
-		if err != nil {
-			return err
-		}
-		rows, err := appendListRows(nil, at, list.value)
+		rows, err := appendListRows(nil, list)
 		if err != nil {
 			return err
 		}
@@ -169,7 +165,7 @@ func (u *listUpdate) add(height uint64) error {
 		r, _ := record.ParseWithSubject(t.Data)
 		entries = appendListEntry(entries, t, r, organisations[t.From], i)
 	}
-	rows, err := appendListRows(nil, height, entries)
+	rows, err := appendListRows(nil, newListRow(b, entries))
 	for _, r := range rows {
 		u.set(r.key, r.value)
 	}

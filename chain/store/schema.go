@@ -40,6 +40,7 @@ const (
 	listRow         = 'l'
 	organisationRow = 'o'
 	termRow         = 'x'
+	timeRow         = 'y'
 )
 
 const (
@@ -147,7 +148,7 @@ func indexRows(k publicKeys, b *chain.Block, diff chain.Diff) ([]row, error) {
 		organisation := organisations[t.From]
 		rows, list = appendSubjectRows(rows, t, r, organisation, at), appendListEntry(list, t, r, organisation, i)
 	}
-	if rows, err = appendListRows(rows, b.Height, list); err != nil {
+	if rows, err = appendListRows(rows, newListRow(b, list)); err != nil {
 		return nil, err
 	}
 	if b.Miner == "" { // genesis
@@ -196,7 +197,7 @@ func kindName(kind byte) string {
 		accountRow: "account", undoRow: "undo", nodeRow: "history node", txRow: "transaction", accountTxRow: "account transaction",
 		dataHashRow: "data hash", reorgRow: "reorg", pendingRow: "waiting transaction", finalityRow: "finality",
 		subjectRow: "subject", issuerRow: "issuer's subject", writerRow: "writer",
-		listRow: "list", organisationRow: "organisation's block", termRow: "term",
+		listRow: "list", organisationRow: "organisation's block", termRow: "term", timeRow: "time",
 	}
 	if name := names[kind]; name != "" {
 		return name

@@ -17,7 +17,7 @@
 //	key                                       value
 //	'm' 'f'                                   format of the rows, 8 bytes big-endian
 //	'm' 'g'                                   hash of the genesis block
-//	'm' 'l'                                   hash of the block up to which the rows 'l', 'o' and 'x' are complete
+//	'm' 'l'                                   hash of the block up to which the rows 'l', 'o', 'x' and 'y' are complete
 //	'm' 'm'                                   the cursor of an unfinished migration to the format above
 //	'm' 't'                                   hash of the best tip
 //	'h' hash (32)                             work (16, big-endian), source, sum, canonical header
@@ -40,12 +40,13 @@
 //	                                          subject. With an organisation, the sender's public key follows
 //	'w' SHA-256 (32) height (8) index (4)     public key that joined the organisation whose name has this hash,
 //	                                          by that entry of the block's 'u' row
-//	'l' height (8)                            for each record of the best chain's block: index, CRC-32 (4) of the
-//	                                          sender's address, and length and text of its organisation and of
-//	                                          the terms of its file name and subject
+//	'l' height (8)                            time of the best chain's block, and for each of its records: index,
+//	                                          CRC-32 (4) of the sender's address, and length and text of its
+//	                                          organisation and of the terms of its file name and subject
 //	'o' SHA-256 (32) height (8) 0 (4)         nothing; that block has a record of the organisation with this hash
 //	'x' term height (8)                       nothing; that block has a record with the term, which is at most
 //	                                          128 bytes of a name or subject, in lower case and without accents
+//	'y' time (8) height (8)                   nothing; that block has records and this time
 //	'r' number (8)                            a reorg: source, fork, old tip, new tip, sum
 //	'p' transaction id (32)                   a waiting transaction: source, canonical transaction
 //	'f' 'd'                                   the last decision of the validators, and who they are since
