@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
@@ -70,30 +72,20 @@ func TestListOfOrganisationsFollowsReorgs(t *testing.T) {
 		}
 		sameList(t, s, c, all)
 	}
-	indexAgain(t, s, 0, true) // it finds rows that a reorg has left, and those that only a commit makes
+	want, w := rows(t, s), writer{batch: s.db.NewBatch()}
+	succeed(t, w.batch.DeleteRange([]byte{organisationRow}, after(organisationRow), nil), s.write(w.batch))
+	if indexAgain(t, s); !slices.EqualFunc(rows(t, s), want, sameRow) {
+		t.Error("the commits have left other rows than a new index has")
+	}
 }
 
-// indexAgain fails unless updateList makes the present rows after an interruption at a height.
-func indexAgain(t *testing.T, s *Store, done uint64, removed bool) {
+func sameRow(a, b row) bool { return bytes.Equal(a.key, b.key) && bytes.Equal(a.value, b.value) }
+
+// indexAgain makes the whole list again, with a batch for each block.
+func indexAgain(t *testing.T, s *Store) {
 	t.Helper()
-	want := rows(t, s)
-	u := listUpdate{newWriter(view{s.db, s.rules}, s.db.NewBatch()), s.db}
-	for _, r := range want {
-		if removed && done == 0 && isOfList(r.key) {
-			u.remove(r.key)
-		}
-	}
-	if removed {
-		if err := u.removeAbove(done); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := errors.Join(u.flush(done, 0), updateList(s.db, u.disk)); err != nil {
-		t.Fatal(err)
-	}
-	if !slices.EqualFunc(rows(t, s), want, func(a, b row) bool { return string(a.key) == string(b.key) && string(a.value) == string(b.value) }) {
-		t.Fatalf("other rows after an interruption at block %d", done)
-	}
+	u := listUpdate{newWriter(view{s.db, s.rules}, s.db.NewBatch()), s.db, 1}
+	succeed(t, u.flush(0, 0), u.run())
 }
 
 func fileRecord(name string) string {
@@ -168,14 +160,23 @@ func TestRareFiltersNeedOnePageAndOthersAreBounded(t *testing.T) {
 	}
 }
 
-// Each batch of updateList names the block up to which it has come. Whichever it was, the next start goes on.
-func TestInterruptedIndexingOfTheListContinues(t *testing.T) {
-	c := recordingToy(t, 2)
-	s, blocks := open(t, vfs.NewMem(), c.rules), c.chain(t, c.genesis, 9, 3)
-	tip := blocks[len(blocks)-1]
-	commit(t, s, change(c.genesis, tip, blocks...))
-	for done := range tip.Height {
-		indexAgain(t, s, done, done%2 == 0)
+func TestIndexingOfTheListSurvivesPowerLossAtEveryWrite(t *testing.T) {
+	t.Parallel()
+	c, watch := recordingToy(t, 2), newCrasher()
+	s, blocks := open(t, errorfs.Wrap(watch.mem, watch), c.rules), c.chain(t, c.genesis, 4, 3)
+	commit(t, s, change(c.genesis, blocks[len(blocks)-1], blocks...))
+	want := rows(t, s)
+	watch.mu.Lock()
+	watch.crashes = nil
+	watch.mu.Unlock()
+	indexAgain(t, s)
+	if succeed(t, s.Close()); len(watch.crashes) < 2*len(blocks) {
+		t.Fatalf("only %d crashes", len(watch.crashes))
+	}
+	for i := 0; i < len(watch.crashes); i += min(step(t), 5) {
+		if !slices.EqualFunc(rows(t, open(t, watch.crashes[i].fs, c.rules)), want, sameRow) {
+			t.Fatalf("other rows after crash %d", i)
+		}
 	}
 }
 

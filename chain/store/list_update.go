@@ -31,7 +31,8 @@ func isOfList(key []byte) bool {
 // listUpdate is one call of updateList.
 type listUpdate struct {
 	*writer
-	db *database
+	db         *database
+	batchBytes int
 }
 
 // updateList brings the list to the tip. Each of its batches also writes listedKey, so the next
@@ -41,7 +42,7 @@ func updateList(db *database, v view) error {
 	if db.readOnly {
 		return nil
 	}
-	u := listUpdate{newWriter(v, db.NewBatch()), db}
+	u := listUpdate{newWriter(v, db.NewBatch()), db, indexBatchBytes}
 	err := u.run()
 	if errors.Is(err, ErrDamaged) {
 		db.log.Warn("cannot index the list of records", "error", err)
@@ -120,7 +121,7 @@ func (u *listUpdate) removeAbove(height uint64) error {
 		for _, r := range rows {
 			u.remove(r.key)
 		}
-		if err := u.flush(height, indexBatchBytes); err != nil {
+		if err := u.flush(height, u.batchBytes); err != nil {
 			return err
 		}
 	}
@@ -140,7 +141,7 @@ func (u *listUpdate) addAbove(height, tip uint64) error {
 		if err := u.add(at); err != nil {
 			return err
 		}
-		if err := u.flush(at, indexBatchBytes); err != nil {
+		if err := u.flush(at, u.batchBytes); err != nil {
 			return err
 		}
 	}
