@@ -75,13 +75,13 @@ func (a *approval) run(ctx context.Context) error {
 	}
 	result, text := a.result()
 	if !a.asValidator {
-		return a.keys.showf(approved{result, nil}, "%s", text)
+		return a.keys.showLines(approved{result, nil}, text)
 	}
 	node, more, err := a.voteOnNode(ctx)
 	if err != nil {
 		return fmt.Errorf("the vote on the organisation is done, but not that on its node: %w", err)
 	}
-	return a.keys.showf(approved{result, node}, "%s%s", text, more)
+	return a.keys.showLines(approved{result, node}, text+more)
 }
 
 // checkApplicant says why not to vote now. It does not mind what is decided already.

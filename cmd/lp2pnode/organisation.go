@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -210,7 +211,7 @@ func (c *cli) withVote(cmd *cobra.Command, parse func(*sender, *client.Organisat
 			return err
 		}
 		result, text := v.result()
-		return c.showf(result, "%s", text)
+		return c.showLines(result, text)
 	}))
 }
 
@@ -318,4 +319,13 @@ func (v *vote) result() (voteResult, string) {
 		return answer, fmt.Sprintf("You vote to %s.\nYour vote is pending. lp2pnode organisation list shows it once a block has it.\n", answer.text)
 	}
 	return answer, fmt.Sprintf("You vote to %s.\n", answer.text)
+}
+
+// showLines is showf for a text of several lines.
+func (c *cli) showLines(answer any, text string) error {
+	return show(c, func(out *printer, _ any) {
+		for line := range strings.Lines(text) {
+			out.printf("%s\n", strings.TrimSuffix(line, "\n"))
+		}
+	})(answer, nil)
 }
