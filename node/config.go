@@ -65,6 +65,10 @@ type Config struct {
 	FreeRate uint64 // bytes per second for transactions without a fee in this node's blocks; 0 is 1,600
 	MinFree  uint64 // free bytes on disk below which writes pause; 0 is DefaultMinFree
 
+	// RecordRate is the bytes per second for all transactions except orders in this node's blocks, on a
+	// chain with organisations. The blocks of all validators count against it. 0 is no limit.
+	RecordRate uint64
+
 	Agent     string // name and version, which peers see
 	APIURL    string // shown to other processes that try to use the data directory; "" is no API
 	CacheSize int64  // bytes of the store's cache; 0 is a small default
@@ -149,6 +153,9 @@ func validate(cfg Config) (settings, error) {
 	}
 	if s.Trust != (chain.Hash{}) && s.Params.Validators == nil {
 		return s, fmt.Errorf("trust: chain %q has no validators, so none of its blocks is final: remove the setting", s.Params.ChainID)
+	}
+	if s.RecordRate != 0 && s.Params.Organisations == nil {
+		return s, fmt.Errorf("record-rate: chain %q has no organisations: remove the setting, and limit its growth with free-rate and min-fee", s.Params.ChainID)
 	}
 	return s, s.checkMining()
 }

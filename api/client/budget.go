@@ -7,10 +7,11 @@ import (
 )
 
 // Budget is the space in blocks for transactions without a fee, GET /v1/budget. It is computed with
-// the node's setting. The nodes that make blocks may have another.
+// the node's setting. The nodes that make blocks may have another. On a chain with organisations,
+// it is the space for all records.
 type Budget struct {
 	Bytes        uint64 `json:"bytes" doc:"that are saved up, and can be used at once"`
-	Rate         uint64 `json:"bytes_per_second" doc:"by which the budget grows: the setting free-rate"`
+	Rate         uint64 `json:"bytes_per_second" doc:"by which the budget grows: the setting free-rate, or with organisations record-rate (2^30 without a limit)"`
 	Senders      int    `json:"senders" doc:"number of keys that have transactions without a fee in the pool"`
 	WaitingBytes uint64 `json:"waiting_bytes" doc:"sum of the canonical sizes of those transactions"`
 }

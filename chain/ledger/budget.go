@@ -24,16 +24,53 @@ const (
 )
 
 // zeroFeeLimits is how fast the budget grows, in bytes per second, and how far.
-type zeroFeeLimits struct{ rate, most uint64 }
+type zeroFeeLimits struct {
+	rate, most uint64
+	records    bool // fees count for nothing, so the budget is for all transactions except orders
+}
 
 // newZeroFeeLimits lets a rate below the default save up less, but enough for any transaction.
-func newZeroFeeLimits(rate uint64, p *chain.Params) zeroFeeLimits {
-	rate = min(cmp.Or(rate, zeroFeePerSecond), maxZeroFeeRate)
-	return zeroFeeLimits{rate, min(max(rate*maxZeroFeeBytes/zeroFeePerSecond, p.MaxBlockBytes), maxZeroFeeBytes)}
+func newZeroFeeLimits(freeRate, recordRate uint64, p *chain.Params) zeroFeeLimits {
+	rate, records := cmp.Or(freeRate, zeroFeePerSecond), p.Organisations != nil
+	if records {
+		rate = cmp.Or(recordRate, maxZeroFeeRate)
+	}
+	rate = min(rate, maxZeroFeeRate)
+	return zeroFeeLimits{rate, min(max(rate*maxZeroFeeBytes/zeroFeePerSecond, p.MaxBlockBytes), maxZeroFeeBytes), records}
+}
+
+// limitsRecords reports whether Config.RecordRate is in force.
+func (z zeroFeeLimits) limitsRecords() bool { return z.records && z.rate < maxZeroFeeRate }
+
+// usedBy returns the bytes of a block that count against the budget.
+func (z zeroFeeLimits) usedBy(b *chain.Block) (sum uint64) {
+	for _, t := range b.Transactions {
+		if z.records && t.To != chain.RegisterAddress || !z.records && t.Fee == 0 {
+			sum += uint64(len(t.Raw()))
+		}
+	}
+	return sum
+}
+
+// SetRecordRate changes Config.RecordRate. What is saved up stays, as far as the new rate allows.
+func (l *Ledger) SetRecordRate(rate uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	t := &l.templates
+	limits := newZeroFeeLimits(0, rate, &l.rules.Params)
+	if !limits.records || limits == t.limits {
+		return
+	}
+	t.limits = limits
+	if t.zeroFee != (zeroFeeBudget{}) {
+		t.zeroFee.zeroFeeLimits, t.zeroFee.bytes = limits, min(t.zeroFee.bytes, limits.most)
+	}
+	t.stale.send()
 }
 
 // FreeBudget returns how many bytes of transactions without a fee this node would put into blocks
-// now, and by how many that grows each second. The first call may read blocks for some seconds.
+// now, and by how many that grows each second. On a chain with organisations, it is the budget of
+// Config.RecordRate. The first call may read blocks for some seconds.
 func (l *Ledger) FreeBudget() (bytes, rate uint64, err error) {
 	if err := l.templates.initZeroFeeBudget(); err != nil {
 		return 0, 0, err
@@ -73,22 +110,13 @@ func (z zeroFeeBudget) apply(timestamp, bytes uint64) zeroFeeBudget {
 // back the growth since the block before it.
 func (z zeroFeeBudget) update(steps []mempool.Step) zeroFeeBudget {
 	for _, step := range steps {
-		if bytes := zeroFeeBytes(step.Block); step.Revert {
+		if bytes := z.usedBy(step.Block); step.Revert {
 			z.bytes = min(z.bytes+bytes, z.most)
 		} else {
 			z = z.apply(step.Block.Timestamp, bytes)
 		}
 	}
 	return z
-}
-
-func zeroFeeBytes(b *chain.Block) (sum uint64) {
-	for _, t := range b.Transactions {
-		if t.Fee == 0 {
-			sum += uint64(len(t.Raw()))
-		}
-	}
-	return sum
 }
 
 // initZeroFeeBudget computes the budget if it is not known yet. Reading the blocks can
@@ -98,17 +126,17 @@ func (t *templates) initZeroFeeBudget() error {
 	read := map[chain.Hash]blockUsage{}
 	for {
 		t.ledger.mu.Lock()
-		tip, known := t.ledger.Tip().Tip.Hash, t.zeroFee != (zeroFeeBudget{})
+		tip, limits, known := t.ledger.Tip().Tip.Hash, t.limits, t.zeroFee != (zeroFeeBudget{})
 		t.ledger.mu.Unlock()
 		if known {
 			return nil
 		}
-		z, err := readZeroFeeBudget(t.ledger.store, t.limits, tip, read)
+		z, err := readZeroFeeBudget(t.ledger.store, limits, tip, read)
 		if err != nil {
 			return err
 		}
 		t.ledger.mu.Lock()
-		if t.ledger.Tip().Tip.Hash == tip {
+		if t.ledger.Tip().Tip.Hash == tip && t.limits == limits {
 			t.zeroFee = z
 		}
 		t.ledger.mu.Unlock()
@@ -120,7 +148,7 @@ type blockUsage struct {
 	height, timestamp uint64
 	parent            chain.Hash
 	size              int    // of the block, or 0 if it has no transactions
-	zeroFee           uint64 // bytes of transactions without a fee
+	zeroFee           uint64 // bytes that count against the budget
 }
 
 // readZeroFeeBudget computes the budget after a block from it and those before it. It
@@ -131,7 +159,7 @@ func readZeroFeeBudget(st *store.Store, limits zeroFeeLimits, hash chain.Hash, r
 		b, ok := read[hash]
 		if !ok {
 			var err error
-			if b, err = readUsage(st, hash); errors.Is(err, store.ErrDamaged) && len(blocks) > 0 {
+			if b, err = readUsage(st, limits, hash); errors.Is(err, store.ErrDamaged) && len(blocks) > 0 {
 				break // the newer blocks have to do
 			} else if err != nil {
 				return zeroFeeBudget{}, err
@@ -151,7 +179,7 @@ func readZeroFeeBudget(st *store.Store, limits zeroFeeLimits, hash chain.Hash, r
 	return z, nil
 }
 
-func readUsage(st *store.Store, hash chain.Hash) (blockUsage, error) {
+func readUsage(st *store.Store, limits zeroFeeLimits, hash chain.Hash) (blockUsage, error) {
 	info, err := st.BlockInfo(hash)
 	if err != nil {
 		return blockUsage{}, fmt.Errorf("read header of %s: %w", hash, err)
@@ -166,7 +194,7 @@ func readUsage(st *store.Store, hash chain.Hash) (blockUsage, error) {
 		if err != nil {
 			return blockUsage{}, fmt.Errorf("read block %s: %w", hash, err)
 		}
-		u.size, u.zeroFee = len(b.Raw()), zeroFeeBytes(b)
+		u.size, u.zeroFee = len(b.Raw()), limits.usedBy(b)
 	}
 	return u, nil
 }

@@ -31,8 +31,11 @@ type Config struct {
 	Now    func() time.Time // nil is time.Now
 	Pool   mempool.Config
 	// FreeRate is how many bytes per second transactions without a fee get in templates; 0 is 1,600.
-	// A chain with organisations has no such limit.
+	// A chain with organisations ignores it.
 	FreeRate uint64
+	// RecordRate takes its place on a chain with organisations, for all transactions except orders.
+	// 0 is no limit.
+	RecordRate uint64
 	// Observe receives how long each stage of a block took that came alone. nil ignores it.
 	// It must be quick, and must not call the ledger.
 	Observe func(stage string, d time.Duration)
@@ -88,12 +91,12 @@ func Open(st *store.Store, rules *chain.Rules, cfg Config) (*Ledger, error) {
 		cfg.Pool.CheckOrder, cfg.Pool.IsValidator = l.txs.register.checkOrder, l.txs.register.isValidator
 	}
 	if rules.Params.Organisations != nil {
-		cfg.Pool.CheckWriter, cfg.FreeRate = l.txs.register.checkWriter, maxZeroFeeRate
+		cfg.Pool.CheckWriter = l.txs.register.checkWriter
 	}
 	cfg.Pool.Load = l.txs.load
 	l.future.ledger, l.templates.ledger = l, l
 	l.templates.pace.absent = map[chain.Address]bool{}
-	l.templates.limits = newZeroFeeLimits(cfg.FreeRate, &rules.Params)
+	l.templates.limits = newZeroFeeLimits(cfg.FreeRate, cfg.RecordRate, &rules.Params)
 	l.txs = Transactions{ledger: l, pool: mempool.New(cfg.Pool), register: tipRegister{ledger: l}}
 	if l.log == nil {
 		l.log = slog.New(slog.DiscardHandler)

@@ -20,7 +20,7 @@ type templates struct {
 	ledger  *Ledger
 	stale   signal        // when templates are out of date
 	zeroFee zeroFeeBudget // zero until the first template; guarded by ledger.mu
-	limits  zeroFeeLimits
+	limits  zeroFeeLimits // guarded by ledger.mu
 	pace    pace
 	empty   bool // the last template has no transactions; guarded by ledger.mu
 }
@@ -60,10 +60,11 @@ func (l *Ledger) TemplateAt(miner chain.Address, note string, now time.Time) (*c
 		space += minedBytes - signedBytes
 	}
 	txs, err := l.txs.pool.Select(l.rules.NewOverlay(l.accounts.get, h.Height), mempool.TemplateLimits{
-		Bytes:        uint64(max(space, 0)),
-		ZeroFeeBytes: l.templates.zeroFee.at(h.Timestamp),
-		Miner:        miner,
-		Reward:       l.rules.Params.RewardAt(h.Height),
+		Bytes:          uint64(max(space, 0)),
+		ZeroFeeBytes:   l.templates.zeroFee.at(h.Timestamp),
+		OnlyOrdersPass: l.templates.limits.limitsRecords(),
+		Miner:          miner,
+		Reward:         l.rules.Params.RewardAt(h.Height),
 	})
 	if errors.Is(err, chain.ErrInvalidState) {
 		return nil, nil, fmt.Errorf("%w: send units away from that account, or mine for another one (--miner-address)", err)

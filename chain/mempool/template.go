@@ -17,6 +17,10 @@ type TemplateLimits struct {
 	ZeroFeeBytes uint64        // of these, for transactions that no fee pays for
 	Miner        chain.Address // gets the reward and all fees
 	Reward       uint64
+
+	// OnlyOrdersPass keeps the records that a key has sent before an order from sharing its priority.
+	// Otherwise each order would take any number of bytes past ZeroFeeBytes.
+	OnlyOrdersPass bool
 }
 
 // Select returns transactions for a block on the tip, in the pool's order, so that the block
@@ -108,7 +112,7 @@ func (t *template) earnedWith(tx *chain.Transaction) uint64 {
 // of some of them pay for the others.
 func (t *template) add(entries []*entry, paid, priority bool) (all bool, err error) {
 	for _, e := range entries {
-		if priority && t.priority == 0 {
+		if priority && (t.priority == 0 || t.space.OnlyOrdersPass && e.tx.To != chain.RegisterAddress) {
 			return false, nil
 		}
 		size := uint64(len(e.tx.Raw()))

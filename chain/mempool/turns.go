@@ -64,17 +64,17 @@ func (p *Pool) advanceTurns(bytes uint64, steps []Step) {
 		return
 	}
 	if first.wasFirst && p.served > first.turn {
-		first.passed += addedZeroFee(steps)
+		first.passed += p.cfg.addedZeroFee(steps)
 	}
 	first.wasFirst = true
 	p.served = min(max(p.served, first.turn-first.cost), first.turn)
 }
 
 // addedZeroFee returns the canonical size of the transactions without a fee in the new blocks.
-func addedZeroFee(steps []Step) (bytes uint64) {
+func (c *Config) addedZeroFee(steps []Step) (bytes uint64) {
 	for _, step := range steps {
 		for _, tx := range step.Block.Transactions {
-			if !step.Revert && tx.Fee == 0 {
+			if !step.Revert && c.feeOf(tx) == 0 {
 				bytes += uint64(len(tx.Raw()))
 			}
 		}

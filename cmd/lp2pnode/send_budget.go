@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 )
@@ -15,7 +16,8 @@ const minBudgetWait = 5 * time.Second
 // warnOfBudget says once, before a job sends, that the budget for free records will make it wait.
 // txs are its first transactions, and the others of sender.planned are taken to be like them.
 func (s *sender) warnOfBudget(ctx context.Context, txs []chain.Transaction) {
-	if fee, _ := parseUnits(s.fee); fee > 0 || s.budgetChecked || len(txs) == 0 || txs[0].To == chain.RegisterAddress || s.rules.Params.Organisations != nil {
+	organisations := s.rules.Params.Organisations != nil // there a fee does not help
+	if fee, _ := parseUnits(s.fee); fee > 0 && !organisations || s.budgetChecked || len(txs) == 0 || txs[0].To == chain.RegisterAddress {
 		return
 	}
 	s.budgetChecked = true
@@ -48,17 +50,30 @@ func (s *sender) warnOfBudget(ctx context.Context, txs []chain.Transaction) {
 	if pool, err := s.node.Pool(ctx, 0, 0); err == nil && pool.MinFee > 0 {
 		return // the transactions will pay a fee
 	}
-	out := s.keys.err
-	fmt.Fprintf(out, "warning: without a fee, %s will wait about %s for space in blocks.\n", count(total, "new record"), durationText(wait))
-	fmt.Fprintf(out, "The budget for free records has %d bytes left, and grows by %d a second. To avoid the wait:\n\n", budget.Bytes, budget.Rate)
+	s.printBudgetWait(budget, wait, total, txs[0].Data)
+}
+
+// printBudgetWait says how long total records like the one with data will wait, and what helps.
+func (s *sender) printBudgetWait(budget *client.Budget, wait time.Duration, total int, data string) {
+	out, organisations := s.keys.err, s.rules.Params.Organisations != nil
+	cause, kind := "without a fee", "free records"
+	if organisations {
+		cause, kind = "at this node's record rate", "records"
+	}
+	fmt.Fprintf(out, "warning: %s, %s will wait about %s for space in blocks.\n", cause, count(total, "new record"), durationText(wait))
+	fmt.Fprintf(out, "The budget for %s has %d bytes left, and grows by %d a second. To avoid the wait:\n\n", kind, budget.Bytes, budget.Rate)
 	ways := newPrinter(out)
 	if total > 1 {
 		ways.row("    record DIR --receipt FILE", "makes one record for a whole directory")
 	}
-	if _, err := record.ParseBatch(txs[0].Data); err != nil {
+	if _, err := record.ParseBatch(data); err != nil {
 		ways.row("    record --lines --receipt FILE", "makes one record for many lines of text")
 	}
-	ways.row("    --fee 1", "pays for each record, if your key has units")
-	ways.row("    --free-rate BYTES", "raises the budget, on the nodes that make blocks")
+	if organisations {
+		ways.row("    --record-rate BYTES", "raises the budget, on the validators")
+	} else {
+		ways.row("    --fee 1", "pays for each record, if your key has units")
+		ways.row("    --free-rate BYTES", "raises the budget, on the nodes that make blocks")
+	}
 	ways.printf("\n")
 }
