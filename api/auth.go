@@ -1,7 +1,6 @@
 package api
 
 import (
-	"crypto/subtle"
 	"net"
 	"net/http"
 	"net/netip"
@@ -9,8 +8,9 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 
-	people "github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/token"
 )
 
 // access decides which requests the node answers.
@@ -21,16 +21,25 @@ import (
 //   - Clients on this machine may write. Others need the token, except for transactions, which
 //     their senders have signed.
 //   - /v1/admin and profiles always need the token.
+//   - If the node is private, all other requests need a token too, also from this machine: a proxy
+//     that adds no header looks like a local program. isPublic has the exceptions.
 type access struct {
 	hosts  []string // lower case, allowed everywhere
 	self   []string // names of this machine, allowed except on loopback
 	token  string   // "" if there is none
 	origin *http.CrossOriginProtection
+
+	private   bool         // reading needs a token
+	readers   *token.Set   // nil without a running node
+	nodeToken string       // that of api.token, which reads also if Config.Token is another
+	dir       string       // the data directory
+	exposed   *atomic.Bool // the API has an address or a name for other machines
 }
 
 func newAccess(cfg Config) access {
 	hosts := append(convert(cfg.Hosts, strings.ToLower), "localhost")
-	a := access{hosts: hosts, token: cfg.Token, origin: http.NewCrossOriginProtection()}
+	a := access{hosts: hosts, token: cfg.Token, origin: http.NewCrossOriginProtection(), exposed: new(atomic.Bool)}
+	a.exposed.Store(len(cfg.Hosts) > 0)
 	if name, err := os.Hostname(); err == nil && name != "" {
 		name = strings.ToLower(name)
 		a.self = []string{name, name + ".local"}
@@ -39,30 +48,35 @@ func newAccess(cfg Config) access {
 }
 
 // check returns nil if the node may answer a request, and otherwise what to answer instead.
-func (a *access) check(r *http.Request) *problem {
+func (a *access) check(r *http.Request, who role) *problem {
 	if host, ok := hostName(r.Host); !ok || !a.allowsHost(host, cameByLoopback(r)) {
 		return newProblem(http.StatusForbidden, "unknown host %.100q: call the node localhost or by its IP address, "+
 			"or allow the name with --api-hosts", r.Host)
+	}
+	if who == reader && readerMay(r) { // a page of another origin cannot add a token
+		return nil
 	}
 	if a.origin.Check(r) != nil {
 		return newProblem(http.StatusForbidden, "web pages of other origins cannot write to this node: "+
 			"got Origin %.100q; use the page at http://%s%s/", r.Header.Get("Origin"), r.Host, prefixOf(r))
 	}
-	if !needsToken(r) && (isRead(r) || isLocal(r) || strings.HasPrefix(r.URL.Path, submitPath)) {
-		return nil
-	}
-	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	token, ok := people.Token(token), strings.EqualFold(scheme, "Bearer")
 	switch {
+	case who == operator || isPublic(r):
+		return nil
+	case !a.private && !needsToken(r) && (isRead(r) || isLocal(r) || strings.HasPrefix(r.URL.Path, submitPath)):
+		return nil
+	case a.private && who == stranger:
+		return refuseStranger(r)
 	case a.token == "":
 		return newProblem(http.StatusUnauthorized, "this request needs a token, and this node has none; start it with a data directory")
-	case !ok:
+	case who == reader:
+		return newProblem(http.StatusForbidden, "a reading token does not allow this request; "+
+			"the token is in the file api.token of the node's data directory")
+	case token.Of(r) == "":
 		return newProblem(http.StatusUnauthorized, "this request needs the header `Authorization: Bearer TOKEN`; "+
 			"the token is in the file api.token of the node's data directory")
-	case subtle.ConstantTimeCompare([]byte(token), []byte(a.token)) != 1:
-		return newProblem(http.StatusUnauthorized, "wrong token; the right one is in the file api.token of the node's data directory")
 	}
-	return nil
+	return newProblem(http.StatusUnauthorized, "wrong token; the right one is in the file api.token of the node's data directory")
 }
 
 // needsToken reports whether a request needs the token even from this machine.

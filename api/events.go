@@ -19,6 +19,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
+	"github.com/lp2pnode/lp2pnode/internal/token"
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
@@ -318,7 +319,7 @@ func (w sseWriter) write(b []byte) error {
 
 // streamWebSocket sends the same events as messages of a WebSocket.
 func streamWebSocket(w http.ResponseWriter, r *http.Request, f *follower) error {
-	conn, err := websocket.Accept(w, r, nil) // refuses pages of other origins
+	conn, err := websocket.Accept(w, r, &websocket.AcceptOptions{Subprotocols: []string{token.Protocol}}) // refuses pages of other origins
 	if err != nil {
 		return nil // the client got the reason
 	}
@@ -332,7 +333,7 @@ func streamWebSocket(w http.ResponseWriter, r *http.Request, f *follower) error 
 	})()
 	err = f.run(ctx, webSocketWriter{conn}, heartbeat)
 	if r.Context().Err() != nil {
-		_ = conn.Close(websocket.StatusGoingAway, "the node is stopping or has too many event streams; connect again")
+		_ = conn.Close(websocket.StatusGoingAway, "the node is stopping or has too many event streams, or the token is revoked; connect again")
 	}
 	return err
 }

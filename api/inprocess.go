@@ -11,7 +11,7 @@ import (
 )
 
 // Client returns a client that calls this server inside the process, without a port and without
-// Serve. It has the server's token, and limits of its own. End its calls before you close the node.
+// Serve. It has the server's token and limits of its own, and it may always read. End its calls before you close the node.
 func (s *Server) Client() *client.Client {
 	own := *s
 	own.limits = newLimits(maxStreams) // when Serve ends, it waits for all of the server's slots and keeps them
@@ -22,7 +22,9 @@ func (s *Server) Client() *client.Client {
 		return ours, nil
 	}
 	c := client.New("localhost")
-	c.Token = s.access.token
+	if c.Token = s.access.token; c.Token == "" && s.access.private {
+		c.Token = s.access.nodeToken
+	}
 	c.HTTP.Transport = &http.Transport{
 		DialContext: dial, DisableCompression: true, MaxIdleConnsPerHost: maxRequests, IdleConnTimeout: 10 * time.Second,
 	}

@@ -27,7 +27,8 @@ import (
 
 const description = `The API of an lp2pnode node. Blocks, headers and transactions are the canonical bytes of
 the protocol, so you can hash them yourself. Errors are problem documents (RFC 9457) of type
-application/problem+json. Integers are at most 2^53-1; work is a decimal string.`
+application/problem+json. Integers are at most 2^53-1; work is a decimal string. If a node
+demands a token for reading, every route except /livez, /readyz and /v1/sign-in needs one.`
 
 // handlers implements the API's operations. It is safe for concurrent use.
 type handlers struct {
@@ -103,6 +104,7 @@ func addRecordRoutes(r *routes, h *handlers) {
 }
 
 func addAdminRoutes(r *routes, admin adminHandlers) {
+	addTokenRoutes(r, admin)
 	const bans = adminPath + "bans"
 	add(r, operation("GET "+bans, "bans", "Active bans, sorted by their end"), admin.bans)
 	add(r, operation("POST "+bans, "ban", "Ban a peer: disconnect it and refuse it for a time"), admin.ban)
@@ -149,7 +151,7 @@ func humaConfig() huma.Config {
 			Components: &huma.Components{
 				Schemas: schemas,
 				SecuritySchemes: map[string]*huma.SecurityScheme{
-					tokenScheme: {Type: "http", Scheme: "bearer", Description: "The content of the file api.token in the node's data directory"},
+					tokenScheme: {Type: "http", Scheme: "bearer", Description: "The content of the file api.token in the node's data directory, or outside /v1/admin a reading token"},
 				},
 			},
 		},

@@ -4,7 +4,8 @@
 // everything that happens, including reverted blocks, from any position in the chain.
 //
 // The API reads the node and submits what clients send; all rules are elsewhere. Web pages of
-// other origins cannot write, and clients on other machines need the node's token to write.
+// other origins cannot write, and clients on other machines need the node's token to write. A node
+// can demand a token for reading too (Config.Auth).
 // Package api/client is the Go client.
 package api
 
@@ -38,6 +39,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/chain/mempool"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/token"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/invite"
 	"github.com/lp2pnode/lp2pnode/node/members"
@@ -78,6 +80,8 @@ type Config struct {
 	Extend func(*http.ServeMux)
 	// Token allows writing from other machines, and /v1/admin. Without one, neither is possible.
 	Token string
+	// Auth says whether reading needs a token: Token, that of the data directory, or a reading token.
+	Auth Auth
 }
 
 // Server is the API of one node. It is safe for concurrent use.
@@ -95,6 +99,7 @@ type Server struct {
 func New(n *node.Node, cfg Config) *Server {
 	mux := http.NewServeMux()
 	s := newServer(cfg, mux)
+	s.access.protect(n, cfg.Auth)
 	addRoutes(mux, n, s.log)
 	web.Register(mux)
 	mux.Handle("GET "+metricsPath, promhttp.HandlerFor(prometheus.Gatherers{n.Metrics(), s.metrics},
@@ -131,21 +136,23 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'")
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	h.Set("X-Content-Type-Options", "nosniff")
-	if p := s.access.check(r); p != nil {
+	r, who, done := s.access.identify(r)
+	defer done()
+	if p := s.access.check(r, who); p != nil {
 		if p.Status == http.StatusUnauthorized {
 			h.Set("WWW-Authenticate", `Bearer realm="lp2pnode"`)
 		}
 		p.write(out)
 		return
 	}
+	s.access.answerChallenge(h, r)
 	if needsToken(r) {
 		keepOpen(r) // a backup takes long
 	}
 	if r.Body != http.NoBody || !isRead(r) {
 		// net/http inspects the body of its own request to find unread bytes, which it would
-		// otherwise take for the next request. So only a copy gets another body.
+		// otherwise take for the next request. So only the copy from identify gets another body.
 		defer discardRefused(out, r.Body)
-		r = r.WithContext(r.Context())
 		r.Body = http.MaxBytesReader(out, r.Body, maxBodyBytes)
 	}
 	limiter, err := s.limits.of(r)
@@ -203,6 +210,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 		BaseContext:       func(net.Listener) context.Context { return ctx },
 		ErrorLog:          slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
 	}
+	s.access.listensOn(l.Addr())
 	failed := make(chan error, 1)
 	limited := limitConnections(server, l, connectionLimit, s.log)
 	go func() { failed <- server.Serve(limited) }()
@@ -350,11 +358,11 @@ var errorStatuses = []struct {
 }{
 	{http.StatusNotFound, []error{store.ErrNotFound}},
 	{http.StatusUnprocessableEntity, []error{
-		chain.ErrInvalid, reputation.ErrBan, invite.ErrInvalid, members.ErrChange, node.ErrBackupDir,
+		chain.ErrInvalid, reputation.ErrBan, invite.ErrInvalid, members.ErrChange, node.ErrBackupDir, token.ErrName,
 	}},
 	{http.StatusConflict, []error{
 		chain.ErrInvalidState, ledger.ErrNoHistory, reputation.ErrTooManyBans,
-		members.ErrOpen, members.ErrNotOwner, node.ErrUnreachable, node.ErrBusy,
+		members.ErrOpen, members.ErrNotOwner, node.ErrUnreachable, node.ErrBusy, token.ErrExists, token.ErrFull,
 	}},
 	{http.StatusInsufficientStorage, []error{chain.ErrWritesPaused}},
 	{http.StatusTooManyRequests, []error{chain.ErrPolicy}},

@@ -64,6 +64,7 @@ func (h *handlers) status(ctx context.Context, in *localInput) (*output[client.S
 		WritesPaused:  disk.Paused,
 		Miner:         h.node.MinerAddress(),
 		Started:       h.node.Started(),
+		Reading:       callerOf(ctx).reading,
 		Problems:      problemsOf(h.node.Checks()),
 		Warnings:      convert(h.node.Warnings(), checkOf),
 	}
@@ -94,12 +95,12 @@ func (h *handlers) status(ctx context.Context, in *localInput) (*output[client.S
 }
 
 // livez fails only for problems that a restart fixes.
-func (h *handlers) livez(context.Context, *struct{}) (*output[client.Health], error) {
-	return healthOf(h.node.Alive()), nil
+func (h *handlers) livez(ctx context.Context, _ *struct{}) (*output[client.Health], error) {
+	return withoutDetails(ctx, healthOf(h.node.Alive())), nil
 }
 
-func (h *handlers) readyz(context.Context, *struct{}) (*output[client.Health], error) {
-	return healthOf(h.node.Checks()), nil
+func (h *handlers) readyz(ctx context.Context, _ *struct{}) (*output[client.Health], error) {
+	return withoutDetails(ctx, healthOf(h.node.Checks())), nil
 }
 
 func healthOf(checks []node.Check) *output[client.Health] {

@@ -24,6 +24,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/token"
 	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
 	"github.com/lp2pnode/lp2pnode/node/internal/rollcall"
@@ -54,6 +55,7 @@ type Node struct {
 	hasVotes  bool                       // voted was taken from a record of votes
 	payee     chain.Address              // gets the rewards
 	token     string                     // allows writing through the API from other machines
+	readers   *token.Set                 // allow reading through the API
 
 	ready     chan struct{} // closed once Run listens
 	closeOnce sync.Once
@@ -96,6 +98,7 @@ func (n *Node) assemble() (err error) {
 	if n.token, err = loadToken(cfg.FS, cfg.dir); err != nil {
 		return err
 	}
+	n.readers = n.loadReaders()
 	if err := cfg.replaceTrust(); err != nil {
 		return err
 	}
@@ -239,7 +242,7 @@ func (n *Node) Run(ctx context.Context) error {
 	return err
 }
 
-// Reload applies Bootstrap, MinFee, MinFree and MaxHashrate of cfg while the node runs.
+// Reload applies Bootstrap, MinFee, RecordRate, MinFree and MaxHashrate of cfg while the node runs.
 // The other fields need a restart. If cfg is invalid, nothing changes.
 func (n *Node) Reload(cfg Config) error {
 	s, err := validate(cfg)
@@ -248,6 +251,7 @@ func (n *Node) Reload(cfg Config) error {
 	}
 	n.connector.SetEntries(n.admission.entries(s.bootstrap))
 	n.ledger.Pool().SetMinFee(s.MinFee)
+	n.ledger.SetRecordRate(s.RecordRate)
 	n.diskMu.Lock()
 	n.disk.MinFree = s.MinFree
 	n.diskMu.Unlock()

@@ -39,13 +39,17 @@ const (
 type Client struct {
 	// HTTP sends the requests. Replace it only before the first call.
 	HTTP *http.Client
-	// Token is needed to write to a node on another machine and for admin calls, which are the
-	// only ones that send it. It is in the file api.token of the node's data directory.
+	// Token is needed to write to a node on another machine and for admin calls. It is in the file
+	// api.token of the node's data directory. A node may demand a token for reading too, and only then
+	// do reads send it. For them and for transactions, a reading token is enough. See also UseLocalToken.
 	Token string
 
 	url  string // without final slash
 	base string // url without user and password, for messages
 	err  error  // of url
+
+	localDir *string                // of UseLocalToken
+	demanded atomic.Pointer[string] // set once the node has demanded a token: the one that was found
 
 	answered atomic.Pointer[time.Time] // when the node last did
 	away     atomic.Pointer[awayError] // the answer of a proxy whose pause ends last
@@ -167,15 +171,27 @@ func (c *Client) open(ctx context.Context, method, path string, body any, wantTy
 	if away := c.away.Load(); away != nil && time.Now().Before(away.until) {
 		return nil, &UnreachableError{URL: c.base, Err: away}
 	}
+	sent := c.tokenFor(method, path)
+	response, err := c.send(ctx, method, path, body, wantType, sent)
+	if !lacksToken(err) {
+		return response, err
+	}
+	found, errFinding := c.meetDemand(ctx)
+	if found == "" || found == sent {
+		return nil, cmp.Or(errFinding, err)
+	}
+	return c.send(ctx, method, path, body, wantType, found)
+}
+
+// send is one try of open, with a token or "".
+func (c *Client) send(ctx context.Context, method, path string, body any, wantType, secret string) (io.ReadCloser, error) {
 	req, err := newRequest(ctx, method, c.url+path, body)
 	if e, ok := errors.AsType[*url.Error](err); ok { // it repeats the URL
 		return nil, fmt.Errorf("%s%.100q: %w", c.base, path, e.Err)
 	} else if err != nil {
 		return nil, err
 	}
-	if c.Token != "" && (method != http.MethodGet || strings.HasPrefix(path, adminPath)) {
-		req.Header.Set("Authorization", "Bearer "+c.Token)
-	}
+	setToken(req, secret)
 	resp, err := c.HTTP.Do(req)
 	if err != nil { // a *url.Error, which repeats method and URL
 		return nil, &UnreachableError{URL: c.base, Err: errors.Unwrap(err)}

@@ -22,6 +22,9 @@ const (
 	CodeNotANode     Code = "not_a_node"   // another server answers
 	CodeRefused      Code = "refused"      // a *Problem without a code of its own
 
+	CodeTokenNeeded  Code = "token_needed"  // the node demands a token for reading
+	CodeTokenInvalid Code = "token_invalid" // the token for reading is wrong or revoked
+
 	CodeBehind       Code = "behind"        // the node may lack the latest blocks
 	CodeWritesPaused Code = "writes_paused" // the node stores nothing
 
@@ -54,8 +57,9 @@ func MayPass(err error) bool {
 }
 
 // refusal returns the Problem with which the node has refused a request without acting on it, or nil.
+// A missing token says nothing about what was asked.
 func refusal(err error) *Problem {
-	if p, ok := errors.AsType[*Problem](err); ok && p.Status < http.StatusInternalServerError {
+	if p, ok := errors.AsType[*Problem](err); ok && p.Status < http.StatusInternalServerError && !lacksToken(p) {
 		return p
 	}
 	return nil
@@ -122,5 +126,5 @@ func Refused(err error) bool {
 
 // undelivered reports whether a request has certainly not reached the node.
 func undelivered(err error) bool {
-	return Refused(err) || CodeOf(err) == CodeUnauthorized || CodeOf(err) == CodeForbidden
+	return Refused(err) || CodeOf(err) == CodeUnauthorized || CodeOf(err) == CodeForbidden || lacksToken(err)
 }

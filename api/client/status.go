@@ -35,6 +35,7 @@ type Status struct {
 	Hashrate      float64       `json:"hashrate" doc:"hashes per second of this node"`
 	Pool          int           `json:"pool" doc:"waiting transactions, counted up to 5000"`
 	TimeOffset    int64         `json:"time_offset_ms" doc:"median of the peers' clocks minus this one, ms"`
+	Reading       string        `json:"reading,omitempty" doc:"who may read: token if that needs one, local if the API listens on loopback only, or public"`
 	DataDir       string        `json:"data_dir,omitempty" doc:"the node's data directory; only for programs on its machine"`
 	DiskFree      uint64        `json:"disk_free,omitempty" doc:"free bytes for the data directory; absent if unknown"`
 	WritesPaused  string        `json:"writes_paused,omitempty" doc:"why the node writes nothing: the disk is almost full"`

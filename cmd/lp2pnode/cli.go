@@ -2,7 +2,6 @@ package main
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -161,7 +160,10 @@ func (o *options) requireOwnNode() error {
 func (o *options) clientAt(url string) *client.Client {
 	api := client.New(url)
 	api.HTTP.Transport = apiTransport()
-	api.Token = cmp.Or(input.Token(o.env.get(tokenVariable)), tokenIn(o.node.DataDir, api))
+	if api.Token = input.Token(o.env.get(tokenVariable)); api.Token == "" {
+		api.Token = tokenIn(o.node.DataDir, api)
+		api.UseLocalToken(o.node.DataDir)
+	}
 	return api
 }
 

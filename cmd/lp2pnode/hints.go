@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"strings"
@@ -16,6 +17,8 @@ var hints = map[client.Code]string{
 	client.CodeNoNode:         "start one with `lp2pnode`, or name another with --api",
 	client.CodeUnreachable:    "name the address of its API with --api, usually " + defaultAPI,
 	client.CodeUnauthorized:   "pass them as --api https://USER:PASSWORD@HOST",
+	client.CodeTokenNeeded:    "set it in " + tokenVariable + ", or on the node's machine run the command as its user, with its --data-dir",
+	client.CodeTokenInvalid:   "set it in " + tokenVariable,
 	client.CodeOutbox:         "the outbox is below --data-dir",
 	client.CodeUnderpaid:      "run record --resume all with the same --key, --api and --data-dir",
 	client.CodePaymentRefused: "if lp2pnode account shows that it was not paid, run the command again",
@@ -25,6 +28,9 @@ var hints = map[client.Code]string{
 func withHint(err error) string {
 	if high, ok := errors.AsType[*client.FeeError](err); ok {
 		return fmt.Sprintf("%s: to pay it, pass --fee %d", oneLine(err), high.Fee)
+	}
+	if errors.As(err, new(x509.UnknownAuthorityError)) {
+		return oneLine(err) + "; if the node has a private certificate authority, name its file in SSL_CERT_FILE (Linux), or add it to those of the system"
 	}
 	if hint := hints[client.CodeOf(err)]; hint != "" {
 		return oneLine(err) + "; " + hint

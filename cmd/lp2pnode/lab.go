@@ -114,12 +114,22 @@ func newOpen(c *cli) *cobra.Command {
 		Short:   "Open the web page of a running node in your browser.",
 		Example: "  lp2pnode open",
 	}, func(ctx context.Context, node *client.Client, _ []string) error {
-		if _, err := node.Status(ctx); err != nil {
+		status, err := authorize(ctx, node)
+		if err != nil {
 			return err
 		}
-		page := map[string]string{"url": node.Redacted()}
-		if browse(c.env, node.Redacted()) != nil { // the browser asks for a password, and other users see arguments
-			return c.showf(page, "Open this page in a browser: %s\n", node.Redacted())
+		link, secret := node.Redacted(), false // the browser asks for a password, and other users see arguments
+		if status.Reading == client.ReadingToken {
+			link, err = signInLink(ctx, node)
+			if secret = problemOf(err).Status == http.StatusForbidden; secret { // the user has a reading token
+				link = node.Redacted() + "/#token=" + node.Token
+			} else if err != nil {
+				return err
+			}
+		}
+		page := map[string]string{"url": link}
+		if secret || browse(c.env, link) != nil {
+			return c.showf(page, "Open this page in a browser: %s\n", link)
 		}
 		return c.showf(page, "opened %s\n", node.Redacted())
 	})

@@ -60,6 +60,9 @@ func runNode(ctx context.Context, c *cli) error {
 	if listener != nil {
 		defer listener.Close()
 		o.node.APIURL = "http://" + reachable(listener.Addr().String())
+		if listener, err = o.withTLS(listener, log.Logger); err != nil {
+			return err
+		}
 	}
 	if err := o.checkPorts(); err != nil {
 		return err
@@ -96,7 +99,7 @@ func (s *service) run(ctx context.Context, listener net.Listener) error {
 	defer signal.Stop(hangups)
 	g, ctx := errgroup.WithContext(ctx)
 	if o := s.options; listener != nil {
-		server := api.New(s.node, api.Config{Logger: s.log.Logger, Hosts: o.apiHosts, Debug: o.debug, Token: s.node.APIToken()})
+		server := api.New(s.node, api.Config{Logger: s.log.Logger, Hosts: o.apiHosts, Debug: o.debug, Token: s.node.APIToken(), Auth: o.access.auth})
 		g.Go(func() error { return server.Serve(ctx, listener) })
 	}
 	g.Go(func() error { return s.node.Run(ctx) })
@@ -309,12 +312,7 @@ func (o *options) printBanner(w io.Writer, n *node.Node) error {
 		}
 		out.printf("\nTo join from %s machine, type:\n\n    %s\n\n%s\n", machine, o.joinCommand(addrs[0]), o.advice(addrs[0]))
 	}
-	if o.publicAPI() {
-		out.printf("\nOther machines can read the web page and the API, and submit signed transactions. Everything else needs the token in api.token of the data directory.\n")
-	}
-	if o.node.APIURL != "" {
-		out.printf("\nTo see the chain, open this page in a browser: %s\n", o.node.APIURL)
-	}
+	o.printAccess(out, n)
 	return out.flush()
 }
 

@@ -37,6 +37,7 @@ type options struct {
 	node        node.Config
 	api         string // host:port, or "" for no API
 	apiHosts    []string
+	access      accessOptions
 	name        string // of the node
 	ephemeral   bool
 	genesisFile string // "" is the built-in chain
@@ -89,9 +90,13 @@ func (o *options) settings() []setting {
 		{"max-hashrate", "N", "0", "Limit of hashes per second, over all threads. 0 is no limit.", field{kindNumber, o.setMaxHashrate}},
 		{"block-data", "TEXT", "", "Text in each block that this node mines, at most 256 bytes.", text(o.setBlockData)},
 		{"min-fee", "UNITS", "0", "Lowest fee per 1,000 bytes at which this node accepts a transaction. A chain with organisations ignores it.", integer(0, canonical.MaxInteger, func(fee uint64) { n.MinFee = fee })},
-		{"free-rate", "BYTES", "1600", "Bytes per second that records without a fee get in this node's blocks. A chain with organisations has no such limit.", integer(1, 1<<30, func(rate uint64) { n.FreeRate = rate })},
+		{"free-rate", "BYTES", "1600", "Bytes per second that records without a fee get in this node's blocks. A chain with organisations has --record-rate instead.", integer(1, 1<<30, func(rate uint64) { n.FreeRate = rate })},
+		{"record-rate", "BYTES", "0", "Bytes per second by which records may grow a chain with organisations, which share them equally. All validators have to set it. 0 is no limit.", integer(0, 1<<30, func(rate uint64) { n.RecordRate = rate })},
 		{"api", "HOST:PORT", defaultAPI, "Address of the API and the web page, or off.", text(o.setAPI)},
 		{"api-hosts", "NAME", "", "Host name in requests to the API, such as a proxy's. localhost and IP addresses always work.", list(&o.apiHosts, checkHostName)},
+		{"api-auth", "MODE", "auto", "Whether reading from the API needs a token: token, open or auto. auto is token on a chain from lp2pnode found, and open on others.", oneOf(o.access.setAuth, "auto", "token", "open")},
+		{"api-cert", "FILE", "", "Certificate chain in PEM. With it, other machines reach the API by TLS only. The node follows changes of the file.", pathField(&o.access.certFile)},
+		{"api-key", "FILE", "", "Private key of the certificate in PEM, if it is not in the same file.", pathField(&o.access.keyFile)},
 		{"profile", "NAME", defaults.Laptop.Name, "How much of the machine to use: pi, laptop or server.", text(o.setProfile)},
 		{"cache-mib", "MIB", "0", "Memory for data read from disk, in MiB. 0 leaves it to the profile.", integer(1, maxMiB, func(size uint64) { n.CacheSize = int64(size * mib) })},
 		{"min-free-mib", "MIB", strconv.Itoa(node.DefaultMinFree / mib), "Free disk space below which the node stops writing, in MiB.", integer(1, maxMiB, func(size uint64) { n.MinFree = size * mib })},
@@ -103,7 +108,7 @@ func (o *options) settings() []setting {
 }
 
 // reloadable names the settings that SIGHUP applies to a running node.
-var reloadable = []string{"bootstrap", "max-hashrate", "min-fee", "min-free-mib", "log-level"}
+var reloadable = []string{"bootstrap", "max-hashrate", "min-fee", "record-rate", "min-free-mib", "log-level"}
 
 // kind is the type of a setting in a TOML file.
 type kind string

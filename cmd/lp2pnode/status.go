@@ -152,7 +152,7 @@ is a problem, 2 for wrong usage.`,
 		o := c.options
 		o.useRunningNode(ctx)
 		results, problems := []doctor.Result{}, 0
-		err := doctor.Run(ctx, doctor.Config{Node: o.node, API: reachable(o.api), Ports: o.tryPorts}, func(r doctor.Result) {
+		err := doctor.Run(ctx, o.doctorConfig(), func(r doctor.Result) {
 			results = append(results, r)
 			if !r.OK {
 				problems++
@@ -191,7 +191,7 @@ func (o *options) useRunningNode(ctx context.Context) {
 	if o.api == "" || o.given("data-dir") || o.given("genesis") {
 		return
 	}
-	api := client.New(reachable(o.api))
+	api := o.clientAt(reachable(o.api))
 	status, err := localStatus(ctx, api)
 	if err != nil || status.DataDir == "" {
 		return

@@ -30,6 +30,10 @@ type Config struct {
 	Node  node.Config  // as a node would be opened
 	API   string       // host:port at which this machine reaches its API; "" is none
 	Ports func() error // tries to listen as the node would; the error says what to do
+
+	Token       string                    // for a node that demands one; "" takes that of the data directory
+	Reading     string                    // who could read from its API, as in client.Status
+	Certificate func() (time.Time, error) // returns when the API's certificate expires, or zero without one
 }
 
 // Result is what a check found.
@@ -55,7 +59,7 @@ type checker struct {
 	rules   *chain.Rules
 	running bool            // a node uses the data directory
 	status  *client.Status  // of the node that runs; nil if it does not answer
-	url     string          // of its API
+	api     *client.Client  // of that node
 	offsets []time.Duration // of the clocks of other nodes
 }
 
@@ -78,6 +82,8 @@ func Run(ctx context.Context, cfg Config, report func(Result)) error {
 		{"directory", c.checkDirectory},
 		{"space", c.checkSpace},
 		{"ports", c.checkPorts},
+		{"access", c.checkAccess},
+		{"tls", c.checkCertificate},
 		{"bootstrap", c.checkEntries},
 		{"peers", c.checkRemembered},
 		{"lan", c.checkLAN},
@@ -111,8 +117,13 @@ func (c *checker) checkNode(ctx context.Context) []Result {
 		return []Result{ok("no node runs here")}
 	}
 	api := client.New(url)
+	if api.Token = c.cfg.Token; api.Token == "" {
+		api.UseLocalToken(c.cfg.Node.DataDir)
+	}
 	status, err := api.Status(ctx)
-	switch {
+	switch code := client.CodeOf(err); {
+	case code == client.CodeTokenNeeded || code == client.CodeTokenInvalid:
+		return []Result{problem("run doctor as the node's user and with its --data-dir, or set LP2P_TOKEN", "%s: %s", api.Redacted(), err)}
 	case err != nil && c.running:
 		return []Result{problem(fmt.Sprintf("read the node's log, stop process %d, and start the node again", holder.PID),
 			"process %d uses %s, but its API does not answer: %s", holder.PID, c.cfg.Node.DataDir, err)}
@@ -121,7 +132,7 @@ func (c *checker) checkNode(ctx context.Context) []Result {
 	case status.Genesis != c.rules.Genesis().Hash:
 		return []Result{ok("no node of this chain runs here; the one at %s has chain %s, genesis %s", api.Redacted(), status.ChainID, status.Genesis)}
 	}
-	c.running, c.status, c.url = true, status, url
+	c.running, c.status, c.api = true, status, api
 	results := []Result{ok("%s: chain %s at height %d, peers: %d", api.Redacted(), status.ChainID, status.Height, status.Peers)}
 	if status.Duplicate != "" {
 		results = append(results, problem("", "%s", status.Duplicate))
@@ -165,7 +176,7 @@ func (c *checker) checkValidators(ctx context.Context) (results []Result) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
 	defer cancel()
-	all, err := client.New(c.url).Validators(ctx)
+	all, err := c.api.Validators(ctx)
 	if err != nil {
 		return []Result{problem("read the node's log", "the node does not list them: %s", err)}
 	}
@@ -175,7 +186,7 @@ func (c *checker) checkValidators(ctx context.Context) (results []Result) {
 		}
 	}
 	// Only a lookup makes the node ask the validators. A failure has other checks.
-	if page, err := client.New(c.url).FindRecords(ctx, client.RecordQuery{Limit: 1}); results == nil && err == nil && (page.BehindCode == "no_quorum" || page.BehindCode == "no_peers" && len(all.Validators) > 1) {
+	if page, err := c.api.FindRecords(ctx, client.RecordQuery{Limit: 1}); results == nil && err == nil && (page.BehindCode == "no_quorum" || page.BehindCode == "no_peers" && len(all.Validators) > 1) {
 		return []Result{problem("check this node's network, and ask the other operators whether their validators run", "the node is behind: %s", page.Behind)}
 	}
 	if results == nil {

@@ -224,7 +224,7 @@ func (p *Process) Start(t testing.TB) {
 		if err != nil || json.Unmarshal(raw, &holder) != nil || holder.API == "" {
 			return false
 		}
-		p.API = client.New(holder.API)
+		p.API = client.New(holder.API).UseLocalToken(p.Dir)
 		status, err := p.API.Status(t.Context())
 		return err == nil && len(status.Addresses) > 0
 	})

@@ -62,7 +62,9 @@ function schema(name, s) {
 
 async function show() {
   const about = document.getElementById("about");
-  const answer = await fetch("openapi.json");
+  const token = localStorage.getItem("lp2pnode.token " + new URL(".", location.href).pathname); // see page/signin.js
+  const answer = await fetch("openapi.json", { headers: token ? { "Lp2p-Token": token } : {} });
+  if (answer.status === 401) throw new Error("sign in on the node's page first");
   if (!answer.ok) throw new Error("/openapi.json: " + answer.status);
   const api = await answer.json();
   about.textContent = api.info.description;

@@ -1,5 +1,7 @@
 // Requests to the node's API, and the types of its JSON.
 
+import { askForToken, tokenHeaders } from "./signin.js";
+
 /**
  * @typedef {{agent: string, chain_id: string, genesis: string, height: number, tip: string, tip_timestamp: number,
  *   difficulty: number, work: string, peer_id: string, addresses: string[], peers: number, synced: boolean,
@@ -119,6 +121,18 @@ export function urlOf(path) {
 }
 
 /**
+ * Is fetch with this browser's token. If the node demands another, the page asks for it, and the promise stays pending.
+ * @param {string} path of the node
+ * @param {RequestInit} [options]
+ */
+export async function fetchNode(path, options = {}) {
+  const response = await fetch(urlOf(path), { ...options, headers: { ...options.headers, ...await tokenHeaders() } });
+  if (response.status !== 401 || !hasType(response, "application/problem+json")) return response;
+  const problem = await response.clone().json().catch(() => null);
+  return ["token_needed", "token_invalid"].includes(problem?.code) ? askForToken() : response;
+}
+
+/**
  * Sends a request and returns the result of read.
  * @template T
  * @param {string} path @param {(response: Response) => Promise<T>} read @param {RequestInit} [options]
@@ -131,7 +145,7 @@ async function request(path, read, options = {}) {
   const timer = setTimeout(abort, options.method ? 120_000 : 30_000); // an action of the lab takes a minute
   if (signal) signal.addEventListener("abort", abort);
   try {
-    const response = await fetch(urlOf(path), { ...options, signal: end.signal });
+    const response = await fetchNode(path, { ...options, signal: end.signal });
     if (response.ok && hasType(response, "application/json")) return await read(response);
     throw await errorOf(response, options.method === "POST");
   } catch (error) {

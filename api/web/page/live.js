@@ -1,7 +1,8 @@
 // The node's event stream and status. After a lost connection, the stream resumes after the last event.
 
 import { get, Unreachable, urlOf } from "./api.js";
-import { streamByEventSource, streamByWebSocket } from "./stream.js";
+import { readingToken, tokenHeaders } from "./signin.js";
+import { streamByEventSource, streamByFetch, streamByWebSocket } from "./stream.js";
 
 /**
  * @typedef {{height: number, hash: string, timestamp: number, difficulty: number, miner: string, tx_count: number}}
@@ -101,13 +102,13 @@ export class Live extends EventTarget {
     await streamByWebSocket(url, receive, signal).catch(() => {}); // a browser may forbid it
     if (started) return this.setConnected(false);
     // A WebSocket does not say why it failed.
-    const { ok, status } = await fetch(url, { method: "HEAD", signal });
+    const { ok, status } = await fetch(url, { method: "HEAD", signal, headers: await tokenHeaders() });
     if (status === 410) { // another node, or one with other data
       this.lastID = "";
       this.emit("reset");
     }
     if (!ok) return this.setConnected(false);
-    if (!document.hidden) await streamByEventSource(url, receive, signal);
+    if (!document.hidden) await (readingToken() ? streamByFetch : streamByEventSource)(url, receive, signal);
     if (!document.hidden || signal.aborted) return this.setConnected(false);
     this.setConnected(true); // a hidden tab gets only the status, and later what it has missed
     await new Promise((done) => {

@@ -1,0 +1,106 @@
+// Signing in to a node that demands a token. The token is in the browser's storage and goes into a header.
+// A cookie would also go to the other ports of the host, and so to other nodes.
+
+import { fill, h } from "./dom.js";
+
+const LINK = /^#(token|once)=(.*)$/; // a browser sends no fragment, so it is in no log
+const HEADER = "Lp2p-Token"; // a proxy may need Authorization
+
+/** @type {Promise<void> | undefined} */
+let linkTaken;
+let linkError = "";
+let asking = false;
+let unsaved = ""; // the token, if the browser keeps nothing
+
+/** Returns the name in the storage. A proxy may serve several nodes below different paths. */
+function storageName() {
+  return "lp2pnode.token " + new URL(".", location.href).pathname;
+}
+
+/** Returns the token of this browser, or "". */
+export function readingToken() {
+  try {
+    return localStorage.getItem(storageName()) ?? unsaved;
+  } catch {
+    return unsaved;
+  }
+}
+
+/** @param {string} token */
+function keepToken(token) {
+  try {
+    localStorage.setItem(storageName(), token);
+  } catch {
+    unsaved = token;
+  }
+}
+
+/** Returns the headers that sign a request in, once a link in the address has been followed. */
+export async function tokenHeaders() {
+  await (linkTaken ??= takeLink());
+  return /** @type {Record<string, string>} */ (readingToken() ? { [HEADER]: readingToken() } : {});
+}
+
+/** Signs in with the page's address, and removes the token from it. */
+async function takeLink() {
+  if (typeof location === "undefined") return;
+  addEventListener("hashchange", () => { if (LINK.test(location.hash)) location.reload(); });
+  const [, kind, token] = LINK.exec(location.hash) ?? [];
+  if (kind === undefined) return;
+  history.replaceState(null, "", location.pathname + location.search);
+  linkError = await signIn(kind, token);
+}
+
+/**
+ * Keeps a token if the node accepts it. Otherwise it returns why not, and an earlier token stays.
+ * @param {string} kind once if the token has to be exchanged
+ * @param {string} token
+ */
+async function signIn(kind, token) {
+  if (!/^lp2pr_\w+$/.test(token)) return "This is not a reading token. One begins with lp2pr_.";
+  try {
+    const response = await (kind === "once"
+      ? fetch("./v1/sign-in", { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify({ token }) })
+      : fetch("./v1/genesis", { headers: { [HEADER]: token } }));
+    const body = await response.json();
+    if (!response.ok) return `The node refuses: ${body.detail}.`;
+    keepToken(kind === "once" ? body.token : token);
+    return "";
+  } catch {
+    return "The node does not answer. Try again.";
+  }
+}
+
+/**
+ * Replaces the page by a form for the token. The promise stays pending, so that the page asks the node no more.
+ * @returns {Promise<never>}
+ */
+export function askForToken() {
+  if (!asking) showForm(linkError || (readingToken() && "Your token is no longer valid."));
+  asking = true;
+  return new Promise(() => {});
+}
+
+/** @param {string} why */
+function showForm(why) {
+  const field = /** @type {HTMLInputElement} */ (h("input", { id: "token", type: "password", autocomplete: "off", required: true }));
+  const error = h("p", { class: "error", role: "alert", hidden: why === "" }, why);
+  const submit = async (/** @type {Event} */ e) => {
+    e.preventDefault();
+    const [, kind = "token", token] = /^(?:.*(token|once)=)?(.*)$/i.exec(field.value.replace(/\s/g, "")) ?? [];
+    fill(error, await signIn(kind, token));
+    error.hidden = error.textContent === "";
+    if (error.hidden) location.reload();
+  };
+  for (const part of document.body.children) if (part instanceof HTMLElement) part.style.display = "none";
+  document.getElementById("main")?.replaceChildren();
+  document.body.append(h("main", { id: "signin" }, h("form", { class: "card", submit },
+    h("h1", {}, "Sign in"),
+    h("p", {}, "This node shows its ledger only to readers with a token. Ask its operator for a link, and open it. ",
+      "On the node’s machine, type ", h("code", {}, "lp2pnode open"), "."),
+    error,
+    h("p", {}, h("label", { for: "token" }, "Link or token"), " ", field, " ", h("button", { type: "submit" }, "Sign in")))));
+  document.title = "Sign in – lp2pnode";
+  field.focus();
+  addEventListener("storage", (e) => { if (e.key === storageName()) location.reload(); }); // another tab has signed in
+}

@@ -1,0 +1,123 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/api"
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/defaults"
+	"github.com/lp2pnode/lp2pnode/internal/tlsfile"
+	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/doctor"
+)
+
+// accessOptions are the settings that protect the API.
+type accessOptions struct {
+	auth              api.Auth
+	certFile, keyFile string
+}
+
+func (a *accessOptions) setAuth(s string) {
+	if a.auth = api.Auth(s); s == "auto" {
+		a.auth = api.AuthAuto
+	}
+}
+
+// pathField is a setting that names a file.
+func pathField(to *string) field {
+	return text(func(s string) error {
+		*to = s
+		return nil
+	})
+}
+
+// certificate reads the certificate of the API. It returns nil if there is none.
+func (a *accessOptions) certificate(log *slog.Logger) (*tlsfile.Certificate, error) {
+	switch {
+	case a.certFile == "" && a.keyFile == "":
+		return nil, nil
+	case a.certFile == "":
+		return nil, asUsage(errors.New("--api-key needs the certificate: pass --api-cert"))
+	}
+	cert, err := tlsfile.Load(a.certFile, cmp.Or(a.keyFile, a.certFile), log)
+	if err != nil {
+		return nil, usagef("%w; check --api-cert and --api-key", err)
+	}
+	return cert, nil
+}
+
+// withTLS returns the API's listener with TLS, if there is a certificate. Its names become names of the API.
+func (o *options) withTLS(l net.Listener, log *slog.Logger) (net.Listener, error) {
+	cert, err := o.access.certificate(log)
+	if cert == nil {
+		return l, err
+	}
+	if end := cert.Expires(); time.Now().After(end) {
+		log.Warn("the API's certificate has expired; renew its files", "path", o.access.certFile, "expired", end)
+	}
+	o.apiHosts = slices.Concat(o.apiHosts, cert.Names())
+	return cert.Listen(l), nil
+}
+
+// checkCertificate returns why the node could not serve TLS, or why clients would refuse it.
+func (a *accessOptions) checkCertificate() (expires time.Time, _ error) {
+	cert, err := a.certificate(slog.New(slog.DiscardHandler))
+	if cert == nil {
+		return expires, err
+	}
+	if expires = cert.Expires(); time.Now().After(expires) {
+		return expires, fmt.Errorf("the certificate in %s expired on %s: renew it", a.certFile, expires.Format(time.DateOnly))
+	}
+	return expires, nil
+}
+
+// reading says who may read from a node with these settings, as client.Status.Reading does.
+func (o *options) reading() string {
+	switch auth := o.access.auth; {
+	case auth == api.AuthToken || auth == api.AuthAuto && defaults.Closed(o.node.Params):
+		return client.ReadingToken
+	case o.publicAPI() || len(o.apiHosts) > 0:
+		return client.ReadingPublic
+	}
+	return client.ReadingLocal
+}
+
+// doctorConfig returns what doctor checks.
+func (o *options) doctorConfig() doctor.Config {
+	return doctor.Config{
+		Node: o.node, API: reachable(o.api), Ports: o.tryPorts,
+		Token: input.Token(o.env.get(tokenVariable)), Reading: o.reading(), Certificate: o.access.checkCertificate,
+	}
+}
+
+// printAccess prints the end of the banner: who may use the API, and where the page is.
+func (o *options) printAccess(out *printer, n *node.Node) {
+	if o.api == "" && o.node.APIURL == "" {
+		return
+	}
+	if o.access.certFile != "" {
+		out.printf("\nOther machines reach the API only with https://.\n")
+	}
+	if o.reading() == client.ReadingToken && o.ephemeral {
+		out.printf("\nReading from the API needs a token, and there is no data directory for it. To see the chain in a browser, type:\n\n    %s=%s lp2pnode open --api %s\n", tokenVariable, n.APIToken(), o.node.APIURL)
+		return
+	}
+	if o.reading() == client.ReadingToken {
+		out.printf("\nReading from the API at %s needs a token. Commands on this machine take it from the data directory. For others, type lp2pnode token add NAME.\n", o.node.APIURL)
+		out.printf("\nTo see the chain in a browser, type: lp2pnode open\n")
+		return
+	}
+	if o.publicAPI() {
+		out.printf("\nOther machines can read the web page and the API, and submit signed transactions. Everything else needs the token in api.token of the data directory.\n")
+	}
+	if o.node.APIURL != "" {
+		out.printf("\nTo see the chain, open this page in a browser: %s\n", o.node.APIURL)
+	}
+}

@@ -1,0 +1,55 @@
+package doctor
+
+import (
+	"context"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/internal/defaults"
+)
+
+// checkAccess warns of a closed group whose API lets everybody read.
+func (c *checker) checkAccess(context.Context) []Result {
+	reading := c.cfg.Reading
+	if c.status != nil {
+		reading = c.status.Reading
+	} else if c.running || c.cfg.API == "" {
+		return nil
+	}
+	switch {
+	case reading == client.ReadingToken:
+		return []Result{ok("reading from the API needs a token")}
+	case reading == "" || !c.closedGroup():
+		return nil
+	case reading == client.ReadingPublic:
+		return []Result{problem("start the node with --api-auth token, and give each reader a token with lp2pnode token add NAME",
+			"the group admits only members, but everybody who reaches this node's API can read the whole ledger")}
+	}
+	return []Result{ok("warning: the group admits only members, but all users of this machine, and all clients of a proxy on it, " +
+		"can read the whole ledger; --api-auth token prevents that")}
+}
+
+// closedGroup reports whether the node admits only members.
+func (c *checker) closedGroup() bool {
+	cfg := c.cfg.Node
+	for _, file := range []string{"members.json", "group.json"} {
+		if _, err := c.fs.Stat(c.fs.PathJoin(cfg.DataDir, file)); err == nil && cfg.DataDir != "" {
+			return true
+		}
+	}
+	return cfg.MembersOnly || defaults.Closed(cfg.Params)
+}
+
+// checkCertificate checks the certificate of the API, if the settings name one.
+func (c *checker) checkCertificate(context.Context) []Result {
+	if c.cfg.Certificate == nil {
+		return nil
+	}
+	switch expires, err := c.cfg.Certificate(); {
+	case err != nil:
+		return []Result{problem("", "%s", err)}
+	case !expires.IsZero():
+		return []Result{ok("the certificate is valid until %s", expires.Format(time.DateOnly))}
+	}
+	return nil
+}
