@@ -75,10 +75,10 @@ func TestDescriptionListsEveryRoute(t *testing.T) {
 	url, _ := serve(t, newNode(t))
 	d, _ := describe(t, url)
 	want := []string{
-		"/livez", "/openapi.json", "/readyz", "/v1/accounts/{address}", "/v1/accounts/{address}/history", "/v1/admin/backup", "/v1/admin/bans", "/v1/admin/invitations", "/v1/admin/members", "/v1/admin/nominations", "/v1/admin/verify", "/v1/blocks", "/v1/blocks/{ref}",
+		"/livez", "/openapi.json", "/readyz", "/v1/accounts/{address}", "/v1/accounts/{address}/history", "/v1/admin/backup", "/v1/admin/bans", "/v1/admin/invitations", "/v1/admin/members", "/v1/admin/nominations", "/v1/admin/tokens", "/v1/admin/verify", "/v1/blocks", "/v1/blocks/{ref}",
 		"/v1/blocks/{ref}/names",
 		"/v1/budget", "/v1/decisions", "/v1/events", "/v1/explain", "/v1/forks", "/v1/genesis", "/v1/headers", "/v1/organisations", "/v1/organisations/{name}/writers", "/v1/peers", "/v1/pool", "/v1/receipts/verify",
-		"/v1/records", "/v1/records/{sha256}", "/v1/reorganisations", "/v1/reorganisations/{number}", "/v1/reorgs", "/v1/reorgs/{number}", "/v1/status",
+		"/v1/records", "/v1/records/{sha256}", "/v1/reorganisations", "/v1/reorganisations/{number}", "/v1/reorgs", "/v1/reorgs/{number}", "/v1/sign-in", "/v1/status",
 		"/v1/transactions", "/v1/transactions/batch", "/v1/transactions/{id}", "/v1/transactions/{id}/receipt", "/v1/validators",
 	}
 	if got := slices.Sorted(maps.Keys(d.Paths)); !slices.Equal(got, want) {
@@ -241,6 +241,10 @@ func exchanges(t *testing.T, n *testNode, sender chain.Address, mined, waits *ch
 	}
 	fresh := n.sign(2, chain.Transaction{Data: "another"})
 	unknown := strings.Repeat("ab", 32)
+	once, _, err := n.ReadingTokens().Add("browser", true)
+	if err != nil {
+		t.Fatal(err)
+	}
 	return []exchange{
 		{"status", "/v1/status", nil, 200},
 		{"blocks", "/v1/blocks?from=0", nil, 200},
@@ -300,6 +304,12 @@ func exchanges(t *testing.T, n *testNode, sender chain.Address, mined, waits *ch
 		{"invite", "/v1/admin/invitations", []byte(`{"seconds":60,"uses":0}`), 422},
 		{"invitations", "/v1/admin/invitations", nil, 200},
 		{"revokeInvitation", "/v1/admin/invitations?id=" + string(testAddress), nil, 200},
+		{"addToken", "/v1/admin/tokens", []byte(`{"name":"anna"}`), 200},
+		{"addToken", "/v1/admin/tokens", []byte(`{"name":"anna"}`), 409},
+		{"tokens", "/v1/admin/tokens", nil, 200},
+		{"revokeToken", "/v1/admin/tokens?name=anna", nil, 200},
+		{"signIn", "/v1/sign-in", []byte(`{"token":"` + once + `"}`), 200},
+		{"signIn", "/v1/sign-in", []byte(`{"token":"` + once + `"}`), 422},
 		{"members", "/v1/admin/members", nil, 200},
 		{"addMember", "/v1/admin/members", []byte(`{"id":"` + string(testAddress) + `"}`), 200},
 		{"addMember", "/v1/admin/members", []byte(`{"id":"somebody"}`), 422},
@@ -324,7 +334,7 @@ func sendExchange(t *testing.T, openAPIOperation, url string, body []byte) (*htt
 	t.Helper()
 	token := "Authorization: Bearer " + adminToken
 	switch {
-	case slices.Contains([]string{"unban", "revokeInvitation", "removeMember"}, openAPIOperation):
+	case slices.Contains([]string{"unban", "revokeInvitation", "revokeToken", "removeMember"}, openAPIOperation):
 		return call(t, "DELETE", url, token)
 	case openAPIOperation == "submitAll":
 		return send(t, "POST", url, body, token, "Content-Type: application/x-ndjson")

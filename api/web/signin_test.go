@@ -1,0 +1,87 @@
+package web_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+
+	"github.com/lp2pnode/lp2pnode/internal/defaults"
+	"github.com/lp2pnode/lp2pnode/node/nodetest"
+)
+
+// privateNode returns a node that demands a token, and a function that makes one.
+func privateNode(t *testing.T) (*liveNode, func(name string, once bool) string) {
+	cfg := nodetest.Config()
+	cfg.Params, cfg.MembersOnly = params(), true
+	cfg.Params.Allocations[defaults.ClosedMark] = 0
+	n := openNode(t, cfg)
+	n.run()
+	return n, func(name string, once bool) string {
+		secret, _, err := n.ReadingTokens().Add(name, once)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return secret
+	}
+}
+
+func TestLinkSignsAClerkInUntilTheTokenIsRevoked(t *testing.T) {
+	for name, script := range map[string]string{"WebSocket": `delete window.TextDecoderStream`, "server-sent events": `delete window.WebSocket`} {
+		t.Run(name, func(t *testing.T) {
+			b := openTab(t, desktopWidth, desktopHeight)
+			n, addToken := privateNode(t)
+			base, secret := startNginx(t, n.url)+"/ledger/", addToken("anna", false)
+			b.beforeEachPage(script)
+			b.do(chromedp.Navigate(base))
+			b.awaitText("#signin", "only to readers with a token")
+			eval[string](b, `location.hash = `+quote("#token="+secret)) // as if the link is pasted into this tab
+			b.awaitText("#connection", "live")
+			b.view("#/records")
+			b.do(chromedp.Click(chromedp.CSS("#makekey")))
+			b.paste("#data", "of a clerk")
+			b.do(chromedp.Click(chromedp.CSS("#record")))
+			b.awaitText("#recorded", "Submitted")
+			n.mine(4, "", 1)
+			b.awaitText("#recordstatus", "block 1")
+			b.do(chromedp.Navigate(base + "docs"))
+			b.awaitText("#routes", "/v1/status")
+			b.open(base)
+			b.awaitText("#chain", "class-of-26")
+			if _, err := n.ReadingTokens().Revoke("anna"); err != nil {
+				t.Fatal(err)
+			}
+			b.awaitText("#signin", "no longer valid")
+			if text := b.text(); strings.Contains(text, "class-of-26") {
+				t.Errorf("the page still shows %s", text)
+			}
+			for _, url := range b.requests() {
+				if strings.Contains(url, secret) {
+					t.Errorf("the token is in the URL %s", url)
+				}
+			}
+		})
+	}
+}
+
+func TestLinkOfOpenWorksOnceAndABadLinkSignsNobodyOut(t *testing.T) {
+	b := openTab(t, desktopWidth, desktopHeight)
+	n, addToken := privateNode(t)
+	link := n.url + "/#once=" + addToken("browser", true)
+	for _, url := range []string{link, n.url + "/?again#token=lp2pr_WRONG"} {
+		b.open(url)
+		if hash := eval[string](b, `location.hash`); strings.Contains(hash, "lp2pr_") {
+			t.Errorf("the address keeps %s", hash)
+		}
+	}
+	eval[bool](b, `(localStorage.clear(), true)`)
+	b.do(chromedp.Navigate(link))
+	b.awaitText("#signin", "works only once")
+	for _, row := range [][2]string{{n.APIToken(), "not a reading token"}, {"lp2pr_WRONG", "wrong or revoked"}, {n.url + "/#token=" + addToken("anna", false), ""}} {
+		eval[bool](b, `(document.querySelector("#token").value = `+quote(row[0])+`, document.querySelector("#signin button").click(), true)`)
+		if row[1] != "" {
+			b.awaitText("#signin .error", row[1])
+		}
+	}
+	b.awaitText("#connection", "live")
+}
