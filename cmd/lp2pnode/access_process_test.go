@@ -74,7 +74,7 @@ func startClosedLedger(t *testing.T, args ...string) (*process, *apiUser) {
 		"allocations": map[string]any{string(defaults.ClosedMark): 0}, "validators": map[string]any{string(validator.Address()): 1},
 		"organisations": map[string]any{"north": admin.Address()},
 	})
-	node := newProcess(t, "node", dir, append(args, "--genesis", genesis, "--members-only", "--reach=false")...)
+	node := newProcess(t, "node", dir, append(args, "--genesis", genesis, "--members-only", "--mine-alone", "--reach=false")...)
 	node.run()
 	operator.env = []string{"LP2P_API=" + strings.TrimPrefix(node.API.URL(), "http://")}
 	return node, operator

@@ -1,6 +1,6 @@
 // Requests to the node's API, and the types of its JSON.
 
-import { askForToken, tokenHeaders } from "./signin.js";
+import { askForToken, followLink, tokenHeaders } from "./signin.js";
 
 /**
  * @typedef {{agent: string, chain_id: string, genesis: string, height: number, tip: string, tip_timestamp: number,
@@ -126,7 +126,9 @@ export function urlOf(path) {
  * @param {RequestInit} [options]
  */
 export async function fetchNode(path, options = {}) {
-  const response = await fetch(urlOf(path), { ...options, headers: { ...options.headers, ...await tokenHeaders() } });
+  const signingIn = followLink();
+  if (signingIn) await signingIn;
+  const response = await fetch(urlOf(path), { ...options, headers: { ...options.headers, ...tokenHeaders() } });
   if (response.status !== 401 || !hasType(response, "application/problem+json")) return response;
   const problem = await response.clone().json().catch(() => null);
   return ["token_needed", "token_invalid"].includes(problem?.code) ? askForToken() : response;

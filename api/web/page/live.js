@@ -102,7 +102,7 @@ export class Live extends EventTarget {
     await streamByWebSocket(url, receive, signal).catch(() => {}); // a browser may forbid it
     if (started) return this.setConnected(false);
     // A WebSocket does not say why it failed.
-    const { ok, status } = await fetch(url, { method: "HEAD", signal, headers: await tokenHeaders() });
+    const { ok, status } = await fetch(url, { method: "HEAD", signal, headers: tokenHeaders() });
     if (status === 410) { // another node, or one with other data
       this.lastID = "";
       this.emit("reset");

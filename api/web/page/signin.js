@@ -7,7 +7,8 @@ const LINK = /^#(token|once)=(.*)$/; // a browser sends no fragment, so it is in
 const HEADER = "Lp2p-Token"; // a proxy may need Authorization
 
 /** @type {Promise<void> | undefined} */
-let linkTaken;
+let signingIn;
+let watching = false;
 let linkError = "";
 let asking = false;
 let unsaved = ""; // the token, if the browser keeps nothing
@@ -35,20 +36,22 @@ function keepToken(token) {
   }
 }
 
-/** Returns the headers that sign a request in, once a link in the address has been followed. */
-export async function tokenHeaders() {
-  await (linkTaken ??= takeLink());
-  return /** @type {Record<string, string>} */ (readingToken() ? { [HEADER]: readingToken() } : {});
+/** @returns {Record<string, string>} the headers that sign a request in */
+export function tokenHeaders() {
+  return readingToken() ? { [HEADER]: readingToken() } : {};
 }
 
-/** Signs in with the page's address, and removes the token from it. */
-async function takeLink() {
-  if (typeof location === "undefined") return;
+/** Signs in if the page's address has a token, and removes it from there. It returns what requests have to wait for. */
+export function followLink() {
+  if (typeof location === "undefined" || watching) return signingIn;
+  watching = true;
   addEventListener("hashchange", () => { if (LINK.test(location.hash)) location.reload(); });
   const [, kind, token] = LINK.exec(location.hash) ?? [];
-  if (kind === undefined) return;
-  history.replaceState(null, "", location.pathname + location.search);
-  linkError = await signIn(kind, token);
+  if (kind !== undefined) {
+    history.replaceState(null, "", location.pathname + location.search);
+    signingIn = signIn(kind, token).then((why) => { linkError = why; });
+  }
+  return signingIn;
 }
 
 /**

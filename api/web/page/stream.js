@@ -52,7 +52,7 @@ export async function streamByFetch(url, receive, signal) {
   signal.addEventListener("abort", () => stop.abort());
   document.addEventListener("visibilitychange", () => stop.abort(), { signal });
   try {
-    const response = await fetch(url, { headers: await tokenHeaders(), signal: stop.signal });
+    const response = await fetch(url, { headers: tokenHeaders(), signal: stop.signal });
     if (!response.ok || response.body === null) return;
     const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
     for (let rest = "", chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
