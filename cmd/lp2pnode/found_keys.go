@@ -91,7 +91,7 @@ func (k *firstKeys) saveFirstWriter(ctx context.Context, rules *chain.Rules, org
 func (s *sender) awaitFirstWriter(ctx context.Context, key chain.Address) error {
 	dir := s.keys.options.node.DataDir
 	slow := time.AfterFunc(silentFor, func() {
-		s.keys.progress("").note("waiting for the block that admits this key; lp2pnode status says what the node waits for")
+		s.keys.progress("").note("waiting for the block that admits this key; lp2pnode status says what the node waits for (a new organisation first needs lp2pnode approve of the validators)")
 	})
 	defer slow.Stop()
 	for tick := time.Tick(100 * time.Millisecond); dir != ""; {
