@@ -3,6 +3,7 @@ package store
 import (
 	"bytes"
 	"errors"
+	"fmt"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
@@ -13,7 +14,8 @@ import (
 // leave this row and the list as they are.
 var listedKey = []byte{metaRow, 'l'}
 
-var errNotListed = errors.New("the list of records is incomplete, because the store is damaged or open for reading only")
+// errNotListed also comes from a store of an earlier release that is open for reading only, but no node serves one.
+var errNotListed = fmt.Errorf("%w: the list of records is incomplete until the store is repaired", ErrDamaged)
 
 // isListed reports whether the list is complete up to the tip, which has this hash.
 func (v view) isListed(tip chain.Hash) (bool, error) {

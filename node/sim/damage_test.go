@@ -206,6 +206,8 @@ func (s *sweep) checkAnswers() {
 		judge("an account", account.Nonce == 1, account.Nonce == 0, err)
 		history, err := st.History(tx.From, nil, 2)
 		judge("a history", slices.Equal(history, []store.Location{want}), len(history) == 0, err)
+		page, err := st.Records(store.RecordQuery{All: true, From: tx.From, Limit: 2})
+		judge("the list", len(page.Records) == 1 && page.Records[0].Location == want, len(page.Records) == 0, err)
 	}
 }
 

@@ -77,7 +77,7 @@ function filterForm(apply, signal) {
   };
   const keys = /** @type {(keyof Filters)[]} */ (Object.keys(fields));
   const labels = {
-    prefix: "Name or subject begins with", from: traits.organisations ? "Organisation or key" : "Key", since: "First day", until: "Last day",
+    prefix: "Start of name or subject", from: traits.organisations ? "Organisation or key" : "Key", since: "First day", until: "Last day",
   };
   const form = h("form", {
     submit: (/** @type {Event} */ e) => {
