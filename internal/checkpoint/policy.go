@@ -123,6 +123,9 @@ func (r *policyReader) readLine(line string) error {
 	if strings.ContainsFunc(line, func(c rune) bool { return c < ' ' && c != '\t' || c == 0x7f }) {
 		return errors.New("it has a control character: save the policy as plain text")
 	}
+	if strings.Contains(line, "PRIVATE+KEY+") {
+		return errors.New("this is a private key: keep it secret, and write the public one here")
+	}
 	words := strings.FieldsFunc(line, func(c rune) bool { return c == ' ' || c == '\t' })
 	if comment := slices.IndexFunc(words, func(word string) bool { return word[0] == '#' }); comment >= 0 {
 		words = words[:comment]
@@ -179,9 +182,6 @@ func (r *policyReader) addWitness(name, text, url string) error {
 
 // addKey returns the type of a key. It refuses one that the policy has already, which would count twice.
 func (r *policyReader) addKey(text string) (kind byte, err error) {
-	if strings.HasPrefix(text, "PRIVATE+KEY+") {
-		return 0, errors.New("this is a private key: keep it secret, and write the public one here")
-	}
 	name, rest, _ := strings.Cut(text, "+")
 	id, encoded, _ := strings.Cut(rest, "+")
 	key, err := base64.StdEncoding.DecodeString(encoded)

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sync"
 
 	"golang.org/x/sync/errgroup"
 
@@ -27,10 +26,7 @@ const (
 // only after the files that it refers to.
 type Directory struct {
 	Source
-	Disk safefile.Disk // replace it only before the first write
-
-	lock   *os.File
-	making sync.Mutex // of directories
+	lock *os.File
 }
 
 // publicDisk makes files that a web server may read.
@@ -49,8 +45,8 @@ func (publicDisk) Create(path string) (safefile.File, error) {
 
 // OpenDirectory makes a directory if it is missing, and locks it until Close.
 func OpenDirectory(path string) (*Directory, error) {
-	d := &Directory{Source: Source{dir: path}, Disk: publicDisk{}}
-	err := makeDirectory(path)
+	d := &Directory{Source: Source{dir: path}}
+	err := safefile.MakeDirs(path, 0o777)
 	if err == nil {
 		d.lock, err = os.OpenFile(d.name(lockFile), os.O_CREATE|os.O_RDWR, 0o600)
 	}
@@ -66,31 +62,11 @@ func OpenDirectory(path string) (*Directory, error) {
 // Close frees the lock.
 func (d *Directory) Close() error { return d.lock.Close() }
 
-// makeDirectory is os.MkdirAll with names that survive a power cut.
-func makeDirectory(path string) error {
-	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	parent := filepath.Dir(filepath.Clean(path))
-	if parent != path {
-		if err := makeDirectory(parent); err != nil {
-			return err
-		}
-	}
-	if err := os.Mkdir(path, 0o777); err != nil {
-		return err
-	}
-	return errors.Join(safefile.InheritOwner(path), safefile.SyncDir(parent))
-}
-
 func (d *Directory) write(path string, content []byte) error {
-	d.making.Lock()
-	err := makeDirectory(filepath.Dir(d.name(path)))
-	d.making.Unlock()
-	if err != nil {
+	if err := safefile.MakeDirs(filepath.Dir(d.name(path)), 0o777); err != nil {
 		return err
 	}
-	return safefile.Replace(d.Disk, d.name(path), content)
+	return safefile.Replace(publicDisk{}, d.name(path), content)
 }
 
 // Key returns the public key that SetKey has written, with a line end, or "".

@@ -113,7 +113,7 @@ func (s *Source) Prove(ctx context.Context, policy *checkpoint.Policy, r *chain.
 			return nil, err
 		}
 		tree := s.Tree(c)
-		tree.tiles = read
+		tree.tiles, tree.newest = read, current.Size
 		proof, err := tree.prove(ctx, block)
 		if err != nil {
 			return nil, err

@@ -39,15 +39,16 @@ func tileAt(level int, number int64, size uint64) tlog.Tile {
 type Tree struct {
 	source *Source
 	tree   tlog.Tree
+	newest uint64 // the size of the current checkpoint, which may be later
 	tiles  map[tlog.Tile][]byte // that were read
 }
 
 // Tree returns the tree of a checkpoint. It keeps the tiles that it reads, and is for one goroutine.
 func (s *Source) Tree(c *checkpoint.Checkpoint) *Tree {
-	return &Tree{s, tlog.Tree{N: int64(c.Size), Hash: tlog.Hash(c.Root)}, map[tlog.Tile][]byte{}}
+	return &Tree{s, tlog.Tree{N: int64(c.Size), Hash: tlog.Hash(c.Root)}, c.Size, map[tlog.Tile][]byte{}}
 }
 
-// tile reads the full tile if a partial one is gone.
+// tile reads a wider tile if a partial one is gone, or the log was written again without it.
 func (t *Tree) tile(ctx context.Context, want tlog.Tile) ([]byte, error) {
 	if data, ok := t.tiles[want]; ok {
 		return data, nil
@@ -57,10 +58,12 @@ func (t *Tree) tile(ctx context.Context, want tlog.Tile) ([]byte, error) {
 		each = entryBytes
 	}
 	data, err := t.source.read(ctx, tilePath(have), have.W*each)
-	if errors.Is(err, fs.ErrNotExist) && want.W < tileWidth {
-		have.W = tileWidth
-		if full, failed := t.source.read(ctx, tilePath(have), have.W*each); !errors.Is(failed, fs.ErrNotExist) {
-			data, err = full, failed
+	for _, width := range []int{tileAt(want.L, want.N, t.newest).W, tileWidth} {
+		if errors.Is(err, fs.ErrNotExist) && width > have.W {
+			have.W = width
+			if wider, failed := t.source.read(ctx, tilePath(have), have.W*each); !errors.Is(failed, fs.ErrNotExist) {
+				data, err = wider, failed
+			}
 		}
 	}
 	if err != nil {

@@ -1,4 +1,4 @@
-// Package witnesstest has keys of logs and witnesses for tests, and a witness in memory.
+// Package witnesstest has what tests of checkpoints need: keys, a witness, and a node whose chain they choose.
 package witnesstest
 
 import (

@@ -1,0 +1,115 @@
+package publisher
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"golang.org/x/mod/sumdb/note"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/checkpoint"
+	"github.com/lp2pnode/lp2pnode/internal/checkpoint/tiles"
+)
+
+const headersPerPage = 2000 // the most that a node gives
+
+// CheckChain returns the status of a node, or a StopError if its chain cannot be published.
+func CheckChain(ctx context.Context, node *client.Client) (*client.Status, error) {
+	status, err := node.Status(ctx)
+	if err == nil && status.Final == nil {
+		return nil, stopf("chain %s has no validators, so no block is final, and after one reorg the witnesses would refuse the log for ever: name a node of a chain with validators", status.ChainID)
+	}
+	return status, err
+}
+
+// grow publishes the blocks below the final one. It returns nil if there is no new checkpoint.
+func (p *Publisher) grow(ctx context.Context, current *checkpoint.Checkpoint, report *Report) (*checkpoint.Checkpoint, error) {
+	status, err := CheckChain(ctx, p.cfg.Node)
+	if err != nil {
+		return nil, err
+	}
+	if current != nil && status.Final.Height < current.Size {
+		return nil, p.checkBehind(ctx, current, status)
+	}
+	log, err := p.dir.Append(ctx, current)
+	if err != nil {
+		return nil, p.damaged(err)
+	}
+	defer log.Close()
+	published := log.Size()
+	last, err := p.addBlocks(ctx, log, current, status)
+	if err != nil {
+		return nil, err
+	}
+	if last.Height < status.Final.Height {
+		report.Ahead = time.UnixMilli(int64(last.Timestamp)).UTC()
+	}
+	switch {
+	case log.Size() == published:
+		return nil, nil
+	case last.HistoryRoot != log.Root() || last.Height == status.Final.Height && last.Hash != status.Final.Hash:
+		return nil, fmt.Errorf("the blocks of the node at %s do not lead to its final block %d, so nothing was published", p.cfg.Node.Redacted(), status.Final.Height)
+	}
+	raw, err := note.Sign(&note.Note{Text: checkpoint.Text(p.cfg.Origin, log.Size(), last.HistoryRoot)}, p.key.signer)
+	if err != nil {
+		return nil, err
+	}
+	grown, err := p.policy.Open(raw)
+	if err == nil {
+		err = log.Commit(grown)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return grown, nil
+}
+
+// addBlocks adds blocks up to the final one, or to one that is ahead of the clock, and returns that
+// header. A recovery may give up blocks from the future, but no witness would forget them.
+func (p *Publisher) addBlocks(ctx context.Context, log *tiles.Appender, current *checkpoint.Checkpoint, status *client.Status) (*chain.Header, error) {
+	now, final := p.cfg.Now().UnixMilli(), status.Final.Height
+	for {
+		headers, err := p.cfg.Node.Headers(ctx, log.Size(), int(min(headersPerPage, final+1-log.Size())))
+		if err != nil {
+			return nil, err
+		}
+		if len(headers) == 0 {
+			return nil, fmt.Errorf("the node at %s does not have its final block %d", p.cfg.Node.Redacted(), final)
+		}
+		for _, h := range headers {
+			if current != nil && h.Height == current.Size && h.HistoryRoot != current.Root {
+				return nil, p.diverged(ctx, current, status)
+			}
+			if h.Height == final || int64(h.Timestamp) > now {
+				return h, nil
+			}
+			if err := log.Add(h.Hash); err != nil {
+				return nil, err
+			}
+		}
+	}
+}
+
+// checkBehind tells a node that only catches up from one that has left the published history.
+func (p *Publisher) checkBehind(ctx context.Context, current *checkpoint.Checkpoint, status *client.Status) error {
+	switch has, err := p.dir.Tree(current).Has(ctx, status.Final.Height, status.Final.Hash); {
+	case err != nil:
+		return p.damaged(err)
+	case !has:
+		return p.diverged(ctx, current, status)
+	}
+	return nil
+}
+
+func (p *Publisher) diverged(ctx context.Context, current *checkpoint.Checkpoint, status *client.Status) error {
+	switch same, err := p.dir.Tree(current).Has(ctx, 0, status.Genesis); {
+	case err != nil:
+		return p.damaged(err)
+	case !same:
+		return stopf("%s has the log of another chain than %s at %s: name a node of that chain, or choose a new directory and a new origin", p.cfg.Dir, status.ChainID, p.cfg.Node.Redacted())
+	}
+	return stopf("the final chain of the node at %s has lost blocks that %s has published: if a recovery removed them, a new origin is needed, with a new directory; if there was none, somebody has replaced the history (keep %s as evidence)",
+		p.cfg.Node.Redacted(), p.cfg.Origin, p.cfg.Dir)
+}
