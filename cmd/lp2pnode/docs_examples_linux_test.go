@@ -16,6 +16,7 @@ var readings = [][]string{
 	{"docs/consortium.md", "docs/applications.md"},
 	{"docs/develop.md"},
 	{"docs/archives.md", "docs/history.md", "docs/listing.md", "docs/recording.md"},
+	{"docs/witnesses.md"},
 }
 
 // procedures are the pages that need several validators. TestValidatorProceduresAsWritten and
@@ -49,6 +50,8 @@ var examples = strings.NewReplacer(
 func (r *reader) prepare(page, line string) {
 	r.t.Helper()
 	switch has := func(part string) bool { return strings.Contains(line, part) }; {
+	case page == "docs/witnesses.md":
+		r.prepareWitnesses(line)
 	case has("--bootstrap /ip4/192.0.2.7/"):
 		r.start("lp2pnode --genesis lan.json")
 		r.set("NODE", r.status("").PeerID)

@@ -26,6 +26,8 @@ func (e environment) cleaner(name string) (clean cleaner, known bool) {
 	switch strings.Trim(name, "[]") {
 	case "FILE", "DIR", "PATH", "BACKUP", "RECEIPT", "SCENARIO":
 		return e.cleanPath, true
+	case "DIR|URL":
+		return e.cleanLocation, true
 	case "FILE|HASH":
 		return func(s string) (string, error) { return e.cleanPath(orSame(cleanHash, s)) }, true
 	case "HASH", "ID":

@@ -29,6 +29,7 @@ type verifier struct {
 	subject    string   // --subject
 	current    bool     // --current
 	complete   bool     // --complete
+	witnesses  witnessFlags
 }
 
 const aboutVerify = `Check that a record is in a chain, from its receipt and the hash of one block that you
@@ -38,6 +39,9 @@ the hash with your own node, or with the one that --api names.
 With --genesis FILE the command checks that the sender has signed the record for that chain. If
 the chain has validators, FILE replaces HASH: their signatures in the receipt prove the record
 and its date. Pass both to rule out keys of former validators.
+
+With --policy FILE the receipt must also be in a checkpoint that outside witnesses have cosigned,
+so that not even all validators together can forge it. Add --checkpoints, or --tlog-proof.
 
 Pass what was recorded with --file, or with --text. If you do not, the first line says that no
 file was compared. It also says if the record has another name than your file, and if items
@@ -88,6 +92,7 @@ func newVerify(c *cli) *cobra.Command {
 	cmd.Flags().BoolVar(&v.complete, "complete", false, "Demand that no item of an archive or a log is erased.")
 	cmd.Flags().BoolVar(&v.current, "current", false, "Demand that the record is neither replaced nor withdrawn nor of a stolen key, and that a log has no later batch. This asks a node.")
 	cmd.Flags().BoolVar(&v.html, "html", false, "Print a web page that checks receipts.")
+	v.witnesses.add(cmd)
 	return c.withAPI(cmd)
 }
 
@@ -115,7 +120,7 @@ func (v *verifier) checkUse(cmd *cobra.Command, args []string) error {
 	case v.file != "" && v.text != "":
 		return usagef("want either --file or --text; see lp2pnode verify --help")
 	}
-	return nil
+	return v.witnesses.checkUse(cmd, args)
 }
 
 // client returns a client of the user's node, or nil if the API is off.
@@ -129,6 +134,9 @@ func (v *verifier) client() (_ *client.Client, err error) {
 func (v *verifier) run(ctx context.Context, path string) (err error) {
 	o := job.VerifyOptions{Path: v.file, LeftOut: func(path string, why error) { v.progress("").note(fmt.Sprintf("left out %q: %v", path, why)) }}
 	if o.Options, err = v.parseFlags(); err != nil {
+		return err
+	}
+	if err := v.witnesses.apply(&o); err != nil {
 		return err
 	}
 	if path == "-" {
@@ -176,7 +184,7 @@ func (v *verifier) chooseNode(o *job.VerifyOptions) (err error) {
 	return err
 }
 
-// parseFlags// parseFlags returns what the user trusts and demands.
+// parseFlags returns what the user trusts and demands.
 func (v *verifier) parseFlags() (o record.Options, err error) {
 	o = record.Options{Text: v.text, FileName: v.name, Current: v.current, Complete: v.complete}
 	if v.subject != "" {

@@ -31,6 +31,9 @@ type VerifyOptions struct {
 	// neither Trust nor Genesis can prove the receipt, and ignores it if it has another chain.
 	IfNeeded bool
 
+	// Checkpoints is the directory or URL of a published log, from which Verify takes TLogProof. It needs Policy.
+	Checkpoints string
+
 	// LeftOut, if not nil, gets each entry of a directory that is no file or cannot be read.
 	LeftOut func(path string, why error)
 }
@@ -43,14 +46,21 @@ type VerifyOptions struct {
 // error: the verdict says what is not known without it.
 func Verify(ctx context.Context, receiptFile string, o VerifyOptions) (*record.BatchVerdict, error) {
 	o.Name = cmp.Or(o.Name, receiptFile)
+	readCheckpoints, err := o.openCheckpoints()
+	if err != nil {
+		return nil, err
+	}
 	receiptFile, done, err := o.openReceipt(ctx, receiptFile)
 	if err != nil {
 		return unopened(err)
 	}
 	defer done()
 	judge := func(receipt []byte, known record.Options) (record.Verdict, error) {
-		if r, err := record.ParseReceipt(receipt); err == nil && o.needsNode(r) {
-			o.askNode(ctx, r, &known)
+		if r, err := record.ParseReceipt(receipt); err == nil {
+			if o.needsNode(r) {
+				o.askNode(ctx, r, &known)
+			}
+			readCheckpoints(ctx, r, &known)
 		}
 		return record.Verify(receipt, known), ctx.Err()
 	}

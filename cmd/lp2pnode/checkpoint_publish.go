@@ -1,0 +1,206 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/mod/sumdb/note"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/internal/checkpoint"
+	"github.com/lp2pnode/lp2pnode/internal/checkpoint/publisher"
+)
+
+const witnessTimeout = 10 * time.Second
+
+// publishCommand is the command checkpoint publish.
+type publishCommand struct {
+	*cli
+	origin   string        // --origin
+	policy   string        // --policy
+	keyFile  string        // --log-key
+	metrics  string        // --metrics
+	interval time.Duration // --interval
+	once     bool          // --once
+}
+
+const aboutPublish = `Follow a node, and write its final blocks to DIR as a transparency log with signed checkpoints.
+Any static web server can serve DIR. It has only hashes of blocks: no records, and no names.
+
+The command asks the witnesses of --policy to cosign each checkpoint. They cosign no second
+history, so not even all validators together can replace this one. A witness that is away is
+asked again. If one reports another history, the command prints ALARM.
+
+The origin names the log for ever. Use the URL of DIR without https://. The first run makes the
+key of the log, and each run prints what a witness needs to enrol it.
+
+With --once, the exit status is 1 after an alarm or a failure. It is 2 if trying again cannot help.`
+
+func newPublish(c *cli) *cobra.Command {
+	p := &publishCommand{cli: c}
+	cmd := &cobra.Command{
+		Use:     "publish DIR",
+		Short:   "Publish the final chain as a log that witnesses cosign.",
+		Long:    aboutPublish,
+		Example: "  lp2pnode checkpoint publish /var/www/union --origin north.example.org/union --once\n  lp2pnode checkpoint publish /var/www/union --origin north.example.org/union --policy union.policy",
+	}
+	cmd.Flags().StringVar(&p.origin, "origin", "", "`NAME` of the log, such as north.example.org/union.")
+	cmd.Flags().StringVar(&p.policy, "policy", "", "`FILE` with the witnesses to ask.")
+	cmd.Flags().StringVar(&p.keyFile, "log-key", "", "`FILE` with the secret key of the log. By default it is in log-keys below the data directory.")
+	cmd.Flags().StringVar(&p.metrics, "metrics", "", "Serve /metrics for Prometheus at this `HOST:PORT`.")
+	cmd.Flags().DurationVar(&p.interval, "interval", time.Minute, "Time between two checkpoints, if the chain grows.")
+	cmd.Flags().BoolVar(&p.once, "once", false, "Publish one checkpoint and exit.")
+	return c.withNode(cmd, func(ctx context.Context, node *client.Client, args []string) error {
+		err := p.run(ctx, cmd, node, args[0])
+		if errors.As(err, new(publisher.StopError)) {
+			return asUsage(err)
+		}
+		return err
+	})
+}
+
+func (p *publishCommand) config(cmd *cobra.Command, node *client.Client, dir string) (cfg publisher.Config, err error) {
+	cfg = publisher.Config{Node: node, Dir: dir, Origin: p.origin, KeyFile: p.keyFile, WitnessTimeout: witnessTimeout, Now: time.Now}
+	if err := refuseEmpty(cmd, "policy", "log-key", "metrics"); err != nil {
+		return cfg, err
+	}
+	switch {
+	case dir == "":
+		return cfg, usagef("DIR is empty: name the directory that your web server serves")
+	case p.origin == "":
+		return cfg, usagef("--origin is missing: pass the URL of the directory without https://, such as north.example.org/union")
+	case p.interval < time.Second:
+		return cfg, usagef("--interval: want at least 1s, got %s", p.interval)
+	case p.once && p.metrics != "":
+		return cfg, usagef("want either --once or --metrics: with --once, the exit status shows an alarm")
+	case p.keyFile == "" && p.options.node.DataDir == "":
+		return cfg, usagef("there is no home directory for the key of the log: pass --log-key")
+	case p.keyFile == "":
+		cfg.KeyFile = publisher.DefaultKeyFile(p.options.node.DataDir, p.origin)
+	}
+	if !p.once { // so that a silent witness does not delay the next checkpoint
+		cfg.WitnessTimeout = min(witnessTimeout, p.interval)
+	}
+	if p.policy != "" {
+		_, cfg.Policy, err = readPolicy(p.policy, checkpoint.ParsePolicy)
+	}
+	return cfg, err
+}
+
+func (p *publishCommand) run(ctx context.Context, cmd *cobra.Command, node *client.Client, dir string) error {
+	cfg, err := p.config(cmd, node, dir)
+	if err != nil {
+		return err
+	}
+	if _, err := publisher.CheckChain(ctx, node); err != nil && (p.once || errors.As(err, new(publisher.StopError))) {
+		return err // before there is a key or a directory
+	}
+	log, err := publisher.Open(ctx, cfg)
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	if err := p.introduce(cfg, log.Key()); err != nil {
+		return err
+	}
+	if !p.once {
+		return p.follow(ctx, log)
+	}
+	report, err := log.Round(ctx)
+	if report == nil || ctx.Err() != nil {
+		return errors.Join(err, ctx.Err())
+	}
+	err = errors.Join(err, p.showRound(report))
+	if err == nil && slices.ContainsFunc(report.Witnesses, func(w publisher.WitnessReport) bool { return w.Conflict }) {
+		return problems{} // showRound has printed the alarm
+	}
+	return err
+}
+
+// introduce prints what witnesses and verifiers need.
+func (p *publishCommand) introduce(cfg publisher.Config, key string) error {
+	ours, _ := note.NewVerifier(key)
+	isOurs := func(log note.Verifier) bool { return log.Name() == ours.Name() && log.KeyHash() == ours.KeyHash() }
+	if cfg.Policy != nil && !slices.ContainsFunc(cfg.Policy.Logs, isOurs) {
+		fmt.Fprintf(p.err, "lp2pnode: %s does not name this log; before you give it to verifiers, add the line: log %s\n", p.policy, key)
+	}
+	if p.json {
+		return nil
+	}
+	p.out.printf("A witness needs the origin and the key to enrol this log:\n\n    origin  %s\n    key     %s\n\n", cfg.Origin, key)
+	p.out.printf("Verifiers need this line in their policy:\n\n    log %s\n\nThe secret key is in %s. Back it up.\n\n", key, cfg.KeyFile)
+	return p.out.flush()
+}
+
+// follow publishes until ctx ends. It prints a round if that differs from the one before.
+func (p *publishCommand) follow(ctx context.Context, log *publisher.Publisher) error {
+	metrics := publisher.NewMetrics()
+	if p.metrics != "" && p.metrics != "off" {
+		listener, err := new(net.ListenConfig).Listen(ctx, "tcp", p.metrics)
+		if err != nil {
+			return fmt.Errorf("--metrics: %w", err)
+		}
+		server := &http.Server{Handler: metrics.Handler(), ReadTimeout: 10 * time.Second, WriteTimeout: 10 * time.Second}
+		go func() { _ = server.Serve(listener) }() // until Close
+		defer server.Close()
+		fmt.Fprintf(p.err, "metrics at http://%s/metrics\n", listener.Addr())
+	}
+	var shown *publisher.Report
+	for tick := time.Tick(p.interval); ; {
+		report, err := log.Round(ctx)
+		switch {
+		case ctx.Err() != nil:
+			return nil
+		case errors.As(err, new(publisher.StopError)):
+			return err
+		case err != nil:
+			fmt.Fprintf(p.err, "lp2pnode: %s; trying again in %s\n", printable(withHint(err)), p.interval)
+		}
+		metrics.Observe(report, err, time.Now())
+		if report != nil && (err == nil || report.Size > 0) && !reflect.DeepEqual(report, shown) {
+			shown = report
+			_ = p.showRound(report) // a full disk for the output must not stop the log
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick:
+		}
+	}
+}
+
+func (p *publishCommand) showRound(r *publisher.Report) error {
+	var cosigned []string
+	for _, w := range r.Witnesses {
+		switch {
+		case w.Conflict:
+			fmt.Fprintf(p.err, "lp2pnode: ALARM: witness %s: %s; somebody else has the key of the log, or the chain was replaced (see docs/witnesses.md)\n", printable(w.Name), printable(w.Problem))
+		case w.Cosigned:
+			cosigned = append(cosigned, w.Name)
+		default:
+			fmt.Fprintf(p.err, "lp2pnode: witness %s has not cosigned, and will be asked again: %s\n", printable(w.Name), printable(w.Problem))
+		}
+	}
+	if !r.Ahead.IsZero() {
+		fmt.Fprintf(p.err, "lp2pnode: block %d has the time %s, which is ahead of this clock, so it waits\n", r.Size, r.Ahead.Format(time.RFC3339))
+	}
+	text := fmt.Sprintf("published %s", count(int(r.Size), "block"))
+	if cosigned != nil {
+		text += ", cosigned by " + printable(strings.Join(cosigned, ", "))
+	}
+	switch {
+	case r.Size == 0:
+		text = "there is no checkpoint yet: it needs a final block above the genesis"
+	case !r.Quorum:
+		text += "; the policy needs more cosignatures"
+	}
+	return p.showf(r, "%s\n", text)
+}
