@@ -10,24 +10,30 @@ import (
 	"testing"
 )
 
-// TestSystemdAcceptsUnit runs systemd-analyze on lp2pnode.service. It replaces lp2pnode by
+// TestSystemdAcceptsUnit runs systemd-analyze on each unit. It replaces lp2pnode by
 // another program, because lp2pnode is not installed here.
 func TestSystemdAcceptsUnit(t *testing.T) {
+	for _, name := range []string{"lp2pnode.service", "lp2pnode-checkpoints.service"} {
+		t.Run(name, func(t *testing.T) { t.Parallel(); checkUnit(t, name) })
+	}
+}
+
+func checkUnit(t *testing.T, name string) {
 	analyze, err := exec.LookPath("systemd-analyze")
 	if err != nil {
 		t.Skip("systemd-analyze is missing: apt-get install systemd")
 	}
-	unit, err := os.ReadFile("lp2pnode.service")
+	unit, err := os.ReadFile(name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	program := regexp.MustCompile(`(?m)^ExecStart=lp2pnode$`)
+	program := regexp.MustCompile(`(?m)^ExecStart=lp2pnode\b`)
 	if len(program.FindAll(unit, -1)) != 1 {
 		t.Fatal("want one line ExecStart=lp2pnode")
 	}
-	ours := regexp.MustCompile(`(?m)^.*\blp2pnode\.service\b.*$`)
+	ours := regexp.MustCompile(`(?m)^.*\b` + regexp.QuoteMeta(name) + `\b.*$`)
 	verify := func(unit []byte) string {
-		path := filepath.Join(t.TempDir(), "lp2pnode.service")
+		path := filepath.Join(t.TempDir(), name)
 		if err := os.WriteFile(path, unit, 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -130,6 +130,9 @@ func (p *program) useAuthority() {
 	n.awaitFinal()
 	n.ask("validator list")
 	n.ask("status")
+	if p.facts["command checkpoint"] {
+		n.publishCheckpoint("authority")
+	}
 	other.stop()
 
 	_, before := n.get("/v1/validators")
@@ -280,6 +283,16 @@ func (n *process) writeFinalReceipt(file string) (id string) {
 	n.transact("send", stranger, "1") // a receipt leads to a later block
 	n.ask("receipt", id, "--out", file)
 	return id
+}
+
+// publishCheckpoint leaves a log, and the proof that it has the tip of the chain's receipt.json.
+func (n *process) publishCheckpoint(chain string) {
+	key := n.ask("checkpoint publish", chain+"/www --origin example.org/log --once --log-key", chain+"/log.key")["$.key"]
+	n.write(chain+"/policy", "log "+key+"\nquorum none\n")
+	receipt := chain + "/receipt.json --policy " + chain + "/policy"
+	n.json("checkpoint proof", receipt, "--checkpoints", chain+"/www --out", chain+"/receipt.tlog-proof")
+	n.keepOutput("verify", receipt, "--genesis", chain+"/genesis.json --checkpoints", chain+"/www")
+	n.keepOutput("verify", receipt, "--genesis", chain+"/genesis.json --tlog-proof", chain+"/receipt.tlog-proof")
 }
 
 func (n *process) awaitFinal() {

@@ -128,3 +128,24 @@ groups:
         annotations:
           summary: "validator {{ $labels.validator }} contradicts itself"
           description: It lies, or its key is used on two machines. Stop one of them, or remove the validator.
+      - alert: WitnessConflict
+        expr: lp2pnode_checkpoint_witness_conflict == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "witness {{ $labels.witness }} has cosigned another history"
+          description: Somebody else has the key of the log, or the chain was replaced. See "If the alarm fires" in docs/witnesses.md.
+      - alert: WitnessSilent
+        expr: lp2pnode_checkpoint_witness_cosigned == 0 unless lp2pnode_checkpoint_witness_conflict == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "witness {{ $labels.witness }} has not cosigned for an hour"
+          description: The output of `lp2pnode checkpoint publish` says why. New receipts may not meet the policy meanwhile.
+      - alert: CheckpointsStopped
+        # With an --interval of more than 15 minutes, raise the 900 s.
+        expr: up{job="lp2pnode-checkpoints"} == 0 or time() - lp2pnode_checkpoint_last_success_timestamp_seconds > 900
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} publishes no checkpoints"
+          description: Its node is away, its disk is full, or it has ended because the chain has lost published blocks. See its output.

@@ -276,3 +276,46 @@ tests:
         expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         exp_samples:
           - {labels: '{alertname="ValidatorContradicts", instance="a:9471"}', value: 1}
+  - name: WitnessConflict
+    interval: 1m
+    input_series:
+      - {series: 'lp2pnode_checkpoint_witness_conflict{instance="a:9473", job="lp2pnode-checkpoints", witness="auditor"}', values: '0 0 1x80'}
+      - {series: 'lp2pnode_checkpoint_witness_cosigned{instance="a:9473", job="lp2pnode-checkpoints", witness="auditor"}', values: '1 1 0x80'}
+      - {series: 'lp2pnode_checkpoint_witness_conflict{instance="b:9473", job="lp2pnode-checkpoints", witness="auditor"}', values: '0x80'}
+    promql_expr_test:
+      - eval_time: 1m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples: []
+      - eval_time: 70m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="WitnessConflict", instance="a:9473"}', value: 1}
+  - name: WitnessSilent
+    interval: 1m
+    input_series:
+      - {series: 'lp2pnode_checkpoint_witness_cosigned{instance="a:9473", job="lp2pnode-checkpoints", witness="auditor"}', values: '0x80'}
+      - {series: 'lp2pnode_checkpoint_witness_cosigned{instance="b:9473", job="lp2pnode-checkpoints", witness="auditor"}', values: '1x80'}
+    promql_expr_test:
+      - eval_time: 50m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples: []
+      - eval_time: 65m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="WitnessSilent", instance="a:9473"}', value: 1}
+  - name: CheckpointsStopped
+    interval: 1m
+    input_series:
+      - {series: 'up{instance="a:9473", job="lp2pnode-checkpoints"}', values: '0x40'}
+      - {series: 'up{instance="b:9473", job="lp2pnode-checkpoints"}', values: '1x40'}
+      - {series: 'lp2pnode_checkpoint_last_success_timestamp_seconds{instance="b:9473", job="lp2pnode-checkpoints"}', values: '0+60x40'}
+      - {series: 'lp2pnode_checkpoint_last_success_timestamp_seconds{instance="c:9473", job="lp2pnode-checkpoints"}', values: '0x40'}
+    promql_expr_test:
+      - eval_time: 3m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples: []
+      - eval_time: 25m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="CheckpointsStopped", instance="a:9473"}', value: 1}
+          - {labels: '{alertname="CheckpointsStopped", instance="c:9473"}', value: 1}
