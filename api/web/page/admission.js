@@ -14,6 +14,8 @@ import { copyable, errorMessage } from "./ui.js";
  * @typedef {import("./keys.js").Key} Key
  */
 
+const CHOSEN = "lp2pnode.organisation"; // in the local storage
+
 /**
  * Returns why a key cannot write, or "" if it can. ask has the organisations that may still admit it.
  * @param {import("./api.js").Writer | undefined} writer @param {Organisation[]} organisations
@@ -21,10 +23,10 @@ import { copyable, errorMessage } from "./ui.js";
  */
 export function admissionOf(writer, organisations) {
   const names = organisations.filter((o) => o.administrator).map((o) => o.name);
-  if (!writer) return { refusal: "Your key is not admitted yet. On this chain, only the keys of organisations write.", ask: names };
+  if (!writer) return { refusal: "Your key is not admitted yet.", ask: names };
   const { organisation: name, state, stolen_since: since = 0 } = writer;
   const ended = (/** @type {string} */ why) =>
-    ({ refusal: `Your key cannot write: ${why}. Delete it below, create a new key, and get that one admitted.`, ask: [] });
+    ({ refusal: `Your key cannot write: ${why}. Delete it under “Your key”, create a new key, and get that one admitted.`, ask: [] });
   if (organisations.some((o) => o.name === name && !o.administrator)) return ended(`the validators have removed ${name}`);
   if (state === "stolen") return ended(`${name} has reported it as stolen since block ${count(since)}`);
   if (state === "retired") return ended(`it is a retired key of ${name}`);
@@ -53,32 +55,39 @@ function requestForm(key, genesis) {
     const name = choice.value;
     const line = name && await requestLine(key, genesis, name);
     if (choice.value !== name) return;
-    fill(out, line && [
-      h("p", {}, `Send this line to the administrator of ${name}. It is no secret.`),
+    if (name) localStorage.setItem(CHOSEN, name);
+    fill(out, !line ? h("p", { class: "quiet" }, "Send a request to its administrator.") : [
+      h("p", {}, `Send this line to the administrator of ${name}, together with your name. It is no secret.`),
       h("p", {}, copyable(line)),
-      h("p", {}, "The administrator runs ", h("code", {}, "lp2pnode writer add LINE --key ADMIN"),
-        ". This page then shows the form to record by itself."),
+      h("p", { class: "quiet" }, "The administrator runs ", h("code", {}, 'lp2pnode writer add LINE --label "YOUR NAME" --key ADMIN'), "."),
     ]);
   };
   const choice = /** @type {HTMLSelectElement} */ (h("select", { id: "organisation", change: draw }));
-  const element = h("form", {}, h("label", { for: "organisation" }, "Organisation for which you write"), choice, out);
+  const element = h("ol", { class: "guide" },
+    h("li", {}, h("label", { for: "organisation" }, "Choose the organisation for which you write."), choice),
+    h("li", {}, out),
+    h("li", {}, h("p", { class: "quiet" }, "Wait, or come back later in this browser. The page sees by itself when you are admitted.")));
+  let offered = "";
   const offer = (/** @type {string[]} */ names) => {
-    const chosen = choice.value;
     element.hidden = names.length === 0;
+    if (names.join() === offered) return;
+    const chosen = choice.value || (localStorage.getItem(CHOSEN) ?? "");
+    offered = names.join();
     update(choice, h("option", { value: "" }, "Choose one"), names.map((name) => h("option", { value: name }, name)));
     choice.value = names.includes(chosen) ? chosen : "";
-    if (choice.value !== chosen) fill(out);
+    draw();
   };
   offer([]);
   return { element, offer };
 }
 
 /**
- * Returns what the user needs to know about the key. It shows form only while the key may write.
- * @param {import("./live.js").Live} live @param {Key} key @param {HTMLElement} form
+ * Returns what the user needs to know about the key.
+ * @param {import("./live.js").Live} live @param {Key} key
+ * @param {(organisation: string) => void} writesFor gets "" while the key may not write
  * @param {AbortSignal} signal ends the updates
  */
-export function admission(live, key, form, signal) {
+export function admission(live, key, writesFor, signal) {
   const state = h("div", { id: "admission", role: "status" });
   const request = requestForm(key, live.status?.genesis ?? "");
   let [latest, failed] = [0, false];
@@ -90,12 +99,13 @@ export function admission(live, key, form, signal) {
         get("/v1/accounts/" + key.address, signal), get("/v1/organisations", signal)]);
       if (mine !== latest) return;
       const { refusal, ask } = admissionOf(writer, organisations);
-      update(state, refusal || !writer ? h("p", { class: "caution" }, refusal)
+      update(state, !writer ? h("h2", {}, refusal) : refusal ? h("p", { class: "caution" }, refusal)
         : h("p", {}, "Your key writes for ", organisationLink(writer.organisation), "."));
       request.offer(ask);
-      [form.hidden, failed] = [refusal !== "", false];
+      failed = false;
+      writesFor(refusal || !writer ? "" : writer.organisation);
     } catch (error) {
-      if (mine !== latest) return;
+      if (mine !== latest || signal.aborted) return;
       failed = true;
       update(state, errorMessage(error));
     }

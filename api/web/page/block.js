@@ -373,6 +373,11 @@ export async function find(text) {
       return "#/records/find/" + hash; // this view says that there is none
     }
   }
-  if (traits.organisations && readName(text)) return "#/organisations/" + readName(text);
+  if (traits.organisations) {
+    /** @type {import("./api.js").Organisations} */
+    const { organisations } = await get("/v1/organisations");
+    const name = readName(text);
+    return organisations.some((o) => o.name === name) ? "#/organisations/" + name : "#/records/search/" + encodeURIComponent(wanted);
+  }
   throw notA(wanted, "a height, a hash or id of 64 hex digits, or an address (12D3KooW…)");
 }

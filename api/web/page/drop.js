@@ -27,10 +27,10 @@ function filesOf(e) {
  * @param {string} label
  * @param {(file: File) => any} use
  * @param {{useFolder?: (folder: Promise<import("./folder.js").Folder>, name: string) => any,
- *   useSeveral?: (files: File[]) => any}} [more]
+ *   useSeveral?: (files: File[]) => any, title?: string, about?: string, folderLabel?: string}} [more]
  */
 export function dropZone(id, label, use, more = {}) {
-  const { useFolder, useSeveral } = more;
+  const { useFolder, useSeveral, title, about, folderLabel = "Or choose a folder" } = more;
   const refusal = h("p", { class: "error", role: "alert", hidden: true });
   const refuse = (/** @type {string} */ why) => {
     setText(refusal, why);
@@ -73,9 +73,10 @@ export function dropZone(id, label, use, more = {}) {
     e.preventDefault();
     take(items.flatMap((item) => item.getAsFile() ?? []));
   } },
+    title && h("p", { class: "title" }, title), about && h("p", { class: "quiet" }, about),
     h("label", { for: id }, label), fileField({ id, multiple: Boolean(useSeveral) }, (files) => files.length > 0 && take(files)),
     cover && [
-      h("label", { for: id + "s" }, "Or choose a folder"),
+      h("label", { for: id + "s" }, folderLabel),
       fileField({ id: id + "s", webkitdirectory: true },
         (files) => takeFolder(Promise.resolve(files), files[0]?.webkitRelativePath.split("/")[0] ?? "the folder")),
       cover,

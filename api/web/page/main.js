@@ -16,7 +16,7 @@ import { Live } from "./live.js";
 import { show as showMine } from "./mine.js";
 import { show as showNetwork } from "./network.js";
 import { show as showPeers } from "./peers.js";
-import { show as showRecords, showReceipt } from "./records.js";
+import { showReceipt } from "./records.js";
 import { traits } from "./traits.js";
 import { errorMessage } from "./ui.js";
 
@@ -37,7 +37,10 @@ const VIEWS = {
   pool: { title: "Pool", tab: "chain", show: showPool },
   forks: { title: "Forks", tab: "forks", show: showForks },
   peers: { title: "Peers", tab: "peers", show: showPeers },
-  records: { title: "Records", tab: "records", show: showRecords },
+  records: {
+    title: "Records", tab: "records",
+    show: async (app, ...rest) => (await loaded(app.live, import("./home.js"))).show(app, ...rest),
+  },
   history: { title: "History", tab: "records", show: showHistory },
   receipt: { title: "Receipt", tab: "records", show: showReceipt },
   organisations: {
@@ -61,7 +64,8 @@ async function route(app) {
   current = new AbortController();
   const { signal } = current;
   const [name, ...args] = location.hash.replace(/^#\/?/, "").split("/").filter((x) => x !== "");
-  const view = VIEWS[name === undefined ? "network" : name] || VIEWS.network;
+  const view = Object.hasOwn(VIEWS, name) ? VIEWS[name] : traits.organisations ? VIEWS.records : VIEWS.network;
+  setText(byID("searched"), "");
   document.body.classList.toggle("wall", view === VIEWS.wall);
   document.title = `${view.title} – lp2pnode ${app.params.chain_id}`;
   for (const a of document.querySelectorAll("header nav a")) {
@@ -183,7 +187,10 @@ async function start() {
   traits.byTurns = params.consensus !== "pow";
   traits.organisations = params.organisations !== undefined;
   if (traits.organisations) {
-    document.querySelector("header nav")?.append(h("a", { href: "#/organisations", "data-tab": "organisations" }, "Organisations"));
+    const records = /** @type {Element} */ (document.querySelector('header [data-tab="records"]'));
+    records.parentElement?.prepend(records, h("a", { href: "#/organisations", "data-tab": "organisations" }, "Organisations"));
+    byID("search").setAttribute("placeholder", "Name, hash, id or address");
+    setText(/** @type {Element} */ (document.querySelector('[for="search"]')), "Search by name, height, hash, id or address");
   }
   setText(byID("chain"), params.chain_id);
   setText(byID("zone"), `Times are in ${zone(Date.now())}.`);

@@ -175,10 +175,10 @@ export function section(title, about, ...children) {
 /**
  * Saves content as a file of the user.
  * @param {string} name
- * @param {Uint8Array | string} content
+ * @param {Blob | Uint8Array | string} content
  * @param {string} [type] of the content
  */
-export function saveAs(name, content, type = "application/json") {
+export function saveAs(name, content, type = "application/octet-stream") {
   const url = URL.createObjectURL(new Blob([content], { type }));
   const a = h("a", { href: url, download: name });
   document.body.append(a);
