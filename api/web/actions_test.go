@@ -170,13 +170,13 @@ func TestLostResponseDoesNotRecordTwice(t *testing.T) {
 	b := openTab(t, desktopWidth, desktopHeight)
 	n := newNode(t, params(), "lp2pnode/1.0 (one)")
 	b.open(n.url + "/#/records")
-	b.do(chromedp.Click(chromedp.CSS("#makekey")), chromedp.SendKeys(chromedp.CSS("#data"), "once"))
+	b.do(chromedp.Click(chromedp.CSS("#makekey")))
+	b.paste("#data", "once")
 	b.loseNextResponse()
 	b.do(chromedp.Click(chromedp.CSS("#record")))
-	b.await(`document.querySelector("#recorded .error")`)
+	b.awaitText(".said", "the node does not answer")
 	n.mine(4, "", 1)
-	b.do(chromedp.Click(chromedp.CSS("#record")))
-	b.awaitText("#recorded", "Submitted")
+	b.awaitText(".said", "It is in block 1")
 	if waiting := n.Ledger().Pool().Len(); waiting != 0 {
 		t.Errorf("the record is in a block, and %d more wait", waiting)
 	}

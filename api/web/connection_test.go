@@ -155,9 +155,9 @@ func TestEverythingWorksBelowAPathOfNginx(t *testing.T) {
 	b.do(chromedp.Click(chromedp.CSS("#makekey")))
 	b.paste("#data", "through the proxy")
 	b.do(chromedp.Click(chromedp.CSS("#record")))
-	b.awaitText("#recorded", "Submitted")
+	b.awaitText(".said", "waiting for a block")
 	n.mine(4, "", 1)
-	b.awaitText("#recordstatus", "block 9")
+	b.awaitText(".said", "block 9")
 	checkLinks := func() {
 		for _, link := range eval[[]string](b, `[...document.querySelectorAll("[href], [src]")].map((e) => e.href || e.src)`) {
 			if !strings.HasPrefix(link, base+"/") {

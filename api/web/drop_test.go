@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/chromedp/chromedp"
+
 	"github.com/lp2pnode/lp2pnode/api/web"
 	"github.com/lp2pnode/lp2pnode/chain"
 )
@@ -57,9 +59,6 @@ func TestFilesThatAreDroppedTogetherAreAllUsedOrRefused(t *testing.T) {
 	check("checker")
 	b.open(n.url + "/#/receipt")
 	check("node")
-	b.view("#/records")
-	b.drop("#findfile", filepath.Join(dir, "contract.pdf"), filepath.Join(dir, "copy.json"))
-	b.awaitText(".drop .error", "You dropped 2 files, and the page has used none.")
 }
 
 // changingFile gives the field for a record a file whose content is another at each reading. Chromium would notice
@@ -77,15 +76,15 @@ func TestPageRecordsANameInNFCAndNoFileThatChanges(t *testing.T) {
 	b := openTab(t, desktopWidth, desktopHeight)
 	n := newNode(t, params(), "lp2pnode/1.0 (one)")
 	b.open(n.url + "/#/records")
+	b.do(chromedp.Click(chromedp.CSS("#makekey")))
 	b.choose("#findfile", "Ma\u0308rz.txt", []byte("a"))
-	b.awaitText("#found", "You can record it now")
-	text := func() string { return eval[string](b, `document.querySelector("#data").value`) }
-	if got, want := text(), record("M\u00e4rz.txt", fmt.Sprintf("%x", sha256.Sum256([]byte("a"))), 1); got != want {
-		t.Errorf("want %+q, got %+q", want, got)
-	}
+	b.press("Ma\u0308rz.txt", ".record")
+	b.awaitText(".said", "waiting for a block")
 	eval[bool](b, changingFile)
-	b.awaitText("#found .error", "Cannot read growing.log: it changed while the page read it.")
-	if got := text(); got != "" {
-		t.Errorf("want nothing to record, got %s", got)
+	b.press("growing.log", ".record")
+	b.awaitText(".said", "Cannot read growing.log: it changed while the page read it.")
+	want := record("M\u00e4rz.txt", fmt.Sprintf("%x", sha256.Sum256([]byte("a"))), 1)
+	if txs := n.mine(4, "", 1).Transactions; len(txs) != 1 || txs[0].Data != want {
+		t.Errorf("want only %+q, got %v", want, txs)
 	}
 }

@@ -30,7 +30,7 @@ const (
 )
 
 // newConsortium starts a node that makes all blocks final, on a chain by turns with two organisations.
-func newConsortium(t *testing.T) *liveNode {
+func newConsortium(t testing.TB, changes ...func(*chain.Params)) *liveNode {
 	t.Helper()
 	cfg := nodetest.Config()
 	cfg.Params, cfg.Agent, cfg.FS, cfg.Mine, cfg.MineEmpty = params(), "lp2pnode/1.0 one", vfs.NewMem(), true, false
@@ -46,6 +46,9 @@ func newConsortium(t *testing.T) *liveNode {
 	p.Consensus, p.BlockIntervalMS, p.InitialDifficulty, p.RetargetWindow, p.Reward = "authority", 200, 1, 0, 0
 	p.Allocations, p.Validators = map[chain.Address]uint64{}, chain.Validators{me: 9, address(minorValidator): 1}
 	p.Organisations = map[string]chain.Address{"north": address(northAdmin), "south": address(southAdmin)}
+	for _, change := range changes {
+		change(p)
+	}
 	n := openNode(t, cfg)
 	n.run()
 	return n
@@ -80,12 +83,15 @@ func (b *tab) checkWords(screen string) {
 	b.save("organisations-" + screen)
 }
 
-// getAdmitted creates a key in the page, and lets north add it with the line that the page shows.
+// getAdmitted chooses a file, creates a key in the page, and lets north add it with the line that the page shows.
 func (b *tab) getAdmitted(n *liveNode) chain.Address {
 	b.t.Helper()
+	b.choose("#findfile", "final.txt", []byte("final"))
+	b.awaitRow("final.txt", "new")
+	b.checkWords("newcomer")
 	b.do(chromedp.Click(chromedp.CSS("#makekey")))
 	b.awaitText("#admission", "Your key is not admitted yet.")
-	if eval[bool](b, `document.querySelector("#record").checkVisibility()`) {
+	if eval[bool](b, `document.querySelector(".offer").checkVisibility()`) {
 		b.t.Error("a key that is not admitted can try to record")
 	}
 	b.do(chromedp.Focus(chromedp.CSS("#organisation")), chromedp.KeyEvent("n"))
@@ -100,21 +106,21 @@ func (b *tab) getAdmitted(n *liveNode) chain.Address {
 	return request.Key
 }
 
-// recordVersion records a file about the subject with the key of the page.
-func (b *tab) recordVersion(n *liveNode, content string) *chain.Receipt {
+// recordVersion records the file of getAdmitted about the subject, by keyboard.
+func (b *tab) recordVersion(n *liveNode) *chain.Receipt {
 	b.t.Helper()
-	data, err := version(content).Encode()
+	b.paste(".offer input", testSubject)
+	b.do(chromedp.KeyEvent(kb.Enter))
+	b.awaitRow("final.txt", "recorded")
+	id, err := chain.ParseHash(eval[string](b, `document.querySelector(".actions a").hash.slice(-64)`))
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	b.paste("#data", data)
-	b.do(chromedp.Click(chromedp.CSS("#record")))
-	b.awaitText("#recorded", "Submitted")
-	id, err := chain.ParseHash(eval[string](b, `document.querySelector("#recorded a").title`))
-	if err != nil {
-		b.t.Fatal(err)
+	receipt := n.receipt(id)
+	if want, _ := version("final").Encode(); receipt.Transaction.Data != want {
+		b.t.Errorf("want %s, got %s", want, receipt.Transaction.Data)
 	}
-	return n.receipt(id)
+	return receipt
 }
 
 func (b *tab) checkCertificate(wanted ...string) {
@@ -137,13 +143,15 @@ func TestKeyOfThePageWritesForAnOrganisationUntilItIsStolen(t *testing.T) {
 	n.order(minorValidator, chain.AdministratorOrder(n.Rules().SignWriterRequest("east", seedOf(eastAdmin))))
 	b.open(n.url + "/#/records")
 	key := b.getAdmitted(n)
-	receipt := b.recordVersion(n, "final")
+	receipt := b.recordVersion(n)
 	b.checkWords("admitted")
 	id := chain.NewTransaction(receipt.Transaction).ID().String()
 
 	b.choose("#findfile", "copy.txt", []byte("draft"))
-	b.awaitText("#history h3", "signed by north")
-	if got := b.statuses("#history"); !slices.Equal(got, []string{"unknown", "replaced"}) { // the node has no peers
+	b.awaitRow("copy.txt", "recorded")
+	b.do(chromedp.Click(chromedp.CSS(".item summary")))
+	b.awaitText(".versions h3", "signed by north")
+	if got := b.statuses(".versions"); !slices.Equal(got, []string{"unknown", "replaced"}) { // the node has no peers
 		t.Errorf("want the versions of both keys of north, got %q", got)
 	}
 	b.view("#/receipt/" + id)
@@ -156,7 +164,7 @@ func TestKeyOfThePageWritesForAnOrganisationUntilItIsStolen(t *testing.T) {
 	b.awaitText("#admission", "Your key writes for north.")
 	n.order(northAdmin, chain.RevokeWriterOrder(key, receipt.Header.Height))
 	b.awaitText("#admission", "north has reported it as stolen")
-	b.await(`!document.querySelector("#record").checkVisibility()`)
+	b.await(`!document.querySelector(".offer").checkVisibility()`)
 	waiting := n.Rules().Sign(chain.Transaction{Data: "after a gap", Nonce: 2}, seedOf(southAdmin))
 	if err := n.SubmitTransaction(t.Context(), waiting); err != nil {
 		t.Fatal(err)

@@ -155,7 +155,7 @@ func TestScreens(t *testing.T) {
 		{"tx", "#/tx/" + recorded.ID().String()},
 		{"page-forks", "#/forks"},
 		{"peers", "#/peers"},
-		{"page-records", "#/records"},
+		{"records", "#/records"},
 		{"receipt", "#/receipt/" + recorded.ID().String()},
 		{"account", "#/account/" + string(recorded.From)},
 		{"pool", "#/pool"},
@@ -192,9 +192,9 @@ func TestScreens(t *testing.T) {
 				b.open(n.url + "/")
 				for _, v := range views {
 					b.view(v.hash)
-					if v.name == "page-records" {
+					if v.name == "records" {
 						b.do(chromedp.SetUploadFiles(chromedp.CSS("#findfile"), []string{file}))
-						b.awaitText("#found", "Recorded")
+						b.awaitText("#found", "On record")
 					}
 					if v.name == "mine" {
 						b.awaitText("#said", "All blocks are valid")

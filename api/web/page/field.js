@@ -199,7 +199,9 @@ export class Field {
       if (focused) (this.rows[0]?.element ?? this.zone.querySelector("input")).focus();
     }
     this.draw();
-    if (this.receipts.length > 0) this.comparing = this.comparing.then(() => this.compare());
+    if (this.receipts.length > 0) {
+      this.comparing = this.comparing.then(() => this.compare()).catch((error) => fill(this.message, errorMessage(error)));
+    }
   }
 
   offered() {
