@@ -81,7 +81,7 @@ export class Sender {
   /**
    * Repeats a step after each change of the node, until it has a result or fails for good.
    * @template T
-   * @param {Report} report @param {() => Promise<T | undefined>} step
+   * @param {Report} report @param {() => Promise<T | undefined>} step @returns {Promise<T>}
    */
   async until(report, step) {
     for (;;) {
@@ -107,13 +107,14 @@ export class Sender {
   async place(order, report, commit = () => true, lost = -1) {
     const [size, limit] = [sizeOf(order.data), this.params.max_data_bytes];
     if (size > limit) throw new Error(`The record has ${bytes(size)}, but this chain allows at most ${bytes(limit)}.`);
+    /** @type {Entry | Earlier | null} */
     const chosen = await this.until(report, async () => {
       /** @type {Account} */
       const account = await get("/v1/accounts/" + this.key.address); // first: what the search then misses has a later nonce
       const pool = await get(`/v1/pool?limit=${order.once && account.pending > 0 ? 1000 : 0}&size=${size + TRANSACTION_BYTES}`);
       const known = order.once ? await this.search(order.data, account, pool.transactions) : [];
       const fee = order.fee ?? Math.min(pool.min_fee, MAX_FEE_PER_BYTE * (size + TRANSACTION_BYTES));
-      return withEntries(this.account, (entries, box) => {
+      return await withEntries(this.account, (entries, box) => {
         if (!commit()) return null;
         const own = entries.find((e) => e.ticket === order.ticket && e.nonce !== lost);
         const open = entries.filter((e) => e.nonce >= account.nonce);
