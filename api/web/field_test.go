@@ -75,7 +75,7 @@ func (b *tab) saveInto() func(name string) string {
 // checkAsCommand fails unless lp2pnode verify, with only the genesis file, calls a path VALID and from north.
 func (n *liveNode) checkAsCommand(receipt, path string) {
 	n.t.Helper()
-	v, err := job.Verify(n.t.Context(), receipt, job.VerifyOptions{Path: path, Options: verdict.Options{Genesis: n.Rules(), From: "north"}})
+	v, err := job.Verify(n.t.Context(), receipt, job.VerifyOptions{Path: path, Options: verdict.Options{Genesis: n.Rules(), Organisation: "north"}})
 	if err != nil || v.Result != verdict.Valid || v.Code != verdict.CodeValid {
 		n.t.Errorf("%s: want VALID, got %+v, %v", path, v, err)
 	}

@@ -57,7 +57,7 @@ export class Field {
     this.card = h("section", { class: "card tray", id: "found", "aria-label": "Your files", hidden: true }, this.list, this.foot);
     this.zone = dropZone("findfile", "Choose files", (file) => this.addFiles([file]), {
       title: "Drop files or a folder", folderLabel: "Choose a folder", useSeveral: (files) => this.addFiles(files),
-      about: "Documents, receipts and proofs. They stay on your device: the page uploads nothing.",
+      about: "Documents, receipts and proofs. Their content stays on your device.",
       useFolder: (folder, name) => this.add([[name, "folder", (row, signal) => showFolder(this, row, folder, signal)]]),
     });
     this.zone.classList.add("main");
@@ -134,7 +134,7 @@ export class Field {
   describe(receipt, papers) {
     const { row, file, extra } = receipt;
     row.say("receipt", papers.length > 0 && `Compared with ${papers.map((p) => p.name).join(", ")}.`, extra,
-      file instanceof File && actionButton("small", "Treat it as a document", () => {
+      file instanceof File && actionButton("small aside", "Treat it as a document", () => {
         this.forget(row);
         [row.spare, row.about.textContent] = [false, bytes(file.size)];
         row.run((signal) => showFile(this, row, file, signal));

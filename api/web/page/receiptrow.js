@@ -36,7 +36,7 @@ export class Verdict {
   fold() {
     const found = concludeChecked(this.checked, this.demands);
     this.tone = toneOf(found);
-    fill(this.element, h("p", { class: "lead " + this.tone, "data-result": found.result, "data-code": found.code }, firstLine(found)),
+    fill(this.element, h("div", { class: "verdict " + this.tone }, h("p", { class: "lead " + this.tone }, firstLine(found))),
       h("p", {}, actionButton("small", "Show the details", () => this.unfold())));
   }
 

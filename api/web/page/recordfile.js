@@ -37,9 +37,10 @@ export function subjectRecord(subject, content) {
 
 /**
  * Returns a form that offers to record a row, with a subject if the user wants one.
- * @param {Row} row @param {string} label @param {(subject: string) => Promise<void>} record
+ * @param {Row} row @param {string} label @param {string} shown what becomes public
+ * @param {(subject: string) => Promise<void>} record
  */
-export function offerForm(row, label, record) {
+export function offerForm(row, label, shown, record) {
   const field = /** @type {HTMLInputElement} */ (h("input", {
     type: "text", autocomplete: "off", placeholder: "such as a contract number", value: row.element.dataset.subject,
     input: () => field.setCustomValidity(""),
@@ -55,7 +56,8 @@ export function offerForm(row, label, record) {
     if (row.element.contains(form)) submit(); // otherwise this is a second click
   } },
     h("label", {}, "Subject (optional)", field),
-    h("button", { class: "primary record", "aria-label": `${label} ${row.name}` }, label));
+    h("button", { class: "primary record", "aria-label": `${label} ${row.name}` }, label),
+    h("p", { class: "about" }, `Everybody on this chain will see ${shown}, and the subject.`));
   return { form, submit };
 }
 
@@ -205,7 +207,7 @@ export async function showFile(field, row, file, signal) {
     const fitting = records.filter((r) => r.file?.size === size);
     const holding = fitting.filter((r) => r.standing.status === "current");
     const best = holding.find((r) => r.organisation === field.writer.organisation) ?? holding[0] ?? fitting[0];
-    const { form, submit } = offerForm(row, best ? "Record again" : "Record", record);
+    const { form, submit } = offerForm(row, best ? "Record again" : "Record", "its name, size and SHA-256", record);
     if (best) {
       showRecord(field, row, best, behind);
     } else {

@@ -99,7 +99,7 @@ export async function showFolder(field, row, listing, signal) {
     const archive = sender && await storedArchive(keyOf(sender));
     const earlier = archive && (await ownRecord(archive.data, sender.key.address)).record;
     if (signal.aborted) return;
-    const { form, submit } = offerForm(row, earlier ? "Record again" : "Record", record);
+    const { form, submit } = offerForm(row, earlier ? "Record again" : "Record", "the number of its files, one hash", record);
     if (earlier) {
       await showArchive(field, row, archive, earlier.id);
       return fill(row.more, h("details", {}, h("summary", {}, "Give it a subject"), form));
