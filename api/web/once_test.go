@@ -75,6 +75,27 @@ func TestRecordSurvivesAReloadAndTheLossOfItsNonce(t *testing.T) {
 	n.checkRecordsOfClerk("of another program", recordOfFile("a", "a"), recordOfFile("b", "b"))
 }
 
+func TestRefusedRecordSaysWhyAndIsNotSentAgain(t *testing.T) {
+	b := openTab(t, desktopWidth, desktopHeight)
+	n := newOffice(t)
+	b.openAsClerk(n.url + "/")
+	eval[bool](b, losePosts)
+	b.choose("#findfile", "a", []byte("a"))
+	b.press("a", ".record")
+	b.awaitText(".said", "the node does not answer")
+	_, key := keyOf(clerk)
+	n.receipt(n.order(northAdmin, chain.RevokeWriterOrder(key, 0)).ID())
+	b.open(n.url + "/")
+	b.awaitRow("a", "failed")
+	b.awaitText("#admission", "it is a retired key of north")
+	b.checkWords("refused")
+	if left := eval[int](b, `new Promise((done) => { indexedDB.open("lp2pnode").onsuccess = (e) => {
+		e.target.result.transaction("entries").objectStore("entries").count().onsuccess = (e) => done(e.target.result); }; })`); left != 0 {
+		t.Errorf("the outbox still has %d records", left)
+	}
+	n.checkRecordsOfClerk()
+}
+
 func TestSubjectGetsAnEarlierVersionAgainButNoRepetition(t *testing.T) {
 	b := openTab(t, desktopWidth, desktopHeight)
 	n := newOffice(t)

@@ -216,4 +216,8 @@ func (b *tab) checkViewsOfTheft(key chain.Address, id string, height uint64) {
 	b.paste("#search", "South")
 	b.do(chromedp.KeyEvent(kb.Enter))
 	b.awaitText("h1", "Organisation south")
+	b.paste("#search", "dra")
+	b.do(chromedp.KeyEvent(kb.Enter))
+	b.await(`document.querySelectorAll("#list tbody tr").length === 1`)
+	b.awaitText("#list tbody", "draft.txt")
 }

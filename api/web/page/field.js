@@ -46,9 +46,14 @@ export class Field {
     this.comparing = Promise.resolve(); // the last round of comparisons
     /** @type {Set<string>} the accounts whose outbox the page has looked at */
     this.resumed = new Set();
+    this.drops = 0;
     this.list = h("ul", { class: "items", "aria-label": "Your files" });
     this.message = h("div", {});
-    this.all = actionButton("primary", "", () => { for (const row of this.offered()) row.record?.(); });
+    this.all = actionButton("primary", "", () => {
+      const rows = this.offered();
+      rows[0]?.element.focus(); // the button will be gone
+      for (const row of rows) row.record?.();
+    });
     this.all.id = "recordall";
     const clear = actionButton("", "Clear the list", () => {
       for (const row of this.rows.filter((r) => r.state !== "sending")) row.remove();
@@ -98,11 +103,13 @@ export class Field {
    */
   add(things) {
     fill(this.message);
+    this.drops++;
     const older = this.rows.filter((row) => row.state !== "sending");
     const rows = things.map(([name, about]) => {
       const namesakes = older.filter((row) => row.name === name);
       for (const row of namesakes) row.remove();
       const row = new Row(name, about, (changed) => this.rowChanged(changed));
+      row.drop = this.drops;
       if (namesakes.length > 0) row.about.after(h("span", { class: "quiet" }, "replaces the earlier one in this list"));
       return row;
     });
@@ -219,9 +226,9 @@ export class Field {
 
   /** Gives each receipt its verdicts, when all that the user has given is read. */
   async compare() {
-    if (this.rows.some((row) => row.state === "working" && !row.content && !this.receipts.some((r) => r.row === row))) return;
+    if (this.rows.some((row) => !row.sorted)) return;
     const papers = this.rows.flatMap((row) => !row.content ? []
-      : { row, name: row.name, spare: row.spare, sha256: "sha256" in row.content ? row.content.sha256 : undefined });
+      : { ...row, row, recorded: row.state === "recorded", sha256: "sha256" in row.content ? row.content.sha256 : undefined });
     /** @type {Verdict[]} */
     const made = [];
     for (const [receipt, compared] of pair(this.receipts, papers)) {

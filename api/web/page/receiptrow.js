@@ -17,7 +17,7 @@ import { showVerdict } from "./verdictview.js";
  * @typedef {import("./row.js").Row} Row
  * @typedef {import("./field.js").Field} Field
  * @typedef {import("./verdict.js").Demands} Demands
- * @typedef {{name: string, row: Row, file: Blob, about?: import("./format.js").RecordedFile, extra?: HTMLElement,
+ * @typedef {{name: string, drop: number, row: Row, file: Blob, about?: import("./format.js").RecordedFile, extra?: HTMLElement,
  *   verdicts: Map<Row, Verdict>}} Receipt verdicts has one for each compared document, or one for its own row
  */
 
@@ -82,7 +82,7 @@ async function unfinishedArchive(file) {
 export async function readReceipt(field, row, given, signal) {
   const progress = row.work("Checking…");
   const { v, batch } = (await verdictOn(field, given, null, progress)).checked;
-  const receipt = { name: given.name, row, file: /** @type {Blob} */ (given), verdicts: new Map() };
+  const receipt = { name: given.name, drop: row.drop, row, file: /** @type {Blob} */ (given), verdicts: new Map() };
   const open = batch instanceof Damage && batch.cut && await unfinishedArchive(given);
   if (!open) return { ...receipt, about: batch || !v?.receipt ? undefined : recordOf(v.receipt.transaction.data).file };
   const { record, behind } = await ownRecord(open.data, open.from);

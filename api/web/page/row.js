@@ -31,7 +31,8 @@ export class Row {
     this.record = null;
     /** @type {import("./verdict.js").Demands["content"]} what a receipt is compared with */
     this.content = null;
-    this.spare = true; // see pairing.js
+    [this.spare, this.drop] = [true, 0]; // see pairing.js
+    this.sorted = false; // its first work has ended
     this.about = h("span", { class: "quiet" }, about);
     this.close = actionButton("small close", "Cancel", () => this.cancel());
     this.words = h("p", { class: "said", role: "status" });
@@ -60,6 +61,7 @@ export class Row {
     const focused = [this.actions, this.more, this.close].some((e) => e.contains(document.activeElement));
     const waited = document.activeElement === this.element;
     [this.state, this.element.dataset.state, this.record] = [state, state, null];
+    this.sorted ||= state !== "working";
     fill(this.words, words);
     fill(this.actions, actions);
     fill(this.more);

@@ -3,6 +3,7 @@
 
 import { get, post, Problem, Unreachable } from "./api.js";
 import { toHex, utf8 } from "./bytes.js";
+import { canonical } from "./canonical.js";
 import { bytes, count, recordOf } from "./format.js";
 import { sign, sizeOf } from "./keys.js";
 import { nextChange, ownRecord, settledHeight } from "./lookup.js";
@@ -107,6 +108,7 @@ export class Sender {
   async place(order, report, commit = () => true, lost = -1) {
     const [size, limit] = [sizeOf(order.data), this.params.max_data_bytes];
     if (size > limit) throw new Error(`The record has ${bytes(size)}, but this chain allows at most ${bytes(limit)}.`);
+    canonical([order.data, order.fee ?? 0]); // it throws for what cannot be signed, which must get no nonce
     /** @type {Entry | Earlier | null} */
     const chosen = await this.until(report, async () => {
       /** @type {Account} */

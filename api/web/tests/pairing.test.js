@@ -22,6 +22,11 @@ test("one receipt without a document gets the spare ones, and several get none",
   assert.deepEqual(names([receipt("a", "1"), receipt("b", "2")], papers), ["", ""]);
 });
 
+test("a receipt leaves alone a recorded document that came earlier", () => {
+  const papers = [1, 2, 3].map((drop) => ({ ...paper("recorded " + drop, "9"), recorded: true, drop }));
+  assert.deepEqual(names([{ ...receipt("a", "1"), drop: 2 }], [...papers, { ...paper("new", "8"), drop: 1 }]), ["new,recorded 2,recorded 3"]);
+});
+
 test("a receipt file finds its folder by its name", () => {
   const files = ["2026.03.receipt.jsonl", "scans.unfinished (1).jsonl", "logs.proof.html", "mail.jsonl"].map((name) => ({ name }));
   assert.deepEqual(names(files, ["mail", "logs", "scans", "2026.03"].map((name) => paper(name))), ["2026.03", "scans", "logs", "mail"]);
