@@ -237,7 +237,7 @@ func (b *tab) checkPage(origin string) {
 		b.t.Errorf("error of the page: %s", c)
 	}
 	for _, url := range b.requests() {
-		if !strings.HasPrefix(url, origin+"/") && !strings.HasPrefix(url, "blob:"+origin) && url != "about:blank" {
+		if !strings.HasPrefix(url, origin+"/") && !strings.HasPrefix(url, "blob:"+origin) && url != "about:blank" && !strings.HasPrefix(url, "data:") {
 			b.t.Errorf("request to another server: %s", url)
 		}
 	}

@@ -51,6 +51,7 @@ func TestDroppedFileShowsItsRecordsAndHistory(t *testing.T) {
 	n.mine(4, "", 2)
 	b.open(n.url + "/#/records")
 	b.choose("#findfile", "copy.txt", []byte("popular"))
+	b.press("copy.txt", "summary")
 	b.awaitText("#found", "Recorded at least 20 times")
 	for _, shown := range []int{40, 45} {
 		b.do(chromedp.Focus(chromedp.CSS("#found .more")), chromedp.KeyEvent(kb.Enter))
@@ -59,13 +60,14 @@ func TestDroppedFileShowsItsRecordsAndHistory(t *testing.T) {
 	b.await(`document.querySelector("#found .more").hidden`)
 
 	b.drop("#findfile", writeFolder(t, map[string]string{"copy.txt": "draft"})+"/copy.txt")
-	b.awaitText("#found .lead", "That record was replaced.")
-	b.awaitText("#history h3", "History of "+testSubject)
-	if got := b.statuses("#history"); !slices.Equal(got, []string{"unknown", "withdrawn", "replaced"}) { // the node is behind
+	b.awaitText(".said", "That record was replaced.")
+	b.press("copy.txt", "summary")
+	b.awaitText(".versions h3", "History of "+testSubject)
+	if got := b.statuses(".versions"); !slices.Equal(got, []string{"unknown", "withdrawn", "replaced"}) { // the node is behind
 		t.Errorf("want the signer's withdrawal and two versions, got %q", got)
 	}
 	b.awaitText("#found .caution", "This node may lack the latest records: it has no peers.")
-	b.awaitText("#history li", "Withdrawal: wrong figures")
+	b.awaitText(".versions li", "Withdrawal: wrong figures")
 	for _, wrong := range eval[[]string](b, audit) {
 		t.Error(wrong)
 	}
