@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -226,4 +227,46 @@ func TestScreens(t *testing.T) {
 			})
 		}
 	}
+}
+
+// TestScreensOfRecords saves the pictures of the view Records that the manual has.
+func TestScreensOfRecords(t *testing.T) {
+	dir := os.Getenv("LP2P_SCREENS")
+	if dir == "" {
+		t.Skip("LP2P_SCREENS names no directory for the pictures")
+	}
+	b, n := openTab(t, 1180, 760), newOffice(t)
+	shoot := func(name string) {
+		eval[bool](b, `(document.activeElement.blur(), scrollTo(0, 0), true)`)
+		png, err := run(b, chromedp.CaptureScreenshot())
+		if err != nil {
+			t.Fatal(err)
+		}
+		write(t, filepath.Join(dir, name+".png"), png)
+	}
+	const signed, offer = "Contract 17.pdf", "Offer 2026-031.pdf"
+	text := strings.Repeat("pay 100\n", 11_250)
+	n.sampleRecords()
+	receipt := n.receipt(n.send(clerk, chain.Transaction{Data: recordOfFile(signed, text)}).ID())
+	files := writeFolder(t, map[string]string{signed: text, offer: text[:41_000], "altered/" + signed: "9" + text[1:], "receipt.json": string(receipt.Canonical())})
+	b.open(n.url + "/")
+	b.do(chromedp.Click(chromedp.CSS("#makekey")))
+	b.awaitText("#admission", "not admitted")
+	b.do(chromedp.Focus(chromedp.CSS("#organisation")), chromedp.KeyEvent("n"))
+	b.await(`document.querySelector("#request .copy")`)
+	shoot("page-admission")
+
+	b.do(chromedp.EmulateViewport(1180, 1180))
+	b.openAsClerk(n.url + "/")
+	b.drop("#findfile", filepath.Join(files, offer), filepath.Join(files, signed))
+	b.awaitRow(offer, "new")
+	b.awaitRow(signed, "recorded")
+	b.awaitText("#list", signed)
+	shoot("page-records")
+
+	b.do(chromedp.EmulateViewport(phoneWidth, 760))
+	b.open(n.url + "/")
+	b.drop("#findfile", filepath.Join(files, "altered", signed), filepath.Join(files, "receipt.json"))
+	b.awaitText("#verdict", "NOT VALID")
+	shoot("page-phone")
 }
