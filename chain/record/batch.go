@@ -39,10 +39,10 @@ func (b Batch) String() string {
 	return string(data)
 }
 
-// follows reports whether data is a batch of a log that ends before b begins.
+// follows reports whether data is another batch of a log, which ends before b or with b's first line.
 func (b Batch) follows(data string) bool {
 	earlier, err := ParseBatch(data)
-	return err == nil && earlier.Lines > 0 && earlier.After+earlier.Lines <= b.After
+	return err == nil && earlier.Lines > 0 && b.After > 0 && earlier != b && earlier.After+earlier.Lines <= b.After+1
 }
 
 // subject says in a few words what the batch records.
@@ -73,19 +73,22 @@ type fileHeader struct {
 type openBatch struct {
 	fileHeader
 	tree     merkle.Builder
-	after    uint64     // leaves in the batches
+	after    uint64     // files or lines in the batches
 	previous chain.Hash // of the last batch
 	lastPath string
 }
 
-// check returns why a leaf cannot come next.
+// check returns why a leaf cannot come next, or else notes that it does.
 func (o *openBatch) check(l *Leaf) error {
 	switch {
 	case o.Format == Archive && o.after > 0:
 		return errors.New("an archive has no items after its batch")
-	case l.IsErased():
-	case (o.Format == Archive) != (l.Path != ""):
+	case !l.IsErased() && (o.Format == Archive) != (l.Path != ""):
 		return errors.New("an archive has only files, and a log only lines")
+	case l.again && (o.tree.Size() > 0 || o.after < 2):
+		return errors.New("only the first item of a batch can repeat a line, and not line 1")
+	case l.again:
+		o.after--
 	case l.Path != "" && l.Path <= o.lastPath:
 		return fmt.Errorf("the path %s is repeated or out of order", quote(l.Path))
 	case l.Path != "":

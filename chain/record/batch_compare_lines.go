@@ -9,17 +9,25 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/packed"
 )
 
 // lookAhead is how many lines after a difference are read to tell its kind.
 const lookAhead = 1000
 
 // linesOf returns the lines of a log whose first recorded line is first, or nil if that is not
-// known. If only the log has the byte order mark of UTF-8, an editor has added it.
+// known. If only the log has the byte order mark of UTF-8, an editor has added it. If only the log
+// begins as gzip does, it was compressed since.
 func linesOf(log io.Reader, first *Leaf) *LineReader {
-	buffered, mark := bufio.NewReader(log), []byte("\uFEFF")
-	start, _ := buffered.Peek(len(mark)) // the next read returns the error
-	if bytes.Equal(start, mark) && (first == nil || !first.isHashed() && !bytes.HasPrefix(first.Line, mark)) {
+	buffered := bufio.NewReader(log)
+	isNew := func(mark string) bool {
+		start, _ := buffered.Peek(len(mark)) // the next read returns the error
+		return string(start) == mark && (first == nil || !bytes.HasPrefix(first.Line, start))
+	}
+	if isNew(packed.GzipMark) {
+		buffered = bufio.NewReader(packed.Gunzip(buffered))
+	}
+	if isNew("\uFEFF") && (first == nil || !first.isHashed()) {
 		return NewLineReader(input.NewReader(buffered))
 	}
 	return NewLineReader(buffered)
@@ -37,7 +45,7 @@ func orEnd(l *Leaf, err error) (*Leaf, error) {
 func (c *comparison) compareLog(r *BatchReader) error {
 	var log *LineReader
 	for number := uint64(1); ; number++ {
-		want, err := orEnd(r.Next())
+		want, err := orEnd(r.NextLine())
 		if err != nil {
 			return err
 		}
@@ -46,25 +54,30 @@ func (c *comparison) compareLog(r *BatchReader) error {
 		}
 		got, err := orEnd(log.Next())
 		switch {
+		case want == nil && (got != nil || errors.Is(err, input.ErrEncoding)): // which is half a character so far
+			c.log.grown, c.log.whole = true, number-1
+			return nil
 		case err != nil:
 			return fmt.Errorf("cannot read line %d of %s: %w", number, c.ContentName, err)
-		case want == nil && got == nil:
+		case want == nil:
 			return nil
-		case want != nil && got != nil && want.IsErased():
+		case got != nil && want.Unended && got.Extends(want) && !got.hasContentOf(want):
+			c.log.grown, c.log.whole = true, number-1
+			return nil
+		case got != nil && want.IsErased():
 			if len(c.erasedLines) < 10 {
 				c.erasedLines = append(c.erasedLines, fmt.Sprint(number))
 			}
-		case want == nil || got == nil || !want.hasContentOf(got):
-			return c.describeLine(number, want, got, r.Next, log.Next)
+		case got == nil || !want.hasContentOf(got):
+			return c.describeLine(number, want, got, r.NextLine, log.Next)
 		}
 	}
 }
 
 // describeLine notes the first difference of a log.
 func (c *comparison) describeLine(number uint64, want, got *Leaf, nextWant, nextGot func() (*Leaf, error)) error {
-	if want != nil && !want.isHashed() && !want.IsErased() {
-		c.notes = append(c.notes, fmt.Sprintf("Line %d on record is %s.", number, quote(string(want.Line))))
-	}
+	c.showLines(number, want, got)
+	cause := causeOf(want, got)
 	recorded, err := sumsOf(want, nextWant)
 	if err != nil {
 		return err
@@ -78,8 +91,13 @@ func (c *comparison) describeLine(number uint64, want, got *Leaf, nextWant, next
 	c.mismatch = fmt.Sprintf(map[Change]string{
 		Changed: "line %d of %s was changed", Missing: "line %d is missing from %s", Added: "line %d of %s was added: it is not on record",
 	}[change], number, c.ContentName)
+	if cause != "" && change == Changed {
+		c.notes = append(c.notes, cause)
+	}
 	if number > 1 {
 		c.notes = append(c.notes, "The lines before it agree with the receipt file.")
+	} else {
+		c.notes = append(c.notes, "If the log was rotated, compare the rotated file.")
 	}
 	return nil
 }
@@ -112,7 +130,7 @@ func classify(recorded, present []chain.Hash) Change {
 			switch {
 			case len(present) == 0 || agree(d, 0, lines) && !agree(d, d, lines):
 				return Missing
-			case len(recorded) == 0 || agree(0, d, lines) && !agree(d, d, lines):
+			case agree(0, d, lines) && !agree(d, d, lines):
 				return Added
 			case agree(d, d, lines):
 				return Changed
@@ -141,6 +159,13 @@ func (c *comparison) findLine(want *Leaf, number uint64) error {
 		case n == number && !want.hasContentOf(got):
 			c.differences.add(Difference{Change: Changed, Line: number})
 			c.mismatch = fmt.Sprintf("line %d of %s is not the line on record", number, c.ContentName)
+			c.showLines(number, want, got)
+			if cause := causeOf(want, got); cause != "" {
+				c.notes = append(c.notes, cause)
+			}
+			if got.Extends(want) {
+				c.notes = append(c.notes, "If the line had no end yet when the proof was made, extract the proof again.")
+			}
 			return nil
 		case n == number:
 			return nil

@@ -19,6 +19,7 @@ func (c *comparison) conclude() {
 	}
 	hasOrganisation := c.Verdict.Organisation != ""
 	if result, code, summary := c.objection(); result != "" {
+		c.explainEnd(code)
 		c.override(result, code, summary)
 	} else if c.Result == Valid {
 		c.accept()
@@ -52,6 +53,10 @@ func (c *comparison) objection() (Result, Code, string) {
 		return NotProved, CodeUnreadable, fmt.Sprintf("a part of %s cannot be read, so it was not compared", c.ContentName)
 	case c.doubtful:
 		return NotProved, CodeAmbiguousPath, fmt.Sprintf("%s is on record as %q, but it may stand for %q, which has other content", c.ContentName, c.Item, c.rival)
+	case c.Result == Valid && c.log.grown:
+		return c.objectToGrowth()
+	case c.Result == Valid && c.Unproved == 0 && c.DamagedLine > 0:
+		return NotProved, CodeNoReceiptYet, fmt.Sprintf("%s ends in the middle of its line %d", c.Name, c.DamagedLine)
 	case c.Result != Valid || c.Unproved == 0:
 		return "", "", ""
 	}
@@ -106,7 +111,7 @@ func (c *comparison) override(result Result, code Code, summary string) {
 	default:
 		c.Basis = strings.TrimSpace(fmt.Sprintf("%s itself is not proved yet: %s. %s", c.Name, c.Summary, c.Basis))
 	}
-	c.Verdict = Verdict{Result: result, Code: code, Summary: summary, Basis: c.Basis, Signed: c.Signed, Receipt: c.Receipt}
+	c.Verdict = Verdict{Result: result, Code: code, Summary: summary, Basis: c.Basis, Signed: c.Signed, Receipt: c.Receipt, Continued: c.Verdict.Continued}
 }
 
 // explainLimits says what a receipt file cannot show.
@@ -123,7 +128,8 @@ func (c *comparison) explainLimits() {
 	if len(c.erasedLines) > 0 {
 		c.explain("An erased line keeps its place in the log, and may have any text.")
 	}
-	if c.Unproved > 0 {
+	c.explainRepeated()
+	if c.Unproved > 0 || c.DamagedLine > 0 || c.Code == CodeLogGrown {
 		c.explain("If lp2pnode record --lines still runs, try again after the next blocks. Otherwise start it again with this receipt file.")
 	} else if c.Format == Log && c.Result == Valid {
 		c.explain("The date is that of the last batch. The receipt file cannot show whether the log went on after it.")

@@ -22,8 +22,8 @@ type itemProof struct {
 
 // check returns the leaf and its number in the archive or log, if the record of the receipt has it.
 func (p *itemProof) check() (l Leaf, number uint64, err error) {
-	if p.Format != ItemProof || p.Leaf.Check != nil {
-		return l, 0, fmt.Errorf("want the format %s, and a leaf without check", ItemProof)
+	if p.Format != ItemProof || p.Leaf.Check != nil || p.Leaf.Again != nil {
+		return l, 0, fmt.Errorf("want the format %s, and a leaf without check and again", ItemProof)
 	}
 	if l, err = p.Leaf.leaf(); err != nil {
 		return l, 0, fmt.Errorf("the leaf: %w", err)
@@ -65,14 +65,15 @@ func (r *BatchReader) Extract(number uint64) ([]byte, error) {
 		}
 		return nil
 	}
-	for !found {
+	for r.mayBeCut = r.open.Format == Log; r.items() <= number; {
 		l, err := r.Next()
 		if errors.Is(err, io.EOF) {
 			break
 		} else if err != nil {
 			return nil, err
 		}
-		if found = !l.IsErased() && r.items() == number; found {
+		if !l.IsErased() && r.items() == number { // the last leaf of a line counts
+			p, found, sealed = itemProof{Format: ItemProof}, true, false
 			r.open.tree.Track()
 			if err := canonical.Unmarshal(l.appendFields([]byte("{")), &p.Leaf); err != nil {
 				return nil, err
@@ -107,9 +108,9 @@ func (r *BatchReader) Erase(to io.Writer, numbers ...uint64) error {
 			return err
 		}
 		if _, chosen := slices.BinarySearch(numbers, r.items()); chosen {
-			l = &Leaf{erased: r.hash}
+			l = &Leaf{erased: r.hash, Unended: l.Unended, again: l.again}
 		}
-		w.line, _ = l.appendLine(w.line[:0])
+		w.line, _ = l.appendMarked(w.line[:0])
 		if err := w.writeLine(); err != nil {
 			return err
 		}

@@ -26,7 +26,13 @@ type Leaf struct {
 	Size   uint64     // in bytes, with SHA256
 	Salt   [16]byte   // random, and new for each leaf
 
-	erased chain.Hash // the hash of the leaf, if nothing else is left
+	// Unended means that the log ends in this line, which has no line end, so it may go on. A receipt
+	// file keeps this beside the leaf, and nobody signs it.
+	Unended bool
+
+	erased  chain.Hash // the hash of the leaf, if nothing else is left
+	afterCR bool       // the unended line has a last CR, which Line lacks
+	again   bool       // it takes the place of the line before
 }
 
 // IsErased reports whether only the hash of the leaf is left.
@@ -148,6 +154,7 @@ func cutHex(text *[]byte, prefix string, to []byte) bool {
 
 // leafFields is a leaf in any JSON layout.
 type leafFields struct {
+	Again  *bool       `json:"again,omitzero"` // only in the line of a receipt file
 	Check  *string     `json:"check,omitzero"` // only in the line of a receipt file
 	Line   *string     `json:"line,omitzero"`
 	Base64 *string     `json:"line_base64,omitzero"`
@@ -164,7 +171,7 @@ func (f leafFields) leaf() (l Leaf, err error) {
 			return l, err
 		}
 	}
-	f.Check = nil
+	f.Again, f.Check = nil, nil
 	raw, err := canonical.Marshal(f)
 	if err != nil || !l.readFields(raw[1:]) || !bytes.Equal(l.appendFields(nil), raw[1:]) {
 		return l, errors.New("its fields are not those of a file or of a line")

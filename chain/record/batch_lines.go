@@ -71,13 +71,14 @@ func (r *LineReader) Next() (*Leaf, error) {
 	if err != nil && (len(line) == 0 || !errors.Is(err, io.EOF)) {
 		return nil, err
 	}
-	line = bytes.TrimSuffix(bytes.TrimSuffix(line, []byte("\n")), []byte("\r"))
-	if r.leaf = (Leaf{Line: line}); hashed+len(line) > MaxLineBytes {
+	line, ended := bytes.CutSuffix(line, []byte("\n"))
+	line, cr := bytes.CutSuffix(line, []byte("\r"))
+	if r.leaf = (Leaf{Line: line, Unended: !ended, afterCR: cr && !ended}); hashed+len(line) > MaxLineBytes {
 		if sum == nil {
 			sum = sha256.New()
 		}
 		sum.Write(line)
-		r.leaf = Leaf{Size: uint64(hashed + len(line)), SHA256: [32]byte(sum.Sum(nil))}
+		r.leaf = Leaf{Size: uint64(hashed + len(line)), SHA256: [32]byte(sum.Sum(nil)), Unended: !ended}
 	}
 	return &r.leaf, nil
 }

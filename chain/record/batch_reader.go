@@ -38,8 +38,10 @@ type BatchReader struct {
 	read    uint64 // lines
 	number  uint64 // of the line on which the last value begins
 	unended bool   // the last line has no line end
+	marks   int    // how many times unendedMark begins the last line
 	first   uint64 // the line of the first open leaf
 	leaf    Leaf
+	last    Leaf       // the one before leaf, or the last one if leaf is not held
 	hash    chain.Hash // of leaf
 	held    bool       // leaf is not in the tree yet
 	encoded []byte
@@ -50,6 +52,10 @@ type BatchReader struct {
 	receiptLine uint64
 	batches     uint64
 	erased      uint64
+	repeated    lineNumbers // the lines that came again
+	failure     error       // of Next, which NextLine has put off
+	mayBeCut    bool        // a last line that is cut ends the file, and is no damage
+	cutLine     uint64      // that line, or 0
 
 	onLine    func(line []byte) error    // gets each line that is no leaf
 	onFile    func(path string)          // gets each file that is not erased
@@ -63,7 +69,8 @@ func NewBatchReader(file io.Reader) (*BatchReader, error) {
 	return newBatchReader(input.NewReader(file))
 }
 
-func newBatchReader(text io.Reader) (*BatchReader, error) {
+// newLineScanner returns a reader that has not read the first line.
+func newLineScanner(text io.Reader) *BatchReader {
 	r := &BatchReader{lines: bufio.NewScanner(text)}
 	r.lines.Buffer(make([]byte, 256<<10), MaxInputBytes)
 	r.lines.Split(func(data []byte, atEOF bool) (int, []byte, error) {
@@ -73,6 +80,11 @@ func newBatchReader(text io.Reader) (*BatchReader, error) {
 		}
 		return n, line, err
 	})
+	return r
+}
+
+func newBatchReader(text io.Reader) (*BatchReader, error) {
+	r := newLineScanner(text)
 	line, err := r.readLine()
 	if errors.Is(err, io.EOF) {
 		return nil, &DamageError{Line: 1, Err: errors.New("the file is empty")}
@@ -108,7 +120,7 @@ func (r *BatchReader) Waiting() []Batch { return r.waiting }
 // error with Cut. Before you write, remove the line that is cut, or end the last line.
 func (r *BatchReader) Continue(to io.Writer) *BatchWriter { return continueFile(to, r.open) }
 
-// items returns the number of leaves that were read.
+// items returns the number of files or lines that were read.
 func (r *BatchReader) items() uint64 {
 	n := r.open.after + r.open.tree.Size()
 	if r.held {
@@ -117,15 +129,27 @@ func (r *BatchReader) items() uint64 {
 	return n
 }
 
+// provedItems returns the number of files or lines that have a receipt for their whole content.
+func (r *BatchReader) provedItems() uint64 {
+	next := r.open.after
+	if len(r.waiting) > 0 {
+		next = r.waiting[0].After
+	}
+	return min(r.proved.After+r.proved.Lines+r.proved.Files, next)
+}
+
 func (r *BatchReader) damage(why error) error { return &DamageError{Line: r.number, Err: why} }
 
 // readLine returns the next line that is not blank.
 func (r *BatchReader) readLine() ([]byte, error) {
 	for r.lines.Scan() {
 		r.read++
-		r.number = r.read
+		r.number, r.marks = r.read, countMarks(r.lines.Bytes())
 		if line := bytes.Trim(r.lines.Bytes(), " \t\r"); len(line) > 0 {
 			return line, nil
+		}
+		if err := r.readEndOfLine(); err != nil {
+			return nil, err
 		}
 	}
 	switch err := r.lines.Err(); {
@@ -175,11 +199,15 @@ func (l *laterLines) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// Next returns the next leaf, or io.EOF. The leaf is valid until the next call.
+// Next returns the next leaf, or io.EOF. The leaf is valid until the next call. A line of a log may
+// have several leaves, so count lines with NextLine.
 func (r *BatchReader) Next() (*Leaf, error) {
+	if r.failure != nil {
+		return nil, r.failure
+	}
 	if r.held {
 		r.open.tree.Add(r.hash)
-		r.held = false
+		r.held, r.leaf, r.last = false, r.last, r.leaf
 	}
 	for {
 		line, err := r.readLine()
@@ -193,7 +221,7 @@ func (r *BatchReader) Next() (*Leaf, error) {
 				continue
 			}
 		}
-		if err := r.open.check(&r.leaf); err != nil {
+		if err := r.takeLeaf(); err != nil {
 			return nil, r.damage(err)
 		}
 		if r.held = true; r.open.tree.Size() == 0 {
@@ -226,6 +254,9 @@ func (r *BatchReader) readAny(line []byte) (isLeaf bool, err error) {
 	switch err = json.Unmarshal(line, &has); {
 	case err != nil && r.lines.Err() != nil && !errors.Is(r.lines.Err(), input.ErrEncoding):
 		return false, r.lines.Err()
+	case err != nil && r.unended && r.number == r.read && r.mayBeCut:
+		r.cutLine = r.number
+		return false, io.EOF
 	case err != nil && r.unended && r.number == r.read:
 		return false, &DamageError{Line: r.number, Cut: true, Err: errors.New("the file ends in the middle of this line")}
 	case err != nil:
@@ -261,11 +292,12 @@ func (r *BatchReader) readLeaf(line []byte) (err error) {
 	if r.encoded, r.hash = r.leaf.appendLine(r.encoded[:0]); f.Check == nil || *f.Check != hex.EncodeToString(r.hash[:checkBytes]) {
 		return errors.New("the item was changed: it does not have its checksum")
 	}
-	return nil
+	return r.leaf.setAgain(f.Again)
 }
 
 func (r *BatchReader) readErased(line []byte) error {
 	var f struct {
+		Again  *bool      `json:"again,omitzero"`
 		Erased chain.Hash `json:"erased"`
 	}
 	if _, err := canonical.FromJSON(line, &f); err != nil {
@@ -274,8 +306,7 @@ func (r *BatchReader) readErased(line []byte) error {
 	if r.leaf, r.hash = (Leaf{erased: f.Erased}), f.Erased; !r.leaf.IsErased() {
 		return errors.New("want the hash of an erased item, got zeros")
 	}
-	r.erased++
-	return nil
+	return r.leaf.setAgain(f.Again)
 }
 
 func (r *BatchReader) readBatch(line []byte) error {

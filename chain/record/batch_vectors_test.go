@@ -37,6 +37,8 @@ type batchVector struct {
 	Differences []record.Difference `json:"differences,omitzero"`
 	Erased      uint64              `json:"erased,omitzero"`
 	DamagedLine uint64              `json:"damaged_line,omitzero"`
+	ProvedLines uint64              `json:"proved_lines,omitzero"`
+	Cause       string              `json:"cause,omitzero"`
 }
 
 type content struct {
@@ -154,6 +156,7 @@ type batchSamples struct {
 	files, lines, twice, shop []string // leaves
 	data                      []string // of the archive, the three batches, an archive that has a path twice, and shop
 	archive, log              sample
+	logSamples
 }
 
 func newBatchSamples() *batchSamples {
@@ -172,6 +175,7 @@ func newBatchSamples() *batchSamples {
 	s.data = append(s.data, fmt.Sprintf(`{"files":2,"root":"%s"}`, rootOf(s.twice)))
 	s.shop = []string{fileLeaf("README", "outer"), fileLeaf("docs/README", "docs"), fileLeaf("shop/README", "inner"), fileLeaf("x"+strings.Repeat("\u0316", 31), "marks")}
 	s.data = append(s.data, fmt.Sprintf(`{"files":4,"root":"%s"}`, rootOf(s.shop)))
+	s.addLogSamples()
 	s.branch = newBranch(params("union", "authority"), 5, sender, s.data...)
 	s.archive = slices.Concat(sample{header(record.Archive, sender)}, checked(s.files...), sample{s.data[0], s.final(0, 3)})
 	// Lines 2-4 are leaves, 5 a batch, 6-7 leaves, 8 a batch, 9 a leaf, 10 a receipt, 11-12 leaves, 13 a batch, 14-15 receipts.
@@ -249,7 +253,6 @@ func (s *batchSamples) logVectors() []batchVector {
 		verdictOn("log: a missing line", whole, always(differs)).file("app.log", lines.splice(4, 4).String()).finds(record.Missing, "", 4),
 		verdictOn("log: an added line", whole, always(differs)).file("app.log", lines.splice(2, 1, "added").String()).finds(record.Added, "", 2),
 		verdictOn("log: a missing end", whole, always(differs)).file("app.log", lines[:6].String()).finds(record.Missing, "", 7),
-		verdictOn("log: an added end", whole, always(differs)).file("app.log", lines.String()+"more\n").finds(record.Added, "", 9),
 		verdictOn("log: a directory is no log", whole, always(differs)).dir(),
 		verdictOn("log: an erased line may have any text", without, provedWith(record.CodeErased)).file("app.log", lines.splice(2, 2, "[erased]").String()).erasing(1),
 		verdictOn("log: both files end after a batch", slices.Concat(l[:5], sample{s.final(1, 3)}).String(), proved).file("app.log", lines[:3].String()),
@@ -267,7 +270,6 @@ func (s *batchSamples) logVectors() []batchVector {
 		damaged("log: a dropped receipt", 13, l.splice(10, 10).String()),
 		damaged("log: a batch of another signer", 15, l.splice(15, 15, text(s.signedBy(stranger, s.data[3]))).String()),
 		damaged("log: a file as a line", 2, l.splice(2, 2, s.archive[1]).String()),
-		damaged("log: cut in a line", 15, whole[:len(whole)-100]),
 		uncertified,
 	}
 }
@@ -383,7 +385,7 @@ var (
 	samples      = sync.OnceValue(newBatchSamples)
 	batchVectors = sync.OnceValue(func() batchChain {
 		s := samples()
-		vectors := slices.Concat(s.archiveVectors(), s.logVectors(), s.itemVectors(), s.demandVectors(), s.layoutVectors())
+		vectors := slices.Concat(s.archiveVectors(), s.logVectors(), s.growthVectors(), s.tornVectors(), s.causeVectors(), s.itemVectors(), s.demandVectors(), s.layoutVectors())
 		for i, v := range vectors {
 			vectors[i].codedVector = coded(v.vector, v.Directory != nil || v.Content != nil)
 		}

@@ -41,6 +41,7 @@ type BatchVerdict struct {
 	Items       uint64 // files or lines, with the erased and the unproved ones
 	Erased      uint64 // items of which the verdict says nothing
 	Unproved    uint64 // the last lines of a log, which have no receipt yet
+	ProvedLines uint64 // with CodeLogGrown, the first lines of the log, which are proved
 	Item        string // the recorded path, if the verdict is about one file
 	DamagedLine uint64 // of the receipt file, or 0
 
@@ -55,10 +56,11 @@ type comparison struct {
 	mismatch    string   // why the content is not, unless differences says it
 	notes       []string // sentences for the basis
 	erasedLines []string // the first numbers
-	named       bool     // an item has the path FileName
-	renamed     bool     // Content has another name than its item
-	rival       string   // the path of another item that Content may stand for, and from which it differs
-	doubtful    bool     // rival is likelier than Item
+	log         logFacts
+	named       bool   // an item has the path FileName
+	renamed     bool   // Content has another name than its item
+	rival       string // the path of another item that Content may stand for, and from which it differs
+	doubtful    bool   // rival is likelier than Item
 }
 
 // VerifyBatch returns the verdict on the receipt file of an archive, a log or one item (protocol
@@ -116,6 +118,7 @@ func (c *comparison) readBatches(text io.Reader) (*chain.Receipt, error) {
 	if err != nil {
 		return nil, err
 	}
+	r.mayBeCut = r.Format() == Log
 	if c.Format = r.Format(); c.Genesis != nil && c.Format == Log {
 		r.onReceipt = c.checkEarlierReceipts(r)
 	}
@@ -137,8 +140,9 @@ func (c *comparison) readBatches(text io.Reader) (*chain.Receipt, error) {
 	if err == nil {
 		err = r.finish()
 	}
-	c.Items, c.Erased, c.Unproved = r.items(), r.erased, r.items()-r.proved.After-r.proved.Lines-r.proved.Files
+	c.Items, c.Erased, c.Unproved = r.items(), r.erased, r.items()-r.provedItems()
 	if c.Format == Log {
+		c.DamagedLine, c.log.repeated, c.log.intact = r.cutLine, r.repeated, r.provedItems()
 		c.subject = "a log of " + count(c.Items-c.Unproved, "line")
 		if c.Content != nil {
 			c.subject = c.ContentName + " with " + count(c.Items, "line")
@@ -156,7 +160,7 @@ func (c *comparison) checkEarlierReceipts(r *BatchReader) func(*chain.Receipt) e
 	return func(receipt *chain.Receipt) error {
 		if earlier != nil {
 			if v := Verify(earlier.Canonical(), Options{Genesis: c.Genesis, Recoveries: c.Recoveries}); v.Result == NotValid {
-				r.number = line
+				r.number, r.proved = line, Batch{} // so no line counts as intact
 				return errors.New(v.Summary)
 			}
 		}
@@ -236,6 +240,9 @@ func (c *comparison) rejectDamage(damage *DamageError) {
 	if damage.Cut || errors.Is(damage, errNoReceipt) {
 		c.Summary = fmt.Sprintf("%s is cut off at %v", c.Name, damage)
 		c.Basis = "If lp2pnode record was interrupted, repeat that command. Otherwise get a whole copy of the receipt file."
+	}
+	if c.Format == Log {
+		c.explainIntact()
 	}
 	if c.Format == ItemProof {
 		c.Basis = "Use another copy of the proof, or make it again from the receipt file with lp2pnode receipt extract."

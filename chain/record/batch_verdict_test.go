@@ -55,6 +55,7 @@ func TestBatchVerdictVectors(t *testing.T) {
 			if found := slices.Collect(got.Differences()); !slices.Equal(found, v.Differences) || got.Erased != v.Erased || got.DamagedLine != v.DamagedLine {
 				t.Errorf("%s, %s: got the differences %v, %d erased, and damage in line %d: %s", v.Name, with, found, got.Erased, got.DamagedLine, got)
 			}
+			checkLogVector(t, v, got)
 			if got.Result == record.Valid && strings.Contains(got.Summary, "erased") != (v.Erased > 0) {
 				t.Errorf("%s, %s: the first line must say whether items are erased: %s", v.Name, with, got)
 			}

@@ -54,8 +54,22 @@ func (w *BatchWriter) Add(l *Leaf) error {
 		return err
 	}
 	var hash chain.Hash
-	w.line, hash = l.appendLine(w.line[:0])
+	w.line, hash = l.appendMarked(w.line[:0])
 	w.open.tree.Add(hash)
+	return w.writeLine()
+}
+
+// AddAgain writes the last line of a log once more, because it was unended and has gone on. l must
+// extend that line, which must be in a batch and must not be line 1.
+func (w *BatchWriter) AddAgain(l *Leaf) error {
+	again := *l
+	again.again = true
+	return w.Add(&again)
+}
+
+// EndLine notes that the last line of a log, which was unended, has got its end and no more text.
+func (w *BatchWriter) EndLine() error {
+	w.line = append(w.line[:0], unendedMark)
 	return w.writeLine()
 }
 

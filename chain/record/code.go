@@ -51,6 +51,7 @@ const (
 	CodeNeedsReceiptFile     Code = "needs_receipt_file"    // the receipt of a batch has no items to compare
 	CodeUnreadable           Code = "unreadable"            // a part of the directory cannot be read
 	CodeNoReceiptYet         Code = "no_receipt_yet"        // the last lines of the log have no receipt
+	CodeLogGrown             Code = "log_grown"             // the log begins with all recorded lines, and goes on
 	CodeAllErased            Code = "all_erased"            // no item is left
 	CodeNotWitnessed         Code = "not_witnessed"         // no checkpoint has the last block yet, or too few witnesses have cosigned it
 	CodeBadCheckpoint        Code = "bad_checkpoint"        // the checkpoint or its proof cannot be read, or is not for this policy or receipt

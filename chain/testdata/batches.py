@@ -8,6 +8,7 @@ somebody who has the genesis file. It holds a whole file in memory, to stay clos
 """
 
 import base64
+import gzip
 import json
 import re
 import sys
@@ -27,6 +28,7 @@ SALT = re.compile("[0-9a-f]{32}")
 VISIBLE = re.compile(r"[^ \t\r\n]")
 NOT_VALID, NOT_PROVED = "NOT VALID", "NOT PROVED YET"
 MARK, UTF16_MARKS = b"\xef\xbb\xbf", (b"\xff\xfe", b"\xfe\xff")
+GZIP_MARK = b"\x1f\x8b"
 
 
 class Uncertain(Exception):
@@ -35,6 +37,14 @@ class Uncertain(Exception):
 
 class Damaged(Exception):
     """Has the line of the receipt file."""
+
+
+class Cut(Damaged):
+    """The receipt file ends in the middle of that line."""
+
+
+class Grown(Exception):
+    """The log goes on after its items. Has the number of lines that equal theirs."""
 
 
 def load(text: str) -> Any:
@@ -75,6 +85,11 @@ def equals(leaf: Object, content: bytes) -> bool:
     return "erased" in leaf or bytes_of(leaf) == content
 
 
+def begins(leaf: Object, line: bytes) -> bool:
+    """Whether a line begins with the text in a leaf."""
+    return "sha256" not in leaf and "erased" not in leaf and line.startswith(bytes_of(leaf))
+
+
 def root_of(hashes: list[bytes]) -> bytes:
     if len(hashes) == 1:
         return hashes[0]
@@ -105,6 +120,8 @@ def paths_of(directory: dict[str, str]) -> dict[str, bytes]:
 
 
 def lines_of(log: bytes, first: Object) -> list[bytes]:
+    if log.startswith(GZIP_MARK) and not bytes_of(first).startswith(GZIP_MARK):
+        log = gzip.decompress(log)
     if log.startswith(UTF16_MARKS):
         log = log.decode("utf-16").encode()
     elif "sha256" not in first and not bytes_of(first).startswith(MARK):
@@ -114,10 +131,10 @@ def lines_of(log: bytes, first: Object) -> list[bytes]:
 
 
 def ends_before(data: str, later: Object) -> bool:
-    """Whether data is a batch of a log that ends before another begins."""
+    """Whether data is a batch of a log that ends before another, or with its first line."""
     batch = protocol.parse(data)
     is_log = has_fields(batch, "lines root") or has_fields(batch, "after lines previous root")
-    return is_log and 0 < batch.get("after", 0) + batch["lines"] <= later.get("after", 0)
+    return is_log and "after" in later and batch != later and 0 < batch.get("after", 0) + batch["lines"] <= later["after"] + 1
 
 
 # §9.2 and §9.3 Receipt files
@@ -134,8 +151,19 @@ class ReceiptFile:
     proved: int = 0  # batches with a receipt
     receipts: list[tuple[int, Object]] = field(default_factory=list)  # with their lines
     number: int = 0  # of the line in the proof of one line
+    unended: bool = False  # the last line of the log may go on
+    cut: int = 0  # the line in the middle of which the file ends
+
+    def proved_lines(self) -> int:
+        if not self.proved:
+            return 0
+        last, following = json.loads(self.batches[self.proved - 1]), self.batches[self.proved :]
+        after = json.loads(following[0]).get("after", 0) if following else len(self.items) - len(self.hashes)
+        return int(min(last.get("after", 0) + last["lines"], after))
 
     def add_item(self, item: Object) -> None:
+        again = "again" in item
+        require(item.pop("again", True) is True, "form")
         archive = self.format == "lp2p-archive/1"
         require(not (archive and self.batches), "order")
         if "salt" in item:
@@ -147,6 +175,10 @@ class ReceiptFile:
         else:
             require(has_fields(item, "erased") and is_hex(item["erased"]), "form")
             leaf_hash = bytes.fromhex(item["erased"])
+        if again:
+            require(not self.hashes and len(self.items) > 1, "order")
+            before = self.items.pop()
+            require("erased" in before if "erased" in item else "sha256" not in item and begins(before, bytes_of(item)), "item")
         self.items.append(item)
         self.hashes.append(leaf_hash)
 
@@ -205,20 +237,31 @@ def values_of(text: str) -> Iterator[tuple[int, Any]]:
             require(not text[at:].partition("\n")[0].strip(" \t\r"), "form")
             yield line, load(text[start.start() : at])
         except (Broken, ValueError) as err:
-            raise Damaged(line) from err
+            raise (Damaged if "\n" in text[start.start() :] else Cut)(line) from err
+
+
+def is_unended(lines: list[str]) -> bool:
+    """Whether the last item has the mark. lines are those of the receipt file from that item on."""
+    return lines[0].startswith("\t") and not any(line.startswith("\t") and not line.strip(" \t\r") for line in lines)
 
 
 def read(text: str, genesis: Object) -> ReceiptFile:
-    file, text, line = ReceiptFile(genesis), text.removeprefix("\ufeff"), 1
+    file, text, line, last_item = ReceiptFile(genesis), text.removeprefix("\ufeff"), 1, 1
     try:
         for line, value in values_of(text):
             if not file.format and "leaf" in value:
                 file.add_proof(load(text))
                 return file
+            last_item = line if "salt" in value or "erased" in value else last_item
             file.add_line(line, value)
         require(file.format == "lp2p-log/1" or file.receipts, "receipt")
+    except Cut as cut:
+        if file.format != "lp2p-log/1":
+            raise
+        file.cut = cut.args[0]
     except (Broken, ValueError, KeyError, TypeError) as err:
         raise Damaged(line) from err
+    file.unended = is_unended(text.split("\n")[last_item - 1 :])
     return file
 
 
@@ -291,8 +334,8 @@ def compare_file(items: list[Object], path: str, content: bytes, name: str) -> l
 
 
 def kind_of_change(items: list[Object], lines: list[bytes]) -> str:
-    if not items or not lines:
-        return "missing" if items else "new"
+    if not lines:
+        return "missing"
     for count in 3, 1:
         for d in range(1, max(len(items), len(lines)) + 1):
             for change, i, j in ("changed", d, d), ("missing", d, 0), ("new", 0, d):
@@ -303,10 +346,15 @@ def kind_of_change(items: list[Object], lines: list[bytes]) -> str:
     return "changed"
 
 
-def compare_log(items: list[Object], lines: list[bytes]) -> list[Difference]:
-    for n in range(max(len(items), len(lines))):
-        if n >= min(len(items), len(lines)) or not equals(items[n], lines[n]):
-            return [{"change": kind_of_change(items[n:], lines[n:]), "line": n + 1}]
+def compare_log(items: list[Object], lines: list[bytes], unended: bool) -> list[Difference]:
+    for n, item in enumerate(items):
+        if n < len(lines) and equals(item, lines[n]):
+            continue
+        if unended and len(items) == n + 1 <= len(lines) and begins(item, lines[n]):
+            raise Grown(n)
+        return [{"change": kind_of_change(items[n:], lines[n:]), "line": n + 1}]
+    if len(lines) > len(items):
+        raise Grown(len(items))
     return []
 
 
@@ -329,7 +377,7 @@ def compare(file: ReceiptFile, vector: Object) -> list[Difference] | None:
     if is_archive:
         return compare_file(file.items, vector["content"]["path"], content, options.get("name", ""))
     if is_log:
-        return compare_log(file.items, lines_of(content, first))
+        return compare_log(file.items, lines_of(content, first), file.unended)
     if "path" in first:
         return [] if equals(first, content) else [{"change": "changed", "path": first["path"]}]
     line = lines_of(content, first if file.number == 1 else {})[file.number - 1 : file.number]
@@ -355,9 +403,11 @@ def judge(vector: Object, genesis: Object) -> tuple[str, list[Difference], int, 
         differences = compare(file, vector)
     except Uncertain:
         return NOT_PROVED, [], erased, 0
+    except Grown as grown:
+        return f"{NOT_PROVED} after line {min(grown.args[0], file.proved_lines())}", [], erased, file.cut
     if differences != []:
         return NOT_VALID, differences or [], erased, 0
-    return NOT_PROVED if file.hashes or file.proved < len(file.batches) else verdict, [], erased, 0
+    return NOT_PROVED if file.cut or file.hashes or file.proved < len(file.batches) else verdict, [], erased, file.cut
 
 
 def main() -> int:
@@ -365,7 +415,8 @@ def main() -> int:
         vectors = json.load(f)
     wrong = 0
     for v in vectors["vectors"]:
-        want = v["want"]["genesis"], v.get("differences", []), v.get("erased", 0), v.get("damaged_line", 0)
+        grown = f" after line {v['proved_lines']}" if "proved_lines" in v else ""
+        want = v["want"]["genesis"] + grown, v.get("differences", []), v.get("erased", 0), v.get("damaged_line", 0)
         if (got := judge(v, vectors["genesis"])) != want:
             wrong += 1
             print(f"{v['name']}: want {want}, got {got}")

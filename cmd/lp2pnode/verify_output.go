@@ -64,6 +64,7 @@ type batchVerdict struct {
 	Items       uint64        `json:"items"`
 	Erased      uint64        `json:"erased"`
 	Unproved    uint64        `json:"unproved"`
+	ProvedLines *uint64       `json:"proved_lines,omitzero"` // of a log that has grown
 	Item        string        `json:"item,omitzero"`
 	DamagedLine uint64        `json:"damaged_line,omitzero"`
 	Continued   chain.Hash    `json:"continued,omitzero"` // the transaction of a later batch of the log
@@ -83,7 +84,13 @@ func (v *verifier) showVerdict(found *record.BatchVerdict, file string) error {
 	if found.Format == "" && found.DamagedLine == 0 {
 		return show(v.cli, printVerdict)(out, nil)
 	}
+	var provedLines *uint64
+	if found.Code == record.CodeLogGrown {
+		provedLines = &found.ProvedLines
+	}
 	return v.printBatchVerdict(batchVerdict{
+		ProvedLines: provedLines,
+
 		verdict: out, Format: found.Format, Items: found.Items, Erased: found.Erased,
 		Unproved: found.Unproved, Item: found.Item, DamagedLine: found.DamagedLine, Continued: found.Continued,
 	}, found)

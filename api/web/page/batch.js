@@ -21,6 +21,7 @@ import { portableSha256 } from "./sha256.js";
 export const [ARCHIVE, LOG, ITEM] = ["lp2p-archive/1", "lp2p-log/1", "lp2p-item/1"];
 const MAX_WAITING = 64; // batches without a receipt
 const MARK_LETTERS = 4096; // other than white space, at the start of a file, which show its kind
+const UNENDED_MARK = 9; // a tab before an item, whose line may go on
 const ZERO_HASH = "0".repeat(64);
 
 /** @type {Leaf} */
@@ -33,6 +34,8 @@ export class Damage extends Error {
     super(why);
     this.line = line;
     this.cut = cut;
+    /** @type {number | null} the lines of a log that have a receipt before the damage */
+    this.intact = null;
   }
 }
 
@@ -136,6 +139,14 @@ export function sumOf({ line, sum }) {
 }
 
 /**
+ * Reports whether a line begins with the text of another one. Both must have their text.
+ * @param {Leaf} leaf @param {Leaf} start
+ */
+export function extendsLine({ line }, { line: start }) {
+  return line !== null && start !== null && start.length <= line.length && start.every((b, i) => b === line[i]);
+}
+
+/**
  * Returns a text that sorts as the UTF-8 bytes of a path do. JavaScript compares units of UTF-16.
  * @param {string} path
  */
@@ -153,7 +164,12 @@ export class BatchReader {
     this.number = 0; // of the line on which the last value begins
     this.format = "";
     this.from = "";
-    this.items = 0;
+    this.items = 0; // files or lines
+    this.last = ERASED; // the last leaf
+    this.unended = false; // it is a line that may go on
+    /** @type {number[]} the lines that came again */
+    this.repeated = [];
+    this.cutLine = 0; // the last line of a log's receipt file, if the file ends in the middle of it
     this.erased = 0;
     this.lastKey = ""; // of the last path
     this.tree = new TreeBuilder(); // of the items after the last batch
@@ -178,7 +194,10 @@ export class BatchReader {
       if (next.done) return null;
       const { line, lines, ended } = next.value;
       [this.number, this.read] = [this.read + 1, this.read + lines];
-      if (line.every((b) => b === 32 || b === 9 || b === 13)) continue;
+      if (line.every((b) => b === 32 || b === 9 || b === 13)) {
+        this.unended &&= line[0] !== UNENDED_MARK;
+        continue;
+      }
       let value;
       try {
         value = parseOrdinary(line);
@@ -186,6 +205,10 @@ export class BatchReader {
       } catch (error) {
         if (error instanceof Damage) throw error;
         const cut = value === undefined && !ended && lines === 1;
+        if (cut && this.format === LOG) {
+          this.cutLine = this.number;
+          return null;
+        }
         throw new Damage(this.number, cut ? "the file ends in the middle of this line" : /** @type {Error} */ (error).message, cut);
       }
     }
@@ -206,18 +229,40 @@ export class BatchReader {
   async next() {
     for (;;) {
       const leaf = await this.readLine(async (value, raw) => {
-        if (value.salt !== undefined || value.erased !== undefined) return this.addLeaf(value);
+        if (value.salt !== undefined || value.erased !== undefined) return this.addLeaf(value, raw[0] === UNENDED_MARK);
         if (value.root !== undefined) await this.addBatch(value);
         else if (value.transaction !== undefined) await this.addReceipt(raw);
         else throw new Error("it is no item, batch or receipt");
         return undefined;
+      }).catch((error) => {
+        if (error instanceof Damage && this.format === LOG) error.intact = this.provedItems();
+        throw error;
       });
       if (leaf !== undefined) return leaf;
     }
   }
 
-  /** @param {any} value */
-  async addLeaf(value) {
+  /** Returns the number of files or lines that have a receipt for their whole content. */
+  provedItems() {
+    const { after = 0, files = 0, lines = 0 } = this.receipt?.batch ?? {};
+    return Math.min(after + files + lines, this.waiting[0] ? this.waiting[0].after ?? 0 : this.items - this.tree.size);
+  }
+
+  /**
+   * Throws unless a leaf can take the place of the last line.
+   * @param {Leaf} leaf @param {unknown} again
+   */
+  repeatLine(leaf, again) {
+    if (again !== true) throw new Error("want again to be true, or absent");
+    if (!extendsLine(leaf, this.last) && (leaf !== ERASED || this.last !== ERASED)) {
+      throw new Error("the item repeats a line, but does not begin with its text");
+    }
+    if (this.tree.size > 0 || this.items < 2) throw new Error("only the first item of a batch can repeat a line, and not line 1");
+    if (this.repeated.at(-1) !== this.items) this.repeated.push(this.items);
+  }
+
+  /** @param {any} item @param {boolean} unended */
+  async addLeaf({ again, ...value }, unended) {
     const { check, ...fields } = value;
     let leaf = ERASED;
     let hash;
@@ -225,7 +270,7 @@ export class BatchReader {
       checkFields(value, { erased: wantHash }, "item");
       if (value.erased === ZERO_HASH) throw new Error("want the hash of an erased item, got zeros");
       hash = fromHex(value.erased, 32);
-      this.erased++;
+      if (again === undefined) this.erased++;
     } else {
       [leaf, hash] = [leafOf(fields), await leafHash(utf8(canonical(fields)))];
       if (check !== toHex(hash.subarray(0, 4))) throw new Error("the item was changed: it does not have its checksum");
@@ -238,7 +283,9 @@ export class BatchReader {
       this.lastKey = key;
     }
     if (this.tree.size === 0) this.first = this.number;
-    this.items++;
+    if (again === undefined) this.items++;
+    else this.repeatLine(leaf, again);
+    [this.last, this.unended] = [leaf, unended];
     await this.tree.add(hash);
     return leaf;
   }
@@ -269,14 +316,17 @@ export class BatchReader {
     if (from !== this.from) throw new Error(`the receipt is from ${from}, but the first line names ${this.from}`);
     const earlier = this.receipt;
     const { after = 0, lines = 0 } = batchOf(data) ?? {};
-    if (lines > 0 && after + lines <= (earlier?.batch.after ?? 0)) return; // somebody has appended it while the log went on
     const batch = this.waiting[0] && data === canonical(this.waiting[0]) ? this.waiting.shift() : earlier?.batch;
     if (!batch || data !== canonical(batch)) {
+      if (lines > 0 && batch?.after && after + lines <= batch.after + 1) return; // somebody has appended it while the log went on
       throw new Error("the receipt is not that of the next batch: a line was removed, moved or replaced");
     }
     // The verdict does not depend on the earlier receipts of a log, but the proofs of single lines do.
     if (earlier && this.format === LOG && this.trust.genesis) {
-      await consistentReceipt(earlier.raw, this.trust).catch((error) => { throw new Damage(earlier.line, error.message); });
+      await consistentReceipt(earlier.raw, this.trust).catch((error) => {
+        this.receipt = null; // so no line counts as intact
+        throw new Damage(earlier.line, error.message);
+      });
     }
     this.receipt = { raw, line: this.number, batch };
   }

@@ -14,13 +14,15 @@ import { conclude } from "./verdict.js";
  */
 
 /** @param {import("./batch.js").Damage} damage */
-export function concludeDamage({ line, message, cut }) {
+export function concludeDamage({ line, message, cut, intact }) {
   return cut
     ? notValid("damaged", `the receipt file is cut off at line ${line}: ${message}`,
       "If lp2pnode record was interrupted, repeat that command. Otherwise get a whole copy of the receipt file.")
     : notValid("damaged", `the receipt file is damaged or forged in line ${line}: ${message}`,
       "If another program has added that line, remove it. Otherwise use another copy of the receipt file. "
-        + "The chain has only its root, so no node can make it again.");
+        + "The chain has only its root, so no node can make it again."
+        + (intact ? ` The batches up to line ${intact} of the log come before the damage.` : "")
+        + (intact === null ? "" : " lp2pnode receipt extract still proves the lines of each intact batch."));
 }
 
 /**
@@ -37,9 +39,10 @@ export function concludeBatch(c, v, demands, facts) {
   if (own.result === NOT_VALID) return own; // so the items mean nothing
   if (own.notice && c.format === LOG) own.notice = `The status of a log is that of its last batch. ${own.notice}`;
   if (own.notice && c.format === ITEM && !c.item) own.notice = `The status of a line is that of its own batch. ${own.notice}`;
-  const objection = objectionTo(c, own, demands);
+  const objection = objectionTo(c, own, demands) ?? objectionToEnd(c, own, demands, facts);
   const found = objection ? { ...objection, by: own.by, basis: aboutReceipt(c, own) } : own;
   if (found.result === VALID) acceptItems(c, found, demands);
+  explain(found, found.code === "log_grown" && aboutCut(c, facts), aboutRepeated(c.log.repeated));
   explain(found, ...c.notes, ...limitsOf(c, found), c.unproved > 0 && own.organisation !== undefined
     && "If its key is revoked, no further receipt comes: see “A log of a revoked key” in docs/organisations.md.");
   return { ...found, differences: ["all_erased", "wrong_name"].includes(found.code) ? [] : c.differences };
@@ -66,9 +69,45 @@ function objectionTo(c, own, { complete, name, content }) {
     return notProved("ambiguous_path",
       `${content?.name} is on record as ${quoted(c.item)}, but it may stand for ${quoted(c.rival)}, which has other content`);
   }
-  if (own.result !== VALID || c.unproved === 0) return null;
+  return null;
+}
+
+/**
+ * Returns why the end of a log is not proved, although the receipt is, or null.
+ * @param {Comparison} c @param {Conclusion} own about the receipt @param {Demands} demands
+ * @param {import("./verdict.js").Facts} facts
+ */
+function objectionToEnd(c, own, { content }, { continued }) {
+  const { grownAfter, cutLine } = c.log;
+  if (own.result !== VALID) return null;
+  if (grownAfter !== null && c.unproved === 0 && continued && typeof continued === "string") {
+    return notValid("log_goes_on",
+      `${content?.name} goes on after line ${grownAfter}, and so does the log on record: the receipt file is an old copy, or was cut`);
+  }
+  if (grownAfter !== null) {
+    return notProved("log_grown", `${content?.name} has grown: it is proved up to line ${Math.min(grownAfter, c.items - c.unproved)}`
+      + exceptErased(c) + (["withdrawn", "replaced", "stolen"].includes(own.code) ? `, but its last batch has the status ${own.code}` : ""));
+  }
+  if (c.unproved === 0) return cutLine ? notProved("no_receipt_yet", `the receipt file ends in the middle of its line ${cutLine}`) : null;
   return notProved("no_receipt_yet", `the receipt file has no receipt yet from line ${c.items - c.unproved + 1} of the log on`
     + (own.organisation ? `; the part before was ${own.onRecord}` : ""));
+}
+
+/**
+ * Says whether a node rules out that the receipt file of a grown log was cut.
+ * @param {Comparison} c @param {import("./verdict.js").Facts} facts
+ */
+function aboutCut({ unproved }, { continued }) {
+  if (unproved === 0 && continued === "") return "The node has no later batch of this log.";
+  return `${unproved > 0 ? "While its last lines have no receipt" : "Without a node"}, this verdict cannot rule out that somebody `
+    + "has cut the receipt file and changed the later lines.";
+}
+
+/** @param {number[]} lines that were recorded in parts */
+function aboutRepeated(lines) {
+  if (lines.length < 2) return lines.length === 1 && `Line ${lines[0]} had no end at first, and was recorded again when it went on.`;
+  const more = lines.length > 10 ? ` and ${count(lines.length - 10)} more` : "";
+  return `Lines ${lines.slice(0, 10).join(", ")}${more} had no end at first, and were recorded again when they went on.`;
 }
 
 /**
@@ -106,14 +145,14 @@ function exceptErased({ erased, erasedLines: lines, item }) {
  * Says what a receipt file cannot show.
  * @param {Comparison} c @param {Conclusion} found
  */
-function limitsOf({ erased, erasedLines, format, rival, unproved }, { result, code }) {
+function limitsOf({ erased, erasedLines, format, log, rival, unproved }, { result, code }) {
   return [
     rival !== "" && "To say which item you mean, enter its path as the name on record.",
     erased > 0 && `The receipt file has ${plural(erased, "erased item")}, of which it proves nothing. `
       + "Everybody who had the file can have erased them.",
     erased > 0 && format === ARCHIVE && code === "differs" && "A file whose item is erased counts as new.",
     erasedLines.length > 0 && "An erased line keeps its place in the log, and may have any text.",
-    unproved > 0 && "If lp2pnode record --lines still runs, try again after the next blocks. "
+    (unproved > 0 || log.cutLine > 0 || code === "log_grown") && "If lp2pnode record --lines still runs, try again after the next blocks. "
       + "Otherwise start it again with this receipt file.",
     format === LOG && result === VALID
       && "The date is that of the last batch. The receipt file cannot show whether the log went on after it.",

@@ -3,6 +3,7 @@
 import { concat, toHex } from "./bytes.js";
 import { Sha256 } from "./sha256.js";
 
+const MAX_LINE_BYTES = 1 << 20; // of a line whose text a receipt file has
 const [LF, CR, QUOTE, BACKSLASH, OPEN_BRACE, CLOSE_BRACE] = [...'\n\r"\\{}'].map((c) => c.charCodeAt(0));
 
 /**
@@ -79,19 +80,22 @@ export async function* jsonValues(parts, limit) {
 }
 
 /**
- * Yields the size and the SHA-256 of each line of a log, without its last CR, as "size:hash".
- * @param {AsyncIterable<Uint8Array>} parts
+ * Yields each line of a log, without its last CR. Of a line above MAX_LINE_BYTES, it yields only "size:hash".
+ * @param {AsyncIterable<Uint8Array>} parts @returns {AsyncGenerator<import("./batch.js").Leaf>}
  */
-export async function* lineSums(parts) {
-  let [hash, held] = [new Sha256(), false]; // held: a CR that may end the line
+export async function* logLines(parts) {
+  /** @type {Sha256 | null} */
+  let hash = null;
+  let line = new Uint8Array(); // what hash does not have
   for await (const { piece, end } of linePieces(parts)) {
-    if (piece.length > 0) {
-      if (held) hash.update(Uint8Array.of(CR));
-      held = piece[piece.length - 1] === CR;
-      hash.update(held ? piece.subarray(0, -1) : piece);
+    line = line.length === 0 ? /** @type {typeof line} */ (piece) : concat(line, piece);
+    const size = line.length - (line.at(-1) === CR ? 1 : 0); // that CR may end the line
+    if (hash || size > MAX_LINE_BYTES) {
+      (hash ??= new Sha256()).update(line.subarray(0, size));
+      line = line.subarray(size);
     }
     if (end === "") continue;
-    yield `${hash.length}:${toHex(hash.digest())}`;
-    [hash, held] = [new Sha256(), false];
+    yield hash ? { path: "", line: null, sum: `${hash.length}:${toHex(hash.digest())}` } : { path: "", line: line.subarray(0, size), sum: "" };
+    [hash, line] = [null, new Uint8Array()];
   }
 }

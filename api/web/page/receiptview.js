@@ -2,7 +2,7 @@
 
 import { ARCHIVE } from "./batch.js";
 import { checkFile, isReceipt } from "./check.js";
-import { UnreadableLog } from "./compare.js";
+import { UnreadableLog } from "./comparelog.js";
 import { demandsForm } from "./demandsview.js";
 import { fill, h, setText, throttled } from "./dom.js";
 import { cannotRead, dropZone } from "./drop.js";

@@ -5,11 +5,11 @@ import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 
-import { Damage, kindOfReceipt, readItem } from "../page/batch.js";
+import { Damage, kindOfReceipt, readItem, sumOf } from "../page/batch.js";
 import { compareBatch, compareItem } from "../page/compare.js";
 import { withArchivePaths } from "../page/folder.js";
 import { recordOf } from "../page/format.js";
-import { lineSums } from "../page/lines.js";
+import { logLines } from "../page/lines.js";
 
 const read = (/** @type {string} */ name) =>
   JSON.parse(readFileSync(new URL("../../../chain/record/testdata/" + name, import.meta.url), "utf8"));
@@ -28,8 +28,17 @@ test("lines have the same sums wherever the parts of a log end", async () => {
   const want = ["a", "\r", "", "b\rc"].map((line) => `${line.length}:${createHash("sha256").update(line).digest("hex")}`);
   for (let at = 1; at < log.length; at++) {
     const got = [];
-    for await (const sum of lineSums(/** @type {any} */ ([log.subarray(0, at), log.subarray(at)]))) got.push(sum);
+    for await (const line of logLines(/** @type {any} */ ([log.subarray(0, at), log.subarray(at)]))) got.push(sumOf(line));
     assert.deepEqual(got, want, `split at ${at}`);
+  }
+});
+
+test("a long line has its sum without its end, wherever the parts of a log end", async () => {
+  const line = Buffer.alloc((1 << 20) + 1, "x\r");
+  const log = Buffer.concat([line, Buffer.from("\r\n")]);
+  for (const at of [2, line.length - 1, line.length, line.length + 1]) {
+    const { value } = await logLines(/** @type {any} */ ([log.subarray(0, at), log.subarray(at)])).next();
+    assert.equal(value.sum, `${line.length}:${createHash("sha256").update(line).digest("hex")}`);
   }
 });
 

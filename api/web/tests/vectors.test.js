@@ -72,7 +72,10 @@ function checkVector(v, way, found) {
   assert.equal(line.includes("no file was compared") && found.code === "valid", false, about);
   assert.equal(toneOf(found) === "valid", found.code === "valid", about);
   assert.deepEqual([found.differences ?? [], found.batch?.erased ?? 0], [v.differences ?? [], v.erased ?? 0], about);
-  if (v.damaged_line) assert.equal(found.batch.line, v.damaged_line, about);
+  if (v.damaged_line) assert.equal(found.batch.line ?? found.batch.log.cutLine, v.damaged_line, about);
+  if (found.code === "log_grown") assert.match(line, new RegExp(`proved up to line ${v.proved_lines}\\b`), about);
+  if (found.code === "log_grown") assert.equal(/cannot rule out/.test(found.basis), !/node has no later batch/.test(found.basis), about);
+  if (v.cause) assert.match(found.basis, new RegExp(`on record is .* of app.log is .*${v.cause}`), about);
 }
 
 test("each vector has its result and its code", async (t) => {
@@ -136,6 +139,9 @@ test("the node says whether a log goes on", async (t) => {
   ]) {
     assert.equal((await judgeAtNode(t, batches, v, { [mentions]: answer, "/v1/transactions/next": { transaction: second } })).code, code);
   }
+  const grown = { ...v, content: vectorOf(batches, "log: with its lines").content };
+  const found = await judgeAtNode(t, batches, grown, { [mentions]: [{ id: "next", from: second.from }], "/v1/transactions/next": { transaction: second } });
+  assert.deepEqual([found.result, found.code], ["NOT VALID", "log_goes_on"]);
 });
 
 test("the first line says what was not checked", async () => {

@@ -1,0 +1,151 @@
+// The comparison of a log with its receipt file, or with the proof of one line (protocol §9.4).
+
+import { ERASED, extendsLine, sumOf } from "./batch.js";
+import { toHex } from "./bytes.js";
+import { fileParts, textParts, UnfitText } from "./input.js";
+import { causeOfChange, showLines } from "./linecause.js";
+import { logLines } from "./lines.js";
+
+/**
+ * @typedef {import("./batch.js").Leaf} Leaf
+ * @typedef {import("./compare.js").Change} Change
+ * @typedef {import("./compare.js").Comparison} Comparison
+ * @typedef {import("./compare.js").Copy} Copy
+ * @typedef {object} LogFacts
+ * @property {number | null} grownAfter if the log goes on after all recorded lines, how many of these it has whole
+ * @property {number[]} repeated the lines that were recorded in parts
+ * @property {number} cutLine the line in the middle of which the receipt file ends, or 0
+ */
+
+const NAMED_LINES = 10; // of the erased ones
+const LOOK_AHEAD = 1000; // lines after a difference that tell its kind
+
+/** The user's log cannot be read. The message is its name. */
+export class UnreadableLog extends Error {}
+
+/**
+ * Returns a function that returns the log's next line, or null at its end. UTF-16 is decoded. If only the log has the
+ * byte order mark of UTF-8, an editor has added it. If only the log begins as gzip does, it was compressed since.
+ * @param {Copy} copy @param {Leaf | null} first the first recorded line, if it is known
+ */
+async function linesOfLog({ name, blob }, first) {
+  const failed = (/** @type {Error} */ error) => { throw new UnreadableLog(name, { cause: error }); };
+  const markOf = (/** @type {Uint8Array} */ bytes) => /^(1f8b|efbbbf|fffe|feff)/.exec(toHex(bytes.subarray(0, 3)))?.[0];
+  const markOfFile = async (/** @type {Blob} */ file) => markOf(new Uint8Array(await file.slice(0, 3).arrayBuffer().catch(failed)));
+  const recorded = markOf(first?.line ?? new Uint8Array());
+  const log = await markOfFile(blob) !== "1f8b" || recorded === "1f8b" ? blob
+    : await new Response(blob.stream().pipeThrough(new DecompressionStream("gzip"))).blob().catch(failed);
+  const mark = await markOfFile(log);
+  const decode = mark === "fffe" || mark === "feff" || mark === "efbbbf" && !first?.sum && mark !== recorded;
+  const lines = logLines(decode ? textParts(log) : fileParts(log));
+  return () => lines.next().then(({ value }) => /** @type {Leaf | null} */ (value ?? null), failed);
+}
+
+/**
+ * Returns a function that returns each recorded line once, with its last leaf, and then null.
+ * @param {import("./batch.js").BatchReader} r @param {() => Promise<Leaf | null>} next reads from r
+ */
+async function recordedLines(r, next) {
+  let ahead = await next();
+  const nextLine = async () => {
+    const number = r.items;
+    let line = ahead;
+    while (line && (ahead = await next()) && r.items === number) line = ahead;
+    return line;
+  };
+  return { nextLine, mayGoOn: () => ahead === null && r.unended };
+}
+
+/** @param {Leaf} a @param {Leaf} b */
+function isSameLine(a, b) {
+  return a.line && b.line ? a.line.length === b.line.length && extendsLine(a, b) : sumOf(a) === sumOf(b);
+}
+
+/** @param {Comparison} c @param {Change} change @param {number} line @param {string} name */
+function rejectLine(c, change, line, name) {
+  c.differences.push({ change, line });
+  c.mismatch = change === "missing" ? `line ${line} is missing from ${name}`
+    : `line ${line} of ${name} was ${change === "new" ? "added: it is not on record" : "changed"}`;
+}
+
+/**
+ * Finds the first line that differs.
+ * @param {Comparison} c @param {import("./batch.js").BatchReader} r @param {() => Promise<Leaf | null>} next reads from r
+ * @param {Copy} copy
+ */
+export async function compareLog(c, r, next, copy) {
+  const recorded = await recordedLines(r, next);
+  let [want, number] = [await recorded.nextLine(), 1];
+  const nextLine = await linesOfLog(copy, want);
+  for (; want; want = await recorded.nextLine(), number++) {
+    const got = await nextLine();
+    if (got && want === ERASED) {
+      if (c.erasedLines.length < NAMED_LINES) c.erasedLines.push(number);
+    } else if (!got || !isSameLine(want, got)) {
+      if (got && recorded.mayGoOn() && extendsLine(got, want)) c.log.grownAfter = number - 1;
+      else await describeLine(c, number, copy.name, [want, recorded.nextLine], [got, nextLine]);
+      return;
+    }
+  }
+  const goesOn = await nextLine().catch((error) => {
+    if (error.cause instanceof UnfitText) return true; // with half a character so far
+    throw error;
+  });
+  if (goesOn) c.log.grownAfter = number - 1;
+}
+
+/**
+ * Notes the first difference of a log.
+ * @param {Comparison} c @param {number} number @param {string} name of the log
+ * @param {[Leaf, () => Promise<Leaf | null>]} recorded the line on record, and what reads the next ones
+ * @param {[Leaf | null, () => Promise<Leaf | null>]} present the same for the log
+ */
+async function describeLine(c, number, name, recorded, present) {
+  const sumsOf = async (/** @type {typeof present} */ [line, next]) => {
+    const sums = [];
+    for (; line && sums.length < LOOK_AHEAD; line = await next()) sums.push(sumOf(line));
+    return sums;
+  };
+  const change = classify(await sumsOf(recorded), await sumsOf(present));
+  rejectLine(c, change, number, name);
+  c.notes.push(...showLines(number, name, recorded[0], present[0]), change === "changed" ? causeOfChange(recorded[0], present[0]) : "",
+    number > 1 ? "The lines before it agree with the receipt file." : "If the log was rotated, compare the rotated file.");
+}
+
+/**
+ * Says what happened to the first of two lists of lines. It looks for the nearest place from which they agree
+ * again: for three lines, or else for one.
+ * @param {string[]} recorded with "" for an erased line @param {string[]} present @returns {Change}
+ */
+function classify(recorded, present) {
+  if (present.length === 0) return "missing";
+  /** @type {(i: number, j: number, lines: number) => boolean} */
+  const agree = (i, j, lines) => {
+    for (; lines > 0 && i < recorded.length && j < present.length; i++, j++, lines--) {
+      if (recorded[i] !== present[j] && recorded[i] !== "") return false;
+    }
+    return lines === 0 || i === recorded.length && j === present.length && Math.max(i, j) < LOOK_AHEAD;
+  };
+  for (const lines of [3, 1]) {
+    for (let d = 1; d <= LOOK_AHEAD; d++) {
+      if (agree(d, d, lines)) return "changed";
+      if (agree(d, 0, lines)) return "missing";
+      if (agree(0, d, lines)) return "new";
+    }
+  }
+  return "changed";
+}
+
+/**
+ * Compares one line of a log with its leaf.
+ * @param {Comparison} c @param {Leaf} leaf @param {number} number @param {Copy} copy
+ */
+export async function findLine(c, leaf, number, copy) {
+  const nextLine = await linesOfLog(copy, number === 1 ? leaf : null);
+  let got = await nextLine();
+  for (let n = 1; got && n < number; n++) got = await nextLine();
+  if (got && isSameLine(leaf, got)) return;
+  rejectLine(c, got ? "changed" : "missing", number, copy.name);
+  c.notes.push(...showLines(number, copy.name, leaf, got), causeOfChange(leaf, got));
+  if (got && extendsLine(got, leaf)) c.notes.push("If the line had no end yet when the proof was made, extract the proof again.");
+}
