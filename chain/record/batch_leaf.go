@@ -154,7 +154,7 @@ func cutHex(text *[]byte, prefix string, to []byte) bool {
 
 // leafFields is a leaf in any JSON layout.
 type leafFields struct {
-	Again  *bool       `json:"again,omitzero"` // only in the line of a receipt file
+	Again  *uint64     `json:"again,omitzero"` // only in the line of a receipt file
 	Check  *string     `json:"check,omitzero"` // only in the line of a receipt file
 	Line   *string     `json:"line,omitzero"`
 	Base64 *string     `json:"line_base64,omitzero"`

@@ -30,7 +30,7 @@ func (s *batchSamples) addLogSamples() {
 	s.data = append(s.data, fmt.Sprintf(`{"lines":1,"root":"%s"}`, rootOf(s.accents)))
 }
 
-func repeating(item string) string { return `{"again":true,` + item[1:] }
+func repeating(item string) string { return `{"again":1,` + item[1:] }
 
 // torn returns a log whose line 5, in line 8 of the file, has no end.
 func (s *batchSamples) torn() sample {
@@ -105,10 +105,10 @@ func (s *batchSamples) tornVectors() []batchVector {
 		damaged("again: another text after an erased leaf", 11, s.mended(1).splice(8, 8, erased(s.lines[4])).String()),
 		damaged("again: only the second leaf is erased", 11, mended.splice(11, 11, repeating(erased(s.again[0]))).String()),
 		damaged("again: the field is dropped", 13, mended.splice(11, 11, checked(s.again[0])...).String()),
-		damaged("again: the field is false", 11, strings.Replace(mended.String(), `"again":true`, `"again":false`, 1)),
+		damaged("again: the field is not 1", 11, strings.Replace(mended.String(), `"again":1`, `"again":2`, 1)),
 		damaged("again: not the first item of its batch", 9, mended.splice(9, 10).String()),
 		damaged("again: line 1", 4, slices.Concat(s.log[:1], checked(s.accents...), s.data[s.firstOfThem+2:s.firstOfThem+3], sample{repeating(checked(s.accents...)[0])}).String()),
-		damaged("again: in the proof of a line", 1, strings.Replace(s.item(s.again, 0, s.final(s.firstOfThem, 3)), `"leaf":{`, `"leaf":{"again":true,`, 1)),
+		damaged("again: in the proof of a line", 1, strings.Replace(s.item(s.again, 0, s.final(s.firstOfThem, 3)), `"leaf":{`, `"leaf":{"again":1,`, 1)),
 	}
 }
 

@@ -297,7 +297,7 @@ func (r *BatchReader) readLeaf(line []byte) (err error) {
 
 func (r *BatchReader) readErased(line []byte) error {
 	var f struct {
-		Again  *bool      `json:"again,omitzero"`
+		Again  *uint64    `json:"again,omitzero"`
 		Erased chain.Hash `json:"erased"`
 	}
 	if _, err := canonical.FromJSON(line, &f); err != nil {

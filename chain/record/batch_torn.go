@@ -46,14 +46,14 @@ func (l *Leaf) appendMarked(b []byte) ([]byte, chain.Hash) {
 	start := len(b)
 	b, hash := l.appendLine(b)
 	if l.again {
-		b = slices.Insert(b, start+1, []byte(`"again":true,`)...)
+		b = slices.Insert(b, start+1, []byte(`"again":1,`)...)
 	}
 	return b, hash
 }
 
-func (l *Leaf) setAgain(field *bool) error {
-	if l.again = field != nil; l.again && !*field {
-		return errors.New("want again to be true, or absent")
+func (l *Leaf) setAgain(field *uint64) error {
+	if l.again = field != nil; l.again && *field != 1 {
+		return errors.New("want again to be 1, or absent")
 	}
 	return nil
 }

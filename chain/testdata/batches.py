@@ -163,7 +163,7 @@ class ReceiptFile:
 
     def add_item(self, item: Object) -> None:
         again = "again" in item
-        require(item.pop("again", True) is True, "form")
+        require(canonical(item.pop("again", 1)) == b"1", "form")
         archive = self.format == "lp2p-archive/1"
         require(not (archive and self.batches), "order")
         if "salt" in item:

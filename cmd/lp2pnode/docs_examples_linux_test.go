@@ -15,7 +15,7 @@ var readings = [][]string{
 	{"docs/classroom.md"},
 	{"docs/consortium.md", "docs/applications.md"},
 	{"docs/develop.md"},
-	{"docs/archives.md", "docs/history.md", "docs/listing.md", "docs/recording.md"},
+	{"docs/archives.md", "docs/logs.md", "docs/history.md", "docs/listing.md", "docs/recording.md"},
 	{"docs/witnesses.md"},
 }
 

@@ -28,6 +28,9 @@ func newExtract(c *cli) *cobra.Command {
 			}
 			proof, err := archive.Extract(cmd.Context(), args[0], args[1])
 			if err != nil {
+				proof, err = c.salvageLine(cmd.Context(), args[0], args[1], err)
+			}
+			if err != nil {
 				return itemError(err)
 			}
 			if out == "" {

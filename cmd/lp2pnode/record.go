@@ -36,7 +36,7 @@ The state "recorded" means that the record is final, or has 6 confirmations on a
 validators. Until then it is "pending". The command waits if validators can make it final
 within seconds, and always with --wait or --receipt. A receipt proves the record to people
 without a node. --proof writes it as one HTML file, which they can open in a browser.`,
-		Example: "  lp2pnode record report.pdf --receipt report.json\n  lp2pnode record report.pdf --proof report.html\n  lp2pnode record archive --receipt archive.jsonl\n  some-program | lp2pnode record --lines --receipt app.jsonl\n  lp2pnode record --text 'experiment 7: 23.5 °C'",
+		Example: "  lp2pnode record report.pdf --receipt report.json\n  lp2pnode record report.pdf --proof report.html\n  lp2pnode record archive --receipt archive.jsonl\n  lp2pnode record app.log --lines --follow --receipt app.jsonl\n  lp2pnode record --text 'experiment 7: 23.5 °C'",
 	}
 	r := &recorder{cli: c}
 	cmd.Flags().StringVar(&r.text, "text", "", "Record this `TEXT` and no file.")
@@ -73,6 +73,9 @@ type recorder struct {
 }
 
 func (r *recorder) run(ctx context.Context, file string) error {
+	if err := r.batch.log.check(r.batch.lines, file); err != nil {
+		return err
+	}
 	info, missing := os.Stat(file)
 	isDir := missing == nil && info.IsDir()
 	o := job.RecordOptions{Text: r.text, Path: file, Subject: r.subject, Embed: r.embed, Hidden: r.hidden, Again: r.again, Lines: r.batch.lines, Receipt: r.receipt}

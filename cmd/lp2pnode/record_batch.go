@@ -21,9 +21,11 @@ import (
 // batchFlags are the flags of record for archives and logs.
 type batchFlags struct {
 	lines bool // --lines
+	log   logFlags
 }
 
 func (b *batchFlags) addFlags(cmd *cobra.Command) {
+	b.log.addFlags(cmd)
 	cmd.Flags().BoolVar(&b.lines, "lines", false, "Record the lines of standard input or FILE as a log, into the file of --receipt.")
 }
 
@@ -49,7 +51,7 @@ func (r *recorder) recordBatch(ctx context.Context, o job.RecordOptions, isDir b
 	defer r.collectSooner()()
 	line, thing, sender := r.progress("recording"), "file", job.Sender(jobSender{r.sender})
 	if o.Lines {
-		if _, err := os.Stat(o.Path); o.Stream == nil && err != nil {
+		if _, err := os.Stat(o.Path); o.Stream == nil && err != nil && !r.batch.log.follow {
 			return asUsage(err)
 		}
 		if sender, err = r.logSender(ctx); err != nil {
@@ -68,9 +70,12 @@ func (r *recorder) recordBatch(ctx context.Context, o job.RecordOptions, isDir b
 			}
 		},
 	}
+	r.batch.log.apply(&o.Options, func(text string) { line.note(text) })
 	result, err := job.Record(ctx, r.node, sender, o)
 	line.end()
 	switch code := jobCode(err); {
+	case r.batch.log.stopped(ctx, err):
+		return nil
 	case result != nil && (err == nil || code == job.CodeIncomplete):
 		return cmp.Or(r.showBatch(ctx, result, thing, o.Path), err)
 	case code != "":

@@ -31,6 +31,15 @@ type Options struct {
 	Progress func(items uint64)
 	// Delay gets the reason why the batches of a log have to wait.
 	Delay func(error)
+	// Rotated gets the new name of a receipt file whose log has ended under Follow, and its number of lines.
+	Rotated func(receiptFile string, lines uint64)
+	// Warn gets each problem with a log or its disk that does not end the call.
+	Warn func(error)
+
+	// Finished says that nobody writes to the log of RecordLog any more, so it is recorded to its last byte.
+	Finished bool
+	// Follow makes RecordLog wait for new lines, and begin a new receipt file after each rotation.
+	Follow bool
 }
 
 func (o Options) withDefaults() Options {
@@ -39,6 +48,12 @@ func (o Options) withDefaults() Options {
 	}
 	if o.Progress == nil {
 		o.Progress = func(uint64) {}
+	}
+	if o.Rotated == nil {
+		o.Rotated = func(string, uint64) {}
+	}
+	if o.Warn == nil {
+		o.Warn = func(error) {}
 	}
 	if o.Delay == nil {
 		o.Delay = func(error) {}

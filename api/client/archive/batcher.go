@@ -29,7 +29,8 @@ type batcher struct {
 	Options
 	sender Sender
 	file   *file
-	rules  *chain.Rules // nil until the node has answered
+	rules  *chain.Rules // nil until the node has answered, also about loaded
+	loaded *file        // what the file had when it was opened
 	input  chan error   // gets why the input has ended, or nil; is nil afterwards
 
 	inputErr error
@@ -39,7 +40,7 @@ type batcher struct {
 	revoked  atomic.Pointer[error] // why a flight has ended without a receipt
 	failures chan error
 	running  sync.WaitGroup
-	synced   uint64    // items
+	synced   uint64    // grows with each leaf
 	moved    time.Time // when a batch last got its receipt, or none waited
 	reported time.Time // when Delay was called; zero after a success
 }
@@ -62,10 +63,13 @@ func (b *batcher) run(ctx context.Context) (err error) {
 	if b.rules != nil {
 		connected <- b.rules
 	} else {
-		connected = retry(ctx, b, func() (*chain.Rules, error) { return b.sender.Rules(ctx) })
+		connected = retry(ctx, b, func() (*chain.Rules, error) { return b.connect(ctx) })
 	}
 	for b.rules = nil; err == nil; {
 		if err := b.advance(ctx); err != nil || b.input == nil && b.rules != nil && len(b.flights) == 0 {
+			if errors.Is(b.inputErr, err) { // both have met the full disk
+				return b.inputErr
+			}
 			return errors.Join(b.inputErr, err)
 		}
 		var oldest chan *chain.Receipt
@@ -75,7 +79,6 @@ func (b *batcher) run(ctx context.Context) (err error) {
 		select {
 		case b.rules = <-connected:
 			blocks.Reset(b.rules.Params.BlockInterval())
-			err = b.file.checkChain(b.rules)
 		case r := <-oldest:
 			b.flights, b.reported, b.moved = b.flights[1:], time.Time{}, time.Now()
 			err = b.land(r)
@@ -96,25 +99,39 @@ func (b *batcher) run(ctx context.Context) (err error) {
 	return err
 }
 
+// connect returns the rules of the node's chain, if the file may go on there.
+func (b *batcher) connect(ctx context.Context) (*chain.Rules, error) {
+	rules, err := b.sender.Rules(ctx)
+	if err == nil {
+		err = b.loaded.checkChain(rules)
+	}
+	if err == nil {
+		err = b.loaded.checkContinue(ctx, b.sender)
+	}
+	return rules, err
+}
+
 // advance seals a batch if it is time, and sends the batches that are not on their way.
 func (b *batcher) advance(ctx context.Context) error {
 	if b.rules == nil {
 		return nil
 	}
-	if (b.due || b.input == nil) && len(b.flights)+len(b.file.waiting) < maxInFlight {
+	if (b.due || b.input == nil) && len(b.flights)+len(b.file.unsent(len(b.flights))) < maxInFlight {
 		b.due = false
-		sealed, err := b.file.seal()
-		if err == nil && sealed {
-			err = b.file.sync()
-		}
-		if err != nil {
+		if _, err := b.file.seal(); err != nil {
 			return err
 		}
 	}
-	for _, batch := range b.file.waiting {
+	unsent := b.file.unsent(len(b.flights))
+	if len(unsent) == 0 {
+		return nil
+	}
+	if err := b.file.sync(); err != nil {
+		return err
+	}
+	for _, batch := range unsent {
 		b.flights = append(b.flights, retry(ctx, b, func() (*chain.Receipt, error) { return b.record(ctx, batch.String()) }))
 	}
-	b.file.waiting = nil
 	return nil
 }
 
@@ -161,12 +178,12 @@ func retry[T any](ctx context.Context, b *batcher, try func() (T, error)) chan T
 }
 
 // handle returns a failure of the node if it ends the call. None does while lines come, because
-// their program would stop too.
+// their program would stop too, and none with Follow.
 func (b *batcher) handle(why error) error {
 	if errors.Is(why, context.Canceled) {
 		return nil // run ends by its context
 	}
-	if b.input == nil && (!client.MayPass(why) || time.Since(b.endedAt) > patience) {
+	if errors.Is(why, ErrExists) || b.input == nil && !b.Follow && (!client.MayPass(why) || time.Since(b.endedAt) > patience) {
 		return why
 	}
 	b.report(why)
@@ -190,12 +207,12 @@ func (b *batcher) checkStall() {
 }
 
 func (b *batcher) sync() error {
-	items := b.file.result().Items
-	if items == b.synced {
+	now := b.file.result()
+	if now.Items+now.New == b.synced {
 		return b.file.flush() // a receipt, which can be fetched again
 	}
-	b.synced = items
-	b.Progress(items)
+	b.synced = now.Items + now.New
+	b.Progress(now.Items)
 	return b.file.sync()
 }
 

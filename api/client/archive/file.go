@@ -8,8 +8,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"math"
 	"os"
+	"slices"
 	"sync"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -19,15 +21,20 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/walk"
 )
 
+// maxUnproved is the number of batches without a receipt at which a torn line gets no further one.
+// A receipt file may have 64.
+const maxUnproved = 63
+
 // file is a receipt file that this process has locked, and appends to.
 type file struct {
 	*safefile.Locked
-	waiting []record.Batch // sealed, and neither proved nor on their way; only for the caller's goroutine
-	salts   *bufio.Reader
+	salts *bufio.Reader
+	last  *record.Leaf // the last item that the file had when it was opened, or nil
 
-	mu     sync.Mutex
-	Result                     // guarded by mu
-	to     *record.BatchWriter // nil after close; guarded by mu
+	mu      sync.Mutex
+	Result                      // guarded by mu
+	to      *record.BatchWriter // nil after close; guarded by mu
+	waiting []record.Batch      // sealed, and without a receipt; guarded by mu
 }
 
 func newFile(l *safefile.Locked) *file {
@@ -87,8 +94,8 @@ func (f *file) load(ctx context.Context, format record.Format, from chain.Addres
 	}
 	for err == nil {
 		var l *record.Leaf
-		if l, err = r.Next(); err == nil {
-			if f.Items++; visit != nil {
+		if l, err = r.NextLine(); err == nil {
+			if f.Items, f.last = f.Items+1, l; visit != nil {
 				err = visit(l)
 			}
 		}
@@ -206,6 +213,15 @@ func (f *file) write(do func() error) error {
 	return do()
 }
 
+// Write names the file in an error as it is named now, which was not so when it was opened.
+func (f *file) Write(p []byte) (int, error) {
+	n, err := f.Locked.Write(p)
+	if failed, ok := errors.AsType[*fs.PathError](err); ok {
+		failed.Path = f.Path
+	}
+	return n, err
+}
+
 // add gives a leaf its salt, and writes it.
 func (f *file) add(l *record.Leaf) error {
 	return f.write(func() error {
@@ -220,22 +236,61 @@ func (f *file) add(l *record.Leaf) error {
 	})
 }
 
+// extend takes all that there is so far of the unended last line. Call it before add.
+func (f *file) extend(whole *record.Leaf) error {
+	return f.write(func() error {
+		same := f.last.IsErased() || sameLine(f.last, whole)
+		switch {
+		case same && whole.Unended:
+			return nil
+		case same:
+			return f.to.EndLine()
+		case len(f.waiting) >= maxUnproved:
+			return fmt.Errorf("%s has %d batches without a receipt: let a node take them first", f.Path, len(f.waiting))
+		}
+		_, err := f.sealOpen()
+		if err == nil {
+			_, err = io.ReadFull(f.salts, whole.Salt[:])
+		}
+		if err == nil {
+			f.New++
+			err = f.to.AddAgain(whole)
+		}
+		return err
+	})
+}
+
 // seal adds the batch of the open leaves to f.waiting, if there are any. Sync before you send it.
 func (f *file) seal() (sealed bool, err error) {
 	err = f.write(func() error {
-		if f.to.Open() == 0 {
-			return nil
-		}
-		b, err := f.to.Seal()
-		f.waiting, sealed = append(f.waiting, b), true
+		sealed, err = f.sealOpen()
 		return err
 	})
 	return sealed, err
 }
 
+// sealOpen is seal for a caller that holds mu.
+func (f *file) sealOpen() (sealed bool, err error) {
+	if f.to.Open() == 0 {
+		return false, nil
+	}
+	b, err := f.to.Seal()
+	f.waiting = append(f.waiting, b)
+	return true, err
+}
+
+// unsent returns the batches that are not on their way, after the first ones, which are.
+func (f *file) unsent(sent int) []record.Batch {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Clone(f.waiting[sent:])
+}
+
 func (f *file) addReceipt(r *chain.Receipt) error {
 	return f.write(func() error {
-		f.Receipt = r
+		if f.Receipt = r; len(f.waiting) > 0 {
+			f.waiting = f.waiting[1:]
+		}
 		return f.to.AddReceipt(r)
 	})
 }
@@ -262,9 +317,22 @@ func (f *file) close() error {
 		to := f.to
 		f.to = nil
 		if err := to.Flush(); err != nil {
+			f.recount()
 			_ = f.Close() // the first error says more
 			return err
 		}
 		return errors.Join(f.Sync(), f.Close())
 	})
+}
+
+// recount sets the counts to what has reached the file, after a write has failed.
+func (f *file) recount() {
+	old, items := f.Items-min(f.Items, f.New), uint64(0)
+	r, err := record.NewBatchReader(f.reader(context.Background()))
+	for err == nil {
+		if _, err = r.NextLine(); err == nil {
+			items++
+		}
+	}
+	f.Items, f.New = items, items-min(items, old)
 }

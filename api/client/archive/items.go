@@ -83,7 +83,7 @@ func findLines(r *record.BatchReader, items []string) (numbers []uint64, err err
 		numbers, highest = append(numbers, n), max(highest, n)
 	}
 	for ; lines < highest; lines++ {
-		if _, err := r.Next(); errors.Is(err, io.EOF) {
+		if _, err := r.NextLine(); errors.Is(err, io.EOF) {
 			return nil, fmt.Errorf("%w %d: its last line has the number %d", ErrNoItem, highest, lines)
 		} else if err != nil {
 			return nil, err

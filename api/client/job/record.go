@@ -57,7 +57,7 @@ func Record(ctx context.Context, node *client.Client, s Sender, o RecordOptions)
 		r.Path = cmp.Or(o.Path, "stdin")
 	} else if o.Path != "" {
 		var err error
-		if r.info, err = os.Stat(o.Path); err != nil {
+		if r.info, err = os.Stat(o.Path); err != nil && !o.Follow { // which waits for the log
 			return nil, withCode(CodeUnreadable, &fs.PathError{Op: "open", Path: o.Path, Err: errors.Unwrap(err)})
 		}
 	}
@@ -100,6 +100,8 @@ func (r *recording) checkOptions() error {
 		return errorf(CodeOptions, "an archive or a log has only a root in the chain, and each new receipt file makes a new record")
 	case r.Lines && r.Receipt == "":
 		return errorf(CodeOptions, "a log needs a receipt file for its lines and their proofs")
+	case (r.Follow || r.Finished) && !r.Lines, r.Follow && r.Stream != nil:
+		return errorf(CodeOptions, "only a log can be finished, and only a log in a file can be followed")
 	case r.Lines && r.isDir():
 		return errorf(CodeOptions, "%s is a directory, not a log", r.Path)
 	}

@@ -41,15 +41,14 @@ func (r *recording) writeBatches(ctx context.Context, s archive.Sender) (*archiv
 		return archive.Record(ctx, s, r.Path, r.Receipt, r.Options)
 	case r.Stream != nil:
 		return archive.RecordLines(ctx, s, r.Stream, r.Receipt, r.Options)
-	case r.isFile():
-		return archive.RecordLog(ctx, s, r.Path, r.Receipt, r.Options)
 	}
-	pipe, err := os.Open(r.Path)
-	if err != nil {
-		return nil, withCode(CodeUnreadable, err)
+	result, err := archive.RecordLog(ctx, s, r.Path, r.Receipt, r.Options)
+	if open, ok := errors.AsType[*os.PathError](err); ok && open.Op == "open" && open.Path == r.Path || errors.Is(err, archive.ErrCompressed) {
+		err = withCode(CodeUnreadable, err)
+	} else if errors.Is(err, archive.ErrCannotFollow) {
+		err = withCode(CodeOptions, err)
 	}
-	defer pipe.Close()
-	return archive.RecordLines(ctx, s, pipe, r.Receipt, r.Options)
+	return result, err
 }
 
 // batchSender makes an archive.Sender of a Sender.

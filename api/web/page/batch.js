@@ -253,7 +253,7 @@ export class BatchReader {
    * @param {Leaf} leaf @param {unknown} again
    */
   repeatLine(leaf, again) {
-    if (again !== true) throw new Error("want again to be true, or absent");
+    if (again !== 1) throw new Error("want again to be 1, or absent");
     if (!extendsLine(leaf, this.last) && (leaf !== ERASED || this.last !== ERASED)) {
       throw new Error("the item repeats a line, but does not begin with its text");
     }

@@ -1,0 +1,76 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lp2pnode/lp2pnode/api/client/archive"
+	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/chain/record"
+)
+
+// logFlags are the flags of record --lines for a log in a file.
+type logFlags struct {
+	follow, finished bool
+}
+
+func (l *logFlags) addFlags(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&l.follow, "follow", false, "With --lines, keep recording FILE while it grows and is rotated.")
+	cmd.Flags().BoolVar(&l.finished, "finished", false, "With --lines, also record a last line of FILE that has no line end.")
+}
+
+func (l *logFlags) check(lines bool, file string) error {
+	switch {
+	case !lines && (l.follow || l.finished):
+		return usagef("--follow and --finished are for a log: pass --lines too")
+	case l.follow && l.finished:
+		return usagef("a finished log cannot be followed: leave out --follow or --finished")
+	case l.follow && (file == "" || file == "-"):
+		return usagef("--follow needs the path of the log: pass it as FILE")
+	}
+	return nil
+}
+
+// apply adds the flags to the options, and reports what happens to the log with note.
+func (l *logFlags) apply(o *archive.Options, note func(string)) {
+	leftOut := o.LeftOut
+	o.Follow, o.Finished = l.follow, l.finished
+	o.LeftOut = func(path string, why error) {
+		if errors.Is(why, archive.ErrUnended) {
+			why = fmt.Errorf("%w (if nobody writes to the log any more, pass --finished)", why)
+		}
+		leftOut(path, why)
+	}
+	o.Warn = func(why error) { note("warning: " + oneLine(why)) }
+	o.Rotated = func(receiptFile string, lines uint64) {
+		if lines > 0 {
+			note(fmt.Sprintf("The log has ended after %s. Its receipt file is now %s.", count(lines, "line"), receiptFile))
+		} else {
+			note("The receipt file is now " + receiptFile + ".")
+		}
+	}
+}
+
+// stopped reports whether a signal has ended --follow, which is its usual end.
+func (l *logFlags) stopped(ctx context.Context, err error) bool {
+	return l.follow && ctx.Err() != nil && errors.Is(err, context.Canceled)
+}
+
+// salvageLine returns the proof of a line in spite of why, if that is damage in another batch.
+func (c *cli) salvageLine(ctx context.Context, receiptFile, item string, why error) ([]byte, error) {
+	damage, damaged := errors.AsType[*record.DamageError](why)
+	line, err := input.Uint(item, 1, math.MaxUint64)
+	if !damaged || err != nil {
+		return nil, why
+	}
+	proof, err := archive.Salvage(ctx, receiptFile, line)
+	if err != nil {
+		return nil, why
+	}
+	fmt.Fprintln(c.err, printable(fmt.Sprintf("warning: %s is damaged in %v. The batch of line %d is intact.", receiptFile, damage, line)))
+	return proof, nil
+}
