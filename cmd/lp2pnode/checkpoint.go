@@ -18,6 +18,8 @@ func newCheckpoint(c *cli) *cobra.Command {
 	return group(&cobra.Command{
 		Use:   "checkpoint",
 		Short: "Let outside witnesses vouch for the history of the chain.",
+		Example: "  lp2pnode checkpoint publish /var/www/union --origin north.example.org/union --policy union.policy\n" +
+			"  lp2pnode checkpoint proof report.json --policy union.policy --checkpoints /var/www/union --out report.tlog-proof",
 	}, newPublish(c), newCheckpointProof(c))
 }
 

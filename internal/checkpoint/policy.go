@@ -94,6 +94,9 @@ func ParsePolicy(raw []byte) (*Policy, error) {
 	r := policyReader{defined: map[string]bool{}, listed: map[string]bool{}, keys: map[string]bool{}}
 	for i, line := range strings.Split(string(text), "\n") {
 		if err := r.readLine(line); err != nil {
+			if strings.Contains(line, "\u00a0") { // as in a policy from a web page
+				err = fmt.Errorf("it has a no-break space, which does not separate words: %w", err)
+			}
 			return nil, fmt.Errorf("line %d: %w", i+1, err)
 		}
 	}

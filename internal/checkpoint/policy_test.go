@@ -19,6 +19,7 @@ func TestPolicyIsBoundedAndShowsNoSecret(t *testing.T) {
 	for text, want := range map[string]string{
 		many.String(): "line 65: want at most 64 witnesses",
 		strings.Repeat("#", checkpoint.MaxBytes+1):            "too large",
+		"quorum\u00a0none":                                    "line 1: it has a no-break space",
 		"log PRIVATE+KEY+n+01020304+secret":                   "private key",
 		"PRIVATE+KEY+n+01020304+secret":                       "private key",
 		fmt.Sprint("witness w ", witnesstest.LogKey("w", "")): "write it as " + witnesstest.WitnessKey("w").String(),

@@ -39,7 +39,7 @@ func tileAt(level int, number int64, size uint64) tlog.Tile {
 type Tree struct {
 	source *Source
 	tree   tlog.Tree
-	newest uint64 // the size of the current checkpoint, which may be later
+	newest uint64               // the size of the current checkpoint, which may be later
 	tiles  map[tlog.Tile][]byte // that were read
 }
 
