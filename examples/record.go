@@ -22,7 +22,7 @@ func main() {
 	if len(os.Args) != 3 {
 		log.Fatal("usage: record URL TEXT")
 	}
-	if err := record(context.Background(), client.New(os.Args[1]), os.Args[2]); err != nil {
+	if err := record(context.Background(), client.New(os.Args[1]).UseLocalToken(""), os.Args[2]); err != nil {
 		log.Fatal(err)
 	}
 }

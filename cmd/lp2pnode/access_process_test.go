@@ -152,7 +152,8 @@ func TestOnlyReadersWithATokenReadThroughABareNginx(t *testing.T) {
 		return []string{"-p", operator.home, "-c", "nginx.conf", "-e", "stderr"}
 	})
 	stranger := newAPIUser(t, "LP2P_API="+proxy)
-	for _, line := range []string{"status", "blocks", "watch", "record --text x --key " + filepath.Join(operator.keys(), "default.key"), "open", "token add me", "chain export all.jsonl"} {
+	stranger.home = operator.home // even a writer's key does not help
+	for _, line := range []string{"status", "blocks", "watch", "record --text x", "open", "token add me", "chain export all.jsonl"} {
 		stranger.run(1, "needs a token for reading.*LP2P_TOKEN", line)
 	}
 	req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, proxy+"/livez", nil)
@@ -165,7 +166,8 @@ func TestOnlyReadersWithATokenReadThroughABareNginx(t *testing.T) {
 	secret := operator.run(0, `(?s)LP2P_TOKEN=.*`+proxy+`/#token=(\w+)\n`, "token add anna --url "+proxy)
 	operator.run(1, "there is a token with the name anna", "token add anna")
 	anna := newAPIUser(t, "LP2P_API="+proxy, "LP2P_TOKEN="+secret)
-	anna.run(0, "", "record --text clerk --receipt r.json --key "+filepath.Join(operator.keys(), "default.key"))
+	anna.home = operator.home // with a key that may write, and no data directory
+	anna.run(0, "", "record --text clerk --receipt r.json")
 	anna.run(0, "^VALID", "verify r.json")
 	anna.run(0, "/#token="+secret, "open")
 	anna.run(1, "a reading token does not allow", "token add friend")
@@ -243,7 +245,7 @@ func TestDoctorWarnsOfAClosedGroupWithAnOpenAPI(t *testing.T) {
 }
 
 func TestRecordRateIsAnnouncedAndReloaded(t *testing.T) {
-	tier.Need(t, tier.Processes)
+	tier.Need(t, tier.Long)
 	settings := newAPIUser(t)
 	node, operator := startClosedLedger(t, "--config", settings.write("node.toml", "record-rate = 1\n"))
 	for i := range 8 { // more than the one block that is saved up

@@ -131,7 +131,7 @@ func main() {
 	listen := flag.String("listen", "127.0.0.1:8080", "address of the registry")
 	url := flag.String("node", "", "URL of the API of a node to use, instead of an own chain")
 	flag.Parse()
-	ctx, c := context.Background(), client.New(*url)
+	ctx, c := context.Background(), client.New(*url).UseLocalToken("")
 	if *url == "" {
 		c = ownChain(ctx, filepath.Join(*dir, "node"))
 	}
