@@ -70,6 +70,12 @@ func (p *program) useProofOfWork() {
 	n.ask("ban remove", stranger)
 	n.ask("ban add", stranger, "--for 876000h --reason spam")
 	n.ask("ban list")
+	if p.facts["command token"] {
+		n.ask("token add", "anna")
+		n.ask("token add", "ben", "--url https://ledger.example.org")
+		n.ask("token revoke", "anna")
+		n.ask("token list")
+	}
 	n.finish(alice, "/v1/blocks/"+sideBlock, "/v1/transactions/"+reverted, "/v1/transactions/"+record+"/receipt",
 		fmt.Sprintf("/v1/records/%x", sha256.Sum256([]byte("tea"))))
 	peer.stop()

@@ -37,7 +37,7 @@ var (
 	fileKinds = slices.Concat([]string{
 		"chain/.sst", "chain/.log", "chain/MANIFEST-", "chain/MIRROR-", "chain/OPTIONS-", "chain/marker.manifest..MANIFEST-",
 		"chain/marker.format-version..", "chain/TIP", "chain/LOGS", "chain/FINAL", "chain/KEPT", "chain/INDEXED", "chain/LOCK",
-		"votes.jsonl", "peers.json", "bans.json", "invitations.json", "node.json", "LOCK",
+		"votes.jsonl", "peers.json", "bans.json", "invitations.json", "tokens.json", "node.json", "LOCK",
 	}, ownFiles)
 
 	damageDebug = flag.Bool("damage-debug", false, "print the logs of the nodes of TestDamageGivesNoWrongAnswer")
@@ -143,6 +143,8 @@ func newSweep(t *testing.T, seed uint64, validators int) *sweep {
 	_, stranger, _ := identity(seed, 99) // it never fails
 	must(s.victim.Network().Ban(stranger, time.Hour, "for a file"))
 	_, _, err := s.victim.Node.Admission().Invitations().Add(time.Hour, 1)
+	must(0, err)
+	_, _, err = s.victim.Node.ReadingTokens().Add("anna", false)
 	must(0, err)
 	for range 2 { // each start writes a table
 		s.Leave(s.victim)
