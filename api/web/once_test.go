@@ -11,6 +11,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
 // losePosts keeps every transaction of the page from the node, until the page is loaded again.
@@ -76,6 +77,7 @@ func TestRecordSurvivesAReloadAndTheLossOfItsNonce(t *testing.T) {
 }
 
 func TestRefusedRecordSaysWhyAndIsNotSentAgain(t *testing.T) {
+	tier.Need(t, tier.Long)
 	b := openTab(t, desktopWidth, desktopHeight)
 	n := newOffice(t)
 	b.openAsClerk(n.url + "/")
@@ -97,6 +99,7 @@ func TestRefusedRecordSaysWhyAndIsNotSentAgain(t *testing.T) {
 }
 
 func TestSubjectGetsAnEarlierVersionAgainButNoRepetition(t *testing.T) {
+	tier.Need(t, tier.Long)
 	b := openTab(t, desktopWidth, desktopHeight)
 	n := newOffice(t)
 	b.openAsClerk(n.url + "/")
@@ -115,6 +118,7 @@ func TestSubjectGetsAnEarlierVersionAgainButNoRepetition(t *testing.T) {
 }
 
 func TestFolderKeepsItsRootAcrossReloads(t *testing.T) {
+	tier.Need(t, tier.Long)
 	b := openTab(t, desktopWidth, desktopHeight)
 	n := newOffice(t)
 	saved := b.saveInto()

@@ -235,7 +235,7 @@ func TestScreensOfRecords(t *testing.T) {
 	if dir == "" {
 		t.Skip("LP2P_SCREENS names no directory for the pictures")
 	}
-	b, n := openTab(t, 1180, 760), newOffice(t)
+	b, n := openTab(t, 1280, 800), newOffice(t)
 	shoot := func(name string) {
 		eval[bool](b, `(document.activeElement.blur(), scrollTo(0, 0), true)`)
 		png, err := run(b, chromedp.CaptureScreenshot())
@@ -256,7 +256,7 @@ func TestScreensOfRecords(t *testing.T) {
 	b.await(`document.querySelector("#request .copy")`)
 	shoot("page-admission")
 
-	b.do(chromedp.EmulateViewport(1180, 1180))
+	b.do(chromedp.EmulateViewport(1280, 1320))
 	b.openAsClerk(n.url + "/")
 	b.drop("#findfile", filepath.Join(files, offer), filepath.Join(files, signed))
 	b.awaitRow(offer, "new")
@@ -264,7 +264,7 @@ func TestScreensOfRecords(t *testing.T) {
 	b.awaitText("#list", signed)
 	shoot("page-records")
 
-	b.do(chromedp.EmulateViewport(phoneWidth, 760))
+	b.do(chromedp.EmulateViewport(phoneWidth, 780))
 	b.open(n.url + "/")
 	b.drop("#findfile", filepath.Join(files, "altered", signed), filepath.Join(files, "receipt.json"))
 	b.awaitText("#verdict", "NOT VALID")
