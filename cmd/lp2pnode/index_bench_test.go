@@ -39,7 +39,7 @@ func BenchmarkIndex(b *testing.B) {
 		var results [2]loadResult
 		for _, i := range []int{first % 2, 1 - first%2} {
 			c.program = programs[i]
-			n := c.start(b, "")
+			n := c.start(b, "", "--reach=false")
 			results[i] = batches(duration).measure(b, c, n)
 			page, err := n.nodes[0].API.FindRecords(b.Context(), client.RecordQuery{All: true})
 			if err != nil || (len(page.Records) > 0) != (i == 0) {
