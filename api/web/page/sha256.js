@@ -1,8 +1,8 @@
 // SHA-256 (FIPS 180-4). WebCrypto is not available on pages loaded by http from another machine, and it
 // cannot hash a file in parts.
 
-const K = new Uint32Array(64);
-const START = new Uint32Array(8);
+const K = new Int32Array(64);
+const START = new Int32Array(8);
 
 // The first 32 bits of the fractional parts of the roots of the first primes.
 for (let n = 2, found = 0; found < 64; n++) {
@@ -33,7 +33,7 @@ export class Sha256 {
     this.block = new Uint8Array(64);
     this.filled = 0;
     this.length = 0;
-    this.w = new Uint32Array(64);
+    this.w = new Int32Array(64);
   }
 
   /** @param {Uint8Array} bytes */
@@ -41,23 +41,24 @@ export class Sha256 {
     this.length += bytes.length;
     let at = 0;
     while (at < bytes.length) {
+      for (; this.filled === 0 && at + 64 <= bytes.length; at += 64) this.compress(bytes, at); // without a copy
       const n = Math.min(64 - this.filled, bytes.length - at);
       this.block.set(bytes.subarray(at, at + n), this.filled);
       this.filled += n;
       at += n;
       if (this.filled === 64) {
-        this.compress(this.block);
+        this.compress(this.block, 0);
         this.filled = 0;
       }
     }
     return this;
   }
 
-  /** @param {Uint8Array} block */
-  compress(block) {
+  /** @param {Uint8Array} bytes @param {number} at where the block begins */
+  compress(bytes, at) {
     const { w, state } = this;
-    for (let i = 0; i < 16; i++) {
-      w[i] = (block[4 * i] << 24) | (block[4 * i + 1] << 16) | (block[4 * i + 2] << 8) | block[4 * i + 3];
+    for (let i = 0; i < 16; i++, at += 4) {
+      w[i] = (bytes[at] << 24) | (bytes[at + 1] << 16) | (bytes[at + 2] << 8) | bytes[at + 3];
     }
     for (let i = 16; i < 64; i++) {
       const x = w[i - 15];
