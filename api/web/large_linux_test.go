@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -15,8 +16,8 @@ import (
 )
 
 // browserMemory returns the megabytes that all processes below this one have in memory, without mapped files such as
-// their program.
-func browserMemory() (mb float64) {
+// their program, and those of the largest one.
+func browserMemory() (all, largest float64) {
 	parents, sizes := map[int]int{}, map[int]float64{}
 	field := regexp.MustCompile(`(?m)^(PPid|RssAnon|RssShmem):\s+(\d+)`)
 	names, _ := filepath.Glob("/proc/[0-9]*/status") // the pattern is valid
@@ -34,28 +35,28 @@ func browserMemory() (mb float64) {
 	for pid, size := range sizes {
 		for p := parents[pid]; p != 0; p = parents[p] {
 			if p == os.Getpid() {
-				mb += size
+				all, largest = all+size, max(largest, size)
 			}
 		}
 	}
-	return mb
+	return all, largest
 }
 
 // peakDuring returns the most that browserMemory was while f ran.
-func peakDuring(ctx context.Context, f func()) float64 {
+func peakDuring(ctx context.Context, f func()) (all, largest float64) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	result := make(chan float64, 1)
-	go func() {
-		peak := 0.0
-		for tick := time.Tick(100 * time.Millisecond); ctx.Err() == nil; <-tick {
-			peak = max(peak, browserMemory())
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		for tick := time.Tick(250 * time.Millisecond); ctx.Err() == nil; <-tick {
+			sum, one := browserMemory()
+			all, largest = max(all, sum), max(largest, one)
 		}
-		result <- peak
-	}()
+	})
 	f()
 	stop()
-	return <-result
+	watching.Wait()
+	return all, largest
 }
 
 // BenchmarkRecordInBrowser records a large file and a large folder in the page, and verifies them as the command does.
@@ -63,7 +64,7 @@ func BenchmarkRecordInBrowser(b *testing.B) {
 	for _, c := range []struct {
 		name         string
 		files, bytes int
-	}{{"file=20MB", 1, 20e6}, {"file=2GB", 1, 2e9}, {"files=10000", 10_000, 20_000}} {
+	}{{"file=2GB", 1, 2e9}, {"files=10000", 10_000, 20_000}} {
 		b.Run(c.name, func(b *testing.B) {
 			files := map[string]string{}
 			for i := range c.files {
@@ -90,8 +91,9 @@ func recordInBrowser(b *testing.B, dir string, oneFile bool) {
 	if oneFile {
 		field, path, buttons, ending = "#findfile", filepath.Join(dir, "00", "scan-00000.png"), []string{".record", ".proof"}, ".proof.html"
 	}
-	idle, name := browserMemory(), filepath.Base(path)
-	peak := peakDuring(b.Context(), func() {
+	name := filepath.Base(path)
+	idle, _ := browserMemory()
+	peak, largest := peakDuring(b.Context(), func() {
 		page.do(chromedp.SetUploadFiles(chromedp.CSS(field), []string{path}))
 		for _, button := range buttons {
 			page.press(name, button)
@@ -100,6 +102,6 @@ func recordInBrowser(b *testing.B, dir string, oneFile bool) {
 	})
 	n.checkAsCommand(saved(name+ending), path)
 	b.ReportMetric(idle, "idle-MB")
-	b.ReportMetric(peak, "peak-MB")
+	b.ReportMetric(largest, "process-MB")
 	b.ReportMetric(peak-idle, "more-MB")
 }
