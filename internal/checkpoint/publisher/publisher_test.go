@@ -381,8 +381,16 @@ func TestDamagedFilesGetAnError(t *testing.T) {
 		}
 		_ = os.WriteFile(l.path(c[0]), []byte(whole[c[0]]), 0o600)
 	}
+	for i, name := range []string{"checkpoints/latest", "checkpoints/index/0"} {
+		_ = os.WriteFile(l.path(name), []byte("damaged"), 0o600)
+		l.node.Grow(301 + uint64(i))
+		_, err := l.Round(t.Context())
+		requireError(t, err, false, "remove it")
+		_ = os.Remove(l.path(name))
+		l.publish(301 + uint64(i))
+	}
 	_, _ = os.RemoveAll(l.path("tile")), os.Remove(l.path("checkpoint")) // as the error says
-	if l.publish(310); l.checkpointOf(290).Size != 300 {
+	if l.publish(310); l.checkpointOf(290).Size != 302 {
 		t.Error("the earlier checkpoint is lost")
 	}
 }

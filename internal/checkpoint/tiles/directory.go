@@ -19,6 +19,8 @@ const (
 	lockFile = ".lock"
 	keyFile  = "log.vkey"
 
+	adviseRemoval = "%w (if that file is damaged, remove it)"
+
 	parallelWrites = 16 // each waits for two syncs
 )
 
@@ -93,7 +95,7 @@ func (d *Directory) Keep(ctx context.Context, policy *checkpoint.Policy, c *chec
 	if latest, err := d.checkpoint(ctx, policy, latestFile); err == nil {
 		indexed = latest.Size
 	} else if !errors.Is(err, fs.ErrNotExist) {
-		return err
+		return fmt.Errorf(adviseRemoval, err)
 	}
 	if err := d.write(keptPath(c.Size), c.Raw); err != nil {
 		return err
@@ -115,7 +117,7 @@ func (d *Directory) Keep(ctx context.Context, policy *checkpoint.Policy, c *chec
 func (d *Directory) addToIndex(ctx context.Context, height, size uint64) error {
 	sizes, err := d.index(ctx, height)
 	if err != nil {
-		return err
+		return fmt.Errorf(adviseRemoval, err)
 	}
 	sizes = append(sizes, size)
 	slices.Sort(sizes)
