@@ -31,7 +31,8 @@ export class Row {
     this.record = null;
     /** @type {import("./verdict.js").Demands["content"]} what a receipt is compared with */
     this.content = null;
-    [this.spare, this.drop] = [true, 0]; // see pairing.js
+    this.spare = true; // see pairing.js, also for the next field
+    this.drop = 0;
     this.sorted = false; // its first work has ended
     this.about = h("span", { class: "quiet" }, about);
     this.close = actionButton("small close", "Cancel", () => this.cancel());
