@@ -2,7 +2,7 @@
 // cannot hash a file in parts.
 
 const K = new Int32Array(64);
-const START = new Int32Array(8);
+const START = new Uint32Array(8);
 
 // The first 32 bits of the fractional parts of the roots of the first primes.
 for (let n = 2, found = 0; found < 64; n++) {
@@ -47,15 +47,15 @@ export class Sha256 {
       this.filled += n;
       at += n;
       if (this.filled === 64) {
-        this.compress(this.block, 0);
+        this.compress(this.block);
         this.filled = 0;
       }
     }
     return this;
   }
 
-  /** @param {Uint8Array} bytes @param {number} at where the block begins */
-  compress(bytes, at) {
+  /** @param {Uint8Array} bytes @param {number} [at] where the block begins */
+  compress(bytes, at = 0) {
     const { w, state } = this;
     for (let i = 0; i < 16; i++, at += 4) {
       w[i] = (bytes[at] << 24) | (bytes[at + 1] << 16) | (bytes[at + 2] << 8) | bytes[at + 3];
@@ -68,7 +68,8 @@ export class Sha256 {
       w[i] = w[i - 16] + s0 + w[i - 7] + s1;
     }
     // Destructuring and forEach would take three times as long.
-    let a = state[0], b = state[1], c = state[2], d = state[3], e = state[4], f = state[5], g = state[6], h = state[7];
+    let a = state[0] | 0, b = state[1] | 0, c = state[2] | 0, d = state[3] | 0;
+    let e = state[4] | 0, f = state[5] | 0, g = state[6] | 0, h = state[7] | 0;
     for (let i = 0; i < 64; i++) {
       const s1 = ((e >>> 6) | (e << 26)) ^ ((e >>> 11) | (e << 21)) ^ ((e >>> 25) | (e << 7));
       const t1 = (h + s1 + ((e & f) ^ (~e & g)) + K[i] + w[i]) | 0;
