@@ -96,6 +96,9 @@ func (a *approval) checkApplicant(ctx context.Context) (err error) {
 	if a.isDecided() && !onNode {
 		return nil
 	}
+	if err := a.check(ctx); err != nil {
+		return err
+	}
 	if goal := a.line.OtherVote(a.validators, a.all, onNode); goal != "" {
 		return fmt.Errorf("another vote is open, to %s: decide that first, or overrule it with lp2pnode organisation admit and lp2pnode validator propose", goal)
 	}

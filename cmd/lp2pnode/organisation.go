@@ -267,8 +267,10 @@ func (v *vote) check(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := v.prepare(ctx, &chain.Transaction{To: chain.RegisterAddress}); err != nil {
-		return err
+	if v.library == nil {
+		if err := v.prepare(ctx, &chain.Transaction{To: chain.RegisterAddress}); err != nil {
+			return err
+		}
 	}
 	if !ballot.IsValidator(v.validators, v.key.Address()) {
 		return fmt.Errorf("only validators vote, and %s is none: run the command on the machine of a validator, without --key", v.key.Address())
