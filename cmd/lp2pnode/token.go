@@ -60,6 +60,9 @@ func newTokenAdd(c *cli) *cobra.Command {
 func printNewReader(out *printer, r newReader) {
 	out.printf("Give this to %s. The node cannot show it again.\n\n", r.Name)
 	out.printf("For commands and programs:\n\n    %s=%s\n\nFor a browser:\n\n    %s\n", tokenVariable, r.Token, r.Link)
+	if u, err := url.Parse(r.Link); err == nil && isLocalHost(u.Hostname()) {
+		out.printf("\nThis link works on this machine. For another one, replace the part before /# by the node's address there.\n")
+	}
 }
 
 func newTokenList(c *cli) *cobra.Command {
