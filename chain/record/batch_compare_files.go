@@ -25,7 +25,7 @@ func (e Entry) isDirectory() bool { return e.Path == "" || strings.HasSuffix(e.P
 func (r *BatchReader) nextFile() (*Leaf, error) {
 	for {
 		l, err := r.Next()
-		if errors.Is(err, io.EOF) {
+		if errors.Is(err, io.EOF) || r.awaitsReceipt(err) {
 			return nil, nil
 		} else if err != nil || !l.IsErased() {
 			return l, err
@@ -33,42 +33,79 @@ func (r *BatchReader) nextFile() (*Leaf, error) {
 	}
 }
 
-// compareDirectory merges two lists that are sorted by path.
+// directoryMerge compares two lists that are sorted by path: the leaves and the entries.
+type directoryMerge struct {
+	*comparison
+	r        *BatchReader
+	leaf     *Leaf // the next one that counts, or nil
+	err      error
+	spelled  spellings
+	compared uint64 // leaves
+}
+
+// compareDirectory finds each file that differs.
 func (c *comparison) compareDirectory(r *BatchReader) error {
-	var spelled spellings
-	l, err := r.nextFile()
-	skip := func(change Change, while func(path string) bool) (found bool) {
-		for ; err == nil && l != nil && while(l.Path); l, err = r.nextFile() {
-			c.differences.add(Difference{Change: change, Path: l.Path})
+	m := &directoryMerge{comparison: c, r: r}
+	c.Excluded = append(c.IgnoreFile.texts(), c.Exclude.texts()...)
+	m.advance()
+	for e := range c.IgnoreFile.Entries(c.Exclude.Entries(c.Directory)) {
+		if m.take(e); m.err != nil {
+			return m.err
+		}
+	}
+	m.skip(Missing, func(*Leaf) bool { return true })
+	c.differences = m.spelled.remove(c.differences)
+	c.subject, c.noFile = fmt.Sprintf("%s with %s", c.ContentName, count(m.compared, "file")), m.compared == 0
+	return m.err
+}
+
+func (m *directoryMerge) advance() {
+	for m.leaf, m.err = m.r.nextFile(); m.err == nil && m.leaf != nil; m.leaf, m.err = m.r.nextFile() {
+		if m.IgnoreFile.Match(m.leaf.Path) || m.Exclude.Match(m.leaf.Path) {
+			continue
+		}
+		if !m.leaf.IsGap() {
+			m.compared++
+		}
+		return
+	}
+}
+
+// skip notes the leaves that have no entry. A gap needs none.
+func (m *directoryMerge) skip(change Change, while func(*Leaf) bool) (found bool) {
+	for ; m.err == nil && m.leaf != nil && while(m.leaf); m.advance() {
+		if l := m.leaf; !l.IsGap() {
+			m.differences.add(Difference{Change: change, Path: l.Path})
 			if found = true; change == Missing {
-				spelled.add(Missing, Entry{Path: l.Path, SHA256: l.SHA256, Size: l.Size})
+				m.spelled.add(Missing, Entry{Path: l.Path, SHA256: l.SHA256, Size: l.Size})
 			}
 		}
-		return found
 	}
-	for e := range c.Directory {
-		if skip(Missing, func(path string) bool { return path < e.Path }); err != nil {
-			return err
-		}
-		switch {
-		case e.isDirectory():
-			if !skip(Unreadable, func(path string) bool { return strings.HasPrefix(path, e.Path) }) {
-				c.differences.add(Difference{Change: Unreadable, Path: e.Path})
-			}
-		case (l == nil || l.Path != e.Path) && e.Err != nil: // recording has left it out, too
-			c.differences.add(Difference{Change: Unreadable, Path: e.Path})
-		case l == nil || l.Path != e.Path:
-			c.differences.add(Difference{Change: Added, Path: e.Path})
-			spelled.add(Added, e)
-		default:
-			c.compareEntry(l, e)
-			l, err = r.nextFile()
-		}
+	return found
+}
+
+func (m *directoryMerge) take(e Entry) {
+	if m.skip(Missing, func(l *Leaf) bool { return l.Path < e.Path && !l.covers(e.Path) }); m.err != nil {
+		return
 	}
-	skip(Missing, func(string) bool { return true })
-	c.differences = spelled.remove(c.differences)
-	c.subject = fmt.Sprintf("%s with %s", c.ContentName, count(r.items()-r.erased, "file"))
-	return err
+	switch l := m.leaf; {
+	case l != nil && l.covers(e.Path) && e.Err == nil:
+		m.differences.add(Difference{Change: LeftOut, Path: e.Path})
+	case l != nil && l.covers(e.Path):
+		m.differences.add(Difference{Change: Unreadable, Path: e.Path})
+	case e.isDirectory():
+		if !m.skip(Unreadable, func(l *Leaf) bool { return strings.HasPrefix(l.Path, e.Path) }) {
+			m.differences.add(Difference{Change: Unreadable, Path: e.Path})
+		}
+	case (l == nil || l.Path != e.Path) && e.Err != nil: // recording has left it out, too
+		m.differences.add(Difference{Change: Unreadable, Path: e.Path})
+	case l == nil || l.Path != e.Path:
+		m.differences.add(Difference{Change: Added, Path: e.Path})
+		m.spelled.add(Added, e)
+	default:
+		m.compareEntry(l, e)
+		m.advance()
+	}
 }
 
 // spellings finds pairs of a missing and a new file that are one file, whose path has two Unicode

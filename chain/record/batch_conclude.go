@@ -49,6 +49,8 @@ func (c *comparison) objection() (Result, Code, string) {
 		return NotValid, CodeDiffers, c.mismatch
 	case c.differences.count(Changed)+c.differences.count(Missing)+c.differences.count(Added) > 0:
 		return NotValid, CodeDiffers, fmt.Sprintf("%s differs from the archive on record: %s", c.ContentName, &c.differences)
+	case c.differences.count(LeftOut) > 0 || c.noFile:
+		return c.objectionToFiles()
 	case c.differences.count(Unreadable) > 0:
 		return NotProved, CodeUnreadable, fmt.Sprintf("a part of %s cannot be read, so it was not compared", c.ContentName)
 	case c.doubtful:
@@ -80,6 +82,10 @@ func (c *comparison) accept() {
 	if c.Erased > 0 {
 		c.reserve(CodeErased)
 		except += c.exceptErased()
+	}
+	if len(c.Excluded) > 0 {
+		c.reserve(CodeExcluded)
+		except += c.exceptExcluded()
 	}
 	c.sayProved(c.subject, except, c.Directory != nil || c.Content != nil || c.Text != "")
 }

@@ -17,9 +17,10 @@ const (
 	Missing    Change = "missing"
 	Added      Change = "new"
 	Unreadable Change = "unreadable" // it may be unchanged
+	LeftOut    Change = "left_out"   // the archive says that it could not be read then
 )
 
-var changes = [...]Change{Changed, Missing, Added, Unreadable}
+var changes = [...]Change{Changed, Missing, Added, Unreadable, LeftOut}
 
 // Difference is a file or a line that is not as it is on record.
 type Difference struct {

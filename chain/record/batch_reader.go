@@ -227,7 +227,7 @@ func (r *BatchReader) Next() (*Leaf, error) {
 		if r.held = true; r.open.tree.Size() == 0 {
 			r.first = r.number
 		}
-		if r.onFile != nil && r.leaf.Path != "" {
+		if r.onFile != nil && r.leaf.Path != "" && !r.leaf.IsGap() {
 			r.onFile(r.leaf.Path)
 		}
 		return &r.leaf, nil

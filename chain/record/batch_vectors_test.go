@@ -233,7 +233,6 @@ func (s *batchSamples) archiveVectors() []batchVector {
 		damaged("archive: another sender in the first line", 11, a.splice(1, 1, header(record.Archive, stranger)).String()),
 		damaged("archive: cut in a line", 4, a[:3].String()+a[3][:40]),
 		damaged("archive: cut after a leaf", 5, a[:5].String()),
-		damaged("archive: cut before the receipt", 10, a[:10].String()),
 	}
 }
 
@@ -344,7 +343,6 @@ func (s *batchSamples) demandVectors() []batchVector {
 		verdictOn("demanded: the path of an item, with a copy under another name", file, proved).file("stdin", report).given(given{"name": "2024/report.txt"}),
 		verdictOn("demanded: another path of an item", file, always(wrongName)).file("report.txt", report).given(given{"name": "2025/report.txt"}),
 		verdictOn("demanded: a name of a log", s.log.String(), always(wrongName)).given(given{"name": "app.log"}),
-		verdictOn("demanded: a subject of an archive", a.String(), always(wrongSubject)).given(given{"subject": "minutes"}),
 		verdictOn("compared: the text of a line", line, proved).given(given{"text": "stop"}),
 		verdictOn("compared: another text than the line", line, always(differs)).given(given{"text": "start"}),
 		verdictOn("compared: a text with a log", s.log.String(), always(differs)).given(given{"text": "stop"}),
@@ -385,7 +383,8 @@ var (
 	samples      = sync.OnceValue(newBatchSamples)
 	batchVectors = sync.OnceValue(func() batchChain {
 		s := samples()
-		vectors := slices.Concat(s.archiveVectors(), s.logVectors(), s.growthVectors(), s.tornVectors(), s.causeVectors(), s.itemVectors(), s.demandVectors(), s.layoutVectors())
+		vectors := slices.Concat(s.archiveVectors(), s.logVectors(), s.growthVectors(), s.tornVectors(), s.causeVectors(), s.itemVectors(), s.demandVectors(), s.layoutVectors(),
+			s.excludeVectors(), s.incompleteVectors())
 		for i, v := range vectors {
 			vectors[i].codedVector = coded(v.vector, v.Directory != nil || v.Content != nil)
 		}

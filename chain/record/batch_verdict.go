@@ -24,6 +24,10 @@ type BatchOptions struct {
 	ContentPath string          // where that file is, with slashes
 	ContentName string          // of Directory or Content, for messages
 
+	// IgnoreFile is from ParseIgnoreFile, if Directory has that file, and Exclude from the user. The
+	// comparison of Directory with a whole archive leaves out what they match. Each may be nil.
+	IgnoreFile, Exclude *Patterns
+
 	// Neighbour, if not nil, hashes the file at a path of the form of ContentPath. If several items
 	// of an archive fit ContentPath, the files around it show which directory is the recorded one.
 	Neighbour func(path string) (File, error)
@@ -45,6 +49,8 @@ type BatchVerdict struct {
 	Item        string // the recorded path, if the verdict is about one file
 	DamagedLine uint64 // of the receipt file, or 0
 
+	Excluded []string // the patterns whose files were not compared
+
 	differences differences
 }
 
@@ -61,6 +67,7 @@ type comparison struct {
 	renamed     bool   // Content has another name than its item
 	rival       string // the path of another item that Content may stand for, and from which it differs
 	doubtful    bool   // rival is likelier than Item
+	noFile      bool   // the patterns leave no file of the archive
 }
 
 // VerifyBatch returns the verdict on the receipt file of an archive, a log or one item (protocol
@@ -104,6 +111,8 @@ func (c *comparison) verifyReceipt(receipt *chain.Receipt) (Verdict, error) {
 	o.FileName, o.Text = "", "" // they are about the items
 	o.format, o.wholeLog = c.Format, c.Format == Log && c.Unproved == 0
 	switch {
+	case receipt == nil && c.Format == Archive:
+		return c.archiveWithoutReceipt(), nil
 	case receipt == nil:
 		return Verdict{Result: NotProved, Code: CodeNoReceiptYet, Summary: "no line of " + c.Name + " has a receipt yet"}, nil
 	case c.VerifyReceipt != nil:
@@ -149,6 +158,9 @@ func (c *comparison) readBatches(text io.Reader) (*chain.Receipt, error) {
 		}
 	}
 	c.subject = cmp.Or(c.subject, r.proved.subject())
+	if r.awaitsReceipt(err) {
+		c.Unproved, err = 0, nil
+	}
 	return r.receipt, err
 }
 

@@ -34,6 +34,7 @@ func (c batchChain) verify(v batchVector, with string) *record.BatchVerdict {
 	}
 	if v.Directory != nil {
 		o.Directory = slices.Values(entries(v.Directory))
+		v.addPatterns(&o)
 	} else if v.Content != nil {
 		o.Content, o.ContentPath = bytes.NewReader(v.Content.Base64), v.Content.Path
 	}

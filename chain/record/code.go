@@ -13,9 +13,11 @@ const (
 	CodeStolen        Code = "stolen"         // its key was reported stolen for that time
 	CodeWithdrawn     Code = "withdrawn"      // its issuer has withdrawn it
 	CodeReplaced      Code = "replaced"       // its issuer has replaced it
+	CodeLogForked     Code = "log_forked"     // the node has an earlier branch of the log
 	CodeLogGoesOn     Code = "log_goes_on"    // the node has a later batch of the log
 	CodeStatusUnknown Code = "status_unknown" // no node has said whether it still holds, or whether the log goes on
 	CodeErased        Code = "erased"         // items are erased
+	CodeExcluded      Code = "excluded"       // patterns leave files out; NotProved if they leave none
 	CodeAmbiguousPath Code = "ambiguous_path" // several items of the archive may be meant; NotProved unless it equals the likeliest
 	CodeOtherName     Code = "other_name"     // the content is on record under another name, and you have demanded none
 	CodeNotCompared   Code = "not_compared"   // the record is of a file, an archive or a log, and none was compared
@@ -23,7 +25,8 @@ const (
 )
 
 var reservations = []Code{
-	CodeStolen, CodeWithdrawn, CodeReplaced, CodeLogGoesOn, CodeStatusUnknown, CodeErased, CodeAmbiguousPath, CodeOtherName, CodeNotCompared, CodeNodeSilent,
+	CodeStolen, CodeWithdrawn, CodeReplaced, CodeLogForked, CodeLogGoesOn, CodeStatusUnknown, CodeErased, CodeExcluded,
+	CodeAmbiguousPath, CodeOtherName, CodeNotCompared, CodeNodeSilent,
 }
 
 // The codes of NotValid.
@@ -48,6 +51,8 @@ const (
 	CodeUntrustedRecovery    Code = "untrusted_recovery"    // the certificate depends on a recovery that you have not accepted
 	CodeNodeLacksBlock       Code = "node_lacks_block"      // the node does not have the last block, or cannot vouch for it
 	CodeOrganisationUnproved Code = "organisation_unproved" // the receipt neither meets nor fails Options.Organisation
+	CodeSubjectUnproved      Code = "subject_unproved"      // no node has said whether the archive or log has the name Options.Subject
+	CodeLeftOut              Code = "left_out"              // the directory has files that could not be read for the archive
 	CodeNeedsReceiptFile     Code = "needs_receipt_file"    // the receipt of a batch has no items to compare
 	CodeUnreadable           Code = "unreadable"            // a part of the directory cannot be read
 	CodeNoReceiptYet         Code = "no_receipt_yet"        // the last lines of the log have no receipt

@@ -47,7 +47,7 @@ func (v *verifier) checkName() bool {
 }
 
 func (v *verifier) checkSubject() bool {
-	if v.Subject == "" {
+	if v.Subject == "" || v.demandsName() { // addName decides
 		return true
 	}
 	want, _ := CleanSubject(v.Subject)                                             // no record has a subject that it refuses

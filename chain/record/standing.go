@@ -38,7 +38,13 @@ type Successor struct {
 
 // addStanding says what became of a valid record, and applies Options.Current.
 func (v *verifier) addStanding() {
-	s := v.Options.Standing
+	if v.addName(); v.Result == Valid {
+		v.addStatus(v.standing())
+		v.addFork()
+	}
+}
+
+func (v *verifier) addStatus(s *Standing) {
 	if v.Status = Unknown; s != nil && (s.Status == Current || s.Status == Stolen) {
 		v.Status = s.Status
 	} else if s != nil && s.Successor != nil && (s.Status == Replaced || s.Status == Withdrawn) {

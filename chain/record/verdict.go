@@ -34,6 +34,8 @@ type Options struct {
 	Recoveries []chain.Hash
 	// Standing is a node's word on what became of the record. It changes no Result without Current.
 	Standing *Standing
+	// Lineage is a node's word on the name of an archive or a log, and on its forks. It needs Node.
+	Lineage *Lineage
 	// Continued is a node's word on a log: the transaction of the batch after the receipt's, or zero.
 	Continued chain.Hash
 	// Policy is the text of a policy of witnesses (protocol §9.6). If it is not nil, the last block of
@@ -53,7 +55,7 @@ type Options struct {
 	Organisation string
 
 	From     chain.Address // who must have signed the record
-	Subject  string        // what the record must be about, as [SubjectOf] gives it
+	Subject  string        // what the record must be about, as [SubjectOf] gives it; or the name of an archive or a log
 	FileName string        // the name that the file must have on record; in an archive, its path
 	File     *File         // what must be on record; the verdict says if its Name is not the recorded one
 	Text     string        // instead of File: the text, or the line in the proof of one line, that must be on record
@@ -99,6 +101,7 @@ type Verdict struct {
 	Status    Status     // whether the record still holds; empty if the receipt does not prove it
 	Notice    string     // the same for people
 	Continued chain.Hash // the transaction of a later batch of the log, or zero
+	Lineage   Lineage    // the name of an archive or a log, and an earlier branch
 
 	Receipt *chain.Receipt // nil if its parts do not fit together
 

@@ -20,6 +20,7 @@ from typing import Any
 
 import finality as protocol
 from finality import Broken, canonical, has_fields, is_hex, is_integer, require, sha256
+from patterns import IGNORE_NAME, covers, excluded, is_gap, patterns_of
 
 Object = dict[str, Any]
 Difference = dict[str, Any]
@@ -32,7 +33,7 @@ GZIP_MARK = b"\x1f\x8b"
 
 
 class Uncertain(Exception):
-    """The file equals an item, but may stand for another one."""
+    """The file equals an item, but may stand for another one. Or no file is left to compare."""
 
 
 class Damaged(Exception):
@@ -254,11 +255,12 @@ def read(text: str, genesis: Object) -> ReceiptFile:
                 return file
             last_item = line if "salt" in value or "erased" in value else last_item
             file.add_line(line, value)
-        require(file.format == "lp2p-log/1" or file.receipts, "receipt")
+        require(file.format == "lp2p-log/1" or file.receipts or file.batches, "receipt")
     except Cut as cut:
-        if file.format != "lp2p-log/1":
+        if file.format == "lp2p-log/1":
+            file.cut = cut.args[0]
+        elif file.receipts or not file.batches:
             raise
-        file.cut = cut.args[0]
     except (Broken, ValueError, KeyError, TypeError) as err:
         raise Damaged(line) from err
     file.unended = is_unended(text.split("\n")[last_item - 1 :])
@@ -285,19 +287,19 @@ def verdict_on(receipt: Object, genesis: Object, options: dict[str, str]) -> str
     signed = canonical({k: v for k, v in t.items() if k != "signature"} | {"chain": chain})
     if not protocol.signed_by(t["from"], t["signature"], signed) or options.get("from", t["from"]) != t["from"]:
         return NOT_VALID
-    identifier = sha256(canonical(t)).hex()  # a batch has no other subject
-    if options.get("subject", identifier) != identifier or min(receipt["header"]["timestamp"], tip["timestamp"]) <= genesis["timestamp"]:
+    if min(receipt["header"]["timestamp"], tip["timestamp"]) <= genesis["timestamp"]:
         return NOT_VALID
     if options.get("trust", tip["hash"]) != tip["hash"]:
         return NOT_VALID
+    unnamed = options.get("subject") not in (None, sha256(canonical(t)).hex())  # only a node knows a name
     if "finality" not in receipt:
-        return f"VALID by block {tip['height']}" if "trust" in options else NOT_PROVED
+        return f"VALID by block {tip['height']}" if "trust" in options and not unnamed else NOT_PROVED
     try:
         protocol.check_receipt(receipt, genesis, chain, [])
     except Broken:
         return NOT_VALID
     date = time.gmtime(-(-(tip["timestamp"] + 10_000) // 1000))
-    return time.strftime(f"VALID by {date.tm_mday} %b %Y %H:%M:%S UTC", date)
+    return NOT_PROVED if unnamed else time.strftime(f"VALID by {date.tm_mday} %b %Y %H:%M:%S UTC", date)
 
 
 # §9.4 The verdict. A comparison returns the differences, or None for one that has no name.
@@ -314,6 +316,16 @@ def compare_directory(items: list[Object], files: dict[str, bytes]) -> list[Diff
             if gone in found and same_name(gone["path"], new["path"]) and equals(leaves[gone["path"]], files[new["path"]]):
                 found = [d for d in found if d not in (gone, new)]
     return found
+
+
+def compare_archive(items: list[Object], files: dict[str, bytes], options: dict[str, str]) -> list[Difference]:
+    patterns = patterns_of(files.get(IGNORE_NAME, b"")) + ([options["exclude"]] if "exclude" in options else [])
+    leaves = [item for item in items if "path" in item and not excluded(patterns, item["path"])]
+    gaps, proved = [leaf for leaf in leaves if is_gap(leaf)], [leaf for leaf in leaves if not is_gap(leaf)]
+    found = compare_directory(proved, {path: files[path] for path in files if not excluded(patterns, path)})
+    if not found and not proved:
+        raise Uncertain
+    return [d | {"change": "left_out"} if any(covers(gap, d["path"]) for gap in gaps) else d for d in found]
 
 
 def compare_file(items: list[Object], path: str, content: bytes, name: str) -> list[Difference] | None:
@@ -362,14 +374,14 @@ def compare(file: ReceiptFile, vector: Object) -> list[Difference] | None:
     first = file.items[0] if file.items else {}
     is_archive, is_log = file.format == "lp2p-archive/1", file.format == "lp2p-log/1"
     options = vector.get("options", {})
-    if "name" in options and not any(same_name(item.get("path", ""), options["name"]) for item in file.items):
+    if "name" in options and not any(same_name(item.get("path", ""), options["name"]) for item in file.items if not is_gap(item)):
         return None
     if "text" in options:
         return [] if file.format == "lp2p-item/1" and "path" not in first and equals(first, options["text"].encode()) else None
     if "directory" in vector:
         files = paths_of(vector["directory"])
         if is_archive:
-            return compare_directory(file.items, files)
+            return compare_archive(file.items, files, options)
         return compare_directory(file.items, {p: files[p] for p in files if p == first["path"]}) if "path" in first else None
     if "content" not in vector:
         return []
@@ -405,6 +417,8 @@ def judge(vector: Object, genesis: Object) -> tuple[str, list[Difference], int, 
         return NOT_PROVED, [], erased, 0
     except Grown as grown:
         return f"{NOT_PROVED} after line {min(grown.args[0], file.proved_lines())}", [], erased, file.cut
+    if differences and all(d["change"] == "left_out" for d in differences):
+        return NOT_PROVED, differences, erased, 0
     if differences != []:
         return NOT_VALID, differences or [], erased, 0
     return NOT_PROVED if file.cut or file.hashes or file.proved < len(file.batches) else verdict, [], erased, file.cut

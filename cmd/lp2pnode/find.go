@@ -313,6 +313,8 @@ func recordText(r client.RecordEntry) string {
 		text = fmt.Sprintf("withdrawal %q", shorten(r.Text, 200))
 	case notBatch == nil && batch.Files > 0:
 		text = "archive of " + count(batch.Files, "file")
+	case notBatch == nil && batch.After == 0 && r.Subject != "":
+		text = count(batch.Lines, "line") + " at the start of a log"
 	case notBatch == nil:
 		text = count(batch.Lines, "line") + " of a log"
 	}

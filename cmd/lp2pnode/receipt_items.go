@@ -1,8 +1,11 @@
 package main
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"io/fs"
+	"os"
 
 	"github.com/spf13/cobra"
 
@@ -13,7 +16,10 @@ import (
 const aboutItems = `
 
 FILE is the receipt file of an archive or a log. ITEM is the path of a file below the recorded
-directory, or the number of a line. The command needs no node.`
+directory, or the number of a line. The command needs no node.
+
+FILE may also be a folder of record --receipts. A proof then has the date of the first version with
+the file as it is last on record, and erase changes all versions.`
 
 func newExtract(c *cli) *cobra.Command {
 	var out string
@@ -26,7 +32,11 @@ func newExtract(c *cli) *cobra.Command {
 			if err := newfile.Check(out); out != "" && err != nil {
 				return usagef("--out: %w", err)
 			}
-			proof, err := archive.Extract(cmd.Context(), args[0], args[1])
+			from, err := c.firstVersion(cmd.Context(), args[0], args[1])
+			if err != nil {
+				return itemError(err)
+			}
+			proof, err := archive.Extract(cmd.Context(), from, args[1])
 			if err != nil {
 				proof, err = c.salvageLine(cmd.Context(), args[0], args[1], err)
 			}
@@ -40,11 +50,25 @@ func newExtract(c *cli) *cobra.Command {
 			if err := newfile.Write(out, proof, 0o666); err != nil {
 				return err
 			}
-			return c.showf(map[string]string{"file": out, "item": args[1]}, "wrote %s\n", out)
+			return c.showf(map[string]string{"file": out, "item": args[1], "receipt_file": from}, "wrote %s\n", out)
 		},
 	}
 	cmd.Flags().StringVar(&out, "out", "", "New `FILE` for the proof. Without it, the command prints the proof.")
 	return c.withJSON(cmd)
+}
+
+// firstVersion returns the receipt file of a folder that gives a file its date, and any other path as it is.
+func (c *cli) firstVersion(ctx context.Context, path, item string) (string, error) {
+	if info, err := os.Stat(path); err != nil || !info.IsDir() {
+		return path, nil
+	}
+	first, err := archive.FirstVersion(ctx, path, item, func(why error) {
+		fmt.Fprintf(c.err, "warning: the proof may have a later date or an earlier content, because %s\n", printable(oneLine(why)))
+	})
+	if err == nil {
+		fmt.Fprintf(c.err, "The file came into the archive with %s.\n", printable(first))
+	}
+	return first, err
 }
 
 func newErase(c *cli) *cobra.Command {
@@ -72,7 +96,7 @@ the recorded directory or the log.` + aboutItems,
 }
 
 func itemError(err error) error {
-	if errors.Is(err, archive.ErrNoItem) || errors.Is(err, fs.ErrNotExist) {
+	if errors.Is(err, archive.ErrNoItem) || errors.Is(err, archive.ErrNoVersion) || errors.Is(err, fs.ErrNotExist) {
 		return asUsage(err)
 	}
 	return err

@@ -19,15 +19,18 @@ import (
 
 func newRecord(c *cli) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "record [FILE]",
+		Use:   "record [FILE...]",
+		Args:  recordArgs,
 		Short: "Record the name, size and SHA-256 of a file, or a text.",
 		Long: `Record the name, size and SHA-256 of a file in the chain, or with --text a text. Everybody
 can read a record, and nobody can remove it. If FILE is a directory, the command records each
 file in it and below it, and names what it leaves out. If FILE is -, it reads standard input.
+You can name several files. A file .lp2pignore at the top of a directory lists what to leave out.
 
 With --receipt, a directory becomes an archive: one record of a salted root, whatever its size.
 With --lines, the command records a log in such batches, about one for each block. Names and lines
 stay in the receipt file. If you lose that, nobody can make it again, and find cannot see them.
+With --receipts, each changed state of a directory gets a receipt file in that folder.
 
 Your key records a file only once, so you can repeat a command that was interrupted. After
 --text, --again or standard input, use --resume instead.
@@ -51,13 +54,7 @@ without a node. --proof writes it as one HTML file, which they can open in a bro
 	r.proof.target.addFlag(cmd)
 	return c.withSender(cmd, func(ctx context.Context, s *sender, args []string) error {
 		r.sender, s.wait, s.waitBriefly = s, s.wait || r.receipt != "" || r.proof.target != "", !cmd.Flags().Changed("wait")
-		if err := r.checkSubject(cmd, first(args)); err != nil {
-			return err
-		}
-		if err := r.checkProof(ctx, cmd, first(args)); err != nil {
-			return err
-		}
-		return r.run(ctx, first(args))
+		return r.dispatch(ctx, cmd, args)
 	})
 }
 

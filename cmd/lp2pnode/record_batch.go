@@ -20,13 +20,15 @@ import (
 
 // batchFlags are the flags of record for archives and logs.
 type batchFlags struct {
-	lines bool // --lines
-	log   logFlags
+	lines    bool // --lines
+	log      logFlags
+	receipts string // --receipts
 }
 
 func (b *batchFlags) addFlags(cmd *cobra.Command) {
 	b.log.addFlags(cmd)
 	cmd.Flags().BoolVar(&b.lines, "lines", false, "Record the lines of standard input or FILE as a log, into the file of --receipt.")
+	cmd.Flags().StringVar(&b.receipts, "receipts", "", "If the directory has changed, record it as an archive with a new receipt file in this `FOLDER`.")
 }
 
 // recordedBatch is the JSON of an archive or a log: that of its last batch, and the counts.

@@ -19,8 +19,11 @@ func (r *recorder) checkSubject(cmd *cobra.Command, file string) error {
 	if _, err := record.CleanSubject(r.subject); err != nil {
 		return usagef("--subject: %w", err)
 	}
-	if info, err := os.Stat(file); err == nil && info.IsDir() || r.resume+r.replace != "" || cmd.Flags().Changed("lines") {
-		return usagef("--subject is for one file or text: leave it out for a directory, --lines, --resume and --replace")
+	if r.resume+r.replace != "" {
+		return usagef("--subject is for a new record: leave it out for --resume and --replace")
+	}
+	if info, err := os.Stat(file); err == nil && info.IsDir() && r.receipt+r.batch.receipts == "" {
+		return usagef("--subject is for one file or text, a log or an archive: to make the directory an archive, pass --receipts FOLDER or --receipt FILE")
 	}
 	return nil
 }

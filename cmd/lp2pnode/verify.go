@@ -30,6 +30,7 @@ type verifier struct {
 	current    bool     // --current
 	complete   bool     // --complete
 	witnesses  witnessFlags
+	exclude    []string // --exclude
 }
 
 const aboutVerify = `Check that a record is in a chain, from its receipt and the hash of one block that you
@@ -48,7 +49,8 @@ file was compared. It also says if the record has another name than your file, a
 are erased. Such a receipt is VALID, unless it fails --name, --subject or --complete.
 
 For the receipt file of an archive, --file is its directory or one of its files. For that of a
-log, it is the log. The command names each file that differs, or the first line.
+log, it is the log. The command names each file that differs, or the first line. A folder of
+record --receipts stands for its newest receipt file.
 
 RECEIPT may be a proof in HTML, as record --proof writes it. Its maker chose its code and its
 genesis file, so the command uses neither.
@@ -88,9 +90,10 @@ func newVerify(c *cli) *cobra.Command {
 	cmd.Flags().StringVar(&v.file, "file", "", "`FILE` or directory to compare with the recorded one, or - for standard input.")
 	cmd.Flags().StringVar(&v.text, "text", "", "`TEXT` to compare with the recorded one.")
 	cmd.Flags().StringVar(&v.name, "name", "", "`NAME` that the file must have on record. In an archive, it is the path.")
-	cmd.Flags().StringVar(&v.subject, "subject", "", "`NAME` of the subject that the record must be about.")
+	cmd.Flags().StringVar(&v.subject, "subject", "", "`NAME` of the subject that the record must be about. For an archive or a log, this asks a node.")
+	cmd.Flags().StringArrayVar(&v.exclude, "exclude", nil, "Leave the files that match this `PATTERN` out of the comparison with an archive. The verdict names it.")
 	cmd.Flags().BoolVar(&v.complete, "complete", false, "Demand that no item of an archive or a log is erased.")
-	cmd.Flags().BoolVar(&v.current, "current", false, "Demand that the record is neither replaced nor withdrawn nor of a stolen key, and that a log has no later batch. This asks a node.")
+	cmd.Flags().BoolVar(&v.current, "current", false, "Demand that the record is neither replaced nor withdrawn nor of a stolen key, and that a log has no later batch and no earlier branch. This asks a node.")
 	cmd.Flags().BoolVar(&v.html, "html", false, "Print a web page that checks receipts.")
 	v.witnesses.add(cmd)
 	return c.withAPI(cmd)
@@ -138,6 +141,11 @@ func (v *verifier) run(ctx context.Context, path string) (err error) {
 	}
 	if err := v.witnesses.apply(&o); err != nil {
 		return err
+	}
+	if len(v.exclude) > 0 {
+		if o.Exclude, err = record.ParsePatterns(v.exclude...); err != nil {
+			return usagef("--exclude: %w", err)
+		}
 	}
 	if path == "-" {
 		o.Receipt = v.in

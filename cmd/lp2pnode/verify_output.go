@@ -68,6 +68,9 @@ type batchVerdict struct {
 	Item        string        `json:"item,omitzero"`
 	DamagedLine uint64        `json:"damaged_line,omitzero"`
 	Continued   chain.Hash    `json:"continued,omitzero"` // the transaction of a later batch of the log
+
+	Excluded []string `json:"excluded,omitzero"` // patterns
+	record.Lineage
 }
 
 // showVerdict prints a verdict. file is what was compared, or "".
@@ -89,7 +92,7 @@ func (v *verifier) showVerdict(found *record.BatchVerdict, file string) error {
 		provedLines = &found.ProvedLines
 	}
 	return v.printBatchVerdict(batchVerdict{
-		ProvedLines: provedLines,
+		ProvedLines: provedLines, Excluded: found.Excluded, Lineage: found.Lineage,
 
 		verdict: out, Format: found.Format, Items: found.Items, Erased: found.Erased,
 		Unproved: found.Unproved, Item: found.Item, DamagedLine: found.DamagedLine, Continued: found.Continued,

@@ -22,6 +22,16 @@ func (p *program) useArchives() {
 		p.write("archives/app.log", log)
 		n.ask("record", "archives/app.log --lines --receipt archives/app.jsonl")
 	}
+	if p.facts["flag record --receipts VALUE"] {
+		p.write("archives/nights/.lp2pignore", "*.tmp\n")
+		for _, text := range []string{"first", "second"} {
+			p.write("archives/nights/a.txt", text)
+			p.write("archives/nights/"+text+".tmp", "")
+			n.ask("record", "archives/nights --receipts archives/versions --subject nights")
+		}
+		n.ask("verify", "archives/versions --subject nights --current")
+		p.keepOutput("verify", "archives/versions --file archives/nights", genesis)
+	}
 	n.stop()
 	p.json("receipt extract", "archives/minutes.jsonl 2024/märz.txt --out archives/item.json")
 	p.json("receipt extract", "archives/app.jsonl 2 --out archives/line.json")

@@ -60,7 +60,7 @@ func (d *Dir) Hashes(ctx context.Context, skip func(dir *os.File, name string) e
 		for range h.workers {
 			running.Go(func() { h.hashChunks(ctx) })
 		}
-		running.Go(func() { h.list(ctx, d.root, skip) })
+		running.Go(func() { h.list(ctx, d, skip) })
 		for c := range h.ordered { // to its end, which closes all directories
 			c.hashed.Wait()
 			for i := 0; i < len(c.entries) && ctx.Err() == nil; i++ {
@@ -76,11 +76,11 @@ func (d *Dir) Hashes(ctx context.Context, skip func(dir *os.File, name string) e
 }
 
 // list sends the entries of a tree in chunks.
-func (h *hasher) list(ctx context.Context, root *os.File, skip func(*os.File, string) error) {
+func (h *hasher) list(ctx context.Context, d *Dir, skip func(*os.File, string) error) {
 	defer close(h.ordered)
 	defer close(h.work)
-	h.open = &chunk{dir: root}
-	w := walker{hidden: true, wholePaths: true}
+	h.open = &chunk{dir: d.root}
+	w := walker{Dir: d, hidden: true, wholePaths: true}
 	w.visit = func(dir *os.File, name string, e Entry) {
 		if e.Err == nil && skip != nil {
 			e.Err = skip(dir, name)
@@ -89,7 +89,7 @@ func (h *hasher) list(ctx context.Context, root *os.File, skip func(*os.File, st
 		c.names, c.entries = append(c.names, name), append(c.entries, e)
 	}
 	w.leave = func(dir *os.File) { h.chunkOf(dir).last = true }
-	w.walk(ctx, root, Entry{})
+	w.walk(ctx, d.root, Entry{})
 	h.send(h.open)
 }
 

@@ -9,8 +9,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
 // Skipped is why an entry is left out by rule, and not because something failed.
@@ -40,7 +43,21 @@ type Entry struct {
 }
 
 // Dir is an open directory. Walk it once, with List or Hashes.
-type Dir struct{ root *os.File }
+type Dir struct {
+	// Exclude, if not nil, reports whether an entry is passed over in silence, with all below it. It gets
+	// Entry.Normal, and may run in another goroutine.
+	Exclude func(path string) bool
+	// MaxDepth, if not 0, is the number of levels of directories that are read below this one.
+	MaxDepth int
+
+	root *os.File
+}
+
+// MaxDepth is the limit for recording. A walk keeps one directory open for each level.
+const MaxDepth = 1000
+
+// ErrDepth means that a directory lies below Dir.MaxDepth.
+var ErrDepth = errors.New("it lies too many directories deep (move it up, or pack it into a file)")
 
 // Open opens a directory, which may itself be a link.
 func Open(path string) (*Dir, error) {
@@ -53,7 +70,7 @@ func Open(path string) (*Dir, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Dir{root}, nil
+	return &Dir{root: root}, nil
 }
 
 // Name returns the path that Open got.
@@ -62,11 +79,25 @@ func (d *Dir) Name() string { return d.root.Name() }
 // Close closes the directory.
 func (d *Dir) Close() error { return d.root.Close() }
 
+// HasFile reports whether the directory has a regular file with exactly this name, also where the file
+// system ignores case.
+func (d *Dir) HasFile(name string) (bool, error) {
+	info, err := os.Lstat(filepath.Join(d.Name(), name))
+	if err != nil || !safefile.IsFile(info.Mode()) {
+		return false, nil // the walk reports a directory that it cannot read
+	}
+	if other, err := os.Lstat(filepath.Join(d.Name(), strings.ToUpper(name))); err != nil || !os.SameFile(info, other) {
+		return true, nil
+	}
+	entries, err := os.ReadDir(d.Name())
+	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == name }), err
+}
+
 // List returns all entries but the readable directories. Unless hidden is true, it leaves out the
 // names that begin with a dot. The names of directories need not be UTF-8.
 func (d *Dir) List(ctx context.Context, hidden bool) ([]Entry, error) {
 	var entries []Entry
-	w := walker{hidden: hidden, visit: func(_ *os.File, _ string, e Entry) { entries = append(entries, e) }}
+	w := walker{Dir: d, hidden: hidden, visit: func(_ *os.File, _ string, e Entry) { entries = append(entries, e) }}
 	w.leave = func(dir *os.File) { _ = dir.Close() } // it was only read
 	w.walk(ctx, d.root, Entry{})
 	return entries, ctx.Err()
@@ -97,6 +128,8 @@ func (d *Dir) Read(ctx context.Context, path string, read func(io.Reader) error)
 
 // walker is one pass over a tree. It keeps one directory open for each level.
 type walker struct {
+	*Dir
+	depth      int                                      // of the directory that it is in
 	hidden     bool                                     // names that begin with a dot are not left out
 	wholePaths bool                                     // the names of directories have to be UTF-8 too
 	visit      func(dir *os.File, name string, e Entry) // name is that of e in dir
@@ -114,13 +147,18 @@ func (w *walker) walk(ctx context.Context, dir *os.File, at Entry) {
 		inPath, onDisk, kind := names[i].parts()
 		names[i] = ""
 		e := at.below(inPath, onDisk, kind)
+		if w.Exclude != nil && w.Exclude(e.Normal) {
+			continue
+		}
 		if e.Err = w.check(onDisk, kind); e.Err != nil || kind == kindFile {
 			w.visit(dir, onDisk, e)
 		} else if below, err := openEntry(dir, onDisk); err != nil {
 			e.Err = withoutPath(err)
 			w.visit(dir, onDisk, e)
 		} else {
+			w.depth++
 			w.walk(ctx, below, e)
+			w.depth--
 			w.leave(below)
 		}
 	}
@@ -137,6 +175,8 @@ func (w *walker) check(name string, kind byte) error {
 		return Special
 	case !utf8.ValidString(name) && (kind == kindFile || w.wholePaths):
 		return ErrName
+	case kind == kindDirectory && w.MaxDepth > 0 && w.depth == w.MaxDepth:
+		return ErrDepth
 	}
 	return nil
 }

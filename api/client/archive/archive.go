@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"iter"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
@@ -93,12 +92,11 @@ func Record(ctx context.Context, s Sender, dir, receiptFile string, o Options) (
 	if err != nil {
 		return nil, err
 	}
-	files, err := openTree(dir, receiptFile, o.LeftOut)
+	files, err := openToRecord(ctx, dir, receiptFile, o)
 	if err != nil {
 		return nil, err
 	}
 	defer files.close()
-	files.receipt.recording = true
 	var differs error
 	f, err := openFile(ctx, receiptFile, record.Archive, s.Address(), nil)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -119,40 +117,29 @@ func Record(ctx context.Context, s Sender, dir, receiptFile string, o Options) (
 	if err := proveArchive(ctx, s, f); err != nil { // also if the directory differs: the root may be on its way
 		return &f.Result, err
 	}
-	if differs == nil && files.failed > 0 {
-		return &f.Result, fmt.Errorf("%d of the entries of %s %w: see those that are left out", files.failed, dir, ErrIncomplete)
+	if differs != nil {
+		return &f.Result, differs
 	}
-	return &f.Result, differs
+	return &f.Result, files.checkComplete()
 }
 
 func addFiles(ctx context.Context, f *file, files *tree, o Options) error {
-	for e := range files.readable(ctx) {
-		if err := f.add(&record.Leaf{Path: e.Path, SHA256: e.SHA256, Size: e.Size}); err != nil {
+	var added uint64
+	for l := range files.leaves(ctx) {
+		if err := f.add(&l); err != nil {
 			return err
 		}
-		o.Progress(f.Items)
+		if !l.IsGap() {
+			added++
+		}
+		o.Progress(added)
 	}
-	switch {
-	case ctx.Err() != nil:
-		return ctx.Err()
-	case f.Items == 0 && files.failed > 0:
-		return fmt.Errorf("no file of %s can be read", files.dir.Name())
-	case f.Items == 0:
-		return fmt.Errorf("%s %w", files.dir.Name(), ErrEmpty)
+	if err := files.checkNotEmpty(ctx, added); err != nil {
+		return err
 	}
 	_, err := f.seal()
+	f.Items, f.New = added, added
 	return err
-}
-
-// readable returns the files that can be read, and reports the others.
-func (t *tree) readable(ctx context.Context) iter.Seq[record.Entry] {
-	return func(yield func(record.Entry) bool) {
-		for e := range t.entries(ctx) {
-			if e.Err == nil && !yield(e) {
-				return
-			}
-		}
-	}
 }
 
 // compareAgain returns an error that matches ErrExists unless an archive has the files of a directory.
@@ -164,16 +151,25 @@ func compareAgain(ctx context.Context, f *file, files *tree) error {
 	if err != nil {
 		return err
 	}
+	next := func() (*record.Leaf, error) {
+		l, err := nextItem(r)
+		for ; l != nil && l.IsGap(); l, err = nextItem(r) {
+			f.Items--
+		}
+		return l, err
+	}
 	first := ""
-	l, err := nextItem(r)
-	for e := range files.readable(ctx) {
-		if l == nil || l.Path != e.Path || l.SHA256 != e.SHA256 {
+	l, err := next()
+	for e := range files.leaves(ctx) {
+		if e.IsGap() {
+			continue
+		} else if l == nil || l.Path != e.Path || l.SHA256 != e.SHA256 {
 			if first = e.Path; l != nil {
 				first = min(first, l.Path)
 			}
 			break
 		}
-		l, err = nextItem(r)
+		l, err = next()
 	}
 	if first == "" && l != nil {
 		first = l.Path

@@ -8,6 +8,7 @@ import (
 	"math"
 	"os"
 	"path"
+	"slices"
 	"strings"
 
 	"golang.org/x/text/unicode/norm"
@@ -21,8 +22,16 @@ import (
 var ErrNoItem = errors.New("has no item")
 
 // Extract returns the proof of one item, which shows no other. The item is the path of a file below
-// the recorded directory, or the number of a line of a log.
+// the recorded directory, or the number of a line of a log. For a folder of RecordVersion, the proof is
+// from the [FirstVersion].
 func Extract(ctx context.Context, receiptFile, item string) ([]byte, error) {
+	if isDir(receiptFile) {
+		first, err := FirstVersion(ctx, receiptFile, item, nil)
+		if err != nil {
+			return nil, err
+		}
+		receiptFile = first
+	}
 	f, err := safefile.RetryOpen(func() (*os.File, error) { return os.Open(receiptFile) })
 	if err != nil {
 		return nil, err
@@ -37,8 +46,12 @@ func Extract(ctx context.Context, receiptFile, item string) ([]byte, error) {
 }
 
 // Erase leaves only the salted hashes of some items in a receipt file. The other items still verify.
-// It changes the file completely or not at all. Items are named as for Extract.
+// It changes the file completely or not at all. Items are named as for Extract. For a folder of
+// RecordVersion, it erases the paths from all versions, one after the other.
 func Erase(ctx context.Context, receiptFile string, items ...string) error {
+	if isDir(receiptFile) {
+		return eraseInFolder(ctx, receiptFile, items)
+	}
 	l, err := safefile.LockExisting(receiptFile)
 	if err != nil {
 		return err
@@ -92,15 +105,31 @@ func findLines(r *record.BatchReader, items []string) (numbers []uint64, err err
 	return numbers, nil
 }
 
-// findFiles takes a path as it is typed, or else with the separators and Unicode form of a leaf.
-func findFiles(r *record.BatchReader, items []string) (numbers []uint64, err error) {
+// findFiles returns the numbers of files that a receipt file must have.
+func findFiles(r *record.BatchReader, items []string) ([]uint64, error) {
+	found, err := searchPaths(r, items)
+	if err != nil {
+		return nil, err
+	}
+	if i := slices.Index(found.numbers, 0); i >= 0 {
+		return nil, noFile(items[i])
+	}
+	return found.numbers, nil
+}
+
+func noFile(item string) error {
+	return fmt.Errorf("%w %q, or it is erased: give the path of a file below the recorded directory, without the name of that directory", ErrNoItem, item)
+}
+
+// searchPaths takes a path as it is typed, or else with the separators and Unicode form of a leaf.
+func searchPaths(r *record.BatchReader, items []string) (*search, error) {
 	spellings := func(item string) []string {
 		return []string{path.Clean(item), norm.NFC.String(path.Clean(item)), norm.NFC.String(path.Clean(strings.ReplaceAll(item, `\`, "/")))}
 	}
-	found := map[string]uint64{}
+	numbers, leaves := map[string]uint64{}, map[string]record.Leaf{}
 	for _, item := range items {
 		for _, s := range spellings(item) {
-			found[s] = 0
+			numbers[s] = 0
 		}
 	}
 	for n := uint64(1); ; n++ {
@@ -110,21 +139,17 @@ func findFiles(r *record.BatchReader, items []string) (numbers []uint64, err err
 		} else if err != nil {
 			return nil, err
 		}
-		if _, wanted := found[l.Path]; wanted {
-			found[l.Path] = n
+		if _, wanted := numbers[l.Path]; wanted {
+			numbers[l.Path], leaves[l.Path] = n, *l
 		}
 	}
-	for _, item := range items {
-		var number uint64
+	found := &search{make([]uint64, len(items)), make([]record.Leaf, len(items)), r.Receipt() != nil}
+	for i, item := range items {
 		for _, s := range spellings(item) {
-			if number = found[s]; number > 0 {
-				break
+			if found.numbers[i] == 0 {
+				found.numbers[i], found.leaves[i] = numbers[s], leaves[s]
 			}
 		}
-		if number == 0 {
-			return nil, fmt.Errorf("%w %q, or it is erased: give the path of a file below the recorded directory, without the name of that directory", ErrNoItem, item)
-		}
-		numbers = append(numbers, number)
 	}
-	return numbers, nil
+	return found, nil
 }

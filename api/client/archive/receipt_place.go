@@ -51,19 +51,27 @@ func locateReceipt(receiptFile, tree string) (p receiptPlace) {
 
 // liesBelow reports whether a file is in or below a directory, by whatever paths they are named.
 func liesBelow(file, dir string) bool {
+	_, below := pathBelow(file, dir)
+	return below
+}
+
+// pathBelow returns the names that lead from a directory to an entry, each with a slash after it.
+func pathBelow(entry, dir string) (path string, below bool) {
 	top, err := os.Stat(dir)
 	if err == nil {
-		file, err = filepath.Abs(file)
+		entry, err = filepath.Abs(entry)
 	}
 	if err == nil {
-		file, err = filepath.EvalSymlinks(file)
+		entry, err = filepath.EvalSymlinks(entry)
 	}
-	for ; err == nil && file != filepath.Dir(file); file = filepath.Dir(file) {
-		if parent, err := os.Stat(filepath.Dir(file)); err == nil && os.SameFile(parent, top) {
-			return true
+	for ; err == nil; path, entry = filepath.Base(entry)+"/"+path, filepath.Dir(entry) {
+		if info, err := os.Stat(entry); err == nil && os.SameFile(info, top) {
+			return path, true
+		} else if entry == filepath.Dir(entry) {
+			break
 		}
 	}
-	return false
+	return "", false
 }
 
 // skip returns skippedReceipt for the receipt file, and for the partial file of a recording.

@@ -3,6 +3,8 @@ package archive
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io"
 	"iter"
 	"path/filepath"
 
@@ -10,12 +12,16 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/walk"
 )
 
+// ErrPatterns means that the file .lp2pignore of a directory has an invalid line.
+var ErrPatterns = errors.New("is not a list of patterns")
+
 // tree is a directory as an archive has it: without links, devices and the receipt file.
 type tree struct {
 	dir     *walk.Dir
 	receipt receiptPlace
 	leftOut func(path string, why error)
-	failed  int // entries that could not be read
+	ignore  *record.Patterns // of its own file, or nil
+	failed  int              // entries that could not be read
 }
 
 // openTree opens a directory, which may itself be a link.
@@ -27,7 +33,52 @@ func openTree(dir, receiptFile string, leftOut func(string, error)) (*tree, erro
 	return &tree{dir: d, receipt: locateReceipt(receiptFile, dir), leftOut: leftOut}, nil
 }
 
+// openToRecord is openTree with the patterns of the directory, and the limit of depth.
+func openToRecord(ctx context.Context, dir, receiptFile string, o Options) (*tree, error) {
+	t, err := openTree(dir, receiptFile, o.LeftOut)
+	if err != nil {
+		return nil, err
+	}
+	if err := t.readPatterns(ctx); err != nil {
+		t.close()
+		return nil, err
+	}
+	t.receipt.recording, t.dir.Exclude, t.dir.MaxDepth = true, t.ignore.Match, walk.MaxDepth
+	return t, nil
+}
+
+// Ignored returns a function that reports whether the file .lp2pignore of a directory leaves out a
+// path below it. The path of a directory ends in a slash.
+func Ignored(ctx context.Context, dir string) (func(path string) bool, error) {
+	t, err := openToRecord(ctx, dir, "", Options{})
+	if err != nil {
+		return nil, err
+	}
+	defer t.close()
+	return t.ignore.Match, nil
+}
+
 func (t *tree) close() { _ = t.dir.Close() } // it was only read
+
+// readPatterns sets t.ignore, if the directory has a regular file with patterns.
+func (t *tree) readPatterns(ctx context.Context) error {
+	if found, err := t.dir.HasFile(record.IgnoreName); !found {
+		return err
+	}
+	var content []byte
+	err := t.dir.Read(ctx, record.IgnoreName, func(f io.Reader) (err error) {
+		content, err = io.ReadAll(io.LimitReader(f, record.MaxIgnoreBytes+1))
+		return err
+	})
+	path := filepath.Join(t.dir.Name(), record.IgnoreName)
+	if err != nil {
+		return fmt.Errorf("cannot read %s: %w", path, err)
+	}
+	if t.ignore, err = record.ParseIgnoreFile(content); err != nil {
+		return fmt.Errorf("%s %w: %w", path, ErrPatterns, err)
+	}
+	return nil
+}
 
 // entries returns the files in the order of their paths, and what cannot be read. It reports that,
 // and each entry that is no item. It ends early if ctx does. Use it once.
@@ -50,4 +101,41 @@ func (t *tree) entries(ctx context.Context) iter.Seq[record.Entry] {
 			}
 		}
 	}
+}
+
+// leaves returns what an archive of the directory has, without salts: a leaf for each file, and a gap
+// for each entry that cannot be read. A leaf cannot have a name that is not UTF-8.
+func (t *tree) leaves(ctx context.Context) iter.Seq2[record.Leaf, record.Entry] {
+	return func(yield func(record.Leaf, record.Entry) bool) {
+		for e := range t.ignore.Entries(t.entries(ctx)) {
+			l := record.Leaf{Path: e.Path, SHA256: e.SHA256, Size: e.Size}
+			if e.Err != nil {
+				l = record.Gap(e.Path)
+			}
+			if e.Path != "" && !errors.Is(e.Err, walk.ErrName) && !yield(l, e) {
+				return
+			}
+		}
+	}
+}
+
+// checkNotEmpty returns an error if the walk has ended early, or has found no file.
+func (t *tree) checkNotEmpty(ctx context.Context, files uint64) error {
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case files == 0 && t.failed > 0:
+		return fmt.Errorf("no file of %s can be read", t.dir.Name())
+	case files == 0:
+		return fmt.Errorf("%s %w", t.dir.Name(), ErrEmpty)
+	}
+	return nil
+}
+
+// checkComplete returns an error that matches ErrIncomplete if an entry could not be read.
+func (t *tree) checkComplete() error {
+	if t.failed == 0 {
+		return nil
+	}
+	return fmt.Errorf("%d of the entries of %s %w: see those that are left out", t.failed, t.dir.Name(), ErrIncomplete)
 }

@@ -3,6 +3,7 @@ package archive
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -22,14 +23,21 @@ type VerifyOptions struct {
 	Content io.Reader
 	// VerifyReceipt is as in record.BatchOptions.
 	VerifyReceipt func(receipt []byte, o record.Options) (record.Verdict, error)
+	// Exclude, if not nil, leaves files out of the comparison with a directory, as .lp2pignore does.
+	Exclude *record.Patterns
 	// LeftOut, if not nil, gets each entry of the directory that is no file or cannot be read.
 	LeftOut func(path string, why error)
 }
 
 // Verify returns the verdict on the receipt file of an archive, a log or one item. Unless path is
 // empty, the directory, file or log there must be on record. An error means that there is no verdict.
+// A folder of RecordVersion stands for its newest receipt file.
 func Verify(ctx context.Context, receiptFile, path string, o VerifyOptions) (*record.BatchVerdict, error) {
 	if o.Text == nil {
+		var err error
+		if receiptFile, err = Newest(receiptFile); err != nil {
+			return nil, err
+		}
 		f, err := safefile.RetryOpen(func() (*os.File, error) { return os.Open(receiptFile) })
 		if err != nil {
 			return nil, err
@@ -38,7 +46,7 @@ func Verify(ctx context.Context, receiptFile, path string, o VerifyOptions) (*re
 		o.Text = f
 	}
 	o.Name = cmp.Or(o.Name, receiptFile)
-	batch := record.BatchOptions{Options: o.Options, ContentName: path, VerifyReceipt: o.VerifyReceipt}
+	batch := record.BatchOptions{Options: o.Options, ContentName: path, VerifyReceipt: o.VerifyReceipt, Exclude: o.Exclude}
 	switch info, err := os.Stat(path); {
 	case o.Content != nil:
 		batch.Content, batch.ContentPath = walk.UntilDone(ctx, o.Content), path
@@ -51,7 +59,10 @@ func Verify(ctx context.Context, receiptFile, path string, o VerifyOptions) (*re
 			return nil, err
 		}
 		defer files.close()
-		batch.Directory = files.entries(ctx)
+		if err := o.applyPatterns(ctx, files); err != nil {
+			return nil, err
+		}
+		batch.Directory, batch.IgnoreFile = files.entries(ctx), files.ignore
 	default:
 		f, err := os.Open(path)
 		if err != nil {
@@ -69,6 +80,20 @@ func Verify(ctx context.Context, receiptFile, path string, o VerifyOptions) (*re
 		return nil, ctx.Err()
 	}
 	return verdict, err
+}
+
+// applyPatterns keeps the walk from reading what the comparison with a whole archive leaves out. A file
+// with invalid patterns leaves out nothing, and is compared like any other.
+func (o *VerifyOptions) applyPatterns(ctx context.Context, files *tree) error {
+	var format record.Format
+	if format, o.Text, _ = record.Detect(walk.UntilDone(ctx, o.Text)); format != record.Archive { // Text repeats the error
+		return nil
+	}
+	if err := files.readPatterns(ctx); err != nil && !errors.Is(err, ErrPatterns) {
+		return err
+	}
+	files.dir.Exclude = func(path string) bool { return files.ignore.Match(path) || o.Exclude.Match(path) }
+	return nil
 }
 
 // hashRegular hashes a file, unless it is a link or a pipe, which is no item.

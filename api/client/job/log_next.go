@@ -4,46 +4,75 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"iter"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 )
 
-// nextBatch returns the transaction that continues a batch of a log, or zero if the node has none.
-func nextBatch(ctx context.Context, node *client.Client, batch *chain.Transaction) (none chain.Hash, err error) {
-	const most = 100 // of one answer
-	previous := chain.Hash(sha256.Sum256([]byte(batch.Data)))
-	mentions, err := node.Records(ctx, previous, most)
-	if err != nil {
-		return none, err
-	}
-	for _, m := range mentions {
-		if m.From != batch.From {
-			continue
+// placed is a batch in the chain.
+type placed struct {
+	record.Batch
+	hash         chain.Hash // of its data, by which the next batch names it
+	id           chain.Hash
+	at           client.Location
+	organisation string
+}
+
+func hashOf(data string) chain.Hash { return sha256.Sum256([]byte(data)) }
+
+func place(data string, id chain.Hash, at client.Location, organisation string) (placed, bool) {
+	b, err := record.ParseBatch(data)
+	return placed{b, hashOf(data), id, at, organisation}, err == nil
+}
+
+// around iterates over the records of a batch by a key, and over the batches by which that key
+// continues it, the earliest first.
+func around(ctx context.Context, node *client.Client, key chain.Address, hash chain.Hash) iter.Seq2[placed, error] {
+	return func(yield func(placed, error) bool) {
+		for m, err := range node.Mentions(ctx, hash) {
+			b, ok := place(m.Data, m.ID, m.Location, m.Organisation)
+			if (err != nil || ok && m.From == key && (b.hash == hash || b.Previous == hash)) && !yield(b, err) {
+				return
+			}
 		}
-		s, err := node.Transaction(ctx, m.ID)
+	}
+}
+
+// successor returns the first batch by which a key continues one. That is zero if the node has none,
+// or if the key was stolen at that time.
+func successor(ctx context.Context, node *client.Client, key chain.Address, hash chain.Hash) (none placed, _ error) {
+	for b, err := range around(ctx, node, key, hash) {
 		if err != nil {
 			return none, err
-		} else if s.Transaction.IsZero() {
+		} else if b.Previous != hash {
 			continue
 		}
-		if b, err := record.ParseBatch(s.Transaction.Data); err == nil && b.Previous == previous {
-			return unlessStolen(ctx, node, m)
+		if b.organisation != "" {
+			if account, err := node.Account(ctx, key); err != nil || account.Writer.StolenAt(b.at.Height) {
+				return none, err
+			}
 		}
-	}
-	if len(mentions) == most {
-		return none, fmt.Errorf("%d or more other records mention the batch's hash %s", most, previous)
+		return b, nil
 	}
 	return none, nil
 }
 
-// unlessStolen returns the id of a record, or zero if its key was stolen at that time.
-func unlessStolen(ctx context.Context, node *client.Client, r client.Record) (none chain.Hash, err error) {
-	if r.Organisation != "" {
-		if account, err := node.Account(ctx, r.From); err != nil || account.Writer.StolenAt(r.Height) {
-			return none, err
+// nextBatch returns the transaction that continues a batch of a log, or zero if the node has none.
+func nextBatch(ctx context.Context, node *client.Client, batch *chain.Transaction) (chain.Hash, error) {
+	next, err := successor(ctx, node, batch.From, hashOf(batch.Data))
+	return next.id, err
+}
+
+// firstRecord returns the earliest record of a batch by a key, or zero.
+func firstRecord(ctx context.Context, node *client.Client, key chain.Address, hash chain.Hash) (placed, error) {
+	for b, err := range around(ctx, node, key, hash) {
+		if err != nil {
+			return placed{}, fmt.Errorf("look for a batch: %w", err)
+		} else if b.hash == hash {
+			return b, nil
 		}
 	}
-	return r.ID, nil
+	return placed{}, nil
 }

@@ -16,14 +16,16 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
-// RecordOptions say what [Record] records. Set Text, Path, or Stream.
+// RecordOptions say what [Record] records. Set Text, Path, Paths or Stream.
 type RecordOptions struct {
 	Text   string
 	Path   string    // of a file, a pipe or a directory; with Stream, only its name
 	Stream io.Reader // the content of a file; without Path, its name is "stdin"
+	Paths  []string  // of files and directories; each file gets its own record
 
 	// Subject is the public name of what a text or a file is about, or the id of an earlier
 	// transaction about that. The record replaces the issuer's last one with this subject.
+	// An archive or a log gets it as its name, in a record of its own.
 	Subject string
 	Embed   bool // record the content of each file too
 	Hidden  bool // with Embed, also record the hidden files of a directory
@@ -33,9 +35,13 @@ type RecordOptions struct {
 	// Receipt is the path of a new file for the receipt. With it, a directory becomes an archive:
 	// one record of a salted root. The file may exist if you repeat a call, or continue a log.
 	Receipt string
+	// Receipts is a folder for the versions of the directory Path, as in archive.RecordVersion.
+	Receipts string
 
 	// These functions get reports about a directory or a log, in the caller's goroutine. Each may be nil.
 	archive.Options
+	// Changed gets each file that differs from the newest version in Receipts.
+	Changed func(record.Difference)
 	// Listed gets the number of entries of a directory whose files get a record each.
 	Listed func(entries int)
 	// Sent gets the result for each of these files that is not left out.
@@ -67,7 +73,7 @@ func Record(ctx context.Context, node *client.Client, s Sender, o RecordOptions)
 	switch {
 	case r.isBatch():
 		return r.recordBatch(ctx)
-	case r.isDir():
+	case r.isDir() || len(r.Paths) > 0:
 		return r.recordDirectory(ctx)
 	}
 	return r.recordOne(ctx)
@@ -79,23 +85,23 @@ type recording struct {
 	node   *client.Client
 	sender Sender
 	info   fs.FileInfo // of Path; nil for a text or a stream
+
+	version *archive.Version // with Receipts
 }
 
 func (r *recording) isDir() bool   { return r.info != nil && r.info.IsDir() }
 func (r *recording) isFile() bool  { return r.info != nil && safefile.IsFile(r.info.Mode()) }
-func (r *recording) isBatch() bool { return r.Lines || r.Receipt != "" && r.isDir() }
+func (r *recording) isBatch() bool { return r.Lines || r.Receipt+r.Receipts != "" && r.isDir() }
 
 // once reports whether an earlier record of the same content is reused.
-func (r *recording) once() bool { return !r.Again && (r.isFile() || r.isDir()) }
+func (r *recording) once() bool { return !r.Again && (r.isFile() || r.isDir() || len(r.Paths) > 0) }
 
 func (r *recording) checkOptions() error {
 	switch {
-	case (r.Text == "") == (r.Path == ""):
+	case (r.Text == "") == (r.Path == "" && len(r.Paths) == 0):
 		return errorf(CodeOptions, "want either a text, or a path or a stream")
 	case r.Text != "" && (r.Embed || r.Lines):
 		return errorf(CodeOptions, "a text can be neither embedded nor a log")
-	case r.Subject != "" && (r.Lines || r.isDir()):
-		return errorf(CodeOptions, "a subject is for one file or text, not for a directory or a log")
 	case r.isBatch() && (r.Embed || r.Again):
 		return errorf(CodeOptions, "an archive or a log has only a root in the chain, and each new receipt file makes a new record")
 	case r.Lines && r.Receipt == "":
@@ -105,7 +111,7 @@ func (r *recording) checkOptions() error {
 	case r.Lines && r.isDir():
 		return errorf(CodeOptions, "%s is a directory, not a log", r.Path)
 	}
-	return nil
+	return r.checkPaths()
 }
 
 // recordOne records a text, a file or a stream.
@@ -193,7 +199,7 @@ func (r *recording) checkWriter(ctx context.Context) error {
 		return nil
 	}
 	// A revoked key may repeat a job, to learn its outcome and to get its receipts.
-	if _, err := os.Stat(r.Receipt); !errors.Is(err, fs.ErrNotExist) || !r.Lines && r.isFile() && r.once() {
+	if _, err := os.Stat(r.Receipt + r.Receipts); !errors.Is(err, fs.ErrNotExist) || !r.Lines && r.isFile() && r.once() {
 		if account, err := r.node.Account(ctx, r.sender.Address()); err != nil || account.Organisation != "" {
 			return nil
 		}

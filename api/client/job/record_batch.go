@@ -15,10 +15,22 @@ func (r *recording) recordBatch(ctx context.Context) (*Result, error) {
 	if err := r.checkWriter(ctx); err != nil {
 		return nil, err
 	}
-	file, err := r.writeBatches(ctx, batchSender{r.sender})
+	s := &batchSender{Sender: r.sender, node: r.node, last: r.Receipts != ""}
+	var err error
+	if r.Subject != "" {
+		if s.subject, err = Subject(ctx, r.node, r.Subject); err != nil {
+			return nil, err
+		}
+	}
+	file, err := r.writeBatches(ctx, s)
+	if err == nil {
+		err = s.nameContinued(ctx)
+	}
 	switch {
-	case errors.Is(err, archive.ErrExists):
+	case errors.Is(err, archive.ErrExists), errors.Is(err, archive.ErrFolder):
 		err = withCode(CodeReceiptFile, err)
+	case errors.Is(err, archive.ErrPatterns):
+		err = withCode(CodeOptions, err)
 	case errors.Is(err, archive.ErrEmpty):
 		err = withCode(CodeEmpty, err)
 	case errors.Is(err, archive.ErrIncomplete):
@@ -27,16 +39,18 @@ func (r *recording) recordBatch(ctx context.Context) (*Result, error) {
 	if file == nil {
 		return nil, err
 	}
-	result := &Result{Items: file.Items, New: file.New}
+	result := &Result{Items: file.Items, New: file.New, Version: r.version}
 	if file.Receipt != nil {
 		tx := chain.NewTransaction(file.Receipt.Transaction)
-		result.Sent = client.Sent{State: client.SendRecorded, Transaction: tx, Reused: file.New == 0, Receipt: file.Receipt}
+		result.Sent = client.Sent{State: client.SendRecorded, Transaction: tx, Reused: file.New == 0 && (r.version == nil || r.version.File == r.version.Earlier), Receipt: file.Receipt}
 	}
 	return result, err
 }
 
 func (r *recording) writeBatches(ctx context.Context, s archive.Sender) (*archive.Result, error) {
 	switch {
+	case r.Receipts != "":
+		return r.writeVersion(ctx, s)
 	case !r.Lines:
 		return archive.Record(ctx, s, r.Path, r.Receipt, r.Options)
 	case r.Stream != nil:
@@ -51,13 +65,9 @@ func (r *recording) writeBatches(ctx context.Context, s archive.Sender) (*archiv
 	return result, err
 }
 
-// batchSender makes an archive.Sender of a Sender.
-type batchSender struct{ Sender }
-
-func (s batchSender) RecordOnce(ctx context.Context, data string) (*chain.Receipt, error) {
-	result, err := sendOne(ctx, s.Sender, client.SendOptions{Once: true, Receipt: true}, chain.Transaction{Data: data})
-	if err != nil {
+func (r *recording) writeVersion(ctx context.Context, s archive.Sender) (_ *archive.Result, err error) {
+	if r.version, err = archive.RecordVersion(ctx, s, r.Path, r.Receipts, r.Options, r.Changed); r.version == nil {
 		return nil, err
 	}
-	return result.Receipt, nil
+	return &r.version.Result, err
 }

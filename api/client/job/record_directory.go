@@ -6,10 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"os"
 	"path/filepath"
+	"unicode/utf8"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/api/client/archive"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
 	"github.com/lp2pnode/lp2pnode/internal/walk"
 )
 
@@ -19,22 +24,37 @@ const maxChunkBytes = 16 << 20
 // directory is a job that gives each file of a directory its own record.
 type directory struct {
 	*recording
-	dir     *walk.Dir
+	name    string // of all that it records, for messages
+	dirs    []*walk.Dir
 	rules   *chain.Rules
-	entries []walk.Entry
+	entries []entry
 	next    int // the entry that is read next
 
 	result Result
 	failed int // entries that are left out after an error, and not by rule
 }
 
-// recordDirectory records the files of a directory, and reports the other entries.
-func (r *recording) recordDirectory(ctx context.Context) (_ *Result, err error) {
-	d := &directory{recording: r}
-	if d.dir, err = walk.Open(r.Path); err != nil {
-		return nil, withCode(CodeUnreadable, err)
+// entry is a file of a directory, or one that the caller has named.
+type entry struct {
+	walk.Entry
+	dir *walk.Dir // nil for a named file
+}
+
+func (e entry) path() string {
+	if e.dir == nil {
+		return e.Path
 	}
-	defer d.dir.Close()
+	return filepath.Join(e.dir.Name(), e.Path)
+}
+
+// recordDirectory records the files of a directory or of Paths, and reports the other entries.
+func (r *recording) recordDirectory(ctx context.Context) (_ *Result, err error) {
+	d := &directory{recording: r, name: cmp.Or(r.Path, "the given paths")}
+	defer func() {
+		for _, dir := range d.dirs {
+			_ = dir.Close() // it was only read
+		}
+	}()
 	if err := d.list(ctx); err != nil {
 		return nil, err
 	}
@@ -46,28 +66,34 @@ func (r *recording) recordDirectory(ctx context.Context) (_ *Result, err error) 
 	}
 	if r.Again { // a repetition would double the others, so the caller needs these names
 		for _, e := range d.entries[d.next:] {
-			d.leaveOut(filepath.Join(r.Path, e.Path), cmp.Or(e.Err, errors.New("the job ended before it")))
+			d.leaveOut(e.path(), cmp.Or(e.Err, errors.New("the job ended before it")))
 		}
 	}
 	switch {
 	case err != nil:
 	case d.failed == 1:
-		err = errorf(CodeIncomplete, "1 file of %s could not be recorded", r.Path)
+		err = errorf(CodeIncomplete, "1 file of %s could not be recorded", d.name)
 	case d.failed > 1:
-		err = errorf(CodeIncomplete, "%d files of %s could not be recorded", d.failed, r.Path)
+		err = errorf(CodeIncomplete, "%d files of %s could not be recorded", d.failed, d.name)
 	case d.result.Items == 0:
-		err = errorf(CodeEmpty, "%s has no files to record", r.Path)
+		err = errorf(CodeEmpty, "%s has no files to record", cmp.Or(r.Path, "the list of paths"))
 	}
 	return &d.result, err
 }
 
 // list finds the entries, and checks that the key may record them.
 func (d *directory) list(ctx context.Context) (err error) {
-	if d.entries, err = d.dir.List(ctx, d.Hidden || !d.Embed); err != nil {
-		return err
+	paths := d.Paths
+	if d.Path != "" {
+		paths = []string{d.Path}
+	}
+	for _, path := range paths {
+		if err := d.add(ctx, path); err != nil {
+			return err
+		}
 	}
 	if len(d.entries) == 0 {
-		return errorf(CodeEmpty, "%s has no files", d.Path)
+		return errorf(CodeEmpty, "%s has no files", cmp.Or(d.Path, "the list of paths"))
 	}
 	if err := d.checkWriter(ctx); err != nil {
 		return err
@@ -78,13 +104,46 @@ func (d *directory) list(ctx context.Context) (err error) {
 	return err
 }
 
+// add lists a directory, or takes a file. A named path may be a link, or hidden.
+func (d *directory) add(ctx context.Context, path string) error {
+	info, err := os.Stat(path)
+	if err != nil {
+		return withCode(CodeUnreadable, &fs.PathError{Op: "open", Path: path, Err: errors.Unwrap(err)})
+	}
+	if !info.IsDir() {
+		e := walk.Entry{Path: path}
+		if !safefile.IsFile(info.Mode()) {
+			e.Err = walk.Special
+		} else if !utf8.ValidString(filepath.Base(path)) {
+			e.Err = walk.ErrName
+		}
+		d.entries = append(d.entries, entry{Entry: e})
+		return nil
+	}
+	dir, err := walk.Open(path)
+	if err != nil {
+		return withCode(CodeUnreadable, err)
+	}
+	dir.MaxDepth, d.dirs = walk.MaxDepth, append(d.dirs, dir)
+	if dir.Exclude, err = archive.Ignored(ctx, path); errors.Is(err, archive.ErrPatterns) {
+		return withCode(CodeOptions, err)
+	} else if err != nil {
+		return withCode(CodeUnreadable, err)
+	}
+	listed, err := dir.List(ctx, d.Hidden || !d.Embed)
+	for _, e := range listed {
+		d.entries = append(d.entries, entry{e, dir})
+	}
+	return err
+}
+
 // readChunk returns the records of the next entries.
 func (d *directory) readChunk(ctx context.Context) (chunk []*item) {
 	for size := 0; d.next < len(d.entries) && size < maxChunkBytes && ctx.Err() == nil; d.next++ {
 		if d.Progress != nil {
 			d.Progress(uint64(d.next))
 		}
-		path := filepath.Join(d.Path, d.entries[d.next].Path)
+		path := d.entries[d.next].path()
 		if data, err := d.readEntry(ctx, d.entries[d.next]); err == nil {
 			chunk, size = append(chunk, &item{path: path, data: data}), size+len(data)
 		} else if ctx.Err() == nil || d.Again {
@@ -95,11 +154,16 @@ func (d *directory) readChunk(ctx context.Context) (chunk []*item) {
 }
 
 // readEntry returns the record of an entry, or why it is left out.
-func (d *directory) readEntry(ctx context.Context, e walk.Entry) (string, error) {
+func (d *directory) readEntry(ctx context.Context, e entry) (string, error) {
 	if e.Err != nil {
 		return "", withCode(CodeUnreadable, asSkipped(e.Err))
 	}
-	file, err := d.readFile(e.Path, func(read func(io.Reader) error) error { return asSkipped(d.dir.Read(ctx, e.Path, read)) })
+	file, err := d.readFile(e.Path, func(read func(io.Reader) error) error {
+		if e.dir == nil {
+			return walk.ReadFile(ctx, e.Path, read)
+		}
+		return asSkipped(e.dir.Read(ctx, e.Path, read))
+	})
 	if err != nil {
 		return "", err
 	}

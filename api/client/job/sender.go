@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/api/client/archive"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 	"github.com/lp2pnode/lp2pnode/internal/userdir"
@@ -33,6 +34,8 @@ type Result struct {
 
 	Items uint64 // of a directory or a log: its files or lines that have a record
 	New   uint64 // those that this call has added
+
+	Version *archive.Version // with RecordOptions.Receipts: its receipt file, and what has changed
 
 	Kept    bool   // the receipt file existed, and is that of this record
 	Done    bool   // of an order: the node's tip has its effect, or has counted its vote

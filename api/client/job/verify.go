@@ -34,6 +34,9 @@ type VerifyOptions struct {
 	// Checkpoints is the directory or URL of a published log, from which Verify takes TLogProof. It needs Policy.
 	Checkpoints string
 
+	// Exclude, if not nil, leaves files out of the comparison of a directory with an archive.
+	Exclude *record.Patterns
+
 	// LeftOut, if not nil, gets each entry of a directory that is no file or cannot be read.
 	LeftOut func(path string, why error)
 }
@@ -41,10 +44,15 @@ type VerifyOptions struct {
 // Verify returns the verdict of lp2pnode verify on a receipt of any kind: that of one record, the
 // receipt file of an archive or a log, or the proof of one item. Format is empty for the first kind.
 // Of a proof in HTML it takes the receipt, and neither the checker nor the genesis file.
+// A folder of RecordOptions.Receipts stands for its newest file.
 //
 // An error means that an input cannot be read, so there is no verdict. A node that fails is no
 // error: the verdict says what is not known without it.
 func Verify(ctx context.Context, receiptFile string, o VerifyOptions) (*record.BatchVerdict, error) {
+	receiptFile, err := o.chooseFile(receiptFile)
+	if err != nil {
+		return nil, err
+	}
 	o.Name = cmp.Or(o.Name, receiptFile)
 	readCheckpoints, err := o.openCheckpoints()
 	if err != nil {
@@ -67,7 +75,7 @@ func Verify(ctx context.Context, receiptFile string, o VerifyOptions) (*record.B
 	format, text, _ := record.Detect(walk.UntilDone(ctx, o.Receipt)) // text repeats the error
 	if format != "" {
 		return archive.Verify(ctx, receiptFile, o.Path, archive.VerifyOptions{
-			Options: o.Options, Text: text, Content: o.Content, VerifyReceipt: judge, LeftOut: o.LeftOut,
+			Options: o.Options, Text: text, Content: o.Content, VerifyReceipt: judge, LeftOut: o.LeftOut, Exclude: o.Exclude,
 		})
 	}
 	receipt, err := input.ReadAll(text, record.MaxInputBytes)

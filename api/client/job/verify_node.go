@@ -15,10 +15,16 @@ func (o *VerifyOptions) needsNode(r *chain.Receipt) bool {
 	switch {
 	case o.Client == nil:
 		return false
-	case !o.IfNeeded || o.Current:
+	case !o.IfNeeded || o.Current || o.demandsName(r):
 		return true
 	}
 	return o.Trust == nil && (o.Genesis == nil || o.Genesis.VerifyFinality(r, o.Recoveries...) != nil)
+}
+
+// demandsName reports whether the subject is demanded of an archive or a log, whose name only a node knows.
+func (o *VerifyOptions) demandsName(r *chain.Receipt) bool {
+	_, err := record.ParseBatch(r.Transaction.Data)
+	return err == nil && o.Subject != "" && o.Subject != chain.NewTransaction(r.Transaction).ID().String()
 }
 
 // askNode adds to facts all that the node knows about a receipt, or why it has not answered.
@@ -28,7 +34,7 @@ func (o *VerifyOptions) askNode(ctx context.Context, r *chain.Receipt, facts *re
 		facts.Unanswered.Node = err
 	}
 	if node == nil {
-		if o.Current || o.Trust != nil {
+		if o.Current || o.Trust != nil || o.demandsName(r) {
 			facts.Unanswered.Standing = err
 		}
 		return
@@ -44,6 +50,9 @@ func (o *VerifyOptions) askNode(ctx context.Context, r *chain.Receipt, facts *re
 		facts.Unanswered.Standing = fmt.Errorf("%s may lack the latest records, because %s", node.Name, page.Behind)
 	default:
 		facts.Standing = page.Standing()
+	}
+	if err == nil && len(page.Records) > 0 && page.Records[0].Block == r.Header.Hash {
+		facts.Lineage = o.askAboutLineage(ctx, &r.Transaction, page.Records[0])
 	}
 	node.Behind = err == nil && page.Behind != "" || err != nil && !errors.Is(err, client.ErrNoLookup)
 	if b, err := record.ParseBatch(r.Transaction.Data); err == nil && b.Lines > 0 {

@@ -3,6 +3,8 @@
 import { sortKey } from "./batch.js";
 import { toHex } from "./bytes.js";
 import { comparableName, sameName } from "./content.js";
+import { exceptExcluded, IGNORE_NAME, ignoreFileOf, isExcluded, parsePatterns, patternsOf } from "./exclude.js";
+import { plural } from "./format.js";
 import { sha256OfBlob } from "./sha256.js";
 
 /**
@@ -66,11 +68,49 @@ class Spellings {
 }
 
 /**
+ * Reports whether a leaf stands for what could not be read when the archive was recorded.
+ * @param {Leaf} leaf
+ */
+export function isGap({ path, sum }) {
+  return path !== "" && /:0{64}$/.test(sum);
+}
+
+/**
+ * Reports whether a leaf is the gap of a path, or of a folder above it.
+ * @param {Leaf} leaf @param {string} path
+ */
+function covers(leaf, path) {
+  return isGap(leaf) && (leaf.sum.startsWith("1:") && leaf.path.endsWith("/*") ? path.startsWith(leaf.path.slice(0, -1)) : path === leaf.path);
+}
+
+/**
+ * Compares a folder with an archive, without the files that the folder's patterns and those of the user leave out.
+ * @param {Comparison} c @param {() => Promise<Leaf | null>} next @param {Folder} folder @param {Blob} receipt
+ * @param {string} [exclude] patterns with commas between them
+ */
+export async function compareFolder(c, next, folder, receipt, exclude = "") {
+  const ignoreFile = await ignoreFileOf(folder);
+  const recorded = ignoreFile ? await patternsOf(ignoreFile) : [];
+  const typed = parsePatterns(exclude.split(",").map((text) => text.trim()).filter((text) => text));
+  const patterns = [...recorded, ...typed];
+  const entries = folder.entries.filter((e) => !isExcluded(patterns, e.path))
+    .map((e) => ignoreFile && e.path === IGNORE_NAME ? { ...e, file: ignoreFile } : e);
+  let files = 0;
+  await mergeFolder(c, async () => {
+    let leaf = await next();
+    while (leaf && isExcluded(patterns, leaf.path)) leaf = await next();
+    if (leaf && !isGap(leaf)) files++;
+    return leaf;
+  }, { ...folder, entries }, receipt);
+  [c.subject, c.excluded, c.noFile] = [`${folder.name} with ${plural(files, "file")}`, exceptExcluded(recorded, typed), files === 0];
+}
+
+/**
  * Merges two lists that are sorted by path. A browser does not show where the receipt file lies, so the first file
  * with its bytes is left out.
  * @param {Comparison} c @param {() => Promise<Leaf | null>} next @param {Folder} folder @param {Blob} receipt
  */
-export async function compareFolder(c, next, folder, receipt) {
+async function mergeFolder(c, next, folder, receipt) {
   const spellings = new Spellings();
   /** @type {(change: Difference["change"], path: string, sum: () => string | Promise<string>) => Promise<void>} */
   const note = (change, path, sum) => {
@@ -79,16 +119,18 @@ export async function compareFolder(c, next, folder, receipt) {
     return spellings.add(d, sum);
   };
   let [leaf, skipped] = [await next(), false];
-  const skipMissing = async (/** @type {(path: string) => boolean} */ isMissing) => {
-    for (; leaf && isMissing(leaf.path); leaf = await next()) {
+  const skipMissing = async (/** @type {(leaf: Leaf) => boolean} */ isMissing) => {
+    for (; leaf && isMissing(leaf); leaf = await next()) {
       const { path, sum } = leaf;
-      await note("missing", path, () => sum);
+      if (!isGap(leaf)) await note("missing", path, () => sum);
     }
   };
   const hashing = [];
   for (const { path, file } of byPath(folder.entries)) {
-    await skipMissing((other) => sortKey(other) < sortKey(path));
-    if (leaf?.path === path) {
+    await skipMissing((other) => sortKey(other.path) < sortKey(path) && !covers(other, path));
+    if (leaf && covers(leaf, path)) {
+      c.differences.push({ change: await isReadable(file) ? "left_out" : "unreadable", path });
+    } else if (leaf?.path === path) {
       if (hashing.push(compareEntry(c, leaf, file)) === PARALLEL_FILES) await hashing.shift();
       leaf = await next();
     } else if (!await isReadable(file)) { // recording has left it out, too

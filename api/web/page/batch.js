@@ -205,7 +205,7 @@ export class BatchReader {
       } catch (error) {
         if (error instanceof Damage) throw error;
         const cut = value === undefined && !ended && lines === 1;
-        if (cut && this.format === LOG) {
+        if (cut && (this.format === LOG || this.waiting.length > 0)) { // an archive may lack its receipt
           this.cutLine = this.number;
           return null;
         }
@@ -331,10 +331,10 @@ export class BatchReader {
     this.receipt = { raw, line: this.number, batch };
   }
 
-  /** Reads the rest of the file. An archive must have its receipt. */
+  /** Reads the rest of the file. An archive must have its batch. */
   async finish() {
     while (await this.next());
-    if (this.format === ARCHIVE && !this.receipt) {
+    if (this.format === ARCHIVE && !this.receipt && this.waiting.length === 0) {
       throw new Damage(this.number, "the file ends after this line, without the receipt", true);
     }
   }

@@ -35,6 +35,8 @@ export function concludeBatch(c, v, demands, facts) {
   const { subject, from, trusted } = demands; // the others are about the items
   const within = { appends: c.format !== ITEM, wholeLog: c.format === LOG && c.unproved === 0 };
   const own = v ? conclude(v, { subject, from, trusted }, facts, within)
+    : c.format === ARCHIVE ? notProved("no_receipt_yet", "the receipt file has no receipt yet",
+      "If lp2pnode record still runs, wait until it ends. If it was interrupted, repeat that command. Otherwise get a whole copy of the receipt file.")
     : notProved("no_receipt_yet", "no line of the receipt file has a receipt yet");
   if (own.result === NOT_VALID) return own; // so the items mean nothing
   if (own.notice && c.format === LOG) own.notice = `The status of a log is that of its last batch. ${own.notice}`;
@@ -56,12 +58,15 @@ function objectionTo(c, own, { complete, name, content }) {
   if (complete && c.erased > 0) return notValid("erased", `the receipt file is not complete: it has ${plural(c.erased, "erased item")}`);
   if (c.erased > 0 && c.erased === c.items) return notProved("all_erased", "each item of the receipt file is erased, so it proves nothing");
   if (name && !c.named) return notValid("wrong_name", `the receipt file has no file named ${quoted(name)}`);
-  const changes = ["changed", "missing", "new", "unreadable"]
+  const changes = ["changed", "missing", "new", "unreadable", "left_out"]
     .map((change) => ({ change, n: c.differences.filter((d) => d.change === change).length })).filter(({ n }) => n > 0);
-  if (c.mismatch || changes.some(({ change }) => change !== "unreadable")) {
+  if (c.mismatch || changes.some(({ change }) => change !== "unreadable" && change !== "left_out")) {
     const counts = changes.map(({ change, n }) => `${count(n)} ${change}`).join(", ");
     return notValid("differs", c.mismatch || `${content?.name} differs from the archive on record: ${counts}`);
   }
+  const leftOut = changes.find(({ change }) => change === "left_out")?.n;
+  if (leftOut) return notProved("left_out", `${plural(leftOut, "file")} of ${content?.name} could not be read when the archive was recorded`);
+  if (c.noFile) return notProved("excluded", `no file of the archive was compared with ${content?.name}${c.excluded}`);
   if (changes.length > 0) {
     return notProved("unreadable", `a part of ${content?.name} cannot be read: check its permissions, and choose it again`);
   }
@@ -127,8 +132,9 @@ function acceptItems(c, found, { content, text, name }) {
   if (c.renamed && !name) reserve(found, "other_name");
   if (c.rival) reserve(found, "ambiguous_path");
   if (c.erased > 0) reserve(found, "erased");
+  if (c.excluded) reserve(found, "excluded");
   const rival = c.rival && `, but its path also fits ${quoted(c.rival)}, which has other content`;
-  sayProved(found, c.subject, rival + exceptErased(c), Boolean(content || text));
+  sayProved(found, c.subject, rival + exceptErased(c) + c.excluded, Boolean(content || text));
 }
 
 /** @param {Comparison} c */

@@ -1,7 +1,7 @@
 // The comparison of a folder, a file or a log with its receipt file (protocol §9.4).
 
 import { compareFile, rejectFile, sameBaseName } from "./archivefile.js";
-import { compareFolder, findEntry } from "./archivefolder.js";
+import { compareFolder, findEntry, isGap } from "./archivefolder.js";
 import { ARCHIVE, BatchReader, ERASED, ITEM, LOG, readItem, sumOf } from "./batch.js";
 import { utf8 } from "./bytes.js";
 import { compareLog, findLine } from "./comparelog.js";
@@ -15,7 +15,7 @@ import { quoteLine } from "./linecause.js";
  * @typedef {import("./verdict.js").Demands} Demands
  * @typedef {{name: string, sha256: string, size: number, path: string, blob: Blob}} Copy a file of the user, and where
  *   it is
- * @typedef {"changed" | "missing" | "new" | "unreadable"} Change
+ * @typedef {"changed" | "missing" | "new" | "unreadable" | "left_out"} Change
  * @typedef {{change: Change, path?: string, line?: number}} Difference
  * @typedef {object} Comparison
  * @property {string} format
@@ -30,6 +30,8 @@ import { quoteLine } from "./linecause.js";
  * @property {boolean} doubtful rival is likelier than item
  * @property {boolean} named an item has the demanded name
  * @property {string} subject what is on record
+ * @property {string} excluded the words that name the patterns whose files were not compared, or ""
+ * @property {boolean} noFile they leave no file of the archive
  * @property {string} mismatch why the user's copy is not, unless differences says it
  * @property {Difference[]} differences
  * @property {import("./comparelog.js").LogFacts} log
@@ -40,7 +42,7 @@ import { quoteLine } from "./linecause.js";
 function newComparison(format) {
   return {
     format, receipt: null, items: 0, erased: 0, erasedLines: [], unproved: 0, item: "", renamed: false, rival: "",
-    doubtful: false, named: false, subject: "", mismatch: "", differences: [], notes: [],
+    doubtful: false, named: false, subject: "", mismatch: "", differences: [], notes: [], excluded: "", noFile: false,
     log: { grownAfter: null, repeated: [], cutLine: 0 },
   };
 }
@@ -50,7 +52,7 @@ function newComparison(format) {
  * @param {Blob} file @param {Demands} demands @param {import("./batch.js").Trust} trust
  * @param {(items: number) => void} progress is called often, and may throw to end the work
  */
-export async function compareBatch(file, { content, text, name = "" }, trust, progress) {
+export async function compareBatch(file, { content, text, name = "", exclude }, trust, progress) {
   const r = new BatchReader(textParts(file), trust);
   await r.start();
   const c = newComparison(r.format);
@@ -58,7 +60,7 @@ export async function compareBatch(file, { content, text, name = "" }, trust, pr
   const next = async () => {
     progress(r.items);
     const leaf = await r.next();
-    if (demanded && leaf?.path) c.named ||= comparableName(leaf.path) === demanded;
+    if (demanded && leaf?.path && !isGap(leaf)) c.named ||= comparableName(leaf.path) === demanded;
     return leaf;
   };
   const nextFile = async () => {
@@ -70,16 +72,16 @@ export async function compareBatch(file, { content, text, name = "" }, trust, pr
     c.mismatch = "the receipt file records no single text: compare a file with it, or use the proof of one line";
   } else if (content && "entries" in content) {
     if (r.format === LOG) c.mismatch = `${content.name} is a folder, but the receipt file records a log`;
-    else await compareFolder(c, nextFile, content, file);
-    c.subject = `${content.name} with ${plural(r.items - r.erased, "file")}`;
+    else await compareFolder(c, nextFile, content, file, exclude);
   } else if (content) {
     await (r.format === ARCHIVE ? compareFile(c, nextFile, content, name) : compareLog(c, r, next, content));
   }
   while (await next());
   await r.finish();
-  Object.assign(c.log, { repeated: r.repeated, cutLine: r.cutLine });
-  Object.assign(c, { receipt: r.receipt?.raw ?? null, items: r.items, erased: r.erased, unproved: r.items - r.provedItems() });
+  Object.assign(c, { receipt: r.receipt?.raw ?? null, items: r.items, erased: r.erased });
   if (r.format === LOG) {
+    Object.assign(c.log, { repeated: r.repeated, cutLine: r.cutLine });
+    c.unproved = r.items - r.provedItems();
     c.subject = content ? `${content.name} with ${plural(r.items, "line")}` : `a log of ${plural(r.provedItems(), "line")}`;
   }
   if (r.receipt) c.subject ||= batchSummary(r.receipt.batch);

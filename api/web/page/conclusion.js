@@ -12,8 +12,8 @@ export const [VALID, NOT_VALID, NOT_PROVED] = ["VALID", "NOT VALID", "NOT PROVED
 
 /** The code of a proved record is the first of these that applies, or else "valid". */
 const RESERVATIONS = [
-  "stolen", "withdrawn", "replaced", "log_goes_on", "status_unknown", "erased", "ambiguous_path", "other_name",
-  "not_compared", "node_silent", "valid",
+  "stolen", "withdrawn", "replaced", "log_forked", "log_goes_on", "status_unknown", "erased", "excluded",
+  "ambiguous_path", "other_name", "not_compared", "node_silent", "valid",
 ];
 
 /** @type {(code: string, summary: string, basis?: string) => Conclusion} */

@@ -86,12 +86,13 @@ export function wrongContent(tx, { content, name, text }) {
 
 /**
  * Returns the conclusion if the record is not about the demanded subject, or null. The id of its transaction is the
- * subject of a record that names none.
+ * subject of a record that names none. Any other subject of an archive or a log is a name, which only a node knows.
  * @param {Transaction} tx @param {string} id @param {string} [demanded]
  */
 export function wrongSubject(tx, id, demanded) {
   const { subject } = recordOf(tx.data);
   if (!demanded || [demanded, trimValue(demanded).normalize()].includes(subject ?? id)) return null; // by bytes, as nodes do
+  if (batchOf(tx.data)) return null;
   return notValid("wrong_subject", `the record is not about ${quoted(demanded)}`,
     subject ? `Its subject is ${quoted(subject)}.` : "It has no subject.");
 }

@@ -39,7 +39,7 @@ export function demandsForm(changed, useSeveral, field = { label: "Choose the fi
   const demands = {
     fileForm: h("div", { class: "demands" }), otherForm: h("div", { class: "demands" }),
     content: /** @type {Demands["content"]} */ (null), busy: false,
-    text: "", name: "", subject: "", complete: false, from: "", trusted: "",
+    text: "", name: "", subject: "", exclude: "", complete: false, from: "", trusted: "",
     askForPath: (/** @type {boolean} */ ask) => {
       where.hidden = !ask || !demands.content || "entries" in demands.content;
     },
@@ -76,6 +76,8 @@ export function demandsForm(changed, useSeveral, field = { label: "Choose the fi
       demandField("textarea", "Text or line that must be on record", { id: "demandtext", rows: 2 }, set("text", changed.items)),
       demandField("input", "Name on record; in an archive, the path", { type: "text", id: "demandname" }, set("name", changed.items)),
       demandField("input", "Subject of the record", { type: "text", id: "demandsubject" }, set("subject", changed.record)),
+      demandField("input", "Files of a folder to leave out", { type: "text", id: "demandexclude", placeholder: ".DS_Store, ._*" },
+        set("exclude", changed.items)),
       demandField("input", "No file or line may be erased", { type: "checkbox", id: "demandcomplete" }, set("complete", changed.record))));
   return demands;
 }

@@ -1,33 +1,13 @@
 // What the page's node knows about a receipt.
 
 import { get, getBytes } from "./api.js";
-import { toHex, utf8 } from "./bytes.js";
 import { parseGenesis } from "./finality.js";
 import { batchOf } from "./format.js";
-import { portableSha256 } from "./sha256.js";
+import { lineageOf, nextBatch } from "./nodelineage.js";
 
 /** @typedef {import("./receipt.js").Receipt} Receipt */
 
 const SETTLED_CONFIRMATIONS = 6; // with which a block counts as final on a chain without validators
-const MOST_MENTIONS = 100; // of one answer
-
-/**
- * Returns the transaction that continues a batch of a log, or "".
- * @param {import("./protocol.js").Transaction} batch
- */
-async function nextBatch({ data, from }) {
-  const previous = toHex(portableSha256(utf8(data)));
-  /** @type {{id: string, from: string, height: number, organisation?: string}[]} */
-  const mentions = await get(`/v1/records/${previous}?limit=${MOST_MENTIONS}`);
-  for (const { id, height, organisation } of mentions.filter((m) => m.from === from)) {
-    const { transaction } = await get("/v1/transactions/" + id);
-    if (batchOf(transaction?.data)?.previous !== previous) continue;
-    const { writer } = organisation ? await get("/v1/accounts/" + from) : { writer: null };
-    return writer?.state === "stolen" && writer.stolen_since <= height ? "" : id;
-  }
-  if (mentions.length === MOST_MENTIONS) throw new Error(`${MOST_MENTIONS} or more other records mention the batch’s hash ${previous}`);
-  return "";
-}
 
 /** @param {Receipt} r @param {string} id @returns {Promise<import("./verdict.js").Facts>} */
 async function askNode(r, id) {
@@ -51,6 +31,7 @@ async function askNode(r, id) {
   const unsure = behind && !continued && batchOf(r.transaction.data)?.lines;
   return {
     blocks, standing: vouches ? record.standing : undefined, continued: unsure ? new Error("this node may be out of date") : continued,
+    lineage: record?.block === r.header.hash ? await lineageOf(record, r.transaction.data, behind) : undefined,
   };
 }
 

@@ -1,6 +1,9 @@
 // What became of a proved record. It was on record all the same, so the conclusion stays valid.
 
-import { explain, qualify } from "./conclusion.js";
+import { explain, NOT_PROVED, notValid, qualify, VALID } from "./conclusion.js";
+import { quoted } from "./content.js";
+import { batchOf } from "./format.js";
+import { trimValue } from "./input.js";
 import { provedDate } from "./trust.js";
 
 /**
@@ -8,6 +11,9 @@ import { provedDate } from "./trust.js";
  * @typedef {import("./verdict.js").Facts} Facts
  * @typedef {{id: string, height: number, timestamp: number, settled: boolean, withdrawal?: boolean}} Successor
  * @typedef {{status: string, successor?: Successor, latest?: Successor, stolen_since?: number}} Standing a node's word
+ * @typedef {{subject: string, number: number, of: number, id: string, timestamp: number, standing: Standing}} BatchName
+ * @typedef {{names: BatchName[], fork?: {id: string, line: number}, failure?: string, behind?: string}} Lineage a node's
+ *   word on an archive or a log. With failure, names and fork may be missing, and with behind, names may.
  */
 
 /** @param {Successor} s */
@@ -15,8 +21,51 @@ function describeSuccessor(s) {
   return `on ${provedDate(s.timestamp)} with transaction ${s.id} in block ${s.height}${s.settled ? "" : ", which is not final yet"}.`;
 }
 
+/**
+ * Adds the name of an archive or a log, and what became of a valid record. Returns the conclusion if the record
+ * lacks the demanded name, or null.
+ * @param {Conclusion} found @param {Facts} facts @param {string} data of the transaction @param {string} id
+ * @param {string} [subject] that the user demands
+ */
+export function addStanding(found, facts, data, id, subject = "") {
+  const [batch, { lineage, standing }] = [batchOf(data), facts];
+  const wanted = [subject, trimValue(subject).normalize()];
+  const demanded = batch !== null && subject !== "" && !wanted.includes(id);
+  const name = lineage?.names.find((n) => !demanded || wanted.includes(n.subject));
+  const doubt = lineage?.failure ?? lineage?.behind;
+  if (name) {
+    found.onRecord += `, as ${batch?.lines ? "log" : "version"} ${name.number} of ${name.of} of ${quoted(name.subject)}, `
+      + `named on ${provedDate(name.timestamp)}`;
+    explain(found, `The name is the node’s word, from transaction ${name.id}.`,
+      Boolean(batch?.lines) && "A log that was rewritten from its first line shows as one more log with this name.");
+  } else if (demanded && lineage && !doubt) {
+    return notValid("wrong_subject", `the record is not about ${quoted(subject)}`, "The node has no record by which the same key gave it this name.");
+  } else if (demanded) {
+    Object.assign(found, { result: NOT_PROVED, code: "subject_unproved" });
+    qualify(found, found.code, `it is not proved that it has the name ${quoted(subject)}`);
+    explain(found, "Only a node that is up to date knows the name of an archive or a log.", Boolean(doubt) && `Here ${doubt}.`);
+  }
+  if (found.result !== VALID) return null;
+  const ended = name?.standing.status === "withdrawn" || name?.standing.status === "replaced" && !batch?.lines; // no log replaces a log
+  addStatus(found, { ...facts, standing: ended && standing?.status === "current" ? name.standing : standing });
+  addFork(found, facts);
+  return null;
+}
+
 /** @param {Conclusion} found @param {Facts} facts */
-export function addStanding(found, { standing, blocks, unanswered }) {
+function addFork(found, { lineage, continued }) {
+  if (lineage?.fork) {
+    explain(found, `Transaction ${lineage.fork.id} continued the log at that line earlier. `
+      + "So this log was rewritten, or continued from an old copy of its receipt file.");
+    qualify(found, "log_forked", `its key had recorded other lines from line ${lineage.fork.line} on`);
+  } else if (lineage?.failure && found.status !== "unknown" && !(continued instanceof Error)) {
+    explain(found, `The search for its name and for other branches failed: ${lineage.failure}.`);
+    qualify(found, "status_unknown", "it is not known whether its issuer has recorded another version");
+  }
+}
+
+/** @param {Conclusion} found @param {Facts} facts */
+function addStatus(found, { standing, blocks, unanswered }) {
   const { status = "unknown", successor, latest, stolen_since: since } = standing ?? {};
   found.status = status;
   if (status === "stolen") {

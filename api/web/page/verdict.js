@@ -13,9 +13,11 @@ import { decide } from "./trust.js";
  * @typedef {import("./receipt.js").Verdict} Verdict
  * @typedef {import("./receipt.js").Receipt} Receipt
  * @typedef {{content?: import("./compare.js").Copy | import("./folder.js").Folder | null, text?: string, name?: string,
- *   subject?: string, complete?: boolean, from?: string, trusted?: string}} Demands what must be on record, as the user
- *   has entered it. from is an address or an organisation, and trusted the hash of a block.
+ *   subject?: string, complete?: boolean, from?: string, trusted?: string, exclude?: string}} Demands what must be on
+ *   record, as the user has entered it. from is an address or an organisation, trusted the hash of a block, and exclude
+ *   has patterns with commas between them.
  * @typedef {{blocks?: import("./trust.js").Blocks, standing?: import("./standing.js").Standing,
+ *   lineage?: import("./standing.js").Lineage,
  *   continued?: string | Error, unanswered?: string, ownGenesis?: boolean}} Facts what a page knows about a receipt.
  *   continued is the transaction of the next batch of a log. unanswered says why the node has not answered. With
  *   ownGenesis, the user has chosen the genesis file, so it counts without the node.
@@ -105,7 +107,8 @@ export function conclude(v, demands = {}, facts = {}, within = null) {
   if (unfit || found.result !== VALID) return unfit ?? found;
   addOrganisation(found, v, readName(from));
   if (found.result === VALID) {
-    addStanding(found, facts);
+    const unnamed = addStanding(found, facts, tx.data, v.id, demands.subject);
+    if (unnamed) return unnamed;
     if (within?.wholeLog) addEndOfLog(found, facts);
     if (facts.unanswered) qualify(found, "node_silent", "the node did not answer");
   }

@@ -11,11 +11,12 @@ import { checkFile, concludeChecked } from "../page/check.js";
 import { MAX_GENESIS_BYTES, parseGenesis } from "../page/finality.js";
 import { copyOf, withArchivePaths } from "../page/folder.js";
 import { readText } from "../page/input.js";
+import { nodeChain } from "../page/nodefacts.js";
 
 /**
- * @typedef {{genesis: string, receipt: string, path?: string, options?: {text?: string, name?: string,
+ * @typedef {{genesis: string, api?: string, receipt: string, path?: string, options?: {text?: string, name?: string,
  *   subject?: string, complete?: boolean | string, from?: string, trust?: string}}} Question path is that of a file
- *   or a folder
+ *   or a folder. With api in place of genesis, the verdict is that of the page of this node.
  */
 
 /**
@@ -38,12 +39,16 @@ async function contentOf(path) {
   return { ...await copyOf(await openAsBlob(path), name), path: resolve(path).replaceAll(sep, "/") };
 }
 
+const fetchURL = globalThis.fetch;
+
 /** @param {Question} question */
-async function judge({ genesis, receipt, path, options }) {
+async function judge({ genesis, api, receipt, path, options }) {
   const { text, name, subject, complete, from, trust: trusted } = options ?? {};
   const demands = { content: path ? await contentOf(path) : null, text, name, subject, complete: Boolean(complete), from, trusted };
-  const trust = { genesis: await parseGenesis(await readText(await openAsBlob(genesis), MAX_GENESIS_BYTES)), recoveries: [] };
-  const { result, code } = concludeChecked(await checkFile(await openAsBlob(receipt), demands, trust, null), demands);
+  globalThis.fetch = (path, init) => fetchURL(new URL(String(path), api), init);
+  const chain = api ? await nodeChain() : null;
+  const trust = { genesis: chain?.genesis ?? await parseGenesis(await readText(await openAsBlob(genesis), MAX_GENESIS_BYTES)), recoveries: [] };
+  const { result, code } = concludeChecked(await checkFile(await openAsBlob(receipt), demands, trust, chain), demands);
   return { result, code };
 }
 

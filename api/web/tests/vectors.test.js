@@ -134,13 +134,13 @@ test("the node says whether a log goes on", async (t) => {
   const [, first, second] = JSON.parse(batches.blocks[0]).transactions;
   const mentions = "/v1/records/" + createHash("sha256").update(first.data).digest("hex");
   for (const [answer, code] of [
-    [[{ id: "next", from: second.from }], "log_goes_on"], [[{ id: "next", from: "another" }], "valid"],
+    [[{ id: "next", from: second.from, data: second.data }], "log_goes_on"], [[{ id: "next", from: "another", data: second.data }], "valid"],
     [new Response("", { status: 502 }), "status_unknown"],
   ]) {
-    assert.equal((await judgeAtNode(t, batches, v, { [mentions]: answer, "/v1/transactions/next": { transaction: second } })).code, code);
+    assert.equal((await judgeAtNode(t, batches, v, { [mentions]: answer })).code, code);
   }
   const grown = { ...v, content: vectorOf(batches, "log: with its lines").content };
-  const found = await judgeAtNode(t, batches, grown, { [mentions]: [{ id: "next", from: second.from }], "/v1/transactions/next": { transaction: second } });
+  const found = await judgeAtNode(t, batches, grown, { [mentions]: [{ id: "next", from: second.from, data: second.data }] });
   assert.deepEqual([found.result, found.code], ["NOT VALID", "log_goes_on"]);
 });
 

@@ -1,0 +1,154 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/text/unicode/norm"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
+)
+
+// ErrFolder means that a folder cannot have the receipt files of a directory.
+var ErrFolder = errors.New("cannot be the folder of receipt files")
+
+// Version is the state of a directory that a folder has as its newest.
+type Version struct {
+	Result         // New counts the added and the changed files
+	File    string // its receipt file
+	Earlier string // the receipt file that it was compared with, or ""; equals File if nothing has changed
+
+	Added, Changed, Deleted uint64 // files
+}
+
+// RecordVersion records the state of a directory as an archive, unless that is the newest one in a
+// folder of receipt files, which it creates. An unchanged file keeps its leaf, so [Extract] finds
+// the first version that has it. You can repeat the call after any failure.
+//
+// changed, unless it is nil, gets each file that differs from the version before, if there is one. If
+// a file of that version cannot be read now, nothing is recorded, because it would lose its date.
+//
+// If the newest receipt file has the state of the directory, there is a Version also with an error.
+func RecordVersion(ctx context.Context, s Sender, dir, folder string, o Options, changed func(record.Difference)) (*Version, error) {
+	o = o.withDefaults()
+	rules, err := s.Rules(ctx)
+	if err != nil {
+		return nil, err
+	}
+	files, err := openToRecord(ctx, dir, "", o)
+	if err != nil {
+		return nil, err
+	}
+	defer files.close()
+	if err := prepareFolder(folder, files); err != nil {
+		return nil, err
+	}
+	next, err := lockFolder(folder)
+	if err != nil {
+		return nil, err
+	}
+	defer next.Discard()
+	m := &versionMerge{files: files, next: newFile(next), progress: o.Progress, report: changed}
+	m.next.to = record.NewBatchWriter(m.next, record.Archive, s.Address())
+	if m.old, err = openNewest(ctx, folder); err != nil {
+		return nil, err
+	}
+	defer m.old.close()
+	if err := m.run(ctx); err != nil {
+		return nil, err
+	}
+	v, err := m.conclude(ctx, s, rules, folder)
+	if err != nil {
+		return v, err
+	}
+	return v, files.checkComplete()
+}
+
+// prepareFolder creates a folder. If that lies in the directory, the patterns have to leave it out:
+// a verifier skips nothing that is not on record.
+func prepareFolder(folder string, files *tree) error {
+	err := os.Mkdir(folder, 0o777)
+	created := err == nil
+	switch {
+	case created:
+		err = errors.Join(safefile.InheritOwner(folder), safefile.SyncDir(filepath.Dir(filepath.Clean(folder))))
+	case errors.Is(err, fs.ErrNotExist):
+		return fmt.Errorf("%s %w: create the directory above it first", folder, ErrFolder)
+	case isDir(folder):
+		err = nil
+	case errors.Is(err, fs.ErrExist):
+		return fmt.Errorf("%s %w: it is a file (choose another name)", folder, ErrFolder)
+	}
+	if err != nil {
+		return err
+	}
+	path, inside := pathBelow(folder, files.dir.Name())
+	if !inside || files.ignore.Match(norm.NFC.String(path)) {
+		return nil
+	}
+	if created {
+		_ = os.Remove(folder) // it is empty
+	}
+	if path == "" {
+		return fmt.Errorf("%s %w: it is the recorded directory (choose a folder outside)", folder, ErrFolder)
+	}
+	return fmt.Errorf("%s %w: it lies in the recorded directory (choose a folder outside, or add the line /%s to %s)",
+		folder, ErrFolder, path, filepath.Join(files.dir.Name(), record.IgnoreName))
+}
+
+// conclude finishes the version before, and then records the new one if there is any.
+func (m *versionMerge) conclude(ctx context.Context, s Sender, rules *chain.Rules, folder string) (*Version, error) {
+	old := m.old
+	m.Earlier, m.File = old.path, old.path
+	if err := (&file{Locked: old.locked, Result: Result{Receipt: old.receipt}}).checkChain(rules); err != nil {
+		return nil, err
+	}
+	own, same := old.from == s.Address(), !m.differs && old.path != ""
+	switch {
+	case old.receipt == nil && own:
+		if err := old.finish(ctx, s); err != nil {
+			return nil, err
+		}
+	case old.receipt == nil: // only its key can finish it
+		same = false
+	case same && own: // the node must have it, and it may lack its name
+		if _, err := s.RecordOnce(ctx, old.receipt.Transaction.Data); err != nil {
+			return nil, err
+		}
+	}
+	if m.Receipt = old.receipt; same {
+		return &m.Version, nil
+	}
+	m.File, m.Receipt = versionAfter(folder, old.path), nil
+	if _, err := m.next.seal(); err != nil {
+		return nil, err
+	}
+	if err := errors.Join(m.next.flush(), safefile.Check(m.File)); err != nil {
+		return nil, err
+	}
+	if err := m.next.Publish(m.File); err != nil {
+		return nil, err
+	}
+	err := proveArchive(ctx, s, m.next)
+	m.Receipt = m.next.Receipt
+	return &m.Version, err
+}
+
+// finish gets the receipt that an interrupted call has not written.
+func (o *oldVersion) finish(ctx context.Context, s Sender) error {
+	f := newFile(o.locked)
+	if err := f.load(ctx, record.Archive, s.Address(), nil); err != nil {
+		return err
+	}
+	if err := proveArchive(ctx, s, f); err != nil {
+		return fmt.Errorf("cannot finish %s: %w", o.path, err)
+	}
+	o.receipt = f.Receipt
+	return nil
+}

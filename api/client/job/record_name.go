@@ -1,0 +1,136 @@
+package job
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/api/client/archive"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/walk"
+)
+
+// batchSender makes an archive.Sender of a Sender. It sends the name with each archive and with the
+// first batch of each log, so a receipt file that has a receipt has its name too.
+type batchSender struct {
+	Sender
+	node    *client.Client
+	subject string // or ""
+	last    bool   // an archive has to be the last one with the name
+
+	naming sync.Mutex   // keeps the names in the order of the logs; guards the next field
+	owed   record.Batch // the first batch of a continued log that may lack the name, or zero
+}
+
+func (s *batchSender) RecordOnce(ctx context.Context, data string) (*chain.Receipt, error) {
+	txs := []chain.Transaction{{Data: data}}
+	if err := s.nameContinued(ctx); err != nil {
+		return nil, err
+	}
+	if b, isFirst := (record.Record{Subject: s.subject, Text: data}).NamedBatch(); isFirst {
+		name, err := s.missingName(ctx, b)
+		if err != nil {
+			return nil, err
+		}
+		txs = append(txs, name...)
+	}
+	return s.send(ctx, txs)
+}
+
+// send returns the receipt of the first transaction once all are recorded.
+func (s *batchSender) send(ctx context.Context, txs []chain.Transaction) (*chain.Receipt, error) {
+	all, err := s.Send(ctx, client.SendOptions{Once: true, Receipt: true}, txs...)
+	if len(all) == 0 {
+		return nil, err
+	}
+	for _, sent := range all {
+		if sent.Err != nil {
+			return nil, sent.Err
+		}
+	}
+	return all[0].Receipt, nil
+}
+
+// missingName returns the record that names a batch, unless the chain has it.
+func (s *batchSender) missingName(ctx context.Context, b record.Batch) ([]chain.Transaction, error) {
+	account, err := s.node.Account(ctx, s.Address())
+	if err != nil {
+		return nil, err
+	}
+	lacks, err := issuer{s.Address(), account.Organisation}.lacksName(ctx, s.node, b, s.subject, s.last)
+	if err != nil || !lacks {
+		return nil, err
+	}
+	data, err := record.Record{Subject: s.subject, Text: b.String()}.Encode()
+	return []chain.Transaction{{Data: data}}, err
+}
+
+// nameContinued names a log that was begun without the name.
+func (s *batchSender) nameContinued(ctx context.Context) error {
+	s.naming.Lock()
+	defer s.naming.Unlock()
+	if s.owed.Lines == 0 {
+		return nil
+	}
+	name, err := s.missingName(ctx, s.owed)
+	if len(name) > 0 && err == nil {
+		_, err = s.send(ctx, name)
+	}
+	if err == nil {
+		s.owed = record.Batch{}
+	}
+	return err
+}
+
+// checkTime is how long the lines of a log wait for the answers of CheckLog.
+const checkTime = 10 * time.Second
+
+// CheckLog refuses an old copy of a receipt file, and notes a log that may lack its name.
+func (s *batchSender) CheckLog(ctx context.Context, receiptFile string, last []record.Batch) error {
+	if s.subject != "" {
+		first, err := firstBatch(ctx, receiptFile)
+		if err != nil {
+			return err
+		}
+		s.naming.Lock()
+		s.owed = first
+		s.naming.Unlock()
+	}
+	ctx, cancel := context.WithTimeout(ctx, checkTime)
+	defer cancel()
+	for i, b := range last {
+		next, err := successor(ctx, s.node, s.Address(), hashOf(b.String()))
+		if err != nil {
+			return err
+		}
+		if next.Lines > 0 && (i+1 == len(last) || next.Batch != last[i+1]) {
+			return fmt.Errorf("%s %w, but is an old copy: its log goes on after line %d in transaction %s; continue the newest copy, or choose another name for a new log",
+				receiptFile, archive.ErrExists, b.After+b.Lines, next.id)
+		}
+	}
+	return nil
+}
+
+// firstBatch returns the first batch of a receipt file, or zero if that has none.
+func firstBatch(ctx context.Context, receiptFile string) (none record.Batch, _ error) {
+	f, err := os.Open(receiptFile)
+	if err != nil {
+		return none, err
+	}
+	defer f.Close()
+	r, err := record.NewBatchReader(walk.UntilDone(ctx, f))
+	if err != nil {
+		return none, err
+	}
+	b, err := r.FirstBatch()
+	if errors.Is(err, io.EOF) {
+		err = nil
+	}
+	return b, err
+}

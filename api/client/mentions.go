@@ -1,0 +1,42 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"iter"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// maxMentions ends a search that strangers could make as long as they like.
+const maxMentions = 100 * maxPage
+
+// Mentions iterates over the transactions that record or mention a SHA-256, the earliest first, up to
+// the last one or an error. It fails after 10,000.
+func (c *Client) Mentions(ctx context.Context, sha256 chain.Hash) iter.Seq2[Record, error] {
+	return func(yield func(Record, error) bool) {
+		after := ""
+		for range maxMentions / maxPage {
+			page, err := get[[]Record](ctx, c, fmt.Sprintf("/v1/records/%s?limit=%d%s", sha256, maxPage, after))
+			if err != nil {
+				yield(Record{}, err)
+				return
+			}
+			for _, r := range page {
+				if !yield(r, nil) {
+					return
+				}
+			}
+			if len(page) < maxPage {
+				return
+			}
+			last := page[len(page)-1]
+			next := fmt.Sprintf("&after=%d:%d", last.Height, last.Index)
+			if next == after { // an earlier release has only the first page
+				break
+			}
+			after = next
+		}
+		yield(Record{}, fmt.Errorf("too many other records mention the hash %s", sha256))
+	}
+}

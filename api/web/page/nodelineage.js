@@ -1,0 +1,176 @@
+// What the page's node knows about the name of an archive or a log, and about its branches (protocol §9.7).
+
+import { get } from "./api.js";
+import { toHex, utf8 } from "./bytes.js";
+import { batchOf, recordOf } from "./format.js";
+import { portableSha256 } from "./sha256.js";
+
+/**
+ * @typedef {{id: string, from: string, height: number, index: number, organisation?: string}} Place of a transaction
+ * @typedef {Place & {data: string, hash: string, batch: import("./format.js").Batch}} Placed a batch in the chain
+ * @typedef {import("./standing.js").BatchName} BatchName
+ */
+
+const PAGE = 100;
+const MOST_PAGES = 100; // of the mentions of one hash, to which strangers can add
+const OVERTAKING = 25; // entries of a key's history by which a batch may come before the one that it follows
+
+/** A batch is on record twice. */
+class Repeated extends Error {}
+
+const hashOf = (/** @type {string} */ data) => toHex(portableSha256(utf8(data)));
+
+/** @param {Place} at @param {string} data @returns {Placed | null} */
+function place(at, data) {
+  const batch = batchOf(data);
+  return batch ? { ...at, data, hash: hashOf(data), batch } : null;
+}
+
+/**
+ * Returns the transactions of a key that record or mention a hash, the earliest first.
+ * @param {string} from @param {string} hash @returns {AsyncGenerator<Place & {data: string}>}
+ */
+async function* mentions(from, hash) {
+  for (let [pages, after] = [0, ""]; pages < MOST_PAGES; pages++) {
+    /** @type {(Place & {data: string})[]} */
+    const page = await get(`/v1/records/${hash}?limit=${PAGE}${after}`);
+    yield* page.filter((m) => m.from === from);
+    if (page.length < PAGE) return;
+    after = `&after=${page[PAGE - 1].height}:${page[PAGE - 1].index}`;
+  }
+  throw new Error(`too many other records mention the hash ${hash}`);
+}
+
+/**
+ * Returns the records of a batch by a key, and the batches by which that key continues it.
+ * @param {string} from @param {string} hash
+ */
+async function* around(from, hash) {
+  for await (const m of mentions(from, hash)) {
+    const b = place(m, m.data);
+    if (b && (b.hash === hash || b.batch.previous === hash)) yield b;
+  }
+}
+
+/**
+ * Returns the transaction that continues a batch of a log, or "".
+ * @param {import("./protocol.js").Transaction} batch
+ */
+export async function nextBatch({ data, from }) {
+  const hash = hashOf(data);
+  for await (const b of around(from, hash)) {
+    if (b.hash === hash) continue;
+    const { writer } = b.organisation ? await get("/v1/accounts/" + from) : { writer: null };
+    return writer?.state === "stolen" && writer.stolen_since <= b.height ? "" : b.id;
+  }
+  return "";
+}
+
+/**
+ * Goes back as long as one page of the key's history shows the batch before, and no other that continues it.
+ * @param {Placed} at
+ */
+async function readHistory(at) {
+  /** @type {{entries: (Place & {transaction?: import("./protocol.js").Transaction})[], next?: string}} */
+  const { entries, next } = await get(`/v1/accounts/${at.from}/history?before=${at.height}:${at.index}&limit=${PAGE}`);
+  let earlier = entries.map((e) => e.transaction?.from === at.from ? place({ ...e, from: at.from }, e.transaction.data) : null);
+  while (at.batch.previous) {
+    const { previous } = at.batch;
+    const i = earlier.findIndex((b) => b?.hash === previous && b.batch.lines);
+    const before = earlier[i];
+    if (!before || next && i + OVERTAKING >= earlier.length || earlier.some((b) => b?.batch.previous === previous)) break;
+    [at, earlier] = [before, earlier.slice(i + 1)];
+  }
+  return at;
+}
+
+/**
+ * Returns the batch before one, and the first that continues that.
+ * @param {Placed} at
+ */
+async function stepBack({ from, hash, batch: { previous = "", after = 0 } }) {
+  let [before, next] = /** @type {(Placed | undefined)[]} */ ([]);
+  let [overtook, others] = [false, false];
+  for await (const b of around(from, previous)) {
+    if (b.hash === previous) before ??= b;
+    else if (next) others = true;
+    else [next, overtook] = [b, !before];
+    if (next && !overtook) break;
+  }
+  if (!before?.batch.lines || !next) throw new Error(`the node does not have the batch that ends with line ${after}`);
+  if (next.hash === hash && overtook && others) { // the history of the other branch may not reach this one
+    throw new Error(`the key has continued the log twice at line ${after + 1}, first ahead of the lines before`);
+  }
+  return { before, next };
+}
+
+/**
+ * Follows a log back to its first batch, which it returns. It notes an earlier branch in lineage.
+ * @param {Placed} at @param {import("./standing.js").Lineage} lineage @param {boolean} exact it reads no history
+ */
+async function trace(at, lineage, exact) {
+  while (at.batch.previous) {
+    const reached = exact ? at : await readHistory(at);
+    if (reached !== at) {
+      at = reached;
+      continue;
+    }
+    const { before, next } = await stepBack(at);
+    if (next.hash !== at.hash) lineage.fork = { id: next.id, line: (next.batch.after ?? 0) + 1 };
+    else if (next.id !== at.id && !exact) throw new Repeated();
+    at = before;
+  }
+  if (exact) return at;
+  for await (const b of around(at.from, at.hash)) {
+    if (b.id === at.id) return at;
+    if (b.hash === at.hash) break;
+  }
+  throw new Repeated();
+}
+
+/**
+ * Returns the name with one subject that a key has given to a batch, or null.
+ * @param {Placed} first @param {string} subject @returns {Promise<BatchName | null>}
+ */
+async function nameOf({ from, organisation, data, batch }, subject) {
+  const names = [];
+  for (let after = ""; after !== undefined;) {
+    /** @type {import("./api.js").RecordPage} */
+    const page = await get("/v1/records?" + new URLSearchParams({ subject, from: organisation ?? from, limit: String(PAGE), after }));
+    for (const r of page.records) {
+      const named = batchOf(r.text ?? "");
+      if (named && !named.previous && !r.withdrawal && r.standing.status !== "stolen") names.push(r);
+    }
+    after = /** @type {string} */ (page.next);
+  }
+  const fits = names.map((r) => r.from === from && r.text === data);
+  const i = batch.files ? fits.lastIndexOf(true) : fits.indexOf(true); // a folder can return to an earlier state
+  return i < 0 ? null : { subject, number: i + 1, of: names.length, id: names[i].id, timestamp: names[i].timestamp, standing: names[i].standing };
+}
+
+/**
+ * Returns the names of the batch in a record, and the fork of its log. It returns nothing for any other record.
+ * @param {Place} record @param {string} data of its transaction @param {string} [behind] why the node may lack a name
+ */
+export async function lineageOf(record, data, behind) {
+  const last = place(record, data);
+  if (!last) return undefined;
+  /** @type {import("./standing.js").Lineage} */
+  const lineage = { names: [], behind };
+  try {
+    const first = !last.batch.previous ? last
+      : await trace(last, lineage, false).catch((error) => error instanceof Repeated ? trace(last, lineage, true) : Promise.reject(error));
+    const subjects = new Set();
+    for await (const m of mentions(first.from, first.batch.root)) {
+      const { subject, text, withdrawn } = recordOf(m.data);
+      if (subject && text === first.data && !withdrawn) subjects.add(subject);
+    }
+    for (const subject of subjects) {
+      const name = await nameOf({ ...first, organisation: record.organisation }, subject);
+      if (name) lineage.names.push(name);
+    }
+  } catch (error) {
+    lineage.failure = /** @type {Error} */ (error).message;
+  }
+  return lineage;
+}
