@@ -200,6 +200,9 @@ func (p *program) useOrganisations() {
 	n.ask("writer revoke", "old --key admin --wait")
 	n.ask("writer revoke", "lost --stolen-since 1 --key admin --wait")
 	n.ask("organisation admit", n.ask("writer request", "south --key south")["$.line"], "--wait")
+	if p.facts["command approve"] {
+		n.ask("approve", n.ask("writer request", "south --key south")["$.line"])
+	}
 	n.ask("organisation replace-key", n.ask("writer request", "south --key south-2")["$.line"], "--wait")
 	n.ask("organisation remove", "south --wait")
 	n.ask("organisation list")
