@@ -28,7 +28,7 @@ func TestArchivesAndLogsFromTheCommandLine(t *testing.T) {
 	if err := errors.Join(os.MkdirAll(at("d/sub"), 0o700), os.Mkdir(at("empty"), 0o700)); err != nil {
 		t.Fatal(err)
 	}
-	for name, text := range map[string]string{"d/a": "1", "d/sub/b": "2", "log": "one\ntwo\n", "longer": "one\r\ntwo\r\nthree\r\n", "other": "one\n2\nthree\n"} {
+	for name, text := range map[string]string{"d/a": "1", "d/sub/b": "2", "log": "one\ntwo\n", "longer": "one\r\ntwo\r\nthree\r\n", "other": "one\n2\nthree\n", "torn": "one\ntwo\nthree\nfo", "gz": "\x1f\x8b"} {
 		write(t, at(name), text)
 	}
 	copyOf := func(from, to string) func() {
@@ -75,6 +75,24 @@ func TestArchivesAndLogsFromTheCommandLine(t *testing.T) {
 		{nil, "record @other --lines --receipt @l", exitUsage, "does not have its line 2"},
 		{nil, "verify @l --file @longer", exitSuccess, "^VALID: .* with 3 lines"},
 		{nil, "verify @l --file @other", exitFailure, `line 2 of .* was changed.*on record is "two".*changed  line 2`},
+		{nil, "verify @old --file @longer --json", exitFailure, `"result": "NOT VALID",\s+"code": "log_goes_on"`},
+		{nil, "record @torn --lines --receipt @l", exitSuccess, "left out .*pass --finished.*3 .0 new"},
+		{nil, "verify @l --file @torn --json", exitUsage, `"code": "log_grown".*no later batch.*"proved_lines": 3`},
+		{nil, "record @torn --lines --finished --receipt @l", exitSuccess, "4 .1 new"},
+		{nil, "verify @l --file @torn", exitSuccess, "^VALID: .* with 4 lines"},
+		{
+			func() {
+				raw, _ := os.ReadFile(at("l"))
+				write(t, at("bad"), strings.Replace(string(raw), "one", "0ne", 1))
+			},
+			"receipt extract @bad 4 --out @4.json", exitSuccess, "warning: .*damaged in line 2.*wrote",
+		},
+		{nil, "verify @4.json --file @torn", exitSuccess, "^VALID: line 4"},
+		{nil, "receipt extract @bad 2", exitFailure, "is damaged"},
+		{nil, "record @torn --follow --receipt @l", exitUsage, "pass --lines too"},
+		{nil, "record --lines --follow --receipt @l", exitUsage, "needs the path"},
+		{nil, "record @torn --lines --follow --finished --receipt @l", exitUsage, "leave out"},
+		{nil, "record @gz --lines --follow --receipt @l", exitUsage, "cannot follow .* compressed"},
 		{nil, "verify @old --file @log", exitSuccess, "but the log goes on"},
 		{nil, "verify @old --trust TIP --api " + server.URL, exitSuccess, "^VALID[^\n]*but the log goes on"},
 		{nil, "verify @old --trust TIP --current", exitFailure, "^NOT VALID[^\n]*but the log goes on"},
@@ -82,7 +100,7 @@ func TestArchivesAndLogsFromTheCommandLine(t *testing.T) {
 		{nil, "verify @l --current", exitSuccess, "^VALID.*status of a log is that of its last batch"},
 		{nil, "withdraw ID", exitFailure, "a log that goes on in .* its last batch"},
 		{nil, "verify -", exitFailure, "- is not a receipt"},
-		{nil, "receipt extract @l 4", exitUsage, "its last line has the number 3"},
+		{nil, "receipt extract @l 5", exitUsage, "its last line has the number 4"},
 	} {
 		if row.before != nil {
 			row.before()

@@ -222,6 +222,12 @@ func (f *file) Write(p []byte) (int, error) {
 	return n, err
 }
 
+// syncFile is a variable because a test cannot cut the power.
+var syncFile = (*os.File).Sync
+
+// Sync waits until the disk has the file.
+func (f *file) Sync() error { return syncFile(f.File) }
+
 // add gives a leaf its salt, and writes it.
 func (f *file) add(l *record.Leaf) error {
 	return f.write(func() error {

@@ -96,11 +96,11 @@ func (s *source) secure(ctx context.Context) error {
 		}
 	}
 	if runtime.GOOS != "windows" {
-		if err := s.Sync(); err != nil && !safefile.IsUnsupported(err) && !isReadOnly(err) {
+		if err := syncFile(s.File); err != nil && !safefile.IsUnsupported(err) && !isReadOnly(err) {
 			return err
 		}
 	} else if f, err := os.OpenFile(s.Name(), os.O_WRONLY, 0); err == nil { // Windows syncs only for a writer
-		return errors.Join(f.Sync(), f.Close())
+		return errors.Join(syncFile(f), f.Close())
 	}
 	return nil
 }
