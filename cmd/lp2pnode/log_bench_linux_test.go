@@ -5,10 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"strconv"
-	"strings"
 	"testing"
 	"time"
 
@@ -61,9 +58,9 @@ func BenchmarkFollow(b *testing.B) {
 		took := feed(file, followed, 0, 2)
 		earlyMB := peakMB(follower.Process.Pid)
 		took += feed(file, followed, 2, parts)
-		lateMB, before := peakMB(follower.Process.Pid), processorTime(b, follower)
+		lateMB, before := peakMB(follower.Process.Pid), processorTimeOf(b, follower.Process.Pid)
 		<-time.After(idle)
-		used := processorTime(b, follower) - before
+		used := processorTimeOf(b, follower.Process.Pid) - before
 		kill()
 		n.expect(n.verify(followed, log), 0, "VALID: ")
 		report(b, map[string]float64{
@@ -98,17 +95,4 @@ func provedLines(path string) uint64 {
 	}
 	batch, _ := record.ParseBatch(receipt.Transaction.Data)
 	return batch.After + batch.Lines
-}
-
-// processorTime returns how long all threads of a running command have run.
-func processorTime(b *testing.B, cmd *exec.Cmd) time.Duration {
-	const tick = 10 * time.Millisecond
-	stat := textOf(fmt.Sprintf("/proc/%d/stat", cmd.Process.Pid))
-	fields := strings.Fields(stat[strings.LastIndex(stat, ")")+1:])
-	if len(fields) < 13 {
-		b.Fatal("the command has ended")
-	}
-	user, _ := strconv.Atoi(fields[11])
-	system, _ := strconv.Atoi(fields[12])
-	return time.Duration(user+system) * tick
 }
