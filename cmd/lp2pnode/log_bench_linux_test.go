@@ -13,18 +13,18 @@ import (
 )
 
 // BenchmarkFollow gives the same lines to a pipe and to --follow, each until its last receipt. It needs
-// 3 GB of disk. With -short it has a hundredth of the lines.
+// 3 GB of disk. With -short it only tries itself out.
 func BenchmarkFollow(b *testing.B) {
 	const parts = 10
-	lines, idle := 500_000, time.Minute // of a part
-	if testing.Short() {
-		lines, idle = lines/100, 2*time.Second
+	lines, idle, binary := 5000, 2*time.Second, "lp2pnode" // lines of a part
+	if !testing.Short() {
+		lines, idle, binary = 500_000, time.Minute, program(b)
 	}
 	var part bytes.Buffer
 	for i := range lines {
 		fmt.Fprintf(&part, "time=2026-01-15T12:00:00.000Z level=INFO msg=\"request served\" path=/v1/blocks status=200 id=%07d\n", i)
 	}
-	n := startArchiveNetwork(b, program(b), 1, 200*time.Millisecond) // so that the wait for a block counts little
+	n := startArchiveNetwork(b, binary, 1, 200*time.Millisecond) // so that the wait for a block counts little
 	for b.Loop() {
 		dir := b.TempDir()
 		log, piped, followed := filepath.Join(dir, "app.log"), filepath.Join(dir, "piped.jsonl"), filepath.Join(dir, "app.jsonl")

@@ -23,6 +23,12 @@ const LOOK_AHEAD = 1000; // lines after a difference that tell its kind
 /** The user's log cannot be read. The message is its name. */
 export class UnreadableLog extends Error {}
 
+/** @param {Blob} file */
+async function gunzip(file) {
+  const { DecompressionStream } = /** @type {any} */ (globalThis); // older releases of tsc do not know it
+  return new Response(file.stream().pipeThrough(new DecompressionStream("gzip"))).blob();
+}
+
 /**
  * Returns a function that returns the log's next line, or null at its end. UTF-16 is decoded. If only the log has the
  * byte order mark of UTF-8, an editor has added it. If only the log begins as gzip does, it was compressed since.
@@ -33,8 +39,7 @@ async function linesOfLog({ name, blob }, first) {
   const markOf = (/** @type {Uint8Array} */ bytes) => /^(1f8b|efbbbf|fffe|feff)/.exec(toHex(bytes.subarray(0, 3)))?.[0];
   const markOfFile = async (/** @type {Blob} */ file) => markOf(new Uint8Array(await file.slice(0, 3).arrayBuffer().catch(failed)));
   const recorded = markOf(first?.line ?? new Uint8Array());
-  const log = await markOfFile(blob) !== "1f8b" || recorded === "1f8b" ? blob
-    : await new Response(blob.stream().pipeThrough(new DecompressionStream("gzip"))).blob().catch(failed);
+  const log = await markOfFile(blob) !== "1f8b" || recorded === "1f8b" ? blob : await gunzip(blob).catch(failed);
   const mark = await markOfFile(log);
   const decode = mark === "fffe" || mark === "feff" || mark === "efbbbf" && !first?.sum && mark !== recorded;
   const lines = logLines(decode ? textParts(log) : fileParts(log));
