@@ -8,7 +8,7 @@ import { recordOf, utc } from "./format.js";
  * @param {HTMLElement[]} claims the rows of what the receipt says
  * @param {boolean} isBatch the record is a root, so no node has the receipt of the document
  */
-export function certificateOf({ genesis, id, receipt, final }, { status, notice, organisation }, claims, isBatch) {
+export function certificateOf({ genesis, id, receipt, final }, { status, notice, organisation, witnessed }, claims, isBatch) {
   const { tip, transaction } = /** @type {import("./receipt.js").Receipt} */ (receipt);
   const byGenesis = final && genesis;
   const hasDocument = isBatch || recordOf(transaction.data).file;
@@ -26,7 +26,8 @@ export function certificateOf({ genesis, id, receipt, final }, { status, notice,
         ? `Ask a member of the chain ${genesis.name} whom you trust for its genesis file. The hash of the chain must be the one above.`
         : `Ask somebody whom you trust for the hash of block ${tip.height} of the chain. It must be the one above.`),
       h("li", {}, `Give ${hasDocument ? "the files" : "the file"} to a checker that this person has saved for you, or run:`,
-        command(`lp2pnode verify proof.html${hasDocument ? " --file DOCUMENT" : ""} ${byGenesis ? "--genesis GENESIS" : "--trust HASH"}`))),
+        command(`lp2pnode verify proof.html${hasDocument ? " --file DOCUMENT" : ""} ${byGenesis ? "--genesis GENESIS" : "--trust HASH"}`
+          + (witnessed ? " --policy YOUR_POLICY" : "")))),
     h("p", {}, `Checked on ${utc(Date.now())}. `,
       status === "unknown" ? "The check could not show whether the issuer has " : "Since then, the issuer may have ",
       `replaced or withdrawn the record${organisation ? ", or reported its key as stolen" : ""}. A member of the chain can look that up.`),

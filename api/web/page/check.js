@@ -5,9 +5,10 @@ import { concludeBatch, concludeDamage } from "./batchverdict.js";
 import { compareBatch, compareItem } from "./compare.js";
 import { notValid } from "./conclusion.js";
 import { readText } from "./input.js";
-import { DamagedProof, isProof, readProof } from "./prooffile.js";
+import { DamagedProof, encodePart, isProof, readProof } from "./prooffile.js";
 import { checkReceipt, MAX_RECEIPT_BYTES, parseReceipt } from "./receipt.js";
 import { conclude } from "./verdict.js";
+import { testimonyOf } from "./witness.js";
 
 /**
  * @typedef {import("./receipt.js").Receipt} Receipt
@@ -17,8 +18,8 @@ import { conclude } from "./verdict.js";
  * @typedef {{genesis: import("./finality.js").Genesis, factsOf: (r: Receipt, id: string) => Promise<Facts>}} Chain
  *   what a page knows of its chain
  * @typedef {{raw: Uint8Array | null, v: Verdict | null, batch: import("./compare.js").Comparison | Damage | null,
- *   facts: Facts, damagedProof?: string}} Checked raw is the receipt that decides. It and v are null if a receipt file
- *   has none, or if a proof is damaged.
+ *   facts: Facts, damagedProof?: string, carried?: Uint8Array}} Checked raw is the receipt that decides. It and v are null
+ *   if a receipt file has none, or if a proof is damaged. carried is the tlog-proof that a proof has.
  */
 
 /**
@@ -52,7 +53,8 @@ async function readReceipt(file, demands, trust, progress) {
 /**
  * Checks a receipt, or that of a proof, and compares the items of a batch with the demanded content, text and name.
  * It throws if a file cannot be read.
- * @param {Blob} file @param {Demands} demands @param {import("./batch.js").Trust} trust @param {Chain | null} chain
+ * @param {Blob} file @param {Demands} demands
+ * @param {import("./batch.js").Trust & Partial<import("./policyview.js").Witnessing>} trust @param {Chain | null} chain
  * @param {(items: number) => void} [progress] is called often, and may throw to end the work
  * @returns {Promise<Checked>}
  */
@@ -66,8 +68,21 @@ export async function checkFile(file, demands, trust, chain, progress = () => {}
   }
   const { raw, batch } = await readReceipt(proof ? new Blob([proof.receipt]) : file, demands, trust, progress);
   const v = raw && await checkReceipt(raw, trust.genesis, trust.recoveries);
-  if (!v?.consistent || !v.receipt || !chain || v.genesis?.hash !== chain.genesis.hash) return { raw, v, batch, facts: {} };
-  return { raw, v, batch, facts: { ...await chain.factsOf(v.receipt, v.id), ownGenesis: v.genesis !== chain.genesis } };
+  const carried = proof?.tlogProof.length ? proof.tlogProof : undefined;
+  const checked = { raw, v, batch, carried, facts: {} };
+  if (!v?.consistent || !v.receipt) return checked;
+  if (trust.policy) v.testimony = await testimonyOf(v.receipt, trust.policy, trust.tlogProof ?? (carried ? new Blob([carried]) : null));
+  if (!chain || v.genesis?.hash !== chain.genesis.hash) return checked;
+  return { ...checked, facts: { ...await chain.factsOf(v.receipt, v.id), ownGenesis: v.genesis !== chain.genesis } };
+}
+
+/**
+ * Returns a file in memory that gives the same verdict as the checked one of a single record, or else null.
+ * @param {Checked} checked
+ */
+export function copyOfChecked({ raw, batch, carried }) {
+  if (!raw || batch) return null;
+  return new Blob(carried ? ["<html>", encodePart("RECEIPT", raw), encodePart("TLOG PROOF", carried)] : [raw]);
 }
 
 /**

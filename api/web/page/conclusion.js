@@ -3,9 +3,10 @@
 
 /**
  * @typedef {{result: string, code: string, summary: string, basis: string, onRecord?: string, by?: string,
- *   organisation?: string, status?: string, notice?: string, uncompared?: boolean}} Conclusion onRecord is the predicate
- *   of a proved record, with its reservations. by and organisation are set if they are proved. status and notice say
- *   what became of it. With uncompared, the user has not given the content that it stands for.
+ *   organisation?: string, status?: string, notice?: string, uncompared?: boolean,
+ *   witnessed?: import("./witness.js").Witnessed}} Conclusion onRecord is the predicate of a proved record, with its
+ *   reservations. by, organisation and witnessed are set if they are proved. status and notice say what became of it.
+ *   With uncompared, the user has not given the content that it stands for.
  */
 
 export const [VALID, NOT_VALID, NOT_PROVED] = ["VALID", "NOT VALID", "NOT PROVED YET"];

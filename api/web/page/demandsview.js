@@ -58,7 +58,7 @@ export function demandsForm(changed, useSeveral, field = { label: "Choose the fi
     [demands.busy, demands.content] = [false, content instanceof Element ? null : content];
     fill(out, content instanceof Element ? content : content && h("p", { class: "note" },
       "entries" in content ? `${name} has ${plural(content.entries.length, "file")}.`
-        : [`${name} has the SHA-256 `, h("code", {}, content.sha256)],
+        : [name, h("span", { class: "sum" }, " has the SHA-256 ", h("code", {}, content.sha256))],
       " ", h("button", { type: "button", class: "small", click: () => use(null, "") }, "Remove")));
     changed.content();
   };

@@ -21,9 +21,10 @@ import { checkAdmission, organisationIn } from "./receiptname.js";
  * @typedef {"valid" | "invalid" | "skipped"} Outcome
  * @typedef {{name: string, title: string, about: string, outcome: Outcome, detail: string}} Step
  * @typedef {{steps: Step[], fault: string, consistent: boolean, unaccepted: string[], final: boolean, signed: boolean,
- *   receipt: Receipt | null, genesis: Genesis | null, id: string, organisation: string}} Verdict fault is the code of
- *   the step that fails, or "" if the receipt is consistent. unaccepted has SHA-256 of the recoveries that the user has
- *   to trust first. organisation is proved only if the receipt is.
+ *   receipt: Receipt | null, genesis: Genesis | null, id: string, organisation: string,
+ *   testimony?: import("./witness.js").Testimony}} Verdict fault is the code of the step that fails, or "" if the receipt
+ *   is consistent. unaccepted has SHA-256 of the recoveries that the user has to trust first. organisation is proved only
+ *   if the receipt is. testimony is set if the user has given a policy.
  */
 
 export const MAX_RECEIPT_BYTES = 2 * (8388608 + 65536); // people may have added white space

@@ -1,7 +1,7 @@
 // The forms with which people verify a receipt. The node's page and the offline file use them.
 
 import { ARCHIVE } from "./batch.js";
-import { checkFile, isReceipt } from "./check.js";
+import { checkFile, copyOfChecked, isReceipt } from "./check.js";
 import { UnreadableLog } from "./comparelog.js";
 import { demandsForm } from "./demandsview.js";
 import { fill, h, setText, throttled } from "./dom.js";
@@ -9,6 +9,7 @@ import { cannotRead, dropZone } from "./drop.js";
 import { MAX_GENESIS_BYTES, parseGenesis } from "./finality.js";
 import { plural } from "./format.js";
 import { readHashes, readText, trimValue } from "./input.js";
+import { policyForm } from "./policyview.js";
 import { bringIntoView, showVerdict } from "./verdictview.js";
 
 /** @typedef {import("./finality.js").Genesis} Genesis */
@@ -73,8 +74,8 @@ export function receiptForm(chain, onlyField) {
         draw();
       });
       if (signal.aborted) return;
-      const { raw, batch } = checked;
-      if (raw && !batch) receipt = new Blob([raw]); // the file may change
+      const { batch } = checked;
+      receipt = copyOfChecked(checked) ?? file; // the file may change
       demands.askForPath(batch !== null && "format" in batch && batch.format === ARCHIVE);
       shown = { ...showVerdict(checked, demands, onlyField ? undefined : chooseFile), hasItems: batch !== null };
       fill(out, shown.element);
@@ -104,12 +105,14 @@ export function receiptForm(chain, onlyField) {
     items: () => shown && !shown.hasItems ? shown.update() : again(), record: () => shown?.update(),
   }, useSeveral, onlyField);
   const chooseFile = () => /** @type {HTMLElement} */ (demands.fileForm.querySelector("#thefile")).click();
-  const trust = genesisForm(chain?.genesis ?? null, again);
+  const trust = Object.assign(genesisForm(chain?.genesis ?? null, again), { policy: null, tlogProof: null });
+  const witnesses = policyForm(trust, again);
   const form = h("div", {},
-    dropZone("receiptfile", "Choose a receipt or a proof, or drop it here", checkNew, { useSeveral }), pasteForm(checkNew), trust.form);
+    dropZone("receiptfile", "Choose a receipt or a proof, or drop it here", checkNew, { useSeveral }), pasteForm(checkNew), trust.form,
+    witnesses);
   return {
     form, out, check: (/** @type {Blob} */ file) => checkNew(file, false), demands: h("div", {}, demands.fileForm, demands.otherForm),
-    parts: { file: demands.fileForm, others: [demands.otherForm, trust.form] },
+    parts: { file: demands.fileForm, others: [demands.otherForm, trust.form, witnesses] },
     useFiles: (/** @type {File[]} */ files) => files.length === 1 ? demands.useFile(files[0]) : useSeveral(files),
   };
 }

@@ -2,6 +2,7 @@
 
 import { notProved, notValid, provedBy } from "./conclusion.js";
 import { utc } from "./format.js";
+import { withTestimony } from "./witness.js";
 
 /**
  * @typedef {import("./conclusion.js").Conclusion} Conclusion
@@ -39,8 +40,9 @@ function acceptTip(v, { header, tip, finality }, basis) {
     return provedBy(provedDate(tip.timestamp + MAX_BEHIND_MS), `${basis} The validators of the chain made block ${tip.height} final. `
       + `The time is that of this block plus ${MAX_BEHIND_MS / 1000} s, because validators vote for no older block.`);
   }
-  // Blocks by turns have difficulty 1 and nonce 0, also if somebody removes their signatures.
-  if (v.genesis ? v.genesis.validators : finality || tip.difficulty === 1 && tip.nonce === 0) {
+  // Blocks by turns have difficulty 1 and nonce 0, also if somebody removes their signatures. Only a chain with
+  // validators has checkpoints.
+  if (v.genesis ? v.genesis.validators : finality || v.testimony || tip.difficulty === 1 && tip.nonce === 0) {
     return provedBy(`block ${tip.height}`, `${basis} Its producer dated it ${provedDate(tip.timestamp)}, which is not proved. `
       + (v.unaccepted.length > 0 ? askForRecovery(v)
         : `To prove a date, ${finality ? "choose the genesis file" : "get a receipt that validators have signed"}.`));
@@ -108,7 +110,7 @@ function compareBlocks(v, r, { place, header, tip, behind }) {
  * @param {string} trusted the hash that the user has entered, or "" @param {boolean} appends as in compareHash
  * @returns {Conclusion}
  */
-export function decide(v, r, { blocks, unanswered, ownGenesis }, trusted, appends) {
+function decideWithoutPolicy(v, r, { blocks, unanswered, ownGenesis }, trusted, appends) {
   const contradicted = blocks && contradiction(r, blocks, trusted);
   if (contradicted) return contradicted;
   if (trusted !== "") return compareHash(v, r, trusted, appends);
@@ -117,7 +119,7 @@ export function decide(v, r, { blocks, unanswered, ownGenesis }, trusted, append
     return notProved("no_trust", unanswered, "Try again later, or compare the hash below with somebody you trust.");
   }
   if (v.final) {
-    return acceptTip(v, r, "This depends on the genesis file. To rule out keys of former validators, compare the hash below.");
+    return acceptTip(v, r, `This depends on the genesis file.${v.testimony ? "" : " To rule out keys of former validators, compare the hash below."}`);
   }
   if (v.unaccepted.length > 0) {
     return notProved("untrusted_recovery", "the validators of this chain were replaced by a recovery", askForRecovery(v));
@@ -125,3 +127,12 @@ export function decide(v, r, { blocks, unanswered, ownGenesis }, trusted, append
   return notProved("no_trust", "anybody can make such a receipt",
     `${r.finality && !v.genesis ? "Choose the chain’s genesis file, or compare" : "Compare"} the hash below with somebody you trust.`);
 }
+
+/**
+ * Is decideWithoutPolicy, and demands the witnesses of the user's policy too.
+ * @type {typeof decideWithoutPolicy}
+ */
+export const decide = (v, r, facts, trusted, appends) => {
+  const found = decideWithoutPolicy(v, r, facts, trusted, appends);
+  return v.testimony ? withTestimony(v.testimony, v.genesis || trusted ? found : null, (basis) => acceptTip(v, r, basis)) : found;
+};

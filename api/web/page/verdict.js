@@ -7,6 +7,7 @@ import { joinValue, readHash } from "./input.js";
 import { readName } from "./orders.js";
 import { addEndOfLog, addStanding } from "./standing.js";
 import { decide } from "./trust.js";
+import { addWitnesses } from "./witness.js";
 
 /**
  * @typedef {import("./conclusion.js").Conclusion} Conclusion
@@ -107,6 +108,7 @@ export function conclude(v, demands = {}, facts = {}, within = null) {
   if (unfit || found.result !== VALID) return unfit ?? found;
   addOrganisation(found, v, readName(from));
   if (found.result === VALID) {
+    addWitnesses(found, r);
     const unnamed = addStanding(found, facts, tx.data, v.id, demands.subject);
     if (unnamed) return unnamed;
     if (within?.wholeLog) addEndOfLog(found, facts);

@@ -53,8 +53,8 @@ export function showVerdict(checked, demands, chooseFile) {
   };
   if (r) {
     fill(compare,
-      h("summary", {}, "Compare the hash with somebody you trust"),
-      compareTip(r, demands.trusted ?? "", (text) => {
+      h("summary", {}, "Compare the hash of a block with somebody you trust"),
+      compareTip(r, v?.genesis?.hash, demands.trusted ?? "", (text) => {
         demands.trusted = text;
         update();
       }));
@@ -63,7 +63,10 @@ export function showVerdict(checked, demands, chooseFile) {
   fill(all,
     h("h2", { class: "printed" }, "Certificate of a record"),
     lead, differences, h("p", { class: "actions" }, choose, print),
-    h("details", { id: "details" }, h("summary", {}, "Details"), notice, basis, r && claims, v && stepList(v)),
+    h("details", { id: "details" }, h("summary", {}, "Details"), notice, basis,
+      checked.carried && !v?.testimony && h("p", { id: "carried" },
+        "The proof carries a checkpoint, which was not checked. To check it, choose your policy under “Demand outside witnesses”."),
+      r && claims, v && stepList(v)),
     r && compare, paper);
   return { element: all, update, reveal: () => bringIntoView(lead) };
 }
@@ -109,7 +112,7 @@ function differenceList(all) {
  * Returns what a consistent receipt says.
  * @param {Verdict} v @param {import("./conclusion.js").Conclusion} found
  */
-function claimsOf(v, { by, organisation }) {
+function claimsOf(v, { by, organisation, witnessed }) {
   const r = /** @type {import("./receipt.js").Receipt} */ (v.receipt);
   const { data, from } = r.transaction;
   const { subject, file, text, withdrawn } = recordOf(data);
@@ -122,6 +125,7 @@ function claimsOf(v, { by, organisation }) {
       : batchOf(data) ? row("Recorded", summary(data))
         : row(withdrawn ? "Reason" : "Recorded text", h("pre", { class: "text", tabindex: "0" }, text || "(no data)")),
     row("On record by", by ?? "not proved"),
+    witnessed?.by ? row("Witnessed", `by ${utc(witnessed.by)}, by ${witnessed.witnesses.join(" and ")}, in the log ${witnessed.origin}`) : [],
     row("Date of its block",
       `${utc(r.header.timestamp)}, as stated by the producer of block ${count(r.header.height)}`),
     organisation ? row("Organisation", h("b", {}, organisation)) : [],
@@ -138,22 +142,24 @@ function claimsOf(v, { by, organisation }) {
 /**
  * Shows the hash of the tip and a field for the hash from a trusted source.
  * @param {import("./receipt.js").Receipt} r
+ * @param {string | undefined} chainHash people compare that too, and here it would refute an honest receipt
  * @param {string} entered what the field has at first
  * @param {(text: string) => void} changed
  */
-function compareTip({ header, tip: { hash, height } }, entered, changed) {
+function compareTip({ header, tip: { hash, height } }, chainHash, entered, changed) {
   const result = h("p", { role: "status", id: "compared" });
   const draw = () => {
     const got = readHash(field.value);
     const same = got === hash || got === header.hash;
-    result.className = got === "" ? "quiet" : same ? "valid" : "invalid";
+    result.className = got === "" || got === chainHash ? "quiet" : same ? "valid" : "invalid";
     result.textContent = got === "" ? (joinValue(field.value) === "" ? "" : "A hash has 64 hex digits.")
-      : same ? "The hashes are the same." : "The hashes differ.";
+      : got === chainHash ? `That is the hash of the chain, and it is the right one. This field is for that of block ${count(height)}.`
+        : same ? "The hashes are the same." : "The hashes differ.";
   };
   const field = /** @type {HTMLInputElement} */ (h("input", {
     type: "text", id: "trust", autocomplete: "off", spellcheck: "false", placeholder: "64 hex digits", value: entered,
     input: () => {
-      changed(field.value);
+      changed(readHash(field.value) === chainHash ? "" : field.value);
       draw();
     },
   }));
