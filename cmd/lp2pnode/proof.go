@@ -19,6 +19,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/checkpoint"
 	"github.com/lp2pnode/lp2pnode/internal/prooffile"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
@@ -131,14 +132,21 @@ func newPack(c *cli) *cobra.Command {
 a checker. RECEIPT may be of any kind: that of one record, of an archive, a log or one item, or an
 earlier proof. The proof shows all that RECEIPT shows, such as each name of an archive.
 
-With --genesis FILE the command needs no node.`,
+With --tlog-proof, the proof also carries what witnesses have cosigned. People check that against
+their own policy, so a proof has none. With --genesis FILE the command needs no node.`,
 		Example: "  lp2pnode receipt pack report.json --proof report.html\n  lp2pnode receipt extract archive.jsonl 2025/report.pdf | lp2pnode receipt pack - --proof .",
 	}
 	p.target.addFlag(cmd)
 	cmd.Flags().StringVar(&p.genesis, "genesis", "", "Genesis `FILE` of the chain.")
+	cmd.Flags().StringVar(&p.tlogProof, "tlog-proof", "", "`FILE` that lp2pnode checkpoint proof has written for RECEIPT.")
 	return c.withSettings(c.withAPI(cmd), func(ctx context.Context, args []string) error {
 		if !cmd.Flags().Changed("proof") {
 			return usagef("--proof is missing: pass a new file, or a directory for it")
+		}
+		for _, name := range []string{"genesis", "tlog-proof"} {
+			if flag := cmd.Flags().Lookup(name); flag.Changed && flag.Value.String() == "" {
+				return usagef("--%s is empty: pass a file, or leave out the flag", name)
+			}
 		}
 		if err := p.target.check(cmd, "", ""); err != nil {
 			return err
@@ -150,8 +158,9 @@ With --genesis FILE the command needs no node.`,
 // packer is the command receipt pack.
 type packer struct {
 	*cli
-	target  proofTarget
-	genesis string // --genesis
+	target    proofTarget
+	genesis   string // --genesis
+	tlogProof string // --tlog-proof
 }
 
 func (p *packer) run(ctx context.Context, path string) error {
@@ -169,6 +178,11 @@ func (p *packer) run(ctx context.Context, path string) error {
 	}
 	if found.Result == record.NotValid || found.Receipt == nil {
 		return fmt.Errorf("its proof would say %s", found)
+	}
+	if p.tlogProof != "" {
+		if parts.TlogProof, err = readTlogProofOf(found.Receipt, p.tlogProof); err != nil {
+			return usagef("--tlog-proof: %w", err)
+		}
 	}
 	document := documentOf(found.Receipt)
 	if found.Item != "" {
@@ -201,6 +215,22 @@ func (p *packer) rules(ctx context.Context) (*chain.Rules, error) {
 		return nil, err
 	}
 	return chain.NewRules(*params)
+}
+
+// readTlogProofOf reads a tlog-proof, and refuses that of another receipt. Only a policy can check more.
+func readTlogProofOf(r *chain.Receipt, path string) ([]byte, error) {
+	raw, err := readInput(path, nil, checkpoint.MaxBytes)
+	if err != nil {
+		return nil, err
+	}
+	proof, err := checkpoint.ParseProof(raw)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("%s: %w", path, err)
+	case proof.Height != r.Tip.Height || proof.Block != (chain.Hash{}) && proof.Block != r.Tip.Hash:
+		return nil, fmt.Errorf("%s is not for the receipt's block %d: make it from this receipt, with lp2pnode checkpoint proof", path, r.Tip.Height)
+	}
+	return raw, nil
 }
 
 // readProofParts reads a receipt of any kind, or the parts of a proof.

@@ -13,6 +13,7 @@ import (
 )
 
 // openProof reports whether Receipt is a proof, and then replaces it with the receipt inside.
+// Unless the caller has a tlog-proof, it takes the one that the proof carries.
 func (o *VerifyOptions) openProof(ctx context.Context) (isProof bool, err error) {
 	parts, whole, err := prooffile.Read(walk.UntilDone(ctx, o.Receipt))
 	switch {
@@ -25,6 +26,9 @@ func (o *VerifyOptions) openProof(ctx context.Context) (isProof bool, err error)
 		return false, err
 	}
 	o.Receipt = bytes.NewReader(parts.Receipt)
+	if o.TLogProof == nil && len(parts.TlogProof) > 0 {
+		o.TLogProof = parts.TlogProof // which counts only with the caller's Policy
+	}
 	return true, nil
 }
 
