@@ -143,5 +143,5 @@ func TestReceiptViewRecoversIfTheCheckerDoesNotArrive(t *testing.T) {
 	b.view("#/receipt")
 	b.awaitText("main", "the node does not answer")
 	n.down.Store(false)
-	b.awaitText("main", "Choose a receipt or drop it here")
+	b.awaitText("main", "Choose a receipt or a proof")
 }
