@@ -143,10 +143,8 @@ their own policy, so a proof has none. With --genesis FILE the command needs no 
 		if !cmd.Flags().Changed("proof") {
 			return usagef("--proof is missing: pass a new file, or a directory for it")
 		}
-		for _, name := range []string{"genesis", "tlog-proof"} {
-			if flag := cmd.Flags().Lookup(name); flag.Changed && flag.Value.String() == "" {
-				return usagef("--%s is empty: pass a file, or leave out the flag", name)
-			}
+		if err := refuseEmpty(cmd, "genesis", "tlog-proof"); err != nil {
+			return err
 		}
 		if err := p.target.check(cmd, "", ""); err != nil {
 			return err

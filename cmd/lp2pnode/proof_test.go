@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/api/web"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
@@ -156,15 +155,12 @@ func TestProofCarriesATlogProofAndNoPolicy(t *testing.T) {
 		t.Fatal(err)
 	}
 	write(t, "new.html", v.read("new.html")+right.Policy)
-	for policy, want := range map[string]record.Code{
-		right.Policy: record.CodeValid, strings.Replace(right.Policy, "outside 2", "outside all", 1): record.CodeNotWitnessed, "": record.CodeNoTrust,
-	} {
-		var o job.VerifyOptions
-		if policy != "" {
-			o.Policy = []byte(policy)
-		}
-		if got, err := job.Verify(t.Context(), "new.html", o); err != nil || got.Code != want {
-			t.Errorf("want %s, got %v, %v", want, got, err)
-		}
+	check := []string{"verify", "new.html", "--genesis", "genesis.json", "--json"}
+	if out := v.run("", check...); bytes.Contains(out, []byte("witnessed")) {
+		t.Errorf("without a policy of the user: %s", out)
 	}
+	write(t, "policy", right.Policy)
+	v.expect(0, "witnessed by auditor and notary by", append(check, "--policy", "policy")...)
+	write(t, "policy", strings.Replace(right.Policy, "outside 2", "outside all", 1))
+	v.expect(2, `"code": "not_witnessed"`, append(check, "--policy", "policy")...)
 }

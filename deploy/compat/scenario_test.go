@@ -60,6 +60,10 @@ func (p *program) useProofOfWork() {
 	}
 	trusted := n.ask("receipt", record, "--out pow/receipt.json")["$.tip.hash"]
 	p.keepOutput("verify", "pow/receipt.json --file report.txt --trust", trusted)
+	if p.facts["command receipt pack"] {
+		n.ask("receipt pack", "pow/receipt.json --proof pow/proof.html")
+		p.keepOutput("verify", "pow/proof.html --file report.txt --trust", trusted)
+	}
 	n.look(alice)
 	if p.facts["command find"] {
 		n.transact("withdraw", record, "--reason wrong")
