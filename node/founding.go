@@ -51,8 +51,8 @@ func (a *Admission) entries(given []bootstrap.Entry) []bootstrap.Entry {
 	return given
 }
 
-// addFirstWriter submits the saved order for the first writer until a block has a transaction of
-// its sender. If that block is reverted, the pool gets the order back.
+// addFirstWriter submits the saved order for the first writer until a final block has it. The first
+// blocks of a chain are often reverted, because its validators start one by one.
 func (n *Node) addFirstWriter(ctx context.Context) error {
 	path := n.cfg.path(founding.WriterFile)
 	order, writer, err := founding.FirstWriter(n.cfg.FS, n.cfg.dir)
@@ -68,13 +68,18 @@ func (n *Node) addFirstWriter(ctx context.Context) error {
 	}
 	for tick, due := time.Tick(resubmitEvery), true; ; {
 		changed := n.ledger.Changed()
-		switch admin, err := n.ledger.Account(order.From); {
-		case err != nil:
-		case admin.Nonce > 0:
-			if a, err := n.ledger.Account(writer); err == nil && a.Writer().Name() != "" {
-				n.log.Info("the first writer can record", "organisation", a.Writer().Name(), "key", writer)
-			}
+		final := n.ledger.Final().Height
+		admin, errAdmin := n.ledger.Account(order.From)
+		account, errWriter := n.ledger.Account(writer)
+		switch w := account.Writer(); {
+		case errAdmin != nil || errWriter != nil:
+		case w.Name() != "" && w.Added <= final:
 			_ = n.cfg.FS.Remove(path) // or the next start does
+			n.log.Info("the first writer can record", "organisation", w.Name(), "key", writer)
+			return nil
+		case w.Name() == "" && admin.Nonce > 0 && n.ledger.Changed() == changed: // both accounts are of one tip
+			_ = n.cfg.FS.Remove(path)
+			n.log.Warn("the order for the first writer is void, because the administration key has sent another transaction", "fix", "run lp2pnode writer add default")
 			return nil
 		case admin.NextNonce == 0 && due:
 			if err := n.SubmitTransaction(ctx, order); err != nil {

@@ -91,14 +91,18 @@ func (k *firstKeys) saveFirstWriter(ctx context.Context, rules *chain.Rules, org
 func (s *sender) awaitFirstWriter(ctx context.Context, key chain.Address) error {
 	dir := s.keys.options.node.DataDir
 	slow := time.AfterFunc(silentFor, func() {
-		s.keys.progress("").note("waiting for the block that admits this key; lp2pnode status says what the node waits for (a new organisation first needs lp2pnode approve of the validators)")
+		s.keys.progress("").note("waiting for the final block that admits this key; lp2pnode status says what the node waits for (a new organisation first needs lp2pnode approve of the validators)")
 	})
 	defer slow.Stop()
 	for tick := time.Tick(100 * time.Millisecond); dir != ""; {
 		if _, writer, _ := founding.FirstWriter(vfs.Default, dir); writer != key { // the node reports damage
 			break
 		}
-		if account, err := s.node.Account(ctx, key); err != nil || account.Organisation != "" {
+		status, err := s.node.Status(ctx)
+		if err != nil || status.Final == nil {
+			return err
+		}
+		if account, err := s.node.Account(ctx, key); err != nil || account.Organisation != "" && account.Writer.Added <= status.Final.Height {
 			return err
 		}
 		select {

@@ -232,7 +232,7 @@ func TestFoundingBesideAnotherChain(t *testing.T) {
 		<-p.ended
 		p.begin(foundingCommand(p, all)+" --confirm "+hash, false)
 	}
-	north.sees("(?s)record FILE --receipt FILE.json .*--data-dir " + regexp.QuoteMeta(beside) + "\n.*open this page")
+	north.sees("(?s)record FILE --receipt FILE.json .*--data-dir " + regexp.QuoteMeta(beside) + "\n.*To see the chain")
 	north.says("lp2pnode record --text hello --receipt hello.json --data-dir "+beside, 0, "from +north")
 	east.sees("run lp2pnode writer add where its administration key is")
 	east.says("lp2pnode key list", 0, "there is no key")

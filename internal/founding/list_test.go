@@ -56,6 +56,18 @@ func TestGenesisIsThatOfTheProtocol(t *testing.T) {
 	}
 }
 
+// TestFilesOfTheFirstVersionAreRead has files that the command wrote. Never edit them.
+func TestFilesOfTheFirstVersionAreRead(t *testing.T) {
+	s := must(Load(vfs.Default, "testdata"))
+	if hash := s.Rules().Genesis().Hash.String(); !s.Confirmed || hash != "7e502394a097f86b6bf345843a9ce68d9770df2af6150f5d0194483b5db185fa" {
+		t.Errorf("got %s, %+v", hash, s)
+	}
+	order, writer, err := FirstWriter(vfs.Default, "testdata")
+	if err != nil || writer == "" || must(s.Rules().DecodeTransaction(order.Raw())).From != s.Own.Administrator {
+		t.Errorf("got %v, %s, %v", order, writer, err)
+	}
+}
+
 func TestMemberRefusesAWrongList(t *testing.T) {
 	relist := func(change func([]Member)) func(*State) {
 		return func(s *State) { s.List = must(s.Relist(key(1), change)).List }

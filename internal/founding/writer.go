@@ -16,7 +16,7 @@ import (
 )
 
 // WriterFile has the signed order that adds an organisation's first writer. The node submits it
-// until a block has it, and then removes the file.
+// until a final block has it, and then removes the file.
 const WriterFile = "first-writer.json"
 
 // SaveFirstWriter signs and saves the first transaction of an administration key, which adds a writer.
