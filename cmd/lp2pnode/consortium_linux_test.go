@@ -71,24 +71,25 @@ func castAtOnce(command string, voters []*organisation) {
 	votes.Wait()
 }
 
-// startConsortium follows the tutorial up to its first receipt, with faster blocks.
+// startConsortium follows docs/by-hand.md up to its first receipt, with faster blocks.
 func startConsortium(t *testing.T) (*manual, []*organisation) {
 	m := &manual{t: t, dir: t.TempDir(), values: map[string]string{}, typed: map[string]bool{}}
 	all := []*organisation{m.organisation("north"), m.organisation("east"), m.organisation("south"), m.organisation("west")}
 	north := all[0]
-	north.says(m.line("consortium", "genesis new")+" --interval 100ms", 0, "organisations write: east, north, south, west")
-	for i, name := range []string{"north", "east", "south", "west"} {
-		all[i].starts("consortium", "--name north", "--name", name)
+	north.says(m.line("by-hand", "genesis new")+" --interval 100ms", 0, "organisations write: east, north, south, west")
+	north.starts("by-hand", "--name north")
+	for i, name := range []string{"east", "south", "west"} {
+		all[i+1].starts("by-hand", "--name south", "--name", name)
 	}
 	allVote(4, all...)
 	if err := os.WriteFile(filepath.Join(m.dir, "report.pdf"), []byte("a report"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	north.newKey("consortium", "archive")
-	north.says(m.line("consortium", "record report.pdf"), 1, "belongs to no organisation.*writer request")
-	north.types("consortium", "writer add")
-	north.types("consortium", "record report.pdf")
-	north.says(m.line("consortium", "--from north"), 0, "^VALID: .*, from north\n")
+	north.newKey("by-hand", "archive")
+	north.says(m.line("by-hand", "record report.pdf"), 1, "belongs to no organisation.*writer request")
+	north.types("by-hand", "writer add")
+	north.types("by-hand", "record report.pdf")
+	north.says(m.line("by-hand", "--from north"), 0, "^VALID: .*, from north\n")
 	return m, all
 }
 
@@ -109,7 +110,7 @@ func TestTutorialAdmitsAFifthOrganisation(t *testing.T) {
 	admitFifth(startConsortium(t)).says("lp2pnode verify fifth.json", 0, "^VALID: .*, from fifth\n")
 }
 
-// TestLifeOfOrganisationsAsWritten follows the tutorial and docs/organisations.md with four validators.
+// TestLifeOfOrganisationsAsWritten follows docs/by-hand.md and docs/organisations.md with four validators.
 func TestLifeOfOrganisationsAsWritten(t *testing.T) {
 	tier.Need(t, tier.Long)
 	m, all := startConsortium(t)

@@ -13,20 +13,21 @@ var readings = [][]string{
 	{"README.md", "docs/faq.md"},
 	{"docs/operating.md", "docs/install.md", "docs/networks.md", "docs/groups.md", "docs/backup.md", "docs/monitoring.md", "docs/doctor.md", "docs/sizing.md"},
 	{"docs/classroom.md"},
-	{"docs/consortium.md", "docs/applications.md"},
+	{"docs/by-hand.md", "docs/applications.md"},
 	{"docs/develop.md"},
 	{"docs/archives.md", "docs/logs.md", "docs/history.md", "docs/listing.md", "docs/recording.md"},
 	{"docs/witnesses.md"},
 }
 
-// procedures are the pages that need several validators. TestValidatorProceduresAsWritten and
-// TestLifeOfOrganisationsAsWritten fail if they leave out a command of these.
-var procedures = []string{"docs/organisations.md", "docs/recovery.md", "docs/validators.md"}
+// procedures are the pages that need several validators. TestValidatorProceduresAsWritten,
+// TestLifeOfOrganisationsAsWritten and TestTutorialFoundsAClosedLedger fail if they leave out a command of these.
+var procedures = []string{"docs/consortium.md", "docs/organisations.md", "docs/recovery.md", "docs/validators.md"}
 
 // notRun matches the commands that TestDocumentedCommands leaves out.
 var notRun = regexp.MustCompile(strings.Join([]string{
 	`^(go|sudo|systemctl|journalctl|docker|docker-compose) `, // tests in deploy run the containers and the unit
 	`^curl .*https://`, `^sh install\.sh`, // TestReleaseInstalls
+	`^lp2pnode (found |join lp2pf1)`, `^lp2pnode --name south`, // TestTutorialFoundsAClosedLedger, TestTutorialAdmitsAFifthOrganisation
 	`^curl .*:8080/`,               // the tests of examples/registry
 	`^lp2pnode validator nominate`, // TestValidatorProceduresAsWritten
 	`^rm `,                         // it would remove the program under test
@@ -40,7 +41,6 @@ var examples = strings.NewReplacer(
 	"/ip4/192.0.2.7/tcp/9470/p2p/12D3KooW…", "/ip4/127.0.0.1/tcp/9470/p2p/$NODE",
 	"/dns4/ledger.example.org/tcp/9470", "/ip4/127.0.0.1/tcp/9470",
 	"/dns4/p2p.example.org/tcp/443/wss", "/ip4/127.0.0.1/tcp/9472/ws", // without the proxy
-	"--bootstrap north.example.org,east.example.org", "--bootstrap 127.0.0.1:9470,127.0.0.1:9570",
 	"--chain-id our-lab", "--chain-id our-lab --interval 500ms --difficulty 2000",
 	"--validator NORTH --validator EAST --validator SOUTH --validator WEST", "--validator ~/union",
 	"north=ADMIN1,east=ADMIN2,south=ADMIN3,west=ADMIN4", "north=$(lp2pnode key list | grep ^admin | grep -o '12D3KooW[^ ]*')",

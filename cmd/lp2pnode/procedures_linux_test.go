@@ -63,9 +63,9 @@ func (m *manual) organisation(name string) *organisation {
 		"PATH=" + os.Getenv("PATH"), "HOME=" + m.t.TempDir(), "LP2P_MDNS=false", "LP2P_LISTEN=" + o.listen, "LP2P_API=" + api[2] + ":" + api[4],
 	}
 	m.t.Cleanup(o.kill)
-	o.address = strings.TrimSpace(o.types("consortium", "validator address"))
+	o.address = strings.TrimSpace(o.types("by-hand", "validator address"))
 	m.machines++
-	m.values[fmt.Sprint("ADMIN", m.machines)] = o.newKey("consortium", "admin")
+	m.values[fmt.Sprint("ADMIN", m.machines)] = o.newKey("by-hand", "admin")
 	m.values[strings.ToUpper(name)], m.values[name+".example.org"] = o.address, o.listen
 	return o
 }
@@ -151,7 +151,7 @@ func TestValidatorProceduresAsWritten(t *testing.T) {
 	t.Parallel() // it mostly waits
 	m := &manual{t: t, dir: t.TempDir(), values: map[string]string{"our-lab": "union"}, typed: map[string]bool{}}
 	north, east, south, west := m.organisation("north"), m.organisation("east"), m.organisation("south"), m.organisation("west")
-	north.types("consortium", "genesis new")
+	north.types("by-hand", "genesis new")
 	west.starts("groups", "--members-only") // the owner
 	for _, o := range []*organisation{north, east, south} {
 		o.starts("groups", "--members-only", "--bootstrap", west.listen)
