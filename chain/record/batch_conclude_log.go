@@ -75,5 +75,5 @@ func (c *comparison) explainIntact() {
 	if c.log.intact > 0 {
 		c.explain("The batches up to line %d of the log come before the damage.", c.log.intact)
 	}
-	c.explain("lp2pnode receipt extract still proves the lines of each intact batch.")
+	c.explain("lp2pnode receipt extract still proves the lines of each intact batch. If that line is a receipt, lp2pnode receipt ID prints it again.")
 }

@@ -63,10 +63,12 @@ func Verify(ctx context.Context, receiptFile string, o VerifyOptions) (*record.B
 		return unopened(err)
 	}
 	defer done()
+	allowForGrowth := watchGrowth(receiptFile)
 	judge := func(receipt []byte, known record.Options) (record.Verdict, error) {
 		if r, err := record.ParseReceipt(receipt); err == nil {
 			if o.needsNode(r) {
 				o.askNode(ctx, r, &known)
+				allowForGrowth(&known)
 			}
 			readCheckpoints(ctx, r, &known)
 		}

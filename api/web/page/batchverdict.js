@@ -22,7 +22,8 @@ export function concludeDamage({ line, message, cut, intact }) {
       "If another program has added that line, remove it. Otherwise use another copy of the receipt file. "
         + "The chain has only its root, so no node can make it again."
         + (intact ? ` The batches up to line ${intact} of the log come before the damage.` : "")
-        + (intact === null ? "" : " lp2pnode receipt extract still proves the lines of each intact batch."));
+        + (intact === null ? "" : " lp2pnode receipt extract still proves the lines of each intact batch. "
+          + "If that line is a receipt, lp2pnode receipt ID prints it again."));
 }
 
 /**
