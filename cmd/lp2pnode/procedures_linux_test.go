@@ -213,8 +213,8 @@ func TestValidatorProceduresAsWritten(t *testing.T) {
 	east.starts("recovery", "--trust BLOCK")
 	allVote(2, north, east)
 
-	// TestStake and TestAdviceAfterAFinalBlockFromTheFutureWorks have these.
-	elsewhere := regexp.MustCompile(`bond 400|recovery\.jsonl`)
+	// TestStake, TestAdviceAfterAFinalBlockFromTheFutureWorks and TestFifthMemberJoinsWhileALogIsRecorded have these.
+	elsewhere := regexp.MustCompile(`bond 400|recovery\.jsonl|lp2pnode (invite|join|approve)`)
 	for _, line := range slices.Concat(m.commands("validators"), m.commands("recovery")) {
 		if !m.typed[line] && !elsewhere.MatchString(line) {
 			t.Errorf("this test does not run %q", line)
