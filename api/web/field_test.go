@@ -14,6 +14,7 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
+	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
 	verdict "github.com/lp2pnode/lp2pnode/chain/record"
@@ -264,4 +265,36 @@ func TestLargeFileShowsProgressAndCanBeCancelled(t *testing.T) {
 	b.choose("#findfile", "next.txt", []byte("it need not wait"))
 	b.awaitRow("next.txt", "new")
 	b.checkPage(n.url)
+}
+
+func TestFolderIsRecordedWithoutWhatItsPatternsLeaveOut(t *testing.T) {
+	b := openTab(t, desktopWidth, desktopHeight)
+	n := newOffice(t)
+	saved := b.saveInto()
+	folder := writeFolder(t, map[string]string{".lp2pignore": "!a.txt\n", "a.txt": "a", "sub/.DS_Store": "x", "drafts/b.txt": "b", "gone.txt": "c"})
+	give := func() { b.do(chromedp.SetUploadFiles(chromedp.CSS("#findfiles"), []string{folder})) }
+	b.openAsClerk(n.url + "/")
+	give()
+	b.awaitText(".said", "Cannot read papers/.lp2pignore: ")
+
+	write(t, filepath.Join(folder, ".lp2pignore"), []byte("# litter\r\n.DS_Store\r\n/drafts/\r\n.lp2p*\r\n"))
+	eval[bool](b, `((real) => (File.prototype.arrayBuffer = function () {
+		return this.name === "gone.txt" ? Promise.reject(new DOMException("", "NotReadableError")) : real.call(this); }, true))(Blob.prototype.arrayBuffer)`)
+	give()
+	b.awaitText(".leftout", "2 files are left out by .lp2pignore")
+	b.awaitText(".leftout", "1 file is left out as unreadable")
+	b.paste(".offer input", "nightly")
+	for _, button := range []string{".record", ".confirm", ".save"} {
+		b.press("papers", button)
+	}
+	write(t, filepath.Join(folder, "drafts", "b.txt"), []byte("changed"))
+	if err := os.Remove(filepath.Join(folder, "gone.txt")); err != nil {
+		t.Fatal(err)
+	}
+	v, err := job.Verify(t.Context(), saved("papers.receipt.jsonl"), job.VerifyOptions{
+		Path: folder, Client: client.New(n.url), Options: verdict.Options{Subject: "nightly"},
+	})
+	if err != nil || v.Result != verdict.Valid || v.Items != 2 {
+		t.Errorf("want a.txt and .lp2pignore VALID under their subject, got %+v, %v", v, err)
+	}
 }

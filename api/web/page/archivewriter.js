@@ -3,6 +3,7 @@
 import { ARCHIVE, sortKey } from "./batch.js";
 import { toHex, utf8 } from "./bytes.js";
 import { canonical } from "./canonical.js";
+import { IGNORE_NAME, ignoreFileOf, isExcluded, parseIgnoreFile } from "./exclude.js";
 import { leafHash, TreeBuilder } from "./merkle.js";
 import { Sha256, sha256OfBlob } from "./sha256.js";
 
@@ -13,6 +14,23 @@ import { Sha256, sha256OfBlob } from "./sha256.js";
  */
 
 const PARALLEL_FILES = 4;
+
+/**
+ * Returns the entries of a folder that its patterns leave in, and the paths of the others. It throws if the file with
+ * the patterns is invalid, because the archive would then have files that the user wants to leave out.
+ * @param {import("./folder.js").Folder} folder
+ */
+export async function selectEntries(folder) {
+  const given = folder.entries.find((e) => e.path === IGNORE_NAME);
+  if (!given) return { entries: folder.entries, excluded: [] };
+  const file = await ignoreFileOf(folder) ?? given.file; // the archive gets the very bytes that are parsed
+  const patterns = await parseIgnoreFile(file);
+  const out = new Set(folder.entries.filter((e) => isExcluded(patterns, e.path)));
+  return {
+    entries: folder.entries.filter((e) => !out.has(e)).map((e) => e === given ? { ...e, file } : e),
+    excluded: [...out].map((e) => e.path).sort(),
+  };
+}
 
 /**
  * Reads files, and returns them in the order of an archive.

@@ -33,19 +33,26 @@ export function parsePatterns(texts) {
 }
 
 /**
- * Returns the patterns of a file IGNORE_NAME. A file with an invalid line has none.
+ * Returns the patterns of a file IGNORE_NAME. It throws a BadPattern if the file is invalid.
  * @param {Blob} file in memory, so that its hash is that of these bytes
  */
-export async function patternsOf(file) {
-  if (file.size > MAX_IGNORE_BYTES) return [];
-  const raw = await readText(file, 2 * MAX_IGNORE_BYTES).catch((error) => error instanceof UnfitText ? new Uint8Array() : Promise.reject(error));
+export async function parseIgnoreFile(file) {
+  if (file.size > MAX_IGNORE_BYTES) throw new BadPattern(`it has more than ${MAX_IGNORE_BYTES} bytes`);
+  let lines;
   try {
-    const lines = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(raw).split("\n");
-    return parsePatterns(lines.map((line) => line.replace(/^[ \t\r]+|(?<![ \t\r])[ \t\r]+$/g, "")).filter((line) => !/^(#[^\r]*)?$/.test(line)));
+    lines = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(await readText(file, 2 * MAX_IGNORE_BYTES)).split("\n");
   } catch (error) {
-    if (error instanceof BadPattern || error instanceof TypeError) return []; // the second is not UTF-8
-    throw error;
+    throw error instanceof UnfitText || error instanceof TypeError ? new BadPattern("it is not UTF-8 (save it in that encoding)") : error;
   }
+  return parsePatterns(lines.map((line) => line.replace(/^[ \t\r]+|(?<![ \t\r])[ \t\r]+$/g, "")).filter((line) => !/^(#[^\r]*)?$/.test(line)));
+}
+
+/**
+ * Is like parseIgnoreFile, but an invalid file has no patterns.
+ * @param {Blob} file @returns {Promise<Pattern[]>}
+ */
+export function patternsOf(file) {
+  return parseIgnoreFile(file).catch((error) => error instanceof BadPattern ? [] : Promise.reject(error));
 }
 
 /**

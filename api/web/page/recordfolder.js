@@ -1,7 +1,8 @@
 // The row of a folder. It becomes an archive: the chain gets only a salted root, and the user a receipt file.
 
-import { listFolder, writeArchive } from "./archivewriter.js";
+import { listFolder, selectEntries, writeArchive } from "./archivewriter.js";
 import { fill, h, setText } from "./dom.js";
+import { IGNORE_NAME } from "./exclude.js";
 import { bytes, count, plural } from "./format.js";
 import { awaitReceipt, firstRecord, ownRecord } from "./lookup.js";
 import { keepArchive, storedArchive } from "./outbox.js";
@@ -24,7 +25,7 @@ const SHOWN_PATHS = 200;
  */
 function leftOut(paths, why) {
   return paths.length > 0 && h("details", { class: "leftout" },
-    h("summary", {}, `${plural(paths.length, "file is", "files are")} left out, because ${why}`),
+    h("summary", {}, `${plural(paths.length, "file is", "files are")} left out ${why}`),
     h("ul", {}, paths.slice(0, SHOWN_PATHS).map((path) => h("li", {}, h("code", {}, path))),
       paths.length > SHOWN_PATHS && h("li", {}, `and ${count(paths.length - SHOWN_PATHS)} more`)));
 }
@@ -77,12 +78,12 @@ function saveAndSend(field, row, archive, key, subject, back) {
  */
 export async function showFolder(field, row, listing, signal) {
   const folder = await listing.catch((error) => { throw new Unreadable(row.name, error); });
-  const entries = folder.entries;
+  row.content = folder;
+  const { entries, excluded } = await selectEntries(folder).catch((error) => { throw new Unreadable(`${row.name}/${IGNORE_NAME}`, error); });
   const size = entries.reduce((sum, e) => sum + e.file.size, 0);
   setText(row.about, `folder, ${plural(entries.length, "file")}, ${bytes(size)}`);
   const { items, unreadable, digest } = await field.inTurn(signal, () => listFolder(entries, row.work("Reading…", size)));
-  row.content = folder;
-  fill(row.notes, leftOut(unreadable, "the browser cannot read them"));
+  fill(row.notes, leftOut(excluded, `by ${IGNORE_NAME}`), leftOut(unreadable, "as unreadable"));
   if (items.length === 0) throw new Unreadable(row.name, new Error("it has no files to record."));
   const keyOf = (/** @type {import("./sender.js").Sender} */ sender) => `${sender.account}:${digest}`;
   const record = (/** @type {string} */ subject) => row.run(async (signal) => {
