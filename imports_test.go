@@ -28,7 +28,9 @@ var packages = []struct{ path, purpose, imports string }{
 	{"chain/merkle", "Merkle trees (RFC 9162)", ""},
 	{"chain", "blocks, transactions, accounts and the rules over them, as pure functions", "chain/canonical chain/merkle"},
 	{"chain/input", "files and values as people save, paste and type them", "chain chain/canonical"},
-	{"chain/record", "forms of records, and the verdict on a receipt", "chain chain/canonical chain/input chain/merkle"},
+	{"internal/checkpoint", "policies, checkpoints, cosignatures and proofs of witnesses, as pure functions", "chain chain/input chain/merkle"},
+	{"internal/packed", "recognises and reads compressed logs", ""},
+	{"chain/record", "forms of records, and the verdict on a receipt", "chain chain/canonical chain/input chain/merkle internal/checkpoint internal/packed"},
 	{"chain/finality", "votes of the validators, which make blocks final, as a pure state machine", "chain chain/canonical"},
 	{"internal/safefile", "writes, syncs and locks files safely, and waits for those in use", ""},
 	{"node/inuse", "waits for files that another program has open; forwards to `internal/safefile`", "internal/safefile"},
@@ -49,26 +51,35 @@ var packages = []struct{ path, purpose, imports string }{
 	{"internal/defaults", "settings that depend on the chain or the machine", "chain"},
 	{"node/internal/rollcall", "asks the validators whether a quorum is in reach", "chain chain/canonical"},
 	{"internal/recovery", "makes and adopts recoveries", "chain chain/canonical chain/input chain/ledger chain/store miner"},
-	{"node", "assembles and runs a node", "bootstrap chain chain/finality chain/input chain/ledger chain/mempool chain/store internal/defaults internal/recovery internal/safefile/datadir miner node/internal/finalizer node/internal/rollcall node/inuse node/invite node/members node/newfile p2p p2p/reputation p2p/sync"},
+	{"internal/founding", "lets organisations agree on a closed chain with one invitation", "bootstrap chain chain/canonical chain/input internal/defaults internal/safefile/datadir node/invite node/members p2p p2p/reputation"},
+	{"internal/token", "bearer tokens, also named ones that can be revoked", "chain/input"},
+	{"node", "assembles and runs a node", "bootstrap chain chain/finality chain/input chain/ledger chain/mempool chain/store internal/defaults internal/founding internal/recovery internal/safefile/datadir internal/token miner node/internal/finalizer node/internal/rollcall node/inuse node/invite node/members node/newfile p2p p2p/reputation p2p/sync"},
 	{"node/keys", "encrypted keys of people", "chain chain/input node/newfile"},
 	{"node/simnet", "simulated machines, links and miners", "chain"},
 	{"node/sim", "networks of nodes in virtual time, for tests", "bootstrap chain chain/canonical chain/ledger chain/store node node/internal/finalizer node/simnet p2p p2p/reputation"},
 	{"api/client/internal/outbox", "signed transactions that are not recorded yet, on disk", "chain internal/safefile"},
 	{"internal/walk", "reads directories and files that may be changing", "internal/safefile"},
 	{"api/client/internal/spelling", "records whose names differ only in their Unicode form", "chain/record"},
-	{"api/client", "the HTTP API for Go programs", "api/client/internal/outbox api/client/internal/spelling chain chain/record internal/safefile internal/walk"},
-	{"api/client/archive", "records and verifies directories and logs in batches", "api/client chain chain/input chain/record internal/safefile internal/walk"},
+	{"api/client", "the HTTP API for Go programs", "api/client/internal/outbox api/client/internal/spelling chain chain/input chain/record internal/safefile internal/token internal/walk"},
+	{"api/client/archive", "records and verifies directories and logs in batches", "api/client chain chain/input chain/record internal/packed internal/safefile internal/walk"},
 	{"node/app", "your own rules and state over final transactions", "api/client chain chain/input chain/store internal/pebbledb internal/safefile/datadir"},
-	{"api/web", "the web page", ""},
+	{"internal/prooffile", "the data in a proof in HTML", "chain/input"},
+	{"api/web", "the web page", "internal/prooffile"},
 	{"internal/jsonout", "JSON around canonical bytes, the same with every Go", ""},
-	{"api", "HTTP API and event stream", "api/client api/web chain chain/canonical chain/input chain/ledger chain/mempool chain/record chain/store internal/jsonout node node/invite node/members p2p p2p/reputation"},
+	{"internal/checkpoint/tiles", "the history of a chain as a tiled log", "chain chain/merkle internal/checkpoint internal/safefile"},
+	{"internal/userdir", "the user's data directory", ""},
+	{"api/client/job", "what the commands do, for Go programs: record, verify, withdraw, order, count votes", "api/client api/client/archive api/client/internal/spelling chain chain/input chain/record internal/checkpoint internal/checkpoint/tiles internal/prooffile internal/safefile internal/userdir internal/walk"},
+	{"internal/ballot", "what open votes are about, and which wait for an operator", "api/client api/client/job chain"},
+	{"internal/period", "times as people type them", ""},
+	{"api", "HTTP API and event stream", "api/client api/web chain chain/canonical chain/input chain/ledger chain/mempool chain/record chain/store internal/ballot internal/defaults internal/jsonout internal/period internal/token node node/invite node/members p2p p2p/reputation"},
 	{"api/lab", "a simulated network of real nodes, for classes", "api api/client chain chain/input chain/ledger node node/simnet"},
 	{"node/nodetest", "starts nodes for tests", "api/client chain node"},
-	{"node/doctor", "finds what keeps a node from working", "api/client bootstrap chain chain/store internal/safefile internal/safefile/datadir miner node p2p"},
+	{"node/doctor", "finds what keeps a node from working", "api/client bootstrap chain chain/store internal/defaults internal/safefile internal/safefile/datadir miner node p2p"},
 	{"docs", "the pages that the program reads", ""},
-	{"internal/userdir", "the user's data directory", ""},
-	{"api/client/job", "what the commands do, for Go programs: record, verify, withdraw, order, count votes", "api/client api/client/archive api/client/internal/spelling chain chain/input chain/record internal/safefile internal/userdir internal/walk"},
-	{"cmd/lp2pnode", "the command line", "api api/client api/client/archive api/client/job api/lab api/web bootstrap chain chain/canonical chain/input chain/ledger chain/record chain/store docs internal/defaults internal/jsonout internal/recovery internal/safefile internal/userdir internal/walk node node/doctor node/inuse node/invite node/keys node/newfile p2p"},
+	{"internal/applicant", "the line of a new member, and the checks before a vote for it", "api/client chain chain/input internal/ballot"},
+	{"internal/checkpoint/publisher", "publishes checkpoints, and gathers cosignatures", "api/client chain chain/input internal/checkpoint internal/checkpoint/tiles internal/safefile"},
+	{"internal/tlsfile", "TLS from files that are renewed", "chain/input internal/safefile"},
+	{"cmd/lp2pnode", "the command line", "api api/client api/client/archive api/client/job api/lab api/web bootstrap chain chain/canonical chain/input chain/ledger chain/record chain/store docs internal/applicant internal/ballot internal/checkpoint internal/checkpoint/publisher internal/defaults internal/founding internal/jsonout internal/period internal/prooffile internal/recovery internal/safefile internal/safefile/datadir internal/tlsfile internal/userdir internal/walk node node/doctor node/inuse node/invite node/keys node/newfile p2p"},
 	{"examples", "programs that record a text and follow the chain", "api/client chain"},
 	{"examples/registry", "a registry of names, as an application", "api api/client chain node node/app node/keys node/newfile"},
 	{"examples/subscribe", "prints the blocks on the topic, with libp2p alone", ""},
@@ -78,13 +89,15 @@ var packages = []struct{ path, purpose, imports string }{
 	{"deploy/bench", "runs the benchmarks", ""},
 	{"deploy/compat", "freezes what a release offers and stores; its tests hold later versions to that", ""},
 	{"docs/session", "takes the picture of a terminal for the README", ""},
+	{"internal/checkpoint/witnesstest", "keys, a witness and a node for tests of checkpoints", "api/client chain chain/merkle"},
+	{"internal/tlsfile/tlstest", "certificates for tests", ""},
 }
 
 // pure are the packages without network, disk, clock, lock, log, goroutine and randomness.
 // So they may import neither impure packages nor call what impureCode matches. (chain
 // imports crypto/rand only to verify signatures in batches.)
 var (
-	pure         = []string{"chain", "chain/canonical", "chain/finality", "chain/input", "chain/merkle", "chain/record"}
+	pure         = []string{"chain", "chain/canonical", "chain/finality", "chain/input", "chain/merkle", "chain/record", "internal/checkpoint", "internal/packed"}
 	impure       = regexp.MustCompile(`^(context|io/fs|log|math/rand|net|os|runtime|sync|syscall|unsafe)\b|libp2p|pebble`)
 	impureCode   = regexp.MustCompile(`\btime\.(Now|Since|Until|Sleep|After|AfterFunc|NewTimer|NewTicker|Tick)\b|\brand\.(Read|Int|Text)\b|(?m)^\s*go (func|\w+\()|^func init\(`)
 	table        = regexp.MustCompile(`(?s)(<!-- packages: go generate \. -->\n).*?(<!-- end -->\n)`)
