@@ -1,15 +1,12 @@
 package api
 
 import (
-	"net"
 	"net/http"
 	"net/netip"
-	"net/url"
-	"os"
-	"slices"
 	"strings"
 	"sync/atomic"
 
+	"github.com/lp2pnode/lp2pnode/internal/httpguard"
 	"github.com/lp2pnode/lp2pnode/internal/token"
 )
 
@@ -24,9 +21,8 @@ import (
 //   - If the node is private, all other requests need a token too, also from this machine: a proxy
 //     that adds no header looks like a local program. isPublic has the exceptions.
 type access struct {
-	hosts  []string // lower case, allowed everywhere
-	self   []string // names of this machine, allowed except on loopback
-	token  string   // "" if there is none
+	hosts  httpguard.Hosts
+	token  string // "" if there is none
 	origin *http.CrossOriginProtection
 
 	private   bool         // reading needs a token
@@ -37,19 +33,14 @@ type access struct {
 }
 
 func newAccess(cfg Config) access {
-	hosts := append(convert(cfg.Hosts, strings.ToLower), "localhost")
-	a := access{hosts: hosts, token: cfg.Token, origin: http.NewCrossOriginProtection(), exposed: new(atomic.Bool)}
+	a := access{hosts: httpguard.NewHosts(cfg.Hosts), token: cfg.Token, origin: http.NewCrossOriginProtection(), exposed: new(atomic.Bool)}
 	a.exposed.Store(len(cfg.Hosts) > 0)
-	if name, err := os.Hostname(); err == nil && name != "" {
-		name = strings.ToLower(name)
-		a.self = []string{name, name + ".local"}
-	}
 	return a
 }
 
 // check returns nil if the node may answer a request, and otherwise what to answer instead.
 func (a *access) check(r *http.Request, who role) *problem {
-	if host, ok := hostName(r.Host); !ok || !a.allowsHost(host, cameByLoopback(r)) {
+	if !a.hosts.Allow(r.Host, httpguard.ByLoopback(r)) {
 		return newProblem(http.StatusForbidden, "unknown host %.100q: call the node localhost or by its IP address, "+
 			"or allow the name with --api-hosts", r.Host)
 	}
@@ -84,30 +75,6 @@ func needsToken(r *http.Request) bool {
 	return strings.HasPrefix(r.URL.Path, adminPath) || strings.HasPrefix(r.URL.Path, debugPath)
 }
 
-// allowsHost reports whether host, without port, names this node. An IP address cannot be rebound,
-// so any will do except on loopback: routers translate addresses, and the node does not know
-// all of its own.
-func (a *access) allowsHost(host string, loopback bool) bool {
-	if slices.Contains(a.hosts, host) {
-		return true
-	}
-	if ip, err := netip.ParseAddr(host); err == nil {
-		return ip.Unmap().IsLoopback() || !loopback
-	}
-	return !loopback && slices.Contains(a.self, host)
-}
-
-// hostName returns the host of a Host header in lower case, without port and final dot. It
-// returns false if the header is malformed.
-func hostName(hostport string) (string, bool) {
-	u, err := url.Parse("http://" + hostport)
-	if err != nil || u.Host != hostport || u.User != nil {
-		return "", false
-	}
-	host := strings.TrimSuffix(strings.ToLower(u.Hostname()), ".")
-	return host, host != ""
-}
-
 func isRead(r *http.Request) bool {
 	return r.Method == http.MethodGet || r.Method == http.MethodHead
 }
@@ -123,16 +90,10 @@ func isLocal(r *http.Request) bool {
 			return false
 		}
 	}
-	host, ok := hostName(r.Host)
-	if !ok || !cameByLoopback(r) {
+	host, ok := httpguard.HostName(r.Host)
+	if !ok || !httpguard.ByLoopback(r) {
 		return false
 	}
 	ip, err := netip.ParseAddr(host)
 	return host == "localhost" || err == nil && ip.Unmap().IsLoopback()
-}
-
-// cameByLoopback reports whether a request came by a loopback address, or without a connection.
-func cameByLoopback(r *http.Request) bool {
-	addr, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
-	return !ok || addr.IP.IsLoopback()
 }

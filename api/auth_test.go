@@ -63,8 +63,7 @@ func FuzzHost(f *testing.F) {
 	}
 	a := newAccess(Config{})
 	f.Fuzz(func(t *testing.T, host string) {
-		name, ok := hostName(host)
-		if !ok || !a.allowsHost(name, true) {
+		if !a.hosts.Allow(host, true) {
 			return
 		}
 		u, err := url.Parse("http://" + host + "/")

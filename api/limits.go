@@ -12,6 +12,8 @@ import (
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
+
+	"github.com/lp2pnode/lp2pnode/internal/httpguard"
 )
 
 // How many requests the node answers at a time. Each kind has slots of its own, so that none
@@ -183,22 +185,8 @@ func (l *limiter) endOldest() {
 // remoteAddr returns the address that a request counts for. Requests from this machine have no
 // address: they may come from a proxy that calls for many clients.
 func remoteAddr(r *http.Request) netip.Addr {
-	if cameByLoopback(r) {
+	if httpguard.ByLoopback(r) {
 		return netip.Addr{}
 	}
-	return clientAddr(r.RemoteAddr)
-}
-
-// clientAddr returns the address in host:port, or zero. One machine has any number of IPv6
-// addresses, so they count by their network of 64 bits.
-func clientAddr(hostport string) netip.Addr {
-	from, err := netip.ParseAddrPort(hostport)
-	if err != nil {
-		return netip.Addr{}
-	}
-	ip := from.Addr().Unmap().WithZone("")
-	if ip.Is6() {
-		return netip.PrefixFrom(ip, 64).Masked().Addr()
-	}
-	return ip
+	return httpguard.ClientAddr(r.RemoteAddr)
 }

@@ -39,6 +39,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/chain/mempool"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/httpguard"
 	"github.com/lp2pnode/lp2pnode/internal/token"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/invite"
@@ -128,7 +129,7 @@ func newServer(cfg Config, handler http.Handler) *Server {
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	out := &responseWriter{ResponseWriter: w, prefix: prefixOf(r)}
-	out.mayCompress = !cameByLoopback(r) && strings.Contains(r.Header.Get("Accept-Encoding"), "gzip")
+	out.mayCompress = !httpguard.ByLoopback(r) && strings.Contains(r.Header.Get("Accept-Encoding"), "gzip")
 	defer func() { s.responses[max(out.status, http.StatusOK)/100].Inc() }()
 	defer s.recoverPanic(out, r)
 	h := out.Header()
@@ -147,7 +148,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	s.access.answerChallenge(h, r)
 	if needsToken(r) {
-		keepOpen(r) // a backup takes long
+		httpguard.KeepOpen(r) // a backup takes long
 	}
 	if r.Body != http.NoBody || !isRead(r) {
 		// net/http inspects the body of its own request to find unread bytes, which it would
@@ -212,7 +213,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	}
 	s.access.listensOn(l.Addr())
 	failed := make(chan error, 1)
-	limited := limitConnections(server, l, connectionLimit, s.log)
+	limited := httpguard.LimitConnections(server, l, s.log)
 	go func() { failed <- server.Serve(limited) }()
 	var err error
 	select {

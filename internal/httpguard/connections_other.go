@@ -1,6 +1,6 @@
 //go:build !unix
 
-package api
+package httpguard
 
 import "math"
 

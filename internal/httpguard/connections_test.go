@@ -1,4 +1,4 @@
-package api
+package httpguard
 
 import (
 	"bufio"
@@ -26,7 +26,7 @@ func newSmallServer(t *testing.T) *smallServer {
 	mux.HandleFunc("/livez", func(http.ResponseWriter, *http.Request) {})
 	mux.HandleFunc("/slow", func(http.ResponseWriter, *http.Request) { time.Sleep(300 * time.Millisecond) })
 	mux.HandleFunc("/stream", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
-	mux.HandleFunc("/admin", func(_ http.ResponseWriter, r *http.Request) { keepOpen(r); <-r.Context().Done() })
+	mux.HandleFunc("/admin", func(_ http.ResponseWriter, r *http.Request) { KeepOpen(r); <-r.Context().Done() })
 	mux.HandleFunc("/hijack", func(w http.ResponseWriter, _ *http.Request) {
 		conn, _, _ := http.NewResponseController(w).Hijack()
 		_, _ = io.Copy(io.Discard, conn)

@@ -1,4 +1,4 @@
-package api
+package httpguard
 
 import (
 	"context"
@@ -34,7 +34,7 @@ const (
 var closableAfter = [connAdmin]time.Duration{connIdle: 100 * time.Millisecond, connNew: 500 * time.Millisecond, connActive: time.Second}
 
 type connection struct {
-	from     netip.Addr // as in clientAddr
+	from     netip.Addr // as in ClientAddr
 	state    connState
 	since    time.Time // of the state
 	hijacked bool      // net/http reports no more about it
@@ -55,7 +55,12 @@ type connections struct {
 	closed bool
 }
 
-// limitConnections returns the listener that server has to serve. It sets the server's hooks.
+// LimitConnections returns the listener that server has to serve. It sets the server's hooks.
+// Connections take at most three eighths of the files that the process may open.
+func LimitConnections(server *http.Server, l net.Listener, log *slog.Logger) net.Listener {
+	return limitConnections(server, l, connectionLimit, log)
+}
+
 func limitConnections(server *http.Server, l net.Listener, limit func() int, log *slog.Logger) net.Listener {
 	c := &connections{
 		Listener: l, limit: limit, log: log, warn: rate.Sometimes{Interval: time.Minute}, left: make(chan struct{}, 1),
@@ -84,8 +89,8 @@ type requestConn struct {
 	conn net.Conn
 }
 
-// keepOpen protects the connection of a request until it is answered.
-func keepOpen(r *http.Request) {
+// KeepOpen protects the connection of a request until it is answered.
+func KeepOpen(r *http.Request) {
 	if rc, ok := r.Context().Value(connKey{}).(requestConn); ok {
 		rc.all.update(rc.conn, func(_ net.Conn, info *connection) { info.state = connAdmin })
 	}
@@ -134,7 +139,7 @@ func (c *connections) admit(conn net.Conn) (victim net.Conn, admitted bool, err 
 		return nil, false, net.ErrClosed
 	}
 	if len(c.open) < limit {
-		from := clientAddr(conn.RemoteAddr().String())
+		from := ClientAddr(conn.RemoteAddr().String())
 		c.open[conn] = &connection{from: from, state: connNew, since: time.Now()}
 		c.counts[from]++
 		return nil, true, nil
@@ -231,4 +236,18 @@ func (c *connections) remove(conn net.Conn) {
 	case c.left <- struct{}{}:
 	default:
 	}
+}
+
+// ClientAddr returns the address in host:port, or zero. One machine has any number of IPv6
+// addresses, so they count by their network of 64 bits.
+func ClientAddr(hostport string) netip.Addr {
+	from, err := netip.ParseAddrPort(hostport)
+	if err != nil {
+		return netip.Addr{}
+	}
+	ip := from.Addr().Unmap().WithZone("")
+	if ip.Is6() {
+		return netip.PrefixFrom(ip, 64).Masked().Addr()
+	}
+	return ip
 }
