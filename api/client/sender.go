@@ -16,6 +16,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client/internal/spelling"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/sendhook"
 	"github.com/lp2pnode/lp2pnode/internal/walk"
 )
 
@@ -145,6 +146,9 @@ func (s *Sender) Send(ctx context.Context, opts SendOptions, txs ...chain.Transa
 			items[i].subject = r.Subject
 		}
 	}
+	if hook := sendhook.From(ctx); hook != nil && len(items) == 1 {
+		items[0].attach(hook)
+	}
 	return s.await(ctx, opts, items)
 }
 
@@ -208,6 +212,8 @@ type item struct {
 
 	subject  string // of want, or ""
 	compared bool   // once with a subject: this round has compared it with the last record about that
+
+	hook *sendhook.Hook // or nil
 }
 
 func (it *item) unsigned() bool { return it.State == "" }

@@ -110,6 +110,9 @@ func (d *driver) submitNew(ctx context.Context) error {
 	var name string
 	records := slices.DeleteFunc(slices.Clone(txs), func(tx *chain.Transaction) bool { return tx.To != "" })
 	if err == nil {
+		err = journal(items, txs)
+	}
+	if err == nil {
 		name, err = d.box.Add(records)
 	}
 	if err != nil || len(txs) == 0 {
@@ -182,7 +185,7 @@ func (d *driver) signBatch(ctx context.Context) (items []*item, txs []*chain.Tra
 		return nil, nil, nil // the node does not take it yet
 	}
 	signed, size, spent := map[string]bool{}, 0, d.pendingCost()
-	for _, it := range d.filter((*item).unsigned) {
+	for _, it := range hookedFirst(d.filter((*item).unsigned)) {
 		if it.once && it.subject != "" && (!it.compared || signed[it.normal]) {
 			d.again = true
 			break // versions keep their order
