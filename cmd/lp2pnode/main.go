@@ -104,7 +104,7 @@ LP2P_MINE, or a key in the --config file.`,
 	section("Everyday", newStatus, newOpen, newKey, newRecord, newVerify, newFind, newDoctor)
 	section("Run", newRun, newFound, newJoin, newInvite, newMember, newToken, newLab)
 	section("Look", newWatch, newBlocks, newBlock, newForks, newPeers, newPool, newTx, newAccount)
-	section("Record", newRecords, newReceipt, newHistory, newWithdraw, newCheckpoint, newSend)
+	section("Record", newRecords, newReceipt, newHistory, newWithdraw, newCheckpoint, newServe, newSend)
 	section("Organisations", newWriter, newApprove, newOrganisation)
 	section("Maintain", newConfig, newGenesis, newValidator, newBackup, newRestore, newChain, newBan)
 	section("Help", newExplain, newVersion)

@@ -1,0 +1,196 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/api/client/job"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/serve"
+	"github.com/lp2pnode/lp2pnode/internal/tlsfile"
+	"github.com/lp2pnode/lp2pnode/internal/token"
+)
+
+// serveCommand is the command serve.
+type serveCommand struct {
+	*cli
+	sender    *sender
+	address   string        // --address
+	tokenFile string        // --token-file
+	certFile  string        // --tls-cert
+	keyFile   string        // --tls-key
+	hosts     []string      // --hosts
+	rate      int           // --rate
+	maxMiB    int64         // --max-mib
+	timeout   time.Duration // --timeout
+
+	token string               // set by prepare
+	cert  *tlsfile.Certificate // set by prepare; nil without TLS
+}
+
+const aboutServe = `Record for programs in any language. They send a text or a file by HTTP, and get its receipt.
+The command signs with one of your keys, and is a client of a node.
+
+A request to POST /v1/records needs the token and an Idempotency-Key. One such key is one
+record for seven days, however often a program repeats the request, and also after a crash.
+
+Keep the token like the key itself: it records, replaces and withdraws in the key's name.`
+
+func newServe(c *cli) *cobra.Command {
+	s := &serveCommand{cli: c, sender: &sender{keys: keyring{cli: c}}}
+	cmd := &cobra.Command{
+		Use:     "serve",
+		Short:   "Record by HTTP for programs in any language.",
+		Long:    aboutServe,
+		Example: "  lp2pnode serve --token-file serve.token\n  lp2pnode serve --key clerk --address 0.0.0.0:9474 --token-file serve.token --tls-cert fullchain.pem --tls-key privkey.pem",
+	}
+	flags := cmd.Flags()
+	c.settings.addFlags(flags, "api")
+	c.withSettings(cmd, func(ctx context.Context, _ []string) error { return s.run(ctx, cmd) }, "data-dir", "genesis", "log-level", "log-format")
+	flags.Lookup("api").Usage = "Address of the node's API: HOST:PORT or a URL."
+	flags.Lookup("genesis").Usage = "Genesis file of the chain to which the node must belong."
+	flags.StringVar(&s.sender.keyName, "key", "", "Sign with the key of this `NAME` or address. Without it, signs with your only key, or with default.")
+	flags.StringVar(&s.sender.fee, "fee", "", "Fee of each record, in `UNITS`. Without it, the lowest that the node accepts.")
+	flags.StringVar(&s.address, "address", "127.0.0.1:9474", "Listen at this `HOST:PORT`.")
+	flags.StringVar(&s.tokenFile, "token-file", "", "`FILE` with the token that programs need. If it is missing, the command makes it.")
+	flags.StringVar(&s.certFile, "tls-cert", "", "`FILE` with a certificate chain in PEM. With it, other machines need TLS. The command follows changes of the file.")
+	flags.StringVar(&s.keyFile, "tls-key", "", "`FILE` with the private key of the certificate, if it is not in the same file.")
+	flags.StringSliceVar(&s.hosts, "hosts", nil, "Host `NAME` in requests, such as a proxy's. localhost and IP addresses always work.")
+	flags.IntVar(&s.rate, "rate", 100, "Take at most `N` requests a second. 0 is no limit.")
+	flags.Int64Var(&s.maxMiB, "max-mib", 1024, "Largest file that a program may send to be hashed, in `MIB`.")
+	flags.DurationVar(&s.timeout, "timeout", 30*time.Second, "Answer with status 503 if there is no receipt after this time.")
+	return s.sender.keys.withPassphrase(cmd)
+}
+
+func (s *serveCommand) run(ctx context.Context, cmd *cobra.Command) error {
+	log := newLogger(unescaped(s.err), s.options)
+	log.human.release()
+	if err := s.check(cmd); err != nil {
+		return err
+	}
+	if err := s.prepare(log.Logger); err != nil {
+		return err
+	}
+	server, err := s.open(ctx, log.Logger)
+	if err != nil {
+		return err
+	}
+	return errors.Join(s.listen(ctx, server), server.Close())
+}
+
+// check returns what is wrong with the flags.
+func (s *serveCommand) check(cmd *cobra.Command) error {
+	_, _, errAddress := net.SplitHostPort(s.address)
+	switch {
+	case s.tokenFile == "":
+		return usagef("--token-file is missing: name a file, such as serve.token, and the command makes a token")
+	case errAddress != nil:
+		return usagef("--address: want HOST:PORT like 127.0.0.1:9474, got %.120q", withoutPassword(s.address))
+	case s.rate < 0:
+		return usagef("--rate: want a number of requests, or 0 for no limit, got %d", s.rate)
+	case s.maxMiB < 1 || s.maxMiB > maxMiB:
+		return usagef("--max-mib: want 1 to %d, got %d", maxMiB, s.maxMiB)
+	case s.timeout < time.Second:
+		return usagef("--timeout: want at least 1s, got %s", s.timeout)
+	case s.certFile == "" && s.keyFile != "":
+		return usagef("--tls-key needs the certificate: pass --tls-cert")
+	}
+	for _, name := range s.hosts {
+		if err := checkHostName(name); err != nil {
+			return usagef("--hosts: %w", err)
+		}
+	}
+	return refuseEmpty(cmd, "tls-cert", "tls-key")
+}
+
+// prepare reads the certificate and the token, and checks that there is a key.
+func (s *serveCommand) prepare(log *slog.Logger) (err error) {
+	if s.sender.node, err = s.options.client(); err != nil {
+		return err
+	}
+	if _, err := s.sender.keys.choose(s.sender.keyName); err != nil {
+		return err
+	}
+	if s.certFile != "" {
+		if s.cert, err = tlsfile.Load(s.certFile, cmp.Or(s.keyFile, s.certFile), log); err != nil {
+			return usagef("%w; check --tls-cert and --tls-key", err)
+		}
+		if end := s.cert.Expires(); time.Now().After(end) {
+			log.Warn("the certificate has expired; renew its files", "path", s.certFile, "expired", end)
+		}
+		s.hosts = slices.Concat(s.hosts, s.cert.Names())
+	}
+	var created bool
+	if s.token, created, err = token.LoadFile(s.tokenFile); err != nil {
+		return usagef("--token-file: %w", err)
+	} else if created {
+		log.Info("made a token", "path", s.tokenFile)
+	}
+	return nil
+}
+
+// open waits for the node, unlocks the key and opens the journal.
+func (s *serveCommand) open(ctx context.Context, log *slog.Logger) (*serve.Server, error) {
+	dir := s.options.node.DataDir
+	if _, err := job.OutboxDir(dir); err != nil {
+		return nil, usagef("%w; serve needs a data directory that it can write to", err)
+	}
+	for waited := false; ; waited = true {
+		err := s.sender.prepare(ctx, &chain.Transaction{})
+		if err == nil {
+			break
+		}
+		if !client.MayPass(err) || ctx.Err() != nil {
+			return nil, err
+		}
+		if !waited {
+			log.Warn("waiting for the node", "error", err, "hint", "start it, or name another one with --api")
+		}
+		select {
+		case <-time.After(500 * time.Millisecond):
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	if why := s.sender.node.CheckWriter(ctx, s.sender.key.Address()); brokenRule(why).Rule == chain.RuleWriter {
+		log.Warn("the key may not write, so requests are refused", "error", why)
+	}
+	return serve.Open(ctx, serve.Config{
+		Node: s.sender.node, Sender: s.sender.library, Dir: filepath.Join(dir, "serve"), Token: s.token, Hosts: s.hosts, Logger: log,
+		Rate: s.rate, MaxFileBytes: s.maxMiB * mib, Timeout: s.timeout,
+	})
+}
+
+// listen answers requests until ctx ends.
+func (s *serveCommand) listen(ctx context.Context, server *serve.Server) error {
+	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", s.address)
+	if err != nil {
+		return cannotListen(s.address, err, "--address HOST:PORT")
+	}
+	defer listener.Close()
+	scheme := "http"
+	if s.cert != nil {
+		listener, scheme = s.cert.Listen(listener), "https"
+	} else if !listener.Addr().(*net.TCPAddr).IP.IsLoopback() {
+		server.Log().Warn("other machines send the token unencrypted", "hint", "pass --tls-cert, or use a proxy with TLS")
+	}
+	if len(server.Rules().Params.Validators) == 0 {
+		server.Log().Warn(fmt.Sprintf("the chain has no validators, so a receipt comes after %d blocks and has no certificate", client.SettledConfirmations))
+	}
+	s.out.printf("Programs can record at %s://%s/v1/records with the token in %s.\nThe key %s signs.\n",
+		scheme, reachable(listener.Addr().String()), s.tokenFile, s.sender.key.Address())
+	if err := s.out.flush(); err != nil {
+		return err
+	}
+	return server.Serve(ctx, listener)
+}

@@ -1,0 +1,65 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+const (
+	checkInterval = time.Second // so that requests without a token cannot load the node
+	checkTimeout  = 3 * time.Second
+)
+
+// readiness has the last result of the checks.
+type readiness struct {
+	mu      sync.Mutex
+	health  client.Health // guarded by mu
+	checked time.Time     // guarded by mu
+}
+
+func livez(w http.ResponseWriter, _ *http.Request) {
+	writeJSON(w, http.StatusOK, "application/json", client.Health{OK: true, Checks: []client.Check{}})
+}
+
+func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
+	health, status := s.health(r.Context()), http.StatusOK
+	if !health.OK {
+		status = http.StatusServiceUnavailable
+	}
+	writeJSON(w, status, "application/json", health)
+}
+
+// health returns whether a request would get its receipt. Everybody may read it, so it has no details.
+func (s *Server) health(ctx context.Context) client.Health {
+	s.ready.mu.Lock()
+	defer s.ready.mu.Unlock()
+	if time.Since(s.ready.checked) < checkInterval {
+		return s.ready.health
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), checkTimeout)
+	defer cancel()
+	health := client.Health{OK: true}
+	check := func(name string, ok bool, fix string) {
+		if health.OK = health.OK && ok; ok {
+			fix = ""
+		}
+		health.Checks = append(health.Checks, client.Check{Name: name, OK: ok, Fix: fix})
+	}
+	node, errNode := s.cfg.Node.Ready(ctx)
+	errWriter := s.cfg.Node.CheckWriter(ctx, s.cfg.Sender.Address())
+	mayNotWrite := errors.As(errWriter, new(*chain.RuleError))
+	_, errJournal := s.recorder.journal.state()
+	_, longest := s.recorder.waiting()
+	check("node", errNode == nil && node.OK && (errWriter == nil || mayNotWrite), "ask the node with lp2pnode status, and with the token that serve has")
+	check("writer", !mayNotWrite, "lp2pnode account says why the key may not write")
+	check("journal", errJournal == nil, "free space on the disk of the data directory")
+	check("records", longest < s.cfg.Timeout, "a record waits for the chain; lp2pnode status says why")
+	s.ready.health, s.ready.checked = health, time.Now()
+	return health
+}

@@ -1,0 +1,48 @@
+package serve
+
+import (
+	"context"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+)
+
+const metricPrefix = "lp2pnode_serve_"
+
+type metrics struct {
+	registry *prometheus.Registry
+	requests *prometheus.CounterVec
+	recorded prometheus.Counter
+	duration prometheus.Histogram
+}
+
+func newMetrics(s *Server) *metrics {
+	m := &metrics{
+		registry: prometheus.NewRegistry(),
+		requests: prometheus.NewCounterVec(prometheus.CounterOpts{Name: metricPrefix + "requests_total", Help: "Answered requests."}, []string{"route", "status"}),
+		recorded: prometheus.NewCounter(prometheus.CounterOpts{Name: metricPrefix + "records_total", Help: "Records that the server has made."}),
+		duration: prometheus.NewHistogram(prometheus.HistogramOpts{
+			Name: metricPrefix + "receipt_seconds", Help: "Time from a request to /v1/records to its receipt.", Buckets: prometheus.ExponentialBuckets(0.125, 2, 9),
+		}),
+	}
+	gauge := func(name, help string, value func() float64) prometheus.Collector {
+		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: metricPrefix + name, Help: help}, value)
+	}
+	m.registry.MustRegister(m.requests, m.recorded, m.duration, collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
+		gauge("waiting_records", "Request keys whose record waits for the chain.", func() float64 {
+			count, _ := s.recorder.waiting()
+			return float64(count)
+		}),
+		gauge("request_keys", "Request keys in the journal.", func() float64 {
+			keys, _ := s.recorder.journal.state()
+			return float64(keys)
+		}),
+		gauge("ready", "1 if /readyz answers with status 200, and otherwise 0.", func() float64 {
+			if s.health(context.Background()).OK {
+				return 1
+			}
+			return 0
+		}),
+	)
+	return m
+}

@@ -1,0 +1,204 @@
+package serve
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"mime"
+	"net/http"
+	"net/url"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/go-json-experiment/json"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/chain/record"
+)
+
+const (
+	maxKeyBytes  = 255
+	maxNameBytes = 1024 // 255 characters of any script
+
+	wantForms = `send {"text":"…"} or {"file":{"name":"…","size":…,"sha256":"…"}}, or a file's bytes with ?name=NAME`
+)
+
+func invalid(format string, args ...any) *problem {
+	return newProblem(http.StatusBadRequest, "invalid_request", format, args...)
+}
+
+// requestKey returns the hash of a request's Idempotency-Key. Quotes around the key are no part of it.
+func requestKey(h http.Header) (chain.Hash, error) {
+	values := h.Values("Idempotency-Key")
+	if len(values) != 1 {
+		return chain.Hash{}, invalid("want one header Idempotency-Key, got %d: send a name of the event, or a new UUID, and the same when you repeat the request", len(values))
+	}
+	key := values[0]
+	if len(key) >= 2 && key[0] == '"' && key[len(key)-1] == '"' {
+		key = key[1 : len(key)-1]
+	}
+	if key == "" || len(key) > maxKeyBytes {
+		return chain.Hash{}, invalid("Idempotency-Key: want 1 to %d bytes, got %d", maxKeyBytes, len(key))
+	}
+	return sha256.Sum256([]byte(key)), nil
+}
+
+// readRecord returns the record that a request asks for. With a name in its query, the body is a
+// file. Otherwise it is JSON. Errors are of type *problem.
+func readRecord(r *http.Request, body io.Reader, maxData, maxFile int64) (wanted record.Record, err error) {
+	query, err := readQuery(r.URL.RawQuery)
+	if err != nil {
+		return wanted, err
+	}
+	kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
+	if coding := r.Header.Get("Content-Encoding"); coding != "" && coding != "identity" || kind == "multipart/form-data" {
+		return wanted, newProblem(http.StatusUnsupportedMediaType, "invalid_request", "the body is a form or is compressed: %s", wantForms)
+	}
+	subject := query["subject"]
+	if name := query["name"]; name != nil {
+		wanted.File, err = hashBody(*name, body, r.ContentLength, maxFile)
+	} else if subject != nil {
+		err = invalid(`query.subject goes with query.name; in JSON, use the field "subject"`)
+	} else {
+		wanted, subject, err = readJSON(body, 6*maxData+4096) // an escape has 6 bytes
+	}
+	if err != nil || subject == nil {
+		return wanted, err
+	}
+	if wanted.Subject, err = record.CleanSubject(*subject); err != nil {
+		return wanted, invalid("subject: %v", err)
+	}
+	return wanted, nil
+}
+
+// readQuery returns the parameters that a query has.
+func readQuery(raw string) (map[string]*string, error) {
+	values, err := url.ParseQuery(raw)
+	if err != nil {
+		return nil, invalid("the query is malformed: write %% as %%25, and ; as %%3B")
+	}
+	query := map[string]*string{}
+	for name, given := range values {
+		if name != "name" && name != "subject" || len(given) != 1 {
+			return nil, invalid("query: want name and subject, each at most once, got %.40q", name)
+		}
+		query[name] = &given[0]
+	}
+	return query, nil
+}
+
+// hashBody returns the record of a file. length is its announced size, or -1.
+func hashBody(name string, body io.Reader, length, limit int64) (*record.File, error) {
+	if err := checkName(name); err != nil {
+		return nil, err
+	}
+	tooLarge := newProblem(http.StatusRequestEntityTooLarge, "too_large", "the file has more than %d bytes (the server's --max-mib): send its name, size and SHA-256 as JSON", limit)
+	if length > limit {
+		return nil, tooLarge
+	}
+	file, err := record.HashFile(name, io.LimitReader(body, limit+1))
+	if err != nil {
+		return nil, cutOff(err)
+	}
+	if file.Size > uint64(limit) {
+		return nil, tooLarge
+	}
+	return &file, nil
+}
+
+func cutOff(err error) *problem {
+	return newProblem(http.StatusRequestTimeout, "incomplete", "cannot read the body to its end: %v; repeat the request", err)
+}
+
+func checkName(name string) error {
+	if name == "" || len(name) > maxNameBytes || !utf8.ValidString(name) || strings.Contains(name, "/") || strings.ContainsFunc(name, unicode.IsControl) {
+		return invalid("name: want the name of a file in UTF-8, without directories, got %.60q", name)
+	}
+	return nil
+}
+
+// jsonRequest is the body of a request. A field that is nil is absent.
+type jsonRequest struct {
+	Text    *string   `json:"text"`
+	File    *jsonFile `json:"file"`
+	Subject *string   `json:"subject"`
+}
+
+type jsonFile struct {
+	Name   string  `json:"name"`
+	Size   *uint64 `json:"size"`
+	SHA256 string  `json:"sha256"`
+}
+
+// readJSON returns the record of a body without its subject, and the subject or nil.
+func readJSON(body io.Reader, limit int64) (wanted record.Record, subject *string, err error) {
+	raw, err := input.ReadAll(body, limit)
+	switch {
+	case errors.Is(err, input.ErrTooLarge):
+		return wanted, nil, newProblem(http.StatusRequestEntityTooLarge, "too_large", "the JSON has more than %d bytes: send a large text as a file's bytes, with ?name=NAME", limit)
+	case errors.Is(err, input.ErrEncoding):
+		return wanted, nil, invalid("the body is no JSON: %v; %s", err, wantForms)
+	case err != nil:
+		return wanted, nil, cutOff(err)
+	}
+	var in jsonRequest
+	if err := json.Unmarshal(raw, &in, json.RejectUnknownMembers(true)); err != nil {
+		return wanted, nil, invalid("%s: %s", whatIsWrong(err), wantForms)
+	}
+	switch {
+	case (in.Text == nil) == (in.File == nil):
+		err = invalid("want either text or file: %s", wantForms)
+	case in.File != nil:
+		wanted.File, err = in.File.check()
+	case *in.Text == "":
+		err = invalid("text is empty")
+	default:
+		wanted.Text = *in.Text
+	}
+	return wanted, in.Subject, err
+}
+
+// whatIsWrong words an error of the JSON decoder without the names of Go types.
+func whatIsWrong(err error) string {
+	e, ok := errors.AsType[*json.SemanticError](err)
+	if !ok {
+		return "the body is no JSON in UTF-8, or has a field twice"
+	}
+	where := cmp.Or(strings.ReplaceAll(strings.TrimPrefix(string(e.JSONPointer), "/"), "/", "."), "the body")
+	where = strings.ToValidUTF8(where[:min(len(where), 60)], "")
+	if errors.Is(err, json.ErrUnknownName) {
+		return fmt.Sprintf("the field %q is unknown", where)
+	}
+	return where + " has a value of the wrong kind"
+}
+
+func (f *jsonFile) check() (*record.File, error) {
+	if err := checkName(f.Name); err != nil {
+		return nil, err
+	}
+	if f.Size == nil || *f.Size > canonical.MaxInteger {
+		return nil, invalid("file.size: want the number of the file's bytes, which verifiers compare too")
+	}
+	sum, err := input.Hash(f.SHA256)
+	if err != nil {
+		return nil, invalid("file.sha256: %v", err)
+	}
+	return &record.File{Name: f.Name, Size: *f.Size, SHA256: sum}, nil
+}
+
+// encode returns the data of a record, if the chain takes its size.
+func encode(wanted record.Record, maxData int64) (string, error) {
+	data, err := wanted.Encode()
+	if err != nil {
+		return "", invalid("%v", err)
+	}
+	if int64(len(data)) > maxData {
+		return "", newProblem(http.StatusRequestEntityTooLarge, "too_large", "the record has %d bytes, and the chain takes %d: send a large text as a file's bytes, with ?name=NAME", len(data), maxData)
+	}
+	return data, nil
+}

@@ -1,0 +1,145 @@
+// Package serve is the command serve: an HTTP server that records with one writer's key for
+// programs that have its token. It is a client of a node.
+//
+// A request to POST /v1/records has a request key, and one request key is one record. The recorder
+// runs one goroutine for each open request key, and the journal keeps what that has signed.
+package serve
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"path/filepath"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"golang.org/x/time/rate"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/httpguard"
+)
+
+// Limits of one connection. An upload has readTimeout for each of its pieces.
+const (
+	headerTimeout  = 5 * time.Second
+	readTimeout    = 30 * time.Second
+	writeTimeout   = time.Minute
+	idleTimeout    = 2 * time.Minute
+	closeTimeout   = 2 * time.Second
+	maxHeaderBytes = 16 << 10
+)
+
+// Config configures a Server.
+type Config struct {
+	Node   *client.Client
+	Sender *client.Sender // of Node, with a Dir
+	Dir    string         // of the journal
+	Token  string         // for POST /v1/records
+	Hosts  []string       // further names under which clients may call
+	Logger *slog.Logger   // nil discards
+
+	Rate         int           // requests a second of all routes with a token; 0 is no limit
+	MaxFileBytes int64         // of a file that a request has as its body
+	Timeout      time.Duration // after which a request without a receipt gets status 503
+}
+
+// Server records for its clients. It is safe for concurrent use once Serve runs.
+type Server struct {
+	cfg      Config
+	rules    *chain.Rules
+	recorder *recorder
+	metrics  *metrics
+	ready    readiness
+
+	mux    *http.ServeMux
+	routes []Route
+	hosts  httpguard.Hosts
+	origin *http.CrossOriginProtection
+	limit  *rate.Limiter
+}
+
+// Open locks and reads the journal of the Sender's key and chain. The caller must call Close.
+func Open(ctx context.Context, cfg Config) (*Server, error) {
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	rules, err := cfg.Sender.Rules(ctx)
+	if err != nil {
+		return nil, err
+	}
+	journal, err := openJournal(filepath.Join(cfg.Dir, fmt.Sprintf("%.32s-%s.journal", rules.Genesis().Hash, cfg.Sender.Address())), time.Now)
+	if err != nil {
+		return nil, err
+	}
+	s := &Server{
+		cfg: cfg, rules: rules, recorder: newRecorder(cfg, journal), mux: http.NewServeMux(),
+		hosts: httpguard.NewHosts(cfg.Hosts), origin: http.NewCrossOriginProtection(), limit: rate.NewLimiter(rate.Inf, 0),
+	}
+	if cfg.Rate > 0 {
+		s.limit = rate.NewLimiter(rate.Limit(cfg.Rate), cfg.Rate)
+	}
+	s.metrics = newMetrics(s)
+	s.Handle(Route{Pattern: "POST /v1/records", Token: cfg.Token, Operation: recordOperation, Handler: http.HandlerFunc(s.postRecord)})
+	s.Handle(Route{Pattern: "GET /livez", Operation: liveOperation, Handler: http.HandlerFunc(livez)})
+	s.Handle(Route{Pattern: "GET /readyz", Operation: readyOperation, Handler: http.HandlerFunc(s.readyz)})
+	s.Handle(Route{Pattern: "GET /metrics", Operation: metricsOperation, Handler: promhttp.HandlerFor(s.metrics.registry, promhttp.HandlerOpts{MaxRequestsInFlight: 16})})
+	s.Handle(Route{Pattern: "GET /openapi.json", Operation: openAPIOperation, Handler: http.HandlerFunc(s.openAPI)})
+	s.mux.HandleFunc("/", s.noRoute)
+	return s, nil
+}
+
+// Rules returns the rules of the chain.
+func (s *Server) Rules() *chain.Rules { return s.rules }
+
+// Log returns the server's logger.
+func (s *Server) Log() *slog.Logger { return s.cfg.Logger }
+
+// Record records data without a request key, and returns its receipt. On a chain with validators,
+// that has their certificate. After an error, the chain may still get the record.
+func (s *Server) Record(ctx context.Context, data string) (*chain.Receipt, error) {
+	sent, err := s.cfg.Sender.Send(ctx, client.SendOptions{}, chain.Transaction{Data: data})
+	if err != nil {
+		return nil, err
+	}
+	s.metrics.recorded.Inc()
+	return s.recorder.receipts.get(ctx, sent[0].Transaction.ID(), sent[0].Location)
+}
+
+// Serve continues the open requests of the journal, and answers on a listener until ctx ends. It
+// closes the listener. Call it only once.
+func (s *Server) Serve(ctx context.Context, l net.Listener) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer s.recorder.start(ctx, s.metrics.recorded.Inc)()
+	defer cancel()
+	server := &http.Server{
+		Handler:           http.HandlerFunc(s.serveHTTP),
+		ReadHeaderTimeout: headerTimeout,
+		ReadTimeout:       readTimeout,
+		WriteTimeout:      writeTimeout,
+		IdleTimeout:       idleTimeout,
+		MaxHeaderBytes:    maxHeaderBytes,
+		BaseContext:       func(net.Listener) context.Context { return ctx },
+		ErrorLog:          slog.NewLogLogger(s.Log().Handler(), slog.LevelWarn),
+	}
+	failed := make(chan error, 1)
+	limited := httpguard.LimitConnections(server, l, s.Log())
+	go func() { failed <- server.Serve(limited) }()
+	var err error
+	select {
+	case err = <-failed:
+		err = fmt.Errorf("serve on %s: %w", l.Addr(), err)
+	case <-ctx.Done():
+	}
+	cancel()
+	closing, closed := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
+	defer closed()
+	if server.Shutdown(closing) != nil {
+		_ = server.Close() // the remaining requests had their time
+	}
+	return err
+}
+
+// Close releases the journal.
+func (s *Server) Close() error { return s.recorder.journal.close() }
