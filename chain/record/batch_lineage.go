@@ -104,6 +104,17 @@ func (v *verifier) standing() *Standing {
 	return own
 }
 
+// howReplaced returns the clause for a replaced record. A later version of an archive may have the same files.
+func (v *verifier) howReplaced(s *Standing) string {
+	if s == v.Options.Standing {
+		return "its issuer has replaced it"
+	}
+	if v.format == ItemProof {
+		v.explain("The file may be unchanged in the later version: to prove that, extract it from the newest receipt file.")
+	}
+	return "the archive has a later version"
+}
+
 // addFork says whether the log has an earlier branch, and applies Options.Current.
 func (v *verifier) addFork() {
 	switch l := v.lineage(); {

@@ -65,7 +65,7 @@ func (v *verifier) addStatus(s *Standing) {
 		v.qualify(CodeWithdrawn, "its issuer has withdrawn it", v.Options.Current, NotValid)
 	case Replaced:
 		v.Notice = s.describe()
-		v.qualify(CodeReplaced, "its issuer has replaced it", v.Options.Current, NotValid)
+		v.qualify(CodeReplaced, v.howReplaced(s), v.Options.Current, NotValid)
 	}
 }
 

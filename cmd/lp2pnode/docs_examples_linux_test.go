@@ -70,7 +70,7 @@ func (r *reader) prepare(page, line string) {
 	case has("/ID/receipt"):
 		r.startValidator("genesis.json")
 		r.set("ID", r.field("lp2pnode record report.pdf", "id"))
-	case has("lp2pnode record minutes "):
+	case has("lp2pnode record minutes --receipt "):
 		r.startValidator("union.json")
 		r.output("mkdir -p minutes/2024 archive && echo agreed | tee minutes/2024/{march,may}.txt march.txt archive/a.txt")
 	case has("lp2pnode receipt ID --at HASH"):

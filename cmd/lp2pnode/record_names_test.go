@@ -125,7 +125,7 @@ func TestNightlyArchiveHasANameAndVersions(t *testing.T) {
 	d.want(nightly, exitSuccess, "^nothing has changed since .*000001-")
 	d.put("d/new\nline", "3")
 	d.want(nightly, exitSuccess, `^added    "new\\nline"\n\n.*000002-`)
-	d.want("verify @r/000001* --subject minutes", exitSuccess, `^VALID[^\n]*as version 1 of 2 of "minutes", named on [^\n]*has replaced it`)
+	d.want("verify @r/000001* --subject minutes", exitSuccess, `^VALID[^\n]*as version 1 of 2 of "minutes", named on [^\n]*the archive has a later version`)
 	d.want("verify @r/000001* --current --json", exitFailure, `"code": "replaced".*"number": 1,\s+"of": 2`)
 	d.want("verify @r --file @d --subject minutes --current", exitSuccess, `^VALID[^\n]*version 2 of 2[^\n]*its .lp2pignore leaves out \(".DS_Store"\)`)
 	d.want("verify @r --subject other --json", exitFailure, `"code": "wrong_subject"`)
@@ -136,7 +136,7 @@ func TestNightlyArchiveHasANameAndVersions(t *testing.T) {
 	}
 	d.want(nightly+" --json", exitSuccess, `"recorded": true.*"deleted": 1,\s+"changes": \[\s+\{"change":"deleted","path":"new\\nline"\}`)
 	d.want("verify @r --file @d --current", exitSuccess, "^VALID[^\n]*version 3 of 3")
-	d.want("verify @r/000002* --current", exitFailure, "has replaced it")
+	d.want("verify @r/000002* --current", exitFailure, "the archive has a later version")
 	d.want("receipt extract @r sub/b --out @b.json", exitSuccess, "came into the archive with .*000001-")
 	d.want("verify @b.json --file @d/sub/b --subject minutes", exitSuccess, "^VALID")
 

@@ -47,7 +47,8 @@ export function addStanding(found, facts, data, id, subject = "") {
   }
   if (found.result !== VALID) return null;
   const ended = name?.standing.status === "withdrawn" || name?.standing.status === "replaced" && !batch?.lines; // no log replaces a log
-  addStatus(found, { ...facts, standing: ended && standing?.status === "current" ? name.standing : standing });
+  const byName = ended && standing?.status === "current";
+  addStatus(found, { ...facts, standing: byName ? name.standing : standing }, byName);
   addFork(found, facts);
   return null;
 }
@@ -64,8 +65,8 @@ function addFork(found, { lineage, continued }) {
   }
 }
 
-/** @param {Conclusion} found @param {Facts} facts */
-function addStatus(found, { standing, blocks, unanswered }) {
+/** @param {Conclusion} found @param {Facts} facts @param {boolean} byName the standing is that of its name */
+function addStatus(found, { standing, blocks, unanswered }, byName) {
   const { status = "unknown", successor, latest, stolen_since: since } = standing ?? {};
   found.status = status;
   if (status === "stolen") {
@@ -76,7 +77,7 @@ function addStatus(found, { standing, blocks, unanswered }) {
     const last = !latest || latest.id === successor.id ? ""
       : ` The issuer’s last ${latest.withdrawal ? "record about the subject is a withdrawal," : "version came"} ${describeSuccessor(latest)}`;
     found.notice = `It was ${status} ${describeSuccessor(successor)}${last}`;
-    qualify(found, status, `its issuer has ${status} it`);
+    qualify(found, status, byName && status === "replaced" ? "the archive has a later version" : `its issuer has ${status} it`);
   } else if (standing) {
     found.notice = "The node has no later record by which its issuer replaced or withdrew it.";
   } else {
