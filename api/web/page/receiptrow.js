@@ -72,7 +72,8 @@ async function unfinishedArchive(file) {
     if (error instanceof Damage) return null;
     throw error;
   }
-  return r.format === ARCHIVE && !r.receipt && r.waiting.length === 1 ? { from: r.from, data: canonical(r.waiting[0]) } : null;
+  const lacksOnlyReceipt = r.format === ARCHIVE && !r.receipt && r.waiting.length === 1 && r.cutLine === 0;
+  return lacksOnlyReceipt ? { from: r.from, data: canonical(r.waiting[0]) } : null;
 }
 
 /**
@@ -83,7 +84,7 @@ export async function readReceipt(field, row, given, signal) {
   const progress = row.work("Checking…");
   const { v, batch } = (await verdictOn(field, given, null, progress)).checked;
   const receipt = { name: given.name, drop: row.drop, row, file: /** @type {Blob} */ (given), verdicts: new Map() };
-  const open = batch instanceof Damage && batch.cut && await unfinishedArchive(given);
+  const open = batch && !v && await unfinishedArchive(given);
   if (!open) return { ...receipt, about: batch || !v?.receipt ? undefined : recordOf(v.receipt.transaction.data).file };
   const { record, behind } = await ownRecord(open.data, open.from);
   if (!record) {
