@@ -244,6 +244,29 @@ func TestPublisherRefusesAChainWithoutValidators(t *testing.T) {
 	}
 }
 
+func TestPublisherReadsAFoundedLedgerWithAToken(t *testing.T) {
+	tier.Need(t, tier.Processes)
+	t.Parallel()
+	node, operator := startClosedLedger(t)
+	operator.run(0, "", "record --text agreed --receipt r.json")
+	operator.run(0, "", "record --text later")
+	operator.run(0, `published \d+ blocks`, "checkpoint publish own --origin north.example.org/own --once")
+
+	publish := "checkpoint publish www --origin " + logOrigin + " --once"
+	service := newAPIUser(t, operator.env...)
+	service.env = append(service.env, "LP2P_TOKEN="+operator.run(0, `LP2P_TOKEN=(\w+)`, "token add checkpoints"))
+	key := service.run(0, `(?m)^ +(log \S+)$`, publish)
+	service.write("union.policy", key+"\n"+witnesstest.StartWitness(t, "auditor").Line()+"quorum auditor\n")
+	service.run(0, "cosigned by auditor", publish+" --policy union.policy")
+	operator.run(0, "is revoked", "token revoke checkpoints")
+	service.run(1, "wrong or revoked", publish)
+
+	// An outsider has neither a token nor a node.
+	service.env = []string{"LP2P_API=off"}
+	service.run(0, "^VALID.*from north, witnessed by auditor", "verify "+filepath.Join(operator.home, "r.json")+
+		" --text agreed --policy union.policy --checkpoints www --genesis "+filepath.Join(node.Dir, "genesis.json"))
+}
+
 // The process dies when it has begun to write a file: a tile, a checkpoint, or the index.
 func TestPublisherSurvivesKills(t *testing.T) {
 	tier.Need(t, tier.Processes)
