@@ -52,7 +52,7 @@ for shell in bash zsh fish powershell; do program completion $shell >"$work/comp
 	printf '.TH LP2PNODE 1 %s "lp2pnode %s"\n.SH NAME\nlp2pnode \\- a node of a shared, tamper-evident ledger\n' "${date%T*}" "$VERSION"
 	manual
 } | gzip -9n >"$work/lp2pnode.1.gz"
-install -m 644 deploy/release/* deploy/lp2pnode.service LICENSE "$work"
+install -m 644 deploy/release/* deploy/*.service LICENSE "$work"
 cat >"$work/changelog.yaml" <<END
 - semver: "${VERSION/-/\~}-1"
   date: $date

@@ -21,6 +21,10 @@ contents:
   - {src: lp2pnode, dst: /usr/bin/lp2pnode}
   - {src: lp2pnode.service, dst: /usr/lib/systemd/system/lp2pnode.service}
   - {src: lp2pnode.default, dst: /etc/default/lp2pnode, type: config|noreplace}
+  - {src: lp2pnode-checkpoints.service, dst: /usr/lib/systemd/system/lp2pnode-checkpoints.service}
+  - {src: lp2pnode-checkpoints.sysusers, dst: /usr/lib/sysusers.d/lp2pnode-checkpoints.conf}
+  - {src: lp2pnode-checkpoints.default, dst: /etc/default/lp2pnode-checkpoints, type: config|noreplace, file_info: {mode: 0600}}
+  - {src: lp2pnode-checkpoints.policy, dst: /etc/lp2pnode-checkpoints.policy, type: config|noreplace}
   - {src: lp2pnode.1.gz, dst: /usr/share/man/man1/lp2pnode.1.gz}
   - {src: completions/bash, dst: /usr/share/bash-completion/completions/lp2pnode}
   - {src: completions/zsh, dst: /usr/share/zsh/site-functions/_lp2pnode}

@@ -5,8 +5,8 @@ case $(echo /mnt/lp2pnode*) in
 # Debian's rpm knows no packages that could satisfy dependencies.
 *.rpm) install="rpm --upgrade --force-debian --nodeps" remove="rpm --erase --force-debian" ;;
 esac
-trap "journalctl --no-pager -u lp2pnode | tail -n 30" ERR
-state() { systemctl is-active lp2pnode || true; }
+trap "journalctl --no-pager -u lp2pnode -u lp2pnode-checkpoints | tail -n 30" ERR
+state() { systemctl is-active "${1:-lp2pnode}" || true; }
 
 $install /mnt/older.*
 [ "$(state)" = inactive ] # installing does not start a node, which would mine
@@ -26,7 +26,24 @@ $install /mnt/lp2pnode*
 [ "$(lp2pnode status | grep '^peer id')" = "$id" ]
 grep LP2P_MINE=false /etc/default/lp2pnode
 
+# The second service publishes the chain of a validator that demands a token.
+[ "$(state lp2pnode-checkpoints)" = inactive ]
+[ "$(stat -c %a /etc/default/lp2pnode-checkpoints)" = 600 ]
+await() { timeout 60 sh -c "until $1; do sleep 0.1; done"; }
+lp2pnode genesis new /run/union.json --chain-id union --consensus authority --interval 100ms --validator "$(lp2pnode validator address --data-dir /run/validator)"
+systemd-run --service-type=notify lp2pnode --data-dir /run/validator --genesis /run/union.json --api-auth token \
+	--api 127.0.0.1:9481 --listen /ip4/127.0.0.1/tcp/0 --mdns=false --reach=false
+token=$(lp2pnode token add checkpoints --data-dir /run/validator | grep -o 'LP2P_TOKEN=\w*')
+printf '%s\n' ORIGIN=north.example.org/union LP2P_API=127.0.0.1:9481 "$token" >>/etc/default/lp2pnode-checkpoints
+await "lp2pnode block 2 --data-dir /run/validator >/dev/null 2>&1"
+systemctl enable --now lp2pnode-checkpoints
+published=/var/lib/lp2pnode-checkpoints
+await "setpriv --reuid 65534 grep -s north.example.org/union $published/www/checkpoint" # as a web server
+[ "$(stat -c %a $published/data/log-keys)" = 700 ]
+
 $remove lp2pnode
 [ "$(state)" = inactive ]
+[ "$(state lp2pnode-checkpoints)" = inactive ]
+ls $published/data/log-keys/*.key
 [ -z "$(find /usr /etc -name '*lp2pnode*' -not -path '/usr/local/*' -not -name '*.rpmsave')" ]
 ls /var/lib/private/lp2pnode/node.key # it may own units
