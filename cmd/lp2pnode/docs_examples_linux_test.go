@@ -29,6 +29,7 @@ var notRun = regexp.MustCompile(strings.Join([]string{
 	`^curl .*https://`, `^sh install\.sh`, // TestReleaseInstalls
 	`^lp2pnode (found |join lp2pf1)`, `^lp2pnode --name south`, // TestTutorialFoundsAClosedLedger, TestTutorialAdmitsAFifthOrganisation
 	`^curl .*:8080/`,               // the tests of examples/registry
+	`^curl .*:9474/v1/records`,     // TestPagesRecordByServe
 	`^lp2pnode validator nominate`, // TestValidatorProceduresAsWritten
 	`^rm `,                         // it would remove the program under test
 }, "|"))
