@@ -2,7 +2,8 @@
 # then http://127.0.0.1:9471. A record is final within a second, also while one of
 # the four is stopped. Ten nodes more, which follow the chain:
 # `docker-compose up --build --scale node=10`. With `--profile monitoring` before
-# `up`, Prometheus and Grafana look at them all.
+# `up`, Prometheus and Grafana look at them all. `--profile serve` records by
+# HTTP: see docs/serve.md.
 # `docker-compose down -v` removes everything, the chain too.
 #
 # These variables change it:
@@ -91,6 +92,18 @@ services:
     environment: {<<: *environment, LP2P_GENESIS: "/host/${LP2P_GENESIS:-../cluster/genesis.json}"}
     volumes: ["cluster:/cluster:ro", *genesis]
 
+  # Only with --profile serve. First make its key, once:
+  # `docker-compose run --rm serve key new --no-passphrase`.
+  serve:
+    <<: *node
+    profiles: [serve]
+    pull_policy: never
+    depends_on: [node1]
+    volumes: ["serve:/data"]
+    environment: {LP2P_API: "http://node1:9471"}
+    command: [serve, "--address=0.0.0.0:9474", --token-file=/data/serve.token, --hosts=serve]
+    ports: ["127.0.0.1:9474:9474"]
+
   # Only with --profile monitoring: http://127.0.0.1:3000 has the dashboard, and
   # http://127.0.0.1:9090/alerts what is wrong.
   prometheus:
@@ -125,3 +138,4 @@ networks:
 volumes:
   cluster: {}
   prometheus: {}
+  serve: {}

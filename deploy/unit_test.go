@@ -13,7 +13,7 @@ import (
 // TestSystemdAcceptsUnit runs systemd-analyze on each unit. It replaces lp2pnode by
 // another program, because lp2pnode is not installed here.
 func TestSystemdAcceptsUnit(t *testing.T) {
-	for _, name := range []string{"lp2pnode.service", "lp2pnode-checkpoints.service"} {
+	for _, name := range []string{"lp2pnode.service", "lp2pnode-checkpoints.service", "lp2pnode-serve.service"} {
 		t.Run(name, func(t *testing.T) { t.Parallel(); checkUnit(t, name) })
 	}
 }
