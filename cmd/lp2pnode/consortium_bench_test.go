@@ -56,7 +56,13 @@ func organisationName(number int) string { return []string{"north", "east", "sou
 // the clients sign the rest during the first run.
 func newConsortium(b *testing.B, d time.Duration) *consortium {
 	b.Helper()
-	c := &consortium{program: program(b), genesis: filepath.Join(b.TempDir(), "genesis.json")}
+	return consortiumOf(b, program(b), d)
+}
+
+// consortiumOf is newConsortium for a program that exists.
+func consortiumOf(b testing.TB, program string, d time.Duration) *consortium {
+	b.Helper()
+	c := &consortium{program: program, genesis: filepath.Join(b.TempDir(), "genesis.json")}
 	p := node.LANParams()
 	p.ChainID, p.Consensus, p.InitialDifficulty, p.RetargetWindow = "union", "authority", 1, 0
 	p.BlockIntervalMS, p.Timestamp = uint64(tutorialInterval.Milliseconds()), uint64(time.Now().Add(-time.Hour).UnixMilli())
@@ -146,13 +152,13 @@ func (c *consortium) fill(b *testing.B, dir string, count uint64) {
 
 // consortiumNetwork is the running validators of a consortium. It implements loadTarget.
 type consortiumNetwork struct {
-	b     *testing.B
+	b     testing.TB
 	nodes []*process
 }
 
 // start starts the validators with default settings, and admits the writers. If template is not
 // empty, each node gets a copy of that data directory.
-func (c *consortium) start(b *testing.B, template string, args ...string) *consortiumNetwork {
+func (c *consortium) start(b testing.TB, template string, args ...string) *consortiumNetwork {
 	b.Helper()
 	n := &consortiumNetwork{b: b}
 	var addrs []string
@@ -195,7 +201,7 @@ func (c *consortium) start(b *testing.B, template string, args ...string) *conso
 	return n
 }
 
-func (c *consortium) dataDir(b *testing.B, template string, key benchKey) string {
+func (c *consortium) dataDir(b testing.TB, template string, key benchKey) string {
 	b.Helper()
 	dir := b.TempDir()
 	if template != "" {

@@ -30,6 +30,19 @@ func sampleJournal() (raw []byte, ends []int) {
 	return raw, ends
 }
 
+// Later versions have to read testdata/1.journal, so never write it again.
+func TestJournalOfTheFirstFormatIsRead(t *testing.T) {
+	stored, err := os.ReadFile("testdata/1.journal")
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := []byte(journalHeader)
+	_, err = readEntries(bytes.NewReader(stored), func(e entry) { got = e.appendTo(got) })
+	if want, _ := sampleJournal(); err != nil || !bytes.Equal(got, want) {
+		t.Errorf("want %s, got %s, %v", want, got, err)
+	}
+}
+
 func TestCutJournalKeepsItsWholeLines(t *testing.T) {
 	raw, ends := sampleJournal()
 	for cut := ends[0]; cut <= len(raw); cut++ {
