@@ -216,9 +216,13 @@ func TestWitnessedReceiptsOfAllKindsOutliveASecondHistory(t *testing.T) {
 		l.expect(l.command("checkpoint", "proof", receipt, "--policy", "union.policy", "--checkpoints", server.URL, "--out", receipt+".tlog-proof"), 0, "wrote")
 		l.expect(verify(receipt, "--file", file, "--tlog-proof", receipt+".tlog-proof"), 0, dated+first)
 	}
+	unwitnessed := *l
+	unwitnessed.www = t.TempDir()
+	l.expect(unwitnessed.publish("--once"), 0, "published")
 	for _, receipt := range []string{"report.json", "item.json"} {
 		l.expect(l.command("receipt", "pack", receipt, "--genesis", n.genesis, "--tlog-proof", receipt+".tlog-proof", "--proof", receipt+".html"), 0, "wrote")
 		l.expect(verify(receipt+".html", "--file", "minutes/march.txt"), 0, first)
+		l.expect(verify(receipt+".html", "--file", "minutes/march.txt", "--checkpoints", unwitnessed.www), 0, first)
 	}
 	var answer struct{ Witnessed record.Witnessed }
 	out := l.expect(l.command("verify", "report.json", "--policy", "union.policy", "--checkpoints", l.www, "--json"), 0, "on record by block")

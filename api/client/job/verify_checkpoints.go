@@ -14,8 +14,8 @@ import (
 // checkpointReader adds to facts the tlog-proof of a receipt, or why it cannot be read.
 type checkpointReader func(ctx context.Context, r *chain.Receipt, facts *record.Options)
 
-// openCheckpoints checks Policy and Checkpoints. If the checkpoints say nothing, its reader leaves
-// a proof that the facts have already.
+// openCheckpoints checks Policy and Checkpoints. Unless a checkpoint meets the policy, its reader
+// leaves a proof that the facts have already.
 func (o *VerifyOptions) openCheckpoints() (checkpointReader, error) {
 	none := func(context.Context, *chain.Receipt, *record.Options) {}
 	switch {
@@ -38,10 +38,24 @@ func (o *VerifyOptions) openCheckpoints() (checkpointReader, error) {
 	return func(ctx context.Context, r *chain.Receipt, facts *record.Options) {
 		proof, err := source.Prove(ctx, policy, r)
 		facts.Unanswered.Checkpoints = err
-		if proof != nil {
+		if proof != nil && (facts.TLogProof == nil || meets(policy, proof)) {
 			facts.TLogProof = proof
 		}
 	}, nil
+}
+
+// meets reports whether the checkpoint in a tlog-proof has enough cosignatures.
+func meets(policy *checkpoint.Policy, tlogProof []byte) bool {
+	proof, err := checkpoint.ParseProof(tlogProof)
+	if err != nil {
+		return false
+	}
+	c, err := policy.Open(proof.Checkpoint)
+	if err != nil {
+		return false
+	}
+	_, met := policy.Quorum(c)
+	return met
 }
 
 // TLogProof returns the tlog-proof for a receipt of any kind, from o.Checkpoints. Of the other
