@@ -67,7 +67,7 @@ func newServe(c *cli) *cobra.Command {
 	flags.StringVar(&s.keyFile, "tls-key", "", "`FILE` with the private key of the certificate, if it is not in the same file.")
 	flags.StringSliceVar(&s.hosts, "hosts", nil, "Host `NAME` in requests, such as a proxy's. localhost and IP addresses always work.")
 	flags.IntVar(&s.rate, "rate", 100, "Take at most `N` requests a second. 0 is no limit.")
-	flags.Int64Var(&s.maxMiB, "max-mib", 1024, "Largest file that a program may send to be hashed, in `MIB`.")
+	flags.Int64Var(&s.maxMiB, "max-mib", 1024, "Hash files of at most `N` MiB for programs.")
 	flags.DurationVar(&s.timeout, "timeout", 30*time.Second, "Answer with status 503 if there is no receipt after this time.")
 	return s.sender.keys.withPassphrase(cmd)
 }
