@@ -16,6 +16,9 @@ const (
 	CodeLogForked     Code = "log_forked"     // the node has an earlier branch of the log
 	CodeLogGoesOn     Code = "log_goes_on"    // the node has a later batch of the log
 	CodeStatusUnknown Code = "status_unknown" // no node has said whether it still holds, or whether the log goes on
+
+	CodeTimeUnconfirmed Code = "time_unconfirmed" // the proved date is later than a time-stamp says, or there is none
+
 	CodeErased        Code = "erased"         // items are erased
 	CodeExcluded      Code = "excluded"       // patterns leave files out; NotProved if they leave none
 	CodeAmbiguousPath Code = "ambiguous_path" // several items of the archive may be meant; NotProved unless it equals the likeliest
@@ -25,8 +28,8 @@ const (
 )
 
 var reservations = []Code{
-	CodeStolen, CodeWithdrawn, CodeReplaced, CodeLogForked, CodeLogGoesOn, CodeStatusUnknown, CodeErased, CodeExcluded,
-	CodeAmbiguousPath, CodeOtherName, CodeNotCompared, CodeNodeSilent,
+	CodeStolen, CodeWithdrawn, CodeReplaced, CodeLogForked, CodeLogGoesOn, CodeStatusUnknown, CodeTimeUnconfirmed,
+	CodeErased, CodeExcluded, CodeAmbiguousPath, CodeOtherName, CodeNotCompared, CodeNodeSilent,
 }
 
 // The codes of NotValid.
@@ -43,6 +46,7 @@ const (
 	CodeOtherHash          Code = "other_hash"          // the receipt does not lead to Options.Trust
 	CodeOtherBlock         Code = "other_block"         // the node has another final block
 	CodeOtherCheckpoint    Code = "other_checkpoint"    // a checkpoint that meets Options.Policy has another history
+	CodeDatedBack          Code = "dated_back"          // a time-stamp was recorded later than it says
 )
 
 // The codes of NotProved.
@@ -59,5 +63,6 @@ const (
 	CodeLogGrown             Code = "log_grown"             // the log begins with all recorded lines, and goes on
 	CodeAllErased            Code = "all_erased"            // no item is left
 	CodeNotWitnessed         Code = "not_witnessed"         // no checkpoint has the last block yet, or too few witnesses have cosigned it
+	CodeTimeStampUnrecorded  Code = "timestamp_unrecorded"  // the time-stamp carries no receipt, and no node has given one
 	CodeBadCheckpoint        Code = "bad_checkpoint"        // the checkpoint or its proof cannot be read, or is not for this policy or receipt
 )

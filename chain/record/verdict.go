@@ -43,6 +43,9 @@ type Options struct {
 	Policy []byte
 	// TLogProof is the tlog-proof of that block, from anybody. It is ignored without Policy.
 	TLogProof []byte
+	// TimeStamp, if not nil, must be on record, and File or Text must be what it is for. If the
+	// receipt is nil, Verify takes the one that the time-stamp carries.
+	TimeStamp *TimeStamp
 	// Unanswered says why Node, Standing, Continued or TLogProof is missing, although you have asked.
 	Unanswered Unanswered
 
@@ -97,6 +100,7 @@ type Verdict struct {
 	Organisation string // for which the sender wrote; empty if that is not proved
 
 	Witnessed *Witnessed // nil unless the record is proved under Options.Policy
+	Stamped   time.Time  // what a proved Options.TimeStamp says; only Date is proved
 
 	Status    Status     // whether the record still holds; empty if the receipt does not prove it
 	Notice    string     // the same for people
@@ -143,6 +147,9 @@ func (v *Verdict) explain(format string, args ...any) {
 // Verify returns the verdict on a receipt in any JSON layout. It asks nobody: all facts are in o.
 // Package api/client/job gathers them from a node, and takes every kind of receipt.
 func Verify(receipt []byte, o Options) Verdict {
+	if o.TimeStamp != nil {
+		return verifyTimeStamp(receipt, o).printable()
+	}
 	v := &verifier{Options: o}
 	if !v.decode(receipt) {
 		return v.printable()

@@ -55,6 +55,9 @@ record --receipts stands for its newest receipt file.
 RECEIPT may be a proof in HTML, as record --proof writes it. Its maker chose its code and its
 genesis file, so the command uses neither.
 
+RECEIPT may be an RFC 3161 time-stamp of lp2pnode serve, or the reply that has it. If it carries
+no receipt, the command asks a node for one. A time-stamp that was dated back is NOT VALID.
+
 The first line is the verdict, and so is the exit status: 0 VALID, 1 NOT VALID, 2 NOT PROVED
 YET. With --json, the field code says why. A node also says whether the issuer has replaced or
 withdrawn the record. Such a receipt is still VALID, unless you pass --current.

@@ -25,6 +25,7 @@ type verdict struct {
 	Organisation string `json:"organisation,omitempty"` // for which the sender wrote, if that is proved
 
 	Witnessed *record.Witnessed `json:"witnessed,omitempty"` // with --policy
+	Stamped   time.Time         `json:"stamped,omitzero"`    // what a time-stamp itself says
 
 	Status record.Status `json:"status,omitempty"` // whether the record still holds
 	Notice string        `json:"notice,omitempty"` // the same in words
@@ -77,7 +78,7 @@ type batchVerdict struct {
 func (v *verifier) showVerdict(found *record.BatchVerdict, file string) error {
 	out := &verdict{Result: found.Result, Code: found.Code, Summary: found.Summary, Basis: found.Basis, Final: found.Final, Signed: found.Signed, Date: found.Date}
 	out.Status, out.Notice, out.Organisation = found.Status, found.Notice, found.Organisation
-	out.Witnessed = found.Witnessed
+	out.Witnessed, out.Stamped = found.Witnessed, found.Stamped
 	if found.Receipt != nil {
 		out.evidence = newEvidence(found.Receipt)
 	}

@@ -44,6 +44,7 @@ type VerifyOptions struct {
 // Verify returns the verdict of lp2pnode verify on a receipt of any kind: that of one record, the
 // receipt file of an archive or a log, or the proof of one item. Format is empty for the first kind.
 // Of a proof in HTML it takes the receipt, and neither the checker nor the genesis file.
+// An RFC 3161 time-stamp carries its receipt, or gets it from Client.
 // A folder of RecordOptions.Receipts stands for its newest file.
 //
 // An error means that an input cannot be read, so there is no verdict. A node that fails is no
@@ -73,6 +74,9 @@ func Verify(ctx context.Context, receiptFile string, o VerifyOptions) (*record.B
 			readCheckpoints(ctx, r, &known)
 		}
 		return record.Verify(receipt, known), ctx.Err()
+	}
+	if o.isTimeStamp(ctx) {
+		return o.verifyTimeStamp(ctx, judge)
 	}
 	format, text, _ := record.Detect(walk.UntilDone(ctx, o.Receipt)) // text repeats the error
 	if format != "" {

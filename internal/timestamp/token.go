@@ -1,0 +1,116 @@
+package timestamp
+
+import (
+	"encoding/asn1"
+	"errors"
+	"fmt"
+	"time"
+
+	"golang.org/x/crypto/cryptobyte"
+	tag "golang.org/x/crypto/cryptobyte/asn1"
+)
+
+// Token is what a time-stamp says. Anybody can make one, so only the record of Info proves it.
+type Token struct {
+	Info    []byte // the TSTInfo in DER
+	Imprint Imprint
+	Time    time.Time
+	Receipt []byte // nil if the token carries none
+}
+
+// StartBytes is how many bytes Begins needs.
+const StartBytes = 3
+
+// Begins reports whether a file with these first bytes is meant for Parse. It is if it begins with a
+// long SEQUENCE, or with one inside another.
+func Begins(start []byte) bool {
+	return len(start) >= StartBytes && tag.Tag(start[0]) == tag.SEQUENCE && (start[1] >= 0x80 || tag.Tag(start[2]) == tag.SEQUENCE)
+}
+
+var errMalformed = errors.New("it is no RFC 3161 token or reply in DER, or it was cut off or changed")
+
+// Parse reads a token, or the reply that has one. The result refers to der.
+func Parse(der []byte) (*Token, error) {
+	input := cryptobyte.String(der)
+	var content, explicit, signedData, encapsulated, signers cryptobyte.String
+	if !input.ReadASN1(&content, tag.SEQUENCE) || !input.Empty() {
+		return nil, errMalformed
+	}
+	if reply := content; reply.PeekASN1Tag(tag.SEQUENCE) {
+		if err := readStatus(&reply); err != nil {
+			return nil, err
+		}
+		if !reply.ReadASN1(&content, tag.SEQUENCE) || !reply.Empty() {
+			return nil, errMalformed
+		}
+	}
+	t := &Token{}
+	ok := readOID(&content, oidSignedData) && content.ReadASN1(&explicit, field0) && explicit.ReadASN1(&signedData, tag.SEQUENCE) &&
+		signedData.SkipASN1(tag.INTEGER) && signedData.SkipASN1(tag.SET) && signedData.ReadASN1(&encapsulated, tag.SEQUENCE) &&
+		signedData.SkipOptionalASN1(field0) && signedData.SkipOptionalASN1(field1) && signedData.ReadASN1(&signers, tag.SET) &&
+		readOID(&encapsulated, oidInfo) && encapsulated.ReadASN1(&explicit, field0) && explicit.ReadASN1Bytes(&t.Info, tag.OCTET_STRING) &&
+		t.readReceipt(signers)
+	if !ok {
+		return nil, errMalformed
+	}
+	if err := t.readInfo(); err != nil {
+		return nil, err
+	}
+	return t, nil
+}
+
+// readStatus returns an error unless a reply grants a token.
+func readStatus(reply *cryptobyte.String) error {
+	var fields, texts, text cryptobyte.String
+	var status int64
+	if !reply.ReadASN1(&fields, tag.SEQUENCE) || !fields.ReadASN1Integer(&status) {
+		return errMalformed
+	}
+	if status == 0 || status == 1 {
+		return nil
+	}
+	if fields.ReadASN1(&texts, tag.SEQUENCE) && texts.ReadASN1(&text, tag.UTF8String) {
+		return fmt.Errorf("the authority has refused the request, and says %.300q", string(text))
+	}
+	return errors.New("the authority has refused the request")
+}
+
+func readOID(s *cryptobyte.String, want asn1.ObjectIdentifier) bool {
+	var got asn1.ObjectIdentifier
+	return s.ReadASN1ObjectIdentifier(&got) && got.Equal(want)
+}
+
+// readReceipt looks for the receipt among the unsigned attributes of the first signer.
+func (t *Token) readReceipt(signers cryptobyte.String) bool {
+	var signer, id, unsigned cryptobyte.String
+	var idTag tag.Tag
+	ok := signers.ReadASN1(&signer, tag.SEQUENCE) && signer.SkipASN1(tag.INTEGER) && signer.ReadAnyASN1(&id, &idTag) &&
+		signer.SkipASN1(tag.SEQUENCE) && signer.SkipOptionalASN1(field0) && signer.SkipASN1(tag.SEQUENCE) &&
+		signer.SkipASN1(tag.OCTET_STRING) && signer.ReadOptionalASN1(&unsigned, nil, field1)
+	for ok && !unsigned.Empty() {
+		var fields, values cryptobyte.String
+		if ok = unsigned.ReadASN1(&fields, tag.SEQUENCE); ok && readOID(&fields, oidReceipt) {
+			return fields.ReadASN1(&values, tag.SET) && values.ReadASN1Bytes(&t.Receipt, tag.OCTET_STRING)
+		}
+	}
+	return ok
+}
+
+func (t *Token) readInfo() (err error) {
+	input := cryptobyte.String(t.Info)
+	var fields, genTime cryptobyte.String
+	var version int64
+	if !input.ReadASN1(&fields, tag.SEQUENCE) || !input.Empty() || !fields.ReadASN1Integer(&version) || version != 1 || !fields.SkipASN1(tag.OBJECT_IDENTIFIER) {
+		return errMalformed
+	}
+	if t.Imprint, err = readImprint(&fields); err != nil {
+		return err
+	}
+	if !fields.SkipASN1(tag.INTEGER) || !fields.ReadASN1(&genTime, tag.GeneralizedTime) {
+		return errMalformed
+	}
+	if t.Time, err = time.Parse("20060102150405Z", string(genTime)); err != nil { // which takes a fraction too
+		return errMalformed
+	}
+	return nil
+}
