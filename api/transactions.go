@@ -53,7 +53,7 @@ func (h *handlers) submit(ctx context.Context, in *input[canonicalJSON[chain.Tra
 	}
 	out := ok(client.Submitted{ID: tx.ID()})
 	if err := h.submissions.add(ctx, tx); err != nil {
-		return out, h.unlessKnown(tx, err)
+		return ok(client.Submitted{ID: tx.ID(), Known: true}), h.unlessKnown(tx, err)
 	}
 	out.Status = http.StatusAccepted
 	return out, nil
@@ -123,6 +123,7 @@ func (h *handlers) submitAll(ctx context.Context, in *submitAllInput) (*output[[
 	for n, err := range h.verifyAndSubmit(ctx, txs) {
 		if err != nil {
 			refuse(from[n], h.unlessKnown(txs[n], err))
+			outcomes[from[n]].Known = outcomes[from[n]].Problem == nil
 		}
 	}
 	return ok(outcomes), nil

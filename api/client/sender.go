@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"crypto"
 	"crypto/ed25519"
 	"errors"
 	"fmt"
@@ -32,7 +33,8 @@ type Sender struct {
 	cfg    SenderConfig
 	wake   chan struct{} // there is a new job
 
-	patient bool // see SenderConfig.RetryFor
+	patient  bool          // see SenderConfig.RetryFor
+	external crypto.Signer // signs in place of key, or nil
 
 	known   atomic.Pointer[chain.Rules] // nil until the node has answered
 	proving atomic.Int32                // calls with SendOptions.Receipt
@@ -65,9 +67,15 @@ type SenderConfig struct {
 // NewSender returns a Sender that submits to the node of c. The node never gets the key. Like
 // package ed25519, it panics if the key has the wrong length.
 func NewSender(c *Client, key ed25519.PrivateKey, cfg SenderConfig) *Sender {
+	s := newSender(c, chain.AddressOf(key[ed25519.SeedSize:ed25519.PrivateKeySize]), cfg)
+	s.key = key
+	return s
+}
+
+func newSender(c *Client, from chain.Address, cfg SenderConfig) *Sender {
 	patient := cfg.RetryFor == 0
 	cfg.RetryFor = cmp.Or(cfg.RetryFor, 30*time.Second)
-	s := &Sender{client: c, key: key, from: chain.AddressOf(key[ed25519.SeedSize:ed25519.PrivateKeySize]), cfg: cfg, wake: make(chan struct{}, 1)}
+	s := &Sender{client: c, from: from, cfg: cfg, wake: make(chan struct{}, 1)}
 	s.patient = patient
 	s.driver = driver{Sender: s, batchSize: maxBatch}
 	return s

@@ -20,13 +20,17 @@ type overload struct {
 // submit is Client.submitEach, but notes if the node asks for a pause.
 func (d *driver) submit(ctx context.Context, txs []*chain.Transaction) []error {
 	errs := d.client.submitEach(ctx, txs)
+	d.notePause(errs)
+	return errs
+}
+
+func (d *driver) notePause(errs []error) {
 	for _, err := range errs {
 		if p, ok := errors.AsType[*Problem](err); ok && p.RetryAfter > 0 {
 			d.overload = overload{time.Now().Add(pauseOf(p)), p}
 			break
 		}
 	}
-	return errs
 }
 
 // paused reports whether the node has asked for a pause that is not over, and makes that the

@@ -11,6 +11,7 @@ import (
 	"github.com/oasisprotocol/curve25519-voi/primitives/ed25519"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/signer"
 )
 
 // maxFeePerByte bounds the fee that a node can ask for without the user's consent.
@@ -56,8 +57,11 @@ func (s *Sender) checkChain(got, want chain.Hash) error {
 
 // sign makes a hedged Ed25519 signature, which verifies like any other. With plain signatures, two
 // programs that sign equal texts with one nonce would both take one transaction for their own.
-// The key stays secret whatever the noise is.
+// The key stays secret whatever the noise is. An external key takes no noise: see signNew and submitFirst.
 func (s *Sender) sign(rules *chain.Rules, t chain.Transaction, noise io.Reader) (*chain.Transaction, error) {
+	if s.external != nil {
+		return signer.Transaction(rules, t, s.external)
+	}
 	signature, err := ed25519.PrivateKey(s.key).Sign(noise, t.SignedBytes(rules.Genesis().Hash), &ed25519.Options{AddedRandomness: true})
 	if err != nil {
 		return nil, err
@@ -73,6 +77,9 @@ func (s *Sender) signReplacement(rules *chain.Rules, t chain.Transaction) (*chai
 
 // isReplacement reports whether Replace has made tx.
 func (s *Sender) isReplacement(rules *chain.Rules, tx *chain.Transaction) bool {
+	if s.external != nil { // see mayReplace
+		return false
+	}
 	again, err := s.signReplacement(rules, *tx)
 	return err == nil && again.ID() == tx.ID()
 }

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"maps"
 	"net/http"
@@ -121,7 +120,7 @@ func (d *driver) submitNew(ctx context.Context) error {
 		}
 		return err
 	}
-	errs := d.submit(ctx, txs)
+	errs := d.submitFirst(ctx, items, txs)
 	var kept []*chain.Transaction
 	for i, err := range errs {
 		if err == nil || txs[i].To == "" && refusal(err) == nil && !undelivered(err) {
@@ -180,7 +179,7 @@ func (d *driver) handleRefusal(it *item, p *Problem) {
 // signBatch signs unsigned items with the next nonces. To leave no gap in the nonces, it refuses
 // what the node would refuse, and ends the batch with a transaction that it cannot judge.
 func (d *driver) signBatch(ctx context.Context) (items []*item, txs []*chain.Transaction, err error) {
-	nonce, reserved := d.account.NextNonce, d.reserved()
+	nonce, reserved, earlier := d.account.NextNonce, d.reserved(), d.signedEarlier()
 	if slices.ContainsFunc(d.items, func(it *item) bool { return it.inFlight() && it.Transaction.Nonce == nonce }) {
 		return nil, nil, nil // the node does not take it yet
 	}
@@ -211,9 +210,10 @@ func (d *driver) signBatch(ctx context.Context) (items []*item, txs []*chain.Tra
 				continue
 			}
 		}
-		tx, err := d.sign(d.rules, t, rand.Reader)
+		tx, err := d.signNew(it, t, earlier)
 		if err != nil {
-			return items, txs, err
+			d.refuse(it, err)
+			continue
 		}
 		if !d.set(it, Sent{State: SendUnknown, Transaction: tx}) {
 			continue
@@ -239,7 +239,14 @@ func (d *driver) pendingCost() (units uint64) {
 }
 
 // submitEach submits transactions in as few requests as it can, and returns an error or nil for each.
-func (c *Client) submitEach(ctx context.Context, txs []*chain.Transaction) (errs []error) {
+func (c *Client) submitEach(ctx context.Context, txs []*chain.Transaction) []error {
+	errs, _ := c.submitNoting(ctx, txs)
+	return errs
+}
+
+// submitNoting is submitEach, but also returns the ids of the transactions that the node had before.
+func (c *Client) submitNoting(ctx context.Context, txs []*chain.Transaction) (errs []error, known map[chain.Hash]bool) {
+	known = map[chain.Hash]bool{}
 	for most := maxBatch; len(errs) < len(txs); {
 		rest := txs[len(errs):]
 		n := 1
@@ -247,14 +254,17 @@ func (c *Client) submitEach(ctx context.Context, txs []*chain.Transaction) (errs
 			size += len(rest[n].Raw())
 		}
 		if n == 1 {
-			_, err := c.Submit(ctx, rest[0])
-			errs = append(errs, err)
+			s, err := c.submit(ctx, rest[0])
+			errs, known[s.ID] = append(errs, err), s.Known && err == nil
 			continue
 		}
 		outcomes, err := c.SubmitAll(ctx, rest[:n])
 		if p, ok := errors.AsType[*Problem](err); ok && (p.Status == http.StatusNotFound || p.Status == http.StatusMethodNotAllowed) {
 			most = 1 // release d2e1cd1 has no batches
 			continue
+		}
+		for _, o := range outcomes {
+			known[o.ID] = o.Known
 		}
 		for i := range n {
 			if err == nil && outcomes[i].Problem != nil {
@@ -264,5 +274,5 @@ func (c *Client) submitEach(ctx context.Context, txs []*chain.Transaction) (errs
 			}
 		}
 	}
-	return errs
+	return errs, known
 }

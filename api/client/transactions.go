@@ -91,23 +91,30 @@ type TxIncluded struct {
 
 // Submitted is the response of POST /v1/transactions.
 type Submitted struct {
-	ID chain.Hash `json:"id" doc:"of the transaction"`
+	ID    chain.Hash `json:"id" doc:"of the transaction"`
+	Known bool       `json:"known,omitempty" doc:"the node had it before this request"`
 }
 
 // Submit submits a signed transaction made by chain.NewTransaction, and returns its id. You can
 // repeat a call whose response was lost: it is no error if the node has the transaction.
 func (c *Client) Submit(ctx context.Context, tx *chain.Transaction) (chain.Hash, error) {
+	s, err := c.submit(ctx, tx)
+	return s.ID, err
+}
+
+func (c *Client) submit(ctx context.Context, tx *chain.Transaction) (Submitted, error) {
 	s, err := call[Submitted](ctx, c, http.MethodPost, submitPath, tx.Raw())
 	if err == nil && s.ID != tx.ID() {
-		return s.ID, fmt.Errorf("%s: submitted transaction %s, but the response is for %s", c.base, tx.ID(), s.ID)
+		return s, fmt.Errorf("%s: submitted transaction %s, but the response is for %s", c.base, tx.ID(), s.ID)
 	}
-	return s.ID, err
+	return s, err
 }
 
 // Outcome is the result of one line of POST /v1/transactions/batch.
 type Outcome struct {
 	ID      chain.Hash `json:"id,omitzero" doc:"of the transaction, if the line has one"`
 	Problem *Problem   `json:"problem,omitempty" doc:"why the node refused it; absent if the node has it"`
+	Known   bool       `json:"known,omitempty" doc:"the node had it before this line"`
 }
 
 // SubmitAll submits up to 10,000 transactions and 9 MB in one request, and returns the outcome

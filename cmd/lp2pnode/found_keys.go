@@ -22,7 +22,7 @@ type firstKeys struct {
 	keyring
 	elsewhere chain.Address // --administrator
 
-	admin  *keys.Key       // once it is unlocked
+	admin  *signingKey     // once it is unlocked
 	secret keys.Passphrase // of admin
 }
 
@@ -38,13 +38,14 @@ func (k *firstKeys) administrator(ctx context.Context) (chain.Address, error) {
 	if k.secret, err = k.newPassphrase(ctx, adminKey+" and key "+defaultKey); err != nil {
 		return "", err
 	}
-	k.admin = new(keys.Generate())
-	entry, err = k.store().Add(adminKey, *k.admin, k.secret)
+	key := keys.Generate()
+	k.admin = &signingKey{signer: key.Private(), address: key.Address()}
+	entry, err = k.store().Add(adminKey, key, k.secret)
 	return entry.Address, err
 }
 
 // unlockAdministrator returns the administration key with this address. It asks at most once.
-func (k *firstKeys) unlockAdministrator(ctx context.Context, address chain.Address) (key keys.Key, err error) {
+func (k *firstKeys) unlockAdministrator(ctx context.Context, address chain.Address) (key signingKey, err error) {
 	if k.admin != nil {
 		return *k.admin, nil
 	}
@@ -55,7 +56,7 @@ func (k *firstKeys) unlockAdministrator(ctx context.Context, address chain.Addre
 	if err != nil {
 		return key, err
 	}
-	if key, err = k.store().Unlock(entry.Name, k.secret); err == nil {
+	if key, err = k.openWithSecret(ctx, entry); err == nil {
 		k.admin = &key
 	}
 	return key, err
@@ -73,18 +74,38 @@ func (k *firstKeys) saveFirstWriter(ctx context.Context, rules *chain.Rules, org
 	} else if err != nil {
 		return err
 	}
-	writer, err := k.store().Unlock(defaultKey, k.secret)
-	switch {
-	case errors.Is(err, keys.ErrNotFound):
-		writer = keys.Generate()
-		_, err = k.store().Add(defaultKey, writer, k.secret)
-	case errors.Is(err, keys.ErrLocked), errors.Is(err, keys.ErrWrongPassphrase): // the user has made it earlier
-		writer, err = k.unlock(ctx, keys.Entry{Name: defaultKey, Encrypted: true})
-	}
+	writer, err := k.firstWriter(ctx, admin)
 	if err != nil || writer.Address() == administrator { // which writes anyway
 		return err
 	}
-	return founding.SaveFirstWriter(vfs.Default, k.options.node.DataDir, rules, organisation, admin.Private(), writer.Private())
+	return founding.SaveFirstWriter(vfs.Default, k.options.node.DataDir, rules, organisation, admin.signer, writer.signer)
+}
+
+// firstWriter returns the key default. It makes the key if there is none.
+func (k *firstKeys) firstWriter(ctx context.Context, admin signingKey) (none signingKey, err error) {
+	entry, err := k.store().Get(defaultKey)
+	if err == nil {
+		return k.openWithSecret(ctx, entry)
+	} else if !errors.Is(err, keys.ErrNotFound) {
+		return none, err
+	}
+	if admin.inAgent { // so it has no passphrase to share
+		if k.secret, err = k.newPassphrase(ctx, defaultKey); err != nil {
+			return none, err
+		}
+	}
+	key := keys.Generate()
+	_, err = k.store().Add(defaultKey, key, k.secret)
+	return inMemory(key, err)
+}
+
+// openWithSecret is like open, but tries the passphrase of the administration key first.
+func (k *firstKeys) openWithSecret(ctx context.Context, entry keys.Entry) (signingKey, error) {
+	key, err := inMemory(k.store().Unlock(entry.Name, k.secret))
+	if errors.Is(err, keys.ErrInAgent) || entry.Name == defaultKey && (errors.Is(err, keys.ErrLocked) || errors.Is(err, keys.ErrWrongPassphrase)) {
+		return k.open(ctx, entry) // the user has made it earlier
+	}
+	return key, err
 }
 
 // awaitFirstWriter waits while the node of the data directory has yet to get a key admitted.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/applicant"
 	"github.com/lp2pnode/lp2pnode/node"
@@ -54,7 +55,9 @@ func (p *participant) prepareApplication(ctx context.Context, params chain.Param
 	if err := p.keys.saveFirstWriter(ctx, rules, p.organisation, address); err != nil {
 		return line, err
 	}
-	line.WriterRequest = rules.SignWriterRequest(p.organisation, admin.Private().Seed())
+	if line.WriterRequest, err = client.SignWriterRequest(rules, p.organisation, admin.signer); err != nil {
+		return line, err
+	}
 	line.Node, err = node.Address(p.options.node)
 	return line, directoryError(err)
 }

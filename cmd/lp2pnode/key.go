@@ -35,12 +35,12 @@ func newKey(c *cli) *cobra.Command {
 
 Other people pay to the address of a key, and see it in your records. Keys are files below
 keys in the data directory, each encrypted with a passphrase. The node's own key is not one
-of them.
+of them. lp2pnode key add names a key that stays in ssh-agent.
 
 A command asks for a passphrase on the terminal, unless --passphrase-file or LP2P_PASSPHRASE
 provides it.`,
 		Example: "  lp2pnode key new",
-	}, newKeyNew(k), newKeyList(k), newKeyShow(k), newKeyExport(k), newKeyImport(k))
+	}, newKeyNew(k), newKeyList(k), newKeyShow(k), newKeyExport(k), newKeyImport(k), newKeyAdd(k))
 }
 
 func newKeyList(k *keyring) *cobra.Command {
@@ -65,7 +65,7 @@ func printKeys(out *printer, entries []keys.Entry) {
 		out.row("NAME", "ADDRESS", "ENCRYPTED")
 	}
 	for _, e := range entries {
-		out.row(e.Name, e.Address, yesNo(e.Encrypted))
+		out.row(e.Name, e.Address, encryption(e))
 	}
 }
 
@@ -82,7 +82,7 @@ func newKeyShow(k *keyring) *cobra.Command {
 func printKey(out *printer, e keys.Entry) {
 	out.row("name", e.Name)
 	out.row("address", e.Address)
-	out.row("encrypted", yesNo(e.Encrypted))
+	out.row("encrypted", encryption(e))
 	out.row("file", e.File)
 }
 
@@ -141,6 +141,9 @@ libp2p's form.`,
 		entry, err := k.choose(first(args))
 		if err != nil {
 			return err
+		}
+		if entry.SSHAgent {
+			return usagef("key %s: %w; keep a copy of the file that you gave to ssh-add", entry.Name, keys.ErrInAgent)
 		}
 		text := entry.Age
 		if *unencrypted {
@@ -332,7 +335,7 @@ func (k *keyring) address(s string) (chain.Address, error) {
 	return entry.Address, err
 }
 
-// unlock returns a key that can sign. It gets the passphrase if the key has one.
+// unlock returns the secret of a key. It gets the passphrase if the key has one.
 func (k *keyring) unlock(ctx context.Context, entry keys.Entry) (key keys.Key, err error) {
 	var passphrase keys.Passphrase
 	if entry.Encrypted {

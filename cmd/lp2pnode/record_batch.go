@@ -143,11 +143,11 @@ func (r *recorder) logSender(ctx context.Context) (*client.Sender, error) {
 	if err != nil {
 		return nil, err
 	}
-	if r.key, err = r.keys.unlock(ctx, entry); err != nil {
+	if r.key, err = r.keys.open(ctx, entry); err != nil {
 		return nil, err
 	}
 	cfg.Dir = r.outboxDir()
-	return client.NewSender(r.node, r.key.Private(), cfg), nil
+	return client.NewSenderWithSigner(r.node, r.key.signer, cfg)
 }
 
 func (r *recorder) showBatch(ctx context.Context, result *job.Result, thing, path string) error {

@@ -16,7 +16,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/chain/input"
-	"github.com/lp2pnode/lp2pnode/node/keys"
 )
 
 const aboutSending = `
@@ -74,7 +73,7 @@ type sender struct {
 	node     *client.Client
 	surveyed survey         // set by prepare
 	rules    *chain.Rules   // set by prepare
-	key      keys.Key       // set by prepare
+	key      signingKey     // set by prepare
 	library  *client.Sender // set by prepare
 	name     string         // the organisation of key, or ""; set by prepare
 }
@@ -164,8 +163,8 @@ func (s *sender) prepare(ctx context.Context, t *chain.Transaction) (err error) 
 	if s.fee != "" {
 		cfg.Fee = new(t.Fee)
 	}
-	s.library = client.NewSender(s.node, s.key.Private(), cfg)
-	return nil
+	s.library, err = client.NewSenderWithSigner(s.node, s.key.signer, cfg)
+	return err
 }
 
 // outboxDir returns the directory for transactions that are on their way, or "". It is beside the
@@ -174,7 +173,7 @@ func (s *sender) outboxDir() string {
 	if s.asNode && s.keyName == "" {
 		return ""
 	}
-	dir, err := job.OutboxDir(s.keys.options.node.DataDir)
+	dir, err := job.OutboxDir(s.keys.outboxParent(s.key))
 	if err != nil && s.once {
 		s.keys.progress("").note("warning: " + err.Error() + ", so repeating this command after a crash may record a file twice")
 	}
@@ -184,7 +183,7 @@ func (s *sender) outboxDir() string {
 // loadKey gets the rules and the key.
 func (s *sender) loadKey(ctx context.Context, t *chain.Transaction) (err error) {
 	if s.asNode && s.keyName == "" {
-		if s.key, err = nodeKey(ctx, s.node); err != nil {
+		if s.key, err = inMemory(nodeKey(ctx, s.node)); err != nil {
 			return err
 		}
 		return s.survey(ctx, s.key.Address())
@@ -201,7 +200,7 @@ func (s *sender) loadKey(ctx context.Context, t *chain.Transaction) (err error) 
 	if err := s.checkReceiver(ctx, t); err != nil {
 		return err
 	}
-	s.key, err = s.keys.unlock(ctx, entry)
+	s.key, err = s.keys.open(ctx, entry)
 	return err
 }
 

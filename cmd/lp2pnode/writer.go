@@ -176,11 +176,13 @@ func (s *sender) addWriter(ctx context.Context, all *client.Organisations, arg s
 		case slices.ContainsFunc(all.Proposals, func(p client.OrganisationProposal) bool { return p.Administrator == q.Key }):
 			return "", fmt.Errorf("the validators are voting on %s as the administration key of %s, which it cannot become once it has written: for a writer, make another key", q.Key, name)
 		case notLocal == nil:
-			key, err := s.keys.unlock(ctx, local)
+			key, err := s.keys.open(ctx, local)
+			if err == nil {
+				q, err = client.SignWriterRequest(s.rules, name, key.signer)
+			}
 			if err != nil {
 				return "", err
 			}
-			q = s.rules.SignWriterRequest(name, key.Private().Seed())
 		case q.Organisation == "":
 			return "", usagef("%s is not one of your keys, and a key has to agree: ask its holder to run lp2pnode writer request %s --key %[1]s, and pass the line that it prints", q.Key, name)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/internal/applicant"
@@ -54,11 +55,15 @@ The line is valid on one chain. With --genesis, the command needs no node.`,
 		if err != nil {
 			return err
 		}
-		key, err := k.unlock(ctx, entry)
+		key, err := k.open(ctx, entry)
 		if err != nil {
 			return err
 		}
-		line := rules.SignWriterRequest(name, key.Private().Seed()).String()
+		request, err := client.SignWriterRequest(rules, name, key.signer)
+		if err != nil {
+			return err
+		}
+		line := request.String()
 		if err = c.showf(printedRequest{line, name, entry.Address}, "%s\n", line); err == nil && !c.json {
 			fmt.Fprintln(c.err, advice)
 		}

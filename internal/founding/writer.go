@@ -2,7 +2,7 @@ package founding
 
 import (
 	"bytes"
-	"crypto/ed25519"
+	"crypto"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,6 +13,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
+	"github.com/lp2pnode/lp2pnode/internal/signer"
 )
 
 // WriterFile has the signed order that adds an organisation's first writer. The node submits it
@@ -20,9 +21,15 @@ import (
 const WriterFile = "first-writer.json"
 
 // SaveFirstWriter signs and saves the first transaction of an administration key, which adds a writer.
-func SaveFirstWriter(disk vfs.FS, dir string, rules *chain.Rules, organisation string, admin, writer ed25519.PrivateKey) error {
-	order := chain.AddWriterOrder(rules.SignWriterRequest(organisation, writer.Seed()))
-	tx := rules.Sign(chain.Transaction{To: chain.RegisterAddress, Data: order}, admin.Seed())
+func SaveFirstWriter(disk vfs.FS, dir string, rules *chain.Rules, organisation string, admin, writer crypto.Signer) error {
+	request, err := signer.WriterRequest(rules, organisation, writer)
+	if err != nil {
+		return err
+	}
+	tx, err := signer.Transaction(rules, chain.Transaction{To: chain.RegisterAddress, Data: chain.AddWriterOrder(request)}, admin)
+	if err != nil {
+		return err
+	}
 	return datadir.Replace(disk, disk.PathJoin(dir, WriterFile), append(bytes.Clone(tx.Raw()), '\n'))
 }
 

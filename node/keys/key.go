@@ -139,6 +139,9 @@ func Decode(raw []byte, passphrase Passphrase) (Key, error) {
 		return decrypt(trimLines(text), passphrase)
 	case bytes.HasPrefix(text, []byte("{")):
 		f, err := parseFile(text)
+		if err == nil && f.SSHAgent {
+			err = ErrInAgent
+		}
 		if err != nil {
 			return Key{}, fmt.Errorf("%w: %w", ErrNotKey, err)
 		}

@@ -50,6 +50,8 @@ type Entry struct {
 	Encrypted bool          `json:"encrypted"`
 	File      string        `json:"file"`
 	Age       string        `json:"-"` // the key as armored age text, if it is encrypted
+
+	SSHAgent bool `json:"ssh_agent,omitempty"` // ssh-agent holds the secret, and the file has only the address
 }
 
 // Open returns the store in dir. Add creates the directory.
@@ -75,12 +77,9 @@ func (s *Store) CheckName(name string) error {
 // Add stores a key, encrypted unless the passphrase is zero. Errors match ErrName or
 // ErrPermissions, or ErrExists if the store has the name or the key, or come from the disk.
 func (s *Store) Add(name string, k Key, passphrase Passphrase) (Entry, error) {
-	if err := s.CheckName(name); err != nil {
+	err := s.checkNew(name, k.address)
+	if err != nil {
 		return Entry{}, err
-	}
-	stored, err := s.find(k.address)
-	if err == nil {
-		return Entry{}, fmt.Errorf("key %s is stored as %s: %w", k.address, stored.Name, ErrExists)
 	}
 	f := keyFile{Address: k.address}
 	if passphrase.IsZero() {
@@ -88,6 +87,21 @@ func (s *Store) Add(name string, k Key, passphrase Passphrase) (Entry, error) {
 	} else if f.Age, err = encrypt(k, passphrase, s.WorkFactor); err != nil {
 		return Entry{}, fmt.Errorf("encrypt key: %w", err)
 	}
+	return s.write(name, f)
+}
+
+// checkNew returns an error if the store has the name or the key.
+func (s *Store) checkNew(name string, address chain.Address) error {
+	if err := s.CheckName(name); err != nil {
+		return err
+	}
+	if stored, err := s.find(address); err == nil {
+		return fmt.Errorf("key %s is stored as %s: %w", address, stored.Name, ErrExists)
+	}
+	return nil
+}
+
+func (s *Store) write(name string, f keyFile) (Entry, error) {
 	text, err := json.Marshal(f, jsontext.WithIndent("  "))
 	if err != nil {
 		return Entry{}, err
@@ -147,7 +161,7 @@ func (s *Store) Get(id string) (Entry, error) {
 }
 
 // Unlock returns a key itself. It ignores the passphrase of a key that is not
-// encrypted. Errors are those of Get, ErrLocked and ErrWrongPassphrase.
+// encrypted. Errors are those of Get, ErrLocked, ErrWrongPassphrase and ErrInAgent.
 func (s *Store) Unlock(id string, passphrase Passphrase) (Key, error) {
 	entry, err := s.Get(id)
 	if err != nil {
@@ -196,7 +210,7 @@ func (s *Store) read(name string) (keyFile, error) {
 		return keyFile{}, err
 	}
 	f, err := parseFile(raw)
-	if err == nil && f.Age == "" {
+	if err == nil && f.Key != "" {
 		_, err = f.key(Passphrase{})
 	}
 	if err != nil {
@@ -210,7 +224,7 @@ func damaged(path string, err error) error {
 }
 
 func (s *Store) entry(name string, f keyFile) Entry {
-	return Entry{Name: name, Address: f.Address, Encrypted: f.Age != "", File: s.path(name), Age: f.Age}
+	return Entry{Name: name, Address: f.Address, Encrypted: f.Age != "", File: s.path(name), Age: f.Age, SSHAgent: f.SSHAgent}
 }
 
 func (s *Store) path(name string) string { return filepath.Join(s.dir, name+extension) }
@@ -233,11 +247,13 @@ func (s *Store) checkDir() error {
 // capital letters of an address do not match.
 var validName = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,63}$`)
 
-// keyFile is the content of a file: the address, and either Age or Key.
+// keyFile is the content of a file: the address, and one of Age, Key and SSHAgent.
 type keyFile struct {
 	Address chain.Address `json:"address"`
 	Age     string        `json:"age,omitempty"` // armored
 	Key     string        `json:"key,omitempty"` // Key.Text
+
+	SSHAgent bool `json:"ssh_agent,omitzero"`
 }
 
 // parseFile reads a keyFile. Its errors quote nothing.
@@ -250,7 +266,10 @@ func parseFile(raw []byte) (keyFile, error) {
 	if json.Unmarshal(raw, &f, json.RejectUnknownMembers(true)) != nil {
 		return keyFile{}, errors.New("it is not JSON with an address and a key")
 	}
-	if f.Address == "" || (f.Age == "") == (f.Key == "") {
+	if f.SSHAgent && f.Address != "" && f.Age+f.Key == "" {
+		return f, nil
+	}
+	if f.SSHAgent || f.Address == "" || (f.Age == "") == (f.Key == "") {
 		return keyFile{}, errors.New("want an address and one of age and key")
 	}
 	return f, nil
@@ -259,6 +278,9 @@ func parseFile(raw []byte) (keyFile, error) {
 // key returns the key itself. It fails if the address is another key's, because
 // somebody may have replaced it.
 func (f keyFile) key(passphrase Passphrase) (k Key, err error) {
+	if f.SSHAgent {
+		return Key{}, ErrInAgent
+	}
 	if f.Age != "" {
 		k, err = decrypt([]byte(strings.TrimSpace(f.Age)), passphrase)
 	} else {

@@ -1,0 +1,88 @@
+package main
+
+import (
+	"context"
+	"crypto"
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/sshagent"
+	"github.com/lp2pnode/lp2pnode/node/keys"
+)
+
+func newKeyAdd(k *keyring) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "add NAME",
+		Short: "Give a name to an Ed25519 key in ssh-agent, so that commands can sign with it.",
+		Long: `Give a name to an Ed25519 key in ssh-agent, so that commands can sign with it. The secret
+stays in the agent. Commands find the agent through SSH_AUTH_SOCK.
+
+Use a key that does not log in anywhere: every machine to which you forward the agent can sign
+with it. If several machines or users record with the key, they must use the same node.`,
+		Example: "  lp2pnode key add clerk --ssh-agent SHA256:…",
+	}
+	id := cmd.Flags().String("ssh-agent", "", "`FINGERPRINT` or comment of the key, as ssh-add -l shows it.")
+	return k.withDataDir(k.withJSON(cmd), func(ctx context.Context, args []string) error {
+		if *id == "" {
+			return usagef("--ssh-agent is missing: pass a fingerprint that ssh-add -l shows; to create a key in a file, use lp2pnode key new")
+		}
+		if err := k.store().CheckName(args[0]); err != nil {
+			return keyError(err)
+		}
+		key, err := sshagent.Find(ctx, k.env.get(sshagent.Variable), *id)
+		if err != nil {
+			return err
+		}
+		return show(k.cli, printKey)(k.store().AddAgent(args[0], key.Address()))
+	})
+}
+
+// encryption says how the secret of a key is protected.
+func encryption(e keys.Entry) string {
+	if e.SSHAgent {
+		return "in ssh-agent"
+	}
+	return yesNo(e.Encrypted)
+}
+
+// signingKey is a key that is ready to sign, in memory or in ssh-agent.
+type signingKey struct {
+	signer  crypto.Signer
+	address chain.Address
+	inAgent bool
+}
+
+// Address returns the key's address.
+func (k signingKey) Address() chain.Address { return k.address }
+
+// inMemory converts the results of a function that unlocks a key.
+func inMemory(key keys.Key, err error) (signingKey, error) {
+	if err != nil {
+		return signingKey{}, err
+	}
+	return signingKey{signer: key.Private(), address: key.Address()}, nil
+}
+
+// open returns a key that can sign. It gets the passphrase, or finds the key in ssh-agent.
+func (k *keyring) open(ctx context.Context, entry keys.Entry) (signingKey, error) {
+	if !entry.SSHAgent {
+		return inMemory(k.unlock(ctx, entry))
+	}
+	key, err := sshagent.Find(ctx, k.env.get(sshagent.Variable), string(entry.Address))
+	if err != nil {
+		return signingKey{}, fmt.Errorf("key %s: %w", entry.Name, err)
+	}
+	return signingKey{signer: key, address: entry.Address, inAgent: true}, nil
+}
+
+// outboxParent returns the data directory with the outbox of a key. Only the outbox keeps equal
+// records of a key in ssh-agent apart, so a user has one for such a key, whatever --data-dir is.
+func (k *keyring) outboxParent(key signingKey) string {
+	if usual := k.env.dataDir(); key.inAgent && usual != "" && os.MkdirAll(usual, 0o700) == nil {
+		return usual
+	}
+	return k.options.node.DataDir
+}

@@ -1,0 +1,72 @@
+// Package signer signs transactions and writers' requests with a crypto.Signer, whose key may be
+// outside the program.
+package signer
+
+import (
+	"crypto"
+	"crypto/ed25519"
+	"crypto/rand"
+	"errors"
+	"fmt"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// Address returns the address of a signer. It fails if the key is not an Ed25519 key.
+func Address(s crypto.Signer) (chain.Address, error) {
+	public, err := publicKey(s)
+	if err != nil {
+		return "", err
+	}
+	return chain.AddressOf(public), nil
+}
+
+func publicKey(s crypto.Signer) (ed25519.PublicKey, error) {
+	if s == nil {
+		return nil, errors.New("want a signer, got nil")
+	}
+	if private, ok := s.(ed25519.PrivateKey); ok && len(private) != ed25519.PrivateKeySize {
+		return nil, fmt.Errorf("want an Ed25519 private key of %d bytes, got %d", ed25519.PrivateKeySize, len(private))
+	}
+	public, ok := s.Public().(ed25519.PublicKey)
+	if !ok || len(public) != ed25519.PublicKeySize {
+		return nil, fmt.Errorf("want a signer with an Ed25519 key, got %T", s.Public())
+	}
+	return public, nil
+}
+
+// Transaction returns t signed for a chain. From becomes the signer's address.
+func Transaction(rules *chain.Rules, t chain.Transaction, s crypto.Signer) (_ *chain.Transaction, err error) {
+	if t.From, err = Address(s); err != nil {
+		return nil, err
+	}
+	if t.Signature, err = sign(s, t.SignedBytes(rules.Genesis().Hash)); err != nil {
+		return nil, err
+	}
+	return chain.NewTransaction(t), nil
+}
+
+// WriterRequest returns the signer's request to write for an organisation.
+func WriterRequest(rules *chain.Rules, organisation string, s crypto.Signer) (q chain.WriterRequest, err error) {
+	q.Organisation = organisation
+	if q.Key, err = Address(s); err == nil {
+		q.Signature, err = sign(s, chain.WriterRequestBytes(rules.Genesis().Hash, organisation))
+	}
+	return q, err
+}
+
+// sign checks the signature, because a service may use another key or hash the message first.
+func sign(s crypto.Signer, message []byte) (none chain.Signature, err error) {
+	public, err := publicKey(s)
+	if err != nil {
+		return none, err
+	}
+	signature, err := s.Sign(rand.Reader, message, crypto.Hash(0))
+	if err != nil {
+		return none, fmt.Errorf("cannot sign with key %s: %w", chain.AddressOf(public), err)
+	}
+	if !ed25519.Verify(public, message, signature) {
+		return none, fmt.Errorf("the signer of key %s returned a wrong signature: it must sign the whole message with plain Ed25519", chain.AddressOf(public))
+	}
+	return chain.Signature(signature), nil
+}
