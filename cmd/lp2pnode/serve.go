@@ -34,6 +34,8 @@ type serveCommand struct {
 	maxMiB    int64         // --max-mib
 	timeout   time.Duration // --timeout
 
+	authority authorityFlags
+
 	token string               // set by prepare
 	cert  *tlsfile.Certificate // set by prepare; nil without TLS
 }
@@ -44,7 +46,10 @@ The command signs with one of your keys, and is a client of a node.
 A request to POST /v1/records needs the token and an Idempotency-Key. One such key is one
 record for seven days, however often a program repeats the request, and also after a crash.
 
-Keep the token like the key itself: it records, replaces and withdraws in the key's name.`
+Keep the token like the key itself: it records, replaces and withdraws in the key's name.
+
+With --tsa-token-file, the command is also an RFC 3161 time-stamp authority for tools that sign
+code and PDFs. It signs a time-stamp when validators have made its record final.`
 
 func newServe(c *cli) *cobra.Command {
 	s := &serveCommand{cli: c, sender: &sender{keys: keyring{cli: c}}}
@@ -69,6 +74,7 @@ func newServe(c *cli) *cobra.Command {
 	flags.IntVar(&s.rate, "rate", 100, "Take at most `N` requests a second. 0 is no limit.")
 	flags.Int64Var(&s.maxMiB, "max-mib", 1024, "Hash files of at most `N` MiB for programs.")
 	flags.DurationVar(&s.timeout, "timeout", 30*time.Second, "Answer with status 503 if there is no receipt after this time.")
+	s.authority.add(cmd)
 	return s.sender.keys.withPassphrase(cmd)
 }
 
@@ -81,9 +87,15 @@ func (s *serveCommand) run(ctx context.Context, cmd *cobra.Command) error {
 	if err := s.prepare(log.Logger); err != nil {
 		return err
 	}
+	if err := s.authority.prepare(cmd, s.token, log.Logger); err != nil {
+		return err
+	}
 	server, err := s.open(ctx, log.Logger)
 	if err != nil {
 		return err
+	}
+	if err := s.mountAuthority(server); err != nil {
+		return errors.Join(err, server.Close())
 	}
 	return errors.Join(s.listen(ctx, server), server.Close())
 }
@@ -189,6 +201,7 @@ func (s *serveCommand) listen(ctx context.Context, server *serve.Server) error {
 	}
 	s.out.printf("Programs can record at %s://%s/v1/records with the token in %s.\nThe key %s signs.\n",
 		scheme, reachable(listener.Addr().String()), s.tokenFile, s.sender.key.Address())
+	s.printAuthority(scheme + "://" + reachable(listener.Addr().String()))
 	if err := s.out.flush(); err != nil {
 		return err
 	}
