@@ -45,7 +45,7 @@ func TestEachPageWithAFencedCommandIsFollowed(t *testing.T) {
 	if err != nil || len(pages) == 0 {
 		t.Fatalf("no pages: %v", err)
 	}
-	followed := append(slices.Concat(readings...), procedures...)
+	followed := slices.Concat(slices.Concat(readings...), procedures, toolPages)
 	for _, path := range pages {
 		page := "docs/" + filepath.Base(path)
 		for _, c := range documentedCommands(t, page) {
