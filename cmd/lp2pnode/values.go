@@ -44,7 +44,7 @@ func (e environment) cleaner(name string) (clean cleaner, known bool) {
 		return firstOf(cleanOff, cleanTrimmed), true
 	case "KEY|LINE":
 		return firstOf(cleanAddress, cleanTrimmed), true
-	case "NAME", "POSITION", "TIME", "LINE":
+	case "FINGERPRINT", "NAME", "POSITION", "TIME", "LINE":
 		return firstOf(cleanTrimmed), true
 	case "TEXT", "MESSAGE", "ITEM", "ITEM...":
 		return firstOf(), true
