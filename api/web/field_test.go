@@ -18,19 +18,20 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
 	verdict "github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/prooffile"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
 const clerk = 20 // the seed of a writer of north
 
 // newOffice starts the only validator of a chain with organisations, and admits the clerk.
-func newOffice(t testing.TB) *liveNode {
+func newOffice(t testing.TB, changes ...func(*chain.Params)) *liveNode {
 	t.Helper()
-	n := newConsortium(t, func(p *chain.Params) {
+	n := newConsortium(t, append(changes, func(p *chain.Params) {
 		_, minor := keyOf(minorValidator)
 		delete(p.Validators, minor)
 		p.ChainID, p.BlockIntervalMS = "union", 100
-	})
+	})...)
 	n.receipt(n.order(northAdmin, chain.AddWriterOrder(n.Rules().SignWriterRequest("north", seedOf(clerk)))).ID())
 	return n
 }
@@ -198,6 +199,11 @@ func TestAlteredDocumentIsNeverGreenInTheOneField(t *testing.T) {
 		"receipt.json": string(receipt.Canonical()), "other.json": string(n.receipt(other.ID()).Canonical()), "other.pdf": "other",
 		"genesis.json": string(n.Rules().Params.Canonical()), "contract.pdf": "pay 100", "altered/contract.pdf": "pay 900", "renamed.pdf": "pay 901",
 	})
+	text := n.receipt(n.send(clerk, chain.Transaction{Data: "contract.pdf"}).ID())
+	disguise := slices.Concat([]byte("<!--\n"), prooffile.Encode(prooffile.Parts{Receipt: text.Canonical()}, nil), []byte("-->\n%PDF pay 900"))
+	write(t, filepath.Join(dir, "disguised.pdf"), disguise)
+	write(t, filepath.Join(dir, "terms.html"), disguise)
+	write(t, filepath.Join(dir, "terms.json"), n.receipt(n.send(clerk, chain.Transaction{Data: recordOfFile("terms.html", "pay 100")}).ID()).Canonical())
 	b.open(n.url + "/")
 	const altered = "altered/contract.pdf"
 	for _, c := range []struct {
@@ -211,6 +217,8 @@ func TestAlteredDocumentIsNeverGreenInTheOneField(t *testing.T) {
 		{"receipt.json, renamed.pdf", "renamed.pdf", ""},
 		{"contract.pdf receipt.json, " + altered, "contract.pdf", ""},
 		{"genesis.json " + altered + " receipt.json", "contract.pdf", ""},
+		{"disguised.pdf receipt.json", "disguised.pdf", ""},
+		{"terms.html, terms.json", "terms.html", ""},
 		{"other.json " + altered + " other.pdf receipt.json", "contract.pdf", "other.pdf"},
 		{"renamed.pdf other.pdf, receipt.json other.json", "renamed.pdf", "other.pdf"},
 	} {

@@ -22,11 +22,15 @@ import { testimonyOf } from "./witness.js";
  *   if a receipt file has none, or if a proof is damaged. carried is the tlog-proof that a proof has.
  */
 
+// Many of these formats ignore what a file begins with, so an altered document could pose as a proof.
+const DOCUMENT_TYPE = /^(image|audio|video|message)\/|^application\/(pdf|rtf|msword|vnd\.|.*zip)/;
+
 /**
  * Reports whether a file is a receipt of any kind, or a proof. It reads only the start of a large file.
  * @param {Blob} file
  */
 export async function isReceipt(file) {
+  if (DOCUMENT_TYPE.test(file.type)) return false;
   try {
     return await isProof(file) || await kindOfReceipt(file) !== "" || Boolean(parseReceipt(await readText(file, MAX_RECEIPT_BYTES)));
   } catch {

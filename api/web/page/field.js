@@ -1,6 +1,7 @@
 // The one field of the view Records. It takes documents, folders, receipts and proofs, and gives each one a row.
 
 import { isReceipt } from "./check.js";
+import { sameName } from "./content.js";
 import { fill, h, setText } from "./dom.js";
 import { dropZone } from "./drop.js";
 import { parseGenesis } from "./finality.js";
@@ -141,11 +142,14 @@ export class Field {
   describe(receipt, papers) {
     const { row, file, extra } = receipt;
     row.say("receipt", papers.length > 0 && `Compared with ${papers.map((p) => p.name).join(", ")}.`, extra,
-      file instanceof File && actionButton("small aside", "Treat it as a document", () => {
-        this.forget(row);
-        [row.spare, row.about.textContent] = [false, bytes(file.size)];
-        row.run((signal) => showFile(this, row, file, signal));
-      }));
+      file instanceof File && actionButton("small aside", "Treat it as a document", () => this.treatAsDocument(row, file)));
+  }
+
+  /** @param {Row} row of a receipt @param {File} file */
+  treatAsDocument(row, file) {
+    this.forget(row);
+    [row.spare, row.about.textContent] = [false, bytes(file.size)];
+    row.run((signal) => showFile(this, row, file, signal));
   }
 
   /** @param {string} data @param {number} [fee] */
@@ -227,6 +231,9 @@ export class Field {
   /** Gives each receipt its verdicts, when all that the user has given is read. */
   async compare() {
     if (this.rows.some((row) => !row.sorted)) return;
+    // What another receipt names is a document, also if it reads as a proof.
+    const named = this.receipts.find((r) => this.receipts.some((o) => o !== r && o.about && sameName(o.about.name, r.name)));
+    if (named?.file instanceof File) return this.treatAsDocument(named.row, named.file);
     const papers = this.rows.flatMap((row) => !row.content ? []
       : { ...row, row, recorded: row.state === "recorded", sha256: "sha256" in row.content ? row.content.sha256 : undefined });
     /** @type {Verdict[]} */

@@ -63,7 +63,10 @@ async function startProof() {
   const more = partOfPage("more");
   more.hidden = false;
   fill(more, more.firstChild, wanted === "" && parts.file, parts.others);
-  dropAnywhere(useFiles);
+  dropAnywhere((files) => {
+    if (wanted === "") more.setAttribute("open", ""); // the field, which says if it refuses the files, is there
+    useFiles(files);
+  });
   await check(proof);
 }
 
