@@ -15,7 +15,7 @@ import (
 const csvHeader = "\ufefftime,organisation,key,kind,name,subject,text,sha256,size,items,status,final,block,transaction,basis\r\n"
 
 var (
-	notText      = regexp.MustCompile(`(?i)^\P{L}|^(true|false|(jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*[ ./,-]*\d[\d ./,:-]*) *$`)
+	notText      = regexp.MustCompile(`^\P{L}|(?i)^(true|false|(jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*[ ./,-]*\d[\d ./,:-]*) *$`)
 	laterFormula = regexp.MustCompile(`([;\t\r\n])([ "]*[=+@-])`) // where the separator is the semicolon, a cell begins there
 	likeNumber   = regexp.MustCompile(`^\d+(e\d+)?$`)
 )

@@ -5,7 +5,8 @@ import { batchOf } from "./format.js";
 export const CSV_HEADER =
   "\ufefftime,organisation,key,kind,name,subject,text,sha256,size,items,status,final,block,transaction,basis\r\n";
 
-const NOT_TEXT = /^\P{L}|^(true|false|(jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*[ ./,-]*\d[\d ./,:-]*) *$/iu;
+const NO_LETTER = /^\P{L}/u; // with the flag i, it would match the Greek iota
+const NOT_TEXT = /^(true|false|(jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*[ ./,-]*\d[\d ./,:-]*) *$/iu;
 const LATER_FORMULA = /([;\t\r\n])([ "]*[=+@-])/g; // where the separator is the semicolon, a cell begins there
 
 /**
@@ -13,7 +14,7 @@ const LATER_FORMULA = /([;\t\r\n])([ "]*[=+@-])/g; // where the separator is the
  * @param {string} [text]
  */
 function textCell(text = "") {
-  const safe = (NOT_TEXT.test(text) ? "'" : "") + text.replace(LATER_FORMULA, "$1'$2").replaceAll("\0", "\ufffd");
+  const safe = (NO_LETTER.test(text) || NOT_TEXT.test(text) ? "'" : "") + text.replace(LATER_FORMULA, "$1'$2").replaceAll("\0", "\ufffd");
   return safe && `"${safe.replaceAll('"', '""')}"`;
 }
 
