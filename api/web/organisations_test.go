@@ -17,6 +17,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	verdict "github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/defaults"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
@@ -49,6 +50,7 @@ func newConsortium(t testing.TB, changes ...func(*chain.Params)) *liveNode {
 	for _, change := range changes {
 		change(p)
 	}
+	cfg.MembersOnly = defaults.Closed(cfg.Params)
 	n := openNode(t, cfg)
 	n.run()
 	return n

@@ -1,11 +1,13 @@
 package web_test
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp"
 
+	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/defaults"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
@@ -84,4 +86,49 @@ func TestLinkOfOpenWorksOnceAndABadLinkSignsNobodyOut(t *testing.T) {
 		}
 	}
 	b.awaitText("#connection", "live")
+}
+
+// TestClerkOfAFoundedLedgerRecordsBehindAToken also revokes the token while a record is on its way.
+func TestClerkOfAFoundedLedgerRecordsBehindAToken(t *testing.T) {
+	b := openTab(t, desktopWidth, desktopHeight)
+	n := newOffice(t, func(p *chain.Params) { p.Allocations[defaults.ClosedMark] = 0 })
+	token := func(name string) string {
+		secret, _, err := n.ReadingTokens().Add(name, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return secret
+	}
+	saved, folder := b.saveInto(), writeFolder(t, map[string]string{"a.pdf": "a"})
+	file := filepath.Join(folder, "a.pdf")
+	b.openAsClerk(n.url + "/#token=" + token("anna"))
+	b.drop("#findfile", file)
+	b.press("a.pdf", ".record")
+	b.press("a.pdf", ".proof")
+	proof := saved("a.pdf.proof.html")
+	n.checkAsCommand(proof, file)
+	b.drop("#findfile", folder)
+	for _, button := range []string{".record", ".confirm", ".save"} {
+		b.press("papers", button)
+	}
+	n.checkAsCommand(saved("papers.receipt.jsonl"), folder)
+	b.drop("#findfile", proof)
+	b.awaitText(rowOf("a.pdf")+" .lead.valid", "from north")
+	b.awaitText("#list", "a.pdf")
+	b.checkPage(n.url)
+
+	eval[bool](b, losePosts)
+	b.choose("#findfile", "late", []byte("late"))
+	b.press("late", ".record")
+	b.awaitText(rowOf("late"), "the node does not answer")
+	if _, err := n.ReadingTokens().Revoke("anna"); err != nil {
+		t.Fatal(err)
+	}
+	b.awaitText("#signin", "no longer valid")
+	b.paste("#token", token("anna-2"))
+	b.do(chromedp.Click(chromedp.CSS("#signin button")))
+	b.awaitRow("late", "recorded")
+	if got := n.recordsOfClerk(); len(got) != 3 {
+		t.Errorf("want the file, the folder and the late file once each, got %q", got)
+	}
 }
