@@ -28,8 +28,10 @@ type Version struct {
 }
 
 // RecordVersion records the state of a directory as an archive, unless that is the newest one in a
-// folder of receipt files, which it creates. An unchanged file keeps its leaf, so [Extract] finds
-// the first version that has it. You can repeat the call after any failure.
+// folder of receipt files, and of the same key. It creates the folder.
+//
+// An unchanged file keeps its leaf, so [Extract] finds the first version that has it.
+// You can repeat the call after any failure.
 //
 // changed, unless it is nil, gets each file that differs from the version before, if there is one. If
 // a file of that version cannot be read now, nothing is recorded, because it would lose its date.
@@ -109,15 +111,13 @@ func (m *versionMerge) conclude(ctx context.Context, s Sender, rules *chain.Rule
 	if err := (&file{Locked: old.locked, Result: Result{Receipt: old.receipt}}).checkChain(rules); err != nil {
 		return nil, err
 	}
-	own, same := old.from == s.Address(), !m.differs && old.path != ""
-	switch {
-	case old.receipt == nil && own:
+	own := old.from == s.Address() // another key may be stolen, and only itself can finish or name its version
+	same := own && !m.differs
+	if own && old.receipt == nil {
 		if err := old.finish(ctx, s); err != nil {
 			return nil, err
 		}
-	case old.receipt == nil: // only its key can finish it
-		same = false
-	case same && own: // the node must have it, and it may lack its name
+	} else if same { // the node must have it, and it may lack its name
 		if _, err := s.RecordOnce(ctx, old.receipt.Transaction.Data); err != nil {
 			return nil, err
 		}

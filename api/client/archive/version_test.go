@@ -109,7 +109,8 @@ func TestInterruptedNightIsFinishedFirst(t *testing.T) {
 	second := mustNight(t, n, dir, folder)
 	want(t, fmt.Sprint(len(n.records), len(must(os.ReadDir(folder))), second.Added), "2 2 1")
 	want(t, verify(t, first.File, filepath.Join(dir, "a")), "VALID")
-	want(t, mustNight(t, newNotary("a", 2), dir, folder).File, second.File) // a new key changes no date
+	renewed := mustNight(t, newNotary("a", 2), dir, folder) // the old key may be stolen
+	want(t, fmt.Sprint(renewed.Earlier == second.File, renewed.File == second.File, renewed.New), "true false 0")
 	_, _, err = night(t, newNotary("b", 1), dir, folder)
 	wantError(t, err, archive.ErrExists)
 	write(t, dir, map[string]string{"c": "3"})
