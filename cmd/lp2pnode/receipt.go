@@ -44,7 +44,7 @@ published. The command then does not wait.
 	cmd.Flags().StringVar(&out, "out", "", "New `FILE` for the receipt. Without it, the command prints the receipt.")
 	cmd.Flags().StringVar(&at, "at", "", "Make the receipt lead to the `BLOCK` with this height or hash.")
 	proof.addFlag(cmd)
-	return c.withNode(group(cmd, newExtract(c), newErase(c), newPack(c)), func(ctx context.Context, node *client.Client, args []string) error {
+	return c.withNode(group(cmd, newExtract(c), newErase(c), newTrim(c), newPack(c)), func(ctx context.Context, node *client.Client, args []string) error {
 		id, err := parseID(args[0])
 		if err != nil {
 			return err
