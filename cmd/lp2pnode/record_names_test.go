@@ -2,11 +2,13 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"crypto/ed25519"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -17,6 +19,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/api/client"
@@ -32,6 +35,7 @@ type archiveDesk struct {
 	dir, url string
 	env      []string
 	requests atomic.Int64
+	away     atomic.Bool // the node answers no request
 }
 
 func newArchiveDesk(t *testing.T) *archiveDesk {
@@ -40,7 +44,9 @@ func newArchiveDesk(t *testing.T) *archiveDesk {
 	cfg.Mine, cfg.Params.BlockIntervalMS, cfg.Params.InitialDifficulty, cfg.MaxHashrate = true, 100, 5, 1000
 	d, handler := &archiveDesk{T: t, dir: t.TempDir()}, api.New(nodetest.Start(t, cfg).Node, api.Config{})
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		d.requests.Add(1)
+		if d.requests.Add(1); d.away.Load() {
+			panic(http.ErrAbortHandler)
+		}
 		handler.ServeHTTP(w, r)
 	}))
 	t.Cleanup(server.Close)
@@ -192,6 +198,52 @@ func TestRewrittenLogFailsCurrentAndANewStartShows(t *testing.T) {
 	d.wantOfPage("line", "app", "not_compared", "again", "app", "not_compared", "l", "other", "wrong_subject")
 }
 
+// follow starts record --follow for the file log, and returns a function that awaits its end.
+func (d *archiveDesk) follow(ctx context.Context, receiptFile string) (end func() (int, string)) {
+	var out strings.Builder
+	status := make(chan int, 1)
+	args := []string{"record", d.at("log"), "--lines", "--follow", "--subject", "app", "--receipt", d.at(receiptFile)}
+	go func() { status <- run(ctx, args, d.env, strings.NewReader(""), io.Discard, &out) }()
+	return func() (int, string) { got := <-status; return got, out.String() }
+}
+
+func (d *archiveDesk) await(ctx context.Context, what string, done func() bool) {
+	for !done() {
+		select {
+		case <-ctx.Done():
+			d.Fatalf("want %s", what)
+		case <-time.After(50 * time.Millisecond):
+		}
+	}
+}
+
+func TestIdleLogGetsItsNameAndAnOldCopyIsRefusedWhenTheNodeIsBack(t *testing.T) {
+	d := newArchiveDesk(t)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	d.put("log", "one\n")
+	d.want("record @log --lines --receipt @l", exitSuccess, "1 new")
+	idle, stop := context.WithCancel(ctx)
+	defer stop()
+	end := d.follow(idle, "l")
+	d.await(ctx, "the name", func() bool {
+		return run(ctx, []string{"verify", d.at("l"), "--subject", "app"}, d.env, strings.NewReader(""), io.Discard, io.Discard) == exitSuccess
+	})
+	stop()
+	end()
+
+	d.put("old", d.read("l"), "log", "one\ntwo\n")
+	d.want("record @log --lines --receipt @l", exitSuccess, "1 new")
+	d.away.Store(true)
+	end = d.follow(ctx, "old")
+	d.await(ctx, "line 2 in the old copy", func() bool { return strings.Contains(d.read("old"), `"two"`) })
+	d.away.Store(false)
+	if status, out := end(); status != exitUsage || !strings.Contains(out, "is an old copy") || strings.Count(d.read("old"), `{"after":`) > 0 {
+		t.Errorf("want a refusal and no batch, got %d, %s", status, out)
+	}
+	d.want("verify @l --file @log --subject app --current", exitSuccess, "^VALID[^\n]*log 1 of 1")
+}
+
 // logBranch is a log with one line in each batch.
 type logBranch struct {
 	lines   []string
@@ -250,8 +302,9 @@ func TestOfTwoBranchesOnlyTheEarlierIsCurrent(t *testing.T) {
 		{"among other records", 3, 2, func(a, b []string) []string { return slices.Concat(a[:2], noise(110, ""), a[2:], b[2:]) }, fine, forked},
 		{"overtaken batches", 4, 3, func(a, b []string) []string { return []string{a[2], a[1], a[0], a[3], b[3]} }, fine, forked},
 		{"the start is recorded again", 3, 2, func(a, b []string) []string { return slices.Concat(a, noise(110, ""), b) }, fine, forked},
-		{"the earlier overtook its start", 2, 1, func(a, b []string) []string { return []string{a[1], a[0], b[1]} }, unknown, forked},
-		{"the earlier is hidden far ahead", 2, 1, func(a, b []string) []string { return slices.Concat(a[1:], noise(110, ""), b) }, unknown, fine},
+		{"the earlier overtook its start", 2, 1, func(a, b []string) []string { return []string{a[1], a[0], b[1]} }, fine, forked},
+		{"the earlier is far ahead", 2, 1, func(a, b []string) []string { return slices.Concat(a[1:], noise(999, ""), b) }, fine, forked},
+		{"one is too far ahead ever to be current", 2, 1, func(a, b []string) []string { return slices.Concat(a[1:], noise(1000, ""), a[:1]) }, unknown, ""},
 	} {
 		a, b, receipts := &logBranch{}, &logBranch{}, map[string]*chain.Receipt{}
 		for i := range row.size {
@@ -264,6 +317,9 @@ func TestOfTwoBranchesOnlyTheEarlierIsCurrent(t *testing.T) {
 			send(99, nil, append(noise(110, fmt.Sprintf("%x", sha256.Sum256([]byte(a.batches[1])))), b.batches[2])...)
 		}
 		send(byte(key), receipts, row.order(a.batches, b.batches)...)
+		if row.b == "" {
+			b, row.b = a, row.a
+		}
 		d.put("a", a.write(t, from, receipts), "b", b.write(t, from, receipts))
 		for name, code := range map[string]string{"a": row.a, "b": row.b} {
 			before := d.requests.Load()

@@ -13,8 +13,9 @@ import (
 const (
 	historyPage = 100
 	// overtaking is how many entries of a key's history a batch may come before the one that it
-	// follows. Several batches are on their way at a time, so honest ones do that too.
-	overtaking = 25
+	// follows. Several batches are on their way at a time, so honest ones do that too, also those
+	// of several logs of one key. A batch that is further ahead could hide from a later branch.
+	overtaking = 1000
 )
 
 var errRepeated = errors.New("a batch is on record twice")
@@ -28,6 +29,9 @@ type trace struct {
 
 	at   placed // the batch that it has reached
 	fork placed // the earlier branch that is nearest to the start of the log, or zero
+
+	earlier []placed // the entries of the key's history before at that were read, the latest first
+	cursor  string   // of the entries before those, or "" if there are none
 }
 
 // traceLog returns the first batch of a log, and a branch that came before that of last, or zero.
@@ -41,6 +45,7 @@ func traceLog(ctx context.Context, node *client.Client, key chain.Address, last 
 }
 
 func (t *trace) run(ctx context.Context) (err error) {
+	t.moveTo(t.at)
 	for err == nil && t.at.Previous != (chain.Hash{}) {
 		from := t.at
 		if !t.exact {
@@ -60,44 +65,77 @@ func (t *trace) run(ctx context.Context) (err error) {
 	return err
 }
 
-// readHistory goes back as long as a page shows the batch before, and no other that continues it.
-func (t *trace) readHistory(ctx context.Context) error {
-	page, err := t.node.History(ctx, t.key, fmt.Sprintf("%d:%d", t.at.at.Height, t.at.at.Index), historyPage)
+// moveTo sets t.at, and keeps what was read of the history before it.
+func (t *trace) moveTo(b placed) {
+	if i := slices.IndexFunc(t.earlier, func(e placed) bool { return e.id == b.id }); i >= 0 {
+		t.at, t.earlier = b, t.earlier[i+1:]
+	} else {
+		t.at, t.earlier, t.cursor = b, nil, fmt.Sprintf("%d:%d", b.at.Height, b.at.Index)
+	}
+}
+
+// find returns the index of the first entry that fits among the n before t.at, or -1.
+func (t *trace) find(ctx context.Context, n int, fits func(*placed) bool) (int, error) {
+	for i := 0; i < n; i++ {
+		for i == len(t.earlier) {
+			if t.cursor == "" {
+				return -1, nil
+			} else if err := t.readPage(ctx); err != nil {
+				return -1, err
+			}
+		}
+		if fits(&t.earlier[i]) {
+			return i, nil
+		}
+	}
+	return -1, nil
+}
+
+func (t *trace) readPage(ctx context.Context) error {
+	page, err := t.node.History(ctx, t.key, t.cursor, historyPage)
 	if err != nil {
 		return err
 	}
-	earlier := make([]placed, len(page.Entries))
-	for i, e := range page.Entries {
+	for _, e := range page.Entries {
+		var b placed
 		if tx := e.Transaction.Transaction; tx != nil && tx.From == t.key {
-			earlier[i], _ = place(tx.Data, e.ID, e.Location, e.Organisation) // any other data has no Previous
+			b, _ = place(tx.Data, e.ID, e.Location, e.Organisation) // any other data has no Previous
 		}
+		t.earlier = append(t.earlier, b)
 	}
+	t.cursor = page.Next
+	return nil
+}
+
+// readHistory goes back as long as the batch before is near, and no other one continues it.
+func (t *trace) readHistory(ctx context.Context) error {
 	for previous := t.at.Previous; previous != (chain.Hash{}); previous = t.at.Previous {
-		i := slices.IndexFunc(earlier, func(b placed) bool { return b.hash == previous && b.Lines > 0 })
-		if i < 0 || page.Next != "" && i+overtaking >= len(earlier) || slices.ContainsFunc(earlier, func(b placed) bool { return b.Previous == previous }) {
-			break
+		i, err := t.find(ctx, historyPage, func(b *placed) bool { return b.hash == previous && b.Lines > 0 })
+		if i < 0 {
+			return err
 		}
-		t.at, earlier = earlier[i], earlier[i+1:]
+		if rival, err := t.find(ctx, i+1+overtaking, func(b *placed) bool { return b.Previous == previous }); rival >= 0 || err != nil {
+			return err
+		}
+		t.moveTo(t.earlier[i])
 	}
 	return nil
 }
 
-// stepBack asks for the batch before, and for all that continue it.
+// stepBack asks for the batch before, and for the first that continues it.
 func (t *trace) stepBack(ctx context.Context) error {
 	var before, next placed
-	var overtook, others bool
+	var overtook bool
 	for b, err := range around(ctx, t.node, t.key, t.at.Previous) {
 		switch {
 		case err != nil:
 			return err
-		case b.hash != t.at.Previous && next.Lines > 0:
-			others = true
-		case b.hash != t.at.Previous:
+		case b.hash != t.at.Previous && next.Lines == 0:
 			next, overtook = b, before.Lines == 0
-		case before.Lines == 0:
+		case b.hash == t.at.Previous && before.Lines == 0:
 			before = b
 		}
-		if next.Lines > 0 && !overtook {
+		if next.Lines > 0 && before.Lines > 0 {
 			break
 		}
 	}
@@ -105,12 +143,16 @@ func (t *trace) stepBack(ctx context.Context) error {
 	case before.Lines == 0 || next.Lines == 0:
 		return fmt.Errorf("the node does not have the batch that ends with line %d", t.at.After)
 	case next.hash != t.at.hash:
-		t.fork = next
-	case overtook && others: // the history of the other branch may not reach this one
-		return fmt.Errorf("the key has continued the log twice at line %d, first ahead of the lines before", t.at.After+1)
+		t.fork, overtook = next, false
 	case next.id != t.at.id && !t.exact:
 		return errRepeated
 	}
-	t.at = before
-	return nil
+	if t.moveTo(before); !overtook {
+		return nil
+	}
+	i, err := t.find(ctx, overtaking, func(b *placed) bool { return b.id == next.id })
+	if i < 0 && err == nil {
+		err = fmt.Errorf("the key has recorded line %d long before the lines that it follows, so it can replace it unnoticed", next.After+1)
+	}
+	return err
 }

@@ -15,12 +15,15 @@ func (r *recording) recordBatch(ctx context.Context) (*Result, error) {
 	if err := r.checkWriter(ctx); err != nil {
 		return nil, err
 	}
-	s := &batchSender{Sender: r.sender, node: r.node, last: r.Receipts != ""}
+	s := &batchSender{Sender: r.sender, node: r.node, last: r.Receipts != "", checked: make(chan struct{}, 1)}
 	var err error
 	if r.Subject != "" {
 		if s.subject, err = Subject(ctx, r.node, r.Subject); err != nil {
 			return nil, err
 		}
+	}
+	if r.Lines && (r.Follow || r.Stream != nil) {
+		defer s.nameWhileIdle(ctx)()
 	}
 	file, err := r.writeBatches(ctx, s)
 	if err == nil {

@@ -24,8 +24,9 @@ type batchSender struct {
 	subject string // or ""
 	last    bool   // an archive has to be the last one with the name
 
-	naming sync.Mutex   // keeps the names in the order of the logs; guards the next field
-	owed   record.Batch // the first batch of a continued log that may lack the name, or zero
+	naming  sync.Mutex    // keeps the names in the order of the logs; guards the next field
+	owed    record.Batch  // the first batch of a continued log that may lack the name, or zero
+	checked chan struct{} // gets a value when a log may go on; has room for one
 }
 
 func (s *batchSender) RecordOnce(ctx context.Context, data string) (*chain.Receipt, error) {
@@ -114,7 +115,32 @@ func (s *batchSender) CheckLog(ctx context.Context, receiptFile string, last []r
 				receiptFile, archive.ErrExists, b.After+b.Lines, next.id)
 		}
 	}
+	select {
+	case s.checked <- struct{}{}:
+	default:
+	}
 	return nil
+}
+
+// nameWhileIdle names each continued log at once, because its next batch may be far off. It works
+// until the returned function is called.
+func (s *batchSender) nameWhileIdle(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(client.KeepTrying(ctx, 0, nil))
+	var running sync.WaitGroup
+	running.Go(func() {
+		for again := (<-chan time.Time)(nil); ; {
+			select {
+			case <-s.checked:
+			case <-again:
+			case <-ctx.Done():
+				return
+			}
+			if s.nameContinued(ctx) != nil { // the next batch reports it
+				again = time.After(checkTime)
+			}
+		}
+	})
+	return func() { cancel(); running.Wait() }
 }
 
 // firstBatch returns the first batch of a receipt file, or zero if that has none.

@@ -13,7 +13,7 @@ import { portableSha256 } from "./sha256.js";
 
 const PAGE = 100;
 const MOST_PAGES = 100; // of the mentions of one hash, to which strangers can add
-const OVERTAKING = 25; // entries of a key's history by which a batch may come before the one that it follows
+const OVERTAKING = 1000; // entries of a key's history by which a batch may come before the one that it follows
 
 /** A batch is on record twice. */
 class Repeated extends Error {}
@@ -66,42 +66,70 @@ export async function nextBatch({ data, from }) {
   return "";
 }
 
-/**
- * Goes back as long as one page of the key's history shows the batch before, and no other that continues it.
- * @param {Placed} at
- */
-async function readHistory(at) {
-  /** @type {{entries: (Place & {transaction?: import("./protocol.js").Transaction})[], next?: string}} */
-  const { entries, next } = await get(`/v1/accounts/${at.from}/history?before=${at.height}:${at.index}&limit=${PAGE}`);
-  let earlier = entries.map((e) => e.transaction?.from === at.from ? place({ ...e, from: at.from }, e.transaction.data) : null);
-  while (at.batch.previous) {
-    const { previous } = at.batch;
-    const i = earlier.findIndex((b) => b?.hash === previous && b.batch.lines);
-    const before = earlier[i];
-    if (!before || next && i + OVERTAKING >= earlier.length || earlier.some((b) => b?.batch.previous === previous)) break;
-    [at, earlier] = [before, earlier.slice(i + 1)];
+/** A batch, and what was read of its key's history before it. */
+class Past {
+  /** @param {Placed} at */
+  constructor(at) {
+    this.at = at;
+    /** @type {(Placed | null)[]} the latest first */
+    this.earlier = [];
+    /** @type {string | undefined} of the entries before those */
+    this.cursor = `${at.height}:${at.index}`;
   }
-  return at;
+
+  /** @param {Placed} at */
+  moveTo(at) {
+    const i = this.earlier.findIndex((b) => b?.id === at.id);
+    [this.at, this.earlier] = [at, i < 0 ? [] : this.earlier.slice(i + 1)];
+    if (i < 0) this.cursor = `${at.height}:${at.index}`;
+  }
+
+  /**
+   * Returns the index of the first entry that fits among the n before the batch, or -1.
+   * @param {number} n @param {(b: Placed) => unknown} fits
+   */
+  async find(n, fits) {
+    const { from } = this.at;
+    for (let i = 0; i < n; i++) {
+      while (i === this.earlier.length) {
+        if (!this.cursor) return -1;
+        /** @type {{entries: (Place & {transaction?: import("./protocol.js").Transaction})[], next?: string}} */
+        const { entries, next } = await get(`/v1/accounts/${from}/history?before=${this.cursor}&limit=${PAGE}`);
+        this.earlier.push(...entries.map((e) => e.transaction?.from === from ? place({ ...e, from }, e.transaction.data) : null));
+        this.cursor = next;
+      }
+      const b = this.earlier[i];
+      if (b && fits(b)) return i;
+    }
+    return -1;
+  }
+
+  /** Goes back as long as the batch before is near, and no other one continues it. */
+  async readHistory() {
+    while (this.at.batch.previous) {
+      const { previous } = this.at.batch;
+      const i = await this.find(PAGE, (b) => b.hash === previous && b.batch.lines);
+      const before = this.earlier[i];
+      if (!before || await this.find(i + 1 + OVERTAKING, (b) => b.batch.previous === previous) >= 0) return;
+      this.moveTo(before);
+    }
+  }
 }
 
 /**
  * Returns the batch before one, and the first that continues that.
  * @param {Placed} at
  */
-async function stepBack({ from, hash, batch: { previous = "", after = 0 } }) {
+async function stepBack({ from, batch: { previous = "", after = 0 } }) {
   let [before, next] = /** @type {(Placed | undefined)[]} */ ([]);
-  let [overtook, others] = [false, false];
+  let overtook = false;
   for await (const b of around(from, previous)) {
     if (b.hash === previous) before ??= b;
-    else if (next) others = true;
-    else [next, overtook] = [b, !before];
-    if (next && !overtook) break;
+    else if (!next) [next, overtook] = [b, !before];
+    if (next && before) break;
   }
   if (!before?.batch.lines || !next) throw new Error(`the node does not have the batch that ends with line ${after}`);
-  if (next.hash === hash && overtook && others) { // the history of the other branch may not reach this one
-    throw new Error(`the key has continued the log twice at line ${after + 1}, first ahead of the lines before`);
-  }
-  return { before, next };
+  return { before, next, overtook };
 }
 
 /**
@@ -109,16 +137,17 @@ async function stepBack({ from, hash, batch: { previous = "", after = 0 } }) {
  * @param {Placed} at @param {import("./standing.js").Lineage} lineage @param {boolean} exact it reads no history
  */
 async function trace(at, lineage, exact) {
-  while (at.batch.previous) {
-    const reached = exact ? at : await readHistory(at);
-    if (reached !== at) {
-      at = reached;
-      continue;
-    }
-    const { before, next } = await stepBack(at);
-    if (next.hash !== at.hash) lineage.fork = { id: next.id, line: (next.batch.after ?? 0) + 1 };
+  for (const past = new Past(at); at.batch.previous; at = past.at) {
+    if (!exact) await past.readHistory();
+    if (past.at !== at) continue;
+    const { before, next, overtook } = await stepBack(at);
+    const line = (next.batch.after ?? 0) + 1;
+    if (next.hash !== at.hash) lineage.fork = { id: next.id, line };
     else if (next.id !== at.id && !exact) throw new Repeated();
-    at = before;
+    past.moveTo(before);
+    if (overtook && next.hash === at.hash && await past.find(OVERTAKING, (b) => b.id === next.id) < 0) {
+      throw new Error(`the key has recorded line ${line} long before the lines that it follows, so it can replace it unnoticed`);
+    }
   }
   if (exact) return at;
   for await (const b of around(at.from, at.hash)) {
