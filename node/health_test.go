@@ -1,7 +1,9 @@
 package node_test
 
 import (
+	"bytes"
 	"crypto/ed25519"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -158,4 +160,28 @@ func TestClosedStoreIsNotReady(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.requireFailing(t, "after Close", map[string]string{"store": "store is closed"})
+}
+
+// Otherwise one writer could make all nodes report that the chain is stuck.
+func TestRecordThatWaitsForTheRateLeavesTheNodeReady(t *testing.T) {
+	admin := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	w := openIdleNode(t, func(c *node.Config) {
+		p := &c.Params
+		p.RetargetWindow, p.MaxBlockBytes, p.MaxDataBytes, c.RecordRate = 0, 10_000, 9000, 10
+		p.Validators = chain.Validators{chain.AddressOf(bytes.Repeat([]byte{1}, ed25519.PublicKeySize)): 1}
+		p.Organisations = map[string]chain.Address{"north": chain.AddressOf(admin[ed25519.SeedSize:])}
+	})
+	if err := w.SubmitTransaction(t.Context(), w.Rules().Sign(chain.Transaction{Data: strings.Repeat("x", 6000)}, admin.Seed())); err != nil {
+		t.Fatal(err)
+	}
+	tip := func() node.Check {
+		checks := w.Checks()
+		return checks[slices.IndexFunc(checks, func(c node.Check) bool { return c.Name == "tip" })]
+	}
+	if w.advance(10 * time.Minute); !tip().OK || !strings.Contains(tip().Detail, "record rate") {
+		t.Errorf("while the rate may hold the record back: %+v", tip())
+	}
+	if w.advance(2 * time.Minute); tip().OK {
+		t.Errorf("a minute after the rate lets it pass: %+v", tip())
+	}
 }

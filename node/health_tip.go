@@ -18,6 +18,9 @@ func checkTip(n *Node) Check {
 		if waiting == 0 {
 			return passed("tip", "%s old, and no transaction is waiting", age)
 		}
+		if age-savingTime(n) <= n.cfg.stuckAfter() {
+			return passed("tip", "%s old, and records may be waiting for the record rate", age)
+		}
 		age = min(age, waiting)
 	}
 	if age > n.cfg.stuckAfter() {
@@ -57,6 +60,25 @@ func longestWait(n *Node) time.Duration {
 		}
 	}
 	return longest.Round(time.Millisecond)
+}
+
+// savingTime returns how long after a block Config.RecordRate can hold back the waiting records, in
+// whole seconds.
+func savingTime(n *Node) time.Duration {
+	if n.cfg.Params.Organisations == nil {
+		return 0
+	}
+	_, rate, err := n.ledger.FreeBudget()
+	if err != nil {
+		return 0 // the check of the store reports it
+	}
+	largest := 0
+	for _, e := range n.ledger.Pool().Entries(maxWaiting) {
+		if !e.Waiting {
+			largest = max(largest, len(e.Transaction.Raw()))
+		}
+	}
+	return time.Duration(uint64(largest)/rate) * time.Second
 }
 
 // checkClock fails if the configured peers agree that this clock is wrong. What other
