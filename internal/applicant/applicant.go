@@ -32,7 +32,7 @@ func (l Line) String() string {
 
 var (
 	mailQuote  = regexp.MustCompile(`(?m)^[ \t>]+`)
-	lineInMail = regexp.MustCompile(`([a-z0-9.-]+:\s*(?:\w\s*){52}:(?:\s*[0-9a-f]){128})(?:\s*:((?:\s*\w){52}))?`)
+	lineInMail = regexp.MustCompile(`([a-z0-9.-]+:\s*(?:\w\s*){52}:(?:\s*[0-9a-f]){128})(?:\s*:((?:\s*\w){52}|\w+))?`)
 )
 
 // Find returns the line in a text, which may be a whole mail. It does not check the signature.
