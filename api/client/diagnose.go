@@ -130,7 +130,7 @@ func (c *Client) noBlocks(ctx context.Context, s *Status) string {
 		others = "its peers send none"
 	}
 	if s.Consensus == "authority" || s.Consensus == "stake" {
-		return fmt.Sprintf("no new blocks: this node makes none (%s), and %s", cmp.Or(s.MiningPaused, "mining is off"), others)
+		return fmt.Sprintf("no new blocks: this node makes none (%s), and %s", cmp.Or(s.MiningPaused, "that is switched off"), others)
 	}
 	return "no new blocks: this node does not mine, and " + others
 }

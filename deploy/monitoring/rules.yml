@@ -16,7 +16,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has had no new block for long"
-          description: Nobody mines, or their blocks do not come here. Compare with other nodes; see `lp2pnode peers`.
+          description: Nobody makes blocks, or they do not come here. Compare with other nodes; see `lp2pnode peers`.
       - alert: NoPeers
         expr: lp2pnode_check_ok{check="peers"} == 0
         for: 5m
