@@ -238,3 +238,35 @@ func TestFoundingBesideAnotherChain(t *testing.T) {
 	east.says("lp2pnode key list", 0, "there is no key")
 	north.says(foundingCommand(north, all)+",south", 1, "has a chain union already")
 }
+
+func TestAnswerNoFoundsNothingAndCanBeTakenBack(t *testing.T) {
+	tier.Need(t, tier.Processes)
+	t.Parallel() // it mostly waits
+	dir := t.TempDir()
+	all := []*party{loopbackParty(t, "north", dir), loopbackParty(t, "east", dir)}
+	const question = `told you this hash directly\? \[y/N\]`
+	keyboards := []io.Writer{all[0].begin(foundingCommand(all[0], all), true)}
+	all[0].sees(invitationOnScreen)
+	keyboards = append(keyboards, all[1].begin(foundingCommand(all[1], all), true))
+	hash := all[1].sees(hashOnScreen)
+	for i, answer := range []string{"no", ""} {
+		p := all[i]
+		p.sees(question)
+		fmt.Fprintln(keyboards[i], answer)
+		if <-p.ended; p.running.ProcessState.ExitCode() != 1 {
+			t.Errorf("%s: %v", p.name, p.running.ProcessState)
+		}
+		p.says("ls "+defaultData+" "+defaultData+"/keys | grep -c -e genesis -e members -e first-writer -e default", 1, "^0\n$")
+		p.says("lp2pnode", 1, "has an unfinished founding of union")
+	}
+	for _, p := range all {
+		keyboard := p.begin(foundingCommand(p, all), true)
+		if p.sees(question); p.sees(hashOnScreen) != hash {
+			t.Errorf("%s sees another hash", p.name)
+		}
+		fmt.Fprintln(keyboard, "y")
+	}
+	for _, p := range all {
+		p.sees(writerOnScreen)
+	}
+}

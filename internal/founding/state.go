@@ -183,7 +183,7 @@ func (s *State) Compare(hash chain.Hash) error {
 
 // busy is the error for another use of a directory.
 func (s *State) busy(disk vfs.FS, dir string) error {
-	return fmt.Errorf("%s has an unfinished founding of %s: to continue it, run %s; to give it up, remove %s",
+	return fmt.Errorf("%s has an unfinished founding of %s: to continue it, run %s; add the other flags that it had, such as --data-dir; to give it up, remove %s",
 		dir, s.Invitation.ChainID(), s.Command(), disk.PathJoin(dir, FileName))
 }
 
