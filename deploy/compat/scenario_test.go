@@ -28,6 +28,9 @@ func (p *program) useEverything(parts parts) {
 	if p.facts["command organisation"] {
 		parts["organisations"], parts["archives"], parts["outbox"] = (*program).useOrganisations, (*program).useArchives, (*program).useOutbox
 	}
+	if p.facts["command found"] {
+		parts["founding"] = (*program).useFounding
+	}
 	p.runParts(parts)
 	p.listSettings(stranger)
 	p.json("config")

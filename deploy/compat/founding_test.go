@@ -1,0 +1,57 @@
+package compat_test
+
+import (
+	"bufio"
+	"regexp"
+	"testing"
+
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/node/nodetest"
+)
+
+const onLoopback = "--mdns=false --reach=false --listen /ip4/127.0.0.1/tcp/0"
+
+// foundCommand returns the founder's command, with a free port.
+func (p *program) foundCommand() string {
+	free, port := listen(p.t)
+	check(p.t, free.Close())
+	return "found founding --organisation north --with east --no-passphrase --data-dir founding/north --mdns=false --reach=false --listen /ip4/127.0.0.1" + port
+}
+
+// useFounding leaves a founder that has not confirmed the list, and a member that has. The order for
+// the member's first writer waits.
+func (p *program) useFounding() {
+	founder := p.command(p.foundCommand(), "--api off")
+	out, err := founder.StdoutPipe()
+	check(p.t, err)
+	check(p.t, founder.Start())
+	invitation, token := regexp.MustCompile(`lp2pf1\w+`), ""
+	for lines := bufio.NewScanner(out); token == "" && lines.Scan(); {
+		token = invitation.FindString(lines.Text())
+	}
+	join := "join " + token + " --organisation east --no-passphrase --data-dir founding/east " + onLoopback
+	confirm := regexp.MustCompile(`--confirm [0-9a-f]{64}`).FindString(p.run(join, "--api off"))
+	check(p.t, founder.Wait())
+	p.write("founding/confirm.txt", confirm)
+	p.serve(join, confirm).stop()
+}
+
+// resumeFounding finishes the founding of useFounding, and records with the member's first writer.
+func (p *program) resumeFounding() {
+	north := p.serve(p.foundCommand(), readFile(p.t, p.dir, "founding/confirm.txt"))
+	defer north.stop()
+	north.dataDir = "founding/north"
+	east := p.serve(onLoopback, "--data-dir founding/east --bootstrap", north.value("/v1/status", "$.addresses[0]"))
+	defer east.stop()
+	p.run("record --text founded --receipt founding/receipt.json --data-dir founding/east --api", east.hostPort())
+	p.run("verify founding/receipt.json --from east --genesis founding/north/genesis.json --api off")
+}
+
+// The files of a release take the same way in readFiles.
+func TestFoundingOfTheScenarioIsResumed(t *testing.T) {
+	tier.Need(t, tier.Processes)
+	t.Parallel()
+	p := newProgram(t, nodetest.Build(t), t.TempDir())
+	p.useFounding()
+	p.resumeFounding()
+}
