@@ -303,9 +303,12 @@ func TestOfTwoBranchesOnlyTheEarlierIsCurrent(t *testing.T) {
 		{"overtaken batches", 4, 3, func(a, b []string) []string { return []string{a[2], a[1], a[0], a[3], b[3]} }, fine, forked},
 		{"the start is recorded again", 3, 2, func(a, b []string) []string { return slices.Concat(a, noise(110, ""), b) }, fine, forked},
 		{"the earlier overtook its start", 2, 1, func(a, b []string) []string { return []string{a[1], a[0], b[1]} }, fine, forked},
-		{"the earlier is far ahead", 2, 1, func(a, b []string) []string { return slices.Concat(a[1:], noise(999, ""), b) }, fine, forked},
+		{"the earlier is far ahead", 2, 1, func(a, b []string) []string { return slices.Concat(a[1:], noise(tier.Size(110, 110, 999), ""), b) }, fine, forked},
 		{"one is too far ahead ever to be current", 2, 1, func(a, b []string) []string { return slices.Concat(a[1:], noise(1000, ""), a[:1]) }, unknown, ""},
 	} {
+		if row.b == "" && !tier.Asked(tier.Release) { // it takes 1,000 transactions
+			continue
+		}
 		a, b, receipts := &logBranch{}, &logBranch{}, map[string]*chain.Receipt{}
 		for i := range row.size {
 			a.lines, b.lines = append(a.lines, fmt.Sprint(key, " ", i)), append(b.lines, fmt.Sprint(key, " ", i, strings.Repeat("!", max(0, i+1-row.shared))))
