@@ -61,7 +61,8 @@ func (d *driver) decide(it *item, winner *chain.Transaction, at Location) {
 		return
 	}
 	same := winner.Data == it.want.Data && winner.To == it.want.To && winner.Amount == it.want.Amount
-	won := winner.ID() == it.Transaction.ID() || same && (it.once || it.pinned || d.isReplacement(d.rules, winner))
+	journalled := it.hook != nil && d.mayReplace(it, winner) // its journal gives no record to two requests
+	won := winner.ID() == it.Transaction.ID() || same && (it.once || it.pinned || journalled || d.isReplacement(d.rules, winner))
 	switch settled := at.Height <= d.settledHeight(); {
 	case won && settled:
 		d.set(it, Sent{State: SendRecorded, Transaction: winner, Location: at, Reused: it.Reused})
