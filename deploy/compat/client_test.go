@@ -35,6 +35,9 @@ func (p *program) useArchives() {
 	n.stop()
 	p.json("receipt extract", "archives/minutes.jsonl 2024/märz.txt --out archives/item.json")
 	p.json("receipt extract", "archives/app.jsonl 2 --out archives/line.json")
+	if p.facts["command receipt trim"] {
+		p.json("receipt trim", "archives/app.jsonl --out archives/trimmed.jsonl")
+	}
 	p.json("receipt erase", "archives/minutes.jsonl private.txt")
 	check(p.t, os.Remove(filepath.Join(p.dir, "archives/minutes/private.txt")))
 	p.keepOutput("verify", "archives/minutes.jsonl --file archives/minutes", genesis)
