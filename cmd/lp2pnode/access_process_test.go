@@ -259,6 +259,7 @@ func TestRecordRateIsAnnouncedAndReloaded(t *testing.T) {
 		return err == nil && budget.Bytes < 3900 && budget.WaitingBytes > 3*3900
 	})
 	operator.run(0, `(?s)at this node's record rate, 1 new record will wait.*--record-rate BYTES`, "record --text "+strings.Repeat("y", 3900))
+	operator.run(0, `rate +ok +--record-rate is 1 bytes a second; \d+ bytes are saved up, and [1-9]\d+ wait`, "doctor")
 	settings.write("node.toml", "record-rate = 1000000\n")
 	if err := node.Signal(syscall.SIGHUP); err != nil {
 		t.Fatal(err)

@@ -79,6 +79,7 @@ func Run(ctx context.Context, cfg Config, report func(Result)) error {
 		{"mining", c.checkMining},
 		{"validators", c.checkValidators},
 		{"votes", c.checkVotes},
+		{"rate", c.checkRecordRate},
 		{"directory", c.checkDirectory},
 		{"space", c.checkSpace},
 		{"ports", c.checkPorts},
