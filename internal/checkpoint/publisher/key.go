@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"golang.org/x/mod/sumdb/note"
@@ -45,7 +46,8 @@ type logKey struct {
 }
 
 // openKey returns the key of the log in the directory. For a new log, it makes one if there is none.
-func (p *Publisher) openKey(ctx context.Context) (*logKey, error) {
+// A known log is not new, although its directory may be: witnesses would refuse another key.
+func (p *Publisher) openKey(ctx context.Context, known []note.Verifier) (*logKey, error) {
 	path := p.cfg.KeyFile
 	if isInside(path, p.cfg.Dir) {
 		return nil, stopf("the secret key %s would be published with %s: keep it outside of that directory", path, p.cfg.Dir)
@@ -60,6 +62,9 @@ func (p *Publisher) openKey(ctx context.Context) (*logKey, error) {
 	}
 	key, err := readKey(path)
 	if errors.Is(err, fs.ErrNotExist) && published == "" {
+		if slices.ContainsFunc(known, func(log note.Verifier) bool { return log.Name() == p.cfg.Origin }) {
+			return nil, stopf("the policy has a key for the log %s, and its secret is not at %s: name its file, or if it is lost, choose a new origin", p.cfg.Origin, path)
+		}
 		key, err = makeKey(path, p.cfg.Origin)
 	}
 	switch {

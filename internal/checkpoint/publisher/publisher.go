@@ -79,7 +79,7 @@ func Open(ctx context.Context, cfg Config) (_ *Publisher, err error) {
 	if p.dir, err = tiles.OpenDirectory(cfg.Dir); err != nil {
 		return nil, err
 	}
-	if p.key, err = p.openKey(ctx); err != nil {
+	if p.key, err = p.openKey(ctx, cfg.Policy.Logs); err != nil {
 		return nil, errors.Join(err, p.Close())
 	}
 	p.policy = new(*cfg.Policy)

@@ -409,6 +409,9 @@ func TestKeyAndOriginStayWithTheDirectory(t *testing.T) {
 		"has another key":           func(c *publisher.Config) { c.KeyFile = other.cfg.KeyFile },
 		"is not the key of a log":   func(c *publisher.Config) { c.KeyFile = other.path("log.vkey") },
 		"give each log its own key": func(c *publisher.Config) { c.Dir, c.Origin = t.TempDir(), "south" },
+		"the policy has a key": func(c *publisher.Config) { // after a lost disk
+			c.Dir, c.KeyFile, c.Policy = t.TempDir(), c.KeyFile+".missing", l.trust()
+		},
 		"must end with its address": func(c *publisher.Config) {
 			c.Policy = must(checkpoint.ParsePolicy(fmt.Appendln(nil, "witness w", witnesstest.WitnessKey("w"), "\nquorum w")))
 		},
