@@ -129,7 +129,7 @@ func (v *verifier) unusable(why error) testimony {
 func (v *verifier) notInCheckpoint() testimony {
 	return testimony{
 		code: CodeNotWitnessed, summary: fmt.Sprintf("no checkpoint that you gave has the receipt's block %d", v.Receipt.Tip.Height),
-		basis: "A checkpoint has the blocks below its final block. On a chain that rests, the next one comes with the next record or heartbeat. Then pass it with --checkpoints.",
+		basis: "Name the directory or URL of the log with --checkpoints. If you did, try again later: a checkpoint has only the blocks below its final block, so a new record is in one after the next record or heartbeat, once the publisher has run.",
 	}
 }
 
