@@ -235,7 +235,9 @@ func (m *Miner) pause(reason string) {
 // the policy changes.
 func (m *Miner) mine(ctx context.Context, policyChanged <-chan struct{}) error {
 	block, stale, err := m.ledger.Template(m.cfg.Address, m.cfg.Note)
-	if err != nil {
+	if errors.Is(err, chain.ErrPolicy) {
+		return err // no failure: users read it as the reason for the pause
+	} else if err != nil {
 		return fmt.Errorf("make a template: %w", err)
 	}
 	if !m.cfg.Empty && len(block.Transactions) == 0 && !m.isNeeded(stale) {

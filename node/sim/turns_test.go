@@ -62,7 +62,7 @@ func TestValidatorsFillTheirSlots(t *testing.T) {
 				s.Restart(gone)
 				stranger := s.Join()
 				time.Sleep(5 * time.Second)
-				if state := stranger.Node.Miner().State(); state.Mining || !strings.Contains(state.Reason, "only validators make blocks") {
+				if state := stranger.Node.Miner().State(); state.Mining || !strings.HasPrefix(state.Reason, "only validators make blocks") {
 					t.Errorf("want a stranger that does not mine and says why, got %+v", state)
 				}
 				s.RequireOneTip(5 * interval)
