@@ -185,7 +185,7 @@ func (h *handlers) validators(context.Context, *struct{}) (*output[client.Valida
 		p := known[string(v.Address)]
 		_, name, _ := strings.Cut(p.Agent, " ")
 		out.Validators = append(out.Validators, client.Validator{
-			Address: v.Address, Power: v.Power, Own: string(v.Address) == h.node.ID(), Name: name, Connected: p.Handshaked && p.DisconnectedAt.IsZero(),
+			Address: v.Address, Power: v.Power, Own: string(v.Address) == h.node.ID(), Name: cmp.Or(name, v.Founder), Connected: p.Handshaked && p.DisconnectedAt.IsZero(),
 			LastVote: v.LastVote, Missing: v.Missing, Contradict: v.Evidence != nil,
 		})
 	}

@@ -31,6 +31,7 @@ type Validator struct {
 	Power    uint64
 	LastVote time.Time    // zero: none since this node was opened
 	Evidence []chain.Vote // two votes that contradict each other, or nil
+	Founder  string       // its organisation, if that has founded the ledger together with this node
 	Missing  string       // why another validator seems not to work, or ""
 }
 
@@ -43,7 +44,9 @@ func (n *Node) Finality() (Finality, bool) {
 	validators := state.Final.Validators
 	s := Finality{Final: state.Final, Round: state.Round, Conflict: n.ledger.Finality().Conflict(), Validates: validators[n.key.address] > 0}
 	for _, a := range slices.Sorted(maps.Keys(validators)) {
-		s.Validators = append(s.Validators, Validator{Address: a, Power: validators[a], LastVote: state.LastVote[a], Evidence: state.Evidence[a]})
+		s.Validators = append(s.Validators, Validator{
+			Address: a, Power: validators[a], LastVote: state.LastVote[a], Evidence: state.Evidence[a], Founder: n.admission.founderOf(a),
+		})
 	}
 	findMissing(n, s.Validators)
 	if s.Awaits = n.awaitsTrusted(); s.Validates {

@@ -51,6 +51,18 @@ func (a *Admission) entries(given []bootstrap.Entry) []bootstrap.Entry {
 	return given
 }
 
+// founderOf returns the organisation that had this node in the founding, or "".
+func (a *Admission) founderOf(node chain.Address) string {
+	if a.founding != nil {
+		for _, m := range a.founding.List.Members {
+			if m.Node == node {
+				return m.Organisation
+			}
+		}
+	}
+	return ""
+}
+
 // addFirstWriter submits the saved order for the first writer until a final block has it. The first
 // blocks of a chain are often reverted, because its validators start one by one.
 func (n *Node) addFirstWriter(ctx context.Context) error {
