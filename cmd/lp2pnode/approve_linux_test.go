@@ -26,7 +26,11 @@ func (p *party) until(line, pattern string) {
 
 // apply lets a further organisation join as the manual says, and returns its line.
 func apply(m *manual, owner, p *party) string {
-	m.values["TOKEN"] = regexp.MustCompile(`lp2p1\S+`).FindString(owner.output(m.line("validators", "lp2pnode invite")))
+	invitation := owner.output(m.line("validators", "lp2pnode invite"))
+	if !strings.Contains(invitation, "--organisation NAME") {
+		m.t.Errorf("the invitation does not say how an organisation joins:\n%s", invitation)
+	}
+	m.values["TOKEN"] = regexp.MustCompile(`lp2p1\S+`).FindString(invitation)
 	p.begin(strings.Replace(m.line("validators", "lp2pnode join"), "fifth", p.name, 1)+" --no-passphrase", false)
 	return p.sees(`lp2pnode approve (\S+) --validator`)
 }
@@ -82,6 +86,7 @@ func TestFifthMemberJoinsWhileALogIsRecorded(t *testing.T) {
 	approve, request := m.line("validators", "lp2pnode approve"), line[:strings.LastIndex(line, ":")]
 	north.says("lp2pnode approve --validator "+request, 2, "the line names no node")
 	fifth.says(approve, 1, "only validators vote")
+	fifth.says("lp2pnode join "+m.values["TOKEN"]+" --organisation east", 2, "^lp2pnode: east is a founder[^\n]*\n$")
 	for _, p := range all {
 		p.until("lp2pnode peers --wide", line[len(request)+1:]+` .*connected`)
 	}
@@ -112,6 +117,9 @@ func TestFifthMemberJoinsWhileALogIsRecorded(t *testing.T) {
 	fifth.output("lp2pnode record report.pdf --receipt report.json")
 
 	lines := endLog()
+	south.killCommand() // so it forgets its peers
+	south.begin("lp2pnode --listen "+south.listen, false)
+	south.until("lp2pnode validator list", `west +1 of 5 +no`)
 	outsider := newParty(t, "outsider", north.dir, "LP2P_API=off")
 	verify := "lp2pnode verify --genesis " + south.home + "/.local/share/lp2pnode/genesis.json "
 	outsider.says(verify+"report.json --file report.pdf", 0, "^VALID: report.pdf .*, from fifth\n")

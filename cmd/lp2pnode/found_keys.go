@@ -35,7 +35,11 @@ func (k *firstKeys) administrator(ctx context.Context) (chain.Address, error) {
 	if !errors.Is(err, keys.ErrNotFound) {
 		return entry.Address, err
 	}
-	if k.secret, err = k.newPassphrase(ctx, adminKey+" and key "+defaultKey); err != nil {
+	names := adminKey
+	if _, err := k.store().Get(defaultKey); errors.Is(err, keys.ErrNotFound) {
+		names += " and key " + defaultKey
+	}
+	if k.secret, err = k.newPassphrase(ctx, names); err != nil {
 		return "", err
 	}
 	key := keys.Generate()

@@ -38,7 +38,13 @@ expired or is used up.`,
 		if _, err := authorize(ctx, node); err != nil {
 			return err
 		}
-		return show(c, printInvitation)(node.Invite(ctx, validFor, uses))
+		if err := show(c, printInvitation)(node.Invite(ctx, validFor, uses)); err != nil || c.json {
+			return err
+		}
+		if _, err := node.Organisations(ctx); err == nil { // other chains have none
+			c.out.printf("\nA new organisation adds --organisation NAME to that line. Its node can read the whole chain before any vote.\n")
+		}
+		return nil
 	})
 }
 
@@ -138,7 +144,7 @@ command makes its keys, and prints a line for the operators, who run lp2pnode ap
 			}
 		}
 		if p.organisation == "" {
-			err = join(ctx, c, token)
+			err = join(ctx, c, token, func(chain.Params) error { return nil })
 		} else {
 			err = p.apply(ctx, token)
 		}
@@ -151,8 +157,8 @@ command makes its keys, and prints a line for the operators, who run lp2pnode ap
 
 // join prepares a data directory for the chain of an invitation, and changes the settings so that
 // a node runs there. If the default directory has another chain, it takes one beside it. A node that
-// has joined before does not ask again.
-func join(ctx context.Context, c *cli, token invite.Token) (err error) {
+// has joined before does not ask again. check may refuse the chain before the command reports success.
+func join(ctx context.Context, c *cli, token invite.Token, check func(chain.Params) error) (err error) {
 	o := c.options
 	if o.ephemeral {
 		return usagef("a node that joins keeps its key: leave out --ephemeral; for a second node on this machine, pass --data-dir, --listen and --api")
@@ -170,6 +176,9 @@ func join(ctx context.Context, c *cli, token invite.Token) (err error) {
 		if params, err = o.acceptInvitation(ctx, token); err != nil {
 			return err
 		}
+	}
+	if err := check(params); err != nil {
+		return err
 	}
 	c.out.printf("This node is in network %s. To start it again, type:\n\n    lp2pnode%s\n\n", params.ChainID, c.startFlags())
 	c.settings.flags["data-dir"].given = &o.node.DataDir

@@ -18,16 +18,10 @@ func (p *participant) apply(ctx context.Context, token invite.Token) error {
 	if !o.given("name") && o.setName(p.organisation) == nil {
 		o.values["name"], p.settings.flags["name"].given = value{p.organisation, fromFlag, "--name"}, &p.organisation
 	}
-	if err := join(ctx, p.cli, token); err != nil {
+	if err := join(ctx, p.cli, token, p.mayApply); err != nil {
 		return err
 	}
 	params, _ := chainIn(o.node.DataDir)
-	switch _, taken := params.Organisations[p.organisation]; {
-	case params.Organisations == nil:
-		return usagef("chain %s has no organisations, so every key may write: leave out --organisation", params.ChainID)
-	case taken:
-		return usagef("%s is a founder of %s: for a new organisation, choose another name; for a further node of %[1]s, leave out --organisation", p.organisation, params.ChainID)
-	}
 	line, err := p.prepareApplication(ctx, params)
 	if err != nil {
 		return err
@@ -36,6 +30,17 @@ func (p *participant) apply(ctx context.Context, token invite.Token) error {
 	p.out.printf("Without --validator, %s only writes. Keep this node running meanwhile. After the vote, record with:\n\n    lp2pnode record FILE --receipt FILE.json%s\n\n", p.organisation, p.nodeFlags())
 	p.out.printf("The key %s decides who writes for %s. Keep a copy of it, on a machine that few people use.\n\n", adminKey, p.organisation)
 	return p.out.flush()
+}
+
+// mayApply checks that a chain can admit an organisation of this name.
+func (p *participant) mayApply(params chain.Params) error {
+	switch _, taken := params.Organisations[p.organisation]; {
+	case params.Organisations == nil:
+		return usagef("chain %s has no organisations, so every key may write: leave out --organisation", params.ChainID)
+	case taken:
+		return usagef("%s is a founder of %s: for a new organisation, choose another name; for a further node of %[1]s, leave out --organisation", p.organisation, params.ChainID)
+	}
+	return nil
 }
 
 // prepareApplication makes both keys, and leaves the order for the first writer to the node.
