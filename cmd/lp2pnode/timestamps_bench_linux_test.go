@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -32,15 +33,12 @@ func BenchmarkTimeStamps(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	n := startArchiveNetwork(b, program(b), 4, tutorialInterval)
-	serve := n.command("serve", "--address", "127.0.0.1:0", "--rate", "0", "--token-file", "serve.token", "--tsa-token-file", "tsa.token")
-	serve.Dir = n.home
-	url := awaitMatch(b, inBackground(b, serve), `time-stamps at (\S+=)`)
-	token, err := os.ReadFile(n.home + "/tsa.token")
-	if err != nil {
+	c, token, tokenFile := newConsortium(b, 0), rand.Text()+rand.Text(), filepath.Join(b.TempDir(), "tsa.token")
+	if err := os.WriteFile(tokenFile, []byte(token), 0o600); err != nil {
 		b.Fatal(err)
 	}
-	ours, theirs := stampFrom(url+strings.TrimSpace(string(token))), startSigstore(b)
+	s := serveWriter(b, c, c.start(b, "", "--reach=false").nodes[0], "--rate", "0", "--tsa-token-file", tokenFile)
+	ours, theirs := stampFrom("http://"+s.host+"/tsa?token="+token), startSigstore(b)
 	for b.Loop() {
 		bare, _ := successRate(runtime.NumCPU(), d, func() bool {
 			_, err := key.Sign(rand.Reader, make([]byte, 32), crypto.SHA256)
