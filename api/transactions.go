@@ -53,7 +53,7 @@ func (h *handlers) submit(ctx context.Context, in *input[canonicalJSON[chain.Tra
 	}
 	out := ok(client.Submitted{ID: tx.ID()})
 	if err := h.submissions.add(ctx, tx); err != nil {
-		return ok(client.Submitted{ID: tx.ID(), Known: true}), h.unlessKnown(tx, err)
+		return ok(client.Submitted{ID: tx.ID(), Known: cameBefore(err)}), h.unlessKnown(tx, err)
 	}
 	out.Status = http.StatusAccepted
 	return out, nil
@@ -87,6 +87,12 @@ func (h *handlers) unlessKnown(tx *chain.Transaction, err error) error {
 		return nil
 	}
 	return err
+}
+
+// cameBefore reports whether the error for a transaction that the node has shows that it had it
+// before. After another error, such as that of a full disk, this request may have added it.
+func cameBefore(err error) bool {
+	return errors.Is(err, chain.ErrKnown) || errors.Is(err, chain.ErrInvalidState)
 }
 
 // maxBatchLines bounds the memory for outcomes, since even a line of one byte has one.
@@ -123,7 +129,7 @@ func (h *handlers) submitAll(ctx context.Context, in *submitAllInput) (*output[[
 	for n, err := range h.verifyAndSubmit(ctx, txs) {
 		if err != nil {
 			refuse(from[n], h.unlessKnown(txs[n], err))
-			outcomes[from[n]].Known = outcomes[from[n]].Problem == nil
+			outcomes[from[n]].Known = outcomes[from[n]].Problem == nil && cameBefore(err)
 		}
 	}
 	return ok(outcomes), nil

@@ -21,7 +21,7 @@ func newKeyAdd(k *keyring) *cobra.Command {
 stays in the agent. Commands find the agent through SSH_AUTH_SOCK.
 
 Use a key that does not log in anywhere: every machine to which you forward the agent can sign
-with it. If several machines or users record with the key, they must use the same node.`,
+with it. Give each machine its own key: two that record equal texts may get one record.`,
 		Example: "  lp2pnode key add clerk --ssh-agent SHA256:…",
 	}
 	id := cmd.Flags().String("ssh-agent", "", "`FINGERPRINT` or comment of the key, as ssh-add -l shows it.")
