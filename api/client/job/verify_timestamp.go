@@ -11,7 +11,6 @@ import (
 	"os"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
-	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/timestamp"
 	"github.com/lp2pnode/lp2pnode/internal/walk"
@@ -46,7 +45,7 @@ func (o *VerifyOptions) verifyTimeStamp(ctx context.Context, judge judgeFunc) (*
 			return nil, err
 		}
 		if receipt = token.Receipt; receipt == nil && o.Client != nil {
-			receipt, o.Unanswered.Node = o.findReceipt(ctx, sha256.Sum256(token.Info))
+			receipt, o.Unanswered.Node = o.findReceipt(ctx, token.Info)
 		}
 	}
 	if receipt == nil && o.Client != nil {
@@ -80,14 +79,14 @@ func (o *VerifyOptions) hashStamped(ctx context.Context, imprint timestamp.Impri
 
 // findReceipt returns the receipt of the earliest record of a file, or nil if the node has none.
 // Anybody can record it again, so a record from the demanded sender comes first.
-func (o *VerifyOptions) findReceipt(ctx context.Context, file chain.Hash) ([]byte, error) {
+func (o *VerifyOptions) findReceipt(ctx context.Context, content []byte) ([]byte, error) {
 	var found *client.RecordEntry
-	for page, err := range o.Client.RecordPages(ctx, client.RecordQuery{SHA256: file, Limit: 100}) {
+	for page, err := range o.Client.RecordPages(ctx, client.RecordQuery{SHA256: sha256.Sum256(content), Limit: 100}) {
 		if err != nil {
 			return nil, err
 		}
 		for _, r := range page.Records {
-			if r.File != nil && (found == nil || o.meetsSender(&r) && !o.meetsSender(found)) {
+			if r.File != nil && r.File.Size == uint64(len(content)) && (found == nil || o.meetsSender(&r) && !o.meetsSender(found)) {
 				found = &r
 			}
 		}

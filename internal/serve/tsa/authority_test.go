@@ -182,6 +182,14 @@ func TestPlainTimeStampGetsItsReceiptFromANode(t *testing.T) {
 	w.want(reply, "agreed", job.VerifyOptions{}, record.NotProved, record.CodeTimeStampUnrecorded)
 }
 
+func TestEarlierRecordWithAWrongSizeDoesNotHideATimeStamp(t *testing.T) {
+	w := newWorld(t, 0)
+	info, sign := w.forge(time.Now().Add(time.Hour)) // so that no delay of this machine dates it back
+	must(w.server.Record(t.Context(), must(record.File{Name: timestamp.InfoName, SHA256: sha256.Sum256(info), Size: 1}.Encode())))
+	w.record(info)
+	w.want(sign(nil), "agreed", job.VerifyOptions{Client: w.node}, record.Valid, record.CodeValid)
+}
+
 func TestTimeStampThatIsDatedBackIsExposed(t *testing.T) {
 	w := newWorld(t, 0)
 	info, sign := w.forge(time.Now().Add(-time.Minute))
