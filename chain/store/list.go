@@ -69,6 +69,9 @@ func (s *listSearch) fill(page *RecordPage) error {
 				return err
 			}
 			if last = &at; ok && s.hasPrefix(&r) {
+				if err := s.followName(&r); err != nil {
+					return err
+				}
 				page.Records = append(page.Records, r)
 			} else {
 				s.work += seekWork
