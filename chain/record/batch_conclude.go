@@ -87,6 +87,9 @@ func (c *comparison) accept() {
 		c.reserve(CodeExcluded)
 		except += c.exceptExcluded()
 	}
+	if strings.Contains(c.onRecord, ", but ") && strings.HasPrefix(except, ", except ") { // it is no exception from that reservation
+		except = "; it is proved" + except[1:]
+	}
 	c.sayProved(c.subject, except, c.Directory != nil || c.Content != nil || c.Text != "")
 }
 

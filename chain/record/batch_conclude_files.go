@@ -18,7 +18,8 @@ func (r *BatchReader) awaitsReceipt(err error) bool {
 func (c *comparison) archiveWithoutReceipt() Verdict {
 	return Verdict{
 		Result: NotProved, Code: CodeNoReceiptYet, Summary: c.Name + " has no receipt yet",
-		Basis: "If lp2pnode record still runs, wait until it ends. If it was interrupted, repeat that command. Otherwise get a whole copy of the receipt file.",
+		Basis: "If lp2pnode record still runs, wait until it ends. If it was interrupted, repeat that command. " +
+			"If a node's page has saved the file, drop it there, and save it again with its receipt. Otherwise get a whole copy of the receipt file.",
 	}
 }
 

@@ -37,7 +37,8 @@ export function concludeBatch(c, v, demands, facts) {
   const within = { appends: c.format !== ITEM, wholeLog: c.format === LOG && c.unproved === 0 };
   const own = v ? conclude(v, { subject, from, trusted }, facts, within)
     : c.format === ARCHIVE ? notProved("no_receipt_yet", "the receipt file has no receipt yet",
-      "If lp2pnode record still runs, wait until it ends. If it was interrupted, repeat that command. Otherwise get a whole copy of the receipt file.")
+      "If lp2pnode record still runs, wait until it ends. If it was interrupted, repeat that command. "
+        + "If a node’s page has saved the file, drop it there, and save it again with its receipt. Otherwise get a whole copy of the receipt file.")
     : notProved("no_receipt_yet", "no line of the receipt file has a receipt yet");
   if (own.result === NOT_VALID) return own; // so the items mean nothing
   if (own.notice && c.format === LOG) own.notice = `The status of a log is that of its last batch. ${own.notice}`;

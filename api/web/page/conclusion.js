@@ -56,7 +56,8 @@ export function qualify(found, code, clause) {
  * @param {Conclusion} found @param {string} what @param {string} except @param {boolean} compared
  */
 export function sayProved(found, what, except, compared) {
-  found.summary = `${what} was ${found.onRecord}${except}`;
+  const apart = found.onRecord?.includes(", but ") && except.startsWith(", except "); // it is no exception from that reservation
+  found.summary = `${what} was ${found.onRecord}${apart ? "; it is proved" + except.slice(1) : except}`;
   if (compared || found.result !== VALID) return;
   found.summary += "; no file was compared";
   found.uncompared = true;

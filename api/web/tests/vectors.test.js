@@ -11,7 +11,7 @@ import { fileURLToPath } from "node:url";
 
 import { utf8 } from "../page/bytes.js";
 import { checkFile, concludeChecked, savedChain } from "../page/check.js";
-import { firstLine, toneOf } from "../page/conclusion.js";
+import { firstLine, provedBy, qualify, sayProved, toneOf } from "../page/conclusion.js";
 import { parseGenesis } from "../page/finality.js";
 import { copyOf, withArchivePaths } from "../page/folder.js";
 import { nodeChain } from "../page/nodefacts.js";
@@ -155,6 +155,13 @@ test("the first line says what was not checked", async () => {
   }
   const folder = await judge({ ...vectorOf(singles[0], "right: a final record"), directory: { a: "" } }, await genesisOf(singles[0]), null);
   assert.deepEqual([folder.result, folder.code], ["NOT PROVED YET", "needs_receipt_file"]);
+});
+
+test("an exception does not read as part of a reservation", () => {
+  const found = provedBy("noon", "");
+  qualify(found, "replaced", "the archive has a later version");
+  sayProved(found, "minutes", ", except for 1 erased item", true);
+  assert.equal(found.summary, "minutes was on record by noon, but the archive has a later version; it is proved except for 1 erased item");
 });
 
 test("a receipt of each kind is read in UTF-16 after much white space", async () => {
