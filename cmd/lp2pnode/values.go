@@ -7,6 +7,7 @@ import (
 	"math"
 	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -24,7 +25,7 @@ type cleaner func(string) (string, error)
 // cleaner returns the cleaner for the name that the help gives a value, and whether it knows the name.
 func (e environment) cleaner(name string) (clean cleaner, known bool) {
 	switch strings.Trim(name, "[]") {
-	case "FILE", "DIR", "PATH", "BACKUP", "RECEIPT", "SCENARIO":
+	case "FILE", "FILE...", "DIR", "FOLDER", "PATH", "BACKUP", "RECEIPT", "SCENARIO":
 		return e.cleanPath, true
 	case "DIR|URL":
 		return e.cleanLocation, true
@@ -44,9 +45,9 @@ func (e environment) cleaner(name string) (clean cleaner, known bool) {
 		return firstOf(cleanOff, cleanTrimmed), true
 	case "KEY|LINE":
 		return firstOf(cleanAddress, cleanTrimmed), true
-	case "FINGERPRINT", "NAME", "POSITION", "TIME", "LINE":
+	case "FINGERPRINT", "NAME", "POSITION", "TIME", "LINE", "URL":
 		return firstOf(cleanTrimmed), true
-	case "TEXT", "MESSAGE", "ITEM", "ITEM...":
+	case "TEXT", "MESSAGE", "PATTERN", "ITEM", "ITEM...":
 		return firstOf(), true
 	}
 	return firstOf(), false
@@ -182,10 +183,14 @@ func (e environment) cleanValues(cmd *cobra.Command) {
 	cmd.Args = func(cmd *cobra.Command, args []string) error { return check(cmd, joinWrapped(names, args)) }
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		args = joinWrapped(names, args)
-		for i, name := range names[:min(len(names), len(args))] {
+		for i := range args {
+			if len(names) == 0 || i >= len(names) && !strings.Contains(names[len(names)-1], "...") {
+				break
+			}
+			name := names[min(i, len(names)-1)]
 			clean, _ := e.cleaner(name)
 			if args[i], err = clean(args[i]); err != nil {
-				return usagef("%s: %w", strings.Trim(name, "[]"), err)
+				return usagef("%s: %w", strings.Trim(name, "[]."), err)
 			}
 		}
 		return run(cmd, args)
@@ -232,7 +237,7 @@ func joinWrapped(names, args []string) []string {
 	joined := strings.Join(args, "")
 	_, notHash := input.Hash(joined)
 	_, notAddress := input.Address(joined)
-	isRequest := strings.HasSuffix(names[0], "LINE") && strings.Count(joined, ":") == 2
+	isRequest := strings.HasSuffix(names[0], "LINE") && slices.Contains([]int{2, 3}, strings.Count(joined, ":")) // 3 with a node
 	if names[0] == "TOKEN" || isRequest || notHash == nil || notAddress == nil {
 		return []string{joined}
 	}
