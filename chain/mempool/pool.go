@@ -88,6 +88,7 @@ type Pool struct {
 	waiting uint64 // part of memory: behind a gap
 	zeroFee uint64 // part of memory: without a fee
 	served  uint64 // bytes without a fee that all blocks took, divided by the number of origins
+	shares  shares
 
 	backlog         backlog
 	reverted        uint64    // part of memory: reverted

@@ -19,7 +19,8 @@ type TemplateLimits struct {
 	Reward       uint64
 
 	// OnlyOrdersPass keeps the records that a key has sent before an order from sharing its priority.
-	// Otherwise each order would take any number of bytes past ZeroFeeBytes.
+	// Otherwise each order would take any number of bytes past ZeroFeeBytes. On a chain with
+	// organisations, it also makes them share ZeroFeeBytes equally.
 	OnlyOrdersPass bool
 }
 
@@ -38,14 +39,17 @@ func (p *Pool) Select(accounts *chain.Overlay, space TemplateLimits) ([]*chain.T
 		return nil, fmt.Errorf("select transactions: %w", err)
 	}
 	t.earned = miner.Balance + space.Reward
-	w := newWalk(p.best.items)
+	var w selection = newWalk(p.best.items)
+	if space.OnlyOrdersPass && p.cfg.hasOrganisations() {
+		w = p.newShareWalk()
+	}
 	for t.misses < maxMisses && !t.full() {
 		c, ok := w.next()
 		if !ok {
 			break
 		}
 		if first := c.entries()[0]; c.priority == 0 && c.rate == 0 && t.mustSaveFor(first) {
-			t.saveFor(first)
+			t.saveFor(w.passed(c))
 			continue
 		}
 		before := len(t.txs)
@@ -65,6 +69,17 @@ func (p *Pool) Select(accounts *chain.Overlay, space TemplateLimits) ([]*chain.T
 	return t.txs, nil
 }
 
+// selection is the order in which a block takes packages: a walk, or a shareWalk.
+type selection interface {
+	next() (candidate, bool)
+	more(candidate)
+	demote(c candidate, taken int)
+	// passed returns the bytes that blocks have taken ahead of the last candidate, although it was due.
+	passed(candidate) uint64
+}
+
+func (*walk) passed(c candidate) uint64 { return c.entries()[0].passed }
+
 // template is a block while it is filled.
 type template struct {
 	accounts *chain.Overlay
@@ -83,12 +98,12 @@ func (t *template) mustSaveFor(e *entry) bool {
 	return e.fee == 0 && uint64(len(e.tx.Raw())) >= t.space.ZeroFeeBytes // one byte more for a comma
 }
 
-// saveFor skips e, and keeps space for it if it is the first that does not fit. Over all blocks,
-// those that pass e get at most as much as is saved up. So e waits at most twice as long.
-func (t *template) saveFor(e *entry) {
+// saveFor skips an entry, and keeps space for it if it is the first that does not fit. Over all blocks,
+// those that pass it get at most as much as is saved up. So it waits at most twice as long.
+func (t *template) saveFor(passed uint64) {
 	if t.misses++; !t.saving {
 		t.saving = true
-		t.space.ZeroFeeBytes = (t.space.ZeroFeeBytes - min(t.space.ZeroFeeBytes, e.passed)) / 2
+		t.space.ZeroFeeBytes = (t.space.ZeroFeeBytes - min(t.space.ZeroFeeBytes, passed)) / 2
 	}
 }
 

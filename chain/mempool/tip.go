@@ -103,6 +103,9 @@ func (p *Pool) UpdateTip(steps []Step, now time.Time) TipUpdate {
 	result.Dropped = append(result.Dropped, p.enforceLimits(reorg, now)...)
 	restored = append(slices.DeleteFunc(restored, func(e *entry) bool { return e.waiting }), p.refill(now, &result)...)
 	p.advanceTurns(mined/max(1, origins), steps)
+	if p.cfg.hasOrganisations() {
+		p.countShares(steps, c.accounts)
+	}
 	result.Unblocked = p.present(unblocked)
 	result.Restored = p.present(restored)
 	for _, tx := range result.Restored {

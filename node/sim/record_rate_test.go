@@ -11,7 +11,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
-// North floods with three keys through its node, and south with one through another. Each validator has
+// North floods with three keys through three nodes, and south with one through the fourth. Each validator has
 // its own pool, and its own budget.
 func TestFourValidatorsKeepOneRecordRateAndShareIt(t *testing.T) {
 	tier.Need(t, tier.Simulation)
@@ -36,7 +36,7 @@ func TestFourValidatorsKeepOneRecordRateAndShareIt(t *testing.T) {
 		}
 		flood := func(i, count, size int) {
 			for range count {
-				must(l.submit(l.Nodes[i/3], writers[i], chain.Transaction{Data: strings.Repeat("x", size)}))
+				must(l.submit(l.Nodes[i], writers[i], chain.Transaction{Data: strings.Repeat("x", size)}))
 			}
 		}
 		flood(0, 42, 2000) // about what is saved up
