@@ -90,9 +90,9 @@ func (h *handlers) unlessKnown(tx *chain.Transaction, err error) error {
 }
 
 // cameBefore reports whether the error for a transaction that the node has shows that it had it
-// before. After another error, such as that of a full disk, this request may have added it.
+// before. After another error, such as that of a failed write, this request may have added it.
 func cameBefore(err error) bool {
-	return errors.Is(err, chain.ErrKnown) || errors.Is(err, chain.ErrInvalidState)
+	return errors.Is(err, chain.ErrKnown) || errors.Is(err, chain.ErrInvalidState) || errors.Is(err, chain.ErrWritesPaused)
 }
 
 // maxBatchLines bounds the memory for outcomes, since even a line of one byte has one.
