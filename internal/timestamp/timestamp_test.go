@@ -93,6 +93,13 @@ func TestRequestMayNameOurPolicy(t *testing.T) {
 	}
 }
 
+func TestRequestInPlaceOfItsReplyIsNamed(t *testing.T) {
+	der := request("020101", imprint, nonce, "0101ff")
+	if _, err := Parse(der); !Begins(der) || err == nil || !strings.Contains(err.Error(), "the request for a time-stamp") {
+		t.Errorf("got %v, %v", Begins(der), err)
+	}
+}
+
 func TestReplyAndTokenSayWhatWasAsked(t *testing.T) {
 	for _, receipt := range [][]byte{nil, []byte(`{"a":1}`)} {
 		whole := reply(t, receipt)

@@ -22,9 +22,10 @@ type Token struct {
 const StartBytes = 3
 
 // Begins reports whether a file with these first bytes is meant for Parse. It is if it begins with a
-// long SEQUENCE, or with one inside another.
+// long SEQUENCE, with one inside another, or like a request, which Parse then names.
 func Begins(start []byte) bool {
-	return len(start) >= StartBytes && tag.Tag(start[0]) == tag.SEQUENCE && (start[1] >= 0x80 || tag.Tag(start[2]) == tag.SEQUENCE)
+	return len(start) >= StartBytes && tag.Tag(start[0]) == tag.SEQUENCE &&
+		(start[1] >= 0x80 || tag.Tag(start[2]) == tag.SEQUENCE || tag.Tag(start[2]) == tag.INTEGER)
 }
 
 var errMalformed = errors.New("it is no RFC 3161 token or reply in DER, or it was cut off or changed")
@@ -35,6 +36,9 @@ func Parse(der []byte) (*Token, error) {
 	var content, explicit, signedData, encapsulated, signers cryptobyte.String
 	if !input.ReadASN1(&content, tag.SEQUENCE) || !input.Empty() {
 		return nil, errMalformed
+	}
+	if _, why := ParseRequest(der); why == nil {
+		return nil, errors.New("it is the request for a time-stamp: pass the authority's reply to it")
 	}
 	if reply := content; reply.PeekASN1Tag(tag.SEQUENCE) {
 		if err := readStatus(&reply); err != nil {
