@@ -59,7 +59,7 @@ func (s *Server) health(ctx context.Context) client.Health {
 	check("node", errNode == nil && node.OK && (errWriter == nil || mayNotWrite), "ask the node with lp2pnode status, and with the token that serve has")
 	check("writer", !mayNotWrite, "lp2pnode account says why the key may not write")
 	check("journal", errJournal == nil, "free space on the disk of the data directory")
-	check("records", longest < s.cfg.Timeout, "a record waits for the chain; lp2pnode status says why")
+	check("records", longest < s.cfg.Timeout, "a record waits; if the log of serve does not say why, lp2pnode status does")
 	s.ready.health, s.ready.checked = health, time.Now()
 	return health
 }

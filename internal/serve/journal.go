@@ -50,7 +50,7 @@ func openJournal(path string, now func() time.Time) (*journal, error) {
 		file, err = createJournal(path)
 	}
 	if errors.Is(err, safefile.ErrBusy) {
-		return nil, fmt.Errorf("another lp2pnode serve has this key: stop it, or use another key (%w)", err)
+		return nil, fmt.Errorf("another lp2pnode serve has this key: stop it, or use another key (its journal is %s)", path)
 	} else if err != nil {
 		return nil, fmt.Errorf("cannot open the journal of request keys: %w", err)
 	}

@@ -376,7 +376,7 @@ func TestRoutesHaveTheirOwnTokenAndOneRate(t *testing.T) {
 
 func TestJournalIsForOneServer(t *testing.T) {
 	w := newWorld(t, nil)
-	if _, err := Open(t.Context(), w.cfg); err == nil || !strings.Contains(err.Error(), "another lp2pnode serve") {
+	if _, err := Open(t.Context(), w.cfg); err == nil || !strings.Contains(err.Error(), "another lp2pnode serve") || strings.Contains(err.Error(), "wait until") {
 		t.Errorf("want a refusal, got %v", err)
 	}
 	if files, _ := filepath.Glob(filepath.Join(w.cfg.Dir, "*")); len(files) != 1 {
