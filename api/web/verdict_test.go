@@ -93,7 +93,7 @@ const enterReceipt = `async (receipt, options, path) => {
 	}
 	for (const name of ["from", "recovery"]) type($("#" + name), options?.[name]);
 	choose($("#receiptfile"), receipt, "chosen");
-	for (const name of ["text", "name", "subject"]) {
+	for (const name of ["exclude", "text", "name", "subject"]) {
 		await until("#verdict, #result .error");
 		if ($("#demand" + name).value !== (options?.[name] ?? "")) type($("#demand" + name), options?.[name]);
 	}
