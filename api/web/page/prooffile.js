@@ -19,18 +19,24 @@ const partMark = (edge, label) => `-----${edge} LP2P ${label}-----`;
 /** @param {Uint8Array} bytes */
 const looseText = (bytes) => new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes);
 
+/** @param {Blob} file @param {number} size how many of its bytes are read */
+async function looseStart(file, size) {
+  const parts = [];
+  try {
+    for await (const part of textParts(file.slice(0, size))) parts.push(part);
+  } catch (error) {
+    if (!(error instanceof UnfitText)) throw error; // otherwise the reader of the whole text says where
+  }
+  return looseText(concat(...parts).subarray(0, PROOF_START_BYTES));
+}
+
 /**
  * Reports whether a file begins as a proof.
  * @param {Blob} file
  */
 export async function isProof(file) {
-  const parts = [];
-  try {
-    for await (const part of textParts(file.slice(0, 2 * PROOF_START_BYTES + 16))) parts.push(part);
-  } catch (error) {
-    if (!(error instanceof UnfitText)) throw error; // otherwise the reader of the whole text says where
-  }
-  const start = looseText(concat(...parts).subarray(0, PROOF_START_BYTES));
+  if (/^[ \t\r\n]*[^< \t\r\n]/.test(await looseStart(file, 64))) return false; // most files need no more
+  const start = await looseStart(file, 2 * PROOF_START_BYTES + 16);
   return /^[ \t\r\n]*</.test(start) && start.includes(partMark("BEGIN", "RECEIPT"));
 }
 
