@@ -119,6 +119,8 @@ func (r row) verdict(metrics map[string]float64) string {
 		return "not measured: needs " + r.needs
 	case !measured:
 		return "missed: not measured"
+	case r.noGoal:
+		return ""
 	case r.min > 0 && v < r.min, r.max > 0 && v > r.max:
 		return "missed"
 	}
@@ -129,6 +131,8 @@ func (r row) line(metrics map[string]float64, verdict string) string {
 	goal := "≥ " + number(r.min)
 	if r.max > 0 {
 		goal = "≤ " + number(r.max)
+	} else if r.noGoal {
+		goal = ""
 	}
 	ratio := cell(metrics, r.ratio)
 	if result, reference := metrics[r.result], metrics[r.reference]; r.ratio == "" && reference > 0 {
@@ -183,6 +187,7 @@ type row struct {
 	min       float64
 	max       float64 // a goal has a min or a max
 	checkMin  float64 // min for -check, if it is not 20 % lower
+	noGoal    bool    // the figure of another program, which has neither
 	needs     string  // what some machines lack; without it there may be no result
 }
 

@@ -47,11 +47,11 @@ func TestEachRowShowsItsVerdict(t *testing.T) {
 	}
 }
 
-// TestEachRowHasOneGoal checks that each row has either a minimum or a maximum.
+// TestEachRowHasOneGoal checks that each row has either a minimum or a maximum, unless it says that it has none.
 func TestEachRowHasOneGoal(t *testing.T) {
 	for _, s := range all() {
 		for _, r := range s.rows {
-			if (r.min > 0) == (r.max > 0) {
+			if one := (r.min > 0) != (r.max > 0); one == r.noGoal {
 				t.Errorf("%s: want one goal", r.what)
 			}
 		}

@@ -6,7 +6,7 @@ func timeStamps() suite {
 	return suite{"./cmd/lp2pnode", run + "$", "3x", []row{
 		{what: "serve: a lone time-stamp, four validators, median, ms", run: run, result: "lone-ms", max: 500, needs: "Linux"},
 		{what: "the same: time-stamps per second with 1,000 requests at a time, against bare RSA-3072", run: run, result: "per-s", reference: "rsa-per-s", ratio: "of-rsa", min: 0.5, needs: "Linux"},
-		{what: "Sigstore's timestamp-server, which records nothing: a lone time-stamp, ms", run: run, result: "sigstore-lone-ms", needs: sigstore},
-		{what: "the same: time-stamps per second", run: run, result: "sigstore-per-s", needs: sigstore},
+		{what: "Sigstore's timestamp-server, which records nothing: a lone time-stamp, ms", run: run, result: "sigstore-lone-ms", noGoal: true, needs: sigstore},
+		{what: "the same: time-stamps per second", run: run, result: "sigstore-per-s", noGoal: true, needs: sigstore},
 	}}
 }
