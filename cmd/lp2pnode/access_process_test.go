@@ -2,6 +2,7 @@ package main_test
 
 import (
 	"bytes"
+	"context"
 	"crypto/tls"
 	"fmt"
 	"io"
@@ -190,7 +191,7 @@ func TestNodeServesARenewedCertificateWithoutARestart(t *testing.T) {
 	c := client.New("https://" + tlstest.Name) // the node takes the name from its certificate
 	c.Token, c.HTTP.Transport = secret, &http.Transport{
 		TLSClientConfig: &tls.Config{RootCAs: tlstest.Write(t, certFile, keyFile, time.Now().Add(time.Hour))},
-		Dial: func(string, string) (net.Conn, error) {
+		DialContext: func(context.Context, string, string) (net.Conn, error) {
 			return net.Dial("tcp", strings.TrimPrefix(node.API.URL(), "http://"))
 		},
 	}

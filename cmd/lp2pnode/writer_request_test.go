@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-
 	"github.com/lp2pnode/lp2pnode/internal/applicant"
 )
 
