@@ -17,8 +17,9 @@ import (
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
-// loggingProgram writes each line in two parts, and opens its log again after SIGHUP.
-const loggingProgram = `exec >>"$0"; trap 'exec >>"$0"' HUP; echo $$ >"$1"
+// loggingProgram writes each line in two parts, and opens its log again after SIGUSR1. A
+// shell under nohup cannot trap SIGHUP.
+const loggingProgram = `exec >>"$0"; trap 'exec >>"$0"' USR1; echo $$ >"$1"
 i=0; while :; do i=$((i+1)); printf 'line %d ' $i; sleep 0.02; echo "of process $$"; done`
 
 // inLogManual returns the first group of a pattern in docs/logs.md.
@@ -64,7 +65,7 @@ func TestLogSurvivesLogrotateAndKills(t *testing.T) {
 	t.Parallel()
 	n, logs, state := startArchiveNetwork(t, "lp2pnode", 1, 200*time.Millisecond), t.TempDir(), t.TempDir()
 	log, receipt, pid, recipe := filepath.Join(logs, "app.log"), filepath.Join(state, "app.jsonl"), filepath.Join(state, "pid"), filepath.Join(state, "recipe")
-	here := strings.NewReplacer("/var/log/app", logs, "/var/lib/record-app", state, "\\\n", "", " app recorder", "", "systemctl kill --signal=HUP app.service", "kill -HUP $(cat "+pid+")")
+	here := strings.NewReplacer("/var/log/app", logs, "/var/lib/record-app", state, "\\\n", "", " app recorder", "", "systemctl kill --signal=HUP app.service", "kill -USR1 $(cat "+pid+")")
 	if err := os.WriteFile(recipe, []byte(here.Replace(inLogManual(t, "(?s)```text\n(.*?)```"))), 0o600); err != nil {
 		t.Fatal(err)
 	}
