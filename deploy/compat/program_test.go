@@ -25,10 +25,11 @@ type program struct {
 	dir     string // working directory
 	facts   facts
 	answers answers
+	env     []string // beside HOME
 }
 
 func newProgram(t *testing.T, path, dir string) *program {
-	return &program{t, path, dir, facts{}, answers{Commands: map[string]string{}, Chains: map[string]map[string]string{}}}
+	return &program{t, path, dir, facts{}, answers{Commands: map[string]string{}, Chains: map[string]map[string]string{}}, nil}
 }
 
 // parts are uses of a program that do not depend on each other, by name.
@@ -67,7 +68,7 @@ func (p *program) command(words ...string) *exec.Cmd {
 	ctx, cancel := context.WithTimeout(p.t.Context(), limit)
 	p.t.Cleanup(cancel)
 	cmd := exec.CommandContext(ctx, p.path, strings.Fields(strings.Join(words, " "))...)
-	cmd.Dir, cmd.Env = p.dir, []string{"HOME=" + filepath.Join(p.dir, "scratch")}
+	cmd.Dir, cmd.Env = p.dir, append([]string{"HOME=" + filepath.Join(p.dir, "scratch")}, p.env...)
 	return cmd
 }
 

@@ -31,6 +31,9 @@ func (p *program) useEverything(parts parts) {
 	if p.facts["command found"] {
 		parts["founding"] = (*program).useFounding
 	}
+	if p.facts["command key add"] {
+		parts["agent"] = (*program).useAgent
+	}
 	p.runParts(parts)
 	p.listSettings(stranger)
 	p.json("config")
