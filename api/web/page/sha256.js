@@ -133,16 +133,41 @@ export async function sha256(bytes) {
  * @param {(done: number) => void} [progress] gets the number of bytes read
  */
 export async function sha256OfBlob(blob, progress) {
-  const read = async (/** @type {Blob} */ part) => {
-    const bytes = new Uint8Array(await part.arrayBuffer());
+  const whole = (/** @type {Uint8Array} */ bytes, /** @type {Blob} */ part) => {
     if (bytes.length !== part.size) throw new Error("it changed while the page read it. Choose it again.");
     return bytes;
   };
-  if (blob.size <= 16 << 20) return sha256(await read(blob));
+  if (blob.size <= 16 << 20) return sha256(whole(new Uint8Array(await blob.arrayBuffer()), blob));
   const hash = new Sha256();
-  for (let at = 0; at < blob.size; at += 1 << 20) {
-    hash.update(await read(blob.slice(at, at + (1 << 20))));
-    if (progress) progress(Math.min(at + (1 << 20), blob.size));
+  let buffer = new ArrayBuffer(PART_BYTES + 1); // a reader needs room to report the end
+  for (let at = 0; at < blob.size; at += PART_BYTES) {
+    const part = blob.slice(at, at + PART_BYTES);
+    const bytes = whole(await readInto(buffer, part), part);
+    if (bytes.buffer.byteLength > PART_BYTES) buffer = /** @type {ArrayBuffer} */ (bytes.buffer);
+    hash.update(bytes);
+    if (progress) progress(at + part.size);
   }
   return hash.digest();
+}
+
+const PART_BYTES = 4 << 20;
+
+/**
+ * Reads a part of a file. If the browser can, the result takes over the memory of buffer. New memory
+ * for each part would add up to hundreds of MB before the browser frees it.
+ * @param {ArrayBuffer} buffer larger than part @param {Blob} part @returns {Promise<Uint8Array>}
+ */
+async function readInto(buffer, part) {
+  let reader;
+  try {
+    reader = part.stream().getReader({ mode: "byob" });
+  } catch {
+    return new Uint8Array(await part.arrayBuffer());
+  }
+  for (let size = 0; ;) {
+    const { value, done } = await reader.read(new Uint8Array(buffer, size));
+    if (!value) return new Uint8Array();
+    [buffer, size] = [/** @type {ArrayBuffer} */ (value.buffer), size + value.length];
+    if (done) return new Uint8Array(buffer, 0, size);
+  }
 }
