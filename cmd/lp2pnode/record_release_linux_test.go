@@ -17,7 +17,7 @@ func TestReceiptFilesOfAReleaseContinue(t *testing.T) {
 	p.output("mkdir minutes nights && echo a > minutes/a.txt && " + old + " record minutes --receipt nights/000001-2026-01-01.jsonl")
 
 	p.output("seq 4 5 >> app.log && echo b > minutes/b.txt")
-	p.says("lp2pnode verify app.jsonl --file app.log", 1, "^NOT PROVED YET")
+	p.says("lp2pnode verify app.jsonl --file app.log", 2, "^NOT PROVED YET")
 	p.output("lp2pnode record app.log --lines --subject app --receipt app.jsonl")
 	p.says("lp2pnode record minutes --receipts nights", 0, `2 \(1 added, 0 changed, 0 deleted\)`)
 	p.says("lp2pnode verify app.jsonl --file app.log --subject app --current", 0, `(?s)^VALID.*\b5 lines`)

@@ -158,9 +158,10 @@ const PART_BYTES = 4 << 20;
  * @param {ArrayBuffer} buffer larger than part @param {Blob} part @returns {Promise<Uint8Array>}
  */
 async function readInto(buffer, part) {
+  /** @type {{read: (view: Uint8Array) => Promise<{value?: Uint8Array, done: boolean}>}} */
   let reader;
   try {
-    reader = part.stream().getReader({ mode: "byob" });
+    reader = /** @type {any} */ (part.stream()).getReader({ mode: "byob" }); // TypeScript 4 lacks this form
   } catch {
     return new Uint8Array(await part.arrayBuffer());
   }
