@@ -179,26 +179,12 @@ func TestEveryModuleIsUsed(t *testing.T) {
 
 // TestJavaScriptUnits runs the tests of the modules, including those with the protocol's vectors.
 func TestJavaScriptUnits(t *testing.T) {
-	files, err := filepath.Glob("tests/*.test.js")
-	if err != nil {
-		t.Fatal(err)
-	}
-	runJavaScriptTests(t, slices.DeleteFunc(files, func(file string) bool { return filepath.Base(file) == vectorTests })...)
-}
-
-const vectorTests = "vectors.test.js"
-
-func TestJavaScriptGivesTheVerdictsOfTheVectors(t *testing.T) {
-	tier.Need(t, tier.Browser) // its signatures take seconds
-	runJavaScriptTests(t, "tests/"+vectorTests)
-}
-
-func runJavaScriptTests(t *testing.T, files ...string) {
+	tier.Need(t, tier.Browser) // the signatures of the vectors take seconds
 	node, err := exec.LookPath("node")
 	if err != nil {
 		t.Skip("NOT TESTED: the page's modules: no node in PATH; Debian has it as the package nodejs")
 	}
-	out, err := exec.CommandContext(t.Context(), node, append([]string{"--test"}, files...)...).CombinedOutput()
+	out, err := exec.CommandContext(t.Context(), node, "--test", "tests/").CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
