@@ -14,6 +14,7 @@ import (
 // TestSecondImplementationAgreesWithFinalityVectors runs testdata/finality.py, which was written
 // from docs/protocol.md alone. It must hold for the vectors, and notice a change in each part.
 func TestSecondImplementationAgreesWithFinalityVectors(t *testing.T) {
+	tier.Need(t, tier.Processes)
 	t.Parallel()
 	python, err := exec.LookPath("python3")
 	if err != nil {

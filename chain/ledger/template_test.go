@@ -12,6 +12,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
 func TestTemplateIsStaleWhenTheTipMovesOrThePoolFills(t *testing.T) {
@@ -87,6 +88,7 @@ func TestPaymentToARichMinerDoesNotStopMining(t *testing.T) {
 // chain grows by 138 MB a day, also over restarts. A small record of another peer and a record
 // that pays are still mined.
 func TestZeroFeeRecordsCannotFillTheDisk(t *testing.T) {
+	tier.Need(t, tier.Simulation)
 	t.Parallel()
 	w := newWorldOn(t, vfs.NewMem(), func(p *chain.Params) {
 		p.BlockIntervalMS, p.MaxBlockBytes, p.MaxDataBytes = 10_000, 1_000_000, 32<<10

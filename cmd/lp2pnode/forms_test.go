@@ -19,6 +19,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/lab"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/keys"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
@@ -254,6 +255,7 @@ func (e *endless) Read(p []byte) (int, error) {
 }
 
 func TestHugeInputIsRefusedWithItsLimit(t *testing.T) {
+	tier.Need(t, tier.Faults)
 	env := []string{"HOME=" + t.TempDir(), "LP2P_MIN_FREE_MIB=1"}
 	for _, line := range []string{"genesis hash -", "verify -", "key import a -", "lab run -", "validator recover - --check", "chain import -"} {
 		for _, of := range []byte("\n ") {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
 // vectorReceipts returns the canonical receipts of the protocol's vectors.
@@ -157,6 +158,7 @@ func TestReceiptsVerifyInAnyJSONForm(t *testing.T) {
 
 // TestEveryChangedByteIsFound checks that the verdict is NOT VALID.
 func TestEveryChangedByteIsFound(t *testing.T) {
+	tier.Need(t, tier.Faults)
 	raw := vectorReceipts(t)[1]
 	tip := tipOf(t, raw)
 	for at := range raw {

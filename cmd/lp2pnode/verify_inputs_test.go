@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
 // vectorNamed returns a receipt of the first chain of the verdict vectors, and a genesis file.
@@ -60,6 +62,7 @@ func TestVerifyReadsStandardInputAndPipes(t *testing.T) {
 }
 
 func TestVerdictHasNoPasswordAndTakesNoProxyForTheNode(t *testing.T) {
+	tier.Need(t, tier.Faults) // it waits for retries
 	receipt, genesis := vectorNamed(t, "right: a final record")
 	gateway := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
