@@ -182,7 +182,7 @@ func heap() int64 {
 	return int64(m.HeapAlloc)
 }
 
-// AttackTable formats attacks as a Markdown table for docs/simulation.md.
+// AttackTable formats attacks as a Markdown table.
 func AttackTable(rows ...Attack) string {
 	var b strings.Builder
 	b.WriteString("| behaviour | nodes + bad | time | blocks | forked | one tip after | newcomer | memory per node | sent per node | refused | over rate | detected | banned |\n")

@@ -79,7 +79,7 @@ type attackRow struct {
 	flood     bool  // exceeds the rate limit of a peer
 }
 
-// TestBadPeersHarmNobody prints the table of docs/simulation.md for five nodes.
+// TestBadPeersHarmNobody prints a table of the attacks on five nodes.
 func TestBadPeersHarmNobody(t *testing.T) {
 	tier.Need(t, tier.Long)
 	tier.Need(t, tier.Simulation)
@@ -101,7 +101,7 @@ func TestBadPeersHarmNobody(t *testing.T) {
 	})
 }
 
-// TestManyBadPeersHarmNobody prints the table of docs/simulation.md for 21 nodes. A third of
+// TestManyBadPeersHarmNobody prints a table of the attacks on 21 nodes. A third of
 // the peers are bad, for a quarter of an hour.
 func TestManyBadPeersHarmNobody(t *testing.T) {
 	tier.Need(t, tier.Release)

@@ -118,7 +118,7 @@ func (sp *Spread) delays(nodes []*Node, b *chain.Block) ([]time.Duration, error)
 	return delays, nil
 }
 
-// SpreadTable formats measurements as a Markdown table for docs/simulation.md.
+// SpreadTable formats measurements as a Markdown table.
 func SpreadTable(rows ...Spread) string {
 	var b strings.Builder
 	b.WriteString("| nodes | block | unknown | blocks | p50 | p90 | p99 | last | forked | by sync | duplicates | sent/block |\n")

@@ -7,7 +7,7 @@
 // Join, Leave, Crash) and check it (RequireOneTip, CheckAll).
 //
 // Only tests use it. Computing takes no virtual time, so it measures no machine's speed.
-// docs/simulation.md describes what else is not simulated.
+// docs/architecture.md describes what else is not simulated.
 package sim
 
 import (

@@ -17,7 +17,7 @@ var nodes = flag.Int("nodes", 100, "how many nodes TestBlocksSpread runs; 1,000 
 // With a limit near that, the garbage collector never stops.
 func spreadBytes() int64 { return max(4<<30, int64(*nodes)*15e6) }
 
-// TestBlocksSpread prints the table of docs/simulation.md about how blocks spread. Its limits
+// TestBlocksSpread prints a table about how blocks spread. Its limits
 // apply to a thousand nodes.
 func TestBlocksSpread(t *testing.T) {
 	tier.Need(t, tier.Long)
