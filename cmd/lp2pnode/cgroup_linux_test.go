@@ -59,8 +59,8 @@ func TestMemoryLimitOfTheCgroupIsUsed(t *testing.T) {
 	}
 }
 
-// TestCatchUpFitsIn96MB runs a new node in a cgroup of 96 MB, the minimum in
-// docs/sizing.md. The node catches up with 200 blocks of almost 1 MB, and the kernel does
+// TestCatchUpFitsIn96MB runs a new node in a cgroup of 96 MB, as described in
+// docs/monitoring.md. The node catches up with 200 blocks of almost 1 MB, and the kernel does
 // not kill it.
 func TestCatchUpFitsIn96MB(t *testing.T) {
 	tier.Need(t, tier.Memory)

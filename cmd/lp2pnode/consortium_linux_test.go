@@ -161,12 +161,12 @@ func TestLifeOfOrganisationsAsWritten(t *testing.T) {
 	north.follows("writer list$", "fifth .*organisation removed")
 
 	t.Log("old receipts keep their name")
-	north.follows("--current", "^VALID: .*, from north\n")
+	north.says(m.line("verifying", "--from north --current"), 0, "^VALID: .*, from north\n")
 	for _, o := range all {
 		o.stop()
 	}
 	north.set("LP2P_API", "off") // the verdict would say that the named node did not answer
-	north.follows("--genesis union.json --from north", "^VALID: .*, from north\n")
+	north.says(m.line("verifying", "--genesis union.json --from north"), 0, "^VALID: .*, from north\n")
 	north.says("lp2pnode verify fifth.json --genesis union.json --from fifth", 0, "^VALID: .*, from fifth\n")
 	for _, line := range m.commands("organisations") {
 		if !m.typed[line] {

@@ -11,11 +11,12 @@ import (
 // on with the chain of the first.
 var readings = [][]string{
 	{"README.md", "docs/faq.md"},
-	{"docs/operating.md", "docs/install.md", "docs/networks.md", "docs/groups.md", "docs/backup.md", "docs/monitoring.md", "docs/doctor.md", "docs/sizing.md"},
+	{"docs/install.md", "docs/keys.md", "docs/networks.md", "docs/backup.md", "docs/monitoring.md"},
 	{"docs/classroom.md"},
 	{"docs/by-hand.md", "docs/applications.md"},
 	{"docs/develop.md"},
-	{"docs/archives.md", "docs/logs.md", "docs/history.md", "docs/listing.md", "docs/recording.md"},
+	{"docs/archives.md", "docs/logs.md", "docs/history.md", "docs/recording.md"},
+	{"docs/verifying.md"},
 	{"docs/witnesses.md"},
 }
 
@@ -31,7 +32,7 @@ var notRun = regexp.MustCompile(strings.Join([]string{
 	`^curl .*:8080/`,               // the tests of examples/registry
 	`^curl .*:9474/v1/records`,     // TestPagesRecordByServe
 	`^lp2pnode validator nominate`, // TestValidatorProceduresAsWritten
-	`^rm `,                         // it would remove the program under test
+	`clerk`,                        // TestSSHAgentSignsRecordsAndOrders
 }, "|"))
 
 // examples replaces the placeholders in the documented commands. It also makes the chains
@@ -53,6 +54,8 @@ func (r *reader) prepare(page, line string) {
 	switch has := func(part string) bool { return strings.Contains(line, part) }; {
 	case page == "docs/witnesses.md":
 		r.prepareWitnesses(line)
+	case page == "docs/verifying.md":
+		r.prepareVerifying(line)
 	case has("--bootstrap /ip4/192.0.2.7/"):
 		r.start("lp2pnode --genesis lan.json")
 		r.set("NODE", r.status("").PeerID)
@@ -62,6 +65,9 @@ func (r *reader) prepare(page, line string) {
 		r.set("INVITATION", regexp.MustCompile(`lp2p1\S+`).FindString(r.printed))
 	case has("lp2pnode member remove "):
 		r.output("lp2pnode member add $PEER")
+	case has("/tcp/9472/ws"):
+		r.stop()
+		r.output("rm -f ~/our-lab/{members,group}.json") // it leaves the group, so that the next node may connect
 	case page == "docs/classroom.md" && line == "lp2pnode forks":
 		r.forkAndHeal()
 	case has("lab run lesson.toml"):
@@ -74,9 +80,6 @@ func (r *reader) prepare(page, line string) {
 	case has("lp2pnode record minutes --receipt "):
 		r.startValidator("union.json")
 		r.output("mkdir -p minutes/2024 archive && echo agreed | tee minutes/2024/{march,may}.txt march.txt archive/a.txt")
-	case has("lp2pnode receipt ID --at HASH"):
-		r.set("ID", r.field("lp2pnode verify published.jsonl --genesis union.json", "transaction"))
-		r.set("HASH", r.status("").Tip)
 	case has("lp2pnode find report.pdf"):
 		r.output("lp2pnode record report.pdf")
 	case has("lp2pnode record --resume ID"):
@@ -84,8 +87,6 @@ func (r *reader) prepare(page, line string) {
 	case has("lp2pnode record --replace ID"):
 		r.start("lp2pnode --genesis union.json --mine=false")
 		r.set("ID", r.field("lp2pnode record --text replaced --wait=false", "id"))
-	case has("--trust HASH"):
-		r.set("HASH", r.field("lp2pnode verify report.json --api 127.0.0.1:9471", "tip", "hash"))
 	}
 }
 

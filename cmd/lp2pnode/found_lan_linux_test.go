@@ -134,7 +134,7 @@ func TestTutorialFoundsAClosedLedger(t *testing.T) {
 	u.requireClosed(east)
 
 	for _, line := range u.commands("consortium") {
-		if !u.typed[line] && !strings.HasPrefix(line, "docker ") {
+		if !u.typed[line] {
 			t.Errorf("this test does not run %q", line)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 )
 
-// TestLANNewcomersHour follows docs/operating.md: a new chain on a LAN of three machines, a machine
+// TestLANNewcomersHour follows docs/install.md: a new chain on a LAN of three machines, a machine
 // that joins from another network, a record with its receipt, probes, a backup, a restored machine,
 // and an upgrade.
 func TestLANNewcomersHour(t *testing.T) {

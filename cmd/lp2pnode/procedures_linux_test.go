@@ -152,16 +152,16 @@ func TestValidatorProceduresAsWritten(t *testing.T) {
 	m := &manual{t: t, dir: t.TempDir(), values: map[string]string{"our-lab": "union"}, typed: map[string]bool{}}
 	north, east, south, west := m.organisation("north"), m.organisation("east"), m.organisation("south"), m.organisation("west")
 	north.types("by-hand", "genesis new")
-	west.starts("groups", "--members-only") // the owner
+	west.starts("networks", "--members-only") // the owner
 	for _, o := range []*organisation{north, east, south} {
-		o.starts("groups", "--members-only", "--bootstrap", west.listen)
+		o.starts("networks", "--members-only", "--bootstrap", west.listen)
 	}
 	allVote(4, north, east, south, west)
 	north.types("validators", "validator list")
 
 	t.Log("south loses its disk")
-	south.types("validators", "^cp -p ~")
-	south.types("validators", "backup ~")
+	south.types("keys", "^cp -p ~")
+	south.types("backup", "backup ~")
 	allVote(4, south)
 	south.kill()
 	south.output("rm -r ~/union")
@@ -174,7 +174,7 @@ func TestValidatorProceduresAsWritten(t *testing.T) {
 	west.kill()
 	fifth := m.organisation("fifth")
 	m.values["12D3KooW…"], m.values["ADDRESS"] = north.address, fifth.address
-	eachTypes("groups", "validator nominate", north, east, south)
+	eachTypes("networks", "validator nominate", north, east, south)
 	nodetest.Await(t, "the new owner", func() bool { return north.shell(t.Context(), "lp2pnode member add "+fifth.address).Run() == nil })
 	fifth.starts("validators", "--trust HASH", "--members-only")
 	fifth.awaits("the chain", func(v *client.Validators) bool { return v.Final.Height > 0 })

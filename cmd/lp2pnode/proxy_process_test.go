@@ -30,7 +30,7 @@ func startNginx(t *testing.T, limit string) *behindNginx {
 	if err != nil {
 		t.Skip("NOT TESTED: commands behind a proxy: no nginx in PATH; Debian has it as the package nginx-light")
 	}
-	manual, err := os.ReadFile("../../docs/operating.md")
+	manual, err := os.ReadFile("../../docs/access.md")
 	block := regexp.MustCompile("(?s)```nginx(.*?)```").FindSubmatch(manual)
 	if block == nil {
 		t.Fatalf("the manual has no settings for nginx: %v", err)

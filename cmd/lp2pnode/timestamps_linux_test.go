@@ -12,7 +12,7 @@ import (
 )
 
 // toolPages are the pages that need outside programs. The tests of this file follow them.
-var toolPages = []string{"docs/timestamps.md", "docs/ssh-agent.md"}
+var toolPages = []string{"docs/timestamps.md", "docs/keys.md"}
 
 // codeToSign makes what docs/timestamps.md assumes.
 const codeToSign = `echo agreed > report.pdf && echo 'Write-Output 1' > setup.ps1 && jar cf app.jar setup.ps1 &&
@@ -139,7 +139,9 @@ func TestSSHAgentSignsRecordsAndOrders(t *testing.T) {
 	confirmAll(all)
 	p.output("lp2pnode record --text first --wait")
 	for _, c := range documentedCommands(t, toolPages[1]) {
-		p.output(strings.Replace(c.line, "ssh-keygen ", "ssh-keygen -N '' ", 1))
+		if strings.Contains(c.line, "clerk") { // TestDocumentedCommands has the others
+			p.output(strings.Replace(c.line, "ssh-keygen ", "ssh-keygen -N '' ", 1))
+		}
 	}
 	p.says("lp2pnode verify hello.json --text hello --from north --api off --genesis "+defaultData+"/genesis.json", 0, "^VALID")
 	p.says("lp2pnode writer request north --key clerk", 0, "north:12D3KooW")
