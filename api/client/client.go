@@ -1,12 +1,3 @@
-// Package client calls the HTTP API of a node. It has the types of the API's JSON and a Go client.
-//
-// The client verifies every hash that it can compute. Blocks, receipts and events that do not
-// match are errors. To record something, use a [Sender]. Programs that use this package do not
-// include a node.
-//
-// Errors have codes ([CodeOf]). The calls that wait go on after an error that may pass ([MayPass]).
-// The others repeat a request only if a proxy limits requests. No call sends a request before the
-// time that a proxy has named in Retry-After, and no error has the password of the URL.
 package client
 
 import (
@@ -49,7 +40,7 @@ type Client struct {
 	err  error  // of url
 
 	localDir *string                // of UseLocalToken
-	demanded atomic.Pointer[string] // set once the node has demanded a token: the one that was found
+	demanded atomic.Pointer[access] // set once the node has demanded a token: the one that was found
 
 	answered atomic.Pointer[time.Time] // when the node last did
 	away     atomic.Pointer[awayError] // the answer of a proxy whose pause ends last
@@ -171,27 +162,27 @@ func (c *Client) open(ctx context.Context, method, path string, body any, wantTy
 	if away := c.away.Load(); away != nil && time.Now().Before(away.until) {
 		return nil, &UnreachableError{URL: c.base, Err: away}
 	}
-	sent := c.tokenFor(method, path)
+	sent := c.accessFor(method, path)
 	response, err := c.send(ctx, method, path, body, wantType, sent)
 	if !lacksToken(err) {
 		return response, err
 	}
 	found, errFinding := c.meetDemand(ctx)
-	if found == "" || found == sent {
+	if found.secret == "" || found == sent {
 		return nil, cmp.Or(errFinding, err)
 	}
 	return c.send(ctx, method, path, body, wantType, found)
 }
 
-// send is one try of open, with a token or "".
-func (c *Client) send(ctx context.Context, method, path string, body any, wantType, secret string) (io.ReadCloser, error) {
-	req, err := newRequest(ctx, method, c.url+path, body)
+// send is one try of open.
+func (c *Client) send(ctx context.Context, method, path string, body any, wantType string, to access) (io.ReadCloser, error) {
+	req, err := newRequest(ctx, method, to.url+path, body)
 	if e, ok := errors.AsType[*url.Error](err); ok { // it repeats the URL
 		return nil, fmt.Errorf("%s%.100q: %w", c.base, path, e.Err)
 	} else if err != nil {
 		return nil, err
 	}
-	setToken(req, secret)
+	setToken(req, to.secret)
 	resp, err := c.HTTP.Do(req)
 	if err != nil { // a *url.Error, which repeats method and URL
 		return nil, &UnreachableError{URL: c.base, Err: errors.Unwrap(err)}

@@ -20,7 +20,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/store"
-	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/internal/token"
 )
 
 // tokenVariable holds the token of a node on another machine.
@@ -161,7 +161,7 @@ func (o *options) clientAt(url string) *client.Client {
 	api := client.New(url)
 	api.HTTP.Transport = apiTransport()
 	if api.Token = input.Token(o.env.get(tokenVariable)); api.Token == "" {
-		api.Token = tokenIn(o.node.DataDir, api)
+		useTokenOf(o.node.DataDir, api)
 		api.UseLocalToken(o.node.DataDir)
 	}
 	return api
@@ -180,23 +180,21 @@ var apiTransport = sync.OnceValue(func() http.RoundTripper {
 func authorize(ctx context.Context, api *client.Client) (*client.Status, error) {
 	status, err := localStatus(ctx, api)
 	if err == nil && api.Token == "" {
-		api.Token = tokenIn(status.DataDir, api)
+		useTokenOf(status.DataDir, api)
 	}
 	return status, err
 }
 
-// tokenIn returns the token of a data directory if the client's node uses it, or "". No other node
-// may learn the token.
-func tokenIn(dir string, api *client.Client) string {
-	holder, err := store.ReadHolder(vfs.Default, dir)
-	if dir == "" || err != nil || holder.API != strings.Replace(api.URL(), "//localhost:", "//127.0.0.1:", 1) {
-		return ""
+// useTokenOf gives a client the token of a data directory, if the client's node uses it. From then on,
+// the client has that node's own address, also for the links that a command prints.
+func useTokenOf(dir string, api *client.Client) {
+	secret, nodeURL := token.Local(dir, api.URL())
+	if secret != "" && nodeURL != api.URL() {
+		sender := api.HTTP
+		*api = *client.New(nodeURL).UseLocalToken(dir)
+		api.HTTP = sender
 	}
-	token, err := node.ReadToken(vfs.Default, dir)
-	if err != nil {
-		return ""
-	}
-	return token
+	api.Token = secret
 }
 
 // localStatus returns the status of a node, with DataDir only if the node is on this machine. Other

@@ -18,6 +18,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/token"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/inuse"
 )
@@ -90,7 +91,8 @@ func (o *options) askNode(ctx context.Context, api *client.Client, run chainActi
 		}
 	}
 	at, err := url.Parse(api.Redacted())
-	local := err == nil && isLocalHost(at.Hostname()) || tokenIn(o.node.DataDir, api) != ""
+	secret, _ := token.Local(o.node.DataDir, api.URL())
+	local := err == nil && isLocalHost(at.Hostname()) || secret != ""
 	return run(ctx, api, chainInfo{ChainID: status.ChainID, Height: status.Height, Location: cmp.Or(status.DataDir, api.Redacted()), local: local}, args)
 }
 
