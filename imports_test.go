@@ -60,7 +60,7 @@ var packages = []struct{ path, purpose, imports string }{
 	{"node/simnet", "simulated machines, links and miners", "chain"},
 	{"node/sim", "networks of nodes in virtual time, for tests", "bootstrap chain chain/canonical chain/ledger chain/store node node/internal/finalizer node/simnet p2p p2p/reputation"},
 	{"api/client/internal/outbox", "signed transactions that are not recorded yet, on disk", "chain internal/safefile"},
-	{"internal/walk", "reads directories and files that may be changing", "internal/safefile"},
+	{"internal/walk", "reads directories and files that may be changing", "chain/record internal/safefile"},
 	{"api/client/internal/spelling", "records whose names differ only in their Unicode form", "chain/record"},
 	{"internal/sendhook", "lets a caller of `Sender` keep its own journal", "chain"},
 	{"api/client", "the HTTP API for Go programs", "api/client/internal/outbox api/client/internal/spelling chain chain/input chain/record internal/safefile internal/sendhook internal/signer internal/token internal/walk"},

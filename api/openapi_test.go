@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/token"
 	"github.com/pb33f/libopenapi/datamodel"
 	"github.com/santhosh-tekuri/jsonschema/v6"
 )
@@ -241,7 +242,7 @@ func exchanges(t *testing.T, n *testNode, sender chain.Address, mined, waits *ch
 	}
 	fresh := n.sign(2, chain.Transaction{Data: "another"})
 	unknown := strings.Repeat("ab", 32)
-	once, _, err := n.ReadingTokens().Add("browser", true)
+	once, _, err := token.SetOf(n).Add("browser", true)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -26,11 +26,11 @@ func tokenInfo(e token.Entry) client.TokenInfo {
 }
 
 func (h adminHandlers) tokens(context.Context, *struct{}) (*output[[]client.TokenInfo], error) {
-	return ok(convert(h.node.ReadingTokens().All(), tokenInfo)), nil
+	return ok(convert(token.SetOf(h.node).All(), tokenInfo)), nil
 }
 
 func (h adminHandlers) addToken(_ context.Context, in *input[client.TokenRequest]) (*output[client.TokenInfo], error) {
-	secret, entry, err := h.node.ReadingTokens().Add(people.Trim(in.Body.Name), in.Body.Once)
+	secret, entry, err := token.SetOf(h.node).Add(people.Trim(in.Body.Name), in.Body.Once)
 	if err != nil {
 		return nil, err
 	}
@@ -47,7 +47,7 @@ type nameInput struct {
 // revokeToken ends a token. If there is none, that is no error, as in unban.
 func (h adminHandlers) revokeToken(_ context.Context, in *nameInput) (*output[client.Revoked], error) {
 	name := people.Trim(in.Name)
-	revoked, err := h.node.ReadingTokens().Revoke(name)
+	revoked, err := token.SetOf(h.node).Revoke(name)
 	if revoked {
 		h.log.Info("reading token revoked", "name", name)
 	}
@@ -60,7 +60,7 @@ type signIn struct {
 }
 
 func (h adminHandlers) signIn(_ context.Context, in *input[signIn]) (*output[signIn], error) {
-	lasting, err := h.node.ReadingTokens().Exchange(in.Body.Token)
+	lasting, err := token.SetOf(h.node).Exchange(in.Body.Token)
 	if err == nil && lasting == "" {
 		return nil, newProblem(http.StatusUnprocessableEntity, "this link works only once, and it is used or revoked: run lp2pnode open again")
 	}

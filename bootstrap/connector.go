@@ -74,7 +74,7 @@ type Connector struct {
 	wake       chan struct{}           // asks Run to poll soon
 	events     chan func(time.Time)    // run by Run
 	duplicates *duplicateWatch
-	isolation  atomic.Pointer[Isolation]
+	isolation  atomic.Pointer[isolation]
 
 	// Owned by Run once it runs.
 	book       *peerBook

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"slices"
 	"strings"
@@ -88,33 +89,38 @@ func (c *Connector) dialKnown(ctx context.Context, to peer.AddrInfo) (err error)
 	return dial(ctx, c.host, peer.AddrInfo{ID: to.ID, Addrs: moved})
 }
 
-// Isolation says that a node has no peer, although it remembers some.
-type Isolation struct {
-	Remembered int    // peers of the book
-	Reason     string // why the latest of them is not reached
-	Fix        string // what to do
+// isolation says that a node has no peer, although it remembers some.
+type isolation struct {
+	remembered int    // peers of the book
+	reason     string // why the latest of them is not reached
 }
 
 const isolationFix = "check that they run and that no firewall blocks them, or give a current address with --bootstrap; " +
 	"if they are gone for good, stop the node and remove " + BookName + " from its data directory"
 
-// Isolation returns nil unless the node has tried for some seconds, and has reached none of the peers that
-// it remembers. It may be called at any time.
-func (c *Connector) Isolation() *Isolation { return c.isolation.Load() }
+// Isolation returns the problem and what to do, if the node has tried for some seconds, and has reached
+// none of the peers that it remembers. Otherwise both are empty. It may be called at any time.
+func (c *Connector) Isolation() (problem, fix string) {
+	state := c.isolation.Load()
+	if state == nil {
+		return "", ""
+	}
+	return fmt.Sprintf("none connected, %d remembered: %s", state.remembered, state.reason), isolationFix
+}
 
 // updateIsolation reports an isolation when it begins, and each hour.
 func (c *Connector) updateIsolation(connected bool, now time.Time) {
-	state := Isolation{Fix: isolationFix}
+	var state isolation
 	var latest *knownPeer
 	for _, p := range c.book.peers {
 		if p.handshaked && !p.ephemeral {
-			state.Remembered++
+			state.remembered++
 			if p.failures > 0 && (latest == nil || p.Seen.After(latest.Seen)) {
 				latest = p
 			}
 		}
 	}
-	if connected || state.Remembered == 0 {
+	if connected || state.remembered == 0 {
 		if c.isolation.Swap(nil) != nil && connected && !c.aloneReported.IsZero() {
 			c.log.Info("a peer is connected again")
 		}
@@ -127,11 +133,11 @@ func (c *Connector) updateIsolation(connected bool, now time.Time) {
 	if latest == nil || now.Sub(c.aloneSince) < aloneAfter {
 		return
 	}
-	state.Reason = cmp.Or(latest.problem, "it closes the connection")
+	state.reason = cmp.Or(latest.problem, "it closes the connection")
 	c.isolation.Store(&state)
 	if !c.HasEntries() && (c.aloneReported.IsZero() || now.Sub(c.aloneReported) >= repeatReport) { // an entry has its own warning
 		c.aloneReported = now
-		c.log.Warn("no remembered peer reached, trying again", "remembered", state.Remembered, "error", state.Reason, "fix", state.Fix)
+		c.log.Warn("no remembered peer reached, trying again", "remembered", state.remembered, "error", state.reason, "fix", isolationFix)
 	}
 }
 

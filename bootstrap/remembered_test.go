@@ -50,7 +50,7 @@ func TestNodeThatReachesNoRememberedPeerSaysSoOnce(t *testing.T) {
 		want := func(when string, isolated bool) {
 			t.Helper()
 			time.Sleep(2 * longWait)
-			if got := f.Isolation(); (got != nil) != isolated || isolated && got.Remembered != 2 || f.log.has("WARN") != (isolated || when == "back") {
+			if got, _ := f.Isolation(); (got != "") != isolated || isolated && !strings.Contains(got, " 2 remembered") || f.log.has("WARN") != (isolated || when == "back") {
 				t.Fatalf("%s: got %+v", when, got)
 			}
 		}

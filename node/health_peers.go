@@ -20,8 +20,8 @@ func checkPeers(n *Node) Check {
 
 // checkRemembered fails while a node without bootstrap entries reaches none of the peers that it remembers.
 func checkRemembered(n *Node) Check {
-	if alone := n.connector.Isolation(); alone != nil && !n.connector.HasEntries() {
-		return failed("peers", alone.Fix, "none connected, %d remembered: %s", alone.Remembered, alone.Reason).withCode("remembered_unreachable")
+	if problem, fix := n.connector.Isolation(); problem != "" && !n.connector.HasEntries() {
+		return failed("peers", fix, "%s", problem).withCode("remembered_unreachable")
 	}
 	return passed("peers", "no remembered peer is missed")
 }

@@ -208,7 +208,8 @@ func (s scrape) peers(n *Node) {
 	s.gauge("lp2pnode_sync_lag_blocks", "Blocks that are missing to the height of the peer with most work.", float64(lag))
 	s.gauge("lp2pnode_mesh_peers", "Peers with which the node exchanges new blocks directly.", float64(len(n.net.Mesh())))
 	s.gauge("lp2pnode_bans", "Bans in force.", float64(len(n.net.Bans())))
-	s.gauge("lp2pnode_remembered_peers_unreachable", "1 while the node has no peer, and has tried those that it remembers for some seconds.", oneIf(n.connector.Isolation() != nil))
+	isolated, _ := n.connector.Isolation()
+	s.gauge("lp2pnode_remembered_peers_unreachable", "1 while the node has no peer, and has tried those that it remembers for some seconds.", oneIf(isolated != ""))
 	s.gauge("lp2pnode_clock_offset_seconds", "Median of the peers' clocks minus this one.", n.Clock().Offset.Seconds())
 
 	counts := map[[2]string]int{}

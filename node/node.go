@@ -1,8 +1,3 @@
-// Package node assembles and runs a node: store, ledger, network, bootstrap and miner
-// from one Config. Programs embed it, cmd/lp2pnode wraps it and api serves it.
-//
-// Open neither listens nor starts a goroutine. Run listens and blocks until everything
-// has stopped. Close frees the node.
 package node
 
 import (
@@ -24,7 +19,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
-	"github.com/lp2pnode/lp2pnode/internal/token"
 	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
 	"github.com/lp2pnode/lp2pnode/node/internal/rollcall"
@@ -55,7 +49,7 @@ type Node struct {
 	hasVotes  bool                       // voted was taken from a record of votes
 	payee     chain.Address              // gets the rewards
 	token     string                     // allows writing through the API from other machines
-	readers   *token.Set                 // allow reading through the API
+	readers                              // allow reading through the API
 
 	ready     chan struct{} // closed once Run listens
 	closeOnce sync.Once

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/defaults"
+	"github.com/lp2pnode/lp2pnode/internal/token"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
@@ -20,7 +21,7 @@ func privateNode(t *testing.T) (*liveNode, func(name string, once bool) string) 
 	n := openNode(t, cfg)
 	n.run()
 	return n, func(name string, once bool) string {
-		secret, _, err := n.ReadingTokens().Add(name, once)
+		secret, _, err := token.SetOf(n).Add(name, once)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -50,7 +51,7 @@ func TestLinkSignsAClerkInUntilTheTokenIsRevoked(t *testing.T) {
 			b.awaitText("#routes", "/v1/status")
 			b.open(base)
 			b.awaitText("#chain", "class-of-26")
-			if _, err := n.ReadingTokens().Revoke("anna"); err != nil {
+			if _, err := token.SetOf(n).Revoke("anna"); err != nil {
 				t.Fatal(err)
 			}
 			b.awaitText("#signin", "no longer valid")
@@ -92,8 +93,8 @@ func TestLinkOfOpenWorksOnceAndABadLinkSignsNobodyOut(t *testing.T) {
 func TestClerkOfAFoundedLedgerRecordsBehindAToken(t *testing.T) {
 	b := openTab(t, desktopWidth, desktopHeight)
 	n := newOffice(t, func(p *chain.Params) { p.Allocations[defaults.ClosedMark] = 0 })
-	token := func(name string) string {
-		secret, _, err := n.ReadingTokens().Add(name, false)
+	newToken := func(name string) string {
+		secret, _, err := token.SetOf(n).Add(name, false)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -101,7 +102,7 @@ func TestClerkOfAFoundedLedgerRecordsBehindAToken(t *testing.T) {
 	}
 	saved, folder := b.saveInto(), writeFolder(t, map[string]string{"a.pdf": "a"})
 	file := filepath.Join(folder, "a.pdf")
-	b.openAsClerk(n.url + "/#token=" + token("anna"))
+	b.openAsClerk(n.url + "/#token=" + newToken("anna"))
 	b.drop("#findfile", file)
 	b.press("a.pdf", ".record")
 	b.press("a.pdf", ".proof")
@@ -121,11 +122,11 @@ func TestClerkOfAFoundedLedgerRecordsBehindAToken(t *testing.T) {
 	b.choose("#findfile", "late", []byte("late"))
 	b.press("late", ".record")
 	b.awaitText(rowOf("late"), "the node does not answer")
-	if _, err := n.ReadingTokens().Revoke("anna"); err != nil {
+	if _, err := token.SetOf(n).Revoke("anna"); err != nil {
 		t.Fatal(err)
 	}
 	b.awaitText("#signin", "no longer valid")
-	b.paste("#token", token("anna-2"))
+	b.paste("#token", newToken("anna-2"))
 	b.do(chromedp.Click(chromedp.CSS("#signin button")))
 	b.awaitRow("late", "recorded")
 	if got := n.recordsOfClerk(); len(got) != 3 {

@@ -23,6 +23,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/internal/token"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
 )
@@ -144,7 +145,7 @@ func newSweep(t *testing.T, seed uint64, validators int) *sweep {
 	must(s.victim.Network().Ban(stranger, time.Hour, "for a file"))
 	_, _, err := s.victim.Node.Admission().Invitations().Add(time.Hour, 1)
 	must(0, err)
-	_, _, err = s.victim.Node.ReadingTokens().Add("anna", false)
+	_, _, err = token.SetOf(s.victim.Node).Add("anna", false)
 	must(0, err)
 	for range 2 { // each start writes a table
 		s.Leave(s.victim)

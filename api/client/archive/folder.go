@@ -23,9 +23,9 @@ const nextName = "next"
 // ErrNoVersion means that a folder has no receipt file of RecordVersion.
 var ErrNoVersion = errors.New("has no receipt file with a name like 000001-2026-12-31.jsonl")
 
-// Versions returns the paths of the receipt files that RecordVersion has put into a folder, the oldest
+// versionFiles returns the paths of the receipt files that RecordVersion has put into a folder, the oldest
 // first. If there is none, the error matches ErrNoVersion.
-func Versions(folder string) ([]string, error) {
+func versionFiles(folder string) ([]string, error) {
 	entries, err := os.ReadDir(folder)
 	if err != nil {
 		return nil, err
@@ -43,12 +43,13 @@ func Versions(folder string) ([]string, error) {
 	return paths, nil
 }
 
-// Newest returns the last of the [Versions] of a folder. It returns the path of a file as it is.
+// Newest returns the last receipt file that [RecordVersion] has put into a folder. If there is none, the
+// error matches ErrNoVersion. It returns the path of a file as it is.
 func Newest(path string) (string, error) {
 	if !isDir(path) {
 		return path, nil
 	}
-	paths, err := Versions(path)
+	paths, err := versionFiles(path)
 	if err != nil {
 		return "", err
 	}

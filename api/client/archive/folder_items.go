@@ -42,7 +42,7 @@ func searchFile(ctx context.Context, path string, items []string) (*search, erro
 //
 // skipped, unless it is nil, gets the error of each receipt file that is damaged or unreadable.
 func FirstVersion(ctx context.Context, folder, item string, skipped func(error)) (string, error) {
-	paths, err := Versions(folder)
+	paths, err := versionFiles(folder)
 	if err != nil {
 		return "", err
 	}
@@ -84,7 +84,7 @@ func FirstVersion(ctx context.Context, folder, item string, skipped func(error))
 // eraseInFolder erases items from each version that has them. It erases nothing if no version has
 // one of them. It goes on after a receipt file that it cannot read, and then names that.
 func eraseInFolder(ctx context.Context, folder string, items []string) error {
-	if _, err := Versions(folder); err != nil {
+	if _, err := versionFiles(folder); err != nil {
 		return err
 	}
 	lock, err := lockFolder(folder)
@@ -92,7 +92,7 @@ func eraseInFolder(ctx context.Context, folder string, items []string) error {
 		return err
 	}
 	defer lock.Discard()
-	paths, failed := Versions(folder)
+	paths, failed := versionFiles(folder)
 	numbers, exists := make([][]uint64, len(paths)), make([]bool, len(items))
 	for i, path := range paths {
 		found, err := searchFile(ctx, path, items)

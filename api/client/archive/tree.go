@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"iter"
 	"path/filepath"
 
@@ -13,7 +12,7 @@ import (
 )
 
 // ErrPatterns means that the file .lp2pignore of a directory has an invalid line.
-var ErrPatterns = errors.New("is not a list of patterns")
+var ErrPatterns = walk.ErrPatterns
 
 // tree is a directory as an archive has it: without links, devices and the receipt file.
 type tree struct {
@@ -39,7 +38,7 @@ func openToRecord(ctx context.Context, dir, receiptFile string, o Options) (*tre
 	if err != nil {
 		return nil, err
 	}
-	if err := t.readPatterns(ctx); err != nil {
+	if t.ignore, err = t.dir.ReadPatterns(ctx); err != nil {
 		t.close()
 		return nil, err
 	}
@@ -47,38 +46,7 @@ func openToRecord(ctx context.Context, dir, receiptFile string, o Options) (*tre
 	return t, nil
 }
 
-// Ignored returns a function that reports whether the file .lp2pignore of a directory leaves out a
-// path below it. The path of a directory ends in a slash.
-func Ignored(ctx context.Context, dir string) (func(path string) bool, error) {
-	t, err := openToRecord(ctx, dir, "", Options{})
-	if err != nil {
-		return nil, err
-	}
-	defer t.close()
-	return t.ignore.Match, nil
-}
-
 func (t *tree) close() { _ = t.dir.Close() } // it was only read
-
-// readPatterns sets t.ignore, if the directory has a regular file with patterns.
-func (t *tree) readPatterns(ctx context.Context) error {
-	if found, err := t.dir.HasFile(record.IgnoreName); !found {
-		return err
-	}
-	var content []byte
-	err := t.dir.Read(ctx, record.IgnoreName, func(f io.Reader) (err error) {
-		content, err = io.ReadAll(io.LimitReader(f, record.MaxIgnoreBytes+1))
-		return err
-	})
-	path := filepath.Join(t.dir.Name(), record.IgnoreName)
-	if err != nil {
-		return fmt.Errorf("cannot read %s: %w", path, err)
-	}
-	if t.ignore, err = record.ParseIgnoreFile(content); err != nil {
-		return fmt.Errorf("%s %w: %w", path, ErrPatterns, err)
-	}
-	return nil
-}
 
 // entries returns the files in the order of their paths, and what cannot be read. It reports that,
 // and each entry that is no item. It ends early if ctx does. Use it once.

@@ -89,7 +89,8 @@ func (o *VerifyOptions) applyPatterns(ctx context.Context, files *tree) error {
 	if format, o.Text, _ = record.Detect(walk.UntilDone(ctx, o.Text)); format != record.Archive { // Text repeats the error
 		return nil
 	}
-	if err := files.readPatterns(ctx); err != nil && !errors.Is(err, ErrPatterns) {
+	var err error
+	if files.ignore, err = files.dir.ReadPatterns(ctx); err != nil && !errors.Is(err, ErrPatterns) {
 		return err
 	}
 	files.dir.Exclude = func(path string) bool { return files.ignore.Match(path) || o.Exclude.Match(path) }

@@ -24,7 +24,7 @@ type oldVersion struct {
 }
 
 func openNewest(ctx context.Context, folder string) (*oldVersion, error) {
-	paths, err := Versions(folder)
+	paths, err := versionFiles(folder)
 	if errors.Is(err, ErrNoVersion) {
 		return &oldVersion{}, nil
 	} else if err != nil {

@@ -12,7 +12,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
-	"github.com/lp2pnode/lp2pnode/api/client/archive"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 	"github.com/lp2pnode/lp2pnode/internal/walk"
@@ -125,11 +124,13 @@ func (d *directory) add(ctx context.Context, path string) error {
 		return withCode(CodeUnreadable, err)
 	}
 	dir.MaxDepth, d.dirs = walk.MaxDepth, append(d.dirs, dir)
-	if dir.Exclude, err = archive.Ignored(ctx, path); errors.Is(err, archive.ErrPatterns) {
+	patterns, err := dir.ReadPatterns(ctx)
+	if errors.Is(err, walk.ErrPatterns) {
 		return withCode(CodeOptions, err)
 	} else if err != nil {
 		return withCode(CodeUnreadable, err)
 	}
+	dir.Exclude = patterns.Match
 	listed, err := dir.List(ctx, d.Hidden || !d.Embed)
 	for _, e := range listed {
 		d.entries = append(d.entries, entry{e, dir})
