@@ -1,6 +1,3 @@
-// Package record has the forms of records, and the verdict on a receipt. A record is the data of
-// a transaction: a text or a [File], with or without a subject (see [Record]). The
-// package uses no network, disk or clock.
 package record
 
 import (

@@ -1,9 +1,3 @@
-// Package app runs your own rules over the final transactions of a chain. You write one function,
-// [Config.Apply]. The package keeps its ordered key-value state, applies each transaction exactly
-// once, and reports the outcome to the sender.
-//
-// An application reaches its node through a [client.Client], so it runs in the node's process or
-// beside it. It cannot fork or stop the chain. docs/applications.md is the manual.
 package app
 
 import (

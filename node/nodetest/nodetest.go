@@ -1,5 +1,3 @@
-// Package nodetest starts nodes for the tests of other packages: in the test's own
-// process, or as processes of lp2pnode. All of them listen on loopback only.
 package nodetest
 
 import (

@@ -1,6 +1,3 @@
-// Package archive records a directory or the lines of a log in a few transactions, and verifies
-// them. The chain gets only salted roots. Names, hashes and lines stay in a receipt file, which
-// cannot be made again if it is lost. docs/archives.md is the manual.
 package archive
 
 import (

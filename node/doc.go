@@ -1,0 +1,19 @@
+// Package node assembles and runs a node: store, ledger, network, bootstrap and miner from one
+// [Config]. Programs embed it, cmd/lp2pnode wraps it, and package api serves it.
+//
+//	cfg := node.ConfigFor(params) // from chain.ParseParams, or from ReadGenesis
+//	cfg.DataDir = "data"
+//	n, err := node.Open(cfg)
+//	defer n.Close()
+//	err = n.Run(ctx)
+//
+// [ConfigFor] returns the settings that the command would choose for a chain. Without
+// [Config.DataDir], the node keeps everything in memory.
+//
+// [Open] neither listens nor starts a goroutine. [Node.Run] listens, and blocks until its context ends
+// and everything has stopped. [Node.Close] frees the node.
+//
+// The method Ledger reads the chain, and [Node.SubmitTransaction] adds a transaction. To record and
+// get receipts, use a client: api.New(n, api.Config{}).Client() needs no port. [OpenDirectory] opens
+// a data directory without running a node. docs/develop.md is the manual.
+package node
