@@ -16,9 +16,9 @@ import (
 func newApprove(c *cli) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "approve LINE",
-		Short: "Vote to admit a new member, as an organisation and as a validator.",
-		Long: `Vote to admit a new member as an organisation, and with --validator also as a validator. The new
-member runs lp2pnode join with --organisation, and sends the line that it prints to each operator.` + aboutLine + `
+		Short: "Vote to admit an organisation that has joined, and to make its node a validator.",
+		Long: `Vote to admit a new organisation, and with --validator also to make its node a validator. The
+organisation runs lp2pnode join with --organisation, and sends the line that it prints to each operator.` + aboutLine + `
 
 A vote takes effect once validators with more than two thirds of the power have cast it. The
 command waits until a block has your votes, and skips what is decided. You can repeat it.`,

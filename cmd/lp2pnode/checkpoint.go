@@ -31,7 +31,7 @@ type witnessFlags struct {
 }
 
 func (w *witnessFlags) addLog(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&w.policy, "policy", "", "`FILE` with the log and the witnesses that you trust. The receipt must be in a checkpoint that they have signed.")
+	cmd.Flags().StringVar(&w.policy, "policy", "", "`FILE` with the transparency log and the witnesses that you trust. The receipt must be in a checkpoint that they have signed.")
 	cmd.Flags().StringVar(&w.checkpoints, "checkpoints", "", "`DIR|URL` that lp2pnode checkpoint publish writes.")
 }
 

@@ -39,8 +39,8 @@ The command asks the witnesses of --policy to cosign each checkpoint. They cosig
 history, so not even all validators together can replace this one. A witness that is away is
 asked again. If one reports another history, the command prints ALARM.
 
-The origin names the log for ever. Use the URL of DIR without https://. The first run makes the
-key of the log, and each run prints what a witness needs to enrol it.
+The origin names the transparency log for ever. Use the URL of DIR without https://. The first run
+makes its key, and each run prints what a witness needs to enrol it.
 
 With --once, the exit status is 1 after an alarm or a failure. It is 2 if trying again cannot help.`
 
@@ -52,11 +52,11 @@ func newPublish(c *cli) *cobra.Command {
 		Long:    aboutPublish,
 		Example: "  lp2pnode checkpoint publish /var/www/union --origin north.example.org/union --once\n  lp2pnode checkpoint publish /var/www/union --origin north.example.org/union --policy union.policy",
 	}
-	cmd.Flags().StringVar(&p.origin, "origin", "", "`NAME` of the log, such as north.example.org/union.")
+	cmd.Flags().StringVar(&p.origin, "origin", "", "`NAME` of the transparency log, such as north.example.org/union.")
 	cmd.Flags().StringVar(&p.policy, "policy", "", "`FILE` with the witnesses to ask.")
-	cmd.Flags().StringVar(&p.keyFile, "log-key", "", "`FILE` with the secret key of the log. By default it is in log-keys below the data directory.")
+	cmd.Flags().StringVar(&p.keyFile, "log-key", "", "`FILE` with the secret key of the transparency log. By default it is in log-keys below the data directory.")
 	cmd.Flags().StringVar(&p.metrics, "metrics", "", "Serve /metrics for Prometheus at this `HOST:PORT`.")
-	cmd.Flags().DurationVar(&p.interval, "interval", time.Minute, "Time between two checkpoints, if the chain grows.")
+	cmd.Flags().DurationVar(&p.interval, "interval", time.Minute, "`TIME` between two checkpoints, if the chain grows.")
 	cmd.Flags().BoolVar(&p.once, "once", false, "Publish one checkpoint and exit.")
 	return c.withNode(cmd, func(ctx context.Context, node *client.Client, args []string) error {
 		err := p.run(ctx, cmd, node, args[0])

@@ -36,7 +36,7 @@ and exits. Run it again with --confirm then. If it is interrupted, the same comm
 
 Each organisation gets a validator, the administration key admin, and the writer default. The others
 have to reach this machine: at a public address, in one local network, or at the address of --announce.
-The command takes the flags of a node. docs/consortium.md is the tutorial.`
+The command takes the flags of a node.`
 
 func newFound(c *cli) *cobra.Command {
 	p := newParticipant(c)

@@ -18,6 +18,7 @@ func addHelpCommands(root *cobra.Command) {
 	root.InitDefaultHelpCmd()
 	help, _, _ := root.Find([]string{"help"})
 	help.GroupID, help.Example = "Help", "  lp2pnode help record"
+	help.Short = "Show the help of a command."
 
 	root.InitDefaultCompletionCmd()
 	completion, _, _ := root.Find([]string{"completion"})
@@ -156,10 +157,9 @@ func didYouMean(got string, names []string) string {
 
 func newExplain(c *cli) *cobra.Command {
 	return &cobra.Command{
-		Use:   "explain MESSAGE",
-		Short: "Explain an error message, and say what to do about it.",
-		Long: `Explain a message of lp2pnode, a rule of the chain, or the reason why a peer was refused.
-docs/errors.md has the whole list.`,
+		Use:     "explain MESSAGE",
+		Short:   "Explain an error message, and say what to do about it.",
+		Long:    "Explain a message of lp2pnode, a rule of the chain, or the reason why a peer was refused.",
 		Example: "  lp2pnode explain 'rule nonce: want 3, got 5'",
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(_ *cobra.Command, args []string) error {

@@ -22,10 +22,10 @@ func newInvite(c *cli) *cobra.Command {
 	var uses int
 	cmd := &cobra.Command{
 		Use:   "invite",
-		Short: "Print a token with which others join the network of a running node.",
-		Long: `Print a token with which others join the network of a running node. Send it to them, for example
-in a chat. They type lp2pnode join and the token. Anyone with the token can join until it has
-expired or is used up.`,
+		Short: "Print an invitation with which others join the network of a running node.",
+		Long: `Print an invitation with which others join the network of a running node. Send it to them, for
+example in a chat. They type lp2pnode join and the invitation. Anybody who has it can join until
+it has expired or is used up.`,
 		Example: "  lp2pnode invite\n  lp2pnode invite --for 1h --uses 30",
 	}
 	cmd.Flags().DurationVar(&validFor, "for", 24*time.Hour, "`DURATION` for which the invitation is valid.")
@@ -116,18 +116,18 @@ func newInviteRevoke(c *cli) *cobra.Command {
 func newJoin(c *cli) *cobra.Command {
 	p := newParticipant(c)
 	cmd := &cobra.Command{
-		Use:   "join TOKEN",
+		Use:   "join INVITATION",
 		Short: "Join a network with an invitation, and run a node of it.",
-		Long: `Join a network with an invitation, and run a node of it. The token comes from lp2pnode invite on a
+		Long: `Join a network with an invitation, and run a node of it. INVITATION comes from lp2pnode invite on a
 node of the network. The command takes the flags of a node. You need it once. After that, start
 the node with the command that it prints.
 
-If the token comes from lp2pnode found, pass the name of your organisation too. The command then
+If INVITATION comes from lp2pnode found, pass the name of your organisation too. The command then
 makes your keys, waits for the others, and asks you to confirm the genesis hash. lp2pnode found --help
 says more.
 
-With --organisation and a token of lp2pnode invite, a further organisation asks to become a member. The
-command makes its keys, and prints a line for the operators, who run lp2pnode approve.`,
+With --organisation and an invitation of lp2pnode invite, a further organisation asks to be admitted.
+The command makes its keys, and prints a line for the operators, who run lp2pnode approve.`,
 		Example: "  lp2pnode join lp2p1…\n  lp2pnode join lp2pf1… --organisation east",
 	}
 	return p.withFlags(cmd, func(ctx context.Context, args []string) error {

@@ -33,7 +33,7 @@ func newKey(c *cli) *cobra.Command {
 		Short: "Create, list, export and import the keys that sign your transactions.",
 		Long: `Create, list, export and import the keys that sign your transactions.
 
-Other people pay to the address of a key, and see it in your records. Keys are files below
+Other people see the address of a key in your records, and can pay to it. Keys are files below
 keys in the data directory, each encrypted with a passphrase. The node's own key is not one
 of them. lp2pnode key add names a key that stays in ssh-agent.
 

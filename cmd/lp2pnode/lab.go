@@ -21,7 +21,7 @@ func newLab(c *cli) *cobra.Command {
 	cfg := lab.Config{Nodes: 6, Interval: 3 * time.Second}
 	cmd := &cobra.Command{
 		Use:   "lab",
-		Short: "Run a network of several nodes in one process, to try what happens if it is split or attacked.",
+		Short: "Run several nodes in one process, to try what happens if they are split or attacked.",
 		Long: `Run a network of several real nodes in one process, and show it in a browser. Buttons split the
 network, join it, add a miner, slow a link, stop a node, spend units twice, and attack the chain
 with more than half of the hash power. Each says what to look for, and then what happened.

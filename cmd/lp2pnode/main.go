@@ -74,13 +74,14 @@ func newRoot(c *cli) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "lp2pnode",
 		Short: "Run a node of a shared, tamper-evident ledger.",
-		Long: `lp2pnode keeps one append-only ledger together with the other nodes of its chain.
+		Long: `lp2pnode records files, directories and logs in an append-only ledger that several nodes keep
+together. A receipt proves a record and its date, also to people without a node.
 
-Without a command it runs a node. The node finds others on the local network, mines, and
+Without a command it runs a node. The node finds others on the local network, makes blocks, and
 keeps the chain in your data directory. Every setting is a flag, a variable such as
-LP2P_MINE, or a key in the --config file.`,
-		Example: "  lp2pnode\n  lp2pnode --bootstrap /dns4/ledger.example.org/tcp/9470\n  lp2pnode status\n" +
-			"  lp2pnode record report.pdf --receipt report.json\n  lp2pnode verify report.json --file report.pdf",
+LP2P_DATA_DIR, or a key in the --config file. The manual begins with docs/README.md.`,
+		Example: "  lp2pnode\n  lp2pnode record report.pdf --receipt report.json\n  lp2pnode verify report.json --file report.pdf\n" +
+			"  lp2pnode found union --organisation north --with east,south,west\n  lp2pnode status",
 	}
 	root.SilenceErrors, root.SilenceUsage = true, true
 	root.SetFlagErrorFunc(flagError)
@@ -93,21 +94,7 @@ LP2P_MINE, or a key in the --config file.`,
 		}
 		return runNode(cmd.Context(), c)
 	}
-	section := func(title string, commands ...func(*cli) *cobra.Command) {
-		root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
-		for _, newCommand := range commands {
-			cmd := newCommand(c)
-			cmd.GroupID = title
-			root.AddCommand(cmd)
-		}
-	}
-	section("Everyday", newStatus, newOpen, newKey, newRecord, newVerify, newFind, newDoctor)
-	section("Run", newRun, newFound, newJoin, newInvite, newMember, newToken, newLab)
-	section("Look", newWatch, newBlocks, newBlock, newForks, newPeers, newPool, newTx, newAccount)
-	section("Record", newRecords, newReceipt, newHistory, newWithdraw, newCheckpoint, newServe, newSend)
-	section("Organisations", newWriter, newApprove, newOrganisation)
-	section("Maintain", newConfig, newGenesis, newValidator, newBackup, newRestore, newChain, newBan)
-	section("Help", newExplain, newVersion)
+	addSections(c, root)
 	addDeprecated(c, root)
 	checkArgs(root)
 	c.env.cleanValues(root)

@@ -27,7 +27,6 @@ func newOrganisation(c *cli) *cobra.Command {
 		Use:     "organisation",
 		Aliases: []string{"organization"},
 		Short:   "Show, admit and remove the organisations that may write.",
-		Long:    "Show, admit and remove the organisations that may write. docs/organisations.md explains them.",
 		Example: "  lp2pnode organisation list\n  lp2pnode organisation admit fifth:12D3KooW…:5f0c…",
 	}, newOrganisationList(c), newOrganisationAdmit(c), newOrganisationReplaceKey(c), newOrganisationRemove(c))
 }

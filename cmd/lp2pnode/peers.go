@@ -193,8 +193,8 @@ from there. Until then, it admits only its bootstrap peers.`,
 	})
 	return group(&cobra.Command{
 		Use:   "member",
-		Short: "List, add and remove the members of a group that admits nobody else.",
-		Long: `List, add and remove the members of a group that admits nobody else.
+		Short: "List, add and remove the members of a closed group: the nodes that it admits.",
+		Long: `List, add and remove the members of a closed group: the nodes that it admits.
 
 The first node of the group starts with --members-only and owns it. Only on this node can you
 invite others, and change the list. All members use a change within seconds.`,

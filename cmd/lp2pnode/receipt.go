@@ -22,7 +22,7 @@ func newReceipt(c *cli) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "receipt ID",
 		Short: "Get the receipt of a transaction, which proves it without a node.",
-		Long: `Get the receipt of a transaction. Everybody who knows the hash of one block can check it
+		Long: `Get the receipt of a transaction. Everybody who knows the hash of its last block can check it
 with lp2pnode verify. On a chain with validators, the genesis file is enough. The command waits
 until the transaction is final there, and elsewhere until it has 6 confirmations.
 

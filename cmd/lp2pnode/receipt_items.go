@@ -19,8 +19,8 @@ const aboutItems = `
 FILE is the receipt file of an archive or a log. ITEM is the path of a file below the recorded
 directory, or the number of a line. The command needs no node.
 
-FILE may also be a folder of record --receipts. A proof then has the date of the first version with
-the file as it is last on record, and erase changes all versions.`
+FILE may also be a folder of record --receipts. The proof of a file then comes from the first
+version that has the file as it is last on record. lp2pnode receipt erase changes all versions.`
 
 func newExtract(c *cli) *cobra.Command {
 	var out string

@@ -21,16 +21,17 @@ func newRecord(c *cli) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "record [FILE...]",
 		Args:  recordArgs,
-		Short: "Record the name, size and SHA-256 of a file, or a text.",
-		Long: `Record the name, size and SHA-256 of a file in the chain, or with --text a text. Everybody
-can read a record, and nobody can remove it. If FILE is a directory, the command records each
+		Short: "Record a file, a directory, a log or a text.",
+		Long: `Record the name, size and SHA-256 of a file in the chain, or with --text a text. Every node
+keeps a record, and nobody can remove it. If FILE is a directory, the command records each
 file in it and below it, and names what it leaves out. If FILE is -, it reads standard input.
 You can name several files. A file .lp2pignore at the top of a directory lists what to leave out.
 
-With --receipt, a directory becomes an archive: one record of a salted root, whatever its size.
-With --lines, the command records a log in such batches, about one for each block. Names and lines
-stay in the receipt file. If you lose that, nobody can make it again, and find cannot see them.
-With --receipts, each changed state of a directory gets a receipt file in that folder.
+With --receipt, a directory becomes an archive: its files are one batch, and one record has their
+salted root. With --lines, the command records a log, in about one batch for each block. Names and
+lines stay in the receipt file, so lp2pnode find cannot see them. If you lose that file, nobody can
+make it again. With --receipts, each changed state of a directory gets a receipt file in that folder.
+docs/archives.md and docs/logs.md say more.
 
 Your key records a file only once, so you can repeat a command that was interrupted. After
 --text, --again or standard input, use --resume instead.
@@ -47,7 +48,7 @@ without a node. --proof writes it as one HTML file, which they can open in a bro
 	cmd.Flags().BoolVar(&r.embed, "embed", false, "Record the content of the file too.")
 	cmd.Flags().BoolVar(&r.hidden, "hidden", false, "With --embed, also record the hidden files of a directory.")
 	cmd.Flags().BoolVar(&r.again, "again", false, "Record a file even if your key has recorded it before.")
-	cmd.Flags().StringVar(&r.receipt, "receipt", "", "Wait for confirmation, and write the receipt to this new `FILE`.")
+	cmd.Flags().StringVar(&r.receipt, "receipt", "", "Wait until the record is settled, and write the receipt to this new `FILE`.")
 	cmd.Flags().StringVar(&r.replace, "replace", "", "Raise the fee of your pending transaction with this `ID`, or of all, to --fee.")
 	cmd.Flags().StringVar(&r.resume, "resume", "", "Continue your interrupted record with this `ID`, or all.")
 	r.batch.addFlags(cmd)

@@ -43,10 +43,10 @@ type serveCommand struct {
 const aboutServe = `Record for programs in any language. They send a text or a file by HTTP, and get its receipt.
 The command signs with one of your keys, and is a client of a node.
 
-A request to POST /v1/records needs the token and an Idempotency-Key. One such key is one
-record for seven days, however often a program repeats the request, and also after a crash.
+A request to POST /v1/records needs the token and an Idempotency-Key. One Idempotency-Key is
+one record for seven days, however often a program repeats the request, and also after a crash.
 
-Keep the token like the key itself: it records, replaces and withdraws in the key's name.
+Keep the token like the signing key itself: it records, replaces and withdraws in the key's name.
 
 With --tsa-token-file, the command is also an RFC 3161 time-stamp authority for tools that sign
 code and PDFs. It signs a time-stamp when validators have made its record final.`
@@ -68,12 +68,12 @@ func newServe(c *cli) *cobra.Command {
 	flags.StringVar(&s.sender.fee, "fee", "", "Fee of each record, in `UNITS`. Without it, the lowest that the node accepts.")
 	flags.StringVar(&s.address, "address", "127.0.0.1:9474", "Listen at this `HOST:PORT`.")
 	flags.StringVar(&s.tokenFile, "token-file", "", "`FILE` with the token that programs need. If it is missing, the command makes it.")
-	flags.StringVar(&s.certFile, "tls-cert", "", "`FILE` with a certificate chain in PEM. With it, other machines need TLS. The command follows changes of the file.")
-	flags.StringVar(&s.keyFile, "tls-key", "", "`FILE` with the private key of the certificate, if it is not in the same file.")
+	flags.StringVar(&s.certFile, "tls-cert", "", "`FILE` with a TLS certificate chain in PEM. With it, other machines need TLS. The command follows changes of the file.")
+	flags.StringVar(&s.keyFile, "tls-key", "", "`FILE` with the private key of the TLS certificate, if it is not in the same file.")
 	flags.StringSliceVar(&s.hosts, "hosts", nil, "Host `NAME` in requests, such as a proxy's. localhost and IP addresses always work.")
 	flags.IntVar(&s.rate, "rate", 100, "Take at most `N` requests a second. 0 is no limit.")
 	flags.Int64Var(&s.maxMiB, "max-mib", 1024, "Hash files of at most `N` MiB for programs.")
-	flags.DurationVar(&s.timeout, "timeout", 30*time.Second, "Answer with status 503 if there is no receipt after this time.")
+	flags.DurationVar(&s.timeout, "timeout", 30*time.Second, "Answer with status 503 if there is no receipt after this `TIME`.")
 	s.authority.add(cmd)
 	return s.sender.keys.withPassphrase(cmd)
 }

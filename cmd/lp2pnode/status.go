@@ -16,7 +16,7 @@ import (
 func newStatus(c *cli) *cobra.Command {
 	return c.withNode(&cobra.Command{
 		Use:     "status",
-		Short:   "Show the height, the peers and the work of a running node.",
+		Short:   "Show the chain, the height and the peers of a running node.",
 		Example: "  lp2pnode status\n  lp2pnode status --api 10.0.0.5:9471 --json",
 	}, func(ctx context.Context, node *client.Client, _ []string) error {
 		return show(c, printStatus)(node.Status(ctx))

@@ -159,7 +159,8 @@ func newPool(c *cli) *cobra.Command {
 	var limit int
 	cmd := &cobra.Command{
 		Use:     "pool",
-		Short:   "List waiting transactions in the order in which blocks will have them, and show the lowest fee.",
+		Short:   "List waiting transactions, in the order in which blocks will have them.",
+		Long:    "List waiting transactions in the order in which blocks will have them, and show the lowest fee.",
 		Example: "  lp2pnode pool --limit 5",
 	}
 	cmd.Flags().IntVar(&limit, "limit", 20, "List at most `N` transactions, up to 1000.")

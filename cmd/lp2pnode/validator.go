@@ -25,7 +25,6 @@ func newValidator(c *cli) *cobra.Command {
 	return group(&cobra.Command{
 		Use:     "validator",
 		Short:   "Show and change the validators, who make blocks final.",
-		Long:    "Show and change the validators of a chain, who make blocks final. docs/consensus.md explains them.",
 		Example: "  lp2pnode validator list\n  lp2pnode validator propose 12D3KooW…",
 	}, newValidatorAddress(c), newValidatorList(c), newValidatorPropose(c), newValidatorNominate(c),
 		newValidatorBond(c), newValidatorUnbond(c), newValidatorRecover(c), newValidatorResume(c))

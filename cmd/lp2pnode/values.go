@@ -238,7 +238,7 @@ func joinWrapped(names, args []string) []string {
 	_, notHash := input.Hash(joined)
 	_, notAddress := input.Address(joined)
 	isRequest := strings.HasSuffix(names[0], "LINE") && slices.Contains([]int{2, 3}, strings.Count(joined, ":")) // 3 with a node
-	if names[0] == "TOKEN" || isRequest || notHash == nil || notAddress == nil {
+	if names[0] == "INVITATION" || isRequest || notHash == nil || notAddress == nil {
 		return []string{joined}
 	}
 	return args

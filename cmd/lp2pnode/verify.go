@@ -33,9 +33,9 @@ type verifier struct {
 	exclude    []string // --exclude
 }
 
-const aboutVerify = `Check that a record is in a chain, from its receipt and the hash of one block that you
-trust. With --trust HASH you need no node and no network. Without it, the command compares
-the hash with your own node, or with the one that --api names.
+const aboutVerify = `Check that a record is in a chain, from its receipt. RECEIPT is a file, or - for standard input.
+With --trust HASH, the hash of the receipt's last block, you need no node and no network. Without
+it, the command compares that hash with your own node, or with the one that --api names.
 
 With --genesis FILE the command checks that the sender has signed the record for that chain. If
 the chain has validators, FILE replaces HASH: their signatures in the receipt prove the record
@@ -73,7 +73,7 @@ func newVerify(c *cli) *cobra.Command {
 	v := &verifier{cli: c}
 	cmd := &cobra.Command{
 		Use:     "verify [RECEIPT]",
-		Short:   "Check a receipt, from a file or from standard input (-).",
+		Short:   "Check a receipt, and compare a file, a directory or a log with it.",
 		Long:    aboutVerify,
 		Example: "  lp2pnode verify report.json --file report.pdf\n  lp2pnode verify report.json --file report.pdf --trust HASH\n  lp2pnode verify report.json --genesis our-lab.json\n  lp2pnode verify report.json --genesis union.json --from north\n  lp2pnode verify --html > verify.html",
 		RunE: func(cmd *cobra.Command, args []string) error {

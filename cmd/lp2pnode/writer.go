@@ -18,7 +18,6 @@ func newWriter(c *cli) *cobra.Command {
 	return group(&cobra.Command{
 		Use:     "writer",
 		Short:   "Show, add and revoke the keys that write for an organisation.",
-		Long:    "Show, add and revoke the keys that write for an organisation. docs/organisations.md explains them.",
 		Example: "  lp2pnode writer add archive --key admin\n  lp2pnode writer list",
 	}, newWriterRequest(c), newWriterAdd(c), newWriterRevoke(c), newWriterList(c))
 }
