@@ -1,7 +1,3 @@
-// Package chain holds the ledger's data types (headers, blocks, transactions,
-// accounts, receipts) and its rules, as pure functions over values: protocol §1
-// to §7 and §9. It has no I/O, clock, goroutine or log. A State stays usable
-// after Extend and Execute, so forks, header sync and templates share one code.
 package chain
 
 import (

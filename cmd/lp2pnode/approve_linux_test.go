@@ -30,7 +30,7 @@ func apply(m *manual, owner, p *party) string {
 	if !strings.Contains(invitation, "--organisation NAME") {
 		m.t.Errorf("the invitation does not say how an organisation joins:\n%s", invitation)
 	}
-	m.values["TOKEN"] = regexp.MustCompile(`lp2p1\S+`).FindString(invitation)
+	m.values["INVITATION"] = regexp.MustCompile(`lp2p1\S+`).FindString(invitation)
 	p.begin(strings.Replace(m.line("validators", "lp2pnode join"), "fifth", p.name, 1)+" --no-passphrase", false)
 	return p.sees(`lp2pnode approve (\S+) --validator`)
 }
@@ -86,7 +86,7 @@ func TestFifthMemberJoinsWhileALogIsRecorded(t *testing.T) {
 	approve, request := m.line("validators", "lp2pnode approve"), line[:strings.LastIndex(line, ":")]
 	north.says("lp2pnode approve --validator "+request, 2, "the line names no node")
 	fifth.says(approve, 1, "only validators vote")
-	fifth.says("lp2pnode join "+m.values["TOKEN"]+" --organisation east", 2, "^lp2pnode: east is a founder[^\n]*\n$")
+	fifth.says("lp2pnode join "+m.values["INVITATION"]+" --organisation east", 2, "^lp2pnode: east is a founder[^\n]*\n$")
 	for _, p := range all {
 		p.until("lp2pnode peers --wide", line[len(request)+1:]+` .*connected`)
 	}

@@ -48,7 +48,7 @@ func newPublish(c *cli) *cobra.Command {
 	p := &publishCommand{cli: c}
 	cmd := &cobra.Command{
 		Use:     "publish DIR",
-		Short:   "Publish the final chain as a log that witnesses cosign.",
+		Short:   "Publish the final chain as a transparency log that witnesses cosign.",
 		Long:    aboutPublish,
 		Example: "  lp2pnode checkpoint publish /var/www/union --origin north.example.org/union --once\n  lp2pnode checkpoint publish /var/www/union --origin north.example.org/union --policy union.policy",
 	}

@@ -101,7 +101,7 @@ func printInvitations(out *printer, list []client.Invitation) {
 func newInviteRevoke(c *cli) *cobra.Command {
 	return c.withAdmin(&cobra.Command{
 		Use:     "revoke INVITATION",
-		Short:   "End an invitation. Nodes that have joined stay.",
+		Short:   "End an invitation, by its id from lp2pnode invite list. Nodes that have joined stay.",
 		Example: "  lp2pnode invite revoke 12D3KooW…",
 	}, func(ctx context.Context, node *client.Client, args []string) error {
 		if revoked, err := node.RevokeInvitation(ctx, args[0]); err != nil {

@@ -82,7 +82,7 @@ func newBan(c *cli) *cobra.Command {
 
 The node does not connect to a banned peer until the ban ends. It automatically bans peers
 that break the rules of the protocol, for an hour at first, then for longer. Bans are by
-peer id, not by address, and survive a restart.`,
+peer id, not by IP address, and survive a restart.`,
 		Example: "  lp2pnode ban list",
 	}, newBanList(c), newBanAdd(c), newBanRemove(c))
 }

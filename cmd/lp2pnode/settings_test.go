@@ -267,14 +267,13 @@ func TestConfigurationPageIsCurrent(t *testing.T) {
 
 // settingsReference returns Markdown about all settings and profiles.
 func settingsReference() string {
-	var table, file strings.Builder
+	var table strings.Builder
 	for _, row := range newSettings([]string{"HOME=~"}).table {
 		reload := ""
 		if slices.Contains(reloadable, row.name) {
 			reload = "yes"
 		}
 		fmt.Fprintf(&table, "| `%s` | `%s` | `%s` | %s | %s |\n", strings.TrimSpace("--"+row.name+" "+row.arg), variable(row.name), row.show(row.def), reload, row.help)
-		fmt.Fprintf(&file, "# %s\n# %s = %s\n", row.help, row.name, row.show(row.def))
 	}
 	var sizes strings.Builder
 	for _, p := range defaults.Profiles {
@@ -286,19 +285,15 @@ func settingsReference() string {
 			p.Cache.Part/mib, p.Cache.Min, p.Cache.Max, p.Peers.Part/mib, p.Peers.Min, p.Peers.Max, heap)
 	}
 	return "\n## Settings\n\n| flag | variable | default | reloads | meaning |\n|---|---|---|---|---|\n" + table.String() +
-		"\n## Profiles\n\n| profile | for | `cache-mib` | `max-peers` | heap |\n|---|---|---|---|---|\n" + sizes.String() +
-		"\n## All settings in a file\n\n```toml\n" + file.String() + "```\n"
+		"\n## Profiles\n\n| profile | for | `cache-mib` | `max-peers` | heap |\n|---|---|---|---|---|\n" + sizes.String()
 }
 
-// TestAllSettingsInAFileAreValid loads the file of the reference with all its settings
-// uncommented.
+// TestAllSettingsInAFileAreValid loads a file that has each setting with its default, as the
+// reference shows it.
 func TestAllSettingsInAFileAreValid(t *testing.T) {
-	_, file, _ := strings.Cut(settingsReference(), "```toml\n")
 	var lines []string
-	for i, line := range strings.Split(strings.TrimSuffix(file, "```\n"), "\n") {
-		if i%2 == 1 {
-			lines = append(lines, strings.TrimPrefix(line, "# "))
-		}
+	for _, row := range newSettings([]string{"HOME=~"}).table {
+		lines = append(lines, row.name+" = "+row.show(row.def))
 	}
 	path := filepath.Join(t.TempDir(), "node.toml")
 	if err := os.WriteFile(path, []byte(strings.Join(lines, "\n")), 0o600); err != nil {
