@@ -47,7 +47,8 @@ func TestFourValidatorsKeepOneRecordRateAndShareIt(t *testing.T) {
 		for i := range writers {
 			flood(i, 100, 100)
 		}
-		from := l.Height()
+		synctest.Wait()
+		from := l.Nodes[0].Ledger().Tip().Tip.Height // another node may be a block ahead, which this budget does not count
 		saved, _, err := l.Nodes[0].Ledger().FreeBudget()
 		must(0, err)
 		time.Sleep(measured)
