@@ -66,12 +66,29 @@ func scanAddress(s *canonical.Scanner) Address {
 		return ""
 	}
 	a := Address(s.Plain(addressSize))
-	if s.Err() == nil {
+	if s.Err() == nil && !a.inRange() {
 		if _, err := a.Key(); err != nil {
 			s.Fail("%w", err)
 		}
 	}
 	return a
+}
+
+var (
+	lowestAddress  = AddressOf(make([]byte, keySize))
+	highestAddress = AddressOf(bytes.Repeat([]byte{0xff}, keySize))
+	isBase58Digit  = byteSet("123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz")
+)
+
+// inRange reports whether Key would succeed, without decoding: the digits of base58 are in the order of
+// ASCII, so addresses sort as their keys do.
+func (a Address) inRange() bool {
+	for i := range len(a) {
+		if !isBase58Digit[a[i]] {
+			return false
+		}
+	}
+	return len(a) == addressSize && a >= lowestAddress && a <= highestAddress
 }
 
 // Account is the state of one address. An unused address has the zero Account.

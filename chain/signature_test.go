@@ -60,8 +60,10 @@ func agreeOnce(t *testing.T, r *chain.Rules, what string, tx *chain.Transaction,
 	alone := r.VerifyTransactions([]*chain.Transaction{copied()})
 	batch := fresh(transfers(r, 40))
 	amid := r.VerifyTransactions(slices.Insert(batch, 17, copied()))
+	own := []*chain.Transaction{r.Sign(chain.Transaction{}, alice.seed), copied(), r.Sign(chain.Transaction{Nonce: 1}, alice.seed), copied()}
+	bySender := r.VerifyTransactions(own)
 	_, decoded := r.DecodeTransaction(tx.Raw())
-	for how, err := range map[string]error{"alone": alone, "in a batch": amid, "decoded": decoded} {
+	for how, err := range map[string]error{"alone": alone, "in a batch": amid, "among those of one sender": bySender, "decoded": decoded} {
 		if good && err != nil {
 			t.Errorf("%s, %s: %v", what, how, err)
 		} else if !good {

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"encoding/json"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -82,6 +83,18 @@ func verdicts(t *testing.T, key, message, signature []byte) map[string]bool {
 			t.Fatal(err)
 		}
 		all[how] = valid
+	}
+	for _, copies := range []int{1, 3} {
+		public, private, err := ed25519.GenerateKey(rand.Reader)
+		if err != nil {
+			t.Fatal(err)
+		}
+		sum := newSignatureSum(copies+1, 2, rand.Reader)
+		valid := sum.add(AddressOf(public), (*Signature)(ed25519.Sign(private, message)), message)
+		for range copies {
+			valid = valid && sum.add(tx.From, &tx.Signature, message)
+		}
+		all[fmt.Sprintf("%d times in a sum by sender", copies)] = valid && sum.isZero()
 	}
 	single("single", cold)
 	validate("in a batch alone", cold, 0)

@@ -251,12 +251,13 @@ func plainEnd(b []byte) int {
 // escaped reads a string with escapes, or fails if it is not canonical.
 func (s *Scanner) escaped(rest []byte) string {
 	size := stringSize(rest)
-	text, err := jsontext.AppendUnquote(nil, rest[:size])
+	var buffers [2][512]byte // most strings fit, and need no memory on the heap
+	text, err := jsontext.AppendUnquote(buffers[0][:0], rest[:size])
 	if err != nil {
 		s.Fail("want a string: %w", err)
 		return ""
 	}
-	if again, err := jsontext.AppendQuote(nil, text); err != nil || !bytes.Equal(again, rest[:size]) {
+	if again, err := jsontext.AppendQuote(buffers[1][:0], text); err != nil || !bytes.Equal(again, rest[:size]) {
 		s.Fail("want a string in its canonical form, got %q", start(rest[:size]))
 		return ""
 	}
@@ -297,7 +298,7 @@ func (s *Scanner) Plain(size int) []byte {
 func (s *Scanner) Hex(to []byte) {
 	digits := s.Plain(hex.EncodedLen(len(to)))
 	for _, c := range digits {
-		if c >= 'A' && c <= 'F' {
+		if c-'A' <= 'F'-'A' {
 			s.Fail("want lowercase hex, got %.80q", digits)
 			return
 		}
