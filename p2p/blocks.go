@@ -38,7 +38,8 @@ func (g *gossip) publishBlock(ctx context.Context, b *chain.Block, from peer.ID,
 	return g.blocks.Publish(ctx, message, options...)
 }
 
-// checkedBlock is a block from a peer that can be relayed.
+// checkedBlock is a block from a peer that can be relayed. GossipSub keeps it for seconds with its
+// message, so addLoop takes the block out.
 type checkedBlock struct {
 	*chain.Block
 	from peer.ID
@@ -46,7 +47,7 @@ type checkedBlock struct {
 
 // relayBlock returns the verdict on a valid message. If its form does not fit the block's size,
 // the node relays the other form in its place.
-func (g *gossip) relayBlock(ctx context.Context, message []byte, b checkedBlock) pubsub.ValidationResult {
+func (g *gossip) relayBlock(ctx context.Context, message []byte, b *checkedBlock) pubsub.ValidationResult {
 	if formOf(message) != formFor(b.Block) {
 		_ = g.publishBlock(ctx, b.Block, b.from, pubsub.WithValidatorData(b)) // fails only after the end
 		return pubsub.ValidationIgnore
@@ -112,7 +113,7 @@ func (g *gossip) checkBlock(ctx context.Context, from peer.ID, m *pubsub.Message
 	if err = n.ledger.CheckBlock(gossipSource(from), b); err != nil {
 		return err
 	}
-	m.ValidatorData = checkedBlock{b, from}
+	m.ValidatorData = &checkedBlock{b, from}
 	age = n.cfg.Now().Sub(time.UnixMilli(int64(b.Timestamp)))
 	n.cfg.Observe(StageAccepted, age)
 	n.log.Debug("block relayed", "height", b.Height, "hash", b.Hash, "since_timestamp", age)
@@ -126,10 +127,12 @@ func (g *gossip) addLoop(ctx context.Context) {
 		if err != nil {
 			return
 		}
-		b, ok := m.ValidatorData.(checkedBlock)
+		checked, ok := m.ValidatorData.(*checkedBlock)
 		if !ok {
 			continue // this node has published it
 		}
+		b := *checked
+		checked.Block = nil
 		err = g.addBlock(gossipSource(b.from), b.Block)
 		if errors.Is(err, chain.ErrUnknownParent) {
 			g.n.refreshStatus(b.from, b.Height) // the parent found the queue full

@@ -205,3 +205,23 @@ func TestSenderThatDripsTransactionsDoesNotHoldUpTheBlock(t *testing.T) {
 		awaitTip(t, b, block.Hash)
 	})
 }
+
+// GossipSub keeps each message for seconds. With their blocks, that would be most of a busy node's memory.
+func TestGossipDoesNotKeepABlockThatWasAdded(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		rules := testRules(t, "one")
+		a, b := start(t, newMemory(rules), nil), start(t, newMemory(rules), nil)
+		a.dial(t, b)
+		awaitMesh(t, a, b)
+		messages := must(b.gossip.blocks.Subscribe())
+		defer messages.Cancel()
+		block := child(a.memory.Tip(), "one", records(rules, 1)...)
+		if err := a.PublishBlock(t.Context(), block); err != nil {
+			t.Fatal(err)
+		}
+		awaitTip(t, b, block.Hash)
+		if kept := must(messages.Next(t.Context())).ValidatorData.(*checkedBlock); kept.Block != nil {
+			t.Errorf("the message still has block %d", kept.Height)
+		}
+	})
+}

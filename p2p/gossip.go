@@ -246,7 +246,7 @@ func (g *gossip) validate(ctx context.Context, from peer.ID, m *pubsub.Message) 
 	defer t.validating.Add(-1)
 	t.limit(n.reputation.Limits(from)).Reserve() // this may exceed the limit; inspect then removes what follows
 	result := g.recordResult(name, from, t.reason, n.safely(func() error { return t.check(ctx, from, m) }))
-	if b, ok := m.ValidatorData.(checkedBlock); ok && result == pubsub.ValidationAccept {
+	if b, ok := m.ValidatorData.(*checkedBlock); ok && result == pubsub.ValidationAccept {
 		return g.relayBlock(ctx, m.GetData(), b)
 	}
 	return result

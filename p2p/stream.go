@@ -118,6 +118,23 @@ func readLine(r *bufio.Reader, limit int) ([]byte, error) {
 	}
 }
 
+// maxLineBuffer limits the memory that a stream keeps for readLineInto.
+const maxLineBuffer = 256 << 10
+
+// readLineInto is readLine for lines that are soon forgotten. It appends a short line to a buffer, which
+// the caller empties when it needs none of them any more.
+func readLineInto(buffer *[]byte, r *bufio.Reader, limit int) ([]byte, error) {
+	ahead, _ := r.Peek(r.Buffered()) // cannot fail
+	size := bytes.IndexByte(ahead, '\n')
+	if size < 0 || size > limit || len(*buffer)+size > maxLineBuffer {
+		return readLine(r, limit)
+	}
+	start := len(*buffer)
+	*buffer = append(*buffer, ahead[:size]...)
+	_, err := r.Discard(size + 1)
+	return (*buffer)[start:], err
+}
+
 // writeLine writes raw and a newline. After an error, all writes and Flush return it too.
 func writeLine(out *bufio.Writer, raw []byte) error {
 	_, _ = out.Write(raw)

@@ -71,7 +71,7 @@ func (t tracer) ValidateMessage(m *pubsub.Message) { t.g.topics[m.GetTopic()].va
 // UndeliverableMessage asks for the status of a peer whose block was relayed, but found too
 // many others waiting for the ledger. The status wakes sync, which fetches the block.
 func (t tracer) UndeliverableMessage(m *pubsub.Message) {
-	if b, ok := m.ValidatorData.(checkedBlock); ok {
+	if b, ok := m.ValidatorData.(*checkedBlock); ok {
 		t.g.n.refreshStatus(b.from, b.Height)
 	}
 }

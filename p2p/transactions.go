@@ -26,12 +26,11 @@ import (
 // it has. If all of them withhold a transaction, the node finds it in the pools of its other peers.
 
 const (
-	txStreams       = 3                     // that this node opens
-	flushDelay      = 5 * time.Millisecond  // in which transactions gather for one write
-	flushInterval   = 25 * time.Millisecond // between two writes: under load, larger batches cost both sides less
-	maxBatchBytes   = 1 << 20               // of transactions that are written or checked together
-	maxOutbox       = 8192                  // transactions
-	maxOutboxOrders = 256                   // that go before them
+	txStreams     = 3                     // that this node opens
+	flushDelay    = 5 * time.Millisecond  // in which transactions gather for one write
+	flushInterval = 50 * time.Millisecond // between two writes: under load, larger batches cost both sides less
+	maxBatchBytes = 1 << 20               // of transactions that are written or checked together
+	maxBatch      = 512                   // transactions that are checked together
 	// If two nodes open streams to each other, one ends after duplicateLifetime. So each node has
 	// streams to several peers, and the network does not fall apart.
 	duplicateLifetime = time.Second
@@ -63,9 +62,18 @@ func (t *txRelay) broadcast(from peer.ID, txs ...*chain.Transaction) {
 	for _, box := range t.outboxes {
 		if !done[box.peer] && len(txs) > 0 {
 			done[box.peer] = true
-			t.n.gossip.count(topicTransactions, "unsent", "", box.add(txs))
+			t.n.gossip.count(topicTransactions, "unsent", "", t.queue(box, from, txs))
 		}
 	}
+}
+
+// queue adds transactions to an outbox, and returns how many old ones that dropped. Of two peers, the one
+// with the lower id holds back what it relays.
+func (t *txRelay) queue(box *outbox, from peer.ID, txs []*chain.Transaction) (unsent int) {
+	if from != "" && t.n.host.ID() < box.peer {
+		return box.addLater(txs, time.Now())
+	}
+	return box.add(txs)
 }
 
 // keepStream keeps one stream open until ctx ends, each time to another peer.
@@ -153,11 +161,17 @@ func (t *txRelay) writeLoop(ctx context.Context, st deadlineStream, box *outbox)
 	for open := true; open; wrote = time.Now() {
 		select {
 		case <-box.filled:
-			sleep(ctx, max(flushDelay, flushInterval-time.Since(wrote)), nil)
+		case <-box.due():
 		case <-ctx.Done():
 			t.remove(box) // then what it holds is all that is left to send
 			open = false
 		}
+		sleep(ctx, max(flushDelay, flushInterval-time.Since(wrote)), nil)
+		due := time.Now()
+		if !open {
+			due = due.Add(relayHold)
+		}
+		t.n.gossip.count(topicTransactions, "unsent", "", box.release(due))
 		for txs := box.take(); len(txs) > 0; txs = box.take() {
 			for _, tx := range txs {
 				_ = writeLine(out, tx.Raw()) // Flush returns the error
@@ -175,8 +189,9 @@ func (t *txRelay) writeLoop(ctx context.Context, st deadlineStream, box *outbox)
 // together.
 func (t *txRelay) readLoop(ctx context.Context, from peer.ID, in *bufio.Reader) error {
 	var batch [][]byte
+	var buffer []byte // has the lines of batch
 	for size := 0; ; {
-		raw, err := readLine(in, maxBlockLine(t.n.rules))
+		raw, err := readLineInto(&buffer, in, maxBlockLine(t.n.rules))
 		switch {
 		case errors.Is(err, io.EOF):
 			return nil // nothing was buffered, so the batch is empty
@@ -186,7 +201,7 @@ func (t *txRelay) readLoop(ctx context.Context, from peer.ID, in *bufio.Reader) 
 			return fmt.Errorf("read transactions: %w", err)
 		}
 		batch, size = append(batch, raw), size+len(raw)
-		if in.Buffered() > 0 && len(batch) < chainsync.MaxTransactions && size < maxBatchBytes {
+		if in.Buffered() > 0 && len(batch) < maxBatch && size < maxBatchBytes {
 			continue
 		}
 		if err := t.receive(from, batch); err != nil {
@@ -194,17 +209,34 @@ func (t *txRelay) readLoop(ctx context.Context, from peer.ID, in *bufio.Reader) 
 		}
 		// A peer that sends too fast has to wait, and loses nothing.
 		sleep(ctx, t.n.reputation.Limits(from).Transactions.ReserveN(time.Now(), len(batch)).Delay(), nil)
-		batch, size = nil, 0
+		clear(batch)
+		batch, buffer, size = batch[:0], buffer[:0], 0
 	}
 }
 
-// receive adds those transactions of a peer that are new.
+// receivedLines is the memory in which receive sorts out duplicates. Most lines are duplicates.
+type receivedLines struct {
+	ids  []chain.Hash
+	byID map[chain.Hash][]byte
+}
+
+var receivedPool = sync.Pool{New: func() any { return &receivedLines{byID: map[chain.Hash][]byte{}} }}
+
+func (r *receivedLines) free() {
+	r.ids = r.ids[:0]
+	clear(r.byID)
+	receivedPool.Put(r)
+}
+
+// receive adds those transactions of a peer that are new. It does not keep lines.
 func (t *txRelay) receive(from peer.ID, lines [][]byte) error {
-	ids, byID := make([]chain.Hash, len(lines)), make(map[chain.Hash][]byte, len(lines))
-	for i, raw := range lines {
-		ids[i] = sha256.Sum256(raw)
-		byID[ids[i]] = raw
+	received := receivedPool.Get().(*receivedLines)
+	defer received.free()
+	for _, raw := range lines {
+		id := chain.Hash(sha256.Sum256(raw))
+		received.ids, received.byID[id] = append(received.ids, id), raw
 	}
+	ids, byID := received.ids, received.byID
 	done := make(chan struct{})
 	marked, earlier := t.markInFlight(from, ids, byID, done)
 	defer t.release(marked, done)
@@ -224,7 +256,7 @@ func (t *txRelay) receive(from peer.ID, lines [][]byte) error {
 	}
 	unknown := make([][]byte, len(missing))
 	for i, id := range missing {
-		unknown[i] = byID[id]
+		unknown[i] = bytes.Clone(byID[id])
 	}
 	return t.add(from, unknown...)
 }
@@ -317,7 +349,7 @@ func (t *txRelay) recordResult(from peer.ID, err error) error {
 
 // markInFlight removes transactions from the outboxes of the peer that sent them. It returns the
 // ids of those that are not being checked, and marks them with done. earlier has the marks of the
-// others that come before one of those.
+// others that come before one of those. It overwrites ids.
 func (t *txRelay) markInFlight(from peer.ID, ids []chain.Hash, byID map[chain.Hash][]byte, done chan struct{}) (marked []chain.Hash, earlier []chan struct{}) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -326,7 +358,7 @@ func (t *txRelay) markInFlight(from peer.ID, ids []chain.Hash, byID map[chain.Ha
 			box.remove(byID)
 		}
 	}
-	needed := 0
+	marked, needed := ids[:0], 0
 	for _, id := range ids {
 		if other := t.inFlight[id]; other == nil {
 			t.inFlight[id] = done
@@ -345,57 +377,4 @@ func (t *txRelay) release(ids []chain.Hash, done chan struct{}) {
 	for _, id := range ids {
 		delete(t.inFlight, id)
 	}
-}
-
-// outbox holds the transactions that are to be sent over a stream.
-type outbox struct {
-	peer   peer.ID
-	filled chan struct{} // holds one if there is something to send
-
-	mu     sync.Mutex
-	txs    []*chain.Transaction // guarded by mu
-	orders []*chain.Transaction // guarded by mu; they go first
-}
-
-func newOutbox(id peer.ID) *outbox { return &outbox{peer: id, filled: make(chan struct{}, 1)} }
-
-// add returns how many old transactions it dropped.
-func (o *outbox) add(txs []*chain.Transaction) (unsent int) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	for _, tx := range txs {
-		if tx.To == chain.RegisterAddress && len(o.orders) < maxOutboxOrders {
-			o.orders = append(o.orders, tx)
-		} else {
-			o.txs = append(o.txs, tx)
-		}
-	}
-	unsent = max(0, len(o.txs)-maxOutbox)
-	o.txs = slices.Delete(o.txs, 0, unsent)
-	signal(o.filled)
-	return unsent
-}
-
-// take removes and returns the next transactions to write.
-func (o *outbox) take() []*chain.Transaction {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if orders := o.orders; len(orders) > 0 {
-		o.orders = nil
-		return orders
-	}
-	count, size := 0, 0
-	for ; count < len(o.txs) && size < maxBatchBytes; count++ {
-		size += len(o.txs[count].Raw())
-	}
-	taken := slices.Clone(o.txs[:count])
-	o.txs = slices.Delete(o.txs, 0, count)
-	return taken
-}
-
-// remove removes transactions that the peer has.
-func (o *outbox) remove(byID map[chain.Hash][]byte) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.txs = slices.DeleteFunc(o.txs, func(tx *chain.Transaction) bool { return byID[tx.ID()] != nil })
 }

@@ -220,7 +220,7 @@ func FuzzGossip(f *testing.F) {
 		}
 		switch {
 		case err == nil:
-			b, _ := message.ValidatorData.(checkedBlock)
+			b, _ := message.ValidatorData.(*checkedBlock)
 			if block && !bytes.Equal(b.Compact(), raw) && !bytes.Equal(b.Raw(), raw) || !block && !bytes.Equal(m.pool[0].Raw(), raw) {
 				t.Errorf("%q was accepted with other bytes", raw)
 			}
