@@ -11,7 +11,7 @@ import (
 // larger. Later merges make them small again. The last level of a large database always gets the
 // strong compression, because it has nearly all the data and is seldom merged.
 const (
-	burstBytes    = 2 << 20 // of new transactions within burstWindow start a burst
+	burstBytes    = 4 << 20 // of rows for new transactions within burstWindow start a burst
 	burstWindow   = 5 * time.Second
 	burstLasts    = 10 * time.Second
 	smallDatabase = 256 << 20 // bytes on disk

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"maps"
@@ -71,7 +72,7 @@ func (s *Store) Commit(b Batch) error {
 	s.committing.Lock()
 	defer s.committing.Unlock()
 	w, err := read(s, func(v view) (*writer, error) {
-		w := newWriter(v, s.db.NewBatchWithSize(b.size()))
+		w := newWriter(v, s.db.newBatch(b.size()))
 		if len(b.Apply) > 0 {
 			w.accounts = make(map[chain.Address]chain.Account, len(b.Apply[0].Diff))
 		}
@@ -81,6 +82,9 @@ func (s *Store) Commit(b Batch) error {
 		return w, w.change(&b)
 	})
 	if err == nil {
+		if b.Source.Origin == chain.FromGossip || b.Source.Origin == chain.FromMiner {
+			s.db.noteArrival(w.batch)
+		}
 		err = s.write(w.batch)
 	}
 	if err == nil {
@@ -115,12 +119,16 @@ func (s *Store) write(batch *pebble.Batch) error {
 func (s *Store) SavePending(txs []Pending, dropped []chain.Hash, sync bool) error {
 	defer s.observe(StagePending, time.Now())
 	return s.update(sync, func(w *writer) error {
+		key, value := make([]byte, 0, 1+hashSize), make([]byte, 0, 1<<10)
 		for _, p := range txs {
-			w.set(hashKey(pendingRow, p.ID), p.encode())
+			value = p.appendTo(value[:0])
+			w.set(append(append(key, pendingRow), p.ID[:]...), value)
 		}
-		s.db.burst.add(w.batch.Len(), time.Now(), func() uint64 { return s.db.Metrics().DiskSpaceUsage() })
-		for _, id := range slices.SortedFunc(slices.Values(dropped), chain.Hash.Compare) { // Pebble inserts neighbours faster
-			w.remove(hashKey(pendingRow, id))
+		s.db.noteArrival(w.batch)
+		sorted := slices.Clone(dropped)
+		slices.SortFunc(sorted, chain.Hash.Compare) // Pebble inserts neighbours faster
+		for _, id := range sorted {
+			w.remove(append(append(key, pendingRow), id[:]...))
 		}
 		return nil
 	})
@@ -141,7 +149,7 @@ func (s *Store) update(sync bool, change func(*writer) error) error {
 	if err := s.usable(); err != nil {
 		return err
 	}
-	w := &writer{disk: view{s.db, s.rules}, batch: s.db.NewBatch()}
+	w := &writer{disk: view{s.db, s.rules}, batch: s.db.newBatch(0)}
 	if err := change(w); err != nil {
 		return err
 	}
@@ -316,8 +324,8 @@ func (w *writer) connect(a *ConnectedBlock) error {
 	if err != nil {
 		return err
 	}
-	slices.SortFunc(rows, func(a, b row) int { return bytes.Compare(a.key, b.key) }) // Pebble inserts neighbours faster
-	for _, r := range rows {
+	for _, p := range roughOrder(rows) { // Pebble inserts neighbours faster
+		r := &rows[uint32(p)]
 		w.set(r.key, r.value)
 	}
 	for _, n := range a.Nodes {
@@ -327,6 +335,17 @@ func (w *writer) connect(a *ConnectedBlock) error {
 	w.set(numberKey(heightRow, b.Height), b.Hash[:])
 	w.tip = b.Cursor()
 	return nil
+}
+
+// roughOrder sorts rows by the first four bytes of their keys, and those with the same ones stay in
+// their order. The low half of each result is the index of a row.
+func roughOrder(rows []row) []uint64 {
+	order := make([]uint64, len(rows))
+	for i, r := range rows {
+		order[i] = uint64(binary.BigEndian.Uint32(r.key))<<32 | uint64(i) // every key of an index is longer
+	}
+	slices.Sort(order)
+	return order
 }
 
 // setAccounts writes the changed accounts, each once, however many blocks changed it.

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"math"
+	"math/rand/v2"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -53,8 +55,10 @@ func (d *database) tune(o *pebble.Options, cacheBytes int64) {
 	// tables) make more and smaller ones: a transfer costs 40 % more.
 	o.L0StopWritesThreshold = 32
 	// Keys are hashes, so each compaction rewrites the whole next level. This merges eight
-	// tables at a time instead of two.
-	o.L0CompactionThreshold = 16
+	// tables at a time instead of two, on average. Nodes with the same number would all slow down at once.
+	o.L0CompactionThreshold = 12 + 2*rand.IntN(5)
+	// For the same reason, a flush gains nothing by making several tables.
+	o.TargetFileSizes[0], o.TargetFileSizes[1], o.FlushSplitBytes = 2*int64(o.MemTableSize), 4<<20, math.MaxInt32
 	zstd := *sstable.ZstdCompression
 	zstd.DataBlocks.Level = 1 // higher levels search in vain for repetitions in hashes
 	for i := range o.Levels {
@@ -71,6 +75,19 @@ func (d *database) tune(o *pebble.Options, cacheBytes int64) {
 		}
 		o.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
 	}
+}
+
+// reusedBatchBytes is more than the rows of a full block of the default size take.
+const reusedBatchBytes = 3 << 20
+
+// newBatch returns an empty batch with space for so many bytes.
+func (d *database) newBatch(size int) *pebble.Batch {
+	return d.NewBatchWithSize(size, pebble.WithMaxRetainedSizeBytes(reusedBatchBytes))
+}
+
+// noteArrival counts a batch with new transactions towards a burst.
+func (d *database) noteArrival(batch *pebble.Batch) {
+	d.burst.add(batch.Len(), time.Now(), func() uint64 { return d.Metrics().DiskSpaceUsage() })
 }
 
 // commit writes a batch, and syncs it if sync is set. Pebble then reuses the batch's memory.

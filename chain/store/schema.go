@@ -90,7 +90,11 @@ const txPosKeySize = 1 + 32 + 12
 
 // txPosKey is the key of an index row: a public key or data hash, and a position.
 func txPosKey(kind byte, of []byte, p TxPos) []byte {
-	key := append(append(make([]byte, 0, txPosKeySize), kind), of...)
+	return appendTxPosKey(make([]byte, 0, txPosKeySize), kind, of, p)
+}
+
+func appendTxPosKey(b []byte, kind byte, of []byte, p TxPos) []byte {
+	key := append(append(b, kind), of...)
 	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(key, p.Height), uint32(p.Index))
 }
 
@@ -118,22 +122,33 @@ func (k publicKeys) of(a chain.Address) ([]byte, error) {
 	return key, nil
 }
 
+// arena is free memory for many small keys. It is empty, and each key is appended to it.
+type arena []byte
+
+// keep returns what was appended to the arena, and leaves the rest of the memory in it.
+func (a *arena) keep(appended []byte) []byte {
+	*a = appended[len(appended):]
+	return slices.Clip(appended)
+}
+
 // indexRows returns the rows of the indexes for a block of the best chain that makes these changes.
 func indexRows(k publicKeys, b *chain.Block, diff chain.Diff) ([]row, error) {
-	rows, err := appendWriterRows(make([]row, 0, 3*len(b.Transactions)+1), k, b.Height, diff) // more if data hashes are recorded
+	rows, err := appendWriterRows(make([]row, 0, 5*len(b.Transactions)+8), k, b.Height, diff) // as many as files need
 	if err != nil {
 		return nil, err
 	}
-	organisations := organisationsIn(diff)
+	organisations, memory := organisationsIn(diff), make(arena, 0, (4*txPosKeySize)*(len(b.Transactions)+1))
 	addAccount := func(a chain.Address, at TxPos) error {
 		public, err := k.of(a)
-		rows = append(rows, row{key: txPosKey(accountTxRow, public, at)})
+		rows = append(rows, row{key: memory.keep(appendTxPosKey(memory, accountTxRow, public, at))})
 		return err
 	}
-	var list []byte
+	list := make([]byte, 0, 48*len(b.Transactions)) // enough for short names
 	for i, t := range b.Transactions {
 		at := TxPos{b.Height, uint64(i)}
-		rows = append(rows, row{hashKey(txRow, t.ID()), encodeTxPos(at)})
+		id := t.ID()
+		key := memory.keep(append(append(memory, txRow), id[:]...))
+		rows = append(rows, row{key, memory.keep(appendTxPos(memory, at))})
 		err := addAccount(t.From, at)
 		if t.To != "" && t.To != t.From {
 			err = errors.Join(err, addAccount(t.To, at))
@@ -142,7 +157,7 @@ func indexRows(k publicKeys, b *chain.Block, diff chain.Diff) ([]row, error) {
 			return nil, err
 		}
 		for _, h := range chain.DataHashes(t.Data) {
-			rows = append(rows, row{key: txPosKey(dataHashRow, h[:], at)})
+			rows = append(rows, row{key: memory.keep(appendTxPosKey(memory, dataHashRow, h[:], at))})
 		}
 		r, _ := record.ParseWithSubject(t.Data)
 		organisation := organisations[t.From]
@@ -191,15 +206,16 @@ func rowName(key []byte) string {
 	return fmt.Sprintf("%s %x", kindName(key[0]), rest)
 }
 
+var kindNames = map[byte]string{
+	metaRow: "meta", headerRow: "header", bodyRow: "body", heightRow: "height", siblingRow: "sibling",
+	accountRow: "account", undoRow: "undo", nodeRow: "history node", txRow: "transaction", accountTxRow: "account transaction",
+	dataHashRow: "data hash", reorgRow: "reorg", pendingRow: "waiting transaction", finalityRow: "finality",
+	subjectRow: "subject", issuerRow: "issuer's subject", writerRow: "writer",
+	listRow: "list", organisationRow: "organisation's block", termRow: "term", timeRow: "time",
+}
+
 func kindName(kind byte) string {
-	names := map[byte]string{
-		metaRow: "meta", headerRow: "header", bodyRow: "body", heightRow: "height", siblingRow: "sibling",
-		accountRow: "account", undoRow: "undo", nodeRow: "history node", txRow: "transaction", accountTxRow: "account transaction",
-		dataHashRow: "data hash", reorgRow: "reorg", pendingRow: "waiting transaction", finalityRow: "finality",
-		subjectRow: "subject", issuerRow: "issuer's subject", writerRow: "writer",
-		listRow: "list", organisationRow: "organisation's block", termRow: "term", timeRow: "time",
-	}
-	if name := names[kind]; name != "" {
+	if name := kindNames[kind]; name != "" {
 		return name
 	}
 	return fmt.Sprintf("unknown kind %x", kind)
@@ -377,8 +393,8 @@ func (r *reader) diff(key []byte) (chain.Diff, error) {
 	return d, nil
 }
 
-func encodeTxPos(p TxPos) []byte {
-	return binary.AppendUvarint(binary.AppendUvarint(nil, p.Height), p.Index)
+func appendTxPos(b []byte, p TxPos) []byte {
+	return binary.AppendUvarint(binary.AppendUvarint(b, p.Height), p.Index)
 }
 
 func decodeTxPos(key, value []byte) (TxPos, error) {
@@ -425,8 +441,10 @@ func decodeReorg(key, value []byte) (Reorg, error) {
 	return o, nil
 }
 
-func (p Pending) encode() []byte {
-	return append(appendSource(nil, p.Seen, p.Source), p.Raw...)
+func (p Pending) encode() []byte { return p.appendTo(nil) }
+
+func (p Pending) appendTo(b []byte) []byte {
+	return append(appendSource(b, p.Seen, p.Source), p.Raw...)
 }
 
 func decodePending(key, value []byte) (Pending, error) {

@@ -22,7 +22,7 @@ func FuzzRows(f *testing.F) {
 	}
 	f.Add(hashKey(undoRow, chain.Hash{}), diff)
 	f.Add([]byte{accountRow}, encodeAccount(nil, nil, chain.Account{Balance: 1 << 52, Nonce: 128}))
-	f.Add(hashKey(txRow, chain.Hash{}), encodeTxPos(TxPos{1000, 3}))
+	f.Add(hashKey(txRow, chain.Hash{}), appendTxPos(nil, TxPos{1000, 3}))
 	f.Add(numberKey(heightRow, 9), make([]byte, 32))
 	f.Add(siblingKey(9, chain.Hash{}), []byte{})
 	number := numberKey(reorgRow, 7)
@@ -44,7 +44,7 @@ func FuzzRows(f *testing.F) {
 		account, err := decodeAccount(key, value)
 		same("account", err, encodeAccount(nil, nil, account))
 		at, err := decodeTxPos(key, value)
-		same("place", err, encodeTxPos(at))
+		same("place", err, appendTxPos(nil, at))
 		hash, err := decodeHash(key, value)
 		same("hash", err, hash[:])
 		diff, err := decodeDiff(key, value)
