@@ -216,6 +216,7 @@ func (n *Node) Run(ctx context.Context) error {
 	g.Go(func() error { return n.addFirstWriter(ctx) })
 	g.Go(func() error { return n.policy.run(ctx) })
 	g.Go(func() error { return n.store.Wait(ctx) })
+	g.Go(func() error { n.ledger.Transactions().SaveLater(ctx); return nil })
 	g.Go(func() error { return n.repairs.run(ctx) })
 	g.Go(func() error { return n.finishRefetch(ctx) })
 	g.Go(func() error { return n.MonitorDisk(ctx, n.policy.setDisk) })

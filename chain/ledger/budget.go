@@ -154,6 +154,10 @@ type blockUsage struct {
 // readZeroFeeBudget computes the budget after a block from it and those before it. It
 // adds the blocks that it reads to read, and does not read those again.
 func readZeroFeeBudget(st *store.Store, limits zeroFeeLimits, hash chain.Hash, read map[chain.Hash]blockUsage) (zeroFeeBudget, error) {
+	if limits.records && !limits.limitsRecords() { // it is always full
+		info, err := st.BlockInfo(hash)
+		return zeroFeeBudget{zeroFeeLimits: limits, bytes: limits.most, timestamp: info.Header.Timestamp}, err
+	}
 	var blocks []blockUsage // the last first
 	for size := 0; len(blocks) < zeroFeeBlocks && size < zeroFeeReadBytes; {
 		b, ok := read[hash]

@@ -21,6 +21,9 @@ type Transactions struct {
 	pool   *mempool.Pool
 	pause  atomic.Pointer[time.Time] // when expiry pauses if no block comes; written under mu
 
+	unsaved  unsaved
+	included lastIncluded
+
 	register  tipRegister          // guarded by mu
 	unblocked []*chain.Transaction // to be published; guarded by mu
 }
@@ -57,37 +60,38 @@ func (p *Transactions) AddEach(src chain.Source, txs []*chain.Transaction) (read
 
 // AddTransactions adds transactions whose signatures were checked to the pool, and stores
 // them, so that they survive a restart: those from the API are on disk when the call returns,
-// after one sync. It returns a result for each.
+// after one sync. For the others, see SaveLater. It returns a result for each.
 func (p *Transactions) AddTransactions(src chain.Source, txs ...*chain.Transaction) []Added {
 	results := make([]Added, len(txs))
 	for i, t := range txs {
 		results[i].Err = p.ledger.rules.VerifyOrder(t)
 	}
-	var dropped []*chain.Transaction
+	var dropped []chain.Hash
+	save := make([]bool, len(txs))
 	for from := 0; from < len(txs); from += addsPerLock {
 		to := min(from+addsPerLock, len(txs))
-		dropped = append(dropped, p.addToPool(src, txs[from:to], results[from:to])...)
+		dropped = append(dropped, p.addToPool(src, txs[from:to], results[from:to], save[from:to])...)
 	}
-	rows, stored := make([]store.Pending, 0, len(txs)), make([]int, 0, len(txs)) // stored has the indexes of rows in txs
-	fromAPI, now := src.Origin == chain.FromAPI, p.ledger.now()
+	var rows []store.Pending
+	now := p.ledger.now()
 	for i, t := range txs {
-		err := results[i].Err
-		// A known transaction is written again, because gossip does not sync it.
-		if err == nil || fromAPI && errors.Is(err, chain.ErrKnown) {
-			rows, stored = append(rows, p.rowOf(t, src, now)), append(stored, i)
+		if save[i] {
+			rows = append(slices.Grow(rows, len(txs)-i), p.rowOf(t, src, now))
 		}
-		if err != nil {
+		if err := results[i].Err; err != nil {
 			results[i].Err = fmt.Errorf("transaction %s: %w", t.ID(), err)
 		}
 	}
-	if len(rows) == 0 {
+	if len(rows)+len(dropped) == 0 {
 		return results
 	}
 	// Outside the lock, so that many callers share a sync. If a block includes a transaction
 	// meanwhile, loadPool deletes the row.
-	if err := p.ledger.store.SavePending(rows, idsOf(dropped), fromAPI); err != nil {
-		for _, i := range stored {
-			results[i] = Added{Err: fmt.Errorf("transaction %s: %w", txs[i].ID(), err)}
+	if err := p.ledger.store.SavePending(rows, dropped, src.Origin == chain.FromAPI); err != nil {
+		for i, t := range txs {
+			if save[i] {
+				results[i] = Added{Err: fmt.Errorf("transaction %s: %w", t.ID(), err)}
+			}
 		}
 	}
 	return results
@@ -105,9 +109,9 @@ func (p *Transactions) rowOf(t *chain.Transaction, src chain.Source, now time.Ti
 // addsPerLock is how many transactions a block may have to wait for.
 const addsPerLock = 128
 
-// addToPool adds the transactions whose result has no error yet, and returns those that have left
-// the pool for them.
-func (p *Transactions) addToPool(src chain.Source, txs []*chain.Transaction, results []Added) (dropped []*chain.Transaction) {
+// addToPool adds the transactions whose result has no error yet, and marks in save those that have to
+// be stored now. It returns the stored ones that have left the pool for them.
+func (p *Transactions) addToPool(src chain.Source, txs []*chain.Transaction, results []Added, save []bool) (dropped []chain.Hash) {
 	p.ledger.mu.Lock()
 	defer p.ledger.mu.Unlock()
 	changed := false
@@ -117,9 +121,20 @@ func (p *Transactions) addToPool(src chain.Source, txs []*chain.Transaction, res
 		}
 		added, err := p.addOne(src, t)
 		results[i], changed = Added{Ready: err == nil && !added.Waiting, Err: err}, changed || err == nil
-		if dropped = append(dropped, added.Evicted...); added.Replaced != nil {
-			dropped = append(dropped, added.Replaced)
+		switch {
+		case src.Origin != chain.FromAPI:
+			save[i] = err == nil && (added.Replaced != nil || !p.unsaved.add(t))
+		case errors.Is(err, chain.ErrKnown): // a peer's transaction is not synced
+			p.unsaved.forget(t.ID())
+			save[i] = true
+		default:
+			save[i] = err == nil
 		}
+		out := added.Evicted
+		if added.Replaced != nil {
+			out = append(out, added.Replaced)
+		}
+		dropped = append(dropped, p.unsaved.forget(idsOf(out)...)...)
 	}
 	if changed {
 		p.ledger.changed.send()
@@ -158,6 +173,7 @@ func idsOf(txs []*chain.Transaction) []chain.Hash {
 // updatePool updates the pool after a change of the best chain, and deletes the rows of
 // transactions that do not wait any more. With mu held.
 func (p *Transactions) updatePool(batch store.Batch) {
+	p.included.update(&batch)
 	var steps []mempool.Step
 	for _, r := range batch.Revert {
 		steps = append(steps, mempool.Step{Revert: true, Block: r.Block, Diff: r.Diff})
@@ -177,7 +193,7 @@ func (p *Transactions) updatePool(batch store.Batch) {
 	p.noteBlock(p.ledger.now())
 	result := p.pool.UpdateTip(steps, p.ledger.now())
 	gone = slices.Concat(gone, result.Dropped, p.pool.Expire(p.ledger.now()))
-	if err := p.ledger.store.DeletePending(append(idsOf(gone), result.DroppedIDs...)); err != nil {
+	if err := p.ledger.store.DeletePending(p.unsaved.forget(append(idsOf(gone), result.DroppedIDs...)...)); err != nil {
 		p.ledger.log.Error("cannot update the waiting transactions on disk", "error", err)
 	}
 	p.unblock(result.Restored)
@@ -245,14 +261,15 @@ func (p *Transactions) MissingTransactions(ids []chain.Hash) ([]chain.Hash, erro
 // transactions, which need not be valid. It seldom has to read the store.
 func (p *Transactions) MissingRawTransactions(ids []chain.Hash, raw map[chain.Hash][]byte) ([]chain.Hash, error) {
 	var missing []chain.Hash
+	var last senderNonce
 	for _, id := range ids {
-		if p.pool.Has(id) {
+		if p.pool.Has(id) || p.included.has(id) {
 			continue
 		}
 		if removal, _ := p.pool.Removal(id); removal.Reason == mempool.RemovedReplaced || removal.Reason == mempool.RemovedExpired {
 			continue
 		}
-		if p.hasUnusedNonce(raw[id]) {
+		if p.hasUnusedNonce(raw[id], &last) {
 			missing = append(missing, id)
 			continue
 		}
@@ -266,18 +283,34 @@ func (p *Transactions) MissingRawTransactions(ids []chain.Hash, raw map[chain.Ha
 	return missing, nil
 }
 
-// hasUnusedNonce reports whether raw names a recent sender, and a nonce that no transaction of the
-// best chain has. A string cannot contain the marks, because a quote there is escaped.
-func (p *Transactions) hasUnusedNonce(raw []byte) bool {
+// senderNonce is the next nonce of a sender at the tip.
+type senderNonce struct {
+	from  chain.Address
+	nonce uint64
+}
+
+// hasUnusedNonce reports whether raw names a sender, and a nonce that no transaction of the best chain
+// has. A string cannot contain the marks, because a quote there is escaped. last remembers the sender for
+// the next call.
+func (p *Transactions) hasUnusedNonce(raw []byte, last *senderNonce) bool {
 	_, rest, _ := bytes.Cut(raw, []byte(`,"from":"`))
 	from, rest, _ := bytes.Cut(rest, []byte(`","nonce":`))
 	digits, _, found := bytes.Cut(rest, []byte(","))
-	if !found {
+	nonce, err := strconv.ParseUint(string(digits), 10, 64)
+	if !found || err != nil {
 		return false
 	}
-	nonce, err := strconv.ParseUint(string(digits), 10, 64)
-	account, recent := p.ledger.accounts.recent.Peek(chain.Address(from))
-	return err == nil && recent && nonce >= account.Nonce
+	if len(from) == 0 || string(from) != string(last.from) {
+		address := chain.Address(from)
+		account, recent := p.ledger.accounts.recent.Peek(address)
+		if !recent {
+			if account, err = p.ledger.store.Account(address); err != nil {
+				return false
+			}
+		}
+		*last = senderNonce{address, account.Nonce}
+	}
+	return nonce >= last.nonce
 }
 
 // DecodeBlock is chain.Rules.DecodeBlock, but takes the transactions that wait in the pool

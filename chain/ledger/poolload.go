@@ -82,6 +82,9 @@ func (p *Transactions) deleteRows(ids ...chain.Hash) error {
 // load implements mempool.Config.Load. The store writes reverted transactions in the batch of
 // their reorg, so no crash loses them.
 func (p *Transactions) load(id chain.Hash) (t *chain.Transaction, err error) {
+	if t := p.unsaved.get(id); t != nil {
+		return chain.NewTransaction(*t), nil // the caller may verify it
+	}
 	row, err := p.ledger.store.PendingTransaction(id)
 	if err == nil {
 		t, err = p.ledger.rules.DecodeUnverified(row.Raw)
