@@ -215,7 +215,7 @@ func (w *walk) next() (candidate, bool) {
 	if len(w.open.items) == 0 {
 		return candidate{}, false
 	}
-	c := heap.Pop(&w.open).(candidate)
+	c := w.open.pop()
 	if c.node >= 0 {
 		w.push(2*c.node + 1)
 		w.push(2*c.node + 2)
@@ -225,7 +225,7 @@ func (w *walk) next() (candidate, bool) {
 
 func (w *walk) more(c candidate) {
 	if i := c.number + 1; i < len(c.sender.packages) {
-		heap.Push(&w.open, candidate{c.sender.packages[i], c.sender, i, -1})
+		w.open.push(candidate{c.sender.packages[i], c.sender, i, -1})
 	}
 }
 
@@ -343,6 +343,25 @@ func (q *queue[T]) Pop() any {
 	q.setIndex(last, -1)
 	clear(q.items[last:])
 	q.items = q.items[:last]
+	return x
+}
+
+// push is heap.Push without a copy of x on the heap.
+func (q *queue[T]) push(x T) {
+	q.items = append(q.items, x)
+	q.setIndex(len(q.items)-1, len(q.items)-1)
+	heap.Fix(q, len(q.items)-1)
+}
+
+// pop is heap.Pop, likewise.
+func (q *queue[T]) pop() T {
+	x, last := q.items[0], len(q.items)-1
+	q.Swap(0, last)
+	q.setIndex(last, -1)
+	clear(q.items[last:])
+	if q.items = q.items[:last]; last > 0 {
+		heap.Fix(q, 0)
+	}
 	return x
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
-// Under a record rate, organisations share the bytes of blocks. The turns of entries cannot ensure
+// Organisations share the bytes of blocks. The turns of entries cannot ensure
 // that: they follow the order of arrival, which differs between validators. So shares counts what the
 // blocks of all validators have given to each organisation.
 type shares struct {

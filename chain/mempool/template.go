@@ -19,13 +19,12 @@ type TemplateLimits struct {
 	Reward       uint64
 
 	// OnlyOrdersPass keeps the records that a key has sent before an order from sharing its priority.
-	// Otherwise each order would take any number of bytes past ZeroFeeBytes. On a chain with
-	// organisations, it also makes them share ZeroFeeBytes equally.
+	// Otherwise each order would take any number of bytes past ZeroFeeBytes.
 	OnlyOrdersPass bool
 }
 
 // Select returns transactions for a block on the tip, in the pool's order, so that the block
-// can be executed. It executes them on accounts, and removes none from the pool. If ZeroFeeBytes
+// can be executed. Organisations get equal shares. It executes them on accounts, and removes none from the pool. If ZeroFeeBytes
 // is too small for a transaction, the later ones without a fee get only a part of it, so that
 // space can be saved up. It does not limit the orders of validators.
 // An error that matches chain.ErrInvalidState means that the miner's balance has no space for
@@ -40,7 +39,7 @@ func (p *Pool) Select(accounts *chain.Overlay, space TemplateLimits) ([]*chain.T
 	}
 	t.earned = miner.Balance + space.Reward
 	var w selection = newWalk(p.best.items)
-	if space.OnlyOrdersPass && p.cfg.hasOrganisations() {
+	if p.cfg.hasOrganisations() {
 		w = p.newShareWalk()
 	}
 	for t.misses < maxMisses && !t.full() {
