@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -114,5 +115,35 @@ func TestFullPoolAsksForAPause(t *testing.T) {
 		if resp, body := postJSON(t, url+submitPath, []byte(raw)); resp.StatusCode != http.StatusTooManyRequests || resp.Header.Get("Retry-After") != want {
 			t.Errorf("want 429 with Retry-After %q, got %v, %s", want, resp.Header, body)
 		}
+	}
+}
+
+func TestClientsThatWaitForEachAnswerStayInOneGroup(t *testing.T) {
+	const syncTakes, rounds = 2 * time.Millisecond, 50
+	for _, clients := range []int{1, 16} {
+		synctest.Test(t, func(t *testing.T) {
+			groups, began := 0, time.Now()
+			s := newSubmissions(func(_ context.Context, txs []*chain.Transaction) []error {
+				groups++
+				time.Sleep(syncTakes)
+				return make([]error, len(txs))
+			})
+			var all sync.WaitGroup
+			for i := range clients {
+				all.Go(func() {
+					for range rounds {
+						time.Sleep(time.Duration(i) * 200 * time.Microsecond)
+						_ = s.add(t.Context(), nil)
+					}
+				})
+			}
+			all.Wait()
+			if groups > rounds+3 {
+				t.Errorf("%d clients: %d syncs for %d rounds", clients, groups, rounds)
+			}
+			if took := time.Since(began); clients == 1 && took != rounds*syncTakes {
+				t.Errorf("a lone client has waited %v", took-rounds*syncTakes)
+			}
+		})
 	}
 }
