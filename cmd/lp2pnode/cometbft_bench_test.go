@@ -27,10 +27,9 @@ type cometNetwork struct {
 }
 
 // bestCommitTimeout returns the timeout_commit with which CometBFT takes the most in a short run.
-func bestCommitTimeout(b *testing.B, c *consortium, program string, l load) (best time.Duration) {
+func bestCommitTimeout(b *testing.B, c *consortium, program string, l load) (best time.Duration, most float64) {
 	b.Helper()
 	l.duration /= 6
-	var most float64
 	for _, timeout := range []time.Duration{10 * time.Millisecond, 300 * time.Millisecond, time.Second} {
 		rate := measureCometBFT(b, c, program, l, timeout).rate
 		b.Logf("CometBFT with timeout_commit %v: %.0f a second", timeout, rate)
@@ -38,7 +37,7 @@ func bestCommitTimeout(b *testing.B, c *consortium, program string, l load) (bes
 			best, most = timeout, rate
 		}
 	}
-	return best
+	return best, most
 }
 
 func measureCometBFT(b *testing.B, c *consortium, program string, l load, timeout time.Duration) loadResult {

@@ -2,9 +2,12 @@ package main_test
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/base64"
+	"errors"
 	"fmt"
+	"io/fs"
 	"math/rand/v2"
 	"net/http"
 	"os"
@@ -205,7 +208,7 @@ func (c *consortium) dataDir(b testing.TB, template string, key benchKey) string
 	b.Helper()
 	dir := b.TempDir()
 	if template != "" {
-		if err := os.CopyFS(dir, os.DirFS(template)); err != nil {
+		if err := cmp.Or(os.CopyFS(dir, os.DirFS(template)), syncFiles(dir)); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -221,6 +224,20 @@ func (c *consortium) dataDir(b testing.TB, template string, key benchKey) string
 		b.Fatal(err)
 	}
 	return dir
+}
+
+// syncFiles writes the files below dir to disk. Otherwise the system would do so during a run.
+func syncFiles(dir string) error {
+	return filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		f, err := os.OpenFile(path, os.O_RDWR, 0)
+		if err != nil {
+			return err
+		}
+		return errors.Join(f.Sync(), f.Close())
+	})
 }
 
 // remove ends the nodes and frees their disk space.

@@ -51,7 +51,9 @@ func compareNetworks(b *testing.B, c *consortium, l load) float64 {
 	all, comet := figures{}, os.Getenv("LP2P_BENCH_COMETBFT")
 	var timeout time.Duration
 	if comet != "" {
-		timeout = bestCommitTimeout(b, c, comet, l)
+		var rate float64
+		timeout, rate = bestCommitTimeout(b, c, comet, l)
+		all.add("comet-trial-per-s", rate)
 	}
 	for b.Loop() {
 		ours := c.measure(b, l, "")
@@ -161,8 +163,10 @@ type figures map[string][]float64
 func (f figures) add(unit string, v float64) { f[unit] = append(f[unit], v) }
 
 func (f figures) addDelays(prefix string, r loadResult) {
-	f.add(prefix+"p50-ms", median(r.delays))
-	f.add(prefix+"p99-ms", r.delays[len(r.delays)*99/100].Seconds()*1000)
+	p50, p99 := median(r.delays), r.delays[len(r.delays)*99/100].Seconds()*1000
+	f.add(prefix+"p50-ms", p50)
+	f.add(prefix+"p99-ms", p99)
+	f.add(prefix+"p99-of-p50", p99/p50)
 }
 
 func (f figures) median(unit string) float64 {

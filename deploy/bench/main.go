@@ -187,7 +187,7 @@ type row struct {
 	min       float64
 	max       float64 // a goal has a min or a max
 	checkMin  float64 // min for -check, if it is not 20 % lower
-	noGoal    bool    // the figure of another program, which has neither
+	noGoal    bool    // a figure that only informs has neither
 	needs     string  // what some machines lack; without it there may be no result
 }
 
