@@ -137,13 +137,15 @@ func (l *Ledger) Rules() *chain.Rules { return l.rules }
 func (l *Ledger) Changed() <-chan struct{} { return l.changed.wait() }
 
 // PauseWrites makes AddBlocks and AddTransaction return chain.ErrWritesPaused, with the
-// reason, until it is called with "". When it returns, no block is being added.
+// reason, until it is called with "". When it returns, no block is being added, and the
+// transactions that waited for SaveLater are on disk.
 func (l *Ledger) PauseWrites(why string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if why == "" {
 		l.paused.Store(nil)
 	} else {
+		l.txs.saveAll() // first, because the API reports a transaction of the pool as accepted during a pause
 		err := fmt.Errorf("%w: %s", chain.ErrWritesPaused, why)
 		l.paused.Store(&err)
 	}

@@ -18,6 +18,7 @@ import (
 const saveDelay = 4 * time.Second
 
 // unsaved has the transactions of the pool that are not on disk. They change under the ledger's lock too.
+// It is empty while writes are paused.
 type unsaved struct {
 	added signal
 
@@ -76,6 +77,12 @@ func (u *unsaved) oldIDs() []chain.Hash {
 	return slices.SortedFunc(maps.Keys(u.old), chain.Hash.Compare)
 }
 
+func (u *unsaved) allIDs() []chain.Hash {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return slices.AppendSeq(slices.Collect(maps.Keys(u.old)), maps.Keys(u.young))
+}
+
 // SaveLater makes a busy node faster: while it runs, a transaction of a peer is stored only if it still
 // waits after a few seconds. A crash loses the others, and the node fetches them again. When ctx ends,
 // SaveLater stores all and returns. Only one call may run at a time.
@@ -93,7 +100,9 @@ func (p *Transactions) SaveLater(ctx context.Context) {
 		case <-ctx.Done():
 		}
 		for ids := range slices.Chunk(p.unsaved.oldIDs(), addsPerLock) {
-			p.save(ids)
+			p.ledger.mu.Lock()
+			p.save(ids, false)
+			p.ledger.mu.Unlock()
 		}
 		if !more {
 			return
@@ -101,18 +110,27 @@ func (p *Transactions) SaveLater(ctx context.Context) {
 	}
 }
 
-// save stores those of the unsaved transactions that are still in the pool.
-func (p *Transactions) save(ids []chain.Hash) {
-	p.ledger.mu.Lock()
-	defer p.ledger.mu.Unlock()
+// saveAll stores all unsaved transactions, and syncs the disk. With mu held.
+func (p *Transactions) saveAll() {
+	const idsPerSync = 4096
+	for ids := range slices.Chunk(p.unsaved.allIDs(), idsPerSync) {
+		p.save(ids, true)
+	}
+}
+
+// save stores those of the transactions that are still unsaved and in the pool. With mu held.
+func (p *Transactions) save(ids []chain.Hash, sync bool) {
 	var rows []store.Pending
 	for _, id := range ids {
-		if e, ok := p.pool.Get(id); ok && p.ledger.WritesPaused() == nil {
+		if p.unsaved.get(id) == nil {
+			continue
+		}
+		if e, ok := p.pool.Get(id); ok {
 			rows = append(rows, store.Pending{ID: id, Raw: e.Transaction.Raw(), Seen: e.Seen, Source: e.Source})
 		}
 	}
 	if len(rows) > 0 {
-		if err := p.ledger.store.SavePending(rows, nil, false); err != nil {
+		if err := p.ledger.store.SavePending(rows, nil, sync); err != nil {
 			p.ledger.log.Error("cannot store waiting transactions", "error", err)
 		}
 	}

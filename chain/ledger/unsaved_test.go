@@ -7,7 +7,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/ledger"
 )
 
 var fromAPeer = chain.Source{Origin: chain.FromGossip, Peer: "p"}
@@ -70,5 +73,41 @@ func TestReplacementIsStoredAtOnce(t *testing.T) {
 		w.add(chain.Source{Origin: chain.FromAPI}, cheap)
 		w.add(fromAPeer, dear)
 		w.requireRows("a crash must not lose both", dear)
+	})
+}
+
+// During a pause, the API answers that it has such a transaction, and the node cannot store it any more.
+func TestTransactionsOfPeersAreOnDiskWhenWritesPause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := vfs.NewCrashableMem()
+		w := newWorldOn(t, disk)
+		stop, txs := w.saveLater(), w.records("alice", 0, 2, 0)
+		defer stop()
+		w.add(fromAPeer, txs[0])
+		w.add(fromAPeer, txs[1]) // younger than the first
+		w.ledger.PauseWrites("the disk is full")
+		afterPowerCut := disk.CrashClone(vfs.CrashCloneCfg{})
+		stop()
+		_ = w.store.Close() // restart would leave it open
+		w.restart(afterPowerCut)
+		w.requireRows("after a power cut", txs...)
+	})
+}
+
+// The backlog reads its transactions from the store.
+func TestTransactionsOfPeersSurviveAPauseAndAReorg(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.reopen(smallPool)
+		defer w.saveLater()()
+		txs := w.records("alice", 0, 32, 2)
+		w.extend(txs[:30]...)
+		w.add(fromAPeer, txs[30:]...)
+		w.ledger.PauseWrites("the disk is full")
+		time.Sleep(time.Minute)
+		w.ledger.PauseWrites("")
+		w.revertAll()
+		w.drain()
+		w.requireState(ledger.TxIncluded, txs...)
 	})
 }
