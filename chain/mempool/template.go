@@ -24,9 +24,9 @@ type TemplateLimits struct {
 }
 
 // Select returns transactions for a block on the tip, in the pool's order, so that the block
-// can be executed. Organisations get equal shares. It executes them on accounts, and removes none from the pool. If ZeroFeeBytes
+// can be executed. It executes them on accounts, and removes none from the pool. If ZeroFeeBytes
 // is too small for a transaction, the later ones without a fee get only a part of it, so that
-// space can be saved up. It does not limit the orders of validators.
+// space can be saved up. It does not limit the orders of validators. Organisations get equal shares.
 // An error that matches chain.ErrInvalidState means that the miner's balance has no space for
 // the reward; others are those of accounts.
 func (p *Pool) Select(accounts *chain.Overlay, space TemplateLimits) ([]*chain.Transaction, error) {
