@@ -216,9 +216,14 @@ func (n *Node) Run(ctx context.Context) error {
 	g.Go(func() error { return n.addFirstWriter(ctx) })
 	g.Go(func() error { return n.policy.run(ctx) })
 	g.Go(func() error { return n.store.Wait(ctx) })
-	g.Go(func() error { n.ledger.Transactions().SaveLater(ctx); return nil })
 	g.Go(func() error { return n.repairs.run(ctx) })
-	g.Go(func() error { return n.finishRefetch(ctx) })
+	g.Go(func() error {
+		if err := n.finishRefetch(ctx); err != nil {
+			return err
+		}
+		n.ledger.Transactions().SaveLater(ctx) // not earlier: during a refetch, a client's copy would not store a transaction
+		return nil
+	})
 	g.Go(func() error { return n.MonitorDisk(ctx, n.policy.setDisk) })
 	if n.finalizer != nil {
 		g.Go(func() error { return despiteDamage(ctx, n.finalizer.Run) })
