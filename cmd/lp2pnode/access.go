@@ -110,8 +110,8 @@ func (o *options) printAccess(out *printer, n *node.Node) {
 		return
 	}
 	if o.reading() == client.ReadingToken {
-		out.printf("\nReading from the API at %s needs a token. Commands on this machine take it from the data directory. For others, type lp2pnode token add NAME.\n", o.node.APIURL)
-		out.printf("\nTo see the chain in a browser, type: lp2pnode open\n")
+		out.printf("\nReading from the API at %s needs a token. Commands on this machine take it from the data directory. For others, type: lp2pnode token add NAME%s\n", o.node.APIURL, o.ownNodeFlag())
+		out.printf("\nTo see the chain in a browser, type: lp2pnode open%s\n", o.ownNodeFlag())
 		return
 	}
 	if o.publicAPI() {
@@ -120,4 +120,15 @@ func (o *options) printAccess(out *printer, n *node.Node) {
 	if o.node.APIURL != "" {
 		out.printf("\nTo see the chain, open this page in a browser: %s\n", o.node.APIURL)
 	}
+}
+
+// ownNodeFlag returns the flag with which another command finds the node that runs with o.
+func (o *options) ownNodeFlag() string {
+	switch {
+	case o.given("data-dir"):
+		return " --data-dir " + shellQuote(o.node.DataDir)
+	case o.given("api"):
+		return " --api " + shellQuote(o.node.APIURL)
+	}
+	return ""
 }

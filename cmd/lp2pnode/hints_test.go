@@ -44,3 +44,35 @@ func TestCommandsNameWhatAProxyAnswers(t *testing.T) {
 		}
 	}
 }
+
+func TestBannerSuggestsCommandsThatReachItsNode(t *testing.T) {
+	const url = "http://127.0.0.1:9571"
+	for given, flags := range map[string]string{"": "", "api": " --api " + shellQuote(url), "data-dir": " --data-dir east", "api data-dir": " --data-dir east"} {
+		o := &options{values: map[string]value{}, node: node.Config{APIURL: url, DataDir: "east"}}
+		o.access.auth = "token"
+		for name := range strings.FieldsSeq(given) {
+			o.values[name] = value{source: fromFlag}
+		}
+		var banner strings.Builder
+		out := newPrinter(&banner)
+		o.printAccess(out, nil)
+		if err := out.flush(); err != nil {
+			t.Fatal(err)
+		}
+		for _, want := range []string{"lp2pnode open" + flags + "\n", "lp2pnode token add NAME" + flags + "\n"} {
+			if !strings.Contains(banner.String(), want) {
+				t.Errorf("with %q: want %q, got %s", given, want, &banner)
+			}
+		}
+	}
+}
+
+func TestServeNamesTheTimeStampsThatNeedNoNode(t *testing.T) {
+	var printed strings.Builder
+	s := &serveCommand{}
+	s.cli, s.authority.token = &cli{out: newPrinter(&printed)}, "secret"
+	s.printAuthority("http://north")
+	if err := s.out.flush(); err != nil || !strings.Contains(printed.String(), "/tsa/receipt") {
+		t.Errorf("got %v, %s", err, &printed)
+	}
+}

@@ -85,5 +85,6 @@ func (s *serveCommand) mountAuthority(server *serve.Server) error {
 func (s *serveCommand) printAuthority(url string) {
 	if s.authority.token != "" {
 		s.out.printf("Signing tools get time-stamps at %s/tsa?token=TOKEN with the token in %s.\n", url, s.authority.tokenFile)
+		s.out.printf("To get time-stamps that people can verify without a node, use /tsa/receipt in place of /tsa.\n")
 	}
 }
