@@ -31,6 +31,9 @@ var browser = struct {
 }{stop: func() {}}
 
 func TestMain(m *testing.M) {
+	if code, ran := runInOwnNetwork(); ran {
+		os.Exit(code)
+	}
 	code := m.Run()
 	browser.stop()
 	os.Exit(code)
