@@ -198,7 +198,7 @@ func (c *Connector) Run(ctx context.Context) error {
 	_ = identified.Close() // always nil
 	workers.Wait()
 	c.poll(time.Now())
-	c.book.save(time.Now())
+	c.book.saveAtStop(time.Now())
 	return nil
 }
 

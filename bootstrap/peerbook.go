@@ -324,6 +324,15 @@ func (b *peerBook) saveIfDue(now time.Time) {
 	b.save(now)
 }
 
+// saveAtStop writes the book, unless that has just failed. A write waits for seconds if another program
+// has the file open, and a node has no time to wait twice when it stops.
+func (b *peerBook) saveAtStop(now time.Time) {
+	const justNow = 10 * time.Second
+	if tried := b.saveAfter.Add(-saveRetry); !b.saveFailed || now.Sub(tried) > justNow {
+		b.save(now)
+	}
+}
+
 func (b *peerBook) save(now time.Time) {
 	if b.path == "" {
 		return

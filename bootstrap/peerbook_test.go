@@ -199,6 +199,20 @@ func TestFailedSaveOfPeerBookIsReportedOnce(t *testing.T) {
 	}
 }
 
+func TestStopDoesNotRepeatASaveThatHasJustFailed(t *testing.T) {
+	disk, now := vfs.NewMem(), time.Unix(1_793_491_200, 0)
+	b := openBook(errorfs.Wrap(disk, errorfs.ErrInjected.If(errorfs.Writes)), "peers.json", (&logBuffer{}).logger())
+	b.recordHandshake(peerInfo{id: someIDs(t, 1)[0], addrs: someAddrs(1)}, now)
+	b.saveIfDue(now)
+	b.fs = disk
+	for _, later := range []time.Duration{3 * time.Second, saveRetry} {
+		b.saveAtStop(now.Add(later))
+		if _, err := disk.Stat("peers.json"); (err == nil) != (later == saveRetry) {
+			t.Errorf("a stop after %v: %v", later, err)
+		}
+	}
+}
+
 const legacyBook = `{"version":2,"peers":[{"id":"` + someID + `","addresses":["/ip4/203.0.113.1/tcp/1","/ip6/fe80::1/tcp/1"],
 "seen":1793491200,"group":"203.0.0.0/16","tried":true}],"anchors":["` + someID + `"],
 "entries":[{"entry":"/dns4/ledger.example.org/tcp/9470","ids":["` + someID + `"]}]}`
