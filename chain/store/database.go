@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"math"
 	"math/rand/v2"
 	"time"
 
@@ -54,11 +53,9 @@ func (d *database) tune(o *pebble.Options, cacheBytes int64) {
 	// While a node catches up, compactions fall behind. Commits that wait for them (at 12
 	// tables) make more and smaller ones: a transfer costs 40 % more.
 	o.L0StopWritesThreshold = 32
-	// Keys are hashes, so each compaction rewrites the whole next level. This merges eight
-	// tables at a time instead of two, on average. Nodes with the same number would all slow down at once.
-	o.L0CompactionThreshold = 12 + 2*rand.IntN(5)
-	// For the same reason, a flush gains nothing by making several tables.
-	o.TargetFileSizes[0], o.TargetFileSizes[1], o.FlushSplitBytes = 2*int64(o.MemTableSize), 4<<20, math.MaxInt32
+	// Keys are hashes, so each compaction rewrites the whole next level. This merges six to eight
+	// tables at a time instead of two. Nodes with the same number would all slow down at once.
+	o.L0CompactionThreshold = 12 + 2*rand.IntN(3)
 	zstd := *sstable.ZstdCompression
 	zstd.DataBlocks.Level = 1 // higher levels search in vain for repetitions in hashes
 	for i := range o.Levels {
