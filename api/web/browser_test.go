@@ -184,7 +184,15 @@ func (b *tab) open(url string) {
 // view goes to another view of the page.
 func (b *tab) view(hash string) {
 	b.t.Helper()
-	eval[bool](b, fmt.Sprintf(`(() => { document.querySelector(".view").dataset.old = "1"; location.hash = %s; return true })()`, quote(hash)))
+	b.changeView(func() { eval[string](b, `location.hash = `+quote(hash)) })
+}
+
+// changeView waits until the page shows the view that an action leads to. The address changes before
+// the page learns of it, so it is no sign of that.
+func (b *tab) changeView(action func()) {
+	b.t.Helper()
+	eval[string](b, `document.querySelector(".view").dataset.old = "1"`)
+	action()
 	b.await(`document.querySelector(".view:not([data-old])") !== null`)
 }
 

@@ -296,8 +296,10 @@ func TestFieldsTakeEverySpelling(t *testing.T) {
 	})
 	search := func(text, want string) {
 		b.paste("#search", text)
-		b.do(chromedp.KeyEvent(kb.Enter))
-		b.await(`location.hash === ` + quote(want) + ` && !document.querySelector("[aria-busy]")`)
+		b.changeView(func() { b.do(chromedp.KeyEvent(kb.Enter)) })
+		if got := eval[string](b, `location.hash`); got != want {
+			t.Errorf("%q: want %s, got %s", text, want, got)
+		}
 	}
 	for i, text := range spellings("0x" + strings.ToUpper(id)) {
 		search(text, "#/tx/"+id)
