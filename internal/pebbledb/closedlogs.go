@@ -10,6 +10,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/wal"
+
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
 // closedLogsName is a file with the numbers of the closed logs that have writes. A compaction can
@@ -51,7 +53,11 @@ func (d *DB) noteClosedLogs() {
 	if err != nil {
 		return
 	}
-	if f, err := d.disk.Create(d.disk.PathJoin(d.path, closedLogsName), vfs.WriteCategoryUnspecified); err == nil {
+	path := d.disk.PathJoin(d.path, closedLogsName)
+	if safefile.InUse(d.disk.Remove(path)) {
+		return // Create would wait for the file's reader, and with it all writes
+	}
+	if f, err := d.disk.Create(path, vfs.WriteCategoryUnspecified); err == nil {
 		_, _ = f.Write(bytes.Repeat(fmt.Appendln(nil, numbers), 2))
 		_ = f.Close()
 	}
