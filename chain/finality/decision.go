@@ -424,10 +424,18 @@ func (d *Decision) isLate() bool {
 	return skipped(d.round) && (skipped(d.round+1) || d.round >= longRound)
 }
 
+// followsSkip reports whether a validator has skipped the present round, which is a long one, and this node has
+// nothing more to say in it. That validator leaves the round with a quorum of notarizations. If the others waited
+// for their own time, it could be a whole round ahead in each later one, and never finalize with them.
+func (d *Decision) followsSkip() bool {
+	r := d.rounds[d.round]
+	return d.round >= longRound && r.voteSet(chain.Skip, chain.Candidate{}) != nil && r.voted(d.me, chain.Finalize, chain.Skip)
+}
+
 // enterNextRound applies rule 4.
 func (d *Decision) enterNextRound(now time.Time) bool {
 	r := d.rounds[d.round]
-	ahead := 3*d.rounds[d.round+1].voters > d.validators.Total()
+	ahead := 3*d.rounds[d.round+1].voters > d.validators.Total() || d.followsSkip()
 	if r.quorum(chain.Skip) == nil && (r.quorum(chain.Notarize) == nil || !d.timedOut && !ahead) {
 		return false
 	}

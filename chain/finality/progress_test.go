@@ -93,6 +93,35 @@ func TestValidatorThatMissedTheEmptyRoundsCatchesUp(t *testing.T) {
 	m.requireDecisionAfterRestart(t, 10*time.Second)
 }
 
+// TestValidatorDoesNotStayARoundAhead begins with a validator that has skipped a round just before the others
+// notarized its block. They need that validator for a quorum, but it has no more than a third of the power.
+func TestValidatorDoesNotStayARoundAhead(t *testing.T) {
+	t.Parallel()
+	const round, lag = 30, maxRoundTimes*roundTime + 200*time.Millisecond
+	for _, powers := range [][]uint64{{1, 1, 1}, {333, 333, 333, 1}} {
+		m := fourHonest(1, variant{summarizes: true})
+		m.validators, m.nodes = chain.Validators{}, m.nodes[:3] // a fourth validator is off
+		for i, power := range powers {
+			m.validators[modelAddress(i)] = power
+		}
+		votes := []chain.Vote{skipOf(0, m.seq, round)}
+		for i := range m.nodes {
+			votes = append(votes, chain.NewVote(modelAddress(i), m.seq, round, chain.Notarize, m.blocks[0]))
+		}
+		for i, n := range m.nodes {
+			n.disk.progress = Progress{Round: round}
+			m.restart(i)
+			for _, v := range votes {
+				m.hear(n, v)
+			}
+			n.deadline, n.timedOut = n.now.Add(lag), i == 0
+		}
+		if err := m.settle(); err != nil || m.took > time.Second {
+			t.Errorf("powers %v: want a decision within a second, got %v after %v", powers, err, m.took)
+		}
+	}
+}
+
 // TestDecisionResumesFromAllSkips restores records as earlier releases wrote them.
 func TestDecisionResumesFromAllSkips(t *testing.T) {
 	t.Parallel()
