@@ -47,6 +47,7 @@ type Decision struct {
 	round       uint64
 	deadline    time.Time // when the round's time is over; zero before the first vote
 	timedOut    bool      // the round's time is over
+	hurried     bool      // followsSkip has ended the round before this one
 	rounds      map[uint64]round
 	certificate *chain.Certificate
 	evidence    [][2]chain.Vote
@@ -427,9 +428,10 @@ func (d *Decision) isLate() bool {
 // followsSkip reports whether a validator has skipped the present round, which is a long one, and this node has
 // nothing more to say in it. That validator leaves the round with a quorum of notarizations. If the others waited
 // for their own time, it could be a whole round ahead in each later one, and never finalize with them.
+// It never holds twice in a row, or a liar could run through the rounds and fill the disk with votes.
 func (d *Decision) followsSkip() bool {
 	r := d.rounds[d.round]
-	return d.round >= longRound && r.voteSet(chain.Skip, chain.Candidate{}) != nil && r.voted(d.me, chain.Finalize, chain.Skip)
+	return d.round >= longRound && !d.hurried && r.voteSet(chain.Skip, chain.Candidate{}) != nil && r.voted(d.me, chain.Finalize, chain.Skip)
 }
 
 // enterNextRound applies rule 4.
@@ -439,6 +441,7 @@ func (d *Decision) enterNextRound(now time.Time) bool {
 	if r.quorum(chain.Skip) == nil && (r.quorum(chain.Notarize) == nil || !d.timedOut && !ahead) {
 		return false
 	}
+	d.hurried = !d.timedOut && r.quorum(chain.Skip) == nil && d.followsSkip()
 	d.round++
 	d.deadline = now.Add(roundTime * time.Duration(min(d.round-min(d.round, d.restored)+1, maxRoundTimes)))
 	d.timedOut = false

@@ -122,6 +122,26 @@ func TestValidatorDoesNotStayARoundAhead(t *testing.T) {
 	}
 }
 
+// TestLiarCannotHurryTheRounds has a liar notarize and skip in each round, while the clock stands still.
+func TestLiarCannotHurryTheRounds(t *testing.T) {
+	t.Parallel()
+	const first = 30
+	d, now := NewDecision(modelAddress(0), equalValidators(4), 1, always), time.Unix(1e9, 0)
+	d.Resume(Progress{Round: first})
+	for range 10 {
+		for i := range 3 {
+			d.count(chain.NewVote(modelAddress(i), 1, d.Round(), chain.Notarize, chain.Candidate{Block: chain.Hash{1}, Height: 1}))
+		}
+		d.count(skipOf(2, 1, d.Round()))
+		for v, ok := d.Next(now); ok; v, ok = d.Next(now) {
+			d.count(v)
+		}
+	}
+	if d.Round() != first+1 {
+		t.Errorf("want one round left early, got %d", d.Round()-first)
+	}
+}
+
 // TestDecisionResumesFromAllSkips restores records as earlier releases wrote them.
 func TestDecisionResumesFromAllSkips(t *testing.T) {
 	t.Parallel()
