@@ -42,6 +42,42 @@ func TestBackupOpensAsItIs(t *testing.T) {
 	}
 }
 
+// TestBackupOfAStoreThatHasWrittenNoManifest covers the ways to open a store without a flush.
+func TestBackupOfAStoreThatHasWrittenNoManifest(t *testing.T) {
+	for _, readOnly := range []bool{false, true} {
+		c, mem := newToy(t, "toy"), vfs.NewMem()
+		lock, err := LockDir("/data", mem)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s, err := Open(lock, c.rules, Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		known := c.chain(t, c.genesis, 3, 2)
+		commit(t, s, change(c.genesis, known[2], known...))
+		err = s.Close()
+		names, _ := mem.List(lock.database())
+		for _, name := range names {
+			if !readOnly && strings.HasSuffix(name, ".log") { // tables have all their writes
+				err = errors.Join(err, mem.Remove(mem.PathJoin(lock.database(), name)))
+			}
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if s, err = Open(lock, c.rules, Options{ReadOnly: readOnly}); err != nil {
+			t.Fatal(err)
+		}
+		if state, err := s.Backup(t.Context(), "/backup", nil); err != nil || state.Tip.Hash != known[2].Hash {
+			t.Errorf("read-only %v: tip %s, %v; want %s", readOnly, state.Tip.Hash, err, known[2].Hash)
+		}
+		if err := errors.Join(s.Close(), lock.Close()); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 // TestBackupsToOneDirectoryDoNotMix covers two nodes that write a backup to the same
 // directory.
 func TestBackupsToOneDirectoryDoNotMix(t *testing.T) {

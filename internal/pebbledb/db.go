@@ -172,12 +172,16 @@ func (d *DB) Commit(batch *pebble.Batch, sync bool) error {
 func (d *DB) Copy(ctx context.Context, path string) error {
 	d.copies.Store(path, ctx.Err)
 	defer d.copies.Delete(path)
-	return d.Run(func() error {
+	err := d.Run(func() error {
 		if d.options.ReadOnly {
 			return d.Checkpoint(path)
 		}
 		return d.Checkpoint(path, pebble.WithFlushedWAL()) // with the batches that were not synced
 	})
+	if err != nil {
+		return err
+	}
+	return d.fillManifestOf(path)
 }
 
 // Close closes the database. After a failed write it only returns that error: Pebble may wait for

@@ -144,6 +144,24 @@ func (d *DB) mendManifest(m manifest) error {
 	return err
 }
 
+// fillManifestOf completes a copy of the database. Pebble copies only what it has written to a manifest
+// since it opened the database, which is nothing before the first flush. It never appends to the manifest that it found.
+func (d *DB) fillManifestOf(copied string) error {
+	name, err := atomicfs.ReadMarker(d.disk, copied, "manifest")
+	if err != nil {
+		return err
+	}
+	path := d.disk.PathJoin(copied, name)
+	if info, err := d.disk.Stat(path); err != nil || info.Size() > 0 {
+		return err
+	}
+	m, err := d.files.readManifest(d.disk.PathJoin(d.path, name))
+	if err != nil {
+		return err
+	}
+	return datadir.Replace(d.disk, path, m.content)
+}
+
 // Mended reports whether Open has restored the manifest from its mirror.
 func (d *DB) Mended() bool { return d.mended.Load() }
 
