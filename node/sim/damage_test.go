@@ -166,7 +166,7 @@ func (s *sweep) submit() *chain.Transaction {
 	return tx
 }
 
-// record waits until a new record is final on all nodes, and the victim votes.
+// record waits until a new record is final on all nodes.
 func (s *sweep) record() {
 	s.t.Helper()
 	tx, witness := s.submit(), s.Nodes[len(s.Nodes)-1]
@@ -178,6 +178,28 @@ func (s *sweep) record() {
 	s.records[tx], s.blocks[at.Block] = at, must(witness.Node.Store().RawBlock(at.Block))
 	s.validators[witness.Ledger().Final().Validators.Hash()] = true
 	s.checkVotes()
+}
+
+// recordWithVictim records until the victim's vote has helped to make the newest record final. The others
+// can be a quorum before it votes, and after a power failure only its votes show what its log had.
+func (s *sweep) recordWithVictim() {
+	s.t.Helper()
+	for range 20 {
+		var voted, newest uint64
+		for v := range s.votes {
+			if v.Step == chain.Finalize {
+				voted = max(voted, v.Height)
+			}
+		}
+		for _, at := range s.records {
+			newest = max(newest, at.Height)
+		}
+		if voted >= newest {
+			return
+		}
+		s.record()
+	}
+	s.t.Fatal("the node has voted for none of 20 records")
 }
 
 // checkAnswers asks the victim about all records. It may report damage, and may lack a record while
@@ -284,6 +306,9 @@ func (s *sweep) restart() {
 // run damages the victim, and returns what became of it. If it is alone, it may not run afterwards.
 func (s *sweep) run(c damageCase) (outcome string) {
 	n := s.victim
+	if c.kind == "chain/.log" {
+		s.recordWithVictim()
+	}
 	keepsRunning := c.moment == "running" && s.rng.IntN(2) == 0 && !slices.Contains(ownFiles, c.kind)
 	if c.moment != "running" {
 		s.stop(c.moment)
