@@ -134,3 +134,19 @@ func TestValidatorWithANewDiskVotesOnAnIdleChain(t *testing.T) {
 		s.requireRest()
 	})
 }
+
+func TestValidatorWithANewDiskVotesAfterItsClockIsSetBack(t *testing.T) {
+	tier.Need(t, tier.Simulation)
+	synctest.Test(t, func(t *testing.T) {
+		s := New(t, quickConfig(4))
+		s.awaitNewFinal(10*time.Second, s.Nodes...)
+		n := s.Nodes[3]
+		s.Crash(n)
+		n.loseDisk()
+		n.SetClock(year)
+		s.Restart(n)
+		s.await("a validator that has lost its votes", 4*time.Second, func() bool { return n.finality().Silent != "" })
+		n.SetClock(0)
+		s.await("a validator that votes", 30*time.Second, func() bool { return n.finality().Silent == "" })
+	})
+}

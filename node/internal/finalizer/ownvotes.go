@@ -48,7 +48,8 @@ type ownVotes struct {
 	answered    map[chain.Address]bool // validators that have answered in the decision under way
 	allAnswered time.Time              // when all of them had, or zero
 	askedAgain  bool                   // othersWait after that
-	openedSeq   uint64                 // of the last decision in the store at the start
+	opened      time.Time              // the start, or when the clock was set back to before it
+	openedSeq   uint64                 // of the last decision that the node had then
 	firstAnswer sighting               // with a decision
 }
 
@@ -66,7 +67,7 @@ func (f *Finalizer) loadOwnVotes() error {
 		return err
 	}
 	final := f.ledger.Final()
-	f.own.openedSeq = final.Seq
+	f.own.opened, f.own.openedSeq = f.opened, final.Seq
 	switch usable := f.isOwn(record); {
 	case usable && (copied || f.isAhead(record, final)):
 		f.own.record = *record
@@ -180,7 +181,7 @@ func (f *Finalizer) learnedOwnVotes() bool {
 	}
 	// The lost disk cannot have voted after a block that is newer than this run.
 	header, err := f.ledger.Store().HeaderAt(f.final.Height)
-	return err == nil && !f.wasKnownEarly(&header) && int64(header.Timestamp) > f.opened.UnixMilli()+int64(f.ledger.Rules().Params.MaxAheadMS())
+	return err == nil && !f.wasKnownEarly(&header) && int64(header.Timestamp) > f.own.opened.UnixMilli()+int64(f.ledger.Rules().Params.MaxAheadMS())
 }
 
 // sighting is the newest decision that the node knew of at some time.
@@ -216,6 +217,9 @@ func (f *Finalizer) isNeeded() bool {
 func (f *Finalizer) updateOwnVotes() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if now := f.cfg.Now(); now.UnixMilli() < f.own.opened.UnixMilli() { // no block would be newer than the start, so it is a new one
+		f.own.opened, f.own.openedSeq, f.own.firstAnswer = now, max(f.final.Seq, f.certified.Seq), sighting{}
+	}
 	if f.own.knowledge != known && !f.isBehind() && f.learnedOwnVotes() {
 		f.own.knowledge, f.own.record, f.own.unsaved = known, f.newRecord(f.final, f.decision.OwnVotes()), true
 	}
@@ -290,7 +294,7 @@ func (f *Finalizer) whyUnsure() string {
 		return fmt.Sprintf("it has voted after a recovery of decision %d, which its chain does not have: adopt the recovery file again", f.own.record.Recovery)
 	case k == known && f.isAhead(&f.own.record, f.final):
 		return fmt.Sprintf("it had reached decision %d, but its chain has only decision %d: it votes again when a peer has sent the rest", f.own.record.Seq, f.final.Seq)
-	case k == known, k == perhaps && (f.cfg.Now().Sub(f.opened) < launchWait || f.ledger.Tip().Tip.Height == 0):
+	case k == known, k == perhaps && (f.cfg.Now().Sub(f.own.opened) < launchWait || f.ledger.Tip().Tip.Height == 0):
 		return ""
 	case k == perhaps:
 		return "its key comes from another directory, where it may have voted: it votes once it is connected to more than two thirds of the validators" + resume

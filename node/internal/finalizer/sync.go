@@ -92,6 +92,7 @@ func (f *Finalizer) pollPeers(ctx context.Context) error {
 				ask(id)
 			}
 		case <-tick:
+			f.updateTrust(f.ledger.Final()) // the store may have been repaired since the last decision
 			f.dropStalledSource()
 			for _, id := range f.peersToAsk(&polled) {
 				ask(id)

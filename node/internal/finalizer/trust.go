@@ -55,8 +55,9 @@ func (f *Finalizer) updateTrust(final chain.Final) {
 		return
 	}
 	if info, err := f.ledger.Store().BlockInfo(f.cfg.Trust); err == nil && info.Header.Height <= final.Height {
-		on, _ := f.ledger.Store().OnBestChain(info.Header.Cursor()) // after an error, the next decision tries again
-		f.trust.pending.Store(!on)
+		if on, _ := f.ledger.Store().OnBestChain(info.Header.Cursor()); on { // after an error, the next call tries again
+			f.trust.pending.Store(false)
+		}
 	}
 }
 
