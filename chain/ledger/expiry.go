@@ -22,6 +22,14 @@ func (p *Transactions) noteBlock(arrival time.Time) {
 	}
 }
 
+// followClock moves the next pause along with a clock that was set back. Otherwise its correction would
+// count as time with blocks, and expire what has arrived meanwhile. With mu held.
+func (p *Transactions) followClock() {
+	if next := p.pauseAfter(p.ledger.now()); next.Before(*p.pause.Load()) {
+		p.pause.Store(&next)
+	}
+}
+
 // expiryTime returns the present time, or the beginning of the present pause.
 func (p *Transactions) expiryTime() time.Time {
 	now := p.ledger.now()

@@ -53,3 +53,17 @@ func TestTimeWithoutBlocksDoesNotCountTowardsExpiry(t *testing.T) {
 		w.requireState(ledger.TxExpired, tx)
 	}
 }
+
+func TestClockThatWasBehindExpiresNothing(t *testing.T) {
+	w := newSlowWorld(t)
+	w.extend()
+	w.now = w.now.Add(-24 * time.Hour)
+	tx := w.pay("alice", "bob", 0, 1)
+	w.mustSubmit(tx)
+	w.now = w.now.Add(24*time.Hour + time.Minute)
+	w.extend()
+	w.pass(119 * time.Minute) // the first hour without a block counts
+	w.requireState(ledger.TxPending, tx)
+	w.pass(time.Minute)
+	w.requireState(ledger.TxExpired, tx)
+}

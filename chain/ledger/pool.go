@@ -114,6 +114,7 @@ const addsPerLock = 128
 func (p *Transactions) addToPool(src chain.Source, txs []*chain.Transaction, results []Added, save []bool) (dropped []chain.Hash) {
 	p.ledger.mu.Lock()
 	defer p.ledger.mu.Unlock()
+	p.followClock()
 	changed := false
 	for i, t := range txs {
 		if results[i].Err != nil {
