@@ -45,7 +45,7 @@ func TestBackupOpensAsItIs(t *testing.T) {
 // TestBackupOfAStoreThatHasWrittenNoManifest covers the ways to open a store without a flush.
 func TestBackupOfAStoreThatHasWrittenNoManifest(t *testing.T) {
 	for _, readOnly := range []bool{false, true} {
-		c, mem := newToy(t, "toy"), vfs.NewMem()
+		c, mem := newToy(t, "toy"), vfs.NewCrashableMem()
 		lock, err := LockDir("/data", mem)
 		if err != nil {
 			t.Fatal(err)
@@ -56,14 +56,21 @@ func TestBackupOfAStoreThatHasWrittenNoManifest(t *testing.T) {
 		}
 		known := c.chain(t, c.genesis, 3, 2)
 		commit(t, s, change(c.genesis, known[2], known...))
-		err = s.Close()
+		crashed := mem.CrashClone(vfs.CrashCloneCfg{}) // only its log has the blocks
+		err = errors.Join(s.Close(), lock.Close())
 		names, _ := mem.List(lock.database())
 		for _, name := range names {
-			if !readOnly && strings.HasSuffix(name, ".log") { // tables have all their writes
+			if strings.HasSuffix(name, ".log") { // tables have all their writes
 				err = errors.Join(err, mem.Remove(mem.PathJoin(lock.database(), name)))
 			}
 		}
 		if err != nil {
+			t.Fatal(err)
+		}
+		if readOnly {
+			mem = crashed
+		}
+		if lock, err = LockDir("/data", mem); err != nil {
 			t.Fatal(err)
 		}
 		if s, err = Open(lock, c.rules, Options{ReadOnly: readOnly}); err != nil {

@@ -24,6 +24,9 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/wal"
+
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 )
 
 // format is the format of Pebble's files that all releases write. Pebble raises a database to this
@@ -178,10 +181,23 @@ func (d *DB) Copy(ctx context.Context, path string) error {
 		}
 		return d.Checkpoint(path, pebble.WithFlushedWAL()) // with the batches that were not synced
 	})
+	if err == nil && d.options.ReadOnly {
+		err = d.copyLogs(path)
+	}
 	if err != nil {
 		return err
 	}
 	return d.fillManifestOf(path)
+}
+
+// copyLogs adds the logs to a copy. Pebble copies only those that it has begun since it opened the database.
+func (d *DB) copyLogs(copied string) error {
+	logs, err := wal.Scan(wal.Dir{FS: d.disk, Dirname: d.path})
+	for _, log := range logs {
+		_, path := log.SegmentLocation(0)
+		err = cmp.Or(err, vfs.Copy(d.disk, path, d.disk.PathJoin(copied, d.disk.PathBase(path))))
+	}
+	return cmp.Or(err, datadir.SyncDir(d.disk, copied))
 }
 
 // Close closes the database. After a failed write it only returns that error: Pebble may wait for
