@@ -38,7 +38,10 @@ func (p *Transactions) loadPool() error {
 	if len(rows) > 0 {
 		oldest = rows[0].Seen
 	}
-	return errors.Join(unlessDamaged(p.restorePauses(oldest)), p.deleteRows(append(idsOf(result.Dropped), result.DroppedIDs...)...))
+	if err = p.restorePauses(oldest); err != nil {
+		p.noteBlock(p.ledger.now()) // the first pause
+	}
+	return errors.Join(unlessDamaged(err), p.deleteRows(append(idsOf(result.Dropped), result.DroppedIDs...)...))
 }
 
 // unlessDamaged lets a node start without the waiting transactions that it cannot read. The store reports

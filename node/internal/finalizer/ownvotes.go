@@ -218,7 +218,7 @@ func (f *Finalizer) updateOwnVotes() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if now := f.cfg.Now(); now.UnixMilli() < f.own.opened.UnixMilli() { // no block would be newer than the start, so it is a new one
-		f.own.opened, f.own.openedSeq, f.own.firstAnswer = now, max(f.final.Seq, f.certified.Seq), sighting{}
+		f.own.opened, f.own.openedSeq, f.own.firstAnswer = now, max(f.final.Seq, f.certified.Seq, f.own.firstAnswer.seq), sighting{}
 	}
 	if f.own.knowledge != known && !f.isBehind() && f.learnedOwnVotes() {
 		f.own.knowledge, f.own.record, f.own.unsaved = known, f.newRecord(f.final, f.decision.OwnVotes()), true
