@@ -1,14 +1,20 @@
 package ledger_test
 
 import (
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/chain/mempool"
+	"github.com/lp2pnode/lp2pnode/chain/store"
 )
 
 // newSlowWorld returns a world whose blocks are half an hour apart.
@@ -66,4 +72,43 @@ func TestClockThatWasBehindExpiresNothing(t *testing.T) {
 	w.requireState(ledger.TxPending, tx)
 	w.pass(time.Minute)
 	w.requireState(ledger.TxExpired, tx)
+}
+
+func TestPoolOpensDespiteADamagedHeader(t *testing.T) {
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	disk := vfs.NewCrashableMem()
+	w := newWorldOn(t, disk)
+	w.mustSubmit(w.pay("alice", "bob", 0, 1))
+	w.pass(time.Second)
+	victim := w.ledger.Tip().Tip.Hash
+	w.pass(200 * time.Second) // the ledger itself reads only the newest headers
+
+	damaged := disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
+	db, err := pebble.Open("data/chain", &pebble.Options{FS: damaged, DisableAutomaticCompactions: true})
+	check(err)
+	check(errors.Join(db.Flush(), db.Set(append([]byte{'h'}, victim[:]...), nil, nil), db.Flush(), db.Close()))
+	names, err := damaged.List("data/chain")
+	check(err)
+	tables := slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".sst") })
+	table, err := damaged.OpenReadWrite("data/chain/"+slices.Max(tables), vfs.WriteCategoryUnspecified) // has only that header
+	check(err)
+	_, err = table.WriteAt([]byte("damage"), 0)
+	check(errors.Join(err, table.Close()))
+
+	lock, err := store.LockDir("data", damaged)
+	check(err)
+	defer lock.Close()
+	st, err := store.Open(lock, w.rules, store.Options{})
+	check(err)
+	defer st.Close()
+	l, err := ledger.Open(st, w.rules, ledger.Config{Now: func() time.Time { return w.now }})
+	check(err)
+	if ids := l.Transactions().TransactionIDs(2); len(ids) != 1 || st.Damage() == nil {
+		t.Errorf("want the waiting transaction and damage, got %v and %v", ids, st.Damage())
+	}
 }
