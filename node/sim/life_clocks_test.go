@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -41,10 +42,19 @@ func (l *life) allClocksLeap() {
 	setClocks(l.team, 0)
 	l.pass(5)
 	n := l.pick(l.team)
-	switch advice := n.checkNamed("tip").Detail; {
+	// A block that got its votes under the wrong clocks can still become final, so the advice can come late.
+	const waitAdvice = "goes on by itself"
+	var advice string
+	last := n.Ledger().Final().Seq
+	l.await(fmt.Sprint("advice, or a new final block that is not from the future at ", n), time.Minute, func() bool {
+		advice = n.checkNamed("tip").Detail
+		due := time.Now().UnixMilli() + int64(l.cfg.Chain.MaxAheadMS())
+		return strings.Contains(advice, waitAdvice) || n.Ledger().Final().Seq > last && int64(n.Ledger().Tip().Tip.Timestamp) <= due
+	})
+	switch {
 	case strings.Contains(advice, clockAdvice):
 		l.recoverClock(n)
-	case strings.Contains(advice, "goes on by itself"):
+	case strings.Contains(advice, waitAdvice):
 		time.Sleep(time.Until(time.UnixMilli(int64(n.Ledger().Tip().Tip.Timestamp))))
 	}
 	l.settle()
