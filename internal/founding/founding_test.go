@@ -166,13 +166,18 @@ func (r *trial) repeat(o *organisation) {
 			}
 			return nil
 		}))
-		if r.command(ctx, o, dying) == nil && ctx.Err() == nil {
+		if r.untilDone(ctx, o, dying); ctx.Err() == nil {
 			return
 		}
 		o.disk = o.disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: int(r.step % 3 * 50), RNG: rand.New(rand.NewPCG(uint64(r.step), 0))})
 		r.requireNoOtherChain(o)
 	}
-	for err := r.command(r.t.Context(), o, o.disk); err != nil; err = r.command(r.t.Context(), o, o.disk) {
+	r.untilDone(r.t.Context(), o, o.disk)
+}
+
+// untilDone runs a command again while the founder is away, until it succeeds or is killed.
+func (r *trial) untilDone(ctx context.Context, o *organisation, disk vfs.FS) {
+	for err := r.command(ctx, o, disk); err != nil && ctx.Err() == nil; err = r.command(ctx, o, disk) {
 		if o == r.all[0] || !strings.Contains(err.Error(), "cannot reach the founder") && !strings.Contains(err.Error(), "does not answer") {
 			panic(fmt.Sprintf("%s: %s: %v", r.t.Name(), o.Organisation, err)) // the others would wait for ever
 		}
