@@ -196,8 +196,7 @@ func TestDiskWithoutAnySpaceEndsTheNode(t *testing.T) {
 		n.awaitMoreBlocks()
 		served := n.status()
 		d.fill(0)
-		ended := n.awaitFullDisk()
-		if ended {
+		if n.awaitFullDisk() {
 			d.fill(0)
 			said := refused(t, "run", "--data-dir", n.Dir, "--genesis", genesis, "--api", "127.0.0.1:0", "--listen", "/ip4/127.0.0.1/tcp/0")
 			if !strings.Contains(said, "no space left on device: free some space on that disk") {
@@ -205,9 +204,7 @@ func TestDiskWithoutAnySpaceEndsTheNode(t *testing.T) {
 			}
 		}
 		d.empty()
-		if ended {
-			n.run()
-		}
+		n.resumeAfterFullDisk()
 		n.awaitWrites()
 		var block struct{ Hash string }
 		if err := n.get(fmt.Sprint("/v1/blocks/", served.Height), &block); err != nil || block.Hash != served.Tip {
@@ -221,9 +218,24 @@ func TestDiskWithoutAnySpaceEndsTheNode(t *testing.T) {
 // the node has paused writes.
 func (p *process) awaitFullDisk() (ended bool) {
 	p.t.Helper()
-	p.await("a reaction to the full disk", func() bool {
+	return p.awaitFailedWriteOr("a reaction to the full disk", p.loggedPause)
+}
+
+// resumeAfterFullDisk starts the node if it has stopped. A merge of tables that was under way
+// can stop it also after it has paused writes.
+func (p *process) resumeAfterFullDisk() {
+	p.t.Helper()
+	if p.awaitFailedWriteOr("an end of the pause", func() bool { return !p.loggedPause() }) {
+		p.run()
+	}
+}
+
+// awaitFailedWriteOr reports whether a failed write has stopped the node before a condition held.
+func (p *process) awaitFailedWriteOr(what string, ok func() bool) (ended bool) {
+	p.t.Helper()
+	p.await(what, func() bool {
 		ended = strings.Contains(p.Log(), "lp2pnode: write to disk failed")
-		return ended || p.loggedPause()
+		return ended || ok()
 	})
 	if !ended {
 		return false
@@ -271,11 +283,9 @@ func TestDiskTooSmallForTheChain(t *testing.T) {
 	w.grow(t, source.Dir, blocks, transfers)
 	source.run()
 	n := startOn(d, "learner", "--genesis", w.genesis, "--mine=false", "--min-free-mib=1", "--bootstrap", source.Addr())
-	ended := n.awaitFullDisk()
+	n.awaitFullDisk()
 	d.resize(256)
-	if ended {
-		n.run()
-	}
+	n.resumeAfterFullDisk()
 	n.await("the whole chain", func() bool { return n.status().Tip == source.status().Tip })
 	n.stopAndVerify(w.genesis)
 }
