@@ -292,7 +292,7 @@ func (q *blockQueue) next(ctx context.Context) (*batch, bool) {
 			break
 		}
 		all.hashes, all.blocks, all.size = append(all.hashes, b.hashes...), append(all.blocks, b.blocks...), all.size+b.size
-		q.batches = q.batches[1:]
+		q.batches = slices.Delete(q.batches, 0, 1) // slicing would keep its blocks in memory
 	}
 	q.bytes -= all.size
 	q.adding = true

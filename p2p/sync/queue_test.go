@@ -3,10 +3,12 @@ package sync
 import (
 	"context"
 	"fmt"
+	"runtime"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+	"weak"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -162,4 +164,23 @@ func TestBlocksThatArriveSoonAreAddedTogether(t *testing.T) {
 			t.Errorf("want 2 blocks, got %+v", b)
 		}
 	})
+}
+
+// Otherwise they fill the heap, and a node near its limit spends its time on collecting garbage.
+func TestQueueLetsGoOfBlocksThatLeftIt(t *testing.T) {
+	q := newBlockQueue(32<<20, 32<<20) // the first requests are for one block
+	q.push(t.Context(), make([]chain.Hash, 2))
+	q.end()
+	first, _, _ := q.reserve(t.Context(), "a")
+	second, _, _ := q.reserve(t.Context(), "b")
+	q.deliver(first, "a", []*chain.Block{chain.NewBlock(chain.Header{}, nil)})
+	q.deliver(second, "b", []*chain.Block{chain.NewBlock(chain.Header{}, nil)})
+	left, _ := q.next(t.Context())
+	block := weak.Make(left.blocks[0])
+	if runtime.GC(); block.Value() != nil {
+		t.Error("the first block is still in memory")
+	}
+	if b, ok := q.next(t.Context()); !ok || b.from != "b" {
+		t.Errorf("want the second block, got %+v", b)
+	}
 }
