@@ -65,9 +65,10 @@ func FindProfile(name string) (Profile, error) {
 func (p Profile) Heap(memory uint64) int64 { return int64(min(uint64(p.MaxHeap), memory/2)) }
 
 // SyncAhead returns how many bytes of blocks a node fetches ahead. A byte of blocks takes up to
-// three of heap until it is on disk. Everything else takes about 40 MiB.
+// three of heap until it is on disk, and the collector needs as much room again, or it never rests.
+// Everything else takes about 40 MiB.
 func (p Profile) SyncAhead(memory uint64) int {
-	return int(min(max((p.Heap(memory)-40*mib)/3, 4*mib), 32*mib))
+	return int(min(max((p.Heap(memory)-40*mib)/6, 4*mib), 32*mib))
 }
 
 // Memory returns the bytes of memory that this process may use: those of the machine, or the limit
