@@ -101,7 +101,7 @@ func ParsePolicy(raw []byte) (*Policy, error) {
 		}
 	}
 	if r.quorum == "" {
-		return nil, errors.New("there is no quorum: end the policy with the line \"quorum NAME\", for a witness or a group")
+		return nil, errors.New("there is no quorum: end the policy with the line \"quorum NAME\", for a witness or a group, or with \"quorum none\"")
 	}
 	return &r.Policy, nil
 }

@@ -140,7 +140,7 @@ export async function readPolicy(file) {
     }
   });
   const { policy } = reader;
-  if (!policy.quorum) throw new Error('there is no quorum: end the policy with the line "quorum NAME", for a witness or a group');
+  if (!policy.quorum) throw new Error('there is no quorum: end the policy with the line "quorum NAME", for a witness or a group, or with "quorum none"');
   if (policy.logs.length === 0) throw new Error('there is no log: add the line "log KEY" that lp2pnode checkpoint publish prints');
   return policy;
 }
