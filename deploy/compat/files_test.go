@@ -20,6 +20,9 @@ func readFiles(t *testing.T, r release, path string) {
 	if _, err := os.Stat(filepath.Join(dir, "founding")); err == nil {
 		p.resumeFounding()
 	}
+	if _, err := os.Stat(filepath.Join(dir, "serving")); err == nil {
+		p.resumeServe()
+	}
 	for chain := range kept.Chains {
 		for _, export := range []string{chain + "/export.jsonl", chain + "/export.jsonl.zst"} {
 			flags := "--genesis " + chain + "/genesis.json --data-dir scratch/" + export

@@ -34,6 +34,9 @@ func (p *program) useEverything(parts parts) {
 	if p.facts["command key add"] {
 		parts["agent"] = (*program).useAgent
 	}
+	if p.facts["command serve"] {
+		parts["serve"] = (*program).useServe
+	}
 	p.runParts(parts)
 	p.listSettings(stranger)
 	p.json("config")
@@ -145,6 +148,9 @@ func (p *program) useAuthority() {
 	n.ask("member list")
 	n.awaitFinal()
 	n.ask("validator list")
+	if p.facts["command found"] {
+		n.await("/v1/status", "$.resting", "true") // the field is left out otherwise
+	}
 	n.ask("status")
 	if p.facts["command checkpoint"] {
 		n.publishCheckpoint("authority")
