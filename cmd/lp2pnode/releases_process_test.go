@@ -83,7 +83,7 @@ func requireNoPenalty(t *testing.T, nodes ...*process) {
 func TestReleasesShareANetwork(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel() // it mostly waits
-	for _, release := range []string{"d2e1cd1", "43feaf4", "868503c"} {
+	for _, release := range []string{"d2e1cd1", "43feaf4", "868503c", "ca0f10e"} {
 		t.Run(release, func(t *testing.T) {
 			program := releasedProgram(t, release)
 			t.Run("mines", func(t *testing.T) { testMixedNetwork(t, program, "lp2pnode") })
@@ -160,11 +160,13 @@ func (p *process) originOfLastRecord() (origin chain.Origin) {
 func TestValidatorsAreUpgradedUnderLoad(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel() // it mostly waits
-	t.Run("868503c", func(t *testing.T) { testUpgradeUnderLoad(t, releasedProgram(t, "868503c")) })
-	t.Run("43feaf4", func(t *testing.T) {
-		tier.Need(t, tier.Long)
-		testUpgradeUnderLoad(t, releasedProgram(t, "43feaf4"))
-	})
+	t.Run("ca0f10e", func(t *testing.T) { testUpgradeUnderLoad(t, releasedProgram(t, "ca0f10e")) })
+	for _, release := range []string{"868503c", "43feaf4"} {
+		t.Run(release, func(t *testing.T) {
+			tier.Need(t, tier.Long)
+			testUpgradeUnderLoad(t, releasedProgram(t, release))
+		})
+	}
 }
 
 func testUpgradeUnderLoad(t *testing.T, old string) {
