@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -85,6 +86,25 @@ func TestImportKeepsFinalityWhereverItWasInterrupted(t *testing.T) {
 			t.Errorf("%d blocks: got %+v, %v, copy %t; want block %d missing", cut, result, err, copied, missing)
 		}
 		w.requireImport(e, original)
+	}
+}
+
+// A validator whose clock was ahead has its own block as the tip until the others replace it.
+func TestImportKeepsFinalityBeforeABlockOfAWrongClock(t *testing.T) {
+	original := handedOver(t)
+	original.now = original.now.Add(24 * time.Hour)
+	s := original.states["e"]
+	original.seal("early", s, s.NextHeader(addressOf(original.rules, "miner"), "", uint64(original.now.UnixMilli())), nil)
+	if err := original.gossip("early"); err != nil {
+		t.Fatal(err)
+	}
+	w := newValidated(t, vfs.NewMem())
+	result, err := w.importAll(original.export())
+	if !errors.Is(err, chain.ErrFuture) || !strings.HasPrefix(err.Error(), "line 7: ") || result.Added != 5 || result.MissingFinal.Height > 0 {
+		t.Errorf("want five blocks, and the sixth refused, got %+v, %v", result, err)
+	}
+	if got, want := w.ledger.Final().Cursor, original.ledger.Final().Cursor; got != want {
+		t.Errorf("want the final block %v, got %v", want, got)
 	}
 }
 

@@ -107,6 +107,8 @@ func (i *importer) importFile(ctx context.Context, path string) error {
 			return fmt.Errorf("import %s: the export is of another chain than %s in %s: pass its genesis file with --genesis, and another directory with --data-dir", path, d.Rules().Params.ChainID, d.Path())
 		case errors.As(err, new(*chain.RuleError)) && result.Added+result.Known == 0:
 			return fmt.Errorf("import %s: %w; pass a file that lp2pnode chain export wrote for this chain", path, err)
+		case errors.Is(err, chain.ErrFuture):
+			return fmt.Errorf("import %s: %w; if this machine's clock is wrong, set it and import again, or else start the node with the blocks before that line", path, err)
 		case err != nil:
 			return fmt.Errorf("import %s: %w", path, err)
 		case result.Added+result.Known == 0 && i.opts.Finality == nil:

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -97,6 +98,29 @@ func TestMistakesNameTheCure(t *testing.T) {
 	} {
 		t.Run(m.what, func(t *testing.T) { requireCure(t, m.typed, m.cure) })
 	}
+}
+
+func TestImportOfABlockAheadOfTheClockNamesTheCure(t *testing.T) {
+	t.Chdir(t.TempDir())
+	must(t, "genesis new lab.json --chain-id lab --difficulty 1")
+	raw, err := os.ReadFile("lab.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	params, err := chain.ParseParams(raw)
+	if err != nil {
+		t.Fatal(err)
+	}
+	rules, err := chain.NewRules(params)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := rules.GenesisState()
+	h := s.NextHeader(chain.AddressOf(make([]byte, 32)), "", uint64(time.Now().Add(24*time.Hour).UnixMilli()))
+	h.TxCount, h.TxRoot = chain.TxSummary(nil)
+	h.Hash = h.ComputeHash() // at difficulty 1 every hash is valid
+	write(t, "early.jsonl", string(chain.NewBlock(h, nil).Raw()))
+	requireCure(t, "chain import early.jsonl --genesis lab.json --data-dir imported --min-free-mib=1", "start the node with the blocks before that line")
 }
 
 // requireCure fails unless a command fails with one line on stderr that contains the cure. The

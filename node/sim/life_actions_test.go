@@ -3,6 +3,7 @@ package sim
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"testing/synctest"
@@ -161,7 +162,10 @@ func (l *life) rebuild(lose func(*Node)) {
 			options.Recoveries = append(options.Recoveries, r.Hash())
 		}
 		n.edit(func(d *node.Directory) error {
-			_, err := d.Import(l.t.Context(), bytes.NewReader(l.export[0].Bytes()), options)
+			result, err := d.Import(l.t.Context(), bytes.NewReader(l.export[0].Bytes()), options)
+			if errors.Is(err, chain.ErrFuture) && result.MissingFinal.Height == 0 {
+				return nil // the export ends with a block of a wrong clock, which never became final
+			}
 			return err
 		})
 	}
