@@ -160,8 +160,8 @@ func (p *process) originOfLastRecord() (origin chain.Origin) {
 func TestValidatorsAreUpgradedUnderLoad(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel() // it mostly waits
-	t.Run("ca0f10e", func(t *testing.T) { testUpgradeUnderLoad(t, releasedProgram(t, "ca0f10e")) })
-	for _, release := range []string{"868503c", "43feaf4"} {
+	t.Run("868503c", func(t *testing.T) { testUpgradeUnderLoad(t, releasedProgram(t, "868503c")) })
+	for _, release := range []string{"ca0f10e", "43feaf4"} {
 		t.Run(release, func(t *testing.T) {
 			tier.Need(t, tier.Long)
 			testUpgradeUnderLoad(t, releasedProgram(t, release))
