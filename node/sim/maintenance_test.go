@@ -317,6 +317,28 @@ func TestTwoValidatorsWithoutTheirDisksVoteAgain(t *testing.T) {
 	})
 }
 
+// TestSplitDoesNotUseUpTheTimeOfTheOthers has two validators without their disks, so that the others
+// make no decision, and the whole wait is seen.
+func TestSplitDoesNotUseUpTheTimeOfTheOthers(t *testing.T) {
+	maintain(t, 4, 4, func(t *testing.T, s *Sim) {
+		for _, n := range s.Nodes[:2] {
+			s.Leave(n)
+			n.loseDisk()
+		}
+		s.Restart(s.Nodes[:2]...)
+		time.Sleep(5 * time.Second)
+		s.Partition([]int{3})
+		time.Sleep(12 * time.Second)
+		s.Heal()
+		healed := time.Now()
+		s.await("a vote", time.Minute, func() bool { return s.Nodes[0].finality().Silent == "" || s.Nodes[1].finality().Silent == "" })
+		if waited := time.Since(healed); waited < 5*time.Second {
+			t.Errorf("the others had only %v after the split to decide alone", waited)
+		}
+		s.awaitNewFinal(30*time.Second, s.Nodes...)
+	})
+}
+
 func TestValidatorThatOpensItsGroupIsNotReady(t *testing.T) {
 	tier.Need(t, tier.Simulation)
 	synctest.Test(t, func(t *testing.T) {

@@ -170,14 +170,16 @@ func (n *validatorNode) decide() {
 }
 
 // propose orders to make carol a validator with the same power.
-func (n *validatorNode) propose() {
+func (n *validatorNode) propose() { n.proposePower(1) }
+
+func (n *validatorNode) proposePower(power uint64) {
 	n.t.Helper()
 	rules := n.ledger.Rules()
 	account, err := n.ledger.Account(n.address)
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	order := chain.Transaction{To: chain.RegisterAddress, Data: chain.ProposeOrder(n.addressOf(n.carol), 1), Nonce: account.NextNonce}
+	order := chain.Transaction{To: chain.RegisterAddress, Data: chain.ProposeOrder(n.addressOf(n.carol), power), Nonce: account.NextNonce}
 	if _, err := n.ledger.Transactions().AddTransaction(chain.Source{}, rules.Sign(order, n.seed)); err != nil {
 		n.t.Fatal(err)
 	}

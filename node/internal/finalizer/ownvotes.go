@@ -46,8 +46,7 @@ type ownVotes struct {
 	marked      bool                   // the store was marked as a copy in this run
 	asked       bool                   // a peer has answered since the start; its answer shows votes of a copied disk
 	answered    map[chain.Address]bool // validators that have answered in the decision under way
-	allAnswered time.Time              // when all of them had, or zero
-	askedAgain  bool                   // othersWait after that
+	othersTime  time.Duration          // of othersWait, the part that is over when all of them have
 	opened      time.Time              // the start, or when the clock was set back to before it
 	openedSeq   uint64                 // of the last decision that the node had then
 	firstAnswer sighting               // with a decision
@@ -125,7 +124,7 @@ func (f *Finalizer) newRecord(final chain.Final, votes []chain.Vote) Record {
 
 // restoreOwnVotes gives a new decision what the record has of it. The caller holds mu.
 func (f *Finalizer) restoreOwnVotes() {
-	f.own.answered, f.own.allAnswered, f.own.askedAgain = map[chain.Address]bool{}, time.Time{}, false
+	f.own.answered, f.own.othersTime = map[chain.Address]bool{}, 0
 	r, seq := &f.own.record, f.final.Seq+1
 	if r.Recovery < f.lastRecovery(f.final.Seq) {
 		return // the recovery has ended these decisions
@@ -198,18 +197,16 @@ func (f *Finalizer) wasKnownEarly(h *chain.Header) bool {
 }
 
 // isNeeded is called when all other validators have answered. It reports whether they make no
-// decision alone. If they could, it waits and asks them again. The caller holds mu.
+// decision alone. If they could, it asks them again. It counts the time that pollPeers needs for
+// that, and not the clock, so that a split of the network does not use up the wait. The caller holds mu.
 func (f *Finalizer) isNeeded() bool {
-	own, validators := &f.own, f.final.Validators
-	switch {
-	case own.askedAgain || !validators.HasQuorum(validators.Total()-validators[f.me]):
+	validators := f.final.Validators
+	if f.own.othersTime >= othersWait || !validators.HasQuorum(validators.Total()-validators[f.me]) {
 		return true
-	case own.allAnswered.IsZero():
-		own.allAnswered = time.Now()
-	case time.Since(own.allAnswered) >= othersWait:
-		own.askedAgain = true
-		clear(own.answered)
 	}
+	ticks := (len(validators) - 1 + maxAsks - 1) / maxAsks
+	f.own.othersTime += time.Duration(ticks) * askEvery
+	clear(f.own.answered)
 	return false
 }
 
@@ -300,7 +297,9 @@ func (f *Finalizer) whyUnsure() string {
 		return "its key comes from another directory, where it may have voted: it votes once it is connected to more than two thirds of the validators" + resume
 	}
 	why := "it was restored from a backup or has lost its record of votes: it votes again after the next new block that the others make final"
-	if len(missing) > 0 {
+	if f.own.othersTime > 0 {
+		why += fmt.Sprintf(", or when all of them have been in reach for %v", othersWait)
+	} else if len(missing) > 0 {
 		why += ", or when it has asked " + strings.Join(missing, ", ")
 	}
 	return why + resume

@@ -50,6 +50,28 @@ func TestValidatorWithoutARecordAsksAllValidators(t *testing.T) {
 	}
 }
 
+func TestOthersThatAreAQuorumAnswerTenMoreTimes(t *testing.T) {
+	n := newValidatorNode(t)
+	n.decide()
+	n.proposePower(3)
+	n.mine()
+	n.decide()
+	n.mine()
+	must(0, n.disk.Remove("/data/"+VoteFileName))
+	n.restart()
+	carol := must(peer.Decode(string(n.addressOf(n.carol))))
+	for answer := range 10 {
+		n.askedBy(carol, n.skipVote(n.carol, 3, 0))
+		if why := n.finalizer.State().Silent; !strings.Contains(why, "in reach for 10s") {
+			t.Fatalf("want it to wait after answer %d, and to blame nobody, got %q", answer+1, why)
+		}
+	}
+	n.askedBy(carol)
+	if why := n.finalizer.State().Silent; why != "" {
+		t.Errorf("want it to vote, got %q", why)
+	}
+}
+
 func TestVotesInAStoreOfTheLastReleaseCount(t *testing.T) {
 	n := newValidatorPair(t)
 	n.mine()
