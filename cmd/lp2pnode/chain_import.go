@@ -108,7 +108,7 @@ func (i *importer) importFile(ctx context.Context, path string) error {
 		case errors.As(err, new(*chain.RuleError)) && result.Added+result.Known == 0:
 			return fmt.Errorf("import %s: %w; pass a file that lp2pnode chain export wrote for this chain", path, err)
 		case errors.Is(err, chain.ErrFuture):
-			return fmt.Errorf("import %s: %w; if this machine's clock is wrong, set it and import again, or else start the node with the blocks before that line", path, err)
+			return fmt.Errorf("import %s: %w; if this machine's clock is wrong, set it and import again, or else %s", path, err, i.cureForFuture(result.MissingFinal))
 		case err != nil:
 			return fmt.Errorf("import %s: %w", path, err)
 		case result.Added+result.Known == 0 && i.opts.Finality == nil:
@@ -118,6 +118,18 @@ func (i *importer) importFile(ctx context.Context, path string) error {
 		}
 		return i.finishFinality(d, result.MissingFinal)
 	})
+}
+
+// cureForFuture says how to go on after a block that is ahead of a right clock.
+func (i *importer) cureForFuture(missing chain.Cursor) string {
+	const start = "start the node with the blocks before that line"
+	switch {
+	case missing.Height > 0:
+		return `see "If a block from the future is final" in docs/recovery.md`
+	case i.notVoted:
+		return start + "; --not-voted had no effect, so first see lp2pnode validator resume --help"
+	}
+	return start
 }
 
 // finishFinality says what is final, and applies --not-voted.

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"crypto/ed25519"
+	"encoding/json"
 	"net"
 	"os"
 	"path/filepath"
@@ -102,7 +104,9 @@ func TestMistakesNameTheCure(t *testing.T) {
 
 func TestImportOfABlockAheadOfTheClockNamesTheCure(t *testing.T) {
 	t.Chdir(t.TempDir())
-	must(t, "genesis new lab.json --chain-id lab --difficulty 1")
+	seed := make([]byte, 32)
+	validator := chain.AddressOf(ed25519.NewKeyFromSeed(seed).Public().(ed25519.PublicKey))
+	must(t, "genesis new lab.json --chain-id lab --difficulty 1 --consensus pow --validator "+string(validator))
 	raw, err := os.ReadFile("lab.json")
 	if err != nil {
 		t.Fatal(err)
@@ -120,7 +124,20 @@ func TestImportOfABlockAheadOfTheClockNamesTheCure(t *testing.T) {
 	h.TxCount, h.TxRoot = chain.TxSummary(nil)
 	h.Hash = h.ComputeHash() // at difficulty 1 every hash is valid
 	write(t, "early.jsonl", string(chain.NewBlock(h, nil).Raw()))
-	requireCure(t, "chain import early.jsonl --genesis lab.json --data-dir imported --min-free-mib=1", "start the node with the blocks before that line")
+	const command = "chain import early.jsonl --genesis lab.json --data-dir imported --min-free-mib=1"
+	finality := `{"finality":1,"genesis":"` + rules.Genesis().Hash.String() + "\"}\n"
+	write(t, "early.jsonl.finality", finality)
+	requireCure(t, command, "start the node with the blocks before that line\n")
+	requireCure(t, command+" --not-voted", "validator resume")
+
+	v := chain.NewVote(validator, 1, 0, chain.Finalize, chain.Candidate{Block: h.Hash, Height: 1, Next: params.Validators.Hash()})
+	v.Sign(rules.Genesis().Hash, v.Next, seed)
+	certificate, err := json.Marshal(chain.Certificate{Block: v.Block, Height: 1, Next: v.Next, Seq: 1, Signatures: map[chain.Address]chain.Signature{validator: v.Signature}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	write(t, "early.jsonl.finality", finality+`{"certificate":`+string(certificate)+"}\n")
+	requireCure(t, command, "If a block from the future is final")
 }
 
 // requireCure fails unless a command fails with one line on stderr that contains the cure. The
