@@ -51,11 +51,11 @@ var packages = []struct{ path, purpose, imports string }{
 	{"node/internal/finalizer", "follows the decisions of the validators, and votes", "chain chain/canonical chain/finality chain/ledger chain/store node/inuse node/newfile"},
 	{"internal/defaults", "settings that depend on the chain or the machine", "chain"},
 	{"node/internal/rollcall", "asks the validators whether a quorum is in reach", "chain chain/canonical"},
-	{"internal/recovery", "makes and adopts recoveries", "chain chain/canonical chain/input chain/ledger chain/store miner"},
+	{"internal/group/recovery", "makes and adopts recoveries", "chain chain/canonical chain/input chain/ledger chain/store miner"},
 	{"internal/signer", "signs with a key that may be outside the program", "chain"},
-	{"internal/founding", "lets organisations agree on a closed chain with one invitation", "bootstrap chain chain/canonical chain/input internal/defaults internal/safefile/datadir internal/signer node/invite node/members p2p p2p/reputation"},
+	{"internal/group/founding", "lets organisations agree on a closed chain with one invitation", "bootstrap chain chain/canonical chain/input internal/defaults internal/safefile/datadir internal/signer node/invite node/members p2p p2p/reputation"},
 	{"internal/token", "bearer tokens, also named ones that can be revoked", "chain/input internal/safefile"},
-	{"node", "assembles and runs a node", "bootstrap chain chain/finality chain/input chain/ledger chain/mempool chain/store internal/defaults internal/founding internal/recovery internal/safefile/datadir internal/token miner node/internal/finalizer node/internal/rollcall node/inuse node/invite node/members node/newfile p2p p2p/reputation p2p/sync"},
+	{"node", "assembles and runs a node", "bootstrap chain chain/finality chain/input chain/ledger chain/mempool chain/store internal/defaults internal/group/founding internal/group/recovery internal/safefile/datadir internal/token miner node/internal/finalizer node/internal/rollcall node/inuse node/invite node/members node/newfile p2p p2p/reputation p2p/sync"},
 	{"node/keys", "encrypted keys of people", "chain chain/input node/newfile"},
 	{"node/simnet", "simulated machines, links and miners", "chain"},
 	{"node/sim", "networks of nodes in virtual time, for tests", "bootstrap chain chain/canonical chain/ledger chain/store node node/internal/finalizer node/simnet p2p p2p/reputation"},
@@ -72,21 +72,21 @@ var packages = []struct{ path, purpose, imports string }{
 	{"internal/checkpoint/tiles", "the history of a chain as a tiled log", "chain chain/merkle internal/checkpoint internal/safefile"},
 	{"internal/userdir", "the user's data directory", ""},
 	{"api/client/job", "what the commands do, for Go programs: record, verify, withdraw, order, count votes", "api/client api/client/archive api/client/internal/spelling chain chain/input chain/record internal/checkpoint internal/checkpoint/tiles internal/prooffile internal/safefile internal/timestamp internal/userdir internal/walk"},
-	{"internal/ballot", "what open votes are about, and which wait for an operator", "api/client api/client/job chain"},
+	{"internal/group/ballot", "what open votes are about, and which wait for an operator", "api/client api/client/job chain"},
 	{"internal/period", "times as people type them", ""},
 	{"internal/httpguard", "host names and limits of connections, for all HTTP servers", ""},
-	{"api", "HTTP API and event stream", "api/client api/web chain chain/canonical chain/input chain/ledger chain/mempool chain/record chain/store internal/ballot internal/defaults internal/httpguard internal/jsonout internal/period internal/token node node/invite node/members p2p p2p/reputation"},
+	{"api", "HTTP API and event stream", "api/client api/web chain chain/canonical chain/input chain/ledger chain/mempool chain/record chain/store internal/group/ballot internal/defaults internal/httpguard internal/jsonout internal/period internal/token node node/invite node/members p2p p2p/reputation"},
 	{"api/lab", "a simulated network of real nodes, for classes", "api api/client chain chain/input chain/ledger node node/simnet"},
 	{"node/nodetest", "starts nodes for tests", "api/client chain node"},
 	{"node/doctor", "finds what keeps a node from working", "api/client bootstrap chain chain/store internal/defaults internal/safefile internal/safefile/datadir miner node p2p"},
 	{"docs", "the pages that the program reads", ""},
-	{"internal/applicant", "the line of a new member, and the checks before a vote for it", "api/client chain chain/input internal/ballot"},
-	{"internal/checkpoint/publisher", "publishes checkpoints, and gathers cosignatures", "api/client chain chain/input internal/checkpoint internal/checkpoint/tiles internal/safefile"},
+	{"internal/group/applicant", "the line of a new member, and the checks before a vote for it", "api/client chain chain/input internal/group/ballot"},
+	{"internal/service/publisher", "publishes checkpoints, and gathers cosignatures", "api/client chain chain/input internal/checkpoint internal/checkpoint/tiles internal/safefile"},
 	{"internal/tlsfile", "TLS from files that are renewed", "chain/input internal/safefile"},
-	{"internal/serve", "records by HTTP with one writer's key", "api/client api/client/job chain chain/canonical chain/input chain/merkle chain/record internal/httpguard internal/jsonout internal/safefile internal/sendhook internal/token"},
-	{"internal/serve/tsa", "the time-stamp authority", "chain chain/input chain/record internal/safefile internal/serve internal/timestamp"},
+	{"internal/service/serve", "records by HTTP with one writer's key", "api/client api/client/job chain chain/canonical chain/input chain/merkle chain/record internal/httpguard internal/jsonout internal/safefile internal/sendhook internal/token"},
+	{"internal/service/tsa", "the time-stamp authority", "chain chain/input chain/record internal/safefile internal/service/serve internal/timestamp"},
 	{"internal/sshagent", "keys in an ssh-agent", "chain"},
-	{"cmd/lp2pnode", "the command line", "api api/client api/client/archive api/client/job api/lab api/web bootstrap chain chain/canonical chain/input chain/ledger chain/record chain/store docs internal/applicant internal/ballot internal/checkpoint internal/checkpoint/publisher internal/defaults internal/founding internal/jsonout internal/period internal/prooffile internal/recovery internal/safefile internal/safefile/datadir internal/serve internal/serve/tsa internal/sshagent internal/tlsfile internal/token internal/userdir internal/walk node node/doctor node/inuse node/invite node/keys node/newfile p2p"},
+	{"cmd/lp2pnode", "the command line", "api api/client api/client/archive api/client/job api/lab api/web bootstrap chain chain/canonical chain/input chain/ledger chain/record chain/store docs internal/group/applicant internal/group/ballot internal/checkpoint internal/service/publisher internal/defaults internal/group/founding internal/jsonout internal/period internal/prooffile internal/group/recovery internal/safefile internal/safefile/datadir internal/service/serve internal/service/tsa internal/sshagent internal/tlsfile internal/token internal/userdir internal/walk node node/doctor node/inuse node/invite node/keys node/newfile p2p"},
 	{"examples", "programs that record a text and follow the chain", "api/client chain"},
 	{"examples/registry", "a registry of names, as an application", "api api/client chain node node/app node/keys node/newfile"},
 	{"examples/subscribe", "prints the blocks on the topic, with libp2p alone", ""},
@@ -95,9 +95,11 @@ var packages = []struct{ path, purpose, imports string }{
 	{"deploy/platforms", "runs the steps of the README on each operating system", ""},
 	{"deploy/bench", "runs the benchmarks", ""},
 	{"deploy/compat", "freezes what a release offers and stores; its tests hold later versions to that", ""},
+	{"deploy/system", "tests and benchmarks that run the program as real processes", ""},
 	{"docs/session", "takes the picture of a terminal for the README", ""},
 	{"internal/checkpoint/witnesstest", "keys, a witness and a node for tests of checkpoints", "api/client chain chain/merkle"},
 	{"internal/tlsfile/tlstest", "certificates for tests", ""},
+	{"internal/termtest", "pseudo-terminals for tests", ""},
 }
 
 // pure are the packages without network, disk, clock, lock, log, goroutine and randomness.
@@ -156,6 +158,24 @@ func TestImportsAreAllowed(t *testing.T) {
 		for _, imported := range p.Imports {
 			if own, is := strings.CutPrefix(imported, module+"/"); is && !slices.Contains(imports, own) {
 				t.Errorf("%s may not import %s: see the table in imports_test.go", path, own)
+			}
+		}
+	}
+}
+
+// TestInternalShowsItsLayers checks that the path of a package below internal/ tells its layer.
+func TestInternalShowsItsLayers(t *testing.T) {
+	isService := func(path string) bool { return strings.HasPrefix(path, "internal/service/") }
+	isHelper := func(path string) bool {
+		return strings.HasPrefix(path, "internal/") && !isService(path) && !strings.HasPrefix(path, "internal/group/")
+	}
+	for _, p := range packages {
+		for _, imported := range strings.Fields(p.imports) {
+			if isService(imported) && !isService(p.path) && !strings.HasPrefix(p.path, "cmd/") {
+				t.Errorf("%s imports %s, but only cmd and the services may import a service", p.path, imported)
+			}
+			if isHelper(p.path) && p.path != "internal/checkpoint/witnesstest" && !isHelper(imported) && !slices.Contains(pure, imported) {
+				t.Errorf("%s imports %s, but a helper may import only helpers and pure packages", p.path, imported)
 			}
 		}
 	}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/ballot"
+	"github.com/lp2pnode/lp2pnode/internal/group/ballot"
 )
 
 // waitingVotes returns the open votes that this node, a validator, has not cast. If the register

@@ -6,7 +6,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
-	"github.com/lp2pnode/lp2pnode/internal/recovery"
+	"github.com/lp2pnode/lp2pnode/internal/group/recovery"
 )
 
 // worthWaiting is how far ahead final blocks may be for waiting to be quicker than a recovery.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/founding"
+	"github.com/lp2pnode/lp2pnode/internal/group/founding"
 )
 
 // resubmitEvery is how often the node offers the order for its first writer to the pool.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/lp2pnode/lp2pnode/internal/recovery"
+	"github.com/lp2pnode/lp2pnode/internal/group/recovery"
 	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
 )

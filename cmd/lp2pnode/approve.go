@@ -9,8 +9,8 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/applicant"
-	"github.com/lp2pnode/lp2pnode/internal/ballot"
+	"github.com/lp2pnode/lp2pnode/internal/group/applicant"
+	"github.com/lp2pnode/lp2pnode/internal/group/ballot"
 )
 
 func newApprove(c *cli) *cobra.Command {

@@ -16,7 +16,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/internal/checkpoint"
-	"github.com/lp2pnode/lp2pnode/internal/checkpoint/publisher"
+	"github.com/lp2pnode/lp2pnode/internal/service/publisher"
 )
 
 const witnessTimeout = 10 * time.Second

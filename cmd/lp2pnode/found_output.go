@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lp2pnode/lp2pnode/internal/founding"
+	"github.com/lp2pnode/lp2pnode/internal/group/founding"
 	"github.com/lp2pnode/lp2pnode/node"
 )
 

@@ -8,6 +8,7 @@ import (
 	"rsc.io/qr"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/internal/termtest"
 )
 
 func TestOnlyTerminalsGetAQRCode(t *testing.T) {
@@ -16,7 +17,7 @@ func TestOnlyTerminalsGetAQRCode(t *testing.T) {
 	if err := printTo(&piped, printInvitation, invitation); err != nil || strings.Contains(piped.String(), "█") {
 		t.Errorf("want no QR code in a pipe, got %v\n%s", err, &piped)
 	}
-	master, slave := OpenTerminal(t)
+	master, slave := termtest.Open(t)
 	if err := printTo(slave, printInvitation, invitation); err != nil {
 		t.Fatal(err)
 	}

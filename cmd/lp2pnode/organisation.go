@@ -14,7 +14,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
-	"github.com/lp2pnode/lp2pnode/internal/ballot"
+	"github.com/lp2pnode/lp2pnode/internal/group/ballot"
 )
 
 const aboutVotes = `

@@ -1,40 +1,15 @@
 package main
 
 import (
-	"fmt"
-	"os"
 	"testing"
 
-	"golang.org/x/sys/unix"
+	"github.com/lp2pnode/lp2pnode/internal/termtest"
 )
-
-// OpenTerminal returns both ends of a pseudoterminal. They are closed when the test ends.
-func OpenTerminal(t *testing.T) (master, slave *os.File) {
-	t.Helper()
-	master, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
-	if err != nil {
-		t.Skipf("cannot open a pseudoterminal here: %v", err)
-	}
-	t.Cleanup(func() { _ = master.Close() })
-	number, err := unix.IoctlGetInt(int(master.Fd()), unix.TIOCGPTN)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := unix.IoctlSetPointerInt(int(master.Fd()), unix.TIOCSPTLCK, 0); err != nil {
-		t.Fatal(err)
-	}
-	slave, err = os.OpenFile(fmt.Sprintf("/dev/pts/%d", number), os.O_RDWR|unix.O_NOCTTY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = slave.Close() })
-	return master, slave
-}
 
 // TestClosedTerminalIsDetected matters because SIGHUP from a closed terminal stops a node, and
 // SIGHUP from an operator reloads its configuration.
 func TestClosedTerminalIsDetected(t *testing.T) {
-	master, slave := OpenTerminal(t)
+	master, slave := termtest.Open(t)
 	if _, ok := terminalOf(slave); !ok {
 		t.Error("an open terminal is not detected")
 	}

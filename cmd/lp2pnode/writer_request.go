@@ -12,7 +12,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
-	"github.com/lp2pnode/lp2pnode/internal/applicant"
+	"github.com/lp2pnode/lp2pnode/internal/group/applicant"
 )
 
 const aboutLine = `

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lp2pnode/lp2pnode/internal/applicant"
+	"github.com/lp2pnode/lp2pnode/internal/group/applicant"
 )
 
 var someRequest = "north.example-1:" + someAddress + ":" + strings.Repeat("0f", 64)

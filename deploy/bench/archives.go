@@ -16,7 +16,7 @@ func archives() []suite {
 			row{what: "the same: growth of the chain, bytes", run: run, result: "chain-B", max: 2000, needs: tool},
 		)
 	}
-	return []suite{{"./cmd/lp2pnode", "BenchmarkArchive", "1x", append(rows,
+	return []suite{{"./deploy/system", "BenchmarkArchive", "1x", append(rows,
 		row{what: "log: 5,000,000 lines of 100 bytes until the last receipt, per second", run: lines, result: "per-s", min: 200_000, needs: tool},
 		row{what: "the same: verify, per second", run: lines, result: "verify-per-s", min: 200_000, needs: tool},
 		row{what: "the same: peak memory, MB, against that after 1,000,000 lines", run: lines, result: "peak-MB", reference: "early-MB", ratio: "of-early", max: 1.25, needs: tool},

@@ -6,10 +6,10 @@ func delays() []suite {
 	const slow, each, views = "BenchmarkDelayBySlowPeer", "BenchmarkDelay/", "BenchmarkDelayOfViews"
 	const root = "Linux, root and iptables"
 	return []suite{
-		{"./cmd/lp2pnode", slow, "15x", []row{
+		{"./deploy/system", slow, "15x", []row{
 			{what: "catching up with a slow peer beside three quick ones, against without it, s", run: slow, result: "with-s", reference: "without-s", ratio: "of-without", max: 1.2, needs: "Linux"},
 		}},
-		{"./cmd/lp2pnode", "BenchmarkDelay$", "1x", []row{
+		{"./deploy/system", "BenchmarkDelay$", "1x", []row{
 			{what: "catching up over bad wires from four peers, two of them bad, against the best one alone, s", run: each + "bad-wires", result: "four-s", reference: "one-s", ratio: "of-one", max: 1, needs: root},
 			{what: "time between blocks of 1 s during a flood of 100,000 transactions, s", run: each + "flood", result: "s", max: 5, needs: "Linux"},
 			{what: "from a block until it is final, slots of 200 ms, median, ms", run: each + "finality=200ms", result: "p50-ms", max: 100, needs: "Linux"},

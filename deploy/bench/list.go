@@ -19,7 +19,7 @@ func lists() []suite {
 		pages.rows = append(pages.rows, row{what: filter[1], run: "BenchmarkList/" + filter[0], result: "large-ms", reference: "small-ms", ratio: "of-small", max: 2})
 	}
 	const index = "BenchmarkIndex"
-	return []suite{pages, {"./cmd/lp2pnode", index, "9x", []row{
+	return []suite{pages, {"./deploy/system", index, "9x", []row{
 		{what: "final records per second with the index of the list, against without", run: index, result: "per-s", reference: "plain-per-s", ratio: "of-plain", min: 0.95},
 		{what: "processor time for each record and node, likewise, µs", run: index, result: "cpu-µs", reference: "plain-cpu-µs", ratio: "cpu-of-plain", max: 1.05},
 	}}}

@@ -240,7 +240,7 @@ func timed() []suite {
 		{"./chain/store", "BenchmarkVerify", "1s", []row{
 			{what: "chain verify on all processors, against one, ms", run: "BenchmarkVerify", result: "all-ms", reference: "one-ms", ratio: "speed-up", min: 1.5, needs: "several processors"},
 		}},
-		{"./cmd/lp2pnode", "BenchmarkCatchUp|BenchmarkTip|BenchmarkTemplate|BenchmarkAPI|BenchmarkStart", "1x", []row{
+		{"./deploy/system", "BenchmarkCatchUp|BenchmarkTip|BenchmarkTemplate|BenchmarkAPI|BenchmarkStart", "1x", []row{
 			{what: "catching up: 10,000 empty blocks, per second", run: catchUp + "empty=10000", result: "per-s", reference: "composed-per-s", min: 6000},
 			{what: "catching up: 30,000, per second", run: catchUp + "empty=30000", result: "per-s", reference: "composed-per-s", min: 6000},
 			{what: "catching up: 100,000, per second", run: catchUp + "empty=100000", result: "per-s", reference: "composed-per-s", min: 6000},

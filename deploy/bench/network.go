@@ -7,7 +7,7 @@ func network() []suite {
 	const large, comet = "BenchmarkLargeStore", "LP2P_BENCH_COMETBFT"
 	const laptopMiB = 144 + 64 // heap and cache of the default profile
 	return []suite{
-		{"./cmd/lp2pnode", "BenchmarkNetwork", "3x", []row{
+		{"./deploy/system", "BenchmarkNetwork", "3x", []row{
 			{what: "final records per second, one in a request, against CometBFT", run: single, result: "per-s", reference: "comet-per-s", ratio: "of-comet", min: 2.2, needs: comet},
 			{what: "the same: processor time per record and node, µs", run: single, result: "cpu-µs", reference: "comet-cpu-µs", max: 70},
 			{what: "the same: until final on all nodes, against CometBFT's commit, median, ms", run: single, result: "p50-ms", reference: "comet-p50-ms", max: 3000},
@@ -21,7 +21,7 @@ func network() []suite {
 			{what: "CometBFT in its best trial run of 5 s, 1,000 in a request, per second, against its long runs", run: batch, result: "comet-trial-per-s", reference: "comet-per-s", noGoal: true, needs: comet},
 			{what: "at half of the highest load, one in a request: final within a second, %", run: half, result: "within-1s-%", min: 99},
 		}},
-		{"./cmd/lp2pnode", large, "3x", []row{
+		{"./deploy/system", large, "3x", []row{
 			{what: "final records per second with 3,000,000 in the store, against 300,000", run: large, result: "per-s", reference: "small-per-s", ratio: "of-small", min: 0.9},
 			{what: "the same: peak memory without the program's file, MiB", run: large, result: "peak-MB", reference: "small-MB", max: laptopMiB},
 		}},

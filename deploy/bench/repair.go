@@ -4,7 +4,7 @@ package main
 func repairs() []suite {
 	const empty, full, scrub = "BenchmarkRepair/empty=30000", "BenchmarkRepair/transfers=1000", "BenchmarkScrub"
 	return []suite{
-		{"./cmd/lp2pnode", "BenchmarkRepair/=", "3x", []row{
+		{"./deploy/system", "BenchmarkRepair/=", "3x", []row{
 			{what: "repair of a lost table, 30,000 empty blocks, s, against catching up anew", run: empty, result: "in-place-s", reference: "anew-s", ratio: "in-place-of-anew", max: 1.2},
 			{what: "the same with 200 blocks of 1,000 transfers", run: full, result: "in-place-s", reference: "anew-s", ratio: "in-place-of-anew", max: 1.2},
 			{what: "repair of a store that does not open, 30,000 empty blocks, s, likewise", run: empty, result: "refetch-s", reference: "anew-s", ratio: "refetch-of-anew", max: 1.2},

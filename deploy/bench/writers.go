@@ -4,7 +4,7 @@ package main
 func writers() []suite {
 	const many = "BenchmarkWriters"
 	return []suite{
-		{"./cmd/lp2pnode", "BenchmarkOneWriter", "3x", []row{
+		{"./deploy/system", "BenchmarkOneWriter", "3x", []row{
 			{what: "300,000 records of one writer: the last tenth against the first, per second", run: "BenchmarkOneWriter", result: "last-per-s", reference: "first-per-s", ratio: "of-first", min: 0.8},
 		}},
 		{"./chain/ledger", many, "500x", []row{

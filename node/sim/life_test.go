@@ -16,7 +16,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
-	"github.com/lp2pnode/lp2pnode/internal/recovery"
+	"github.com/lp2pnode/lp2pnode/internal/group/recovery"
 	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
 )
 

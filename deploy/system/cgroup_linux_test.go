@@ -1,0 +1,77 @@
+package system_test
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
+)
+
+// memoryGroup makes a cgroup (version 2 or 1) with a memory limit. It skips the test if that
+// is not allowed.
+func memoryGroup(t *testing.T, bytes int) string {
+	t.Helper()
+	raw, err := os.ReadFile("/proc/self/cgroup")
+	if err != nil {
+		t.Skip(err)
+	}
+	mount, file, path := "", "", ""
+	for line := range strings.Lines(string(raw)) {
+		parts := strings.SplitN(strings.TrimSpace(line), ":", 3)
+		switch {
+		case len(parts) == 3 && parts[1] == "memory":
+			mount, file, path = "/sys/fs/cgroup/memory", "memory.limit_in_bytes", parts[2]
+		case len(parts) == 3 && parts[1] == "" && mount == "":
+			mount, file, path = "/sys/fs/cgroup", "memory.max", parts[2]
+		}
+	}
+	group := filepath.Join(mount, path, fmt.Sprintf("lp2ptest%d", os.Getpid()))
+	if err := os.Mkdir(group, 0o755); err != nil {
+		t.Skipf("no cgroup can be made here: %v", err)
+	}
+	t.Cleanup(func() {
+		if err := os.Remove(group); err != nil {
+			t.Error(err)
+		}
+	})
+	if err := os.WriteFile(filepath.Join(group, file), fmt.Append(nil, bytes), 0o600); err != nil {
+		t.Skipf("no limit can be set on a cgroup here: %v", err)
+	}
+	return group
+}
+
+func TestMemoryLimitOfTheCgroupIsUsed(t *testing.T) {
+	tier.Need(t, tier.Memory)
+	group := memoryGroup(t, 512<<20)
+	out, err := exec.CommandContext(t.Context(), "sh", "-c",
+		`echo $$ >"$1"/cgroup.procs && exec lp2pnode config --data-dir /nowhere --profile server`, "sh", group).CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	for _, want := range []string{"profile server, 512 MiB of memory", "64 "} {
+		if !strings.Contains(string(out), want) {
+			t.Errorf("want %q, got\n%s", want, out)
+		}
+	}
+}
+
+// TestCatchUpFitsIn96MB runs a new node in a cgroup of 96 MB, as described in
+// docs/monitoring.md. The node catches up with 200 blocks of almost 1 MB, and the kernel does
+// not kill it.
+func TestCatchUpFitsIn96MB(t *testing.T) {
+	tier.Need(t, tier.Memory)
+	group := memoryGroup(t, 96<<20)
+	c := makeChain(t, 200, 990_000, map[string]any{"max_block_bytes": 1_000_000})
+	source := newProcess(t, "source", c.dir, "--genesis", c.genesis, "--mine=false")
+	source.run()
+	fresh := newProcess(t, "fresh", t.TempDir(), "--genesis", c.genesis, "--mine=false", "--bootstrap", source.Addr())
+	fresh.Program = []string{"sh", "-c", `echo $$ >"$0"/cgroup.procs && exec "$@"`, group, "lp2pnode"}
+	fresh.run()
+	fresh.await("the whole chain", func() bool { return fresh.status().Height == c.height })
+	t.Logf("caught up with %d MB of blocks", c.bytes>>20)
+	fresh.Kill() // it has answered at the last height; the time that a stop takes depends on the machine
+}

@@ -1,0 +1,181 @@
+package system_test
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/node/nodetest"
+)
+
+// cometNetwork is processes of CometBFT with its key-value example, which checks no signatures and
+// keeps its pool and state in memory. It implements loadTarget.
+type cometNetwork struct {
+	hosts []string // of the RPC
+	nodes []*exec.Cmd
+}
+
+// bestCommitTimeout returns the timeout_commit with which CometBFT takes the most in a short run.
+func bestCommitTimeout(b *testing.B, c *consortium, program string, l load) (best time.Duration, most float64) {
+	b.Helper()
+	l.duration /= 6
+	for _, timeout := range []time.Duration{10 * time.Millisecond, 300 * time.Millisecond, time.Second} {
+		rate := measureCometBFT(b, c, program, l, timeout).rate
+		b.Logf("CometBFT with timeout_commit %v: %.0f a second", timeout, rate)
+		if rate > most {
+			best, most = timeout, rate
+		}
+	}
+	return best, most
+}
+
+func measureCometBFT(b *testing.B, c *consortium, program string, l load, timeout time.Duration) loadResult {
+	b.Helper()
+	var n cometNetwork
+	defer n.stop()
+	n.start(b, program, timeout)
+	return l.measure(b, c, &n)
+}
+
+// start starts connected nodes. Each has a loopback address of its own. The limits of their pools
+// and requests are raised, so that they refuse nothing.
+func (n *cometNetwork) start(b *testing.B, program string, timeout time.Duration) {
+	b.Helper()
+	dir, port, rpc := b.TempDir(), freePort(b), freePort(b)
+	out, err := exec.Command(program, "testnet", "--v", fmt.Sprint(loadNodes), "--o", dir, "--p2p-port", port,
+		"--populate-persistent-peers", "--starting-ip-address", "127.0.0.1").CombinedOutput()
+	if err != nil {
+		b.Fatalf("%v: %s", err, out)
+	}
+	for i := range loadNodes {
+		ip := fmt.Sprintf("127.0.0.%d", i+1)
+		cmd := exec.Command(program, "node", "--home", filepath.Join(dir, fmt.Sprint("node", i)), "--proxy_app", "kvstore",
+			"--rpc.laddr", "tcp://"+net.JoinHostPort(ip, rpc), "--p2p.laddr", "tcp://"+net.JoinHostPort(ip, port), "--log_level", "error")
+		cmd.Env = append(os.Environ(), "CMT_CONSENSUS_TIMEOUT_COMMIT="+timeout.String(), "CMT_P2P_ADDR_BOOK_STRICT=false",
+			"CMT_P2P_ALLOW_DUPLICATE_IP=true", "CMT_P2P_PEX=false", "CMT_P2P_SEND_RATE=1000000000", "CMT_P2P_RECV_RATE=1000000000",
+			"CMT_MEMPOOL_SIZE=200000", "CMT_MEMPOOL_CACHE_SIZE=400000", "CMT_RPC_MAX_REQUEST_BATCH_SIZE=0",
+			"CMT_RPC_TIMEOUT_BROADCAST_TX_COMMIT=2m") // which is also the time to answer a request
+		if err := cmd.Start(); err != nil {
+			b.Fatal(err)
+		}
+		n.hosts, n.nodes = append(n.hosts, net.JoinHostPort(ip, rpc)), append(n.nodes, cmd)
+	}
+	for i := range loadNodes {
+		nodetest.Await(b, "a block of CometBFT", func() bool {
+			var status struct {
+				Info struct {
+					Height     uint64 `json:"latest_block_height,string"`
+					CatchingUp bool   `json:"catching_up"`
+				} `json:"sync_info"`
+			}
+			return n.get(i, "/status", &status) == nil && status.Info.Height > 0 && !status.Info.CatchingUp
+		})
+	}
+}
+
+func (n *cometNetwork) stop() {
+	for _, cmd := range n.nodes {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait()
+	}
+}
+
+func freePort(b *testing.B) string {
+	b.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer l.Close()
+	_, port, err := net.SplitHostPort(l.Addr().String())
+	if err != nil {
+		b.Fatal(err)
+	}
+	return port
+}
+
+func (n *cometNetwork) get(node int, path string, result any) error {
+	resp, err := http.Get("http://" + n.hosts[node] + path)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	answer := struct{ Result, Error any }{Result: result}
+	if err := json.NewDecoder(resp.Body).Decode(&answer); err != nil || answer.Error != nil {
+		return fmt.Errorf("%s: %v, %v", path, answer.Error, err)
+	}
+	return nil
+}
+
+func (n *cometNetwork) endpoint(node int) (string, int) {
+	return n.hosts[node], n.nodes[node].Process.Pid
+}
+
+// encode turns each record into key=value of the same size.
+func (*cometNetwork) encode(host string, records [][]byte) (raw []byte, txs [][]byte) {
+	calls := make([][]byte, len(records))
+	for i, record := range records {
+		tx, key := bytes.ReplaceAll(record, []byte(":"), []byte(" ")), sha256.Sum256(record)
+		tx[hex.Encode(tx, key[:16])] = '='
+		call := strconv.AppendInt([]byte(`{"jsonrpc":"2.0","id":`), int64(i), 10)
+		call = base64.StdEncoding.AppendEncode(append(call, `,"method":"broadcast_tx_sync","params":{"tx":"`...), tx)
+		calls[i], txs = append(call, `"}}`...), append(txs, tx)
+	}
+	if len(calls) == 1 {
+		return request(host, "POST", "/", calls[0]), txs
+	}
+	return request(host, "POST", "/", fmt.Appendf(nil, "[%s]", bytes.Join(calls, []byte(",")))), txs
+}
+
+func (*cometNetwork) judge(status int, body []byte) (busy bool, err error) {
+	if status != http.StatusOK || bytes.Count(body, []byte(`"code":0`)) != bytes.Count(body, []byte(`"jsonrpc"`)) {
+		err = fmt.Errorf("status %d: %.300s", status, body[max(bytes.Index(body, []byte(`"error"`)), 0):])
+	}
+	return false, err
+}
+
+// finalHeight returns the last block that the node has committed.
+func (n *cometNetwork) finalHeight(node int) (uint64, error) {
+	var status struct {
+		Info struct {
+			Height uint64 `json:"latest_block_height,string"`
+		} `json:"sync_info"`
+	}
+	err := n.get(node, "/status", &status)
+	return status.Info.Height, err
+}
+
+func (n *cometNetwork) count(from, to uint64) (count int, err error) {
+	const perPage = 20
+	for ; from < to && err == nil; from += perPage {
+		var page struct {
+			Blocks []struct {
+				Count int `json:"num_txs,string"`
+			} `json:"block_metas"`
+		}
+		err = n.get(0, fmt.Sprintf("/blockchain?minHeight=%d&maxHeight=%d", from+1, min(to, from+perPage)), &page)
+		for _, block := range page.Blocks {
+			count += block.Count
+		}
+	}
+	return count, err
+}
+
+func (n *cometNetwork) transactions(height uint64) ([][]byte, error) {
+	var result struct {
+		Block struct{ Data struct{ Txs [][]byte } }
+	}
+	err := n.get(0, fmt.Sprint("/block?height=", height), &result)
+	return result.Block.Data.Txs, err
+}

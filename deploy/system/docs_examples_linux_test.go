@@ -1,0 +1,115 @@
+package system_test
+
+import (
+	"regexp"
+	"strings"
+
+	"github.com/lp2pnode/lp2pnode/node/nodetest"
+)
+
+// readings are the pages that TestDocumentedCommands follows. The examples of a later page go
+// on with the chain of the first.
+var readings = [][]string{
+	{"README.md", "docs/faq.md"},
+	{"docs/install.md", "docs/keys.md", "docs/networks.md", "docs/backup.md", "docs/monitoring.md"},
+	{"docs/classroom.md"},
+	{"docs/by-hand.md", "docs/applications.md"},
+	{"docs/develop.md"},
+	{"docs/archives.md", "docs/logs.md", "docs/history.md", "docs/recording.md"},
+	{"docs/verifying.md"},
+	{"docs/witnesses.md"},
+}
+
+// procedures are the pages that need several validators. TestValidatorProceduresAsWritten,
+// TestLifeOfOrganisationsAsWritten and TestTutorialFoundsAClosedLedger fail if they leave out a command of these.
+var procedures = []string{"docs/consortium.md", "docs/organisations.md", "docs/recovery.md", "docs/validators.md"}
+
+// notRun matches the commands that TestDocumentedCommands leaves out.
+var notRun = regexp.MustCompile(strings.Join([]string{
+	`^(go|sudo|systemctl|journalctl|docker|docker-compose) `, // tests in deploy run the containers and the unit
+	`^curl .*https://`, `^sh install\.sh`, // TestReleaseInstalls
+	`^lp2pnode (found |join lp2pf1)`, `^lp2pnode --name south`, // TestTutorialFoundsAClosedLedger, TestTutorialAdmitsAFifthOrganisation
+	`^curl .*:8080/`,               // the tests of examples/registry
+	`^curl .*:9474/v1/records`,     // TestPagesRecordByServe
+	`^lp2pnode validator nominate`, // TestValidatorProceduresAsWritten
+	`clerk`,                        // TestSSHAgentSignsRecordsAndOrders
+}, "|"))
+
+// examples replaces the placeholders in the documented commands. It also makes the chains
+// fast.
+var examples = strings.NewReplacer(
+	" HASH", " $HASH", " ID ", " $ID ", "/ID/", "/'$ID'/", "TO AMOUNT", "default 1", "PEER", "$PEER", "ADDRESS", "miner",
+	"lp2p1…", "$INVITATION", " 12D3KooW…", " $PEER", "some-program", "seq 3",
+	"/ip4/192.0.2.7/tcp/9470/p2p/12D3KooW…", "/ip4/127.0.0.1/tcp/9470/p2p/$NODE",
+	"/dns4/ledger.example.org/tcp/9470", "/ip4/127.0.0.1/tcp/9470",
+	"/dns4/p2p.example.org/tcp/443/wss", "/ip4/127.0.0.1/tcp/9472/ws", // without the proxy
+	"--chain-id our-lab", "--chain-id our-lab --interval 500ms --difficulty 2000",
+	"--validator NORTH --validator EAST --validator SOUTH --validator WEST", "--validator ~/union",
+	"north=ADMIN1,east=ADMIN2,south=ADMIN3,west=ADMIN4", "north=$(lp2pnode key list | grep ^admin | grep -o '12D3KooW[^ ]*')",
+)
+
+// prepare does what the text of the pages assumes before a command.
+func (r *reader) prepare(page, line string) {
+	r.t.Helper()
+	switch has := func(part string) bool { return strings.Contains(line, part) }; {
+	case page == "docs/witnesses.md":
+		r.prepareWitnesses(line)
+	case page == "docs/verifying.md":
+		r.prepareVerifying(line)
+	case has("--bootstrap /ip4/192.0.2.7/"):
+		r.start("lp2pnode --genesis lan.json")
+		r.set("NODE", r.status("").PeerID)
+	case has("lp2pnode invite "):
+		r.start("lp2pnode --data-dir ~/our-lab --announce /dns4/localhost/tcp/9470") // it counts as an address for others
+	case has("lp2pnode join "):
+		r.set("INVITATION", regexp.MustCompile(`lp2p1\S+`).FindString(r.printed))
+	case has("lp2pnode member remove "):
+		r.output("lp2pnode member add $PEER")
+	case has("/tcp/9472/ws"):
+		r.stop()
+		r.output("rm -f ~/our-lab/{members,group}.json") // it leaves the group, so that the next node may connect
+	case page == "docs/classroom.md" && line == "lp2pnode forks":
+		r.forkAndHeal()
+	case has("lab run lesson.toml"):
+		r.output(`printf 'nodes = 3\n[[step]]\nwait = "1s"\ndo = "split"\n' > lesson.toml`)
+	case has("union-registry/owner.key"):
+		r.output("lp2pnode validator address --data-dir union-registry && mv union-registry/node.key union-registry/owner.key")
+	case has("/ID/receipt"):
+		r.startValidator("genesis.json")
+		r.set("ID", r.field("lp2pnode record report.pdf", "id"))
+	case has("lp2pnode record minutes --receipt "):
+		r.startValidator("union.json")
+		r.output("mkdir -p minutes/2024 archive && echo agreed | tee minutes/2024/{march,may}.txt march.txt archive/a.txt")
+	case has("lp2pnode find report.pdf"):
+		r.output("lp2pnode record report.pdf")
+	case has("lp2pnode record --resume ID"):
+		r.set("ID", r.field("lp2pnode record --text resumed --wait=false", "id"))
+	case has("lp2pnode record --replace ID"):
+		r.start("lp2pnode --genesis union.json --mine=false")
+		r.set("ID", r.field("lp2pnode record --text replaced --wait=false", "id"))
+	}
+}
+
+// startValidator starts the only validator of a new chain, on which the default key has units.
+func (r *reader) startValidator(genesis string) {
+	r.t.Helper()
+	r.output("lp2pnode genesis new " + genesis + " --chain-id union --consensus authority --interval 200ms --validator " + defaultData +
+		" --allocate " + r.field("lp2pnode key new --no-passphrase", "address") + "=100")
+	r.start("lp2pnode --genesis " + genesis)
+}
+
+// forkAndHeal does what the lesson does with Wi-Fi: it separates two nodes until each has its own
+// blocks, and waits until one of them has switched to the other's branch.
+func (r *reader) forkAndHeal() {
+	r.t.Helper()
+	r.join("lp2pnode --name desk-8 --genesis lan.json --bootstrap 127.0.0.1:9470")
+	r.output("lp2pnode ban add $PEER")
+	nodetest.Await(r.t, "no connection", func() bool { return r.status("").Peers+r.status(peerAPI).Peers == 0 })
+	height := max(r.status("").Height, r.status(peerAPI).Height) + 1
+	nodetest.Await(r.t, "a fork", func() bool { return min(r.status("").Height, r.status(peerAPI).Height) >= height })
+	r.output("lp2pnode ban remove $PEER")
+	nodetest.Await(r.t, "one chain", func() bool { return r.status("").Tip == r.status(peerAPI).Tip })
+	if out := r.output("lp2pnode forks") + r.output("lp2pnode forks"+peerAPI); !strings.Contains(out, "The node reverted") {
+		r.t.Errorf("want a reorg, got:\n%s", out)
+	}
+}

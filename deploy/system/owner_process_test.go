@@ -1,0 +1,38 @@
+package system_test
+
+import (
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/node/nodetest"
+)
+
+func TestValidatorNamesAnOwnerAndIsWarnedOfALostQuorum(t *testing.T) {
+	tier.Need(t, tier.Processes)
+	run := func(want string, args ...string) string {
+		t.Helper()
+		out, err := exec.CommandContext(t.Context(), "lp2pnode", args...).CombinedOutput()
+		if err != nil || !strings.Contains(string(out), want) {
+			t.Fatalf("%v: want %q, got %v: %s", args, want, err, out)
+		}
+		return strings.TrimSpace(string(out))
+	}
+	dir, genesis := t.TempDir(), filepath.Join(t.TempDir(), "genesis.json")
+	id := run("12D3", "validator", "address", "--data-dir", dir)
+	run(genesis, "genesis", "new", genesis, "--chain-id", "group", "--consensus", "authority", "--validator", id)
+	flags := []string{"--genesis", genesis, "--members-only"}
+	owner := nodetest.StartProcess(t, "lp2pnode", flags...)
+	lost := owner.Status().PeerID
+	validator := &nodetest.Process{Program: owner.Program, Dir: dir, Args: append(flags, "--bootstrap", owner.Addr())}
+	validator.Start(t)
+	nodetest.Await(t, "the list", func() bool { return strings.Contains(validator.Log(), "has become a member") })
+	owner.Kill()
+	nodetest.Await(t, "the loss of the owner", func() bool { return validator.State().Peers == 0 })
+
+	run(id+" owns the group", "validator", "nominate", id, "--data-dir", dir)
+	run(id+"  owner", "member", "remove", lost, "--data-dir", dir)
+	run("would lose the quorum", "validator", "propose", lost, "--data-dir", dir)
+}

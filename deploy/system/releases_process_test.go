@@ -1,0 +1,265 @@
+package system_test
+
+import (
+	"bytes"
+	"context"
+	"crypto/ed25519"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
+)
+
+// releasedProgram builds lp2pnode of a release from the history of this clone.
+func releasedProgram(t *testing.T, commit string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "lp2pnode")
+	out, err := exec.CommandContext(t.Context(), "../../deploy/compat/build.sh", commit, path).CombinedOutput()
+	if exitCode(err) == 3 {
+		t.Skipf("%s", out)
+	}
+	if err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	return path
+}
+
+// freeAddr returns a multiaddr on which a node can listen over its restarts.
+func freeAddr(t *testing.T) string {
+	t.Helper()
+	ln, err := net.Listen("tcp", loopback(200).String()+":0") // outgoing connections take no ports here
+	if err != nil {
+		t.Skipf("this machine has no loopback address %s: %v", loopback(200), err)
+	}
+	defer ln.Close()
+	port := ln.Addr().(*net.TCPAddr).Port
+	if _, taken := givenPorts.LoadOrStore(port, true); taken {
+		return freeAddr(t)
+	}
+	return fmt.Sprintf("/ip4/%s/tcp/%d", loopback(200), port)
+}
+
+// givenPorts has the ports of freeAddr, on which their nodes may not listen yet.
+var givenPorts sync.Map
+
+// countsAny returns the metrics above 0 whose lines match, in any release.
+func (p *process) countsAny(pattern string) []string {
+	p.t.Helper()
+	resp, err := http.Get(p.API.URL() + "/metrics")
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	if err != nil || !bytes.Contains(text, []byte("lp2pnode_info")) {
+		p.t.Fatalf("metrics of %s: %v\n%s", p.name, err, text)
+	}
+	return regexp.MustCompile(`(?m)^lp2pnode_.*`+pattern+`.*\} [1-9].*$`).FindAllString(string(text), -1)
+}
+
+func requireNoPenalty(t *testing.T, nodes ...*process) {
+	t.Helper()
+	for _, p := range nodes {
+		if found := p.countsAny(`="(reject|penalized|offended|banned)"`); found != nil {
+			t.Fatalf("%s blames a peer: %q", p.name, found)
+		}
+	}
+}
+
+// TestReleasesShareANetwork connects a node of a release to a current one, which relays between it
+// and a second current one. Either end mines small blocks, and one of 1 MB.
+func TestReleasesShareANetwork(t *testing.T) {
+	tier.Need(t, tier.Processes)
+	t.Parallel() // it mostly waits
+	for _, release := range []string{"d2e1cd1", "43feaf4", "868503c", "ca0f10e"} {
+		t.Run(release, func(t *testing.T) {
+			program := releasedProgram(t, release)
+			t.Run("mines", func(t *testing.T) { testMixedNetwork(t, program, "lp2pnode") })
+			t.Run("follows", func(t *testing.T) { testMixedNetwork(t, "lp2pnode", program) })
+		})
+	}
+}
+
+func testMixedNetwork(t *testing.T, minerProgram, followerProgram string) {
+	t.Parallel() // it mostly waits
+	seed := bytes.Repeat([]byte{9}, ed25519.SeedSize)
+	genesis := fastGenesis(t, map[string]any{
+		"initial_difficulty": 2000, "retarget_window": 0, "max_block_bytes": 1_100_000, "max_data_bytes": 1_000_000,
+		"allocations": map[string]any{address(ed25519.NewKeyFromSeed(seed).Public().(ed25519.PublicKey)): 1 << 40},
+	})
+	middle := start(t, "middle", "--genesis", genesis, "--mine=false")
+	nodes := []*process{middle}
+	for i, program := range []string{minerProgram, followerProgram} {
+		p := newProcess(t, program, t.TempDir(), "--genesis", genesis, "--bootstrap", middle.Addr(), "--max-hashrate=3000", fmt.Sprint("--mine=", i == 0))
+		p.Program = []string{program}
+		p.run()
+		nodes = append(nodes, p)
+	}
+	miner, follower := nodes[1], nodes[2]
+	await := func(p *process, what string, ok func() bool) {
+		p.await(what, func() bool { requireNoPenalty(t, nodes...); return ok() })
+	}
+	await(follower, "a block by gossip", func() bool { return follower.countsAny(`"accept".*topic="blocks"`) != nil })
+
+	rules, nonce := rulesOf(t, genesis), uint64(0)
+	for _, step := range []struct {
+		through *process
+		size    int
+	}{{follower, 100}, {miner, 1_000_000}} {
+		// On a busy machine sync may overtake gossip, so the step is repeated until it does not.
+		await(follower, "a block with a record by gossip", func() bool {
+			tx := rules.Sign(chain.Transaction{Nonce: nonce, Fee: 1 << 20, Data: strings.Repeat("x", step.size)}, seed)
+			nonce++
+			if _, err := step.through.API.Submit(t.Context(), tx); err != nil {
+				t.Fatal(err)
+			}
+			await(follower, "the record in a block", func() bool {
+				account, err := follower.API.Account(t.Context(), tx.From)
+				return err == nil && account.Nonce == nonce
+			})
+			return follower.originOfLastRecord() == chain.FromGossip
+		})
+	}
+	awaitSameTip(miner.status().Height, nodes...)
+	requireNoPenalty(t, nodes...)
+}
+
+// originOfLastRecord returns how the newest block with a transaction reached a node of any release.
+func (p *process) originOfLastRecord() (origin chain.Origin) {
+	var forks []struct {
+		Height  uint64
+		TxCount int `json:"tx_count"`
+		Source  struct{ Origin, Via chain.Origin }
+	}
+	if err := p.get("/v1/forks?depth=100", &forks); err != nil {
+		p.t.Fatal(err)
+	}
+	var height uint64
+	for _, b := range forks {
+		if b.TxCount > 0 && b.Height > height {
+			height, origin = b.Height, max(b.Source.Origin, b.Source.Via)
+		}
+	}
+	return origin
+}
+
+// TestValidatorsAreUpgradedUnderLoad replaces the binaries of the tutorial's four validators one by
+// one. While one is off, a block needs the votes of all others, of both versions.
+func TestValidatorsAreUpgradedUnderLoad(t *testing.T) {
+	tier.Need(t, tier.Processes)
+	t.Parallel() // it mostly waits
+	t.Run("868503c", func(t *testing.T) { testUpgradeUnderLoad(t, releasedProgram(t, "868503c")) })
+	for _, release := range []string{"ca0f10e", "43feaf4"} {
+		t.Run(release, func(t *testing.T) {
+			tier.Need(t, tier.Long)
+			testUpgradeUnderLoad(t, releasedProgram(t, release))
+		})
+	}
+}
+
+func testUpgradeUnderLoad(t *testing.T, old string) {
+	genesis := filepath.Join(t.TempDir(), "union.json")
+	create := []string{"genesis", "new", genesis, "--chain-id", "union", "--consensus", "authority", "--interval", "2s"}
+	addrs := []string{freeAddr(t), freeAddr(t), freeAddr(t), freeAddr(t)}
+	var nodes []*process
+	for i, addr := range addrs {
+		p := newProcess(t, fmt.Sprint("validator ", i), t.TempDir(), "--genesis", genesis, "--listen", addr, "--bootstrap", addrs[0]+","+addrs[1])
+		p.Program = []string{old}
+		create = append(create, "--validator", strings.TrimSpace(command(t, "validator", "address", "--data-dir", p.Dir)))
+		nodes = append(nodes, p)
+	}
+	command(t, create...)
+	apis := make([]atomic.Pointer[client.Client], len(nodes))
+	for i, p := range nodes {
+		p.run()
+		apis[i].Store(p.API)
+	}
+	var final finalBlocks
+	final.follow(t, nodes)
+	awaitFinal(t, 0, nodes...)
+
+	finish := recordSteadily(t, rulesOf(t, genesis), apis)
+	for i, p := range nodes {
+		requireNoPenalty(t, nodes...)
+		requireHonest(t, nodes...)
+		p.Stop()
+		other := nodes[(i+1)%len(nodes)]
+		awaitFinal(t, other.status().Height, other)
+		p.Program = []string{"lp2pnode"}
+		p.run()
+		apis[i].Store(p.API)
+		awaitFinal(t, other.status().Height, nodes...)
+	}
+	accepted := finish()
+	for _, p := range nodes {
+		p.requireFinalOnce(accepted)
+	}
+	requireNoPenalty(t, nodes...)
+	requireHonest(t, nodes...)
+	t.Logf("%d records, each once in %d final blocks", len(accepted), final.highest())
+}
+
+// recordSteadily sends 20 records a second through each API. finish returns the accepted texts.
+func recordSteadily(t *testing.T, rules *chain.Rules, apis []atomic.Pointer[client.Client]) (finish func() []string) {
+	ctx, stop := context.WithCancel(t.Context())
+	var senders sync.WaitGroup
+	var mu sync.Mutex
+	var accepted []string
+	for i := range apis {
+		senders.Go(func() {
+			seed := bytes.Repeat([]byte{byte(i + 1)}, ed25519.SeedSize)
+			for nonce, tick := uint64(0), time.Tick(50*time.Millisecond); ctx.Err() == nil && nonce < 5000; <-tick {
+				tx := rules.Sign(chain.Transaction{Nonce: nonce, Data: fmt.Sprint("record ", i, " ", nonce)}, seed)
+				if _, err := apis[i].Load().Submit(ctx, tx); err == nil { // otherwise the node is off
+					nonce++
+					mu.Lock()
+					accepted = append(accepted, tx.Data)
+					mu.Unlock()
+				}
+			}
+		})
+	}
+	return func() []string {
+		stop()
+		senders.Wait()
+		return accepted
+	}
+}
+
+// requireFinalOnce waits until final blocks have all these texts, and fails if one is there twice.
+func (p *process) requireFinalOnce(texts []string) {
+	p.t.Helper()
+	if len(texts) == 0 {
+		p.t.Fatal("no record was accepted")
+	}
+	found, height := map[string]int{}, uint64(1)
+	p.await("all records in final blocks", func() bool {
+		for last := p.Status().Final.Height; height <= last; height++ {
+			b, err := p.API.Block(p.t.Context(), fmt.Sprint(height))
+			if err != nil {
+				p.t.Fatal(err)
+			}
+			for _, tx := range b.Transactions {
+				if found[tx.Data]++; found[tx.Data] > 1 && tx.To == "" {
+					p.t.Fatalf("%s has %q twice", p.name, tx.Data)
+				}
+			}
+		}
+		for len(texts) > 0 && found[texts[0]] > 0 {
+			texts = texts[1:]
+		}
+		return len(texts) == 0
+	})
+}

@@ -1,0 +1,171 @@
+// Package tsa is the RFC 3161 time-stamp authority of lp2pnode serve. It records each time-stamp,
+// and signs it only when validators have made that record final.
+package tsa
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"runtime"
+	"strconv"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/service/serve"
+	"github.com/lp2pnode/lp2pnode/internal/timestamp"
+)
+
+// patience is how long a request may wait, so that it has its answer within 4 s. Some clients give up after 5 s.
+const patience = 3500 * time.Millisecond
+
+const (
+	stampOperation = `{"operationId":%q,"summary":%q,
+		"requestBody":{"required":true,"content":{"application/timestamp-query":{}}},
+		"responses":{"200":{"description":"A TimeStampResp with a token or a refusal, within 4 s","content":{"application/timestamp-reply":{}}},
+		"401":{"description":"The token is missing or wrong"}}}`
+	certificatesOperation = `{"operationId":"tsaCertificates","summary":"The certificates of the time-stamp authority, its own first",
+		"responses":{"200":{"description":"PEM","content":{"application/pem-certificate-chain":{}}}}}`
+)
+
+type authority struct {
+	identity *Identity
+	record   func(ctx context.Context, data string) (*chain.Receipt, error)
+	rules    *chain.Rules
+	log      *slog.Logger
+
+	signers chan struct{} // a place for each processor, so that a request that waits can give up
+	warn    rate.Sometimes
+}
+
+// Mount adds the routes of an authority to a server, whose chain must have validators. Requests
+// for time-stamps need the token.
+func Mount(s *serve.Server, identity *Identity, token string) {
+	a := &authority{identity: identity, record: s.Record, rules: s.Rules(), log: s.Log()}
+	for _, route := range a.routes(token) {
+		s.Handle(route)
+	}
+}
+
+func (a *authority) routes(token string) []serve.Route {
+	a.signers, a.warn.Interval = make(chan struct{}, runtime.GOMAXPROCS(0)), time.Minute
+	stamps := func(pattern, id, summary string, embed bool) serve.Route {
+		return serve.Route{
+			Pattern: pattern, Token: token, TokenInURL: true, Busy: busy, Operation: fmt.Sprintf(stampOperation, id, summary),
+			Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { a.answer(w, r, embed) }),
+		}
+	}
+	return []serve.Route{
+		stamps("POST /tsa", "tsa", "An RFC 3161 time-stamp that is on record", false),
+		stamps("POST /tsa/receipt", "tsaReceipt", "An RFC 3161 time-stamp that carries its receipt", true),
+		{Pattern: "GET /tsa/certificates", Operation: certificatesOperation, Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			write(w, "application/pem-certificate-chain", a.identity.pem)
+		})},
+	}
+}
+
+// answer has status 200 also for a refusal, because clients read no other reply.
+func (a *authority) answer(w http.ResponseWriter, r *http.Request, embed bool) {
+	deadline := time.Now().Add(patience)
+	ctx, cancel := context.WithDeadline(r.Context(), deadline)
+	defer cancel()
+	connection := http.NewResponseController(w)
+	_ = connection.SetReadDeadline(deadline) // without it, the server's own limit holds
+	der, err := io.ReadAll(io.LimitReader(r.Body, timestamp.MaxRequestBytes+1))
+	if err != nil {
+		refuse(w, refusal(timestamp.BadDataFormat, "the request did not arrive whole: send it again"))
+		return
+	}
+	if reply, why := a.stamp(ctx, der, embed); why != nil {
+		refuse(w, why)
+	} else {
+		write(w, replyType, reply)
+	}
+}
+
+// stamp returns the reply to a request.
+func (a *authority) stamp(ctx context.Context, der []byte, embed bool) ([]byte, *timestamp.Refusal) {
+	request, why := timestamp.ParseRequest(der)
+	if why != nil {
+		return nil, why
+	}
+	now := time.Now().Truncate(time.Second)
+	if err := a.identity.checkDates(now); err != nil {
+		return nil, a.fail(err, timestamp.SystemFailure, "the certificate of the authority is not valid now")
+	}
+	var serial [16]byte
+	_, _ = rand.Read(serial[:]) // never fails
+	info := request.Info(now, serial)
+	receipt, why := a.makeFinal(ctx, info, now)
+	if why != nil {
+		return nil, why
+	}
+	var embedded []byte
+	if embed {
+		embedded = receipt.Canonical()
+	}
+	select {
+	case a.signers <- struct{}{}:
+		defer func() { <-a.signers }()
+	case <-ctx.Done():
+		return nil, a.fail(ctx.Err(), timestamp.SystemFailure, "the authority is overloaded: try again")
+	}
+	reply, err := a.identity.signer.Reply(rand.Reader, info, request.Certificates, embedded)
+	if err != nil {
+		return nil, a.fail(err, timestamp.SystemFailure, "the authority cannot sign")
+	}
+	return reply, nil
+}
+
+// makeFinal records a TSTInfo. Its receipt must confirm the time, or verify would reject an honest token.
+func (a *authority) makeFinal(ctx context.Context, info []byte, claimed time.Time) (*chain.Receipt, *timestamp.Refusal) {
+	data, _ := record.File{Name: timestamp.InfoName, SHA256: sha256.Sum256(info), Size: uint64(len(info))}.Encode() // the name is UTF-8
+	receipt, err := a.record(ctx, data)
+	switch {
+	case err != nil && ctx.Err() == nil:
+		return nil, a.fail(err, timestamp.SystemFailure, "the authority cannot record the time-stamp; its log says why")
+	case err != nil:
+		return nil, a.fail(err, timestamp.TimeNotAvailable, "the ledger has not made the time-stamp final in time: try again")
+	case receipt.Finality == nil:
+		return nil, a.fail(errUncertified, timestamp.TimeNotAvailable, "the ledger has not made the time-stamp final: try again")
+	}
+	proved := time.UnixMilli(int64(receipt.Tip.Timestamp + a.rules.Params.MaxBehindMS()))
+	if proved.Sub(claimed).Abs() > timestamp.Tolerance {
+		err := fmt.Errorf("this machine has %s, and the validators have %s: set its clock", claimed.UTC().Format(time.RFC3339), time.UnixMilli(int64(receipt.Tip.Timestamp)).UTC().Format(time.RFC3339))
+		return nil, a.fail(err, timestamp.TimeNotAvailable, "the clock of the authority differs from that of the validators")
+	}
+	return receipt, nil
+}
+
+var errUncertified = errors.New("the node's receipt has no certificate")
+
+// fail logs a cause that clients need not know.
+func (a *authority) fail(cause error, failure timestamp.Failure, text string) *timestamp.Refusal {
+	a.warn.Do(func() { a.log.Warn("refused a time-stamp", "answer", text, "error", cause) })
+	return refusal(failure, text)
+}
+
+func refusal(failure timestamp.Failure, text string) *timestamp.Refusal {
+	return &timestamp.Refusal{Failure: failure, Text: text}
+}
+
+func busy(w http.ResponseWriter, _ *http.Request) {
+	refuse(w, refusal(timestamp.SystemFailure, "too many requests for the server's --rate: try again"))
+}
+
+const replyType = "application/timestamp-reply"
+
+func refuse(w http.ResponseWriter, why *timestamp.Refusal) { write(w, replyType, why.Reply()) }
+
+func write(w http.ResponseWriter, mediaType string, body []byte) {
+	w.Header().Set("Content-Type", mediaType)
+	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
+	_, _ = w.Write(body) // fails only if the client has left
+}

@@ -1,0 +1,2 @@
+// Package termtest opens pseudoterminals for tests on Linux.
+package termtest
