@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/internal/period"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
@@ -22,6 +23,9 @@ type listing struct {
 	lookup
 	prefix, since, until string
 	csv, receipts        string
+	gapless              bool
+
+	checkedTip chain.Hash // the last block of a kept receipt that the node has confirmed
 }
 
 func newRecords(c *cli) *cobra.Command {
@@ -34,8 +38,10 @@ func newRecords(c *cli) *cobra.Command {
 TIME is a year, a month, a day or a time: 2026, 2026-03, 2026-03-31, "2026-03-31 14:30". It is
 local time, unless it ends in Z or an offset. Both --since and --until include all of it.
 
-The list is the node's word. A receipt proves a record, but nothing proves that the list is
-complete. An archive or a batch of a log is one record, without the names of its files.`,
+The list is the node's word. An archive or a batch of a log is one record, without the names of
+its files. A receipt proves one record. To prove that none of a key's records is missing, add
+--gapless to --from and --receipts. That exports every transaction of the key in the period,
+and one more on each side. The exit status is 1 if the key has none after --until yet.`,
 		Example: "  lp2pnode records --prefix invoice\n  lp2pnode records --from north --since 2026-03 --until 2026-03 --csv march.csv --receipts march",
 	}
 	flags := l.addFlags(cmd).Flags()
@@ -45,9 +51,13 @@ complete. An archive or a batch of a log is one record, without the names of its
 	flags.StringVar(&l.until, "until", "", "Show only the records up to the end of this `TIME`.")
 	flags.StringVar(&l.csv, "csv", "", "Write the list to this new `FILE` for a spreadsheet, or with - to standard output.")
 	flags.StringVar(&l.receipts, "receipts", "", "Write the receipt of each record into this `DIR`, named after its transaction.")
+	flags.BoolVar(&l.gapless, "gapless", false, "Export all transactions of the key --from, so that verify --gapless can prove that none is missing.")
 	return c.withSettings(cmd, func(ctx context.Context, _ []string) error {
 		if err := l.parseListFlags(ctx, cmd); err != nil {
 			return asUsage(err)
+		}
+		if l.gapless {
+			return l.exportGapless(ctx)
 		}
 		return asUsage(l.run(ctx))
 	}, "data-dir")
@@ -57,6 +67,11 @@ func (l *listing) parseListFlags(ctx context.Context, cmd *cobra.Command) error 
 	for _, name := range []string{"prefix", "since", "until", "csv", "receipts"} {
 		if f := cmd.Flags().Lookup(name); f.Changed && input.Trim(f.Value.String()) == "" {
 			return fmt.Errorf("--%s is empty: give it a value, or leave it out", name)
+		}
+	}
+	if l.gapless {
+		if err := l.checkGaplessFlags(cmd); err != nil {
+			return err
 		}
 	}
 	switch {

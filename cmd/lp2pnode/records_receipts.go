@@ -20,31 +20,55 @@ func (l *listing) writeReceipts(ctx context.Context, records []client.RecordEntr
 	}
 	ctx = l.keepTrying(ctx)
 	for _, r := range records {
-		path := filepath.Join(l.receipts, r.ID.String()+".json")
-		if _, err := os.Lstat(path); err == nil {
-			if !isReceiptOf(path, r.ID) {
-				return fmt.Errorf("%s exists, and is not the receipt of that transaction: remove it, or choose another directory", path)
-			}
-			continue
-		}
-		receipt, err := l.receiptOf(ctx, r)
-		if err == nil {
-			err = safefile.Write(path, receipt.Canonical(), 0o666)
-		}
-		if err != nil {
+		if err := l.writeReceipt(ctx, r, false); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func isReceiptOf(path string, id chain.Hash) bool {
-	raw, err := readInput(path, nil, record.MaxInputBytes)
-	if err != nil {
-		return false
+// writeReceipt writes the receipt of a transaction, or checks the one that is there. If final is
+// true, that one needs a certificate.
+func (l *listing) writeReceipt(ctx context.Context, r client.RecordEntry, final bool) error {
+	path := filepath.Join(l.receipts, r.ID.String()+".json")
+	if _, err := os.Lstat(path); err == nil {
+		return l.checkKeptReceipt(ctx, path, r.ID, final)
 	}
-	r, err := record.ParseReceipt(raw)
-	return err == nil && chain.NewTransaction(r.Transaction).ID() == id
+	receipt, err := l.receiptOf(ctx, r)
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(l.receipts, 0o777); err != nil {
+		return err
+	}
+	return safefile.Write(path, receipt.Canonical(), 0o666)
+}
+
+// checkKeptReceipt returns an error unless a file is a receipt of a transaction that is valid at the node.
+func (l *listing) checkKeptReceipt(ctx context.Context, path string, id chain.Hash, final bool) error {
+	const advice = "remove it, or choose another directory"
+	var r *chain.Receipt
+	raw, err := readInput(path, nil, record.MaxInputBytes)
+	if err == nil {
+		r, err = record.ParseReceipt(raw)
+	}
+	switch {
+	case err != nil || chain.NewTransaction(r.Transaction).ID() != id:
+		return fmt.Errorf("%s exists, and is not the receipt of that transaction: %s", path, advice)
+	case final && r.Finality == nil:
+		return fmt.Errorf("%s exists, but lacks the certificate that proves it final: %s", path, advice)
+	case r.Tip.Hash == l.checkedTip:
+		return nil
+	}
+	headers, err := l.node.Headers(ctx, r.Tip.Height, 1)
+	if err != nil {
+		return err
+	}
+	if len(headers) == 0 || headers[0].Hash != r.Tip.Hash {
+		return fmt.Errorf("%s exists, but leads to a block %d that is not in the node's chain: %s", path, r.Tip.Height, advice)
+	}
+	l.checkedTip = r.Tip.Hash
+	return nil
 }
 
 // receiptOf shows progress only for a record that has to wait.
