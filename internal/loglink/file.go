@@ -1,0 +1,91 @@
+package loglink
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/chain/input"
+)
+
+// maxLineBytes leaves room for white space that people have added to a receipt.
+const maxLineBytes = 2 * chain.MaxReceiptBytes
+
+// Link is one line of a links file. It has either Start or End. The parts of its receipt fit together,
+// but anybody can make such a receipt, so the caller must still verify it and compare its sender.
+type Link struct {
+	Start   *Start
+	End     *End
+	Receipt *chain.Receipt
+	Line    uint64 // of the file, from 1
+}
+
+// DamageError means that a line of a links file is not the receipt of a start or an end.
+type DamageError struct {
+	Line uint64 // from 1
+	Cut  bool   // it is the last line and has no line end, as after a crash of the writer
+	Err  error
+}
+
+func (e *DamageError) Error() string { return fmt.Sprintf("line %d: %v", e.Line, e.Err) }
+func (e *DamageError) Unwrap() error { return e.Err }
+
+// Read returns the links of a file in their order. For a damaged line it yields a *DamageError and
+// goes on with the next line, if it can. Any other error comes from the file and ends the sequence.
+// The same record may occur more than once.
+func Read(file io.Reader) iter.Seq2[Link, error] {
+	return func(yield func(Link, error) bool) {
+		var number uint64
+		var unended bool
+		lines := bufio.NewScanner(input.NewReader(file))
+		lines.Buffer(nil, maxLineBytes)
+		lines.Split(func(data []byte, atEOF bool) (int, []byte, error) {
+			n, line, err := bufio.ScanLines(data, atEOF)
+			unended = n > 0 && data[n-1] != '\n'
+			return n, line, err
+		})
+		for lines.Scan() {
+			number++
+			line := bytes.TrimSpace(lines.Bytes())
+			if len(line) == 0 {
+				continue
+			}
+			link, err := parseLink(line)
+			link.Line = number
+			if err != nil {
+				err = &DamageError{Line: number, Cut: unended, Err: err}
+			}
+			if !yield(link, err) {
+				return
+			}
+		}
+		if err := lines.Err(); errors.Is(err, bufio.ErrTooLong) || errors.Is(err, input.ErrEncoding) {
+			yield(Link{}, &DamageError{Line: number + 1, Err: err})
+		} else if err != nil {
+			yield(Link{}, err)
+		}
+	}
+}
+
+func parseLink(line []byte) (Link, error) {
+	raw, err := canonical.FromJSON(line, &chain.Receipt{})
+	if err != nil {
+		return Link{}, fmt.Errorf("it is not a receipt: %w", err)
+	}
+	receipt, err := chain.DecodeReceipt(raw)
+	if err != nil {
+		return Link{}, fmt.Errorf("the receipt was changed or forged: %w", err)
+	}
+	if start, ok := ParseStart(receipt.Transaction.Data); ok {
+		return Link{Start: &start, Receipt: receipt}, nil
+	}
+	if end, ok := ParseEnd(receipt.Transaction.Data); ok {
+		return Link{End: &end, Receipt: receipt}, nil
+	}
+	return Link{}, errors.New("the receipt is not that of a log's start or end")
+}
