@@ -55,8 +55,12 @@ func ParseRequest(der []byte) (*Request, *Refusal) {
 			return nil, malformed
 		}
 	}
-	if fields.PeekASN1Tag(tag.BOOLEAN) && !fields.ReadASN1Boolean(&q.Certificates) {
-		return nil, malformed
+	if fields.PeekASN1Tag(tag.BOOLEAN) {
+		var value []byte
+		if !fields.ReadASN1Bytes(&value, tag.BOOLEAN) || len(value) != 1 {
+			return nil, malformed
+		}
+		q.Certificates = value[0] != 0 // LibreOffice 7 writes 01, where DER has ff
 	}
 	switch {
 	case fields.PeekASN1Tag(field0):

@@ -22,20 +22,19 @@ type Token struct {
 const StartBytes = 3
 
 // Begins reports whether a file with these first bytes is meant for Parse. It is if it begins with a
-// long SEQUENCE, with one inside another, or like a request, which Parse then names.
+// long SEQUENCE, with one that has a SEQUENCE or an OID first, or like a request, which Parse then names.
 func Begins(start []byte) bool {
 	return len(start) >= StartBytes && tag.Tag(start[0]) == tag.SEQUENCE &&
-		(start[1] >= 0x80 || tag.Tag(start[2]) == tag.SEQUENCE || tag.Tag(start[2]) == tag.INTEGER)
+		(start[1] >= 0x80 || tag.Tag(start[2]) == tag.SEQUENCE || tag.Tag(start[2]) == tag.OBJECT_IDENTIFIER || tag.Tag(start[2]) == tag.INTEGER)
 }
 
-var errMalformed = errors.New("it is no RFC 3161 token or reply in DER, or it was cut off or changed")
-
-// Parse reads a token, or the reply that has one. The result refers to der.
+// Parse reads a token, or the reply that has one, in DER. Zeros may follow. The result refers to der.
 func Parse(der []byte) (*Token, error) {
+	der, ok := withoutPadding(der)
 	input := cryptobyte.String(der)
-	var content, explicit, signedData, encapsulated, signers cryptobyte.String
-	if !input.ReadASN1(&content, tag.SEQUENCE) || !input.Empty() {
-		return nil, errMalformed
+	var content, explicit cryptobyte.String
+	if !ok || !input.ReadASN1(&content, tag.SEQUENCE) {
+		return nil, ErrDamaged
 	}
 	if _, why := ParseRequest(der); why == nil {
 		return nil, errors.New("it is the request for a time-stamp: pass the authority's reply to it")
@@ -45,17 +44,15 @@ func Parse(der []byte) (*Token, error) {
 			return nil, err
 		}
 		if !reply.ReadASN1(&content, tag.SEQUENCE) || !reply.Empty() {
-			return nil, errMalformed
+			return nil, ErrDamaged
 		}
 	}
 	t := &Token{}
-	ok := readOID(&content, oidSignedData) && content.ReadASN1(&explicit, field0) && explicit.ReadASN1(&signedData, tag.SEQUENCE) &&
-		signedData.SkipASN1(tag.INTEGER) && signedData.SkipASN1(tag.SET) && signedData.ReadASN1(&encapsulated, tag.SEQUENCE) &&
-		signedData.SkipOptionalASN1(field0) && signedData.SkipOptionalASN1(field1) && signedData.ReadASN1(&signers, tag.SET) &&
-		readOID(&encapsulated, oidInfo) && encapsulated.ReadASN1(&explicit, field0) && explicit.ReadASN1Bytes(&t.Info, tag.OCTET_STRING) &&
-		t.readReceipt(signers)
+	encapsulated, signers, ok := readSignedData(content)
+	ok = ok && readOID(&encapsulated, oidInfo) && encapsulated.ReadASN1(&explicit, field0) &&
+		explicit.ReadASN1Bytes(&t.Info, tag.OCTET_STRING) && t.readReceipt(signers)
 	if !ok {
-		return nil, errMalformed
+		return nil, ErrDamaged
 	}
 	if err := t.readInfo(); err != nil {
 		return nil, err
@@ -68,7 +65,7 @@ func readStatus(reply *cryptobyte.String) error {
 	var fields, texts, text cryptobyte.String
 	var status int64
 	if !reply.ReadASN1(&fields, tag.SEQUENCE) || !fields.ReadASN1Integer(&status) {
-		return errMalformed
+		return ErrDamaged
 	}
 	if status == 0 || status == 1 {
 		return nil
@@ -84,13 +81,27 @@ func readOID(s *cryptobyte.String, want asn1.ObjectIdentifier) bool {
 	return s.ReadASN1ObjectIdentifier(&got) && got.Equal(want)
 }
 
+// readSignedData reads the fields of a ContentInfo with SignedData.
+func readSignedData(content cryptobyte.String) (encapsulated, signers cryptobyte.String, ok bool) {
+	var explicit, signedData cryptobyte.String
+	ok = readOID(&content, oidSignedData) && content.ReadASN1(&explicit, field0) && explicit.ReadASN1(&signedData, tag.SEQUENCE) &&
+		signedData.SkipASN1(tag.INTEGER) && signedData.SkipASN1(tag.SET) && signedData.ReadASN1(&encapsulated, tag.SEQUENCE) &&
+		signedData.SkipOptionalASN1(field0) && signedData.SkipOptionalASN1(field1) && signedData.ReadASN1(&signers, tag.SET)
+	return encapsulated, signers, ok
+}
+
+// readSigner reads the next SignerInfo, and returns its signature value and unsigned attributes.
+func readSigner(signers *cryptobyte.String) (signature []byte, unsigned cryptobyte.String, ok bool) {
+	var signer, id cryptobyte.String
+	ok = signers.ReadASN1(&signer, tag.SEQUENCE) && signer.SkipASN1(tag.INTEGER) && signer.ReadAnyASN1(&id, nil) &&
+		signer.SkipASN1(tag.SEQUENCE) && signer.SkipOptionalASN1(field0) && signer.SkipASN1(tag.SEQUENCE) &&
+		signer.ReadASN1Bytes(&signature, tag.OCTET_STRING) && signer.ReadOptionalASN1(&unsigned, nil, field1)
+	return signature, unsigned, ok
+}
+
 // readReceipt looks for the receipt among the unsigned attributes of the first signer.
 func (t *Token) readReceipt(signers cryptobyte.String) bool {
-	var signer, id, unsigned cryptobyte.String
-	var idTag tag.Tag
-	ok := signers.ReadASN1(&signer, tag.SEQUENCE) && signer.SkipASN1(tag.INTEGER) && signer.ReadAnyASN1(&id, &idTag) &&
-		signer.SkipASN1(tag.SEQUENCE) && signer.SkipOptionalASN1(field0) && signer.SkipASN1(tag.SEQUENCE) &&
-		signer.SkipASN1(tag.OCTET_STRING) && signer.ReadOptionalASN1(&unsigned, nil, field1)
+	_, unsigned, ok := readSigner(&signers)
 	for ok && !unsigned.Empty() {
 		var fields, values cryptobyte.String
 		if ok = unsigned.ReadASN1(&fields, tag.SEQUENCE); ok && readOID(&fields, oidReceipt) {
@@ -105,16 +116,16 @@ func (t *Token) readInfo() (err error) {
 	var fields, genTime cryptobyte.String
 	var version int64
 	if !input.ReadASN1(&fields, tag.SEQUENCE) || !input.Empty() || !fields.ReadASN1Integer(&version) || version != 1 || !fields.SkipASN1(tag.OBJECT_IDENTIFIER) {
-		return errMalformed
+		return ErrDamaged
 	}
 	if t.Imprint, err = readImprint(&fields); err != nil {
 		return err
 	}
 	if !fields.SkipASN1(tag.INTEGER) || !fields.ReadASN1(&genTime, tag.GeneralizedTime) {
-		return errMalformed
+		return ErrDamaged
 	}
 	if t.Time, err = time.Parse("20060102150405Z", string(genTime)); err != nil { // which takes a fraction too
-		return errMalformed
+		return ErrDamaged
 	}
 	return nil
 }
