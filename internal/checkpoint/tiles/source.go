@@ -3,6 +3,7 @@
 package tiles
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
@@ -97,8 +99,31 @@ func (s *Source) open(ctx context.Context, path string) (io.ReadCloser, error) {
 		_ = resp.Body.Close()
 		return nil, statusError(resp.StatusCode)
 	}
-	return resp.Body, nil
+	return unlessWebPage(resp.Body)
 }
+
+// errWebPage is the answer of a server that sends its start page for every file that it does not have.
+var errWebPage = fmt.Errorf("the server answers with a web page: %w", fs.ErrNotExist)
+
+// unlessWebPage returns body, or closes it if it is HTML. Only the content can tell, because some
+// servers call every file without an extension text/html.
+func unlessWebPage(body io.ReadCloser) (io.ReadCloser, error) {
+	start, err := io.ReadAll(io.LimitReader(body, 512))
+	if err == nil && pageStart.Match(start) {
+		err = errWebPage
+	}
+	if err != nil {
+		_ = body.Close()
+		return nil, err
+	}
+	return struct {
+		io.Reader
+		io.Closer
+	}{io.MultiReader(bytes.NewReader(start), body), body}, nil
+}
+
+// pageStart matches the start of markup. The tags are long enough that no tile of hashes begins so by chance.
+var pageStart = regexp.MustCompile(`(?i)^\x{feff}?\s*(<!doctype\s|<(html|head|body|title|meta|script)[\s>]|<\?xml\s|<(!--|[a-z][a-z0-9]*[\s>])[\s\x20-\x7e]{16})`)
 
 type statusError int
 
