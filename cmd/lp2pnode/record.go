@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/recordkind"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
@@ -70,44 +70,37 @@ type recorder struct {
 	proof                          recordProof
 }
 
-func (r *recorder) run(ctx context.Context, file string) error {
-	if err := r.batch.log.check(r.batch.lines, file); err != nil {
+// dispatch runs the command for its arguments.
+func (r *recorder) dispatch(ctx context.Context, cmd *cobra.Command, args []string) error {
+	if r.resume+r.replace != "" {
+		if err := r.checkContinuing(cmd, args); err != nil {
+			return err
+		}
+		return r.continueSent(ctx)
+	}
+	q, err := r.newRequest(cmd, args)
+	if err != nil {
 		return err
 	}
-	info, missing := os.Stat(file)
-	isDir := missing == nil && info.IsDir()
-	o := job.RecordOptions{Text: r.text, Path: file, Subject: r.subject, Embed: r.embed, Hidden: r.hidden, Again: r.again, Lines: r.batch.lines, Receipt: r.receipt}
-	if file == "-" && missing != nil || file == "" && o.Lines {
-		o.Path, o.Stream = "", r.in
+	if err := r.checkProof(ctx, cmd, q); err != nil {
+		return err
 	}
-	r.once = o.Path != "" && !r.again // for the warning of outboxDir; the job decides
-	switch {
-	case o.Lines || o.Receipt != "" && isDir:
-		return r.recordBatch(ctx, o, isDir)
-	case r.resume != "" && (file+r.text+r.receipt+r.replace != "" || r.embed || r.again):
-		return usagef("--resume makes no new record: leave out FILE, --text, --embed, --again, --receipt and --replace")
-	case r.resume != "":
-		return r.continueSent(ctx, "--resume", r.resume)
-	case r.replace != "" && (file+r.text+r.receipt != "" || r.embed || r.again):
-		return usagef("--replace changes only the fee: leave out FILE, --text, --embed, --again and --receipt")
-	case r.replace != "":
-		return r.continueSent(ctx, "--replace", r.replace)
-	case (r.text == "") == (file == ""):
-		return usagef("want either FILE or --text TEXT; see lp2pnode record --help")
-	case file == "" && r.embed:
-		return usagef("--embed is only for a file")
-	case isDir:
-		return r.recordDirectory(ctx, o)
+	r.once = (q.Path != "" || q.Paths != nil) && !r.again // for the warning of outboxDir; the job decides
+	switch q.kind {
+	case recordkind.Archive, recordkind.Log:
+		return r.recordBatch(ctx, q)
+	case recordkind.Versions:
+		return r.recordVersion(ctx, q.RecordOptions)
+	case recordkind.Files:
+		return r.recordDirectory(ctx, q.RecordOptions)
 	}
-	return r.recordOne(ctx, o)
+	return r.recordOne(ctx, q.RecordOptions)
 }
 
 // recordOne records a file, standard input or a text.
 func (r *recorder) recordOne(ctx context.Context, o job.RecordOptions) error {
 	result, err := job.Record(ctx, r.node, jobSender{r.sender}, o)
 	switch code := jobCode(err); {
-	case code == job.CodeUnreadable && errors.Is(err, fs.ErrNotExist) && !r.embed:
-		return usagef("%w (to record a text, pass --text %s)", err, shellQuote(o.Path))
 	case code == job.CodeUnreadable:
 		return r.nothingSent(ctx, explainJob(err))
 	case code == job.CodeReceiptFile:
@@ -170,7 +163,11 @@ func (r *recorder) showKept(ctx context.Context, result *job.Result) error {
 }
 
 // continueSent is record --replace and record --resume.
-func (r *recorder) continueSent(ctx context.Context, flag, which string) (err error) {
+func (r *recorder) continueSent(ctx context.Context) (err error) {
+	flag, which := "--resume", r.resume
+	if r.replace != "" {
+		flag, which = "--replace", r.replace
+	}
 	var id chain.Hash
 	if which != "all" {
 		if id, err = parseID(which); err != nil || id == (chain.Hash{}) {

@@ -39,22 +39,13 @@ type recordedBatch struct {
 }
 
 // recordBatch is record DIR --receipt, and record --lines.
-func (r *recorder) recordBatch(ctx context.Context, o job.RecordOptions, isDir bool) (err error) {
-	switch {
-	case r.text+r.replace+r.resume != "" || r.embed:
-		return usagef("an archive or a log has only a root in the chain: leave out --text, --embed, --replace and --resume")
-	case r.again:
-		return usagef("each new file of --receipt makes a new record: leave out --again")
-	case r.receipt == "":
-		return usagef("--lines needs a file for the lines and their proofs: pass --receipt FILE")
-	case o.Lines && isDir:
-		return usagef("%s is a directory: to record its files, leave out --lines", o.Path)
-	}
+func (r *recorder) recordBatch(ctx context.Context, q *recordRequest) (err error) {
+	o := q.RecordOptions
 	defer r.collectSooner()()
 	line, thing, sender := r.progress("recording"), "file", job.Sender(jobSender{r.sender})
 	if o.Lines {
-		if _, err := os.Stat(o.Path); o.Stream == nil && err != nil && !r.batch.log.follow {
-			return asUsage(err)
+		if q.missing != nil && !r.batch.log.follow {
+			return asUsage(q.missing)
 		}
 		if sender, err = r.logSender(ctx); err != nil {
 			return err

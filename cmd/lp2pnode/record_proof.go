@@ -16,6 +16,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/prooffile"
+	"github.com/lp2pnode/lp2pnode/internal/recordkind"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
@@ -27,24 +28,16 @@ type recordProof struct {
 }
 
 // checkProof refuses --proof before anything is sent. As with --receipt, you can repeat a command.
-func (r *recorder) checkProof(ctx context.Context, cmd *cobra.Command, file string) error {
-	p := &r.proof
+func (r *recorder) checkProof(ctx context.Context, cmd *cobra.Command, q *recordRequest) error {
+	p, file := &r.proof, q.Path
 	if !cmd.Flags().Changed("proof") {
 		return nil
 	}
-	info, missing := os.Stat(file)
-	if abs, err := filepath.Abs(file); missing == nil && err == nil {
+	if abs, err := filepath.Abs(file); q.info != nil && err == nil {
 		p.document = norm.NFC.String(filepath.Base(abs))
 	}
 	path := p.target.path(p.document)
-	switch isDir := missing == nil && info.IsDir(); {
-	case r.batch.lines:
-		return usagef("a log grows, so --lines has no proof: make one later with lp2pnode receipt pack")
-	case r.resume+r.replace != "":
-		return usagef("--resume and --replace make no proof: get it later with lp2pnode receipt ID --proof FILE")
-	case isDir && r.receipt == "":
-		return usagef("the proof of a directory is made from its receipt file: pass --receipt FILE too")
-	case isDir && p.target != "" && isWithin(filepath.Dir(path), file):
+	if q.kind == recordkind.Archive && p.target != "" && isWithin(filepath.Dir(path), file) {
 		return usagef("--proof: %s would be a new file in the recorded directory: choose a place outside it", path)
 	}
 	err := p.target.check(cmd, p.document, r.receipt)

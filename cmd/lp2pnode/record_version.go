@@ -7,59 +7,12 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"os"
 	"strconv"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"github.com/lp2pnode/lp2pnode/api/client/job"
-	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 )
-
-// recordArgs accepts any number of files, but not the value of a flag like --wait false.
-func recordArgs(cmd *cobra.Command, args []string) error {
-	for i, arg := range args {
-		_, notBool := input.Bool(arg)
-		if _, missing := os.Stat(arg); i > 0 && notBool == nil && missing != nil {
-			return unexpectedArg(cmd, arg)
-		}
-	}
-	return nil
-}
-
-// dispatch runs the command for its arguments.
-func (r *recorder) dispatch(ctx context.Context, cmd *cobra.Command, args []string) error {
-	if err := r.checkSubject(cmd, first(args)); err != nil {
-		return err
-	}
-	if cmd.Flags().Changed("proof") && (len(args) > 1 || cmd.Flags().Changed("receipts")) {
-		return usagef("--proof is for one record: leave it out, and make the proof from a receipt with lp2pnode receipt pack")
-	}
-	if err := r.checkProof(ctx, cmd, first(args)); err != nil {
-		return err
-	}
-	switch {
-	case len(args) > 1:
-		return r.recordSeveral(ctx, args)
-	case cmd.Flags().Changed("receipts"):
-		return r.recordVersion(ctx, first(args))
-	}
-	return r.run(ctx, first(args))
-}
-
-// recordSeveral gives each file its own record, as for a directory.
-func (r *recorder) recordSeveral(ctx context.Context, paths []string) error {
-	switch {
-	case r.receipt+r.batch.receipts != "":
-		return usagef("a receipt is for one file or directory, got %d: pass their directory, or leave out --receipt and --receipts", len(paths))
-	case r.text+r.subject+r.resume+r.replace != "" || r.batch != batchFlags{}:
-		return usagef("unexpected argument %.60q: --text, --subject, --lines, --resume and --replace do not go with several files (put a value with spaces in quotes)", paths[1])
-	}
-	r.once = !r.again
-	return r.recordDirectory(ctx, job.RecordOptions{Paths: paths, Embed: r.embed, Hidden: r.hidden, Again: r.again})
-}
 
 // recordedVersion is the JSON of record --receipts. It also has the field changes.
 type recordedVersion struct {
@@ -89,19 +42,11 @@ func (l *changeList) all(yield func(change, path string) bool) {
 }
 
 // recordVersion is record DIR --receipts FOLDER.
-func (r *recorder) recordVersion(ctx context.Context, dir string) error {
-	switch {
-	case r.batch.receipts == "":
-		return usagef("--receipts is empty: pass the folder for the receipt files")
-	case r.text+r.replace+r.resume+r.receipt != "" || r.embed || r.again || r.batch != batchFlags{receipts: r.batch.receipts}:
-		return usagef("--receipts is for the versions of a directory: leave out --receipt, --lines, --text, --embed, --again, --replace and --resume")
-	case dir == "":
-		return usagef("--receipts needs the directory to record; see lp2pnode record --help")
-	}
+func (r *recorder) recordVersion(ctx context.Context, o job.RecordOptions) error {
 	defer r.collectSooner()()
 	var changes changeList
 	line := r.progress("recording")
-	o := job.RecordOptions{Path: dir, Receipts: r.batch.receipts, Subject: r.subject, Changed: changes.add}
+	o.Changed = changes.add
 	o.LeftOut = func(path string, why error) { line.note(fmt.Sprintf("left out %q: %v", path, why)) }
 	o.Progress = func(items uint64) {
 		if line.width > 0 && time.Since(line.shown) > progressInterval {
@@ -109,12 +54,12 @@ func (r *recorder) recordVersion(ctx context.Context, dir string) error {
 			line.line("read " + count(items, "file"))
 		}
 	}
-	r.once, r.wait = true, true
+	r.wait = true
 	result, err := job.Record(ctx, r.node, jobSender{r.sender}, o)
 	line.end()
 	switch code := jobCode(err); {
 	case result != nil && (err == nil || code == job.CodeIncomplete):
-		return cmp.Or(r.showVersion(ctx, result, dir, &changes), err)
+		return cmp.Or(r.showVersion(ctx, result, o.Path, &changes), err)
 	case code != "":
 		return explainJob(err)
 	case result != nil:

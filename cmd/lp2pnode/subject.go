@@ -3,30 +3,11 @@ package main
 import (
 	"context"
 	"fmt"
-	"os"
 
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/api/client/job"
-	"github.com/lp2pnode/lp2pnode/chain/record"
 )
-
-// checkSubject rejects a --subject that the command cannot record.
-func (r *recorder) checkSubject(cmd *cobra.Command, file string) error {
-	if !cmd.Flags().Changed("subject") {
-		return nil
-	}
-	if _, err := record.CleanSubject(r.subject); err != nil {
-		return usagef("--subject: %w", err)
-	}
-	if r.resume+r.replace != "" {
-		return usagef("--subject is for a new record: leave it out for --resume and --replace")
-	}
-	if info, err := os.Stat(file); err == nil && info.IsDir() && r.receipt+r.batch.receipts == "" {
-		return usagef("--subject is for one file or text, a log or an archive: to make the directory an archive, pass --receipts FOLDER or --receipt FILE")
-	}
-	return nil
-}
 
 func newWithdraw(c *cli) *cobra.Command {
 	cmd := &cobra.Command{

@@ -13,6 +13,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client/archive"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/recordkind"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
@@ -59,21 +60,21 @@ type RecordOptions struct {
 // If something may have been sent, Record returns a Result also with an error.
 func Record(ctx context.Context, node *client.Client, s Sender, o RecordOptions) (*Result, error) {
 	r := &recording{RecordOptions: o, node: node, sender: s}
+	var err error
 	if o.Stream != nil {
 		r.Path = cmp.Or(o.Path, "stdin")
 	} else if o.Path != "" {
-		var err error
 		if r.info, err = os.Stat(o.Path); err != nil && !o.Follow { // which waits for the log
 			return nil, withCode(CodeUnreadable, &fs.PathError{Op: "open", Path: o.Path, Err: errors.Unwrap(err)})
 		}
 	}
-	if err := r.checkOptions(); err != nil {
+	if r.kind, err = r.findKind(); err != nil {
 		return nil, err
 	}
-	switch {
-	case r.isBatch():
+	switch r.kind {
+	case recordkind.Archive, recordkind.Versions, recordkind.Log:
 		return r.recordBatch(ctx)
-	case r.isDir() || len(r.Paths) > 0:
+	case recordkind.Files:
 		return r.recordDirectory(ctx)
 	}
 	return r.recordOne(ctx)
@@ -85,34 +86,15 @@ type recording struct {
 	node   *client.Client
 	sender Sender
 	info   fs.FileInfo // of Path; nil for a text or a stream
+	kind   recordkind.Kind
 
 	version *archive.Version // with Receipts
 }
 
-func (r *recording) isDir() bool   { return r.info != nil && r.info.IsDir() }
-func (r *recording) isFile() bool  { return r.info != nil && safefile.IsFile(r.info.Mode()) }
-func (r *recording) isBatch() bool { return r.Lines || r.Receipt+r.Receipts != "" && r.isDir() }
+func (r *recording) isFile() bool { return r.info != nil && safefile.IsFile(r.info.Mode()) }
 
 // once reports whether an earlier record of the same content is reused.
-func (r *recording) once() bool { return !r.Again && (r.isFile() || r.isDir() || len(r.Paths) > 0) }
-
-func (r *recording) checkOptions() error {
-	switch {
-	case (r.Text == "") == (r.Path == "" && len(r.Paths) == 0):
-		return errorf(CodeOptions, "want either a text, or a path or a stream")
-	case r.Text != "" && (r.Embed || r.Lines):
-		return errorf(CodeOptions, "a text can be neither embedded nor a log")
-	case r.isBatch() && (r.Embed || r.Again):
-		return errorf(CodeOptions, "an archive or a log has only a root in the chain, and each new receipt file makes a new record")
-	case r.Lines && r.Receipt == "":
-		return errorf(CodeOptions, "a log needs a receipt file for its lines and their proofs")
-	case (r.Follow || r.Finished) && !r.Lines, r.Follow && r.Stream != nil:
-		return errorf(CodeOptions, "only a log can be finished, and only a log in a file can be followed")
-	case r.Lines && r.isDir():
-		return errorf(CodeOptions, "%s is a directory, not a log", r.Path)
-	}
-	return r.checkPaths()
-}
+func (r *recording) once() bool { return !r.Again && (r.isFile() || r.kind == recordkind.Files) }
 
 // recordOne records a text, a file or a stream.
 func (r *recording) recordOne(ctx context.Context) (*Result, error) {

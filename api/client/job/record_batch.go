@@ -8,6 +8,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/archive"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/recordkind"
 )
 
 // recordBatch records an archive or a log. It has a result if the receipt file is on the disk.
@@ -52,9 +53,9 @@ func (r *recording) recordBatch(ctx context.Context) (*Result, error) {
 
 func (r *recording) writeBatches(ctx context.Context, s archive.Sender) (*archive.Result, error) {
 	switch {
-	case r.Receipts != "":
+	case r.kind == recordkind.Versions:
 		return r.writeVersion(ctx, s)
-	case !r.Lines:
+	case r.kind == recordkind.Archive:
 		return archive.Record(ctx, s, r.Path, r.Receipt, r.Options)
 	case r.Stream != nil:
 		return archive.RecordLines(ctx, s, r.Stream, r.Receipt, r.Options)

@@ -1,16 +1,28 @@
 package job
 
-// checkPaths checks the options that are about several files, or about the versions of a directory.
-func (r *recording) checkPaths() error {
-	switch {
-	case len(r.Paths) > 0 && (r.Text+r.Path+r.Subject+r.Receipt+r.Receipts != "" || r.Lines):
-		return errorf(CodeOptions, "each of several paths gets its own record, without a subject or a receipt")
-	case r.Receipts != "" && (r.Receipt != "" || r.Lines):
-		return errorf(CodeOptions, "want either a receipt file or a folder of them")
-	case r.Receipts != "" && !r.isDir():
-		return errorf(CodeOptions, "a folder of receipt files is for the versions of a directory, and %.80q is none", r.Path)
-	case r.Subject != "" && r.isDir() && !r.isBatch():
-		return errorf(CodeOptions, "a subject is for one file, text, archive or log, and a directory needs a receipt file to become an archive")
+import (
+	"errors"
+	"fmt"
+
+	"github.com/lp2pnode/lp2pnode/internal/recordkind"
+)
+
+// findKind returns what the options ask to record, or an error with CodeOptions.
+func (r *recording) findKind() (recordkind.Kind, error) {
+	kind, err := recordkind.Of(recordkind.Request{
+		Text: r.Text != "", Path: r.Path != "" && r.Stream == nil, Paths: len(r.Paths) > 0, Stream: r.Stream != nil,
+		Info: r.info,
+		Options: recordkind.Subject.If(r.Subject != "") |
+			recordkind.Embed.If(r.Embed) |
+			recordkind.Again.If(r.Again) |
+			recordkind.Receipt.If(r.Receipt != "") |
+			recordkind.Receipts.If(r.Receipts != "") |
+			recordkind.Lines.If(r.Lines) |
+			recordkind.Follow.If(r.Follow) |
+			recordkind.Finished.If(r.Finished),
+	})
+	if errors.Is(err, recordkind.ErrDirectory) || errors.Is(err, recordkind.ErrNotDirectory) {
+		err = fmt.Errorf("cannot record %.80q: %w", r.Path, err)
 	}
-	return nil
+	return kind, withCode(CodeOptions, err)
 }
