@@ -12,6 +12,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/internal/defaults"
+	"github.com/lp2pnode/lp2pnode/internal/nodeerr"
 	"github.com/lp2pnode/lp2pnode/node/members"
 	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
@@ -54,10 +55,10 @@ func (a *Admission) openMembers(firstRun bool) error {
 			"fix", "if this node is neither a member nor a validator, ask the owner of the group to run lp2pnode member add "+
 				string(n.key.address)+"; to make a new group, start once without --bootstrap")
 	case defaults.Closed(cfg.Params) && !cfg.MembersOnly:
-		return fmt.Errorf("chain %s admits only members, and this node has no member list: if it is a member, pass another member's address with --bootstrap; if not, ask the owner of the group for an invitation", cfg.Params.ChainID)
+		return fmt.Errorf("chain %s %w", cfg.Params.ChainID, nodeerr.ErrNoMemberList)
 	case wasMember:
-		return fmt.Errorf("this node belongs to a closed group, but %s is missing; copy it from a member, or pass a member's address with --bootstrap (to leave the group, remove %s too)",
-			cfg.path(memberFile), groupFile)
+		return fmt.Errorf("%w, but %s is missing (to leave the group, remove %s too); copy it from a member",
+			nodeerr.ErrLostMemberList, cfg.path(memberFile), groupFile)
 	default:
 		n.log.Info("this node owns a new group, and admits only its members")
 		return a.members.Create()
@@ -117,7 +118,7 @@ func (s *settings) loadTrust() error {
 		s.Trust, err = input.Hash(string(text))
 	}
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("trusted block %s: %w; write the hash of a final block into this file, or pass --trust", s.path(trustFile), err)
+		return fmt.Errorf("trusted block %s: %w; %w", s.path(trustFile), err, nodeerr.ErrTrustFile)
 	}
 	return nil
 }

@@ -22,7 +22,7 @@ func TestInvalidConfigurationIsRejectedInOneLine(t *testing.T) {
 			c.Params.Consensus, c.Params.RetargetWindow, c.Params.InitialDifficulty = "authority", 0, 1
 			c.Params.Timestamp, c.MinerAddress = 0, chain.AddressOf(make([]byte, 32))
 			c.Params.Validators = chain.Validators{c.MinerAddress: 1}
-		}, "remove --miner-address"},
+		}, "only make blocks for its own address"},
 		"a note too long":   {func(c *node.Config) { c.BlockData = strings.Repeat("x", 257) }, "256"},
 		"no mining threads": {func(c *node.Config) { c.MinerThreads = 0 }, "threads"},
 		"no empty blocks although the difficulty changes": {func(c *node.Config) { c.MineEmpty = false }, "retarget_window"},

@@ -13,6 +13,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/chain/mempool"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/nodeerr"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -52,7 +53,7 @@ func OpenDirectory(cfg Config, access Access) (*Directory, error) {
 			return nil, fmt.Errorf("data directory %s: %w", s.dir, err)
 		}
 		if !exists {
-			return nil, fmt.Errorf("data directory %s has no chain; name another with --data-dir", s.dir)
+			return nil, fmt.Errorf("data directory %s %w", s.dir, nodeerr.ErrNoChain)
 		}
 	}
 	return openDirectory(s, access, newMetrics())

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lp2pnode/lp2pnode/internal/nodeerr"
 	"github.com/lp2pnode/lp2pnode/miner"
 	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
 )
@@ -26,7 +27,7 @@ func (n *Node) assembleMiner() (err error) {
 	sealer := cfg.Sealer
 	switch {
 	case cfg.Params.ByTurns() && n.payee != own:
-		return fmt.Errorf("miner address %s: on chain %q, a validator can only make blocks for its own address %s; remove --miner-address", n.payee, cfg.Params.ChainID, own)
+		return fmt.Errorf("miner address %s: on chain %q, %w %s", n.payee, cfg.Params.ChainID, nodeerr.ErrMinerAddress, own)
 	case sealer != nil:
 	case cfg.Params.ByTurns():
 		sealer = &miner.Signer{Seed: n.key.seed, Now: n.policy.clock.slots.now}

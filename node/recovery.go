@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/internal/group/recovery"
+	"github.com/lp2pnode/lp2pnode/internal/nodeerr"
 	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
 )
@@ -16,7 +17,7 @@ import (
 func (d *Directory) MakeClockRecovery(ctx context.Context, waits func(until time.Time)) ([]byte, error) {
 	cfg := &d.cfg
 	if cfg.Params.Validators == nil {
-		return nil, fmt.Errorf("chain %s has no validators, so no block is final: see lp2pnode chain rollback --help", cfg.Params.ChainID)
+		return nil, fmt.Errorf("chain %s %w", cfg.Params.ChainID, nodeerr.ErrNoValidators)
 	}
 	if _, err := cfg.FS.Stat(cfg.path(keyFile)); err != nil {
 		return nil, fmt.Errorf("%w: first copy the validator's key there", err)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/nodeerr"
 )
 
 const (
@@ -29,8 +30,8 @@ func (s *Store) Rollback(ctx context.Context, height uint64, progress func(done,
 		return fmt.Errorf("roll back to block %d: the tip is block %d", height, from)
 	}
 	if last, err := s.Finality().LastDecision(); err == nil && last.Block().Height > height {
-		return fmt.Errorf("roll back to block %d: validators made block %d final, and no rollback removes it: choose that height or a later one; "+
-			"if the block is from the future, see lp2pnode validator recover --help", height, last.Block().Height)
+		return fmt.Errorf("roll back to block %d: validators made block %d final, and %w: choose that height or a later one",
+			height, last.Block().Height, nodeerr.ErrFinalBlock)
 	}
 	target, err := s.HashAt(height)
 	for next := height + 1; err == nil && next <= from; {

@@ -6,19 +6,49 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 )
 
-// TestAdvisedCommandsHaveTheirFlags looks at each command line in a string of the program.
+// mayNameFlags has the files outside cmd whose strings may name a flag, as patterns of path.Match.
+// Any other library returns an error that hints.go recognises.
+var mayNameFlags = []string{
+	// The advice of a verdict.
+	"chain/record/*.go",
+	// Advice that crosses HTTP, where the caller gets only the text.
+	"api/admin.go", "api/auth.go", "api/organisations.go", "api/status.go", "api/lab/actions.go", "chain/writer.go",
+	"internal/service/serve/*.go", "internal/service/tsa/*.go", "node/admission.go", "node/members/members.go",
+	// The fixes of health checks and of doctor, and lines of the node's log.
+	"bootstrap/remembered.go", "chain/ledger/template.go", "node/admission_files.go", "node/clock_advice.go", "node/doctor/*.go",
+	"node/founding.go", "node/health_*.go", "node/internal/finalizer/ownvotes.go", "node/internal/finalizer/trust.go",
+	"node/mining.go", "node/refetch.go", "node/repair*.go",
+	// Command lines that are data.
+	"internal/group/ballot/ballot.go", "internal/group/founding/state.go", "node/nodetest/nodetest.go",
+	// Errors of applications, which report does not see. They are about the node's flags.
+	"node/app/app.go", "node/app/explain.go",
+}
+
+// TestAdvisedCommandsHaveTheirFlags looks at each command line in a string of the program, and
+// checks that only the listed libraries name flags.
 func TestAdvisedCommandsHaveTheirFlags(t *testing.T) {
 	root := newRoot(newCLI(nil, nil, io.Discard, io.Discard))
 	line := regexp.MustCompile(`lp2pnode((?: [a-z][a-z-]*)*)((?: (?:--[a-z-]+(?: [a-z0-9]+)?|[A-Z]+|%\S+))*)`)
 	checked := 0
+	anyFlag := regexp.MustCompile(`\B--[a-z][a-z-]+`)
 	for file, texts := range stringsOfTheProgram(t) {
+		name := strings.TrimPrefix(filepath.ToSlash(file), "../../")
+		listed := strings.HasPrefix(name, "cmd/") || slices.ContainsFunc(mayNameFlags, func(pattern string) bool {
+			matches, _ := path.Match(pattern, name)
+			return matches
+		})
+		if flag := anyFlag.FindString(strings.Join(texts, "\n")); flag != "" && !listed {
+			t.Errorf("%s names the flag %s: return an error with a code or a type, and add the advice in hints.go", name, flag)
+		}
 		for _, match := range line.FindAllStringSubmatch(strings.Join(texts, "\n"), -1) {
 			cmd, _, _ := root.Find(strings.Fields(match[1]))
 			for _, flag := range regexp.MustCompile(`--([a-z-]+)`).FindAllStringSubmatch(match[2], -1) {

@@ -5,35 +5,101 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/api/client/job"
+	"github.com/lp2pnode/lp2pnode/internal/nodeerr"
 )
 
-// hints say which flag or command helps against an error of package client.
-var hints = map[client.Code]string{
-	client.CodeNoNode:         "start one with `lp2pnode`, or name another with --api",
-	client.CodeUnreachable:    "name the address of its API with --api, usually " + defaultAPI,
-	client.CodeUnauthorized:   "pass them as --api https://USER:PASSWORD@HOST",
-	client.CodeTokenNeeded:    "set it in " + tokenVariable + ", or on the node's machine run the command as its user, with its --data-dir",
-	client.CodeTokenInvalid:   "set it in " + tokenVariable,
-	client.CodeOutbox:         "the outbox is below --data-dir",
-	client.CodeUnderpaid:      "run record --resume all with the same --key, --api and --data-dir",
-	client.CodePaymentRefused: "if lp2pnode account shows that it was not paid, run the command again",
+// A hint says which flag or command helps against an error of a library, and which exit status the
+// error has.
+type hint struct {
+	matches func(error) bool   // by code or type, never by text
+	advice  func(error) string // nil if the error says enough
+	exit    int
 }
 
-// withHint returns an error in one line, with what the user can do about it.
+// hints is the table of all hints. If several match an error, the first has priority.
+var hints = []hint{
+	{hasType[*client.FeeError], adviseFee, exitFailure},
+	{hasType[x509.UnknownAuthorityError], advise("if the node has a private certificate authority, name its file in SSL_CERT_FILE (Linux), or add it to those of the system"), exitFailure},
+
+	{hasJobCode(job.CodeOptions, job.CodeUnreadable, job.CodeEmpty, job.CodeReceiptFile), nil, exitUsage},
+	{hasJobCode(job.CodeCannotEmbed), advise("leave out --embed"), exitUsage},
+	{hasJobCode(job.CodeTooLarge), advise("leave out --embed"), exitFailure},
+	{hasJobCode(job.CodeHidden), advise("to publish it, pass --hidden"), exitFailure},
+	{hasJobCode(job.CodeNotIssuer), advise("pass --key"), exitFailure},
+	{hasJobCode(job.CodeLogContinues), advise("lp2pnode verify prints that id"), exitFailure},
+
+	{hasClientCode(client.CodeNoNode), advise("start one with `lp2pnode`, or name another with --api"), exitFailure},
+	{hasClientCode(client.CodeUnreachable), advise("name the address of its API with --api, usually " + defaultAPI), exitFailure},
+	{hasClientCode(client.CodeUnauthorized), advise("pass them as --api https://USER:PASSWORD@HOST"), exitFailure},
+	{hasClientCode(client.CodeTokenNeeded), advise("set it in " + tokenVariable + ", or on the node's machine run the command as its user, with its --data-dir"), exitFailure},
+	{hasClientCode(client.CodeTokenInvalid), advise("set it in " + tokenVariable), exitFailure},
+	{hasClientCode(client.CodeOutbox), advise("the outbox is below --data-dir"), exitFailure},
+	{hasClientCode(client.CodeUnderpaid), advise("run record --resume all with the same --key, --api and --data-dir"), exitFailure},
+	{hasClientCode(client.CodePaymentRefused), advise("if lp2pnode account shows that it was not paid, run the command again"), exitFailure},
+
+	{wraps(nodeerr.ErrNoChain), advise("name another with --data-dir"), exitFailure},
+	{wraps(nodeerr.ErrNoMemberList), advise("if it is a member, pass another member's address with --bootstrap; if not, ask the owner of the group for an invitation"), exitFailure},
+	{wraps(nodeerr.ErrLostMemberList), advise("to fetch it instead, pass a member's address with --bootstrap"), exitFailure},
+	{wraps(nodeerr.ErrTrustFile), advise("you can also pass that hash with --trust"), exitFailure},
+	{wraps(nodeerr.ErrMinerAddress), advise("remove --miner-address"), exitFailure},
+	{wraps(nodeerr.ErrNoValidators), advise("see lp2pnode chain rollback --help"), exitFailure},
+	{wraps(nodeerr.ErrFinalBlock), advise("if the block is from the future, see lp2pnode validator recover --help"), exitFailure},
+}
+
+func hasType[E error](err error) bool {
+	_, found := errors.AsType[E](err)
+	return found
+}
+
+func wraps(target error) func(error) bool {
+	return func(err error) bool { return errors.Is(err, target) }
+}
+
+func hasJobCode(codes ...job.Code) func(error) bool {
+	return func(err error) bool { return slices.Contains(codes, jobCode(err)) }
+}
+
+func hasClientCode(code client.Code) func(error) bool {
+	return func(err error) bool { return client.CodeOf(err) == code }
+}
+
+func advise(text string) func(error) string {
+	return func(error) string { return text }
+}
+
+func adviseFee(err error) string {
+	high, _ := errors.AsType[*client.FeeError](err)
+	return fmt.Sprintf("to pay it, pass --fee %d", high.Fee)
+}
+
+// exitStatusOf returns the exit status of a command that has failed with an error.
+func exitStatusOf(err error) int {
+	if hasType[usageError](err) {
+		return exitUsage
+	}
+	for _, h := range hints {
+		if h.matches(err) {
+			return h.exit
+		}
+	}
+	return exitFailure
+}
+
+// withHint returns an error in one line, with the first advice that the table has for it. Commands
+// return their errors as they are, and report calls this function. A command calls it only for an
+// error that it prints before it goes on.
 func withHint(err error) string {
-	if high, ok := errors.AsType[*client.FeeError](err); ok {
-		return fmt.Sprintf("%s: to pay it, pass --fee %d", oneLine(err), high.Fee)
-	}
-	if errors.As(err, new(x509.UnknownAuthorityError)) {
-		return oneLine(err) + "; if the node has a private certificate authority, name its file in SSL_CERT_FILE (Linux), or add it to those of the system"
-	}
-	if hint := hints[client.CodeOf(err)]; hint != "" {
-		return oneLine(err) + "; " + hint
+	for _, h := range hints {
+		if h.advice != nil && h.matches(err) {
+			return oneLine(err) + "; " + h.advice(err)
+		}
 	}
 	return oneLine(err)
 }

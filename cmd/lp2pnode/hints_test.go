@@ -1,14 +1,19 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
 
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/nodeerr"
 	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
 func TestCommandsPrintNoPassword(t *testing.T) {
@@ -74,5 +79,32 @@ func TestServeNamesTheTimeStampsThatNeedNoNode(t *testing.T) {
 	s.printAuthority("http://north")
 	if err := s.out.flush(); err != nil || !strings.Contains(printed.String(), "/tsa/receipt") {
 		t.Errorf("got %v, %s", err, &printed)
+	}
+}
+
+// TestHintsFollowCodesAndTypes reports errors that are wrapped, and others that only have their text.
+func TestHintsFollowCodesAndTypes(t *testing.T) {
+	_, noChain := node.OpenDirectory(nodetest.Config(), node.ReadOnly)
+	for _, row := range []struct {
+		err    error
+		advice string
+		exit   int
+	}{
+		{noChain, "; name another with --data-dir", exitFailure},
+		{nodeerr.ErrMinerAddress, "; remove --miner-address", exitFailure},
+		{&client.FeeError{Fee: 77}, "; to pay it, pass --fee 77", exitFailure},
+		{&job.Error{Code: job.CodeCannotEmbed, Err: errors.New("large")}, "; leave out --embed", exitUsage},
+		{&job.Error{Code: job.CodeTooLarge, Err: errors.New("large")}, "; leave out --embed", exitFailure},
+		{&job.Error{Code: job.CodeEmpty, Err: errors.New("empty")}, "", exitUsage},
+		{&job.Error{Code: job.CodeChanged, Err: errors.New("changed")}, "", exitFailure},
+	} {
+		var typed, plain strings.Builder
+		wrapped := fmt.Errorf("first step: %w", row.err)
+		if exit := report(t.Context(), &typed, wrapped); exit != row.exit || typed.String() != "lp2pnode: "+wrapped.Error()+row.advice+"\n" {
+			t.Errorf("want %+v, got status %d, %s", row, exit, &typed)
+		}
+		if exit := report(t.Context(), &plain, errors.New(row.err.Error())); exit != exitFailure || strings.Contains(plain.String(), "--") {
+			t.Errorf("the text of %v: got status %d, %s", row.err, exit, &plain)
+		}
 	}
 }

@@ -138,10 +138,7 @@ func report(ctx context.Context, stderr io.Writer, err error) int {
 	for _, line := range lines {
 		fmt.Fprintf(stderr, "lp2pnode: %s\n", printable(withHint(line)))
 	}
-	if errors.As(err, new(usageError)) {
-		return exitUsage
-	}
-	return exitFailure
+	return exitStatusOf(err)
 }
 
 // oneLine joins the lines of an error's text.

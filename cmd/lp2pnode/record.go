@@ -102,11 +102,9 @@ func (r *recorder) recordOne(ctx context.Context, o job.RecordOptions) error {
 	result, err := job.Record(ctx, r.node, jobSender{r.sender}, o)
 	switch code := jobCode(err); {
 	case code == job.CodeUnreadable:
-		return r.nothingSent(ctx, explainJob(err))
-	case code == job.CodeReceiptFile:
-		return usagef("--receipt: %w", err)
+		return r.nothingSent(ctx, err)
 	case result == nil || code == job.CodeTooLarge:
-		return explainJob(err)
+		return err
 	case result.Kept:
 		return r.showKept(ctx, result)
 	}

@@ -72,7 +72,7 @@ func (r *recorder) recordBatch(ctx context.Context, q *recordRequest) (err error
 	case result != nil && (err == nil || code == job.CodeIncomplete):
 		return cmp.Or(r.showBatch(ctx, result, thing, o.Path), err)
 	case code != "":
-		return explainJob(err)
+		return err
 	}
 	if result != nil && errors.Is(err, client.ErrRevoked) {
 		line.note(fmt.Sprintf("The receipts in %s stay valid, but it can get no further one. Record the rest with a new key, into a new file.", r.receipt))

@@ -56,14 +56,14 @@ func (r *recorder) recordDirectory(ctx context.Context, o job.RecordOptions) err
 	result, err := job.Record(ctx, r.node, jobSender{r.sender}, o)
 	report.line.end()
 	if result == nil {
-		return explainJob(err)
+		return err
 	}
 	shown := show(r.cli, printRecorded)(report.listed, nil)
 	report.summarize(r.planned)
 	if jobCode(err) == job.CodeIncomplete {
 		err = cmp.Or(report.revoked.err("file"), fmt.Errorf("%w: see the lines that begin with \"left out\"", err))
 	}
-	return cmp.Or(explainJob(err), shown)
+	return cmp.Or(err, shown)
 }
 
 // add notes a file that is not left out.
@@ -89,7 +89,7 @@ func (d *directoryReport) leaveOut(path string, why error) {
 		d.failed++
 	}
 	if !d.revoked.add(why) {
-		d.line.note(fmt.Sprintf("left out %q: %v", path, explainJob(why)))
+		d.line.note(fmt.Sprintf("left out %q: %s", path, withHint(why)))
 	}
 }
 

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/job"
@@ -54,24 +53,5 @@ func jobCode(err error) job.Code {
 	return ""
 }
 
-// jobHints end the errors of jobs with what the user of a command can do, by their codes.
-var jobHints = map[job.Code]string{
-	job.CodeCannotEmbed:  " (leave out --embed)",
-	job.CodeTooLarge:     " (leave out --embed)",
-	job.CodeHidden:       " (to publish it, pass --hidden)",
-	job.CodeNotIssuer:    " (pass --key)",
-	job.CodeLogContinues: ", which lp2pnode verify prints",
-}
-
-// explainJob adds the hint and the exit status to the error of a job.
-func explainJob(err error) error {
-	code := jobCode(err)
-	if hint := jobHints[code]; hint != "" {
-		err = fmt.Errorf("%w%s", err, hint)
-	}
-	switch code {
-	case job.CodeOptions, job.CodeUnreadable, job.CodeCannotEmbed, job.CodeEmpty, job.CodeReceiptFile:
-		return asUsage(err)
-	}
-	return err
-}
+// explainJob returns the error of a job, to which report adds the hint.
+func explainJob(err error) error { return err }

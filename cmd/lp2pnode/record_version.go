@@ -61,7 +61,7 @@ func (r *recorder) recordVersion(ctx context.Context, o job.RecordOptions) error
 	case result != nil && (err == nil || code == job.CodeIncomplete):
 		return cmp.Or(r.showVersion(ctx, result, o.Path, &changes), err)
 	case code != "":
-		return explainJob(err)
+		return err
 	case result != nil:
 		line.note(result.Version.File + " has no receipt yet. To get it, repeat the command.")
 	}

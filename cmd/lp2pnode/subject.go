@@ -29,7 +29,7 @@ You can repeat the command, and record a new version later.`,
 		case jobCode(err) == job.CodeNoRecord:
 			return fmt.Errorf("%w; see lp2pnode history %s%s", err, shellQuote(args[0]), c.nodeFlags())
 		case result == nil:
-			return explainJob(err)
+			return err
 		case jobCode(result.Warning) == job.CodeLastBatch:
 			fmt.Fprintln(c.err, "The status of a log is that of its last batch. If the log goes on, verify no longer shows this withdrawal.")
 		}

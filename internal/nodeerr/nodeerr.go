@@ -1,0 +1,17 @@
+// Package nodeerr identifies errors of a node and its store against which a flag or a command of
+// lp2pnode helps. The libraries name no flags, because other programs use them too. The command
+// recognises these errors, and adds its advice.
+package nodeerr
+
+import "errors"
+
+// Each error is a part of the message that wraps it.
+var (
+	ErrNoChain        = errors.New("has no chain")
+	ErrNoMemberList   = errors.New("admits only members, and this node has no member list")
+	ErrLostMemberList = errors.New("this node belongs to a closed group")
+	ErrTrustFile      = errors.New("write the hash of a final block into this file")
+	ErrMinerAddress   = errors.New("a validator can only make blocks for its own address")
+	ErrNoValidators   = errors.New("has no validators, so no block is final")
+	ErrFinalBlock     = errors.New("no rollback removes it")
+)
