@@ -22,10 +22,11 @@ type RecordQuery struct {
 	Subject string
 	ID      chain.Hash // of a transaction
 
-	// All selects every record. Each of the next three fields selects a part of them, and implies All.
+	// All selects every record. Each of the next four fields selects a part of them, and implies All.
 	All          bool
 	Prefix       string    // of the file name or the subject; case and accents do not count
 	Since, Until time.Time // of the block, both included; zero is no bound
+	NoLogBatches bool      // leaves out the batches of logs, and the records of their starts and ends
 
 	From         chain.Address // if not empty, only its records
 	Organisation string        // instead of From: only the records of its keys
@@ -68,6 +69,9 @@ var ErrNoLookup = errors.New("cannot look up records: upgrade it, or ask another
 // and nothing proves that there is none.
 func (c *Client) FindRecords(ctx context.Context, q RecordQuery) (*RecordPage, error) {
 	page, err := get[*RecordPage](ctx, c, "/v1/records?"+q.values().Encode())
+	if q.NoLogBatches && hasStatus(err, http.StatusUnprocessableEntity) {
+		return c.dropLogBatches(ctx, q)
+	}
 	if p, ok := errors.AsType[*Problem](err); ok && p.Status == http.StatusNotFound && q.Organisation == "" {
 		return nil, fmt.Errorf("the node at %s %w", c.base, ErrNoLookup)
 	}
@@ -78,6 +82,18 @@ func (c *Client) FindRecords(ctx context.Context, q RecordQuery) (*RecordPage, e
 		return nil, fmt.Errorf("%s/v1/records: the page after %.40q is its own next page", c.base, q.After)
 	}
 	return page, err
+}
+
+// dropLogBatches applies NoLogBatches for a release that does not know it. If the node has refused
+// the query for another reason, it does so again.
+func (c *Client) dropLogBatches(ctx context.Context, q RecordQuery) (*RecordPage, error) {
+	q.All, q.NoLogBatches = true, false
+	page, err := c.FindRecords(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	page.Records = slices.DeleteFunc(page.Records, func(r RecordEntry) bool { return r.Subject == "" && record.IsLogData(r.Text) })
+	return page, nil
 }
 
 // lacksList reports whether err is the answer of a release that demands a hash, subject or id.
@@ -122,7 +138,7 @@ func (c *Client) LastRecord(ctx context.Context, subject string, key chain.Addre
 }
 
 func (q RecordQuery) isList() bool {
-	return q.All || q.Prefix != "" || !q.Since.IsZero() || !q.Until.IsZero()
+	return q.All || q.NoLogBatches || q.Prefix != "" || !q.Since.IsZero() || !q.Until.IsZero()
 }
 
 func (q RecordQuery) values() url.Values {
@@ -139,6 +155,7 @@ func (q RecordQuery) values() url.Values {
 	set("prefix", q.Prefix, q.Prefix != "")
 	set("since", q.Since.UTC().Format(milliseconds), !q.Since.IsZero())
 	set("until", q.Until.UTC().Format(milliseconds), !q.Until.IsZero())
+	set("no_log_batches", "true", q.NoLogBatches)
 	set("from", string(q.From), q.From != "")
 	set("from", q.Organisation, q.Organisation != "")
 	set("order", "newest", q.NewestFirst)

@@ -76,3 +76,26 @@ func TestListIsFilteredPagedAndExported(t *testing.T) {
 		t.Errorf("got %d lines, beginning with %q", len(lines), lines[:2])
 	}
 }
+
+func TestListLeavesOutTheBatchesOfLogs(t *testing.T) {
+	b := openTab(t, desktopWidth, desktopHeight)
+	n := newConsortium(t)
+	var last *chain.Transaction
+	for i := range 25 {
+		n.send(northAdmin, chain.Transaction{Data: fmt.Sprintf("Note %02d", i)})
+		last = n.send(northAdmin, chain.Transaction{Data: fmt.Sprintf(`{"lines":%d,"root":"%s"}`, i+1, strings.Repeat("ab", 32))})
+	}
+	n.receipt(last.ID())
+	b.open(n.url + "/")
+	press := func(selector, key string) { b.do(chromedp.Focus(chromedp.CSS(selector)), chromedp.KeyEvent(key)) }
+	b.awaitText("#list tbody", "a batch of 25 lines")
+	press("#list summary", kb.Enter)
+	press("#list-no-log-batches", " ")
+	press("#list-prefix", kb.Enter)
+	b.awaitText("#list tbody", "Note 05")
+	press("#list-older", kb.Enter)
+	b.awaitText("#list tbody", "Note 00")
+	b.await(`document.querySelectorAll("#list tbody tr").length === 5`)
+	press(`#list button[type="reset"]`, kb.Enter)
+	b.awaitText("#list tbody", "a batch of 25 lines")
+}

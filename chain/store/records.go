@@ -24,10 +24,11 @@ type RecordQuery struct {
 	Subject string
 	Hash    chain.Hash // of a file, or of a text without a subject
 
-	// All selects the transactions that have data and are no orders. Only it uses the next three fields.
+	// All selects the transactions that have data and are no orders. Only it uses the next four fields.
 	All          bool
 	Prefix       string // of the file name or the subject; case and accents do not count
 	Since, Until uint64 // Unix ms of the block, from Since to before Until; 0 is no bound
+	NoLogBatches bool   // leaves out what record.IsLogData matches
 
 	From         chain.Address // "" is anybody
 	Organisation string        // of the sender; "" is any
@@ -198,7 +199,7 @@ func (s *recordSearch) match(at TxPos) (r Record, ok bool, err error) {
 		}
 	}
 	tx, err := s.transactionAt(at)
-	if err != nil || s.From != "" && tx.From != s.From {
+	if err != nil || s.From != "" && tx.From != s.From || s.All && s.NoLogBatches && record.IsLogData(tx.Data) {
 		return r, false, err
 	}
 	sender, err := s.sender(tx.From)

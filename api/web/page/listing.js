@@ -13,7 +13,7 @@ import { errorMessage, hasReceipt, moment, saveAs, table } from "./ui.js";
 /**
  * @typedef {import("./api.js").RecordEntry} RecordEntry
  * @typedef {import("./api.js").RecordPage} RecordPage
- * @typedef {{prefix: string, from: string, since: string, until: string}} Filters as the fields have them
+ * @typedef {{prefix: string, from: string, since: string, until: string, noLogBatches?: boolean}} Filters as the fields have them
  * @typedef {{order: "newest" | "oldest", after: string}} Place where a page begins, and in which direction
  */
 
@@ -28,9 +28,12 @@ const NO_FILTERS = { prefix: "", from: "", since: "", until: "" };
  * @param {Filters} filters @param {Place} place @param {number} limit @param {AbortSignal} signal
  * @returns {Promise<RecordPage>}
  */
-function ask({ prefix, from, since, until }, place, limit, signal) {
+function ask({ prefix, from, since, until, noLogBatches }, place, limit, signal) {
   const time = (/** @type {string} */ day, /** @type {string} */ clock) => day && new Date(`${day}T${clock}`).toISOString();
-  const query = { prefix, from, since: time(since, "00:00"), until: time(until, "23:59:59.999"), ...place, limit: String(limit) };
+  const query = {
+    prefix, from, since: time(since, "00:00"), until: time(until, "23:59:59.999"), no_log_batches: noLogBatches ? "true" : "",
+    ...place, limit: String(limit),
+  };
   return get("/v1/records?" + new URLSearchParams(Object.entries(query).filter(([, value]) => value !== "")), signal);
 }
 
@@ -75,21 +78,23 @@ function filterForm(apply, signal) {
     prefix: input("prefix", { type: "text" }), from: input("from", { type: "text", list: names.id, autocapitalize: "none" }),
     since: input("since", day), until: input("until", day),
   };
-  const keys = /** @type {(keyof Filters)[]} */ (Object.keys(fields));
+  const noLogBatches = input("no-log-batches", { type: "checkbox" });
+  const keys = /** @type {(keyof typeof fields)[]} */ (Object.keys(fields));
   const labels = {
     prefix: "Start of name or subject", from: traits.organisations ? "Organisation or key" : "Key", since: "First day", until: "Last day",
   };
   const form = h("form", {
     submit: (/** @type {Event} */ e) => {
       e.preventDefault();
-      apply({ ...NO_FILTERS, ...Object.fromEntries(keys.map((k) => [k, trimValue(fields[k].value)])) });
+      apply({ ...NO_FILTERS, ...Object.fromEntries(keys.map((k) => [k, trimValue(fields[k].value)])), noLogBatches: noLogBatches.checked });
     },
     reset: () => apply(NO_FILTERS),
   }, keys.map((k) => h("div", {}, h("label", { for: fields[k].id }, labels[k]), fields[k])), names,
+  h("label", { class: "option" }, noLogBatches, " Leave out the batches of logs"),
   h("p", { class: "pager" }, h("button", { class: "primary" }, "Filter"), h("button", { type: "reset" }, "Show all")));
   fields.since.addEventListener("change", () => { fields.until.min = fields.since.value; });
   form.addEventListener("reset", () => { fields.until.min = ""; });
-  const element = /** @type {HTMLDetailsElement} */ (h("details", {}, h("summary", {}, "Filter by name, sender or date"), form));
+  const element = /** @type {HTMLDetailsElement} */ (h("details", {}, h("summary", {}, "Filter by name, sender, date or kind"), form));
   element.addEventListener("toggle", async () => {
     /** @type {import("./api.js").Organisations | null} */
     const all = traits.organisations ? await get("/v1/organisations", signal).catch(() => null) : null; // they are only suggestions
@@ -98,6 +103,7 @@ function filterForm(apply, signal) {
   const show = (/** @type {Filters} */ filters) => {
     for (const k of keys) fields[k].value = filters[k];
     fields.until.min = filters.since;
+    noLogBatches.checked = Boolean(filters.noLogBatches);
     element.open = true;
   };
   return { element, show };
