@@ -21,9 +21,9 @@ import (
 // listing is the command records.
 type listing struct {
 	lookup
-	prefix, since, until string
-	csv, receipts        string
-	gapless              bool
+	prefix, since, until          string
+	csv, receipts                 string
+	gapless, follow, noLogBatches bool
 
 	checkedTip chain.Hash // the last block of a kept receipt that the node has confirmed
 }
@@ -41,22 +41,31 @@ local time, unless it ends in Z or an offset. Both --since and --until include a
 The list is the node's word. An archive or a batch of a log is one record, without the names of
 its files. A receipt proves one record. To prove that none of a key's records is missing, add
 --gapless to --from and --receipts. That exports every transaction of the key in the period,
-and one more on each side. The exit status is 1 if the key has none after --until yet.`,
-		Example: "  lp2pnode records --prefix invoice\n  lp2pnode records --from north --since 2026-03 --until 2026-03 --csv march.csv --receipts march",
+and one more on each side. The exit status is 1 if the key has none after --until yet.
+
+--follow prints a line for each final record, and waits for more. With --json, each line is an
+object. After an interruption, pass the last printed position as --after. The exit status is 1
+if the block of that position is no longer in the chain.`,
+		Example: "  lp2pnode records --prefix invoice\n  lp2pnode records --from north --since 2026-03 --until 2026-03 --csv march.csv --receipts march\n  lp2pnode records --follow --json --no-log-batches",
 	}
 	flags := l.addFlags(cmd).Flags()
-	flags.Lookup("limit").Usage = "List at most `N` records. Without it, --csv and --receipts take all."
+	flags.Lookup("limit").Usage = "List at most `N` records. Without it, --csv, --receipts and --follow take all."
 	flags.StringVar(&l.prefix, "prefix", "", "Show only the records whose file name or subject begins with this `TEXT`, in any case.")
 	flags.StringVar(&l.since, "since", "", "Show only the records from this `TIME` on.")
 	flags.StringVar(&l.until, "until", "", "Show only the records up to the end of this `TIME`.")
+	flags.BoolVar(&l.noLogBatches, "no-log-batches", false, "Leave out the batches of logs, and the records of their starts and ends.")
 	flags.StringVar(&l.csv, "csv", "", "Write the list to this new `FILE` for a spreadsheet, or with - to standard output.")
 	flags.StringVar(&l.receipts, "receipts", "", "Write the receipt of each record into this `DIR`, named after its transaction.")
+	flags.BoolVar(&l.follow, "follow", false, "Print each record when it is final, the oldest first, with the position for --after.")
 	flags.BoolVar(&l.gapless, "gapless", false, "Export all transactions of the key --from, so that verify --gapless can prove that none is missing.")
 	return c.withSettings(cmd, func(ctx context.Context, _ []string) error {
 		if err := l.parseListFlags(ctx, cmd); err != nil {
 			return asUsage(err)
 		}
-		if l.gapless {
+		switch {
+		case l.follow:
+			return l.followRecords(ctx, cmd)
+		case l.gapless:
 			return l.exportGapless(ctx)
 		}
 		return asUsage(l.run(ctx))
@@ -69,10 +78,8 @@ func (l *listing) parseListFlags(ctx context.Context, cmd *cobra.Command) error 
 			return fmt.Errorf("--%s is empty: give it a value, or leave it out", name)
 		}
 	}
-	if l.gapless {
-		if err := l.checkGaplessFlags(cmd); err != nil {
-			return err
-		}
+	if err := cmp.Or(l.checkFollowFlags(cmd), l.checkGaplessFlags(cmd)); err != nil {
+		return err
 	}
 	switch {
 	case l.csv != "" && l.json:
@@ -84,7 +91,7 @@ func (l *listing) parseListFlags(ctx context.Context, cmd *cobra.Command) error 
 			return fmt.Errorf("--csv: %w", err)
 		}
 	}
-	l.query = client.RecordQuery{All: true, Prefix: l.prefix, NewestFirst: !l.reverse}
+	l.query = client.RecordQuery{All: true, Prefix: l.prefix, NoLogBatches: l.noLogBatches, NewestFirst: !l.reverse}
 	if err := l.parseTimes(); err != nil {
 		return err
 	}

@@ -23,7 +23,10 @@ type gaplessExport struct {
 
 // checkGaplessFlags refuses the flags that would leave gaps between the nonces.
 func (l *listing) checkGaplessFlags(cmd *cobra.Command) error {
-	if name := firstChanged(cmd, "prefix", "limit", "after", "reverse", "csv"); name != "" {
+	if !l.gapless {
+		return nil
+	}
+	if name := firstChanged(cmd, "prefix", "no-log-batches", "limit", "after", "reverse", "csv"); name != "" {
 		return fmt.Errorf("--gapless exports every transaction of one key, and only --since and --until narrow that: leave out --%s", name)
 	}
 	switch {

@@ -69,8 +69,8 @@ func TestGaplessExportHasOneMoreTransactionOnEachSide(t *testing.T) {
 			t.Errorf("%s: want the nonces %d, got %d", c.flags, c.nonces, got)
 		}
 	}
-	for _, flag := range []string{"--prefix a", "--limit 3", "--after 1:0", "--reverse", "--csv -"} {
-		d.want("records --gapless --from clerk --receipts @refused "+flag, exitUsage, "^lp2pnode: --gapless exports every .* leave out --[a-z]+\n$")
+	for _, flag := range []string{"--prefix a", "--no-log-batches", "--limit 3", "--after 1:0", "--reverse", "--csv -"} {
+		d.want("records --gapless --from clerk --receipts @refused "+flag, exitUsage, "^lp2pnode: --gapless exports every .* leave out --[a-z-]+\n$")
 	}
 	d.want("records --gapless --receipts @refused", exitUsage, "name it with --from")
 	d.want("records --gapless --from clerk", exitUsage, "with --receipts DIR")

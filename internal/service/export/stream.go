@@ -1,0 +1,260 @@
+package export
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"sync"
+	"time"
+	"unicode/utf8"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/record"
+)
+
+const (
+	// pollInterval is the longest pause of a stream, which matters if it gets no events.
+	pollInterval = time.Second
+
+	// shortRounds is how often a node that calls itself up to date may lack the block of the
+	// position. That block may still be on its way from the node that the stream read before.
+	shortRounds = 4
+
+	// listedBytes is how much of a text or a file name a node lists.
+	listedBytes = 1024
+)
+
+// ErrGivenUp means that the block of a stream's position is not in the node's chain.
+var ErrGivenUp = errors.New("is not in the chain of the node")
+
+// Record is a settled record, with its whole text and the position that continues after it.
+type Record struct {
+	client.RecordEntry
+	Position Position `json:"position"`
+}
+
+// Stream reads the settled records of a node in the order of the chain. Settled means final, or
+// confirmed six times on a chain without validators.
+type Stream struct {
+	Node   *client.Client
+	Filter client.RecordQuery // its order, After and Limit are ignored
+	After  Position           // of the last record that the reader has; zero is the start of the chain
+
+	// Waiting is called when the node is away or behind, once for each outage.
+	Waiting func(why string)
+
+	searched Position // at or after After; no record that the reader lacks is before it
+	short    int      // rounds in which the node's chain has ended before After
+	waiting  bool     // Waiting was called, and the node has not been up to date since
+}
+
+// Run passes each record to take, exactly once, until ctx ends or take fails. It waits for a node that
+// has answered before. Its error matches ErrGivenUp if the node's chain lacks the last record that
+// the reader has, at the start or at any later time.
+func (s *Stream) Run(ctx context.Context, take func(Record) error) error {
+	status, err := s.Node.Status(ctx)
+	if err != nil {
+		return err
+	}
+	var listener sync.WaitGroup
+	defer listener.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	changed := make(chan struct{}, 1)
+	listener.Go(func() { s.listen(ctx, status.Final != nil, changed) })
+
+	s.searched = s.After
+	var takeErr error
+	for {
+		err := s.round(ctx, func(r Record) error {
+			takeErr = take(r)
+			return takeErr
+		})
+		switch {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case takeErr != nil, err != nil && !client.MayPass(err):
+			return err
+		case err != nil:
+			s.wait(err.Error())
+		}
+		wake := changed
+		if err != nil || s.short > 0 {
+			wake = nil
+		}
+		select {
+		case <-wake:
+		case <-time.After(pollInterval):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// listen signals when more blocks may be settled. It ends if the node refuses the events.
+func (s *Stream) listen(ctx context.Context, validators bool, changed chan<- struct{}) {
+	kind := client.EventBlock
+	if validators {
+		kind = client.EventFinal
+	}
+	for range s.Node.Events(ctx, chain.Cursor{}, kind) {
+		select {
+		case changed <- struct{}{}:
+		default:
+		}
+	}
+}
+
+func (s *Stream) wait(why string) {
+	if !s.waiting && s.Waiting != nil {
+		s.Waiting(why)
+	}
+	s.waiting = true
+}
+
+// round passes on the records up to the block that is settled now.
+func (s *Stream) round(ctx context.Context, take func(Record) error) error {
+	settled, err := s.settledBlock(ctx)
+	if err != nil {
+		return err
+	}
+	if settled == s.searched.cursor() && s.searched.Index == math.MaxUint32 {
+		s.waiting = false
+		return nil
+	}
+	if found, err := s.findPosition(ctx, settled); err != nil || !found {
+		return err
+	}
+	s.short = 0
+	if settled.Height < s.searched.Height {
+		return nil
+	}
+	return s.readUpTo(ctx, settled, take)
+}
+
+// settledBlock returns the last block whose records the stream may pass on.
+func (s *Stream) settledBlock(ctx context.Context) (chain.Cursor, error) {
+	status, err := s.Node.Status(ctx)
+	if err != nil {
+		return chain.Cursor{}, err
+	}
+	if status.Final != nil {
+		return *status.Final, nil
+	}
+	height := status.Height - min(status.Height, client.SettledConfirmations-1)
+	headers, err := s.Node.Headers(ctx, height, 1)
+	if err != nil || len(headers) == 0 { // after a reorg to a shorter chain
+		return chain.Cursor{Hash: status.Genesis}, err
+	}
+	return headers[0].Cursor(), nil
+}
+
+// has reports whether a block is in the node's chain. The zero cursor is.
+func (s *Stream) has(ctx context.Context, block chain.Cursor) (bool, error) {
+	if block == (chain.Cursor{}) {
+		return true, nil
+	}
+	headers, err := s.Node.Headers(ctx, block.Height, 1)
+	return len(headers) > 0 && headers[0].Hash == block.Hash, err
+}
+
+// findPosition reports whether the node's chain has the block from which the search goes on. If only
+// blocks without a record for the reader were given up, their successors are searched again.
+func (s *Stream) findPosition(ctx context.Context, settled chain.Cursor) (bool, error) {
+	if s.searched != s.After {
+		if found, err := s.has(ctx, s.searched.cursor()); found || err != nil {
+			return found, err
+		}
+		s.searched = s.After
+	}
+	if found, err := s.has(ctx, s.After.cursor()); found || err != nil {
+		return found, err
+	}
+	if found, err := s.has(ctx, settled); !found { // the chain has changed between the questions
+		return false, err
+	}
+	if settled.Height < s.After.Height {
+		page, err := s.Node.FindRecords(ctx, client.RecordQuery{Limit: 1})
+		if err != nil {
+			return false, err
+		}
+		if page.Behind != "" {
+			s.wait(fmt.Sprintf("the node lacks block %d, and %s", s.After.Height, page.Behind))
+			return false, nil
+		}
+		s.short++
+		if s.short < shortRounds {
+			return false, nil
+		}
+	}
+	return false, fmt.Errorf("block %d of position %s %w at %s", s.After.Height, s.After, ErrGivenUp, s.Node.Redacted())
+}
+
+// readUpTo passes on the records up to a settled block. A node may be restarted with a recovery between
+// two requests, so a page counts only if the node still has that block afterwards.
+func (s *Stream) readUpTo(ctx context.Context, settled chain.Cursor, take func(Record) error) error {
+	q := s.Filter
+	q.All, q.NewestFirst, q.After, q.Limit = true, false, s.searched.after(), pageSize
+	for page, err := range s.Node.RecordPages(ctx, q) {
+		if err != nil {
+			return err
+		}
+		if found, err := s.has(ctx, settled); !found || page.Height < settled.Height {
+			return err
+		}
+		if page.Behind != "" {
+			s.wait("the node may lack the latest records, because " + page.Behind)
+		} else {
+			s.waiting = false
+		}
+		reached, err := s.takePage(ctx, page, settled.Height, take)
+		if err != nil {
+			return err
+		}
+		if reached {
+			break
+		}
+	}
+	s.searched = Position{Height: settled.Height, Index: math.MaxUint32, Block: settled.Hash}
+	return nil
+}
+
+// takePage passes on the records of a page up to a height, and reports whether the page has later ones.
+func (s *Stream) takePage(ctx context.Context, page *client.RecordPage, height uint64, take func(Record) error) (bool, error) {
+	for _, e := range page.Records {
+		if e.Height > height {
+			return true, nil
+		}
+		if err := s.completeText(ctx, &e); err != nil {
+			return false, err
+		}
+		at := Position{Height: e.Height, Index: e.Index, Block: e.Block}
+		if err := take(Record{e, at}); err != nil {
+			return false, err
+		}
+		s.After, s.searched = at, at
+	}
+	return false, nil
+}
+
+// completeText reads the transaction of a record whose text or file name the list may have cut.
+func (s *Stream) completeText(ctx context.Context, e *client.RecordEntry) error {
+	mayBeCut := func(text string) bool { return len(text) > listedBytes-utf8.UTFMax }
+	if !mayBeCut(e.Text) && (e.File == nil || !mayBeCut(e.File.Name)) {
+		return nil
+	}
+	status, err := s.Node.Transaction(ctx, e.ID)
+	if err != nil {
+		return err
+	}
+	if status.Transaction.IsZero() {
+		return fmt.Errorf("the node at %s lists transaction %s, but does not have it", s.Node.Redacted(), e.ID)
+	}
+	whole := record.Parse(status.Transaction.Data)
+	e.Text = whole.Text
+	if e.File != nil && whole.File != nil {
+		e.File.Name = whole.File.Name
+	}
+	return nil
+}
