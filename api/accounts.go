@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,9 +22,6 @@ type accountInput struct {
 // account returns an account. An address that was never used has an empty one.
 func (h *handlers) account(_ context.Context, in *accountInput) (*output[client.Account], error) {
 	if err := checkAddress(in.Address); err != nil {
-		return nil, err
-	}
-	if err := refetching(h.node); err != nil {
 		return nil, err
 	}
 	a, err := h.node.Ledger().Account(in.Address)
@@ -52,7 +50,7 @@ func (h *handlers) history(ctx context.Context, in *historyInput) (*output[clien
 		return nil, err
 	}
 	before, err := parsePosition("before", in.Before)
-	if err != nil {
+	if err = cmp.Or(err, cannotDeny(h.node)); err != nil {
 		return nil, err
 	}
 	found, err := h.node.Ledger().Store().History(in.Address, before, in.Limit)
@@ -133,7 +131,7 @@ const maxRecordData = 1024
 
 func (h *handlers) records(ctx context.Context, in *recordsInput) (*output[[]client.Record], error) {
 	after, err := parsePosition("after", in.After)
-	if err != nil {
+	if err = cmp.Or(err, cannotDeny(h.node)); err != nil {
 		return nil, err
 	}
 	st := h.node.Ledger().Store()
@@ -222,7 +220,7 @@ func (r *blockReader) transaction(ctx context.Context, at store.Location) (*chai
 		return nil, nil, err
 	}
 	if at.Index >= uint64(len(b.Transactions)) {
-		return nil, nil, fmt.Errorf("block %s has %d transactions, but an index names number %d", b.Hash, len(b.Transactions), at.Index)
+		return nil, nil, fmt.Errorf("%w: block %s has %d transactions, but an index names number %d", store.ErrWrongRow, b.Hash, len(b.Transactions), at.Index)
 	}
 	return b, b.Transactions[at.Index], nil
 }

@@ -192,7 +192,7 @@ func (h adminHandlers) runTask(name string, task func(context.Context, node.Prog
 				write(client.TaskProgress{Done: done, Total: total})
 			}
 		})
-		if errors.Is(err, node.ErrBusy) || errors.Is(err, node.ErrBackupDir) { // the task has not begun
+		if errors.Is(err, node.ErrBusy) || errors.Is(err, node.ErrBackupDir) || errors.Is(err, node.ErrIncomplete) { // the task has not begun
 			problemOf(r.Context(), h.log, name, err).write(w)
 			return
 		}

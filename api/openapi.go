@@ -209,13 +209,16 @@ func add[I, O any](r *routes, o huma.Operation, handle func(context.Context, *I)
 		o.Middlewares = append(o.Middlewares, r.requireJSON)
 	}
 	huma.Register(r.API, o, func(ctx context.Context, in *I) (*O, error) {
+		if err := refetching(r.node, o.OperationID); err != nil {
+			return nil, err
+		}
 		out, err := handle(ctx, in)
 		if err == nil {
 			return out, nil
 		}
 		p := problemOf(ctx, r.log, o.OperationID, err)
 		if denies := p.Status == http.StatusNotFound || p.Status == http.StatusGone; denies && !strings.HasPrefix(o.Path, adminPath) {
-			return nil, cmp.Or(refetching(r.node), error(p))
+			return nil, cmp.Or(cannotDeny(r.node), error(p))
 		}
 		return nil, p
 	})

@@ -309,22 +309,6 @@ func (p *problem) withCode(code string) *problem {
 	return p
 }
 
-// unavailable is the problem of a node that is repairing its store.
-func unavailable(code, why string) *problem {
-	p := newProblem(http.StatusServiceUnavailable, "%s; ask another node, or try again after the repair", why).withCode(code)
-	p.RetryAfter = retryAfter
-	return p
-}
-
-// refetching returns a problem while the node lacks blocks that it once had, and otherwise nil. It
-// must not deny them meanwhile, or hand out a nonce that is used.
-func refetching(n *node.Node) error {
-	if why := n.Refetching(); why != "" {
-		return unavailable("store_refetching", "the node cannot say: "+why)
-	}
-	return nil
-}
-
 // internalProblem is all that clients learn about a failure of the node.
 func internalProblem() *problem {
 	return newProblem(http.StatusInternalServerError, "the node failed to answer; see its log")
@@ -380,6 +364,15 @@ func problemOf(ctx context.Context, log *slog.Logger, operation string, err erro
 	}
 	if errors.Is(err, store.ErrDamaged) { // the store has logged it
 		return unavailable("store_damaged", "the node's store is damaged")
+	}
+	if errors.Is(err, store.ErrWrongRow) {
+		log.Error("api request failed", "operation", operation, "error", err, "hint", "run lp2pnode chain verify")
+		return unavailable("store_damaged", "the node's store has a wrong row")
+	}
+	if errors.Is(err, node.ErrIncomplete) {
+		p := newProblem(http.StatusServiceUnavailable, "%v", err).withCode("store_incomplete")
+		p.RetryAfter = retryAfter
+		return p
 	}
 	for _, known := range errorStatuses {
 		if slices.ContainsFunc(known.errs, func(target error) bool { return errors.Is(err, target) }) {

@@ -86,12 +86,19 @@ func (h *handlers) status(ctx context.Context, in *localInput) (*output[client.S
 	if why := h.node.Refetching(); why != "" {
 		s.Synced, s.SyncWaiting = false, why
 	}
+	if err := h.node.Incomplete(); err != nil {
+		s.Incomplete = err.Error()
+	}
+	h.addMining(&s)
+	return ok(withDeprecatedStatus(s)), nil
+}
+
+func (h *handlers) addMining(s *client.Status) {
 	if m := h.node.Miner(); m != nil {
 		state := m.State()
 		s.Mining, s.MiningPaused, s.Hashrate = state.Mining, state.Reason, m.Hashrate()
 		s.Resting = state.Resting
 	}
-	return ok(withDeprecatedStatus(s)), nil
 }
 
 // livez fails only for problems that a restart fixes.

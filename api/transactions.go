@@ -12,6 +12,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	people "github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
+	"github.com/lp2pnode/lp2pnode/chain/store"
 )
 
 type transactionInput struct {
@@ -22,7 +23,7 @@ type transactionInput struct {
 func (h *handlers) transaction(_ context.Context, in *transactionInput) (*output[client.TxStatus], error) {
 	s, err := h.node.Ledger().Transactions().Status(in.ID)
 	if err == nil && s.State == ledger.TxUnknown {
-		err = refetching(h.node)
+		err = cannotDeny(h.node)
 	}
 	if err != nil {
 		return nil, err
@@ -92,7 +93,8 @@ func (h *handlers) unlessKnown(tx *chain.Transaction, err error) error {
 // cameBefore reports whether the error for a transaction that the node has shows that it had it
 // before. After another error, such as that of a failed write, this request may have added it.
 func cameBefore(err error) bool {
-	return errors.Is(err, chain.ErrKnown) || errors.Is(err, chain.ErrInvalidState) || errors.Is(err, chain.ErrWritesPaused)
+	unread := errors.Is(err, store.ErrDamaged) && !errors.Is(err, store.ErrFailed)
+	return unread || errors.Is(err, chain.ErrKnown) || errors.Is(err, chain.ErrInvalidState) || errors.Is(err, chain.ErrWritesPaused)
 }
 
 // maxBatchLines bounds the memory for outcomes, since even a line of one byte has one.

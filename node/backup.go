@@ -59,8 +59,23 @@ type Progress func(done, total uint64)
 
 // Backup writes a copy of the chain to dir, which must not exist or be empty, and verifies
 // it. The chain can be used meanwhile. After an error nothing is left of the copy. It
-// returns ErrBusy or ErrBackupDir if it cannot start.
+// returns ErrIncomplete, ErrBusy or ErrBackupDir if it cannot start.
 func (d *Directory) Backup(ctx context.Context, dir string, progress Progress) (*Backup, error) {
+	if err := d.Incomplete(); err != nil {
+		return nil, err
+	}
+	return d.backup(ctx, dir, progress)
+}
+
+// Backup is Directory.Backup, unless Incomplete returns an error.
+func (n *Node) Backup(ctx context.Context, dir string, progress Progress) (*Backup, error) {
+	if err := n.Incomplete(); err != nil {
+		return nil, err
+	}
+	return n.backup(ctx, dir, progress)
+}
+
+func (d *Directory) backup(ctx context.Context, dir string, progress Progress) (*Backup, error) {
 	if !d.working.TryLock() {
 		return nil, ErrBusy
 	}
@@ -174,6 +189,9 @@ func Restore(ctx context.Context, fs vfs.FS, backup, dir string, progress Progre
 	if err != nil {
 		return nil, err
 	}
+	if err := checkComplete(fs, backup, 0); err != nil { // it may be a data directory
+		return nil, fmt.Errorf("restore from %s: %w", backup, err)
+	}
 	lock, err := store.LockDir(dir, fs)
 	if err != nil {
 		return nil, err
@@ -191,6 +209,9 @@ func Restore(ctx context.Context, fs vfs.FS, backup, dir string, progress Progre
 	}
 	if err == nil {
 		err = writeGenesis(fs, dir, rules) // before the chain, which needs it
+	}
+	if err == nil {
+		err = removeCatchUpNote(fs, dir) // it is about the chain that was there before
 	}
 	var tip chain.State
 	if err == nil {

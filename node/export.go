@@ -10,7 +10,15 @@ import (
 
 // Export writes the best chain to blocks, one block on each line, and the decisions of the
 // validators to finality. The chain can be used meanwhile. After ledger.ErrExportReorg, export again.
+// It writes nothing if Incomplete returns an error.
 func (d *Directory) Export(ctx context.Context, blocks, finality io.Writer, progress Progress) error {
+	if err := d.Incomplete(); err != nil {
+		return err
+	}
+	return d.export(ctx, blocks, finality, progress)
+}
+
+func (d *Directory) export(ctx context.Context, blocks, finality io.Writer, progress Progress) error {
 	src := d.ledger.ExportSource()
 	final, err := ledger.ExportFinality(ctx, src, finality, d.Rules().Genesis().Hash)
 	if err != nil {

@@ -43,6 +43,7 @@ type Node struct {
 	admission *Admission
 	policy    *miningPolicy
 	repairs   repairs
+	catchUp   catchUp
 	voted     atomic.Pointer[votedBlock] // while the store may lack it
 	finalizer *finalizer.Finalizer       // nil on a chain without validators
 	rollCall  *rollcall.Caller           // nil on a chain without validators
@@ -113,6 +114,7 @@ func (n *Node) assemble() (err error) {
 	if err := n.assembleNetwork(); err != nil {
 		return err
 	}
+	n.catchUp.load(n)
 	if cfg.Mine {
 		if err := n.assembleMiner(); err != nil {
 			return err
@@ -217,6 +219,7 @@ func (n *Node) Run(ctx context.Context) error {
 	g.Go(func() error { return n.policy.run(ctx) })
 	g.Go(func() error { return n.store.Wait(ctx) })
 	g.Go(func() error { return n.repairs.run(ctx) })
+	g.Go(func() error { n.catchUp.run(ctx, n); return nil })
 	g.Go(func() error {
 		if err := n.finishRefetch(ctx); err != nil {
 			return err
@@ -233,6 +236,7 @@ func (n *Node) Run(ctx context.Context) error {
 		g.Go(func() error { return n.miner.Run(ctx) })
 	}
 	err := g.Wait()
+	n.catchUp.save(n)
 	if failed := n.store.Wait(ctx); failed != nil {
 		return failed // and not an error that followed from it
 	}

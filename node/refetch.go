@@ -67,7 +67,7 @@ func (n *Node) Refetching() string {
 	switch aside := n.repairs.aside.Load(); {
 	case aside == nil:
 		return ""
-	case aside.Tip.Height == 0:
+	case aside.Tip.Height == 0 || n.cfg.Params.Validators != nil: // its last blocks may never become final
 		return "its store was damaged, and it is fetching the chain again"
 	default:
 		return fmt.Sprintf("its store was damaged, and it is fetching the chain again, up to block %d", aside.Tip.Height)
@@ -80,8 +80,24 @@ func refetchAdvice(aside *store.Aside) string {
 		"Otherwise move that away too, and restore a backup (docs/backup.md)", aside.Dir)
 }
 
-// hasRefetched reports whether the node has come as far as the damaged store, and as its peers.
-func (n *Node) hasRefetched(aside *store.Aside) bool {
+// hasRefetched reports whether the node has all that it must wait for.
+func (n *Node) hasRefetched(ctx context.Context, aside *store.Aside) bool {
+	return n.hasReachedTipOf(aside) || n.hasAllFinalBlocks(ctx, aside)
+}
+
+// hasAllFinalBlocks reports whether the node has the final blocks that it knew of, and a quorum of the
+// validators knows no later one. The damaged store may have had further blocks that nobody else has seen.
+// A node with a quorum of its own has forgotten what it made final, so it also needs a peer that has no more.
+func (n *Node) hasAllFinalBlocks(ctx context.Context, aside *store.Aside) bool {
+	if n.rollCall == nil || n.ledger.Final().Height < aside.Final.Height || n.lacksVotedBlock() != "" {
+		return false
+	}
+	sync := n.net.Sync()
+	return len(n.net.Handshaked()) > 0 && !sync.Behind && !sync.MustCatchUp() && n.rollCall.Check(ctx).Current
+}
+
+// hasReachedTipOf reports whether the node has come as far as the damaged store, and as its peers.
+func (n *Node) hasReachedTipOf(aside *store.Aside) bool {
 	tip := n.ledger.Tip()
 	if aside.Tip.Height == 0 { // only peers can tell how far that is
 		peers := slices.DeleteFunc(n.net.Peers(), func(p p2p.Peer) bool { return !p.Handshaked })
@@ -100,7 +116,7 @@ func (n *Node) finishRefetch(ctx context.Context) error {
 	if aside == nil {
 		return nil
 	}
-	for changed := n.ledger.Changed(); !n.hasRefetched(aside); changed = n.ledger.Changed() {
+	for changed := n.ledger.Changed(); !n.hasRefetched(ctx, aside); changed = n.ledger.Changed() {
 		select {
 		case <-ctx.Done():
 			return nil

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -28,6 +29,7 @@ type Status struct {
 	Synced        bool          `json:"synced" doc:"no peer has more work, or claims it and has not been checked yet"`
 	SyncTarget    uint64        `json:"sync_target,omitempty" doc:"height that the node is catching up with"`
 	SyncWaiting   string        `json:"sync_waiting,omitempty" doc:"which peer with more work does not answer, why, and when the node asks again"`
+	Incomplete    string        `json:"incomplete,omitempty" doc:"set while the node has only a part of the chain, as during a repair or after the loss of its disk; says why, and what to do"`
 	Mining        bool          `json:"mining" doc:"the node is looking for a block now"`
 	Resting       bool          `json:"resting,omitempty" doc:"the miner waits for a transaction; mining_paused says so too"`
 	MiningPaused  string        `json:"mining_paused,omitempty" doc:"why the node is not mining although mining is on"`
@@ -60,6 +62,21 @@ type Status struct {
 // Status returns the status of the node.
 func (c *Client) Status(ctx context.Context) (*Status, error) {
 	return get[*Status](ctx, c, "/v1/status")
+}
+
+// CheckComplete returns an error if the node has only a part of the chain, and otherwise nil. The error
+// has the code [CodeBehind]. Earlier releases show this only by their checks.
+func (s *Status) CheckComplete() error {
+	why := s.Incomplete
+	for _, p := range s.Problems {
+		if why == "" && (p.Code == "store_refetching" || p.Code == "store_incomplete" || p.Code == "awaits_trust") {
+			why = "the node has only a part of the chain: " + p.Detail
+		}
+	}
+	if why == "" {
+		return nil
+	}
+	return &codedError{code: CodeBehind, mayPass: true, error: errors.New(why)}
 }
 
 // Check is one check of a node's health.

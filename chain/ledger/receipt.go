@@ -148,7 +148,7 @@ func proveWriter(s store.Snapshot, b *chain.Block, t *chain.Transaction) (*chain
 		b, err = s.Block(header.Hash)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read block %d, which added %s: %v", w.Added, t.From, err) // it must be there
+		return nil, fmt.Errorf("read block %d, which added %s: %w", w.Added, t.From, mustExist(err))
 	}
 	return chain.NewWriterProof(b, t.From, history)
 }
@@ -188,10 +188,19 @@ func findTransaction(from blockIndex, id chain.Hash) (*chain.Block, store.Locati
 	}
 	b, err := from.Block(at.Block)
 	if err == nil && at.Index >= uint64(len(b.Transactions)) {
-		err = fmt.Errorf("it has %d transactions, the index points at number %d", len(b.Transactions), at.Index)
+		err = fmt.Errorf("%w: it has %d transactions, the index points at number %d", store.ErrWrongRow, len(b.Transactions), at.Index)
 	}
 	if err != nil {
-		return nil, at, fmt.Errorf("read block %s: %v", at.Block, err) // it must be there
+		return nil, at, fmt.Errorf("read block %s: %w", at.Block, mustExist(err))
 	}
 	return b, at, nil
+}
+
+// mustExist is for the error of reading something that another row refers to. If that is missing, the
+// store is wrong, and callers must not take the error for "not found". Other errors stay what they are.
+func mustExist(err error) error {
+	if errors.Is(err, store.ErrNotFound) {
+		return fmt.Errorf("%w: %v", store.ErrWrongRow, err)
+	}
+	return err
 }

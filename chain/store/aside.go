@@ -102,6 +102,23 @@ func (l *Lock) Aside() (*Aside, error) {
 	return a, err
 }
 
+// HasAside reports whether a data directory has a chain that SetAside has moved, so that its store lacks
+// blocks. It does not lock the directory.
+func HasAside(dir string, files vfs.FS) bool {
+	_, err := files.Stat(files.PathJoin(dir, databaseName+asideSuffix))
+	return err == nil
+}
+
+// forgetAsideBlocks lets a repair end without the blocks of the chain that was set aside, if a recovery
+// is new to that chain. The recovery may give them up.
+func (d *database) forgetAsideBlocks(r chain.Recovery) error {
+	aside := d.path + asideSuffix
+	if kept, whole, _ := readKept(d.fs, aside); !whole || hasKey(kept, recoveryKey(r.Block)) { // SetAside has written them
+		return nil
+	}
+	return errors.Join(datadir.Replace(d.fs, d.fs.PathJoin(aside, finalName), nil), datadir.Replace(d.fs, d.fs.PathJoin(aside, lastTipName), nil))
+}
+
 // EndAside notes that the new store has caught up. It deletes nothing, and returns where the damaged
 // chain is now.
 func (l *Lock) EndAside() (dir string, err error) {

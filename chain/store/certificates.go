@@ -175,7 +175,7 @@ func (v view) verifyCertificates(ctx context.Context) (rows uint64, err error) {
 			return 0, err
 		}
 		if err := v.checkCertificate(d.Certificate); err != nil {
-			return 0, damaged(r.key, "%v", err)
+			return 0, cmp.Or(onlyDamage(err), damaged(r.key, "%v", err))
 		}
 		rows++
 	}

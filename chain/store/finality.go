@@ -140,6 +140,9 @@ func (f Finality) saveRecovery(r chain.Recovery, more func(*writer) error) error
 	defer s.committing.Unlock()
 	err := s.db.writeCursor(finalName, chain.Cursor{}, true) // the recovery may leave that block
 	if err == nil {
+		err = s.db.forgetAsideBlocks(r)
+	}
+	if err == nil {
 		err = s.updateKept(func(w *writer) error {
 			w.remove(conflictKey)
 			return errors.Join(w.setJSON(recoveryKey(r.Block), r), more(w))

@@ -94,8 +94,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/pebbledb"
 )
 
-// The errors of a store. Any other error means a damaged row or a disk that cannot be
-// read.
+// The errors of a store. Any other error means a disk that cannot be read.
 var (
 	ErrNotFound    = errors.New("not in the store")
 	ErrFailed      = errors.New("write to disk failed") // the program has to end
@@ -104,6 +103,8 @@ var (
 	ErrOtherFormat = errors.New("directory has another format")
 	// ErrDamaged means that a file is missing, cut or changed, or that the disk cannot read it.
 	ErrDamaged = pebbledb.ErrDamaged
+	// ErrWrongRow means that a row has a right checksum, but does not fit the chain. Repair does not mend that.
+	ErrWrongRow = errDamaged
 
 	errClosed  = errors.New("store is closed")
 	errDamaged = errors.New("damaged row")

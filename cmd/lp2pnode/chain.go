@@ -63,7 +63,7 @@ remove a final block.`,
 		if err != nil {
 			return usagef("rollback: want a height, got %.60q", args[0])
 		}
-		return c.editDirectory(node.ReadWrite, func(d *node.Directory) error {
+		return c.editRepairedDirectory(node.ReadWrite, func(d *node.Directory) error {
 			removed := d.Ledger().Tip().Tip.Height - height
 			bar := c.progress("roll back")
 			err := d.Store().Rollback(ctx, height, bar.show)

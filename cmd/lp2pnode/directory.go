@@ -41,7 +41,7 @@ type chainAction func(ctx context.Context, api *client.Client, info chainInfo, a
 
 // withChain makes a command work on the chain of the data directory that the user has named, or else
 // on that of the running node, or else on that of the default directory. run always gets an API. If no
-// node uses the directory, this process serves it.
+// node uses the directory, this process serves it. The command fails if the node has only a part of the chain.
 func (c *cli) withChain(cmd *cobra.Command, access node.Access, run chainAction) *cobra.Command {
 	c.settings.addFlags(c.withAPI(cmd).Flags(), "genesis")
 	cmd.Flags().Lookup("data-dir").Usage = "Data directory to use. Without one, the command asks the running node."
@@ -90,6 +90,9 @@ func (o *options) askNode(ctx context.Context, api *client.Client, run chainActi
 			return fmt.Errorf("the node at %s keeps chain %s, but not in %s: pass either --api or --data-dir", api.Redacted(), status.ChainID, o.node.DataDir)
 		}
 	}
+	if err := status.CheckComplete(); err != nil {
+		return err
+	}
 	at, err := url.Parse(api.Redacted())
 	secret, _ := token.Local(o.node.DataDir, api.URL())
 	local := err == nil && isLocalHost(at.Hostname()) || secret != ""
@@ -98,6 +101,9 @@ func (o *options) askNode(ctx context.Context, api *client.Client, run chainActi
 
 // serveDirectory calls run with the API of a data directory that no node uses.
 func serveDirectory(ctx context.Context, d *node.Directory, run chainAction, args []string) error {
+	if err := d.Incomplete(); err != nil {
+		return err
+	}
 	info := chainInfo{ChainID: d.Rules().Params.ChainID, Height: d.Ledger().Tip().Tip.Height, Location: d.Path(), directory: d}
 	return api.ServeDirectory(ctx, d, func(api *client.Client) error { return run(ctx, api, info, args) })
 }
@@ -113,6 +119,17 @@ func (c *cli) editDirectory(access node.Access, edit func(*node.Directory) error
 		return directoryError(stopFirst(err))
 	}
 	return errors.Join(edit(d), d.Close())
+}
+
+// editRepairedDirectory is editDirectory for a command that decides by the last blocks of the chain. It
+// fails if the node has not finished fetching its chain again after damage.
+func (c *cli) editRepairedDirectory(access node.Access, edit func(*node.Directory) error) error {
+	return c.editDirectory(access, func(d *node.Directory) error {
+		if store.HasAside(d.Path(), vfs.Default) {
+			return d.Incomplete()
+		}
+		return edit(d)
+	})
 }
 
 // stopFirst replaces the error for a directory in use.

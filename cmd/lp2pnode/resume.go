@@ -21,7 +21,7 @@ block of this directory. Otherwise it may contradict itself. If you do not know,
 instead (lp2pnode validator recover).`,
 		Example: "  lp2pnode validator resume --data-dir ~/union",
 	}, func(context.Context, []string) error {
-		return c.editDirectory(node.ReadWrite, func(d *node.Directory) error {
+		return c.editRepairedDirectory(node.ReadWrite, func(d *node.Directory) error {
 			switch changed, err := d.ResumeVoting(); {
 			case err != nil:
 				return err

@@ -110,7 +110,7 @@ func makeClockRecovery(ctx context.Context, c *cli, path string) error {
 	if err := safefile.Check(path); err != nil {
 		return err
 	}
-	return c.editDirectory(node.ReadOnly, func(d *node.Directory) error {
+	return c.editRepairedDirectory(node.ReadOnly, func(d *node.Directory) error {
 		raw, err := d.MakeClockRecovery(ctx, func(until time.Time) {
 			fmt.Fprintf(c.err, "waiting until about %s: this validator needs one slot for each new block\n", recovery.TimeText(until))
 		})

@@ -76,6 +76,9 @@ func (w *waiter) recordedText() string {
 
 // receiptText says how far a transaction is on the way to its receipt.
 func (w *waiter) receiptText(s *client.TxStatus) string {
+	if s.State == client.StateUnknown { // the wait would have ended if the node had said so
+		return w.id.Short() + ": the node has not answered yet"
+	}
 	goal := w.recordedText()
 	if s.Included != nil && s.Included.Final {
 		goal = "the next final block, to which the receipt leads"
@@ -162,7 +165,7 @@ func (w *waiter) warn(ctx context.Context) (stalled bool) {
 	}
 	before := w.shown
 	w.shown = map[client.Code]string{}
-	for _, d := range found {
+	for _, d := range append(found, damageOf(status)...) {
 		text, key := diagnosisText(d, status), d.Detail
 		switch {
 		case status == nil:
@@ -181,6 +184,18 @@ func (w *waiter) warn(ctx context.Context) (stalled bool) {
 		stalled = stalled || status != nil && (again || d.Code != client.CodeBehind) // a new node is behind for a moment
 	}
 	return stalled
+}
+
+// damageOf returns a reason to wait while the node repairs its store. status may be nil.
+func damageOf(status *client.Status) []client.Diagnosis {
+	if status != nil {
+		for _, p := range status.Problems {
+			if p.Code == "store_damaged" || p.Code == "store_refetching" {
+				return []client.Diagnosis{{Code: client.Code(p.Code), Detail: "the node's store is damaged, so this may be waiting for the repair", Fix: "see lp2pnode doctor, or use another node"}}
+			}
+		}
+	}
+	return nil
 }
 
 // diagnosisText adds to a diagnosis what the command knows. status is nil if the node is away.

@@ -178,6 +178,9 @@ func (c *checker) checkValidators(ctx context.Context) (results []Result) {
 	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
 	defer cancel()
 	all, err := c.api.Validators(ctx)
+	if client.CodeOf(err) == "store_refetching" { // checkNode has reported the repair
+		return nil
+	}
 	if err != nil {
 		return []Result{problem("read the node's log", "the node does not list them: %s", err)}
 	}

@@ -15,11 +15,15 @@ import (
 
 const headersPerPage = 2000 // the most that a node gives
 
-// CheckChain returns the status of a node, or a StopError if its chain cannot be published.
+// CheckChain returns the status of a node, or a StopError if its chain cannot be published. It returns
+// another error while the node has only a part of the chain.
 func CheckChain(ctx context.Context, node *client.Client) (*client.Status, error) {
 	status, err := node.Status(ctx)
 	if err == nil && status.Final == nil {
 		return nil, stopf("chain %s has no validators, so no block is final, and after one reorg the witnesses would refuse the log for ever: name a node of a chain with validators", status.ChainID)
+	}
+	if err == nil {
+		err = status.CheckComplete()
 	}
 	return status, err
 }

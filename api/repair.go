@@ -1,0 +1,42 @@
+package api
+
+import (
+	"net/http"
+	"slices"
+
+	"github.com/lp2pnode/lp2pnode/node"
+)
+
+// independentOfChain lists the operations whose answers stay right while the node fetches its chain
+// again after damage. All others are refused meanwhile, so a new operation is safe until it is listed.
+var independentOfChain = []string{
+	"status", "peers", "genesis", "livez", "readyz", "openapi",
+	"bans", "ban", "unban", "invitations", "revokeInvitation", "members", "addMember", "removeMember",
+	"tokens", "addToken", "revokeToken", "signIn",
+}
+
+// unavailable is the problem of a node that is repairing its store.
+func unavailable(code, why string) *problem {
+	p := newProblem(http.StatusServiceUnavailable, "%s; ask another node, or try again after the repair", why).withCode(code)
+	p.RetryAfter = retryAfter
+	return p
+}
+
+// refetching returns a problem for an operation that depends on the chain, while the node fetches that
+// again. An empty list, an old tip or a used nonce would be a wrong answer. Otherwise it returns nil.
+func refetching(n *node.Node, operation string) error {
+	if why := n.Refetching(); why != "" && !slices.Contains(independentOfChain, operation) {
+		return unavailable("store_refetching", "the node cannot say: "+why)
+	}
+	return nil
+}
+
+// cannotDeny returns a problem while the node must not answer that something does not exist, because its
+// votes show that it has lost final blocks. Otherwise it returns nil. The other answers go on, since
+// a recovery needs them.
+func cannotDeny(n *node.Node) error {
+	if why := n.LostBlocks(); why != "" {
+		return unavailable("store_incomplete", "the node cannot say: "+why)
+	}
+	return nil
+}

@@ -1,0 +1,212 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/node/newfile"
+)
+
+// ErrIncomplete means that a store is known to lack a part of its chain, so that a backup, an export
+// or a verification of it would be mistaken for one of the whole chain.
+var ErrIncomplete = errors.New("the node has only a part of the chain")
+
+// catchUpFile exists in a data directory while its node lacks a part of the chain. It tells the
+// commands that read the directory of a stopped node, which have no peers to ask.
+const catchUpFile = "catch-up.json"
+
+// A node that follows the chain is often a moment behind its peers. It counts as catching up only if
+// it lacks more than the blocks of maxLag, and more than maxLagBlocks.
+const (
+	maxLag       = 5 * time.Second
+	maxLagBlocks = 2
+)
+
+// catchUpNote is the content of catchUpFile.
+type catchUpNote struct {
+	Height    uint64 `json:"height"`              // the note is out of date once the store has come so far
+	NeedsPeer bool   `json:"needs_peer,omitzero"` // only a peer can show that the node has caught up
+}
+
+// readCatchUpNote returns the zero value if there is no valid note.
+func readCatchUpNote(fs vfs.FS, dir string) (note catchUpNote) {
+	raw, err := readFile(fs, fs.PathJoin(dir, catchUpFile), maxSecretBytes)
+	if err != nil || json.Unmarshal(raw, &note) != nil {
+		return catchUpNote{}
+	}
+	return note
+}
+
+func removeCatchUpNote(fs vfs.FS, dir string) error {
+	if err := fs.Remove(fs.PathJoin(dir, catchUpFile)); !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// reached returns the height up to which the store has the chain that others have too. On a chain with
+// validators, a node may have made the blocks after the last final one alone.
+func (d *Directory) reached() uint64 {
+	if d.cfg.Params.Validators != nil {
+		return d.ledger.Final().Height
+	}
+	return d.ledger.Tip().Tip.Height
+}
+
+// Incomplete returns an error that matches ErrIncomplete if the directory's node was stopped while it
+// fetched the chain again after damage, or while it caught up with its peers. Otherwise it returns nil.
+func (d *Directory) Incomplete() error { return checkComplete(d.cfg.FS, d.cfg.dir, d.reached()) }
+
+// checkComplete is Directory.Incomplete for a directory whose store has reached a height.
+func checkComplete(fs vfs.FS, dir string, reached uint64) error {
+	if store.HasAside(dir, fs) {
+		return fmt.Errorf("%w: the store in %s was damaged, and the node has not finished fetching the chain again; let it run until the repair has ended (docs/backup.md)", ErrIncomplete, dir)
+	}
+	if reached < readCatchUpNote(fs, dir).Height {
+		return fmt.Errorf("%w: it was stopped before it had caught up with its peers; let it run until it has, or remove %s if no node has the rest", ErrIncomplete, fs.PathJoin(dir, catchUpFile))
+	}
+	return nil
+}
+
+// Incomplete returns an error that matches ErrIncomplete while the node fetches the chain again after
+// damage, lacks a block that it knows to be final, or catches up with its peers, as after the loss of
+// its disk. Otherwise it returns nil. It asks no peer.
+func (n *Node) Incomplete() error {
+	if n.net == nil { // the Node only wraps a Directory
+		return n.Directory.Incomplete()
+	}
+	if why := cmp.Or(n.Refetching(), n.lacksVotedBlock(), n.awaitsTrusted()); why != "" {
+		return fmt.Errorf("%w: %s; lp2pnode doctor says what to do", ErrIncomplete, why)
+	}
+	const advice = "wait until it has caught up; if no node has the rest, stop it and remove " + catchUpFile + " from its data directory"
+	switch target := n.catchUp.update(n); {
+	case target == 0:
+		return nil
+	case target == 1:
+		return fmt.Errorf("%w: its store is new, and no peer has sent the chain yet; %s", ErrIncomplete, advice)
+	default:
+		return fmt.Errorf("%w: it is catching up with block %d; %s", ErrIncomplete, target, advice)
+	}
+}
+
+// Verify is Directory.Verify, unless Incomplete returns an error.
+func (n *Node) Verify(ctx context.Context, progress Progress) error {
+	if err := n.Incomplete(); err != nil {
+		return err
+	}
+	if !n.working.TryLock() {
+		return ErrBusy
+	}
+	defer n.working.Unlock()
+	return n.store.Verify(ctx, progress)
+}
+
+// Export is Directory.Export, unless Incomplete returns an error.
+func (n *Node) Export(ctx context.Context, blocks, finality io.Writer, progress Progress) error {
+	if err := n.Incomplete(); err != nil {
+		return err
+	}
+	return n.export(ctx, blocks, finality, progress)
+}
+
+// catchUp remembers that the node is behind its peers, also after they have left.
+type catchUp struct {
+	mu     sync.Mutex
+	target uint64 // the height to reach: 1 if a new store has met no peer yet, and 0 if there is none; guarded by mu
+
+	saved catchUpNote // what catchUpFile has; owned by run
+}
+
+// load continues where the last run has stopped.
+func (c *catchUp) load(n *Node) {
+	c.saved = readCatchUpNote(n.cfg.FS, n.cfg.dir)
+	switch {
+	case c.saved.NeedsPeer:
+		c.target = c.saved.Height
+	case n.ledger.Tip().Tip.Height == 0 && n.cfg.knowsPeers():
+		c.target = 1
+	}
+}
+
+// update compares the node with its peers, and returns the target.
+func (c *catchUp) update(n *Node) uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	lag := max(maxLagBlocks, uint64(maxLag/n.cfg.Params.BlockInterval()))
+	switch state := n.net.Sync(); {
+	case state.Proven && state.Target > state.Height+lag:
+		c.target = state.Target
+	case n.reached() >= c.target && (c.target > 1 || !state.MustCatchUp()):
+		c.target = 0
+	case !state.Behind && !state.MustCatchUp() && len(n.net.Handshaked()) > 0:
+		c.target = 0
+	}
+	return c.target
+}
+
+// note returns what catchUpFile should have now, or the zero value. A refetch needs no note, because
+// the store that was set aside shows it.
+func (c *catchUp) note(n *Node) catchUpNote {
+	if target := c.update(n); target > 0 && n.Refetching() == "" {
+		return catchUpNote{Height: target, NeedsPeer: true}
+	}
+	if voted := n.voted.Load(); voted != nil && n.lacksVotedBlock() != "" {
+		return catchUpNote{Height: voted.Height}
+	}
+	if n.finalizer != nil && n.finalizer.AwaitsTrusted() != "" && n.Refetching() == "" {
+		return catchUpNote{Height: n.reached() + 1}
+	}
+	return catchUpNote{}
+}
+
+// save brings catchUpFile up to date. After a failure, the next call tries again.
+func (c *catchUp) save(n *Node) {
+	note := c.note(n)
+	var err error
+	switch {
+	case note == c.saved:
+		return
+	case note == catchUpNote{}:
+		err = removeCatchUpNote(n.cfg.FS, n.cfg.dir)
+	default:
+		raw, _ := json.Marshal(note) // a number and a bool
+		err = newfile.Replace(n.cfg.FS, n.cfg.path(catchUpFile), append(raw, '\n'))
+	}
+	if err != nil {
+		n.log.Debug("cannot note whether the node is catching up", "error", err)
+		return
+	}
+	c.saved = note
+}
+
+// run keeps catchUpFile up to date until ctx ends.
+func (c *catchUp) run(ctx context.Context, n *Node) {
+	for {
+		peersChanged, chainChanged := n.net.Changed(), n.ledger.Changed()
+		c.save(n)
+		if !sleep(ctx, 200*time.Millisecond) { // a busy chain changes all the time
+			return
+		}
+		var tick <-chan time.Time
+		if c.saved != (catchUpNote{}) { // the finalizer does not notify
+			tick = time.After(time.Second)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-peersChanged:
+		case <-chainChanged:
+		case <-tick:
+		}
+	}
+}
