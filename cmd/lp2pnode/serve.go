@@ -158,7 +158,7 @@ func (s *serveCommand) open(ctx context.Context, log *slog.Logger) (*serve.Serve
 		return nil, usagef("%w; serve needs a data directory that it can write to", err)
 	}
 	for waited := false; ; waited = true {
-		err := s.sender.prepare(ctx, &chain.Transaction{})
+		err := s.prepareSender(ctx)
 		if err == nil {
 			break
 		}
@@ -181,6 +181,20 @@ func (s *serveCommand) open(ctx context.Context, log *slog.Logger) (*serve.Serve
 		Node: s.sender.node, Sender: s.sender.library, Dir: filepath.Join(dir, "serve"), Token: s.token, Hosts: s.hosts, Logger: log,
 		Rate: s.rate, MaxFileBytes: s.maxMiB * mib, Timeout: s.timeout,
 	})
+}
+
+// prepareSender unlocks the key and makes the Sender. If the key is in ssh-agent, a refusal makes all requests pause.
+func (s *serveCommand) prepareSender(ctx context.Context) (err error) {
+	var t chain.Transaction
+	if err := s.sender.prepare(ctx, &t); err != nil || !s.sender.key.inAgent {
+		return err
+	}
+	cfg := client.SenderConfig{Dir: s.sender.outboxDir(), Rules: s.sender.rules}
+	if s.sender.fee != "" {
+		cfg.Fee = &t.Fee
+	}
+	s.sender.library, err = client.NewSenderWithSigner(s.sender.node, serve.Pace(s.sender.key.signer), cfg)
+	return err
 }
 
 // listen answers requests until ctx ends.

@@ -120,11 +120,18 @@ func (j *journal) append(durable bool, entries ...entry) (err error) {
 	return nil
 }
 
-// begin notes a new request key. The file gets it with its first transaction.
+// begin notes a new request key, or one whose record is lost. The file gets it with its first transaction.
 func (j *journal) begin(key, digest chain.Hash) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.open[key] = entry{Request: key, Digest: digest}
+	j.open[key] = entry{Request: key, Digest: digest, Lost: j.finished[key].id}
+}
+
+// lostBy returns the record that an open request key has lost, or zero.
+func (j *journal) lostBy(key chain.Hash) chain.Hash {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.open[key].Lost
 }
 
 // Signed implements sendhook.Journal.
@@ -133,7 +140,8 @@ func (j *journal) Signed(batch []sendhook.Signed) error {
 	defer j.mu.Unlock()
 	entries := make([]entry, len(batch))
 	for i, s := range batch {
-		entries[i] = entry{Request: s.Request, Digest: j.open[s.Request].Digest, Transaction: client.Transaction{Transaction: s.Transaction}}
+		open := j.open[s.Request]
+		entries[i] = entry{Request: s.Request, Digest: open.Digest, Lost: open.Lost, Transaction: client.Transaction{Transaction: s.Transaction}}
 	}
 	return j.append(true, entries...)
 }
@@ -143,7 +151,7 @@ func (j *journal) Signed(batch []sendhook.Signed) error {
 func (j *journal) finish(key, id chain.Hash) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if _, taken := j.taken[id]; taken {
+	if _, taken := j.taken[id]; taken && j.finished[key].id != id {
 		return false
 	}
 	e := entry{Request: key, Digest: j.open[key].Digest, ID: id, Time: j.now().Unix()}
@@ -191,7 +199,7 @@ func (j *journal) sweep() error {
 	defer j.mu.Unlock()
 	oldest := j.now().Add(-keepFor).Unix()
 	for key, f := range j.finished {
-		if f.time < oldest {
+		if _, again := j.open[key]; f.time < oldest && !again {
 			j.set(entry{Request: key})
 		}
 	}

@@ -28,6 +28,7 @@ type entry struct {
 	Request     chain.Hash         `json:"request"`         // SHA-256 of the request key
 	Digest      chain.Hash         `json:"digest,omitzero"` // of what the client has asked for
 	Transaction client.Transaction `json:"transaction,omitzero"`
+	Lost        chain.Hash         `json:"lost,omitzero"` // with Transaction: the key's earlier record, which the chain has given up
 	ID          chain.Hash         `json:"id,omitzero"`
 	Time        int64              `json:"time,omitzero"` // Unix seconds
 }

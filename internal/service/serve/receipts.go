@@ -3,6 +3,7 @@ package serve
 import (
 	"context"
 	"fmt"
+	"math"
 	"sync"
 	"time"
 
@@ -17,6 +18,10 @@ const (
 	keptBlocks   = 8
 	maxFetches   = 8 // at a time, of each kind; each may hold one of the node's event streams
 	fetchTimeout = 30 * time.Second
+
+	// reuseFor is how long the receipt of a block serves its other transactions. A recovery may give up
+	// the later block to which it leads, and takes longer than that, because the node has to restart.
+	reuseFor = 250 * time.Millisecond
 )
 
 // receipts gets the receipts of one key's recorded transactions. Those of one block differ only in
@@ -29,7 +34,7 @@ type receipts struct {
 }
 
 func newReceipts(node *client.Client) *receipts {
-	return &receipts{node, newShared[*chain.Receipt](), newShared[*chain.Receipt](), newShared[*blockTree]()}
+	return &receipts{node, newShared[*chain.Receipt](reuseFor), newShared[*chain.Receipt](0), newShared[*blockTree](math.MaxInt64)}
 }
 
 // get waits for the receipt of a recorded transaction. at is its location, or zero. The caller must
@@ -101,8 +106,9 @@ func (t *blockTree) receipt(id chain.Hash, index uint64, other *chain.Receipt) (
 	return &r, nil
 }
 
-// shared runs one fetch for all callers with the same key, and keeps the latest results.
+// shared runs one fetch for all callers with the same key, and keeps the latest results for a time.
 type shared[T any] struct {
+	keep  time.Duration
 	slots chan struct{}
 
 	mu     sync.Mutex
@@ -113,11 +119,12 @@ type fetched[T any] struct {
 	done  chan struct{} // closed when value and err are set
 	value T
 	err   error
+	ended time.Time // zero while it runs; guarded by shared.mu
 }
 
-func newShared[T any]() *shared[T] {
+func newShared[T any](keep time.Duration) *shared[T] {
 	latest, _ := simplelru.NewLRU[chain.Hash, *fetched[T]](keptBlocks, nil) // the size is valid
-	return &shared[T]{slots: make(chan struct{}, maxFetches), latest: latest}
+	return &shared[T]{keep: keep, slots: make(chan struct{}, maxFetches), latest: latest}
 }
 
 func (s *shared[T]) start(ctx context.Context, key chain.Hash, fetch func(context.Context) (T, error)) *fetched[T] {
@@ -130,7 +137,7 @@ func (s *shared[T]) start(ctx context.Context, key chain.Hash, fetch func(contex
 func (s *shared[T]) join(ctx context.Context, key chain.Hash, fetch func(context.Context) (T, error)) (_ *fetched[T], first bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if f, ok := s.latest.Get(key); ok {
+	if f, ok := s.latest.Get(key); ok && (f.ended.IsZero() || f.err == nil && time.Since(f.ended) < s.keep) {
 		return f, false
 	}
 	f := &fetched[T]{done: make(chan struct{})}
@@ -142,11 +149,9 @@ func (s *shared[T]) join(ctx context.Context, key chain.Hash, fetch func(context
 		s.slots <- struct{}{}
 		f.value, f.err = fetch(ctx)
 		<-s.slots
-		if f.err != nil {
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			s.latest.Remove(key)
-		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		f.ended = time.Now()
 	}()
 	return f, true
 }

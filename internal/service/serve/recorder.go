@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,6 +30,7 @@ const (
 
 // recorder makes one record for each request key. A record goes on when its clients leave.
 type recorder struct {
+	node     *client.Client
 	sender   *client.Sender
 	journal  *journal
 	receipts *receipts
@@ -50,14 +52,15 @@ type request struct {
 	began   time.Time
 	delay   atomic.Pointer[error] // why the Sender has to try again
 
-	done chan struct{} // closed when sent and err are set
-	sent client.Sent
+	done chan struct{} // closed when the fields below are set
+	id   chain.Hash
+	at   client.Location // or zero
 	err  error
 }
 
 func newRecorder(cfg Config, j *journal) *recorder {
 	return &recorder{
-		sender: cfg.Sender, journal: j, receipts: newReceipts(cfg.Node), log: cfg.Logger,
+		node: cfg.Node, sender: cfg.Sender, journal: j, receipts: newReceipts(cfg.Node), log: cfg.Logger,
 		warn: rate.Sometimes{Interval: 10 * time.Second}, open: map[chain.Hash]*request{},
 	}
 }
@@ -70,7 +73,7 @@ func (rec *recorder) start(ctx context.Context, recorded func()) (wait func()) {
 		r.began, r.done = time.Now(), make(chan struct{})
 		rec.open[key], rec.openBytes = r, rec.openBytes+requestBytes+len(r.data)
 		rec.running.Go(func() {
-			if r.sent, r.err = rec.send(ctx, key, r); r.err == nil {
+			if r.id, r.at, r.err = rec.send(ctx, key, r); r.err == nil {
 				recorded()
 			}
 			rec.end(key, r)
@@ -99,31 +102,45 @@ func (rec *recorder) sweep(ctx context.Context) {
 
 var errStopping = errors.New("the server is stopping")
 
-// record returns the receipt of a request key's record, and makes that record if there is none.
+// record returns the receipt of a request key's record, and makes that record if the chain has none.
 func (rec *recorder) record(ctx context.Context, key, digest chain.Hash, data string) (*chain.Receipt, error) {
-	r, id, err := rec.join(key, digest, data)
-	if err != nil {
-		return nil, err
+	var lost chain.Hash
+	for {
+		id, at, err := rec.settle(ctx, key, digest, data, lost)
+		if err != nil {
+			return nil, err
+		}
+		receipt, err := rec.receipts.get(ctx, id, at)
+		if err == nil || ctx.Err() != nil || lost != (chain.Hash{}) {
+			return receipt, err
+		}
+		if isLost, unknown := rec.isLost(ctx, id); !isLost {
+			return nil, cmp.Or(unknown, err)
+		}
+		lost = id
 	}
-	if r == nil {
-		return rec.receipts.get(ctx, id, client.Location{})
+}
+
+// settle waits until a request key has a record, and returns its id, and its location if that is known.
+func (rec *recorder) settle(ctx context.Context, key, digest chain.Hash, data string, lost chain.Hash) (id chain.Hash, at client.Location, _ error) {
+	r, id, err := rec.join(key, digest, data, lost)
+	if err != nil || r == nil {
+		return id, at, err
 	}
 	select {
 	case <-r.done:
+		return r.id, r.at, r.err
 	case <-ctx.Done():
 		if delay := r.delay.Load(); delay != nil && *delay != nil {
-			return nil, *delay
+			return id, at, *delay
 		}
-		return nil, context.Cause(ctx)
+		return id, at, context.Cause(ctx)
 	}
-	if r.err != nil {
-		return nil, r.err
-	}
-	return rec.receipts.get(ctx, r.sent.Transaction.ID(), r.sent.Location)
 }
 
-// join returns the open request of a key, which it begins if the key is new, or else the id of its record.
-func (rec *recorder) join(key, digest chain.Hash, data string) (_ *request, id chain.Hash, _ error) {
+// join returns the open request of a key, or else the id of its record. It begins a request if the
+// key is new, or if its record is the lost one.
+func (rec *recorder) join(key, digest chain.Hash, data string, lost chain.Hash) (_ *request, id chain.Hash, _ error) {
 	rec.mu.Lock()
 	defer rec.mu.Unlock()
 	r := rec.open[key]
@@ -135,10 +152,13 @@ func (rec *recorder) join(key, digest chain.Hash, data string) (_ *request, id c
 		return nil, id, newProblem(http.StatusUnprocessableEntity, "key_reused", "this Idempotency-Key was used with other data: send the same data again, or a new key for a new record")
 	case r != nil:
 		return r, id, nil
-	case isFinished:
+	case isFinished && finished.id != lost:
 		return nil, finished.id, nil
 	case rec.openBytes >= maxOpenBytes:
 		return nil, id, newProblem(http.StatusServiceUnavailable, "busy", "%d records wait for the chain already; repeat the request", len(rec.open))
+	}
+	if isFinished {
+		rec.log.Warn("the chain has given up a record, so its repeated request records it again", "id", lost)
 	}
 	r = &request{digest: digest, data: data}
 	rec.journal.begin(key, digest)
@@ -159,30 +179,35 @@ func (rec *recorder) end(key chain.Hash, r *request) {
 }
 
 // send goes on until the chain has the record of a request, until it never will, or until ctx ends.
-func (rec *recorder) send(ctx context.Context, key chain.Hash, r *request) (client.Sent, error) {
+func (rec *recorder) send(ctx context.Context, key chain.Hash, r *request) (id chain.Hash, at client.Location, _ error) {
 	opts := client.SendOptions{Progress: func(p client.SendProgress) { rec.delayed(r, p.Delay) }}
 	for earlier := r.earlier; ; {
-		hooked := sendhook.With(ctx, &sendhook.Hook{Journal: rec.journal, Request: key, Earlier: earlier})
+		hooked := sendhook.With(ctx, &sendhook.Hook{Journal: rec, Request: key, Earlier: earlier})
 		results, err := rec.sender.Send(hooked, opts, chain.Transaction{Data: r.data})
 		sent := results[0]
 		if earlier = sent.Transaction; sent.State == client.SendRecorded {
 			if rec.journal.finish(key, sent.Transaction.ID()) {
-				return sent, nil
+				return sent.Transaction.ID(), sent.Location, nil
 			}
 			earlier = nil // a deterministic signer has made one transaction of two equal texts
 			continue
 		}
+		if earlier == nil { // nothing is on its way
+			if back, _ := rec.hasReturned(ctx, key); back != id && rec.journal.finish(key, back) { // after an error, Signed asks again
+				return back, at, nil
+			}
+		}
 		if p := refusalOf(sent); p != nil {
 			if err = rec.journal.forget(key); err == nil {
 				rec.warn.Do(func() { rec.log.Warn("a record is refused", "error", sent.Err) })
-				return sent, p
+				return id, at, p
 			}
 		}
 		if ctx.Err() == nil {
 			rec.delayed(r, err)
 		}
 		if !sleep(ctx, retryPause) {
-			return sent, errStopping
+			return id, at, errStopping
 		}
 	}
 }

@@ -41,6 +41,8 @@ type world struct {
 	cfg    Config
 	server *Server
 	url    string
+	origin node.Config // of the validator
+	blank  vfs.FS      // its data directory before the first block
 	stop   func()
 
 	// between, if set, gets the Server's requests to the node.
@@ -62,6 +64,7 @@ func newWorld(t *testing.T, change func(*chain.Params, *Config)) *world {
 	if change != nil {
 		change(p, &w.cfg)
 	}
+	w.origin, w.blank = cfg, keyOnly(cfg.FS.(*vfs.MemFS))
 	n := nodetest.Start(t, cfg)
 	handler := api.New(n.Node, api.Config{})
 	front := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {

@@ -1,0 +1,156 @@
+package serve
+
+import (
+	"crypto"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/lp2pnode/lp2pnode/api"
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/node/keys"
+	"github.com/lp2pnode/lp2pnode/node/nodetest"
+)
+
+// blankNode starts the validator once more with its key alone, so that its chain lacks all records.
+func (w *world) blankNode(mine bool) *api.Server {
+	cfg := w.origin
+	cfg.FS, cfg.Mine, cfg.MineAlone = w.blank, mine, mine
+	return api.New(nodetest.Start(w.t, cfg).Node, api.Config{})
+}
+
+func (w *world) useNode(h http.Handler) {
+	w.between.Store(new(func(out http.ResponseWriter, r *http.Request, _ http.Handler) { h.ServeHTTP(out, r) }))
+}
+
+// atNode returns the id of an answer's record, after checking that the node has the receipt's blocks.
+func (w *world) atNode(a answer) chain.Hash {
+	w.t.Helper()
+	var r chain.Receipt
+	id := w.valid(a).ID()
+	_ = json.Unmarshal([]byte(a.body), &r) // valid has checked it
+	if got, err := w.node.Headers(w.t.Context(), r.Tip.Height, 1); err != nil || len(got) != 1 || got[0].Hash != r.Tip.Hash {
+		w.t.Errorf("the node does not have block %d of the receipt: %v", r.Tip.Height, err)
+	}
+	return id
+}
+
+func TestRepeatRecordsAgainWhatTheChainHasLost(t *testing.T) {
+	tier.Need(t, tier.Faults)
+	w := newWorld(t, nil)
+	for _, key := range []string{"once", "twice", "twice", "restart"} {
+		w.atNode(w.post(key, `{"text":"equal"}`))
+	}
+	after := w.blankNode(true)
+	w.useNode(after)
+	w.node = after.Client()
+	if _, err := client.NewSender(w.node, keys.Generate().Private(), client.SenderConfig{}).Record(t.Context(), "after"); err != nil {
+		t.Fatal(err)
+	}
+	w.wantProblem(w.post("once", `{"text":"other"}`), http.StatusUnprocessableEntity, "key_reused")
+	var all sync.WaitGroup
+	for _, key := range []string{"once", "once", "once", "twice"} {
+		all.Go(func() { w.atNode(w.post(key, `{"text":"equal"}`)) })
+	}
+	all.Wait()
+	before := w.atNode(w.post("once", `{"text":"equal"}`))
+	w.stop()
+	w.start()
+	w.atNode(w.post("restart", `{"text":"equal"}`))
+	if got := w.atNode(w.post("once", `{"text":"equal"}`)); got != before {
+		t.Errorf("want record %s, got %s", before, got)
+	}
+	w.wantRecords(3)
+}
+
+func TestNodeThatIsBehindGetsNoSecondRecord(t *testing.T) {
+	tier.Need(t, tier.Faults)
+	w := newWorld(t, nil)
+	first := w.atNode(w.post("k", `{"text":"one"}`))
+	behind := w.blankNode(false)
+	w.useNode(behind)
+	w.wantProblem(w.post("k", `{"text":"one"}`), http.StatusServiceUnavailable, "not_final")
+
+	// Now the node does not know that it is behind, and takes a transaction before it catches up.
+	w.stop()
+	w.start()
+	var submitted atomic.Bool
+	w.between.Store(new(func(out http.ResponseWriter, r *http.Request, current http.Handler) {
+		switch {
+		case submitted.Load(), r.URL.Path == "/v1/records":
+			current.ServeHTTP(out, r)
+		default:
+			behind.ServeHTTP(out, r)
+			submitted.CompareAndSwap(false, r.Method == http.MethodPost)
+		}
+	}))
+	if got := w.atNode(w.post("k", `{"text":"one"}`)); got != first || !submitted.Load() {
+		t.Errorf("want record %s after a submission, got %s, %v", first, got, submitted.Load())
+	}
+	w.wantRecords(1)
+}
+
+type refusingSigner struct {
+	crypto.Signer
+	agrees bool
+	asked  []time.Duration
+	began  time.Time
+}
+
+var errDenied = errors.New("denied")
+
+func (s *refusingSigner) Sign(io.Reader, []byte, crypto.SignerOpts) ([]byte, error) {
+	s.asked = append(s.asked, time.Since(s.began))
+	if s.agrees {
+		return nil, nil
+	}
+	return nil, errDenied
+}
+
+func TestSignerThatRefusesIsAskedWithGrowingPauses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		owner := &refusingSigner{began: time.Now()}
+		paced := Pace(owner)
+		askFor := func(d time.Duration) {
+			for range d / time.Second {
+				for range 3 {
+					if _, err := paced.Sign(nil, nil, crypto.Hash(0)); err != nil && !errors.Is(err, errDenied) {
+						t.Fatal(err)
+					}
+				}
+				time.Sleep(time.Second)
+			}
+		}
+		askFor(20 * time.Minute)
+		for i, want := range []time.Duration{2, 4, 8, 16, 32, 64, 128, 256, 300, 300} {
+			if got := owner.asked[i+1] - owner.asked[i]; got != want*time.Second {
+				t.Errorf("pause %d: want %d s, got %s", i, want, got)
+			}
+		}
+		owner.agrees = true
+		askFor(maxSignerPause)
+		owner.agrees, owner.asked = false, nil
+		if askFor(3 * time.Second); len(owner.asked) != 2 {
+			t.Errorf("want short pauses after a signature, got questions at %v", owner.asked)
+		}
+	})
+}
+
+// keyOnly copies the files of a data directory that has no chain yet.
+func keyOnly(fs *vfs.MemFS) *vfs.MemFS {
+	clone := vfs.NewMem()
+	if _, err := vfs.Clone(fs, clone, "/data", "/data"); err != nil {
+		panic(err)
+	}
+	return clone
+}
