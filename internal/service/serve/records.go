@@ -50,6 +50,11 @@ func (s *Server) recordRequest(r *http.Request, body io.Reader) (*chain.Receipt,
 	if err != nil {
 		return nil, err
 	}
+	if f := wanted.File; f != nil && f.Size == 0 {
+		s.warnEmpty.Do(func() {
+			s.Log().Warn("a request records an empty file", "name", f.Name, "hint", "curl --data-binary sends an empty body if its file is missing, and curl -T fails")
+		})
+	}
 	digest := chain.Hash(sha256.Sum256([]byte(data))) // as the client has sent it
 	ctx, cancel := context.WithTimeoutCause(r.Context(), s.cfg.Timeout, errTimeout)
 	defer cancel()

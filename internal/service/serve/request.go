@@ -59,13 +59,17 @@ func readRecord(r *http.Request, body io.Reader, maxData, maxFile int64) (wanted
 	if coding := r.Header.Get("Content-Encoding"); coding != "" && coding != "identity" || kind == "multipart/form-data" {
 		return wanted, newProblem(http.StatusUnsupportedMediaType, "invalid_request", "the body is a form or is compressed: %s", wantForms)
 	}
+	checked, err := newDigestReader(r, body)
+	if err != nil {
+		return wanted, err
+	}
 	subject := query["subject"]
 	if name := query["name"]; name != nil {
-		wanted.File, err = hashBody(*name, body, r.ContentLength, maxFile)
+		wanted.File, err = hashBody(*name, checked, r.ContentLength, maxFile)
 	} else if subject != nil {
 		err = invalid(`query.subject goes with query.name; in JSON, use the field "subject"`)
 	} else {
-		wanted, subject, err = readJSON(body, 6*maxData+4096) // an escape has 6 bytes
+		wanted, subject, err = readJSON(checked, 6*maxData+4096) // an escape has 6 bytes
 	}
 	if err != nil || subject == nil {
 		return wanted, err
@@ -93,7 +97,7 @@ func readQuery(raw string) (map[string]*string, error) {
 }
 
 // hashBody returns the record of a file. length is its announced size, or -1.
-func hashBody(name string, body io.Reader, length, limit int64) (*record.File, error) {
+func hashBody(name string, body *digestReader, length, limit int64) (*record.File, error) {
 	if err := checkName(name); err != nil {
 		return nil, err
 	}
@@ -101,14 +105,19 @@ func hashBody(name string, body io.Reader, length, limit int64) (*record.File, e
 	if length > limit {
 		return nil, tooLarge
 	}
-	file, err := record.HashFile(name, io.LimitReader(body, limit+1))
+	var start startWriter
+	file, err := record.HashFile(name, io.TeeReader(io.LimitReader(body, limit+1), &start))
 	if err != nil {
 		return nil, cutOff(err)
 	}
 	if file.Size > uint64(limit) {
 		return nil, tooLarge
 	}
-	return &file, nil
+	confirmed, err := body.check()
+	if err == nil && !confirmed {
+		err = checkSlips(name, start)
+	}
+	return &file, err
 }
 
 func cutOff(err error) *problem {
@@ -136,7 +145,7 @@ type jsonFile struct {
 }
 
 // readJSON returns the record of a body without its subject, and the subject or nil.
-func readJSON(body io.Reader, limit int64) (wanted record.Record, subject *string, err error) {
+func readJSON(body *digestReader, limit int64) (wanted record.Record, subject *string, err error) {
 	raw, err := input.ReadAll(body, limit)
 	switch {
 	case errors.Is(err, input.ErrTooLarge):
@@ -145,6 +154,9 @@ func readJSON(body io.Reader, limit int64) (wanted record.Record, subject *strin
 		return wanted, nil, invalid("the body is no JSON: %v; %s", err, wantForms)
 	case err != nil:
 		return wanted, nil, cutOff(err)
+	}
+	if _, err := body.check(); err != nil {
+		return wanted, nil, err
 	}
 	var in jsonRequest
 	if err := json.Unmarshal(raw, &in, json.RejectUnknownMembers(true)); err != nil {

@@ -55,6 +55,8 @@ type Server struct {
 	metrics  *metrics
 	ready    readiness
 
+	warnEmpty rate.Sometimes
+
 	mux    *http.ServeMux
 	routes []Route
 	hosts  httpguard.Hosts
@@ -80,6 +82,7 @@ func Open(ctx context.Context, cfg Config) (*Server, error) {
 	if cfg.Rate > 0 {
 		s.limit = rate.NewLimiter(rate.Limit(cfg.Rate), cfg.Rate)
 	}
+	s.warnEmpty.Interval = 10 * time.Second
 	s.metrics = newMetrics(s)
 	s.Handle(Route{Pattern: "POST /v1/records", Token: cfg.Token, Operation: recordOperation, Handler: http.HandlerFunc(s.postRecord)})
 	s.Handle(Route{Pattern: "GET /livez", Operation: liveOperation, Handler: http.HandlerFunc(livez)})

@@ -1,0 +1,60 @@
+package serve
+
+import (
+	"encoding/json"
+	"net/http"
+	"regexp"
+	"strings"
+)
+
+// startBytes is how much of a body checkSlips needs. A path is shorter.
+const startBytes = 4096
+
+// ifIntended is the advice for a file that really looks like a slip.
+const ifIntended = "if the file really has this content, add the header Content-Digest"
+
+var (
+	formStart = regexp.MustCompile(`(?i)^\s*--[^\r\n]{1,80}\r?\n([a-z-]+:[^\r\n]*\r?\n)*content-disposition:[ \t]*form-data`)
+
+	// objectText is what JavaScript sends for a value that is no file.
+	objectText = regexp.MustCompile(`^\[object [A-Z]\w*\]$`)
+)
+
+// checkSlips refuses a body that is plainly not the file of a name, because its record would stay for
+// ever. start has its first startBytes bytes.
+func checkSlips(name string, start []byte) error {
+	if formStart.Match(start) {
+		return newProblem(http.StatusUnsupportedMediaType, "invalid_request", "the body is a form, not the file: send the file's bytes alone, as curl -X POST -T FILE does; %s", ifIntended)
+	}
+	if len(start) >= startBytes {
+		return nil
+	}
+	var described jsonRequest
+	switch text := strings.TrimSpace(string(start)); {
+	case isPathOf(name, text):
+		return invalid("the body is the name of the file, %.120q, not its content: send the file's bytes, as curl -X POST -T FILE does; %s", text, ifIntended)
+	case objectText.MatchString(text):
+		return invalid("the body is the text %.60q, not the file: send the file's bytes; %s", text, ifIntended)
+	case json.Unmarshal(start, &described) == nil && described.File != nil && described.File.Name == name && described.File.SHA256 != "":
+		return invalid("the body describes the file in JSON, and query.name says that it is the file itself: leave out query.name; %s", ifIntended)
+	}
+	return nil
+}
+
+// isPathOf reports whether a text is one line that names a file: alone, after its directory, or as
+// curl's arguments @FILE, <FILE and FIELD=@FILE do.
+func isPathOf(name, text string) bool {
+	before, found := strings.CutSuffix(strings.Trim(text, `"'`), name)
+	if text == name || found && before == "" {
+		return true
+	}
+	return found && !strings.ContainsAny(before, "\n\x00") && strings.ContainsAny(before[len(before)-1:], `/\@<=`)
+}
+
+// startWriter keeps the first startBytes bytes.
+type startWriter []byte
+
+func (w *startWriter) Write(b []byte) (int, error) {
+	*w = append(*w, b[:min(len(b), startBytes-len(*w))]...)
+	return len(b), nil
+}
