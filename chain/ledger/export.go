@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
@@ -39,6 +40,13 @@ type ExportSource interface {
 // ExportFinality writes all decisions that src keeps, and returns the last final block. Call it
 // before ExportBlocks, and export at least up to that block.
 func ExportFinality(ctx context.Context, src ExportSource, out io.Writer, genesis chain.Hash) (final chain.Cursor, err error) {
+	return ExportFinalityOfRange(ctx, src, out, genesis, 0, math.MaxUint64)
+}
+
+// ExportFinalityOfRange is like ExportFinality, but writes only what the blocks of a range of heights need: the
+// changes of the validators before them, the decisions about them, and the first decision about a later block.
+// That one tells an import that the range is not the end of the chain. It returns the block of the last decision.
+func ExportFinalityOfRange(ctx context.Context, src ExportSource, out io.Writer, genesis chain.Hash, from, to uint64) (final chain.Cursor, err error) {
 	if err := writeLine(out, finalityHeader{finalityVersion, genesis}); err != nil {
 		return final, err
 	}
@@ -48,10 +56,14 @@ func ExportFinality(ctx context.Context, src ExportSource, out io.Writer, genesi
 			return final, err
 		}
 		for _, d := range decisions {
-			if err := writeLine(out, d); err != nil {
+			seq = d.After().Seq + 1
+			if d.Block().Height < from && d.After().Validators == nil {
+				continue
+			}
+			final = d.Block()
+			if err := writeLine(out, d); err != nil || final.Height > to {
 				return final, err
 			}
-			final, seq = d.Block(), d.After().Seq+1
 		}
 		if len(decisions) < exportPage {
 			return final, nil

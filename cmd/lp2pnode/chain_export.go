@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"os"
 	"strings"
@@ -35,9 +36,10 @@ const finalitySuffix = ".finality"
 // exporter has the flags of chain export.
 type exporter struct {
 	*cli
-	from, to uint64
-	toTip    bool
-	finality string
+	from, to  uint64
+	toTip     bool
+	finality  string
+	rangeOnly bool
 }
 
 func newChainExport(c *cli) *cobra.Command {
@@ -45,12 +47,13 @@ func newChainExport(c *cli) *cobra.Command {
 		Use:     "export FILE",
 		Short:   "Write the blocks of the best chain to a file.",
 		Long:    "Write the blocks of the best chain to a file. The node may be running or stopped.\n\n" + aboutFiles,
-		Example: "  lp2pnode chain export our-lab.jsonl.zst --data-dir ~/our-lab",
+		Example: "  lp2pnode chain export our-lab.jsonl.zst --data-dir ~/our-lab\n  lp2pnode chain export march.jsonl.zst --from 5001 --to 9000 --range-finality",
 	}
 	e := &exporter{cli: c}
 	cmd.Flags().Uint64Var(&e.from, "from", 0, "`HEIGHT` of the first block.")
 	cmd.Flags().Uint64Var(&e.to, "to", 0, "`HEIGHT` of the last block. Without it, exports up to the tip.")
 	cmd.Flags().StringVar(&e.finality, "finality", "", "`PATH` to write instead of FILE.finality.")
+	cmd.Flags().BoolVar(&e.rangeOnly, "range-finality", false, "Write only the certificates that the blocks from --from to --to need.")
 	c.withChain(cmd, node.ReadOnly, func(ctx context.Context, api *client.Client, info chainInfo, args []string) error {
 		e.toTip = !cmd.Flags().Changed("to")
 		if e.from > e.to && !e.toTip || e.from > canonical.MaxInteger {
@@ -88,7 +91,8 @@ func (e *exporter) export(ctx context.Context, api *client.Client, info chainInf
 	var final chain.Cursor
 	if len(params.Validators) > 0 || e.finality != "" {
 		second, err = e.writeFinality(path, func(out io.Writer) (err error) {
-			final, err = ledger.ExportFinality(ctx, src, out, genesisHash(*params))
+			from, to := e.finalityRange()
+			final, err = ledger.ExportFinalityOfRange(ctx, src, out, genesisHash(*params), from, to)
 			return err
 		})
 	}
@@ -108,10 +112,23 @@ func (e *exporter) export(ctx context.Context, api *client.Client, info chainInf
 	case second == "":
 	case err != nil:
 		err = errors.Join(err, os.Remove(second))
+	case e.rangeOnly && final.Height < e.from:
+		fmt.Fprintf(e.err, "%s has no certificate for these blocks, because none of them is final yet\n", second)
 	default:
 		fmt.Fprintf(e.err, "%s proves that block %d is final: keep it with the blocks\n", second, final.Height)
 	}
 	return err
+}
+
+// finalityRange returns the heights whose certificates the export has.
+func (e *exporter) finalityRange() (from, to uint64) {
+	switch {
+	case !e.rangeOnly:
+		return 0, math.MaxUint64
+	case e.toTip: // it may have grown meanwhile
+		return e.from, math.MaxUint64
+	}
+	return e.from, e.to
 }
 
 // writeFinality writes the second file of an export, and returns its name. If there can be none,
