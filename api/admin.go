@@ -160,8 +160,12 @@ func (h adminHandlers) backup(_ context.Context, in *input[client.BackupRequest]
 	if !filepath.IsAbs(in.Body.Dir) {
 		return nil, newProblem(http.StatusUnprocessableEntity, "body.dir: want an absolute path on the node's machine, got %.200q", in.Body.Dir)
 	}
+	write := h.node.Backup
+	if in.Body.Quick {
+		write = h.node.QuickBackup
+	}
 	return h.runTask("backup", func(ctx context.Context, progress node.Progress) (*client.TaskProgress, error) {
-		b, err := h.node.Backup(ctx, filepath.Clean(in.Body.Dir), progress)
+		b, err := write(ctx, filepath.Clean(in.Body.Dir), progress)
 		return &client.TaskProgress{Backup: (*client.Backup)(b)}, err
 	}), nil
 }

@@ -36,6 +36,7 @@ type Backup struct {
 	Time    time.Time  `json:"time"`
 	Tip     chain.Hash `json:"tip"`
 	Work    chain.Work `json:"work"`
+	Quick   bool       `json:"quick,omitempty"` // only its checksums and its last final block were checked
 
 	// Deprecated: Use Time.
 	Made time.Time `json:"made,omitzero"`
@@ -44,7 +45,17 @@ type Backup struct {
 // backupManifest is the content of backupFile.
 type backupManifest struct {
 	*Backup
-	MembersOnly bool `json:"members_only,omitzero"` // the backup is not whole without memberFile
+	MembersOnly bool   `json:"members_only,omitzero"` // the backup is not whole without memberFile
+	Maker       string `json:"maker,omitzero"`        // the makerTag, if the node that made it had a key
+}
+
+// readManifest returns the zero value if a directory has no valid backupFile, as most data directories do.
+func readManifest(fs vfs.FS, dir string) (manifest backupManifest) {
+	raw, _ := readFile(fs, fs.PathJoin(dir, backupFile), maxListBytes)
+	if json.Unmarshal(raw, &manifest) != nil {
+		return backupManifest{}
+	}
+	return manifest
 }
 
 // isSystemFile reports whether Linux, Windows or macOS puts this name into the top directory of an empty disk.
@@ -61,21 +72,43 @@ type Progress func(done, total uint64)
 // it. The chain can be used meanwhile. After an error nothing is left of the copy. It
 // returns ErrIncomplete, ErrBusy or ErrBackupDir if it cannot start.
 func (d *Directory) Backup(ctx context.Context, dir string, progress Progress) (*Backup, error) {
-	if err := d.Incomplete(); err != nil {
-		return nil, err
-	}
-	return d.backup(ctx, dir, progress)
+	return d.backup(ctx, dir, backupJob{incomplete: d.Incomplete, progress: progress})
 }
 
-// Backup is Directory.Backup, unless Incomplete returns an error.
+// QuickBackup is like Backup, but checks only all checksums and the last final block, and so takes about
+// as long as copying the files. A node on the copy verifies the rest in the background.
+func (d *Directory) QuickBackup(ctx context.Context, dir string, progress Progress) (*Backup, error) {
+	return d.backup(ctx, dir, backupJob{incomplete: d.Incomplete, progress: progress, quick: true})
+}
+
+// Backup is Directory.Backup, with what the running node knows of missing blocks.
 func (n *Node) Backup(ctx context.Context, dir string, progress Progress) (*Backup, error) {
-	if err := n.Incomplete(); err != nil {
-		return nil, err
-	}
-	return n.backup(ctx, dir, progress)
+	return n.backup(ctx, dir, backupJob{incomplete: n.Incomplete, progress: progress})
 }
 
-func (d *Directory) backup(ctx context.Context, dir string, progress Progress) (*Backup, error) {
+// QuickBackup is Directory.QuickBackup, with what the running node knows of missing blocks.
+func (n *Node) QuickBackup(ctx context.Context, dir string, progress Progress) (*Backup, error) {
+	return n.backup(ctx, dir, backupJob{incomplete: n.Incomplete, progress: progress, quick: true})
+}
+
+// backupJob says how to make one backup.
+type backupJob struct {
+	incomplete func() error
+	progress   Progress
+	quick      bool
+}
+
+func (d *Directory) backup(ctx context.Context, dir string, job backupJob) (*Backup, error) {
+	if err := job.incomplete(); err != nil {
+		return nil, err
+	}
+	write, source := d.store.Backup, d.store.Unverified()
+	if job.quick {
+		write = d.store.QuickBackup
+	}
+	if job.quick && source != nil && source.Fault != "" {
+		return nil, fmt.Errorf("the store is a quick copy that has failed its verification: %s; make the backup on another node", source.Fault)
+	}
 	if !d.working.TryLock() {
 		return nil, ErrBusy
 	}
@@ -90,15 +123,15 @@ func (d *Directory) backup(ctx context.Context, dir string, progress Progress) (
 	case len(slices.DeleteFunc(names, isSystemFile)) > 0:
 		return nil, fmt.Errorf("%w: %s is not empty; name a new one for each backup", ErrBackupDir, dir)
 	}
-	tip, err := d.store.Backup(ctx, dir, progress)
+	tip, err := write(ctx, dir, job.progress)
 	if errors.As(err, new(*store.LockedError)) {
 		return nil, fmt.Errorf("backup to %s: %w", dir, err)
 	}
 	b := newBackup(rules, tip)
 	b.Agent, b.Time = cfg.Agent, cfg.Now().UTC().Truncate(time.Second)
-	b.Made = b.Time
+	b.Made, b.Quick = b.Time, job.quick
 	if err == nil {
-		err = d.finishBackup(dir, b)
+		err = d.finishBackup(dir, b, d.tagBackup(b, source))
 	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("backup to %s: %w", dir, err), removeBackup(cfg.FS, dir))
@@ -109,13 +142,13 @@ func (d *Directory) backup(ctx context.Context, dir string, progress Progress) (
 
 // finishBackup writes the files beside the chain. The genesis file is last, so that Restore
 // refuses a backup that was interrupted.
-func (d *Directory) finishBackup(dir string, b *Backup) error {
+func (d *Directory) finishBackup(dir string, b *Backup, maker string) error {
 	fs := d.cfg.FS
 	membersOnly, err := copyMembers(fs, d.cfg.dir, dir, b.Genesis)
 	if err != nil {
 		return err
 	}
-	text, err := json.MarshalIndent(backupManifest{b, membersOnly}, "", "  ")
+	text, err := json.MarshalIndent(backupManifest{b, membersOnly, maker}, "", "  ")
 	if err != nil {
 		return err
 	}
@@ -165,9 +198,7 @@ func restoreMembers(fs vfs.FS, backup, dir string, genesis chain.Hash) error {
 	if found, err := copyMembers(fs, backup, dir, genesis); found || err != nil {
 		return err
 	}
-	var manifest backupManifest
-	raw, _ := readFile(fs, fs.PathJoin(backup, backupFile), maxListBytes) // a data directory has none
-	if json.Unmarshal(raw, &manifest) == nil && manifest.MembersOnly {
+	if readManifest(fs, backup).MembersOnly {
 		return fmt.Errorf("the backup of a closed group has lost %s: copy this file from another member", fs.PathJoin(backup, memberFile))
 	}
 	return nil
@@ -181,6 +212,16 @@ func newBackup(rules *chain.Rules, tip chain.State) *Backup {
 // the member list, and keeps a node's own files, such as its key and its votes. It returns an
 // error if dir has a chain or is in use.
 func Restore(ctx context.Context, fs vfs.FS, backup, dir string, progress Progress) (b *Backup, err error) {
+	return restore(ctx, fs, backup, dir, false, progress)
+}
+
+// QuickRestore is like Restore, but checks only all checksums and the last final block. The node verifies the
+// rest in the background. Until then, a validator votes only if the node with its key has made the backup.
+func QuickRestore(ctx context.Context, fs vfs.FS, backup, dir string, progress Progress) (*Backup, error) {
+	return restore(ctx, fs, backup, dir, true, progress)
+}
+
+func restore(ctx context.Context, fs vfs.FS, backup, dir string, quick bool, progress Progress) (b *Backup, err error) {
 	params, err := ReadGenesis(fs, backup)
 	if err != nil {
 		return nil, fmt.Errorf("%s is not a directory that lp2pnode backup wrote: %w", backup, err)
@@ -213,12 +254,18 @@ func Restore(ctx context.Context, fs vfs.FS, backup, dir string, progress Progre
 	if err == nil {
 		err = removeCatchUpNote(fs, dir) // it is about the chain that was there before
 	}
+	write := store.Restore
+	if err == nil && quick {
+		write, err = store.QuickRestore, copyManifest(fs, backup, dir)
+	}
 	var tip chain.State
 	if err == nil {
-		tip, err = store.Restore(ctx, lock, backup, rules, progress)
+		tip, err = write(ctx, lock, backup, rules, progress)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("restore to %s: %w", dir, err)
 	}
-	return newBackup(rules, tip), nil
+	b = newBackup(rules, tip)
+	b.Quick = quick
+	return b, nil
 }

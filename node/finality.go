@@ -87,6 +87,7 @@ func newFinalizer(n *Node) (*finalizer.Finalizer, error) {
 	cfg := n.finalizerConfig(n.key)
 	cfg.Votes, cfg.SubmitOrder = timedVotes{cfg.Votes, n.metrics}, n.submitOrder
 	cfg.Configured = func(id peer.ID) bool { return n.connector.Configured(id) }
+	cfg.Withheld = n.verifier.whyNoVote
 	return finalizer.New(n.ledger, cfg)
 }
 

@@ -12,6 +12,9 @@ func checkStore(n *Node) Check {
 	if aside := n.repairs.aside.Load(); aside != nil {
 		return failed("store", refetchAdvice(aside), "%s", n.Refetching()).withCode("store_refetching")
 	}
+	if mark := n.store.Unverified(); mark != nil && mark.Fault != "" {
+		return failed("store", wrongCopyAdvice(n), "it is a quick copy that has failed its verification: %s", mark.Fault).withCode("store_wrong")
+	}
 	if lacks := n.lacksVotedBlock(); lacks != "" {
 		const fix = "connect a node that has the block (--bootstrap). If none has it, make a recovery (docs/recovery.md)"
 		return failed("store", fix, "%s", lacks).withCode("store_incomplete")

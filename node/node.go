@@ -44,6 +44,7 @@ type Node struct {
 	policy    *miningPolicy
 	repairs   repairs
 	catchUp   catchUp
+	verifier  copyVerifier
 	voted     atomic.Pointer[votedBlock] // while the store may lack it
 	finalizer *finalizer.Finalizer       // nil on a chain without validators
 	rollCall  *rollcall.Caller           // nil on a chain without validators
@@ -100,6 +101,7 @@ func (n *Node) assemble() (err error) {
 	if err := n.loadAside(); err != nil {
 		return err
 	}
+	n.verifier.load(n)
 	n.policy = newMiningPolicy(n)
 	n.updateDisk(n.policy.setDisk)
 	if n.admission, err = newAdmission(n, noToken != nil); err != nil {
@@ -219,6 +221,7 @@ func (n *Node) Run(ctx context.Context) error {
 	g.Go(func() error { return n.policy.run(ctx) })
 	g.Go(func() error { return n.store.Wait(ctx) })
 	g.Go(func() error { return n.repairs.run(ctx) })
+	g.Go(func() error { n.verifier.run(ctx); return nil })
 	g.Go(func() error { n.catchUp.run(ctx, n); return nil })
 	g.Go(func() error {
 		if err := n.finishRefetch(ctx); err != nil {

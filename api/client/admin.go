@@ -166,7 +166,8 @@ func (e *TaskError) Error() string { return e.Detail }
 
 // BackupRequest is the body of POST /v1/admin/backup.
 type BackupRequest struct {
-	Dir string `json:"dir" doc:"absolute path of a new or empty directory on the node's machine"`
+	Dir   string `json:"dir" doc:"absolute path of a new or empty directory on the node's machine"`
+	Quick bool   `json:"quick,omitempty" doc:"check only all checksums and the last final block; a node on the copy verifies the rest"`
 }
 
 // Backup describes a backup.
@@ -178,6 +179,7 @@ type Backup struct {
 	Time    time.Time  `json:"time"`
 	Tip     chain.Hash `json:"tip"`
 	Work    chain.Work `json:"work"`
+	Quick   bool       `json:"quick,omitempty" doc:"only its checksums and its last final block were checked"`
 
 	// Deprecated: Use Time.
 	Made time.Time `json:"made,omitzero" deprecated:"true" doc:"use time"`
@@ -187,7 +189,17 @@ type Backup struct {
 // path, and verify the copy. It calls progress, if not nil. It needs the token and runs until it
 // is done or ctx ends.
 func (c *Client) Backup(ctx context.Context, dir string, progress func(done, total uint64)) (*Backup, error) {
-	result, err := c.runTask(ctx, "backup", BackupRequest{dir}, progress)
+	return c.backup(ctx, BackupRequest{Dir: dir}, progress)
+}
+
+// QuickBackup is like Backup, but the node checks only all checksums and the last final block. A node of
+// an earlier release refuses it with status 422.
+func (c *Client) QuickBackup(ctx context.Context, dir string, progress func(done, total uint64)) (*Backup, error) {
+	return c.backup(ctx, BackupRequest{Dir: dir, Quick: true}, progress)
+}
+
+func (c *Client) backup(ctx context.Context, request BackupRequest, progress func(done, total uint64)) (*Backup, error) {
+	result, err := c.runTask(ctx, "backup", request, progress)
 	if err != nil {
 		return nil, err
 	}

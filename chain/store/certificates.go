@@ -164,18 +164,36 @@ func (v view) checkCertificate(c *chain.Certificate) error {
 	return c.Verify(v.rules.Genesis().Hash, from.Validators)
 }
 
-// verifyCertificates checks the kept certificates and their gaps. It returns the number of rows.
-func (v view) verifyCertificates(ctx context.Context) (rows uint64, err error) {
-	for r, err := range v.rows(certificateKey(0), []byte{finalityRow, 'k' + 1}, false) {
+// verifyCertificatesFrom checks the kept certificates from a seq on, until their signatures have used up
+// a budget. It returns the seq at which to continue, and what is left of the budget.
+func (v view) verifyCertificatesFrom(ctx context.Context, seq uint64, budget int) (next uint64, left int, err error) {
+	for r, err := range v.rows(certificateKey(seq), []byte{finalityRow, 'k' + 1}, false) {
 		if err := cmp.Or(err, ctx.Err()); err != nil {
-			return 0, err
+			return 0, 0, err
 		}
 		d, err := decodeKept(r.key, r.value)
 		if err != nil {
-			return 0, err
+			return 0, 0, err
 		}
 		if err := v.checkCertificate(d.Certificate); err != nil {
-			return 0, cmp.Or(onlyDamage(err), damaged(r.key, "%v", err))
+			return 0, 0, cmp.Or(onlyDamage(err), damaged(r.key, "%v", err))
+		}
+		if seq, budget = d.Certificate.Seq+1, budget-len(d.Certificate.Signatures); budget <= 0 {
+			return seq, 0, nil
+		}
+	}
+	return seq, budget, nil
+}
+
+// verifyCertificates checks the kept certificates from a seq on, and the gaps. It returns the number of
+// rows, with those of earlier certificates.
+func (v view) verifyCertificates(ctx context.Context, seq uint64) (rows uint64, err error) {
+	if _, _, err := v.verifyCertificatesFrom(ctx, seq, math.MaxInt); err != nil {
+		return 0, err
+	}
+	for _, err := range v.rows(certificateKey(0), []byte{finalityRow, 'k' + 1}, false) {
+		if err := cmp.Or(err, ctx.Err()); err != nil {
+			return 0, err
 		}
 		rows++
 	}

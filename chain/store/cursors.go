@@ -68,7 +68,7 @@ func (d *database) writeCursor(name string, c chain.Cursor, sync bool) error {
 		}
 		return errors.Join(err, f.Close())
 	}
-	err := write()
+	err := d.NoteIfDamaged(write(), d.fs.PathJoin(d.path, name))
 	if sync && safefile.InUse(err) {
 		if err = safefile.Retry(write); safefile.InUse(err) {
 			return err
@@ -80,11 +80,11 @@ func (d *database) writeCursor(name string, c chain.Cursor, sync bool) error {
 	return d.Failure()
 }
 
-// readCursor returns the zero value if the file is missing or has no valid line.
+// readCursor returns the zero value if the file is missing, damaged or has no valid line.
 func readCursor(files vfs.FS, dir, name string) (chain.Cursor, error) {
 	text, err := pebbledb.ReadFile(files, files.PathJoin(dir, name), int64(len(encodeCursorFile(name, chain.Cursor{}))))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return chain.Cursor{}, fmt.Errorf("read %s: %w", name, pebbledb.Classify(err))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, ErrDamaged) {
+		return chain.Cursor{}, fmt.Errorf("read %s: %w", name, err)
 	}
 	if c := decodeLastTip(text[:bytes.IndexByte(text, '\n')+1]); bytes.Equal(encodeCursorFile(name, c), text) {
 		return c, nil

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"math"
 	"math/rand/v2"
 	"time"
 
@@ -37,7 +38,7 @@ func openDatabase(files vfs.FS, path string, opts Options) (d *database, err err
 	_, missing := files.Stat(path)
 	d.DB, err = pebbledb.Open(files, path, pebbledb.Options{
 		Logger: d.log, ReadOnly: opts.ReadOnly, Create: errors.Is(missing, fs.ErrNotExist),
-		Tune:    func(o *pebble.Options) { d.tune(o, opts.CacheBytes) },
+		Tune:    func(o *pebble.Options) { d.tune(o, opts) },
 		Failure: func(cause error) error { return fmt.Errorf("%w: %w", ErrFailed, cause) },
 	})
 	if err != nil {
@@ -46,13 +47,17 @@ func openDatabase(files vfs.FS, path string, opts Options) (d *database, err err
 	return d, nil
 }
 
-func (d *database) tune(o *pebble.Options, cacheBytes int64) {
+func (d *database) tune(o *pebble.Options, opts Options) {
+	cacheBytes := opts.CacheBytes
+	o.DisableAutomaticCompactions = opts.noCompactions
 	o.CacheSize = cacheBytes
 	o.DisableTableStats = true                                    // they would read every table at each start
 	o.MemTableSize = uint64(min(max(cacheBytes/8, 4<<20), 8<<20)) // a part of the cache; a block of 1,000 transfers takes 1.4 MB
 	// While a node catches up, compactions fall behind. Commits that wait for them (at 12
 	// tables) make more and smaller ones: a transfer costs 40 % more.
-	o.L0StopWritesThreshold = 32
+	if o.L0StopWritesThreshold = 32; opts.noCompactions {
+		o.L0StopWritesThreshold = math.MaxInt32
+	}
 	// Keys are hashes, so each compaction rewrites the whole next level. This merges six to eight
 	// tables at a time instead of two. Nodes with the same number would all slow down at once.
 	o.L0CompactionThreshold = 12 + 2*rand.IntN(3)
@@ -99,11 +104,13 @@ func (d *database) commit(batch *pebble.Batch, sync bool) error {
 }
 
 // checkpoint writes a copy of the database to path. If ctx ends, it stops before the next file.
-func (d *database) checkpoint(ctx context.Context, path string) error {
+// progress gets bytes, and may be nil.
+func (d *database) checkpoint(ctx context.Context, path string, progress func(done, total uint64)) (*pebbledb.Copier, error) {
 	if err := d.checkSpaceIn(d.fs.PathDir(path), 0); err != nil {
-		return err
+		return nil, err
 	}
-	return d.Copy(ctx, path)
+	copier := newCopier(d.fs, d.Metrics().Table.Local.LiveSize, progress)
+	return copier, d.CopyWith(ctx, path, copier)
 }
 
 // checkSpaceIn returns an error unless a copy of the database and some more bytes fit into a directory.

@@ -223,6 +223,9 @@ func (v view) verifyFinality() (rows uint64, err error) {
 			return 0, errors.Join(err, damaged(decisionKey, "final block %d %s is not on the best chain", at.Height, at.Hash))
 		}
 		if h.Certificate != nil {
+			if h.Certificate.Next != h.After().Validators.Hash() {
+				return 0, damaged(decisionKey, "decision %d names other validators than its certificate", h.After().Seq)
+			}
 			if err := h.Certificate.Verify(v.rules.Genesis().Hash, from.Validators); err != nil {
 				return 0, damaged(decisionKey, "decision %d: %v", h.After().Seq, err)
 			}

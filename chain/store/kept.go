@@ -56,7 +56,7 @@ func decodeKeptRows(text []byte) (rows []row) {
 // readKept reports whether the file is there and whole. Earlier releases wrote none.
 func readKept(files vfs.FS, dir string) (rows []row, whole bool, err error) {
 	text, err := pebbledb.ReadFile(files, files.PathJoin(dir, keptName), maxKeptBytes)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, ErrDamaged) {
 		return nil, false, err
 	}
 	rows = decodeKeptRows(text)
@@ -108,7 +108,8 @@ func (w *writer) setKept(rows []row) {
 }
 
 func (d *database) writeKept(rows []row) error {
-	return datadir.Replace(d.fs, d.fs.PathJoin(d.path, keptName), encodeKeptRows(rows))
+	path := d.fs.PathJoin(d.path, keptName)
+	return d.NoteIfDamaged(datadir.Replace(d.fs, path, encodeKeptRows(rows)), path)
 }
 
 // updateKept commits a change of the kept rows, and then makes it in their copy.

@@ -17,6 +17,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/lp2pnode/lp2pnode/internal/pebbledb"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 )
@@ -209,8 +210,18 @@ func temporaryPath(fs vfs.FS, path string) (string, error) {
 	names, err := fs.List(fs.PathDir(path))
 	for _, name := range names {
 		if strings.HasPrefix(name, fs.PathBase(path)+".tmp-") {
-			err = errors.Join(err, fs.RemoveAll(fs.PathJoin(fs.PathDir(path), name)))
+			err = errors.Join(err, discard(fs, fs.PathJoin(fs.PathDir(path), name)))
 		}
 	}
 	return path + ".tmp-" + rand.Text()[:8], err
+}
+
+// discard removes a directory beside the database. If the file system cannot remove a damaged file in it,
+// discard gives it the name of a damaged chain instead, so that it is in nobody's way.
+func discard(files vfs.FS, path string) error {
+	err := files.RemoveAll(path)
+	if pebbledb.IsUnreadable(err) {
+		return files.Rename(path, damagedPath(files.PathJoin(files.PathDir(path), databaseName)))
+	}
+	return err
 }

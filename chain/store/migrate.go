@@ -142,7 +142,7 @@ func openCurrent(lock *Lock, rules *chain.Rules, opts Options) (*database, error
 func openTemporaryCopy(lock *Lock, opts Options) (db *database, err error) {
 	path, err := temporaryPath(lock.fs, lock.database())
 	if err == nil {
-		err = copyDatabase(context.Background(), lock.fs, lock.database(), path)
+		_, err = copyDatabase(context.Background(), lock.fs, lock.database(), path, nil)
 	}
 	if err == nil {
 		opts.ReadOnly = false

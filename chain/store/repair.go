@@ -159,6 +159,9 @@ func (s *Store) swap(r *rebuild, j *journal) error {
 	if final, _ := readCursor(files, path, finalName); err == nil { // the next decision writes it too
 		err = fresh.writeCursor(finalName, final, true)
 	}
+	if mark := s.Unverified(); mark != nil && err == nil { // a repair checks no signature
+		err = fresh.writeUnverified(mark)
+	}
 	if err == nil {
 		err = cmp.Or(r.to.Close(), fresh.Failure(), datadir.SyncDir(files, fresh.path))
 	}
@@ -173,7 +176,7 @@ func (s *Store) swap(r *rebuild, j *journal) error {
 	}
 	return s.db.Replace(func() error {
 		parent := files.PathDir(path)
-		err := files.RemoveAll(path + repairedSuffix)
+		err := discard(files, path+repairedSuffix)
 		for _, move := range [][2]string{{fresh.path, path + repairedSuffix}, {path, old}} {
 			if err == nil {
 				err = errors.Join(files.Rename(move[0], move[1]), datadir.SyncDir(files, parent))
@@ -201,7 +204,7 @@ func (d *database) removeRepairs() {
 	}
 	_, err := temporaryPath(d.fs, d.path+repairSuffix)
 	if _, missing := d.fs.Stat(d.path + repairedSuffix); missing == nil {
-		err = errors.Join(err, d.fs.RemoveAll(d.path+repairedSuffix))
+		err = errors.Join(err, discard(d.fs, d.path+repairedSuffix))
 	}
 	if err != nil {
 		d.log.Warn("cannot remove what a repair has left", "error", err)

@@ -72,9 +72,10 @@
 //
 // Beside the files of the database, its directory has what must outlive their damage:
 //
-//	TIP    the last tip
-//	FINAL  a recent final block
-//	KEPT   a copy of the recoveries and the conflict, which no peer supplies
+//	TIP         the last tip
+//	FINAL       a recent final block
+//	KEPT        a copy of the recoveries and the conflict, which no peer supplies
+//	UNVERIFIED  the mark of a quick copy whose rows are not checked yet
 package store
 
 import (
@@ -132,6 +133,8 @@ type Options struct {
 	// Observe gets the duration of each operation, if it is not nil. It must be
 	// quick.
 	Observe func(stage string, d time.Duration)
+
+	noCompactions bool // for a database that is open only for a moment, because closing waits for them
 }
 
 // Store keeps the blocks, accounts and indexes of one chain. Its methods are safe for
@@ -149,6 +152,8 @@ type Store struct {
 	copying    users      // calls of Verify, Backup, WithSnapshot, Watch and Repair; Close waits for them
 
 	swapping atomic.Pointer[chan struct{}] // if it is set, WithSnapshot waits until it is closed
+
+	unverified atomic.Pointer[Unverified] // the mark of a quick copy, or nil
 
 	// Repair needs these even if their rows are damaged. They are guarded by committing.
 	tip      chain.Cursor
@@ -194,7 +199,7 @@ func Open(lock *Lock, rules *chain.Rules, opts Options) (*Store, error) {
 	s := &Store{rules: rules, db: db, onStage: opts.Observe, keys: publicKeys{}}
 	s.txs, _ = lru.New[chain.Hash, [][]byte](keptBodies) // the size is valid
 	v := view{db, rules}
-	if err := cmp.Or(db.syncKept(v), v.loadRecoveries(), s.loadLast(v)); err != nil {
+	if err := cmp.Or(db.syncKept(v), v.loadRecoveries(), s.loadLast(v), s.loadUnverified(lock)); err != nil {
 		return nil, cmp.Or(err, db.close())
 	}
 	return s, nil

@@ -26,8 +26,7 @@ func (s *Store) Verify(ctx context.Context, progress func(done, total uint64)) e
 		return fmt.Errorf("verify: %w", err)
 	}
 	defer s.copying.Done()
-	snapshot := s.db.NewSnapshot()
-	err := errors.Join(replayChain(ctx, view{snapshot, s.rules}, s.db, progress), snapshot.Close())
+	err := s.replay(ctx, progress)
 	if err == nil { // the rows may have come from the cache
 		err = s.db.Scrub(ctx, 0)
 	}
@@ -43,6 +42,12 @@ func (s *Store) Verify(ctx context.Context, progress func(done, total uint64)) e
 	return nil
 }
 
+// replay is Verify without the checksums and the advice.
+func (s *Store) replay(ctx context.Context, progress func(done, total uint64)) error {
+	snapshot := s.db.NewSnapshot()
+	return errors.Join(replayChain(ctx, view{snapshot, s.rules}, s.db, progress), snapshot.Close())
+}
+
 // startCopying keeps Close waiting until copying.Done is called.
 func (s *Store) startCopying() error {
 	s.mu.RLock()
@@ -54,7 +59,7 @@ func (s *Store) startCopying() error {
 	return err
 }
 
-// replay is one run of Verify.
+// replay is one run of Verify, or one step of FinishVerification.
 type replay struct {
 	view                                // of the rows to check
 	scratch  *database                  // has the account rows of the replay
@@ -63,6 +68,14 @@ type replay struct {
 	tip      chain.Cursor
 	counted  [256]uint64 // rows that are as they should be, by kind
 	skipList bool        // an earlier release has left the list behind, and the next start for writing completes it
+
+	save     func(accounts *pebble.Batch) error // makes changes visible in accounts, and frees the batch
+	progress func(heights uint64)
+	height   uint64 // the next one
+	checked  int    // blocks and transactions so far
+
+	resumed          bool   // lower heights were checked in other snapshots
+	firstCertificate uint64 // those with a lower seq were, too
 }
 
 func replayChain(ctx context.Context, v view, db *database, progress func(done, total uint64)) (err error) {
@@ -90,25 +103,45 @@ func replayChain(ctx context.Context, v view, db *database, progress func(done, 
 	}
 	r.skipList = !listed && db.readOnly
 	total := tip.Header.Height + 2 // the last part is to look for rows that should not exist
-	var height uint64
-	for at := range r.load {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		if err := r.next(height, at); err != nil {
-			return fmt.Errorf("height %d: %w", height, err)
-		}
-		height++
-		progress(min(height, total-1), total)
-	}
-	if height <= tip.Header.Height {
-		return damaged(numberKey(heightRow, height), "has no block")
-	}
-	if err := r.finish(ctx); err != nil {
+	r.progress = func(heights uint64) { progress(min(heights, total-1), total) }
+	r.save = func(accounts *pebble.Batch) error { return scratch.commit(accounts, false) }
+	if err := r.complete(ctx, tip.Header.Height); err != nil {
 		return err
 	}
 	progress(total, total)
 	return nil
+}
+
+// advance replays heights until enough reports true. It returns errNoBlocks at a height without blocks.
+func (r *replay) advance(ctx context.Context, enough func() bool) error {
+	for at := range r.load {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if err := r.next(r.height, at); err != nil {
+			return fmt.Errorf("height %d: %w", r.height, err)
+		}
+		r.height++
+		if r.progress(r.height); enough() {
+			return nil
+		}
+	}
+	return fmt.Errorf("%w %s: %w", errDamaged, rowName(numberKey(heightRow, r.height)), errNoBlocks)
+}
+
+var errNoBlocks = errors.New("has no block")
+
+// complete replays all remaining heights, which must include that of the tip, and checks the other rows.
+func (r *replay) complete(ctx context.Context, tip uint64) error {
+	if err := r.advance(ctx, func() bool { return false }); !errors.Is(err, errNoBlocks) || r.height <= tip {
+		return err
+	}
+	if r.resumed {
+		if err := r.recountBlocks(ctx); err != nil {
+			return err
+		}
+	}
+	return r.finish(ctx)
 }
 
 // loaded has all blocks at one height, each checked by itself.
@@ -117,12 +150,12 @@ type loaded struct {
 	err    error
 }
 
-// load iterates over all heights that have blocks. It reads ahead on all processors.
+// load iterates over the remaining heights that have blocks. It reads ahead on all processors.
 func (r *replay) load(yield func(loaded) bool) {
 	var loading sync.WaitGroup
 	defer loading.Wait()
 	var ahead []chan loaded
-	for height := uint64(0); ; height++ {
+	for height := r.height; ; height++ {
 		done := make(chan loaded, 1)
 		loading.Go(func() {
 			blocks, err := r.loadHeight(height)
@@ -170,6 +203,7 @@ func (r *replay) next(height uint64, at loaded) error {
 	states := map[chain.Hash]chain.State{}
 	for i := range at.blocks {
 		b := at.blocks[i].Block
+		r.checked += 1 + len(b.Transactions)
 		state, nodes, err := r.stateAfter(b)
 		if err != nil {
 			return damaged(hashKey(headerRow, b.Hash), "%v", err)
@@ -195,7 +229,7 @@ func (r *replay) next(height uint64, at loaded) error {
 		return err
 	}
 	w.batch = r.scratch.NewBatch()
-	return errors.Join(w.setAccounts(), r.scratch.commit(w.batch, false))
+	return errors.Join(w.setAccounts(), r.save(w.batch))
 }
 
 // stateAfter checks a block's header on its parent. It returns the state after the block
@@ -270,7 +304,7 @@ func (r *replay) finish(ctx context.Context) error {
 			return err
 		}
 	}
-	for want, err := range r.accounts.rows(nil, nil, false) {
+	for want, err := range r.accounts.rows([]byte{accountRow}, after(accountRow), false) {
 		if err == nil {
 			err = r.same(want)
 		}
@@ -282,7 +316,7 @@ func (r *replay) finish(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	kept, err := r.verifyCertificates(ctx)
+	kept, err := r.verifyCertificates(ctx, r.firstCertificate)
 	if err != nil {
 		return err
 	}

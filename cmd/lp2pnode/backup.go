@@ -15,6 +15,23 @@ import (
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
+const quickUsage = "Check only all checksums and the last final block. A node on the copy verifies the rest."
+
+func (c *cli) copyProgress(quick bool) *progress {
+	if quick {
+		return c.progress("copy")
+	}
+	return c.progress("verify the copy")
+}
+
+// checkedText ends a sentence about a copy with how it was checked.
+func checkedText(quick bool) string {
+	if quick {
+		return ", with all checksums and the last final block checked"
+	}
+	return " and verified"
+}
+
 func newBackup(c *cli) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup DIR",
@@ -25,18 +42,31 @@ and verify the copy.
 The running node makes the copy and continues meanwhile, so DIR is a path on its machine.
 Without a running node, the command copies the chain of the data directory.
 
+Verifying checks every signature since genesis, which takes hours on an old ledger. With --quick,
+the command checks only all checksums and the last final block, and takes about as long as a copy.
+
 The backup does not have the node's key, because only one node with this key can be
 in the network. Keep a copy of node.key elsewhere: it is the node's identity.`,
-		Example: "  lp2pnode backup ~/backup-1",
+		Example: "  lp2pnode backup ~/backup-1\n  lp2pnode backup ~/backup-2 --quick",
 	}
+	quick := cmd.Flags().Bool("quick", false, quickUsage)
 	remote := cmd.Flags().Bool("remote", false, "Do not look for the backup here: the node is in a container or behind a tunnel.")
-	return c.withChain(cmd, node.ReadWrite, func(ctx context.Context, api *client.Client, info chainInfo, args []string) error {
+	access := func() node.Access {
+		if *quick { // a store that is open for writing merges its tables meanwhile, which takes longer than the copy
+			return node.ReadOnly
+		}
+		return node.ReadWrite
+	}
+	return c.withChainAccess(cmd, access, func(ctx context.Context, api *client.Client, info chainInfo, args []string) error {
 		dir, err := filepath.Abs(args[0])
 		if err != nil {
 			return err
 		}
-		bar := c.progress("verify the copy")
-		b, err := api.Backup(ctx, dir, bar.show)
+		write, bar := api.Backup, c.copyProgress(*quick)
+		if *quick {
+			write = api.QuickBackup
+		}
+		b, err := write(ctx, dir, bar.show)
 		bar.end()
 		switch {
 		case err != nil || info.directory != nil:
@@ -46,7 +76,7 @@ in the network. Keep a copy of node.key elsewhere: it is the node's identity.`,
 			err = c.findBackup(dir, b)
 		}
 		return show(c, func(out *printer, b *client.Backup) {
-			out.printf("%s has chain %s up to block %d, %s: copied from %s and verified\n", dir, info.ChainID, b.Height, b.Tip, info.Location)
+			out.printf("%s has chain %s up to block %d, %s: copied from %s%s\n", dir, info.ChainID, b.Height, b.Tip, info.Location, checkedText(*quick))
 		})(b, err)
 	})
 }
@@ -75,17 +105,24 @@ in the directory stays. Without one, the node gets a new identity. To move a nod
 machine, copy its node.key too, and never start the old node again.
 
 A restored validator does not know how it voted since the backup, so it first waits until the
-others have made a new block final. If it has not voted since, --not-voted lets it vote at once.`,
+others have made a new block final. If it has not voted since, --not-voted lets it vote at once.
+
+With --quick, the command checks only all checksums and the last final block. The node verifies the
+rest in the background. Until then, a validator votes only if its own node has made the backup.`,
 		Example: "  lp2pnode restore ~/backup-1 --data-dir ~/our-lab-2",
 	}
+	quick := cmd.Flags().Bool("quick", false, quickUsage)
 	notVoted := cmd.Flags().Bool("not-voted", false, "Confirm that this validator has not voted since the backup.")
 	return c.withDataDir(cmd, func(ctx context.Context, args []string) error {
 		if _, err := c.settings.chainOptions(); err != nil && *notVoted { // after the copy, it is too late to try again
 			return err
 		}
 		dir := c.options.node.DataDir
-		bar := c.progress("verify the copy")
-		b, err := node.Restore(ctx, vfs.Default, args[0], dir, bar.show)
+		restore, bar := node.Restore, c.copyProgress(*quick)
+		if *quick {
+			restore = node.QuickRestore
+		}
+		b, err := restore(ctx, vfs.Default, args[0], dir, bar.show)
 		bar.end()
 		if err == nil && *notVoted {
 			err = c.editDirectory(node.ReadWrite, func(d *node.Directory) error { return d.Store().Finality().MarkOriginal() })
@@ -93,7 +130,10 @@ others have made a new block final. If it has not voted since, --not-voted lets 
 		if err != nil {
 			return stopFirst(err)
 		}
-		c.out.printf("%s has chain %s up to block %d, %s: copied and verified\n", dir, b.ChainID, b.Height, b.Tip)
+		c.out.printf("%s has chain %s up to block %d, %s: copied%s\n", dir, b.ChainID, b.Height, b.Tip, checkedText(*quick))
+		if *quick {
+			c.out.printf("The node verifies the rest in the background, and lp2pnode status warns until it has finished.\n")
+		}
 		if _, err := os.Stat(filepath.Join(dir, "members.json")); err != nil {
 			c.out.printf("It has no member list. If your group admits only members, first copy members.json there from one of them.\n")
 		}

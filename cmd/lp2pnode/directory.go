@@ -43,6 +43,11 @@ type chainAction func(ctx context.Context, api *client.Client, info chainInfo, a
 // on that of the running node, or else on that of the default directory. run always gets an API. If no
 // node uses the directory, this process serves it. The command fails if the node has only a part of the chain.
 func (c *cli) withChain(cmd *cobra.Command, access node.Access, run chainAction) *cobra.Command {
+	return c.withChainAccess(cmd, func() node.Access { return access }, run)
+}
+
+// withChainAccess is withChain for a command whose flags decide how it opens a data directory.
+func (c *cli) withChainAccess(cmd *cobra.Command, access func() node.Access, run chainAction) *cobra.Command {
 	c.settings.addFlags(c.withAPI(cmd).Flags(), "genesis")
 	cmd.Flags().Lookup("data-dir").Usage = "Data directory to use. Without one, the command asks the running node."
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -63,7 +68,7 @@ func (c *cli) withChain(cmd *cobra.Command, access node.Access, run chainAction)
 		if errOptions != nil {
 			return errOptions
 		}
-		d, err := node.OpenDirectory(o.node, access)
+		d, err := node.OpenDirectory(o.node, access())
 		if locked, ok := errors.AsType[*store.LockedError](err); ok && locked.Holder.API != "" {
 			return o.askNode(ctx, o.clientAt(locked.Holder.API), run, args)
 		} else if err != nil {

@@ -33,9 +33,9 @@ import (
 // The sweep holds every other route of the OpenAPI document to the answer of a whole node, or to status 503.
 var routesWithoutChain = regexp.MustCompile(`^\w+ (/v1/(status|peers|genesis|sign-in|admin/(bans|members|tokens))|/livez|/readyz|/openapi.json)$|^(GET|DELETE) /v1/admin/invitations$`)
 
-// readingCommands read the chain of a running node. The first four also read a data directory.
+// readingCommands read the chain of a running node. The first five also read a data directory.
 var readingCommands = []string{
-	"backup {new}", "chain verify", "chain export {new}", "chain explain {id}",
+	"backup {new}", "backup {new} --quick", "chain verify", "chain export {new}", "chain explain {id}",
 	"checkpoint publish {new} --origin example.org/log --once",
 	"find {file}", "history contract", "records", "records --from north", "receipt {id}", "tx {id}",
 	"block latest", "block 2", "blocks", "forks", "pool", "account {address}",
@@ -287,7 +287,7 @@ func TestNodeUnderRepairNeverPassesForWhole(t *testing.T) {
 	if refused := s.wantRightOrRefused("store set aside"); refused != len(s.answers) {
 		t.Errorf("a node without its chain refuses only %d of %d questions", refused, len(s.answers))
 	}
-	for _, command := range append(readingCommands[:4:4], "chain rollback 0", "validator resume", "validator recover --clock --out {new}", "restore "+s.cfg.DataDir) {
+	for _, command := range append(readingCommands[:5:5], "chain rollback 0", "validator resume", "validator recover --clock --out {new}", "restore "+s.cfg.DataDir) {
 		dir := s.cfg.DataDir
 		if strings.HasPrefix(command, "restore") {
 			dir = "{new}"

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/record"
@@ -32,13 +31,13 @@ func (*damageError) Unwrap() error        { return pebble.ErrCorruption }
 func Damaged(format string, args ...any) error { return &damageError{fmt.Sprintf(format, args...)} }
 
 func isDamage(err error) bool {
-	return errors.Is(err, ErrDamaged) || pebble.IsCorruptionError(err) || errors.Is(err, syscall.EIO) && isRead(err) ||
+	return errors.Is(err, ErrDamaged) || pebble.IsCorruptionError(err) || IsUnreadable(err) && isRead(err) ||
 		errors.Is(err, record.ErrInvalidChunk)
 }
 
 func isRead(err error) bool {
 	op, ok := errors.AsType[*fs.PathError](err)
-	return ok && op.Op == "read"
+	return ok && (op.Op == "read" || op.Op == "stat")
 }
 
 // Classify returns an error of Pebble as one line that matches ErrDamaged if it is caused by damage,
@@ -124,6 +123,10 @@ func (d *DB) note(err error) error {
 func (d *DB) loadDamage() error {
 	text, err := ReadFile(d.disk, d.disk.PathJoin(d.path, DamageFile), 4096)
 	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if errors.Is(err, ErrDamaged) {
+		d.damage.set(err)
 		return nil
 	}
 	if err == nil {

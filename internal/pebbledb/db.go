@@ -56,13 +56,14 @@ type DB struct {
 	damage  damage
 	running atomic.Bool // pebble.Open has returned
 	mended  atomic.Bool // Open has restored the manifest from its mirror
-	copies  sync.Map    // for the path of each running Copy, the Err of its context
+	copies  sync.Map    // for the path of each running Copy, its *checkpoint
 }
 
 // Open opens the database in a directory. If its files do not have one whole state, the error
 // matches ErrDamaged and no file has changed.
 func Open(disk vfs.FS, path string, options Options) (*DB, error) {
 	log := cmp.Or(options.Logger, slog.New(slog.DiscardHandler))
+	disk = readingFS{disk}
 	d := &DB{disk: disk, path: path, options: options}
 	d.faults = faults{log: log, describe: options.Failure, failed: make(chan struct{})}
 	d.files = &databaseFS{FS: disk, db: d}
@@ -77,7 +78,7 @@ func (d *DB) open() error {
 	d.running.Store(false)
 	if !d.options.Create {
 		if err := d.checkFiles(); err != nil {
-			return err
+			return Classify(err)
 		}
 	}
 	opened := make(chan *pebble.DB, 1)
@@ -171,9 +172,20 @@ func (d *DB) Commit(batch *pebble.Batch, sync bool) error {
 	return nil
 }
 
+// checkpoint is a running call of Copy.
+type checkpoint struct {
+	ended    func() error // the Err of its context
+	addTable func(from, to string) error
+}
+
 // Copy writes a copy of the database to a new directory. If ctx ends, it stops before the next file.
 func (d *DB) Copy(ctx context.Context, path string) error {
-	d.copies.Store(path, ctx.Err)
+	return d.CopyWith(ctx, path, NewCopier(d.disk, nil))
+}
+
+// CopyWith is Copy with a new Copier for the tables, which can then check the copy.
+func (d *DB) CopyWith(ctx context.Context, path string, tables *Copier) error {
+	d.copies.Store(path, &checkpoint{ctx.Err, func(from, to string) error { return tables.Add(ctx, from, to) }})
 	defer d.copies.Delete(path)
 	err := d.Run(func() error {
 		if d.options.ReadOnly {
@@ -181,6 +193,9 @@ func (d *DB) Copy(ctx context.Context, path string) error {
 		}
 		return d.Checkpoint(path, pebble.WithFlushedWAL()) // with the batches that were not synced
 	})
+	if d.Failure() == nil { // otherwise Pebble may still be adding tables
+		err = cmp.Or(err, tables.Wait())
+	}
 	if err == nil && d.options.ReadOnly {
 		err = d.copyLogs(path)
 	}

@@ -32,13 +32,18 @@ func (d *databaseFS) is(path, prefix string) bool {
 	return strings.HasPrefix(d.PathBase(path), prefix) && d.PathJoin(d.db.path, d.PathBase(path)) == path
 }
 
-// Link makes Pebble copy the tables of a checkpoint. With hard links, damage to the database would
-// damage its backups too.
-func (*databaseFS) Link(_, _ string) error { return errors.ErrUnsupported }
+// Link copies a table of a checkpoint. With hard links, damage to the database would damage its backups too.
+// After an error, Pebble tries to copy the table itself.
+func (d *databaseFS) Link(from, to string) error {
+	if c, ok := d.db.copies.Load(d.PathDir(to)); ok {
+		return c.(*checkpoint).addTable(from, to)
+	}
+	return errors.ErrUnsupported
+}
 
 func (d *databaseFS) Create(path string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	if ended, ok := d.db.copies.Load(d.PathDir(path)); ok {
-		if err := ended.(func() error)(); err != nil {
+	if c, ok := d.db.copies.Load(d.PathDir(path)); ok {
+		if err := c.(*checkpoint).ended(); err != nil {
 			return nil, err
 		}
 	}
@@ -73,11 +78,11 @@ func (d *databaseFS) Open(path string, opts ...vfs.OpenOption) (vfs.File, error)
 	return d.FS.Open(path, opts...)
 }
 
-// ReuseForWrite makes a new log if the old one is in use or gone.
+// ReuseForWrite makes a new log if the old one is in use, gone or damaged.
 func (d *databaseFS) ReuseForWrite(from, to string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	d.db.noteClosedLogs()
 	f, err := d.FS.ReuseForWrite(from, to, c)
-	if safefile.InUse(err) || errors.Is(err, os.ErrNotExist) {
+	if safefile.InUse(err) || errors.Is(err, os.ErrNotExist) || (readingFS{d.FS}).damageOf(err, from) != nil {
 		_ = d.Remove(from) // it is gone if only opening it has failed
 		return d.Create(to, c)
 	}
@@ -111,7 +116,7 @@ func (d *databaseFS) removeSoon(path string) error {
 	defer d.mu.Unlock()
 	d.obsolete = slices.DeleteFunc(d.obsolete, func(earlier string) bool { return !safefile.InUse(d.FS.Remove(earlier)) })
 	if err := d.FS.Remove(path); !safefile.InUse(err) {
-		return err
+		return d.db.NoteIfDamaged(err, path)
 	}
 	d.obsolete = append(d.obsolete, path)
 	return nil
@@ -149,12 +154,13 @@ func (f *criticalFile) check(err error) error {
 	return nil
 }
 
-// ReadFile returns at most limit bytes of a regular file.
+// ReadFile returns at most limit bytes of a regular file. If the file system reports the file as damaged,
+// the error matches ErrDamaged.
 func ReadFile(disk vfs.FS, path string, limit int64) ([]byte, error) {
 	f, err := datadir.OpenRegular(disk, path)
 	if err != nil {
-		return nil, err
+		return nil, unreadable(err)
 	}
 	content, err := io.ReadAll(io.LimitReader(f, limit))
-	return content, errors.Join(err, f.Close())
+	return content, errors.Join(unreadable(err), f.Close())
 }

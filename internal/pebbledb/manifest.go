@@ -131,7 +131,7 @@ func (d *DB) mendManifest(m manifest) error {
 			"hint", "check the disk, unless the power has failed")
 	}
 	if m.worse != "" {
-		if err := datadir.Replace(d.disk, m.worse, m.content); err != nil {
+		if err := d.NoteIfDamaged(datadir.Replace(d.disk, m.worse, m.content), m.worse); err != nil {
 			return err
 		}
 	}

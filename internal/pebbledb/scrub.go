@@ -127,6 +127,9 @@ func (d *DB) scrubTable(ctx context.Context, t table, limit *rate.Limiter) error
 	if now, failed := d.liveTables(); failed != nil || !slices.Contains(now, t) {
 		return failed
 	}
+	if !errors.Is(err, ErrDamaged) && isDamage(err) { // Pebble has found it, and does not know the path
+		err = Damaged("%s: %s", t.path, firstLine(err))
+	}
 	return d.note(err)
 }
 
@@ -164,7 +167,7 @@ func (d *DB) readBlocks(ctx context.Context, path string, limit *rate.Limiter) e
 		if _, err := f.ReadAt(buffer, int64(h.Offset)); err != nil {
 			return err
 		}
-		if !hasChecksum(buffer) { // ReadAt leaves small blocks to Pebble
+		if size <= maxFooterBytes && !hasChecksum(buffer) { // ReadAt leaves small blocks to Pebble
 			return Damaged("%s has a wrong checksum in the block at byte %d", path, h.Offset)
 		}
 		for unpaid += size; unpaid >= scrubStep; unpaid -= scrubStep {

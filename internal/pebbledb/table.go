@@ -30,7 +30,7 @@ func (d *databaseFS) openTable(path string, opts ...vfs.OpenOption) (vfs.File, e
 		return nil, d.db.note(Damaged("%s is missing", path))
 	}
 	if err != nil {
-		return nil, err
+		return nil, d.db.note(err)
 	}
 	return &tableFile{f, path, d.db}, nil
 }
@@ -48,6 +48,11 @@ type tableBlock struct {
 	offset int64
 }
 
+func (f *tableFile) Stat() (vfs.FileInfo, error) {
+	info, err := f.File.Stat()
+	return info, f.db.note(unreadable(err))
+}
+
 func (f *tableFile) ReadAt(b []byte, offset int64) (int, error) {
 	if known, ok := f.db.damage.blocks.Load(tableBlock{f.path, offset}); ok {
 		return 0, known.(error)
@@ -56,8 +61,9 @@ func (f *tableFile) ReadAt(b []byte, offset int64) (int, error) {
 	switch {
 	case n < len(b) && errors.Is(err, io.EOF):
 		err = Damaged("%s ends before byte %d", f.path, offset+int64(len(b)))
-	case errors.Is(err, syscall.EIO):
-		err = Damaged("%s cannot be read at byte %d: %v", f.path, offset, syscall.EIO)
+	case IsUnreadable(err):
+		number, _ := errors.AsType[syscall.Errno](err)
+		err = Damaged("%s cannot be read at byte %d: %v", f.path, offset, number)
 	case err == nil && len(b) > maxFooterBytes && !hasChecksum(b):
 		err = Damaged("%s has a wrong checksum in the block at byte %d", f.path, offset)
 	default:

@@ -54,6 +54,7 @@ type Config struct {
 	Trust       chain.Hash                                    // of a final block, or zero
 	SubmitOrder func(ctx context.Context, order string) error // to the register, from the node's key
 	Configured  func(peer.ID) bool                            // the operator has named this peer; needed by Run
+	Withheld    func() string                                 // why the node must not vote now, or ""; it must not block; may be nil
 	Logger      *slog.Logger
 	Now         func() time.Time
 }
@@ -128,7 +129,7 @@ type State struct {
 func (f *Finalizer) State() State {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	s := State{f.final, f.decision.Round(), maps.Clone(f.seen.lastVote), maps.Clone(f.seen.evidence), cmp.Or(f.AwaitsTrusted(), f.whyUnsure())}
+	s := State{f.final, f.decision.Round(), maps.Clone(f.seen.lastVote), maps.Clone(f.seen.evidence), cmp.Or(f.AwaitsTrusted(), f.withheld(), f.whyUnsure())}
 	s.Final.Hash = cmp.Or(s.Final.Hash, f.genesis)
 	if err := f.halted(); err != nil {
 		s.Silent = err.Error()
@@ -241,7 +242,19 @@ func (f *Finalizer) nextVote() (vote *chain.Vote, durable Record, deadline time.
 }
 
 // mayVote reports whether the node may sign a vote of the decision under way. The caller holds mu.
-func (f *Finalizer) mayVote() bool { return f.halted() == nil && !f.isBehind() && f.knowsOwnVotes() }
+func (f *Finalizer) mayVote() bool {
+	return f.halted() == nil && !f.isBehind() && f.knowsOwnVotes() && f.withheld() == ""
+}
+
+func (f *Finalizer) withheld() string {
+	if f.cfg.Withheld == nil {
+		return ""
+	}
+	return f.cfg.Withheld()
+}
+
+// Wake makes the Finalizer cast the votes that are due. Call it when Config.Withheld has ended.
+func (f *Finalizer) Wake() { trySend(f.wake, struct{}{}) }
 
 func (f *Finalizer) publish(ctx context.Context, votes ...chain.Vote) {
 	for _, v := range votes {

@@ -1,0 +1,152 @@
+package node
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/node/newfile"
+)
+
+// A quick backup or restore leaves out the replay of the chain. A node on such a copy does it in the background.
+
+// verificationPause is the time between two attempts of that, after an error that may pass.
+const verificationPause = 10 * time.Second
+
+// makerTag returns the text with which a backup shows to a node that this node has made it. Only the
+// node's key can compute it, and it reveals nothing of the key.
+func makerTag(key nodeKey, genesis, tip chain.Hash) string {
+	mac := hmac.New(sha256.New, key.seed)
+	fmt.Fprintf(mac, "lp2pnode backup %s %s", genesis, tip)
+	return fmt.Sprintf("%x", mac.Sum(nil))
+}
+
+// madeCopy reports whether the node with a key has made the backup from which an unverified store comes.
+func (d *Directory) madeCopy(key nodeKey, mark *store.Unverified) bool {
+	want := makerTag(key, d.cfg.rules.Genesis().Hash, mark.Tip.Hash)
+	return hmac.Equal([]byte(readManifest(d.cfg.FS, d.cfg.dir).Maker), []byte(want))
+}
+
+// tagBackup returns the makerTag for a new backup, or "" if the directory has no key. A quick backup of
+// another node's unverified copy gets none either, because that would pass the copy off as this node's own.
+func (d *Directory) tagBackup(b *Backup, source *store.Unverified) string {
+	text, _ := readFile(d.cfg.FS, d.cfg.path(keyFile), maxSecretBytes)
+	private, err := decodeKey(text)
+	if err != nil {
+		return ""
+	}
+	key := newNodeKey(private, nil)
+	if b.Quick && source != nil && !d.madeCopy(key, source) {
+		return ""
+	}
+	return makerTag(key, b.Genesis, b.Tip)
+}
+
+// copyManifest gives a data directory the description of the backup from which it is restored, which
+// names the backup's maker. It removes that of an earlier backup.
+func copyManifest(fs vfs.FS, backup, dir string) error {
+	raw, err := readFile(fs, fs.PathJoin(backup, backupFile), maxListBytes)
+	if err == nil {
+		return newfile.Replace(fs, fs.PathJoin(dir, backupFile), raw)
+	}
+	if err := fs.Remove(fs.PathJoin(dir, backupFile)); !errors.Is(err, os.ErrNotExist) { // the source may be a data directory
+		return err
+	}
+	return nil
+}
+
+// copyVerifier verifies the store of a node in the background, if that is a quick copy.
+type copyVerifier struct {
+	node *Node
+	own  bool // this node has made the backup
+
+	mu          sync.Mutex
+	done, total uint64 // heights; guarded by mu
+	delay       error  // why the last attempt has ended early, or nil; guarded by mu
+}
+
+func (v *copyVerifier) load(n *Node) {
+	mark := n.store.Unverified()
+	v.node, v.own = n, mark != nil && n.madeCopy(n.key, mark)
+}
+
+// run returns when the store is verified or has turned out wrong, or when ctx ends.
+func (v *copyVerifier) run(ctx context.Context) {
+	n := v.node
+	if n.store.Unverified() == nil {
+		return
+	}
+	n.log.Warn("the store is a quick copy; verifying it in the background", "own_backup", v.own)
+	for began := time.Now(); ctx.Err() == nil; sleep(ctx, verificationPause) {
+		switch err := v.attempt(ctx); {
+		case n.store.Unverified() == nil:
+			n.log.Info("the quick copy is verified", "took", time.Since(began).Round(time.Millisecond))
+			if n.finalizer != nil {
+				n.finalizer.Wake()
+			}
+			return
+		case errors.Is(err, store.ErrWrongRow):
+			n.log.Error("the quick copy is wrong", "error", err, "hint", wrongCopyAdvice(n))
+			return
+		default:
+			v.mu.Lock()
+			v.delay = err
+			v.mu.Unlock()
+		}
+	}
+}
+
+// attempt does not begin while the store needs a repair or the disk is full.
+func (v *copyVerifier) attempt(ctx context.Context) error {
+	n := v.node
+	if err := errors.Join(n.store.Damage(), n.ledger.WritesPaused()); err != nil {
+		return err
+	}
+	return n.store.FinishVerification(ctx, func(done, total uint64) {
+		v.mu.Lock()
+		defer v.mu.Unlock()
+		v.done, v.total, v.delay = done, total, nil
+	})
+}
+
+// whyNoVote returns why a validator must not vote on this store, or "". It never blocks.
+func (v *copyVerifier) whyNoVote() string {
+	switch mark := v.node.store.Unverified(); {
+	case mark != nil && mark.Fault != "":
+		return "its store is a quick copy that has failed its verification"
+	case mark != nil && !v.own:
+		return "its store is a quick copy of a backup that this node has not made: it votes when it has verified the copy"
+	}
+	return ""
+}
+
+func wrongCopyAdvice(n *Node) string {
+	return fmt.Sprintf("do not rely on this node's answers. Stop it, move %s away, and restore another backup or let the node fetch the chain (docs/backup.md)", n.cfg.path("chain"))
+}
+
+// checkVerified fails while the node verifies a quick copy. A fault of the copy fails checkStore instead.
+func checkVerified(n *Node) Check {
+	if mark := n.store.Unverified(); mark == nil || mark.Fault != "" {
+		return passed("store", "no verification is under way")
+	}
+	v := &n.verifier
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	state := fmt.Sprintf("%d %% of the blocks are done", 100*v.done/max(v.total, 1))
+	switch {
+	case v.delay != nil:
+		state = fmt.Sprintf("the verification waits: %v", v.delay)
+	case v.total == 0:
+		state = "a running node verifies it in the background"
+	}
+	return failed("store", "let the node run; it continues after a restart", "it is a quick copy that is not fully verified yet; %s", state).withCode("store_unverified")
+}
