@@ -30,6 +30,7 @@ var packages = []struct{ path, purpose, imports string }{
 	{"chain/input", "files and values as people save, paste and type them", "chain chain/canonical"},
 	{"internal/checkpoint", "policies, checkpoints, cosignatures and proofs of witnesses, as pure functions", "chain chain/input chain/merkle"},
 	{"internal/packed", "recognises and reads compressed logs", ""},
+	{"internal/loglink", "the records that link a series of logs, and their file", "chain chain/canonical chain/input"},
 	{"internal/timestamp", "requests, tokens and replies of RFC 3161", ""},
 	{"chain/record", "forms of records, and the verdict on a receipt", "chain chain/canonical chain/input chain/merkle internal/checkpoint internal/packed internal/timestamp"},
 	{"chain/finality", "votes of the validators, which make blocks final, as a pure state machine", "chain chain/canonical"},
@@ -64,7 +65,7 @@ var packages = []struct{ path, purpose, imports string }{
 	{"api/client/internal/spelling", "records whose names differ only in their Unicode form", "chain/record"},
 	{"internal/sendhook", "lets a caller of `Sender` keep its own journal", "chain"},
 	{"api/client", "the HTTP API for Go programs", "api/client/internal/outbox api/client/internal/spelling chain chain/input chain/record internal/safefile internal/sendhook internal/signer internal/token internal/walk"},
-	{"api/client/archive", "records and verifies directories and logs in batches", "api/client chain chain/input chain/record internal/packed internal/safefile internal/walk"},
+	{"api/client/archive", "records and verifies directories and logs in batches", "api/client chain chain/input chain/record internal/loglink internal/packed internal/safefile internal/walk"},
 	{"node/app", "your own rules and state over final transactions", "api/client chain chain/input chain/store internal/pebbledb internal/safefile/datadir"},
 	{"internal/prooffile", "the data in a proof in HTML", "chain/input"},
 	{"api/web", "the web page", "internal/prooffile"},
@@ -107,7 +108,7 @@ var packages = []struct{ path, purpose, imports string }{
 // So they may import neither impure packages nor call what impureCode matches. (chain
 // imports crypto/rand only to verify signatures in batches.)
 var (
-	pure         = []string{"chain", "chain/canonical", "chain/finality", "chain/input", "chain/merkle", "chain/record", "internal/checkpoint", "internal/packed"}
+	pure         = []string{"chain", "chain/canonical", "chain/finality", "chain/input", "chain/merkle", "chain/record", "internal/checkpoint", "internal/loglink", "internal/packed"}
 	impure       = regexp.MustCompile(`^(context|io/fs|log|math/rand|net|os|runtime|sync|syscall|unsafe)\b|libp2p|pebble`)
 	impureCode   = regexp.MustCompile(`\btime\.(Now|Since|Until|Sleep|After|AfterFunc|NewTimer|NewTicker|Tick)\b|\brand\.(Read|Int|Text)\b|(?m)^\s*go (func|\w+\()|^func init\(`)
 	table        = regexp.MustCompile(`(?s)(<!-- packages: go generate \. -->\n).*?(<!-- end -->\n)`)
