@@ -72,7 +72,7 @@ issuer has a current one. That is the organisation if the chain has any, and oth
 		Example: "  lp2pnode history reports/2026\n  lp2pnode history pallet-17 --reverse --from 12D3KooW…",
 	}, func(ctx context.Context, l *lookup, name string) (err error) {
 		if l.query.Subject, err = job.Subject(ctx, l.node, name); err != nil {
-			return explainJob(err)
+			return err
 		}
 		l.query.NewestFirst = !l.reverse
 		page, err := l.read(ctx)

@@ -23,18 +23,6 @@ func (l *logFlags) addFlags(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&l.finished, "finished", false, "With --lines, also record a last line of FILE that has no line end.")
 }
 
-func (l *logFlags) check(lines bool, file string) error {
-	switch {
-	case !lines && (l.follow || l.finished):
-		return usagef("--follow and --finished are for a log: pass --lines too")
-	case l.follow && l.finished:
-		return usagef("a finished log cannot be followed: leave out --follow or --finished")
-	case l.follow && (file == "" || file == "-"):
-		return usagef("--follow needs the path of the log: pass it as FILE")
-	}
-	return nil
-}
-
 // apply adds the flags to the options, and reports what happens to the log with note.
 func (l *logFlags) apply(o *archive.Options, note func(string)) {
 	leftOut := o.LeftOut

@@ -52,6 +52,3 @@ func jobCode(err error) job.Code {
 	}
 	return ""
 }
-
-// explainJob returns the error of a job, to which report adds the hint.
-func explainJob(err error) error { return err }
