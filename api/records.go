@@ -26,6 +26,8 @@ type findInput struct {
 	After   string `query:"after" doc:"the field next of the page before, or height:index of a record"`
 	Limit   int    `query:"limit" minimum:"1" maximum:"100" default:"20" doc:"most records of the page"`
 
+	NoLogBatches bool `query:"no_log_batches" doc:"without sha256, subject and id: leave out the batches of logs, and the records of their starts and ends"`
+
 	given url.Values
 }
 
@@ -37,8 +39,8 @@ func (in *findInput) query() (q store.RecordQuery, err error) {
 		if err := in.addListFilters(&q); err != nil {
 			return q, err
 		}
-	case in.Prefix+in.Since+in.Until != "":
-		return q, newProblem(http.StatusUnprocessableEntity, "query: prefix, since and until filter the list of all records: leave out sha256, subject and id")
+	case in.Prefix+in.Since+in.Until != "" || in.NoLogBatches:
+		return q, newProblem(http.StatusUnprocessableEntity, "query: prefix, since, until and no_log_batches filter the list of all records: leave out sha256, subject and id")
 	case in.SHA256 != "" && in.Subject+in.ID == "":
 		name = "sha256"
 		q.Hash, err = people.Hash(in.SHA256)
