@@ -142,8 +142,11 @@ func (d *Directory) endAutomaticBans() error {
 }
 
 // Verify verifies the whole store while it is used; see store.Store.Verify. It returns
-// ErrBusy if it cannot start.
+// ErrIncomplete or ErrBusy if it cannot start.
 func (d *Directory) Verify(ctx context.Context, progress Progress) error {
+	if err := d.Incomplete(); err != nil {
+		return err
+	}
 	if !d.working.TryLock() {
 		return ErrBusy
 	}
