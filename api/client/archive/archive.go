@@ -36,9 +36,6 @@ type Options struct {
 	Finished bool
 	// Follow makes RecordLog wait for new lines, and begin a new receipt file after each rotation.
 	Follow bool
-	// RotatedGlobs has patterns, as for filepath.Glob, that match the rotated files of the log under Follow.
-	// They are needed only for names and directories that the follower does not find by itself.
-	RotatedGlobs []string
 }
 
 func (o Options) withDefaults() Options {
