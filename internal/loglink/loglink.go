@@ -23,18 +23,18 @@ const (
 	maxRecordBytes = 1024
 )
 
-// Reason says why a log has begun.
-type Reason string
+// StartReason says why a log has begun.
+type StartReason string
 
 // The reasons for a start.
 const (
 	// First means that the log has no predecessor.
-	First Reason = "first"
+	First StartReason = "first"
 	// Rotated means that the predecessor has ended, and that nothing lies between the two logs.
-	Rotated Reason = "rotated"
+	Rotated StartReason = "rotated"
 	// Lost means that the recorder had to begin again: recorded lines were changed or removed, the
 	// receipt file was damaged, or a file between the two logs could not be recorded.
-	Lost Reason = "lost"
+	Lost StartReason = "lost"
 )
 
 // LostMark begins each salt in a log that has begun as Lost.
@@ -48,11 +48,11 @@ func HashOf(batch string) chain.Hash { return sha256.Sum256([]byte(batch)) }
 
 // Start is the record that a log has begun.
 type Start struct {
-	First    chain.Hash `json:"first"`             // of the log's first batch
-	Name     string     `json:"name,omitzero"`     // the subject under which the series is recorded, if any
-	Number   uint64     `json:"number"`            // of the log in its series, from 1
-	Previous chain.Hash `json:"previous,omitzero"` // of the predecessor's last batch; with Lost it may be zero
-	Reason   Reason     `json:"reason"`
+	First    chain.Hash  `json:"first"`             // of the log's first batch
+	Name     string      `json:"name,omitzero"`     // the subject under which the series is recorded, if any
+	Number   uint64      `json:"number"`            // of the log in its series, from 1
+	Previous chain.Hash  `json:"previous,omitzero"` // of the predecessor's last batch; with Lost it may be zero
+	Reason   StartReason `json:"reason"`
 }
 
 // End is the record that a log has been rotated away. It does not forbid further batches.
