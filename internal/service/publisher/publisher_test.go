@@ -358,7 +358,7 @@ func TestDamagedFilesGetAnError(t *testing.T) {
 	other.Tip.Hash[0]++ // so that the entries are read
 	flipped := func(name string) string { return whole[name][:34*34+5] + "\x00\x00\x00\x00" + whole[name][34*34+9:] }
 	for _, c := range [][3]string{
-		{"checkpoint", "<html>", "no checkpoint"},
+		{"checkpoint", "not found", "no checkpoint"},
 		{"checkpoint", strings.Repeat("x", checkpoint.MaxBytes+1), "too large"},
 		{"checkpoint", strings.Replace(whole["checkpoint"], "300", "301", 1), "is wrong"},
 		{"checkpoints/300", whole["checkpoint"][:50], "no checkpoint"},
