@@ -17,15 +17,16 @@ const lookAhead = 1000
 
 // linesOf returns the lines of a log whose first recorded line is first, or nil if that is not
 // known. If only the log has the byte order mark of UTF-8, an editor has added it. If only the log
-// begins as gzip does, it was compressed since.
+// begins as a compressed file does, it was compressed since.
 func linesOf(log io.Reader, first *Leaf) *LineReader {
 	buffered := bufio.NewReader(log)
 	isNew := func(mark string) bool {
 		start, _ := buffered.Peek(len(mark)) // the next read returns the error
 		return string(start) == mark && (first == nil || !bytes.HasPrefix(first.Line, start))
 	}
-	if isNew(packed.GzipMark) {
-		buffered = bufio.NewReader(packed.Gunzip(buffered))
+	start, _ := buffered.Peek(packed.MarkBytes) // the next read returns the error
+	if format := packed.Format(start); format != "" && (first == nil || packed.Format(first.Line) != format) {
+		buffered = bufio.NewReader(packed.Unpack(format, buffered))
 	}
 	if isNew("\uFEFF") && (first == nil || !first.isHashed()) {
 		return NewLineReader(input.NewReader(buffered))

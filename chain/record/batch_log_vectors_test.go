@@ -126,7 +126,6 @@ func (s *batchSamples) causeVectors() (vectors []batchVector) {
 	changed("Unicode form", file, "cafe\u0301 5 €\n")
 	changed("byte order mark", file, "café 5 €\uFEFF\n")
 	changed("CR without LF", file, "café 5 €\rnext\r")
-	changed("compressed with xz", file, "\xfd7zXZ\x00\x00\x04")
 	changed("UTF-16", append(s.log[:5:5], s.final(1, 3)), inUTF16(strings.Join(logged[:3], "\r\n") + "\r\n")[2:])
 	return vectors
 }
