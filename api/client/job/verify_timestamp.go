@@ -22,11 +22,11 @@ type judgeFunc = func(receipt []byte, known record.Options) (record.Verdict, err
 // isTimeStamp reports whether Receipt is an RFC 3161 time-stamp. It consumes nothing.
 func (o *VerifyOptions) isTimeStamp(ctx context.Context) bool {
 	whole := bufio.NewReader(walk.UntilDone(ctx, o.Receipt))
-	start, err := whole.Peek(timestamp.StartBytes)
+	start, err := whole.Peek(timestamp.HeadBytes)
 	if o.Receipt = whole; errors.Is(err, io.EOF) { // a terminal would wait for a second end
 		o.Receipt = bytes.NewReader(start)
 	}
-	return timestamp.Begins(start)
+	return timestamp.Looks(start)
 }
 
 // verifyTimeStamp returns the verdict on the time-stamp in Receipt.
@@ -38,11 +38,20 @@ func (o *VerifyOptions) verifyTimeStamp(ctx context.Context, judge judgeFunc) (*
 	if len(der) > record.MaxInputBytes {
 		return nil, fmt.Errorf("%s is too large for a receipt or a time-stamp", o.Name)
 	}
+	found, err := timestamp.Unwrap(der)
+	if errors.Is(err, timestamp.ErrNoTimeStamp) {
+		return nil, fmt.Errorf("cannot check %s: %w", o.Name, err)
+	} else if err == nil { // otherwise the verdict names the damage
+		der = found.DER
+	}
 	o.TimeStamp = &record.TimeStamp{DER: der}
 	var receipt []byte
 	if token, err := timestamp.Parse(der); err == nil { // otherwise the verdict says why not
 		if err := o.hashStamped(ctx, token.Imprint); err != nil {
 			return nil, err
+		}
+		if found.Signature != nil && (o.Text != "" || o.File != nil && o.File.SHA256 != sha256.Sum256(found.Signature)) {
+			return nil, fmt.Errorf("the time-stamp in %s is for that signature and not for the signed document: verify it without a document, and check the signature with the tool that made it", o.Name)
 		}
 		if receipt = token.Receipt; receipt == nil && o.Client != nil {
 			receipt, o.Unanswered.Node = o.findReceipt(ctx, token.Info)
