@@ -31,6 +31,7 @@ type verifier struct {
 	complete   bool     // --complete
 	witnesses  witnessFlags
 	exclude    []string // --exclude
+	export     gaplessFlags
 }
 
 const aboutVerify = `Check that a record is in a chain, from its receipt. RECEIPT is a file, or - for standard input.
@@ -65,6 +66,9 @@ withdrawn the record. Such a receipt is still VALID, unless you pass --current.
 On a chain with organisations, the first line names the one that wrote the record. A node also
 says whether it has reported the key as stolen for that time, which fails --current too.
 
+With --gapless, RECEIPT is the directory that records --gapless has written. The command then
+checks that no transaction of the key --from is missing, and names each missing nonce.
+
 --html prints a web page that does the same in a browser without a network. The page knows the
 chain of your node and its latest blocks, the final ones if the chain has validators. So people who
 trust you have nothing to compare. With --genesis FILE it needs no node.`
@@ -80,8 +84,11 @@ func newVerify(c *cli) *cobra.Command {
 			if err := v.checkUse(cmd, args); err != nil {
 				return err
 			}
-			if v.html {
-				return v.writePage(cmd.Context())
+			switch { // status 1 means NOT VALID, so no error may have it
+			case v.html:
+				return asUsage(v.writePage(cmd.Context()))
+			case v.export.gapless:
+				return v.verifyExport(cmd.Context(), args[0])
 			}
 			return v.run(cmd.Context(), args[0])
 		},
@@ -99,6 +106,8 @@ func newVerify(c *cli) *cobra.Command {
 	cmd.Flags().BoolVar(&v.current, "current", false, "Demand that the record is neither replaced nor withdrawn nor of a stolen key, and that a log has no later batch and no earlier branch. This asks a node.")
 	cmd.Flags().BoolVar(&v.html, "html", false, "Print a web page that checks receipts.")
 	v.witnesses.add(cmd)
+	v.export.add(cmd)
+	refuseRepeats(cmd, "file", "text", "from", "name", "subject", "trust", "genesis", "policy", "since", "until")
 	return c.withAPI(cmd)
 }
 
@@ -125,6 +134,9 @@ func (v *verifier) checkUse(cmd *cobra.Command, args []string) error {
 		return usagef("want either RECEIPT or --html; see lp2pnode verify --help")
 	case v.file != "" && v.text != "":
 		return usagef("want either --file or --text; see lp2pnode verify --help")
+	}
+	if err := v.export.checkUse(cmd); err != nil {
+		return err
 	}
 	return v.witnesses.checkUse(cmd, args)
 }
@@ -166,14 +178,21 @@ func (v *verifier) run(ctx context.Context, path string) (err error) {
 		return asUsage(err) // status 1 means NOT VALID
 	}
 	if noNode != nil && (found.Code == record.CodeNoTrust || found.Code == record.CodeUntrustedRecovery) {
-		return noNode
+		return asUsage(noNode)
 	}
-	switch err := v.showVerdict(found, o.Path); { // the verdict is on stdout, so there is no message
-	case err != nil:
+	if err := v.showVerdict(found, o.Path); err != nil {
 		return asUsage(err)
-	case found.Result == record.NotValid:
+	}
+	return resultError(found.Result)
+}
+
+// resultError returns the error that gives a result its exit status. It has no message, because the
+// verdict is on standard output.
+func resultError(result record.Result) error {
+	switch result {
+	case record.NotValid:
 		return problems{}
-	case found.Result == record.NotProved:
+	case record.NotProved:
 		return usageError{problems{}}
 	}
 	return nil

@@ -1,0 +1,72 @@
+package main
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lp2pnode/lp2pnode/api/client/job"
+	"github.com/lp2pnode/lp2pnode/internal/service/audit"
+)
+
+// gaplessFlags are the flags of verify that check an export.
+type gaplessFlags struct {
+	gapless      bool
+	since, until string
+}
+
+func (g *gaplessFlags) add(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&g.gapless, "gapless", false, "Check that the directory RECEIPT has every transaction of the key --from.")
+	cmd.Flags().StringVar(&g.since, "since", "", "With --gapless, the `TIME` from which nothing may be missing.")
+	cmd.Flags().StringVar(&g.until, "until", "", "With --gapless, the `TIME` up to which nothing may be missing.")
+}
+
+// checkUse refuses each demand that the chosen kind of check would not look at.
+func (g *gaplessFlags) checkUse(cmd *cobra.Command) error {
+	if name := firstChanged(cmd, "since", "until"); name != "" && !g.gapless {
+		return usagef("--%s demands a period of an export: add --gapless", name)
+	}
+	name := firstChanged(cmd, "file", "text", "name", "subject", "trust", "current", "complete", "exclude", "tlog-proof", "html")
+	if name != "" && g.gapless {
+		return usagef("--gapless checks that no receipt is missing, and cannot check --%s: verify a single receipt with that flag", name)
+	}
+	return refuseEmpty(cmd, "since", "until")
+}
+
+// verifyExport is verify --gapless.
+func (v *verifier) verifyExport(ctx context.Context, dir string) (err error) {
+	var o job.VerifyOptions
+	if o.Options, err = v.parseFlags(); err != nil {
+		return err
+	}
+	if o.From == "" {
+		return usagef("--gapless checks the transactions of one key: name it with --from ADDRESS, and not by its organisation")
+	}
+	if err := v.witnesses.apply(&o); err != nil {
+		return asUsage(err)
+	}
+	times := listing{since: v.export.since, until: v.export.until}
+	if err := times.parseTimes(); err != nil {
+		return asUsage(err)
+	}
+	if err := v.chooseNode(&o); err != nil && o.Genesis == nil {
+		return asUsage(err)
+	}
+	found, err := audit.Gapless(ctx, dir, audit.Period{Since: times.query.Since, Until: times.query.Until}, o)
+	if err := show(v.cli, printExportVerdict)(found, err); err != nil {
+		return asUsage(err)
+	}
+	return resultError(found.Result)
+}
+
+// printExportVerdict lists the findings. Of those that many receipts share, it shows the first.
+func printExportVerdict(out *printer, v *audit.ExportVerdict) {
+	out.printf("%s: %s\n\n%s\n", v.Result, v.Summary, v.Basis)
+	separator := "\n"
+	for i, f := range v.Findings {
+		if i == 0 || !f.IsPassedOn() || f.Code != v.Findings[i-1].Code {
+			out.printf("%s%s: %s\n", separator, f.Code, f.Text)
+			separator = ""
+		}
+	}
+}

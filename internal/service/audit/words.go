@@ -1,0 +1,92 @@
+package audit
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/chain/record"
+)
+
+func date(t time.Time) string { return t.UTC().Format("2 Jan 2006 15:04:05 UTC") }
+
+func count(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
+// named returns "nonce 4" or "nonces 4 to 6".
+func (s *Span) named(noun string) string {
+	if s.First == s.Last {
+		return fmt.Sprintf("%s %d", noun, s.First)
+	}
+	return fmt.Sprintf("%ss %d to %d", noun, s.First, s.Last)
+}
+
+// verb chooses the form of a verb for the result of named.
+func (s *Span) verb(singular, plural string) string {
+	if s == nil || s.First == s.Last {
+		return singular
+	}
+	return plural
+}
+
+// when returns the times of a finding as a phrase that begins with a space, or "".
+func (f Finding) when() string {
+	switch {
+	case f.Since.IsZero() && f.Until.IsZero():
+		return ""
+	case f.Until.IsZero():
+		return " from " + date(f.Since) + " on"
+	case f.Since.IsZero():
+		return " by " + date(f.Until)
+	}
+	return fmt.Sprintf(" between %s and %s", date(f.Since), date(f.Until))
+}
+
+// describeShared has the words for the findings that are not about nonces.
+func describeShared(f Finding) string {
+	switch {
+	case f.IsPassedOn():
+		return f.Receipt + ": " + f.said
+	case f.Code == record.CodeNodeSilent:
+		return fmt.Sprintf("the node could not be asked: %v", f.err)
+	}
+	return f.err.Error()
+}
+
+// headline returns the first line of a verdict. claim is what holds if the result is VALID, and
+// subject is what was checked.
+func (v *Verdict) headline(subject, claim string) string {
+	if len(v.Findings) == 0 {
+		return claim
+	}
+	text := v.Findings[0].Text
+	if more := len(v.Findings) - 1; more > 0 {
+		text += fmt.Sprintf(" (and %s)", count(more, "more finding"))
+	}
+	if v.Result != record.Valid {
+		return subject + ": " + text
+	}
+	return claim + ", but " + text
+}
+
+func (v *Verdict) has(code record.Code) bool {
+	for _, f := range v.Findings {
+		if f.Code == code {
+			return true
+		}
+	}
+	return false
+}
+
+// list names the first few paths.
+func list(paths []string) string {
+	const most = 5
+	if len(paths) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(paths[:most], ", "), len(paths)-most)
+	}
+	return strings.Join(paths, ", ")
+}
