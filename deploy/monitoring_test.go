@@ -53,17 +53,19 @@ func dashboard(t *testing.T) []panel {
 var ourMetric = regexp.MustCompile(`lp2pnode_[a-z_]+`)
 
 // TestDashboardAndAlertsUseExistingMetrics compares the metrics in both with the generated
-// docs/metrics.md, and with the page that has those of the publisher of checkpoints.
+// docs/metrics.md, and with the pages that have those of the publisher of checkpoints and of serve.
 func TestDashboardAndAlertsUseExistingMetrics(t *testing.T) {
 	reference, err := os.ReadFile("../docs/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	publisher, err := os.ReadFile("../docs/witnesses.md")
-	if err != nil {
-		t.Fatal(err)
+	for _, page := range []string{"../docs/witnesses.md", "../docs/serve.md"} {
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		reference = append(reference, text...)
 	}
-	reference = append(reference, publisher...)
 	rules, err := os.ReadFile(rulesFile)
 	if err != nil {
 		t.Fatal(err)

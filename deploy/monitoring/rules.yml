@@ -149,3 +149,29 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} publishes no checkpoints"
           description: Its node is away, its disk is full, or it has ended because the chain has lost published blocks. See its output.
+      - alert: ServeNotReady
+        expr: up{job="lp2pnode-serve"} == 0 or (lp2pnode_serve_ready == 0 unless lp2pnode_serve_tsa_certificate_valid == 0)
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} records nothing for programs"
+          description: Its process has ended, or a check fails. /readyz names the check, and the log says why.
+      - alert: TimeStampCertificateExpiring
+        expr: lp2pnode_serve_tsa_certificate_expiry_timestamp_seconds - time() < 30 * 86400 and lp2pnode_serve_tsa_certificate_valid == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "a certificate for time-stamps at {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          description: The log names the certificate, which may be that of an issuer. Renew it, and restart `lp2pnode serve`.
+      - alert: TimeStampCertificateInvalid
+        expr: lp2pnode_serve_tsa_certificate_valid == 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses all time-stamps"
+          description: A certificate in its chain has expired, or its clock is wrong. The log names the certificate.
+      - alert: TimeStampsRefused
+        # A wrong request is the client's fault, and does not count.
+        expr: sum by (instance, job) (increase(lp2pnode_serve_tsa_replies_total{result=~"systemFailure|timeNotAvailable"}[15m])) > 2
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} refuses time-stamps"
+          description: The ledger is too slow, a clock is wrong, the key may not write, or requests exceed --rate. The log says which.

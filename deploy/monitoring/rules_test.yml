@@ -319,3 +319,49 @@ tests:
         exp_samples:
           - {labels: '{alertname="CheckpointsStopped", instance="a:9473"}', value: 1}
           - {labels: '{alertname="CheckpointsStopped", instance="c:9473"}', value: 1}
+  - name: ServeNotReady
+    interval: 1m
+    input_series:
+      - {series: 'up{instance="a:9474", job="lp2pnode-serve"}', values: '0x20'}
+      - {series: 'lp2pnode_serve_ready{instance="b:9474", job="lp2pnode-serve"}', values: '0x20'}
+      - {series: 'lp2pnode_serve_ready{instance="c:9474", job="lp2pnode-serve"}', values: '1x20'}
+    promql_expr_test:
+      - eval_time: 3m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples: []
+      - eval_time: 10m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="ServeNotReady", instance="a:9474"}', value: 1}
+          - {labels: '{alertname="ServeNotReady", instance="b:9474"}', value: 1}
+  - name: TimeStampCertificate
+    interval: 1m
+    input_series:
+      - {series: 'lp2pnode_serve_tsa_certificate_expiry_timestamp_seconds{instance="a:9474", job="lp2pnode-serve"}', values: '2592600x40'}
+      - {series: 'lp2pnode_serve_tsa_certificate_valid{instance="a:9474", job="lp2pnode-serve"}', values: '1x20 0x20'}
+      - {series: 'lp2pnode_serve_ready{instance="a:9474", job="lp2pnode-serve"}', values: '1x20 0x20'}
+    promql_expr_test:
+      - eval_time: 5m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples: []
+      - eval_time: 15m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="TimeStampCertificateExpiring", instance="a:9474"}', value: 1}
+      - eval_time: 35m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="TimeStampCertificateInvalid", instance="a:9474"}', value: 1}
+  - name: TimeStampsRefused
+    interval: 1m
+    input_series:
+      - {series: 'lp2pnode_serve_tsa_replies_total{instance="a:9474", job="lp2pnode-serve", result="timeNotAvailable"}', values: '0x10 1+1x10'}
+      - {series: 'lp2pnode_serve_tsa_replies_total{instance="b:9474", job="lp2pnode-serve", result="badAlg"}', values: '0+5x20'}
+    promql_expr_test:
+      - eval_time: 5m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples: []
+      - eval_time: 18m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="TimeStampsRefused", instance="a:9474"}', value: 1}

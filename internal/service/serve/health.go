@@ -60,6 +60,9 @@ func (s *Server) health(ctx context.Context) client.Health {
 	check("writer", !mayNotWrite, "lp2pnode account says why the key may not write")
 	check("journal", errJournal == nil, "free space on the disk of the data directory")
 	check("records", longest < s.cfg.Timeout, "a record waits; if the log of serve does not say why, lp2pnode status does")
+	for _, e := range s.extensions {
+		check(e.Check, e.Ready(), e.Fix)
+	}
 	s.ready.health, s.ready.checked = health, time.Now()
 	return health
 }

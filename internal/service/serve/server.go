@@ -13,6 +13,7 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
@@ -55,7 +56,8 @@ type Server struct {
 	metrics  *metrics
 	ready    readiness
 
-	warnEmpty rate.Sometimes
+	extensions []Extension
+	warnEmpty  rate.Sometimes
 
 	mux    *http.ServeMux
 	routes []Route
@@ -115,7 +117,12 @@ func (s *Server) Record(ctx context.Context, data string) (*chain.Receipt, error
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer s.recorder.start(ctx, s.metrics.recorded.Inc)()
+	var extensions sync.WaitGroup
+	defer extensions.Wait()
 	defer cancel()
+	for _, e := range s.extensions {
+		extensions.Go(func() { e.Run(ctx) })
+	}
 	server := &http.Server{
 		Handler:           http.HandlerFunc(s.serveHTTP),
 		ReadHeaderTimeout: headerTimeout,

@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/time/rate"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -42,23 +43,32 @@ type authority struct {
 	log      *slog.Logger
 
 	signers chan struct{} // a place for each processor, so that a request that waits can give up
-	warn    rate.Sometimes
+	replies *prometheus.CounterVec
+
+	// Each has its own limit, so that a client's wrong requests do not hide the authority's failures.
+	warn, warnOfRequest rate.Sometimes
 }
 
 // Mount adds the routes of an authority to a server, whose chain must have validators. Requests
 // for time-stamps need the token.
 func Mount(s *serve.Server, identity *Identity, token string) {
 	a := &authority{identity: identity, record: s.Record, rules: s.Rules(), log: s.Log()}
-	for _, route := range a.routes(token) {
-		s.Handle(route)
+	s.Extend(a.extension(token))
+}
+
+func (a *authority) extension(token string) serve.Extension {
+	a.signers, a.replies = make(chan struct{}, runtime.GOMAXPROCS(0)), newReplyCounter()
+	a.warn.Interval, a.warnOfRequest.Interval = time.Minute, 10*time.Second
+	return serve.Extension{
+		Routes: a.routes(token), Metrics: a.metrics(), Run: a.watch,
+		Check: "certificate", Ready: a.ready, Fix: "renew the certificates for time-stamps and restart serve; its log names the one that is not valid",
 	}
 }
 
 func (a *authority) routes(token string) []serve.Route {
-	a.signers, a.warn.Interval = make(chan struct{}, runtime.GOMAXPROCS(0)), time.Minute
 	stamps := func(pattern, id, summary string, embed bool) serve.Route {
 		return serve.Route{
-			Pattern: pattern, Token: token, TokenInURL: true, Busy: busy, Operation: fmt.Sprintf(stampOperation, id, summary),
+			Pattern: pattern, Token: token, TokenInURL: true, Busy: a.busy, Operation: fmt.Sprintf(stampOperation, id, summary),
 			Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { a.answer(w, r, embed) }),
 		}
 	}
@@ -80,12 +90,13 @@ func (a *authority) answer(w http.ResponseWriter, r *http.Request, embed bool) {
 	_ = connection.SetReadDeadline(deadline) // without it, the server's own limit holds
 	der, err := io.ReadAll(io.LimitReader(r.Body, timestamp.MaxRequestBytes+1))
 	if err != nil {
-		refuse(w, refusal(timestamp.BadDataFormat, "the request did not arrive whole: send it again"))
+		a.refuse(w, a.reject(refusal(timestamp.BadDataFormat, "the request did not arrive whole: send it again")))
 		return
 	}
 	if reply, why := a.stamp(ctx, der, embed); why != nil {
-		refuse(w, why)
+		a.refuse(w, why)
 	} else {
+		a.replies.WithLabelValues(granted).Inc()
 		write(w, replyType, reply)
 	}
 }
@@ -94,11 +105,11 @@ func (a *authority) answer(w http.ResponseWriter, r *http.Request, embed bool) {
 func (a *authority) stamp(ctx context.Context, der []byte, embed bool) ([]byte, *timestamp.Refusal) {
 	request, why := timestamp.ParseRequest(der)
 	if why != nil {
-		return nil, why
+		return nil, a.reject(why)
 	}
 	now := time.Now().Truncate(time.Second)
-	if err := a.identity.checkDates(now); err != nil {
-		return nil, a.fail(err, timestamp.SystemFailure, "the certificate of the authority is not valid now")
+	if _, err := a.identity.bestPath(now); err != nil {
+		return nil, a.fail(err, timestamp.SystemFailure, "a certificate of the authority is not valid now")
 	}
 	var serial [16]byte
 	_, _ = rand.Read(serial[:]) // never fails
@@ -152,17 +163,28 @@ func (a *authority) fail(cause error, failure timestamp.Failure, text string) *t
 	return refusal(failure, text)
 }
 
+// reject logs what is wrong with a request, because most signing tools do not show the reason.
+func (a *authority) reject(why *timestamp.Refusal) *timestamp.Refusal {
+	a.warnOfRequest.Do(func() {
+		a.log.Warn("refused a request for a time-stamp", "failure", failureNames[why.Failure], "answer", why.Text)
+	})
+	return why
+}
+
 func refusal(failure timestamp.Failure, text string) *timestamp.Refusal {
 	return &timestamp.Refusal{Failure: failure, Text: text}
 }
 
-func busy(w http.ResponseWriter, _ *http.Request) {
-	refuse(w, refusal(timestamp.SystemFailure, "too many requests for the server's --rate: try again"))
+func (a *authority) busy(w http.ResponseWriter, _ *http.Request) {
+	a.refuse(w, a.reject(refusal(timestamp.SystemFailure, "too many requests for the server's --rate: try again")))
 }
 
 const replyType = "application/timestamp-reply"
 
-func refuse(w http.ResponseWriter, why *timestamp.Refusal) { write(w, replyType, why.Reply()) }
+func (a *authority) refuse(w http.ResponseWriter, why *timestamp.Refusal) {
+	a.replies.WithLabelValues(failureNames[why.Failure]).Inc()
+	write(w, replyType, why.Reply())
+}
 
 func write(w http.ResponseWriter, mediaType string, body []byte) {
 	w.Header().Set("Content-Type", mediaType)

@@ -240,6 +240,11 @@ func TestRequestsWithoutTheTokenRecordNothing(t *testing.T) {
 	if _, body := w.call(http.MethodGet, "/tsa/certificates", nil); !bytes.Equal(body, encodeCertificate(w.identity.leaf.Raw)) {
 		t.Errorf("want the certificate alone, got %s", body)
 	}
+	for path, want := range map[string]string{"/readyz": `"certificate","ok":true`, "/metrics": "lp2pnode_serve_tsa_certificate_valid 1"} {
+		if _, body := w.call(http.MethodGet, path, nil); !bytes.Contains(body, []byte(want)) {
+			t.Errorf("%s: want %s, got %s", path, want, body)
+		}
+	}
 	if _, body := w.call(http.MethodGet, "/openapi.json", nil); !bytes.Contains(body, []byte(`"/tsa/receipt"`)) {
 		t.Errorf("got %s", body)
 	}
@@ -261,7 +266,7 @@ func TestNothingIsSignedUnlessItIsFinalInTime(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			a := &authority{identity: newIdentity(), record: record, rules: &chain.Rules{}, log: slog.New(slog.DiscardHandler)}
 			out, began := httptest.NewRecorder(), time.Now()
-			a.routes("")[0].Handler.ServeHTTP(out, httptest.NewRequest(http.MethodPost, "/tsa", bytes.NewReader(query(crypto.SHA256, "x"))))
+			a.extension("").Routes[0].Handler.ServeHTTP(out, httptest.NewRequest(http.MethodPost, "/tsa", bytes.NewReader(query(crypto.SHA256, "x"))))
 			if _, err := timestamp.Parse(out.Body.Bytes()); err == nil || !strings.Contains(err.Error(), want) || time.Since(began) >= 4*time.Second {
 				t.Errorf("want a refusal with %q within 4 s, got %v after %s", want, err, time.Since(began))
 			}

@@ -39,7 +39,9 @@ var (
 type Identity struct {
 	signer timestamp.Signer
 	leaf   *x509.Certificate
-	pem    []byte // of the certificates
+	file   []*x509.Certificate // all that tokens carry, with leaf first
+	paths  []path              // at least one
+	pem    []byte              // of the certificates
 }
 
 // Create writes an RSA-3072 key with a self-signed certificate into one file, unless that exists.
@@ -128,9 +130,16 @@ func parseIdentity(certificates, key []byte, now time.Time) (*Identity, error) {
 		if err != nil {
 			return nil, fmt.Errorf("certificate %d: %w", i+1, err)
 		}
-		id.leaf, id.pem = cmp.Or(id.leaf, parsed), append(id.pem, encodeCertificate(der)...)
+		id.file, id.pem = append(id.file, parsed), append(id.pem, encodeCertificate(der)...)
 	}
-	if err := cmp.Or(checkKey(id.leaf.PublicKey), checkUsage(id.leaf), id.checkDates(now)); err != nil {
+	id.leaf = id.file[0]
+	if err := cmp.Or(checkKey(id.leaf.PublicKey), checkUsage(id.leaf)); err != nil {
+		return nil, err
+	}
+	if id.paths, err = usablePaths(id.file); err != nil {
+		return nil, err
+	}
+	if _, err := id.bestPath(now); err != nil {
 		return nil, err
 	}
 	id.signer = timestamp.Signer{Key: pair.PrivateKey.(crypto.Signer), Chain: pair.Certificate, Issuer: id.leaf.RawIssuer, Serial: id.leaf.SerialNumber}
@@ -154,13 +163,6 @@ func checkUsage(c *x509.Certificate) error {
 		return errors.New("the certificate is not for time-stamps: it needs extendedKeyUsage=critical,timeStamping and no other purpose")
 	case c.KeyUsage&^signing != 0:
 		return errors.New("the certificate is not for time-stamps: its keyUsage may only have digitalSignature and nonRepudiation")
-	}
-	return nil
-}
-
-func (id *Identity) checkDates(now time.Time) error {
-	if now.Before(id.leaf.NotBefore) || now.After(id.leaf.NotAfter) {
-		return fmt.Errorf("the certificate is valid only from %s to %s: renew it, or set the clock", id.leaf.NotBefore.Format(time.RFC3339), id.leaf.NotAfter.Format(time.RFC3339))
 	}
 	return nil
 }
