@@ -280,6 +280,22 @@ func TestWitnessOfAnotherHistoryRaisesTheAlarm(t *testing.T) {
 	}
 }
 
+// Omniwitness answers 409 without a size if it has another root for the size of the request.
+func TestConflictWithoutASizeRaisesTheAlarm(t *testing.T) {
+	t.Parallel()
+	l, w := oneWitness(t, 5)
+	w.Answer(func(out http.ResponseWriter, r *http.Request) {
+		var old int
+		_, _ = fmt.Fscanf(r.Body, "old %d", &old)
+		if out.WriteHeader(http.StatusConflict); old != 5 {
+			fmt.Fprintln(out, 5)
+		}
+	})
+	if got := l.publish(5).Witnesses[0]; !got.Conflict {
+		t.Errorf("want a conflict, got %+v", got)
+	}
+}
+
 func TestWrongAnswersAreNotPublished(t *testing.T) {
 	t.Parallel()
 	l, w := oneWitness(t, 5)

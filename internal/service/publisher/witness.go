@@ -166,6 +166,8 @@ func (e *endpoint) submit(ctx context.Context, tree *tiles.Tree, size uint64, si
 		switch hasSize := status == http.StatusConflict && err == nil; {
 		case status == http.StatusUnprocessableEntity, hasSize && known == e.size:
 			return nil, fmt.Errorf("%w, which differs below height %d", errConflict, e.size)
+		case status == http.StatusConflict && !hasSize && e.size == size: // Omniwitness names a size only if ours is stale
+			return nil, fmt.Errorf("%w, which has the same size, %d blocks", errConflict, size)
 		case hasSize && known > size:
 			return nil, fmt.Errorf("%w, with %d blocks where ours has %d", errConflict, known, size)
 		case hasSize:
