@@ -8,27 +8,54 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
 // TestSystemdAcceptsUnit runs systemd-analyze on each unit. It replaces lp2pnode by
 // another program, because lp2pnode is not installed here.
 func TestSystemdAcceptsUnit(t *testing.T) {
-	for _, name := range []string{"lp2pnode.service", "lp2pnode-checkpoints.service", "lp2pnode-serve.service"} {
-		t.Run(name, func(t *testing.T) { t.Parallel(); checkUnit(t, name) })
+	names, _ := filepath.Glob("*.service") // the pattern is valid
+	for _, name := range names {
+		unit, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Run(name, func(t *testing.T) { t.Parallel(); checkUnit(t, name, unit) })
+	}
+	if len(names) < 3 {
+		t.Errorf("want the units of the node, serve and the publisher, got %v", names)
 	}
 }
 
-func checkUnit(t *testing.T, name string) {
+func TestSystemdAcceptsTheUnitsOfTheManual(t *testing.T) {
+	tier.Need(t, tier.Long)
+	pages, _ := filepath.Glob("../docs/*.md") // the pattern is valid
+	count := 0
+	for _, page := range append(pages, "../README.md") {
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, block := range regexp.MustCompile("(?ms)^```\\w*\n(.*?)^```$").FindAllSubmatch(text, -1) {
+			if unit := block[1]; strings.Contains(string(unit), "[Service]") && strings.Contains(string(unit), "ExecStart=") {
+				count++
+				t.Run(filepath.Base(page), func(t *testing.T) { checkUnit(t, "documented.service", unit) })
+			}
+		}
+	}
+	if count == 0 {
+		t.Error("want at least the unit of docs/logs.md")
+	}
+}
+
+func checkUnit(t *testing.T, name string, unit []byte) {
 	analyze, err := exec.LookPath("systemd-analyze")
 	if err != nil {
 		t.Skip("systemd-analyze is missing: apt-get install systemd")
 	}
-	unit, err := os.ReadFile(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	program := regexp.MustCompile(`(?m)^ExecStart=lp2pnode\b`)
-	if len(program.FindAll(unit, -1)) != 1 {
+	program := regexp.MustCompile(`(?m)^ExecStart=(/\S*/)?lp2pnode\b`)
+	if strings.HasPrefix(name, "lp2pnode") && len(program.FindAll(unit, -1)) != 1 {
 		t.Fatal("want one line ExecStart=lp2pnode")
 	}
 	ours := regexp.MustCompile(`(?m)^.*\b` + regexp.QuoteMeta(name) + `\b.*$`)

@@ -318,7 +318,7 @@ func readPrivate(path string, limit int64) ([]byte, error) {
 // owner, and Windows has no such permissions.
 func checkPermissions(path string, info fs.FileInfo) error {
 	mode := info.Mode()
-	if runtime.GOOS == "windows" || mode.Perm()&0o077 == 0 || (!mode.IsRegular() && !mode.IsDir()) || isMountedSecret(path, info) {
+	if runtime.GOOS == "windows" || mode.Perm()&0o077 == 0 || (!mode.IsRegular() && !mode.IsDir()) || isMountedSecret(path, info) || isPrivateByACL(path) {
 		return nil
 	}
 	if isReadOnlyMount(path) {
