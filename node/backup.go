@@ -81,16 +81,6 @@ func (d *Directory) QuickBackup(ctx context.Context, dir string, progress Progre
 	return d.backup(ctx, dir, backupJob{incomplete: d.Incomplete, progress: progress, quick: true})
 }
 
-// Backup is Directory.Backup, with what the running node knows of missing blocks.
-func (n *Node) Backup(ctx context.Context, dir string, progress Progress) (*Backup, error) {
-	return n.backup(ctx, dir, backupJob{incomplete: n.Incomplete, progress: progress})
-}
-
-// QuickBackup is Directory.QuickBackup, with what the running node knows of missing blocks.
-func (n *Node) QuickBackup(ctx context.Context, dir string, progress Progress) (*Backup, error) {
-	return n.backup(ctx, dir, backupJob{incomplete: n.Incomplete, progress: progress, quick: true})
-}
-
 // backupJob says how to make one backup.
 type backupJob struct {
 	incomplete func() error

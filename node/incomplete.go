@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"sync"
 	"time"
@@ -65,7 +64,13 @@ func (d *Directory) reached() uint64 {
 
 // Incomplete returns an error that matches ErrIncomplete if the directory's node was stopped while it
 // fetched the chain again after damage, or while it caught up with its peers. Otherwise it returns nil.
-func (d *Directory) Incomplete() error { return checkComplete(d.cfg.FS, d.cfg.dir, d.reached()) }
+// The directory of a running node answers as Node.Incomplete does.
+func (d *Directory) Incomplete() error {
+	if d.nodeIncomplete != nil {
+		return d.nodeIncomplete()
+	}
+	return checkComplete(d.cfg.FS, d.cfg.dir, d.reached())
+}
 
 // checkComplete is Directory.Incomplete for a directory whose store has reached a height.
 func checkComplete(fs vfs.FS, dir string, reached uint64) error {
@@ -83,7 +88,7 @@ func checkComplete(fs vfs.FS, dir string, reached uint64) error {
 // its disk. Otherwise it returns nil. It asks no peer.
 func (n *Node) Incomplete() error {
 	if n.net == nil { // the Node only wraps a Directory
-		return n.Directory.Incomplete()
+		return checkComplete(n.cfg.FS, n.cfg.dir, n.reached())
 	}
 	if why := cmp.Or(n.Refetching(), n.lacksVotedBlock(), n.awaitsTrusted()); why != "" {
 		return fmt.Errorf("%w: %s; lp2pnode doctor says what to do", ErrIncomplete, why)
@@ -97,26 +102,6 @@ func (n *Node) Incomplete() error {
 	default:
 		return fmt.Errorf("%w: it is catching up with block %d; %s", ErrIncomplete, target, advice)
 	}
-}
-
-// Verify is Directory.Verify, unless Incomplete returns an error.
-func (n *Node) Verify(ctx context.Context, progress Progress) error {
-	if err := n.Incomplete(); err != nil {
-		return err
-	}
-	if !n.working.TryLock() {
-		return ErrBusy
-	}
-	defer n.working.Unlock()
-	return n.store.Verify(ctx, progress)
-}
-
-// Export is Directory.Export, unless Incomplete returns an error.
-func (n *Node) Export(ctx context.Context, blocks, finality io.Writer, progress Progress) error {
-	if err := n.Incomplete(); err != nil {
-		return err
-	}
-	return n.export(ctx, blocks, finality, progress)
 }
 
 // catchUp remembers that the node is behind its peers, also after they have left.
