@@ -32,6 +32,10 @@ type batcher struct {
 	rules  *chain.Rules // nil until the node has answered, also about loaded
 	loaded *file        // what the file had when it was opened
 	input  chan error   // gets why the input has ended, or nil; is nil afterwards
+	// prepare must succeed once before a batch is sent. It is called when the first batch of the log is
+	// on the disk, and is nil afterwards.
+	prepare   func(context.Context) error
+	preparing chan bool // gets false if the key is revoked; nil unless prepare is running
 
 	inputErr error
 	endedAt  time.Time
@@ -66,7 +70,7 @@ func (b *batcher) run(ctx context.Context) (err error) {
 		connected = retry(ctx, b, func() (*chain.Rules, error) { return b.connect(ctx) })
 	}
 	for b.rules = nil; err == nil; {
-		if err := b.advance(ctx); err != nil || b.input == nil && b.rules != nil && len(b.flights) == 0 {
+		if err := b.advance(ctx); err != nil || b.input == nil && b.rules != nil && len(b.flights) == 0 && b.preparing == nil {
 			if errors.Is(b.inputErr, err) { // both have met the full disk
 				return b.inputErr
 			}
@@ -82,6 +86,8 @@ func (b *batcher) run(ctx context.Context) (err error) {
 		case r := <-oldest:
 			b.flights, b.reported, b.moved = b.flights[1:], time.Time{}, time.Now()
 			err = b.land(r)
+		case prepared := <-b.preparing:
+			err = b.endPreparing(prepared)
 		case <-blocks.C:
 			b.due = true
 		case <-syncs.C:
@@ -113,7 +119,7 @@ func (b *batcher) connect(ctx context.Context) (*chain.Rules, error) {
 
 // advance seals a batch if it is time, and sends the batches that are not on their way.
 func (b *batcher) advance(ctx context.Context) error {
-	if b.rules == nil {
+	if b.rules == nil || b.preparing != nil {
 		return nil
 	}
 	if (b.due || b.input == nil) && len(b.flights)+len(b.file.unsent(len(b.flights))) < maxInFlight {
@@ -123,11 +129,21 @@ func (b *batcher) advance(ctx context.Context) error {
 		}
 	}
 	unsent := b.file.unsent(len(b.flights))
-	if len(unsent) == 0 {
+	if len(unsent) == 0 && (b.prepare == nil || b.file.result().Receipt == nil) {
 		return nil
 	}
 	if err := b.file.sync(); err != nil {
 		return err
+	}
+	if prepare := b.prepare; prepare != nil {
+		b.preparing = retry(ctx, b, func() (bool, error) {
+			err := prepare(ctx)
+			if b.noteRevoked(err) {
+				return false, nil
+			}
+			return true, err
+		})
+		return nil
 	}
 	for _, batch := range unsent {
 		b.flights = append(b.flights, retry(ctx, b, func() (*chain.Receipt, error) { return b.record(ctx, batch.String()) }))
@@ -139,11 +155,26 @@ func (b *batcher) advance(ctx context.Context) error {
 // their receipts before the log ends.
 func (b *batcher) record(ctx context.Context, batch string) (*chain.Receipt, error) {
 	r, err := b.sender.RecordOnce(ctx, batch)
-	if errors.Is(err, client.ErrRevoked) {
-		b.revoked.Store(&err)
+	if b.noteRevoked(err) {
 		return nil, nil
 	}
 	return r, err
+}
+
+func (b *batcher) noteRevoked(err error) bool {
+	revoked := errors.Is(err, client.ErrRevoked)
+	if revoked {
+		b.revoked.Store(&err)
+	}
+	return revoked
+}
+
+func (b *batcher) endPreparing(prepared bool) error {
+	b.prepare, b.preparing, b.reported, b.moved = nil, nil, time.Time{}, time.Now()
+	if !prepared {
+		return *b.revoked.Load()
+	}
+	return nil
 }
 
 // land takes the result of the oldest flight.
@@ -199,7 +230,7 @@ func (b *batcher) report(why error) {
 
 // checkStall reports a batch that the node has taken, but that the chain does not decide.
 func (b *batcher) checkStall() {
-	if len(b.flights) == 0 {
+	if len(b.flights) == 0 && b.preparing == nil {
 		b.moved = time.Now()
 	} else if waited := time.Since(b.moved); waited > max(patience, 3*maxInFlight*b.rules.Params.BlockInterval()) {
 		b.report(fmt.Errorf("no batch has got its receipt for %s: check that the chain makes blocks, and that the fee is high enough", waited.Round(time.Second)))

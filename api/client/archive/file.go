@@ -17,6 +17,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/loglink"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 	"github.com/lp2pnode/lp2pnode/internal/walk"
 )
@@ -35,6 +36,8 @@ type file struct {
 	Result                      // guarded by mu
 	to      *record.BatchWriter // nil after close; guarded by mu
 	waiting []record.Batch      // sealed, and without a receipt; guarded by mu
+	first   record.Batch        // of a log, if this process has sealed it; guarded by mu
+	marked  bool                // the log has begun as lost, which its salts say; guarded by mu
 }
 
 func newFile(l *safefile.Locked) *file {
@@ -92,9 +95,12 @@ func (f *file) load(ctx context.Context, format record.Format, from chain.Addres
 	case r.From() != from:
 		return existsf(f.Path, "belongs to the key %s: sign with that key, or choose another name", r.From())
 	}
-	for err == nil {
+	for salted := false; err == nil; {
 		var l *record.Leaf
 		if l, err = r.NextLine(); err == nil {
+			if !salted && !l.IsErased() {
+				salted, f.marked = true, format == record.Log && loglink.HasLostMark(l.Salt)
+			}
 			if f.Items, f.last = f.Items+1, l; visit != nil {
 				err = visit(l)
 			}
@@ -228,10 +234,38 @@ var syncFile = (*os.File).Sync
 // Sync waits until the disk has the file.
 func (f *file) Sync() error { return syncFile(f.File) }
 
+// salt gives a leaf a new salt, which has the mark of a restart exactly if the log has it (protocol §9.10).
+func (f *file) salt(l *record.Leaf) error {
+	for {
+		if _, err := io.ReadFull(f.salts, l.Salt[:]); err != nil {
+			return err
+		}
+		if f.marked {
+			copy(l.Salt[:], loglink.LostMark)
+		}
+		if f.marked == loglink.HasLostMark(l.Salt) {
+			return nil
+		}
+	}
+}
+
+// markRestarted gives all further salts the mark of a restart.
+func (f *file) markRestarted() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.marked = true
+}
+
+func (f *file) isRestarted() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.marked
+}
+
 // add gives a leaf its salt, and writes it.
 func (f *file) add(l *record.Leaf) error {
 	return f.write(func() error {
-		_, err := io.ReadFull(f.salts, l.Salt[:])
+		err := f.salt(l)
 		if err == nil {
 			err = f.to.Add(l)
 		}
@@ -256,7 +290,7 @@ func (f *file) extend(whole *record.Leaf) error {
 		}
 		_, err := f.sealOpen()
 		if err == nil {
-			_, err = io.ReadFull(f.salts, whole.Salt[:])
+			err = f.salt(whole)
 		}
 		if err == nil {
 			f.New++
@@ -281,7 +315,9 @@ func (f *file) sealOpen() (sealed bool, err error) {
 		return false, nil
 	}
 	b, err := f.to.Seal()
-	f.waiting = append(f.waiting, b)
+	if f.waiting = append(f.waiting, b); b.Previous == (chain.Hash{}) {
+		f.first = b
+	}
 	return true, err
 }
 

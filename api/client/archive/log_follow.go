@@ -12,7 +12,9 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/loglink"
 	"github.com/lp2pnode/lp2pnode/internal/packed"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
@@ -21,13 +23,14 @@ import (
 var ErrCannotFollow = errors.New("cannot follow")
 
 // follower records a log through its rotations. A receipt file proves one file of the log, and gets
-// a dated name when that has ended. All state is in these files, so a restart needs no other:
-// the receipt file, or else the last dated one, shows which file of the log comes next.
+// a dated name when that has ended. The receipt file, or else the last dated one, shows which file of
+// the log comes next.
 type follower struct {
 	Options
 	sender               Sender
 	logFile, receiptFile string
 
+	series   *series   // nil until receiptFile was opened
 	result   *Result   // of receiptFile; nil until it was opened
 	previous *position // the end of the log of the last dated receipt file; nil if that is gone
 	known    bool      // previous is up to date
@@ -92,17 +95,30 @@ func (w *follower) recordOne(ctx context.Context) error {
 	if damage, damaged := errors.AsType[*record.DamageError](err); damaged {
 		w.Warn(fmt.Errorf("%s is damaged in %w: the log is recorded again into a new receipt file", w.receiptFile, damage))
 		w.known, w.result = false, &Result{}
-		return w.retire(since)
+		if err := w.openSeries(ctx, nil); err != nil {
+			return err
+		}
+		return w.end(since, true)
 	} else if err != nil {
 		return err
 	}
 	w.result = b.file.result()
+	if over, err := w.join(ctx, b.file); over || err != nil {
+		if err = errors.Join(err, b.file.close()); err != nil {
+			return err
+		}
+		return w.retire(since)
+	}
+	b.prepare = func(ctx context.Context) error { return w.series.announce(ctx, b.file) }
 	t := &tail{logFile: w.logFile}
 	start := func(ctx context.Context) (*source, error) { return w.awaitRecorded(ctx, b.file, since) }
 	if w.result.Items == 0 {
 		next, err := w.awaitNext(ctx)
 		if err != nil {
 			return errors.Join(err, b.file.close())
+		}
+		if w.series.current().restarts() {
+			b.file.markRestarted()
 		}
 		start = func(context.Context) (*source, error) { return next, nil }
 	}
@@ -117,7 +133,51 @@ func (w *follower) recordOne(ctx context.Context) error {
 	if t.info != nil {
 		since = t.info.ModTime()
 	}
-	return w.retire(since)
+	return w.end(since, lost)
+}
+
+func (w *follower) openSeries(ctx context.Context, present *file) (err error) {
+	if w.series != nil {
+		return nil
+	}
+	s, err := openSeries(ctx, w.sender, w.receiptFile, present, w.Warn)
+	if err == nil {
+		err = s.update(func(*seriesState) {})
+	}
+	if err == nil {
+		w.series = s
+	}
+	return err
+}
+
+// join compares the receipt file with the state of the series. It reports whether the file's log is
+// over, so that the file only needs its dated name.
+func (w *follower) join(ctx context.Context, f *file) (over bool, _ error) {
+	if err := w.openSeries(ctx, f); err != nil {
+		return false, err
+	}
+	first, err := f.firstBatch(ctx)
+	if err != nil {
+		return false, err
+	}
+	state, hasLines := w.series.current(), f.result().Items > 0
+	isKnown := state.Log.First != chain.Hash{}
+	switch {
+	case state.Ended != nil && isKnown && first == state.Log.First:
+		return true, nil
+	case state.Ended == nil && isKnown && first != state.Log.First:
+		w.Warn(fmt.Errorf("%s was removed or replaced, so the log is recorded again into a new receipt file", w.receiptFile))
+		return hasLines, w.series.end(nil, true)
+	}
+	return hasLines && state.restarts() && !f.isRestarted(), nil // a log that begins as lost needs the mark
+}
+
+// end notes why the log of the receipt file is over, and then gives that file its dated name.
+func (w *follower) end(written time.Time, lost bool) error {
+	if err := w.series.end(w.result.Receipt, lost); err != nil {
+		return err
+	}
+	return w.retire(written)
 }
 
 // copyLog records the file that start returns until it is finished or lost, and gets all receipts.
@@ -225,7 +285,7 @@ func (w *follower) retire(written time.Time) error {
 	}
 	defer func() { _ = l.Close() }()         // Publish has synced it
 	_ = os.Chtimes(l.Path, written, written) // it only helps to tell the files of a log apart
-	if err := l.Publish(datedName(w.receiptFile, date)); err != nil {
+	if err := l.Publish(loglink.DatedName(w.receiptFile, date)); err != nil {
 		return err
 	}
 	w.Rotated(l.Path, w.result.Items)
@@ -239,7 +299,7 @@ func (w *follower) lastDated() (string, error) {
 	if last.IsZero() {
 		return "", err
 	}
-	return datedName(w.receiptFile, last), err
+	return loglink.DatedName(w.receiptFile, last), err
 }
 
 // modTime returns zero for a file that does not exist.

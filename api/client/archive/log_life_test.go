@@ -273,9 +273,16 @@ func (l *life) checkEnd() {
 		want(l.t, verify(l.t, receipt, logs[i].path), "VALID")
 		all += string(must(os.ReadFile(receipt)))
 	}
-	for _, batch := range l.records {
-		want(l.t, strings.Count(all, "\n"+batch+"\n"), 1)
+	links := 0
+	for _, data := range l.records {
+		if strings.Contains(data, `"type":"lp2p.log-`) {
+			links++
+		} else {
+			want(l.t, strings.Count(all, "\n"+data+"\n"), 1)
+		}
 	}
+	want(l.t, links, 2*len(logs)-1)
+	want(l.t, seriesOf(l.t, l.receipt()), "first"+strings.Repeat(" rotated", len(logs)-1))
 	l.counted["lines that came again"] += strings.Count(all, `"again"`)
 }
 

@@ -9,6 +9,9 @@ import (
 	"os"
 	"slices"
 	"time"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/loglink"
 )
 
 // awaitNext returns the oldest file of the log that has text and no receipt file. Until there is one,
@@ -82,6 +85,9 @@ func (w *follower) firstWithText(ctx context.Context, files generations) (*sourc
 			return nil, err
 		default:
 			w.Warn(fmt.Errorf("the rotated log %s is not recorded: %w", g.path, err))
+			if err := w.series.end(nil, true); err != nil {
+				return nil, err
+			}
 		}
 	}
 	return nil, nil
@@ -90,9 +96,10 @@ func (w *follower) firstWithText(ctx context.Context, files generations) (*sourc
 // finishDated adds to a dated receipt file what its log has got since, and sets w.previous.
 func (w *follower) finishDated(ctx context.Context, dated string) error {
 	written, t, lost := modTime(dated), &tail{logFile: w.logFile}, false
+	var result *Result
 	b, err := openLog(ctx, w.sender, dated, w.Options, nil)
 	if err == nil {
-		_, lost, err = w.copyLog(ctx, b, t, func(ctx context.Context) (*source, error) {
+		result, lost, err = w.copyLog(ctx, b, t, func(ctx context.Context) (*source, error) {
 			for {
 				files, err := listGenerations(w.logFile)
 				if err != nil {
@@ -116,5 +123,12 @@ func (w *follower) finishDated(ctx context.Context, dated string) error {
 		w.previous, written = &t.position, t.info.ModTime()
 	}
 	_ = os.Chtimes(dated, written, written) // as in retire
-	return nil
+	if err != nil || result.Receipt == nil {
+		return nil
+	}
+	return w.series.update(func(state *seriesState) {
+		if e := state.Ended; e != nil && (e.Unnoted || e.Last != chain.Hash{}) {
+			e.Last, e.Unnoted = loglink.HashOf(result.Receipt.Transaction.Data), e.Unnoted && lost
+		}
+	})
 }

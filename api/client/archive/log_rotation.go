@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lp2pnode/lp2pnode/internal/loglink"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
@@ -126,23 +127,23 @@ func (all generations) search(fits func(*source) bool) (*source, error) {
 	return nil, nil
 }
 
-// datedLayout is the time in the name of a receipt file whose log has ended.
-const datedLayout = "-2006-01-02T150405Z"
-
-func datedName(receiptFile string, t time.Time) string {
-	ext := filepath.Ext(receiptFile)
-	return strings.TrimSuffix(receiptFile, ext) + t.UTC().Format(datedLayout) + ext
+// datedFiles returns the paths of the receipt files of a series whose logs have ended, the oldest first.
+func datedFiles(receiptFile string) (paths []string, err error) {
+	dir, name := filepath.Split(receiptFile)
+	entries, err := os.ReadDir(cmp.Or(dir, "."))
+	for _, e := range entries {
+		if undated, _, ok := loglink.ParseDatedName(e.Name()); ok && undated == name {
+			paths = append(paths, dir+e.Name())
+		}
+	}
+	return paths, err
 }
 
 // lastDated returns the time in the last dated name of a receipt file, or zero.
 func lastDated(receiptFile string) (last time.Time, err error) {
-	entries, err := os.ReadDir(filepath.Dir(receiptFile))
-	name, ext := filepath.Base(receiptFile), filepath.Ext(receiptFile)
-	for _, e := range entries {
-		date := strings.TrimSuffix(strings.TrimPrefix(e.Name(), strings.TrimSuffix(name, ext)), ext)
-		if t, err := time.Parse(datedLayout, date); err == nil && e.Name() == datedName(name, t) && t.After(last) {
-			last = t
-		}
+	paths, err := datedFiles(receiptFile)
+	if len(paths) > 0 {
+		_, last, _ = loglink.ParseDatedName(paths[len(paths)-1])
 	}
 	return last, err
 }
