@@ -142,8 +142,12 @@ func (c *Connector) startDue(ctx context.Context, workers *sync.WaitGroup, now t
 		running++
 		p.running, p.anchor = true, false
 		info := peer.AddrInfo{ID: p.ID, Addrs: p.Addrs}
+		dialPeer := c.dialKnown
+		if c.isNamedByQUIC(p) {
+			dialPeer = c.dialQUICFirst
+		}
 		workers.Go(func() {
-			err := c.dialKnown(ctx, info)
+			err := dialPeer(ctx, info)
 			c.send(ctx, func(now time.Time) { c.handleDial(p, err, now) })
 		})
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/transport"
 	"github.com/libp2p/go-libp2p/p2p/net/connmgr"
+	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	"github.com/libp2p/go-libp2p/p2p/security/noise"
 	quic "github.com/libp2p/go-libp2p/p2p/transport/quic"
 	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
@@ -74,6 +75,7 @@ func NewHost(cfg HostConfig) (host.Host, error) {
 		// A remembered peer or a record of DNS may need any transport, whatever the settings name.
 		libp2p.Transport(newWebSocket),
 		libp2p.Transport(quic.NewTransport),
+		libp2p.SwarmOpts(swarm.WithDialRanker(rankTCPFirst)),
 	}
 	if has(slices.Concat(cfg.Listen...), ma.P_WS, ma.P_WSS) {
 		opts = append(opts, libp2p.ShareTCPListener()) // one port may then serve both /tcp and /ws

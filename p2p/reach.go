@@ -71,11 +71,13 @@ type reachability struct {
 	forwarded []network.Conn       // see isForwarded; some may be closed
 	service   *relay.Relay         // nil while this node does not relay
 	puncher   *holepunch.Service   // makes direct connections through routers; nil until this node knows a public address of its own
+	udp       *udpProber
 }
 
 // runReach finds relays while this node is private, and relays while it is public.
 func runReach(ctx context.Context, n *Network) {
-	r := &reachability{n: n}
+	r := &reachability{n: n, udp: &udpProber{n: n}}
+	defer r.udp.running.Wait()
 	if err := r.watch(ctx); err != nil {
 		n.log.Error("cannot find out whether this node can be reached from outside", "error", err)
 	}
@@ -116,6 +118,7 @@ func (r *reachability) watch(ctx context.Context) error {
 	punch := time.NewTicker(punchInterval)
 	defer punch.Stop()
 	for changed := r.n.Changed(); ; {
+		r.udp.startIfDue(ctx)
 		if err := r.startPuncher(); err != nil {
 			return err
 		}
@@ -235,6 +238,9 @@ func (r *reachability) punchAddrs() []ma.Multiaddr {
 	addrs := r.n.host.Addrs()
 	if h, ok := r.n.host.(interface{ AllAddrs() []ma.Multiaddr }); ok {
 		addrs = append(addrs, h.AllAddrs()...) // also those that a firewall protects
+	}
+	if mapping := r.udp.mapping.Load(); mapping != nil {
+		addrs = append(addrs, *mapping)
 	}
 	for _, text := range r.n.observations(ma.Multiaddr.String) {
 		if a, err := ma.NewMultiaddr(text); err == nil {
