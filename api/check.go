@@ -1,12 +1,17 @@
 package api
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
+
+	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
 	people "github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/record"
@@ -19,11 +24,30 @@ type verifyInput struct {
 	Name     string   `query:"name" doc:"name that the file must have on record"`
 	Subject  string   `query:"subject" doc:"subject that the record must be about"`
 	Recovery []string `query:"recovery" doc:"hashes of the recoveries of validators that you trust, with commas between them"`
+	Text     string   `query:"text" doc:"text that must be on record"`
+	Current  bool     `query:"current" doc:"demand that the record is neither replaced nor withdrawn nor of a stolen key"`
 	Body     canonicalJSON[chain.Receipt]
 }
 
+// Resolve refuses the demands that the route would otherwise drop without a word.
+func (in *verifyInput) Resolve(ctx huma.Context) (errs []error) {
+	address := ctx.URL()
+	query := address.Query()
+	for _, name := range []string{"from", "trust", "name", "subject", "text", "current"} {
+		if values := slices.Compact(query[name]); len(values) > 1 {
+			errs = append(errs, &huma.ErrorDetail{Location: "query." + name, Message: "it is given twice, and one verdict checks one value: send one request for each"})
+		}
+	}
+	for _, name := range []string{"file", "sha256", "complete", "exclude", "genesis", "policy"} {
+		if query.Has(name) {
+			errs = append(errs, &huma.ErrorDetail{Location: "query." + name, Message: "this route cannot check that: use lp2pnode verify"})
+		}
+	}
+	return errs
+}
+
 func (in *verifyInput) options() (o record.Options, err error) {
-	if o.FileName = in.Name; in.Subject != "" {
+	if o.FileName, o.Text, o.Current = in.Name, in.Text, in.Current; in.Subject != "" {
 		if o.Subject, err = record.CleanSubject(in.Subject); err != nil {
 			return o, fmt.Errorf("query.subject: %w", err)
 		}
@@ -59,39 +83,26 @@ func (h *handlers) verifyReceipt(ctx context.Context, in *verifyInput) (*output[
 	if err != nil {
 		return nil, err
 	}
-	if err := h.addFacts(ctx, r, &o); err != nil {
+	v, err := job.Verify(ctx, "", job.VerifyOptions{Options: o, Receipt: bytes.NewReader(in.Body), Client: localClient(h.routes), NodeName: "this node"})
+	if err != nil {
 		return nil, err
 	}
-	v := record.Verify(in.Body, o)
+	if slices.ContainsFunc(v.Findings(), func(f record.Finding) bool { return f.Code == record.CodeNodeSilent }) {
+		return nil, newProblem(http.StatusServiceUnavailable, "this node cannot read its chain at present: try again later, or ask another node")
+	}
+	best, err := h.node.Ledger().Store().HashAt(r.Tip.Height)
+	if err != nil && !errors.Is(err, store.ErrNotFound) {
+		return nil, err
+	}
 	check := withDeprecatedCheck(client.ReceiptCheck{
 		Transaction: v.Receipt.Transaction.ID(),
 		Location:    client.Location{Height: r.Header.Height, Index: r.TxIndex, Block: r.Header.Hash},
 		Tip:         r.Tip.Cursor(),
 		Proved:      v.Result == record.Valid,
 		Detail:      v.String(),
-	}, o.Node.Block == r.Tip.Hash)
+	}, best == r.Tip.Hash)
 	check.Result, check.Basis, check.Final, check.Date = string(v.Result), v.Basis, v.Final, v.Date
 	check.Code, check.Status, check.Notice, check.Organisation = v.Code, v.Status, v.Notice, v.Organisation
+	check.Findings = v.Findings()
 	return ok(check), nil
-}
-
-// addFacts adds what this node knows about a receipt.
-func (h *handlers) addFacts(ctx context.Context, r *chain.Receipt, o *record.Options) error {
-	page, err := h.recordPage(ctx, store.RecordQuery{ID: new(chain.NewTransaction(r.Transaction).ID()), Limit: 1})
-	if err != nil {
-		return err
-	}
-	final := h.node.Ledger().Final().Height // before the blocks, which cannot change once they are final
-	if h.node.Rules().Params.Validators == nil {
-		final = page.Height - min(page.Height, client.SettledConfirmations-1)
-	}
-	o.Standing = page.Standing()
-	o.Node = &record.Node{Name: "this node", Genesis: h.node.Rules(), Final: r.Tip.Height <= final, RecordFinal: r.Header.Height <= final, Behind: page.Behind != ""}
-	if o.Node.Block, err = h.node.Ledger().Store().HashAt(r.Tip.Height); err != nil && !errors.Is(err, store.ErrNotFound) {
-		return err
-	}
-	if o.Node.RecordBlock, err = h.node.Ledger().Store().HashAt(r.Header.Height); errors.Is(err, store.ErrNotFound) {
-		return nil
-	}
-	return err
 }

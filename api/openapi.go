@@ -35,13 +35,14 @@ type handlers struct {
 	node *node.Node
 	log  *slog.Logger
 
+	routes       http.Handler // all of them, without the checks of access
 	submissions  *submissions
 	historyBlock atomic.Pointer[chain.Block] // the next page of a busy account is mostly of the same block
 }
 
 // addRoutes adds all operations to the mux, and their description at /openapi.json.
 func addRoutes(mux *http.ServeMux, n *node.Node, log *slog.Logger) {
-	h := &handlers{node: n, log: log}
+	h := &handlers{node: n, log: log, routes: mux}
 	h.submissions = newSubmissions(h.verifyAndSubmit)
 	r := &routes{humago.New(mux, humaConfig()), log, n}
 	maxBlock := int64(n.Ledger().Rules().Params.MaxBlockBytes)

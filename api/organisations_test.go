@@ -152,7 +152,7 @@ func TestVerdictOfTheNodeNamesOrganisationAndTheft(t *testing.T) {
 		t.Errorf("got %+v, %v", check, err)
 	}
 	_, body := postJSON(t, url+"/v1/receipts/verify?from=south", receipt.Canonical())
-	wantParts(t, body, "NOT VALID: the record is not from south")
+	wantParts(t, body, "NOT VALID: stolen: the record is not from south")
 }
 
 func TestChainWithoutOrganisationsSaysSo(t *testing.T) {

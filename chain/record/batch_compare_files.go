@@ -3,8 +3,8 @@ package record
 import (
 	"crypto/sha256"
 	"errors"
-	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -55,7 +55,12 @@ func (c *comparison) compareDirectory(r *BatchReader) error {
 	}
 	m.skip(Missing, func(*Leaf) bool { return true })
 	c.differences = m.spelled.remove(c.differences)
-	c.subject, c.noFile = fmt.Sprintf("%s with %s", c.ContentName, count(m.compared, "file")), m.compared == 0
+	c.files, c.noFile = m.compared, m.compared == 0
+	if c.BatchOptions.Skipped != nil {
+		c.BatchVerdict.Skipped = slices.DeleteFunc(slices.Clone(c.BatchOptions.Skipped()), func(path string) bool {
+			return c.IgnoreFile.Match(path) || c.Exclude.Match(path)
+		})
+	}
 	return m.err
 }
 

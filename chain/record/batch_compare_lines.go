@@ -63,7 +63,7 @@ func (c *comparison) compareLog(r *BatchReader) error {
 		case want == nil:
 			return nil
 		case got != nil && want.Unended && got.Extends(want) && !got.hasContentOf(want):
-			c.log.grown, c.log.whole = true, number-1
+			c.log.grown, c.log.whole, c.log.longer = true, number-1, number
 			return nil
 		case got != nil && want.IsErased():
 			if len(c.erasedLines) < 10 {
@@ -77,8 +77,7 @@ func (c *comparison) compareLog(r *BatchReader) error {
 
 // describeLine notes the first difference of a log.
 func (c *comparison) describeLine(number uint64, want, got *Leaf, nextWant, nextGot func() (*Leaf, error)) error {
-	c.showLines(number, want, got)
-	cause := causeOf(want, got)
+	found := otherLine{want: want.clone(), got: got.clone()}
 	recorded, err := sumsOf(want, nextWant)
 	if err != nil {
 		return err
@@ -87,20 +86,24 @@ func (c *comparison) describeLine(number uint64, want, got *Leaf, nextWant, next
 	if err != nil {
 		return fmt.Errorf("cannot read %s: %w", c.ContentName, err)
 	}
-	change := classify(recorded, present)
-	c.differences.add(Difference{Change: change, Line: number})
-	c.mismatch = fmt.Sprintf(map[Change]string{
-		Changed: "line %d of %s was changed", Missing: "line %d is missing from %s", Added: "line %d of %s was added: it is not on record",
-	}[change], number, c.ContentName)
-	if cause != "" && change == Changed {
-		c.notes = append(c.notes, cause)
-	}
-	if number > 1 {
-		c.notes = append(c.notes, "The lines before it agree with the receipt file.")
-	} else {
-		c.notes = append(c.notes, "If the log was rotated, compare the rotated file.")
-	}
+	found.Difference = Difference{Change: classify(recorded, present), Line: number}
+	c.noteLine(found)
 	return nil
+}
+
+func (c *comparison) noteLine(found otherLine) {
+	c.differences.add(found.Difference)
+	c.mismatch = found
+}
+
+// clone returns a copy that outlives the next read, or nil for nil.
+func (l *Leaf) clone() *Leaf {
+	if l == nil {
+		return nil
+	}
+	copied := *l
+	copied.Line = bytes.Clone(l.Line)
+	return &copied
 }
 
 // sumsOf returns the hashes of a line and the next ones. That of an erased line is zero.
@@ -153,20 +156,10 @@ func (c *comparison) findLine(want *Leaf, number uint64) error {
 		case err != nil:
 			return fmt.Errorf("cannot read line %d of %s: %w", n, c.ContentName, err)
 		case got == nil:
-			c.differences.add(Difference{Change: Missing, Line: number})
-			c.mismatch = fmt.Sprintf("line %d is missing from %s", number, c.ContentName)
-			c.notes = append(c.notes, "The file must be the whole log. To compare only the line, pass it with --text.")
+			c.noteLine(otherLine{Difference{Change: Missing, Line: number}, want, nil})
 			return nil
 		case n == number && !want.hasContentOf(got):
-			c.differences.add(Difference{Change: Changed, Line: number})
-			c.mismatch = fmt.Sprintf("line %d of %s is not the line on record", number, c.ContentName)
-			c.showLines(number, want, got)
-			if cause := causeOf(want, got); cause != "" {
-				c.notes = append(c.notes, cause)
-			}
-			if got.Extends(want) {
-				c.notes = append(c.notes, "If the line had no end yet when the proof was made, extract the proof again.")
-			}
+			c.noteLine(otherLine{Difference{Change: Changed, Line: number}, want, got.clone()})
 			return nil
 		case n == number:
 			return nil

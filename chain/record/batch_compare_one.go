@@ -2,7 +2,6 @@ package record
 
 import (
 	"cmp"
-	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -41,7 +40,7 @@ func (c *comparison) compareFile(r *BatchReader) error {
 	switch {
 	case len(fitting) == 0:
 		if c.Item = cmp.Or(found.namesake, found.equal); c.Item == "" {
-			c.mismatch = fmt.Sprintf("the archive has no file with the path or the content of %s", c.ContentName)
+			c.mismatch = noSuchFile{}
 		}
 	case equal == 0:
 		c.Item, c.rival = fitting[0].path, found.longer
@@ -54,12 +53,9 @@ func (c *comparison) compareFile(r *BatchReader) error {
 		c.Item, c.rival, c.doubtful = found.namesake, fitting[0].path, true
 	default:
 		c.differences.add(Difference{Change: Changed, Path: fitting[0].path})
-		c.mismatch = fmt.Sprintf("%s is not the file %q on record", c.ContentName, fitting[0].path)
-		if found.equal != "" {
-			c.notes = append(c.notes, fmt.Sprintf("Its content is on record as %q.", found.equal))
-		}
+		c.mismatch = changedFile{fitting[0].path, found.equal}
 	}
-	c.subject, c.renamed = fmt.Sprintf("%s, as %q,", c.ContentName, c.Item), !sameBaseName(c.ContentPath, c.Item)
+	c.renamed = !sameBaseName(c.ContentPath, c.Item)
 	return nil
 }
 

@@ -43,7 +43,7 @@ func (p *itemProof) check() (l Leaf, number uint64, err error) {
 }
 
 // Extract reads the whole file, and returns the proof of the item with a number from 1. Call it
-// instead of Next.
+// instead of Next. It refuses a line that has no end, because that line may still go on.
 func (r *BatchReader) Extract(number uint64) ([]byte, error) {
 	p := itemProof{Format: ItemProof}
 	var found, sealed bool
@@ -85,10 +85,16 @@ func (r *BatchReader) Extract(number uint64) ([]byte, error) {
 		return nil, err
 	case !found:
 		return nil, fmt.Errorf("item %d does not exist, or is erased", number)
+	case r.items() == number && r.last.Unended:
+		return nil, unendedError(number)
 	case p.Receipt.Transaction.Data == "":
 		return nil, errors.New("the batch of this item has no receipt yet: try again after the next blocks, or continue the log")
 	}
 	return canonical.Marshal(p)
+}
+
+func unendedError(number uint64) error {
+	return fmt.Errorf("line %d has no line end, so it may still go on: end the line, record the log again, and then extract it", number)
 }
 
 // Erase copies the whole file, with only the hashes of the items that have these numbers from 1.

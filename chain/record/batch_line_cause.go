@@ -11,9 +11,9 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/packed"
 )
 
-// showLines notes a line on record and the line of the log, which is nil if the log has ended. It
+// showLines quotes a line on record and the line of the log, which is nil if the log has ended. It
 // leaves out a long start that both share.
-func (c *comparison) showLines(number uint64, want, got *Leaf) {
+func (c *comparison) showLines(number uint64, want, got *Leaf) (notes []string) {
 	const context = 20 // bytes before the difference
 	from := 0
 	if got != nil {
@@ -37,11 +37,12 @@ func (c *comparison) showLines(number uint64, want, got *Leaf) {
 		return quote(string(l.Line))
 	}
 	if !want.IsErased() {
-		c.notes = append(c.notes, fmt.Sprintf("Line %d on record is %s.", number, show(want)))
+		notes = append(notes, fmt.Sprintf("Line %d on record is %s.", number, show(want)))
 	}
 	if got != nil {
-		c.notes = append(c.notes, fmt.Sprintf("Line %d of %s is %s.", number, c.ContentName, show(got)))
+		notes = append(notes, fmt.Sprintf("Line %d of %s is %s.", number, c.ContentName, show(got)))
 	}
+	return notes
 }
 
 // causeOf names a usual reason why a line of the log is not the one on record, or returns "".

@@ -1,16 +1,15 @@
 package record
 
 import (
-	"fmt"
 	"io"
-	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
 // Lineage is a node's word on where an archive or a log belongs (protocol §9.7).
 type Lineage struct {
-	// Name is nil if the sender has not named it, or not with Options.Subject.
+	// Name is nil if the sender has not named it, or not with Options.Subject. Without that
+	// demand, it is a name that is withdrawn, or else one that is replaced, or else the first.
 	Name *BatchName `json:"name,omitzero"`
 	// Fork is an earlier transaction that continues the log where this branch does, or zero.
 	Fork     chain.Hash `json:"fork,omitzero"`
@@ -36,96 +35,45 @@ func (r Record) NamedBatch() (Batch, bool) {
 }
 
 // lineage returns what a node of the receipt's chain has said, or nil.
-func (v *verifier) lineage() *Lineage {
-	if v.Node == nil || !v.isBatch() {
+func (r *report) lineage() *Lineage {
+	if r.Node == nil || !r.isBatch() {
 		return nil
 	}
-	return v.Options.Lineage
+	return r.Lineage
 }
 
-func (v *verifier) isLog() bool {
-	b, _ := ParseBatch(v.Receipt.Transaction.Data) // zero after an error
+func (r *report) isLog() bool {
+	b, _ := ParseBatch(r.receipt.Transaction.Data) // zero after an error
 	return b.Lines > 0
 }
 
 // demandsName reports whether only a name can meet Options.Subject.
-func (v *verifier) demandsName() bool {
-	return v.Subject != "" && v.isBatch() && v.Subject != SubjectOf(&v.Receipt.Transaction)
+func (r *report) demandsName() bool {
+	return r.Subject != "" && r.isBatch() && r.Subject != SubjectOf(&r.receipt.Transaction)
 }
 
-// addName adds the name of a valid batch, and applies Options.Subject.
-func (v *verifier) addName() {
-	l := v.lineage()
-	want, _ := CleanSubject(v.Subject) // no record has a subject that it refuses
+// otherBatchName is the detail of CodeWrongSubject for an archive or a log.
+type otherBatchName struct{}
+
+// checkBatchName notes the name of a batch, and applies Options.Subject.
+func (r *report) checkBatchName() {
+	l := r.lineage()
+	want, _ := CleanSubject(r.Subject) // no record has a subject that it refuses
 	switch {
-	case l != nil && l.Name != nil && (!v.demandsName() || l.Name.Subject == want || l.Name.Subject == v.Subject):
-		v.sayName(l.Name)
-	case !v.demandsName():
+	case l != nil && l.Name != nil && (!r.demandsName() || l.Name.Subject == want || l.Name.Subject == r.Subject):
+		r.name = l.Name
+	case !r.demandsName():
 	case l != nil && l.Err == nil:
-		v.Basis = ""
-		v.conclude(NotValid, CodeWrongSubject, "the record is not about %q", v.Subject)
-		v.explain("%s has no record by which the same key gave it this name. To list what has the name, run lp2pnode history.", upperFirst(v.Node.Name))
-	default:
-		v.qualify(CodeSubjectUnproved, fmt.Sprintf("it is not proved that it has the name %q", v.Subject), true, NotProved)
-		v.Date = time.Time{}
-		if v.explain("Only a node that is up to date knows the name of an archive or a log."); l != nil {
-			v.explain("Here %v.", l.Err)
-		} else if v.Unanswered.Standing != nil {
-			v.explain("Here %v.", v.Unanswered.Standing)
-		}
+		r.add(NotValid, CodeWrongSubject, otherBatchName{})
+	case r.isProved():
+		r.add(NotProved, CodeSubjectUnproved, nil)
 	}
 }
 
-func upperFirst(s string) string {
-	if s == "" || s[0] < 'a' || s[0] > 'z' {
-		return s
-	}
-	return string(s[0]-'a'+'A') + s[1:]
-}
-
-func (v *verifier) sayName(n *BatchName) {
-	kind := "version"
-	if v.isLog() {
-		kind = "log"
-	}
-	v.Verdict.Lineage.Name = n
-	v.onRecord += fmt.Sprintf(", as %s %d of %d of %q, named on %s", kind, n.Number, n.Of, n.Subject, roundUp(n.Timestamp).Format(dateLayout))
-	if v.explain("The name is the node's word, from transaction %s.", n.ID); v.isLog() {
-		v.explain("A log that was rewritten from its first line shows as one more log with this name.")
-	}
-}
-
-// standing returns what became of the record, or else of its name. The next log replaces no log.
-func (v *verifier) standing() *Standing {
-	own, n := v.Options.Standing, v.Verdict.Lineage.Name
-	if own != nil && own.Status == Current && n != nil && (n.Standing.Status == Withdrawn || n.Standing.Status == Replaced && !v.isLog()) {
-		return &n.Standing
-	}
-	return own
-}
-
-// howReplaced returns the clause for a replaced record. A later version of an archive may have the same files.
-func (v *verifier) howReplaced(s *Standing) string {
-	if s == v.Options.Standing {
-		return "its issuer has replaced it"
-	}
-	if v.format == ItemProof {
-		v.explain("The file may be unchanged in the later version: to prove that, extract it from the newest receipt file.")
-	}
-	return "the archive has a later version"
-}
-
-// addFork says whether the log has an earlier branch, and applies Options.Current.
-func (v *verifier) addFork() {
-	switch l := v.lineage(); {
-	case l == nil || v.Result != Valid:
-	case l.Fork != chain.Hash{}:
-		v.Verdict.Lineage.Fork, v.Verdict.Lineage.ForkLine = l.Fork, l.ForkLine
-		v.explain("Transaction %s continued the log at that line earlier. So this log was rewritten, or continued from an old copy of its receipt file.", l.Fork)
-		v.qualify(CodeLogForked, fmt.Sprintf("its key had recorded other lines from line %d on", l.ForkLine), v.Options.Current, NotValid)
-	case l.Err != nil && v.Status != Unknown && v.Unanswered.Continued == nil:
-		v.explain("The search for its name and for other branches failed: %v.", l.Err)
-		v.qualify(CodeStatusUnknown, "it is not known whether its issuer has recorded another version", v.Options.Current, NotProved)
+// checkFork notes an earlier branch of a log, and applies Options.Current.
+func (r *report) checkFork() {
+	if l := r.lineage(); l != nil && l.Fork != (chain.Hash{}) {
+		r.add(r.unlessCurrent(NotValid), CodeLogForked, nil)
 	}
 }
 

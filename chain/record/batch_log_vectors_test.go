@@ -58,6 +58,13 @@ func grownAfter(name string, line uint64, file sample, log string) batchVector {
 	return v
 }
 
+// lengthened is a log in which a recorded line has become longer, and has no new receipt.
+func lengthened(name string, file sample, log string) batchVector {
+	v := verdictOn(name, file.String(), always(unknown+"#line_extended")).file("app.log", log)
+	v.ProvedLines = 4
+	return v
+}
+
 func (s *batchSamples) growthVectors() []batchVector {
 	l, lines := s.log, sample(logged).String()
 	cut := func(name string, line uint64, file string) batchVector {
@@ -87,18 +94,18 @@ func (s *batchSamples) tornVectors() []batchVector {
 	bothErased := mended.splice(8, 8, erased(s.lines[4])).splice(11, 11, repeating(erased(s.again[0])))
 	return []batchVector{
 		verdictOn("torn: a last line without an end", torn.String(), early).file("app.log", strings.Join(logged[:5], "\n")),
-		grownAfter("torn: the line goes on", 4, torn, log),
+		lengthened("torn: the line goes on", torn, log),
 		grownAfter("torn: the line ends, and another follows", 5, torn, sample(logged[:6]).String()),
 		verdictOn("torn: the line has another start", torn.String(), always(differs)).file("app.log", mendedLog[:5].splice(5, 5, "tock tock").String()).finds(record.Changed, "", 5),
 		verdictOn("torn: the line goes on after it has got its end", append(torn, "\t").String(), always(differs)).file("app.log", mendedLog[:5].String()).finds(record.Changed, "", 5),
 		verdictOn("torn: the mark is not on the last line", s.log.splice(7, 7, "\t"+s.log[6]).String(), always(differs)).
 			file("app.log", sample(logged).splice(5, 5, "tick tock").String()).finds(record.Changed, "", 5),
-		verdictOn("again: with the log", mended.String(), proved).file("app.log", log),
-		verdictOn("again: without the mark", mended.splice(8, 8, s.log[6]).String(), proved).file("app.log", log),
-		verdictOn("again: an appended receipt of the batch before", mended.String()+s.final(2, 3), proved).file("app.log", log),
+		verdictOn("again: with the log", mended.String(), provedWith(record.CodeLineExtended)).file("app.log", log),
+		verdictOn("again: without the mark", mended.splice(8, 8, s.log[6]).String(), provedWith(record.CodeLineExtended)).file("app.log", log),
+		verdictOn("again: an appended receipt of the batch before", mended.String()+s.final(2, 3), provedWith(record.CodeLineExtended)).file("app.log", log),
 		verdictOn("again: the log has only the first part", mended.String(), always(differs)).file("app.log", mendedLog.splice(5, 5, "tick").String()).finds(record.Changed, "", 5),
-		verdictOn("again: no receipt yet", mended[:11].String(), want(unknown, noReceiptYet, noReceiptYet)).file("app.log", mendedLog[:5].String()),
-		grownAfter("again: no receipt yet, and an added end", 4, mended[:11], log),
+		lengthened("again: no receipt yet", mended[:11], mendedLog[:5].String()),
+		lengthened("again: no receipt yet, and an added end", mended[:11], log),
 		verdictOn("again: both leaves are erased", bothErased.String(), provedWith(record.CodeErased)).file("app.log", mendedLog.splice(5, 5, "-").String()).erasing(1),
 		verdictOn("again: the proof of the next line", s.item(s.again, 1, s.final(s.firstOfThem, 3)), proved).file("app.log", log),
 		damaged("again: another text", 11, s.mended(1).String()),
@@ -136,10 +143,13 @@ func checkLogVector(t *testing.T, v batchVector, got *record.BatchVerdict) {
 	if got.Code == record.CodeLogGrown && (got.ProvedLines != v.ProvedLines || !strings.Contains(got.Summary, fmt.Sprint("up to line ", v.ProvedLines)) || !strings.Contains(got.Basis, "cannot rule out")) {
 		t.Errorf("%s: want the lines up to %d and a word on a cut, got %d: %s\n%s", v.Name, v.ProvedLines, got.ProvedLines, got, got.Basis)
 	}
+	if got.Code == record.CodeLineExtended && got.Signed && got.ProvedLines != v.ProvedLines {
+		t.Errorf("%s: want the lines up to %d, got %d: %s", v.Name, v.ProvedLines, got.ProvedLines, got)
+	}
 	if v.Cause != "" && !regexp.MustCompile("on record is .* of your copy is .*"+v.Cause).MatchString(got.Basis) {
 		t.Errorf("%s: want both lines and the cause, got %s", v.Name, got.Basis)
 	}
-	if strings.HasPrefix(v.Name, "again") && got.Format == record.Log && got.Result == record.Valid && !strings.Contains(got.Basis, "Line 5 had no end") {
+	if strings.HasPrefix(v.Name, "again") && got.Format == record.Log && got.Result == record.Valid && !strings.Contains(got.Summary, "line 5 was recorded again") {
 		t.Errorf("%s: want the line that came again, got %s", v.Name, got.Basis)
 	}
 }
@@ -149,7 +159,7 @@ func TestGrownLogIsNotValidIfTheNodeHasItsNextBatch(t *testing.T) {
 	for next, want := range map[chain.Hash]string{{}: "NOT PROVED YET log_grown", {1}: "NOT VALID log_goes_on"} {
 		v := must(record.VerifyBatch(strings.NewReader(s.torn().String()), record.BatchOptions{
 			Options: record.Options{Genesis: s.rules, Continued: next, Standing: &record.Standing{Status: record.Current}},
-			Content: strings.NewReader(mendedLog.String()),
+			Content: strings.NewReader(sample(logged[:6]).String()),
 		}))
 		if fmt.Sprint(v.Result, " ", v.Code) != want || v.Continued != next || strings.Contains(v.Basis, "cannot rule out") {
 			t.Errorf("want %s, got %s (%s)\n%s", want, v, v.Code, v.Basis)
@@ -170,6 +180,26 @@ func TestLineThatCameAgainIsExtractedWholeAndErasedTwice(t *testing.T) {
 	for index := range uint64(2) {
 		if want, got := s.item(s.again, index, s.final(s.firstOfThem, 3)), must(readerOf(mended).Extract(5+index)); string(got) != want {
 			t.Errorf("want\n%s\ngot\n%s", want, got)
+		}
+	}
+}
+
+func TestLineWithoutAnEndIsNotExtracted(t *testing.T) {
+	torn := samples().torn()
+	for name, extract := range map[string]func(sample, uint64) ([]byte, error){
+		"Extract": func(file sample, line uint64) ([]byte, error) { return readerOf(file).Extract(line) },
+		"SalvageLine": func(file sample, line uint64) ([]byte, error) {
+			return record.SalvageLine(strings.NewReader(file.String()), line)
+		},
+	} {
+		if _, err := extract(torn, 5); err == nil || !strings.Contains(err.Error(), "line 5 has no line end") {
+			t.Errorf("%s of the unended line: %v", name, err)
+		}
+		if _, err := extract(torn, 4); err != nil {
+			t.Errorf("%s of the line before: %v", name, err)
+		}
+		if _, err := extract(append(torn, "\t"), 5); err != nil {
+			t.Errorf("%s after the end has come: %v", name, err)
 		}
 	}
 }

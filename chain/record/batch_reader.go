@@ -53,6 +53,8 @@ type BatchReader struct {
 	batches     uint64
 	erased      uint64
 	repeated    lineNumbers // the lines that came again
+	salted      bool        // an item that is not erased has been read
+	restarted   bool        // the first such item has the mark of a restart
 	failure     error       // of Next, which NextLine has put off
 	mayBeCut    bool        // a last line that is cut ends the file, and is no damage
 	cutLine     uint64      // that line, or 0

@@ -3,6 +3,7 @@ package record
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -23,12 +24,17 @@ func SalvageLine(file io.ReadSeeker, number uint64) ([]byte, error) {
 		return nil, err
 	}
 	var tree merkle.Builder
+	var unended bool // the line is the last item, and has the mark
 	err = scanIntact(file, func(r *BatchReader, items uint64, other []byte) {
+		if other == nil || other[0] == unendedMark {
+			unended = false
+		}
 		if other != nil || items <= end-b.Lines || items > end {
 			return
 		}
 		if b.After+tree.Size()+1 == number && !r.leaf.IsErased() {
 			tree.Track()
+			unended = r.marks > 0
 			_ = canonical.Unmarshal(r.leaf.appendFields([]byte("{")), &p.Leaf) // or the check fails
 		}
 		tree.Add(r.hash)
@@ -43,6 +49,9 @@ func SalvageLine(file io.ReadSeeker, number uint64) ([]byte, error) {
 	p.Index = index
 	if _, proved, err := p.check(); err != nil || proved != number {
 		return nil, ErrNotIntact
+	}
+	if unended {
+		return nil, fmt.Errorf("%w: %w", ErrNotIntact, unendedError(number))
 	}
 	return canonical.Marshal(p)
 }
@@ -83,7 +92,12 @@ func scanIntact(file io.ReadSeeker, visit func(r *BatchReader, items uint64, oth
 		return err
 	}
 	r := newLineScanner(input.NewReader(file))
-	for items := uint64(0); ; {
+	var items uint64
+	r.onLine = func(end []byte) error { // only the end of an unended line comes here
+		visit(r, items, end)
+		return nil
+	}
+	for {
 		line, err := r.readLine()
 		if errors.Is(err, io.EOF) || errors.As(err, new(*DamageError)) {
 			return nil

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/loglink"
 )
 
 // A program may stop in the middle of a line, and go on with that line later (protocol §9.2).
@@ -86,6 +87,9 @@ func (r *BatchReader) takeLeaf() error {
 		return err
 	}
 	l.Unended, l.afterCR = r.marks > 0 && r.open.Format == Log, r.marks > 1
+	if !r.salted && !l.IsErased() {
+		r.salted, r.restarted = true, loglink.HasLostMark(l.Salt)
+	}
 	if l.again {
 		r.repeated.add(r.open.after + 1)
 	} else if l.IsErased() {

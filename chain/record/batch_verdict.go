@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
-	"fmt"
 	"io"
 	"iter"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/loglink"
 )
 
 // BatchOptions are the options of [VerifyBatch]. Set at most one of Directory and Content.
@@ -27,6 +27,10 @@ type BatchOptions struct {
 	// IgnoreFile is from ParseIgnoreFile, if Directory has that file, and Exclude from the user. The
 	// comparison of Directory with a whole archive leaves out what they match. Each may be nil.
 	IgnoreFile, Exclude *Patterns
+
+	// Skipped, if not nil, is called after Directory has ended. It returns the paths of the symbolic
+	// links and special files in it. No archive covers them, but readers may open them.
+	Skipped func() []string
 
 	// Neighbour, if not nil, hashes the file at a path of the form of ContentPath. If several items
 	// of an archive fit ContentPath, the files around it show which directory is the recorded one.
@@ -45,30 +49,45 @@ type BatchVerdict struct {
 	Items       uint64 // files or lines, with the erased and the unproved ones
 	Erased      uint64 // items of which the verdict says nothing
 	Unproved    uint64 // the last lines of a log, which have no receipt yet
-	ProvedLines uint64 // with CodeLogGrown, the first lines of the log, which are proved
+	ProvedLines uint64 // with CodeLogGrown or CodeLineExtended, the first lines of the log, which are proved
 	Item        string // the recorded path, if the verdict is about one file
 	DamagedLine uint64 // of the receipt file, or 0
 
 	Excluded []string // the patterns whose files were not compared
+	Skipped  []string // the links and special files of the directory, which were not compared
 
 	differences differences
 }
 
-// comparison builds a BatchVerdict.
+// comparison has what a receipt file says, and how the user's content differs from it.
 type comparison struct {
 	BatchOptions
-	BatchVerdict
-	subject     string   // what is on record
-	mismatch    string   // why the content is not, unless differences says it
-	notes       []string // sentences for the basis
-	erasedLines []string // the first numbers
-	log         logFacts
-	named       bool   // an item has the path FileName
-	renamed     bool   // Content has another name than its item
-	rival       string // the path of another item that Content may stand for, and from which it differs
-	doubtful    bool   // rival is likelier than Item
-	noFile      bool   // the patterns leave no file of the archive
+	BatchVerdict          // without Verdict
+	batch        Batch    // the last one that has a receipt
+	leaf         *Leaf    // of the proof of one item
+	number       uint64   // of that item, from 1
+	files        uint64   // of the archive that were compared with Directory
+	mismatch     any      // the detail of why the content is not on record, unless differences says it
+	erasedLines  []string // the first numbers
+	log          logFacts
+	named        bool   // an item has the path FileName
+	renamed      bool   // Content has another name than its item
+	rival        string // the path of another item that Content may stand for, and from which it differs
+	doubtful     bool   // rival is likelier than Item
+	noFile       bool   // the patterns leave no file of the archive
 }
+
+// Details of CodeDiffers for the items of a batch, beside otherText.
+type (
+	notAText      struct{}                  // a text is compared with an archive
+	notADirectory struct{}                  // a directory is compared with a log or a line
+	noSuchFile    struct{}                  // the archive has neither the path nor the content of the file
+	changedFile   struct{ path, is string } // is names an item that has the file's content, if any
+	otherLine     struct {
+		Difference
+		want, got *Leaf // got is nil if the log has ended
+	}
+)
 
 // VerifyBatch returns the verdict on the receipt file of an archive, a log or one item (protocol
 // §9.4). It reads streams. An error means that one of them cannot be read.
@@ -90,35 +109,43 @@ func VerifyBatch(file io.Reader, o BatchOptions) (*BatchVerdict, error) {
 		read = c.readItem
 	}
 	receipt, err := read(text)
-	if damage, ok := errors.AsType[*DamageError](err); ok {
-		c.rejectDamage(damage)
-		c.Verdict = c.printable()
-		return &c.BatchVerdict, nil
+	damage, damaged := errors.AsType[*DamageError](err)
+	var r *report
+	if damaged {
+		r, c.BatchVerdict = &report{Options: c.Options}, BatchVerdict{Format: c.Format, DamagedLine: damage.Line}
+		r.addOfItems(NotValid, CodeDamaged, damage)
 	} else if err != nil {
 		return nil, err
-	}
-	if c.Verdict, err = c.verifyReceipt(receipt); err != nil {
+	} else if r, err = c.verifyReceipt(receipt); err != nil {
 		return nil, err
 	}
-	c.conclude()
-	c.Verdict = c.printable()
-	return &c.BatchVerdict, nil
+	if r.items = c; r.isRefuted() { // so the leaves mean nothing
+		c.differences = differences{}
+	} else {
+		r.checkItems()
+	}
+	found := c.BatchVerdict
+	found.Verdict = r.verdict()
+	return &found, nil
 }
 
-// verifyReceipt returns the verdict on the receipt that decides, which may be nil.
-func (c *comparison) verifyReceipt(receipt *chain.Receipt) (Verdict, error) {
+// verifyReceipt returns the report on the receipt that decides, which may be nil.
+func (c *comparison) verifyReceipt(receipt *chain.Receipt) (*report, error) {
 	o := c.Options
 	o.FileName, o.Text = "", "" // they are about the items
-	o.format, o.wholeLog = c.Format, c.Format == Log && c.Unproved == 0
-	switch {
-	case receipt == nil && c.Format == Archive:
-		return c.archiveWithoutReceipt(), nil
-	case receipt == nil:
-		return Verdict{Result: NotProved, Code: CodeNoReceiptYet, Summary: "no line of " + c.Name + " has a receipt yet"}, nil
-	case c.VerifyReceipt != nil:
-		return c.VerifyReceipt(receipt.Canonical(), o)
+	if o.format, o.waiting = c.Format, c.log.waiting; c.leaf != nil && c.isLines() {
+		o.line = c.number
 	}
-	return Verify(receipt.Canonical(), o), nil
+	if receipt == nil {
+		r := &report{Options: o}
+		r.add(NotProved, CodeNoReceiptYet, nil)
+		return r, nil
+	}
+	if c.VerifyReceipt == nil {
+		return reportOf(Verify(receipt.Canonical(), o), o), nil
+	}
+	v, err := c.VerifyReceipt(receipt.Canonical(), o)
+	return reportOf(v, o), err
 }
 
 // readBatches reads an archive or a log, and returns its last receipt.
@@ -135,12 +162,12 @@ func (c *comparison) readBatches(text io.Reader) (*chain.Receipt, error) {
 		r.onFile = func(path string) { c.named = c.named || comparableName(path) == name }
 	}
 	switch {
-	case c.Text != "":
-		c.mismatch = fmt.Sprintf("%s records no single text: compare a file with it, or extract the proof of one line", c.Name)
+	case c.Text != "" && c.Format == Archive:
+		c.mismatch = notAText{}
 	case c.Directory != nil && c.Format == Archive:
 		err = c.compareDirectory(r)
 	case c.Directory != nil:
-		c.mismatch = fmt.Sprintf("%s is a directory, but %s records a log", c.ContentName, c.Name)
+		c.mismatch = notADirectory{}
 	case c.Content != nil && c.Format == Archive:
 		err = c.compareFile(r)
 	case c.Content != nil:
@@ -150,14 +177,10 @@ func (c *comparison) readBatches(text io.Reader) (*chain.Receipt, error) {
 		err = r.finish()
 	}
 	c.Items, c.Erased, c.Unproved = r.items(), r.erased, r.items()-r.provedItems()
-	if c.Format == Log {
+	if c.batch = r.proved; c.Format == Log {
 		c.DamagedLine, c.log.repeated, c.log.intact = r.cutLine, r.repeated, r.provedItems()
-		c.subject = "a log of " + count(c.Items-c.Unproved, "line")
-		if c.Content != nil {
-			c.subject = c.ContentName + " with " + count(c.Items, "line")
-		}
+		c.log.waiting, c.log.restarted = r.waiting, r.restarted
 	}
-	c.subject = cmp.Or(c.subject, r.proved.subject())
 	if r.awaitsReceipt(err) {
 		c.Unproved, err = 0, nil
 	}
@@ -213,50 +236,34 @@ func locate(raw []byte, why error) error {
 }
 
 func (c *comparison) compareItem(l *Leaf, number uint64) error {
-	c.Item, c.subject = l.Path, fmt.Sprintf("a file %q with SHA-256 %s", l.Path, l.SHA256)
-	if l.Path == "" && l.isHashed() {
-		c.subject = fmt.Sprintf("line %d of a log, with SHA-256 %s,", number, l.SHA256)
-	} else if l.Path == "" {
-		c.subject = fmt.Sprintf("line %d of a log, %s,", number, quote(string(l.Line)))
-	}
+	c.Item, c.leaf, c.number = l.Path, l, number
 	c.named = comparableName(l.Path) == comparableName(c.FileName)
+	c.log.restarted = l.Path == "" && loglink.HasLostMark(l.Salt)
 	switch {
 	case c.Text != "":
 		if l.Path != "" || !l.hasContentOf(&Leaf{Line: []byte(c.Text)}) {
-			c.mismatch = fmt.Sprintf("the text %s is not the item on record", quote(c.Text))
+			c.mismatch = otherText{}
 		}
 	case c.Directory != nil && l.Path != "":
-		c.subject = fmt.Sprintf("the file %q of %s", l.Path, c.ContentName)
 		c.findEntry(l)
 	case c.Directory != nil:
-		c.mismatch = fmt.Sprintf("%s is a directory, but %s records a line", c.ContentName, c.Name)
+		c.mismatch = notADirectory{}
 	case c.Content != nil && l.Path == "":
-		c.subject = fmt.Sprintf("line %d of %s", number, c.ContentName)
 		return c.findLine(l, number)
 	case c.Content != nil:
 		file, err := HashFile(c.ContentName, c.Content)
-		c.renamed = !sameBaseName(c.ContentPath, l.Path)
-		if c.subject = fmt.Sprintf("%s, as %q,", c.ContentName, l.Path); file.Size != l.Size || file.SHA256 != l.SHA256 {
+		if c.renamed = !sameBaseName(c.ContentPath, l.Path); file.Size != l.Size || file.SHA256 != l.SHA256 {
 			c.differences.add(Difference{Change: Changed, Path: l.Path})
-			c.mismatch = fmt.Sprintf("%s is not the file %q on record", c.ContentName, l.Path)
+			c.mismatch = changedFile{path: l.Path}
 		}
 		return err
 	}
 	return nil
 }
 
-func (c *comparison) rejectDamage(damage *DamageError) {
-	c.BatchVerdict = BatchVerdict{Format: c.Format, DamagedLine: damage.Line}
-	c.Result, c.Code, c.Summary = NotValid, CodeDamaged, fmt.Sprintf("%s is damaged or forged in %v", c.Name, damage)
-	c.Basis = "If another program has added that line, remove it. Otherwise use another copy of the receipt file. The chain has only its root, so no node can make it again."
-	if damage.Cut || errors.Is(damage, errNoReceipt) {
-		c.Summary = fmt.Sprintf("%s is cut off at %v", c.Name, damage)
-		c.Basis = "If lp2pnode record was interrupted, repeat that command. Otherwise get a whole copy of the receipt file."
-	}
-	if c.Format == Log {
-		c.explainIntact()
-	}
-	if c.Format == ItemProof {
-		c.Basis = "Use another copy of the proof, or make it again from the receipt file with lp2pnode receipt extract."
-	}
+// awaitsReceipt reports whether an error only means that an archive is whole up to its batch, and
+// has no whole receipt. A command that was killed leaves such a file.
+func (r *BatchReader) awaitsReceipt(err error) bool {
+	damage, ok := errors.AsType[*DamageError](err)
+	return ok && (damage.Cut || errors.Is(err, errNoReceipt)) && r.Format() == Archive && r.receipt == nil && len(r.waiting) > 0
 }

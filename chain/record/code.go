@@ -1,5 +1,7 @@
 package record
 
+import "slices"
+
 // Code says why a verdict has its result. Programs decide by it, because the words of a verdict may
 // change. Later releases may add codes.
 type Code string
@@ -7,7 +9,7 @@ type Code string
 // CodeValid is a plain VALID: the record is proved, and there is nothing to add.
 const CodeValid Code = "valid"
 
-// The reservations of a proved record. The first line names all that apply, and the code is the
+// The reservations of a proved record. [Verdict.Findings] has all that apply, and the code is the
 // first of them in this order. If a reservation fails a demand, the result is not Valid.
 const (
 	CodeStolen        Code = "stolen"         // its key was reported stolen for that time
@@ -15,22 +17,20 @@ const (
 	CodeReplaced      Code = "replaced"       // its issuer has replaced it
 	CodeLogForked     Code = "log_forked"     // the node has an earlier branch of the log
 	CodeLogGoesOn     Code = "log_goes_on"    // the node has a later batch of the log
+	CodeLogRestarted  Code = "log_restarted"  // its recorder began again, because earlier lines were changed or lost
 	CodeStatusUnknown Code = "status_unknown" // no node has said whether it still holds, or whether the log goes on
 
 	CodeTimeUnconfirmed Code = "time_unconfirmed" // the proved date is later than a time-stamp says, or there is none
 
 	CodeErased        Code = "erased"         // items are erased
+	CodeLineExtended  Code = "line_extended"  // a recorded line has become longer; NotProved until it is recorded again
 	CodeExcluded      Code = "excluded"       // patterns leave files out; NotProved if they leave none
+	CodeLinksSkipped  Code = "links_skipped"  // the directory has symbolic links or special files, which no archive covers
 	CodeAmbiguousPath Code = "ambiguous_path" // several items of the archive may be meant; NotProved unless it equals the likeliest
 	CodeOtherName     Code = "other_name"     // the content is on record under another name, and you have demanded none
 	CodeNotCompared   Code = "not_compared"   // the record is of a file, an archive or a log, and none was compared
 	CodeNodeSilent    Code = "node_silent"    // the genesis file or a hash proves it, and the named node did not answer
 )
-
-var reservations = []Code{
-	CodeStolen, CodeWithdrawn, CodeReplaced, CodeLogForked, CodeLogGoesOn, CodeStatusUnknown, CodeTimeUnconfirmed,
-	CodeErased, CodeExcluded, CodeAmbiguousPath, CodeOtherName, CodeNotCompared, CodeNodeSilent,
-}
 
 // The codes of NotValid.
 const (
@@ -58,6 +58,7 @@ const (
 	CodeSubjectUnproved      Code = "subject_unproved"      // no node has said whether the archive or log has the name Options.Subject
 	CodeLeftOut              Code = "left_out"              // the directory has files that could not be read for the archive
 	CodeNeedsReceiptFile     Code = "needs_receipt_file"    // the receipt of a batch has no items to compare
+	CodeCannotCheck          Code = "cannot_check"          // this kind of receipt has nothing to compare with what you demand
 	CodeUnreadable           Code = "unreadable"            // a part of the directory cannot be read
 	CodeNoReceiptYet         Code = "no_receipt_yet"        // the last lines of the log have no receipt
 	CodeLogGrown             Code = "log_grown"             // the log begins with all recorded lines, and goes on
@@ -66,3 +67,45 @@ const (
 	CodeTimeStampUnrecorded  Code = "timestamp_unrecorded"  // the time-stamp carries no receipt, and no node has given one
 	CodeBadCheckpoint        Code = "bad_checkpoint"        // the checkpoint or its proof cannot be read, or is not for this policy or receipt
 )
+
+// precedence orders the findings of a verdict, and the first one decides (protocol §9.4). The page
+// is tested against the same table.
+var precedence = slices.Concat(
+	rank(NotValid, ofReceipt, CodeDamaged, CodeDiffers, CodeWrongName, CodeWrongSubject, CodeWrongSender, CodeUnsigned,
+		CodeForgedOrganisation, CodeBadCertificate, CodeBeforeGenesis, CodeOtherCheckpoint, CodeOtherBlock, CodeOtherHash,
+		CodeDatedBack, CodeStolen, CodeWithdrawn, CodeReplaced, CodeLogForked, CodeLogGoesOn),
+	rank(NotValid, ofItems, CodeDamaged, CodeErased, CodeWrongName, CodeDiffers, CodeLogGoesOn),
+
+	rank(NotProved, ofReceipt, CodeNeedsReceiptFile, CodeCannotCheck),
+	rank(NotProved, ofItems, CodeAllErased, CodeCannotCheck, CodeLeftOut, CodeExcluded, CodeUnreadable, CodeAmbiguousPath,
+		CodeLineExtended, CodeLogGoesOn),
+	rank(NotProved, ofReceipt, CodeTimeStampUnrecorded, CodeNoReceiptYet, CodeNoTrust, CodeUntrustedRecovery, CodeNodeLacksBlock,
+		CodeNotWitnessed, CodeBadCheckpoint, CodeOrganisationUnproved, CodeSubjectUnproved, CodeStatusUnknown),
+	rank(NotProved, ofItems, CodeLogGrown, CodeNoReceiptYet),
+
+	rank(Valid, ofReceipt, CodeStolen, CodeWithdrawn, CodeReplaced, CodeLogForked, CodeLogGoesOn),
+	rank(Valid, ofItems, CodeLogRestarted),
+	rank(Valid, ofReceipt, CodeStatusUnknown, CodeTimeUnconfirmed),
+	rank(Valid, ofItems, CodeErased),
+	rank(Valid, ofReceipt, CodeLineExtended),
+	rank(Valid, ofItems, CodeLineExtended, CodeExcluded, CodeLinksSkipped, CodeAmbiguousPath, CodeOtherName, CodeNotCompared),
+	rank(Valid, ofReceipt, CodeOtherName, CodeNotCompared, CodeNodeSilent),
+)
+
+// refutations show that a receipt is no evidence at all. Only they end the checks.
+var refutations = []Code{
+	CodeDamaged, CodeUnsigned, CodeForgedOrganisation, CodeBadCertificate, CodeBeforeGenesis, CodeOtherCheckpoint, CodeOtherBlock,
+}
+
+// qualifications leave the record itself proved, even if they fail a demand.
+var qualifications = []Code{
+	CodeOrganisationUnproved, CodeSubjectUnproved, CodeStolen, CodeWithdrawn, CodeReplaced, CodeLogForked, CodeLogGoesOn,
+	CodeStatusUnknown, CodeDatedBack,
+}
+
+func rank(result Result, about scope, codes ...Code) (kinds []findingKind) {
+	for _, code := range codes {
+		kinds = append(kinds, findingKind{Finding{code, result}, about})
+	}
+	return kinds
+}

@@ -2,52 +2,33 @@ package record
 
 import "github.com/lp2pnode/lp2pnode/chain"
 
+// otherOrganisation is the detail of CodeWrongSender if the receipt fails Options.Organisation.
+type otherOrganisation struct{}
+
 // checkOrganisation compares the name in a receipt with the chain and with Options.Organisation.
-func (v *verifier) checkOrganisation() bool {
-	if v.rules == nil {
-		return true
+func (r *report) checkOrganisation() {
+	if r.rules == nil {
+		return
 	}
 	var err error
-	if v.name, err = v.rules.Organisation(v.Receipt); err != nil {
-		v.conclude(NotValid, CodeForgedOrganisation, "the name of the organisation in the receipt is forged")
-		v.explain("The reason: %v.", err)
-		return false
-	}
-	want := v.Options.Organisation
-	if want == "" || want == v.name || v.name == "" && v.lacksWriter() {
-		return true
-	}
-	v.conclude(NotValid, CodeWrongSender, "the record is not from %s", want)
+	r.organisation, err = r.rules.Organisation(r.receipt)
 	switch {
-	case v.name != "":
-		v.explain("The receipt names %s as its organisation.", v.name)
-	case v.rules.Params.Organisations == nil:
-		v.explain("Chain %s has no organisations. Its records are from keys, and this one is from %s.", v.rules.Params.ChainID, v.Receipt.Transaction.From)
+	case err != nil:
+		r.add(NotValid, CodeForgedOrganisation, err)
+	case r.Organisation == "" || r.Organisation == r.organisation || r.organisation == "" && r.lacksWriter():
 	default:
-		v.explain("The transaction is an order to the register, and no record.")
+		r.add(NotValid, CodeWrongSender, otherOrganisation{})
 	}
-	return false
 }
 
 // lacksWriter reports whether a new receipt would name an organisation, although this one does not.
-func (v *verifier) lacksWriter() bool {
-	return v.rules.Params.Organisations != nil && v.Receipt.Transaction.To != chain.RegisterAddress
+func (r *report) lacksWriter() bool {
+	return r.rules.Params.Organisations != nil && r.receipt.Transaction.To != chain.RegisterAddress
 }
 
-// addOrganisation names the organisation of a valid record, and applies Options.Organisation.
-func (v *verifier) addOrganisation() {
-	want := v.Options.Organisation
-	switch {
-	case v.name != "":
-		v.Verdict.Organisation = v.name
-		v.onRecord += ", from " + v.name
-		return
-	case v.rules != nil && v.lacksWriter():
-		v.explain("The receipt does not prove the organisation of its sender. Get one that does: lp2pnode receipt %s", v.Receipt.Transaction.ID())
-	case v.rules == nil && (v.Receipt.Writer != nil || want != ""):
-		v.explain("To prove the organisation of its sender, add --genesis FILE.")
-	}
-	if want != "" {
-		v.qualify(CodeOrganisationUnproved, "it is not proved that it is from "+want, true, NotProved)
+// checkOrganisationProved notes that a proved receipt neither meets nor fails Options.Organisation.
+func (r *report) checkOrganisationProved() {
+	if r.isProved() && r.Organisation != "" && r.organisation == "" && (r.rules == nil || r.lacksWriter()) {
+		r.add(NotProved, CodeOrganisationUnproved, nil)
 	}
 }

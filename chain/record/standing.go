@@ -1,10 +1,6 @@
 package record
 
-import (
-	"fmt"
-
-	"github.com/lp2pnode/lp2pnode/chain"
-)
+import "github.com/lp2pnode/lp2pnode/chain"
 
 // Status says whether a record still holds.
 type Status string
@@ -36,83 +32,119 @@ type Successor struct {
 	Withdrawal bool       `json:"withdrawal,omitempty"`
 }
 
-// addStanding says what became of a valid record, and applies Options.Current.
-func (v *verifier) addStanding() {
-	if v.addName(); v.Result == Valid {
-		v.addStatus(v.standing())
-		v.addFork()
+// succession is the detail of CodeWithdrawn and CodeReplaced.
+type succession struct {
+	*Standing
+	ofName bool // it is that of the batch's name, and not of the record itself
+}
+
+// Details of CodeStatusUnknown. A nil detail means that the status of the record itself is unknown.
+type (
+	unknownLineage struct{ why error }
+	unknownEnd     struct{ why error }
+)
+
+// checkStanding notes what became of the record and of its name, and applies Options.Current.
+func (r *report) checkStanding() {
+	own, before := r.Standing, len(r.findings)
+	if own != nil && own.Status == Stolen {
+		r.add(r.unlessCurrent(NotValid), CodeStolen, own)
+	}
+	if own != nil {
+		r.checkSuccession(succession{own, false})
+	}
+	if r.name != nil {
+		r.checkSuccession(succession{&r.name.Standing, true})
+	}
+	obsolete := len(r.findings) > before
+	ownIsCurrent := own != nil && own.Status == Current
+	switch l := r.lineage(); {
+	case !r.isProved():
+	case l != nil && l.Err != nil && (ownIsCurrent || obsolete):
+		r.add(r.unlessCurrent(NotProved), CodeStatusUnknown, unknownLineage{l.Err})
+	case obsolete:
+	case ownIsCurrent && (l != nil || !r.isBatch()):
+		r.current = l == nil || l.Fork == chain.Hash{}
+	case r.Current:
+		r.add(NotProved, CodeStatusUnknown, nil)
 	}
 }
 
-func (v *verifier) addStatus(s *Standing) {
-	if v.Status = Unknown; s != nil && (s.Status == Current || s.Status == Stolen) {
-		v.Status = s.Status
-	} else if s != nil && s.Successor != nil && (s.Status == Replaced || s.Status == Withdrawn) {
-		v.Status = s.Status
+func (r *report) checkSuccession(s succession) {
+	stolen := s.Status == Stolen && !s.ofName // which says nothing about the successor
+	switch {
+	case s.Successor == nil:
+	case s.Status == Withdrawn || stolen && s.Successor.Withdrawal:
+		r.add(r.unlessCurrent(NotValid), CodeWithdrawn, s)
+	case s.ofName && r.isLog(): // the next log replaces no log
+	case s.Status == Replaced || stolen:
+		r.add(r.unlessCurrent(NotValid), CodeReplaced, s)
 	}
-	switch v.Status {
-	case Current:
-		v.Notice = "The node has no later record by which its issuer replaced or withdrew it."
-	case Unknown:
-		if v.Notice = v.whyUnknown(); v.Options.Current {
-			v.qualify(CodeStatusUnknown, "it is not known whether the record still holds", true, NotProved)
+}
+
+// unlessCurrent returns the result of a reservation that Options.Current turns into a failure.
+func (r *report) unlessCurrent(failure Result) Result {
+	if r.Current {
+		return failure
+	}
+	return Valid
+}
+
+// status returns what the verdict says about the status. Programs may take Current for success, so
+// it stands only beside a record that is proved.
+func (r *report) status() Status {
+	switch {
+	case r.adopted != nil && (r.provesContent() || r.adopted.Status != Current && r.adopted.Status != Unknown):
+		return r.adopted.Status
+	case r.has(CodeStolen):
+		return Stolen
+	case r.has(CodeWithdrawn):
+		return Withdrawn
+	case r.has(CodeReplaced):
+		return Replaced
+	case !r.provesContent() || r.has(CodeOrganisationUnproved) || r.has(CodeSubjectUnproved):
+		return ""
+	case r.current:
+		return Current
+	}
+	return Unknown
+}
+
+// LaterBatch is a batch that a node has after that of a receipt.
+type LaterBatch struct {
+	ID    chain.Hash // of its transaction
+	Batch Batch
+}
+
+// LaterNeeded returns how many batches of Later can change the verdict. It is meant for the options
+// that BatchOptions.VerifyReceipt gets: each batch of the receipt file that still waits for its
+// receipt is compared with the node's, and one more shows that the log goes on.
+func (o Options) LaterNeeded() int { return len(o.waiting) + 1 }
+
+// checkEndOfLog notes a later batch that the receipt file lacks, and applies Options.Current.
+func (r *report) checkEndOfLog() {
+	if r.line > 0 && len(r.Later) > 0 && r.Later[0].Batch.After+1 == r.line {
+		r.add(Valid, CodeLineExtended, r.Later[0].ID)
+	}
+	if r.format != Log {
+		return
+	}
+	if r.continued = r.firstUnknownBatch(); r.continued != (chain.Hash{}) {
+		r.add(r.unlessCurrent(NotValid), CodeLogGoesOn, nil)
+	} else if r.Unanswered.Continued != nil {
+		r.add(r.unlessCurrent(NotProved), CodeStatusUnknown, unknownEnd{r.Unanswered.Continued})
+	}
+}
+
+// firstUnknownBatch returns the first later transaction whose batch the receipt file lacks, or zero.
+func (r *report) firstUnknownBatch() (none chain.Hash) {
+	for i, later := range r.Later {
+		if i == len(r.waiting) || later.Batch != r.waiting[i] {
+			return later.ID
 		}
-	case Stolen:
-		v.Notice = fmt.Sprintf("Its organisation has reported the key %s as stolen since block %d, and the record is in block %d. Ask the organisation whether it wrote the record.", v.Receipt.Transaction.From, s.StolenSince, v.Receipt.Header.Height)
-		v.qualify(CodeStolen, "its key was reported stolen for that time", v.Options.Current, NotValid)
-	case Withdrawn:
-		v.Notice = s.describe()
-		v.qualify(CodeWithdrawn, "its issuer has withdrawn it", v.Options.Current, NotValid)
-	case Replaced:
-		v.Notice = s.describe()
-		v.qualify(CodeReplaced, v.howReplaced(s), v.Options.Current, NotValid)
 	}
-}
-
-func (v *verifier) whyUnknown() string {
-	text := "A receipt cannot show whether its issuer replaced or withdrew the record later"
-	if v.Verdict.Organisation != "" {
-		text += ", or reported its key as stolen"
+	if len(r.waiting) == 0 {
+		return r.Continued
 	}
-	text += ". Only a node that is up to date knows that."
-	switch {
-	case v.Unanswered.Standing != nil:
-		return fmt.Sprintf("%s Here %v.", text, v.Unanswered.Standing)
-	case v.Node == nil && !v.Options.Current:
-		return text + " To ask one, pass --current."
-	}
-	return text
-}
-
-// addEndOfLog says whether the node has a later batch of a log, and applies Options.Current.
-func (v *verifier) addEndOfLog() {
-	switch {
-	case !v.wholeLog:
-	case v.Unanswered.Continued != nil:
-		v.explain("The search for a later batch failed: %v.", v.Unanswered.Continued)
-		v.qualify(CodeStatusUnknown, "it is not known whether the log goes on", v.Options.Current, NotProved)
-	case v.Options.Continued != chain.Hash{}:
-		v.Verdict.Continued = v.Options.Continued
-		v.explain("The node has the next batch in transaction %s, so this receipt file is an old copy, or was cut.", v.Options.Continued)
-		v.qualify(CodeLogGoesOn, "the log goes on", v.Options.Current, NotValid)
-	}
-}
-
-func (s *Standing) describe() string {
-	text := fmt.Sprintf("It was %s %s.", s.Status, s.Successor.describe())
-	switch {
-	case s.Latest == nil || s.Latest.ID == s.Successor.ID:
-		return text
-	case s.Latest.Withdrawal:
-		return fmt.Sprintf("%s The issuer's last record about the subject is a withdrawal, %s.", text, s.Latest.describe())
-	}
-	return fmt.Sprintf("%s The issuer's last version came %s.", text, s.Latest.describe())
-}
-
-func (s *Successor) describe() string {
-	text := fmt.Sprintf("on %s with transaction %s in block %d", roundUp(s.Timestamp).Format(dateLayout), s.ID, s.Height)
-	if !s.Settled {
-		text += ", which is not final yet"
-	}
-	return text
+	return none
 }

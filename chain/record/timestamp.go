@@ -2,11 +2,8 @@ package record
 
 import (
 	"bytes"
-	"cmp"
 	"crypto"
 	"crypto/sha256"
-	"fmt"
-	"time"
 
 	"github.com/lp2pnode/lp2pnode/internal/timestamp"
 )
@@ -18,87 +15,74 @@ type TimeStamp struct {
 	Digest []byte
 }
 
-// verifyTimeStamp is Verify for a time-stamp. Without a receipt, it takes the one inside.
-func verifyTimeStamp(receipt []byte, o Options) Verdict {
-	v := &verifier{Options: o}
-	token, err := timestamp.Parse(o.TimeStamp.DER)
+// Details of the findings about a time-stamp.
+type (
+	noTimeStamp  struct{ why error }     // CodeDamaged
+	otherImprint struct{ digest []byte } // CodeDiffers: the hash of the user's file or text
+	otherToken   struct{}                // CodeDiffers: the receipt records something else
+)
+
+// checkTimeStamp runs all checks of a time-stamp. Without a receipt, it takes the one inside.
+func (r *report) checkTimeStamp(receipt []byte) {
+	token, err := timestamp.Parse(r.TimeStamp.DER)
 	if err != nil {
-		v.conclude(NotValid, CodeDamaged, "%s is neither a receipt nor a time-stamp that can be checked", cmp.Or(o.Name, "this"))
-		v.explain("The reason: %v.", err)
-		return v.Verdict
+		r.add(NotValid, CodeDamaged, noTimeStamp{err})
+		return
 	}
-	what, compared := v.compareImprint(token.Imprint)
-	if v.Result != "" {
-		return v.Verdict
+	r.token = token
+	r.compareImprint(token.Imprint)
+	if r.FileName != "" {
+		r.add(NotProved, CodeCannotCheck, nil)
 	}
 	if receipt == nil {
 		receipt = token.Receipt
 	}
-	if receipt == nil {
-		v.askForRecord()
-		return v.Verdict
+	if receipt == nil { // no node can prove that it has no record
+		r.add(NotProved, CodeTimeStampUnrecorded, nil)
+		return
 	}
-	info := File{SHA256: sha256.Sum256(token.Info), Size: uint64(len(token.Info))}
-	o.TimeStamp, o.File, o.Text = nil, &info, ""
-	switch v.Verdict = Verify(receipt, o); {
-	case v.Code == CodeDiffers || v.Code == CodeNeedsReceiptFile:
-		v.Basis = ""
-		v.conclude(NotValid, CodeDiffers, "the time-stamp is not the one on record")
-		v.explain("The time-stamp was changed, or the receipt belongs to another record.")
-	case v.onRecord != "":
-		v.compareTime(token.Time)
-		v.sayProved(what, "", compared)
+	if !r.decode(receipt) {
+		return
 	}
-	return v.Verdict
+	recorded := r.recordsContent(File{SHA256: sha256.Sum256(token.Info), Size: uint64(len(token.Info))})
+	if !recorded {
+		r.add(NotValid, CodeDiffers, otherToken{})
+	}
+	if r.checkReceipt(); recorded && r.isProved() {
+		r.compareTime()
+	}
 }
 
-// compareImprint compares Options.File or Options.Text with a time-stamp, and returns what that is for.
-func (v *verifier) compareImprint(want timestamp.Imprint) (what string, compared bool) {
-	var got []byte
-	switch {
-	case v.Text != "":
+// compareImprint compares Options.File and Options.Text with a time-stamp.
+func (r *report) compareImprint(want timestamp.Imprint) {
+	var digests [][]byte
+	if r.Text != "" {
 		sum := want.Hash.New()
-		sum.Write([]byte(v.Text))
-		what, got = "the text "+quote(v.Text), sum.Sum(nil)
-	case v.File == nil:
-		return fmt.Sprintf("data with %s %x", want.Hash, want.Digest), false
-	case want.Hash == crypto.SHA256:
-		what, got = v.fileName(), v.File.SHA256[:]
-	default:
-		what, got = v.fileName(), v.TimeStamp.Digest
+		sum.Write([]byte(r.Text))
+		digests = append(digests, sum.Sum(nil))
 	}
-	if !bytes.Equal(got, want.Digest) {
-		v.conclude(NotValid, CodeDiffers, "the time-stamp is not for %s, whose %s is %x, not %x", what, want.Hash, got, want.Digest)
-		v.explain("The time-stamp may be valid for another file. One from a signing tool is for the signature, not for the signed file.")
+	if r.File != nil && want.Hash == crypto.SHA256 {
+		digests = append(digests, r.File.SHA256[:])
+	} else if r.File != nil {
+		digests = append(digests, r.TimeStamp.Digest)
 	}
-	return what, true
-}
-
-// askForRecord concludes on a time-stamp without a receipt. No node can prove that it has no record.
-func (v *verifier) askForRecord() {
-	v.conclude(NotProved, CodeTimeStampUnrecorded, "no record of the time-stamp was found")
-	switch {
-	case v.Unanswered.Node != nil:
-		v.explain("It carries no receipt, and the node did not give one: %v.", v.Unanswered.Node)
-	case v.Node != nil:
-		v.explain("It carries no receipt, and %s has no record of it. The time-stamp is forged or of another authority, or the node is out of date or of another chain.", v.Node.Name)
-	default:
-		v.explain("It carries no receipt. Name a node of its chain with --api.")
+	if len(digests) == 0 {
+		r.add(Valid, CodeNotCompared, nil)
+	}
+	for _, got := range digests {
+		if !bytes.Equal(got, want.Digest) {
+			r.add(NotValid, CodeDiffers, otherImprint{got})
+		}
 	}
 }
 
 // compareTime compares the time that a time-stamp claims with its proved record. A later receipt
 // proves a later date, so only the block of the record shows that a time-stamp was dated back.
-func (v *verifier) compareTime(claimed time.Time) {
-	v.Stamped = claimed
-	latest, says := claimed.Add(timestamp.Tolerance), claimed.Format(dateLayout)
-	switch block := roundUp(v.Receipt.Header.Timestamp); {
-	case block.After(latest):
-		v.qualify(CodeDatedBack, "its time-stamp is dated back to "+says, true, NotValid)
-		v.explain("The time-stamp was recorded in a block of %s. Tools that check only its signature accept the earlier time.", block.Format(dateLayout))
-	case v.Date.IsZero() || v.Date.After(latest):
-		v.qualify(CodeTimeUnconfirmed, "the receipt does not confirm the time-stamp's own time, "+says, false, "")
-	default:
-		v.explain("The time-stamp itself says %s. This proof does not depend on its signature or certificate, which were not checked.", says)
+func (r *report) compareTime() {
+	switch latest := r.token.Time.Add(timestamp.Tolerance); {
+	case roundUp(r.receipt.Header.Timestamp).After(latest):
+		r.add(NotValid, CodeDatedBack, nil)
+	case r.date.IsZero() || r.date.After(latest):
+		r.add(Valid, CodeTimeUnconfirmed, nil)
 	}
 }

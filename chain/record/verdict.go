@@ -1,9 +1,6 @@
 package record
 
 import (
-	"cmp"
-	"fmt"
-	"slices"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -35,9 +32,13 @@ type Options struct {
 	// Standing is a node's word on what became of the record. It changes no Result without Current.
 	Standing *Standing
 	// Lineage is a node's word on the name of an archive or a log, and on its forks. It needs Node.
+	// Without it, the status of an archive or a log is never Current.
 	Lineage *Lineage
 	// Continued is a node's word on a log: the transaction of the batch after the receipt's, or zero.
 	Continued chain.Hash
+	// Later are the batches that the node has after the receipt's, in their order and beginning with
+	// Continued. [Options.LaterNeeded] says how many are worth asking for.
+	Later []LaterBatch
 	// Policy is the text of a policy of witnesses (protocol §9.6). If it is not nil, the last block of
 	// the receipt must also be in a checkpoint that meets it. Never take it from the receipt's sender.
 	Policy []byte
@@ -64,8 +65,9 @@ type Options struct {
 	Text     string        // instead of File: the text, or the line in the proof of one line, that must be on record
 	Name     string        // of the receipt, for messages
 
-	format   Format // of the receipt file that has the receipt; empty for a single receipt
-	wholeLog bool   // the receipt is that of the last line of a log
+	format  Format  // of the receipt file that has the receipt; empty for a single receipt
+	waiting []Batch // the batches of a log's receipt file that follow the receipt
+	line    uint64  // the number of the line in the proof of one line
 }
 
 // Node is what a node knows about the two blocks of a receipt. [ParseReceipt] gives the heights to
@@ -102,175 +104,104 @@ type Verdict struct {
 	Witnessed *Witnessed // nil unless the record is proved under Options.Policy
 	Stamped   time.Time  // what a proved Options.TimeStamp says; only Date is proved
 
-	Status    Status     // whether the record still holds; empty if the receipt does not prove it
+	Status    Status     // whether the record still holds; Current and Unknown only if the receipt proves it
 	Notice    string     // the same for people
 	Continued chain.Hash // the transaction of a later batch of the log, or zero
 	Lineage   Lineage    // the name of an archive or a log, and an earlier branch
 
 	Receipt *chain.Receipt // nil if its parts do not fit together
 
-	onRecord string // the predicate of a proved record: "on record by …", with its reservations
+	report *report // from which the fields were derived; a pointer keeps the type comparable
 }
 
 // String returns the first line of the verdict.
 func (v Verdict) String() string { return string(v.Result) + ": " + v.Summary }
 
-func (v Verdict) printable() Verdict {
-	v.Summary, v.Basis, v.Notice = printable(v.Summary), printable(v.Basis), printable(v.Notice)
-	return v
-}
-
-// reserve notes a reservation about a proved record.
-func (v *Verdict) reserve(code Code) {
-	if at := slices.Index(reservations, v.Code); v.Result == Valid && (at < 0 || slices.Index(reservations, code) < at) {
-		v.Code = code
-	}
-}
-
-// sayProved writes the summary of a proved record.
-func (v *Verdict) sayProved(what, except string, compared bool) {
-	v.Summary = what + " was " + cmp.Or(v.onRecord, "on record") + except
-	if !compared && v.Result == Valid {
-		v.Summary += "; no file was compared"
-		v.reserve(CodeNotCompared)
-	}
-}
-
-// explain adds sentences to the basis.
-func (v *Verdict) explain(format string, args ...any) {
-	if v.Basis != "" {
-		v.Basis += " "
-	}
-	v.Basis += fmt.Sprintf(format, args...)
-}
-
 // Verify returns the verdict on a receipt in any JSON layout. It asks nobody: all facts are in o.
 // Package api/client/job gathers them from a node, and takes every kind of receipt.
 func Verify(receipt []byte, o Options) Verdict {
+	r := &report{Options: o}
 	if o.TimeStamp != nil {
-		return verifyTimeStamp(receipt, o).printable()
+		r.checkTimeStamp(receipt)
+	} else if r.decode(receipt) {
+		r.checkContent()
+		r.checkReceipt()
 	}
-	v := &verifier{Options: o}
-	if !v.decode(receipt) {
-		return v.printable()
-	}
-	foreign := v.chooseChain()
-	if v.checkContent() && v.checkName() && v.checkSubject() && v.checkSender() && v.checkOrganisation() && v.checkCertificate() && v.checkDate() {
-		if v.Policy != nil {
-			v.decideWithPolicy()
-		} else {
-			v.decide()
+	return r.verdict()
+}
+
+// checkReceipt runs all checks but those of the content. They end only when the receipt is refuted,
+// because nothing that it says has a meaning then.
+func (r *report) checkReceipt() {
+	r.chooseChain()
+	for _, check := range []func(){
+		r.checkSubject, r.checkSender, r.checkOrganisation, r.checkCertificate, r.checkDate, r.checkTrust,
+		r.checkOrganisationProved, r.checkBatchName, r.checkStanding, r.checkFork, r.checkEndOfLog, r.checkNodeAnswered,
+	} {
+		if check(); r.isRefuted() {
+			return
 		}
 	}
-	if v.Result != NotValid && v.needsReceiptFile() {
-		v.askForReceiptFile()
-	}
-	for _, add := range []func(){v.addOrganisation, v.addWitnesses, v.addStanding, v.addEndOfLog} {
-		if v.Result == Valid {
-			add()
-		}
-	}
-	v.explainNode(foreign)
-	if v.onRecord != "" {
-		if v.isRenamed() && v.FileName == "" {
-			v.reserve(CodeOtherName)
-		}
-		v.sayProved(v.subject(), "", v.File != nil || v.Text != "" || v.format != "" || !v.recordsFiles())
-	}
-	return v.printable()
 }
 
-// verifier builds a verdict. A step that returns false has set the result.
-type verifier struct {
-	Options
-	Verdict
-	record    Record       // of the receipt
-	rules     *chain.Rules // of Genesis or Node; nil without both
-	name      string       // the organisation that the receipt shows, once rules have checked it
-	certified bool         // the certificate of the last block is valid
-	untrusted []chain.Hash // recoveries with which it would be valid
-}
-
-// conclude sets a result that proves no record.
-func (v *verifier) conclude(result Result, code Code, format string, args ...any) {
-	v.Verdict = Verdict{Result: result, Code: code, Summary: fmt.Sprintf(format, args...), Basis: v.Basis, Signed: v.Signed, Receipt: v.Receipt}
-}
-
-// qualify adds a reservation to the first line of a proved record. If the user has demanded the
-// opposite, failure is the result.
-func (v *verifier) qualify(code Code, clause string, demanded bool, failure Result) {
-	v.onRecord += ", but " + clause
-	v.reserve(code)
-	if demanded {
-		v.Result, v.Code, v.Final = failure, code, false
-	}
-}
-
-func (v *verifier) decode(raw []byte) bool {
+// decode reports whether the parts of a receipt fit together.
+func (r *report) decode(raw []byte) bool {
 	raw, err := canonicalReceipt(raw)
 	if err != nil {
-		v.conclude(NotValid, CodeDamaged, "%s is not a receipt, or a part of it is damaged", cmp.Or(v.Name, "this"))
-		v.explain("The reason: %v. Pass the file that lp2pnode record --receipt wrote, and the recorded file with --file.", err)
+		r.add(NotValid, CodeDamaged, noReceipt{err})
 		return false
 	}
-	r, err := chain.DecodeReceipt(raw)
+	receipt, err := chain.DecodeReceipt(raw)
 	if err != nil {
-		v.conclude(NotValid, CodeDamaged, "%s was changed or forged: its parts do not fit together", cmp.Or(v.Name, "the receipt"))
-		v.explain("The reason: %v.", err)
+		r.add(NotValid, CodeDamaged, brokenReceipt{err})
 		return false
 	}
-	r.Transaction = *chain.NewTransaction(r.Transaction) // with its id
-	v.Receipt, v.record = r, Parse(r.Transaction.Data)
+	receipt.Transaction = *chain.NewTransaction(receipt.Transaction) // with its id
+	r.receipt, r.record = receipt, Parse(receipt.Transaction.Data)
 	return true
 }
 
+// Details of CodeDamaged.
+type (
+	noReceipt     struct{ why error }
+	brokenReceipt struct{ why error }
+)
+
 // chooseChain sets the rules, and checks the sender's signature with them. That also checks the
-// chain, because a signature covers the genesis hash. It returns a node that it ignores.
-func (v *verifier) chooseChain() (foreign *Node) {
-	if v.rules = v.Genesis; v.rules == nil && v.Node != nil {
-		v.rules = v.Node.Genesis
+// chain, because a signature covers the genesis hash. It sets aside a node of another chain.
+func (r *report) chooseChain() {
+	if r.rules = r.Genesis; r.rules == nil && r.Node != nil {
+		r.rules = r.Node.Genesis
 	}
-	tx := v.Receipt.Transaction // a copy, which VerifyTransactions marks
-	v.Signed = v.rules != nil && v.rules.VerifyTransactions([]*chain.Transaction{&tx}) == nil
-	if v.Node == nil || v.Node.Genesis.Genesis().Hash == v.rules.Genesis().Hash && (v.Signed || !v.Node.Assumed) {
-		return nil
+	tx := r.receipt.Transaction // a copy, which VerifyTransactions marks
+	r.signed = r.rules != nil && r.rules.VerifyTransactions([]*chain.Transaction{&tx}) == nil
+	if r.Node == nil || r.Node.Genesis.Genesis().Hash == r.rules.Genesis().Hash && (r.signed || !r.Node.Assumed) {
+		return
 	}
-	foreign, v.rules = v.Node, v.Genesis
-	v.Node, v.Options.Standing, v.Options.Continued = nil, nil, chain.Hash{}
-	return foreign
+	r.foreign, r.rules = r.Node, r.Genesis
+	r.Node, r.Standing, r.Continued, r.Later = nil, nil, chain.Hash{}, nil
 }
 
-func (v *verifier) checkSender() bool {
-	switch from := v.Receipt.Transaction.From; {
-	case v.From != "" && v.From != from:
-		v.conclude(NotValid, CodeWrongSender, "the record is not from %s", v.From)
-		v.explain("The receipt names %s as its sender.", from)
-	case v.Signed || v.rules == nil:
-		return true
-	case v.Genesis == nil:
-		v.conclude(NotValid, CodeUnsigned, "the chain of %s does not have the receipt's block %d", v.Node.Name, v.Receipt.Tip.Height)
-		v.explain("The sender has not signed the record for chain %s. The receipt is forged, or the node belongs to another chain.", v.rules.Params.ChainID)
-	default:
-		v.conclude(NotValid, CodeUnsigned, "the sender has not signed the record for chain %s", v.rules.Params.ChainID)
-		v.explain("The receipt is forged, or of another chain. Make sure that you gave the genesis file of the receipt's chain.")
+func (r *report) checkSender() {
+	if r.From != "" && r.From != r.receipt.Transaction.From {
+		r.add(NotValid, CodeWrongSender, r.From)
 	}
-	return false
+	if r.rules != nil && !r.signed {
+		r.add(NotValid, CodeUnsigned, nil)
+	}
 }
 
-func (v *verifier) checkCertificate() bool {
-	r := v.Receipt
-	if v.rules == nil || r.Finality == nil {
-		return true
+func (r *report) checkCertificate() {
+	if r.rules == nil || r.receipt.Finality == nil {
+		return
 	}
-	err := v.rules.VerifyFinality(r, v.Recoveries...)
-	if v.certified = err == nil; v.certified {
-		return true
+	err := r.rules.VerifyFinality(r.receipt, r.Recoveries...)
+	if r.certified = err == nil; r.certified {
+		return
 	}
-	if all := r.Finality.Recoveries(); all != nil && v.rules.VerifyFinality(r, all...) == nil {
-		v.untrusted = all
-		return true
+	if all := r.receipt.Finality.Recoveries(); all != nil && r.rules.VerifyFinality(r.receipt, all...) == nil {
+		r.untrusted = all
+		return
 	}
-	v.conclude(NotValid, CodeBadCertificate, "the receipt does not prove that chain %s has its block %d", v.rules.Params.ChainID, r.Tip.Height)
-	v.explain("The reason: %v. Ask for a new receipt.", err)
-	return false
+	r.add(NotValid, CodeBadCertificate, err)
 }

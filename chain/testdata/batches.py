@@ -156,7 +156,7 @@ class ReceiptFile:
     cut: int = 0  # the line in the middle of which the file ends
 
     def proved_lines(self) -> int:
-        if not self.proved:
+        if not self.proved or self.format != "lp2p-log/1":
             return 0
         last, following = json.loads(self.batches[self.proved - 1]), self.batches[self.proved :]
         after = json.loads(following[0]).get("after", 0) if following else len(self.items) - len(self.hashes)
@@ -374,6 +374,8 @@ def compare(file: ReceiptFile, vector: Object) -> list[Difference] | None:
     first = file.items[0] if file.items else {}
     is_archive, is_log = file.format == "lp2p-archive/1", file.format == "lp2p-log/1"
     options = vector.get("options", {})
+    if "name" in options and not is_archive and "path" not in first or "text" in options and is_log:
+        raise Uncertain  # a log has neither a path nor a single text
     if "name" in options and not any(same_name(item.get("path", ""), options["name"]) for item in file.items if not is_gap(item)):
         return None
     if "text" in options:
@@ -421,6 +423,9 @@ def judge(vector: Object, genesis: Object) -> tuple[str, list[Difference], int, 
         return NOT_PROVED, differences, erased, 0
     if differences != []:
         return NOT_VALID, differences or [], erased, 0
+    last = json.loads(file.batches[file.proved - 1]) if file.proved else {}
+    if file.proved_lines() < last.get("after", 0) + last.get("lines", 0):  # its last line has become longer
+        return f"{NOT_PROVED} after line {file.proved_lines()}", [], erased, file.cut
     return NOT_PROVED if file.cut or file.hashes or file.proved < len(file.batches) else verdict, [], erased, file.cut
 
 

@@ -21,6 +21,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/checkpoint"
 	"github.com/lp2pnode/lp2pnode/internal/prooffile"
+	"github.com/lp2pnode/lp2pnode/internal/receiptfile"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
@@ -234,17 +235,19 @@ func readTlogProofOf(r *chain.Receipt, path string) ([]byte, error) {
 // readProofParts reads a receipt of any kind, or the parts of a proof.
 func readProofParts(path string, stdin io.Reader) (p prooffile.Parts, err error) {
 	p.Receipt, err = readInputWith(path, stdin, func(file io.Reader) ([]byte, error) {
-		parts, whole, err := prooffile.Read(file)
+		f, err := receiptfile.Read(file)
 		switch {
 		case errors.Is(err, prooffile.ErrDamaged):
 			return nil, fmt.Errorf("%s is a %w", path, err)
+		case errors.As(err, new(*receiptfile.UnsupportedError)):
+			return nil, fmt.Errorf("cannot pack %s: %w", path, err)
 		case err != nil:
 			return nil, err
-		case parts == nil:
-			return input.ReadAll(whole, prooffile.MaxBytes)
+		case f.Kind == receiptfile.TimeStamp:
+			return nil, fmt.Errorf("%s is a time-stamp, which a browser cannot check: pass it on as it is, for lp2pnode verify", path)
 		}
-		p.TlogProof = parts.TlogProof
-		return parts.Receipt, nil
+		p.TlogProof = f.TLogProof
+		return input.ReadAll(f.Body, prooffile.MaxBytes)
 	})
 	return p, err
 }

@@ -22,6 +22,8 @@ type verdict struct {
 	Signed  bool          `json:"signed"`        // the signature of the sender was checked, and is valid
 	Date    time.Time     `json:"date,omitzero"` // by which the record existed, if that is proved
 
+	Findings []record.Finding `json:"findings"` // all of them, the deciding one first
+
 	Organisation string `json:"organisation,omitempty"` // for which the sender wrote, if that is proved
 
 	Witnessed *record.Witnessed `json:"witnessed,omitempty"` // with --policy
@@ -71,6 +73,7 @@ type batchVerdict struct {
 	Continued   chain.Hash    `json:"continued,omitzero"` // the transaction of a later batch of the log
 
 	Excluded []string `json:"excluded,omitzero"` // patterns
+	Skipped  []string `json:"skipped,omitzero"`  // links and special files
 	record.Lineage
 }
 
@@ -78,7 +81,7 @@ type batchVerdict struct {
 func (v *verifier) showVerdict(found *record.BatchVerdict, file string) error {
 	out := &verdict{Result: found.Result, Code: found.Code, Summary: found.Summary, Basis: found.Basis, Final: found.Final, Signed: found.Signed, Date: found.Date}
 	out.Status, out.Notice, out.Organisation = found.Status, found.Notice, found.Organisation
-	out.Witnessed, out.Stamped = found.Witnessed, found.Stamped
+	out.Witnessed, out.Stamped, out.Findings = found.Witnessed, found.Stamped, found.Findings()
 	if found.Receipt != nil {
 		out.evidence = newEvidence(found.Receipt)
 	}
@@ -89,11 +92,11 @@ func (v *verifier) showVerdict(found *record.BatchVerdict, file string) error {
 		return show(v.cli, printVerdict)(out, nil)
 	}
 	var provedLines *uint64
-	if found.Code == record.CodeLogGrown {
+	if found.Code == record.CodeLogGrown || found.ProvedLines > 0 {
 		provedLines = &found.ProvedLines
 	}
 	return v.printBatchVerdict(batchVerdict{
-		ProvedLines: provedLines, Excluded: found.Excluded, Lineage: found.Lineage,
+		ProvedLines: provedLines, Excluded: found.Excluded, Skipped: found.Skipped, Lineage: found.Lineage,
 
 		verdict: out, Format: found.Format, Items: found.Items, Erased: found.Erased,
 		Unproved: found.Unproved, Item: found.Item, DamagedLine: found.DamagedLine, Continued: found.Continued,

@@ -54,7 +54,9 @@ func Verify(ctx context.Context, receiptFile, path string, o VerifyOptions) (*re
 	case err != nil:
 		return nil, err
 	case info.IsDir():
-		files, err := openTree(path, receiptFile, Options{LeftOut: o.LeftOut}.withDefaults().LeftOut)
+		var skipped []string
+		batch.Skipped = func() []string { return skipped }
+		files, err := openTree(path, receiptFile, o.noteLinks(path, &skipped))
 		if err != nil {
 			return nil, err
 		}
@@ -80,6 +82,20 @@ func Verify(ctx context.Context, receiptFile, path string, o VerifyOptions) (*re
 		return nil, ctx.Err()
 	}
 	return verdict, err
+}
+
+// noteLinks returns LeftOut, which also adds each link and special file of a directory to a list.
+func (o *VerifyOptions) noteLinks(dir string, list *[]string) func(path string, why error) {
+	leftOut := Options{LeftOut: o.LeftOut}.withDefaults().LeftOut
+	return func(path string, why error) {
+		if leftOut(path, why); !errors.Is(why, walk.Link) && !errors.Is(why, walk.Special) {
+			return
+		}
+		if inside, err := filepath.Rel(dir, path); err == nil {
+			path = inside
+		}
+		*list = append(*list, filepath.ToSlash(path))
+	}
 }
 
 // applyPatterns keeps the walk from reading what the comparison with a whole archive leaves out. A file

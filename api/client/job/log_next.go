@@ -65,6 +65,18 @@ func nextBatch(ctx context.Context, node *client.Client, batch *chain.Transactio
 	return next.id, err
 }
 
+// laterBatches returns up to n batches that follow a batch of a log, in their order.
+func laterBatches(ctx context.Context, node *client.Client, batch *chain.Transaction, n int) (later []record.LaterBatch, _ error) {
+	for hash := hashOf(batch.Data); len(later) < n; {
+		next, err := successor(ctx, node, batch.From, hash)
+		if err != nil || next.Lines == 0 {
+			return later, err
+		}
+		later, hash = append(later, record.LaterBatch{ID: next.id, Batch: next.Batch}), next.hash
+	}
+	return later, nil
+}
+
 // firstRecord returns the earliest record of a batch by a key, or zero.
 func firstRecord(ctx context.Context, node *client.Client, key chain.Address, hash chain.Hash) (placed, error) {
 	for b, err := range around(ctx, node, key, hash) {

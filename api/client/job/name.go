@@ -45,28 +45,41 @@ func (by issuer) isName(b record.Batch) func(client.RecordEntry) bool {
 	return func(r client.RecordEntry) bool { return r.From == by.key && r.Text == data }
 }
 
-// subjectOf returns the first subject that the key has given to a batch, or "".
-func (by issuer) subjectOf(ctx context.Context, node *client.Client, b record.Batch) (string, error) {
+// subjectsOf returns the subjects that the key has given to a batch, the first one first.
+func (by issuer) subjectsOf(ctx context.Context, node *client.Client, b record.Batch) (subjects []string, _ error) {
 	for m, err := range node.Mentions(ctx, b.Root) {
 		if err != nil {
-			return "", err
+			return subjects, err
 		}
 		r := record.Parse(m.Data)
-		if named, ok := r.NamedBatch(); ok && named == b && m.From == by.key {
-			return r.Subject, nil
+		if named, ok := r.NamedBatch(); ok && named == b && m.From == by.key && !slices.Contains(subjects, r.Subject) {
+			subjects = append(subjects, r.Subject)
 		}
 	}
-	return "", nil
+	return subjects, nil
 }
 
-// findName returns the name of an archive, or of the first batch of a log, or nil. If subject is
-// empty, any counts.
-func (by issuer) findName(ctx context.Context, node *client.Client, b record.Batch, subject string) (_ *record.BatchName, err error) {
-	if subject == "" {
-		if subject, err = by.subjectOf(ctx, node, b); subject == "" {
-			return nil, err
+// worstName returns the name of an archive, or of the first batch of a log, or nil. Of several, it
+// takes one that is withdrawn, or else one that is replaced, or else the first.
+func (by issuer) worstName(ctx context.Context, node *client.Client, b record.Batch) (worst *record.BatchName, _ error) {
+	severity := func(n *record.BatchName) int {
+		return slices.Index([]record.Status{record.Replaced, record.Withdrawn}, n.Standing.Status)
+	}
+	subjects, err := by.subjectsOf(ctx, node, b)
+	for _, subject := range subjects {
+		name, err := by.findName(ctx, node, b, subject)
+		if err != nil {
+			return worst, err
+		}
+		if name != nil && (worst == nil || severity(name) > severity(worst)) {
+			worst = name
 		}
 	}
+	return worst, err
+}
+
+// findName returns the name with a subject that an archive, or the first batch of a log, has, or nil.
+func (by issuer) findName(ctx context.Context, node *client.Client, b record.Batch, subject string) (*record.BatchName, error) {
 	names, behind, err := by.names(ctx, node, subject)
 	if err != nil {
 		return nil, err
@@ -94,14 +107,14 @@ func (by issuer) lacksName(ctx context.Context, node *client.Client, b record.Ba
 }
 
 // askAboutLineage returns the name of the batch in a record, and the fork of its log. It returns nil
-// for any other record, and for a later batch of a log unless the user demands what takes the search.
+// for any other record.
 func (o *VerifyOptions) askAboutLineage(ctx context.Context, tx *chain.Transaction, r client.RecordEntry) *record.Lineage {
 	subject, _ := record.CleanSubject(o.Subject) // "" after an error
 	if subject == r.ID.String() {
 		subject = ""
 	}
 	b, ok := place(tx.Data, r.ID, r.Location, r.Organisation)
-	if !ok || b.Lines > 0 && subject == "" && !o.Current {
+	if !ok {
 		return nil
 	}
 	l := &record.Lineage{}
@@ -111,8 +124,12 @@ func (o *VerifyOptions) askAboutLineage(ctx context.Context, tx *chain.Transacti
 			l.Fork, l.ForkLine = fork.id, fork.After+1
 		}
 	}
-	if l.Err == nil {
-		l.Name, l.Err = issuer{r.From, r.Organisation}.findName(ctx, o.Client, b.Batch, subject)
+	switch by := (issuer{r.From, r.Organisation}); {
+	case l.Err != nil:
+	case subject == "":
+		l.Name, l.Err = by.worstName(ctx, o.Client, b.Batch)
+	default:
+		l.Name, l.Err = by.findName(ctx, o.Client, b.Batch, subject)
 	}
 	return l
 }

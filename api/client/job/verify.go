@@ -12,7 +12,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client/archive"
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/internal/safefile"
+	"github.com/lp2pnode/lp2pnode/internal/receiptfile"
 	"github.com/lp2pnode/lp2pnode/internal/walk"
 )
 
@@ -27,6 +27,8 @@ type VerifyOptions struct {
 
 	// Client is a node that you trust, or nil. Its chain must have the receipt's blocks.
 	Client *client.Client
+	// NodeName is what the verdict calls that node. The default is "the node at URL".
+	NodeName string
 	// IfNeeded means that the node is just at hand. Verify then asks it only for Current, or if
 	// neither Trust nor Genesis can prove the receipt, and ignores it if it has another chain.
 	IfNeeded bool
@@ -59,12 +61,15 @@ func Verify(ctx context.Context, receiptFile string, o VerifyOptions) (*record.B
 	if err != nil {
 		return nil, err
 	}
-	receiptFile, done, err := o.openReceipt(ctx, receiptFile)
+	file, err := o.openReceipt(ctx, receiptFile)
 	if err != nil {
 		return unopened(err)
 	}
-	defer done()
-	allowForGrowth := watchGrowth(receiptFile)
+	defer file.close()
+	if o.TLogProof == nil {
+		o.TLogProof = file.TLogProof // which counts only with the caller's Policy
+	}
+	allowForGrowth := watchGrowth(file.path)
 	judge := func(receipt []byte, known record.Options) (record.Verdict, error) {
 		if r, err := record.ParseReceipt(receipt); err == nil {
 			if o.needsNode(r) {
@@ -75,25 +80,28 @@ func Verify(ctx context.Context, receiptFile string, o VerifyOptions) (*record.B
 		}
 		return record.Verify(receipt, known), ctx.Err()
 	}
-	if o.isTimeStamp(ctx) {
-		return o.verifyTimeStamp(ctx, judge)
+	switch file.Kind {
+	case receiptfile.Single:
+		return o.verifySingle(ctx, file.Body, judge)
+	case receiptfile.TimeStamp:
+		return o.verifyTimeStamp(ctx, file.Body, judge)
 	}
-	format, text, _ := record.Detect(walk.UntilDone(ctx, o.Receipt)) // text repeats the error
-	if format != "" {
-		return archive.Verify(ctx, receiptFile, o.Path, archive.VerifyOptions{
-			Options: o.Options, Text: text, Content: o.Content, VerifyReceipt: judge, LeftOut: o.LeftOut, Exclude: o.Exclude,
-		})
+	return archive.Verify(ctx, file.path, o.Path, archive.VerifyOptions{
+		Options: o.Options, Text: file.Body, Content: o.Content, VerifyReceipt: judge, LeftOut: o.LeftOut, Exclude: o.Exclude,
+	})
+}
+
+// verifySingle returns the verdict on the receipt of one record.
+func (o *VerifyOptions) verifySingle(ctx context.Context, file io.Reader, judge judgeFunc) (*record.BatchVerdict, error) {
+	receipt, err := input.ReadAll(input.NewReader(file), record.MaxInputBytes)
+	if err != nil {
+		return nil, o.unreadable(err)
 	}
-	receipt, err := input.ReadAll(text, record.MaxInputBytes)
-	switch {
-	case errors.Is(err, input.ErrTooLarge):
-		return nil, fmt.Errorf("%s is %w", o.Name, err)
-	case errors.Is(err, input.ErrEncoding):
-		return nil, fmt.Errorf("%s: %w", o.Name, err)
-	case err != nil:
-		return nil, err
-	}
-	if err := o.hashFile(ctx, receipt); err != nil {
+	if err := o.hashFile(ctx, io.Discard); errors.Is(err, errDirectory) {
+		if _, err := record.ParseReceipt(receipt); err == nil { // otherwise the verdict says that it is damaged
+			return nil, fmt.Errorf("%s is a directory, but %s is the receipt of one record: pass the recorded file, or the receipt file of the archive", o.Path, o.Name)
+		}
+	} else if err != nil {
 		return nil, err
 	}
 	verdict, err := judge(receipt, o.Options)
@@ -103,48 +111,12 @@ func Verify(ctx context.Context, receiptFile string, o VerifyOptions) (*record.B
 	return &record.BatchVerdict{Verdict: verdict}, nil
 }
 
-// openReceipt sets Receipt, and returns the file that has it, or "". A directory may contain its
-// receipt file, which is found by its bytes. So for a directory, a stream is saved first.
-func (o *VerifyOptions) openReceipt(ctx context.Context, path string) (file string, done func(), err error) {
-	done = func() {}
-	if o.Receipt == nil {
-		f, err := safefile.RetryOpen(func() (*os.File, error) { return os.Open(path) })
-		if err != nil {
-			return "", nil, err
-		}
-		o.Receipt, done = f, func() { _ = f.Close() } // it was only read
-		if info, err := f.Stat(); err == nil && safefile.IsFile(info.Mode()) {
-			file = path
-		}
-	}
-	if isProof, err := o.openProof(ctx); err != nil {
-		done()
-		return "", nil, err
-	} else if file != "" && !isProof {
-		return file, done, nil
-	}
-	if info, err := os.Stat(o.Path); err != nil || !info.IsDir() || o.Content != nil {
-		return "", done, nil
-	}
-	saved, err := os.CreateTemp("", "lp2pnode-receipt-*")
-	if err != nil {
-		return "", done, nil // the verdict then names such a file as new
-	}
-	defer done()
-	remove := func() { _, _ = saved.Close(), os.Remove(saved.Name()) }
-	size, err := io.Copy(saved, walk.UntilDone(ctx, o.Receipt))
-	if err != nil {
-		remove()
-		return "", nil, fmt.Errorf("cannot keep a copy of %s: %w", o.Name, err)
-	}
-	o.Receipt = io.NewSectionReader(saved, 0, size)
-	return saved.Name(), remove, nil
-}
+var errDirectory = errors.New("it is a directory")
 
-// hashFile sets File to what the receipt of one record is compared with.
-func (o *VerifyOptions) hashFile(ctx context.Context, receipt []byte) error {
+// hashFile sets File to what one record is compared with, and writes that content to also.
+func (o *VerifyOptions) hashFile(ctx context.Context, also io.Writer) error {
 	hash := func(content io.Reader) error {
-		file, err := record.HashFile(o.Path, content)
+		file, err := record.HashFile(o.Path, io.TeeReader(content, also))
 		o.File = &file
 		return err
 	}
@@ -153,11 +125,8 @@ func (o *VerifyOptions) hashFile(ctx context.Context, receipt []byte) error {
 		return walk.Read(ctx, o.Content, hash)
 	case o.Path == "":
 		return nil
-	case err != nil || !info.IsDir():
-		return walk.ReadFile(ctx, o.Path, hash)
+	case err == nil && info.IsDir():
+		return errDirectory
 	}
-	if _, err := record.ParseReceipt(receipt); err != nil {
-		return nil // the verdict says that it is damaged
-	}
-	return fmt.Errorf("%s is a directory, but %s is the receipt of one record: pass the recorded file, or the receipt file of the archive", o.Path, o.Name)
+	return walk.ReadFile(ctx, o.Path, hash)
 }

@@ -1,6 +1,7 @@
 package job
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,7 +40,7 @@ func (o *VerifyOptions) askNode(ctx context.Context, r *chain.Receipt, facts *re
 		}
 		return
 	}
-	facts.Node, node.Assumed = node, o.IfNeeded
+	facts.Node, node.Name, node.Assumed = node, o.nodeName(), o.IfNeeded
 	page, err := o.Client.FindRecords(ctx, client.RecordQuery{ID: chain.NewTransaction(r.Transaction).ID()})
 	switch {
 	case err != nil:
@@ -56,11 +57,18 @@ func (o *VerifyOptions) askNode(ctx context.Context, r *chain.Receipt, facts *re
 	}
 	node.Behind = err == nil && page.Behind != "" || err != nil && !errors.Is(err, client.ErrNoLookup)
 	if b, err := record.ParseBatch(r.Transaction.Data); err == nil && b.Lines > 0 {
-		facts.Continued, facts.Unanswered.Continued = nextBatch(ctx, o.Client, &r.Transaction)
-		if node.Behind && facts.Continued == (chain.Hash{}) && facts.Unanswered.Continued == nil {
+		facts.Later, facts.Unanswered.Continued = laterBatches(ctx, o.Client, &r.Transaction, facts.LaterNeeded())
+		if len(facts.Later) > 0 {
+			facts.Continued = facts.Later[0].ID
+		}
+		if node.Behind && len(facts.Later) < facts.LaterNeeded() && facts.Unanswered.Continued == nil {
 			facts.Unanswered.Continued = fmt.Errorf("%s may be out of date", node.Name)
 		}
 	}
+}
+
+func (o *VerifyOptions) nodeName() string {
+	return cmp.Or(o.NodeName, "the node at "+o.Client.Redacted())
 }
 
 // askAboutBlocks returns which blocks a node has at the heights of a receipt. If only the last
@@ -78,7 +86,7 @@ func askAboutBlocks(ctx context.Context, c *client.Client, r *chain.Receipt) (*r
 	if status.Final != nil {
 		final = status.Final.Height
 	}
-	node := &record.Node{Name: "the node at " + c.Redacted(), Final: r.Tip.Height <= final, RecordFinal: r.Header.Height <= final}
+	node := &record.Node{Final: r.Tip.Height <= final, RecordFinal: r.Header.Height <= final}
 	if node.Genesis, err = chain.NewRules(*params); err != nil {
 		return nil, err
 	}

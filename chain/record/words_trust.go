@@ -1,0 +1,197 @@
+package record
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+func sentence(format string, args ...any) []string { return []string{fmt.Sprintf(format, args...)} }
+
+func dateOf(timestampMS uint64) string { return roundUp(timestampMS).Format(dateLayout) }
+
+// sayBy says by when a proved record existed.
+func (r *report) sayBy() string {
+	switch {
+	case !r.date.IsZero():
+		return " by " + r.date.Format(dateLayout)
+	case r.anchor == byCaller:
+		return ""
+	case r.anchor == byRecordHash:
+		return fmt.Sprint(" by block ", r.receipt.Header.Height)
+	}
+	return fmt.Sprint(" by block ", r.receipt.Tip.Height)
+}
+
+func (r *report) explainAnchor() (all []string) {
+	switch tip := r.receipt.Tip.Height; r.anchor {
+	case byTipHash:
+		return sentence("This depends on the hash of block %d, which you gave.", tip)
+	case byRecordHash:
+		return sentence("This depends on the hash of block %d, which you gave. The record existed when that hash became known. The receipt's block %d and its date are not proved.", r.receipt.Header.Height, tip)
+	case byPublisher:
+		return sentence("This depends on the publisher of %s, because witnesses do not check the rules of the chain.", r.witnessed.Origin)
+	case byNode:
+		if all = sentence("This depends on %s, which has the receipt's block %d in its chain.", r.Node.Name, tip); r.isOpen() && r.hasValidators() {
+			all = append(all, "That block is not final yet.")
+		}
+	case byGenesis:
+		if all = sentence("This depends on the genesis file: the validators of chain %s made block %d final.", r.rules.Params.ChainID, tip); r.Policy == nil {
+			all = append(all, "The file cannot show whether they had been replaced before. To rule out keys of former validators, add --trust with the hash of a final block.")
+		}
+	}
+	return all
+}
+
+// explainDate says who vouches for the date, or how to get one.
+func (r *report) explainDate() (all []string) {
+	switch tip := &r.receipt.Tip; {
+	case r.anchor == byRecordHash:
+	case r.certified:
+		return sentence("The time is that of block %d plus %g s, because validators vote for no older block.", tip.Height, float64(r.rules.Params.MaxBehindMS())/1000)
+	case r.hasValidators():
+		return append(sentence("The record existed when the hash of that block became known. Its producer dated the block %s.", dateOf(tip.Timestamp)), r.askForCertificate())
+	default:
+		all = sentence("The time is that of block %d. It holds if at least one miner of blocks %d to %[1]d had the right time.", tip.Height, r.receipt.Header.Height)
+		if r.rules == nil {
+			all = append(all, "It also assumes a chain without validators, which the receipt does not show. To check that, add --genesis FILE.")
+		}
+	}
+	return all
+}
+
+// askForCertificate says how to get a date for which validators vouch.
+func (r *report) askForCertificate() string {
+	switch {
+	case r.untrusted != nil:
+		return r.explainRecovery() + " To prove a date, pass" + r.recoveryFlags()
+	case r.receipt.Finality != nil:
+		return "To prove a date, add --genesis FILE."
+	}
+	return fmt.Sprint("To prove a date, get the receipt that validators have signed: lp2pnode receipt ", r.receipt.Transaction.ID())
+}
+
+func (r *report) explainRecovery() string {
+	return fmt.Sprintf("The receipt depends on a recovery, by which the operators of chain %s replaced validators that were gone for good. Anybody can make such a file, so compare its hash with that of an operator: lp2pnode validator recover recovery.json --check shows it.", r.rules.Params.ChainID)
+}
+
+func (r *report) recoveryFlags() (flags string) {
+	for _, h := range r.untrusted {
+		flags += " --recovery " + h.String()
+	}
+	return flags
+}
+
+func (r *report) sayOfTrust(f finding) phrase {
+	tip := &r.receipt.Tip
+	switch d := f.detail.(type) {
+	case error:
+		return say("the receipt does not prove that chain %s has its block %d", r.rules.Params.ChainID, tip.Height).because("The reason: %v. Ask for a new receipt.", d)
+	case *chain.Header:
+		return say("block %d of the receipt is dated before chain %s began", d.Height, r.rules.Params.ChainID).
+			because("The block has the time %s, and the genesis file %s. No node accepts such a block.", dateOf(d.Timestamp), dateOf(r.rules.Params.Timestamp))
+	case otherBlock:
+		return say("the chain of %s does not have the receipt's block %d", r.Node.Name, d.block.Height).because("The receipt has %s there, the node has %s.", d.block.Hash, d.other)
+	case nodeBehind:
+		return say("block %d is not final at %s, which may be out of date", tip.Height, r.Node.Name).
+			because("The other nodes may have another block there. Try again later, or ask another node.").here(r.Unanswered.Standing)
+	}
+	switch f.Code {
+	case CodeUntrustedRecovery:
+		return say("if you trust this recovery of the validators, pass%s", r.recoveryFlags()).because("%s", r.explainRecovery())
+	case CodeOtherHash:
+		save := "--out new-receipt.json"
+		if r.format == Archive || r.format == Log { // a later receipt replaces the one before
+			save = ">> COPY, where COPY is a copy of " + cmp.Or(r.Name, "the receipt file")
+		}
+		return say("the receipt does not lead to the block that you trust").
+			because("It leads to block %d, %s. The record may still be in the chain. If your block comes after block %d, any node of the chain makes the right receipt: lp2pnode receipt %s --at %s %s",
+				tip.Height, tip.Hash, r.receipt.Header.Height, r.receipt.Transaction.ID(), r.Trust, save)
+	}
+	return r.askForTrust()
+}
+
+// here adds why a node has not answered, unless that is nil.
+func (p phrase) here(why error) phrase {
+	if why == nil {
+		return p
+	}
+	return p.because("Here %v.", why)
+}
+
+// askForTrust says what would prove the receipt.
+func (r *report) askForTrust() phrase {
+	p := say("compare this hash with somebody you trust: %s", r.receipt.Tip.Hash).
+		because("The receipt is consistent, but anybody can make such a receipt. It is proved if block %d of the chain has this hash: a running node shows it with lp2pnode block %[1]d.", r.receipt.Tip.Height)
+	switch {
+	case r.Node != nil && r.Node.Block != chain.Hash{}:
+		return p.because("The chain of %s has another block there, which is not final yet. If the record is in that chain, get a new receipt: lp2pnode receipt %s", r.Node.Name, r.receipt.Transaction.ID())
+	case r.Node != nil:
+		return p.because("The chain of %s does not have that block yet.", r.Node.Name)
+	case r.receipt.Finality != nil:
+		return p.because("The genesis file of the chain proves it too: pass it with --genesis.")
+	case r.Genesis != nil && r.hasValidators():
+		return p.because("The receipt does not prove that this block is final. Ask for a new one.")
+	case r.Genesis != nil:
+		return p.because("The genesis file is not enough, because chain %s has no validators: add --trust HASH.", r.rules.Params.ChainID)
+	}
+	return p
+}
+
+// explainNode says why the answer of a node is missing, or does not count.
+func (r *report) explainNode() []string {
+	switch {
+	case r.isRefuted():
+	case r.has(CodeNodeSilent) && r.adopted == nil:
+		return sentence("The node was not checked: %v.", r.Unanswered.Node)
+	case r.foreign != nil && r.Genesis == nil:
+		return sentence("The record is not signed for the chain of %s. It may belong to another chain.", r.foreign.Name)
+	case r.foreign != nil && (!r.foreign.Assumed || len(r.findings) > 0 && r.findings[0].Result == NotProved):
+		return sentence("The chain of %s has another genesis file, so that node proves nothing.", r.foreign.Name)
+	}
+	return nil
+}
+
+func (r *report) sayWitnessed() string {
+	if w := r.witnessed; w != nil && !w.By.IsZero() {
+		return fmt.Sprintf(", witnessed by %s by %s", strings.Join(w.Witnesses, " and "), w.By.Format(dateLayout))
+	}
+	return ""
+}
+
+func (r *report) explainWitnesses() []string {
+	switch w := r.witnessed; {
+	case w == nil:
+		return nil
+	case w.By.IsZero():
+		return sentence("The log %s has signed a checkpoint with block %d. Your policy needs no witness, so that log may show others another history.", w.Origin, r.receipt.Tip.Height)
+	default:
+		return sentence("The witnesses of your policy have cosigned a checkpoint of %s with block %d. They cosign no other history of that log.", w.Origin, r.receipt.Tip.Height)
+	}
+}
+
+func (r *report) sayOfWitnesses(f finding) phrase {
+	switch d := f.detail.(type) {
+	case error:
+		return say("it is not known whether block %d is witnessed", r.receipt.Tip.Height).
+			because("The reason: %v. That says nothing about the record. Check your policy, or get the checkpoints from another place.", d)
+	case otherHistory:
+		difference := fmt.Sprintf("The receipt has %s there, the checkpoint has %s.", d.block.Hash, d.other)
+		if d.included {
+			difference = "The checkpoint has that block, but other blocks before it."
+		}
+		return say("the witnessed history of %s does not lead to the receipt's block %d", d.origin, d.block.Height).
+			because("%s The receipt is of a second history, or of another chain.", difference)
+	case fewCosignatures:
+		p := say("too few witnesses have cosigned the checkpoint of %s", d.origin).
+			because("It has no cosignature of %s. A witness may be offline, or may have seen another history. Try again later, with --checkpoints.", strings.Join(d.missing, " or "))
+		if d.contradicts {
+			p = p.because("That checkpoint also contradicts the receipt.")
+		}
+		return p
+	}
+	return say("no checkpoint that you gave has the receipt's block %d", r.receipt.Tip.Height).
+		because("Name the directory or URL of the log with --checkpoints. If you did, try again later: a checkpoint has only the blocks below its final block, so a new record is in one after the next record or heartbeat, once the publisher has run.")
+}
