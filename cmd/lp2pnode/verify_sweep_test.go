@@ -271,7 +271,11 @@ func (c *sweepCase) sweep(s *verdictSweep, down string) {
 		if !strings.Contains(e.families, c.form.family) || e.cut && (c.state.name == "withdrawn by id" || c.state.name == "forked") {
 			continue // those states are of the last batch
 		}
-		for _, demand := range []string{"", "current", "complete", "from", "subject"} {
+		demands := []string{"", "current", "complete", "from", "subject"}
+		if !tier.Asked(tier.Long) {
+			demands = []string{demands[rng.IntN(2)], demands[2+rng.IntN(3)]}
+		}
+		for _, demand := range demands {
 			for _, node := range []string{"up", []string{"down", "off"}[rng.IntN(2)]} {
 				q := original
 				q.node, q.demand, q.wrapper = node, demand, []string{"", "", "piped", "packed"}[rng.IntN(4)]

@@ -445,3 +445,32 @@ func TestDamageGivesNoWrongAnswer(t *testing.T) {
 	}
 	t.Logf("%d cases: %v", 2*len(cases), outcomes)
 }
+
+// A validator that has not voted for its last blocks cannot tell that its damaged log has lost them.
+// It has to fetch them again all the same.
+func TestUnnoticedLossOfALogIsFetchedAgain(t *testing.T) {
+	tier.Need(t, tier.Simulation)
+	synctest.Test(t, func(t *testing.T) {
+		s := newSweep(t, 1, 4)
+		n, votes := s.victim, path.Join(dataDir, finalizer.VoteFileName)
+		s.Leave(n)
+		earlierVotes := n.readFile(votes)
+		s.Restart(n)
+		s.record()
+		s.Crash(n)
+		must(0, store.WriteFile(n.disk, votes, earlierVotes)) // as if the others had been a quorum without it
+		for _, file := range n.filesByKind()["chain/.log"] {
+			n.harm(file, "empty", s.rng)
+		}
+		final := s.Nodes[1].Ledger().Final().Height
+		n.Machine.PowerOn()
+		n.follower = newFollower()
+		if must(0, n.open()); n.Ledger().Final().Height >= final {
+			t.Fatal("the node has lost nothing")
+		}
+		n.run()
+		s.await("the lost blocks", 2*time.Minute, func() bool { return n.isWhole() && n.Ledger().Final().Height >= final })
+		s.checkAnswers()
+		must(0, n.Node.Store().Verify(t.Context(), nil))
+	})
+}

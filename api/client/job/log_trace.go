@@ -26,6 +26,7 @@ type trace struct {
 	node  *client.Client
 	key   chain.Address
 	exact bool // it reads no history
+	limit int  // overtaking, or less in a test
 
 	at   placed // the batch that it has reached
 	fork placed // the earlier branch that is nearest to the start of the log, or zero
@@ -35,10 +36,10 @@ type trace struct {
 }
 
 // traceLog returns the first batch of a log, and a branch that came before that of last, or zero.
-func traceLog(ctx context.Context, node *client.Client, key chain.Address, last placed) (first, fork placed, err error) {
-	t := &trace{node: node, key: key, at: last}
+func traceLog(ctx context.Context, node *client.Client, key chain.Address, last placed, limit int) (first, fork placed, err error) {
+	t := &trace{node: node, key: key, at: last, limit: limit}
 	if err = t.run(ctx); errors.Is(err, errRepeated) { // a branch may lie between the two records
-		t = &trace{node: node, key: key, at: last, exact: true}
+		t = &trace{node: node, key: key, at: last, limit: limit, exact: true}
 		err = t.run(ctx)
 	}
 	return t.at, t.fork, err
@@ -114,7 +115,7 @@ func (t *trace) readHistory(ctx context.Context) error {
 		if i < 0 {
 			return err
 		}
-		if rival, err := t.find(ctx, i+1+overtaking, func(b *placed) bool { return b.Previous == previous }); rival >= 0 || err != nil {
+		if rival, err := t.find(ctx, i+1+t.limit, func(b *placed) bool { return b.Previous == previous }); rival >= 0 || err != nil {
 			return err
 		}
 		t.moveTo(t.earlier[i])
@@ -150,7 +151,7 @@ func (t *trace) stepBack(ctx context.Context) error {
 	if t.moveTo(before); !overtook {
 		return nil
 	}
-	i, err := t.find(ctx, overtaking, func(b *placed) bool { return b.id == next.id })
+	i, err := t.find(ctx, t.limit, func(b *placed) bool { return b.id == next.id })
 	if i < 0 && err == nil {
 		err = fmt.Errorf("the key has recorded line %d long before the lines that it follows, so it can replace it unnoticed", next.After+1)
 	}

@@ -120,7 +120,7 @@ func (o *VerifyOptions) askAboutLineage(ctx context.Context, tx *chain.Transacti
 	l := &record.Lineage{}
 	if b.Previous != (chain.Hash{}) {
 		var fork placed
-		if b, fork, l.Err = traceLog(ctx, o.Client, r.From, b); fork.Lines > 0 {
+		if b, fork, l.Err = traceLog(ctx, o.Client, r.From, b, overtaking); fork.Lines > 0 {
 			l.Fork, l.ForkLine = fork.id, fork.After+1
 		}
 	}
