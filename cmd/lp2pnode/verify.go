@@ -60,7 +60,7 @@ RECEIPT may be an RFC 3161 time-stamp of lp2pnode serve, or the reply that has i
 no receipt, the command asks a node for one. A time-stamp that was dated back is NOT VALID.
 
 The first line is the verdict, and so is the exit status: 0 VALID, 1 NOT VALID, 2 NOT PROVED
-YET. With --json, the field code says why. A node also says whether the issuer has replaced or
+YET. With --json, the field code says why, and findings has all reasons. A node also says whether the issuer has replaced or
 withdrawn the record. Such a receipt is still VALID, unless you pass --current.
 
 On a chain with organisations, the first line names the one that wrote the record. A node also
