@@ -1,6 +1,6 @@
 // Finds the item of an archive for which one file of the user stands (protocol §9.4).
 
-import { comparableName, quoted, sameName } from "./content.js";
+import { comparableName, sameName } from "./content.js";
 
 /**
  * @typedef {import("./batch.js").Leaf} Leaf
@@ -15,10 +15,10 @@ export function sameBaseName(a, b) {
   return sameName(a.slice(a.lastIndexOf("/") + 1), b.slice(b.lastIndexOf("/") + 1));
 }
 
-/** @param {Comparison} c @param {Copy} copy @param {string} path */
-export function rejectFile(c, copy, path) {
+/** @param {Comparison} c @param {string} path @param {string} equal an item with the content of the file, or "" */
+export function rejectFile(c, path, equal) {
   c.differences.push({ change: "changed", path });
-  c.mismatch = `${copy.name} is not the file ${quoted(path)} on record`;
+  c.mismatches.push({ kind: "file", path, equal });
 }
 
 /**
@@ -59,14 +59,13 @@ export async function compareFile(c, next, copy, name) {
   const [likeliest, same] = [fitting[0], fitting.find((f) => f.equal)];
   if (!likeliest) {
     c.item = namesake || equal;
-    if (!c.item) c.mismatch = `the archive has no file with the path or the content of ${copy.name}`;
+    if (!c.item) c.mismatches.push({ kind: "noSuchFile" });
   } else if (same === likeliest) {
     [c.item, c.rival] = [same.path, fitting.find((f) => !f.equal)?.path ?? ""];
   } else if (same || likeliest.names === 1 && namesake) { // a namesake may have been copied out of its folder
     [c.item, c.rival, c.doubtful] = [same?.path ?? namesake, likeliest.path, true];
   } else {
-    rejectFile(c, copy, likeliest.path);
-    if (equal) c.notes.push(`Its content is on record as ${quoted(equal)}.`);
+    rejectFile(c, likeliest.path, equal);
   }
-  [c.subject, c.renamed] = [`${copy.name}, as ${quoted(c.item)},`, !sameBaseName(copy.path, c.item)];
+  c.renamed = !sameBaseName(copy.path, c.item);
 }

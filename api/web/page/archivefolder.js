@@ -3,8 +3,7 @@
 import { sortKey } from "./batch.js";
 import { toHex } from "./bytes.js";
 import { comparableName, sameName } from "./content.js";
-import { exceptExcluded, IGNORE_NAME, ignoreFileOf, isExcluded, parsePatterns, patternsOf } from "./exclude.js";
-import { plural } from "./format.js";
+import { IGNORE_NAME, ignoreFileOf, isExcluded, parsePatterns, patternsOf } from "./exclude.js";
 import { sha256OfBlob } from "./sha256.js";
 
 /**
@@ -102,7 +101,7 @@ export async function compareFolder(c, next, folder, receipt, exclude = "") {
     if (leaf && !isGap(leaf)) files++;
     return leaf;
   }, { ...folder, entries }, receipt);
-  [c.subject, c.excluded, c.noFile] = [`${folder.name} with ${plural(files, "file")}`, exceptExcluded(recorded, typed), files === 0];
+  [c.files, c.ignored, c.excluded] = [files, recorded.map((p) => p.text), typed.map((p) => p.text)];
 }
 
 /**

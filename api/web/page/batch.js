@@ -22,6 +22,7 @@ export const [ARCHIVE, LOG, ITEM] = ["lp2p-archive/1", "lp2p-log/1", "lp2p-item/
 const MAX_WAITING = 64; // batches without a receipt
 const MARK_LETTERS = 4096; // other than white space, at the start of a file, which show its kind
 const UNENDED_MARK = 9; // a tab before an item, whose line may go on
+const RESTART_MARK = "6c6f7374"; // "lost" begins the salts of a log whose recorder had to begin again
 const ZERO_HASH = "0".repeat(64);
 
 /** @type {Leaf} */
@@ -169,6 +170,8 @@ export class BatchReader {
     this.unended = false; // it is a line that may go on
     /** @type {number[]} the lines that came again */
     this.repeated = [];
+    /** @type {boolean | null} the first item that is not erased has the mark of a restart */
+    this.restarted = null;
     this.cutLine = 0; // the last line of a log's receipt file, if the file ends in the middle of it
     this.erased = 0;
     this.lastKey = ""; // of the last path
@@ -275,6 +278,7 @@ export class BatchReader {
       [leaf, hash] = [leafOf(fields), await leafHash(utf8(canonical(fields)))];
       if (check !== toHex(hash.subarray(0, 4))) throw new Error("the item was changed: it does not have its checksum");
       if ((this.format === ARCHIVE) !== (leaf.path !== "")) throw new Error("an archive has only files, and a log only lines");
+      this.restarted ??= fields.salt.startsWith(RESTART_MARK);
     }
     if (this.format === ARCHIVE && this.previous !== "") throw new Error("an archive has no items after its batch");
     if (leaf.path !== "") {
@@ -376,7 +380,8 @@ function lineOfBadJSON(text) {
 }
 
 /**
- * Reads the proof of one item. Returns its leaf, its number in the archive or log, and the receipt.
+ * Reads the proof of one item. Returns its leaf, its number in the archive or log, the receipt, and whether it is a
+ * line with the mark of a restart.
  * @param {Blob} file
  */
 export async function readItem(file) {
@@ -394,7 +399,8 @@ export async function readItem(file) {
     const path = p.proof.map((/** @type {string} */ hash) => fromHex(hash, 32));
     await checkProof(utf8(canonical(p.leaf)), p.index, size, path, fromHex(batch.root, 32))
       .catch(() => { throw new Error("the item is not in the batch on record"); });
-    return { leaf, number: (batch.after ?? 0) + p.index + 1, receipt: utf8(canonical(p.receipt)) };
+    const restarted = leaf.path === "" && p.leaf.salt.startsWith(RESTART_MARK);
+    return { leaf, number: (batch.after ?? 0) + p.index + 1, receipt: utf8(canonical(p.receipt)), restarted };
   } catch (error) {
     throw new Damage(lineOfBadJSON(new TextDecoder().decode(raw)), /** @type {Error} */ (error).message);
   }

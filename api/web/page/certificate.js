@@ -1,6 +1,7 @@
 // What the print of a valid verdict has below its sentence. Its reader has no node and no page.
 
 import { h } from "./dom.js";
+import { OBSOLETE } from "./findings.js";
 import { recordOf, utc } from "./format.js";
 
 /**
@@ -8,14 +9,21 @@ import { recordOf, utc } from "./format.js";
  * @param {HTMLElement[]} claims the rows of what the receipt says
  * @param {boolean} isBatch the record is a root, so no node has the receipt of the document
  */
-export function certificateOf({ genesis, id, receipt, final }, { status, notice, organisation, witnessed }, claims, isBatch) {
-  const { tip, transaction } = /** @type {import("./receipt.js").Receipt} */ (receipt);
+export function certificateOf({ genesis, id, receipt, final }, found, claims, isBatch) {
+  const { status, notice, organisation, witnessed, vouching, reservations } = found;
+  const { tip, transaction, finality } = /** @type {import("./receipt.js").Receipt} */ (receipt);
   const byGenesis = final && genesis;
   const hasDocument = isBatch || recordOf(transaction.data).file;
   const command = (/** @type {string} */ text) => h("p", {}, h("code", {}, text));
   return [
-    status !== "unknown" && status !== "current" && h("p", {}, notice),
+    OBSOLETE.includes(status ?? "") && h("p", {}, notice),
     h("dl", { class: "fields" }, claims),
+    h("h3", {}, "Who vouches for the date"),
+    h("p", {}, vouching),
+    final && finality && h("p", { id: "signers" }, `These validators have signed block ${tip.height}: `,
+      Object.keys(finality.certificate.signatures).flatMap((address, i) => [i > 0 && ", ", h("code", {}, address)])),
+    reservations.length > 0 && h("h3", {}, "Reservations"),
+    ...reservations.map((text) => h("p", { class: "reservation" }, text)),
     h("h3", {}, "How to check this certificate"),
     h("p", {}, "Anybody can print such a page, so the paper alone proves nothing."),
     h("ol", {},

@@ -1,13 +1,15 @@
 // The whole check of a receipt of any kind: read it, gather what the page knows, and conclude. Both pages call this.
 
 import { Damage, kindOfReceipt } from "./batch.js";
-import { concludeBatch, concludeDamage } from "./batchverdict.js";
+import { judgeItems } from "./batchverdict.js";
 import { compareBatch, compareItem } from "./compare.js";
-import { notValid } from "./conclusion.js";
+import { conclusionOf } from "./conclusion.js";
+import { NOT_PROVED, NOT_VALID, Report } from "./findings.js";
+import { foreignFormatOf } from "./formats.js";
 import { readText } from "./input.js";
 import { DamagedProof, encodePart, isProof, readProof } from "./prooffile.js";
 import { checkReceipt, MAX_RECEIPT_BYTES, parseReceipt } from "./receipt.js";
-import { conclude } from "./verdict.js";
+import { judgeReceipt } from "./verdict.js";
 import { testimonyOf } from "./witness.js";
 
 /**
@@ -15,11 +17,12 @@ import { testimonyOf } from "./witness.js";
  * @typedef {import("./receipt.js").Verdict} Verdict
  * @typedef {import("./verdict.js").Demands} Demands
  * @typedef {import("./verdict.js").Facts} Facts
- * @typedef {{genesis: import("./finality.js").Genesis, factsOf: (r: Receipt, id: string) => Promise<Facts>}} Chain
- *   what a page knows of its chain
+ * @typedef {{genesis: import("./finality.js").Genesis, factsOf: (r: Receipt, id: string, laterNeeded: number) => Promise<Facts>}}
+ *   Chain what a page knows of its chain. laterNeeded is how many later batches of a log can change the verdict.
  * @typedef {{raw: Uint8Array | null, v: Verdict | null, batch: import("./compare.js").Comparison | Damage | null,
- *   facts: Facts, damagedProof?: string, carried?: Uint8Array}} Checked raw is the receipt that decides. It and v are null
- *   if a receipt file has none, or if a proof is damaged. carried is the tlog-proof that a proof has.
+ *   facts: Facts, damagedProof?: string, foreign?: string, carried?: Uint8Array}} Checked raw is the receipt that decides.
+ *   It and v are null if a receipt file has none, if a proof is damaged, or if the file is in the format foreign, which
+ *   a page cannot check. carried is the tlog-proof that a proof has.
  */
 
 // Many of these formats ignore what a file begins with, so an altered document could pose as a proof.
@@ -70,14 +73,18 @@ export async function checkFile(file, demands, trust, chain, progress = () => {}
     if (error instanceof DamagedProof) return { raw: null, v: null, batch: null, facts: {}, damagedProof: error.message };
     throw error;
   }
-  const { raw, batch } = await readReceipt(proof ? new Blob([proof.receipt]) : file, demands, trust, progress);
+  const body = proof ? new Blob([proof.receipt]) : file;
+  const foreign = await foreignFormatOf(body);
+  if (foreign) return { raw: null, v: null, batch: null, facts: {}, foreign };
+  const { raw, batch } = await readReceipt(body, demands, trust, progress);
   const v = raw && await checkReceipt(raw, trust.genesis, trust.recoveries);
   const carried = proof?.tlogProof.length ? proof.tlogProof : undefined;
   const checked = { raw, v, batch, carried, facts: {} };
   if (!v?.consistent || !v.receipt) return checked;
   if (trust.policy) v.testimony = await testimonyOf(v.receipt, trust.policy, trust.tlogProof ?? (carried ? new Blob([carried]) : null));
   if (!chain || v.genesis?.hash !== chain.genesis.hash) return checked;
-  return { ...checked, facts: { ...await chain.factsOf(v.receipt, v.id), ownGenesis: v.genesis !== chain.genesis } };
+  const waiting = batch && "log" in batch ? batch.log.waiting.length : 0;
+  return { ...checked, facts: { ...await chain.factsOf(v.receipt, v.id, waiting + 1), ownGenesis: v.genesis !== chain.genesis } };
 }
 
 /**
@@ -89,14 +96,16 @@ export function copyOfChecked({ raw, batch, carried }) {
   return new Blob(carried ? ["<html>", encodePart("RECEIPT", raw), encodePart("TLOG PROOF", carried)] : [raw]);
 }
 
-/**
- * @param {Checked} checked @param {Demands} demands
- * @returns {import("./batchverdict.js").BatchConclusion}
- */
-export function concludeChecked({ v, batch, facts, damagedProof }, demands) {
-  if (damagedProof) return notValid("damaged", "the proof was cut off or changed", `The reason: ${damagedProof}. Ask for another copy.`);
-  if (batch instanceof Damage) return concludeDamage(batch);
-  return batch ? concludeBatch(batch, v, demands, facts) : conclude(/** @type {Verdict} */ (v), demands, facts);
+/** @param {Checked} checked @param {Demands} demands */
+export function concludeChecked({ v, batch, facts, damagedProof, foreign }, demands) {
+  const report = new Report(demands, facts, batch instanceof Damage ? null : batch);
+  if (damagedProof) report.add(NOT_VALID, "damaged", { part: "proof", why: damagedProof });
+  else if (foreign) report.add(NOT_PROVED, "cannot_check", foreign);
+  else if (batch instanceof Damage) report.addOfItems(NOT_VALID, "damaged", batch);
+  else if (v) judgeReceipt(report, v);
+  else report.add(NOT_PROVED, "no_receipt_yet");
+  if (report.items) judgeItems(report, report.items);
+  return conclusionOf(report);
 }
 
 /**

@@ -5,10 +5,8 @@ import { compareFolder, findEntry, isGap } from "./archivefolder.js";
 import { ARCHIVE, BatchReader, ERASED, ITEM, LOG, readItem, sumOf } from "./batch.js";
 import { utf8 } from "./bytes.js";
 import { compareLog, findLine } from "./comparelog.js";
-import { comparableName, quoted, sameName } from "./content.js";
-import { batchSummary, plural } from "./format.js";
+import { comparableName, sameName } from "./content.js";
 import { textParts } from "./input.js";
-import { quoteLine } from "./linecause.js";
 
 /**
  * @typedef {import("./batch.js").Leaf} Leaf
@@ -17,6 +15,9 @@ import { quoteLine } from "./linecause.js";
  *   it is
  * @typedef {"changed" | "missing" | "new" | "unreadable" | "left_out"} Change
  * @typedef {{change: Change, path?: string, line?: number}} Difference
+ * @typedef {{kind: "text" | "notAFolder" | "noSuchFile"} | {kind: "file", path: string, equal: string}
+ *   | {kind: "line", change: Change, line: number, want: Leaf, got: Leaf | null}} Mismatch why the user's text or copy is
+ *   not on record. equal is an item with the content of the file, or "". got is null if the log has ended.
  * @typedef {object} Comparison
  * @property {string} format
  * @property {Uint8Array | null} receipt the one that decides
@@ -29,22 +30,33 @@ import { quoteLine } from "./linecause.js";
  * @property {string} rival another path for which the file may stand, and from whose content it differs
  * @property {boolean} doubtful rival is likelier than item
  * @property {boolean} named an item has the demanded name
- * @property {string} subject what is on record
- * @property {string} excluded the words that name the patterns whose files were not compared, or ""
- * @property {boolean} noFile they leave no file of the archive
- * @property {string} mismatch why the user's copy is not, unless differences says it
+ * @property {Leaf | null} leaf of the proof of one item
+ * @property {number} number of that item, from 1
+ * @property {number | null} files how many of the archive were compared, if a folder was
+ * @property {string[]} ignored the patterns of the folder's own file, whose files were not compared
+ * @property {string[]} excluded the same for the patterns of the user
+ * @property {string} compression of the user's log, if the page cannot unpack it
+ * @property {Mismatch[]} mismatches
  * @property {Difference[]} differences
  * @property {import("./comparelog.js").LogFacts} log
- * @property {string[]} notes sentences for the basis
  */
 
 /** @param {string} format @returns {Comparison} */
 function newComparison(format) {
   return {
     format, receipt: null, items: 0, erased: 0, erasedLines: [], unproved: 0, item: "", renamed: false, rival: "",
-    doubtful: false, named: false, subject: "", mismatch: "", differences: [], notes: [], excluded: "", noFile: false,
-    log: { grownAfter: null, repeated: [], cutLine: 0 },
+    doubtful: false, named: false, leaf: null, number: 0, files: null, ignored: [], excluded: [], compression: "",
+    mismatches: [], differences: [],
+    log: { grownAfter: null, longer: 0, recorded: 0, waiting: [], repeated: [], restarted: false, cutLine: 0 },
   };
+}
+
+/**
+ * Counts the differences of some kinds.
+ * @param {Comparison} c @param {...Change} changes
+ */
+export function countOf({ differences }, ...changes) {
+  return differences.filter((d) => changes.includes(d.change)).length;
 }
 
 /**
@@ -68,10 +80,9 @@ export async function compareBatch(file, { content, text, name = "", exclude }, 
     while (leaf === ERASED) leaf = await next();
     return leaf;
   };
-  if (text) {
-    c.mismatch = "the receipt file records no single text: compare a file with it, or use the proof of one line";
-  } else if (content && "entries" in content) {
-    if (r.format === LOG) c.mismatch = `${content.name} is a folder, but the receipt file records a log`;
+  if (text && r.format === ARCHIVE) c.mismatches.push({ kind: "text" });
+  if (content && "entries" in content) {
+    if (r.format === LOG) c.mismatches.push({ kind: "notAFolder" });
     else await compareFolder(c, nextFile, content, file, exclude);
   } else if (content) {
     await (r.format === ARCHIVE ? compareFile(c, nextFile, content, name) : compareLog(c, r, next, content));
@@ -80,11 +91,10 @@ export async function compareBatch(file, { content, text, name = "", exclude }, 
   await r.finish();
   Object.assign(c, { receipt: r.receipt?.raw ?? null, items: r.items, erased: r.erased });
   if (r.format === LOG) {
-    Object.assign(c.log, { repeated: r.repeated, cutLine: r.cutLine });
+    const [{ waiting, repeated, restarted, cutLine }, { after = 0, lines = 0 }] = [r, r.receipt?.batch ?? {}];
+    Object.assign(c.log, { recorded: after + lines, waiting, repeated, restarted, cutLine });
     c.unproved = r.items - r.provedItems();
-    c.subject = content ? `${content.name} with ${plural(r.items, "line")}` : `a log of ${plural(r.provedItems(), "line")}`;
   }
-  if (r.receipt) c.subject ||= batchSummary(r.receipt.batch);
   return c;
 }
 
@@ -93,25 +103,19 @@ export async function compareBatch(file, { content, text, name = "", exclude }, 
  * @param {Blob} file @param {Demands} demands
  */
 export async function compareItem(file, { content, text, name = "" }) {
-  const { leaf, number, receipt } = await readItem(file);
+  const { leaf, number, receipt, restarted } = await readItem(file);
   const { path } = leaf;
-  const c = { ...newComparison(ITEM), receipt, items: 1, item: path, named: sameName(path, name) };
-  const hash = `with SHA-256 ${leaf.sum.split(":")[1]}`;
-  if (!content) {
-    c.subject = path ? `a file ${quoted(path)} ${hash}` : `line ${number} of a log, ${leaf.line ? quoteLine(leaf.line) : hash},`;
-  } else if (!("entries" in content)) {
-    c.subject = path ? `${content.name}, as ${quoted(path)},` : `line ${number} of ${content.name}`;
-    c.renamed = path !== "" && !sameBaseName(content.path, path);
-    if (!path) await findLine(c, leaf, number, content);
-    else if (`${content.size}:${content.sha256}` !== leaf.sum) rejectFile(c, content, path);
-  } else if (path) {
-    c.subject = `the file ${quoted(path)} of ${content.name}`;
-    await findEntry(c, leaf, content);
-  } else {
-    c.mismatch = `${content.name} is a folder, but the receipt file records a line`;
-  }
-  if (text && (path || sumOf({ ...leaf, line: utf8(text) }) !== sumOf(leaf))) {
-    c.mismatch = `the text ${quoted(text, 60)} is not the item on record`;
+  const c = { ...newComparison(ITEM), receipt, items: 1, item: path, leaf, number, named: sameName(path, name) };
+  c.log.restarted = restarted;
+  if (text && (path || sumOf({ ...leaf, line: utf8(text) }) !== sumOf(leaf))) c.mismatches.push({ kind: "text" });
+  if (content && "entries" in content) {
+    if (path) await findEntry(c, leaf, content);
+    else c.mismatches.push({ kind: "notAFolder" });
+  } else if (content && path) {
+    c.renamed = !sameBaseName(content.path, path);
+    if (`${content.size}:${content.sha256}` !== leaf.sum) rejectFile(c, path, "");
+  } else if (content) {
+    await findLine(c, leaf, number, content);
   }
   return c;
 }

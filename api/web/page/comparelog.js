@@ -2,8 +2,8 @@
 
 import { ERASED, extendsLine, sumOf } from "./batch.js";
 import { toHex } from "./bytes.js";
+import { compressionOf } from "./formats.js";
 import { fileParts, textParts, UnfitText } from "./input.js";
-import { causeOfChange, showLines } from "./linecause.js";
 import { logLines } from "./lines.js";
 
 /**
@@ -13,6 +13,10 @@ import { logLines } from "./lines.js";
  * @typedef {import("./compare.js").Copy} Copy
  * @typedef {object} LogFacts
  * @property {number | null} grownAfter if the log goes on after all recorded lines, how many of these it has whole
+ * @property {number} longer with grownAfter, the line that only begins with its unended item, or 0
+ * @property {number} recorded the last line of the last batch that has a receipt
+ * @property {import("./format.js").Batch[]} waiting the batches that have no receipt
+ * @property {boolean} restarted its salts say that the recorder had to begin again
  * @property {number[]} repeated the lines that were recorded in parts
  * @property {number} cutLine the line in the middle of which the receipt file ends, or 0
  */
@@ -31,16 +35,22 @@ async function gunzip(file) {
 
 /**
  * Returns a function that returns the log's next line, or null at its end. UTF-16 is decoded. If only the log has the
- * byte order mark of UTF-8, an editor has added it. If only the log begins as gzip does, it was compressed since.
- * @param {Copy} copy @param {Leaf | null} first the first recorded line, if it is known
+ * byte order mark of UTF-8, an editor has added it. If only the log begins as a compressed file does, it was compressed
+ * since. A browser unpacks only gzip, so after any other compression this notes its name and returns null.
+ * @param {Comparison} c @param {Copy} copy @param {Leaf | null} first the first recorded line, if it is known
  */
-async function linesOfLog({ name, blob }, first) {
+async function linesOfLog(c, { name, blob }, first) {
   const failed = (/** @type {Error} */ error) => { throw new UnreadableLog(name, { cause: error }); };
-  const markOf = (/** @type {Uint8Array} */ bytes) => /^(1f8b|efbbbf|fffe|feff)/.exec(toHex(bytes.subarray(0, 3)))?.[0];
-  const markOfFile = async (/** @type {Blob} */ file) => markOf(new Uint8Array(await file.slice(0, 3).arrayBuffer().catch(failed)));
-  const recorded = markOf(first?.line ?? new Uint8Array());
-  const log = await markOfFile(blob) !== "1f8b" || recorded === "1f8b" ? blob : await gunzip(blob).catch(failed);
-  const mark = await markOfFile(log);
+  const markOf = (/** @type {Uint8Array} */ bytes) => /^(efbbbf|fffe|feff)/.exec(toHex(bytes.subarray(0, 3)))?.[0];
+  const startOf = async (/** @type {Blob} */ file) => new Uint8Array(await file.slice(0, 10).arrayBuffer().catch(failed));
+  const [line, compression] = [first?.line ?? new Uint8Array(), compressionOf(await startOf(blob))];
+  const packed = compression !== "" && compression !== compressionOf(line);
+  if (packed && compression !== "gzip") {
+    c.compression = compression;
+    return null;
+  }
+  const log = packed ? await gunzip(blob).catch(failed) : blob;
+  const [mark, recorded] = [markOf(await startOf(log)), markOf(line)];
   const decode = mark === "fffe" || mark === "feff" || mark === "efbbbf" && !first?.sum && mark !== recorded;
   const lines = logLines(decode ? textParts(log) : fileParts(log));
   return () => lines.next().then(({ value }) => /** @type {Leaf | null} */ (value ?? null), failed);
@@ -66,11 +76,10 @@ function isSameLine(a, b) {
   return a.line && b.line ? a.line.length === b.line.length && extendsLine(a, b) : sumOf(a) === sumOf(b);
 }
 
-/** @param {Comparison} c @param {Change} change @param {number} line @param {string} name */
-function rejectLine(c, change, line, name) {
+/** @param {Comparison} c @param {Change} change @param {number} line @param {Leaf} want @param {Leaf | null} got */
+function rejectLine(c, change, line, want, got) {
   c.differences.push({ change, line });
-  c.mismatch = change === "missing" ? `line ${line} is missing from ${name}`
-    : `line ${line} of ${name} was ${change === "new" ? "added: it is not on record" : "changed"}`;
+  c.mismatches.push({ kind: "line", change, line, want, got });
 }
 
 /**
@@ -81,14 +90,15 @@ function rejectLine(c, change, line, name) {
 export async function compareLog(c, r, next, copy) {
   const recorded = await recordedLines(r, next);
   let [want, number] = [await recorded.nextLine(), 1];
-  const nextLine = await linesOfLog(copy, want);
+  const nextLine = await linesOfLog(c, copy, want);
+  if (!nextLine) return;
   for (; want; want = await recorded.nextLine(), number++) {
     const got = await nextLine();
     if (got && want === ERASED) {
       if (c.erasedLines.length < NAMED_LINES) c.erasedLines.push(number);
     } else if (!got || !isSameLine(want, got)) {
-      if (got && recorded.mayGoOn() && extendsLine(got, want)) c.log.grownAfter = number - 1;
-      else await describeLine(c, number, copy.name, [want, recorded.nextLine], [got, nextLine]);
+      if (got && recorded.mayGoOn() && extendsLine(got, want)) [c.log.grownAfter, c.log.longer] = [number - 1, number];
+      else await describeLine(c, number, [want, recorded.nextLine], [got, nextLine]);
       return;
     }
   }
@@ -101,20 +111,18 @@ export async function compareLog(c, r, next, copy) {
 
 /**
  * Notes the first difference of a log.
- * @param {Comparison} c @param {number} number @param {string} name of the log
+ * @param {Comparison} c @param {number} number
  * @param {[Leaf, () => Promise<Leaf | null>]} recorded the line on record, and what reads the next ones
  * @param {[Leaf | null, () => Promise<Leaf | null>]} present the same for the log
  */
-async function describeLine(c, number, name, recorded, present) {
+async function describeLine(c, number, recorded, present) {
   const sumsOf = async (/** @type {typeof present} */ [line, next]) => {
     const sums = [];
     for (; line && sums.length < LOOK_AHEAD; line = await next()) sums.push(sumOf(line));
     return sums;
   };
   const change = classify(await sumsOf(recorded), await sumsOf(present));
-  rejectLine(c, change, number, name);
-  c.notes.push(...showLines(number, name, recorded[0], present[0]), change === "changed" ? causeOfChange(recorded[0], present[0]) : "",
-    number > 1 ? "The lines before it agree with the receipt file." : "If the log was rotated, compare the rotated file.");
+  rejectLine(c, change, number, recorded[0], present[0]);
 }
 
 /**
@@ -146,11 +154,9 @@ function classify(recorded, present) {
  * @param {Comparison} c @param {Leaf} leaf @param {number} number @param {Copy} copy
  */
 export async function findLine(c, leaf, number, copy) {
-  const nextLine = await linesOfLog(copy, number === 1 ? leaf : null);
+  const nextLine = await linesOfLog(c, copy, number === 1 ? leaf : null);
+  if (!nextLine) return;
   let got = await nextLine();
   for (let n = 1; got && n < number; n++) got = await nextLine();
-  if (got && isSameLine(leaf, got)) return;
-  rejectLine(c, got ? "changed" : "missing", number, copy.name);
-  c.notes.push(...showLines(number, copy.name, leaf, got), causeOfChange(leaf, got));
-  if (got && extendsLine(got, leaf)) c.notes.push("If the line had no end yet when the proof was made, extract the proof again.");
+  if (!got || !isSameLine(leaf, got)) rejectLine(c, got ? "changed" : "missing", number, leaf, got);
 }

@@ -1,67 +1,43 @@
-// What a check concludes: a result, a code for programs, and words for people. Results and codes are those of package
-// record.
+// What a check concludes: a result and a code for programs, and words for people.
+
+import { decide, isObjection, NOT_VALID, VALID } from "./findings.js";
+import { basisOf, reservationsOf, summaryOf } from "./words.js";
+import { noticeOf } from "./wordsissuer.js";
+import { explainTrust, sayBy } from "./wordstrust.js";
 
 /**
- * @typedef {{result: string, code: string, summary: string, basis: string, onRecord?: string, by?: string,
- *   organisation?: string, status?: string, notice?: string, uncompared?: boolean,
- *   witnessed?: import("./witness.js").Witnessed}} Conclusion onRecord is the predicate of a proved record, with its
- *   reservations. by, organisation and witnessed are set if they are proved. status and notice say what became of it.
- *   With uncompared, the user has not given the content that it stands for.
+ * @typedef {object} Conclusion
+ * @property {string} result
+ * @property {string} code
+ * @property {{code: string, result: string}[]} findings all of them, the deciding one first
+ * @property {string} summary what is proved, or why not
+ * @property {string} basis what the result depends on, or what to do
+ * @property {string} vouching the part of basis that says who vouches for the record and its date
+ * @property {string[]} reservations each reservation and limit of a proved record, in whole sentences
+ * @property {string} [by] the date or block by which the receipt's record existed, if that is proved
+ * @property {string} [organisation] if it is proved
+ * @property {import("./witness.js").Witnessed} [witnessed] if the record is proved under a policy
+ * @property {string} [status] what became of the record
+ * @property {string} notice the same in words
+ * @property {boolean} uncompared the record is proved, but stands for content that neither the receipt nor the user has given
+ * @property {import("./compare.js").Difference[]} differences
  */
-
-export const [VALID, NOT_VALID, NOT_PROVED] = ["VALID", "NOT VALID", "NOT PROVED YET"];
-
-/** The code of a proved record is the first of these that applies, or else "valid". */
-const RESERVATIONS = [
-  "stolen", "withdrawn", "replaced", "log_forked", "log_goes_on", "status_unknown", "erased", "excluded",
-  "ambiguous_path", "other_name", "not_compared", "node_silent", "valid",
-];
-
-/** @type {(code: string, summary: string, basis?: string) => Conclusion} */
-export const notValid = (code, summary, basis = "") => ({ result: NOT_VALID, code, summary, basis });
-
-/** @type {(code: string, summary: string, basis?: string) => Conclusion} */
-export const notProved = (code, summary, basis = "") => ({ result: NOT_PROVED, code, summary, basis });
-
-/** @type {(by: string, basis: string) => Conclusion} */
-export const provedBy = (by, basis) => ({ result: VALID, code: "valid", summary: "", basis, by, onRecord: `on record by ${by}` });
 
 /**
- * Adds sentences to the basis.
- * @param {Conclusion} found @param {...(string | false)} sentences
+ * Derives the conclusion from a finished report.
+ * @param {import("./findings.js").Report} report @returns {Conclusion}
  */
-export function explain(found, ...sentences) {
-  found.basis = [found.basis, ...sentences].filter((sentence) => sentence).join(" ");
-}
-
-/**
- * Notes a reservation about a proved record.
- * @param {Conclusion} found @param {string} code
- */
-export function reserve(found, code) {
-  if (found.result === VALID && RESERVATIONS.indexOf(code) < RESERVATIONS.indexOf(found.code)) found.code = code;
-}
-
-/**
- * Notes a reservation, and adds it to the first line.
- * @param {Conclusion} found @param {string} code @param {string} clause
- */
-export function qualify(found, code, clause) {
-  found.onRecord += `, but ${clause}`;
-  reserve(found, code);
-}
-
-/**
- * Writes the summary of a proved record.
- * @param {Conclusion} found @param {string} what @param {string} except @param {boolean} compared
- */
-export function sayProved(found, what, except, compared) {
-  const apart = found.onRecord?.includes(", but ") && except.startsWith(", except "); // it is no exception from that reservation
-  found.summary = `${what} was ${found.onRecord}${apart ? "; it is proved" + except.slice(1) : except}`;
-  if (compared || found.result !== VALID) return;
-  found.summary += "; no file was compared";
-  found.uncompared = true;
-  reserve(found, "not_compared");
+export function conclusionOf(report) {
+  const [decision, status, proved] = [decide(report.findings), report.status(), report.provesContent()];
+  const dated = report.isProved() && !report.findings.some((f) => f.scope === "receipt" && isObjection(f));
+  return {
+    ...decision, status, summary: summaryOf(report), basis: basisOf(report), notice: noticeOf(report),
+    vouching: explainTrust(report).join(" "), reservations: proved ? reservationsOf(report) : [],
+    by: dated ? sayBy(report) : undefined,
+    organisation: proved && report.v?.organisation || undefined, witnessed: proved ? report.witnessed : undefined,
+    uncompared: decision.result === VALID && report.has("not_compared") && !report.items?.leaf?.line,
+    differences: report.isRefuted() || report.has("all_erased") ? [] : report.items?.differences ?? [],
+  };
 }
 
 /** @param {Conclusion} found */

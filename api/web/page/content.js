@@ -1,15 +1,10 @@
 // The comparison of a single record with what the user has and demands: a file, a text, a name and a subject.
 
-import { notProved, notValid } from "./conclusion.js";
-import { batchOf, batchSummary, plural, recordOf } from "./format.js";
+import { NOT_PROVED, NOT_VALID, VALID } from "./findings.js";
+import { batchOf, recordOf } from "./format.js";
 import { trimValue } from "./input.js";
 
-/**
- * @typedef {import("./protocol.js").Transaction} Transaction
- * @typedef {import("./verdict.js").Demands} Demands
- */
-
-const NAME_LETTERS = 255; // enough for any file, so that a verdict shows where two names differ
+/** @typedef {import("./verdict.js").Check} Check */
 
 /**
  * Returns a name in a form that does not depend on the system that wrote it: in NFC, and without the U+034F that
@@ -35,79 +30,49 @@ export function quoted(text, letters = Infinity) {
 }
 
 /**
- * Says in a few words what is on record.
- * @param {Transaction} tx
+ * Returns the spellings by which a subject that the user has entered may be on record. Nodes compare their bytes.
+ * @param {string} subject
  */
-function describeRecord({ data, to, amount }) {
-  const [batch, { subject, file, text = "", withdrawn }] = [batchOf(data), recordOf(data)];
-  const about = subject ? ` about ${quoted(subject, 60)}` : "";
-  if (batch) return batchSummary(batch);
-  if (file) return `a file ${quoted(file.name, NAME_LETTERS)}${about}`;
-  if (withdrawn) return `a withdrawal of the record${about}`;
-  return data !== "" || to === "" ? `the text ${quoted(text, 60)}${about}` : `a payment of ${plural(amount, "unit")} to ${to}`;
+export function spellingsOf(subject) {
+  return [subject, trimValue(subject).normalize()];
+}
+
+/** @param {string} path of the user's file @param {string} name on record */
+function isRenamed(path, name) {
+  return !["/", "\\"].some((separator) => ("/" + comparableName(path)).endsWith(separator + comparableName(name)));
 }
 
 /**
- * Returns the conclusion if the user asks for an item of a batch, which a single receipt does not have, or null.
- * @param {Transaction} tx @param {Demands} demands
+ * Compares the user's file, text and name with a single record. With a receipt file, they are about its items instead.
+ * @type {Check}
  */
-export function needsReceiptFile(tx, { content, name, text }) {
-  const isBatch = batchOf(tx.data) !== null;
-  if (isBatch && (content || name || text && text !== tx.data)) {
-    return notProved("needs_receipt_file", `the receipt has only the root of ${describeRecord(tx)}, so nothing was compared`,
-      "Choose the receipt file that lp2pnode record wrote, or the proof of one item.");
+export function checkContent(report, { receipt: { transaction: { data } } }) {
+  if (report.items) return;
+  const { content, name, text, complete } = report.demands;
+  const [isBatch, { file, text: recorded, withdrawn }] = [batchOf(data) !== null, recordOf(data)];
+  if (isBatch && (content || name || complete || text && text !== data)) {
+    report.add(NOT_PROVED, "needs_receipt_file");
+    return;
   }
-  if (!content || !("entries" in content)) return null;
-  return notProved("needs_receipt_file", `${content.name} is a folder, but the receipt is that of one record, so nothing was compared`,
-    `The receipt is about ${describeRecord(tx)}. Choose the recorded file, or the receipt file of the archive.`);
+  if (text && text !== data && (text !== recorded || withdrawn)) report.add(NOT_VALID, "differs", { kind: "text" });
+  if (name && !(file && sameName(file.name, name))) report.add(NOT_VALID, "wrong_name");
+  if (!content) {
+    if (!text && (file || isBatch)) report.add(VALID, "not_compared");
+  } else if ("entries" in content) {
+    report.add(NOT_PROVED, "needs_receipt_file");
+  } else if (content.sha256 !== file?.sha256 || content.size !== file.size) {
+    report.add(NOT_VALID, "differs", { kind: "file" });
+  } else if (!name && isRenamed(content.path, file.name)) {
+    report.add(VALID, "other_name");
+  }
 }
 
 /**
- * Returns the conclusion if the record is not the user's text or file, or lacks the demanded name, or null.
- * @param {Transaction} tx @param {Demands} demands
+ * The id of its transaction is the subject of a record that names none. Any other subject of an archive or a log is a
+ * name, which only a node knows.
+ * @type {Check}
  */
-export function wrongContent(tx, { content, name, text }) {
-  const record = recordOf(tx.data);
-  const about = `The receipt is about ${describeRecord(tx)}.`;
-  if (text && text !== tx.data && (text !== record.text || record.withdrawn)) {
-    const lineEnds = text === record.text?.replace(/\r\n?/g, "\n") && !record.withdrawn;
-    return notValid("differs", `the text ${quoted(text, 60)} is not on record`, !lineEnds ? about
-      : "The texts differ only in their line ends, which a browser changes. To compare those too, run lp2pnode verify with --text.");
-  }
-  if (content && "sha256" in content) {
-    if (!record.file) return notValid("differs", `the record is a text, not the file ${content.name}`, about);
-    if (content.sha256 !== record.file.sha256 || content.size !== record.file.size) {
-      return notValid("differs", `${content.name} is not the file on record`, "The receipt may be valid for another file.");
-    }
-  }
-  if (!name || record.file && sameName(record.file.name, name)) return null;
-  return notValid("wrong_name", `the record is not of a file named ${quoted(name)}`, about);
-}
-
-/**
- * Returns the conclusion if the record is not about the demanded subject, or null. The id of its transaction is the
- * subject of a record that names none. Any other subject of an archive or a log is a name, which only a node knows.
- * @param {Transaction} tx @param {string} id @param {string} [demanded]
- */
-export function wrongSubject(tx, id, demanded) {
-  const { subject } = recordOf(tx.data);
-  if (!demanded || [demanded, trimValue(demanded).normalize()].includes(subject ?? id)) return null; // by bytes, as nodes do
-  if (batchOf(tx.data)) return null;
-  return notValid("wrong_subject", `the record is not about ${quoted(demanded)}`,
-    subject ? `Its subject is ${quoted(subject)}.` : "It has no subject.");
-}
-
-/**
- * Says what a proved record is, or which file of the user it matches. compared is false if the record stands for
- * content that the user has not given.
- * @param {Transaction} tx @param {Demands} demands
- */
-export function provedContent(tx, { content, text }) {
-  const { file } = recordOf(tx.data);
-  if (!file || !content || !("path" in content)) {
-    return { what: describeRecord(tx), renamed: false, compared: Boolean(text) || !file && !batchOf(tx.data) };
-  }
-  const [path, name] = ["/" + comparableName(content.path), comparableName(file.name)];
-  const renamed = !path.endsWith("/" + name) && !path.endsWith("\\" + name);
-  return { what: renamed ? `${content.name}, as ${quoted(file.name, NAME_LETTERS)},` : content.name, renamed, compared: true };
+export function checkSubject(report, { id, receipt: { transaction: { data } } }) {
+  const { subject } = report.demands;
+  if (subject && !batchOf(data) && !spellingsOf(subject).includes(recordOf(data).subject ?? id)) report.add(NOT_VALID, "wrong_subject");
 }

@@ -57,7 +57,7 @@ export function demandsForm(changed, useSeveral, field = { label: "Choose the fi
     if (mine !== latest) return;
     [demands.busy, demands.content] = [false, content instanceof Element ? null : content];
     fill(out, content instanceof Element ? content : content && h("p", { class: "note" },
-      "entries" in content ? `${name} has ${plural(content.entries.length, "file")}.`
+      "entries" in content ? `${name} has ${plural(content.entries.length, "file")}. A browser cannot show its symbolic links.`
         : [name, h("span", { class: "sum" }, " has the SHA-256 ", h("code", {}, content.sha256))],
       " ", h("button", { type: "button", class: "small", click: () => use(null, "") }, "Remove")));
     changed.content();

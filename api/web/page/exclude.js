@@ -91,14 +91,3 @@ export function isExcluded(patterns, path) {
       : have.some((name) => matchName(names[0], name));
   });
 }
-
-/**
- * Returns the words of a verdict that name the patterns, because anything can hide under them.
- * @param {Pattern[]} recorded those of the folder's file @param {Pattern[]} typed those of the user
- */
-export function exceptExcluded(recorded, typed) {
-  /** @type {(patterns: Pattern[], who: string) => string | false} */
-  const part = (patterns, who) => patterns.length > 0 && `what ${who} out (${patterns.map((p) => quoted(p.text)).join(", ")})`;
-  const parts = [part(recorded, `its ${IGNORE_NAME} leaves`), part(typed, "you have left")].filter((text) => text);
-  return parts.length > 0 ? `, except for ${parts.join(" and ")}` : "";
-}

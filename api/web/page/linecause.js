@@ -1,16 +1,11 @@
 // Shows how a line of a log differs from the one on record, and names the usual reasons.
 
-import { toHex } from "./bytes.js";
 import { quoted } from "./content.js";
+import { compressionOf } from "./formats.js";
 
 /** @typedef {import("./batch.js").Leaf} Leaf */
 
 const SHOWN_BEFORE = 20; // bytes before a difference
-
-/** The first bytes of compressed files, in hex. */
-const COMPRESSIONS = {
-  gzip: /^1f8b/, xz: /^fd377a585a00/, zstd: /^28b52ffd/, lz4: /^04224d18/, zip: /^504b0304/, bzip2: /^425a68..314159265359/,
-};
 
 /** The letters of the bytes 0x80 to 0x9f in Windows-1252, which not all programs decode alike. */
 const WINDOWS_LETTERS = "\u20ac\ufffd\u201a\u0192\u201e\u2026\u2020\u2021\u02c6\u2030\u0160\u2039\u0152\ufffd\u017d\ufffd"
@@ -47,7 +42,7 @@ export function causeOfChange(recorded, present) {
   const [wantText, gotText] = lines.map((line) => new TextDecoder("utf-8", { ignoreBOM: true }).decode(line));
   const sameWithout = (/** @type {RegExp} */ part) => want.replace(part, "") === got.replace(part, "");
   const fromWindows = (/** @type {string} */ bytes) => bytes.replace(/[\x80-\x9f]/g, (b) => WINDOWS_LETTERS[b.charCodeAt(0) - 0x80]);
-  const format = Object.entries(COMPRESSIONS).find(([, mark]) => mark.test(toHex(lines[1].subarray(0, 10))))?.[0];
+  const format = compressionOf(lines[1]);
   if (format) return `The file is compressed with ${format}: unpack it first.`;
   if (sameWithout(/(?<![ \t\r])[ \t\r]+$/)) return "They differ only in trailing spaces, which an editor may add or remove.";
   if (sameWithout(/[\t-\r ]|\xc2\xa0/g)) return "They differ only in white space.";

@@ -3,14 +3,12 @@
 import { get, getBytes } from "./api.js";
 import { parseGenesis } from "./finality.js";
 import { batchOf } from "./format.js";
-import { lineageOf, nextBatch } from "./nodelineage.js";
-
-/** @typedef {import("./receipt.js").Receipt} Receipt */
+import { laterBatches, lineageOf } from "./nodelineage.js";
 
 const SETTLED_CONFIRMATIONS = 6; // with which a block counts as final on a chain without validators
 
-/** @param {Receipt} r @param {string} id @returns {Promise<import("./verdict.js").Facts>} */
-async function askNode(r, id) {
+/** @type {import("./check.js").Chain["factsOf"]} */
+async function askNode(r, id, laterNeeded) {
   /** @type {import("./api.js").Status} */
   const status = await get("/v1/status"); // before the blocks, which cannot change once they are final
   const lastFinal = status.final?.height ?? status.height - SETTLED_CONFIRMATIONS + 1;
@@ -20,17 +18,17 @@ async function askNode(r, id) {
     (/** @type {Error} */ error) => ({ hash: "", final: false, failure: error.message }));
   /** @type {Promise<Pick<import("./api.js").RecordPage, "records" | "behind">>} */
   const page = get("/v1/records?id=" + id).catch((/** @type {Error} */ error) => ({ records: [], behind: error.message }));
-  const [header, tip, { records: [record], behind }, continued] = await Promise.all([
+  const [header, tip, { records: [record], behind }, later] = await Promise.all([
     known(r.header), known(r.tip), page,
-    batchOf(r.transaction.data)?.lines ? nextBatch(r.transaction).catch((/** @type {Error} */ error) => error) : "",
+    batchOf(r.transaction.data)?.lines ? laterBatches(r.transaction, laterNeeded) : undefined,
   ]);
   const blocks = { place: "this node’s best chain", header, tip, behind };
   if (tip.failure) return { blocks, unanswered: tip.failure };
   // A node that is behind may lack a later record, but those that it has exist.
   const vouches = record?.block === r.header.hash && !(behind && record.standing.status === "current");
-  const unsure = behind && !continued && batchOf(r.transaction.data)?.lines;
+  if (behind && later && later.batches.length < laterNeeded) later.failure ??= "this node may be out of date";
   return {
-    blocks, standing: vouches ? record.standing : undefined, continued: unsure ? new Error("this node may be out of date") : continued,
+    blocks, standing: vouches ? record.standing : undefined, later,
     lineage: record?.block === r.header.hash ? await lineageOf(record, r.transaction.data, behind) : undefined,
   };
 }
@@ -39,6 +37,6 @@ async function askNode(r, id) {
 export async function nodeChain() {
   return {
     genesis: await parseGenesis(await getBytes("/v1/genesis")),
-    factsOf: (r, id) => askNode(r, id).catch((/** @type {Error} */ error) => ({ unanswered: error.message })),
+    factsOf: (r, id, laterNeeded) => askNode(r, id, laterNeeded).catch((/** @type {Error} */ error) => ({ unanswered: error.message })),
   };
 }

@@ -53,17 +53,36 @@ async function* around(from, hash) {
 }
 
 /**
- * Returns the transaction that continues a batch of a log, or "".
- * @param {import("./protocol.js").Transaction} batch
+ * Returns the first batch by which a key continues one. That is null if the node has none, or if the key was stolen at
+ * that time.
+ * @param {string} from @param {string} hash
  */
-export async function nextBatch({ data, from }) {
-  const hash = hashOf(data);
+async function nextBatch(from, hash) {
   for await (const b of around(from, hash)) {
     if (b.hash === hash) continue;
     const { writer } = b.organisation ? await get("/v1/accounts/" + from) : { writer: null };
-    return writer?.state === "stolen" && writer.stolen_since <= b.height ? "" : b.id;
+    return writer?.state === "stolen" && writer.stolen_since <= b.height ? null : b;
   }
-  return "";
+  return null;
+}
+
+/**
+ * Returns the batches that follow a batch of a log.
+ * @param {import("./protocol.js").Transaction} batch @param {number} most @returns {Promise<import("./standing.js").Later>}
+ */
+export async function laterBatches({ data, from }, most) {
+  /** @type {Placed[]} */
+  const batches = [];
+  try {
+    while (batches.length < most) {
+      const next = await nextBatch(from, batches.at(-1)?.hash ?? hashOf(data));
+      if (!next) break;
+      batches.push(next);
+    }
+  } catch (error) {
+    return { batches, failure: /** @type {Error} */ (error).message };
+  }
+  return { batches };
 }
 
 /** A batch, and what was read of its key's history before it. */

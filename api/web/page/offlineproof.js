@@ -4,21 +4,27 @@ import { Damage } from "./batch.js";
 import { checkFile } from "./check.js";
 import { fill, h, setText } from "./dom.js";
 import { parseGenesis } from "./finality.js";
-import { batchOf, batchSummary, recordOf } from "./format.js";
+import { batchOf, batchSummary, count, recordOf } from "./format.js";
 import { cutPart } from "./prooffile.js";
 import { receiptForm } from "./receiptview.js";
+import { recordedLine } from "./verdictview.js";
 
 /**
  * Says what a proof claims to be about, and what the user has to give: a "document", a "folder", a "log" or "".
+ * The proof of a text or a line has that text, so it needs nothing.
  * @param {import("./check.js").Checked} checked
  */
 function subjectOfProof({ v, batch }) {
+  const items = batch instanceof Damage ? null : batch;
   const data = v?.receipt?.transaction.data ?? "";
   const [root, { file, text = "" }] = [batchOf(data), recordOf(data)];
-  const name = file?.name ?? (batch instanceof Damage ? "" : batch?.item);
+  const name = file?.name ?? items?.item;
   if (name) return { title: `Proof for ${name}`, wanted: "document", text: "" };
   if (root?.files) return { title: `Proof for ${batchSummary(root)}`, wanted: "folder", text: "" };
-  if (root) return { title: "Proof for a log", wanted: "log", text: "" };
+  const title = items?.leaf ? `Proof for line ${count(items.number)} of a log` : "Proof for a log";
+  const line = recordedLine(items);
+  if (line !== null) return { title, wanted: "", text: v?.consistent ? line : "" };
+  if (root) return { title, wanted: "log", text: "" };
   return { title: "Proof of a record", wanted: "", text: v?.consistent ? text : "" };
 }
 
@@ -48,7 +54,7 @@ async function startProof() {
   const genesis = await parseGenesis(cutPart(data, "GENESIS").content);
   const { title, wanted, text } = subjectOfProof(await checkFile(proof, {}, { genesis, recoveries: [] }, null));
   const { out, check, parts, useFiles } = receiptForm({ genesis, factsOf: async () => ({}) }, {
-    label: wanted === "folder" ? "Drop the folder here, or choose one of its files" : `Choose the ${wanted || "document"}, or drop it here`,
+    label: wanted === "folder" ? "Drop the folder here, or choose one of its files" : `Choose the ${wanted || "file"}, or drop it here`,
     folders: wanted === "folder",
   });
   setText(partOfPage("title"), title);

@@ -67,3 +67,11 @@ export function organisationIn(r, genesis) {
   }
   return organisation;
 }
+
+/**
+ * Reports whether another receipt of the transaction would name an organisation, although this one does not.
+ * @param {import("./receipt.js").Verdict} v
+ */
+export function lacksName({ organisation, genesis, receipt }) {
+  return organisation === "" && Boolean(genesis?.organisations) && receipt?.transaction.to !== REGISTER;
+}

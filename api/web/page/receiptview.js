@@ -8,6 +8,7 @@ import { fill, h, setText, throttled } from "./dom.js";
 import { cannotRead, dropZone } from "./drop.js";
 import { MAX_GENESIS_BYTES, parseGenesis } from "./finality.js";
 import { plural } from "./format.js";
+import { isTimeStamp } from "./formats.js";
 import { readHashes, readText, trimValue } from "./input.js";
 import { policyForm } from "./policyview.js";
 import { bringIntoView, showVerdict } from "./verdictview.js";
@@ -24,7 +25,8 @@ async function sortFiles(files) {
   const refusal = (/** @type {string} */ why) => new Error(`Nothing was checked, because ${why}.`);
   if (files.length > 2) throw refusal(`you gave ${files.length} files. Give one receipt, and at most one file to compare with it`);
   const succeeds = (/** @type {Promise<unknown>} */ reading) => reading.then(() => true, () => false);
-  const [first, second] = await Promise.all(files.map(isReceipt));
+  const receipts = await Promise.all(files.map(isReceipt));
+  const [first, second] = receipts.includes(true) ? receipts : await Promise.all(files.map(isTimeStamp)); // one can be recorded too
   if (first === second) {
     throw refusal(`${first ? "both files are receipts" : "neither file is a readable receipt"}: ${names}. Give each one to its own field`);
   }

@@ -3,8 +3,9 @@
 import { Damage } from "./batch.js";
 import { certificateOf } from "./certificate.js";
 import { concludeChecked } from "./check.js";
-import { firstLine, toneOf, VALID } from "./conclusion.js";
+import { firstLine, toneOf } from "./conclusion.js";
 import { fill, h, setText } from "./dom.js";
+import { OBSOLETE, VALID } from "./findings.js";
 import { batchOf, bytes, count, recordOf, summary, utc } from "./format.js";
 import { joinValue, readHash } from "./input.js";
 
@@ -15,6 +16,7 @@ import { joinValue, readHash } from "./input.js";
  */
 
 const SHOWN_DIFFERENCES = 200; // at first, and more with each click
+const NEED_A_HASH = ["no_trust", "node_lacks_block", "untrusted_recovery"];
 
 /**
  * Shows the conclusion in one sentence. What the receipt says, and each step, are folded below it. The conclusion
@@ -41,15 +43,15 @@ export function showVerdict(checked, demands, chooseFile) {
     Object.assign(lead.dataset, { result: found.result, code: found.code });
     setText(lead, firstLine(found));
     setText(basis, found.basis);
-    setText(notice, found.notice ?? "");
-    notice.className = ["replaced", "withdrawn", "stolen"].includes(found.status ?? "") ? "caution" : "";
+    setText(notice, found.notice);
+    notice.className = OBSOLETE.includes(found.status ?? "") ? "caution" : "";
     notice.hidden = !found.notice;
-    differences.hidden = !found.differences?.length;
+    differences.hidden = !found.differences.length;
     choose.hidden = !chooseFile || !found.uncompared;
     print.hidden = found.result !== VALID;
-    if (!compare.contains(document.activeElement)) compare.open = ["no_trust", "node_lacks_block", "untrusted_recovery"].includes(found.code);
-    if (v && r) fill(claims, claimsOf(v, found));
-    fill(paper, v && found.result === VALID && certificateOf(v, found, claimsOf(v, found), batch !== null));
+    if (!compare.contains(document.activeElement)) compare.open = NEED_A_HASH.includes(found.code);
+    if (v && r) fill(claims, claimsOf(v, found, batch));
+    fill(paper, v && found.result === VALID && certificateOf(v, found, claimsOf(v, found, batch), batch !== null));
   };
   if (r) {
     fill(compare,
@@ -109,20 +111,33 @@ function differenceList(all) {
 }
 
 /**
+ * Returns the whole text of the line in the proof of one line, or null if there is none.
+ * @param {import("./compare.js").Comparison | null} batch
+ */
+export function recordedLine(batch) {
+  return batch?.leaf?.line ? new TextDecoder("utf-8", { ignoreBOM: true }).decode(batch.leaf.line) : null;
+}
+
+/**
  * Returns what a consistent receipt says.
  * @param {Verdict} v @param {import("./conclusion.js").Conclusion} found
+ * @param {import("./compare.js").Comparison | null} batch
  */
-function claimsOf(v, { by, organisation, witnessed }) {
+function claimsOf(v, { by, organisation, witnessed }, batch) {
   const r = /** @type {import("./receipt.js").Receipt} */ (v.receipt);
   const { data, from } = r.transaction;
   const { subject, file, text, withdrawn } = recordOf(data);
   const row = (/** @type {string} */ label, /** @type {any} */ value) =>
     h("div", { class: "fact" }, h("dt", {}, label), h("dd", { class: "value" }, value));
+  const [leaf, line] = [batch?.leaf, recordedLine(batch)];
   return [
+    line !== null ? row(`Line ${count(batch?.number ?? 0)}`, h("pre", { class: "text", tabindex: "0" }, line || "(an empty line)")) : [],
+    leaf?.path ? row("Recorded file", leaf.path) : [],
+    leaf?.sum ? row("SHA-256", h("code", {}, leaf.sum.split(":")[1])) : [],
     subject ? row(withdrawn ? "Withdraws the record about" : "Subject", subject) : [],
     file
       ? [row("Recorded file", `${file.name}, ${bytes(file.size)}`), row("SHA-256", h("code", {}, file.sha256))]
-      : batchOf(data) ? row("Recorded", summary(data))
+      : batchOf(data) ? row(leaf ? "Part of" : "Recorded", summary(data))
         : row(withdrawn ? "Reason" : "Recorded text", h("pre", { class: "text", tabindex: "0" }, text || "(no data)")),
     row("On record by", by ?? "not proved"),
     witnessed?.by ? row("Witnessed", `by ${utc(witnessed.by)}, by ${witnessed.witnesses.join(" and ")}, in the log ${witnessed.origin}`) : [],

@@ -1,21 +1,24 @@
 // Gives the pages' verdict on files of the disk, for tests that compare it with that of the command.
 //
-// Each line of the standard input is a Question, and gets one line {"result", "code"}. If a file cannot be read, both
-// are empty and the line has an error.
+// Each line of the standard input is a Question, and gets one line with the result, the code, the findings, the status,
+// the first line, and whether the page offers a certificate. If a file cannot be read, the result and the code are empty
+// and the line has an error.
 
 import { openAsBlob, readdirSync, statSync } from "node:fs";
 import { basename, resolve, sep } from "node:path";
 import { createInterface } from "node:readline";
 
 import { checkFile, concludeChecked } from "../page/check.js";
+import { firstLine } from "../page/conclusion.js";
 import { MAX_GENESIS_BYTES, parseGenesis } from "../page/finality.js";
+import { VALID } from "../page/findings.js";
 import { copyOf, withArchivePaths } from "../page/folder.js";
 import { readText } from "../page/input.js";
 import { nodeChain } from "../page/nodefacts.js";
 
 /**
- * @typedef {{genesis: string, api?: string, receipt: string, path?: string, options?: {text?: string, name?: string,
- *   subject?: string, complete?: boolean | string, from?: string, trust?: string}}} Question path is that of a file
+ * @typedef {{genesis?: string, api?: string, receipt: string, path?: string, options?: {text?: string, name?: string,
+ *   subject?: string, complete?: boolean | string, from?: string, trust?: string, exclude?: string}}} Question path is that of a file
  *   or a folder. With api in place of genesis, the verdict is that of the page of this node.
  */
 
@@ -43,13 +46,14 @@ const fetchURL = globalThis.fetch;
 
 /** @param {Question} question */
 async function judge({ genesis, api, receipt, path, options }) {
-  const { text, name, subject, complete, from, trust: trusted } = options ?? {};
-  const demands = { content: path ? await contentOf(path) : null, text, name, subject, complete: Boolean(complete), from, trusted };
+  const { text, name, subject, complete, from, exclude, trust: trusted } = options ?? {};
+  const demands = { content: path ? await contentOf(path) : null, text, name, subject, complete: Boolean(complete), from, exclude, trusted };
   globalThis.fetch = (path, init) => fetchURL(new URL(String(path), api), init);
   const chain = api ? await nodeChain() : null;
-  const trust = { genesis: chain?.genesis ?? await parseGenesis(await readText(await openAsBlob(genesis), MAX_GENESIS_BYTES)), recoveries: [] };
-  const { result, code } = concludeChecked(await checkFile(await openAsBlob(receipt), demands, trust, chain), demands);
-  return { result, code };
+  const own = !chain && genesis ? await parseGenesis(await readText(await openAsBlob(genesis), MAX_GENESIS_BYTES)) : null;
+  const found = concludeChecked(await checkFile(await openAsBlob(receipt), demands, { genesis: chain?.genesis ?? own, recoveries: [] }, chain), demands);
+  const { result, code, findings, status = "" } = found;
+  return { result, code, findings, status, line: firstLine(found), certificate: result === VALID };
 }
 
 for await (const line of createInterface({ input: process.stdin })) {

@@ -11,14 +11,15 @@ import { fileURLToPath } from "node:url";
 
 import { utf8 } from "../page/bytes.js";
 import { checkFile, concludeChecked, savedChain } from "../page/check.js";
-import { firstLine, provedBy, qualify, sayProved, toneOf } from "../page/conclusion.js";
+import { firstLine, toneOf } from "../page/conclusion.js";
 import { parseGenesis } from "../page/finality.js";
+import { decide, PRECEDENCE, QUALIFICATIONS, REFUTATIONS } from "../page/findings.js";
 import { copyOf, withArchivePaths } from "../page/folder.js";
 import { nodeChain } from "../page/nodefacts.js";
 
 const read = (/** @type {string} */ name) =>
   JSON.parse(readFileSync(new URL("../../../chain/record/testdata/" + name, import.meta.url), "utf8"));
-const [singles, batches] = [read("verdicts.json"), read("batches.json")];
+const [singles, batches, shared] = [read("verdicts.json"), read("batches.json"), read("findings.json")];
 /** @type {any[]} */
 const chains = [...singles, ...read("names.json"), batches];
 /** @type {(c: any, name: string) => any} */
@@ -63,6 +64,24 @@ async function judgeAtNode(t, c, v, answers = {}, ownGenesis = false) {
   return judge(v, ownGenesis ? await genesisOf(c) : chain.genesis, chain).finally(() => fetched.mock.restore());
 }
 
+/**
+ * Judges a vector of batches.json with its genesis file, and with facts as a node would give them.
+ * @param {any} v @param {import("../page/verdict.js").Facts} facts
+ */
+async function judgeWithFacts(v, facts) {
+  const genesis = await genesisOf(batches);
+  return judge(v, genesis, { genesis, factsOf: async () => facts });
+}
+
+const SUCCESSOR = { id: "ab".repeat(32), height: 9, timestamp: 1768478400000, settled: true };
+const CURRENT = { status: "current" };
+const REPLACED = { status: "replaced", successor: SUCCESSOR };
+const WITHDRAWN = { status: "withdrawn", successor: { ...SUCCESSOR, withdrawal: true } };
+const STOLEN = { status: "stolen", stolen_since: 1 };
+
+/** @type {(subject: string, standing: any) => import("../page/standing.js").BatchName} */
+const named = (subject, standing) => ({ subject, standing, number: 1, of: 1, id: SUCCESSOR.id, timestamp: SUCCESSOR.timestamp });
+
 /** @param {any} v @param {string} way @param {Awaited<ReturnType<typeof judge>>} found */
 function checkVector(v, way, found) {
   const [[result, by = ""], line] = [v.want[way].split(" by "), firstLine(found)];
@@ -78,15 +97,39 @@ function checkVector(v, way, found) {
   if (v.cause) assert.match(found.basis, new RegExp(`on record is .* of app.log is .*${v.cause}`), about);
 }
 
-test("each vector has its result and its code", async (t) => {
+/** @param {{result: string, code: string}[]} findings */
+const spell = (findings) => findings.map(({ result, code }) => `${result}#${code}`);
+
+test("the tables of findings are those of package record", () => {
+  assert.deepEqual([PRECEDENCE, REFUTATIONS, QUALIFICATIONS], [shared.precedence, shared.refutations, shared.qualifications]);
+});
+
+test("of two findings the earlier one in the table decides, in whichever order they come", () => {
+  assert.deepEqual(decide([]), { result: "VALID", code: "valid", findings: [] });
+  shared.precedence.forEach((/** @type {any} */ first, /** @type {number} */ i) => {
+    for (const second of shared.precedence.slice(i + 1)) {
+      const { result, code, findings } = decide([second, first]);
+      assert.deepEqual([result, code, spell(findings)], [first.result, first.code, [...new Set(spell([first, second]))]]);
+    }
+  });
+});
+
+test("each vector has its result, its code and its findings", async (t) => {
+  let lists = 0;
   for (const c of chains) {
     const genesis = await genesisOf(c);
+    const prefix = c === batches ? "batches/0" : singles.includes(c) ? `verdicts/${singles.indexOf(c)}` : "";
     for (const v of c.vectors.filter((/** @type {any} */ v) => !v.options?.current)) { // the pages have no such demand
-      if (v.want.alone) checkVector(v, "alone", await judge(v, null, null));
-      if (v.want.genesis) checkVector(v, "genesis", await judge(v, genesis, null));
-      if (v.want.node) checkVector(v, "node", await judgeAtNode(t, c, v));
+      for (const way of ["alone", "genesis", "node"].filter((way) => v.want[way])) {
+        const found = await (way === "node" ? judgeAtNode(t, c, v) : judge(v, way === "genesis" ? genesis : null, null));
+        checkVector(v, way, found);
+        const list = shared.findings[`${prefix}/${v.name}/${way}`];
+        lists += list ? 1 : 0;
+        if (prefix) assert.deepEqual(spell(found.findings), list ?? (found.code === "valid" ? [] : spell([found])), `${v.name}, ${way}`);
+      }
     }
   }
+  assert.ok(lists > 100, `only ${lists} lists were compared`);
 });
 
 test("a saved checker knows what its node knew, and accepts later certified receipts", async () => {
@@ -144,6 +187,87 @@ test("the node says whether a log goes on", async (t) => {
   assert.deepEqual([found.result, found.code], ["NOT VALID", "log_goes_on"]);
 });
 
+test("the status follows the result, and no state of the items hides it or is hidden by it", async () => {
+  const vectors = batches.vectors.filter((/** @type {any} */ v) => /^(archive|log|item|torn|again):/.test(v.name) && !v.options?.current);
+  let judged = 0;
+  for (const v of vectors) {
+    const plain = await judgeWithFacts(v, {});
+    if (!plain.by) continue;
+    const standing = [REPLACED, WITHDRAWN, STOLEN][judged++ % 3];
+    const found = await judgeWithFacts(v, { standing });
+    assert.ok(firstLine(found).startsWith(`${plain.result}: ${standing.status}: `), `${v.name}: ${firstLine(found)}`);
+    assert.deepEqual([found.status, found.differences], [standing.status, plain.differences], v.name);
+    assert.deepEqual(spell(found.findings).sort(), [...spell(plain.findings), `VALID#${standing.status}`].sort(), v.name);
+    assert.match(found.notice, /It was \w+ on |as stolen since block 1/, v.name);
+  }
+  assert.ok(judged > 30, `only ${judged} vectors`);
+});
+
+test("an archive is current only if the node was asked for its names, and the worst name counts", async () => {
+  const v = vectorOf(batches, "archive: with its directory");
+  const names = [named("a", CURRENT), named("b", REPLACED), named("c", WITHDRAWN)];
+  for (const [lineage, subject, code, status] of /** @type {any[]} */ ([
+    [undefined, "", "valid", "unknown"], [{ names: [] }, "", "valid", "current"], [{ names: [], failure: "it is busy" }, "", "status_unknown", "unknown"],
+    [{ names }, "", "withdrawn", "withdrawn"], [{ names: names.slice(0, 2) }, "", "replaced", "replaced"],
+    [{ names }, "a", "valid", "current"], [{ names }, "b", "replaced", "replaced"], [{ names }, "d", "wrong_subject", undefined],
+    [{ names, behind: "it has no peers" }, "d", "subject_unproved", undefined],
+  ])) {
+    const found = await judgeWithFacts({ ...v, options: { subject } }, { standing: CURRENT, lineage });
+    assert.deepEqual([found.code, found.status], [code, status], JSON.stringify([lineage, subject]));
+  }
+  const forked = await judgeWithFacts(vectorOf(batches, "log: with its lines"), { standing: CURRENT, lineage: { names: [], fork: { id: "x", line: 4 } } });
+  assert.deepEqual([forked.code, forked.status], ["log_forked", "unknown"]);
+});
+
+test("each batch that waits for its receipt is compared with the node's", async (t) => {
+  const v = vectorOf(batches, "log: both files end after a batch");
+  const [, first, second] = JSON.parse(batches.blocks[0]).transactions;
+  const whole = vectorOf(batches, "log: with its lines").receipt.split("\n");
+  const through = (/** @type {number} */ end) => ({ receipt: v.receipt + whole.slice(whole.indexOf(first.data) + 1, end).join("\n") + "\n" });
+  const mentionsOf = (/** @type {string} */ data) => "/v1/records/" + createHash("sha256").update(data).digest("hex");
+  const next = (/** @type {string} */ data) => [{ id: "next", from: second.from, data }];
+  const other = JSON.stringify({ ...JSON.parse(second.data), root: "ab".repeat(32) });
+  const third = JSON.stringify({ after: 99, lines: 1, previous: mentionsOf(second.data).slice(-64), root: "ab".repeat(32) });
+  const [item, batch] = [through(whole.indexOf(second.data)), through(whole.indexOf(second.data) + 1)];
+  for (const [file, answers, code] of /** @type {any[]} */ ([
+    [item, {}, "no_receipt_yet"], [item, { [mentionsOf(first.data)]: next(second.data) }, "log_goes_on"],
+    [batch, { [mentionsOf(first.data)]: next(second.data) }, "no_receipt_yet"], [batch, { [mentionsOf(first.data)]: next(other) }, "log_goes_on"],
+    [batch, { [mentionsOf(first.data)]: next(second.data), [mentionsOf(second.data)]: next(third) }, "log_goes_on"],
+  ])) {
+    const found = await judgeAtNode(t, batches, file, answers);
+    assert.deepEqual([found.result, found.code], ["NOT PROVED YET", code], JSON.stringify(answers));
+  }
+});
+
+test("the proof of a line says that the node has recorded it again", async () => {
+  const line = { receipt: vectorOf(batches, "gzip: the proof of a line").receipt };
+  const { batch: { number, leaf } } = await judgeWithFacts(line, {});
+  const longer = { base64: Buffer.from("x\n".repeat(number - 1) + Buffer.from(leaf.line) + "000\n").toString("base64"), path: "app.log" };
+  for (const [after, content, want] of /** @type {any[]} */ ([
+    [number, undefined, "VALID not_compared"], [number - 1, undefined, "VALID line_extended"],
+    [number, longer, "NOT VALID differs"], [number - 1, longer, "NOT PROVED YET line_extended"],
+  ])) {
+    const found = await judgeWithFacts({ ...line, content }, { later: { batches: [{ id: "next", batch: { after, lines: 1, root: "" } }] } });
+    assert.deepEqual([`${found.result} ${found.code}`, found.uncompared], [want, false]);
+  }
+});
+
+test("a text does not keep a file from being compared", async () => {
+  const v = vectorOf(batches, "gzip: a changed log");
+  assert.deepEqual(spell((await judgeWithFacts({ ...v, options: { text: "stop" } }, {})).findings), ["NOT VALID#differs", "NOT PROVED YET#cannot_check"]);
+});
+
+test("a log in a compression that browsers lack is no accusation", async () => {
+  for (const [format, start] of [["xz", "fd377a585a00"], ["zstd", "28b52ffd"], ["bzip2", "425a6839314159265359"]]) {
+    for (const name of ["gzip: a log", "gzip: the proof of a line"]) {
+      const content = { base64: Buffer.from(start + "00".repeat(20), "hex").toString("base64"), path: "app.log.1" };
+      const found = await judgeWithFacts({ ...vectorOf(batches, name), content }, {});
+      assert.deepEqual([spell(found.findings), found.differences], [["NOT PROVED YET#cannot_check"], []], name);
+      assert.match(found.summary, new RegExp(`cannot check app.log.1, because it is compressed with ${format}`));
+    }
+  }
+});
+
 test("the first line says what was not checked", async () => {
   const by = " was on record by 15 Jan 2026 12:00:17 UTC";
   for (const [c, name, want] of [
@@ -157,11 +281,10 @@ test("the first line says what was not checked", async () => {
   assert.deepEqual([folder.result, folder.code], ["NOT PROVED YET", "needs_receipt_file"]);
 });
 
-test("an exception does not read as part of a reservation", () => {
-  const found = provedBy("noon", "");
-  qualify(found, "replaced", "the archive has a later version");
-  sayProved(found, "minutes", ", except for 1 erased item", true);
-  assert.equal(found.summary, "minutes was on record by noon, but the archive has a later version; it is proved except for 1 erased item");
+test("an exception does not read as part of a reservation", async () => {
+  const v = vectorOf(batches, "log: an erased line may have any text");
+  const { summary } = await judgeWithFacts(v, { standing: WITHDRAWN });
+  assert.match(summary, /, but its issuer has withdrawn it; it is proved except for 1 erased item: /);
 });
 
 test("a receipt of each kind is read in UTF-16 after much white space", async () => {
@@ -184,5 +307,7 @@ test("judge.js answers for files of the disk", (t) => {
   const input = [["", {}], ["shop", {}], ["shop/README", {}], ["shop/README", { name: "README" }], ["none", {}]]
     .map(([path, options]) => JSON.stringify({ genesis: "genesis", receipt: "receipt", path, options }) + "\n").join("");
   const out = execFileSync(process.execPath, [fileURLToPath(new URL("judge.js", import.meta.url))], { cwd: dir, input, encoding: "utf8" });
-  assert.deepEqual(out.trim().split("\n").map((line) => JSON.parse(line).code), ["not_compared", "differs", "ambiguous_path", "valid", ""]);
+  const answers = out.trim().split("\n").map((line) => JSON.parse(line));
+  assert.deepEqual(answers.map(({ code }) => code), ["not_compared", "differs", "ambiguous_path", "valid", ""]);
+  assert.deepEqual([answers[0].findings, answers[0].status], [[{ code: "not_compared", result: "VALID" }], "unknown"]);
 });

@@ -1,0 +1,142 @@
+// The words about what proves a receipt, and about who vouches for its date.
+
+import { ITEM } from "./batch.js";
+import { utc } from "./format.js";
+import { hasValidators, MAX_BEHIND_MS } from "./trust.js";
+
+/**
+ * @typedef {import("./findings.js").Report} Report
+ * @typedef {import("./verdict.js").Decoded} Decoded
+ */
+
+const TRY_AGAIN = "Try again later, or compare the hash below with somebody you trust.";
+
+/**
+ * Returns the first whole second that is not before a time.
+ * @param {number} ms
+ */
+export function provedDate(ms) {
+  return utc(Math.ceil(ms / 1000) * 1000);
+}
+
+/**
+ * Returns the date, or else the block, by which a proved record existed.
+ * @param {Report} report
+ */
+export function sayBy({ anchor, date, v }) {
+  return date ? provedDate(date) : `block ${v?.receipt[anchor === "recordHash" ? "header" : "tip"].height}`;
+}
+
+/** @param {Report} report */
+export function sayWitnessed({ witnessed }) {
+  return witnessed?.by ? `, witnessed by ${witnessed.witnesses.join(" and ")} by ${utc(witnessed.by)}` : "";
+}
+
+/** @param {Decoded} v */
+function askForRecovery(v) {
+  return `Ask an operator for the hash of the recovery. If it is ${v.unaccepted.join(" and ")}, enter it below the genesis file.`;
+}
+
+/** @param {Report} report @param {Decoded} v */
+function explainAnchor({ anchor, facts: { blocks }, witnessed }, v) {
+  const { header, tip } = v.receipt;
+  switch (anchor) {
+    case "tipHash": return `Block ${tip.height} has the hash that you entered.`;
+    case "recordHash": return `Block ${header.height} has the hash that you entered. Block ${tip.height} and its date are not proved.`;
+    case "publisher": return `This depends on the publisher of ${witnessed?.origin}, because witnesses do not check the rules of the chain.`;
+    case "node":
+      return `Block ${tip.height} of the receipt is in ${blocks?.place}${!blocks?.tip.final && !v.final && hasValidators(v) ? ", but not final yet" : ""}.`;
+    default: return `This depends on the genesis file.${v.testimony ? "" : ` To rule out keys of former validators, compare the hash of block ${tip.height}.`}`;
+  }
+}
+
+/** @param {Decoded} v */
+function explainDate(v) {
+  const { header, tip, finality } = v.receipt;
+  if (v.final) {
+    return `The validators of the chain made block ${tip.height} final, and so vouch for the date. `
+      + `The time is that of this block plus ${MAX_BEHIND_MS / 1000} s, because validators vote for no older block.`;
+  }
+  if (hasValidators(v)) {
+    return `Its producer dated it ${provedDate(tip.timestamp)}, which is not proved. ` + (v.unaccepted.length > 0 ? askForRecovery(v)
+      : `To prove a date, ${finality ? "choose the genesis file" : "get a receipt that validators have signed"}.`);
+  }
+  return `Only miners vouch for the date. The time holds if at least one miner of blocks ${header.height} to ${tip.height} had the right time.`
+    + (v.genesis ? "" : " It also assumes a chain without validators, which the receipt does not show. To check that, choose the genesis file.");
+}
+
+/** @param {import("./witness.js").Witnessed} witnessed @param {number} height */
+function explainWitnesses({ origin, by }, height) {
+  return by === 0
+    ? `The log ${origin} has signed a checkpoint with block ${height}. Your policy needs no witness, so that log may show others another history.`
+    : `The witnesses of your policy have cosigned a checkpoint of ${origin} with block ${height}. They cosign no other history of that log.`;
+}
+
+/**
+ * Says what proves a receipt, and who vouches for its date. It says nothing about a receipt that is not proved.
+ * @param {Report} report
+ */
+export function explainTrust(report) {
+  const { v, anchor, witnessed } = report;
+  if (!v || !report.isProved()) return [];
+  return [explainAnchor(report, v), anchor === "recordHash" ? [] : explainDate(v), witnessed ? explainWitnesses(witnessed, v.receipt.tip.height) : []].flat();
+}
+
+/** @type {import("./wordscontent.js").ReceiptPhrases} */
+export const TRUST_PHRASES = {
+  bad_certificate: ({ detail }, { genesis, receipt }) => ({
+    claim: `the receipt does not prove that chain ${genesis?.name} has its block ${receipt.tip.height}`, basis: [`The reason: ${detail.why}.`],
+  }),
+  before_genesis: ({ detail }, { genesis }) => ({
+    claim: `a block of the receipt is dated before chain ${genesis?.name} began`, basis: [`The reason: ${detail.why}.`],
+  }),
+  other_block: ({ detail: { own, other, place } }) => ({
+    claim: `there is another block ${own.height} in ${place}`, basis: [`The receipt has ${own.hash} there, the chain has ${other}.`],
+  }),
+  other_hash: ({ detail: trusted }, { id, receipt: { header, tip } }, { items }) => ({
+    claim: `block ${tip.height} of this receipt does not have the hash that you entered`,
+    basis: [`If your block comes after block ${header.height}, any node of the chain makes the right receipt: lp2pnode receipt ${id} --at ${trusted}`,
+      items && items.format !== ITEM ? ">> COPY, where COPY is a copy of the receipt file" : "--out new-receipt.json"],
+  }),
+  node_lacks_block: ({ detail: { place, tip, behind } }, { id, receipt: { tip: { hash, height } } }) => tip.hash === hash ? {
+    claim: `block ${height} is not final, and this node may be out of date: ${behind}`,
+    basis: ["The other nodes may have another block there. Try again later, or ask another node."],
+  } : {
+    claim: `block ${height} was not found in ${place}`,
+    basis: [tip.hash ? `The node has another block there, which is not final yet. If it has the record, get a new receipt: lp2pnode receipt ${id}`
+      : `The node does not have that block yet${behind ? `, and may be out of date: ${behind}` : ""}. ${TRY_AGAIN}`],
+  },
+  no_trust: ({ detail: unanswered }, { genesis, receipt }) => unanswered ? { claim: unanswered, basis: [TRY_AGAIN] } : {
+    claim: "anybody can make such a receipt",
+    basis: [`${receipt.finality && !genesis ? "Choose the chain’s genesis file, or compare" : "Compare"} the hash below with somebody you trust.`],
+  },
+  untrusted_recovery: (_, v) => ({ claim: "the validators of this chain were replaced by a recovery", basis: [askForRecovery(v)] }),
+  node_silent: () => ({ claim: "the node did not answer" }),
+  bad_checkpoint: ({ detail: why }, { receipt }) => ({
+    claim: `it is not known whether block ${receipt.tip.height} is witnessed`,
+    basis: [`The reason: ${why}. That says nothing about the record. Check your policy, or ask for another tlog-proof.`],
+  }),
+  other_checkpoint: ({ detail: { origin, block, other } }) => ({
+    claim: `the witnessed history of ${origin} does not lead to the receipt’s block ${block.height}`,
+    basis: [other ? `The receipt has ${block.hash} there, the checkpoint has ${other}.` : "The checkpoint has that block, but other blocks before it.",
+      "The receipt is of a second history, or of another chain."],
+  }),
+  not_witnessed: ({ detail }, { receipt }) => detail ? sayTooFewCosignatures(detail) : {
+    claim: `no checkpoint that you gave has the receipt’s block ${receipt.tip.height}`,
+    basis: ["Ask for the tlog-proof of the receipt, or for a proof that carries it. lp2pnode checkpoint proof makes it."],
+  },
+};
+
+/** @param {{origin: string, missing: string[], unchecked: string[], same: boolean}} detail */
+function sayTooFewCosignatures({ origin, missing, unchecked, same }) {
+  return {
+    claim: unchecked.length > 0 ? `this page cannot check enough cosignatures of the checkpoint of ${origin}`
+      : `too few witnesses have cosigned the checkpoint of ${origin}`,
+    basis: [
+      unchecked.length > 0 && `It cannot check ML-DSA, with which ${unchecked.join(" and ")} signed. Run lp2pnode verify with --policy.`,
+      missing.length > 0 && `The checkpoint has no cosignature of ${missing.join(" or ")}. `
+        + "A witness may be offline, or may have seen another history. Ask for a later tlog-proof.",
+      !same && "That checkpoint also contradicts the receipt.",
+    ],
+  };
+}
