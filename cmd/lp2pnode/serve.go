@@ -31,6 +31,7 @@ type serveCommand struct {
 	keyFile   string        // --tls-key
 	hosts     []string      // --hosts
 	rate      int           // --rate
+	itemRate  int           // --item-rate
 	maxMiB    int64         // --max-mib
 	timeout   time.Duration // --timeout
 
@@ -45,6 +46,9 @@ The command signs with one of your keys, and is a client of a node.
 
 A request to POST /v1/records needs the token and an Idempotency-Key. One Idempotency-Key is
 one record for seven days, however often a program repeats the request, and also after a crash.
+
+For a stream of events, send the same requests to POST /v1/items. The command then records one
+salted batch for each block, and answers each request with the proof of its own item.
 
 Keep the token like the signing key itself: it records, replaces and withdraws in the key's name.
 
@@ -72,6 +76,7 @@ func newServe(c *cli) *cobra.Command {
 	flags.StringVar(&s.keyFile, "tls-key", "", "`FILE` with the private key of the TLS certificate, if it is not in the same file.")
 	flags.StringSliceVar(&s.hosts, "hosts", nil, "Host `NAME` in requests, such as a proxy's. localhost and IP addresses always work.")
 	flags.IntVar(&s.rate, "rate", 100, "Take at most `N` requests a second. 0 is no limit.")
+	flags.IntVar(&s.itemRate, "item-rate", 20_000, "Take at most `N` requests a second at /v1/items. 0 is no limit. If you pass only --rate, items get a limit of that size.")
 	flags.Int64Var(&s.maxMiB, "max-mib", 1024, "Hash files of at most `N` MiB for programs.")
 	flags.DurationVar(&s.timeout, "timeout", 30*time.Second, "Answer with status 503 if there is no receipt after this `TIME`.")
 	s.authority.add(cmd)
@@ -83,6 +88,9 @@ func (s *serveCommand) run(ctx context.Context, cmd *cobra.Command) error {
 	log.human.release()
 	if err := s.check(cmd); err != nil {
 		return err
+	}
+	if flags := cmd.Flags(); flags.Changed("rate") && !flags.Changed("item-rate") {
+		s.itemRate = s.rate
 	}
 	if err := s.prepare(log.Logger); err != nil {
 		return err
@@ -110,6 +118,8 @@ func (s *serveCommand) check(cmd *cobra.Command) error {
 		return usagef("--address: want HOST:PORT like 127.0.0.1:9474, got %.120q", withoutPassword(s.address))
 	case s.rate < 0:
 		return usagef("--rate: want a number of requests, or 0 for no limit, got %d", s.rate)
+	case s.itemRate < 0:
+		return usagef("--item-rate: want a number of requests, or 0 for no limit, got %d", s.itemRate)
 	case s.maxMiB < 1 || s.maxMiB > maxMiB:
 		return usagef("--max-mib: want 1 to %d, got %d", maxMiB, s.maxMiB)
 	case s.timeout < time.Second:
@@ -179,7 +189,7 @@ func (s *serveCommand) open(ctx context.Context, log *slog.Logger) (*serve.Serve
 	}
 	return serve.Open(ctx, serve.Config{
 		Node: s.sender.node, Sender: s.sender.library, Dir: filepath.Join(dir, "serve"), Token: s.token, Hosts: s.hosts, Logger: log,
-		Rate: s.rate, MaxFileBytes: s.maxMiB * mib, Timeout: s.timeout,
+		Rate: s.rate, ItemRate: s.itemRate, MaxFileBytes: s.maxMiB * mib, Timeout: s.timeout,
 	})
 }
 

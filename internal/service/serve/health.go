@@ -56,10 +56,11 @@ func (s *Server) health(ctx context.Context) client.Health {
 	mayNotWrite := errors.As(errWriter, new(*chain.RuleError))
 	_, errJournal := s.recorder.journal.state()
 	_, longest := s.recorder.waiting()
+	_, longestBatch := s.aggregator.waiting()
 	check("node", errNode == nil && node.OK && (errWriter == nil || mayNotWrite), "ask the node with lp2pnode status, and with the token that serve has")
 	check("writer", !mayNotWrite, "lp2pnode account says why the key may not write")
 	check("journal", errJournal == nil, "free space on the disk of the data directory")
-	check("records", longest < s.cfg.Timeout, "a record waits; if the log of serve does not say why, lp2pnode status does")
+	check("records", max(longest, longestBatch) < s.cfg.Timeout, "a record waits; if the log of serve does not say why, lp2pnode status does")
 	for _, e := range s.extensions {
 		check(e.Check, e.Ready(), e.Fix)
 	}

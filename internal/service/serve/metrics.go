@@ -22,7 +22,7 @@ func newMetrics(s *Server) *metrics {
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{Name: metricPrefix + "requests_total", Help: "Answered requests."}, []string{"route", "status"}),
 		recorded: prometheus.NewCounter(prometheus.CounterOpts{Name: metricPrefix + "records_total", Help: "Records that the server has made."}),
 		duration: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: metricPrefix + "receipt_seconds", Help: "Time from a request to /v1/records to its receipt.", Buckets: prometheus.ExponentialBuckets(0.125, 2, 9),
+			Name: metricPrefix + "receipt_seconds", Help: "Time from a request to /v1/records or /v1/items to its receipt.", Buckets: prometheus.ExponentialBuckets(0.125, 2, 9),
 		}),
 	}
 	gauge := func(name, help string, value func() float64) prometheus.Collector {
@@ -31,6 +31,10 @@ func newMetrics(s *Server) *metrics {
 	m.registry.MustRegister(m.requests, m.recorded, m.duration, collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		gauge("waiting_records", "Request keys whose record waits for the chain.", func() float64 {
 			count, _ := s.recorder.waiting()
+			return float64(count)
+		}),
+		gauge("waiting_items", "Requests whose item waits for the chain.", func() float64 {
+			count, _ := s.aggregator.waiting()
 			return float64(count)
 		}),
 		gauge("request_keys", "Request keys in the journal.", func() float64 {

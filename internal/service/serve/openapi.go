@@ -10,6 +10,9 @@ import (
 //go:embed records.openapi.json
 var recordOperation string
 
+//go:embed items.openapi.json
+var itemOperation string
+
 const (
 	liveOperation  = `{"operationId":"livez","summary":"Whether the server works. If it does not, restart it","responses":{"200":{"description":"It works"}}}`
 	readyOperation = `{"operationId":"readyz","summary":"Whether a request would get its receipt, with each check",

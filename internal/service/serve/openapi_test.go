@@ -25,17 +25,21 @@ func TestDescriptionFitsRequestsAndAnswers(t *testing.T) {
 	if err := compiler.AddResource("urn:serve", document); err != nil {
 		t.Fatal(err)
 	}
-	const request, problem = "requestBody/content/application~1json", "responses/default/content/application~1problem+json"
+	const request, problem = "/post/requestBody/content/application~1json", "/post/responses/default/content/application~1problem+json"
 	for _, c := range []struct {
 		at, text string
 		fits     bool
 	}{
-		{request, `{"text":"a","subject":"b"}`, true},
-		{request, `{"file":{"name":"a","size":0,"sha256":"` + strings.Repeat("a", 64) + `"}}`, true},
-		{request, `{"txt":"a"}`, false},
-		{problem, w.post("k", "{}").body, true},
+		{"records" + request, `{"text":"a","subject":"b"}`, true},
+		{"records" + request, `{"file":{"name":"a","size":0,"sha256":"` + strings.Repeat("a", 64) + `"}}`, true},
+		{"records" + request, `{"txt":"a"}`, false},
+		{"records" + problem, w.post("k", "{}").body, true},
+		{"items" + request, `{"text":"a"}`, true},
+		{"items" + request, `{"text":"a","subject":"b"}`, false},
+		{"items" + problem, w.postItem("{}").body, true},
+		{"items/post/responses/200/content/application~1json", w.postItem(`{"text":"a"}`).body, true},
 	} {
-		if err := compiler.MustCompile("urn:serve#/paths/~1v1~1records/post/" + c.at + "/schema").Validate(parse(c.text)); (err == nil) != c.fits {
+		if err := compiler.MustCompile("urn:serve#/paths/~1v1~1" + c.at + "/schema").Validate(parse(c.text)); (err == nil) != c.fits {
 			t.Errorf("%s: got %v", c.text, err)
 		}
 	}

@@ -1,9 +1,11 @@
 package serve
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"math"
+	"strconv"
 	"sync"
 	"time"
 
@@ -28,19 +30,24 @@ const (
 // the transaction and its proof. So the node makes one for each block, and the others come from the block.
 type receipts struct {
 	node    *client.Client
-	byBlock *shared[*chain.Receipt]
-	byID    *shared[*chain.Receipt] // of repeated requests, whose block is not known
+	byBlock *shared[*encodedReceipt]
+	byID    *shared[*encodedReceipt] // of repeated requests, whose block is not known
 	trees   *shared[*blockTree]
 }
 
 func newReceipts(node *client.Client) *receipts {
-	return &receipts{node, newShared[*chain.Receipt](reuseFor), newShared[*chain.Receipt](0), newShared[*blockTree](math.MaxInt64)}
+	return &receipts{node, newShared[*encodedReceipt](reuseFor), newShared[*encodedReceipt](0), newShared[*blockTree](math.MaxInt64)}
 }
 
-// get waits for the receipt of a recorded transaction. at is its location, or zero. The caller must
-// not change the receipt.
-func (rs *receipts) get(ctx context.Context, id chain.Hash, at client.Location) (*chain.Receipt, error) {
-	fetch := func(ctx context.Context) (*chain.Receipt, error) { return rs.node.WaitForReceipt(ctx, id, nil) }
+// get waits for the receipt of a recorded transaction. at is its location, or zero.
+func (rs *receipts) get(ctx context.Context, id chain.Hash, at client.Location) (proof, error) {
+	fetch := func(ctx context.Context) (*encodedReceipt, error) {
+		r, err := rs.node.WaitForReceipt(ctx, id, nil)
+		if err != nil {
+			return nil, err
+		}
+		return encodeReceipt(r), nil
+	}
 	if at.Block == (chain.Hash{}) {
 		return rs.byID.start(ctx, id, fetch).wait(ctx)
 	}
@@ -65,45 +72,61 @@ func (rs *receipts) get(ctx context.Context, id chain.Hash, at client.Location) 
 	return tree.receipt(id, at.Index, other)
 }
 
+// encodedReceipt is a receipt in canonical JSON, with the parts that others of its block and sender share.
+type encodedReceipt struct {
+	block      chain.Hash
+	whole      []byte
+	start, end []byte // of whole: before the transaction, and after tx_proof
+}
+
+func encodeReceipt(r *chain.Receipt) *encodedReceipt {
+	whole := r.Canonical()
+	// Fields are sorted, and a quote in a string is escaped, so the first of these names is the receipt's own.
+	start := bytes.Index(whole, []byte(transactionField)) + len(transactionField)
+	path := start + bytes.Index(whole[start:], []byte(txProofField))
+	end := path + bytes.IndexByte(whole[path:], ']') + 1
+	return &encodedReceipt{r.Header.Hash, whole, whole[:start], whole[end:]}
+}
+
+const transactionField, txProofField = `,"transaction":`, `,"tx_proof":`
+
+func (r *encodedReceipt) appendTo(out []byte) []byte { return append(out, r.whole...) }
+
 // blockTree is a block with all hashes of its tree of transactions.
 type blockTree struct {
 	*chain.Block
-	levels [][]merkle.Hash
+	tree tree
 }
 
 func newBlockTree(b *chain.Block) *blockTree {
-	t := &blockTree{b, make([][]merkle.Hash, 1)}
-	var frontier merkle.Frontier
-	for _, tx := range b.Transactions {
-		t.levels[0] = append(t.levels[0], merkle.LeafHash(tx.Raw()))
-		var nodes []merkle.Node
-		frontier, nodes = frontier.Append(tx.Raw())
-		for _, n := range nodes {
-			for int(n.Level) >= len(t.levels) {
-				t.levels = append(t.levels, nil)
-			}
-			t.levels[n.Level] = append(t.levels[n.Level], n.Hash)
-		}
+	leaves := make([]merkle.Hash, len(b.Transactions))
+	for i, tx := range b.Transactions {
+		leaves[i] = merkle.LeafHash(tx.Raw())
 	}
-	return t
+	return &blockTree{b, newTree(leaves)}
 }
 
 // receipt returns the receipt of a transaction, given that of another one of its sender in this block.
-func (t *blockTree) receipt(id chain.Hash, index uint64, other *chain.Receipt) (*chain.Receipt, error) {
-	size := uint64(len(t.Transactions))
-	if index >= size || t.Transactions[index].ID() != id || other.Header.Hash != t.Hash {
+func (t *blockTree) receipt(id chain.Hash, index uint64, other *encodedReceipt) (proof, error) {
+	if index >= uint64(len(t.Transactions)) || t.Transactions[index].ID() != id || other.block != t.Hash {
 		return nil, fmt.Errorf("transaction %s is not at its place in block %s", id, t.Hash)
 	}
-	path, err := merkle.Proof(index, size, func(level uint, i uint64) (merkle.Hash, error) { return t.levels[level][i], nil })
-	if err != nil {
-		return nil, err
-	}
-	r := *other
-	r.Transaction, r.TxIndex, r.TxProof = *t.Transactions[index], index, make([]chain.Hash, len(path))
-	for i, h := range path {
-		r.TxProof[i] = chain.Hash(h)
-	}
-	return &r, nil
+	return &derivedReceipt{t, index, other}, nil
+}
+
+// derivedReceipt is the receipt of a transaction, made from its block and the receipt of another one.
+type derivedReceipt struct {
+	block *blockTree
+	index uint64
+	other *encodedReceipt
+}
+
+func (r *derivedReceipt) appendTo(out []byte) []byte {
+	out = append(append(out, r.other.start...), r.block.Transactions[r.index].Raw()...)
+	out = strconv.AppendUint(append(out, `,"tx_count":`...), r.block.TxCount, 10)
+	out = strconv.AppendUint(append(out, `,"tx_index":`...), r.index, 10)
+	out = r.block.tree.appendProof(append(out, txProofField...), r.index)
+	return append(out, r.other.end...)
 }
 
 // shared runs one fetch for all callers with the same key, and keeps the latest results for a time.

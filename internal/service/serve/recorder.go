@@ -103,7 +103,7 @@ func (rec *recorder) sweep(ctx context.Context) {
 var errStopping = errors.New("the server is stopping")
 
 // record returns the receipt of a request key's record, and makes that record if the chain has none.
-func (rec *recorder) record(ctx context.Context, key, digest chain.Hash, data string) (*chain.Receipt, error) {
+func (rec *recorder) record(ctx context.Context, key, digest chain.Hash, data string) (proof, error) {
 	var lost chain.Hash
 	for {
 		id, at, err := rec.settle(ctx, key, digest, data, lost)

@@ -8,52 +8,80 @@ import (
 	"io"
 	"net/http"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/record"
 )
 
 // postRecord is POST /v1/records.
 func (s *Server) postRecord(w http.ResponseWriter, r *http.Request) {
+	s.respond(w, r, s.recordRequest, "there is no receipt yet: %v; repeat the request with the same Idempotency-Key")
+}
+
+// respond answers a request with its proof. notFinal words an error that is no *problem.
+func (s *Server) respond(w http.ResponseWriter, r *http.Request, prove prover, notFinal string) {
 	began := time.Now()
 	control := http.NewResponseController(w)
 	_ = control.SetWriteDeadline(time.Time{}) // an upload may take longer; only a closed connection fails
-	receipt, err := s.recordRequest(r, patientReader{r.Body, control})
+	proof, err := prove(r, patientReader{r.Body, control})
 	_ = control.SetWriteDeadline(time.Now().Add(writeTimeout))
 	if p, ok := errors.AsType[*problem](err); ok {
 		WriteProblem(w, p.status, p.code, p.detail)
 		return
 	} else if err != nil {
-		WriteProblem(w, http.StatusServiceUnavailable, "not_final", fmt.Sprintf("there is no receipt yet: %v; repeat the request with the same Idempotency-Key", err))
+		WriteProblem(w, http.StatusServiceUnavailable, "not_final", fmt.Sprintf(notFinal, err))
 		return
 	}
 	s.metrics.duration.Observe(time.Since(began).Seconds())
-	body := append(receipt.Canonical(), '\n')
+	buffer := answerBuffers.Get().(*[]byte)
+	defer answerBuffers.Put(buffer)
+	*buffer = append(proof.appendTo((*buffer)[:0]), '\n')
 	w.Header().Set("Content-Type", "application/json")
-	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
-	_, _ = w.Write(body) // fails only if the client has left
+	w.Header().Set("Content-Length", strconv.Itoa(len(*buffer)))
+	_, _ = w.Write(*buffer) // fails only if the client has left
 }
 
-// recordRequest returns the receipt for a request. An error that is no *problem may pass.
-func (s *Server) recordRequest(r *http.Request, body io.Reader) (*chain.Receipt, error) {
-	key, err := requestKey(r.Header)
-	if err != nil {
-		return nil, err
-	}
+// prover waits for the proof of a request. An error that is no *problem may pass.
+type prover func(r *http.Request, body io.Reader) (proof, error)
+
+// proof is a receipt, or the proof of an item.
+type proof interface {
+	// appendTo appends its canonical JSON.
+	appendTo([]byte) []byte
+}
+
+// answerBuffers has the memory in which proofs are encoded.
+var answerBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// readRequest returns the record that a request asks for, and its data.
+func (s *Server) readRequest(r *http.Request, body io.Reader) (wanted record.Record, data string, err error) {
 	maxData := int64(s.rules.Params.MaxDataBytes)
-	wanted, err := readRecord(r, body, maxData, s.cfg.MaxFileBytes)
-	if err != nil {
-		return nil, err
+	if wanted, err = readRecord(r, body, maxData, s.cfg.MaxFileBytes); err != nil {
+		return wanted, "", err
 	}
-	data, err := encode(wanted, maxData)
-	if err != nil {
-		return nil, err
+	if data, err = encode(wanted, maxData); err != nil {
+		return wanted, "", err
 	}
 	if f := wanted.File; f != nil && f.Size == 0 {
 		s.warnEmpty.Do(func() {
 			s.Log().Warn("a request records an empty file", "name", f.Name, "hint", "curl --data-binary sends an empty body if its file is missing, and curl -T fails")
 		})
+	}
+	return wanted, data, nil
+}
+
+// recordRequest is the prover of records.
+func (s *Server) recordRequest(r *http.Request, body io.Reader) (proof, error) {
+	key, err := requestKey(r.Header)
+	if err != nil {
+		return nil, err
+	}
+	wanted, data, err := s.readRequest(r, body)
+	if err != nil {
+		return nil, err
 	}
 	digest := chain.Hash(sha256.Sum256([]byte(data))) // as the client has sent it
 	ctx, cancel := context.WithTimeoutCause(r.Context(), s.cfg.Timeout, errTimeout)
@@ -62,7 +90,7 @@ func (s *Server) recordRequest(r *http.Request, body io.Reader) (*chain.Receipt,
 		if wanted.Subject, err = job.Subject(ctx, s.cfg.Node, wanted.Subject); err != nil {
 			return nil, err
 		}
-		if data, err = encode(wanted, maxData); err != nil {
+		if data, err = encode(wanted, int64(s.rules.Params.MaxDataBytes)); err != nil {
 			return nil, err
 		}
 	}

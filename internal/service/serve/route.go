@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"golang.org/x/time/rate"
+
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/internal/httpguard"
@@ -27,24 +29,41 @@ type Route struct {
 	Token      string
 	TokenInURL bool             // the query parameter token may have it
 	Busy       http.HandlerFunc // answers a request above the rate; nil is status 429
+
+	limit *rateLimit // in place of Config.Rate, or nil
+}
+
+// rateLimit limits the requests of some routes.
+type rateLimit struct {
+	*rate.Limiter
+	flag string // that sets it
+}
+
+// newRateLimit returns a limit of requests a second, or none for 0.
+func newRateLimit(perSecond int, flag string) *rateLimit {
+	if perSecond == 0 {
+		return &rateLimit{rate.NewLimiter(rate.Inf, 0), flag}
+	}
+	return &rateLimit{rate.NewLimiter(rate.Limit(perSecond), perSecond), flag}
 }
 
 // Handle adds a route. Call it before Serve.
 func (s *Server) Handle(route Route) {
 	s.routes = append(s.routes, route)
+	limit := cmp.Or(route.limit, s.limit)
 	s.mux.HandleFunc(route.Pattern, func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case route.Token == "":
 			route.Handler.ServeHTTP(w, r)
 		case !route.admits(r):
 			route.refuse(w)
-		case s.limit.Allow():
+		case limit.Allow():
 			httpguard.KeepOpen(r)
 			route.Handler.ServeHTTP(w, r)
 		case route.Busy != nil:
 			route.Busy(w, r)
 		default:
-			WriteProblem(w, http.StatusTooManyRequests, "rate_limited", fmt.Sprintf("too many requests: the server takes %d a second (its --rate); repeat the request", s.cfg.Rate))
+			WriteProblem(w, http.StatusTooManyRequests, "rate_limited", fmt.Sprintf("too many requests: the server takes %d a second (its %s); repeat the request", limit.Burst(), limit.flag))
 		}
 	})
 }

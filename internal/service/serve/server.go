@@ -3,6 +3,9 @@
 //
 // A request to POST /v1/records has a request key, and one request key is one record. The recorder
 // runs one goroutine for each open request key, and the journal keeps what that has signed.
+//
+// A request to POST /v1/items becomes an item of a batch. The aggregator records one batch for each
+// block, and keeps nothing.
 package serve
 
 import (
@@ -21,6 +24,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/internal/httpguard"
 )
 
@@ -39,22 +43,24 @@ type Config struct {
 	Node   *client.Client
 	Sender *client.Sender // of Node, with a Dir
 	Dir    string         // of the journal
-	Token  string         // for POST /v1/records
+	Token  string         // for POST /v1/records and /v1/items
 	Hosts  []string       // further names under which clients may call
 	Logger *slog.Logger   // nil discards
 
-	Rate         int           // requests a second of all routes with a token; 0 is no limit
+	Rate         int           // requests a second of all routes with a token but that of items; 0 is no limit
+	ItemRate     int           // likewise, of POST /v1/items
 	MaxFileBytes int64         // of a file that a request has as its body
 	Timeout      time.Duration // after which a request without a receipt gets status 503
 }
 
 // Server records for its clients. It is safe for concurrent use once Serve runs.
 type Server struct {
-	cfg      Config
-	rules    *chain.Rules
-	recorder *recorder
-	metrics  *metrics
-	ready    readiness
+	cfg        Config
+	rules      *chain.Rules
+	recorder   *recorder
+	aggregator *aggregator
+	metrics    *metrics
+	ready      readiness
 
 	extensions []Extension
 	warnEmpty  rate.Sometimes
@@ -63,7 +69,7 @@ type Server struct {
 	routes []Route
 	hosts  httpguard.Hosts
 	origin *http.CrossOriginProtection
-	limit  *rate.Limiter
+	limit  *rateLimit // of the routes that have none of their own
 }
 
 // Open locks and reads the journal of the Sender's key and chain. The caller must call Close.
@@ -79,14 +85,13 @@ func Open(ctx context.Context, cfg Config) (*Server, error) {
 	}
 	s := &Server{
 		cfg: cfg, rules: rules, recorder: newRecorder(cfg, journal), mux: http.NewServeMux(),
-		hosts: httpguard.NewHosts(cfg.Hosts), origin: http.NewCrossOriginProtection(), limit: rate.NewLimiter(rate.Inf, 0),
+		hosts: httpguard.NewHosts(cfg.Hosts), origin: http.NewCrossOriginProtection(), limit: newRateLimit(cfg.Rate, "--rate"),
 	}
-	if cfg.Rate > 0 {
-		s.limit = rate.NewLimiter(rate.Limit(cfg.Rate), cfg.Rate)
-	}
+	s.aggregator = newAggregator(rules.Params, s.recordBatch)
 	s.warnEmpty.Interval = 10 * time.Second
 	s.metrics = newMetrics(s)
 	s.Handle(Route{Pattern: "POST /v1/records", Token: cfg.Token, Operation: recordOperation, Handler: http.HandlerFunc(s.postRecord)})
+	s.Handle(Route{Pattern: "POST /v1/items", Token: cfg.Token, Operation: itemOperation, Handler: http.HandlerFunc(s.postItem), limit: newRateLimit(cfg.ItemRate, "--item-rate")})
 	s.Handle(Route{Pattern: "GET /livez", Operation: liveOperation, Handler: http.HandlerFunc(livez)})
 	s.Handle(Route{Pattern: "GET /readyz", Operation: readyOperation, Handler: http.HandlerFunc(s.readyz)})
 	s.Handle(Route{Pattern: "GET /metrics", Operation: metricsOperation, Handler: promhttp.HandlerFor(s.metrics.registry, promhttp.HandlerOpts{MaxRequestsInFlight: 16})})
@@ -104,12 +109,23 @@ func (s *Server) Log() *slog.Logger { return s.cfg.Logger }
 // Record records data without a request key, and returns its receipt. On a chain with validators,
 // that has their certificate. After an error, the chain may still get the record.
 func (s *Server) Record(ctx context.Context, data string) (*chain.Receipt, error) {
-	sent, err := s.cfg.Sender.Send(ctx, client.SendOptions{}, chain.Transaction{Data: data})
+	_, encoded, err := s.send(ctx, data)
 	if err != nil {
 		return nil, err
 	}
+	receipt := new(chain.Receipt)
+	return receipt, canonical.Unmarshal(encoded.appendTo(nil), receipt)
+}
+
+// send records data without a request key, and returns what has become of it, and its receipt.
+func (s *Server) send(ctx context.Context, data string) (client.Sent, proof, error) {
+	sent, err := s.cfg.Sender.Send(ctx, client.SendOptions{}, chain.Transaction{Data: data})
+	if err != nil {
+		return sent[0], nil, err
+	}
 	s.metrics.recorded.Inc()
-	return s.recorder.receipts.get(ctx, sent[0].Transaction.ID(), sent[0].Location)
+	receipt, err := s.recorder.receipts.get(ctx, sent[0].Transaction.ID(), sent[0].Location)
+	return sent[0], receipt, err
 }
 
 // Serve continues the open requests of the journal, and answers on a listener until ctx ends. It
@@ -117,11 +133,14 @@ func (s *Server) Record(ctx context.Context, data string) (*chain.Receipt, error
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer s.recorder.start(ctx, s.metrics.recorded.Inc)()
-	var extensions sync.WaitGroup
-	defer extensions.Wait()
+	var background sync.WaitGroup
+	defer background.Wait()
 	defer cancel()
 	for _, e := range s.extensions {
-		extensions.Go(func() { e.Run(ctx) })
+		background.Go(func() { e.Run(ctx) })
+	}
+	for kind := range itemKinds {
+		background.Go(func() { s.aggregator.run(ctx, kind) })
 	}
 	server := &http.Server{
 		Handler:           http.HandlerFunc(s.serveHTTP),

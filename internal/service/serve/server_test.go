@@ -390,16 +390,20 @@ func TestJournalIsForOneServer(t *testing.T) {
 func TestReceiptsFromABlockEqualThoseOfTheChain(t *testing.T) {
 	var txs []*chain.Transaction
 	for size := range uint64(20) {
-		txs = append(txs, chain.NewTransaction(chain.Transaction{Nonce: size}))
-		b := chain.NewBlock(chain.Header{}, txs)
+		txs = append(txs, chain.NewTransaction(chain.Transaction{Nonce: size, Data: `{"a":1,"transaction":2,"tx_proof":[]}`}))
+		b := chain.NewBlock(chain.Header{TxCount: size + 1, Data: txs[0].Data}, txs)
 		tree := newBlockTree(b)
 		other, _ := chain.NewReceipt(b, 0, chain.Header{}, nil)
+		if size%2 == 0 {
+			other.Writer = &chain.WriterProof{Transaction: *txs[0], TxProof: []chain.Hash{{1}}}
+		}
 		for i, tx := range txs {
 			want, _ := chain.NewReceipt(b, uint64(i), chain.Header{}, nil)
-			if got, err := tree.receipt(tx.ID(), uint64(i), other); err != nil || string(got.Canonical()) != string(want.Canonical()) {
+			want.Writer = other.Writer
+			if got, err := tree.receipt(tx.ID(), uint64(i), encodeReceipt(other)); err != nil || string(got.appendTo(nil)) != string(want.Canonical()) {
 				t.Fatalf("transaction %d of %d: want %s, got %+v, %v", i, len(txs), want.Canonical(), got, err)
 			}
-			if _, err := tree.receipt(tx.ID(), uint64(i+1), other); err == nil {
+			if _, err := tree.receipt(tx.ID(), uint64(i+1), encodeReceipt(other)); err == nil {
 				t.Fatal("a wrong place has a receipt")
 			}
 		}
