@@ -8,11 +8,11 @@ func network() []suite {
 	const laptopMiB = 144 + 64 // heap and cache of the default profile
 	return []suite{
 		{"./deploy/system", "BenchmarkNetwork", "3x", []row{
-			{what: "final records per second, one in a request, against CometBFT", run: single, result: "per-s", reference: "comet-per-s", ratio: "of-comet", min: 2.2, needs: comet},
+			{what: "final records per second, one in a request, against CometBFT", run: single, result: "per-s", reference: "comet-per-s", ratio: "of-comet", min: 3, needs: comet},
 			{what: "the same: processor time per record and node, µs", run: single, result: "cpu-µs", reference: "comet-cpu-µs", max: 70},
 			{what: "the same: until final on all nodes, against CometBFT's commit, median, ms", run: single, result: "p50-ms", reference: "comet-p50-ms", max: 3000},
 			{what: "the same, 99th percentile, ms", run: single, result: "p99-ms", reference: "comet-p99-ms", max: 8000},
-			{what: "final records per second, 1,000 in a request, against CometBFT", run: batch, result: "per-s", reference: "comet-per-s", ratio: "of-comet", min: 3, needs: comet},
+			{what: "final records per second, 1,000 in a request, against CometBFT", run: batch, result: "per-s", reference: "comet-per-s", ratio: "of-comet", min: 4.5, needs: comet},
 			{what: "the same: processor time per record and node, µs", run: batch, result: "cpu-µs", reference: "comet-cpu-µs", max: 50},
 			{what: "the same: until final on all nodes, against CometBFT's commit, median, ms", run: batch, result: "p50-ms", reference: "comet-p50-ms", max: 3000},
 			{what: "the same, 99th percentile, ms", run: batch, result: "p99-ms", reference: "comet-p99-ms", max: 8000},
@@ -25,5 +25,6 @@ func network() []suite {
 			{what: "final records per second with 3,000,000 in the store, against 300,000", run: large, result: "per-s", reference: "small-per-s", ratio: "of-small", min: 0.9},
 			{what: "the same: peak memory without the program's file, MiB", run: large, result: "peak-MB", reference: "small-MB", max: laptopMiB},
 		}},
+		stream(),
 	}
 }

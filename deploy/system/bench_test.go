@@ -152,7 +152,12 @@ func (p *process) logged(text string) time.Time {
 // memoryMB reads a line of /proc/PID/status. It skips the test if there is no such file.
 func memoryMB(b testing.TB, p *process, line string) int {
 	b.Helper()
-	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.PID()))
+	return memoryMBOf(b, p.PID(), line)
+}
+
+func memoryMBOf(b testing.TB, pid int, line string) int {
+	b.Helper()
+	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
 		b.Skipf("no /proc on this machine: %v", err)
 	}

@@ -65,10 +65,16 @@ func newConsortium(b *testing.B, d time.Duration) *consortium {
 // consortiumOf is newConsortium for a program that exists.
 func consortiumOf(b testing.TB, program string, d time.Duration) *consortium {
 	b.Helper()
+	return consortiumWithInterval(b, program, d, tutorialInterval)
+}
+
+// consortiumWithInterval is consortiumOf with another block interval.
+func consortiumWithInterval(b testing.TB, program string, d, interval time.Duration) *consortium {
+	b.Helper()
 	c := &consortium{program: program, genesis: filepath.Join(b.TempDir(), "genesis.json")}
 	p := node.LANParams()
 	p.ChainID, p.Consensus, p.InitialDifficulty, p.RetargetWindow = "union", "authority", 1, 0
-	p.BlockIntervalMS, p.Timestamp = uint64(tutorialInterval.Milliseconds()), uint64(time.Now().Add(-time.Hour).UnixMilli())
+	p.BlockIntervalMS, p.Timestamp = uint64(interval.Milliseconds()), uint64(time.Now().Add(-time.Hour).UnixMilli())
 	p.Validators, p.Organisations = chain.Validators{}, map[string]chain.Address{}
 	for i := range loadNodes {
 		c.validators[i], c.administrators[i] = newBenchKey("validator", i), newBenchKey("administrator", i)

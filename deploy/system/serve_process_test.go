@@ -170,10 +170,7 @@ func TestEachRequestKeyHasOneRecordDespiteKills(t *testing.T) {
 	requests, rounds := tier.Size(300, 1500, 10_000), tier.Size(3, 8, 40)
 	c := consortiumOf(t, "lp2pnode", 0)
 	nodes := c.start(t, "", "--reach=false").nodes
-	for _, p := range nodes { // for their restarts
-		listen, _, _ := strings.Cut(p.Addr(), "/p2p/")
-		p.Args = append(p.Args, "--api", p.host(), "--listen", listen)
-	}
+	keepAddresses(nodes)
 	s := serveWriter(t, c, nodes[0], "--rate", "0", "--timeout", "3s")
 	caller := &insistentClient{t: t, rules: c.rules, base: "http://" + s.host, token: s.token, http: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 2 * clients}}}
 	ids := make([]chain.Hash, requests)
@@ -208,6 +205,14 @@ func TestEachRequestKeyHasOneRecordDespiteKills(t *testing.T) {
 	}
 	requireRecords(t, nodes[0].API, c.writers[0].address, ids)
 	t.Logf("%d requests, %d repeats, %d rounds of kills", requests, caller.repeated.Load(), rounds)
+}
+
+// keepAddresses makes nodes listen at their present addresses after a restart.
+func keepAddresses(nodes []*process) {
+	for _, p := range nodes {
+		listen, _, _ := strings.Cut(p.Addr(), "/p2p/")
+		p.Args = append(p.Args, "--api", p.host(), "--listen", listen)
+	}
 }
 
 // killAndRestart kills validators, and perhaps serve, and starts them again.
@@ -255,17 +260,26 @@ func requireRecords(t *testing.T, node *client.Client, key chain.Address, ids []
 // and its data directory, which has a key.
 func servedValidator(t *testing.T) (genesis, dir string) {
 	t.Helper()
-	dir, genesis = t.TempDir(), filepath.Join(t.TempDir(), "genesis.json")
+	genesis, p := soleValidator(t, tutorialInterval, "--api-auth", "token")
+	return genesis, p.Dir
+}
+
+// soleValidator starts the only validator of a new chain. Its data directory has a key.
+func soleValidator(t testing.TB, interval time.Duration, flags ...string) (genesis string, p *process) {
+	t.Helper()
+	dir := t.TempDir()
+	genesis = filepath.Join(t.TempDir(), "genesis.json")
 	for _, args := range [][]string{
-		{"genesis", "new", genesis, "--chain-id", "test", "--consensus", "authority", "--interval", "200ms", "--validator", dir},
+		{"genesis", "new", genesis, "--chain-id", "test", "--consensus", "authority", "--interval", interval.String(), "--validator", dir},
 		{"key", "new", "--no-passphrase", "--data-dir", dir},
 	} {
 		if out, err := exec.Command("lp2pnode", args...).CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
 	}
-	newProcess(t, "validator", dir, "--genesis", genesis, "--reach=false", "--api-auth", "token").run()
-	return genesis, dir
+	p = newProcess(t, "validator", dir, append(flags, "--genesis", genesis, "--reach=false")...)
+	p.run()
+	return genesis, p
 }
 
 func TestServeWithTLSBesideANodeThatDemandsAToken(t *testing.T) {

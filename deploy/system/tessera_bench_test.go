@@ -1,0 +1,157 @@
+package system_test
+
+import (
+	"crypto/rand"
+	"io/fs"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"testing"
+	"time"
+
+	"golang.org/x/mod/sumdb/note"
+
+	"github.com/lp2pnode/lp2pnode/node/nodetest"
+)
+
+// streamClients is how many clients send a stream of events. Each waits for its answer.
+const streamClients = 2000
+
+// BenchmarkStream sends a stream of events to lp2pnode serve: as items with the four validators of
+// BenchmarkNetwork, and as records with one validator. Each runs with the tutorial's block interval
+// and with the shortest one, because a client gets at most one answer in two intervals. With
+// -benchtime 3x, each figure is the median of three runs. It reads these variables:
+//
+//	LP2P_BENCH_TESSERA  Tessera's cmd/conformance/posix, which then gets the same clients, by turns
+//	LP2P_BENCH_SECONDS  twice the length of a run, if not 30
+func BenchmarkStream(b *testing.B) {
+	d, path := runLength(b)/2, program(b)
+	for _, interval := range []time.Duration{tutorialInterval, 100 * time.Millisecond} {
+		b.Run("items-"+interval.String(), func(b *testing.B) {
+			c := consortiumWithInterval(b, path, 0, interval)
+			compareWithTessera(b, d, func(all figures) streamResult { return measureItems(b, c, d, all) })
+		})
+		b.Run("records-"+interval.String(), func(b *testing.B) {
+			compareWithTessera(b, d, func(all figures) streamResult {
+				genesis, p := soleValidator(b, interval)
+				defer p.Kill()
+				return measureServe(b, startServe(b, p.Dir, "--rate", "0"), recordsPath, []*process{p}, d, recordCheck(rulesOf(b, genesis)), all)
+			})
+		})
+	}
+}
+
+// streamResult has the measurements of a server under the stream.
+type streamResult struct {
+	clientsResult
+	cpu float64 // µs of a processor for each request, in all its processes
+}
+
+func (r streamResult) addTo(all figures, prefix string) {
+	all.add(prefix+"per-s", r.rate)
+	all.add(prefix+"p50-ms", r.medianMS)
+	all.add(prefix+"cpu-µs", r.cpu)
+}
+
+func compareWithTessera(b *testing.B, d time.Duration, measure func(figures) streamResult) {
+	b.Helper()
+	all, tessera := figures{}, os.Getenv("LP2P_BENCH_TESSERA")
+	for b.Loop() {
+		ours := measure(all)
+		ours.addTo(all, "")
+		if tessera != "" {
+			other := measureTessera(b, tessera, d)
+			other.addTo(all, "tessera-")
+			all.add("of-tessera", ours.rate/other.rate)
+		}
+	}
+	all.report(b)
+}
+
+// measureItems sends the stream as items to new validators, and measures the growth of one's store.
+func measureItems(b *testing.B, c *consortium, d time.Duration, all figures) streamResult {
+	b.Helper()
+	n := c.start(b, "", "--reach=false")
+	defer n.remove()
+	last := n.nodes[loadNodes-1]
+	before := tableBytes(b, last)
+	last.run()
+	last.await("all peers", func() bool { return last.status().Peers == loadNodes-1 })
+	r := measureServe(b, serveWriter(b, c, n.nodes[0], "--rate", "0"), itemsPath, n.nodes, d, itemCheck(c.rules), all)
+	all.add("store-B", float64(tableBytes(b, last)-before)/float64(r.requests))
+	return r
+}
+
+// tableBytes stops a node, and returns the size of its store's tables. It starts the node once in
+// between, which moves everything from the write-ahead log into tables.
+func tableBytes(b *testing.B, p *process) (size int64) {
+	b.Helper()
+	p.Stop()
+	p.run()
+	p.Stop()
+	err := filepath.WalkDir(p.Dir, func(path string, entry fs.DirEntry, err error) error {
+		if ext := filepath.Ext(path); err != nil || ext != ".sst" && ext != ".blob" {
+			return err
+		}
+		info, err := entry.Info()
+		if err == nil {
+			size += info.Size()
+		}
+		return err
+	})
+	if err != nil || size == 0 {
+		b.Fatalf("the tables in %s have %d bytes: %v", p.Dir, size, err)
+	}
+	return size
+}
+
+// measureServe sends the stream to serve, and ends it.
+func measureServe(b *testing.B, s *serveProcess, path string, nodes []*process, d time.Duration, check answerCheck, all figures) streamResult {
+	b.Helper()
+	defer s.kill()
+	ofNodes := func() (sum time.Duration) {
+		for _, p := range nodes {
+			sum += processorTime(b, p)
+		}
+		return sum
+	}
+	pid := s.cmd.Process.Pid
+	serveBefore, nodesBefore := processorTimeOf(b, pid), ofNodes()
+	r := measureClients(b, s.endpoint(path), streamClients, d, check)
+	serveTime, nodesTime := processorTimeOf(b, pid)-serveBefore, ofNodes()-nodesBefore
+	all.add("serve-cpu-µs", float64(serveTime.Microseconds())/float64(r.requests))
+	all.add("serve-MB", float64(memoryMBOf(b, pid, "VmHWM:")))
+	return streamResult{r, float64((serveTime + nodesTime).Microseconds()) / float64(r.requests)}
+}
+
+// measureTessera sends the stream to a new log of Tessera with default settings. That answers with
+// the index of an entry, without a signature or consensus.
+func measureTessera(b *testing.B, program string, d time.Duration) streamResult {
+	b.Helper()
+	key, _, err := note.GenerateKey(rand.Reader, "bench")
+	if err != nil {
+		b.Fatal(err)
+	}
+	host := net.JoinHostPort("127.0.0.1", freePort(b))
+	cmd := exec.Command(program, "--storage_dir", b.TempDir(), "--listen", host)
+	cmd.Env = append(os.Environ(), "LOG_PRIVATE_KEY="+key)
+	if err := cmd.Start(); err != nil {
+		b.Fatal(err)
+	}
+	defer func() {
+		_ = cmd.Process.Kill() // it may have ended
+		_ = cmd.Wait()
+	}()
+	nodetest.Await(b, "Tessera", func() bool {
+		conn, err := net.Dial("tcp", host)
+		return err == nil && conn.Close() == nil
+	})
+	before := processorTimeOf(b, cmd.Process.Pid)
+	r := measureClients(b, endpoint{host: host, path: "/add", token: "none"}, streamClients, d, func(c *endpointConn) error {
+		_, err := strconv.ParseUint(c.answer.String(), 10, 64)
+		return err
+	})
+	return streamResult{r, float64((processorTimeOf(b, cmd.Process.Pid) - before).Microseconds()) / float64(r.requests)}
+}
