@@ -14,7 +14,8 @@ const startBytes = 4096
 const ifIntended = "if the file really has this content, add the header Content-Digest"
 
 var (
-	formStart = regexp.MustCompile(`(?i)^\s*--[^\r\n]{1,80}\r?\n([a-z-]+:[^\r\n]*\r?\n)*content-disposition:[ \t]*form-data`)
+	// formStart matches the first part of a form. With a Content-Type of the caller's, curl calls it an attachment.
+	formStart = regexp.MustCompile(`(?i)^\s*--[^\r\n]{1,80}\r?\n([a-z-]+:[^\r\n]*\r?\n)*content-disposition:[ \t]*(form-data|attachment;[ \t]*name=)`)
 
 	// objectText is what JavaScript sends for a value that is no file.
 	objectText = regexp.MustCompile(`^\[object [A-Z]\w*\]$`)

@@ -40,6 +40,8 @@ func TestBodyThatIsNotTheFileIsRefused(t *testing.T) {
 		form + strings.Repeat("x", 10_000): isForm,
 		"--b\r\nContent-Type: application/pdf\r\ncontent-disposition: form-data; name=f\r\n\r\n": isForm,
 
+		strings.Replace(form, "form-data", "attachment", 1): isForm, // curl -F with another Content-Type
+
 		"": "200", "%PDF-1.7": "200", "see report.pdf": "200", "a/b\nc/report.pdf": "200", "my-report.pdf": "200",
 		"--- a/file\n+++ b/file\n": "200", `{"file":{"name":"other.pdf"}}`: "200", `{"text":"a"}`: "200",
 	} {
