@@ -50,7 +50,8 @@ type Dir struct {
 	// MaxDepth, if not 0, is the number of levels of directories that are read below this one.
 	MaxDepth int
 
-	root *os.File
+	root    *os.File
+	ignored *treeCheck // set by Obey
 }
 
 // MaxDepth is the limit for recording. A walk keeps one directory open for each level.
@@ -143,14 +144,20 @@ func (w *walker) walk(ctx context.Context, dir *os.File, at Entry) {
 		at.Err = withoutPath(err)
 		w.visit(dir, "", at)
 	}
+	defer w.ignored.enter(dir, at, names)()
 	for i := 0; i < len(names) && ctx.Err() == nil; i++ {
 		inPath, onDisk, kind := names[i].parts()
 		names[i] = ""
 		e := at.below(inPath, onDisk, kind)
 		if w.Exclude != nil && w.Exclude(e.Normal) {
+			w.ignored.excluded(e)
 			continue
 		}
-		if e.Err = w.check(onDisk, kind); e.Err != nil || kind == kindFile {
+		e.Err = w.check(onDisk, kind)
+		if e.Err == nil && kind == kindFile {
+			w.ignored.included(e)
+		}
+		if e.Err != nil || kind == kindFile {
 			w.visit(dir, onDisk, e)
 		} else if below, err := openEntry(dir, onDisk); err != nil {
 			e.Err = withoutPath(err)
