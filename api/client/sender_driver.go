@@ -242,6 +242,9 @@ func (d *driver) look(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if d.account.Nonce < d.settled { // another program may have seen a recovery first; the outbox's mark still guards against a node that is behind
+		d.settled = 0
+	}
 	return d.checkChain(d.status.Genesis, d.rules.Genesis().Hash)
 }
 

@@ -1,0 +1,39 @@
+package client
+
+import (
+	"context"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// RenewReceipt returns a receipt of the same transaction that is valid at the node. That is held itself,
+// unless a recovery or a reorg has given up its block or the later block to which it leads. It returns
+// nil if the node's chain does not have the transaction. Otherwise it waits like WaitForReceipt.
+func (c *Client) RenewReceipt(ctx context.Context, held *chain.Receipt) (*chain.Receipt, error) {
+	id := chain.NewTransaction(held.Transaction).ID()
+	if status, err := c.Transaction(ctx, id); err != nil || status.Included == nil {
+		return nil, err
+	}
+	current, err := c.WaitForReceipt(ctx, id, nil)
+	switch {
+	case err != nil:
+		return nil, err
+	case current.Header.Hash != held.Header.Hash:
+		return current, nil
+	case current.Tip.Hash == held.Tip.Hash:
+		return held, nil
+	}
+	headers, err := c.Headers(ctx, held.Tip.Height, 1)
+	if err != nil {
+		return nil, err
+	}
+	if len(headers) == 1 && headers[0].Hash == held.Tip.Hash {
+		return held, nil
+	}
+	return current, nil
+}
+
+// RenewReceipt is [Client.RenewReceipt] at the Sender's node, which it tries for SenderConfig.RetryFor.
+func (s *Sender) RenewReceipt(ctx context.Context, held *chain.Receipt) (*chain.Receipt, error) {
+	return s.client.RenewReceipt(KeepTrying(ctx, s.cfg.RetryFor, nil), held)
+}
