@@ -20,7 +20,9 @@ type tree struct {
 	receipt receiptPlace
 	leftOut func(path string, why error)
 	ignore  *record.Patterns // of its own file, or nil
-	failed  int              // entries that could not be read
+	check   walk.IgnoreCheck
+	warn    func(error) // gets what the lists fail to keep out; nil unless the tree is recorded
+	failed  int         // entries that could not be read
 }
 
 // openTree opens a directory, which may itself be a link.
@@ -38,11 +40,11 @@ func openToRecord(ctx context.Context, dir, receiptFile string, o Options) (*tre
 	if err != nil {
 		return nil, err
 	}
-	if t.ignore, err = t.dir.ReadPatterns(ctx); err != nil {
+	if t.ignore, err = t.dir.Obey(ctx, &t.check, true); err != nil {
 		t.close()
 		return nil, err
 	}
-	t.receipt.recording, t.dir.Exclude, t.dir.MaxDepth = true, t.ignore.Match, walk.MaxDepth
+	t.receipt.recording, t.dir.MaxDepth, t.warn = true, walk.MaxDepth, o.Warn
 	return t, nil
 }
 
@@ -67,6 +69,9 @@ func (t *tree) entries(ctx context.Context) iter.Seq[record.Entry] {
 			if !yield(record.Entry{Path: e.Normal, SHA256: e.SHA256, Size: e.Size, Err: e.Err}) {
 				return
 			}
+		}
+		for _, miss := range t.check.Misses() { // the chain gets no name, and the patterns are part of a verdict
+			t.warn(miss)
 		}
 	}
 }

@@ -31,7 +31,8 @@ type Version struct {
 // folder of receipt files, and of the same key. It creates the folder.
 //
 // An unchanged file keeps its leaf, so [Extract] finds the first version that has it.
-// You can repeat the call after any failure.
+// You can repeat the call after any failure. If a recovery has given up the blocks of versions, it
+// records these again, appends their new receipts, and reports that to Options.Warn.
 //
 // changed, unless it is nil, gets each file that differs from the version before, if there is one. If
 // a file of that version cannot be read now, nothing is recorded, because it would lose its date.
@@ -65,7 +66,13 @@ func RecordVersion(ctx context.Context, s Sender, dir, folder string, o Options,
 	if err := m.run(ctx); err != nil {
 		return nil, err
 	}
-	v, err := m.conclude(ctx, s, rules, folder)
+	if err := m.old.checkChain(rules); err != nil {
+		return nil, err
+	}
+	if err := renewVersions(ctx, s, rules, folder, m.old, o.Warn); err != nil {
+		return nil, err
+	}
+	v, err := m.conclude(ctx, s, folder)
 	if err != nil {
 		return v, err
 	}
@@ -105,12 +112,9 @@ func prepareFolder(folder string, files *tree) error {
 }
 
 // conclude finishes the version before, and then records the new one if there is any.
-func (m *versionMerge) conclude(ctx context.Context, s Sender, rules *chain.Rules, folder string) (*Version, error) {
+func (m *versionMerge) conclude(ctx context.Context, s Sender, folder string) (*Version, error) {
 	old := m.old
 	m.Earlier, m.File = old.path, old.path
-	if err := (&file{Locked: old.locked, Result: Result{Receipt: old.receipt}}).checkChain(rules); err != nil {
-		return nil, err
-	}
 	own := old.from == s.Address() // another key may be stolen, and only itself can finish or name its version
 	same := own && !m.differs
 	if own && old.receipt == nil {
@@ -118,7 +122,7 @@ func (m *versionMerge) conclude(ctx context.Context, s Sender, rules *chain.Rule
 			return nil, err
 		}
 	} else if same { // the node must have it, and it may lack its name
-		if _, err := s.RecordOnce(ctx, old.receipt.Transaction.Data); err != nil {
+		if err := old.confirm(ctx, s); err != nil {
 			return nil, err
 		}
 	}
@@ -135,7 +139,7 @@ func (m *versionMerge) conclude(ctx context.Context, s Sender, rules *chain.Rule
 	if err := m.next.Publish(m.File); err != nil {
 		return nil, err
 	}
-	err := proveArchive(ctx, s, m.next)
+	err := m.next.prove(ctx, s)
 	m.Receipt = m.next.Receipt
 	return &m.Version, err
 }
@@ -146,9 +150,27 @@ func (o *oldVersion) finish(ctx context.Context, s Sender) error {
 	if err := f.load(ctx, record.Archive, s.Address(), nil); err != nil {
 		return err
 	}
-	if err := proveArchive(ctx, s, f); err != nil {
+	if err := f.prove(ctx, s); err != nil {
 		return fmt.Errorf("cannot finish %s: %w", o.path, err)
 	}
 	o.receipt = f.Receipt
 	return nil
+}
+
+// confirm records the version again if the chain has lost it, and keeps its receipt valid at the node.
+func (o *oldVersion) confirm(ctx context.Context, s Sender) error {
+	r, err := recordAgain(ctx, s, o.receipt)
+	if err != nil || r == o.receipt {
+		return err
+	}
+	return o.appendReceipt(ctx, r)
+}
+
+func (o *oldVersion) appendReceipt(ctx context.Context, r *chain.Receipt) error {
+	f := newFile(o.locked)
+	if err := f.load(ctx, record.Archive, o.from, nil); err != nil {
+		return err
+	}
+	o.receipt = r
+	return f.appendReceipt(r)
 }

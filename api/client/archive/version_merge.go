@@ -13,7 +13,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
-// oldVersion reads the newest receipt file of a folder. Its zero value stands for an empty folder.
+// oldVersion reads a receipt file of a folder. Its zero value stands for an empty folder.
 type oldVersion struct {
 	path    string
 	locked  *safefile.Locked
@@ -30,7 +30,23 @@ func openNewest(ctx context.Context, folder string) (*oldVersion, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	o := &oldVersion{path: paths[len(paths)-1]}
+	return openVersion(ctx, paths[len(paths)-1])
+}
+
+// readVersion is openVersion, but reads the file to its end.
+func readVersion(ctx context.Context, path string) (*oldVersion, error) {
+	o, err := openVersion(ctx, path)
+	for err == nil && o.leaf != nil {
+		if err = o.advance(); err != nil {
+			o.close()
+		}
+	}
+	return o, err
+}
+
+// openVersion locks a receipt file, and reads its first leaf.
+func openVersion(ctx context.Context, path string) (_ *oldVersion, err error) {
+	o := &oldVersion{path: path}
 	if o.locked, err = safefile.LockExisting(o.path); err != nil {
 		return nil, err
 	}
@@ -52,6 +68,11 @@ func (o *oldVersion) close() {
 	if o.locked != nil {
 		_ = o.locked.Close() // finish syncs what it writes
 	}
+}
+
+// checkChain returns an error if the version is of another chain.
+func (o *oldVersion) checkChain(rules *chain.Rules) error {
+	return (&file{Locked: o.locked, Result: Result{Receipt: o.receipt}}).checkChain(rules)
 }
 
 func (o *oldVersion) advance() (err error) {
