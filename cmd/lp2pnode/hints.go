@@ -28,7 +28,7 @@ var hints = []hint{
 	{hasType[*client.FeeError], adviseFee, exitFailure},
 	{hasType[x509.UnknownAuthorityError], advise("if the node has a private certificate authority, name its file in SSL_CERT_FILE (Linux), or add it to those of the system"), exitFailure},
 
-	{hasJobCode(job.CodeOptions, job.CodeUnreadable, job.CodeEmpty, job.CodeReceiptFile), nil, exitUsage},
+	{hasJobCode(job.CodeOptions, job.CodeUnreadable, job.CodeEmpty, job.CodeReceiptFile, job.CodeIgnored), nil, exitUsage},
 	{hasJobCode(job.CodeCannotEmbed), advise("leave out --embed"), exitUsage},
 	{hasJobCode(job.CodeTooLarge), advise("leave out --embed"), exitFailure},
 	{hasJobCode(job.CodeHidden), advise("to publish it, pass --hidden"), exitFailure},

@@ -82,6 +82,9 @@ func (r *recorder) dispatch(ctx context.Context, cmd *cobra.Command, args []stri
 	if err != nil {
 		return err
 	}
+	if err := r.checkSlips(cmd, q); err != nil {
+		return err
+	}
 	if err := r.checkProof(ctx, cmd, q); err != nil {
 		return err
 	}
@@ -99,6 +102,7 @@ func (r *recorder) dispatch(ctx context.Context, cmd *cobra.Command, args []stri
 
 // recordOne records a file, standard input or a text.
 func (r *recorder) recordOne(ctx context.Context, o job.RecordOptions) error {
+	o.Warn = r.warn
 	result, err := job.Record(ctx, r.node, jobSender{r.sender}, o)
 	switch code := jobCode(err); {
 	case code == job.CodeUnreadable:
@@ -110,7 +114,9 @@ func (r *recorder) recordOne(ctx context.Context, o job.RecordOptions) error {
 	}
 	tx, unsent := r.conclude(ctx, result.Sent)
 	err = cmp.Or(unsent, err)
-	if tx != nil && tx.Reused {
+	if jobCode(result.Warning) == job.CodeRenewed {
+		r.warn(result.Warning)
+	} else if tx != nil && tx.Reused {
 		fmt.Fprintln(r.err, "Your key has sent this file before.", r.howToRecordAgain(ctx))
 	}
 	if jobCode(result.Warning) == job.CodeSuperseded {
@@ -138,6 +144,8 @@ func (r *recorder) recordOne(ctx context.Context, o job.RecordOptions) error {
 	}
 	return show(r.cli, func(out *printer, tx *sent) { printReceiptFile(out, tx.Receipt) })(tx, nil)
 }
+
+func (r *recorder) warn(why error) { fmt.Fprintln(r.err, "warning: "+printable(oneLine(why))) }
 
 // readableAgain returns the path of a file or a directory, and "" for a pipe, whose content is gone.
 func readableAgain(path string) string {

@@ -52,6 +52,7 @@ func (r *recorder) recordDirectory(ctx context.Context, o job.RecordOptions) err
 		}
 	}
 	o.Progress = func(read uint64) { report.line.show(read, uint64(r.planned)) }
+	o.Warn = func(why error) { report.line.note("warning: " + oneLine(why)) }
 	o.LeftOut, o.Sent = report.leaveOut, report.add
 	result, err := job.Record(ctx, r.node, jobSender{r.sender}, o)
 	report.line.end()

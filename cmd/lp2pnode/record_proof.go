@@ -23,8 +23,8 @@ import (
 // recordProof is the flag --proof of record.
 type recordProof struct {
 	target   proofTarget
-	document string     // its name; empty for a text or a stream
-	existing chain.Hash // the transaction of a proof of that document which the target is already
+	document string         // its name; empty for a text or a stream
+	existing *chain.Receipt // of a proof of that document which the target is already, or nil
 }
 
 // checkProof refuses --proof before anything is sent. As with --receipt, you can repeat a command.
@@ -48,7 +48,7 @@ func (r *recorder) checkProof(ctx context.Context, cmd *cobra.Command, q *record
 	if unread != nil || found.Code != record.CodeNoTrust || !isProofFile(path) {
 		return err
 	}
-	p.existing = found.Receipt.Transaction.ID()
+	p.existing = found.Receipt
 	return nil
 }
 
@@ -85,15 +85,17 @@ func (r *recorder) addProof(ctx context.Context, f *receiptFile, receipt *chain.
 	if p.target == "" {
 		return nil
 	}
-	if p.existing == f.Transaction {
+	kept, err := r.keepsProof(ctx, receipt)
+	if kept {
 		f.Proof, f.proofKept = p.target.path(p.document), true
 		f.File = cmp.Or(f.File, f.Proof)
 		return nil
 	}
 	later := "lp2pnode receipt " + f.Transaction.String()
-	var err error
 	if r.receipt != "" { // that of an archive has its items too
 		later = "lp2pnode receipt pack " + printable(pathArgument(r.receipt))
+	}
+	if r.receipt != "" && err == nil {
 		parts, unread := readProofParts(r.receipt, nil)
 		raw, err = parts.Receipt, unread
 	}
@@ -104,6 +106,29 @@ func (r *recorder) addProof(ctx context.Context, f *receiptFile, receipt *chain.
 		return fmt.Errorf("it is recorded, but has no proof yet (to get it: %s --proof FILE%s): %w", later, r.nodeFlags(), err)
 	}
 	return nil
+}
+
+// keepsProof reports whether the target is a proof of a record already, and valid at the node. If the
+// chain has given up the blocks of such a proof, keepsProof moves it aside for a new one.
+func (r *recorder) keepsProof(ctx context.Context, receipt *chain.Receipt) (bool, error) {
+	held, tx := r.proof.existing, receipt.Transaction
+	if held == nil || held.Transaction.From != tx.From {
+		return false, nil
+	}
+	heldTx := chain.NewTransaction(held.Transaction)
+	sameID := heldTx.ID() == chain.NewTransaction(tx).ID()
+	if !sameID && (heldTx.Data != tx.Data || r.rules.VerifyTransactions([]*chain.Transaction{heldTx}) != nil) {
+		return false, nil
+	}
+	if current, err := r.node.RenewReceipt(r.keepTrying(ctx), held); err != nil || current == held {
+		return err == nil && sameID, err
+	}
+	path := r.proof.target.path(r.proof.document)
+	old, err := safefile.MoveAside(path)
+	if err == nil {
+		r.warn(fmt.Errorf("the proof %s was not valid at the node, as after a recovery, so it is made again: replace its copies (the old one is now %s)", path, old))
+	}
+	return false, err
 }
 
 // receiptFlags returns the flags with which receipt ID writes the files that record could not.

@@ -82,6 +82,9 @@ type sender struct {
 func (c *cli) withSender(cmd *cobra.Command, run func(ctx context.Context, s *sender, args []string) error) *cobra.Command {
 	s := &sender{keys: keyring{cli: c}}
 	c.withSettings(c.withAPI(cmd), func(ctx context.Context, args []string) (err error) {
+		if err := c.checkSwallowedFlags(cmd); err != nil {
+			return err
+		}
 		if s.node, err = c.options.client(); err != nil {
 			return err
 		}

@@ -18,13 +18,15 @@ const (
 	CodeChanged     Code = "changed"      // the file changed while it was read
 	CodeCannotEmbed Code = "cannot_embed" // the content is larger than any chain accepts
 	CodeTooLarge    Code = "too_large"    // the content is larger than this chain accepts
-	CodeEmpty       Code = "empty"        // the directory has no file to record
+	CodeEmpty       Code = "empty"        // the directory has no file to record; as a warning, the input has no bytes
 	CodeSkipped     Code = "skipped"      // an entry of a directory is a link, or no regular file
 	CodeHidden      Code = "hidden"       // an entry of a directory is hidden
+	CodeIgnored     Code = "ignored"      // an ignore list was meant to keep a file out, but does not
 	CodeIncomplete  Code = "incomplete"   // some files of the directory could not be recorded
 	CodeReceiptFile Code = "receipt_file" // the receipt file has other content, or its directory is missing
 	CodeNoReceipt   Code = "no_receipt"   // the record is in the chain, but its receipt is not in the file yet
 	CodeSuperseded  Code = "superseded"   // warning: the reused record is replaced or withdrawn
+	CodeRenewed     Code = "renewed"      // warning: the receipt in the file was not valid at the node, and is replaced
 )
 
 // The codes of [Withdraw], beside CodeOptions and CodeSuperseded.

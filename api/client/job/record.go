@@ -35,11 +35,13 @@ type RecordOptions struct {
 
 	// Receipt is the path of a new file for the receipt. With it, a directory becomes an archive:
 	// one record of a salted root. The file may exist if you repeat a call, or continue a log.
+	// If a recovery has given up the blocks of its receipt, the file gets a new one.
 	Receipt string
 	// Receipts is a folder for the versions of the directory Path, as in archive.RecordVersion.
 	Receipts string
 
 	// These functions get reports about a directory or a log, in the caller's goroutine. Each may be nil.
+	// Warn also hears of an empty stream, and of a file that an ignore list matches.
 	archive.Options
 	// Changed gets each file that differs from the newest version in Receipts.
 	Changed func(record.Difference)
@@ -98,6 +100,9 @@ func (r *recording) once() bool { return !r.Again && (r.isFile() || r.kind == re
 
 // recordOne records a text, a file or a stream.
 func (r *recording) recordOne(ctx context.Context) (*Result, error) {
+	if err := r.checkNamedFile(); err != nil {
+		return nil, err
+	}
 	earlier, err := r.existingReceipt()
 	if err != nil {
 		return nil, err
@@ -111,6 +116,7 @@ func (r *recording) recordOne(ctx context.Context) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	r.warnIfEmpty(one)
 	if earlier != nil {
 		return r.keepReceipt(ctx, earlier, one.data)
 	}
@@ -132,16 +138,25 @@ func (r *recording) recordOne(ctx context.Context) (*Result, error) {
 
 // send sends a record, and writes its receipt if the caller has asked for one.
 func (r *recording) send(ctx context.Context, data string) (*Result, error) {
-	result, err := sendOne(ctx, r.sender, client.SendOptions{Once: r.once(), Receipt: r.Receipt != ""}, chain.Transaction{Data: data})
-	if r.Receipt == "" || result == nil || result.State != client.SendRecorded {
+	if r.Receipt == "" {
+		return sendOne(ctx, r.sender, client.SendOptions{Once: r.once()}, chain.Transaction{Data: data})
+	}
+	result, err := r.sendForReceipt(ctx, data)
+	if err != nil || result == nil || result.Receipt == nil {
+		return result, err
+	}
+	return result, withCode(CodeNoReceipt, safefile.Write(r.Receipt, result.Receipt.Canonical(), 0o666))
+}
+
+// sendForReceipt sends a record, and waits for its receipt.
+func (r *recording) sendForReceipt(ctx context.Context, data string) (*Result, error) {
+	result, err := sendOne(ctx, r.sender, client.SendOptions{Once: r.once(), Receipt: true}, chain.Transaction{Data: data})
+	if result == nil || result.State != client.SendRecorded {
 		return result, err
 	}
 	if err != nil && ctx.Err() == nil && client.MayPass(err) { // only the receipt is missing, so wait for the node
 		result.Receipt, err = r.node.WaitForReceipt(ctx, result.Transaction.ID(), nil)
 		result.Err = err
-	}
-	if err == nil {
-		err = safefile.Write(r.Receipt, result.Receipt.Canonical(), 0o666)
 	}
 	return result, withCode(CodeNoReceipt, err)
 }

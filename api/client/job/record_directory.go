@@ -27,6 +27,7 @@ type directory struct {
 	dirs    []*walk.Dir
 	rules   *chain.Rules
 	entries []entry
+	ignored walk.IgnoreCheck
 	next    int // the entry that is read next
 
 	result Result
@@ -91,6 +92,9 @@ func (d *directory) list(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	if err := d.refuseMisses(&d.ignored); err != nil {
+		return err
+	}
 	if len(d.entries) == 0 {
 		return errorf(CodeEmpty, "%s has no files", cmp.Or(d.Path, "the list of paths"))
 	}
@@ -115,6 +119,8 @@ func (d *directory) add(ctx context.Context, path string) error {
 			e.Err = walk.Special
 		} else if !utf8.ValidString(filepath.Base(path)) {
 			e.Err = walk.ErrName
+		} else {
+			d.ignored.Named(path, d.wantsNamedPath())
 		}
 		d.entries = append(d.entries, entry{Entry: e})
 		return nil
@@ -124,13 +130,13 @@ func (d *directory) add(ctx context.Context, path string) error {
 		return withCode(CodeUnreadable, err)
 	}
 	dir.MaxDepth, d.dirs = walk.MaxDepth, append(d.dirs, dir)
-	patterns, err := dir.ReadPatterns(ctx)
+	_, err = dir.Obey(ctx, &d.ignored, d.wantsNamedPath())
 	if errors.Is(err, walk.ErrPatterns) {
 		return withCode(CodeOptions, err)
 	} else if err != nil {
 		return withCode(CodeUnreadable, err)
 	}
-	dir.Exclude = patterns.Match
+	dir.ExcludeOwnList()
 	listed, err := dir.List(ctx, d.Hidden || !d.Embed)
 	for _, e := range listed {
 		d.entries = append(d.entries, entry{e, dir})

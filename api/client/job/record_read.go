@@ -17,6 +17,7 @@ type item struct {
 	path    string // or ""
 	subject string // or ""
 	data    string // of its transaction
+	empty   bool   // it is a file without bytes
 }
 
 // read returns the record of the text, the file or the stream.
@@ -34,7 +35,7 @@ func (r *recording) read(ctx context.Context) (_ *item, err error) {
 		return nil, err
 	}
 	data, err := about.Encode()
-	return &item{r.Path, about.Subject, data}, withCode(CodeOptions, err)
+	return &item{r.Path, about.Subject, data, about.File != nil && about.File.Size == 0}, withCode(CodeOptions, err)
 }
 
 // readFile returns the record of a file. open is a function of package walk that passes on its content.

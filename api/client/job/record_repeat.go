@@ -39,7 +39,8 @@ func (r *recording) existingReceipt() (*chain.Receipt, error) {
 	return receipt, nil
 }
 
-// keepReceipt ends a repeated job, if the existing receipt is that of its record. It sends nothing.
+// keepReceipt ends a repeated job, if the existing receipt is that of its record. It sends nothing,
+// unless the chain has lost that record.
 func (r *recording) keepReceipt(ctx context.Context, earlier *chain.Receipt, data string) (*Result, error) {
 	tx := chain.NewTransaction(earlier.Transaction)
 	taken := errorf(CodeReceiptFile, "%s %w: choose another name, or remove the file", r.Receipt, safefile.ErrExists)
@@ -53,20 +54,47 @@ func (r *recording) keepReceipt(ctx context.Context, earlier *chain.Receipt, dat
 	if spelling.Normal(tx.Data) != data || tx.To != "" {
 		return nil, taken
 	}
-	if _, err := r.sender.Rules(ctx); err != nil {
+	rules, err := r.sender.Rules(ctx)
+	if err != nil {
 		return nil, err
 	}
 	if tx.From != r.sender.Address() {
 		return nil, taken
 	}
-	current, err := r.node.WaitForReceipt(ctx, tx.ID(), nil)
+	if rules.VerifyTransactions([]*chain.Transaction{tx}) != nil {
+		return nil, errorf(taken.Code, "%w; it is not signed for chain %s", taken.Err, rules.Params.ChainID)
+	}
+	current, err := r.node.RenewReceipt(ctx, earlier)
 	if err != nil {
 		return nil, errorf(taken.Code, "%w; the node does not confirm it: %w", taken.Err, err)
 	}
-	if current.Header.Hash != earlier.Header.Hash {
-		return nil, taken
+	result := &Result{Sent: client.Sent{State: client.SendRecorded, Transaction: tx, Reused: true, Receipt: current}}
+	if current == nil {
+		if result, err = r.sendForReceipt(ctx, data); err != nil || result == nil || result.Receipt == nil {
+			return result, err
+		}
 	}
-	return &Result{Sent: client.Sent{State: client.SendRecorded, Transaction: tx, Reused: true, Receipt: earlier}, Kept: true}, nil
+	result.Kept = result.Receipt.Tip.Hash == earlier.Tip.Hash // also if the node has only been behind
+	if result.Kept {
+		return result, nil
+	}
+	return result, withCode(CodeNoReceipt, r.replaceReceipt(result))
+}
+
+// replaceReceipt writes a new receipt in place of one that is not valid at the node. It keeps the old
+// one, which shows what the validators had once signed.
+func (r *recording) replaceReceipt(result *Result) error {
+	old, err := safefile.MoveAside(r.Receipt)
+	if err != nil {
+		return err
+	}
+	result.Warning = errorf(CodeRenewed, "the receipt in %s was not valid at the node, as after a recovery, so the file has got a new one: replace its copies (the old one is now %s)", r.Receipt, old)
+	return safefile.Write(r.Receipt, result.Receipt.Canonical(), 0o666)
+}
+
+// RenewReceipt lets package archive ask the node about the receipt that a file has.
+func (s *batchSender) RenewReceipt(ctx context.Context, held *chain.Receipt) (*chain.Receipt, error) {
+	return s.node.RenewReceipt(ctx, held)
 }
 
 // awaitStanding is isSuperseded with a node that may need half a minute to catch up.
