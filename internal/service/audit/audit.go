@@ -1,5 +1,5 @@
 // Package audit answers an auditor's question "is this all?". Gapless checks that an export has every
-// transaction of one key.
+// transaction of one key, and Series that no log or line is missing from a series of rotated logs.
 //
 // Each receipt is judged by package job. The checks here only add findings about how the receipts fit
 // together, and decide derives the result from all of them.

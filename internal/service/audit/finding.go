@@ -13,17 +13,27 @@ const (
 	// NOT VALID
 	CodeNonceMissing  record.Code = "nonce_missing"  // the export lacks transactions of the key
 	CodeNonceConflict record.Code = "nonce_conflict" // two receipts cannot both be in one chain
+	CodeLogMissing    record.Code = "log_missing"    // a log of the series, or its receipt file, is not there
+	CodeLogCut        record.Code = "log_cut"        // a receipt file lacks the batch with which its log has ended
 
 	// NOT PROVED YET
 	CodeNoValidators record.Code = "no_validators" // the chain has no validators, so no receipt is final
 	CodeNotFinal     record.Code = "not_final"     // a receipt has no certificate
 	CodePeriodOpen   record.Code = "period_open"   // nothing shows that the evidence reaches an end of the period
 
+	CodeStartUnproved record.Code = "start_unproved" // nothing proves which log a log follows
+	CodeEndUnproved   record.Code = "end_unproved"   // nothing proves that a log was rotated
+	CodeNoSuccessor   record.Code = "no_successor"   // a log has ended, and the next one has no start
+	CodeLogUnrecorded record.Code = "log_unrecorded" // a file is named like the logs, and no receipt file has its lines
+
 	// VALID with a reservation
-	CodeOtherSender record.Code = "other_sender" // the export also has receipts of other keys
+	CodeOtherSender record.Code = "other_sender" // there are also receipts of other keys
+
+	CodeLogContinued record.Code = "log_continued" // a log got lines after its end; NOT PROVED YET until they are recorded
+	CodeLogMisnamed  record.Code = "log_misnamed"  // the names of two files contradict the signed order
 )
 
-// Span is a range of nonces. It includes both ends.
+// Span is a range of nonces, logs or lines. It includes both ends.
 type Span struct {
 	First uint64 `json:"first"`
 	Last  uint64 `json:"last"`
@@ -38,14 +48,18 @@ type Finding struct {
 	Receipt string `json:"receipt,omitempty"` // the file with the evidence
 	Other   string `json:"other,omitempty"`   // the file that Receipt does not fit
 
+	File string `json:"file,omitempty"` // the log that the finding is about
+
 	Nonces *Span `json:"nonces,omitempty"`
+	Logs   *Span `json:"logs,omitempty"`  // by their numbers in the series
+	Lines  *Span `json:"lines,omitempty"` // of File, or without it of Receipt
 
 	// Since and Until are the block times between which the fact lies, as far as they are known.
 	Since time.Time `json:"since,omitzero"`
 	Until time.Time `json:"until,omitzero"`
 
 	err  error  // why something could not be read or asked
-	said string // the summary of the verdict from which the finding was passed on
+	said string // the words of the verdict from which the finding was passed on
 }
 
 // IsPassedOn reports whether the finding comes from the verdict on one receipt. Thousands
@@ -69,12 +83,16 @@ func (all *findings) add(result record.Result, code record.Code, f Finding) {
 	*all = append(*all, f)
 }
 
-// passOn adds the code of a verdict as a finding, unless it is one of the answered codes. about names
-// what the verdict is about.
+// passOn adds the findings of a verdict, except those with one of the answered codes. about names what
+// the verdict is about.
 func (all *findings) passOn(v *record.BatchVerdict, about Finding, answered ...record.Code) {
-	about.said = v.Summary
-	if v.Code != record.CodeValid && !slices.Contains(answered, v.Code) {
-		all.add(v.Result, v.Code, about)
+	for _, f := range v.Findings() {
+		if about.said = v.Summary; f.Code != v.Code {
+			about.said = describeFurther(f.Code)
+		}
+		if !slices.Contains(answered, f.Code) {
+			all.add(f.Result, f.Code, about)
+		}
 	}
 }
 
@@ -83,7 +101,9 @@ func (all *findings) passOn(v *record.BatchVerdict, about Finding, answered ...r
 var precedence = []record.Code{
 	CodeNoValidators, record.CodeDamaged,
 	"",
-	CodeNonceConflict, CodeNonceMissing, CodeNotFinal, CodePeriodOpen, CodeOtherSender, record.CodeNodeSilent,
+	CodeNonceConflict, CodeNonceMissing, CodeLogCut, CodeLogMissing,
+	CodeNotFinal, CodeStartUnproved, CodeEndUnproved, CodeNoSuccessor, CodeLogUnrecorded, CodePeriodOpen,
+	CodeLogContinued, CodeLogMisnamed, CodeOtherSender, record.CodeNotCompared, record.CodeNodeSilent,
 }
 
 var severity = map[record.Result]int{record.NotValid: 0, record.NotProved: 1, record.Valid: 2}

@@ -57,6 +57,26 @@ func describeShared(f Finding) string {
 	return f.err.Error()
 }
 
+// describeFurther has the words for a finding that does not decide the verdict on its receipt, so that
+// the summary of that verdict may leave it out.
+func describeFurther(code record.Code) string {
+	switch code {
+	case record.CodeErased:
+		return "lines are erased"
+	case record.CodeLineExtended:
+		return "a recorded line has become longer"
+	case record.CodeLogRestarted:
+		return "its recorder had to begin again"
+	case record.CodeLogGrown, record.CodeNoReceiptYet:
+		return "its last lines have no receipt yet"
+	case record.CodeWithdrawn, record.CodeReplaced:
+		return fmt.Sprintf("its issuer has %s it", code)
+	case record.CodeStolen:
+		return "its key was reported stolen for that time"
+	}
+	return fmt.Sprintf("it has the finding %s, which verify explains if you pass only this receipt", code)
+}
+
 // headline returns the first line of a verdict. claim is what holds if the result is VALID, and
 // subject is what was checked.
 func (v *Verdict) headline(subject, claim string) string {

@@ -1,0 +1,150 @@
+package audit
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/lp2pnode/lp2pnode/chain/record"
+)
+
+func (s *series) addWords(v *SeriesVerdict) {
+	for i, f := range v.Findings {
+		v.Findings[i].Text = describeInSeries(f)
+	}
+	subject := "the series"
+	if v.Name != "" {
+		subject += fmt.Sprintf(" %q", v.Name)
+	}
+	if subject += fmt.Sprintf(" of %s", v.From); v.Organisation != "" {
+		subject += fmt.Sprintf(" (%s)", v.Organisation)
+	}
+	claim := ""
+	if v.Result == record.Valid {
+		var lines uint64
+		for _, l := range v.Logs {
+			lines += l.Lines
+		}
+		logs, state := Span{v.Logs[0].Number, v.Logs[len(v.Logs)-1].Number}, "unbroken"
+		if v.has(record.CodeLogRestarted) || v.has(record.CodeLogForked) {
+			state = "on record"
+		}
+		claim = fmt.Sprintf("%s is %s from %s to %s, with %s in %s", subject, state, date(v.Since), date(v.Until), count(int(lines), "line"), logs.named("log"))
+	}
+	v.Summary = v.headline(subject, claim)
+	v.Basis = strings.Join(slices.Concat(s.limits(v), s.advice(v)), " ")
+}
+
+// log names the log of a finding by its number, or else by a file.
+func (f Finding) log() string {
+	if f.Logs != nil {
+		return f.Logs.named("log")
+	}
+	return "the log of " + f.Receipt
+}
+
+func describeInSeries(f Finding) string {
+	switch {
+	case f.IsPassedOn() && f.Lines != nil:
+		return fmt.Sprintf("%s, %s: %s", f.Receipt, f.Lines.named("line"), f.said)
+	case f.IsPassedOn() && !f.Until.IsZero():
+		return fmt.Sprintf("%s, recorded%s: %s", f.log(), f.when(), f.said)
+	case f.IsPassedOn() || f.err != nil:
+		return describeShared(f)
+	}
+	switch f.Code {
+	case CodeLogMissing:
+		return describeMissing(f)
+	case CodeLogCut:
+		return fmt.Sprintf("%s, recorded%s, went on after the last batch in %s", f.log(), f.when(), f.Receipt)
+	case CodeStartUnproved:
+		return fmt.Sprintf("the link to %s, recorded%s, is not proved, because its start has no receipt", f.log(), f.when())
+	case CodeEndUnproved:
+		return fmt.Sprintf("the link from %s, recorded%s, is not proved, because its end has no receipt", f.log(), f.when())
+	case CodeNoSuccessor:
+		return fmt.Sprintf("%s ended on %s, and the start of the next log has no receipt", f.log(), date(f.Since))
+	case CodeLogUnrecorded:
+		return fmt.Sprintf("%s is named like a log of the series, but is not the file of any recorded log", f.File)
+	case record.CodeLogRestarted:
+		return fmt.Sprintf("the recorder had to begin again with %s on %s, so lines before it may have been changed or lost", f.log(), date(f.Since))
+	case record.CodeLogForked:
+		return fmt.Sprintf("the key began %s a second time on %s", f.log(), date(f.Since))
+	case CodeLogContinued:
+		if f.Lines == nil {
+			return fmt.Sprintf("%s has grown, although it had ended on %s", f.File, date(f.Since))
+		}
+		return fmt.Sprintf("%s of %s %s recorded after that log had ended,%s", f.Lines.named("line"), cmp.Or(f.File, f.log()), f.Lines.verb("was", "were"), f.when())
+	case CodeLogMisnamed:
+		return fmt.Sprintf("%s has %s, recorded%s, which is newer than that of %s although their names say the opposite", f.File, f.log(), f.when(), f.Other)
+	case CodePeriodOpen:
+		if f.Since.IsZero() {
+			return fmt.Sprintf("the series began only on %s, after the period", date(f.Until))
+		}
+		return fmt.Sprintf("the period is not closed, because nothing proves what came after %s", date(f.Since))
+	case CodeOtherSender:
+		return fmt.Sprintf("%s, recorded%s, belongs to the series of another key, and was not checked", f.Receipt, f.when())
+	case record.CodeWrongSender:
+		return fmt.Sprintf("%s and its dated receipt files are of other keys", f.Receipt)
+	case record.CodeDamaged:
+		return fmt.Sprintf("%s of %s is damaged", f.Lines.named("line"), f.Receipt)
+	}
+	return fmt.Sprintf("no line of %s has a receipt yet", f.Receipt)
+}
+
+func describeMissing(f Finding) string {
+	switch {
+	case f.Receipt != "":
+		return fmt.Sprintf("%s, recorded%s, is missing or changed: no file has the lines of %s", f.log(), f.when(), f.Receipt)
+	case f.Since.IsZero() && f.Logs.First > 1:
+		return fmt.Sprintf("%s, recorded%s, is missing; no log is earlier than the period, so lower numbers may be missing too", f.log(), f.when())
+	}
+	return fmt.Sprintf("%s, recorded%s, %s", f.log(), f.when(), f.Logs.verb("is missing, or its receipt file is", "are missing, or their receipt files are"))
+}
+
+// limits says what a verdict depends on, and what it leaves open.
+func (s *series) limits(v *SeriesVerdict) (sentences []string) {
+	say := func(format string, args ...any) { sentences = append(sentences, fmt.Sprintf(format, args...)) }
+	switch {
+	case v.Result != record.Valid:
+	case s.asked && s.silent == nil:
+		say("This depends on the node at %s, which was also asked for later logs.", s.Client.Redacted())
+	case s.Genesis != nil:
+		say("This depends on the genesis file of chain %s.", s.Genesis.Params.ChainID)
+	}
+	say("The dates say when the lines were recorded, which may be later than they were written.")
+	switch {
+	case len(v.Logs) == 0:
+	case v.Earlier != nil && s.Period.Since.IsZero():
+		say("Before that, %s %s gone, which retention explains as well as a deletion does. To demand a beginning, pass --since.", v.Earlier.named("log"), v.Earlier.verb("is", "are"))
+	case v.Earlier != nil && v.Result == record.Valid:
+		say("The verdict says nothing about %s, before the period.", v.Earlier.named("log"))
+	case v.Logs[0].Number == 1:
+		say("The series began on %s, and the verdict says nothing about the time before.", date(v.Since))
+	}
+	if v.Result == record.Valid && !s.Period.Until.IsZero() {
+		say("Lines and logs that were recorded after the period may be missing.")
+	} else if v.Result == record.Valid && !s.asked {
+		say("The files cannot show whether the newest lines or logs were removed. To rule that out, pass --until or --current.")
+	}
+	return sentences
+}
+
+// advice says what to do about the findings.
+func (s *series) advice(v *SeriesVerdict) (sentences []string) {
+	say := func(text string, codes ...record.Code) {
+		if slices.ContainsFunc(codes, v.has) {
+			sentences = append(sentences, text)
+		}
+	}
+	say("Pass the genesis file of the chain with --genesis, or name one of its nodes with --api.", record.CodeNoTrust)
+	say("To compare the logs, pass their directory with --file.", record.CodeNotCompared)
+	say("The receipts of the links are in the file with the ending .links beside the receipt files, and a node has them too. Only record --follow makes links, and logs of earlier releases have none.", CodeStartUnproved, CodeEndUnproved)
+	say("If the recorder still runs, try again after the next blocks, or demand a period that has ended with --until.", record.CodeLogGrown, record.CodeNoReceiptYet, CodeNoSuccessor, CodeLogUnrecorded)
+	say("Any later batch of the series closes a period.", CodePeriodOpen)
+	say("A program may write to a rotated file, but nobody can tell that from lines that somebody has appended.", CodeLogContinued)
+	if s.Numbering == "" {
+		say("If the program gives its newest file the highest number, as Log4j does, pass --numbering ascending.", CodeLogMisnamed)
+	}
+	return sentences
+}
