@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 
@@ -94,34 +93,6 @@ the recorded directory or the log.` + aboutItems,
 				"erased %s from %s\nRemove an erased file from its directory. In a log, replace the text of an erased line, but keep the line.\n", count(len(args)-1, "item"), args[0])
 		},
 	})
-}
-
-func newTrim(c *cli) *cobra.Command {
-	var out string
-	cmd := &cobra.Command{
-		Use:   "trim FILE",
-		Short: "Copy the receipt file of a log without the last lines that have no receipt.",
-		Long: `Copy the receipt file of a log without the last lines that have no receipt. Use it if no further
-receipt will come, because the key is revoked. The command needs no node, and does not change FILE.`,
-		Example: "  lp2pnode receipt trim app.jsonl --out proved.jsonl",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if out == "" {
-				return usagef("--out is missing: pass a new file for the copy")
-			} else if err := newfile.Check(out); err != nil {
-				return usagef("--out: %w", err)
-			}
-			var lines uint64
-			if err := newfile.WriteFunc(out, 0o666, func(to io.Writer) (err error) {
-				lines, err = archive.Trim(cmd.Context(), to, args[0])
-				return err
-			}); err != nil {
-				return itemError(err)
-			}
-			return c.showf(map[string]any{"file": out, "lines": lines}, "wrote %s, which proves the log up to line %d\n", out, lines)
-		},
-	}
-	cmd.Flags().StringVar(&out, "out", "", "New `FILE` for the copy.")
-	return c.withJSON(cmd)
 }
 
 func itemError(err error) error {

@@ -69,6 +69,10 @@ says whether it has reported the key as stolen for that time, which fails --curr
 With --gapless, RECEIPT is the directory that records --gapless has written. The command then
 checks that no transaction of the key --from is missing, and names each missing nonce.
 
+With --series, RECEIPT is a receipt file of record --follow, and --file the directory of the logs.
+The command says from when to when the rotated logs are unbroken, or names each log that is
+missing, swapped, changed or begun again. The oldest logs may be gone, unless you pass --since.
+
 --html prints a web page that does the same in a browser without a network. The page knows the
 chain of your node and its latest blocks, the final ones if the chain has validators. So people who
 trust you have nothing to compare. With --genesis FILE it needs no node.`
@@ -89,6 +93,8 @@ func newVerify(c *cli) *cobra.Command {
 				return asUsage(v.writePage(cmd.Context()))
 			case v.export.gapless:
 				return v.verifyExport(cmd.Context(), args[0])
+			case v.export.series:
+				return v.verifySeries(cmd.Context(), args[0])
 			}
 			return v.run(cmd.Context(), args[0])
 		},
@@ -107,7 +113,7 @@ func newVerify(c *cli) *cobra.Command {
 	cmd.Flags().BoolVar(&v.html, "html", false, "Print a web page that checks receipts.")
 	v.witnesses.add(cmd)
 	v.export.add(cmd)
-	refuseRepeats(cmd, "file", "text", "from", "name", "subject", "trust", "genesis", "policy", "since", "until")
+	refuseRepeats(cmd, "file", "text", "from", "name", "subject", "trust", "genesis", "policy", "since", "until", "numbering")
 	return c.withAPI(cmd)
 }
 

@@ -21,4 +21,9 @@ func TestVerifyDropsNoDemand(t *testing.T) {
 	}
 	d.want(verify+" --since 2020", exitUsage, "add --gapless")
 	d.want("verify @kept --gapless --text yes", exitUsage, "cannot check --text")
+	d.want(verify+" --series --trust one", exitUsage, "cannot be combined with --trust")
+	d.want(verify+" --series --gapless", exitUsage, "cannot be combined with --gapless")
+	d.want(verify+" --numbering ascending", exitUsage, "add --series")
+	d.want(verify+" --series --numbering up", exitUsage, "want ascending or descending")
+	d.want(verify+" --series", exitUsage, "not the receipt file of a log")
 }

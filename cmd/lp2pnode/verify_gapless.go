@@ -9,28 +9,42 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/service/audit"
 )
 
-// gaplessFlags are the flags of verify that check an export.
+// gaplessFlags are the flags of verify that check that nothing is missing from an export or a series of logs.
 type gaplessFlags struct {
 	gapless      bool
+	series       bool
+	numbering    string
 	since, until string
 }
 
 func (g *gaplessFlags) add(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&g.gapless, "gapless", false, "Check that the directory RECEIPT has every transaction of the key --from.")
-	cmd.Flags().StringVar(&g.since, "since", "", "With --gapless, the `TIME` from which nothing may be missing.")
-	cmd.Flags().StringVar(&g.until, "until", "", "With --gapless, the `TIME` up to which nothing may be missing.")
+	cmd.Flags().BoolVar(&g.series, "series", false, "Check that no line is missing from the rotated logs in the directory --file.")
+	cmd.Flags().StringVar(&g.numbering, "numbering", "", "With --series, the `ORDER` of numbered logs: ascending if the newest has the highest number, or descending.")
+	cmd.Flags().StringVar(&g.since, "since", "", "With --gapless or --series, the `TIME` from which nothing may be missing.")
+	cmd.Flags().StringVar(&g.until, "until", "", "With --gapless or --series, the `TIME` up to which nothing may be missing.")
 }
 
 // checkUse refuses each demand that the chosen kind of check would not look at.
 func (g *gaplessFlags) checkUse(cmd *cobra.Command) error {
-	if name := firstChanged(cmd, "since", "until"); name != "" && !g.gapless {
-		return usagef("--%s demands a period of an export: add --gapless", name)
+	if name := firstChanged(cmd, "since", "until"); name != "" && !g.gapless && !g.series {
+		return usagef("--%s demands a period of an export or of rotated logs: add --gapless or --series", name)
+	}
+	if err := g.checkSeries(cmd); err != nil {
+		return err
 	}
 	name := firstChanged(cmd, "file", "text", "name", "subject", "trust", "current", "complete", "exclude", "tlog-proof", "html")
 	if name != "" && g.gapless {
 		return usagef("--gapless checks that no receipt is missing, and cannot check --%s: verify a single receipt with that flag", name)
 	}
 	return refuseEmpty(cmd, "since", "until")
+}
+
+// period returns the time that --since and --until demand.
+func (g *gaplessFlags) period() (audit.Period, error) {
+	times := listing{since: g.since, until: g.until}
+	err := times.parseTimes()
+	return audit.Period{Since: times.query.Since, Until: times.query.Until}, err
 }
 
 // verifyExport is verify --gapless.
@@ -45,14 +59,14 @@ func (v *verifier) verifyExport(ctx context.Context, dir string) (err error) {
 	if err := v.witnesses.apply(&o); err != nil {
 		return asUsage(err)
 	}
-	times := listing{since: v.export.since, until: v.export.until}
-	if err := times.parseTimes(); err != nil {
+	period, err := v.export.period()
+	if err != nil {
 		return asUsage(err)
 	}
 	if err := v.chooseNode(&o); err != nil && o.Genesis == nil {
 		return asUsage(err)
 	}
-	found, err := audit.Gapless(ctx, dir, audit.Period{Since: times.query.Since, Until: times.query.Until}, o)
+	found, err := audit.Gapless(ctx, dir, period, o)
 	if err := show(v.cli, printExportVerdict)(found, err); err != nil {
 		return asUsage(err)
 	}

@@ -1,0 +1,85 @@
+package main
+
+import (
+	"context"
+	"io"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lp2pnode/lp2pnode/api/client/archive"
+	"github.com/lp2pnode/lp2pnode/internal/loglink"
+	"github.com/lp2pnode/lp2pnode/internal/service/audit"
+	"github.com/lp2pnode/lp2pnode/node/newfile"
+)
+
+const aboutTrim = `Copy the receipt file of a log without the last lines that have no receipt. Use it if no further
+receipt will come, because the key is revoked. The command needs no node, and does not change FILE.
+
+With --file and --file-out, it also copies the proved lines of the log, and the links of that log
+to its series. The copies are VALID together, so you can give them to an auditor while
+record --follow goes on.`
+
+func newTrim(c *cli) *cobra.Command {
+	var from, to audit.Pair
+	cmd := &cobra.Command{
+		Use:     "trim FILE",
+		Short:   "Copy the receipt file of a log without the last lines that have no receipt.",
+		Long:    aboutTrim,
+		Example: "  lp2pnode receipt trim app.jsonl --out proved.jsonl\n  lp2pnode receipt trim app.jsonl --out audit.jsonl --file app.log --file-out audit.log",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			from.Receipt = args[0]
+			if err := refuseEmpty(cmd, "file", "file-out"); err != nil {
+				return err
+			}
+			if to.Receipt == "" {
+				return usagef("--out is missing: pass a new file for the copy")
+			} else if err := newfile.Check(to.Receipt); err != nil {
+				return usagef("--out: %w", err)
+			}
+			if from.Log != "" || to.Log != "" {
+				return c.handOver(cmd.Context(), from, to)
+			}
+			var lines uint64
+			if err := newfile.WriteFunc(to.Receipt, 0o666, func(w io.Writer) (err error) {
+				lines, err = archive.Trim(cmd.Context(), w, from.Receipt)
+				return err
+			}); err != nil {
+				return itemError(err)
+			}
+			return c.showf(map[string]any{"file": to.Receipt, "lines": lines}, "wrote %s, which proves the log up to line %d\n", to.Receipt, lines)
+		},
+	}
+	cmd.Flags().StringVar(&to.Receipt, "out", "", "New `FILE` for the copy.")
+	cmd.Flags().StringVar(&from.Log, "file", "", "`LOG` whose proved lines to copy too. It may be compressed.")
+	cmd.Flags().StringVar(&to.Log, "file-out", "", "New `FILE` for those lines.")
+	return c.withJSON(cmd)
+}
+
+// handOver is receipt trim --file.
+func (c *cli) handOver(ctx context.Context, from, to audit.Pair) error {
+	links := loglink.FileName(to.Receipt)
+	switch copied := filepath.Clean(to.Log); {
+	case from.Log == "":
+		return usagef("--file is missing: pass the log to copy")
+	case to.Log == "":
+		return usagef("--file-out is missing: pass a new file for the copy of the log")
+	case copied == filepath.Clean(to.Receipt) || copied == filepath.Clean(links):
+		return usagef("--file-out: %s is needed for the receipts: choose another name", to.Log)
+	}
+	if err := newfile.Check(to.Log); err != nil {
+		return usagef("--file-out: %w", err)
+	} else if err := newfile.Check(links); err != nil {
+		return usagef("--out: the links of the log go beside it, but %w", err)
+	}
+	h, err := audit.HandOver(ctx, from, to)
+	if err != nil {
+		return itemError(err)
+	}
+	answer, also := map[string]any{"file": to.Receipt, "log": to.Log, "lines": h.Lines}, ""
+	if h.Links != "" {
+		answer["links"], also = h.Links, ", and its links to "+h.Links
+	}
+	return c.showf(answer, "wrote the log up to line %d to %s, its receipts to %s%s\nEverybody who has the genesis file of the chain, or a node, can check the copies:\n\n    lp2pnode verify %s --file %s --genesis FILE\n",
+		h.Lines, to.Log, to.Receipt, also, pathArgument(to.Receipt), pathArgument(to.Log))
+}

@@ -1,0 +1,84 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/service/audit"
+)
+
+// checkSeries refuses each demand that the check of a series would not look at.
+func (g *gaplessFlags) checkSeries(cmd *cobra.Command) error {
+	hasNumbering, numbering := cmd.Flags().Changed("numbering"), audit.Numbering(g.numbering)
+	switch name := firstChanged(cmd, "gapless", "text", "name", "trust", "exclude", "tlog-proof", "html"); {
+	case g.series && name != "":
+		return usagef("--series checks many receipts of logs, and cannot be combined with --%s: leave out one of them", name)
+	case hasNumbering && !g.series:
+		return usagef("--numbering is about the names of rotated logs: add --series")
+	case hasNumbering && numbering != audit.Ascending && numbering != audit.Descending:
+		return usagef("--numbering: want ascending or descending, got %.40q", g.numbering)
+	}
+	return nil
+}
+
+// verifySeries is verify --series.
+func (v *verifier) verifySeries(ctx context.Context, receiptFile string) (err error) {
+	if receiptFile == "-" || v.file == "-" {
+		return usagef("--series reads many files, so it cannot use standard input: pass the receipt file and the directory of the logs")
+	}
+	o := audit.SeriesOptions{Numbering: audit.Numbering(v.export.numbering)}
+	if o.Options, err = v.parseFlags(); err != nil {
+		return err
+	}
+	if err := v.witnesses.apply(&o.VerifyOptions); err != nil {
+		return asUsage(err)
+	}
+	if o.Period, err = v.export.period(); err != nil {
+		return asUsage(err)
+	}
+	if err := v.chooseNode(&o.VerifyOptions); err != nil && o.Genesis == nil {
+		return asUsage(err)
+	}
+	o.Path = v.file
+	defer v.collectSooner()()
+	found, err := audit.Series(ctx, receiptFile, o)
+	if err := show(v.cli, printSeriesVerdict)(found, err); err != nil {
+		return asUsage(err)
+	}
+	return resultError(found.Result)
+}
+
+// printSeriesVerdict lists the findings, and which file is which log. If nothing is trusted, every
+// receipt has the same finding, so it shows only the first.
+func printSeriesVerdict(out *printer, v *audit.SeriesVerdict) {
+	out.printf("%s: %s\n\n%s\n", v.Result, v.Summary, v.Basis)
+	separator, untrusted := "\n", false
+	for _, f := range v.Findings {
+		if f.Code != record.CodeNoTrust || !untrusted {
+			out.printf("%s%s: %s\n", separator, string(f.Code), f.Text)
+			separator, untrusted = "", untrusted || f.Code == record.CodeNoTrust
+		}
+	}
+	if len(v.Logs) > 0 {
+		out.printf("\n")
+		out.row("log", "from (UTC)", "to (UTC)", "lines", "file")
+	}
+	when := func(t time.Time) string {
+		if t.IsZero() {
+			return "-"
+		}
+		return t.Format(time.DateTime)
+	}
+	for _, l := range v.Logs {
+		number := "-"
+		if l.Number > 0 {
+			number = fmt.Sprint(l.Number)
+		}
+		out.row(number, when(l.Since), when(l.Until), l.Lines, cmp.Or(l.File, "-"))
+	}
+}
