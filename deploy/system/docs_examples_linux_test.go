@@ -18,6 +18,7 @@ var readings = [][]string{
 	{"docs/archives.md", "docs/logs.md", "docs/history.md", "docs/recording.md"},
 	{"docs/verifying.md"},
 	{"docs/witnesses.md"},
+	{"docs/auditing.md"},
 }
 
 // procedures are the pages that need several validators. TestValidatorProceduresAsWritten,
@@ -38,6 +39,7 @@ var notRun = regexp.MustCompile(strings.Join([]string{
 // examples replaces the placeholders in the documented commands. It also makes the chains
 // fast.
 var examples = strings.NewReplacer(
+	"2026-03 --until 2026-03", "$SINCE --until $UNTIL", " KEY ", " $KEY ",
 	" HASH", " $HASH", " ID ", " $ID ", "/ID/", "/'$ID'/", "TO AMOUNT", "default 1", "PEER", "$PEER", "ADDRESS", "miner",
 	"lp2p1…", "$INVITATION", " 12D3KooW…", " $PEER", "some-program", "seq 3",
 	"/ip4/192.0.2.7/tcp/9470/p2p/12D3KooW…", "/ip4/127.0.0.1/tcp/9470/p2p/$NODE",
@@ -54,6 +56,8 @@ func (r *reader) prepare(page, line string) {
 	switch has := func(part string) bool { return strings.Contains(line, part) }; {
 	case page == "docs/witnesses.md":
 		r.prepareWitnesses(line)
+	case page == "docs/auditing.md":
+		r.prepareAuditing()
 	case page == "docs/verifying.md":
 		r.prepareVerifying(line)
 	case has("--bootstrap /ip4/192.0.2.7/"):
