@@ -316,7 +316,7 @@ func (e environment) home() string { return userdir.Home(e.get) }
 func (e environment) dataDir() string { return userdir.Data(e.get) }
 
 // otherPrograms matches variables of docker-compose.yml and of tests.
-var otherPrograms = regexp.MustCompile(`^LP2P_(DOCKERFILE|IMAGE|API_PORT|P2P_PORT|TEST.*)$`)
+var otherPrograms = regexp.MustCompile(`^LP2P_(DOCKERFILE|IMAGE|API_PORT|MINER_API_PORT|P2P_PORT|TEST.*)$`)
 
 // unknownVariables lists variables that have the prefix but no meaning.
 func (s *settings) unknownVariables() []string {

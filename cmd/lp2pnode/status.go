@@ -14,13 +14,37 @@ import (
 )
 
 func newStatus(c *cli) *cobra.Command {
-	return c.withNode(&cobra.Command{
+	var ready bool
+	cmd := c.withNode(&cobra.Command{
 		Use:     "status",
 		Short:   "Show the chain, the height and the peers of a running node.",
-		Example: "  lp2pnode status\n  lp2pnode status --api 10.0.0.5:9471 --json",
+		Example: "  lp2pnode status\n  lp2pnode status --api 10.0.0.5:9471 --json\n  lp2pnode status --ready",
 	}, func(ctx context.Context, node *client.Client, _ []string) error {
+		if ready {
+			return showReadiness(ctx, c, node)
+		}
 		return show(c, printStatus)(node.Status(ctx))
 	})
+	cmd.Flags().BoolVar(&ready, "ready", false, "Show the checks of /readyz instead, and exit with 1 unless the node is ready.")
+	return cmd
+}
+
+// showReadiness prints the checks of /readyz, and returns an error if the node is not ready.
+func showReadiness(ctx context.Context, c *cli, node *client.Client) error {
+	health, err := node.Ready(ctx)
+	if err := show(c, printHealth)(health, err); err != nil {
+		return err
+	}
+	if !health.OK {
+		return errors.New("the node is not ready; lp2pnode doctor explains what to do")
+	}
+	return nil
+}
+
+func printHealth(out *printer, health *client.Health) {
+	for _, check := range health.Checks {
+		printCheck(out, doctor.Result{Check: check.Name, OK: check.OK, Found: check.Detail, Fix: check.Fix})
+	}
 }
 
 func printStatus(out *printer, s *client.Status) {
