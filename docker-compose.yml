@@ -1,15 +1,24 @@
-# Four validators on one machine: `docker-compose up --build` (or `docker compose`),
-# then http://127.0.0.1:9471. A record is final within a second, also while one of
-# the four is stopped. Ten nodes more, which follow the chain:
-# `docker-compose up --build --scale node=10`. With `--profile monitoring` before
-# `up`, Prometheus and Grafana look at them all. `--profile serve` records by
-# HTTP: see docs/serve.md.
-# `docker-compose down -v` removes everything, the chain too.
+# `docker-compose up --build` (or `docker compose`) starts two separate networks.
+#
+# Three miners run a proof-of-work chain, and log each block that they mine or
+# accept: `docker-compose logs -f miner1 miner2 miner3`. The web UI of the first
+# is at the address that `docker-compose port miner1 9471` prints.
+#
+# Four validators run a proof-of-authority chain, with the web UI at
+# http://127.0.0.1:9471. A record is final within a second, even while one of
+# the four is stopped. `--scale node=10` adds ten nodes that follow this chain.
+# With `--profile monitoring` before `up`, Prometheus and Grafana monitor these
+# nodes, and `--profile serve` adds the HTTP gateway of docs/serve.md.
+#
+# `docker-compose down -v` removes everything, including both chains.
 #
 # These variables change it:
-#   LP2P_GENESIS                  your own genesis file, such as ./union.json
+#   LP2P_GENESIS                  your own genesis file, such as ./union.json;
+#                                 the miners ignore it
 #   LP2P_API_PORT, LP2P_P2P_PORT  ports of this machine that lead to the first
-#                                 node: 9471 on loopback, and 9470
+#                                 validator: 9471 on loopback, and 9470
+#   LP2P_MINER_API_PORT           the loopback port of the first miner's web UI;
+#                                 by default Docker chooses a free one
 #   LP2P_DOCKERFILE, LP2P_IMAGE   where the golang image cannot be pulled, run
 #                                 deploy/binary.sh and set LP2P_DOCKERFILE to
 #                                 deploy/Dockerfile.binary
@@ -27,6 +36,27 @@ x-environment: &environment
   LP2P_API: 0.0.0.0:9471 # for Prometheus; from elsewhere, writing takes the token
   LP2P_GENESIS: /host/${LP2P_GENESIS:-../data/genesis.json} # yours, or that of setup
   LP2P_MINE_HEARTBEAT: "true" # with authority, the chain rests while nobody writes
+
+# Nodes find each other by mDNS. These names serve where multicast is blocked.
+# node1 only waits for the others, so that it can also run on its own.
+x-joining: &joining
+  <<: *environment
+  LP2P_BOOTSTRAP: node1,node2,node3,node4
+
+x-mining: &mining
+  LP2P_API: 0.0.0.0:9471
+  LP2P_GENESIS: /data/genesis.json
+  LP2P_BOOTSTRAP: miner1,miner2,miner3
+  LP2P_MAX_HASHRATE: "2000" # which leaves the processor almost idle
+
+# The image's own check only asks whether the node answers. This one follows
+# /readyz. Compose does not restart a container because it is unhealthy.
+x-healthcheck: &ready
+  test: [CMD, /lp2pnode, status, --ready]
+  interval: 5s
+  timeout: 4s
+  start_period: 15s
+  retries: 3
 
 # Your genesis file appears below /host. Without one, an empty file does.
 x-genesis: &genesis
@@ -65,6 +95,7 @@ services:
     pull_policy: never # setup builds it
     depends_on: {setup: {condition: service_completed_successfully}}
     volumes: ["cluster:/data", *genesis]
+    healthcheck: *ready
     environment: {<<: *environment, LP2P_DATA_DIR: /data/node1, LP2P_API_HOSTS: node1}
     ports:
       - "${LP2P_P2P_PORT:-9470}:9470"
@@ -73,24 +104,55 @@ services:
 
   node2: &other
     <<: *validator
-    environment: {<<: *environment, LP2P_DATA_DIR: /data/node2, LP2P_API_HOSTS: node2}
+    environment: {<<: *joining, LP2P_DATA_DIR: /data/node2, LP2P_API_HOSTS: node2}
     ports: []
 
   node3:
     <<: *other
-    environment: {<<: *environment, LP2P_DATA_DIR: /data/node3, LP2P_API_HOSTS: node3}
+    environment: {<<: *joining, LP2P_DATA_DIR: /data/node3, LP2P_API_HOSTS: node3}
 
   node4:
     <<: *other
-    environment: {<<: *environment, LP2P_DATA_DIR: /data/node4, LP2P_API_HOSTS: node4}
+    environment: {<<: *joining, LP2P_DATA_DIR: /data/node4, LP2P_API_HOSTS: node4}
 
   # None unless asked for by --scale. Each has a volume that has no name and
   # goes with `down -v`.
   node:
     <<: *other
     scale: 0
-    environment: {<<: *environment, LP2P_GENESIS: "/host/${LP2P_GENESIS:-../cluster/genesis.json}"}
+    environment: {<<: *joining, LP2P_GENESIS: "/host/${LP2P_GENESIS:-../cluster/genesis.json}"}
     volumes: ["cluster:/cluster:ro", *genesis]
+
+  # Creates the miners' genesis file. At this difficulty, the three together
+  # find a block about every five seconds.
+  setup-miners:
+    <<: *node
+    pull_policy: never
+    depends_on: {setup: {condition: service_completed_successfully}} # for the image
+    restart: "no"
+    networks: [mining]
+    volumes: ["miners:/data"]
+    command: [genesis, new, /data/genesis.json, --keep, --chain-id=miners, --consensus=pow, --interval=5s, --difficulty=30000]
+
+  miner1: &miner
+    <<: *node
+    pull_policy: never
+    depends_on: {setup-miners: {condition: service_completed_successfully}}
+    networks: [mining]
+    volumes: ["miners:/data"]
+    healthcheck: *ready
+    environment: {<<: *mining, LP2P_DATA_DIR: /data/miner1, LP2P_NAME: miner1}
+    ports: ["127.0.0.1:${LP2P_MINER_API_PORT:-}:9471"]
+
+  miner2:
+    <<: *miner
+    environment: {<<: *mining, LP2P_DATA_DIR: /data/miner2, LP2P_NAME: miner2}
+    ports: []
+
+  miner3:
+    <<: *miner
+    environment: {<<: *mining, LP2P_DATA_DIR: /data/miner3, LP2P_NAME: miner3}
+    ports: []
 
   # Only with --profile serve. First make its key, once:
   # `docker-compose run --rm serve key new --no-passphrase`.
@@ -133,9 +195,11 @@ services:
 
 networks:
   ledger: {}
+  mining: {}
 
 # It belongs to the image's user, like the image's empty /data.
 volumes:
   cluster: {}
+  miners: {}
   prometheus: {}
   serve: {}

@@ -145,12 +145,17 @@ func TestClusterOfContainers(t *testing.T) {
 	}{
 		{"the image has only the program, and does not run as root", checkImage},
 		{"four validators make blocks final", checkFinal},
+		{"a block of one miner reaches the other two over TCP", checkMiners},
+		{"the web UI of the first miner is published on loopback only", checkMinerPort},
 		{"the API of the first node is published on loopback only", checkPorts},
 		{"blocks become final while one validator is stopped", checkOneStopped},
 		{"down and up keep all volumes", checkVolumes},
-		{"added nodes find the others by mDNS", checkScale},
+		{"added nodes find the others", checkScale},
 		{"Prometheus sees all nodes, and the validators by their names", checkScrapes},
 		{"one variable names another genesis file", checkOwnGenesis},
+		{"a validator that is cut off is unhealthy until it returns", checkCutOff},
+		{"both networks form by mDNS alone", checkWithoutBootstrap},
+		{"both networks form by bootstrap names alone", checkWithoutMulticast},
 	} {
 		if !t.Run(step.claim, func(t *testing.T) { step.check(t, c) }) {
 			return // the next steps need this one
@@ -358,6 +363,7 @@ type cluster struct {
 	compose []string // command: docker-compose or docker compose
 	project string
 	image   string
+	extra   string // a Compose file that is applied after docker-compose.yml
 	env     []string
 	api     *client.Client // published API of the first node
 }
@@ -381,6 +387,7 @@ func newCluster(t *testing.T) *cluster {
 	}
 	c.env = append(c.env, "DOCKER_BUILDKIT=0", "LP2P_DOCKERFILE=deploy/Dockerfile.binary", "LP2P_IMAGE="+c.image,
 		"LP2P_API_PORT="+apiPort, "LP2P_P2P_PORT="+p2pPort)
+	c.configure(t, nil)
 	t.Cleanup(c.remove)
 	return c
 }
@@ -426,7 +433,7 @@ func (c *cluster) remove() {
 
 // try runs a command of docker compose.
 func (c *cluster) try(args ...string) (string, error) {
-	line := append(append([]string{}, c.compose...), "-p", c.project)
+	line := append(append([]string{}, c.compose...), "-p", c.project, "-f", "docker-compose.yml", "-f", c.extra)
 	return c.exec(append(line, args...)...)
 }
 
