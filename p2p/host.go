@@ -71,7 +71,7 @@ func NewHost(cfg HostConfig) (host.Host, error) {
 		// hour could not connect, and so not find out why.
 		libp2p.Security(noise.ID, noise.New),
 		libp2p.NoTransports,
-		libp2p.Transport(tcp.NewTCPTransport),
+		libp2p.Transport(newTCP),
 		// A remembered peer or a record of DNS may need any transport, whatever the settings name.
 		libp2p.Transport(newWebSocket),
 		libp2p.Transport(quic.NewTransport),
@@ -214,7 +214,7 @@ func usesSocket(h host.Host, a ma.Multiaddr) bool {
 		return true
 	}
 	switch swarm.TransportForListening(a).(type) {
-	case nil, *tcp.TcpTransport, webSocket:
+	case nil, *tcp.TcpTransport, tcpTransport, webSocket:
 		return true
 	}
 	return false

@@ -1,6 +1,7 @@
 package system_test
 
 import (
+	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -114,4 +115,32 @@ func TestHomesConnectDirectlyIfOnlyUDPCanBePunched(t *testing.T) {
 		t.Errorf("want QUIC between the homes, got %+v", p)
 	}
 	requireTransport("tcp", homes[0], server)
+}
+
+// The firewalls drop the first SYNs, so both nodes are still dialling when TCP begins to pass, as they
+// are on a LAN with some latency.
+func TestPeersThatDialEachOtherAtOnceConnectOverTCP(t *testing.T) {
+	n := newFirewalledLAN(t)
+	names := []string{n.plug(), n.plug()}
+	var all []*machine
+	for _, name := range names {
+		n.drop(name, "tcp")
+		n.run(name, "iptables", "-A", "INPUT", "-p", "udp", "--dport", "9470", "-j", "DROP")
+		all = append(all, n.bootIn(name, t.TempDir(), "--mine=false"))
+	}
+	showLogs(t, all...)
+	for _, m := range all {
+		var dials []byte
+		m.await("a dial", func() bool {
+			dials, _ = exec.Command("ip", "netns", "exec", n.prefix+m.name, "ss", "-Htn", "state", "syn-sent").Output()
+			return len(dials) > 0
+		})
+		if strings.Contains(string(dials), n.address(m.name)+":9470 ") {
+			t.Errorf("%s dials from its listening port, so the two dials would form one connection:\n%s", m.name, dials)
+		}
+	}
+	for _, name := range names {
+		n.run(name, "iptables", "-D", "INPUT", "1") // the rule for TCP
+	}
+	requireTransport("tcp", all[0], all[1])
 }
