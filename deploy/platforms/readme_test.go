@@ -11,7 +11,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
-// TestStepsOfTheReadme takes the five steps. It fetches the page without a browser, and uses a chain
+// TestStepsOfTheReadme runs two nodes and records a file. It fetches the page without a browser, and uses a chain
 // with quick blocks, since an emulator would mine the built-in one for an hour.
 func TestStepsOfTheReadme(t *testing.T) {
 	onEachMachine(t, func(m *machine) {
