@@ -66,11 +66,15 @@ func (r *report) summary(status Status) string {
 		label = string(status) + ": "
 	}
 	if !r.provesContent() {
-		var claims []string
+		var objections, others []string // the others say "it", so they follow what names the content
 		for _, f := range r.headline() {
-			claims = append(claims, r.phraseOf(f).claim)
+			if f.objects() {
+				objections = append(objections, r.phraseOf(f).claim)
+			} else {
+				others = append(others, r.phraseOf(f).claim)
+			}
 		}
-		return label + strings.Join(claims, "; ")
+		return label + strings.Join(append(objections, others...), "; ")
 	}
 	text := label + r.subject() + " was " + r.onRecord(true)
 	if r.has(CodeNotCompared) && r.findings[0].Result == Valid {
