@@ -42,7 +42,7 @@ func newAccess(cfg Config) access {
 func (a *access) check(r *http.Request, who role) *problem {
 	if !a.hosts.Allow(r.Host, httpguard.ByLoopback(r)) {
 		return newProblem(http.StatusForbidden, "unknown host %.100q: call the node localhost or by its IP address, "+
-			"or allow the name with --api-hosts", r.Host)
+			"or allow the name with --hosts", r.Host)
 	}
 	if who == reader && readerMay(r) { // a page of another origin cannot add a token
 		return nil

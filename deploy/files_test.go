@@ -36,9 +36,9 @@ func TestStoppedValidatorsStayTargetsOfPrometheus(t *testing.T) {
 }
 
 func TestValidatorsAllowTheNamesThatPrometheusCalls(t *testing.T) {
-	allowed := findAll(t, "../docker-compose.yml", `LP2P_API_HOSTS: (\w+)`)
+	allowed := findAll(t, "../docker-compose.yml", `LP2P_HOSTS: (\w+)`)
 	if called := findAll(t, "monitoring/prometheus.yml", `"(\w+):9471"`); len(called) == 0 || !slices.Equal(allowed, called) {
-		t.Errorf("want LP2P_API_HOSTS for each of %v, got %v", called, allowed)
+		t.Errorf("want LP2P_HOSTS for each of %v, got %v", called, allowed)
 	}
 }
 

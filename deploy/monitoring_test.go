@@ -59,7 +59,7 @@ func TestDashboardAndAlertsUseExistingMetrics(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, page := range []string{"../docs/witnesses.md", "../docs/serve.md"} {
+	for _, page := range []string{"../docs/witnesses.md", "../docs/gateway.md"} {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)

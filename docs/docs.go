@@ -1,14 +1,18 @@
-// Package docs holds the page on which `lp2pnode explain` looks messages up.
+// Package docs holds the manual, which `lp2pnode help` shows and in which `lp2pnode explain` looks messages up.
 package docs
 
 import (
-	_ "embed" // errors.md
+	"embed"
+	"io/fs"
 	"regexp"
 	"strings"
 )
 
-//go:embed errors.md
-var errorsPage string
+//go:embed *.md
+var pages embed.FS
+
+// Pages returns the pages of the manual in Markdown. Their names and contents may change in any release.
+func Pages() fs.FS { return pages }
 
 // Entry is one row of docs/errors.md.
 type Entry struct {
@@ -22,7 +26,8 @@ var row = regexp.MustCompile("(?m)^\\| `([^`]+)` \\| (.+) \\| (.+) \\|$")
 // Entries returns the rows of docs/errors.md.
 func Entries() []Entry {
 	var entries []Entry
-	for _, m := range row.FindAllStringSubmatch(errorsPage, -1) {
+	page, _ := pages.ReadFile("errors.md") // it is embedded
+	for _, m := range row.FindAllStringSubmatch(string(page), -1) {
 		entries = append(entries, Entry{m[1], m[2], m[3]})
 	}
 	return entries

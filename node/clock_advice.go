@@ -35,7 +35,7 @@ func futureAdvice(n *Node, due *chain.Header) string {
 	}
 	for _, r := range n.cfg.rules.Recoveries {
 		if r.Seq > final.Seq {
-			return fmt.Sprintf(", stop the node and adopt the file of recovery %s again, because that was not finished (docs/recovery.md)", r.Hash())
+			return fmt.Sprintf(", stop the node and adopt the file of recovery %s again, because that was not finished (lp2pnode help recovery)", r.Hash())
 		}
 	}
 	if final.Height <= due.Height {
@@ -53,9 +53,9 @@ func futureAdvice(n *Node, due *chain.Header) string {
 	case last.Sub(ready) <= worthWaiting:
 		return wait
 	case !makes:
-		return fmt.Sprintf("%s. The block is final, so only a recovery is quicker: ask for the file of an operator whose node was a validator at block %d (docs/recovery.md)", wait, due.Height)
+		return fmt.Sprintf("%s. The block is final, so only a recovery is quicker: ask for the file of an operator whose node was a validator at block %d (lp2pnode help recovery)", wait, due.Height)
 	}
-	return fmt.Sprintf("%s. The block is final, so only a recovery is quicker. Only one operator makes its file, and all adopt that one (docs/recovery.md). "+
+	return fmt.Sprintf("%s. The block is final, so only a recovery is quicker. Only one operator makes its file, and all adopt that one (lp2pnode help recovery). "+
 		"To make it, stop the node and run lp2pnode validator recover --clock --out recovery-%d.jsonl%s", wait, final.Height, dir)
 }
 

@@ -67,7 +67,7 @@ func openExisting(s settings, m *metrics) (*Directory, error) {
 // checkVoteFile fails if a validator will start, but not know how it has voted.
 func checkVoteFile(n *Node) Check {
 	if _, err := (&finalizer.VoteFile{FS: n.cfg.FS, Dir: n.cfg.dir}).Load(); err != nil && n.ledger.Final().Validators[n.key.address] > 0 {
-		return failed("files", "start the node: it votes again once the other validators have decided without it or have answered (docs/validators.md)",
+		return failed("files", "start the node: it votes again once the other validators have decided without it or have answered (lp2pnode help validators)",
 			"%s: %s", n.cfg.path(finalizer.VoteFileName), err)
 	}
 	return passed("files", "the record of votes can be read")

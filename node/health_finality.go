@@ -13,13 +13,13 @@ import (
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
-const goneFix = "tell the operators of the validators; docs/recovery.md says what to do if some are gone for good"
+const goneFix = "tell the operators of the validators; lp2pnode help recovery says what to do if some are gone for good"
 
 // checkFinality fails if the chain grows but no block becomes final, or if the next one could not.
 func checkFinality(n *Node, f *Finality) Check {
 	check := findStall(n, f)
 	if !check.OK && f.Conflict == nil && lacksRecovery(n) {
-		return failed("finality", "ask the other operators whether they made one; if so, adopt their file with lp2pnode validator recover (docs/recovery.md)",
+		return failed("finality", "ask the other operators whether they made one; if so, adopt their file with lp2pnode validator recover (lp2pnode help recovery)",
 			"%s; a peer follows a recovery that this node has not adopted", check.Detail).withCode("unknown_recovery")
 	}
 	return check

@@ -16,7 +16,7 @@ func checkStore(n *Node) Check {
 		return failed("store", wrongCopyAdvice(n), "it is a quick copy that has failed its verification: %s", mark.Fault).withCode("store_wrong")
 	}
 	if lacks := n.lacksVotedBlock(); lacks != "" {
-		const fix = "connect a node that has the block (--bootstrap). If none has it, make a recovery (docs/recovery.md)"
+		const fix = "connect a node that has the block (--bootstrap). If none has it, make a recovery (lp2pnode help recovery)"
 		return failed("store", fix, "%s", lacks).withCode("store_incomplete")
 	}
 	if damage := n.store.Damage(); damage != nil {

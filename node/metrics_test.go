@@ -39,7 +39,7 @@ The API serves these metrics for Prometheus at ` + "`/metrics`" + `, together wi
 and alerts that use them.
 
 To read them from another machine, let the API listen on the network (` + "`--api`" + `) and call it by
-an IP address, the machine's own name or one of ` + "`--api-hosts`" + `.
+an IP address, the machine's own name or one of ` + "`--hosts`" + `.
 
 | metric | type | labels | meaning |
 |---|---|---|---|

@@ -130,7 +130,7 @@ func (v *copyVerifier) whyNoVote() string {
 }
 
 func wrongCopyAdvice(n *Node) string {
-	return fmt.Sprintf("do not rely on this node's answers. Stop it, move %s away, and restore another backup or let the node fetch the chain (docs/backup.md)", n.cfg.path("chain"))
+	return fmt.Sprintf("do not rely on this node's answers. Stop it, move %s away, and restore another backup or let the node fetch the chain (lp2pnode help backups)", n.cfg.path("chain"))
 }
 
 // checkVerified fails while the node verifies a quick copy. A fault of the copy fails checkStore instead.

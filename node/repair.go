@@ -24,7 +24,7 @@ const (
 	lastRepairPause  = time.Hour
 )
 
-// repairs watches the store of a node, and repairs it. docs/backup.md describes the two ways.
+// repairs watches the store of a node, and repairs it. docs/backups.md describes the two ways.
 type repairs struct {
 	node  *Node
 	aside atomic.Pointer[store.Aside] // the chain that the node is fetching again, or nil
@@ -106,7 +106,7 @@ func (r *repairs) describe() (state, fix string) {
 		return fmt.Sprintf("the node is repairing it, and has copied %d of %d blocks", r.height, cmp.Or(r.total, r.node.ledger.Tip().Tip.Height)), "wait, and check the disk"
 	}
 	return fmt.Sprintf("the repair has failed, and the node tries again: %v", r.failure),
-		fmt.Sprintf("check the disk and its free space, and connect a node that has the chain (--bootstrap). If there is none, stop this node, move %s away and restore a backup (docs/backup.md)",
+		fmt.Sprintf("check the disk and its free space, and connect a node that has the chain (--bootstrap). If there is none, stop this node, move %s away and restore a backup (lp2pnode help backups)",
 			r.node.cfg.path("chain"))
 }
 

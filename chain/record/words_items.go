@@ -209,7 +209,7 @@ func (r *report) explainItems() (all []string) {
 		all = append(all, "The date is that of the last batch. The receipt file cannot show whether the log went on after it.")
 	}
 	if r.isProved() && r.organisation != "" && c.Unproved > 0 {
-		all = append(all, `If its key is revoked, no further receipt comes: to get VALID for the proved part, see "A log of a revoked key" in docs/organisations.md.`)
+		all = append(all, `If its key is revoked, no further receipt comes: to get VALID for the proved part, see "A log of a revoked key" in lp2pnode help organisations.`)
 	}
 	return all
 }

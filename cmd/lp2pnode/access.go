@@ -44,11 +44,11 @@ func (a *accessOptions) certificate(log *slog.Logger) (*tlsfile.Certificate, err
 	case a.certFile == "" && a.keyFile == "":
 		return nil, nil
 	case a.certFile == "":
-		return nil, asUsage(errors.New("--api-key needs the certificate: pass --api-cert"))
+		return nil, asUsage(errors.New("--tls-key needs the certificate: pass --tls-cert"))
 	}
 	cert, err := tlsfile.Load(a.certFile, cmp.Or(a.keyFile, a.certFile), log)
 	if err != nil {
-		return nil, usagef("%w; check --api-cert and --api-key", err)
+		return nil, usagef("%w; check --tls-cert and --tls-key", err)
 	}
 	return cert, nil
 }

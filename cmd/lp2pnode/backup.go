@@ -113,7 +113,7 @@ rest in the background. Until then, a validator votes only if its own node has m
 	}
 	quick := cmd.Flags().Bool("quick", false, quickUsage)
 	notVoted := cmd.Flags().Bool("not-voted", false, "Confirm that this validator has not voted since the backup.")
-	return c.withDataDir(cmd, func(ctx context.Context, args []string) error {
+	return c.withResults(c.withDataDir(cmd, func(ctx context.Context, args []string) error {
 		if _, err := c.settings.chainOptions(); err != nil && *notVoted { // after the copy, it is too late to try again
 			return err
 		}
@@ -130,6 +130,7 @@ rest in the background. Until then, a validator votes only if its own node has m
 		if err != nil {
 			return stopFirst(err)
 		}
+		c.emit(fields{"data_dir": dir, "chain_id": b.ChainID, "height": b.Height, "tip": b.Tip, "quick": *quick})
 		c.out.printf("%s has chain %s up to block %d, %s: copied%s\n", dir, b.ChainID, b.Height, b.Tip, checkedText(*quick))
 		if *quick {
 			c.out.printf("The node verifies the rest in the background, and lp2pnode status warns until it has finished.\n")
@@ -144,5 +145,5 @@ rest in the background. Until then, a validator votes only if its own node has m
 		}
 		c.out.printf("%s with lp2pnode --data-dir %s\n", start, shellQuote(dir))
 		return nil
-	})
+	}))
 }

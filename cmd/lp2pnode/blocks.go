@@ -22,16 +22,16 @@ func newBlocks(c *cli) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "blocks",
 		Short:   "List the newest blocks, or those from a height on.",
-		Example: "  lp2pnode blocks --limit 5\n  lp2pnode blocks --from 0 --json",
+		Example: "  lp2pnode blocks --limit 5\n  lp2pnode blocks --from-height 0 --json",
 	}
-	cmd.Flags().Uint64Var(&from, "from", 0, "`HEIGHT` of the first block. Without it, the list ends with the newest.")
+	cmd.Flags().Uint64Var(&from, "from-height", 0, "`HEIGHT` of the first block. Without it, the list ends with the newest.")
 	cmd.Flags().Uint64Var(&limit, "limit", 20, "List at most `N` blocks.")
 	c.withNode(c.withWide(cmd), func(ctx context.Context, node *client.Client, _ []string) error {
 		status, err := node.Status(ctx)
 		if err != nil {
 			return err
 		}
-		if !cmd.Flags().Changed("from") {
+		if !cmd.Flags().Changed("from-height") {
 			from = status.Height + 1 - min(limit, status.Height+1)
 		}
 		if from > status.Height {
@@ -168,14 +168,14 @@ func newWatch(c *cli) *cobra.Command {
 		Long: `Show each new block of the best chain, and each block that is reverted because another
 branch has more work. With --kinds, show other events too. If the connection breaks, the
 command connects again and continues where it was. It runs until you press Ctrl-C.`,
-		Example: "  lp2pnode watch\n  lp2pnode watch --from 100 --json\n  lp2pnode watch --kinds transaction,final",
+		Example: "  lp2pnode watch\n  lp2pnode watch --from-height 100 --json\n  lp2pnode watch --kinds transaction,final",
 	}
 	cmd.Flags().StringSliceVar(&kinds, "kinds", []string{string(client.EventBlock)}, "Show events of these `KINDS`: block, transaction, peer, final.")
-	cmd.Flags().Uint64Var(&from, "from", 0, "Begin with the block at this `HEIGHT`. Without it, begins with the next new block.")
+	cmd.Flags().Uint64Var(&from, "from-height", 0, "Begin with the block at this `HEIGHT`. Without it, begins with the next new block.")
 	c.withNode(cmd, func(ctx context.Context, node *client.Client, _ []string) error {
 		ctx = c.keepTrying(ctx)
 		var after chain.Cursor // the zero cursor is the tip
-		if cmd.Flags().Changed("from") {
+		if cmd.Flags().Changed("from-height") {
 			parent, err := node.Block(ctx, strconv.FormatUint(max(from, 1)-1, 10))
 			if err != nil {
 				return err

@@ -50,7 +50,7 @@ data directory.`,
 }
 
 func newChainRollback(c *cli) *cobra.Command {
-	return c.withSettings(&cobra.Command{
+	return c.withSettings(c.withJSON(&cobra.Command{
 		Use:   "rollback HEIGHT",
 		Short: "Remove all blocks above a height from the data directory of a stopped node.",
 		Long: `Make the block at HEIGHT the tip, and delete all blocks above it, those of side branches too.
@@ -58,7 +58,7 @@ Their transactions wait for a block again. The other nodes keep their blocks: wh
 runs again, it fetches the chain with the most work from its peers. The command refuses to
 remove a final block.`,
 		Example: "  lp2pnode chain rollback 1200 --data-dir ~/our-lab",
-	}, func(ctx context.Context, args []string) error {
+	}), func(ctx context.Context, args []string) error {
 		height, err := strconv.ParseUint(args[0], 10, 64)
 		if err != nil {
 			return usagef("rollback: want a height, got %.60q", args[0])
@@ -72,10 +72,10 @@ remove a final block.`,
 				return err
 			}
 			tip, err := d.Store().HashAt(height)
-			if err == nil {
-				c.out.printf("the tip is block %d, %s: %s removed\n", height, tip, count(removed, "block"))
+			if err != nil {
+				return err
 			}
-			return err
+			return c.showf(fields{"height": height, "tip": tip, "removed": removed}, "the tip is block %d, %s: %s removed\n", height, tip, count(removed, "block"))
 		})
 	}, "data-dir", "genesis")
 }

@@ -47,17 +47,17 @@ func newChainExport(c *cli) *cobra.Command {
 		Use:     "export FILE",
 		Short:   "Write the blocks of the best chain to a file.",
 		Long:    "Write the blocks of the best chain to a file. The node may be running or stopped.\n\n" + aboutFiles,
-		Example: "  lp2pnode chain export our-lab.jsonl.zst --data-dir ~/our-lab\n  lp2pnode chain export march.jsonl.zst --from 5001 --to 9000 --range-finality",
+		Example: "  lp2pnode chain export our-lab.jsonl.zst --data-dir ~/our-lab\n  lp2pnode chain export march.jsonl.zst --from-height 5001 --to-height 9000 --range-finality",
 	}
 	e := &exporter{cli: c}
-	cmd.Flags().Uint64Var(&e.from, "from", 0, "`HEIGHT` of the first block.")
-	cmd.Flags().Uint64Var(&e.to, "to", 0, "`HEIGHT` of the last block. Without it, exports up to the tip.")
+	cmd.Flags().Uint64Var(&e.from, "from-height", 0, "`HEIGHT` of the first block.")
+	cmd.Flags().Uint64Var(&e.to, "to-height", 0, "`HEIGHT` of the last block. Without it, exports up to the tip.")
 	cmd.Flags().StringVar(&e.finality, "finality", "", "`PATH` to write instead of FILE.finality.")
-	cmd.Flags().BoolVar(&e.rangeOnly, "range-finality", false, "Write only the certificates that the blocks from --from to --to need.")
+	cmd.Flags().BoolVar(&e.rangeOnly, "range-finality", false, "Write only the certificates that the blocks from --from-height to --to-height need.")
 	c.withChain(cmd, node.ReadOnly, func(ctx context.Context, api *client.Client, info chainInfo, args []string) error {
-		e.toTip = !cmd.Flags().Changed("to")
+		e.toTip = !cmd.Flags().Changed("to-height")
 		if e.from > e.to && !e.toTip || e.from > canonical.MaxInteger {
-			return usagef("--from: want a height of at most --to, got %d", e.from)
+			return usagef("--from-height: want a height of at most --to-height, got %d", e.from)
 		}
 		if e.finality == "-" || e.finality != "" && e.finality == args[0] {
 			return usagef("--finality: want the name of a second file, got %q", e.finality)
@@ -70,7 +70,6 @@ func newChainExport(c *cli) *cobra.Command {
 		}
 		return e.export(ctx, api, info, args[0])
 	})
-	_ = cmd.Flags().MarkHidden("json") // releases accept it, and it has no effect
 	return cmd
 }
 
@@ -117,7 +116,10 @@ func (e *exporter) export(ctx context.Context, api *client.Client, info chainInf
 	default:
 		fmt.Fprintf(e.err, "%s proves that block %d is final: keep it with the blocks\n", second, final.Height)
 	}
-	return err
+	if err != nil || !e.json || path == "-" { // standard output then has the blocks
+		return err
+	}
+	return printJSON(e.out, fields{"file": path, "from_height": e.from, "to_height": e.to, "finality": second, "final_height": final.Height})
 }
 
 // finalityRange returns the heights whose certificates the export has.

@@ -44,7 +44,7 @@ voted since the export, --not-voted lets it vote at once.`,
 	cmd.Flags().StringVar(&i.finality, "finality", "", "`PATH` to read instead of FILE.finality.")
 	cmd.Flags().BoolVar(&i.notVoted, "not-voted", false, "Confirm that this validator has not voted since the last final block of the export.")
 	recoveries := cmd.Flags().StringSlice("recovery", nil, "`HASH` of a recovery of the validators that you trust.")
-	return c.withSettings(cmd, func(ctx context.Context, args []string) error {
+	return c.withResults(c.withSettings(cmd, func(ctx context.Context, args []string) error {
 		for _, text := range *recoveries {
 			hash, err := chain.ParseHash(text)
 			if err != nil {
@@ -65,7 +65,7 @@ voted since the export, --not-voted lets it vote at once.`,
 			return usagef("--not-voted: the export has no finality, so the validator would repeat old decisions: name that file with --finality")
 		}
 		return i.importFile(ctx, args[0])
-	}, "data-dir", "genesis", "min-free-mib")
+	}, "data-dir", "genesis", "min-free-mib"))
 }
 
 func (i *importer) importFile(ctx context.Context, path string) error {
@@ -99,6 +99,7 @@ func (i *importer) importFile(ctx context.Context, path string) error {
 		}
 		result, err := importBlocks(ctx, d, in, bar, i.opts)
 		tip := d.Ledger().Tip().Tip
+		i.emit(fields{"added": result.Added, "skipped": result.Known, "height": tip.Height, "tip": tip.Hash})
 		i.out.printf("%s added, %d skipped: the tip is block %d, %s\n", count(result.Added, "block"), result.Known, tip.Height, tip.Hash)
 		switch {
 		case errors.Is(err, ledger.ErrUntrustedRecovery):
@@ -125,7 +126,7 @@ func (i *importer) cureForFuture(missing chain.Cursor) string {
 	const start = "start the node with the blocks before that line"
 	switch {
 	case missing.Height > 0:
-		return `see "If a block from the future is final" in docs/recovery.md`
+		return `see "If a block from the future is final" in lp2pnode help recovery`
 	case i.notVoted:
 		return start + "; --not-voted had no effect, so first see lp2pnode validator resume --help"
 	}

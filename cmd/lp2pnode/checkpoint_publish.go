@@ -182,7 +182,7 @@ func (p *publishCommand) showRound(r *publisher.Report) error {
 	for _, w := range r.Witnesses {
 		switch {
 		case w.Conflict:
-			fmt.Fprintf(p.err, "lp2pnode: ALARM: witness %s: %s; somebody else has the key of the log, or the chain was replaced (see docs/witnesses.md)\n", printable(w.Name), printable(w.Problem))
+			fmt.Fprintf(p.err, "lp2pnode: ALARM: witness %s: %s; somebody else has the key of the log, or the chain was replaced (see lp2pnode help witnesses)\n", printable(w.Name), printable(w.Problem))
 		case w.Cosigned:
 			cosigned = append(cosigned, w.Name)
 		default:

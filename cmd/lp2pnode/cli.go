@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,8 +34,9 @@ type cli struct {
 	err      io.Writer
 	env      environment
 	settings *settings
-	options  *options // the settings of the command that runs; see withSettings
-	json     bool     // --json
+	options  *options  // the settings of the command that runs; see withSettings
+	json     bool      // --json
+	results  io.Writer // standard output, if withResults has redirected out; see emit
 }
 
 func newCLI(env []string, stdin io.Reader, stdout, stderr io.Writer) *cli {
@@ -57,6 +59,34 @@ func group(cmd *cobra.Command, subcommands ...*cobra.Command) *cobra.Command {
 func (c *cli) withJSON(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().BoolVar(&c.json, "json", false, "Print JSON.")
 	return cmd
+}
+
+// withResults adds --json to a command that reports as it goes. With that flag, its text for people
+// goes to standard error, and standard output has only what the command passes to emit.
+func (c *cli) withResults(cmd *cobra.Command) *cobra.Command {
+	run := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if !c.json {
+			return run(cmd, args)
+		}
+		stdout := c.out
+		c.results, c.out = stdout, newPrinter(c.err)
+		err := cmp.Or(run(cmd, args), c.out.flush())
+		c.out = stdout
+		return err
+	}
+	return c.withJSON(cmd)
+}
+
+// fields is a result that only one command has.
+type fields = map[string]any
+
+// emit prints a result on one line if the command has got --json. A failed write ends the command
+// when standard output is flushed.
+func (c *cli) emit(result any) {
+	if c.results != nil {
+		_ = newEncoder(c.results).Encode(result)
+	}
 }
 
 // withWide adds --wide to a command that prints tables.

@@ -30,10 +30,13 @@ func newConfig(c *cli) *cobra.Command {
 		for _, row := range c.settings.table {
 			v := c.options.values[row.name]
 			list = append(list, configEntry{row.name, json.RawMessage(row.show(v.text)), v.where, row.help})
+			if alias := settingAliases[row.name]; alias != "" && c.json {
+				list = append(list, configEntry{alias, json.RawMessage(row.show(v.text)), v.where, "Another name of " + row.name + "."})
+			}
 		}
 		return show(c, printConfig)(list, nil)
 	})
-	return group(c.withJSON(cmd), &cobra.Command{
+	return group(c.withJSON(cmd), c.withJSON(&cobra.Command{
 		Use:     "check FILE",
 		Short:   "Check a configuration file and show the line of each mistake.",
 		Example: "  lp2pnode config check node.toml",
@@ -44,10 +47,9 @@ func newConfig(c *cli) *cobra.Command {
 			if _, err := s.options(); err != nil {
 				return err
 			}
-			c.out.printf("%s is valid\n", args[0])
-			return nil
+			return c.showf(fields{"file": args[0], "valid": true}, "%s is valid\n", args[0])
 		},
-	})
+	}))
 }
 
 // configEntry is a setting in the output of the config command.
@@ -200,8 +202,10 @@ func (s *settings) resolve() (map[string]value, error) {
 		if _, ok := values[row.name]; !ok {
 			values[row.name] = value{row.def, fromDefault, "default"}
 		}
-		if given := s.env.setting(row.name); given != "" {
-			values[row.name] = value{given, fromEnvironment, variable(row.name)}
+		for _, name := range []string{cmp.Or(settingAliases[row.name], row.name), row.name} {
+			if given := s.env.setting(name); given != "" {
+				values[row.name] = value{given, fromEnvironment, variable(name)}
+			}
 		}
 		if flag := s.flags[row.name]; flag.given != nil {
 			values[row.name] = value{*flag.given, fromFlag, "--" + row.name}
@@ -322,7 +326,7 @@ var otherPrograms = regexp.MustCompile(`^LP2P_(DOCKERFILE|IMAGE|API_PORT|MINER_A
 func (s *settings) unknownVariables() []string {
 	known := []string{variable("config"), passphraseVariable, tokenVariable}
 	for name := range s.flags {
-		known = append(known, variable(name))
+		known = append(known, variable(name), variable(cmp.Or(settingAliases[name], name)))
 	}
 	var unknown []string
 	for _, entry := range s.env {

@@ -38,7 +38,7 @@ func parseConfig(path string, raw []byte, table []setting) (map[string]value, er
 	var wrong problems
 	for _, key := range slices.SortedFunc(maps.Keys(tree), func(a, b string) int { return lineOf(raw, a) - lineOf(raw, b) }) {
 		where := fmt.Sprintf("%s:%d", path, lineOf(raw, key))
-		i := slices.Index(names, key)
+		i := slices.Index(names, settingNamed(key))
 		if i < 0 {
 			wrong = append(wrong, fmt.Errorf("%s: unknown key %.60q%s", where, key, didYouMean(key, names)))
 			continue
@@ -51,7 +51,10 @@ func parseConfig(path string, raw []byte, table []setting) (map[string]value, er
 		if thousands.Match(lineAt(raw, lineOf(raw, key))) {
 			wrong = append(wrong, fmt.Errorf("%s: %s: TOML reads this number as %s: write it without a point", where, key, text))
 		}
-		values[key] = value{text, fromFile, where}
+		if earlier, twice := values[names[i]]; twice {
+			wrong = append(wrong, fmt.Errorf("%s: %s is another name of the setting in %s: keep only one of them", where, key, earlier.where))
+		}
+		values[names[i]] = value{text, fromFile, where}
 	}
 	if len(wrong) > 0 {
 		return nil, usageError{wrong}

@@ -36,7 +36,8 @@ and exits. Run it again with --confirm then. If it is interrupted, the same comm
 
 Each organisation gets a validator, the administration key admin, and the writer default. The others
 have to reach this machine: at a public address, in one local network, or at the address of --announce.
-The command takes the flags of a node.`
+The command takes the flags of a node. With --json, it prints one line for each step: the invitation,
+the list, and the start of the node.`
 
 func newFound(c *cli) *cobra.Command {
 	p := newParticipant(c)
@@ -102,7 +103,7 @@ func (p *participant) withFlags(cmd *cobra.Command, run action) *cobra.Command {
 	confirm := f.String("confirm", "", "Genesis `HASH` of a founding, which you have compared with all others. With it, the command does not ask.")
 	administrator := f.String("administrator", "", "`ADDRESS` of an administration key on another machine. With it, the command makes no keys.")
 	f.BoolVar(&p.keys.noPassphrase, "no-passphrase", false, "Do not encrypt the new keys.")
-	return p.withSettings(p.keys.withPassphrase(cmd), func(ctx context.Context, args []string) (err error) {
+	return p.withResults(p.withSettings(p.keys.withPassphrase(cmd), func(ctx context.Context, args []string) (err error) {
 		if f.Changed("organisation") {
 			if p.organisation, err = input.Organisation(*organisation); err != nil {
 				return usagef("--organisation: %w", err)
@@ -119,7 +120,7 @@ func (p *participant) withFlags(cmd *cobra.Command, run action) *cobra.Command {
 			}
 		}
 		return run(ctx, args)
-	})
+	}))
 }
 
 // otherNames checks --with.

@@ -39,6 +39,7 @@ func (p *participant) warnOfContest(name string) {
 }
 
 func (p *participant) printInvitation(t founding.Token, others []string) {
+	p.emit(fields{"step": "invitation", "invitation": t.String()})
 	p.out.printf("Send this line to %s, and to nobody else. Each runs it with its own name:\n\n    lp2pnode join %s --organisation NAME\n\n", joinNames(others), t)
 	switch t.Scope() {
 	case founding.ThisMachine:
@@ -51,6 +52,7 @@ func (p *participant) printInvitation(t founding.Token, others []string) {
 // printList shows what the user is to confirm. All but the warnings is the same for everybody.
 func (p *participant) printList(s *founding.State) {
 	out, l, rules := p.out, s.List, s.Rules()
+	p.emit(fields{"step": "list", "chain_id": rules.Params.ChainID, "genesis": rules.Genesis().Hash, "members": l.Members})
 	out.printf("\nThese organisations found the closed ledger %s. Each runs a validator with one vote.\n\n", rules.Params.ChainID)
 	for _, m := range l.Members {
 		out.row(m.Organisation, "node", m.Node)
@@ -77,6 +79,7 @@ func (p *participant) printList(s *founding.State) {
 // printFounded says what the user can do next.
 func (p *participant) printFounded(s *founding.State) {
 	out, flags, all := p.out, p.nodeFlags(), len(s.List.Members)
+	p.emit(fields{"step": "joined", "chain_id": s.Invitation.ChainID(), "genesis": s.Rules().Genesis().Hash, "data_dir": p.options.node.DataDir})
 	out.printf("\nThis node is the validator of %s in the ledger %s. Records become final while %d of the %d nodes run.\n", s.Own.Organisation, s.Invitation.ChainID(), all*2/3+1, all)
 	out.printf("To start it again, type:\n\n    lp2pnode%s\n\n", p.startFlags())
 	if admin, err := p.keys.store().Get(string(s.Own.Administrator)); err == nil && p.keys.elsewhere == "" {

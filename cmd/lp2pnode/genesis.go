@@ -29,12 +29,17 @@ func newGenesis(c *cli) *cobra.Command {
 		Use:     "hash [FILE]",
 		Short:   "Show the genesis hash. Nodes of one chain have the same hash.",
 		Example: "  lp2pnode genesis hash our-lab.json",
-	}, func(params chain.Params) error { return c.out.row(genesisHash(params)).flush() })
+	}, func(params chain.Params) error { return c.showf(genesisResult(params), "%s\n", genesisHash(params)) })
 	return group(&cobra.Command{
 		Use:     "genesis",
 		Short:   "Create and show genesis files. A genesis file defines a chain.",
 		Example: "  lp2pnode genesis new our-lab.json --chain-id our-lab",
-	}, newGenesisNew(c), show, hash)
+	}, newGenesisNew(c), c.withJSON(show), c.withJSON(hash))
+}
+
+// genesisResult identifies a chain in JSON.
+func genesisResult(params chain.Params) fields {
+	return fields{"chain_id": params.ChainID, "genesis": genesisHash(params)}
 }
 
 // withGenesis makes a command work on the genesis file of its argument, or on the built-in chain.
@@ -90,10 +95,10 @@ const aboutGenesisNew = `Create the genesis file of a new chain. Without FILE, p
 With --validator, these nodes make blocks final, and no node ever reverts a final block.
 lp2pnode validator address shows the address of a node. For a node on this machine, its data
 directory works too. With --consensus authority or stake, the validators also produce the blocks,
-and nobody mines. docs/consensus.md helps you to choose.
+and nobody mines. To choose, read lp2pnode help consensus.
 
 With --organisation, only the keys of organisations write, and receipts have their names.
-docs/organisations.md explains them. For a closed ledger of several organisations, lp2pnode found
+Read lp2pnode help organisations for more. For a closed ledger of several organisations, lp2pnode found
 does all of this.
 
 Validators and organisations can change later. Everything else in the file is permanent.`
@@ -151,13 +156,14 @@ func newGenesisNew(c *cli) *cobra.Command {
 	f.Uint64Var(&params.MaxBlockBytes, "max-block-bytes", params.MaxBlockBytes, "Largest `SIZE` of a block.")
 	f.Uint64Var(&params.MaxDataBytes, "max-data-bytes", params.MaxDataBytes, "Largest `SIZE` of the data of a transaction.")
 	f.StringSliceVar(&allocations, "allocate", nil, "Give an account units at the start: `ADDRESS=UNITS`. You can repeat it.")
-	return cmd
+	return c.withResults(cmd)
 }
 
 // keepGenesis says that a genesis file stays, if it is valid.
 func keepGenesis(c *cli, path string) error {
 	kept, err := readGenesis(path, c.in)
 	if err == nil {
+		c.emit(genesisResult(kept))
 		c.out.printf("kept %s: chain %s\n", path, kept.ChainID)
 		printGenesisOrganisations(c.out, kept)
 	}
@@ -261,11 +267,12 @@ func writeGenesis(c *cli, path string, params chain.Params) error {
 	warnOfFewValidators(c.err, len(params.Validators))
 	warnOfSharedKeys(c.err, params)
 	if path == "" {
-		return printJSON(c.out, params)
+		return printJSON(cmp.Or(c.results, io.Writer(c.out)), params)
 	}
 	if err := newfile.WriteFunc(path, 0o666, func(out io.Writer) error { return printJSON(out, params) }); err != nil {
 		return err
 	}
+	c.emit(genesisResult(params))
 	c.out.printf("wrote %s: chain %s, genesis %s\n", path, params.ChainID, genesisHash(params))
 	printGenesisOrganisations(c.out, params)
 	printPermanent(c.out, params)

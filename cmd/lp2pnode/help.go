@@ -16,9 +16,6 @@ import (
 // addHelpCommands adds cobra's own commands, and gives them examples.
 func addHelpCommands(root *cobra.Command) {
 	root.InitDefaultHelpCmd()
-	help, _, _ := root.Find([]string{"help"})
-	help.GroupID, help.Example = "Help", "  lp2pnode help record"
-	help.Short = "Show the help of a command."
 
 	root.InitDefaultCompletionCmd()
 	completion, _, _ := root.Find([]string{"completion"})
@@ -156,7 +153,7 @@ func didYouMean(got string, names []string) string {
 }
 
 func newExplain(c *cli) *cobra.Command {
-	return &cobra.Command{
+	return c.withJSON(&cobra.Command{
 		Use:     "explain MESSAGE",
 		Short:   "Explain an error message, and say what to do about it.",
 		Long:    "Explain a message of lp2pnode, a rule of the chain, or the reason why a peer was refused.",
@@ -169,12 +166,13 @@ func newExplain(c *cli) *cobra.Command {
 			case message == "":
 				return usagef("MESSAGE is missing; see lp2pnode explain --help")
 			case !ok:
-				return fmt.Errorf("docs/errors.md does not explain %.200q", message)
+				return fmt.Errorf("the manual does not explain %.200q: lp2pnode help errors lists the messages that it knows", message)
 			}
-			c.out.row("message", found.Message)
-			c.out.row("why", found.Why)
-			c.out.row("what to do", found.Do)
-			return nil
+			return show(c, func(out *printer, _ any) {
+				out.row("message", found.Message)
+				out.row("why", found.Why)
+				out.row("what to do", found.Do)
+			})(map[string]string{"message": found.Message, "why": found.Why, "fix": found.Do}, nil)
 		},
-	}
+	})
 }

@@ -1,19 +1,25 @@
 package main
 
 import (
+	"io/fs"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
+
+	"github.com/lp2pnode/lp2pnode/docs"
+	"github.com/lp2pnode/lp2pnode/internal/manual"
 )
 
-func TestMainHelpShowsRecordsFirstAndCoinsApart(t *testing.T) {
-	_, help, _ := execute(t, nil, "--help")
+func TestHelpOfAllShowsRecordsFirstAndCoinsApart(t *testing.T) {
+	_, help, _ := execute(t, nil, "help", "all")
 	parts := strings.Split(help, "\n\n")
 	coins := regexp.MustCompile(`(?i)\b(coins?|units|balance|rewards?|fees?|mine[rs]?|mining|forks?|branch(es)?)\b`)
-	own := map[string]string{"Coins, mining and forks:": "  forks ", "Flags for making blocks, mining and fees:": " --miner-threads "}
+	own := map[string]string{"Coins, mining and forks:": "  forks ", "Flags for producing blocks, mining and fees:": " --miner-threads "}
 	for i, part := range parts {
 		heading, lines, _ := strings.Cut(part, "\n")
 		if want, ok := own[heading]; ok && strings.Contains(lines, want) {
@@ -21,7 +27,7 @@ func TestMainHelpShowsRecordsFirstAndCoinsApart(t *testing.T) {
 		} else if word := coins.FindString(part); word != "" {
 			t.Errorf("the part %q has the word %q", heading, word)
 		}
-		if heading == "Examples:" && !regexp.MustCompile(`^Keep records:\n  record .*\n  verify `).MatchString(parts[i+1]) {
+		if heading == "Usage:" && !regexp.MustCompile(`^Keep records:\n  record .*\n  verify `).MatchString(parts[i+1]) {
 			t.Errorf("want record and verify first, got %s", parts[i+1])
 		}
 	}
@@ -35,18 +41,88 @@ func TestMainHelpShowsRecordsFirstAndCoinsApart(t *testing.T) {
 	}
 }
 
-func TestHelpCitesPagesThatExist(t *testing.T) {
-	page := regexp.MustCompile(`docs/[\w-]+\.md`)
-	var visit func(*cobra.Command)
-	visit = func(cmd *cobra.Command) {
-		for _, path := range page.FindAllString(cmd.Long+cmd.Flags().FlagUsages(), -1) {
-			if _, err := os.Stat("../../" + path); err != nil {
-				t.Errorf("%s: %v", cmd.CommandPath(), err)
+func TestFirstHelpFitsAScreen(t *testing.T) {
+	_, help, _ := execute(t, nil, "--help")
+	if lines := strings.Count(help, "\n"); lines > 40 || !strings.Contains(help, "lp2pnode help all") {
+		t.Errorf("want at most 40 lines and the way to the rest, got %d:\n%s", lines, help)
+	}
+}
+
+func eachCommand(cmd *cobra.Command, visit func(*cobra.Command)) {
+	visit(cmd)
+	for _, sub := range cmd.Commands() {
+		eachCommand(sub, visit)
+	}
+}
+
+func TestHelpWrapsToTheTerminal(t *testing.T) {
+	var out strings.Builder
+	c := newCLI(nil, nil, &out, &out)
+	c.out.width = 80
+	eachCommand(newRoot(c), func(cmd *cobra.Command) {
+		out.Reset()
+		if err := cmd.Help(); err != nil || !strings.Contains(out.String(), "Usage:") {
+			t.Fatalf("%s: %v, %s", cmd.CommandPath(), err, &out)
+		}
+		for line := range strings.Lines(out.String()) {
+			if isCommand := regexp.MustCompile(`^\s.*lp2pnode `).MatchString(line); !isCommand && utf8.RuneCountInString(line) > 81 {
+				t.Errorf("%s: the line is too wide: %s", cmd.CommandPath(), line)
 			}
 		}
-		for _, sub := range cmd.Commands() {
-			visit(sub)
+	})
+}
+
+func TestEachPageIsAHelpTopic(t *testing.T) {
+	for _, topic := range manual.Topics(docs.Pages()) {
+		page, _ := manual.Page(docs.Pages(), topic, 0)
+		if status, out, _ := execute(t, nil, "help", topic); status != exitSuccess || out != page {
+			t.Errorf("help %s does not show its page: no page may have the name of a command", topic)
 		}
 	}
-	visit(newRoot(newCLI(nil, nil, nil, nil)))
+	if status, _, out := execute(t, nil, "help", "verifyng"); status != exitUsage || !strings.Contains(out, "did you mean verifying?") {
+		t.Errorf("got %d, %s", status, out)
+	}
+}
+
+// An installed program has no directory docs, so its texts name topics of lp2pnode help.
+func TestTextsPointOnlyToHelpTopics(t *testing.T) {
+	known := append(manual.Topics(docs.Pages()), "all", "record")
+	for _, page := range manualPages {
+		if !slices.Contains(known, page) {
+			t.Errorf("manualPages names %s", page)
+		}
+	}
+	file, topic, comment := regexp.MustCompile(`[\s("]docs/[\w-]+\.md`), regexp.MustCompile(`lp2pnode help ([a-z][a-z-]*)`), regexp.MustCompile(`(?m)(^|\s)(//|/?\*+) .*`)
+	err := fs.WalkDir(os.DirFS("../.."), ".", func(path string, d fs.DirEntry, err error) error {
+		switch {
+		case err == nil && d.IsDir() && (d.Name() == "deploy" || d.Name() == ".git" || d.Name() == "tests"):
+			return fs.SkipDir
+		case err != nil || !strings.HasSuffix(path, ".js") && (!strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go")):
+			return err
+		}
+		raw, err := os.ReadFile("../../" + path)
+		text := comment.ReplaceAllString(string(raw), "")
+		if found := file.FindString(text); found != "" {
+			t.Errorf("%s names%s", path, found)
+		}
+		for _, m := range topic.FindAllStringSubmatch(text, -1) {
+			if !slices.Contains(known, m[1]) {
+				t.Errorf("%s names the topic %s", path, m[1])
+			}
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestEveryCommandWithAResultTakesJSON(t *testing.T) {
+	without := []string{"lp2pnode", "run", "serve", "lab", "lab run", "help"} // they run until they are stopped, or print a manual
+	eachCommand(newRoot(newCLI(nil, nil, nil, nil)), func(cmd *cobra.Command) {
+		name := strings.TrimPrefix(cmd.CommandPath(), "lp2pnode ")
+		if cmd.Flags().Lookup("json") == nil && !cmd.HasSubCommands() && !slices.Contains(without, name) && !strings.HasPrefix(name, "completion") {
+			t.Errorf("%s has no --json", name)
+		}
+	})
 }

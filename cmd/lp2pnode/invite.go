@@ -180,6 +180,7 @@ func join(ctx context.Context, c *cli, token invite.Token, check func(chain.Para
 	if err := check(params); err != nil {
 		return err
 	}
+	c.emit(fields{"step": "joined", "chain_id": params.ChainID, "genesis": token.Genesis, "data_dir": o.node.DataDir})
 	c.out.printf("This node is in network %s. To start it again, type:\n\n    lp2pnode%s\n\n", params.ChainID, c.startFlags())
 	c.settings.flags["data-dir"].given = &o.node.DataDir
 	c.settings.flags["bootstrap"].given = new(strings.Join(append(token.Entries(), o.node.Bootstrap...), ","))

@@ -26,6 +26,7 @@ func (p *participant) apply(ctx context.Context, token invite.Token) error {
 	if err != nil {
 		return err
 	}
+	p.emit(fields{"step": "application", "line": line.String()})
 	p.out.printf("Send this line to the operator of each validator, who runs it:\n\n    lp2pnode approve %s --validator\n\n", line)
 	p.out.printf("Without --validator, %s only writes. Keep this node running meanwhile. After the vote, record with:\n\n    lp2pnode record FILE --receipt FILE.json%s\n\n", p.organisation, p.nodeFlags())
 	p.out.printf("The key %s decides who writes for %s. Keep a copy of it, on a machine that few people use.\n\n", adminKey, p.organisation)

@@ -118,7 +118,7 @@ func (k *keyring) printNewKey(out *printer, e keys.Entry) {
 	printKey(out, e)
 	advice, flags := "Nobody can restore a forgotten passphrase.", ""
 	if !e.Encrypted {
-		advice, flags = "Everybody who can read the file can use the key.", " --clear"
+		advice, flags = "Everybody who can read the file can use the key.", " --no-passphrase"
 	}
 	if k.options.isFlag("data-dir") || k.options.values["data-dir"].source == fromFile {
 		flags += " --data-dir " + shellQuote(k.options.node.DataDir)
@@ -131,13 +131,13 @@ func newKeyExport(k *keyring) *cobra.Command {
 		Use:   "export [KEY]",
 		Short: "Print a key, encrypted with its passphrase.",
 		Long: `Print a key as age text, encrypted with its passphrase. lp2pnode key import and the
-program age can read it. With --clear, the command prints the secret itself: base64 of
+program age can read it. With --no-passphrase, the command prints the secret itself: base64 of
 libp2p's form.`,
 		Example: "  lp2pnode key export alice --out alice.age",
 	}
 	path := cmd.Flags().String("out", "", "New `FILE` that only you can read. Without it, the command prints the key.")
-	unencrypted := cmd.Flags().Bool("clear", false, "Export the secret without encryption.")
-	return k.withDataDir(k.withPassphrase(cmd), func(ctx context.Context, args []string) error {
+	unencrypted := cmd.Flags().Bool("no-passphrase", false, "Export the secret without encryption.")
+	return k.withDataDir(k.withPassphrase(k.withJSON(cmd)), func(ctx context.Context, args []string) error {
 		entry, err := k.choose(first(args))
 		if err != nil {
 			return err
@@ -153,9 +153,11 @@ libp2p's form.`,
 			}
 			text = key.Text() + "\n"
 		} else if !entry.Encrypted {
-			return usagef("key %s: it is stored without a passphrase: add --clear", entry.Name)
+			return usagef("key %s: it is stored without a passphrase: add --no-passphrase", entry.Name)
 		}
-		if *path == "" {
+		if *path == "" && k.json {
+			return printJSON(k.out, fields{"name": entry.Name, "address": entry.Address, "key": text})
+		} else if *path == "" {
 			_, err = io.WriteString(k.out, text)
 			return err
 		}
@@ -167,8 +169,7 @@ libp2p's form.`,
 		if err != nil {
 			return fmt.Errorf("export key %s: %w", entry.Name, err)
 		}
-		k.out.printf("wrote %s: key %s, %s\n", *path, entry.Name, entry.Address)
-		return nil
+		return k.showf(fields{"name": entry.Name, "address": entry.Address, "file": *path}, "wrote %s: key %s, %s\n", *path, entry.Name, entry.Address)
 	})
 }
 

@@ -74,14 +74,9 @@ func newRoot(c *cli) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "lp2pnode",
 		Short: "Run a node of a shared, tamper-evident ledger.",
-		Long: `lp2pnode records files, directories and logs in an append-only ledger that several nodes keep
-together. A receipt proves a record and its date, also to people without a node.
-
-Without a command it runs a node. The node finds others on the local network, makes blocks, and
-keeps the chain in your data directory. Every setting is a flag, a variable such as
-LP2P_DATA_DIR, or a key in the --config file. The manual begins with docs/README.md.`,
-		Example: "  lp2pnode\n  lp2pnode record report.pdf --receipt report.json\n  lp2pnode verify report.json --file report.pdf\n" +
-			"  lp2pnode found union --organisation north --with east,south,west\n  lp2pnode status",
+		Long: `lp2pnode is a peer-to-peer node that keeps a tamper-evident ledger of files, directories and logs.
+Without a command, it runs a node, which finds its peers on the local network and produces blocks.`,
+		Example: "  lp2pnode\n  lp2pnode record report.pdf --receipt report.json\n  lp2pnode verify report.json --file report.pdf",
 	}
 	root.SilenceErrors, root.SilenceUsage = true, true
 	root.SetFlagErrorFunc(flagError)
@@ -96,6 +91,7 @@ LP2P_DATA_DIR, or a key in the --config file. The manual begins with docs/README
 	}
 	addSections(c, root)
 	addDeprecated(c, root)
+	addAliases(root)
 	checkArgs(root)
 	c.env.cleanValues(root)
 	addHelpCommands(root)

@@ -187,7 +187,7 @@ from there. Until then, it admits only its bootstrap peers.`,
 	}, func(ctx context.Context, node *client.Client, args []string) error {
 		v, err := node.Validators(ctx) // fails on a chain without validators
 		if err == nil && slices.ContainsFunc(v.Validators, func(one client.Validator) bool { return string(one.Address) == args[0] }) {
-			fmt.Fprintf(c.err, "lp2pnode: %s stays admitted while it is a validator: see docs/validators.md for how to remove it\n", args[0])
+			fmt.Fprintf(c.err, "lp2pnode: %s stays admitted while it is a validator: see lp2pnode help validators for how to remove it\n", args[0])
 		}
 		return show(c, printMembers)(node.RemoveMember(ctx, args[0]))
 	})

@@ -31,7 +31,7 @@ With --receipt, a directory becomes an archive: its files are one batch, and one
 salted root. With --lines, the command records a log, in about one batch for each block. Names and
 lines stay in the receipt file, so lp2pnode find cannot see them. If you lose that file, nobody can
 make it again. With --receipts, each changed state of a directory gets a receipt file in that folder.
-docs/archives.md and docs/logs.md say more.
+To learn more, read lp2pnode help archives and lp2pnode help logs.
 
 Your key records a file only once, so you can repeat a command that was interrupted. After
 --text, --again or standard input, use --resume instead.

@@ -77,7 +77,7 @@ func (r *recorder) recordBatch(ctx context.Context, q *recordRequest) (err error
 	if result != nil && errors.Is(err, client.ErrRevoked) {
 		line.note(fmt.Sprintf("The receipts in %s stay valid, but it can get no further one. Record the rest with a new key, into a new file.", r.receipt))
 		if r.batch.lines {
-			line.note("Its last lines stay NOT PROVED YET. To get VALID for the lines before them, see \"A log of a revoked key\" in docs/organisations.md.")
+			line.note("Its last lines stay NOT PROVED YET. To get VALID for the lines before them, see \"A log of a revoked key\" in lp2pnode help organisations.")
 		}
 	} else if result != nil {
 		line.note(fmt.Sprintf("%s has %s, but not all receipts yet. To get them, %s", r.receipt, count(result.Items, thing), r.howToFinish(o.Path)))

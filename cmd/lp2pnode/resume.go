@@ -9,7 +9,7 @@ import (
 )
 
 func newValidatorResume(c *cli) *cobra.Command {
-	return c.withSettings(&cobra.Command{
+	return c.withSettings(c.withJSON(&cobra.Command{
 		Use:   "resume",
 		Short: "Let a validator vote that has lost its record of votes.",
 		Long: `Let a validator vote that has lost its record of votes, votes.jsonl. Stop the node first.
@@ -20,17 +20,17 @@ its peers. Then you must know that the key has not voted, on any machine, since 
 block of this directory. Otherwise it may contradict itself. If you do not know, make a recovery
 instead (lp2pnode validator recover).`,
 		Example: "  lp2pnode validator resume --data-dir ~/union",
-	}, func(context.Context, []string) error {
+	}), func(context.Context, []string) error {
 		return c.editRepairedDirectory(node.ReadWrite, func(d *node.Directory) error {
-			switch changed, err := d.ResumeVoting(); {
+			changed, err := d.ResumeVoting()
+			switch result := (fields{"changed": changed, "final_height": d.Ledger().Final().Height}); {
 			case err != nil:
 				return err
 			case changed:
-				c.out.printf("The validator votes again, after final block %d. Start the node.\n", d.Ledger().Final().Height)
+				return c.showf(result, "The validator votes again, after final block %d. Start the node.\n", d.Ledger().Final().Height)
 			default:
-				c.out.printf("Nothing changed: the validator has its record of votes.\n")
+				return c.showf(result, "Nothing changed: the validator has its record of votes.\n")
 			}
-			return nil
 		})
 	}, "data-dir", "genesis")
 }

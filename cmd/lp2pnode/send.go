@@ -28,9 +28,9 @@ func newSend(c *cli) *cobra.Command {
 		Use:     "send TO AMOUNT",
 		Short:   "Send units to an address, or to one of your keys by its name.",
 		Long:    "Send units to an address, or to one of your keys by its name." + aboutSending,
-		Example: "  lp2pnode send alice 100\n  lp2pnode send 12D3KooW… 5 --key alice --data 'for the tea'",
+		Example: "  lp2pnode send alice 100\n  lp2pnode send 12D3KooW… 5 --key alice --text 'for the tea'",
 	}
-	data := cmd.Flags().String("data", "", "Record this `TEXT` too.")
+	data := cmd.Flags().String("text", "", "Record this `TEXT` too.")
 	return c.withSender(cmd, func(ctx context.Context, s *sender, args []string) error {
 		to, err := s.keys.address(args[0])
 		if err != nil {

@@ -44,9 +44,9 @@ func samples(t *testing.T) map[string]string {
 		"bootstrap": "/ip4/10.0.0.1/tcp/9470", "listen": "/ip4/127.0.0.1/tcp/0", "announce": "/dns4/example.org/tcp/9470",
 		"data-dir": "/somewhere", "ephemeral": "true", "genesis": genesis, "name": "desk-7", "mdns": "false", "reach": "false", "members-only": "true", "mine": "false",
 		"mine-empty": "false", "mine-heartbeat": "true", "mine-alone": "true", "miner-address": "12D3KooWGC6TvWhfapngX6wvJHMYvKpDMXPb3ZnCZ6dMoaMtimQ5",
-		"miner-threads": "2", "max-hashrate": "1000", "block-data": "hello", "min-fee": "3", "free-rate": "9", "api": "127.0.0.1:1", "api-hosts": "node.example.org",
+		"miner-threads": "2", "max-hashrate": "1000", "block-data": "hello", "min-fee": "3", "free-rate": "9", "api": "127.0.0.1:1", "hosts": "node.example.org",
 		"profile": "pi", "cache-mib": "5", "min-free-mib": "7", "max-peers": "50", "debug": "true", "log-level": "debug", "log-format": "json",
-		"trust": strings.Repeat("ab", 32), "record-rate": "11", "api-auth": "token", "api-cert": "/cert.pem", "api-key": "/key.pem",
+		"trust": strings.Repeat("ab", 32), "record-rate": "11", "api-auth": "token", "tls-cert": "/cert.pem", "tls-key": "/key.pem",
 	}
 }
 
@@ -97,9 +97,9 @@ func TestEverySettingReachesTheNode(t *testing.T) {
 		"data-dir": n.DataDir == "/somewhere", "genesis": n.Params.ChainID == "private",
 		"mdns": !n.MDNS, "reach": !n.Reach, "members-only": n.MembersOnly, "mine": !n.Mine, "mine-empty": !n.MineEmpty, "mine-heartbeat": n.MineHeartbeat, "mine-alone": n.MineAlone,
 		"miner-address": n.MinerAddress != "", "miner-threads": n.MinerThreads == 2, "max-hashrate": n.MaxHashrate == 1000,
-		"name": strings.HasSuffix(n.Agent, " desk-7"), "block-data": n.BlockData == "hello", "min-fee": n.MinFee == 3, "free-rate": n.FreeRate == 9, "api": o.api == "127.0.0.1:1", "api-hosts": len(o.apiHosts) == 1,
+		"name": strings.HasSuffix(n.Agent, " desk-7"), "block-data": n.BlockData == "hello", "min-fee": n.MinFee == 3, "free-rate": n.FreeRate == 9, "api": o.api == "127.0.0.1:1", "hosts": len(o.apiHosts) == 1,
 		"cache-mib": n.CacheSize == 5*mib, "min-free-mib": n.MinFree == 7*mib, "max-peers": n.MaxPeers == 50,
-		"record-rate": n.RecordRate == 11, "api-auth": o.access.auth == "token", "api-cert": o.access.certFile == "/cert.pem", "api-key": o.access.keyFile == "/key.pem",
+		"record-rate": n.RecordRate == 11, "api-auth": o.access.auth == "token", "tls-cert": o.access.certFile == "/cert.pem", "tls-key": o.access.keyFile == "/key.pem",
 		"debug": o.debug, "log-level": o.logLevel < 0, "log-format": o.logFormat == "json",
 	} {
 		if !ok {

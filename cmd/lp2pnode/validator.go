@@ -31,18 +31,18 @@ func newValidator(c *cli) *cobra.Command {
 }
 
 func newValidatorAddress(c *cli) *cobra.Command {
-	return c.withDataDir(&cobra.Command{
+	return c.withDataDir(c.withJSON(&cobra.Command{
 		Use:   "address",
 		Short: "Show the address of the node of a data directory, for a genesis file.",
 		Long: `Show the address by which a genesis file or a proposal names the node of a data directory. If
 the directory has no node key yet, the command creates it.`,
 		Example: "  lp2pnode validator address",
-	}, func(context.Context, []string) error {
+	}), func(context.Context, []string) error {
 		address, err := node.Address(c.options.node)
-		if err == nil {
-			c.out.row(address)
+		if err != nil {
+			return err
 		}
-		return err
+		return c.showf(fields{"address": address}, "%s\n", address)
 	})
 }
 

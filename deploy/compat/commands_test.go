@@ -24,6 +24,9 @@ var (
 func (p *program) listCommands(parent, name string) {
 	command := strings.TrimSpace(parent + " " + name)
 	help := p.run(command, "--help")
+	if all, err := p.command("help all").Output(); command == "" && err == nil && strings.Contains(string(all), "Keep records:") {
+		help = "\n" + string(all) // the first help has only the everyday commands
+	}
 	for _, m := range helpFlag.FindAllStringSubmatch(help, -1) {
 		for _, flag := range strings.Fields(m[1] + " " + m[2]) {
 			if m[3] != "" {
@@ -111,7 +114,7 @@ func (p *program) listSettings(address string) {
 	const multiaddr = "/ip4/127.0.0.1/tcp/9470"
 	examples := map[string]string{ // for settings that are empty by default
 		"bootstrap": multiaddr, "listen": multiaddr, "announce": multiaddr, "genesis": "pow/genesis.json",
-		"miner-address": address, "block-data": "text", "name": "node", "api-hosts": "localhost",
+		"miner-address": address, "block-data": "text", "name": "node", "api-hosts": "localhost", "hosts": "localhost",
 	}
 	var keys, env []string
 	for _, s := range read("") {

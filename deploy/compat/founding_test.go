@@ -2,6 +2,7 @@ package compat_test
 
 import (
 	"bufio"
+	"errors"
 	"regexp"
 	"testing"
 
@@ -32,6 +33,16 @@ func (p *program) useFounding() {
 	join := "join " + token + " --organisation east --no-passphrase --data-dir founding/east " + onLoopback
 	confirm := regexp.MustCompile(`--confirm [0-9a-f]{64}`).FindString(p.run(join, "--api off"))
 	check(p.t, founder.Wait())
+	if p.facts["flag found --json"] { // both have the list, and only print it again
+		p.noteOutput("join", p.run(join, "--api off --json"))
+		founder = p.command(p.foundCommand(), "--api off --json")
+		out, err := founder.StdoutPipe()
+		check(p.t, errors.Join(err, founder.Start()))
+		list, err := bufio.NewReader(out).ReadString('\n')
+		check(p.t, errors.Join(err, founder.Process.Kill())) // it would wait until the other asks for the list
+		_ = founder.Wait()
+		p.noteOutput("found", list)
+	}
 	p.write("founding/confirm.txt", confirm)
 	p.serve(join, confirm).stop()
 }

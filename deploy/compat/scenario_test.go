@@ -38,8 +38,28 @@ func (p *program) useEverything(parts parts) {
 		parts["serve"] = (*program).useServe
 	}
 	p.runParts(parts)
+	if p.facts["flag restore --json"] {
+		p.useDirectories()
+	}
 	p.listSettings(stranger)
 	p.json("config")
+}
+
+// useDirectories notes the JSON of the commands that need no running node.
+func (p *program) useDirectories() {
+	p.write("scratch/node.toml", "mine = false\n")
+	p.json("config check", "scratch/node.toml")
+	p.json("explain", "nonce")
+	p.json("genesis new", "scratch/genesis.json")
+	p.json("genesis hash", "pow/genesis.json")
+	p.json("key export", "--no-passphrase --data-dir pow/node")
+	p.json("restore", "authority/backup --data-dir scratch/restored")
+	p.json("validator address", "--data-dir scratch/restored")
+	output(p.t, exec.Command("cp", "-Rp", p.dir+"/authority/node", p.dir+"/scratch/resumed"))
+	p.json("validator resume", "--data-dir scratch/resumed")
+	p.json("chain import", "pow/export.jsonl --genesis pow/genesis.json --data-dir scratch/imported-chain")
+	p.json("chain rollback", "1 --data-dir scratch/imported-chain")
+	p.json("chain export", "scratch/export.jsonl --data-dir scratch/imported-chain")
 }
 
 // useProofOfWork leaves transfers, records, a side branch, a known peer and a ban.

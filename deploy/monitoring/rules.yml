@@ -133,7 +133,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "witness {{ $labels.witness }} has cosigned another history"
-          description: Somebody else has the key of the log, or the chain was replaced. See "If the alarm fires" in docs/witnesses.md.
+          description: Somebody else has the key of the log, or the chain was replaced. See "If the alarm fires" in lp2pnode help witnesses.
       - alert: WitnessSilent
         expr: lp2pnode_checkpoint_witness_cosigned == 0 unless lp2pnode_checkpoint_witness_conflict == 1
         for: 1h

@@ -113,7 +113,7 @@ func TestLocalCommandsTakeTheTokenFromTheDataDirectory(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	certFile, keyFile := filepath.Join(t.TempDir(), "cert.pem"), filepath.Join(t.TempDir(), "key.pem")
 	tlstest.Write(t, certFile, keyFile, time.Now().Add(time.Hour))
-	node, operator := startClosedLedger(t, "--api-cert", certFile, "--api-key", keyFile) // which they need not trust
+	node, operator := startClosedLedger(t, "--tls-cert", certFile, "--tls-key", keyFile) // which they need not trust
 	if err := os.Mkdir(filepath.Join(operator.home, "folder"), 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -183,9 +183,9 @@ func TestNodeServesARenewedCertificateWithoutARestart(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	certFile, keyFile := filepath.Join(t.TempDir(), "cert.pem"), filepath.Join(t.TempDir(), "key.pem")
 	tlstest.Write(t, certFile, keyFile, time.Now().Add(-time.Hour))
-	node, operator := startClosedLedger(t, "--api-cert", certFile, "--api-key", keyFile)
-	operator.run(1, "tls +problem +the certificate .* expired", "doctor --api-cert "+certFile+" --api-key "+keyFile)
-	newAPIUser(t).run(2, "want a certificate in .*; check --api-cert and --api-key", "run --listen /ip4/127.0.0.1/tcp/0 --api 127.0.0.1:0 --api-cert "+certFile)
+	node, operator := startClosedLedger(t, "--tls-cert", certFile, "--tls-key", keyFile)
+	operator.run(1, "tls +problem +the certificate .* expired", "doctor --tls-cert "+certFile+" --tls-key "+keyFile)
+	newAPIUser(t).run(2, "want a certificate in .*; check --tls-cert and --tls-key", "run --listen /ip4/127.0.0.1/tcp/0 --api 127.0.0.1:0 --tls-cert "+certFile)
 
 	secret := operator.run(0, `LP2P_TOKEN=(\w+)`, "token add anna")
 	c := client.New("https://" + tlstest.Name) // the node takes the name from its certificate
@@ -214,7 +214,7 @@ func TestPrometheusReadsWithTheSettingsOfTheManual(t *testing.T) {
 	}
 	certFile, keyFile := filepath.Join(t.TempDir(), "cert.pem"), filepath.Join(t.TempDir(), "key.pem")
 	tlstest.Write(t, certFile, keyFile, time.Now().Add(time.Hour))
-	node, operator := startClosedLedger(t, "--api-cert", certFile, "--api-key", keyFile)
+	node, operator := startClosedLedger(t, "--tls-cert", certFile, "--tls-key", keyFile)
 	file := operator.write("token", operator.run(0, `LP2P_TOKEN=(\w+\n)`, "token add prometheus"))
 	config := strings.NewReplacer("/etc/prometheus/lp2pnode.token", file, "ledger.example.org:9471", strings.TrimPrefix(node.API.URL(), "http://")).Replace(string(block[1]))
 	config += "    tls_config: {ca_file: " + certFile + "}\nglobal: {scrape_interval: 1s}\n"
@@ -235,12 +235,12 @@ func TestPrometheusReadsWithTheSettingsOfTheManual(t *testing.T) {
 func TestDoctorWarnsOfAClosedGroupWithAnOpenAPI(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	const open = `access +problem +the group admits only members, but everybody who reaches.*\n.*--api-auth token`
-	node, operator := startClosedLedger(t, "--api-auth", "open", "--api-hosts", "ledger.example")
+	node, operator := startClosedLedger(t, "--api-auth", "open", "--hosts", "ledger.example")
 	operator.run(1, open, "doctor")
 	operator.run(0, "warning: this node lets everybody read", "token add anna")
 	node.Stop()
 	stopped := "doctor --listen /ip4/127.0.0.1/tcp/0 --api 127.0.0.1:0 --data-dir " + node.Dir
-	operator.run(1, open, stopped+" --api-auth open --api-hosts ledger.example")
+	operator.run(1, open, stopped+" --api-auth open --hosts ledger.example")
 	operator.run(0, "access +ok +warning: .*all users of this machine", stopped+" --api-auth open")
 	operator.run(0, "access +ok +reading from the API needs a token", stopped)
 }

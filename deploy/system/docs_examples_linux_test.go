@@ -11,11 +11,11 @@ import (
 // on with the chain of the first.
 var readings = [][]string{
 	{"README.md", "docs/faq.md"},
-	{"docs/install.md", "docs/keys.md", "docs/networks.md", "docs/backup.md", "docs/monitoring.md"},
+	{"docs/install.md", "docs/keys.md", "docs/networks.md", "docs/backups.md", "docs/monitoring.md"},
 	{"docs/classroom.md"},
 	{"docs/by-hand.md", "docs/applications.md"},
 	{"docs/develop.md"},
-	{"docs/archives.md", "docs/logs.md", "docs/history.md", "docs/recording.md"},
+	{"docs/archives.md", "docs/logs.md", "docs/searching.md", "docs/recording.md"},
 	{"docs/verifying.md"},
 	{"docs/witnesses.md"},
 	{"docs/auditing.md"},

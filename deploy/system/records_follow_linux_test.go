@@ -25,7 +25,7 @@ type databaseFeed struct {
 
 func (f *databaseFeed) start() {
 	f.t.Helper()
-	page, err := os.ReadFile("../../docs/history.md")
+	page, err := os.ReadFile("../../docs/searching.md")
 	script := regexp.MustCompile("(?s)```bash\n(.*?sqlite3.*?)```").FindSubmatch(page)
 	if script == nil {
 		f.t.Fatalf("the manual has no script for SQLite: %v", err)

@@ -173,7 +173,7 @@ func TestManualRecordsAnItem(t *testing.T) {
 	t.Parallel()
 	genesis, dir := servedValidator(t)
 	s := startServe(t, dir)
-	commands := regexp.MustCompile(`(?m)^curl .*:9474/v1/items$|lp2pnode verify item.json .*`).FindAllString(readPage(t, "serve.md"), -1)
+	commands := regexp.MustCompile(`(?m)^curl .*:9474/v1/items$|lp2pnode verify item.json .*`).FindAllString(readPage(t, "gateway.md"), -1)
 	script := strings.NewReplacer("127.0.0.1:9474", s.host, "genesis.json", genesis).Replace(strings.Join(commands, " && "))
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skipf("NOT TESTED: %v", err)

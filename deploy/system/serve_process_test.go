@@ -320,7 +320,7 @@ func TestPagesRecordByServe(t *testing.T) {
 	t.Parallel()
 	genesis, dir := servedValidator(t)
 	s := startServe(t, dir)
-	develop, manual := readPage(t, "develop.md"), readPage(t, "serve.md")
+	develop, manual := readPage(t, "develop.md"), readPage(t, "gateway.md")
 	block := func(language string) string {
 		_, rest, _ := strings.Cut(develop, "```"+language+"\n")
 		code, _, _ := strings.Cut(rest, "```")

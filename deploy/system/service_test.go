@@ -227,11 +227,11 @@ func TestHeapHasALimit(t *testing.T) {
 	}
 }
 
-// TestRequestsByHostNameNeedTheTokenToWrite sends requests with a name from --api-hosts. They
+// TestRequestsByHostNameNeedTheTokenToWrite sends requests with a name from --hosts. They
 // can read, and write with the token. Other names are refused.
 func TestRequestsByHostNameNeedTheTokenToWrite(t *testing.T) {
 	tier.Need(t, tier.Processes)
-	node := start(t, "node", "--mine=false", "--api-hosts", "node.example.org")
+	node := start(t, "node", "--mine=false", "--hosts", "node.example.org")
 	secret, err := os.ReadFile(filepath.Join(node.Dir, "api.token"))
 	if err != nil {
 		t.Fatal(err)

@@ -36,7 +36,7 @@ export function keyForm(redraw, why = "You need a key to sign with.") {
           }
         },
       },
-        h("label", { for: "importkey" }, "Output of lp2pnode key export --clear"),
+        h("label", { for: "importkey" }, "Output of lp2pnode key export --no-passphrase"),
         text,
         h("button", {}, "Import"),
         message)));

@@ -35,13 +35,13 @@ function keyOfSeed(seed) {
 export function readKey(text) {
   const joined = joinValue(text);
   if (joined.startsWith("-----BEGINAGE")) {
-    throw new Error("This key is encrypted. Export it with `lp2pnode key export --clear` first.");
+    throw new Error("This key is encrypted. Export it with `lp2pnode key export --no-passphrase` first.");
   }
   let bytes;
   try {
     bytes = fromBase64(joined);
   } catch {
-    throw new Error("This is not a key. Paste the line that `lp2pnode key export --clear` prints.");
+    throw new Error("This is not a key. Paste the line that `lp2pnode key export --no-passphrase` prints.");
   }
   if (bytes.length !== 68 || !sameBytes(bytes.slice(0, 4), LIBP2P)) {
     throw new Error("This is not an Ed25519 key in libp2p’s format.");

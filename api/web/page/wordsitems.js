@@ -193,6 +193,6 @@ export function explainItems(report) {
     running && "If lp2pnode record --lines still runs, try again after the next blocks. Otherwise start it again with this receipt file.",
     c.format === LOG && report.provesContent() && "The date is that of the last batch. The receipt file cannot show whether the log went on after it.",
     c.unproved > 0 && report.isProved() && report.v?.organisation
-      && "If its key is revoked, no further receipt comes: see “A log of a revoked key” in docs/organisations.md.",
+      && "If its key is revoked, no further receipt comes: see “A log of a revoked key” in lp2pnode help organisations.",
   ];
 }

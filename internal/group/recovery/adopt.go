@@ -63,7 +63,7 @@ func Prepare(d Directory, f *File, now time.Time) (*Adoption, error) {
 
 // outdated returns the error for a file that does not cover the decisions of a ledger.
 func outdated(l *ledger.Ledger, f *File) error {
-	advice := "see \"If a node refuses the file\" in docs/recovery.md"
+	advice := "see \"If a node refuses the file\" in lp2pnode help recovery"
 	if _, next, err := l.FutureBlocks().LastDueBlock(); err == nil && next != nil {
 		advice = "if the chain still stands still, make a new file on this node, and let all adopt that one; otherwise " + advice
 	}

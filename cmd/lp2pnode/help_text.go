@@ -1,0 +1,179 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/lp2pnode/lp2pnode/docs"
+	"github.com/lp2pnode/lp2pnode/internal/manual"
+)
+
+// The first help has only these commands and flags.
+var (
+	everydayCommands = []string{"record", "verify", "find", "records", "open", "found", "join", "invite", "status", "peers", "doctor", "backup"}
+	everydayFlags    = []string{"bootstrap", "data-dir", "genesis", "api", "config"}
+)
+
+// maxHelpWidth keeps the lines readable on a wide terminal.
+const maxHelpWidth = 100
+
+// helper writes help texts, wrapped to the terminal.
+type helper struct {
+	*cli
+	root   *cobra.Command
+	listed []*cobra.Command // the commands of root, in the order of their sections
+}
+
+// width is 0 if the output is no terminal. Then each paragraph and each flag stays on one line, for grep.
+func (h *helper) width() int { return min(h.out.width, maxHelpWidth) }
+
+// show prints the help of a command. That of the root is short.
+func (h *helper) show(cmd *cobra.Command, _ []string) {
+	parts := []string{manual.Wrap(cmp.Or(cmd.Long, cmd.Short), h.width()), usageLines(cmd)}
+	if len(cmd.Aliases) > 0 {
+		parts = append(parts, "Aliases:\n  "+cmd.NameAndAliases())
+	}
+	if cmd.Example != "" {
+		parts = append(parts, "Examples:\n"+cmd.Example)
+	}
+	if cmd == h.root {
+		h.print(append(parts, h.everyday()...))
+		return
+	}
+	parts = append(parts, h.commandList("Commands:", cmd.Commands()))
+	if parts = append(parts, h.allFlags(cmd)...); cmd.HasAvailableSubCommands() {
+		parts = append(parts, fmt.Sprintf("Use \"%s [command] --help\" for the help of a command.", cmd.CommandPath()))
+	}
+	h.print(parts)
+}
+
+func (h *helper) everyday() []string {
+	var commands []*cobra.Command
+	for _, name := range everydayCommands {
+		commands = append(commands, h.listed[slices.IndexFunc(h.listed, func(cmd *cobra.Command) bool { return cmd.Name() == name })])
+	}
+	return []string{
+		h.commandList("Everyday commands:", commands),
+		h.flagList("Flags of the node:", h.root, func(f *pflag.Flag) bool { return slices.Contains(everydayFlags, f.Name) }),
+		`More:
+  lp2pnode help all       lists all commands, and all flags of the node.
+  lp2pnode help COMMAND   explains a command.
+  lp2pnode help manual    lists the pages of the manual.`,
+	}
+}
+
+// showAll prints every command under its heading, and every flag of the node.
+func (h *helper) showAll() {
+	added := slices.DeleteFunc(slices.Clone(h.root.Commands()), func(cmd *cobra.Command) bool { return slices.Contains(h.listed, cmd) })
+	parts := []string{usageLines(h.root)}
+	for _, group := range h.root.Groups() {
+		members := slices.DeleteFunc(slices.Concat(h.listed, added), func(cmd *cobra.Command) bool { return cmd.GroupID != group.ID })
+		parts = append(parts, h.commandList(group.Title, members))
+	}
+	h.root.InitDefaultHelpFlag()
+	parts = append(parts, h.allFlags(h.root)...)
+	h.print(append(parts, manual.Wrap("Each flag of the node is also a variable, such as LP2P_DATA_DIR, and a key in the --config file.", h.width())))
+}
+
+func (h *helper) print(parts []string) {
+	fmt.Fprintln(h.out, strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), "\n\n"))
+}
+
+func usageLines(cmd *cobra.Command) string {
+	text := "Usage:\n  " + cmd.UseLine()
+	if cmd.HasAvailableSubCommands() {
+		text += "\n  " + cmd.CommandPath() + " [command]"
+	}
+	return text
+}
+
+// commandList returns the visible commands under a heading, or "" if there are none.
+func (h *helper) commandList(heading string, commands []*cobra.Command) string {
+	text := heading
+	for _, cmd := range commands {
+		if cmd.Hidden {
+			continue
+		}
+		line := fmt.Sprintf("  %-*s %s", cmd.NamePadding(), cmd.Name(), cmd.Short)
+		if indent := cmd.NamePadding() + 3; h.width() > indent+minLastColumn {
+			line = wrap(line, indent, h.width())
+		}
+		text += "\n" + line
+	}
+	return strings.TrimSuffix(text, heading)
+}
+
+func (h *helper) allFlags(cmd *cobra.Command) []string {
+	isMining := func(f *pflag.Flag) bool { return slices.Contains(miningFlags, f.Name) }
+	return []string{
+		h.flagList("Flags:", cmd, func(f *pflag.Flag) bool { return !isMining(f) }),
+		h.flagList("Flags for producing blocks, mining and fees:", cmd, isMining),
+	}
+}
+
+// flagList returns the chosen flags of a command under a heading, or "" if there are none.
+func (h *helper) flagList(heading string, cmd *cobra.Command, chosen func(*pflag.Flag) bool) string {
+	var flags pflag.FlagSet // it keeps the order
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		if chosen(f) {
+			flags.AddFlag(f)
+		}
+	})
+	if !flags.HasAvailableFlags() {
+		return ""
+	}
+	return heading + "\n" + strings.TrimRight(flags.FlagUsagesWrapped(h.width()), "\n")
+}
+
+// newCommand returns the command help. A command's name comes before a page's.
+func (h *helper) newCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:     "help [TOPIC]",
+		Short:   "Show the help of a command, or a page of the manual.",
+		Long:    "Show the help of a command, or a page of the manual. The topic all lists every command, and the topic manual lists the pages.",
+		Example: "  lp2pnode help record\n  lp2pnode help all\n  lp2pnode help verifying | less",
+		GroupID: "Help",
+		Args:    cobra.ArbitraryArgs,
+		RunE:    func(_ *cobra.Command, args []string) error { return h.showTopic(args) },
+		ValidArgsFunction: func(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+			return h.topics(args), cobra.ShellCompDirectiveNoFileComp
+		},
+	}
+}
+
+// topics returns the words that may follow help and some arguments.
+func (h *helper) topics(args []string) (names []string) {
+	if len(args) == 0 {
+		names = append(manual.Topics(docs.Pages()), "all")
+	}
+	if cmd, rest, err := h.root.Find(args); err == nil && len(rest) == 0 {
+		for _, sub := range cmd.Commands() {
+			if !sub.Hidden {
+				names = append(names, sub.Name())
+			}
+		}
+	}
+	return names
+}
+
+func (h *helper) showTopic(args []string) error {
+	if cmd, _, _ := h.root.Find(args); len(args) == 0 || cmd != h.root {
+		cmd.InitDefaultHelpFlag()
+		return cmd.Help()
+	}
+	if args[0] == "all" {
+		h.showAll()
+		return nil
+	}
+	page, found := manual.Page(docs.Pages(), args[0], h.width())
+	if !found {
+		return usagef("there is no command or page %.60q%s; lp2pnode help all and lp2pnode help manual list them", args[0], didYouMean(args[0], h.topics(nil)))
+	}
+	_, err := fmt.Fprint(h.out, page)
+	return err
+}

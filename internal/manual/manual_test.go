@@ -1,0 +1,41 @@
+package manual
+
+import (
+	"regexp"
+	"slices"
+	"testing"
+
+	"github.com/lp2pnode/lp2pnode/docs"
+)
+
+func TestMarkdownBecomesText(t *testing.T) {
+	const page = "# Title\n\nSee **the\nlong** [page](keys.md#a), [code](../x.go) and ![a picture](a.png)\n\n" +
+		"```sh\nls  | wc\n\n# no heading\n```\n\n- one two three four five six seven\n  eight\n1. nine\n\n" +
+		"| a | b | c |\n|---|---|---|\n| `x\\|y` | | two |\n"
+	const want = "Title\n=====\n\nSee the long page (lp2pnode\nhelp keys), code and\n\n" +
+		"    ls  | wc\n    \n    # no heading\n\n- one two three four five six\n  seven eight\n1. nine\n\n- `x|y`\n    c: two\n"
+	if got := render(page, 30); got != want {
+		t.Errorf("want\n%s\ngot\n%s", want, got)
+	}
+}
+
+func TestEveryPagePointsOnlyToPages(t *testing.T) {
+	topics := Topics(docs.Pages())
+	if !slices.Contains(topics, Index) || len(topics) < 20 {
+		t.Fatalf("got the topics %v", topics)
+	}
+	for _, topic := range topics {
+		text, _ := Page(docs.Pages(), topic, 0)
+		for _, m := range regexp.MustCompile(`\(lp2pnode help ([\w-]+)\)`).FindAllStringSubmatch(text, -1) {
+			if !slices.Contains(topics, m[1]) {
+				t.Errorf("%s points to %s", topic, m[1])
+			}
+		}
+		if left := regexp.MustCompile(`\]\([\w./-]+\.md.*`).FindString(text); left != "" || text == "" {
+			t.Errorf("%s is empty, or still has the link %s", topic, left)
+		}
+	}
+	if _, found := Page(docs.Pages(), "../go", 0); found {
+		t.Error("found a page outside the manual")
+	}
+}
