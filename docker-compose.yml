@@ -8,7 +8,7 @@
 # http://127.0.0.1:9471. A record is final within a second, even while one of
 # the four is stopped. `--scale node=10` adds ten nodes that follow this chain.
 # With `--profile monitoring` before `up`, Prometheus and Grafana monitor these
-# nodes, and `--profile serve` adds the HTTP gateway of docs/serve.md.
+# nodes, and `--profile serve` adds the HTTP gateway of docs/gateway.md.
 #
 # `docker-compose down -v` removes everything, including both chains.
 #
@@ -96,7 +96,7 @@ services:
     depends_on: {setup: {condition: service_completed_successfully}}
     volumes: ["cluster:/data", *genesis]
     healthcheck: *ready
-    environment: {<<: *environment, LP2P_DATA_DIR: /data/node1, LP2P_API_HOSTS: node1}
+    environment: {<<: *environment, LP2P_DATA_DIR: /data/node1, LP2P_HOSTS: node1}
     ports:
       - "${LP2P_P2P_PORT:-9470}:9470"
       - "${LP2P_P2P_PORT:-9470}:9470/udp"
@@ -104,16 +104,16 @@ services:
 
   node2: &other
     <<: *validator
-    environment: {<<: *joining, LP2P_DATA_DIR: /data/node2, LP2P_API_HOSTS: node2}
+    environment: {<<: *joining, LP2P_DATA_DIR: /data/node2, LP2P_HOSTS: node2}
     ports: []
 
   node3:
     <<: *other
-    environment: {<<: *joining, LP2P_DATA_DIR: /data/node3, LP2P_API_HOSTS: node3}
+    environment: {<<: *joining, LP2P_DATA_DIR: /data/node3, LP2P_HOSTS: node3}
 
   node4:
     <<: *other
-    environment: {<<: *joining, LP2P_DATA_DIR: /data/node4, LP2P_API_HOSTS: node4}
+    environment: {<<: *joining, LP2P_DATA_DIR: /data/node4, LP2P_HOSTS: node4}
 
   # None unless asked for by --scale. Each has a volume that has no name and
   # goes with `down -v`.
