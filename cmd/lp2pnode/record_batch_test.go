@@ -91,6 +91,8 @@ func TestArchivesAndLogsFromTheCommandLine(t *testing.T) {
 		{nil, "receipt extract @bad 2", exitFailure, "is damaged"},
 		{nil, "record @torn --follow --receipt @l", exitUsage, "pass --lines too"},
 		{nil, "record --lines --follow --receipt @l", exitUsage, "needs the path"},
+		{nil, "record @torn --lines --rotated old/* --receipt @l", exitUsage, "pass --lines and --follow too"},
+		{nil, "record @torn --lines --follow --rotated old/*[ --receipt @l", exitUsage, "pattern .* syntax error"},
 		{nil, "record @torn --lines --follow --finished --receipt @l", exitUsage, "leave out"},
 		{nil, "record @gz --lines --follow --receipt @l", exitUsage, "cannot follow .* compressed"},
 		{nil, "verify @old --file @log", exitSuccess, "but the log goes on"},

@@ -16,24 +16,39 @@ import (
 // logFlags are the flags of record --lines for a log in a file.
 type logFlags struct {
 	follow, finished bool
+	rotated          string
 }
 
 func (l *logFlags) addFlags(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&l.follow, "follow", false, "With --lines, keep recording FILE while it grows and is rotated.")
+	cmd.Flags().StringVar(&l.rotated, "rotated", "", "With --follow, take the files that match `GLOB` as the rotated files of FILE.")
 	cmd.Flags().BoolVar(&l.finished, "finished", false, "With --lines, also record a last line of FILE that has no line end.")
+	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
+		if cmd.Flags().Changed("rotated") && !l.follow {
+			return usagef("--rotated is for a log that is followed: pass --lines and --follow too")
+		} else if cmd.Flags().Changed("rotated") && l.rotated == "" {
+			return usagef("--rotated is empty: pass a pattern in quotes, such as 'old/app.log.*'")
+		}
+		return nil
+	}
 }
 
 // apply adds the flags to the options, and reports what happens to the log with note.
 func (l *logFlags) apply(o *archive.Options, note func(string)) {
 	leftOut := o.LeftOut
-	o.Follow, o.Finished = l.follow, l.finished
+	o.Follow, o.Finished, o.RotatedFiles = l.follow, l.finished, l.rotated
 	o.LeftOut = func(path string, why error) {
 		if errors.Is(why, archive.ErrUnended) {
 			why = fmt.Errorf("%w (if nobody writes to the log any more, pass --finished)", why)
 		}
 		leftOut(path, why)
 	}
-	o.Warn = func(why error) { note("warning: " + oneLine(why)) }
+	o.Warn = func(why error) {
+		if errors.Is(why, archive.ErrSimilarName) {
+			why = fmt.Errorf("%w with --rotated", why)
+		}
+		note("warning: " + oneLine(why))
+	}
 	o.Rotated = func(receiptFile string, lines uint64) {
 		if lines > 0 {
 			note(fmt.Sprintf("The log has ended after %s. Its receipt file is now %s.", count(lines, "line"), receiptFile))

@@ -36,6 +36,10 @@ type Options struct {
 	Finished bool
 	// Follow makes RecordLog wait for new lines, and begin a new receipt file after each rotation.
 	Follow bool
+	// RotatedFiles is a pattern for the paths of the rotated files under Follow, as for filepath.Match.
+	// The suffix of a compression may follow it. Without one, RecordLog takes the names that logrotate
+	// gives, and names like those under which it has found the log after a rotation.
+	RotatedFiles string
 }
 
 func (o Options) withDefaults() Options {

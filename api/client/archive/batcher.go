@@ -36,6 +36,7 @@ type batcher struct {
 	// on the disk, and is nil afterwards.
 	prepare   func(context.Context) error
 	preparing chan bool // gets false if the key is revoked; nil unless prepare is running
+	tick      func()    // is called about once a second, unless it is nil
 
 	inputErr error
 	endedAt  time.Time
@@ -91,8 +92,7 @@ func (b *batcher) run(ctx context.Context) (err error) {
 		case <-blocks.C:
 			b.due = true
 		case <-syncs.C:
-			b.checkStall()
-			err = b.sync()
+			err = b.everySecond()
 		case b.inputErr = <-b.input:
 			b.input, b.endedAt = nil, time.Now()
 		case why := <-b.failures:
@@ -235,6 +235,13 @@ func (b *batcher) checkStall() {
 	} else if waited := time.Since(b.moved); waited > max(patience, 3*maxInFlight*b.rules.Params.BlockInterval()) {
 		b.report(fmt.Errorf("no batch has got its receipt for %s: check that the chain makes blocks, and that the fee is high enough", waited.Round(time.Second)))
 	}
+}
+
+func (b *batcher) everySecond() error {
+	if b.checkStall(); b.tick != nil {
+		b.tick()
+	}
+	return b.sync()
 }
 
 func (b *batcher) sync() error {

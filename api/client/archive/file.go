@@ -151,19 +151,28 @@ func wholeLines(f *os.File) (whole, size int64, err error) {
 	if err != nil {
 		return 0, 0, err
 	}
-	block, lineEnd := make([]byte, 64<<10), lineEndOf(f)
-	for end := info.Size() - info.Size()%int64(len(lineEnd)); end > 0; {
-		start := max(0, end-int64(len(block)))
+	whole, err = lastLineEnd(f, 0, info.Size())
+	return whole, info.Size(), err
+}
+
+// lastLineEnd returns the offset after the last line end between two offsets, or else the first of them.
+func lastLineEnd(f *os.File, from, to int64) (int64, error) {
+	block, lineEnd := make([]byte, min(64<<10, max(0, to-from))), lineEndOf(f)
+	for end := to - to%int64(len(lineEnd)); end > from; {
+		start := max(from, end-int64(len(block)))
 		if _, err := f.ReadAt(block[:end-start], start); err != nil {
-			return 0, 0, err
+			return from, err
+		}
+		if isZeros(block[:end-start]) {
+			end = start
 		}
 		for ; end > start; end -= int64(len(lineEnd)) {
 			if bytes.HasSuffix(block[:end-start], lineEnd) {
-				return end, info.Size(), nil
+				return end, nil
 			}
 		}
 	}
-	return 0, info.Size(), nil
+	return from, nil
 }
 
 // lineEndOf returns LF in the encoding of a file (protocol §9.1).

@@ -51,7 +51,7 @@ func checkNotInput(log *os.File, receiptFile string) error {
 }
 
 // RecordLog is like RecordLines for a log in a file. That must begin with the lines that the receipt
-// file has, and RecordLog adds the others. So you can repeat the call. It unpacks gzip.
+// file has, and RecordLog adds the others. So you can repeat the call. It unpacks gzip, xz, zstd and bzip2.
 //
 // A last line without a line end is left out, because its program may still be writing it. It is
 // recorded if the log is compressed, if it has the name of a rotated log beside its successor, or
@@ -62,6 +62,9 @@ func RecordLog(ctx context.Context, s Sender, logFile, receiptFile string, o Opt
 	if o = o.withDefaults(); o.Follow {
 		return follow(ctx, s, logFile, receiptFile, o)
 	}
+	if o.RotatedFiles != "" {
+		return nil, fmt.Errorf("%w the rotations of %s: set Options.Follow, or leave out Options.RotatedFiles", ErrCannotFollow, logFile)
+	}
 	if info, err := os.Stat(logFile); err == nil && !safefile.IsFile(info.Mode()) {
 		return recordPipe(ctx, s, logFile, receiptFile, o)
 	}
@@ -70,14 +73,21 @@ func RecordLog(ctx context.Context, s Sender, logFile, receiptFile string, o Opt
 		return nil, err
 	}
 	defer log.Close()
-	log.gzip, err = unpacks(logFile, log.mark, receiptFile)
+	o.Finished = o.Finished || isRotated(logFile)
+	return recordSource(ctx, s, log, receiptFile, o)
+}
+
+// recordSource is RecordLog for an open file.
+func recordSource(ctx context.Context, s Sender, log *source, receiptFile string, o Options) (_ *Result, err error) {
+	logFile := log.Name()
+	log.format, err = unpacks(logFile, log.mark, receiptFile)
 	if err := cmp.Or(checkNotInput(log.File, receiptFile), err); err != nil {
 		return nil, err
 	}
 	if err := log.secure(ctx); err != nil {
 		return nil, err
 	}
-	finished := o.Finished || log.gzip || isRotated(logFile)
+	finished := o.Finished || log.format != ""
 	torn, err := log.trimToText(finished)
 	if err != nil {
 		return nil, err

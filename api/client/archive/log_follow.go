@@ -1,13 +1,18 @@
 package archive
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
+	"path"
+	"path/filepath"
 	"runtime"
+	"sync"
 	"syscall"
 	"time"
 
@@ -23,17 +28,21 @@ import (
 var ErrCannotFollow = errors.New("cannot follow")
 
 // follower records a log through its rotations. A receipt file proves one file of the log, and gets
-// a dated name when that has ended. The receipt file, or else the last dated one, shows which file of
-// the log comes next.
+// a dated name when that has ended. The catalog says which file comes next, and the series signs how
+// the logs follow each other.
 type follower struct {
 	Options
 	sender               Sender
 	logFile, receiptFile string
+	spawn                func(func(context.Context)) // runs a function until the follower ends
 
-	series   *series   // nil until receiptFile was opened
-	result   *Result   // of receiptFile; nil until it was opened
-	previous *position // the end of the log of the last dated receipt file; nil if that is gone
-	known    bool      // previous is up to date
+	result  *Result    // of receiptFile; nil until it was opened
+	series  *series    // nil until receiptFile was opened
+	catalog *catalog   // likewise
+	late    *lateLines // or nil
+
+	mu       sync.Mutex
+	warnings []error // wait for the caller's goroutine; guarded by mu
 }
 
 // follow is RecordLog with Options.Follow.
@@ -45,9 +54,15 @@ func follow(ctx context.Context, s Sender, logFile, receiptFile string, o Option
 		return nil, existsf(receiptFile, "is a link, which a rotation would break: give the path of the file")
 	}
 	w := &follower{Options: o, sender: s, logFile: logFile, receiptFile: receiptFile}
+	var running sync.WaitGroup
+	defer running.Wait()
+	background, stop := context.WithCancel(ctx)
+	defer stop()
+	w.spawn = func(work func(context.Context)) { running.Go(func() { work(background) }) }
 	for wait := time.Duration(0); ; {
 		began := time.Now()
 		err := w.recordOne(ctx)
+		w.tell()
 		switch {
 		case ctx.Err() != nil:
 			return w.result, context.Cause(ctx)
@@ -67,6 +82,9 @@ func follow(ctx context.Context, s Sender, logFile, receiptFile string, o Option
 }
 
 func checkFollow(logFile, receiptFile string, o Options) error {
+	if _, err := path.Match(filepath.ToSlash(o.RotatedFiles), ""); err != nil { // filepath.Match stops at the first mismatch
+		return fmt.Errorf("%w %s with the pattern %q for its rotated files: %w", ErrCannotFollow, logFile, o.RotatedFiles, err)
+	}
 	info, err := os.Stat(logFile)
 	switch {
 	case o.Finished:
@@ -88,74 +106,108 @@ func checkFollow(logFile, receiptFile string, o Options) error {
 	return checkNotInput(log.File, receiptFile)
 }
 
+// warn may be called in any goroutine. tell passes the warning on.
+func (w *follower) warn(why error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.warnings = append(w.warnings, why)
+}
+
+func (w *follower) tell() {
+	w.mu.Lock()
+	warnings := w.warnings
+	w.warnings = nil
+	w.mu.Unlock()
+	for _, why := range warnings {
+		w.Warn(why)
+	}
+}
+
 // recordOne records one file of the log to its end, and gives the receipt file its dated name.
 func (w *follower) recordOne(ctx context.Context) error {
-	since := modTime(w.receiptFile)
+	written := modTime(w.receiptFile)
 	b, err := openLog(ctx, w.sender, w.receiptFile, w.Options, nil)
 	if damage, damaged := errors.AsType[*record.DamageError](err); damaged {
 		w.Warn(fmt.Errorf("%s is damaged in %w: the log is recorded again into a new receipt file", w.receiptFile, damage))
-		w.known, w.result = false, &Result{}
-		if err := w.openSeries(ctx, nil); err != nil {
+		w.result = &Result{}
+		if err := w.open(ctx, nil); err != nil {
 			return err
 		}
-		return w.end(since, true)
+		return w.end(written, true)
 	} else if err != nil {
 		return err
 	}
-	w.result = b.file.result()
-	if over, err := w.join(ctx, b.file); over || err != nil {
+	over, err := w.join(ctx, b.file)
+	var next *source
+	if err == nil && !over && w.result.Items == 0 {
+		next, err = w.awaitNext(ctx)
+	}
+	if over || err != nil {
 		if err = errors.Join(err, b.file.close()); err != nil {
 			return err
 		}
-		return w.retire(since)
+		return w.retire(written)
 	}
-	b.prepare = func(ctx context.Context) error { return w.series.announce(ctx, b.file) }
-	t := &tail{logFile: w.logFile}
-	start := func(ctx context.Context) (*source, error) { return w.awaitRecorded(ctx, b.file, since) }
-	if w.result.Items == 0 {
-		next, err := w.awaitNext(ctx)
-		if err != nil {
-			return errors.Join(err, b.file.close())
-		}
-		if w.series.current().restarts() {
-			b.file.markRestarted()
-		}
-		start = func(context.Context) (*source, error) { return next, nil }
+	if next != nil && w.series.current().restarts() {
+		b.file.markRestarted()
 	}
-	var lost bool
-	if w.result, lost, err = w.copyLog(ctx, b, t, start); err != nil || w.result.Items == 0 {
+	t := &tail{catalog: w.catalog, look: w.look, text: newDigester()}
+	lost, err := w.copyLog(ctx, b, t, next)
+	if err != nil {
 		return err
+	} else if w.result.Items == 0 {
+		w.warn(fmt.Errorf("%s was changed or removed before it could be recorded, so the next log begins as restarted", t.path))
+		w.catalog.release()
+		return w.series.end(nil, true, w.files())
 	}
-	if w.previous, w.known = &t.position, true; lost {
-		w.Warn(fmt.Errorf("neither %s nor a rotated file beside it begins with the %d lines of %s: they were changed, moved or deleted, so a new receipt file begins", w.logFile, w.result.Items, w.receiptFile))
-		w.previous = nil
+	if lost {
+		w.warn(fmt.Errorf("neither %s nor a rotated file beside it begins with the %d lines of %s: they were changed, moved or deleted, so a new receipt file begins", w.logFile, w.result.Items, w.receiptFile))
 	}
 	if t.info != nil {
-		since = t.info.ModTime()
+		written = t.info.ModTime()
 	}
-	return w.end(since, lost)
+	return w.end(written, lost)
 }
 
-func (w *follower) openSeries(ctx context.Context, present *file) (err error) {
-	if w.series != nil {
+// open reads the state, unless that is done. present is the receipt file, or nil if that is damaged.
+func (w *follower) open(ctx context.Context, present *file) (err error) {
+	if w.catalog != nil {
 		return nil
 	}
-	s, err := openSeries(ctx, w.sender, w.receiptFile, present, w.Warn)
-	if err == nil {
-		err = s.update(func(*seriesState) {})
+	if w.series, err = openSeries(ctx, w.sender, w.receiptFile, present, w.Warn); err != nil {
+		return err
 	}
-	if err == nil {
-		w.series = s
+	if known := w.openCatalog(); !known {
+		err = w.rebuildCatalog(ctx, present)
+	}
+	if err != nil {
+		w.catalog = nil
 	}
 	return err
+}
+
+// files returns what the state has to say about the files of the log.
+func (w *follower) files() json.RawMessage {
+	files, _ := json.Marshal(w.catalog.knownFiles) // it has nothing that could fail
+	return files
+}
+
+func (w *follower) saveFiles() error {
+	files := w.files()
+	if bytes.Equal(files, w.series.current().Files) {
+		return nil
+	}
+	return w.series.update(func(state *seriesState) { state.Files = files })
 }
 
 // join compares the receipt file with the state of the series. It reports whether the file's log is
 // over, so that the file only needs its dated name.
 func (w *follower) join(ctx context.Context, f *file) (over bool, _ error) {
-	if err := w.openSeries(ctx, f); err != nil {
+	if err := w.open(ctx, f); err != nil {
 		return false, err
 	}
+	w.result = f.result()
+	w.catalog.own, w.catalog.ownEntry, w.catalog.locating = nil, nil, false
 	first, err := f.firstBatch(ctx)
 	if err != nil {
 		return false, err
@@ -167,48 +219,79 @@ func (w *follower) join(ctx context.Context, f *file) (over bool, _ error) {
 		return true, nil
 	case state.Ended == nil && isKnown && first != state.Log.First:
 		w.Warn(fmt.Errorf("%s was removed or replaced, so the log is recorded again into a new receipt file", w.receiptFile))
-		return hasLines, w.series.end(nil, true)
+		return hasLines, w.series.end(nil, true, nil)
 	}
 	return hasLines && state.restarts() && !f.isRestarted(), nil // a log that begins as lost needs the mark
 }
 
 // end notes why the log of the receipt file is over, and then gives that file its dated name.
 func (w *follower) end(written time.Time, lost bool) error {
-	if err := w.series.end(w.result.Receipt, lost); err != nil {
+	dated, err := w.nextDatedName()
+	if err != nil {
 		return err
 	}
-	return w.retire(written)
+	c := w.catalog
+	if lost {
+		c.release()
+	} else {
+		c.ownEntry.Waiting, c.ownEntry.Receipts, c.ownEntry = false, filepath.Base(dated), nil
+	}
+	if err := w.series.end(w.result.Receipt, lost, w.files()); err != nil {
+		w.catalog, w.late = nil, nil // the next try goes on from the state on the disk
+		return err
+	}
+	return w.rename(dated, written)
 }
 
-// copyLog records the file that start returns until it is finished or lost, and gets all receipts.
-func (w *follower) copyLog(ctx context.Context, b *batcher, t *tail, start func(context.Context) (*source, error)) (_ *Result, lost bool, _ error) {
+// copyLog records a file until it is finished or lost, and gets all receipts. If log is nil, the file
+// is the one that begins with the lines of the receipt file.
+func (w *follower) copyLog(ctx context.Context, b *batcher, t *tail, log *source) (lost bool, err error) {
 	reading, stop := context.WithCancel(ctx)
-	done, recorded := make(chan struct{}), b.file.result().Items
-	result, err := b.take(ctx, func() error {
-		defer close(done)
-		defer t.close()
-		log, err := start(reading)
+	var running sync.WaitGroup
+	running.Add(1)
+	recorded := w.result.Items
+	b.tick = w.tell
+	b.prepare = func(ctx context.Context) error { return w.series.announce(ctx, b.file) }
+	w.result, err = b.take(ctx, func() (err error) {
+		defer running.Done()
+		if w.catalog.locating = log == nil; log == nil {
+			log, err = w.awaitRecorded(reading, b.file)
+		}
 		if err == nil {
-			err = t.begin(reading, log, log.from(0))
+			err = t.begin(reading, log)
 		}
 		if err == nil {
 			err = w.copyAfter(b.file, recorded, readerFunc(func(p []byte) (int, error) { return t.read(reading, p) }))
 		}
-		if lost = errors.Is(err, errLost); lost {
-			return nil
+		if t.close(); errors.Is(err, errLost) {
+			w.catalog.release()
+			lost, err = true, nil
+		}
+		if err == nil {
+			running.Go(func() { w.watch(reading) })
 		}
 		return err
 	})
 	stop()
-	<-done
-	return result, lost, err
+	running.Wait()
+	return lost, err
+}
+
+// watch keeps scanning while a log waits for its last receipts, so that it can name each file that
+// retention removes during an outage.
+func (w *follower) watch(ctx context.Context) {
+	for sleep(ctx, pollInterval) == nil {
+		_ = w.catalog.look(ctx) // the next log's scan returns the error
+	}
 }
 
 // copyAfter adds the lines of a log that follow the recorded ones.
 func (w *follower) copyAfter(to *file, recorded uint64, log io.Reader) error {
 	m := &matcher{lines: to.linesOf(log), logFile: w.logFile, receiptFile: to.Path}
 	for ; m.number+1 < recorded; m.number++ {
-		if _, err := m.lines.Next(); err != nil {
+		if _, err := m.lines.Next(); errors.Is(err, io.EOF) {
+			return errLost
+		} else if err != nil {
 			return err
 		}
 	}
@@ -222,84 +305,51 @@ func (w *follower) copyAfter(to *file, recorded uint64, log io.Reader) error {
 	return m.copyRest(to, true)
 }
 
-// awaitRecorded returns the file of the log that begins with the lines of the receipt file, which was
-// last written at a time. It returns errLost if there is none, and the present log has other lines.
-func (w *follower) awaitRecorded(ctx context.Context, f *file, written time.Time) (*source, error) {
-	if dated, _ := w.lastDated(); dated != "" { // retire returns the error
-		written = modTime(dated)
-	}
-	for before := generations(nil); ; {
-		files, err := listGenerations(w.logFile)
-		if err != nil {
-			return nil, err
-		}
-		if log, err := findRecorded(ctx, f, files.likeliest(nil, written)); log != nil || err != nil {
-			return log, err
-		}
-		if after, _ := listGenerations(w.logFile); before.hasLines() && files.sameNames(before) && files.sameNames(after) {
-			return nil, errLost
-		}
-		before = files
-		if err := sleep(ctx, settleTime); err != nil {
-			return nil, err
-		}
-	}
-}
-
-// findRecorded returns the first file that begins with the lines of a receipt file, or nil.
-func findRecorded(ctx context.Context, f *file, files generations) (*source, error) {
-	var failed error
-	recorded := f.result().Items
-	log, err := files.search(func(log *source) bool {
-		_, _ = log.trimToText(false) // the next read returns the error
-		m := &matcher{lines: record.NewLineReader(log.from(0))}
-		r, err := record.NewBatchReader(f.reader(ctx))
-		for err == nil && m.number < recorded {
-			var l *record.Leaf
-			if l, err = r.NextLine(); err == nil && m.visit(l) != nil {
-				return false
-			}
-		}
-		failed = errors.Join(failed, err)
-		return err == nil
-	})
-	if log == nil && err == nil {
-		err = failed
-	}
-	return log, err
-}
-
-// retire gives the receipt file its dated name, and the time at which its log was last written.
+// retire gives its dated name to a receipt file whose end is noted already.
 func (w *follower) retire(written time.Time) error {
-	last, err := lastDated(w.receiptFile)
+	dated, err := w.nextDatedName()
 	if err != nil {
 		return err
 	}
-	date := time.Now()
-	if !date.After(last.Add(time.Second)) { // so that the names keep their order
-		date = last.Add(time.Second)
+	if e := w.catalog.lastRecorded(); e != nil && !w.series.current().restarts() { // end has chosen the name
+		dated = filepath.Join(filepath.Dir(w.receiptFile), filepath.Base(e.Receipts))
+		if safefile.Check(dated) != nil {
+			dated, _ = w.nextDatedName()
+		}
 	}
+	return w.rename(dated, written)
+}
+
+// nextDatedName returns a name for the receipt file that sorts after those of the earlier ones.
+func (w *follower) nextDatedName() (string, error) {
+	date := time.Now()
+	dated, err := datedFiles(w.receiptFile)
+	if e := w.catalog.lastRecorded(); e != nil {
+		dated = append(dated, e.Receipts)
+	}
+	for _, path := range dated[max(0, len(dated)-2):] {
+		if _, last, _ := loglink.ParseDatedName(path); !date.After(last.Add(time.Second)) {
+			date = last.Add(time.Second)
+		}
+	}
+	return loglink.DatedName(w.receiptFile, date), err
+}
+
+// rename gives the receipt file a dated name, and the time at which its log was last written.
+func (w *follower) rename(dated string, written time.Time) error {
 	l, err := safefile.LockExisting(w.receiptFile)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = l.Close() }()         // Publish has synced it
 	_ = os.Chtimes(l.Path, written, written) // it only helps to tell the files of a log apart
-	if err := l.Publish(loglink.DatedName(w.receiptFile, date)); err != nil {
+	if err := l.Publish(dated); err != nil {
 		return err
 	}
+	w.tell()
 	w.Rotated(l.Path, w.result.Items)
 	w.result = &Result{}
 	return nil
-}
-
-// lastDated returns the path of the last dated receipt file, or "".
-func (w *follower) lastDated() (string, error) {
-	last, err := lastDated(w.receiptFile)
-	if last.IsZero() {
-		return "", err
-	}
-	return loglink.DatedName(w.receiptFile, last), err
 }
 
 // modTime returns zero for a file that does not exist.

@@ -77,10 +77,11 @@ func unpackPipe(pipe *os.File, receiptFile string) (io.Reader, error) {
 		_, _ = buffered.Peek(len(packed.GzipMark)) // the next read returns the error
 	}
 	mark, _ := buffered.Peek(min(buffered.Buffered(), packed.MarkBytes))
-	if gzip, err := unpacks(pipe.Name(), mark, receiptFile); err != nil || !gzip {
+	format, err := unpacks(pipe.Name(), mark, receiptFile)
+	if err != nil || format == "" {
 		return buffered, err
 	}
-	return packed.Gunzip(buffered), nil
+	return packed.Unpack(format, buffered), nil
 }
 
 func (m *pipeMatcher) visit(recorded *record.Leaf) error {

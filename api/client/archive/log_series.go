@@ -28,15 +28,15 @@ type seriesState struct {
 	From   chain.Address `json:"from"`
 	// Log is the latest log that has a batch. Its Number is 0 before the first one. It has no Reason if
 	// it was begun without a start, by an earlier release or without Options.Follow.
-	Log   loglink.Start `json:"log"`
-	Ended *ending       `json:"ended,omitzero"` // nil while Log goes on
+	Log   loglink.Start   `json:"log"`
+	Ended *ending         `json:"ended,omitzero"` // nil while Log goes on
+	Files json.RawMessage `json:"files,omitzero"` // the knownFiles
 }
 
 // ending is what the next start will say about the log before.
 type ending struct {
-	Last    chain.Hash `json:"last,omitzero"` // zero if it is unknown
-	Lost    bool       `json:"lost,omitzero"`
-	Unnoted bool       `json:"unnoted,omitzero"` // no state said why the log has ended, so its lines must still be found
+	Last chain.Hash `json:"last,omitzero"` // zero if it is unknown
+	Lost bool       `json:"lost,omitzero"`
 }
 
 // logNamer is a Sender that records its logs under a subject. The Sender of package job is one.
@@ -93,7 +93,7 @@ func (s *series) rebuild(ctx context.Context, latest loglink.Start, present *fil
 	s.state = seriesState{Format: stateFormat, From: s.sender.Address(), Log: latest}
 	before := max(latest.Number, uint64(len(dated)))
 	if present != nil && present.result().Items == 0 {
-		s.state.Log.Number, s.state.Ended = before, &ending{Unnoted: before > 0}
+		s.state.Log.Number, s.state.Ended = before, &ending{}
 		return nil
 	}
 	var first chain.Hash
@@ -153,9 +153,12 @@ func (d stateDisk) Create(path string) (safefile.File, error) {
 }
 
 // end notes that the log of the receipt file is over. Call it before the file gets its dated name.
-// last is the receipt of its last batch, or nil if that is unknown.
-func (s *series) end(last *chain.Receipt, lost bool) error {
+// last is the receipt of its last batch, or nil if that is unknown. files, unless it is nil, is saved with the note.
+func (s *series) end(last *chain.Receipt, lost bool, files json.RawMessage) error {
 	return s.update(func(state *seriesState) {
+		if files != nil {
+			state.Files = files
+		}
 		if state.Ended == nil {
 			state.Ended = &ending{}
 		}
@@ -169,7 +172,7 @@ func (s *series) end(last *chain.Receipt, lost bool) error {
 // restarts reports whether the next log has to begin as lost.
 func (state seriesState) restarts() bool {
 	e := state.Ended
-	return e != nil && state.Log.Number > 0 && (e.Lost || e.Unnoted || e.Last == chain.Hash{})
+	return e != nil && state.Log.Number > 0 && (e.Lost || e.Last == chain.Hash{})
 }
 
 // announce records the end of the log before and the start of the log in a receipt file, and syncs

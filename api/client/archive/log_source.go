@@ -22,7 +22,9 @@ type source struct {
 	info fs.FileInfo
 	size int64
 	mark []byte // its first bytes
-	gzip bool   // it is to be unpacked
+
+	checked bool   // check has succeeded
+	format  string // the compression that is to be unpacked, or ""
 }
 
 func openSource(path string) (*source, error) {
@@ -39,24 +41,23 @@ func openSource(path string) (*source, error) {
 		_ = f.Close() // it was only read
 		return nil, err
 	}
-	s.gzip = packed.Format(s.mark) == "gzip"
+	s.format = packed.Format(s.mark)
 	return s, nil
 }
 
-// unpacks reports whether a log with these first bytes is to be unpacked, and refuses other formats
-// than gzip. A log whose recorded first line has these bytes stays as it is.
-func unpacks(logFile string, mark []byte, receiptFile string) (bool, error) {
-	format := packed.Format(mark)
-	if format == "" || packed.Format(firstLine(receiptFile)) == format {
-		return false, nil
-	} else if format != "gzip" {
-		return false, fmt.Errorf("%s is compressed with %s, %w", logFile, format, ErrCompressed)
+// unpacks returns the compression of a log with these first bytes, or "", and refuses one that cannot
+// be read. A log whose recorded first line has these bytes stays as it is.
+func unpacks(logFile string, mark []byte, receiptFile string) (format string, _ error) {
+	if format = packed.Format(mark); format == "" || packed.Format(firstLine(receiptFile)) == format {
+		return "", nil
+	} else if !packed.Readable(format) {
+		return "", fmt.Errorf("%s is compressed with %s, %w", logFile, format, ErrCompressed)
 	}
-	return true, nil
+	return format, nil
 }
 
 // ErrCompressed means that a log has a compression that RecordLog cannot read.
-var ErrCompressed = errors.New("but only gzip can be read: unpack it first")
+var ErrCompressed = errors.New("but only gzip, xz, zstd and bzip2 can be read: unpack it first")
 
 // firstLine returns the text of line 1 in a receipt file, if that can be read.
 func firstLine(receiptFile string) []byte {
@@ -78,10 +79,10 @@ func firstLine(receiptFile string) []byte {
 
 // from returns the text from an offset. If the text is shorter, the result is empty.
 func (s *source) from(offset int64) io.Reader {
-	if !s.gzip {
+	if s.format == "" {
 		return io.NewSectionReader(s, offset, max(0, s.size-offset))
 	}
-	text := packed.Gunzip(io.NewSectionReader(s, 0, s.size))
+	text := packed.Unpack(s.format, io.NewSectionReader(s, 0, s.size))
 	_, _ = io.CopyN(io.Discard, text, offset) // the next read returns the error
 	return text
 }
@@ -90,11 +91,13 @@ func (s *source) from(offset int64) io.Reader {
 // that a compressed one has its checksum. A later sync would be too late, because the receipt file
 // is synced each second.
 func (s *source) secure(ctx context.Context) error {
-	if s.gzip {
-		if _, err := io.Copy(io.Discard, walk.UntilDone(ctx, s.from(0))); err != nil {
-			return fmt.Errorf("cannot read %s: %w", s.Name(), err)
-		}
+	if err := s.check(ctx); err != nil {
+		return err
 	}
+	return s.sync()
+}
+
+func (s *source) sync() error {
 	if runtime.GOOS != "windows" {
 		if err := syncFile(s.File); err != nil && !safefile.IsUnsupported(err) && !isReadOnly(err) {
 			return err
@@ -108,7 +111,7 @@ func (s *source) secure(ctx context.Context) error {
 // trimToText reports whether the log ends in the middle of a line. Unless it is finished, half a
 // character of UTF-16 is then left out.
 func (s *source) trimToText(finished bool) (torn bool, err error) {
-	if s.gzip || finished || s.size == 0 {
+	if s.format != "" || finished || s.size == 0 {
 		return false, nil
 	}
 	lineEnd, size := lineEndOf(s.File), s.size
@@ -121,4 +124,49 @@ func (s *source) trimToText(finished bool) (torn bool, err error) {
 		s.size -= 2
 	}
 	return s.size < size || !bytes.Equal(last, lineEnd), nil
+}
+
+// check returns an error unless a compressed log is whole.
+func (s *source) check(ctx context.Context) error {
+	if s.format == "" || s.checked {
+		return nil
+	}
+	if _, err := io.Copy(io.Discard, walk.UntilDone(ctx, s.from(0))); err != nil {
+		return fmt.Errorf("cannot read %s: %w", s.Name(), err)
+	}
+	s.checked = true
+	return nil
+}
+
+func hasBytes(r io.Reader) bool {
+	_, err := io.ReadFull(r, make([]byte, 1))
+	return err == nil
+}
+
+// hasLine reports whether the log has a whole line. It does not search far into padding.
+func (s *source) hasLine() bool {
+	to := s.size
+	if s.endsWithZeros(0) {
+		to = s.startOfPadding(0)
+	}
+	end, _ := lastLineEnd(s.File, 0, to)
+	return end > 0
+}
+
+// endsWithZeros reports whether the bytes after an offset end as padding does.
+func (s *source) endsWithZeros(offset int64) bool {
+	last := make([]byte, min(2, max(0, s.size-offset))) // half a character of UTF-16 may be zero
+	n, _ := s.ReadAt(last, s.size-int64(len(last)))
+	return n > 0 && isZeros(last[:n])
+}
+
+// startOfPadding returns the start of the first block after an offset that has only zeros, or the size.
+func (s *source) startOfPadding(offset int64) int64 {
+	block := make([]byte, 16<<10)
+	for ; offset < s.size; offset += int64(len(block)) {
+		if n, _ := s.ReadAt(block, offset); isZeros(block[:n]) {
+			return offset
+		}
+	}
+	return s.size
 }

@@ -93,7 +93,7 @@ func TestOnlyAFinishedLogIsRecordedToItsLastByte(t *testing.T) {
 func TestCompressedLogThatCannotBeReadWholeIsRefused(t *testing.T) {
 	whole := zipped("one\ntwo\n")
 	for content, cause := range map[string]string{
-		whole[:len(whole)-1]: "cut off", whole[:2]: "cut off", strings.Replace(whole, "two", "too", 1): "damaged", "\xfd7zXZ\x00...": "compressed with xz",
+		whole[:len(whole)-1]: "cut off", whole[:2]: "cut off", strings.Replace(whole, "two", "too", 1): "damaged", "\xfd7zXZ\x00...": "cut off", "PK\x03\x04...": "compressed with zip",
 	} {
 		dir := write(t, t.TempDir(), map[string]string{"log": content})
 		_, err := archive.RecordLog(t.Context(), newNotary("a", 1), filepath.Join(dir, "log"), filepath.Join(dir, "r"), archive.Options{})

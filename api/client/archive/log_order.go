@@ -1,0 +1,79 @@
+package archive
+
+import (
+	"cmp"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// yearFirst matches the first number of a name that sorts by its date: a year, or the seconds since 1970.
+var yearFirst = regexp.MustCompile(`^(?:(?:19|2\d)\d\d\d*|1\d{9,})$`)
+
+// numbered is a file with the numbers in its name that a rotation has chosen.
+type numbered struct {
+	listed
+	numbers []string
+}
+
+// compareNumbers compares numbers of any length by their value.
+func compareNumbers(a, b numbered) int {
+	return slices.CompareFunc(a.numbers, b.numbers, func(x, y string) int {
+		x, y = strings.TrimLeft(x, "0"), strings.TrimLeft(y, "0")
+		return cmp.Or(cmp.Compare(len(x), len(y)), cmp.Compare(x, y))
+	})
+}
+
+func compareTimes(a, b numbered) int { return a.ModTime().Compare(b.ModTime()) }
+
+// sortByAge puts the oldest file first. The times of the files give the order, and the names correct it
+// among those of one scheme, because a compression may have changed a time.
+func (n naming) sortByAge(files []listed) {
+	slices.SortStableFunc(files, func(a, b listed) int { return a.ModTime().Compare(b.ModTime()) })
+	places, schemes := map[shape][]int{}, map[shape][]numbered{}
+	for i, f := range files {
+		s := n.shapeOf(f.path)
+		numbers := digits.FindAllString(uncompressedName(filepath.Base(f.path))[len(s.Prefix):], -1)
+		if len(numbers) > 0 && yearFirst.MatchString(numbers[0]) {
+			s.Rest = "0 with a date: " + s.Rest // app.log.1 and app.log.20260301 are two schemes
+		}
+		places[s], schemes[s] = append(places[s], i), append(schemes[s], numbered{f, numbers})
+	}
+	for s, scheme := range schemes {
+		for i, f := range sortScheme(scheme) {
+			files[places[s][i]] = f.listed
+		}
+	}
+}
+
+// sortScheme sorts files whose names have one shape, and which are in the order of their times.
+func sortScheme(byTime []numbered) []numbered {
+	rising := slices.Clone(byTime)
+	slices.SortStableFunc(rising, compareNumbers)
+	switch numbers := byTime[0].numbers; {
+	case len(numbers) > 0 && yearFirst.MatchString(numbers[0]):
+		return rising
+	case len(numbers) != 1: // such as a date with the year last, and a counter
+		slices.SortStableFunc(rising, compareTimes)
+		return rising
+	}
+	falling := slices.Clone(rising) // logrotate gives the highest number to the oldest file, and Log4j to the newest
+	slices.Reverse(falling)
+	for _, agrees := range []func([]numbered) bool{timesAgree, timesAgreeApartFromCompression} {
+		for _, order := range [][]numbered{falling, rising} {
+			if agrees(order) {
+				return order
+			}
+		}
+	}
+	return byTime
+}
+
+func timesAgree(files []numbered) bool { return slices.IsSortedFunc(files, compareTimes) }
+
+func timesAgreeApartFromCompression(files []numbered) bool {
+	isPlain := func(f numbered) bool { return f.path == uncompressedName(f.path) }
+	isCompressed := func(f numbered) bool { return !isPlain(f) }
+	return timesAgree(slices.DeleteFunc(slices.Clone(files), isPlain)) && timesAgree(slices.DeleteFunc(slices.Clone(files), isCompressed))
+}
