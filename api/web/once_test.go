@@ -159,3 +159,21 @@ func TestFolderKeepsItsRootAcrossReloads(t *testing.T) {
 		t.Errorf("an altered folder leaves %s green", fmt.Sprint(got))
 	}
 }
+
+func TestRecordThatARecoveryGaveUpIsRecordedAgain(t *testing.T) {
+	b := openTab(t, desktopWidth, desktopHeight)
+	n := newOffice(t)
+	b.openAsClerk(n.url + "/")
+	b.choose("#findfile", "a", []byte("a"))
+	b.press("a", ".record")
+	b.awaitRow("a", "recorded")
+	// The outbox gets a settled record of b whose nonce the chain no longer has, like the nonces before it.
+	eval[bool](b, fmt.Sprintf(`new Promise((done) => { indexedDB.open("lp2pnode").onsuccess = (e) => {
+		const entries = e.target.result.transaction("entries", "readwrite").objectStore("entries");
+		entries.getAll().onsuccess = (e) => { entries.put({ ...e.target.result[0], ticket: "lost", nonce: 5, data: %s, ended: Date.now() - 1000 })
+			.onsuccess = () => done(true); }; }; })`, quote(recordOfFile("b", "b"))))
+	b.choose("#findfile", "b", []byte("b"))
+	b.press("b", ".record")
+	b.awaitRow("b", "recorded")
+	n.checkRecordsOfClerk(recordOfFile("a", "a"), recordOfFile("b", "b"))
+}

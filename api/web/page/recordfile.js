@@ -8,6 +8,7 @@ import { fill, h, setText } from "./dom.js";
 import { follow } from "./follow.js";
 import { count, summary } from "./format.js";
 import { recordList } from "./history.js";
+import { refuseListed } from "./ignorecheck.js";
 import { trimValue } from "./input.js";
 import { fileRecord, sizeOf } from "./keys.js";
 import { awaitReceipt, firstRecord } from "./lookup.js";
@@ -222,6 +223,8 @@ export async function showFile(field, row, file, signal) {
     return row.run(async (signal) => {
       row.work("Waiting…");
       const sender = field.sender();
+      await refuseListed(name, field.rows.filter((r) => r.drop === row.drop).flatMap(({ content }) =>
+        content && "blob" in content && content.blob ? [{ path: content.name, file: content.blob }] : []));
       // Not every browser notices a write while it reads, so a second reading has to agree.
       if (await field.inTurn(signal, () => hashFile(row, file, "Checking that it has not changed…")) !== sha256) {
         throw new Unreadable(name, CHANGED);

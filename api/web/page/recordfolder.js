@@ -4,6 +4,7 @@ import { listFolder, selectEntries, writeArchive } from "./archivewriter.js";
 import { fill, h, setText } from "./dom.js";
 import { IGNORE_NAME } from "./exclude.js";
 import { bytes, count, plural } from "./format.js";
+import { missesOfFolder } from "./ignorecheck.js";
 import { awaitReceipt, firstRecord, ownRecord } from "./lookup.js";
 import { keepArchive, storedArchive } from "./outbox.js";
 import { offerForm, proofButton, recordWords, sendOrders, subjectRecord } from "./recordfile.js";
@@ -83,7 +84,9 @@ export async function showFolder(field, row, listing, signal) {
   const size = entries.reduce((sum, e) => sum + e.file.size, 0);
   setText(row.about, `folder, ${plural(entries.length, "file")}, ${bytes(size)}`);
   const { items, unreadable, digest } = await field.inTurn(signal, () => listFolder(entries, row.work("Reading…", size)));
-  fill(row.notes, leftOut(excluded, `by ${IGNORE_NAME}`), leftOut(unreadable, "as unreadable"));
+  const misses = await missesOfFolder(row.name, entries, excluded, folder.entries).catch((error) => { throw new Unreadable(row.name, error); });
+  fill(row.notes, misses.map((miss) => h("p", { class: "missed" }, h("b", {}, "Warning: "), miss)),
+    leftOut(excluded, `by ${IGNORE_NAME}`), leftOut(unreadable, "as unreadable"));
   if (items.length === 0) throw new Unreadable(row.name, new Error("it has no files to record."));
   const keyOf = (/** @type {import("./sender.js").Sender} */ sender) => `${sender.account}:${digest}`;
   const record = (/** @type {string} */ subject) => row.run(async (signal) => {

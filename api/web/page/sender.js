@@ -111,6 +111,7 @@ export class Sender {
     canonical([order.data, order.fee ?? 0]); // it throws for what cannot be signed, which must get no nonce
     /** @type {Entry | Earlier | null} */
     const chosen = await this.until(report, async () => {
+      const askedAt = Date.now();
       /** @type {Account} */
       const account = await get("/v1/accounts/" + this.key.address); // first: what the search then misses has a later nonce
       const pool = await get(`/v1/pool?limit=${order.once && account.pending > 0 ? 1000 : 0}&size=${size + TRANSACTION_BYTES}`);
@@ -119,7 +120,10 @@ export class Sender {
       return await withEntries(this.account, (entries, box) => {
         if (!commit()) return null;
         const own = entries.find((e) => e.ticket === order.ticket && e.nonce !== lost);
-        const open = entries.filter((e) => e.nonce >= account.nonce);
+        // A recovery has given up the nonce of an entry that had ended before the node's answer.
+        const isGivenUp = (/** @type {Entry} */ e) => e.nonce >= account.nonce && e !== own && (e.ended ?? askedAt) < askedAt;
+        for (const e of entries.filter(isGivenUp)) box.delete(e.ticket);
+        const open = entries.filter((e) => e.nonce >= account.nonce && !isGivenUp(e));
         const found = own ?? (order.once ? reusable(order.data, [...open, ...known]) : undefined);
         if (found && found !== own) box.delete(order.ticket);
         if (found) return found;
