@@ -31,7 +31,7 @@ func TestOtherNamesOfFlagsAndSettingsWork(t *testing.T) {
 			t.Errorf("%s: got %+v, %v", env, o, err)
 		}
 	}
-	write(t, file, "api-hosts = []\nhosts = []")
+	write(t, file, "api-hosts = ['a']\nhosts = []")
 	if status, _, out := execute(t, nil, "config", "check", file); status != exitUsage || !strings.Contains(out, "keep only one") {
 		t.Errorf("both names: got %d, %s", status, out)
 	}

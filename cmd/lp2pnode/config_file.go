@@ -51,7 +51,7 @@ func parseConfig(path string, raw []byte, table []setting) (map[string]value, er
 		if thousands.Match(lineAt(raw, lineOf(raw, key))) {
 			wrong = append(wrong, fmt.Errorf("%s: %s: TOML reads this number as %s: write it without a point", where, key, text))
 		}
-		if earlier, twice := values[names[i]]; twice {
+		if earlier, twice := values[names[i]]; twice && earlier.text != text {
 			wrong = append(wrong, fmt.Errorf("%s: %s is another name of the setting in %s: keep only one of them", where, key, earlier.where))
 		}
 		values[names[i]] = value{text, fromFile, where}
