@@ -41,10 +41,12 @@ type Sender struct {
 
 	driving sync.Mutex // held by the goroutine that runs driver
 	driver  driver
+	blocks  []*chain.Block // that are not settled, the last one read first; guarded by driving
 
-	mu   sync.Mutex
-	jobs []*job             // guarded by mu
-	stop context.CancelFunc // ends the driver after the last job; guarded by mu
+	mu    sync.Mutex
+	jobs  []*job             // with some that have ended; guarded by mu
+	calls int                // jobs whose caller still waits; guarded by mu
+	stop  context.CancelFunc // ends the driver after the last job; guarded by mu
 }
 
 // SenderConfig has the settings of a Sender. The zero value works.
@@ -237,24 +239,55 @@ func (s *Sender) drive(ctx context.Context, opts SendOptions, items []*item, unt
 		return s.end(j, context.Cause(ctx))
 	}
 	s.mu.Lock()
-	if s.jobs = append(s.jobs, j); len(s.jobs) == 1 {
+	s.jobs = append(s.jobs, j)
+	s.calls++
+	if s.calls == 1 {
 		var running context.Context
 		running, s.stop = context.WithCancel(context.WithoutCancel(ctx))
 		go s.driver.run(running)
 	}
 	s.mu.Unlock()
 	offer(s.wake, struct{}{})
+	cause := j.wait(ctx, opts.Progress)
+	defer s.leave()
+	return s.end(j, cause)
+}
+
+// wait returns nil when the job is complete, or else why it has ended. Each round of the driver has
+// progress for each job, so a caller is only woken for that if it listens.
+func (j *job) wait(ctx context.Context, report func(SendProgress)) error {
+	var progress <-chan SendProgress
+	var listen <-chan time.Time
+	if hook := j.items[0].hook; report != nil && hook != nil && hook.Quiet > 0 {
+		listen = time.After(hook.Quiet)
+	} else if report != nil {
+		progress = j.progress
+	}
 	for {
 		select {
-		case p := <-j.progress:
-			if opts.Progress != nil {
-				opts.Progress(p)
-			}
+		case <-listen:
+			progress = j.progress
+		case p := <-progress:
+			report(p)
 		case err := <-j.done:
-			return s.end(j, err)
+			return err
 		case <-ctx.Done():
-			return s.end(j, context.Cause(ctx))
+			return context.Cause(ctx)
 		}
+	}
+}
+
+// leave counts a call that has its results, and ends the driver after the last one. It removes the
+// jobs that have ended only once they are the majority, or each of thousands of calls would visit all.
+func (s *Sender) leave() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.calls--
+	if len(s.jobs) > 2*s.calls {
+		s.jobs = slices.DeleteFunc(s.jobs, func(j *job) bool { return j.ended })
+	}
+	if s.calls == 0 {
+		s.stop()
 	}
 }
 
@@ -263,9 +296,6 @@ func (s *Sender) end(j *job, cause error) (results []Sent, first error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	j.ended = true
-	if s.jobs = slices.DeleteFunc(s.jobs, func(other *job) bool { return other == j }); len(s.jobs) == 0 && s.stop != nil {
-		s.stop()
-	}
 	for _, it := range j.items {
 		r := it.Sent
 		switch {

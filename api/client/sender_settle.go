@@ -41,7 +41,7 @@ func (d *driver) settle(ctx context.Context) error {
 		return nil
 	}
 	d.scanned = scan{}
-	_, err := d.history(ctx, 0, now.lowest, math.MaxInt, func(tx *chain.Transaction, at Location) {
+	err := d.historyFromNonce(ctx, now.lowest, func(tx *chain.Transaction, at Location) {
 		if at.Height <= now.height {
 			d.settled = max(d.settled, tx.Nonce+1)
 		}
@@ -52,6 +52,7 @@ func (d *driver) settle(ctx context.Context) error {
 	if err == nil && d.settled <= now.lowest {
 		d.scanned = now
 	}
+	d.blocks = slices.DeleteFunc(d.blocks, func(b *chain.Block) bool { return b.Height <= now.height })
 	return err
 }
 
@@ -84,7 +85,7 @@ func (d *driver) decide(it *item, winner *chain.Transaction, at Location) {
 // history visits the key's transactions in the chain, the latest first, above a height and down to
 // a nonce. It reports whether so many pages were enough.
 func (d *driver) history(ctx context.Context, height, nonce uint64, pages int, visit func(*chain.Transaction, Location)) (complete bool, err error) {
-	before, limit := "", 10 // each entry may cost the node a block
+	before, limit := "", firstPage
 	for range pages {
 		page, err := d.client.History(ctx, d.from, before, limit)
 		if err != nil {

@@ -60,9 +60,9 @@ func decode(from *bufio.Reader) (io.Reader, error) {
 	case is("\xff\xfe\x00\x00"), is("\x00\x00\xfe\xff"):
 		return nil, fmt.Errorf("the text is UTF-32: %w", ErrEncoding)
 	case is("\xff\xfe"), ascii(0, 1):
-		from = bufio.NewReader(&utf16Reader{from: from, order: binary.LittleEndian})
+		from = bufio.NewReader(&utf16Reader{from: bufio.NewReader(from), order: binary.LittleEndian})
 	case is("\xfe\xff"), ascii(1, 0):
-		from = bufio.NewReader(&utf16Reader{from: from, order: binary.BigEndian})
+		from = bufio.NewReader(&utf16Reader{from: bufio.NewReader(from), order: binary.BigEndian})
 	}
 	for range 4 { // a program that does not know the mark keeps it, and adds its own
 		start, err := from.Peek(len(mark))
@@ -135,7 +135,8 @@ func (r *utf16Reader) damaged() error {
 // ReadAll returns the text of r as [NewReader] does. If that has more than limit bytes, it reads no
 // further, and the error matches ErrTooLarge.
 func ReadAll(r io.Reader, limit int64) ([]byte, error) {
-	text, err := io.ReadAll(io.LimitReader(NewReader(r), limit+1))
+	from := bufio.NewReaderSize(r, 16) // enough to choose the encoding; larger reads bypass it
+	text, err := io.ReadAll(io.LimitReader(&reader{from: from}, limit+1))
 	if err != nil {
 		return nil, err
 	}

@@ -53,6 +53,8 @@ type connections struct {
 	open   map[net.Conn]*connection
 	counts map[netip.Addr]int
 	closed bool
+
+	lastLimit int // when the last connection came, because to read it takes a system call
 }
 
 // LimitConnections returns the listener that server has to serve. It sets the server's hooks.
@@ -135,6 +137,7 @@ func (c *connections) admit(conn net.Conn) (victim net.Conn, admitted bool, err 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	limit := c.limit()
+	c.lastLimit = limit
 	if c.closed {
 		return nil, false, net.ErrClosed
 	}
@@ -189,7 +192,7 @@ func (c *connections) before(a, b *connection) bool {
 func (c *connections) full() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return len(c.open) >= c.limit()
+	return len(c.open) >= c.lastLimit
 }
 
 // setState is the ConnState of the server.

@@ -4,6 +4,7 @@ package sendhook
 
 import (
 	"context"
+	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 )
@@ -15,6 +16,8 @@ type Hook struct {
 	// Earlier, if not nil, is the record as it was last signed. The Sender continues it, and signs
 	// again only after a settled block has given its nonce to another transaction.
 	Earlier *chain.Transaction
+	// Quiet is how long the call reports no progress, which would wake it in every round.
+	Quiet time.Duration
 }
 
 // Journal keeps signed transactions.

@@ -97,7 +97,7 @@ func (j *journal) set(e entry) {
 
 // append writes entries, and applies them unless it fails. The caller holds mu.
 func (j *journal) append(durable bool, entries ...entry) (err error) {
-	var lines []byte
+	lines := make([]byte, 0, usualLineBytes*len(entries))
 	for _, e := range entries {
 		lines = e.appendTo(lines)
 	}

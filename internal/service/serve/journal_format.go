@@ -3,23 +3,26 @@ package serve
 import (
 	"bufio"
 	"bytes"
+	"encoding/binary"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
+	"strconv"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/jsonout"
 )
 
 // A journal is its header and then one line for each entry: the CRC-32 of the entry's JSON in 8 hex
 // digits, a space, and that JSON.
 const (
-	journalHeader = "lp2p-requests/1\n"
-	sumBytes      = 9
-	maxLineBytes  = chain.MaxReceiptBytes // more than any transaction
+	journalHeader  = "lp2p-requests/1\n"
+	usualLineBytes = 640 // with the transaction of a file
+	sumBytes       = 9
+	maxLineBytes   = chain.MaxReceiptBytes // more than any transaction
 )
 
 // entry says what has become of a request key. It has the signed transaction, or the id of the
@@ -33,12 +36,33 @@ type entry struct {
 	Time        int64              `json:"time,omitzero"` // Unix seconds
 }
 
-// appendTo appends the line of an entry.
+// appendTo appends the line of an entry. It writes the JSON by hand, because each record has two entries.
 func (e entry) appendTo(lines []byte) []byte {
-	var text bytes.Buffer
-	_ = jsonout.NewEncoder(&text).Encode(e) // each field has a JSON form
-	raw := bytes.TrimSpace(text.Bytes())
-	return fmt.Appendf(lines, "%08x %s\n", crc32.ChecksumIEEE(raw), raw)
+	start := len(lines) + sumBytes
+	lines = appendHash(append(lines, "00000000 "...), `{"request":"`, e.Request)
+	if e.Digest != (chain.Hash{}) {
+		lines = appendHash(lines, `,"digest":"`, e.Digest)
+	}
+	if !e.Transaction.IsZero() {
+		lines = append(append(lines, `,"transaction":`...), e.Transaction.Raw()...)
+	}
+	if e.Lost != (chain.Hash{}) {
+		lines = appendHash(lines, `,"lost":"`, e.Lost)
+	}
+	if e.ID != (chain.Hash{}) {
+		lines = appendHash(lines, `,"id":"`, e.ID)
+	}
+	if e.Time != 0 {
+		lines = strconv.AppendInt(append(lines, `,"time":`...), e.Time, 10)
+	}
+	lines = append(lines, '}')
+	hex.Encode(lines[start-sumBytes:], binary.BigEndian.AppendUint32(nil, crc32.ChecksumIEEE(lines[start:])))
+	return append(lines, '\n')
+}
+
+// appendHash appends the start of a field, and a hash as the rest of its string.
+func appendHash(b []byte, start string, h chain.Hash) []byte {
+	return append(hex.AppendEncode(append(b, start...), h[:]), '"')
 }
 
 // parseEntry reads a line without its end.

@@ -2,6 +2,8 @@ package serve
 
 import (
 	"bytes"
+	"fmt"
+	"hash/crc32"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,6 +12,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/jsonout"
 	"github.com/lp2pnode/lp2pnode/internal/sendhook"
 )
 
@@ -123,4 +126,18 @@ func FuzzJournal(f *testing.F) {
 			t.Fatalf("%d entries in %d bytes leave out a line", count, size)
 		}
 	})
+}
+
+func TestLineOfAnEntryHasTheJSONOfItsType(t *testing.T) {
+	tx := client.Transaction{Transaction: someTransaction}
+	for _, e := range []entry{{}, {Request: chain.Hash{1}, Digest: chain.Hash{2}, Transaction: tx, Lost: chain.Hash{3}, ID: chain.Hash{4}, Time: 5}} {
+		var text bytes.Buffer
+		if err := jsonout.NewEncoder(&text).Encode(e); err != nil {
+			t.Fatal(err)
+		}
+		want := fmt.Sprintf("before%08x %s", crc32.ChecksumIEEE(bytes.TrimSpace(text.Bytes())), &text)
+		if got := string(e.appendTo([]byte("before"))); got != want {
+			t.Errorf("want %s, got %s", want, got)
+		}
+	}
 }

@@ -30,13 +30,14 @@ const (
 // the transaction and its proof. So the node makes one for each block, and the others come from the block.
 type receipts struct {
 	node    *client.Client
+	rules   *chain.Rules
 	byBlock *shared[*encodedReceipt]
 	byID    *shared[*encodedReceipt] // of repeated requests, whose block is not known
 	trees   *shared[*blockTree]
 }
 
-func newReceipts(node *client.Client) *receipts {
-	return &receipts{node, newShared[*encodedReceipt](reuseFor), newShared[*encodedReceipt](0), newShared[*blockTree](math.MaxInt64)}
+func newReceipts(node *client.Client, rules *chain.Rules) *receipts {
+	return &receipts{node, rules, newShared[*encodedReceipt](reuseFor), newShared[*encodedReceipt](0), newShared[*blockTree](math.MaxInt64)}
 }
 
 // get waits for the receipt of a recorded transaction. at is its location, or zero.
@@ -55,13 +56,7 @@ func (rs *receipts) get(ctx context.Context, id chain.Hash, at client.Location) 
 	if first {
 		return one.wait(ctx)
 	}
-	tree, err := rs.trees.start(ctx, at.Block, func(ctx context.Context) (*blockTree, error) {
-		b, err := rs.node.Block(ctx, at.Block.String())
-		if err != nil {
-			return nil, err
-		}
-		return newBlockTree(b), nil
-	}).wait(ctx)
+	tree, err := rs.trees.start(ctx, at.Block, func(ctx context.Context) (*blockTree, error) { return rs.fetchTree(ctx, at.Block) }).wait(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -70,6 +65,19 @@ func (rs *receipts) get(ctx context.Context, id chain.Hash, at client.Location) 
 		return nil, err
 	}
 	return tree.receipt(id, at.Index, other)
+}
+
+// fetchTree reads a block with the decoder of the rules, which is several times as fast as Client.Block.
+func (rs *receipts) fetchTree(ctx context.Context, hash chain.Hash) (*blockTree, error) {
+	raw, err := rs.node.Raw(ctx, "/v1/blocks/"+hash.String(), nil)
+	if err != nil {
+		return nil, err
+	}
+	b, err := rs.rules.DecodeBlock(raw)
+	if err != nil {
+		return nil, fmt.Errorf("block %s: %w", hash, err)
+	}
+	return newBlockTree(b), nil
 }
 
 // encodedReceipt is a receipt in canonical JSON, with the parts that others of its block and sender share.

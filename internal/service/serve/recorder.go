@@ -25,6 +25,7 @@ const (
 	requestBytes = 12 << 10
 
 	retryPause    = 500 * time.Millisecond // after a failure of the node or the disk
+	quietFor      = 750 * time.Millisecond // until a request notes why it waits; less than the shortest --timeout
 	sweepInterval = time.Hour
 )
 
@@ -58,9 +59,9 @@ type request struct {
 	err  error
 }
 
-func newRecorder(cfg Config, j *journal) *recorder {
+func newRecorder(cfg Config, rules *chain.Rules, j *journal) *recorder {
 	return &recorder{
-		node: cfg.Node, sender: cfg.Sender, journal: j, receipts: newReceipts(cfg.Node), log: cfg.Logger,
+		node: cfg.Node, sender: cfg.Sender, journal: j, receipts: newReceipts(cfg.Node, rules), log: cfg.Logger,
 		warn: rate.Sometimes{Interval: 10 * time.Second}, open: map[chain.Hash]*request{},
 	}
 }
@@ -182,7 +183,7 @@ func (rec *recorder) end(key chain.Hash, r *request) {
 func (rec *recorder) send(ctx context.Context, key chain.Hash, r *request) (id chain.Hash, at client.Location, _ error) {
 	opts := client.SendOptions{Progress: func(p client.SendProgress) { rec.delayed(r, p.Delay) }}
 	for earlier := r.earlier; ; {
-		hooked := sendhook.With(ctx, &sendhook.Hook{Journal: rec, Request: key, Earlier: earlier})
+		hooked := sendhook.With(ctx, &sendhook.Hook{Journal: rec, Request: key, Earlier: earlier, Quiet: quietFor})
 		results, err := rec.sender.Send(hooked, opts, chain.Transaction{Data: r.data})
 		sent := results[0]
 		if earlier = sent.Transaction; sent.State == client.SendRecorded {

@@ -84,7 +84,7 @@ func Open(ctx context.Context, cfg Config) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{
-		cfg: cfg, rules: rules, recorder: newRecorder(cfg, journal), mux: http.NewServeMux(),
+		cfg: cfg, rules: rules, recorder: newRecorder(cfg, rules, journal), mux: http.NewServeMux(),
 		hosts: httpguard.NewHosts(cfg.Hosts), origin: http.NewCrossOriginProtection(), limit: newRateLimit(cfg.Rate, "--rate"),
 	}
 	s.aggregator = newAggregator(rules.Params, s.recordBatch)
