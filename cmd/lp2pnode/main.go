@@ -1,7 +1,7 @@
 // Command lp2pnode runs a node, asks running nodes through their API, and keeps the
 // keys of its user.
 //
-// Exit status: 0 success, 1 failure, 2 wrong usage, 130 interrupted.
+// Exit status: 0 success, 1 failure, 2 wrong usage, 70 or SIGABRT a crash, 130 interrupted.
 package main
 
 import (
@@ -35,6 +35,7 @@ const (
 )
 
 func main() {
+	prepareForCrash()
 	ctx, cancel := context.WithCancelCause(context.Background())
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
@@ -49,7 +50,8 @@ func main() {
 		}
 		os.Exit(exitInterrupted)
 	}()
-	os.Exit(inConsole(ctx, os.Stdin, os.Stderr, func() int { return run(ctx, os.Args[1:], os.Environ(), os.Stdin, os.Stdout, os.Stderr) }))
+	command := func() int { return run(ctx, os.Args[1:], os.Environ(), os.Stdin, os.Stdout, os.Stderr) }
+	os.Exit(inConsole(ctx, os.Stdin, os.Stderr, func() int { return catchPanic(os.Stderr, command) }))
 }
 
 // stopSignal is the cause of a context that a signal has cancelled.
