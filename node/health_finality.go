@@ -13,16 +13,31 @@ import (
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
-const goneFix = "tell the operators of the validators; lp2pnode help recovery says what to do if some are gone for good"
+const (
+	goneFix = "tell the operators of the validators; lp2pnode help recovery says what to do if some are gone for good"
+
+	unknownRecovery = "a peer follows a recovery that this node has not adopted"
+	recoveryFix     = "ask the other operators whether they made one; if so, adopt their file with lp2pnode validator recover (lp2pnode help recovery)"
+)
 
 // checkFinality fails if the chain grows but no block becomes final, or if the next one could not.
 func checkFinality(n *Node, f *Finality) Check {
 	check := findStall(n, f)
 	if !check.OK && f.Conflict == nil && lacksRecovery(n) {
-		return failed("finality", "ask the other operators whether they made one; if so, adopt their file with lp2pnode validator recover (lp2pnode help recovery)",
-			"%s; a peer follows a recovery that this node has not adopted", check.Detail).withCode("unknown_recovery")
+		return failed("finality", recoveryFix, "%s; %s", check.Detail, unknownRecovery).withCode("unknown_recovery")
 	}
 	return check
+}
+
+// checkRecoveries fails if the node has banned a peer for a recovery, and checkFinality does not say
+// so. A node that has just been rebuilt on a resting chain waits for no block yet.
+func checkRecoveries(n *Node) Check {
+	if lacksRecovery(n) {
+		if f, has := n.Finality(); has && findStall(n, &f).OK {
+			return failed("recovery", recoveryFix, unknownRecovery).withCode("unknown_recovery")
+		}
+	}
+	return passed("recovery", "no peer is known to follow another recovery")
 }
 
 func findStall(n *Node, f *Finality) Check {

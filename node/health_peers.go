@@ -9,6 +9,8 @@ func checkPeers(n *Node) Check {
 		return failed("peers", "give the address of a member with --bootstrap; if the group has no owner yet, start one node once without --bootstrap", "%d connected, but none has sent the member list", connected).withCode("no_member_list")
 	case connected > 0:
 		return passed("peers", "%d connected", connected)
+	case n.connector.HasEntries() && lacksRecovery(n):
+		return failed("peers", recoveryFix, "none connected; %s", unknownRecovery).withCode("no_peers")
 	case n.connector.HasEntries():
 		return failed("peers", "run lp2pnode peers: it says why the bootstrap addresses fail. If they close the connection, their group may admit only members: ask for an invitation", "none connected").withCode("no_peers")
 	}

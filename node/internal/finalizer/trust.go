@@ -43,7 +43,7 @@ func (f *Finalizer) AwaitsTrusted() string {
 	case f.trust.source.Load() != nil:
 		return fmt.Sprintf("catching up with the trusted block %s", f.cfg.Trust)
 	}
-	return fmt.Sprintf("waiting for a peer that has the trusted block %s as a final one (if this lasts, check --trust and --bootstrap)", f.cfg.Trust)
+	return fmt.Sprintf("waiting for a peer that has the trusted block %s as a final one (if this lasts, check --trust and --bootstrap, and ask whether the chain has a recovery that this node must adopt)", f.cfg.Trust)
 }
 
 // needsSource reports whether no peer has shown the trusted block yet.
