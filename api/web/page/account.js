@@ -7,7 +7,7 @@ import { fill, h, throttled, update } from "./dom.js";
 import { follow } from "./follow.js";
 import { bytes, count, duration, plural } from "./format.js";
 import { joinValue } from "./input.js";
-import { keyForm } from "./keyform.js";
+import { exportOffer, keyForm } from "./keyform.js";
 import { sign, sizeOf, storedKey } from "./keys.js";
 import { organisationLink, senderLink, stolenTag, transactionTable, txSummary } from "./senders.js";
 import { ifMined, traits } from "./traits.js";
@@ -169,13 +169,15 @@ function historyCells(e, address) {
 /** @type {import("./main.js").View} */
 export async function showPay({ live, params }, main, args, signal) {
   const body = h("div", {});
+  const offer = h("div", {});
   let unfunded = ""; // the user's address, while it has no units
   fill(main,
     h("h1", { tabindex: "-1" }, "Pay"),
     h("p", { class: "about" }, "A payment moves units from your account to another one. Nobody can undo it."),
-    body);
+    body, offer);
   const draw = async () => {
     const key = storedKey();
+    fill(offer, exportOffer(key));
     if (key === null) {
       fill(body,
         section("Your account", "", keyForm(() => { draw().catch((error) => fill(body, errorMessage(error))); })));

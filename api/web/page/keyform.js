@@ -1,7 +1,38 @@
 // The form that gives this browser a key.
 
 import { h, setText } from "./dom.js";
-import { makeKey, readKey, storedKey, storeKey } from "./keys.js";
+import { exportKey, forgetUnsaved, isUnsaved, makeKey, readKey, storedKey, storeKey } from "./keys.js";
+import { saveAs } from "./ui.js";
+
+/**
+ * Saves a key as a file.
+ * @param {import("./keys.js").Key} key
+ */
+export function saveKey(key) {
+  saveAs(`lp2pnode-${key.address.slice(-8)}.key`, exportKey(key) + "\n");
+  closeOffer();
+}
+
+function closeOffer() {
+  const offer = document.getElementById("keyoffer");
+  forgetUnsaved();
+  if (offer?.contains(document.activeElement)) /** @type {HTMLElement | null} */ (offer.closest("#writer") ?? document.querySelector("h1"))?.focus();
+  offer?.remove();
+}
+
+/**
+ * Offers to export a new key, until the user has done that or declined.
+ * @param {import("./keys.js").Key | null} key
+ */
+export function exportOffer(key) {
+  return key !== null && isUnsaved(key) && h("div", { id: "keyoffer" },
+    h("p", {}, h("b", {}, "Keep a copy of your new key."),
+      " Only this browser has it, and browsers delete the data of sites, Safari after seven days without a visit.",
+      " Everybody who gets the file can use the key."),
+    h("p", { class: "pager" },
+      h("button", { type: "button", id: "savekey", class: "small", click: () => saveKey(key) }, "Save a copy"),
+      h("button", { type: "button", id: "skipkey", class: "small", click: closeOffer }, "No, thanks")));
+}
 
 /**
  * Lets the user create or import a key, and then calls redraw.
@@ -36,7 +67,7 @@ export function keyForm(redraw, why = "You need a key to sign with.") {
           }
         },
       },
-        h("label", { for: "importkey" }, "Output of lp2pnode key export --no-passphrase"),
+        h("label", { for: "importkey" }, "Text of a saved key, or output of lp2pnode key export --no-passphrase"),
         text,
         h("button", {}, "Import"),
         message)));

@@ -9,6 +9,7 @@ import { joinValue } from "./input.js";
 import { signedBytes } from "./protocol.js";
 
 const NAME = "lp2pnode.key";
+const UNSAVED = "lp2pnode.key.unsaved"; // the address of a new key whose export is still on offer
 const LIBP2P = Uint8Array.of(0x08, 0x01, 0x12, 0x40);
 // The start of an Ed25519 seed in PKCS #8 (RFC 8410 §7).
 const PKCS8 = Uint8Array.of(0x30, 0x2e, 0x02, 0x01, 0x00, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x04, 0x22, 0x04,
@@ -60,16 +61,44 @@ export function exportKey(key) {
 export function makeKey() {
   const key = keyOfSeed(crypto.getRandomValues(new Uint8Array(32)));
   storeKey(key);
+  localStorage.setItem(UNSAVED, key.address);
   return key;
 }
 
 /** @param {Key} key */
 export function storeKey(key) {
   localStorage.setItem(NAME, exportKey(key));
+  askToPersist();
+}
+
+let askedToPersist = false;
+
+/**
+ * Asks the browser not to evict the storage with the key, once for each visit. The browser may refuse, and has no
+ * such call over plain http, so the page offers the export in any case.
+ */
+function askToPersist() {
+  if (askedToPersist) return;
+  askedToPersist = true;
+  globalThis.navigator?.storage?.persist?.().catch(() => {});
+}
+
+/**
+ * Reports whether this browser has made a key, and the user has neither exported it nor declined to.
+ * @param {Key} key
+ */
+export function isUnsaved(key) {
+  return localStorage.getItem(UNSAVED) === key.address;
+}
+
+/** Ends the offer to export the new key. */
+export function forgetUnsaved() {
+  localStorage.removeItem(UNSAVED);
 }
 
 export function deleteKey() {
   localStorage.removeItem(NAME);
+  forgetUnsaved();
 }
 
 /**
@@ -95,6 +124,7 @@ export async function sign(key, tx, genesis) {
 
 /** @param {Key} key @param {Uint8Array} message */
 export async function signBytes(key, message) {
+  askToPersist(); // the key may be from before the page asked, or the browser may agree by now
   try {
     const imported = await crypto.subtle.importKey("pkcs8", concat(PKCS8, key.seed), "Ed25519", false, ["sign"]);
     return new Uint8Array(await crypto.subtle.sign("Ed25519", imported, message));

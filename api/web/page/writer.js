@@ -2,10 +2,10 @@
 
 import { admission } from "./admission.js";
 import { fill, h } from "./dom.js";
-import { keyForm } from "./keyform.js";
-import { deleteKey, exportKey, storedKey } from "./keys.js";
+import { exportOffer, keyForm, saveKey } from "./keyform.js";
+import { deleteKey, storedKey } from "./keys.js";
 import { traits } from "./traits.js";
-import { accountLink, saveAs } from "./ui.js";
+import { accountLink } from "./ui.js";
 
 export class WriterPanel {
   /** @param {import("./main.js").App} app @param {() => void} changed is called later, when key or mayWrite changes */
@@ -43,7 +43,8 @@ export class WriterPanel {
       if (traits.organisations) this.element.className = "ready"; // most keys are admitted, so the page does not jump
       fill(this.element,
         traits.organisations && admission(this.live, key, (name) => this.allow(name !== "", name), this.ofKey.signal),
-        this.keyInfo(key));
+        this.keyInfo(key),
+        exportOffer(key));
     }
     if (focused) this.element.focus();
   }
@@ -55,7 +56,7 @@ export class WriterPanel {
       h("p", { class: "pager" },
         h("button", {
           type: "button", class: "small",
-          click: () => saveAs(`lp2pnode-${key.address.slice(-8)}.key`, exportKey(key) + "\n"),
+          click: () => saveKey(key),
         }, "Export key"),
         h("button", {
           type: "button", class: "small",
