@@ -69,9 +69,9 @@ func (c *Config) addresses(least Scope) []ma.Multiaddr {
 		resolved, _ := manet.ResolveUnspecifiedAddress(listen.Addr, interfaces) // the machine may lack IPv6
 		all = append(all, resolved...)
 	}
-	return OnePerHost(slices.DeleteFunc(all, func(a ma.Multiaddr) bool {
+	return OnePerHost(Reachable(slices.DeleteFunc(all, func(a ma.Multiaddr) bool {
 		return scopeOf(a) < least || manet.IsIP6LinkLocal(a) || hasFreePort(a)
-	}))
+	})))
 }
 
 func hasFreePort(a ma.Multiaddr) bool {

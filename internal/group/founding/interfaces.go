@@ -1,0 +1,98 @@
+package founding
+
+import (
+	"net"
+	"regexp"
+	"slices"
+
+	"github.com/libp2p/go-netroute"
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+)
+
+// prospect is how likely another machine reaches an address of this one. The best is first.
+type prospect int
+
+const (
+	onDefaultRoute prospect = iota
+	ordinary
+	forGuests     // of virtual machines on this host, or without a link
+	forContainers // which reach the host at its other addresses too
+)
+
+var (
+	containerBridge = regexp.MustCompile(`^(docker(\d+|_gwbridge)|br-[0-9a-f]{12}|(cni-)?podman\d+|cni\d+|flannel\.\d+|cilium_host|kube-ipvs\d+)$`)
+	guestBridge     = regexp.MustCompile(`(?i)^(virbr|lx[cd]br|incusbr|vmnet|vboxnet|bridge1\d\d|vEthernet|VMware|VirtualBox)`)
+)
+
+// Reachable returns those addresses of this machine that are worth passing on, the best first.
+func Reachable(addrs []ma.Multiaddr) []ma.Multiaddr { return byProspect(addrs, localProspects()) }
+
+// byProspect sorts addresses by the prospects of their IP addresses. It drops the bridges of
+// containers if there is another way in, and keeps one IPv6 address of each network, because an
+// interface often has several temporary ones.
+func byProspect(addrs []ma.Multiaddr, prospects map[string]prospect) []ma.Multiaddr {
+	of := func(a ma.Multiaddr) prospect {
+		if p, known := prospects[a[0].Value()]; known {
+			return p
+		}
+		return ordinary
+	}
+	sorted := slices.SortedStableFunc(slices.Values(addrs), func(a, b ma.Multiaddr) int { return int(of(a) - of(b)) })
+	hasOther := slices.ContainsFunc(sorted, func(a ma.Multiaddr) bool { return of(a) != forContainers && !manet.IsIPLoopback(a) })
+	var kept []ma.Multiaddr
+	firstIn := map[string]string{} // by IPv6 network
+	for _, a := range sorted {
+		if ip := a[0].Value(); a[0].Code() == ma.P_IP6 {
+			network := net.ParseIP(ip).Mask(net.CIDRMask(64, 128)).String()
+			if first := firstIn[network]; first != "" && first != ip {
+				continue
+			}
+			firstIn[network] = ip
+		}
+		if of(a) != forContainers || !hasOther {
+			kept = append(kept, a)
+		}
+	}
+	return kept
+}
+
+// localProspects returns the prospects of this machine's IP addresses. What the system does not
+// tell is left out, and counts as ordinary.
+func localProspects() map[string]prospect {
+	prospects, routed := map[string]prospect{}, defaultRouteInterfaces()
+	interfaces, _ := net.Interfaces()
+	for _, i := range interfaces {
+		p := ordinary
+		switch {
+		case slices.Contains(routed, i.Index):
+			p = onDefaultRoute
+		case containerBridge.MatchString(i.Name):
+			p = forContainers
+		case guestBridge.MatchString(i.Name) || i.Flags&net.FlagRunning == 0:
+			p = forGuests
+		}
+		addrs, _ := i.Addrs()
+		for _, a := range addrs {
+			if network, ok := a.(*net.IPNet); ok {
+				prospects[network.IP.String()] = p
+			}
+		}
+	}
+	return prospects
+}
+
+// defaultRouteInterfaces returns the indexes of the interfaces with a default route. It only reads
+// the routing table, and sends nothing.
+func defaultRouteInterfaces() (indexes []int) {
+	routes, err := netroute.New()
+	if err != nil {
+		return nil
+	}
+	for _, anywhere := range []string{"203.0.113.1", "2001:db8::1"} { // reserved for examples, so only a default route has them
+		if i, _, _, err := routes.Route(net.ParseIP(anywhere)); err == nil && i != nil && i.Flags&net.FlagLoopback == 0 {
+			indexes = append(indexes, i.Index)
+		}
+	}
+	return indexes
+}

@@ -1,0 +1,33 @@
+package founding
+
+import (
+	"strings"
+	"testing"
+
+	ma "github.com/multiformats/go-multiaddr"
+)
+
+func TestShortListKeepsTheAddressesThatOthersReach(t *testing.T) {
+	prospects := map[string]prospect{"192.168.1.10": onDefaultRoute, "192.168.122.1": forGuests, "172.17.0.1": forContainers, "172.18.0.1": forContainers}
+	for given, want := range map[string]string{
+		"10.8.0.2 172.17.0.1 172.18.0.1 192.168.122.1 192.168.1.10": "192.168.1.10 10.8.0.2 192.168.122.1",
+		"172.17.0.1 127.0.0.1":                                 "127.0.0.1 172.17.0.1",
+		"2a00:1::1 2a00:1::2 2a00:1::3 2a00:1::4 192.168.1.10": "2a00:1::1 192.168.1.10",
+	} {
+		var addrs []ma.Multiaddr
+		for ip := range strings.FieldsSeq(given) {
+			family := "/ip4/"
+			if strings.Contains(ip, ":") {
+				family = "/ip6/"
+			}
+			addrs = append(addrs, ma.StringCast(family+ip+"/udp/9470/quic-v1"), ma.StringCast(family+ip+"/tcp/9470"))
+		}
+		var got []string
+		for _, a := range OnePerHost(byProspect(addrs, prospects)) {
+			got = append(got, a[0].Value())
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("of %s: got %v, want %s", given, got, want)
+		}
+	}
+}
