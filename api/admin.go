@@ -5,12 +5,14 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"math"
 	"net/http"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -22,6 +24,7 @@ import (
 	people "github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/invite"
+	"github.com/lp2pnode/lp2pnode/node/members"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -89,9 +92,39 @@ func (h adminHandlers) invitations(context.Context, *struct{}) (*output[[]client
 
 func (h adminHandlers) invite(_ context.Context, in *input[client.InvitationRequest]) (*output[client.Invitation], error) {
 	token, i, local, err := h.node.Admission().Invite(seconds(in.Body.Seconds), in.Body.Uses)
+	if err != nil {
+		return nil, h.nameOwner(err)
+	}
 	out := invitationInfo(i)
 	out.Token, out.Local = token, local
+	parsed, err := invite.Parse(token) // which may have room for fewer addresses than it was given
+	for _, a := range parsed.Addrs {
+		out.Addresses = append(out.Addresses, a.String())
+	}
+	bySeq := func(a, b chain.Recovery) int { return cmp.Compare(a.Seq, b.Seq) }
+	for _, r := range slices.SortedFunc(maps.Values(h.node.Rules().Recoveries), bySeq) {
+		out.Recoveries = append(out.Recoveries, r.Hash())
+	}
 	return ok(out), err
+}
+
+// nameOwner adds the owner's name to an error that ends with the owner's address.
+func (h adminHandlers) nameOwner(err error) error {
+	list := h.node.Admission().Members()
+	if !errors.Is(err, members.ErrNotOwner) {
+		return err
+	}
+	owner := list.Document().Owner
+	for id, power := range list.State().Power() {
+		if id != owner && list.State().Validators.HasQuorum(power) {
+			return err // the group is just changing hands
+		}
+	}
+	described := h.describeNodes([]chain.Address{owner})[0]
+	if name := cmp.Or(described.Organisation, described.Name); name != "" {
+		return fmt.Errorf("%w (%s)", err, name)
+	}
+	return err
 }
 
 // revoke ends an invitation. If there is none, that is no error, as in unban.
@@ -114,7 +147,37 @@ func (h adminHandlers) members(context.Context, *struct{}) (*output[client.Membe
 	nominees := convert(slices.Sorted(maps.Keys(power)), func(id chain.Address) client.Nominee {
 		return client.Nominee{ID: id, Power: power[id], Needed: chain.Quorum(state.Validators.Total())}
 	})
-	return ok(client.Members{Owner: doc.Owner, Version: doc.Version, Members: doc.Members, Nominees: nominees}), nil
+	admitted := slices.AppendSeq(slices.Clone(doc.Members), maps.Keys(state.Validators))
+	slices.Sort(admitted)
+	nodes := h.describeNodes(slices.Compact(admitted))
+	return ok(client.Members{Owner: doc.Owner, Version: doc.Version, Members: doc.Members, Nominees: nominees, Nodes: nodes}), nil
+}
+
+func (h adminHandlers) describeNodes(ids []chain.Address) []client.MemberNode {
+	agents := map[string]string{h.node.ID(): h.node.Agent()}
+	for _, p := range h.node.Network().Peers() {
+		agents[p.ID.String()] = p.Agent
+	}
+	return convert(ids, func(id chain.Address) client.MemberNode {
+		_, name, _ := strings.Cut(agents[string(id)], " ")
+		organisation, leaving := h.node.Admission().Affiliation(id)
+		return client.MemberNode{ID: id, Name: name, Organisation: organisation, Leaving: leaving}
+	})
+}
+
+func (h adminHandlers) scheduleRemoval(ctx context.Context, in *input[client.RemovalRequest]) (*output[client.Members], error) {
+	id, err := people.Address(in.Body.ID)
+	organisation := in.Body.Organisation
+	if err == nil && organisation != "" {
+		organisation, err = people.Organisation(organisation)
+	}
+	if err != nil {
+		return nil, newProblem(http.StatusUnprocessableEntity, "%v", err)
+	}
+	if err := h.node.Admission().ScheduleRemoval(id, organisation); err != nil {
+		return nil, err
+	}
+	return h.members(ctx, nil)
 }
 
 func (h adminHandlers) addMember(ctx context.Context, in *input[client.MemberRequest]) (*output[client.Members], error) {
@@ -132,7 +195,7 @@ func (h adminHandlers) changeGroup(ctx context.Context, in *input[client.MemberR
 		return nil, newProblem(http.StatusUnprocessableEntity, "%v", err)
 	}
 	if err := change(id); err != nil {
-		return nil, err
+		return nil, h.nameOwner(err)
 	}
 	return h.members(ctx, nil)
 }
@@ -140,7 +203,7 @@ func (h adminHandlers) changeGroup(ctx context.Context, in *input[client.MemberR
 func (h adminHandlers) removeMember(ctx context.Context, in *idInput) (*output[client.Members], error) {
 	removed, err := h.node.Admission().RemoveMember(chain.Address(people.Token(in.ID)))
 	if err != nil {
-		return nil, err
+		return nil, h.nameOwner(err)
 	}
 	if !removed {
 		return nil, newProblem(http.StatusNotFound, "%s is not a member; lp2pnode member list shows all", in.ID)

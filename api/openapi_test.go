@@ -76,7 +76,7 @@ func TestDescriptionListsEveryRoute(t *testing.T) {
 	url, _ := serve(t, newNode(t))
 	d, _ := describe(t, url)
 	want := []string{
-		"/livez", "/openapi.json", "/readyz", "/v1/accounts/{address}", "/v1/accounts/{address}/history", "/v1/admin/backup", "/v1/admin/bans", "/v1/admin/invitations", "/v1/admin/members", "/v1/admin/nominations", "/v1/admin/tokens", "/v1/admin/verify", "/v1/blocks", "/v1/blocks/{ref}",
+		"/livez", "/openapi.json", "/readyz", "/v1/accounts/{address}", "/v1/accounts/{address}/history", "/v1/admin/backup", "/v1/admin/bans", "/v1/admin/invitations", "/v1/admin/members", "/v1/admin/nominations", "/v1/admin/removals", "/v1/admin/tokens", "/v1/admin/verify", "/v1/blocks", "/v1/blocks/{ref}",
 		"/v1/blocks/{ref}/names",
 		"/v1/budget", "/v1/decisions", "/v1/events", "/v1/explain", "/v1/forks", "/v1/genesis", "/v1/headers", "/v1/organisations", "/v1/organisations/{name}/writers", "/v1/peers", "/v1/pool", "/v1/receipts/verify",
 		"/v1/records", "/v1/records/{sha256}", "/v1/reorganisations", "/v1/reorganisations/{number}", "/v1/reorgs", "/v1/reorgs/{number}", "/v1/sign-in", "/v1/status",
@@ -315,6 +315,8 @@ func exchanges(t *testing.T, n *testNode, sender chain.Address, mined, waits *ch
 		{"addMember", "/v1/admin/members", []byte(`{"id":"` + string(testAddress) + `"}`), 200},
 		{"addMember", "/v1/admin/members", []byte(`{"id":"somebody"}`), 422},
 		{"nominateOwner", "/v1/admin/nominations", []byte(`{"id":"` + string(testAddress) + `"}`), 422},
+		{"scheduleRemoval", "/v1/admin/removals", []byte(`{"id":"` + string(testAddress) + `","organisation":"north"}`), 200},
+		{"scheduleRemoval", "/v1/admin/removals", []byte(`{"id":"somebody"}`), 422},
 		{"removeMember", "/v1/admin/members?id=" + string(testAddress), nil, 200},
 		{"removeMember", "/v1/admin/members?id=" + string(testAddress), nil, 404},
 		{"backup", "/v1/admin/backup", []byte(`{"dir":"here"}`), 422},

@@ -27,7 +27,8 @@ type Admission struct {
 	invited *invite.List
 	members *members.List
 
-	founding *founding.State // nil unless lp2pnode found or join has founded the chain here
+	departures *departures
+	founding   *founding.State // nil unless lp2pnode found or join has founded the chain here
 
 	updating     sync.Mutex  // held by updateInvited, so that older keys do not replace newer ones
 	ignoredList  atomic.Bool // a configured peer counts this node as a member, and the node has not taken its list
@@ -49,6 +50,7 @@ func newAdmission(n *Node, firstRun bool) (*Admission, error) {
 		Save:        func(list []invite.Invitation) error { return saveList(cfg.FS, cfg.dir, inviteFile, list) },
 		Now:         cfg.Now,
 	})}
+	a.departures = loadDepartures(n)
 	if err := a.loadFounding(); err != nil {
 		return nil, err
 	}
@@ -192,6 +194,9 @@ func (a *Admission) Invite(validFor time.Duration, uses int) (token string, i in
 	}
 	if len(addrs) == 0 {
 		return "", i, local, fmt.Errorf("%w: it listens only for programs on its own machine; start it without --listen, and connect this machine to a network", ErrUnreachable)
+	}
+	if len(a.node.cfg.Announce) == 0 {
+		addrs = founding.Reachable(addrs)
 	}
 	t, i, err := a.invited.Add(validFor, uses)
 	if err == nil {

@@ -218,6 +218,7 @@ func (n *Node) Run(ctx context.Context) error {
 	g.Go(func() error { return n.net.Run(ctx) })
 	g.Go(func() error { return n.connector.Run(ctx) })
 	g.Go(func() error { return n.admission.members.Run(ctx, n.host, n.net, n.log, n.admission.updateInvited) })
+	g.Go(func() error { n.admission.runDepartures(ctx); return nil })
 	g.Go(func() error { return n.addFirstWriter(ctx) })
 	g.Go(func() error { return n.policy.run(ctx) })
 	g.Go(func() error { return n.store.Wait(ctx) })

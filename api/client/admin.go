@@ -67,13 +67,15 @@ func (c *Client) Unban(ctx context.Context, id string) (bool, error) {
 
 // Invitation is an invitation of a node. Only the response to Invite has its token.
 type Invitation struct {
-	ID     string    `json:"id" doc:"names the invitation; it does not help to join"`
-	Token  string    `json:"token,omitempty" doc:"what a new node needs for lp2pnode join; the node does not keep it"`
-	Local  bool      `json:"local,omitempty" doc:"set with the token if it works in the local network only"`
-	Since  time.Time `json:"since"`
-	Until  time.Time `json:"until"`
-	Uses   int       `json:"uses" doc:"how many nodes may join"`
-	Joined []string  `json:"joined" doc:"peer ids of the nodes that have joined"`
+	ID         string       `json:"id" doc:"names the invitation; it does not help to join"`
+	Token      string       `json:"token,omitempty" doc:"what a new node needs for lp2pnode join; the node does not keep it"`
+	Local      bool         `json:"local,omitempty" doc:"set with the token if it works in the local network only"`
+	Addresses  []string     `json:"addresses,omitempty" doc:"set with the token: where the new node looks for this one"`
+	Recoveries []chain.Hash `json:"recoveries,omitempty" doc:"set with the token: the recoveries that the new node has to adopt, the oldest first"`
+	Since      time.Time    `json:"since"`
+	Until      time.Time    `json:"until"`
+	Uses       int          `json:"uses" doc:"how many nodes may join"`
+	Joined     []string     `json:"joined" doc:"peer ids of the nodes that have joined"`
 }
 
 // InvitationRequest is the body of POST /v1/admin/invitations.
@@ -113,8 +115,23 @@ type Members struct {
 	Version uint64          `json:"version"`
 	Members []chain.Address `json:"members" doc:"peer ids; validators are admitted too"`
 
-	Waiting  bool      `json:"waiting,omitempty" doc:"the node has no list yet, and admits only its bootstrap peers"`
-	Nominees []Nominee `json:"nominees,omitempty" doc:"the nodes that validators name as the owner, sorted by id"`
+	Waiting  bool         `json:"waiting,omitempty" doc:"the node has no list yet, and admits only its bootstrap peers"`
+	Nominees []Nominee    `json:"nominees,omitempty" doc:"the nodes that validators name as the owner, sorted by id"`
+	Nodes    []MemberNode `json:"nodes,omitempty" doc:"the members and the validators with their names, sorted by id"`
+}
+
+// MemberNode is what a node knows about a member or a validator of its group.
+type MemberNode struct {
+	ID           chain.Address `json:"id" doc:"peer id"`
+	Name         string        `json:"name,omitempty" doc:"name that the node gives itself, if it was a peer of this node; not verified"`
+	Organisation string        `json:"organisation,omitempty" doc:"its organisation, if the founding or a scheduled removal has named it"`
+	Leaving      bool          `json:"leaving,omitempty" doc:"its removal is scheduled on this node"`
+}
+
+// RemovalRequest is the body of POST /v1/admin/removals.
+type RemovalRequest struct {
+	ID           string `json:"id" maxLength:"128" doc:"peer id"`
+	Organisation string `json:"organisation,omitempty" maxLength:"128" doc:"an organisation that the validators have to remove first"`
 }
 
 // Nominee is a node that validators name as the owner of their group.
@@ -148,6 +165,13 @@ func (c *Client) RemoveMember(ctx context.Context, id string) (*Members, error) 
 // group. It needs Client.Token.
 func (c *Client) NominateOwner(ctx context.Context, id string) (*Members, error) {
 	return call[*Members](ctx, c, http.MethodPost, adminPath+"nominations", MemberRequest{id})
+}
+
+// ScheduleRemoval makes the node remove a member as soon as the node owns the group, the member is
+// no validator, and the request's organisation is removed. The node forgets the request after 30
+// days. It returns the group, and needs Client.Token.
+func (c *Client) ScheduleRemoval(ctx context.Context, request RemovalRequest) (*Members, error) {
+	return call[*Members](ctx, c, http.MethodPost, adminPath+"removals", request)
 }
 
 // TaskProgress is a line of the response to a long task: its progress or its result.

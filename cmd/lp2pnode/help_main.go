@@ -16,7 +16,7 @@ var manualPages = map[string]string{
 	"record": "recording", "verify": "verifying", "receipt": "verifying", "find": "searching", "history": "searching", "records": "searching",
 	"withdraw": "searching", "serve": "gateway", "checkpoint": "witnesses", "key": "keys", "open": "page",
 	"found": "consortium", "join": "networks", "invite": "networks", "member": "networks", "token": "access", "doctor": "monitoring",
-	"writer": "organisations", "organisation": "organisations", "approve": "validators", "validator": "validators",
+	"writer": "organisations", "organisation": "organisations", "approve": "validators", "expel": "validators", "validator": "validators",
 	"config": "configuration", "genesis": "by-hand", "backup": "backups", "restore": "backups", "chain": "backups", "ban": "defence",
 	"pool": "consensus", "lab": "classroom", "explain": "errors",
 }
@@ -38,7 +38,7 @@ func addSections(c *cli, root *cobra.Command) {
 	}
 	section("Keep records", newRecord, newVerify, newFind, newRecords, newHistory, newWithdraw, newReceipt, newServe, newCheckpoint, newKey, newOpen)
 	section("Run a ledger", newFound, newJoin, newRun, newStatus, newDoctor, newInvite, newMember, newToken)
-	section("Organisations and validators", newWriter, newApprove, newOrganisation, newValidator)
+	section("Organisations and validators", newWriter, newApprove, newExpel, newOrganisation, newValidator)
 	section("Maintain", newConfig, newGenesis, newBackup, newRestore, newChain, newBan)
 	section("Look inside", newTx, newBlock, newBlocks, newWatch, newPool, newPeers)
 	section("Coins, mining and forks", newAccount, newSend, newForks, newLab)

@@ -3,14 +3,17 @@ package main
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/spf13/cobra"
 	"rsc.io/qr"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/group/founding"
 	"github.com/lp2pnode/lp2pnode/node"
@@ -61,6 +64,12 @@ func printInvitation(out *printer, i *client.Invitation) {
 		where = " from the same local network"
 	}
 	out.printf("%s can join%s until %s:\n\n    lp2pnode join %s\n", who, where, i.Until.Local().Format(time.DateTime), i.Token)
+	if len(i.Addresses) > 0 { // earlier releases send none
+		out.printf("\nThe new node looks for this one at %s. If it cannot reach that, start this node with --announce, and invite again.\n", strings.Join(i.Addresses, " or "))
+	}
+	for _, hash := range i.Recoveries {
+		out.printf("\nThis chain has the recovery %s, so send its file too. After joining, the new operator stops the node, runs lp2pnode validator recover FILE, and starts it again.\n", hash)
+	}
 }
 
 // printQRCode draws a QR code. Each character shows two squares, one above the other. It draws the
@@ -213,6 +222,10 @@ func (o *options) acceptInvitation(ctx context.Context, token invite.Token) (par
 		return params, err
 	}
 	if err := node.SaveTrust(vfs.Default, o.node.DataDir, token.Trust); err != nil {
+		return params, directoryError(err)
+	}
+	book := filepath.Join(o.node.DataDir, bootstrap.BookName) // for a node that stops before it has connected
+	if err := bootstrap.Remember(vfs.Default, book, peer.AddrInfo{ID: token.Inviter, Addrs: token.Addrs}, time.Now()); err != nil {
 		return params, directoryError(err)
 	}
 	return params, directoryError(node.Join(vfs.Default, o.node.DataDir, params, group))

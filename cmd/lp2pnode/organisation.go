@@ -182,8 +182,8 @@ func newOrganisationRemove(c *cli) *cobra.Command {
 		Use:   "remove NAME",
 		Short: "Vote to remove an organisation for ever.",
 		Long: `Vote to remove an organisation for ever. None of its keys writes afterwards, and nobody can use
-its name again. Its records and their receipts keep the name. If it runs a validator, remove that
-with lp2pnode validator propose.` + aboutVotes,
+its name again. Its records and their receipts keep the name. Its node stays a validator and a
+member, so if it has one, run lp2pnode expel instead.` + aboutVotes,
 		Example: "  lp2pnode organisation remove fifth",
 	}, func(_ *sender, all *client.Organisations, arg string) (chain.OrganisationBallot, string, error) {
 		o, err := activeOrganisation(all, arg)
@@ -210,6 +210,9 @@ func (c *cli) withVote(cmd *cobra.Command, parse func(*sender, *client.Organisat
 			return err
 		}
 		result, text := v.result()
+		if result.Decided && b.Administrator == "" {
+			s.warnOfRemnants(ctx, b.Organisation, "")
+		}
 		return c.showLines(result, text)
 	}))
 }

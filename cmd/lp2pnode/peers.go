@@ -187,7 +187,7 @@ from there. Until then, it admits only its bootstrap peers.`,
 	}, func(ctx context.Context, node *client.Client, args []string) error {
 		v, err := node.Validators(ctx) // fails on a chain without validators
 		if err == nil && slices.ContainsFunc(v.Validators, func(one client.Validator) bool { return string(one.Address) == args[0] }) {
-			fmt.Fprintf(c.err, "lp2pnode: %s stays admitted while it is a validator: see lp2pnode help validators for how to remove it\n", args[0])
+			fmt.Fprintf(c.err, "lp2pnode: %s stays admitted while it is a validator: to remove that too, each operator runs lp2pnode expel %[1]s\n", args[0])
 		}
 		return show(c, printMembers)(node.RemoveMember(ctx, args[0]))
 	})
@@ -215,10 +215,27 @@ func printMembers(out *printer, group *client.Members) {
 		if id == group.Owner {
 			note = "  owner"
 		}
+		if i := slices.IndexFunc(group.Nodes, func(n client.MemberNode) bool { return n.ID == id }); i >= 0 {
+			note += memberNote(group.Nodes[i])
+		}
 		out.printf("%s%s\n", id, note)
 	}
 	if slices.ContainsFunc(group.Nominees, func(n client.Nominee) bool { return n.ID != group.Owner }) {
 		out.printf("\n")
 		printNominees(out, group)
 	}
+}
+
+// memberNote names a member. A name that the node has chosen itself is in quotation marks.
+func memberNote(n client.MemberNode) (note string) {
+	if n.Organisation != "" {
+		note += "  " + n.Organisation
+	}
+	if n.Name != "" && n.Name != n.Organisation {
+		note += fmt.Sprintf("  %q", n.Name)
+	}
+	if n.Leaving {
+		note += "  (you have voted to expel it)"
+	}
+	return note
 }

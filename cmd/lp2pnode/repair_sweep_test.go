@@ -107,6 +107,7 @@ func (s *repairSweep) describe(file, receipt string) {
 		"POST /v1/transactions": string(tx.Raw()), "POST /v1/transactions/batch": string(tx.Raw()), "POST /v1/explain": string(tx.Raw()),
 		"POST /v1/receipts/verify": string(raw), "POST /v1/admin/backup": `{"dir":"{new}"}`,
 		"POST /v1/admin/invitations": `{"seconds":60,"uses":1}`, "POST /v1/admin/nominations": `{"id":"{address}"}`,
+		"POST /v1/admin/removals": `{"id":"{address}"}`,
 	}
 }
 

@@ -125,7 +125,8 @@ func newValidatorPropose(c *cli) *cobra.Command {
 		Use:   "propose ADDRESS",
 		Short: "Propose to add a validator, to change its power or to remove it.",
 		Long: `Propose to add a validator, to change its power or, with --power 0, to remove it. The proposal
-takes effect once validators with more than two thirds of the power have made the same one.` + aboutQuorum,
+takes effect once validators with more than two thirds of the power have made the same one.
+In a closed group, a removed validator stays a member. lp2pnode expel ends that too.` + aboutQuorum,
 		Example: "  lp2pnode validator propose 12D3KooW…\n  lp2pnode validator propose 12D3KooW… --power 0",
 	}
 	var b chain.Ballot
@@ -167,6 +168,7 @@ func (c *cli) showProposal(ctx context.Context, s *sender, tx *sent, v *client.V
 	case !job.Count(b, v, nil).Decided:
 		return c.showf(tx, "You propose to %s.\nOther votes count once they are in a block. lp2pnode validator list shows how far it is.\n", ballotText(v, b, s.key.Address()))
 	case b.Power == 0:
+		s.warnOfRemnants(ctx, "", b.Validator)
 		return c.showf(tx, "The proposal has taken effect: %s is no longer a validator.\n", b.Validator)
 	}
 	return c.showf(tx, "The proposal has taken effect: %s is a validator with power %d.\n", b.Validator, b.Power)

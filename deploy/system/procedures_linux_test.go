@@ -3,6 +3,7 @@ package system_test
 import (
 	"fmt"
 	"os"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -213,8 +214,16 @@ func TestValidatorProceduresAsWritten(t *testing.T) {
 	east.starts("recovery", "--trust BLOCK")
 	allVote(2, north, east)
 
-	// TestStake, TestAdviceAfterAFinalBlockFromTheFutureWorks and TestFifthMemberJoinsWhileALogIsRecorded have these.
-	elsewhere := regexp.MustCompile(`bond 400|recovery\.jsonl|lp2pnode (invite|join|approve)`)
+	t.Log("an invitation names the recovery")
+	north.stop()
+	north.starts("validators", "^lp2pnode --data-dir", "--announce /dns4/localhost/tcp/"+path.Base(north.listen))
+	if invitation := north.output("lp2pnode invite"); !strings.Contains(invitation, "lp2pnode validator recover FILE") {
+		t.Errorf("the invitation does not mention the recovery:\n%s", invitation)
+	}
+
+	// TestStake, TestAdviceAfterAFinalBlockFromTheFutureWorks, TestMemberLeavesWithOneCommandForEachVoter and
+	// TestFifthMemberJoinsWhileALogIsRecorded have these.
+	elsewhere := regexp.MustCompile(`bond 400|recovery\.jsonl|lp2pnode (invite|join|approve|expel|doctor)`)
 	for _, line := range slices.Concat(m.commands("validators"), m.commands("recovery")) {
 		if !m.typed[line] && !elsewhere.MatchString(line) {
 			t.Errorf("this test does not run %q", line)

@@ -79,6 +79,7 @@ func Run(ctx context.Context, cfg Config, report func(Result)) error {
 		{"mining", c.checkMining},
 		{"validators", c.checkValidators},
 		{"votes", c.checkVotes},
+		{"members", c.checkRemnants},
 		{"rate", c.checkRecordRate},
 		{"directory", c.checkDirectory},
 		{"space", c.checkSpace},

@@ -73,6 +73,9 @@ func Waiting(voter chain.Address, v *client.Validators, all *client.Organisation
 		if p.Power != 1 {
 			command += fmt.Sprintf(" --power %d", p.Power)
 		}
+		if p.Power == 0 {
+			command += ", or lp2pnode expel if the node should leave the group too"
+		}
 		if !IsValidator(v, p.Validator) {
 			goal += " as a validator"
 			if len(all.Organisations) > 0 && p.Power == 1 {
@@ -87,7 +90,7 @@ func Waiting(voter chain.Address, v *client.Validators, all *client.Organisation
 func organisationCommand(all *client.Organisations, b chain.OrganisationBallot) string {
 	switch {
 	case b.Administrator == "":
-		return "organisation remove " + b.Organisation
+		return fmt.Sprintf("expel %s, or if its node should stay, lp2pnode organisation remove %[1]s", b.Organisation)
 	case isActive(all, b.Organisation):
 		return fmt.Sprintf("organisation replace-key LINE, with the line that %s has sent you", b.Organisation)
 	}

@@ -1,0 +1,323 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/api/client/job"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/group/departure"
+)
+
+const (
+	// removalTime is how long expel waits for the owner's new member list after the deciding vote.
+	removalTime  = 5 * time.Second
+	removalEvery = 100 * time.Millisecond
+)
+
+func newExpel(c *cli) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "expel NAME",
+		Short: "Vote to remove an organisation, its validator and its membership.",
+		Long: `Vote to remove an organisation for ever, and to remove its node from the validators and from the
+members. If that node owns the group, the command also votes for a new owner. With the address
+of a node as NAME, only that node leaves, and its organisation stays.
+
+Each operator runs the command once, on the machine of their validator, and so does the owner of
+the group. The votes take effect once validators with more than two thirds of the power have
+cast them, and the owner's node then removes the member by itself. The command waits until a
+block has your votes, and skips what is decided. You can repeat it.` + aboutQuorum,
+		Example: "  lp2pnode expel fifth\n  lp2pnode expel north --owner 12D3KooW…\n  lp2pnode expel 12D3KooW…",
+	}
+	nodes := cmd.Flags().StringSlice("node", nil, "`ADDRESS` of a further node of the organisation. You can repeat the flag.")
+	owner := cmd.Flags().String("owner", "", "`ADDRESS` of the next owner, if the owner leaves. Without it, the first validator that stays.")
+	withoutFee(c.withOrder(cmd, func(ctx context.Context, s *sender, arg string) error {
+		s.fee, s.wait = "0", true // an order that comes too late is dropped, and the next one must not follow it
+		e := &expulsion{sender: s}
+		if err := e.read(ctx); err != nil {
+			return err
+		}
+		request, err := e.parseRequest(arg, *nodes, *owner)
+		if err != nil {
+			return err
+		}
+		if e.plan, err = departure.NewPlan(e.group, request); err != nil {
+			return adviseOnPlan(err)
+		}
+		return e.run(ctx, arg)
+	}))
+	cmd.Flags().Lookup("wait").Hidden = true // it always waits
+	cmd.Flags().Lookup("key").Hidden = true  // only the node itself can nominate and remove
+	return cmd
+}
+
+// adviseOnPlan adds the flag that helps against an error of departure.NewPlan.
+func adviseOnPlan(err error) error {
+	switch {
+	case errors.Is(err, departure.ErrNoNode):
+		return fmt.Errorf("%w: pass its address with --node, or if the organisation has no node, run lp2pnode organisation remove", err)
+	case errors.Is(err, departure.ErrOwnerStays):
+		return fmt.Errorf("%w: leave out --owner", err)
+	case errors.Is(err, departure.ErrSuccessor):
+		return fmt.Errorf("%w: agree with the other operators on a node of lp2pnode member list, and pass its address with --owner", err)
+	}
+	return err
+}
+
+// expulsion is one operator's part in a departure.
+type expulsion struct {
+	*sender
+	self   chain.Address // of the node
+	group  departure.Group
+	plan   departure.Plan
+	result expelled
+	text   strings.Builder
+}
+
+// expelled is the JSON of expel.
+type expelled struct {
+	Done         bool             `json:"done"`                   // nothing is left of the member
+	Organisation *voteResult      `json:"organisation,omitempty"` // each vote is absent if this node has none to cast
+	Owner        *validatorResult `json:"owner,omitempty"`        // the vote for the next owner
+	Validator    *validatorResult `json:"validator,omitempty"`
+	Remaining    []chain.Address  `json:"remaining"` // its nodes that are still validators or members
+}
+
+func (e *expulsion) sayf(format string, args ...any) { fmt.Fprintf(&e.text, format+"\n", args...) }
+
+// read gets the chain's rules and its three lists.
+func (e *expulsion) read(ctx context.Context) error {
+	status, err := authorize(ctx, e.node)
+	if err != nil {
+		return err
+	}
+	if err := e.fetchRules(ctx); err != nil {
+		return err
+	}
+	e.self = chain.Address(status.PeerID)
+	return e.refresh(ctx)
+}
+
+func (e *expulsion) refresh(ctx context.Context) (err error) {
+	e.group, err = departure.Read(ctx, e.node, e.rules.Params)
+	return err
+}
+
+func (e *expulsion) parseRequest(name string, nodes []string, owner string) (r departure.Request, err error) {
+	if owner != "" {
+		if r.Successor, err = input.Address(owner); err != nil {
+			return r, usagef("--owner: %w", err)
+		}
+	}
+	for _, text := range nodes {
+		id, err := input.Address(text)
+		if err != nil {
+			return r, usagef("--node: %w", err)
+		}
+		r.Nodes = append(r.Nodes, id)
+	}
+	id, notAddress := input.Address(name)
+	switch {
+	case notAddress == nil:
+		r.Nodes = append(r.Nodes, id)
+		return r, nil
+	case e.rules.Params.Organisations == nil || strings.HasPrefix(name, "12D3"):
+		return r, usagef("NAME: %w; lp2pnode member list shows the addresses of the nodes", notAddress)
+	}
+	o, err := activeOrganisation(e.group.Organisations, name)
+	if err != nil && !errors.Is(err, errRemoved) {
+		return r, fmt.Errorf("%w; to expel a node that has none, pass its address", err)
+	}
+	r.Organisation = o.Name
+	return r, nil
+}
+
+func (e *expulsion) run(ctx context.Context, name string) error {
+	owner := e.group.Members.Owner
+	switch votes := e.group.IsValidator(e.self); {
+	case e.plan.Organisation == "" && len(e.plan.Nodes) == 0:
+		e.sayf("%s is neither a validator nor a member, so there is nothing to do.", name)
+		e.result = expelled{Done: true, Remaining: []chain.Address{}}
+		return e.keys.showLines(e.result, e.text.String())
+	case !votes && e.self != owner && e.self != e.plan.Successor:
+		return fmt.Errorf("only validators and the owner of the group can expel, and %s is neither: run the command on one of their machines", e.self)
+	}
+	if err := e.scheduleRemoval(ctx); err != nil {
+		return err
+	}
+	// The vote on the validator is the last one, because a change of the validators ends all open votes.
+	for _, step := range []func(context.Context) error{e.voteOnOrganisation, e.voteOnOwner, e.voteOnValidator, e.conclude} {
+		if err := step(ctx); err != nil {
+			fmt.Fprint(e.keys.err, e.text.String())
+			return err
+		}
+	}
+	return e.keys.showLines(e.result, e.text.String())
+}
+
+// scheduleRemoval tells the node whom to take off the member list, should it own the group by then.
+func (e *expulsion) scheduleRemoval(ctx context.Context) error {
+	if e.group.Members.Open {
+		return nil
+	}
+	for _, id := range e.plan.Nodes {
+		if _, err := e.node.ScheduleRemoval(ctx, client.RemovalRequest{ID: string(id), Organisation: e.plan.Organisation}); err != nil {
+			return fmt.Errorf("schedule the removal of %s: %w", id, err)
+		}
+	}
+	return nil
+}
+
+func (e *expulsion) voteOnOrganisation(ctx context.Context) error {
+	if e.plan.Organisation == "" || !e.group.IsValidator(e.self) {
+		return nil
+	}
+	v := &vote{sender: e.sender, ballot: chain.OrganisationBallot{Organisation: e.plan.Organisation}, all: e.group.Organisations}
+	if err := v.cast(ctx, chain.RemoveOrganisationOrder(e.plan.Organisation)); err != nil {
+		return err
+	}
+	result, text := v.result()
+	e.result.Organisation = &result
+	e.text.WriteString(text)
+	return nil
+}
+
+func (e *expulsion) voteOnOwner(ctx context.Context) error {
+	next := e.plan.Successor
+	if next == "" || !e.group.IsValidator(e.self) {
+		return nil
+	}
+	group, err := e.node.NominateOwner(ctx, string(next))
+	if err != nil {
+		return err
+	}
+	e.result.Owner = &validatorResult{Address: next, Decided: true}
+	for _, n := range group.Nominees {
+		if n.ID == next && n.Power < n.Needed {
+			e.result.Owner = &validatorResult{Address: next, Missing: n.Needed - n.Power}
+			e.sayf("You vote to let %s own the group: %s.", e.group.Label(next), job.Count(n, nil, nil))
+			return nil
+		}
+	}
+	e.sayf("The validators have named %s as the owner of the group.", e.group.Label(next))
+	return nil
+}
+
+func (e *expulsion) voteOnValidator(ctx context.Context) error {
+	b := chain.Ballot{Validator: e.plan.Validator}
+	if b.Validator == "" || !e.group.IsValidator(e.self) {
+		return nil
+	}
+	label := e.group.Label(b.Validator)
+	if err := e.refresh(ctx); err != nil { // the others may have decided meanwhile
+		return err
+	}
+	if e.group.IsValidator(b.Validator) && !slices.Contains(e.group.Validators.Proposals, client.Proposal{Voter: e.self, Ballot: b}) {
+		_, done, err := e.ensureOrder(ctx, chain.ProposeOrder(b.Validator, 0))
+		if err == nil && !done {
+			err = errors.New("no block has your vote on the validator yet: repeat the command")
+		}
+		if err == nil {
+			err = e.refresh(ctx)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	t := job.Count(b, e.group.Validators, nil)
+	e.result.Validator = &validatorResult{Address: b.Validator, Decided: t.Decided}
+	switch {
+	case t.Decided:
+		e.sayf("%s is no longer a validator.", label)
+	case t.Power == 0: // the votes are gone with the block that decided, which is not final yet
+		e.sayf("The validators have just changed. lp2pnode validator list shows whether %s is among them.", label)
+	default:
+		e.result.Validator.Missing = t.Needed - min(t.Needed, t.Power)
+		e.sayf("You vote to remove the validator %s: %s.", label, t)
+	}
+	return nil
+}
+
+// votesAreOpen reports whether the departure waits for further validators.
+func (e *expulsion) votesAreOpen() bool {
+	onOrganisation := job.Count(chain.OrganisationBallot{Organisation: e.plan.Organisation}, e.group.Validators, e.group.Organisations)
+	return e.plan.Organisation != "" && !onOrganisation.Decided || e.group.IsValidator(e.plan.Validator) || e.result.Owner != nil && !e.result.Owner.Decided
+}
+
+// awaitRemoval gives the owner's node a few seconds to change the member list, if the votes are decided.
+func (e *expulsion) awaitRemoval(ctx context.Context) error {
+	deadline := time.After(removalTime)
+	for tick := time.Tick(removalEvery); ; {
+		if err := e.refresh(ctx); err != nil {
+			return err
+		}
+		e.result.Remaining = slices.DeleteFunc(append([]chain.Address{}, e.plan.Nodes...), func(id chain.Address) bool {
+			return !e.group.IsMember(id) && !e.group.IsValidator(id)
+		})
+		if e.votesAreOpen() || len(e.result.Remaining) == 0 {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-deadline:
+			return nil
+		case <-tick:
+		}
+	}
+}
+
+// conclude says what is left, and who has to act.
+func (e *expulsion) conclude(ctx context.Context) error {
+	if err := e.awaitRemoval(ctx); err != nil {
+		return err
+	}
+	open := e.votesAreOpen()
+	e.result.Done = !open && len(e.result.Remaining) == 0
+	for _, id := range e.plan.Nodes {
+		switch remains := slices.Contains(e.result.Remaining, id); {
+		case remains && open:
+			e.sayf("Until the votes are decided, %s stays %s.", id, e.group.Roles(id))
+		case remains:
+			e.sayf("%s is still %s. To end that, run this command %s.", id, e.group.Roles(id), e.group.WhereToExpel(id))
+		case !e.group.Members.Open:
+			e.sayf("%s is no longer a member, and all members disconnect it.", id)
+		}
+	}
+	switch {
+	case e.group.Members.Open:
+		e.sayf("This network admits every node, so a node that leaves can still read the chain.")
+	case len(e.plan.Nodes) == 0:
+		e.sayf("No member or validator is known to belong to %s. lp2pnode member list shows all.", e.plan.Organisation)
+	}
+	tokens, err := e.node.Tokens(ctx)
+	if len(tokens) > 0 {
+		e.sayf("This node has %s. If the member holds one, end it with lp2pnode token revoke.", count(len(tokens), "reading token"))
+	}
+	return err
+}
+
+// warnOfRemnants says what a vote that removes an organisation or a validator has left of it.
+func (s *sender) warnOfRemnants(ctx context.Context, organisation string, validator chain.Address) {
+	if _, err := authorize(ctx, s.node); err != nil {
+		return // the vote needs no token, and only the member list does
+	}
+	g, err := departure.Read(ctx, s.node, s.rules.Params)
+	if err != nil {
+		return
+	}
+	for _, r := range g.Remnants([]chain.Address{validator}) {
+		if r.Node == validator || organisation != "" && r.Organisation == organisation {
+			found, fix := g.Describe(r)
+			fmt.Fprintf(s.keys.err, "warning: %s; %s\n", printable(found), printable(fix))
+		}
+	}
+}

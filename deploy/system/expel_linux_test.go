@@ -1,0 +1,99 @@
+package system_test
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
+)
+
+// foundFour founds a ledger of four, and waits until each node knows all the others.
+func foundFour(t *testing.T) (all []*party, address map[*party]string) {
+	all, address = foundLedger(t, "north", "east", "south", "west"), map[*party]string{}
+	for _, p := range all {
+		address[p] = strings.TrimSpace(p.output("lp2pnode validator address"))
+		p.until("lp2pnode peers", `(?s)( connected .*){3}`)
+	}
+	return all, address
+}
+
+// checkGone checks that nothing is left of a member, and that it gets no further record.
+func checkGone(leaver *party, address string, staying []*party) {
+	t := leaver.t
+	t.Helper()
+	for _, p := range staying {
+		p.until("lp2pnode member list | grep -c "+address, `^0\n`)
+		p.until("lp2pnode validator list | grep -c "+address, `^0\n`)
+		if out, _ := p.shell(t.Context(), "lp2pnode doctor").CombinedOutput(); regexp.MustCompile(`(?m)^members `).Match(out) {
+			t.Errorf("%s: doctor finds something left:\n%s", p.name, out)
+		}
+	}
+	leaver.until("lp2pnode status --json", `"peers": ?0\b`)
+	staying[0].output("echo secret >secret && lp2pnode record secret --wait")
+	leaver.says("lp2pnode find secret", 1, "")
+}
+
+func TestMemberLeavesWithOneCommandForEachVoter(t *testing.T) {
+	tier.Need(t, tier.Processes)
+	t.Parallel() // it mostly waits
+	m := &manual{t: t, values: map[string]string{"fifth": "west"}, typed: map[string]bool{}}
+	all, address := foundFour(t)
+	north, east, south, west := all[0], all[1], all[2], all[3]
+	expel := m.line("validators", "lp2pnode expel")
+	east.says("lp2pnode member list", 0, address[north]+`  owner  north\n`)
+	north.says("lp2pnode expel wets", 1, "no organisation wets.*west")
+	north.says(expel+" --node "+address[east], 1, "is the node of east, not of west")
+	north.output("lp2pnode token add auditor")
+	north.says(expel, 0, `(?s)remove west: 1 of 3 .*remove the validator \w+ \(west\): 1 of 3 .*stays a validator and a member.*1 reading token`)
+	north.says(expel, 0, "voted already")
+	north.killCommand() // the owner's node remembers the removal
+	north.begin("lp2pnode", false)
+	north.until("lp2pnode peers", `(?s)( connected .*){3}`)
+	east.until("lp2pnode status", "(?s)waits for you, to remove west.*lp2pnode expel west")
+	east.says("lp2pnode expel south", 1, "another vote is open, to remove west")
+	east.says(expel, 0, "2 of 3 needed")
+	south.says(expel, 0, "west is removed")
+	checkGone(west, address[west], all[:3])
+	east.says(expel+" --json", 0, `"done": ?true`)
+	east.says("lp2pnode expel "+address[west], 0, "nothing to do")
+	east.until(m.line("validators", "lp2pnode doctor")+" && echo healthy", "healthy\n$")
+}
+
+func TestFounderLeavesWithOneCommandForEachVoter(t *testing.T) {
+	tier.Need(t, tier.Processes)
+	t.Parallel() // it mostly waits
+	all, address := foundFour(t)
+	north, staying := all[0], all[1:]
+	// The next owner votes first, so its node has to remove the founder later by itself.
+	slices.SortFunc(staying, func(a, b *party) int { return strings.Compare(address[a], address[b]) })
+	north.output("lp2pnode organisation remove east --wait") // which must not hold up the others
+	for _, p := range staying {
+		p.says("lp2pnode expel north", 0, address[staying[0]]+` \(\w+\) (own|as the owner of) the group`)
+	}
+	checkGone(north, address[north], staying)
+	staying[1].says("lp2pnode member list", 0, address[staying[0]]+"  owner")
+	staying[1].says("lp2pnode invite", 1, `only the owner .*`+address[staying[0]]+` \(`+staying[0].name+`\)`)
+}
+
+func TestSingleVotesAndDoctorNameWhatIsLeftOfAMember(t *testing.T) {
+	tier.Need(t, tier.Processes)
+	t.Parallel() // it mostly waits
+	all, address := foundFour(t)
+	north, east, south, west := all[0], all[1], all[2], all[3]
+	for _, step := range []struct{ command, left string }{
+		{"lp2pnode organisation remove north --wait", "a validator, a member and the owner"},
+		{"lp2pnode validator propose --power 0 --wait " + address[north], "a member and the owner"},
+	} {
+		east.output(step.command)
+		south.output(step.command)
+		west.says(step.command, 0, "warning: north is removed, but its node "+address[north]+" is still "+step.left+".*run lp2pnode expel north on each validator")
+		east.until("lp2pnode doctor; echo status $?", `(?s)members +problem +north is removed, .* is still `+step.left+".*fix: +run lp2pnode expel north.*status 1")
+	}
+	for _, p := range all[1:] {
+		p.output("lp2pnode expel north --owner " + address[west])
+	}
+	checkGone(north, address[north], all[1:])
+	east.says("lp2pnode member list", 0, address[west]+"  owner")
+}

@@ -1,0 +1,91 @@
+package departure
+
+import (
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// ledger returns a group that north owns. A, B and C are founders, and D came later.
+func ledger() Group {
+	g := Group{&client.Organisations{}, &client.Validators{}, &client.Members{Owner: "A", Nodes: []client.MemberNode{
+		{ID: "A", Organisation: "north"}, {ID: "B", Organisation: "east"}, {ID: "C", Organisation: "south"}, {ID: "D", Name: "west"},
+	}}}
+	for _, n := range g.Members.Nodes {
+		g.Members.Members = append(g.Members.Members, n.ID)
+		g.Validators.Validators = append(g.Validators.Validators, client.Validator{Address: n.ID, Power: 1})
+		g.Organisations.Organisations = append(g.Organisations.Organisations, client.Organisation{Name: n.Organisation + n.Name, Administrator: "key"})
+	}
+	return g
+}
+
+func TestPlanFindsTheNodesAndTheNextOwner(t *testing.T) {
+	type ids = []chain.Address
+	propose := func(voter chain.Address) func(Group) {
+		return func(g Group) {
+			g.Validators.Proposals = []client.Proposal{{Voter: voter, Ballot: chain.Ballot{Validator: "X", Power: 1}}}
+		}
+	}
+	renamed := func(g Group) { g.Members.Nodes[3].Name = "other" }
+	west := Plan{"west", ids{"D"}, "D", ""}
+	for name, c := range map[string]struct {
+		change  func(Group)
+		request Request
+		want    Plan
+		refusal string
+	}{
+		"by its name":                 {request: Request{Organisation: "west"}, want: west},
+		"the owner":                   {request: Request{Organisation: "north"}, want: Plan{"north", ids{"A"}, "A", "B"}},
+		"the owner's key alone":       {request: Request{Nodes: ids{"A"}, Successor: "C"}, want: Plan{"", ids{"A"}, "A", "C"}},
+		"a founder with a false name": {change: func(g Group) { g.Members.Nodes[1].Name = "west" }, request: Request{Organisation: "west"}, want: west},
+		"a renamed node":              {change: renamed, request: Request{Organisation: "west"}, refusal: "may be one of D (other)"},
+		"a renamed node by address":   {change: renamed, request: Request{Organisation: "west", Nodes: ids{"D"}}, want: west},
+		"a wrong address":             {change: renamed, request: Request{Organisation: "west", Nodes: ids{"X"}}, refusal: "X is neither"},
+		"another vote":                {change: propose("B"), request: Request{Organisation: "west"}, refusal: "another vote is open, to add X"},
+		"a vote of the leaver":        {change: propose("D"), request: Request{Organisation: "west"}, want: west},
+		"a missing successor":         {change: func(g Group) { g.Validators.Validators[1].Missing = "off" }, request: Request{Organisation: "north"}, refusal: "B (east) is the first validator"},
+		"the leaver as successor":     {request: Request{Organisation: "north", Successor: "A"}, refusal: "A leaves"},
+		"a stranger as successor":     {request: Request{Organisation: "north", Successor: "X"}, refusal: "X is neither"},
+		"a needless successor":        {request: Request{Organisation: "west", Successor: "B"}, refusal: "the owner of the group stays"},
+		"all validators":              {request: Request{Nodes: ids{"A", "B", "C", "D"}}, refusal: "no validator would be left"},
+		"a bonded validator":          {change: func(g Group) { g.Validators.Consensus = "stake" }, request: Request{Nodes: ids{"D"}}, refusal: "by its bond"},
+	} {
+		g := ledger()
+		if c.change != nil {
+			c.change(g)
+		}
+		got, err := NewPlan(g, c.request)
+		if c.refusal != "" && (err == nil || !strings.Contains(err.Error(), c.refusal)) || c.refusal == "" && (err != nil || !reflect.DeepEqual(got, c.want)) {
+			t.Errorf("%s: got %+v, %v; want %+v %s", name, got, err, c.want, c.refusal)
+		}
+	}
+}
+
+func TestRemnantsAreFaultsOnlyAfterADecision(t *testing.T) {
+	g := ledger()
+	if left := g.Remnants([]chain.Address{"A", "B", "C"}); left != nil {
+		t.Fatalf("a whole group has the remnants %v", left)
+	}
+	g.Organisations.Organisations[3].Administrator = ""
+	g.Validators.Validators = g.Validators.Validators[2:]
+	g.Members.Nodes[1].Leaving = true
+	g.Members.Nodes = append(g.Members.Nodes, client.MemberNode{ID: "E", Name: "applicant"}, client.MemberNode{ID: "F", Name: "south"})
+	want := []Remnant{{"A", "north", FormerValidator}, {"B", "east", Expelled}, {"D", "west", OrganisationRemoved}, {"E", "", Unaffiliated}}
+	got := g.Remnants([]chain.Address{"A", "B", "C"})
+	if !reflect.DeepEqual(got, want) {
+		t.Fatalf("got %v, want %v", got, want)
+	}
+	for i, fix := range []string{
+		"if it should leave, run lp2pnode expel A on each validator",
+		"run lp2pnode expel B on the owner of the group, A (north)",
+		"run lp2pnode expel west on each validator and on the owner of the group, A (north)",
+		"if it should leave, run lp2pnode expel E on the owner of the group, A (north)",
+	} {
+		if _, advice := g.Describe(got[i]); advice != fix || got[i].IsFault() != strings.HasPrefix(fix, "run") {
+			t.Errorf("%v: got %q, want %q", got[i], advice, fix)
+		}
+	}
+}

@@ -1,0 +1,105 @@
+package departure
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// Cause is why a node may have to leave.
+type Cause int
+
+// The first two causes are faults. The operators may intend the others.
+const (
+	OrganisationRemoved Cause = iota // the validators have removed its organisation
+	Expelled                         // this node's operator has expelled it, and it is no validator
+	FormerValidator                  // it was a validator
+	Unaffiliated                     // it belongs to no known organisation, like an applicant
+)
+
+// Remnant is a node that is still admitted, although it may have to leave.
+type Remnant struct {
+	Node         chain.Address
+	Organisation string // "" if none is known
+	Cause        Cause
+}
+
+// IsFault reports whether the operators have decided that the node leaves.
+func (r Remnant) IsFault() bool { return r.Cause <= Expelled }
+
+// Remnants returns what is left of members that have left in part. former are nodes that are known
+// to have been validators.
+func (g Group) Remnants(former []chain.Address) (found []Remnant) {
+	for _, n := range g.nodes() {
+		r := Remnant{Node: n.ID, Organisation: g.organisationOf(n)}
+		switch _, removed := g.organisation(r.Organisation); {
+		case removed:
+			r.Cause = OrganisationRemoved
+		case g.IsValidator(n.ID):
+			continue
+		case n.Leaving && !g.votesOn(r.Organisation):
+			r.Cause = Expelled
+		case slices.Contains(former, n.ID):
+			r.Cause = FormerValidator
+		case r.Organisation == "" && len(g.Organisations.Organisations) > 0:
+			r.Cause = Unaffiliated
+		default:
+			continue
+		}
+		found = append(found, r)
+	}
+	return found
+}
+
+// votesOn reports whether a vote to remove an organisation is open.
+func (g Group) votesOn(organisation string) bool {
+	return slices.ContainsFunc(g.Organisations.Proposals, func(p client.OrganisationProposal) bool {
+		return p.Organisation == organisation && p.Administrator == ""
+	})
+}
+
+// Describe says what a remnant can still do, and which command ends that.
+func (g Group) Describe(r Remnant) (found, fix string) {
+	still, where := g.Roles(r.Node), g.WhereToExpel(r.Node)
+	switch node := g.Label(r.Node); r.Cause {
+	case OrganisationRemoved:
+		return fmt.Sprintf("%s is removed, but its node %s is still %s", r.Organisation, r.Node, still), fmt.Sprintf("run lp2pnode expel %s %s", r.Organisation, where)
+	case Expelled:
+		return fmt.Sprintf("you have expelled %s, but it is still %s", node, still), fmt.Sprintf("run lp2pnode expel %s %s", r.Node, where)
+	case FormerValidator:
+		found = fmt.Sprintf("%s is no longer a validator, but still %s", node, still)
+	default:
+		found = fmt.Sprintf("%s belongs to no known organisation, but is %s", node, still)
+	}
+	return found, fmt.Sprintf("if it should leave, run lp2pnode expel %s %s", r.Node, where)
+}
+
+// Roles says on which lists a node is, and what that lets it do.
+func (g Group) Roles(id chain.Address) string {
+	var roles []string
+	if g.IsValidator(id) {
+		roles = append(roles, "a validator")
+	}
+	if g.IsMember(id) {
+		roles = append(roles, "a member")
+	}
+	if id == g.Members.Owner {
+		return strings.Join(roles, ", ") + " and the owner of the group, so it reads the chain and can invite others"
+	}
+	return strings.Join(roles, " and ") + ", so it reads the chain"
+}
+
+// WhereToExpel says whose command the removal of a node still needs.
+func (g Group) WhereToExpel(id chain.Address) string {
+	owner := g.Members.Owner
+	switch {
+	case id == owner, g.IsValidator(id) && (owner == "" || g.IsValidator(owner)):
+		return "on each validator"
+	case g.IsValidator(id):
+		return "on each validator and on the owner of the group, " + g.Label(owner)
+	}
+	return "on the owner of the group, " + g.Label(owner)
+}
