@@ -16,3 +16,6 @@ func (s *Sender) Rules(ctx context.Context) (*chain.Rules, error) { return s.fet
 func (s *Sender) RecordOnce(ctx context.Context, text string) (*chain.Receipt, error) {
 	return s.record(ctx, SendOptions{Once: true}, text)
 }
+
+// Client returns the client of the node to which the Sender submits.
+func (s *Sender) Client() *Client { return s.client }

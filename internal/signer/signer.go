@@ -63,10 +63,17 @@ func sign(s crypto.Signer, message []byte) (none chain.Signature, err error) {
 	}
 	signature, err := s.Sign(rand.Reader, message, crypto.Hash(0))
 	if err != nil {
-		return none, fmt.Errorf("cannot sign with key %s: %w", chain.AddressOf(public), err)
+		return none, &RefusedError{fmt.Errorf("cannot sign with key %s: %w", chain.AddressOf(public), err)}
 	}
 	if !ed25519.Verify(public, message, signature) {
-		return none, fmt.Errorf("the signer of key %s returned a wrong signature: it must sign the whole message with plain Ed25519", chain.AddressOf(public))
+		return none, &RefusedError{fmt.Errorf("the signer of key %s returned a wrong signature: it must sign the whole message with plain Ed25519", chain.AddressOf(public))}
 	}
 	return chain.Signature(signature), nil
 }
+
+// RefusedError means that a signer has given no valid signature. Asking it again may disturb a person,
+// or use up the tries of an HSM.
+type RefusedError struct{ Err error }
+
+func (e *RefusedError) Error() string { return e.Err.Error() }
+func (e *RefusedError) Unwrap() error { return e.Err }

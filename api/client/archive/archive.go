@@ -12,7 +12,8 @@ import (
 )
 
 // Sender gets the batches into the chain. A *client.Sender is one. Give that a Dir, so that a batch
-// is recorded only once across a crash.
+// is recorded only once across a crash. A type that wraps a *client.Sender should embed it, because its
+// methods Client and RenewReceipt find an old copy of a receipt file and a receipt that the chain has lost.
 type Sender interface {
 	Address() chain.Address
 	Rules(context.Context) (*chain.Rules, error)
@@ -29,7 +30,7 @@ type Options struct {
 	Delay func(error)
 	// Rotated gets the new name of a receipt file whose log has ended under Follow, and its number of lines.
 	Rotated func(receiptFile string, lines uint64)
-	// Warn gets each problem with a log or its disk that does not end the call.
+	// Warn gets each problem that does not end the call, such as a pattern of .lp2pignore without effect.
 	Warn func(error)
 
 	// Finished says that nobody writes to the log of RecordLog any more, so it is recorded to its last byte.
@@ -115,7 +116,7 @@ func Record(ctx context.Context, s Sender, dir, receiptFile string, o Options) (
 	if differs != nil && (f.Receipt != nil || !errors.Is(differs, ErrExists)) {
 		return nil, differs
 	}
-	if err := proveArchive(ctx, s, f); err != nil { // also if the directory differs: the root may be on its way
+	if err := f.prove(ctx, s); err != nil { // also if the directory differs: the root may be on its way
 		return &f.Result, err
 	}
 	if differs != nil {
@@ -179,22 +180,4 @@ func compareAgain(ctx context.Context, f *file, files *tree) error {
 		return err
 	}
 	return existsf(f.Path, "records %s as it was before %q changed: to record it as it is, choose another name", files.dir.Name(), first)
-}
-
-// proveArchive gets the receipt. If the file has one, the node must confirm its block.
-func proveArchive(ctx context.Context, s Sender, f *file) error {
-	var data string
-	if f.Receipt != nil {
-		data = f.Receipt.Transaction.Data
-	} else {
-		data = f.waiting[0].String()
-	}
-	r, err := s.RecordOnce(ctx, data)
-	if err != nil || f.Receipt != nil && f.Receipt.Header.Hash == r.Header.Hash {
-		return err
-	}
-	if err := f.addReceipt(r); err != nil {
-		return err
-	}
-	return f.sync()
 }

@@ -28,6 +28,7 @@ const (
 type batcher struct {
 	Options
 	sender Sender
+	signer *signerBackoff
 	file   *file
 	rules  *chain.Rules // nil until the node has answered, also about loaded
 	loaded *file        // what the file had when it was opened
@@ -94,7 +95,7 @@ func (b *batcher) run(ctx context.Context) (err error) {
 		case <-syncs.C:
 			err = b.everySecond()
 		case b.inputErr = <-b.input:
-			b.input, b.endedAt = nil, time.Now()
+			b.endInput()
 		case why := <-b.failures:
 			err = b.handle(why)
 		case <-ctx.Done():
@@ -122,7 +123,7 @@ func (b *batcher) advance(ctx context.Context) error {
 	if b.rules == nil || b.preparing != nil {
 		return nil
 	}
-	if (b.due || b.input == nil) && len(b.flights)+len(b.file.unsent(len(b.flights))) < maxInFlight {
+	if (b.due || b.input == nil) && len(b.flights)+len(b.file.unsent(len(b.flights))) < maxInFlight && (!b.signer.hasRefused() || len(b.flights) == 0) {
 		b.due = false
 		if _, err := b.file.seal(); err != nil {
 			return err
@@ -137,7 +138,7 @@ func (b *batcher) advance(ctx context.Context) error {
 	}
 	if prepare := b.prepare; prepare != nil {
 		b.preparing = retry(ctx, b, func() (bool, error) {
-			err := prepare(ctx)
+			err := b.signer.do(ctx, func() error { return prepare(ctx) })
 			if b.noteRevoked(err) {
 				return false, nil
 			}
@@ -153,8 +154,11 @@ func (b *batcher) advance(ctx context.Context) error {
 
 // record returns neither a receipt nor an error if the key is revoked. So the earlier batches get
 // their receipts before the log ends.
-func (b *batcher) record(ctx context.Context, batch string) (*chain.Receipt, error) {
-	r, err := b.sender.RecordOnce(ctx, batch)
+func (b *batcher) record(ctx context.Context, batch string) (r *chain.Receipt, err error) {
+	err = b.signer.do(ctx, func() (err error) {
+		r, err = b.sender.RecordOnce(ctx, batch)
+		return err
+	})
 	if b.noteRevoked(err) {
 		return nil, nil
 	}
@@ -230,14 +234,32 @@ func (b *batcher) report(why error) {
 
 // checkStall reports a batch that the node has taken, but that the chain does not decide.
 func (b *batcher) checkStall() {
-	if len(b.flights) == 0 && b.preparing == nil {
+	if len(b.flights) == 0 && b.preparing == nil || b.signer.hasRefused() {
 		b.moved = time.Now()
 	} else if waited := time.Since(b.moved); waited > max(patience, 3*maxInFlight*b.rules.Params.BlockInterval()) {
 		b.report(fmt.Errorf("no batch has got its receipt for %s: check that the chain makes blocks, and that the fee is high enough", waited.Round(time.Second)))
 	}
 }
 
+func (b *batcher) endInput() {
+	if b.input, b.endedAt = nil, time.Now(); !b.Follow {
+		close(b.signer.hurry)
+	}
+}
+
+// warnOfLongerLine names a line that was recorded again. Only an unsigned mark has said that it had no end.
+func (b *batcher) warnOfLongerLine() {
+	b.file.mu.Lock()
+	line := b.file.longer
+	b.file.longer = 0
+	b.file.mu.Unlock()
+	if line > 0 {
+		b.Warn(fmt.Errorf("line %d of %s has become longer and is recorded again, so the log is valid only with a reservation: unless its program stopped in the middle of that line, find out who changed it", line, b.file.Path))
+	}
+}
+
 func (b *batcher) everySecond() error {
+	b.warnOfLongerLine()
 	if b.checkStall(); b.tick != nil {
 		b.tick()
 	}

@@ -37,6 +37,7 @@ type file struct {
 	to      *record.BatchWriter // nil after close; guarded by mu
 	waiting []record.Batch      // sealed, and without a receipt; guarded by mu
 	first   record.Batch        // of a log, if this process has sealed it; guarded by mu
+	longer  uint64              // the line that was recorded again, until a warning has named it; guarded by mu
 	marked  bool                // the log has begun as lost, which its salts say; guarded by mu
 }
 
@@ -302,7 +303,7 @@ func (f *file) extend(whole *record.Leaf) error {
 			err = f.salt(whole)
 		}
 		if err == nil {
-			f.New++
+			f.New, f.longer = f.New+1, f.Items
 			err = f.to.AddAgain(whole)
 		}
 		return err

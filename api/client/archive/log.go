@@ -118,6 +118,9 @@ func openLog(ctx context.Context, s Sender, path string, o Options, visit func(*
 		return nil, err
 	}
 	b := &batcher{sender: s, file: f, Options: o, loaded: &file{Locked: f.Locked, Result: f.Result, waiting: f.unsent(0)}}
+	if b.signer = newSignerBackoff(); f.Receipt != nil {
+		b.prepare = func(ctx context.Context) error { return f.renewLog(ctx, s) }
+	}
 	if rules == nil {
 		return b, nil
 	}
@@ -140,6 +143,7 @@ func (b *batcher) take(ctx context.Context, input func() error) (*Result, error)
 	go func() { ended <- input() }()
 	b.input = ended
 	err := b.run(ctx)
+	b.warnOfLongerLine()
 	err = cmp.Or(err, b.file.close())
 	return b.file.result(), err
 }

@@ -251,7 +251,12 @@ func (w *follower) copyLog(ctx context.Context, b *batcher, t *tail, log *source
 	running.Add(1)
 	recorded := w.result.Items
 	b.tick = w.tell
-	b.prepare = func(ctx context.Context) error { return w.series.announce(ctx, b.file) }
+	b.prepare = func(ctx context.Context) error {
+		if err := w.series.announce(ctx, b.file); err != nil {
+			return err
+		}
+		return b.file.renewLog(ctx, w.sender)
+	}
 	w.result, err = b.take(ctx, func() (err error) {
 		defer running.Done()
 		if w.catalog.locating = log == nil; log == nil {

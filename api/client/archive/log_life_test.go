@@ -134,7 +134,11 @@ func (l *life) start() {
 	ended := make(chan error)
 	go func() {
 		_, err := archive.RecordLog(ctx, l, filepath.Join(l.logs, "app.log"), l.receipt(), archive.Options{
-			Follow: true, Warn: func(why error) { l.t.Errorf("a warning: %v", why) },
+			Follow: true, Warn: func(why error) {
+				if !strings.Contains(why.Error(), "has become longer") { // as a torn line may
+					l.t.Errorf("a warning: %v", why)
+				}
+			},
 			Rotated: func(string, uint64) {
 				l.mu.Lock()
 				defer l.mu.Unlock()

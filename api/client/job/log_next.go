@@ -7,6 +7,7 @@ import (
 	"iter"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/api/client/internal/logchain"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 )
@@ -43,20 +44,11 @@ func around(ctx context.Context, node *client.Client, key chain.Address, hash ch
 // successor returns the first batch by which a key continues one. That is zero if the node has none,
 // or if the key was stolen at that time.
 func successor(ctx context.Context, node *client.Client, key chain.Address, hash chain.Hash) (none placed, _ error) {
-	for b, err := range around(ctx, node, key, hash) {
-		if err != nil {
-			return none, err
-		} else if b.Previous != hash {
-			continue
-		}
-		if b.organisation != "" {
-			if account, err := node.Account(ctx, key); err != nil || account.Writer.StolenAt(b.at.Height) {
-				return none, err
-			}
-		}
-		return b, nil
+	next, err := logchain.Next(ctx, node, key, hash)
+	if err != nil || next.Batch.Lines == 0 {
+		return none, err
 	}
-	return none, nil
+	return placed{next.Batch, hashOf(next.Data), next.ID, next.Location, next.Organisation}, nil
 }
 
 // nextBatch returns the transaction that continues a batch of a log, or zero if the node has none.

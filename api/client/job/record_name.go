@@ -3,14 +3,12 @@ package job
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"sync"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
-	"github.com/lp2pnode/lp2pnode/api/client/archive"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/walk"
@@ -89,11 +87,11 @@ func (s *batchSender) nameContinued(ctx context.Context) error {
 	return err
 }
 
-// checkTime is how long the lines of a log wait for the answers of CheckLog.
+// checkTime is the time between two tries to name a continued log.
 const checkTime = 10 * time.Second
 
-// CheckLog refuses an old copy of a receipt file, and notes a log that may lack its name.
-func (s *batchSender) CheckLog(ctx context.Context, receiptFile string, last []record.Batch) error {
+// CheckLog notes that a log is continued, which may lack its name.
+func (s *batchSender) CheckLog(ctx context.Context, receiptFile string, _ []record.Batch) error {
 	if s.subject != "" {
 		first, err := firstBatch(ctx, receiptFile)
 		if err != nil {
@@ -102,18 +100,6 @@ func (s *batchSender) CheckLog(ctx context.Context, receiptFile string, last []r
 		s.naming.Lock()
 		s.owed = first
 		s.naming.Unlock()
-	}
-	ctx, cancel := context.WithTimeout(ctx, checkTime)
-	defer cancel()
-	for i, b := range last {
-		next, err := successor(ctx, s.node, s.Address(), hashOf(b.String()))
-		if err != nil {
-			return err
-		}
-		if next.Lines > 0 && (i+1 == len(last) || next.Batch != last[i+1]) {
-			return fmt.Errorf("%s %w, but is an old copy: its log goes on after line %d in transaction %s; continue the newest copy, or choose another name for a new log",
-				receiptFile, archive.ErrExists, b.After+b.Lines, next.id)
-		}
 	}
 	select {
 	case s.checked <- struct{}{}:

@@ -1,0 +1,99 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/lp2pnode/lp2pnode/api/client/internal/logchain"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/chain/record"
+)
+
+// renewLog leaves the file of a log with a last receipt that is valid at the node. After a recovery, it
+// records the batches again that the chain has lost. No batch may be on its way.
+func (f *file) renewLog(ctx context.Context, s Sender) error {
+	held := f.result().Receipt
+	node, canAsk := s.(renewer)
+	if held == nil || !canAsk {
+		return nil
+	}
+	renewed, err := node.RenewReceipt(ctx, held)
+	if err != nil || renewed == held {
+		return err
+	}
+	lost, err := f.lostBatches(ctx, s, held.Transaction.Data)
+	if err != nil {
+		return err
+	}
+	for batches := range slices.Chunk(lost, maxInFlight) {
+		if err := recordAll(ctx, s, batches); err != nil {
+			return err
+		}
+	}
+	if renewed == nil {
+		if renewed, err = s.RecordOnce(ctx, held.Transaction.Data); err != nil {
+			return err
+		}
+	}
+	if err := f.write(func() error { f.Receipt = renewed; return f.to.AddReceipt(renewed) }); err != nil {
+		return err
+	}
+	return f.sync()
+}
+
+// lostBatches returns the batches up to last that the chain lacks, the oldest first. Batches overtake
+// each other, so the search goes on until it has found as many in a row as may be without a receipt.
+func (f *file) lostBatches(ctx context.Context, s Sender, last string) (lost []record.Batch, _ error) {
+	batches, err := f.batchesUpTo(ctx, last)
+	node, canAsk := s.(nodeSender)
+	if err != nil || !canAsk {
+		return batches, err
+	}
+	for i, found := len(batches)-1, 0; i >= 0 && found <= maxUnproved; i-- {
+		has, err := logchain.Has(ctx, node.Client(), s.Address(), batches[i])
+		if err != nil {
+			return nil, err
+		}
+		if found++; !has {
+			lost, found = append(lost, batches[i]), 0
+		}
+	}
+	slices.Reverse(lost)
+	return lost, nil
+}
+
+// batchesUpTo returns the batches of a log up to one. The file was checked when it was opened.
+func (f *file) batchesUpTo(ctx context.Context, last string) (batches []record.Batch, _ error) {
+	for lines := json.NewDecoder(input.NewReader(f.reader(ctx))); ; {
+		var line struct {
+			After, Lines   uint64
+			Previous, Root chain.Hash
+		}
+		if err := lines.Decode(&line); err != nil {
+			return nil, fmt.Errorf("cannot read the batches of %s: %w", f.Path, err)
+		}
+		if line.Lines == 0 {
+			continue
+		}
+		b := record.Batch{After: line.After, Lines: line.Lines, Previous: line.Previous, Root: line.Root}
+		if batches = append(batches, b); b.String() == last {
+			return batches, nil
+		}
+	}
+}
+
+// recordAll records batches at the same time, and returns the first error.
+func recordAll(ctx context.Context, s Sender, batches []record.Batch) error {
+	errs := make([]error, len(batches))
+	var running sync.WaitGroup
+	for i, b := range batches {
+		running.Go(func() { _, errs[i] = s.RecordOnce(ctx, b.String()) })
+	}
+	running.Wait()
+	return cmp.Or(errs...)
+}
