@@ -241,6 +241,9 @@ func (p *program) useOrganisations() {
 	}
 	n.ask("organisation replace-key", n.ask("writer request", "south --key south-2")["$.line"], "--wait")
 	n.ask("organisation remove", "south --wait")
+	if p.facts["command expel"] {
+		n.ask("expel", "south")
+	}
 	n.ask("organisation list")
 	n.ask("writer list")
 	n.ask("account", keys["lost"])
