@@ -76,11 +76,12 @@ func (v *verifier) verifyExport(ctx context.Context, dir string) (err error) {
 // printExportVerdict lists the findings. Of those that many receipts share, it shows the first.
 func printExportVerdict(out *printer, v *audit.ExportVerdict) {
 	out.printf("%s: %s\n\n%s\n", v.Result, v.Summary, v.Basis)
-	separator := "\n"
+	if len(v.Findings) > 0 {
+		out.printf("\n")
+	}
 	for i, f := range v.Findings {
 		if i == 0 || !f.IsPassedOn() || f.Code != v.Findings[i-1].Code {
-			out.printf("%s%s: %s\n", separator, f.Code, f.Text)
-			separator = ""
+			out.printf("%s: %s\n", f.Code, f.Text)
 		}
 	}
 }

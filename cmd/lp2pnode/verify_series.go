@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -47,21 +48,50 @@ func (v *verifier) verifySeries(ctx context.Context, receiptFile string) (err er
 	o.Path = v.file
 	defer v.collectSooner()()
 	found, err := audit.Series(ctx, receiptFile, o)
-	if err := show(v.cli, printSeriesVerdict)(found, err); err != nil {
+	if err != nil {
+		return asUsage(err)
+	}
+	found.Basis += adviseOnSeries(found, o)
+	if err := show(v.cli, printSeriesVerdict)(found, nil); err != nil {
 		return asUsage(err)
 	}
 	return resultError(found.Result)
+}
+
+// adviseOnSeries says what to do about a verdict. Each sentence begins with a space.
+func adviseOnSeries(v *audit.SeriesVerdict, o audit.SeriesOptions) (advice string) {
+	say := func(sentence string, codes ...record.Code) {
+		if slices.ContainsFunc(v.Findings, func(f audit.Finding) bool { return slices.Contains(codes, f.Code) }) {
+			advice += " " + sentence
+		}
+	}
+	if v.Result == record.Valid && o.Period == (audit.Period{}) {
+		advice = " To demand a period, pass --since and --until."
+	}
+	say("Pass the genesis file of the chain with --genesis, or name one of its nodes with --api.", record.CodeNoTrust)
+	say("To compare the logs, pass their directory with --file.", record.CodeNotCompared)
+	say("The receipts of the links are in the file with the ending .links beside the receipt files, and a node has them too. Only record --follow makes links, and logs of earlier releases have none.",
+		audit.CodeStartUnproved, audit.CodeEndUnproved)
+	say("If the recorder still runs, try again after the next blocks, or demand a period that has ended with --until.",
+		record.CodeLogGrown, record.CodeNoReceiptYet, audit.CodeNoSuccessor, audit.CodeLogUnrecorded)
+	if o.Numbering == "" {
+		say("If the program gives its newest file the highest number, as Log4j does, pass --numbering ascending.", audit.CodeLogMisnamed)
+	}
+	return advice
 }
 
 // printSeriesVerdict lists the findings, and which file is which log. If nothing is trusted, every
 // receipt has the same finding, so it shows only the first.
 func printSeriesVerdict(out *printer, v *audit.SeriesVerdict) {
 	out.printf("%s: %s\n\n%s\n", v.Result, v.Summary, v.Basis)
-	separator, untrusted := "\n", false
+	if len(v.Findings) > 0 {
+		out.printf("\n")
+	}
+	untrusted := false
 	for _, f := range v.Findings {
 		if f.Code != record.CodeNoTrust || !untrusted {
-			out.printf("%s%s: %s\n", separator, string(f.Code), f.Text)
-			separator, untrusted = "", untrusted || f.Code == record.CodeNoTrust
+			out.printf("%s: %s\n", f.Code, f.Text)
+			untrusted = untrusted || f.Code == record.CodeNoTrust
 		}
 	}
 	if len(v.Logs) > 0 {

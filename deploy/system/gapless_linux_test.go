@@ -20,7 +20,7 @@ func TestEachRemovedOrReplacedRecordOfAnExportIsFound(t *testing.T) {
 	north.output("lp2pnode records --gapless --receipts export --from " + key)
 	verify := "lp2pnode verify copy --gapless --api off --genesis " + defaultData + "/genesis.json --since 2020 --from " + key
 	north.says("cp -r export copy && "+verify, 0, "^VALID: the export has every transaction of "+key)
-	north.says(verify+" --until 2998", 2, "^NOT PROVED YET: .*not closed")
+	north.says(verify+" --until 2998", 2, "^NOT PROVED YET: .*not closed.*\n\n.*\n\nperiod_open: ")
 	north.says(verify+" --current", 2, "cannot check --current")
 	first, err := strconv.Atoi(strings.TrimSpace(north.output(`jq .transaction.nonce $(grep -l '"invoice 0"' export/*)`)))
 	if err != nil {

@@ -108,7 +108,7 @@ func TestSeriesOfTheFollowerShowsEachEdit(t *testing.T) {
 	f.expect(f.series(append(node, "--json", "--subject", "app-log")...), 0, `"code": "valid"`)
 
 	const second, lastButOne = `"$(ls app-*.jsonl | sed -n 2p)"`, `"$(ls app-*.jsonl | tail -1)"`
-	f.expect(f.edited("sed -i s/evening/night/ logs/*0302").series(), 1, "differs: log 2, recorded between", "line 2 of")
+	f.expect(f.edited("sed -i s/evening/night/ logs/*0302").series(), 1, ".\n\ndiffers: log 2, recorded ", "line 2 of")
 	f.expect(f.edited("rm logs/*0302 "+second).series(), 1, "log_missing: log 2,")
 	f.expect(f.edited("cd logs; mv *0302 x; mv *0303 app.log-20260302; mv x app.log-20260303").series(), 0, "log_misnamed: ")
 	oldest := f.edited("rm logs/*0301.gz")

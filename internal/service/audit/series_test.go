@@ -85,7 +85,7 @@ func TestADeletionAtAnEndShowsOnlyAgainstAPeriod(t *testing.T) {
 	r.removeAfter(4)
 	v := r.verify(t, always)
 	expect(t, v.Verdict, record.Valid)
-	says(t, v.Summary+v.Basis, "in logs 3 to 4", "logs 1 to 2 are gone", "--until or --current")
+	says(t, v.Summary+v.Basis, "in logs 3 to 4", "logs 1 to 2 are gone", "whether the newest lines or logs were removed")
 	expect(t, r.verify(t, days(3, 3)).Verdict, record.Valid)
 	expect(t, r.verify(t, days(2, 3)).Verdict, record.NotValid, audit.CodeLogMissing)
 	expect(t, r.verify(t, days(1, 1)).Verdict, record.NotValid, audit.CodeLogMissing)

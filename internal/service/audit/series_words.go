@@ -3,7 +3,6 @@ package audit
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/lp2pnode/lp2pnode/chain/record"
@@ -33,7 +32,7 @@ func (s *series) addWords(v *SeriesVerdict) {
 		claim = fmt.Sprintf("%s is %s from %s to %s, with %s in %s", subject, state, date(v.Since), date(v.Until), count(int(lines), "line"), logs.named("log"))
 	}
 	v.Summary = v.headline(subject, claim)
-	v.Basis = strings.Join(slices.Concat(s.limits(v), s.advice(v)), " ")
+	v.Basis = strings.Join(s.basis(v), " ")
 }
 
 // log names the log of a finding by its number, or else by a file.
@@ -46,6 +45,10 @@ func (f Finding) log() string {
 
 func describeInSeries(f Finding) string {
 	switch {
+	case f.Code == record.CodeNotCompared:
+		return "no log was compared with its receipt file"
+	case f.Code == record.CodeNoTrust: // one hash cannot confirm many receipts
+		return "nothing that you trust confirms the receipts in " + f.Receipt
 	case f.IsPassedOn() && f.Lines != nil:
 		return fmt.Sprintf("%s, %s: %s", f.Receipt, f.Lines.named("line"), f.said)
 	case f.IsPassedOn() && !f.Until.IsZero():
@@ -102,8 +105,8 @@ func describeMissing(f Finding) string {
 	return fmt.Sprintf("%s, recorded%s, %s", f.log(), f.when(), f.Logs.verb("is missing, or its receipt file is", "are missing, or their receipt files are"))
 }
 
-// limits says what a verdict depends on, and what it leaves open.
-func (s *series) limits(v *SeriesVerdict) (sentences []string) {
+// basis says what a verdict depends on, and what it leaves open.
+func (s *series) basis(v *SeriesVerdict) (sentences []string) {
 	say := func(format string, args ...any) { sentences = append(sentences, fmt.Sprintf(format, args...)) }
 	switch {
 	case v.Result != record.Valid:
@@ -116,7 +119,7 @@ func (s *series) limits(v *SeriesVerdict) (sentences []string) {
 	switch {
 	case len(v.Logs) == 0:
 	case v.Earlier != nil && s.Period.Since.IsZero():
-		say("Before that, %s %s gone, which retention explains as well as a deletion does. To demand a beginning, pass --since.", v.Earlier.named("log"), v.Earlier.verb("is", "are"))
+		say("Before that, %s %s gone, which retention explains as well as a deletion does.", v.Earlier.named("log"), v.Earlier.verb("is", "are"))
 	case v.Earlier != nil && v.Result == record.Valid:
 		say("The verdict says nothing about %s, before the period.", v.Earlier.named("log"))
 	case v.Logs[0].Number == 1:
@@ -125,26 +128,13 @@ func (s *series) limits(v *SeriesVerdict) (sentences []string) {
 	if v.Result == record.Valid && !s.Period.Until.IsZero() {
 		say("Lines and logs that were recorded after the period may be missing.")
 	} else if v.Result == record.Valid && !s.asked {
-		say("The files cannot show whether the newest lines or logs were removed. To rule that out, pass --until or --current.")
+		say("The files cannot show whether the newest lines or logs were removed. Only a node, or a period with an end, rules that out.")
 	}
-	return sentences
-}
-
-// advice says what to do about the findings.
-func (s *series) advice(v *SeriesVerdict) (sentences []string) {
-	say := func(text string, codes ...record.Code) {
-		if slices.ContainsFunc(codes, v.has) {
-			sentences = append(sentences, text)
-		}
+	if v.has(CodePeriodOpen) {
+		say("Any later batch of the series closes a period.")
 	}
-	say("Pass the genesis file of the chain with --genesis, or name one of its nodes with --api.", record.CodeNoTrust)
-	say("To compare the logs, pass their directory with --file.", record.CodeNotCompared)
-	say("The receipts of the links are in the file with the ending .links beside the receipt files, and a node has them too. Only record --follow makes links, and logs of earlier releases have none.", CodeStartUnproved, CodeEndUnproved)
-	say("If the recorder still runs, try again after the next blocks, or demand a period that has ended with --until.", record.CodeLogGrown, record.CodeNoReceiptYet, CodeNoSuccessor, CodeLogUnrecorded)
-	say("Any later batch of the series closes a period.", CodePeriodOpen)
-	say("A program may write to a rotated file, but nobody can tell that from lines that somebody has appended.", CodeLogContinued)
-	if s.Numbering == "" {
-		say("If the program gives its newest file the highest number, as Log4j does, pass --numbering ascending.", CodeLogMisnamed)
+	if v.has(CodeLogContinued) {
+		say("A program may write to a rotated file, but nobody can tell that from lines that somebody has appended.")
 	}
 	return sentences
 }

@@ -42,6 +42,8 @@ func (f Finding) when() string {
 		return " from " + date(f.Since) + " on"
 	case f.Since.IsZero():
 		return " by " + date(f.Until)
+	case date(f.Since) == date(f.Until):
+		return " on " + date(f.Since)
 	}
 	return fmt.Sprintf(" between %s and %s", date(f.Since), date(f.Until))
 }
