@@ -2,13 +2,16 @@ package system_test
 
 import (
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
 // BenchmarkSeries lets the follower record a year of daily logs, and compares the check of the series
-// with those of its logs. It needs 1 GB of disk. With -short it only tries itself out.
+// with those of its logs. It needs 1.1 GB of disk. With -short it only tries itself out.
 func BenchmarkSeries(b *testing.B) {
 	days, lines, binary := 3, 100, "lp2pnode"
 	if !testing.Short() {
@@ -26,8 +29,19 @@ func BenchmarkSeries(b *testing.B) {
 		if day > 0 {
 			logs = append(logs, f.rotate(date.AddDate(0, 0, -1).Format("-20060102")))
 		}
-		f.write(text.String())
+		if err := os.WriteFile(f.log, []byte(text.String()), 0o600); err != nil {
+			b.Fatal(err)
+		}
+		if day == 0 { // a running follower would wait some seconds for late lines after each rotation
+			f.write("")
+			stop()
+		}
 	}
+	stop = f.start()
+	for day := 1; day < days; day++ {
+		nodetest.Await(b, "the next log", func() bool { return len(f.dated()) >= day })
+	}
+	f.write("")
 	stop()
 	logs, receipts := append(logs, f.log), append(f.dated(), f.receipt)
 	for b.Loop() {
