@@ -108,21 +108,21 @@ func TestVerdictSaysWhatBecameOfARecord(t *testing.T) {
 	}
 	inBothPages(b, n.url, func(offline bool) {
 		for _, c := range []struct {
-			receipt              []byte
-			content, end, notice string
+			receipt                     []byte
+			content, label, end, notice string
 		}{
-			{receiptOf(final), "final", " UTC.", "The node has no later record"},
-			{archive, "archived", ", but its issuer has withdrawn it.", "in block 4, which is not final yet."},
-			{receiptOf(draft), "draft", ", but its issuer has replaced it.", "with transaction " + final.ID().String()},
+			{receiptOf(final), "final", "", " UTC.", "The node has no later record"},
+			{archive, "archived", "withdrawn: ", ", but its issuer has withdrawn it.", "in block 4, which is not final yet."},
+			{receiptOf(draft), "draft", "replaced: ", ", but its issuer has replaced it.", "with transaction " + final.ID().String()},
 		} {
 			if offline {
-				c.end, c.notice = " UTC.", "This page cannot know whether the issuer replaced or withdrew the record"
+				c.label, c.end, c.notice = "", " UTC.", "This page cannot know whether the issuer replaced or withdrew the record"
 			}
 			b.giveContent(func() { b.choose("#thefile", "copy.txt", []byte(c.content)) })
 			eval[string](b, fmt.Sprintf("(%s)(%s, null, 'copy.txt')", enterReceipt, quote(string(c.receipt))))
 			b.paste("#trust", eval[string](b, `document.querySelector("#tiphash").textContent`))
 			got := eval[[2]string](b, `["#verdict", "#standing"].map((e) => document.querySelector(e).textContent)`)
-			if !strings.HasPrefix(got[0], "VALID: copy.txt") || !strings.HasSuffix(got[0], c.end) || !strings.Contains(got[1], c.notice) {
+			if !strings.HasPrefix(got[0], "VALID: "+c.label+"copy.txt") || !strings.HasSuffix(got[0], c.end) || !strings.Contains(got[1], c.notice) {
 				t.Errorf("%s, offline %t: want %q and %q, got %q", c.content, offline, c.end, c.notice, got)
 			}
 		}

@@ -125,7 +125,7 @@ func TestOutsiderGetsTheVerdictOfAProofInTwoActions(t *testing.T) {
 			b.awaitText("#compared", "That is the hash of the chain")
 			b.awaitVerdict("valid")
 			b.checkPrint(contractName+" was on record by", hash, receipt.Tip.Hash.String(), "lp2pnode receipt "+receipt.Transaction.ID().String(),
-				"lp2pnode verify proof.html --file DOCUMENT --genesis GENESIS")
+				"lp2pnode verify proof.html --file DOCUMENT --genesis GENESIS", "and so vouch for the date", "These validators have signed block")
 		}
 
 		eval[bool](b, `(scrollTo(0, 0), true)`)
@@ -176,7 +176,7 @@ func TestBothPagesSaveAndTakeAProofWithoutTrustingIt(t *testing.T) {
 	call(b, cdpbrowser.SetDownloadBehavior, cdpbrowser.SetDownloadBehaviorParams{Behavior: "allow", DownloadPath: saved})
 	b.open(n.url + "/#/receipt/" + receipt.Transaction.ID().String())
 	b.awaitVerdict("not_compared")
-	b.checkPrint(n.Rules().Genesis().Hash.String())
+	b.checkPrint(n.Rules().Genesis().Hash.String(), "Reservations", "No file was compared with the record.")
 	b.do(chromedp.Click(chromedp.CSS("#saveproof")))
 	var raw []byte
 	n.until("the saved proof", func() bool {

@@ -3,7 +3,7 @@
 import { decide, isObjection, NOT_VALID, VALID } from "./findings.js";
 import { basisOf, reservationsOf, summaryOf } from "./words.js";
 import { noticeOf } from "./wordsissuer.js";
-import { explainTrust, sayBy } from "./wordstrust.js";
+import { sayBy, vouchingOf } from "./wordstrust.js";
 
 /**
  * @typedef {object} Conclusion
@@ -12,7 +12,7 @@ import { explainTrust, sayBy } from "./wordstrust.js";
  * @property {{code: string, result: string}[]} findings all of them, the deciding one first
  * @property {string} summary what is proved, or why not
  * @property {string} basis what the result depends on, or what to do
- * @property {string} vouching the part of basis that says who vouches for the record and its date
+ * @property {string} vouching who vouches for the record and its date, in words for a certificate
  * @property {string[]} reservations each reservation and limit of a proved record, in whole sentences
  * @property {string} [by] the date or block by which the receipt's record existed, if that is proved
  * @property {string} [organisation] if it is proved
@@ -32,7 +32,7 @@ export function conclusionOf(report) {
   const dated = report.isProved() && !report.findings.some((f) => f.scope === "receipt" && isObjection(f));
   return {
     ...decision, status, summary: summaryOf(report), basis: basisOf(report), notice: noticeOf(report),
-    vouching: explainTrust(report).join(" "), reservations: proved ? reservationsOf(report) : [],
+    vouching: vouchingOf(report), reservations: proved ? reservationsOf(report) : [],
     by: dated ? sayBy(report) : undefined,
     organisation: proved && report.v?.organisation || undefined, witnessed: proved ? report.witnessed : undefined,
     uncompared: decision.result === VALID && report.has("not_compared") && !report.items?.leaf?.line,

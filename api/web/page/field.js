@@ -6,6 +6,7 @@ import { fill, h, setText } from "./dom.js";
 import { dropZone } from "./drop.js";
 import { parseGenesis } from "./finality.js";
 import { bytes, count } from "./format.js";
+import { isTimeStamp } from "./formats.js";
 import { readText } from "./input.js";
 import { storedArchive } from "./outbox.js";
 import { pair } from "./pairing.js";
@@ -128,6 +129,9 @@ export class Field {
       if (await isGenesis(file)) {
         row.spare = false;
         fill(row.notes, h("p", { class: "quiet" }, "This is a genesis file. The page checks receipts only against the chain of its node."));
+      } else if (await isTimeStamp(file)) {
+        row.spare = false;
+        fill(row.notes, h("p", { class: "quiet" }, "This is a time-stamp, which the page cannot check. Give it to lp2pnode verify."));
       }
       return showFile(this, row, file, signal);
     }

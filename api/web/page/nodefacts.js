@@ -26,7 +26,7 @@ async function askNode(r, id, laterNeeded) {
   if (tip.failure) return { blocks, unanswered: tip.failure };
   // A node that is behind may lack a later record, but those that it has exist.
   const vouches = record?.block === r.header.hash && !(behind && record.standing.status === "current");
-  if (behind && later && later.batches.length < laterNeeded) later.failure ??= "this node may be out of date";
+  if (behind && later && later.batches.length < laterNeeded) later.failure ??= "the node may be out of date";
   return {
     blocks, standing: vouches ? record.standing : undefined, later,
     lineage: record?.block === r.header.hash ? await lineageOf(record, r.transaction.data, behind) : undefined,

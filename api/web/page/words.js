@@ -68,7 +68,8 @@ export function summaryOf(report) {
     return `${label}${items ? sayItems(items, report) : sayContent(report)} was ${onRecord(report, true)}${uncompared ? "; no file was compared" : ""}`;
   }
   const waits = first.code === "no_receipt_yet" && report.isProved() && items?.unproved && report.v?.organisation; // its key may be revoked
-  return label + headlineOf(report).map((f) => phraseOf(report, f).claim).join("; ")
+  const headline = headlineOf(report); // the others say "it", so they follow the objections, which name the content
+  return label + [...headline.filter(isObjection), ...headline.filter((f) => !isObjection(f))].map((f) => phraseOf(report, f).claim).join("; ")
     + (waits ? `; the part before was ${onRecord(report, false)}` : "");
 }
 

@@ -52,17 +52,22 @@ function explainAnchor({ anchor, facts: { blocks }, witnessed }, v) {
 
 /** @param {Decoded} v */
 function explainDate(v) {
-  const { header, tip, finality } = v.receipt;
+  const { header, tip } = v.receipt;
   if (v.final) {
     return `The validators of the chain made block ${tip.height} final, and so vouch for the date. `
       + `The time is that of this block plus ${MAX_BEHIND_MS / 1000} s, because validators vote for no older block.`;
   }
-  if (hasValidators(v)) {
-    return `Its producer dated it ${provedDate(tip.timestamp)}, which is not proved. ` + (v.unaccepted.length > 0 ? askForRecovery(v)
-      : `To prove a date, ${finality ? "choose the genesis file" : "get a receipt that validators have signed"}.`);
-  }
+  if (hasValidators(v)) return `Its producer dated it ${provedDate(tip.timestamp)}, which is not proved.`;
   return `Only miners vouch for the date. The time holds if at least one miner of blocks ${header.height} to ${tip.height} had the right time.`
-    + (v.genesis ? "" : " It also assumes a chain without validators, which the receipt does not show. To check that, choose the genesis file.");
+    + (v.genesis ? "" : " It also assumes a chain without validators, which the receipt does not show.");
+}
+
+/** @param {Decoded} v */
+function adviseOnDate(v) {
+  if (v.final) return [];
+  if (!hasValidators(v)) return v.genesis ? [] : "To check that, choose the genesis file.";
+  if (v.unaccepted.length > 0) return askForRecovery(v);
+  return `To prove a date, ${v.receipt.finality ? "choose the genesis file" : "get a receipt that validators have signed"}.`;
 }
 
 /** @param {import("./witness.js").Witnessed} witnessed @param {number} height */
@@ -79,7 +84,24 @@ function explainWitnesses({ origin, by }, height) {
 export function explainTrust(report) {
   const { v, anchor, witnessed } = report;
   if (!v || !report.isProved()) return [];
-  return [explainAnchor(report, v), anchor === "recordHash" ? [] : explainDate(v), witnessed ? explainWitnesses(witnessed, v.receipt.tip.height) : []].flat();
+  const date = anchor === "recordHash" ? [] : [explainDate(v), adviseOnDate(v)].flat();
+  return [explainAnchor(report, v), date, witnessed ? explainWitnesses(witnessed, v.receipt.tip.height) : []].flat();
+}
+
+/**
+ * Says the same as explainTrust to the reader of a certificate, who has no page.
+ * @param {Report} report
+ */
+export function vouchingOf({ v, anchor, witnessed, facts }) {
+  if (!v || !anchor) return "";
+  const { header, tip } = v.receipt;
+  if (anchor === "recordHash") return `Nobody vouches for a date. The check relied on a hash of block ${header.height} that its user had entered.`;
+  const source = {
+    tipHash: `a hash of block ${tip.height} that its user had entered`, genesis: "the genesis file of the chain",
+    node: `${facts.blocks?.saved ? "a saved checker" : "a node"} that had block ${tip.height}`,
+    publisher: `the publisher of ${witnessed?.origin} for block ${tip.height}`,
+  }[anchor];
+  return [`The check relied on ${source}.`, explainDate(v), witnessed ? explainWitnesses(witnessed, tip.height) : []].flat().join(" ");
 }
 
 /** @type {import("./wordscontent.js").ReceiptPhrases} */
