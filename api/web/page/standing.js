@@ -85,9 +85,14 @@ export function checkFork(report) {
  * the batches that wait for their receipt, so each is compared with the node's.
  * @type {Check}
  */
-export function checkEndOfLog(report) {
+export function checkEndOfLog(report, { receipt }) {
   const [c, batches, failure] = [report.items, report.facts.later?.batches ?? [], report.facts.later?.failure];
-  if (c?.leaf?.path === "" && batches[0]?.batch.after === c.number - 1) report.add(VALID, "line_extended", batches[0].id);
+  if (c?.leaf?.path === "") {
+    const batch = batchOf(receipt.transaction.data);
+    const mayGoOn = c.number === (batch?.after ?? 0) + (batch?.lines ?? 0); // only the last line of a batch comes again
+    if (batches[0]?.batch.after === c.number - 1) report.add(VALID, "line_extended", batches[0].id);
+    else if (failure && report.facts.standing && mayGoOn) report.add(VALID, "status_unknown", { of: "line", why: failure });
+  }
   if (c?.format !== LOG) return;
   const { waiting } = c.log;
   report.continued = batches.find(({ batch }, i) => i >= waiting.length || canonical(batch) !== canonical(waiting[i]))?.id ?? "";

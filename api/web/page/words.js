@@ -31,12 +31,13 @@ function paragraphOf(sentences) {
 
 /**
  * Returns the findings that the first line names if the content is not proved: the deciding one, the first objection,
- * and every accusation.
+ * every accusation, and each demand that cannot be checked.
  * @param {Report} report
  */
 function headlineOf(report) {
   const objection = report.findings.findIndex(isObjection);
-  return report.provesContent() ? [] : report.findings.filter((f, i) => i === 0 || i === objection || f.result === NOT_VALID);
+  if (report.provesContent()) return [];
+  return report.findings.filter((f, i) => i === 0 || i === objection || f.result === NOT_VALID || f.code === "cannot_check");
 }
 
 /**

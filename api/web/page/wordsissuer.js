@@ -78,8 +78,11 @@ export const ISSUER_PHRASES = {
     claim: "the line has become longer since",
     basis: [`Transaction ${id} records the line again with more text. Extract its proof again from the receipt file.`],
   }),
-  status_unknown: ({ detail: { of, why } }) => of === "end"
-    ? { claim: "it is not known whether the log goes on", basis: [`The search for a later batch failed: ${why}.`] }
+  status_unknown: ({ detail: { of, why } }) => of !== "lineage"
+    ? {
+      claim: `it is not known whether ${of === "line" ? "the line has become longer since" : "the log goes on"}`,
+      basis: [`The search for a later batch failed: ${why}.`],
+    }
     : { claim: "it is not known whether its issuer has recorded another version", basis: [`The search for its name and for other branches failed: ${why}.`] },
 };
 

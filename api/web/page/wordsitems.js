@@ -100,7 +100,8 @@ function excludedFiles({ ignored, excluded }) {
  */
 function sayGrown(c, report) {
   const [{ content }, { later }, whole] = [report.demands, report.facts, c.log.grownAfter ?? 0];
-  if (!report.isProved()) return { claim: `${content?.name} goes on after line ${whole}, which is the last one that the receipt file has` };
+  const failed = report.findings.some((f) => f.result === NOT_VALID || f.result !== VALID && f.scope === "receipt");
+  if (!report.isProved() || failed) return { claim: `${content?.name} goes on after line ${whole}, which is the last one that the receipt file has` };
   return {
     claim: `${content?.name} has grown: it is proved up to line ${Math.min(whole, c.items - c.unproved)}`
       + (c.erased > 0 ? `, except for ${erasedItems(c)}` : ""),
