@@ -149,10 +149,10 @@ func (r *report) checkGrowth() {
 	case c.log.grown:
 		r.addOfItems(NotProved, CodeLogGrown, nil)
 	}
-	if waits && r.receipt != nil {
+	if waits && !r.has(CodeNoReceiptYet) {
 		r.addOfItems(NotProved, CodeNoReceiptYet, nil)
 	}
-	if r.isProved() && (r.has(CodeLogGrown) || c.log.intact < c.batch.After+c.batch.Lines && c.mismatch == nil) {
+	if r.provesFirstLines() && (r.has(CodeLogGrown) || c.log.intact < c.batch.After+c.batch.Lines && c.mismatch == nil) {
 		c.ProvedLines = c.log.intact
 		if c.log.grown {
 			c.ProvedLines = min(c.log.whole, c.log.intact)

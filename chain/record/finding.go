@@ -18,8 +18,9 @@ type Finding struct {
 // VALID. Only a receipt that is damaged or forged ends the checks early.
 func (v Verdict) Findings() []Finding {
 	all := []Finding{}
-	if own := (Finding{v.Code, v.Result}); v.Code != CodeValid && v.Result != "" { // the caller may have made the verdict
-		all = append(all, own)
+	isPlain := v.Result == Valid && (v.Code == CodeValid || v.Code == "")
+	if !isPlain && v.Result != "" { // a caller may have made the verdict, or changed only its result
+		all = append(all, Finding{v.Code, v.Result})
 	}
 	if v.report == nil {
 		return all
@@ -110,7 +111,10 @@ func (r *report) has(code Code) bool {
 	return slices.ContainsFunc(r.findings, func(f finding) bool { return f.Code == code })
 }
 
-func (r *report) isRefuted() bool { return slices.ContainsFunc(refutations, r.has) }
+// isRefuted reports whether the receipt is no evidence. A code that a caller has overruled does not count.
+func (r *report) isRefuted() bool {
+	return slices.ContainsFunc(r.findings, func(f finding) bool { return f.Result == NotValid && slices.Contains(refutations, f.Code) })
+}
 
 // isProved reports whether a trust anchor confirms the receipt, whatever it records.
 func (r *report) isProved() bool { return r.anchor != unproved }
@@ -118,6 +122,14 @@ func (r *report) isProved() bool { return r.anchor != unproved }
 // provesContent reports whether the receipt is proved, and no finding objects to what it is compared with.
 func (r *report) provesContent() bool {
 	return r.isProved() && !slices.ContainsFunc(r.findings, finding.objects)
+}
+
+// provesFirstLines reports whether a log that goes on is proved up to its last receipt. That receipt
+// must meet all demands, and nothing may contradict the log.
+func (r *report) provesFirstLines() bool {
+	return r.isProved() && !slices.ContainsFunc(r.findings, func(f finding) bool {
+		return f.Result == NotValid || f.Result != Valid && f.scope == ofReceipt
+	})
 }
 
 // verdict is the only code that sets a result and its code.

@@ -42,6 +42,7 @@ type succession struct {
 type (
 	unknownLineage struct{ why error }
 	unknownEnd     struct{ why error }
+	unknownLine    struct{ why error }
 )
 
 // checkStanding notes what became of the record and of its name, and applies Options.Current.
@@ -123,8 +124,8 @@ func (o Options) LaterNeeded() int { return len(o.waiting) + 1 }
 
 // checkEndOfLog notes a later batch that the receipt file lacks, and applies Options.Current.
 func (r *report) checkEndOfLog() {
-	if r.line > 0 && len(r.Later) > 0 && r.Later[0].Batch.After+1 == r.line {
-		r.add(Valid, CodeLineExtended, r.Later[0].ID)
+	if r.line > 0 {
+		r.checkEndOfLine()
 	}
 	if r.format != Log {
 		return
@@ -133,6 +134,17 @@ func (r *report) checkEndOfLog() {
 		r.add(r.unlessCurrent(NotValid), CodeLogGoesOn, nil)
 	} else if r.Unanswered.Continued != nil {
 		r.add(r.unlessCurrent(NotProved), CodeStatusUnknown, unknownEnd{r.Unanswered.Continued})
+	}
+}
+
+// checkEndOfLine notes whether the next batch records the line of a proof again. It can do that only
+// with the last line of a batch. Without Standing, the status already says that no node has answered.
+func (r *report) checkEndOfLine() {
+	switch b, _ := ParseBatch(r.receipt.Transaction.Data); { // zero after an error
+	case len(r.Later) > 0 && r.Later[0].Batch.After+1 == r.line:
+		r.add(Valid, CodeLineExtended, r.Later[0].ID)
+	case r.line == b.After+b.Lines && r.Standing != nil && r.Unanswered.Continued != nil:
+		r.add(r.unlessCurrent(NotProved), CodeStatusUnknown, unknownLine{r.Unanswered.Continued})
 	}
 }
 

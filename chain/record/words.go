@@ -53,8 +53,16 @@ func (r *report) phraseOf(f finding) phrase {
 
 // phraseOfCaller words a finding of a verdict that BatchOptions.VerifyReceipt has made or edited.
 func phraseOfCaller(f finding, own *Verdict) phrase {
-	if f.Result != Valid && f.Code == own.Code {
+	switch edited := own.report; {
+	case f.Result != Valid && f.Code == own.Code:
+		if edited != nil && own.Summary == edited.issued.Summary {
+			return say("%s", edited.summary("")) // the status gets its place in the new first line
+		}
 		return say("%s", own.Summary)
+	case f.Result == Valid && edited != nil:
+		if at := slices.IndexFunc(edited.findings, f.sameKind); at >= 0 {
+			return phrase{claim: edited.phraseOf(edited.findings[at]).claim} // the caller's basis explains it
+		}
 	}
 	return say("its receipt has the finding %s", f.Code)
 }
@@ -84,7 +92,7 @@ func (r *report) summary(status Status) string {
 }
 
 // headline returns the findings that the first line names if the content is not proved: the deciding
-// one, the first objection, and every accusation.
+// one, the first objection, every accusation, and every demand that cannot be checked.
 func (r *report) headline() (named []finding) {
 	if r.provesContent() {
 		return nil
@@ -92,7 +100,7 @@ func (r *report) headline() (named []finding) {
 	objection := slices.IndexFunc(r.findings, finding.objects)
 	for i, f := range r.findings {
 		repeats := f.Code == CodeLogGoesOn && f.scope == ofReceipt && slices.ContainsFunc(r.findings[i+1:], func(g finding) bool { return g.Code == f.Code })
-		if (i == 0 || i == objection || f.Result == NotValid) && !repeats {
+		if (i == 0 || i == objection || f.Result == NotValid || f.Code == CodeCannotCheck) && !repeats {
 			named = append(named, f)
 		}
 	}

@@ -113,6 +113,8 @@ func sayUnknown(detail any) phrase {
 	switch d := detail.(type) {
 	case unknownEnd:
 		return say("it is not known whether the log goes on").because("The search for a later batch failed: %v.", d.why)
+	case unknownLine:
+		return say("it is not known whether the line has become longer since").because("The search for a later batch failed: %v.", d.why)
 	case unknownLineage:
 		return say("it is not known whether its issuer has recorded another version").because("The search for its name and for other branches failed: %v.", d.why)
 	}

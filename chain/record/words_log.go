@@ -62,7 +62,7 @@ func (r *report) sayOfLog(f finding) phrase {
 // sayGrown also says whether a node rules out that the receipt file was cut.
 func (r *report) sayGrown() phrase {
 	c := r.items
-	if !r.isProved() {
+	if !r.provesFirstLines() {
 		return say("%s goes on after line %d, which is the last one that %s has", c.ContentName, c.log.whole, c.Name)
 	}
 	p := say("%s has grown: it is proved up to line %d", c.ContentName, c.ProvedLines)
@@ -74,6 +74,8 @@ func (r *report) sayGrown() phrase {
 		return p.because("The node has no later batch of this log.")
 	case c.Unproved > 0:
 		return p.because("While its last lines have no receipt, this verdict cannot rule out that somebody has cut the receipt file and changed the later lines.")
+	case r.Node != nil || r.Unanswered.Node != nil:
+		return p.because("The node has not said whether the log goes on, so this verdict cannot rule out that somebody has cut the receipt file and changed the later lines.")
 	}
 	return p.because("Without a node, this verdict cannot rule out that somebody has cut the receipt file and changed the later lines. To ask one, pass --current.")
 }
