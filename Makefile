@@ -1,7 +1,8 @@
 .PHONY: release freeze bench
 
-# Builds archives and packages for all targets into dist/. For one target:
-#   make release TARGETS=linux/amd64
+# Builds the archives, packages, container images and documentation site into dist/.
+# SIGNING_KEY names the SSH key that signs the checksums. To build only some of it:
+#   make release TARGETS="linux/amd64 site"
 release:
 	rm -rf dist
 	deploy/release/build.sh $(TARGETS)

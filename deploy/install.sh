@@ -3,6 +3,8 @@
 #   sh install.sh [URL]
 # URL is a directory with the files of a release, if you do not want those from GitHub.
 # DIR names the directory for the program. Without it, it is /usr/local/bin for root, or else ~/.local/bin.
+# PUBLIC_KEY is the SSH public key that signs releases, or a file with that key. If it is set,
+# nothing is installed unless the checksums have a valid signature by this key.
 set -eu
 url=${1:-https://github.com/lp2pnode/lp2pnode/releases/latest/download}
 if [ "$(id -u)" = 0 ]; then dir=${DIR:-/usr/local/bin}; else dir=${DIR:-$HOME/.local/bin}; fi
@@ -23,11 +25,29 @@ armv7* | armv8l) arch=armv7 ;;
 *) fail "there is no archive for $(uname -m): build it with Go" ;;
 esac
 
+if [ "${PUBLIC_KEY+set}" ]; then
+	command -v ssh-keygen >/dev/null || fail "checking the signature needs ssh-keygen: install the OpenSSH client"
+	key=$PUBLIC_KEY
+	[ ! -e "$PUBLIC_KEY" ] || key=$(cat -- "$PUBLIC_KEY")
+	# Only the type and the key count, whatever an editor or a mail program has put around them.
+	key=$(printf '%s\n' "$key" | LC_ALL=C grep -aoE '(sk-)?(ssh|ecdsa)-[a-z0-9@.-]+[[:blank:]]+AAAA[A-Za-z0-9+/=]+') ||
+		fail "PUBLIC_KEY is neither an SSH public key nor a file with one: it should begin like ssh-ed25519 AAAA"
+fi
+
 case $dir in /*) ;; *) dir=$PWD/$dir ;; esac
 temp=$(mktemp -d)
 trap 'rm -rf "$temp"' EXIT
 cd "$temp"
 curl -fsSL "$url/SHA256SUMS" -o SHA256SUMS || fail "cannot get $url/SHA256SUMS"
+if [ "${PUBLIC_KEY+set}" ]; then
+	curl -fsSL "$url/SHA256SUMS.sig" -o SHA256SUMS.sig || fail "cannot get the signature $url/SHA256SUMS.sig: nothing was installed"
+	printf '%s\n' "$key" | sed 's/^/release /' >signers
+	ssh-keygen -Y verify -f signers -I release -n lp2pnode-release -s SHA256SUMS.sig <SHA256SUMS >/dev/null 2>verify.log ||
+		fail "SHA256SUMS has no valid signature by PUBLIC_KEY (ssh-keygen: $(head -n 1 verify.log | tr -d '\r' | grep . || echo another key signed it)): nothing was installed"
+	echo "the signature of SHA256SUMS is valid"
+else
+	echo "the signature of SHA256SUMS is not checked, because PUBLIC_KEY is not set"
+fi
 grep -- "-$os-$arch\.tar\.gz\$" SHA256SUMS >sum || fail "the release has no archive for $os-$arch"
 read -r _ archive <sum
 echo "downloading $url/$archive"

@@ -63,7 +63,14 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v7
         with: {go-version: "1.26", check-latest: true}
-      - run: make release
+      - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends mkdocs mkdocs-material
+      - name: Build and sign the release
+        env: {KEY: "${{ secrets.RELEASE_SIGNING_KEY }}"}
+        run: |
+          test -n "$KEY" || { echo "The secret RELEASE_SIGNING_KEY is not set: see CONTRIBUTING.md."; exit 1; }
+          (umask 077 && printf '%s\n' "$KEY" >"$RUNNER_TEMP/signing-key")
+          unset KEY
+          make release SIGNING_KEY="$RUNNER_TEMP/signing-key"
       # The tag has to be the newest version in CHANGELOG.md.
       - run: test -f "dist/lp2pnode-${GITHUB_REF_NAME#v}-linux-amd64.tar.gz"
       - run: gh release create "$GITHUB_REF_NAME" dist/* --verify-tag --notes "CHANGELOG.md lists the changes."

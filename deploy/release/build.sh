@@ -1,13 +1,28 @@
 #!/usr/bin/env bash
-# Builds the archives and packages of a release into dist/, for all targets or for those named:
-#   deploy/release/build.sh [linux/amd64 ...]
-# It needs Linux, Go and Git. Two builds of one commit with the same tools are equal byte for byte.
-# OUT names another directory.
+# Builds the files of a release into dist/, for all targets or for those named:
+#   deploy/release/build.sh [linux/amd64 ...] [site]
+# It needs Linux, Go, Git and Python 3.10, and for the site the Debian packages mkdocs and mkdocs-material.
+# Two builds of one commit with the same tools are equal byte for byte.
+# OUT names another directory. SIGNING_KEY names the private SSH key that signs the checksums.
 set -euo pipefail
 umask 022
 export LC_ALL=C.UTF-8 TZ=UTC
+fail() {
+	echo "build.sh: $*" >&2
+	exit 2
+}
+[ -z "${SIGNING_KEY:-}" ] || SIGNING_KEY=$(realpath -ms "$SIGNING_KEY")
 cd "$(dirname "$0")/../.."
-[ $# != 0 ] || set -- linux/amd64 linux/arm64 linux/armv7 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
+targets=(site linux/amd64 linux/arm64 linux/armv7 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64)
+[ $# != 0 ] || set -- "${targets[@]}"
+
+# Compiling takes minutes, so everything that the build needs is checked first.
+for target; do
+	[[ " ${targets[*]} " == *" $target "* ]] || fail "there is no target $target: choose among ${targets[*]}"
+	[ "$target" != site ] || command -v mkdocs >/dev/null || fail "the site needs MkDocs: apt-get install mkdocs mkdocs-material"
+done
+[ -z "${SIGNING_KEY:-}" ] || ssh-keygen -l -f "$SIGNING_KEY" >/dev/null 2>&1 ||
+	fail "ssh-keygen cannot read SIGNING_KEY=$SIGNING_KEY: name the file of an SSH key, and install openssh-client"
 
 mkdir -p "${OUT:=dist}"
 OUT=$(cd "$OUT" && pwd)
@@ -20,39 +35,46 @@ commit=$(git describe --always --abbrev=12 --exclude '*' --dirty=.changed)
 [[ $commit != *.changed && $(git tag --points-at HEAD --list "v$VERSION") ]] || VERSION=$VERSION-dev.g$commit
 SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
 date=$(date -d "@$SOURCE_DATE_EPOCH" +%Y-%m-%dT%H:%M:%SZ)
-export VERSION SOURCE_DATE_EPOCH
+COMMIT=$(git rev-parse HEAD)
+export VERSION COMMIT SOURCE_DATE_EPOCH
 
 # compile GOOS GOARCH FILE
 compile() {
 	# What Go itself writes about Git depends on the kind of clone.
 	GOFLAGS='' CGO_ENABLED=0 GOOS=$1 GOARCH=${2%v7} GOARM=7 GOAMD64=v1 go build -trimpath -buildvcs=false \
-		-ldflags "-s -w -X main.release=$VERSION -X main.releaseCommit=$(git rev-parse HEAD) -X main.releaseDate=$date" -o "$3" ./cmd/lp2pnode
+		-ldflags "-s -w -X main.release=$VERSION -X main.releaseCommit=$COMMIT -X main.releaseDate=$date" -o "$3" ./cmd/lp2pnode
 }
 
-# manual [COMMAND...] turns the help of a command and of those below it into a section of the manual.
-manual() {
-	local help sub
-	help=$(program help "$@")
-	printf '.SH lp2pnode %s\n' "$*"
-	# Lines such as "  --name VALUE   meaning" become items, other indented lines examples.
-	sed -E "s/\\\\/\\\\e/g; s/-/\\\\-/g; s/^([.'])/\\\\\&\1/" <<<"$help" |
-		sed -E 's/^$/.PP/; s/^ +(\S.*\S)  +(\S.*)$/.TP\n\1\n\2/; t; s/^ +(.*)$/.RS\n.nf\n\1\n.fi\n.RE/'
-	[[ $help == *" [command]"$'\n'* ]] || return 0
-	for sub in $(program __complete "$@" "" 2>/dev/null | sed -n 's/\t.*//p'); do
-		[ "$sub" = help ] || manual "$@" "$sub"
-	done
+# pack DIRECTORY ARCHIVE writes a tar.gz or a zip in which the directory has the name of the archive.
+pack() {
+	local top=${2%.tar.gz} file files=()
+	top=${top%.zip}
+	while read -r file; do
+		files+=(--prefix "$top/${file%"${file##*/}"}" --add-file "$1/$file")
+	done < <(find "$1" -type f ! -path "$1/LICENSE" -printf '%P\n' | sort)
+	# Git gives all files the time of the commit. It insists on one file from the commit itself.
+	git -c tar.umask=022 archive -o "$OUT/$2" "${files[@]}" --prefix "$top/" HEAD LICENSE
+	built+=("$2")
 }
 
-# The same files for every target: the program of this machine writes the manual and the completions.
-compile "$(go env GOHOSTOS)" "$(go env GOHOSTARCH)" "$work/lp2pnode"
-program() { env -i HOME='~' "$work/lp2pnode" "$@"; }
-mkdir "$work/completions"
-for shell in bash zsh fish powershell; do program completion $shell >"$work/completions/$shell"; done
-{
-	printf '.TH LP2PNODE 1 %s "lp2pnode %s"\n.SH NAME\nlp2pnode \\- a node of a shared, tamper-evident ledger\n' "${date%T*}" "$VERSION"
-	manual
-} | gzip -9n >"$work/lp2pnode.1.gz"
-install -m 644 deploy/release/* deploy/*.service LICENSE "$work"
+build_site() {
+	python3 deploy/release/manual.py site "$work/site" "$COMMIT"
+	SITE_FOOTER="lp2pnode $VERSION" mkdocs build --strict -f "$work/site/mkdocs.yml" -d "$work/html"
+	pack "$work/html" "lp2pnode-$VERSION-site.tar.gz"
+}
+
+# prepare writes the files that are the same for every platform into $work/common.
+prepare() {
+	local shell
+	python3 deploy/release/manual.py files "$work/common" "$COMMIT"
+	mkdir "$work/common/completions" "$work/common/man"
+	compile "$(go env GOHOSTOS)" "$(go env GOHOSTARCH)" "$work/host"
+	for shell in bash zsh fish powershell; do env -i HOME='~' "$work/host" completion $shell >"$work/common/completions/$shell"; done
+	GOFLAGS='' CGO_ENABLED=0 go test -trimpath -vet=off -count=1 ./cmd/lp2pnode -run '^TestEveryCommandHasAManPage$' \
+		-man "$work/common/man" -man-version "$VERSION"
+	gzip -9n "$work"/common/man/*.1
+}
+
 cat >"$work/changelog.yaml" <<END
 - semver: "${VERSION/-/\~}-1"
   date: $date
@@ -63,9 +85,16 @@ END
 
 built=()
 for target; do
+	if [ "$target" = site ]; then
+		build_site
+		continue
+	fi
+	[ -d "$work/common" ] || prepare
 	os=${target%/*} arch=${target#*/}
 	name=lp2pnode-$VERSION-$os-$arch
-	binary=$work/lp2pnode format=tar.gz
+	dir=$work/$name
+	cp -r "$work/common" "$dir"
+	binary=$dir/lp2pnode format=tar.gz
 	[ "$os" != windows ] || binary=$binary.exe format=zip
 	compile "$os" "$arch" "$binary"
 
@@ -81,7 +110,7 @@ for target; do
 			print "{\"bomFormat\":\"CycloneDX\",\"specVersion\":\"1.5\",\"version\":1,"
 			print "\"metadata\":{\"timestamp\":\"" date "\",\"component\":" main "},"
 			print "\"components\":[" list "]}"
-		}' >"$work/sbom.cdx.json"
+		}' >"$dir/sbom.cdx.json"
 	{
 		printf '=== Go\n\n%s\n' "$(cat "$(go env GOROOT)/LICENSE")"
 		go version -m "$binary" | awk '$1 == "dep" { print $2 }' | xargs go list -m -f '{{.Path}} {{.Version}} {{.Dir}}' |
@@ -91,22 +120,27 @@ for target; do
 				printf '\n=== %s %s\n\n' "$path" "$version"
 				xargs -d '\n' cat <<<"$texts"
 			done
-	} >"$work/THIRD-PARTY-LICENSES.txt"
+	} >"$dir/THIRD-PARTY-LICENSES.txt"
 
-	files=(--prefix "$name/completions/")
-	for shell in bash zsh fish powershell; do files+=(--add-file "$work/completions/$shell"); done
-	files+=(--prefix "$name/")
-	for file in "$binary" "$work"/{lp2pnode.1.gz,THIRD-PARTY-LICENSES.txt,sbom.cdx.json}; do files+=(--add-file "$file"); done
-	git -c tar.umask=022 archive --format "$format" -o "$OUT/$name.$format" "${files[@]}" HEAD \
-		LICENSE README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md "docs/*.md" docs/images "examples/record.*"
-	built+=("$name.$format")
+	pack "$dir" "$name.$format"
 
 	[ "$os" = linux ] || continue
+	if [ "$arch" != armv7 ]; then
+		deploy/release/image.sh "$arch" "$dir" "$OUT/$name.image.tar"
+		built+=("$name.image.tar")
+	fi
+	install -m 644 deploy/release/* "$work/changelog.yaml" "$dir"
 	for package in deb rpm; do
-		(cd "$work" && ARCH=${arch/v7/7} go run github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0 package -p $package -t "$OUT/$name.$package")
+		(cd "$dir" && ARCH=${arch/v7/7} go run github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0 package -p $package -t "$OUT/$name.$package")
 		built+=("$name.$package")
 	done
 done
 cp deploy/install.sh "$OUT"
 cd "$OUT"
+rm -f SHA256SUMS.sig # that of an earlier build
 sha256sum "${built[@]}" install.sh | tee SHA256SUMS
+if [ -n "${SIGNING_KEY:-}" ]; then
+	ssh-keygen -Y sign -f "$SIGNING_KEY" -n lp2pnode-release SHA256SUMS
+else
+	echo "SHA256SUMS is not signed, because SIGNING_KEY is not set." >&2
+fi

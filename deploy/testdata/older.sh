@@ -6,7 +6,7 @@ nfpm=$(grep -o 'github.com/goreleaser/nfpm[^ ]*' release/build.sh)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 tar -xzf "$1" --strip-components=1 -C "$work"
-cp release/* ./*.service "$work"
+cp release/* "$work"
 cd "$work"
 sed -i '/^changelog:/d' nfpm.yaml
 cp "$3" lp2pnode
