@@ -101,8 +101,9 @@ func checkDebContents(t *testing.T, deb string) {
 		t.Error("the program contains the generator of the man pages")
 	}
 	needTools(t, "mandoc")
+	output(t, "gunzip", "-r", filepath.Join(root, "usr/share/man")) // mandoc misreads a list of compressed pages
 	pages, _ := filepath.Glob(filepath.Join(root, "usr/share/man/man1/*")) // the pattern is valid
-	output(t, "mandoc", append([]string{"-T", "lint", "-W", "error"}, pages...)...)
+	output(t, "mandoc", append([]string{"-T", "lint", "-W", "warning"}, pages...)...)
 }
 
 func checkLoadedImage(t *testing.T, archive, arch string) {

@@ -140,8 +140,12 @@ func manPage(cmd *cobra.Command) (string, error) {
 	// Cobra writes only the month, which mandoc does not accept as a date.
 	return strings.NewReplacer(
 		".SH SEE ALSO", sections+".SH SEE ALSO", header.Date.Format(`"Jan 2006"`), header.Date.Format(`"2006-01-02"`),
-	).Replace(page.String()), nil
+	).Replace(manItem.ReplaceAllString(page.String(), ".TP\n$1\n")), nil
 }
+
+// manItem matches the start of a flag or a command in a list. Cobra only puts a tab before its
+// description, whereas man pages indent the whole description.
+var manItem = regexp.MustCompile(`(?m)^(?:\.PP\n)?(\\fB.*)\n\t`)
 
 // nameValue makes a flag appear as "--api=HOST:PORT" with its default in the text, as in the help.
 // Cobra would print the default in place of the value's name.
