@@ -101,7 +101,7 @@ func checkDebContents(t *testing.T, deb string) {
 		t.Error("the program contains the generator of the man pages")
 	}
 	needTools(t, "mandoc")
-	output(t, "gunzip", "-r", filepath.Join(root, "usr/share/man")) // mandoc misreads a list of compressed pages
+	output(t, "gunzip", "-r", filepath.Join(root, "usr/share/man"))        // mandoc misreads a list of compressed pages
 	pages, _ := filepath.Glob(filepath.Join(root, "usr/share/man/man1/*")) // the pattern is valid
 	output(t, "mandoc", append([]string{"-T", "lint", "-W", "warning"}, pages...)...)
 }
