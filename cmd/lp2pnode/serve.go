@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"os"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"time"
 
@@ -40,6 +42,10 @@ type serveCommand struct {
 	token string               // set by prepare
 	cert  *tlsfile.Certificate // set by prepare; nil without TLS
 }
+
+// serveGCPercent is below Go's default, because the collector also lets garbage grow in proportion to
+// the stacks, and thousands of waiting requests have large ones.
+const serveGCPercent = 60
 
 const aboutServe = `Record for programs in any language. They send a text or a file by HTTP, and get its receipt.
 The command signs with one of your keys, and is a client of a node.
@@ -88,6 +94,9 @@ func (s *serveCommand) run(ctx context.Context, cmd *cobra.Command) error {
 	log.human.release()
 	if err := s.check(cmd); err != nil {
 		return err
+	}
+	if os.Getenv("GOGC") == "" {
+		defer debug.SetGCPercent(debug.SetGCPercent(serveGCPercent))
 	}
 	if flags := cmd.Flags(); flags.Changed("rate") && !flags.Changed("item-rate") {
 		s.itemRate = s.rate
