@@ -12,7 +12,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
 
@@ -74,7 +74,7 @@ func (d *Directory) Incomplete() error {
 
 // checkComplete is Directory.Incomplete for a directory whose store has reached a height.
 func checkComplete(fs vfs.FS, dir string, reached uint64) error {
-	if store.HasAside(dir, fs) {
+	if datadir.HasAside(fs, dir) {
 		return fmt.Errorf("%w: the store in %s was damaged, and the node has not finished fetching the chain again; let it run until the repair has ended (lp2pnode help backups)", ErrIncomplete, dir)
 	}
 	if reached < readCatchUpNote(fs, dir).Height {

@@ -17,7 +17,7 @@ import (
 
 // The suffixes of a database that does not open: while the node fetches the chain again, and after that.
 const (
-	asideSuffix   = ".before-repair"
+	asideSuffix   = datadir.AsideSuffix
 	damagedSuffix = ".damaged-"
 )
 
@@ -100,13 +100,6 @@ func (l *Lock) Aside() (*Aside, error) {
 	a.Tip, _ = readCursor(l.fs, a.Dir, lastTipName) // zero if it is damaged too
 	a.Final, _ = readCursor(l.fs, a.Dir, finalName)
 	return a, err
-}
-
-// HasAside reports whether a data directory has a chain that SetAside has moved, so that its store lacks
-// blocks. It does not lock the directory.
-func HasAside(dir string, files vfs.FS) bool {
-	_, err := files.Stat(files.PathJoin(dir, databaseName+asideSuffix))
-	return err == nil
 }
 
 // forgetAsideBlocks lets a repair end without the blocks of the chain that was set aside, if a recovery

@@ -24,9 +24,9 @@ import (
 
 // The names in a data directory.
 const (
-	databaseName = "chain"     // Pebble's directory
-	lockName     = "LOCK"      // locked while the directory is in use
-	holderName   = "node.json" // the LockHolder
+	databaseName = datadir.DatabaseName // Pebble's directory
+	lockName     = "LOCK"               // locked while the directory is in use
+	holderName   = "node.json"          // the LockHolder
 )
 
 // LockHolder is the process that uses a data directory.

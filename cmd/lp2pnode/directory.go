@@ -18,6 +18,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/internal/token"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/inuse"
@@ -130,7 +131,7 @@ func (c *cli) editDirectory(access node.Access, edit func(*node.Directory) error
 // fails if the node has not finished fetching its chain again after damage.
 func (c *cli) editRepairedDirectory(access node.Access, edit func(*node.Directory) error) error {
 	return c.editDirectory(access, func(d *node.Directory) error {
-		if store.HasAside(d.Path(), vfs.Default) {
+		if datadir.HasAside(vfs.Default, d.Path()) {
 			return d.Incomplete()
 		}
 		return edit(d)
