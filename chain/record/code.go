@@ -58,7 +58,7 @@ const (
 	CodeSubjectUnproved      Code = "subject_unproved"      // no node has said whether the archive or log has the name Options.Subject
 	CodeLeftOut              Code = "left_out"              // the directory has files that could not be read for the archive
 	CodeNeedsReceiptFile     Code = "needs_receipt_file"    // the receipt of a batch has no items to compare
-	CodeCannotCheck          Code = "cannot_check"          // this kind of receipt has nothing to compare with what you demand
+	CodeCannotCheck          Code = "cannot_check"          // this kind of receipt has nothing to compare with what you demand, or has an unknown hash function
 	CodeUnreadable           Code = "unreadable"            // a part of the directory cannot be read
 	CodeNoReceiptYet         Code = "no_receipt_yet"        // the last lines of the log have no receipt
 	CodeLogGrown             Code = "log_grown"             // the log begins with all recorded lines, and goes on

@@ -143,3 +143,13 @@ func TestFailedSearchForALongerLineIsNamed(t *testing.T) {
 		}
 	}
 }
+
+func TestSecondReservationIsJoinedWithAnd(t *testing.T) {
+	s := samples()
+	got := must(record.VerifyBatch(strings.NewReader(s.log.String()), record.BatchOptions{Options: record.Options{
+		Genesis: s.rules, Standing: &record.Standing{Status: record.Stolen, Successor: &record.Successor{Withdrawal: true}},
+	}}))
+	if !strings.Contains(got.Summary, ", but its key was reported stolen for that time, and its issuer has withdrawn it") {
+		t.Errorf("got %s", got)
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto"
 	"crypto/sha256"
+	"errors"
 
 	"github.com/lp2pnode/lp2pnode/internal/timestamp"
 )
@@ -17,7 +18,7 @@ type TimeStamp struct {
 
 // Details of the findings about a time-stamp.
 type (
-	noTimeStamp  struct{ why error }     // CodeDamaged
+	noTimeStamp  struct{ why error }     // CodeDamaged or CodeCannotCheck
 	otherImprint struct{ digest []byte } // CodeDiffers: the hash of the user's file or text
 	otherToken   struct{}                // CodeDiffers: the receipt records something else
 )
@@ -25,7 +26,10 @@ type (
 // checkTimeStamp runs all checks of a time-stamp. Without a receipt, it takes the one inside.
 func (r *report) checkTimeStamp(receipt []byte) {
 	token, err := timestamp.Parse(r.TimeStamp.DER)
-	if err != nil {
+	if errors.Is(err, timestamp.ErrAlgorithm) { // other authorities accept more hash functions
+		r.add(NotProved, CodeCannotCheck, noTimeStamp{err})
+		return
+	} else if err != nil {
 		r.add(NotValid, CodeDamaged, noTimeStamp{err})
 		return
 	}

@@ -117,6 +117,8 @@ func (r *report) onRecord(withItems bool) string {
 			continue
 		}
 		switch p := r.phraseOf(f); {
+		case p.claim != "" && qualified:
+			text += ", and " + p.claim
 		case p.claim != "":
 			text, qualified = text+", but "+p.claim, true
 		case p.except != "" && qualified: // it is no exception from that reservation

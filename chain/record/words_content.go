@@ -56,6 +56,10 @@ func (r *report) sayOfContent(f finding) phrase {
 	case CodeWrongSubject:
 		return r.sayWrongSubject(f.detail)
 	case CodeCannotCheck:
+		if d, ok := f.detail.(noTimeStamp); ok {
+			return say("the time-stamp has a hash function that cannot be checked").
+				because("The reason: %v. lp2pnode serve issues no such time-stamp, so check it with a tool such as openssl ts.", d.why)
+		}
 		return say("a time-stamp has no file name, so the name %q cannot be checked", r.FileName).because("Verify it without --name.")
 	case CodeNeedsReceiptFile:
 		return say("%s has only the root of %s, so nothing was compared", cmp.Or(r.Name, "the receipt"), r.recorded()).

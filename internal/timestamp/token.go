@@ -54,7 +54,9 @@ func Parse(der []byte) (*Token, error) {
 	if !ok {
 		return nil, ErrDamaged
 	}
-	if err := t.readInfo(); err != nil {
+	if err := t.readInfo(); errors.Is(err, ErrAlgorithm) && t.Receipt != nil { // our authority issues no such token
+		return nil, ErrDamaged
+	} else if err != nil {
 		return nil, err
 	}
 	return t, nil

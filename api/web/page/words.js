@@ -50,7 +50,7 @@ function onRecord(report, withItems) {
   for (const f of report.findings.filter((f) => !isObjection(f) && (withItems || f.scope === "receipt"))) {
     const { claim, except } = phraseOf(report, f);
     if (!claim && !except) continue;
-    text += claim ? `, but ${claim}` : `${qualified ? "; it is proved" : ","} except for ${except}`; // no exception from a reservation
+    text += claim ? `, ${qualified ? "and" : "but"} ${claim}` : `${qualified ? "; it is proved" : ","} except for ${except}`; // no exception from a reservation
     qualified = Boolean(claim);
   }
   return text;
