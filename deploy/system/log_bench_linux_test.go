@@ -10,10 +10,11 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
-// BenchmarkFollow gives the same lines to a pipe and to --follow, each until its last receipt. It needs
-// 3 GB of disk. With -short it only tries itself out.
+// BenchmarkFollow gives the same lines to a pipe and to --follow, each until its last receipt. The followed
+// log has 1,000 rotated files. It needs 3 GB of disk. With -short it only tries itself out.
 func BenchmarkFollow(b *testing.B) {
 	const parts = 10
 	lines, idle, binary := 5000, 2*time.Second, "lp2pnode" // lines of a part
@@ -53,8 +54,14 @@ func BenchmarkFollow(b *testing.B) {
 		kill()
 		_ = copied.Sync() // or the disk would still write it during the next run
 
+		for i := range 1000 {
+			if err := os.WriteFile(fmt.Sprint(log, ".", i+1), fmt.Appendln(nil, "a line of day", i), 0o600); err != nil {
+				b.Fatal(err)
+			}
+		}
 		file, follower := createLog(b, log), n.command("record", log, "--lines", "--follow", "--receipt", followed)
 		kill = startKillable(b, follower)
+		nodetest.Await(b, "the first scan", func() bool { return textOf(followed+".state") != "" })
 		took := feed(file, followed, 0, 2)
 		earlyMB := peakMB(follower.Process.Pid)
 		took += feed(file, followed, 2, parts)

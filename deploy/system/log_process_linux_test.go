@@ -2,6 +2,7 @@ package system_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -12,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/api/client/archive"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
@@ -111,6 +114,7 @@ func TestLogSurvivesLogrotateAndKills(t *testing.T) {
 		t.Errorf("want status 0 after SIGTERM, got %v", follower.ProcessState)
 	}
 
+	n.expect(n.command("verify", receipt, "--series", "--file", logs, "--subject", "app-log"), 0, "VALID: ", "logs 1 to 7")
 	var all string
 	for i, file := range append(dated(), receipt) {
 		name := []string{".6.gz", ".5.gz", ".4.gz", ".3.gz", ".2.gz", ".1", ""}[i]
@@ -156,4 +160,24 @@ func TestLogSurvivesAFullDisk(t *testing.T) {
 	disk.empty()
 	awaitProved(t, receipt, log)
 	n.expect(n.verify(receipt, log), 0, "VALID: ")
+}
+
+func TestSenderOfALibraryDoesNotForkALogFromAnOldCopy(t *testing.T) {
+	tier.Need(t, tier.Processes)
+	t.Parallel()
+	f := newFollowed(startArchiveNetwork(t, "lp2pnode", 1, 200*time.Millisecond), "lp2pnode")
+	sender := client.NewSender(f.nodes[0].API, f.key.Private(), client.SenderConfig{Dir: t.TempDir()})
+	for _, step := range []struct {
+		change string
+		want   error
+	}{
+		{"echo a >logs/app.log", nil},
+		{"cp app.jsonl backup; echo b >>logs/app.log", nil},
+		{"cp backup app.jsonl", archive.ErrExists},
+	} {
+		f.sh(step.change)
+		if _, err := archive.RecordLog(t.Context(), sender, f.log, f.receipt, archive.Options{}); !errors.Is(err, step.want) {
+			t.Fatalf("after %s: want the error %v, got %v", step.change, step.want, err)
+		}
+	}
 }
