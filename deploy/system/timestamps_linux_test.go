@@ -92,7 +92,7 @@ func TestSigningToolsSignAndVerifyWithOurTimeStamps(t *testing.T) {
 	}
 	p.says("lp2pnode serve --token-file same --tsa-token-file same", 2, "a token in a URL must not record")
 	address, log, stop := p.serveStamps(start)
-	p.followStamps(address, "")
+	p.followStamps(address, "^(curl|openssl|lp2pnode|osslsigncode|jarsigner|keytool|cosign) ") // LibreOffice has its own test
 	if out := p.output("jarsigner -verify -verbose -keystore trust.p12 -storepass secret signed.jar"); strings.Contains(out, "TSA certificate chain is invalid") {
 		t.Error(out)
 	}
