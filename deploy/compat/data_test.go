@@ -134,6 +134,28 @@ func TestBackupsOfReleasesAreRestoredWhole(t *testing.T) {
 	})
 }
 
+// A quick backup has a mark that its rows are not verified yet, which later releases have to read.
+func TestQuickBackupsOfReleasesAreRestoredWhole(t *testing.T) {
+	tier.Need(t, tier.Processes)
+	eachChain(t, func(t *testing.T, c storedChain) {
+		backup := filepath.Join(c.dir, "quick-backup")
+		if _, err := os.Stat(backup); err != nil {
+			t.Skip("the release made no quick backups")
+		}
+		c.cfg.DataDir = t.TempDir()
+		for _, secret := range []string{"node.key", "api.token"} {
+			check(t, os.Rename(filepath.Join(c.dir, "node", secret), filepath.Join(c.cfg.DataDir, secret)))
+		}
+		_, err := node.QuickRestore(t.Context(), vfs.Default, backup, c.cfg.DataDir, nil)
+		check(t, err)
+		n := nodetest.Start(t, c.cfg)
+		nodetest.Await(t, "the full check", func() bool { return n.Ledger().Store().Unverified() == nil })
+		if got, want := n.Ledger().Tip().Tip.Hash.String(), values(t, c.answers["/v1/status"])["$.tip"]; got != want {
+			t.Errorf("want the tip %s, got %s", want, got)
+		}
+	})
+}
+
 // TestChainsOfReleasesGoOn checks that the waiting transaction gets into a block, that the block
 // becomes final or reaches the peer of the peer book, and that a new backup passes verification.
 func TestChainsOfReleasesGoOn(t *testing.T) {

@@ -269,6 +269,9 @@ func (n *process) finish(account string, paths ...string) {
 	n.ask("tx", waiting)
 	n.ask("pool")
 	n.ask("backup", chain+"/backup")
+	if n.facts["flag backup --quick"] {
+		n.ask("backup", chain+"/quick-backup --quick")
+	}
 	n.ask("chain export", chain+"/export.jsonl")
 	n.ask("chain export", chain+"/export.jsonl.zst")
 	n.stop()
