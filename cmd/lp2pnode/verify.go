@@ -113,7 +113,7 @@ func newVerify(c *cli) *cobra.Command {
 	cmd.Flags().BoolVar(&v.html, "html", false, "Print a web page that checks receipts.")
 	v.witnesses.add(cmd)
 	v.export.add(cmd)
-	refuseRepeats(cmd, "file", "text", "from", "name", "subject", "trust", "genesis", "policy", "since", "until", "numbering")
+	refuseRepeats(cmd, "current", "complete", "file", "text", "from", "name", "subject", "trust", "genesis", "policy", "since", "until", "numbering")
 	return c.withAPI(cmd)
 }
 
