@@ -48,7 +48,7 @@ type Transaction struct {
 
 // NewTransaction returns t with its canonical bytes and id.
 func NewTransaction(t Transaction) *Transaction {
-	t.raw = t.appendJSON(t.buffer(), nil)
+	t.raw = t.appendJSON(nil, nil)
 	t.id = sha256.Sum256(t.raw)
 	t.verified = false
 	return &t
@@ -66,12 +66,7 @@ func (t *Transaction) Verified() bool { return t.verified }
 
 // SignedBytes returns what the signature covers: the transaction without
 // signature, with the genesis hash of its chain.
-func (t *Transaction) SignedBytes(genesis Hash) []byte { return t.appendJSON(t.buffer(), &genesis) }
-
-// buffer returns memory that usually holds either form of t, also if its data is JSON with quotes.
-func (t *Transaction) buffer() []byte {
-	return make([]byte, 0, MinTransactionBytes+len(t.Data)+len(t.To)+32)
-}
+func (t *Transaction) SignedBytes(genesis Hash) []byte { return t.appendJSON(nil, &genesis) }
 
 // appendJSON appends the canonical form, or with a genesis hash the signed form.
 func (t *Transaction) appendJSON(b []byte, genesis *Hash) []byte {
