@@ -51,7 +51,7 @@ func newTrim(c *cli) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&to.Receipt, "out", "", "New `FILE` for the copy.")
-	cmd.Flags().StringVar(&from.Log, "file", "", "`LOG` whose proved lines to copy too. It may be compressed.")
+	cmd.Flags().StringVar(&from.Log, "file", "", "Log `FILE` whose proved lines to copy too. It may be compressed.")
 	cmd.Flags().StringVar(&to.Log, "file-out", "", "New `FILE` for those lines.")
 	return c.withJSON(cmd)
 }

@@ -25,7 +25,7 @@ type cleaner func(string) (string, error)
 // cleaner returns the cleaner for the name that the help gives a value, and whether it knows the name.
 func (e environment) cleaner(name string) (clean cleaner, known bool) {
 	switch strings.Trim(name, "[]") {
-	case "FILE", "FILE...", "DIR", "FOLDER", "PATH", "BACKUP", "RECEIPT", "SCENARIO":
+	case "FILE", "FILE...", "DIR", "FOLDER", "PATH", "BACKUP", "RECEIPT", "SCENARIO", "GLOB":
 		return e.cleanPath, true
 	case "DIR|URL":
 		return e.cleanLocation, true
@@ -39,7 +39,7 @@ func (e environment) cleaner(name string) (clean cleaner, known bool) {
 		return firstOf(cleanHash, cleanHeight, cleanWord), true
 	case "HEIGHT", "UNITS", "AMOUNT", "CONFIRMATIONS", "N":
 		return firstOf(cleanUint, cleanWord), true
-	case "KIND", "LEVEL", "FORMAT":
+	case "KIND", "LEVEL", "FORMAT", "ORDER":
 		return firstOf(cleanWord), true
 	case "HOST:PORT":
 		return firstOf(cleanOff, cleanTrimmed), true

@@ -19,6 +19,7 @@ func TestVerifyDropsNoDemand(t *testing.T) {
 	for _, flag := range []string{"--file", "--name", "--subject", "--from", "--trust", "--genesis", "--policy"} {
 		d.want(verify+" "+flag+" one "+flag+" two", exitUsage, flag+".* already given")
 	}
+	d.want(verify+" --current --current=false", exitUsage, "--current.*")
 	d.want(verify+" --since 2020", exitUsage, "add --gapless")
 	d.want("verify @kept --gapless --text yes", exitUsage, "cannot check --text")
 	d.want(verify+" --series --trust one", exitUsage, "cannot be combined with --trust")

@@ -5,6 +5,6 @@ func series() suite {
 	const run, system = "BenchmarkSeries", "Linux"
 	return suite{"./deploy/system", run, "1x", []row{
 		{what: "series: verify 365 logs, peak memory, MB, against one of them", run: run, result: "peak-MB", reference: "one-MB", ratio: "of-one", max: 1.25, needs: system},
-		{what: "the same: seconds, against verify for each log", run: run, result: "s", reference: "each-s", ratio: "of-each", needs: system},
+		{what: "the same: seconds, against verify for each log", run: run, result: "s", reference: "each-s", ratio: "of-each", noGoal: true, needs: system},
 	}}
 }

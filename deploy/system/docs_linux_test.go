@@ -45,7 +45,7 @@ func TestEachPageWithAFencedCommandIsFollowed(t *testing.T) {
 	if err != nil || len(pages) == 0 {
 		t.Fatalf("no pages: %v", err)
 	}
-	followed := slices.Concat(slices.Concat(readings...), procedures, toolPages)
+	followed := slices.Concat(slices.Concat(readings...), procedures, toolPages, []string{"docs/gateway.md"}) // TestManualRecordsAnItem has the last
 	for _, path := range pages {
 		page := "docs/" + filepath.Base(path)
 		for _, c := range documentedCommands(t, page) {

@@ -48,8 +48,6 @@ type listing struct {
 	others  []listed
 }
 
-func (l listing) all() []listed { return slices.Concat(l.rotated, l.others) }
-
 // sameFiles reports whether no file of the log was created, renamed or removed between two listings.
 func (l listing) sameFiles(other listing) bool {
 	same := func(a, b listed) bool { return a.path == b.path && inodeOf(a.FileInfo) == inodeOf(b.FileInfo) }
