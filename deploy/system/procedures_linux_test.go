@@ -162,7 +162,7 @@ func TestValidatorProceduresAsWritten(t *testing.T) {
 
 	t.Log("south loses its disk")
 	south.types("keys", "^cp -p ~")
-	south.types("backup", "backup ~")
+	south.types("backups", "backup ~")
 	allVote(4, south)
 	south.kill()
 	south.output("rm -r ~/union")
