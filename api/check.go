@@ -83,11 +83,12 @@ func (h *handlers) verifyReceipt(ctx context.Context, in *verifyInput) (*output[
 	if err != nil {
 		return nil, err
 	}
-	v, err := job.Verify(ctx, "", job.VerifyOptions{Options: o, Receipt: bytes.NewReader(in.Body), Client: localClient(h.routes), NodeName: "this node"})
+	local := &localTransport{routes: h.routes}
+	v, err := job.Verify(ctx, "", job.VerifyOptions{Options: o, Receipt: bytes.NewReader(in.Body), Client: localClient(local), NodeName: "this node"})
 	if err != nil {
 		return nil, err
 	}
-	if slices.ContainsFunc(v.Findings(), func(f record.Finding) bool { return f.Code == record.CodeNodeSilent }) {
+	if local.failed || slices.ContainsFunc(v.Findings(), func(f record.Finding) bool { return f.Code == record.CodeNodeSilent }) {
 		return nil, newProblem(http.StatusServiceUnavailable, "this node cannot read its chain at present: try again later, or ask another node")
 	}
 	best, err := h.node.Ledger().Store().HashAt(r.Tip.Height)

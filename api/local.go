@@ -16,15 +16,16 @@ const maxLocalRequests = 1000
 
 // localClient returns a client with which one handler reads other routes, so that it finds its facts
 // exactly as a command does. The client is for one goroutine.
-func localClient(routes http.Handler) *client.Client {
+func localClient(t *localTransport) *client.Client {
 	c := client.New("localhost")
-	c.HTTP.Transport = &localTransport{routes: routes}
+	c.HTTP.Transport = t
 	return c
 }
 
 type localTransport struct {
 	routes   http.Handler
 	requests int
+	failed   bool // a route could not answer, for example because the store is damaged
 }
 
 func (t *localTransport) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -33,6 +34,7 @@ func (t *localTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	w := &localResponse{header: http.Header{}}
 	t.routes.ServeHTTP(w, r.Clone(r.Context()))
+	t.failed = t.failed || w.status >= http.StatusInternalServerError
 	return &http.Response{StatusCode: cmp.Or(w.status, http.StatusOK), Header: w.header, Body: io.NopCloser(&w.body), Request: r}, nil
 }
 

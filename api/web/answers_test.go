@@ -54,5 +54,5 @@ func TestPageOffersAReceiptOnlyWithItsCertificate(t *testing.T) {
 	}
 	n.mine(4, "", 1)
 	b.await(`document.querySelector("#savereceipt")`)
-	b.awaitText("#basis", "The validators of the chain made block 2 final.")
+	b.awaitText("#basis", "The validators of the chain made block 2 final, and so vouch for the date.")
 }

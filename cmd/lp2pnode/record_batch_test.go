@@ -85,9 +85,10 @@ func TestArchivesAndLogsFromTheCommandLine(t *testing.T) {
 				raw, _ := os.ReadFile(at("l"))
 				write(t, at("bad"), strings.Replace(string(raw), "one", "0ne", 1))
 			},
-			"receipt extract @bad 4 --out @4.json", exitSuccess, "warning: .*damaged in line 2.*wrote",
+			"receipt extract @bad 3 --out @3.json", exitSuccess, "warning: .*damaged in line 2.*wrote",
 		},
-		{nil, "verify @4.json --file @torn", exitSuccess, "^VALID: line 4"},
+		{nil, "verify @3.json --file @torn", exitSuccess, "^VALID: line 3"},
+		{nil, "receipt extract @l 4", exitFailure, "line 4 has no line end"},
 		{nil, "receipt extract @bad 2", exitFailure, "is damaged"},
 		{nil, "record @torn --follow --receipt @l", exitUsage, "pass --lines too"},
 		{nil, "record --lines --follow --receipt @l", exitUsage, "needs the path"},

@@ -115,7 +115,11 @@ func (d *archiveDesk) wantOfPage(rows ...string) {
 	cmd := exec.CommandContext(d.Context(), "node", "../../api/web/tests/judge.js")
 	cmd.Stdin = &questions
 	out, err := cmd.CombinedOutput()
-	if got := regexp.MustCompile(`"code":"\w*"`).FindAllString(string(out), -1); err != nil || !slices.Equal(got, want) {
+	var got []string
+	for line := range strings.Lines(string(out)) {
+		got = append(got, regexp.MustCompile(`"code":"\w*"`).FindString(line)) // those of the findings follow
+	}
+	if err != nil || !slices.Equal(got, want) {
 		d.Errorf("the page: want %s, got %s, %v", want, out, err)
 	}
 }

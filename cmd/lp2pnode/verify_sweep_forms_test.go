@@ -236,6 +236,7 @@ var sweepStates = []sweepState{
 			c.extract("3")
 		}
 	}, record.CodeLogForked},
+	{"recorded after edits", "log", func(*sweepCase) {}, ""},
 	{"revoked", allFamilies, func(c *sweepCase) { c.administer("writer", "revoke", c.key) }, ""},
 	{"stolen", allFamilies, func(c *sweepCase) { c.administer("writer", "revoke", c.key, "--stolen-since", "0") }, record.CodeStolen},
 }

@@ -267,6 +267,10 @@ func (c *sweepCase) sweep(s *verdictSweep, down string) {
 	} else if c.path != "" {
 		original.content = c.read(c.path)
 	}
+	if c.state.name == "recorded after edits" { // this continues the log, so it needs a case of its own
+		c.recordAfterEdits(s, original)
+		return
+	}
 	for _, e := range sweepEdits {
 		if !strings.Contains(e.families, c.form.family) || e.cut && (c.state.name == "withdrawn by id" || c.state.name == "forked") {
 			continue // those states are of the last batch
@@ -287,9 +291,6 @@ func (c *sweepCase) sweep(s *verdictSweep, down string) {
 		}
 	}
 	c.askRoute()
-	if c.form.family == "log" && c.state.name == "current" {
-		c.recordAfterEdits(s, original)
-	}
 }
 
 // recordAfterEdits lets the recorder meet a log that somebody has changed. That must not launder it.
