@@ -206,7 +206,8 @@ type ReceiptCheck struct {
 
 	Code record.Code `json:"code" doc:"why it has this result; valid only if there is no reservation"`
 
-	Findings []record.Finding `json:"findings" doc:"all that limits or contradicts the proof, the deciding one first"`
+	// Findings is nil if the node is of an earlier release. A pointer keeps the type comparable.
+	Findings *[]record.Finding `json:"findings,omitempty" doc:"all that limits or contradicts the proof, the deciding one first"`
 
 	Organisation string `json:"organisation,omitempty" doc:"for which the sender wrote; absent if that is not proved"`
 

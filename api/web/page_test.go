@@ -523,7 +523,7 @@ func TestViewsShowFinality(t *testing.T) {
 	b.awaitText(".lead", "is final. No node reverts it.")
 	b.view("#/receipt/" + tx.ID().String())
 	b.awaitText("#verdict", `VALID: the text "a text" was on record by `)
-	b.awaitText("#basis", "The validators of the chain made block 2 final.")
+	b.awaitText("#basis", "The validators of the chain made block 2 final, and so vouch for the date.")
 	b.view("#/block/1")
 	b.awaitText(".lead", "It is final: no node reverts it.")
 	b.view("#/peers")
