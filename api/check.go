@@ -88,7 +88,10 @@ func (h *handlers) verifyReceipt(ctx context.Context, in *verifyInput) (*output[
 	if err != nil {
 		return nil, err
 	}
-	if local.failed || slices.ContainsFunc(v.Findings(), func(f record.Finding) bool { return f.Code == record.CodeNodeSilent }) {
+	if local.failure != nil {
+		return nil, local.failure
+	}
+	if slices.ContainsFunc(v.Findings(), func(f record.Finding) bool { return f.Code == record.CodeNodeSilent }) {
 		return nil, newProblem(http.StatusServiceUnavailable, "this node cannot read its chain at present: try again later, or ask another node")
 	}
 	best, err := h.node.Ledger().Store().HashAt(r.Tip.Height)

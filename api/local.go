@@ -3,6 +3,7 @@ package api
 import (
 	"bytes"
 	"cmp"
+	"encoding/json"
 	"errors"
 	"io"
 	"net/http"
@@ -25,7 +26,7 @@ func localClient(t *localTransport) *client.Client {
 type localTransport struct {
 	routes   http.Handler
 	requests int
-	failed   bool // a route could not answer, for example because the store is damaged
+	failure  *problem // the first answer by which a route has failed, for example at damage in the store
 }
 
 func (t *localTransport) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -34,7 +35,10 @@ func (t *localTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	w := &localResponse{header: http.Header{}}
 	t.routes.ServeHTTP(w, r.Clone(r.Context()))
-	t.failed = t.failed || w.status >= http.StatusInternalServerError
+	if t.failure == nil && w.status >= http.StatusInternalServerError {
+		t.failure = newProblem(w.status, "this node cannot read its chain")
+		_ = json.Unmarshal(w.body.Bytes(), (*client.Problem)(t.failure)) // otherwise that detail stays
+	}
 	return &http.Response{StatusCode: cmp.Or(w.status, http.StatusOK), Header: w.header, Body: io.NopCloser(&w.body), Request: r}, nil
 }
 
