@@ -20,7 +20,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
-// verdictChain is a chain of the verdict vectors, which docs/verifying.md describes.
+// verdictChain is a chain of the verdict vectors, which docs/verdicts.md describes.
 type verdictChain struct {
 	Genesis chain.Params
 	Blocks  []string

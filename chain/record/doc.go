@@ -1,5 +1,5 @@
 // Package record has the forms of records, and the verdict on a receipt. It uses no network, disk
-// or clock. docs/verifying.md says what a verdict claims.
+// or clock. docs/verdicts.md says what a verdict claims.
 //
 // # Forms
 //
