@@ -25,7 +25,7 @@ func TestGoAPIOfReleasesIsKept(t *testing.T) {
 	t.Parallel()
 	eachRelease(t, func(t *testing.T, r release) {
 		if r == firstRelease {
-			return // 43feaf4 contradicts it; see docs/upgrading.md
+			return // 43feaf4 contradicts it; see CHANGELOG.md
 		}
 		if exec.Command("git", "cat-file", "-e", string(r)+"^{commit}").Run() != nil {
 			t.Skipf("this clone does not have commit %s (run git fetch --unshallow)", r)
