@@ -161,7 +161,7 @@ func TestValidatorProceduresAsWritten(t *testing.T) {
 	north.types("validators", "validator list")
 
 	t.Log("south loses its disk")
-	south.types("keys", "^cp -p ~")
+	south.types("backups", "^cp -p ~")
 	south.types("backups", "backup ~")
 	allVote(4, south)
 	south.kill()
