@@ -12,6 +12,7 @@ import (
 var readings = [][]string{
 	{"README.md", "docs/faq.md"},
 	{"docs/install.md", "docs/keys.md", "docs/networks.md", "docs/backups.md", "docs/monitoring.md"},
+	{"docs/first-network.md"},
 	{"docs/classroom.md"},
 	{"docs/by-hand.md", "docs/applications.md"},
 	{"docs/develop.md"},

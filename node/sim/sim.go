@@ -1,13 +1,3 @@
-// Package sim runs many real nodes in one process and in virtual time. It replaces the
-// network, the disk and the search for proofs of work. Everything else is the shipped
-// code, so a failure in a simulation is a failure of the node.
-//
-// All of it must run in a testing/synctest bubble, where a virtual hour passes as fast as
-// the processor allows. New returns a Sim. Its methods change the network (Partition,
-// Join, Leave, Crash) and check it (RequireOneTip, CheckAll).
-//
-// Only tests use it. Computing takes no virtual time, so it measures no machine's speed.
-// docs/architecture.md describes what else is not simulated.
 package sim
 
 import (
