@@ -287,7 +287,7 @@ func (e *export) checkEnds(all []sent) {
 		}
 		e.add(record.NotValid, CodeNonceMissing, Finding{Nonces: missing, Until: first.time})
 	}
-	if !e.period.Until.IsZero() && !e.period.precedes(last.time) {
+	if !e.period.Until.IsZero() && !e.period.precedes(last.time) || e.period.follows(last.time) {
 		e.add(record.NotProved, CodePeriodOpen, Finding{Nonces: &Span{last.nonce + 1, last.nonce + 1}, Since: last.time})
 	}
 }

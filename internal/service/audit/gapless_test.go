@@ -53,6 +53,7 @@ func TestGaplessNamesTheRangeAndEachMissingNonce(t *testing.T) {
 		"the start":                  {[]int{3, 4}, days(3, 4), record.NotValid, "lower nonces may be missing", "nonce_missing{2 2}"},
 		"the start of an open start": {[]int{3, 4}, audit.Period{Until: day(5)}, record.NotValid, "nonces 0 to 2", "nonce_missing{0 2}"},
 		"the end":                    {[]int{1, 2}, days(3, 4), record.NotProved, "not closed", "period_open{3 3}"},
+		"all of an open end":         {[]int{0, 1}, audit.Period{Since: day(3)}, record.NotProved, "not closed", "period_open{2 2}"},
 		"no finding hides another":   {[]int{1, 3}, days(3, 4), record.NotValid, "1 more finding", "nonce_missing{2 2}period_open{4 4}"},
 	} {
 		v := must(audit.Gapless(t.Context(), exportOf(t, all, c.nonces...), c.period, l.offline()))

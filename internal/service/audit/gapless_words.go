@@ -61,8 +61,10 @@ func (e *export) basis(v *ExportVerdict) (sentences []string) {
 	case e.Policy == nil:
 		say("The file cannot show whether those validators had been replaced before, which only a node or witnesses can rule out.")
 	}
-	if v.Result == record.Valid && e.period != (Period{}) {
+	if v.Result == record.Valid && !e.period.Until.IsZero() {
 		say("The demanded period has %s.", count(v.InPeriod, "transaction"))
+	} else if v.Result == record.Valid && !e.period.Since.IsZero() {
+		say("The demanded period has no end, and has %s up to the last receipt.", count(v.InPeriod, "transaction"))
 	}
 	if e.Genesis == nil {
 		say("Only the genesis file of the chain, or one of its nodes, can prove the receipts.")
