@@ -20,7 +20,7 @@ type gaplessFlags struct {
 func (g *gaplessFlags) add(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&g.gapless, "gapless", false, "Check that the directory RECEIPT has every transaction of the key --from.")
 	cmd.Flags().BoolVar(&g.series, "series", false, "Check that no line is missing from the rotated logs in the directory --file.")
-	cmd.Flags().StringVar(&g.numbering, "numbering", "", "With --series, the `ORDER` of numbered logs: ascending if the newest has the highest number, or descending.")
+	cmd.Flags().StringVar(&g.numbering, "numbering", "", "With --series, the `ORDER` of numbered logs, in place of the signed one: ascending (newest is highest) or descending.")
 	cmd.Flags().StringVar(&g.since, "since", "", "With --gapless or --series, the `TIME` from which nothing may be missing.")
 	cmd.Flags().StringVar(&g.until, "until", "", "With --gapless or --series, the `TIME` up to which nothing may be missing.")
 }

@@ -10,18 +10,19 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/loglink"
 	"github.com/lp2pnode/lp2pnode/internal/service/audit"
 )
 
 // checkSeries refuses each demand that the check of a series would not look at.
 func (g *gaplessFlags) checkSeries(cmd *cobra.Command) error {
-	hasNumbering, numbering := cmd.Flags().Changed("numbering"), audit.Numbering(g.numbering)
+	hasNumbering, numbering := cmd.Flags().Changed("numbering"), loglink.Numbering(g.numbering)
 	switch name := firstChanged(cmd, "gapless", "text", "name", "trust", "exclude", "tlog-proof", "html"); {
 	case g.series && name != "":
 		return usagef("--series checks many receipts of logs, and cannot be combined with --%s: leave out one of them", name)
 	case hasNumbering && !g.series:
 		return usagef("--numbering is about the names of rotated logs: add --series")
-	case hasNumbering && numbering != audit.Ascending && numbering != audit.Descending:
+	case hasNumbering && numbering != loglink.Ascending && numbering != loglink.Descending:
 		return usagef("--numbering: want ascending or descending, got %.40q", g.numbering)
 	}
 	return nil
@@ -32,7 +33,7 @@ func (v *verifier) verifySeries(ctx context.Context, receiptFile string) (err er
 	if receiptFile == "-" || v.file == "-" {
 		return usagef("--series reads many files, so it cannot use standard input: pass the receipt file and the directory of the logs")
 	}
-	o := audit.SeriesOptions{Numbering: audit.Numbering(v.export.numbering)}
+	o := audit.SeriesOptions{Numbering: loglink.Numbering(v.export.numbering)}
 	if o.Options, err = v.parseFlags(); err != nil {
 		return err
 	}
@@ -75,7 +76,7 @@ func adviseOnSeries(v *audit.SeriesVerdict, o audit.SeriesOptions) (advice strin
 	say("If the recorder still runs, try again after the next blocks, or demand a period that has ended with --until.",
 		record.CodeLogGrown, record.CodeNoReceiptYet, audit.CodeNoSuccessor, audit.CodeLogUnrecorded)
 	if o.Numbering == "" {
-		say("If the program gives its newest file the highest number, as Log4j does, pass --numbering ascending.", audit.CodeLogMisnamed)
+		say("If you know that the program numbers its files in the other direction, pass --numbering.", audit.CodeLogMisnamed)
 	}
 	return advice
 }

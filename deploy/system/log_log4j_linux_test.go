@@ -106,7 +106,15 @@ func TestLogSurvivesLog4jWithKillsAndAnOutage(t *testing.T) {
 				t.Fatal(err)
 			}
 			f.awaitSeries(all)
-			f.expect(f.series("--numbering", "ascending", "--json"), 0, `"code": "valid"`)
+			f.expect(f.series("--json"), 0, `"code": "valid"`)
+
+			named := func(i int) string { return "logs/" + strings.ReplaceAll(pattern, "%i", fmt.Sprint(i)) }
+			for i := 1; i <= 3; i++ { // into the order of logrotate
+				f.sh(fmt.Sprintf("mv %s aside && mv %s %[1]s && mv aside %[2]s", named(i), named(8-i)))
+			}
+			f.expect(f.series("--json"), 0, `"code": "log_misnamed"`)
+			f.sh("rm " + named(4))
+			f.expect(f.series("--json"), 1, `"code": "log_missing"`)
 		})
 	}
 }

@@ -1,5 +1,6 @@
 // Package loglink encodes the records that link the logs of a series, and reads the file that holds
 // their receipts (protocol §9.10). A series is what one recorder has made of a log across its rotations.
+// The package also says which order the names of rotated files imply.
 package loglink
 
 import (
@@ -48,11 +49,12 @@ func HashOf(batch string) chain.Hash { return sha256.Sum256([]byte(batch)) }
 
 // Start is the record that a log has begun.
 type Start struct {
-	First    chain.Hash  `json:"first"`             // of the log's first batch
-	Name     string      `json:"name,omitzero"`     // the subject under which the series is recorded, if any
-	Number   uint64      `json:"number"`            // of the log in its series, from 1
-	Previous chain.Hash  `json:"previous,omitzero"` // of the predecessor's last batch; with Lost it may be zero
-	Reason   StartReason `json:"reason"`
+	First     chain.Hash  `json:"first"`              // of the log's first batch
+	Name      string      `json:"name,omitzero"`      // the subject under which the series is recorded, if any
+	Number    uint64      `json:"number"`             // of the log in its series, from 1
+	Numbering Numbering   `json:"numbering,omitzero"` // of the rotated files, if it is not what their names suggest
+	Previous  chain.Hash  `json:"previous,omitzero"`  // of the predecessor's last batch; with Lost it may be zero
+	Reason    StartReason `json:"reason"`
 }
 
 // End is the record that a log has been rotated away. It does not forbid further batches.
@@ -109,6 +111,9 @@ func decode(data, recordType string, to any) bool {
 
 func (s Start) isValid() bool {
 	if s.First == (chain.Hash{}) || len(s.Name) > maxNameBytes || strings.ContainsFunc(s.Name, unicode.IsControl) {
+		return false
+	}
+	if s.Numbering != "" && s.Numbering != Ascending && s.Numbering != Descending {
 		return false
 	}
 	hasPrevious := s.Previous != chain.Hash{}

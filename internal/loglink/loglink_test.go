@@ -13,12 +13,12 @@ import (
 var (
 	one, two       = chain.Hash{0: 1}, chain.Hash{0: 2}
 	oneHex, twoHex = "01" + strings.Repeat("0", 62), "02" + strings.Repeat("0", 62)
-	startData      = `{"first":"` + oneHex + `","name":"app-log","number":3,"previous":"` + twoHex + `","reason":"rotated","type":"lp2p.log-start"}`
+	startData      = `{"first":"` + oneHex + `","name":"app-log","number":3,"numbering":"ascending","previous":"` + twoHex + `","reason":"rotated","type":"lp2p.log-start"}`
 	endData        = `{"last":"` + twoHex + `","type":"lp2p.log-end"}`
 )
 
 func TestRecordsHaveTheBytesOfTheProtocol(t *testing.T) {
-	start := loglink.Start{First: one, Name: "app-log", Number: 3, Previous: two, Reason: loglink.Rotated}
+	start := loglink.Start{First: one, Name: "app-log", Number: 3, Numbering: loglink.Ascending, Previous: two, Reason: loglink.Rotated}
 	if got, ok := loglink.ParseStart(startData); !ok || got != start || start.String() != startData {
 		t.Errorf("read %+v, wrote %s", got, start)
 	}
@@ -36,6 +36,7 @@ func TestAStartMustFitItsReason(t *testing.T) {
 		{First: one, Number: 1, Reason: loglink.First, Name: strings.Repeat(`"`, 256)}: true,
 		{First: one, Number: 1, Reason: loglink.First, Name: strings.Repeat("a", 257)}: false,
 		{First: one, Number: 1, Reason: loglink.First, Name: "a\x1b"}:                  false,
+		{First: one, Number: 2, Reason: loglink.Lost, Numbering: "up"}:                 false,
 		{Number: 1, Reason: loglink.First}:                                             false,
 		{First: one, Number: 2, Reason: loglink.First}:                                 false,
 		{First: one, Number: 1, Previous: two, Reason: loglink.First}:                  false,

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/lp2pnode/lp2pnode/internal/loglink"
 )
 
 const (
@@ -50,6 +52,10 @@ type knownFiles struct {
 	Own     stamp    `json:"own,omitzero"`     // of the present log's file, when it was begun
 	Live    digest   `json:"live,omitzero"`    // the first lines at the path of the log, while they wait
 	Similar []string `json:"similar,omitzero"` // the files that need no further warning about their name
+
+	// Numberings says in which direction the counters in the names went when that first showed, by the
+	// direction that the names suggest. It never changes, so that renaming files cannot reverse it.
+	Numberings map[loglink.Numbering]loglink.Numbering `json:"numberings,omitzero"`
 }
 
 // catalog knows the rotated files of a log by their content. One goroutine at a time uses it.
@@ -129,7 +135,8 @@ func (c *catalog) scan(ctx context.Context) (err error) {
 
 // list sets c.files, and learns from the name of the file that is being read.
 func (c *catalog) list() (err error) {
-	c.names.Paths = remember(remember(c.names.Paths, resolveDir(c.logFile)), targetOf(c.logFile))
+	c.names.Paths = remember(c.names.Paths, resolveDir(c.logFile))
+	c.names.learnTarget(targetOf(c.logFile))
 	if c.files, err = c.names.list(c.logFile, c.receiptFile); err != nil {
 		return err
 	}

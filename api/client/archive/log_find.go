@@ -212,12 +212,16 @@ func (w *follower) takeNext(ctx context.Context) (*source, error) {
 	if err := c.scan(ctx); err != nil || c.unsettled || slices.ContainsFunc(c.Entries, (*entry).owesLines) {
 		return nil, err
 	}
+	c.learnNumbering()
 	for _, e := range c.waiting() {
 		f, exists := c.fileOf(e)
 		if !exists && time.Since(e.Gone) < settleTime {
 			return nil, nil
 		}
 		if exists {
+			if err := w.restartIfEdited(f); err != nil {
+				return nil, err
+			}
 			log, err := w.begin(ctx, f)
 			if log != nil || errors.Is(err, errMoved) || ctx.Err() != nil {
 				return log, err
@@ -236,6 +240,9 @@ func (w *follower) takeNext(ctx context.Context) (*source, error) {
 		if log, err := openListed(live); err != nil {
 			return nil, err
 		} else if found := log.hasLine(); log.Close() == nil && found {
+			if err := w.restartIfEdited(live); err != nil {
+				return nil, err
+			}
 			return w.begin(ctx, live)
 		}
 	}

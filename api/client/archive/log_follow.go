@@ -249,10 +249,10 @@ func (w *follower) copyLog(ctx context.Context, b *batcher, t *tail, log *source
 	reading, stop := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	running.Add(1)
-	recorded := w.result.Items
+	recorded, numbering := w.result.Items, w.catalog.unusualNumbering()
 	b.tick = w.tell
 	b.prepare = func(ctx context.Context) error {
-		if err := w.series.announce(ctx, b.file); err != nil {
+		if err := w.series.announce(ctx, b.file, numbering); err != nil {
 			return err
 		}
 		return b.file.renewLog(ctx, w.sender)

@@ -72,7 +72,13 @@ func (n naming) list(logFile, receiptFile string) (l listing, err error) {
 	if n.Glob != "" {
 		paths, _ = filepath.Glob(n.Glob + "*") // checkFollow has checked the pattern
 	}
-	for _, dir := range n.directories() {
+	read := map[string]bool{}
+	for dirs := append(n.directories(), n.datedSiblings()...); len(dirs) > 0; dirs = dirs[1:] {
+		dir := dirs[0]
+		if read[dir] {
+			continue
+		}
+		read[dir] = true
 		entries, err := os.ReadDir(dir)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) {
 			return l, err
@@ -80,6 +86,7 @@ func (n naming) list(logFile, receiptFile string) (l listing, err error) {
 		for _, e := range entries {
 			paths = append(paths, filepath.Join(dir, e.Name()))
 		}
+		dirs = append(dirs, datedAmong(dir, entries)...)
 	}
 	slices.Sort(paths)
 	for _, path := range slices.Compact(paths) {

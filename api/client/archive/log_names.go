@@ -110,7 +110,7 @@ func (n naming) fits(path string) bool {
 			return true
 		}
 	}
-	return slices.ContainsFunc(n.Shapes, func(s shape) bool { return s.fits(filepath.Base(path)) })
+	return slices.ContainsFunc(n.Shapes, func(s shape) bool { return s.fits(filepath.Base(path)) }) && n.rotatesInto(filepath.Dir(path))
 }
 
 // resembles reports whether the name of a file begins like that of the log, as app-old.log does for app.log.
@@ -146,6 +146,19 @@ func (n *naming) learn(path string, certain bool) {
 	n.learnDirectory(path)
 	if n.Glob == "" && !n.fits(path) && !isTemporary(path) && filepath.Base(path) != filepath.Base(n.Log) {
 		n.Shapes = remember(n.Shapes, s)
+	}
+}
+
+// learnTarget notes where the path of the log leads. A link that has moved between two names of one
+// shape has shown a rotation, even if its former file is gone.
+func (n *naming) learnTarget(target string) {
+	if slices.Contains(n.Paths, target) {
+		return
+	}
+	former := n.Paths[len(n.Paths)-1]
+	n.Paths = remember(n.Paths, target)
+	if former != n.Paths[0] && n.shapeOf(former) == n.shapeOf(target) {
+		n.learn(former, false)
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/lp2pnode/lp2pnode/internal/loglink"
 )
 
 // yearFirst matches the first number of a name that sorts by its date: a year, or the seconds since 1970.
@@ -76,4 +78,48 @@ func timesAgreeApartFromCompression(files []numbered) bool {
 	isPlain := func(f numbered) bool { return f.path == uncompressedName(f.path) }
 	isCompressed := func(f numbered) bool { return !isPlain(f) }
 	return timesAgree(slices.DeleteFunc(slices.Clone(files), isPlain)) && timesAgree(slices.DeleteFunc(slices.Clone(files), isCompressed))
+}
+
+// numberingOfFiles compares the name of the file that was recorded last with those of the older files.
+// It returns the numbering that this name suggests, and the one on which all files agree. Each may be empty.
+func (c *catalog) numberingOfFiles() (usual, seen loglink.Numbering) {
+	last := c.lastRecorded()
+	if last == nil || last.isGone() {
+		return "", ""
+	}
+	newest := parseLogName(last.Path, "")
+	for _, e := range c.Entries {
+		if newest.Usual == "" || e.Waiting || e.isGone() || e.Text.Length == 0 {
+			continue
+		}
+		numbering := parseLogName(e.Path, "").NumberingTo(newest)
+		if numbering != "" && seen != "" && numbering != seen {
+			return newest.Usual, ""
+		}
+		seen = cmp.Or(seen, numbering)
+	}
+	return newest.Usual, seen
+}
+
+// learnNumbering needs a recent scan between two logs.
+func (c *catalog) learnNumbering() {
+	usual, seen := c.numberingOfFiles()
+	if seen == "" || c.Numberings[usual] != "" {
+		return
+	}
+	if c.Numberings == nil {
+		c.Numberings = map[loglink.Numbering]loglink.Numbering{}
+	}
+	c.Numberings[usual] = seen
+}
+
+// unusualNumbering returns the numbering that a start has to state, because the names suggest the other one.
+func (c *catalog) unusualNumbering() loglink.Numbering {
+	switch {
+	case c.Numberings[loglink.Descending] == loglink.Ascending:
+		return loglink.Ascending
+	case c.Numberings[loglink.Ascending] == loglink.Descending:
+		return loglink.Descending
+	}
+	return ""
 }

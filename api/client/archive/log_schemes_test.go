@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,12 +15,19 @@ import (
 	"github.com/ulikunitz/xz"
 )
 
+// compressions has the suffix of each format that verify reads.
+var compressions = []string{"", ".gz", ".xz", ".zst", ".bz2"}
+
 func compress(suffix, text string) string {
 	var out bytes.Buffer
 	var w io.WriteCloser
 	switch suffix {
 	case ".gz":
 		return zipped(text)
+	case ".bz2": // Go can only read it
+		bzip2 := exec.Command("bzip2", "-1")
+		bzip2.Stdin = strings.NewReader(text)
+		return string(must(bzip2.Output()))
 	case ".xz":
 		w = must(xz.WriterConfig{DictCap: 4096}.NewWriter(&out))
 	case ".zst":
@@ -36,6 +44,7 @@ func compress(suffix, text string) string {
 type logFile struct {
 	path, text string // path is "" once the file is removed
 	names      []string
+	unrecorded bool // the sweep has found no receipt file for it
 }
 
 // disk has the files of a log, and gives them the virtual time.
@@ -73,7 +82,7 @@ func (d *disk) append(f *logFile, text string) {
 }
 
 func (f *logFile) compression() string {
-	if ext := filepath.Ext(f.path); slices.Contains([]string{".gz", ".xz", ".zst"}, ext) {
+	if ext := filepath.Ext(f.path); slices.Contains(compressions, ext) {
 		return ext
 	}
 	return ""
@@ -212,6 +221,17 @@ var schemes = []scheme{
 		d.link(name)
 		d.pack(old, false)
 	}},
+	{name: "Log4j with a directory for each month", rotate: func(d *disk) {
+		d.pack(d.replace(d.day().Format("2006-01/app-01-02-2006")+"-1.log"), false)
+	}},
+	{name: "a falling counter after a dash", rotate: func(d *disk) {
+		d.shift("app-%d.log")
+		d.pack(d.replace("app-1.log"), false)
+	}},
+}
+
+func schemeNamed(name string) scheme {
+	return schemes[slices.IndexFunc(schemes, func(s scheme) bool { return s.name == name })]
 }
 
 // newDisk makes the empty present file of a scheme, and files of other logs.

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -177,13 +178,13 @@ func (state seriesState) restarts() bool {
 
 // announce records the end of the log before and the start of the log in a receipt file, and syncs
 // their receipts. The file must have its first batch on the disk. A repeated call gets the same records.
-func (s *series) announce(ctx context.Context, f *file) error {
+func (s *series) announce(ctx context.Context, f *file, numbering loglink.Numbering) error {
 	first, err := f.firstBatch(ctx)
 	if err != nil {
 		return err
 	}
 	if state := s.current(); state.Ended != nil || state.Log.First != first {
-		if err := s.update(func(state *seriesState) { s.begin(state, first, f.isRestarted()) }); err != nil {
+		if err := s.update(func(state *seriesState) { s.begin(state, first, f.isRestarted(), numbering) }); err != nil {
 			return err
 		}
 	}
@@ -200,12 +201,13 @@ func (s *series) announce(ctx context.Context, f *file) error {
 }
 
 // begin makes the log with a first batch the latest of the series.
-func (s *series) begin(state *seriesState, first chain.Hash, marked bool) {
+func (s *series) begin(state *seriesState, first chain.Hash, marked bool, numbering loglink.Numbering) {
 	if state.Ended == nil { // a log without a start has got its first batch
 		state.Log.First = first
 		return
 	}
 	start := loglink.Start{First: first, Number: state.Log.Number + 1, Previous: state.Ended.Last, Reason: loglink.Rotated}
+	start.Numbering = cmp.Or(numbering, state.Log.Numbering)
 	if namer, ok := s.sender.(logNamer); ok {
 		start.Name = namer.LogName()
 	}

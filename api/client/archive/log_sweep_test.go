@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -24,7 +25,7 @@ import (
 // sweep is a follower whose log is rotated by a scheme, with stops, kills and outages of the node.
 type sweep struct {
 	*rand.Rand
-	*notary
+	*validator
 	*disk
 	t        *testing.T
 	scheme   scheme
@@ -50,7 +51,7 @@ func (s *sweep) RecordOnce(ctx context.Context, data string) (*chain.Receipt, er
 	if dead {
 		return nil, client.ErrUndecided
 	}
-	r, err := s.notary.RecordOnce(ctx, data)
+	r, err := s.validator.RecordOnce(ctx, data)
 	select {
 	case <-time.After(time.Second):
 		return r, err
@@ -190,6 +191,15 @@ func (s *sweep) live() {
 	s.halt()
 }
 
+// hasNamedAsSimilar reports whether a warning has said that no known rotation gives a file its name. That
+// is right only after the first log, if retention has removed that one before the follower saw its new name.
+func (s *sweep) hasNamedAsSimilar(f *logFile) bool {
+	return slices.ContainsFunc(s.warnings, func(warning string) bool {
+		return strings.HasSuffix(warning, archive.ErrSimilarName.Error()) &&
+			slices.ContainsFunc(f.names, func(name string) bool { return strings.HasPrefix(warning, name+" ") })
+	})
+}
+
 // check compares the receipt files with what the program has written. It reports whether a file was lost.
 func (s *sweep) check() (lost bool) {
 	reasons, logs := strings.Fields(seriesOf(s.t, s.receipt())), s.files[s.before:]
@@ -201,7 +211,8 @@ func (s *sweep) check() (lost bool) {
 			s.t.Fatalf("%s has lines that are recorded twice, in the wrong order, or are not those of one file:\n%.300s", path, text)
 		}
 		for _, skipped := range logs[next : next+at] {
-			if skipped.path != "" {
+			skipped.unrecorded = true
+			if skipped.path != "" && (i != 1 || !s.hasNamedAsSimilar(skipped)) {
 				s.t.Errorf("%s is not recorded", skipped.path)
 			}
 		}
@@ -228,9 +239,12 @@ func TestFollowerRecordsEachLineOnceOrSignsARestart(t *testing.T) {
 				if scheme.target != "" && runtime.GOOS == "windows" {
 					t.Skip("it needs symbolic links")
 				}
-				s := &sweep{Rand: rand.New(rand.NewPCG(seed, uint64(i))), notary: newNotary("a", 1), scheme: scheme, receipts: t.TempDir()}
+				s := &sweep{Rand: rand.New(rand.NewPCG(seed, uint64(i))), validator: newValidator(), scheme: scheme, receipts: t.TempDir()}
 				s.headers, s.keep, s.before = s.IntN(2) == 0, []int{2, 4, 1000, 1000}[s.IntN(4)], s.IntN(3)
-				suffix, padding, dir := []string{"", ".gz", ".xz", ".zst"}[s.IntN(4)], []int{0, 0, 64 << 10}[s.IntN(3)], t.TempDir()
+				suffix, padding, dir := compressions[(i+int(seed))%len(compressions)], []int{0, 0, 64 << 10}[s.IntN(3)], t.TempDir()
+				if _, err := exec.LookPath("bzip2"); err != nil && suffix == ".bz2" {
+					t.Skip("NOT TESTED: it needs the program bzip2")
+				}
 				archive.ReplaceSync(t, s.sync)
 				synctest.Test(t, func(t *testing.T) {
 					s.t, s.disk = t, newDisk(dir, scheme, suffix, padding)
@@ -239,7 +253,10 @@ func TestFollowerRecordsEachLineOnceOrSignsARestart(t *testing.T) {
 							t.Logf("compression %q, padding %d, headers %v, %d of %d files kept, %v\n%s", suffix, padding, s.headers, s.keep, len(s.files), s.events, strings.Join(s.warnings, "\n"))
 						}
 					}()
-					if s.live(); s.check() {
+					s.live()
+					lost := s.check()
+					s.audit(lost)
+					if lost {
 						losses++
 					}
 				})

@@ -21,13 +21,13 @@ import (
 type scheme struct {
 	name      func(day, last int) string
 	running   string // "" if the running log has its final name
-	numbering audit.Numbering
+	numbering loglink.Numbering
 }
 
 var schemes = map[string]scheme{
 	"logrotate":    {func(d, last int) string { return fmt.Sprint("app.log.", last-d, zipped(last-d > 1)) }, "app.log", ""},
 	"dateext":      {func(d, _ int) string { return day(d).Format("app.log-20060102") + zipped(d%2 == 0) }, "app.log", ""},
-	"log4j":        {func(d, _ int) string { return fmt.Sprint("app.log.", d+6) }, "app.log", audit.Ascending},
+	"log4j":        {func(d, _ int) string { return fmt.Sprint("app.log.", d+6) }, "app.log", loglink.Ascending},
 	"log4j dash":   {func(d, _ int) string { return fmt.Sprintf("app-%d.log", d+6) }, "app.log", ""},
 	"log4j months": {func(d, _ int) string { return day(d-3).Format("2006-01/app-01-02-2006") + "-1.log.gz" }, "app.log", ""},
 	"fixed window": {func(d, last int) string { return fmt.Sprintf("app.%d.log", last-d) }, "app.log", ""},
@@ -76,6 +76,9 @@ func (r *recorder) begin(reason loglink.StartReason, lines ...string) *recorded 
 	at, start := day(len(r.logs)+1).Add(time.Minute), loglink.Start{Name: "app-log", Number: 1, Reason: reason}
 	if reason != loglink.First {
 		start.Number, start.Previous = uint64(len(r.logs)+1), r.logs[len(r.logs)-1].last
+	}
+	if start.Number > 2 {
+		start.Numbering = r.numbering
 	}
 	if reason == loglink.Rotated {
 		r.logs[len(r.logs)-1].end = r.link(at, loglink.End{Last: start.Previous})
@@ -193,7 +196,7 @@ func (r *recorder) remove(d int) {
 }
 
 func (r *recorder) options(period audit.Period) audit.SeriesOptions {
-	o := audit.SeriesOptions{VerifyOptions: r.offline(), Period: period, Numbering: r.numbering}
+	o := audit.SeriesOptions{VerifyOptions: r.offline(), Period: period}
 	o.Path = filepath.Join(r.dir, "logs")
 	return o
 }

@@ -23,7 +23,7 @@ type SeriesOptions struct {
 	job.VerifyOptions
 
 	Period    Period
-	Numbering Numbering
+	Numbering loglink.Numbering // if it is not empty, it replaces what the recorder has signed
 }
 
 // SeriesVerdict says from when to when a series of logs is unbroken.

@@ -178,6 +178,8 @@ func (s *series) checkLog(ctx context.Context, i int) {
 	}
 	if _, end := s.endOf(i); end == nil && i == len(s.logs)-1 && s.Period.precedes(l.ended.time) { // these lines come after the period
 		answered = append(answered, record.CodeLogGrown, record.CodeNoReceiptYet)
+	} else if end == nil && l.hasOnlyPaddingLeft() {
+		answered = append(answered, record.CodeLogGrown)
 	} else if end != nil && slices.Contains(v.Findings(), record.Finding{Code: record.CodeLogGrown, Result: record.NotProved}) {
 		s.add(record.NotProved, CodeLogContinued, Finding{Receipt: l.path, File: about.File, Logs: about.Logs, Since: end.time})
 	}
@@ -327,14 +329,14 @@ func (s *series) checkNames() {
 		}
 		newer := -1
 		for _, j := range latest {
-			if s.logs[j].file.name.compare(l.file.name) > 0 && j <= s.hi {
+			if s.logs[j].file.name.Compare(l.file.name) > 0 && j <= s.hi {
 				newer = max(newer, j)
 			}
 		}
 		if newer >= 0 {
 			contradict(newer, i, s.logs[newer].file.path, l.file.path)
 		}
-		latest[l.file.name.shape] = i
+		latest[l.file.name.Shape] = i
 	}
 }
 
@@ -364,8 +366,8 @@ func (s *series) isOutside(f *logFile) bool {
 		if l.file == nil {
 			continue
 		}
-		order := f.name.compare(l.file.name)
-		isCopy := f.name.plain == l.file.name.plain && (f.text == l.file.text || i < s.lo || i > s.hi)
+		order := f.name.Compare(l.file.name)
+		isCopy := f.name.Plain == l.file.name.Plain && (f.text == l.file.text || i < s.lo || i > s.hi)
 		if isCopy || order < 0 && i <= lo || order > 0 && i >= hi && !s.Period.Until.IsZero() {
 			return true
 		}

@@ -2,8 +2,10 @@ package audit
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +16,7 @@ import (
 	"strings"
 
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/loglink"
 	"github.com/lp2pnode/lp2pnode/internal/packed"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 	"github.com/lp2pnode/lp2pnode/internal/walk"
@@ -26,7 +29,7 @@ const maxUnrelated = 256 << 20
 // logFile is a file in or below the directory of the logs.
 type logFile struct {
 	path string
-	name logName
+	name loglink.LogName
 	info fs.FileInfo
 	err  error // why it could not be read to its end
 	used bool  // a log of the series has it
@@ -35,6 +38,7 @@ type logFile struct {
 	text     digest
 	begins   []digest // the logs whose lines it begins with
 	lastLine uint64
+	padded   bool // that line has only zeros, and no end
 }
 
 // unpacked returns the text of a file, which may be compressed.
@@ -56,11 +60,12 @@ func (s *series) listLogs() ([]*logFile, error) {
 		return nil, fmt.Errorf("%s is not a directory: pass the directory that has the logs of the series", s.Path)
 	}
 	var files, linked []*logFile
+	numbering := s.numbering()
 	err := fs.WalkDir(os.DirFS(s.Path), ".", func(name string, e fs.DirEntry, err error) error {
 		if err != nil && name == "." {
 			return fmt.Errorf("cannot list %s: %w", s.Path, errors.Unwrap(err))
 		}
-		f := &logFile{path: filepath.Join(s.Path, filepath.FromSlash(name)), name: parseName(name, s.Numbering)}
+		f := &logFile{path: filepath.Join(s.Path, filepath.FromSlash(name)), name: loglink.ParseLogName(name, numbering)}
 		switch f.info, err = os.Stat(f.path); {
 		case err != nil || !safefile.IsFile(f.info.Mode()) || f.info.Size() == 0 || s.isRecorders(f):
 		case e.Type()&fs.ModeSymlink != 0:
@@ -130,7 +135,7 @@ func (s *series) readFile(ctx context.Context, f *logFile, w wanted) error {
 		} else if err != nil {
 			return fmt.Errorf("cannot read %s: %w", f.path, err)
 		}
-		f.lastLine = hashLine(s.seed, l)
+		f.lastLine, f.padded = hashLine(s.seed, l), len(f.head) > 0 && isPadding(l)
 		f.text = f.text.with(s.seed, f.lastLine)
 		if f.text.lines <= w.depth && len(f.head) < 2*headLines && w.heads[f.lastLine] {
 			f.head, text.N = append(f.head, f.lastLine), 1<<62
@@ -142,6 +147,24 @@ func (s *series) readFile(ctx context.Context, f *logFile, w wanted) error {
 	return nil
 }
 
+// isPadding reports whether a line is the zeros that a program has written ahead of its lines.
+func isPadding(l *record.Leaf) bool {
+	if !l.Unended || l.Size == 0 {
+		return l.Unended && len(bytes.Trim(l.Line, "\x00")) == 0
+	}
+	sum, zeros := sha256.New(), make([]byte, 32<<10) // of a long line, a leaf has only the hash
+	for left := int64(l.Size); left > 0; left -= int64(len(zeros)) {
+		sum.Write(zeros[:min(left, int64(len(zeros)))])
+	}
+	return bytes.Equal(sum.Sum(nil), l.SHA256[:])
+}
+
+// hasOnlyPaddingLeft reports whether the file of a log has its proved lines, and then nothing but zeros.
+func (l *log) hasOnlyPaddingLeft() bool {
+	f := l.file
+	return f != nil && f.err == nil && f.padded && f.text.lines == l.proved+1 && slices.Contains(f.begins, l.text)
+}
+
 // pair gives each log the file with its lines, or else the one that resembles it most. Content
 // decides, and names only choose among equal files. The newest log chooses first, because retention
 // removes the oldest files.
@@ -150,7 +173,7 @@ func (s *series) pair() {
 	for _, f := range s.files {
 		if len(f.head) > 0 && f.err == nil {
 			equal[f.text] = append(equal[f.text], f)
-			size[f.name.family]++
+			size[f.name.Family]++
 		}
 	}
 	for i, l := range slices.Backward(s.logs) {
@@ -173,26 +196,26 @@ func (s *series) pair() {
 
 // prefer orders files with equal text: the newer name, and then the one that looks less like a copy.
 func (s *series) prefer(a, b *logFile, size map[string]int) int {
-	if s.hasStem(a) != s.hasStem(b) && a.name.family != b.name.family {
+	if s.hasStem(a) != s.hasStem(b) && a.name.Family != b.name.Family {
 		if s.hasStem(a) {
 			return 1
 		}
 		return -1
 	}
-	return cmp.Or(a.name.compare(b.name), cmp.Compare(size[a.name.family], size[b.name.family]), cmp.Compare(len(b.path), len(a.path)))
+	return cmp.Or(a.name.Compare(b.name), cmp.Compare(size[a.name.Family], size[b.name.Family]), cmp.Compare(len(b.path), len(a.path)))
 }
 
 // hasStem reports whether a file is named like the receipt files, as app.log.1 is like app.jsonl.
 func (s *series) hasStem(f *logFile) bool {
 	stem := func(name string) string { return strings.TrimSuffix(name, filepath.Ext(name)) }
-	return stem(f.name.family) == stem(filepath.Base(s.running))
+	return stem(f.name.Family) == stem(filepath.Base(s.running))
 }
 
 // runningFile returns a newer file that has grown beyond the last log, or else the file equal to that
 // log. So far, the running log may have the same lines as an earlier one.
 func (s *series) runningFile(l *log, equal *logFile) *logFile {
 	for _, f := range s.files {
-		if n := len(f.begins); n > 0 && f.begins[n-1] != f.text && slices.Contains(f.begins, l.text) && f.name.compare(equal.name) > 0 {
+		if n := len(f.begins); n > 0 && f.begins[n-1] != f.text && slices.Contains(f.begins, l.text) && f.name.Compare(equal.name) > 0 {
 			return f
 		}
 	}

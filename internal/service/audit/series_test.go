@@ -294,3 +294,40 @@ func TestHandOverLeavesNothingOfAnotherLog(t *testing.T) {
 		}
 	}
 }
+
+func TestDatesAreComparedAcrossDirectoriesAndSpellings(t *testing.T) {
+	r := newRecorder(t, "dateext").record(5)
+	for _, layout := range []string{"old/app.log-20060102", "app.log.2006-01-02"} {
+		named := func(d int) string { return filepath.Join(r.dir, "logs", day(d).Format(layout)) }
+		check(os.Remove(r.save().logPath(2)))
+		writeText(named(2), r.logs[1].lines)
+		expect(t, r.verify(t, days(2, 3)).Verdict, record.Valid)
+		check(os.Rename(named(2), named(3)))
+		check(os.Rename(r.logPath(3), r.logPath(2)))
+		expect(t, r.verify(t, days(2, 3)).Verdict, record.Valid, audit.CodeLogMisnamed)
+	}
+}
+
+func TestOnlyZerosAfterTheRunningLogAreNoLine(t *testing.T) {
+	r := newRecorder(t, "logrotate").record(2)
+	with := func(d int, end string) audit.Verdict {
+		write(r.save().logPath(d), []byte(strings.Join(r.logs[d-1].lines, "\n")+"\n"+end))
+		return r.verify(t, always).Verdict
+	}
+	for _, size := range []int{1, 2 << 20} {
+		zeros := string(make([]byte, size))
+		expect(t, with(2, zeros), record.Valid)
+		for _, end := range []string{"x" + zeros, zeros + "x", "x\n" + zeros, zeros + "\n"} {
+			expect(t, with(2, end), record.NotProved, record.CodeLogGrown)
+		}
+		expect(t, with(1, zeros), record.NotProved, record.CodeLogGrown, audit.CodeLogContinued)
+	}
+}
+
+func TestTheAuditorsNumberingReplacesTheSignedOne(t *testing.T) {
+	r := newRecorder(t, "log4j").record(4).save()
+	o := r.options(always)
+	expect(t, r.verifyWith(t, o).Verdict, record.Valid)
+	o.Numbering = loglink.Descending
+	expect(t, r.verifyWith(t, o).Verdict, record.Valid, audit.CodeLogMisnamed)
+}
