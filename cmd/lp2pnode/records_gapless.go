@@ -63,7 +63,7 @@ func (l *listing) exportGapless(ctx context.Context) error {
 		return fmt.Errorf("%w up to its block %d, so there is nothing to export: check the address", err, status.Height)
 	}
 	if err == nil {
-		err = l.showf(gaplessExport{written, l.receipts}, "%s", l.gaplessSummary(written, status.Final != nil))
+		err = show(l.cli, func(out *printer, e gaplessExport) { l.printGapless(out, e.Range, status.Final != nil) })(gaplessExport{written, l.receipts}, nil)
 	}
 	if err != nil {
 		return asUsage(err)
@@ -97,15 +97,16 @@ func (l *listing) writeGapless(ctx context.Context, final bool) (export.Range, e
 	})
 }
 
-func (l *listing) gaplessSummary(r export.Range, validators bool) string {
-	text := fmt.Sprintf("%s of %s in %s, with the nonces %d to %d.", count(r.Transactions, "receipt"), r.Key, l.receipts, r.FirstNonce, r.LastNonce)
+func (l *listing) printGapless(out *printer, r export.Range, validators bool) {
+	out.printf("%s of %s in %s, with the nonces %d to %d.", count(r.Transactions, "receipt"), r.Key, l.receipts, r.FirstNonce, r.LastNonce)
 	if l.since+l.until != "" {
-		text += fmt.Sprintf(" The period has %d of them.", r.InPeriod)
+		out.printf(" The period has %d of them.", r.InPeriod)
 	}
 	if l.until == "" {
-		text += "\nThe export proves nothing about the time after its last transaction."
+		out.printf("\nThe export proves nothing about the time after its last transaction.")
 	} else if !r.Closed {
-		return text + "\n"
+		out.printf("\n")
+		return
 	}
 	command := fmt.Sprintf("lp2pnode verify %s --gapless --from %s", pathArgument(l.receipts), r.Key)
 	if validators {
@@ -116,11 +117,10 @@ func (l *listing) gaplessSummary(r export.Range, validators bool) string {
 			command += fmt.Sprintf(" --%s %s", flag[0], shellQuote(input.Trim(flag[1])))
 		}
 	}
-	text += fmt.Sprintf("\n\nTo check that none is missing:\n\n    %s\n", command)
+	out.printf("\n\nTo check that none is missing:\n\n    %s\n", command)
 	if zone, offset := cmp.Or(l.query.Since, l.query.Until).Zone(); offset != 0 {
-		text += fmt.Sprintf("\nThe period is in the time zone %s, and the check needs the same one.\n", zone)
+		out.printf("\nThe period is in the time zone %s, and the check needs the same one.\n", zone)
 	}
-	return text
 }
 
 // howToClose says how the key gets a transaction after the period.

@@ -55,7 +55,7 @@ func TestGaplessExportHasOneMoreTransactionOnEachSide(t *testing.T) {
 		status      int
 		nonces      []uint64
 	}{
-		{"", "nonces 0 to 5.*proves nothing about the time after", exitSuccess, []uint64{0, 1, 2, 3, 4, 5}},
+		{"", `nonces 0 to 5\.\nThe export proves nothing about the time after.*:\n\n    lp2pnode verify`, exitSuccess, []uint64{0, 1, 2, 3, 4, 5}},
 		{"--since " + times[2] + " --until " + times[3], "The period has 2 of them.*verify .* --gapless --from .* --since", exitSuccess, []uint64{1, 2, 3, 4}},
 		{"--until " + times[0] + " --json", `"in_period": ?1,.*"closed": ?true`, exitSuccess, []uint64{0, 1}},
 		{"--since 2020 --until 2020", "The period has 0 of them", exitSuccess, []uint64{0}},
