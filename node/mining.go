@@ -30,7 +30,9 @@ func (n *Node) assembleMiner() (err error) {
 		return fmt.Errorf("miner address %s: on chain %q, %w %s", n.payee, cfg.Params.ChainID, nodeerr.ErrMinerAddress, own)
 	case sealer != nil:
 	case cfg.Params.ByTurns():
-		sealer = &miner.Signer{Seed: n.key.seed, Now: n.policy.clock.slots.now}
+		slots := n.policy.clock.slots
+		slots.signer = &miner.Signer{Seed: n.key.seed, Now: slots.now}
+		sealer = slots
 	default:
 		n.cpu = miner.NewCPU(cfg.MinerThreads, cfg.MaxHashrate)
 		sealer = n.cpu

@@ -15,6 +15,9 @@ const (
 	signedBytes = 16 + len(`,"signature":""`) + 128 // count and signature
 )
 
+// draftBytes is the space for transactions in a draft.
+const draftBytes = 4 << 10
+
 // templates is what the ledger remembers from one block template to the next.
 type templates struct {
 	ledger  *Ledger
@@ -41,6 +44,16 @@ func (l *Ledger) Template(miner chain.Address, note string) (*chain.Block, <-cha
 // TemplateAt is Template for a miner that takes now as the present time. now must not be ahead of
 // the ledger's clock.
 func (l *Ledger) TemplateAt(miner chain.Address, note string, now time.Time) (*chain.Block, <-chan struct{}, error) {
+	return l.template(miner, note, now, false)
+}
+
+// DraftAt is TemplateAt for a miner that asks for a new template when its slot begins, as miner.Signer
+// makes it do. Before that slot, the block has only the first few transactions, which costs much less.
+func (l *Ledger) DraftAt(miner chain.Address, note string, now time.Time) (*chain.Block, <-chan struct{}, error) {
+	return l.template(miner, note, now, l.rules.Params.ByTurns())
+}
+
+func (l *Ledger) template(miner chain.Address, note string, now time.Time, draft bool) (*chain.Block, <-chan struct{}, error) {
 	if err := l.templates.initZeroFeeBudget(); err != nil {
 		return nil, nil, err
 	}
@@ -59,13 +72,13 @@ func (l *Ledger) TemplateAt(miner chain.Address, note string, now time.Time) (*c
 	if l.rules.Params.ByTurns() {
 		space += minedBytes - signedBytes
 	}
-	txs, err := l.txs.pool.Select(l.rules.NewOverlay(l.accounts.get, h.Height), mempool.TemplateLimits{
-		Bytes:          uint64(max(space, 0)),
-		ZeroFeeBytes:   l.templates.zeroFee.at(h.Timestamp),
-		OnlyOrdersPass: l.templates.limits.limitsRecords(),
-		Miner:          miner,
-		Reward:         l.rules.Params.RewardAt(h.Height),
-	})
+	var txs []*chain.Transaction
+	if draft && timestamp > uint64(now.UnixMilli()) {
+		txs, err = l.templates.choose(&h, min(space, draftBytes))
+	}
+	if len(txs) == 0 { // an empty draft would make the miner rest, although a larger transaction may wait
+		txs, err = l.templates.choose(&h, space)
+	}
 	if errors.Is(err, chain.ErrInvalidState) {
 		return nil, nil, fmt.Errorf("%w: send units away from that account, or mine for another one (--miner-address)", err)
 	}
@@ -75,6 +88,18 @@ func (l *Ledger) TemplateAt(miner chain.Address, note string, now time.Time) (*c
 	h.TxCount, h.TxRoot = chain.TxSummary(txs)
 	l.templates.empty = len(txs) == 0
 	return chain.NewBlock(h, txs), l.templates.stale.wait(), nil
+}
+
+// choose returns the transactions for a block with so many bytes of space. With mu held.
+func (t *templates) choose(h *chain.Header, space int) ([]*chain.Transaction, error) {
+	l := t.ledger
+	return l.txs.pool.Select(l.rules.NewOverlay(l.accounts.get, h.Height), mempool.TemplateLimits{
+		Bytes:          uint64(max(space, 0)),
+		ZeroFeeBytes:   t.zeroFee.at(h.Timestamp),
+		OnlyOrdersPass: t.limits.limitsRecords(),
+		Miner:          h.Miner,
+		Reward:         l.rules.Params.RewardAt(h.Height),
+	})
 }
 
 // nextTimestamp returns the timestamp of a miner's next block on the tip. With mu held.
