@@ -79,13 +79,18 @@ func startLosingChain(t *testing.T) *losingChain {
 	return v
 }
 
-// sh runs commands in a directory below the test's, and returns their output.
-func (v *losingChain) sh(t *testing.T, dir, commands string) string {
-	t.Helper()
+// shell returns a shell for commands in a directory below the test's.
+func (v *losingChain) shell(t *testing.T, dir, commands string) *exec.Cmd {
 	cmd := exec.CommandContext(t.Context(), "sh", "-ec", commands)
 	cmd.Dir = filepath.Join(v.work, dir)
 	cmd.Env = append(os.Environ(), "LP2P_API="+v.API.URL(), "LP2P_DATA_DIR="+v.writer)
-	out, err := cmd.CombinedOutput()
+	return cmd
+}
+
+// sh runs a shell, and returns its output.
+func (v *losingChain) sh(t *testing.T, dir, commands string) string {
+	t.Helper()
+	out, err := v.shell(t, dir, commands).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%s: %v\n%s", commands, err, out)
 	}
@@ -119,6 +124,10 @@ func (v *losingChain) recordAll(t *testing.T) {
 // loseBlocks gives up all blocks since the backup, as the manual describes.
 func (v *losingChain) loseBlocks(t *testing.T) {
 	v.Stop()
+	v.restoreAndRecover(t)
+}
+
+func (v *losingChain) restoreAndRecover(t *testing.T) {
 	v.sh(t, "", "rm -r data/chain; lp2pnode restore backup --data-dir data")
 	v.run()
 	v.sh(t, "", "lp2pnode validator recover --validator "+v.address+" --out recovery.json --data-dir data")

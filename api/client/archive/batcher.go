@@ -45,6 +45,8 @@ type batcher struct {
 	flights  []chan *chain.Receipt // of the batches without a receipt, the oldest first
 	revoked  atomic.Pointer[error] // why a flight has ended without a receipt
 	failures chan error
+	warnings chan error
+	loss     lossWatch
 	running  sync.WaitGroup
 	synced   uint64    // grows with each leaf
 	moved    time.Time // when a batch last got its receipt, or none waited
@@ -61,7 +63,7 @@ func (b *batcher) run(ctx context.Context) (err error) {
 	ctx, stop := context.WithCancel(client.KeepTrying(ctx, 0, nil)) // it reports delays itself
 	defer b.running.Wait()
 	defer stop()
-	b.failures, b.moved = make(chan error), time.Now()
+	b.failures, b.warnings, b.moved = make(chan error), make(chan error), time.Now()
 	blocks, syncs := time.NewTicker(time.Hour), time.NewTicker(pause)
 	defer blocks.Stop()
 	defer syncs.Stop()
@@ -98,8 +100,11 @@ func (b *batcher) run(ctx context.Context) (err error) {
 			b.endInput()
 		case why := <-b.failures:
 			err = b.handle(why)
+		case why := <-b.warnings:
+			b.Warn(why)
 		case <-ctx.Done():
 			b.drain()
+			b.warnOfLoss(ctx)
 			err = context.Cause(ctx)
 		}
 	}
@@ -123,6 +128,7 @@ func (b *batcher) advance(ctx context.Context) error {
 	if b.rules == nil || b.preparing != nil {
 		return nil
 	}
+	b.checkWhileIdle(ctx)
 	if (b.due || b.input == nil) && len(b.flights)+len(b.file.unsent(len(b.flights))) < maxInFlight && (!b.signer.hasRefused() || len(b.flights) == 0) {
 		b.due = false
 		if _, err := b.file.seal(); err != nil {
@@ -138,7 +144,12 @@ func (b *batcher) advance(ctx context.Context) error {
 	}
 	if prepare := b.prepare; prepare != nil {
 		b.preparing = retry(ctx, b, func() (bool, error) {
-			err := b.signer.do(ctx, func() error { return prepare(ctx) })
+			err := b.signer.do(ctx, func() error {
+				if err := b.renewSeries(ctx); err != nil {
+					return err
+				}
+				return prepare(ctx)
+			})
 			if b.noteRevoked(err) {
 				return false, nil
 			}
@@ -156,8 +167,10 @@ func (b *batcher) advance(ctx context.Context) error {
 // their receipts before the log ends.
 func (b *batcher) record(ctx context.Context, batch string) (r *chain.Receipt, err error) {
 	err = b.signer.do(ctx, func() (err error) {
-		r, err = b.sender.RecordOnce(ctx, batch)
-		return err
+		if r, err = b.sender.RecordOnce(ctx, batch); err != nil {
+			return err
+		}
+		return b.restoreEarlier(ctx)
 	})
 	if b.noteRevoked(err) {
 		return nil, nil
@@ -186,6 +199,7 @@ func (b *batcher) land(r *chain.Receipt) error {
 	if r == nil {
 		return *b.revoked.Load()
 	}
+	b.loss.checked = time.Now()
 	return b.file.addReceipt(r)
 }
 
@@ -223,6 +237,14 @@ func (b *batcher) handle(why error) error {
 	}
 	b.report(why)
 	return nil
+}
+
+// warnLater passes a warning from another goroutine to that of the caller.
+func (b *batcher) warnLater(ctx context.Context, why error) {
+	select {
+	case b.warnings <- why:
+	case <-ctx.Done():
+	}
 }
 
 func (b *batcher) report(why error) {

@@ -12,6 +12,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/loglink"
 )
 
 // renewLog leaves the file of a log with a last receipt that is valid at the node. After a recovery, it
@@ -26,14 +27,8 @@ func (f *file) renewLog(ctx context.Context, s Sender) error {
 	if err != nil || renewed == held {
 		return err
 	}
-	lost, err := f.lostBatches(ctx, s, held.Transaction.Data)
-	if err != nil {
+	if err := f.recordLost(ctx, s, held.Transaction.Data); err != nil {
 		return err
-	}
-	for batches := range slices.Chunk(lost, maxInFlight) {
-		if err := recordAll(ctx, s, batches); err != nil {
-			return err
-		}
 	}
 	if renewed == nil {
 		if renewed, err = s.RecordOnce(ctx, held.Transaction.Data); err != nil {
@@ -46,21 +41,52 @@ func (f *file) renewLog(ctx context.Context, s Sender) error {
 	return f.sync()
 }
 
+// recordLost records the batches up to last that the chain lacks. If the chain has the next one already,
+// it goes backwards, because verifiers doubt a batch that comes long before the one that it follows.
+func (f *file) recordLost(ctx context.Context, s Sender, last string) error {
+	lost, err := f.lostBatches(ctx, s, last)
+	if err != nil || len(lost) == 0 {
+		return err
+	}
+	if node, canAsk := s.(nodeSender); canAsk {
+		next, err := logchain.Next(ctx, node.Client(), s.Address(), loglink.HashOf(last))
+		if err != nil {
+			return err
+		}
+		if next.Batch.Lines > 0 {
+			slices.Reverse(lost)
+		}
+	}
+	for batches := range slices.Chunk(lost, maxInFlight) {
+		if err := recordAll(ctx, s, batches); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // lostBatches returns the batches up to last that the chain lacks, the oldest first. Batches overtake
 // each other, so the search goes on until it has found as many in a row as may be without a receipt.
+// It also goes on through batches that an interrupted call has recorded backwards.
 func (f *file) lostBatches(ctx context.Context, s Sender, last string) (lost []record.Batch, _ error) {
 	batches, err := f.batchesUpTo(ctx, last)
 	node, canAsk := s.(nodeSender)
 	if err != nil || !canAsk {
 		return batches, err
 	}
+	var later uint64 // the height of the batch with which the row begins
 	for i, found := len(batches)-1, 0; i >= 0 && found <= maxUnproved; i-- {
-		has, err := logchain.Has(ctx, node.Client(), s.Address(), batches[i])
+		height, err := logchain.Height(ctx, node.Client(), s.Address(), batches[i])
 		if err != nil {
 			return nil, err
 		}
-		if found++; !has {
-			lost, found = append(lost, batches[i]), 0
+		switch {
+		case height == 0:
+			lost, found, later = append(lost, batches[i]), 0, 0
+		case height > later:
+			found, later = 1, height
+		default:
+			found++
 		}
 	}
 	slices.Reverse(lost)

@@ -39,13 +39,16 @@ func Next(ctx context.Context, node *client.Client, key chain.Address, hash chai
 	return none, nil
 }
 
-// Has reports whether the chain has a key's record of a batch.
-func Has(ctx context.Context, node *client.Client, key chain.Address, b record.Batch) (bool, error) {
+// Height returns the height of a key's first record of a batch, or 0 if the chain has none.
+func Height(ctx context.Context, node *client.Client, key chain.Address, b record.Batch) (uint64, error) {
 	data := b.String()
 	for m, err := range node.Mentions(ctx, b.Root) {
-		if err != nil || m.From == key && m.Data == data {
-			return err == nil, err
+		if err != nil {
+			return 0, err
+		}
+		if m.From == key && m.Data == data {
+			return m.Height, nil
 		}
 	}
-	return false, nil
+	return 0, nil
 }
