@@ -17,8 +17,8 @@ func prepareForCrash() {
 	debug.SetTraceback("crash")
 }
 
-// catchPanic returns the status of a command, or exitCrash if it panics. Go cannot abort on Windows
-// or as the first process of a container, and would exit with status 2 there.
+// catchPanic returns the status of a command, or exitCrash if it panics. Go cannot abort on Windows,
+// and would exit with status 2 there.
 func catchPanic(stderr io.Writer, command func() int) (status int) {
 	defer func() {
 		if cause := recover(); cause != nil {

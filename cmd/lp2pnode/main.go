@@ -36,6 +36,9 @@ const (
 
 func main() {
 	prepareForCrash()
+	if status, ran := runAsInit(); ran {
+		os.Exit(status)
+	}
 	ctx, cancel := context.WithCancelCause(context.Background())
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
