@@ -15,7 +15,7 @@ import (
 
 // NewSenderWithSigner is like [NewSender] for an Ed25519 key that may be outside the program, such
 // as in an HSM. The Sender passes whole messages to it, and checks each signature. If it fails, the
-// transaction is refused.
+// transaction is refused. If it fails twice in a row, so are the others that wait for a signature.
 //
 // Such a key gives equal texts with one nonce the same signature, so two calls could take one
 // transaction for their own. SenderConfig.Dir and the node tell them apart. So Dir is required, and
@@ -53,13 +53,28 @@ func (d *driver) signedEarlier() map[chain.Hash]bool {
 	return ids
 }
 
+// maxRefusals is how often in a row the signer may refuse before the rest of a batch shares its error.
+// One refusal may be about one transaction, but a person must not be asked for each file of a directory.
+const maxRefusals = 2
+
+// signerRefusals has the signer's errors since its last signature.
+type signerRefusals []error
+
 // signNew signs t for an item, unless the result is the transaction of an earlier call.
-func (d *driver) signNew(it *item, t chain.Transaction, earlier map[chain.Hash]bool) (*chain.Transaction, error) {
+func (d *driver) signNew(it *item, t chain.Transaction, earlier map[chain.Hash]bool, refusals *signerRefusals) (*chain.Transaction, error) {
+	if len(*refusals) == maxRefusals {
+		return nil, (*refusals)[maxRefusals-1]
+	}
 	tx, err := d.sign(d.rules, t, rand.Reader)
-	if err == nil && earlier[tx.ID()] && !it.once {
+	if err != nil {
+		*refusals = append(*refusals, err)
+		return nil, err
+	}
+	*refusals = nil
+	if earlier[tx.ID()] && !it.once {
 		return nil, fmt.Errorf("your earlier record %s has the same text and is not in the chain yet: resume it first", tx.ID())
 	}
-	return tx, err
+	return tx, nil
 }
 
 // submitFirst submits transactions that were just signed. If the node has one already, another

@@ -126,3 +126,22 @@ func TestUnfitSignersAreRefused(t *testing.T) {
 		t.Errorf("got %v, %v", q, err)
 	}
 }
+
+func TestSignerThatKeepsRefusingIsNotAskedForEachRecord(t *testing.T) {
+	n, denied, asked := newTestNode(t), errors.New("denied"), 0
+	s := n.outside(outsideKey{func(message []byte) error {
+		if strings.Contains(string(message), "later") {
+			return nil
+		}
+		asked++
+		return denied
+	}}, t.TempDir())
+	sent, _ := s.Send(t.Context(), noWait, records("a", "b", "c", "d", "e")...)
+	if last := sent[4]; asked != 2 || last.State != client.SendRefused || !errors.Is(last.Err, denied) {
+		t.Errorf("want 2 questions and the signer's error, got %d, %s and %v", asked, last.State, last.Err)
+	}
+	if _, err := s.Send(t.Context(), noWait, records("later")...); err != nil {
+		t.Fatal(err)
+	}
+	n.want("later")
+}

@@ -183,6 +183,7 @@ func (d *driver) signBatch(ctx context.Context) (items []*item, txs []*chain.Tra
 	if slices.ContainsFunc(d.items, func(it *item) bool { return it.inFlight() && it.Transaction.Nonce == nonce }) {
 		return nil, nil, nil // the node does not take it yet
 	}
+	var refusals signerRefusals
 	signed, size, spent := map[string]bool{}, 0, d.pendingCost()
 	for _, it := range hookedFirst(d.filter((*item).unsigned)) {
 		if it.once && it.subject != "" && (!it.compared || signed[it.normal]) {
@@ -210,7 +211,7 @@ func (d *driver) signBatch(ctx context.Context) (items []*item, txs []*chain.Tra
 				continue
 			}
 		}
-		tx, err := d.signNew(it, t, earlier)
+		tx, err := d.signNew(it, t, earlier, &refusals)
 		if err != nil {
 			d.refuse(it, err)
 			continue

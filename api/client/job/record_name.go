@@ -87,8 +87,12 @@ func (s *batchSender) nameContinued(ctx context.Context) error {
 	return err
 }
 
-// checkTime is the time between two tries to name a continued log.
-const checkTime = 10 * time.Second
+// The pause between two tries to name a continued log doubles from the first to the second, because
+// each try may ask a person or an HSM for a signature.
+const (
+	checkTime    = 10 * time.Second
+	maxCheckTime = 15 * time.Minute
+)
 
 // CheckLog notes that a log is continued, which may lack its name.
 func (s *batchSender) CheckLog(ctx context.Context, receiptFile string, _ []record.Batch) error {
@@ -114,6 +118,7 @@ func (s *batchSender) nameWhileIdle(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(client.KeepTrying(ctx, 0, nil))
 	var running sync.WaitGroup
 	running.Go(func() {
+		pause := checkTime
 		for again := (<-chan time.Time)(nil); ; {
 			select {
 			case <-s.checked:
@@ -121,8 +126,14 @@ func (s *batchSender) nameWhileIdle(ctx context.Context) (stop func()) {
 			case <-ctx.Done():
 				return
 			}
-			if s.nameContinued(ctx) != nil { // the next batch reports it
+			switch err := s.nameContinued(ctx); { // the next batch reports an error
+			case err == nil:
+				pause = checkTime
+			case client.MayPass(err):
 				again = time.After(checkTime)
+			default:
+				again = time.After(pause)
+				pause = min(2*pause, maxCheckTime)
 			}
 		}
 	})
