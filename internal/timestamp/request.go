@@ -25,13 +25,18 @@ type Request struct {
 	Certificates bool     // the token must have the authority's certificates
 }
 
-// ParseRequest reads a request in DER, or says why an authority refuses it.
+// ParseRequest reads a request in DER or BER, or says why an authority refuses it.
 func ParseRequest(der []byte) (*Request, *Refusal) {
 	malformed := &Refusal{BadDataFormat, "want an RFC 3161 request in DER, as openssl ts -query writes it"}
 	input, q := cryptobyte.String(der), &Request{}
 	var fields cryptobyte.String
 	var version int64
-	if len(der) > MaxRequestBytes || !input.ReadASN1(&fields, tag.SEQUENCE) || !input.Empty() || !fields.ReadASN1Integer(&version) {
+	if len(der) > MaxRequestBytes {
+		return nil, malformed
+	}
+	strict, ok := definite(&input)
+	whole := cryptobyte.String(strict)
+	if !ok || !input.Empty() || !whole.ReadASN1(&fields, tag.SEQUENCE) || !fields.ReadASN1Integer(&version) {
 		return nil, malformed
 	}
 	if version != 1 {
@@ -50,8 +55,7 @@ func ParseRequest(der []byte) (*Request, *Refusal) {
 		}
 	}
 	if fields.PeekASN1Tag(tag.INTEGER) {
-		q.Nonce = new(big.Int)
-		if !fields.ReadASN1Integer(q.Nonce) {
+		if q.Nonce = readNonce(&fields); q.Nonce == nil {
 			return nil, malformed
 		}
 	}
@@ -71,6 +75,20 @@ func ParseRequest(der []byte) (*Request, *Refusal) {
 		return nil, &Refusal{BadRequest, fmt.Sprintf("want a nonce of at most %d bits", maxNonceBits)}
 	}
 	return q, nil
+}
+
+// readNonce returns an INTEGER, or nil. A client that writes random bytes as they are sometimes has a
+// needless first byte, which DER forbids.
+func readNonce(fields *cryptobyte.String) *big.Int {
+	var raw []byte
+	if !fields.ReadASN1Bytes(&raw, tag.INTEGER) || len(raw) == 0 {
+		return nil
+	}
+	n := new(big.Int).SetBytes(raw)
+	if raw[0] >= 0x80 {
+		n.Sub(n, new(big.Int).Lsh(big.NewInt(1), uint(8*len(raw))))
+	}
+	return n
 }
 
 // Info returns the TSTInfo that answers the request, in DER. The serial number comes from random
