@@ -48,6 +48,9 @@ func readDigests(h http.Header) (all []digest, _ error) {
 			return nil, invalid("%s: want sha-256=:BASE64: or sha-512=:BASE64: with the hash of the body, got %.120q", field, text)
 		}
 	}
+	if sum := decodeSum(h.Get("Content-Md5"), md5.Size); sum != nil { // RFC 1864, which upload libraries still follow
+		all = append(all, digest{"Content-MD5", "md5", sum})
+	}
 	return all, nil
 }
 

@@ -59,6 +59,9 @@ func readRecord(r *http.Request, body io.Reader, maxData, maxFile int64) (wanted
 	if coding := r.Header.Get("Content-Encoding"); coding != "" && coding != "identity" || kind == "multipart/form-data" {
 		return wanted, newProblem(http.StatusUnsupportedMediaType, "invalid_request", "the body is a form or is compressed: %s", wantForms)
 	}
+	if err := checkWhole(r.Header); err != nil {
+		return wanted, err
+	}
 	checked, err := newDigestReader(r, body)
 	if err != nil {
 		return wanted, err
@@ -199,6 +202,9 @@ func (f *jsonFile) check() (*record.File, error) {
 	sum, err := input.Hash(f.SHA256)
 	if err != nil {
 		return nil, invalid("file.sha256: %v", err)
+	}
+	if *f.Size > 0 && sum == sha256.Sum256(nil) {
+		return nil, invalid("file.sha256 is the hash of an empty file, but file.size is %d: check that your program hashes the file from its start", *f.Size)
 	}
 	return &record.File{Name: f.Name, Size: *f.Size, SHA256: sum}, nil
 }

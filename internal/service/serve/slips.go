@@ -2,6 +2,7 @@ package serve
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"regexp"
 	"strings"
@@ -17,8 +18,8 @@ var (
 	// formStart matches the first part of a form. With a Content-Type of the caller's, curl calls it an attachment.
 	formStart = regexp.MustCompile(`(?i)^\s*--[^\r\n]{1,80}\r?\n([a-z-]+:[^\r\n]*\r?\n)*content-disposition:[ \t]*(form-data|attachment;[ \t]*name=)`)
 
-	// objectText is what JavaScript sends for a value that is no file.
-	objectText = regexp.MustCompile(`^\[object [A-Z]\w*\]$`)
+	// objectText is what JavaScript, PowerShell, Java and Python make of a file that is used as a string.
+	objectText = regexp.MustCompile(`^(\[object [A-Z]\w*\]|System\.(Byte\[\]|IO\.\w+Stream)|\[B@[0-9a-f]+|<_io\.\w+ .*>)$`)
 )
 
 // checkSlips refuses a body that is plainly not the file of a name, because its record would stay for
@@ -40,6 +41,19 @@ func checkSlips(name string, start []byte) error {
 		return invalid("the body describes the file in JSON, and query.name says that it is the file itself: leave out query.name; %s", ifIntended)
 	}
 	return nil
+}
+
+// checkWhole refuses a request that has only a part of its file, as resumed and chunked uploads do.
+func checkWhole(h http.Header) error {
+	value := h.Get("Content-Range")
+	if value == "" {
+		return nil
+	}
+	var last, size uint64
+	if _, err := fmt.Sscanf(value, "bytes 0-%d/%d", &last, &size); err == nil && last+1 == size {
+		return nil
+	}
+	return invalid("Content-Range: %.60q says that the body is only a part of the file: send the whole file in one request", value)
 }
 
 // isPathOf reports whether a text is one line that names a file: alone, after its directory, or as

@@ -35,6 +35,7 @@ func TestBodyThatIsNotTheFileIsRefused(t *testing.T) {
 	for body, want := range map[string]string{
 		"report.pdf": slip, "report.pdf\r\n": slip, "@report.pdf": slip, `"report.pdf"`: slip, "file=@report.pdf": slip,
 		"./out/report.pdf": slip, `C:\My files\report.pdf`: slip, "[object Promise]": slip,
+		"System.Byte[]": slip, "System.IO.FileStream": slip, "[B@1b6d3586": slip, "<_io.BufferedReader name='report.pdf'>": slip,
 		`{"file":{"name":"report.pdf","size":1,"sha256":"` + someSum + `"}}`: slip,
 
 		form + strings.Repeat("x", 10_000): isForm,
@@ -80,6 +81,27 @@ func TestDigestsAreChecked(t *testing.T) {
 			if header, trailer := statusOf(query, body, fields, nil), statusOf(query, body, nil, fields); header != c.want || trailer != c.want {
 				t.Errorf("%q with %v: want %s, got %s, and %s for a trailer", query, fields, c.want, header, trailer)
 			}
+		}
+	}
+}
+
+func TestRequestThatContradictsItselfIsRefused(t *testing.T) {
+	const slip = "400 invalid_request"
+	for _, c := range []struct{ field, value, want string }{
+		{"Content-Md5", "kAFQmDzST7DWlj99KOF/cg==", "200"},
+		{"Content-Md5", "1B2M2Y8AsgTpgAmY7PhCfg==", "400 digest_mismatch"},
+		{"Content-Range", "bytes 0-2/3", "200"},
+		{"Content-Range", "bytes 0-2/9", slip},
+		{"Content-Range", "bytes 6-8/9", slip},
+	} {
+		if got := statusOf("name=a", "abc", http.Header{c.field: {c.value}}, nil); got != c.want {
+			t.Errorf("%s: %s: want %s, got %s", c.field, c.value, c.want, got)
+		}
+	}
+	for size, want := range []string{"200", slip} {
+		body := fmt.Sprintf(`{"file":{"name":"a","size":%d,"sha256":"%x"}}`, size, sha256.Sum256(nil))
+		if got := statusOf("", body, nil, nil); got != want {
+			t.Errorf("%s: want %s, got %s", body, want, got)
 		}
 	}
 }
