@@ -76,7 +76,7 @@ var packages = []struct{ path, purpose, imports string }{
 	{"internal/jsonout", "JSON around canonical bytes, the same with every Go", ""},
 	{"internal/checkpoint/tiles", "the history of a chain as a tiled log", "chain chain/merkle internal/checkpoint internal/safefile"},
 	{"internal/userdir", "the user's data directory", ""},
-	{"api/client/job", "what the commands do, for Go programs: record, verify, withdraw, order, count votes", "api/client api/client/archive api/client/internal/logchain api/client/internal/spelling chain chain/input chain/record internal/checkpoint internal/checkpoint/tiles internal/prooffile internal/receiptfile internal/safefile internal/timestamp internal/userdir internal/walk internal/recordkind"},
+	{"api/client/job", "what the commands do, for Go programs: record, verify, withdraw, order, count votes", "api/client api/client/archive api/client/internal/logchain api/client/internal/spelling chain chain/input chain/record internal/checkpoint internal/checkpoint/tiles internal/packed internal/prooffile internal/receiptfile internal/safefile internal/timestamp internal/userdir internal/walk internal/recordkind"},
 	{"internal/group/ballot", "what open votes are about, and which wait for an operator", "api/client api/client/job chain"},
 	{"internal/group/departure", "plans how a member leaves, and finds what is left of one", "api/client chain internal/group/ballot"},
 	{"internal/period", "times as people type them", ""},

@@ -11,7 +11,7 @@ func TestPageSaysWhatAnIgnoreListFailsToKeepOut(t *testing.T) {
 	b := openTab(t, desktopWidth, desktopHeight)
 	n := newOffice(t)
 	folder := writeFolder(t, map[string]string{
-		".lp2pignore": "*.key # never\n/srv/papers/private\n*.tmp\n", "sub/.lp2pignore": "*.pem\n",
+		".lp2pignore": "*.key # never\n/srv/papers/private\n*.tmp\n*,v\n*#\n$RECYCLE.BIN/*\n", "sub/.lp2ignore": "*.pem (secret)\n",
 		"a.txt": "a", "deploy.key": "b", "private/c": "c", "sub/d.pem": "d",
 	})
 	b.openAsClerk(n.url + "/")

@@ -34,18 +34,18 @@ const (
 )
 
 // listLike matches the name of an ignore list, and what typing, editors and file managers make of it.
-var listLike = regexp.MustCompile(`(?i)^\s*[._]?lp2p(node)?[-_.]?ignore(\.txt|\.rtf|\.lnk|\.)?\s*$`)
+var listLike = regexp.MustCompile(`(?i)^\s*([._]|[^.]+\.)?[li1](p2p|2p|p2)(node)?[-_.]?(ignore[sd]?|ingore|ignor|exclude)(\.txt|\.rtf|\.lnk|\.)*\s*$`)
 
 // isListLike spares nearly all names of a large directory the regular expression.
 func isListLike(name string) bool {
-	return (strings.Contains(name, "2p") || strings.Contains(name, "2P")) && listLike.MatchString(name)
+	return slices.ContainsFunc([]string{"2p", "2P", "p2", "P2"}, func(part string) bool { return strings.Contains(name, part) }) && listLike.MatchString(name)
 }
 
 // IgnoreCheck finds the files that are recorded although an ignore list was meant to keep them out. The
 // zero value is ready. Use one for all paths of a job, and read it when their walks have ended.
 type IgnoreCheck struct {
 	misses []*IgnoreMiss
-	above  map[string]*ignoreList // by directory; nil if it has none
+	above  map[string][]*ignoreList // by directory
 }
 
 // Misses returns the failed attempts. A pattern that merely matches nothing is none.
@@ -76,7 +76,7 @@ func (c *IgnoreCheck) listsAbove(path string) (lists []*ignoreList) {
 	for _, at := range spellingsOf(path) {
 		for below := filepath.Base(at); at != filepath.Dir(at); below = filepath.Base(at) + "/" + below {
 			at = filepath.Dir(at)
-			if l := c.listOf(at); l != nil {
+			for _, l := range c.listsOf(at) {
 				lists = append(lists, l.copyFor(norm.NFC.String(below)))
 			}
 		}
@@ -84,20 +84,43 @@ func (c *IgnoreCheck) listsAbove(path string) (lists []*ignoreList) {
 	return lists
 }
 
-func (c *IgnoreCheck) listOf(dir string) *ignoreList {
-	l, known := c.above[dir]
+// usualNames are the names that listsOf tries. It lists no directory, because one above a file may be huge.
+var usualNames = []string{record.IgnoreName, ".lp2pignore.txt", "lp2pignore", "lp2pignore.txt", ".lp2p-ignore", ".lp2pnodeignore"}
+
+func (c *IgnoreCheck) listsOf(dir string) []*ignoreList {
+	lists, known := c.above[dir]
 	if known {
-		return l
+		return lists
 	}
-	path := filepath.Join(dir, record.IgnoreName)
-	if info, err := os.Stat(path); err == nil && safefile.IsFile(info.Mode()) {
-		l = readIgnoreList(path, func() (*os.File, error) { return os.Open(path) })
-		l.unused = listAbove
+	for _, name := range usualNames {
+		if l := readListAbove(filepath.Join(dir, name)); l != nil {
+			lists = append(lists, l)
+		}
 	}
 	if c.above == nil {
-		c.above = map[string]*ignoreList{}
+		c.above = map[string][]*ignoreList{}
 	}
-	c.above[dir] = l
+	c.above[dir] = lists
+	return lists
+}
+
+// readListAbove returns the list at a path outside of the recorded directories, or nil.
+func readListAbove(path string) *ignoreList {
+	if _, err := os.Lstat(path); err != nil {
+		return nil
+	}
+	info, err := os.Stat(path)
+	if err != nil {
+		return &ignoreList{path: path, invalid: errListIsGone}
+	}
+	if !safefile.IsFile(info.Mode()) {
+		return nil
+	}
+	l := readIgnoreList(path, func() (*os.File, error) { return os.Open(path) })
+	l.unused = listAbove
+	if filepath.Base(path) != record.IgnoreName {
+		l.unused = listName + ", and " + listAbove
+	}
 	return l
 }
 
@@ -196,6 +219,7 @@ func (c *treeCheck) enter(dir *os.File, at Entry, names []name) (leave func()) {
 
 var (
 	errListIsLink    = errors.New("it is a symbolic link, and no link in a recorded directory is followed (replace it with a copy of the list)")
+	errListIsGone    = errors.New("it is a symbolic link that leads nowhere (replace it with a copy of the list)")
 	errListIsSpecial = errors.New("it is not a regular file (replace it with a file that has one pattern on each line)")
 )
 

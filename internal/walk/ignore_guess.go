@@ -14,15 +14,18 @@ import (
 // A guess is what the author of a line of an ignore list has probably meant, if the line has no effect.
 // Guesses never leave a file out, because the patterns are part of an archive's verdict (protocol §9.8).
 type guess struct {
-	patterns []string
-	advice   string // the mistake, and how to correct it
+	patterns []string // in lower case, because a line may have that mistake too
+	advice   string   // the mistake, and how to correct it
 }
 
 // maxGuessed bounds the patterns of one guess.
 const maxGuessed = 32
 
 var (
-	trailingComment = regexp.MustCompile(`\s*#.*|\s+(;|--)\s.*`)
+	trailingComment = regexp.MustCompile(`\s+#.*|#[^*#].*|\s+(;|--)\s.*`) // but not C#, or *.#* of editors
+	bullet          = regexp.MustCompile(`^[•–]\s+`)
+	variable        = regexp.MustCompile(`^(~|\$\{?[A-Z_]+\}?)$`)            // but not $RECYCLE.BIN
+	commaSuffix     = regexp.MustCompile(`^[^,]+,(v|cover)$`)                // of the files of RCS and of coverage.py
 	excludeOption   = regexp.MustCompile(`^(-\s+|(--)?exclude\s*[=:\s]\s*)`) // as for rsync and tar
 	alternatives    = regexp.MustCompile(`^([^{]*)\{([^{}]*,[^{}]*)\}(.*)$`)
 )
@@ -40,6 +43,7 @@ func guessLine(line, dir string) guess {
 		{"it has an invisible character (type the line again)", withoutInvisible},
 		{"a comment after a pattern is part of the pattern (put the comment on a line of its own)", remove(trailingComment)},
 		{"an option of another program is part of the pattern (write only the pattern)", remove(excludeOption)},
+		{"a bullet is part of the pattern (write only the pattern)", remove(bullet)},
 		{"braces are part of the pattern (write each pattern on a line of its own)", expandBraces},
 		{"the whole line is one pattern (write each pattern on a line of its own, without commas)", splitLine},
 		{"quotes are part of the pattern (leave them out)", func(s string) []string { return []string{strings.Trim(s, quotes)} }},
@@ -57,6 +61,9 @@ func guessLine(line, dir string) guess {
 	}
 	if g.advice == "" {
 		return guess{}
+	}
+	for i, pattern := range g.patterns {
+		g.patterns[i] = strings.ToLower(pattern)
 	}
 	return g
 }
@@ -88,11 +95,14 @@ func expandBraces(s string) (patterns []string) {
 	return patterns
 }
 
-// splitLine splits at spaces only if each word looks like a pattern, because many names have spaces.
+// splitLine splits at spaces only between what looks like patterns, because many names have spaces.
 func splitLine(s string) (patterns []string) {
+	if commaSuffix.MatchString(s) {
+		return []string{s}
+	}
 	for _, part := range strings.FieldsFunc(s, func(r rune) bool { return r == ',' || r == ';' || r == '|' }) {
 		words := strings.Fields(part)
-		if slices.ContainsFunc(words, func(word string) bool { return !strings.ContainsAny(word, "./") }) {
+		if !arePatterns(words) {
 			words = []string{strings.TrimSpace(part)}
 		}
 		patterns = append(patterns, words...)
@@ -100,9 +110,17 @@ func splitLine(s string) (patterns []string) {
 	return patterns
 }
 
-// withoutRegexp leaves ~$* and $RECYCLE.BIN alone, which are usual patterns.
+// arePatterns reports whether the first word is a complete pattern, or each word looks like a path.
+func arePatterns(words []string) bool {
+	if len(words) > 0 && (strings.HasPrefix(words[0], "*.") || strings.HasSuffix(words[0], "/")) {
+		return true
+	}
+	return !slices.ContainsFunc(words, func(word string) bool { return !strings.ContainsAny(word, "./") })
+}
+
+// withoutRegexp leaves ~$*, *$ and $RECYCLE.BIN alone, which are usual patterns.
 func withoutRegexp(s string) []string {
-	if !strings.HasPrefix(s, "^") && !strings.HasSuffix(s, "$") {
+	if s == "*$" || !strings.HasPrefix(s, "^") && !strings.HasSuffix(s, "$") {
 		return []string{s}
 	}
 	return []string{strings.ReplaceAll(strings.TrimSuffix(strings.TrimPrefix(s, "^"), "$"), ".*", "*")}
@@ -114,7 +132,7 @@ func fromTop(s, dir string) (patterns []string) {
 	names := strings.Split(s, "/")
 	for i, name := range names[:len(names)-1] {
 		start, rest := strings.Join(names[:i+1], "/"), "/"+strings.Join(names[i+1:], "/")
-		leadsThere := i == 0 && (name == "~" || strings.HasPrefix(name, "$")) || slices.Contains(namesOf(dir), name)
+		leadsThere := i == 0 && variable.MatchString(name) || slices.Contains(namesOf(dir), name)
 		if info, missing := os.Stat(start); filepath.IsAbs(start) && missing == nil && err == nil && os.SameFile(info, top) {
 			leadsThere = true
 		}

@@ -75,7 +75,7 @@ func (l *ignoreList) included(path string, shown func() string) {
 	for _, line := range l.lines {
 		switch {
 		case line.missed != "":
-		case l.unused != "" && line.literal.Match(path), line.meant.Match(path):
+		case l.unused != "" && line.literal.Match(path), line.meant.Match(lower):
 			line.missed = shown()
 		case line.missedByCase == "" && line.folded.Match(lower):
 			line.missedByCase = shown()
@@ -109,6 +109,8 @@ func (l *ignoreList) misses() (found []*IgnoreMiss) {
 		case l.unused != "" && line.missed != "":
 			miss(line.missed, l.unused, false)
 			return found // the other lines need the same change
+		case l.unused != "" && line.missedByCase != "":
+			miss(line.missedByCase, l.unused, true)
 		case l.unused != "":
 		case line.missed != "" && !line.effective:
 			miss(line.missed, line.advice, false)

@@ -116,7 +116,7 @@ func (r *recording) recordOne(ctx context.Context) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.warnIfEmpty(one)
+	r.warnOfContent(one)
 	if earlier != nil {
 		return r.keepReceipt(ctx, earlier, one.data)
 	}

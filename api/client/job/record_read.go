@@ -17,16 +17,17 @@ type item struct {
 	path    string // or ""
 	subject string // or ""
 	data    string // of its transaction
-	empty   bool   // it is a file without bytes
+	short   []byte // the content of a file of at most shortBytes, or else nil
 }
 
 // read returns the record of the text, the file or the stream.
 func (r *recording) read(ctx context.Context) (_ *item, err error) {
 	about := record.Record{Text: r.Text}
+	var start contentStart
 	if r.Stream != nil {
-		about.File, err = r.readFile(r.Path, func(read func(io.Reader) error) error { return walk.Read(ctx, r.Stream, read) })
+		about.File, err = r.readFile(r.Path, func(read func(io.Reader) error) error { return walk.Read(ctx, r.Stream, start.keep(read)) })
 	} else if r.Path != "" {
-		about.File, err = r.readFile(r.Path, func(read func(io.Reader) error) error { return walk.ReadFile(ctx, r.Path, read) })
+		about.File, err = r.readFile(r.Path, func(read func(io.Reader) error) error { return walk.ReadFile(ctx, r.Path, start.keep(read)) })
 	}
 	if err == nil && r.Subject != "" {
 		about.Subject, err = Subject(ctx, r.node, r.Subject)
@@ -35,7 +36,11 @@ func (r *recording) read(ctx context.Context) (_ *item, err error) {
 		return nil, err
 	}
 	data, err := about.Encode()
-	return &item{r.Path, about.Subject, data, about.File != nil && about.File.Size == 0}, withCode(CodeOptions, err)
+	one := &item{path: r.Path, subject: about.Subject, data: data}
+	if about.File != nil && about.File.Size <= shortBytes {
+		one.short = start
+	}
+	return one, withCode(CodeOptions, err)
 }
 
 // readFile returns the record of a file. open is a function of package walk that passes on its content.

@@ -1,8 +1,16 @@
 package job
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
 
+	"github.com/lp2pnode/lp2pnode/internal/packed"
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
 	"github.com/lp2pnode/lp2pnode/internal/walk"
 )
 
@@ -42,15 +50,61 @@ func (r *recording) refuseMisses(check *walk.IgnoreCheck) error {
 	return nil
 }
 
-// warnIfEmpty warns of an input without bytes, which is what a program leaves that has failed. An empty
-// regular file is nothing unusual, unless it replaces the last record about a subject.
-func (r *recording) warnIfEmpty(one *item) {
-	if !one.empty || r.isFile() && one.subject == "" {
+// shortBytes is the greatest size of a file whose content warnOfContent looks at.
+const shortBytes = 512
+
+// contentStart is the first shortBytes bytes of a file.
+type contentStart []byte
+
+// keep returns a function like read that also fills s.
+func (s *contentStart) keep(read func(io.Reader) error) func(io.Reader) error {
+	return func(content io.Reader) error {
+		*s = contentStart{}
+		return read(io.TeeReader(content, s))
+	}
+}
+
+func (s *contentStart) Write(b []byte) (int, error) {
+	*s = append(*s, b[:min(len(b), shortBytes-len(*s))]...)
+	return len(b), nil
+}
+
+// warnOfContent warns of an input that a program leaves when it has failed. In a regular file that is
+// nothing unusual, unless the file replaces the last record about a subject.
+func (r *recording) warnOfContent(one *item) {
+	if one.short == nil || r.isFile() && one.subject == "" {
 		return
 	}
-	what := "the record is of a file without bytes"
+	var what string
+	switch text, format := strings.TrimSpace(string(one.short)), packed.Format(one.short); {
+	case len(one.short) == 0:
+		what = "is empty, so the record is of a file without bytes"
+	case text == "":
+		what = "has only white space"
+	case packed.Readable(format) && isAtEnd(packed.Unpack(format, bytes.NewReader(one.short))):
+		what = "is an empty file compressed with " + format
+	case !r.isFile() && isLocalFile(text):
+		what = fmt.Sprintf("has the name %q instead of that file's content", text)
+	default:
+		return
+	}
 	if one.subject != "" {
 		what += fmt.Sprintf(", and replaces any earlier record about %q", one.subject)
 	}
-	r.warn(errorf(CodeEmpty, "%s is empty, so %s: check whether the program that writes it has failed", r.Path, what))
+	r.warn(errorf(CodeEmpty, "%s %s: check whether the program that writes it has failed", r.Path, what))
+}
+
+func isAtEnd(r io.Reader) bool {
+	_, err := io.ReadFull(r, make([]byte, 1))
+	return errors.Is(err, io.EOF)
+}
+
+// isLocalFile looks only below the working directory, because a stream may come from anybody, and
+// another path may lead to a server.
+func isLocalFile(path string) bool {
+	if !filepath.IsLocal(path) {
+		return false
+	}
+	info, err := os.Stat(path)
+	return err == nil && safefile.IsFile(info.Mode())
 }

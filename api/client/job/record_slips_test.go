@@ -47,7 +47,9 @@ func TestPatternThatMissesItsFileIsRefused(t *testing.T) {
 		"*.pem *.key": "one pattern", "*.pem, *.key": "one pattern", "tmp;private": "one pattern", "*.key,": "one pattern",
 		"*.{pem,key}": "braces", "- *.key": "option", "--exclude='*.key'": "option", "^deploy.*$": "regular expression",
 		"*.key\u00a0": "invisible", "\ufeff*.key": "invisible", "*.\u200bkey": "invisible",
-		"*.KEY": "case", "Private/": "case",
+		"*.KEY": "case", "Private/": "case", "*.KEY # never": "comment", "site/Private": "begins at",
+		"*.key (secret)": "one pattern", "*.pem private": "one pattern", "private/ salaries": "one pattern",
+		"• private": "bullet",
 	} {
 		t.Run(line, func(t *testing.T) {
 			siteWith(t, map[string]string{"site/.lp2pignore": "*.tmp\r\n" + line + "\r\n"})
@@ -61,6 +63,8 @@ func TestListThatIsNotObeyedIsRefused(t *testing.T) {
 	for name, words := range map[string]string{
 		"site/private/.lp2pignore": "only the list at the top", ".lp2pignore": "only if you record the directory that has it",
 		"site/.lp2pignore.txt": "rename", "site/lp2pignore": "rename", "site/.LP2PIGNORE": "rename", "site/.lp2p-ignore": "rename",
+		"site/.lp2ignore": "rename", "site/.l2pignore": "rename", "site/.Ip2pignore": "rename", "site/.lp2pingore": "rename",
+		"site/site.lp2pignore": "rename", "site/.lp2pignore.txt.txt": "rename", ".lp2pignore.txt": "rename", "lp2pignore": "rename",
 	} {
 		t.Run(name, func(t *testing.T) {
 			siteWith(t, map[string]string{name: "*.key\n"})
@@ -71,6 +75,8 @@ func TestListThatIsNotObeyedIsRefused(t *testing.T) {
 	for words, create := range map[string]func() error{
 		"symbolic link":      func() error { return os.Symlink("../shared", "site/.lp2pignore") },
 		"a copy":             func() error { return os.Symlink("gone", "site/private/.lp2pignore") },
+		"leads nowhere":      func() error { return os.Symlink("gone", ".lp2pignore") },
+		"at the top":         func() error { return os.WriteFile("site/private/.lp2pignore", []byte("*.KEY"), 0o600) },
 		"not a regular file": func() error { return os.Mkdir("site/.lp2pignore", 0o700) },
 		"not a list":         func() error { return os.WriteFile("site/private/.lp2pignore", []byte("**/*.key"), 0o600) },
 	} {
@@ -103,6 +109,8 @@ func TestNamedPathsDoNotBypassTheList(t *testing.T) {
 func TestListThatKeepsItsFilesOutOrMatchesNothingIsNoError(t *testing.T) {
 	for name, files := range map[string]map[string]string{
 		"no match":         {"site/.lp2pignore": ".*\nprivate/\n*.tmp\n/build\n/var/cache\ndocs/index\nindex/\nthe index\n*.bak # old\n~$*\n$RECYCLE.BIN/\n"},
+		"usual patterns":   {"site/.lp2pignore": "*.key\n*,v\n*#\n*.#*\n*$\n*.py,cover\n$RECYCLE.BIN/*\n$tf/*\n* copy.*\n* *\nC#\n", "site/a.py": "", "site/C/b": ""},
+		"file of macOS":    {"site/.lp2pignore": "*.key\n", "site/._.lp2pignore": "\x00\x05"},
 		"already left out": {"site/.lp2pignore": "*.key\n*.key # again\n", "site/private/.lp2pignore": "*.key\n", ".lp2pignore": "*.key\n"},
 		"odd names":        {"site/.lp2pignore": "*.key\nindex #2\nsite/index\n", "site/index #2": "secret", "site/site/index": "secret"},
 		"other directory":  {"site/.lp2pignore": "*.key\n", "site/a/.lp2pignore": "index\n", "site/.lp2pignore.bak": "index\n"},
@@ -123,5 +131,23 @@ func TestOtherCaseBesideAMatchWarns(t *testing.T) {
 	wantRefusal(t, RecordOptions{Path: "site", Embed: true}, "case matters")
 	if _, warnings, err := attempt(t, RecordOptions{Path: "site"}); err != nil || !strings.Contains(warnings, "OLD.KEY") {
 		t.Errorf("want a warning, got %q and %v", warnings, err)
+	}
+}
+
+func TestStreamThatIsProbablyNotTheFileWarns(t *testing.T) {
+	writeFiles(t, map[string]string{"report.pdf": "figures"})
+	const gzipHeader = "\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\x03"
+	for content, words := range map[string]string{
+		"": "is empty", "\n": "only white space", " \r\n": "only white space", "report.pdf\n": "the name",
+		gzipHeader + "\x03\x00\x00\x00\x00\x00\x00\x00\x00\x00": "gzip",
+		"\x28\xb5\x2f\xfd\x24\x00\x01\x00\x00\x99\xe9\xd8\x51":  "zstd",
+
+		gzipHeader + "\x4b\x04\x00\x43\xbe\xb7\xe8\x01\x00\x00\x00": "", // of "a"
+		"report\n": "", strings.Repeat(" ", 5000) + "a": "",
+	} {
+		sent, warnings, err := attempt(t, RecordOptions{Stream: strings.NewReader(content)})
+		if err != nil || sent == "" || !strings.Contains(warnings, words) || words == "" && warnings != "" {
+			t.Errorf("%.40q: want a record and the warning %q, got %q and %v", content, words, warnings, err)
+		}
 	}
 }

@@ -6,7 +6,7 @@ import { BadPattern, IGNORE_NAME, isExcluded, parseIgnoreFile, parsePatterns } f
 
 /** @typedef {import("./folder.js").FolderEntry} FolderEntry */
 
-const LIST_LIKE = /(^|\/)\s*[._]?lp2p(node)?[-_.]?ignore(\.txt|\.rtf|\.lnk|\.)?\s*$/i;
+const LIST_LIKE = /(^|\/)\s*([._]|[^./]+\.)?[li1](p2p|2p|p2)(node)?[-_.]?(ignore[sd]?|ingore|ignor|exclude)(\.txt|\.rtf|\.lnk|\.)*\s*$/i;
 const MAX_MISSES = 20;
 
 /**
@@ -14,16 +14,17 @@ const MAX_MISSES = 20;
  * @param {string} line @param {string} folder the name of the list's folder
  */
 function guess(line, folder) {
-  const bare = line.toLowerCase().replace(/\p{Cf}/gu, "").replace(/\s*#.*|\s+(;|--)\s.*/, "")
-    .replace(/^(-\s+|(--)?exclude\s*[=:\s]\s*)/, "");
+  if (/^[^,]+,(v|cover)$/.test(line)) return []; // the files of RCS and of coverage.py
+  const bare = line.toLowerCase().replace(/\p{Cf}/gu, "").replace(/\s+#.*|#[^*#].*|\s+(;|--)\s.*/, "")
+    .replace(/^([-•–]\s+|(--)?exclude\s*[=:\s]\s*)/, "");
   const [, start = "", choices = "", end = ""] = /^([^{]*)\{([^{}]*,[^{}]*)\}(.*)$/.exec(bare) ?? [];
   const parts = (choices ? choices.split(",").map((one) => start + one.trim() + end) : bare.split(/[,;|]/)).flatMap((part) => {
     const words = part.trim().split(/\s+/);
-    return words.every((word) => /[./]/.test(word)) ? words : [part.trim()];
+    return /^\*\.|\/$/.test(words[0]) || words.every((word) => /[./]/.test(word)) ? words : [part.trim()];
   });
   return parts.flatMap((part) => {
     const names = part.replace(/^["'`“”„‘’«»]+|["'`“”„‘’«»]+$/g, "").split("/");
-    const top = /^(~$|\$)/.test(names[0]) && names.length > 1 ? 0 : names.slice(0, -1).lastIndexOf(folder.toLowerCase());
+    const top = /^(~|\$\{?[a-z_]+\}?)$/.test(names[0]) && names.length > 1 ? 0 : names.slice(0, -1).lastIndexOf(folder.toLowerCase());
     try {
       return parsePatterns([(top < 0 ? "" : "/") + names.slice(top + 1).join("/")]);
     } catch {
