@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"runtime"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -44,6 +45,7 @@ type authority struct {
 
 	signers chan struct{} // a place for each processor, so that a request that waits can give up
 	replies *prometheus.CounterVec
+	doubts  atomic.Int64 // about the present chain of certificates
 
 	// Each has its own limit, so that a client's wrong requests do not hide the authority's failures.
 	warn, warnOfRequest rate.Sometimes

@@ -136,3 +136,26 @@ func TestOperatorLearnsOfAnIssuerThatExpires(t *testing.T) {
 			`replies_total{result="granted"} 2`, `replies_total{result="systemFailure"} 1`, `replies_total{result="badDataFormat"} 1`)
 	})
 }
+
+func TestOperatorLearnsOfADoubtfulIssuerThatTakesOver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		old := issue("issuer", newKey(), nil, endsIn(time.Hour))
+		next := issue("issuer", old.key, nil, func(c *x509.Certificate) {
+			c.NotBefore, c.ExtKeyUsage = old.NotAfter, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
+		})
+		var log bytes.Buffer
+		a := &authority{identity: must(identityOf(issue("tsa", newKey(), old), old, next)), log: slog.New(slog.NewTextHandler(&log, nil))}
+		extension, registry := a.extension(""), prometheus.NewRegistry()
+		registry.MustRegister(extension.Metrics...)
+		go extension.Run(t.Context())
+		for want := range 2 {
+			time.Sleep(40 * time.Minute)
+			synctest.Wait()
+			out := httptest.NewRecorder()
+			promhttp.HandlerFor(registry, promhttp.HandlerOpts{}).ServeHTTP(out, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+			if strings.Count(log.String(), "clients may reject") != want || !strings.Contains(out.Body.String(), fmt.Sprintln(metricPrefix+"certificate_warnings", want)) {
+				t.Errorf("want %d warnings, got\n%s%s", want, &log, out.Body)
+			}
+		}
+	})
+}

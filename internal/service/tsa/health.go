@@ -2,6 +2,7 @@ package tsa
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -50,6 +51,9 @@ func (a *authority) metrics() []prometheus.Collector {
 			p, _ := a.identity.bestPath(time.Now())
 			return float64(p.firstToExpire().NotAfter.Unix())
 		}),
+		gauge("certificate_warnings", "Reasons why some clients may reject the authority's chain of certificates.", func() float64 {
+			return float64(a.doubts.Load())
+		}),
 		gauge("certificate_valid", "1 if all certificates in the authority's chain are valid now, and otherwise 0.", func() float64 {
 			if a.ready() {
 				return 1
@@ -66,13 +70,19 @@ func (a *authority) ready() bool {
 
 // watch tells the operator about the certificates until ctx ends, also if no request comes.
 func (a *authority) watch(ctx context.Context) {
-	for _, doubt := range a.identity.doubts(time.Now()) {
-		a.log.Warn("clients may reject the certificate for time-stamps", "error", doubt)
-	}
 	var logged time.Time
+	var checked path
 	for wasValid := true; ; {
 		now := time.Now()
 		p, err := a.identity.bestPath(now)
+		if !slices.Equal(p, checked) { // at the start, and when another issuer takes over
+			checked = p
+			doubts := a.identity.doubts(now)
+			a.doubts.Store(int64(len(doubts)))
+			for _, doubt := range doubts {
+				a.log.Warn("clients may reject the certificate for time-stamps", "error", doubt)
+			}
+		}
 		first, due := p.firstToExpire(), now.Sub(logged) >= 24*time.Hour
 		switch {
 		case err != nil && (wasValid || due):
