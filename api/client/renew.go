@@ -1,14 +1,16 @@
 package client
 
 import (
+	"bytes"
 	"context"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
 // RenewReceipt returns a receipt of the same transaction that is valid at the node. That is held itself,
-// unless a recovery or a reorg has given up its block or the later block to which it leads. It returns
-// nil if the node's chain does not have the transaction. Otherwise it waits like WaitForReceipt.
+// unless a recovery or a reorg has given up its block or the later block to which it leads, or its
+// certificate is damaged. It returns nil if the node's chain does not have the transaction. Otherwise it
+// waits like WaitForReceipt.
 func (c *Client) RenewReceipt(ctx context.Context, held *chain.Receipt) (*chain.Receipt, error) {
 	id := chain.NewTransaction(held.Transaction).ID()
 	if status, err := c.Transaction(ctx, id); err != nil || status.Included == nil {
@@ -21,16 +23,31 @@ func (c *Client) RenewReceipt(ctx context.Context, held *chain.Receipt) (*chain.
 	case current.Header.Hash != held.Header.Hash:
 		return current, nil
 	case current.Tip.Hash == held.Tip.Hash:
-		return held, nil
+		return c.unlessDamaged(ctx, held, current), nil
 	}
 	headers, err := c.Headers(ctx, held.Tip.Height, 1)
 	if err != nil {
 		return nil, err
 	}
 	if len(headers) == 1 && headers[0].Hash == held.Tip.Hash {
-		return held, nil
+		return c.unlessDamaged(ctx, held, current), nil
 	}
 	return current, nil
+}
+
+// unlessDamaged returns held, whose blocks are in the chain, unless the node rejects it and accepts current.
+// Two receipts may differ and both be valid, because each node has its own choice of signatures.
+func (c *Client) unlessDamaged(ctx context.Context, held, current *chain.Receipt) *chain.Receipt {
+	if bytes.Equal(held.Canonical(), current.Canonical()) {
+		return held
+	}
+	if check, err := c.VerifyReceipt(ctx, held.Canonical()); err == nil && check.Proved || err != nil && MayPass(err) {
+		return held
+	}
+	if check, err := c.VerifyReceipt(ctx, current.Canonical()); err == nil && check.Proved {
+		return current
+	}
+	return held
 }
 
 // RenewReceipt is [Client.RenewReceipt] at the Sender's node, which it tries for SenderConfig.RetryFor.

@@ -60,7 +60,7 @@ func (l *runningLog) stop(t *testing.T) {
 	}
 }
 
-func startChainForLogs(t *testing.T) *losingChain {
+func startChainWithBackup(t *testing.T) *losingChain {
 	tier.Need(t, tier.Processes)
 	if runtime.GOOS == "windows" {
 		t.Skip("the commands are for a shell")
@@ -72,7 +72,7 @@ func startChainForLogs(t *testing.T) *losingChain {
 }
 
 func TestPipeThatRunsThroughARecoveryEndsWithAValidReceipt(t *testing.T) {
-	v := startChainForLogs(t)
+	v := startChainWithBackup(t)
 	logs := map[string]*runningLog{"idle": v.startLog(t, "idle"), "busy": v.startLog(t, "busy")}
 	for _, line := range []string{"one", "two"} {
 		for _, l := range logs {
@@ -94,7 +94,7 @@ func TestPipeThatRunsThroughARecoveryEndsWithAValidReceipt(t *testing.T) {
 }
 
 func TestFollowerRenewsItsSeriesAfterARecovery(t *testing.T) {
-	v := startChainForLogs(t)
+	v := startChainWithBackup(t)
 	follow := func(name string) *runningLog { return v.startLog(t, name, "--follow", "logs/app.log") }
 	logs := map[string]*runningLog{"idle": follow("idle"), "busy": follow("busy"), "stopped": follow("stopped")}
 	for i, line := range []string{"one", "two", "three"} {
@@ -115,5 +115,6 @@ func TestFollowerRenewsItsSeriesAfterARecovery(t *testing.T) {
 		nodetest.Await(t, "a valid receipt of "+name, func() bool { return v.shell(t, name, "lp2pnode verify r.jsonl").Run() == nil })
 		l.stop(t)
 		v.sh(t, name, "for r in r*.jsonl; do lp2pnode verify $r; done; lp2pnode verify r.jsonl --series --file logs --current --subject "+name)
+		v.sh(t, name, "lp2pnode verify r.jsonl | grep 'log 3 of 3'")
 	}
 }

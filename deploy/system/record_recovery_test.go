@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -229,5 +230,23 @@ func (v *losingChain) repeatRequests(t *testing.T) {
 	for _, key := range []string{"once", "twice", "new"} {
 		v.post(t, key)
 		v.sh(t, "", "lp2pnode verify "+key)
+	}
+}
+
+func TestRepeatReplacesAReceiptWithADamagedCertificate(t *testing.T) {
+	v := startChainWithBackup(t)
+	v.sh(t, "", "mkdir d; echo 1 >d/f")
+	signature := regexp.MustCompile(`("signatures":\{"\w+":")\w{16}`)
+	for receipt, what := range map[string]string{"file": "d/f", "archive": "d", "log": "d/f --lines"} {
+		record, path := "lp2pnode record "+what+" --receipt "+receipt, filepath.Join(v.work, receipt)
+		v.sh(t, "", record)
+		text, err := os.ReadFile(path)
+		if err == nil {
+			err = os.WriteFile(path, signature.ReplaceAll(text, []byte("${1}0000000000000000")), 0o600)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		v.sh(t, "", fmt.Sprintf("if lp2pnode verify %s; then exit 1; fi; %s; lp2pnode verify %[1]s", receipt, record))
 	}
 }

@@ -46,10 +46,10 @@ func recordAgain(ctx context.Context, s Sender, held *chain.Receipt) (*chain.Rec
 	if err != nil || current.Header.Hash != held.Header.Hash {
 		return current, err
 	}
-	if current.Tip.Hash == held.Tip.Hash {
+	node, canAsk := s.(renewer)
+	if !canAsk && current.Tip.Hash == held.Tip.Hash {
 		return held, nil
 	}
-	node, canAsk := s.(renewer)
 	if !canAsk {
 		return current, nil
 	}

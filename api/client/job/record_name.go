@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/api/client/internal/logchain"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/walk"
@@ -100,6 +101,10 @@ func (s *batchSender) CheckLog(ctx context.Context, receiptFile string, _ []reco
 		first, err := firstBatch(ctx, receiptFile)
 		if err != nil {
 			return err
+		}
+		// A batch that a recovery has given up gets its name when it is recorded again, after the earlier logs.
+		if height, err := logchain.Height(ctx, s.node, s.Address(), first); err == nil && height == 0 {
+			first = record.Batch{}
 		}
 		s.naming.Lock()
 		s.owed = first

@@ -74,7 +74,7 @@ func (r *recording) keepReceipt(ctx context.Context, earlier *chain.Receipt, dat
 			return result, err
 		}
 	}
-	result.Kept = result.Receipt.Tip.Hash == earlier.Tip.Hash // also if the node has only been behind
+	result.Kept = current == earlier || current == nil && result.Receipt.Tip.Hash == earlier.Tip.Hash // also if the node has only been behind
 	if result.Kept {
 		return result, nil
 	}
