@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -251,6 +252,15 @@ func (c *catalog) similarFiles() (paths []string) {
 		}
 	}
 	return paths
+}
+
+// forgetReusedNames lets noteSimilar warn again about the names with a counter whose files are newer than
+// the last log. An unknown rotation may have given those names to files of this log.
+func (c *catalog) forgetReusedNames() {
+	since := cmp.Or(c.Own.Modified, c.Since)
+	c.Similar = slices.DeleteFunc(c.Similar, func(path string) bool {
+		return parseLogName(path, "").Usual != "" && modTime(path).After(time.Unix(0, since))
+	})
 }
 
 // noteSimilar warns once about each new file with a similar name.

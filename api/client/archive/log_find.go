@@ -213,6 +213,9 @@ func (w *follower) takeNext(ctx context.Context) (*source, error) {
 		return nil, err
 	}
 	c.learnNumbering()
+	if c.lastRecorded() == nil || w.series.current().restarts() {
+		c.forgetReusedNames()
+	}
 	for _, e := range c.waiting() {
 		f, exists := c.fileOf(e)
 		if !exists && time.Since(e.Gone) < settleTime {

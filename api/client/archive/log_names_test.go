@@ -83,6 +83,10 @@ func TestAMovedLinkShowsTheNamesOfTheFilesBetweenItsTargets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDisk(dir, scheme, "", 0)
 		d.logDay()
+		for _, path := range []string{filepath.Join(dir, "days", "web1-2026-12-27.log"), d.present().path} {
+			appendTo(path, "just before the first start\n")
+			touch(path)
+		}
 		following(t, dir, n)()
 		for range 3 {
 			scheme.rotate(d)
@@ -91,5 +95,24 @@ func TestAMovedLinkShowsTheNamesOfTheFilesBetweenItsTargets(t *testing.T) {
 		d.retain(2) // which removes the only file that the follower knows
 		following(t, dir, n)()
 		want(t, seriesOf(t, filepath.Join(dir, "r.jsonl")), "first lost rotated rotated")
+	})
+}
+
+func TestANewFileUnderAnOldSimilarNameIsNamed(t *testing.T) {
+	withoutSyncs(t)
+	dir, scheme, n := t.TempDir(), schemeNamed("a falling counter after a dash"), newNotary("a", 1)
+	synctest.Test(t, func(t *testing.T) {
+		d := newDisk(dir, scheme, "", 0)
+		rotateTwice := func() {
+			for range 2 {
+				scheme.rotate(d)
+				d.logDay()
+			}
+			d.retain(1)
+		}
+		rotateTwice()
+		want(t, following(t, dir, n)(), "")
+		rotateTwice()
+		wantPart(t, following(t, dir, n)(), "app-1.log is not recorded")
 	})
 }

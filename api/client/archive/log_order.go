@@ -123,3 +123,13 @@ func (c *catalog) unusualNumbering() loglink.Numbering {
 	}
 	return ""
 }
+
+// precedesTargets reports whether the name of a file is older than the first known target of the log's
+// link. Such files are never renamed, so their counters ascend.
+func (n naming) precedesTargets(path string) bool {
+	if len(n.Paths) < 2 {
+		return false
+	}
+	name, first := parseLogName(path, loglink.Ascending), parseLogName(n.Paths[1], loglink.Ascending)
+	return name.Shape == first.Shape && name.Compare(first) < 0
+}

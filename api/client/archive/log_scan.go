@@ -345,7 +345,7 @@ func (s *scan) isEarlier(i int) bool {
 	}); at >= 0 {
 		return i < at
 	}
-	return f.stamp().isOlder(cmp.Or(s.Own, stamp{Modified: s.Since}))
+	return s.names.precedesTargets(f.path) || f.stamp().isOlder(cmp.Or(s.Own, stamp{Modified: s.Since}))
 }
 
 func (s *scan) add(f *scanned, earlier bool) {
