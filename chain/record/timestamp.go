@@ -26,7 +26,7 @@ type (
 // checkTimeStamp runs all checks of a time-stamp. Without a receipt, it takes the one inside.
 func (r *report) checkTimeStamp(receipt []byte) {
 	token, err := timestamp.Parse(r.TimeStamp.DER)
-	if errors.Is(err, timestamp.ErrAlgorithm) { // other authorities accept more hash functions
+	if errors.Is(err, timestamp.ErrNoToken) || errors.Is(err, timestamp.ErrAlgorithm) { // other authorities accept more hash functions
 		r.add(NotProved, CodeCannotCheck, noTimeStamp{err})
 		return
 	} else if err != nil {

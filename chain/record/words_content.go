@@ -2,7 +2,10 @@ package record
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+
+	"github.com/lp2pnode/lp2pnode/internal/timestamp"
 )
 
 // subject says in a few words what a proved record is, or which file of the user it matches.
@@ -56,7 +59,9 @@ func (r *report) sayOfContent(f finding) phrase {
 	case CodeWrongSubject:
 		return r.sayWrongSubject(f.detail)
 	case CodeCannotCheck:
-		if d, ok := f.detail.(noTimeStamp); ok {
+		if d, ok := f.detail.(noTimeStamp); ok && errors.Is(d.why, timestamp.ErrNoToken) {
+			return say("%s has no time-stamp to check", cmp.Or(r.Name, "this file")).because("%s.", upperFirst(d.why.Error()))
+		} else if ok {
 			return say("the time-stamp has a hash function that cannot be checked").
 				because("The reason: %v. lp2pnode serve issues no such time-stamp, so check it with a tool such as openssl ts.", d.why)
 		}

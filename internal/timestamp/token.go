@@ -18,6 +18,9 @@ type Token struct {
 	Receipt []byte // nil if the token carries none
 }
 
+// ErrNoToken means that a message is well-formed, but is a request or a refusal.
+var ErrNoToken = errors.New("it has no token")
+
 // StartBytes is how many bytes Begins needs.
 const StartBytes = 3
 
@@ -36,8 +39,8 @@ func Parse(der []byte) (*Token, error) {
 	if !ok || !input.ReadASN1(&content, tag.SEQUENCE) {
 		return nil, ErrDamaged
 	}
-	if _, why := ParseRequest(der); why == nil {
-		return nil, errors.New("it is the request for a time-stamp: pass the authority's reply to it")
+	if isRequest(der) {
+		return nil, fmt.Errorf("%w, because it is the request for a time-stamp: pass the authority's reply to it", ErrNoToken)
 	}
 	if reply := content; reply.PeekASN1Tag(tag.SEQUENCE) {
 		if err := readStatus(&reply); err != nil {
@@ -62,6 +65,12 @@ func Parse(der []byte) (*Token, error) {
 	return t, nil
 }
 
+// isRequest also accepts a request that only other authorities would grant.
+func isRequest(der []byte) bool {
+	_, why := ParseRequest(der)
+	return why == nil || why.Failure == BadAlgorithm || why.Failure == UnacceptedPolicy || why.Failure == UnacceptedExtension
+}
+
 // readStatus returns an error unless a reply grants a token.
 func readStatus(reply *cryptobyte.String) error {
 	var fields, texts, text cryptobyte.String
@@ -72,10 +81,13 @@ func readStatus(reply *cryptobyte.String) error {
 	if status == 0 || status == 1 {
 		return nil
 	}
-	if fields.ReadASN1(&texts, tag.SEQUENCE) && texts.ReadASN1(&text, tag.UTF8String) {
-		return fmt.Errorf("the authority has refused the request, and says %.300q", string(text))
+	if !reply.Empty() { // a refusal never has a token
+		return ErrDamaged
 	}
-	return errors.New("the authority has refused the request")
+	if fields.ReadASN1(&texts, tag.SEQUENCE) && texts.ReadASN1(&text, tag.UTF8String) {
+		return fmt.Errorf("%w, because the authority has refused the request, and says %.300q", ErrNoToken, string(text))
+	}
+	return fmt.Errorf("%w, because the authority has refused the request", ErrNoToken)
 }
 
 func readOID(s *cryptobyte.String, want asn1.ObjectIdentifier) bool {
