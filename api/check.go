@@ -34,8 +34,8 @@ func (in *verifyInput) Resolve(ctx huma.Context) (errs []error) {
 	address := ctx.URL()
 	query := address.Query()
 	for _, name := range []string{"from", "trust", "name", "subject", "text", "current"} {
-		if values := slices.Compact(query[name]); len(values) > 1 {
-			errs = append(errs, &huma.ErrorDetail{Location: "query." + name, Message: "it is given twice, and one verdict checks one value: send one request for each"})
+		if query.Has(name) && query.Get(name) == "" && (name != "current" || !in.Current) { // ?current alone means true
+			errs = append(errs, &huma.ErrorDetail{Location: "query." + name, Message: "it is empty: give the value that you demand, or leave the parameter out"})
 		}
 	}
 	for _, name := range []string{"file", "sha256", "complete", "exclude", "genesis", "policy"} {
@@ -81,7 +81,7 @@ func (h *handlers) verifyReceipt(ctx context.Context, in *verifyInput) (*output[
 	}
 	r, err := record.ParseReceipt(in.Body)
 	if err != nil {
-		return nil, err
+		return nil, explainOtherKind(in.Body, err)
 	}
 	local := &localTransport{routes: h.routes}
 	v, err := job.Verify(ctx, "", job.VerifyOptions{Options: o, Receipt: bytes.NewReader(in.Body), Client: localClient(local), NodeName: "this node"})
@@ -109,4 +109,24 @@ func (h *handlers) verifyReceipt(ctx context.Context, in *verifyInput) (*output[
 	check.Code, check.Status, check.Notice, check.Organisation = v.Code, v.Status, v.Notice, v.Organisation
 	check.Findings = new(v.Findings())
 	return ok(check), nil
+}
+
+// otherKinds are the receipts that the command checks, and the route does not.
+var otherKinds = map[record.Format]string{
+	record.Archive:   "the receipt file of an archive",
+	record.Log:       "the receipt file of a log",
+	record.ItemProof: "the proof of one item",
+}
+
+// explainOtherKind adds to the error about a body that the command can check it, if that may be so.
+func explainOtherKind(body []byte, why error) error {
+	format, _, _ := record.Detect(bytes.NewReader(body)) // empty after an error
+	kind := otherKinds[format]
+	if !bytes.HasPrefix(bytes.TrimSpace(body), []byte("{")) {
+		kind = "a proof in HTML or a time-stamp"
+	}
+	if kind == "" {
+		return why
+	}
+	return fmt.Errorf("this route checks only the receipt of one record: for %s, use lp2pnode verify (%w)", kind, why)
 }
