@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/api/client/archive"
+	"github.com/lp2pnode/lp2pnode/internal/receiptfile"
 	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
 
@@ -43,6 +44,7 @@ func newExtract(c *cli) *cobra.Command {
 			if err != nil {
 				return itemError(err)
 			}
+			c.warnOfShorterForm(from, args[1], proof)
 			if out == "" {
 				_, err := c.out.Write(append(proof, '\n'))
 				return err
@@ -55,6 +57,21 @@ func newExtract(c *cli) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&out, "out", "", "New `FILE` for the proof. Without it, the command prints the proof.")
 	return c.withJSON(cmd)
+}
+
+// warnOfShorterForm names the reservation of a line that its proof cannot carry.
+func (c *cli) warnOfShorterForm(receiptFile, line string, proof []byte) {
+	var repeats bool
+	file, err := os.Open(receiptFile)
+	if err == nil {
+		defer file.Close()
+		repeats, err = receiptfile.RepeatsLine(file, proof)
+	}
+	if err != nil {
+		fmt.Fprintf(c.err, "warning: cannot tell whether item %s was first recorded in a shorter form: %s\n", printable(line), printable(oneLine(err)))
+	} else if repeats {
+		fmt.Fprintf(c.err, "warning: line %s was recorded again after it had become longer. The proof has only the longer form, and its verdict has this reservation only if a node is asked.\n", printable(line))
+	}
 }
 
 // firstVersion returns the receipt file of a folder that gives a file its date, and any other path as it is.

@@ -15,7 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/internal/prooffile"
+	"github.com/lp2pnode/lp2pnode/internal/receiptfile"
 	"github.com/lp2pnode/lp2pnode/internal/recordkind"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
@@ -54,8 +54,8 @@ func (r *recorder) checkProof(ctx context.Context, cmd *cobra.Command, q *record
 
 func isProofFile(path string) (isProof bool) {
 	_, err := readInputWith(path, nil, func(file io.Reader) ([]byte, error) {
-		parts, _, err := prooffile.Read(file)
-		isProof = parts != nil
+		found, err := receiptfile.Read(file)
+		isProof = found.InHTML
 		return nil, err
 	})
 	return isProof && err == nil
