@@ -70,25 +70,57 @@ func (c *comparison) compareLog(r *BatchReader) error {
 				c.erasedLines = append(c.erasedLines, fmt.Sprint(number))
 			}
 		case got == nil || !want.hasContentOf(got):
-			return c.describeLine(number, want, got, r.NextLine, log.Next)
+			return c.describeLine(number, want, got, r, log)
 		}
 	}
 }
 
-// describeLine notes the first difference of a log.
-func (c *comparison) describeLine(number uint64, want, got *Leaf, nextWant, nextGot func() (*Leaf, error)) error {
+// describeLine notes the first difference of a log, and whether the log has also grown. Lines that
+// were added at that difference are no growth, and lines that are missing there hide none.
+func (c *comparison) describeLine(number uint64, want, got *Leaf, r *BatchReader, log *LineReader) error {
 	found := otherLine{want: want.clone(), got: got.clone()}
-	recorded, err := sumsOf(want, nextWant)
-	if err != nil {
+	recorded, err := sumsOf(want, r.NextLine)
+	for err == nil {
+		_, err = r.NextLine()
+	}
+	if !errors.Is(err, io.EOF) {
 		return err
 	}
-	present, err := sumsOf(got, nextGot)
-	if err != nil {
-		return fmt.Errorf("cannot read %s: %w", c.ContentName, err)
-	}
-	found.Difference = Difference{Change: classify(recorded, present), Line: number}
+	rest := &restOfLog{log: log, lines: int64(number), ended: got == nil}
+	present, _ := sumsOf(got, rest.next) // which only ends
+	change, added := classify(recorded, present)
+	found.Difference = Difference{Change: change, Line: number}
 	c.noteLine(found)
+	if got != nil && rest.exceeds(int64(r.items())+int64(added)) {
+		c.log.grown, c.log.whole = true, r.items()
+	}
 	return nil
+}
+
+// restOfLog counts the lines after a difference. A part that cannot be read ends them, because that
+// must not take back the difference.
+type restOfLog struct {
+	log   *LineReader
+	lines int64 // that were read, from the start of the log
+	ended bool
+}
+
+func (r *restOfLog) next() (*Leaf, error) {
+	l, err := r.log.Next()
+	if err != nil {
+		r.ended = true
+		return nil, io.EOF
+	}
+	r.lines++
+	return l, nil
+}
+
+// exceeds reads on until it knows whether the log has more than a number of lines.
+func (r *restOfLog) exceeds(lines int64) bool {
+	for !r.ended && r.lines <= lines {
+		_, _ = r.next() // which notes the end
+	}
+	return r.lines > lines
 }
 
 func (c *comparison) noteLine(found otherLine) {
@@ -119,8 +151,9 @@ func sumsOf(l *Leaf, next func() (*Leaf, error)) (sums []chain.Hash, err error) 
 }
 
 // classify says what happened to the first of two lists of lines. It looks for the nearest place
-// from which they agree again: for three lines, or else for one.
-func classify(recorded, present []chain.Hash) Change {
+// from which they agree again: for three lines, or else for one. added is how many more lines the
+// second list has up to there, and may be negative.
+func classify(recorded, present []chain.Hash) (_ Change, added int) {
 	agree := func(i, j, lines int) bool {
 		for ; lines > 0 && i < len(recorded) && j < len(present); i, j, lines = i+1, j+1, lines-1 {
 			if recorded[i] != present[j] && recorded[i] != (chain.Hash{}) {
@@ -133,15 +166,15 @@ func classify(recorded, present []chain.Hash) Change {
 		for d := 1; d <= lookAhead; d++ {
 			switch {
 			case len(present) == 0 || agree(d, 0, lines) && !agree(d, d, lines):
-				return Missing
+				return Missing, -d
 			case agree(0, d, lines) && !agree(d, d, lines):
-				return Added
+				return Added, d
 			case agree(d, d, lines):
-				return Changed
+				return Changed, 0
 			}
 		}
 	}
-	return Changed
+	return Changed, 0
 }
 
 // findLine compares one line of a log with its leaf.

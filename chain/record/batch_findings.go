@@ -8,8 +8,8 @@ import (
 
 // logFacts are what the comparison has found out about a log.
 type logFacts struct {
-	grown     bool        // it begins with all recorded lines, and goes on
-	whole     uint64      // with grown, the lines that equal their items
+	grown     bool        // it goes on after the last recorded line
+	whole     uint64      // with grown, the recorded lines that have not become longer
 	longer    uint64      // with grown, the line that only begins with its unended item, or 0
 	intact    uint64      // the lines that have a receipt before any damage
 	repeated  lineNumbers // the lines that were recorded in parts
@@ -49,10 +49,8 @@ func (r *report) checkItems() {
 	case c.Erased > 0:
 		r.addOfItems(Valid, CodeErased, nil)
 	}
-	if c.Erased > 0 && c.Erased == c.Items { // so there is nothing to compare with
-		c.differences = differences{}
+	if c.Erased > 0 && c.Erased == c.Items {
 		r.addOfItems(NotProved, CodeAllErased, nil)
-		return
 	}
 	r.checkDemandsOfItems()
 	r.checkDifferences()
@@ -63,6 +61,9 @@ func (r *report) checkItems() {
 	if c.Format == Log {
 		r.checkLongerLines()
 		r.checkGrowth()
+	} else if l := r.Lineage; l != nil && c.isLines() && l.RepeatedLine == c.number { // the proof itself cannot show that
+		c.log.repeated.add(c.number)
+		r.addOfItems(Valid, CodeLineExtended, nil)
 	}
 }
 
@@ -99,7 +100,7 @@ func (r *report) checkCoverage() {
 	c := r.items
 	if c.differences.count(LeftOut) > 0 {
 		r.addOfItems(NotProved, CodeLeftOut, nil)
-	} else if c.noFile {
+	} else if c.noFile && !r.has(CodeAllErased) {
 		r.addOfItems(NotProved, CodeExcluded, nil)
 	}
 	if len(c.Excluded) > 0 && !r.has(CodeExcluded) {

@@ -14,6 +14,8 @@ type Lineage struct {
 	// Fork is an earlier transaction that continues the log where this branch does, or zero.
 	Fork     chain.Hash `json:"fork,omitzero"`
 	ForkLine uint64     `json:"fork_line,omitzero"` // the first line of both branches
+	// RepeatedLine is the first line of the batch if the batch before has a shorter form of it, or 0.
+	RepeatedLine uint64 `json:"-"`
 	// Err is why the search has not ended. Name and Fork may then be missing.
 	Err error `json:"-"`
 }

@@ -251,6 +251,9 @@ func (s *batchSamples) logVectors() []batchVector {
 		verdictOn("log: a changed long line", whole, always(differs)).file("app.log", lines.splice(7, 7, "other").String()).finds(record.Changed, "", 7),
 		verdictOn("log: a missing line", whole, always(differs)).file("app.log", lines.splice(4, 4).String()).finds(record.Missing, "", 4),
 		verdictOn("log: an added line", whole, always(differs)).file("app.log", lines.splice(2, 1, "added").String()).finds(record.Added, "", 2),
+		verdictOn("log: a changed line, and growth", whole, always(differs)).file("app.log", lines.splice(2, 2, "other").String()+"more\n").finds(record.Changed, "", 2),
+		verdictOn("log: a missing line, and growth", whole, always(differs)).file("app.log", lines.splice(2, 2).String()+"more\n").finds(record.Missing, "", 2),
+		verdictOn("log: an added line, and growth", whole, always(differs)).file("app.log", lines.splice(2, 1, "added").String()+"more\n").finds(record.Added, "", 2),
 		verdictOn("log: a missing end", whole, always(differs)).file("app.log", lines[:6].String()).finds(record.Missing, "", 7),
 		verdictOn("log: a directory is no log", whole, always(differs)).dir(),
 		verdictOn("log: an erased line may have any text", without, provedWith(record.CodeErased)).file("app.log", lines.splice(2, 2, "[erased]").String()).erasing(1),
@@ -330,6 +333,10 @@ func (s *batchSamples) demandVectors() []batchVector {
 	return []batchVector{
 		empty, marks,
 		verdictOn("erased: all lines", noLine, always(unknown+"#all_erased")).file("app.log", "any\ntext\nat all\n").erasing(3),
+		verdictOn("erased: all lines, and one is missing", noLine, always(differs)).file("app.log", "any\ntext\n").erasing(3).finds(record.Missing, "", 3),
+		verdictOn("erased: all lines, and the log has grown", noLine, always(unknown+"#all_erased")).file("app.log", "any\ntext\nat all\nmore\n").erasing(3),
+		verdictOn("erased: all files, and one is compared", noFile.String(), always(differs)).file("copy.txt", "foreign").erasing(8),
+		verdictOn("erased: all files, and a path is demanded", noFile.String(), always(wrongName)).given(given{"name": "other.txt"}).erasing(8),
 		verdictOn("erased: one of two names with the same NFC", a.splice(7, 7, erased(s.files[5])).String(), provedWith(record.CodeErased)).dir("twins/\u00e9", "-").erasing(1),
 		verdictOn("demanded: a complete archive", a.String(), proved).dir().given(complete),
 		verdictOn("demanded: a complete log with an erased line", s.log.splice(3, 3, erased(s.lines[1])).String(), always(no+"#erased")).

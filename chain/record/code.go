@@ -58,10 +58,10 @@ const (
 	CodeSubjectUnproved      Code = "subject_unproved"      // no node has said whether the archive or log has the name Options.Subject
 	CodeLeftOut              Code = "left_out"              // the directory has files that could not be read for the archive
 	CodeNeedsReceiptFile     Code = "needs_receipt_file"    // the receipt of a batch has no items to compare
-	CodeCannotCheck          Code = "cannot_check"          // this kind of receipt has nothing to compare with what you demand, or has an unknown hash function
+	CodeCannotCheck          Code = "cannot_check"          // this kind of receipt has nothing to compare with what you demand, or is a time-stamp message that cannot be checked
 	CodeUnreadable           Code = "unreadable"            // a part of the directory cannot be read
 	CodeNoReceiptYet         Code = "no_receipt_yet"        // the last lines of the log have no receipt
-	CodeLogGrown             Code = "log_grown"             // the log begins with all recorded lines, and goes on
+	CodeLogGrown             Code = "log_grown"             // the log goes on after its last recorded line
 	CodeAllErased            Code = "all_erased"            // no item is left
 	CodeNotWitnessed         Code = "not_witnessed"         // no checkpoint has the last block yet, or too few witnesses have cosigned it
 	CodeTimeStampUnrecorded  Code = "timestamp_unrecorded"  // the time-stamp carries no receipt, and no node has given one

@@ -14,8 +14,9 @@ type Finding struct {
 	Result Result `json:"result" enum:"VALID,NOT VALID,NOT PROVED YET" doc:"that this finding alone would give; VALID for a reservation"`
 }
 
-// Findings returns all findings, the deciding one first. The list is empty, but not nil, for a plain
-// VALID. Only a receipt that is damaged or forged ends the checks early.
+// Findings returns all findings, the deciding one first. Each code comes once, with its worst result.
+// The list is empty, but not nil, for a plain VALID. Only a receipt that is damaged or forged ends the
+// checks early.
 func (v Verdict) Findings() []Finding {
 	all := []Finding{}
 	isPlain := v.Result == Valid && (v.Code == CodeValid || v.Code == "")
@@ -26,7 +27,7 @@ func (v Verdict) Findings() []Finding {
 		return all
 	}
 	for _, f := range v.report.findings {
-		if !slices.Contains(all, f.Finding) {
+		if !slices.ContainsFunc(all, func(worse Finding) bool { return worse.Code == f.Code }) {
 			all = append(all, f.Finding)
 		}
 	}
@@ -80,7 +81,7 @@ type report struct {
 	organisation string    // that the receipt shows, once rules have checked it
 	witnessed    *Witnessed
 	name         *BatchName
-	current      bool       // a node has established that the record still holds
+	current      bool       // a node has established that neither the record nor its name has a successor
 	continued    chain.Hash // a later transaction of the log, which the receipt file lacks
 
 	issued Verdict // what verdict has returned, which shows whether a caller has edited it
@@ -128,7 +129,7 @@ func (r *report) provesContent() bool {
 // must meet all demands, and nothing may contradict the log.
 func (r *report) provesFirstLines() bool {
 	return r.isProved() && !slices.ContainsFunc(r.findings, func(f finding) bool {
-		return f.Result == NotValid || f.Result != Valid && f.scope == ofReceipt
+		return f.Result == NotValid || f.Result != Valid && f.scope == ofReceipt || f.Code == CodeAllErased
 	})
 }
 
@@ -140,6 +141,9 @@ func (r *report) verdict() Verdict {
 	}
 	if l := r.Lineage; l != nil && r.has(CodeLogForked) {
 		v.Lineage.Fork, v.Lineage.ForkLine = l.Fork, l.ForkLine
+	}
+	if r.Lineage != nil {
+		v.Lineage.RepeatedLine = r.Lineage.RepeatedLine
 	}
 	if r.provesContent() {
 		v.Final = v.Result == Valid && r.certified && !r.date.IsZero()

@@ -3,10 +3,14 @@ package record_test
 import (
 	"bytes"
 	"errors"
+	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"testing"
+	"testing/iotest"
 
+	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 )
 
@@ -151,5 +155,77 @@ func TestSecondReservationIsJoinedWithAnd(t *testing.T) {
 	}}))
 	if !strings.Contains(got.Summary, ", but its key was reported stolen for that time, and its issuer has withdrawn it") {
 		t.Errorf("got %s", got)
+	}
+}
+
+func TestNoFindingAboutTheItemsHidesAnother(t *testing.T) {
+	c := batchVectors()
+	for name, want := range map[string]string{
+		"erased: all lines, and one is missing":         "NOT VALID#differs, NOT PROVED YET#all_erased, VALID#erased",
+		"erased: all lines, and the log has grown":      "NOT PROVED YET#all_erased, NOT PROVED YET#log_grown, VALID#erased",
+		"erased: all files, and the directory is empty": "NOT PROVED YET#all_erased, VALID#erased",
+		"log: a changed line, and growth":               "NOT VALID#differs, NOT PROVED YET#log_grown",
+		"log: a missing line, and growth":               "NOT VALID#differs, NOT PROVED YET#log_grown",
+		"log: an added line, and growth":                "NOT VALID#differs, NOT PROVED YET#log_grown",
+		"log: a changed line":                           "NOT VALID#differs",
+		"log: a missing line":                           "NOT VALID#differs",
+		"log: a missing end":                            "NOT VALID#differs",
+		"log: an added line":                            "NOT VALID#differs",
+	} {
+		got := c.verify(c.Vectors[slices.IndexFunc(c.Vectors, func(v batchVector) bool { return v.Name == name })], "genesis")
+		if strings.Join(spell(got.Findings()), ", ") != want || got.ProvedLines > 0 {
+			t.Errorf("%s: want %s, got %v and %d proved lines", name, want, got.Findings(), got.ProvedLines)
+		}
+	}
+}
+
+func TestGrowthIsFoundFarBehindAChangedLine(t *testing.T) {
+	var file, log strings.Builder
+	w := record.NewBatchWriter(&file, record.Log, address(sender))
+	for i := range 2500 {
+		fmt.Fprintln(&log, i)
+		if err := errors.Join(w.Add(&record.Leaf{Line: fmt.Append(nil, i)}), w.Flush()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, end := range []string{"", "more\n"} {
+		got := must(record.VerifyBatch(strings.NewReader(file.String()), record.BatchOptions{Content: strings.NewReader("x" + log.String() + end)}))
+		if got.Code != record.CodeDiffers || hasCode(got.Verdict, record.CodeLogGrown) != (end != "") {
+			t.Errorf("with the end %q: got %v", end, got.Findings())
+		}
+	}
+}
+
+func TestUnreadableEndOfALogHidesNoChangedLine(t *testing.T) {
+	log := io.MultiReader(strings.NewReader("another first line\nnext\n"), iotest.ErrReader(io.ErrUnexpectedEOF))
+	if got, err := record.VerifyBatch(strings.NewReader(samples().log.String()), record.BatchOptions{Content: log}); err != nil || got.Code != record.CodeDiffers {
+		t.Errorf("got %v, %v", got, err)
+	}
+}
+
+func TestCodeIsListedOnceWithItsWorstResult(t *testing.T) {
+	if got := spell(verifyGrown(record.Options{Continued: chain.Hash{1}}).Findings()); !slices.Equal(got, []string{"NOT VALID#log_goes_on"}) {
+		t.Errorf("got %v", got)
+	}
+}
+
+func TestLogIsCurrentOnlyIfItsLastBatchIsKnown(t *testing.T) {
+	s := samples()
+	for _, row := range []struct {
+		next    chain.Hash
+		failure error
+		want    record.Status
+		says    string
+	}{
+		{want: record.Current, says: "no later record"},
+		{next: chain.Hash{1}, want: record.Unknown, says: "newest copy"},
+		{failure: errors.New("it is busy"), want: record.Unknown, says: "it is busy"},
+	} {
+		o := batchVectors().options(vector{Receipt: s.final(3, 3)}, "node")
+		o.Standing, o.Lineage, o.Continued, o.Unanswered.Continued = &record.Standing{Status: record.Current}, &record.Lineage{}, row.next, row.failure
+		got := must(record.VerifyBatch(strings.NewReader(s.log.String()), record.BatchOptions{Options: o}))
+		if got.Status != row.want || !strings.Contains(got.Notice, row.says) {
+			t.Errorf("beside %s: want %s, got %s: %s", got.Code, row.want, got.Status, got.Notice)
+		}
 	}
 }

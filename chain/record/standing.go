@@ -65,7 +65,7 @@ func (r *report) checkStanding() {
 		r.add(r.unlessCurrent(NotProved), CodeStatusUnknown, unknownLineage{l.Err})
 	case obsolete:
 	case ownIsCurrent && (l != nil || !r.isBatch()):
-		r.current = l == nil || l.Fork == chain.Hash{}
+		r.current = true
 	case r.Current:
 		r.add(NotProved, CodeStatusUnknown, nil)
 	}
@@ -92,7 +92,7 @@ func (r *report) unlessCurrent(failure Result) Result {
 }
 
 // status returns what the verdict says about the status. Programs may take Current for success, so
-// it stands only beside a record that is proved.
+// it stands only beside a record that is proved, and beside no finding that Options.Current would refuse.
 func (r *report) status() Status {
 	switch {
 	case r.adopted != nil && (r.provesContent() || r.adopted.Status != Current && r.adopted.Status != Unknown):
@@ -105,7 +105,7 @@ func (r *report) status() Status {
 		return Replaced
 	case !r.provesContent() || r.has(CodeOrganisationUnproved) || r.has(CodeSubjectUnproved):
 		return ""
-	case r.current:
+	case r.current && !r.has(CodeLogForked) && !r.has(CodeLogGoesOn) && !r.has(CodeStatusUnknown):
 		return Current
 	}
 	return Unknown

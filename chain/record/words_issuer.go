@@ -162,6 +162,9 @@ func (r *report) whyUnknown() string {
 	if r.has(CodeLogForked) {
 		return "The node has an earlier branch of this log, so this one is not current."
 	}
+	if r.has(CodeLogGoesOn) {
+		return "The node has a later batch than this receipt file, so verify the newest copy to learn the status."
+	}
 	text := "A receipt cannot show whether its issuer replaced or withdrew the record later"
 	if r.organisation != "" {
 		text += ", or reported its key as stolen"
@@ -169,7 +172,7 @@ func (r *report) whyUnknown() string {
 	text += ". Only a node that is up to date knows that."
 	why := r.Unanswered.Standing
 	if l := r.lineage(); l != nil {
-		why = cmp.Or(why, l.Err)
+		why = cmp.Or(why, l.Err, r.Unanswered.Continued)
 	}
 	switch {
 	case why != nil:

@@ -55,6 +55,7 @@ type verifyTrial struct {
 	env     []string
 	genesis string
 	rules   *chain.Rules
+	node    *nodetest.Node
 	cases   []verifyCase
 }
 
@@ -72,7 +73,7 @@ func newVerifyTrial(t *testing.T) *verifyTrial {
 		t.Fatal(err)
 	}
 	n := nodetest.Start(t, cfg)
-	v.rules = n.Rules()
+	v.node, v.rules = n, n.Rules()
 	server := httptest.NewServer(api.New(n.Node, api.Config{}))
 	t.Cleanup(server.Close)
 	v.env = append(v.env, "LP2P_API="+server.URL)

@@ -7,6 +7,7 @@ import (
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/sha256"
+	"encoding/base64"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -61,6 +62,8 @@ type sweepForm struct {
 
 const firstLines, lastLine = "start\npay 50\n", "pay 100"
 
+const longerLine = "proof of a line that was recorded twice"
+
 var sweepForms = []sweepForm{
 	{"file", "file", "File Single", func(c *sweepCase) { c.recordFile("", c.at("report.txt")) }, nil},
 	{"piped file", "file", "Stream", func(c *sweepCase) { c.recordFile("the report", "-"); c.rename("stdin") }, nil},
@@ -85,9 +88,20 @@ var sweepForms = []sweepForm{
 	{"compressed log", "log", "", func(c *sweepCase) { c.recordLog(lastLine + "\n") }, nil},
 	{"restarted log", "log", "", (*sweepCase).recordRestarted, []record.Code{record.CodeLogRestarted}},
 	{"proof of a line", "line", "", func(c *sweepCase) { c.recordLog(lastLine + "\n"); c.extract("3") }, nil},
+	{longerLine, "line", "", func(c *sweepCase) {
+		c.recordLog(lastLine[:5])
+		c.do(lastLine[5:]+"\n", "record", "--lines", "--receipt", c.receipt)
+		write(c.t, c.path, firstLines+lastLine+"\n")
+		c.extract("3")
+	}, nil},
+	{"followed log", "log", "", func(c *sweepCase) { c.followLog(false) }, nil},
+	{"followed log after a rotation", "log", "", func(c *sweepCase) { c.followLog(true) }, nil},
 	{"time-stamp", "stamp", "TimeStamp", func(c *sweepCase) { c.stamp(0, bytes.Clone) }, nil},
 	{"time-stamp in PEM", "stamp", "", func(c *sweepCase) {
 		c.stamp(0, func(der []byte) []byte { return pem.EncodeToMemory(&pem.Block{Type: "TIME STAMP", Bytes: der}) })
+	}, nil},
+	{"time-stamp in base64", "stamp", "", func(c *sweepCase) {
+		c.stamp(0, func(der []byte) []byte { return base64.StdEncoding.AppendEncode(nil, der) })
 	}, nil},
 	{"padded time-stamp", "stamp", "", func(c *sweepCase) {
 		c.stamp(0, func(der []byte) []byte { return append(der, make([]byte, 999)...) })
@@ -116,19 +130,21 @@ func (c *sweepCase) recordTree(args ...string) {
 
 func (c *sweepCase) extract(item string) {
 	c.whole, c.receipt = c.receipt, c.at("item.json")
-	write(c.t, c.receipt, string(c.run("", "receipt", "extract", c.whole, item)))
+	var out, stderr strings.Builder
+	status := run(c.t.Context(), []string{"receipt", "extract", c.whole, item}, c.env, nil, &out, &stderr)
+	if status != exitSuccess || strings.Contains(stderr.String(), "warning: line 3 was recorded again") != strings.Contains(c.read(c.whole), `"again"`) {
+		c.t.Fatalf("extract exits with %d, and says %q", status, &stderr)
+	}
+	write(c.t, c.receipt, out.String())
 }
 
 // recordLog records a log in two batches.
 func (c *sweepCase) recordLog(end string) {
 	c.path = c.at("app.log")
-	for _, part := range []string{firstLines, end} {
-		if part == end {
-			c.earlier = c.read(c.receipt)
-		}
-		c.do(part, "record", "--lines", "--subject", c.name, "--receipt", c.receipt)
-	}
-	write(c.t, c.path, firstLines+end)
+	c.do(firstLines, "record", "--lines", "--subject", c.name, "--receipt", c.receipt)
+	c.earlier = c.read(c.receipt)
+	write(c.t, c.path, firstLines+end) // a stream without any line end would count as a whole line
+	c.do("", "record", c.path, "--lines", "--finished", "--subject", c.name, "--receipt", c.receipt)
 }
 
 // appendBatch records lines as the next batch of a receipt file, as the holder of the key always can.
@@ -237,6 +253,7 @@ var sweepStates = []sweepState{
 		}
 	}, record.CodeLogForked},
 	{"recorded after edits", "log", func(*sweepCase) {}, ""},
+	{"followed after an edit", "log", func(*sweepCase) {}, ""},
 	{"revoked", allFamilies, func(c *sweepCase) { c.administer("writer", "revoke", c.key) }, ""},
 	{"stolen", allFamilies, func(c *sweepCase) { c.administer("writer", "revoke", c.key, "--stolen-since", "0") }, record.CodeStolen},
 }

@@ -34,8 +34,8 @@ func (s *verdictSweep) addForPage(c *sweepCase, q sweepQuestion, receipt string,
 		Options: map[string]any{"text": o.Text, "subject": o.Subject, "complete": o.Complete, "from": o.From},
 		name:    fmt.Sprintf("%s, %s, node %s, demand %q, content %q", c.form.name, c.state.name, q.node, q.demand, q.content),
 	}
-	if q.node == "up" {
-		p.Genesis, p.API = "", c.api()
+	if q.node != "off" {
+		p.Genesis, p.API = "", s.nodes[q.node]
 	}
 	if c.form.family == "stamp" {
 		p.want = answer{record.NotProved, record.CodeCannotCheck, "", []record.Finding{{Code: record.CodeCannotCheck, Result: record.NotProved}}}

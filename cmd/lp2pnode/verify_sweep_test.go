@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"hash/fnv"
 	"io"
@@ -20,10 +21,12 @@ import (
 	"testing"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/api/client/archive"
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/node/keys"
 )
 
 // sweepEdit is a change that somebody without the key makes to a copy of the files.
@@ -51,6 +54,17 @@ var sweepEdits = []sweepEdit{
 	{name: "growth", families: "log", codes: codes(record.CodeLogGrown), apply: func(_ *sweepCase, q *sweepQuestion) {
 		q.content = firstLines + lastLine + "\nmore\n"
 	}},
+	{name: "content and growth", families: "log", codes: codes(record.CodeDiffers, record.CodeLogGrown), apply: func(_ *sweepCase, q *sweepQuestion) {
+		q.content = firstLines + "pay 900\nmore\n"
+	}},
+	{name: "longer line", families: "line", codes: codes(record.CodeDiffers), apply: func(_ *sweepCase, q *sweepQuestion) {
+		q.content = firstLines + lastLine + "000\n"
+	}},
+	{name: "no certificate", families: "file text archive item log line", apply: func(c *sweepCase, q *sweepQuestion) {
+		bare := c.lastReceipt()
+		bare.Finality, q.uncertified = nil, true
+		q.receipt = strings.Replace(q.receipt, string(c.lastReceipt().Canonical()), string(bare.Canonical()), 1)
+	}},
 	{name: "waiting item", families: "log", codes: codes(record.CodeNoReceiptYet), apply: func(c *sweepCase, q *sweepQuestion) {
 		q.content, q.receipt = firstLines+lastLine+"\nstart\n", q.receipt+strings.SplitAfter(c.earlier, "\n")[1]
 	}},
@@ -71,7 +85,8 @@ var sweepEdits = []sweepEdit{
 type sweepQuestion struct {
 	receipt, content string // the texts of the files; for a directory, content is its a.txt
 	link             bool   // the directory has one
-	node             string // "up", "down" or "off"
+	uncertified      bool   // the receipt does not show that its last block is final
+	node             string // a key of verdictSweep.nodes
 	demand           string // "", "current", "complete", "from" or "subject"
 	wrapper          string // "", "piped" or "packed"
 }
@@ -101,12 +116,26 @@ func (c *sweepCase) truth(e sweepEdit, q sweepQuestion) (want []record.Code, res
 			want = append(want, code)
 		}
 	}
-	asked, stolen := q.node == "up", c.state.code == record.CodeStolen
-	add(asked && c.state.code != "" && (c.state.name != "second name withdrawn" || q.demand != "subject"), c.state.code)
-	add(asked && e.cut && !stolen, record.CodeLogGoesOn) // a thief's batches continue nothing
-	add(asked && stolen && isBatch && q.demand == "subject", record.CodeWrongSubject)
-	add(!asked && q.demand == "current", record.CodeStatusUnknown)
-	add(!asked && isBatch && q.demand == "subject", record.CodeSubjectUnproved)
+	lags, forked := q.node == "behind" || q.node == "not final", c.state.code == record.CodeLogForked
+	hasRecord := q.node == "up" || q.node == "not final" || q.node == "behind" && !forked // a branch comes with the state
+	var state record.Code                                                                 // as far as the node knows it
+	if hasRecord && q.node != "behind" && (c.state.name != "second name withdrawn" || q.demand != "subject") {
+		state = c.state.code
+	}
+	lacksBlock, noTrust := lags && !hasRecord || q.node == "not final" && q.uncertified, !lags && !hasRecord && q.uncertified
+	proved, stolen, obsolete := !lacksBlock && !noTrust, state == record.CodeStolen, state != "" && !forked
+	goesOn := hasRecord && e.cut && !stolen // a thief's batches continue nothing
+	add(state != "", state)
+	add(lacksBlock, record.CodeNodeLacksBlock)
+	add(noTrust, record.CodeNoTrust)
+	add(goesOn, record.CodeLogGoesOn)
+	add(hasRecord && c.form.name == longerLine && !forked, record.CodeLineExtended)
+	add(isBatch && q.demand == "subject" && stolen && !lags, record.CodeWrongSubject) // a thief names nothing
+	add(isBatch && q.demand == "subject" && proved && (!hasRecord || stolen && lags), record.CodeSubjectUnproved)
+	add(isBatch && q.demand == "subject" && proved && stolen && lags, record.CodeStatusUnknown) // the status of that name
+	add(q.node != "up" && q.demand == "current" && proved && !obsolete, record.CodeStatusUnknown)
+	add(lags && c.form.family == "log" && !goesOn, record.CodeStatusUnknown)                                                    // it may lack a later batch
+	add(lags && c.form.family == "line" && (stolen || obsolete && c.state.name == "withdrawn by id"), record.CodeStatusUnknown) // or a longer line
 	add(q.node == "down", record.CodeNodeSilent)
 	add(q.demand == "from", record.CodeWrongSender)
 	has := func(some ...record.Code) bool {
@@ -116,15 +145,19 @@ func (c *sweepCase) truth(e sweepEdit, q sweepQuestion) (want []record.Code, res
 	case has(record.CodeDiffers, record.CodeWrongSender, record.CodeWrongSubject, record.CodeDatedBack),
 		q.demand == "current" && has(record.CodeWithdrawn, record.CodeReplaced, record.CodeStolen, record.CodeLogForked, record.CodeLogGoesOn):
 		result = record.NotValid
-	case has(record.CodeLogGrown, record.CodeNoReceiptYet, record.CodeStatusUnknown, record.CodeSubjectUnproved):
+	case has(record.CodeLogGrown, record.CodeNoReceiptYet, record.CodeSubjectUnproved), !proved, q.demand == "current" && has(record.CodeStatusUnknown):
 		result = record.NotProved
 	}
 	slices.Sort(want)
-	return want, result
+	return slices.Compact(want), result
 }
 
 // verdictSweep has what all cases share.
 type verdictSweep struct {
+	// nodes has the values of --api. "up" is the validator, "down" does not answer, and "off" is no node.
+	// "behind" has the records, but not their states. "not final" has both, in blocks that are not final.
+	nodes map[string]string
+
 	mu   sync.Mutex // guards the rest
 	seen map[record.Code]bool
 	page []pageQuestion
@@ -169,10 +202,10 @@ func (c *sweepCase) save(q sweepQuestion) (receipt, path string) {
 var sweepStranger = chain.AddressOf(bytes.Repeat([]byte{9}, 32))
 
 // ask returns the answer of the command, and compares that of the library.
-func (c *sweepCase) ask(s *verdictSweep, q sweepQuestion, down string) answer {
+func (c *sweepCase) ask(s *verdictSweep, q sweepQuestion) answer {
 	receipt, path := c.save(q)
 	o := job.VerifyOptions{Options: record.Options{Genesis: c.rules}, Path: path}
-	api := map[string]string{"up": c.api(), "down": down, "off": "off"}[q.node]
+	api := s.nodes[q.node]
 	if q.node != "off" {
 		o.Client = client.New(api)
 	}
@@ -206,6 +239,9 @@ func (c *sweepCase) ask(s *verdictSweep, q sweepQuestion, down string) answer {
 	if obsolete := got.Status != "" && got.Status != record.Current && got.Status != record.Unknown; obsolete && !strings.HasPrefix(found.Summary, string(got.Status)+": ") {
 		c.t.Errorf("%q: the status is not directly after the result: %s", args, found)
 	}
+	if q.uncertified && (found.Final || !found.Date.IsZero()) {
+		c.t.Errorf("%q: a block without a certificate proves a date: %s", args, found)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.n++
@@ -220,7 +256,7 @@ func (c *sweepCase) ask(s *verdictSweep, q sweepQuestion, down string) answer {
 func (c *sweepCase) judge(e sweepEdit, q sweepQuestion, got answer) {
 	what := fmt.Sprintf("edit %q, node %s, demand %q, %s", e.name, q.node, q.demand, q.wrapper)
 	want, result := c.truth(e, q)
-	if !slices.Equal(got.codes(), want) || got.Result != result || len(want) == 0 && got.Code != record.CodeValid {
+	if !slices.Equal(got.codes(), want) || len(got.Findings) != len(want) || got.Result != result || len(want) == 0 && got.Code != record.CodeValid {
 		c.t.Errorf("%s: want %s with %v, got %v", what, result, want, got)
 	}
 	status := record.Status("")
@@ -229,7 +265,7 @@ func (c *sweepCase) judge(e sweepEdit, q sweepQuestion, got answer) {
 			status = record.Status(code)
 		}
 	}
-	holds := q.node == "up" && status == "" && c.state.code != record.CodeLogForked
+	holds := q.node == "up" && status == "" && c.state.code != record.CodeLogForked && !e.cut
 	if status != "" && got.Status != status || got.Status == record.Current && !holds || holds && result == record.Valid && got.Status != record.Current {
 		c.t.Errorf("%s: got the status %q", what, got.Status)
 	}
@@ -239,14 +275,19 @@ func (c *sweepCase) judge(e sweepEdit, q sweepQuestion, got answer) {
 	}
 }
 
-// askRoute sends the receipt that decides to the node, which has to know its status too.
+// post sends the receipt that decides to a node.
+func (c *sweepCase) post(api, query string) (got answer) {
+	response, err := http.Post(api+"/v1/receipts/verify"+query, "application/json", bytes.NewReader(c.lastReceipt().Canonical()))
+	c.check(err)
+	c.check(json.NewDecoder(response.Body).Decode(&got))
+	c.check(response.Body.Close())
+	return got
+}
+
+// askRoute asks the validator about the receipt that decides, and it has to know its status too.
 func (c *sweepCase) askRoute() {
 	for _, query := range []string{"", "?current=true"} {
-		response, err := http.Post(c.api()+"/v1/receipts/verify"+query, "application/json", bytes.NewReader(c.lastReceipt().Canonical()))
-		c.check(err)
-		var got answer
-		c.check(json.NewDecoder(response.Body).Decode(&got))
-		c.check(response.Body.Close())
+		got := c.post(c.api(), query)
 		want := cmp.Or(record.Status(c.state.code), record.Current)
 		if c.state.code == record.CodeLogForked {
 			want = record.Unknown
@@ -257,7 +298,7 @@ func (c *sweepCase) askRoute() {
 	}
 }
 
-func (c *sweepCase) sweep(s *verdictSweep, down string) {
+func (c *sweepCase) sweep(s *verdictSweep) {
 	seed := fnv.New64()
 	_, _ = io.WriteString(seed, c.name)
 	rng := rand.New(rand.NewPCG(seed.Sum64(), 0))
@@ -271,6 +312,10 @@ func (c *sweepCase) sweep(s *verdictSweep, down string) {
 		c.recordAfterEdits(s, original)
 		return
 	}
+	if c.state.name == "followed after an edit" {
+		c.followAfterAnEdit(s)
+		return
+	}
 	for _, e := range sweepEdits {
 		if !strings.Contains(e.families, c.form.family) || e.cut && (c.state.name == "withdrawn by id" || c.state.name == "forked") {
 			continue // those states are of the last batch
@@ -280,17 +325,37 @@ func (c *sweepCase) sweep(s *verdictSweep, down string) {
 			demands = []string{demands[rng.IntN(2)], demands[2+rng.IntN(3)]}
 		}
 		for _, demand := range demands {
-			for _, node := range []string{"up", []string{"down", "off"}[rng.IntN(2)]} {
+			nodes := []string{"up", []string{"down", "off"}[rng.IntN(2)], []string{"behind", "not final"}[rng.IntN(2)]}
+			if !tier.Asked(tier.Long) {
+				nodes = []string{"up", nodes[1+rng.IntN(2)]}
+			}
+			for _, node := range nodes {
 				q := original
 				q.node, q.demand, q.wrapper = node, demand, []string{"", "", "piped", "packed"}[rng.IntN(4)]
-				if e.apply(c, &q); q.wrapper == "packed" && c.form.family == "stamp" {
+				if e.apply(c, &q); q.wrapper == "packed" && (c.form.family == "stamp" || q.uncertified) {
 					q.wrapper = ""
 				}
-				c.judge(e, q, c.ask(s, q, down))
+				c.judge(e, q, c.ask(s, q))
 			}
 		}
 	}
 	c.askRoute()
+	for _, node := range []string{"behind", "not final"} {
+		if got := c.post(s.nodes[node], "?current=true"); got.Result == "" || got.Result == record.Valid || got.Status == record.Current {
+			c.t.Errorf("the route of the node %s: got %v", node, got)
+		}
+	}
+}
+
+// refuseOldCopyInTheLibrary makes sure that the documented sender has the command's guard against a fork.
+func (c *sweepCase) refuseOldCopyInTheLibrary(restored sweepQuestion) {
+	key, err := keys.Open(filepath.Join(strings.TrimPrefix(c.env[0], "LP2P_DATA_DIR="), "keys")).Unlock(c.key, keys.Passphrase{})
+	c.check(err)
+	receipt, path := c.save(restored)
+	sender := client.NewSender(client.New(c.api()), key.Private(), client.SenderConfig{})
+	if _, err := archive.RecordLog(c.t.Context(), sender, path, receipt, archive.Options{}); !errors.Is(err, archive.ErrExists) || c.read(receipt) != restored.receipt {
+		c.t.Errorf("RecordLog has continued an old copy: %v", err)
+	}
 }
 
 // recordAfterEdits lets the recorder meet a log that somebody has changed. That must not launder it.
@@ -298,6 +363,7 @@ func (c *sweepCase) recordAfterEdits(s *verdictSweep, original sweepQuestion) {
 	changed, longer, restored := original, original, original
 	changed.content, restored.receipt, restored.content = firstLines+"pay 900\n", c.earlier, firstLines+"pay 900\n"
 	lengthen(c, &longer)
+	c.refuseOldCopyInTheLibrary(restored)
 	for _, row := range []struct {
 		q    sweepQuestion
 		code record.Code
@@ -306,11 +372,33 @@ func (c *sweepCase) recordAfterEdits(s *verdictSweep, original sweepQuestion) {
 		write(c.t, c.path, row.q.content)
 		status := run(c.t.Context(), []string{"record", c.path, "--lines", "--receipt", c.receipt, "--key", c.key}, c.env, nil, io.Discard, io.Discard)
 		row.q.receipt, row.q.node, row.q.demand = c.read(c.receipt), "up", "current"
-		got := c.ask(s, row.q, "")
+		got := c.ask(s, row.q)
 		if honest := row.code == record.CodeLineExtended; !slices.Contains(got.codes(), row.code) || (got.Result == record.Valid) != honest || (status == exitSuccess) != honest {
 			c.t.Errorf("record exits with %d, and the verdict is then %v; want %s", status, got, row.code)
 		}
 	}
+}
+
+// newSweepCases returns each form in each of its states, or a slice of them unless the tier long is asked for.
+func newSweepCases(shared *verifyTrial) (cases []*sweepCase) {
+	for i, form := range sweepForms {
+		for j, state := range sweepStates {
+			inSlice := j == 0 || form.name == "log" || form.name == "archive" || (i+j)%4 == 0
+			if strings.Contains(state.families, form.family) && (inSlice || tier.Asked(tier.Long)) {
+				cases = append(cases, &sweepCase{verifyTrial: new(*shared), form: form, state: state, name: fmt.Sprint("case-", i, "-", j), dir: shared.t.TempDir()})
+			}
+		}
+	}
+	return cases
+}
+
+// record admits a new key, and records the form with it.
+func (c *sweepCase) record() {
+	var key struct{ Address string }
+	c.check(json.Unmarshal(c.run("", "key", "new", c.name, "--no-passphrase", "--json"), &key))
+	c.key, c.receipt = key.Address, c.at("receipt.jsonl")
+	c.administer("writer", "add", c.name)
+	c.form.record(c)
 }
 
 // TestVerdictsAgreeWithAModelOfTheTruth crosses forms, states, edits, demands and entry points on a real node.
@@ -319,32 +407,28 @@ func TestVerdictsAgreeWithAModelOfTheTruth(t *testing.T) {
 	shared, s := newVerifyTrial(t), &verdictSweep{seen: map[record.Code]bool{}}
 	down := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) }))
 	t.Cleanup(down.Close)
-	files := t.TempDir() // the page reads them after the cases have ended
-	t.Run("cases", func(t *testing.T) {
-		for i, form := range sweepForms {
-			for j, state := range sweepStates {
-				inSlice := j == 0 || form.name == "log" || form.name == "archive" || (i+j)%4 == 0
-				if !strings.Contains(state.families, form.family) || !inSlice && !tier.Asked(tier.Long) {
-					continue
-				}
-				t.Run(form.name+", "+state.name, func(t *testing.T) {
+	s.nodes = map[string]string{"down": down.URL, "off": "off"}
+	cases := newSweepCases(shared)
+	each := func(step string, do func(*sweepCase)) (ok bool) {
+		return t.Run(step, func(t *testing.T) {
+			for _, c := range cases {
+				t.Run(c.form.name+", "+c.state.name, func(t *testing.T) {
 					t.Parallel()
-					trial := *shared
-					trial.t = t
-					c := &sweepCase{verifyTrial: &trial, form: form, state: state, name: fmt.Sprint("case-", i, "-", j)}
-					c.dir = filepath.Join(files, c.name)
-					c.check(os.Mkdir(c.dir, 0o700))
-					var key struct{ Address string }
-					c.check(json.Unmarshal(c.run("", "key", "new", c.name, "--no-passphrase", "--json"), &key))
-					c.key, c.receipt = key.Address, c.at("receipt.jsonl")
-					c.administer("writer", "add", c.name)
-					form.record(c)
-					state.reach(c)
-					c.sweep(s, down.URL)
+					c.t = t
+					do(c)
 				})
 			}
-		}
-	})
+		})
+	}
+	if !each("record", (*sweepCase).record) {
+		return
+	}
+	s.nodes["behind"] = shared.serveCopy(t, true)
+	if !each("state", func(c *sweepCase) { c.state.reach(c) }) {
+		return
+	}
+	s.nodes["up"], s.nodes["not final"] = cases[0].api(), shared.serveCopy(t, false)
+	each("verify", func(c *sweepCase) { c.sweep(s) })
 	t.Logf("%d questions, %d of them also for the page", s.n, len(s.page))
 	t.Run("page", s.compareWithThePage)
 	t.Run("coverage", s.checkCoverage)

@@ -1,7 +1,9 @@
 package job
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -68,7 +70,7 @@ func (by issuer) worstName(ctx context.Context, node *client.Client, b record.Ba
 	subjects, err := by.subjectsOf(ctx, node, b)
 	for _, subject := range subjects {
 		name, err := by.findName(ctx, node, b, subject)
-		if err != nil {
+		if err != nil && !errors.Is(err, errMayLackName) { // the node has shown this name, so it is a thief's
 			return worst, err
 		}
 		if name != nil && (worst == nil || severity(name) > severity(worst)) {
@@ -77,6 +79,8 @@ func (by issuer) worstName(ctx context.Context, node *client.Client, b record.Ba
 	}
 	return worst, err
 }
+
+var errMayLackName = errors.New("the node may lack the latest records")
 
 // findName returns the name with a subject that an archive, or the first batch of a log, has, or nil.
 func (by issuer) findName(ctx context.Context, node *client.Client, b record.Batch, subject string) (*record.BatchName, error) {
@@ -92,7 +96,7 @@ func (by issuer) findName(ctx context.Context, node *client.Client, b record.Bat
 		}
 	}
 	if name == nil && behind != "" {
-		return nil, fmt.Errorf("the node may lack the latest records, because %s", behind)
+		return nil, fmt.Errorf("%w, because %s", errMayLackName, behind)
 	}
 	return name, nil
 }
@@ -119,10 +123,15 @@ func (o *VerifyOptions) askAboutLineage(ctx context.Context, tx *chain.Transacti
 	}
 	l := &record.Lineage{}
 	if b.Previous != (chain.Hash{}) {
+		before, err := firstRecord(ctx, o.Client, r.From, b.Previous)
+		if before.After+before.Lines > b.After {
+			l.RepeatedLine = b.After + 1
+		}
 		var fork placed
 		if b, fork, l.Err = traceLog(ctx, o.Client, r.From, b, overtaking); fork.Lines > 0 {
 			l.Fork, l.ForkLine = fork.id, fork.After+1
 		}
+		l.Err = cmp.Or(l.Err, err)
 	}
 	switch by := (issuer{r.From, r.Organisation}); {
 	case l.Err != nil:

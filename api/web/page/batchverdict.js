@@ -17,14 +17,12 @@ import { NOT_PROVED, NOT_VALID, VALID } from "./findings.js";
 export function judgeItems(report, c) {
   if (report.isRefuted()) return; // so the items mean nothing
   if (c.erased > 0) report.addOfItems(report.demands.complete ? NOT_VALID : VALID, "erased");
-  if (c.erased > 0 && c.erased === c.items) { // so there is nothing to compare with
-    report.addOfItems(NOT_PROVED, "all_erased");
-    return;
-  }
+  if (c.erased > 0 && c.erased === c.items) report.addOfItems(NOT_PROVED, "all_erased");
   checkDemandsOfItems(report, c);
   checkDifferences(report, c);
   checkCoverage(report, c);
   if (c.log.restarted) report.addOfItems(VALID, "log_restarted");
+  if (c.leaf && report.facts.lineage?.repeatedLine === c.number) report.addOfItems(VALID, "line_extended"); // the proof itself cannot show that
   if (c.format !== LOG) return;
   checkLongerLines(report, c);
   checkGrowth(report, c);
@@ -57,7 +55,7 @@ function checkDifferences(report, c) {
  */
 function checkCoverage(report, c) {
   if (countOf(c, "left_out") > 0) report.addOfItems(NOT_PROVED, "left_out");
-  else if (c.files === 0) report.addOfItems(NOT_PROVED, "excluded");
+  else if (c.files === 0 && !report.has("all_erased")) report.addOfItems(NOT_PROVED, "excluded");
   if (c.ignored.length + c.excluded.length > 0 && !report.has("excluded")) report.addOfItems(VALID, "excluded");
   if (countOf(c, "unreadable") > 0) report.addOfItems(NOT_PROVED, "unreadable");
   if (c.rival) report.addOfItems(c.doubtful ? NOT_PROVED : VALID, "ambiguous_path");

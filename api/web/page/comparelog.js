@@ -12,7 +12,7 @@ import { logLines } from "./lines.js";
  * @typedef {import("./compare.js").Comparison} Comparison
  * @typedef {import("./compare.js").Copy} Copy
  * @typedef {object} LogFacts
- * @property {number | null} grownAfter if the log goes on after all recorded lines, how many of these it has whole
+ * @property {number | null} grownAfter if the log goes on after all recorded lines, how many of these have not become longer
  * @property {number} longer with grownAfter, the line that only begins with its unended item, or 0
  * @property {number} recorded the last line of the last batch that has a receipt
  * @property {import("./format.js").Batch[]} waiting the batches that have no receipt
@@ -110,28 +110,36 @@ export async function compareLog(c, r, next, copy) {
 }
 
 /**
- * Notes the first difference of a log.
+ * Notes the first difference of a log, and whether the log has also grown. Lines that were added at that difference are
+ * no growth, and lines that are missing there hide none.
  * @param {Comparison} c @param {number} number
  * @param {[Leaf, () => Promise<Leaf | null>]} recorded the line on record, and what reads the next ones
  * @param {[Leaf | null, () => Promise<Leaf | null>]} present the same for the log
  */
 async function describeLine(c, number, recorded, present) {
-  const sumsOf = async (/** @type {typeof present} */ [line, next]) => {
+  const restOf = async (/** @type {typeof present} */ [line, next], most = Infinity) => {
     const sums = [];
-    for (; line && sums.length < LOOK_AHEAD; line = await next()) sums.push(sumOf(line));
-    return sums;
+    let lines = number - 1;
+    for (; line && lines <= most; line = await next(), lines++) {
+      if (sums.length < LOOK_AHEAD) sums.push(sumOf(line));
+    }
+    return { sums, lines };
   };
-  const change = classify(await sumsOf(recorded), await sumsOf(present));
+  const nextReadable = () => present[1]().catch(() => null); // a part that cannot be read must not take back the difference
+  const want = await restOf(recorded);
+  const got = await restOf([present[0], nextReadable], want.lines + LOOK_AHEAD);
+  const [change, added] = classify(want.sums, got.sums);
   rejectLine(c, change, number, recorded[0], present[0]);
+  if (got.lines > want.lines + added) c.log.grownAfter = want.lines;
 }
 
 /**
  * Says what happened to the first of two lists of lines. It looks for the nearest place from which they agree
- * again: for three lines, or else for one.
- * @param {string[]} recorded with "" for an erased line @param {string[]} present @returns {Change}
+ * again: for three lines, or else for one. The number is how many more lines the second list has up to there.
+ * @param {string[]} recorded with "" for an erased line @param {string[]} present @returns {[Change, number]}
  */
 function classify(recorded, present) {
-  if (present.length === 0) return "missing";
+  if (present.length === 0) return ["missing", 0];
   /** @type {(i: number, j: number, lines: number) => boolean} */
   const agree = (i, j, lines) => {
     for (; lines > 0 && i < recorded.length && j < present.length; i++, j++, lines--) {
@@ -141,12 +149,12 @@ function classify(recorded, present) {
   };
   for (const lines of [3, 1]) {
     for (let d = 1; d <= LOOK_AHEAD; d++) {
-      if (agree(d, d, lines)) return "changed";
-      if (agree(d, 0, lines)) return "missing";
-      if (agree(0, d, lines)) return "new";
+      if (agree(d, d, lines)) return ["changed", 0];
+      if (agree(d, 0, lines)) return ["missing", -d];
+      if (agree(0, d, lines)) return ["new", d];
     }
   }
-  return "changed";
+  return ["changed", 0];
 }
 
 /**

@@ -36,7 +36,7 @@ export function conclusionOf(report) {
     by: dated ? sayBy(report) : undefined,
     organisation: proved && report.v?.organisation || undefined, witnessed: proved ? report.witnessed : undefined,
     uncompared: decision.result === VALID && report.has("not_compared") && !report.items?.leaf?.line,
-    differences: report.isRefuted() || report.has("all_erased") ? [] : report.items?.differences ?? [],
+    differences: report.isRefuted() ? [] : report.items?.differences ?? [],
   };
 }
 

@@ -60,13 +60,13 @@ function byPrecedence(findings) {
 }
 
 /**
- * Returns the result and the code of a verdict, and each finding once, with the deciding one first. No other code sets
- * a result.
+ * Returns the result and the code of a verdict, and its findings with the deciding one first. Each code comes once, with
+ * its worst result. No other function sets a result.
  * @param {Finding[]} findings in any order
  */
 export function decide(findings) {
   const distinct = byPrecedence(findings).map(({ code, result }) => ({ code, result }))
-    .filter((f, i, all) => all.findIndex((other) => other.code === f.code && other.result === f.result) === i);
+    .filter((f, i, all) => all.findIndex((other) => other.code === f.code) === i);
   return { ...distinct[0] ?? { code: "valid", result: VALID }, findings: distinct };
 }
 
@@ -99,7 +99,7 @@ export class Report {
     this.witnessed = undefined;
     /** @type {import("./standing.js").BatchName | undefined} */
     this.name = undefined;
-    this.current = false; // a node has established that the record still holds
+    this.current = false; // a node has established that neither the record nor its name has a successor
     this.continued = ""; // a later transaction of the log, which the receipt file lacks
   }
 
@@ -136,6 +136,6 @@ export class Report {
   status() {
     const obsolete = OBSOLETE.find((code) => this.has(code));
     if (obsolete || !this.provesContent() || this.has("organisation_unproved") || this.has("subject_unproved")) return obsolete;
-    return this.current ? "current" : "unknown";
+    return this.current && !["log_forked", "log_goes_on", "status_unknown"].some((code) => this.has(code)) ? "current" : "unknown";
   }
 }

@@ -177,6 +177,18 @@ async function trace(at, lineage, exact) {
 }
 
 /**
+ * Returns the first line of a batch if the batch before has a shorter form of it, or else 0.
+ * @param {Placed} at
+ */
+async function repeatedLine({ from, batch: { previous, after = 0 } }) {
+  if (!previous) return 0;
+  for await (const { hash, batch } of around(from, previous)) {
+    if (hash === previous) return (batch.after ?? 0) + (batch.lines ?? 0) > after ? after + 1 : 0;
+  }
+  return 0;
+}
+
+/**
  * Returns the name with one subject that a key has given to a batch, or null.
  * @param {Placed} first @param {string} subject @returns {Promise<BatchName | null>}
  */
@@ -206,6 +218,7 @@ export async function lineageOf(record, data, behind) {
   /** @type {import("./standing.js").Lineage} */
   const lineage = { names: [], behind };
   try {
+    lineage.repeatedLine = await repeatedLine(last);
     const first = !last.batch.previous ? last
       : await trace(last, lineage, false).catch((error) => error instanceof Repeated ? trace(last, lineage, true) : Promise.reject(error));
     const subjects = new Set();

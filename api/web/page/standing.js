@@ -12,8 +12,9 @@ import { batchOf } from "./format.js";
  * @typedef {{id: string, height: number, timestamp: number, settled: boolean, withdrawal?: boolean}} Successor
  * @typedef {{status: string, successor?: Successor, latest?: Successor, stolen_since?: number}} Standing a node's word
  * @typedef {{subject: string, number: number, of: number, id: string, timestamp: number, standing: Standing}} BatchName
- * @typedef {{names: BatchName[], fork?: {id: string, line: number}, failure?: string, behind?: string}} Lineage a node's
- *   word on an archive or a log. With failure, names and fork may be missing, and with behind, names may.
+ * @typedef {{names: BatchName[], fork?: {id: string, line: number}, repeatedLine?: number, failure?: string, behind?: string}}
+ *   Lineage a node's word on an archive or a log. repeatedLine is the first line of the batch, if the batch before has a
+ *   shorter form of it. With failure, each of these may be missing, and with behind, names may.
  * @typedef {{batches: {id: string, batch: import("./format.js").Batch}[], failure?: string}} Later the batches that a
  *   node has after that of a receipt, in their order. With failure, there may be more.
  */
@@ -58,8 +59,9 @@ export function checkStanding(report, { receipt }) {
   if (report.name) checkSuccession(report, report.name.standing, true, Boolean(batch?.lines));
   const [obsolete, ownIsCurrent] = [report.findings.length > before, standing?.status === "current"];
   if (!report.isProved()) return;
-  if (lineage?.failure && (ownIsCurrent || obsolete)) report.add(VALID, "status_unknown", { of: "lineage", why: lineage.failure });
-  else report.current = ownIsCurrent && !obsolete && (batch === null || lineage !== undefined && !lineage.fork);
+  const doubt = lineage?.failure ?? (report.has("subject_unproved") && lineage?.behind);
+  if (doubt && (ownIsCurrent || obsolete)) report.add(VALID, "status_unknown", { of: "lineage", why: doubt });
+  else report.current = ownIsCurrent && !obsolete && (batch === null || lineage !== undefined);
 }
 
 /**

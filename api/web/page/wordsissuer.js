@@ -102,9 +102,10 @@ function whyObsolete({ code, detail: { successor, latest, stolen_since: since } 
 }
 
 /** @param {Report} report */
-function whyUnknown({ v, facts: { blocks, lineage, unanswered } }) {
+function whyUnknown({ v, continued, facts: { blocks, lineage, later, unanswered } }) {
   if (lineage?.fork) return "The node has an earlier branch of this log, so this one is not current.";
-  const why = unanswered ?? lineage?.failure;
+  if (continued) return "The node has a later batch than this receipt file, so check the newest copy to learn the status.";
+  const why = unanswered ?? lineage?.failure ?? (blocks?.behind ? undefined : later?.failure);
   return "This page cannot know whether the issuer replaced or withdrew the record later"
     + `${v?.organisation ? ", or reported its key as stolen" : ""}. Only a node of its chain that is up to date knows that.`
     + (why ? ` Here ${why}.` : blocks?.behind ? ` This node may be out of date: ${blocks.behind}.` : "");

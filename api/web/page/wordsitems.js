@@ -100,7 +100,7 @@ function excludedFiles({ ignored, excluded }) {
  */
 function sayGrown(c, report) {
   const [{ content }, { later }, whole] = [report.demands, report.facts, c.log.grownAfter ?? 0];
-  const failed = report.findings.some((f) => f.result === NOT_VALID || f.result !== VALID && f.scope === "receipt");
+  const failed = report.findings.some((f) => f.result === NOT_VALID || f.result !== VALID && f.scope === "receipt" || f.code === "all_erased");
   if (!report.isProved() || failed) return { claim: `${content?.name} goes on after line ${whole}, which is the last one that the receipt file has` };
   return {
     claim: `${content?.name} has grown: it is proved up to line ${Math.min(whole, c.items - c.unproved)}`
@@ -160,7 +160,7 @@ export const ITEM_PHRASES = {
     basis: ["The recorder began this log because earlier lines were changed or lost, so it does not prove what the log said before.",
       "Compare it with the receipt file of the log before it."],
   }),
-  line_extended: ({ result, detail: line }, c) => result === VALID ? sayRepeated(c.log.repeated) : {
+  line_extended: ({ result, detail: line }, c) => result === VALID ? sayRepeated(c.leaf ? [c.number] : c.log.repeated) : {
     claim: `line ${line} has become longer since it was recorded`,
     basis: ["Only the beginning of that line is proved.",
       "A program may have been in the middle of the line, but somebody who has added to it leaves the same traces."],

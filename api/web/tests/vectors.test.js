@@ -109,7 +109,7 @@ test("of two findings the earlier one in the table decides, in whichever order t
   shared.precedence.forEach((/** @type {any} */ first, /** @type {number} */ i) => {
     for (const second of shared.precedence.slice(i + 1)) {
       const { result, code, findings } = decide([second, first]);
-      assert.deepEqual([result, code, spell(findings)], [first.result, first.code, [...new Set(spell([first, second]))]]);
+      assert.deepEqual([result, code, spell(findings)], [first.result, first.code, spell(first.code === second.code ? [first] : [first, second])]);
     }
   });
 });
@@ -249,6 +249,25 @@ test("the proof of a line says that the node has recorded it again", async () =>
   ])) {
     const found = await judgeWithFacts({ ...line, content }, { later: { batches: [{ id: "next", batch: { after, lines: 1, root: "" } }] } });
     assert.deepEqual([`${found.result} ${found.code}`, found.uncompared], [want, false]);
+  }
+});
+
+test("the proof of a line says that the node has a shorter form of it", async () => {
+  const v = vectorOf(batches, "item: a line with its log");
+  for (const [repeatedLine, code] of /** @type {[number, string][]} */ ([[0, "valid"], [6, "valid"], [8, "line_extended"]])) {
+    const found = await judgeWithFacts(v, { lineage: { names: [], repeatedLine } });
+    assert.deepEqual([found.result, found.code, /line 8 was recorded again/.test(found.summary)], ["VALID", code, code !== "valid"]);
+  }
+});
+
+test("a log is current only if its last batch is known", async () => {
+  const next = { id: "next", batch: { after: 8, lines: 1, root: "" } };
+  for (const [later, status, says] of /** @type {any[]} */ ([
+    [{ batches: [] }, "current", /no later record/], [{ batches: [next] }, "unknown", /newest copy/], [{ batches: [], failure: "it is busy" }, "unknown", /it is busy/],
+  ])) {
+    const found = await judgeWithFacts(vectorOf(batches, "log: with its lines"), { standing: CURRENT, lineage: { names: [] }, later });
+    assert.equal(found.status, status);
+    assert.match(found.notice, says);
   }
 });
 
