@@ -53,4 +53,7 @@ func (f *family) has(n loglink.LogName) bool {
 	return f.names[n.Family] && f.isBeside(n) && strings.HasPrefix(path.Base(n.Plain), f.prefix)
 }
 
+// admits is like has, but is true for any name while no log has a file.
+func (f *family) admits(n loglink.LogName) bool { return f.names == nil || f.has(n) }
+
 func (f *family) isBeside(n loglink.LogName) bool { return f.dirs[path.Dir(n.Shape)] }

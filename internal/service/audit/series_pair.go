@@ -236,6 +236,7 @@ func (s *series) pairByLikeness() {
 		log      *log
 		file     *logFile
 		likeness int
+		anyName  bool // its lines suffice
 	}
 	var matches []match
 	left := slices.DeleteFunc(slices.Clone(s.files), func(f *logFile) bool { return f.used || len(f.head) == 0 })
@@ -246,8 +247,9 @@ func (s *series) pairByLikeness() {
 		var own []match
 		for _, f := range left {
 			likeness, fits := l.likeness(f)
-			if likeness > 0 && (s.family.has(f.name) || s.family.names == nil || fits && (l.erased || i == len(s.logs)-1)) {
-				own = append(own, match{l, f, likeness})
+			anyName := fits && (l.erased || i == len(s.logs)-1)
+			if likeness > 0 && (anyName || s.family.admits(f.name)) && (fits || !s.mayBeSkipped(i, f)) {
+				own = append(own, match{l, f, likeness, anyName})
 			}
 		}
 		slices.SortStableFunc(own, func(a, b match) int {
@@ -257,10 +259,29 @@ func (s *series) pairByLikeness() {
 	}
 	slices.SortStableFunc(matches, func(a, b match) int { return cmp.Compare(b.likeness, a.likeness) })
 	for _, m := range matches {
-		if m.log.file == nil && !m.file.used {
+		if m.log.file == nil && !m.file.used && (m.anyName || s.family.admits(m.file.name) || !s.sharesOnlyHeading(m.log, m.file)) {
 			s.give(m.log, m.file)
 		}
 	}
+}
+
+// mayBeSkipped reports whether a file may be one that the recorder could not record after a log.
+func (s *series) mayBeSkipped(i int, f *logFile) bool {
+	if i+1 == len(s.logs) || s.logs[i+1].start == nil {
+		return false
+	}
+	return s.logs[i+1].start.Reason == loglink.Lost && s.sharesOnlyHeading(s.logs[i], f)
+}
+
+// sharesOnlyHeading reports whether a file resembles a log only in lines with which other logs begin too.
+func (s *series) sharesOnlyHeading(l *log, f *logFile) bool {
+	for _, line := range l.head {
+		hasToo := func(other *log) bool { return other != l && other.outline != nil && slices.Contains(other.head, line) }
+		if slices.Contains(f.head, line) && !slices.ContainsFunc(s.logs, hasToo) {
+			return false
+		}
+	}
+	return f.lastLine != l.lastLine && !slices.Contains(f.begins, l.text)
 }
 
 // likeness says how much a file resembles the log. It fits if nothing that the outline has contradicts it.

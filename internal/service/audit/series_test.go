@@ -331,3 +331,19 @@ func TestTheAuditorsNumberingReplacesTheSignedOne(t *testing.T) {
 	o.Numbering = loglink.Descending
 	expect(t, r.verifyWith(t, o).Verdict, record.Valid, audit.CodeLogMisnamed)
 }
+
+func TestAHeadingAloneDoesNotMakeARemovedLogAChangedOne(t *testing.T) {
+	for reason, name := range map[loglink.StartReason]string{loglink.Rotated: "other.log", loglink.Lost: "app.log.1"} {
+		r := newRecorder(t, "logrotate").record(1)
+		r.begin(reason, "#Version: 1.0", "today")
+		check(os.Remove(r.save().logPath(1)))
+		r.writeLog(2, append(r.logs[1].lines, "unread"))
+		writeText(filepath.Join(r.dir, "logs", name), []string{"#Version: 1.0", "never recorded"})
+		if v := r.verify(t, always); v.Code != record.CodeLogGrown {
+			t.Errorf("%s: got %s", name, v.Summary)
+		}
+		if v := r.verify(t, days(1, 1)); v.Code != audit.CodeLogMissing {
+			t.Errorf("%s, with a period: got %s", name, v.Summary)
+		}
+	}
+}
