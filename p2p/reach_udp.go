@@ -71,7 +71,8 @@ func (p *udpProber) startIfDue(ctx context.Context) {
 
 // awaitsPunch reports whether a connection is relayed and will get another hole punch.
 func awaitsPunch(c network.Conn) bool {
-	return overRelay(c) && time.Since(c.Stat().Opened) < punchInterval<<maxPunches
+	const lastPunch = punchInterval << (maxPunches - 1) // or up to one interval later; see punchDue
+	return overRelay(c) && time.Since(c.Stat().Opened) < lastPunch+punchInterval
 }
 
 func (p *udpProber) listensBehindNAT() bool {
@@ -128,8 +129,9 @@ func askObservedAddr(ctx context.Context, swarm network.Network, id peer.ID, add
 		return nil, err
 	}
 	observed, err := ma.NewMultiaddrBytes(answer.GetObservedAddr())
-	if err != nil || !isDirectQUIC(observed) {
-		return nil, fmt.Errorf("the peer reports %q, which is not a QUIC address", observed)
+	sameProtocol := func(a, b ma.Component) bool { return a.Code() == b.Code() }
+	if err != nil || !slices.EqualFunc(observed, conn.RemoteMultiaddr(), sameProtocol) { // other peers will dial it
+		return nil, fmt.Errorf("the peer reports %.100q, which cannot be an address of this connection", observed)
 	}
 	return observed, nil
 }
