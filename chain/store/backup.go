@@ -40,6 +40,9 @@ func (s *Store) backup(ctx context.Context, dir string, job copyJob) (tip chain.
 	}
 	defer func() { err = errors.Join(err, lock.Close()) }()
 	job.source, job.indexed = s.db.path, true
+	s.committing.Lock()
+	job.needs = s.tip
+	s.committing.Unlock()
 	job.write = func(path string) (*pebbledb.Copier, error) { return s.db.checkpoint(ctx, path, job.copyProgress()) }
 	job.examineSource = func() error { return s.db.Scrub(ctx, 0) }
 	return lock.install(ctx, job)
@@ -55,6 +58,10 @@ func Restore(ctx context.Context, lock *Lock, from string, rules *chain.Rules, p
 // QuickRestore is like Restore, but checks only all checksums and the last final block. The store is
 // then Unverified. progress gets bytes.
 func QuickRestore(ctx context.Context, lock *Lock, from string, rules *chain.Rules, progress func(done, total uint64)) (chain.State, error) {
+	mark, _ := readUnverified(lock.fs, lock.fs.PathJoin(from, databaseName)) // the copying reports a source that cannot be read
+	if mark != nil && mark.Fault != "" {
+		return chain.State{}, fmt.Errorf("%s is a quick copy that has failed its verification: %s; restore another backup", from, mark.Fault)
+	}
 	return lock.restore(ctx, from, copyJob{rules: rules, progress: progress, quick: true})
 }
 
@@ -87,6 +94,7 @@ type copyJob struct {
 	rules    *chain.Rules
 	quick    bool
 	indexed  bool                     // the source is an open store, so its index of subjects is complete
+	needs    chain.Cursor             // the tip of that store before the copying, or zero
 	progress func(done, total uint64) // or nil
 
 	source        string                                      // the path of the database
@@ -126,7 +134,7 @@ func (l *Lock) install(ctx context.Context, job copyJob) (tip chain.State, err e
 // finish checks the rows of a copy whose checksums are right, and marks it as a copy.
 func (j *copyJob) finish(ctx context.Context, s *Store, dir string) (tip chain.State, err error) {
 	v := view{s.db, s.rules}
-	if err = v.checkMeta(dir); err == nil && j.quick && j.indexed { // or migrate would build that index again
+	if err = cmp.Or(v.checkMeta(dir), j.checkNewestBlock(v)); err == nil && j.quick && j.indexed { // or migrate would build that index again
 		if tip, err = s.Tip(); err == nil {
 			err = s.db.writeIndexed(tip.Tip.Cursor())
 		}
@@ -152,6 +160,18 @@ func (j *copyJob) finish(ctx context.Context, s *Store, dir string) (tip chain.S
 		err = s.db.markUnverified(tip.Tip.Cursor())
 	}
 	return tip, err
+}
+
+// checkNewestBlock returns an error if the copy of an open store lacks blocks. The copy gets the newest
+// ones from the write-ahead log, and Pebble takes damage near the end of that for an interrupted write.
+func (j *copyJob) checkNewestBlock(copied view) error {
+	if j.needs.Height == 0 {
+		return nil
+	}
+	if has, err := copied.has(hashKey(headerRow, j.needs.Hash)); has || err != nil {
+		return err
+	}
+	return fmt.Errorf("the copy lacks block %d, so the write-ahead log in %s is probably damaged: check that disk, restart the node, and repeat the backup", j.needs.Height, j.source)
 }
 
 // blame says whether the source or the copy is at fault. The checks read the copy, so their errors name

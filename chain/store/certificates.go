@@ -186,16 +186,10 @@ func (v view) verifyCertificatesFrom(ctx context.Context, seq uint64, budget int
 }
 
 // verifyCertificates checks the kept certificates from a seq on, and the gaps. It returns the number of
-// rows, with those of earlier certificates.
+// rows that describe the gaps.
 func (v view) verifyCertificates(ctx context.Context, seq uint64) (rows uint64, err error) {
 	if _, _, err := v.verifyCertificatesFrom(ctx, seq, math.MaxInt); err != nil {
 		return 0, err
-	}
-	for _, err := range v.rows(certificateKey(0), []byte{finalityRow, 'k' + 1}, false) {
-		if err := cmp.Or(err, ctx.Err()); err != nil {
-			return 0, err
-		}
-		rows++
 	}
 	keeping, keepingErr := v.has(keepingKey)
 	if keeping {

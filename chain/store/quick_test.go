@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"strings"
 	"testing"
 
@@ -210,4 +211,77 @@ func FuzzUnverified(f *testing.F) {
 			t.Errorf("%+v became %+v", mark, again)
 		}
 	})
+}
+
+func TestBackupThatLacksTheNewestBlocksIsRefused(t *testing.T) {
+	t.Parallel()
+	c, files := newToy(t, "toy"), vfs.NewCrashableMem()
+	s := open(t, files, c.rules)
+	extend(t, s, c, c.genesis, 3) // only the memory and the log have them
+	log := slices.Max(filesOf(t, files, ".log"))
+	flip(t, files, log, sizeOf(t, files, log)-100)
+	for dir, backup := range map[string]func(context.Context, string, func(uint64, uint64)) (chain.State, error){"/quick": s.QuickBackup, "/full": s.Backup} {
+		if got, err := backup(t.Context(), dir, nil); err == nil || !strings.Contains(err.Error(), chainDir) {
+			t.Errorf("%s: got a copy up to block %d of 3, and %v", dir, got.Tip.Height, err)
+		}
+	}
+}
+
+func TestQuickRestoreRefusesACopyThatHasFailedItsVerification(t *testing.T) {
+	t.Parallel()
+	c := newToy(t, "toy")
+	files, _ := quickCopy(t, c)
+	s := open(t, files, c.rules)
+	succeed(t, s.db.Set([]byte("z"), nil, pebble.Sync)) // a row of no known kind
+	if err := s.FinishVerification(t.Context(), nil); !errors.Is(err, ErrWrongRow) {
+		t.Fatalf("got %v", err)
+	}
+	if err := quickRestore(t, killed(files), c); err == nil || !strings.Contains(err.Error(), s.Unverified().Fault) {
+		t.Errorf("got %v", err)
+	}
+}
+
+// shortLife is a context that ends after it was asked a number of times. A verification asks for each row.
+type shortLife struct {
+	context.Context
+	left int
+}
+
+func (c *shortLife) Err() error {
+	c.left--
+	if c.left < 0 {
+		return context.Canceled
+	}
+	return nil
+}
+
+func TestVerificationOfACopyEndsEvenIfNoRunCanReadAllRows(t *testing.T) {
+	t.Parallel()
+	c := newToy(t, "toy")
+	files, tip := quickCopy(t, c)
+	s := open(t, files, c.rules)
+	life := len(rows(t, s)) * 2 / 3
+	for run := 0; s.Unverified() != nil; run++ {
+		err := s.finishVerification(&shortLife{t.Context(), life}, 1, nil)
+		if err != nil && !errors.Is(err, context.Canceled) || run == 30 {
+			t.Fatalf("run %d: %v", run, err)
+		}
+		tip = extend(t, s, c, tip, 1)
+	}
+}
+
+func TestQuickBackupOfAStoppedStoreRemovesNoFileOfIt(t *testing.T) {
+	t.Parallel()
+	c := newToy(t, "toy")
+	files, _ := quickCopy(t, c) // closing has left an obsolete log
+	before := filesOf(t, files, "")
+	lock := must(LockDir(dataDir, files))
+	s := must(Open(lock, c.rules, Options{ReadOnly: true}))
+	_, err := s.QuickBackup(t.Context(), "/backup", nil)
+	succeed(t, err, s.Close(), lock.Close())
+	for _, path := range before {
+		if _, err := files.Stat(path); err != nil {
+			t.Error(err)
+		}
+	}
 }

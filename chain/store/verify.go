@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"runtime"
 	"sync"
 
@@ -66,8 +67,8 @@ type replay struct {
 	accounts view                       // of scratch
 	states   map[chain.Hash]chain.State // after each block at the last height
 	tip      chain.Cursor
-	counted  [256]uint64 // rows that are as they should be, by kind
-	skipList bool        // an earlier release has left the list behind, and the next start for writing completes it
+	counted  rowCounts // rows that are as they should be
+	skipList bool      // an earlier release has left the list behind, and the next start for writing completes it
 
 	save     func(accounts *pebble.Batch) error // makes changes visible in accounts, and frees the batch
 	progress func(heights uint64)
@@ -76,6 +77,8 @@ type replay struct {
 
 	resumed          bool   // lower heights were checked in other snapshots
 	firstCertificate uint64 // those with a lower seq were, too
+	nextBucket       bucket // and so were the rows of lower buckets
+	rowBudget        int    // how many rows countRows reads, about
 }
 
 func replayChain(ctx context.Context, v view, db *database, progress func(done, total uint64)) (err error) {
@@ -96,7 +99,7 @@ func replayChain(ctx context.Context, v view, db *database, progress func(done, 
 	if progress == nil {
 		progress = func(uint64, uint64) {}
 	}
-	r := replay{view: v, accounts: view{scratch, v.rules}, scratch: scratch}
+	r := replay{view: v, accounts: view{scratch, v.rules}, scratch: scratch, counted: rowCounts{}, rowBudget: math.MaxInt}
 	listed, err := v.isListed(tip.Header.Hash)
 	if err != nil {
 		return err
@@ -135,11 +138,6 @@ var errNoBlocks = errors.New("has no block")
 func (r *replay) complete(ctx context.Context, tip uint64) error {
 	if err := r.advance(ctx, func() bool { return false }); !errors.Is(err, errNoBlocks) || r.height <= tip {
 		return err
-	}
-	if r.resumed {
-		if err := r.recountBlocks(ctx); err != nil {
-			return err
-		}
 	}
 	return r.finish(ctx)
 }
@@ -290,7 +288,7 @@ func (r *replay) same(want row) error {
 	if !bytes.Equal(got, want.value) && !sameMeaning(want, got) {
 		return damaged(want.key, "want %x, got %x", want.value, got)
 	}
-	r.counted[want.key[0]]++
+	r.counted[bucketOf(want.key)]++
 	return nil
 }
 
@@ -316,49 +314,10 @@ func (r *replay) finish(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	kept, err := r.verifyCertificates(ctx, r.firstCertificate)
+	gaps, err := r.verifyCertificates(ctx, r.firstCertificate)
 	if err != nil {
 		return err
 	}
-	r.counted[finalityRow] = decisions + kept
+	r.counted[bucketOf(decisionKey)] = decisions + gaps
 	return r.countRows(ctx)
-}
-
-// countRows checks the rows that the replay cannot know, and that there are no others.
-func (r *replay) countRows(ctx context.Context) error {
-	var found [256]uint64
-	for got, err := range r.view.rows(nil, nil, false) {
-		if err = errors.Join(err, ctx.Err()); err != nil {
-			return err
-		}
-		if r.skipList && isOfList(got.key) {
-			continue
-		}
-		switch kind := got.key[0]; kind {
-		case pendingRow:
-			_, err = decodePending(got.key, got.value)
-			r.counted[kind]++
-		case reorgRow:
-			var reorg Reorg
-			reorg, err = decodeReorg(got.key, got.value)
-			if err == nil && reorg.Number != r.counted[kind] {
-				err = damaged(got.key, "want number %d", r.counted[kind])
-			}
-			r.counted[kind]++
-		case finalityRow:
-			if bytes.Equal(got.key, votesKey) || bytes.Equal(got.key, copiedKey) || bytes.Equal(got.key, conflictKey) || bytes.HasPrefix(got.key, recoveryKey(chain.Hash{})[:2]) {
-				r.counted[kind]++
-			}
-		}
-		if err != nil {
-			return err
-		}
-		found[got.key[0]]++
-	}
-	for kind := range found {
-		if found[kind] != r.counted[kind] {
-			return fmt.Errorf("%w: %d rows of kind %q belong to no block", errDamaged, found[kind]-r.counted[kind], kindName(byte(kind)))
-		}
-	}
-	return nil
 }

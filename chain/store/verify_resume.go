@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"syscall"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -27,10 +28,12 @@ var positionKey = []byte{metaRow, 'v'}
 const (
 	// stepSize is how many blocks, transactions and certificates one step checks, about.
 	stepSize = 50_000
+	// rowsPerCheck is how many rows a step counts in the time that one of those checks takes, about.
+	rowsPerCheck = 100
 	// settledDepth is how far below the tip the steps end on a chain without validators.
 	settledDepth = 100
 	// positionVersion must grow when the replay begins to count other rows, so that older positions are dropped.
-	positionVersion = 1
+	positionVersion = 2
 )
 
 // position is how far the verification of a copy has come.
@@ -39,8 +42,9 @@ type position struct {
 	Copy        string       // Unverified.id
 	Next        uint64       // the first height that is not checked
 	Tip         chain.Cursor // the best chain's block below that
-	Counted     [256]uint64  // the rows of all lower heights, by kind
+	Counted     rowCounts    // the rows of all lower heights
 	Certificate uint64       // the seq of the first kept certificate that is not checked
+	Bucket      bucket       // the first one that is not searched for surplus rows
 }
 
 // FinishVerification does for an Unverified store what Verify does, and then removes the mark. It continues
@@ -90,7 +94,7 @@ type verification struct {
 	size     int
 	progress func(done, total uint64)
 	scratch  *database
-	caughtUp bool // the steps have reached the settled height once; a chain that grows would keep them from ending
+	caughtUp bool // the last step has reached the settled height, so the next one does other work even if the chain has grown
 }
 
 func (j *verification) run(ctx context.Context, path string) (err error) {
@@ -127,8 +131,8 @@ func asFault(err error) error {
 	return fmt.Errorf("%w: %w", errDamaged, err)
 }
 
-// step replays some heights, or else checks some certificates. When neither are left, it checks all the
-// rest in one snapshot, and reports that it is done.
+// step replays some heights, or else checks some certificates. When neither are left, it checks the heights
+// that are not settled, and counts the rows of some buckets. After the last bucket, it reports that it is done.
 func (j *verification) step(ctx context.Context, v view) (done bool, err error) {
 	at, err := j.loadPosition(v)
 	if err := cmp.Or(ctx.Err(), err); err != nil {
@@ -144,33 +148,42 @@ func (j *verification) step(ctx context.Context, v view) (done bool, err error) 
 		return false, err
 	}
 	j.progress(at.Next, tip+2)
-	left := j.size
 	if at.Next <= settled && !j.caughtUp {
-		err = r.advance(ctx, func() bool { return r.height > settled || r.checked >= j.size })
-		left, j.caughtUp = 0, r.height > settled
-	} else {
-		at.Certificate, left, err = v.verifyCertificatesFrom(ctx, at.Certificate, left)
+		if err := r.advance(ctx, func() bool { return r.height > settled || r.checked >= j.size }); err != nil {
+			return false, err
+		}
+		j.caughtUp = r.height > settled
+		at.Next, at.Tip, at.Counted = r.height, r.tip, r.counted
+		return false, j.savePosition(accounts, at)
+	}
+	j.caughtUp = false
+	var left int
+	at.Certificate, left, err = v.verifyCertificatesFrom(ctx, at.Certificate, j.size)
+	if err == nil && left > 0 {
+		r.firstCertificate, r.nextBucket, r.rowBudget = at.Certificate, at.Bucket, j.size*rowsPerCheck
+		err = r.complete(ctx, tip)
+		at.Bucket = r.nextBucket
 	}
 	if err != nil {
 		return false, err
 	}
-	if left == 0 {
-		at.Next, at.Tip, at.Counted = r.height, r.tip, r.counted
-		raw, _ := json.Marshal(at)              // it has only numbers and texts
-		_ = accounts.Set(positionKey, raw, nil) // it fails only if the batch is too large for memory
-		return false, j.scratch.commit(accounts, true)
-	}
-	r.firstCertificate = at.Certificate
-	if err := r.complete(ctx, tip); err != nil {
-		return false, err
+	if at.Bucket < endOfBuckets {
+		return false, j.savePosition(j.scratch.NewBatch(), at) // without the accounts of the unsettled heights
 	}
 	j.progress(tip+2, tip+2)
 	return true, nil
 }
 
+// savePosition commits a position together with the changes of the accounts that lead to it.
+func (j *verification) savePosition(accounts *pebble.Batch, at position) error {
+	raw, _ := json.Marshal(at)              // it has only numbers and texts
+	_ = accounts.Set(positionKey, raw, nil) // it fails only if the batch is too large for memory
+	return j.scratch.commit(accounts, true)
+}
+
 // loadPosition returns errStartAgain if the saved position is of another copy, or has left the best chain.
 func (j *verification) loadPosition(v view) (position, error) {
-	at := position{Version: positionVersion, Copy: j.id}
+	at := position{Version: positionVersion, Copy: j.id, Counted: rowCounts{}}
 	raw, err := view{db: j.scratch}.get(positionKey)
 	if errors.Is(err, ErrNotFound) {
 		return at, nil
@@ -204,7 +217,7 @@ func (v view) settledHeight() (tip, settled uint64, err error) {
 // states before that come from rows that were checked, or that the node has written itself.
 func resumeReplay(v view, scratch *database, accounts *pebble.Batch, at *position) (*replay, error) {
 	r := &replay{
-		view: v, scratch: scratch, accounts: view{accounts, v.rules}, height: at.Next, tip: at.Tip, counted: at.Counted,
+		view: v, scratch: scratch, accounts: view{accounts, v.rules}, height: at.Next, tip: at.Tip, counted: maps.Clone(at.Counted),
 		states: map[chain.Hash]chain.State{}, progress: func(uint64) {}, resumed: true,
 		save: func(changes *pebble.Batch) error { return errors.Join(accounts.Apply(changes, nil), changes.Close()) },
 	}
@@ -218,18 +231,4 @@ func resumeReplay(v view, scratch *database, accounts *pebble.Batch, at *positio
 		}
 	}
 	return r, err
-}
-
-// recountBlocks counts the blocks of all replayed heights again. The node may have stored a side branch
-// at a height after the replay had passed it.
-func (r *replay) recountBlocks(ctx context.Context) error {
-	var blocks uint64
-	for _, err := range r.view.rows([]byte{siblingRow}, numberKey(siblingRow, r.height), false) {
-		if err := cmp.Or(err, ctx.Err()); err != nil {
-			return err
-		}
-		blocks++
-	}
-	r.counted[siblingRow], r.counted[headerRow], r.counted[bodyRow] = blocks, blocks, blocks
-	return nil
 }

@@ -205,10 +205,19 @@ func (d *DB) CopyWith(ctx context.Context, path string, tables *Copier) error {
 	return d.fillManifestOf(path)
 }
 
-// copyLogs adds the logs to a copy. Pebble copies only those that it has begun since it opened the database.
+// copyLogs adds the logs whose writes are in no table to a copy. Pebble copies only those that it has
+// begun since it opened the database.
 func (d *DB) copyLogs(copied string) error {
+	m, err := d.currentManifest()
+	if err != nil {
+		return err
+	}
+	firstLog, _ := m.position()
 	logs, err := wal.Scan(wal.Dir{FS: d.disk, Dirname: d.path})
 	for _, log := range logs {
+		if uint64(log.Num) < firstLog {
+			continue
+		}
 		_, path := log.SegmentLocation(0)
 		err = cmp.Or(err, vfs.Copy(d.disk, path, d.disk.PathJoin(copied, d.disk.PathBase(path))))
 	}

@@ -101,6 +101,9 @@ func (d *databaseFS) OpenDir(path string) (vfs.File, error) {
 }
 
 func (d *databaseFS) Remove(path string) error {
+	if d.db.options.ReadOnly && d.is(path, "") {
+		return nil // after a checkpoint, Pebble removes obsolete logs even from a read-only database
+	}
 	if err := d.beforeMarker(path); err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -159,17 +160,16 @@ func (d *DB) readBlocks(ctx context.Context, path string, limit *rate.Limiter) e
 	if err != nil {
 		return err
 	}
-	var buffer []byte
+	buffer := readBuffers.Get().(*[]byte)
+	defer readBuffers.Put(buffer)
 	unpaid := 0
-	for _, h := range blocksOf(layout) {
-		size := int(h.Length) + block.TrailerLen
-		buffer = slices.Grow(buffer[:0], size)[:size]
-		if _, err := f.ReadAt(buffer, int64(h.Offset)); err != nil {
+	for blocks := blocksOf(layout); len(blocks) > 0; {
+		count, size := adjacentBlocks(blocks)
+		*buffer = slices.Grow((*buffer)[:0], size)[:size]
+		if err := f.checkBlocks(blocks[:count], *buffer); err != nil {
 			return err
 		}
-		if size <= maxFooterBytes && !hasChecksum(buffer) { // ReadAt leaves small blocks to Pebble
-			return Damaged("%s has a wrong checksum in the block at byte %d", path, h.Offset)
-		}
+		blocks = blocks[count:]
 		for unpaid += size; unpaid >= scrubStep; unpaid -= scrubStep {
 			if err := limit.WaitN(ctx, scrubStep); err != nil {
 				return err
@@ -177,6 +177,40 @@ func (d *DB) readBlocks(ctx context.Context, path string, limit *rate.Limiter) e
 		}
 	}
 	return limit.WaitN(ctx, unpaid)
+}
+
+// readSize is how many bytes of adjacent blocks are read at once. They fit into the processor's cache.
+const readSize = 256 << 10
+
+var readBuffers = sync.Pool{New: func() any { return new(make([]byte, readSize)) }}
+
+// adjacentBlocks returns how many of the first blocks to read at once, which is at least one, and their size.
+func adjacentBlocks(blocks []block.Handle) (count, size int) {
+	for _, h := range blocks {
+		end := size + int(h.Length) + block.TrailerLen
+		if count > 0 && (end > readSize || h.Offset != blocks[0].Offset+uint64(size)) {
+			break
+		}
+		count, size = count+1, end
+	}
+	return count, size
+}
+
+// checkBlocks reads adjacent blocks into a buffer of their size, and checks their checksums.
+func (f *tableFile) checkBlocks(blocks []block.Handle, buffer []byte) error {
+	_, failure := f.File.ReadAt(buffer, int64(blocks[0].Offset))
+	for _, h := range blocks {
+		one := buffer[h.Offset-blocks[0].Offset:][:h.Length+block.TrailerLen]
+		if failure != nil { // find the block that cannot be read
+			if _, err := f.ReadAt(one, int64(h.Offset)); err != nil {
+				return err
+			}
+		}
+		if !hasChecksum(one) {
+			return Damaged("%s has a wrong checksum in the block at byte %d", f.path, h.Offset)
+		}
+	}
+	return unreadable(failure)
 }
 
 func blocksOf(l *sstable.Layout) (blocks []block.Handle) {
