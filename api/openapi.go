@@ -211,7 +211,7 @@ func add[I, O any](r *routes, o huma.Operation, handle func(context.Context, *I)
 		o.Middlewares = append(o.Middlewares, r.requireJSON)
 	}
 	huma.Register(r.API, o, func(ctx context.Context, in *I) (*O, error) {
-		if err := refetching(r.node, o.OperationID); err != nil {
+		if err := cannotAnswer(r.node, o.OperationID); err != nil {
 			return nil, err
 		}
 		out, err := handle(ctx, in)

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"fmt"
 	"net/http"
 	"slices"
 
@@ -15,6 +16,10 @@ var independentOfChain = []string{
 	"tokens", "addToken", "revokeToken", "signIn",
 }
 
+// neededForExport lists the operations that return blocks and decisions, which an import verifies. They
+// are the way to save the chain of a store with wrong accounts or indexes.
+var neededForExport = []string{"blocks", "block", "headers", "decisions"}
+
 // unavailable is the problem of a node that is repairing its store.
 func unavailable(code, why string) *problem {
 	p := newProblem(http.StatusServiceUnavailable, "%s; ask another node, or try again after the repair", why).withCode(code)
@@ -22,13 +27,18 @@ func unavailable(code, why string) *problem {
 	return p
 }
 
-// refetching returns a problem for an operation that depends on the chain, while the node fetches that
-// again. An empty list, an old tip or a used nonce would be a wrong answer. Otherwise it returns nil.
-func refetching(n *node.Node, operation string) error {
+// cannotAnswer returns a problem for an operation that depends on the chain, while the node fetches that
+// again, or after it has found a wrong row in a quick copy. An empty list, an old tip or a used nonce would
+// be a wrong answer. Otherwise it returns nil.
+func cannotAnswer(n *node.Node, operation string) error {
 	if why := n.Refetching(); why != "" && !slices.Contains(independentOfChain, operation) {
 		return unavailable("store_refetching", "the node cannot say: "+why)
 	}
-	return nil
+	mark := n.Store().Unverified()
+	if mark == nil || mark.Fault == "" || slices.Contains(independentOfChain, operation) || slices.Contains(neededForExport, operation) {
+		return nil
+	}
+	return unavailable("store_damaged", fmt.Sprintf("the node's store is a damaged quick copy, which its operator has to replace (%s)", mark.Fault))
 }
 
 // cannotDeny returns a problem while the node must not answer that something does not exist, because its

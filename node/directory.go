@@ -26,7 +26,7 @@ type Directory struct {
 	ledger  *ledger.Ledger
 	working sync.Mutex // held during a backup or verification
 
-	nodeIncomplete func() error // Node.Incomplete of the node that has opened the directory, or nil
+	nodeIncomplete func() error // Node.incomplete of the node that has opened the directory, or nil
 
 	diskMu sync.Mutex
 	disk   Disk // guarded by diskMu

@@ -12,6 +12,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
@@ -64,7 +65,8 @@ func (d *Directory) reached() uint64 {
 
 // Incomplete returns an error that matches ErrIncomplete if the directory's node was stopped while it
 // fetched the chain again after damage, or while it caught up with its peers. Otherwise it returns nil.
-// The directory of a running node answers as Node.Incomplete does.
+// The directory of a running node returns that error while the node does either, or lacks a block that it
+// knows to be final.
 func (d *Directory) Incomplete() error {
 	if d.nodeIncomplete != nil {
 		return d.nodeIncomplete()
@@ -83,13 +85,8 @@ func checkComplete(fs vfs.FS, dir string, reached uint64) error {
 	return nil
 }
 
-// Incomplete returns an error that matches ErrIncomplete while the node fetches the chain again after
-// damage, lacks a block that it knows to be final, or catches up with its peers, as after the loss of
-// its disk. Otherwise it returns nil. It asks no peer.
-func (n *Node) Incomplete() error {
-	if n.net == nil { // the Node only wraps a Directory
-		return checkComplete(n.cfg.FS, n.cfg.dir, n.reached())
-	}
+// incomplete is Directory.Incomplete for the directory of a running node. It asks no peer.
+func (n *Node) incomplete() error {
 	if why := cmp.Or(n.Refetching(), n.lacksVotedBlock(), n.awaitsTrusted()); why != "" {
 		return fmt.Errorf("%w: %s; lp2pnode doctor says what to do", ErrIncomplete, why)
 	}
@@ -133,10 +130,28 @@ func (c *catchUp) update(n *Node) uint64 {
 		c.target = state.Target
 	case n.reached() >= c.target && (c.target > 1 || !state.MustCatchUp()):
 		c.target = 0
-	case !state.Behind && !state.MustCatchUp() && len(n.net.Handshaked()) > 0:
+	case !state.Behind && !state.MustCatchUp() && c.peersSuffice(n):
 		c.target = 0
 	}
 	return c.target
+}
+
+// peersSuffice reports whether the node may take itself for whole if no connected peer has more. The
+// peers may have lost their disks too, so on a chain with validators, a node that lacks the blocks of
+// its target needs a quorum. The caller holds mu.
+func (c *catchUp) peersSuffice(n *Node) bool {
+	peers, validators := n.net.Handshaked(), n.ledger.Final().Validators
+	if len(peers) == 0 {
+		return false
+	}
+	if len(validators) == 0 || c.target > 1 && n.ledger.Tip().Tip.Height >= c.target {
+		return true
+	}
+	power := validators[n.key.address]
+	for _, id := range peers {
+		power += validators[chain.Address(id.String())]
+	}
+	return validators.HasQuorum(power)
 }
 
 // note returns what catchUpFile should have now, or the zero value. A refetch needs no note, because

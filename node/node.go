@@ -75,7 +75,7 @@ func Open(cfg Config) (*Node, error) {
 	if n.Directory, err = openOrSetAside(s, n.metrics); err != nil {
 		return nil, err
 	}
-	n.nodeIncomplete = n.Incomplete
+	n.nodeIncomplete = n.incomplete
 	if err := n.assemble(); err != nil {
 		return nil, errors.Join(err, n.Close())
 	}

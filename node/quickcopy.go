@@ -120,11 +120,16 @@ func (v *copyVerifier) attempt(ctx context.Context) error {
 
 // whyNoVote returns why a validator must not vote on this store, or "". It never blocks.
 func (v *copyVerifier) whyNoVote() string {
-	switch mark := v.node.store.Unverified(); {
-	case mark != nil && mark.Fault != "":
-		return "its store is a quick copy that has failed its verification"
-	case mark != nil && !v.own:
+	if mark := v.node.store.Unverified(); mark != nil && mark.Fault == "" && !v.own {
 		return "its store is a quick copy of a backup that this node has not made: it votes when it has verified the copy"
+	}
+	return v.whyWrong()
+}
+
+// whyWrong returns why the node must make no block on this store, or "". It never blocks.
+func (v *copyVerifier) whyWrong() string {
+	if mark := v.node.store.Unverified(); mark != nil && mark.Fault != "" {
+		return "its store is a quick copy that has failed its verification"
 	}
 	return ""
 }

@@ -21,10 +21,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/internal/pebbledb"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
@@ -312,4 +316,29 @@ func TestNodeUnderRepairNeverPassesForWhole(t *testing.T) {
 	if refused == 0 {
 		t.Error("no question has met the damage")
 	}
+}
+
+// TestQuickCopyWithAKnownFaultGivesNoWrongAnswer removes the indexes of transactions, accounts and hashes
+// from a quick copy, and asks every route and reading command after the verification has noticed that.
+func TestQuickCopyWithAKnownFaultGivesNoWrongAnswer(t *testing.T) {
+	tier.Need(t, tier.Processes)
+	s, backup := newRepairSweep(t), filepath.Join(t.TempDir(), "backup")
+	s.answers, _ = s.ask()
+	s.succeed("backup --quick " + backup + " --data-dir " + s.cfg.DataDir)
+	s.must(os.RemoveAll(s.chainDir()))
+	s.succeed("restore --quick " + backup + " --data-dir " + s.cfg.DataDir)
+	db, err := pebbledb.Open(vfs.Default, s.chainDir(), pebbledb.Options{})
+	s.must(err)
+	s.must(db.DeleteRange([]byte("c"), []byte("e"), nil), db.DeleteRange([]byte("t"), []byte("u"), nil), db.Flush(), db.Close())
+	d, err := node.OpenDirectory(s.cfg, node.ReadWrite)
+	s.must(err)
+	if err := d.Store().FinishVerification(t.Context(), nil); !errors.Is(err, store.ErrWrongRow) {
+		t.Errorf("the verification returns %v", err)
+	}
+	s.must(d.Close())
+	s.wantRightOrRefused("forged indexes")
+
+	export := filepath.Join(t.TempDir(), "blocks.jsonl") // the way out if there is no other copy
+	s.succeed("chain export " + export + " --data-dir " + s.cfg.DataDir)
+	s.succeed("chain import " + export + " --data-dir {new} --genesis " + filepath.Join(backup, node.GenesisFile))
 }

@@ -190,6 +190,9 @@ func (w *waiter) warn(ctx context.Context) (stalled bool) {
 func damageOf(status *client.Status) []client.Diagnosis {
 	if status != nil {
 		for _, p := range status.Problems {
+			if p.Code == "store_wrong" {
+				return []client.Diagnosis{{Code: client.Code(p.Code), Detail: "the node's store is a damaged quick copy, so this is waiting until its operator replaces it", Fix: "see lp2pnode doctor, or use another node"}}
+			}
 			if p.Code == "store_damaged" || p.Code == "store_refetching" {
 				return []client.Diagnosis{{Code: client.Code(p.Code), Detail: "the node's store is damaged, so this may be waiting for the repair", Fix: "see lp2pnode doctor, or use another node"}}
 			}

@@ -79,3 +79,26 @@ func TestNodeWithoutItsDiskMakesNoBackupUntilItHasCaughtUp(t *testing.T) {
 		})
 	}
 }
+
+func TestTwoNodesWithoutTheirDisksDoNotTakeEachOtherForWhole(t *testing.T) {
+	tier.Need(t, tier.Simulation)
+	synctest.Test(t, func(t *testing.T) {
+		s := newSweep(t, 1, 4)
+		for _, n := range s.Nodes {
+			s.Leave(n)
+		}
+		for _, n := range s.Nodes[:2] {
+			for _, name := range []string{"/chain", "/votes.jsonl", "/trust.txt"} {
+				must(0, n.disk.RemoveAll(dataDir+name))
+			}
+			n.follower = newFollower()
+		}
+		s.Restart(s.Nodes[:2]...)
+		n := s.Nodes[0]
+		s.await("a peer", time.Minute, func() bool { return len(n.Network().Handshaked()) > 0 })
+		_, err := n.Node.Backup(t.Context(), "/backup", nil)
+		wantIncomplete(t, "with an empty peer", err, n.Node.Export(t.Context(), io.Discard, io.Discard, nil))
+		s.Restart(s.Nodes[2:]...)
+		s.await("the whole chain", 2*time.Minute, func() bool { return n.Node.Incomplete() == nil })
+	})
+}

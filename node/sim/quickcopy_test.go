@@ -112,6 +112,9 @@ func TestForgedRowOfAQuickCopyIsFoundInTheBackground(t *testing.T) {
 			t.Errorf("after a restart, the check is %+v", n.storeCheck())
 		}
 		s.wantNoVote()
+		if why := n.Node.Miner().State().Reason; !strings.Contains(why, "quick copy") {
+			t.Errorf("the node makes blocks on wrong accounts, or pauses because %q", why)
+		}
 		if _, err := n.Node.QuickBackup(t.Context(), "/again", nil); err == nil {
 			t.Error("the wrong store has got a quick backup")
 		}
