@@ -39,13 +39,19 @@ func (p *participant) warnOfContest(name string) {
 }
 
 func (p *participant) printInvitation(t founding.Token, others []string) {
-	p.emit(fields{"step": "invitation", "invitation": t.String()})
+	sent, _ := founding.ParseToken(t.String()) // the text may have room for fewer addresses than t has
+	addresses := make([]string, len(sent.Addrs))
+	for i, a := range sent.Addrs {
+		addresses[i] = a.String()
+	}
+	p.emit(fields{"step": "invitation", "invitation": t.String(), "addresses": addresses})
 	p.out.printf("Send this line to %s, and to nobody else. Each runs it with its own name:\n\n    lp2pnode join %s --organisation NAME\n\n", joinNames(others), t)
+	p.out.printf("The others look for this node at %s.\n\n", strings.Join(addresses, " or "))
 	switch t.Scope() {
 	case founding.ThisMachine:
-		p.out.printf("It works only on this machine.\n\n")
+		p.out.printf("The invitation works only on this machine.\n\n")
 	case founding.LocalNetwork:
-		p.out.printf("It works only in this local network. If the others are elsewhere, pass a public address with --announce, or let a member found that everybody can reach.\n\n")
+		p.out.printf("The invitation works only in this local network. If the others are elsewhere, pass a public address with --announce, or let a member found that everybody can reach.\n\n")
 	}
 }
 

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
 func TestInvitationOfAHostWithManyNetworksWorksInItsLAN(t *testing.T) {
@@ -35,4 +37,13 @@ func TestInvitationOfAHostWithManyNetworksWorksInItsLAN(t *testing.T) {
 	<-joiner.ended
 	joiner.begin("lp2pnode --reach=false", false)
 	joiner.until(joiner.prefix+"lp2pnode status --json", `"peers": ?1\b`)
+}
+
+func TestInvitationToAFoundingShowsItsAddresses(t *testing.T) {
+	tier.Need(t, tier.Processes)
+	t.Parallel()
+	dir := t.TempDir()
+	all := []*party{loopbackParty(t, "north", dir), loopbackParty(t, "east", dir)}
+	all[0].begin(foundingCommand(all[0], all), false)
+	all[0].sees(`look for this node at /ip4/127\.`)
 }

@@ -1,9 +1,12 @@
 package founding
 
 import (
+	"fmt"
 	"net"
+	"os"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/libp2p/go-netroute"
 	ma "github.com/multiformats/go-multiaddr"
@@ -16,6 +19,7 @@ type prospect int
 const (
 	onDefaultRoute prospect = iota
 	ordinary
+	shortLived    // an IPv6 address that the system gives up within days
 	forGuests     // of virtual machines on this host, or without a link
 	forContainers // which reach the host at its other addresses too
 )
@@ -79,7 +83,24 @@ func localProspects() map[string]prospect {
 			}
 		}
 	}
+	table, _ := os.ReadFile("/proc/net/if_inet6") // only Linux has it
+	markShortLived(prospects, string(table))
 	return prospects
+}
+
+// markShortLived lowers the prospects of the temporary and the deprecated addresses in Linux's table of
+// IPv6 addresses. The system lists temporary ones first, but a founding keeps its addresses for years.
+func markShortLived(prospects map[string]prospect, table string) {
+	const temporary, deprecated = 0x01, 0x20
+	for line := range strings.Lines(table) {
+		var raw []byte
+		var index, prefix, scope, flags uint
+		_, err := fmt.Sscanf(line, "%x %x %x %x %x", &raw, &index, &prefix, &scope, &flags)
+		if err == nil && flags&(temporary|deprecated) != 0 {
+			ip := net.IP(raw).String()
+			prospects[ip] = max(prospects[ip], shortLived)
+		}
+	}
 }
 
 // defaultRouteInterfaces returns the indexes of the interfaces with a default route. It only reads

@@ -9,10 +9,15 @@ import (
 
 func TestShortListKeepsTheAddressesThatOthersReach(t *testing.T) {
 	prospects := map[string]prospect{"192.168.1.10": onDefaultRoute, "192.168.122.1": forGuests, "172.17.0.1": forContainers, "172.18.0.1": forContainers}
+	markShortLived(prospects, `2a000002000000000000000000000001 02 40 00 01     eth0
+2a000002000000000000000000000002 02 40 00 20     eth0
+2a000002000000000000000000000003 02 40 00 80     eth0
+`)
 	for given, want := range map[string]string{
+		"2a00:2::1 2a00:2::2 2a00:2::3":                             "2a00:2::3",
 		"10.8.0.2 172.17.0.1 172.18.0.1 192.168.122.1 192.168.1.10": "192.168.1.10 10.8.0.2 192.168.122.1",
-		"172.17.0.1 127.0.0.1":                                 "127.0.0.1 172.17.0.1",
-		"2a00:1::1 2a00:1::2 2a00:1::3 2a00:1::4 192.168.1.10": "2a00:1::1 192.168.1.10",
+		"172.17.0.1 127.0.0.1":                                      "127.0.0.1 172.17.0.1",
+		"2a00:1::1 2a00:1::2 2a00:1::3 2a00:1::4 192.168.1.10":      "2a00:1::1 192.168.1.10",
 	} {
 		var addrs []ma.Multiaddr
 		for ip := range strings.FieldsSeq(given) {
