@@ -158,11 +158,27 @@ func (h adminHandlers) describeNodes(ids []chain.Address) []client.MemberNode {
 	for _, p := range h.node.Network().Peers() {
 		agents[p.ID.String()] = p.Agent
 	}
+	former := h.formerValidators()
 	return convert(ids, func(id chain.Address) client.MemberNode {
 		_, name, _ := strings.Cut(agents[string(id)], " ")
 		organisation, leaving := h.node.Admission().Affiliation(id)
-		return client.MemberNode{ID: id, Name: name, Organisation: organisation, Leaving: leaving}
+		return client.MemberNode{ID: id, Name: name, Organisation: organisation, Leaving: leaving, FormerValidator: former[id] > 0}
 	})
+}
+
+// formerValidators returns the nodes that have been validators and are none now. During a repair it may
+// miss some, because the member list has to be readable meanwhile.
+func (h adminHandlers) formerValidators() chain.Validators {
+	former := chain.Validators{}
+	maps.Copy(former, h.node.Rules().Params.Validators)
+	handovers, _ := h.node.Store().Finality().Handovers(0, math.MaxInt)
+	for _, handover := range handovers {
+		maps.Copy(former, handover.After().Validators)
+	}
+	for id := range h.node.Admission().Members().State().Validators {
+		delete(former, id)
+	}
+	return former
 }
 
 func (h adminHandlers) scheduleRemoval(ctx context.Context, in *input[client.RemovalRequest]) (*output[client.Members], error) {

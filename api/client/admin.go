@@ -126,6 +126,8 @@ type MemberNode struct {
 	Name         string        `json:"name,omitempty" doc:"name that the node gives itself, if it was a peer of this node; not verified"`
 	Organisation string        `json:"organisation,omitempty" doc:"its organisation, if the founding or a scheduled removal has named it"`
 	Leaving      bool          `json:"leaving,omitempty" doc:"its removal is scheduled on this node"`
+
+	FormerValidator bool `json:"former_validator,omitempty" doc:"it has been a validator, and is none now"`
 }
 
 // RemovalRequest is the body of POST /v1/admin/removals.

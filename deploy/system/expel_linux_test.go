@@ -97,3 +97,19 @@ func TestSingleVotesAndDoctorNameWhatIsLeftOfAMember(t *testing.T) {
 	checkGone(north, address[north], all[1:])
 	east.says("lp2pnode member list", 0, address[west]+"  owner")
 }
+
+func TestDoctorNamesAFormerValidatorThatWasNoFounder(t *testing.T) {
+	tier.Need(t, tier.Processes)
+	t.Parallel() // it mostly waits
+	all, _ := foundFour(t)
+	later := strings.TrimSpace(all[0].output("lp2pnode validator address --data-dir later"))
+	all[0].output("lp2pnode member add " + later)
+	for _, p := range all[:3] {
+		p.output("lp2pnode validator propose --wait " + later)
+	}
+	for _, p := range all {
+		p.until("lp2pnode validator list --json", `"address": ?"`+later)
+		p.output("lp2pnode validator propose --power 0 --wait " + later)
+	}
+	all[1].until("lp2pnode doctor", later+" is no longer a validator, but still a member")
+}

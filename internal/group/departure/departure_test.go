@@ -1,6 +1,7 @@
 package departure
 
 import (
+	"errors"
 	"reflect"
 	"strings"
 	"testing"
@@ -43,6 +44,7 @@ func TestPlanFindsTheNodesAndTheNextOwner(t *testing.T) {
 		"a founder with a false name": {change: func(g Group) { g.Members.Nodes[1].Name = "west" }, request: Request{Organisation: "west"}, want: west},
 		"a renamed node":              {change: renamed, request: Request{Organisation: "west"}, refusal: "may be one of D (other)"},
 		"a renamed node by address":   {change: renamed, request: Request{Organisation: "west", Nodes: ids{"D"}}, want: west},
+		"a node with another's name":  {change: func(g Group) { g.Members.Nodes[3].Name = "east" }, request: Request{Organisation: "west"}, refusal: "may be one of D (east)"},
 		"a wrong address":             {change: renamed, request: Request{Organisation: "west", Nodes: ids{"X"}}, refusal: "X is neither"},
 		"another vote":                {change: propose("B"), request: Request{Organisation: "west"}, refusal: "another vote is open, to add X"},
 		"a vote of the leaver":        {change: propose("D"), request: Request{Organisation: "west"}, want: west},
@@ -86,6 +88,23 @@ func TestRemnantsAreFaultsOnlyAfterADecision(t *testing.T) {
 	} {
 		if _, advice := g.Describe(got[i]); advice != fix || got[i].IsFault() != strings.HasPrefix(fix, "run") {
 			t.Errorf("%v: got %q, want %q", got[i], advice, fix)
+		}
+	}
+}
+
+func TestValidatorOfARemovedOrganisationIsNamedWhateverItCallsItself(t *testing.T) {
+	for _, name := range []string{"", "other", "east"} { // a node that is off has none
+		g := ledger()
+		g.Members.Nodes[3].Name = name
+		if left := g.Remnants(nil); left != nil {
+			t.Errorf("%q: a whole group has the remnants %v", name, left)
+		}
+		g.Organisations.Organisations[3].Administrator = ""
+		if left, want := g.Remnants(nil), []Remnant{{"D", "", Unaffiliated}}; !reflect.DeepEqual(left, want) {
+			t.Errorf("%q: got %v, want %v", name, left, want)
+		}
+		if plan, err := NewPlan(g, Request{Organisation: "west"}); !errors.Is(err, ErrNoNode) {
+			t.Errorf("%q: want a question for the node, got %+v, %v", name, plan, err)
 		}
 	}
 }

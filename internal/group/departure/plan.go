@@ -78,12 +78,20 @@ func (g Group) leavers(r Request) ([]chain.Address, error) {
 			return nil, fmt.Errorf("%s is the node of %s, not of %s: check the address with lp2pnode member list", n.ID, n.Organisation, r.Organisation)
 		case named, organisation != "" && organisation == r.Organisation:
 			found = append(found, n.ID)
-		case organisation == "":
+		case n.Organisation == "": // a node that does not want to leave may take any name
 			unknown = append(unknown, g.Label(n.ID))
 		}
 	}
-	if _, removed := g.organisation(r.Organisation); r.Organisation != "" && !removed && len(found) == 0 {
+	_, removed := g.organisation(r.Organisation)
+	if removed { // its nodes have usually left, and the command is only repeated
+		unknown = nil
+		for _, id := range g.surplusValidators() {
+			unknown = append(unknown, g.Label(id))
+		}
+	}
+	if r.Organisation != "" && len(found) == 0 {
 		switch {
+		case len(r.Nodes) > 0 && removed:
 		case len(r.Nodes) > 0:
 			return nil, fmt.Errorf("%s is neither a member nor a validator: check the address with lp2pnode member list", r.Nodes[0])
 		case len(unknown) > 0:

@@ -31,18 +31,21 @@ type Remnant struct {
 func (r Remnant) IsFault() bool { return r.Cause <= Expelled }
 
 // Remnants returns what is left of members that have left in part. former are nodes that are known
-// to have been validators.
+// to have been validators, beside those that the member list marks so.
 func (g Group) Remnants(former []chain.Address) (found []Remnant) {
+	surplus := g.surplusValidators()
 	for _, n := range g.nodes() {
 		r := Remnant{Node: n.ID, Organisation: g.organisationOf(n)}
 		switch _, removed := g.organisation(r.Organisation); {
 		case removed:
 			r.Cause = OrganisationRemoved
+		case slices.Contains(surplus, n.ID):
+			r.Organisation, r.Cause = "", Unaffiliated
 		case g.IsValidator(n.ID):
 			continue
 		case n.Leaving && !g.votesOn(r.Organisation):
 			r.Cause = Expelled
-		case slices.Contains(former, n.ID):
+		case n.FormerValidator || slices.Contains(former, n.ID):
 			r.Cause = FormerValidator
 		case r.Organisation == "" && len(g.Organisations.Organisations) > 0:
 			r.Cause = Unaffiliated
@@ -52,6 +55,31 @@ func (g Group) Remnants(former []chain.Address) (found []Remnant) {
 		found = append(found, r)
 	}
 	return found
+}
+
+// surplusValidators returns the validators that may belong to a removed organisation, although they do
+// not say so. It suspects one only if more validators than organisations are left, and if its name is
+// no organisation's, or that of an organisation with another validator.
+func (g Group) surplusValidators() (suspects []chain.Address) {
+	all := g.Organisations.Organisations
+	active := slices.DeleteFunc(slices.Clone(all), func(o client.Organisation) bool { return o.Administrator == "" })
+	validators := slices.DeleteFunc(g.nodes(), func(n client.MemberNode) bool {
+		_, removed := g.organisation(g.organisationOf(n))
+		return removed || !g.IsValidator(n.ID)
+	})
+	if len(active) == len(all) || len(validators) <= len(active) {
+		return nil
+	}
+	claims := map[string]int{}
+	for _, n := range validators {
+		claims[g.organisationOf(n)]++
+	}
+	for _, n := range validators {
+		if claimed := g.organisationOf(n); n.Organisation == "" && (claimed == "" || claims[claimed] > 1) {
+			suspects = append(suspects, n.ID)
+		}
+	}
+	return suspects
 }
 
 // votesOn reports whether a vote to remove an organisation is open.
