@@ -115,7 +115,8 @@ func (l *ignoreList) misses() (found []*IgnoreMiss) {
 		case line.missed != "" && !line.effective:
 			miss(line.missed, line.advice, false)
 		case line.missedByCase != "":
-			miss(line.missedByCase, "case matters (add a line with the file's own spelling)", line.effective)
+			mayBeMeant := line.effective && !strings.Contains(line.text, "*") // build and BUILD are different things, but *.key and *.KEY are not
+			miss(line.missedByCase, "case matters (add a line with the file's own spelling)", mayBeMeant)
 		}
 	}
 	return found

@@ -126,10 +126,15 @@ func TestListThatKeepsItsFilesOutOrMatchesNothingIsNoError(t *testing.T) {
 	}
 }
 
-func TestOtherCaseBesideAMatchWarns(t *testing.T) {
+func TestWildcardThatMissesByCaseIsRefusedEvenBesideAMatch(t *testing.T) {
 	siteWith(t, map[string]string{"site/.lp2pignore": "*.key\n", "site/OLD.KEY": "secret"})
+	wantRefusal(t, RecordOptions{Path: "site"}, "case matters")
+}
+
+func TestNameInAnotherCaseBesideAMatchWarns(t *testing.T) {
+	siteWith(t, map[string]string{"site/.lp2pignore": "build\n", "site/build/a": "secret", "site/src/BUILD": "rules"})
 	wantRefusal(t, RecordOptions{Path: "site", Embed: true}, "case matters")
-	if _, warnings, err := attempt(t, RecordOptions{Path: "site"}); err != nil || !strings.Contains(warnings, "OLD.KEY") {
+	if _, warnings, err := attempt(t, RecordOptions{Path: "site"}); err != nil || !strings.Contains(warnings, "BUILD") {
 		t.Errorf("want a warning, got %q and %v", warnings, err)
 	}
 }
