@@ -231,9 +231,9 @@ func TestFunctionsAreShort(t *testing.T) {
 
 // TestTableOfPackagesIsCurrent compares docs/architecture.md with the table above.
 func TestTableOfPackagesIsCurrent(t *testing.T) {
-	rows := "| package | purpose | may import |\n|---|---|---|\n"
+	rows := "| package | purpose |\n|---|---|\n"
 	for _, p := range packages {
-		rows += fmt.Sprintf("| `%s` | %s | %s |\n", p.path, p.purpose, strings.ReplaceAll(p.imports, " ", ", "))
+		rows += fmt.Sprintf("| `%s` | %s |\n", p.path, p.purpose)
 	}
 	page, err := os.ReadFile(architecture)
 	if err != nil {

@@ -168,6 +168,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses all time-stamps"
           description: A certificate in its chain has expired, or its clock is wrong. The log names the certificate.
+      - alert: TimeStampCertificateWarning
+        expr: lp2pnode_serve_tsa_certificate_warnings > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "clients may reject the time-stamps of {{ $labels.instance }}"
+          description: The file of --tsa-cert lacks an issuer, or has a wrong one. The log names the certificate.
       - alert: TimeStampsRefused
         # A wrong request is the client's fault, and does not count.
         expr: sum by (instance, job) (increase(lp2pnode_serve_tsa_replies_total{result=~"systemFailure|timeNotAvailable"}[15m])) > 2

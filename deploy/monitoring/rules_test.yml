@@ -352,6 +352,18 @@ tests:
         expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         exp_samples:
           - {labels: '{alertname="TimeStampCertificateInvalid", instance="a:9474"}', value: 1}
+  - name: TimeStampCertificateWarning
+    interval: 1m
+    input_series:
+      - {series: 'lp2pnode_serve_tsa_certificate_warnings{instance="a:9474", job="lp2pnode-serve"}', values: '0x10 1x10'}
+    promql_expr_test:
+      - eval_time: 5m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples: []
+      - eval_time: 15m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="TimeStampCertificateWarning", instance="a:9474"}', value: 1}
   - name: TimeStampsRefused
     interval: 1m
     input_series:
