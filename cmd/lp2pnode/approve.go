@@ -16,15 +16,17 @@ import (
 func newApprove(c *cli) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "approve LINE",
-		Short: "Vote to admit an organisation that has joined, and to make its node a validator.",
-		Long: `Vote to admit a new organisation, and with --validator also to make its node a validator. The
-organisation runs lp2pnode join with --organisation, and sends the line that it prints to each operator.` + aboutLine + `
+		Short: "Vote to admit an organisation that has joined, optionally as a validator.",
+		Long: `Vote to admit a new organisation. With --validator, you also vote to add its node to the validators.
+The organisation first runs lp2pnode join with --organisation, which prints a request as a single
+line, and sends that line to each operator.` + aboutLine + `
 
-A vote takes effect once validators with more than two thirds of the power have cast it. The
-command waits until a block has your votes, and skips what is decided. You can repeat it.`,
+A vote takes effect once validators with more than two thirds of the voting power have cast it. The
+command waits until your votes are included in a block. It skips anything that has already been
+decided, so it is safe to repeat.`,
 		Example: "  lp2pnode approve fifth:12D3KooW…:5f0c…:12D3KooW… --validator\n  lp2pnode approve mail.txt",
 	}
-	asValidator := cmd.Flags().Bool("validator", false, "Also vote to make its node a validator.")
+	asValidator := cmd.Flags().Bool("validator", false, "Also vote to add the organisation's node to the validators.")
 	withoutFee(c.withOrder(cmd, func(ctx context.Context, s *sender, arg string) error {
 		all, err := s.beginOrder(ctx, cmd)
 		if err != nil {

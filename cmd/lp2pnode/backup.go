@@ -15,7 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
-const quickUsage = "Check only all checksums and the last final block. A node on the copy verifies the rest."
+const quickUsage = "Check only the checksums and the last finalized block. A node that starts on the copy verifies the rest."
 
 func (c *cli) copyProgress(quick bool) *progress {
 	if quick {
@@ -36,21 +36,22 @@ func newBackup(c *cli) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup DIR",
 		Short: "Copy the chain to a new directory, and verify the copy.",
-		Long: `Copy the chain, with side branches, waiting transactions, finality and the member list, to DIR,
-and verify the copy.
+		Long: `Copy the chain to DIR and verify the copy. The backup includes side branches, pending transactions,
+finality data and the member list.
 
-The running node makes the copy and continues meanwhile, so DIR is a path on its machine.
-Without a running node, the command copies the chain of the data directory.
+If the node is running, it writes the backup itself without stopping, so DIR is a path on the node's
+machine. Otherwise, the command copies the chain directly from the data directory.
 
-Verifying checks every signature since genesis, which takes hours on an old ledger. With --quick,
-the command checks only all checksums and the last final block, and takes about as long as a copy.
+Verification checks every signature since genesis, which takes hours on an old ledger. With --quick,
+the command checks only the checksums of all data and the last finalized block, and takes about as
+long as a plain copy.
 
-The backup does not have the node's key, because only one node with this key can be
-in the network. Keep a copy of node.key elsewhere: it is the node's identity.`,
+The backup does not contain the node's key, because only one node on the network may use that key.
+Since node.key is the node's identity, keep a copy of it elsewhere.`,
 		Example: "  lp2pnode backup ~/backup-1\n  lp2pnode backup ~/backup-2 --quick",
 	}
 	quick := cmd.Flags().Bool("quick", false, quickUsage)
-	remote := cmd.Flags().Bool("remote", false, "Do not look for the backup here: the node is in a container or behind a tunnel.")
+	remote := cmd.Flags().Bool("remote", false, "Do not check that the backup is visible locally. Use this if the node is in a container or behind a tunnel.")
 	access := func() node.Access {
 		if *quick { // a store that is open for writing merges its tables meanwhile, which takes longer than the copy
 			return node.ReadOnly
@@ -100,15 +101,17 @@ func newRestore(c *cli) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore BACKUP",
 		Short: "Create a data directory from a backup.",
-		Long: `Copy the chain of a backup to a data directory that has none, and verify the copy. A node.key
-in the directory stays. Without one, the node gets a new identity. To move a node to another
-machine, copy its node.key too, and never start the old node again.
+		Long: `Restore a backup into a data directory that does not contain a chain yet, and verify the copy. An
+existing node.key in that directory is kept; without one, the node gets a new identity. To move a
+node to another machine, copy its node.key as well, and never start the old node again.
 
-A restored validator does not know how it voted since the backup, so it first waits until the
-others have made a new block final. If it has not voted since, --not-voted lets it vote at once.
+A restored validator does not know how it has voted since the backup, so it waits until the other
+validators have finalized a new block before it votes again. If you know that it has not voted since
+the backup, pass --not-voted to let it vote immediately.
 
-With --quick, the command checks only all checksums and the last final block. The node verifies the
-rest in the background. Until then, a validator votes only if its own node has made the backup.`,
+With --quick, the command checks only the checksums of all data and the last finalized block, and
+the node verifies the rest in the background. Until that has finished, a validator votes only if it
+created the backup itself.`,
 		Example: "  lp2pnode restore ~/backup-1 --data-dir ~/our-lab-2",
 	}
 	quick := cmd.Flags().Bool("quick", false, quickUsage)

@@ -21,10 +21,10 @@ func newBlocks(c *cli) *cobra.Command {
 	var from, limit uint64
 	cmd := &cobra.Command{
 		Use:     "blocks",
-		Short:   "List the newest blocks, or those from a height on.",
+		Short:   "List the newest blocks, or the blocks starting at a given height.",
 		Example: "  lp2pnode blocks --limit 5\n  lp2pnode blocks --from-height 0 --json",
 	}
-	cmd.Flags().Uint64Var(&from, "from-height", 0, "`HEIGHT` of the first block. Without it, the list ends with the newest.")
+	cmd.Flags().Uint64Var(&from, "from-height", 0, "Start the list at this `HEIGHT`. By default, the list ends with the newest block.")
 	cmd.Flags().Uint64Var(&limit, "limit", 20, "List at most `N` blocks.")
 	c.withNode(c.withWide(cmd), func(ctx context.Context, node *client.Client, _ []string) error {
 		status, err := node.Status(ctx)
@@ -46,7 +46,7 @@ func newBlocks(c *cli) *cobra.Command {
 		}
 		return err
 	})
-	cmd.Flags().Lookup("json").Usage = "Print the canonical JSON of each block on a line."
+	cmd.Flags().Lookup("json").Usage = "Print each block as one line of canonical JSON."
 	return cmd
 }
 
@@ -110,7 +110,7 @@ func printHeaders(out *printer, headers []*chain.Header, turns bool) {
 func newBlock(c *cli) *cobra.Command {
 	return c.withNode(c.withWide(&cobra.Command{
 		Use:     "block BLOCK",
-		Short:   "Show one block. BLOCK is a height, a hash or latest.",
+		Short:   "Show one block, given its height, its hash or the word latest.",
 		Example: "  lp2pnode block latest\n  lp2pnode block 7 --json",
 	}), func(ctx context.Context, node *client.Client, args []string) error {
 		b, err := node.Block(ctx, args[0])
@@ -164,14 +164,14 @@ func newWatch(c *cli) *cobra.Command {
 	var kinds []string
 	cmd := &cobra.Command{
 		Use:   "watch",
-		Short: "Show new and reverted blocks as they come.",
-		Long: `Show each new block of the best chain, and each block that is reverted because another
-branch has more work. With --kinds, show other events too. If the connection breaks, the
-command connects again and continues where it was. It runs until you press Ctrl-C.`,
+		Short: "Follow the chain, and show blocks as they are added or reverted.",
+		Long: `Show each new block of the best chain, and each block that is reverted because another branch has
+more work. Use --kinds to see other events as well. The command runs until you press Ctrl-C. If the
+connection is lost, it reconnects and continues where it left off.`,
 		Example: "  lp2pnode watch\n  lp2pnode watch --from-height 100 --json\n  lp2pnode watch --kinds transaction,final",
 	}
 	cmd.Flags().StringSliceVar(&kinds, "kinds", []string{string(client.EventBlock)}, "Show events of these `KINDS`: block, transaction, peer, final.")
-	cmd.Flags().Uint64Var(&from, "from-height", 0, "Begin with the block at this `HEIGHT`. Without it, begins with the next new block.")
+	cmd.Flags().Uint64Var(&from, "from-height", 0, "Start with the block at this `HEIGHT` instead of the next new block.")
 	c.withNode(cmd, func(ctx context.Context, node *client.Client, _ []string) error {
 		ctx = c.keepTrying(ctx)
 		var after chain.Cursor // the zero cursor is the tip
@@ -198,7 +198,7 @@ command connects again and continues where it was. It runs until you press Ctrl-
 		}
 		return nil
 	})
-	cmd.Flags().Lookup("json").Usage = "Print each event as a line of JSON, in the form of GET /v1/events."
+	cmd.Flags().Lookup("json").Usage = "Print each event as a line of JSON, in the format of GET /v1/events."
 	return cmd
 }
 
@@ -275,16 +275,16 @@ func newForks(c *cli) *cobra.Command {
 	var depth uint64
 	cmd := &cobra.Command{
 		Use:   "forks",
-		Short: "Show side branches near the tip, and when the node switched branches.",
+		Short: "Show side branches near the tip, and the latest reorgs.",
 		Long: `Show side branches near the tip, and the latest reorgs.
 
-Two miners can find a block at the same time. The chain then has two branches. Every node
-follows the branch with the most work. If the other branch gets more work, the node
-switches to it: it reverts its own blocks, and their transactions return to the pool. This
-is a reorg.`,
+When two miners find a block at the same time, the chain forks into two branches, and every node
+follows the one with the most work. If the other branch overtakes it, the node switches branches,
+which is called a reorg. The node then reverts the blocks of the old branch, and returns their
+transactions to the mempool.`,
 		Example: "  lp2pnode forks\n  lp2pnode forks --depth 200",
 	}
-	cmd.Flags().Uint64Var(&depth, "depth", 50, "Look for branches in the last `N` heights.")
+	cmd.Flags().Uint64Var(&depth, "depth", 50, "Look for branches within `N` blocks of the tip.")
 	return c.withNode(c.withWide(cmd), func(ctx context.Context, node *client.Client, _ []string) error {
 		blocks, err := node.Forks(ctx, depth)
 		if err != nil {

@@ -33,10 +33,10 @@ func newChainVerify(c *cli) *cobra.Command {
 	return c.withChain(&cobra.Command{
 		Use:   "verify",
 		Short: "Verify the whole chain from genesis.",
-		Long: `Replay the chain from genesis: check every block and signature, execute every transaction, and
-compare the result with everything that is stored. The command reports the first difference.
-The running node does the work and continues meanwhile. Without one, the command reads the
-data directory.`,
+		Long: `Replay the chain from genesis, checking every block and signature and executing every transaction.
+The command compares the result with all stored data, and reports the first difference. If the node
+is running, it does this work itself without stopping. Otherwise, the command reads the data
+directory.`,
 		Example: "  lp2pnode chain verify\n  lp2pnode chain verify --data-dir ~/our-lab",
 	}, node.ReadOnly, func(ctx context.Context, api *client.Client, info chainInfo, _ []string) error {
 		bar := c.progress("verify")
@@ -53,10 +53,11 @@ func newChainRollback(c *cli) *cobra.Command {
 	return c.withSettings(c.withJSON(&cobra.Command{
 		Use:   "rollback HEIGHT",
 		Short: "Remove all blocks above a height from the data directory of a stopped node.",
-		Long: `Make the block at HEIGHT the tip, and delete all blocks above it, those of side branches too.
-Their transactions wait for a block again. The other nodes keep their blocks: when the node
-runs again, it fetches the chain with the most work from its peers. The command refuses to
-remove a final block.`,
+		Long: `Roll the chain back to the block at HEIGHT by deleting all blocks above it, including those on side
+branches. Their transactions return to the mempool. The command refuses to remove a finalized block.
+
+Other nodes keep their blocks, so when you restart the node, it syncs the chain with the most work
+from its peers.`,
 		Example: "  lp2pnode chain rollback 1200 --data-dir ~/our-lab",
 	}), func(ctx context.Context, args []string) error {
 		height, err := strconv.ParseUint(args[0], 10, 64)
@@ -84,10 +85,12 @@ func newChainExplain(c *cli) *cobra.Command {
 	return c.withChain(&cobra.Command{
 		Use:   "explain FILE|HASH",
 		Short: "Check a block or transaction against every rule, and show the results.",
-		Long: `Check a block or transaction against every rule of the protocol. FILE has its canonical JSON
-(- is standard input); HASH names one that the node has. A block is checked on its parent. A
-transaction is checked at its place in the chain, or at the tip if it has none. The command
-fails if a rule is broken.`,
+		Long: `Check a block or transaction against every rule of the protocol, and fail if it breaks one. Pass a
+FILE with its canonical JSON, - for standard input, or the HASH of a block or transaction that the
+node has.
+
+A block is checked against its parent. A transaction is checked at its position in the chain, or at
+the tip if it has not been included.`,
 		Example: "  lp2pnode chain explain block.json",
 	}, node.ReadOnly, func(ctx context.Context, api *client.Client, _ chainInfo, args []string) error {
 		raw, err := readObject(ctx, api, args[0], c.in)

@@ -24,11 +24,11 @@ import (
 	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
 
-const aboutFiles = `FILE has one block in canonical JSON on each line, the lowest first. If its name ends in
-.zst, it is compressed by Zstandard. - is standard output or input.
+const aboutFiles = `FILE contains one block per line in canonical JSON, in ascending order of height. It is compressed
+with Zstandard if its name ends in .zst. Pass - to use standard output or standard input.
 
-On a chain with validators, FILE.finality proves which blocks are final. Keep the two
-files together. With -, name that file with --finality.`
+On a chain with validators, a second file named FILE.finality proves which blocks are finalized, so
+keep the two files together. If FILE is -, name the second file with --finality.`
 
 // finalitySuffix follows the name of an export in that of its second file.
 const finalitySuffix = ".finality"
@@ -50,10 +50,10 @@ func newChainExport(c *cli) *cobra.Command {
 		Example: "  lp2pnode chain export our-lab.jsonl.zst --data-dir ~/our-lab\n  lp2pnode chain export march.jsonl.zst --from-height 5001 --to-height 9000 --range-finality",
 	}
 	e := &exporter{cli: c}
-	cmd.Flags().Uint64Var(&e.from, "from-height", 0, "`HEIGHT` of the first block.")
-	cmd.Flags().Uint64Var(&e.to, "to-height", 0, "`HEIGHT` of the last block. Without it, exports up to the tip.")
-	cmd.Flags().StringVar(&e.finality, "finality", "", "`PATH` to write instead of FILE.finality.")
-	cmd.Flags().BoolVar(&e.rangeOnly, "range-finality", false, "Write only the certificates that the blocks from --from-height to --to-height need.")
+	cmd.Flags().Uint64Var(&e.from, "from-height", 0, "Start the export with the block at this `HEIGHT`.")
+	cmd.Flags().Uint64Var(&e.to, "to-height", 0, "End the export with the block at this `HEIGHT` instead of the tip.")
+	cmd.Flags().StringVar(&e.finality, "finality", "", "Write the finality certificates to this `PATH` instead of FILE.finality.")
+	cmd.Flags().BoolVar(&e.rangeOnly, "range-finality", false, "Write only the certificates needed for the blocks between --from-height and --to-height.")
 	c.withChain(cmd, node.ReadOnly, func(ctx context.Context, api *client.Client, info chainInfo, args []string) error {
 		e.toTip = !cmd.Flags().Changed("to-height")
 		if e.from > e.to && !e.toTip || e.from > canonical.MaxInteger {

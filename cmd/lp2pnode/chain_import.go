@@ -29,21 +29,21 @@ type importer struct {
 func newChainImport(c *cli) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "import FILE",
-		Short: "Add the blocks of a file to the data directory of a stopped node.",
-		Long: `Add the blocks of a file to a data directory, which the command creates if it does not exist.
-Every block is checked against every rule. Known blocks are skipped, so you can repeat an
-import that was interrupted. While the disk is full, the import waits.
+		Short: "Import blocks from a file into the data directory of a stopped node.",
+		Long: `Import blocks from a file into a data directory, which is created if it does not exist. Every block
+is fully validated. Known blocks are skipped, so you can repeat an interrupted import. If the disk
+fills up, the import waits for free space.
 
 ` + aboutFiles + `
 
-A validator whose chain comes from an import is as careful as a restored one. If it has not
-voted since the export, --not-voted lets it vote at once.`,
+After an import, a validator waits before it votes again, just as it does after a restore. If you
+know that it has not voted since the export, pass --not-voted to let it vote immediately.`,
 		Example: "  lp2pnode chain import our-lab.jsonl.zst --genesis our-lab.json --data-dir ~/our-lab-2",
 	}
 	i := &importer{cli: c}
-	cmd.Flags().StringVar(&i.finality, "finality", "", "`PATH` to read instead of FILE.finality.")
-	cmd.Flags().BoolVar(&i.notVoted, "not-voted", false, "Confirm that this validator has not voted since the last final block of the export.")
-	recoveries := cmd.Flags().StringSlice("recovery", nil, "`HASH` of a recovery of the validators that you trust.")
+	cmd.Flags().StringVar(&i.finality, "finality", "", "Read the finality certificates from this `PATH` instead of FILE.finality.")
+	cmd.Flags().BoolVar(&i.notVoted, "not-voted", false, "Confirm that this validator has not voted since the last finalized block of the export.")
+	recoveries := cmd.Flags().StringSlice("recovery", nil, "Trust the recovery of the validators that has this `HASH`.")
 	return c.withResults(c.withSettings(cmd, func(ctx context.Context, args []string) error {
 		for _, text := range *recoveries {
 			hash, err := chain.ParseHash(text)

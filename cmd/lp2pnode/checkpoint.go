@@ -17,7 +17,7 @@ import (
 func newCheckpoint(c *cli) *cobra.Command {
 	return group(&cobra.Command{
 		Use:   "checkpoint",
-		Short: "Let outside witnesses vouch for the history of the chain.",
+		Short: "Have outside witnesses cosign the history of the chain.",
 		Example: "  lp2pnode checkpoint publish /var/www/union --origin north.example.org/union --policy union.policy\n" +
 			"  lp2pnode checkpoint proof report.json --policy union.policy --checkpoints /var/www/union --out report.tlog-proof",
 	}, newPublish(c), newCheckpointProof(c))
@@ -31,14 +31,14 @@ type witnessFlags struct {
 }
 
 func (w *witnessFlags) addLog(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&w.policy, "policy", "", "`FILE` with the transparency log and the witnesses that you trust. The receipt must be in a checkpoint that they have signed.")
-	cmd.Flags().StringVar(&w.checkpoints, "checkpoints", "", "`DIR|URL` that lp2pnode checkpoint publish writes.")
+	cmd.Flags().StringVar(&w.policy, "policy", "", "Require the receipt to be in a checkpoint signed by the transparency log and the witnesses in this policy `FILE`.")
+	cmd.Flags().StringVar(&w.checkpoints, "checkpoints", "", "Read the checkpoints from this `DIR|URL`, as written by lp2pnode checkpoint publish.")
 }
 
 // add adds the flags of verify.
 func (w *witnessFlags) add(cmd *cobra.Command) {
 	w.addLog(cmd)
-	cmd.Flags().StringVar(&w.tlogProof, "tlog-proof", "", "`FILE` from lp2pnode checkpoint proof, in place of --checkpoints.")
+	cmd.Flags().StringVar(&w.tlogProof, "tlog-proof", "", "Use this `FILE` from lp2pnode checkpoint proof instead of --checkpoints.")
 }
 
 // checkUse takes the arguments of a command whose first one is a receipt.
@@ -107,12 +107,14 @@ func newCheckpointProof(c *cli) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "proof RECEIPT",
 		Short: "Save the proof that witnesses have seen a receipt's block.",
-		Long: `Save the proof that the last block of a receipt is in a checkpoint that witnesses have cosigned.
-With this small file, lp2pnode verify --policy needs no network. It has the standard form
-tlog-proof, which other programs check too. RECEIPT may also be that of an archive or a log.
+		Long: `Save a proof that a receipt's last block is included in a checkpoint that witnesses have cosigned.
+With this small file, lp2pnode verify --policy works offline. The file is in the standard tlog-proof
+format, so other programs can check it too. RECEIPT may also be the receipt file of an archive or a
+log.
 
-The command needs no node. It saves nothing unless the cosignatures meet the policy. The exit
-status is then 1 if the checkpoint contradicts the receipt, and 2 if it is too early.`,
+The command does not need a node. It saves the proof only if the cosignatures satisfy the policy.
+Otherwise, it exits with status 1 if the checkpoint contradicts the receipt, and with status 2 if
+the receipt has not been witnessed yet.`,
 		Example: "  lp2pnode checkpoint proof report.json --policy union.policy --checkpoints https://north.example.org/union --out report.tlog-proof",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := flags.checkUse(cmd, args); err != nil {
@@ -130,7 +132,7 @@ status is then 1 if the checkpoint contradicts the receipt, and 2 if it is too e
 		},
 	}
 	flags.addLog(cmd)
-	cmd.Flags().StringVar(&out, "out", "", "New `FILE` for the proof. Without it, the command prints the proof.")
+	cmd.Flags().StringVar(&out, "out", "", "Write the proof to this new `FILE` instead of standard output.")
 	return c.withJSON(cmd)
 }
 

@@ -32,31 +32,33 @@ type publishCommand struct {
 	once     bool          // --once
 }
 
-const aboutPublish = `Follow a node, and write its final blocks to DIR as a transparency log with signed checkpoints.
-Any static web server can serve DIR. It has only hashes of blocks: no records, and no names.
+const aboutPublish = `Follow a node, and publish its finalized blocks in DIR as a transparency log with signed
+checkpoints. Any static web server can serve DIR, which contains only block hashes and reveals no
+records or names.
 
-The command asks the witnesses of --policy to cosign each checkpoint. They cosign no second
-history, so not even all validators together can replace this one. A witness that is away is
-asked again. If one reports another history, the command prints ALARM.
+The command asks the witnesses listed in --policy to cosign each checkpoint. Because a witness
+cosigns only one history, the validators cannot replace that history even if they all collude. The
+command retries a witness that is unreachable, and prints ALARM if one reports a different history.
 
-The origin names the transparency log for ever. Use the URL of DIR without https://. The first run
-makes its key, and each run prints what a witness needs to enrol it.
+The origin is the permanent name of the transparency log, and should be the URL of DIR without
+https://. The first run creates the log's key, and every run prints what a witness needs to enrol
+the log.
 
-With --once, the exit status is 1 after an alarm or a failure. It is 2 if trying again cannot help.`
+With --once, the exit status is 1 after an alarm or a failure, and 2 if retrying cannot help.`
 
 func newPublish(c *cli) *cobra.Command {
 	p := &publishCommand{cli: c}
 	cmd := &cobra.Command{
 		Use:     "publish DIR",
-		Short:   "Publish the final chain as a transparency log that witnesses cosign.",
+		Short:   "Publish the finalized chain as a transparency log that witnesses cosign.",
 		Long:    aboutPublish,
 		Example: "  lp2pnode checkpoint publish /var/www/union --origin north.example.org/union --once\n  lp2pnode checkpoint publish /var/www/union --origin north.example.org/union --policy union.policy",
 	}
-	cmd.Flags().StringVar(&p.origin, "origin", "", "`NAME` of the transparency log, such as north.example.org/union.")
-	cmd.Flags().StringVar(&p.policy, "policy", "", "`FILE` with the witnesses to ask.")
-	cmd.Flags().StringVar(&p.keyFile, "log-key", "", "`FILE` with the secret key of the transparency log. By default it is in log-keys below the data directory.")
+	cmd.Flags().StringVar(&p.origin, "origin", "", "Give the transparency log this `NAME`, such as north.example.org/union.")
+	cmd.Flags().StringVar(&p.policy, "policy", "", "Ask the witnesses in this policy `FILE` to cosign.")
+	cmd.Flags().StringVar(&p.keyFile, "log-key", "", "Keep the private key of the transparency log in this `FILE`. By default, it is under log-keys in the data directory.")
 	cmd.Flags().StringVar(&p.metrics, "metrics", "", "Serve /metrics for Prometheus at this `HOST:PORT`.")
-	cmd.Flags().DurationVar(&p.interval, "interval", time.Minute, "`TIME` between two checkpoints, if the chain grows.")
+	cmd.Flags().DurationVar(&p.interval, "interval", time.Minute, "Wait this `TIME` between checkpoints while the chain is growing.")
 	cmd.Flags().BoolVar(&p.once, "once", false, "Publish one checkpoint and exit.")
 	return c.withNode(cmd, func(ctx context.Context, node *client.Client, args []string) error {
 		err := p.run(ctx, cmd, node, args[0])

@@ -57,7 +57,7 @@ func group(cmd *cobra.Command, subcommands ...*cobra.Command) *cobra.Command {
 
 // withJSON adds --json to a command.
 func (c *cli) withJSON(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().BoolVar(&c.json, "json", false, "Print JSON.")
+	cmd.Flags().BoolVar(&c.json, "json", false, "Print the result as JSON.")
 	return cmd
 }
 
@@ -91,14 +91,14 @@ func (c *cli) emit(result any) {
 
 // withWide adds --wide to a command that prints tables.
 func (c *cli) withWide(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().BoolVar(&c.out.wide, "wide", false, "Print all columns, with whole hashes and ids, as if the output was not a terminal.")
+	cmd.Flags().BoolVar(&c.out.wide, "wide", false, "Print all columns with full hashes and IDs, even on a terminal.")
 	return cmd
 }
 
 // withAPI adds the flags of commands that ask a running node.
 func (c *cli) withAPI(cmd *cobra.Command) *cobra.Command {
 	c.settings.addFlags(cmd.Flags(), "api", "data-dir")
-	cmd.Flags().Lookup("api").Usage = "Address of the node's API: HOST:PORT or a URL."
+	cmd.Flags().Lookup("api").Usage = "Connect to the node's API at this address, which is HOST:PORT or a URL."
 	return c.withJSON(cmd)
 }
 

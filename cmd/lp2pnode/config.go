@@ -22,8 +22,8 @@ func newConfig(c *cli) *cobra.Command {
 	cmd := c.withSettings(&cobra.Command{
 		Use:   "config",
 		Short: "Show every setting with its value, its source and its meaning.",
-		Long: `Show the settings that a node would run with, given the same flags, environment and
---config file. Flags override LP2P_* variables, and these override the file.`,
+		Long: `Show the settings that a node would run with, given the same flags, environment and --config file.
+Flags take precedence over LP2P_* environment variables, which take precedence over the file.`,
 		Example: "  lp2pnode config --config node.toml\n  lp2pnode config check node.toml",
 	}, func(context.Context, []string) error {
 		var list []configEntry
@@ -38,7 +38,7 @@ func newConfig(c *cli) *cobra.Command {
 	})
 	return group(c.withJSON(cmd), c.withJSON(&cobra.Command{
 		Use:     "check FILE",
-		Short:   "Check a configuration file and show the line of each mistake.",
+		Short:   "Check a configuration file, and report each error with its line number.",
 		Example: "  lp2pnode config check node.toml",
 		RunE: func(_ *cobra.Command, args []string) error {
 			isSetting := func(entry string) bool { return strings.HasPrefix(entry, envPrefix) }
@@ -178,7 +178,7 @@ func (s *settings) addFlags(to *pflag.FlagSet, names ...string) {
 		}
 	}
 	if to.Lookup("config") == nil {
-		to.StringVar(&s.config, "config", "", "TOML `FILE` with settings.")
+		to.StringVar(&s.config, "config", "", "Read settings from this TOML `FILE`.")
 	}
 }
 

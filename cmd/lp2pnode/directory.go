@@ -50,7 +50,7 @@ func (c *cli) withChain(cmd *cobra.Command, access node.Access, run chainAction)
 // withChainAccess is withChain for a command whose flags decide how it opens a data directory.
 func (c *cli) withChainAccess(cmd *cobra.Command, access func() node.Access, run chainAction) *cobra.Command {
 	c.settings.addFlags(c.withAPI(cmd).Flags(), "genesis")
-	cmd.Flags().Lookup("data-dir").Usage = "Data directory to use. Without one, the command asks the running node."
+	cmd.Flags().Lookup("data-dir").Usage = "Use this data directory. By default, the command asks the running node."
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		o, errOptions := c.settings.chainOptions()
 		if errOptions != nil && (o == nil || o.node.DataDir != "") { // asking a node needs no home directory

@@ -23,8 +23,8 @@ import (
 
 const aboutLookups = `
 
-The answer is the node's word. The exit status is 0 if the node has a record, 1 if it has none,
-and 2 if there is no answer.`
+The answer comes without a proof, so you have to trust the node. The exit status is 0 if the node
+has a matching record, 1 if it has none, and 2 if no answer is available.`
 
 // lookup is the part that find, history and records share.
 type lookup struct {
@@ -43,11 +43,11 @@ func newFind(c *cli) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "find FILE|HASH",
 		Short: "Show whether, when and by whom a file was recorded.",
-		Long: `Show whether, when and by whom a file was recorded, the oldest record first. Give the file,
-- for standard input, or its SHA-256. The node gets only the hash.
+		Long: `Show whether, when and by whom a file was recorded, starting with the oldest record. Pass the file,
+its SHA-256 hash, or - for standard input. Only the hash is sent to the node.
 
-The command cannot see the files of an archive or the lines of a log, because the chain has
-only their root. Check those with lp2pnode verify and their receipt file.` + aboutLookups,
+The command cannot find the files of an archive or the lines of a log, because only their Merkle
+root is on the chain. To check those, use lp2pnode verify with their receipt file.` + aboutLookups,
 		Example: "  lp2pnode find report.pdf\n  lp2pnode find report.pdf --from 12D3KooW… --receipt report.json",
 	}
 	receipt := cmd.Flags().String("receipt", "", "Write the receipt of the first record to this new `FILE`.")
@@ -65,10 +65,13 @@ only their root. Check those with lp2pnode verify and their receipt file.` + abo
 func newHistory(c *cli) *cobra.Command {
 	return c.withLookup(&cobra.Command{
 		Use:   "history NAME",
-		Short: "Show the records about a subject, the newest first.",
-		Long: `Show the records about a subject, the newest first. You name a subject with lp2pnode record
---subject. A record replaces or withdraws only the previous one of its own issuer, so each
-issuer has a current one. That is the organisation if the chain has any, and otherwise the key.` + aboutLookups,
+		Short: "Show the records about a subject, newest first.",
+		Long: `Show the records about a subject, newest first. You give a record its subject with lp2pnode record
+--subject.
+
+A record supersedes or withdraws only the previous record from the same issuer, so each issuer has
+its own current record. The issuer is the organisation, or the signing key on a chain without
+organisations.` + aboutLookups,
 		Example: "  lp2pnode history reports/2026\n  lp2pnode history pallet-17 --reverse --from 12D3KooW…",
 	}, func(ctx context.Context, l *lookup, name string) (err error) {
 		if l.query.Subject, err = job.Subject(ctx, l.node, name); err != nil {
@@ -105,9 +108,9 @@ func (c *cli) withLookup(cmd *cobra.Command, run func(ctx context.Context, l *lo
 }
 
 func (l *lookup) addFlags(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().StringVar(&l.from, "from", "", "Show only the records of this `ADDRESS`, or of the organisation or your key with this name.")
+	cmd.Flags().StringVar(&l.from, "from", "", "Show only the records from this `ADDRESS`. You can also name an organisation or one of your keys.")
 	cmd.Flags().StringVar(&l.limit, "limit", "20", "Show at most `N` records.")
-	cmd.Flags().StringVar(&l.after, "after", "", "Continue after this `POSITION`, which the command prints if there are more.")
+	cmd.Flags().StringVar(&l.after, "after", "", "Continue after this `POSITION`, which the command prints when there are more records.")
 	cmd.Flags().BoolVar(&l.reverse, "reverse", false, "Reverse the order.")
 	return l.withWide(l.withAPI(cmd))
 }

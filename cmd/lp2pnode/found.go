@@ -27,28 +27,32 @@ const (
 	deliverFor = 30 * time.Second
 )
 
-const aboutFound = `Found a closed ledger together with other organisations, and run its first node. NAME is the name
-of the ledger. The command prints one invitation. Send it to the others, who run lp2pnode join with it.
+const aboutFound = `Create a permissioned ledger called NAME together with other organisations, and run its first node.
+The command starts a genesis ceremony and prints a single invitation. Send the invitation to the
+other organisations, who pass it to lp2pnode join.
 
-When all have joined, everybody sees the same list and its genesis hash. Compare the hash with each
-of the others, for example by phone, and confirm it. Without a terminal, the command prints the list
-and exits. Run it again with --confirm then. If it is interrupted, the same command continues.
+When all have joined, everyone sees the same list of organisations and its genesis hash. Compare the
+hash directly with every other organisation, for example by phone, and then confirm it. Without a
+terminal, the command prints the list and exits, and you confirm by running it again with --confirm.
+If the ceremony is interrupted, repeat the command to continue.
 
-Each organisation gets a validator, the administration key admin, and the writer default. The others
-have to reach this machine: at a public address, in one local network, or at the address of --announce.
-The command takes the flags of a node. With --json, it prints one line for each step: the invitation,
-the list, and the start of the node.`
+Each organisation gets a validator, an administration key named admin, and a writer key named
+default. The others must be able to reach this machine at a public address, on the same local
+network, or at the address given with --announce.
+
+The command accepts the same flags as a node. With --json, it prints one line for each step: the
+invitation, the list, and the start of the node.`
 
 func newFound(c *cli) *cobra.Command {
 	p := newParticipant(c)
 	var with []string
 	cmd := &cobra.Command{
 		Use:     "found NAME",
-		Short:   "Found a closed ledger with other organisations, and run a node of it.",
+		Short:   "Create a permissioned ledger with other organisations.",
 		Long:    aboutFound,
 		Example: "  lp2pnode found union --organisation north --with east,south,west",
 	}
-	cmd.Flags().StringSliceVar(&with, "with", nil, "`NAMES` of the other organisations. Names are for ever.")
+	cmd.Flags().StringSliceVar(&with, "with", nil, "List the `NAMES` of the other founding organisations, separated by commas. They cannot be renamed later.")
 	return p.withFlags(cmd, func(ctx context.Context, args []string) error {
 		chainID := args[0]
 		if err := founding.CheckChainID(chainID); err != nil {
@@ -99,9 +103,9 @@ func (p *participant) withFlags(cmd *cobra.Command, run action) *cobra.Command {
 	f := cmd.Flags()
 	f.SortFlags = false
 	f.SetNormalizeFunc(bothSpellings)
-	organisation := f.String("organisation", "", "`NAME` of your organisation.")
-	confirm := f.String("confirm", "", "Genesis `HASH` of a founding, which you have compared with all others. With it, the command does not ask.")
-	administrator := f.String("administrator", "", "`ADDRESS` of an administration key on another machine. With it, the command makes no keys.")
+	organisation := f.String("organisation", "", "Take part as the organisation with this `NAME`.")
+	confirm := f.String("confirm", "", "Confirm this genesis `HASH` without a prompt, after comparing it with every other organisation.")
+	administrator := f.String("administrator", "", "Use the administration key with this `ADDRESS`, which is kept on another machine, instead of creating keys.")
 	f.BoolVar(&p.keys.noPassphrase, "no-passphrase", false, "Do not encrypt the new keys.")
 	return p.withResults(p.withSettings(p.keys.withPassphrase(cmd), func(ctx context.Context, args []string) (err error) {
 		if f.Changed("organisation") {

@@ -22,17 +22,17 @@ import (
 func newGenesis(c *cli) *cobra.Command {
 	show := c.withGenesis(&cobra.Command{
 		Use:     "show [FILE]",
-		Short:   "Show a genesis file. Without FILE, shows the built-in chain.",
+		Short:   "Show a genesis file, or that of the built-in chain if FILE is omitted.",
 		Example: "  lp2pnode genesis show",
 	}, func(params chain.Params) error { return printJSON(c.out, params) })
 	hash := c.withGenesis(&cobra.Command{
 		Use:     "hash [FILE]",
-		Short:   "Show the genesis hash. Nodes of one chain have the same hash.",
+		Short:   "Show the genesis hash, which is the same on all nodes of a chain.",
 		Example: "  lp2pnode genesis hash our-lab.json",
 	}, func(params chain.Params) error { return c.showf(genesisResult(params), "%s\n", genesisHash(params)) })
 	return group(&cobra.Command{
 		Use:     "genesis",
-		Short:   "Create and show genesis files. A genesis file defines a chain.",
+		Short:   "Create or inspect the genesis file that defines a chain.",
 		Example: "  lp2pnode genesis new our-lab.json --chain-id our-lab",
 	}, newGenesisNew(c), c.withJSON(show), c.withJSON(hash))
 }
@@ -90,18 +90,19 @@ func genesisHash(params chain.Params) chain.Hash {
 	return rules.Genesis().Hash
 }
 
-const aboutGenesisNew = `Create the genesis file of a new chain. Without FILE, prints it.
+const aboutGenesisNew = `Create the genesis file of a new chain. If FILE is omitted, the result goes to standard output.
 
-With --validator, these nodes make blocks final, and no node ever reverts a final block.
-lp2pnode validator address shows the address of a node. For a node on this machine, its data
-directory works too. With --consensus authority or stake, the validators also produce the blocks,
-and nobody mines. To choose, read lp2pnode help consensus.
+The nodes that you name with --validator finalize blocks, and no node ever reverts a finalized
+block. Identify each node by the address that lp2pnode validator address prints or, if it is on this
+machine, by its data directory. Under proof of authority or proof of stake (--consensus authority or
+stake), the validators also produce the blocks, so there is no mining. For a comparison, see
+lp2pnode help consensus.
 
-With --organisation, only the keys of organisations write, and receipts have their names.
-Read lp2pnode help organisations for more. For a closed ledger of several organisations, lp2pnode found
-does all of this.
+With --organisation, only the keys of organisations can write, and receipts name the organisation
+(see lp2pnode help organisations). For a permissioned ledger of several organisations, lp2pnode
+found sets all of this up for you.
 
-Validators and organisations can change later. Everything else in the file is permanent.`
+You can change the validators and organisations later, but everything else in the file is permanent.`
 
 func newGenesisNew(c *cli) *cobra.Command {
 	params := node.LANParams()
@@ -111,7 +112,7 @@ func newGenesisNew(c *cli) *cobra.Command {
 	var keep bool
 	cmd := &cobra.Command{
 		Use:   "new [FILE]",
-		Short: "Create the genesis file of a new chain. Without FILE, prints it.",
+		Short: "Create the genesis file of a new chain, or print it if FILE is omitted.",
 		Long:  aboutGenesisNew,
 		Example: `  lp2pnode genesis new our-lab.json --chain-id our-lab
   lp2pnode genesis new trust.json --validator 12D3KooW… --validator 12D3KooW… --consensus authority
@@ -140,22 +141,22 @@ func newGenesisNew(c *cli) *cobra.Command {
 	f := cmd.Flags()
 	f.SortFlags = false
 	f.SetNormalizeFunc(bothSpellings)
-	f.StringVar(&params.ChainID, "chain-id", params.ChainID, "`NAME` of the chain, of a-z, 0-9 and -.")
+	f.StringVar(&params.ChainID, "chain-id", params.ChainID, "Give the chain this `NAME`, which may contain a-z, 0-9 and -.")
 	f.BoolVar(&keep, "keep", false, "Do nothing if FILE exists.")
-	f.StringSliceVar(&validators, "validator", nil, "A node that makes blocks final: `ADDRESS[=POWER]`, or its data directory, like ./node1. You can repeat it.")
-	f.StringSliceVar(&organisations, "organisation", nil, "An organisation that may write, and its administration key: `NAME=ADDRESS`. You can repeat it.")
-	f.StringVar(&params.Consensus, "consensus", params.Consensus, "`KIND` of chain: pow (everybody mines), authority or stake (validators take turns).")
-	f.Uint64Var(&params.EpochBlocks, "epoch", 0, "With stake, the number of `BLOCKS` after which bonds change the voting powers. Without it, about a day.")
-	f.Uint64Var(&params.MinBond, "min-bond", 0, "With stake, the least bond of a validator in `UNITS`. Without it, 1.")
-	f.Uint64Var(&params.UnbondingBlocks, "unbonding", 0, "With stake, the number of `BLOCKS` until an unbonded amount is paid out. Without it, 14 epochs.")
-	f.DurationVar(&interval, "interval", params.BlockInterval(), "Average `TIME` between blocks, from 100ms to 24h.")
-	f.Uint64Var(&params.InitialDifficulty, "difficulty", params.InitialDifficulty, "Average number of `HASHES` to find the first block.")
-	f.Uint64Var(&params.RetargetWindow, "window", params.RetargetWindow, "Number of `BLOCKS` over which the difficulty adjusts, from 10 to 1000. 0 keeps it.")
-	f.Uint64Var(&params.Reward, "reward", params.Reward, "Reward for a block in `UNITS`.")
-	f.Uint64Var(&params.HalvingInterval, "halving", params.HalvingInterval, "Number of `BLOCKS` after which the reward halves. 0 keeps it.")
-	f.Uint64Var(&params.MaxBlockBytes, "max-block-bytes", params.MaxBlockBytes, "Largest `SIZE` of a block.")
-	f.Uint64Var(&params.MaxDataBytes, "max-data-bytes", params.MaxDataBytes, "Largest `SIZE` of the data of a transaction.")
-	f.StringSliceVar(&allocations, "allocate", nil, "Give an account units at the start: `ADDRESS=UNITS`. You can repeat it.")
+	f.StringSliceVar(&validators, "validator", nil, "Add a validator, given as `ADDRESS[=POWER]` or as a data directory such as ./node1. You can repeat this flag.")
+	f.StringSliceVar(&organisations, "organisation", nil, "Allow an organisation to write, given as `NAME=ADDRESS` with the address of its administration key. You can repeat this flag.")
+	f.StringVar(&params.Consensus, "consensus", params.Consensus, "Use this `KIND` of consensus: pow, in which everyone mines, or authority or stake, in which validators take turns.")
+	f.Uint64Var(&params.EpochBlocks, "epoch", 0, "Under proof of stake, update the voting power from the bonds after this many `BLOCKS`. The default is about a day.")
+	f.Uint64Var(&params.MinBond, "min-bond", 0, "Under proof of stake, require each validator to bond at least `UNITS` coins. The default is 1.")
+	f.Uint64Var(&params.UnbondingBlocks, "unbonding", 0, "Under proof of stake, pay out unbonded coins after this many `BLOCKS`. The default is 14 epochs.")
+	f.DurationVar(&interval, "interval", params.BlockInterval(), "Aim for this average `TIME` between blocks, from 100ms to 24h.")
+	f.Uint64Var(&params.InitialDifficulty, "difficulty", params.InitialDifficulty, "Require this many `HASHES` on average to mine the first block.")
+	f.Uint64Var(&params.RetargetWindow, "window", params.RetargetWindow, "Adjust the difficulty over this many `BLOCKS`, from 10 to 1000. Use 0 for a constant difficulty.")
+	f.Uint64Var(&params.Reward, "reward", params.Reward, "Pay a reward of `UNITS` coins for each block.")
+	f.Uint64Var(&params.HalvingInterval, "halving", params.HalvingInterval, "Halve the reward after this many `BLOCKS`. Use 0 for a constant reward.")
+	f.Uint64Var(&params.MaxBlockBytes, "max-block-bytes", params.MaxBlockBytes, "Limit each block to this `SIZE`.")
+	f.Uint64Var(&params.MaxDataBytes, "max-data-bytes", params.MaxDataBytes, "Limit the data of each transaction to this `SIZE`.")
+	f.StringSliceVar(&allocations, "allocate", nil, "Allocate coins to an account at genesis, given as `ADDRESS=UNITS`. You can repeat this flag.")
 	return c.withResults(cmd)
 }
 

@@ -20,7 +20,7 @@ func addHelpCommands(root *cobra.Command) {
 	root.InitDefaultCompletionCmd()
 	completion, _, _ := root.Find([]string{"completion"})
 	completion.GroupID, completion.Example = "Help", "  source <(lp2pnode completion bash)"
-	completion.Short = "Print a script that completes commands in your shell."
+	completion.Short = "Print a completion script for your shell."
 	for _, shell := range completion.Commands() {
 		shell.Example = "  " + shell.CommandPath()
 	}
@@ -156,7 +156,7 @@ func newExplain(c *cli) *cobra.Command {
 	return c.withJSON(&cobra.Command{
 		Use:     "explain MESSAGE",
 		Short:   "Explain an error message, and say what to do about it.",
-		Long:    "Explain a message of lp2pnode, a rule of the chain, or the reason why a peer was refused.",
+		Long:    "Explain a message from lp2pnode, a consensus rule, or the reason why a peer was refused.",
 		Example: "  lp2pnode explain 'rule nonce: want 3, got 5'",
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(_ *cobra.Command, args []string) error {

@@ -19,6 +19,7 @@ var manualPages = map[string]string{
 	"writer": "organisations", "organisation": "organisations", "approve": "validators", "expel": "validators", "validator": "validators",
 	"config": "configuration", "genesis": "by-hand", "backup": "backups", "restore": "backups", "chain": "backups", "ban": "defence",
 	"pool": "consensus", "lab": "classroom", "explain": "errors",
+	"run": "first-network", "peers": "networks", "status": "monitoring", "version": "compatibility",
 }
 
 // addSections adds the commands to root, under the headings and in the order of lp2pnode help all.

@@ -77,7 +77,7 @@ func (h *helper) showAll() {
 	}
 	h.root.InitDefaultHelpFlag()
 	parts = append(parts, h.allFlags(h.root)...)
-	h.print(append(parts, manual.Wrap("Each flag of the node is also a variable, such as LP2P_DATA_DIR, and a key in the --config file.", h.width())))
+	h.print(append(parts, manual.Wrap("You can also set each flag of the node through an environment variable, such as LP2P_DATA_DIR, or in the --config file.", h.width())))
 }
 
 func (h *helper) print(parts []string) {

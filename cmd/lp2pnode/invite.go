@@ -25,14 +25,14 @@ func newInvite(c *cli) *cobra.Command {
 	var uses int
 	cmd := &cobra.Command{
 		Use:   "invite",
-		Short: "Print an invitation with which others join the network of a running node.",
-		Long: `Print an invitation with which others join the network of a running node. Send it to them, for
-example in a chat. They type lp2pnode join and the invitation. Anybody who has it can join until
-it has expired or is used up.`,
+		Short: "Print an invitation to the network of a running node.",
+		Long: `Print an invitation to the network of a running node. Send it to the people who should join, for
+example in a chat, and have them pass it to lp2pnode join. Anyone who has the invitation can join
+until it expires or is used up.`,
 		Example: "  lp2pnode invite\n  lp2pnode invite --for 1h --uses 30",
 	}
-	cmd.Flags().DurationVar(&validFor, "for", 24*time.Hour, "`DURATION` for which the invitation is valid.")
-	cmd.Flags().IntVar(&uses, "uses", 1, "`NUMBER` of nodes that may join.")
+	cmd.Flags().DurationVar(&validFor, "for", 24*time.Hour, "Let the invitation expire after this `DURATION`.")
+	cmd.Flags().IntVar(&uses, "uses", 1, "Allow this `NUMBER` of nodes to join.")
 	cmd.AddCommand(newInviteList(c), newInviteRevoke(c))
 	return c.withNode(cmd, func(ctx context.Context, node *client.Client, _ []string) error {
 		if validFor < time.Second || validFor > invite.MaxTime || uses < 1 || uses > invite.MaxUses {
@@ -110,7 +110,7 @@ func printInvitations(out *printer, list []client.Invitation) {
 func newInviteRevoke(c *cli) *cobra.Command {
 	return c.withAdmin(&cobra.Command{
 		Use:     "revoke INVITATION",
-		Short:   "End an invitation, by its id from lp2pnode invite list. Nodes that have joined stay.",
+		Short:   "Revoke an invitation by its ID from lp2pnode invite list. Nodes that have already joined are not affected.",
 		Example: "  lp2pnode invite revoke 12D3KooW…",
 	}, func(ctx context.Context, node *client.Client, args []string) error {
 		if revoked, err := node.RevokeInvitation(ctx, args[0]); err != nil {
@@ -126,17 +126,18 @@ func newJoin(c *cli) *cobra.Command {
 	p := newParticipant(c)
 	cmd := &cobra.Command{
 		Use:   "join INVITATION",
-		Short: "Join a network with an invitation, and run a node of it.",
-		Long: `Join a network with an invitation, and run a node of it. INVITATION comes from lp2pnode invite on a
-node of the network. The command takes the flags of a node. You need it once. After that, start
-the node with the command that it prints.
+		Short: "Join a network with an invitation, and run a node.",
+		Long: `Join a network and run a node, using an INVITATION that one of the network's nodes created with
+lp2pnode invite. The command accepts the same flags as a node. You only need to join once;
+afterwards, start the node with the command that join prints.
 
-If INVITATION comes from lp2pnode found, pass the name of your organisation too. The command then
-makes your keys, waits for the others, and asks you to confirm the genesis hash. lp2pnode found --help
-says more.
+If INVITATION comes from lp2pnode found, also pass your organisation's name with --organisation. The
+command then creates your keys, waits for the other organisations, and asks you to confirm the
+genesis hash. See lp2pnode found --help for details of this genesis ceremony.
 
-With --organisation and an invitation of lp2pnode invite, a further organisation asks to be admitted.
-The command makes its keys, and prints a line for the operators, who run lp2pnode approve.`,
+To ask an existing ledger to admit your organisation, use --organisation with an invitation from
+lp2pnode invite. The command creates your keys and prints a one-line request, which the ledger's
+operators pass to lp2pnode approve.`,
 		Example: "  lp2pnode join lp2p1…\n  lp2pnode join lp2pf1… --organisation east",
 	}
 	return p.withFlags(cmd, func(ctx context.Context, args []string) error {

@@ -33,12 +33,12 @@ func newKey(c *cli) *cobra.Command {
 		Short: "Create, list, export and import the keys that sign your transactions.",
 		Long: `Create, list, export and import the keys that sign your transactions.
 
-Other people see the address of a key in your records, and can pay to it. Keys are files below
-keys in the data directory, each encrypted with a passphrase. The node's own key is not one
-of them. lp2pnode key add names a key that stays in ssh-agent.
+Each key has a public address, which appears in your records and can receive payments. Keys are
+stored as files under keys in the data directory, each encrypted with a passphrase, and are separate
+from the node's own key. To use a key that stays in ssh-agent, run lp2pnode key add.
 
-A command asks for a passphrase on the terminal, unless --passphrase-file or LP2P_PASSPHRASE
-provides it.`,
+Commands prompt for the passphrase on the terminal, unless you provide it through --passphrase-file
+or LP2P_PASSPHRASE.`,
 		Example: "  lp2pnode key new",
 	}, newKeyNew(k), newKeyList(k), newKeyShow(k), newKeyExport(k), newKeyImport(k), newKeyAdd(k))
 }
@@ -72,7 +72,7 @@ func printKeys(out *printer, entries []keys.Entry) {
 func newKeyShow(k *keyring) *cobra.Command {
 	return k.withDataDir(k.withJSON(&cobra.Command{
 		Use:     "show [KEY]",
-		Short:   "Show the address and the file of a key, but not the secret.",
+		Short:   "Show a key's address and file, without revealing the private key.",
 		Example: "  lp2pnode key show alice",
 	}), func(_ context.Context, args []string) error {
 		return show(k.cli, printKey)(k.choose(first(args)))
@@ -89,7 +89,7 @@ func printKey(out *printer, e keys.Entry) {
 func newKeyNew(k *keyring) *cobra.Command {
 	return k.withNewKey(&cobra.Command{
 		Use:     "new [NAME]",
-		Short:   "Create a key. Without NAME, its name is default.",
+		Short:   "Create a key, which is named default if NAME is omitted.",
 		Example: "  lp2pnode key new\n  lp2pnode key new alice",
 	}, func(ctx context.Context, args []string) error {
 		name := cmp.Or(first(args), defaultKey)
@@ -130,13 +130,13 @@ func newKeyExport(k *keyring) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "export [KEY]",
 		Short: "Print a key, encrypted with its passphrase.",
-		Long: `Print a key as age text, encrypted with its passphrase. lp2pnode key import and the
-program age can read it. With --no-passphrase, the command prints the secret itself: base64 of
-libp2p's form.`,
+		Long: `Print a key in age's text format, encrypted with its passphrase. Both lp2pnode key import and the
+age program can read this format. With --no-passphrase, the command prints the unencrypted private
+key in libp2p's format, encoded as base64.`,
 		Example: "  lp2pnode key export alice --out alice.age",
 	}
-	path := cmd.Flags().String("out", "", "New `FILE` that only you can read. Without it, the command prints the key.")
-	unencrypted := cmd.Flags().Bool("no-passphrase", false, "Export the secret without encryption.")
+	path := cmd.Flags().String("out", "", "Write the key to this new `FILE`, which only you can read, instead of standard output.")
+	unencrypted := cmd.Flags().Bool("no-passphrase", false, "Export the private key without encryption.")
 	return k.withDataDir(k.withPassphrase(k.withJSON(cmd)), func(ctx context.Context, args []string) error {
 		entry, err := k.choose(first(args))
 		if err != nil {
@@ -177,9 +177,9 @@ func newKeyImport(k *keyring) *cobra.Command {
 	return k.withNewKey(&cobra.Command{
 		Use:   "import NAME FILE",
 		Short: "Import a key from a file, or from standard input (-).",
-		Long: `Import a key from a file: age text, base64 of libp2p's form, an Ed25519 seed of 64 hex
-digits, a node.key, or a file of another keys directory. An encrypted key keeps its
-passphrase, unless you add --no-passphrase.`,
+		Long: `Import a key from a file. The command accepts age's text format, a libp2p key in base64, an Ed25519
+seed of 64 hex digits, a node.key, or a file from another keys directory. An encrypted key keeps its
+passphrase unless you pass --no-passphrase.`,
 		Example: "  lp2pnode key import miner ~/.local/share/lp2pnode/node.key",
 	}, func(ctx context.Context, args []string) error {
 		name, path := args[0], args[1]
@@ -232,7 +232,7 @@ type keyring struct {
 
 // withPassphrase adds the flag of commands that unlock a key.
 func (k *keyring) withPassphrase(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().StringVar(&k.passphraseFile, "passphrase-file", "", "`FILE` with the passphrase.")
+	cmd.Flags().StringVar(&k.passphraseFile, "passphrase-file", "", "Read the passphrase from this `FILE`.")
 	return cmd
 }
 

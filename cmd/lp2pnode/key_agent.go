@@ -16,15 +16,16 @@ import (
 func newKeyAdd(k *keyring) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add NAME",
-		Short: "Give a name to an Ed25519 key in ssh-agent, so that commands can sign with it.",
-		Long: `Give a name to an Ed25519 key in ssh-agent, so that commands can sign with it. The secret
-stays in the agent. Commands find the agent through SSH_AUTH_SOCK.
+		Short: "Register an Ed25519 key in ssh-agent under a name, so that commands can sign with it.",
+		Long: `Register an Ed25519 key in ssh-agent under a name, so that commands can sign with it. The private
+key stays in the agent, which commands find through SSH_AUTH_SOCK.
 
-Use a key that does not log in anywhere: every machine to which you forward the agent can sign
-with it. Give each machine its own key: two that record equal texts may get one record.`,
+Choose a key that you do not use for logins, because every machine to which you forward the agent
+can sign with it. Give each machine its own key, since two machines that record the same text with
+the same key may end up with a single record.`,
 		Example: "  lp2pnode key add clerk --ssh-agent SHA256:…",
 	}
-	id := cmd.Flags().String("ssh-agent", "", "`FINGERPRINT` or comment of the key, as ssh-add -l shows it.")
+	id := cmd.Flags().String("ssh-agent", "", "Use the key with this `FINGERPRINT` or comment, as shown by ssh-add -l.")
 	return k.withDataDir(k.withJSON(cmd), func(ctx context.Context, args []string) error {
 		if *id == "" {
 			return usagef("--ssh-agent is missing: pass a fingerprint that ssh-add -l shows; to create a key in a file, use lp2pnode key new")

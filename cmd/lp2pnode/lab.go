@@ -21,23 +21,24 @@ func newLab(c *cli) *cobra.Command {
 	cfg := lab.Config{Nodes: 6, Interval: 3 * time.Second}
 	cmd := &cobra.Command{
 		Use:   "lab",
-		Short: "Run several nodes in one process, to try what happens if they are split or attacked.",
-		Long: `Run a network of several real nodes in one process, and show it in a browser. Buttons split the
-network, join it, add a miner, slow a link, stop a node, spend units twice, and attack the chain
-with more than half of the hash power. Each says what to look for, and then what happened.
+		Short: "Run several nodes in one process to experiment with partitions and attacks.",
+		Long: `Run a network of real nodes in one process, and show it in a browser. Buttons let you partition and
+reconnect the network, add a miner, slow down a link, stop a node, attempt a double spend, and
+attack the chain with a majority of the hash power. Each experiment tells you what to look for, and
+then explains what happened.
 
-The network is simulated and the chain is in memory. With --validators, the nodes make blocks
-final, and the attack fails.`,
+The network is simulated, and the chain is kept in memory. With --validators, the nodes finalize
+blocks, so the attack fails.`,
 		Example: "  lp2pnode lab\n  lp2pnode lab --nodes 8 --validators",
 	}
-	cmd.Flags().IntVar(&cfg.Nodes, "nodes", cfg.Nodes, fmt.Sprintf("`NUMBER` of nodes, 2 to %d.", lab.MaxNodes))
-	cmd.Flags().BoolVar(&cfg.Validators, "validators", false, "The nodes are validators, which make blocks final.")
-	cmd.Flags().DurationVar(&cfg.Interval, "interval", cfg.Interval, "`TIME` between two blocks, on average.")
+	cmd.Flags().IntVar(&cfg.Nodes, "nodes", cfg.Nodes, fmt.Sprintf("Run this `NUMBER` of nodes, from 2 to %d.", lab.MaxNodes))
+	cmd.Flags().BoolVar(&cfg.Validators, "validators", false, "Run the nodes as validators, which finalize blocks.")
+	cmd.Flags().DurationVar(&cfg.Interval, "interval", cfg.Interval, "Aim for this average `TIME` between blocks.")
 	c.withSettings(cmd, func(ctx context.Context, _ []string) error { return runLab(ctx, c, cfg, nil) }, "api")
 	return group(cmd, c.withSettings(&cobra.Command{
 		Use:   "run SCENARIO",
-		Short: "Do the steps of a file, and print what happened.",
-		Long: `Do the steps of a file in a new network of nodes, print what happened, and stop. The file is TOML:
+		Short: "Run a scenario file, and print what happened.",
+		Long: `Run a scenario on a new network, print what happened, and exit. The scenario is a TOML file:
 
     nodes = 6
     validators = false
@@ -54,7 +55,7 @@ final, and the attack fails.`,
 
 The same seed gives the miners the same random numbers, but timing can still change the blocks.
 The actions are split, join, add, slow, spend, cheat and stop.
-slow and stop take a node = "NAME".`,
+For slow and stop, choose the node with node = "NAME".`,
 		Example: "  lp2pnode lab run scenario.toml",
 	}, func(ctx context.Context, args []string) error {
 		raw, err := readInput(args[0], c.in, 1<<20)
@@ -111,7 +112,7 @@ func runLab(ctx context.Context, c *cli, cfg lab.Config, steps []lab.Step) (err 
 func newOpen(c *cli) *cobra.Command {
 	return c.withNode(&cobra.Command{
 		Use:     "open",
-		Short:   "Open the web page of a running node in your browser.",
+		Short:   "Open the web UI of a running node in your browser.",
 		Example: "  lp2pnode open",
 	}, func(ctx context.Context, node *client.Client, _ []string) error {
 		status, err := authorize(ctx, node)

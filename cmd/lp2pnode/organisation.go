@@ -19,8 +19,9 @@ import (
 
 const aboutVotes = `
 
-The vote takes effect once validators with more than two thirds of the power have cast the same
-one. A validator has one open vote on organisations, so its next vote replaces this one.`
+The vote takes effect once validators with more than two thirds of the voting power have cast the
+same vote. Each validator can have only one open vote on organisations, so its next vote replaces
+this one.`
 
 func newOrganisation(c *cli) *cobra.Command {
 	return group(&cobra.Command{
@@ -136,8 +137,8 @@ func newOrganisationAdmit(c *cli) *cobra.Command {
 	return c.withVote(&cobra.Command{
 		Use:   "admit LINE",
 		Short: "Vote to admit a new organisation.",
-		Long: `Vote to admit a new organisation. It makes its administration key, runs lp2pnode writer request
-with that key, and sends the line to the validators.` + aboutLine + aboutVotes,
+		Long: `Vote to admit a new organisation. The organisation first creates its administration key, runs
+lp2pnode writer request with that key, and sends the resulting line to the validators.` + aboutLine + aboutVotes,
 		Example: "  lp2pnode organisation admit fifth:12D3KooW…:5f0c…\n  lp2pnode organisation admit request.txt",
 	}, func(s *sender, all *client.Organisations, arg string) (chain.OrganisationBallot, string, error) {
 		q, err := s.readRequest(arg, "")
@@ -161,10 +162,10 @@ func checkNewName(all *client.Organisations, q chain.WriterRequest) error {
 func newOrganisationReplaceKey(c *cli) *cobra.Command {
 	return c.withVote(&cobra.Command{
 		Use:   "replace-key LINE",
-		Short: "Vote to replace the lost or stolen administration key of an organisation.",
-		Long: `Vote to replace the lost or stolen administration key of an organisation. It makes a new key,
-runs lp2pnode writer request with that key, and sends the line to the validators. The old key is
-then retired, and the writers stay.` + aboutLine + aboutVotes,
+		Short: "Vote to replace an organisation's lost or compromised administration key.",
+		Long: `Vote to replace an organisation's lost or compromised administration key. The organisation first
+creates a new key, runs lp2pnode writer request with it, and sends the resulting line to the
+validators. The replacement retires the old key, and does not affect the organisation's writers.` + aboutLine + aboutVotes,
 		Example: "  lp2pnode organisation replace-key north:12D3KooW…:5f0c…\n  lp2pnode organisation replace-key request.txt",
 	}, func(s *sender, all *client.Organisations, arg string) (chain.OrganisationBallot, string, error) {
 		q, err := s.readRequest(arg, "")
@@ -180,10 +181,10 @@ then retired, and the writers stay.` + aboutLine + aboutVotes,
 func newOrganisationRemove(c *cli) *cobra.Command {
 	return c.withVote(&cobra.Command{
 		Use:   "remove NAME",
-		Short: "Vote to remove an organisation for ever.",
-		Long: `Vote to remove an organisation for ever. None of its keys writes afterwards, and nobody can use
-its name again. Its records and their receipts keep the name. Its node stays a validator and a
-member, so if it has one, run lp2pnode expel instead.` + aboutVotes,
+		Short: "Vote to remove an organisation permanently.",
+		Long: `Vote to remove an organisation permanently. Its keys can no longer write, and its name cannot be
+reused, although existing records and receipts still show the name. If the organisation runs a node,
+use lp2pnode expel instead, because this command leaves that node a validator and a member.` + aboutVotes,
 		Example: "  lp2pnode organisation remove fifth",
 	}, func(_ *sender, all *client.Organisations, arg string) (chain.OrganisationBallot, string, error) {
 		o, err := activeOrganisation(all, arg)

@@ -17,7 +17,7 @@ import (
 func newPeers(c *cli) *cobra.Command {
 	return c.withNode(c.withWide(&cobra.Command{
 		Use:     "peers",
-		Short:   "List the peers of a running node, and say why others left or were refused.",
+		Short:   "List a node's peers, and why others left or were refused.",
 		Example: "  lp2pnode peers",
 	}), func(ctx context.Context, node *client.Client, _ []string) error {
 		return show(c, printPeers)(node.Peers(ctx))
@@ -77,12 +77,12 @@ func reasonText(reason, detail string) string {
 func newBan(c *cli) *cobra.Command {
 	return group(&cobra.Command{
 		Use:   "ban",
-		Short: "List, add and remove bans of peers.",
-		Long: `List, add and remove bans of peers.
+		Short: "List, add and remove peer bans.",
+		Long: `List, add and remove peer bans.
 
-The node does not connect to a banned peer until the ban ends. It automatically bans peers
-that break the rules of the protocol, for an hour at first, then for longer. Bans are by
-peer id, not by IP address, and survive a restart.`,
+The node does not connect to a banned peer until the ban expires. Peers that violate the protocol
+are banned automatically, for an hour at first and for longer if they do it again. Bans apply to
+peer IDs rather than IP addresses, and survive a restart.`,
 		Example: "  lp2pnode ban list",
 	}, newBanList(c), newBanAdd(c), newBanRemove(c))
 }
@@ -113,11 +113,11 @@ func newBanAdd(c *cli) *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
 		Use:     "add PEER",
-		Short:   "Ban a peer by its peer id.",
+		Short:   "Ban a peer by its peer ID.",
 		Example: "  lp2pnode ban add 12D3KooW… --for 720h --reason 'sends spam'",
 	}
-	cmd.Flags().DurationVar(&duration, "for", 24*time.Hour, "`DURATION` of the ban, such as 90m or 720h.")
-	cmd.Flags().StringVar(&reason, "reason", "", "`TEXT` for the list of bans.")
+	cmd.Flags().DurationVar(&duration, "for", 24*time.Hour, "Ban the peer for this `DURATION`, such as 90m or 720h.")
+	cmd.Flags().StringVar(&reason, "reason", "", "Show this `TEXT` as the reason in the list of bans.")
 	return c.withNode(cmd, func(ctx context.Context, node *client.Client, args []string) error {
 		if duration < time.Second {
 			return usagef("--for: want at least 1s, got %s", duration)
@@ -150,7 +150,7 @@ func (c *cli) confirmBan(ctx context.Context, node *client.Client, peer chain.Ad
 func newBanRemove(c *cli) *cobra.Command {
 	return c.withAdmin(&cobra.Command{
 		Use:     "remove PEER",
-		Short:   "Remove the ban of a peer, and forget what it did.",
+		Short:   "Lift a peer's ban, and forget its past offences.",
 		Example: "  lp2pnode ban remove 12D3KooW…",
 	}, func(ctx context.Context, node *client.Client, args []string) error {
 		if removed, err := node.Unban(ctx, args[0]); err != nil {
@@ -165,24 +165,27 @@ func newBanRemove(c *cli) *cobra.Command {
 func newMember(c *cli) *cobra.Command {
 	list := c.withAdmin(&cobra.Command{
 		Use:     "list",
-		Short:   "List the members.",
+		Short:   "List the members of the network.",
 		Example: "  lp2pnode member list",
 	}, func(ctx context.Context, node *client.Client, _ []string) error {
 		return show(c, printMembers)(node.Members(ctx))
 	})
 	add := c.withAdmin(&cobra.Command{
 		Use:   "add PEER",
-		Short: "Add a node by its peer id. lp2pnode invite does this for you.",
-		Long: `Add a node by its peer id. lp2pnode invite does this for you. Without an invitation, start the
-new node with --members-only and the address of a member (--bootstrap). It gets the member list
-from there. Until then, it admits only its bootstrap peers.`,
+		Short: "Add a member by its peer ID, as an invitation does automatically.",
+		Long: `Add a node to the member list by its peer ID. If you use lp2pnode invite, this happens
+automatically.
+
+To join without an invitation, start the new node with --members-only, and pass a member's address
+with --bootstrap. The new node fetches the member list from that member, and admits only its
+bootstrap peers until it has the list.`,
 		Example: "  lp2pnode member add 12D3KooW…",
 	}, func(ctx context.Context, node *client.Client, args []string) error {
 		return show(c, printMembers)(node.AddMember(ctx, args[0]))
 	})
 	remove := c.withAdmin(&cobra.Command{
 		Use:     "remove PEER",
-		Short:   "Remove a node by its peer id. All members disconnect it, and its invitation ends.",
+		Short:   "Remove a member by its peer ID. All members disconnect from it, and its invitation is revoked.",
 		Example: "  lp2pnode member remove 12D3KooW…",
 	}, func(ctx context.Context, node *client.Client, args []string) error {
 		v, err := node.Validators(ctx) // fails on a chain without validators
@@ -193,11 +196,11 @@ from there. Until then, it admits only its bootstrap peers.`,
 	})
 	return group(&cobra.Command{
 		Use:   "member",
-		Short: "List, add and remove the members of a closed group: the nodes that it admits.",
-		Long: `List, add and remove the members of a closed group: the nodes that it admits.
+		Short: "List, add and remove the member nodes of a permissioned network.",
+		Long: `List, add and remove the members of a permissioned network, which are the only nodes that it admits.
 
-The first node of the group starts with --members-only and owns it. Only on this node can you
-invite others, and change the list. All members use a change within seconds.`,
+The first node starts with --members-only and becomes the network's owner. Only the owner can invite
+other nodes and change the member list. Changes reach all members within seconds.`,
 		Example: "  lp2pnode member list",
 	}, list, add, remove)
 }

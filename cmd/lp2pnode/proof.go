@@ -29,7 +29,7 @@ import (
 type proofTarget string
 
 func (t *proofTarget) addFlag(cmd *cobra.Command) {
-	cmd.Flags().StringVar((*string)(t), "proof", "", "New HTML `FILE` that proves the record in a browser. In a directory, it is named after the document.")
+	cmd.Flags().StringVar((*string)(t), "proof", "", "Write an HTML proof, which can be checked in a browser, to this new `FILE`. If you pass a directory, the proof is named after the document.")
 }
 
 func (t proofTarget) isDir() bool {
@@ -128,18 +128,20 @@ func newPack(c *cli) *cobra.Command {
 	p := &packer{cli: c}
 	cmd := &cobra.Command{
 		Use:   "pack RECEIPT",
-		Short: "Make a proof from a receipt that you have: one HTML file that checks it in a browser.",
-		Long: `Make a proof from a receipt that you have: one HTML file with the receipt, the genesis file and
-a checker. RECEIPT may be of any kind: that of one record, of an archive, a log or one item, or an
-earlier proof. The proof shows all that RECEIPT shows, such as each name of an archive.
+		Short: "Pack an existing receipt into an HTML proof that can be checked in a browser.",
+		Long: `Pack an existing receipt into an HTML proof, a single file that contains the receipt, the genesis
+file and the browser verifier. RECEIPT may be the receipt of a record, an archive, a log or a single
+item, or an earlier HTML proof. The proof discloses everything in RECEIPT, such as every path in an
+archive.
 
-With --tlog-proof, the proof also carries what witnesses have cosigned. People check that against
-their own policy, so a proof has none. With --genesis FILE the command needs no node.`,
+With --tlog-proof, the proof also carries the checkpoint that witnesses have cosigned. It contains
+no policy, because recipients check the cosignatures against their own. With --genesis FILE, the
+command does not need a node.`,
 		Example: "  lp2pnode receipt pack report.json --proof report.html\n  lp2pnode receipt extract archive.jsonl 2025/report.pdf | lp2pnode receipt pack - --proof .",
 	}
 	p.target.addFlag(cmd)
-	cmd.Flags().StringVar(&p.genesis, "genesis", "", "Genesis `FILE` of the chain.")
-	cmd.Flags().StringVar(&p.tlogProof, "tlog-proof", "", "`FILE` that lp2pnode checkpoint proof has written for RECEIPT.")
+	cmd.Flags().StringVar(&p.genesis, "genesis", "", "Use this genesis `FILE` instead of asking a node.")
+	cmd.Flags().StringVar(&p.tlogProof, "tlog-proof", "", "Include this `FILE`, which lp2pnode checkpoint proof wrote for RECEIPT.")
 	return c.withSettings(c.withAPI(cmd), func(ctx context.Context, args []string) error {
 		if !cmd.Flags().Changed("proof") {
 			return usagef("--proof is missing: pass a new file, or a directory for it")

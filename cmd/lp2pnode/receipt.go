@@ -21,15 +21,16 @@ func newReceipt(c *cli) *cobra.Command {
 	var proof proofTarget
 	cmd := &cobra.Command{
 		Use:   "receipt ID",
-		Short: "Get the receipt of a transaction, which proves it without a node.",
-		Long: `Get the receipt of a transaction. Everybody who knows the hash of its last block can check it
-with lp2pnode verify. On a chain with validators, the genesis file is enough. The command waits
-until the transaction is final there, and elsewhere until it has 6 confirmations.
+		Short: "Get a receipt, which proves a transaction offline.",
+		Long: `Get the receipt of a transaction. Anyone who knows the hash of the receipt's last block can check it
+with lp2pnode verify, and on a chain with validators the genesis file is sufficient. The command
+waits until the transaction is finalized or, on a chain without validators, has 6 confirmations.
 
-With --at, the receipt leads to a later block of your choice, such as one whose hash was
-published. The command then does not wait.
+With --at, the receipt leads to a later block of your choice, such as one whose hash has been
+published. In that case, the command does not wait.
 
---proof writes the receipt as one HTML file, which people can check in a browser.`,
+With --proof, the receipt is written as an HTML proof, a single file that can be checked in a
+browser.`,
 		Example: "  lp2pnode receipt ID --out report.json\n  lp2pnode receipt ID --proof report.html\n  lp2pnode receipt ID --at HASH --out report.json",
 		Args: func(_ *cobra.Command, args []string) error { // checkArgs would take the second for a command
 			switch {
@@ -41,7 +42,7 @@ published. The command then does not wait.
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&out, "out", "", "New `FILE` for the receipt. Without it, the command prints the receipt.")
+	cmd.Flags().StringVar(&out, "out", "", "Write the receipt to this new `FILE` instead of standard output.")
 	cmd.Flags().StringVar(&at, "at", "", "Make the receipt lead to the `BLOCK` with this height or hash.")
 	proof.addFlag(cmd)
 	return c.withNode(group(cmd, newExtract(c), newErase(c), newTrim(c), newPack(c)), func(ctx context.Context, node *client.Client, args []string) error {

@@ -13,18 +13,19 @@ import (
 	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
 
-const aboutTrim = `Copy the receipt file of a log without the last lines that have no receipt. Use it if no further
-receipt will come, because the key is revoked. The command needs no node, and does not change FILE.
+const aboutTrim = `Copy a log's receipt file, leaving out the trailing lines that have no receipt. This is useful when
+the key has been revoked, so that those lines will never get one. The command does not need a node,
+and does not modify FILE.
 
-With --file and --file-out, it also copies the proved lines of the log, and the links of that log
-to its series. The copies are VALID together, so you can give them to an auditor while
-record --follow goes on.`
+With --file and --file-out, it also copies the proved lines of the log, and the links between that
+log and its series. Together, the copies verify as VALID, so you can give them to an auditor while
+record --follow keeps running.`
 
 func newTrim(c *cli) *cobra.Command {
 	var from, to audit.Pair
 	cmd := &cobra.Command{
 		Use:     "trim FILE",
-		Short:   "Copy the receipt file of a log without the last lines that have no receipt.",
+		Short:   "Copy a log's receipt file without the trailing lines that have no receipt.",
 		Long:    aboutTrim,
 		Example: "  lp2pnode receipt trim app.jsonl --out proved.jsonl\n  lp2pnode receipt trim app.jsonl --out audit.jsonl --file app.log --file-out audit.log",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -50,9 +51,9 @@ func newTrim(c *cli) *cobra.Command {
 			return c.showf(map[string]any{"file": to.Receipt, "lines": lines}, "wrote %s, which proves the log up to line %d\n", to.Receipt, lines)
 		},
 	}
-	cmd.Flags().StringVar(&to.Receipt, "out", "", "New `FILE` for the copy.")
-	cmd.Flags().StringVar(&from.Log, "file", "", "Log `FILE` whose proved lines to copy too. It may be compressed.")
-	cmd.Flags().StringVar(&to.Log, "file-out", "", "New `FILE` for those lines.")
+	cmd.Flags().StringVar(&to.Receipt, "out", "", "Write the trimmed receipt file to this new `FILE`.")
+	cmd.Flags().StringVar(&from.Log, "file", "", "Also copy the proved lines of this log `FILE`, which may be compressed.")
+	cmd.Flags().StringVar(&to.Log, "file-out", "", "Write the proved lines of the log to this new `FILE`.")
 	return c.withJSON(cmd)
 }
 

@@ -22,35 +22,36 @@ func newRecord(c *cli) *cobra.Command {
 		Use:   "record [FILE...]",
 		Args:  recordArgs,
 		Short: "Record a file, a directory, a log or a text.",
-		Long: `Record the name, size and SHA-256 of a file in the chain, or with --text a text. Every node
-keeps a record, and nobody can remove it. If FILE is a directory, the command records each
-file in it and below it, and names what it leaves out. If FILE is -, it reads standard input.
-You can name several files. A file .lp2pignore at the top of a directory lists what to leave out.
+		Long: `Record a file's name, size and SHA-256 hash on the chain, or record a text with --text. Every node
+stores the record, and it cannot be deleted. You can pass several files, or - for standard input. If
+FILE is a directory, the command records its files recursively, and reports any that it skips. To
+exclude files, list them in a file named .lp2pignore at the top of the directory.
 
-With --receipt, a directory becomes an archive: its files are one batch, and one record has their
-salted root. With --lines, the command records a log, in about one batch for each block. Names and
-lines stay in the receipt file, so lp2pnode find cannot see them. If you lose that file, nobody can
-make it again. With --receipts, each changed state of a directory gets a receipt file in that folder.
-To learn more, read lp2pnode help archives and lp2pnode help logs.
+With --receipt, a directory is recorded as an archive: its files form one batch, and a single record
+holds their salted Merkle root. With --receipts, each new version of the directory gets its own
+receipt file in the given folder. With --lines, the command records a log, in about one batch per
+block. The names and lines of a batch are stored only in the receipt file, so lp2pnode find cannot
+see them, and a lost receipt file cannot be recreated. For details, see lp2pnode help archives and
+lp2pnode help logs.
 
-Your key records a file only once, so you can repeat a command that was interrupted. After
---text, --again or standard input, use --resume instead.
+Your key records each file only once, so it is safe to repeat an interrupted command. If you used
+--text, --again or standard input, continue with --resume instead.
 
-The state "recorded" means that the record is final, or has 6 confirmations on a chain without
-validators. Until then it is "pending". The command waits if validators can make it final
-within seconds, and always with --wait or --receipt. A receipt proves the record to people
-without a node. --proof writes it as one HTML file, which they can open in a browser.`,
+A record is shown as "pending" until it is finalized or, on a chain without validators, has 6
+confirmations. It is then shown as "recorded". The command waits for this if validators can finalize
+the record within seconds, or if you pass --wait or --receipt. A receipt proves the record to people
+who have no node, and --proof writes it as a single HTML file that they can open in a browser.`,
 		Example: "  lp2pnode record report.pdf --receipt report.json\n  lp2pnode record report.pdf --proof report.html\n  lp2pnode record archive --receipt archive.jsonl\n  lp2pnode record app.log --lines --follow --receipt app.jsonl\n  lp2pnode record --text 'experiment 7: 23.5 °C'",
 	}
 	r := &recorder{cli: c}
-	cmd.Flags().StringVar(&r.text, "text", "", "Record this `TEXT` and no file.")
-	cmd.Flags().StringVar(&r.subject, "subject", "", "Public `NAME` of what the record is about. It replaces your last record with this name.")
-	cmd.Flags().BoolVar(&r.embed, "embed", false, "Record the content of the file too.")
+	cmd.Flags().StringVar(&r.text, "text", "", "Record this `TEXT` instead of a file.")
+	cmd.Flags().StringVar(&r.subject, "subject", "", "Give the record a public subject with this `NAME`. The record supersedes your last one with the same subject.")
+	cmd.Flags().BoolVar(&r.embed, "embed", false, "Store the file's content on the chain as well.")
 	cmd.Flags().BoolVar(&r.hidden, "hidden", false, "With --embed, also record the hidden files of a directory.")
 	cmd.Flags().BoolVar(&r.again, "again", false, "Record a file even if your key has recorded it before.")
 	cmd.Flags().StringVar(&r.receipt, "receipt", "", "Wait until the record is settled, and write the receipt to this new `FILE`.")
-	cmd.Flags().StringVar(&r.replace, "replace", "", "Raise the fee of your pending transaction with this `ID`, or of all, to --fee.")
-	cmd.Flags().StringVar(&r.resume, "resume", "", "Continue your interrupted record with this `ID`, or all.")
+	cmd.Flags().StringVar(&r.replace, "replace", "", "Raise the fee of your pending transaction with this `ID` to --fee. Pass all to raise all of them.")
+	cmd.Flags().StringVar(&r.resume, "resume", "", "Resume your interrupted record with this `ID`. Pass all to resume all of them.")
 	r.batch.addFlags(cmd)
 	r.proof.target.addFlag(cmd)
 	return c.withSender(cmd, func(ctx context.Context, s *sender, args []string) error {

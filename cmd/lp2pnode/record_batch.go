@@ -27,7 +27,7 @@ type batchFlags struct {
 
 func (b *batchFlags) addFlags(cmd *cobra.Command) {
 	b.log.addFlags(cmd)
-	cmd.Flags().BoolVar(&b.lines, "lines", false, "Record the lines of standard input or FILE as a log, into the file of --receipt.")
+	cmd.Flags().BoolVar(&b.lines, "lines", false, "Record the lines of FILE or standard input as a log, whose receipt file you name with --receipt.")
 	cmd.Flags().StringVar(&b.receipts, "receipts", "", "If the directory has changed, record it as an archive with a new receipt file in this `FOLDER`.")
 }
 

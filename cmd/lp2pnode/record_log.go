@@ -20,9 +20,9 @@ type logFlags struct {
 }
 
 func (l *logFlags) addFlags(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&l.follow, "follow", false, "With --lines, keep recording FILE while it grows and is rotated.")
-	cmd.Flags().StringVar(&l.rotated, "rotated", "", "With --follow, take the files that match `GLOB` as the rotated files of FILE.")
-	cmd.Flags().BoolVar(&l.finished, "finished", false, "With --lines, also record a last line of FILE that has no line end.")
+	cmd.Flags().BoolVar(&l.follow, "follow", false, "With --lines, keep recording FILE as it grows and is rotated.")
+	cmd.Flags().StringVar(&l.rotated, "rotated", "", "With --follow, treat the files that match `GLOB` as the rotated logs of FILE.")
+	cmd.Flags().BoolVar(&l.finished, "finished", false, "With --lines, record the last line of FILE even if it does not end with a newline.")
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
 		if cmd.Flags().Changed("rotated") && !l.follow {
 			return usagef("--rotated is for a log that is followed: pass --lines and --follow too")

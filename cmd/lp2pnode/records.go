@@ -33,31 +33,34 @@ func newRecords(c *cli) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "records",
 		Short: "List records by sender, time or name, and export them.",
-		Long: `List the records of the chain, the newest first. The filters combine.
+		Long: `List the records on the chain, newest first. If you pass several filters, a record must match all of
+them.
 
-TIME is a year, a month, a day or a time: 2026, 2026-03, 2026-03-31, "2026-03-31 14:30". It is
-local time, unless it ends in Z or an offset. Both --since and --until include all of it.
+TIME is a year, a month, a day or a time, such as 2026, 2026-03, 2026-03-31 or "2026-03-31 14:30".
+It is read as local time unless it ends in Z or an offset. Both --since and --until include the
+whole period that you name.
 
-The list is the node's word. An archive or a batch of a log is one record, without the names of
-its files. A receipt proves one record. To prove that none of a key's records is missing, add
---gapless to --from and --receipts. That exports every transaction of the key in the period,
-and one more on each side. The exit status is 1 if the key has none after --until yet.
+An archive or a batch of log lines appears as one record, without the names of its files. The list
+comes without a proof, so you have to trust the node, and a receipt proves only a single record. To
+prove that none of a key's records is missing, combine --gapless with --from and --receipts. This
+exports every transaction that the key sent in the period, plus one on either side. The exit status
+is 1 if the key has not yet sent a transaction after --until.
 
---follow prints a line for each final record, and waits for more. With --json, each line is an
-object. After an interruption, pass the last printed position as --after. The exit status is 1
-if the block of that position is no longer in the chain.`,
+With --follow, the command prints a line for each finalized record and waits for more. Add --json to
+get each line as an object. To resume after an interruption, pass the last printed position to
+--after. The exit status is 1 if the block at that position is no longer on the chain.`,
 		Example: "  lp2pnode records --prefix invoice\n  lp2pnode records --from north --since 2026-03 --until 2026-03 --csv march.csv --receipts march\n  lp2pnode records --follow --json --no-log-batches",
 	}
 	flags := l.addFlags(cmd).Flags()
-	flags.Lookup("limit").Usage = "List at most `N` records. Without it, --csv, --receipts and --follow take all."
-	flags.StringVar(&l.prefix, "prefix", "", "Show only the records whose file name or subject begins with this `TEXT`, in any case.")
+	flags.Lookup("limit").Usage = "List at most `N` records. With --csv, --receipts or --follow, there is no limit unless you set one."
+	flags.StringVar(&l.prefix, "prefix", "", "Show only the records whose file name or subject begins with this `TEXT`, ignoring case.")
 	flags.StringVar(&l.since, "since", "", "Show only the records from this `TIME` on.")
 	flags.StringVar(&l.until, "until", "", "Show only the records up to the end of this `TIME`.")
-	flags.BoolVar(&l.noLogBatches, "no-log-batches", false, "Leave out the batches of logs, and the records of their starts and ends.")
-	flags.StringVar(&l.csv, "csv", "", "Write the list to this new `FILE` for a spreadsheet, or with - to standard output.")
+	flags.BoolVar(&l.noLogBatches, "no-log-batches", false, "Omit log batches, and the records that mark the start and end of a log.")
+	flags.StringVar(&l.csv, "csv", "", "Write the list as CSV to this new `FILE`, or to standard output if you pass -.")
 	flags.StringVar(&l.receipts, "receipts", "", "Write the receipt of each record into this `DIR`, named after its transaction.")
-	flags.BoolVar(&l.follow, "follow", false, "Print each record when it is final, the oldest first, with the position for --after.")
-	flags.BoolVar(&l.gapless, "gapless", false, "Export all transactions of the key --from, so that verify --gapless can prove that none is missing.")
+	flags.BoolVar(&l.follow, "follow", false, "Print each record as it is finalized, oldest first, with its position for --after.")
+	flags.BoolVar(&l.gapless, "gapless", false, "Export all transactions of the key given with --from, so that verify --gapless can prove that none is missing.")
 	return c.withSettings(cmd, func(ctx context.Context, _ []string) error {
 		if err := l.parseListFlags(ctx, cmd); err != nil {
 			return asUsage(err)

@@ -11,14 +11,17 @@ import (
 func newValidatorResume(c *cli) *cobra.Command {
 	return c.withSettings(c.withJSON(&cobra.Command{
 		Use:   "resume",
-		Short: "Let a validator vote that has lost its record of votes.",
-		Long: `Let a validator vote that has lost its record of votes, votes.jsonl. Stop the node first.
+		Short: "Let a validator vote again after it has lost its voting history.",
+		Long: `Let a validator vote again after it has lost its voting history, which is stored in votes.jsonl. The
+node must be stopped.
 
-Such a validator votes again by itself when the others make a new block final, or when it has
-asked all of them. Use this command only if neither can happen. First let the node catch up with
-its peers. Then you must know that the key has not voted, on any machine, since the last final
-block of this directory. Otherwise it may contradict itself. If you do not know, make a recovery
-instead (lp2pnode validator recover).`,
+Such a validator resumes voting automatically once the other validators have finalized a new block,
+or once it has heard from all of them. Use this command only if neither is possible, and let the
+node catch up with its peers first.
+
+You must be certain that the key has not voted on any machine since the last finalized block in this
+data directory, because the validator could otherwise equivocate by signing conflicting votes. If
+you are not certain, use lp2pnode validator recover instead.`,
 		Example: "  lp2pnode validator resume --data-dir ~/union",
 	}), func(context.Context, []string) error {
 		return c.editRepairedDirectory(node.ReadWrite, func(d *node.Directory) error {

@@ -20,17 +20,17 @@ import (
 
 const aboutSending = `
 
-The command signs the transaction, so that the node never gets your key. It finds the
-nonce itself: you can send several in a row without waiting for a block.`
+The command signs the transaction locally, so the node never sees your key. It also chooses the
+nonce, which lets you send several transactions in a row without waiting for a block.`
 
 func newSend(c *cli) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "send TO AMOUNT",
-		Short:   "Send units to an address, or to one of your keys by its name.",
-		Long:    "Send units to an address, or to one of your keys by its name." + aboutSending,
+		Short:   "Send coins to an address, or to one of your keys by name.",
+		Long:    "Send coins to an address, or to one of your keys by name." + aboutSending,
 		Example: "  lp2pnode send alice 100\n  lp2pnode send 12D3KooW… 5 --key alice --text 'for the tea'",
 	}
-	data := cmd.Flags().String("text", "", "Record this `TEXT` too.")
+	data := cmd.Flags().String("text", "", "Record this `TEXT` with the payment.")
 	return c.withSender(cmd, func(ctx context.Context, s *sender, args []string) error {
 		to, err := s.keys.address(args[0])
 		if err != nil {
@@ -93,10 +93,10 @@ func (c *cli) withSender(cmd *cobra.Command, run func(ctx context.Context, s *se
 		}
 		return run(c.keepTryingFor(ctx, 30*time.Second), s, args)
 	}, "data-dir", "genesis")
-	cmd.Flags().Lookup("genesis").Usage = "Genesis file of the chain to which the node must belong."
-	cmd.Flags().StringVar(&s.fee, "fee", "", "Fee for the maker of the block, in `UNITS`. Without it, the lowest that the node accepts.")
-	cmd.Flags().StringVar(&s.keyName, "key", "", "Sign with the key of this `NAME` or address. Without it, signs with your only key, or with default.")
-	cmd.Flags().BoolVar(&s.wait, "wait", false, "Wait until it is final, or has 6 confirmations. With --wait=false, do not wait for blocks.")
+	cmd.Flags().Lookup("genesis").Usage = "Require the node to be on the chain that this genesis file defines."
+	cmd.Flags().StringVar(&s.fee, "fee", "", "Pay the block producer a fee of `UNITS` coins. The default is the lowest fee that the node accepts.")
+	cmd.Flags().StringVar(&s.keyName, "key", "", "Sign with the key that has this `NAME` or address. Otherwise, your only key or the key named default is used.")
+	cmd.Flags().BoolVar(&s.wait, "wait", false, "Wait until the transaction is finalized or has 6 confirmations. Pass --wait=false to return without waiting for blocks.")
 	return s.keys.withPassphrase(cmd)
 }
 
@@ -290,14 +290,14 @@ func newAccount(c *cli) *cobra.Command {
 	k := &keyring{cli: c}
 	return c.withNode(&cobra.Command{
 		Use:   "account [ADDRESS]",
-		Short: "Show an account's balance. Without an address, shows your own.",
+		Short: "Show the balance of an account, by default your own.",
 		Long: `Show an account's balance, and the nonce of its next transaction.
 
-ADDRESS may also be the name of one of your keys. Without it, the command shows the account
-of your only key, or of the key named default. If you have no key, it shows the account that
-receives the rewards of the node.
+ADDRESS may also be the name of one of your keys. If you omit it, the command uses your only key or
+the key named default. If you have no keys, it shows the account that receives the node's block
+rewards.
 
-On a chain with organisations, it shows for which of them the key writes.`,
+On a chain with organisations, the command also shows which organisation the key writes for.`,
 		Example: "  lp2pnode account\n  lp2pnode account alice",
 	}, func(ctx context.Context, node *client.Client, args []string) error {
 		address, err := k.address(first(args))

@@ -47,44 +47,47 @@ type serveCommand struct {
 // the stacks, and thousands of waiting requests have large ones.
 const serveGCPercent = 60
 
-const aboutServe = `Record for programs in any language. They send a text or a file by HTTP, and get its receipt.
-The command signs with one of your keys, and is a client of a node.
+const aboutServe = `Run an HTTP gateway that signs and submits records on behalf of other applications. A program in any
+language can send it a text or a file, and gets a receipt in return. The gateway signs with one of
+your keys, and connects to a node as a client.
 
-A request to POST /v1/records needs the token and an Idempotency-Key. One Idempotency-Key is
-one record for seven days, however often a program repeats the request, and also after a crash.
+Each request to POST /v1/records needs the gateway's token and an Idempotency-Key header. For seven
+days, requests with the same Idempotency-Key result in a single record, however often they are
+retried and even after a crash.
 
-For a stream of events, send the same requests to POST /v1/items. The command then records one
-salted batch for each block, and answers each request with the proof of its own item.
+For a stream of events, send the same requests to POST /v1/items. The gateway then aggregates them
+into one salted batch per block, and answers each request with the proof of its own item.
 
-Keep the token like the signing key itself: it records, replaces and withdraws in the key's name.
+Protect the token as carefully as the signing key, because anyone who has it can create, supersede
+and withdraw records in that key's name.
 
-With --tsa-token-file, the command is also an RFC 3161 time-stamp authority for tools that sign
-code and PDFs. It signs a time-stamp when validators have made its record final.`
+With --tsa-token-file, the gateway also acts as an RFC 3161 timestamp authority for tools that sign
+code and PDFs. It signs each timestamp once the validators have finalized its record.`
 
 func newServe(c *cli) *cobra.Command {
 	s := &serveCommand{cli: c, sender: &sender{keys: keyring{cli: c}}}
 	cmd := &cobra.Command{
 		Use:     "serve",
-		Short:   "Record by HTTP for programs in any language.",
+		Short:   "Run an HTTP gateway that signs and submits records for other applications.",
 		Long:    aboutServe,
 		Example: "  lp2pnode serve --token-file serve.token\n  lp2pnode serve --key clerk --address 0.0.0.0:9474 --token-file serve.token --tls-cert fullchain.pem --tls-key privkey.pem",
 	}
 	flags := cmd.Flags()
 	c.settings.addFlags(flags, "api")
 	c.withSettings(cmd, func(ctx context.Context, _ []string) error { return s.run(ctx, cmd) }, "data-dir", "genesis", "log-level", "log-format")
-	flags.Lookup("api").Usage = "Address of the node's API: HOST:PORT or a URL."
-	flags.Lookup("genesis").Usage = "Genesis file of the chain to which the node must belong."
-	flags.StringVar(&s.sender.keyName, "key", "", "Sign with the key of this `NAME` or address. Without it, signs with your only key, or with default.")
-	flags.StringVar(&s.sender.fee, "fee", "", "Fee of each record, in `UNITS`. Without it, the lowest that the node accepts.")
-	flags.StringVar(&s.address, "address", "127.0.0.1:9474", "Listen at this `HOST:PORT`.")
-	flags.StringVar(&s.tokenFile, "token-file", "", "`FILE` with the token that programs need. If it is missing, the command makes it.")
-	flags.StringVar(&s.certFile, "tls-cert", "", "`FILE` with a TLS certificate chain in PEM. With it, other machines need TLS. The command follows changes of the file.")
-	flags.StringVar(&s.keyFile, "tls-key", "", "`FILE` with the private key of the TLS certificate, if it is not in the same file.")
-	flags.StringSliceVar(&s.hosts, "hosts", nil, "Host `NAME` in requests, such as a proxy's. localhost and IP addresses always work.")
-	flags.IntVar(&s.rate, "rate", 100, "Take at most `N` requests a second. 0 is no limit.")
-	flags.IntVar(&s.itemRate, "item-rate", 20_000, "Take at most `N` requests a second at /v1/items. 0 is no limit. If you pass only --rate, items get a limit of that size.")
-	flags.Int64Var(&s.maxMiB, "max-mib", 1024, "Hash files of at most `N` MiB for programs.")
-	flags.DurationVar(&s.timeout, "timeout", 30*time.Second, "Answer with status 503 if there is no receipt after this `TIME`.")
+	flags.Lookup("api").Usage = "Connect to the node's API at this address, which is HOST:PORT or a URL."
+	flags.Lookup("genesis").Usage = "Require the node to be on the chain that this genesis file defines."
+	flags.StringVar(&s.sender.keyName, "key", "", "Sign with the key that has this `NAME` or address. Otherwise, your only key or the key named default is used.")
+	flags.StringVar(&s.sender.fee, "fee", "", "Pay a fee of `UNITS` coins for each record. The default is the lowest fee that the node accepts.")
+	flags.StringVar(&s.address, "address", "127.0.0.1:9474", "Listen on this `HOST:PORT`.")
+	flags.StringVar(&s.tokenFile, "token-file", "", "Require clients to send the token in this `FILE`, which is created if it does not exist.")
+	flags.StringVar(&s.certFile, "tls-cert", "", "Require TLS from other machines, using the PEM certificate chain in this `FILE`. The file is reloaded when it changes.")
+	flags.StringVar(&s.keyFile, "tls-key", "", "Read the TLS private key from this `FILE`, if it is not in the certificate file.")
+	flags.StringSliceVar(&s.hosts, "hosts", nil, "Accept requests for this host `NAME`, such as a proxy's. IP addresses and localhost are always accepted.")
+	flags.IntVar(&s.rate, "rate", 100, "Accept at most `N` requests per second. Use 0 for no limit.")
+	flags.IntVar(&s.itemRate, "item-rate", 20_000, "Accept at most `N` requests per second at /v1/items. Use 0 for no limit. If you pass only --rate, its value is used here too.")
+	flags.Int64Var(&s.maxMiB, "max-mib", 1024, "Accept files of up to `N` MiB for hashing.")
+	flags.DurationVar(&s.timeout, "timeout", 30*time.Second, "Respond with status 503 if the receipt is not ready within this `TIME`.")
 	s.authority.add(cmd)
 	return s.sender.keys.withPassphrase(cmd)
 }

@@ -24,9 +24,9 @@ type authorityFlags struct {
 }
 
 func (a *authorityFlags) add(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&a.tokenFile, "tsa-token-file", "", "Be an RFC 3161 time-stamp authority at /tsa, with the token in this `FILE`. If it is missing, the command makes it.")
-	cmd.Flags().StringVar(&a.certFile, "tsa-cert", "", "`FILE` with the authority's certificate chain in PEM. Without it, the command makes a certificate.")
-	cmd.Flags().StringVar(&a.keyFile, "tsa-key", "", "`FILE` with the private key of that certificate, if it is not in the same file.")
+	cmd.Flags().StringVar(&a.tokenFile, "tsa-token-file", "", "Serve an RFC 3161 timestamp authority at /tsa, protected by the token in this `FILE`, which is created if it does not exist.")
+	cmd.Flags().StringVar(&a.certFile, "tsa-cert", "", "Read the timestamp authority's PEM certificate chain from this `FILE`. By default, the gateway creates a certificate.")
+	cmd.Flags().StringVar(&a.keyFile, "tsa-key", "", "Read the timestamp authority's private key from this `FILE`, if it is not in the certificate file.")
 }
 
 // prepare checks the flags, and reads their files. recordToken is that of --token-file.

@@ -25,7 +25,7 @@ func newStatus(c *cli) *cobra.Command {
 		}
 		return show(c, printStatus)(node.Status(ctx))
 	})
-	cmd.Flags().BoolVar(&ready, "ready", false, "Show the checks of /readyz instead, and exit with 1 unless the node is ready.")
+	cmd.Flags().BoolVar(&ready, "ready", false, "Show the readiness checks of /readyz instead, and exit with status 1 if the node is not ready.")
 	return cmd
 }
 
@@ -167,10 +167,12 @@ func hashrate(perSecond float64) string {
 func newDoctor(c *cli) *cobra.Command {
 	return c.withSettings(c.withJSON(&cobra.Command{
 		Use:   "doctor",
-		Short: "Find out why a node does not start, has no peers or gets no blocks.",
-		Long: `Check what keeps a node from working, and say what to do. Pass the flags of the node. If the
-node runs, the command asks it. It changes nothing. Exit status: 0 if all is well, 1 if there
-is a problem, 2 for wrong usage.`,
+		Short: "Diagnose why a node does not start, find peers or get blocks.",
+		Long: `Diagnose problems that keep a node from working, and suggest how to fix them. Pass the same flags
+that you start the node with. The command queries the node if it is running, and never changes
+anything.
+
+The exit status is 0 if all is well, 1 if there is a problem, and 2 for a usage error.`,
 		Example: "  lp2pnode doctor --bootstrap /dns4/ledger.example.org/tcp/9470",
 	}), func(ctx context.Context, _ []string) error {
 		o := c.options

@@ -12,16 +12,15 @@ import (
 func newWithdraw(c *cli) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "withdraw NAME",
-		Short: "Record that your last record about a subject no longer holds.",
-		Long: `Record that your last record about a subject no longer holds. NAME is its subject, or the id of
-its transaction. You must sign with the key that signed the record, or with another key of its
-organisation.
+		Short: "Withdraw your latest record about a subject.",
+		Long: `Withdraw your latest record about a subject. NAME is the subject, or the record's transaction ID.
+You must sign with the key that signed the record, or with another key of the same organisation.
 
-The record stays in the chain. lp2pnode find, history and verify then show that it is withdrawn.
-You can repeat the command, and record a new version later.`,
+The record stays on the chain, but lp2pnode find, history and verify show it as withdrawn. It is
+safe to repeat the command, and you can still record a new version later.`,
 		Example: "  lp2pnode withdraw reports/2026 --reason 'wrong figures'\n  lp2pnode withdraw ID --wait",
 	}
-	reason := cmd.Flags().String("reason", "", "Record this `TEXT` too. Everybody can read it.")
+	reason := cmd.Flags().String("reason", "", "Record this `TEXT` as the reason, which everyone can read.")
 	return c.withSender(cmd, func(ctx context.Context, s *sender, args []string) error {
 		s.once, s.waitBriefly = true, !cmd.Flags().Changed("wait")
 		result, err := job.Withdraw(ctx, s.node, jobSender{s}, args[0], *reason)

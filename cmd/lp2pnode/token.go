@@ -13,9 +13,10 @@ import (
 func newToken(c *cli) *cobra.Command {
 	return group(&cobra.Command{
 		Use:   "token",
-		Short: "Let people and programs read from a node that demands a token.",
-		Long: `Let people and programs read from a node that demands a token. A reading token has a name. It allows
-reading, and submitting signed transactions. It never allows administration.`,
+		Short: "Manage the reading tokens that give access to a node's API.",
+		Long: `Manage reading tokens, which give people and programs access to a node that requires a token. Each
+reading token has a name. It allows its holder to read and to submit signed transactions, but never
+to administer the node.`,
 		Example: "  lp2pnode token add anna\n  lp2pnode token list\n  lp2pnode token revoke anna",
 	}, newTokenAdd(c), newTokenList(c), newTokenRevoke(c))
 }
@@ -30,10 +31,10 @@ func newTokenAdd(c *cli) *cobra.Command {
 	var page string
 	cmd := &cobra.Command{
 		Use:     "add NAME",
-		Short:   "Make a reading token, and print it with a link that signs a browser in.",
+		Short:   "Create a reading token, and print it with a sign-in link for the web UI.",
 		Example: "  lp2pnode token add prometheus\n  lp2pnode token add anna --url https://ledger.example.org",
 	}
-	cmd.Flags().StringVar(&page, "url", "", "`URL` at which the reader reaches the node, for the link. Without one, it is the address that this command calls.")
+	cmd.Flags().StringVar(&page, "url", "", "Base the link on this `URL`, at which the reader reaches the node. The default is the address that this command connects to.")
 	return c.withAdmin(cmd, func(ctx context.Context, node *client.Client, args []string) error {
 		at := node
 		if page != "" {
@@ -89,7 +90,7 @@ func printTokens(out *printer, list []client.TokenInfo) {
 func newTokenRevoke(c *cli) *cobra.Command {
 	return c.withAdmin(&cobra.Command{
 		Use:     "revoke NAME",
-		Short:   "Revoke a reading token at once, also for pages and streams that are open.",
+		Short:   "Revoke a reading token immediately, even for open browser tabs and streams.",
 		Example: "  lp2pnode token revoke anna",
 	}, func(ctx context.Context, node *client.Client, args []string) error {
 		revoked, err := node.RevokeToken(ctx, args[0])

@@ -19,14 +19,15 @@ func newTx(c *cli) *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "tx ID",
-		Short: "Show where a transaction is, or wait until blocks confirm it.",
-		Long: `Show the state of a transaction: pending, included in a block, replaced, expired or
-unknown. With --wait the command waits until the transaction has that many confirmations, or
-until it is final: on a chain with validators, no node ever reverts a final block. The
-command fails if the transaction is replaced or expires, and if the node does not know it.`,
+		Short: "Show the state of a transaction, or wait for its confirmation.",
+		Long: `Show whether a transaction is pending, included in a block, replaced, expired or unknown.
+
+With --wait, the command waits until the transaction has the given number of confirmations, or until
+it is finalized. On a chain with validators, no node ever reverts a finalized block. The command
+fails if the transaction is replaced, expires or is unknown to the node.`,
 		Example: "  lp2pnode tx ID --wait 6 --timeout 10m\n  lp2pnode tx ID --wait final",
 	}
-	cmd.Flags().StringVar(&until, "wait", "", "Wait for this number of `CONFIRMATIONS`. With --wait final, wait until the block is final.")
+	cmd.Flags().StringVar(&until, "wait", "", "Wait for this number of `CONFIRMATIONS`, or pass final to wait until the block is finalized.")
 	cmd.Flags().DurationVar(&timeout, "timeout", 0, "Stop waiting after `DURATION`, such as 10m.")
 	return c.withNode(cmd, func(ctx context.Context, node *client.Client, args []string) error {
 		id, err := parseID(args[0])
@@ -159,8 +160,8 @@ func newPool(c *cli) *cobra.Command {
 	var limit int
 	cmd := &cobra.Command{
 		Use:     "pool",
-		Short:   "List waiting transactions, in the order in which blocks will have them.",
-		Long:    "List waiting transactions in the order in which blocks will have them, and show the lowest fee.",
+		Short:   "List the transactions in the mempool, in order of inclusion.",
+		Long:    "List the transactions in the mempool in the order in which blocks will include them, and show the minimum fee.",
 		Example: "  lp2pnode pool --limit 5",
 	}
 	cmd.Flags().IntVar(&limit, "limit", 20, "List at most `N` transactions, up to 1000.")

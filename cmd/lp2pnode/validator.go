@@ -19,12 +19,13 @@ import (
 
 const aboutQuorum = `
 
-If too few validators would be online after the change, the command warns. On a terminal, it asks.`
+If the change would leave too few validators online, the command prints a warning and, on a
+terminal, asks for confirmation.`
 
 func newValidator(c *cli) *cobra.Command {
 	return group(&cobra.Command{
 		Use:     "validator",
-		Short:   "Show and change the validators, who make blocks final.",
+		Short:   "Show and change the validators, which finalize blocks.",
 		Example: "  lp2pnode validator list\n  lp2pnode validator propose 12D3KooW…",
 	}, newValidatorAddress(c), newValidatorList(c), newValidatorPropose(c), newValidatorNominate(c),
 		newValidatorBond(c), newValidatorUnbond(c), newValidatorRecover(c), newValidatorResume(c))
@@ -33,9 +34,9 @@ func newValidator(c *cli) *cobra.Command {
 func newValidatorAddress(c *cli) *cobra.Command {
 	return c.withDataDir(c.withJSON(&cobra.Command{
 		Use:   "address",
-		Short: "Show the address of the node of a data directory, for a genesis file.",
-		Long: `Show the address by which a genesis file or a proposal names the node of a data directory. If
-the directory has no node key yet, the command creates it.`,
+		Short: "Show a node's address, for use in a genesis file.",
+		Long: `Show the address of the node that uses a data directory. This address identifies the node in a
+genesis file or a proposal. If the directory has no node key yet, the command creates one.`,
 		Example: "  lp2pnode validator address",
 	}), func(context.Context, []string) error {
 		address, err := node.Address(c.options.node)
@@ -116,21 +117,22 @@ func (c *cli) withOrder(cmd *cobra.Command, run func(ctx context.Context, s *sen
 		s.asNode = true
 		return run(ctx, s, args[0])
 	})
-	cmd.Flags().Lookup("key").Usage = "Sign with the key of this `NAME` or address. Without it, signs with the node's own key."
+	cmd.Flags().Lookup("key").Usage = "Sign with the key that has this `NAME` or address instead of the node's own key."
 	return cmd
 }
 
 func newValidatorPropose(c *cli) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "propose ADDRESS",
-		Short: "Propose to add a validator, to change its power or to remove it.",
-		Long: `Propose to add a validator, to change its power or, with --power 0, to remove it. The proposal
-takes effect once validators with more than two thirds of the power have made the same one.
-In a closed group, a removed validator stays a member. lp2pnode expel ends that too.` + aboutQuorum,
+		Short: "Propose to add or remove a validator, or to change its voting power.",
+		Long: `Propose to add a validator, to change its voting power or, with --power 0, to remove it. The change
+takes effect once validators with more than two thirds of the voting power have submitted the same
+proposal. In a permissioned network, a removed validator remains a member, so use lp2pnode expel to
+end its membership as well.` + aboutQuorum,
 		Example: "  lp2pnode validator propose 12D3KooW…\n  lp2pnode validator propose 12D3KooW… --power 0",
 	}
 	var b chain.Ballot
-	cmd.Flags().Uint64Var(&b.Power, "power", 1, "Voting power `NUMBER`. 0 removes the validator.")
+	cmd.Flags().Uint64Var(&b.Power, "power", 1, "Set the voting power to this `NUMBER`. Use 0 to remove the validator.")
 	return c.withOrder(cmd, func(ctx context.Context, s *sender, address string) (err error) {
 		if b.Validator, err = chain.ParseAddress(address); err != nil {
 			return asUsage(err)
@@ -177,9 +179,10 @@ func (c *cli) showProposal(ctx context.Context, s *sender, tx *sent, v *client.V
 func newValidatorNominate(c *cli) *cobra.Command {
 	return c.withAdmin(&cobra.Command{
 		Use:   "nominate ADDRESS",
-		Short: "Name a new owner of a closed group.",
-		Long: `Name a member or a validator as the new owner of a closed group. It takes over once validators
-with more than two thirds of the power have named it. To withdraw, name the present owner.`,
+		Short: "Nominate a new owner for a permissioned network.",
+		Long: `Nominate a member or a validator as the new owner of a permissioned network. The nominee takes over
+once validators with more than two thirds of the voting power have nominated it. To withdraw your
+nomination, nominate the current owner.`,
 		Example: "  lp2pnode validator nominate 12D3KooW…",
 	}, func(ctx context.Context, node *client.Client, args []string) error {
 		if _, err := chain.ParseAddress(args[0]); err != nil {

@@ -16,8 +16,8 @@ import (
 func newValidatorBond(c *cli) *cobra.Command {
 	return c.withBondOrder(&cobra.Command{
 		Use:     "bond UNITS",
-		Short:   "Add units to your bond, on a chain with stake.",
-		Long:    "Add units to your bond, on a chain with stake. From the next epoch on, they are your voting power." + aboutQuorum,
+		Short:   "Add coins to your bond on a proof-of-stake chain.",
+		Long:    "Add coins to your bond on a proof-of-stake chain. They count towards your voting power from the next epoch." + aboutQuorum,
 		Example: "  lp2pnode validator bond 1000",
 	}, func(units uint64) chain.Transaction { return chain.Transaction{Amount: units} })
 }
@@ -25,8 +25,8 @@ func newValidatorBond(c *cli) *cobra.Command {
 func newValidatorUnbond(c *cli) *cobra.Command {
 	return c.withBondOrder(&cobra.Command{
 		Use:     "unbond UNITS",
-		Short:   "Take units out of your bond, on a chain with stake.",
-		Long:    "Take units out of your bond, on a chain with stake. They are paid out after the chain's unbonding_blocks." + aboutQuorum,
+		Short:   "Withdraw coins from your bond on a proof-of-stake chain.",
+		Long:    "Withdraw coins from your bond on a proof-of-stake chain. They are paid out after the delay that the chain sets in unbonding_blocks." + aboutQuorum,
 		Example: "  lp2pnode validator unbond 1000",
 	}, func(units uint64) chain.Transaction { return chain.Transaction{Data: chain.UnbondOrder(units)} })
 }

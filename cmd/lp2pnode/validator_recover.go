@@ -23,24 +23,25 @@ func newValidatorRecover(c *cli) *cobra.Command {
 	var check, clock bool
 	cmd := &cobra.Command{
 		Use:   "recover [FILE]",
-		Short: "Go on after validators are gone for good, or after a wrong clock.",
-		Long: `Go on after no block can become final any more. One operator makes a file. The others compare its
-hash, which --check shows. Then each of them stops the node, runs the command with the same file,
-and starts the node again.
+		Short: "Recover from a permanent loss of quorum, or from a wrong clock.",
+		Long: `Resume a chain that can no longer finalize blocks. One operator creates a recovery file, and the
+others compare its hash, which --check shows. Each operator then stops their node, runs this command
+with the same file, and restarts the node.
 
-If a third of the voting power is gone for good, make the file while the node runs, with
---validator for each remaining validator and --out.
+If a third of the voting power is permanently lost, create the file while the node is running. Pass
+--out, and name each remaining validator with --validator.
 
-If blocks from the future have become final, correct all clocks, stop one validator, and make the
-file there with --clock and --out. It gives up these blocks, and has their records in new ones.`,
+If blocks dated in the future have been finalized, correct all clocks, stop one validator, and
+create the file on that machine with --clock and --out. The recovery discards those blocks, and
+includes their records in new ones.`,
 		Example: "  lp2pnode validator recover --validator 12D3KooW… --validator 12D3KooW… --out recovery.json\n" +
 			"  lp2pnode validator recover --clock --out recovery.jsonl --data-dir ~/union\n" +
 			"  lp2pnode validator recover recovery.json --check\n  lp2pnode validator recover recovery.json --data-dir ~/union",
 	}
-	cmd.Flags().StringSliceVar(&remaining, "validator", nil, "A remaining validator: `ADDRESS[=POWER]`. You can repeat it.")
+	cmd.Flags().StringSliceVar(&remaining, "validator", nil, "Keep this validator, given as `ADDRESS[=POWER]`. You can repeat this flag.")
 	cmd.Flags().BoolVar(&clock, "clock", false, "Replace the blocks that are ahead of this machine's clock.")
-	cmd.Flags().StringVar(&out, "out", "", "New `FILE` to make.")
-	cmd.Flags().BoolVar(&check, "check", false, "Show the hash and the content of the file, and change nothing.")
+	cmd.Flags().StringVar(&out, "out", "", "Write the recovery to this new `FILE`.")
+	cmd.Flags().BoolVar(&check, "check", false, "Show the file's hash and content without changing anything.")
 	return c.withSettings(c.withAPI(cmd), func(ctx context.Context, args []string) error {
 		makes, gone := out != "", len(remaining) > 0
 		switch {

@@ -34,54 +34,61 @@ type verifier struct {
 	export     gaplessFlags
 }
 
-const aboutVerify = `Check that a record is in a chain, from its receipt. RECEIPT is a file, or - for standard input.
-With --trust HASH, the hash of the receipt's last block, you need no node and no network. Without
-it, the command compares that hash with your own node, or with the one that --api names.
+const aboutVerify = `Verify a receipt, which proves that a record is on a chain. RECEIPT is a file, or - for standard
+input. The first line of output is the verdict, and the exit status is 0 for VALID, 1 for NOT VALID
+and 2 for NOT PROVED YET. With --json, the field code gives the main reason, and findings lists all
+of them. For their meanings, see lp2pnode help verdicts.
 
-With --genesis FILE the command checks that the sender has signed the record for that chain. If
-the chain has validators, FILE replaces HASH: their signatures in the receipt prove the record
-and its date. Pass both to rule out keys of former validators.
+A receipt must be confirmed by a trust anchor. By default, the command compares the hash of the
+receipt's last block with your own node, or with the node given by --api. If you pass that hash with
+--trust HASH, the check works offline.
 
-With --policy FILE the receipt must also be in a checkpoint that outside witnesses have cosigned,
-so that not even all validators together can forge it. Add --checkpoints, or --tlog-proof.
+With --genesis FILE, the command checks that the sender signed the record for that chain. On a chain
+with validators, the genesis file is itself a trust anchor, because the validators' signatures in
+the receipt prove the record and its date. Add --trust to rule out a forgery with the keys of former
+validators.
 
-Pass what was recorded with --file, or with --text. If you do not, the first line says that no
-file was compared. It also says if the record has another name than your file, and if items
-are erased. Such a receipt is VALID, unless it fails --name, --subject or --complete.
+With --policy FILE, the receipt must also be in a checkpoint that outside witnesses have cosigned,
+which protects you even if all validators collude. Supply the checkpoint with --checkpoints or
+--tlog-proof.
 
-For the receipt file of an archive, --file is its directory or one of its files. For that of a
-log, it is the log. The command names each file that differs, or the first line. A folder of
-record --receipts stands for its newest receipt file.
+Pass the recorded content with --file or --text. The verdict warns if no file was compared, if your
+file was recorded under a different name, or if items have been erased. Such a receipt is still
+VALID, unless it fails a requirement that you set with --name, --subject or --complete.
 
-RECEIPT may be a proof in HTML, as record --proof writes it. Its maker chose its code and its
-genesis file, so the command uses neither.
+On a chain with organisations, the verdict names the organisation that wrote the record. A node also
+reports whether the issuer has superseded or withdrawn the record, or has reported that its key was
+compromised at the time. Such a receipt is still VALID unless you pass --current.
 
-RECEIPT may be an RFC 3161 time-stamp of lp2pnode serve, or the reply that has it. If it carries
-no receipt, the command asks a node for one. A time-stamp that was dated back is NOT VALID.
+For an archive, --file is the directory or one of its files, and the command lists every file that
+differs. For a log, --file is the log, and the command shows the first line that differs. If RECEIPT
+is a folder written by record --receipts, its newest receipt file is used.
 
-The first line is the verdict, and so is the exit status: 0 VALID, 1 NOT VALID, 2 NOT PROVED
-YET. With --json, the field code says why, and findings has all reasons. A node also says whether the issuer has replaced or
-withdrawn the record. Such a receipt is still VALID, unless you pass --current.
+RECEIPT may be an HTML proof written by record --proof. The command ignores the code and the genesis
+file inside it, because the proof's author chose both.
 
-On a chain with organisations, the first line names the one that wrote the record. A node also
-says whether it has reported the key as stolen for that time, which fails --current too.
+RECEIPT may also be an RFC 3161 timestamp from lp2pnode serve, or the reply that contains it. If the
+timestamp carries no receipt, the command fetches one from a node. A backdated timestamp is NOT
+VALID.
 
-With --gapless, RECEIPT is the directory that records --gapless has written. The command then
-checks that no transaction of the key --from is missing, and names each missing nonce.
+With --gapless, RECEIPT is a directory written by records --gapless. The command checks that it
+contains every transaction of the key given with --from, and lists any missing nonces.
 
-With --series, RECEIPT is a receipt file of record --follow, and --file the directory of the logs.
-The command says from when to when the rotated logs are unbroken, or names each log that is
-missing, swapped, changed or begun again. The oldest logs may be gone, unless you pass --since.
+With --series, RECEIPT is a receipt file written by record --follow, and --file is the directory of
+the logs. The command reports the period over which the rotated logs are unbroken, or names each log
+that is missing, swapped, changed or restarted. The oldest logs may be absent unless you pass
+--since. Both audits are described in lp2pnode help auditing.
 
---html prints a web page that does the same in a browser without a network. The page knows the
-chain of your node and its latest blocks, the final ones if the chain has validators. So people who
-trust you have nothing to compare. With --genesis FILE it needs no node.`
+With --html, the command prints the browser verifier, an HTML file that checks receipts offline. The
+file knows your node's chain and its latest blocks (the finalized ones, if the chain has
+validators), so people who trust you need no other trust anchor. With --genesis FILE, you can create
+it without a node.`
 
 func newVerify(c *cli) *cobra.Command {
 	v := &verifier{cli: c}
 	cmd := &cobra.Command{
 		Use:     "verify [RECEIPT]",
-		Short:   "Check a receipt, and compare a file, a directory or a log with it.",
+		Short:   "Verify a file, a directory or a log against its receipt.",
 		Long:    aboutVerify,
 		Example: "  lp2pnode verify report.json --file report.pdf\n  lp2pnode verify report.json --file report.pdf --trust HASH\n  lp2pnode verify report.json --genesis our-lab.json\n  lp2pnode verify report.json --genesis union.json --from north\n  lp2pnode verify --html > verify.html",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -99,18 +106,18 @@ func newVerify(c *cli) *cobra.Command {
 			return v.run(cmd.Context(), args[0])
 		},
 	}
-	cmd.Flags().StringVar(&v.trust, "trust", "", "`HASH` of the last block of the receipt, from somebody you trust.")
-	cmd.Flags().StringVar(&v.genesis, "genesis", "", "Genesis `FILE` of the chain.")
-	cmd.Flags().StringVar(&v.from, "from", "", "`ADDRESS` that must have signed the record, or name of the organisation that must have written it.")
-	cmd.Flags().StringSliceVar(&v.recoveries, "recovery", nil, "`HASH` of a recovery of the validators that you trust.")
-	cmd.Flags().StringVar(&v.file, "file", "", "`FILE` or directory to compare with the recorded one, or - for standard input.")
-	cmd.Flags().StringVar(&v.text, "text", "", "`TEXT` to compare with the recorded one.")
-	cmd.Flags().StringVar(&v.name, "name", "", "`NAME` that the file must have on record. In an archive, it is the path.")
-	cmd.Flags().StringVar(&v.subject, "subject", "", "`NAME` of the subject that the record must be about. For an archive or a log, this asks a node.")
-	cmd.Flags().StringArrayVar(&v.exclude, "exclude", nil, "Leave the files that match this `PATTERN` out of the comparison with an archive. The verdict names it.")
-	cmd.Flags().BoolVar(&v.complete, "complete", false, "Demand that no item of an archive or a log is erased.")
-	cmd.Flags().BoolVar(&v.current, "current", false, "Demand that the record is neither replaced nor withdrawn nor of a stolen key, and that a log has no later batch and no earlier branch. This asks a node.")
-	cmd.Flags().BoolVar(&v.html, "html", false, "Print a web page that checks receipts.")
+	cmd.Flags().StringVar(&v.trust, "trust", "", "Use this `HASH` of the receipt's last block as the trust anchor. Get it from a source that you trust.")
+	cmd.Flags().StringVar(&v.genesis, "genesis", "", "Verify the receipt against the chain's genesis `FILE`.")
+	cmd.Flags().StringVar(&v.from, "from", "", "Require the record to be signed by this `ADDRESS`, or written by the organisation with this name.")
+	cmd.Flags().StringSliceVar(&v.recoveries, "recovery", nil, "Trust the recovery of the validators that has this `HASH`.")
+	cmd.Flags().StringVar(&v.file, "file", "", "Compare this `FILE` or directory with the record. Pass - for standard input.")
+	cmd.Flags().StringVar(&v.text, "text", "", "Compare this `TEXT` with the record.")
+	cmd.Flags().StringVar(&v.name, "name", "", "Require the file to be recorded under this `NAME`, which in an archive is its path.")
+	cmd.Flags().StringVar(&v.subject, "subject", "", "Require the record's subject to be this `NAME`. For an archive or a log, this queries a node.")
+	cmd.Flags().StringArrayVar(&v.exclude, "exclude", nil, "Ignore files that match this `PATTERN` when comparing an archive. The verdict names the pattern.")
+	cmd.Flags().BoolVar(&v.complete, "complete", false, "Require that no item of an archive or a log has been erased.")
+	cmd.Flags().BoolVar(&v.current, "current", false, "Require that the record is not superseded, withdrawn or signed with a compromised key, and that a log has no later batch and no earlier branch. This queries a node.")
+	cmd.Flags().BoolVar(&v.html, "html", false, "Print the browser verifier, an HTML file that checks receipts.")
 	v.witnesses.add(cmd)
 	v.export.add(cmd)
 	refuseRepeats(cmd, "current", "complete", "file", "text", "from", "name", "subject", "trust", "genesis", "policy", "since", "until", "numbering")

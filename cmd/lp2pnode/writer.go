@@ -31,7 +31,7 @@ func (c *cli) withAdministrator(cmd *cobra.Command, run func(ctx context.Context
 		}
 		return run(ctx, s, all, args[0])
 	})
-	cmd.Flags().Lookup("key").Usage = "Sign with the administration key of this `NAME` or address. Without it, signs with the one that you have."
+	cmd.Flags().Lookup("key").Usage = "Sign with the administration key that has this `NAME` or address. By default, the command uses the one that you hold."
 	return withoutFee(cmd)
 }
 
@@ -128,17 +128,19 @@ func (s *sender) changeWriter(ctx context.Context, key chain.Address, label *str
 func newWriterAdd(c *cli) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add KEY|LINE",
-		Short: "Let a key write for your organisation.",
-		Long: `Let a key write for your organisation. KEY is the name or address of one of your keys. Both
-that key and the administration key sign then.
+		Short: "Authorize a key to write for your organisation.",
+		Long: `Authorize a key to write for your organisation. KEY is the name or address of one of your keys, and
+the command signs with both that key and the administration key.
 
-If the key is on another machine, its holder runs lp2pnode writer request and sends you the line.
+Use --label to note who holds the key. The label is stored beside your keys on this machine only,
+and is shown by writer list and writer revoke. To change it, run the command again with the key's
+address.
 
-With --label, you note whose key it is. writer list and writer revoke show the label. It stays on
-this machine, beside your keys. To change it, run the command again with the key's address.` + aboutLine,
+If the key is on another machine, its holder runs lp2pnode writer request and sends you the
+resulting line.` + aboutLine,
 		Example: "  lp2pnode writer add archive --key admin\n  lp2pnode writer add north:12D3KooW…:5f0c… --key admin\n  lp2pnode writer add request.txt --label \"Anna Berg, accounts\" --key admin",
 	}
-	typed := cmd.Flags().String("label", "", "Note whose key it is, in this `TEXT`, off the chain. An empty one removes the label.")
+	typed := cmd.Flags().String("label", "", "Note who holds the key in this `TEXT`, which is kept off the chain. An empty text removes the label.")
 	return c.withAdministrator(cmd, func(ctx context.Context, s *sender, all *client.Organisations, arg string) error {
 		if !cmd.Flags().Changed("label") {
 			return s.addWriter(ctx, all, arg, nil)
@@ -203,19 +205,20 @@ func checkNewKey(key chain.Address, w chain.Writer, name string) error {
 func newWriterRevoke(c *cli) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "revoke KEY",
-		Short: "Stop a key of your organisation from writing, for ever.",
-		Long: `Stop a key of your organisation from writing, for ever. KEY is its address, or the name of one
-of your keys. The key is then "retired", and its records still hold.
+		Short: "Permanently revoke one of your organisation's writer keys.",
+		Long: `Permanently revoke one of your organisation's writer keys. KEY is its address, or the name of one of
+your keys. The key is then shown as "retired", and its existing records remain trusted.
 
-With --stolen-since, the key is "stolen since block N". Nodes then mark its records from that
-block on, and these replace and withdraw nothing. If you do not know the block, choose an early one.
+To report the key as compromised, pass --stolen-since. The key is then shown as "stolen since block
+N". Nodes flag its records from that block onwards, and those records cannot supersede or withdraw
+others. If you do not know when the key was compromised, choose an early block.
 
-To correct a report of a theft, run the command again with another block, or with --retired.
-Without either flag, a stolen key stays stolen.`,
+To correct such a report, run the command again with a different block, or with --retired. Without
+either flag, a compromised key stays marked as compromised.`,
 		Example: "  lp2pnode writer revoke archive --key admin\n  lp2pnode writer revoke 12D3KooW… --stolen-since 1200 --key admin",
 	}
-	block := cmd.Flags().String("stolen-since", "", "Height or hash of the first `BLOCK` in which a thief may have written.")
-	retired := cmd.Flags().Bool("retired", false, "Take back the report that the key is stolen, so that all its records hold again.")
+	block := cmd.Flags().String("stolen-since", "", "Report the key as compromised, starting at the `BLOCK` with this height or hash.")
+	retired := cmd.Flags().Bool("retired", false, "Retract the report that the key is compromised, so that all its records are trusted again.")
 	return c.withAdministrator(cmd, func(ctx context.Context, s *sender, all *client.Organisations, arg string) error {
 		if arg == "" {
 			return usagef("KEY is empty: pass an address from lp2pnode writer list")
@@ -283,7 +286,7 @@ func newWriterList(c *cli) *cobra.Command {
 	k := &keyring{cli: c}
 	return c.withNode(&cobra.Command{
 		Use:     "list [NAME]",
-		Short:   "Show the keys that an organisation has or had. Without NAME, shows those of all.",
+		Short:   "List the current and former keys of an organisation, or of all organisations if NAME is omitted.",
 		Example: "  lp2pnode writer list\n  lp2pnode writer list north --json",
 	}, func(ctx context.Context, node *client.Client, args []string) error {
 		all, err := node.Organisations(ctx)

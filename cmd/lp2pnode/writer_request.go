@@ -17,8 +17,9 @@ import (
 
 const aboutLine = `
 
-LINE is that line, a file that has it, or - for standard input. A mail program may have wrapped or
-quoted it. Anybody can make such a line for a key of their own, so check who has sent it.`
+LINE is the line itself, a file that contains it, or - for standard input. It is accepted even if a
+mail program has wrapped or quoted it. Anyone can create such a request for their own key, so check
+who sent it.`
 
 // printedRequest is the JSON of writer request.
 type printedRequest struct {
@@ -31,17 +32,18 @@ func newWriterRequest(c *cli) *cobra.Command {
 	k := &keyring{cli: c}
 	cmd := &cobra.Command{
 		Use:   "request NAME",
-		Short: "Print the line with which your key asks to write for an organisation.",
-		Long: `Print the line with which your key asks to write for the organisation NAME. The line is no
-secret. Send it to the organisation's administrator, who runs lp2pnode writer add.
+		Short: "Print a request for your key to write for an organisation.",
+		Long: `Print a writer request, a single line with which your key asks to write for the organisation NAME.
+The request is not secret. Send it to the organisation's administrator, who passes it to lp2pnode
+writer add.
 
-If the key is to become the administration key of NAME, send the line to the validators. They run
-lp2pnode organisation admit, or lp2pnode organisation replace-key.
+If the key should become the organisation's administration key, send the request to the validators
+instead. They pass it to lp2pnode organisation admit or lp2pnode organisation replace-key.
 
-The line is valid on one chain. With --genesis, the command needs no node.`,
+A request is valid on only one chain. With --genesis, the command does not need a node.`,
 		Example: "  lp2pnode writer request north --key sensor\n  lp2pnode writer request fifth --key admin --genesis union.json",
 	}
-	keyName := cmd.Flags().String("key", "", "Sign with the key of this `NAME` or address. Without it, signs with your only key, or with default.")
+	keyName := cmd.Flags().String("key", "", "Sign with the key that has this `NAME` or address. Otherwise, your only key or the key named default is used.")
 	c.withSettings(c.withAPI(k.withPassphrase(cmd)), func(ctx context.Context, args []string) error {
 		name, err := input.Organisation(args[0])
 		if err != nil {
@@ -69,7 +71,7 @@ The line is valid on one chain. With --genesis, the command needs no node.`,
 		}
 		return err
 	}, "data-dir", "genesis")
-	cmd.Flags().Lookup("genesis").Usage = "Genesis file of the chain. With it, the command asks no node."
+	cmd.Flags().Lookup("genesis").Usage = "Identify the chain by this genesis file instead of asking a node."
 	return cmd
 }
 
