@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	goneFix = "tell the operators of the validators; lp2pnode help recovery says what to do if some are gone for good"
+	goneFix = "contact the operators of the validators; lp2pnode help recovery says what to do if some are permanently lost"
 
 	unknownRecovery = "a peer follows a recovery that this node has not adopted"
 	recoveryFix     = "ask the other operators whether they made one; if so, adopt their file with lp2pnode validator recover (lp2pnode help recovery)"
@@ -116,7 +116,7 @@ func (f *Finality) cutOff(me string, peers []peer.ID) string {
 	if all.HasQuorum(reached) {
 		return ""
 	}
-	return fmt.Sprintf("this node may be cut off, because it is connected to %d of %d other validators, too few to make blocks final", connected, others)
+	return fmt.Sprintf("this node may be cut off, because it is connected to %d of %d other validators, too few to finalize blocks", connected, others)
 }
 
 // finalLag returns how old the first block is that is not final yet, or 0 if there is none.

@@ -4,7 +4,7 @@ func checkPeers(n *Node) Check {
 	connected := len(n.net.Handshaked())
 	switch {
 	case n.admission.ignoredList.Load() && n.admission.isOpen():
-		return failed("peers", "restart the node with --members-only", "its bootstrap peer belongs to a closed group, but this node serves the chain to everybody").withCode("group_open")
+		return failed("peers", "restart the node with --members-only", "its bootstrap peer belongs to a permissioned network, but this node serves the chain to everybody").withCode("group_open")
 	case n.admission.members.Waiting() && connected > 0 && n.cfg.Now().Sub(n.started) > minStuckAge:
 		return failed("peers", "give the address of a member with --bootstrap; if the group has no owner yet, start one node once without --bootstrap", "%d connected, but none has sent the member list", connected).withCode("no_member_list")
 	case connected > 0:

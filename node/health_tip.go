@@ -26,7 +26,7 @@ func checkTip(n *Node) Check {
 	if age > n.cfg.stuckAfter() {
 		age = age.Round(time.Second)
 		if params.ByTurns() {
-			return failed("tip", "check that this node has peers, and that the validators run (lp2pnode validator list)", "no new block for %s, but one is expected every %s: no validator makes blocks, or this node does not receive them", age, params.BlockInterval()).withCode("no_blocks")
+			return failed("tip", "check that this node has peers, and that the validators run (lp2pnode validator list)", "no new block for %s, but one is expected every %s: no validator produces blocks, or this node does not receive them", age, params.BlockInterval()).withCode("no_blocks")
 		}
 		return failed("tip", "start mining on a node (lp2pnode --mine), and check that this one has peers", "no new block for %s, but one is expected every %s: nobody mines, or this node does not receive the blocks", age, params.BlockInterval()).withCode("no_blocks")
 	}

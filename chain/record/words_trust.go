@@ -38,7 +38,7 @@ func (r *report) explainAnchor() (all []string) {
 			all = append(all, "That block is not final yet.")
 		}
 	case byGenesis:
-		if all = sentence("This depends on the genesis file: the validators of chain %s made block %d final.", r.rules.Params.ChainID, tip); r.Policy == nil {
+		if all = sentence("This depends on the genesis file: the validators of chain %s finalized block %d.", r.rules.Params.ChainID, tip); r.Policy == nil {
 			all = append(all, "The file cannot show whether they had been replaced before. To rule out keys of former validators, add --trust with the hash of a final block.")
 		}
 	}
@@ -123,7 +123,7 @@ func (p phrase) here(why error) phrase {
 
 // askForTrust says what would prove the receipt.
 func (r *report) askForTrust() phrase {
-	p := say("compare this hash with somebody you trust: %s", r.receipt.Tip.Hash).
+	p := say("no trust anchor confirms this receipt; confirm this hash independently and pass it with --trust: %s", r.receipt.Tip.Hash).
 		because("The receipt is consistent, but anybody can make such a receipt. It is proved if block %d of the chain has this hash: a running node shows it with lp2pnode block %[1]d.", r.receipt.Tip.Height)
 	switch {
 	case r.Node != nil && r.Node.Block != chain.Hash{}:

@@ -115,7 +115,7 @@ func (o *options) printAccess(out *printer, n *node.Node) {
 		return
 	}
 	if o.publicAPI() {
-		out.printf("\nOther machines can read the web page and the API, and submit signed transactions. Everything else needs the token in api.token of the data directory.\n")
+		out.printf("\nOther machines can read the web UI and the API, and submit signed transactions. Everything else needs the token in api.token of the data directory.\n")
 	}
 	if o.node.APIURL != "" {
 		out.printf("\nTo see the chain, open this page in a browser: %s\n", o.node.APIURL)

@@ -139,7 +139,7 @@ created the backup itself.`,
 			c.out.printf("The node verifies the rest in the background, and lp2pnode status warns until it has finished.\n")
 		}
 		if _, err := os.Stat(filepath.Join(dir, "members.json")); err != nil {
-			c.out.printf("It has no member list. If your group admits only members, first copy members.json there from one of them.\n")
+			c.out.printf("It has no member list. If your network is permissioned, first copy members.json there from one of its members.\n")
 		}
 		start := "Start it"
 		if _, err := os.Stat(filepath.Join(dir, "node.key")); err != nil {

@@ -13,7 +13,7 @@ func printPermanent(out *printer, p chain.Params) {
 	if p.ByTurns() {
 		blocks = fmt.Sprintf("are made by the validators in turns of %s (%s)", p.BlockInterval(), p.Consensus)
 	}
-	finality, writers := "there are validators, who make blocks final", "every key may write, and receipts have no names"
+	finality, writers := "there are validators, which finalize blocks", "every key may write, and receipts have no names"
 	if p.Validators == nil {
 		finality = "there are no validators, so no block is ever final"
 	}
@@ -28,7 +28,7 @@ func printPermanent(out *printer, p chain.Params) {
 		out.printf("  - a block has at most %d bytes, and a record has to fit into one\n", p.MaxBlockBytes)
 	}
 	if p.Reward > 0 {
-		out.printf("  - the rewards, which begin with %d units a block\n", p.Reward)
+		out.printf("  - the rewards, which begin with %d coins per block\n", p.Reward)
 	}
 	out.printf("  - nothing can be deleted, and every node stores all blocks\n")
 }

@@ -101,7 +101,7 @@ var alternatives = map[string]string{
 	"update":     "stop the node, install the new release in the same way as the old one, and start it again",
 	"uninstall":  "stop the node, and delete the program; your keys and the chain are in the directory that lp2pnode config shows as data-dir",
 	"key delete": "lp2pnode key show NAME shows the file of the key; delete this file",
-	"--port":     "--listen /ip4/0.0.0.0/tcp/PORT is for other nodes, and --api 127.0.0.1:PORT for the web page",
+	"--port":     "--listen /ip4/0.0.0.0/tcp/PORT is for other nodes, and --api 127.0.0.1:PORT for the web UI",
 }
 
 // flagError explains an error of pflag.

@@ -179,7 +179,7 @@ func TestEveryChangedByteIsFound(t *testing.T) {
 func TestReceiptIsNotProvedWithoutATrustedBlock(t *testing.T) {
 	for _, raw := range vectorReceipts(t) {
 		code, out, err := runVerify(t, raw, "--api", "off")
-		if code != exitUsage || err != "" || !strings.HasPrefix(out, "NOT PROVED YET: compare this hash with somebody you trust: "+tipOf(t, raw)+"\n") {
+		if code != exitUsage || err != "" || !strings.HasPrefix(out, "NOT PROVED YET: no trust anchor confirms this receipt; confirm this hash independently and pass it with --trust: "+tipOf(t, raw)+"\n") {
 			t.Errorf("exit %d, %q, %q", code, out, err)
 		}
 	}

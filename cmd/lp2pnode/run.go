@@ -304,7 +304,7 @@ func (o *options) printBanner(w io.Writer, n *node.Node) error {
 	}
 	out.row("data", cmp.Or(o.node.DataDir, "in memory, lost when the node stops"))
 	if group := n.Admission().Members(); group.Waiting() || group.Document() != nil {
-		out.printf("\nThis group admits only members. To let another machine join, type lp2pnode invite on the node of its owner.\n")
+		out.printf("\nThis permissioned network admits only members. To let another machine join, type lp2pnode invite on the node of its owner.\n")
 	} else if len(addrs) > 0 {
 		machine := "another"
 		if isLoopback(addrs[0]) {

@@ -72,8 +72,8 @@ func (s *sender) printBudgetWait(budget *client.Budget, wait time.Duration, tota
 	if organisations {
 		ways.row("    --record-rate BYTES", "raises the budget, on the validators")
 	} else {
-		ways.row("    --fee 1", "pays for each record, if your key has units")
-		ways.row("    --free-rate BYTES", "raises the budget, on the nodes that make blocks")
+		ways.row("    --fee 1", "pays for each record, if your key has coins")
+		ways.row("    --free-rate BYTES", "raises the budget, on the nodes that produce blocks")
 	}
 	ways.printf("\n")
 }

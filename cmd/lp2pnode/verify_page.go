@@ -43,7 +43,7 @@ func (v *verifier) pageTrust(ctx context.Context) (*web.Trusted, error) {
 	}
 	status, err := node.Status(ctx)
 	if err != nil && ctx.Err() == nil && !v.options.given("api") && !v.options.given("data-dir") {
-		_, err := fmt.Fprintf(v.err, "lp2pnode: no node answers at %s, so the page knows no chain: its users have to compare a hash\n", node.Redacted())
+		_, err := fmt.Fprintf(v.err, "lp2pnode: no node answers at %s, so the browser verifier knows no chain: its users have to compare a hash\n", node.Redacted())
 		return nil, err
 	}
 	if err != nil {

@@ -234,7 +234,7 @@ func TestPrometheusReadsWithTheSettingsOfTheManual(t *testing.T) {
 
 func TestDoctorWarnsOfAClosedGroupWithAnOpenAPI(t *testing.T) {
 	tier.Need(t, tier.Processes)
-	const open = `access +problem +the group admits only members, but everybody who reaches.*\n.*--api-auth token`
+	const open = `access +problem +the network admits only members, but everybody who reaches.*\n.*--api-auth token`
 	node, operator := startClosedLedger(t, "--api-auth", "open", "--hosts", "ledger.example")
 	operator.run(1, open, "doctor")
 	operator.run(0, "warning: this node lets everybody read", "token add anna")

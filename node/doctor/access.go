@@ -23,9 +23,9 @@ func (c *checker) checkAccess(context.Context) []Result {
 		return nil
 	case reading == client.ReadingPublic:
 		return []Result{problem("start the node with --api-auth token, and give each reader a token with lp2pnode token add NAME",
-			"the group admits only members, but everybody who reaches this node's API can read the whole ledger")}
+			"the network admits only members, but everybody who reaches this node's API can read the whole ledger")}
 	}
-	return []Result{ok("warning: the group admits only members, but all users of this machine, and all clients of a proxy on it, " +
+	return []Result{ok("warning: the network admits only members, but all users of this machine, and all clients of a proxy on it, " +
 		"can read the whole ledger; --api-auth token prevents that")}
 }
 

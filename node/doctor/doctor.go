@@ -163,7 +163,7 @@ func (c *checker) checkMining(context.Context) []Result {
 	case s.Resting:
 		return []Result{ok("on, %s", miner.Idle)}
 	case s.MiningPaused == "":
-		return []Result{ok("off, so another node has to make the blocks")}
+		return []Result{ok("off, so another node has to produce the blocks")}
 	case !s.Synced || time.Since(s.Started) < startTime || c.rules.Params.ByTurns(): // it may be no validator
 		return []Result{ok("paused: %s", s.MiningPaused)}
 	default:
@@ -187,7 +187,7 @@ func (c *checker) checkValidators(ctx context.Context) (results []Result) {
 	}
 	for _, v := range all.Validators {
 		if v.Missing != "" {
-			results = append(results, problem("tell its operator; until it is back, fewer others may fail", "%s %s is missing: %s", v.Name, v.Address, v.Missing))
+			results = append(results, problem("contact its operator; while this validator is offline, the network tolerates fewer additional failures", "%s %s is missing: %s", v.Name, v.Address, v.Missing))
 		}
 	}
 	// Only a lookup makes the node ask the validators. A failure has other checks.

@@ -11,7 +11,7 @@ import (
 // A validator vouches for the date of a block that it notarizes (protocol §12.4, "Dates").
 
 // LateFix says what to do if blocks come too late to become final.
-const LateFix = "check that a node makes blocks, that its clock and those of the validators are right, and that their links are fast enough"
+const LateFix = "check that a node produces blocks, that its clock and those of the validators are right, and that their links are fast enough"
 
 // warnLateEvery is how long a decision has late blocks before each warning. A single one is normal after a start.
 const warnLateEvery = time.Minute

@@ -296,7 +296,7 @@ func (f *Finalizer) whyUnsure() string {
 	case k == perhaps:
 		return "its key comes from another directory, where it may have voted: it votes once it is connected to more than two thirds of the validators" + resume
 	}
-	why := "it was restored from a backup or has lost its record of votes: it votes again after the next new block that the others make final"
+	why := "it was restored from a backup or has lost its record of votes: it votes again after the next new block that the others finalize"
 	if f.own.othersTime > 0 {
 		why += fmt.Sprintf(", or when all of them have been in reach for %v", othersWait)
 	} else if len(missing) > 0 {
