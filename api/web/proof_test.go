@@ -231,6 +231,19 @@ func TestBothPagesSaveAndTakeAProofWithoutTrustingIt(t *testing.T) {
 	give("no_trust", "#receiptfile", "forged.html", altered)
 }
 
+func TestProofOfALineShowsTheLineAndItsVerdict(t *testing.T) {
+	b, c := openTab(t, desktopWidth, desktopHeight), &verdictChain{}
+	readVectors(t, "batches.json", c)
+	receipts := map[string]string{}
+	for _, v := range c.Vectors {
+		receipts[v.Name] = v.Receipt
+	}
+	b.openProof(proofOf(t, []byte(receipts["item: a line"]), nil, c.Genesis.Canonical()))
+	b.awaitText("h1", "Proof for line 8 of a log")
+	b.awaitText("#place > pre", "stop")
+	b.await(`((v) => v.checkVisibility() && v.textContent.startsWith("VALID"))(document.querySelector("#verdict"))`)
+}
+
 func TestProofOfAnArchiveAsksForTheFolder(t *testing.T) {
 	b, n := openTab(t, desktopWidth, desktopHeight), newNode(t, params(), "lp2pnode/1.0 (one)")
 	files := map[string]string{"a.txt": "a", "sub/<script>.txt": "b"}

@@ -325,6 +325,10 @@ func (s *batchSamples) demandVectors() []batchVector {
 		noFile[1+i] = erased(leaf)
 	}
 	noLine := slices.Concat(s.log[:1], sample{erased(s.lines[0]), erased(s.lines[1]), erased(s.lines[2]), s.data[1], s.final(1, 3)}).String()
+	noLineOfAll := s.log.String() // which, unlike noLine, has the last batch of the chain
+	for _, leaf := range s.lines {
+		noLineOfAll = strings.Replace(noLineOfAll, checked(leaf)[0], erased(leaf), 1)
+	}
 	empty := verdictOn("erased: all files, and the directory is empty", noFile.String(), always(unknown+"#all_erased")).erasing(8)
 	empty.Directory = map[string]string{}
 	marks := verdictOn("archive: a name with 31 combining marks", shop, proved)
@@ -334,7 +338,7 @@ func (s *batchSamples) demandVectors() []batchVector {
 		empty, marks,
 		verdictOn("erased: all lines", noLine, always(unknown+"#all_erased")).file("app.log", "any\ntext\nat all\n").erasing(3),
 		verdictOn("erased: all lines, and one is missing", noLine, always(differs)).file("app.log", "any\ntext\n").erasing(3).finds(record.Missing, "", 3),
-		verdictOn("erased: all lines, and the log has grown", noLine, always(unknown+"#all_erased")).file("app.log", "any\ntext\nat all\nmore\n").erasing(3),
+		verdictOn("erased: all lines, and the log has grown", noLineOfAll, always(unknown+"#all_erased")).file("app.log", lines.String()+"more\n").erasing(8),
 		verdictOn("erased: all files, and one is compared", noFile.String(), always(differs)).file("copy.txt", "foreign").erasing(8),
 		verdictOn("erased: all files, and a path is demanded", noFile.String(), always(wrongName)).given(given{"name": "other.txt"}).erasing(8),
 		verdictOn("erased: one of two names with the same NFC", a.splice(7, 7, erased(s.files[5])).String(), provedWith(record.CodeErased)).dir("twins/\u00e9", "-").erasing(1),
