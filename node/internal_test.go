@@ -21,8 +21,8 @@ import (
 // "" if it mines.
 func TestMiningIsBlockedForOneReason(t *testing.T) {
 	const (
-		waiting = "waiting for a known peer at the --bootstrap addresses (to make blocks without one, start with --mine-alone)"
-		saved   = "waiting for a known peer of the last run, for at most a minute (to make blocks at once, start with --mine-alone)"
+		waiting = "waiting for a known peer at the --bootstrap addresses (to produce blocks without one, start with --mine-alone)"
+		saved   = "waiting for a known peer of the last run, for at most a minute (to produce blocks at once, start with --mine-alone)"
 		looking = "looking for peers on the LAN"
 		behind  = "catching up from height 3 to 9"
 	)

@@ -113,9 +113,9 @@ func (c *miningConditions) blocked() string {
 	case c.connected:
 		return ""
 	case c.hasBootstrap:
-		return "waiting for a known peer at the --bootstrap addresses (to make blocks without one, start with --mine-alone)"
+		return "waiting for a known peer at the --bootstrap addresses (to produce blocks without one, start with --mine-alone)"
 	case c.hasSaved && c.uptime < savedPeersWait:
-		return "waiting for a known peer of the last run, for at most a minute (to make blocks at once, start with --mine-alone)"
+		return "waiting for a known peer of the last run, for at most a minute (to produce blocks at once, start with --mine-alone)"
 	case c.uptime < lanSearch:
 		return "looking for peers on the LAN"
 	}

@@ -44,7 +44,7 @@ func (r *report) sayOfSender(f finding) phrase {
 	case r.rules.Params.Organisations == nil:
 		return p.because("Chain %s has no organisations. Its records are from keys, and this one is from %s.", r.rules.Params.ChainID, from)
 	default:
-		return p.because("The transaction is an order to the register, and no record.")
+		return p.because("The transaction is a governance transaction, not a record.")
 	}
 }
 

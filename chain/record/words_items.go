@@ -45,7 +45,7 @@ func (r *report) sayOfItems(f finding) phrase {
 	case CodeCannotCheck:
 		if f.detail == nil {
 			return say("a log has no file name on record, so the name %q cannot be checked", c.FileName).
-				because("Verify it without --name. To demand the name under which a log was recorded, pass --subject.")
+				because("Verify it without --name. To require the name under which a log was recorded, pass --subject.")
 		}
 		return c.sayDiffers(f.detail)
 	case CodeErased, CodeAllErased:

@@ -27,18 +27,18 @@ func newExpel(c *cli) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "expel NAME",
 		Short: "Vote to remove an organisation, its validator and its membership.",
-		Long: `Vote to remove an organisation for ever, and to remove its node from the validators and from the
-members. If that node owns the group, the command also votes for a new owner. With the address
-of a node as NAME, only that node leaves, and its organisation stays.
+		Long: `Vote to remove an organisation permanently, and to remove its node from both the validators and the
+member list. If that node is the network's owner, the command also votes for a new owner. If NAME is
+the address of a node, only that node is removed, and its organisation remains.
 
-Each operator runs the command once, on the machine of their validator, and so does the owner of
-the group. The votes take effect once validators with more than two thirds of the power have
-cast them, and the owner's node then removes the member by itself. The command waits until a
-block has your votes, and skips what is decided. You can repeat it.` + aboutQuorum,
+Each operator runs the command once on their validator's machine, and so does the network's owner.
+The votes take effect once validators with more than two thirds of the voting power have cast them,
+and the owner's node then removes the member automatically. The command waits until your votes are
+included in a block. It skips anything that has already been decided, so it is safe to repeat.` + aboutQuorum,
 		Example: "  lp2pnode expel fifth\n  lp2pnode expel north --owner 12D3KooW…\n  lp2pnode expel 12D3KooW…",
 	}
-	nodes := cmd.Flags().StringSlice("node", nil, "`ADDRESS` of a further node of the organisation. You can repeat the flag.")
-	owner := cmd.Flags().String("owner", "", "`ADDRESS` of the next owner, if the owner leaves. Without it, the first validator that stays.")
+	nodes := cmd.Flags().StringSlice("node", nil, "Also remove the organisation's node with this `ADDRESS`. You can repeat this flag.")
+	owner := cmd.Flags().String("owner", "", "If the owner is removed, nominate this `ADDRESS` instead of the first remaining validator.")
 	withoutFee(c.withOrder(cmd, func(ctx context.Context, s *sender, arg string) error {
 		s.fee, s.wait = "0", true // an order that comes too late is dropped, and the next one must not follow it
 		e := &expulsion{sender: s}

@@ -96,7 +96,7 @@ func TestVersionsAreFoundReplacedAndWithdrawn(t *testing.T) {
 	d.mine(1)
 	d.want("verify @r1 --file @v1", exitSuccess, "^VALID[^\n]*has replaced it\n.*"+d.last+" in block 9, which is not final yet")
 	d.want("verify @r1 --current --json", exitFailure, `"NOT VALID".*"status": "replaced"`)
-	d.want("record @v1 --subject café --receipt @r1", exitUsage, "no longer holds")
+	d.want("record @v1 --subject café --receipt @r1", exitUsage, "is no longer current")
 	d.want("withdraw "+first, exitFailure, "a later version has replaced")
 	d.want("withdraw café --reason wrong", exitSuccess, "nonce +2")
 	d.want("withdraw café --reason wrong", exitSuccess, "before.*nonce +2")

@@ -59,13 +59,13 @@ func (p *participant) printInvitation(t founding.Token, others []string) {
 func (p *participant) printList(s *founding.State) {
 	out, l, rules := p.out, s.List, s.Rules()
 	p.emit(fields{"step": "list", "chain_id": rules.Params.ChainID, "genesis": rules.Genesis().Hash, "members": l.Members})
-	out.printf("\nThese organisations found the closed ledger %s. Each runs a validator with one vote.\n\n", rules.Params.ChainID)
+	out.printf("\nThese organisations are creating the permissioned ledger %s. Each runs a validator with one vote.\n\n", rules.Params.ChainID)
 	for _, m := range l.Members {
 		out.row(m.Organisation, "node", m.Node)
 		out.row("", "administration key", m.Administrator)
 		out.row("", "reachable at", cmp.Or(strings.Join(m.Addresses, " "), "-"))
 	}
-	out.printf("\n%s owns the group, so its node invites further members.\n", l.Members[0].Organisation)
+	out.printf("\n%s is the network's owner, so its node invites further members.\n", l.Members[0].Organisation)
 	out.printf("The ledger begins on %s.\n\n", l.Time().UTC().Format("2 Jan 2006 15:04:05 UTC"))
 	printPermanent(out, rules.Params)
 	out.printf("Nothing limits how fast it grows, unless all validators start with --record-rate.\n")

@@ -16,18 +16,19 @@ import (
 
 const aboutItems = `
 
-FILE is the receipt file of an archive or a log. ITEM is the path of a file below the recorded
-directory, or the number of a line. The command needs no node.
+FILE is the receipt file of an archive or a log. ITEM is a file's path within the recorded
+directory, or a line number. The command does not need a node.
 
-FILE may also be a folder of record --receipts. The proof of a file then comes from the first
-version that has the file as it is last on record. lp2pnode receipt erase changes all versions.`
+FILE may also be a folder of versions written by record --receipts. A file's proof then comes from
+the first version that has its most recently recorded content, while lp2pnode receipt erase changes
+all versions.`
 
 func newExtract(c *cli) *cobra.Command {
 	var out string
 	cmd := &cobra.Command{
 		Use:     "extract FILE ITEM",
-		Short:   "Get the proof of one file of an archive, or of one line of a log.",
-		Long:    "Get the proof of one file of an archive, or of one line of a log. It is a small receipt for\nlp2pnode verify, and shows no other item." + aboutItems,
+		Short:   "Extract a proof for one file of an archive or one line of a log.",
+		Long:    "Extract a proof for one file of an archive or one line of a log. The proof is a small receipt that\nlp2pnode verify accepts, and it reveals no other item." + aboutItems,
 		Example: "  lp2pnode receipt extract archive.jsonl 2025/report.pdf --out report.json\n  lp2pnode receipt extract app.jsonl 1207",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := newfile.Check(out); out != "" && err != nil {
@@ -55,7 +56,7 @@ func newExtract(c *cli) *cobra.Command {
 			return c.showf(map[string]string{"file": out, "item": args[1], "receipt_file": from}, "wrote %s\n", out)
 		},
 	}
-	cmd.Flags().StringVar(&out, "out", "", "New `FILE` for the proof. Without it, the command prints the proof.")
+	cmd.Flags().StringVar(&out, "out", "", "Write the proof to this new `FILE` instead of standard output.")
 	return c.withJSON(cmd)
 }
 
@@ -92,9 +93,9 @@ func newErase(c *cli) *cobra.Command {
 	return c.withJSON(&cobra.Command{
 		Use:   "erase FILE ITEM...",
 		Short: "Erase files or lines from the receipt file of an archive or a log.",
-		Long: `Erase files or lines from the receipt file of an archive or a log. Only a salted hash stays, so
-the other items still verify. You cannot undo this. The command does not change copies of FILE,
-the recorded directory or the log.` + aboutItems,
+		Long: `Erase files or lines from the receipt file of an archive or a log. Only a salted hash of each erased
+item remains, so the other items can still be verified. Erasing cannot be undone, and does not
+affect copies of FILE, the recorded directory or the log itself.` + aboutItems,
 		Example: "  lp2pnode receipt erase archive.jsonl staff/2019.csv\n  lp2pnode receipt erase app.jsonl 1207 1208",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) < 2 {

@@ -18,17 +18,17 @@ type gaplessFlags struct {
 }
 
 func (g *gaplessFlags) add(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&g.gapless, "gapless", false, "Check that the directory RECEIPT has every transaction of the key --from.")
-	cmd.Flags().BoolVar(&g.series, "series", false, "Check that no line is missing from the rotated logs in the directory --file.")
-	cmd.Flags().StringVar(&g.numbering, "numbering", "", "With --series, the `ORDER` of numbered logs, in place of the signed one: ascending (newest is highest) or descending.")
-	cmd.Flags().StringVar(&g.since, "since", "", "With --gapless or --series, the `TIME` from which nothing may be missing.")
-	cmd.Flags().StringVar(&g.until, "until", "", "With --gapless or --series, the `TIME` up to which nothing may be missing.")
+	cmd.Flags().BoolVar(&g.gapless, "gapless", false, "Check that the directory RECEIPT contains every transaction of the key given with --from.")
+	cmd.Flags().BoolVar(&g.series, "series", false, "Check that no line is missing from the rotated logs in the directory given with --file.")
+	cmd.Flags().StringVar(&g.numbering, "numbering", "", "With --series, override the signed `ORDER` of numbered logs: ascending (the newest has the highest number) or descending.")
+	cmd.Flags().StringVar(&g.since, "since", "", "With --gapless or --series, require that nothing is missing from this `TIME` onwards.")
+	cmd.Flags().StringVar(&g.until, "until", "", "With --gapless or --series, require that nothing is missing up to this `TIME`.")
 }
 
 // checkUse refuses each demand that the chosen kind of check would not look at.
 func (g *gaplessFlags) checkUse(cmd *cobra.Command) error {
 	if name := firstChanged(cmd, "since", "until"); name != "" && !g.gapless && !g.series {
-		return usagef("--%s demands a period of an export or of rotated logs: add --gapless or --series", name)
+		return usagef("--%s sets the required period of an export or of rotated logs: add --gapless or --series", name)
 	}
 	if err := g.checkSeries(cmd); err != nil {
 		return err

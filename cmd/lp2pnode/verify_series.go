@@ -67,13 +67,13 @@ func adviseOnSeries(v *audit.SeriesVerdict, o audit.SeriesOptions) (advice strin
 		}
 	}
 	if v.Result == record.Valid && o.Period == (audit.Period{}) {
-		advice = " To demand a period, pass --since and --until."
+		advice = " To require a period, pass --since and --until."
 	}
 	say("Pass the genesis file of the chain with --genesis, or name one of its nodes with --api.", record.CodeNoTrust)
 	say("To compare the logs, pass their directory with --file.", record.CodeNotCompared)
 	say("The receipts of the links are in the file with the ending .links beside the receipt files, and a node has them too. Only record --follow makes links, and logs of earlier releases have none.",
 		audit.CodeStartUnproved, audit.CodeEndUnproved)
-	say("If the recorder still runs, try again after the next blocks, or demand a period that has ended with --until.",
+	say("If the recorder still runs, try again after the next blocks, or require a period that has ended with --until.",
 		record.CodeLogGrown, record.CodeNoReceiptYet, audit.CodeNoSuccessor, audit.CodeLogUnrecorded)
 	if o.Numbering == "" {
 		say("If you know that the program numbers its files in the other direction, pass --numbering.", audit.CodeLogMisnamed)

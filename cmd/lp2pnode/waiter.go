@@ -221,7 +221,7 @@ func (w *waiter) showReplacement(s *client.Stuck) {
 	if s == nil || s.Replace == nil {
 		return
 	}
-	fmt.Fprintf(w.line.out, "To raise the fee, for which the key needs units:\n\n    lp2pnode record --replace %s --fee %d --key %s%s\n\n",
+	fmt.Fprintf(w.line.out, "To raise the fee, for which the key needs coins:\n\n    lp2pnode record --replace %s --fee %d --key %s%s\n\n",
 		s.Replace.ID(), s.Fee, printable(shellQuote(string(s.Replace.From))), printable(w.flags))
 	if s.Pending > 1 {
 		fmt.Fprintf(w.line.out, "The key has %d pending transactions. To raise the fee of each, pass --replace all.\n", s.Pending)

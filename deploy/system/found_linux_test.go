@@ -109,7 +109,7 @@ func (p *party) says(line string, status int, pattern string) {
 const (
 	invitationOnScreen = `lp2pf1\w+\s`
 	hashOnScreen       = `genesis hash is\s+([0-9a-f]{64})\s`
-	listOnScreen       = `(?s)These organisations found.*genesis hash is\s+[0-9a-f]{64}`
+	listOnScreen       = `(?s)These organisations are creating.*genesis hash is\s+[0-9a-f]{64}`
 	writerOnScreen     = `the first writer can record`
 )
 

@@ -48,7 +48,7 @@ func (r *recording) keepReceipt(ctx context.Context, earlier *chain.Receipt, dat
 		if superseded, err := r.awaitStanding(ctx, tx.ID()); err != nil {
 			return nil, err
 		} else if superseded {
-			return nil, errorf(taken.Code, "%w; it is for a record that no longer holds", taken.Err)
+			return nil, errorf(taken.Code, "%w; it is for a record that is no longer current", taken.Err)
 		}
 	}
 	if spelling.Normal(tx.Data) != data || tx.To != "" {

@@ -49,7 +49,7 @@ export const ISSUER_PHRASES = {
     claim: `the record is not from ${key ?? name}`,
     basis: [key ? `The receipt names ${receipt.transaction.from} as its sender.`
       : organisation ? `The receipt names ${organisation} as its organisation.`
-        : genesis?.organisations ? "The transaction is an order to the register, and no record."
+        : genesis?.organisations ? "The transaction is a governance transaction, not a record."
           : `Chain ${genesis?.name} has no organisations. Its records are from keys.`],
   }),
   unsigned: ({ detail }, { genesis }) => ({

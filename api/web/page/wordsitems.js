@@ -133,7 +133,7 @@ export const ITEM_PHRASES = {
   cannot_check: ({ detail: { demand } }, c, { demands: { content, name = "" } }) => demand === "text" ? { claim: NO_SINGLE_TEXT }
     : demand === "name" ? {
       claim: `a log has no file name on record, so the name ${quoted(name)} cannot be checked`,
-      basis: ["Leave that field empty. To demand the name under which a log was recorded, enter it as the subject."],
+      basis: ["Leave that field empty. To require the name under which a log was recorded, enter it as the subject."],
     } : {
       claim: `this page cannot check ${content?.name}, because it is compressed with ${c.compression}`,
       basis: ["Unpack it first. lp2pnode verify also reads logs in xz, zstd and bzip2."],
