@@ -14,6 +14,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/logdata"
 )
 
 // RecordQuery selects records of the best chain. Set one of SHA256, Subject, ID and All.
@@ -92,7 +93,7 @@ func (c *Client) dropLogBatches(ctx context.Context, q RecordQuery) (*RecordPage
 	if err != nil {
 		return nil, err
 	}
-	page.Records = slices.DeleteFunc(page.Records, func(r RecordEntry) bool { return r.Subject == "" && record.IsLogData(r.Text) })
+	page.Records = slices.DeleteFunc(page.Records, func(r RecordEntry) bool { return r.Subject == "" && logdata.Match(r.Text) })
 	return page, nil
 }
 

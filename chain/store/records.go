@@ -9,6 +9,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/logdata"
 )
 
 // A page ends after so much work, however few records it has.
@@ -28,7 +29,7 @@ type RecordQuery struct {
 	All          bool
 	Prefix       string // of the file name or the subject; case and accents do not count
 	Since, Until uint64 // Unix ms of the block, from Since to before Until; 0 is no bound
-	NoLogBatches bool   // leaves out what record.IsLogData matches
+	NoLogBatches bool   // leaves out what logdata.Match matches
 
 	From         chain.Address // "" is anybody
 	Organisation string        // of the sender; "" is any
@@ -199,7 +200,7 @@ func (s *recordSearch) match(at TxPos) (r Record, ok bool, err error) {
 		}
 	}
 	tx, err := s.transactionAt(at)
-	if err != nil || s.From != "" && tx.From != s.From || s.All && s.NoLogBatches && record.IsLogData(tx.Data) {
+	if err != nil || s.From != "" && tx.From != s.From || s.All && s.NoLogBatches && logdata.Match(tx.Data) {
 		return r, false, err
 	}
 	sender, err := s.sender(tx.From)
