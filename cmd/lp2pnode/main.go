@@ -32,6 +32,9 @@ const (
 	// minStopTime passes before a second signal counts: timeout(1) and some shells
 	// signal a process and then its group.
 	minStopTime = time.Second
+	// echoTime is how long after a signal an interrupt is taken for the same Ctrl-C. A terminal also
+	// signals the first process of a container, which passes its signal on.
+	echoTime = 200 * time.Millisecond
 )
 
 func main() {
@@ -44,17 +47,30 @@ func main() {
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	go func() {
 		cancel(stopSignal{<-signals})
-		soonest, latest := time.After(minStopTime), time.After(stopTimeout)
-		select {
-		case <-signals:
-			<-soonest
-		case <-latest:
+		if !awaitSecondSignal(signals) {
 			fmt.Fprintf(os.Stderr, "lp2pnode: still busy %s after the signal: exiting now (the chain on disk is intact)\n", stopTimeout)
 		}
 		os.Exit(exitInterrupted)
 	}()
 	command := func() int { return run(ctx, os.Args[1:], os.Environ(), os.Stdin, os.Stdout, os.Stderr) }
 	os.Exit(inConsole(ctx, os.Stdin, os.Stderr, func() int { return catchPanic(os.Stderr, command) }))
+}
+
+// awaitSecondSignal waits until a command has had its time to stop, and reports whether a second
+// signal has shortened that time.
+func awaitSecondSignal(signals <-chan os.Signal) bool {
+	began, soonest, latest := time.Now(), time.After(minStopTime), time.After(stopTimeout)
+	for {
+		select {
+		case s := <-signals:
+			if s != os.Interrupt || time.Since(began) >= echoTime {
+				<-soonest
+				return true
+			}
+		case <-latest:
+			return false
+		}
+	}
 }
 
 // stopSignal is the cause of a context that a signal has cancelled.
