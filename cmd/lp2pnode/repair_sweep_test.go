@@ -37,13 +37,15 @@ import (
 // The sweep holds every other route of the OpenAPI document to the answer of a whole node, or to status 503.
 var routesWithoutChain = regexp.MustCompile(`^\w+ (/v1/(status|peers|genesis|sign-in|admin/(bans|members|tokens))|/livez|/readyz|/openapi.json)$|^(GET|DELETE) /v1/admin/invitations$`)
 
-// readingCommands read the chain of a running node. The first five also read a data directory.
+// readingCommands read the chain of a running node. The first five also read a data directory. watch is
+// not among them, because it waits before a damaged block until the repair has ended.
 var readingCommands = []string{
 	"backup {new}", "backup {new} --quick", "chain verify", "chain export {new}", "chain explain {id}",
 	"checkpoint publish {new} --origin example.org/log --once",
 	"find {file}", "history contract", "records", "records --from north", "receipt {id}", "tx {id}",
 	"block latest", "block 2", "blocks", "forks", "pool", "account {address}",
 	"writer list", "writer list north", "organisation list", "validator list",
+	"verify {receipt} --file {file}", "records --from {address} --gapless --receipts {new}", "records --follow",
 }
 
 // repairSweep is the stopped sole validator of a chain with an organisation and some final records.
@@ -105,7 +107,7 @@ func (s *repairSweep) describe(file, receipt string) {
 	tx := chain.NewTransaction(r.Transaction)
 	s.values = map[string]string{
 		"{id}": tx.ID().String(), "{address}": string(tx.From), "{sha256}": fmt.Sprintf("%x", sha256.Sum256([]byte("signed"))),
-		"{ref}": fmt.Sprint(r.Header.Height), "{name}": "north", "{number}": "0", "{file}": file,
+		"{ref}": fmt.Sprint(r.Header.Height), "{name}": "north", "{number}": "0", "{file}": file, "{receipt}": receipt,
 	}
 	s.bodies = map[string]string{
 		"POST /v1/transactions": string(tx.Raw()), "POST /v1/transactions/batch": string(tx.Raw()), "POST /v1/explain": string(tx.Raw()),
@@ -143,7 +145,26 @@ type interrupter struct {
 }
 
 func (w *interrupter) Write(b []byte) (int, error) {
-	if bytes.Contains(b, []byte("waiting")) && bytes.Contains(b, []byte("damage")) {
+	waits := bytes.Contains(b, []byte("waiting")) || bytes.Contains(b, []byte("goes on by itself"))
+	if waits && bytes.Contains(b, []byte("damage")) {
+		w.cancel()
+	}
+	return w.text.Write(b)
+}
+
+// streamEnd is a standard output that ends a command once it has printed the last record.
+type streamEnd struct {
+	text   strings.Builder
+	cancel func() // nil for a command that ends by itself
+	ended  bool
+}
+
+func (w *streamEnd) Write(b []byte) (int, error) {
+	if w.ended {
+		return len(b), nil
+	}
+	if w.cancel != nil && bytes.Contains(b, []byte("contract.txt")) {
+		w.ended = true
 		w.cancel()
 	}
 	return w.text.Write(b)
@@ -152,11 +173,17 @@ func (w *interrupter) Write(b []byte) (int, error) {
 func (s *repairSweep) run(command string) (status int, stdout, stderr string) {
 	ctx, cancel := context.WithCancel(s.t.Context())
 	defer cancel()
-	var out bytes.Buffer
+	var out streamEnd
+	if strings.Contains(command, "--follow") {
+		out.cancel = cancel
+	}
 	errs := interrupter{cancel: cancel}
 	env := []string{"HOME=" + s.home, "XDG_DATA_HOME=" + s.home, "LOCALAPPDATA=" + s.home, "LP2P_TOKEN=" + s.values["token"]}
 	status = run(ctx, strings.Fields(s.fill(command)), env, strings.NewReader(""), &out, &errs)
-	return status, out.String(), errs.text.String()
+	if out.ended {
+		status = exitSuccess
+	}
+	return status, out.text.String(), errs.text.String()
 }
 
 func (s *repairSweep) succeed(command string) string {
@@ -233,6 +260,8 @@ func (s *repairSweep) ask() (answers map[string]string, refused int) {
 	}
 	for _, command := range readingCommands {
 		switch status, stdout, stderr := s.run(command + " --api " + url); {
+		case strings.HasPrefix(command, "verify") && strings.Contains(stdout, "damage") && status != exitFailure: // the verdict says what it could not ask
+			refused++
 		case status == exitSuccess:
 			answers[command] = withoutVariableParts(stdout)
 		case strings.Contains(stderr, "damage"):
