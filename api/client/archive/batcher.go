@@ -32,6 +32,7 @@ type batcher struct {
 	file   *file
 	rules  *chain.Rules // nil until the node has answered, also about loaded
 	loaded *file        // what the file had when it was opened
+	series *series      // nil without Follow
 	input  chan error   // gets why the input has ended, or nil; is nil afterwards
 	// prepare must succeed once before a batch is sent. It is called when the first batch of the log is
 	// on the disk, and is nil afterwards.

@@ -250,7 +250,7 @@ func (w *follower) copyLog(ctx context.Context, b *batcher, t *tail, log *source
 	var running sync.WaitGroup
 	running.Add(1)
 	recorded, numbering := w.result.Items, w.catalog.unusualNumbering()
-	b.tick = w.tell
+	b.tick, b.series = w.tell, w.series
 	b.prepare = func(ctx context.Context) error {
 		if err := w.series.announce(ctx, b.file, numbering); err != nil {
 			return err

@@ -30,7 +30,11 @@ func (b *batcher) renewSeries(ctx context.Context) error {
 		return err
 	}
 	file := linksFile{path: b.file.Path + loglink.Suffix, key: b.sender.Address()}
-	links, err := lostLinks(ctx, b.sender, file)
+	var latest loglink.Start
+	if b.series != nil {
+		latest = b.series.current().Log
+	}
+	links, err := lostLinks(file, latest, func(r *chain.Receipt) (bool, error) { return isLostHere(ctx, b.sender, r) })
 	if err != nil {
 		return err
 	}
@@ -46,7 +50,7 @@ func (b *batcher) renewSeries(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, link := range links { // only now, because a valid last line says that nothing is lost
+	for _, link := range links {
 		if err := file.add(link.Receipt); err != nil {
 			return err
 		}
@@ -76,10 +80,14 @@ func lostLogs(ctx context.Context, s Sender, receiptFile string) (logs []endedLo
 	return logs, nil
 }
 
-// lostLinks returns the starts and ends whose latest receipt is given up, the oldest first.
-func lostLinks(ctx context.Context, s Sender, file linksFile) (links []loglink.Link, _ error) {
-	if lost, err := isLostHere(ctx, s, lastReceiptOf(file.path)); !lost {
-		return nil, err
+// lostLinks returns the starts and ends whose latest receipt is given up, the oldest first. A valid last
+// line spares it the rest of the file only if that is the latest start, because an interrupted renewal
+// leaves an older link there.
+func lostLinks(file linksFile, latest loglink.Start, isLost func(*chain.Receipt) (bool, error)) (links []loglink.Link, _ error) {
+	if last := lastReceiptOf(file.path); last != nil && last.Transaction.Data == latest.String() {
+		if lost, err := isLost(last); !lost {
+			return nil, err
+		}
 	}
 	places := map[string]int{}
 	err := file.each(func(l loglink.Link) {
@@ -94,7 +102,7 @@ func lostLinks(ctx context.Context, s Sender, file linksFile) (links []loglink.L
 		return nil, err
 	}
 	for i, l := range slices.Backward(links) {
-		if lost, err := isLostHere(ctx, s, l.Receipt); !lost {
+		if lost, err := isLost(l.Receipt); !lost {
 			return links[i+1:], err
 		}
 	}
