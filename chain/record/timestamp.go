@@ -14,17 +14,28 @@ type TimeStamp struct {
 	DER []byte // the token, or the reply that has it
 	// Digest is the hash of Options.File with the function of the time-stamp. SHA-256 needs none.
 	Digest []byte
+	// Others counts the further tokens of the signature that had this one. The verdict says that they were not checked.
+	Others int
 }
 
 // Details of the findings about a time-stamp.
 type (
-	noTimeStamp  struct{ why error }     // CodeDamaged or CodeCannotCheck
-	otherImprint struct{ digest []byte } // CodeDiffers: the hash of the user's file or text
-	otherToken   struct{}                // CodeDiffers: the receipt records something else
+	noTimeStamp   struct{ why error }     // CodeDamaged or CodeCannotCheck
+	otherImprint  struct{ digest []byte } // CodeDiffers: the hash of the user's file or text
+	otherToken    struct{}                // CodeDiffers: the receipt records something else
+	furtherTokens struct{}                // CodeNotCompared: TimeStamp.Others
 )
+
+// lacksFile reports whether the finding says that no file was compared.
+func (f finding) lacksFile() bool {
+	return f.Code == CodeNotCompared && f.detail != furtherTokens{}
+}
 
 // checkTimeStamp runs all checks of a time-stamp. Without a receipt, it takes the one inside.
 func (r *report) checkTimeStamp(receipt []byte) {
+	if r.TimeStamp.Others > 0 {
+		r.add(Valid, CodeNotCompared, furtherTokens{})
+	}
 	token, err := timestamp.Parse(r.TimeStamp.DER)
 	if errors.Is(err, timestamp.ErrNoToken) || errors.Is(err, timestamp.ErrAlgorithm) { // other authorities accept more hash functions
 		r.add(NotProved, CodeCannotCheck, noTimeStamp{err})

@@ -34,6 +34,10 @@ func (r *report) phraseOf(f finding) phrase {
 	if f.scope == ofItems {
 		return r.sayOfItems(f)
 	}
+	if _, ok := f.detail.(furtherTokens); ok {
+		return say("only one of the %d time-stamps in the signature was checked", r.TimeStamp.Others+1).
+			because("To check another one, extract its token and verify that.")
+	}
 	switch f.Code {
 	case CodeDamaged, CodeDiffers, CodeWrongName, CodeWrongSubject, CodeNeedsReceiptFile, CodeCannotCheck, CodeNoReceiptYet:
 		return r.sayOfContent(f)
@@ -85,7 +89,7 @@ func (r *report) summary(status Status) string {
 		return label + strings.Join(append(objections, others...), "; ")
 	}
 	text := label + r.subject() + " was " + r.onRecord(true)
-	if r.has(CodeNotCompared) && r.findings[0].Result == Valid {
+	if slices.ContainsFunc(r.findings, finding.lacksFile) && r.findings[0].Result == Valid {
 		text += "; no file was compared"
 	}
 	return text

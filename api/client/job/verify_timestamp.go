@@ -30,7 +30,7 @@ func (o *VerifyOptions) verifyTimeStamp(ctx context.Context, file io.Reader, jud
 	} else if err == nil { // otherwise the verdict names the damage
 		der = found.DER
 	}
-	o.TimeStamp = &record.TimeStamp{DER: der}
+	o.TimeStamp = &record.TimeStamp{DER: der, Others: found.Others}
 	var receipt []byte
 	if token, err := timestamp.Parse(der); err == nil { // otherwise the verdict says why not
 		sum := token.Imprint.Hash.New()

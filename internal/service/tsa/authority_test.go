@@ -303,3 +303,37 @@ func FuzzIdentity(f *testing.F) {
 		}
 	})
 }
+
+// signatureWith returns a CMS signature with the value "agreed", which has a token several times.
+func signatureWith(token []byte, times int) []byte {
+	element := func(class, tag int) func(...[]byte) []byte {
+		return func(fields ...[]byte) []byte {
+			return must(asn1.Marshal(asn1.RawValue{Class: class, Tag: tag, IsCompound: true, Bytes: bytes.Join(fields, nil)}))
+		}
+	}
+	sequence, set := element(asn1.ClassUniversal, asn1.TagSequence), element(asn1.ClassUniversal, asn1.TagSet)
+	field0, field1 := element(asn1.ClassContextSpecific, 0), element(asn1.ClassContextSpecific, 1)
+	der := func(value any) []byte { return must(asn1.Marshal(value)) }
+	pkcs := func(arcs ...int) []byte { return der(append(asn1.ObjectIdentifier{1, 2, 840, 113549, 1}, arcs...)) }
+	stamps := bytes.Repeat(sequence(pkcs(9, 16, 2, 14), set(token)), times)
+	signer := sequence(der(1), sequence(), sequence(), sequence(), der([]byte("agreed")), field1(stamps))
+	return sequence(pkcs(7, 2), field0(sequence(der(1), set(), sequence(pkcs(7, 1)), set(signer))))
+}
+
+func TestFurtherTimeStampsOfASignatureAreNamed(t *testing.T) {
+	w, none := newWorld(t, 0), job.VerifyOptions{}
+	var reply struct{ Status, Token asn1.RawValue }
+	must(asn1.Unmarshal(w.stamp("/tsa/receipt", crypto.SHA256), &reply))
+	w.want(signatureWith(reply.Token.FullBytes, 1), "agreed", none, record.Valid, record.CodeValid)
+	three, says := signatureWith(reply.Token.FullBytes, 3), "only one of the 3 time-stamps"
+	for _, content := range []string{"agreed", ""} {
+		v := w.want(three, content, none, record.Valid, record.CodeNotCompared)
+		if !strings.Contains(v.Summary, says) || strings.Contains(v.Summary, "no file") != (content == "") {
+			t.Errorf("%q: got %s", content, v.Summary)
+		}
+	}
+	other := job.VerifyOptions{Options: record.Options{From: keys.Generate().Address()}}
+	if v := w.want(three, "", other, record.NotValid, record.CodeWrongSender); !strings.Contains(v.Summary+v.Basis, says) {
+		t.Errorf("got %s\n%s", v, v.Basis)
+	}
+}
