@@ -61,13 +61,20 @@ func (v *verifier) verifySeries(ctx context.Context, receiptFile string) (err er
 
 // adviseOnSeries says what to do about a verdict. Each sentence begins with a space.
 func adviseOnSeries(v *audit.SeriesVerdict, o audit.SeriesOptions) (advice string) {
+	others := slices.DeleteFunc(slices.Clone(v.Findings), func(f audit.Finding) bool { return f.IsAfterEnd() || f.StandsIn() })
 	say := func(sentence string, codes ...record.Code) {
-		if slices.ContainsFunc(v.Findings, func(f audit.Finding) bool { return slices.Contains(codes, f.Code) }) {
+		if slices.ContainsFunc(others, func(f audit.Finding) bool { return slices.Contains(codes, f.Code) }) {
 			advice += " " + sentence
 		}
 	}
 	if v.Result == record.Valid && o.Period == (audit.Period{}) {
 		advice = " To require a period, pass --since and --until."
+	}
+	if slices.ContainsFunc(v.Findings, audit.Finding.IsAfterEnd) {
+		advice += " Find out who has added lines to the log that had ended. If they are genuine, its operator can record them with lp2pnode record FILE --lines --receipt DATED."
+	}
+	if slices.ContainsFunc(v.Findings, audit.Finding.StandsIn) {
+		advice += " Ask for the originals of the oldest logs and their receipt files, or leave them out with --since."
 	}
 	say("Pass the genesis file of the chain with --genesis, or name one of its nodes with --api.", record.CodeNoTrust)
 	say("To compare the logs, pass their directory with --file.", record.CodeNotCompared)

@@ -130,7 +130,7 @@ func TestSeriesOfTheFollowerShowsEachEdit(t *testing.T) {
 	f.write("")
 	f.expect(f.series(), 1, "log_missing: log 4,", "log_restarted: the recorder had to begin again with log 5")
 
-	f.expect(late.series(), 2, "log_grown: ", "has grown, although it had ended")
+	f.expect(late.series(), 2, "log_grown: ", "has grown, although it had ended", "Find out who has added")
 	f.expect(f.command("record", late.log+"-20260303", "--lines", "--receipt", late.dated()[2]), 0)
 	f.expect(late.series(), 0, "log_continued: line 3 of ")
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // Numbering says how a rotation counts the files that have a number and no date.
@@ -93,6 +94,11 @@ func (n LogName) Compare(other LogName) int {
 	}
 	monthFirst, dayFirst := n.compareNumbers(n.numbers, other.numbers), n.compareNumbers(n.dayFirst, other.dayFirst)
 	return cmp.Compare(monthFirst+dayFirst, 0)
+}
+
+// IsDatedBefore reports whether the name has a date that begins with the year, and is before the day of t in UTC.
+func (n LogName) IsDatedBefore(t time.Time) bool {
+	return n.day != "" && n.day < t.UTC().Format("20060102")
 }
 
 func (n LogName) compareNumbers(a, b []int64) int {

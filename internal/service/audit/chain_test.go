@@ -61,6 +61,10 @@ func newLedger(consensus string) *ledger {
 	if p.ByTurns() {
 		p.Validators = chain.Validators{address(validator): 1}
 	}
+	return ledgerOf(p)
+}
+
+func ledgerOf(p chain.Params) *ledger {
 	rules := must(chain.NewRules(p))
 	return &ledger{rules, rules.GenesisState(), [][]byte{rules.Genesis().Hash[:]}, map[byte]uint64{}}
 }

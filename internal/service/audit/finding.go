@@ -60,6 +60,17 @@ type Finding struct {
 
 	err  error  // why something could not be read or asked
 	said string // the words of the verdict from which the finding was passed on
+
+	standsIn bool      // File is named like a log before the oldest remaining one
+	ended    time.Time // of a log that has lines without a receipt; zero while it runs
+}
+
+// StandsIn reports whether File is in the place of a log that would otherwise count as removed by retention.
+func (f Finding) StandsIn() bool { return f.standsIn }
+
+// IsAfterEnd reports whether the finding is about lines without a receipt in a log that has ended.
+func (f Finding) IsAfterEnd() bool {
+	return !f.ended.IsZero() && (f.Code == record.CodeLogGrown || f.Code == record.CodeNoReceiptYet)
 }
 
 // IsPassedOn reports whether the finding comes from the verdict on one receipt. Thousands

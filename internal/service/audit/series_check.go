@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -30,6 +31,7 @@ func (s *series) check(ctx context.Context) {
 			s.checkEnd(i)
 		}
 		s.checkNames()
+		s.checkRetention()
 		s.checkOtherFiles()
 	}
 	s.checkUnplaced()
@@ -168,7 +170,11 @@ func (s *series) checkLog(ctx context.Context, i int) {
 		s.add(record.NotProved, record.CodeUnreadable, about)
 		return
 	}
-	l.proved, s.organisation = v.Items-v.Unproved, v.Organisation
+	l.proved, s.organisation = v.Items-v.Unproved, cmp.Or(v.Organisation, s.organisation)
+	if l.start != nil { // a verdict names no organisation unless all lines are proved
+		s.organisation = cmp.Or(s.organisation, l.start.organisation)
+	}
+	about.ended = s.endTime(i)
 	var answered []record.Code
 	if s.Path != "" || i > s.lo { // it is said once
 		answered = append(answered, record.CodeNotCompared)
@@ -218,6 +224,16 @@ func (s *series) endOf(i int) (batch chain.Hash, end *link) {
 		}
 	}
 	return batch, end
+}
+
+// endTime returns when a log has ended, or else when the next one began. It is zero for the running log.
+func (s *series) endTime(i int) time.Time {
+	if _, end := s.endOf(i); end != nil {
+		return end.time
+	} else if i+1 < len(s.logs) && s.logs[i+1].start != nil {
+		return s.logs[i+1].start.time
+	}
+	return time.Time{}
 }
 
 // isClosed reports whether a log itself shows that no later one can have lines of the period.
@@ -346,7 +362,7 @@ func (s *series) checkOtherFiles() {
 	hasOddName := slices.ContainsFunc(s.checked(), func(l *log) bool { return l.file != nil && !s.hasStem(l.file) })
 	for _, f := range s.files {
 		resembles := s.family.has(f.name) || hasOddName && len(f.head) > 0 && s.hasStem(f) && s.family.isBeside(f.name)
-		if !f.used && resembles && !s.isOutside(f) {
+		if !f.used && !f.isEmpty() && resembles && !s.isOutside(f) {
 			s.add(record.NotProved, CodeLogUnrecorded, Finding{File: f.path})
 		}
 	}

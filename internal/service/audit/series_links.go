@@ -16,6 +16,8 @@ import (
 type link struct {
 	position
 	doubts findings // of its receipt; they count if the verdict depends on the link
+
+	organisation string // that its receipt proves
 }
 
 // replaces reports whether a later receipt of the same record counts. The recorder adds one if a recovery
@@ -69,7 +71,7 @@ func (s *series) addLink(ctx context.Context, r *chain.Receipt, about Finding) e
 	if err != nil {
 		return err
 	}
-	l := link{position: positionOf(r)}
+	l := link{position: positionOf(r), organisation: v.Organisation}
 	l.doubts.passOn(v, about, record.CodeNotCompared)
 	if v.Result == record.NotValid {
 		s.links.damage = append(s.links.damage, l.doubts...)

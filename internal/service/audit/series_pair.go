@@ -41,6 +41,8 @@ type logFile struct {
 	padded   bool // that line has only zeros, and no end
 }
 
+func (f *logFile) isEmpty() bool { return f.err == nil && f.text.lines == 0 }
+
 // unpacked returns the text of a file, which may be compressed.
 func unpacked(file io.Reader) io.Reader {
 	buffered := bufio.NewReader(file)
@@ -67,7 +69,7 @@ func (s *series) listLogs() ([]*logFile, error) {
 		}
 		f := &logFile{path: filepath.Join(s.Path, filepath.FromSlash(name)), name: loglink.ParseLogName(name, numbering)}
 		switch f.info, err = os.Stat(f.path); {
-		case err != nil || !safefile.IsFile(f.info.Mode()) || f.info.Size() == 0 || s.isRecorders(f):
+		case err != nil || !safefile.IsFile(f.info.Mode()) || s.isRecorders(f):
 		case e.Type()&fs.ModeSymlink != 0:
 			linked = append(linked, f)
 		default:
@@ -122,6 +124,9 @@ func (s *series) readFiles(ctx context.Context) (err error) {
 }
 
 func (s *series) readFile(ctx context.Context, f *logFile, w wanted) error {
+	if f.info.Size() == 0 {
+		return nil
+	}
 	file, err := openRegular(f.path)
 	if err != nil {
 		return err

@@ -13,6 +13,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/lp2pnode/lp2pnode/api/client/archive"
+	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/loglink"
 	"github.com/lp2pnode/lp2pnode/internal/service/audit"
@@ -345,5 +346,25 @@ func TestAHeadingAloneDoesNotMakeARemovedLogAChangedOne(t *testing.T) {
 		if v := r.verify(t, days(1, 1)); v.Code != audit.CodeLogMissing {
 			t.Errorf("%s, with a period: got %s", name, v.Summary)
 		}
+	}
+}
+
+func TestTheFirstLineSaysThatAGrownLogHadEnded(t *testing.T) {
+	r := newRecorder(t, "logrotate").record(2).save()
+	r.writeLog(1, append(r.logs[0].lines, "late"))
+	says(t, r.verify(t, always).Summary, "log 1 had ended on 2 Mar")
+	r.unlink(r.logs[0].end)
+	says(t, r.verify(t, always).Summary, "log 1 had ended on 2 Mar")
+}
+
+func TestUnprovedLinesDoNotHideTheOrganisation(t *testing.T) {
+	r := newRecorder(t, "logrotate")
+	p := r.rules.Params
+	p.Organisations = map[string]chain.Address{"north": address(writer)}
+	r.ledger = ledgerOf(p)
+	for d := 1; d <= 2; d++ {
+		r.record(1).save().writeLog(d, append(r.logs[d-1].lines, "unread"))
+		says(t, r.verify(t, always).Summary, "(north)")
+		says(t, r.verify(t, audit.Period{Until: day(d).Add(time.Hour)}).Summary, "(north) is unbroken")
 	}
 }

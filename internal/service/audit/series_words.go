@@ -3,6 +3,7 @@ package audit
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/lp2pnode/lp2pnode/chain/record"
@@ -49,6 +50,10 @@ func describeInSeries(f Finding) string {
 		return "no log was compared with its receipt file"
 	case f.Code == record.CodeNoTrust: // one hash cannot confirm many receipts
 		return "nothing that you trust confirms the receipts in " + f.Receipt
+	case f.IsAfterEnd():
+		return fmt.Sprintf("%s had ended on %s, but %s", f.log(), date(f.ended), f.said)
+	case f.standsIn && f.err == nil:
+		return describeStandIn(f)
 	case f.IsPassedOn() && f.Lines != nil:
 		return fmt.Sprintf("%s, %s: %s", f.Receipt, f.Lines.named("line"), f.said)
 	case f.IsPassedOn() && !f.Until.IsZero():
@@ -95,6 +100,17 @@ func describeInSeries(f Finding) string {
 	return fmt.Sprintf("no line of %s has a receipt yet", f.Receipt)
 }
 
+func describeStandIn(f Finding) string {
+	if f.Receipt == "" {
+		return fmt.Sprintf("%s is named like an earlier log of the series, but no receipt file has its lines", f.File)
+	}
+	state := "is missing or changed"
+	if f.Result != record.NotValid {
+		state = "may have been emptied or changed"
+	}
+	return fmt.Sprintf("%s, recorded%s, %s: %s is in its place, but does not have the lines of %s", f.log(), f.when(), state, f.File, f.Receipt)
+}
+
 func describeMissing(f Finding) string {
 	switch {
 	case f.Receipt != "":
@@ -117,7 +133,7 @@ func (s *series) basis(v *SeriesVerdict) (sentences []string) {
 	}
 	say("The dates say when the lines were recorded, which may be later than they were written.")
 	switch {
-	case len(v.Logs) == 0:
+	case len(v.Logs) == 0, slices.ContainsFunc(v.Findings, Finding.StandsIn):
 	case v.Earlier != nil && s.Period.Since.IsZero():
 		say("Before that, %s %s gone, which retention explains as well as a deletion does.", v.Earlier.named("log"), v.Earlier.verb("is", "are"))
 	case v.Earlier != nil && v.Result == record.Valid:
