@@ -51,8 +51,8 @@ func (d *database) tune(o *pebble.Options, opts Options) {
 	cacheBytes := opts.CacheBytes
 	o.DisableAutomaticCompactions = opts.noCompactions
 	o.CacheSize = cacheBytes
-	o.DisableTableStats = true                                    // they would read every table at each start
-	o.MemTableSize = uint64(min(max(cacheBytes/8, 4<<20), 8<<20)) // a part of the cache; a block of 1,000 transfers takes 1.4 MB
+	o.DisableTableStats = true                                     // they would read every table at each start
+	o.MemTableSize = uint64(min(max(cacheBytes/4, 4<<20), 16<<20)) // a part of the cache; a block of 1,000 transfers takes 1.4 MB
 	// While a node catches up, compactions fall behind. Commits that wait for them (at 12
 	// tables) make more and smaller ones: a transfer costs 40 % more.
 	if o.L0StopWritesThreshold = 32; opts.noCompactions {
