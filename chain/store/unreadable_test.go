@@ -113,6 +113,7 @@ func TestFileThatTheSystemCallsDamagedIsRepaired(t *testing.T) {
 			}
 			succeed(t, err)
 			next := extend(t, s, c, tip, 1)
+			s.db.TestOnlyWaitForCleaning() // Pebble removes obsolete files in the background, and meets their damage only then
 			if errors.Is(s.db.Scrub(t.Context(), 0), ErrDamaged) {
 				succeed(t, s.Repair(t.Context(), &toyPeer{tip: next}, 0, nil))
 			}
