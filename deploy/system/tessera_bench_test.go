@@ -35,7 +35,7 @@ func BenchmarkStream(b *testing.B) {
 		})
 		b.Run("records-"+interval.String(), func(b *testing.B) {
 			compareWithTessera(b, d, func(all figures) streamResult {
-				genesis, p := soleValidator(b, interval)
+				genesis, p := soleValidator(b, interval, "--free-rate", "100000000") // the default budget ends after 45,000 records
 				defer p.Kill()
 				return measureServe(b, startServe(b, p.Dir, "--rate", "0"), recordsPath, []*process{p}, d, recordCheck(rulesOf(b, genesis)), all)
 			})
