@@ -47,6 +47,7 @@ type backupManifest struct {
 	*Backup
 	MembersOnly bool   `json:"members_only,omitzero"` // the backup is not whole without memberFile
 	Maker       string `json:"maker,omitzero"`        // the makerTag, if the node that made it had a key
+	backupChecksums
 }
 
 // readManifest returns the zero value if a directory has no valid backupFile, as most data directories do.
@@ -138,11 +139,16 @@ func (d *Directory) finishBackup(dir string, b *Backup, maker string) error {
 	if err != nil {
 		return err
 	}
-	text, err := json.MarshalIndent(backupManifest{b, membersOnly, maker}, "", "  ")
+	paths, err := smallFiles(fs, dir)
 	if err != nil {
 		return err
 	}
-	if err := newfile.Replace(fs, fs.PathJoin(dir, backupFile), append(text, '\n')); err != nil {
+	sums, err := checksumFiles(fs, dir, paths)
+	if err != nil {
+		return err
+	}
+	sums[GenesisFile] = checksumOf(genesisText(d.cfg.rules))
+	if err := writeManifest(fs, dir, backupManifest{b, membersOnly, maker, backupChecksums{Files: sums}}); err != nil {
 		return err
 	}
 	return writeGenesis(fs, dir, d.cfg.rules)
@@ -215,6 +221,9 @@ func restore(ctx context.Context, fs vfs.FS, backup, dir string, quick bool, pro
 	params, err := ReadGenesis(fs, backup)
 	if err != nil {
 		return nil, fmt.Errorf("%s is not a directory that lp2pnode backup wrote: %w", backup, err)
+	}
+	if err := checkSmallFiles(fs, backup); err != nil {
+		return nil, err
 	}
 	rules, err := chain.NewRules(params)
 	if err != nil {

@@ -219,3 +219,71 @@ func TestBackupToAnEmptyDiskLeavesLostAndFound(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// quickBackupOfAGroup writes /backup, and returns the settings of a node that would run on it.
+func quickBackupOfAGroup(t *testing.T) node.Config {
+	cfg := onDisk(vfs.NewMem())
+	cfg.MembersOnly = true
+	n := nodetest.Start(t, cfg)
+	awaitGrowth(t, n)
+	if _, err := n.QuickBackup(t.Context(), "/backup", nil); err != nil {
+		t.Fatal(err)
+	}
+	n.Stop()
+	cfg.DataDir = "/backup"
+	return cfg
+}
+
+func TestRestoreNamesTheSmallFileWithAFlippedBit(t *testing.T) {
+	disk := quickBackupOfAGroup(t).FS
+	paths := []string{"/backup/backup.json", "/backup/genesis.json", "/backup/group.json"}
+	names, _ := disk.List("/backup/chain")
+	for _, name := range names {
+		if !strings.HasSuffix(name, ".sst") {
+			paths = append(paths, "/backup/chain/"+name)
+		}
+	}
+	for _, path := range paths {
+		content := []byte(fileText(t, disk, path))
+		for i := range min(len(content), 2000) {
+			flipped := slices.Clone(content)
+			flipped[i] ^= 1 << (i % 8)
+			errWrite := store.WriteFile(disk, path, flipped)
+			if _, err := node.QuickRestore(t.Context(), disk, "/backup", "/restored", nil); err == nil || !strings.Contains(err.Error(), path) {
+				t.Fatalf("byte %d: want an error that names %s, got %v, %v", i, path, err, errWrite)
+			}
+		}
+		if err := store.WriteFile(disk, path, content); err != nil {
+			t.Fatal(err)
+		}
+	}
+	errRemove := disk.Remove("/backup/group.json")
+	if _, err := node.Restore(t.Context(), disk, "/backup", "/restored", nil); err == nil || !strings.Contains(err.Error(), "group.json is missing") {
+		t.Fatalf("want an error that names the lost file, got %v, %v", err, errRemove)
+	}
+	errRemove = disk.Remove("/backup/backup.json") // the manual's last resort
+	if _, err := node.Restore(t.Context(), disk, "/backup", "/restored", nil); err != nil {
+		t.Fatal(err, errRemove)
+	}
+}
+
+func TestBackupThatWasUsedIsStillRestored(t *testing.T) {
+	cfg := quickBackupOfAGroup(t)
+	restore := func(from, to string, errUse error) {
+		t.Helper()
+		if _, err := node.QuickRestore(t.Context(), cfg.FS, from, to, nil); err != nil || errUse != nil {
+			t.Fatal(to, err, errUse)
+		}
+	}
+	restore("/backup", "/with-key", vfs.Copy(cfg.FS, "/data/node.key", "/backup/node.key"))
+	restore("/with-key", "/twice", nil)
+	d, err := node.OpenDirectory(cfg, node.ReadOnly)
+	if err != nil {
+		t.Fatal(err)
+	}
+	restore("/backup", "/verified", errors.Join(d.Verify(t.Context(), nil), d.Close()))
+	n := nodetest.Start(t, cfg)
+	awaitGrowth(t, n)
+	n.Stop()
+	restore("/backup", "/started", nil)
+}

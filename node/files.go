@@ -55,8 +55,10 @@ func ReadGenesis(fs vfs.FS, dir string) (chain.Params, error) {
 }
 
 func writeGenesis(fs vfs.FS, dir string, rules *chain.Rules) error {
-	return newfile.Replace(fs, fs.PathJoin(dir, GenesisFile), append(rules.Params.Canonical(), '\n'))
+	return newfile.Replace(fs, fs.PathJoin(dir, GenesisFile), genesisText(rules))
 }
+
+func genesisText(rules *chain.Rules) []byte { return append(rules.Params.Canonical(), '\n') }
 
 // loadToken returns the API token. It creates one if the directory has none.
 func loadToken(fs vfs.FS, dir string) (string, error) {

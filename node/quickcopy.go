@@ -14,7 +14,6 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
-	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
 
 // A quick backup or restore leaves out the replay of the chain. A node on such a copy does it in the background.
@@ -54,9 +53,9 @@ func (d *Directory) tagBackup(b *Backup, source *store.Unverified) string {
 // copyManifest gives a data directory the description of the backup from which it is restored, which
 // names the backup's maker. It removes that of an earlier backup.
 func copyManifest(fs vfs.FS, backup, dir string) error {
-	raw, err := readFile(fs, fs.PathJoin(backup, backupFile), maxListBytes)
-	if err == nil {
-		return newfile.Replace(fs, fs.PathJoin(dir, backupFile), raw)
+	if manifest := readManifest(fs, backup); manifest.Backup != nil {
+		manifest.Files = nil // the files of a data directory change
+		return writeManifest(fs, dir, manifest)
 	}
 	if err := fs.Remove(fs.PathJoin(dir, backupFile)); !errors.Is(err, os.ErrNotExist) { // the source may be a data directory
 		return err
