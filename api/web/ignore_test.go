@@ -11,16 +11,16 @@ func TestPageSaysWhatAnIgnoreListFailsToKeepOut(t *testing.T) {
 	b := openTab(t, desktopWidth, desktopHeight)
 	n := newOffice(t)
 	folder := writeFolder(t, map[string]string{
-		".lp2pignore": "*.key # never\n/srv/papers/private\n*.tmp\n*,v\n*#\n$RECYCLE.BIN/*\n", "sub/.lp2ignore": "*.pem (secret)\n",
-		"a.txt": "a", "deploy.key": "b", "private/c": "c", "sub/d.pem": "d",
+		".lp2pignore": "*.key # never\n/srv/papers/private\n*.tmp\n.bak\n*,v\n*#\n$RECYCLE.BIN/*\n", "sub/.lp2ignore": "*.pem (secret)\n",
+		"a.txt": "a", "deploy.key": "b", "private/c": "c", "sub/d.pem": "d", "e.bak": "e",
 	})
 	b.openAsClerk(n.url + "/")
 	b.do(chromedp.SetUploadFiles(chromedp.CSS("#findfiles"), []string{folder}))
-	for _, missed := range []string{"deploy.key", "private/c", "sub/d.pem"} {
+	for _, missed := range []string{"deploy.key", "private/c", "sub/d.pem", "e.bak"} {
 		b.awaitText(".missed", "does not keep "+missed+" out")
 	}
-	if warnings := eval[int](b, `document.querySelectorAll(".missed").length`); warnings != 3 {
-		t.Errorf("want 3 warnings, got %d", warnings)
+	if warnings := eval[int](b, `document.querySelectorAll(".missed").length`); warnings != 4 {
+		t.Errorf("want 4 warnings, got %d", warnings)
 	}
 
 	var files []string

@@ -68,6 +68,20 @@ func guessLine(line, dir string) guess {
 	return g
 }
 
+var bareExtension = regexp.MustCompile(`^(\.[a-z0-9]+)+$`)
+
+// usualHiddenNames look like extensions, but many lists have them for the file or directory of that name.
+var usualHiddenNames = []string{
+	".build", ".bundle", ".cache", ".classpath", ".config", ".coverage", ".dockerignore", ".env", ".env.local", ".envrc", ".git",
+	".gitattributes", ".gitignore", ".gradle", ".hg", ".history", ".idea", ".local", ".metadata", ".next", ".npmrc", ".project",
+	".settings", ".ssh", ".svn", ".terraform", ".venv", ".vs", ".vscode", record.IgnoreName,
+}
+
+// bareExtensions returns those of a line and its guessed patterns that may lack a star, as .tmp does.
+func bareExtensions(line string, g guess) []string {
+	return slices.DeleteFunc(append([]string{strings.ToLower(line)}, g.patterns...), func(s string) bool { return !bareExtension.MatchString(s) })
+}
+
 func remove(part *regexp.Regexp) func(string) []string {
 	return func(s string) []string { return []string{part.ReplaceAllString(s, "")} }
 }

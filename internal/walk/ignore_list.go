@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/lp2pnode/lp2pnode/chain/input"
@@ -30,6 +31,9 @@ type ignoreLine struct {
 	literal, meant, folded *record.Patterns // as written, as guessed, and in lower case
 	effective              bool             // it has left something out
 	missed, missedByCase   string
+
+	extensions        []string // that the line may have meant, in lower case
+	missedByExtension string
 }
 
 func parseIgnoreList(path string, content []byte) *ignoreList {
@@ -44,7 +48,7 @@ func parseIgnoreList(path string, content []byte) *ignoreList {
 		}
 		g := guessLine(line, filepath.Dir(path))
 		l.lines = append(l.lines, &ignoreLine{
-			number: i + 1, text: line, advice: g.advice,
+			number: i + 1, text: line, advice: g.advice, extensions: bareExtensions(line, g),
 			literal: compile(line), meant: compile(g.patterns...), folded: compile(strings.ToLower(line)),
 		})
 	}
@@ -56,6 +60,8 @@ func (line *ignoreLine) matchesOwnList() bool {
 	name := strings.TrimPrefix(line.text, "/")
 	return !strings.Contains(name, "/") && compile("/top/"+name).Match("top/"+record.IgnoreName)
 }
+
+func (line *ignoreLine) isUsualName() bool { return slices.Contains(usualHiddenNames, line.text) }
 
 // excluded notes an entry that the list has left out.
 func (l *ignoreList) excluded(path string) {
@@ -79,6 +85,8 @@ func (l *ignoreList) included(path string, shown func() string) {
 			line.missed = shown()
 		case line.missedByCase == "" && line.folded.Match(lower):
 			line.missedByCase = shown()
+		case line.missedByExtension == "" && slices.ContainsFunc(line.extensions, func(e string) bool { return strings.HasSuffix(lower, e) }):
+			line.missedByExtension = shown()
 		}
 	}
 }
@@ -111,12 +119,17 @@ func (l *ignoreList) misses() (found []*IgnoreMiss) {
 			return found // the other lines need the same change
 		case l.unused != "" && line.missedByCase != "":
 			miss(line.missedByCase, l.unused, true)
+		case l.unused != "" && line.missedByExtension != "" && !line.isUsualName():
+			miss(line.missedByExtension, l.unused, true)
 		case l.unused != "":
 		case line.missed != "" && !line.effective:
 			miss(line.missed, line.advice, false)
 		case line.missedByCase != "":
 			mayBeMeant := line.effective && !strings.Contains(line.text, "*") // build and BUILD are different things, but *.key and *.KEY are not
 			miss(line.missedByCase, "case matters (add a line with the file's own spelling)", mayBeMeant)
+		case line.missedByExtension != "" && !line.effective:
+			why := fmt.Sprintf("a pattern has to match the whole name (write *%s for the extension, or /%[1]s for only that name)", line.extensions[0])
+			miss(line.missedByExtension, why, line.isUsualName())
 		}
 	}
 	return found

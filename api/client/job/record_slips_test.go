@@ -49,7 +49,7 @@ func TestPatternThatMissesItsFileIsRefused(t *testing.T) {
 		"*.key\u00a0": "invisible", "\ufeff*.key": "invisible", "*.\u200bkey": "invisible",
 		"*.KEY": "case", "Private/": "case", "*.KEY # never": "comment", "site/Private": "begins at",
 		"*.key (secret)": "one pattern", "*.pem private": "one pattern", "private/ salaries": "one pattern",
-		"• private": "bullet",
+		"• private": "bullet", ".key": "write *.key", ".KEY": "write *.key", ".pem, .key": "whole name",
 	} {
 		t.Run(line, func(t *testing.T) {
 			siteWith(t, map[string]string{"site/.lp2pignore": "*.tmp\r\n" + line + "\r\n"})
@@ -110,6 +110,7 @@ func TestListThatKeepsItsFilesOutOrMatchesNothingIsNoError(t *testing.T) {
 	for name, files := range map[string]map[string]string{
 		"no match":         {"site/.lp2pignore": ".*\nprivate/\n*.tmp\n/build\n/var/cache\ndocs/index\nindex/\nthe index\n*.bak # old\n~$*\n$RECYCLE.BIN/\n"},
 		"usual patterns":   {"site/.lp2pignore": "*.key\n*,v\n*#\n*.#*\n*$\n*.py,cover\n$RECYCLE.BIN/*\n$tf/*\n* copy.*\n* *\nC#\n", "site/a.py": "", "site/C/b": ""},
+		"hidden names":     {"site/.lp2pignore": "*.key\n.git\n.env\n/.tmp\n", "site/.env": "secret", "site/sample.env": "", "site/a.git/b": "", "site/a.tmp": ""},
 		"file of macOS":    {"site/.lp2pignore": "*.key\n", "site/._.lp2pignore": "\x00\x05"},
 		"already left out": {"site/.lp2pignore": "*.key\n*.key # again\n", "site/private/.lp2pignore": "*.key\n", ".lp2pignore": "*.key\n"},
 		"odd names":        {"site/.lp2pignore": "*.key\nindex #2\nsite/index\n", "site/index #2": "secret", "site/site/index": "secret"},
@@ -135,6 +136,14 @@ func TestNameInAnotherCaseBesideAMatchWarns(t *testing.T) {
 	siteWith(t, map[string]string{"site/.lp2pignore": "build\n", "site/build/a": "secret", "site/src/BUILD": "rules"})
 	wantRefusal(t, RecordOptions{Path: "site", Embed: true}, "case matters")
 	if _, warnings, err := attempt(t, RecordOptions{Path: "site"}); err != nil || !strings.Contains(warnings, "BUILD") {
+		t.Errorf("want a warning, got %q and %v", warnings, err)
+	}
+}
+
+func TestUsualHiddenNameThatMayMeanAnExtensionWarns(t *testing.T) {
+	siteWith(t, map[string]string{"site/.lp2pignore": ".env\n", "site/prod.env": "secret"})
+	wantRefusal(t, RecordOptions{Path: "site", Embed: true}, "write *.env")
+	if _, warnings, err := attempt(t, RecordOptions{Path: "site"}); err != nil || !strings.Contains(warnings, "prod.env") {
 		t.Errorf("want a warning, got %q and %v", warnings, err)
 	}
 }

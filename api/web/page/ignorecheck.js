@@ -43,12 +43,13 @@ async function missesOf(list, folder, recorded, excluded) {
   if (patterns instanceof BadPattern) return [`${list.path} keeps nothing out: ${patterns.message}.`];
   const below = list.path.slice(0, list.path.lastIndexOf("/") + 1);
   const paths = recorded.filter((path) => path.startsWith(below) && path !== list.path).map((path) => path.slice(below.length));
-  const why = excluded ? "Write one pattern on each line, in the case of the file, and begin a path at the folder."
+  const why = excluded ? "Write one pattern on each line, in the case of the file and with * before an extension, and begin a path at the folder."
     : `Only a list named ${IGNORE_NAME} at the top of a folder that you record counts.`;
   return patterns.flatMap((pattern) => {
     const works = excluded?.some((path) => isExcluded([pattern], path));
     const meant = [...parsePatterns([pattern.text.toLowerCase()]), ...works ? [] : guess(pattern.text, folder)];
-    const missed = paths.find((path) => isExcluded(meant, path.toLowerCase()));
+    const extensions = excluded && !works ? meant.map((p) => p.text).filter((text) => /^(\.[a-z0-9]+)+$/.test(text)) : [];
+    const missed = paths.find((path) => isExcluded(meant, path.toLowerCase()) || extensions.some((e) => path.toLowerCase().endsWith(e)));
     return missed === undefined ? [] : [`The pattern ${quoted(pattern.text, 60)} of ${list.path} does not keep ${below + missed} out. ${why}`];
   });
 }
