@@ -1,11 +1,13 @@
 package serve
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -147,6 +149,22 @@ func TestWithoutAQuorumAnItemGets503(t *testing.T) {
 	})
 	if a := w.call(http.MethodGet, "/metrics", ""); !strings.Contains(a.body, "lp2pnode_serve_waiting_items 0\n") {
 		t.Errorf("want no waiting item, got %s", a.body)
+	}
+}
+
+func TestAnswersWithoutAReceiptAreLoggedSparingly(t *testing.T) {
+	var log bytes.Buffer
+	w := newWorld(t, func(p *chain.Params, cfg *Config) {
+		p.Validators[keys.Generate().Address()], cfg.Timeout = 1, time.Millisecond
+		cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))
+	})
+	const requests = 20
+	for range requests {
+		w.wantProblem(w.postItem(`{"text":"one"}`), http.StatusServiceUnavailable, "not_final")
+	}
+	w.stop()
+	if lines := strings.Count(log.String(), errTimeout.Error()); lines == 0 || lines >= requests {
+		t.Errorf("want a warning, but not one for each request, got %q", &log)
 	}
 }
 

@@ -28,11 +28,17 @@ func (s *Server) respond(w http.ResponseWriter, r *http.Request, prove prover, n
 	_ = control.SetWriteDeadline(time.Time{}) // an upload may take longer; only a closed connection fails
 	proof, err := prove(r, patientReader{r.Body, control})
 	_ = control.SetWriteDeadline(time.Now().Add(writeTimeout))
-	if p, ok := errors.AsType[*problem](err); ok {
+	if err != nil {
+		p, ok := errors.AsType[*problem](err)
+		if !ok {
+			p = &problem{http.StatusServiceUnavailable, "not_final", fmt.Sprintf(notFinal, err)}
+		}
+		if p.status == http.StatusServiceUnavailable && r.Context().Err() == nil { // or the client has left, or the server stops
+			s.warnUnavailable.Do(func() {
+				s.Log().Warn("requests get no receipt", "route", r.Pattern, "error", err, "hint", "lp2pnode doctor shows whether the node runs and validators are missing")
+			})
+		}
 		WriteProblem(w, p.status, p.code, p.detail)
-		return
-	} else if err != nil {
-		WriteProblem(w, http.StatusServiceUnavailable, "not_final", fmt.Sprintf(notFinal, err))
 		return
 	}
 	s.metrics.duration.Observe(time.Since(began).Seconds())

@@ -62,8 +62,9 @@ type Server struct {
 	metrics    *metrics
 	ready      readiness
 
-	extensions []Extension
-	warnEmpty  rate.Sometimes
+	extensions      []Extension
+	warnEmpty       rate.Sometimes
+	warnUnavailable rate.Sometimes
 
 	mux    *http.ServeMux
 	routes []Route
@@ -89,6 +90,7 @@ func Open(ctx context.Context, cfg Config) (*Server, error) {
 	}
 	s.aggregator = newAggregator(rules.Params, s.recordBatch)
 	s.warnEmpty.Interval = 10 * time.Second
+	s.warnUnavailable.Interval = 10 * time.Second
 	s.metrics = newMetrics(s)
 	s.Handle(Route{Pattern: "POST /v1/records", Token: cfg.Token, Operation: recordOperation, Handler: http.HandlerFunc(s.postRecord)})
 	s.Handle(Route{Pattern: "POST /v1/items", Token: cfg.Token, Operation: itemOperation, Handler: http.HandlerFunc(s.postItem), limit: newRateLimit(cfg.ItemRate, "--item-rate")})
