@@ -89,6 +89,8 @@ type expelled struct {
 	Owner        *validatorResult `json:"owner,omitempty"`        // the vote for the next owner
 	Validator    *validatorResult `json:"validator,omitempty"`
 	Remaining    []chain.Address  `json:"remaining"` // its nodes that are still validators or members
+
+	OpenInvitations []string `json:"open_invitations,omitempty"` // their IDs, on the owner's node
 }
 
 func (e *expulsion) sayf(format string, args ...any) { fmt.Fprintf(&e.text, format+"\n", args...) }
@@ -150,11 +152,14 @@ func (e *expulsion) run(ctx context.Context, name string) error {
 	case !votes && e.self != owner && e.self != e.plan.Successor:
 		return fmt.Errorf("only validators and the owner of the group can expel, and %s is neither: run the command on one of their machines", e.self)
 	}
+	if e.plan.LeavesNoTolerance(e.group) {
+		fmt.Fprintln(e.keys.err, "warning: the remaining validators tolerate no failure: finality can stop while a single one is offline")
+	}
 	if err := e.scheduleRemoval(ctx); err != nil {
 		return err
 	}
 	// The vote on the validator is the last one, because a change of the validators ends all open votes.
-	for _, step := range []func(context.Context) error{e.voteOnOrganisation, e.voteOnOwner, e.voteOnValidator, e.conclude} {
+	for _, step := range []func(context.Context) error{e.voteOnOrganisation, e.voteOnOwner, e.voteOnValidator, e.conclude, e.nameInvitations} {
 		if err := step(ctx); err != nil {
 			fmt.Fprint(e.keys.err, e.text.String())
 			return err
@@ -301,6 +306,15 @@ func (e *expulsion) conclude(ctx context.Context) error {
 	tokens, err := e.node.Tokens(ctx)
 	if len(tokens) > 0 {
 		e.sayf("This node has %s. If the member holds one, end it with lp2pnode token revoke.", count(len(tokens), "reading token"))
+	}
+	return err
+}
+
+// nameInvitations tells the owner with which invitations the member could come back.
+func (e *expulsion) nameInvitations(ctx context.Context) (err error) {
+	e.result.OpenInvitations, err = e.group.OpenInvitations(ctx, e.node, e.self)
+	if len(e.result.OpenInvitations) > 0 {
+		e.sayf("Note that %s.", departure.DescribeInvitations(e.result.OpenInvitations))
 	}
 	return err
 }

@@ -49,13 +49,21 @@ func TestMemberLeavesWithOneCommandForEachVoter(t *testing.T) {
 	north.says(expel, 0, `(?s)remove west: 1 of 3 .*remove the validator \w+ \(west\): 1 of 3 .*stays a validator and a member.*1 reading token`)
 	north.says(expel, 0, "voted already")
 	north.killCommand() // the owner's node remembers the removal
+	// A node on loopback makes no invitations, so it gets a stored one, whose ID may be any address.
+	invitation := address[south]
+	north.output(`echo '[{"id":"` + invitation + `","until":"2200-01-01T00:00:00Z","uses":1}]' >` + defaultData + "/invitations.json")
 	north.begin("lp2pnode", false)
 	north.until("lp2pnode peers", `(?s)( connected .*){3}`)
+	north.says(expel, 0, `(?s)tolerate no failure.*open invitation \(`+invitation)
 	east.until("lp2pnode status", "(?s)waits for you, to remove west.*lp2pnode expel west")
 	east.says("lp2pnode expel south", 1, "another vote is open, to remove west")
 	east.says(expel, 0, "2 of 3 needed")
 	south.says(expel, 0, "west is removed")
+	north.until("lp2pnode doctor", `members .*open invitation \(`+invitation)
+	north.output("lp2pnode invite revoke " + invitation)
 	checkGone(west, address[west], all[:3])
+	west.says("lp2pnode doctor", 1, "this node's organisation west was removed")
+	west.says("lp2pnode doctor", 1, "doctor: 1 problem") // and no advice about the network
 	east.says(expel+" --json", 0, `"done": ?true`)
 	east.says("lp2pnode expel "+address[west], 0, "nothing to do")
 	east.until(m.line("validators", "lp2pnode doctor")+" && echo healthy", "healthy\n$")

@@ -16,6 +16,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/group/departure"
 	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/node"
 )
@@ -61,6 +62,9 @@ type checker struct {
 	status  *client.Status  // of the node that runs; nil if it does not answer
 	api     *client.Client  // of that node
 	offsets []time.Duration // of the clocks of other nodes
+
+	group   *departure.Group // the lists of that node, or nil
+	removed string           // says that its organisation was removed, or ""
 }
 
 // Run makes all checks in order and reports each result as soon as it is known. It fails
@@ -92,6 +96,9 @@ func Run(ctx context.Context, cfg Config, report func(Result)) error {
 		{"reach", c.checkReach},
 		{"clock", c.checkClock},
 	} {
+		if c.isMoot(check.name) {
+			continue
+		}
 		for _, r := range check.run(ctx) {
 			r.Check = check.name
 			report(r)
@@ -135,17 +142,20 @@ func (c *checker) checkNode(ctx context.Context) []Result {
 		return []Result{ok("no node of this chain runs here; the one at %s has chain %s, genesis %s", api.Redacted(), status.ChainID, status.Genesis)}
 	}
 	c.running, c.status, c.api = true, status, api
+	c.readGroup(ctx)
 	results := []Result{ok("%s: chain %s at height %d, peers: %d", api.Redacted(), status.ChainID, status.Height, status.Peers)}
 	if status.Duplicate != "" {
 		results = append(results, problem("", "%s", status.Duplicate))
 	}
 	for _, p := range status.Problems {
-		if p.Name != "identity" { // which is the duplicate
+		if p.Name != "identity" && !c.isMoot(p.Name) { // identity is the duplicate
 			results = append(results, problem(p.Fix, "%s: %s", p.Name, p.Detail))
 		}
 	}
 	for _, w := range status.Warnings {
-		results = append(results, problem(w.Fix, "%s: %s", w.Name, w.Detail))
+		if !c.isMoot(w.Name) {
+			results = append(results, problem(w.Fix, "%s: %s", w.Name, w.Detail))
+		}
 	}
 	return results
 }

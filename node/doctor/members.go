@@ -5,27 +5,48 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/group/departure"
 )
+
+// readGroup asks the running node for its lists, and notes whether its own organisation was removed.
+func (c *checker) readGroup(ctx context.Context) {
+	g, err := departure.Read(ctx, c.api, c.rules.Params)
+	if err != nil {
+		return // the member list needs the node's token, and other failures have their own checks
+	}
+	c.group = &g
+	c.removed = g.DescribeOwnRemoval(chain.Address(c.status.PeerID), c.status.Peers > 0)
+}
+
+// isMoot reports whether a check of doctor or of the node would blame the network for the node's removal.
+func (c *checker) isMoot(check string) bool {
+	return c.removed != "" && slices.Contains([]string{"validators", "votes", "bootstrap", "peers", "lan", "reach", "sync", "tip", "finality"}, check)
+}
 
 // checkRemnants names the nodes that are still admitted although they have left in part. That is
 // a problem only if the operators have decided that the node leaves.
 func (c *checker) checkRemnants(ctx context.Context) (results []Result) {
-	if c.status == nil {
+	g := c.group
+	if g == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
-	defer cancel()
-	g, err := departure.Read(ctx, c.api, c.rules.Params)
-	if err != nil {
-		return nil // the member list needs the node's token, and other failures have their own checks
+	if c.removed != "" {
+		return []Result{problem("stop this node if its organisation has left, because the members admit no expelled node; its chain and its receipts remain valid", "%s", c.removed)}
 	}
-	for _, r := range g.Remnants(slices.Collect(maps.Keys(c.rules.Params.Validators))) {
+	founders := slices.Collect(maps.Keys(c.rules.Params.Validators))
+	for _, r := range g.Remnants(founders) {
 		if found, fix := g.Describe(r); r.IsFault() {
 			results = append(results, problem(fix, "%s", found))
 		} else {
 			results = append(results, ok("%s; %s", found, fix))
 		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
+	defer cancel()
+	open, _ := g.OpenInvitations(ctx, c.api, chain.Address(c.status.PeerID)) // a node that fails has other checks
+	if len(open) > 0 && g.HasLostMember(founders) {
+		results = append(results, ok("%s", departure.DescribeInvitations(open)))
 	}
 	return results
 }

@@ -108,3 +108,26 @@ func TestValidatorOfARemovedOrganisationIsNamedWhateverItCallsItself(t *testing.
 		}
 	}
 }
+
+func TestPlanKnowsWhenNoValidatorMayFail(t *testing.T) {
+	plan := Plan{Nodes: []chain.Address{"D"}, Validator: "D"}
+	for power, want := range []bool{true, false, true} { // of a fifth validator
+		g := ledger()
+		g.Validators.Validators = append(g.Validators.Validators, client.Validator{Address: "E", Power: uint64(power)})
+		if got := plan.LeavesNoTolerance(g); got != want || (Plan{}).LeavesNoTolerance(g) {
+			t.Errorf("power %d: got %t, want %t, and false for an empty plan", power, got, want)
+		}
+	}
+}
+
+func TestNodeRecognisesTheRemovalOfItsOrganisation(t *testing.T) {
+	g := ledger()
+	g.Organisations.Organisations[3].Administrator, g.Validators.Validators = "", g.Validators.Validators[:3]
+	if got := g.DescribeOwnRemoval("D", false); !strings.Contains(got, "west was removed") || g.DescribeOwnRemoval("A", false) != "" {
+		t.Errorf("want only the removal of west, got %q", got)
+	}
+	g.Members.Nodes[3] = client.MemberNode{ID: "D", FormerValidator: true} // as after a restore
+	if got := g.DescribeOwnRemoval("D", false); !strings.Contains(got, "and of west") || g.DescribeOwnRemoval("D", true) != "" {
+		t.Errorf("want the removal only for a node without peers, got %q", got)
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -67,6 +68,39 @@ func (g Group) organisationOf(n client.MemberNode) string {
 func (g Group) organisation(name string) (known, removed bool) {
 	i := slices.IndexFunc(g.Organisations.Organisations, func(o client.Organisation) bool { return o.Name == name })
 	return i >= 0, i >= 0 && g.Organisations.Organisations[i].Administrator == ""
+}
+
+// DescribeOwnRemoval says that the organisation of the node with these lists was removed, or returns "".
+// A restored node may not know its organisation, which the chain does not record. It then concludes
+// the removal from having lost both its vote and all its peers.
+func (g Group) DescribeOwnRemoval(self chain.Address, hasPeers bool) string {
+	i := slices.IndexFunc(g.Members.Nodes, func(n client.MemberNode) bool { return n.ID == self })
+	if i < 0 || hasPeers && (g.IsValidator(self) || self == g.Members.Owner) { // the others have yet to vote
+		return ""
+	}
+	n, removed := g.Members.Nodes[i], g.removedOrganisations()
+	switch own := g.organisationOf(n); {
+	case slices.Contains(removed, own):
+		return fmt.Sprintf("this node's organisation %s was removed by the validators", own)
+	case own == "" && n.FormerValidator && !hasPeers && len(removed) > 0:
+		return fmt.Sprintf("this node's organisation was probably removed: the chain shows the removal of this validator and of %s", strings.Join(removed, ", "))
+	}
+	return ""
+}
+
+func (g Group) removedOrganisations() (names []string) {
+	for _, o := range g.Organisations.Organisations {
+		if o.Administrator == "" {
+			names = append(names, o.Name)
+		}
+	}
+	return names
+}
+
+// HasLostMember reports whether an organisation, or the node of one of the founders, was removed.
+func (g Group) HasLostMember(founders []chain.Address) bool {
+	return len(g.removedOrganisations()) > 0 ||
+		slices.ContainsFunc(founders, func(id chain.Address) bool { return !g.IsMember(id) && !g.IsValidator(id) })
 }
 
 // IsValidator reports whether a node is a validator.

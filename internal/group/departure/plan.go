@@ -67,6 +67,19 @@ func NewPlan(g Group, r Request) (p Plan, err error) {
 
 func (p Plan) has(id chain.Address) bool { return slices.Contains(p.Nodes, id) }
 
+// LeavesNoTolerance reports whether the plan removes a validator, and the failure of a single one of
+// the others could then stop finality.
+func (p Plan) LeavesNoTolerance(g Group) bool {
+	var total, largest uint64
+	for _, v := range g.Validators.Validators {
+		if !p.has(v.Address) {
+			total += v.Power
+			largest = max(largest, v.Power)
+		}
+	}
+	return p.Validator != "" && total-largest < chain.Quorum(total)
+}
+
 // leavers returns the nodes of a request that are still validators or members.
 func (g Group) leavers(r Request) ([]chain.Address, error) {
 	var found []chain.Address
