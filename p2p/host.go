@@ -22,7 +22,6 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/net/connmgr"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	"github.com/libp2p/go-libp2p/p2p/security/noise"
-	quic "github.com/libp2p/go-libp2p/p2p/transport/quic"
 	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
@@ -61,6 +60,7 @@ type HostConfig struct {
 // NewHost returns a host that does not listen yet: New adds the protocols first, then
 // Listen opens the addresses. The caller closes the host.
 func NewHost(cfg HostConfig) (host.Host, error) {
+	refused := newRefusedDials()
 	opts := []libp2p.Option{
 		libp2p.Identity(cfg.Key),
 		libp2p.UserAgent(cfg.Agent),
@@ -71,10 +71,10 @@ func NewHost(cfg HostConfig) (host.Host, error) {
 		// hour could not connect, and so not find out why.
 		libp2p.Security(noise.ID, noise.New),
 		libp2p.NoTransports,
-		libp2p.Transport(newTCP),
+		libp2p.Transport(refused.newTCP),
 		// A remembered peer or a record of DNS may need any transport, whatever the settings name.
 		libp2p.Transport(newWebSocket),
-		libp2p.Transport(quic.NewTransport),
+		libp2p.Transport(refused.newQUIC),
 		libp2p.SwarmOpts(swarm.WithDialRanker(rankTCPFirst)),
 	}
 	if has(slices.Concat(cfg.Listen...), ma.P_WS, ma.P_WSS) {

@@ -2,6 +2,8 @@ package p2p
 
 import (
 	"context"
+	"net"
+	"sync/atomic"
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -19,18 +21,39 @@ import (
 // both act as the client. That handshake fails, and the nodes would stay connected over QUIC.
 type tcpTransport struct {
 	*tcp.TcpTransport
-	ephemeral *tcp.TcpTransport
+	ephemeral    *tcp.TcpTransport
+	loopback     *atomic.Pointer[net.TCPAddr] // the IPv4 loopback address on which it listens, without a port
+	refusedDials refusedDials
 }
 
 var _ transport.DialUpdater = tcpTransport{}
 
-func newTCP(u transport.Upgrader, limits network.ResourceManager, shared *tcpreuse.ConnMgr) (tcpTransport, error) {
+func (r refusedDials) newTCP(u transport.Upgrader, limits network.ResourceManager, shared *tcpreuse.ConnMgr) (tcpTransport, error) {
 	listening, err := tcp.NewTCPTransport(u, limits, shared)
 	if err != nil {
 		return tcpTransport{}, err
 	}
-	ephemeral, err := tcp.NewTCPTransport(u, limits, nil, tcp.DisableReuseport())
-	return tcpTransport{listening, ephemeral}, err
+	t := tcpTransport{TcpTransport: listening, loopback: new(atomic.Pointer[net.TCPAddr]), refusedDials: r}
+	t.ephemeral, err = tcp.NewTCPTransport(u, limits, nil, tcp.WithDialerForAddr(t.dialerFor))
+	return t, err
+}
+
+// Listen implements transport.Transport.
+func (t tcpTransport) Listen(a ma.Multiaddr) (transport.Listener, error) {
+	l, err := t.TcpTransport.Listen(a)
+	if ip, _ := manet.ToIP(a); err == nil && ip.To4().IsLoopback() {
+		t.loopback.Store(&net.TCPAddr{IP: ip})
+	}
+	return l, err
+}
+
+// dialerFor keeps libp2p's choice of the source address, by which nodes on one machine can be told apart.
+func (t tcpTransport) dialerFor(to ma.Multiaddr) (tcp.ContextDialer, error) {
+	ip, _ := manet.ToIP(to) // nil is no loopback address
+	if from := t.loopback.Load(); from != nil && ip.To4().IsLoopback() {
+		return &net.Dialer{LocalAddr: from}, nil
+	}
+	return &net.Dialer{}, nil
 }
 
 // Dial implements transport.Transport.
@@ -40,8 +63,11 @@ func (t tcpTransport) Dial(ctx context.Context, to ma.Multiaddr, id peer.ID) (tr
 
 // DialWithUpdates implements transport.DialUpdater.
 func (t tcpTransport) DialWithUpdates(ctx context.Context, to ma.Multiaddr, id peer.ID, updates chan<- transport.DialUpdate) (transport.CapableConn, error) {
+	via := t.TcpTransport
 	if manet.IsPrivateAddr(to) {
-		return t.ephemeral.DialWithUpdates(ctx, to, id, updates)
+		via = t.ephemeral
 	}
-	return t.TcpTransport.DialWithUpdates(ctx, to, id, updates)
+	conn, err := via.DialWithUpdates(ctx, to, id, updates)
+	t.refusedDials.note(via, to, id, err)
+	return conn, err
 }

@@ -1,0 +1,65 @@
+package p2p
+
+import (
+	"crypto/rand"
+	"sync"
+	"testing"
+
+	"github.com/libp2p/go-libp2p"
+	"github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+)
+
+// onHandshake is a gater that admits everybody, and calls a function at the end of each handshake.
+type onHandshake struct {
+	gater
+	call func()
+}
+
+func (onHandshake) InterceptPeerDial(peer.ID) bool { return true }
+
+func (g onHandshake) InterceptSecured(network.Direction, peer.ID, network.ConnMultiaddrs) bool {
+	g.call()
+	return true
+}
+
+func hostWithOptions(t *testing.T, options ...libp2p.Option) host.Host {
+	t.Helper()
+	key, _, _ := crypto.GenerateEd25519Key(rand.Reader)
+	h, err := NewHost(HostConfig{Key: key, Options: options})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = h.Close() })
+	return h
+}
+
+func TestRefusedTCPIsUsedIfItOpensDuringTheQUICDial(t *testing.T) {
+	for _, opens := range []bool{true, false} {
+		free, err := manet.Listen(ma.StringCast("/ip4/127.0.0.1/tcp/0"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		starting := hostWithOptions(t)
+		if err := starting.Network().Listen(ma.StringCast("/ip4/127.0.0.1/udp/0/quic-v1")); err != nil {
+			t.Fatal(err)
+		}
+		dialler := hostWithOptions(t, libp2p.ConnectionGater(onHandshake{call: sync.OnceFunc(func() {
+			if opens {
+				_ = starting.Network().Listen(free.Multiaddr()) // the transport shows a failure
+			}
+		})}))
+		_ = free.Close()
+		to := peer.AddrInfo{ID: starting.ID(), Addrs: append(starting.Network().ListenAddresses(), free.Multiaddr())}
+		if err := dialler.Connect(t.Context(), to); err != nil {
+			t.Fatal(err)
+		}
+		if got := dialler.Network().ConnsToPeer(to.ID)[0].RemoteMultiaddr(); isDirectTCP(got) != opens {
+			t.Errorf("the TCP port opens: %v, and the connection is to %s", opens, got)
+		}
+	}
+}
