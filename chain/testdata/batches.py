@@ -412,12 +412,14 @@ def judge(vector: Object, genesis: Object) -> tuple[str, list[Difference], int, 
     if verdict == NOT_VALID or erased and "complete" in vector.get("options", {}):
         return NOT_VALID, [], erased, 0
     if erased and erased == len(file.items):
-        return NOT_PROVED, [], erased, 0
+        verdict = NOT_PROVED
     try:
         differences = compare(file, vector)
     except Uncertain:
         return NOT_PROVED, [], erased, 0
     except Grown as grown:
+        if erased and erased == len(file.items):  # no line is proved
+            return NOT_PROVED, [], erased, 0
         return f"{NOT_PROVED} after line {min(grown.args[0], file.proved_lines())}", [], erased, file.cut
     if differences and all(d["change"] == "left_out" for d in differences):
         return NOT_PROVED, differences, erased, 0
