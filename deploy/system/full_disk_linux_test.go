@@ -313,6 +313,11 @@ func TestDiskFullDuringAReorg(t *testing.T) {
 	n.awaitWrites()
 	n.await("the heavier chain", func() bool { return n.reorgs() > 0 })
 	n.awaitMoreBlocks()
+	heavy.Stop() // on a busy machine, the node would never catch up with it, and a part of a chain is not verified
+	heavy.Args = append(heavy.Args, "--mine=false")
+	heavy.run()
+	last := heavy.status().Height
+	n.await("the whole chain", func() bool { return n.status().Height > last })
 	n.stopAndVerify(genesis)
 }
 
