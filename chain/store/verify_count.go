@@ -34,8 +34,14 @@ func bucketOf(key []byte) bucket {
 
 func (b bucket) kind() byte { return byte(b >> 8) }
 
-// firstKey returns the lowest key of the bucket.
-func (b bucket) firstKey() []byte { return bytes.TrimRight([]byte{b.kind(), byte(b)}, "\x00") }
+// firstKey returns the lowest key of the bucket. For the first bucket that is nil, because Pebble
+// panics on an empty bound under the race detector.
+func (b bucket) firstKey() []byte {
+	if b == 0 {
+		return nil
+	}
+	return bytes.TrimRight([]byte{b.kind(), byte(b)}, "\x00")
+}
 
 // countRows checks the rows that the replay cannot know, and that there are no others. It begins at
 // nextBucket, stops after the bucket that uses up rowBudget, and advances nextBucket.
