@@ -29,14 +29,15 @@ func TestConnectionsAreReplacedAfterMoveAndSleep(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				net, hosts := mesh(t, 2)
 				a, b := hosts[0], hosts[1]
-				var later atomic.Bool
+				var later, slept atomic.Bool
 				var refreshes atomic.Int32
 				f, err := New(a, Config{Network: testNetwork{host: a, refreshes: &refreshes}, Entries: []Entry{entryOf(b)}, MachineAddrs: func() ([]ma.Multiaddr, error) {
 					if !later.Load() {
 						return addrs("/ip4/10.0.0.1"), nil
 					}
-					time.Sleep(row.sleeps)
-					row.sleeps = 0
+					if !slept.Swap(true) {
+						time.Sleep(row.sleeps)
+					}
 					return addrs(row.after...), nil
 				}})
 				if err != nil {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"math"
 	"runtime"
 	"slices"
 	"strings"
@@ -332,7 +333,11 @@ func TestJunkIsRefusedAtItsFirstElement(t *testing.T) {
 	h := child(state, nil, func(h *chain.Header) { h.TxCount = 1 << 20 }).Header
 	cost := func(n int) float64 {
 		raw := chain.JoinBlock(h.Canonical(), []byte("["+strings.Repeat("{},", n)+"{}]"))
-		return testing.AllocsPerRun(10, func() { _, _ = r.DecodeBlock(raw) })
+		least := math.Inf(1)
+		for range 30 { // a sync.Pool loses objects at each collection, and at random under the race detector
+			least = min(least, testing.AllocsPerRun(1, func() { _, _ = r.DecodeBlock(raw) }))
+		}
+		return least
 	}
 	if few, many := cost(1), cost(300_000); many > few+2 {
 		t.Errorf("got %v allocations for two junk elements and %v for 300,000, want the same", few, many)
