@@ -200,12 +200,15 @@ func (l *life) log(torn bool) {
 	if torn {
 		cut -= 1 + l.IntN(8)
 	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	l.writing.text, l.unwritten = l.writing.text+text[:cut], text[cut:]
 	appendTo(l.writing.path, text[:cut])
 }
 
 // rotate does what logrotate does. The program may go on writing to the renamed file for a while.
 func (l *life) rotate() {
+	l.mu.Lock()
 	live, last := filepath.Join(l.logs, "app.log"), l.files[len(l.files)-1]
 	late := strings.Contains(last.text, "\n") && l.IntN(2) == 0
 	for i, log := range l.files {
@@ -223,7 +226,9 @@ func (l *life) rotate() {
 		log.path = path
 	}
 	appendTo(live, "")
-	if l.files = append(l.files, &keptLog{path: live}); late {
+	l.files = append(l.files, &keptLog{path: live})
+	l.mu.Unlock()
+	if late {
 		l.writing = last
 		for range l.IntN(3) {
 			pass(time.Duration(l.IntN(9000)) * time.Millisecond)
@@ -333,7 +338,9 @@ func TestLifeOfALog(t *testing.T) {
 				l.away.Store(false)
 				l.unwritten += "last but one\nlast but not least\n"
 				l.log(false)
+				l.mu.Lock()
 				l.writing.text += "end\n"
+				l.mu.Unlock()
 				appendTo(l.writing.path, "end\n")
 				l.start()
 				pass(time.Duration(1+len(l.files)) * 15 * time.Second)
