@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -98,7 +99,7 @@ func TestWholeChainIsChecked(t *testing.T) {
 func TestOperatorLearnsOfAnIssuerThatExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		issuer := issue("issuer", newKey(), nil, endsIn(warnBefore+time.Hour))
-		var log bytes.Buffer
+		var log sharedLog
 		a := &authority{identity: must(identityOf(issue("tsa", newKey(), issuer), issuer)), rules: &chain.Rules{}, log: slog.New(slog.NewTextHandler(&log, nil))}
 		a.record = func(context.Context, string) (*chain.Receipt, error) {
 			return &chain.Receipt{Finality: new(chain.Proof), Tip: chain.Header{Timestamp: uint64(time.Now().UnixMilli())}}, nil
@@ -143,7 +144,7 @@ func TestOperatorLearnsOfADoubtfulIssuerThatTakesOver(t *testing.T) {
 		next := issue("issuer", old.key, nil, func(c *x509.Certificate) {
 			c.NotBefore, c.ExtKeyUsage = old.NotAfter, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
 		})
-		var log bytes.Buffer
+		var log sharedLog
 		a := &authority{identity: must(identityOf(issue("tsa", newKey(), old), old, next)), log: slog.New(slog.NewTextHandler(&log, nil))}
 		extension, registry := a.extension(""), prometheus.NewRegistry()
 		registry.MustRegister(extension.Metrics...)
@@ -158,4 +159,22 @@ func TestOperatorLearnsOfADoubtfulIssuerThatTakesOver(t *testing.T) {
 			}
 		}
 	})
+}
+
+// sharedLog is a log that a test reads while another goroutine writes to it.
+type sharedLog struct {
+	mu   sync.Mutex
+	text strings.Builder // guarded by mu
+}
+
+func (l *sharedLog) Write(b []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(b)
+}
+
+func (l *sharedLog) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.String()
 }
