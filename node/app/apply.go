@@ -50,16 +50,21 @@ func (m *machine) applyPage(ctx context.Context, page []block) error {
 	var err error
 	done := make(chan struct{})
 	go func() { // of its own, since Apply may end it
-		defer close(done)
+		ended := false
 		defer func() {
 			if tx := m.calling; tx.Height > 0 {
 				m.cfg.Logger.Error("Apply called runtime.Goexit", "transaction", tx.ID, "height", tx.Height, "stack", string(debug.Stack()))
 				err = fmt.Errorf("transaction %s of block %d: runtime.Goexit in Apply, as by t.Fatal (%s)", tx.ID, tx.Height, panicAdvice)
+				ended = true
+			}
+			if ended { // after a panic outside Apply, the batch may have a part of a transaction
+				close(done)
 			}
 		}()
 		for i := 0; i < len(page) && err == nil; i++ {
 			err = m.applyBlock(ctx, page[i])
 		}
+		ended = true
 	}()
 	<-done
 	return cmp.Or(m.commit(), err)
