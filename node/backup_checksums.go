@@ -43,12 +43,13 @@ func writeManifest(fs vfs.FS, dir string, manifest backupManifest) error {
 }
 
 // smallFiles returns the paths in a backup that need a checksum. The tables have their own checksums,
-// and the member list is signed and may be replaced by a newer one.
+// and the member list is signed and may be replaced by a newer one. Hidden files belong to the
+// operating system, as those of macOS and NFS do, and may disappear.
 func smallFiles(fs vfs.FS, dir string) ([]string, error) {
 	names, err := fs.List(fs.PathJoin(dir, "chain"))
 	paths := []string{GenesisFile, groupFile}
 	for _, name := range names {
-		if !strings.HasSuffix(name, ".sst") {
+		if !strings.HasSuffix(name, ".sst") && !strings.HasPrefix(name, ".") {
 			paths = append(paths, "chain/"+name)
 		}
 	}

@@ -287,3 +287,24 @@ func TestBackupThatWasUsedIsStillRestored(t *testing.T) {
 	n.Stop()
 	restore("/backup", "/started", nil)
 }
+
+// On a FAT disk, macOS keeps the attributes of NAME in ._NAME, which a copy to another disk lacks.
+func TestBackupDoesNotDependOnHiddenFilesOfTheSystem(t *testing.T) {
+	const hidden = "/backup/chain/._MANIFEST-000001"
+	mem := vfs.NewMem()
+	n := nodetest.Start(t, onDisk(errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpList && op.Path == "/backup/chain" {
+			_ = store.WriteFile(mem, hidden, []byte("attributes")) // the directory may not exist yet
+		}
+		return nil
+	}))))
+	if _, err := n.Backup(t.Context(), "/backup", nil); err != nil {
+		t.Fatal(err)
+	}
+	if err := mem.Remove(hidden); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := node.Restore(t.Context(), mem, "/backup", "/restored", nil); err != nil {
+		t.Error(err)
+	}
+}
