@@ -35,6 +35,7 @@ if [ "${PUBLIC_KEY+set}" ]; then
 fi
 
 case $dir in /*) ;; *) dir=$PWD/$dir ;; esac
+[ ! -d "$dir/lp2pnode" ] || fail "$dir/lp2pnode is a directory: name another place in DIR"
 temp=$(mktemp -d)
 trap 'rm -rf "$temp"' EXIT
 cd "$temp"
@@ -58,8 +59,13 @@ tar -xzf "$archive"
 mkdir -p "$dir"
 # A program that runs cannot be overwritten, but replaced.
 cp "${archive%.tar.gz}/lp2pnode" "$dir/lp2pnode.new"
+chmod 755 "$dir/lp2pnode.new" # whatever the umask is, because a service runs as another user
+if ! version=$("$dir/lp2pnode.new" --version); then
+	rm -f "$dir/lp2pnode.new"
+	fail "the program for $os-$arch does not run in $dir: nothing was installed"
+fi
 mv "$dir/lp2pnode.new" "$dir/lp2pnode"
-echo "installed $("$dir/lp2pnode" --version) as $dir/lp2pnode"
+echo "installed $version as $dir/lp2pnode"
 case :$PATH: in
 *":$dir:"*) ;;
 *) echo "add $dir to your PATH to start it as lp2pnode" ;;
