@@ -19,6 +19,8 @@
 #                                 validator: 9471 on loopback, and 9470
 #   LP2P_MINER_API_PORT           the loopback port of the first miner's web UI;
 #                                 by default Docker chooses a free one
+#   VERSION                       the version that the image reports, such as
+#                                 the output of `git describe --always --dirty`
 #   LP2P_DOCKERFILE, LP2P_IMAGE   where the golang image cannot be pulled, run
 #                                 deploy/binary.sh and set LP2P_DOCKERFILE to
 #                                 deploy/Dockerfile.binary
@@ -74,6 +76,7 @@ services:
     build:
       context: .
       dockerfile: ${LP2P_DOCKERFILE:-Dockerfile}
+      args: {VERSION: "${VERSION:-}"}
     restart: "no"
     volumes: ["cluster:/data"]
     command:

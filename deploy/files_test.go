@@ -70,3 +70,10 @@ func TestManualPutsSettingsWhereReloadReadsThem(t *testing.T) {
 		t.Errorf("want only the variable that names the TOML file, got %v", variables)
 	}
 }
+
+func TestComposePassesAnOptionalVersionToTheImage(t *testing.T) {
+	passed := findAll(t, "../docker-compose.yml", `(?m)^      args: \{(\w+): "\$\{VERSION:-\}"\}`)
+	if known := findAll(t, "../Dockerfile", `main\.release=\$(\w+)`); len(passed) == 0 || !slices.Equal(passed, known) {
+		t.Errorf("want the build argument %v, got %v", known, passed)
+	}
+}
