@@ -150,7 +150,7 @@ func (e *expulsion) run(ctx context.Context, name string) error {
 		e.result = expelled{Done: true, Remaining: []chain.Address{}}
 		return e.keys.showLines(e.result, e.text.String())
 	case !votes && e.self != owner && e.self != e.plan.Successor:
-		return fmt.Errorf("only validators and the owner of the group can expel, and %s is neither: run the command on one of their machines", e.self)
+		return fmt.Errorf("only validators and the owner of the network can expel, and %s is neither: run the command on one of their machines", e.self)
 	}
 	if e.plan.LeavesNoTolerance(e.group) {
 		fmt.Fprintln(e.keys.err, "warning: the remaining validators tolerate no failure: finality can stop while a single one is offline")
@@ -208,11 +208,11 @@ func (e *expulsion) voteOnOwner(ctx context.Context) error {
 	for _, n := range group.Nominees {
 		if n.ID == next && n.Power < n.Needed {
 			e.result.Owner = &validatorResult{Address: next, Missing: n.Needed - n.Power}
-			e.sayf("You vote to let %s own the group: %s.", e.group.Label(next), job.Count(n, nil, nil))
+			e.sayf("You vote to let %s own the network: %s.", e.group.Label(next), job.Count(n, nil, nil))
 			return nil
 		}
 	}
-	e.sayf("The validators have named %s as the owner of the group.", e.group.Label(next))
+	e.sayf("The validators have named %s as the owner of the network.", e.group.Label(next))
 	return nil
 }
 

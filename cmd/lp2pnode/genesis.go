@@ -253,7 +253,7 @@ func allocate(to map[chain.Address]uint64, entries []string) error {
 			return fmt.Errorf("address %s is given twice", address)
 		}
 		if to[address] = units; sum+units > most {
-			return fmt.Errorf("want at most %d units in total", uint64(most))
+			return fmt.Errorf("want at most %d coins in total", uint64(most))
 		}
 		sum += units
 	}

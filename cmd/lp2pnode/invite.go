@@ -98,7 +98,7 @@ func newInviteList(c *cli) *cobra.Command {
 
 func printInvitations(out *printer, list []client.Invitation) {
 	if len(list) == 0 {
-		out.printf("there are no invitations; make one with lp2pnode invite (in a closed group, on the node of its owner)\n")
+		out.printf("there are no invitations; make one with lp2pnode invite (in a permissioned network, on the node of its owner)\n")
 		return
 	}
 	out.row("INVITATION", "MADE", "ENDS", "USED", "JOINED").fit("MADE")

@@ -316,12 +316,12 @@ func (k *keyring) rewardsHint(ctx context.Context, api *client.Client) string {
 		return ""
 	}
 	if entry, err := k.choose(status.PeerID); err == nil {
-		return fmt.Sprintf("the node's own key has %d units: to spend them, add --key %s", account.Balance, entry.Name)
+		return fmt.Sprintf("the node's own key has %d coins: to spend them, add --key %s", account.Balance, entry.Name)
 	}
 	if status.DataDir == "" {
 		return "" // its key is on another machine, or in memory
 	}
-	return fmt.Sprintf("the node's own key has %d units: to spend them, run %s, and add --key miner", account.Balance, importNodeKey(status))
+	return fmt.Sprintf("the node's own key has %d coins: to spend them, run %s, and add --key miner", account.Balance, importNodeKey(status))
 }
 
 // address returns s if it is an address, and else the address of the key with that name.

@@ -93,7 +93,7 @@ func TestMistakesNameTheCure(t *testing.T) {
 		{"the directory of a stopped node", "status --data-dir stopped", "start it with lp2pnode --data-dir"},
 		{"a directory with a typing error", "status --data-dir stoped", "no node with an API uses"},
 		{"an order of a node that never ran", "validator bond 1 --data-dir unused", "no node with an API uses"},
-		{"half a unit", "send default 0.5 --api " + api, "want a whole number of units"},
+		{"half a unit", "send default 0.5 --api " + api, "want a whole number of coins"},
 		{"a name that is taken", "key new", "choose another name"},
 		{"the port for nodes instead of that for commands", "status --api " + p2pAddress(t, n), "usually 127.0.0.1:9471"},
 		{"a name instead of a peer id", "ban add bob --api " + api + " --data-dir " + n.Dir, "lp2pnode peers --wide"},

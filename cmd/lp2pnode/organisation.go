@@ -119,7 +119,7 @@ func newOrganisationList(c *cli) *cobra.Command {
 // warnIfBehind says that a list of organisations or keys may be out of date.
 func (c *cli) warnIfBehind(all *client.Organisations) {
 	if all.Behind != "" {
-		fmt.Fprintln(c.err, "warning: the node may lack the latest orders, such as a revocation, because", printable(all.Behind))
+		fmt.Fprintln(c.err, "warning: the node may lack the latest governance transactions, such as a revocation, because", printable(all.Behind))
 	}
 }
 
@@ -312,7 +312,7 @@ func (v *vote) result() (voteResult, string) {
 			begin = "The validators have decided already, so your vote is not needed"
 		}
 		if v.replaces {
-			return answer, fmt.Sprintf("%s: %s.\nThe old key is retired, and the writers stay. If it was stolen, review them with lp2pnode writer list %s.\n", begin, result, b.Organisation)
+			return answer, fmt.Sprintf("%s: %s.\nThe old key is retired, and the writers stay. If it was compromised, review them with lp2pnode writer list %s.\n", begin, result, b.Organisation)
 		}
 		return answer, fmt.Sprintf("%s: %s.\n", begin, result)
 	}

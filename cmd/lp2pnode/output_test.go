@@ -67,7 +67,7 @@ func TestSilentValidatorIsShown(t *testing.T) {
 A          north  1 of 4  this node  0s ago
 B          east   1 of 4  yes        1m0s ago
 C          south  1 of 4  no         5m0s ago   MISSING: it has not voted
-D          -      1 of 4  no         none seen  MISSING: it disconnected, contradicts itself
+D          -      1 of 4  no         none seen  MISSING: it disconnected, has equivocated
 
 Block 7 is final. Decision 8 is under way.
 Proposal to add E: 2 of 3 needed votes, from north, D; 1 missing.

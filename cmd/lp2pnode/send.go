@@ -52,7 +52,7 @@ func newSend(c *cli) *cobra.Command {
 func parseUnits(s string) (uint64, error) {
 	n, err := input.Uint(s, 0, canonical.MaxInteger)
 	if err != nil {
-		return 0, fmt.Errorf("want a whole number of units up to %d, got %.60q", uint64(canonical.MaxInteger), s)
+		return 0, fmt.Errorf("want a whole number of coins up to %d, got %.60q", uint64(canonical.MaxInteger), s)
 	}
 	return n, nil
 }
@@ -219,10 +219,10 @@ func (s *sender) checkReceiver(ctx context.Context, t *chain.Transaction) error 
 	}
 	c := s.keys.cli
 	if screenWidth(c.in) == 0 || screenWidth(c.err) == 0 {
-		fmt.Fprintf(c.err, "warning: nobody has used %s yet; if it is mistyped, the units are lost\n", t.To)
+		fmt.Fprintf(c.err, "warning: nobody has used %s yet; if it is mistyped, the coins are lost\n", t.To)
 		return nil
 	}
-	yes, err := c.confirm(ctx, fmt.Sprintf("Nobody has used %s yet. Send %s to it?", t.To, count(t.Amount, "unit")))
+	yes, err := c.confirm(ctx, fmt.Sprintf("Nobody has used %s yet. Send %s to it?", t.To, count(t.Amount, "coin")))
 	if err == nil && !yes {
 		err = errors.New("nothing was sent")
 	}
@@ -316,7 +316,7 @@ On a chain with organisations, the command also shows which organisation the key
 				return
 			}
 			if hint := k.rewardsHint(ctx, node); hint != "" {
-				out.printf("\nThis account has no units, but %s.\n", hint)
+				out.printf("\nThis account has no coins, but %s.\n", hint)
 			}
 		})(node.Account(ctx, address))
 	})
@@ -337,7 +337,7 @@ func showRewards(ctx context.Context, c *cli, node *client.Client) error {
 		case status.DataDir == "":
 			out.printf("\nThis account belongs to the node's own key, which is on another machine or in memory.\n")
 		default:
-			out.printf("\nThis account belongs to the node's own key. To spend its units, add the key to yours:\n\n    %s\n", importNodeKey(status))
+			out.printf("\nThis account belongs to the node's own key. To spend its coins, add the key to yours:\n\n    %s\n", importNodeKey(status))
 		}
 	})(node.Account(ctx, cmp.Or(status.Miner, own)))
 }

@@ -64,10 +64,10 @@ func (s *sender) printBudgetWait(budget *client.Budget, wait time.Duration, tota
 	fmt.Fprintf(out, "The budget for %s has %d bytes left, and grows by %d a second. To avoid the wait:\n\n", kind, budget.Bytes, budget.Rate)
 	ways := newPrinter(out)
 	if total > 1 {
-		ways.row("    record DIR --receipt FILE", "makes one record for a whole directory")
+		ways.row("    record DIR --receipt FILE", "creates one record for a whole directory")
 	}
 	if _, err := record.ParseBatch(data); err != nil {
-		ways.row("    record --lines --receipt FILE", "makes one record for many lines of text")
+		ways.row("    record --lines --receipt FILE", "creates one record for many lines of text")
 	}
 	if organisations {
 		ways.row("    --record-rate BYTES", "raises the budget, on the validators")

@@ -38,7 +38,7 @@ func (s *sender) runOrder(ctx context.Context, t chain.Transaction) (*job.Result
 	result, err := job.Order(ctx, s.node, jobSender{s}, t, func(warning *job.Error) error {
 		hint := ""
 		if warning.Code == job.CodeNoQuorum {
-			hint = "; see lp2pnode validator list (in a closed group, a new node first needs lp2pnode member add)"
+			hint = "; see lp2pnode validator list (in a permissioned network, a new node first needs lp2pnode member add)"
 		}
 		return s.keys.warnAndAsk(ctx, warning.Error()+hint, "Send it anyway?")
 	})

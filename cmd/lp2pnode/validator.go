@@ -76,7 +76,7 @@ func printValidators(out *printer, v *client.Validators) {
 			notes = append(notes, "MISSING: "+one.Missing)
 		}
 		if one.Contradict {
-			notes = append(notes, "contradicts itself")
+			notes = append(notes, "has equivocated")
 		}
 		out.row(one.Address, cmp.Or(one.Name, "-"), fmt.Sprintf("%d of %d", one.Power, total), connected, voted, strings.Join(notes, ", "))
 	}
@@ -94,10 +94,10 @@ func printValidators(out *printer, v *client.Validators) {
 		shown[p.Ballot] = true
 	}
 	for _, b := range v.Bonds {
-		out.printf("%s has bonded %s\n", b.Address, count(b.Amount, "unit"))
+		out.printf("%s has bonded %s\n", b.Address, count(b.Amount, "coin"))
 	}
 	for _, u := range v.Unbonding {
-		out.printf("%s gets %s back at height %d\n", u.Address, count(u.Amount, "unit"), u.Height)
+		out.printf("%s gets %s back at height %d\n", u.Address, count(u.Amount, "coin"), u.Height)
 	}
 }
 
@@ -146,7 +146,7 @@ end its membership as well.` + aboutQuorum,
 		}
 		switch i := slices.IndexFunc(before.Validators, func(v client.Validator) bool { return v.Address == b.Validator }); {
 		case before.Consensus == "stake":
-			return errors.New("on this chain, bonds decide who the validators are, and nobody votes on them: see lp2pnode validator bond --help")
+			return errors.New("on this proof-of-stake chain, bonds decide who the validators are, and nobody votes on them: see lp2pnode validator bond --help")
 		case i < 0 && b.Power == 0:
 			return fmt.Errorf("%s is not a validator, so there is nothing to remove", b.Validator)
 		case i >= 0 && b.Power == before.Validators[i].Power:
@@ -196,11 +196,11 @@ func printNominees(out *printer, group *client.Members) {
 	for _, n := range group.Nominees {
 		switch {
 		case n.ID == group.Owner:
-			out.printf("%s owns the group.\n", n.ID)
+			out.printf("%s owns the network.\n", n.ID)
 		case n.Power >= n.Needed:
-			out.printf("%s has enough votes, and owns the group as soon as it hears of them.\n", n.ID)
+			out.printf("%s has enough votes, and owns the network as soon as it hears of them.\n", n.ID)
 		default:
-			out.printf("Open vote to let %s own the group: %s.\n", n.ID, job.Count(n, nil, nil))
+			out.printf("Open vote to let %s own the network: %s.\n", n.ID, job.Count(n, nil, nil))
 		}
 	}
 }

@@ -38,7 +38,7 @@ func (c *cli) withBondOrder(cmd *cobra.Command, order func(units uint64) chain.T
 		if err != nil {
 			return usagef("UNITS: %w", err)
 		} else if units == 0 {
-			return usagef("UNITS: want at least 1 unit")
+			return usagef("UNITS: want at least 1 coin")
 		}
 		return show(c, printSent)(s.sendOrder(ctx, order(units)))
 	})

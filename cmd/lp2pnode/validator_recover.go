@@ -94,13 +94,13 @@ func makeRecovery(ctx context.Context, c *cli, remaining []string, path string) 
 	case errors.Is(err, recovery.ErrTipIsFinal) && time.Until(time.UnixMilli(int64(status.TipTimestamp))) > time.Minute:
 		return fmt.Errorf("block %d, the tip, is final and ahead of this clock: that needs another recovery first; see --clock in lp2pnode validator recover --help", status.Height)
 	case errors.Is(err, recovery.ErrTipIsFinal):
-		return fmt.Errorf("block %d, the tip, is final: nothing has to be recovered yet; if validators are gone while the chain rests, record any text and try again", status.Height)
+		return fmt.Errorf("block %d, the tip, is final: nothing has to be recovered yet; if validators are gone while empty blocks are suppressed, record any text and try again", status.Height)
 	case err != nil:
 		return err
 	}
 	for _, p := range status.Problems {
 		if p.Code == "store_incomplete" {
-			fmt.Fprintf(c.err, "warning: %s. The recovery gives up the final blocks that this node lacks. Their records are lost, and what they replaced or withdrew is current again: repeat them afterwards\n", printable(p.Detail))
+			fmt.Fprintf(c.err, "warning: %s. The recovery gives up the final blocks that this node lacks. Their records are lost, and what they superseded or withdrew is current again: repeat them afterwards\n", printable(p.Detail))
 		}
 	}
 	return writeRecovery(c, f, path, status.DataDir)
@@ -152,9 +152,9 @@ func recoveryText(f *recovery.File) string {
 	case len(f.Blocks) > 0:
 		return fmt.Sprintf("all blocks after block %d are given up, and new blocks up to block %d have their records", f.Kept(), f.Height)
 	case len(f.Validators) == 1:
-		return fmt.Sprintf("after block %d, 1 validator makes blocks final", f.Height)
+		return fmt.Sprintf("after block %d, 1 validator finalizes blocks", f.Height)
 	}
-	return fmt.Sprintf("after block %d, %d validators make blocks final", f.Height, len(f.Validators))
+	return fmt.Sprintf("after block %d, %d validators finalize blocks", f.Height, len(f.Validators))
 }
 
 func printRecovery(out *printer, f *recovery.File) {

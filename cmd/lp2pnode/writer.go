@@ -120,7 +120,7 @@ func (s *sender) changeWriter(ctx context.Context, key chain.Address, label *str
 		return err
 	}
 	if !answer.Done {
-		return s.keys.showf(&answer, "The order is pending. Once a block has it, %s is %s.\nTo wait for that: lp2pnode tx %s --wait final%s\n", who, goal, answer.Order.ID, s.keys.nodeFlags())
+		return s.keys.showf(&answer, "The governance transaction is pending. Once it is in a block, %s is %s.\nTo wait for that: lp2pnode tx %s --wait final%s\n", who, goal, answer.Order.ID, s.keys.nodeFlags())
 	}
 	return s.keys.showf(&answer, "%s is now %s.\n", who, goal)
 }
@@ -175,7 +175,7 @@ func (s *sender) addWriter(ctx context.Context, all *client.Organisations, arg s
 		case err != nil:
 			return "", err
 		case slices.ContainsFunc(all.Proposals, func(p client.OrganisationProposal) bool { return p.Administrator == q.Key }):
-			return "", fmt.Errorf("the validators are voting on %s as the administration key of %s, which it cannot become once it has written: for a writer, make another key", q.Key, name)
+			return "", fmt.Errorf("the validators are voting on %s as the administration key of %s, which it cannot become once it has written: for a writer, create another key", q.Key, name)
 		case notLocal == nil:
 			key, err := s.keys.open(ctx, local)
 			if err == nil {
@@ -197,9 +197,9 @@ func checkNewKey(key chain.Address, w chain.Writer, name string) error {
 		return nil
 	}
 	if w.State == chain.WriterProposed {
-		return fmt.Errorf("a validator's vote has bound %s to the name %s for ever, even if that was a typo: make a new key with lp2pnode key new NAME", key, w.Organisation)
+		return fmt.Errorf("a validator's vote has bound %s to the name %s for ever, even if that was a typo: create a new key with lp2pnode key new NAME", key, w.Organisation)
 	}
-	return fmt.Errorf("%s belongs to %s (%s), and a key is admitted only once: make a new one with lp2pnode key new NAME", key, w.Organisation, writerState(w))
+	return fmt.Errorf("%s belongs to %s (%s), and a key is admitted only once: create a new one with lp2pnode key new NAME", key, w.Organisation, writerState(w))
 }
 
 func newWriterRevoke(c *cli) *cobra.Command {
@@ -224,7 +224,7 @@ either flag, a compromised key stays marked as compromised.`,
 			return usagef("KEY is empty: pass an address from lp2pnode writer list")
 		}
 		if *retired && cmd.Flags().Changed("stolen-since") {
-			return usagef("a key is either retired or stolen: leave out --retired or --stolen-since")
+			return usagef("a key is either retired or compromised: leave out --retired or --stolen-since")
 		}
 		key, err := s.keys.address(arg)
 		if err != nil {
@@ -249,13 +249,13 @@ either flag, a compromised key stays marked as compromised.`,
 			}
 			_, err := s.chooseAdministrator(all, w.Organisation)
 			if err == nil && w.State == chain.WriterStolen && (want.StolenSince == 0 || want.StolenSince > w.StolenSince) {
-				fmt.Fprintf(c.err, "warning: the key was %s, so records that were in doubt will hold again; to undo this, run lp2pnode writer revoke %s --stolen-since %d%s\n", writerState(w), key, w.StolenSince, c.nodeFlags())
+				fmt.Fprintf(c.err, "warning: the key was %s, so records that were in doubt will be trusted again; to undo this, run lp2pnode writer revoke %s --stolen-since %d%s\n", writerState(w), key, w.StolenSince, c.nodeFlags())
 			}
 			return chain.RevokeWriterOrder(key, want.StolenSince), err
 		})
 		if errors.Is(err, errStaysStolen) {
 			answer := writerChange{WriterEntry: client.WriterEntry{Address: key, Writer: want}, Done: true, Label: s.keys.label(key)}
-			return s.keys.showf(&answer, "Nothing was sent: %s is revoked already, and stays %s.\nIf it was not stolen, pass --retired.\n", labelled(key, answer.Label), writerState(want))
+			return s.keys.showf(&answer, "Nothing was sent: %s is revoked already, and stays %s.\nIf it was not compromised, pass --retired.\n", labelled(key, answer.Label), writerState(want))
 		}
 		return err
 	})

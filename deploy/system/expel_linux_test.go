@@ -78,7 +78,7 @@ func TestFounderLeavesWithOneCommandForEachVoter(t *testing.T) {
 	slices.SortFunc(staying, func(a, b *party) int { return strings.Compare(address[a], address[b]) })
 	north.output("lp2pnode organisation remove east --wait") // which must not hold up the others
 	for _, p := range staying {
-		p.says("lp2pnode expel north", 0, address[staying[0]]+` \(\w+\) (own|as the owner of) the group`)
+		p.says("lp2pnode expel north", 0, address[staying[0]]+` \(\w+\) (own|as the owner of) the network`)
 	}
 	checkGone(north, address[north], staying)
 	staying[1].says("lp2pnode member list", 0, address[staying[0]]+"  owner")

@@ -32,7 +32,7 @@ func TestValidatorNamesAnOwnerAndIsWarnedOfALostQuorum(t *testing.T) {
 	owner.Kill()
 	nodetest.Await(t, "the loss of the owner", func() bool { return validator.State().Peers == 0 })
 
-	run(id+" owns the group", "validator", "nominate", id, "--data-dir", dir)
+	run(id+" owns the network", "validator", "nominate", id, "--data-dir", dir)
 	run(id+"  owner", "member", "remove", lost, "--data-dir", dir)
 	run("would lose the quorum", "validator", "propose", lost, "--data-dir", dir)
 }

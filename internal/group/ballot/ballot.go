@@ -74,7 +74,7 @@ func Waiting(voter chain.Address, v *client.Validators, all *client.Organisation
 			command += fmt.Sprintf(" --power %d", p.Power)
 		}
 		if p.Power == 0 {
-			command += ", or lp2pnode expel if the node should leave the group too"
+			command += ", or lp2pnode expel if the node should leave the network too"
 		}
 		if !IsValidator(v, p.Validator) {
 			goal += " as a validator"

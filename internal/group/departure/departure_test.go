@@ -51,7 +51,7 @@ func TestPlanFindsTheNodesAndTheNextOwner(t *testing.T) {
 		"a missing successor":         {change: func(g Group) { g.Validators.Validators[1].Missing = "off" }, request: Request{Organisation: "north"}, refusal: "B (east) is the first validator"},
 		"the leaver as successor":     {request: Request{Organisation: "north", Successor: "A"}, refusal: "A leaves"},
 		"a stranger as successor":     {request: Request{Organisation: "north", Successor: "X"}, refusal: "X is neither"},
-		"a needless successor":        {request: Request{Organisation: "west", Successor: "B"}, refusal: "the owner of the group stays"},
+		"a needless successor":        {request: Request{Organisation: "west", Successor: "B"}, refusal: "the owner of the network stays"},
 		"all validators":              {request: Request{Nodes: ids{"A", "B", "C", "D"}}, refusal: "no validator would be left"},
 		"a bonded validator":          {change: func(g Group) { g.Validators.Consensus = "stake" }, request: Request{Nodes: ids{"D"}}, refusal: "by its bond"},
 	} {
@@ -82,9 +82,9 @@ func TestRemnantsAreFaultsOnlyAfterADecision(t *testing.T) {
 	}
 	for i, fix := range []string{
 		"if it should leave, run lp2pnode expel A on each validator",
-		"run lp2pnode expel B on the owner of the group, A (north)",
-		"run lp2pnode expel west on each validator and on the owner of the group, A (north)",
-		"if it should leave, run lp2pnode expel E on the owner of the group, A (north)",
+		"run lp2pnode expel B on the owner of the network, A (north)",
+		"run lp2pnode expel west on each validator and on the owner of the network, A (north)",
+		"if it should leave, run lp2pnode expel E on the owner of the network, A (north)",
 	} {
 		if _, advice := g.Describe(got[i]); advice != fix || got[i].IsFault() != strings.HasPrefix(fix, "run") {
 			t.Errorf("%v: got %q, want %q", got[i], advice, fix)

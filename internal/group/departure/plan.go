@@ -14,8 +14,8 @@ import (
 // These errors of NewPlan say which part of a Request has to change.
 var (
 	ErrNoNode     = errors.New("no node is known to belong to")
-	ErrOwnerStays = errors.New("the owner of the group stays, so no next one is needed")
-	ErrSuccessor  = errors.New("cannot own the group")
+	ErrOwnerStays = errors.New("the owner of the network stays, so no next one is needed")
+	ErrSuccessor  = errors.New("cannot own the network")
 )
 
 // Request is whom an operator wants to expel.
@@ -121,7 +121,7 @@ func (g Group) leavers(r Request) ([]chain.Address, error) {
 func (p Plan) chooseSuccessor(g Group, staying []client.Validator, wish chain.Address) (chain.Address, error) {
 	switch {
 	case len(staying) == 0:
-		return "", fmt.Errorf("%s owns the group, and only validators can name another owner, but this chain has none", g.Members.Owner)
+		return "", fmt.Errorf("%s owns the network, and only validators can name another owner, but this chain has none", g.Members.Owner)
 	case p.has(wish):
 		return "", fmt.Errorf("%s leaves, so it %w", wish, ErrSuccessor)
 	case wish != "" && !g.IsMember(wish) && !g.IsValidator(wish):

@@ -115,7 +115,7 @@ func (g Group) Roles(id chain.Address) string {
 		roles = append(roles, "a member")
 	}
 	if id == g.Members.Owner {
-		return strings.Join(roles, ", ") + " and the owner of the group, so it reads the chain and can invite others"
+		return strings.Join(roles, ", ") + " and the owner of the network, so it reads the chain and can invite others"
 	}
 	return strings.Join(roles, " and ") + ", so it reads the chain"
 }
@@ -127,7 +127,7 @@ func (g Group) WhereToExpel(id chain.Address) string {
 	case id == owner, g.IsValidator(id) && (owner == "" || g.IsValidator(owner)):
 		return "on each validator"
 	case g.IsValidator(id):
-		return "on each validator and on the owner of the group, " + g.Label(owner)
+		return "on each validator and on the owner of the network, " + g.Label(owner)
 	}
-	return "on the owner of the group, " + g.Label(owner)
+	return "on the owner of the network, " + g.Label(owner)
 }
