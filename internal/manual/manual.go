@@ -48,7 +48,8 @@ var (
 	listItem = regexp.MustCompile(`^ *(- |\d+\. )`)
 )
 
-// inline removes the markup of a paragraph. A link to another page becomes the command that shows it.
+// inline removes the markup of a paragraph. A link to another page becomes the command that shows it,
+// and a link to a file outside the manual says where that file is.
 func inline(text string) string {
 	text = link.ReplaceAllStringFunc(image.ReplaceAllString(text, ""), func(whole string) string {
 		parts := link.FindStringSubmatch(whole)
@@ -57,6 +58,10 @@ func inline(text string) string {
 			return parts[1] + " (" + parts[2] + ")"
 		case path.Ext(file) == ".md" && path.Dir(file) == ".":
 			return parts[1] + " (lp2pnode help " + topicOf(file) + ")"
+		case file == "../"+strings.Trim(parts[1], "`"):
+			return parts[1] + " (in the source repository)"
+		case strings.HasPrefix(file, "../"):
+			return parts[1] + " (" + strings.TrimPrefix(file, "../") + " in the source repository)"
 		}
 		return parts[1]
 	})

@@ -12,10 +12,22 @@ func TestMarkdownBecomesText(t *testing.T) {
 	const page = "# Title\n\nSee **the\nlong** [page](keys.md#a), [code](../x.go) and ![a picture](a.png)\n\n" +
 		"```sh\nls  | wc\n\n# no heading\n```\n\n- one two three four five six seven\n  eight\n1. nine\n\n" +
 		"| a | b | c |\n|---|---|---|\n| `x\\|y` | | two |\n"
-	const want = "Title\n=====\n\nSee the long page (lp2pnode\nhelp keys), code and\n\n" +
+	const want = "Title\n=====\n\nSee the long page (lp2pnode\nhelp keys), code (x.go in the\nsource repository) and\n\n" +
 		"    ls  | wc\n    \n    # no heading\n\n- one two three four five six\n  seven eight\n1. nine\n\n- `x|y`\n    c: two\n"
 	if got := render(page, 30); got != want {
 		t.Errorf("want\n%s\ngot\n%s", want, got)
+	}
+}
+
+func TestLinksOutOfTheManualSayWhereTheFileIs(t *testing.T) {
+	for text, want := range map[string]string{
+		"[changelog](../CHANGELOG.md#a)": "changelog (CHANGELOG.md in the source repository)",
+		"[`a/b.json`](../a/b.json)":      "`a/b.json` (in the source repository)",
+		"[below](#a)":                    "below",
+	} {
+		if got := inline(text); got != want {
+			t.Errorf("%s: want %q, got %q", text, want, got)
+		}
 	}
 }
 
