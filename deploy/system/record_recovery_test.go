@@ -131,10 +131,21 @@ func (v *losingChain) loseBlocks(t *testing.T) {
 func (v *losingChain) restoreAndRecover(t *testing.T) {
 	v.sh(t, "", "rm -r data/chain; lp2pnode restore backup --data-dir data")
 	v.run()
+	v.awaitBlockToRecover()
 	v.sh(t, "", "lp2pnode validator recover --validator "+v.address+" --out recovery.json --data-dir data")
 	v.Stop()
 	v.sh(t, "", "lp2pnode validator recover recovery.json --data-dir data")
 	v.run()
+}
+
+// awaitBlockToRecover waits for the first block of a restored validator. Until then its tip may be
+// final, and validator recover answers that there is nothing to recover.
+func (p *process) awaitBlockToRecover() {
+	p.t.Helper()
+	p.await("a block that is not final", func() bool {
+		s := p.Status()
+		return s.Height > s.Final.Height
+	})
 }
 
 // loseRecords loses the block of each record.

@@ -105,6 +105,7 @@ func TestDatabaseRecipeSurvivesKillsAndNoticesARecovery(t *testing.T) {
 	}
 	command(t, "restore", filepath.Join(work, "backup"), "--data-dir", dir)
 	p.run()
+	p.awaitBlockToRecover()
 	recovery := filepath.Join(work, "recovery.json")
 	command(t, "validator", "recover", "--validator", address, "--out", recovery, "--data-dir", dir)
 	p.Stop()
