@@ -24,6 +24,10 @@ done
 [ -z "${SIGNING_KEY:-}" ] || ssh-keygen -l -f "$SIGNING_KEY" >/dev/null 2>&1 ||
 	fail "ssh-keygen cannot read SIGNING_KEY=$SIGNING_KEY: name the file of an SSH key, and install openssh-client"
 
+go_licence=$(go env GOROOT)/LICENSE
+[ -f "$go_licence" ] || go_licence=/usr/share/doc/golang-$(go env GOVERSION | cut -c 3- | cut -d . -f 1,2)-go/copyright # Debian's package
+[ -f "$go_licence" ] || fail "$(go env GOROOT) has no LICENSE, which a release has to include: install Go from go.dev"
+
 mkdir -p "${OUT:=dist}"
 OUT=$(cd "$OUT" && pwd)
 work=$(mktemp -d)
@@ -112,7 +116,8 @@ for target; do
 			print "\"components\":[" list "]}"
 		}' >"$dir/sbom.cdx.json"
 	{
-		printf '=== Go\n\n%s\n' "$(cat "$(go env GOROOT)/LICENSE")"
+		printf '=== Go\n\n'
+		cat "$go_licence"
 		go version -m "$binary" | awk '$1 == "dep" { print $2 }' | xargs go list -m -f '{{.Path}} {{.Version}} {{.Dir}}' |
 			while read -r path version dir; do
 				texts=$(find "$dir" -maxdepth 1 -type f -iregex '.*/\(licen[cs]e\|copying\|notice\|patents\)[^/]*' | sort)
