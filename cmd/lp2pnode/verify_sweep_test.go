@@ -321,12 +321,12 @@ func (c *sweepCase) sweep(s *verdictSweep) {
 			continue // those states are of the last batch
 		}
 		demands := []string{"", "current", "complete", "from", "subject"}
-		if !tier.Asked(tier.Long) {
+		if !tier.Asked(tier.Release) {
 			demands = []string{demands[rng.IntN(2)], demands[2+rng.IntN(3)]}
 		}
 		for _, demand := range demands {
 			nodes := []string{"up", []string{"down", "off"}[rng.IntN(2)], []string{"behind", "not final"}[rng.IntN(2)]}
-			if !tier.Asked(tier.Long) {
+			if !tier.Asked(tier.Release) {
 				nodes = []string{"up", nodes[1+rng.IntN(2)]}
 			}
 			for _, node := range nodes {
