@@ -93,6 +93,7 @@ func (b *view) take(t *testing.T, e client.Event) {
 // TestClientResumesWithoutGaps breaks the connection at random places of the stream, between
 // and within blocks, during reorgs.
 func TestClientResumesWithoutGaps(t *testing.T) {
+	t.Parallel()
 	n := newNode(t)
 	_, c := serve(t, n)
 	random := rand.New(rand.NewPCG(1, 2))

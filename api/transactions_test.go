@@ -285,6 +285,7 @@ func TestWaitForReturnsAfterTheConfirmations(t *testing.T) {
 // TestWaitForReturnsWhenTheTransactionIsReplaced covers a replacement without a new block, and
 // one between two requests.
 func TestWaitForReturnsWhenTheTransactionIsReplaced(t *testing.T) {
+	t.Parallel()
 	for request := range 2 {
 		n := newNode(t)
 		_, rich := keyOf(1)

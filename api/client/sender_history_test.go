@@ -16,6 +16,7 @@ import (
 
 // A node may fail to give a block, for example after a reorg. The pages of the history then decide.
 func TestCrowdedBlocksAreReadInPlaceOfPages(t *testing.T) {
+	t.Parallel()
 	const count = 700
 	for _, givesBlocks := range []bool{true, false} {
 		cfg := nodetest.Config()

@@ -19,6 +19,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/web"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
 const (
@@ -98,6 +99,7 @@ func (b *tab) checkSentence(screen string) {
 }
 
 func TestOutsiderGetsTheVerdictOfAProofInTwoActions(t *testing.T) {
+	tier.Need(t, tier.Browser)
 	n := newConsortium(t)
 	receipt := n.recordContract(contractText)
 	proof, hash := proofOf(t, receipt.Canonical(), nil, n.Rules().Params.Canonical()), n.Rules().Genesis().Hash.String()
@@ -170,6 +172,7 @@ func (b *tab) checkPrint(wanted ...string) {
 }
 
 func TestBothPagesSaveAndTakeAProofWithoutTrustingIt(t *testing.T) {
+	tier.Need(t, tier.Browser)
 	n, forger := newConsortium(t), newConsortium(t)
 	receipt, genesis := n.recordContract(contractText), n.Rules().Params.Canonical()
 	b, saved := openTab(t, 390, 664), t.TempDir()
@@ -262,6 +265,7 @@ func TestProofOfAnArchiveAsksForTheFolder(t *testing.T) {
 }
 
 func TestAllPagesCheckACarriedTlogProofAgainstTheUsersPolicy(t *testing.T) {
+	tier.Need(t, tier.Browser)
 	var file struct {
 		Genesis json.RawMessage
 		Vectors []struct {

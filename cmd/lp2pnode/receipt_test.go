@@ -238,6 +238,7 @@ func TestVerdictThatCannotBePrintedIsNotAVerdict(t *testing.T) {
 // TestReceiptAfterAReorgWaitsAgain checks a reorg between the last confirmation and the receipt,
 // which moves the transaction to another block.
 func TestReceiptAfterAReorgWaitsAgain(t *testing.T) {
+	t.Parallel()
 	raw := vectorReceipts(t)[0]
 	r, err := chain.DecodeReceipt(raw)
 	if err != nil {
@@ -264,6 +265,7 @@ func TestReceiptAfterAReorgWaitsAgain(t *testing.T) {
 // TestReceiptWaitsForAFinalTip checks a chain with validators, on which the transaction's block is
 // final before the next one exists.
 func TestReceiptWaitsForAFinalTip(t *testing.T) {
+	t.Parallel()
 	raw := vectorReceipts(t)[0]
 	r, err := chain.DecodeReceipt(raw)
 	if err != nil {

@@ -100,6 +100,7 @@ func TestReceiptLeadsToTheChosenBlockOrFails(t *testing.T) {
 // TestReceiptNeedsNoThirdBlock asks a node whose second block becomes final after the first request
 // for the receipt, and that makes no more.
 func TestReceiptNeedsNoThirdBlock(t *testing.T) {
+	t.Parallel()
 	r, err := chain.DecodeReceipt(vectorReceipts(t)[0])
 	if err != nil {
 		t.Fatal(err)

@@ -236,6 +236,9 @@ func TestFollowerRecordsEachLineOnceOrSignsARestart(t *testing.T) {
 	for i, scheme := range schemes {
 		for seed := range tier.Size[uint64](1, 12, 120) {
 			t.Run(fmt.Sprint(scheme.name, "/seed ", seed), func(t *testing.T) {
+				if i > 1 {
+					tier.Need(t, tier.Faults)
+				}
 				if scheme.target != "" && runtime.GOOS == "windows" {
 					t.Skip("it needs symbolic links")
 				}

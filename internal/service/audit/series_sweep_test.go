@@ -124,6 +124,9 @@ func (r *recorder) saveAmongOthers() {
 func TestNoEditInThePeriodIsPlainlyValidAndAnUntouchedSeriesAlwaysIs(t *testing.T) {
 	for n, scheme := range slices.Sorted(maps.Keys(schemes)) {
 		t.Run(scheme, func(t *testing.T) {
+			if n > 0 {
+				tier.Need(t, tier.Faults)
+			}
 			t.Parallel()
 			for seed := range uint64(tier.Size(1, 4, 20)) {
 				sweep(t, scheme, uint64(n)<<32|seed)
