@@ -59,6 +59,7 @@ func eachChain(t *testing.T, test func(*testing.T, storedChain)) {
 				params, err := chain.ParseParams([]byte(readFile(t, c.dir, "genesis.json")))
 				check(t, err)
 				c.cfg.Params, c.cfg.DataDir, c.cfg.Reach = params, filepath.Join(c.dir, "node"), false
+				c.cfg.Agent = "lp2pnode node" // the scenario passes --name node, which the member list shows
 				// Waiting transactions, bans and invitations expire, so the clock goes on where the release stopped.
 				began := time.Now()
 				c.cfg.Now = func() time.Time { return kept.Time.Add(time.Since(began)) }
