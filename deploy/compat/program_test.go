@@ -89,6 +89,7 @@ type process struct {
 	cmd     *exec.Cmd
 	dataDir string
 	url     string
+	logFile string
 	ended   chan error // gets the result of the process, and is closed
 }
 
@@ -117,13 +118,13 @@ func (p *program) serve(words ...string) *process {
 	return p.launch(append(words, "--api 127.0.0.1:0")...)
 }
 
-// launch starts the program, and waits until it has printed the address at which it answers.
-func (p *program) launch(words ...string) *process {
+// spawn starts the program in the background.
+func (p *program) spawn(words ...string) *process {
 	p.t.Helper()
 	log, err := os.Create(filepath.Join(p.t.TempDir(), "log"))
 	check(p.t, err)
 	defer log.Close()
-	n := &process{program: p, cmd: p.command(words...), ended: make(chan error, 1)}
+	n := &process{program: p, cmd: p.command(words...), logFile: log.Name(), ended: make(chan error, 1)}
 	n.cmd.Stdout, n.cmd.Stderr = log, log
 	check(p.t, n.cmd.Start())
 	go func() {
@@ -135,13 +136,20 @@ func (p *program) launch(words ...string) *process {
 			p.t.Logf("%s: %v\n%s", n.cmd, err, readFile(p.t, log.Name()))
 		}
 	})
+	return n
+}
+
+// launch starts the program, and waits until it has printed the address at which it answers.
+func (p *program) launch(words ...string) *process {
+	p.t.Helper()
+	n := p.spawn(words...)
 	nodetest.Await(p.t, "the address of the API", func() bool {
 		if len(n.ended) > 0 {
 			p.t.Fatal("the node did not start")
 		}
-		return apiURL.MatchString(readFile(p.t, log.Name()))
+		return apiURL.MatchString(readFile(p.t, n.logFile))
 	})
-	n.url = apiURL.FindStringSubmatch(readFile(p.t, log.Name()))[1]
+	n.url = apiURL.FindStringSubmatch(readFile(p.t, n.logFile))[1]
 	return n
 }
 

@@ -37,6 +37,9 @@ func (p *program) useEverything(parts parts) {
 	if p.facts["command serve"] {
 		parts["serve"] = (*program).useServe
 	}
+	if p.facts["flag verify --series"] {
+		parts["series"] = (*program).useSeries
+	}
 	p.runParts(parts)
 	if p.facts["flag restore --json"] {
 		p.useDirectories()

@@ -56,6 +56,21 @@ func (n *process) stampReport(file string) {
 	})
 }
 
+// keepItems leaves the proofs of an aggregated text and an aggregated file.
+func (n *process) keepItems() {
+	for _, item := range []struct{ proof, query, mediaType, body, flags string }{
+		{"serving/text-item.json", "", "application/json", `{"text":"opened"}`, "--text opened"},
+		{"serving/file-item.json", "?name=report.txt", "application/octet-stream", readFile(n.t, n.dir, "report.txt"), "--file report.txt"},
+	} {
+		nodetest.Await(n.t, "the proof of an item", func() bool {
+			status, proof := n.post("/v1/items"+item.query, "api.token", item.body, http.Header{"Content-Type": {item.mediaType}})
+			n.write(item.proof, proof)
+			return status != http.StatusServiceUnavailable
+		})
+		n.keepOutput("verify", item.proof, item.flags, "--api off", servingGenesis)
+	}
+}
+
 // journal returns the text of the journal of serve.
 func (p *program) journal() string {
 	paths, err := filepath.Glob(filepath.Join(p.dir, "serving/client/serve/*.journal"))
@@ -75,6 +90,9 @@ func (p *program) useServe() {
 	s := n.startServe()
 	s.stampReport("serving/report.tsr")
 	p.keepOutput("verify", "serving/report.tsr --file report.txt", servingGenesis)
+	if p.facts["flag serve --item-rate VALUE"] {
+		s.keepItems()
+	}
 	_, certificates := s.get("/tsa/certificates")
 	p.write("serving/tsa.pem", certificates)
 	s.stop()
