@@ -43,6 +43,11 @@ const (
 	txValidators       = 64
 	// GossipSub recognizes copies of a message for seenTTL.
 	seenTTL = 5 * time.Minute
+	// A pruned peer may join the mesh again after pruneBackoff, unless its score is negative. A few
+	// validators have no other peers to take its place, and outside the mesh each vote waits for a
+	// heartbeat. GossipSub's default of a minute would also begin again whenever that peer restarts.
+	pruneBackoff        = 10 * time.Second
+	graftFloodThreshold = 2 * time.Second // an earlier attempt to join is penalized twice
 )
 
 // gossip relays blocks and votes over GossipSub.
@@ -115,6 +120,7 @@ func newGossip(ctx context.Context, n *Network) (*gossip, error) {
 	names := slices.Sorted(maps.Keys(g.topics))
 	params := pubsub.DefaultGossipSubParams()
 	params.HistoryLength, params.HistoryGossip = 12, 6 // heartbeats: messages are kept, and announced
+	params.PruneBackoff, params.GraftFloodThreshold = pruneBackoff, graftFloodThreshold
 	score, thresholds := n.reputation.GossipScore(names...)
 	ps, err := pubsub.NewGossipSub(ctx, g.translator,
 		pubsub.WithMessageSignaturePolicy(pubsub.StrictNoSign),
