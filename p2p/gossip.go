@@ -46,8 +46,11 @@ const (
 	// A pruned peer may join the mesh again after pruneBackoff, unless its score is negative. A few
 	// validators have no other peers to take its place, and outside the mesh each vote waits for a
 	// heartbeat. GossipSub's default of a minute would also begin again whenever that peer restarts.
-	pruneBackoff        = 10 * time.Second
-	graftFloodThreshold = 2 * time.Second // an earlier attempt to join is penalized twice
+	// GossipSub notices the end of a backoff up to 17 seconds late.
+	pruneBackoff = 10 * time.Second
+	// With this threshold, joining too early is penalized once instead of twice. A peer that has named the
+	// default backoff and then restarts tries again after each pruneBackoff, and must not be ignored for that.
+	graftFloodThreshold = pruneBackoff - time.Minute
 )
 
 // gossip relays blocks and votes over GossipSub.
