@@ -33,10 +33,7 @@ OUT=$(cd "$OUT" && pwd)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-# The version is the newest one in the changelog. Without its tag, the commit follows.
-VERSION=$(sed -nE 's/^## \[([0-9]+\.[0-9]+\.[0-9]+)\].*/\1/p' CHANGELOG.md | head -n 1)
-commit=$(git describe --always --abbrev=12 --exclude '*' --dirty=.changed)
-[[ $commit != *.changed && $(git tag --points-at HEAD --list "v$VERSION") ]] || VERSION=$VERSION-dev.g$commit
+VERSION=$(deploy/release/version.sh)
 SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
 date=$(date -d "@$SOURCE_DATE_EPOCH" +%Y-%m-%dT%H:%M:%SZ)
 COMMIT=$(git rev-parse HEAD)
