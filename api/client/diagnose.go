@@ -198,7 +198,7 @@ func (c *Client) stuck(ctx context.Context, status *Status, id chain.Hash, since
 		stuck.Fee = 0
 		return stuck, nil
 	}
-	stuck.Reason += fmt.Sprintf(": its fee of %d is probably too low for the nodes that make blocks", tx.Fee)
+	stuck.Reason += fmt.Sprintf(": its fee of %d is probably too low for the block producers", tx.Fee)
 	if tx.Fee == 0 {
 		stuck.Reason += ", or their budget for free records is used up"
 	}

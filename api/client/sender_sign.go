@@ -24,7 +24,7 @@ type FeeError struct {
 }
 
 func (e *FeeError) Error() string {
-	return fmt.Sprintf("the node at %s asks for a fee of %d units, which is unusually high", e.URL, e.Fee)
+	return fmt.Sprintf("the node at %s asks for a fee of %d coins, which is unusually high", e.URL, e.Fee)
 }
 
 func (*FeeError) errorCode() Code { return CodeHighFee }

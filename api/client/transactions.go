@@ -148,7 +148,7 @@ type DroppedError struct{ Status *TxStatus }
 
 func (e *DroppedError) Error() string {
 	s := e.Status
-	text := "has left the pool"
+	text := "has left the mempool"
 	if s.State == StateReplaced {
 		text = "was replaced"
 	}

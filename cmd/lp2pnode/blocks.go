@@ -226,7 +226,7 @@ func printEvent(c *cli, e *client.Event) error {
 		data, id = json.RawMessage(e.Header.Canonical()), client.EventID(e.At)
 		why := "another branch has more work"
 		if e.Header.TxCount > 0 {
-			why += "; " + count(e.Header.TxCount, "transaction") + " back to the pool"
+			why += "; " + count(e.Header.TxCount, "transaction") + " returned to the mempool"
 		}
 		shade, columns = magenta, []string{fmt.Sprintf("reverted block %d", e.Header.Height), e.Header.Hash.String(), why}
 	case client.EventTransaction:

@@ -140,7 +140,7 @@ func (i *importer) finishFinality(d *node.Directory, missing chain.Cursor) error
 	case i.opts.Finality == nil:
 		fmt.Fprintln(i.err, "lp2pnode: the export has no finality: import again with --finality, or the node fetches it from its peers")
 	case missing.Height > 0 && i.notVoted:
-		return fmt.Errorf("--not-voted: validators have made block %d final, which is not in the export: import the rest first", missing.Height)
+		return fmt.Errorf("--not-voted: validators have finalized block %d, which is not in the export: import the rest first", missing.Height)
 	case missing.Height > 0:
 		fmt.Fprintf(i.err, "lp2pnode: final block %d is not in the export: import the rest, or the node fetches it from its peers\n", missing.Height)
 	case i.notVoted:

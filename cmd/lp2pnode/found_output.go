@@ -51,7 +51,7 @@ func (p *participant) printInvitation(t founding.Token, others []string) {
 	case founding.ThisMachine:
 		p.out.printf("The invitation works only on this machine.\n\n")
 	case founding.LocalNetwork:
-		p.out.printf("The invitation works only in this local network. If the others are elsewhere, pass a public address with --announce, or let a member found that everybody can reach.\n\n")
+		p.out.printf("The invitation works only in this local network. If the others are elsewhere, pass a public address with --announce, or create the network on a machine that everybody can reach.\n\n")
 	}
 }
 
@@ -75,7 +75,7 @@ func (p *participant) printList(s *founding.State) {
 		fmt.Fprintf(p.err, "warning: only %s has an address, so the others may not find each other while its node is off; give a second node a public address, and pass both with --bootstrap\n", joinNames(reachable))
 	}
 	if time.Since(l.Time()) > oldList {
-		fmt.Fprintf(p.err, "warning: the list was made %s; if the founding has not taken that long, this clock or the founder's is wrong\n", ago(l.Time()))
+		fmt.Fprintf(p.err, "warning: the member list was created %s; if the genesis ceremony has not taken that long, this clock or the founder's is wrong\n", ago(l.Time()))
 	}
 	for _, name := range s.Contested {
 		p.warnOfContest(name)
@@ -86,7 +86,7 @@ func (p *participant) printList(s *founding.State) {
 func (p *participant) printFounded(s *founding.State) {
 	out, flags, all := p.out, p.nodeFlags(), len(s.List.Members)
 	p.emit(fields{"step": "joined", "chain_id": s.Invitation.ChainID(), "genesis": s.Rules().Genesis().Hash, "data_dir": p.options.node.DataDir})
-	out.printf("\nThis node is the validator of %s in the ledger %s. Records become final while %d of the %d nodes run.\n", s.Own.Organisation, s.Invitation.ChainID(), all*2/3+1, all)
+	out.printf("\nThis node is the validator of %s in the ledger %s. Records are finalized as long as %d of the %d validators are running.\n", s.Own.Organisation, s.Invitation.ChainID(), all*2/3+1, all)
 	out.printf("To start it again, type:\n\n    lp2pnode%s\n\n", p.startFlags())
 	if admin, err := p.keys.store().Get(string(s.Own.Administrator)); err == nil && p.keys.elsewhere == "" {
 		out.printf("To record a file, type in another terminal:\n\n    lp2pnode record FILE --receipt FILE.json%s\n\n", flags)
@@ -94,7 +94,7 @@ func (p *participant) printFounded(s *founding.State) {
 	} else {
 		out.printf("To let a key write for %s, run lp2pnode writer add where its administration key is.\n", s.Own.Organisation)
 	}
-	out.printf("People outside check your receipts with %s.\n\n", filepath.Join(p.options.node.DataDir, node.GenesisFile))
+	out.printf("Auditors verify your receipts against the genesis file %s.\n\n", filepath.Join(p.options.node.DataDir, node.GenesisFile))
 }
 
 // startFlags returns the flags with which the node of this command starts again.

@@ -148,7 +148,7 @@ func (h humanHandler) WithGroup(string) slog.Handler { return h }
 // value is missing is left out.
 var sentences = map[string]struct{ colour, text string }{
 	"mined":          {green, "mined block $height\t$hash\t$took"},
-	"made block":     {green, "made block $height\t$hash"},
+	"produced block": {green, "produced block $height\t$hash"},
 	"adopted":        {cyan, "received block $height\t$hash\tfrom $peer"},
 	"reorg":          {magenta, "switched to another branch\t$hash\tblock $height, $depth reverted, $blocks added"},
 	"peer connected": {"", "peer connected\t$peer\t$agent"},
@@ -158,11 +158,11 @@ var sentences = map[string]struct{ colour, text string }{
 
 // messagesByTurns replace messages on a chain where nobody mines. The formats for programs keep them.
 var messagesByTurns = map[string]string{
-	"mined":          "made block",
-	"mined too late": "made a block too late",
-	"mining paused":  "not making blocks",
-	"mining resumed": "making blocks",
-	"mining failed":  "cannot make a block",
+	"mined":          "produced block",
+	"mined too late": "produced a block too late",
+	"mining paused":  "not producing blocks",
+	"mining resumed": "producing blocks",
+	"mining failed":  "cannot produce a block",
 }
 
 // Handle implements slog.Handler.

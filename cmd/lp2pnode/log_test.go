@@ -111,7 +111,7 @@ func TestTerminalLogByTurnsDoesNotSpeakOfMining(t *testing.T) {
 	for _, message := range []string{"mining paused", "mining resumed", "mining failed", "mined too late"} {
 		log.Info(message)
 	}
-	if got := b.String(); !strings.Contains(got, "made block 42") || strings.Contains(got, "min") || strings.Contains(got, "difficulty") {
+	if got := b.String(); !strings.Contains(got, "produced block 42") || strings.Contains(got, "min") || strings.Contains(got, "difficulty") {
 		t.Errorf("got\n%s", got)
 	}
 }

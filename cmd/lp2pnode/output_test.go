@@ -83,7 +83,7 @@ Proposal to remove C: 1 of 3 needed votes, from east; 2 missing.
 }
 
 func TestStatusSpeaksOfMiningOnlyWhereNodesMine(t *testing.T) {
-	for consensus, want := range map[string]string{"pow": "mining paused: no peers", "authority": "makes blocks no: no peers"} {
+	for consensus, want := range map[string]string{"pow": "mining paused: no peers", "authority": "producing no: no peers"} {
 		var b strings.Builder
 		if err := printTo(&b, printStatus, &client.Status{Consensus: consensus, MiningPaused: "no peers"}); err != nil {
 			t.Fatal(err)

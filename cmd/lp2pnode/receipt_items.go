@@ -71,7 +71,7 @@ func (c *cli) warnOfShorterForm(receiptFile, line string, proof []byte) {
 	if err != nil {
 		fmt.Fprintf(c.err, "warning: cannot tell whether item %s was first recorded in a shorter form: %s\n", printable(line), printable(oneLine(err)))
 	} else if repeats {
-		fmt.Fprintf(c.err, "warning: line %s was recorded again after it had become longer. The proof has only the longer form, and its verdict has this reservation only if a node is asked.\n", printable(line))
+		fmt.Fprintf(c.err, "warning: line %s was recorded again after it had become longer. The proof has only the longer form, and its verdict includes this warning only if a node is asked.\n", printable(line))
 	}
 }
 

@@ -63,11 +63,11 @@ func printStatus(out *printer, s *client.Status) {
 	out.row("peers", s.Peers)
 	out.row("synced", syncText(s))
 	if byTurns(s) {
-		out.row("makes blocks", miningText(s))
+		out.row("producing", miningText(s))
 	} else {
 		out.row("mining", miningText(s))
 	}
-	out.row("pool", count(s.Pool, "transaction"))
+	out.row("mempool", count(s.Pool, "transaction"))
 	out.row("clock", clockText(s))
 	out.row("disk", diskText(s))
 	if s.DataDir != "" {
@@ -139,9 +139,9 @@ func byTurns(s *client.Status) bool { return s.Consensus == "authority" || s.Con
 func miningText(s *client.Status) string {
 	switch {
 	case s.Mining && byTurns(s):
-		return "yes, by turns with the other validators"
+		return "yes, in turn with the other validators"
 	case byTurns(s) && s.Resting:
-		return "yes, by turns with the other validators, when there are transactions"
+		return "yes, in turn with the other validators, when there are transactions"
 	case byTurns(s) && s.MiningPaused != "":
 		return "no: " + s.MiningPaused
 	case byTurns(s):

@@ -314,7 +314,7 @@ func TestWaitExplainsWhyItStops(t *testing.T) {
 			fmt.Sprintf(`"state":"replaced","replaced_by":%q,"detail":"send it again"`, other),
 			fmt.Sprintf("lp2pnode: transaction %s was replaced by %s: send it again\n", id, other),
 		},
-		{`"state":"expired","detail":"pay more"`, fmt.Sprintf("lp2pnode: transaction %s has left the pool: pay more\n", id)},
+		{`"state":"expired","detail":"pay more"`, fmt.Sprintf("lp2pnode: transaction %s has left the mempool: pay more\n", id)},
 		{
 			`"state":"pending","pending":{"position":0,"waiting":false}`,
 			fmt.Sprintf("%s: pending, 0 before it; waiting for 2 confirmations\n"+

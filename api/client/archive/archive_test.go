@@ -312,6 +312,6 @@ func TestLogReportsAChainThatStandsStill(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, stop := context.WithCancelCause(t.Context())
 		result, err := archive.RecordLines(ctx, stalled{newNotary("a", 1)}, strings.NewReader("line"), receipt, archive.Options{Delay: stop})
-		want(t, result.Items == 1 && strings.Contains(fmt.Sprint(err), "no batch has got its receipt"), true)
+		want(t, result.Items == 1 && strings.Contains(fmt.Sprint(err), "no batch has received its receipt"), true)
 	})
 }

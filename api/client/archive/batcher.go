@@ -260,7 +260,7 @@ func (b *batcher) checkStall() {
 	if len(b.flights) == 0 && b.preparing == nil || b.signer.hasRefused() {
 		b.moved = time.Now()
 	} else if waited := time.Since(b.moved); waited > max(patience, 3*maxInFlight*b.rules.Params.BlockInterval()) {
-		b.report(fmt.Errorf("no batch has got its receipt for %s: check that the chain makes blocks, and that the fee is high enough", waited.Round(time.Second)))
+		b.report(fmt.Errorf("no batch has received its receipt for %s: check that the network produces blocks, and that the fee is high enough", waited.Round(time.Second)))
 	}
 }
 
@@ -277,7 +277,7 @@ func (b *batcher) warnOfLongerLine() {
 	b.file.longer = 0
 	b.file.mu.Unlock()
 	if line > 0 {
-		b.Warn(fmt.Errorf("line %d of %s has become longer and is recorded again, so the log is valid only with a reservation: unless its program stopped in the middle of that line, find out who changed it", line, b.file.Path))
+		b.Warn(fmt.Errorf("line %d of %s has become longer and is recorded again, so the log is valid only with a warning: unless its program stopped in the middle of that line, find out who changed it", line, b.file.Path))
 	}
 }
 

@@ -105,7 +105,7 @@ func (w *follower) endLate(ctx context.Context) error {
 	case late.err != nil:
 		w.warn(fmt.Errorf("the late lines of %s are not recorded: %w", e.Path, late.err))
 	case late.result.New > 0 && !precedes:
-		w.warn(fmt.Errorf("%s has got lines after its end was recorded, so it is valid only with a reservation: make its program open the new file after a rotation", e.Path))
+		w.warn(fmt.Errorf("%s received more lines after its end was recorded, so it is valid only with a warning: make its program open the new file after a rotation", e.Path))
 	}
 	e.Late = late.err == nil && e.Text != late.text
 	if late.err != nil || !precedes || late.result.Receipt == nil {
