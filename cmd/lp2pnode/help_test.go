@@ -118,7 +118,7 @@ func TestTextsPointOnlyToHelpTopics(t *testing.T) {
 }
 
 func TestEveryCommandWithAResultTakesJSON(t *testing.T) {
-	without := []string{"lp2pnode", "run", "serve", "lab", "lab run", "help"} // they run until they are stopped, or print a manual
+	without := []string{"lp2pnode", "run", "serve", "lab", "help"} // they run until they are stopped, or print a manual
 	eachCommand(newRoot(newCLI(nil, nil, nil, nil)), func(cmd *cobra.Command) {
 		name := strings.TrimPrefix(cmd.CommandPath(), "lp2pnode ")
 		if cmd.Flags().Lookup("json") == nil && !cmd.HasSubCommands() && !slices.Contains(without, name) && !strings.HasPrefix(name, "completion") {

@@ -35,7 +35,7 @@ blocks, so the attack fails.`,
 	cmd.Flags().BoolVar(&cfg.Validators, "validators", false, "Run the nodes as validators, which finalize blocks.")
 	cmd.Flags().DurationVar(&cfg.Interval, "interval", cfg.Interval, "Aim for this average `TIME` between blocks.")
 	c.withSettings(cmd, func(ctx context.Context, _ []string) error { return runLab(ctx, c, cfg, nil) }, "api")
-	return group(cmd, c.withSettings(&cobra.Command{
+	return group(cmd, c.withResults(c.withSettings(&cobra.Command{
 		Use:   "run SCENARIO",
 		Short: "Run a scenario file, and print what happened.",
 		Long: `Run a scenario on a new network, print what happened, and exit. The scenario is a TOML file:
@@ -55,7 +55,8 @@ blocks, so the attack fails.`,
 
 The same seed gives the miners the same random numbers, but timing can still change the blocks.
 The actions are split, join, add, slow, spend, cheat and stop.
-For slow and stop, choose the node with node = "NAME".`,
+For slow and stop, choose the node with node = "NAME".
+With --json, each event is printed as a JSON object on its own line.`,
 		Example: "  lp2pnode lab run scenario.toml",
 	}, func(ctx context.Context, args []string) error {
 		raw, err := readInput(args[0], c.in, 1<<20)
@@ -67,7 +68,7 @@ For slow and stop, choose the node with node = "NAME".`,
 			return usagef("%s: %w", args[0], err)
 		}
 		return runLab(ctx, c, cfg, steps)
-	}, "api"))
+	}, "api")))
 }
 
 // runLab runs a lab until ctx ends, or until the steps are done if there are any.
@@ -103,7 +104,10 @@ func runLab(ctx context.Context, c *cli, cfg lab.Config, steps []lab.Step) (err 
 	if steps != nil {
 		g.Go(func() error {
 			defer cancel()
-			return l.Play(ctx, steps, func(e lab.Event) { c.out.printf("%s: %s\n", e.Action, e.Text) })
+			return l.Play(ctx, steps, func(e lab.Event) {
+				c.emit(e)
+				c.out.printf("%s: %s\n", e.Action, e.Text)
+			})
 		})
 	}
 	return g.Wait()

@@ -44,6 +44,10 @@ func (p *program) useEverything(parts parts) {
 	if p.facts["flag restore --json"] {
 		p.useDirectories()
 	}
+	if p.facts["flag lab run --json"] {
+		p.write("scratch/lesson.toml", "nodes = 2\n[[step]]\ndo = \"slow\"\n")
+		p.noteOutput("lab run", p.run("lab run scratch/lesson.toml --api off --json"))
+	}
 	p.listSettings(stranger)
 	p.json("config")
 }
