@@ -20,6 +20,7 @@ var readings = [][]string{
 	{"docs/verifying.md"},
 	{"docs/witnesses.md"},
 	{"docs/auditing.md"},
+	{"docs/access.md", "docs/defence.md", "docs/configuration.md", "docs/errors.md"},
 }
 
 // procedures are the pages that need several validators. TestValidatorProceduresAsWritten,
@@ -43,6 +44,7 @@ var examples = strings.NewReplacer(
 	"2026-03 --until 2026-03", "$SINCE --until $UNTIL", " KEY ", " $KEY ",
 	" HASH", " $HASH", " ID ", " $ID ", "/ID/", "/'$ID'/", "TO AMOUNT", "default 1", "PEER", "$PEER", "ADDRESS", "miner",
 	"lp2p1…", "$INVITATION", " 12D3KooW…", " $PEER", "some-program", "seq 3",
+	"config check FILE", "config check node.toml",
 	"/ip4/192.0.2.7/tcp/9470/p2p/12D3KooW…", "/ip4/127.0.0.1/tcp/9470/p2p/$NODE",
 	"/dns4/ledger.example.org/tcp/9470", "/ip4/127.0.0.1/tcp/9470",
 	"/dns4/p2p.example.org/tcp/443/wss", "/ip4/127.0.0.1/tcp/9472/ws", // without the proxy
@@ -61,6 +63,15 @@ func (r *reader) prepare(page, line string) {
 		r.prepareAuditing()
 	case page == "docs/verifying.md":
 		r.prepareVerifying(line)
+	case page == "docs/access.md" && has("token add"):
+		r.start("lp2pnode --genesis lan.json")
+	case has("--tls-cert fullchain.pem"):
+		r.output("openssl req -x509 -newkey ed25519 -nodes -keyout privkey.pem -out fullchain.pem" +
+			" -subj /CN=ledger.example.org -addext subjectAltName=DNS:ledger.example.org")
+	case page == "docs/defence.md" && has("ban add"):
+		r.join("lp2pnode --genesis lan.json --bootstrap 127.0.0.1:9470")
+	case has("config check FILE"):
+		r.output("cp lan.json our-lab.json")
 	case has("--bootstrap /ip4/192.0.2.7/"):
 		r.start("lp2pnode --genesis lan.json")
 		r.set("NODE", r.status("").PeerID)

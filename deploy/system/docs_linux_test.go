@@ -40,7 +40,7 @@ func TestDocumentedCommands(t *testing.T) {
 	}
 }
 
-func TestEachPageWithAFencedCommandIsFollowed(t *testing.T) {
+func TestEachPageWithACommandIsFollowed(t *testing.T) {
 	pages, err := filepath.Glob("../../docs/*.md")
 	if err != nil || len(pages) == 0 {
 		t.Fatalf("no pages: %v", err)
@@ -49,7 +49,7 @@ func TestEachPageWithAFencedCommandIsFollowed(t *testing.T) {
 	for _, path := range pages {
 		page := "docs/" + filepath.Base(path)
 		for _, c := range documentedCommands(t, page) {
-			if c.fenced && !notRun.MatchString(c.line) && !slices.Contains(followed, page) {
+			if (c.fenced || strings.HasPrefix(c.line, "lp2pnode")) && !notRun.MatchString(c.line) && !slices.Contains(followed, page) {
 				t.Errorf("%s: no test runs %q (add the page to readings in docs_examples_linux_test.go)", page, c.line)
 			}
 		}
