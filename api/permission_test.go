@@ -129,6 +129,17 @@ func TestHealthChecksHaveDetailsOnlyForReaders(t *testing.T) {
 	}
 }
 
+func TestReadyAsksForTheDetailsWithItsToken(t *testing.T) {
+	url, _ := serve(t, closedNode(t, ""))
+	for secret, details := range map[string]bool{adminToken: true, "": false, "wrong": false} {
+		c := client.New(url)
+		c.Token = secret
+		if health, err := c.Ready(t.Context()); err != nil || len(health.Checks) > 1 != details {
+			t.Errorf("with the token %q: want details %t, got %+v, %v", secret, details, health, err)
+		}
+	}
+}
+
 func TestRevocationEndsStreamsAndLastsBeyondARestart(t *testing.T) {
 	dir := t.TempDir()
 	n := closedNode(t, dir)

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"net/http"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -96,7 +97,20 @@ type Health struct {
 
 // Ready returns whether the node is ready, with each check. It is no error if it is not.
 func (c *Client) Ready(ctx context.Context) (*Health, error) {
-	return get[*Health](ctx, c, "/readyz")
+	const path = "/readyz"
+	sent := c.accessFor(http.MethodGet, path)
+	health, err := get[*Health](ctx, c, path)
+	if err != nil || len(health.Checks) != 1 || health.Checks[0].Name != "node" {
+		return health, err
+	}
+	// A node that requires a token does not refuse this request, but answers with that single check.
+	limited, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	found, err := c.meetDemand(limited)
+	if err != nil || found.secret == "" || found == sent {
+		return health, nil // The result holds without the details.
+	}
+	return get[*Health](ctx, c, path)
 }
 
 // PeerState is the state of a peer.

@@ -82,6 +82,19 @@ Proposal to remove C: 1 of 3 needed votes, from east; 2 missing.
 	})
 }
 
+func TestStatusNamesTheChecksThatFail(t *testing.T) {
+	for _, problems := range [][]client.Check{nil, {{Name: "peers"}, {Name: "finality"}}} {
+		var b strings.Builder
+		if err := printTo(&b, printStatus, &client.Status{Synced: true, Problems: problems}); err != nil {
+			t.Fatal(err)
+		}
+		out, fails := b.String(), problems != nil
+		if strings.Contains(out, "ready") != fails || strings.Contains(out, "peers, finality") != fails {
+			t.Errorf("with the problems %v, got\n%s", problems, out)
+		}
+	}
+}
+
 func TestStatusSpeaksOfMiningOnlyWhereNodesMine(t *testing.T) {
 	for consensus, want := range map[string]string{"pow": "mining paused: no peers", "authority": "producing no: no peers"} {
 		var b strings.Builder

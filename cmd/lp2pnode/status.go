@@ -62,6 +62,9 @@ func printStatus(out *printer, s *client.Status) {
 	}
 	out.row("peers", s.Peers)
 	out.row("synced", syncText(s))
+	if len(s.Problems) > 0 {
+		out.row("ready", notReadyText(s.Problems))
+	}
 	if byTurns(s) {
 		out.row("producing", miningText(s))
 	} else {
@@ -117,6 +120,14 @@ func diskText(s *client.Status) string {
 		return "in memory"
 	}
 	return fmt.Sprintf("%d MiB free", s.DiskFree/mib)
+}
+
+func notReadyText(problems []client.Check) string {
+	var names []string
+	for _, p := range problems {
+		names = append(names, p.Name)
+	}
+	return "no (" + strings.Join(names, ", ") + "); pass --ready for the details"
 }
 
 func syncText(s *client.Status) string {
