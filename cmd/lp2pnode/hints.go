@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -27,6 +28,9 @@ type hint struct {
 var hints = []hint{
 	{hasType[*client.FeeError], adviseFee, exitFailure},
 	{hasType[x509.UnknownAuthorityError], advise("if the node has a private certificate authority, name its file in SSL_CERT_FILE (Linux), or add it to those of the system"), exitFailure},
+	{hasType[x509.SystemRootsError], advise("check that the system's CA bundle, or the one in SSL_CERT_FILE, is a readable file"), exitFailure},
+	{hasType[x509.HostnameError], advise("use a host name that the certificate contains"), exitFailure},
+	{hasType[*tls.CertificateVerificationError], advise("check this machine's clock, and ask the server's operator for a valid certificate"), exitFailure},
 
 	{hasJobCode(job.CodeOptions, job.CodeUnreadable, job.CodeEmpty, job.CodeReceiptFile, job.CodeIgnored), nil, exitUsage},
 	{hasJobCode(job.CodeCannotEmbed), advise("leave out --embed"), exitUsage},

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/http"
@@ -29,6 +31,20 @@ func TestCommandsPrintNoPassword(t *testing.T) {
 		c := &cli{options: &options{values: map[string]value{"api": {text: api, source: source}}}}
 		if got := c.nodeFlags(); !strings.Contains(got, want) || (got == "") != (want == "") {
 			t.Errorf("a suggested command: want %q, got %q", want, got)
+		}
+	}
+}
+
+func TestRefusedCertificateIsNotBlamedOnTheAddress(t *testing.T) {
+	for want, cause := range map[string]error{
+		"private certificate authority": x509.UnknownAuthorityError{},
+		"is a readable file":            x509.SystemRootsError{},
+		"use a host name":               x509.HostnameError{Certificate: &x509.Certificate{}, Host: "north"},
+		"clock":                         x509.CertificateInvalidError{Reason: x509.Expired},
+	} {
+		got := withHint(&client.UnreachableError{URL: "https://north", Err: &tls.CertificateVerificationError{Err: cause}})
+		if !strings.Contains(got, want) || strings.Contains(got, defaultAPI) {
+			t.Errorf("want %q, got %q", want, got)
 		}
 	}
 }
