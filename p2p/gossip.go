@@ -48,7 +48,7 @@ const (
 	// heartbeat. GossipSub's default of a minute would also begin again whenever that peer restarts.
 	// GossipSub notices the end of a backoff up to 17 seconds late.
 	pruneBackoff = 10 * time.Second
-	// With this threshold, joining too early is penalized once instead of twice. A peer that has named the
+	// With this negative threshold, joining too early is penalized once instead of twice. A peer that has named the
 	// default backoff and then restarts tries again after each pruneBackoff, and must not be ignored for that.
 	graftFloodThreshold = pruneBackoff - time.Minute
 )

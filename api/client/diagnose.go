@@ -194,7 +194,7 @@ func (c *Client) stuck(ctx context.Context, status *Status, id chain.Hash, since
 		stuck.Reason += ", which waits for " + tx.ID().Short()
 	}
 	if account.Organisation != "" { // no fee helps
-		stuck.Reason += ": they are full, the validators' record-rate is used up, or the nodes that make them do not have it yet"
+		stuck.Reason += ": they are full, the validators' record-rate is used up, or the block producers do not have it yet"
 		stuck.Fee = 0
 		return stuck, nil
 	}

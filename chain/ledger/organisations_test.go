@@ -197,8 +197,8 @@ func TestSubjectContinuesAcrossKeysButNotByAThief(t *testing.T) {
 
 func TestRecordThatLeftThePoolIsNotBlamedOnItsFee(t *testing.T) {
 	for why, lose := range map[string]func(*world){
-		"the pool was full":  func(w *world) { w.mustSubmit(w.records("south", 0, 10, 0)...) },
-		"it waited too long": func(w *world) { w.ledger.Pool().Expire(w.now.Add(4 * time.Hour)) },
+		"the mempool was full": func(w *world) { w.mustSubmit(w.records("south", 0, 10, 0)...) },
+		"it waited too long":   func(w *world) { w.ledger.Pool().Expire(w.now.Add(4 * time.Hour)) },
 	} {
 		w := newConsortium(t)
 		w.reopen(mempool.Config{MaxBytes: 64 << 10})

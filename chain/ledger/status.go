@@ -73,7 +73,7 @@ func (p *Transactions) status(id chain.Hash) (TxStatus, error) {
 	case mempool.RemovedExpired:
 		return TxStatus{State: TxExpired, Detail: "it waited too long for a block; " + again}, nil
 	case mempool.RemovedEvicted:
-		return TxStatus{State: TxExpired, Detail: "the pool was full; " + again}, nil
+		return TxStatus{State: TxExpired, Detail: "the mempool was full; " + again}, nil
 	case mempool.RemovedRevoked:
 		return TxStatus{State: TxExpired, Detail: "its key may no longer write: " + removal.Why}, nil
 	case mempool.RemovedInvalid:

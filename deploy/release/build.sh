@@ -3,7 +3,8 @@
 #   deploy/release/build.sh [linux/amd64 ...] [site]
 # It needs Linux, Go, Git and Python 3.10, and for the site the Debian packages mkdocs and mkdocs-material.
 # Two builds of one commit with the same tools are equal byte for byte.
-# OUT names another directory. SIGNING_KEY names the private SSH key that signs the checksums.
+# OUT names another directory, which should be outside the checkout or ignored by Git.
+# SIGNING_KEY names the private SSH key that signs the checksums.
 set -euo pipefail
 umask 022
 export LC_ALL=C.UTF-8 TZ=UTC
