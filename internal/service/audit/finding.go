@@ -31,6 +31,7 @@ const (
 
 	CodeLogContinued record.Code = "log_continued" // a log got lines after its end; NOT PROVED YET until they are recorded
 	CodeLogMisnamed  record.Code = "log_misnamed"  // the names of two files contradict the signed order
+	CodeLogAmbiguous record.Code = "log_ambiguous" // one of several identical logs has no file, and it may be one of the period
 )
 
 // Span is a range of nonces, logs or lines. It includes both ends.
@@ -114,7 +115,7 @@ var precedence = []record.Code{
 	"",
 	CodeNonceConflict, CodeNonceMissing, CodeLogCut, CodeLogMissing,
 	CodeNotFinal, CodeStartUnproved, CodeEndUnproved, CodeNoSuccessor, CodeLogUnrecorded, CodePeriodOpen,
-	CodeLogContinued, CodeLogMisnamed, CodeOtherSender, record.CodeNotCompared, record.CodeNodeSilent,
+	CodeLogContinued, CodeLogMisnamed, CodeLogAmbiguous, CodeOtherSender, record.CodeNotCompared, record.CodeNodeSilent,
 }
 
 var severity = map[record.Result]int{record.NotValid: 0, record.NotProved: 1, record.Valid: 2}

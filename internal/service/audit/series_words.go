@@ -85,6 +85,8 @@ func describeInSeries(f Finding) string {
 		return fmt.Sprintf("%s of %s %s recorded after that log had ended,%s", f.Lines.named("line"), cmp.Or(f.File, f.log()), f.Lines.verb("was", "were"), f.when())
 	case CodeLogMisnamed:
 		return fmt.Sprintf("%s has %s, recorded%s, which is newer than that of %s although their names say the opposite", f.File, f.log(), f.when(), f.Other)
+	case CodeLogAmbiguous:
+		return fmt.Sprintf("the file of %s may have been removed: %s has its lines, but the earlier log of %s is identical, and one of their files is missing", f.log(), f.File, f.Other)
 	case CodePeriodOpen:
 		if f.Since.IsZero() {
 			return fmt.Sprintf("the series began only on %s, after the period", date(f.Until))
