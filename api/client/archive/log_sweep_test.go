@@ -192,7 +192,7 @@ func (s *sweep) live() {
 }
 
 // hasNamedAsSimilar reports whether a warning has said that no known rotation gives a file its name. That
-// is right only after the first log, if retention has removed that one before the follower saw its new name.
+// is right only while retention has removed every earlier log before the follower saw its new name.
 func (s *sweep) hasNamedAsSimilar(f *logFile) bool {
 	return slices.ContainsFunc(s.warnings, func(warning string) bool {
 		return strings.HasSuffix(warning, archive.ErrSimilarName.Error()) &&
@@ -203,16 +203,18 @@ func (s *sweep) hasNamedAsSimilar(f *logFile) bool {
 // check compares the receipt files with what the program has written. It reports whether a file was lost.
 func (s *sweep) check() (lost bool) {
 	reasons, logs := strings.Fields(seriesOf(s.t, s.receipt())), s.files[s.before:]
-	next := 0
+	next, allRemoved := 0, true
 	for i, path := range receiptFiles(s.receipt()) {
 		text := strings.Join(readRecorded(path).lines, "\n") + "\n"
 		at := slices.IndexFunc(logs[next:], func(f *logFile) bool { return strings.HasPrefix(f.text, text) && (f.text == text || f.path == "") })
 		if at < 0 {
 			s.t.Fatalf("%s has lines that are recorded twice, in the wrong order, or are not those of one file:\n%.300s", path, text)
 		}
+		sawNoRotation := i > 0 && allRemoved && !slices.Contains(reasons[:i], "rotated")
+		allRemoved = allRemoved && logs[next+at].path == ""
 		for _, skipped := range logs[next : next+at] {
 			skipped.unrecorded = true
-			if skipped.path != "" && (i != 1 || !s.hasNamedAsSimilar(skipped)) {
+			if skipped.path != "" && (!sawNoRotation || !s.hasNamedAsSimilar(skipped)) {
 				s.t.Errorf("%s is not recorded", skipped.path)
 			}
 		}
