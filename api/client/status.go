@@ -110,7 +110,10 @@ func (c *Client) Ready(ctx context.Context) (*Health, error) {
 	if err != nil || found.secret == "" || found == sent {
 		return health, nil // The result holds without the details.
 	}
-	return get[*Health](ctx, c, path)
+	if detailed, err := get[*Health](ctx, c, path); err == nil {
+		return detailed, nil
+	}
+	return health, nil
 }
 
 // PeerState is the state of a peer.

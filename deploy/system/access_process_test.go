@@ -122,6 +122,7 @@ func TestLocalCommandsTakeTheTokenFromTheDataDirectory(t *testing.T) {
 		{"status", "height"},
 		{"record folder/a.txt --receipt a.json", ""},
 		{"verify a.json --file folder/a.txt --current", "^VALID"},
+		{"status --ready", "peers +ok"},
 		{"record folder --receipt folder.jsonl", ""},
 		{"verify folder.jsonl --file folder", "^VALID"},
 		{"record --lines --receipt log.jsonl", ""},
