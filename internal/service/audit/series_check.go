@@ -346,44 +346,14 @@ func (s *series) checkNames() {
 		}
 		newer := -1
 		for _, j := range latest {
-			if s.logs[j].file.name.Compare(l.file.name) > 0 {
+			if s.logs[j].file.name.Compare(l.file.name) > 0 && j <= s.hi {
 				newer = max(newer, j)
 			}
-		}
-		if i == s.lo && newer < 0 { // The logs before the range may be out of order among themselves.
-			newer = slices.IndexFunc(s.logs[:i], func(e *log) bool { return e.file != nil && e.file.name.Compare(l.file.name) > 0 })
 		}
 		if newer >= 0 {
 			contradict(newer, i, s.logs[newer].file.path, l.file.path)
 		}
-		if i <= s.hi {
-			latest[l.file.name.Shape] = i
-		} else if newer >= 0 {
-			return // One finding is enough for the logs after the range.
-		}
-	}
-}
-
-// checkIdenticalLogs warns if the first log of the range may have taken the file of an identical log before
-// it. Among identical logs, pair leaves the oldest without a file, whichever file was removed. Retention
-// explains that only if all older files are gone too.
-func (s *series) checkIdenticalLogs() {
-	first := s.logs[s.lo]
-	if first.file == nil {
-		return
-	}
-	oldest := slices.IndexFunc(s.logs, func(l *log) bool { return l.file != nil })
-	for _, l := range slices.Backward(s.logs[oldest:s.lo]) {
-		isIdentical := l.outline != nil && l.text == first.text
-		switch {
-		case isIdentical && l.file == nil:
-			about := s.about(s.lo)
-			about.Other = l.path
-			s.add(record.Valid, CodeLogAmbiguous, about)
-			return
-		case !isIdentical && l.file != nil:
-			return
-		}
+		latest[l.file.name.Shape] = i
 	}
 }
 

@@ -43,3 +43,23 @@ func TestAnIdenticalLogDoesNotHideASwap(t *testing.T) {
 		expect(t, r.verify(t, days(5, 5)).Verdict, record.Valid, audit.CodeLogMisnamed)
 	}
 }
+
+func TestNamesThatWrapFarFromThePeriodAreNoFinding(t *testing.T) {
+	r := newRecorder(t, "dateext")
+	r.name = func(d, _ int) string { return day(d + 26).Format("app-02.log") } // The sixth log is app-01.log.
+	r.record(11).save()
+	for _, d := range []int{2, 8} {
+		expect(t, r.verify(t, days(d, d+1)).Verdict, record.Valid)
+	}
+}
+
+func TestNamesWithoutAnOrderDoNotHideARemovedLog(t *testing.T) {
+	r := newRecorder(t, "dateext").record(1)
+	r.name = func(d, _ int) string { return day(d).Format("app.log.Mon") }
+	for range 2 {
+		r.begin(loglink.Rotated, "a quiet day")
+		r.record(1)
+	}
+	check(os.Remove(r.save().logPath(4)))
+	expect(t, r.verify(t, days(4, 4)).Verdict, record.Valid, audit.CodeLogAmbiguous)
+}
