@@ -34,6 +34,7 @@ type sweep struct {
 	keep     int    // rotated files
 	before   int    // the files that were rotated before the first start
 	stop     func() // nil while no follower runs
+	watched  bool   // a follower ran during a rotation
 	events   []string
 
 	mu       sync.Mutex
@@ -149,6 +150,7 @@ func (s *sweep) rotate() {
 		must(0, os.Truncate(old.path, int64(len(old.text))))
 		touch(old.path)
 	}
+	s.watched = s.watched || s.stop != nil
 	s.scheme.rotate(s.disk)
 	s.retain(s.keep)
 	if s.IntN(4) > 0 {
@@ -210,7 +212,7 @@ func (s *sweep) check() (lost bool) {
 		if at < 0 {
 			s.t.Fatalf("%s has lines that are recorded twice, in the wrong order, or are not those of one file:\n%.300s", path, text)
 		}
-		sawNoRotation := i > 0 && allRemoved && !slices.Contains(reasons[:i], "rotated")
+		sawNoRotation := allRemoved && (i == 1 || i > 1 && !s.watched && !slices.Contains(reasons[:i], "rotated"))
 		allRemoved = allRemoved && logs[next+at].path == ""
 		for _, skipped := range logs[next : next+at] {
 			skipped.unrecorded = true
