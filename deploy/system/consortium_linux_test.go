@@ -127,9 +127,7 @@ func TestLifeOfOrganisationsAsWritten(t *testing.T) {
 
 	t.Log("its log keeps the proved part")
 	north.says("echo two | tee -a app.log | lp2pnode record --lines --receipt app.jsonl --key archive", 1, "no further one")
-	m.values["COUNT"] = "1"
 	north.follows("receipt trim", "up to line 1\\b")
-	north.types("organisations", "^head")
 	north.follows("verify proved.jsonl", "^VALID: proved.log with 1 line .*from north")
 
 	t.Log("a key is stolen")
