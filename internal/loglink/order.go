@@ -22,6 +22,8 @@ const (
 var (
 	compression = regexp.MustCompile(`(?i)\.(gz|xz|zstd?|bz2|lz4|zip|7z|z|lzo?)$`)
 	digits      = regexp.MustCompile(`\d+`)
+	twoDigits   = regexp.MustCompile(`\d\d\D*$`)
+	year        = regexp.MustCompile(`20\d\d`)
 	// stamp is a number or a date that a rotation may have added to a name.
 	stamp = regexp.MustCompile(`[._-]\d+(?:[._T:-]\d+)*Z?`)
 	// counter is a last number that is neither a year nor a part of a date.
@@ -95,6 +97,15 @@ func (n LogName) Compare(other LogName) int {
 	monthFirst, dayFirst := n.compareNumbers(n.numbers, other.numbers), n.compareNumbers(n.dayFirst, other.dayFirst)
 	return cmp.Compare(monthFirst+dayFirst, 0)
 }
+
+// HasDate reports whether the name has a date that begins with the year.
+func (n LogName) HasDate() bool { return n.day != "" }
+
+// IsRotated reports whether the name has a number or a date that a rotation may have added.
+func (n LogName) IsRotated() bool { return path.Base(n.Plain) != n.Family }
+
+// MayWrap reports whether the name may be a date or a time without a year, such as app-31.log.
+func (n LogName) MayWrap() bool { return twoDigits.MatchString(n.Plain) && !year.MatchString(n.Plain) }
 
 // IsDatedBefore reports whether the name has a date that begins with the year, and is before the day of t in UTC.
 func (n LogName) IsDatedBefore(t time.Time) bool {

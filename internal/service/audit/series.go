@@ -58,6 +58,8 @@ type log struct {
 	start    *start
 	file     *logFile
 	proved   uint64 // lines
+
+	neighbours neighbours
 }
 
 // begin returns the place of the log in the chain. That is zero if nothing of it is on record yet.

@@ -24,6 +24,7 @@ func (s *series) check(ctx context.Context) {
 		s.add(record.NotProved, record.CodeNoReceiptYet, Finding{Receipt: s.running})
 	default:
 		s.chooseRange(ctx)
+		s.reclaimFiles()
 		s.checkBeginning()
 		for i := s.lo; i <= s.hi; i++ {
 			s.checkStart(i)
@@ -31,7 +32,8 @@ func (s *series) check(ctx context.Context) {
 			s.checkEnd(i)
 		}
 		s.checkNames()
-		s.checkIdenticalLogs()
+		s.checkDistantNames()
+		s.checkAmbiguousFiles()
 		s.checkRetention()
 		s.checkOtherFiles()
 	}
@@ -321,39 +323,6 @@ func (s *series) checkLast(end *link, isClosed bool) {
 	case l.ended == position{}:
 	case !s.Period.Until.IsZero() || s.Period.follows(l.ended.time):
 		s.add(record.NotProved, CodePeriodOpen, Finding{Since: l.ended.time})
-	}
-}
-
-// checkNames compares the names of the logs in the range with those of all others.
-func (s *series) checkNames() {
-	latest, before := map[string]int{}, -1 // the last log with each shape of name, and with a receipt file
-	contradict := func(earlier, later int, a, b string) {
-		if earlier <= s.hi && later >= s.lo {
-			about := s.about(later)
-			about.File, about.Other = b, a
-			s.add(record.Valid, CodeLogMisnamed, about)
-		}
-	}
-	for i, l := range s.logs {
-		if l.outline == nil {
-			continue
-		}
-		if before >= 0 && slices.Index(s.outlines, l.outline) < slices.Index(s.outlines, s.logs[before].outline) {
-			contradict(before, i, s.logs[before].path, l.path)
-		}
-		if before = i; l.file == nil {
-			continue
-		}
-		newer := -1
-		for _, j := range latest {
-			if s.logs[j].file.name.Compare(l.file.name) > 0 && j <= s.hi {
-				newer = max(newer, j)
-			}
-		}
-		if newer >= 0 {
-			contradict(newer, i, s.logs[newer].file.path, l.file.path)
-		}
-		latest[l.file.name.Shape] = i
 	}
 }
 

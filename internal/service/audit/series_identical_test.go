@@ -3,6 +3,7 @@ package audit_test
 import (
 	"fmt"
 	"os"
+	"slices"
 	"testing"
 
 	"github.com/lp2pnode/lp2pnode/chain/record"
@@ -11,12 +12,67 @@ import (
 )
 
 // withQuietDays records nine days, of which the days 4 to 6 have identical lines.
-func withQuietDays(t *testing.T) *recorder {
-	r := newRecorder(t, "dateext").record(3)
-	for range 3 {
-		r.begin(loglink.Rotated, "a quiet day")
+func withQuietDays(t *testing.T) *recorder { return newRecorder(t, "dateext").recordQuiet(9, 4, 5, 6) }
+
+// recordQuiet records and saves n days, of which the quiet ones have identical lines.
+func (r *recorder) recordQuiet(n int, quiet ...int) *recorder {
+	r.record(1)
+	for d := 2; d <= n; d++ {
+		if slices.Contains(quiet, d) {
+			r.begin(loglink.Rotated, "a quiet day")
+		} else {
+			r.record(1)
+		}
 	}
-	return r.record(3).save()
+	return r.save()
+}
+
+// keepLogs removes the logs outside a range of days, but not their receipt files.
+func (r *recorder) keepLogs(first, last int) *recorder {
+	for d := 1; d <= len(r.logs); d++ {
+		if d < first || d > last {
+			check(os.Remove(r.logPath(d)))
+		}
+	}
+	return r
+}
+
+func TestNamesOfNeighboursTellIdenticalLogsApart(t *testing.T) {
+	r := newRecorder(t, "dateext").recordQuiet(8, 3, 6)
+	for removed, kept := range map[int]int{3: 6, 6: 3} {
+		check(os.Remove(r.save().logPath(removed)))
+		expect(t, r.verify(t, days(kept, kept)).Verdict, record.Valid)
+		expect(t, r.verify(t, days(removed, removed)).Verdict, record.NotValid, audit.CodeLogMissing)
+	}
+	expect(t, r.save().keepLogs(2, 4).verify(t, days(2, 4)).Verdict, record.Valid)
+}
+
+func TestALaterLogThatWasNotHandedOverTakesNoFileOfThePeriod(t *testing.T) {
+	r := withQuietDays(t)
+	for _, last := range []int{4, 5} {
+		v := r.save().keepLogs(2, last).verify(t, days(2, last))
+		expect(t, v.Verdict, record.Valid, audit.CodeLogAmbiguous)
+		says(t, v.Summary, r.logPath(last), r.receiptPath(6))
+	}
+	if v := r.save().keepLogs(2, 4).verify(t, days(2, 5)); v.Code != audit.CodeLogMissing {
+		t.Errorf("one file has passed for two logs: %s", v.Summary)
+	}
+	// If later logs are there, a file is really missing.
+	for _, r := range []*recorder{r, newRecorder(t, "dateext").recordQuiet(6, 4, 5, 6)} {
+		check(os.Remove(r.save().logPath(4)))
+		expect(t, r.verify(t, days(4, 4)).Verdict, record.NotValid, audit.CodeLogMissing)
+	}
+}
+
+func TestSwappedRunsOfDatedLogsAreNoticedFromTheirMiddle(t *testing.T) {
+	r := newRecorder(t, "dateext").record(7).save()
+	for d := 1; d <= 3; d++ {
+		r.writeLog(d, r.logs[d+2].lines)
+		r.writeLog(d+3, r.logs[d-1].lines)
+	}
+	for _, d := range []int{2, 5} {
+		expect(t, r.verify(t, days(d, d)).Verdict, record.Valid, audit.CodeLogMisnamed)
+	}
 }
 
 func TestAnIdenticalLogDoesNotHideARemovedOne(t *testing.T) {
@@ -45,11 +101,13 @@ func TestAnIdenticalLogDoesNotHideASwap(t *testing.T) {
 }
 
 func TestNamesThatWrapFarFromThePeriodAreNoFinding(t *testing.T) {
-	r := newRecorder(t, "dateext")
-	r.name = func(d, _ int) string { return day(d + 26).Format("app-02.log") } // The sixth log is app-01.log.
-	r.record(11).save()
-	for _, d := range []int{2, 8} {
-		expect(t, r.verify(t, days(d, d+1)).Verdict, record.Valid)
+	for _, quiet := range [][]int{nil, {8, 10}, {3, 8}} {
+		r := newRecorder(t, "dateext")
+		r.name = func(d, _ int) string { return day(d + 26).Format("app-02.log") } // The sixth log is app-01.log.
+		r.recordQuiet(11, quiet...)
+		for _, d := range []int{2, 8} {
+			expect(t, r.verify(t, days(d, d+1)).Verdict, record.Valid)
+		}
 	}
 }
 

@@ -171,8 +171,8 @@ func (l *log) hasOnlyPaddingLeft() bool {
 }
 
 // pair gives each log the file with its lines, or else the one that resembles it most. Content
-// decides, and names only choose among equal files. The newest log chooses first, because retention
-// removes the oldest files.
+// decides, and names only choose among equal files. The logs that have no choice go first, so that
+// their names show where the remaining files belong.
 func (s *series) pair() {
 	equal, size := map[digest][]*logFile{}, map[string]int{}
 	for _, f := range s.files {
@@ -181,13 +181,29 @@ func (s *series) pair() {
 			size[f.name.Family]++
 		}
 	}
+	logs := map[digest]int{}
+	for _, l := range s.logs {
+		if l.outline != nil {
+			logs[l.text]++
+		}
+	}
+	s.pairEqual(equal, size, func(l *log, _ *logFile) bool { return logs[l.text] == 1 && len(equal[l.text]) == 1 })
+	s.findNeighbours()
+	s.pairEqual(equal, size, func(l *log, f *logFile) bool { return l.neighbours.enclose(f) })
+	s.pairEqual(equal, size, func(*log, *logFile) bool { return true })
+	s.pairByLikeness()
+}
+
+// pairEqual gives each log without a file the best allowed one that has its lines. The newest log
+// chooses first, because retention removes the oldest files.
+func (s *series) pairEqual(equal map[digest][]*logFile, size map[string]int, allowed func(*log, *logFile) bool) {
 	for i, l := range slices.Backward(s.logs) {
-		if l.outline == nil {
+		if l.outline == nil || l.file != nil {
 			continue
 		}
 		var best *logFile
 		for _, f := range equal[l.text] {
-			if !f.used && (best == nil || s.prefer(f, best, size) > 0) {
+			if !f.used && allowed(l, f) && (best == nil || s.prefer(f, best, size) > 0) {
 				best = f
 			}
 		}
@@ -196,7 +212,6 @@ func (s *series) pair() {
 		}
 		s.give(l, best)
 	}
-	s.pairByLikeness()
 }
 
 // prefer orders files with equal text: the newer name, and then the one that looks less like a copy.

@@ -157,6 +157,13 @@ func sweep(t *testing.T, scheme string, seed uint64) {
 			t.Errorf("seed %d: %s, with the days %d and %d of %d and the period %v: %s\n%+v", seed, name, d, other, n, period, v.Summary, v.Logs)
 		}
 	}
+	for last := 1; last < n; last++ { // An auditor may get only the logs of the period.
+		first := 1 + int(seed%uint64(last))
+		r.saveAmongOthers()
+		if v := r.keepLogs(first, last).verify(t, days(first, last)); v.Result != record.Valid {
+			t.Errorf("seed %d: only the logs %d to %d of %d: %s\n%+v", seed, first, last, n, v.Summary, v.Logs)
+		}
+	}
 	r.saveAmongOthers()
 	for d := 1; d < n; d++ { // as retention does, which may leave the receipt file
 		check(os.Remove(r.logPath(d)))
