@@ -105,7 +105,9 @@ func (n LogName) HasDate() bool { return n.day != "" }
 func (n LogName) IsRotated() bool { return path.Base(n.Plain) != n.Family }
 
 // MayWrap reports whether the name may be a date or a time without a year, such as app-31.log.
-func (n LogName) MayWrap() bool { return twoDigits.MatchString(n.Plain) && !year.MatchString(n.Plain) }
+func (n LogName) MayWrap() bool {
+	return !n.backwards && twoDigits.MatchString(n.Plain) && !year.MatchString(n.Plain)
+}
 
 // IsDatedBefore reports whether the name has a date that begins with the year, and is before the day of t in UTC.
 func (n LogName) IsDatedBefore(t time.Time) bool {

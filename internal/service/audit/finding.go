@@ -31,7 +31,7 @@ const (
 
 	CodeLogContinued record.Code = "log_continued" // a log got lines after its end; NOT PROVED YET until they are recorded
 	CodeLogMisnamed  record.Code = "log_misnamed"  // the names of two files contradict the signed order
-	CodeLogAmbiguous record.Code = "log_ambiguous" // one of several identical logs has no file, and it may be one of the period
+	CodeLogAmbiguous record.Code = "log_ambiguous" // one of several identical logs has no file, and it may be one of the period; NOT PROVED YET if the other is later
 )
 
 // Span is a range of nonces, logs or lines. It includes both ends.

@@ -24,7 +24,6 @@ func (s *series) check(ctx context.Context) {
 		s.add(record.NotProved, record.CodeNoReceiptYet, Finding{Receipt: s.running})
 	default:
 		s.chooseRange(ctx)
-		s.reclaimFiles()
 		s.checkBeginning()
 		for i := s.lo; i <= s.hi; i++ {
 			s.checkStart(i)
@@ -194,7 +193,7 @@ func (s *series) checkLog(ctx context.Context, i int) {
 	}
 	s.passOn(v, about, answered...)
 	if s.Path != "" && l.file == nil {
-		s.addMissing(about)
+		s.addWithoutFile(l, about)
 	}
 	if name := v.Lineage.Name; name != nil && name.Number > 1 && i == 0 && l.start != nil && l.start.Reason == loglink.First {
 		about.Until = time.Time{}

@@ -29,36 +29,46 @@ func (s *series) findNeighbours() {
 // enclose reports whether the name of a file fits between those of the neighbours.
 func (n neighbours) enclose(f *logFile) bool {
 	inOrder := func(a, b *logFile) bool { return a == nil || b == nil || a.name.Compare(b.name) <= 0 }
-	if !inOrder(n.before, n.after) { // The names wrap around here.
+	mayWrap := n.before != nil && n.after == nil && n.before.name.MayWrap() && f.name.MayWrap()
+	if mayWrap || !inOrder(n.before, n.after) { // The names may start again here.
 		return inOrder(n.before, f) || inOrder(f, n.after)
 	}
 	return inOrder(n.before, f) && inOrder(f, n.after)
 }
 
-// reclaimFiles serves an auditor who has not been given the newest logs. If one of those is identical
-// to a log of the range, pair may have given it that log's file. This moves such files back, in their
-// order, and warns that they could belong to either log.
-func (s *series) reclaimFiles() {
-	if newest := s.logs[len(s.logs)-1].file; newest != nil && !newest.name.IsRotated() {
-		return
+// laterHolder returns a log after the range that may have taken the file of l, or nil. That happens if
+// the two are identical and the auditor has not been given the newest logs.
+func (s *series) laterHolder(l *log) *log {
+	newest := s.logs[len(s.logs)-1].file
+	isInItsPlace := func(f *logFile) bool { return !f.used && s.family.has(f.name) && l.neighbours.enclose(f) }
+	if newest != nil && !newest.name.IsRotated() || slices.ContainsFunc(s.files, isInItsPlace) {
+		return nil
 	}
-	var about Finding
-	for i := s.lo; i <= s.hi; i++ {
-		l := s.logs[i]
-		hasItsFile := func(later *log) bool {
-			return later.file != nil && later.file.text == l.text && l.isIdentical(later) && l.neighbours.enclose(later.file)
+	var holders []*log
+	for _, later := range s.logs[s.hi+1:] {
+		if later.file != nil && later.file.text == l.text && later.neighbours.after == nil && l.neighbours.enclose(later.file) {
+			holders = append(holders, later)
 		}
-		maySpareIt := func(later *log) bool { return later.neighbours.after == nil && hasItsFile(later) }
-		if l.outline == nil || l.file != nil || !slices.ContainsFunc(s.logs[s.hi+1:], maySpareIt) {
-			continue
-		}
-		later := s.logs[i+slices.IndexFunc(s.logs[i:], hasItsFile)]
-		l.file, later.file = later.file, nil
-		about = s.about(i)
-		about.Other = later.path
 	}
-	if about.File != "" {
-		s.add(record.Valid, CodeLogAmbiguous, about)
+	missing := 0
+	for _, other := range s.checked() {
+		if other.file == nil && l.isIdentical(other) {
+			missing++
+		}
+	}
+	if len(holders) < missing {
+		return nil
+	}
+	return holders[0]
+}
+
+// addWithoutFile reports a log of the range that has a receipt file, but no file with its lines.
+func (s *series) addWithoutFile(l *log, about Finding) {
+	if holder := s.laterHolder(l); holder != nil {
+		about.File, about.Other = holder.file.path, holder.path
+		s.add(record.NotProved, CodeLogAmbiguous, about)
+	} else {
+		s.addMissing(about)
 	}
 }
 

@@ -47,21 +47,40 @@ func TestNamesOfNeighboursTellIdenticalLogsApart(t *testing.T) {
 	expect(t, r.save().keepLogs(2, 4).verify(t, days(2, 4)).Verdict, record.Valid)
 }
 
-func TestALaterLogThatWasNotHandedOverTakesNoFileOfThePeriod(t *testing.T) {
+func TestAFileThatMayBelongToALaterLogNeitherProvesNorAccuses(t *testing.T) {
 	r := withQuietDays(t)
 	for _, last := range []int{4, 5} {
 		v := r.save().keepLogs(2, last).verify(t, days(2, last))
-		expect(t, v.Verdict, record.Valid, audit.CodeLogAmbiguous)
+		expect(t, v.Verdict, record.NotProved, audit.CodeLogAmbiguous)
 		says(t, v.Summary, r.logPath(last), r.receiptPath(6))
 	}
 	if v := r.save().keepLogs(2, 4).verify(t, days(2, 5)); v.Code != audit.CodeLogMissing {
 		t.Errorf("one file has passed for two logs: %s", v.Summary)
+	}
+	for _, lines := range [][]string{nil, {"forged"}} {
+		r.save().keepLogs(4, 5).writeLog(4, lines)
+		if v := r.verify(t, days(4, 4)); v.Code != audit.CodeLogMissing {
+			t.Errorf("a log was replaced with %q: %s", lines, v.Summary)
+		}
 	}
 	// If later logs are there, a file is really missing.
 	for _, r := range []*recorder{r, newRecorder(t, "dateext").recordQuiet(6, 4, 5, 6)} {
 		check(os.Remove(r.save().logPath(4)))
 		expect(t, r.verify(t, days(4, 4)).Verdict, record.NotValid, audit.CodeLogMissing)
 	}
+}
+
+func TestASwapWithOneOfTwoIdenticalLogsBeforeThePeriodIsNoticed(t *testing.T) {
+	r := newRecorder(t, "logrotate").recordQuiet(7, 2, 3)
+	r.writeLog(3, r.logs[3].lines)
+	r.writeLog(4, r.logs[2].lines)
+	expect(t, r.verify(t, days(4, 4)).Verdict, record.Valid, audit.CodeLogMisnamed)
+}
+
+func TestAnEarlierLogTakesNoFileFromBeyondTheWrapOfNames(t *testing.T) {
+	r := newRecorder(t, "dateext")
+	r.name = func(d, _ int) string { return day(d + 26).Format("app-02.log") } // The sixth log is app-01.log.
+	expect(t, r.recordQuiet(8, 2, 6).keepLogs(5, 6).verify(t, days(5, 6)).Verdict, record.Valid, audit.CodeLogMisnamed)
 }
 
 func TestSwappedRunsOfDatedLogsAreNoticedFromTheirMiddle(t *testing.T) {

@@ -47,6 +47,11 @@ func (s *series) checkDistantNames() {
 		return
 	}
 	outside, wraps := slices.Concat(s.logs[:s.lo], s.logs[s.hi+1:]), s.namesWrap()
+	displaced := make([]bool, len(s.logs))
+	for j, l := range s.logs {
+		isTwin := func(other *log) bool { return other != l && l.isIdentical(other) }
+		displaced[j] = !wraps && l.file != nil && !l.neighbours.enclose(l.file) && slices.ContainsFunc(s.logs, isTwin)
+	}
 	for i := s.lo; i <= s.hi; i++ {
 		l := s.logs[i]
 		if l.file == nil {
@@ -59,7 +64,7 @@ func (s *series) checkDistantNames() {
 			}
 			isDated := (j < s.lo || j > s.hi) && other.file.text == other.text && l.file.name.HasDate() && other.file.name.HasDate()
 			earlier, later := s.logs[min(i, j)], s.logs[max(i, j)]
-			if (anyName || isDated) && earlier.file.name.Compare(later.file.name) > 0 {
+			if (anyName || isDated || displaced[j]) && earlier.file.name.Compare(later.file.name) > 0 {
 				about := s.about(max(i, j))
 				about.Other = earlier.file.path
 				s.add(record.Valid, CodeLogMisnamed, about)

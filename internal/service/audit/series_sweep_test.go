@@ -160,7 +160,7 @@ func sweep(t *testing.T, scheme string, seed uint64) {
 	for last := 1; last < n; last++ { // An auditor may get only the logs of the period.
 		first := 1 + int(seed%uint64(last))
 		r.saveAmongOthers()
-		if v := r.keepLogs(first, last).verify(t, days(first, last)); v.Result != record.Valid {
+		if v := r.keepLogs(first, last).verify(t, days(first, last)); v.Code != record.CodeValid && v.Code != audit.CodeLogAmbiguous {
 			t.Errorf("seed %d: only the logs %d to %d of %d: %s\n%+v", seed, first, last, n, v.Summary, v.Logs)
 		}
 	}
