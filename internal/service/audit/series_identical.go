@@ -36,6 +36,32 @@ func (n neighbours) enclose(f *logFile) bool {
 	return inOrder(n.before, f) && inOrder(f, n.after)
 }
 
+// orderIdentical sorts the files of identical logs between the same neighbours by name. A changed file is
+// paired last, so it would otherwise go to the oldest of them, whichever log was changed.
+func (s *series) orderIdentical() {
+	type group struct {
+		text digest
+		neighbours
+	}
+	groups := map[group][]*log{}
+	for _, l := range s.logs {
+		if l.file != nil && !l.erased && l.neighbours.enclose(l.file) {
+			key := group{l.text, l.neighbours}
+			groups[key] = append(groups[key], l)
+		}
+	}
+	for _, logs := range groups {
+		var files []*logFile
+		for _, l := range logs {
+			files = append(files, l.file)
+		}
+		slices.SortStableFunc(files, func(a, b *logFile) int { return a.name.Compare(b.name) })
+		for i, l := range logs {
+			l.file = files[i]
+		}
+	}
+}
+
 // laterHolder returns a log after the range that may have taken the file of l, or nil. That happens if
 // the two are identical and the auditor has not been given the newest logs.
 func (s *series) laterHolder(l *log) *log {

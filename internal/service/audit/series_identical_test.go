@@ -140,3 +140,17 @@ func TestNamesWithoutAnOrderDoNotHideARemovedLog(t *testing.T) {
 	check(os.Remove(r.save().logPath(4)))
 	expect(t, r.verify(t, days(4, 4)).Verdict, record.Valid, audit.CodeLogAmbiguous)
 }
+
+func TestAChangeAmongIdenticalLogsCountsForItsOwnDay(t *testing.T) {
+	r := withQuietDays(t)
+	for changed := 4; changed <= 6; changed++ {
+		r.save().writeLog(changed, []string{"forged", "a quiet day"})
+		for d := 4; d <= 6; d++ {
+			if v := r.verify(t, days(d, d)).Verdict; d == changed {
+				expect(t, v, record.NotValid, record.CodeDiffers)
+			} else {
+				expect(t, v, record.Valid)
+			}
+		}
+	}
+}

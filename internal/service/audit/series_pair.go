@@ -192,6 +192,7 @@ func (s *series) pair() {
 	s.pairEqual(equal, size, func(l *log, f *logFile) bool { return l.neighbours.enclose(f) })
 	s.pairEqual(equal, size, func(*log, *logFile) bool { return true })
 	s.pairByLikeness()
+	s.orderIdentical()
 }
 
 // pairEqual gives each log without a file the best allowed one that has its lines. The newest log
