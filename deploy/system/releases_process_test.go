@@ -83,7 +83,7 @@ func requireNoPenalty(t *testing.T, nodes ...*process) {
 func TestReleasesShareANetwork(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel() // it mostly waits
-	for _, release := range []string{"d2e1cd1", "43feaf4", "868503c", "ca0f10e", "60d6a7a"} {
+	for _, release := range []string{"d2e1cd1", "43feaf4", "868503c", "ca0f10e", "60d6a7a", "7b7c336"} {
 		t.Run(release, func(t *testing.T) {
 			program := releasedProgram(t, release)
 			t.Run("mines", func(t *testing.T) { testMixedNetwork(t, program, "lp2pnode") })
