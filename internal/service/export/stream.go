@@ -42,7 +42,8 @@ type Stream struct {
 	Filter client.RecordQuery // its order, After and Limit are ignored
 	After  Position           // of the last record that the reader has; zero is the start of the chain
 
-	// Waiting is called when the node is away or behind, once for each outage.
+	// Waiting is called when the node is away or behind, once for each outage. If a node that is behind
+	// then begins to fail, it is called again, because only the failure stops the stream.
 	Waiting func(why string)
 
 	searched Position // at or after After; no record that the reader lacks is before it
@@ -67,6 +68,7 @@ func (s *Stream) Run(ctx context.Context, take func(Record) error) error {
 
 	s.searched = s.After
 	var takeErr error
+	failing := false // The previous round has failed.
 	for {
 		err := s.round(ctx, func(r Record) error {
 			takeErr = take(r)
@@ -77,9 +79,11 @@ func (s *Stream) Run(ctx context.Context, take func(Record) error) error {
 			return ctx.Err()
 		case takeErr != nil, err != nil && !client.MayPass(err):
 			return err
-		case err != nil:
+		case err != nil && !failing:
+			s.waiting = false
 			s.wait(err.Error())
 		}
+		failing = err != nil
 		wake := changed
 		if err != nil || s.short > 0 {
 			wake = nil

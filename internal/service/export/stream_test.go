@@ -1,6 +1,7 @@
 package export
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
@@ -23,6 +25,7 @@ type standIn struct {
 	final    int
 	behind   string
 	requests int
+	padding  string            // follows the letter in the text of each record
 	before   func(request int) // is called with mu held
 }
 
@@ -66,7 +69,7 @@ func (n *standIn) page(after string) client.RecordPage {
 	}
 	page.Next = fmt.Sprint(last+1, ":0")
 	if letter := n.blocks[last : last+1]; letter == strings.ToUpper(letter) {
-		page.Records = []client.RecordEntry{{Location: client.Location{Height: uint64(last + 1), Block: n.header(last + 1).Hash}, Text: letter}}
+		page.Records = []client.RecordEntry{{Location: client.Location{Height: uint64(last + 1), Block: n.header(last + 1).Hash}, Text: letter + n.padding}}
 	}
 	return page
 }
@@ -149,5 +152,34 @@ func TestShorterChainIsAnErrorUnlessTheNodeIsBehind(t *testing.T) {
 	n.change("A", 1, "")
 	if err := r.rounds(t, shortRounds); !errors.Is(err, ErrGivenUp) {
 		t.Errorf("want ErrGivenUp, got %v", err)
+	}
+}
+
+func TestStreamSaysOnceWhyItCannotReadARecord(t *testing.T) {
+	for name, behind := range map[string]string{"up to date": "", "behind": "it has no peers"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			var attempts atomic.Int32
+			routes := http.NewServeMux()
+			routes.Handle("/", &standIn{blocks: "A", final: 1, behind: behind, padding: strings.Repeat(" ", listedBytes)})
+			routes.HandleFunc("/v1/transactions/", func(w http.ResponseWriter, _ *http.Request) {
+				if attempts.Add(1) == 3 {
+					cancel()
+				}
+				w.Header().Set("Content-Type", "application/problem+json")
+				w.WriteHeader(http.StatusInternalServerError)
+				fmt.Fprint(w, `{"status":500,"code":"store_damaged","detail":"the store is damaged"}`)
+			})
+			server := httptest.NewServer(routes)
+			defer server.Close()
+			var warnings string
+			s := Stream{Node: client.New(server.URL), Waiting: func(why string) { warnings += why + "\n" }}
+			err := s.Run(ctx, func(Record) error { return errors.New("got a record without its whole text") })
+			if !errors.Is(err, context.Canceled) || strings.Count(warnings, "damaged") != 1 {
+				t.Errorf("want one warning about the damage, got %q, %v", warnings, err)
+			}
+		})
 	}
 }
