@@ -86,7 +86,8 @@ func describeInSeries(f Finding) string {
 	case CodeLogMisnamed:
 		return fmt.Sprintf("%s has %s, recorded%s, which is newer than that of %s although their names say the opposite", f.File, f.log(), f.when(), f.Other)
 	case CodeLogAmbiguous:
-		return fmt.Sprintf("the file of %s may have been removed: %s has its lines, but the log of %s is identical, and one of their files is missing", f.log(), f.File, f.Other)
+		doubt := fmt.Sprintf("%s could be either %s or the identical log recorded in %s", f.File, f.log(), f.Other)
+		return doubt + ", and one of these two logs has no file"
 	case CodePeriodOpen:
 		if f.Since.IsZero() {
 			return fmt.Sprintf("the series began only on %s, after the period", date(f.Until))
