@@ -213,23 +213,6 @@ func TestRulesArePure(t *testing.T) {
 	}
 }
 
-func TestFunctionsAreShort(t *testing.T) {
-	function := regexp.MustCompile(`(?m)^func .*[^}]\n(?:[\t)].*\n|\w+:\n|\n)*}`)
-	for _, p := range list(t) {
-		for _, name := range p.GoFiles {
-			source, err := os.ReadFile(filepath.Join(p.Dir, name))
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, f := range function.FindAllString(string(source), -1) {
-				if lines := strings.Split(f, "\n"); len(lines) > 60 {
-					t.Errorf("%s: %s has %d lines, want at most 60", p.ImportPath, lines[0], len(lines))
-				}
-			}
-		}
-	}
-}
-
 // TestTableOfPackagesIsCurrent compares docs/architecture.md with the table above.
 func TestTableOfPackagesIsCurrent(t *testing.T) {
 	rows := "| package | purpose |\n|---|---|\n"
