@@ -28,21 +28,21 @@ var packages = []struct{ path, purpose, imports string }{
 	{"chain/merkle", "Merkle trees (RFC 9162)", ""},
 	{"chain", "blocks, transactions, accounts and the rules over them, as pure functions", "chain/canonical chain/merkle"},
 	{"chain/input", "files and values as people save, paste and type them", "chain chain/canonical"},
-	{"internal/checkpoint", "policies, checkpoints, cosignatures and proofs of witnesses, as pure functions", "chain chain/input chain/merkle"},
-	{"internal/packed", "recognises and reads compressed logs", ""},
-	{"internal/loglink", "the records that link a series of logs, and their file", "chain chain/canonical chain/input"},
-	{"internal/timestamp", "requests, tokens and replies of RFC 3161", ""},
-	{"chain/record", "forms of records, and the verdict on a receipt", "chain chain/canonical chain/input chain/merkle internal/checkpoint internal/loglink internal/packed internal/timestamp"},
-	{"internal/logdata", "recognises the transactions of a log", "chain/record internal/loglink"},
+	{"internal/records/checkpoint", "policies, checkpoints, cosignatures and proofs of witnesses, as pure functions", "chain chain/input chain/merkle"},
+	{"internal/records/packed", "recognises and reads compressed logs", ""},
+	{"internal/records/loglink", "the records that link a series of logs, and their file", "chain chain/canonical chain/input"},
+	{"internal/records/timestamp", "requests, tokens and replies of RFC 3161", ""},
+	{"chain/record", "forms of records, and the verdict on a receipt", "chain chain/canonical chain/input chain/merkle internal/records/checkpoint internal/records/loglink internal/records/packed internal/records/timestamp"},
+	{"internal/records/logdata", "recognises the transactions of a log", "chain/record internal/records/loglink"},
 	{"chain/finality", "votes of the validators, which make blocks final, as a pure state machine", "chain chain/canonical"},
 	{"internal/nodeerr", "identifies errors of a node to which the command adds advice", ""},
-	{"internal/recordkind", "the kind of a request to record, and the options that go with it", ""},
+	{"internal/records/recordkind", "the kind of a request to record, and the options that go with it", ""},
 	{"internal/safefile", "writes, syncs and locks files safely, and waits for those in use", ""},
 	{"node/inuse", "waits for files that another program has open; forwards to `internal/safefile`", "internal/safefile"},
 	{"internal/safefile/datadir", "the same for a data directory on any of Pebble's file systems", "internal/safefile"},
 	{"node/newfile", "writes a file completely or not at all; forwards to `internal/safefile`", "internal/safefile internal/safefile/datadir"},
 	{"internal/pebbledb", "Pebble's faults and damage, for the store and for applications", "internal/safefile internal/safefile/datadir"},
-	{"chain/store", "blocks, accounts and indexes on disk", "chain chain/canonical chain/merkle chain/record internal/pebbledb internal/safefile internal/safefile/datadir internal/nodeerr internal/logdata"},
+	{"chain/store", "blocks, accounts and indexes on disk", "chain chain/canonical chain/merkle chain/record internal/pebbledb internal/safefile internal/safefile/datadir internal/nodeerr internal/records/logdata"},
 	{"chain/mempool", "transactions that wait for a block", "chain chain/canonical"},
 	{"chain/ledger", "the single writer: best chain and pool", "chain chain/canonical chain/input chain/mempool chain/merkle chain/store"},
 	{"p2p/reputation", "penalties, pauses and bans of peers", "chain"},
@@ -64,20 +64,20 @@ var packages = []struct{ path, purpose, imports string }{
 	{"node/simnet", "simulated machines, links and miners", "chain"},
 	{"node/sim", "networks of nodes in virtual time, for tests", "bootstrap chain chain/canonical chain/ledger chain/store node node/internal/finalizer node/simnet p2p p2p/reputation"},
 	{"api/client/internal/outbox", "signed transactions that are not recorded yet, on disk", "chain internal/safefile"},
-	{"internal/walk", "reads directories and files that may be changing", "chain/record internal/safefile chain/input"},
+	{"internal/records/walk", "reads directories and files that may be changing", "chain/record internal/safefile chain/input"},
 	{"api/client/internal/spelling", "records whose names differ only in their Unicode form", "chain/record"},
-	{"internal/sendhook", "lets a caller of `Sender` keep its own journal", "chain"},
-	{"api/client", "the HTTP API for Go programs", "api/client/internal/outbox api/client/internal/spelling chain chain/input chain/record internal/safefile internal/sendhook internal/signer internal/token internal/walk internal/logdata"},
+	{"internal/records/sendhook", "lets a caller of `Sender` keep its own journal", "chain"},
+	{"api/client", "the HTTP API for Go programs", "api/client/internal/outbox api/client/internal/spelling chain chain/input chain/record internal/safefile internal/records/sendhook internal/signer internal/token internal/records/walk internal/records/logdata"},
 	{"api/client/internal/logchain", "asks a node about the batches of a log", "api/client chain chain/record"},
-	{"api/client/archive", "records and verifies directories and logs in batches", "api/client api/client/internal/logchain chain chain/input chain/record internal/loglink internal/packed internal/safefile internal/signer internal/walk"},
+	{"api/client/archive", "records and verifies directories and logs in batches", "api/client api/client/internal/logchain chain chain/input chain/record internal/records/loglink internal/records/packed internal/safefile internal/signer internal/records/walk"},
 	{"node/app", "your own rules and state over final transactions", "api/client chain chain/input chain/store internal/pebbledb internal/safefile/datadir"},
-	{"internal/prooffile", "the data in a proof in HTML", "chain/input"},
-	{"internal/receiptfile", "finds the kind of a receipt", "chain/record internal/packed internal/prooffile internal/timestamp"},
-	{"api/web", "the web page", "internal/prooffile"},
+	{"internal/records/prooffile", "the data in a proof in HTML", "chain/input"},
+	{"internal/records/receiptfile", "finds the kind of a receipt", "chain/record internal/records/packed internal/records/prooffile internal/records/timestamp"},
+	{"api/web", "the web page", "internal/records/prooffile"},
 	{"internal/jsonout", "JSON around canonical bytes, the same with every Go", ""},
-	{"internal/checkpoint/tiles", "the history of a chain as a tiled log", "chain chain/merkle internal/checkpoint internal/safefile"},
+	{"internal/records/checkpoint/tiles", "the history of a chain as a tiled log", "chain chain/merkle internal/records/checkpoint internal/safefile"},
 	{"internal/userdir", "the user's data directory", ""},
-	{"api/client/job", "what the commands do, for Go programs: record, verify, withdraw, order, count votes", "api/client api/client/archive api/client/internal/logchain api/client/internal/spelling chain chain/input chain/record internal/checkpoint internal/checkpoint/tiles internal/packed internal/prooffile internal/receiptfile internal/safefile internal/timestamp internal/userdir internal/walk internal/recordkind"},
+	{"api/client/job", "what the commands do, for Go programs: record, verify, withdraw, order, count votes", "api/client api/client/archive api/client/internal/logchain api/client/internal/spelling chain chain/input chain/record internal/records/checkpoint internal/records/checkpoint/tiles internal/records/packed internal/records/prooffile internal/records/receiptfile internal/safefile internal/records/timestamp internal/userdir internal/records/walk internal/records/recordkind"},
 	{"internal/group/ballot", "what open votes are about, and which wait for an operator", "api/client api/client/job chain"},
 	{"internal/group/departure", "plans how a member leaves, and finds what is left of one", "api/client chain internal/group/ballot"},
 	{"internal/period", "times as people type them", ""},
@@ -89,14 +89,14 @@ var packages = []struct{ path, purpose, imports string }{
 	{"docs", "the pages that the program reads", ""},
 	{"internal/manual", "shows the manual and help texts on a terminal", ""},
 	{"internal/group/applicant", "the line of a new member, and the checks before a vote for it", "api/client chain chain/input internal/group/ballot"},
-	{"internal/service/publisher", "publishes checkpoints, and gathers cosignatures", "api/client chain chain/input internal/checkpoint internal/checkpoint/tiles internal/safefile"},
+	{"internal/service/publisher", "publishes checkpoints, and gathers cosignatures", "api/client chain chain/input internal/records/checkpoint internal/records/checkpoint/tiles internal/safefile"},
 	{"internal/tlsfile", "TLS from files that are renewed", "chain/input internal/safefile"},
-	{"internal/service/serve", "records by HTTP with one writer's key", "api/client api/client/job chain chain/canonical chain/input chain/merkle chain/record internal/httpguard internal/jsonout internal/loglink internal/safefile internal/sendhook internal/token"},
-	{"internal/service/tsa", "the time-stamp authority", "chain chain/input chain/record internal/safefile internal/service/serve internal/timestamp"},
-	{"internal/service/audit", "checks that an export or a series of logs is complete, and hands over a running log", "api/client api/client/archive api/client/job chain chain/input chain/record internal/loglink internal/packed internal/safefile internal/walk"},
+	{"internal/service/serve", "records by HTTP with one writer's key", "api/client api/client/job chain chain/canonical chain/input chain/merkle chain/record internal/httpguard internal/jsonout internal/records/loglink internal/safefile internal/records/sendhook internal/token"},
+	{"internal/service/tsa", "the time-stamp authority", "chain chain/input chain/record internal/safefile internal/service/serve internal/records/timestamp"},
+	{"internal/service/audit", "checks that an export or a series of logs is complete, and hands over a running log", "api/client api/client/archive api/client/job chain chain/input chain/record internal/records/loglink internal/records/packed internal/safefile internal/records/walk"},
 	{"internal/service/export", "exports all transactions of a key, and streams final records", "api/client chain chain/input chain/record"},
 	{"internal/sshagent", "keys in an ssh-agent", "chain"},
-	{"cmd/lp2pnode", "the command line", "api api/client api/client/archive api/client/job api/lab api/web bootstrap chain chain/canonical chain/input chain/ledger chain/record chain/store docs internal/group/applicant internal/group/ballot internal/group/departure internal/checkpoint internal/service/audit internal/service/export internal/service/publisher internal/defaults internal/group/founding internal/jsonout internal/period internal/loglink internal/manual internal/prooffile internal/receiptfile internal/group/recovery internal/safefile internal/safefile/datadir internal/service/serve internal/service/tsa internal/sshagent internal/tlsfile internal/token internal/userdir internal/walk node node/doctor node/inuse node/invite node/keys node/newfile p2p internal/nodeerr internal/recordkind"},
+	{"cmd/lp2pnode", "the command line", "api api/client api/client/archive api/client/job api/lab api/web bootstrap chain chain/canonical chain/input chain/ledger chain/record chain/store docs internal/group/applicant internal/group/ballot internal/group/departure internal/records/checkpoint internal/service/audit internal/service/export internal/service/publisher internal/defaults internal/group/founding internal/jsonout internal/period internal/records/loglink internal/manual internal/records/prooffile internal/records/receiptfile internal/group/recovery internal/safefile internal/safefile/datadir internal/service/serve internal/service/tsa internal/sshagent internal/tlsfile internal/token internal/userdir internal/records/walk node node/doctor node/inuse node/invite node/keys node/newfile p2p internal/nodeerr internal/records/recordkind"},
 	{"examples", "programs that record a text and follow the chain", "api/client chain"},
 	{"examples/registry", "a registry of names, as an application", "api api/client chain node node/app node/keys node/newfile"},
 	{"examples/subscribe", "prints the blocks on the topic, with libp2p alone", ""},
@@ -107,7 +107,7 @@ var packages = []struct{ path, purpose, imports string }{
 	{"deploy/compat", "freezes what a release offers and stores; its tests hold later versions to that", ""},
 	{"deploy/system", "tests and benchmarks that run the program as real processes", ""},
 	{"docs/session", "takes the picture of a terminal for the README", ""},
-	{"internal/checkpoint/witnesstest", "keys, a witness and a node for tests of checkpoints", "api/client chain chain/merkle"},
+	{"internal/records/checkpoint/witnesstest", "keys, a witness and a node for tests of checkpoints", "api/client chain chain/merkle"},
 	{"internal/tlsfile/tlstest", "certificates for tests", ""},
 	{"internal/termtest", "pseudo-terminals for tests", ""},
 }
@@ -116,7 +116,7 @@ var packages = []struct{ path, purpose, imports string }{
 // So they may import neither impure packages nor call what impureCode matches. (chain
 // imports crypto/rand only to verify signatures in batches.)
 var (
-	pure         = []string{"chain", "chain/canonical", "chain/finality", "chain/input", "chain/merkle", "chain/record", "internal/checkpoint", "internal/loglink", "internal/packed"}
+	pure         = []string{"chain", "chain/canonical", "chain/finality", "chain/input", "chain/merkle", "chain/record", "internal/records/checkpoint", "internal/records/loglink", "internal/records/packed"}
 	impure       = regexp.MustCompile(`^(context|io/fs|log|math/rand|net|os|runtime|sync|syscall|unsafe)\b|libp2p|pebble`)
 	impureCode   = regexp.MustCompile(`\btime\.(Now|Since|Until|Sleep|After|AfterFunc|NewTimer|NewTicker|Tick)\b|\brand\.(Read|Int|Text)\b|(?m)^\s*go (func|\w+\()|^func init\(`)
 	table        = regexp.MustCompile(`(?s)(<!-- packages: go generate \. -->\n).*?(<!-- end -->\n)`)
@@ -184,7 +184,7 @@ func TestInternalShowsItsLayers(t *testing.T) {
 			if isService(imported) && !isService(p.path) && !strings.HasPrefix(p.path, "cmd/") {
 				t.Errorf("%s imports %s, but only cmd and the services may import a service", p.path, imported)
 			}
-			if isHelper(p.path) && p.path != "internal/checkpoint/witnesstest" && !isHelper(imported) && !slices.Contains(pure, imported) {
+			if isHelper(p.path) && p.path != "internal/records/checkpoint/witnesstest" && !isHelper(imported) && !slices.Contains(pure, imported) {
 				t.Errorf("%s imports %s, but a helper may import only helpers and pure packages", p.path, imported)
 			}
 		}

@@ -14,7 +14,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/internal/logdata"
+	"github.com/lp2pnode/lp2pnode/internal/records/logdata"
 )
 
 // RecordQuery selects records of the best chain. Set one of SHA256, Subject, ID and All.

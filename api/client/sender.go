@@ -17,8 +17,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client/internal/spelling"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/internal/sendhook"
-	"github.com/lp2pnode/lp2pnode/internal/walk"
+	"github.com/lp2pnode/lp2pnode/internal/records/sendhook"
+	"github.com/lp2pnode/lp2pnode/internal/records/walk"
 )
 
 // Sender signs transactions with one key, and gets each into the chain exactly once. It chooses

@@ -2,7 +2,7 @@ package client
 
 import (
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/sendhook"
+	"github.com/lp2pnode/lp2pnode/internal/records/sendhook"
 )
 
 // attach gives a new item a hook.

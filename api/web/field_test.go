@@ -18,7 +18,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
 	verdict "github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/internal/prooffile"
+	"github.com/lp2pnode/lp2pnode/internal/records/prooffile"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 

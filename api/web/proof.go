@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/lp2pnode/lp2pnode/internal/prooffile"
+	"github.com/lp2pnode/lp2pnode/internal/records/prooffile"
 )
 
 // Proof returns one HTML file with a receipt of any kind, the genesis file of its chain, and a checker

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/unicode/norm"
 
-	"github.com/lp2pnode/lp2pnode/internal/packed"
+	"github.com/lp2pnode/lp2pnode/internal/records/packed"
 )
 
 // showLines quotes a line on record and the line of the log, which is nil if the log has ended. It

@@ -9,7 +9,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/internal/packed"
+	"github.com/lp2pnode/lp2pnode/internal/records/packed"
 )
 
 func TestCompressionIsNoAccusation(t *testing.T) {

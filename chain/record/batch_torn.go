@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/loglink"
+	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
 )
 
 // A program may stop in the middle of a line, and go on with that line later (protocol §9.2).

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/timestamp"
+	"github.com/lp2pnode/lp2pnode/internal/records/timestamp"
 )
 
 // A Finding is one fact that limits or contradicts a proof.

@@ -6,7 +6,7 @@ import (
 	"crypto/sha256"
 	"errors"
 
-	"github.com/lp2pnode/lp2pnode/internal/timestamp"
+	"github.com/lp2pnode/lp2pnode/internal/records/timestamp"
 )
 
 // TimeStamp is an RFC 3161 time-stamp, whose TSTInfo must be on record as a file (protocol §9.9).

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/internal/timestamp"
+	"github.com/lp2pnode/lp2pnode/internal/records/timestamp"
 )
 
 // tokenWithHash returns the token of another authority for a digest of zeros. Its signature is empty.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/checkpoint"
+	"github.com/lp2pnode/lp2pnode/internal/records/checkpoint"
 )
 
 // Witnessed says which checkpoint holds the last block of a receipt, and who has cosigned it.

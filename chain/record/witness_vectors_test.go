@@ -13,8 +13,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/merkle"
 	"github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/internal/checkpoint"
-	"github.com/lp2pnode/lp2pnode/internal/checkpoint/witnesstest"
+	"github.com/lp2pnode/lp2pnode/internal/records/checkpoint"
+	"github.com/lp2pnode/lp2pnode/internal/records/checkpoint/witnesstest"
 )
 
 // witnessFile is testdata/witnesses.json, which protocol §13 describes.

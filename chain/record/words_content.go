@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/lp2pnode/lp2pnode/internal/timestamp"
+	"github.com/lp2pnode/lp2pnode/internal/records/timestamp"
 )
 
 // subject says in a few words what a proved record is, or which file of the user it matches.

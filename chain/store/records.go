@@ -9,7 +9,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/internal/logdata"
+	"github.com/lp2pnode/lp2pnode/internal/records/logdata"
 )
 
 // A page ends after so much work, however few records it has.

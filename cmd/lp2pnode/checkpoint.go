@@ -10,7 +10,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/internal/checkpoint"
+	"github.com/lp2pnode/lp2pnode/internal/records/checkpoint"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 

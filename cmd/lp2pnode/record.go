@@ -13,7 +13,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/recordkind"
+	"github.com/lp2pnode/lp2pnode/internal/records/recordkind"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 

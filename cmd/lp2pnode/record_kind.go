@@ -11,7 +11,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/internal/recordkind"
+	"github.com/lp2pnode/lp2pnode/internal/records/recordkind"
 )
 
 // recordArgs accepts any number of files, but not the value of a flag like --wait false.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/lp2pnode/lp2pnode/internal/recordkind"
+	"github.com/lp2pnode/lp2pnode/internal/records/recordkind"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 

@@ -443,7 +443,7 @@ func (s *verdictSweep) checkCoverage(t *testing.T) {
 		covered += form.kinds + " "
 	}
 	for _, source := range []string{"recordkind/recordkind.go", "receiptfile/receiptfile.go"} {
-		block := regexp.MustCompile(`(?s)const \(\n(\t\w+ +Kind = .*?)\n\)`).FindStringSubmatch(read("../../internal/" + source))[1]
+		block := regexp.MustCompile(`(?s)const \(\n(\t\w+ +Kind = .*?)\n\)`).FindStringSubmatch(read("../../internal/records/" + source))[1]
 		for line := range strings.Lines(block) {
 			if kind := strings.Fields(line)[0]; !strings.Contains(covered, " "+kind+" ") {
 				t.Errorf("the kind %s of %s has no row in sweepForms", kind, source)

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lp2pnode/lp2pnode/internal/checkpoint"
-	"github.com/lp2pnode/lp2pnode/internal/checkpoint/tiles"
-	"github.com/lp2pnode/lp2pnode/internal/checkpoint/witnesstest"
+	"github.com/lp2pnode/lp2pnode/internal/records/checkpoint"
+	"github.com/lp2pnode/lp2pnode/internal/records/checkpoint/tiles"
+	"github.com/lp2pnode/lp2pnode/internal/records/checkpoint/witnesstest"
 	"github.com/lp2pnode/lp2pnode/internal/service/publisher"
 )
 

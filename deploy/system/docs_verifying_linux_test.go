@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/lp2pnode/lp2pnode/internal/checkpoint/witnesstest"
+	"github.com/lp2pnode/lp2pnode/internal/records/checkpoint/witnesstest"
 )
 
 // prepareVerifying is prepare for docs/verifying.md.

@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lp2pnode/lp2pnode/internal/timestamp"
+	"github.com/lp2pnode/lp2pnode/internal/records/timestamp"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lp2pnode/lp2pnode/internal/loglink"
+	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"slices"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/walk"
+	"github.com/lp2pnode/lp2pnode/internal/records/walk"
 )
 
 // markBytes is how many of its first bytes pick out the files that may have a text. A text of that

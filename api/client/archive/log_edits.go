@@ -8,7 +8,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/lp2pnode/lp2pnode/internal/loglink"
+	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
 )
 
 // sampleBytes is how much of two files is compared to tell whether one is an edited copy of the other.

@@ -19,8 +19,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/internal/loglink"
-	"github.com/lp2pnode/lp2pnode/internal/packed"
+	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
+	"github.com/lp2pnode/lp2pnode/internal/records/packed"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/loglink"
+	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
 )
 
 // lateLines adds to a dated receipt file what its log has got since it was finished. It works in a

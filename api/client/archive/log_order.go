@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/lp2pnode/lp2pnode/internal/loglink"
+	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
 )
 
 // yearFirst matches the first number of a name that sorts by its date: a year, or the seconds since 1970.

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 
 	"github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/internal/packed"
+	"github.com/lp2pnode/lp2pnode/internal/records/packed"
 )
 
 // maxReplay is how many bytes of a named pipe may equal recorded lines before one differs.

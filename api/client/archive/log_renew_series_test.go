@@ -6,7 +6,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client/archive"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/loglink"
+	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
 )
 
 func TestInterruptedRenewalOfLinksGoesOn(t *testing.T) {

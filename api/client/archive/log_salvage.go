@@ -8,8 +8,8 @@ import (
 	"os"
 
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/records/walk"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
-	"github.com/lp2pnode/lp2pnode/internal/walk"
 )
 
 // Salvage is Extract for a line of a log whose receipt file is damaged, which Extract reports with a

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lp2pnode/lp2pnode/internal/packed"
+	"github.com/lp2pnode/lp2pnode/internal/records/packed"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/internal/walk"
+	"github.com/lp2pnode/lp2pnode/internal/records/walk"
 )
 
 // ErrPatterns means that the file .lp2pignore of a directory has an invalid line.

@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/records/walk"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
-	"github.com/lp2pnode/lp2pnode/internal/walk"
 )
 
 // VerifyOptions are what you trust, and what you demand of a receipt file.

@@ -8,7 +8,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/archive"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/recordkind"
+	"github.com/lp2pnode/lp2pnode/internal/records/recordkind"
 )
 
 // recordBatch records an archive or a log. It has a result if the receipt file is on the disk.

@@ -12,7 +12,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client/internal/logchain"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/internal/walk"
+	"github.com/lp2pnode/lp2pnode/internal/records/walk"
 )
 
 // batchSender makes an archive.Sender of a Sender. It sends the name with each archive and with the

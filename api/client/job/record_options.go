@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/lp2pnode/lp2pnode/internal/recordkind"
+	"github.com/lp2pnode/lp2pnode/internal/records/recordkind"
 )
 
 // findKind returns what the options ask to record, or an error with CodeOptions.

@@ -12,8 +12,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client/archive"
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/internal/receiptfile"
-	"github.com/lp2pnode/lp2pnode/internal/walk"
+	"github.com/lp2pnode/lp2pnode/internal/records/receiptfile"
+	"github.com/lp2pnode/lp2pnode/internal/records/walk"
 )
 
 // VerifyOptions say what to compare with a receipt, and which node to ask.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/internal/checkpoint"
-	"github.com/lp2pnode/lp2pnode/internal/checkpoint/tiles"
+	"github.com/lp2pnode/lp2pnode/internal/records/checkpoint"
+	"github.com/lp2pnode/lp2pnode/internal/records/checkpoint/tiles"
 )
 
 // checkpointReader adds to facts the tlog-proof of a receipt, or why it cannot be read.

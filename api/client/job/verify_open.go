@@ -9,10 +9,10 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/internal/prooffile"
-	"github.com/lp2pnode/lp2pnode/internal/receiptfile"
+	"github.com/lp2pnode/lp2pnode/internal/records/prooffile"
+	"github.com/lp2pnode/lp2pnode/internal/records/receiptfile"
+	"github.com/lp2pnode/lp2pnode/internal/records/walk"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
-	"github.com/lp2pnode/lp2pnode/internal/walk"
 )
 
 // openedReceipt is the receipt that Verify reads.

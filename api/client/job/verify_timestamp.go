@@ -9,7 +9,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/internal/timestamp"
+	"github.com/lp2pnode/lp2pnode/internal/records/timestamp"
 )
 
 // judgeFunc gathers the facts about a receipt, and returns the verdict.

@@ -8,8 +8,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/internal/loglink"
-	"github.com/lp2pnode/lp2pnode/internal/walk"
+	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
+	"github.com/lp2pnode/lp2pnode/internal/records/walk"
 )
 
 // link is the place of a start or an end whose receipt is not known to be false.

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/internal/loglink"
+	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
 )
 
 // checkRetention checks that the logs before the oldest remaining one are really gone. Retention removes

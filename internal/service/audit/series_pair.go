@@ -16,10 +16,10 @@ import (
 	"strings"
 
 	"github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/internal/loglink"
-	"github.com/lp2pnode/lp2pnode/internal/packed"
+	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
+	"github.com/lp2pnode/lp2pnode/internal/records/packed"
+	"github.com/lp2pnode/lp2pnode/internal/records/walk"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
-	"github.com/lp2pnode/lp2pnode/internal/walk"
 )
 
 // maxUnrelated is how much of a file is searched for the first lines of a log. A directory of logs may

@@ -14,9 +14,9 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/internal/loglink"
+	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
+	"github.com/lp2pnode/lp2pnode/internal/records/walk"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
-	"github.com/lp2pnode/lp2pnode/internal/walk"
 )
 
 // headLines is how many of its first lines help to find a log that was changed.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/checkpoint"
-	"github.com/lp2pnode/lp2pnode/internal/checkpoint/tiles"
+	"github.com/lp2pnode/lp2pnode/internal/records/checkpoint"
+	"github.com/lp2pnode/lp2pnode/internal/records/checkpoint/tiles"
 )
 
 const headersPerPage = 2000 // the most that a node gives

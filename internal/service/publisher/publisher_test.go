@@ -22,9 +22,9 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
-	"github.com/lp2pnode/lp2pnode/internal/checkpoint"
-	"github.com/lp2pnode/lp2pnode/internal/checkpoint/tiles"
-	"github.com/lp2pnode/lp2pnode/internal/checkpoint/witnesstest"
+	"github.com/lp2pnode/lp2pnode/internal/records/checkpoint"
+	"github.com/lp2pnode/lp2pnode/internal/records/checkpoint/tiles"
+	"github.com/lp2pnode/lp2pnode/internal/records/checkpoint/witnesstest"
 	"github.com/lp2pnode/lp2pnode/internal/service/publisher"
 )
 

@@ -15,8 +15,8 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/records/sendhook"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
-	"github.com/lp2pnode/lp2pnode/internal/sendhook"
 )
 
 // keepFor is how long the journal keeps a request key after its record is made.

@@ -13,7 +13,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/jsonout"
-	"github.com/lp2pnode/lp2pnode/internal/sendhook"
+	"github.com/lp2pnode/lp2pnode/internal/records/sendhook"
 )
 
 var someTransaction = chain.NewTransaction(chain.Transaction{Data: "<a>\u2028\n"})

@@ -15,7 +15,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/sendhook"
+	"github.com/lp2pnode/lp2pnode/internal/records/sendhook"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/sendhook"
+	"github.com/lp2pnode/lp2pnode/internal/records/sendhook"
 )
 
 // A recovery may give up final blocks, so the journal's record of a request key counts only while the

@@ -20,8 +20,8 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/records/timestamp"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
-	"github.com/lp2pnode/lp2pnode/internal/timestamp"
 )
 
 const (

@@ -3,7 +3,7 @@ package logdata
 
 import (
 	"github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/internal/loglink"
+	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
 )
 
 // Match reports whether the data of a transaction is a batch of a log, or the start or the end

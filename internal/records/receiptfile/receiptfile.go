@@ -8,9 +8,9 @@ import (
 	"io"
 
 	"github.com/lp2pnode/lp2pnode/chain/record"
-	"github.com/lp2pnode/lp2pnode/internal/packed"
-	"github.com/lp2pnode/lp2pnode/internal/prooffile"
-	"github.com/lp2pnode/lp2pnode/internal/timestamp"
+	"github.com/lp2pnode/lp2pnode/internal/records/packed"
+	"github.com/lp2pnode/lp2pnode/internal/records/prooffile"
+	"github.com/lp2pnode/lp2pnode/internal/records/timestamp"
 )
 
 // Kind is what a file is meant to be. Only a verdict says whether it is intact.

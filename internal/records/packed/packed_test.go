@@ -10,7 +10,7 @@ import (
 	"testing"
 	"testing/iotest"
 
-	"github.com/lp2pnode/lp2pnode/internal/packed"
+	"github.com/lp2pnode/lp2pnode/internal/records/packed"
 )
 
 // Each testdata/log.FORMAT has the output of seq -f 'line %g' 300. The xz file has three blocks.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/merkle"
-	"github.com/lp2pnode/lp2pnode/internal/checkpoint"
+	"github.com/lp2pnode/lp2pnode/internal/records/checkpoint"
 )
 
 const levels = 7 // of tiles with hashes, for sizes below 2^53

@@ -163,7 +163,7 @@ func TestPagesReadTheSameFromAnyFile(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	node := exec.CommandContext(t.Context(), "node", "../../api/web/tests/prooffile.js")
+	node := exec.CommandContext(t.Context(), "node", "../../../api/web/tests/prooffile.js")
 	node.Stdin, node.Stderr = &in, t.Output()
 	out, err := node.Output()
 	if err != nil {

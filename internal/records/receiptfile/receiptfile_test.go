@@ -8,7 +8,7 @@ import (
 	"testing"
 	"testing/iotest"
 
-	"github.com/lp2pnode/lp2pnode/internal/prooffile"
+	"github.com/lp2pnode/lp2pnode/internal/records/prooffile"
 )
 
 var samples = map[string]Kind{

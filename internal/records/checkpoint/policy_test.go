@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lp2pnode/lp2pnode/internal/checkpoint"
-	"github.com/lp2pnode/lp2pnode/internal/checkpoint/witnesstest"
+	"github.com/lp2pnode/lp2pnode/internal/records/checkpoint"
+	"github.com/lp2pnode/lp2pnode/internal/records/checkpoint/witnesstest"
 )
 
 // The vectors of chain/record have the other policies, checkpoints and proofs.
