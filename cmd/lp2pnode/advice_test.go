@@ -22,7 +22,7 @@ var mayNameFlags = []string{
 	"chain/record/*.go",
 	// Advice that crosses HTTP, where the caller gets only the text.
 	"api/admin.go", "api/auth.go", "api/organisations.go", "api/status.go", "api/lab/actions.go", "chain/writer.go",
-	"internal/service/serve/*.go", "internal/service/tsa/*.go", "node/admission.go", "node/members/members.go",
+	"node/admission.go", "node/members/members.go",
 	// The fixes of health checks and of doctor, and lines of the node's log.
 	"bootstrap/remembered.go", "chain/ledger/template.go", "node/admission_files.go", "node/clock_advice.go", "node/doctor/*.go",
 	"node/founding.go", "node/health_*.go", "node/internal/finalizer/ownvotes.go", "node/internal/finalizer/trust.go",

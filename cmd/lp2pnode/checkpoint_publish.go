@@ -15,8 +15,8 @@ import (
 	"golang.org/x/mod/sumdb/note"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/publisher"
 	"github.com/lp2pnode/lp2pnode/internal/records/checkpoint"
-	"github.com/lp2pnode/lp2pnode/internal/service/publisher"
 )
 
 const witnessTimeout = 10 * time.Second

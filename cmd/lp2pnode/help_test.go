@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lp2pnode/lp2pnode/cmd/internal/manual"
 	"github.com/lp2pnode/lp2pnode/docs"
-	"github.com/lp2pnode/lp2pnode/internal/manual"
 )
 
 func TestHelpOfAllShowsRecordsFirstAndCoinsApart(t *testing.T) {

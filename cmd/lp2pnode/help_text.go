@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/lp2pnode/lp2pnode/cmd/internal/manual"
 	"github.com/lp2pnode/lp2pnode/docs"
-	"github.com/lp2pnode/lp2pnode/internal/manual"
 )
 
 // The first help has only these commands and flags.

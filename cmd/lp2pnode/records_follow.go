@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
-	"github.com/lp2pnode/lp2pnode/internal/service/export"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/export"
 )
 
 // errLimitReached ends a stream that has printed the records of --limit.

@@ -12,7 +12,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
-	"github.com/lp2pnode/lp2pnode/internal/service/export"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/export"
 )
 
 // gaplessExport is the JSON of records --gapless.

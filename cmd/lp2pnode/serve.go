@@ -18,7 +18,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/service/serve"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/serve"
 	"github.com/lp2pnode/lp2pnode/internal/tlsfile"
 	"github.com/lp2pnode/lp2pnode/internal/token"
 )

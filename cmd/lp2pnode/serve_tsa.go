@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/lp2pnode/lp2pnode/internal/service/serve"
-	"github.com/lp2pnode/lp2pnode/internal/service/tsa"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/serve"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/tsa"
 	"github.com/lp2pnode/lp2pnode/internal/token"
 )
 

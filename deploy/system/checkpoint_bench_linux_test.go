@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -12,7 +11,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/records/checkpoint"
 	"github.com/lp2pnode/lp2pnode/internal/records/checkpoint/tiles"
 	"github.com/lp2pnode/lp2pnode/internal/records/checkpoint/witnesstest"
-	"github.com/lp2pnode/lp2pnode/internal/service/publisher"
 )
 
 // BenchmarkCheckpoints publishes a long chain with the released program and one witness. The node
@@ -22,7 +20,7 @@ func BenchmarkCheckpoints(b *testing.B) {
 	for name, blocks := range map[string]uint64{"small": 20_000, "blocks=1000000": 1_000_000} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
-				long, short := startLongLog(b, blocks), startLongLog(b, 10_000)
+				long := startLongLog(b, blocks)
 				began := time.Now()
 				for from := uint64(0); from < blocks; from += 2000 {
 					if _, err := long.node.Client.Headers(b.Context(), from, 2000); err != nil {
@@ -31,11 +29,14 @@ func BenchmarkCheckpoints(b *testing.B) {
 				}
 				reading := time.Since(began).Seconds()
 				first := measure(b, long.publish("--once", "--policy", "union.policy"), nil)
-				short.expect(short.publish("--once", "--policy", "union.policy"), 0, "cosigned by auditor")
-				later := laterCheckpoints(b, long, short)
+				for range 51 { // later checkpoints leave partial tiles, which verify has to fetch too
+					long.size += 300
+					long.node.Grow(long.size)
+					long.expect(long.publish("--once", "--policy", "union.policy"), 0, "cosigned by auditor")
+				}
 				report(b, map[string]float64{
 					"publish-s": first.took.Seconds(), "read-s": reading, "publish-of-read": first.took.Seconds() / reading, "peak-MB": first.peakMB,
-					"later-ms": later[0], "later-short-ms": later[1], "later-of-short": later[0] / later[1], "fetched-kB": long.mostFetched() / 1000,
+					"fetched-kB": long.mostFetched() / 1000,
 				})
 			}
 		})
@@ -56,36 +57,6 @@ func startLongLog(b *testing.B, blocks uint64) *longLog {
 	l.policy = l.setPolicy(witnesstest.StartWitness(b, "auditor").Line())
 	l.node.Grow(blocks)
 	return l
-}
-
-// laterCheckpoints lets the logs grow by turns, each time by a minute of 5 blocks a second. It
-// returns the median of a round in ms, which a process would hide behind the time of its start.
-func laterCheckpoints(b *testing.B, logs ...*longLog) (medians []float64) {
-	took := make([][]float64, len(logs))
-	for range 51 {
-		for i, l := range logs {
-			l.size += 300
-			l.node.Grow(l.size)
-			p, err := publisher.Open(b.Context(), publisher.Config{
-				Node: l.node.Client, Dir: l.www, Origin: logOrigin, KeyFile: publisher.DefaultKeyFile(l.home, logOrigin),
-				Policy: l.policy, WitnessTimeout: time.Minute, Now: time.Now,
-			})
-			if err != nil {
-				b.Fatal(err)
-			}
-			began := time.Now()
-			round, err := p.Round(b.Context())
-			took[i] = append(took[i], time.Since(began).Seconds()*1000)
-			if _ = p.Close(); err != nil || !round.Quorum || round.Size != l.size {
-				b.Fatalf("got %+v, %v", round, err)
-			}
-		}
-	}
-	for _, times := range took {
-		slices.Sort(times)
-		medians = append(medians, times[len(times)/2])
-	}
-	return medians
 }
 
 type countingWriter struct {

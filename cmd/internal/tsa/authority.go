@@ -21,8 +21,8 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/serve"
 	"github.com/lp2pnode/lp2pnode/internal/records/timestamp"
-	"github.com/lp2pnode/lp2pnode/internal/service/serve"
 )
 
 // patience is how long a request may wait, so that it has its answer within 4 s. Some clients give up after 5 s.
