@@ -80,7 +80,7 @@ func (s *Sim) addBad(behaviour Behaviour) {
 		Number: len(s.Bad), Machine: s.addMachine(bandwidth), behaviour: behaviour, sim: s, disk: vfs.NewMem(),
 		rng: rand.New(rand.NewPCG(s.cfg.Seed, 4<<32+uint64(len(s.Bad)))),
 	}
-	key, id, err := identity(s.cfg.Seed, firstBad+b.Number)
+	key, id, err := identity(s.cfg.Seed, firstBad+int64(b.Number))
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -143,7 +143,7 @@ func (b *Bad) assemble(entries []string) error {
 	if b.behaviour.Ledger != nil {
 		b.shown = b.behaviour.Ledger(b)
 	}
-	key, _, err := identity(b.sim.cfg.Seed, firstBad+b.Number)
+	key, _, err := identity(b.sim.cfg.Seed, firstBad+int64(b.Number))
 	if err != nil {
 		return err
 	}

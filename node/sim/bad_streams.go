@@ -425,7 +425,7 @@ func FalsePeers() Behaviour {
 		off.PowerOff()
 		var invented []string
 		for i := range 16 {
-			_, id, err := identity(b.sim.cfg.Seed, 1<<40+b.Number<<8+i)
+			_, id, err := identity(b.sim.cfg.Seed, 1<<40+int64(b.Number<<8+i))
 			if err != nil {
 				b.sim.t.Fatal(err)
 			}

@@ -70,7 +70,7 @@ func newNode(s *Sim, i int, m *simnet.Machine) (*Node, error) {
 }
 
 // identity returns the key and peer id of the node with this number.
-func identity(seed uint64, i int) (crypto.PrivKey, peer.ID, error) {
+func identity[N int | int64](seed uint64, i N) (crypto.PrivKey, peer.ID, error) {
 	var bytes [ed25519.SeedSize]byte
 	binary.BigEndian.PutUint64(bytes[:], seed)
 	binary.BigEndian.PutUint64(bytes[8:], uint64(i)+1)

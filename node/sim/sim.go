@@ -155,7 +155,7 @@ func (cfg *Config) fill() {
 	if cfg.Validators > 0 {
 		cfg.Chain.Validators = chain.Validators{}
 	}
-	add := func(number int) {
+	add := func(number int64) {
 		_, id, err := identity(cfg.Seed, number)
 		if err != nil {
 			panic(err) // an Ed25519 key always has an id
@@ -163,11 +163,11 @@ func (cfg *Config) fill() {
 		cfg.Chain.Validators[chain.Address(id.String())] = 1
 	}
 	for i := range cfg.Validators {
-		add(i)
+		add(int64(i))
 	}
 	for i, behaviour := range cfg.Bad {
 		if behaviour.Finality != nil {
-			add(firstBad + i)
+			add(firstBad + int64(i))
 		}
 	}
 }
