@@ -69,7 +69,9 @@ var packages = []struct{ path, purpose, imports string }{
 	{"internal/records/sendhook", "lets a caller of `Sender` keep its own journal", "chain"},
 	{"api/client", "the HTTP API for Go programs", "api/client/internal/outbox api/client/internal/spelling chain chain/input chain/record internal/safefile internal/records/sendhook internal/signer internal/token internal/records/walk internal/records/logdata"},
 	{"api/client/internal/logchain", "asks a node about the batches of a log", "api/client chain chain/record"},
-	{"api/client/archive", "records and verifies directories and logs in batches", "api/client api/client/internal/logchain chain chain/input chain/record internal/records/loglink internal/records/packed internal/safefile internal/signer internal/records/walk"},
+	{"api/client/internal/batchfile", "writes receipt files, and records the lines of one log in batches", "api/client api/client/internal/logchain chain chain/input chain/record internal/records/loglink internal/records/packed internal/records/walk internal/safefile internal/signer"},
+	{"api/client/internal/follower", "records a log through its rotations, and signs the links between its files", "api/client api/client/internal/batchfile chain chain/record internal/records/loglink internal/records/packed internal/records/walk internal/safefile"},
+	{"api/client/archive", "records and verifies directories and logs in batches", "chain chain/input chain/record internal/safefile internal/records/walk api/client/internal/batchfile api/client/internal/follower"},
 	{"node/app", "your own rules and state over final transactions", "api/client chain chain/input chain/store internal/pebbledb internal/safefile/datadir"},
 	{"internal/records/prooffile", "the data in a proof in HTML", "chain/input"},
 	{"internal/records/receiptfile", "finds the kind of a receipt", "chain/record internal/records/packed internal/records/prooffile internal/records/timestamp"},
@@ -91,23 +93,25 @@ var packages = []struct{ path, purpose, imports string }{
 	{"internal/group/applicant", "the line of a new member, and the checks before a vote for it", "api/client chain chain/input internal/group/ballot"},
 	{"cmd/internal/publisher", "publishes checkpoints, and gathers cosignatures", "api/client chain chain/input internal/records/checkpoint internal/records/checkpoint/tiles internal/safefile"},
 	{"internal/tlsfile", "TLS from files that are renewed", "chain/input internal/safefile"},
-	{"cmd/internal/serve", "records by HTTP with one writer's key", "api/client api/client/job chain chain/canonical chain/input chain/merkle chain/record internal/httpguard internal/jsonout internal/records/loglink internal/safefile internal/records/sendhook internal/token"},
+	{"cmd/internal/serve", "records by HTTP with one writer's key", "api/client api/client/job chain chain/canonical chain/input chain/merkle chain/record internal/httpguard internal/records/loglink internal/safefile internal/records/sendhook internal/token"},
 	{"cmd/internal/tsa", "the time-stamp authority", "chain chain/input chain/record internal/safefile cmd/internal/serve internal/records/timestamp"},
-	{"internal/service/audit", "checks that an export or a series of logs is complete, and hands over a running log", "api/client api/client/archive api/client/job chain chain/input chain/record internal/records/loglink internal/records/packed internal/safefile internal/records/walk"},
-	{"cmd/internal/export", "exports all transactions of a key, and streams final records", "api/client chain chain/input chain/record"},
+	{"cmd/internal/audit", "checks that an export or a series of logs is complete, and hands over a running log", "api/client api/client/archive api/client/job chain chain/input chain/record internal/records/loglink internal/records/packed internal/safefile internal/records/walk"},
+	{"cmd/internal/export", "exports all transactions of a key, and streams final records", "api/client chain chain/record"},
 	{"internal/sshagent", "keys in an ssh-agent", "chain"},
-	{"cmd/lp2pnode", "the command line", "api api/client api/client/archive api/client/job api/lab api/web bootstrap chain chain/canonical chain/input chain/ledger chain/record chain/store docs internal/group/applicant internal/group/ballot internal/group/departure internal/records/checkpoint internal/service/audit cmd/internal/export cmd/internal/publisher internal/defaults internal/group/founding internal/jsonout internal/period internal/records/loglink cmd/internal/manual internal/records/prooffile internal/records/receiptfile internal/group/recovery internal/safefile internal/safefile/datadir cmd/internal/serve cmd/internal/tsa internal/sshagent internal/tlsfile internal/token internal/userdir internal/records/walk node node/doctor node/inuse node/invite node/keys node/newfile p2p internal/nodeerr internal/records/recordkind"},
+	{"cmd/lp2pnode", "the command line", "api api/client api/client/archive api/client/job api/lab api/web bootstrap chain chain/canonical chain/input chain/ledger chain/record chain/store docs internal/group/applicant internal/group/ballot internal/group/departure internal/records/checkpoint cmd/internal/audit cmd/internal/export cmd/internal/publisher internal/defaults internal/group/founding internal/jsonout internal/period internal/records/loglink cmd/internal/manual internal/records/prooffile internal/records/receiptfile internal/group/recovery internal/safefile internal/safefile/datadir cmd/internal/serve cmd/internal/tsa internal/sshagent internal/tlsfile internal/token internal/userdir internal/records/walk node node/doctor node/inuse node/invite node/keys node/newfile p2p internal/nodeerr internal/records/recordkind"},
 	{"examples", "programs that record a text and follow the chain", "api/client chain"},
 	{"examples/registry", "a registry of names, as an application", "api api/client chain node node/app node/keys node/newfile"},
 	{"examples/subscribe", "prints the blocks on the topic, with libp2p alone", ""},
 	{"deploy", "containers, units and dashboards", ""},
 	{"deploy/tier", "chooses which of the slower tests run", ""},
+	{"deploy/internal/releases", "the ordered list of releases, for all tests of compatibility", "deploy/tier"},
 	{"deploy/platforms", "runs the steps of the README on each operating system", ""},
 	{"deploy/bench", "runs the benchmarks", ""},
 	{"deploy/compat", "freezes what a release offers and stores; its tests hold later versions to that", ""},
 	{"deploy/system", "tests and benchmarks that run the program as real processes", ""},
 	{"docs/session", "takes the picture of a terminal for the README", ""},
 	{"internal/records/checkpoint/witnesstest", "keys, a witness and a node for tests of checkpoints", "api/client chain chain/merkle"},
+	{"internal/records/logtest", "senders and files for tests of logs", "api/client api/client/archive chain chain/merkle chain/record internal/records/loglink internal/safefile"},
 	{"internal/tlsfile/tlstest", "certificates for tests", ""},
 	{"internal/termtest", "pseudo-terminals for tests", ""},
 }
@@ -125,13 +129,13 @@ var (
 )
 
 type goPackage struct {
-	ImportPath, Dir  string
-	GoFiles, Imports []string
+	ImportPath, Dir        string
+	GoFiles, Imports, Deps []string
 }
 
 func list(t *testing.T) []goPackage {
 	t.Helper()
-	out, err := exec.CommandContext(t.Context(), "go", "list", "-e", "-json=ImportPath,Dir,GoFiles,Imports", "./...").Output()
+	out, err := exec.CommandContext(t.Context(), "go", "list", "-e", "-json=ImportPath,Dir,GoFiles,Imports,Deps", "./...").Output()
 	if err != nil {
 		t.Fatalf("go list: %v", err)
 	}
@@ -173,20 +177,35 @@ func TestImportsAreAllowed(t *testing.T) {
 	}
 }
 
-// TestInternalShowsItsLayers checks that the path of a package below internal/ tells its layer.
+// isBelow reports whether a package is one of some directories, or lies below one.
+func isBelow(path string, dirs ...string) bool {
+	return slices.ContainsFunc(dirs, func(dir string) bool { return strings.HasPrefix(path+"/", dir+"/") })
+}
+
+// TestInternalShowsItsLayers checks that internal/ imports neither api nor node, apart from
+// internal/group and the helpers for tests.
 func TestInternalShowsItsLayers(t *testing.T) {
-	isService := func(path string) bool { return strings.HasPrefix(path, "internal/service/") }
 	isHelper := func(path string) bool {
-		return strings.HasPrefix(path, "internal/") && !isService(path) && !strings.HasPrefix(path, "internal/group/")
+		return isBelow(path, "internal") && !isBelow(path, "internal/group") && !strings.HasSuffix(path, "test")
 	}
 	for _, p := range packages {
 		for _, imported := range strings.Fields(p.imports) {
-			if isService(imported) && !isService(p.path) && !strings.HasPrefix(p.path, "cmd/") {
-				t.Errorf("%s imports %s, but only cmd and the services may import a service", p.path, imported)
-			}
-			if isHelper(p.path) && p.path != "internal/records/checkpoint/witnesstest" && !isHelper(imported) && !slices.Contains(pure, imported) {
+			if isHelper(p.path) && !isHelper(imported) && !slices.Contains(pure, imported) {
 				t.Errorf("%s imports %s, but a helper may import only helpers and pure packages", p.path, imported)
 			}
+		}
+	}
+}
+
+func TestRecordsToolkitNeedsNeitherLibp2pNorTheStore(t *testing.T) {
+	for _, p := range list(t) {
+		if !isBelow(strings.TrimPrefix(p.ImportPath, module+"/"), "api/client", "cmd/internal", "internal/records") {
+			continue
+		}
+		if at := slices.IndexFunc(p.Deps, func(path string) bool {
+			return isBelow(path, "github.com/libp2p", "github.com/cockroachdb/pebble", module+"/node")
+		}); at >= 0 {
+			t.Errorf("%s depends on %s, but may reach a node only by HTTP", p.ImportPath, p.Deps[at])
 		}
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/api/client/archive"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/audit"
 	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
-	"github.com/lp2pnode/lp2pnode/internal/service/audit"
 	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
 

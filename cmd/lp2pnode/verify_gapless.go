@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/api/client/job"
-	"github.com/lp2pnode/lp2pnode/internal/service/audit"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/audit"
 )
 
 // gaplessFlags are the flags of verify that check that nothing is missing from an export or a series of logs.

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/audit"
 	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
-	"github.com/lp2pnode/lp2pnode/internal/service/audit"
 )
 
 // checkSeries refuses each demand that the check of a series would not look at.

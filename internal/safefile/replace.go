@@ -80,6 +80,9 @@ func (OS) Remove(path string) error { return os.Remove(path) }
 // SyncName implements Disk.
 func (OS) SyncName(path string) error { return SyncDir(filepath.Dir(path)) }
 
+// SyncLog syncs a log or a file of its recorder. It is a variable because a test cannot cut the power.
+var SyncLog = (*os.File).Sync
+
 // SyncDir writes the names in a directory of a user to the disk. It does nothing where that is
 // impossible: on Windows, on some shared folders, and in a directory that the user may not list.
 func SyncDir(path string) error {

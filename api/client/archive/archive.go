@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 
+	"github.com/lp2pnode/lp2pnode/api/client/internal/batchfile"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
@@ -43,24 +45,7 @@ type Options struct {
 	RotatedFiles string
 }
 
-func (o Options) withDefaults() Options {
-	if o.LeftOut == nil {
-		o.LeftOut = func(string, error) {}
-	}
-	if o.Progress == nil {
-		o.Progress = func(uint64) {}
-	}
-	if o.Rotated == nil {
-		o.Rotated = func(string, uint64) {}
-	}
-	if o.Warn == nil {
-		o.Warn = func(error) {}
-	}
-	if o.Delay == nil {
-		o.Delay = func(error) {}
-	}
-	return o
-}
+func (o Options) withDefaults() Options { return Options(batchfile.Options(o).WithDefaults()) }
 
 // Result is what a receipt file has after a call.
 type Result struct {
@@ -80,15 +65,12 @@ var (
 	ErrIncomplete = errors.New("could not be recorded")
 )
 
-func existsf(path, format string, args ...any) error {
-	return fmt.Errorf("%s %w, but %s", path, ErrExists, fmt.Sprintf(format, args...))
-}
-
 // Record records the files in and below a directory as one batch, and waits for its receipt. If the
 // receipt file exists, Record continues with it, so you can repeat the call after any failure.
 //
 // If the receipt file is on the disk, Record returns a Result also with an error.
-func Record(ctx context.Context, s Sender, dir, receiptFile string, o Options) (*Result, error) {
+func Record(ctx context.Context, sender Sender, dir, receiptFile string, o Options) (*Result, error) {
+	s := batchfile.NewChain(sender)
 	o = o.withDefaults()
 	rules, err := s.Rules(ctx)
 	if err != nil {
@@ -100,35 +82,35 @@ func Record(ctx context.Context, s Sender, dir, receiptFile string, o Options) (
 	}
 	defer files.close()
 	var differs error
-	f, err := openFile(ctx, receiptFile, record.Archive, s.Address(), nil)
+	f, err := batchfile.Open(ctx, receiptFile, record.Archive, s.Address(), nil)
 	if errors.Is(err, fs.ErrNotExist) {
-		f, err = createFile(receiptFile, record.Archive, s.Address(), func(f *file) error { return addFiles(ctx, f, files, o) })
+		f, err = batchfile.Create(receiptFile, record.Archive, s.Address(), func(f *batchfile.File) error { return addFiles(ctx, f, files, o) })
 	} else if err == nil {
 		differs = compareAgain(ctx, f, files)
 	}
 	if err != nil {
 		return nil, err
 	}
-	defer f.close()
-	if err := f.checkChain(rules); err != nil {
+	defer f.Finish()
+	if err := f.CheckChain(rules); err != nil {
 		return nil, err
 	}
 	if differs != nil && (f.Receipt != nil || !errors.Is(differs, ErrExists)) {
 		return nil, differs
 	}
-	if err := f.prove(ctx, s); err != nil { // also if the directory differs: the root may be on its way
-		return &f.Result, err
+	if err := f.Prove(ctx, s); err != nil { // also if the directory differs: the root may be on its way
+		return (*Result)(&f.Result), err
 	}
 	if differs != nil {
-		return &f.Result, differs
+		return (*Result)(&f.Result), differs
 	}
-	return &f.Result, files.checkComplete()
+	return (*Result)(&f.Result), files.checkComplete()
 }
 
-func addFiles(ctx context.Context, f *file, files *tree, o Options) error {
+func addFiles(ctx context.Context, f *batchfile.File, files *tree, o Options) error {
 	var added uint64
 	for l := range files.leaves(ctx) {
-		if err := f.add(&l); err != nil {
+		if err := f.Add(&l); err != nil {
 			return err
 		}
 		if !l.IsGap() {
@@ -139,17 +121,17 @@ func addFiles(ctx context.Context, f *file, files *tree, o Options) error {
 	if err := files.checkNotEmpty(ctx, added); err != nil {
 		return err
 	}
-	_, err := f.seal()
+	_, err := f.Seal()
 	f.Items, f.New = added, added
 	return err
 }
 
 // compareAgain returns an error that matches ErrExists unless an archive has the files of a directory.
-func compareAgain(ctx context.Context, f *file, files *tree) error {
-	if f.Receipt == nil && len(f.waiting) == 0 {
+func compareAgain(ctx context.Context, f *batchfile.File, files *tree) error {
+	if f.Receipt == nil && len(f.Unsent(0)) == 0 {
 		return fmt.Errorf("%s is cut off before its batch: get a whole copy, or choose another name", f.Path)
 	}
-	r, err := record.NewBatchReader(f.reader(ctx))
+	r, err := record.NewBatchReader(f.Reader(ctx))
 	if err != nil {
 		return err
 	}
@@ -179,5 +161,16 @@ func compareAgain(ctx context.Context, f *file, files *tree) error {
 	if err = errors.Join(ctx.Err(), err); err != nil || first == "" {
 		return err
 	}
-	return existsf(f.Path, "records %s as it was before %q changed: to record it as it is, choose another name", files.dir.Name(), first)
+	return batchfile.Existsf(f.Path, "records %s as it was before %q changed: to record it as it is, choose another name", files.dir.Name(), first)
+}
+
+// nextItem returns the next leaf that is not erased, or nil at the end.
+func nextItem(r *record.BatchReader) (*record.Leaf, error) {
+	for {
+		if l, err := r.Next(); errors.Is(err, io.EOF) {
+			return nil, nil
+		} else if err != nil || !l.IsErased() {
+			return l, err
+		}
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/lp2pnode/lp2pnode/api/client/internal/batchfile"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
@@ -26,7 +27,7 @@ func searchFile(ctx context.Context, path string, items []string) (*search, erro
 		return nil, err
 	}
 	defer f.Close()
-	r, err := record.NewBatchReader(fromStart(ctx, f))
+	r, err := record.NewBatchReader(batchfile.FromStart(ctx, f))
 	var found *search
 	if err == nil {
 		found, err = searchPaths(r, items)
@@ -128,7 +129,7 @@ func eraseNumbers(ctx context.Context, path string, numbers []uint64) error {
 		return err
 	}
 	defer func() { _ = l.Close() }() // Rewrite has synced it
-	r, err := record.NewBatchReader(fromStart(ctx, l.File))
+	r, err := record.NewBatchReader(batchfile.FromStart(ctx, l.File))
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}

@@ -13,13 +13,14 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
+	"github.com/lp2pnode/lp2pnode/api/client/internal/batchfile"
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
 // ErrNoItem means that a receipt file does not have an item.
-var ErrNoItem = errors.New("has no item")
+var ErrNoItem = batchfile.ErrNoItem
 
 // Extract returns the proof of one item, which shows no other. The item is the path of a file below
 // the recorded directory, or the number of a line of a log. For a folder of RecordVersion, the proof is
@@ -64,7 +65,7 @@ func Erase(ctx context.Context, receiptFile string, items ...string) error {
 
 // withItems finds items, and calls do with their numbers and a reader at the start of the file.
 func withItems(ctx context.Context, f *os.File, items []string, do func(*record.BatchReader, []uint64) error) error {
-	r, err := record.NewBatchReader(fromStart(ctx, f))
+	r, err := record.NewBatchReader(batchfile.FromStart(ctx, f))
 	var numbers []uint64
 	if err == nil && r.Format() == record.Log {
 		numbers, err = findLines(r, items)
@@ -72,7 +73,7 @@ func withItems(ctx context.Context, f *os.File, items []string, do func(*record.
 		numbers, err = findFiles(r, items)
 	}
 	if err == nil {
-		r, err = record.NewBatchReader(fromStart(ctx, f))
+		r, err = record.NewBatchReader(batchfile.FromStart(ctx, f))
 	}
 	if err == nil {
 		err = do(r, numbers)

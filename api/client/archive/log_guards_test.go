@@ -14,11 +14,12 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client/archive"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/records/logtest"
 	"github.com/lp2pnode/lp2pnode/internal/signer"
 )
 
 type refusingSigner struct {
-	*notary
+	*logtest.Notary
 	refuses atomic.Bool
 	asked   atomic.Int64
 }
@@ -28,14 +29,14 @@ func (s *refusingSigner) RecordOnce(ctx context.Context, data string) (*chain.Re
 		s.asked.Add(1)
 		return nil, &signer.RefusedError{Err: errors.New("the agent has refused")}
 	}
-	return s.notary.RecordOnce(ctx, data)
+	return s.Notary.RecordOnce(ctx, data)
 }
 
 func TestRefusingSignerIsAskedWithGrowingPauses(t *testing.T) {
-	withoutSyncs(t)
+	logtest.WithoutSyncs(t)
 	receipt := filepath.Join(t.TempDir(), "r")
 	synctest.Test(t, func(t *testing.T) {
-		s := &refusingSigner{notary: newNotary("a", 1)}
+		s := &refusingSigner{Notary: logtest.NewNotary("a", 1)}
 		s.refuses.Store(true)
 		lines, program := io.Pipe()
 		ended := make(chan error)
@@ -45,26 +46,26 @@ func TestRefusingSignerIsAskedWithGrowingPauses(t *testing.T) {
 		}()
 		for range 200 {
 			must(io.WriteString(program, "a line\n"))
-			pass(3 * time.Second)
+			logtest.Pass(3 * time.Second)
 		}
 		want(t, s.asked.Load(), 7) // with pauses of 5 s to 160 s
 		s.refuses.Store(false)
 		began := time.Now()
 		wantError(t, errors.Join(program.Close(), <-ended), nil)
 		want(t, time.Since(began) < 5*time.Second, true)
-		want(t, len(readRecorded(receipt).lines), 200)
+		want(t, len(logtest.ReadRecorded(receipt).Lines), 200)
 	})
 }
 
 func TestLineThatATabLetsGrowIsNamed(t *testing.T) {
-	dir, n := write(t, t.TempDir(), map[string]string{"log": "start\npay 100\n"}), newNotary("a", 1)
+	dir, n := logtest.Write(t, t.TempDir(), map[string]string{"log": "start\npay 100\n"}), logtest.NewNotary("a", 1)
 	receipt, log, said := filepath.Join(dir, "r"), filepath.Join(dir, "log"), ""
 	o := archive.Options{Warn: func(why error) { said += why.Error() }}
 	must(archive.RecordLog(t.Context(), n, log, receipt, o))
 	text := string(must(os.ReadFile(receipt)))
 	at := strings.LastIndex(text, `{"check"`)
-	write(t, dir, map[string]string{"log": "start\npay 100000\n", "r": text[:at] + "\t" + text[at:]})
+	logtest.Write(t, dir, map[string]string{"log": "start\npay 100000\n", "r": text[:at] + "\t" + text[at:]})
 	must(archive.RecordLog(t.Context(), n, log, receipt, o))
-	wantPart(t, said, "line 2", "has become longer")
-	wantPart(t, string(must(os.ReadFile(receipt))), `"pay 100"`, `"again":1`)
+	logtest.WantPart(t, said, "line 2", "has become longer")
+	logtest.WantPart(t, string(must(os.ReadFile(receipt))), `"pay 100"`, `"again":1`)
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 
+	"github.com/lp2pnode/lp2pnode/api/client/internal/batchfile"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
@@ -19,10 +20,10 @@ func Trim(ctx context.Context, to io.Writer, receiptFile string) (lines uint64, 
 		return 0, err
 	}
 	defer f.Close()
-	last, err := lastProved(fromStart(ctx, f))
+	last, err := batchfile.LastProved(batchfile.FromStart(ctx, f))
 	var r *record.BatchReader
 	if err == nil {
-		r, err = record.NewBatchReader(fromStart(ctx, f))
+		r, err = record.NewBatchReader(batchfile.FromStart(ctx, f))
 	}
 	if err == nil {
 		err = r.Trim(to, last)
@@ -34,22 +35,4 @@ func Trim(ctx context.Context, to io.Writer, receiptFile string) (lines uint64, 
 		return 0, fmt.Errorf("%s is damaged, or not the receipt file of a log: %w", receiptFile, err)
 	}
 	return last.After + last.Lines, err
-}
-
-// lastProved returns the last batch of a log that has a receipt.
-func lastProved(file io.Reader) (none record.Batch, _ error) {
-	r, err := record.NewBatchReader(file)
-	if err != nil {
-		return none, err
-	}
-	for err == nil {
-		_, err = r.Next()
-	}
-	if damage, _ := errors.AsType[*record.DamageError](err); !errors.Is(err, io.EOF) && (damage == nil || !damage.Cut) {
-		return none, err
-	}
-	if r.Format() != record.Log || r.Receipt() == nil {
-		return none, fmt.Errorf("%w that is a line with a receipt: give the receipt file of a log that is partly proved", ErrNoItem)
-	}
-	return record.ParseBatch(r.Receipt().Transaction.Data)
 }

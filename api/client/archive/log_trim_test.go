@@ -9,10 +9,11 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client/archive"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/records/logtest"
 )
 
 func TestTrimKeepsTheProvedLinesAndReceiptsFurtherDown(t *testing.T) {
-	n := newNotary("a", 1)
+	n := logtest.NewNotary("a", 1)
 	var file, trimmed bytes.Buffer
 	w := record.NewBatchWriter(&file, record.Log, n.Address())
 	line := func(text string) *record.Leaf { return &record.Leaf{Line: []byte(text), Unended: text == "tw"} }
@@ -23,18 +24,18 @@ func TestTrimKeepsTheProvedLinesAndReceiptsFurtherDown(t *testing.T) {
 	first := seal(errors.Join(w.Add(line("one")), w.Add(line("tw"))))
 	second := seal(errors.Join(w.AddAgain(line("two")), w.Add(line("three"))))
 	seal(errors.Join(w.Add(line("four")), w.Flush()))
-	dir := write(t, t.TempDir(), map[string]string{"none": file.String(), "log": "one\ntwo\nthree\n"})
+	dir := logtest.Write(t, t.TempDir(), map[string]string{"none": file.String(), "log": "one\ntwo\nthree\n"})
 	_, err := archive.Trim(t.Context(), io.Discard, filepath.Join(dir, "none"))
 	wantError(t, err, archive.ErrNoItem)
 
 	for _, batch := range []string{first, second} {
 		wantError(t, errors.Join(w.AddReceipt(must(n.RecordOnce(t.Context(), batch))), w.Add(line("later")), w.Flush()), nil)
 	}
-	write(t, dir, map[string]string{"r": file.String() + `{"check":"cut`})
+	logtest.Write(t, dir, map[string]string{"r": file.String() + `{"check":"cut`})
 	if lines := must(archive.Trim(t.Context(), &trimmed, filepath.Join(dir, "r"))); lines != 3 {
 		t.Errorf("want 3 lines, got %d", lines)
 	}
-	write(t, dir, map[string]string{"trimmed": trimmed.String()})
-	want(t, verify(t, filepath.Join(dir, "r"), ""), "NOT PROVED YET")
-	want(t, verify(t, filepath.Join(dir, "trimmed"), filepath.Join(dir, "log")), "VALID")
+	logtest.Write(t, dir, map[string]string{"trimmed": trimmed.String()})
+	want(t, logtest.Verify(t, filepath.Join(dir, "r"), ""), "NOT PROVED YET")
+	want(t, logtest.Verify(t, filepath.Join(dir, "trimmed"), filepath.Join(dir, "log")), "VALID")
 }

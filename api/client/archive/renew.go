@@ -5,65 +5,17 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/lp2pnode/lp2pnode/api/client/internal/batchfile"
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
 // A recovery may give up final blocks, so the receipt in a file counts only while the node has its
 // blocks. A new receipt is appended, and verifiers use the last one of a batch (protocol §9.2).
 
-// renewer is a Sender that can ask its node about a receipt. A *client.Sender and the Sender of package job are.
-type renewer interface {
-	RenewReceipt(ctx context.Context, held *chain.Receipt) (*chain.Receipt, error)
-}
-
-// prove records the batch of an archive unless the chain has it, and leaves the file with a receipt
-// that is valid at the node.
-func (f *file) prove(ctx context.Context, s Sender) error {
-	var r *chain.Receipt
-	var err error
-	if f.Receipt == nil {
-		r, err = s.RecordOnce(ctx, f.waiting[0].String())
-	} else {
-		r, err = recordAgain(ctx, s, f.Receipt)
-	}
-	if err != nil || r == f.Receipt {
-		return err
-	}
-	return f.appendReceipt(r)
-}
-
-func (f *file) appendReceipt(r *chain.Receipt) error {
-	if err := f.addReceipt(r); err != nil {
-		return err
-	}
-	return f.sync()
-}
-
-// recordAgain makes sure that the chain has the batch of a receipt, and its name. It returns held itself
-// if that is still valid at the node, and otherwise a new receipt.
-func recordAgain(ctx context.Context, s Sender, held *chain.Receipt) (*chain.Receipt, error) {
-	current, err := s.RecordOnce(ctx, held.Transaction.Data)
-	if err != nil || current.Header.Hash != held.Header.Hash {
-		return current, err
-	}
-	node, canAsk := s.(renewer)
-	if !canAsk && current.Tip.Hash == held.Tip.Hash {
-		return held, nil
-	}
-	if !canAsk {
-		return current, nil
-	}
-	renewed, err := node.RenewReceipt(ctx, held)
-	if err == nil && renewed == nil {
-		return current, nil
-	}
-	return renewed, err
-}
-
 // versionRenewal gives new receipts to the versions of a folder whose blocks the chain has given up. The
 // older versions matter too, because the proof of an unchanged file comes from the first one that has it.
 type versionRenewal struct {
-	sender Sender
+	sender batchfile.Chain
 	warn   func(error)
 }
 
@@ -75,9 +27,8 @@ type staleVersion struct {
 
 // renewVersions renews the versions from the oldest one on, so a repeated call finds those that are
 // left. newest has been read to its end.
-func renewVersions(ctx context.Context, s Sender, rules *chain.Rules, folder string, newest *oldVersion, warn func(error)) error {
-	node, canAsk := s.(renewer)
-	if !canAsk || newest.path == "" {
+func renewVersions(ctx context.Context, s batchfile.Chain, rules *chain.Rules, folder string, newest *oldVersion, warn func(error)) error {
+	if s.Renew == nil || newest.path == "" {
 		return nil
 	}
 	paths, err := versionFiles(folder)
@@ -100,7 +51,7 @@ func renewVersions(ctx context.Context, s Sender, rules *chain.Rules, folder str
 		if v.receipt == nil {
 			continue
 		}
-		renewed, err := node.RenewReceipt(ctx, v.receipt)
+		renewed, err := s.Renew(ctx, v.receipt)
 		if err != nil {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
+	"github.com/lp2pnode/lp2pnode/api/client/internal/batchfile"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
@@ -38,7 +39,8 @@ type Version struct {
 // a file of that version cannot be read now, nothing is recorded, because it would lose its date.
 //
 // If the newest receipt file has the state of the directory, there is a Version also with an error.
-func RecordVersion(ctx context.Context, s Sender, dir, folder string, o Options, changed func(record.Difference)) (*Version, error) {
+func RecordVersion(ctx context.Context, sender Sender, dir, folder string, o Options, changed func(record.Difference)) (*Version, error) {
+	s := batchfile.NewChain(sender)
 	o = o.withDefaults()
 	rules, err := s.Rules(ctx)
 	if err != nil {
@@ -57,8 +59,7 @@ func RecordVersion(ctx context.Context, s Sender, dir, folder string, o Options,
 		return nil, err
 	}
 	defer next.Discard()
-	m := &versionMerge{files: files, next: newFile(next), progress: o.Progress, report: changed}
-	m.next.to = record.NewBatchWriter(m.next, record.Archive, s.Address())
+	m := &versionMerge{files: files, next: batchfile.Begin(next, record.Archive, s.Address()), progress: o.Progress, report: changed}
 	if m.old, err = openNewest(ctx, folder); err != nil {
 		return nil, err
 	}
@@ -112,7 +113,7 @@ func prepareFolder(folder string, files *tree) error {
 }
 
 // conclude finishes the version before, and then records the new one if there is any.
-func (m *versionMerge) conclude(ctx context.Context, s Sender, folder string) (*Version, error) {
+func (m *versionMerge) conclude(ctx context.Context, s batchfile.Chain, folder string) (*Version, error) {
 	old := m.old
 	m.Earlier, m.File = old.path, old.path
 	own := old.from == s.Address() // another key may be stolen, and only itself can finish or name its version
@@ -130,27 +131,27 @@ func (m *versionMerge) conclude(ctx context.Context, s Sender, folder string) (*
 		return &m.Version, nil
 	}
 	m.File, m.Receipt = versionAfter(folder, old.path), nil
-	if _, err := m.next.seal(); err != nil {
+	if _, err := m.next.Seal(); err != nil {
 		return nil, err
 	}
-	if err := errors.Join(m.next.flush(), safefile.Check(m.File)); err != nil {
+	if err := errors.Join(m.next.Flush(), safefile.Check(m.File)); err != nil {
 		return nil, err
 	}
 	if err := m.next.Publish(m.File); err != nil {
 		return nil, err
 	}
-	err := m.next.prove(ctx, s)
+	err := m.next.Prove(ctx, s)
 	m.Receipt = m.next.Receipt
 	return &m.Version, err
 }
 
 // finish gets the receipt that an interrupted call has not written.
-func (o *oldVersion) finish(ctx context.Context, s Sender) error {
-	f := newFile(o.locked)
-	if err := f.load(ctx, record.Archive, s.Address(), nil); err != nil {
+func (o *oldVersion) finish(ctx context.Context, s batchfile.Chain) error {
+	f := batchfile.NewFile(o.locked)
+	if err := f.Load(ctx, record.Archive, s.Address(), nil); err != nil {
 		return err
 	}
-	if err := f.prove(ctx, s); err != nil {
+	if err := f.Prove(ctx, s); err != nil {
 		return fmt.Errorf("cannot finish %s: %w", o.path, err)
 	}
 	o.receipt = f.Receipt
@@ -158,8 +159,8 @@ func (o *oldVersion) finish(ctx context.Context, s Sender) error {
 }
 
 // confirm records the version again if the chain has lost it, and keeps its receipt valid at the node.
-func (o *oldVersion) confirm(ctx context.Context, s Sender) error {
-	r, err := recordAgain(ctx, s, o.receipt)
+func (o *oldVersion) confirm(ctx context.Context, s batchfile.Chain) error {
+	r, err := batchfile.RecordAgain(ctx, s, o.receipt)
 	if err != nil || r == o.receipt {
 		return err
 	}
@@ -167,10 +168,10 @@ func (o *oldVersion) confirm(ctx context.Context, s Sender) error {
 }
 
 func (o *oldVersion) appendReceipt(ctx context.Context, r *chain.Receipt) error {
-	f := newFile(o.locked)
-	if err := f.load(ctx, record.Archive, o.from, nil); err != nil {
+	f := batchfile.NewFile(o.locked)
+	if err := f.Load(ctx, record.Archive, o.from, nil); err != nil {
 		return err
 	}
 	o.receipt = r
-	return f.appendReceipt(r)
+	return f.AppendReceipt(r)
 }

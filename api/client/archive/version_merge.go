@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/lp2pnode/lp2pnode/api/client/internal/batchfile"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
@@ -50,10 +51,10 @@ func openVersion(ctx context.Context, path string) (_ *oldVersion, err error) {
 	if o.locked, err = safefile.LockExisting(o.path); err != nil {
 		return nil, err
 	}
-	if o.reader, err = record.NewBatchReader(fromStart(ctx, o.locked)); err != nil {
+	if o.reader, err = record.NewBatchReader(batchfile.FromStart(ctx, o.locked)); err != nil {
 		err = o.explain(err)
 	} else if o.from = o.reader.From(); o.reader.Format() != record.Archive {
-		err = existsf(o.path, "records a log: move it out of the folder")
+		err = batchfile.Existsf(o.path, "records a log: move it out of the folder")
 	} else {
 		err = o.advance()
 	}
@@ -72,7 +73,7 @@ func (o *oldVersion) close() {
 
 // checkChain returns an error if the version is of another chain.
 func (o *oldVersion) checkChain(rules *chain.Rules) error {
-	return (&file{Locked: o.locked, Result: Result{Receipt: o.receipt}}).checkChain(rules)
+	return (&batchfile.File{Locked: o.locked, Result: batchfile.Result{Receipt: o.receipt}}).CheckChain(rules)
 }
 
 func (o *oldVersion) advance() (err error) {
@@ -84,7 +85,7 @@ func (o *oldVersion) advance() (err error) {
 	if damage, ok := errors.AsType[*record.DamageError](err); ok && damage.Cut && sealed {
 		return nil
 	} else if err == nil && !sealed {
-		return existsf(o.path, "is cut off before its batch: get a whole copy, or move it out of the folder")
+		return batchfile.Existsf(o.path, "is cut off before its batch: get a whole copy, or move it out of the folder")
 	}
 	return o.explain(err)
 }
@@ -101,7 +102,7 @@ type versionMerge struct {
 	Version
 	files    *tree
 	old      *oldVersion
-	next     *file
+	next     *batchfile.File
 	progress func(uint64)
 	report   func(record.Difference) // or nil
 	differs  bool                    // from the version before, if only in a gap
@@ -148,7 +149,7 @@ func (m *versionMerge) take(l *record.Leaf, e record.Entry) error {
 	var err error
 	switch {
 	case old != nil && old.Path == l.Path && old.SHA256 == l.SHA256 && old.Size == l.Size:
-		err = m.next.write(func() error { return m.next.to.Add(old) })
+		err = m.next.AddSalted(old)
 	case old != nil && l.IsGap() && (!old.IsGap() || old.Path != l.Path):
 		return fmt.Errorf("nothing is recorded, because %s cannot be read and would lose its date: %w (make it readable, or name it in %s)",
 			filepath.Join(m.files.dir.Name(), e.Path), e.Err, record.IgnoreName)
@@ -171,7 +172,7 @@ func (m *versionMerge) add(l, old *record.Leaf) error {
 		m.note(record.Changed, l.Path, &m.Changed)
 	}
 	m.New = m.Added + m.Changed
-	return m.next.add(l)
+	return m.next.Add(l)
 }
 
 func (m *versionMerge) note(change record.Change, path string, count *uint64) {

@@ -16,6 +16,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client/archive"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/internal/records/logtest"
 )
 
 // night records a version, and returns it with its changes.
@@ -52,7 +53,7 @@ func changesBetween(before, after map[string]string) (changes []string) {
 }
 
 func TestThirtyNightsVerifyAndKeepFirstDates(t *testing.T) {
-	random, n := rand.New(rand.NewPCG(39, 3)), newNotary("a", 1)
+	random, n := rand.New(rand.NewPCG(39, 3)), logtest.NewNotary("a", 1)
 	dir, folder := t.TempDir(), filepath.Join(t.TempDir(), "receipts")
 	state, since := map[string]string{"fixed": "0"}, map[string]*archive.Version{}
 	states, recorded := map[string]map[string]string{}, map[string]string{}
@@ -64,7 +65,7 @@ func TestThirtyNightsVerifyAndKeepFirstDates(t *testing.T) {
 				_ = os.Remove(filepath.Join(dir, path)) // it may not exist
 			}
 		}
-		v, changes, err := night(t, n, write(t, dir, state), folder)
+		v, changes, err := night(t, n, logtest.Write(t, dir, state), folder)
 		wantError(t, err, nil)
 		expected := changesBetween(recorded, state)
 		want(t, v.File == v.Earlier, len(expected) == 0)
@@ -83,46 +84,46 @@ func TestThirtyNightsVerifyAndKeepFirstDates(t *testing.T) {
 	want(t, len(must(os.ReadDir(folder))), len(states))
 	want(t, len(states) > 15 && len(states) < 30 && len(since) > len(state), true)
 	for file, files := range states {
-		want(t, verify(t, file, write(t, t.TempDir(), files)), "VALID")
-		want(t, verify(t, file, dir) == "VALID", maps.Equal(files, state))
+		want(t, logtest.Verify(t, file, logtest.Write(t, t.TempDir(), files)), "VALID")
+		want(t, logtest.Verify(t, file, dir) == "VALID", maps.Equal(files, state))
 	}
-	want(t, verify(t, folder, dir), "VALID")
+	want(t, logtest.Verify(t, folder, dir), "VALID")
 	for path, v := range since { // also those that were deleted
 		want(t, must(archive.FirstVersion(t.Context(), folder, path, nil)), v.File)
 		proof := must(archive.Extract(t.Context(), folder, path))
 		want(t, bytes.Contains(proof, v.Receipt.Canonical()), true)
-		files := write(t, t.TempDir(), map[string]string{"proof": string(proof), path: states[v.File][path]})
-		want(t, verify(t, filepath.Join(files, "proof"), filepath.Join(files, path)), "VALID")
+		files := logtest.Write(t, t.TempDir(), map[string]string{"proof": string(proof), path: states[v.File][path]})
+		want(t, logtest.Verify(t, filepath.Join(files, "proof"), filepath.Join(files, path)), "VALID")
 	}
 }
 
 func TestInterruptedNightIsFinishedFirst(t *testing.T) {
-	dir, folder, n := write(t, t.TempDir(), map[string]string{"a": "1"}), t.TempDir(), newNotary("a", 1)
-	n.away.Store(true)
+	dir, folder, n := logtest.Write(t, t.TempDir(), map[string]string{"a": "1"}), t.TempDir(), logtest.NewNotary("a", 1)
+	n.Away.Store(true)
 	first, _, err := night(t, n, dir, folder)
 	wantError(t, err, client.ErrUndecided)
-	want(t, verify(t, folder, dir), "NOT PROVED YET")
-	_, _, err = night(t, n, write(t, dir, map[string]string{"b": "2"}), folder)
+	want(t, logtest.Verify(t, folder, dir), "NOT PROVED YET")
+	_, _, err = night(t, n, logtest.Write(t, dir, map[string]string{"b": "2"}), folder)
 	wantError(t, err, client.ErrUndecided)
-	write(t, folder, map[string]string{"next.lp2p-partial": "of a killed call", filepath.Base(first.File): string(must(os.ReadFile(first.File))) + `{"finality":`})
-	n.away.Store(false)
+	logtest.Write(t, folder, map[string]string{"next.lp2p-partial": "of a killed call", filepath.Base(first.File): string(must(os.ReadFile(first.File))) + `{"finality":`})
+	n.Away.Store(false)
 	second := mustNight(t, n, dir, folder)
-	want(t, fmt.Sprint(len(n.records), len(must(os.ReadDir(folder))), second.Added), "2 2 1")
-	want(t, verify(t, first.File, filepath.Join(dir, "a")), "VALID")
-	renewed := mustNight(t, newNotary("a", 2), dir, folder) // the old key may be stolen
+	want(t, fmt.Sprint(len(n.Records), len(must(os.ReadDir(folder))), second.Added), "2 2 1")
+	want(t, logtest.Verify(t, first.File, filepath.Join(dir, "a")), "VALID")
+	renewed := mustNight(t, logtest.NewNotary("a", 2), dir, folder) // the old key may be stolen
 	want(t, fmt.Sprint(renewed.Earlier == second.File, renewed.File == second.File, renewed.New), "true false 0")
-	_, _, err = night(t, newNotary("b", 1), dir, folder)
+	_, _, err = night(t, logtest.NewNotary("b", 1), dir, folder)
 	wantError(t, err, archive.ErrExists)
-	write(t, dir, map[string]string{"c": "3"})
-	mustNight(t, newNotary("a", 2), dir, folder)
+	logtest.Write(t, dir, map[string]string{"c": "3"})
+	mustNight(t, logtest.NewNotary("a", 2), dir, folder)
 	want(t, must(archive.FirstVersion(t.Context(), folder, "a", nil)), first.File)
 }
 
 func TestFolderIsErasedWholeAndSurvivesDamage(t *testing.T) {
-	dir, folder, n := write(t, t.TempDir(), map[string]string{"kept": "1"}), t.TempDir(), newNotary("a", 1)
+	dir, folder, n := logtest.Write(t, t.TempDir(), map[string]string{"kept": "1"}), t.TempDir(), logtest.NewNotary("a", 1)
 	var files []string
 	for i := range 5 {
-		files = append(files, mustNight(t, n, write(t, dir, map[string]string{"secret": fmt.Sprint(i)}), folder).File)
+		files = append(files, mustNight(t, n, logtest.Write(t, dir, map[string]string{"secret": fmt.Sprint(i)}), folder).File)
 	}
 	mentions := func() (n int) {
 		for _, e := range must(os.ReadDir(folder)) {
@@ -139,55 +140,55 @@ func TestFolderIsErasedWholeAndSurvivesDamage(t *testing.T) {
 	var skipped []error
 	want(t, must(archive.FirstVersion(t.Context(), folder, "kept", func(err error) { skipped = append(skipped, err) })), files[0])
 	want(t, len(skipped), 1)
-	write(t, folder, map[string]string{"next.lp2p-partial": "secret"})
+	logtest.Write(t, folder, map[string]string{"next.lp2p-partial": "secret"})
 	want(t, strings.Contains(fmt.Sprint(archive.Erase(t.Context(), folder, "secret")), files[2]+" is damaged"), true)
 	want(t, mentions(), 1)
 	wantError(t, os.Remove(filepath.Join(dir, "secret")), nil)
 	want(t, mustNight(t, n, dir, folder).File, files[4])
-	want(t, verify(t, files[0], dir), "VALID")
+	want(t, logtest.Verify(t, files[0], dir), "VALID")
 	damage(files[4])
 	_, _, err := night(t, n, dir, folder)
-	want(t, strings.Contains(fmt.Sprint(err), "move it out of the folder") && len(n.records) == 5, true)
+	want(t, strings.Contains(fmt.Sprint(err), "move it out of the folder") && len(n.Records) == 5, true)
 }
 
 func TestPatternsLeaveOutFilesAndTheFolderOfReceipts(t *testing.T) {
-	dir, n := write(t, t.TempDir(), map[string]string{"a": "1", "sub/.DS_Store": "x"}), newNotary("a", 1)
+	dir, n := logtest.Write(t, t.TempDir(), map[string]string{"a": "1", "sub/.DS_Store": "x"}), logtest.NewNotary("a", 1)
 	folder, old := filepath.Join(dir, "sub", "receipts"), filepath.Join(t.TempDir(), "old")
 	must(archive.Record(t.Context(), n, dir, old, archive.Options{}))
 	for _, wrong := range []string{folder, dir, old, filepath.Join(old+"x", "y")} {
 		_, _, err := night(t, n, dir, wrong)
 		wantError(t, err, archive.ErrFolder)
 	}
-	_, _, err := night(t, n, write(t, dir, map[string]string{".lp2pignore": "!a"}), folder)
+	_, _, err := night(t, n, logtest.Write(t, dir, map[string]string{".lp2pignore": "!a"}), folder)
 	wantError(t, err, archive.ErrPatterns)
-	first := mustNight(t, n, write(t, dir, map[string]string{".lp2pignore": ".*\n/sub/receipts/\n"}), folder)
+	first := mustNight(t, n, logtest.Write(t, dir, map[string]string{".lp2pignore": ".*\n/sub/receipts/\n"}), folder)
 	want(t, first.Items, 2)
-	want(t, mustNight(t, n, write(t, dir, map[string]string{"sub/.DS_Store": "y"}), folder).File, first.File)
-	want(t, verify(t, folder, dir), "VALID")
-	proof := write(t, t.TempDir(), map[string]string{"p": string(must(archive.Extract(t.Context(), old, "sub/.DS_Store")))})
-	want(t, verify(t, filepath.Join(proof, "p"), dir), "NOT VALID, changed sub/.DS_Store") // patterns are only for whole archives
-	want(t, verify(t, folder, write(t, dir, map[string]string{".lp2pignore": ".*\n/sub\nforged", "forged": ""})), "NOT VALID, changed .lp2pignore")
+	want(t, mustNight(t, n, logtest.Write(t, dir, map[string]string{"sub/.DS_Store": "y"}), folder).File, first.File)
+	want(t, logtest.Verify(t, folder, dir), "VALID")
+	proof := logtest.Write(t, t.TempDir(), map[string]string{"p": string(must(archive.Extract(t.Context(), old, "sub/.DS_Store")))})
+	want(t, logtest.Verify(t, filepath.Join(proof, "p"), dir), "NOT VALID, changed sub/.DS_Store") // patterns are only for whole archives
+	want(t, logtest.Verify(t, folder, logtest.Write(t, dir, map[string]string{".lp2pignore": ".*\n/sub\nforged", "forged": ""})), "NOT VALID, changed .lp2pignore")
 }
 
 func TestDirectoryBelowTheLimitOfDepthIsLeftOut(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	deep := strings.Repeat("d/", 1001)
-	dir, out, n := write(t, t.TempDir(), map[string]string{"a": "1", "locked": "2", "z": "3"}), t.TempDir(), newNotary("a", 1)
+	dir, out, n := logtest.Write(t, t.TempDir(), map[string]string{"a": "1", "locked": "2", "z": "3"}), t.TempDir(), logtest.NewNotary("a", 1)
 	folder := filepath.Join(out, "f")
 	mustNight(t, n, dir, folder)
-	write(t, dir, map[string]string{deep + "x": "", deep[2:] + "y": ""})
+	logtest.Write(t, dir, map[string]string{deep + "x": "", deep[2:] + "y": ""})
 	v, _, err := night(t, n, dir, folder)
 	wantError(t, err, archive.ErrIncomplete)
 	want(t, fmt.Sprint(v.Items, v.Added), "4 1")
-	want(t, verify(t, folder, dir), "NOT PROVED YET, left_out "+deep+"x")
+	want(t, logtest.Verify(t, folder, dir), "NOT PROVED YET, left_out "+deep+"x")
 	v, _, err = night(t, n, dir, folder)
 	want(t, errors.Is(err, archive.ErrIncomplete) && v.File == v.Earlier, true)
 	wantError(t, os.Rename(filepath.Join(dir, "d"), filepath.Join(out, "d")), nil)
-	want(t, verify(t, folder, dir), "NOT VALID, missing "+deep[2:]+"y")
+	want(t, logtest.Verify(t, folder, dir), "NOT VALID, missing "+deep[2:]+"y")
 }
 
 func TestFileThatRecordCouldNotReadIsNoForgery(t *testing.T) {
-	dir, out, n := write(t, t.TempDir(), map[string]string{"a": "1", "locked": "2", "z": "3"}), t.TempDir(), newNotary("a", 1)
+	dir, out, n := logtest.Write(t, t.TempDir(), map[string]string{"a": "1", "locked": "2", "z": "3"}), t.TempDir(), logtest.NewNotary("a", 1)
 	receipt, folder, locked := filepath.Join(out, "r"), filepath.Join(out, "f"), filepath.Join(dir, "locked")
 	mustNight(t, n, dir, folder)
 	wantError(t, os.Chmod(locked, 0), nil)
@@ -200,9 +201,9 @@ func TestFileThatRecordCouldNotReadIsNoForgery(t *testing.T) {
 		result, err := archive.Record(t.Context(), n, dir, receipt, archive.Options{})
 		want(t, errors.Is(err, archive.ErrIncomplete) && result.Items == 2, true)
 	}
-	want(t, verify(t, receipt, dir), "NOT PROVED YET, unreadable locked")
+	want(t, logtest.Verify(t, receipt, dir), "NOT PROVED YET, unreadable locked")
 	wantError(t, os.Chmod(locked, 0o600), nil)
-	want(t, verify(t, receipt, dir), "NOT PROVED YET, left_out locked")
+	want(t, logtest.Verify(t, receipt, dir), "NOT PROVED YET, left_out locked")
 	wantError(t, os.Remove(locked), nil)
-	want(t, verify(t, receipt, dir), "VALID")
+	want(t, logtest.Verify(t, receipt, dir), "VALID")
 }

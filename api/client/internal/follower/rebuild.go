@@ -1,0 +1,181 @@
+package follower
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/api/client/internal/batchfile"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
+)
+
+// openCatalog takes the known files from the state. It reports whether the state has any.
+func (w *follower) openCatalog() (known bool) {
+	c := &catalog{
+		logFile: w.logFile, receiptFile: resolveDir(w.receiptFile), warn: w.warn, save: w.saveFiles,
+		contents: map[stamp]content{}, damaged: map[string]sighting{},
+	}
+	known = json.Unmarshal(w.series.current().Files, &c.knownFiles) == nil && !slices.Contains(c.Entries, nil)
+	if !known {
+		c.knownFiles = knownFiles{}
+	}
+	c.names = c.Names
+	if log, _ := filepath.Abs(w.logFile); c.names.Log != log { // the files were moved, and are known by their content
+		c.names = naming{Log: log, Paths: remember([]string{resolveDir(log)}, targetOf(log)), Shapes: c.names.Shapes, Glob: c.names.Glob}
+		c.Names = c.names
+	}
+	if c.names.Glob = ""; w.RotatedFiles != "" {
+		c.names.Glob = resolveGlob(w.RotatedFiles)
+	}
+	for _, e := range c.Entries {
+		e.seen = time.Now()
+	}
+	w.catalog = c
+	return known
+}
+
+// rebuildCatalog finds out which files are recorded, without a state that says so. At the first start,
+// that leaves out all rotated files. present is the receipt file, or nil if that is damaged.
+func (w *follower) rebuildCatalog(ctx context.Context, present *batchfile.File) error {
+	c, written := w.catalog, modTime(w.receiptFile)
+	c.Names, c.Since, c.save = c.names, written.UnixNano(), func() error { return nil } // only the result is saved
+	defer func() { c.save = w.saveFiles }()
+	dated, err := datedFiles(w.receiptFile)
+	if err != nil {
+		return err
+	}
+	hasLines := present != nil && present.Snapshot().Items > 0
+	c.locating = true
+	for err = c.scan(ctx); err == nil && c.unsettled; err = c.scan(ctx) {
+		_ = sleep(ctx, batchfile.Pause) // the scan returns the error
+	}
+	if err != nil {
+		return err
+	}
+	last := w.pairWithDated(ctx, dated)
+	if len(dated) > 0 && !hasLines {
+		written = modTime(dated[len(dated)-1])
+	}
+	waits := func(_ int, e *entry) bool { return e.Stamp.Modified > written.UnixNano() }
+	if at := slices.Index(c.Entries, last); at >= 0 {
+		waits = func(i int, _ *entry) bool { return i > at }
+	}
+	if hasLines {
+		if log, _ := c.find(0, func(log *batchfile.Source) int64 { // the follower repeats the search, and reports its errors
+			n, _ := recordedBytes(ctx, present.Reader(ctx), present.Snapshot().Items, log)
+			return n
+		}); log != nil {
+			_ = log.Close() // it was only read
+			if at := slices.Index(c.Entries, c.ownEntry); at >= 0 || os.SameFile(c.own, c.files.live) {
+				waits = func(i int, _ *entry) bool { return at >= 0 && i >= at }
+			}
+		}
+	}
+	isFirst := len(dated) == 0 && present != nil && !hasLines
+	for i, e := range c.Entries {
+		if e.Waiting && !waits(i, e) {
+			if e.Waiting = false; !isFirst {
+				w.warn(fmt.Errorf("no receipt file has the lines of %s, which is older than the present log: if you need them, record it with a receipt file of its own", e.Path))
+			}
+		}
+	}
+	c.own, c.ownEntry, c.locating, c.Similar = nil, nil, false, c.similarFiles()
+	return batchfile.CauseOr(ctx, w.noteRebuilt(ctx, last))
+}
+
+// noteRebuilt saves the catalog. If the entry of the last dated receipt file was found, its log was rotated.
+func (w *follower) noteRebuilt(ctx context.Context, last *entry) error {
+	var batch record.Batch
+	if last != nil {
+		if f, err := os.Open(filepath.Join(filepath.Dir(w.receiptFile), last.Receipts)); err == nil {
+			batch, _ = batchfile.LastProved(batchfile.FromStart(ctx, f)) // without a batch, the next log begins as restarted
+			_ = f.Close()                                                // it was only read
+		}
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return w.series.update(func(state *seriesState) {
+		if state.Files = w.files(); state.Ended != nil && !state.Ended.Lost && state.Ended.Last == (chain.Hash{}) && batch.Lines > 0 {
+			state.Ended.Last = loglink.HashOf(batch.String())
+		}
+	})
+}
+
+// pairWithDated marks the entries that dated receipt files have recorded. It returns that of the last one, or nil.
+func (w *follower) pairWithDated(ctx context.Context, dated []string) (last *entry) {
+	c, byFirstLine := w.catalog, map[string][]*entry{}
+	for _, e := range slices.Backward(c.Entries) {
+		if log := c.open(e); log != nil {
+			if l, err := record.NewLineReader(log.From(0)).Next(); err == nil {
+				byFirstLine[string(l.Line)] = append(byFirstLine[string(l.Line)], e)
+			}
+			_ = log.Close() // it was only read
+		}
+	}
+	for i, path := range slices.Backward(dated) {
+		var grown *entry
+		paired := slices.ContainsFunc(byFirstLine[string(batchfile.FirstLine(path))], func(e *entry) bool {
+			has, hasMore := c.compare(ctx, e, path)
+			if has && !hasMore {
+				e.Waiting, e.Receipts = false, filepath.Base(path)
+			} else if has {
+				grown = e
+			}
+			return has && !hasMore
+		})
+		if !paired && grown != nil {
+			grown.Waiting, grown.Receipts, grown.Late = false, filepath.Base(path), true
+		}
+		if i == len(dated)-1 {
+			last = c.lastRecorded()
+		}
+	}
+	return last
+}
+
+// open returns the file of an entry that waits, or nil.
+func (c *catalog) open(e *entry) *batchfile.Source {
+	f, exists := c.fileOf(e)
+	if !exists || !e.Waiting {
+		return nil
+	}
+	log, _ := openListed(f)
+	return log
+}
+
+// compare reports whether the file of an entry that waits begins with the lines of a receipt file, and
+// whether it has more.
+func (c *catalog) compare(ctx context.Context, e *entry, receiptFile string) (has, hasMore bool) {
+	log := c.open(e)
+	if log == nil {
+		return false, false
+	}
+	defer log.Close()
+	f, err := os.Open(receiptFile)
+	if err != nil {
+		return false, false
+	}
+	defer f.Close()
+	m := &batchfile.Matcher{Lines: record.NewLineReader(log.From(0))}
+	r, err := record.NewBatchReader(batchfile.FromStart(ctx, f))
+	for same := true; err == nil; {
+		var l *record.Leaf
+		if l, err = r.NextLine(); errors.Is(err, io.EOF) {
+			_, next := m.Lines.Next()
+			return m.Number > 0, !same || next == nil
+		} else if err == nil {
+			err = m.Visit(l)
+			same = m.Line != nil && (l.IsErased() || batchfile.SameLine(l, m.Line))
+		}
+	}
+	return false, false
+}

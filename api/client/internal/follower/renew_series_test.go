@@ -1,0 +1,35 @@
+package follower_test
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/lp2pnode/lp2pnode/api/client/internal/follower"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
+	"github.com/lp2pnode/lp2pnode/internal/records/logtest"
+)
+
+func TestInterruptedRenewalOfLinksGoesOn(t *testing.T) {
+	v, path := logtest.NewValidator(), filepath.Join(t.TempDir(), "links")
+	first := loglink.Start{First: chain.Hash{1}, Number: 1, Reason: loglink.First}
+	latest := loglink.Start{First: chain.Hash{3}, Number: 2, Previous: chain.Hash{2}, Reason: loglink.Rotated}
+	links := []string{first.String(), loglink.End{Last: latest.Previous}.String(), latest.String()}
+	add := func(link string) *chain.Receipt {
+		r := must(v.RecordOnce(t.Context(), link))
+		logtest.AppendTo(path, string(r.Canonical())+"\n")
+		return r
+	}
+	givenUp := map[chain.Hash]bool{}
+	for _, link := range links {
+		givenUp[add(link).Tip.Hash] = true
+	}
+	clear(v.Issued)
+	isLost := func(r *chain.Receipt) (bool, error) { return givenUp[r.Tip.Hash], nil }
+	countLost := func() int { return len(must(follower.LostLinks(path, v.Address(), latest, isLost))) }
+	for renewed, link := range links {
+		want(t, countLost(), len(links)-renewed)
+		add(link)
+	}
+	want(t, countLost(), 0)
+}

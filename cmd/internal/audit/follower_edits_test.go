@@ -1,0 +1,66 @@
+package audit_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/internal/records/logtest"
+)
+
+// logDay writes the line of a day, and leaves a follower the time to record it.
+func (d *disk) logDay() {
+	d.append(d.present(), fmt.Sprintln("day", len(d.files)))
+	logtest.Pass(10 * time.Second)
+}
+
+func TestAnEditedRotatedFileNeverPassesForTheNextLog(t *testing.T) {
+	logtest.WithoutSyncs(t)
+	for _, name := range []string{"logrotate", "Log4j with a counter", "lumberjack"} {
+		for _, stopped := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, "/stopped ", stopped), func(t *testing.T) {
+				dir, scheme, n := t.TempDir(), rotationNamed(name), logtest.NewNotary("a", 1)
+				synctest.Test(t, func(t *testing.T) {
+					d := newDisk(dir, scheme, "", 0)
+					reports := logtest.Following(t, dir, n)
+					for day := range 3 {
+						if d.logDay(); stopped && day == 2 {
+							reports()
+						}
+						scheme.rotate(d)
+					}
+					logtest.Pass(10 * time.Second)
+					edited := d.files[0].path
+					must(0, os.WriteFile(edited, []byte("forged\n"), 0o600))
+					if touch(edited); stopped {
+						reports = logtest.Following(t, dir, n)
+					}
+					logtest.WantPart(t, reports(), filepath.Base(edited), "begins as restarted")
+					want(t, logtest.SeriesOf(t, filepath.Join(dir, "r.jsonl")), "first rotated rotated lost")
+				})
+			})
+		}
+	}
+}
+
+func TestAnEditorsBackupIsNoRotation(t *testing.T) {
+	logtest.WithoutSyncs(t)
+	for _, row := range []struct{ backup, next, want string }{
+		{"app.log~", "one\n2\nthree\n", "first lost"},
+		{"app.log.bak", "two\nthree\nfour\n", "first lost"},
+		{"app.log.bak", "one\nfour\nfive\n", "first rotated"},
+		{"app.log.1", "one\ntwo\nthree\n", "first rotated"},
+	} {
+		dir := logtest.Write(t, t.TempDir(), map[string]string{"app.log": "one\ntwo\nthree\n"})
+		synctest.Test(t, func(t *testing.T) {
+			reports := logtest.Following(t, dir, logtest.NewNotary("a", 1))
+			must(0, os.Rename(filepath.Join(dir, "app.log"), filepath.Join(dir, row.backup)))
+			logtest.AppendTo(filepath.Join(dir, "app.log"), row.next)
+			reports()
+			want(t, logtest.SeriesOf(t, filepath.Join(dir, "r.jsonl")), row.want)
+		})
+	}
+}

@@ -1,0 +1,255 @@
+package audit_test
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/klauspost/compress/zstd"
+	"github.com/ulikunitz/xz"
+
+	"github.com/lp2pnode/lp2pnode/internal/records/logtest"
+)
+
+// compressions has the suffix of each format that verify reads.
+var compressions = []string{"", ".gz", ".xz", ".zst", ".bz2"}
+
+func compress(suffix, text string) string {
+	var out bytes.Buffer
+	var w io.WriteCloser
+	switch suffix {
+	case ".gz":
+		return logtest.Zipped(text)
+	case ".bz2": // Go can only read it
+		bzip2 := exec.Command("bzip2", "-1")
+		bzip2.Stdin = strings.NewReader(text)
+		return string(must(bzip2.Output()))
+	case ".xz":
+		w = must(xz.WriterConfig{DictCap: 4096}.NewWriter(&out))
+	case ".zst":
+		w = must(zstd.NewWriter(&out, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(zstd.MinWindowSize)))
+	default:
+		return text
+	}
+	must(io.WriteString(w, text))
+	must(0, w.Close())
+	return out.String()
+}
+
+// logFile is one file of a log, under all the names that it gets.
+type logFile struct {
+	path, text string // path is "" once the file is removed
+	names      []string
+	unrecorded bool // the sweep has found no receipt file for it
+}
+
+// disk has the files of a log, and gives them the virtual time.
+type disk struct {
+	dir     string
+	log     string // the path that is followed
+	suffix  string // of the compression, or ""
+	padding int    // zeros that the program writes in advance
+	files   []*logFile
+}
+
+func (d *disk) present() *logFile { return d.files[len(d.files)-1] }
+
+// rotated returns the other files that are left, the oldest first.
+func (d *disk) rotated() []*logFile {
+	return slices.DeleteFunc(slices.Clone(d.files[:len(d.files)-1]), func(f *logFile) bool { return f.path == "" })
+}
+
+func touch(path string) { must(0, os.Chtimes(path, time.Now(), time.Now())) }
+
+func (d *disk) create(name string) {
+	path := filepath.Join(d.dir, name)
+	must(0, os.MkdirAll(filepath.Dir(path), 0o700))
+	must(0, os.WriteFile(path, make([]byte, d.padding), 0o600))
+	touch(path)
+	d.files = append(d.files, &logFile{path: path})
+}
+
+func (d *disk) append(f *logFile, text string) {
+	file := must(os.OpenFile(f.path, os.O_WRONLY, 0))
+	must(file.WriteAt([]byte(text), int64(len(f.text))))
+	must(0, file.Close())
+	touch(f.path)
+	f.text += text
+}
+
+func (f *logFile) compression() string {
+	if ext := filepath.Ext(f.path); slices.Contains(compressions, ext) {
+		return ext
+	}
+	return ""
+}
+
+func (d *disk) move(f *logFile, name string) {
+	path := filepath.Join(d.dir, name) + f.compression()
+	must(0, os.MkdirAll(filepath.Dir(path), 0o700))
+	must(0, os.Rename(f.path, path))
+	f.path, f.names = path, append(f.names, path)
+}
+
+// pack compresses a file in two steps, which takes some time.
+func (d *disk) pack(f *logFile, keepTime bool) {
+	if d.suffix == "" || f.compression() != "" {
+		return
+	}
+	path, modified, packed := f.path+d.suffix, must(os.Stat(f.path)).ModTime(), compress(d.suffix, f.text)
+	logtest.AppendTo(path, packed[:len(packed)/2])
+	logtest.Pass(300 * time.Millisecond)
+	logtest.AppendTo(path, packed[len(packed)/2:])
+	if touch(path); keepTime {
+		must(0, os.Chtimes(path, modified, modified))
+	}
+	must(0, os.Remove(f.path))
+	f.path, f.names = path, append(f.names, path)
+}
+
+func (d *disk) link(name string) {
+	must(0, os.Symlink(name, d.log+".new"))
+	must(0, os.Rename(d.log+".new", d.log))
+}
+
+// retain removes the oldest rotated files.
+func (d *disk) retain(count int) {
+	rotated := d.rotated()
+	for _, f := range rotated[:max(0, len(rotated)-count)] {
+		must(0, os.Remove(f.path))
+		f.path = ""
+	}
+}
+
+func (d *disk) day() time.Time { return time.Date(2026, 12, 28+len(d.files), 0, 0, 0, 0, time.UTC) }
+
+// shift gives each rotated file the next higher number, as logrotate does.
+func (d *disk) shift(format string) {
+	rotated := d.rotated()
+	for i, f := range rotated {
+		d.move(f, fmt.Sprintf(format, len(rotated)-i+1))
+	}
+}
+
+// replace renames the present file, begins a new one, and returns the old one.
+func (d *disk) replace(name string) *logFile {
+	old := d.present()
+	present := must(filepath.Rel(d.dir, old.path))
+	d.move(old, name)
+	d.create(present)
+	return old
+}
+
+// rotation is how a program or a tool rotates a log.
+type rotation struct {
+	name    string
+	target  string // of the link app.log, or ""
+	pattern string // that the user has to give
+	rotate  func(*disk)
+}
+
+var rotations = []rotation{
+	{name: "logrotate", rotate: func(d *disk) {
+		d.shift("app.log.%d")
+		d.pack(d.replace("app.log.1"), true)
+	}},
+	{name: "logrotate with delaycompress and dateext", rotate: func(d *disk) {
+		for _, f := range d.rotated() {
+			d.pack(f, true)
+		}
+		d.replace("app.log-" + d.day().Format("20060102"))
+	}},
+	{name: "logrotate with olddir", pattern: "old/app.log.*", rotate: func(d *disk) {
+		d.shift("old/app.log.%d")
+		d.pack(d.replace("old/app.log.1"), true)
+	}},
+	{name: "logrotate with copytruncate", rotate: func(d *disk) {
+		d.shift("app.log.%d")
+		old := d.present()
+		old.path += ".1"
+		old.names = append(old.names, old.path)
+		logtest.AppendTo(old.path, old.text)
+		touch(old.path)
+		logtest.Pass(300 * time.Millisecond)
+		d.create("app.log")
+		d.pack(old, true)
+	}},
+	{name: "Log4j with a counter", rotate: func(d *disk) {
+		rotated := d.rotated()
+		for i, f := range rotated {
+			d.move(f, fmt.Sprint("app.log.", i+1))
+		}
+		d.pack(d.replace(fmt.Sprint("app.log.", len(rotated)+1)), false)
+	}},
+	{name: "Log4j with the year last", rotate: func(d *disk) {
+		d.pack(d.replace("app-"+d.day().Format("01-02-2006")+"-1.log"), false)
+	}},
+	{name: "Logback in Spring Boot", rotate: func(d *disk) {
+		name := fmt.Sprint("app.log.2026-03-01.", 7+len(d.files))
+		if d.suffix == "" {
+			d.replace(name)
+			return
+		}
+		old := d.replace(name + "123456789.tmp")
+		temporary, packed := old.path, compress(d.suffix, old.text)
+		old.path = filepath.Join(d.dir, name+d.suffix)
+		old.names = append(old.names, old.path)
+		logtest.AppendTo(old.path, packed[:len(packed)/2])
+		logtest.Pass(4 * time.Second)
+		logtest.AppendTo(old.path, packed[len(packed)/2:])
+		touch(old.path)
+		must(0, os.Remove(temporary))
+	}},
+	{name: "lumberjack", rotate: func(d *disk) {
+		d.pack(d.replace("app-"+d.day().Format("2006-01-02T15-04-05.000")+".log"), false)
+	}},
+	{name: "the kubelet", target: "pods/0.log", rotate: func(d *disk) {
+		for _, f := range d.rotated() {
+			d.pack(f, false)
+		}
+		d.replace("pods/0.log." + d.day().Format("20060102-150405"))
+	}},
+	{name: "a link to the file of each day", target: "days/web1-2026-12-28.log", rotate: func(d *disk) {
+		old, name := d.present(), "days/web1-"+d.day().Format(time.DateOnly)+".log"
+		old.names = append(old.names, old.path)
+		logtest.AppendTo(filepath.Join(d.dir, strings.Replace(name, "web1", "web2", 1)), "unrelated\n")
+		d.create(name)
+		d.link(name)
+		d.pack(old, false)
+	}},
+	{name: "Log4j with a directory for each month", rotate: func(d *disk) {
+		d.pack(d.replace(d.day().Format("2006-01/app-01-02-2006")+"-1.log"), false)
+	}},
+	{name: "a falling counter after a dash", rotate: func(d *disk) {
+		d.shift("app-%d.log")
+		d.pack(d.replace("app-1.log"), false)
+	}},
+}
+
+func rotationNamed(name string) rotation {
+	return rotations[slices.IndexFunc(rotations, func(s rotation) bool { return s.name == name })]
+}
+
+// newDisk makes the empty present file of a scheme, and files of other logs.
+func newDisk(dir string, s rotation, suffix string, padding int) *disk {
+	d := &disk{dir: dir, log: filepath.Join(dir, "app.log"), suffix: suffix, padding: padding}
+	if s.target == "" {
+		d.create("app.log")
+	} else {
+		d.create(s.target)
+		d.link(s.target)
+	}
+	for _, name := range []string{"app-error.log", "app-error.log.1", "app2.log", "other.log"} {
+		logtest.AppendTo(filepath.Join(dir, name), header+"unrelated\n")
+		touch(filepath.Join(dir, name))
+	}
+	return d
+}
+
+const header = "time,level,message\n"

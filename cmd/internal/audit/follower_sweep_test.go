@@ -1,0 +1,275 @@
+package audit_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/api/client/archive"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/internal/records/logtest"
+)
+
+// followed is a follower whose log is rotated by a scheme, with stops, kills and outages of the node.
+type followed struct {
+	*rand.Rand
+	*logtest.Validator
+	*disk
+	t        *testing.T
+	scheme   rotation
+	receipts string // a directory
+	headers  bool   // each file begins with the same line
+	keep     int    // rotated files
+	before   int    // the files that were rotated before the first start
+	stop     func() // nil while no follower runs
+	watched  bool   // a follower ran during a rotation
+	events   []string
+
+	mu       sync.Mutex
+	warnings []string          // guarded by mu
+	dying    int               // the follower dies at that sync from now; guarded by mu
+	corpse   map[string][]byte // the files of a follower that is dead; guarded by mu
+}
+
+func (s *followed) receipt() string { return filepath.Join(s.receipts, "app.jsonl") }
+
+func (s *followed) RecordOnce(ctx context.Context, data string) (*chain.Receipt, error) {
+	s.mu.Lock()
+	dead := s.corpse != nil
+	s.mu.Unlock()
+	if dead {
+		return nil, client.ErrUndecided
+	}
+	r, err := s.Validator.RecordOnce(ctx, data)
+	select {
+	case <-time.After(time.Second):
+		return r, err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+func (s *followed) sync(*os.File) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.dying--; s.dying == 0 {
+		s.die()
+	}
+	return nil
+}
+
+// die saves the files of the follower, which will tidy them up as no killed process does.
+func (s *followed) die() {
+	if s.corpse != nil {
+		return
+	}
+	s.corpse = map[string][]byte{}
+	for _, e := range must(os.ReadDir(s.receipts)) {
+		if text, err := os.ReadFile(filepath.Join(s.receipts, e.Name())); err == nil {
+			s.corpse[e.Name()] = text
+		}
+	}
+}
+
+func (s *followed) start() {
+	if s.stop != nil {
+		return
+	}
+	o := archive.Options{Follow: true, Warn: func(why error) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.warnings = append(s.warnings, why.Error())
+	}}
+	if s.scheme.pattern != "" {
+		o.RotatedFiles = filepath.Join(s.dir, s.scheme.pattern)
+	}
+	ctx, cancel := context.WithCancel(s.t.Context())
+	ended := make(chan error)
+	go func() {
+		_, err := archive.RecordLog(ctx, s, s.log, s.receipt(), o)
+		ended <- err
+	}()
+	s.stop = func() { cancel(); wantError(s.t, <-ended, context.Canceled); s.stop = nil }
+}
+
+func (s *followed) halt() {
+	if s.stop != nil {
+		s.stop()
+	}
+}
+
+// kill ends the follower at one of its next syncs, which a rotation makes many.
+func (s *followed) kill() {
+	if s.stop == nil {
+		return
+	}
+	s.mu.Lock()
+	s.dying = 1 + s.IntN(8)
+	s.mu.Unlock()
+	s.rotate()
+	logtest.Pass(time.Duration(s.IntN(8000)) * time.Millisecond)
+	s.mu.Lock()
+	s.die()
+	s.mu.Unlock()
+	s.stop()
+	must(0, errors.Join(os.RemoveAll(s.receipts), os.Mkdir(s.receipts, 0o700)))
+	for name, text := range s.corpse {
+		must(0, os.WriteFile(filepath.Join(s.receipts, name), text, 0o600))
+	}
+	s.corpse, s.dying = nil, 0
+}
+
+func (s *followed) write() {
+	if s.headers && s.present().text == "" {
+		s.append(s.present(), header)
+	}
+	for range 1 + s.IntN(3) {
+		line := fmt.Sprintf("%x %s\n", s.Uint64(), strings.Repeat("x", s.IntN(2)*s.IntN(900)))
+		cut := s.IntN(len(line))
+		s.append(s.present(), line[:cut])
+		logtest.Pass(time.Duration(1+s.IntN(300)) * time.Millisecond)
+		s.append(s.present(), line[cut:])
+	}
+}
+
+func (s *followed) rotate() {
+	s.write()
+	if old := s.present(); s.padding > 0 { // the program closes its log
+		must(0, os.Truncate(old.path, int64(len(old.text))))
+		touch(old.path)
+	}
+	s.watched = s.watched || s.stop != nil
+	s.scheme.rotate(s.disk)
+	s.retain(s.keep)
+	if s.IntN(4) > 0 {
+		s.write()
+	}
+}
+
+func (s *followed) live() {
+	for range s.before {
+		s.rotate()
+	}
+	s.write()
+	s.start()
+	logtest.Pass(10 * time.Second)
+	events := []struct {
+		name string
+		do   func()
+	}{
+		{"lines", s.write},
+		{"rotation", s.rotate},
+		{"rotations", func() { s.rotate(); s.rotate(); s.rotate() }},
+		{"start", s.start},
+		{"start", s.start},
+		{"stop", s.halt},
+		{"kill", s.kill},
+		{"outage", func() { s.Away.Store(true) }},
+		{"node", func() { s.Away.Store(false) }},
+		{"quiet", func() { logtest.Pass(20 * time.Second) }},
+	}
+	for range 14 {
+		event := events[s.IntN(len(events))]
+		s.events = append(s.events, event.name)
+		event.do()
+		logtest.Pass(time.Duration(s.IntN(4000)) * time.Millisecond)
+	}
+	s.Away.Store(false)
+	s.write()
+	s.start()
+	logtest.Pass(time.Duration(2+len(s.files)) * 10 * time.Second)
+	s.halt()
+}
+
+// hasNamedAsSimilar reports whether a warning has said that no known rotation gives a file its name. That
+// is right only while retention has removed every earlier log before the follower saw its new name.
+func (s *followed) hasNamedAsSimilar(f *logFile) bool {
+	return slices.ContainsFunc(s.warnings, func(warning string) bool {
+		return strings.HasSuffix(warning, archive.ErrSimilarName.Error()) &&
+			slices.ContainsFunc(f.names, func(name string) bool { return strings.HasPrefix(warning, name+" ") })
+	})
+}
+
+// check compares the receipt files with what the program has written. It reports whether a file was lost.
+func (s *followed) check() (lost bool) {
+	reasons, logs := strings.Fields(logtest.SeriesOf(s.t, s.receipt())), s.files[s.before:]
+	next, allRemoved := 0, true
+	for i, path := range logtest.ReceiptFiles(s.receipt()) {
+		text := strings.Join(logtest.ReadRecorded(path).Lines, "\n") + "\n"
+		at := slices.IndexFunc(logs[next:], func(f *logFile) bool { return strings.HasPrefix(f.text, text) && (f.text == text || f.path == "") })
+		if at < 0 {
+			s.t.Fatalf("%s has lines that are recorded twice, in the wrong order, or are not those of one file:\n%.300s", path, text)
+		}
+		sawNoRotation := allRemoved && (i == 1 || i > 1 && !s.watched && !slices.Contains(reasons[:i], "rotated"))
+		allRemoved = allRemoved && logs[next+at].path == ""
+		for _, skipped := range logs[next : next+at] {
+			skipped.unrecorded = true
+			if skipped.path != "" && (!sawNoRotation || !s.hasNamedAsSimilar(skipped)) {
+				s.t.Errorf("%s is not recorded", skipped.path)
+			}
+		}
+		if at > 0 && reasons[i] != "lost" {
+			s.t.Errorf("lines before %s are missing, but it begins as %s", path, reasons[i])
+		}
+		if next += at + 1; logs[next-1].text != text && (i+1 == len(reasons) || reasons[i+1] != "lost") {
+			s.t.Errorf("the end of %s is missing, but no restart follows", path)
+		}
+		lost = lost || reasons[i] == "lost"
+	}
+	want(s.t, next, len(logs))
+	if isAllKept := len(s.files) <= s.keep; isAllKept && (lost || len(s.warnings) > 0) || lost && len(s.warnings) == 0 {
+		s.t.Errorf("want a restart only after a loss, and with a warning, got %v", reasons)
+	}
+	return lost
+}
+
+func TestFollowerRecordsEachLineOnceOrSignsARestart(t *testing.T) {
+	losses := 0
+	for i, scheme := range rotations {
+		for seed := range tier.Size[uint64](1, 12, 120) {
+			t.Run(fmt.Sprint(scheme.name, "/seed ", seed), func(t *testing.T) {
+				if i > 1 {
+					tier.Need(t, tier.Faults)
+				}
+				if scheme.target != "" && runtime.GOOS == "windows" {
+					t.Skip("it needs symbolic links")
+				}
+				s := &followed{Rand: rand.New(rand.NewPCG(seed, uint64(i))), Validator: logtest.NewValidator(), scheme: scheme, receipts: t.TempDir()}
+				s.headers, s.keep, s.before = s.IntN(2) == 0, []int{2, 4, 1000, 1000}[s.IntN(4)], s.IntN(3)
+				suffix, padding, dir := compressions[(i+int(seed))%len(compressions)], []int{0, 0, 64 << 10}[s.IntN(3)], t.TempDir()
+				if _, err := exec.LookPath("bzip2"); err != nil && suffix == ".bz2" {
+					t.Skip("NOT TESTED: it needs the program bzip2")
+				}
+				logtest.ReplaceSync(t, s.sync)
+				synctest.Test(t, func(t *testing.T) {
+					s.t, s.disk = t, newDisk(dir, scheme, suffix, padding)
+					defer func() {
+						if s.halt(); t.Failed() {
+							t.Logf("compression %q, padding %d, headers %v, %d of %d files kept, %v\n%s", suffix, padding, s.headers, s.keep, len(s.files), s.events, strings.Join(s.warnings, "\n"))
+						}
+					}()
+					s.live()
+					lost := s.check()
+					s.audit(lost)
+					if lost {
+						losses++
+					}
+				})
+			})
+		}
+	}
+	t.Log("runs with a loss:", losses)
+}
