@@ -184,7 +184,12 @@ func TestJavaScriptUnits(t *testing.T) {
 	if err != nil {
 		t.Skip("NOT TESTED: the page's modules: no node in PATH; Debian has it as the package nodejs")
 	}
-	out, err := exec.CommandContext(t.Context(), node, "--test", "tests/").CombinedOutput()
+	// Node.js expands directories only up to version 20, and patterns only from version 21 on.
+	files, err := filepath.Glob("tests/*.test.js")
+	if err != nil {
+		t.Fatal(err)
+	}
+	out, err := exec.CommandContext(t.Context(), node, append([]string{"--test"}, files...)...).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}

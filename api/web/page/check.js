@@ -73,7 +73,7 @@ export async function checkFile(file, demands, trust, chain, progress = () => {}
     if (error instanceof DamagedProof) return { raw: null, v: null, batch: null, facts: {}, damagedProof: error.message };
     throw error;
   }
-  const body = proof ? new Blob([proof.receipt]) : file;
+  const body = proof ? new Blob([/** @type {BlobPart} */ (proof.receipt)]) : file;
   const foreign = await foreignFormatOf(body);
   if (foreign) return { raw: null, v: null, batch: null, facts: {}, foreign };
   const { raw, batch } = await readReceipt(body, demands, trust, progress);
@@ -81,7 +81,7 @@ export async function checkFile(file, demands, trust, chain, progress = () => {}
   const carried = proof?.tlogProof.length ? proof.tlogProof : undefined;
   const checked = { raw, v, batch, carried, facts: {} };
   if (!v?.consistent || !v.receipt) return checked;
-  if (trust.policy) v.testimony = await testimonyOf(v.receipt, trust.policy, trust.tlogProof ?? (carried ? new Blob([carried]) : null));
+  if (trust.policy) v.testimony = await testimonyOf(v.receipt, trust.policy, trust.tlogProof ?? (carried ? new Blob([/** @type {BlobPart} */ (carried)]) : null));
   if (!chain || v.genesis?.hash !== chain.genesis.hash) return checked;
   const waiting = batch && "log" in batch ? batch.log.waiting.length : 0;
   return { ...checked, facts: { ...await chain.factsOf(v.receipt, v.id, waiting + 1), ownGenesis: v.genesis !== chain.genesis } };
@@ -93,7 +93,7 @@ export async function checkFile(file, demands, trust, chain, progress = () => {}
  */
 export function copyOfChecked({ raw, batch, carried }) {
   if (!raw || batch) return null;
-  return new Blob(carried ? ["<html>", encodePart("RECEIPT", raw), encodePart("TLOG PROOF", carried)] : [raw]);
+  return new Blob(carried ? ["<html>", encodePart("RECEIPT", raw), encodePart("TLOG PROOF", carried)] : [/** @type {BlobPart} */ (raw)]);
 }
 
 /** @param {Checked} checked @param {Demands} demands */

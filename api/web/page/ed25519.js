@@ -148,8 +148,9 @@ export function verifySignature(key, message, signature) {
  */
 export async function verifySignatureFast(key, message, signature) {
   try {
-    const imported = await crypto.subtle.importKey("raw", key, "Ed25519", false, ["verify"]);
-    if (littleEndian(signature.slice(32)) < L && await crypto.subtle.verify("Ed25519", imported, signature, message)) {
+    const imported = await crypto.subtle.importKey("raw", /** @type {BufferSource} */ (key), "Ed25519", false, ["verify"]);
+    if (littleEndian(signature.slice(32)) < L &&
+      await crypto.subtle.verify("Ed25519", imported, /** @type {BufferSource} */ (signature), /** @type {BufferSource} */ (message))) {
       return true;
     }
   } catch {

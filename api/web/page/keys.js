@@ -127,7 +127,7 @@ export async function signBytes(key, message) {
   askToPersist(); // the key may be from before the page asked, or the browser may agree by now
   try {
     const imported = await crypto.subtle.importKey("pkcs8", concat(PKCS8, key.seed), "Ed25519", false, ["sign"]);
-    return new Uint8Array(await crypto.subtle.sign("Ed25519", imported, message));
+    return new Uint8Array(await crypto.subtle.sign("Ed25519", imported, /** @type {BufferSource} */ (message)));
   } catch {
     return signMessage(key.seed, message);
   }

@@ -44,7 +44,8 @@ export function proofButton(raw) {
   const failure = h("span", { role: "alert" });
   const save = async () => {
     fill(failure);
-    await saveProof(new Blob([raw]), recordOf(transaction.data).file?.name ?? "record-" + (await transactionID(transaction)).slice(0, 12));
+    const file = new Blob([/** @type {BlobPart} */ (raw)]);
+    await saveProof(file, recordOf(transaction.data).file?.name ?? "record-" + (await transactionID(transaction)).slice(0, 12));
   };
   const fail = (/** @type {Error} */ error) => fill(failure, " ", h("span", { class: "error" }, `No proof was saved: ${error.message}`));
   return h("span", {},

@@ -124,7 +124,7 @@ export function hasWebCrypto() {
  */
 export async function sha256(bytes) {
   if (bytes.length < 4096 || !hasWebCrypto()) return portableSha256(bytes);
-  return new Uint8Array(await crypto.subtle.digest("SHA-256", bytes));
+  return new Uint8Array(await crypto.subtle.digest("SHA-256", /** @type {BufferSource} */ (bytes)));
 }
 
 /**

@@ -179,7 +179,7 @@ export function section(title, about, ...children) {
  * @param {string} [type] of the content
  */
 export function saveAs(name, content, type = "application/octet-stream") {
-  const url = URL.createObjectURL(new Blob([content], { type }));
+  const url = URL.createObjectURL(new Blob([/** @type {BlobPart} */ (content)], { type }));
   const a = h("a", { href: url, download: name });
   document.body.append(a);
   a.click();

@@ -72,7 +72,8 @@ test("damage is found in its line, also in UTF-16 and in an indented proof", asy
   await assert.rejects(compare(new Blob([lines[0] + "\n", new Uint8Array(17e6)])), { line: 2, message: /more than 16908288 bytes/ });
   const proof = vector("item: indented").receipt.split("\n");
   await assert.rejects(readItem(new Blob([proof.slice(0, 9).join("\n")])), { line: 9 });
-  await assert.rejects(readItem(new Blob([proof.with(4, proof[4].replace(":", " ")).join("\n")])), { line: 5 });
+  const damaged = proof.map((line, i) => (i === 4 ? line.replace(":", " ") : line));
+  await assert.rejects(readItem(new Blob([damaged.join("\n")])), { line: 5 });
 });
 
 test("a changed bit before the receipt of an archive or a proof is damage", async () => {

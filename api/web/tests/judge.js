@@ -4,7 +4,7 @@
 // the first line, and whether the page offers a certificate. If a file cannot be read, the result and the code are empty
 // and the line has an error.
 
-import { openAsBlob, readdirSync, statSync } from "node:fs";
+import { readdirSync, statSync } from "node:fs";
 import { basename, resolve, sep } from "node:path";
 import { createInterface } from "node:readline";
 
@@ -15,6 +15,7 @@ import { VALID } from "../page/findings.js";
 import { copyOf, withArchivePaths } from "../page/folder.js";
 import { readText } from "../page/input.js";
 import { nodeChain } from "../page/nodefacts.js";
+import { openAsBlob } from "./node18.js";
 
 /**
  * @typedef {{genesis?: string, api?: string, receipt: string, path?: string, options?: {text?: string, name?: string,

@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { summary } from "../page/format.js";
 import { nodeSummary, problems } from "../page/health.js";
 import { Live } from "../page/live.js";
+import "./node18.js";
 
 test("the record of a file is shown as its name and size", () => {
   const sha256 = "ab".repeat(32);
