@@ -5,7 +5,7 @@ WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
-# The builder has no .git, so pass the version: --build-arg VERSION="$(git describe --always --dirty)"
+# The builder has no .git, so pass the version: --build-arg VERSION="$(git describe --tags --always --dirty)"
 ARG VERSION
 ARG DATE
 RUN CGO_ENABLED=0 go build -trimpath -ldflags "-s -w -X main.release=$VERSION -X main.releaseDate=$DATE" -o out/lp2pnode ./cmd/lp2pnode && mkdir out/data

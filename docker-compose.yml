@@ -20,13 +20,14 @@
 #   LP2P_MINER_API_PORT           the loopback port of the first miner's web UI;
 #                                 by default Docker chooses a free one
 #   VERSION                       the version that the image reports, such as
-#                                 the output of `git describe --always --dirty`
+#                                 the output of `git describe --tags --always --dirty`
 #   LP2P_DOCKERFILE, LP2P_IMAGE   where the golang image cannot be pulled, run
 #                                 deploy/binary.sh and set LP2P_DOCKERFILE to
 #                                 deploy/Dockerfile.binary
 
 x-node: &node
   image: ${LP2P_IMAGE:-lp2pnode}
+  pull_policy: never # setup builds it
   restart: unless-stopped
   stop_grace_period: 10s # a node ends within 5 s
   read_only: true # but for /data
@@ -95,7 +96,6 @@ services:
   # Prometheus calls each validator by its name, which the node must allow.
   node1: &validator
     <<: *node
-    pull_policy: never # setup builds it
     depends_on: {setup: {condition: service_completed_successfully}}
     volumes: ["cluster:/data", *genesis]
     healthcheck: *ready
@@ -130,7 +130,6 @@ services:
   # find a block about every five seconds.
   setup-miners:
     <<: *node
-    pull_policy: never
     depends_on: {setup: {condition: service_completed_successfully}} # for the image
     restart: "no"
     networks: [mining]
@@ -139,7 +138,6 @@ services:
 
   miner1: &miner
     <<: *node
-    pull_policy: never
     depends_on: {setup-miners: {condition: service_completed_successfully}}
     networks: [mining]
     volumes: ["miners:/data"]
@@ -162,7 +160,6 @@ services:
   serve:
     <<: *node
     profiles: [serve]
-    pull_policy: never
     depends_on: [node1]
     volumes: ["serve:/data"]
     environment: {LP2P_API: "http://node1:9471"}

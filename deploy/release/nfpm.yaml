@@ -28,7 +28,8 @@ contents:
   - {src: lp2pnode-checkpoints.policy, dst: /etc/lp2pnode-checkpoints.policy, type: config|noreplace}
   - {src: man/*.1.gz, dst: /usr/share/man/man1/}
   - {src: completions/bash, dst: /usr/share/bash-completion/completions/lp2pnode}
-  - {src: completions/zsh, dst: /usr/share/zsh/site-functions/_lp2pnode}
+  - {src: completions/zsh, dst: /usr/share/zsh/site-functions/_lp2pnode, packager: rpm}
+  - {src: completions/zsh, dst: /usr/share/zsh/vendor-completions/_lp2pnode, packager: deb}
   - {src: completions/fish, dst: /usr/share/fish/vendor_completions.d/lp2pnode.fish}
   - {src: LICENSE, dst: /usr/share/doc/lp2pnode/copyright}
   # The manual has the same layout as in the archives, so that its links work.

@@ -1,9 +1,9 @@
 # Installs the older package in /mnt under systemd, upgrades it to the new one, and removes that.
 set -euxo pipefail
 case $(echo /mnt/lp2pnode*) in
-*.deb) install="dpkg --install" remove="dpkg --purge" ;;
+*.deb) install="dpkg --install" remove="dpkg --purge" zsh=vendor-completions ;;
 # Debian's rpm knows no packages that could satisfy dependencies.
-*.rpm) install="rpm --upgrade --force-debian --nodeps" remove="rpm --erase --force-debian" ;;
+*.rpm) install="rpm --upgrade --force-debian --nodeps" remove="rpm --erase --force-debian" zsh=site-functions ;;
 esac
 trap "journalctl --no-pager -u lp2pnode -u lp2pnode-checkpoints | tail -n 30" ERR
 state() { systemctl is-active "${1:-lp2pnode}" || true; }
@@ -25,6 +25,7 @@ $install /mnt/lp2pnode*
 [ "$(systemctl show -P MainPID lp2pnode)" != "$before" ]
 [ "$(lp2pnode status | grep '^peer id')" = "$id" ]
 grep LP2P_MINE=false /etc/default/lp2pnode
+ls "/usr/share/zsh/$zsh/_lp2pnode" # where the zsh of such a system searches
 
 # The second service publishes the chain of a validator that demands a token.
 [ "$(state lp2pnode-checkpoints)" = inactive ]
