@@ -18,7 +18,7 @@ func TestWaitDoublesUpToLimit(t *testing.T) {
 		{1_000_000, shortWait, 15 * time.Second},
 		{9, longWait, 256 * time.Second},
 		{10, longWait, 5 * time.Minute},
-		{1 << 40, longWait, 5 * time.Minute},
+		{1 << 30, longWait, 5 * time.Minute},
 	} {
 		least, most := row.want, time.Duration(0)
 		for range 500 {

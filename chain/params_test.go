@@ -51,9 +51,9 @@ func TestGenesisFieldsHaveLimits(t *testing.T) {
 	}{
 		{
 			"allocations",
-			[]any{map[string]any{}, map[string]any{holder: 0}, map[string]any{holder: maxInteger}},
+			[]any{map[string]any{}, map[string]any{holder: 0}, map[string]any{holder: int64(maxInteger)}},
 			[]any{
-				map[string]any{holder: maxInteger, string(bob.address): 1},
+				map[string]any{holder: int64(maxInteger), string(bob.address): 1},
 				map[string]any{"": 1},
 				map[string]any{holder[1:]: 1},
 				map[string]any{holder: -1},
@@ -162,7 +162,7 @@ func TestEveryParameterChangesTheGenesisHash(t *testing.T) {
 		{"max_data_bytes", 32_769},
 		{"retarget_window", 61},
 		{"reward", 51},
-		{"timestamp", 1_790_000_000_001},
+		{"timestamp", int64(1_790_000_000_001)},
 	} {
 		m := params(t)
 		m[row.field] = row.value

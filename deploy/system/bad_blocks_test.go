@@ -185,8 +185,8 @@ func unexecutableBlocks() []badBlock {
 	return []badBlock{
 		{"nonce skipped", func(w *attacker) []byte { return w.withTxs(w.tx(object{"nonce": 1})) }},
 		{"the same transaction twice", func(w *attacker) []byte { return w.withTxs(w.tx(nil), w.tx(nil)) }},
-		{"overdraft", func(w *attacker) []byte { return w.withTxs(w.tx(object{"amount": 1 << 40, "to": w.self})) }},
-		{"overdraft by the fee", func(w *attacker) []byte { return w.withTxs(w.tx(object{"fee": 1 << 40})) }},
+		{"overdraft", func(w *attacker) []byte { return w.withTxs(w.tx(object{"amount": int64(1 << 40), "to": w.self})) }},
+		{"overdraft by the fee", func(w *attacker) []byte { return w.withTxs(w.tx(object{"fee": int64(1 << 40)})) }},
 		{"amount and fee overflow", func(w *attacker) []byte {
 			return w.withTxs(w.tx(object{"amount": uint64(1)<<53 - 1, "fee": uint64(1)<<53 - 1, "to": w.self}))
 		}},
