@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lp2pnode/lp2pnode/deploy/internal/releases"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
@@ -36,15 +37,17 @@ func TestReleaseInstalls(t *testing.T) {
 	out := buildRelease(t, "..", "linux/amd64")
 	t.Run("archive", func(t *testing.T) { installArchive(t, out) })
 	t.Run("links", func(t *testing.T) { followLinks(t, only(t, out, "*.tar.gz")) })
-	t.Run("deb", func(t *testing.T) { installPackage(t, only(t, out, "*.deb"), "dpkg", "868503c") })
-	t.Run("rpm", func(t *testing.T) { installPackage(t, only(t, out, "*.rpm"), "rpm", "43feaf4") })
+	releases.Each(t, "43feaf4", func(t *testing.T, release string) {
+		older := buildOlder(t, release)
+		t.Run("deb", func(t *testing.T) { installPackage(t, only(t, out, "*.deb"), "dpkg", older) })
+		t.Run("rpm", func(t *testing.T) { installPackage(t, only(t, out, "*.rpm"), "rpm", older) })
+	})
 }
 
 // buildOlder builds the program of an earlier release from the history of this clone.
 func buildOlder(t *testing.T, release string) string {
 	older := filepath.Join(t.TempDir(), "lp2pnode")
 	build := exec.CommandContext(t.Context(), "compat/build.sh", release, older)
-	build.Env = append(os.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" -ldflags=-s") // less to compress
 	if log, err := build.CombinedOutput(); build.ProcessState.ExitCode() == 3 {
 		t.Skipf("%s", log)
 	} else if err != nil {
@@ -130,7 +133,7 @@ func followLinks(t *testing.T, archive string) {
 
 // installPackage installs the package of an earlier release, upgrades it to this one and removes
 // it, in a copy of this system where systemd runs.
-func installPackage(t *testing.T, file, tool, release string) {
+func installPackage(t *testing.T, file, tool, older string) {
 	for _, name := range []string{tool, "systemctl", "unshare"} {
 		if _, err := exec.LookPath(name); err != nil || os.Getuid() != 0 {
 			t.Skipf("needs root and %s", name)
@@ -140,7 +143,7 @@ func installPackage(t *testing.T, file, tool, release string) {
 	if err := os.Link(file, filepath.Join(dir, filepath.Base(file))); err != nil {
 		t.Fatal(err)
 	}
-	archive, older := only(t, filepath.Dir(file), "*.tar.gz"), buildOlder(t, release)
+	archive := only(t, filepath.Dir(file), "*.tar.gz")
 	if log, err := exec.Command("bash", "testdata/older.sh", archive, filepath.Join(dir, "older"+filepath.Ext(file)), older).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, log)
 	}

@@ -60,10 +60,8 @@ func (p *program) useRegistry() {
 // an application that builds it again from the chain has other answers.
 func TestApplicationsOfReleasesKeepTheirState(t *testing.T) {
 	t.Parallel()
-	eachRelease(t, func(t *testing.T, r release) {
-		if r == firstRelease || r == "43feaf4" {
-			return // they have no applications
-		}
+	// Earlier releases have no applications.
+	eachReleaseSince(t, "868503c", func(t *testing.T, r release) {
 		dir, _ := r.unpack(t)
 		var kept applicationAnswers
 		check(t, json.Unmarshal([]byte(readFile(t, dir, "application/answers.json")), &kept))

@@ -17,4 +17,4 @@ fi
 source=$(mktemp -d)
 trap 'rm -rf "$source"' EXIT
 git archive "$commit" | tar -x -C "$source"
-go build -C "$source" -buildvcs=false -o "$out" "${3:-./cmd/lp2pnode}"
+go build -C "$source" -buildvcs=false -ldflags=-s -o "$out" "${3:-./cmd/lp2pnode}"

@@ -18,6 +18,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/deploy/internal/releases"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
@@ -50,8 +51,12 @@ type storedChain struct {
 }
 
 func eachChain(t *testing.T, test func(*testing.T, storedChain)) {
+	eachChainSince(t, releases.Oldest(), test)
+}
+
+func eachChainSince(t *testing.T, first string, test func(*testing.T, storedChain)) {
 	t.Parallel()
-	eachRelease(t, func(t *testing.T, r release) {
+	eachReleaseSince(t, first, func(t *testing.T, r release) {
 		dir, kept := r.unpack(t)
 		for name, answers := range kept.Chains {
 			t.Run(name, func(t *testing.T) {
@@ -138,11 +143,12 @@ func TestBackupsOfReleasesAreRestoredWhole(t *testing.T) {
 // A quick backup has a mark that its rows are not verified yet, which later releases have to read.
 func TestQuickBackupsOfReleasesAreRestoredWhole(t *testing.T) {
 	tier.Need(t, tier.Processes)
-	eachChain(t, func(t *testing.T, c storedChain) {
-		backup := filepath.Join(c.dir, "quick-backup")
-		if _, err := os.Stat(backup); err != nil {
-			t.Skip("the release made no quick backups")
+	// Earlier releases made no quick backups.
+	eachChainSince(t, "7b7c336", func(t *testing.T, c storedChain) {
+		if filepath.Base(c.dir) == "series" {
+			return // The scenario makes no quick backup of this chain.
 		}
+		backup := filepath.Join(c.dir, "quick-backup")
 		c.cfg.DataDir = t.TempDir()
 		for _, secret := range []string{"node.key", "api.token"} {
 			check(t, os.Rename(filepath.Join(c.dir, "node", secret), filepath.Join(c.cfg.DataDir, secret)))
@@ -189,10 +195,8 @@ func TestChainsOfReleasesGoOn(t *testing.T) {
 // A validator that forgets a vote in an upgrade could contradict it.
 func TestValidatorsOfReleasesRememberTheirVotes(t *testing.T) {
 	t.Parallel()
-	eachRelease(t, func(t *testing.T, r release) {
-		if r == firstRelease {
-			return // it has no validators
-		}
+	// The first release has no validators.
+	eachReleaseSince(t, "43feaf4", func(t *testing.T, r release) {
 		dir, kept := r.unpack(t)
 		cfg := node.Config{DataDir: filepath.Join(dir, "voting"), Listen: nodetest.Config().Listen, Now: func() time.Time { return kept.Time }}
 		var err error

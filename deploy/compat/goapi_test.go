@@ -23,10 +23,8 @@ const module = "github.com/lp2pnode/lp2pnode"
 func TestGoAPIOfReleasesIsKept(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel()
-	eachRelease(t, func(t *testing.T, r release) {
-		if r == firstRelease {
-			return // 43feaf4 contradicts it; see CHANGELOG.md
-		}
+	// The second release contradicts the first; see CHANGELOG.md.
+	eachReleaseSince(t, "43feaf4", func(t *testing.T, r release) {
 		if exec.Command("git", "cat-file", "-e", string(r)+"^{commit}").Run() != nil {
 			t.Skipf("this clone does not have commit %s (run git fetch --unshallow)", r)
 		}

@@ -6,10 +6,12 @@
 //	data.zip        files that it wrote, and its answers about them
 //	exceptions.txt  what it cannot have any more, and why; optional
 //
-// `make freeze COMMIT=…` writes the first two. They never change after that.
+// `make freeze COMMIT=…` writes the first two, which never change after that, and adds the release
+// to the list in deploy/internal/releases.
 package compat_test
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -22,7 +24,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/lp2pnode/lp2pnode/deploy/internal/releases"
 )
+
+const listOfReleases = "../internal/releases/releases.txt"
 
 var freeze = flag.String("freeze", "", "add the release of this commit to testdata")
 
@@ -41,21 +47,34 @@ func (f facts) without(other facts) []string {
 // release is the abbreviated commit of a release.
 type release string
 
-const firstRelease release = "d2e1cd1"
+// frozenAs has the releases that offer and store exactly what an earlier one does, and share its directory.
+var frozenAs = map[release]release{"2234fc0": "7b7c336"}
 
-func (r release) file(name string) string { return filepath.Join("testdata", string(r), name) }
+func (r release) file(name string) string {
+	return filepath.Join("testdata", string(cmp.Or(frozenAs[r], r)), name)
+}
 
-// eachRelease runs a parallel subtest for each release.
+// eachRelease runs a parallel subtest for each release that the tiers ask for.
 func eachRelease(t *testing.T, test func(*testing.T, release)) {
-	dirs, err := os.ReadDir("testdata")
+	eachReleaseSince(t, releases.Oldest(), test)
+}
+
+func eachReleaseSince(t *testing.T, first string, test func(*testing.T, release)) {
+	releases.Each(t, first, func(t *testing.T, commit string) {
+		t.Parallel()
+		test(t, release(commit))
+	})
+}
+
+func TestListedAndFrozenReleasesAreTheSame(t *testing.T) {
+	listed := facts{}
+	for _, commit := range releases.All() {
+		listed[release(commit).file("data.zip")] = true
+	}
+	frozen, err := filepath.Glob(release("*").file("data.zip"))
 	check(t, err)
-	for _, dir := range dirs {
-		if dir.IsDir() {
-			t.Run(dir.Name(), func(t *testing.T) {
-				t.Parallel()
-				test(t, release(dir.Name()))
-			})
-		}
+	if !slices.Equal(listed.sorted(), frozen) {
+		t.Errorf("%s calls for %q, but there are %q", listOfReleases, listed.sorted(), frozen)
 	}
 }
 
@@ -108,6 +127,7 @@ func TestFreeze(t *testing.T) {
 	check(t, os.MkdirAll(r.file(""), 0o755))
 	check(t, os.WriteFile(r.file("data.zip"), archive, 0o644))
 	check(t, os.WriteFile(r.file("interface.txt"), []byte(strings.Join(p.facts.sorted(), "\n")+"\n"), 0o644))
+	check(t, os.WriteFile(listOfReleases, []byte(readFile(t, listOfReleases)+string(r)+"\n"), 0o644))
 }
 
 func check(t *testing.T, err error) {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lp2pnode/lp2pnode/deploy/internal/releases"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/termtest"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
@@ -208,10 +209,13 @@ func TestKilledFoundingContinues(t *testing.T) {
 
 	east.output("echo a report > report.pdf && lp2pnode record report.pdf --receipt report.json")
 	east.output("seq 3 | tee app.log | lp2pnode record --lines --receipt app.jsonl")
-	outsider := newParty(t, "outsider", dir, "LP2P_API=off")
-	verify := fmt.Sprintf("%s verify --from east --genesis %s/.local/share/lp2pnode/genesis.json ", releasedProgram(t, "868503c"), south.home)
-	outsider.says(verify+"report.json --file report.pdf", 0, "^VALID: report.pdf .*, from east\n")
-	outsider.says(verify+"app.jsonl --file app.log", 0, "^VALID: .*from east")
+	// Earlier releases have no organisations.
+	releases.Each(t, "868503c", func(t *testing.T, release string) {
+		outsider := newParty(t, "outsider", dir, "LP2P_API=off")
+		verify := fmt.Sprintf("%s verify --from east --genesis %s/.local/share/lp2pnode/genesis.json ", releasedProgram(t, release), south.home)
+		outsider.says(verify+"report.json --file report.pdf", 0, "^VALID: report.pdf .*, from east\n")
+		outsider.says(verify+"app.jsonl --file app.log", 0, "^VALID: .*from east")
+	})
 }
 
 // TestFoundingBesideAnotherChain has a founder who has tried the README first, and a member whose

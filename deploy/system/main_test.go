@@ -49,7 +49,7 @@ func (w withProgram) Run() int {
 
 func installProgram(dir string) error {
 	path := filepath.Join(dir, "lp2pnode")
-	if out, err := exec.Command("go", "build", "-buildvcs=false", "-o", dir+string(filepath.Separator), programPackage).CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-w", "-o", dir+string(filepath.Separator), programPackage).CombinedOutput(); err != nil {
 		return fmt.Errorf("%w\n%s", err, out)
 	}
 	if err := os.Setenv(builtMark, path); err != nil {

@@ -3,13 +3,19 @@ package system_test
 import (
 	"testing"
 
+	"github.com/lp2pnode/lp2pnode/deploy/internal/releases"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
 func TestReceiptFilesOfAReleaseContinue(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel() // it mostly waits
-	p, old := loopbackParty(t, "north", t.TempDir()), releasedProgram(t, "868503c")
+	// Earlier releases record neither logs nor directories.
+	releases.Each(t, "868503c", continueReceiptFiles)
+}
+
+func continueReceiptFiles(t *testing.T, release string) {
+	p, old := loopbackParty(t, "north", t.TempDir()), releasedProgram(t, release)
 	p.output("lp2pnode key new --no-passphrase && lp2pnode genesis new g.json --chain-id old --consensus authority --interval 100ms --validator $(lp2pnode validator address)")
 	p.begin("lp2pnode --genesis g.json --mine-alone --mine-empty=false", false)
 	p.sees("open this page")

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -19,14 +20,21 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/deploy/internal/releases"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
-// releasedProgram builds lp2pnode of a release from the history of this clone.
+// releaseBuilds has a function for each commit, which builds it once for all tests.
+var releaseBuilds sync.Map
+
+// releasedProgram builds lp2pnode of a release from the history of this clone. A release between
+// the oldest and the newest needs the tier long.
 func releasedProgram(t *testing.T, commit string) string {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), "lp2pnode")
-	out, err := exec.CommandContext(t.Context(), "../../deploy/compat/build.sh", commit, path).CombinedOutput()
+	releases.Need(t, commit)
+	path := filepath.Join(filepath.Dir(os.Getenv(builtMark)), commit, "lp2pnode")
+	build, _ := releaseBuilds.LoadOrStore(commit, sync.OnceValues(exec.Command("../compat/build.sh", commit, path).CombinedOutput))
+	out, err := build.(func() ([]byte, error))()
 	if exitCode(err) == 3 {
 		t.Skipf("%s", out)
 	}
@@ -83,13 +91,11 @@ func requireNoPenalty(t *testing.T, nodes ...*process) {
 func TestReleasesShareANetwork(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel() // it mostly waits
-	for _, release := range []string{"d2e1cd1", "43feaf4", "868503c", "ca0f10e", "60d6a7a", "7b7c336"} {
-		t.Run(release, func(t *testing.T) {
-			program := releasedProgram(t, release)
-			t.Run("mines", func(t *testing.T) { testMixedNetwork(t, program, "lp2pnode") })
-			t.Run("follows", func(t *testing.T) { testMixedNetwork(t, "lp2pnode", program) })
-		})
-	}
+	releases.Each(t, releases.Oldest(), func(t *testing.T, release string) {
+		program := releasedProgram(t, release)
+		t.Run("mines", func(t *testing.T) { testMixedNetwork(t, program, "lp2pnode") })
+		t.Run("follows", func(t *testing.T) { testMixedNetwork(t, "lp2pnode", program) })
+	})
 }
 
 func testMixedNetwork(t *testing.T, minerProgram, followerProgram string) {
@@ -97,7 +103,7 @@ func testMixedNetwork(t *testing.T, minerProgram, followerProgram string) {
 	seed := bytes.Repeat([]byte{9}, ed25519.SeedSize)
 	genesis := fastGenesis(t, map[string]any{
 		"initial_difficulty": 2000, "retarget_window": 0, "max_block_bytes": 1_100_000, "max_data_bytes": 1_000_000,
-		"allocations": map[string]any{address(ed25519.NewKeyFromSeed(seed).Public().(ed25519.PublicKey)): 1 << 40},
+		"allocations": map[string]any{address(ed25519.NewKeyFromSeed(seed).Public().(ed25519.PublicKey)): int64(1 << 40)},
 	})
 	middle := start(t, "middle", "--genesis", genesis, "--mine=false")
 	nodes := []*process{middle}
@@ -160,13 +166,11 @@ func (p *process) originOfLastRecord() (origin chain.Origin) {
 func TestValidatorsAreUpgradedUnderLoad(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel() // it mostly waits
-	t.Run("868503c", func(t *testing.T) { testUpgradeUnderLoad(t, releasedProgram(t, "868503c")) })
-	for _, release := range []string{"ca0f10e", "43feaf4"} {
-		t.Run(release, func(t *testing.T) {
-			tier.Need(t, tier.Long)
-			testUpgradeUnderLoad(t, releasedProgram(t, release))
-		})
-	}
+	// The first release has no validators.
+	releases.Each(t, "43feaf4", func(t *testing.T, release string) {
+		t.Parallel()
+		testUpgradeUnderLoad(t, releasedProgram(t, release))
+	})
 }
 
 func testUpgradeUnderLoad(t *testing.T, old string) {

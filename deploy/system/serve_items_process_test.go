@@ -21,6 +21,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/deploy/internal/releases"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
@@ -136,8 +137,8 @@ func TestItemsAreProvedDespiteKills(t *testing.T) {
 		}
 	}
 	t.Run("this program", func(t *testing.T) { verifyItems(t, "lp2pnode", c.genesis, sample.items[:byPrograms]) })
-	t.Run("60d6a7a", func(t *testing.T) {
-		verifyItems(t, releasedProgram(t, "60d6a7a"), c.genesis, sample.items[:byPrograms])
+	releases.Each(t, "60d6a7a", func(t *testing.T, release string) {
+		verifyItems(t, releasedProgram(t, release), c.genesis, sample.items[:byPrograms])
 	})
 }
 
