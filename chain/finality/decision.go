@@ -38,6 +38,7 @@ type Decision struct {
 	seq        uint64
 	executed   func(chain.Candidate) bool
 	timely     func(chain.Candidate) bool // nil: every block is
+	active     func(chain.Address) bool   // nil: rounds do not adapt to who takes part
 
 	summarizeFrom uint64   // the constant, except in tests
 	resumed       Progress // from before a restart, or zero
@@ -45,9 +46,12 @@ type Decision struct {
 
 	tip         chain.Candidate // of this node's best chain
 	round       uint64
-	deadline    time.Time // when the round's time is over; zero before the first vote
-	timedOut    bool      // the round's time is over
-	hurried     bool      // followsSkip has ended the round before this one
+	deadline    time.Time              // when the round's time is over; zero before the first vote
+	timedOut    bool                   // the round's time is over
+	hurried     bool                   // followsSkip has ended the round before this one
+	began       time.Time              // when the first vote was counted, or zero
+	overdue     bool                   // roundTime has passed since then
+	heard       map[chain.Address]bool // the validators with a counted vote
 	rounds      map[uint64]round
 	certificate *chain.Certificate
 	evidence    [][2]chain.Vote
@@ -72,7 +76,10 @@ type voteSet struct {
 // not among them, at a node that does not vote. executed reports whether this node has executed
 // a block that stands on the last final one and above it, and whose Next is right.
 func NewDecision(me chain.Address, validators chain.Validators, seq uint64, executed func(chain.Candidate) bool) *Decision {
-	return &Decision{me: me, validators: validators, seq: seq, executed: executed, summarizeFrom: summarizeFrom, rounds: map[uint64]round{}}
+	return &Decision{
+		me: me, validators: validators, seq: seq, executed: executed, summarizeFrom: summarizeFrom,
+		heard: map[chain.Address]bool{}, rounds: map[uint64]round{},
+	}
 }
 
 // SetTimely sets the rule for dates (protocol §12.4). timely reports whether this node had a block by
@@ -98,7 +105,7 @@ func (d *Decision) Deadline() time.Time {
 	if d.timedOut || d.certificate != nil {
 		return time.Time{}
 	}
-	return d.deadline
+	return d.roundEnd()
 }
 
 // AddVote counts a vote whose signature is valid. The error matches chain.ErrKnown if it was
@@ -168,6 +175,7 @@ func (d *Decision) count(v chain.Vote) {
 	if same.has(v.From) {
 		return
 	}
+	d.heard[v.From] = true
 	power := d.validators[v.From]
 	if !r.voted(v.From, chain.Notarize, chain.Finalize, chain.Skip) {
 		r.voters += power
@@ -329,10 +337,14 @@ func (d *Decision) Next(now time.Time) (chain.Vote, bool) {
 }
 
 func (d *Decision) updateTime(now time.Time) {
-	if d.deadline.IsZero() && len(d.rounds) > 0 {
-		d.deadline = now.Add(roundTime)
+	if len(d.rounds) == 0 {
+		return
 	}
-	d.timedOut = d.timedOut || !d.deadline.IsZero() && !now.Before(d.deadline)
+	if d.began.IsZero() {
+		d.began, d.deadline = now, now.Add(roundTime)
+	}
+	d.overdue = now.Sub(d.began) >= roundTime
+	d.timedOut = d.timedOut || !now.Before(d.roundEnd())
 }
 
 // vote applies rules 1 to 3 to the present round.
@@ -357,7 +369,8 @@ func (d *Decision) vote() (chain.Vote, bool) {
 	if s := r.quorum(chain.Notarize); s != nil && d.executed(s.vote.Candidate()) {
 		return d.newVote(chain.Finalize, s.vote.Candidate()), true
 	}
-	if d.timedOut || d.isSplit() || d.isLate() {
+	hopeless := d.isSplit() || d.lacksLeader()
+	if hopeless || d.timedOut || d.isLate() {
 		return d.newVote(chain.Skip, chain.Candidate{}), true
 	}
 	return chain.Vote{}, false
@@ -368,7 +381,7 @@ func (d *Decision) newVote(step chain.VoteStep, c chain.Candidate) chain.Vote {
 }
 
 // proposals returns the blocks that this node may notarize in the present round if they are
-// allowed and executed. There are several only if the leader lies.
+// allowed and executed. It prefers the first.
 func (d *Decision) proposals() (blocks []chain.Candidate) {
 	if d.round > 0 {
 		if leader := d.validators.Owner(d.seq + d.round); leader != d.me {
@@ -384,7 +397,7 @@ func (d *Decision) proposals() (blocks []chain.Candidate) {
 		return []chain.Candidate{s.vote.Candidate()}
 	}
 	if d.tip != (chain.Candidate{}) {
-		return []chain.Candidate{d.tip}
+		return append(d.favourites(), d.tip)
 	}
 	return nil
 }
@@ -412,7 +425,7 @@ func (d *Decision) isSplit() bool {
 			most = max(most, s.power)
 		}
 	}
-	return !d.validators.HasQuorum(most + d.validators.Total() - r.notarizers)
+	return !d.canReachQuorum(most)
 }
 
 // isLate reports whether this node need not wait for the end of the present round: more than a third

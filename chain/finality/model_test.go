@@ -55,6 +55,8 @@ type variant struct {
 	want error
 	from uint64 // a schedule soon after this one notices it
 
+	adapts bool // its rounds, to a random idea of who is active; this breaks no rule
+
 	dates         bool // blocks can be late; this breaks no rule
 	ignoresDates  bool // when it notarizes
 	alwaysTimely  bool // demands it of a block with a quorum too
@@ -175,6 +177,13 @@ func (m *model) restart(i int) {
 	n.timely = map[chain.Candidate]bool{}
 	if m.dates && !m.ignoresDates {
 		n.SetTimely(func(c chain.Candidate) bool { return n.timely[c] })
+	}
+	if m.adapts {
+		active := map[chain.Address]bool{}
+		for k := range len(m.validators) {
+			active[modelAddress(k)] = m.rng.IntN(4) > 0
+		}
+		n.SetActive(func(a chain.Address) bool { return active[a] })
 	}
 	switch {
 	case m.summarizes:

@@ -48,15 +48,17 @@ type Network interface {
 
 // Config is what a Finalizer needs beside its ledger and network.
 type Config struct {
-	Signer      Signer
-	Votes       VoteStorage
-	Store       store.Finality
-	Trust       chain.Hash                                    // of a final block, or zero
-	SubmitOrder func(ctx context.Context, order string) error // to the register, from the node's key
-	Configured  func(peer.ID) bool                            // the operator has named this peer; needed by Run
-	Withheld    func() string                                 // why the node must not vote now, or ""; it must not block; may be nil
-	Logger      *slog.Logger
-	Now         func() time.Time
+	Signer       Signer
+	Votes        VoteStorage
+	Store        store.Finality
+	Trust        chain.Hash                                    // of a final block, or zero
+	SubmitOrder  func(ctx context.Context, order string) error // to the register, from the node's key
+	Configured   func(peer.ID) bool                            // the operator has named this peer; needed by Run
+	Withheld     func() string                                 // why the node must not vote now, or ""; it must not block; may be nil
+	Evidence     []Evidence                                    // from earlier runs
+	SaveEvidence func([]Evidence) error                        // replaces it durably; needed by Run
+	Logger       *slog.Logger
+	Now          func() time.Time
 }
 
 // Finalizer implements p2p.Finality. It is safe for concurrent use.
@@ -82,6 +84,7 @@ type Finalizer struct {
 	decision  *finality.Decision // the one that follows final
 	early     []chain.Vote       // of the decision after that
 	seen      voteHistory
+	evidence  evidenceList
 	own       ownVotes
 	warnLate  time.Time // from when on a late block is logged; zero until the decision has one
 }
@@ -91,13 +94,14 @@ func New(l *ledger.Ledger, cfg Config) (*Finalizer, error) {
 	f := &Finalizer{
 		cfg: cfg, ledger: l, log: cfg.Logger, me: cfg.Signer.Address(), genesis: l.Rules().Genesis().Hash, opened: cfg.Now(),
 		wake: make(chan struct{}, 1), ask: make(chan peer.ID, 1), descents: rate.NewLimiter(rate.Every(descentEvery), 1),
-		seen: voteHistory{lastVote: map[chain.Address]time.Time{}, evidence: map[chain.Address][]chain.Vote{}},
+		seen: voteHistory{lastVote: map[chain.Address]time.Time{}, lastSeq: map[chain.Address]uint64{}},
 	}
 	if err := f.loadOwnVotes(); err != nil {
 		return nil, fmt.Errorf("read this validator's votes: %w", err)
 	}
 	f.trust.pending.Store(cfg.Trust != chain.Hash{})
 	f.start(l.Final())
+	f.restoreEvidence()
 	return f, nil
 }
 
@@ -129,7 +133,7 @@ type State struct {
 func (f *Finalizer) State() State {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	s := State{f.final, f.decision.Round(), maps.Clone(f.seen.lastVote), maps.Clone(f.seen.evidence), cmp.Or(f.AwaitsTrusted(), f.withheld(), f.whyUnsure())}
+	s := State{f.final, f.decision.Round(), maps.Clone(f.seen.lastVote), f.evidence.byValidator(), cmp.Or(f.AwaitsTrusted(), f.withheld(), f.whyUnsure())}
 	s.Final.Hash = cmp.Or(s.Final.Hash, f.genesis)
 	if err := f.halted(); err != nil {
 		s.Silent = err.Error()
@@ -156,6 +160,7 @@ func (f *Finalizer) start(final chain.Final) {
 	}
 	f.decision, f.seen.othersVote = finality.NewDecision(f.me, final.Validators, final.Seq+1, f.executed), false
 	f.decision.SetTimely(f.timely)
+	f.decision.SetActive(f.isActive)
 	f.warnLate = time.Time{}
 	f.restoreOwnVotes()
 	f.updateTrust(final)
@@ -187,7 +192,7 @@ func (f *Finalizer) vote(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		f.submitEvidence(ctx)
+		f.reportEvidence(ctx)
 		var due <-chan time.Time
 		if !deadline.IsZero() {
 			due = time.After(max(time.Until(deadline), time.Millisecond))

@@ -1,7 +1,6 @@
 package finalizer
 
 import (
-	"context"
 	"fmt"
 	"time"
 
@@ -13,11 +12,14 @@ import (
 // maxEarlyVotes is how many votes of the next decision the node keeps of each validator.
 const maxEarlyVotes = 10
 
+// recentDecisions is how many decisions in a row a validator has to miss until rounds stop waiting for it. A
+// distant validator often misses one.
+const recentDecisions = 2
+
 // voteHistory is how the validators have voted since the node was opened.
 type voteHistory struct {
 	lastVote map[chain.Address]time.Time
-	evidence map[chain.Address][]chain.Vote // two votes of each validator that contradicted itself
-	orders   []string                       // to slash those, not submitted yet
+	lastSeq  map[chain.Address]uint64 // the latest decision in which each has voted
 
 	othersVote bool       // another validator has voted in the decision under way
 	proposal   chain.Vote // the last notarization of a leader in its round
@@ -48,7 +50,7 @@ func (f *Finalizer) addVote(v *chain.Vote) error {
 	switch {
 	case v.Seq < seq:
 		if v.Seq == seq-1 && f.isSignedBy(v, f.deciders) {
-			f.seen.lastVote[v.From] = f.cfg.Now() // it came late, but the validator is online
+			f.noteOnline(v) // it came late, but the validator is online
 		}
 		return chain.ErrKnown
 	case v.Seq > seq:
@@ -71,9 +73,20 @@ func (f *Finalizer) addVote(v *chain.Vote) error {
 	return f.decision.AddVote(*v)
 }
 
+// noteOnline notes the sender of a valid vote. The caller holds mu.
+func (f *Finalizer) noteOnline(v *chain.Vote) {
+	f.seen.lastVote[v.From] = f.cfg.Now()
+	f.seen.lastSeq[v.From] = max(f.seen.lastSeq[v.From], v.Seq)
+}
+
+// isActive reports whether a validator has voted in a recent decision. The caller holds mu.
+func (f *Finalizer) isActive(a chain.Address) bool {
+	return f.seen.lastSeq[a]+recentDecisions > f.final.Seq
+}
+
 // noteVote notes that a validator has voted in the decision under way. The caller holds mu.
 func (f *Finalizer) noteVote(v *chain.Vote) {
-	f.seen.lastVote[v.From] = f.cfg.Now()
+	f.noteOnline(v)
 	f.seen.othersVote = f.seen.othersVote || v.From != f.me
 	if v.Step == chain.Notarize && v.Round >= max(1, f.decision.Round()) && v.From == f.final.Validators.Owner(v.Seq+v.Round) {
 		f.seen.proposal = *v
@@ -108,28 +121,7 @@ func (f *Finalizer) countEarly(from chain.Address) (count int) {
 // votesAdded wakes vote, and reports validators that contradicted themselves. The caller holds mu.
 func (f *Finalizer) votesAdded() {
 	for _, pair := range f.decision.Evidence() {
-		if _, known := f.seen.evidence[pair[0].From]; !known {
-			f.seen.evidence[pair[0].From] = pair[:]
-			f.log.Warn("a validator contradicts itself: it lies, or its key is used on two machines", "validator", pair[0].From,
-				"decision", pair[0].Seq, "round", pair[0].Round, "said", pair[0].Step, "and", pair[1].Step)
-			if f.ledger.Rules().Params.Consensus == "stake" && f.final.Validators[f.me] > 0 {
-				f.seen.orders = append(f.seen.orders, chain.EvidenceOrder(pair[0], pair[1], f.final.Validators.Hash()))
-			}
-		}
+		f.addEvidence(pair)
 	}
 	trySend(f.wake, struct{}{})
-}
-
-// submitEvidence submits the orders to slash validators. The others submit theirs too, and the
-// first one in a block gets the reward.
-func (f *Finalizer) submitEvidence(ctx context.Context) {
-	f.mu.Lock()
-	orders := f.seen.orders
-	f.seen.orders = nil
-	f.mu.Unlock()
-	for _, order := range orders {
-		if err := f.cfg.SubmitOrder(ctx, order); err != nil {
-			f.log.Warn("cannot report a validator that contradicts itself", "error", err)
-		}
-	}
 }
