@@ -25,17 +25,18 @@ const (
 
 // PublishBlock publishes a block that the ledger has accepted.
 func (n *Network) PublishBlock(ctx context.Context, b *chain.Block) error {
-	return n.gossip.publishBlock(ctx, b, "")
+	return n.gossip.publishOwn(ctx, n.gossip.blocks, n.gossip.prepareBlock(b, ""))
 }
 
-func (g *gossip) publishBlock(ctx context.Context, b *chain.Block, from peer.ID, options ...pubsub.PubOpt) error {
+// prepareBlock returns the message for a block, and keeps what peers may ask about it.
+func (g *gossip) prepareBlock(b *chain.Block, from peer.ID) []byte {
 	message := b.Raw()
 	if formFor(b) == compactForm {
 		message = b.Compact()
 	}
 	g.recent.Add(b.Hash, b.Raw())
 	g.translator.add(message, b, from)
-	return g.blocks.Publish(ctx, message, options...)
+	return message
 }
 
 // checkedBlock is a block from a peer that can be relayed. GossipSub keeps it for seconds with its
@@ -49,7 +50,7 @@ type checkedBlock struct {
 // the node relays the other form in its place.
 func (g *gossip) relayBlock(ctx context.Context, message []byte, b *checkedBlock) pubsub.ValidationResult {
 	if formOf(message) != formFor(b.Block) {
-		_ = g.publishBlock(ctx, b.Block, b.from, pubsub.WithValidatorData(b)) // fails only after the end
+		_ = g.blocks.Publish(ctx, g.prepareBlock(b.Block, b.from), pubsub.WithValidatorData(b)) // fails only after the end
 		return pubsub.ValidationIgnore
 	}
 	g.recent.Add(b.Hash, b.Raw())
@@ -162,7 +163,7 @@ func (g *gossip) publishLoop(ctx context.Context) {
 		b, src, next := n.ledger.DueBlock()
 		if b != nil {
 			if n.ledger.CheckBlock(src, b) == nil && g.addBlock(src, b) == nil {
-				if err := n.PublishBlock(ctx, b); err != nil && ctx.Err() == nil {
+				if err := g.blocks.Publish(ctx, g.prepareBlock(b, "")); err != nil && ctx.Err() == nil {
 					n.log.Error("cannot publish a block", "height", b.Height, "hash", b.Hash, "error", err)
 				}
 			}

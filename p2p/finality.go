@@ -38,7 +38,7 @@ func (g *gossip) addVote(_ context.Context, from peer.ID, m *pubsub.Message) err
 
 // PublishVote publishes a vote of this node.
 func (n *Network) PublishVote(ctx context.Context, v *chain.Vote) error {
-	return n.gossip.votes.Publish(ctx, v.Canonical())
+	return n.gossip.publishOwn(ctx, n.gossip.votes, v.Canonical())
 }
 
 // AskFinality asks a peer for votes and certificates. take gets each line of the answer, and

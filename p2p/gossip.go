@@ -56,6 +56,7 @@ const (
 // gossip relays blocks and votes over GossipSub.
 type gossip struct {
 	n              *Network
+	pubsub         *pubsub.PubSub
 	topics         map[string]*topic // by name; not changed
 	blocks         *pubsub.Topic
 	votes          *pubsub.Topic // nil on a chain without validators
@@ -66,6 +67,9 @@ type gossip struct {
 	fetchingParent sync.Mutex                     // held while the missing parent of a block is fetched
 	recent         *lru.Cache[chain.Hash, []byte] // the last blocks that were published or relayed
 	rpcs           rpcCounts
+
+	publishing sync.RWMutex // read-locked by publishOwn
+	stopped    bool         // guarded by publishing
 
 	mu     sync.Mutex
 	counts map[MessageCount]uint64 // guarded by mu; keys have Count 0
@@ -123,6 +127,9 @@ func newGossip(ctx context.Context, n *Network) (*gossip, error) {
 	names := slices.Sorted(maps.Keys(g.topics))
 	params := pubsub.DefaultGossipSubParams()
 	params.HistoryLength, params.HistoryGossip = 12, 6 // heartbeats: messages are kept, and announced
+	if n.cfg.Finality != nil {
+		params.HistoryGossip = 2 // announcing each vote six times would be a quarter of all traffic, and nodes ask for missing ones
+	}
 	params.PruneBackoff, params.GraftFloodThreshold = pruneBackoff, graftFloodThreshold
 	score, thresholds := n.reputation.GossipScore(names...)
 	ps, err := pubsub.NewGossipSub(ctx, g.translator,
@@ -147,6 +154,7 @@ func newGossip(ctx context.Context, n *Network) (*gossip, error) {
 	if err != nil {
 		return nil, err
 	}
+	g.pubsub = ps
 	return g, g.subscribe(ps)
 }
 

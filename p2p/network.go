@@ -201,7 +201,10 @@ func (n *Network) Run(ctx context.Context) error {
 	tasks.Go(func() { n.gossip.publishLoop(ctx) })
 	tasks.Go(func() { n.gossip.publishTransactions(ctx) })
 	for range txStreams {
-		tasks.Go(func() { n.txRelay.keepStream(ctx) })
+		tasks.Go(func() { n.txRelay.keepStream(ctx, n.Handshaked) })
+	}
+	if n.cfg.Finality != nil {
+		tasks.Go(func() { n.txRelay.keepStream(ctx, n.fellowValidators) })
 	}
 	if n.cfg.Reach {
 		tasks.Go(func() { runReach(ctx, n) })
@@ -222,6 +225,7 @@ func (n *Network) Run(ctx context.Context) error {
 // Close ends the handlers and gossip. The caller then closes the host.
 func (n *Network) Close() error {
 	n.host.Network().StopNotify(n.notifiee)
+	n.gossip.stopPublishing()
 	n.stop()
 	n.server.handlers.Lock() // waits for the handlers
 	defer n.server.handlers.Unlock()

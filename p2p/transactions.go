@@ -24,6 +24,7 @@ import (
 // A node exchanges new transactions with a few peers (protocol §8): it opens streams to three of
 // them, and some open streams to it. So each transaction reaches it a few times, however many peers
 // it has. If all of them withhold a transaction, the node finds it in the pools of its other peers.
+// A validator opens one more stream to another validator, so that its records do not depend on followers.
 
 const (
 	txStreams     = 3                     // that this node opens
@@ -76,11 +77,11 @@ func (t *txRelay) queue(box *outbox, from peer.ID, txs []*chain.Transaction) (un
 	return box.add(txs)
 }
 
-// keepStream keeps one stream open until ctx ends, each time to another peer.
-func (t *txRelay) keepStream(ctx context.Context) {
+// keepStream keeps one stream open until ctx ends, each time to another one of the candidates.
+func (t *txRelay) keepStream(ctx context.Context, candidates func() []peer.ID) {
 	for ctx.Err() == nil {
 		changed := t.n.Changed()
-		box := t.choosePeer()
+		box := t.choosePeer(candidates())
 		if box == nil {
 			sleep(ctx, statusInterval, changed)
 			continue
@@ -99,8 +100,8 @@ func (t *txRelay) keepStream(ctx context.Context) {
 }
 
 // choosePeer adds and returns an outbox for a random peer that has no stream, or returns nil.
-func (t *txRelay) choosePeer() *outbox {
-	peers := slices.DeleteFunc(t.n.Handshaked(), t.n.gossip.inTxMesh)
+func (t *txRelay) choosePeer(peers []peer.ID) *outbox {
+	peers = slices.DeleteFunc(peers, t.n.gossip.inTxMesh)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if peers = slices.DeleteFunc(peers, t.hasStream); len(peers) == 0 {
