@@ -5,9 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
-	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
 
@@ -52,27 +49,6 @@ func TestValidatorIsMissingIfABlockWaitsForItsVote(t *testing.T) {
 	} {
 		if got := whyAwaited(row.voted, p2p.Peer{Connected: row.connected}, row.waiting, ago(999), now); (got != "") != row.missing {
 			t.Errorf("%s: want missing %t, got %q", name, row.missing, got)
-		}
-	}
-}
-
-func TestSlotsFollowOnlyValidatorsWithSlightlySlowClocks(t *testing.T) {
-	const ms = time.Millisecond
-	validator, stranger := peer.ID("validator"), peer.ID("stranger")
-	for name, row := range map[string]struct {
-		id                   peer.ID
-		ahead, latency, want time.Duration
-	}{
-		"behind":         {validator, -2000 * ms, 10 * ms, 2000 * ms},
-		"ahead":          {validator, 2000 * ms, 10 * ms, 0},
-		"close enough":   {validator, -90 * ms, 0, 0},
-		"slow to answer": {validator, -400 * ms, 800 * ms, 0},
-		"far behind":     {validator, -time.Hour, 10 * ms, 0},
-		"no validator":   {stranger, -2000 * ms, 10 * ms, 0},
-	} {
-		peers, clocks := []p2p.Peer{{ID: row.id, Latency: row.latency}}, map[peer.ID]time.Duration{row.id: row.ahead}
-		if got := slotLag(peers, clocks, chain.Validators{chain.Address(validator.String()): 1}, 100*ms); got != row.want {
-			t.Errorf("%s: want %s, got %s", name, row.want, got)
 		}
 	}
 }

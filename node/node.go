@@ -20,6 +20,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/miner"
+	"github.com/lp2pnode/lp2pnode/node/internal/clockpath"
 	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
 	"github.com/lp2pnode/lp2pnode/node/internal/rollcall"
 	"github.com/lp2pnode/lp2pnode/p2p"
@@ -52,6 +53,8 @@ type Node struct {
 	payee     chain.Address              // gets the rewards
 	token     string                     // allows writing through the API from other machines
 	readers                              // allow reading through the API
+
+	clockPaths *clockpath.Finder // nil on a chain without slots
 
 	ready     chan struct{} // closed once Run listens
 	closeOnce sync.Once
@@ -160,6 +163,7 @@ func (n *Node) assembleNetwork() (err error) {
 		n.finalizer.SetNetwork(n.net)
 	}
 	n.rollCall = newRollCall(n)
+	n.clockPaths = newClockPaths(n)
 	n.admission.serve(n.host)
 	n.connector, err = bootstrap.New(n.host, n.bootstrapConfig())
 	return err
@@ -236,6 +240,9 @@ func (n *Node) Run(ctx context.Context) error {
 	if n.finalizer != nil {
 		g.Go(func() error { return despiteDamage(ctx, n.finalizer.Run) })
 		g.Go(func() error { return (&finalityLog{node: n}).run(ctx) })
+	}
+	if n.clockPaths != nil {
+		g.Go(func() error { n.clockPaths.Run(ctx); return nil })
 	}
 	if n.miner != nil {
 		g.Go(func() error { return n.miner.Run(ctx) })

@@ -9,15 +9,14 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/miner"
-	"github.com/lp2pnode/lp2pnode/p2p"
+	"github.com/lp2pnode/lp2pnode/node/internal/clockpath"
 )
 
-// maxSlotLag is how far a producer follows a slower clock. Its blocks have that much less time to
-// reach the validators (protocol §12.4, "Dates").
-const maxSlotLag = 3 * time.Second
+// maxSlotLag is how far a producer follows a slower clock.
+const maxSlotLag = clockpath.MaxLag
 
 // slotClock decides when this node's slots begin (protocol §12.3). It follows the slowest clock
-// among the validators, which would otherwise keep each block waiting until it is due. It changes
+// on the paths to the validators, which would otherwise keep each block waiting until it is due. It changes
 // nothing about the blocks that this node accepts. It implements miner.Ledger and miner.Sealer.
 type slotClock struct {
 	node *Node
@@ -57,21 +56,21 @@ func (c *slotClock) Seal(ctx context.Context, h chain.Header) (chain.Header, err
 // Hashes implements miner.Sealer.
 func (*slotClock) Hashes() uint64 { return 0 }
 
-// update reads the clocks of the connected validators.
+// update reads the clocks on the paths to the validators.
 func (c *slotClock) update() {
-	if n := c.node; n.miner != nil && n.cfg.Params.ByTurns() {
-		c.lag.Store(int64(slotLag(n.net.Peers(), n.net.Clocks(), n.ledger.Final().Validators, n.cfg.maxAhead())))
+	if n := c.node; n.miner != nil && n.clockPaths != nil {
+		c.lag.Store(int64(n.clockPaths.Lag()))
 	}
 }
 
-// slotLag returns how far the slowest validator's clock is behind, or 0. It leaves out clocks that
-// accept this node's blocks as they are, and clocks that are too wrong to follow.
-func slotLag(peers []p2p.Peer, ahead map[peer.ID]time.Duration, validators chain.Validators, maxAhead time.Duration) (lag time.Duration) {
-	for _, p := range peers {
-		behind, uncertain := -ahead[p.ID], p.Latency/2
-		if behind > maxAhead+uncertain && behind <= maxSlotLag && validators[chain.Address(p.ID.String())] > 0 {
-			lag = max(lag, behind)
-		}
+// newClockPaths returns nil on a chain without slots.
+func newClockPaths(n *Node) *clockpath.Finder {
+	if !n.cfg.Params.ByTurns() {
+		return nil
 	}
-	return lag
+	return clockpath.New(n.host, n.net, clockpath.Config{
+		Validators: func() chain.Validators { return n.ledger.Final().Validators },
+		Configured: func(id peer.ID) bool { return n.connector.Configured(id) },
+		MaxAhead:   n.cfg.maxAhead(),
+	})
 }
