@@ -40,7 +40,14 @@ func newQuick(t *testing.T, cfg Config) *Sim {
 
 // timeReceipts gives the running nodes a record in turn, and returns how long each took until its
 // node had a final receipt, ascending.
-func (s *Sim) timeReceipts(count int, pause time.Duration) (took []time.Duration) {
+func (s *Sim) timeReceipts(count int, pause time.Duration) []time.Duration {
+	s.t.Helper()
+	took, _ := s.timeReceiptsAt(s.Running(), count, pause)
+	return took
+}
+
+// timeReceiptsAt is timeReceipts for some of the running nodes. It also returns the ids of the records.
+func (s *Sim) timeReceiptsAt(running []*Node, count int, pause time.Duration) (took []time.Duration, ids []chain.Hash) {
 	s.t.Helper()
 	type record struct {
 		at   *Node
@@ -48,11 +55,11 @@ func (s *Sim) timeReceipts(count int, pause time.Duration) (took []time.Duration
 		sent time.Time
 	}
 	var open []record
-	running := s.Running()
 	for sent, next := 0, time.Now(); len(took) < count; time.Sleep(10 * time.Millisecond) {
 		if sent < count && !time.Now().Before(next) {
 			n := running[sent%len(running)]
-			open, sent, next = append(open, record{n, s.Record(n.Index), time.Now()}), sent+1, next.Add(pause)
+			ids = append(ids, s.Record(n.Index))
+			open, sent, next = append(open, record{n, ids[sent], time.Now()}), sent+1, next.Add(pause)
 		}
 		open = slices.DeleteFunc(open, func(r record) bool {
 			at, err := r.at.Node.Store().Transaction(r.id)
@@ -68,7 +75,7 @@ func (s *Sim) timeReceipts(count int, pause time.Duration) (took []time.Duration
 		}
 	}
 	slices.Sort(took)
-	return took
+	return took, ids
 }
 
 // clocks returns the clocks of the first nodes, in milliseconds ahead.

@@ -1,0 +1,137 @@
+package sim
+
+import (
+	"fmt"
+	"log/slog"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
+)
+
+// twins is a ledger on which some keys run on two nodes each. Both nodes run the shipped code, and together they
+// act as one validator that equivocates and forgets its votes. There are four validators at first, and a fifth
+// is voted in and out.
+type twins struct {
+	*Sim
+	doubled int
+	honest  []*Node
+	final   map[uint64]chain.Hash // by height, at any honest node
+}
+
+const twinKeys = 5
+
+func newTwins(t *testing.T, seed uint64, doubled int) *twins {
+	cfg := quickConfig(twinKeys - 1)
+	cfg.Seed, cfg.Nodes, cfg.Log = seed, 0, slog.LevelError+1
+	s := New(t, cfg)
+	for i := range twinKeys + doubled {
+		s.Nodes = append(s.Nodes, must(newNode(s, i%twinKeys, s.addMachine(DSL50(i)))))
+	}
+	for _, n := range s.Nodes {
+		n.configure = makeQuiet
+		n.entries = addrsOf(slices.DeleteFunc(slices.Clone(s.Nodes), func(o *Node) bool { return o.id == n.id }))
+	}
+	w := &twins{Sim: s, doubled: doubled, honest: s.Nodes[doubled:twinKeys], final: map[uint64]chain.Hash{}}
+	w.split()
+	s.start(s.Nodes...)
+	return w
+}
+
+// split partitions the network at random, with the two nodes of a key on different sides.
+func (w *twins) split() {
+	var side []int
+	for i := range twinKeys {
+		if i < w.doubled || w.rng.IntN(2) == 0 {
+			side = append(side, i)
+		}
+	}
+	w.Partition(side)
+	for _, n := range w.Nodes {
+		n.Machine.ResetConnections()
+	}
+}
+
+// toggleFifth lets a node vote the fifth validator in if it is out, and out if it is in.
+func (w *twins) toggleFifth(n *Node) {
+	fifth := w.Nodes[twinKeys-1].address()
+	order := chain.Transaction{
+		To: chain.RegisterAddress, Data: chain.ProposeOrder(fifth, 1-n.Ledger().Final().Validators[fifth]),
+		Nonce: must(n.Ledger().Account(n.address())).NextNonce,
+	}
+	_ = n.Node.SubmitTransaction(w.t.Context(), w.rules.Sign(order, n.seed())) // the node may have no vote, or have cast it
+}
+
+// hasForked reports whether two blocks of one height have been final at honest nodes.
+func (w *twins) hasForked() bool {
+	for _, n := range w.honest {
+		for height := range n.Ledger().Final().Height + 1 {
+			hash := must(n.Node.Store().HashAt(height))
+			if other, known := w.final[height]; known && other != hash {
+				return true
+			}
+			w.final[height] = hash
+		}
+	}
+	return false
+}
+
+// play records on all nodes during twelve partitions, or until the final chain forks.
+func (w *twins) play() (forked bool) {
+	for step := range 12 {
+		for i, n := range w.Nodes {
+			w.Record(i)
+			if step%3 == 0 {
+				w.toggleFifth(n)
+			}
+			time.Sleep(time.Duration(w.rng.IntN(2000)) * time.Millisecond)
+		}
+		if w.hasForked() {
+			return true
+		}
+		w.split()
+	}
+	return false
+}
+
+func TestTwinsOfOneKeyCannotFork(t *testing.T) {
+	tier.Need(t, tier.Simulation)
+	handovers := 0
+	for seed := range tier.Size[uint64](2, 20, 100) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newTwins(t, seed, 1)
+				if w.play() {
+					t.Fatal("two blocks of one height are final")
+				}
+				w.Leave(w.Nodes[0])
+				w.Leave(w.Nodes[twinKeys])
+				w.Heal()
+				first := w.honest[0]
+				w.awaitReceipt(first, w.Record(first.Index), 3*time.Minute)
+				if w.hasForked() {
+					t.Fatal("two blocks of one height are final after the partitions")
+				}
+				handovers += len(must(first.Node.Store().Finality().Handovers(0, 100)))
+			})
+		})
+	}
+	if handovers == 0 {
+		t.Error("the validators never changed")
+	}
+}
+
+func TestTwinsOfTwoKeysFork(t *testing.T) {
+	tier.Need(t, tier.Simulation)
+	for seed := range uint64(20) {
+		forked := false
+		synctest.Test(t, func(t *testing.T) { forked = newTwins(t, seed, 2).play() })
+		if forked {
+			return
+		}
+	}
+	t.Error("half of the validators have twins, but the test sees no fork")
+}
