@@ -16,6 +16,8 @@ import (
 type relay struct {
 	ln     net.Listener
 	target string
+	// beforeWrite may delay the data of one direction of a connection.
+	beforeWrite atomic.Pointer[func(dialler net.IP, toDialler bool)]
 
 	mu    sync.Mutex
 	cut   func(from net.IP) bool // nil disconnects nobody; guarded by mu
@@ -82,8 +84,8 @@ func (r *relay) serve(in net.Conn) {
 	r.conns[in] = from
 	r.mu.Unlock()
 	done := make(chan struct{}, 2)
-	pipe := func(to, from net.Conn) {
-		_, _ = io.Copy(to, from)
+	pipe := func(to, source net.Conn) {
+		_, _ = io.Copy(delayedWriter{to, r, from, to == in}, source)
 		done <- struct{}{}
 	}
 	go pipe(out, in)
@@ -94,6 +96,21 @@ func (r *relay) serve(in net.Conn) {
 	r.mu.Lock()
 	delete(r.conns, in)
 	r.mu.Unlock()
+}
+
+// delayedWriter is one direction of a connection of a relay.
+type delayedWriter struct {
+	to        io.Writer
+	relay     *relay
+	dialler   net.IP
+	toDialler bool
+}
+
+func (w delayedWriter) Write(b []byte) (int, error) {
+	if wait := w.relay.beforeWrite.Load(); wait != nil {
+		(*wait)(w.dialler, w.toDialler)
+	}
+	return w.to.Write(b)
 }
 
 // slowness describes a slow connection: data arrives after delay, at most rate bytes per

@@ -170,7 +170,7 @@ func TestValidatorsSurvivePowerCuts(t *testing.T) {
 			p.run()
 		}
 		took = append(took, awaitFinal(t, n.final.highest()+1, n.nodes...))
-		requireHonest(t, n.nodes...) // a node forgets the evidence when it is killed
+		requireHonest(t, n.nodes...)
 		if t.Failed() {
 			t.FailNow()
 		}
