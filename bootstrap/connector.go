@@ -7,10 +7,10 @@ package bootstrap
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -52,6 +52,11 @@ type Config struct {
 	Path string // of the peer book, in an existing directory; "" keeps it in memory
 
 	Network Network
+	// Validators returns the validators of the chain, and must not block. If this node is among them,
+	// the Connector keeps it connected to the others. It may be nil.
+	Validators func() []peer.ID
+	// MayBeAlone silences the warning that no remembered peer is reached.
+	MayBeAlone bool
 	// ProbeHost returns a host that has a new key and does not listen. The Connector uses
 	// it to ask whether another node runs with this node's key. If it is nil, the Connector
 	// does not ask.
@@ -75,6 +80,9 @@ type Connector struct {
 	events     chan func(time.Time)    // run by Run
 	duplicates *duplicateWatch
 	isolation  atomic.Pointer[isolation]
+	missing    atomic.Pointer[[]MissingPeer]
+	mdns       *mdns
+	instance   string // distinguishes this process from others with its key
 
 	// Owned by Run once it runs.
 	book       *peerBook
@@ -84,8 +92,11 @@ type Connector struct {
 	nextPoll   time.Time
 	extraAfter time.Time // when a node with enough peers may dial another one
 	exchange   exchange
+	validators validatorSearch
+	checks     map[peer.ID]*connCheck
 
 	aloneSince, aloneReported time.Time // zero while a peer is connected
+	announcedReported         time.Time // when an announced peer was last reported as unreachable
 }
 
 // New reads the peer book. It does not dial.
@@ -98,16 +109,23 @@ func New(h host.Host, cfg Config) (*Connector, error) {
 	case cfg.Path != "" && cfg.FS == nil:
 		return nil, errors.New("bootstrap: a peer book needs a file system")
 	}
+	if cfg.Validators == nil {
+		cfg.Validators = func() []peer.ID { return nil }
+	}
 	c := &Connector{
 		host: h, cfg: cfg, log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
 		wake: make(chan struct{}, 1), events: make(chan func(time.Time)),
-		exchange: exchange{sources: map[peer.ID]*source{}, candidates: map[peer.ID]*candidate{}},
+		exchange:   exchange{sources: map[peer.ID]*source{}, candidates: map[peer.ID]*candidate{}},
+		validators: validatorSearch{asked: map[peer.ID]time.Time{}}, checks: map[peer.ID]*connCheck{}, instance: rand.Text(),
 	}
+	c.mdns = &mdns{host: h, service: service(cfg.ServiceName), log: c.log}
 	c.book = openBook(cfg.FS, cfg.Path, c.log)
 	c.book.remove(h.ID())
 	c.exchange.setKnown(nil, time.Time{})
 	h.SetStreamHandler(peersProtocol, c.exchange.serve)
 	c.duplicates = newDuplicateWatch(h, cfg.ProbeHost, c.log, c.pollSoon)
+	h.SetStreamHandler(validatorsProtocol, c.serveValidators)
+	h.SetStreamHandler(instanceProtocol, c.serveInstance)
 	c.setEntries(cfg.Entries, time.Time{})
 	return c, nil
 }
@@ -154,6 +172,8 @@ func (c *Connector) Run(ctx context.Context) error {
 	c.host.Network().Notify(notifee)
 	defer c.host.Network().StopNotify(notifee)
 	defer c.host.RemoveStreamHandler(peersProtocol)
+	defer c.host.RemoveStreamHandler(validatorsProtocol)
+	defer c.host.RemoveStreamHandler(instanceProtocol)
 
 	var workers sync.WaitGroup
 	workers.Go(func() { c.duplicates.run(ctx) })
@@ -161,11 +181,17 @@ func (c *Connector) Run(ctx context.Context) error {
 		workers.Go(func() { c.watchMachine(ctx) })
 	}
 	if c.cfg.MDNS {
-		m := &mdns{
-			host: c.host, service: c.cfg.ServiceName, log: c.log,
-			found: func(info peer.AddrInfo) { c.send(ctx, func(now time.Time) { c.handleAnnouncement(info, now) }) },
+		found := func(a announcement) {
+			c.send(ctx, func(now time.Time) {
+				if !a.leaving {
+					c.handleAnnouncement(a.AddrInfo, now)
+				} else if p := c.book.peers[a.ID]; p != nil {
+					p.announced = time.Time{}
+					c.pollSoon()
+				}
+			})
 		}
-		workers.Go(func() { m.run(ctx) })
+		workers.Go(func() { c.mdns.run(ctx, found) })
 	}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -178,8 +204,10 @@ func (c *Connector) Run(ctx context.Context) error {
 		}
 		if !now.Before(c.nextPoll) {
 			c.poll(now)
+			c.checkConnections(ctx, &workers, now)
 		}
 		timer.Reset(c.startDue(ctx, &workers, now).Sub(now))
+		c.publishMissing()
 		select {
 		case <-ctx.Done():
 		case <-timer.C:
@@ -224,13 +252,7 @@ func (c *Connector) poll(now time.Time) {
 	for id, p := range c.book.peers {
 		p.observe(c.connected(id), now, p.longestWait(now, hasEnoughPeers))
 	}
-	for _, e := range c.entries {
-		e.observe(slices.ContainsFunc(e.peers, c.connected), now, shortWait)
-		if !e.connected.IsZero() && e.reported != "" {
-			c.log.Info("bootstrap entry reached", "entry", e.Text)
-			e.reported = ""
-		}
-	}
+	c.observeEntries(now)
 	known, outbound := make([]peerInfo, 0, len(handshaked)), make([]outboundPeer, 0, len(handshaked))
 	for _, id := range handshaked {
 		at := c.peerInfo(id)
@@ -254,6 +276,7 @@ func (c *Connector) poll(now time.Time) {
 		}
 	}
 	c.rememberEntries()
+	c.updateWanted(len(handshaked), now)
 	c.updateIsolation(len(handshaked) > 0, now)
 	c.keepOutbound(outbound)
 	c.updateExchange(known, now)
@@ -324,7 +347,7 @@ func (c *Connector) isAt(id peer.ID, ip ma.Multiaddr) bool {
 	return slices.ContainsFunc(c.host.Network().ConnsToPeer(id), func(conn network.Conn) bool { return matches(conn.RemoteMultiaddr()) })
 }
 
-// handleAnnouncement records a peer that was announced on the LAN, and dials it at once.
+// handleAnnouncement records a peer that was announced on the LAN.
 // Anybody can announce anything, so this is logged at debug level. An announcement of this
 // node's own id is from before, from a duplicate, or forged.
 func (c *Connector) handleAnnouncement(info peer.AddrInfo, now time.Time) {
@@ -332,10 +355,7 @@ func (c *Connector) handleAnnouncement(info peer.AddrInfo, now time.Time) {
 		c.duplicates.suspect(info.Addrs)
 		return
 	}
-	if p := c.book.recordAnnouncement(info, now); p != nil && p.idle() {
-		c.log.Debug("peer found on the LAN", "peer", info.ID, "addresses", info.Addrs)
-		p.failures, p.due = 0, now
-	}
+	c.book.recordAnnouncement(info, now)
 }
 
 // retryAll makes everything due soon, because another network may reach every peer.
@@ -346,96 +366,4 @@ func (c *Connector) retryAll(now time.Time) {
 	for _, e := range c.entries {
 		e.reset(now)
 	}
-}
-
-const (
-	checkMachine = time.Second
-	// After shortSleep, the node may have missed blocks or lost connections.
-	shortSleep = 3 * time.Second
-	// After longSleep without an answer, all peers have closed their connections.
-	longSleep = 30 * time.Second
-)
-
-// MachineAddrs returns the addresses of this machine's interfaces, without ports.
-func MachineAddrs() ([]ma.Multiaddr, error) {
-	up, err := listInterfaces()
-	return addrsOf(up), err
-}
-
-// watchMachine replaces connections that do not work any more because the machine has slept
-// or has moved to another network. Otherwise the node would notice that much later.
-func (c *Connector) watchMachine(ctx context.Context) {
-	before, _ := c.cfg.MachineAddrs()
-	last := time.Now()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(checkMachine):
-		}
-		now := time.Now()
-		slept := now.Round(0).Sub(last.Round(0)) // by the wall clock: the monotonic clock may stop during sleep
-		if last = now; slept > longSleep {
-			c.send(ctx, func(now time.Time) {
-				c.reconnect("this machine has slept", func(network.Conn) bool { return true }, now)
-			})
-		} else if slept > shortSleep {
-			c.cfg.Network.RefreshStatuses()
-		}
-		addrs, err := c.cfg.MachineAddrs()
-		if err != nil || slices.EqualFunc(addrs, before, ma.Multiaddr.Equal) {
-			continue
-		}
-		old := before
-		before = addrs
-		c.send(ctx, func(now time.Time) {
-			c.reconnect("this machine has moved to another network", func(conn network.Conn) bool { return isCutOff(conn, old, addrs) }, now)
-		})
-	}
-}
-
-// reconnect closes the connections that are lost, and dials all peers soon.
-func (c *Connector) reconnect(why string, lost func(network.Conn) bool, now time.Time) {
-	closed := 0
-	for _, conn := range c.host.Network().Conns() {
-		if lost(conn) {
-			_ = conn.Close()
-			closed++
-		}
-	}
-	if closed > 0 {
-		c.log.Info(why+", connecting again", "connections", closed)
-	}
-	c.retryAll(now)
-	c.pollSoon()
-}
-
-// isCutOff reports whether a connection cannot work any more after the machine's addresses
-// have changed.
-func isCutOff(conn network.Conn, before, now []ma.Multiaddr) bool {
-	local, remote := conn.LocalMultiaddr(), conn.RemoteMultiaddr()
-	if relayed(remote) || len(local) == 0 || manet.IsIPLoopback(remote) {
-		return false // a relayed connection ends with the one to the relay
-	}
-	if !manet.IsIPUnspecified(local) {
-		return !ma.Contains(now, local[:1])
-	}
-	// A QUIC connection sends from whatever address leads to the peer now.
-	source, err := sourceFor(remote)
-	return err != nil || !ma.Contains(before, source)
-}
-
-// sourceFor returns the address of this machine from which packets to another address leave.
-// It sends nothing.
-func sourceFor(remote ma.Multiaddr) (ma.Multiaddr, error) {
-	ip, err := manet.ToIP(remote)
-	if err != nil {
-		return nil, err
-	}
-	conn, err := net.DialUDP("udp", nil, &net.UDPAddr{IP: ip, Port: 9})
-	if err != nil {
-		return nil, err
-	}
-	defer conn.Close()
-	return manet.FromIP(conn.LocalAddr().(*net.UDPAddr).IP)
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	mrand "math/rand/v2"
 	"slices"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/peerstore"
 	"github.com/libp2p/go-libp2p/core/sec"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
@@ -22,11 +24,12 @@ import (
 
 const (
 	dialTimeout   = 30 * time.Second // of one try, with all names and addresses
-	maxDials      = 16               // at once
-	maxOtherDials = 12               // of those, to peers that are not configured
+	maxOtherDials = 12               // at once, to peers that are not required
+	manyFailures  = 3                // in a row show that a problem lasts
+	maxBackends   = 8                // nodes behind a load balancer through which one try goes
 
 	firstWait   = 500 * time.Millisecond // after the first failure; doubles with each
-	shortWait   = 15 * time.Second       // longest wait for a configured peer and for one of the LAN
+	shortWait   = 15 * time.Second       // longest wait for a wanted peer and for one of the LAN
 	longWait    = 5 * time.Minute        // longest wait for any other
 	stableAfter = 30 * time.Second       // a shorter connection counts as a failure
 	recent      = 24 * time.Hour         // a LAN peer seen since then is expected back soon
@@ -42,7 +45,9 @@ const (
 type attempts struct {
 	running   bool      // a try is under way
 	failures  int       // in a row
+	began     time.Time // of the last try
 	due       time.Time // of the next try
+	hurried   bool      // the try that is under way lacks a new address
 	connected time.Time // since when; zero without a connection
 }
 
@@ -55,6 +60,20 @@ func (a *attempts) fail(now time.Time, longest time.Duration) {
 	a.failures++
 	a.due = now.Add(wait - mrand.N(wait/4+1))
 }
+
+func (a *attempts) start(now time.Time) { a.running, a.began, a.hurried = true, now, false }
+
+// retry counts a failed try. The wait includes the time of that try, so that addresses
+// which stay silent do not stretch it.
+func (a *attempts) retry(now time.Time, longest time.Duration) {
+	a.fail(a.began, longest)
+	if a.hurried || a.due.Before(now) {
+		a.due = now
+	}
+}
+
+// hurry makes the next try due at once, or as soon as the one that is under way has failed.
+func (a *attempts) hurry(now time.Time) { a.due, a.hurried = now, a.running }
 
 // reset makes the next try due soon, unless one is under way or has succeeded.
 func (a *attempts) reset(now time.Time) {
@@ -83,20 +102,24 @@ func (a *attempts) observe(connected bool, now time.Time, longest time.Duration)
 // longestWait returns the limit of the wait between two tries to reach the peer.
 func (p *knownPeer) longestWait(now time.Time, hasEnoughPeers bool) time.Duration {
 	onLAN := slices.ContainsFunc(p.Addrs, manet.IsPrivateAddr)
-	if p.configured || p.handshaked && onLAN && !hasEnoughPeers && now.Sub(p.Seen) < recent {
+	isExpected := p.wantedAs() != "" || p.handshaked && onLAN && now.Sub(p.Seen) < recent
+	if p.required() || isExpected && !hasEnoughPeers {
 		return shortWait
 	}
 	return longWait
 }
 
-// dialOrder sorts peers that are due. Failed tries weigh more than the source of a
-// peer, so a thousand forged announcements do not delay the peers found after them.
+// dialOrder sorts peers that are due. The first failed tries weigh more than the source of a
+// peer, so a thousand forged announcements do not delay the peers found after them. Peers that
+// keep failing take turns, the wanted ones first.
 func dialOrder(a, b *knownPeer) int {
 	return cmp.Or(
 		trueFirst(a.anchor, b.anchor),
-		trueFirst(a.configured, b.configured),
-		cmp.Compare(a.failures, b.failures),
-		trueFirst(a.announced, b.announced),
+		trueFirst(a.required(), b.required()),
+		cmp.Compare(min(a.failures, manyFailures), min(b.failures, manyFailures)),
+		trueFirst(a.wantedAs() != "", b.wantedAs() != ""),
+		a.began.Compare(b.began),
+		trueFirst(!a.announced.IsZero(), !b.announced.IsZero()),
 		trueFirst(a.Dialled, b.Dialled),
 		b.Seen.Compare(a.Seen),
 	)
@@ -119,39 +142,71 @@ func (c *Connector) startDue(ctx context.Context, workers *sync.WaitGroup, now t
 	}
 	next := earlier(c.nextPoll, c.startLookups(ctx, workers, now))
 	next = earlier(next, c.findMore(ctx, workers, now))
+	next = earlier(next, c.findValidators(ctx, workers, now))
 	due, running, later := c.book.due(now)
 	next = earlier(next, later)
 	enough := len(due) > 0 && c.hasEnoughPeers() && len(c.outbound) >= maxOutbound
+	for _, p := range c.book.peers {
+		if p.running && p.required() {
+			running--
+		}
+	}
 	for _, p := range due {
-		limit := maxOtherDials
-		if p.configured {
-			limit = maxDials
-		}
-		if running >= limit {
-			break // handleDial calls again
-		}
-		switch extra := enough && !p.configured; {
+		switch {
+		case !p.required() && running >= maxOtherDials:
+			continue // handleDial calls again
 		case c.cfg.Network.Banned(p.ID):
-			p.due = now.Add(shortWait)
+			p.due, p.problem, p.fix = now.Add(shortWait), "it is banned, or follows another chain", refusedFix
 			continue
-		case extra && now.Before(c.extraAfter):
-			return earlier(next, c.extraAfter)
-		case extra:
+		case p.required():
+		case enough && now.Before(c.extraAfter):
+			next = earlier(next, c.extraAfter)
+			continue
+		case enough:
 			c.extraAfter = now.Add(extraPause)
+			running++
+		default:
+			running++
 		}
-		running++
-		p.running, p.anchor = true, false
-		info := peer.AddrInfo{ID: p.ID, Addrs: p.Addrs}
-		dialPeer := c.dialKnown
-		if c.isNamedByQUIC(p) {
-			dialPeer = c.dialQUICFirst
-		}
-		workers.Go(func() {
-			err := dialPeer(ctx, info)
-			c.send(ctx, func(now time.Time) { c.handleDial(p, err, now) })
-		})
+		c.startDial(ctx, workers, p, now)
 	}
 	return next
+}
+
+func (c *Connector) startDial(ctx context.Context, workers *sync.WaitGroup, p *knownPeer, now time.Time) {
+	p.start(now)
+	p.anchor = false
+	// libp2p would also dial all that it remembers, eight at a time, which can take longer than a try may.
+	c.host.Peerstore().UpdateAddrs(p.ID, peerstore.RecentlyConnectedAddrTTL, 0)
+	info, configured := peer.AddrInfo{ID: p.ID, Addrs: p.dialAddrs()}, p.configured
+	dialPeer := c.dialKnown
+	if c.isNamedByQUIC(p) {
+		dialPeer = c.dialQUICFirst
+	}
+	workers.Go(func() {
+		err := dialPeer(ctx, info)
+		if configured {
+			err = c.passBalancer(ctx, info.ID, err)
+		}
+		c.send(ctx, func(now time.Time) { c.handleDial(p, err, now) })
+	})
+}
+
+// passBalancer repeats a dial that another peer has answered, for as long as new ones answer. A load
+// balancer hands each connection to the next of its nodes.
+func (c *Connector) passBalancer(ctx context.Context, id peer.ID, err error) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout/2)
+	defer cancel()
+	met := map[peer.ID]bool{}
+	for last := err; last != nil; {
+		others := answers(last, c.host.ID())
+		if len(others) == 0 || met[others[0].ID] || len(met) == maxBackends {
+			return err
+		}
+		met[others[0].ID] = true
+		last = dial(ctx, c.host, peer.AddrInfo{ID: id, Addrs: others[0].Addrs})
+	}
+	return nil
 }
 
 // earlier returns a, or b if that is earlier and not zero.
@@ -166,29 +221,48 @@ func earlier(a, b time.Time) time.Time {
 func (c *Connector) handleDial(p *knownPeer, err error, now time.Time) {
 	p.running = false
 	if err == nil || c.connected(p.ID) {
-		p.connected, p.Seen, p.problem = now, now, ""
+		p.connected, p.Seen, p.problem, p.fix = now, now, "", ""
 		c.pollSoon()
 		return
 	}
-	p.fail(now, p.longestWait(now, c.hasEnoughPeers()))
-	c.log.Debug("peer not reached", "peer", p.ID, "error", Reason(err), "again_in", p.due.Sub(now))
-	p.problem = Reason(err)
-	problem, fix := p.problem, unreachableFix
+	p.retry(now, p.longestWait(now, c.hasEnoughPeers()))
+	p.problem, p.fix = Reason(err), ""
+	c.log.Debug("peer not reached", "peer", p.ID, "error", p.problem, "again_in", p.due.Sub(now))
 	others := answers(err, c.host.ID())
-	named := slices.ContainsFunc(c.entries, func(e *entryState) bool { return e.ID == p.ID })
-	if named && len(others) > 0 {
-		at := others[0].Addrs[0].String()
-		problem = "another peer answers at " + at
-		fix = "check who runs the node there; to accept it, write " + at + "/p2p/" + others[0].ID.String()
-	}
+	named := false
 	for _, e := range c.entries {
-		if slices.Contains(e.peers, p.ID) && (named || len(others) == 0) {
-			c.report(e, problem, fix, now)
+		if e.ID == p.ID {
+			named = true
+			c.explainOthers(p, e, others)
+		}
+		if e.ID == p.ID || slices.Contains(e.peers, p.ID) && len(others) == 0 {
+			c.report(e, p.problem, cmp.Or(p.fix, unreachableFix), now)
 		}
 	}
-	if !named {
+	isBlocked := p.wantedAs() == SourceMDNS && !p.handshaked && p.failures > manyFailures
+	if isBlocked && now.Sub(c.announcedReported) >= repeatReport {
+		c.announcedReported = now // Anybody can announce peers, so one warning stands for all.
+		c.log.Warn("a peer on the LAN announces itself but is not reached, trying again", "peer", p.ID, "error", p.problem, "fix", announcedFix)
+	}
+	if !named && !p.validator {
 		for _, other := range others {
 			c.replacePeer(p, other, now)
+		}
+	}
+}
+
+// explainOthers says who has answered in place of p at the address of an entry that names p.
+func (c *Connector) explainOthers(p *knownPeer, e *entryState, others []peer.AddrInfo) {
+	for _, other := range others {
+		switch at := other.Addrs[0]; {
+		case e.idAt(at) == "" && !needsName(e.Addr):
+		case other.ID == c.host.ID():
+			p.problem = fmt.Sprintf("%s leads to this node itself", at)
+			p.fix = "use an address at which other machines reach that peer; lp2pnode status lists them there"
+		default:
+			p.problem = fmt.Sprintf("another peer answers at %s", at)
+			p.fix = fmt.Sprintf("check who runs the node there; to accept it, write %s/p2p/%s", at, other.ID)
+			return
 		}
 	}
 }
@@ -198,10 +272,14 @@ func (c *Connector) handleDial(p *knownPeer, err error, now time.Time) {
 func (c *Connector) replacePeer(p *knownPeer, other peer.AddrInfo, now time.Time) {
 	c.host.Peerstore().SetAddrs(p.ID, other.Addrs, 0)
 	p.Addrs = ma.FilterAddrs(p.Addrs, func(a ma.Multiaddr) bool { return !a.Equal(other.Addrs[0]) })
-	if len(p.Addrs) == 0 && !p.configured {
+	if other.ID == c.host.ID() {
+		c.duplicates.suspect(other.Addrs)
+	} else if found := c.book.recordFound(other.ID, now); found != nil && found.learn(other.Addrs) {
+		found.hurry(now)
+	}
+	if len(p.Addrs) == 0 && !p.configured && c.book.peers[p.ID] == p {
 		c.book.remove(p.ID)
 	}
-	c.handleAnnouncement(other, now)
 }
 
 // dial connects to a peer at the given addresses and at those in the peerstore. It
@@ -209,22 +287,30 @@ func (c *Connector) replacePeer(p *knownPeer, other peer.AddrInfo, now time.Time
 func dial(ctx context.Context, h host.Host, to peer.AddrInfo) error {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	if s, ok := h.Network().(interface{ Backoff() *swarm.DialBackoff }); ok {
-		s.Backoff().Clear(to.ID)
-	}
+	clearBackoff(h, to.ID)
 	return h.Connect(ctx, to)
 }
 
-// identify returns the peers that answer at the addresses. It dials a random peer id:
-// every handshake fails, and its error names the peer that answered.
-func identify(ctx context.Context, h host.Host, addrs []ma.Multiaddr) ([]peer.AddrInfo, error) {
+func clearBackoff(h host.Host, id peer.ID) {
+	if s, ok := h.Network().(interface{ Backoff() *swarm.DialBackoff }); ok {
+		s.Backoff().Clear(id)
+	}
+}
+
+// identify returns the peer that answers at an address. It dials a random peer id:
+// the handshake fails, and its error names the peer that answered.
+func identify(ctx context.Context, h host.Host, addr ma.Multiaddr) (peer.ID, error) {
 	nobody := randomPeerID()
 	defer func() {
 		h.Peerstore().ClearAddrs(nobody)
 		h.Peerstore().RemovePeer(nobody)
+		clearBackoff(h, nobody)
 	}()
-	err := dial(ctx, h, peer.AddrInfo{ID: nobody, Addrs: addrs})
-	return answers(err, h.ID()), err
+	err := dial(ctx, h, peer.AddrInfo{ID: nobody, Addrs: []ma.Multiaddr{addr}})
+	if found := answers(err, h.ID()); len(found) > 0 {
+		return found[0].ID, nil
+	}
+	return "", err
 }
 
 func randomPeerID() peer.ID {
@@ -270,6 +356,9 @@ func Reason(err error) string {
 			cause = errors.Unwrap(cause)
 		}
 		text := oneLine(cause)
+		if errors.Is(cause, context.DeadlineExceeded) {
+			text = "no answer in time"
+		}
 		// Only QUIC uses certificates. A node makes its own when it starts.
 		if _, dates, expired := strings.Cut(text, "certificate has expired or is not yet valid"); expired {
 			text = "the clocks of the two machines differ by more than an hour" + dates

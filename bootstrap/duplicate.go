@@ -59,8 +59,9 @@ type duplicateWatch struct {
 
 	since    atomic.Pointer[time.Time] // when this node joined the network; nil while it stays out
 	current  atomic.Pointer[DuplicateKey]
-	probes   sync.Map            // the peer.ID of each open probe host
-	suspects chan []ma.Multiaddr // holds the latest
+	report   atomic.Pointer[duplicateReport] // the last one; nil once the duplicate is known to be gone
+	probes   sync.Map                        // the peer.ID of each open probe host
+	suspects chan []ma.Multiaddr             // holds the latest
 
 	// Owned by run.
 	answered      time.Time // when the duplicate answered last
@@ -97,6 +98,34 @@ func (w *duplicateWatch) suspect(addrs []ma.Multiaddr) {
 	case w.suspects <- addrs:
 	default: // others are waiting; these will be found again
 	}
+}
+
+// duplicateReport is a peer's word that it is connected to another node with this node's key.
+type duplicateReport struct {
+	text string
+	at   time.Time
+}
+
+// noteReport records such a report. It proves nothing, so it only leads to a warning.
+func (w *duplicateWatch) noteReport(from peer.ID, addrs []ma.Multiaddr) {
+	where := ""
+	if len(addrs) > 0 {
+		where = " at " + addrs[0].String()
+	}
+	report := &duplicateReport{fmt.Sprintf("peer %s reports that another node%s runs with this node's key", from, where), time.Now()}
+	if last := w.report.Swap(report); last == nil || report.at.Sub(last.at) > duplicateTimeout {
+		w.log.Warn(report.text)
+	}
+}
+
+// ReportedDuplicate describes a peer's recent report that another node runs with this node's key. It
+// returns "" if there is none, or if Duplicate has the proof.
+func (c *Connector) ReportedDuplicate() string {
+	report := c.duplicates.report.Load()
+	if report == nil || time.Since(report.at) > duplicateTimeout || c.Duplicate() != nil {
+		return ""
+	}
+	return report.text
 }
 
 // run answers other nodes and checks suspects until ctx ends.
@@ -170,6 +199,7 @@ func (w *duplicateWatch) update(found *uptimeAnswer, now time.Time) {
 		if before != nil && now.Sub(w.answered) >= duplicateTimeout {
 			w.log.Info("the other node with this node's key is gone", "address", before.Addr)
 			w.current.Store(nil)
+			w.report.Store(nil)
 			w.join(before, now)
 		}
 		return
@@ -230,7 +260,7 @@ func (w *duplicateWatch) askUptime(ctx context.Context, addr ma.Multiaddr) (time
 	if err := probe.Connect(ctx, peer.AddrInfo{ID: w.host.ID(), Addrs: []ma.Multiaddr{addr}}); err != nil {
 		return 0, err
 	}
-	raw, _, err := ask(ctx, probe, w.host.ID(), uptimeProtocol, maxUptimeLine)
+	raw, _, err := ask(ctx, probe, w.host.ID(), uptimeProtocol, nil, maxUptimeLine)
 	if err != nil {
 		return 0, err
 	}

@@ -122,7 +122,7 @@ func (b *peerBook) evictFor(subnet string, dialled bool) bool {
 	}
 	var worst *knownPeer
 	for _, p := range b.peers {
-		if !p.handshaked || p.configured || p.Subnet != evictFrom {
+		if !p.handshaked || p.required() || p.Subnet != evictFrom {
 			continue
 		}
 		if worst == nil || cmp.Or(trueFirst(!p.Dialled, !worst.Dialled), p.Seen.Compare(worst.Seen), cmp.Compare(p.ID, worst.ID)) < 0 {

@@ -37,6 +37,7 @@ const (
 	configuredTag = "lp2p-bootstrap"
 
 	unreachableFix = "check the address, that the node there runs, and that no firewall blocks its port"
+	refusedFix     = "see lp2pnode ban list, and compare the genesis hash in lp2pnode status on both machines"
 )
 
 // Entry is an address given by the user at which a peer may be found.
@@ -150,29 +151,57 @@ func checkAddr(addr ma.Multiaddr) error {
 // records name, and those that answer at an address without a peer id. The error is
 // nil if there is any. A nil resolver is the system's.
 func (e Entry) FindPeers(ctx context.Context, h host.Host, resolver *madns.Resolver) ([]peer.AddrInfo, error) {
-	addrs, err := e.resolve(ctx, cmp.Or(resolver, madns.DefaultResolver))
-	if err != nil {
-		return nil, err
-	}
-	var found []peer.AddrInfo
-	var withoutID []ma.Multiaddr
-	for _, full := range addrs {
-		addr, id := peer.SplitAddr(full)
-		if id = cmp.Or(id, e.ID); id == "" || id == h.ID() {
-			withoutID = append(withoutID, addr)
-		} else {
-			found = append(found, peer.AddrInfo{ID: id, Addrs: []ma.Multiaddr{addr}})
-		}
-	}
-	if len(withoutID) > 0 {
-		var answers []peer.AddrInfo
-		answers, err = identify(ctx, h, withoutID)
-		found = append(found, answers...)
-	}
+	found, err := e.lookUp(ctx, h, resolver, nil)
 	if len(found) > 0 {
 		return found, nil
 	}
 	return nil, err
+}
+
+// unansweredError lists the addresses of an entry at which nobody answered.
+type unansweredError []addrError
+
+type addrError struct {
+	addr ma.Multiaddr
+	err  error
+}
+
+func (e unansweredError) Error() string { return e[0].err.Error() }
+func (e unansweredError) Unwrap() error { return e[0].err }
+
+// lookUp returns the peer at each address of the entry, together with an unansweredError if some addresses
+// have none. It does not ask who is at the addresses in known.
+func (e Entry) lookUp(ctx context.Context, h host.Host, resolver *madns.Resolver, known map[string]peer.ID) ([]peer.AddrInfo, error) {
+	addrs, err := e.resolve(ctx, cmp.Or(resolver, madns.DefaultResolver))
+	if err != nil {
+		return nil, err
+	}
+	ids, errs := make([]peer.ID, len(addrs)), make([]error, len(addrs))
+	var asking sync.WaitGroup
+	for i, full := range addrs {
+		addr, id := peer.SplitAddr(full)
+		addrs[i], ids[i] = addr, cmp.Or(id, e.ID, known[addr.String()])
+		if ids[i] == "" && len(addr) > 0 {
+			asking.Go(func() { ids[i], errs[i] = identify(ctx, h, addr) })
+		}
+	}
+	asking.Wait()
+	var found []peer.AddrInfo
+	var unanswered unansweredError
+	for i, addr := range addrs {
+		if errs[i] != nil {
+			unanswered = append(unanswered, addrError{addr, errs[i]})
+		} else if len(addr) > 0 {
+			found = append(found, peer.AddrInfo{ID: ids[i], Addrs: []ma.Multiaddr{addr}})
+		}
+	}
+	switch {
+	case len(unanswered) > 0:
+		return found, unanswered
+	case len(found) == 0:
+		return nil, resolveError(e.Addr[0].Value(), errors.New("no address"))
+	}
+	return found, nil
 }
 
 // resolve asks DNS for the entry's addresses. They may end in /p2p/<id>.
@@ -219,130 +248,6 @@ func needsName(addr ma.Multiaddr) bool {
 		code := c.Code()
 		return code == ma.P_WS || code == ma.P_WSS || code == ma.P_TLS
 	})
-}
-
-// entryState is an entry of the user and what was found there. It is due while none of
-// its peers is connected.
-type entryState struct {
-	Entry
-	peers      []peer.ID
-	self       bool   // it leads to this node
-	reported   string // the last reported fix; "" once a peer is connected
-	reportedAt time.Time
-	attempts
-}
-
-// setEntries replaces the entries and keeps the state of those that stay.
-func (c *Connector) setEntries(entries []Entry, now time.Time) {
-	var states []*entryState
-	for _, e := range entries {
-		i := slices.IndexFunc(c.entries, func(s *entryState) bool { return s.Text == e.Text })
-		if i >= 0 {
-			states = append(states, c.entries[i])
-			continue
-		}
-		s := &entryState{Entry: e, self: e.ID == c.host.ID(), attempts: attempts{due: now}}
-		if e.ID != "" && !s.self {
-			s.peers = []peer.ID{e.ID}
-		}
-		states = append(states, s)
-	}
-	c.entries = states
-	c.updateConfigured()
-}
-
-// updateConfigured marks the peers to which entries lead. They are dialled first and are
-// never disconnected for others.
-func (c *Connector) updateConfigured() {
-	configured := map[peer.ID]bool{}
-	hasEntries := false
-	for _, e := range c.entries {
-		hasEntries = hasEntries || !e.self
-		for _, id := range e.peers {
-			configured[id] = true
-			c.book.add(id, true).configured = true
-			c.host.ConnManager().Protect(id, configuredTag)
-		}
-	}
-	for id, p := range c.book.peers {
-		if p.configured && !configured[id] {
-			p.configured = false
-			c.host.ConnManager().Unprotect(id, configuredTag)
-		}
-	}
-	c.hasEntries.Store(hasEntries)
-	c.hasPeers.Store(hasEntries || c.book.hasHandshaked())
-}
-
-// startLookups starts all lookups that are due, and returns when the next one is (zero:
-// none).
-func (c *Connector) startLookups(ctx context.Context, workers *sync.WaitGroup, now time.Time) (next time.Time) {
-	for _, e := range c.entries {
-		switch {
-		case !e.idle():
-		case !e.due.After(now):
-			e.running = true
-			workers.Go(func() {
-				lookup, cancel := context.WithTimeout(ctx, dialTimeout)
-				defer cancel()
-				found, err := e.FindPeers(lookup, c.host, c.cfg.Resolver)
-				c.send(ctx, func(now time.Time) { c.handleLookup(e, found, err, now) })
-			})
-		case next.IsZero() || e.due.Before(next):
-			next = e.due
-		}
-	}
-	return next
-}
-
-// handleLookup records the peers that were found at an entry.
-func (c *Connector) handleLookup(e *entryState, found []peer.AddrInfo, err error, now time.Time) {
-	e.running = false
-	e.fail(now, shortWait) // until one of the peers is connected
-	if !slices.Contains(c.entries, e) {
-		return // the user removed it meanwhile
-	}
-	var ids []peer.ID
-	for _, info := range found {
-		if info.ID == c.host.ID() {
-			c.duplicates.suspect(info.Addrs)
-		} else if !slices.Contains(ids, info.ID) {
-			ids = append(ids, info.ID)
-		}
-	}
-	if len(ids) > 0 {
-		e.peers = ids
-	}
-	if e.self = len(found) > 0 && len(ids) == 0; e.self {
-		c.log.Debug("a bootstrap entry leads to this node", "entry", e.Text)
-		e.due = now.Add(longWait)
-	}
-	c.updateConfigured()
-	for _, info := range found {
-		if p := c.book.peers[info.ID]; p != nil && p.idle() {
-			if e.ID == "" || !ma.Contains(p.Addrs, info.Addrs[0]) {
-				p.due = now // it has just answered, or may be at a new address
-			}
-			p.addAddrs(info.Addrs)
-		}
-	}
-	if err != nil {
-		c.report(e, Reason(err), unreachableFix, now)
-	}
-}
-
-// report logs a problem with an entry. It is silent for an hour if the user has to do the
-// same as after the last one, else for a minute.
-func (c *Connector) report(e *entryState, problem, fix string, now time.Time) {
-	silence := nextReport
-	if fix == e.reported {
-		silence = repeatReport
-	}
-	if e.reported != "" && now.Sub(e.reportedAt) < silence {
-		return
-	}
-	e.reported, e.reportedAt = fix, now
-	c.log.Warn("bootstrap entry not reached, trying again", "entry", e.Text, "error", problem, "fix", fix)
 }
 
 func shorten(text string) string {

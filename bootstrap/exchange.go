@@ -6,13 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"hash/maphash"
-	"io"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
@@ -104,7 +102,11 @@ func (x *exchange) serve(st network.Stream) {
 func (k *knownPeers) answer(asker peer.ID, from ma.Multiaddr) []byte {
 	rank := func(c peerInfo) uint64 { return maphash.Comparable(k.seed, [2]peer.ID{asker, c.id}) }
 	peers := slices.SortedFunc(slices.Values(k.peers), func(a, b peerInfo) int { return cmp.Compare(rank(a), rank(b)) })
-	raw, err := canonical.Marshal(peersLine{suggest(peers, asker, from)})
+	return encodePeers(suggest(peers, asker, from))
+}
+
+func encodePeers(peers []string) []byte {
+	raw, err := canonical.Marshal(peersLine{peers})
 	if err != nil {
 		raw = []byte(`{"peers":[]}`) // peers choose the addresses, so this must not stop the node
 	}
@@ -183,7 +185,12 @@ func parsePeers(raw []byte) ([]peer.AddrInfo, error) {
 
 // askPeers asks a connected peer for others.
 func (c *Connector) askPeers(ctx context.Context, id peer.ID) ([]peer.AddrInfo, error) {
-	raw, conn, err := ask(ctx, c.host, id, peersProtocol, maxSuggestedBytes+1)
+	return c.askFor(ctx, id, peersProtocol, nil)
+}
+
+// askFor returns the peers that a connected peer names in its answer to a request.
+func (c *Connector) askFor(ctx context.Context, id peer.ID, proto protocol.ID, request []byte) ([]peer.AddrInfo, error) {
+	raw, conn, err := ask(ctx, c.host, id, proto, request, maxSuggestedBytes+1)
 	if err != nil {
 		return nil, err
 	}
@@ -192,31 +199,6 @@ func (c *Connector) askPeers(ctx context.Context, id peer.ID) ([]peer.AddrInfo, 
 		peers[i].Addrs = ma.FilterAddrs(p.Addrs, func(a ma.Multiaddr) bool { return maySuggest(conn, a) })
 	}
 	return slices.DeleteFunc(peers, func(p peer.AddrInfo) bool { return len(p.Addrs) == 0 }), err
-}
-
-// ask opens a stream to a connected peer and reads at most limit bytes, which reply has written.
-func ask(ctx context.Context, h host.Host, id peer.ID, proto protocol.ID, limit int64) ([]byte, network.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	st, err := h.NewStream(network.WithNoDial(ctx, string(proto)), id, proto)
-	if err != nil {
-		return nil, nil, fmt.Errorf("open %s: %w", proto, err)
-	}
-	defer st.Close()
-	stop := context.AfterFunc(ctx, func() { _ = st.Reset() })
-	defer stop()
-	raw, err := io.ReadAll(io.LimitReader(st, limit))
-	return raw, st.Conn(), err
-}
-
-// reply writes a line and ends the stream.
-func reply(st network.Stream, line []byte) {
-	_ = st.SetWriteDeadline(time.Now().Add(requestTimeout)) // if this fails, so does Write
-	if _, err := st.Write(line); err != nil {
-		_ = st.Reset()
-		return
-	}
-	_ = st.Close()
 }
 
 // maySuggest reports whether this node accepts an address from the peer of conn. A public peer
@@ -254,7 +236,8 @@ func (c *Connector) findMore(ctx context.Context, workers *sync.WaitGroup, now t
 		s.asked = now
 		workers.Go(func() {
 			found, err := c.askPeers(ctx, p.id)
-			c.send(ctx, func(time.Time) {
+			c.send(ctx, func(now time.Time) {
+				c.addHints(found, now)
 				s.suggested, s.answered = found, len(found) > 0
 				c.log.Debug("asked a peer for others", "peer", p.id, "found", len(found), "error", err)
 			})

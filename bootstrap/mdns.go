@@ -7,62 +7,63 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"net"
+	mrand "math/rand/v2"
 	"slices"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/zeroconf/v2"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 )
 
 const (
 	checkInterfaces = time.Second // how soon a change is noticed, and a failure tried again
-	mdnsDomain      = "local"
-	mdnsPort        = 4001 // of the SRV record, which no peer reads: addresses are in TXT
-	txtPrefix       = "dnsaddr="
-	maxTXT          = 255 // bytes of one record
-	maxRecords      = 16  // of one announcement that are read
+
+	// A node queries if nobody has done so for about queryInterval. All nodes answer by multicast, so
+	// one query serves the whole LAN, and the traffic grows only with the number of nodes.
+	queryInterval = 10 * time.Second
+	answerPause   = time.Second // between two announcements (RFC 6762 §6)
+	firstQueries  = 3           // are sent answerPause apart, because a new link often loses packets
 )
 
-// mdns announces this node on the LAN and finds others. Its records are those of libp2p's
-// mDNS service. That service chooses the interfaces itself, does not notice when they
-// change, and finds no peers on a machine without IPv6.
+// mdns announces this node on the LAN and finds others. Its records are those of libp2p's mDNS
+// service. That service announces the same addresses on all interfaces, reports a peer only once an
+// hour, ignores changes of the interfaces, and does not say on which of them it fails.
 type mdns struct {
 	host    host.Host
-	service string
+	service service
 	log     *slog.Logger
-	found   func(peer.AddrInfo)
+	state   atomic.Pointer[[]Interface] // nil until the service runs
 }
 
-// lanInterface is an interface with the addresses that libp2p can dial.
-type lanInterface struct {
-	net.Interface
-	addrs []ma.Multiaddr
+// lanState is what the service depends on.
+type lanState struct {
+	used    []lanInterface
+	skipped []Interface
+	addrs   [][]ma.Multiaddr // to announce on each of used
 }
 
 // run restarts the service after each change of the interfaces, until ctx ends.
-func (m *mdns) run(ctx context.Context) {
+func (m *mdns) run(ctx context.Context, found func(announcement)) {
 	last, problem := "", ""
 	for ctx.Err() == nil {
-		used, skipped, addrs, err := m.interfaces()
-		now := fmt.Sprint(used, skipped, addrs)
-		if now != last {
+		lan, err := m.readLAN()
+		if now := fmt.Sprint(lan); now != last {
 			last, problem = now, ""
 			if err == nil {
-				m.log.Info("looking for peers on the LAN", "service", m.service, "interfaces", names(used), "skipped", skipped)
+				m.log.Info("looking for peers on the LAN", "service", string(m.service), "interfaces", names(lan.used), "skipped", texts(lan.skipped))
 			}
 		}
 		if err == nil {
-			err = m.serve(ctx, used, addrs, now)
+			err = m.serve(ctx, lan, found)
 		}
-		if err == nil || ctx.Err() != nil {
+		if err == nil {
 			continue
 		}
+		m.publish(lan, func(int) string { return oneLine(err) })
 		if err.Error() != problem {
 			problem = err.Error()
 			m.log.Warn("cannot look for peers on the LAN, trying again", "error", err)
@@ -74,241 +75,162 @@ func (m *mdns) run(ctx context.Context) {
 	}
 }
 
-// interfaces returns the interfaces to use, the names of the others, and the addresses to
-// announce.
-func (m *mdns) interfaces() (used []lanInterface, skipped []string, addrs []ma.Multiaddr, err error) {
-	used, skipped, err = lanInterfaces()
-	if addrs = announced(m.host.Network().ListenAddresses(), used); err == nil && len(addrs) == 0 {
-		err = errors.New("no address to announce")
+// readLAN gives each interface its own addresses to announce. If the node does not listen on an
+// interface, the neighbours there get the other addresses, to which they may have a route.
+func (m *mdns) readLAN() (lan lanState, err error) {
+	if lan.used, lan.skipped, err = lanInterfaces(); err != nil {
+		return lan, err
 	}
-	return used, skipped, addrs, err
+	listens := m.host.Network().ListenAddresses()
+	all := announced(listens, lan.used)
+	if len(all) == 0 {
+		return lan, errors.New("no address to announce")
+	}
+	for _, i := range lan.used {
+		own := announced(listens, []lanInterface{i})
+		if len(own) == 0 || manet.IsIPLoopback(own[0]) {
+			own = all
+		}
+		lan.addrs = append(lan.addrs, own)
+	}
+	return lan, nil
 }
 
-// lanInterfaces returns at least one interface to use, and the names of the others.
-func lanInterfaces() (used []lanInterface, skipped []string, err error) {
-	all, err := listInterfaces()
-	if used, skipped = chooseInterfaces(all); err == nil && len(used) == 0 {
-		err = fmt.Errorf("no interface is up, skipped: %v", skipped)
+// publish stores the state of all interfaces. problem takes an index of lan.used.
+func (m *mdns) publish(lan lanState, problem func(int) string) {
+	var all []Interface
+	for i, used := range lan.used {
+		all = append(all, Interface{used.Name, problem(i)})
 	}
-	return used, skipped, err
+	all = append(all, lan.skipped...)
+	m.state.Store(&all)
 }
 
-// listInterfaces returns the interfaces that are up and have an address.
-func listInterfaces() ([]lanInterface, error) {
-	ifaces, err := net.Interfaces()
-	if err != nil {
-		return nil, fmt.Errorf("list interfaces: %w", err)
-	}
-	var up []lanInterface
-	for _, i := range ifaces {
-		found := lanInterface{Interface: i}
-		addrs, err := i.Addrs()
-		if err != nil || i.Flags&net.FlagUp == 0 {
-			continue
-		}
-		for _, a := range addrs {
-			if addr, err := manet.FromNetAddr(a); err == nil && !manet.IsIP6LinkLocal(addr) {
-				found.addrs = append(found.addrs, addr)
-			}
-		}
-		if len(found.addrs) > 0 {
-			up = append(up, found)
-		}
-	}
-	return up, nil
+// link is this node's presence on one interface.
+type link struct {
+	lanInterface
+	own     announcement
+	err     error // of the last announcement
+	unheard int   // announcements in a row that the system has not looped back
 }
 
-// chooseInterfaces skips interfaces on which no neighbour can be found: a VPN's, and those
-// without multicast or carrier. If there is no other, loopback serves the nodes of this
-// machine.
-func chooseInterfaces(all []lanInterface) (used []lanInterface, skipped []string) {
-	var loopback []lanInterface
-	for _, i := range all {
-		switch {
-		case i.Flags&net.FlagLoopback != 0:
-			loopback = append(loopback, i)
-		case i.Flags&net.FlagPointToPoint != 0:
-			skipped = append(skipped, i.Name+" (point-to-point)")
-		case i.Flags&net.FlagMulticast == 0:
-			skipped = append(skipped, i.Name+" (no multicast)")
-		case i.Flags&net.FlagRunning == 0:
-			skipped = append(skipped, i.Name+" (no carrier)")
-		default:
-			used = append(used, i)
-		}
+func (l *link) problem() string {
+	switch {
+	case l.err != nil:
+		return "cannot send multicast: " + oneLine(l.err)
+	case l.unheard >= firstQueries:
+		return "the node does not hear its own announcements, so a firewall probably blocks UDP port 5353"
 	}
-	if len(used) == 0 {
-		used = loopback
-	}
-	return used, skipped
-}
-
-// announced returns the addresses at which neighbours can dial this node, IPv4 first. A
-// node that listens on loopback only is announced there, to the nodes of this machine.
-// (libp2p knows the interfaces' addresses too, but up to a minute late.)
-func announced(listens []ma.Multiaddr, used []lanInterface) []ma.Multiaddr {
-	here := addrsOf(used)
-	var addrs, loopback []ma.Multiaddr
-	// libp2p lists its listeners in random order, which would look like a change of addresses.
-	byText := func(a, b ma.Multiaddr) int { return strings.Compare(a.String(), b.String()) }
-	for _, listen := range slices.SortedFunc(slices.Values(listens), byText) {
-		resolved, err := manet.ResolveUnspecifiedAddress(listen, here)
-		if err != nil {
-			continue // no address of this IP version
-		}
-		for _, a := range resolved {
-			switch {
-			case manet.IsIPLoopback(a):
-				loopback = append(loopback, a)
-			case usable(a) && ma.Contains(here, a[:1]):
-				addrs = append(addrs, a)
-			}
-		}
-	}
-	if len(addrs) == 0 {
-		addrs = loopback
-	}
-	slices.SortStableFunc(addrs, func(a, b ma.Multiaddr) int { return a[0].Code() - b[0].Code() })
-	return unique(addrs, maxPeerAddrs)
+	return ""
 }
 
 // serve announces this node and listens until ctx ends or the interfaces change. It
 // returns an error if it can do neither.
-func (m *mdns) serve(ctx context.Context, used []lanInterface, addrs []ma.Multiaddr, before string) error {
-	server, err := m.announce(used, addrs)
+func (m *mdns) serve(ctx context.Context, lan lanState, found func(announcement)) error {
+	sockets, err := listenMulticast(lan.used)
 	if err != nil {
-		return fmt.Errorf("announce: %w", err)
+		return fmt.Errorf("listen: %w", err)
 	}
-	defer server.Shutdown()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	ended := make(chan error, 1)
-	go func() { ended <- browse(ctx, m.service, used, m.found) }()
+	defer sockets.close()
+	var links []*link
+	for i, used := range lan.used {
+		// Earlier releases notice new addresses only under a new name.
+		own := announcement{AddrInfo: peer.AddrInfo{ID: m.host.ID(), Addrs: lan.addrs[i]}, instance: strings.ToLower(rand.Text())}
+		links = append(links, &link{lanInterface: used, own: own})
+	}
+	problem := func(i int) string { return links[i].problem() }
+	m.publish(lan, problem)
+
+	before, check := fmt.Sprint(lan), time.Tick(checkInterfaces)
+	due := time.NewTimer(0)
+	defer due.Stop()
+	var sent time.Time
+	rounds, asked := 0, false
 	for {
 		select {
-		case err := <-ended:
-			return err
-		case <-time.After(checkInterfaces):
-			if used, skipped, addrs, _ := m.interfaces(); fmt.Sprint(used, skipped, addrs) != before {
-				cancel()
-				<-ended
+		case <-ctx.Done():
+			for _, l := range links {
+				l.own.leaving = true
+				_ = sockets.send(l.lanInterface, m.service.encode(l.own)) // Otherwise the announcement expires.
+			}
+			return nil
+		case <-check:
+			if now, _ := m.readLAN(); fmt.Sprint(now) != before {
 				return nil
 			}
-		}
-	}
-}
-
-// announce answers queries until the server is shut down. The instance gets a new name
-// each time, so that neighbours notice new addresses.
-func (m *mdns) announce(used []lanInterface, addrs []ma.Multiaddr) (*zeroconf.Server, error) {
-	var records []string
-	for _, a := range addrs {
-		if text := txtPrefix + a.String() + "/p2p/" + m.host.ID().String(); len(text) <= maxTXT {
-			records = append(records, text)
-		}
-	}
-	if len(records) == 0 {
-		return nil, errors.New("no address fits a record")
-	}
-	name, ip := strings.ToLower(rand.Text()), addrs[0][0].Value()
-	return zeroconf.RegisterProxy(name, m.service, mdnsDomain, mdnsPort, name, []string{ip}, records, netInterfaces(used))
-}
-
-// browse reports announcements until ctx ends. It listens over IPv4 and IPv6, and returns
-// an error if neither works.
-func browse(ctx context.Context, service string, used []lanInterface, found func(peer.AddrInfo)) error {
-	ended := make(chan error, 2)
-	for _, version := range []zeroconf.IPType{zeroconf.IPv4, zeroconf.IPv6} {
-		go func() { ended <- browseVersion(ctx, service, used, version, found) }()
-	}
-	err := errors.Join(<-ended, <-ended)
-	if ctx.Err() != nil {
-		return nil
-	}
-	return fmt.Errorf("listen: %w", err)
-}
-
-func browseVersion(ctx context.Context, service string, used []lanInterface, version zeroconf.IPType, found func(peer.AddrInfo)) error {
-	entries := make(chan *zeroconf.ServiceEntry, 16)
-	ended := make(chan error, 1)
-	go func() {
-		ended <- zeroconf.Browse(ctx, service, mdnsDomain, entries,
-			zeroconf.SelectIPTraffic(version), zeroconf.SelectIfaces(netInterfaces(used)))
-	}()
-	for {
-		select {
-		case err := <-ended:
-			return err
-		case entry, open := <-entries:
-			if !open {
-				return <-ended
+			m.publish(lan, problem)
+		case <-due.C:
+			m.announce(sockets, links, !asked || rounds < firstQueries)
+			sent, asked = time.Now(), false
+			rounds++
+			if rounds < firstQueries {
+				due.Reset(answerPause)
+			} else {
+				due.Reset(queryInterval - mrand.N(queryInterval/5))
 			}
-			for _, info := range peersOf(entry.Text) {
-				found(info)
+		case msg := <-sockets.received:
+			if m.service.isAskedFor(msg) && !asked {
+				asked = true
+				due.Reset(answerPause - time.Since(sent))
+			}
+			for _, a := range m.service.decode(msg) {
+				if i := slices.IndexFunc(links, func(l *link) bool { return l.own.instance == a.instance }); i >= 0 {
+					links[i].unheard = 0
+				} else {
+					found(a)
+				}
 			}
 		}
+	}
+}
+
+// announce sends this node's records on each interface, and if query is set, asks for those of the others.
+func (m *mdns) announce(sockets *multicast, links []*link, query bool) {
+	for _, l := range links {
+		if query {
+			_ = sockets.send(l.lanInterface, m.service.query()) // The announcement fails in the same way.
+		}
+		l.err = sockets.send(l.lanInterface, m.service.encode(l.own))
+		l.unheard++
 	}
 }
 
 // Neighbours returns the peers that announce a service on the LAN until ctx ends.
-func Neighbours(ctx context.Context, service string) ([]peer.AddrInfo, error) {
+func Neighbours(ctx context.Context, name string) ([]peer.AddrInfo, error) {
 	used, _, err := lanInterfaces()
 	if err != nil {
 		return nil, err
 	}
-	var mu sync.Mutex
-	found := map[peer.ID]peer.AddrInfo{} // guarded by mu
-	err = browse(ctx, service, used, func(info peer.AddrInfo) {
-		mu.Lock()
-		defer mu.Unlock()
-		found[info.ID] = info
-	})
-	return slices.Collect(maps.Values(found)), err
-}
-
-// peersOf reads the records of an announcement and skips what it does not understand.
-// Loopback addresses count only if there is no other, because on another machine they lead
-// elsewhere.
-func peersOf(records []string) (peers []peer.AddrInfo) {
-	byID := map[peer.ID][]ma.Multiaddr{}
-	for _, record := range records[:min(len(records), maxRecords)] {
-		text, ours := strings.CutPrefix(record, txtPrefix)
-		full, err := ma.NewMultiaddr(text)
-		if !ours || err != nil {
-			continue
-		}
-		if addr, id := peer.SplitAddr(full); id != "" && usable(addr) {
-			byID[id] = append(byID[id], addr)
+	sockets, err := listenMulticast(used)
+	if err != nil {
+		return nil, fmt.Errorf("listen: %w", err)
+	}
+	defer sockets.close()
+	found := map[peer.ID]peer.AddrInfo{}
+	for due := time.After(0); ; {
+		select {
+		case <-ctx.Done():
+			return slices.Collect(maps.Values(found)), nil
+		case <-due:
+			for _, i := range used {
+				_ = sockets.send(i, service(name).query()) // Nodes also announce themselves unasked.
+			}
+			due = time.After(queryInterval)
+		case msg := <-sockets.received:
+			for _, a := range service(name).decode(msg) {
+				if !a.leaving && len(found) < maxBookPeers {
+					found[a.ID] = peer.AddrInfo{ID: a.ID, Addrs: unique(append(found[a.ID].Addrs, a.Addrs...), 2*maxPeerAddrs)}
+				}
+			}
 		}
 	}
-	for id, addrs := range byID {
-		if outside := ma.FilterAddrs(addrs, func(a ma.Multiaddr) bool { return !manet.IsIPLoopback(a) }); len(outside) > 0 {
-			addrs = outside
-		}
-		peers = append(peers, peer.AddrInfo{ID: id, Addrs: addrs})
-	}
-	return peers
 }
 
-func netInterfaces(used []lanInterface) []net.Interface {
-	ifaces := make([]net.Interface, len(used))
-	for i, u := range used {
-		ifaces[i] = u.Interface
+// texts returns the values as strings.
+func texts[T fmt.Stringer](values []T) []string {
+	all := make([]string, len(values))
+	for i, v := range values {
+		all[i] = v.String()
 	}
-	return ifaces
-}
-
-func names(used []lanInterface) []string {
-	texts := make([]string, len(used))
-	for i, u := range used {
-		texts[i] = u.Name
-	}
-	return texts
-}
-
-func addrsOf(list []lanInterface) (addrs []ma.Multiaddr) {
-	for _, i := range list {
-		addrs = append(addrs, i.addrs...)
-	}
-	return addrs
+	return all
 }

@@ -1,13 +1,16 @@
 package bootstrap
 
 import (
+	"net"
 	"os"
 	"os/exec"
+	"slices"
 	"syscall"
 	"testing"
 
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/zeroconf/v2"
 
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
@@ -116,4 +119,33 @@ func TestMDNSFindsOnlyPeersOfSameChain(t *testing.T) {
 			}
 		}
 	}
+}
+
+// TestMDNSWorksWithTheLibraryOfEarlierReleases checks both directions. libp2p uses that library too.
+func TestMDNSWorksWithTheLibraryOfEarlierReleases(t *testing.T) {
+	if !inOwnNetwork(t) {
+		return
+	}
+	ip(t, "link", "set", "lo", "up")
+	const name = "_lp2p-00000001._udp"
+	interfaces, _ := net.Interfaces()
+	current, earlier := newHost(t, newKey(t), "0"), newHost(t, newKey(t), "0")
+	server, err := zeroconf.RegisterProxy("earlier", name, "local", mdnsPort, "earlier", []string{"127.0.0.1"}, []string{txtPrefix + entryWithID(t, earlier)}, interfaces[:1])
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer server.Shutdown()
+	start(t, current, Config{MDNS: true, ServiceName: name})
+	await(t, "a connection", connected(current, earlier))
+
+	found := make(chan *zeroconf.ServiceEntry, 16)
+	go func() {
+		_ = zeroconf.Browse(t.Context(), name, "local", found, zeroconf.SelectIPTraffic(zeroconf.IPv4), zeroconf.SelectIfaces(interfaces[:1]))
+	}()
+	for entry := range found {
+		if slices.Contains(entry.Text, txtPrefix+entryWithID(t, current)) {
+			return
+		}
+	}
+	t.Error("the library has not found the node")
 }

@@ -24,7 +24,7 @@ func TestPointToPointInterfacesAreSkipped(t *testing.T) {
 	if got := names(used); !slices.Equal(got, []string{"eth0"}) {
 		t.Errorf("got interfaces %v, want eth0", got)
 	}
-	if want := []string{"tun0 (point-to-point)", "sit0 (no multicast)", "docker0 (no carrier)"}; !slices.Equal(skipped, want) {
+	if want := []string{"tun0 (point-to-point)", "sit0 (no multicast)", "docker0 (no carrier)"}; !slices.Equal(texts(skipped), want) {
 		t.Errorf("got skipped interfaces %v, want %v", skipped, want)
 	}
 	if used, _ := chooseInterfaces(someInterfaces()[:1]); !slices.Equal(names(used), []string{"lo"}) {

@@ -59,13 +59,17 @@ type knownPeer struct {
 	Subnet  string         `json:"subnet,omitempty"`
 	Dialled bool           `json:"dialled,omitempty"` // this node has reached it once
 
-	handshaked bool    // it completed the handshake of this chain
-	ephemeral  bool    // it never comes back once it has stopped
-	configured bool    // an entry of the user leads to it
-	announced  bool    // found since the start
-	anchor     bool    // is dialled first after the start
-	source     peer.ID // that suggested it; "" if none did
-	problem    string  // why the last dial failed; "" if it did not
+	handshaked bool           // it completed the handshake of this chain
+	ephemeral  bool           // it never comes back once it has stopped
+	configured bool           // an entry of the user leads to it
+	validator  bool           // it is a validator, and so is this node
+	missed     bool           // it is among the last peers of a node that has few
+	announced  time.Time      // when mDNS last announced it; zero if it does not any more
+	hints      []ma.Multiaddr // where peers say that this validator is
+	anchor     bool           // is dialled first after the start
+	source     peer.ID        // that suggested it; "" if none did
+	problem    string         // why the last dial failed; "" if it did not
+	fix        string         // what to do about problem, if that is something particular
 	attempts   `json:"-"`
 }
 
@@ -116,6 +120,19 @@ func (p *knownPeer) addAddrs(addrs []ma.Multiaddr) {
 	p.Addrs = trimAddrs(slices.Concat(addrs, p.Addrs))
 }
 
+// learn is addAddrs, and reports whether any of the addresses is new.
+func (p *knownPeer) learn(addrs []ma.Multiaddr) (isNew bool) {
+	isNew = slices.ContainsFunc(addrs, func(a ma.Multiaddr) bool { return !ma.Contains(p.Addrs, a) })
+	p.addAddrs(addrs)
+	return isNew
+}
+
+// dialAddrs returns all addresses at which the peer may be.
+func (p *knownPeer) dialAddrs() []ma.Multiaddr { return slices.Concat(p.Addrs, p.hints) }
+
+// isRemembered reports whether the peer is of this chain and may come back.
+func (p *knownPeer) isRemembered() bool { return p.handshaked && !p.ephemeral }
+
 // add returns the peer, and makes a new one if needed. It returns nil if the book is full.
 func (b *peerBook) add(id peer.ID, configured bool) *knownPeer {
 	if p := b.peers[id]; p != nil {
@@ -129,17 +146,37 @@ func (b *peerBook) add(id peer.ID, configured bool) *knownPeer {
 	return p
 }
 
-// recordAnnouncement records a peer that is said to be at some addresses. Nothing is proven yet. It
+// recordFound records a peer that is said to be somewhere. Nothing is proven yet. It returns nil if the book is full.
+func (b *peerBook) recordFound(id peer.ID, now time.Time) *knownPeer {
+	p := b.add(id, false)
+	if p != nil {
+		p.Seen = now
+	}
+	return p
+}
+
+// recordAnnouncement records a peer that mDNS announces. If that is news, the peer is due at once. It
 // returns nil if no address is usable or the book is full.
 func (b *peerBook) recordAnnouncement(info peer.AddrInfo, now time.Time) *knownPeer {
-	addrs := ma.FilterAddrs(info.Addrs, usable)
+	addrs := unique(ma.FilterAddrs(info.Addrs, usable), maxPeerAddrs)
 	if len(addrs) == 0 {
 		return nil
 	}
-	p := b.add(info.ID, false)
-	if p != nil {
-		p.addAddrs(addrs[:min(len(addrs), maxPeerAddrs)])
-		p.announced, p.Seen = true, now
+	p := b.recordFound(info.ID, now)
+	if p == nil {
+		return nil
+	}
+	isBack := now.Sub(p.announced) > 2*queryInterval
+	p.announced = now
+	if !p.connected.IsZero() { // The addresses that work stay in front.
+		p.Addrs = trimAddrs(slices.Concat(p.Addrs, addrs))
+		return p
+	}
+	hasMoved := p.learn(addrs)
+	if isBack || hasMoved {
+		b.log.Debug("peer found on the LAN", "peer", info.ID, "addresses", addrs)
+		p.failures = 0
+		p.hurry(now)
 	}
 	return p
 }
@@ -149,7 +186,7 @@ func (b *peerBook) recordAnnouncement(info peer.AddrInfo, now time.Time) *knownP
 func (b *peerBook) evictAnnounced() bool {
 	var worst *knownPeer
 	for _, p := range b.peers {
-		if p.handshaked || p.configured || !p.idle() {
+		if p.handshaked || p.required() || !p.idle() {
 			continue
 		}
 		if worst == nil || p.failures > worst.failures || p.failures == worst.failures && p.Seen.Before(worst.Seen) {
@@ -177,6 +214,7 @@ func (b *peerBook) recordHandshake(at peerInfo, now time.Time) *knownPeer {
 		b.changed = true
 	}
 	b.changed = b.changed || p.Subnet != at.subnet || at.dialled && !p.Dialled
+	p.hints, p.problem, p.fix = nil, "", ""
 	p.Seen, p.Subnet, p.Dialled = now, at.subnet, p.Dialled || at.dialled
 	return p
 }
@@ -197,14 +235,14 @@ func (b *peerBook) remove(id peer.ID) {
 // expire removes peers that were found long ago and never connected.
 func (b *peerBook) expire(now time.Time) {
 	maps.DeleteFunc(b.peers, func(_ peer.ID, p *knownPeer) bool {
-		return !p.handshaked && !p.configured && p.idle() && now.Sub(p.Seen) > announcementTTL
+		return !p.handshaked && !p.required() && p.idle() && now.Sub(p.Seen) > announcementTTL
 	})
 }
 
 // hasHandshaked reports whether the book has a peer of this chain that may come back.
 func (b *peerBook) hasHandshaked() bool {
 	for _, p := range b.peers {
-		if p.handshaked && !p.ephemeral {
+		if p.isRemembered() {
 			return true
 		}
 	}
@@ -218,7 +256,7 @@ func (b *peerBook) due(now time.Time) (due []*knownPeer, running int, next time.
 		switch {
 		case p.running:
 			running++
-		case !p.idle() || len(p.Addrs) == 0:
+		case !p.idle() || len(p.Addrs)+len(p.hints) == 0:
 		case !p.due.After(now):
 			due = append(due, p)
 		case next.IsZero() || p.due.Before(next):

@@ -96,7 +96,7 @@ type isolation struct {
 }
 
 const isolationFix = "check that they run and that no firewall blocks them, or give a current address with --bootstrap; " +
-	"if they are gone for good, stop the node and remove " + BookName + " from its data directory"
+	"if they are gone for good, run lp2pnode peers forget all"
 
 // Isolation returns the problem and what to do, if the node has tried for some seconds, and has reached
 // none of the peers that it remembers. Otherwise both are empty. It may be called at any time.
@@ -113,7 +113,7 @@ func (c *Connector) updateIsolation(connected bool, now time.Time) {
 	var state isolation
 	var latest *knownPeer
 	for _, p := range c.book.peers {
-		if p.handshaked && !p.ephemeral {
+		if p.isRemembered() {
 			state.remembered++
 			if p.failures > 0 && (latest == nil || p.Seen.After(latest.Seen)) {
 				latest = p
@@ -135,7 +135,8 @@ func (c *Connector) updateIsolation(connected bool, now time.Time) {
 	}
 	state.reason = cmp.Or(latest.problem, "it closes the connection")
 	c.isolation.Store(&state)
-	if !c.HasEntries() && (c.aloneReported.IsZero() || now.Sub(c.aloneReported) >= repeatReport) { // an entry has its own warning
+	warns := !c.HasEntries() && !c.cfg.MayBeAlone // an entry has its own warning
+	if warns && (c.aloneReported.IsZero() || now.Sub(c.aloneReported) >= repeatReport) {
 		c.aloneReported = now
 		c.log.Warn("no remembered peer reached, trying again", "remembered", state.remembered, "error", state.reason, "fix", isolationFix)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/group/founding"
+	"github.com/lp2pnode/lp2pnode/internal/netif"
 	"github.com/lp2pnode/lp2pnode/node/invite"
 	"github.com/lp2pnode/lp2pnode/node/members"
 	"github.com/lp2pnode/lp2pnode/p2p"
@@ -196,7 +197,7 @@ func (a *Admission) Invite(validFor time.Duration, uses int) (token string, i in
 		return "", i, local, fmt.Errorf("%w: it listens only for programs on its own machine; start it without --listen, and connect this machine to a network", ErrUnreachable)
 	}
 	if len(a.node.cfg.Announce) == 0 {
-		addrs = founding.Reachable(addrs)
+		addrs = netif.Reachable(addrs)
 	}
 	t, i, err := a.invited.Add(validFor, uses)
 	if err == nil {

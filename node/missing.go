@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
@@ -92,4 +94,14 @@ func (f *Finality) describeMissing() string {
 		return "no validator is known to be missing, but too few vote for one block"
 	}
 	return fmt.Sprintf("%d of %d validators do not vote: %s", len(missing), len(f.Validators), strings.Join(missing, ", "))
+}
+
+// validatorIDs returns the validators after the last final block.
+func (n *Node) validatorIDs() (ids []peer.ID) {
+	for address := range n.ledger.Final().Validators {
+		if id, err := peer.Decode(string(address)); err == nil {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }

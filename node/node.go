@@ -186,6 +186,8 @@ func (n *Node) bootstrapConfig() bootstrap.Config {
 		FS:          cfg.FS,
 		Path:        cfg.path(bootstrap.BookName),
 		Network:     n.net,
+		Validators:  n.validatorIDs,
+		MayBeAlone:  cfg.Mine && cfg.MineAlone && len(n.validatorIDs()) < 2,
 		Logger:      n.log,
 	}
 	if cfg.Libp2p == nil { // the network is real

@@ -63,6 +63,7 @@ type gossip struct {
 	transactions   *pubsub.Topic
 	txOutbox       *outbox // for the topic transactions
 	translator     *translator
+	router         *pubsub.GossipSubRouter        // only for GossipSub's goroutine
 	relayed        *pubsub.Subscription           // the blocks that were accepted, for addLoop
 	fetchingParent sync.Mutex                     // held while the missing parent of a block is fetched
 	recent         *lru.Cache[chain.Hash, []byte] // the last blocks that were published or relayed
@@ -132,7 +133,9 @@ func newGossip(ctx context.Context, n *Network) (*gossip, error) {
 	}
 	params.PruneBackoff, params.GraftFloodThreshold = pruneBackoff, graftFloodThreshold
 	score, thresholds := n.reputation.GossipScore(names...)
-	ps, err := pubsub.NewGossipSub(ctx, g.translator,
+	g.router = pubsub.DefaultGossipSubRouter(g.translator)
+	ps, err := pubsub.NewGossipSubWithRouter(ctx, g.watchUnreadable(ctx, g.translator), g.router,
+		g.router.WithDefaultTagTracer(),
 		pubsub.WithMessageSignaturePolicy(pubsub.StrictNoSign),
 		pubsub.WithNoAuthor(),
 		pubsub.WithMessageIdFn(messageID),
@@ -232,13 +235,15 @@ func (g *gossip) inspect(from peer.ID, rpc *pubsub.RPC) {
 		allowed[name]--
 		free[name]--
 		switch {
+		case g.topics[name] == nil:
+			g.noteDrop(from, dropTopic)
 		case allowed[name] < 0:
-			if g.topics[name] != nil {
-				n.reputation.AddEvent(from, reputation.EventRefused, reputation.ReasonTooMany, name+" by gossip")
-			}
+			g.noteDrop(from, dropRate)
+			n.reputation.AddEvent(from, reputation.EventRefused, reputation.ReasonTooMany, name+" by gossip")
 			g.count(name, "ignore", ruleRate, 1)
 		case free[name] < 0:
 			g.count(name, "dropped", "", 1)
+			g.noteDrop(from, dropBusy)
 		default:
 			return false
 		}
@@ -247,6 +252,7 @@ func (g *gossip) inspect(from peer.ID, rpc *pubsub.RPC) {
 		}
 		return true
 	})
+	g.noteGraylisted(from, rpc)
 }
 
 // validate is GossipSub's validator of all topics. Messages that this node publishes are

@@ -61,6 +61,7 @@ type HostConfig struct {
 // Listen opens the addresses. The caller closes the host.
 func NewHost(cfg HostConfig) (host.Host, error) {
 	refused := newRefusedDials()
+	advertise := &advertiser{announce: cfg.Announce}
 	opts := []libp2p.Option{
 		libp2p.Identity(cfg.Key),
 		libp2p.UserAgent(cfg.Agent),
@@ -76,6 +77,10 @@ func NewHost(cfg HostConfig) (host.Host, error) {
 		libp2p.Transport(newWebSocket),
 		libp2p.Transport(refused.newQUIC),
 		libp2p.SwarmOpts(swarm.WithDialRanker(rankTCPFirst)),
+		libp2p.AddrsFactory(advertise.addrs),
+		// libp2p stops dialling IPv6 or UDP once most such dials have failed. Here a few absent peers would cause that.
+		libp2p.IPv6BlackHoleSuccessCounter(nil),
+		libp2p.UDPBlackHoleSuccessCounter(nil),
 	}
 	if has(slices.Concat(cfg.Listen...), ma.P_WS, ma.P_WSS) {
 		opts = append(opts, libp2p.ShareTCPListener()) // one port may then serve both /tcp and /ws
@@ -90,11 +95,6 @@ func NewHost(cfg HostConfig) (host.Host, error) {
 	} else {
 		opts = append(opts, libp2p.DisableMetrics())
 	}
-	if len(cfg.Announce) > 0 {
-		opts = append(opts, libp2p.AddrsFactory(func(own []ma.Multiaddr) []ma.Multiaddr {
-			return slices.Concat(cfg.Announce, ma.FilterAddrs(own, isRelayed))
-		}))
-	}
 	if cfg.Reputation != nil {
 		opts = append(opts, libp2p.ConnectionGater(gater{cfg.Reputation, cfg.Admits}))
 	}
@@ -103,6 +103,7 @@ func NewHost(cfg HostConfig) (host.Host, error) {
 	if err != nil {
 		return nil, fmt.Errorf("make libp2p host: %w", err)
 	}
+	advertise.network.Store(new(h.Network()))
 	if err := h.Peerstore().Put(h.ID(), announcesKey, slices.ContainsFunc(cfg.Announce, manet.IsPublicAddr)); err != nil {
 		return nil, errors.Join(fmt.Errorf("make libp2p host: %w", err), h.Close())
 	}

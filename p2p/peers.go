@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/event"
@@ -63,6 +64,7 @@ type remote struct {
 	relayed  uint64       // height of a block that it has relayed, and that this node could not add
 
 	subscriptions subscriptions
+	hasGossip     atomic.Bool // GossipSub has a stream to it, or streamClosed will ask for one
 
 	refresh chan struct{}      // holds one: exchange statuses now
 	cancel  context.CancelFunc // ends watch; nil before that runs

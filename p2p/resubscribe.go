@@ -66,13 +66,22 @@ func (g *gossip) streamClosed(id peer.ID) {
 	}
 	s.reopens = time.Now().Add(s.pause)
 	time.AfterFunc(s.pause, func() {
-		if g.n.remote(id) == nil {
-			return
-		}
-		// After this event, GossipSub opens a stream unless it has one.
-		if emitter, err := g.n.host.EventBus().Emitter(new(event.EvtPeerProtocolsUpdated)); err == nil {
-			_ = emitter.Emit(event.EvtPeerProtocolsUpdated{Peer: id, Added: pubsub.GossipSubDefaultProtocols})
-			_ = emitter.Close()
+		r.hasGossip.Store(false)
+		if g.n.remote(id) != nil {
+			r.ensureGossip()
 		}
 	})
+}
+
+// ensureGossip makes GossipSub open its stream to a peer. By itself, GossipSub tries that only once,
+// and only after libp2p's identify has succeeded.
+func (r *remote) ensureGossip() {
+	if r.hasGossip.Load() {
+		return
+	}
+	// After this event, GossipSub opens a stream unless it has one.
+	if emitter, err := r.n.host.EventBus().Emitter(new(event.EvtPeerProtocolsUpdated)); err == nil {
+		_ = emitter.Emit(event.EvtPeerProtocolsUpdated{Peer: r.ID, Added: pubsub.GossipSubDefaultProtocols})
+		_ = emitter.Close()
+	}
 }

@@ -69,6 +69,7 @@ func (r *remote) watch(ctx context.Context, tasks *sync.WaitGroup) {
 				wait = statusInterval
 			}
 			startPulling()
+			r.ensureGossip()
 		default:
 			n.log.Debug("status exchange failed", "peer", r.ID, "error", err)
 			if failures++; failures == 2 {

@@ -1,11 +1,14 @@
 package p2p
 
 import (
+	"cmp"
 	"time"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
+
+	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
 // tracer gets events of GossipSub that validators do not see.
@@ -42,6 +45,13 @@ func (t tracer) Prune(id peer.ID, topic string) {
 	delete(t.meshOf(topic), id)
 }
 
+// OnNewOutboundStream notes that a peer gets gossip.
+func (t tracer) OnNewOutboundStream(id peer.ID, _ protocol.ID) {
+	if r := t.g.n.remote(id); r != nil {
+		r.hasGossip.Store(true)
+	}
+}
+
 // OnClosedOutboundStream removes a peer that has disconnected from the mesh.
 func (t tracer) OnClosedOutboundStream(id peer.ID) {
 	t.g.streamClosed(id)
@@ -59,9 +69,16 @@ func (t tracer) RejectMessage(m *pubsub.Message, reason string) {
 		fallthrough
 	case pubsub.RejectValidationQueueFull:
 		t.g.count(m.GetTopic(), "dropped", "", 1)
+		t.g.noteDrop(m.ReceivedFrom, dropBusy)
 		if m.GetTopic() == topicBlocks {
 			t.g.n.refreshStatus(m.ReceivedFrom, 0) // its status wakes sync, which fetches the block
 		}
+	case pubsub.RejectBlacklstedPeer: // The ban says why.
+	case pubsub.RejectValidationFailed, pubsub.RejectValidationIgnored: // The validator has counted them.
+	default:
+		why := cmp.Or(rejections[reason], dropReason{name: reputation.Reason(reason)})
+		t.g.count(m.GetTopic(), "reject", string(why.name), 1)
+		t.g.noteDrop(m.ReceivedFrom, why)
 	}
 }
 
@@ -97,7 +114,6 @@ func (t tracer) SendRPC(*pubsub.RPC, peer.ID) { t.g.rpcs.sent.Add(1) }
 
 // The rest of pubsub.RawTracer is not needed.
 
-func (tracer) OnNewOutboundStream(peer.ID, protocol.ID)             {}
 func (tracer) Join(string)                                          {}
 func (tracer) Leave(string)                                         {}
 func (tracer) DeliverMessage(*pubsub.Message)                       {}

@@ -95,7 +95,23 @@ func (n *Network) AddMachine(region Region, b Bandwidth) (*Machine, error) {
 }
 
 // Addr returns the machine's address.
-func (m *Machine) Addr() netip.Addr { return m.addr }
+func (m *Machine) Addr() netip.Addr {
+	m.net.mu.Lock()
+	defer m.net.mu.Unlock()
+	return m.addr
+}
+
+// SetAddr moves the machine to an IPv4 address that no other machine has. Its connections fail at
+// its own end, and all that the other ends send over them is lost.
+func (m *Machine) SetAddr(addr netip.Addr) {
+	m.net.mu.Lock()
+	defer m.net.mu.Unlock()
+	delete(m.net.machines, m.addr)
+	m.addr, m.net.machines[addr] = addr, m
+	for c := range m.conns {
+		c.reset(time.Now())
+	}
+}
 
 // SetBandwidth changes the bandwidth of the machine's link, which stays more than 0.
 func (m *Machine) SetBandwidth(b Bandwidth) {

@@ -30,7 +30,7 @@ const (
 type conn struct {
 	net     *Network
 	machine *Machine
-	addr    net.Addr
+	addr    *net.TCPAddr
 	remote  *conn // the other end
 
 	writing            chan struct{} // held by Write; waiting for a mutex would stop virtual time
@@ -168,7 +168,7 @@ func (c *conn) tryWrite(b []byte) (sent int, again time.Time, err error) {
 // net.mu.
 func (c *conn) send(now time.Time, data []byte) (left time.Time) {
 	c.out.lastSent = now
-	switch reachable := connected(c.machine, c.remote.machine); {
+	switch reachable := c.hasPath(); {
 	case reachable && c.remote.closed:
 		c.reset(now.Add(2 * c.out.latency))
 		return now
@@ -189,6 +189,11 @@ func (c *conn) send(now time.Time, data []byte) (left time.Time) {
 	return left
 }
 
+// hasPath reports whether packets pass between the two ends. The caller holds net.mu.
+func (c *conn) hasPath() bool {
+	return connected(c.machine, c.remote.machine) && c.remote.addr.AddrPort().Addr() == c.remote.machine.addr
+}
+
 // resendAfter sends data that was lost in a partition again, after doubling timeouts. The caller
 // holds net.mu.
 func (c *conn) resendAfter(timeout time.Duration) {
@@ -199,7 +204,7 @@ func (c *conn) resendAfter(timeout time.Duration) {
 		if c.check(now, time.Time{}) != nil {
 			return
 		}
-		if !connected(c.machine, c.remote.machine) {
+		if !c.hasPath() {
 			c.resendAfter(min(2*timeout, maxTimeout))
 			return
 		}
@@ -269,7 +274,7 @@ func (c *conn) Close() error {
 func (c *conn) closeLocked() {
 	if now := time.Now(); len(c.lost) > 0 {
 		c.retry.Stop()
-	} else if connected(c.machine, c.remote.machine) && c.check(now, time.Time{}) == nil {
+	} else if c.hasPath() && c.check(now, time.Time{}) == nil {
 		c.remote.deliver(nil, now.Add(c.out.latency))
 	}
 	c.closed, c.in, c.lost = true, nil, nil

@@ -236,6 +236,7 @@ const (
 	EventRefused      Event = "refused"      // the connection or a request
 	EventPaused       Event = "paused"       // sync does not ask it for a while
 	EventPenalized    Event = "penalized"    // it got points
+	EventDropped      Event = "dropped"      // its gossip was not validated; a record has one such event for each reason
 	EventBanned       Event = "banned"
 	EventUnbanned     Event = "unbanned" // by the operator
 )
@@ -283,6 +284,12 @@ func (t *Tracker) AddEvent(id peer.ID, event Event, reason Reason, detail string
 func (t *Tracker) addEvent(r *record, event Event, reason Reason, detail string) {
 	t.counts[EventCount{Event: event, Reason: reason}]++
 	e := PeerEvent{Event: event, Reason: reason, Detail: cleanDetail(detail), At: t.cfg.Now(), Times: 1}
+	same := slices.IndexFunc(r.Events, func(old PeerEvent) bool { return old.Event == event && old.Reason == reason })
+	if event == EventDropped && same >= 0 { // Drops come in floods, which must not displace the other events.
+		e.Times += r.Events[same].Times
+		r.Events[same] = e
+		return
+	}
 	if last := len(r.Events) - 1; last >= 0 && r.Events[last].Event == event && r.Events[last].Reason == reason {
 		e.Times += r.Events[last].Times
 		r.Events = r.Events[:last]

@@ -8,6 +8,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/lp2pnode/lp2pnode/internal/netif"
 	"github.com/lp2pnode/lp2pnode/node/invite"
 )
 
@@ -69,7 +70,7 @@ func (c *Config) addresses(least Scope) []ma.Multiaddr {
 		resolved, _ := manet.ResolveUnspecifiedAddress(listen.Addr, interfaces) // the machine may lack IPv6
 		all = append(all, resolved...)
 	}
-	return OnePerHost(Reachable(slices.DeleteFunc(all, func(a ma.Multiaddr) bool {
+	return OnePerHost(netif.Reachable(slices.DeleteFunc(all, func(a ma.Multiaddr) bool {
 		return scopeOf(a) < least || manet.IsIP6LinkLocal(a) || hasFreePort(a)
 	})))
 }

@@ -1,6 +1,7 @@
-package founding
+package netif
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -17,7 +18,7 @@ func TestShortListKeepsTheAddressesThatOthersReach(t *testing.T) {
 		"2a00:2::1 2a00:2::2 2a00:2::3":                             "2a00:2::3",
 		"10.8.0.2 172.17.0.1 172.18.0.1 192.168.122.1 192.168.1.10": "192.168.1.10 10.8.0.2 192.168.122.1",
 		"172.17.0.1 127.0.0.1":                                      "127.0.0.1 172.17.0.1",
-		"2a00:1::1 2a00:1::2 2a00:1::3 2a00:1::4 192.168.1.10":      "2a00:1::1 192.168.1.10",
+		"2a00:1::1 2a00:1::2 2a00:1::3 2a00:1::4 192.168.1.10":      "192.168.1.10 2a00:1::1",
 	} {
 		var addrs []ma.Multiaddr
 		for ip := range strings.FieldsSeq(given) {
@@ -28,10 +29,10 @@ func TestShortListKeepsTheAddressesThatOthersReach(t *testing.T) {
 			addrs = append(addrs, ma.StringCast(family+ip+"/udp/9470/quic-v1"), ma.StringCast(family+ip+"/tcp/9470"))
 		}
 		var got []string
-		for _, a := range OnePerHost(byProspect(addrs, prospects)) {
+		for _, a := range byProspect(addrs, prospects) {
 			got = append(got, a[0].Value())
 		}
-		if strings.Join(got, " ") != want {
+		if strings.Join(slices.Compact(got), " ") != want {
 			t.Errorf("of %s: got %v, want %s", given, got, want)
 		}
 	}

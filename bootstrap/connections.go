@@ -1,0 +1,176 @@
+package bootstrap
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+	"github.com/multiformats/go-multistream"
+
+	"github.com/lp2pnode/lp2pnode/chain/canonical"
+)
+
+// libp2p assumes that all connections with one peer id lead to one living process, and GossipSub uses
+// just one of them. But a connection is dead if the peer has moved or lost its power, and leads to
+// another process if its key was copied. So the Connector asks over each of several connections which
+// process is there. It closes those that stay silent, and tells copies of each other (protocol §8).
+const (
+	instanceProtocol protocol.ID = "/lp2p/instance/1"
+
+	// A connection is dead if it is still silent so long after a newer one has answered.
+	staleAfter     = 1500 * time.Millisecond
+	recheckConns   = 15 * time.Second
+	maxCheckedConn = 8 // of one peer
+)
+
+// instanceLine is the request and the answer of instanceProtocol. The answer describes the responder.
+// The request describes another process with the responder's key, or is empty.
+type instanceLine struct {
+	Addresses []string `json:"addresses"`
+	Instance  string   `json:"instance"`
+}
+
+func (l instanceLine) encode() []byte {
+	raw, _ := canonical.Marshal(l) // The other side refuses an empty line.
+	return append(raw, '\n')
+}
+
+// addrs returns the first addresses that begin with an IP address.
+func (l instanceLine) addrs() (addrs []ma.Multiaddr) {
+	for _, text := range l.Addresses[:min(len(l.Addresses), maxPeerAddrs)] {
+		if a, err := ma.NewMultiaddr(text); err == nil && manet.IsThinWaist(a) && !relayed(a) && isPlainASCII(text) && len(text) <= maxAddrSize {
+			addrs = append(addrs, a)
+		}
+	}
+	return addrs
+}
+
+// connCheck is the last check of a peer's connections.
+type connCheck struct {
+	newest  network.Conn
+	at      time.Time
+	running bool
+}
+
+// checkConnections starts the checks that are due: after each further connection of a peer, and then regularly.
+func (c *Connector) checkConnections(ctx context.Context, workers *sync.WaitGroup, now time.Time) {
+	maps.DeleteFunc(c.checks, func(id peer.ID, _ *connCheck) bool { return !c.connected(id) })
+	for _, p := range c.exchange.known.Load().peers {
+		conns := c.host.Network().ConnsToPeer(p.id) // the oldest first
+		if len(conns) < 2 {
+			continue
+		}
+		check, last := &connCheck{newest: conns[len(conns)-1], at: now, running: true}, c.checks[p.id]
+		isNew := last == nil || last.newest != check.newest
+		if last != nil && last.running || !isNew && now.Sub(last.at) < recheckConns {
+			continue
+		}
+		c.checks[p.id] = check
+		workers.Go(func() {
+			c.compareConnections(ctx, conns[max(0, len(conns)-maxCheckedConn):], isNew)
+			c.send(ctx, func(time.Time) {
+				check.running = false
+				c.pollSoon()
+			})
+		})
+	}
+}
+
+// compareConnections asks over each connection of a peer. Unless the last one is new, the others get
+// the whole time for a request, because they may just be busy.
+func (c *Connector) compareConnections(ctx context.Context, conns []network.Conn, lastIsNew bool) {
+	asking, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	answers, silent := make([]instanceLine, len(conns)), make([]bool, len(conns))
+	alive := make([]bool, len(conns))
+	var all sync.WaitGroup
+	for i, conn := range conns {
+		all.Go(func() {
+			answer, err := askInstance(asking, conn, instanceLine{Addresses: []string{}})
+			answers[i] = answer
+			alive[i] = err == nil || errors.Is(err, multistream.ErrNotSupported[protocol.ID]{})
+			silent[i] = !alive[i] && asking.Err() != nil
+			if alive[i] && lastIsNew && i == len(conns)-1 {
+				time.AfterFunc(staleAfter, cancel)
+			}
+		})
+	}
+	all.Wait()
+	if ctx.Err() != nil || !slices.Contains(alive, true) {
+		return // The exchange of statuses decides about the peer as a whole.
+	}
+	for i, conn := range conns {
+		other := slices.IndexFunc(answers, func(a instanceLine) bool { return a.Instance != "" && a.Instance != answers[i].Instance })
+		switch {
+		case silent[i]:
+			c.log.Debug("closing a dead connection", "peer", conn.RemotePeer(), "addr", conn.RemoteMultiaddr())
+			_ = conn.Close()
+		case answers[i].Instance != "" && other >= 0:
+			report := describeCopy(answers[other], conns[other].RemoteMultiaddr())
+			all.Go(func() { _, _ = askInstance(ctx, conn, report) }) // The next check repeats it.
+		}
+	}
+	all.Wait()
+}
+
+// describeCopy returns where a process listens, given its answer and the address from which it is connected.
+func describeCopy(answer instanceLine, from ma.Multiaddr) instanceLine {
+	var addrs []ma.Multiaddr
+	for _, a := range answer.addrs() {
+		if manet.IsIPUnspecified(a) && !relayed(from) {
+			a = ma.Join(from[:1], a[1:])
+		}
+		addrs = append(addrs, a)
+	}
+	return instanceLine{Addresses: texts(unique(ma.FilterAddrs(addrs, usable), maxPeerAddrs)), Instance: answer.Instance}
+}
+
+// askInstance sends a request of instanceProtocol over one particular connection.
+func askInstance(ctx context.Context, conn network.Conn, request instanceLine) (answer instanceLine, err error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	st, err := conn.NewStream(ctx)
+	if err != nil {
+		return answer, err
+	}
+	defer st.Close()
+	stop := context.AfterFunc(ctx, func() { _ = st.Reset() })
+	defer stop()
+	if err := st.SetProtocol(instanceProtocol); err != nil {
+		return answer, err
+	}
+	if err := multistream.SelectProtoOrFail(instanceProtocol, st); err != nil {
+		return answer, err
+	}
+	if err := writeRequest(st, request.encode()); err != nil {
+		return answer, err
+	}
+	if err := readLine(st, &answer); err != nil {
+		return instanceLine{}, err
+	}
+	return answer, nil
+}
+
+// serveInstance answers instanceProtocol.
+func (c *Connector) serveInstance(st network.Stream) {
+	var other instanceLine
+	if readLine(st, &other) != nil {
+		_ = st.Reset()
+		return
+	}
+	conn := st.Conn()
+	if other.Instance != "" && other.Instance != c.instance && slices.Contains(c.cfg.Network.Handshaked(), conn.RemotePeer()) {
+		c.duplicates.noteReport(conn.RemotePeer(), other.addrs())
+		c.duplicates.suspect(ma.FilterAddrs(other.addrs(), func(a ma.Multiaddr) bool { return maySuggest(conn, a) }))
+	}
+	listens := ma.Unique(ma.FilterAddrs(c.host.Network().ListenAddresses(), manet.IsThinWaist))
+	reply(st, instanceLine{Addresses: texts(unique(listens, maxPeerAddrs)), Instance: c.instance}.encode())
+}

@@ -1,0 +1,73 @@
+package bootstrap
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
+
+	"github.com/lp2pnode/lp2pnode/chain/canonical"
+)
+
+// maxRequestBytes limits the lines that readLine reads.
+const maxRequestBytes = 4096
+
+// ask opens a stream to a connected peer, writes the request unless it is nil, and reads at most limit
+// bytes, which reply has written.
+func ask(ctx context.Context, h host.Host, id peer.ID, proto protocol.ID, request []byte, limit int64) ([]byte, network.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	st, err := h.NewStream(network.WithNoDial(ctx, string(proto)), id, proto)
+	if err != nil {
+		return nil, nil, fmt.Errorf("open %s: %w", proto, err)
+	}
+	defer st.Close()
+	stop := context.AfterFunc(ctx, func() { _ = st.Reset() })
+	defer stop()
+	if request != nil {
+		if err := writeRequest(st, request); err != nil {
+			return nil, nil, err
+		}
+	}
+	raw, err := io.ReadAll(io.LimitReader(st, limit))
+	return raw, st.Conn(), err
+}
+
+func writeRequest(st network.Stream, line []byte) error {
+	if _, err := st.Write(line); err != nil {
+		return err
+	}
+	return st.CloseWrite()
+}
+
+// reply writes a line and ends the stream.
+func reply(st network.Stream, line []byte) {
+	_ = st.SetWriteDeadline(time.Now().Add(requestTimeout)) // if this fails, so does Write
+	if _, err := st.Write(line); err != nil {
+		_ = st.Reset()
+		return
+	}
+	_ = st.Close()
+}
+
+// readLine reads the rest of a stream, which is one short line of canonical JSON.
+func readLine(st network.Stream, into any) error {
+	_ = st.SetReadDeadline(time.Now().Add(requestTimeout)) // If this fails, so does Read.
+	raw, err := io.ReadAll(io.LimitReader(st, maxRequestBytes))
+	if err != nil {
+		return err
+	}
+	return decodeLine(raw, into)
+}
+
+func decodeLine(raw []byte, into any) error {
+	if len(raw) == 0 || raw[len(raw)-1] != '\n' {
+		return io.ErrUnexpectedEOF
+	}
+	return canonical.Unmarshal(raw[:len(raw)-1], into)
+}

@@ -1,0 +1,75 @@
+// Package netif lists this machine's network interfaces, and ranks their addresses by how likely
+// another machine is to reach them.
+package netif
+
+import (
+	"fmt"
+	"net"
+	"regexp"
+	"sync"
+	"time"
+
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+)
+
+// maxAge is how long List repeats its result without asking the system.
+const maxAge = 500 * time.Millisecond
+
+// Interface is an interface that is up.
+type Interface struct {
+	net.Interface
+	Addrs []ma.Multiaddr // without ports, and without IPv6 link-local addresses, which libp2p cannot dial
+}
+
+// ForContainers reports whether the interface is the bridge of a container network.
+func (i Interface) ForContainers() bool { return containerBridge.MatchString(i.Name) }
+
+// auxiliary matches the interfaces that normally have no address, such as the ports of virtual bridges.
+var auxiliary = regexp.MustCompile(`^(veth|vnet|tap|cali|lxc|awdl|llw|utun|anpi)`)
+
+var cache struct {
+	sync.Mutex
+	checked time.Time
+	state   string
+	list    []Interface
+}
+
+// List returns the interfaces that are up. The caller must not change the result. It is cheap while
+// nothing changes, whereas asking each of a hundred interfaces for its addresses is not.
+func List() ([]Interface, error) {
+	cache.Lock()
+	defer cache.Unlock()
+	if time.Since(cache.checked).Abs() < maxAge {
+		return cache.list, nil
+	}
+	interfaces, err := net.Interfaces()
+	if err != nil {
+		return nil, fmt.Errorf("list interfaces: %w", err)
+	}
+	all, err := net.InterfaceAddrs()
+	if state := fmt.Sprint(interfaces, all); err != nil || state != cache.state {
+		cache.state, cache.list = state, withAddrs(interfaces)
+	}
+	cache.checked = time.Now()
+	return cache.list, nil
+}
+
+func withAddrs(interfaces []net.Interface) (up []Interface) {
+	for _, i := range interfaces {
+		if i.Flags&net.FlagUp == 0 {
+			continue
+		}
+		found := Interface{Interface: i}
+		addrs, _ := i.Addrs() // An interface that has just been removed has none.
+		for _, a := range addrs {
+			if addr, err := manet.FromNetAddr(a); err == nil && !manet.IsIP6LinkLocal(addr) {
+				found.Addrs = append(found.Addrs, addr)
+			}
+		}
+		if len(found.Addrs) > 0 || !auxiliary.MatchString(i.Name) {
+			up = append(up, found)
+		}
+	}
+	return up
+}
