@@ -28,6 +28,7 @@ func (h *handlers) account(_ context.Context, in *accountInput) (*output[client.
 	return ok(client.Account{
 		Address: in.Address, Balance: a.Balance, Nonce: a.Nonce, NextNonce: a.NextNonce, Pending: a.Pending,
 		Organisation: a.Writer().Name(), Writer: a.Writer(),
+		StrandedAmount: h.node.Ledger().Pool().Gap(in.Address).Amount,
 	}), err
 }
 

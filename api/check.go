@@ -107,7 +107,7 @@ func (h *handlers) verifyReceipt(ctx context.Context, in *verifyInput) (*output[
 	}, best == r.Tip.Hash)
 	check.Result, check.Basis, check.Final, check.Date = string(v.Result), v.Basis, v.Final, v.Date
 	check.Code, check.Status, check.Notice, check.Organisation = v.Code, v.Status, v.Notice, v.Organisation
-	check.Findings = new(v.Findings())
+	check.Findings, check.CutOff = new(v.Findings()), v.CutOff
 	return ok(check), nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"mime"
 	"net/http"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -28,7 +29,9 @@ import (
 const description = `The API of an lp2pnode node. Blocks, headers and transactions are the canonical bytes of
 the protocol, so you can hash them yourself. Errors are problem documents (RFC 9457) of type
 application/problem+json. Integers are at most 2^53-1; work is a decimal string. If a node
-demands a token for reading, every route except /livez, /readyz and /v1/sign-in needs one.`
+demands a token for reading, every route except /livez, /readyz and /v1/sign-in needs one. Each
+response that depends on the chain has the header Lp2p-Cut-Off. Its value is "no", or says why the node
+is cut off from its network, in which case only its final blocks are certain.`
 
 // handlers implements the API's operations. It is safe for concurrent use.
 type handlers struct {
@@ -49,6 +52,7 @@ func addRoutes(mux *http.ServeMux, n *node.Node, log *slog.Logger) {
 
 	add(r, operation("GET /v1/status", "status", "Status of the node"), h.status)
 	add(r, operation("GET /v1/peers", "peers", "Peers, including disconnected and refused ones"), h.peers)
+	add(r, operation("GET /v1/discovery", "discovery", "Peers that the node fails to reach, and the state of mDNS on each interface"), h.discovery)
 	add(r, operation("GET /v1/genesis", "genesis", "The parameters that define the chain"), h.genesis)
 	add(r, operation("GET /v1/blocks", "blocks", "Blocks of the best chain, ascending"), h.blocks)
 	add(r, operation("GET /v1/blocks/{ref}", "block", "One block, of the best chain or a side branch"), h.block)
@@ -110,6 +114,7 @@ func addAdminRoutes(r *routes, admin adminHandlers) {
 	add(r, operation("GET "+bans, "bans", "Active bans, sorted by their end"), admin.bans)
 	add(r, operation("POST "+bans, "ban", "Ban a peer: disconnect it and refuse it for a time"), admin.ban)
 	add(r, operation("DELETE "+bans, "unban", "End a ban and clear the peer's record"), admin.unban)
+	add(r, operation("DELETE "+adminPath+"peers", "forgetPeers", "Forget remembered peers that are not connected, and list their ids"), admin.forgetPeers)
 	const invitations = adminPath + "invitations"
 	add(r, operation("GET "+invitations, "invitations", "Invitations of the last month, the oldest first"), admin.invitations)
 	add(r, operation("POST "+invitations, "invite", "Make an invitation, with which new nodes join"), admin.invite)
@@ -209,6 +214,9 @@ func add[I, O any](r *routes, o huma.Operation, handle func(context.Context, *I)
 	o.Middlewares = huma.Middlewares{r.cleanParameters(reflect.TypeFor[I]())}
 	if o.Method == http.MethodPost {
 		o.Middlewares = append(o.Middlewares, r.requireJSON)
+	}
+	if !slices.Contains(independentOfChain, o.OperationID) && !strings.HasPrefix(o.Path, adminPath) {
+		o.Middlewares = append(o.Middlewares, r.markCutOff)
 	}
 	huma.Register(r.API, o, func(ctx context.Context, in *I) (*O, error) {
 		if err := cannotAnswer(r.node, o.OperationID); err != nil {

@@ -76,9 +76,9 @@ func TestDescriptionListsEveryRoute(t *testing.T) {
 	url, _ := serve(t, newNode(t))
 	d, _ := describe(t, url)
 	want := []string{
-		"/livez", "/openapi.json", "/readyz", "/v1/accounts/{address}", "/v1/accounts/{address}/history", "/v1/admin/backup", "/v1/admin/bans", "/v1/admin/invitations", "/v1/admin/members", "/v1/admin/nominations", "/v1/admin/removals", "/v1/admin/tokens", "/v1/admin/verify", "/v1/blocks", "/v1/blocks/{ref}",
+		"/livez", "/openapi.json", "/readyz", "/v1/accounts/{address}", "/v1/accounts/{address}/history", "/v1/admin/backup", "/v1/admin/bans", "/v1/admin/invitations", "/v1/admin/members", "/v1/admin/nominations", "/v1/admin/peers", "/v1/admin/removals", "/v1/admin/tokens", "/v1/admin/verify", "/v1/blocks", "/v1/blocks/{ref}",
 		"/v1/blocks/{ref}/names",
-		"/v1/budget", "/v1/decisions", "/v1/events", "/v1/explain", "/v1/forks", "/v1/genesis", "/v1/headers", "/v1/organisations", "/v1/organisations/{name}/writers", "/v1/peers", "/v1/pool", "/v1/receipts/verify",
+		"/v1/budget", "/v1/decisions", "/v1/discovery", "/v1/events", "/v1/explain", "/v1/forks", "/v1/genesis", "/v1/headers", "/v1/organisations", "/v1/organisations/{name}/writers", "/v1/peers", "/v1/pool", "/v1/receipts/verify",
 		"/v1/records", "/v1/records/{sha256}", "/v1/reorganisations", "/v1/reorganisations/{number}", "/v1/reorgs", "/v1/reorgs/{number}", "/v1/sign-in", "/v1/status",
 		"/v1/transactions", "/v1/transactions/batch", "/v1/transactions/{id}", "/v1/transactions/{id}/receipt", "/v1/validators",
 	}
@@ -253,6 +253,7 @@ func exchanges(t *testing.T, n *testNode, sender chain.Address, mined, waits *ch
 		{"block", "/v1/blocks/77", nil, 404},
 		{"headers", "/v1/headers", nil, 200},
 		{"peers", "/v1/peers", nil, 200},
+		{"discovery", "/v1/discovery", nil, 200},
 		{"forks", "/v1/forks", nil, 200},
 		{"forks", "/v1/forks?depth=2&to=1", nil, 200},
 		{"genesis", "/v1/genesis", nil, 200},
@@ -298,6 +299,8 @@ func exchanges(t *testing.T, n *testNode, sender chain.Address, mined, waits *ch
 		{"ban", "/v1/admin/bans", []byte(`{"id":"` + string(testAddress) + `","seconds":60,"detail":"a test"}`), 200},
 		{"ban", "/v1/admin/bans", []byte(`{"id":"somebody"}`), 422},
 		{"ban", "/v1/admin/bans", []byte(`{"id":"` + string(testAddress) + `","for":"ever"}`), 422},
+		{"forgetPeers", "/v1/admin/peers?id=all", nil, 200},
+		{"forgetPeers", "/v1/admin/peers?id=somebody", nil, 422},
 		{"bans", "/v1/admin/bans", nil, 200},
 		{"unban", "/v1/admin/bans?id=" + string(testAddress), nil, 200},
 		{"unban", "/v1/admin/bans?id=somebody", nil, 422},
@@ -337,7 +340,7 @@ func sendExchange(t *testing.T, openAPIOperation, url string, body []byte) (*htt
 	t.Helper()
 	token := "Authorization: Bearer " + adminToken
 	switch {
-	case slices.Contains([]string{"unban", "revokeInvitation", "revokeToken", "removeMember"}, openAPIOperation):
+	case slices.Contains([]string{"unban", "forgetPeers", "revokeInvitation", "revokeToken", "removeMember"}, openAPIOperation):
 		return call(t, "DELETE", url, token)
 	case openAPIOperation == "submitAll":
 		return send(t, "POST", url, body, token, "Content-Type: application/x-ndjson")

@@ -11,7 +11,7 @@ import (
 // independentOfChain lists the operations whose answers stay right while the node fetches its chain
 // again after damage. All others are refused meanwhile, so a new operation is safe until it is listed.
 var independentOfChain = []string{
-	"status", "peers", "genesis", "livez", "readyz", "openapi",
+	"status", "peers", "discovery", "forgetPeers", "genesis", "livez", "readyz", "openapi",
 	"bans", "ban", "unban", "invitations", "revokeInvitation", "members", "addMember", "removeMember",
 	"tokens", "addToken", "revokeToken", "signIn",
 }

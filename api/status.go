@@ -57,6 +57,7 @@ func (h *handlers) status(ctx context.Context, in *localInput) (*output[client.S
 		Reachability:  string(reachability),
 		Peers:         len(network.Handshaked()),
 		Synced:        !sync.MustCatchUp(),
+		CutOff:        h.cutOff(),
 		Pool:          h.node.Ledger().Pool().Len(),
 		TimeOffset:    clock.Offset.Milliseconds(),
 		TimeWarning:   clock.Warning,

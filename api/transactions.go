@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -29,12 +28,15 @@ func (h *handlers) transaction(_ context.Context, in *transactionInput) (*output
 		return nil, err
 	}
 	out := client.TxStatus{
-		ID: in.ID, State: client.TxState(s.State), ReplacedBy: s.By, Detail: s.Detail,
+		ID: in.ID, State: client.TxState(s.State), ReplacedBy: s.By, Detail: s.Detail, CutOff: h.cutOff(),
 		Transaction: client.Transaction{Transaction: s.Transaction},
 	}
 	switch s.State {
 	case ledger.TxPending:
 		out.Pending = &client.TxPending{Position: s.Position, Waiting: s.Waiting}
+		if s.Waiting {
+			out.Detail = h.whyWaiting(s.Transaction)
+		}
 	case ledger.TxIncluded:
 		out.Included = &client.TxIncluded{Location: client.Location(s.Location), Confirmations: s.Confirmations, Final: h.isFinal(s.Location.Height)}
 	}
@@ -181,30 +183,4 @@ func (h *handlers) explain(_ context.Context, in *input[anyJSON]) (*output[[]cha
 	}
 	results, err := h.node.Ledger().Explain(raw)
 	return ok(results), err
-}
-
-type poolInput struct {
-	Limit int `query:"limit" minimum:"0" maximum:"1000" default:"100" doc:"number of transactions; the list also ends after 4 MiB"`
-	Size  int `query:"size" minimum:"253" maximum:"8388608" default:"1000" doc:"size in bytes of the transaction that min_fee is for"`
-}
-
-func (h *handlers) pool(_ context.Context, in *poolInput) (*output[client.Pool], error) {
-	pending := h.node.Ledger().Pool()
-	pool := client.Pool{Count: pending.Len(), Bytes: pending.Bytes(), MinFee: pending.MinFee(in.Size, time.Now()), Transactions: []client.PoolEntry{}}
-	size := 0
-	for _, e := range pending.Entries(in.Limit) {
-		size += len(e.Transaction.Raw())
-		if size > maxPageBytes && len(pool.Transactions) > 0 {
-			break
-		}
-		name, err := nameOf(h.node, e.Transaction)
-		if err != nil {
-			return nil, err
-		}
-		pool.Transactions = append(pool.Transactions, client.PoolEntry{
-			ID: e.Transaction.ID(), Seen: e.Seen, Source: e.Source, Waiting: e.Waiting,
-			Transaction: client.Transaction{Transaction: e.Transaction}, Organisation: name,
-		})
-	}
-	return ok(pool), nil
 }

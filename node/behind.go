@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/node/internal/rollcall"
 )
 
@@ -21,13 +20,14 @@ func newRollCall(n *Node) *rollcall.Caller {
 // strings. A node that is behind cannot say that a record is current, or that there is none. Call
 // Behind before you read what it has to hold for.
 //
-// The codes are writes_paused, catching_up, awaits_trust, conflict, no_peers and no_quorum.
+// The codes are writes_paused, catching_up, awaits_trust, conflict, no_quorum, and those of CutOff.
 //
 // On a chain with validators, the node asks them unless it has done so within the last second. That
 // takes a round trip, and at most three seconds.
 func (n *Node) Behind(ctx context.Context) (code, why string) {
 	sync := n.net.Sync()
 	f, validated := n.Finality()
+	code, why = n.CutOff()
 	switch refetching := cmp.Or(n.Refetching(), n.lacksVotedBlock()); {
 	case n.ledger.WritesPaused() != nil:
 		return "writes_paused", "it stores no new blocks"
@@ -39,8 +39,8 @@ func (n *Node) Behind(ctx context.Context) (code, why string) {
 		return "awaits_trust", "it is waiting for a final block"
 	case f.Conflict != nil:
 		return "conflict", "validators have made two different blocks final"
-	case len(n.net.Handshaked()) == 0 && needsPeers(n, f.Final.Validators):
-		return "no_peers", "it has no peers"
+	case code != "":
+		return code, why
 	case !validated:
 		return "", ""
 	}
@@ -58,7 +58,24 @@ func catchingUp(height uint64) (code, why string) {
 	return "catching_up", fmt.Sprintf("it is catching up with block %d", height)
 }
 
-// needsPeers reports whether other nodes make blocks too, as far as this one knows.
-func needsPeers(n *Node, validators chain.Validators) bool {
-	return n.miner == nil || len(validators) > 1 || !checkPeers(n).OK
+// CutOff returns why the node is cut off from its network, as a code and a sentence, or two empty
+// strings. Such a node may lack the latest blocks, and the confirmations that it adds prove nothing.
+// CutOff does not block.
+//
+// A node without peers is cut off, unless it is alone on purpose: it produces blocks, has neither
+// bootstrap entries nor other validators, and remembers no peer or has Config.MineAlone. The code is
+// remembered_unreachable if only remembered peers are missing, and otherwise no_peers.
+func (n *Node) CutOff() (code, why string) {
+	if n.net == nil || len(n.net.Handshaked()) > 0 { // A stopped directory has no network.
+		return "", ""
+	}
+	validators := n.ledger.Final().Validators
+	hasOtherValidators := len(validators) > 1 || len(validators) == 1 && validators[n.key.address] == 0
+	switch {
+	case n.miner == nil, hasOtherValidators, n.connector.HasEntries():
+		return "no_peers", "it has no peers"
+	case n.connector.HasPeers() && !n.cfg.MineAlone:
+		return "remembered_unreachable", "it has no peers, but remembers some (if they have left for good, run lp2pnode peers forget all)"
+	}
+	return "", ""
 }

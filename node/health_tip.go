@@ -1,6 +1,11 @@
 package node
 
-import "time"
+import (
+	"fmt"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
 
 // checkTip fails if the chain does not grow any more. While the node catches up, its tip is old.
 func checkTip(n *Node) Check {
@@ -28,9 +33,40 @@ func checkTip(n *Node) Check {
 		if params.ByTurns() {
 			return failed("tip", "check that this node has peers, and that the validators run (lp2pnode validator list)", "no new block for %s, but one is expected every %s: no validator produces blocks, or this node does not receive them", age, params.BlockInterval()).withCode("no_blocks")
 		}
-		return failed("tip", "start mining on a node (lp2pnode --mine), and check that this one has peers", "no new block for %s, but one is expected every %s: nobody mines, or this node does not receive the blocks", age, params.BlockInterval()).withCode("no_blocks")
+		cause, fix := whyNotMined(n)
+		return failed("tip", fix, "no new block for %s, but one is expected every %s: %s", age, params.BlockInterval(), cause).withCode("no_blocks")
 	}
 	return passed("tip", "%s old", age)
+}
+
+// whyNotMined says why a chain with proof of work does not grow, as far as this node knows.
+func whyNotMined(n *Node) (cause, fix string) {
+	if n.miner == nil {
+		return "nobody mines fast enough, or this node does not receive the blocks", "start mining on a node (lp2pnode --mine), and check that this one has peers"
+	}
+	state, rate := n.miner.State(), n.miner.Hashrate()
+	switch {
+	case !state.Mining && state.Reason != "":
+		return "this node's miner is paused: " + state.Reason, "see lp2pnode doctor for the cause, and check that this node has peers"
+	case rate == 0:
+		return "this node has only just begun to mine", "wait for its first block"
+	}
+	wait := expectedWait(n.cfg.rules.Params, n.ledger.Tip(), rate, n.cfg.Now())
+	cause = fmt.Sprintf("this node mines at %.0f hashes a second, so alone it needs about %s for the next block", rate, wait.Round(time.Second))
+	return cause, "wait, or add hash power: raise --max-hashrate if you have set it, raise --miner-threads, or start another miner"
+}
+
+// expectedWait returns after how long a miner can expect to have found one block, at most a century.
+// It takes into account that the difficulty falls while no block is found.
+func expectedWait(p chain.Params, tip chain.State, hashrate float64, now time.Time) (wait time.Duration) {
+	const century = 100 * 365 * 24 * time.Hour
+	for blocks := 0.0; blocks < 1 && wait < century; {
+		step := max(time.Second, wait/50)
+		difficulty := chain.Difficulty(p, tip.Tip.Difficulty, tip.Recent(), uint64(now.Add(wait).UnixMilli()))
+		blocks += hashrate * step.Seconds() / float64(difficulty)
+		wait += step
+	}
+	return wait
 }
 
 // stuckAfter is the age at which a tip counts as stuck.

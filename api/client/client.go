@@ -44,6 +44,9 @@ type Client struct {
 
 	answered atomic.Pointer[time.Time] // when the node last did
 	away     atomic.Pointer[awayError] // the answer of a proxy whose pause ends last
+
+	cutOff    atomic.Pointer[string] // nil unless the node is cut off
+	onWarning atomic.Pointer[func(Diagnosis)]
 }
 
 // New returns a client of the API at a URL such as "http://127.0.0.1:9471". The scheme may be
@@ -187,6 +190,7 @@ func (c *Client) send(ctx context.Context, method, path string, body any, wantTy
 	if err != nil { // a *url.Error, which repeats method and URL
 		return nil, &UnreachableError{URL: c.base, Err: errors.Unwrap(err)}
 	}
+	c.noteCutOff(resp.Header)
 	if err := c.checkResponse(resp, path, wantType); err != nil {
 		_ = resp.Body.Close()
 		return nil, err

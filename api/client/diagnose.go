@@ -14,6 +14,7 @@ import (
 // The codes that only a Diagnosis has. It may also have CodeBehind, or that of an error.
 const (
 	CodeNoBlocks    Code = "no_blocks"    // the node makes no blocks, and gets none
+	CodeSlowMining  Code = "slow_mining"  // the node mines, but too slowly for the difficulty
 	CodeNoFinality  Code = "no_finality"  // blocks do not become final
 	CodeCheckFailed Code = "check_failed" // another check of the node's health fails
 	CodeLeftOut     Code = "left_out"     // blocks leave out the transaction
@@ -70,6 +71,8 @@ func (c *Client) Diagnose(ctx context.Context, id chain.Hash, since uint64) (s *
 		d := Diagnosis{Code: CodeCheckFailed, Detail: p.Name + ": " + p.Detail, Fix: p.Fix}
 		if p.Name == "finality" {
 			d.Code = CodeNoFinality
+		} else if p.Code == "no_blocks" && s.Mining && s.Consensus == "pow" {
+			d.Code = CodeSlowMining
 		}
 		found = append(found, d)
 	}
@@ -110,7 +113,7 @@ func (c *Client) behind(ctx context.Context) (string, error) {
 	} else if err != nil {
 		return "", err
 	}
-	return page.Behind, nil
+	return page.Lag(), nil
 }
 
 // noBlocks returns why the node gets no blocks, or "" if they come or may come soon.
@@ -183,6 +186,7 @@ func (c *Client) stuck(ctx context.Context, status *Status, id chain.Hash, since
 	stuck := &Stuck{Reason: "blocks leave out transaction " + id.Short(), Pending: account.Pending}
 	if s.Pending.Waiting {
 		stuck.Reason += fmt.Sprintf(": the node has none with the earlier nonce %d; the next transaction of this key fills the gap", account.NextNonce)
+		stuck.Reason += ", and lp2pnode pool shows a command for that"
 		return stuck, nil
 	}
 	pending, err := c.pendingOf(ctx, tx.From)

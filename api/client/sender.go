@@ -136,6 +136,7 @@ type Sent struct {
 	Reused      bool               // SendOptions.Once found it
 	Err         error              // why it is refused, or an error that matches ErrUndecided
 	Receipt     *chain.Receipt     // with SendOptions.Receipt
+	CutOff      string             // Client.CutOff when the call ended
 }
 
 // Send signs and submits transactions, of which you set only Data, To and Amount. It waits until
@@ -298,6 +299,7 @@ func (s *Sender) end(j *job, cause error) (results []Sent, first error) {
 	j.ended = true
 	for _, it := range j.items {
 		r := it.Sent
+		r.CutOff = s.client.CutOff()
 		switch {
 		case it.unsigned() && !it.once:
 			r.State, r.Err = SendRefused, cause

@@ -32,6 +32,7 @@ type driver struct {
 	revokedBy uint64 // a height at which the key was seen to be revoked, or 0
 	scanned   scan   // what settle has last read
 	overload  overload
+	warned    string // the last warning about stranded payments
 
 	// Of the current round:
 	items   []*item
@@ -171,7 +172,7 @@ func (d *driver) round(ctx context.Context) error {
 	if err := d.lookAgain(ctx); err != nil || !d.hasSubmissions() {
 		return err
 	}
-	err := runSteps(ctx, d.checkNode, d.prune, d.reuse, d.reuseSubjects, d.raiseFees, d.resubmit, d.submitNew)
+	err := runSteps(ctx, d.checkNode, d.prune, d.reuse, d.reuseSubjects, d.raiseFees, d.warnOfRelease, d.resubmit, d.submitNew)
 	if safefile.InUse(err) {
 		return &codedError{err, CodeOutbox, true}
 	}

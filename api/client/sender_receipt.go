@@ -60,6 +60,7 @@ func (s *Sender) addReceipt(ctx context.Context, opts SendOptions, r Sent) Sent 
 	if goal.last.settled(goal.validators) {
 		r.State, r.Location = SendRecorded, goal.last.Included.Location
 	}
+	r.CutOff = s.client.CutOff()
 	switch r.Receipt = goal.receipt; {
 	case r.Receipt != nil:
 		s.driver.noteSettled(ctx, r.Transaction, r.Receipt)

@@ -99,14 +99,14 @@ func (d *driver) lastRecords(ctx context.Context, subjects map[string]bool) (las
 }
 
 // lookUpSubject visits the key's last record about a subject in the chain, unless another key of its
-// organisation has written a later one. It returns RecordPage.Behind.
+// organisation has written a later one. It returns RecordPage.Lag.
 func (d *driver) lookUpSubject(ctx context.Context, subject string, visit func(*chain.Transaction, Location)) (behind string, err error) {
 	page, err := d.client.LastRecord(ctx, subject, d.from, d.account.Organisation)
 	if err != nil {
 		return "", err
 	}
 	if len(page.Records) == 0 || page.Records[0].From != d.from {
-		return page.Behind, nil
+		return page.Lag(), nil
 	}
 	s, err := d.client.Transaction(ctx, page.Records[0].ID)
 	if err != nil {
@@ -116,5 +116,5 @@ func (d *driver) lookUpSubject(ctx context.Context, subject string, visit func(*
 		return "", passing(CodeBehind, "the node's chain has changed during a lookup")
 	}
 	visit(s.Transaction.Transaction, s.Included.Location)
-	return page.Behind, nil
+	return page.Lag(), nil
 }

@@ -28,6 +28,7 @@ type Status struct {
 	Reachability  string        `json:"reachability" enum:"public,mapped,relayed,unreachable,local" doc:"how peers in other networks connect to this node: at its own address, at a port that the router forwards, over another node, or not at all; local if no peer of another network is connected"`
 	Peers         int           `json:"peers" doc:"connected peers of the same chain"`
 	Synced        bool          `json:"synced" doc:"no peer has more work, or claims it and has not been checked yet"`
+	CutOff        string        `json:"cut_off,omitempty" doc:"why the node is cut off from its network; only its final blocks are certain then"`
 	SyncTarget    uint64        `json:"sync_target,omitempty" doc:"height that the node is catching up with"`
 	SyncWaiting   string        `json:"sync_waiting,omitempty" doc:"which peer with more work does not answer, why, and when the node asks again"`
 	Incomplete    string        `json:"incomplete,omitempty" doc:"set while the node has only a part of the chain, as during a repair or after the loss of its disk; says why, and what to do"`
@@ -155,7 +156,7 @@ type Peer struct {
 
 // PeerEvent is something that happened with a peer. Repetitions in a row are one event.
 type PeerEvent struct {
-	Event  string    `json:"event" doc:"disconnected, refused, paused, penalized, banned or unbanned"`
+	Event  string    `json:"event" doc:"disconnected, refused, dropped (its gossip), paused, penalized, banned or unbanned"`
 	Reason string    `json:"reason"`
 	Detail string    `json:"detail,omitempty" doc:"details of the reason"`
 	At     time.Time `json:"at" doc:"the last time"`

@@ -70,10 +70,11 @@ type TxStatus struct {
 	Pending     *TxPending  `json:"pending,omitempty" doc:"set if it is pending"`
 	Included    *TxIncluded `json:"included,omitempty" doc:"set if it is included"`
 	ReplacedBy  chain.Hash  `json:"replaced_by,omitzero" doc:"id of the transaction that replaced it, if known"`
-	Detail      string      `json:"detail,omitempty" doc:"why it was replaced or has expired, and what to do"`
+	Detail      string      `json:"detail,omitempty" doc:"why it was replaced, has expired or is stranded, and what to do"`
 	Transaction Transaction `json:"transaction,omitzero" doc:"set if it is pending or included"`
 
 	Organisation string `json:"organisation,omitempty" doc:"of its sender, on a chain with organisations"`
+	CutOff       string `json:"cut_off,omitempty" doc:"why the node is cut off from its network; only its final blocks are certain then"`
 }
 
 // TxPending is the position of a transaction in the pool.
@@ -213,6 +214,7 @@ type ReceiptCheck struct {
 
 	Status record.Status `json:"status,omitempty" enum:"current,replaced,withdrawn,stolen,unknown" doc:"whether the record of a valid receipt still holds"`
 	Notice string        `json:"notice,omitempty" doc:"the status in words"`
+	CutOff string        `json:"cut_off,omitempty" doc:"why the node is cut off from its network; only its final blocks are certain then"`
 
 	// Deprecated: Use Proved.
 	OnBestChain bool `json:"tip_on_best_chain" deprecated:"true" doc:"use proved"`
@@ -238,6 +240,20 @@ type Pool struct {
 	Bytes        uint64      `json:"bytes" doc:"sum of their canonical sizes"`
 	MinFee       uint64      `json:"min_fee" doc:"lowest accepted fee for a transaction of the given size, in units"`
 	Transactions []PoolEntry `json:"transactions" doc:"the first ones, in the order in which they would be mined"`
+	Gaps         []Gap       `json:"gaps,omitempty" doc:"senders whose transactions are stranded, at most 20; absent if limit is 0"`
+}
+
+// Gap is a missing nonce of a sender, behind which transactions are stranded in the pool.
+type Gap struct {
+	From     chain.Address `json:"from"`
+	Nonce    uint64        `json:"nonce" doc:"the first one that is missing"`
+	Stranded int           `json:"stranded" doc:"number of the transactions that wait for it"`
+	Amount   uint64        `json:"amount" doc:"sum of what they pay"`
+	Fix      string        `json:"fix" doc:"names the command that frees them"`
+}
+
+func (g Gap) String() string {
+	return fmt.Sprintf("the transaction of %s with nonce %d is missing, which holds up %d more; %s", g.From, g.Nonce, g.Stranded, g.Fix)
 }
 
 // PoolEntry is a waiting transaction.
@@ -280,6 +296,8 @@ type Account struct {
 
 	Organisation string       `json:"organisation,omitempty" doc:"in whose name the key writes or wrote"`
 	Writer       chain.Writer `json:"writer,omitzero" doc:"set for a key of an organisation, also for one that is only proposed"`
+
+	StrandedAmount uint64 `json:"stranded_amount,omitempty" doc:"sum of its payments that wait behind the missing nonce next_nonce; its next transaction can release them"`
 }
 
 // Account returns an account at the node's tip. An address that was never used has an empty one.

@@ -26,9 +26,9 @@ type backlogSender struct {
 
 // backlogEntry is what the pool knows of a transaction without reading it.
 type backlogEntry struct {
-	id         chain.Hash
-	fee        uint64
-	size, cost uint32
+	id          chain.Hash
+	fee, amount uint64
+	size, cost  uint32
 }
 
 // at returns the entry with a sender and nonce, or nil.
@@ -60,7 +60,7 @@ func (b *backlog) add(tx *chain.Transaction, account chain.Account, now time.Tim
 		q = &backlogSender{account: account, txs: map[uint64]*backlogEntry{}, since: now}
 		b.senders[tx.From] = q
 	}
-	q.txs[tx.Nonce] = &backlogEntry{tx.ID(), tx.Fee, uint32(len(tx.Raw())), uint32(costOf(tx))}
+	q.txs[tx.Nonce] = &backlogEntry{tx.ID(), tx.Fee, tx.Amount, uint32(len(tx.Raw())), uint32(costOf(tx))}
 	q.refusal, b.ids[tx.ID()] = nil, q
 	b.bytes += uint64(len(tx.Raw()))
 }

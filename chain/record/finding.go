@@ -139,6 +139,9 @@ func (r *report) verdict() Verdict {
 	if len(r.findings) > 0 {
 		v.Result, v.Code = r.findings[0].Result, r.findings[0].Code
 	}
+	if r.Node != nil {
+		v.CutOff = r.Node.CutOff
+	}
 	if l := r.Lineage; l != nil && r.has(CodeLogForked) {
 		v.Lineage.Fork, v.Lineage.ForkLine = l.Fork, l.ForkLine
 	}

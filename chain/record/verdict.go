@@ -81,8 +81,13 @@ type Node struct {
 	RecordBlock chain.Hash // of its best chain at the height of Receipt.Header; zero if it has none
 	RecordFinal bool       // RecordBlock is final
 
-	Behind  bool // it may lack the latest blocks
-	Assumed bool // the receipt need not be of its chain; the node is then ignored
+	// If Block is not the receipt's, these say where the node has the receipt's transaction.
+	Included uint64 // the height of its block on the best chain, or 0
+	Pending  bool   // it is in the mempool
+
+	CutOff  string // why the node is cut off from its network, or ""
+	Behind  bool   // it may lack the latest blocks
+	Assumed bool   // the receipt need not be of its chain; the node is then ignored
 }
 
 // Unanswered has the errors of questions to a node, and that of reading the checkpoints.
@@ -108,6 +113,8 @@ type Verdict struct {
 	Notice    string     // the same for people
 	Continued chain.Hash // the transaction of a later batch of the log, or zero
 	Lineage   Lineage    // the name of an archive or a log, and an earlier branch
+
+	CutOff string // why the node on whose word the verdict rests is cut off, or ""
 
 	Receipt *chain.Receipt // nil if its parts do not fit together
 

@@ -136,7 +136,7 @@ func (r *report) onRecord(withItems bool) string {
 
 // basis says what the result depends on, and explains each finding.
 func (r *report) basis() string {
-	var all []string
+	all := r.explainCutOff()
 	headline := r.headline()
 	for _, f := range headline {
 		all = append(all, r.phraseOf(f).basis...)

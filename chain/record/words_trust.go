@@ -93,7 +93,8 @@ func (r *report) sayOfTrust(f finding) phrase {
 		return say("block %d of the receipt is dated before chain %s began", d.Height, r.rules.Params.ChainID).
 			because("The block has the time %s, and the genesis file %s. No node accepts such a block.", dateOf(d.Timestamp), dateOf(r.rules.Params.Timestamp))
 	case otherBlock:
-		return say("the chain of %s does not have the receipt's block %d", r.Node.Name, d.block.Height).because("The receipt has %s there, the node has %s.", d.block.Hash, d.other)
+		p := say("the chain of %s does not have the receipt's block %d", r.Node.Name, d.block.Height).because("The receipt has %s there, the node has %s.", d.block.Hash, d.other)
+		return r.explainMoved(p)
 	case nodeBehind:
 		return say("block %d is not final at %s, which may be out of date", tip.Height, r.Node.Name).
 			because("The other nodes may have another block there. Try again later, or ask another node.").here(r.Unanswered.Standing)
@@ -102,15 +103,50 @@ func (r *report) sayOfTrust(f finding) phrase {
 	case CodeUntrustedRecovery:
 		return say("if you trust this recovery of the validators, pass%s", r.recoveryFlags()).because("%s", r.explainRecovery())
 	case CodeOtherHash:
-		save := "--out new-receipt.json"
-		if r.format == Archive || r.format == Log { // a later receipt replaces the one before
-			save = ">> COPY, where COPY is a copy of " + cmp.Or(r.Name, "the receipt file")
-		}
 		return say("the receipt does not lead to the block that you trust").
 			because("It leads to block %d, %s. The record may still be in the chain. If your block comes after block %d, any node of the chain makes the right receipt: lp2pnode receipt %s --at %s %s",
-				tip.Height, tip.Hash, r.receipt.Header.Height, r.receipt.Transaction.ID(), r.Trust, save)
+				tip.Height, tip.Hash, r.receipt.Header.Height, r.receipt.Transaction.ID(), r.Trust, r.whereToSave())
 	}
 	return r.askForTrust()
+}
+
+// whereToSave ends a command that gets a new receipt.
+func (r *report) whereToSave() string {
+	if r.format == Archive || r.format == Log { // a later receipt replaces the one before
+		return ">> COPY, where COPY is a copy of " + cmp.Or(r.Name, "the receipt file")
+	}
+	return "--out new-receipt.json"
+}
+
+// hasMoved reports whether the node has the record on another branch than the receipt, and is not just behind.
+func (r *report) hasMoved() bool {
+	n := r.Node
+	return n != nil && n.Included > 0 && (n.Block != chain.Hash{} || n.RecordBlock != r.receipt.Header.Hash)
+}
+
+// explainMoved adds that the node has the transaction of a receipt whose blocks it lacks, if it does.
+func (r *report) explainMoved(p phrase) phrase {
+	switch {
+	case r.Node.Included > 0:
+		p.claim += fmt.Sprintf(", but the record is in its block %d, so the receipt needs to be renewed", r.Node.Included)
+	case r.Node.Pending:
+		p.claim += ", but the record is waiting for a block there, so the receipt needs to be renewed"
+	default:
+		return p
+	}
+	p = p.because("This happens when a reorg or a recovery replaces blocks.")
+	if r.format == ItemProof {
+		return p.because("Ask the issuer to renew the receipt of transaction %s, and to make a new proof.", r.receipt.Transaction.ID())
+	}
+	return p.because("To get a new receipt, run lp2pnode receipt %s %s", r.receipt.Transaction.ID(), r.whereToSave())
+}
+
+// explainCutOff warns that the node's word may be worthless.
+func (r *report) explainCutOff() []string {
+	if r.Node == nil || r.Node.CutOff == "" || r.certified || r.adopted != nil {
+		return nil
+	}
+	return sentence("Note that %s is cut off, because %s, so the other nodes may have other blocks.", r.Node.Name, r.Node.CutOff)
 }
 
 // here adds why a node has not answered, unless that is nil.
@@ -123,6 +159,9 @@ func (p phrase) here(why error) phrase {
 
 // askForTrust says what would prove the receipt.
 func (r *report) askForTrust() phrase {
+	if r.hasMoved() {
+		return r.explainMoved(say("the chain of %s does not have the receipt's block %d", r.Node.Name, r.receipt.Tip.Height))
+	}
 	p := say("no trust anchor confirms this receipt; confirm this hash independently and pass it with --trust: %s", r.receipt.Tip.Hash).
 		because("The receipt is consistent, but anybody can make such a receipt. It is proved if block %d of the chain has this hash: a running node shows it with lp2pnode block %[1]d.", r.receipt.Tip.Height)
 	switch {

@@ -21,10 +21,10 @@ var mayNameFlags = []string{
 	// The advice of a verdict.
 	"chain/record/*.go",
 	// Advice that crosses HTTP, where the caller gets only the text.
-	"api/admin.go", "api/auth.go", "api/organisations.go", "api/status.go", "api/lab/actions.go", "chain/writer.go",
+	"api/admin.go", "api/auth.go", "api/organisations.go", "api/pool.go", "api/status.go", "api/lab/actions.go", "chain/writer.go",
 	"node/admission.go", "node/members/members.go",
 	// The fixes of health checks and of doctor, and lines of the node's log.
-	"bootstrap/remembered.go", "chain/ledger/template.go", "node/admission_files.go", "node/clock_advice.go", "node/doctor/*.go",
+	"bootstrap/remembered.go", "bootstrap/wanted.go", "chain/ledger/template.go", "node/admission_files.go", "node/clock_advice.go", "node/doctor/*.go",
 	"node/founding.go", "node/health_*.go", "node/internal/finalizer/ownvotes.go", "node/internal/finalizer/trust.go",
 	"node/mining.go", "node/refetch.go", "node/repair*.go",
 	// Command lines that are data.

@@ -40,7 +40,9 @@ type cli struct {
 }
 
 func newCLI(env []string, stdin io.Reader, stdout, stderr io.Writer) *cli {
-	return &cli{in: stdin, out: newPrinter(stdout), err: &escaper{raw: stderr}, env: env, settings: newSettings(env)}
+	c := &cli{in: stdin, out: newPrinter(stdout), err: &escaper{raw: stderr}, env: env, settings: newSettings(env)}
+	c.settings.warnings = &nodeWarnings{out: c.err}
+	return c
 }
 
 // action is what a command does with its arguments.
@@ -85,7 +87,7 @@ type fields = map[string]any
 // when standard output is flushed.
 func (c *cli) emit(result any) {
 	if c.results != nil {
-		_ = newEncoder(c.results).Encode(result)
+		_ = newEncoder(c.results).Encode(c.withCutOff(result))
 	}
 }
 
@@ -194,6 +196,7 @@ func (o *options) clientAt(url string) *client.Client {
 		useTokenOf(o.node.DataDir, api)
 		api.UseLocalToken(o.node.DataDir)
 	}
+	o.warnings.watch(api)
 	return api
 }
 
@@ -258,7 +261,7 @@ func show[T any](c *cli, text func(*printer, T)) func(T, error) error {
 		case err != nil:
 			return err
 		case c.json:
-			return printJSON(c.out, answer)
+			return printJSON(c.out, c.withCutOff(answer))
 		}
 		text(c.out, answer)
 		return c.out.flush()

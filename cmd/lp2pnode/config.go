@@ -111,12 +111,13 @@ func (v value) at(name string) string {
 // settings finds the values in force: from flags, variables, the configuration file and
 // defaults.
 type settings struct {
-	env    environment
-	table  []setting // for their names, defaults and help
-	listed []setting // the table in the order of the help
-	flags  map[string]*flagValue
-	config string // --config
-	memory uint64 // bytes that this process may use
+	env      environment
+	table    []setting // for their names, defaults and help
+	listed   []setting // the table in the order of the help
+	flags    map[string]*flagValue
+	config   string        // --config
+	warnings *nodeWarnings // of the clients that the options make
+	memory   uint64        // bytes that this process may use
 }
 
 func newSettings(env environment) *settings {
@@ -244,7 +245,7 @@ func (s *settings) options(names ...string) (*options, error) {
 	if err != nil {
 		return nil, err
 	}
-	o := &options{node: node.DefaultConfig(), memory: s.memory, env: s.env, values: values}
+	o := &options{node: node.DefaultConfig(), memory: s.memory, env: s.env, values: values, warnings: s.warnings}
 	o.node.Agent, o.node.Metrics, o.node.Params = agent(persistentAgent, ""), true, node.LANParams()
 	var wrong problems
 	unclean := s.clean(values)

@@ -255,6 +255,7 @@ func (l *lookup) eachPage(ctx context.Context, take func(*client.RecordPage) err
 // warn says what the list lacks. also ends the advice on how to get the next page.
 func (l *lookup) warn(page *client.RecordPage, also string) {
 	if page.Behind != "" {
+		l.settings.warnings.discard()
 		fmt.Fprintf(l.err, "warning: the node may lack the latest records, because %s\n", printable(page.Behind))
 	}
 	if page.Next != "" && !l.json {

@@ -243,7 +243,7 @@ func (p *participant) settle(ctx context.Context, s *founding.State, agree func(
 // the others would wait for it.
 func (p *participant) foundingConfig() (cfg founding.Config, err error) {
 	o := p.options
-	if err := errors.Join(stopFirst(o.checkUnlocked()), o.checkPorts()); err != nil {
+	if err := errors.Join(stopFirst(o.checkUnlocked()), o.checkPorts("")); err != nil {
 		return cfg, err
 	}
 	if l, err := listenAPI(o.api); err != nil {

@@ -116,3 +116,10 @@ func TestBanOfANeededValidatorGetsAWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestStakerIsWarnedBeforeSpendingTheFeeForAnUnbond(t *testing.T) {
+	d, _, _ := newStakeDesk(t)
+	d.node.Ledger().Pool().SetMinFee(10)
+	d.want("validator bond 990 --key desk", exitSuccess, "^warning: this leaves 0 coins.*fee of 10, so you cannot unbond")
+	d.want("send desk 981 --key node", exitSuccess, "^warning: this leaves 9 coins")
+}

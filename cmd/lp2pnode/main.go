@@ -29,6 +29,8 @@ const (
 const (
 	// stopTimeout is how long a command may take to end after a signal.
 	stopTimeout = 5 * time.Second
+	// longRun is the time after which a command no longer keeps warnings for its end.
+	longRun = 10 * time.Second
 	// minStopTime passes before a second signal counts: timeout(1) and some shells
 	// signal a process and then its group.
 	minStopTime = time.Second
@@ -82,12 +84,19 @@ func (stopSignal) Unwrap() error   { return context.Canceled }
 // run executes a command line until ctx ends, and returns the exit status.
 func run(ctx context.Context, args, env []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	c := newCLI(env, stdin, stdout, stderr)
+	c.env.warnOfGitBash(c.err, args)
 	root := newRoot(c)
 	root.SetArgs(args)
 	root.SetOut(c.out)
 	root.SetErr(c.err)
+	overdue := time.AfterFunc(longRun, c.settings.warnings.flush)
 	err := root.ExecuteContext(ctx)
-	return report(ctx, stderr, cmp.Or(err, c.out.flush()))
+	overdue.Stop()
+	status := report(ctx, stderr, cmp.Or(err, c.out.flush()))
+	if !errors.As(err, new(usageError)) {
+		c.settings.warnings.flush()
+	}
+	return status
 }
 
 // newRoot returns the tree of all commands.

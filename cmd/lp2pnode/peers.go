@@ -15,13 +15,27 @@ import (
 )
 
 func newPeers(c *cli) *cobra.Command {
-	return c.withNode(c.withWide(&cobra.Command{
+	cmd := c.withWide(&cobra.Command{
 		Use:     "peers",
-		Short:   "List a node's peers, and why others left or were refused.",
-		Example: "  lp2pnode peers",
-	}), func(ctx context.Context, node *client.Client, _ []string) error {
-		return show(c, printPeers)(node.Peers(ctx))
+		Short:   "List a node's peers, and why others are missing or were refused.",
+		Example: "  lp2pnode peers\n  lp2pnode peers --missing --json",
 	})
+	missing := cmd.Flags().Bool("missing", false, "Show only the peers that the node fails to reach, and the interfaces on which mDNS does not work.")
+	return group(c.withNode(cmd, func(ctx context.Context, node *client.Client, _ []string) error {
+		if *missing {
+			return show(c, func(out *printer, d *client.Discovery) {
+				out.printf("%s missing\n", count(len(d.Missing), "peer"))
+				printDiscovery(out, d)
+			})(node.Discovery(ctx))
+		}
+		return show(c, func(out *printer, peers []client.Peer) {
+			printPeers(out, peers)
+			printDroppedGossip(out, peers)
+			if d, err := node.Discovery(ctx); err == nil { // Earlier releases do not report it.
+				printDiscovery(out, d)
+			}
+		})(node.Peers(ctx))
+	}), newPeersForget(c))
 }
 
 func printPeers(out *printer, peers []client.Peer) {

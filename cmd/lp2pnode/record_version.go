@@ -105,7 +105,7 @@ func (r *recorder) showVersion(ctx context.Context, result *job.Result, dir stri
 
 func (r *recorder) printChangesJSON(answer recordedVersion, changes *changeList) error {
 	var fields bytes.Buffer
-	if err := printJSON(&fields, answer); err != nil {
+	if err := printJSON(&fields, r.withCutOff(answer)); err != nil {
 		return err
 	}
 	out := bufio.NewWriter(r.out)

@@ -64,7 +64,7 @@ func runNode(ctx context.Context, c *cli) error {
 			return err
 		}
 	}
-	if err := o.checkPorts(); err != nil {
+	if err := o.checkPorts(", or --ephemeral"); err != nil {
 		return err
 	}
 	if c.env.get("GOMEMLIMIT") == "" {
@@ -230,8 +230,8 @@ func listenAPI(addr string) (net.Listener, error) {
 }
 
 // checkPorts returns an error if a port for peers is taken. Of the default addresses it
-// ignores other errors, since a machine may lack IPv6.
-func (o *options) checkPorts() error {
+// ignores other errors, since a machine may lack IPv6. alternative ends the advice.
+func (o *options) checkPorts(alternative string) error {
 	addrs, chosen := o.node.Listen, true
 	if len(addrs) == 0 && !o.ephemeral {
 		chosen = false
@@ -241,7 +241,7 @@ func (o *options) checkPorts() error {
 	}
 	for _, addr := range addrs {
 		if err := tryListen(addr); err != nil && (chosen || p2p.PortInUse(err)) {
-			return cannotListen(addr, err, "--listen /ip4/0.0.0.0/tcp/PORT, or --ephemeral")
+			return cannotListen(addr, err, "--listen /ip4/0.0.0.0/tcp/PORT"+alternative)
 		}
 	}
 	return nil

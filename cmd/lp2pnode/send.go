@@ -161,6 +161,12 @@ func (s *sender) prepare(ctx context.Context, t *chain.Transaction) (err error) 
 	if err := s.loadKey(ctx, t); err != nil {
 		return s.nothingSent(ctx, err)
 	}
+	if err := s.confirmRelease(ctx); err != nil {
+		return err
+	}
+	if err := s.confirmLastCoins(ctx, t); err != nil {
+		return err
+	}
 	s.name = s.surveyed.account.Organisation
 	cfg := client.SenderConfig{Dir: s.outboxDir(), Rules: s.rules}
 	if s.fee != "" {

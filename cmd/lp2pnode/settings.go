@@ -47,8 +47,9 @@ type options struct {
 	logLevel    slog.Level
 	logFormat   string // "auto", "human", "text" or "json"
 
-	env    environment
-	values map[string]value // of all settings, by name
+	env      environment
+	values   map[string]value // of all settings, by name
+	warnings *nodeWarnings
 }
 
 // given reports whether the user has given a setting in any way.

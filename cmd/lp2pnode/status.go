@@ -89,6 +89,9 @@ func printStatus(out *printer, s *client.Status) {
 	}
 	out.row("reachability", s.Reachability)
 	out.row("started", s.Started.Local().Format(time.DateTime)+", "+ago(s.Started))
+	for _, w := range s.Warnings {
+		out.row("warning", w.Name+": "+w.Detail)
+	}
 	for _, v := range s.WaitingVotes {
 		out.row("vote", v.Detail)
 		out.row("", v.Fix)
@@ -131,6 +134,9 @@ func notReadyText(problems []client.Check) string {
 }
 
 func syncText(s *client.Status) string {
+	if s.Synced && s.CutOff != "" {
+		return "unknown: the node is cut off, because " + s.CutOff
+	}
 	if s.Synced {
 		return "yes"
 	}
@@ -244,5 +250,5 @@ func (o *options) tryPorts() error {
 	if api != nil {
 		err = errors.Join(err, api.Close())
 	}
-	return errors.Join(err, o.checkPorts())
+	return errors.Join(err, o.checkPorts(", or --ephemeral"))
 }

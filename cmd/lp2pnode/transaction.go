@@ -193,4 +193,7 @@ func printPool(out *printer, p *client.Pool, named bool) {
 	if named {
 		dropUnitColumns(out, txs)
 	}
+	for _, gap := range p.Gaps {
+		out.printf("\nstranded: %s\n", printable(gap.String()))
+	}
 }

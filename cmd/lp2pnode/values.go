@@ -81,7 +81,11 @@ func cleanBool(s string) (string, error)     { return spell(input.Bool(s)) }
 func cleanDuration(s string) (string, error) { return spell(input.Duration(s)) }
 func cleanTrimmed(s string) (string, error)  { return input.Trim(s), nil }
 func cleanWord(s string) (string, error)     { return strings.ToLower(input.Trim(s)), nil }
-func cleanList(s string) (string, error)     { return strings.Join(input.List(s), ","), nil }
+
+func cleanList(s string) (string, error) {
+	s, err := restoreMultiaddrs(s)
+	return strings.Join(input.List(s), ","), err
+}
 
 func (e environment) cleanPath(s string) (string, error) { return input.Path(s, e.home()) }
 

@@ -150,7 +150,7 @@ func (v *verifier) printBatchVerdict(answer batchVerdict, found *record.BatchVer
 		return v.out.flush()
 	}
 	var fields bytes.Buffer
-	if err := printJSON(&fields, answer); err != nil {
+	if err := printJSON(&fields, v.withCutOff(answer)); err != nil {
 		return err
 	}
 	fmt.Fprintf(out, "%s,\n  \"differences\": [", bytes.TrimSuffix(fields.Bytes(), []byte("\n}\n")))

@@ -172,7 +172,7 @@ func (w *waiter) warn(ctx context.Context) (stalled bool) {
 			d.Code, key = client.CodeAway, ""
 		case d.Code == client.CodeCheckFailed, !w.final && (d.Code == client.CodeNoFinality || d.Code == client.CodeBehind):
 			continue
-		case d.Code == client.CodeNoFinality || d.Code == client.CodeBehind: // their details have durations and heights
+		case d.Code == client.CodeNoFinality, d.Code == client.CodeBehind, d.Code == client.CodeSlowMining: // their details have durations and heights
 			key = d.Fix
 		}
 		last, again := before[d.Code]

@@ -63,8 +63,9 @@ type checker struct {
 	api     *client.Client  // of that node
 	offsets []time.Duration // of the clocks of other nodes
 
-	group   *departure.Group // the lists of that node, or nil
-	removed string           // says that its organisation was removed, or ""
+	discovery *client.Discovery // of that node, or nil
+	group     *departure.Group  // the lists of that node, or nil
+	removed   string            // says that its organisation was removed, or ""
 }
 
 // Run makes all checks in order and reports each result as soon as it is known. It fails
@@ -85,6 +86,7 @@ func Run(ctx context.Context, cfg Config, report func(Result)) error {
 		{"votes", c.checkVotes},
 		{"members", c.checkRemnants},
 		{"rate", c.checkRecordRate},
+		{"mempool", c.checkGaps},
 		{"directory", c.checkDirectory},
 		{"space", c.checkSpace},
 		{"ports", c.checkPorts},
@@ -92,6 +94,9 @@ func Run(ctx context.Context, cfg Config, report func(Result)) error {
 		{"tls", c.checkCertificate},
 		{"bootstrap", c.checkEntries},
 		{"peers", c.checkRemembered},
+		{"peers", c.checkMissing},
+		{"gossip", c.checkGossip},
+		{"lan", c.checkInterfaces},
 		{"lan", c.checkLAN},
 		{"reach", c.checkReach},
 		{"clock", c.checkClock},

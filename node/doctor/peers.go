@@ -111,7 +111,8 @@ func dialFixOn(system string, err error) string {
 // checkLAN looks for nodes of this chain that announce themselves, unless the running node
 // has peers.
 func (c *checker) checkLAN(ctx context.Context) []Result {
-	if !c.cfg.Node.MDNS || c.status != nil && c.status.Peers > 0 {
+	isOff := !c.cfg.Node.MDNS || c.discovery != nil && len(c.discovery.Interfaces) == 0
+	if isOff || c.status != nil && c.status.Peers > 0 {
 		return nil
 	}
 	listen, cancel := context.WithTimeout(ctx, lanTimeout)
@@ -122,7 +123,7 @@ func (c *checker) checkLAN(ctx context.Context) []Result {
 	}
 	found = slices.DeleteFunc(found, func(i peer.AddrInfo) bool { return c.status != nil && c.status.PeerID == i.ID.String() })
 	if len(found) == 0 {
-		return []Result{ok("no other node of this chain announces itself; if there is one, the network blocks multicast: use --bootstrap ADDRESS")}
+		return []Result{ok("no other node of this chain announces itself; if there is one, multicast does not reach it: use --bootstrap ADDRESS")}
 	}
 	var results []Result
 	for _, info := range found[:min(len(found), maxNeighbours)] {

@@ -30,8 +30,8 @@ func (by issuer) names(ctx context.Context, node *client.Client, subject string)
 				names = append(names, r)
 			}
 		}
-		if page.Behind != "" {
-			behind = page.Behind
+		if page.Lag() != "" {
+			behind = page.Lag()
 		}
 	}
 	return names, behind, nil

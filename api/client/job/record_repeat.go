@@ -122,5 +122,5 @@ func isSuperseded(ctx context.Context, node *client.Client, id chain.Hash) (supe
 	if err != nil {
 		return false, "the lookup failed: " + err.Error()
 	}
-	return len(page.Records) > 0 && page.Records[0].Standing.Successor != nil, page.Behind
+	return len(page.Records) > 0 && page.Records[0].Standing.Successor != nil, page.Lag()
 }

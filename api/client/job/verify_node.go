@@ -55,6 +55,7 @@ func (o *VerifyOptions) askNode(ctx context.Context, r *chain.Receipt, facts *re
 	if err == nil && len(page.Records) > 0 && page.Records[0].Block == r.Header.Hash {
 		facts.Lineage = o.askAboutLineage(ctx, &r.Transaction, page.Records[0])
 	}
+	node.CutOff = o.Client.CutOff()
 	node.Behind = err == nil && page.Behind != "" || err != nil && !errors.Is(err, client.ErrNoLookup)
 	if b, err := record.ParseBatch(r.Transaction.Data); err == nil && b.Lines > 0 {
 		facts.Later, facts.Unanswered.Continued = laterBatches(ctx, o.Client, &r.Transaction, facts.LaterNeeded())
@@ -96,6 +97,12 @@ func askAboutBlocks(ctx context.Context, c *client.Client, r *chain.Receipt) (*r
 	if node.Block == r.Tip.Hash {
 		node.RecordBlock = r.Header.Hash // the history of that block has it
 		return node, nil
+	}
+	if tx, err := c.Transaction(ctx, chain.NewTransaction(r.Transaction).ID()); err == nil { // It only adds advice.
+		node.Pending = tx.Pending != nil
+		if tx.Included != nil {
+			node.Included = tx.Included.Height
+		}
 	}
 	node.RecordBlock, err = hashAt(ctx, c, r.Header.Height)
 	return node, err

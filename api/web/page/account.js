@@ -10,6 +10,7 @@ import { joinValue } from "./input.js";
 import { exportOffer, keyForm } from "./keyform.js";
 import { sign, sizeOf, storedKey } from "./keys.js";
 import { organisationLink, senderLink, stolenTag, transactionTable, txSummary } from "./senders.js";
+import { confirmRelease } from "./stranded.js";
 import { ifMined, traits } from "./traits.js";
 import { accountLink, blockLink, copyable, errorMessage, fact, moment, notA, section, txLink } from "./ui.js";
 
@@ -283,11 +284,12 @@ async function confirmation(key, from, payment, back) {
   let signed = ""; // if the response is lost, the same bytes are sent again: so nobody pays twice
   const pay = async () => {
     if (signed === "") {
-      const [{ next_nonce: nonce }, { genesis }] = await Promise.all([
+      const [account, { genesis }] = await Promise.all([
         get("/v1/accounts/" + key.address),
         get("/v1/status"),
       ]);
-      signed = await sign(key, { ...payment, nonce }, genesis);
+      confirmRelease(account);
+      signed = await sign(key, { ...payment, nonce: account.next_nonce }, genesis);
     }
     const { id } = await post("/v1/transactions", signed);
     follow(id);

@@ -7,8 +7,9 @@ import { askForToken, followLink, tokenHeaders } from "./signin.js";
  *   difficulty: number, work: string, peer_id: string, addresses: string[], peers: number, synced: boolean,
  *   sync_target?: number, sync_waiting?: string, mining: boolean, mining_paused?: string, miner?: string,
  *   hashrate: number, pool: number, time_offset_ms: number, started: string, final?: Cursor, duplicate?: string,
- *   time_warning?: string, writes_paused?: string, disk_free?: number, problems?: Check[]}} Status
- * @typedef {{name: string, detail: string, fix?: string}} Check
+ *   time_warning?: string, writes_paused?: string, disk_free?: number, problems?: Check[], warnings?: Check[],
+ *   cut_off?: string}} Status
+ * @typedef {{name: string, detail: string, fix?: string, code?: string}} Check
  * @typedef {{block_interval_ms: number, chain_id: string, consensus: string, halving_interval: number,
  *   initial_difficulty: number, max_block_bytes: number, max_data_bytes: number, retarget_window: number,
  *   reward: number, timestamp: number, allocations: Record<string, number>,
@@ -24,7 +25,8 @@ import { askForToken, followLink, tokenHeaders } from "./signin.js";
  *   transactions?: RevertedTransaction[]}} Reorg
  * @typedef {{id: string, state: string, since: string, reason?: string, detail?: string, address?: string,
  *   direction?: string, transport?: string, agent?: string, height: number, tip?: string, work?: string,
- *   latency_ms?: number, mesh?: boolean, paused_until?: string, pause_reason?: string}} Peer
+ *   latency_ms?: number, mesh?: boolean, paused_until?: string, pause_reason?: string,
+ *   events?: {event: string, reason: string, detail?: string, at: string, times: number}[]}} Peer
  * @typedef {import("./protocol.js").Transaction} Transaction
  * @typedef {{id: string, state: string, pending?: {position: number, waiting: boolean}, included?: {block: string,
  *   height: number, index: number, confirmations: number, final?: boolean}, replaced_by?: string, detail?: string,
@@ -34,13 +36,13 @@ import { askForToken, followLink, tokenHeaders } from "./signin.js";
  * @typedef {Location & {id: string, from: string, timestamp: number, settled: boolean, subject?: string, text?: string,
  *   file?: import("./format.js").RecordedFile, withdrawal?: boolean, organisation?: string,
  *   standing: import("./standing.js").Standing}} RecordEntry
- * @typedef {{records: RecordEntry[], next?: string, height: number, behind?: string}} RecordPage
+ * @typedef {{records: RecordEntry[], next?: string, height: number, behind?: string, behind_code?: string}} RecordPage
  * @typedef {{address: string, power: number, own?: boolean, name?: string, connected: boolean, last_vote?: string,
  *   missing?: string, contradicts?: boolean}} Validator
  * @typedef {{consensus: string, final: Cursor, decision: number, round: number, validators: Validator[],
  *   silent?: string, conflict?: string}} Validators
  * @typedef {{address: string, balance: number, nonce: number, next_nonce: number, pending: number,
- *   organisation?: string, writer?: Writer}} Account
+ *   organisation?: string, writer?: Writer, stranded_amount?: number}} Account
  * @typedef {{organisation: string, state: string, added: number, revoked?: number, stolen_since?: number}} Writer
  * @typedef {{name: string, administrator?: string}} Organisation a removed one has no administrator
  * @typedef {{voter: string, organisation: string, administrator?: string}} Proposal

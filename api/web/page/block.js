@@ -340,6 +340,9 @@ export async function showPool(app, main, _args, signal) {
       h("p", { class: "lead" },
         `${plural(pool.count, "transaction")}, ${bytes(pool.bytes)}.`,
         pool.count > 100 && " The first 100:"),
+      (pool.gaps ?? []).map((/** @type {{from: string, nonce: number, stranded: number, fix: string}} */ gap) =>
+        h("p", { class: "caution note" }, `Nonce ${gap.nonce} of `, senderLink(gap.from),
+          ` is missing, which holds up ${plural(gap.stranded, "transaction")}; ${gap.fix}`)),
       pool.count > 0 && transactionTable("Waiting transactions", ["Id", "From", "Amount", "Fee", "Since", "Data"],
         pool.transactions.map((/** @type {any} */ e) => [
           h("span", {}, txLink(e.id), e.waiting && h("span", { class: "tag" }, "an earlier one is missing")),

@@ -15,7 +15,7 @@ function sentence(text) {
  * @param {Status} st
  */
 export function problems(st) {
-  const failed = st.problems || [];
+  const failed = [...st.problems || [], ...(st.warnings || []).filter((c) => c.code === "duplicate_reported")];
   const warnings = [st.duplicate, st.time_warning].filter((text) => text && !failed.some((c) => c.detail === text));
   return [
     ...failed.map((c) => ({ text: sentence(`${c.name}: ${c.detail}`), fix: c.fix ? sentence(c.fix) : "" })),
@@ -34,6 +34,11 @@ export function nodeSummary(st) {
     .join(", ") + ".";
 }
 
+/** @param {Status} st */
+function verdictWithoutProblems(st) {
+  return st.cut_off ? "This node is cut off." : "✓ Nothing is wrong.";
+}
+
 /**
  * Draws the line. It is empty while the node does not answer.
  * @param {Element} line @param {import("./live.js").Live} live
@@ -45,17 +50,19 @@ export function watchHealth(line, live) {
     const found = st ? problems(st) : [];
     const syncing = found.length > 0 && (st?.problems || []).length === found.length
       && (st?.problems || []).every((c) => c.name === "sync");
-    line.className = found.length > 0 && !syncing ? "wrong" : syncing || st?.waiting_votes ? "busy" : "good";
+    line.className = found.length > 0 && !syncing ? "wrong" : syncing || st?.waiting_votes || st?.cut_off ? "busy" : "good";
     // Only the first words are announced to screen readers, because the others change all the time.
     update(line,
       st && h("p", {},
         h("b", { role: "status" },
-          found.length === 0 ? "✓ Nothing is wrong." : syncing ? "This node is not ready yet." : "Something is wrong."),
+          found.length === 0 ? verdictWithoutProblems(st) : syncing ? "This node is not ready yet." : "Something is wrong."),
         " ",
         found.length === 0
           ? nodeSummary(st)
           : found.length === 1 ? [found[0].text, " ", h("span", { class: "fix" }, found[0].fix)] : ""),
       found.length > 1 && h("ul", {}, found.map((p) => h("li", {}, p.text, " ", h("span", { class: "fix" }, p.fix)))),
+      st?.cut_off && h("p", { class: "cutoff" },
+        `This node may lack the latest records, and blocks that are not final may be reverted, because ${st.cut_off}.`),
       (st?.waiting_votes || []).map((v) =>
         h("p", { class: "vote" }, sentence(v.detail), " ", h("span", { class: "fix" }, sentence(v.fix || "")))));
   };

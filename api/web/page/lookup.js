@@ -38,13 +38,13 @@ export function nextChange(live) {
 /**
  * Returns the first record of a query that fits, and why the node may be out of date.
  * @param {Record<string, string>} query @param {(r: RecordEntry) => boolean} fits
- * @returns {Promise<{record?: RecordEntry, behind?: string}>}
+ * @returns {Promise<{record?: RecordEntry, behind?: string, code?: string}>}
  */
 export async function firstRecord(query, fits) {
   /** @type {import("./api.js").RecordPage} */
-  const { records, next, behind } = await get("/v1/records?" + new URLSearchParams(query));
+  const { records, next, behind, behind_code: code } = await get("/v1/records?" + new URLSearchParams(query));
   const record = records.find(fits);
-  return record || !next ? { record, behind } : firstRecord({ ...query, after: next }, fits);
+  return record || !next ? { record, behind, code } : firstRecord({ ...query, after: next }, fits);
 }
 
 /**

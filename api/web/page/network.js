@@ -24,15 +24,16 @@ export function activity(status, rate) {
     return `Syncing: ${plural(left, "block")} behind its peers (${count(status.height)} of `
       + `${count(/** @type {number} */ (status.sync_target))})${wait}.`;
   }
-  if (status.mining_paused === "waiting for transactions") return "Synced. Waiting for transactions.";
+  const state = status.cut_off ? "Cut off." : "Synced.";
+  if (status.mining_paused === "waiting for transactions") return `${state} Waiting for transactions.`;
   if (traits.byTurns) {
-    if (status.mining) return "Synced. This node makes a block in each of its turns.";
-    return status.mining_paused ? `This node makes no block now: ${status.mining_paused}.` : "Synced.";
+    if (status.mining) return `${state} This node makes a block in each of its turns.`;
+    return status.mining_paused ? `This node makes no block now: ${status.mining_paused}.` : state;
   }
   if (status.mining) return `Mining at ${rough(status.hashrate, "H/s")}.`;
   if (status.mining_paused) return `Mining is paused: ${status.mining_paused}.`;
-  if (status.miner) return "Synced. Mining starts soon.";
-  return "Synced. This node does not mine.";
+  if (status.miner) return `${state} Mining starts soon.`;
+  return `${state} This node does not mine.`;
 }
 
 /**

@@ -1,6 +1,7 @@
 // The view Peers: connected and disconnected peers, and validators.
 
 import { get } from "./api.js";
+import { droppedSection, interfaceSection, missingSection } from "./discovery.js";
 import { fill, h, throttled, update } from "./dom.js";
 import { ago, count, duration, nodeName, plural, short } from "./format.js";
 import { accountLink, copyable, glyph, section, table } from "./ui.js";
@@ -68,10 +69,11 @@ export async function show(app, main, _args, signal) {
   const draw = async () => {
     const expected = before;
     before = live.status ? live.status.height : 0;
-    /** @type {[Peer[], Validators | null]} */
-    const [all, validators] = await Promise.all([
+    /** @type {[Peer[], Validators | null, import("./discovery.js").Discovery]} */
+    const [all, validators, discovery] = await Promise.all([
       get("/v1/peers", signal),
       live.status?.final ? get("/v1/validators", signal) : null,
+      get("/v1/discovery", signal),
     ]);
     const connected = all.filter((p) => p.state === "connected" || p.state === "handshaking");
     const others = all.filter((p) => p.state !== "connected" && p.state !== "handshaking");
@@ -82,10 +84,13 @@ export async function show(app, main, _args, signal) {
           + "and only announces them to the others.",
         connected.length === 0
           ? h("p", { class: "quiet" },
-            "No peer is connected. Start another node on this network, or give the address of one with --bootstrap.")
+            "No peer is connected.",
+            discovery.missing.length === 0 && " Start another node on this network, or give the address of one with --bootstrap.")
           : connectedTable(connected, expected)),
+      missingSection(discovery), droppedSection(all),
       section("Disconnected peers", "Peers that disconnected or were refused, and why.",
         others.length === 0 ? h("p", { class: "quiet" }, "None.") : disconnectedTable(others)),
+      interfaceSection(discovery),
       section("Addresses of this node", "Others can join with one of these: lp2pnode --bootstrap ADDRESS",
         live.status && live.status.addresses.length > 0
           ? h("ul", { class: "plain" }, live.status.addresses.map((a) => h("li", {}, copyable(a))))

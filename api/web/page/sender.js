@@ -9,6 +9,7 @@ import { sign, sizeOf } from "./keys.js";
 import { nextChange, ownRecord, settledHeight } from "./lookup.js";
 import { withEntries } from "./outbox.js";
 import { portableSha256 } from "./sha256.js";
+import { confirmRelease } from "./stranded.js";
 
 /**
  * @typedef {import("./outbox.js").Order} Order
@@ -114,6 +115,7 @@ export class Sender {
       const askedAt = Date.now();
       /** @type {Account} */
       const account = await get("/v1/accounts/" + this.key.address); // first: what the search then misses has a later nonce
+      confirmRelease(account);
       const pool = await get(`/v1/pool?limit=${order.once && account.pending > 0 ? 1000 : 0}&size=${size + TRANSACTION_BYTES}`);
       const known = order.once ? await this.search(order.data, account, pool.transactions) : [];
       const fee = order.fee ?? Math.min(pool.min_fee, MAX_FEE_PER_BYTE * (size + TRANSACTION_BYTES));
@@ -146,12 +148,13 @@ export class Sender {
   async search(data, account, pool) {
     const pending = pool.filter(({ transaction: tx }) => tx.from === account.address && tx.to === "")
       .map(({ id, transaction: tx }) => ({ id, data: tx.data, nonce: tx.nonce }));
-    const { record, behind } = await ownRecord(data, account.address, account.organisation);
+    const { record, behind, code } = await ownRecord(data, account.address, account.organisation);
     if (!record) return pending;
     const { transaction: tx } = await get("/v1/transactions/" + record.id);
     if (!tx) throw new Held("the node’s chain has changed during a search");
     const isSame = !record.subject || tx.data === data;
-    if (record.subject && isSame && behind) throw new Held(`the node cannot tell whether your earlier record still holds: ${behind}`);
+    const mayCatchUp = behind && code !== "remembered_unreachable"; // remembered peers may have left for good
+    if (record.subject && isSame && mayCatchUp) throw new Held(`the node cannot tell whether your earlier record still holds: ${behind}`);
     return [...pending, { id: record.id, data: isSame ? data : tx.data, nonce: tx.nonce }];
   }
 

@@ -5,7 +5,7 @@ import { isObjection, NOT_VALID, OBSOLETE, VALID } from "./findings.js";
 import { CONTENT_PHRASES, sayContent } from "./wordscontent.js";
 import { explainIssuer, ISSUER_PHRASES, sayIssuer } from "./wordsissuer.js";
 import { explainItems, ITEM_PHRASES, sayItems } from "./wordsitems.js";
-import { explainTrust, sayBy, sayWitnessed, TRUST_PHRASES } from "./wordstrust.js";
+import { explainCutOff, explainTrust, sayBy, sayWitnessed, TRUST_PHRASES } from "./wordstrust.js";
 
 /**
  * @typedef {import("./findings.js").Finding} Finding
@@ -105,6 +105,7 @@ function explainFurther(report, f) {
 export function basisOf(report) {
   const headline = headlineOf(report);
   return paragraphOf([
+    explainCutOff(report),
     ...headline.flatMap((f) => phraseOf(report, f).basis ?? []),
     report.isProved() && !report.provesContent() && sayProvedPart(report),
     ...explainTrust(report), ...explainIssuer(report),
@@ -128,5 +129,5 @@ export function reservationsOf(report) {
     const first = claim ? `${claim[0].toUpperCase()}${claim.slice(1)}.` : except ? `The proof does not cover ${except}.` : PLAIN_RESERVATIONS.get(f.code);
     return paragraphOf([first, ...basis]);
   });
-  return [...paragraphs, ...explainIssuer(report), ...explainItems(report)].flatMap((text) => text || []);
+  return [explainCutOff(report), ...paragraphs, ...explainIssuer(report), ...explainItems(report)].flatMap((text) => text || []);
 }

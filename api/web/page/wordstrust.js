@@ -104,6 +104,23 @@ export function vouchingOf({ v, anchor, witnessed, facts }) {
   return [`The check relied on ${source}.`, explainDate(v), witnessed ? explainWitnesses(witnessed, tip.height) : []].flat().join(" ");
 }
 
+/** @param {number | undefined} included the height at which the node has the record */
+function sayMoved(included) {
+  return included ? `, but the record is in its block ${included}, so the receipt needs to be renewed` : "";
+}
+
+/** @param {string} id @param {Report} report */
+function adviseRenewal(id, { items }) {
+  const cause = "This happens when a reorg or a recovery replaces blocks.";
+  if (items?.format === ITEM) return `${cause} Ask the issuer to renew the receipt of transaction ${id}, and to make a new proof.`;
+  return `${cause} To get a new receipt, run lp2pnode receipt ${id} ${items ? ">> COPY, where COPY is a copy of the receipt file" : "--out new-receipt.json"}`;
+}
+
+/** @param {Report} report */
+export function explainCutOff({ facts: { blocks }, v }) {
+  return blocks?.cutOff && !v?.final && `Note that this node is cut off, because ${blocks.cutOff}, so the other nodes may have other blocks.`;
+}
+
 /** @type {import("./wordscontent.js").ReceiptPhrases} */
 export const TRUST_PHRASES = {
   bad_certificate: ({ detail }, { genesis, receipt }) => ({
@@ -112,17 +129,20 @@ export const TRUST_PHRASES = {
   before_genesis: ({ detail }, { genesis }) => ({
     claim: `a block of the receipt is dated before chain ${genesis?.name} began`, basis: [`The reason: ${detail.why}.`],
   }),
-  other_block: ({ detail: { own, other, place } }) => ({
-    claim: `there is another block ${own.height} in ${place}`, basis: [`The receipt has ${own.hash} there, the chain has ${other}.`],
+  other_block: ({ detail: { own, other, place, included } }, { id }, report) => ({
+    claim: `there is another block ${own.height} in ${place}${sayMoved(included)}`,
+    basis: [`The receipt has ${own.hash} there, the chain has ${other}.`, included && adviseRenewal(id, report)],
   }),
   other_hash: ({ detail: trusted }, { id, receipt: { header, tip } }, { items }) => ({
     claim: `block ${tip.height} of this receipt does not have the hash that you entered`,
     basis: [`If your block comes after block ${header.height}, any node of the chain makes the right receipt: lp2pnode receipt ${id} --at ${trusted}`,
       items && items.format !== ITEM ? ">> COPY, where COPY is a copy of the receipt file" : "--out new-receipt.json"],
   }),
-  node_lacks_block: ({ detail: { place, tip, behind } }, { id, receipt: { tip: { hash, height } } }) => tip.hash === hash ? {
+  node_lacks_block: ({ detail: { place, tip, behind, included } }, { id, receipt: { header, tip: { hash, height } } }, report) => tip.hash === hash ? {
     claim: `block ${height} is not final, and this node may be out of date: ${behind}`,
     basis: ["The other nodes may have another block there. Try again later, or ask another node."],
+  } : included && (tip.hash || included !== header.height) ? {
+    claim: `block ${height} was not found in ${place}${sayMoved(included)}`, basis: [adviseRenewal(id, report)],
   } : {
     claim: `block ${height} was not found in ${place}`,
     basis: [tip.hash ? `The node has another block there, which is not final yet. If it has the record, get a new receipt: lp2pnode receipt ${id}`

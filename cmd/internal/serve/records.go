@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
@@ -45,6 +46,9 @@ func (s *Server) respond(w http.ResponseWriter, r *http.Request, prove prover, n
 	buffer := answerBuffers.Get().(*[]byte)
 	defer answerBuffers.Put(buffer)
 	*buffer = append(proof.appendTo((*buffer)[:0]), '\n')
+	if why := s.cfg.Node.CutOff(); why != "" {
+		w.Header().Set(client.CutOffHeader, why)
+	}
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Content-Length", strconv.Itoa(len(*buffer)))
 	_, _ = w.Write(*buffer) // fails only if the client has left

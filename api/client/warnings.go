@@ -1,0 +1,77 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+)
+
+// CutOffHeader is in each response that depends on the chain. Its value is "no", or says why the
+// node is cut off from its network. Earlier releases do not send it.
+const CutOffHeader = "Lp2p-Cut-Off"
+
+// The codes of the warnings that [Client.OnWarning] reports.
+const (
+	CodeCutOff           Code = "cut_off"           // the node is cut off from its network
+	CodeReleasesPayments Code = "releases_payments" // a Sender is about to fill a gap in nonces, behind which payments wait
+)
+
+// OnWarning sets a function that learns when the node becomes cut off, and before a Sender of this client
+// releases stranded payments. Any call may run it, so it must be safe for concurrent use.
+func (c *Client) OnWarning(warn func(Diagnosis)) { c.onWarning.Store(&warn) }
+
+func (c *Client) warn(d Diagnosis) {
+	if warn := c.onWarning.Load(); warn != nil && *warn != nil {
+		(*warn)(d)
+	}
+}
+
+// CutOff returns why the node was cut off from its network when it last answered a question about the
+// chain, or "". Such a node may lack the latest blocks, and the network may revert the blocks that it
+// has confirmed alone. Only final blocks are certain then.
+func (c *Client) CutOff() string {
+	if why := c.cutOff.Load(); why != nil {
+		return *why
+	}
+	return ""
+}
+
+func (c *Client) noteCutOff(header http.Header) {
+	switch why := header.Get(CutOffHeader); why {
+	case "":
+	case "no":
+		c.cutOff.Store(nil)
+	default:
+		if c.cutOff.Swap(&why) == nil {
+			c.warn(Diagnosis{Code: CodeCutOff, Detail: "the node is cut off, so it may lack the latest records, and blocks that are not final may be reverted: " + why})
+		}
+	}
+}
+
+// Lag returns Behind if waiting is likely to help. It returns "" if the node only misses peers that
+// it remembers, because those may have left for good.
+func (p *RecordPage) Lag() string {
+	if p.BehindCode == "remembered_unreachable" {
+		return ""
+	}
+	return p.Behind
+}
+
+// ReleaseWarning says which payments the account's next transactions would release, or returns "".
+func (a *Account) ReleaseWarning() string {
+	if a.StrandedAmount == 0 {
+		return ""
+	}
+	return fmt.Sprintf("earlier payments of this key, with a total amount of %d, are waiting behind the missing nonce %d; "+
+		"this transaction takes that nonce and can release them, so do not send them again (lp2pnode pool lists them)", a.StrandedAmount, a.NextNonce)
+}
+
+// warnOfRelease reports stranded payments before the round submits anything.
+func (d *driver) warnOfRelease(context.Context) error {
+	text := d.account.ReleaseWarning()
+	if text != "" && text != d.warned {
+		d.client.warn(Diagnosis{Code: CodeReleasesPayments, Detail: text})
+	}
+	d.warned = text
+	return nil
+}

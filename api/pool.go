@@ -1,0 +1,76 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/mempool"
+)
+
+const maxGaps = 20
+
+type poolInput struct {
+	Limit int `query:"limit" minimum:"0" maximum:"1000" default:"100" doc:"number of transactions; the list also ends after 4 MiB"`
+	Size  int `query:"size" minimum:"253" maximum:"8388608" default:"1000" doc:"size in bytes of the transaction that min_fee is for"`
+}
+
+func (h *handlers) pool(_ context.Context, in *poolInput) (*output[client.Pool], error) {
+	pending := h.node.Ledger().Pool()
+	pool := client.Pool{Count: pending.Len(), Bytes: pending.Bytes(), MinFee: pending.MinFee(in.Size, time.Now()), Transactions: []client.PoolEntry{}}
+	if in.Limit == 0 {
+		return ok(pool), nil
+	}
+	pool.Gaps = convert(pending.Gaps(maxGaps), describeGap)
+	size := 0
+	for _, e := range firstEntries(pending, in.Limit) {
+		size += len(e.Transaction.Raw())
+		if size > maxPageBytes && len(pool.Transactions) > 0 {
+			break
+		}
+		name, err := nameOf(h.node, e.Transaction)
+		if err != nil {
+			return nil, err
+		}
+		pool.Transactions = append(pool.Transactions, client.PoolEntry{
+			ID: e.Transaction.ID(), Seen: e.Seen, Source: e.Source, Waiting: e.Waiting,
+			Transaction: client.Transaction{Transaction: e.Transaction}, Organisation: name,
+		})
+	}
+	return ok(pool), nil
+}
+
+// firstEntries returns the transactions in memory, and then about a page of those on disk.
+func firstEntries(pool *mempool.Pool, limit int) []mempool.Entry {
+	entries, read := pool.Entries(limit), 0
+	for _, id := range pool.BacklogIDs(limit - len(entries)) {
+		if e, found := pool.Get(id); found {
+			entries = append(entries, e)
+			read += len(e.Transaction.Raw())
+		}
+		if read > maxPageBytes {
+			break
+		}
+	}
+	return entries
+}
+
+func describeGap(g mempool.Gap) client.Gap {
+	fix := "any new transaction of that key fills the gap"
+	if g.Amount > 0 {
+		fix += fmt.Sprintf(" and can release payments with a total amount of %d", g.Amount)
+	}
+	fix += fmt.Sprintf(", for example: lp2pnode record --text nonce-%d --key %s", g.Nonce, g.From)
+	return client.Gap{From: g.From, Nonce: g.Nonce, Stranded: g.Stranded, Amount: g.Amount, Fix: fix}
+}
+
+// whyWaiting says how to free a transaction that is stranded behind a gap, or returns "".
+func (h *handlers) whyWaiting(tx *chain.Transaction) string {
+	gap := h.node.Ledger().Pool().Gap(tx.From)
+	if gap.Stranded == 0 || tx.Nonce < gap.Nonce {
+		return ""
+	}
+	return describeGap(gap).String()
+}

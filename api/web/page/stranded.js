@@ -1,0 +1,17 @@
+// Asks before a transaction releases payments that are stranded behind a missing nonce.
+
+import { plural } from "./format.js";
+
+let accepted = ""; // the question to which the user has last agreed
+
+/**
+ * Throws an error if the account's next transaction can release earlier payments, and the user does not agree.
+ * @param {import("./api.js").Account} account
+ */
+export function confirmRelease({ stranded_amount: amount, next_nonce: nonce }) {
+  if (!amount) return;
+  const question = `Earlier payments of yours, ${plural(amount, "unit")} in all, are waiting behind the missing nonce ${nonce}. `
+    + "This transaction takes that nonce and can release them. Send it anyway?";
+  if (question !== accepted && !window.confirm(question)) throw new Error("Nothing was sent.");
+  accepted = question;
+}

@@ -1,0 +1,76 @@
+package doctor
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/bootstrap"
+	"github.com/lp2pnode/lp2pnode/p2p/reputation"
+)
+
+// checkMissing names the peers that the running node fails to reach. A validator or a remembered peer is
+// no problem by itself, because votes also travel through other nodes, and peers may leave.
+func (c *checker) checkMissing(ctx context.Context) (results []Result) {
+	if c.status == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
+	defer cancel()
+	c.discovery, _ = c.api.Discovery(ctx) // Earlier releases do not report it.
+	if c.discovery == nil {
+		return nil
+	}
+	for _, m := range c.discovery.Missing {
+		if m.Source == bootstrap.SourceBootstrap || m.Source == bootstrap.SourceMDNS && c.status.Peers == 0 {
+			results = append(results, problem(m.Fix, "%s", m))
+		} else {
+			results = append(results, ok("%s; %s", m, m.Fix))
+		}
+	}
+	return results
+}
+
+// checkInterfaces names the interfaces on which mDNS does not work. Most machines have some.
+func (c *checker) checkInterfaces(context.Context) (results []Result) {
+	var interfaces []client.Interface
+	if c.discovery != nil {
+		interfaces = c.discovery.Interfaces
+	} else if c.cfg.Node.MDNS {
+		for _, i := range bootstrap.SkippedInterfaces() {
+			interfaces = append(interfaces, client.Interface(i))
+		}
+	}
+	names := map[string][]string{} // by problem
+	for _, i := range interfaces {
+		if i.Problem != "" {
+			names[i.Problem] = append(names[i.Problem], i.Name)
+		}
+	}
+	for _, why := range slices.Sorted(maps.Keys(names)) {
+		results = append(results, ok("mDNS does not work on %s: %s", strings.Join(names[why], ", "), why))
+	}
+	return results
+}
+
+// checkGossip names each reason for which the running node has dropped a peer's gossip within the last hour.
+// That is no problem of this node, since any peer can cause it.
+func (c *checker) checkGossip(ctx context.Context) (results []Result) {
+	if c.status == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
+	defer cancel()
+	peers, _ := c.api.Peers(ctx) // checkNode reports a node that does not answer.
+	for _, p := range peers {
+		for _, e := range p.Events {
+			if e.Event == string(reputation.EventDropped) && time.Since(e.At) < time.Hour {
+				results = append(results, ok("gossip of peer %s was dropped (%s): %s", p.ID, e.Reason, e.Detail))
+			}
+		}
+	}
+	return results
+}
