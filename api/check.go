@@ -79,7 +79,7 @@ func (h *handlers) verifyReceipt(ctx context.Context, in *verifyInput) (*output[
 	if o.From, o.Organisation, err = h.issuer(in.From); err != nil {
 		return nil, err
 	}
-	r, err := record.ParseReceipt(in.Body)
+	r, err := record.ParseReceiptOfAnyVersion(in.Body)
 	if err != nil {
 		return nil, explainOtherKind(in.Body, err)
 	}

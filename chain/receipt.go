@@ -2,6 +2,7 @@ package chain
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/chain/merkle"
@@ -61,7 +62,31 @@ func (r *Receipt) Canonical() []byte { return mustMarshal(r) }
 // DecodeReceipt reads a canonical receipt and checks its proofs and the seals of
 // its headers. Errors match ErrInvalid. The caller must compare Tip.Hash with a
 // hash that it trusts, or call Rules.VerifyFinality.
-func DecodeReceipt(raw []byte) (*Receipt, error) {
+func DecodeReceipt(raw []byte) (*Receipt, error) { return decodeReceipt(raw, Version) }
+
+// DecodeReceiptOfAnyVersion is DecodeReceipt, but also accepts headers of later versions, whose hashes and seals
+// work in the same way (protocol §10). If Receipt.Version is above Version, this program cannot say what the
+// receipt proves.
+func DecodeReceiptOfAnyVersion(raw []byte) (*Receipt, error) {
+	return decodeReceipt(raw, math.MaxUint64)
+}
+
+// Version returns the highest version among the receipt's headers.
+func (r *Receipt) Version() (version uint64) {
+	for _, h := range r.headers() {
+		version = max(version, h.Version)
+	}
+	return version
+}
+
+func (r *Receipt) headers() []*Header {
+	if r.Writer == nil {
+		return []*Header{&r.Header, &r.Tip}
+	}
+	return []*Header{&r.Header, &r.Tip, &r.Writer.Header}
+}
+
+func decodeReceipt(raw []byte, maxVersion uint64) (*Receipt, error) {
 	if len(raw) > MaxReceiptBytes {
 		return nil, Invalid(RuleSize, fmt.Sprintf("a receipt of at most %d bytes", MaxReceiptBytes), len(raw))
 	}
@@ -70,17 +95,14 @@ func DecodeReceipt(raw []byte) (*Receipt, error) {
 		return nil, Invalid(RuleForm, "a canonical receipt", err)
 	}
 	var c checker
-	headers := []*Header{&r.Header, &r.Tip}
-	if r.Writer != nil {
-		headers = append(headers, &r.Writer.Header)
-	}
-	for _, h := range headers {
+	for _, h := range r.headers() {
 		consensus := "pow" // a receipt does not name it, and "stake" has the seal of "authority"
 		if h.Signature != (Signature{}) {
 			consensus = "authority"
 		}
 		engine, _ := NewEngine(Params{Consensus: consensus})
-		if !h.verifyFields(&c, h.Seal()) || !verifySeal(&c, engine, h) {
+		nearest := min(max(h.Version, Version), maxVersion)
+		if !equal(&c, RuleVersion, h.Version, nearest) || !h.verifyContent(&c, h.Seal()) || !verifySeal(&c, engine, h) {
 			return nil, fmt.Errorf("header of height %d: %w", h.Height, c.err)
 		}
 	}

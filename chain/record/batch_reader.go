@@ -341,7 +341,7 @@ func (r *BatchReader) readBatch(line []byte) error {
 }
 
 func (r *BatchReader) readReceipt(line []byte) error {
-	receipt, err := ParseReceipt(line)
+	receipt, err := ParseReceiptOfAnyVersion(line)
 	if err != nil {
 		return fmt.Errorf("the receipt was changed or forged: %w", err)
 	}

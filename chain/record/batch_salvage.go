@@ -74,7 +74,7 @@ func findBatch(file io.ReadSeeker, number uint64, receipt *chain.Receipt) (found
 			if at < end || !bytes.Contains(other, []byte(b.Root.String())) {
 				continue
 			}
-			if r, err := ParseReceipt(other); err == nil && r.Transaction.Data == b.String() {
+			if r, err := ParseReceiptOfAnyVersion(other); err == nil && r.Transaction.Data == b.String() {
 				found, end, *receipt = b, at, *r
 			}
 		}

@@ -14,12 +14,20 @@ const MaxInputBytes = 2 * chain.MaxReceiptBytes
 // ParseReceipt reads a receipt in any JSON layout, and checks that its parts fit together.
 // Anybody can make such a receipt: only [Verify] says what it proves. Errors match
 // chain.ErrInvalid.
-func ParseReceipt(raw []byte) (*chain.Receipt, error) {
+func ParseReceipt(raw []byte) (*chain.Receipt, error) { return parseReceipt(raw, chain.DecodeReceipt) }
+
+// ParseReceiptOfAnyVersion is [ParseReceipt], but also accepts a receipt of a later version, for which [Verify]
+// never says Valid.
+func ParseReceiptOfAnyVersion(raw []byte) (*chain.Receipt, error) {
+	return parseReceipt(raw, chain.DecodeReceiptOfAnyVersion)
+}
+
+func parseReceipt(raw []byte, decode func([]byte) (*chain.Receipt, error)) (*chain.Receipt, error) {
 	raw, err := canonicalReceipt(raw)
 	if err != nil {
 		return nil, chain.Invalid(chain.RuleForm, "a receipt", err)
 	}
-	r, err := chain.DecodeReceipt(raw)
+	r, err := decode(raw)
 	if err != nil {
 		return nil, err
 	}

@@ -286,6 +286,21 @@ func forgedVectors(b branch) []vector {
 	}
 }
 
+// laterVectors has receipts whose tip is of a version that this program does not know.
+func laterVectors(b branch) []vector {
+	const cannotCheck = unknown + "#cannot_check"
+	later := newBranch(b.rules.Params, 6, sender, records...)
+	tip := &later.blocks[6].Header
+	tip.Version, tip.Miner = chain.Version+1, address(1)
+	tip.Sign(seed(1))
+	return []vector{
+		{"incomplete: a later version", text(later.receipt(0, 6, 1, 2, 3)), given{"file": report}, always(cannotCheck)},
+		{"incomplete: a later version, with the hash of its tip", text(later.receipt(0, 6, 1, 2, 3)), given{"trust": later.hash(6)}, always(cannotCheck)},
+		{"forged: a later version without a quorum", text(later.receipt(0, 6, 1)), nil, want(cannotCheck, badCertificate, badCertificate)},
+		{"forged: an edited version", strings.Replace(text(b.receipt(0, 3, 1, 2, 3)), `"version":1`, `"version":2`, 1), nil, always(no)},
+	}
+}
+
 func minedVectors(b branch) []vector {
 	const mined = "VALID by 15 Jan 2026 12:00:07 UTC" // block 3, rounded up
 	fork := newBranch(b.rules.Params, 3, sender, "never recorded")
@@ -302,7 +317,7 @@ func minedVectors(b branch) []vector {
 
 var vectorChains = sync.OnceValue(func() []vectorChain {
 	union, mined := newBranch(params("union", "authority"), 5, sender, records...), newBranch(params("mined", "pow"), 8, sender, records[0])
-	return []vectorChain{union.with(slices.Concat(rightVectors(union), demandVectors(union), forgedVectors(union))), mined.with(minedVectors(mined))}
+	return []vectorChain{union.with(slices.Concat(rightVectors(union), demandVectors(union), forgedVectors(union), laterVectors(union))), mined.with(minedVectors(mined))}
 })
 
 func TestVectorsAreCurrent(t *testing.T) { checkCurrent(t, "testdata/verdicts.json", vectorChains()) }

@@ -158,15 +158,21 @@ func (r *report) decode(raw []byte) bool {
 		r.add(NotValid, CodeDamaged, noReceipt{err})
 		return false
 	}
-	receipt, err := chain.DecodeReceipt(raw)
+	receipt, err := chain.DecodeReceiptOfAnyVersion(raw)
 	if err != nil {
 		r.add(NotValid, CodeDamaged, brokenReceipt{err})
 		return false
+	}
+	if receipt.Version() > chain.Version {
+		r.add(NotProved, CodeCannotCheck, laterVersion{})
 	}
 	receipt.Transaction = *chain.NewTransaction(receipt.Transaction) // with its id
 	r.receipt, r.record = receipt, Parse(receipt.Transaction.Data)
 	return true
 }
+
+// laterVersion is a detail of CodeCannotCheck. The other checks go on, so a forgery stays NotValid.
+type laterVersion struct{}
 
 // Details of CodeDamaged.
 type (

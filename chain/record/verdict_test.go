@@ -22,7 +22,7 @@ func (c vectorChain) options(v vector, with string) record.Options {
 	if content, ok := v.Options["file"]; ok {
 		o.File = new(must(record.HashFile("report.txt", strings.NewReader(content))))
 	}
-	switch r, err := record.ParseReceipt([]byte(v.Receipt)); {
+	switch r, err := record.ParseReceiptOfAnyVersion([]byte(v.Receipt)); {
 	case with == "genesis":
 		o.Genesis = rules
 	case with == "node" && err == nil:

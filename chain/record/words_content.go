@@ -59,6 +59,10 @@ func (r *report) sayOfContent(f finding) phrase {
 	case CodeWrongSubject:
 		return r.sayWrongSubject(f.detail)
 	case CodeCannotCheck:
+		if _, later := f.detail.(laterVersion); later {
+			return say("%s has blocks of version %d, which this program does not know", cmp.Or(r.Name, "the receipt"), r.receipt.Version()).
+				because("Verify it with a newer release of lp2pnode.")
+		}
 		if d, ok := f.detail.(noTimeStamp); ok && errors.Is(d.why, timestamp.ErrNoToken) {
 			return say("%s has no time-stamp to check", cmp.Or(r.Name, "this file")).because("%s.", upperFirst(d.why.Error()))
 		} else if ok {

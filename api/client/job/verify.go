@@ -71,7 +71,7 @@ func Verify(ctx context.Context, receiptFile string, o VerifyOptions) (*record.B
 	}
 	allowForGrowth := watchGrowth(file.path)
 	judge := func(receipt []byte, known record.Options) (record.Verdict, error) {
-		if r, err := record.ParseReceipt(receipt); err == nil {
+		if r, err := record.ParseReceiptOfAnyVersion(receipt); err == nil {
 			if o.needsNode(r) {
 				o.askNode(ctx, r, &known)
 				allowForGrowth(&known)
@@ -98,7 +98,7 @@ func (o *VerifyOptions) verifySingle(ctx context.Context, file io.Reader, judge 
 		return nil, o.unreadable(err)
 	}
 	if err := o.hashFile(ctx, io.Discard); errors.Is(err, errDirectory) {
-		if _, err := record.ParseReceipt(receipt); err == nil { // otherwise the verdict says that it is damaged
+		if _, err := record.ParseReceiptOfAnyVersion(receipt); err == nil { // otherwise the verdict says that it is damaged
 			return nil, fmt.Errorf("%s is a directory, but %s is the receipt of one record: pass the recorded file, or the receipt file of the archive", o.Path, o.Name)
 		}
 	} else if err != nil {

@@ -60,7 +60,8 @@ const HEADER_FIELDS = {
   tx_count: wantInteger,
   tx_root: wantHash,
   version: (v) => {
-    if (v !== 1) throw new Error(`want 1, got ${shorten(v)}`);
+    wantInteger(v);
+    if (v < 1) throw new Error("want at least 1");
   },
 };
 
@@ -201,6 +202,7 @@ export async function parseBlock(bytes) {
   const block = parseCanonical(bytes);
   const { transactions, ...header } = block;
   checkHeaderForm(header);
+  if (header.version !== 1) throw new Error(`header.version: want 1, got ${header.version}`);
   if (!Array.isArray(transactions)) throw new Error("transactions: want an array");
   transactions.forEach((t, i) => checkTransactionForm(t, `transactions[${i}]`));
   if (toHex(await hashOf(header)) !== header.hash) throw new Error("the header does not hash to the block's hash");

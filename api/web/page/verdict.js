@@ -53,9 +53,15 @@ function checkOrganisationProved(report, v) {
   if (report.isProved() && name !== "" && (!v.genesis || lacksName(v))) report.add(NOT_PROVED, "organisation_unproved", name);
 }
 
+/** @type {Check} */
+function checkVersion(report, { receipt: { header, tip, writer } }) {
+  const version = Math.max(header.version, tip.version, writer?.header.version ?? 1);
+  if (version > 1) report.add(NOT_PROVED, "cannot_check", { version });
+}
+
 /** @type {Check[]} */
 const RECEIPT_CHECKS = [
-  checkContent, checkSubject, checkSender, checkOrganisation,
+  checkVersion, checkContent, checkSubject, checkSender, checkOrganisation,
   (report, v) => checkFault(report, v, "bad_certificate", "before_genesis"),
   checkTrust, checkOrganisationProved, checkBatchName, checkStanding, checkFork, checkEndOfLog,
   (report) => { if (report.facts.unanswered) report.add(VALID, "node_silent"); },

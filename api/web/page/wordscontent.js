@@ -52,6 +52,12 @@ export const CONTENT_PHRASES = {
     basis: [`The reason: ${why}.`, part === "proof" && "Ask for another copy.", part === "form" && MAY_BE_THE_FILE],
   }),
   cannot_check: ({ detail: format }) => {
+    if (format.version) {
+      return {
+        claim: `the receipt has blocks of version ${format.version}, which this page does not know`,
+        basis: ["Verify it with a newer release of lp2pnode, or with a page that such a release has made."],
+      };
+    }
     if (format === "time-stamp") {
       return { claim: "this page cannot check a time-stamp or a signature", basis: ["Run lp2pnode verify with this file, and with --file for the document."] };
     }
