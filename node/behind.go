@@ -20,7 +20,7 @@ func newRollCall(n *Node) *rollcall.Caller {
 // strings. A node that is behind cannot say that a record is current, or that there is none. Call
 // Behind before you read what it has to hold for.
 //
-// The codes are writes_paused, catching_up, awaits_trust, conflict, no_quorum, and those of CutOff.
+// The codes are writes_paused, catching_up, needs_upgrade, awaits_trust, conflict, no_quorum, and those of CutOff.
 //
 // On a chain with validators, the node asks them unless it has done so within the last second. That
 // takes a round trip, and at most three seconds.
@@ -35,6 +35,8 @@ func (n *Node) Behind(ctx context.Context) (code, why string) {
 		return "catching_up", refetching
 	case sync.MustCatchUp() && sync.Target > n.ledger.Tip().Tip.Height+1: // one block may be on its way
 		return catchingUp(sync.Target)
+	case n.needsUpgrade() != "":
+		return "needs_upgrade", "it needs an upgrade to follow the validators"
 	case f.Awaits != "":
 		return "awaits_trust", "it is waiting for a final block"
 	case f.Conflict != nil:

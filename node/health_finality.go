@@ -45,6 +45,8 @@ func findStall(n *Node, f *Finality) Check {
 	switch {
 	case f.Conflict != nil:
 		return failed("finality", goneFix, "%v", f.Conflict).withCode("conflict")
+	case n.needsUpgrade() != "":
+		return failed("finality", upgradeFix, "%s", n.needsUpgrade()).withCode("needs_upgrade")
 	case f.Awaits != "":
 		return failed("finality", "", "%s", f.Awaits).withCode("awaits_trust")
 	case f.Silent != "":

@@ -16,6 +16,9 @@ func checkTip(n *Node) Check {
 	if n.net.Sync().MustCatchUp() {
 		return passed("tip", "%s old, and the node is catching up", age)
 	}
+	if n.needsUpgrade() != "" { // the check of finality says so
+		return passed("tip", "%s old, and the node takes no newer blocks", age)
+	}
 	params := n.cfg.rules.Params
 	if params.RetargetWindow == 0 && age > n.cfg.stuckAfter() {
 		// Its miners may wait for transactions, so only those show that it is stuck.

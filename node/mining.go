@@ -125,7 +125,7 @@ func (c *miningConditions) blocked() string {
 // update reads the conditions and decides.
 func (p *miningPolicy) update() {
 	n, c := p.node, &p.conditions
-	c.clock, c.trust = p.clock.check(), cmp.Or(n.verifier.whyWrong(), n.awaitsTrusted())
+	c.clock, c.trust = p.clock.check(), cmp.Or(n.needsUpgrade(), n.verifier.whyWrong(), n.awaitsTrusted())
 	c.sync, c.duplicate = n.net.Sync(), ""
 	if d := n.connector.Duplicate(); d != nil && d.Yield {
 		c.duplicate = d.String()

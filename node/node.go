@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -317,7 +318,7 @@ func (n *Node) SubmitTransaction(ctx context.Context, t *chain.Transaction) erro
 // SubmitTransactions is SubmitTransaction for many, with one sync of the disk. It returns an
 // error for each, or nil.
 func (n *Node) SubmitTransactions(_ context.Context, txs ...*chain.Transaction) []error {
-	if why := n.Refetching(); why != "" { // it would judge them by an old state
+	if why := cmp.Or(n.Refetching(), n.needsUpgrade()); why != "" { // it would judge them by an old state
 		return slices.Repeat([]error{fmt.Errorf("%w: %s", chain.ErrWritesPaused, why)}, len(txs))
 	}
 	errs := make([]error, len(txs))

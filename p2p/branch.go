@@ -87,6 +87,11 @@ func (n *Network) addFetched(id peer.ID, blocks []*chain.Block) error {
 // FetchHeaders calls visit for each header of a peer's best chain, from the child of a block of the
 // locator up to another block. If it returns nil, all of them lead to that block.
 func (n *Network) FetchHeaders(ctx context.Context, id peer.ID, locator []chain.Hash, to chain.Cursor, visit func(*chain.Header)) error {
+	return n.walkHeaders(ctx, id, locator, to, n.rules.DecodeHeader, visit)
+}
+
+// walkHeaders is FetchHeaders with another decoder, which has to check each header's hash.
+func (n *Network) walkHeaders(ctx context.Context, id peer.ID, locator []chain.Hash, to chain.Cursor, decode func([]byte) (chain.Header, error), visit func(*chain.Header)) error {
 	var last chain.Cursor
 	for last.Height < to.Height {
 		before := last
@@ -94,7 +99,7 @@ func (n *Network) FetchHeaders(ctx context.Context, id peer.ID, locator []chain.
 			if last.Height >= to.Height {
 				return nil
 			}
-			h, err := n.rules.DecodeHeader(line)
+			h, err := decode(line)
 			if err != nil {
 				return err
 			}

@@ -28,6 +28,9 @@ type client struct{ n *Network }
 // Peers returns the connected peers and those that may come back, if their claims match.
 func (c client) Peers(match func(chain.Head) bool) []chainsync.Peer {
 	n := c.n
+	if n.Outdated() != nil {
+		return nil
+	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	var list []chainsync.Peer

@@ -110,6 +110,7 @@ type Network struct {
 	gossip  *gossip
 	txRelay *txRelay
 
+	outdated    outdatedCheck
 	compression compression
 	panics      rate.Sometimes // those that are logged
 	notifiee    *network.NotifyBundle
@@ -149,6 +150,7 @@ func New(h host.Host, l Ledger, pool Pool, cfg Config) (*Network, error) {
 		changed: make(chan struct{}), remotes: map[peer.ID]*remote{},
 	}
 	n.client, n.server, n.txRelay = client{n}, &server{n: n, slots: newSlots()}, newTxRelay(n)
+	n.outdated.n = n
 	n.poolIDs = &cachedIDs{Pool: pool, ledger: l}
 	n.sync = chainsync.New(l, n.poolIDs, n.client, chainsync.Config{
 		Rules: n.rules, Reputation: n.reputation, Logger: n.log, Now: cfg.Now,
@@ -172,6 +174,7 @@ func (n *Network) register(ctx context.Context) (err error) {
 		return fmt.Errorf("subscribe to events of the host: %w", err)
 	}
 	n.reputation.OnChange(n.reputationChanged)
+	n.reputation.Excuse(n.outdated.excuses)
 	if p, ours := n.host.ConnManager().(*pruner); ours {
 		onPrune := func(id peer.ID) {
 			if r := n.remote(id); r != nil {
@@ -205,6 +208,7 @@ func (n *Network) Run(ctx context.Context) error {
 	}
 	if n.cfg.Finality != nil {
 		tasks.Go(func() { n.txRelay.keepStream(ctx, n.fellowValidators) })
+		tasks.Go(func() { n.outdated.run(ctx) })
 	}
 	if n.cfg.Reach {
 		tasks.Go(func() { runReach(ctx, n) })

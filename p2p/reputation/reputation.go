@@ -65,6 +65,7 @@ type record struct {
 type Tracker struct {
 	cfg      Config
 	onChange func(peer.ID)
+	excuses  func(peer.ID, Reason) bool
 	saving   sync.Mutex // held while a list of bans is saved
 
 	mu      sync.Mutex
@@ -85,6 +86,7 @@ func New(cfg Config) *Tracker {
 	}
 	t := &Tracker{cfg: cfg, records: records, bans: map[peer.ID]Ban{}, counts: map[EventCount]uint64{}}
 	t.onChange = func(peer.ID) {}
+	t.excuses = func(peer.ID, Reason) bool { return false }
 	for _, ban := range cfg.Bans {
 		t.bans[ban.ID] = ban
 	}
@@ -110,6 +112,10 @@ func (r *record) pointsAt(now time.Time) float64 {
 // for each connection of a banned peer that was refused. Call it before the Tracker is in use.
 func (t *Tracker) OnChange(f func(peer.ID)) { t.onChange = f }
 
+// Excuse sets a function that reports whether a failure earns no penalty points, because this node may be the
+// one that is wrong. The function must not block or call the Tracker. Call Excuse before the Tracker is in use.
+func (t *Tracker) Excuse(f func(peer.ID, Reason) bool) { t.excuses = f }
+
 // ReportFailure records that a peer failed or broke a rule. err says how.
 func (t *Tracker) ReportFailure(id peer.ID, reason Reason, err error) {
 	defer t.onChange(id)
@@ -133,7 +139,7 @@ func (t *Tracker) penalize(id peer.ID, reason Reason, err error) (banned bool) {
 		t.pause(id, r, reason, detail, now)
 	}
 	points := p.pointsFor(err)
-	if points == 0 {
+	if points == 0 || t.excuses(id, reason) {
 		return false
 	}
 	r.points, r.scored = r.pointsAt(now)+points, now

@@ -20,6 +20,9 @@ const descentEvery = 5 * time.Second
 // checkDescent looks for a conflict while the block of the newest certificate is missing. If it does
 // not descend from the last final block, sync never fetches it, and only headers can prove that.
 func (f *Finalizer) checkDescent(ctx context.Context, id peer.ID) {
+	if f.net.Outdated() != nil {
+		return
+	}
 	final, certified := f.ledger.Final(), f.ledger.Certified()
 	if final.Height == 0 || certified.Height <= final.Height || f.trust.pending.Load() || !f.descents.Allow() {
 		return

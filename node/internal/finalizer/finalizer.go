@@ -39,6 +39,7 @@ type VoteStorage interface {
 type Network interface {
 	Handshaked() []peer.ID
 	RefreshStatuses()
+	Outdated() error
 	PublishVote(ctx context.Context, v *chain.Vote) error
 	AskFinality(ctx context.Context, id peer.ID, request finality.Request, take func(line []byte) error) error
 	AskCertificates(ctx context.Context, id peer.ID, request finality.RangeRequest) ([]*chain.Certificate, error)

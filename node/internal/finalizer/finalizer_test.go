@@ -49,6 +49,8 @@ func (*offline) AskFinality(context.Context, peer.ID, finality.Request, func([]b
 	return errors.New("not connected")
 }
 
+func (*offline) Outdated() error { return nil }
+
 func (*offline) Handshaked() []peer.ID { return nil }
 
 func must[T any](v T, err error) T {

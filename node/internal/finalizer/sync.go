@@ -161,6 +161,9 @@ func (f *Finalizer) CatchUp(ctx context.Context, from peer.ID, seq uint64, final
 
 // fetchDecisions asks a peer for new certificates and votes, and then for the blocks that they name.
 func (f *Finalizer) fetchDecisions(ctx context.Context, id peer.ID) {
+	if f.net.Outdated() != nil {
+		return // the decisions would pile up, because their blocks never come
+	}
 	defer trySend(f.wake, struct{}{})
 	if f.needsSource() {
 		if err := f.trySource(ctx, id); err != nil {
