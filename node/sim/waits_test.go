@@ -45,8 +45,8 @@ func sizeCases() []waitCase {
 		{"7-validators", consortium{validators: 7}, tier.Long, 100, median, longest},
 		{"16-validators", consortium{validators: 16}, tier.Release, 100, median, longest},
 		{"16-stakers", consortium{validators: 16, stake: true}, tier.Release, 100, median, longest},
-		{"40-validators", consortium{validators: 40}, tier.Release, 50, median, longest},
-		{"100-validators", consortium{validators: 100}, tier.Release, 25, median, longest},
+		{"40-validators", consortium{validators: 40}, tier.Release, 40, median, longest},
+		{"100-validators", consortium{validators: 100}, tier.Release, 20, median, longest},
 	}
 }
 

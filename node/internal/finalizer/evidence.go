@@ -50,7 +50,7 @@ func (f *Finalizer) addEvidence(votes [2]chain.Vote) {
 	if len(l.all) >= MaxEvidence {
 		l.all = slices.DeleteFunc(l.all, func(e Evidence) bool { return f.final.Validators[e.accused()] == 0 })
 	}
-	e := Evidence{f.final.Validators.Hash(), votes}
+	e := Evidence{f.voters.hash, votes}
 	l.all, l.unreported = append(l.all, e), append(l.unreported, e)
 }
 

@@ -80,7 +80,8 @@ type Finalizer struct {
 
 	mu        sync.Mutex         // guards all below
 	final     chain.Final        // the last final block
-	deciders  chain.Validators   // who made it final, as far as this node knows
+	voters    hashedSet          // the validators after it
+	deciders  hashedSet          // who made it final, as far as this node knows
 	certified chain.ProofStart   // after the newest certificate, whose block may be missing
 	decision  *finality.Decision // the one that follows final
 	early     []chain.Vote       // of the decision after that
@@ -155,7 +156,8 @@ func (f *Finalizer) isBehind() bool {
 
 // start starts the decision after a final block. The caller holds mu.
 func (f *Finalizer) start(final chain.Final) {
-	f.deciders, f.final = f.final.Validators, final
+	f.final = final
+	f.deciders, f.voters = f.voters, hashedSet{final.Validators, final.Validators.Hash()}
 	if f.certified.Seq <= final.Seq {
 		f.certified = final.ProofStart
 	}
@@ -240,7 +242,7 @@ func (f *Finalizer) nextVote() (vote *chain.Vote, durable Record, deadline time.
 	defer f.mu.Unlock()
 	v, due := f.decision.Next(time.Now())
 	if due && f.mayVote() {
-		f.cfg.Signer.SignVote(&v, f.genesis, f.final.Validators.Hash())
+		f.cfg.Signer.SignVote(&v, f.genesis, f.voters.hash)
 		vote, durable = &v, f.newRecord(f.final, nil)
 		durable.Progress, durable.Votes = f.decision.Durable(v)
 	}
@@ -291,7 +293,7 @@ func (f *Finalizer) updateChain() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if tip.Height > f.final.Height {
-		f.decision.SetTip(chain.Candidate{Block: tip.Hash, Height: tip.Height, Next: validators.Hash()})
+		f.decision.SetTip(chain.Candidate{Block: tip.Hash, Height: tip.Height, Next: f.voters.hashOf(validators)})
 	} else {
 		f.decision.SetTip(chain.Candidate{})
 	}

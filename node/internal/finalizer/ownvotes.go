@@ -133,7 +133,7 @@ func (f *Finalizer) restoreOwnVotes() {
 		f.decision.AddQuorum(chain.Finalize, c)
 	}
 	for _, v := range r.Votes {
-		if v.Seq == seq && f.isSignedBy(&v, f.final.Validators) {
+		if v.Seq == seq && f.isSignedBy(&v, f.voters) {
 			f.decision.Restore(v)
 			f.decision.Resume(r.Progress)
 		}

@@ -2,6 +2,7 @@ package finalizer
 
 import (
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -23,6 +24,21 @@ type voteHistory struct {
 
 	othersVote bool       // another validator has voted in the decision under way
 	proposal   chain.Vote // the last notarization of a leader in its round
+}
+
+// hashedSet is a set of validators with its hash, which every vote needs. For a large set, computing the hash
+// takes longer than checking a signature.
+type hashedSet struct {
+	validators chain.Validators
+	hash       chain.Hash
+}
+
+// hashOf returns the hash of a set that is probably this one.
+func (s hashedSet) hashOf(v chain.Validators) chain.Hash {
+	if maps.Equal(v, s.validators) {
+		return s.hash
+	}
+	return v.Hash()
 }
 
 // AddVote implements p2p.Finality.
@@ -55,14 +71,14 @@ func (f *Finalizer) addVote(v *chain.Vote) error {
 		return chain.ErrKnown
 	case v.Seq > seq:
 		// If the validators change, the node fetches the vote from a peer instead.
-		if v.Seq == seq+1 && f.countEarly(v.From) < maxEarlyVotes && f.isSignedBy(v, validators) {
+		if v.Seq == seq+1 && f.countEarly(v.From) < maxEarlyVotes && f.isSignedBy(v, f.voters) {
 			f.early = append(f.early, *v)
 		}
 		return fmt.Errorf("%w: a vote of decision %d, not %d", chain.ErrPolicy, v.Seq, seq)
 	case validators[v.From] == 0:
 		return fmt.Errorf("%w: %s is not a validator of decision %d", chain.ErrPolicy, v.From, seq)
 	}
-	if err := v.Verify(f.genesis, validators.Hash()); err != nil {
+	if err := v.Verify(f.genesis, f.voters.hash); err != nil {
 		if len(f.ledger.Rules().Recoveries) > 0 { // others may adopt the recovery later (protocol §12.7)
 			return fmt.Errorf("%w: a vote of other validators: %s", chain.ErrPolicy, err.Error())
 		}
@@ -104,8 +120,8 @@ func (f *Finalizer) proposed() chain.Cursor {
 	return chain.Cursor{}
 }
 
-func (f *Finalizer) isSignedBy(v *chain.Vote, validators chain.Validators) bool {
-	return validators[v.From] > 0 && v.Verify(f.genesis, validators.Hash()) == nil
+func (f *Finalizer) isSignedBy(v *chain.Vote, set hashedSet) bool {
+	return set.validators[v.From] > 0 && v.Verify(f.genesis, set.hash) == nil
 }
 
 // countEarly returns how many early votes of a validator are kept. The caller holds mu.
