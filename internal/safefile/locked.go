@@ -75,11 +75,15 @@ func LockExisting(path string) (*Locked, error) {
 
 // LockPartial opens the empty file that Publish will give the name path.
 func LockPartial(path string, perm fs.FileMode) (*Locked, error) {
+	return lockPartial(path, perm, inheritOwner)
+}
+
+func lockPartial(path string, perm fs.FileMode, grant func(*os.File) error) (*Locked, error) {
 	for {
 		f, err := openFile(path+LockedSuffix, os.O_RDWR|os.O_APPEND|os.O_CREATE|os.O_EXCL, perm)
 		switch {
 		case err == nil:
-			return lockNew(f, path)
+			return lockNew(f, path, grant)
 		case errors.Is(err, fs.ErrNotExist):
 			return nil, noDirectory(path)
 		case !errors.Is(err, fs.ErrExist):
@@ -99,7 +103,7 @@ func LockPartial(path string, perm fs.FileMode) (*Locked, error) {
 }
 
 // lockNew locks a partial file that this call has made, and leaves none if there are no locks.
-func lockNew(f *os.File, path string) (*Locked, error) {
+func lockNew(f *os.File, path string, grant func(*os.File) error) (*Locked, error) {
 	l, err := lock(f, path)
 	if err != nil {
 		if !errors.Is(err, ErrBusy) { // or else the other program removes it
@@ -108,7 +112,7 @@ func lockNew(f *os.File, path string) (*Locked, error) {
 		return nil, err
 	}
 	l.partial = true
-	if err := InheritOwner(l.Path); err != nil {
+	if err := grant(f); err != nil {
 		l.Discard()
 		return nil, err
 	}
@@ -180,7 +184,7 @@ func (l *Locked) Rewrite(write func(io.Writer) error) error {
 	if err != nil {
 		return err
 	}
-	next, err := LockPartial(l.Path, info.Mode().Perm())
+	next, err := LockPartial(l.Path, 0o600) // until it has the right group
 	if err != nil {
 		return err
 	}

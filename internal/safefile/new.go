@@ -38,12 +38,12 @@ func Write(path string, content []byte, perm fs.FileMode) error {
 // WriteEncrypted writes a new file that only its owner may read, or everybody on a disk without
 // permissions, such as a USB stick.
 func WriteEncrypted(path string, content []byte) error {
-	return create(path, 0o600, false, writeAll(content))
+	return create(path, 0o600, false, inheritOwner, writeAll(content))
 }
 
 // WriteFunc is Write with the content that write produces.
 func WriteFunc(path string, perm fs.FileMode, write func(io.Writer) error) error {
-	return create(path, perm, perm&0o077 == 0, write)
+	return create(path, perm, perm&0o077 == 0, inheritOwner, write)
 }
 
 func writeAll(content []byte) func(io.Writer) error {
@@ -53,7 +53,7 @@ func writeAll(content []byte) func(io.Writer) error {
 	}
 }
 
-func create(path string, perm fs.FileMode, secret bool, write func(io.Writer) error) error {
+func create(path string, perm fs.FileMode, secret bool, grant func(*os.File) error, write func(io.Writer) error) error {
 	if err := Check(path); err != nil {
 		return err
 	}
@@ -72,7 +72,7 @@ func create(path string, perm fs.FileMode, secret bool, write func(io.Writer) er
 		}
 		defer remove(probe)
 	}
-	if err := errors.Join(InheritOwner(partial), write(f), f.Sync(), f.Close()); err != nil {
+	if err := errors.Join(grant(f), write(f), f.Sync(), f.Close()); err != nil {
 		return err
 	}
 	if os.Link(partial, path) != nil { // a link never replaces a file

@@ -1,0 +1,5 @@
+//go:build unix && !linux
+
+package safefile
+
+func hasACL(string) bool { return false }
