@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
@@ -18,14 +19,14 @@ const lookAhead = 1000
 // linesOf returns the lines of a log whose first recorded line is first, or nil if that is not
 // known. If only the log has the byte order mark of UTF-8, an editor has added it. If only the log
 // begins as a compressed file does, it was compressed since.
-func linesOf(log io.Reader, first *Leaf) *LineReader {
+func linesOf(log io.Reader, name string, first *Leaf) *LineReader {
 	buffered := bufio.NewReader(log)
 	isNew := func(mark string) bool {
 		start, _ := buffered.Peek(len(mark)) // the next read returns the error
 		return string(start) == mark && (first == nil || !bytes.HasPrefix(first.Line, start))
 	}
 	start, _ := buffered.Peek(packed.MarkBytes) // the next read returns the error
-	if format := packed.Format(start); format != "" && (first == nil || packed.Format(first.Line) != format) {
+	if format := packed.FormatOf(name, start); format != "" && (first == nil || packed.FormatOf(name, first.Line) != format) {
 		buffered = bufio.NewReader(packed.Unpack(format, buffered))
 	}
 	if isNew("\uFEFF") && (first == nil || !first.isHashed()) {
@@ -51,7 +52,7 @@ func (c *comparison) compareLog(r *BatchReader) error {
 			return err
 		}
 		if log == nil {
-			log = linesOf(c.Content, want)
+			log = linesOf(c.Content, c.ContentName, want)
 		}
 		got, err := orEnd(log.Next())
 		switch {
@@ -177,13 +178,23 @@ func classify(recorded, present []chain.Hash) (_ Change, added int) {
 	return Changed, 0
 }
 
-// findLine compares one line of a log with its leaf.
+// findLine compares one line of a log with its leaf. A file that has only the text of that leaf is no
+// log, as for an item of the gateway, so the number does not apply to it.
 func (c *comparison) findLine(want *Leaf, number uint64) error {
 	first := want
 	if number > 1 {
 		first = nil
 	}
-	log := linesOf(c.Content, first)
+	content := bufio.NewReaderSize(c.Content, len(want.Line)+len("\r\n")+1)
+	start, err := content.Peek(content.Size())
+	if err != nil && !errors.Is(err, io.EOF) {
+		return fmt.Errorf("cannot read %s: %w", c.ContentName, err)
+	}
+	if end, has := bytes.CutPrefix(start, want.Line); has && len(want.Line) > 0 && slices.Contains([]string{"", "\n", "\r\n"}, string(end)) {
+		c.onlyText = true
+		return nil
+	}
+	log := linesOf(content, c.ContentName, first)
 	for n := uint64(1); ; n++ {
 		switch got, err := orEnd(log.Next()); {
 		case err != nil:

@@ -74,6 +74,7 @@ type comparison struct {
 	renamed      bool   // Content has another name than its item
 	rival        string // the path of another item that Content may stand for, and from which it differs
 	doubtful     bool   // rival is likelier than Item
+	onlyText     bool   // Content is no log, but the text of leaf
 	noFile       bool   // the patterns leave no file of the archive
 }
 

@@ -15,6 +15,8 @@ func (c *comparison) subject() string {
 		return c.ContentName + " with " + count(c.Items, "line")
 	case c.Format == Log:
 		return "a log of " + count(c.Items-c.Unproved, "line")
+	case c.onlyText:
+		return "the text of " + c.ContentName
 	case c.Content != nil && c.isLines():
 		return fmt.Sprintf("line %d of %s", c.number, c.ContentName)
 	case c.Content != nil:

@@ -18,6 +18,7 @@ import { logLines } from "./lines.js";
  * @property {import("./format.js").Batch[]} waiting the batches that have no receipt
  * @property {boolean} restarted its salts say that the recorder had to begin again
  * @property {number[]} repeated the lines that were recorded in parts
+ * @property {boolean} [onlyText] the user's file is no log, but the text of the one item
  * @property {number} cutLine the line in the middle of which the receipt file ends, or 0
  */
 
@@ -43,8 +44,8 @@ async function linesOfLog(c, { name, blob }, first) {
   const failed = (/** @type {Error} */ error) => { throw new UnreadableLog(name, { cause: error }); };
   const markOf = (/** @type {Uint8Array} */ bytes) => /^(efbbbf|fffe|feff)/.exec(toHex(bytes.subarray(0, 3)))?.[0];
   const startOf = async (/** @type {Blob} */ file) => new Uint8Array(await file.slice(0, 10).arrayBuffer().catch(failed));
-  const [line, compression] = [first?.line ?? new Uint8Array(), compressionOf(await startOf(blob))];
-  const packed = compression !== "" && compression !== compressionOf(line);
+  const [line, compression] = [first?.line ?? new Uint8Array(), compressionOf(await startOf(blob), name)];
+  const packed = compression !== "" && compression !== compressionOf(line, name);
   if (packed && compression !== "gzip") {
     c.compression = compression;
     return null;
@@ -158,10 +159,16 @@ function classify(recorded, present) {
 }
 
 /**
- * Compares one line of a log with its leaf.
+ * Compares one line of a log with its leaf. A file that has only the text of that leaf is no log, so the number does not apply.
  * @param {Comparison} c @param {Leaf} leaf @param {number} number @param {Copy} copy
  */
 export async function findLine(c, leaf, number, copy) {
+  if (leaf.line?.length && copy.blob.size <= leaf.line.length + 2) {
+    const bytes = await copy.blob.arrayBuffer().catch((cause) => { throw new UnreadableLog(copy.name, { cause }); });
+    const [whole, text] = [toHex(new Uint8Array(bytes)), toHex(leaf.line)];
+    c.log.onlyText = ["", "0a", "0d0a"].some((end) => whole === text + end);
+    if (c.log.onlyText) return;
+  }
   const nextLine = await linesOfLog(c, copy, number === 1 ? leaf : null);
   if (!nextLine) return;
   let got = await nextLine();

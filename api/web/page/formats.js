@@ -8,16 +8,21 @@ const HEAD_BYTES = 512;
 /** The first bytes of compressed files, in hex. */
 const COMPRESSIONS = {
   gzip: /^1f8b/, xz: /^fd377a585a00/, zstd: /^(28b52ffd|502a4d18)/, lz4: /^04224d18/, zip: /^504b0304/, "7z": /^377abcaf271c/,
-  compress: /^1f9d/, lzip: /^4c5a495001/, lzop: /^894c5a4f00/, bzip2: /^425a68..(314159265359|177245385090)/,
+  compress: /^1f9d/, lzip: /^4c5a495001/, lzop: /^894c5a4f00/, bzip2: /^425a68..(314159265359|177245385090)/, lzma: /^5d0000/,
 };
 
+/** The compressions without a mark, by the extension of their files. */
+const UNMARKED = new Map(Object.entries({ br: "brotli", lzma: "lzma", zz: "zlib", deflate: "deflate", snappy: "snappy", sz: "snappy" }));
+
 /**
- * Returns the name of the compression with which a file begins, or "".
- * @param {Uint8Array} start
+ * Returns the name of the compression with which a file begins, or "". Its name counts unless it begins with text.
+ * @param {Uint8Array} start @param {string} name
  */
-export function compressionOf(start) {
+export function compressionOf(start, name = "") {
   const hex = toHex(start.subarray(0, 10));
-  return Object.entries(COMPRESSIONS).find(([, mark]) => mark.test(hex))?.[0] ?? "";
+  const isText = start.subarray(0, 10).every((byte) => byte >= 32 && byte < 127 || byte >= 9 && byte <= 13);
+  const named = isText ? "" : UNMARKED.get(/\.(\w+)$/.exec(name.toLowerCase())?.[1] ?? "");
+  return Object.entries(COMPRESSIONS).find(([, mark]) => mark.test(hex))?.[0] ?? named ?? "";
 }
 
 /**

@@ -22,9 +22,10 @@ export const LINKS_UNSEEN = "A browser does not show which entries of a folder a
  * Says in a few words what a receipt file proves.
  * @param {Comparison} c @param {Report} report
  */
-export function sayItems({ format, item, items, unproved, files, leaf, number }, { demands: { content } }) {
+export function sayItems({ format, item, items, unproved, files, leaf, number, log }, { demands: { content } }) {
   if (format === LOG) return content ? `${content.name} with ${plural(items, "line")}` : `a log of ${plural(items - unproved, "line")}`;
   if (content && "entries" in content) return leaf ? `the file ${quoted(item)} of ${content.name}` : `${content.name} with ${plural(files ?? 0, "file")}`;
+  if (content && log.onlyText) return `the text of ${content.name}`;
   if (content) return item ? `${content.name}, as ${quoted(item)},` : `line ${number} of ${content.name}`;
   if (!leaf) return `an archive of ${plural(items, "file")}`;
   const hash = `with SHA-256 ${leaf.sum.split(":")[1]}`;

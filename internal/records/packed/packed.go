@@ -9,6 +9,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path"
+	"strings"
+	"unicode"
 
 	"github.com/klauspost/compress/zstd"
 	"github.com/ulikunitz/xz"
@@ -43,6 +46,7 @@ var marks = []struct{ mark, format string }{
 	{"\x1f\x9d", "compress"},
 	{"LZIP\x01", "lzip"},
 	{"\x89LZO\x00", "lzop"},
+	{"\x5d\x00\x00", "lzma"}, // no mark, but the header that all presets write
 }
 
 // Format returns the name of the compression with which a file begins, or "". Readable says whether
@@ -59,6 +63,19 @@ func Format(start []byte) string {
 	}
 	return ""
 }
+
+// FormatOf is Format for a file with a name. Only that name can show a format without any mark, so it
+// counts unless the file begins with text.
+func FormatOf(name string, start []byte) string {
+	format := Format(start)
+	isText := !bytes.ContainsFunc(start[:min(len(start), MarkBytes)], func(r rune) bool { return r > '~' || r < ' ' && !unicode.IsSpace(r) })
+	if format != "" || isText {
+		return format
+	}
+	return unmarked[strings.ToLower(path.Ext(name))]
+}
+
+var unmarked = map[string]string{".br": "brotli", ".lzma": "lzma", ".zz": "zlib", ".deflate": "deflate", ".snappy": "snappy", ".sz": "snappy"}
 
 // Readable reports whether Unpack can read a format that Format has returned.
 func Readable(format string) bool {
@@ -77,9 +94,6 @@ func Unpack(format string, file io.Reader) io.Reader {
 	r.err = r.explain(r.err)
 	return r
 }
-
-// Gunzip is Unpack for gzip.
-func Gunzip(file io.Reader) io.Reader { return Unpack("gzip", file) }
 
 func decoder(format string, file *bufio.Reader) (io.Reader, error) {
 	switch format {
