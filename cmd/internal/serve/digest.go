@@ -27,7 +27,7 @@ type digest struct {
 	sum              []byte
 }
 
-// readDigests returns the digests of the algorithms that the server knows. A Content-Digest that
+// readDigests returns the digests of the algorithms that the server knows. A field that
 // has none is an error, because its sender counts on a check.
 func readDigests(h http.Header) (all []digest, _ error) {
 	for _, field := range digestFields {
@@ -44,11 +44,15 @@ func readDigests(h http.Header) (all []digest, _ error) {
 			}
 			all = append(all, digest{field, name, sum})
 		}
-		if field == digestFields[0] && len(h.Values(field)) > 0 && len(all) == before {
+		if len(h.Values(field)) > 0 && len(all) == before {
 			return nil, invalid("%s: want sha-256=:BASE64: or sha-512=:BASE64: with the hash of the body, got %.120q", field, text)
 		}
 	}
-	if sum := decodeSum(h.Get("Content-Md5"), md5.Size); sum != nil { // RFC 1864, which upload libraries still follow
+	for _, value := range h.Values("Content-Md5") { // RFC 1864, which upload libraries still follow
+		sum := decodeSum(value, md5.Size)
+		if sum == nil {
+			return nil, invalid("Content-MD5: want the 16 bytes of the body's MD5 hash in Base64, got %.120q", value)
+		}
 		all = append(all, digest{"Content-MD5", "md5", sum})
 	}
 	return all, nil

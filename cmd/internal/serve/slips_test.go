@@ -74,6 +74,9 @@ func TestDigestsAreChecked(t *testing.T) {
 		{"Digest", []string{strings.ReplaceAll(wrong, ":", "")}, differs},
 		{"Content-Digest", []string{"sha-256=::"}, malformed}, // the command that should hash the file has failed
 		{"Content-Digest", []string{""}, malformed},
+		{"Repr-Digest", []string{strings.Replace(wrong, "-", "", 1)}, malformed},
+		{"Digest", []string{strings.Replace(wrong, "-", "", 1)}, malformed},
+		{"Content-Md5", []string{"OTAwMTUwOTgzY2QyNGZiMGQ2OTYzZjdkMjhlMTdmNzI="}, malformed},
 		{"Content-Digest", []string{"crc32c=:AAAAAA==:"}, malformed},
 	} {
 		for _, query := range []string{"", "name=a.json"} {
