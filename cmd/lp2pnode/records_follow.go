@@ -37,6 +37,7 @@ func (l *listing) followRecords(ctx context.Context, cmd *cobra.Command) (err er
 	if !cmd.Flags().Changed("limit") {
 		l.most = math.MaxInt
 	}
+	l.settings.warnings.flush() // a stream says at once that its node is cut off
 	err = stream.Run(ctx, func(r export.Record) error { return l.printStreamed(ctx, r) })
 	switch {
 	case errors.Is(err, errLimitReached):
@@ -56,7 +57,7 @@ func (l *listing) printStreamed(ctx context.Context, r export.Record) error {
 		}
 	}
 	if l.json {
-		if err := newEncoder(l.out).Encode(r); err != nil {
+		if err := newEncoder(l.out).Encode(l.withCutOff(r)); err != nil {
 			return err
 		}
 	} else {

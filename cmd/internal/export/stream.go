@@ -18,6 +18,10 @@ const (
 	// pollInterval is the longest pause of a stream, which matters if it gets no events.
 	pollInterval = time.Second
 
+	// idleCheck is how often an idle stream asks whether its node is up to date, for which that node may
+	// have to ask the validators.
+	idleCheck = 5 * time.Second
+
 	// shortRounds is how often a node that calls itself up to date may lack the block of the
 	// position. That block may still be on its way from the node that the stream read before.
 	shortRounds = 4
@@ -46,9 +50,10 @@ type Stream struct {
 	// then begins to fail, it is called again, because only the failure stops the stream.
 	Waiting func(why string)
 
-	searched Position // at or after After; no record that the reader lacks is before it
-	short    int      // rounds in which the node's chain has ended before After
-	waiting  bool     // Waiting was called, and the node has not been up to date since
+	searched Position  // at or after After; no record that the reader lacks is before it
+	short    int       // rounds in which the node's chain has ended before After
+	checked  time.Time // when an idle round last asked whether the node is behind
+	waiting  bool      // Waiting was called, and the node has not been up to date since
 }
 
 // Run passes each record to take, exactly once, until ctx ends or take fails. It waits for a node that
@@ -124,17 +129,37 @@ func (s *Stream) round(ctx context.Context, take func(Record) error) error {
 		return err
 	}
 	if settled == s.searched.cursor() && s.searched.Index == math.MaxUint32 {
-		s.waiting = false
-		return nil
+		return s.checkWhileIdle(ctx)
 	}
 	if found, err := s.findPosition(ctx, settled); err != nil || !found {
 		return err
 	}
 	s.short = 0
 	if settled.Height < s.searched.Height {
-		return nil
+		return s.checkWhileIdle(ctx)
 	}
 	return s.readUpTo(ctx, settled, take)
+}
+
+// checkWhileIdle tells a quiet chain from a node without a quorum, which settles no block either.
+func (s *Stream) checkWhileIdle(ctx context.Context) error {
+	if !s.waiting && time.Since(s.checked) < idleCheck {
+		return nil
+	}
+	page, err := s.Node.FindRecords(ctx, client.RecordQuery{Limit: 1})
+	if err == nil {
+		s.checked = time.Now()
+		s.noteBehind(page)
+	}
+	return err
+}
+
+func (s *Stream) noteBehind(page *client.RecordPage) {
+	if page.Behind == "" {
+		s.waiting = false
+	} else if s.Node.CutOff() == "" { // which the client reports itself
+		s.wait("the node may lack the latest records, because " + page.Behind)
+	}
 }
 
 // settledBlock returns the last block whose records the stream may pass on.
@@ -183,7 +208,7 @@ func (s *Stream) findPosition(ctx context.Context, settled chain.Cursor) (bool, 
 		if err != nil {
 			return false, err
 		}
-		if page.Behind != "" {
+		if page.Lag() != "" {
 			s.wait(fmt.Sprintf("the node lacks block %d, and %s", s.After.Height, page.Behind))
 			return false, nil
 		}
@@ -207,11 +232,7 @@ func (s *Stream) readUpTo(ctx context.Context, settled chain.Cursor, take func(R
 		if found, err := s.has(ctx, settled); !found || page.Height < settled.Height {
 			return err
 		}
-		if page.Behind != "" {
-			s.wait("the node may lack the latest records, because " + page.Behind)
-		} else {
-			s.waiting = false
-		}
+		s.noteBehind(page)
 		reached, err := s.takePage(ctx, page, settled.Height, take)
 		if err != nil {
 			return err

@@ -183,3 +183,15 @@ func TestStreamSaysOnceWhyItCannotReadARecord(t *testing.T) {
 		})
 	}
 }
+
+func TestIdleStreamWarnsOnceWhenItsNodeFallsBehind(t *testing.T) {
+	n := &standIn{blocks: "A", final: 1}
+	r := newReader(t, n)
+	var warnings []string
+	r.Waiting = func(why string) { warnings = append(warnings, why) }
+	first := r.rounds(t, 1)
+	n.change("A", 1, "it has no peers")
+	if err := errors.Join(first, r.rounds(t, 3)); err != nil || len(warnings) != 1 || !strings.Contains(warnings[0], "no peers") {
+		t.Errorf("got %q, %v", warnings, err)
+	}
+}
