@@ -31,6 +31,7 @@ var packages = []struct{ path, purpose, imports string }{
 	{"internal/records/checkpoint", "policies, checkpoints, cosignatures and proofs of witnesses, as pure functions", "chain chain/input chain/merkle"},
 	{"internal/records/packed", "recognises and reads compressed logs", ""},
 	{"internal/records/loglink", "the records that link a series of logs, and their file", "chain chain/canonical chain/input"},
+	{"internal/records/logname", "reads the names of rotated logs, as pure functions", "internal/records/loglink"},
 	{"internal/records/timestamp", "requests, tokens and replies of RFC 3161", ""},
 	{"chain/record", "forms of records, and the verdict on a receipt", "chain chain/canonical chain/input chain/merkle internal/records/checkpoint internal/records/loglink internal/records/packed internal/records/timestamp"},
 	{"internal/records/logdata", "recognises the transactions of a log", "chain/record internal/records/loglink"},
@@ -71,12 +72,12 @@ var packages = []struct{ path, purpose, imports string }{
 	{"internal/records/sendhook", "lets a caller of `Sender` keep its own journal", "chain"},
 	{"api/client", "the HTTP API for Go programs", "api/client/internal/outbox api/client/internal/spelling chain chain/input chain/record internal/safefile internal/records/sendhook internal/signer internal/token internal/records/walk internal/records/logdata"},
 	{"api/client/internal/logchain", "asks a node about the batches of a log", "api/client chain chain/record"},
-	{"api/client/internal/batchfile", "writes receipt files, and records the lines of one log in batches", "api/client api/client/internal/logchain chain chain/input chain/record internal/records/loglink internal/records/packed internal/records/walk internal/safefile internal/signer"},
-	{"api/client/internal/follower", "records a log through its rotations, and signs the links between its files", "api/client api/client/internal/batchfile chain chain/record internal/records/loglink internal/records/packed internal/records/walk internal/safefile"},
+	{"internal/records/prooffile", "the data in a proof in HTML", "chain/input"},
+	{"internal/records/receiptfile", "finds the kind of a receipt, and the receipt files of a series", "chain/record internal/records/packed internal/records/prooffile internal/records/timestamp internal/records/loglink internal/safefile"},
+	{"api/client/internal/batchfile", "writes receipt files, and records the lines of one log in batches", "api/client api/client/internal/logchain chain chain/input chain/record internal/records/loglink internal/records/packed internal/records/walk internal/safefile internal/signer internal/records/logname internal/records/receiptfile"},
+	{"api/client/internal/follower", "records a log through its rotations, and signs the links between its files", "api/client api/client/internal/batchfile chain chain/record internal/records/loglink internal/records/packed internal/records/walk internal/safefile internal/records/logname internal/records/receiptfile"},
 	{"api/client/archive", "records and verifies directories and logs in batches", "chain chain/input chain/record internal/safefile internal/records/walk api/client/internal/batchfile api/client/internal/follower"},
 	{"node/app", "your own rules and state over final transactions", "api/client chain chain/input chain/store internal/pebbledb internal/safefile/datadir"},
-	{"internal/records/prooffile", "the data in a proof in HTML", "chain/input"},
-	{"internal/records/receiptfile", "finds the kind of a receipt", "chain/record internal/records/packed internal/records/prooffile internal/records/timestamp"},
 	{"api/web", "the web page", "internal/records/prooffile"},
 	{"internal/jsonout", "JSON around canonical bytes, the same with every Go", ""},
 	{"internal/records/checkpoint/tiles", "the history of a chain as a tiled log", "chain chain/merkle internal/records/checkpoint internal/safefile"},
@@ -97,8 +98,9 @@ var packages = []struct{ path, purpose, imports string }{
 	{"internal/tlsfile", "TLS from files that are renewed", "chain/input internal/safefile"},
 	{"cmd/internal/serve", "records by HTTP with one writer's key", "api/client api/client/job chain chain/canonical chain/input chain/merkle chain/record internal/httpguard internal/records/loglink internal/safefile internal/records/sendhook internal/token"},
 	{"cmd/internal/tsa", "the time-stamp authority", "chain chain/input chain/record internal/safefile cmd/internal/serve internal/records/timestamp"},
-	{"cmd/internal/audit", "checks that an export or a series of logs is complete, and hands over a running log", "api/client api/client/archive api/client/job chain chain/input chain/record internal/records/loglink internal/records/packed internal/safefile internal/records/walk"},
 	{"cmd/internal/export", "exports all transactions of a key, and streams final records", "api/client chain chain/record"},
+	{"cmd/internal/audit/pairing", "decides which file is which log of a series, as a pure function", "internal/records/loglink internal/records/logname"},
+	{"cmd/internal/audit", "checks that an export or a series of logs is complete, and hands over a running log", "api/client api/client/archive api/client/job chain chain/input chain/record internal/records/loglink internal/records/packed internal/safefile internal/records/walk cmd/internal/audit/pairing cmd/internal/export internal/records/logname internal/records/receiptfile"},
 	{"internal/sshagent", "keys in an ssh-agent", "chain"},
 	{"cmd/lp2pnode", "the command line", "api api/client api/client/archive api/client/job api/lab api/web bootstrap chain chain/canonical chain/input chain/ledger chain/record chain/store docs internal/group/applicant internal/group/ballot internal/group/departure internal/records/checkpoint cmd/internal/audit cmd/internal/export cmd/internal/publisher internal/defaults internal/group/founding internal/jsonout internal/period internal/records/loglink cmd/internal/manual internal/records/prooffile internal/records/receiptfile internal/group/recovery internal/safefile internal/safefile/datadir cmd/internal/serve cmd/internal/tsa internal/sshagent internal/tlsfile internal/token internal/userdir internal/records/walk node node/doctor node/inuse node/invite node/keys node/newfile p2p internal/nodeerr internal/records/recordkind"},
 	{"examples", "programs that record a text and follow the chain", "api/client chain"},
@@ -122,7 +124,7 @@ var packages = []struct{ path, purpose, imports string }{
 // So they may import neither impure packages nor call what impureCode matches. (chain
 // imports crypto/rand only to verify signatures in batches.)
 var (
-	pure         = []string{"chain", "chain/canonical", "chain/finality", "chain/input", "chain/merkle", "chain/record", "internal/records/checkpoint", "internal/records/loglink", "internal/records/packed"}
+	pure         = []string{"chain", "chain/canonical", "chain/finality", "chain/input", "chain/merkle", "chain/record", "internal/records/checkpoint", "internal/records/loglink", "internal/records/logname", "internal/records/packed", "cmd/internal/audit/pairing"}
 	impure       = regexp.MustCompile(`^(context|io/fs|log|math/rand|net|os|runtime|sync|syscall|unsafe)\b|libp2p|pebble`)
 	impureCode   = regexp.MustCompile(`\btime\.(Now|Since|Until|Sleep|After|AfterFunc|NewTimer|NewTicker|Tick)\b|\brand\.(Read|Int|Text)\b|(?m)^\s*go (func|\w+\()|^func init\(`)
 	table        = regexp.MustCompile(`(?s)(<!-- packages: go generate \. -->\n).*?(<!-- end -->\n)`)

@@ -64,21 +64,21 @@ func (t proofTarget) check(cmd *cobra.Command, document, receipt string) error {
 	return nil
 }
 
-// write writes a proof, and returns its path.
-func (t proofTarget) write(document string, parts prooffile.Parts, genesis *chain.Params) (string, error) {
+// write writes a proof, and returns its path. source is the file that the receipt was read from, if any.
+func (t proofTarget) write(document, source string, parts prooffile.Parts, genesis *chain.Params) (string, error) {
 	proof, err := web.Proof(parts.Receipt, parts.TlogProof, genesis.Canonical())
 	if err != nil {
 		return "", err
 	}
 	path := t.path(document)
-	return path, safefile.Write(path, proof, 0o666)
+	return path, accessOfCopy(parts.Receipt, source, path).Write(path, proof)
 }
 
 // addTo writes the proof of the receipt that f describes, with the node's genesis file.
 func (t proofTarget) addTo(ctx context.Context, node *client.Client, f *receiptFile, document string, receipt []byte) error {
 	genesis, err := node.Genesis(ctx)
 	if err == nil {
-		f.Proof, err = t.write(document, prooffile.Parts{Receipt: receipt}, genesis)
+		f.Proof, err = t.write(document, f.File, prooffile.Parts{Receipt: receipt}, genesis)
 	}
 	f.File = cmp.Or(f.File, f.Proof)
 	return err
@@ -191,7 +191,7 @@ func (p *packer) run(ctx context.Context, path string) error {
 	} else if found.Format != "" && path != "-" {
 		document = strings.TrimSuffix(filepath.Base(path), filepath.Ext(path))
 	}
-	written, err := p.target.write(document, parts, &rules.Params)
+	written, err := p.target.write(document, path, parts, &rules.Params)
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client/archive"
 	"github.com/lp2pnode/lp2pnode/internal/records/receiptfile"
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
 	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
 
@@ -50,7 +51,7 @@ func newExtract(c *cli) *cobra.Command {
 				_, err := c.out.Write(append(proof, '\n'))
 				return err
 			}
-			if err := newfile.Write(out, proof, 0o666); err != nil {
+			if err := accessOfCopy(proof, from, out).Write(out, proof); err != nil {
 				return err
 			}
 			return c.showf(map[string]string{"file": out, "item": args[1], "receipt_file": from}, "wrote %s\n", out)
@@ -58,6 +59,18 @@ func newExtract(c *cli) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&out, "out", "", "Write the proof to this new `FILE` instead of standard output.")
 	return c.withJSON(cmd)
+}
+
+// accessOfCopy returns who may read a new file with a receipt that was taken from source. The lines of a
+// log stay as private as they were, whereas any other receipt has only hashes or public records.
+func accessOfCopy(receipt []byte, source, target string) safefile.Access {
+	if !receiptfile.HasLines(receipt) {
+		return safefile.Public
+	}
+	if source == "-" {
+		source = os.Stdin.Name()
+	}
+	return safefile.ReadersOf(source, target)
 }
 
 // warnOfShorterForm names the reservation of a line that its proof cannot carry.

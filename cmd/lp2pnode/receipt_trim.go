@@ -10,6 +10,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client/archive"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/audit"
 	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
 	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
 
@@ -42,7 +43,7 @@ func newTrim(c *cli) *cobra.Command {
 				return c.handOver(cmd.Context(), from, to)
 			}
 			var lines uint64
-			if err := newfile.WriteFunc(to.Receipt, 0o666, func(w io.Writer) (err error) {
+			if err := safefile.ReadersOf(from.Receipt, to.Receipt).WriteFunc(to.Receipt, func(w io.Writer) (err error) {
 				lines, err = archive.Trim(cmd.Context(), w, from.Receipt)
 				return err
 			}); err != nil {
@@ -81,6 +82,6 @@ func (c *cli) handOver(ctx context.Context, from, to audit.Pair) error {
 	if h.Links != "" {
 		answer["links"], also = h.Links, ", and its links to "+h.Links
 	}
-	return c.showf(answer, "wrote the log up to line %d to %s, its receipts to %s%s\nEverybody who has the genesis file of the chain, or a node, can check the copies:\n\n    lp2pnode verify %s --file %s --genesis FILE\n",
-		h.Lines, to.Log, to.Receipt, also, pathArgument(to.Receipt), pathArgument(to.Log))
+	return c.showf(answer, "wrote the log up to line %d to %s, its receipts to %s%s\nEverybody who has the genesis file of the chain, or a node, can check the copies:\n\n    lp2pnode verify %s --file %s --genesis FILE%s\n",
+		h.Lines, to.Log, to.Receipt, also, pathArgument(to.Receipt), pathArgument(to.Log), recoveryFlags(h.Recoveries))
 }

@@ -25,6 +25,7 @@ type listing struct {
 	csv, receipts                 string
 	gapless, follow, noLogBatches bool
 
+	held       heldReceipts
 	checkedTip chain.Hash // the last block of a kept receipt that the node has confirmed
 }
 
@@ -174,6 +175,9 @@ func (l *listing) list(ctx context.Context, csv io.Writer) (*client.RecordPage, 
 		header = ""
 		return err
 	})
+	if err == nil && l.receipts != "" {
+		err = l.checkHeldReceipts(ctx, false)
+	}
 	all.Records = records
 	return all, err
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -63,6 +62,9 @@ func (l *listing) exportGapless(ctx context.Context) error {
 		return fmt.Errorf("%w up to its block %d, so there is nothing to export: check the address", err, status.Height)
 	}
 	if err == nil {
+		err = l.checkHeldReceipts(ctx, status.Final != nil)
+	}
+	if err == nil {
 		err = show(l.cli, func(out *printer, e gaplessExport) { l.printGapless(out, e.Range, status.Final != nil) })(gaplessExport{written, l.receipts}, nil)
 	}
 	if err != nil {
@@ -110,24 +112,22 @@ func (l *listing) printGapless(out *printer, r export.Range, validators bool) {
 	}
 	command := fmt.Sprintf("lp2pnode verify %s --gapless --from %s", pathArgument(l.receipts), r.Key)
 	if validators {
-		command += " --genesis FILE"
+		command += " --genesis FILE" + recoveryFlags(l.held.recoveries)
 	}
-	for _, flag := range [][2]string{{"since", l.since}, {"until", l.until}} {
-		if flag[1] != "" {
-			command += fmt.Sprintf(" --%s %s", flag[0], shellQuote(input.Trim(flag[1])))
-		}
+	if l.since != "" { // with the offset, because the auditor may be in another time zone
+		command += " --since " + l.query.Since.Format(time.RFC3339Nano)
+	}
+	if l.until != "" {
+		command += " --until " + l.query.Until.Format("2006-01-02T15:04:05.000Z07:00")
 	}
 	out.printf("\n\nTo check that none is missing:\n\n    %s\n", command)
-	if zone, offset := cmp.Or(l.query.Since, l.query.Until).Zone(); offset != 0 {
-		out.printf("\nThe period is in the time zone %s, and the check needs the same one.\n", zone)
-	}
 }
 
 // howToClose says how the key gets a transaction after the period.
 func (l *listing) howToClose(ctx context.Context) string {
 	key := l.query.From
 	if brokenRule(l.node.CheckWriter(ctx, key)).Rule == chain.RuleWriter {
-		return "this key may no longer write, so leave out --until, which exports everything up to its last transaction"
+		return "this key may no longer write, so leave out --until, and let the auditor pass --api, because only a node can confirm its last transaction"
 	}
 	record := fmt.Sprintf("lp2pnode record --text %s --key %s%s", shellQuote("end of "+input.Trim(l.until)), key, l.nodeFlags())
 	if l.query.Until.After(time.Now()) {

@@ -114,7 +114,7 @@ func newVerify(c *cli) *cobra.Command {
 	cmd.Flags().StringVar(&v.text, "text", "", "Compare this `TEXT` with the record.")
 	cmd.Flags().StringVar(&v.name, "name", "", "Require the file to be recorded under this `NAME`, which in an archive is its path.")
 	cmd.Flags().StringVar(&v.subject, "subject", "", "Require the record's subject to be this `NAME`. For an archive or a log, this queries a node.")
-	cmd.Flags().StringArrayVar(&v.exclude, "exclude", nil, "Ignore files that match this `PATTERN` when comparing an archive. The verdict names the pattern.")
+	cmd.Flags().StringArrayVar(&v.exclude, "exclude", nil, "Ignore files that match this `PATTERN` when comparing an archive or a series. The verdict names the pattern.")
 	cmd.Flags().BoolVar(&v.complete, "complete", false, "Require that no item of an archive or a log has been erased.")
 	cmd.Flags().BoolVar(&v.current, "current", false, "Require that the record is not superseded, withdrawn or signed with a compromised key, and that a log has no later batch and no earlier branch. This queries a node.")
 	cmd.Flags().BoolVar(&v.html, "html", false, "Print the browser verifier, an HTML file that checks receipts.")

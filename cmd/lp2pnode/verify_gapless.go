@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/api/client/job"
+	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/audit"
 )
 
@@ -15,6 +16,7 @@ type gaplessFlags struct {
 	series       bool
 	numbering    string
 	since, until string
+	namesNode    bool // --api was passed
 }
 
 func (g *gaplessFlags) add(cmd *cobra.Command) {
@@ -27,6 +29,7 @@ func (g *gaplessFlags) add(cmd *cobra.Command) {
 
 // checkUse refuses each demand that the chosen kind of check would not look at.
 func (g *gaplessFlags) checkUse(cmd *cobra.Command) error {
+	g.namesNode = cmd.Flags().Changed("api")
 	if name := firstChanged(cmd, "since", "until"); name != "" && !g.gapless && !g.series {
 		return usagef("--%s sets the required period of an export or of rotated logs: add --gapless or --series", name)
 	}
@@ -47,6 +50,15 @@ func (g *gaplessFlags) period() (audit.Period, error) {
 	return audit.Period{Since: times.query.Since, Until: times.query.Until}, err
 }
 
+// chooseNodeOfAudit goes on without a node only if the genesis file is there, and the user has named none.
+func (v *verifier) chooseNodeOfAudit(o *job.VerifyOptions) error {
+	err := v.chooseNode(o)
+	if o.Genesis != nil && !v.export.namesNode {
+		return nil
+	}
+	return err
+}
+
 // verifyExport is verify --gapless.
 func (v *verifier) verifyExport(ctx context.Context, dir string) (err error) {
 	var o job.VerifyOptions
@@ -63,7 +75,7 @@ func (v *verifier) verifyExport(ctx context.Context, dir string) (err error) {
 	if err != nil {
 		return asUsage(err)
 	}
-	if err := v.chooseNode(&o); err != nil && o.Genesis == nil {
+	if err := v.chooseNodeOfAudit(&o); err != nil {
 		return asUsage(err)
 	}
 	found, err := audit.Gapless(ctx, dir, period, o)
@@ -80,7 +92,8 @@ func printExportVerdict(out *printer, v *audit.ExportVerdict) {
 		out.printf("\n")
 	}
 	for i, f := range v.Findings {
-		if i == 0 || !f.IsPassedOn() || f.Code != v.Findings[i-1].Code {
+		isShared := f.IsPassedOn() && f.Code != record.CodeWithdrawn && f.Code != record.CodeReplaced
+		if i == 0 || !isShared || f.Code != v.Findings[i-1].Code {
 			out.printf("%s: %s\n", f.Code, f.Text)
 		}
 	}

@@ -17,13 +17,16 @@ import (
 // checkSeries refuses each demand that the check of a series would not look at.
 func (g *gaplessFlags) checkSeries(cmd *cobra.Command) error {
 	hasNumbering, numbering := cmd.Flags().Changed("numbering"), loglink.Numbering(g.numbering)
-	switch name := firstChanged(cmd, "gapless", "text", "name", "trust", "exclude", "tlog-proof", "html"); {
+	switch name := firstChanged(cmd, "gapless", "text", "name", "trust", "tlog-proof", "html"); {
 	case g.series && name != "":
 		return usagef("--series checks many receipts of logs, and cannot be combined with --%s: leave out one of them", name)
 	case hasNumbering && !g.series:
 		return usagef("--numbering is about the names of rotated logs: add --series")
 	case hasNumbering && numbering != loglink.Ascending && numbering != loglink.Descending:
 		return usagef("--numbering: want ascending or descending, got %.40q", g.numbering)
+	}
+	if name := firstChanged(cmd, "exclude", "numbering"); name != "" && g.series && !cmd.Flags().Changed("file") {
+		return usagef("--%s is about the files of the logs: pass their directory with --file", name)
 	}
 	return nil
 }
@@ -43,10 +46,13 @@ func (v *verifier) verifySeries(ctx context.Context, receiptFile string) (err er
 	if o.Period, err = v.export.period(); err != nil {
 		return asUsage(err)
 	}
-	if err := v.chooseNode(&o.VerifyOptions); err != nil && o.Genesis == nil {
+	if err := v.chooseNodeOfAudit(&o.VerifyOptions); err != nil {
 		return asUsage(err)
 	}
-	o.Path = v.file
+	if _, err := record.ParsePatterns(v.exclude...); err != nil {
+		return usagef("--exclude: %w", err)
+	}
+	o.Path, o.ExcludeFiles = v.file, v.exclude
 	defer v.collectSooner()()
 	found, err := audit.Series(ctx, receiptFile, o)
 	if err != nil {
@@ -82,6 +88,9 @@ func adviseOnSeries(v *audit.SeriesVerdict, o audit.SeriesOptions) (advice strin
 		audit.CodeStartUnproved, audit.CodeEndUnproved)
 	say("If the recorder still runs, try again after the next blocks, or require a period that has ended with --until.",
 		record.CodeLogGrown, record.CodeNoReceiptYet, audit.CodeNoSuccessor, audit.CodeLogUnrecorded)
+	say("Look at each file that is named, and leave out those of other programs with --exclude.", audit.CodeOtherFile)
+	say("Ask for all receipt files of the series, also those before and after the period.", audit.CodeLateLinesUnchecked)
+	say("Look for an earlier series with lp2pnode history NAME.", audit.CodeBegunInPeriod)
 	if o.Numbering == "" {
 		say("If you know that the program numbers its files in the other direction, pass --numbering.", audit.CodeLogMisnamed)
 	}

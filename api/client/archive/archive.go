@@ -16,6 +16,7 @@ import (
 // Sender gets the batches into the chain. A *client.Sender is one. Give that a Dir, so that a batch
 // is recorded only once across a crash. A type that wraps a *client.Sender should embed it, because its
 // methods Client and RenewReceipt find an old copy of a receipt file and a receipt that the chain has lost.
+// Without them, a call that continues a log reports to Options.Warn that it cannot check either.
 type Sender interface {
 	Address() chain.Address
 	Rules(context.Context) (*chain.Rules, error)
@@ -84,7 +85,7 @@ func Record(ctx context.Context, sender Sender, dir, receiptFile string, o Optio
 	var differs error
 	f, err := batchfile.Open(ctx, receiptFile, record.Archive, s.Address(), nil)
 	if errors.Is(err, fs.ErrNotExist) {
-		f, err = batchfile.Create(receiptFile, record.Archive, s.Address(), func(f *batchfile.File) error { return addFiles(ctx, f, files, o) })
+		f, err = batchfile.Create(receiptFile, safefile.Public, record.Archive, s.Address(), func(f *batchfile.File) error { return addFiles(ctx, f, files, o) })
 	} else if err == nil {
 		differs = compareAgain(ctx, f, files)
 	}

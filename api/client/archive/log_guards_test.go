@@ -15,6 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client/archive"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/records/logtest"
+	"github.com/lp2pnode/lp2pnode/internal/records/packed"
 	"github.com/lp2pnode/lp2pnode/internal/signer"
 )
 
@@ -68,4 +69,40 @@ func TestLineThatATabLetsGrowIsNamed(t *testing.T) {
 	must(archive.RecordLog(t.Context(), n, log, receipt, o))
 	logtest.WantPart(t, said, "line 2", "has become longer")
 	logtest.WantPart(t, string(must(os.ReadFile(receipt))), `"pay 100"`, `"again":1`)
+}
+
+func TestASenderWithoutANodeContinuesALogOnlyWithAWarning(t *testing.T) {
+	logtest.WithoutSyncs(t)
+	receipt, wrapped := filepath.Join(t.TempDir(), "r"), struct{ archive.Sender }{logtest.NewNotary("a", 1)}
+	var warnings string
+	o := archive.Options{Warn: func(why error) { warnings += why.Error() }}
+	for range 2 {
+		want(t, warnings, "")
+		must(archive.RecordLines(t.Context(), wrapped, strings.NewReader("a\n"), receipt, o))
+	}
+	logtest.WantPart(t, warnings, "old copy", "*client.Sender")
+}
+
+func TestACompressionWithoutAMarkIsNeitherRecordedNorAccused(t *testing.T) {
+	logtest.WithoutSyncs(t)
+	dir := logtest.Write(t, t.TempDir(), map[string]string{"example.com.br": "a\n", "lzma": "\x5d\x00\x00\x80\x00\xff", "app.log.br": "\x8b\x00\x80a\n\x03"})
+	n, receipt := logtest.NewNotary("a", 1), filepath.Join(dir, "r")
+	must(archive.RecordLog(t.Context(), n, filepath.Join(dir, "example.com.br"), receipt, archive.Options{}))
+	for _, name := range []string{"lzma", "app.log.br"} {
+		_, err := archive.RecordLog(t.Context(), n, filepath.Join(dir, name), receipt+name, archive.Options{})
+		wantError(t, err, archive.ErrCompressed)
+		_, err = archive.Verify(t.Context(), receipt, filepath.Join(dir, name), archive.VerifyOptions{})
+		wantError(t, err, packed.ErrUnreadable)
+	}
+}
+
+func TestTheProofOfALineFitsAFileWithOnlyItsText(t *testing.T) {
+	logtest.WithoutSyncs(t)
+	dir := t.TempDir()
+	must(archive.RecordLines(t.Context(), logtest.NewNotary("a", 1), strings.NewReader("a\nb\n"), filepath.Join(dir, "r"), archive.Options{}))
+	proof := string(must(archive.Extract(t.Context(), filepath.Join(dir, "r"), "2")))
+	for text, verdict := range map[string]string{"b": "VALID", "b\r\n": "VALID", "bb": "NOT VALID, missing 2", "b\nc": "NOT VALID, changed 2"} {
+		logtest.Write(t, dir, map[string]string{"proof": proof, "text": text})
+		want(t, logtest.Verify(t, filepath.Join(dir, "proof"), filepath.Join(dir, "text")), verdict)
+	}
 }

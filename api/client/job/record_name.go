@@ -2,8 +2,6 @@ package job
 
 import (
 	"context"
-	"errors"
-	"io"
 	"os"
 	"sync"
 	"time"
@@ -12,6 +10,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client/internal/logchain"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/records/receiptfile"
 	"github.com/lp2pnode/lp2pnode/internal/records/walk"
 )
 
@@ -152,13 +151,5 @@ func firstBatch(ctx context.Context, receiptFile string) (none record.Batch, _ e
 		return none, err
 	}
 	defer f.Close()
-	r, err := record.NewBatchReader(walk.UntilDone(ctx, f))
-	if err != nil {
-		return none, err
-	}
-	b, err := r.FirstBatch()
-	if errors.Is(err, io.EOF) {
-		err = nil
-	}
-	return b, err
+	return receiptfile.FirstBatch(walk.UntilDone(ctx, f))
 }

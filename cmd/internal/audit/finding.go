@@ -32,6 +32,12 @@ const (
 	CodeLogContinued record.Code = "log_continued" // a log got lines after its end; NOT PROVED YET until they are recorded
 	CodeLogMisnamed  record.Code = "log_misnamed"  // the names of two files contradict the signed order
 	CodeLogAmbiguous record.Code = "log_ambiguous" // one of several identical logs has no file, and it may be one of the period; NOT PROVED YET if the other is later
+
+	CodeBegunInPeriod      record.Code = "begun_in_period"      // the first log of the series began after the period did
+	CodeLateLinesUnchecked record.Code = "late_lines_unchecked" // a receipt file that would show the removal of late lines is not there
+	CodeLogUnordered       record.Code = "log_unordered"        // the names of two files have no order, so a swap would not show
+	CodeOtherFile          record.Code = "other_file"           // a file has the content of no recorded log
+	CodeKeyGoesOn          record.Code = "key_goes_on"          // the node has later transactions of the key
 )
 
 // Span is a range of nonces, logs or lines. It includes both ends.
@@ -62,12 +68,12 @@ type Finding struct {
 	err  error  // why something could not be read or asked
 	said string // the words of the verdict from which the finding was passed on
 
-	standsIn bool      // File is named like a log before the oldest remaining one
+	standsIn bool      // File is in the place of the log, but is not proved to have its lines
 	ended    time.Time // of a log that has lines without a receipt; zero while it runs
 }
 
 // StandsIn reports whether File is in the place of a log that would otherwise count as removed by retention.
-func (f Finding) StandsIn() bool { return f.standsIn }
+func (f Finding) StandsIn() bool { return f.standsIn && f.Code == CodeLogUnrecorded }
 
 // IsAfterEnd reports whether the finding is about lines without a receipt in a log that has ended.
 func (f Finding) IsAfterEnd() bool {
@@ -116,6 +122,7 @@ var precedence = []record.Code{
 	CodeNonceConflict, CodeNonceMissing, CodeLogCut, CodeLogMissing,
 	CodeNotFinal, CodeStartUnproved, CodeEndUnproved, CodeNoSuccessor, CodeLogUnrecorded, CodePeriodOpen,
 	CodeLogContinued, CodeLogMisnamed, CodeLogAmbiguous, CodeOtherSender, record.CodeNotCompared, record.CodeNodeSilent,
+	CodeBegunInPeriod, CodeLateLinesUnchecked, CodeKeyGoesOn, CodeOtherFile, CodeLogUnordered, record.CodeExcluded,
 }
 
 var severity = map[record.Result]int{record.NotValid: 0, record.NotProved: 1, record.Valid: 2}

@@ -14,15 +14,29 @@ import (
 )
 
 // verifySeries is verify --series with the genesis file alone. since may be zero.
-func verifySeries(t *testing.T, v *logtest.Validator, receiptFile, dir string, since time.Time) *audit.SeriesVerdict {
+func verifySeries(t *testing.T, v *logtest.Validator, receiptFile, dir string, since time.Time, unrecorded ...string) *audit.SeriesVerdict {
 	o := audit.SeriesOptions{Period: audit.Period{Since: since}}
 	o.Genesis, o.Path = v.Genesis, dir
-	return must(audit.Series(t.Context(), receiptFile, o))
+	for _, pattern := range []string{"app-error.*", "app2.log", "other.log", "days/web2-*"} {
+		unrecorded = append(unrecorded, must(filepath.Glob(filepath.Join(dir, pattern)))...)
+	}
+	return apartFrom(t, must(audit.Series(t.Context(), receiptFile, o)), unrecorded)
+}
+
+// verify expects a warning about each file that the follower was not meant to record, or has named as lost.
+func (s *followed) verify(since time.Time) *audit.SeriesVerdict {
+	var unrecorded []string
+	for i, f := range s.files {
+		if f.path != "" && (i < s.before || f.unrecorded) {
+			unrecorded = append(unrecorded, f.path)
+		}
+	}
+	return verifySeries(s.t, s.Validator, s.receipt(), s.dir, since, unrecorded...)
 }
 
 // audit checks the verdict on what the follower has left. It may only have a reservation after a loss.
 func (s *followed) audit(lost bool) {
-	v := verifySeries(s.t, s.Validator, s.receipt(), s.dir, time.Time{})
+	v := s.verify(time.Time{})
 	if v.Code != record.CodeValid && (!lost || slices.ContainsFunc(v.Findings, func(f audit.Finding) bool { return f.Code != record.CodeLogRestarted })) {
 		s.t.Fatalf("the untouched series is %s (%s): %s", v.Result, v.Code, v.Summary)
 	}
@@ -34,7 +48,7 @@ func (s *followed) audit(lost bool) {
 		s.t.Fatalf("want all lines of %d files, got %+v", len(kept), v.Logs)
 	}
 	if len(kept) < len(all) {
-		want(s.t, verifySeries(s.t, s.Validator, s.receipt(), s.dir, time.Unix(1, 0)).Code, audit.CodeLogMissing)
+		want(s.t, s.verify(time.Unix(1, 0)).Code, audit.CodeLogMissing)
 	}
 	if v.Code == record.CodeValid {
 		s.tamper(kept, v.Since.Add(time.Millisecond))
@@ -55,7 +69,7 @@ func (s *followed) tamper(logs []*logFile, since time.Time) {
 				logtest.AppendTo(f.path, texts[i]) // the check tells a compression by content, so it may be left out
 			}
 		}
-		return verifySeries(s.t, s.Validator, s.receipt(), s.dir, since).Code
+		return s.verify(since).Code
 	}
 	want(s.t, verdictAfter(func([]string) {}), record.CodeValid)
 	i := s.IntN(len(logs))

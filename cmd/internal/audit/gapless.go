@@ -15,6 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
@@ -40,6 +41,8 @@ type sent struct {
 	file      string
 	nonce     uint64
 	id, block chain.Hash
+
+	batch, previous chain.Hash // by which the batches of a log name each other
 }
 
 // export builds an ExportVerdict.
@@ -48,6 +51,7 @@ type export struct {
 	findings
 	period  Period
 	asked   bool // Client is to confirm the blocks
+	revoked bool // the node has confirmed that the key can add nothing to the period
 	sent    []sent
 	foreign []string // the receipts of other keys
 	ignored []string
@@ -84,6 +88,7 @@ func Gapless(ctx context.Context, dir string, period Period, o job.VerifyOptions
 	e.removeRepeats()
 	inRange := e.inRange()
 	e.checkNonces(inRange)
+	e.askAboutRecords(ctx, inRange)
 	e.checkEnds(inRange)
 	return e.verdict(inRange), ctx.Err()
 }
@@ -126,7 +131,7 @@ func (e *export) adoptNode(ctx context.Context) {
 
 // read verifies one file. A receipt that is NOT VALID does not stand for its nonce.
 func (e *export) read(ctx context.Context, path string) error {
-	raw, err := readReceipt(path)
+	raw, err := ReadReceipt(path)
 	if err != nil {
 		e.add(record.NotProved, record.CodeUnreadable, Finding{Receipt: path, err: err})
 		return nil
@@ -136,7 +141,7 @@ func (e *export) read(ctx context.Context, path string) error {
 		return nil
 	}
 	offline := e.VerifyOptions
-	offline.Client = nil // the node would also be asked for the history of each record
+	offline.Client = nil // askAboutRecords does that, and only within the range
 	v, err := verifyReceipt(ctx, path, raw, offline)
 	if err != nil {
 		return err
@@ -150,7 +155,9 @@ func (e *export) read(ctx context.Context, path string) error {
 	}
 	e.judge(v, about)
 	if r := v.Receipt; r != nil && v.Result != record.NotValid {
-		e.sent = append(e.sent, sent{positionOf(r), path, r.Transaction.Nonce, r.Transaction.ID(), r.Header.Hash})
+		tx := &r.Transaction
+		b, _ := record.ParseBatch(tx.Data) // zero for any other record
+		e.sent = append(e.sent, sent{positionOf(r), path, tx.Nonce, tx.ID(), r.Header.Hash, loglink.HashOf(tx.Data), b.Previous})
 	}
 	return nil
 }
@@ -167,9 +174,9 @@ func (e *export) judge(v *record.BatchVerdict, about Finding) {
 	}
 }
 
-// readReceipt returns the text of a file that is meant as the receipt of one transaction, even if it
+// ReadReceipt returns the text of a file that is meant as the receipt of one transaction, even if it
 // is damaged. It returns nil for anything else, such as a list or a recorded document.
-func readReceipt(path string) ([]byte, error) {
+func ReadReceipt(path string) ([]byte, error) {
 	if info, err := os.Stat(path); err != nil || !safefile.IsFile(info.Mode()) || info.Size() > 2*record.MaxInputBytes {
 		return nil, err
 	}
@@ -198,37 +205,6 @@ func (e *export) checkSenders() {
 	}
 	for _, path := range e.foreign {
 		e.add(result, code, Finding{Receipt: path})
-	}
-}
-
-// compareWithNode checks that the node has each block, which rules out the keys of former validators
-// and the blocks that a recovery has given up.
-func (e *export) compareWithNode(ctx context.Context) {
-	if !e.asked {
-		return
-	}
-	status, err := e.Client.Status(ctx)
-	var confirmed chain.Hash
-	for i := 0; err == nil && status.Final != nil && i < len(e.sent); i++ {
-		s := e.sent[i]
-		if s.block == confirmed {
-			continue
-		}
-		var headers []*chain.Header
-		headers, err = e.Client.Headers(ctx, s.height, 1)
-		about := Finding{Receipt: s.file, Nonces: &Span{s.nonce, s.nonce}}
-		switch {
-		case err != nil:
-		case len(headers) > 0 && headers[0].Hash == s.block:
-			confirmed = s.block
-		case len(headers) > 0 && s.height <= status.Final.Height:
-			e.add(record.NotValid, record.CodeOtherBlock, about)
-		default:
-			e.add(record.NotProved, record.CodeNodeLacksBlock, about)
-		}
-	}
-	if err != nil {
-		e.add(record.Valid, record.CodeNodeSilent, Finding{err: err})
 	}
 }
 
@@ -287,7 +263,8 @@ func (e *export) checkEnds(all []sent) {
 		}
 		e.add(record.NotValid, CodeNonceMissing, Finding{Nonces: missing, Until: first.time})
 	}
-	if !e.period.Until.IsZero() && !e.period.precedes(last.time) || e.period.follows(last.time) {
+	isOpen := !e.period.Until.IsZero() && !e.period.precedes(last.time) || e.period.follows(last.time)
+	if isOpen && !e.revoked {
 		e.add(record.NotProved, CodePeriodOpen, Finding{Nonces: &Span{last.nonce + 1, last.nonce + 1}, Since: last.time})
 	}
 }

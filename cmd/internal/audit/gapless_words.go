@@ -35,6 +35,8 @@ func (e *export) describe(f Finding) string {
 		return fmt.Sprintf("%s and %s, with %s, cannot both be in one chain", f.Receipt, f.Other, f.Nonces.named("nonce"))
 	case CodePeriodOpen:
 		return fmt.Sprintf("the period is not closed, because the last receipt is of %s and %s is missing or not sent yet", date(f.Since), f.Nonces.named("nonce"))
+	case CodeKeyGoesOn:
+		return fmt.Sprintf("the node also has the key's later %s", f.Nonces.named("nonce"))
 	case CodeNoValidators:
 		return fmt.Sprintf("chain %s has no validators, so its receipts cannot prove that an export is complete", e.Genesis.Params.ChainID)
 	case CodeNotFinal:
@@ -61,6 +63,7 @@ func (e *export) basis(v *ExportVerdict) (sentences []string) {
 	case e.Policy == nil:
 		say("The file cannot show whether those validators had been replaced before, which only a node or witnesses can rule out.")
 	}
+	sentences = append(sentences, e.period.describe(e.revoked)...)
 	if v.Result == record.Valid && !e.period.Until.IsZero() {
 		say("The demanded period has %s.", count(v.InPeriod, "transaction"))
 	} else if v.Result == record.Valid && !e.period.Since.IsZero() {
@@ -76,14 +79,18 @@ func (e *export) basis(v *ExportVerdict) (sentences []string) {
 		say("Ask for a new export, which any node of the chain can make.")
 	}
 	if v.has(CodePeriodOpen) {
-		say("The key closes a period with any later transaction, which the export must include.")
+		say("The key closes a period with any later transaction, which the export must include. If the key is revoked, a node can close it.")
 	}
 	if v.Nonces != nil && v.Nonces.First > 0 {
 		say("The verdict says nothing about other keys, about the time before %s, or about the time after %s.", date(v.Since), date(v.Until))
 	} else if v.Nonces != nil {
 		say("The verdict says nothing about other keys, or about the time after %s.", date(v.Until))
 	}
-	say("No recorded file was compared, and a record may have been withdrawn or replaced since.")
+	if e.asked && !v.has(record.CodeNodeSilent) {
+		say("No recorded file was compared.")
+	} else {
+		say("No recorded file was compared, and a record may have been withdrawn or replaced since.")
+	}
 	if len(v.Ignored) > 0 {
 		say("These entries are not receipts of single transactions, and were ignored: %s.", list(v.Ignored))
 	}

@@ -29,6 +29,8 @@ type Pair struct{ Receipt, Log string }
 type Handover struct {
 	Lines uint64
 	Links string // the path of the links file; empty if the log has no links
+
+	Recoveries []chain.Hash // that a verifier of the copies has to trust
 }
 
 // HandOver copies a receipt file and its log up to the last line that has a receipt, and the links of
@@ -49,19 +51,20 @@ func HandOver(ctx context.Context, from, to Pair) (_ *Handover, err error) {
 			}
 		}
 	}()
-	if err := safefile.WriteFunc(to.Receipt, 0o666, func(w io.Writer) (err error) {
+	if err := safefile.ReadersOf(from.Receipt, to.Receipt).WriteFunc(to.Receipt, func(w io.Writer) (err error) {
 		h.Lines, err = archive.Trim(ctx, w, from.Receipt)
 		return err
 	}); err != nil {
 		return nil, err
 	}
 	written = append(written, to.Receipt)
-	last, err := lastLine(ctx, to.Receipt)
+	last, receipt, err := lastLine(ctx, to.Receipt)
 	if err != nil {
 		return nil, err
 	}
-	if err := safefile.WriteFunc(to.Log, 0o666, func(w io.Writer) error {
-		return copyLines(w, unpacked(walk.UntilDone(ctx, log)), h.Lines, last)
+	h.Recoveries = receipt.Finality.Recoveries()
+	if err := safefile.ReadersOf(from.Log, to.Log).WriteFunc(to.Log, func(w io.Writer) error {
+		return copyLines(w, unpacked(walk.UntilDone(ctx, log), from.Log), h.Lines, last)
 	}); err != nil {
 		return nil, fmt.Errorf("cannot copy %s: %w", from.Log, err)
 	}
@@ -77,18 +80,19 @@ func HandOver(ctx context.Context, from, to Pair) (_ *Handover, err error) {
 	return h, safefile.Write(h.Links, links, 0o666)
 }
 
-// lastLine returns the last line of a receipt file.
-func lastLine(ctx context.Context, path string) (last record.Leaf, err error) {
+// lastLine returns the last line and the last receipt of a receipt file.
+func lastLine(ctx context.Context, path string) (last record.Leaf, receipt *chain.Receipt, err error) {
 	err = readLog(ctx, path, func(r *record.BatchReader) error {
 		for {
 			l, err := r.NextLine()
+			receipt = r.Receipt()
 			if err != nil {
 				return err
 			}
 			last = *l
 		}
 	})
-	return last, err
+	return last, receipt, err
 }
 
 // copyLines copies the first lines of a text. Of a last line that was recorded without its end, it copies

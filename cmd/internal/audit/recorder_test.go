@@ -29,7 +29,7 @@ var schemes = map[string]scheme{
 	"dateext":      {func(d, _ int) string { return day(d).Format("app.log-20060102") + zipped(d%2 == 0) }, "app.log", ""},
 	"log4j":        {func(d, _ int) string { return fmt.Sprint("app.log.", d+6) }, "app.log", loglink.Ascending},
 	"log4j dash":   {func(d, _ int) string { return fmt.Sprintf("app-%d.log", d+6) }, "app.log", ""},
-	"log4j months": {func(d, _ int) string { return day(d-3).Format("2006-01/app-01-02-2006") + "-1.log.gz" }, "app.log", ""},
+	"log4j months": {func(d, _ int) string { return day(d+28).Format("2006-01/app-01-02-2006") + "-1.log.gz" }, "app.log", ""},
 	"fixed window": {func(d, last int) string { return fmt.Sprintf("app.%d.log", last-d) }, "app.log", ""},
 	"spring":       {func(d, _ int) string { return fmt.Sprintf("app.log.2026-03-0%d.%d.gz", 1+d/5, 7+d%5) }, "app.log", ""},
 	"lumberjack":   {func(d, _ int) string { return day(d).Format("app-2006-01-02T15-04-05.000") + ".log" }, "app.log", ""},
@@ -63,6 +63,8 @@ type recorder struct {
 	key  byte
 	dir  string
 	logs []*recorded
+
+	unrelated []string // files whose warnings verify takes out
 }
 
 func newRecorder(t testing.TB, scheme string) *recorder {
@@ -74,6 +76,9 @@ func (r *recorder) begin(reason loglink.StartReason, lines ...string) *recorded 
 	l := &recorded{lost: reason == loglink.Lost}
 	l.writer = record.NewBatchWriter(&l.file, record.Log, address(r.key))
 	at, start := day(len(r.logs)+1).Add(time.Minute), loglink.Start{Name: "app-log", Number: 1, Reason: reason}
+	if len(r.logs) == 0 {
+		at = day(1)
+	}
 	if reason != loglink.First {
 		start.Number, start.Previous = uint64(len(r.logs)+1), r.logs[len(r.logs)-1].last
 	}
@@ -171,6 +176,7 @@ func writeText(path string, lines []string) {
 // save writes all files anew.
 func (r *recorder) save() *recorder {
 	check(os.RemoveAll(r.dir))
+	r.unrelated = nil
 	var links string
 	for i, l := range r.logs {
 		r.writeLog(i+1, l.lines)
@@ -211,5 +217,5 @@ func (r *recorder) verifyWith(t testing.TB, o audit.SeriesOptions) *audit.Series
 	if err != nil {
 		t.Fatal(err)
 	}
-	return v
+	return apartFrom(t, v, r.unrelated)
 }

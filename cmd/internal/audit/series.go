@@ -13,6 +13,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/audit/pairing"
 	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
 )
 
@@ -24,6 +25,8 @@ type SeriesOptions struct {
 
 	Period    Period
 	Numbering loglink.Numbering // if it is not empty, it replaces what the recorder has signed
+
+	ExcludeFiles []string // patterns for the files below Path that are left out
 }
 
 // SeriesVerdict says from when to when a series of logs is unbroken.
@@ -56,10 +59,8 @@ type SeriesLog struct {
 type log struct {
 	*outline // nil if the receipt file is missing
 	start    *start
-	file     *logFile
-	proved   uint64 // lines
-
-	neighbours neighbours
+	pairing.Match
+	proved uint64 // lines
 }
 
 // begin returns the place of the log in the chain. That is zero if nothing of it is on record yet.
@@ -70,6 +71,8 @@ func (l *log) begin() position {
 	return l.began
 }
 
+func (l *log) isRestart() bool { return l.start != nil && l.start.Reason == loglink.Lost }
+
 // series builds a SeriesVerdict.
 type series struct {
 	SeriesOptions
@@ -79,13 +82,14 @@ type series struct {
 	organisation string // that the verdicts have proved
 	asked        bool   // Client is to find links and later logs
 	silent       error  // why it has not
+	revoked      bool   // the node has closed the period, because the key can record no more
 	seed         maphash.Seed
 
 	outlines []*outline // in the order of their names
 	links    links
 	logs     []*log // in the signed order
 	files    []*logFile
-	family   family
+	pairs    pairing.Result
 	lo, hi   int // the first and the last of logs that the verdict is about
 }
 
@@ -137,8 +141,9 @@ func (s *series) gather(ctx context.Context, receiptFile string) error {
 	for _, o := range s.outlines {
 		s.askForLinks(ctx, o.first)
 	}
-	for _, o := range s.outlines {
+	for _, o := range slices.Backward(s.outlines) { // a salt must not be newer than the late lines that it counts
 		o.readAll(ctx, s.seed, s.links.names)
+		s.vouch(ctx, o)
 		for batch := range o.linked {
 			s.askForLinks(ctx, batch)
 		}
@@ -148,8 +153,7 @@ func (s *series) gather(ctx context.Context, receiptFile string) error {
 	}
 	s.order()
 	if s.Path != "" {
-		err = s.readFiles(ctx)
-		s.pair()
+		err = s.pairFiles(ctx)
 	}
 	return err
 }
@@ -170,7 +174,7 @@ func (s *series) order() {
 		switch l := byFirst[o.first]; {
 		case o.from != s.key: // a new key begins a new series
 		case o.first == chain.Hash{}:
-			if o.err == nil && o.text.lines > 0 {
+			if o.err == nil && o.Text.Lines > 0 {
 				s.logs = append(s.logs, &log{outline: o})
 			}
 		case l == nil:
@@ -201,8 +205,8 @@ func (s *series) wasRotated() bool {
 		return true
 	}
 	return slices.ContainsFunc(s.files, func(f *logFile) bool {
-		info, err := os.Stat(f.path)
-		return s.family.has(f.name) && (err != nil || !os.SameFile(info, f.info))
+		info, _ := os.Stat(f.Path) // nil is no file
+		return f.info != nil && !os.SameFile(info, f.info)
 	})
 }
 
@@ -216,8 +220,8 @@ func (s *series) verdict() *SeriesVerdict {
 		if l.outline != nil {
 			about.Receipt, about.Until = l.path, l.ended.time
 		}
-		if l.file != nil {
-			about.File = l.file.path
+		if l.File != nil {
+			about.File = l.File.Path
 		}
 		if about.Until.After(v.Until) {
 			v.Until = about.Until

@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -28,14 +29,18 @@ func (s *series) check(ctx context.Context) {
 		for i := s.lo; i <= s.hi; i++ {
 			s.checkStart(i)
 			s.checkLog(ctx, i)
-			s.checkEnd(i)
+			s.checkPairing(i)
+			s.checkEnd(ctx, i)
 		}
+		for i := range s.logs {
+			if i < s.lo || i > s.hi {
+				s.checkPairing(i)
+			}
+		}
+		s.checkLateLines(ctx)
 		s.checkNames()
-		s.checkDistantNames()
-		s.checkAmbiguousFiles()
-		s.checkRetention()
-		s.checkOtherFiles()
 	}
+	s.checkOtherFiles()
 	s.checkUnplaced()
 	s.checkOtherKeys()
 	if slices.ContainsFunc(s.findings, func(f Finding) bool {
@@ -64,7 +69,7 @@ func (s *series) chooseRange(ctx context.Context) {
 		}
 	}
 	if s.Period.Since.IsZero() {
-		for s.lo < s.hi && s.logs[s.lo].file == nil && (s.Path != "" || s.logs[s.lo].outline == nil) {
+		for s.lo < s.hi && s.logs[s.lo].File == nil && (s.Path != "" || s.logs[s.lo].outline == nil) {
 			s.lo++
 		}
 		return
@@ -110,8 +115,8 @@ func (s *series) about(i int) Finding {
 	} else if i+1 < len(s.logs) {
 		f.Until = s.logs[i+1].begin().time
 	}
-	if l.file != nil {
-		f.File = l.file.path
+	if l.File != nil {
+		f.File = l.File.Path
 	}
 	return f
 }
@@ -128,6 +133,8 @@ func (s *series) checkBeginning() {
 		s.add(record.NotValid, CodeLogMissing, Finding{Logs: &Span{first.Number - 1, first.Number - 1}, Until: first.time})
 	case isLate:
 		s.add(record.NotProved, CodePeriodOpen, Finding{Until: first.time})
+	case !s.Period.Since.IsZero() && first.time.After(s.Period.Since):
+		s.add(record.Valid, CodeBegunInPeriod, Finding{Since: s.Period.Since.UTC(), Until: first.time})
 	}
 }
 
@@ -158,7 +165,6 @@ func (s *series) checkStart(i int) {
 func (s *series) checkLog(ctx context.Context, i int) {
 	l, about := s.logs[i], s.about(i)
 	if l.outline == nil {
-		s.addMissing(about)
 		return
 	}
 	o := s.VerifyOptions
@@ -181,36 +187,32 @@ func (s *series) checkLog(ctx context.Context, i int) {
 	if s.Path != "" || i > s.lo { // it is said once
 		answered = append(answered, record.CodeNotCompared)
 	}
-	if l.start != nil && l.start.Reason == loglink.Lost {
+	if l.isRestart() {
 		answered = append(answered, record.CodeLogRestarted)
 	}
 	if _, end := s.endOf(i); end == nil && i == len(s.logs)-1 && s.Period.precedes(l.ended.time) { // these lines come after the period
 		answered = append(answered, record.CodeLogGrown, record.CodeNoReceiptYet)
-	} else if end == nil && l.hasOnlyPaddingLeft() {
+	} else if end == nil && s.hasOnlyPaddingLeft(l) {
 		answered = append(answered, record.CodeLogGrown)
 	} else if end != nil && slices.Contains(v.Findings(), record.Finding{Code: record.CodeLogGrown, Result: record.NotProved}) {
 		s.add(record.NotProved, CodeLogContinued, Finding{Receipt: l.path, File: about.File, Logs: about.Logs, Since: end.time})
 	}
 	s.passOn(v, about, answered...)
-	if s.Path != "" && l.file == nil {
-		s.addWithoutFile(l, about)
-	}
-	if name := v.Lineage.Name; name != nil && name.Number > 1 && i == 0 && l.start != nil && l.start.Reason == loglink.First {
+	if i == 0 && l.start != nil && l.start.Reason == loglink.First && s.hasUsedName(ctx, l, v.Receipt) {
 		about.Until = time.Time{}
 		s.add(record.Valid, record.CodeLogRestarted, about)
 	}
 }
 
-// addMissing accuses nobody if the log may be in a file that cannot be read.
-func (s *series) addMissing(about Finding) {
-	for _, f := range s.files {
-		if about.Receipt != "" && f.err != nil && !f.used && (s.family.has(f.name) || s.hasStem(f)) {
-			about.err, f.used = f.err, true
-			s.add(record.NotProved, record.CodeUnreadable, about)
-			return
-		}
+// hasUsedName reports whether the node has an earlier log with the name of this one. It verifies the
+// receipt alone, because the verdict on a log with unproved lines has no name.
+func (s *series) hasUsedName(ctx context.Context, l *log, r *chain.Receipt) bool {
+	if !s.asked || r == nil {
+		return false
 	}
-	s.add(record.NotValid, CodeLogMissing, about)
+	trust := record.Options{Genesis: s.Genesis, Recoveries: s.Recoveries, Subject: s.Subject}
+	v, err := job.Verify(ctx, l.path, job.VerifyOptions{Options: trust, Client: s.Client, Receipt: bytes.NewReader(r.Canonical())})
+	return err == nil && v.Lineage.Name != nil && v.Lineage.Name.Number > 1
 }
 
 // endOf returns the earliest end of a log, and the batch that it names.
@@ -248,7 +250,7 @@ func (s *series) isClosed(i int) bool {
 }
 
 // checkEnd checks that nothing lies between a log and the next one, or the end of the period.
-func (s *series) checkEnd(i int) {
+func (s *series) checkEnd(ctx context.Context, i int) {
 	l, isLast := s.logs[i], i == s.hi
 	batch, end := s.endOf(i)
 	if end != nil {
@@ -265,11 +267,11 @@ func (s *series) checkEnd(i int) {
 			batch, end = next.Previous, &next.link
 		}
 	} else if isLast && l.outline != nil {
-		s.checkLast(end, isClosed)
+		s.checkLast(ctx, end, isClosed)
 	}
 	if end != nil && batch != l.last {
 		about := s.about(i)
-		about.Lines, about.Since = &Span{min(l.linked[batch]+1, l.sealed), l.sealed}, end.time
+		about.Lines, about.Since = &Span{min(l.linked[batch].lines+1, l.sealed), l.sealed}, end.time
 		s.add(record.Valid, CodeLogContinued, about)
 	}
 }
@@ -304,7 +306,7 @@ func (s *series) checkSuccessor(i int, next *start, isClosed bool) {
 }
 
 // checkLast checks the last log of the range if no start follows it. end may be nil.
-func (s *series) checkLast(end *link, isClosed bool) {
+func (s *series) checkLast(ctx context.Context, end *link, isClosed bool) {
 	l, about := s.logs[s.hi], s.about(s.hi)
 	if end == nil && l.err == nil && l.start != nil && s.hi == len(s.logs)-1 {
 		for _, other := range s.links.ends {
@@ -321,43 +323,32 @@ func (s *series) checkLast(end *link, isClosed bool) {
 		s.add(record.NotProved, CodeNoSuccessor, about)
 	case l.ended == position{}:
 	case !s.Period.Until.IsZero() || s.Period.follows(l.ended.time):
-		s.add(record.NotProved, CodePeriodOpen, Finding{Since: l.ended.time})
-	}
-}
-
-// checkOtherFiles names each file that a reader would take for a log of the range, although it is none.
-// The original of a changed log may have been kept under another name.
-func (s *series) checkOtherFiles() {
-	hasOddName := slices.ContainsFunc(s.checked(), func(l *log) bool { return l.file != nil && !s.hasStem(l.file) })
-	for _, f := range s.files {
-		resembles := s.family.has(f.name) || hasOddName && len(f.head) > 0 && s.hasStem(f) && s.family.isBeside(f.name)
-		if !f.used && !f.isEmpty() && resembles && !s.isOutside(f) {
-			s.add(record.NotProved, CodeLogUnrecorded, Finding{File: f.path})
+		s.revoked = !s.Period.follows(l.ended.time) && s.endsWithItsKey(ctx, l)
+		if !s.revoked {
+			s.add(record.NotProved, CodePeriodOpen, Finding{Since: l.ended.time})
 		}
 	}
 }
 
-// isOutside reports whether the name of a file puts it beyond the range and the logs next to it, or whether
-// the file is the same log with another compression.
-func (s *series) isOutside(f *logFile) bool {
-	lo, hi := s.lo, s.hi
-	if lo > 0 && s.logs[lo-1].file != nil {
-		lo--
+// endsWithItsKey reports whether the node knows that the key is revoked, and has neither continued a log
+// nor begun another one under its name.
+func (s *series) endsWithItsKey(ctx context.Context, l *log) bool {
+	if !s.asked || s.silent != nil || l.start == nil {
+		return false
 	}
-	if hi+1 < len(s.logs) && s.logs[hi+1].file != nil {
-		hi++
+	key, err := askAboutKey(ctx, s.Client, s.key)
+	ends := key.revoked
+	if ends {
+		err = sentAfter(ctx, s.Client, s.key, l.start.position, func(tx *chain.Transaction, _ time.Time) {
+			b, _ := record.ParseBatch(tx.Data) // zero for any other record
+			begun, isStart := loglink.ParseStart(tx.Data)
+			if b.Previous == l.last || isStart && begun.Name == l.start.Name {
+				ends = false
+			}
+		})
 	}
-	for i, l := range s.logs {
-		if l.file == nil {
-			continue
-		}
-		order := f.name.Compare(l.file.name)
-		isCopy := f.name.Plain == l.file.name.Plain && (f.text == l.file.text || i < s.lo || i > s.hi)
-		if isCopy || order < 0 && i <= lo || order > 0 && i >= hi && !s.Period.Until.IsZero() {
-			return true
-		}
-	}
-	return false
+	s.silent = err
+	return ends && err == nil
 }
 
 // checkOtherKeys names the receipt files of the period that belong to the series of another key.
@@ -369,19 +360,18 @@ func (s *series) checkOtherKeys() {
 	}
 }
 
-// checkUnplaced reports the receipt files that are damaged before their first batch, unless their names
-// put them outside the range.
+// checkUnplaced reports the receipt files that are damaged before their first batch. That is only a
+// warning if their names put them before the range.
 func (s *series) checkUnplaced() {
 	for _, o := range s.outlines {
 		if o.err == nil || o.first != (chain.Hash{}) {
 			continue
 		}
 		retired := o.retired()
-		if len(s.logs) > 0 && !retired.IsZero() && retired.Before(s.logs[s.lo].begin().time) {
-			continue
-		}
 		about := Finding{Receipt: o.path, Until: retired, err: o.whyNoLog()}
-		if errors.As(o.err, new(*record.DamageError)) {
+		if len(s.logs) > 0 && !retired.IsZero() && retired.Before(s.logs[s.lo].begin().time) {
+			s.add(record.Valid, CodeOtherFile, about)
+		} else if errors.As(o.err, new(*record.DamageError)) {
 			s.add(record.NotValid, record.CodeDamaged, about)
 		} else {
 			s.add(record.NotProved, record.CodeUnreadable, about)

@@ -80,7 +80,7 @@ func TestASwapWithOneOfTwoIdenticalLogsBeforeThePeriodIsNoticed(t *testing.T) {
 func TestAnEarlierLogTakesNoFileFromBeyondTheWrapOfNames(t *testing.T) {
 	r := newRecorder(t, "dateext")
 	r.name = func(d, _ int) string { return day(d + 26).Format("app-02.log") } // The sixth log is app-01.log.
-	expect(t, r.recordQuiet(8, 2, 6).keepLogs(5, 6).verify(t, days(5, 6)).Verdict, record.Valid, audit.CodeLogMisnamed)
+	expect(t, r.recordQuiet(8, 2, 6).keepLogs(5, 6).verify(t, days(5, 6)).Verdict, record.Valid, audit.CodeLogUnordered)
 }
 
 func TestSwappedRunsOfDatedLogsAreNoticedFromTheirMiddle(t *testing.T) {
@@ -106,7 +106,12 @@ func TestAnIdenticalLogDoesNotHideARemovedOne(t *testing.T) {
 	r.save()
 	for d := 1; d < 6; d++ { // Retention removes the oldest files first.
 		check(os.Remove(r.logPath(d)))
-		expect(t, r.verify(t, days(6, 6)).Verdict, record.Valid)
+		expect(t, r.verify(t, always).Verdict, record.Valid)
+		if v := r.verify(t, days(6, 6)).Verdict; d < 4 {
+			expect(t, v, record.Valid)
+		} else { // Only its name says that the missing file is not that of the period.
+			expect(t, v, record.Valid, audit.CodeLogAmbiguous)
+		}
 	}
 }
 
@@ -119,13 +124,13 @@ func TestAnIdenticalLogDoesNotHideASwap(t *testing.T) {
 	}
 }
 
-func TestNamesThatWrapFarFromThePeriodAreNoFinding(t *testing.T) {
+func TestNamesThatWrapAreAWarning(t *testing.T) {
 	for _, quiet := range [][]int{nil, {8, 10}, {3, 8}} {
 		r := newRecorder(t, "dateext")
 		r.name = func(d, _ int) string { return day(d + 26).Format("app-02.log") } // The sixth log is app-01.log.
 		r.recordQuiet(11, quiet...)
 		for _, d := range []int{2, 8} {
-			expect(t, r.verify(t, days(d, d+1)).Verdict, record.Valid)
+			expect(t, r.verify(t, days(d, d+1)).Verdict, record.Valid, audit.CodeLogUnordered)
 		}
 	}
 }
@@ -138,7 +143,7 @@ func TestNamesWithoutAnOrderDoNotHideARemovedLog(t *testing.T) {
 		r.record(1)
 	}
 	check(os.Remove(r.save().logPath(4)))
-	expect(t, r.verify(t, days(4, 4)).Verdict, record.Valid, audit.CodeLogAmbiguous)
+	expect(t, r.verify(t, days(4, 4)).Verdict, record.Valid, audit.CodeLogUnordered)
 }
 
 func TestAChangeAmongIdenticalLogsCountsForItsOwnDay(t *testing.T) {
@@ -149,7 +154,7 @@ func TestAChangeAmongIdenticalLogsCountsForItsOwnDay(t *testing.T) {
 			if v := r.verify(t, days(d, d)).Verdict; d == changed {
 				expect(t, v, record.NotValid, record.CodeDiffers)
 			} else {
-				expect(t, v, record.Valid)
+				expect(t, v, record.Valid, audit.CodeOtherFile)
 			}
 		}
 	}

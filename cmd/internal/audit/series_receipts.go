@@ -14,7 +14,9 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/audit/pairing"
 	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
+	"github.com/lp2pnode/lp2pnode/internal/records/receiptfile"
 	"github.com/lp2pnode/lp2pnode/internal/records/walk"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
@@ -22,12 +24,8 @@ import (
 // headLines is how many of its first lines help to find a log that was changed.
 const headLines = 16
 
-// digest stands for the first lines of a text. It only chooses which files are compared, so it
-// need not be cryptographic.
-type digest struct{ lines, sum uint64 }
-
-func (d digest) with(seed maphash.Seed, line uint64) digest {
-	return digest{d.lines + 1, maphash.Comparable(seed, [2]uint64{d.sum, line})}
+func withLine(seed maphash.Seed, t pairing.Text, line uint64) pairing.Text {
+	return pairing.Text{Lines: t.Lines + 1, Sum: maphash.Comparable(seed, [2]uint64{t.Sum, line})}
 }
 
 func hashLine(seed maphash.Seed, l *record.Leaf) uint64 {
@@ -38,25 +36,34 @@ func hashLine(seed maphash.Seed, l *record.Leaf) uint64 {
 }
 
 // outline is what the check keeps of a receipt file. Its size does not depend on that of the file.
-// Nothing in it is verified.
+// Only vouches is verified.
 type outline struct {
 	path string
 	from chain.Address
 	err  error // why the file could not be read to its end
 
-	first, last  chain.Hash            // of its batches; zero if it has none
-	linked       map[chain.Hash]uint64 // for each batch that a link names, the lines up to its end
-	sealed       uint64                // the lines in batches
-	began, ended position              // of its first and last receipt; zero if it has none
+	first, last  chain.Hash              // of its batches; zero if it has none
+	linked       map[chain.Hash]batchEnd // the batches that a link names
+	sealed       uint64                  // the lines in batches
+	began, ended position                // of its first and last receipt; zero if it has none
 
-	text     digest
-	head     []uint64 // its first lines that are not erased
-	headEnd  uint64   // the number of the last of those
-	lastLine uint64
-	erased   bool
+	pairing.Log        // its sample has the first lines that are not erased, and the last line
+	headEnd     uint64 // the number of the last of those first lines
+	erased      bool
+	vouches     bool // it has lines with a genuine receipt, so it accounts for a file even outside the range
+
+	proven    batchEnd      // the last batch with a receipt
+	firstMark *loglink.Late // of the first batch; nil if that has no salt left
 
 	batch   record.Batch   // the last one so far
-	receipt *chain.Receipt // likewise; nil once the file is read
+	waiting []batchEnd     // those without a receipt
+	receipt *chain.Receipt // the last one so far; nil once vouches is set
+}
+
+// batchEnd is the state of a log after one of its batches.
+type batchEnd struct {
+	number, lines uint64
+	mark          loglink.Late // of the last salt
 }
 
 // receiptFiles returns the paths of the receipt files of a series by their names, the oldest first.
@@ -66,15 +73,9 @@ func receiptFiles(member string) (running string, paths []string, _ error) {
 		return "", nil, fmt.Errorf("%s is a directory: pass the receipt file of the running log, such as %s", member, filepath.Join(member, "app.jsonl"))
 	}
 	running = strings.TrimSuffix(loglink.FileName(strings.TrimSuffix(member, loglink.Suffix)), loglink.Suffix)
-	dir, name := filepath.Split(running)
-	entries, err := os.ReadDir(filepath.Dir(running))
+	paths, err := receiptfile.Dated(running)
 	if err != nil {
 		return "", nil, err
-	}
-	for _, e := range entries {
-		if undated, _, ok := loglink.ParseDatedName(e.Name()); ok && undated == name {
-			paths = append(paths, dir+e.Name())
-		}
 	}
 	if _, err = os.Stat(running); err == nil {
 		paths = append(paths, running)
@@ -124,7 +125,7 @@ func readLog(ctx context.Context, path string, read func(*record.BatchReader) er
 
 // readStart reads a receipt file up to its first batch.
 func readStart(ctx context.Context, path string) *outline {
-	o := &outline{path: path, linked: map[chain.Hash]uint64{}}
+	o := &outline{path: path, linked: map[chain.Hash]batchEnd{}}
 	o.err = readLog(ctx, path, func(r *record.BatchReader) error {
 		o.from = r.From()
 		first, err := r.FirstBatch()
@@ -139,32 +140,42 @@ func readStart(ctx context.Context, path string) *outline {
 // readAll reads the whole receipt file. isLinked tells the batches that a link names.
 func (o *outline) readAll(ctx context.Context, seed maphash.Seed, isLinked func(chain.Hash) bool) {
 	o.err = readLog(ctx, o.path, func(r *record.BatchReader) error {
-		var before digest     // the text without its last line
-		var torn *record.Leaf // that line, if it has no end
+		var before pairing.Text // the text without its last line
+		var torn *record.Leaf   // that line, if it has no end
+		var line uint64         // its hash
+		var salt [16]byte       // the last one that is not erased
 		for {
 			l, err := r.Next()
-			o.noteBatches(r, isLinked)
+			o.noteBatches(r, salt, isLinked)
 			if err != nil {
+				if line != 0 {
+					o.Sample = append(o.Sample, line)
+				}
 				return err
 			}
 			if torn == nil || !l.Extends(torn) { // otherwise it takes the place of that line
-				before = o.text
+				before = o.Text
 			}
-			if torn = nil; l.Unended {
+			torn, line = nil, 0
+			if l.Unended {
 				torn = &record.Leaf{Line: bytes.Clone(l.Line)}
 			}
-			o.lastLine = hashLine(seed, l)
-			o.text, o.erased = before.with(seed, o.lastLine), o.erased || l.IsErased()
-			if len(o.head) < headLines && !l.IsErased() {
-				o.head, o.headEnd = append(o.head, o.lastLine), o.text.lines
+			if !l.IsErased() {
+				line, salt = hashLine(seed, l), l.Salt
+			}
+			o.Text, o.erased = withLine(seed, before, line), o.erased || l.IsErased()
+			if len(o.Sample) < headLines {
+				o.headEnd = o.Text.Lines
+			}
+			if len(o.Sample) < headLines && !l.IsErased() {
+				o.Sample = append(o.Sample, line)
 			}
 		}
 	})
-	o.receipt = nil
 }
 
 // noteBatches takes note of what a reader has passed since the leaf before, which is at most one batch.
-func (o *outline) noteBatches(r *record.BatchReader, isLinked func(chain.Hash) bool) {
+func (o *outline) noteBatches(r *record.BatchReader, salt [16]byte, isLinked func(chain.Hash) bool) {
 	newest := o.batch
 	if receipt := r.Receipt(); receipt != o.receipt {
 		o.receipt, o.ended = receipt, positionOf(receipt)
@@ -176,13 +187,33 @@ func (o *outline) noteBatches(r *record.BatchReader, isLinked func(chain.Hash) b
 	if waiting := r.Waiting(); len(waiting) > 0 {
 		newest = waiting[len(waiting)-1]
 	}
-	if newest == o.batch {
-		return
+	if newest != o.batch {
+		o.batch, o.last, o.sealed = newest, loglink.HashOf(newest.String()), newest.After+newest.Lines
+		end := batchEnd{o.proven.number + uint64(len(o.waiting)) + 1, o.sealed, loglink.LateIn(salt)}
+		o.waiting = append(o.waiting, end)
+		if end.number == 1 && len(o.Sample) > 0 {
+			o.firstMark = new(end.mark)
+		}
+		if isLinked(o.last) {
+			o.linked[o.last] = end
+		}
 	}
-	o.batch, o.last, o.sealed = newest, loglink.HashOf(newest.String()), newest.After+newest.Lines
-	if isLinked(o.last) {
-		o.linked[o.last] = o.sealed
+	for len(o.waiting) > len(r.Waiting()) {
+		o.proven, o.waiting = o.waiting[0], o.waiting[1:]
 	}
+}
+
+// vouch verifies the last receipt of a file, which signs all batches before it. Only a running log may
+// have further lines.
+func (s *series) vouch(ctx context.Context, o *outline) {
+	isProved := o.path == s.running || o.Text.Lines <= o.proven.lines
+	if o.receipt != nil && o.err == nil && isProved && len(o.Sample) > 0 {
+		trust := s.VerifyOptions
+		trust.IfNeeded, trust.Policy, trust.Checkpoints = true, nil, ""
+		v, err := verifyReceipt(ctx, o.path, o.receipt.Canonical(), trust)
+		o.vouches = err == nil && (v.Result == record.Valid || v.Code == record.CodeUntrustedRecovery && v.Signed)
+	}
+	o.receipt = nil
 }
 
 // has reports whether the file has a batch that a link names.

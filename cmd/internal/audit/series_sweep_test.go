@@ -118,6 +118,7 @@ func (r *recorder) saveAmongOthers() {
 	r.save()
 	for _, name := range []string{"error.log", "app-error.log.1", "worker-2.log", "1.log", "other/app.log"} {
 		writeText(filepath.Join(r.dir, "logs", name), []string{r.logs[0].lines[0], "another program"})
+		r.unrelated = append(r.unrelated, filepath.Join(r.dir, "logs", name))
 	}
 }
 

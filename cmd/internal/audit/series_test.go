@@ -38,7 +38,7 @@ func TestSeriesSaysFromWhenToWhenItIsUnbroken(t *testing.T) {
 	r := newRecorder(t, "logrotate").record(5).save()
 	v := r.verify(t, always)
 	expect(t, v.Verdict, record.Valid)
-	says(t, v.Summary, `"app-log"`, string(address(writer)), "unbroken from 1 Mar 2026 00:01:00 UTC to 5 Mar 2026 18:00:00 UTC, with 20 lines in logs 1 to 5")
+	says(t, v.Summary, `"app-log"`, string(address(writer)), "unbroken from 1 Mar 2026 00:00:00 UTC to 5 Mar 2026 18:00:00 UTC, with 20 lines in logs 1 to 5")
 	for i, l := range v.Logs {
 		if l.Number != uint64(i+1) || l.File != r.logPath(i+1) || l.Receipt != r.receiptPath(i+1) || l.Lines != 4 {
 			t.Errorf("log %d: got %+v", i+1, l)
@@ -75,8 +75,8 @@ func TestSeriesNamesEachFaultyDay(t *testing.T) {
 	} {
 		says(t, v.Findings[i].Text, parts...)
 	}
-	expect(t, r.verify(t, days(4, 4)).Verdict, record.NotValid, audit.CodeLogMissing) // log 3 ran for a minute of that day
-	expect(t, r.verify(t, audit.Period{Since: day(4).Add(time.Hour), Until: days(4, 4).Until}).Verdict, record.Valid)
+	expect(t, r.verify(t, days(4, 4)).Verdict, record.NotValid, audit.CodeLogMissing, audit.CodeLogMisnamed, audit.CodeOtherFile) // log 3 ran for a minute of that day
+	expect(t, r.verify(t, audit.Period{Since: day(4).Add(time.Hour), Until: days(4, 4).Until}).Verdict, record.Valid, audit.CodeLogMisnamed, audit.CodeOtherFile)
 }
 
 func TestADeletionAtAnEndShowsOnlyAgainstAPeriod(t *testing.T) {
@@ -146,7 +146,7 @@ func TestLinksNeedTheirReceipts(t *testing.T) {
 	expect(t, r.verify(t, always).Verdict, record.NotProved, audit.CodeEndUnproved)
 	r.save().remove(3)
 	expect(t, r.verify(t, always).Verdict, record.NotProved, audit.CodeNoSuccessor)
-	expect(t, r.verify(t, days(1, 2)).Verdict, record.Valid)
+	expect(t, r.verify(t, days(1, 2)).Verdict, record.Valid, audit.CodeLateLinesUnchecked)
 	check(os.Remove(r.save().linksPath()))
 	expect(t, r.verify(t, always).Verdict, record.NotProved, audit.CodeStartUnproved)
 
@@ -207,7 +207,7 @@ func TestANewKeyBeginsANewSeries(t *testing.T) {
 	v := r.verifyWith(t, o)
 	expect(t, v.Verdict, record.Valid, audit.CodeOtherSender)
 	says(t, v.Summary, string(address(stranger)), r.receiptPath(1))
-	o.Period.Since = day(2)
+	o.Period.Since = day(2).Add(time.Minute)
 	expect(t, r.verifyWith(t, o).Verdict, record.Valid)
 	expect(t, r.verify(t, audit.Period{Until: day(1).Add(time.Hour)}).Verdict, record.Valid)
 }
@@ -225,7 +225,6 @@ func TestSeriesFindsLogsInOrdinaryForms(t *testing.T) {
 	write(r.logPath(1), utf16LE(text(1)))
 	write(r.logPath(2), []byte("\uFEFF"+text(2)))
 	writeText(r.logPath(3)+".gz", r.logs[2].lines) // gzip has not removed the original yet
-	writeText(filepath.Join(r.dir, "logs", "web-2026-02-27.log"), []string{"before the first start"})
 	write(filepath.Join(r.dir, "logs", "web-2026-03-05.log"), nil)
 	_ = os.Symlink(r.logPath(4), filepath.Join(r.dir, "logs", "web.log")) // Windows may refuse it
 	expect(t, r.verify(t, always).Verdict, record.Valid)
@@ -235,7 +234,7 @@ func TestSeriesFindsLogsInOrdinaryForms(t *testing.T) {
 
 	writeText(filepath.Join(r.dir, "logs", "web-2026-03-05.log"), []string{"not recorded yet"})
 	expect(t, r.verify(t, always).Verdict, record.NotProved, audit.CodeLogUnrecorded)
-	expect(t, r.verify(t, days(1, 3)).Verdict, record.Valid)
+	expect(t, r.verify(t, days(1, 3)).Verdict, record.Valid, audit.CodeOtherFile)
 	check(os.Remove(r.save().logPath(2)))
 	write(r.logPath(2)+".zip", []byte("PK\x03\x04 and so on"))
 	expect(t, r.verify(t, always).Verdict, record.NotProved, record.CodeUnreadable)

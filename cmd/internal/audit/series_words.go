@@ -11,7 +11,7 @@ import (
 
 func (s *series) addWords(v *SeriesVerdict) {
 	for i, f := range v.Findings {
-		v.Findings[i].Text = describeInSeries(f)
+		v.Findings[i].Text = s.describe(f)
 	}
 	subject := "the series"
 	if v.Name != "" {
@@ -44,7 +44,7 @@ func (f Finding) log() string {
 	return "the log of " + f.Receipt
 }
 
-func describeInSeries(f Finding) string {
+func (s *series) describe(f Finding) string {
 	switch {
 	case f.Code == record.CodeNotCompared:
 		return "no log was compared with its receipt file"
@@ -52,8 +52,10 @@ func describeInSeries(f Finding) string {
 		return "nothing that you trust confirms the receipts in " + f.Receipt
 	case f.IsAfterEnd():
 		return fmt.Sprintf("%s had ended on %s, but %s", f.log(), date(f.ended), f.said)
+	case f.standsIn && f.Receipt == "":
+		return fmt.Sprintf("%s is in the place of %s, recorded%s, whose receipt file is missing", f.File, f.log(), f.when())
 	case f.standsIn && f.err == nil:
-		return describeStandIn(f)
+		return fmt.Sprintf("%s is in the place of %s, recorded%s, but %s does not prove its content", f.File, f.log(), f.when(), f.Receipt)
 	case f.IsPassedOn() && f.Lines != nil:
 		return fmt.Sprintf("%s, %s: %s", f.Receipt, f.Lines.named("line"), f.said)
 	case f.IsPassedOn() && !f.Until.IsZero():
@@ -65,7 +67,20 @@ func describeInSeries(f Finding) string {
 	case CodeLogMissing:
 		return describeMissing(f)
 	case CodeLogCut:
-		return fmt.Sprintf("%s, recorded%s, went on after the last batch in %s", f.log(), f.when(), f.Receipt)
+		if f.Other != "" {
+			return fmt.Sprintf("late lines of %s are missing, which %s proves to have been recorded", f.log(), f.Other)
+		}
+		return fmt.Sprintf("%s, recorded%s, went on after the last batch in %s", f.log(), f.when(), cmp.Or(f.Receipt, "its links"))
+	case CodeLateLinesUnchecked:
+		return fmt.Sprintf("a removal of late lines would not show without the intact receipts of %s", f.log())
+	case CodeBegunInPeriod:
+		return fmt.Sprintf("the series began only on %s, so nothing covers the period from %s until then", date(f.Until), date(f.Since))
+	case CodeOtherFile:
+		return fmt.Sprintf("%s does not have the content of any recorded log", f.File)
+	case CodeLogUnordered:
+		return fmt.Sprintf("names such as %s and %s have no certain order, so swapped files would not show", f.Other, f.File)
+	case record.CodeExcluded:
+		return "the files that match these patterns were left out: " + strings.Join(s.ExcludeFiles, ", ")
 	case CodeStartUnproved:
 		return fmt.Sprintf("the link to %s, recorded%s, is not proved, because its start has no receipt", f.log(), f.when())
 	case CodeEndUnproved:
@@ -84,7 +99,7 @@ func describeInSeries(f Finding) string {
 		}
 		return fmt.Sprintf("%s of %s %s recorded after that log had ended,%s", f.Lines.named("line"), cmp.Or(f.File, f.log()), f.Lines.verb("was", "were"), f.when())
 	case CodeLogMisnamed:
-		return fmt.Sprintf("%s has %s, recorded%s, which is newer than that of %s although their names say the opposite", f.File, f.log(), f.when(), f.Other)
+		return fmt.Sprintf("%s has %s, recorded%s, but compared with %s, its name says otherwise", f.File, f.log(), f.when(), f.Other)
 	case CodeLogAmbiguous:
 		doubt := fmt.Sprintf("%s could be either %s or the identical log recorded in %s", f.File, f.log(), f.Other)
 		return doubt + ", and one of these two logs has no file"
@@ -101,17 +116,6 @@ func describeInSeries(f Finding) string {
 		return fmt.Sprintf("%s of %s is damaged", f.Lines.named("line"), f.Receipt)
 	}
 	return fmt.Sprintf("no line of %s has a receipt yet", f.Receipt)
-}
-
-func describeStandIn(f Finding) string {
-	if f.Receipt == "" {
-		return fmt.Sprintf("%s is named like an earlier log of the series, but no receipt file has its lines", f.File)
-	}
-	state := "is missing or changed"
-	if f.Result != record.NotValid {
-		state = "may have been emptied or changed"
-	}
-	return fmt.Sprintf("%s, recorded%s, %s: %s is in its place, but does not have the lines of %s", f.log(), f.when(), state, f.File, f.Receipt)
 }
 
 func describeMissing(f Finding) string {
@@ -134,6 +138,7 @@ func (s *series) basis(v *SeriesVerdict) (sentences []string) {
 	case s.Genesis != nil:
 		say("This depends on the genesis file of chain %s.", s.Genesis.Params.ChainID)
 	}
+	sentences = append(sentences, s.Period.describe(s.revoked)...)
 	say("The dates say when the lines were recorded, which may be later than they were written.")
 	switch {
 	case len(v.Logs) == 0, slices.ContainsFunc(v.Findings, Finding.StandsIn):
@@ -150,7 +155,7 @@ func (s *series) basis(v *SeriesVerdict) (sentences []string) {
 		say("The files cannot show whether the newest lines or logs were removed. Only a node, or a period with an end, rules that out.")
 	}
 	if v.has(CodePeriodOpen) {
-		say("Any later batch of the series closes a period.")
+		say("Any later batch of the series closes a period. If the key is revoked, a node can close it.")
 	}
 	if v.has(CodeLogContinued) {
 		say("A program may write to a rotated file, but nobody can tell that from lines that somebody has appended.")

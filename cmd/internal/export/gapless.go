@@ -49,7 +49,7 @@ func (g Gapless) Each(ctx context.Context, take func(client.HistoryEntry) error)
 	}
 	r := Range{Key: g.Key, LastNonce: last.Transaction.Nonce, Closed: g.isLater(last)}
 	want := r.LastNonce
-	for e, err := range g.sentBefore(ctx, behind(last.Location)) {
+	for e, err := range SentBefore(ctx, g.Node, g.Key, behind(last.Location)) {
 		if err != nil {
 			return r, err
 		}
@@ -100,7 +100,7 @@ func (g Gapless) last(ctx context.Context) (last client.HistoryEntry, err error)
 	if err != nil {
 		return last, err
 	}
-	for e, err := range g.sentBefore(ctx, start) {
+	for e, err := range SentBefore(ctx, g.Node, g.Key, start) {
 		switch {
 		case err != nil:
 			return last, err
@@ -140,20 +140,20 @@ func (g Gapless) searchStart(ctx context.Context) (string, error) {
 // behind returns the position that follows a location in its block.
 func behind(at client.Location) string { return fmt.Sprintf("%d:%d", at.Height, at.Index+1) }
 
-// sentBefore iterates over what the key sent before a position, the latest first. An error ends it.
-func (g Gapless) sentBefore(ctx context.Context, position string) iter.Seq2[client.HistoryEntry, error] {
+// SentBefore iterates over what the key sent before a position, the latest first. An error ends it.
+func SentBefore(ctx context.Context, node *client.Client, key chain.Address, position string) iter.Seq2[client.HistoryEntry, error] {
 	return func(yield func(client.HistoryEntry, error) bool) {
 		for before := position; ; {
-			page, err := g.Node.History(ctx, g.Key, before, pageSize)
+			page, err := node.History(ctx, key, before, pageSize)
 			if err == nil && page.Next != "" && page.Next == before {
-				err = fmt.Errorf("the node at %s gives the page before %.40q as its own next page", g.Node.Redacted(), before)
+				err = fmt.Errorf("the node at %s gives the page before %.40q as its own next page", node.Redacted(), before)
 			}
 			if err != nil {
 				yield(client.HistoryEntry{}, err)
 				return
 			}
 			for _, e := range page.Entries {
-				if !e.Transaction.IsZero() && e.Transaction.From == g.Key && !yield(e, nil) {
+				if !e.Transaction.IsZero() && e.Transaction.From == key && !yield(e, nil) {
 					return
 				}
 			}

@@ -3,6 +3,7 @@ package loglink
 import (
 	"bufio"
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -40,17 +41,18 @@ func (e *DamageError) Unwrap() error { return e.Err }
 // The same record may occur more than once.
 func Read(file io.Reader) iter.Seq2[Link, error] {
 	return func(yield func(Link, error) bool) {
-		var number uint64
+		var number, read uint64 // the first and the last line of the present value
 		var unended bool
 		lines := bufio.NewScanner(input.NewReader(file))
 		lines.Buffer(nil, maxLineBytes)
 		lines.Split(func(data []byte, atEOF bool) (int, []byte, error) {
-			n, line, err := bufio.ScanLines(data, atEOF)
+			n, value, err := scanValue(data, atEOF)
 			unended = n > 0 && data[n-1] != '\n'
-			return n, line, err
+			return n, value, err
 		})
 		for lines.Scan() {
-			number++
+			number = read + 1
+			read = number + uint64(bytes.Count(lines.Bytes(), []byte("\n")))
 			line := bytes.TrimSpace(lines.Bytes())
 			if len(line) == 0 {
 				continue
@@ -58,18 +60,39 @@ func Read(file io.Reader) iter.Seq2[Link, error] {
 			link, err := parseLink(line)
 			link.Line = number
 			if err != nil {
-				err = &DamageError{Line: number, Cut: unended, Err: err}
+				err = &DamageError{Line: number, Cut: unended && number == read, Err: err}
 			}
 			if !yield(link, err) {
 				return
 			}
 		}
 		if err := lines.Err(); errors.Is(err, bufio.ErrTooLong) || errors.Is(err, input.ErrEncoding) {
-			yield(Link{}, &DamageError{Line: number + 1, Err: err})
+			yield(Link{}, &DamageError{Line: read + 1, Err: err})
 		} else if err != nil {
 			yield(Link{}, err)
 		}
 	}
+}
+
+// scanValue is bufio.ScanLines, but keeps the lines of an indented object together. It does so only
+// if the first of them is a brace alone, so that a line which a crash has cut swallows no other.
+func scanValue(data []byte, atEOF bool) (int, []byte, error) {
+	n, line, err := bufio.ScanLines(data, atEOF)
+	if string(bytes.TrimSpace(line)) != "{" {
+		return n, line, err
+	}
+	dec := json.NewDecoder(bytes.NewReader(data))
+	if err := dec.Decode(new(json.RawMessage)); errors.Is(err, io.ErrUnexpectedEOF) && !atEOF {
+		return 0, nil, nil
+	} else if err != nil {
+		return n, line, nil
+	}
+	brace := int(dec.InputOffset()) - 1
+	n, line, err = bufio.ScanLines(data[brace:], atEOF)
+	if n == 0 {
+		return 0, nil, err
+	}
+	return brace + n, data[:brace+len(line)], err
 }
 
 func parseLink(line []byte) (Link, error) {
@@ -77,7 +100,7 @@ func parseLink(line []byte) (Link, error) {
 	if err != nil {
 		return Link{}, fmt.Errorf("it is not a receipt: %w", err)
 	}
-	receipt, err := chain.DecodeReceipt(raw)
+	receipt, err := chain.DecodeReceiptOfAnyVersion(raw)
 	if err != nil {
 		return Link{}, fmt.Errorf("the receipt was changed or forged: %w", err)
 	}

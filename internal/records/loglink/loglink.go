@@ -1,6 +1,5 @@
 // Package loglink encodes the records that link the logs of a series, and reads the file that holds
 // their receipts (protocol §9.10). A series is what one recorder has made of a log across its rotations.
-// The package also says which order the names of rotated files imply.
 package loglink
 
 import (
@@ -36,6 +35,15 @@ const (
 	// Lost means that the recorder had to begin again: recorded lines were changed or removed, the
 	// receipt file was damaged, or a file between the two logs could not be recorded.
 	Lost StartReason = "lost"
+)
+
+// Numbering says how a rotation counts the files that have a number and no date.
+type Numbering string
+
+// The numberings. Without one, a number after a dot descends and any other number ascends.
+const (
+	Descending Numbering = "descending" // the newest file has the lowest number, as with logrotate
+	Ascending  Numbering = "ascending"  // the newest file has the highest number, as with Log4j
 )
 
 // LostMark begins each salt in a log that has begun as Lost.

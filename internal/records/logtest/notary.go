@@ -13,6 +13,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/merkle"
+	"github.com/lp2pnode/lp2pnode/chain/record"
 )
 
 func must[T any](v T, err error) T {
@@ -43,6 +44,9 @@ func (n *Notary) Address() chain.Address { return chain.AddressOf(ed25519.NewKey
 
 // Rules implements archive.Sender.
 func (n *Notary) Rules(context.Context) (*chain.Rules, error) { return n.Genesis, nil }
+
+// CheckLog lets each log go on. Without it, a recorder would warn that it cannot ask a node.
+func (*Notary) CheckLog(context.Context, string, []record.Batch) error { return nil }
 
 // RecordOnce implements archive.Sender.
 func (n *Notary) RecordOnce(_ context.Context, data string) (*chain.Receipt, error) {

@@ -2,6 +2,7 @@ package batchfile
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -36,6 +37,7 @@ type File struct {
 	first   record.Batch        // of a log, if this process has sealed it; guarded by mu
 	longer  uint64              // the line that was recorded again, until a warning has named it; guarded by mu
 	marked  bool                // the log has begun as lost, which its salts say; guarded by mu
+	late    loglink.Late        // what its further salts say about earlier logs; guarded by mu
 }
 
 // NewFile wraps a locked file, which Load has to read before anything is added.
@@ -51,8 +53,8 @@ func Begin(l *safefile.Locked, format record.Format, from chain.Address) *File {
 }
 
 // Create makes a receipt file, which gets its name only with all that fill has added.
-func Create(path string, format record.Format, from chain.Address, fill func(*File) error) (*File, error) {
-	l, err := safefile.LockPartial(path, 0o666)
+func Create(path string, access safefile.Access, format record.Format, from chain.Address, fill func(*File) error) (*File, error) {
+	l, err := access.LockPartial(path)
 	if err != nil {
 		return nil, err
 	}
@@ -106,6 +108,9 @@ func (f *File) Load(ctx context.Context, format record.Format, from chain.Addres
 		if l, err = r.NextLine(); err == nil {
 			if !salted && !l.IsErased() {
 				salted, f.marked = true, format == record.Log && loglink.HasLostMark(l.Salt)
+			}
+			if format == record.Log && !l.IsErased() {
+				f.late = loglink.LateIn(l.Salt)
 			}
 			if f.Items, f.Last = f.Items+1, l; visit != nil {
 				err = visit(l)
@@ -184,7 +189,7 @@ func (f *File) Write(p []byte) (int, error) {
 // Sync waits until the disk has the file.
 func (f *File) Sync() error { return safefile.SyncLog(f.File) }
 
-// salt gives a leaf a new salt, which has the mark of a restart exactly if the log has it (protocol §9.10).
+// salt gives a leaf a new salt, which has a mark exactly if the log has it (protocol §9.10).
 func (f *File) salt(l *record.Leaf) error {
 	for {
 		if _, err := io.ReadFull(f.salts, l.Salt[:]); err != nil {
@@ -192,8 +197,10 @@ func (f *File) salt(l *record.Leaf) error {
 		}
 		if f.marked {
 			copy(l.Salt[:], loglink.LostMark)
+			return nil
 		}
-		if f.marked == loglink.HasLostMark(l.Salt) {
+		f.late.Mark(&l.Salt)
+		if !loglink.HasLostMark(l.Salt) && loglink.LateIn(l.Salt) == f.late {
 			return nil
 		}
 	}
@@ -204,6 +211,13 @@ func (f *File) MarkRestarted() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.marked = true
+}
+
+// MarkLate makes all further salts cover the late lines of earlier logs, unless they mark a restart.
+func (f *File) MarkLate(late loglink.Late) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.late = cmp.Or(late, f.late)
 }
 
 // IsRestarted reports whether the salts have the mark of a restart.

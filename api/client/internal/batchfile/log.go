@@ -19,12 +19,14 @@ var ErrUnended = errors.New("its last line, which has no line end yet")
 
 // RecordStream appends the lines of a stream to a receipt file, as archive.RecordLines describes.
 func RecordStream(ctx context.Context, s Chain, lines io.Reader, receiptFile string, o Options) (*Result, error) {
+	var access safefile.Access
 	if f, ok := lines.(*os.File); ok {
+		access = safefile.ReadersOf(f.Name(), receiptFile)
 		if err := CheckNotInput(f, receiptFile); err != nil {
 			return nil, err
 		}
 	}
-	b, err := OpenLog(ctx, s, receiptFile, o, nil)
+	b, err := OpenLog(ctx, s, receiptFile, access, o, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -70,7 +72,7 @@ func RecordSource(ctx context.Context, s Chain, log *Source, receiptFile string,
 		return nil, err
 	}
 	m := &Matcher{Lines: record.NewLineReader(log.From(0)), LogFile: logFile, ReceiptFile: receiptFile}
-	b, err := OpenLog(ctx, s, receiptFile, o, m.Visit)
+	b, err := OpenLog(ctx, s, receiptFile, safefile.ReadersOf(logFile, receiptFile), o, m.Visit)
 	if err != nil {
 		return nil, err
 	}
@@ -80,16 +82,16 @@ func RecordSource(ctx context.Context, s Chain, log *Source, receiptFile string,
 	return b.Take(ctx, func() error { return m.CopyRest(b.File, finished) })
 }
 
-// OpenLog continues or creates a receipt file. It calls visit, unless that is nil, for each line
-// that the file has already.
-func OpenLog(ctx context.Context, s Chain, path string, o Options, visit func(*record.Leaf) error) (*Batcher, error) {
+// OpenLog continues a receipt file, or creates one with access. It calls visit, unless that is nil, for
+// each line that the file has already.
+func OpenLog(ctx context.Context, s Chain, path string, access safefile.Access, o Options, visit func(*record.Leaf) error) (*Batcher, error) {
 	rules, err := askForRules(ctx, s)
 	if err != nil && (ctx.Err() != nil || !client.MayPass(err)) {
 		return nil, err
 	}
 	f, err := Open(ctx, path, record.Log, s.Address(), visit)
 	if errors.Is(err, fs.ErrNotExist) {
-		f, err = Create(path, record.Log, s.Address(), func(*File) error { return nil })
+		f, err = Create(path, access, record.Log, s.Address(), func(*File) error { return nil })
 	}
 	if err != nil {
 		return nil, err
@@ -99,6 +101,9 @@ func OpenLog(ctx context.Context, s Chain, path string, o Options, visit func(*r
 	b.RenewSeries = func(context.Context) error { return nil }
 	if f.Receipt != nil {
 		b.Prepare = func(ctx context.Context) error { return f.RenewLog(ctx, s) }
+	}
+	if f.Items > 0 && s.Continue == nil && (s.Node == nil || s.Renew == nil) {
+		o.Warn(fmt.Errorf("cannot ask a node whether %s is an old copy, which would fork its log, or has lost its receipt in a recovery: let the sender embed *client.Sender", path))
 	}
 	if rules == nil {
 		return b, nil

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/records/packed"
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
 // maxReplay is how many bytes of a named pipe may equal recorded lines before one differs.
@@ -47,7 +48,7 @@ func recordPipe(ctx context.Context, s Chain, logFile, receiptFile string, o Opt
 		return b.File.flushing(text).Read(p)
 	}))
 	stop := context.AfterFunc(ctx, func() { _ = pipe.Close() }) // which ends the read of a silent pipe
-	b, err = OpenLog(ctx, s, receiptFile, o, m.visit)
+	b, err = OpenLog(ctx, s, receiptFile, safefile.Access{}, o, m.visit)
 	if stop(); err != nil {
 		return nil, CauseOr(ctx, err)
 	}

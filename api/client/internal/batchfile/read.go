@@ -12,6 +12,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
+	"github.com/lp2pnode/lp2pnode/internal/records/receiptfile"
 	"github.com/lp2pnode/lp2pnode/internal/records/walk"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
@@ -117,11 +118,8 @@ func (f *File) FirstBatch(ctx context.Context) (none chain.Hash, _ error) {
 	first, unread := f.first, f.Last != nil
 	f.mu.Unlock()
 	if first.Lines == 0 && unread {
-		r, err := record.NewBatchReader(f.Reader(ctx))
-		if err == nil {
-			first, err = r.FirstBatch()
-		}
-		if err != nil && !errors.Is(err, io.EOF) {
+		var err error
+		if first, err = receiptfile.FirstBatch(f.Reader(ctx)); err != nil {
 			return none, err
 		}
 	}

@@ -38,7 +38,7 @@ func IsGivenUp(ctx context.Context, s Chain, held *chain.Receipt) (bool, error) 
 	if errors.Is(err, client.ErrNoLookup) {
 		return false, nil
 	}
-	return err == nil && page.Behind == "", err
+	return err == nil && page.Lag() == "", err
 }
 
 // restoreEarlier records the batches again whose receipts the chain has given up. Call it before the

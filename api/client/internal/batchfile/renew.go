@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"slices"
 	"sync"
 
@@ -68,7 +69,7 @@ func (f *File) recordLost(ctx context.Context, s Chain, last string) error {
 // each other, so the search goes on until it has found as many in a row as may be without a receipt.
 // It also goes on through batches that an interrupted call has recorded backwards.
 func (f *File) lostBatches(ctx context.Context, s Chain, last string) (lost []record.Batch, _ error) {
-	batches, err := f.batchesUpTo(ctx, last)
+	batches, err := BatchesUpTo(f.Reader(ctx), f.Path, last)
 	if err != nil || s.Node == nil {
 		return batches, err
 	}
@@ -91,15 +92,15 @@ func (f *File) lostBatches(ctx context.Context, s Chain, last string) (lost []re
 	return lost, nil
 }
 
-// batchesUpTo returns the batches of a log up to one. The file was checked when it was opened.
-func (f *File) batchesUpTo(ctx context.Context, last string) (batches []record.Batch, _ error) {
-	for lines := json.NewDecoder(input.NewReader(f.Reader(ctx))); ; {
+// BatchesUpTo returns the batches of a log up to one. The receipt file at path must have been checked.
+func BatchesUpTo(file io.Reader, path, last string) (batches []record.Batch, _ error) {
+	for lines := json.NewDecoder(input.NewReader(file)); ; {
 		var line struct {
 			After, Lines   uint64
 			Previous, Root chain.Hash
 		}
 		if err := lines.Decode(&line); err != nil {
-			return nil, fmt.Errorf("cannot read the batches of %s: %w", f.Path, err)
+			return nil, fmt.Errorf("cannot read the batches of %s: %w", path, err)
 		}
 		if line.Lines == 0 {
 			continue

@@ -9,12 +9,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"runtime"
-	"slices"
-	"strings"
 	"syscall"
 
+	"github.com/lp2pnode/lp2pnode/internal/records/logname"
 	"github.com/lp2pnode/lp2pnode/internal/records/packed"
 	"github.com/lp2pnode/lp2pnode/internal/records/walk"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
@@ -46,14 +44,14 @@ func OpenSource(path string) (*Source, error) {
 		_ = f.Close() // it was only read
 		return nil, err
 	}
-	s.Format = packed.Format(s.Mark)
+	s.Format = packed.FormatOf(path, s.Mark)
 	return s, nil
 }
 
 // unpacks returns the compression of a log with these first bytes, or "", and refuses one that cannot
 // be read. A log whose recorded first line has these bytes stays as it is.
 func unpacks(logFile string, mark []byte, receiptFile string) (format string, _ error) {
-	if format = packed.Format(mark); format == "" || packed.Format(FirstLine(receiptFile)) == format {
+	if format = packed.FormatOf(logFile, mark); format == "" || packed.FormatOf(logFile, FirstLine(receiptFile)) == format {
 		return "", nil
 	} else if !packed.Readable(format) {
 		return "", fmt.Errorf("%s is compressed with %s, %w", logFile, format, ErrCompressed)
@@ -159,27 +157,13 @@ func IsReadOnly(err error) bool { return errors.Is(err, syscall.EROFS) }
 
 // IsRotated reports whether a path has the name of a rotated log, and the present log lies beside it.
 func IsRotated(path string) bool {
-	dir, name := filepath.Split(UncompressedName(path))
+	dir, name := filepath.Split(path)
 	for at := 1; at < len(name); at++ {
-		if RotationSuffix.MatchString(name[at:]) {
+		if logname.HasUsualSuffix(name, name[:at]) {
 			if info, err := os.Stat(dir + name[:at]); err == nil && safefile.IsFile(info.Mode()) {
 				return true
 			}
 		}
 	}
 	return false
-}
-
-// RotationSuffix is what a rotation adds to the name of a log: a number, or a date.
-var RotationSuffix = regexp.MustCompile(`^(?:\.\d{1,4}|[.-]\d{4}[\d_T.-]*\d)$`)
-
-// compressionSuffixes also has formats that cannot be read, so that such a file is named in a warning.
-var compressionSuffixes = []string{".gz", ".xz", ".zst", ".zstd", ".bz2", ".zip", ".lz4", ".7z", ".Z", ".lz", ".lzo"}
-
-// UncompressedName returns a name or a path without the suffix of a compression.
-func UncompressedName(name string) string {
-	if ext := filepath.Ext(name); slices.Contains(compressionSuffixes, ext) {
-		return strings.TrimSuffix(name, ext)
-	}
-	return name
 }

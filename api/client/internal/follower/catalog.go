@@ -13,6 +13,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client/internal/batchfile"
 	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
+	"github.com/lp2pnode/lp2pnode/internal/records/logname"
 )
 
 const (
@@ -245,7 +246,7 @@ func (c *catalog) nameGone(e *entry) {
 func (c *catalog) similarFiles() (paths []string) {
 	usual := naming{Paths: c.names.Paths}
 	for _, f := range c.files.others {
-		if f.Size() == 0 || !c.names.resembles(f.path) || isTemporary(f.path) || os.SameFile(f.FileInfo, c.own) || c.isTracked(f) {
+		if f.Size() == 0 || !c.names.resembles(f.path) || logname.IsTemporary(f.path) || os.SameFile(f.FileInfo, c.own) || c.isTracked(f) {
 			continue
 		}
 		if usual.fits(f.path) || !batchfile.IsRotated(f.path) { // or else it belongs to another log
@@ -260,7 +261,7 @@ func (c *catalog) similarFiles() (paths []string) {
 func (c *catalog) forgetReusedNames() {
 	since := cmp.Or(c.Own.Modified, c.Since)
 	c.Similar = slices.DeleteFunc(c.Similar, func(path string) bool {
-		return parseLogName(path, "").Usual != "" && modTime(path).After(time.Unix(0, since))
+		return logname.Parse(path).Usual != "" && modTime(path).After(time.Unix(0, since))
 	})
 }
 

@@ -3,25 +3,18 @@ package follower
 import (
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strings"
-)
 
-// datedDirectory matches the end of a directory's path that is a date, such as 2026-03 or 2026/03/01.
-var datedDirectory = regexp.MustCompile(`[/\\]20\d\d(?:[-_./\\]?\d\d){0,3}$`)
+	"github.com/lp2pnode/lp2pnode/internal/records/logname"
+)
 
 // undated returns the directory in which a rotation makes dated ones, and whether dir is one of those.
 // The directory of the log is never one, because those beside it belong to other logs.
 func (n naming) undated(dir string) (parent string, isDated bool) {
-	if !strings.ContainsAny(dir[max(0, len(dir)-1):], "0123456789") { // each scan asks for each file
+	if len(n.Paths) > 0 && dir == filepath.Dir(n.Paths[0]) {
 		return dir, false
 	}
-	at := datedDirectory.FindStringIndex(dir)
-	if at == nil || len(n.Paths) > 0 && dir == filepath.Dir(n.Paths[0]) {
-		return dir, false
-	}
-	return filepath.Clean(dir[:at[0]+1]), true
+	return logname.Undated(dir)
 }
 
 // rotatesInto reports whether a directory of a listing may have rotated files. For a dated one, the
@@ -55,7 +48,8 @@ func datedAmong(dir string, entries []os.DirEntry) (dirs []string) {
 		if !e.IsDir() {
 			continue
 		}
-		if path := filepath.Join(dir, e.Name()); datedDirectory.MatchString(path) {
+		path := filepath.Join(dir, e.Name())
+		if _, isDated := logname.Undated(path); isDated {
 			dirs = append(dirs, path)
 		}
 	}

@@ -2,23 +2,23 @@ package follower
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"path/filepath"
-	"regexp"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
+	"github.com/lp2pnode/lp2pnode/internal/records/logname"
 )
 
 // sampleBytes is how much of two files is compared to tell whether one is an edited copy of the other.
 const sampleBytes = 64 << 10
 
-// backupSuffix matches the names under which editors, sed and patch keep an original.
-var backupSuffix = regexp.MustCompile(`(~|\.bak|\.orig)$`)
-
-// restartIfEdited notes a loss if the next file looks like an edited form of a recorded one. That is
-// only a suspicion, so the file is still recorded, but its start does not claim a rotation.
+// restartIfEdited notes a loss if the next file is an edited form of a recorded one. A name alone never
+// shows that: recorded text must have disappeared, or be repeated. The file is recorded in any case.
 func (w *follower) restartIfEdited(next listed) error {
 	why := w.catalog.whyEdited(next)
 	if why == nil || w.series.current().restarts() {
@@ -36,29 +36,48 @@ func (c *catalog) whyEdited(next listed) error {
 	before, exists := c.fileOf(last)
 	switch {
 	case !exists:
-	case next.path != c.logFile && c.isNamedOlder(next.path, before.path):
-		return fmt.Errorf("%s is older than the recorded %s by its name, so it may have been changed or put back", next.path, before.path)
-	case backupSuffix.MatchString(before.path) && repeatsLines(next, before):
+	case c.replacesRecorded(next) && c.precedes(next.path, before.path):
+		return fmt.Errorf("%s has taken the place of a log that was recorded before %s, so it was changed", next.path, before.path)
+	case logname.IsBackup(before.path) && repeatsLines(next, before):
 		return fmt.Errorf("%s repeats lines of %s, so it may be an edited copy of that file", next.path, before.path)
 	}
 	return nil
 }
 
-// isNamedOlder reports whether two files have names of one scheme, in which the first is certainly older.
-func (c *catalog) isNamedOlder(path, other string) bool {
-	isOlder := func(numbering loglink.Numbering) bool {
-		a, b := parseLogName(path, numbering), parseLogName(other, numbering)
-		return a.Shape == b.Shape && a.Compare(b) < 0
-	}
-	usual, seen := c.numberingOfFiles()
-	if known := cmp.Or(seen, c.Numberings[usual]); known != "" {
-		return isOlder(known)
-	}
-	return isOlder(loglink.Ascending) && isOlder(loglink.Descending)
+// replacesRecorded reports whether the text of a recorded log disappeared when a rotated file appeared.
+func (c *catalog) replacesRecorded(f listed) bool {
+	at := slices.IndexFunc(c.Entries, func(e *entry) bool { return e.Waiting && e.Path == f.path })
+	return at >= 0 && slices.ContainsFunc(c.Entries, func(e *entry) bool {
+		return e.Receipts != "" && e.isGone() && e.Gone.After(c.Entries[at].seen.Add(-returnTime))
+	})
 }
 
-func parseLogName(path string, numbering loglink.Numbering) loglink.LogName {
-	return loglink.ParseLogName(filepath.ToSlash(path), numbering)
+// precedes is isNamedOlder for the numbering that the rotations have shown, or else for both.
+func (c *catalog) precedes(path, other string) bool {
+	usual, seen := c.numberingOfFiles()
+	if known := cmp.Or(seen, c.Numberings[usual]); known != "" {
+		return isNamedOlder(path, other, known)
+	}
+	return isNamedOlder(path, other, loglink.Ascending) && isNamedOlder(path, other, loglink.Descending)
+}
+
+// pairErased finds the recorded files whose erased lines were overwritten. Their receipt files still fit
+// them. A single intact line may be the heading of any log, so the file must then have kept its name.
+func (s *scan) pairErased(ctx context.Context) {
+	for _, e := range s.unpairedEntries() {
+		if e.Receipts == "" || e.isGone() && time.Since(e.Gone) > returnTime {
+			continue
+		}
+		for _, f := range s.unpairedFiles() {
+			fit := compare(ctx, f.listed, filepath.Join(filepath.Dir(s.receiptFile), filepath.Base(e.Receipts)))
+			keepsName := !fit.HasMore && logname.Uncompressed(f.path) == logname.Uncompressed(e.Path)
+			if fit.Erased > 0 && (fit.Intact > 1 || keepsName) {
+				s.pair(f, e)
+				e.Text, e.Late = f.text, e.Late || fit.HasMore
+				break
+			}
+		}
+	}
 }
 
 // repeatsLines reports whether a file has at least half of the first lines of an original.

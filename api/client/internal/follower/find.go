@@ -11,6 +11,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client/internal/batchfile"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/records/logname"
 )
 
 // errLost means that no file has the text that was read.
@@ -29,13 +30,13 @@ func (c *catalog) candidates(length int64) []listed {
 		}
 	}
 	rest := slices.DeleteFunc(slices.Clone(c.files.others), c.isTracked)
-	c.names.sortByAge(rest)
+	sortByAge(rest)
 	for _, f := range rest {
 		switch {
 		case f.stamp().sameInode(c.Own):
 			renamed = append(renamed, f)
 		case f.stamp().isOlder(c.Own) && length < markBytes: // an earlier log may have the same header
-		case c.Own != stamp{} && f.path != batchfile.UncompressedName(f.path):
+		case c.Own != stamp{} && f.path != logname.Uncompressed(f.path):
 			compressed = append(compressed, f)
 		default:
 			others = append(others, f)

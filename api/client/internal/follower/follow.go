@@ -22,6 +22,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
 	"github.com/lp2pnode/lp2pnode/internal/records/packed"
+	"github.com/lp2pnode/lp2pnode/internal/records/receiptfile"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
@@ -38,6 +39,7 @@ type follower struct {
 	spawn                func(func(context.Context)) // runs a function until the follower ends
 
 	result  *batchfile.Result // of receiptFile; nil until it was opened
+	present *batchfile.File   // likewise
 	series  *series           // nil until receiptFile was opened
 	catalog *catalog          // likewise
 	late    *lateLines        // or nil
@@ -127,7 +129,7 @@ func (w *follower) tell() {
 // recordOne records one file of the log to its end, and gives the receipt file its dated name.
 func (w *follower) recordOne(ctx context.Context) error {
 	written := modTime(w.receiptFile)
-	b, err := batchfile.OpenLog(ctx, w.sender, w.receiptFile, w.Options, nil)
+	b, err := batchfile.OpenLog(ctx, w.sender, w.receiptFile, w.nextAccess(), w.Options, nil)
 	if damage, damaged := errors.AsType[*record.DamageError](err); damaged {
 		w.Warn(fmt.Errorf("%s is damaged in %w: the log is recorded again into a new receipt file", w.receiptFile, damage))
 		w.result = &batchfile.Result{}
@@ -152,6 +154,8 @@ func (w *follower) recordOne(ctx context.Context) error {
 	if next != nil && w.series.current().restarts() {
 		b.File.MarkRestarted()
 	}
+	b.File.MarkLate(w.series.current().lateMark())
+	w.warnOfWiderAccess()
 	t := &tail{catalog: w.catalog, look: w.look, text: newDigester()}
 	lost, err := w.copyLog(ctx, b, t, next)
 	if err != nil {
@@ -207,7 +211,7 @@ func (w *follower) join(ctx context.Context, f *batchfile.File) (over bool, _ er
 	if err := w.open(ctx, f); err != nil {
 		return false, err
 	}
-	w.result = f.Snapshot()
+	w.present, w.result = f, f.Snapshot()
 	w.catalog.own, w.catalog.ownEntry, w.catalog.locating = nil, nil, false
 	first, err := f.FirstBatch(ctx)
 	if err != nil {
@@ -253,6 +257,7 @@ func (w *follower) copyLog(ctx context.Context, b *batchfile.Batcher, t *tail, l
 	recorded, numbering := w.result.Items, w.catalog.unusualNumbering()
 	b.Tick, b.RenewSeries = w.tell, w.renewSeries
 	b.Prepare = func(ctx context.Context) error {
+		w.warnOfUsedName(ctx)
 		if err := w.series.announce(ctx, b.File, numbering); err != nil {
 			return err
 		}
@@ -281,6 +286,19 @@ func (w *follower) copyLog(ctx context.Context, b *batchfile.Batcher, t *tail, l
 	stop()
 	running.Wait()
 	return lost, err
+}
+
+// warnOfUsedName reports a series that begins under a name which its key has used before. The earlier
+// logs may belong to another machine, so that is no reason to sign a restart.
+func (w *follower) warnOfUsedName(ctx context.Context) {
+	s := w.sender
+	if s.Node == nil || s.Name == "" || w.series.current().Log.Number > 0 {
+		return
+	}
+	page, err := s.Node.FindRecords(ctx, client.RecordQuery{Subject: s.Name, From: s.Address(), Limit: 1})
+	if err == nil && len(page.Records) > 0 { // the start meets the same error
+		w.warn(fmt.Errorf("%s begins a new series, although this key has recorded under the name %q before, and an audit will report that: keep the files of the earlier series", w.receiptFile, s.Name))
+	}
 }
 
 // watch keeps scanning while a log waits for its last receipts, so that it can name each file that
@@ -329,7 +347,7 @@ func (w *follower) retire(written time.Time) error {
 // nextDatedName returns a name for the receipt file that sorts after those of the earlier ones.
 func (w *follower) nextDatedName() (string, error) {
 	date := time.Now()
-	dated, err := datedFiles(w.receiptFile)
+	dated, err := receiptfile.Dated(w.receiptFile)
 	if e := w.catalog.lastRecorded(); e != nil {
 		dated = append(dated, e.Receipts)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client/internal/batchfile"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
 // lateLines adds to a dated receipt file what its log has got since it was finished. It works in a
@@ -69,6 +70,9 @@ func (w *follower) beginLate(e *entry) {
 		if late.err == nil {
 			late.result, late.err = w.recordLate(ctx, log, dated)
 		}
+		if late.err == nil && late.result.Receipt != nil {
+			late.err = w.series.noteLate(ctx, dated, late.result.Receipt)
+		}
 	})
 }
 
@@ -84,7 +88,7 @@ func (w *follower) recordLate(ctx context.Context, log *batchfile.Source, dated 
 	defer func() { _ = os.Chtimes(dated, written.ModTime(), written.ModTime()) }() // as in retire
 	o := batchfile.Options{Follow: true, Finished: true}.WithDefaults()
 	if log == nil {
-		b, err := batchfile.OpenLog(ctx, w.sender, dated, o, nil)
+		b, err := batchfile.OpenLog(ctx, w.sender, dated, safefile.Access{}, o, nil)
 		if err != nil {
 			return nil, err
 		}
@@ -101,6 +105,7 @@ func (w *follower) endLate(ctx context.Context) error {
 	if ctx.Err() != nil || isFull(late.err) || errors.Is(late.err, client.ErrRevoked) {
 		return batchfile.CauseOr(ctx, late.err)
 	}
+	w.present.MarkLate(w.series.current().lateMark())
 	precedes := w.series.current().Ended != nil && e == w.catalog.lastRecorded()
 	switch {
 	case late.err != nil:

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lp2pnode/lp2pnode/api/client/internal/batchfile"
-	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
+	"github.com/lp2pnode/lp2pnode/internal/records/logname"
+	"github.com/lp2pnode/lp2pnode/internal/records/receiptfile"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
@@ -91,7 +91,7 @@ func (n naming) list(logFile, receiptFile string) (l listing, err error) {
 	}
 	slices.Sort(paths)
 	for _, path := range slices.Compact(paths) {
-		if isOfSeries(path, receiptFile) {
+		if receiptfile.IsOfSeries(path, receiptFile) {
 			continue
 		}
 		fits, stat := n.fits(path), os.Lstat // other links lead to other logs, as in /var/log/containers
@@ -110,15 +110,6 @@ func (n naming) list(logFile, receiptFile string) (l listing, err error) {
 	return l, nil
 }
 
-// isOfSeries reports whether the follower of a receipt file has written a file.
-func isOfSeries(path, receiptFile string) bool {
-	if undated, _, ok := loglink.ParseDatedName(path); ok {
-		path = undated
-	}
-	suffix, ok := strings.CutPrefix(path, receiptFile)
-	return ok && slices.Contains([]string{"", loglink.Suffix, stateSuffix, stateSuffix + safefile.ReplaceSuffix, safefile.LockedSuffix}, suffix)
-}
-
 // withoutCopies leaves out each compressed file that lies beside its original, as while gzip writes it,
 // and each second name of one file.
 func withoutCopies(files []listed) (kept []listed) {
@@ -127,7 +118,7 @@ func withoutCopies(files []listed) (kept []listed) {
 		byPath[f.path] = f
 	}
 	for _, f := range files {
-		if original, ok := byPath[batchfile.UncompressedName(f.path)]; ok && original.path != f.path && mayBeCopy(f, original) {
+		if original, ok := byPath[logname.Uncompressed(f.path)]; ok && original.path != f.path && mayBeCopy(f, original) {
 			continue
 		}
 		if s := f.stamp(); s.Inode == 0 || !seen[s] {
@@ -141,16 +132,4 @@ func mayBeCopy(compressed, original listed) bool {
 	copied, err := headOf(compressed)
 	text, _ := headOf(original)
 	return err != nil || strings.HasPrefix(string(text), string(copied))
-}
-
-// datedFiles returns the paths of the receipt files of a series whose logs have ended, the oldest first.
-func datedFiles(receiptFile string) (paths []string, err error) {
-	dir, name := filepath.Split(receiptFile)
-	entries, err := os.ReadDir(filepath.Dir(receiptFile))
-	for _, e := range entries {
-		if undated, _, ok := loglink.ParseDatedName(e.Name()); ok && undated == name {
-			paths = append(paths, dir+e.Name())
-		}
-	}
-	return paths, err
 }

@@ -3,51 +3,22 @@ package follower
 import (
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
-	"github.com/lp2pnode/lp2pnode/api/client/internal/batchfile"
+	"github.com/lp2pnode/lp2pnode/internal/records/logname"
 )
 
 // maxLearned limits the link targets, directories and shapes that a follower remembers.
 const maxLearned = 16
 
-var (
-	digits = regexp.MustCompile(`\d+`)
-	// dateStart finds where the date in a name begins, whether it has the year first or last.
-	dateStart = regexp.MustCompile(`(?:^|\D)(\d\d\D\d\d\D\d{4}(?:\D|$)|\d{4})`)
-)
-
-func stemOf(path string) string {
-	name := filepath.Base(path)
-	if stem := strings.TrimSuffix(name, filepath.Ext(name)); stem != "" {
-		return stem
-	}
-	return name
-}
-
-// isTemporary reports whether a file has a name that programs use while they compress a log.
-func isTemporary(path string) bool { return strings.HasSuffix(path, ".tmp") }
-
-// shape stands for the names that differ from one only in their compression, and in the digits after Prefix.
-type shape struct {
-	Prefix string `json:"prefix"`
-	Rest   string `json:"rest"` // with 0 for each number
-}
-
-func (s shape) fits(name string) bool {
-	rest, ok := strings.CutPrefix(batchfile.UncompressedName(name), s.Prefix)
-	return ok && digits.ReplaceAllString(rest, "0") == s.Rest
-}
-
 // naming says which files are rotated files of a log. All paths are absolute, and their directories have no links.
 type naming struct {
-	Log    string   `json:"log"`             // as it was given, so with links
-	Paths  []string `json:"paths"`           // that of the log, and the present and former targets of its link
-	Dirs   []string `json:"dirs,omitzero"`   // others to which the log was rotated
-	Shapes []shape  `json:"shapes,omitzero"` // of the names under which the follower has found its file
-	Glob   string   `json:"glob,omitzero"`   // of the user; it replaces the other rules
+	Log    string          `json:"log"`             // as it was given, so with links
+	Paths  []string        `json:"paths"`           // that of the log, and the present and former targets of its link
+	Dirs   []string        `json:"dirs,omitzero"`   // others to which the log was rotated
+	Shapes []logname.Shape `json:"shapes,omitzero"` // of the names under which the follower has found its file
+	Glob   string          `json:"glob,omitzero"`   // of the user; it replaces the other rules
 }
 
 // remember appends a value to a copy of a list, in which the first one always keeps its place.
@@ -75,39 +46,23 @@ func (n naming) directories() []string {
 func (n naming) fits(path string) bool {
 	if n.Glob != "" {
 		whole, _ := filepath.Match(n.Glob, path) // checkFollow has checked the pattern
-		plain, _ := filepath.Match(n.Glob, batchfile.UncompressedName(path))
-		return (whole || plain) && !isTemporary(path)
+		plain, _ := filepath.Match(n.Glob, logname.Uncompressed(path))
+		return (whole || plain) && !logname.IsTemporary(path)
 	}
 	for _, log := range n.Paths {
-		if suffix, ok := strings.CutPrefix(batchfile.UncompressedName(path), log); ok && batchfile.RotationSuffix.MatchString(suffix) {
+		if logname.HasUsualSuffix(path, log) {
 			return true
 		}
 	}
-	return slices.ContainsFunc(n.Shapes, func(s shape) bool { return s.fits(filepath.Base(path)) }) && n.rotatesInto(filepath.Dir(path))
+	return slices.ContainsFunc(n.Shapes, func(s logname.Shape) bool { return s.Fits(filepath.Base(path)) }) && n.rotatesInto(filepath.Dir(path))
 }
 
 // resembles reports whether the name of a file begins like that of the log, as app-old.log does for app.log.
 func (n naming) resembles(path string) bool {
-	return slices.ContainsFunc(n.Paths, func(log string) bool {
-		rest, ok := strings.CutPrefix(filepath.Base(path), stemOf(log))
-		return ok && (rest == "" || strings.ContainsAny(rest[:1], ".-_ 0123456789"))
-	})
+	return slices.ContainsFunc(n.Paths, func(log string) bool { return logname.Resembles(path, log) })
 }
 
-// shapeOf returns the shape of a rotated file's name. Digits from the name of the log are fixed, and
-// in a name without the log's, so are those before the date: web1-2026-03-01.log is not like web2-2026-03-01.log.
-func (n naming) shapeOf(path string) shape {
-	name, fixed := batchfile.UncompressedName(filepath.Base(path)), 0
-	for _, log := range n.Paths {
-		if stem := stemOf(log); strings.HasPrefix(name, stem) && filepath.Base(log) != name {
-			fixed = max(fixed, len(stem))
-		}
-	}
-	if date := dateStart.FindStringSubmatchIndex(name); fixed == 0 && date != nil {
-		fixed = date[2]
-	}
-	return shape{Prefix: name[:fixed], Rest: digits.ReplaceAllString(name[fixed:], "0")}
-}
+func (n naming) shapeOf(path string) logname.Shape { return logname.ShapeOf(path, n.Paths) }
 
 // learn notes that the log was rotated to a path. certain is false if only its content suggests that.
 // Then the name has to have a number, because another log may have the same few lines.
@@ -117,7 +72,7 @@ func (n *naming) learn(path string, certain bool) {
 		return
 	}
 	n.learnDirectory(path)
-	if n.Glob == "" && !n.fits(path) && !isTemporary(path) && filepath.Base(path) != filepath.Base(n.Log) {
+	if n.Glob == "" && !n.fits(path) && !logname.IsTemporary(path) && filepath.Base(path) != filepath.Base(n.Log) {
 		n.Shapes = remember(n.Shapes, s)
 	}
 }

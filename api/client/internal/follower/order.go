@@ -2,82 +2,72 @@ package follower
 
 import (
 	"cmp"
-	"path/filepath"
-	"regexp"
 	"slices"
-	"strings"
 
-	"github.com/lp2pnode/lp2pnode/api/client/internal/batchfile"
 	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
+	"github.com/lp2pnode/lp2pnode/internal/records/logname"
 )
 
-// yearFirst matches the first number of a name that sorts by its date: a year, or the seconds since 1970.
-var yearFirst = regexp.MustCompile(`^(?:(?:19|2\d)\d\d\d*|1\d{9,})$`)
-
-// numbered is a file with the numbers in its name that a rotation has chosen.
-type numbered struct {
+// named is a file with what its name says.
+type named struct {
 	listed
-	numbers []string
+	name logname.Name
 }
 
-// compareNumbers compares numbers of any length by their value.
-func compareNumbers(a, b numbered) int {
-	return slices.CompareFunc(a.numbers, b.numbers, func(x, y string) int {
-		x, y = strings.TrimLeft(x, "0"), strings.TrimLeft(y, "0")
-		return cmp.Or(cmp.Compare(len(x), len(y)), cmp.Compare(x, y))
-	})
-}
-
-func compareTimes(a, b numbered) int { return a.ModTime().Compare(b.ModTime()) }
+func compareTimes(a, b named) int { return a.ModTime().Compare(b.ModTime()) }
 
 // sortByAge puts the oldest file first. The times of the files give the order, and the names correct it
-// among those of one scheme, because a compression may have changed a time.
-func (n naming) sortByAge(files []listed) {
+// among those of one rotation, because a compression may have changed a time.
+func sortByAge(files []listed) {
 	slices.SortStableFunc(files, func(a, b listed) int { return a.ModTime().Compare(b.ModTime()) })
-	places, schemes := map[shape][]int{}, map[shape][]numbered{}
+	places, kinds := map[logname.Kind][]int{}, map[logname.Kind][]named{}
 	for i, f := range files {
-		s := n.shapeOf(f.path)
-		numbers := digits.FindAllString(batchfile.UncompressedName(filepath.Base(f.path))[len(s.Prefix):], -1)
-		if len(numbers) > 0 && yearFirst.MatchString(numbers[0]) {
-			s.Rest = "0 with a date: " + s.Rest // app.log.1 and app.log.20260301 are two schemes
-		}
-		places[s], schemes[s] = append(places[s], i), append(schemes[s], numbered{f, numbers})
+		name := logname.Parse(f.path)
+		places[name.Kind] = append(places[name.Kind], i)
+		kinds[name.Kind] = append(kinds[name.Kind], named{f, name})
 	}
-	for s, scheme := range schemes {
-		for i, f := range sortScheme(scheme) {
-			files[places[s][i]] = f.listed
+	for kind, byTime := range kinds {
+		for i, f := range sortKind(byTime) {
+			files[places[kind][i]] = f.listed
 		}
 	}
 }
 
-// sortScheme sorts files whose names have one shape, and which are in the order of their times.
-func sortScheme(byTime []numbered) []numbered {
-	rising := slices.Clone(byTime)
-	slices.SortStableFunc(rising, compareNumbers)
-	switch numbers := byTime[0].numbers; {
-	case len(numbers) > 0 && yearFirst.MatchString(numbers[0]):
-		return rising
-	case len(numbers) != 1: // such as a date with the year last, and a counter
-		slices.SortStableFunc(rising, compareTimes)
-		return rising
+// sortKind sorts the files of one rotation, which are in the order of their times. Those times decide in
+// which direction a counter goes: logrotate gives the highest number to the oldest file, and Log4j to the newest.
+func sortKind(byTime []named) []named {
+	var names []logname.Name
+	for _, f := range byTime {
+		names = append(names, f.name)
 	}
-	falling := slices.Clone(rising) // logrotate gives the highest number to the oldest file, and Log4j to the newest
-	slices.Reverse(falling)
-	for _, agrees := range []func([]numbered) bool{timesAgree, timesAgreeApartFromCompression} {
-		for _, order := range [][]numbered{falling, rising} {
+	byName := func(numbering loglink.Numbering) ([]named, bool) {
+		files := slices.Clone(byTime)
+		return files, logname.Sort(logname.NewScheme(numbering, names...), files, func(f named) logname.Name { return f.name })
+	}
+	rising, isOrdered := byName(loglink.Ascending)
+	falling, _ := byName(loglink.Descending)
+	tests := []func([]named) bool{timesAgree}
+	if isOrdered {
+		tests = append(tests, timesAgreeApartFromCompression)
+	}
+	for _, agrees := range tests {
+		for _, order := range [][]named{falling, rising} {
 			if agrees(order) {
 				return order
 			}
 		}
 	}
+	if isOrdered && names[0].Dated {
+		return rising
+	}
 	return byTime
 }
 
-func timesAgree(files []numbered) bool { return slices.IsSortedFunc(files, compareTimes) }
+func timesAgree(files []named) bool { return slices.IsSortedFunc(files, compareTimes) }
 
-func timesAgreeApartFromCompression(files []numbered) bool {
-	isPlain := func(f numbered) bool { return f.path == batchfile.UncompressedName(f.path) }
-	isCompressed := func(f numbered) bool { return !isPlain(f) }
+func timesAgreeApartFromCompression(files []named) bool {
+	isPlain := func(f named) bool { return f.path == logname.Uncompressed(f.path) }
+	isCompressed := func(f named) bool { return !isPlain(f) }
 	return timesAgree(slices.DeleteFunc(slices.Clone(files), isPlain)) && timesAgree(slices.DeleteFunc(slices.Clone(files), isCompressed))
 }
 
@@ -88,12 +78,12 @@ func (c *catalog) numberingOfFiles() (usual, seen loglink.Numbering) {
 	if last == nil || last.isGone() {
 		return "", ""
 	}
-	newest := parseLogName(last.Path, "")
+	newest := logname.Parse(last.Path)
 	for _, e := range c.Entries {
 		if newest.Usual == "" || e.Waiting || e.isGone() || e.Text.Length == 0 {
 			continue
 		}
-		numbering := parseLogName(e.Path, "").NumberingTo(newest)
+		numbering := logname.NumberingOf(logname.Parse(e.Path), newest)
 		if numbering != "" && seen != "" && numbering != seen {
 			return newest.Usual, ""
 		}
@@ -131,6 +121,11 @@ func (n naming) precedesTargets(path string) bool {
 	if len(n.Paths) < 2 {
 		return false
 	}
-	name, first := parseLogName(path, loglink.Ascending), parseLogName(n.Paths[1], loglink.Ascending)
-	return name.Shape == first.Shape && name.Compare(first) < 0
+	return isNamedOlder(path, n.Paths[1], loglink.Ascending)
+}
+
+// isNamedOlder reports whether two files have names of one rotation, in which the first is the older one.
+func isNamedOlder(path, other string, numbering loglink.Numbering) bool {
+	a, b := logname.Parse(path), logname.Parse(other)
+	return a.Kind == b.Kind && logname.NewScheme(numbering, a, b).Compare(a, b) == logname.Older
 }

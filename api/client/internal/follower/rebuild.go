@@ -3,9 +3,7 @@ package follower
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +13,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
+	"github.com/lp2pnode/lp2pnode/internal/records/receiptfile"
 )
 
 // openCatalog takes the known files from the state. It reports whether the state has any.
@@ -48,7 +47,7 @@ func (w *follower) rebuildCatalog(ctx context.Context, present *batchfile.File) 
 	c, written := w.catalog, modTime(w.receiptFile)
 	c.Names, c.Since, c.save = c.names, written.UnixNano(), func() error { return nil } // only the result is saved
 	defer func() { c.save = w.saveFiles }()
-	dated, err := datedFiles(w.receiptFile)
+	dated, err := receiptfile.Dated(w.receiptFile)
 	if err != nil {
 		return err
 	}
@@ -123,8 +122,19 @@ func (w *follower) pairWithDated(ctx context.Context, dated []string) (last *ent
 	}
 	for i, path := range slices.Backward(dated) {
 		var grown *entry
-		paired := slices.ContainsFunc(byFirstLine[string(batchfile.FirstLine(path))], func(e *entry) bool {
-			has, hasMore := c.compare(ctx, e, path)
+		first := batchfile.FirstLine(path)
+		candidates := byFirstLine[string(first)]
+		if len(first) == 0 { // it may be erased
+			candidates = c.waiting()
+			slices.Reverse(candidates)
+		}
+		paired := slices.ContainsFunc(candidates, func(e *entry) bool {
+			f, exists := c.fileOf(e)
+			if !exists || !e.Waiting {
+				return false
+			}
+			fit := compare(ctx, f, path)
+			has, hasMore := fit.Begins, fit.HasMore
 			if has && !hasMore {
 				e.Waiting, e.Receipts = false, filepath.Base(path)
 			} else if has {
@@ -152,30 +162,17 @@ func (c *catalog) open(e *entry) *batchfile.Source {
 	return log
 }
 
-// compare reports whether the file of an entry that waits begins with the lines of a receipt file, and
-// whether it has more.
-func (c *catalog) compare(ctx context.Context, e *entry, receiptFile string) (has, hasMore bool) {
-	log := c.open(e)
-	if log == nil {
-		return false, false
+// compare compares a file with the lines of a receipt file.
+func compare(ctx context.Context, file listed, receiptFile string) (none receiptfile.Fit) {
+	log, err := openListed(file)
+	if err != nil {
+		return none
 	}
 	defer log.Close()
 	f, err := os.Open(receiptFile)
 	if err != nil {
-		return false, false
+		return none
 	}
 	defer f.Close()
-	m := &batchfile.Matcher{Lines: record.NewLineReader(log.From(0))}
-	r, err := record.NewBatchReader(batchfile.FromStart(ctx, f))
-	for same := true; err == nil; {
-		var l *record.Leaf
-		if l, err = r.NextLine(); errors.Is(err, io.EOF) {
-			_, next := m.Lines.Next()
-			return m.Number > 0, !same || next == nil
-		} else if err == nil {
-			err = m.Visit(l)
-			same = m.Line != nil && (l.IsErased() || batchfile.SameLine(l, m.Line))
-		}
-	}
-	return false, false
+	return receiptfile.CompareLog(batchfile.FromStart(ctx, f), log.From(0))
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
+	"github.com/lp2pnode/lp2pnode/internal/records/receiptfile"
 )
 
 // endedLog is the dated receipt file of a log that has been rotated.
@@ -57,7 +58,7 @@ func (w *follower) renewSeries(ctx context.Context) error {
 
 // lostLogs returns the key's rotated logs whose last receipt is given up, the oldest first.
 func lostLogs(ctx context.Context, s batchfile.Chain, receiptFile string) (logs []endedLog, _ error) {
-	paths, err := datedFiles(receiptFile)
+	paths, err := receiptfile.Dated(receiptFile)
 	if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client/internal/batchfile"
+	"github.com/lp2pnode/lp2pnode/internal/records/logname"
 	"github.com/lp2pnode/lp2pnode/internal/records/packed"
 )
 
@@ -63,12 +64,13 @@ func (c *catalog) update(ctx context.Context) error {
 			files = append(files, f)
 		}
 	}
-	c.names.sortByAge(files)
+	sortByAge(files)
 	s.pairUnchanged(files)
 	if err := s.read(ctx); err != nil || c.unsettled {
 		return err
 	}
 	s.pairByContent()
+	s.pairErased(ctx)
 	if s.findLatest(ctx) {
 		return errMoved
 	}
@@ -181,7 +183,7 @@ func (s *scan) pairByContent() {
 		func(f *scanned, e *entry) bool { return sameText(f, e) && s.isLikely(f, e) },
 		func(f *scanned, e *entry) bool { return slices.Contains(f.starts, e.Text) && s.isLikely(f, e) },
 		func(f *scanned, e *entry) bool {
-			return f.unreadable && !e.isGone() && (keepsTime(f, e) || f.path != e.Path && batchfile.UncompressedName(f.path) == e.Path)
+			return f.unreadable && !e.isGone() && (keepsTime(f, e) || f.path != e.Path && logname.Uncompressed(f.path) == e.Path)
 		},
 	} {
 		entries := s.unpairedEntries()
@@ -384,7 +386,7 @@ func (c *catalog) mayHave(log *batchfile.Source, length int64, was stamp) bool {
 	case length >= markBytes, stampOf(log.Info).sameInode(was):
 		return true
 	case log.Format != "" || was.Inode == 0:
-		return c.names.resembles(log.Name()) || slices.Contains(c.names.Paths, batchfile.UncompressedName(log.Name()))
+		return c.names.resembles(log.Name()) || slices.Contains(c.names.Paths, logname.Uncompressed(log.Name()))
 	}
 	return c.names.resembles(log.Name()) && !hasBytes(log.From(length)) // it adds no line
 }

@@ -13,13 +13,11 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client/internal/batchfile"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
+	"github.com/lp2pnode/lp2pnode/internal/records/receiptfile"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
-const (
-	stateSuffix = ".state"
-	stateFormat = "lp2p-follow/1"
-)
+const stateFormat = "lp2p-follow/1"
 
 // seriesState is the content of the state file. Each start and end follows from it, so a follower
 // that has crashed repeats the same records.
@@ -31,6 +29,7 @@ type seriesState struct {
 	Log   loglink.Start   `json:"log"`
 	Ended *ending         `json:"ended,omitzero"` // nil while Log goes on
 	Files json.RawMessage `json:"files,omitzero"` // the knownFiles
+	Late  []lateBatches   `json:"late,omitzero"`  // that the salts still have to cover
 }
 
 // ending is what the next start will say about the log before.
@@ -47,17 +46,21 @@ type series struct {
 	proved      map[string]chain.Hash // the block of each link's latest receipt, by the link's data
 
 	mu    sync.Mutex
-	state seriesState // guarded by mu
+	state seriesState           // guarded by mu
+	ended map[chain.Hash]uint64 // the number of each log, by the batch that the next start names; guarded by mu
 }
 
 // openSeries reads the state of a series, or rebuilds it from the other files. present is the receipt
 // file of the present log, or nil if that is damaged.
 func openSeries(ctx context.Context, sender batchfile.Chain, receiptFile string, present *batchfile.File, warn func(error)) (*series, error) {
-	s := &series{sender: sender, receiptFile: receiptFile, proved: map[string]chain.Hash{}}
+	s := &series{sender: sender, receiptFile: receiptFile, proved: map[string]chain.Hash{}, ended: map[chain.Hash]uint64{}}
 	s.links = linksFile{path: receiptFile + loglink.Suffix, key: sender.Address()}
 	var latest loglink.Start
 	err := s.links.each(func(l loglink.Link) {
 		s.proved[l.Receipt.Transaction.Data] = l.Receipt.Header.Hash
+		if l.Start != nil {
+			s.ended[l.Start.Previous] = l.Start.Number - 1
+		}
 		if l.Start != nil && l.Start.Number >= latest.Number {
 			latest = *l.Start
 		}
@@ -65,15 +68,16 @@ func openSeries(ctx context.Context, sender batchfile.Chain, receiptFile string,
 	if err != nil {
 		return nil, err
 	}
-	text, err := safefile.RetryOpen(func() ([]byte, error) { return os.ReadFile(receiptFile + stateSuffix) })
+	text, err := safefile.RetryOpen(func() ([]byte, error) { return os.ReadFile(receiptFile + receiptfile.StateSuffix) })
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
 		return nil, err
 	case json.Unmarshal(text, &s.state) != nil || s.state.Format != stateFormat:
-		warn(fmt.Errorf("%s is damaged, so it is rebuilt from the receipt files", receiptFile+stateSuffix))
+		warn(fmt.Errorf("%s is damaged, so it is rebuilt from the receipt files", receiptFile+receiptfile.StateSuffix))
 	case s.state.From != sender.Address(): // another key begins a series of its own
 		s.state.From, s.state.Log, s.state.Ended = sender.Address(), loglink.Start{}, &ending{}
+		s.state.Late = nil
 		return s, nil
 	case s.state.Log.Number >= latest.Number: // or else the state is an old copy
 		return s, nil
@@ -83,7 +87,7 @@ func openSeries(ctx context.Context, sender batchfile.Chain, receiptFile string,
 
 // rebuild makes the state of a series from its latest start and its receipt files.
 func (s *series) rebuild(ctx context.Context, latest loglink.Start, present *batchfile.File) error {
-	dated, err := datedFiles(s.receiptFile)
+	dated, err := receiptfile.Dated(s.receiptFile)
 	if err != nil {
 		return err
 	}
@@ -120,7 +124,7 @@ func (s *series) update(change func(*seriesState)) error {
 	change(&next)
 	text, err := json.Marshal(next)
 	if err == nil {
-		err = safefile.Replace(stateDisk{}, s.receiptFile+stateSuffix, append(text, '\n'))
+		err = safefile.Replace(stateDisk{}, s.receiptFile+receiptfile.StateSuffix, append(text, '\n'))
 	}
 	if err == nil {
 		s.state = next
@@ -211,6 +215,8 @@ func (s *series) begin(state *seriesState, first chain.Hash, marked bool, number
 		start.Previous, start.Reason = chain.Hash{}, loglink.First
 	}
 	state.Log, state.Ended = start, nil
+	state.Late = state.lateToCover()
+	s.ended[start.Previous] = start.Number - 1
 }
 
 // record gets the receipt of a link, and adds it to the links file unless that has it.

@@ -1,0 +1,75 @@
+package pairing_test
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/lp2pnode/lp2pnode/cmd/internal/audit/pairing"
+	"github.com/lp2pnode/lp2pnode/internal/records/logname"
+)
+
+func logOf(letters string) (l pairing.Log) {
+	for _, line := range letters {
+		l.Text = pairing.Text{Lines: l.Text.Lines + 1, Sum: l.Text.Sum<<8 | uint64(line)}
+		l.Sample = append(l.Sample, uint64(line))
+	}
+	return l
+}
+
+func fileOf(entry string, logs []string) *pairing.File {
+	path, letters, _ := strings.Cut(entry, "=")
+	f := &pairing.File{Path: path, Name: logname.Parse(path), Text: logOf(letters).Text, Sample: logOf(letters).Sample}
+	for _, log := range logs {
+		if log == letters {
+			f.Has = []pairing.Text{f.Text}
+		} else if strings.HasPrefix(letters, log) {
+			f.Extends = append(f.Extends, logOf(log).Text)
+		}
+	}
+	return f
+}
+
+func describe(r pairing.Result) string {
+	var words []string
+	for _, m := range r.Matches {
+		switch {
+		case m.Similar:
+			words = append(words, "~"+m.File.Path)
+		case m.File != nil:
+			words = append(words, m.File.Path)
+		case m.StandIn != nil:
+			words = append(words, "("+m.StandIn.Path+")")
+		default:
+			words = append(words, "-")
+		}
+	}
+	for _, f := range r.Others {
+		words = append(words, "+"+f.Path)
+	}
+	for _, d := range r.Disorders {
+		words = append(words, map[bool]string{false: "!", true: "?"}[d.Unknown]+d.File.Path)
+	}
+	return strings.Join(words, " ")
+}
+
+func TestCasesArePairedAsWritten(t *testing.T) {
+	text, err := os.ReadFile("testdata/cases.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range strings.Split(strings.ReplaceAll(string(text), "\r", ""), "\n\n")[1:] {
+		lines := strings.Split(c, "\n")
+		var logs []pairing.Log
+		for letters := range strings.FieldsSeq(lines[1]) {
+			logs = append(logs, logOf(letters))
+		}
+		var files []*pairing.File
+		for entry := range strings.FieldsSeq(lines[2]) {
+			files = append(files, fileOf(entry, strings.Fields(lines[1])))
+		}
+		if got := describe(pairing.Pair(logs, files, "")); got != lines[3] {
+			t.Errorf("%s\ngot %s", c, got)
+		}
+	}
+}

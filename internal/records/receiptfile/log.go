@@ -1,0 +1,101 @@
+package receiptfile
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
+	"github.com/lp2pnode/lp2pnode/internal/safefile"
+)
+
+// Dated returns the paths of the receipt files of a series whose logs have ended, the oldest first.
+func Dated(receiptFile string) (paths []string, err error) {
+	dir, name := filepath.Split(receiptFile)
+	entries, err := os.ReadDir(filepath.Dir(receiptFile))
+	for _, e := range entries {
+		if undated, _, ok := loglink.ParseDatedName(e.Name()); ok && undated == name {
+			paths = append(paths, dir+e.Name())
+		}
+	}
+	return paths, err
+}
+
+// StateSuffix ends the name of a follower's state file.
+const StateSuffix = ".state"
+
+// IsOfSeries reports whether the follower of a receipt file writes the file at a path.
+func IsOfSeries(path, receiptFile string) bool {
+	if undated, _, ok := loglink.ParseDatedName(path); ok {
+		return undated == receiptFile
+	}
+	suffix, ok := strings.CutPrefix(path, receiptFile)
+	return ok && slices.Contains([]string{"", loglink.Suffix, StateSuffix, StateSuffix + safefile.ReplaceSuffix, safefile.LockedSuffix}, suffix)
+}
+
+// FirstBatch returns the first batch of a receipt file, or zero if it has none.
+func FirstBatch(file io.Reader) (first record.Batch, _ error) {
+	r, err := record.NewBatchReader(file)
+	if err == nil {
+		first, err = r.FirstBatch()
+	}
+	if errors.Is(err, io.EOF) {
+		err = nil
+	}
+	return first, err
+}
+
+// Fit says how a text compares with the lines of a receipt file. Any line fits an erased one.
+type Fit struct {
+	Begins         bool   // the text begins with all recorded lines; if not, the other fields are zero
+	HasMore        bool   // it goes on after them
+	Intact, Erased uint64 // recorded lines
+}
+
+// CompareLog reads a receipt file and a text up to their first difference. It verifies no receipt, and
+// what it cannot read does not fit.
+func CompareLog(receiptFile, text io.Reader) (fit Fit) {
+	r, err := record.NewBatchReader(receiptFile)
+	if err != nil {
+		return Fit{}
+	}
+	lines := record.NewLineReader(text)
+	for {
+		want, err := r.NextLine()
+		got, textErr := lines.Next()
+		switch {
+		case errors.Is(err, io.EOF) && fit.Begins:
+			fit.HasMore = fit.HasMore || !errors.Is(textErr, io.EOF)
+			return fit
+		case err != nil || textErr != nil:
+			return Fit{}
+		case want.IsErased():
+			fit.Erased++
+		case want.SHA256 == got.SHA256 && bytes.Equal(want.Line, got.Line):
+			fit.Intact++
+		case !fit.Begins && string(got.Line) == "\uFEFF"+string(want.Line): // an editor has added the mark
+			fit.Intact++
+		case fit.Begins && want.Unended && got.Extends(want):
+			fit.HasMore = true
+		default:
+			return Fit{}
+		}
+		fit.Begins = true
+	}
+}
+
+// HasLines reports whether a receipt in UTF-8 is the receipt file of a log, or the proof of a line.
+func HasLines(receipt []byte) bool {
+	var first struct {
+		Format record.Format
+		Leaf   struct{ Path string }
+	}
+	_ = json.NewDecoder(bytes.NewReader(receipt)).Decode(&first) // anything else has no format
+	return first.Format == record.Log || first.Format == record.ItemProof && first.Leaf.Path == ""
+}
