@@ -59,7 +59,7 @@ func TestMineABlockInTheBrowser(t *testing.T) {
 // TestFollowATransaction leaves the view of a transaction and loads the page again. The notice comes
 // all the same.
 func TestFollowATransaction(t *testing.T) {
-	b := openTab(t, phoneWidth, phoneHeight)
+	b := fullBrowser.openTab(t, phoneWidth, phoneHeight) // The headless shell has no notifications.
 	n := newNode(t, params(), "lp2pnode/1.0 (one)")
 	_, bob := keyOf(2)
 	allow := func(setting cdpbrowser.PermissionSetting) {

@@ -22,28 +22,37 @@ import (
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
-// browser is the Chromium that all tests of this package share.
-var browser = struct {
+// sharedBrowser is a Chromium that starts when a test first needs it.
+type sharedBrowser struct {
+	program string // preferred to the usual names
+
 	once sync.Once
 	ctx  context.Context
 	stop func()
 	err  error
-}{stop: func() {}}
+}
+
+// The headless shell has Chromium's engine, but spends no time on windows and menus.
+var (
+	headlessShell = &sharedBrowser{program: "chromium-headless-shell", stop: func() {}}
+	fullBrowser   = &sharedBrowser{program: "chromium", stop: func() {}}
+)
 
 func TestMain(m *testing.M) {
 	if code, ran := runInOwnNetwork(); ran {
 		os.Exit(code)
 	}
 	code := m.Run()
-	browser.stop()
+	headlessShell.stop()
+	fullBrowser.stop()
 	os.Exit(code)
 }
 
 var errNoBrowser = errors.New("no chromium or google-chrome in PATH; Debian has it as the package chromium")
 
-func launch() (context.Context, func(), error) {
+func launch(program string) (context.Context, func(), error) {
 	path := ""
-	for _, name := range []string{"chromium", "chromium-browser", "google-chrome", "google-chrome-stable"} {
+	for _, name := range []string{program, "chromium", "chromium-browser", "google-chrome", "google-chrome-stable"} {
 		if found, err := exec.LookPath(name); err == nil {
 			path = found
 			break
@@ -75,13 +84,21 @@ type tab struct {
 	errors []string // exceptions, console errors, violated policies; guarded by mu
 }
 
-// openTab opens an empty tab of a size in CSS pixels.
+// openTab opens an empty tab of a size in CSS pixels. Benchmarks and the tier long use the full browser.
 func openTab(t testing.TB, width, height int64) *tab {
+	t.Helper()
+	if _, benchmark := t.(*testing.B); benchmark || tier.Asked(tier.Long) {
+		return fullBrowser.openTab(t, width, height)
+	}
+	return headlessShell.openTab(t, width, height)
+}
+
+func (browser *sharedBrowser) openTab(t testing.TB, width, height int64) *tab {
 	t.Helper()
 	tier.Need(t, tier.Browser)
 	browser.once.Do(func() {
 		for range 3 { // on a busy machine, Chromium sometimes hangs while it starts
-			browser.ctx, browser.stop, browser.err = launch()
+			browser.ctx, browser.stop, browser.err = launch(browser.program)
 			if browser.err == nil || errors.Is(browser.err, errNoBrowser) {
 				return
 			}
