@@ -182,6 +182,7 @@ func TestOnlyReadersWithATokenReadThroughABareNginx(t *testing.T) {
 
 func TestNodeServesARenewedCertificateWithoutARestart(t *testing.T) {
 	tier.Need(t, tier.Processes)
+	t.Parallel() // it mostly waits
 	certFile, keyFile := filepath.Join(t.TempDir(), "cert.pem"), filepath.Join(t.TempDir(), "key.pem")
 	tlstest.Write(t, certFile, keyFile, time.Now().Add(-time.Hour))
 	node, operator := startClosedLedger(t, "--tls-cert", certFile, "--tls-key", keyFile)
@@ -208,6 +209,7 @@ func TestNodeServesARenewedCertificateWithoutARestart(t *testing.T) {
 
 func TestPrometheusReadsWithTheSettingsOfTheManual(t *testing.T) {
 	tier.Need(t, tier.Monitoring)
+	t.Parallel() // it mostly waits
 	manual, err := os.ReadFile("../../docs/access.md")
 	block := regexp.MustCompile("(?s)```yaml(.*?)```").FindSubmatch(manual)
 	if block == nil {

@@ -26,7 +26,8 @@ func memoryGroup(t *testing.T, bytes int) string {
 		case len(parts) == 3 && parts[1] == "memory":
 			mount, file, path = "/sys/fs/cgroup/memory", "memory.limit_in_bytes", parts[2]
 		case len(parts) == 3 && parts[1] == "" && mount == "":
-			mount, file, path = "/sys/fs/cgroup", "memory.max", parts[2]
+			// In version 2, a group that has processes cannot limit its children, so the new one is a sibling.
+			mount, file, path = "/sys/fs/cgroup", "memory.max", filepath.Dir(parts[2])
 		}
 	}
 	group := filepath.Join(mount, path, fmt.Sprintf("lp2ptest%d", os.Getpid()))

@@ -141,6 +141,7 @@ func TestDoctorFindsTheNodesOfALAN(t *testing.T) {
 // TestDoctorReportsANodeThatHangs stops a process that uses the data directory, so that it
 // does not answer.
 func TestDoctorReportsANodeThatHangs(t *testing.T) {
+	t.Parallel() // it mostly waits
 	l := newLAN(t)
 	m := l.boot("--mine=false")
 	m.await("its API", func() bool { _, ok := ask[client.Status](m, "status"); return ok })

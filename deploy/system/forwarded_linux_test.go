@@ -22,6 +22,7 @@ func (n *internet) forwardedServer(flags ...string) (*machine, string) {
 }
 
 func TestServerBehindForwardedPortRelaysForOneHome(t *testing.T) {
+	t.Parallel() // it mostly waits
 	n := newInternet(t)
 	server, public := n.forwardedServer()
 	home := n.home(false)

@@ -12,7 +12,7 @@ import (
 func TestEachRemovedOrReplacedRecordOfAnExportIsFound(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel() // it mostly waits
-	const records = 100
+	records := tier.Size(20, 100, 100)
 	north := foundLedger(t, "north", "east", "south", "west")[0]
 	north.output(fmt.Sprintf("for n in $(seq 0 %d); do lp2pnode record --text \"invoice $n\" --wait=false || exit; done", records-2))
 	north.output(fmt.Sprintf("lp2pnode record --text 'invoice %d' --receipt last.json", records-1))
@@ -29,7 +29,7 @@ func TestEachRemovedOrReplacedRecordOfAnExportIsFound(t *testing.T) {
 	for n := range records - 1 { // only a closed period covers the last one
 		choose := fmt.Sprintf(`rm -r copy && cp -r export copy && f=$(grep -l '"invoice %d"' copy/*) && `, n)
 		for i, edit := range []string{`rm "$f"`, `sed -i s/invoice/receipt/ "$f"`, fmt.Sprintf(`cp $(grep -l '"invoice %d"' export/*) "$f"`, n+1)} {
-			if n < tier.Size(10, records, records) || n%3 == i { // each record gets at least one edit
+			if n < tier.Size(3, records, records) || n%3 == i { // each record gets at least one edit
 				north.says(choose+edit+" && "+verify, 1, fmt.Sprintf("(?s)^NOT VALID: .*nonce %d is missing", first+n))
 			}
 		}

@@ -16,6 +16,7 @@ import (
 // that joins from another network, a record with its receipt, probes, a backup, a restored machine,
 // and an upgrade.
 func TestLANNewcomersHour(t *testing.T) {
+	t.Parallel() // it mostly waits
 	l := newLAN(t)
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skip("curl is missing; install it")

@@ -256,6 +256,7 @@ func TestLANHealsAfterACutCable(t *testing.T) {
 // TestLANNodesOfOtherChainsStayApart checks that nodes do not connect to a node of another
 // chain on the same LAN.
 func TestLANNodesOfOtherChainsStayApart(t *testing.T) {
+	t.Parallel() // it mostly waits
 	l := newLAN(t)
 	other := l.boot("--genesis", fastGenesis(t, map[string]any{"chain_id": "other"}), slow)
 	nodes := []*machine{l.boot("--mine=false"), l.boot("--mine=false")}
@@ -284,6 +285,7 @@ func TestLANNodesOfOtherChainsStayApart(t *testing.T) {
 // The copy reports the problem and does not mine. Once its node.key is deleted, it is a normal
 // peer.
 func TestLANCopiedDataDirectory(t *testing.T) {
+	t.Parallel() // it mostly waits
 	l := newLAN(t)
 	genesis := fastGenesis(t, nil)
 	args := []string{"--genesis", genesis, slow}

@@ -57,6 +57,7 @@ func TestFiveNodesInARowAgree(t *testing.T) {
 // agree on the chain with more work, without a restart.
 func TestTwoGroupsJoin(t *testing.T) {
 	tier.Need(t, tier.Processes)
+	t.Parallel() // it mostly waits
 	apart := tier.Size(8*time.Second, 8*time.Second, time.Minute)
 	genesis := fastGenesis(t, nil)
 	group := func(name string, rate int) []*process {
@@ -88,6 +89,7 @@ func TestTwoGroupsJoin(t *testing.T) {
 // has every block that its API showed.
 func TestKilledMinerKeepsItsBlocks(t *testing.T) {
 	tier.Need(t, tier.Processes)
+	t.Parallel() // it mostly waits
 	rounds := tier.Size(5, 10, 25)
 	path := fastGenesis(t, map[string]any{"block_interval_ms": 100, "initial_difficulty": 300, "retarget_window": 0})
 	rules := rulesOf(t, path)

@@ -12,6 +12,7 @@ import (
 
 func TestValidatorNamesAnOwnerAndIsWarnedOfALostQuorum(t *testing.T) {
 	tier.Need(t, tier.Processes)
+	t.Parallel() // it mostly waits
 	run := func(want string, args ...string) string {
 		t.Helper()
 		out, err := exec.CommandContext(t.Context(), "lp2pnode", args...).CombinedOutput()

@@ -238,6 +238,7 @@ func (m *machine) relayedBytes() (sum float64) {
 // TestRouterForwardsPort starts a node at home behind a router with UPnP. Another node connects to
 // it from outside.
 func TestRouterForwardsPort(t *testing.T) {
+	t.Parallel() // it mostly waits
 	n := newInternet(t)
 	var known []string
 	for range 3 { // libp2p believes no single node that the port is open
@@ -283,6 +284,7 @@ func (n *internet) laptop() (laptop, server *machine) {
 }
 
 func TestLaptopFindsItsPeerAfterAMove(t *testing.T) {
+	t.Parallel() // it mostly waits
 	t.Logf("connected %v after the move", moveLaptop(t))
 }
 
@@ -331,6 +333,7 @@ func (m *machine) awaitNewConnection(to *machine, since time.Time) (took time.Du
 // TestInvitationWorksThroughRouters lets a node at home invite another home with one line. Nobody
 // else can use this line, and everybody learns why in one line.
 func TestInvitationWorksThroughRouters(t *testing.T) {
+	t.Parallel() // it mostly waits
 	n := newInternet(t)
 	genesis := fastGenesis(t, nil)
 	server := n.boot("--mdns=false", "--mine=false", "--genesis", genesis)
@@ -405,6 +408,7 @@ func otherChain(t testing.TB) string {
 // TestGroupAdmitsOnlyMembers lets two homes join a group by invitations. They connect to each
 // other. Then the owner of the group removes one of them, and the other one disconnects it.
 func TestGroupAdmitsOnlyMembers(t *testing.T) {
+	t.Parallel() // it mostly waits
 	n := newInternet(t)
 	genesis := fastGenesis(t, nil)
 	owner := n.boot(slow, "--genesis", genesis, "--members-only")

@@ -57,6 +57,7 @@ func TestPeersConnectOverTCPHoweverTheyMeet(t *testing.T) {
 }
 
 func TestPeersMeetOverQUICIfTCPIsDropped(t *testing.T) {
+	t.Parallel() // it mostly waits
 	n := newFirewalledLAN(t)
 	var all []*machine
 	for range 2 {
@@ -71,6 +72,7 @@ func TestPeersMeetOverQUICIfTCPIsDropped(t *testing.T) {
 
 // The named node is stopped and started without its peer book, so that only the other one dials.
 func TestBootstrapAddressThatNamesQUICIsDialledOverQUIC(t *testing.T) {
+	t.Parallel() // it mostly waits
 	n := newFirewalledLAN(t)
 	flags := []string{"--mine=false", "--mdns=false"}
 	named := n.boot(flags...)

@@ -163,7 +163,7 @@ type Process struct {
 func Build(t testing.TB) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "lp2pnode")
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", path, "github.com/lp2pnode/lp2pnode/cmd/lp2pnode").CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-w", "-o", path, "github.com/lp2pnode/lp2pnode/cmd/lp2pnode").CombinedOutput(); err != nil {
 		t.Fatalf("build lp2pnode: %v\n%s", err, out)
 	}
 	return path
