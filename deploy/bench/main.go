@@ -38,7 +38,7 @@ func main() {
 
 // all returns every suite.
 func all() []suite {
-	return slices.Concat(network(), stable(), timed(), archives(), writers(), delays(), repairs(), lists(), []suite{follow(), series(), lookups(), pageRecording(), checkpoints(), laterCheckpoints(), timeStamps(), serve(), applications(), quick(), distant(), simulation()})
+	return slices.Concat(network(), stable(), timed(), archives(), writers(), delays(), repairs(), lists(), consortia(), []suite{follow(), series(), lookups(), pageRecording(), checkpoints(), laterCheckpoints(), timeStamps(), serve(), applications(), quick(), distant(), simulation()})
 }
 
 // run prints the table. With check, a missed goal is an error.
