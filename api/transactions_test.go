@@ -14,6 +14,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
 // fuzzBody sends bodies to a path. The node must never fail. accepted is called with each body
@@ -210,6 +211,7 @@ func TestReceiptOfAFinalBlockNeedsOnlyTheGenesis(t *testing.T) {
 
 // TestChangedReceiptIsInvalid changes each byte in turn.
 func TestChangedReceiptIsInvalid(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	n := newMiner(t)
 	tx := n.add(t, n.sign(1, chain.Transaction{Data: "a record"}))
 	n.mine(t, testAddress)

@@ -181,7 +181,7 @@ func TestUnreachableEntryIsReportedOnceWithCauseAndFix(t *testing.T) {
 	_ = l.Close() // nothing listens on the port now
 	entry := "/ip4/127.0.0.1/tcp/" + port
 	f := start(t, a, Config{Entries: entries(t, entry)})
-	await(t, "a warning", func() bool { return f.log.has("WARN", "not reached", entry, "connection refused", "fix=") })
+	await(t, "a warning", func() bool { return f.log.has("WARN", "not reached", entry, "refused", "fix=") })
 	b := newHost(t, newKey(t), port)
 	await(t, "a connection", connected(a, b))
 	await(t, "a message that the entry was reached", func() bool { return f.log.has("INFO", "bootstrap entry reached", entry) })

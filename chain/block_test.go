@@ -12,6 +12,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
 // sameVerdict fails unless a decoder and canonical.Unmarshal agree on whether raw is
@@ -42,6 +43,7 @@ func decoders(t testing.TB) (transaction, header func([]byte) error) {
 // TestScannersAgreeWithReflection changes, drops and doubles each byte of canonical
 // objects.
 func TestScannersAgreeWithReflection(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	v := readVectors(t)
 	transaction, header := decoders(t)
 	each := func(raw []byte, validate func([]byte)) {
@@ -328,13 +330,14 @@ func TestJunkAllocatesLittle(t *testing.T) {
 }
 
 func TestJunkIsRefusedAtItsFirstElement(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	r := easy(t, func(p *chain.Params) { p.MaxBlockBytes = 2 << 20 })
 	state := r.GenesisState()
 	h := child(state, nil, func(h *chain.Header) { h.TxCount = 1 << 20 }).Header
 	cost := func(n int) float64 {
 		raw := chain.JoinBlock(h.Canonical(), []byte("["+strings.Repeat("{},", n)+"{}]"))
 		least := math.Inf(1)
-		for range 30 { // a sync.Pool loses objects at each collection, and at random under the race detector
+		for range 200 { // a sync.Pool loses objects at each collection, and at random under the race detector
 			least = min(least, testing.AllocsPerRun(1, func() { _, _ = r.DecodeBlock(raw) }))
 		}
 		return least

@@ -9,6 +9,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/chain/merkle"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
 // history is a chain of blocks with as many transactions as their height.
@@ -214,6 +215,7 @@ func TestVectorReceiptsVerify(t *testing.T) {
 // TestReceiptFailsOnEveryChangedByte covers the whole receipt. Proofs protect the transaction
 // with its signature, and hashes protect the headers (protocol §9).
 func TestReceiptFailsOnEveryChangedByte(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	v := readVectors(t)
 	for i := range v.Receipts {
 		raw := v.receipt(t, i)

@@ -14,6 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
 // edwards returns the field's prime and the group's order (RFC 8032 §5.1).
@@ -75,6 +76,7 @@ func agreeOnce(t *testing.T, r *chain.Rules, what string, tx *chain.Transaction,
 // TestInvalidSignaturesFailAloneAndInBatches changes each part of a valid signature, and
 // encodes its parts in other ways.
 func TestInvalidSignaturesFailAloneAndInBatches(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	r := easy(t, nil)
 	p, order := edwards()
 	good := r.Sign(chain.Transaction{Nonce: 7, Data: "x"}, alice.seed)

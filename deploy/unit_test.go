@@ -15,6 +15,7 @@ import (
 // TestSystemdAcceptsUnit runs systemd-analyze on each unit. It replaces lp2pnode by
 // another program, because lp2pnode is not installed here.
 func TestSystemdAcceptsUnit(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	names, _ := filepath.Glob("*.service") // the pattern is valid
 	for _, name := range names {
 		unit, err := os.ReadFile(name)

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -51,6 +52,9 @@ func TestFailedRestoreCanBeRepeated(t *testing.T) {
 // TestRestoreCopiesRegularFilesOnly matters because a directory that is not a backup may
 // contain a named pipe or a link to a device, which a program could read forever.
 func TestRestoreCopiesRegularFilesOnly(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("it needs mkfifo and /dev/zero")
+	}
 	for want, make := range map[string]func(path string) error{
 		"pipe is not a regular file":      func(path string) error { return exec.Command("mkfifo", path+"/pipe").Run() },
 		"zeroes is not a regular file":    func(path string) error { return os.Symlink("/dev/zero", path+"/zeroes") },

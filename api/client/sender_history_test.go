@@ -11,11 +11,13 @@ import (
 	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
 // A node may fail to give a block, for example after a reorg. The pages of the history then decide.
 func TestCrowdedBlocksAreReadInPlaceOfPages(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	t.Parallel()
 	const count = 700
 	for _, givesBlocks := range []bool{true, false} {

@@ -22,6 +22,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	verdict "github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
 func toUTF16(order binary.AppendByteOrder, text string) (raw []byte) {
@@ -114,6 +115,7 @@ func inputCases() (files []fileCase, values []string) {
 }
 
 func TestPageReadsInputAsTheCommandDoes(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	node, err := exec.LookPath("node")
 	if err != nil {
 		t.Skip("NOT TESTED: the page's reader: no node in PATH; Debian has it as the package nodejs")

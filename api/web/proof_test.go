@@ -46,6 +46,7 @@ func proofOf(t testing.TB, receipt, tlogProof, genesis []byte) string {
 
 // TestJoinedModulesAreOneScript fails if two modules declare the same name, which only the joined script shows.
 func TestJoinedModulesAreOneScript(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	if _, err := exec.LookPath("node"); err != nil {
 		t.Skipf("NOT TESTED: %v", err)
 	}

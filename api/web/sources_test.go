@@ -6,10 +6,13 @@ import (
 	"reflect"
 	"testing"
 	"testing/fstest"
+
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
 // TestCloneWithCRLFBuildsTheSamePages covers the default of Git for Windows.
 func TestCloneWithCRLFBuildsTheSamePages(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	clone := fstest.MapFS{}
 	names, err := fs.Glob(embedded, "*/*")
 	if err != nil {

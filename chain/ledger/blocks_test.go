@@ -19,6 +19,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
 // TestChildOfACheckedBlockIsRelayedBeforeTheParentIsStored checks that a slow disk does not
@@ -625,6 +626,7 @@ func TestPausedLedgerAcceptsNothingAndLosesNothing(t *testing.T) {
 // n, during a switch to a heavier branch. After a restart the ledger is on the old or the new
 // tip, and accepts the heavier branch.
 func TestFullDiskDuringAReorgLeavesTheOldOrTheNewTip(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	t.Parallel()
 	for name, bring := range map[string]func(*world) error{
 		"block by block": func(w *world) error { return w.gossip("x", "y", "z") },

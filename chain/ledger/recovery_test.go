@@ -7,6 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
 // recoveryCost returns the allocations for adopting a recovery so many blocks below the tip.
@@ -37,6 +38,7 @@ func recoveryCost(t *testing.T, depth uint64) uint64 {
 }
 
 func TestRecoveryTakesLinearWork(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	if short, long := recoveryCost(t, 300), recoveryCost(t, 900); long > 4*short {
 		t.Errorf("three times the blocks take %d allocations in place of %d", long, short)
 	}

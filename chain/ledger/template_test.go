@@ -156,6 +156,7 @@ func TestZeroFeeRecordsCannotFillTheDisk(t *testing.T) {
 // needs the sizes of many blocks, holds only one of them in memory and does not lock the
 // ledger. It reads each block once, although new ones arrive meanwhile.
 func TestFirstTemplateReadsBlocksOneByOne(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	const blocks, arrive, size = 20, 3, 1_000_000
 	w := newWorldOn(t, vfs.NewMem(), func(p *chain.Params) { p.MaxBlockBytes, p.MaxDataBytes = size, 32<<10 })
 	text, parent, added := strings.Repeat("x", 32<<10), "g", 0

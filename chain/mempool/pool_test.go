@@ -9,6 +9,7 @@ import (
 
 	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
 func newModel(cfg Config, balances ...uint64) *model {
@@ -143,6 +144,7 @@ func heapBytes() uint64 {
 // TestMemoryStaysWithinTheCap fills a pool with the transactions that need most memory beside
 // their bytes, and compares its count with the heap.
 func TestMemoryStaysWithinTheCap(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	const cap, each = 4 << 20, 8_000
 	for _, row := range []struct {
 		name string

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
 // logSamples has batches that record line 5 of the log again, and a log of one line beyond ASCII.
@@ -205,6 +206,7 @@ func TestLineWithoutAnEndIsNotExtracted(t *testing.T) {
 }
 
 func TestDamageLeavesTheOtherBatchesProvable(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	file := samples().mended(0)
 	batchOfLine := []int{0, 1, 1, 1, 2, 3, 3}                     // of the log
 	batchAt := []int{0, 0, 1, 1, 1, 1, 1, 2, 2, 2, 2, 3, 3, 3, 3} // the lines of the file

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
 // verifyEdited checks the receipt file of a vector for a caller whose VerifyReceipt edits the verdict.
@@ -33,6 +34,7 @@ func (c batchChain) verifyEdited(v batchVector, with string, edit func(*record.V
 }
 
 func TestCallerWhoRejectsAReceiptNeverGetsValid(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	c := batchVectors()
 	for name, edit := range map[string]func(*record.Verdict){
 		"only the result":     func(v *record.Verdict) { v.Result = record.NotValid },
@@ -49,6 +51,7 @@ func TestCallerWhoRejectsAReceiptNeverGetsValid(t *testing.T) {
 }
 
 func TestCallerWhoAcceptsAReceiptKeepsTheFindingsAboutItsItems(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	c := batchVectors()
 	for name, edit := range map[string]func(*record.Verdict){
 		"a verdict of theirs":     func(v *record.Verdict) { *v = record.Verdict{Result: record.Valid} },

@@ -18,6 +18,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
 const chainDir = dataDir + "/" + databaseName
@@ -82,6 +83,7 @@ func refuses(t *testing.T, files vfs.FS, c *toy) {
 }
 
 func TestDamagedManifestLeavesNoHole(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	t.Parallel()
 	c, mem := newToy(t, "toy"), vfs.NewCrashableMem()
 	s, tip := open(t, mem, c.rules), c.genesis
@@ -221,6 +223,7 @@ func TestCompactionThatMeetsDamageIsNotRepeated(t *testing.T) {
 }
 
 func TestExamineFindsEachFlipInATable(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	t.Parallel()
 	c := newToy(t, "toy")
 	mem, table, _ := stored(t, c)
@@ -309,6 +312,7 @@ func (*toyPeer) Handovers(context.Context, chain.ProofStart) ([]chain.Handover, 
 
 // TestRepairMendsEachBlockOfATable commits a reorg and a waiting transaction during each repair.
 func TestRepairMendsEachBlockOfATable(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	t.Parallel()
 	c := newToy(t, "toy")
 	mem, table, old := stored(t, c)

@@ -149,6 +149,7 @@ func step(t *testing.T) int {
 // TestPowerLossKeepsCommittedBlocks crashes at each batch and at each
 // write, synced or not, of opening, committing and closing.
 func TestPowerLossKeepsCommittedBlocks(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	t.Parallel()
 	c := newToy(t, "toy")
 	s := newScript(t, c, 10)
@@ -209,6 +210,7 @@ func recovered(t *testing.T, fs vfs.FS, rules *chain.Rules) (chain.Hash, map[cha
 // store then returns only errors, and the next start finds every confirmed block and
 // transaction.
 func TestFailedWriteKeepsWhatWasConfirmed(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	t.Parallel()
 	c := newToy(t, "toy")
 	s := newScript(t, c, 10)

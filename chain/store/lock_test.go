@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -64,6 +65,9 @@ func TestUnwritableDirectoryIsNotALockedError(t *testing.T) {
 }
 
 func TestDirectoriesArePrivate(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows has no permission bits")
+	}
 	c := newToy(t, "toy")
 	dir := filepath.Join(t.TempDir(), "a", "node")
 	lock, err := LockDir(dir, vfs.Default)

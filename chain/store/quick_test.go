@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
 // quickRestore restores the chain of dataDir to a new directory.
@@ -65,6 +66,7 @@ func TestQuickCopyWithAFlippedBitIsRefused(t *testing.T) {
 
 // TestQuickCopyWithAFlippedBitBesideTheTablesIsRefusedOrRight covers the files that have a copy, or no meaning.
 func TestQuickCopyWithAFlippedBitBesideTheTablesIsRefusedOrRight(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	t.Parallel()
 	c := newToy(t, "toy")
 	mem, tip := quickCopy(t, c)
@@ -256,6 +258,7 @@ func (c *shortLife) Err() error {
 }
 
 func TestVerificationOfACopyEndsEvenIfNoRunCanReadAllRows(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	t.Parallel()
 	c := newToy(t, "toy")
 	files, tip := quickCopy(t, c)

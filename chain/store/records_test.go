@@ -14,6 +14,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
 var toySubjects = []string{"a", "a/b"}
@@ -125,6 +126,7 @@ func recordingToy(t *testing.T, seed uint64) *toy {
 }
 
 func TestRecordsFollowReorgs(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	for seed := range uint64(3) {
 		c := recordingToy(t, seed)
 		s, blocks := open(t, vfs.NewMem(), c.rules), c.chain(t, c.genesis, 8, 4)
@@ -175,6 +177,7 @@ func asEarlierRelease(t *testing.T, fs vfs.FS, c *toy, hasSubjects bool, changes
 }
 
 func TestRecordsAreIndexedAfterAnEarlierReleaseHasRun(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	t.Run("43feaf4", func(t *testing.T) { indexAfterEarlierRelease(t, false) })
 	t.Run("868503c", func(t *testing.T) { indexAfterEarlierRelease(t, true) })
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
 // forked makes a store of a chain with a side branch of three blocks, and
@@ -67,6 +68,7 @@ func flipped(b []byte, at int) []byte {
 }
 
 func TestVerifyFindsDamageInAnyRow(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	t.Parallel()
 	c := newToy(t, "toy")
 	s, _, _ := forked(t, c)

@@ -179,6 +179,7 @@ func fileKinds(t *testing.T) []fileKind {
 }
 
 func TestEveryFormOfAFileGivesTheResultOfTheCleanOne(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	path := filepath.Join(t.TempDir(), "file")
 	for _, kind := range fileKinds(t) {
 		want := kind.result(save(t, path, kind.clean))
@@ -207,6 +208,7 @@ func TestEveryFormOfAFileGivesTheResultOfTheCleanOne(t *testing.T) {
 }
 
 func TestEveryFormOfADataDirectoryOpens(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	cfg := nodetest.Config()
 	cfg.DataDir, cfg.MembersOnly = t.TempDir(), true
 	describe := func() string {

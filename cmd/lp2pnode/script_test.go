@@ -8,7 +8,9 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -22,22 +24,37 @@ import (
 
 // TestScripts runs the scripts in testdata/script with the real program. Only run.txtar starts
 // a node.
-func TestScripts(t *testing.T) { runScripts(t, "testdata/script") }
+func TestScripts(t *testing.T) {
+	scripts := scriptsIn(t, "testdata/script")
+	if !tier.Asked(tier.Slow) {
+		// Each of these starts the program dozens of times.
+		scripts = slices.DeleteFunc(scripts, regexp.MustCompile(`\b(config|genesis|key|no_node|verify|wrong_use)\.txtar$`).MatchString)
+	}
+	runScripts(t, scripts)
+}
 
 // TestSlowScripts runs the scripts that start nodes or derive keys from passphrases.
 func TestSlowScripts(t *testing.T) {
 	tier.Need(t, tier.Processes)
-	runScripts(t, "testdata/slow")
+	runScripts(t, scriptsIn(t, "testdata/slow"))
 }
 
-// runScripts runs the scripts of a directory. Each has its own home directory ($HOME, which
+func scriptsIn(t *testing.T, dir string) []string {
+	scripts, err := filepath.Glob(filepath.Join(dir, "*.txtar"))
+	if len(scripts) == 0 {
+		t.Fatalf("%s has no scripts: %v", dir, err)
+	}
+	return scripts
+}
+
+// runScripts runs scripts. Each has its own home directory ($HOME, which
 // does not exist yet), no LP2P_ variables, and free ports. $API is host:port, and $P2P and
 // $P2P2 are multiaddrs.
-func runScripts(t *testing.T, dir string) {
+func runScripts(t *testing.T, scripts []string) {
 	var port atomic.Int32
 	port.Store(10_000 + rand.Int32N(20_000))
 	testscript.Run(t, testscript.Params{
-		Dir:                 dir,
+		Files:               scripts,
 		RequireExplicitExec: true,
 		Setup: func(env *testscript.Env) error {
 			env.Setenv("HOME", env.WorkDir+"/home")

@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -22,6 +23,9 @@ import (
 // TestNodeCannotReadFilesThroughTheToken checks a node that names a directory in which
 // api.token leads to a secret of the user.
 func TestNodeCannotReadFilesThroughTheToken(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("it needs symbolic links")
+	}
 	dir, secret := t.TempDir(), filepath.Join(t.TempDir(), "node.key")
 	if err := errors.Join(os.WriteFile(secret, []byte("CAESQsecret\n"), 0o600), os.Symlink(secret, filepath.Join(dir, "api.token"))); err != nil {
 		t.Fatal(err)

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
 // spellings returns the ways in which people type or paste a clean value.
@@ -83,6 +84,7 @@ func TestEverySpellingOfASettingGivesTheCleanValue(t *testing.T) {
 }
 
 func TestEverySpellingInACommandOrURLGivesTheCleanResult(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	c, home := serveVerdictChains(t)[0], t.TempDir()
 	r, err := chain.DecodeReceipt([]byte(c.Vectors[0].Receipt))
 	if err != nil {

@@ -70,7 +70,10 @@ func verifyInput(t *testing.T, content []byte) string {
 	return path
 }
 
-func TestVerdictVectorsInTheCommand(t *testing.T) { checkVectorsInTheCommand(t, "verdicts.json") }
+func TestVerdictVectorsInTheCommand(t *testing.T) {
+	tier.Need(t, tier.Slow)
+	checkVectorsInTheCommand(t, "verdicts.json")
+}
 
 func TestNameVectorsInTheCommand(t *testing.T) {
 	tier.Need(t, tier.Processes)

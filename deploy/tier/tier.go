@@ -11,6 +11,7 @@ import (
 
 // The tiers, each named after what its tests need or do.
 const (
+	Slow       = "slow"       // need only a processor, but for about a second or more
 	Processes  = "processes"  // start lp2pnode as a process
 	Browser    = "browser"    // open the page in a browser
 	Faults     = "faults"     // walk through every fault point

@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
@@ -62,6 +63,7 @@ func examineStopped(t *testing.T, cfg node.Config) []Result {
 }
 
 func TestEachDamagedFileIsNamed(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	original := stoppedValidator(t)
 	key, err := os.ReadFile(filepath.Join(original.DataDir, "node.key"))
 	check(t, err)

@@ -173,7 +173,7 @@ func TestBootstrapEntriesAreDialled(t *testing.T) {
 		{other.Addrs()[0], "has another chain", "--genesis"},
 		{address + "/p2p/" + h.ID().String(), id, "check the address"},
 		{h.Addrs()[0].String(), "answers, but not as a node", "lp2pnode version"},
-		{"127.0.0.1:1", "connection refused", "start the node there"},
+		{"127.0.0.1:1", "refused", "start the node there"},
 		{"no-such-host-.invalid", "no-such-host-.invalid", "check the spelling"}, // no name ends in a hyphen, so no server is asked
 	} {
 		results := examine(t, diskWith{vfs.NewMem(), 1 << 40}, func(c *Config) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -102,6 +103,9 @@ func TestListAndGetAgree(t *testing.T) {
 }
 
 func TestNewKeyIsReadableOnlyByOwner(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows has no permission bits")
+	}
 	s := newStore(t)
 	entry := mustNew(t, s, "alice", "")
 	for path, want := range map[string]os.FileMode{entry.File: 0o600, s.Dir(): 0o700, filepath.Dir(s.Dir()): 0o700} {
@@ -117,6 +121,9 @@ func TestNewKeyIsReadableOnlyByOwner(t *testing.T) {
 }
 
 func TestPermissionsForOthersAreRejected(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows has no permission bits")
+	}
 	for _, row := range []struct {
 		dir  bool
 		mode os.FileMode
@@ -303,6 +310,9 @@ func TestPassphraseFileMustBeOnePrivateLine(t *testing.T) {
 		if _, err := keys.ReadPassphrase(path); err == nil || !strings.Contains(err.Error(), detail) || !strings.Contains(err.Error(), path) {
 			t.Errorf("%d bytes: want an error with the path and %q, got %v", len(text), detail, err)
 		}
+	}
+	if runtime.GOOS == "windows" {
+		return // It has no permission bits.
 	}
 	if err := os.Chmod(path, 0o644); err != nil {
 		t.Fatal(err)

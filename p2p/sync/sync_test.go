@@ -16,6 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -444,6 +445,7 @@ func splitLines(raw []byte) func(func([]byte) bool) {
 // TestHeadersWithoutWorkWaitForTheirBlocks checks that a node where validators take turns asks
 // for more headers only after it has added the blocks of those that it has.
 func TestHeadersWithoutWorkWaitForTheirBlocks(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	synctest.Test(t, func(t *testing.T) {
 		seed, params := bytes.Repeat([]byte{1}, 32), testParams()
 		me := testRules(t).Sign(chain.Transaction{}, seed).From
