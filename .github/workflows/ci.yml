@@ -1,52 +1,67 @@
-# Checks every change. For a tag such as v0.1.0 it publishes the release too.
+# Checks every change, and runs the long tests every night. For a tag such as v0.1.0 it runs the
+# long tests and then publishes the release.
 name: ci
 on:
   push:
     branches: [main]
     tags: ["v*"]
   pull_request:
+  schedule:
+    - cron: "17 2 * * *"
 
 permissions:
   contents: read
 
 jobs:
   check:
-    runs-on: ubuntu-latest
-    timeout-minutes: 90
+    runs-on: ubuntu-24.04 # which fixes the versions of the packages that .ci/run installs
+    timeout-minutes: 240
     steps:
       - uses: actions/checkout@v7
         with: {fetch-depth: 0} # tests build earlier releases from the history
       - uses: actions/setup-go@v7
         with: {go-version: "1.26", check-latest: true}
+      - uses: actions/setup-node@v6
+        with: {node-version: "24.22.2"}
+      - run: npm install --global typescript@6.0.3
       # As root it installs tools, creates networks and mounts file systems.
-      - run: sudo --preserve-env=PATH .ci/run
+      - run: sudo env PATH="$PATH" CI=true .ci/run ${SIZE:+"$SIZE"}
+        env:
+          SIZE: ${{ (github.event_name == 'schedule' || github.ref_type == 'tag') && 'long' || '' }}
 
-  platforms:
+  # These are the README's test command and its steps, as an ordinary user runs them.
+  quick:
     strategy:
       fail-fast: false
       matrix:
-        os: [windows-latest, macos-latest]
+        os: [ubuntu-24.04, macos-15, windows-2025]
     runs-on: ${{ matrix.os }}
-    timeout-minutes: 40
+    timeout-minutes: 60
     steps:
       - run: git config --global core.autocrlf true # as Git for Windows does
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v7
         with: {go-version: "1.26", check-latest: true}
+      - uses: actions/setup-node@v6
+        with: {node-version: "24.22.2"}
+      - run: go test ./...
       - run: go test -count=1 -v -timeout 30m ./deploy/platforms
         env: {LP2P_TEST: processes}
 
   newest-go:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v7
         with: {go-version: "1.27", check-latest: true}
+      - uses: actions/setup-node@v6
+        with: {node-version: "24.22.2"}
       - run: go test ./...
+        env: {LP2P_TEST: slow}
 
   vulnerabilities:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v7
@@ -55,8 +70,8 @@ jobs:
 
   release:
     if: startsWith(github.ref, 'refs/tags/v')
-    needs: [check, platforms, newest-go, vulnerabilities]
-    runs-on: ubuntu-latest
+    needs: [check, quick, newest-go, vulnerabilities]
+    runs-on: ubuntu-24.04
     permissions:
       contents: write
     steps:

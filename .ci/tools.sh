@@ -1,0 +1,106 @@
+# shellcheck shell=bash disable=SC2154 # .ci/run sets the variables
+# The tools that .ci/run needs besides Go. CONTRIBUTING.md states their versions.
+
+has() { command -v "$1" >/dev/null; }
+has_python_module() { { python3 -c "import $1" || /usr/bin/python3 -c "import $1"; } 2>/dev/null; }
+has_material_theme() { [ -d /usr/share/mkdocs/themes/material ] || has_python_module material; }
+
+# install_package PACKAGE: tries to install a Debian package, if this user may.
+install_package() {
+	local install=(env DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends "$1")
+	if has apt-get && [ "$(id -u)" = 0 ]; then
+		{ "${install[@]}" || { apt-get update -q && "${install[@]}"; }; } >"$logs/apt" 2>&1 || tail -n 3 "$logs/apt"
+	fi
+}
+
+# need_package PACKAGE CHECK...: installs the package if the check fails. If the check still fails,
+# that counts as a skip.
+need_package() {
+	"${@:2}" || install_package "$1"
+	"${@:2}" || skip "tools: install the Debian package $1"
+}
+
+# need COMMAND [PACKAGE]
+need() { need_package "${2:-$1}" has "$1"; }
+
+# need_version COMMAND OLDEST: prints the version of a tool, and fails if it is too old.
+need_version() {
+	local version
+	has "$1" || return 0
+	version=$("$1" --version 2>/dev/null | grep -oE '[0-9]+(\.[0-9]+)+' | sed -n 1p) || version=0
+	echo "$1 $version"
+	printf '%s\n' "$2" "$version" | sort -CV || failed+=("$1 has version $version: install $2 or later")
+}
+
+tools_for_lint() {
+	need shellcheck
+	need mypy
+	need flake8
+	need_version shellcheck 0.9
+	need_version mypy 1.0
+	need_version flake8 5.0
+}
+
+tools_for_tiers() {
+	need ip iproute2
+	need iptables
+	need logrotate
+	need chromium
+	has chromium-headless-shell || install_package chromium-headless-shell # It only saves time.
+	need tsc node-typescript
+	need promtool prometheus
+	need rpm
+	need nginx
+	need jq
+	need sqlite3
+	need spin
+	need mkfs.exfat exfatprogs
+	need mount.exfat-fuse exfat-fuse
+	need_version tsc 4.8
+}
+
+tools_for_long_tiers() {
+	need ssh-agent openssh-client
+	need osslsigncode
+	need_package liblog4j2-java test -e /usr/share/java/log4j-api.jar
+	need soffice libreoffice-writer-nogui
+	need pdfsig poppler-utils
+	need certutil libnss3-tools
+	need jarsigner default-jdk-headless
+	need wine
+	need x86_64-w64-mingw32-ld binutils-mingw-w64-x86-64
+	[ "$size" = long ] || need qemu-arm qemu-user
+	witness_tools
+}
+
+# witness_tools builds the outside programs that judge our checkpoints.
+witness_tools() {
+	local tool tools="filippo.io/torchwood/cmd/litewitness@v0.6.1 filippo.io/torchwood/cmd/witnessctl@v0.6.1"
+	tools+=" github.com/transparency-dev/tessera/cmd/fsck@v1.0.4"
+	[ "$size" = long ] || tools+=" github.com/transparency-dev/witness/cmd/omniwitness@v0.0.0-20261210140624-beb422d5c80e"
+	for tool in $tools; do try env GOBIN="$logs/bin" go install "$tool"; done
+	try mv "$logs/bin/fsck" "$logs/bin/tessera-fsck" # the system has an fsck too
+	try go build -C deploy/system/testdata/stockproof -o "$logs/bin/stockproof" .
+	PATH=$PATH:$logs/bin
+}
+
+step_tools() {
+	go version
+	need gcc
+	need curl
+	need bzip2
+	need openssl
+	need systemd-analyze systemd
+	need_package python3-cryptography has_python_module cryptography
+	need node nodejs
+	need_version node 18
+	if planned lint; then tools_for_lint; fi
+	if planned tiers; then tools_for_tiers; fi
+	if [ "$size" != usual ]; then
+		need mkdocs
+		need_package mkdocs-material has_material_theme
+		need mandoc
+		if planned tiers; then tools_for_long_tiers; fi
+	fi
+	go mod download
+}
