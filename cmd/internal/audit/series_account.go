@@ -64,6 +64,32 @@ func (s *series) mayLackLaterFiles(l *log) bool {
 	return spare >= 0
 }
 
+// checkSwapWithTwin looks for a swap that leaves the names in order: the only log of the period has changed
+// places with its neighbour, which now passes for an identical log on the other side.
+func (s *series) checkSwapWithTwin() {
+	if s.lo != s.hi || s.Period.Since.IsZero() || s.logs[s.lo].File == nil {
+		return
+	}
+	before, after := max(0, s.lo-1), min(s.hi+1, len(s.logs)-1)
+	for before > 0 && s.logs[before].File == nil {
+		before--
+	}
+	for after+1 < len(s.logs) && s.logs[after].File == nil {
+		after++
+	}
+	for side, opposite := range [][]*log{s.logs[s.hi+1 : after+1], s.logs[before:s.lo]} {
+		i := []int{before, after}[side]
+		if i == s.lo || s.logs[i].File == nil {
+			continue
+		}
+		if at := slices.IndexFunc(opposite, func(l *log) bool { return l.File == nil && l.outline != nil && l.Text == s.logs[i].Text }); at >= 0 {
+			about := s.about(i)
+			about.Other = opposite[at].path
+			s.add(record.Valid, CodeLogAmbiguous, about)
+		}
+	}
+}
+
 // checkOtherFiles names each file that has the content of no log. A name among those of the range makes
 // that worse, because a reader would take the file for one of its logs.
 func (s *series) checkOtherFiles() {

@@ -39,6 +39,7 @@ func (s *series) check(ctx context.Context) {
 		}
 		s.checkLateLines(ctx)
 		s.checkNames()
+		s.checkSwapWithTwin()
 	}
 	s.checkOtherFiles()
 	s.checkUnplaced()

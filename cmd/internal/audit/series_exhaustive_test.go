@@ -62,17 +62,20 @@ func (f folder) variants(names []string, depth int) map[string]folder {
 }
 
 // misleads reports whether a reader gets a forged file, or not the original text of a name. A file that
-// was only moved misleads nobody.
+// was only moved misleads nobody. If it has got the name of another log, it may leave an empty file, because
+// a quiet day gives an untouched series the same files.
 func (f folder) misleads(original folder, name string) bool {
+	text, exists := f[name]
 	isMoved := false
-	for path, text := range f {
-		if strings.Contains(text, "forged") {
+	for path, other := range f {
+		if strings.Contains(other, "forged") {
 			return true
 		}
-		isMoved = isMoved || text == original[name] && text != original[path]
+		if other == original[name] && other != original[path] {
+			isMoved = isMoved || !exists || text == "" && original[path] != ""
+		}
 	}
-	text, exists := f[name]
-	return text != original[name] && (exists || !isMoved)
+	return text != original[name] && !isMoved
 }
 
 func (f folder) replace(before folder, dir string) {

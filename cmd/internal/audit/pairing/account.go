@@ -39,7 +39,7 @@ func (p *pairer) accountForRest() {
 			place := p.place(i)
 			f := p.best(rest, func(f *File) int { return place(f) - 1 })
 			p.Matches[i].StandIn, p.used[f] = f, true
-			if hasHeading := f != nil && f.Err == nil && len(f.Sample) > 1; hasHeading && p.neighbour(i, -1) != nil { // so it has not expired
+			if hasHeading := f != nil && f.Err == nil && len(f.Sample) > 1; hasHeading && p.logs[i].Text.Lines > 0 && p.neighbour(i, -1) != nil { // so it has not expired
 				p.Matches[i] = Match{File: f, Similar: true}
 			}
 		}
@@ -67,7 +67,8 @@ func (p *pairer) checkCopy(f *File) bool {
 			continue
 		}
 		order := p.scheme.Compare(f.Name, m.File.Name)
-		isOtherDay := f.Name.IsRotated() && (order == logname.Older || order == logname.Newer)
+		isRelated := order != logname.Unknown || f.Name.Kind == m.File.Name.Kind
+		isOtherDay := f.Name.IsRotated() && isRelated && order != logname.Same
 		if !isOtherDay && p.place(i)(f) >= 0 {
 			return true
 		}
