@@ -95,6 +95,7 @@ func TestAnOutageAtTheEndOfAMonthSignsNoRestart(t *testing.T) {
 }
 
 func TestAnErasureIsNoRestart(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	for _, c := range []struct {
 		log                int
 		lines, text        string
@@ -136,6 +137,7 @@ func TestAnErasureIsNoRestart(t *testing.T) {
 }
 
 func TestLaterLinesCoverLateOnes(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	const old = "app.log-20260301"
 	for _, goesOn := range []bool{false, true} { // whether log 2 gets another line
 		atSite(t, func(s site) {

@@ -51,7 +51,7 @@ func (s *series) checkPairing(i int) {
 func (s *series) mayLackLaterFiles(l *log) bool {
 	spare := 0
 	for j, other := range s.logs {
-		isTwin, isLater := slices.Contains(l.Twins, j), j > s.hi && other.File != nil
+		isTwin, isLater := slices.Contains(l.Twins, j), j > s.hi && other.File != nil && !other.Similar
 		switch {
 		case isLater && (other.Twins == nil || !other.File.Name.IsRotated()), isTwin && other.StandIn != nil:
 			return false

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/audit"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
 )
 
@@ -48,6 +49,7 @@ func TestNamesOfNeighboursTellIdenticalLogsApart(t *testing.T) {
 }
 
 func TestAFileThatMayBelongToALaterLogNeitherProvesNorAccuses(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	r := withQuietDays(t)
 	for _, last := range []int{4, 5} {
 		v := r.save().keepLogs(2, last).verify(t, days(2, last))
@@ -95,6 +97,7 @@ func TestSwappedRunsOfDatedLogsAreNoticedFromTheirMiddle(t *testing.T) {
 }
 
 func TestAnIdenticalLogDoesNotHideARemovedOne(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	r := withQuietDays(t)
 	for _, d := range []int{5, 6} {
 		check(os.Remove(r.save().logPath(d)))
@@ -116,6 +119,7 @@ func TestAnIdenticalLogDoesNotHideARemovedOne(t *testing.T) {
 }
 
 func TestAnIdenticalLogDoesNotHideASwap(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	r := withQuietDays(t)
 	for _, other := range []int{1, 3, 7, 8} {
 		r.save().writeLog(5, r.logs[other-1].lines)
@@ -125,6 +129,7 @@ func TestAnIdenticalLogDoesNotHideASwap(t *testing.T) {
 }
 
 func TestNamesThatWrapAreAWarning(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	for _, quiet := range [][]int{nil, {8, 10}, {3, 8}} {
 		r := newRecorder(t, "dateext")
 		r.name = func(d, _ int) string { return day(d + 26).Format("app-02.log") } // The sixth log is app-01.log.
@@ -147,6 +152,7 @@ func TestNamesWithoutAnOrderDoNotHideARemovedLog(t *testing.T) {
 }
 
 func TestAChangeAmongIdenticalLogsCountsForItsOwnDay(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	r := withQuietDays(t)
 	for changed := 4; changed <= 6; changed++ {
 		r.save().writeLog(changed, []string{"forged", "a quiet day"})

@@ -7,9 +7,11 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/audit"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
 func TestOverwritingTheOldestLogsIsNoRetention(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	for scheme := range schemes {
 		t.Run(scheme, func(t *testing.T) {
 			r := newRecorder(t, scheme).record(4).save()

@@ -125,9 +125,7 @@ func (r *recorder) saveAmongOthers() {
 func TestNoEditInThePeriodIsPlainlyValidAndAnUntouchedSeriesAlwaysIs(t *testing.T) {
 	for n, scheme := range slices.Sorted(maps.Keys(schemes)) {
 		t.Run(scheme, func(t *testing.T) {
-			if n > 0 {
-				tier.Need(t, tier.Faults)
-			}
+			tier.Need(t, tier.Faults)
 			t.Parallel()
 			for seed := range uint64(tier.Size(1, 4, 20)) {
 				sweep(t, scheme, uint64(n)<<32|seed)
