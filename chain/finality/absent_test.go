@@ -107,6 +107,7 @@ func TestValidatorGivesUpItsTipOnlyIfThatCannotWin(t *testing.T) {
 }
 
 func TestAdaptiveValidatorsDecideOnOneBlock(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	t.Parallel()
 	for seed := range tier.Size[uint64](300, 10_000, 50_000) {
 		m := newModel(seed, variant{adapts: true, dates: seed%2 == 0, summarizes: seed%5 == 0})

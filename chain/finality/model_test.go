@@ -481,6 +481,7 @@ func (m *model) accused() chain.Address {
 }
 
 func TestValidatorsDecideOnOneBlock(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	t.Parallel()
 	schedules := tier.Size[uint64](300, 10_000, 50_000)
 	for seed := range 2*schedules + schedules/3 {

@@ -28,6 +28,7 @@ func attackConfig(nodes int, bad ...Behaviour) Config {
 
 // TestInvalidChainsHarmNobody runs the behaviours that attack gossip and sync without a flood.
 func TestInvalidChainsHarmNobody(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	synctest.Test(t, func(t *testing.T) {
 		s := New(t, attackConfig(3, BadBlocks(2), Incomplete(), BadHeaders(), BadBodies(), Withheld(), FalseWork(), Stalls(), Equivocators(.05)))
 		s.requireHarmless(s.Attack(2, time.Minute, 2*interval), 1./3, 32)

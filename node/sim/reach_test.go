@@ -34,6 +34,8 @@ func TestNetworkGrowsFromOneAddress(t *testing.T) {
 				tier.Need(t, tier.Long)
 			case row.nodes > 10 || row.liars > 1:
 				tier.Need(t, tier.Simulation)
+			default:
+				tier.Need(t, tier.Slow)
 			}
 			synctest.Test(t, func(t *testing.T) {
 				params := ToyChain(10)

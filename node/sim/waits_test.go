@@ -75,6 +75,14 @@ func TestReceiptsComeInTime(t *testing.T) {
 	}
 }
 
+// TestReceiptsPassASlowRelayWithADeadValidator is small enough for the race detector.
+func TestReceiptsPassASlowRelayWithADeadValidator(t *testing.T) {
+	c := consortium{validators: 4, roundTrip: 30 * time.Millisecond, relays: 1, clocks: clocks(0, 0, 0, 0, -900), dead: 1}
+	if got := c.run(t, 1, 9); got.median() > 1500*time.Millisecond {
+		t.Errorf("want receipts within 1.5s in the median, got %v", got.Waits)
+	}
+}
+
 // BenchmarkFaults measures the waits for receipts under faults, in virtual time. Each iteration has another seed.
 func BenchmarkFaults(b *testing.B) { benchmarkCosts(b, faultCases()) }
 
