@@ -106,7 +106,10 @@ func (d dryFS) MkdirAll(path string, _ os.FileMode) error {
 	return nil
 }
 
-func (dryFS) OpenReadWrite(string, vfs.DiskWriteCategory, ...vfs.OpenOption) (vfs.File, error) {
+func (d dryFS) OpenReadWrite(path string, c vfs.DiskWriteCategory, _ ...vfs.OpenOption) (vfs.File, error) {
+	if d.PathBase(path) == finalizer.VoteFileName { // On Windows, replacing this file opens it again to sync it.
+		return d.Create(path, c)
+	}
 	return nil, errDryRun
 }
 

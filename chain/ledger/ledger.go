@@ -308,5 +308,5 @@ func (l *timedLock) held() time.Duration {
 	if since == 0 {
 		return 0
 	}
-	return time.Since(l.start) - time.Duration(since)
+	return max(1, time.Since(l.start)-time.Duration(since)) // The clock of Windows may not have advanced.
 }

@@ -94,7 +94,7 @@ func isHeld(err error) bool {
 	var number syscall.Errno
 	if errors.As(err, &number) {
 		if runtime.GOOS == "windows" { // where opening the file locks it
-			return safefile.InUse(err)
+			return safefile.InUse(err) || number == syscall.EAGAIN // A file system in memory returns the latter.
 		}
 		return !slices.Contains([]syscall.Errno{syscall.ENOLCK, syscall.ENOSYS, syscall.EINVAL, syscall.ENOSPC}, number)
 	}
