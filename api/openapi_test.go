@@ -3,9 +3,11 @@ package api
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"net/http"
 	neturl "net/url"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -325,7 +327,7 @@ func exchanges(t *testing.T, n *testNode, sender chain.Address, mined, waits *ch
 		{"backup", "/v1/admin/backup", []byte(`{"dir":"here"}`), 422},
 		{"explain", "/v1/explain", fresh.Raw(), 200},
 		{"explain", "/v1/explain", []byte("{}"), 200},
-		{"backup", "/v1/admin/backup", []byte(`{"dir":"/backup"}`), 200},
+		{"backup", "/v1/admin/backup", fmt.Appendf(nil, `{"dir":%q}`, filepath.Join(t.TempDir(), "backup")), 200},
 		{"verify", "/v1/admin/verify", []byte("{}"), 200},
 		{"validators", "/v1/validators", nil, 200},
 		{"decisions", "/v1/decisions?from=1", nil, 200},

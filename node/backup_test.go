@@ -17,6 +17,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
@@ -239,6 +240,7 @@ func quickBackupOfAGroup(t *testing.T) node.Config {
 }
 
 func TestRestoreNamesTheSmallFileWithAFlippedBit(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	disk := quickBackupOfAGroup(t).FS
 	paths := []string{"/backup/backup.json", "/backup/genesis.json", "/backup/group.json"}
 	names, _ := disk.List("/backup/chain")

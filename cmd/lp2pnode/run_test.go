@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -53,6 +54,9 @@ func TestAddressForTheNextMachineComesFirst(t *testing.T) {
 }
 
 func TestJoinCommandNamesGenesisDirectoryAndPeer(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("it expects the quoting of a Unix shell")
+	}
 	for _, row := range []struct {
 		home, genesis, dir, addr, want string
 	}{
@@ -103,6 +107,9 @@ func TestAdviceDependsOnTheNetwork(t *testing.T) {
 }
 
 func TestShellQuoteIsSafe(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("it expects the quoting of a Unix shell")
+	}
 	if got, want := shellQuote("it's; rm -rf /"), `'it'\''s; rm -rf /'`; got != want {
 		t.Errorf("want %s, got %s", want, got)
 	}

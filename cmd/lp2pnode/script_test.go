@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -26,8 +27,8 @@ import (
 // a node.
 func TestScripts(t *testing.T) {
 	scripts := scriptsIn(t, "testdata/script")
-	if !tier.Asked(tier.Slow) {
-		// Each of these starts the program dozens of times.
+	if !tier.Asked(tier.Slow) || runtime.GOOS == "windows" {
+		// Each of these starts the program dozens of times, and some expect the paths and errors of Unix.
 		scripts = slices.DeleteFunc(scripts, regexp.MustCompile(`\b(config|genesis|key|no_node|verify|wrong_use)\.txtar$`).MatchString)
 	}
 	runScripts(t, scripts)

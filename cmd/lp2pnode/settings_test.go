@@ -7,6 +7,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -94,7 +95,7 @@ func TestEverySettingReachesTheNode(t *testing.T) {
 	n := o.node
 	for name, ok := range map[string]bool{
 		"bootstrap": len(n.Bootstrap) == 1, "listen": len(n.Listen) == 1, "announce": len(n.Announce) == 1,
-		"data-dir": n.DataDir == "/somewhere", "genesis": n.Params.ChainID == "private",
+		"data-dir": n.DataDir == filepath.VolumeName(n.DataDir)+filepath.FromSlash("/somewhere"), "genesis": n.Params.ChainID == "private",
 		"mdns": !n.MDNS, "reach": !n.Reach, "members-only": n.MembersOnly, "mine": !n.Mine, "mine-empty": !n.MineEmpty, "mine-heartbeat": n.MineHeartbeat, "mine-alone": n.MineAlone,
 		"miner-address": n.MinerAddress != "", "miner-threads": n.MinerThreads == 2, "max-hashrate": n.MaxHashrate == 1000,
 		"name": strings.HasSuffix(n.Agent, " desk-7"), "block-data": n.BlockData == "hello", "min-fee": n.MinFee == 3, "free-rate": n.FreeRate == 9, "api": o.api == "127.0.0.1:1", "hosts": len(o.apiHosts) == 1,
@@ -127,6 +128,9 @@ func TestNameIsInTheAgentAndTheBlocks(t *testing.T) {
 }
 
 func TestDataDirectoryFollowsXDG(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("it expects the paths of Unix")
+	}
 	for _, row := range []struct {
 		env  environment
 		want string
@@ -246,6 +250,9 @@ func TestGivenSizeOverridesTheProfile(t *testing.T) {
 // TestConfigurationPageIsCurrent compares the second part of docs/configuration.md with the
 // settings.
 func TestConfigurationPageIsCurrent(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("it expects the paths of Unix")
+	}
 	const path, marker = "../../docs/configuration.md", "<!-- The rest is written by: go generate ./cmd/lp2pnode -->\n"
 	page, err := os.ReadFile(path)
 	if err != nil {
