@@ -238,8 +238,9 @@ func TestStreamsPerPeerAreBounded(t *testing.T) {
 	}
 	// Peers that open too many streams leave streams for others.
 	open := func(id peer.ID, proto protocol.ID) error {
-		err := m.ViewPeer(id, func(s network.PeerScope) error { // as yamux does
-			span, err := s.BeginSpan()
+		var span network.ResourceScopeSpan
+		err := m.ViewPeer(id, func(s network.PeerScope) (err error) { // as yamux does
+			span, err = s.BeginSpan()
 			if err == nil {
 				t.Cleanup(span.Done)
 				err = span.ReserveMemory(256<<10, network.ReservationPriorityAlways)
@@ -251,6 +252,7 @@ func TestStreamsPerPeerAreBounded(t *testing.T) {
 		}
 		st, err := m.OpenStream(id, network.DirInbound)
 		if err != nil {
+			span.Done() // The host resets a refused stream, and yamux then frees its window.
 			return err
 		}
 		t.Cleanup(st.Done)
