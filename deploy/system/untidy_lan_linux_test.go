@@ -179,7 +179,10 @@ func TestLANMinerThatIsCutOffDoesNotVouch(t *testing.T) {
 	l.cable(pupil.name, "up")
 	pupil.start("--genesis", genesis, "--mine=false")
 	pupil.await("a gap", func() bool {
-		pool, _ := ask[client.Pool](pupil, "pool")
+		pool, _ := ask[struct {
+			Count int
+			Gaps  []client.Gap
+		}](pupil, "pool")
 		return len(pool.Gaps) == 1 && pool.Count == 2
 	})
 	moved := pupil.expect(1, "but the record is in its block", "verify", late, "--file", permit)
@@ -191,7 +194,7 @@ func TestLANMinerThatIsCutOffDoesNotVouch(t *testing.T) {
 	for _, warning := range []string{"warning: earlier payments.*amount of 7", "^transaction"} { // It cannot pay the 7 either.
 		var fix []string
 		pupil.await("a command that frees the text", func() bool {
-			s, _ := ask[client.TxStatus](pupil, "tx "+text)
+			s, _ := ask[struct{ Detail string }](pupil, "tx "+text)
 			_, command, found := strings.Cut(s.Detail, "lp2pnode ")
 			fix = strings.Fields(command)
 			return found
