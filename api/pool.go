@@ -59,6 +59,9 @@ func firstEntries(pool *mempool.Pool, limit int) []mempool.Entry {
 
 func describeGap(g mempool.Gap) client.Gap {
 	fix := "any new transaction of that key fills the gap"
+	if g.Missing > 1 {
+		fix = fmt.Sprintf("%d nonces are missing in all, and each new transaction of that key fills one", g.Missing)
+	}
 	if g.Amount > 0 {
 		fix += fmt.Sprintf(" and can release payments with a total amount of %d", g.Amount)
 	}

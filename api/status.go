@@ -57,7 +57,6 @@ func (h *handlers) status(ctx context.Context, in *localInput) (*output[client.S
 		Reachability:  string(reachability),
 		Peers:         len(network.Handshaked()),
 		Synced:        !sync.MustCatchUp(),
-		CutOff:        h.cutOff(),
 		Pool:          h.node.Ledger().Pool().Len(),
 		TimeOffset:    clock.Offset.Milliseconds(),
 		TimeWarning:   clock.Warning,
@@ -90,6 +89,7 @@ func (h *handlers) status(ctx context.Context, in *localInput) (*output[client.S
 	if err := h.node.Incomplete(); err != nil {
 		s.Incomplete = err.Error()
 	}
+	s.CutOffCode, s.CutOff = h.node.CutOff()
 	h.addMining(&s)
 	return ok(withDeprecatedStatus(s)), nil
 }

@@ -55,9 +55,9 @@ func (l instanceLine) addrs() (addrs []ma.Multiaddr) {
 
 // connCheck is the last check of a peer's connections.
 type connCheck struct {
-	newest  network.Conn
-	at      time.Time
-	running bool
+	newest network.Conn
+	at     time.Time
+	cancel context.CancelFunc
 }
 
 // checkConnections starts the checks that are due: after each further connection of a peer, and then regularly.
@@ -68,18 +68,19 @@ func (c *Connector) checkConnections(ctx context.Context, workers *sync.WaitGrou
 		if len(conns) < 2 {
 			continue
 		}
-		check, last := &connCheck{newest: conns[len(conns)-1], at: now, running: true}, c.checks[p.id]
-		isNew := last == nil || last.newest != check.newest
-		if last != nil && last.running || !isNew && now.Sub(last.at) < recheckConns {
+		newest, last := conns[len(conns)-1], c.checks[p.id]
+		isNew := last == nil || last.newest != newest
+		if !isNew && now.Sub(last.at) < recheckConns {
 			continue
 		}
-		c.checks[p.id] = check
+		if last != nil {
+			last.cancel()
+		}
+		checking, cancel := context.WithCancel(ctx)
+		c.checks[p.id] = &connCheck{newest: newest, at: now, cancel: cancel}
 		workers.Go(func() {
-			c.compareConnections(ctx, conns[max(0, len(conns)-maxCheckedConn):], isNew)
-			c.send(ctx, func(time.Time) {
-				check.running = false
-				c.pollSoon()
-			})
+			defer cancel()
+			c.compareConnections(checking, conns[max(0, len(conns)-maxCheckedConn):], isNew)
 		})
 	}
 }
@@ -167,9 +168,11 @@ func (c *Connector) serveInstance(st network.Stream) {
 		return
 	}
 	conn := st.Conn()
-	if other.Instance != "" && other.Instance != c.instance && slices.Contains(c.cfg.Network.Handshaked(), conn.RemotePeer()) {
+	if other.Instance != "" && other.Instance != c.instance {
 		c.duplicates.noteReport(conn.RemotePeer(), other.addrs())
-		c.duplicates.suspect(ma.FilterAddrs(other.addrs(), func(a ma.Multiaddr) bool { return maySuggest(conn, a) }))
+		c.duplicates.reportProbes.Do(func() {
+			c.duplicates.suspect(ma.FilterAddrs(other.addrs(), func(a ma.Multiaddr) bool { return maySuggest(conn, a) }))
+		})
 	}
 	listens := ma.Unique(ma.FilterAddrs(c.host.Network().ListenAddresses(), manet.IsThinWaist))
 	reply(st, instanceLine{Addresses: texts(unique(listens, maxPeerAddrs)), Instance: c.instance}.encode())

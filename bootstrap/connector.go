@@ -207,7 +207,9 @@ func (c *Connector) Run(ctx context.Context) error {
 			c.checkConnections(ctx, &workers, now)
 		}
 		timer.Reset(c.startDue(ctx, &workers, now).Sub(now))
-		c.publishMissing()
+		if len(c.book.peers) <= maxMissing || c.polled.Equal(now) { // A flood of announcements has to stay cheap.
+			c.publishMissing()
+		}
 		select {
 		case <-ctx.Done():
 		case <-timer.C:

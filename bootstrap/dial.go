@@ -7,9 +7,11 @@ import (
 	"errors"
 	"fmt"
 	mrand "math/rand/v2"
+	"net"
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
@@ -48,6 +50,7 @@ type attempts struct {
 	began     time.Time // of the last try
 	due       time.Time // of the next try
 	hurried   bool      // the try that is under way lacks a new address
+	prompted  time.Time // when a stranger's word last hurried a try
 	connected time.Time // since when; zero without a connection
 }
 
@@ -74,6 +77,14 @@ func (a *attempts) retry(now time.Time, longest time.Duration) {
 
 // hurry makes the next try due at once, or as soon as the one that is under way has failed.
 func (a *attempts) hurry(now time.Time) { a.due, a.hurried = now, a.running }
+
+// prompt is hurry for news from strangers, which cause at most one extra try in each shortWait.
+func (a *attempts) prompt(now time.Time) {
+	if now.Sub(a.prompted) >= shortWait {
+		a.prompted = now
+		a.hurry(now)
+	}
+}
 
 // reset makes the next try due soon, unless one is under way or has succeeded.
 func (a *attempts) reset(now time.Time) {
@@ -177,7 +188,10 @@ func (c *Connector) startDial(ctx context.Context, workers *sync.WaitGroup, p *k
 	p.start(now)
 	p.anchor = false
 	// libp2p would also dial all that it remembers, eight at a time, which can take longer than a try may.
-	c.host.Peerstore().UpdateAddrs(p.ID, peerstore.RecentlyConnectedAddrTTL, 0)
+	if !c.connected(p.ID) {
+		c.host.Peerstore().UpdateAddrs(p.ID, peerstore.RecentlyConnectedAddrTTL, 0)
+		c.host.Peerstore().UpdateAddrs(p.ID, peerstore.TempAddrTTL, 0)
+	}
 	info, configured := peer.AddrInfo{ID: p.ID, Addrs: p.dialAddrs()}, p.configured
 	dialPeer := c.dialKnown
 	if c.isNamedByQUIC(p) {
@@ -228,6 +242,9 @@ func (c *Connector) handleDial(p *knownPeer, err error, now time.Time) {
 	p.retry(now, p.longestWait(now, c.hasEnoughPeers()))
 	p.problem, p.fix = Reason(err), ""
 	c.log.Debug("peer not reached", "peer", p.ID, "error", p.problem, "again_in", p.due.Sub(now))
+	if lacksRoute(err) {
+		p.fix = "check this machine's network connection"
+	}
 	others := answers(err, c.host.ID())
 	named := false
 	for _, e := range c.entries {
@@ -242,13 +259,21 @@ func (c *Connector) handleDial(p *knownPeer, err error, now time.Time) {
 	isBlocked := p.wantedAs() == SourceMDNS && !p.handshaked && p.failures > manyFailures
 	if isBlocked && now.Sub(c.announcedReported) >= repeatReport {
 		c.announcedReported = now // Anybody can announce peers, so one warning stands for all.
-		c.log.Warn("a peer on the LAN announces itself but is not reached, trying again", "peer", p.ID, "error", p.problem, "fix", announcedFix)
+		c.log.Warn("a peer on the LAN announces itself but cannot be reached, trying again", "peer", p.ID, "error", p.problem, "fix", announcedFix)
 	}
 	if !named && !p.validator {
 		for _, other := range others {
 			c.replacePeer(p, other, now)
 		}
 	}
+}
+
+// lacksRoute reports whether this machine has no route to any TCP address of a failed dial.
+func lacksRoute(err error) bool {
+	failed, ok := errors.AsType[*swarm.DialError](err)
+	return ok && errors.Is(err, syscall.ENETUNREACH) && !slices.ContainsFunc(failed.DialErrors, func(e swarm.TransportError) bool {
+		return !isDirectQUIC(e.Address) && !errors.Is(e.Cause, syscall.ENETUNREACH)
+	})
 }
 
 // explainOthers says who has answered in place of p at the address of an entry that names p.
@@ -275,7 +300,7 @@ func (c *Connector) replacePeer(p *knownPeer, other peer.AddrInfo, now time.Time
 	if other.ID == c.host.ID() {
 		c.duplicates.suspect(other.Addrs)
 	} else if found := c.book.recordFound(other.ID, now); found != nil && found.learn(other.Addrs) {
-		found.hurry(now)
+		found.failures, found.due = p.failures, now.Add(min(p.due.Sub(now), shortWait)) // An address may answer with a new key each time.
 	}
 	if len(p.Addrs) == 0 && !p.configured && c.book.peers[p.ID] == p {
 		c.book.remove(p.ID)
@@ -356,7 +381,7 @@ func Reason(err error) string {
 			cause = errors.Unwrap(cause)
 		}
 		text := oneLine(cause)
-		if errors.Is(cause, context.DeadlineExceeded) {
+		if failure, ok := errors.AsType[net.Error](e.Cause); ok && failure.Timeout() {
 			text = "no answer in time"
 		}
 		// Only QUIC uses certificates. A node makes its own when it starts.

@@ -15,6 +15,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
+	"golang.org/x/time/rate"
 )
 
 // If a data directory was copied, two nodes run with one key. Other peers take them
@@ -63,13 +64,18 @@ type duplicateWatch struct {
 	probes   sync.Map                        // the peer.ID of each open probe host
 	suspects chan []ma.Multiaddr             // holds the latest
 
+	reportProbes rate.Sometimes // limits the checks that reports cause, since any peer can send them
+
 	// Owned by run.
 	answered      time.Time // when the duplicate answered last
 	conflictSince time.Time // since when both nodes are in the network
 }
 
 func newDuplicateWatch(h host.Host, probeHost func() (host.Host, error), log *slog.Logger, changed func()) *duplicateWatch {
-	return &duplicateWatch{host: h, probeHost: probeHost, log: log, changed: changed, suspects: make(chan []ma.Multiaddr, 1)}
+	return &duplicateWatch{
+		host: h, probeHost: probeHost, log: log, changed: changed, suspects: make(chan []ma.Multiaddr, 1),
+		reportProbes: rate.Sometimes{Interval: duplicateTimeout},
+	}
 }
 
 // yields reports whether this node stays out of the network.

@@ -46,13 +46,12 @@ func lanInterfaces() (used []lanInterface, skipped []Interface, err error) {
 	return used, skipped, err
 }
 
-// listInterfaces returns the interfaces that are up.
-func listInterfaces() (up []lanInterface, err error) {
+func listInterfaces() (list []lanInterface, err error) {
 	all, err := netif.List()
 	for _, i := range all {
-		up = append(up, lanInterface{i.Interface, i.Addrs})
+		list = append(list, lanInterface{i.Interface, i.Addrs})
 	}
-	return up, err
+	return list, err
 }
 
 // chooseInterfaces skips interfaces on which no neighbour can be found: a VPN's, and those
@@ -62,6 +61,8 @@ func chooseInterfaces(all []lanInterface) (used []lanInterface, skipped []Interf
 	var loopback []lanInterface
 	for _, i := range all {
 		switch {
+		case i.Flags&net.FlagUp == 0:
+			skipped = append(skipped, Interface{i.Name, "down"})
 		case i.Flags&net.FlagLoopback != 0:
 			loopback = append(loopback, i)
 		case i.Flags&net.FlagPointToPoint != 0:

@@ -43,17 +43,24 @@ func (e *entryState) idAt(addr ma.Multiaddr) peer.ID {
 }
 
 // silentAddrs returns the addresses of an entry at which nobody has been found yet. It leaves out those
-// from which a peer has connected through its firewall. If only addresses of one IP version work, it also
+// from which a peer has connected through its firewall. If peers answer over only one IP version, it also
 // leaves out those of the other, which usually belong to the same machines.
 func (c *Connector) silentAddrs(e *entryState) (silent []entryAddr) {
-	versions := map[int]bool{}
+	versions, hasSelf := map[int]bool{}, false
 	for _, a := range e.addrs {
 		isThere := func(p peerInfo) bool { return ma.Contains(p.seen, a.addr) }
-		if a.id != "" || slices.ContainsFunc(c.exchange.known.Load().peers, isThere) {
+		switch {
+		case a.id == c.host.ID():
+			hasSelf = true
+		case a.id != "" || slices.ContainsFunc(c.exchange.known.Load().peers, isThere):
 			versions[a.addr[0].Code()] = true
-		} else {
+		default:
 			silent = append(silent, a)
 		}
+	}
+	if hasSelf && len(silent) > 0 && c.cfg.MachineAddrs != nil { // The node need not listen on all addresses of its machine.
+		own, _ := c.cfg.MachineAddrs()
+		silent = slices.DeleteFunc(silent, func(a entryAddr) bool { return ma.Contains(own, a.addr[:1]) })
 	}
 	return slices.DeleteFunc(silent, func(a entryAddr) bool { return len(versions) > 0 && !versions[a.addr[0].Code()] })
 }

@@ -8,9 +8,11 @@ import (
 	"log/slog"
 	"maps"
 	mrand "math/rand/v2"
+	"runtime"
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
@@ -21,6 +23,7 @@ import (
 
 const (
 	checkInterfaces = time.Second // how soon a change is noticed, and a failure tried again
+	reopenAfter     = time.Minute // the sockets are replaced if an interface does not work
 
 	// A node queries if nobody has done so for about queryInterval. All nodes answer by multicast, so
 	// one query serves the whole LAN, and the traffic grows only with the number of nodes.
@@ -53,6 +56,7 @@ func (m *mdns) run(ctx context.Context, found func(announcement)) {
 		lan, err := m.readLAN()
 		if now := fmt.Sprint(lan); now != last {
 			last, problem = now, ""
+			m.publish(lan, func(int) string { return "" })
 			if err == nil {
 				m.log.Info("looking for peers on the LAN", "service", string(m.service), "interfaces", names(lan.used), "skipped", texts(lan.skipped))
 			}
@@ -116,6 +120,8 @@ type link struct {
 
 func (l *link) problem() string {
 	switch {
+	case runtime.GOOS == "darwin" && errors.Is(l.err, syscall.EHOSTUNREACH):
+		return "cannot send multicast; allow it in System Settings > Privacy & Security > Local Network"
 	case l.err != nil:
 		return "cannot send multicast: " + oneLine(l.err)
 	case l.unheard >= firstQueries:
@@ -139,9 +145,7 @@ func (m *mdns) serve(ctx context.Context, lan lanState, found func(announcement)
 		links = append(links, &link{lanInterface: used, own: own})
 	}
 	problem := func(i int) string { return links[i].problem() }
-	m.publish(lan, problem)
-
-	before, check := fmt.Sprint(lan), time.Tick(checkInterfaces)
+	before, began, check := fmt.Sprint(lan), time.Now(), time.Tick(checkInterfaces)
 	due := time.NewTimer(0)
 	defer due.Stop()
 	var sent time.Time
@@ -158,7 +162,12 @@ func (m *mdns) serve(ctx context.Context, lan lanState, found func(announcement)
 			if now, _ := m.readLAN(); fmt.Sprint(now) != before {
 				return nil
 			}
-			m.publish(lan, problem)
+			if rounds >= firstQueries { // Until then, the problems from before a restart stay on show.
+				m.publish(lan, problem)
+			}
+			if time.Since(began) > reopenAfter && slices.ContainsFunc(links, func(l *link) bool { return l.problem() != "" }) {
+				return nil
+			}
 		case <-due.C:
 			m.announce(sockets, links, !asked || rounds < firstQueries)
 			sent, asked = time.Now(), false

@@ -5,13 +5,17 @@ import (
 	"errors"
 	"net"
 	"sync"
+	"time"
 
 	"github.com/miekg/dns"
 	"golang.org/x/net/ipv4"
 	"golang.org/x/net/ipv6"
 )
 
-const maxPacket = 9000 // bytes (RFC 6762 §17)
+const (
+	maxPacket = 9000                  // bytes (RFC 6762 §17)
+	readPause = 50 * time.Millisecond // after an error, which may last
+)
 
 var mdnsGroups = []*net.UDPAddr{{IP: net.IPv4(224, 0, 0, 251), Port: 5353}, {IP: net.ParseIP("ff02::fb"), Port: 5353}}
 
@@ -102,8 +106,12 @@ func (m *multicast) read(s *groupSocket) {
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
+		if err != nil {
+			time.Sleep(readPause)
+			continue
+		}
 		msg := new(dns.Msg)
-		if err != nil || msg.Unpack(packet[:n]) != nil {
+		if msg.Unpack(packet[:n]) != nil {
 			continue
 		}
 		select {

@@ -175,8 +175,7 @@ func (b *peerBook) recordAnnouncement(info peer.AddrInfo, now time.Time) *knownP
 	hasMoved := p.learn(addrs)
 	if isBack || hasMoved {
 		b.log.Debug("peer found on the LAN", "peer", info.ID, "addresses", addrs)
-		p.failures = 0
-		p.hurry(now)
+		p.prompt(now)
 	}
 	return p
 }

@@ -91,7 +91,7 @@ func (c *Connector) addHints(found []peer.AddrInfo, now time.Time) {
 		known := p.dialAddrs()
 		if fresh := ma.FilterAddrs(info.Addrs, func(a ma.Multiaddr) bool { return !ma.Contains(known, a) }); len(fresh) > 0 {
 			p.hints = unique(append(fresh, p.hints...), maxPeerAddrs)
-			p.hurry(now)
+			p.prompt(now)
 		}
 	}
 }

@@ -19,7 +19,7 @@ const (
 	announcedFor = 90 * time.Second // after its last announcement; earlier releases send one each minute
 	maxMissing   = 256              // peers that are listed
 
-	announcedFix = "if it is still running, open its TCP port in the firewalls of both machines"
+	announcedFix = "check that it is still running and on the network, and that no firewall blocks its TCP port"
 )
 
 // The values of MissingPeer.Source.
@@ -145,7 +145,7 @@ func (c *Connector) describeMissing(p *knownPeer) MissingPeer {
 	case m.Addr == nil && !p.configured:
 		m.Error, m.Fix, m.Next = "no connected peer knows its address", "check that it runs, or give its address with --bootstrap", c.validators.next
 	case m.Error == "" && p.failures > 0:
-		m.Error, m.Fix = "it closes the connection", "read its log; if its network admits only members, ask for an invitation"
+		m.Error, m.Fix = "the last connection lasted only seconds", "if that repeats, read its log; its network may admit only members"
 	case p.fix != "":
 	case m.Source == SourceMDNS:
 		m.Fix = announcedFix

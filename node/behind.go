@@ -4,9 +4,16 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/node/internal/rollcall"
 )
+
+// cutOffLag is how long a block may wait for finality at a node that gets the votes through others.
+const cutOffLag = 15 * time.Second
 
 // newRollCall returns nil on a chain without validators.
 func newRollCall(n *Node) *rollcall.Caller {
@@ -20,7 +27,7 @@ func newRollCall(n *Node) *rollcall.Caller {
 // strings. A node that is behind cannot say that a record is current, or that there is none. Call
 // Behind before you read what it has to hold for.
 //
-// The codes are writes_paused, catching_up, needs_upgrade, awaits_trust, conflict, no_quorum, and those of CutOff.
+// The codes are writes_paused, catching_up, needs_upgrade, awaits_trust, conflict, and those of CutOff.
 //
 // On a chain with validators, the node asks them unless it has done so within the last second. That
 // takes a round trip, and at most three seconds.
@@ -41,7 +48,7 @@ func (n *Node) Behind(ctx context.Context) (code, why string) {
 		return "awaits_trust", "it is waiting for a final block"
 	case f.Conflict != nil:
 		return "conflict", "validators have made two different blocks final"
-	case code != "":
+	case code != "" && code != "no_quorum": // The roll call knows that better.
 		return code, why
 	case !validated:
 		return "", ""
@@ -66,18 +73,31 @@ func catchingUp(height uint64) (code, why string) {
 //
 // A node without peers is cut off, unless it is alone on purpose: it produces blocks, has neither
 // bootstrap entries nor other validators, and remembers no peer or has Config.MineAlone. The code is
-// remembered_unreachable if only remembered peers are missing, and otherwise no_peers.
+// remembered_unreachable if only remembered peers are missing, and otherwise no_peers. A node with peers
+// is cut off with the code no_quorum if finality stalls while they are no quorum of the validators.
 func (n *Node) CutOff() (code, why string) {
-	if n.net == nil || len(n.net.Handshaked()) > 0 { // A stopped directory has no network.
+	if n.net == nil { // A stopped directory has no network.
 		return "", ""
 	}
-	validators := n.ledger.Final().Validators
+	validators, peers := n.ledger.Final().Validators, n.net.Handshaked()
 	hasOtherValidators := len(validators) > 1 || len(validators) == 1 && validators[n.key.address] == 0
 	switch {
+	case len(peers) > 0 && hasOtherValidators && isStalledWith(n, validators, peers):
+		return "no_quorum", "its blocks do not become final, and it is connected to too few validators"
+	case len(peers) > 0:
 	case n.miner == nil, hasOtherValidators, n.connector.HasEntries():
 		return "no_peers", "it has no peers"
 	case n.connector.HasPeers() && !n.cfg.MineAlone:
-		return "remembered_unreachable", "it has no peers, but remembers some (if they have left for good, run lp2pnode peers forget all)"
+		return "remembered_unreachable", "it has no peers, but remembers some (check the network, or run lp2pnode peers forget all if they have left for good)"
 	}
 	return "", ""
+}
+
+// isStalledWith reports whether finality stalls while the node and its peers are no quorum.
+func isStalledWith(n *Node, validators chain.Validators, peers []peer.ID) bool {
+	power := validators[n.key.address]
+	for _, id := range peers {
+		power += validators[chain.Address(id.String())]
+	}
+	return !validators.HasQuorum(power) && finalLag(n) > cutOffLag
 }

@@ -36,6 +36,9 @@ func checkPeers(n *Node) Check {
 func checkRemembered(n *Node) Check {
 	cutOff, _ := n.CutOff()
 	if problem, fix := n.connector.Isolation(); problem != "" && cutOff != "" && !n.connector.HasEntries() {
+		if cutOff == "remembered_unreachable" {
+			fix = "lp2pnode peers shows why; give a current address with --bootstrap, or run lp2pnode peers forget all if they have left for good"
+		}
 		return failed("peers", fix, "%s", problem).withCode("remembered_unreachable")
 	}
 	return passed("peers", "no remembered peer is missed")

@@ -65,7 +65,7 @@ func expectedWait(p chain.Params, tip chain.State, hashrate float64, now time.Ti
 	const century = 100 * 365 * 24 * time.Hour
 	for blocks := 0.0; blocks < 1 && wait < century; {
 		step := max(time.Second, wait/50)
-		difficulty := chain.Difficulty(p, tip.Tip.Difficulty, tip.Recent(), uint64(now.Add(wait).UnixMilli()))
+		difficulty := chain.Difficulty(p, tip.Tip.Difficulty, tip.RecentHeaders(), uint64(now.Add(wait).UnixMilli()))
 		blocks += hashrate * step.Seconds() / float64(difficulty)
 		wait += step
 	}

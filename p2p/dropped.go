@@ -24,6 +24,7 @@ type dropReason struct {
 var (
 	dropSigned     = dropReason{"signed message", "the peer has to publish with the signature policy StrictNoSign"}
 	dropAuthor     = dropReason{"message with an author", "the peer has to publish without the fields from, seqno and key"}
+	dropNoStatus   = dropReason{ruleNoStatus, "the peer had not sent its status yet, which is harmless just after it has connected"}
 	dropTopic      = dropReason{"unknown topic", "this node does not subscribe to the topic of the message"}
 	dropUnreadable = dropReason{"unreadable message", "the message exceeds the chain's size limit, or is no RPC of GossipSub"}
 	dropScore      = dropReason{"low score", "after too many invalid messages, GossipSub ignores the peer for up to an hour"}

@@ -214,6 +214,9 @@ func (g *gossip) inspect(from peer.ID, rpc *pubsub.RPC) {
 			g.count(m.GetTopic(), "ignore", ruleNoStatus, 1)
 			n.refreshStatus(from, 0) // its status shows what is ignored here
 		}
+		if len(rpc.Publish) > 0 {
+			g.noteDrop(from, dropNoStatus)
+		}
 		rpc.Publish = nil
 		if rpc.Control != nil {
 			rpc.Control.Ihave = nil
@@ -230,20 +233,21 @@ func (g *gossip) inspect(from peer.ID, rpc *pubsub.RPC) {
 	for name, t := range g.topics {
 		allowed[name], free[name] = int(t.limit(limits).Tokens()), int(t.maxValidators-t.validating.Load())
 	}
+	dropped := map[dropReason]bool{}
 	rpc.Publish = slices.DeleteFunc(rpc.Publish, func(m *pb.Message) bool {
 		name := m.GetTopic()
 		allowed[name]--
 		free[name]--
 		switch {
 		case g.topics[name] == nil:
-			g.noteDrop(from, dropTopic)
+			dropped[dropTopic] = true
 		case allowed[name] < 0:
-			g.noteDrop(from, dropRate)
+			dropped[dropRate] = true
 			n.reputation.AddEvent(from, reputation.EventRefused, reputation.ReasonTooMany, name+" by gossip")
 			g.count(name, "ignore", ruleRate, 1)
 		case free[name] < 0:
 			g.count(name, "dropped", "", 1)
-			g.noteDrop(from, dropBusy)
+			dropped[dropBusy] = true
 		default:
 			return false
 		}
@@ -252,6 +256,9 @@ func (g *gossip) inspect(from peer.ID, rpc *pubsub.RPC) {
 		}
 		return true
 	})
+	for why := range dropped {
+		g.noteDrop(from, why)
+	}
 	g.noteGraylisted(from, rpc)
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -77,7 +78,7 @@ func (r *remote) watch(ctx context.Context, tasks *sync.WaitGroup) {
 				if errors.Is(err, errStatus) {
 					reason = reputation.ReasonBadStatus
 				}
-				r.disconnect(reason, err.Error())
+				r.disconnect(reason, strings.ReplaceAll(err.Error(), "\n", ": "))
 				n.reputation.ReportFailure(r.ID, reason, err)
 				return
 			}

@@ -94,10 +94,16 @@ func (s *Status) Lag() string {
 		return fmt.Sprintf("the node is not synced: it has block %d of %d", s.Height, s.SyncTarget)
 	case !s.Synced:
 		return "the node is not synced"
-	case s.Peers == 0 && s.fails("peers"):
+	case s.Peers == 0 && s.fails("peers"), s.CutOffCode == "no_peers" && s.expectsPeers():
 		return "the node has no peers"
 	}
 	return ""
+}
+
+// expectsPeers reports whether a node that is cut off is likely to get peers. An offline copy of a
+// chain, which produces no blocks and remembers nobody, is not.
+func (s *Status) expectsPeers() bool {
+	return s.Miner != "" || slices.ContainsFunc(s.Warnings, func(c Check) bool { return c.Code == "remembered_unreachable" })
 }
 
 // fails reports whether the check with a name fails.

@@ -33,7 +33,7 @@ func (m MissingPeer) String() string {
 	if m.Address != "" {
 		text += " at " + m.Address
 	}
-	text += " is not reached (" + m.Error + "); the next attempt is "
+	text += " cannot be reached (" + m.Error + "); the next attempt is "
 	if wait := time.Until(m.NextAttempt).Round(time.Second); wait > 0 {
 		return text + "in " + wait.String()
 	}

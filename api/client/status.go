@@ -29,6 +29,7 @@ type Status struct {
 	Peers         int           `json:"peers" doc:"connected peers of the same chain"`
 	Synced        bool          `json:"synced" doc:"no peer has more work, or claims it and has not been checked yet"`
 	CutOff        string        `json:"cut_off,omitempty" doc:"why the node is cut off from its network; only its final blocks are certain then"`
+	CutOffCode    string        `json:"cut_off_code,omitempty" doc:"the same for programs: no_peers, remembered_unreachable or no_quorum"`
 	SyncTarget    uint64        `json:"sync_target,omitempty" doc:"height that the node is catching up with"`
 	SyncWaiting   string        `json:"sync_waiting,omitempty" doc:"which peer with more work does not answer, why, and when the node asks again"`
 	Incomplete    string        `json:"incomplete,omitempty" doc:"set while the node has only a part of the chain, as during a repair or after the loss of its disk; says why, and what to do"`

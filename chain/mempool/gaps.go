@@ -13,6 +13,7 @@ import (
 type Gap struct {
 	From     chain.Address
 	Nonce    uint64 // the first one that is missing
+	Missing  uint64 // the number of nonces that are missing below the last transaction
 	Stranded int    // the number of transactions with higher nonces
 	Amount   uint64 // the sum of what they pay
 }
@@ -33,9 +34,11 @@ func (p *Pool) gap(from chain.Address) Gap {
 		s = p.senderAt(from, q.account)
 	}
 	g := Gap{From: from, Nonce: p.backlog.nextNonce(s)}
+	last := g.Nonce
 	count := func(nonce, amount uint64) {
 		if nonce > g.Nonce {
 			g.Stranded++
+			last = max(last, nonce)
 			g.Amount = min(g.Amount+amount, canonical.MaxInteger)
 		}
 	}
@@ -47,6 +50,7 @@ func (p *Pool) gap(from chain.Address) Gap {
 			count(nonce, e.amount)
 		}
 	}
+	g.Missing = last - g.Nonce + 1 - uint64(g.Stranded)
 	return g
 }
 

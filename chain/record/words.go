@@ -136,7 +136,7 @@ func (r *report) onRecord(withItems bool) string {
 
 // basis says what the result depends on, and explains each finding.
 func (r *report) basis() string {
-	all := r.explainCutOff()
+	var all []string
 	headline := r.headline()
 	for _, f := range headline {
 		all = append(all, r.phraseOf(f).basis...)
@@ -154,7 +154,7 @@ func (r *report) basis() string {
 			all = append(all, r.explainFurther(f)...)
 		}
 	}
-	all = slices.Concat(all, r.explainNode(), r.explainTimeStamp(), r.explainItems())
+	all = slices.Concat(all, r.explainNode(), r.explainCutOff(), r.explainTimeStamp(), r.explainItems())
 	return strings.Join(slices.DeleteFunc(all, func(s string) bool { return s == "" }), " ")
 }
 

@@ -127,6 +127,9 @@ func (r *report) hasMoved() bool {
 // explainMoved adds that the node has the transaction of a receipt whose blocks it lacks, if it does.
 func (r *report) explainMoved(p phrase) phrase {
 	switch {
+	case r.Node.CutOff != "": // Its own branch is the one that is likely to be reverted.
+		p.claim += ", but that node is cut off"
+		return p.because("Keep the receipt, and verify it with another node, or when this one is connected again.")
 	case r.Node.Included > 0:
 		p.claim += fmt.Sprintf(", but the record is in its block %d, so the receipt needs to be renewed", r.Node.Included)
 	case r.Node.Pending:
@@ -146,7 +149,7 @@ func (r *report) explainCutOff() []string {
 	if r.Node == nil || r.Node.CutOff == "" || r.certified || r.adopted != nil {
 		return nil
 	}
-	return sentence("Note that %s is cut off, because %s, so the other nodes may have other blocks.", r.Node.Name, r.Node.CutOff)
+	return sentence("Note that %s is cut off from its network, so the other nodes may have other blocks.", r.Node.Name)
 }
 
 // here adds why a node has not answered, unless that is nil.

@@ -188,6 +188,7 @@ connection is lost, it reconnects and continues where it left off.`,
 		for _, kind := range kinds {
 			wanted = append(wanted, client.EventKind(kind))
 		}
+		defer pollCutOff(ctx, node)()
 		for e, err := range node.Events(ctx, after, wanted...) {
 			if err != nil {
 				return err
@@ -217,7 +218,7 @@ func printEvent(c *cli, e *client.Event) error {
 		}
 		if names := namesOfEvent(e); len(names) > 0 {
 			if columns = append(columns, "from "+namesText(names)); c.json {
-				if err := printEventJSON(c.out, "names", "", names); err != nil {
+				if err := printEventJSON(c, "names", "", names); err != nil {
 					return err
 				}
 			}
@@ -248,15 +249,15 @@ func printEvent(c *cli, e *client.Event) error {
 		_, err := io.WriteString(c.out, shortIDs(logLine(at, shade, columns, c.out.width > 0 && c.env.colour())))
 		return err
 	}
-	return printEventJSON(c.out, e.Kind, id, data)
+	return printEventJSON(c, e.Kind, id, data)
 }
 
-func printEventJSON(out io.Writer, kind client.EventKind, id string, data any) error {
-	return newEncoder(out).Encode(struct {
+func printEventJSON(c *cli, kind client.EventKind, id string, data any) error {
+	return newEncoder(c.out).Encode(c.withCutOff(struct {
 		Event client.EventKind `json:"event"`
 		ID    string           `json:"id,omitempty"`
 		Data  any              `json:"data"`
-	}{kind, id, data})
+	}{kind, id, data}))
 }
 
 // minerName returns the note of a block, which is the name of the miner's node by default,

@@ -119,7 +119,7 @@ func (e *exporter) export(ctx context.Context, api *client.Client, info chainInf
 	if err != nil || !e.json || path == "-" { // standard output then has the blocks
 		return err
 	}
-	return printJSON(e.out, fields{"file": path, "from_height": e.from, "to_height": e.to, "finality": second, "final_height": final.Height})
+	return printJSON(e.out, e.withCutOff(fields{"file": path, "from_height": e.from, "to_height": e.to, "finality": second, "final_height": final.Height}))
 }
 
 // finalityRange returns the heights whose certificates the export has.

@@ -20,7 +20,7 @@ func newPeers(c *cli) *cobra.Command {
 		Short:   "List a node's peers, and why others are missing or were refused.",
 		Example: "  lp2pnode peers\n  lp2pnode peers --missing --json",
 	})
-	missing := cmd.Flags().Bool("missing", false, "Show only the peers that the node fails to reach, and the interfaces on which mDNS does not work.")
+	missing := cmd.Flags().Bool("missing", false, "Show only the peers that the node fails to reach, and the state of mDNS.")
 	return group(c.withNode(cmd, func(ctx context.Context, node *client.Client, _ []string) error {
 		if *missing {
 			return show(c, func(out *printer, d *client.Discovery) {

@@ -42,8 +42,8 @@ func newPeersForget(c *cli) *cobra.Command {
 peer that is not connected.
 
 A node that reaches none of its remembered peers considers itself cut off, and warns about its
-results. A forgotten peer can still connect again. The node does not forget other validators or the
-peers of its bootstrap addresses.`,
+results. A miner stops doing so once it has forgotten them all, so forget only peers that are gone.
+A forgotten peer can still connect again. Other validators and bootstrap peers are never forgotten.`,
 		Example: "  lp2pnode peers forget 12D3KooW…\n  lp2pnode peers forget all",
 	}, func(ctx context.Context, node *client.Client, args []string) error {
 		id := args[0]

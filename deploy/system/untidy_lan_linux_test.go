@@ -95,7 +95,7 @@ func TestLANNamesWhatKeepsNodesApart(t *testing.T) {
 
 	l.on(name, strings.Fields("iptables -D "+rules[0])...)
 	m.awaitDiscovery("a blocked port", func(d client.Discovery) bool { return len(d.Missing) == 1 })
-	missing := l.entry(other.name) + " is not reached .*refused.*next attempt"
+	missing := l.entry(other.name) + " cannot be reached .*refused.*next attempt"
 	m.expect(0, missing, "peers")
 	m.expect(1, missing, "doctor")
 

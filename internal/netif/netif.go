@@ -16,7 +16,7 @@ import (
 // maxAge is how long List repeats its result without asking the system.
 const maxAge = 500 * time.Millisecond
 
-// Interface is an interface that is up.
+// Interface is a network interface. It has no addresses while it is down.
 type Interface struct {
 	net.Interface
 	Addrs []ma.Multiaddr // without ports, and without IPv6 link-local addresses, which libp2p cannot dial
@@ -35,7 +35,8 @@ var cache struct {
 	list    []Interface
 }
 
-// List returns the interfaces that are up. The caller must not change the result. It is cheap while
+// List returns the interfaces that could lead to other machines, and loopback.
+// The caller must not change the result. It is cheap while
 // nothing changes, whereas asking each of a hundred interfaces for its addresses is not.
 func List() ([]Interface, error) {
 	cache.Lock()
@@ -55,12 +56,15 @@ func List() ([]Interface, error) {
 	return cache.list, nil
 }
 
-func withAddrs(interfaces []net.Interface) (up []Interface) {
+func withAddrs(interfaces []net.Interface) (all []Interface) {
 	for _, i := range interfaces {
+		found := Interface{Interface: i}
 		if i.Flags&net.FlagUp == 0 {
+			if i.Flags&net.FlagBroadcast != 0 && i.Flags&net.FlagMulticast != 0 && !auxiliary.MatchString(i.Name) {
+				all = append(all, found)
+			}
 			continue
 		}
-		found := Interface{Interface: i}
 		addrs, _ := i.Addrs() // An interface that has just been removed has none.
 		for _, a := range addrs {
 			if addr, err := manet.FromNetAddr(a); err == nil && !manet.IsIP6LinkLocal(addr) {
@@ -68,8 +72,8 @@ func withAddrs(interfaces []net.Interface) (up []Interface) {
 			}
 		}
 		if len(found.Addrs) > 0 || !auxiliary.MatchString(i.Name) {
-			up = append(up, found)
+			all = append(all, found)
 		}
 	}
-	return up
+	return all
 }

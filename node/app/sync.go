@@ -15,8 +15,8 @@ const syncInterval = 100 * time.Millisecond
 // Sync waits until the node is synced, and this instance has applied all that is final there at
 // that moment. Before that, reads may show an old or empty state.
 //
-// Sync also waits while the node is offline, is behind the state, or reaches none of its bootstrap
-// peers. It fails if ctx ends or the application stops.
+// Sync also waits while the node is offline, is behind the state, or has none of the peers that it
+// needs. It fails if ctx ends or the application stops.
 func (a *App) Sync(ctx context.Context) error {
 	asking, cancel := a.untilStopped(ctx)
 	defer cancel()

@@ -24,6 +24,9 @@ func (c *checker) checkMissing(ctx context.Context) (results []Result) {
 	if c.discovery == nil {
 		return nil
 	}
+	if c.status.CutOff != "" {
+		results = append(results, ok("the node is cut off, because %s", c.status.CutOff))
+	}
 	for _, m := range c.discovery.Missing {
 		if m.Source == bootstrap.SourceBootstrap || m.Source == bootstrap.SourceMDNS && c.status.Peers == 0 {
 			results = append(results, problem(m.Fix, "%s", m))

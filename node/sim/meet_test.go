@@ -291,3 +291,22 @@ func TestMinerIsCutOffUnlessItIsAloneOnPurpose(t *testing.T) {
 		want("after a power cut", "")
 	})
 }
+
+func TestValidatorsWithoutAQuorumAreCutOffTogether(t *testing.T) {
+	tier.Need(t, tier.Simulation)
+	synctest.Test(t, func(t *testing.T) {
+		s := New(t, turnsConfig(time.Second))
+		want := func(code string) {
+			t.Helper()
+			time.Sleep(30 * time.Second)
+			if got, why := s.Nodes[0].Node.CutOff(); got != code {
+				t.Errorf("want the code %q, got %q: %s", code, got, why)
+			}
+		}
+		want("")
+		s.Partition([]int{0, 1})
+		want("no_quorum")
+		s.Heal()
+		want("")
+	})
+}

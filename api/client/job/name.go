@@ -30,8 +30,8 @@ func (by issuer) names(ctx context.Context, node *client.Client, subject string)
 				names = append(names, r)
 			}
 		}
-		if page.Lag() != "" {
-			behind = page.Lag()
+		if page.Behind != "" {
+			behind = page.Behind
 		}
 	}
 	return names, behind, nil

@@ -56,13 +56,14 @@ func (o *VerifyOptions) askNode(ctx context.Context, r *chain.Receipt, facts *re
 		facts.Lineage = o.askAboutLineage(ctx, &r.Transaction, page.Records[0])
 	}
 	node.CutOff = o.Client.CutOff()
-	node.Behind = err == nil && page.Behind != "" || err != nil && !errors.Is(err, client.ErrNoLookup)
+	node.Behind = err == nil && page.Lag() != "" || err != nil && !errors.Is(err, client.ErrNoLookup)
 	if b, err := record.ParseBatch(r.Transaction.Data); err == nil && b.Lines > 0 {
 		facts.Later, facts.Unanswered.Continued = laterBatches(ctx, o.Client, &r.Transaction, facts.LaterNeeded())
 		if len(facts.Later) > 0 {
 			facts.Continued = facts.Later[0].ID
 		}
-		if node.Behind && len(facts.Later) < facts.LaterNeeded() && facts.Unanswered.Continued == nil {
+		mayLack := node.Behind || node.CutOff != ""
+		if mayLack && len(facts.Later) < facts.LaterNeeded() && facts.Unanswered.Continued == nil {
 			facts.Unanswered.Continued = fmt.Errorf("%s may be out of date", node.Name)
 		}
 	}

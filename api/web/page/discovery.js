@@ -25,8 +25,8 @@ export function missingSection({ missing }) {
   return missing.length > 0 && section("Missing peers", "The node wants these peers, and keeps trying to reach them.",
     table("Missing peers", ["Peer", "Address", "Last error", "Next attempt", "What to do"],
       missing.map((p) => [
-        h("span", {}, SOURCES[p.source] ?? p.source, " ", p.id && h("code", { title: p.id }, short(p.id))),
-        h("span", { class: "note", title: p.entry }, p.address ?? "unknown"),
+        h("span", {}, SOURCES[p.source] ?? p.source, h("br", {}), p.id && h("code", { title: p.id }, short(p.id))),
+        h("span", { title: p.entry }, p.address ?? "unknown"),
         h("span", { class: "note" }, p.error),
         nextAttempt(p),
         h("span", { class: "note" }, p.fix),

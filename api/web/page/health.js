@@ -15,7 +15,7 @@ function sentence(text) {
  * @param {Status} st
  */
 export function problems(st) {
-  const failed = [...st.problems || [], ...(st.warnings || []).filter((c) => c.code === "duplicate_reported")];
+  const failed = st.problems || [];
   const warnings = [st.duplicate, st.time_warning].filter((text) => text && !failed.some((c) => c.detail === text));
   return [
     ...failed.map((c) => ({ text: sentence(`${c.name}: ${c.detail}`), fix: c.fix ? sentence(c.fix) : "" })),
@@ -50,7 +50,9 @@ export function watchHealth(line, live) {
     const found = st ? problems(st) : [];
     const syncing = found.length > 0 && (st?.problems || []).length === found.length
       && (st?.problems || []).every((c) => c.name === "sync");
-    line.className = found.length > 0 && !syncing ? "wrong" : syncing || st?.waiting_votes || st?.cut_off ? "busy" : "good";
+    const reports = (st?.warnings || []).filter((c) => c.code === "duplicate_reported");
+    const notes = [...reports, ...st?.waiting_votes || []];
+    line.className = found.length > 0 && !syncing ? "wrong" : syncing || notes.length > 0 || st?.cut_off ? "busy" : "good";
     // Only the first words are announced to screen readers, because the others change all the time.
     update(line,
       st && h("p", {},
@@ -63,7 +65,7 @@ export function watchHealth(line, live) {
       found.length > 1 && h("ul", {}, found.map((p) => h("li", {}, p.text, " ", h("span", { class: "fix" }, p.fix)))),
       st?.cut_off && h("p", { class: "cutoff" },
         `This node may lack the latest records, and blocks that are not final may be reverted, because ${st.cut_off}.`),
-      (st?.waiting_votes || []).map((v) =>
+      notes.map((v) =>
         h("p", { class: "vote" }, sentence(v.detail), " ", h("span", { class: "fix" }, sentence(v.fix || "")))));
   };
   live.addEventListener("status", draw);

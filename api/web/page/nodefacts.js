@@ -22,7 +22,11 @@ async function askNode(r, id, laterNeeded) {
     known(r.header), known(r.tip), page,
     batchOf(r.transaction.data)?.lines ? laterBatches(r.transaction, laterNeeded) : undefined,
   ]);
-  const blocks = { place: "this node’s best chain", header, tip, behind, cutOff: status.cut_off, included: record?.height };
+  const blocks = {
+    place: "this node’s best chain", header, tip, cutOff: status.cut_off,
+    behind: status.cut_off_code === "remembered_unreachable" ? undefined : behind, // that only leads to a warning
+    included: status.cut_off ? undefined : record?.height, // its own branch is likely to be reverted
+  };
   if (tip.failure) return { blocks, unanswered: tip.failure };
   // A node that is behind may lack a later record, but those that it has exist.
   const vouches = record?.block === r.header.hash && !(behind && record.standing.status === "current");

@@ -105,12 +105,11 @@ function explainFurther(report, f) {
 export function basisOf(report) {
   const headline = headlineOf(report);
   return paragraphOf([
-    explainCutOff(report),
     ...headline.flatMap((f) => phraseOf(report, f).basis ?? []),
     report.isProved() && !report.provesContent() && sayProvedPart(report),
     ...explainTrust(report), ...explainIssuer(report),
     ...report.findings.filter((f) => !headline.includes(f)).flatMap((f) => explainFurther(report, f)),
-    ...explainItems(report),
+    explainCutOff(report), ...explainItems(report),
   ]);
 }
 

@@ -118,7 +118,7 @@ function adviseRenewal(id, { items }) {
 
 /** @param {Report} report */
 export function explainCutOff({ facts: { blocks }, v }) {
-  return blocks?.cutOff && !v?.final && `Note that this node is cut off, because ${blocks.cutOff}, so the other nodes may have other blocks.`;
+  return blocks?.cutOff && !v?.final && "Note that this node is cut off from its network, so the other nodes may have other blocks.";
 }
 
 /** @type {import("./wordscontent.js").ReceiptPhrases} */

@@ -18,7 +18,7 @@ import (
 func (rec *recorder) isLost(ctx context.Context, id chain.Hash) (bool, error) {
 	var behind string
 	if page, err := rec.node.FindRecords(ctx, client.RecordQuery{Limit: 1}); err == nil {
-		behind = page.Behind
+		behind = page.Lag()
 	} else if !errors.Is(err, client.ErrNoLookup) { // such a release cannot say
 		return false, err
 	}
