@@ -117,6 +117,7 @@ func TestPageSaysWhetherAnythingIsWrong(t *testing.T) {
 	}
 	cfg := nodetest.Config()
 	cfg.Params, cfg.Agent, cfg.FS = params(), "lp2pnode/1.0 one", disk
+	cfg.Mine, cfg.MaxHashrate = true, 1 // Only a miner can be alone on purpose.
 	free := func(bytes uint64) { disk.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: bytes, TotalBytes: 1 << 40}) }
 	free(1 << 39)
 	n := openNode(t, cfg)
@@ -133,6 +134,20 @@ func TestPageSaysWhetherAnythingIsWrong(t *testing.T) {
 	free(1 << 39)
 	b.view("#/network")
 	b.awaitText("#health", "✓ Nothing is wrong.")
+	b.checkPage(n.url)
+}
+
+func TestPageSaysWhyItsNodeIsCutOff(t *testing.T) {
+	b := openTab(t, phoneWidth, phoneHeight)
+	cfg := nodetest.Config()
+	cfg.Params, cfg.Bootstrap = params(), []string{"127.0.0.1:1"}
+	n := openNode(t, cfg)
+	b.open(n.url + "/#/peers")
+	b.awaitText("#health .cutoff", "because it has no peers")
+	b.awaitText("main", "/ip4/127.0.0.1/tcp/1: connection refused")
+	for _, wrong := range eval[[]string](b, audit) {
+		t.Error(wrong)
+	}
 	b.checkPage(n.url)
 }
 

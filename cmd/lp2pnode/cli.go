@@ -37,6 +37,8 @@ type cli struct {
 	options  *options  // the settings of the command that runs; see withSettings
 	json     bool      // --json
 	results  io.Writer // standard output, if withResults has redirected out; see emit
+
+	hasResult bool // show has printed one
 }
 
 func newCLI(env []string, stdin io.Reader, stdout, stderr io.Writer) *cli {
@@ -257,6 +259,7 @@ func problemOf(err error) *client.Problem {
 // people.
 func show[T any](c *cli, text func(*printer, T)) func(T, error) error {
 	return func(answer T, err error) error {
+		c.hasResult = c.hasResult || err == nil
 		switch {
 		case err != nil:
 			return err

@@ -93,7 +93,7 @@ func run(ctx context.Context, args, env []string, stdin io.Reader, stdout, stder
 	err := root.ExecuteContext(ctx)
 	overdue.Stop()
 	status := report(ctx, stderr, cmp.Or(err, c.out.flush()))
-	if !errors.As(err, new(usageError)) {
+	if err == nil || c.hasResult { // An error without a result stays one line.
 		c.settings.warnings.flush()
 	}
 	return status

@@ -59,7 +59,7 @@ func TestGaplessExportHasOneMoreTransactionOnEachSide(t *testing.T) {
 		{"--since " + times[2] + " --until " + times[3], "The period has 2 of them.*verify .* --gapless --from .* --since", exitSuccess, []uint64{1, 2, 3, 4}},
 		{"--until " + times[0] + " --json", `"in_period": ?1,.*"closed": ?true`, exitSuccess, []uint64{0, 1}},
 		{"--since 2020 --until 2020", `The period has 0 of them.* --since 2020-01-01T00:00:00\S+ --until 2020-12-31T23:59:59.999\S`, exitSuccess, []uint64{0}},
-		{"--since " + times[5] + " --until " + times[5], "no later transaction.*lp2pnode record --text 'end of", exitFailure, []uint64{4, 5}},
+		{"--since " + times[5] + " --until " + times[5], "no later transaction.*lp2pnode record --text ['\"]end of", exitFailure, []uint64{4, 5}},
 		{"--since 2998 --until 2998", "the period lasts until", exitFailure, []uint64{5}},
 	} {
 		for range 2 { // a repeat keeps the receipts
