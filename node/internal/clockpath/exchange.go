@@ -115,9 +115,11 @@ func (f *Finder) Run(ctx context.Context) {
 	}
 }
 
-// peersToAsk returns nil if nobody needs this node's paths, or if it is connected to all validators.
+// peersToAsk returns nil if nobody needs this node's paths, or if it is connected to all validators. A validator
+// that is connected to a quorum asks nobody either, so that no peer without a vote can delay its blocks.
 func (f *Finder) peersToAsk() []peer.ID {
-	me, distant := addressOf(f.host.ID()), maps.Clone(f.cfg.Validators())
+	all := f.cfg.Validators()
+	me, distant := addressOf(f.host.ID()), maps.Clone(all)
 	f.mu.Lock()
 	wanted := distant[me] > 0 || time.Since(f.answered) < wantedFor
 	f.mu.Unlock()
@@ -129,7 +131,7 @@ func (f *Finder) peersToAsk() []peer.ID {
 	for _, id := range peers {
 		delete(distant, addressOf(id))
 	}
-	if len(distant) == 0 {
+	if len(distant) == 0 || all[me] > 0 && all.HasQuorum(all.Total()-distant.Total()) {
 		return nil
 	}
 	peers = slices.DeleteFunc(peers, func(id peer.ID) bool { return !f.cfg.Configured(id) })
