@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -48,33 +50,32 @@ func isRefusedChain(r reputation.Reason) bool {
 	return r == reputation.ReasonBadHeaders || r == reputation.ReasonBadBlocks
 }
 
-// run checks each peer once for each pause that its chain has earned, until ctx ends or there is a proof.
+// run checks each suspect again and again, since a check can fail, until ctx ends or there is a proof.
 func (o *outdatedCheck) run(ctx context.Context) {
 	var checks sync.WaitGroup
 	defer checks.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var checked map[peer.ID]time.Time
+	checked := map[peer.ID]time.Time{}
 	for ; ctx.Err() == nil && o.proof.Load() == nil; sleep(ctx, outdatedEvery, nil) {
-		suspects := o.suspects()
-		for id, pause := range suspects {
-			if checked[id].Equal(pause) {
+		maps.DeleteFunc(checked, func(_ peer.ID, at time.Time) bool { return time.Since(at) >= 3*outdatedEvery })
+		for _, id := range o.suspects() {
+			if _, recently := checked[id]; recently {
 				continue
 			}
+			checked[id] = time.Now()
 			if _, running := o.checking.LoadOrStore(id, true); !running {
 				checks.Go(func() { o.check(ctx, id) })
 			}
 		}
-		checked = suspects
 	}
 }
 
 // trustAwaiter is a Finality that may still lack the block that its operator trusts.
 type trustAwaiter interface{ AwaitsTrusted() string }
 
-// suspects returns the peers whose chains sync has refused while a certified block is missing, and the ends of
-// their pauses.
-func (o *outdatedCheck) suspects() map[peer.ID]time.Time {
+// suspects returns the peers whose chains sync has refused while a certified block is missing.
+func (o *outdatedCheck) suspects() []peer.ID {
 	n := o.n
 	if n.ledger.Certified().Height <= n.ledger.Final().Height {
 		return nil
@@ -82,13 +83,7 @@ func (o *outdatedCheck) suspects() map[peer.ID]time.Time {
 	if f, ok := n.cfg.Finality.(trustAwaiter); ok && f.AwaitsTrusted() != "" {
 		return nil // keys of former validators may have signed the certificate
 	}
-	paused := map[peer.ID]time.Time{}
-	for _, id := range n.Handshaked() {
-		if r := n.reputation.Record(id); isRefusedChain(r.PauseReason) {
-			paused[id] = r.PausedUntil
-		}
-	}
-	return paused
+	return slices.DeleteFunc(n.Handshaked(), func(id peer.ID) bool { return !isRefusedChain(n.reputation.Record(id).PauseReason) })
 }
 
 // check follows a peer's headers from the last final block to the certified one.
@@ -99,12 +94,18 @@ func (o *outdatedCheck) check(ctx context.Context, id peer.ID) {
 	if from.Height == 0 {
 		from = n.rules.Genesis().Cursor()
 	}
-	search := ruleSearch{n: n}
+	search, to := ruleSearch{n: n}, n.ledger.Certified()
+	decode := func(line []byte) (chain.Header, error) {
+		if n.ledger.Final().Height >= to.Height { // Otherwise a peer could stay excused by trickling headers.
+			return chain.Header{}, errors.New("the certified block has become final here")
+		}
+		return decodeAnyVersion(line)
+	}
 	err := n.safely(func() (err error) {
 		if search.state, err = n.ledger.StateAt(from.Hash); err != nil {
 			return err
 		}
-		return n.walkHeaders(ctx, id, []chain.Hash{from.Hash}, n.ledger.Certified(), decodeAnyVersion, search.visit)
+		return n.walkHeaders(ctx, id, []chain.Hash{from.Hash}, to, decode, search.visit)
 	})
 	if err != nil || search.broken == nil {
 		n.log.Debug("a peer shows no final block under other rules", "peer", id, "error", err)
@@ -158,7 +159,7 @@ func (s *ruleSearch) verify(h *chain.Header) error {
 		return err
 	}
 	s.missing = true
-	if s.n.rules.Engine.VerifySeal(h) != nil {
+	if _, err := s.n.rules.DecodeHeader(h.Canonical()); err != nil || s.n.rules.Engine.VerifySeal(h) != nil {
 		return nil // the ledger would remember the header with this seal
 	}
 	return s.n.ledger.CheckHeader(h) // it knows if the block has failed in execution
