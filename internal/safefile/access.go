@@ -11,7 +11,8 @@ import (
 type Access struct {
 	perm         fs.FileMode // of the group and of others
 	owner, group int
-	inherited    bool // from a predecessor, so the umask does not apply
+	acl          string // the predecessor's access control list, if it has one
+	inherited    bool   // from a predecessor, so the umask does not apply
 }
 
 // Public is the Access of a file that only the umask restricts.

@@ -21,7 +21,7 @@ func AccessOf(path string) Access {
 		return Access{}
 	}
 	stat := info.Sys().(*syscall.Stat_t)
-	return Access{perm: info.Mode().Perm() & 0o077, owner: int(stat.Uid), group: int(stat.Gid), inherited: true}
+	return Access{perm: info.Mode().Perm() & 0o077, owner: int(stat.Uid), group: int(stat.Gid), acl: aclOf(path), inherited: true}
 }
 
 // ReadersOf returns the access for a new file at target that repeats the content of source. A directory
@@ -47,7 +47,7 @@ func ReadersOf(source, target string) Access {
 func (a *Access) narrow(path string, permission fs.FileMode) {
 	at := AccessOf(path)
 	switch {
-	case at.perm&(permission<<3) == 0 || hasACL(path):
+	case at.perm&(permission<<3) == 0 || at.acl != "":
 		a.perm = 0
 	case at.perm&permission != 0:
 	case a.group == at.group:
@@ -81,12 +81,12 @@ func (a Access) grant(f *os.File) error {
 	}
 	perm := 0o600 | a.perm
 	if !a.inherited {
-		if perm == a.initial() || hasACL(f.Name()) {
+		if perm == a.initial() || aclOf(f.Name()) != "" {
 			return nil
 		}
 		perm = withUmask(perm, f.Name())
 	}
-	if f.Chown(-1, a.group) == nil {
+	if f.Chown(-1, a.group) == nil && setACL(f, a.acl) == nil {
 		_ = f.Chmod(perm)
 	}
 	return nil

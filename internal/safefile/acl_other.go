@@ -2,4 +2,8 @@
 
 package safefile
 
-func hasACL(string) bool { return false }
+import "os"
+
+func aclOf(string) string { return "" }
+
+func setACL(*os.File, string) error { return nil }

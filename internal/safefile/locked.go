@@ -188,7 +188,7 @@ func (l *Locked) Rewrite(write func(io.Writer) error) error {
 	if err != nil {
 		return err
 	}
-	copyAccess(next.File, info)
+	copyAccess(next.File, l.Path, info)
 	if err = write(next.File); err == nil {
 		if isWindows {
 			_ = l.Close() // it was only read

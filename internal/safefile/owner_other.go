@@ -11,4 +11,4 @@ import (
 func InheritOwner(string) error { return nil }
 
 // copyAccess does nothing: on Windows, a new file inherits the rights of its directory.
-func copyAccess(*os.File, fs.FileInfo) {}
+func copyAccess(*os.File, string, fs.FileInfo) {}

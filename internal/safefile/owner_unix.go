@@ -49,9 +49,11 @@ func unlessRefused(err error) error {
 }
 
 // copyAccess gives a file the owner and permissions of another, as far as user and file system allow.
-func copyAccess(to *os.File, from fs.FileInfo) {
+func copyAccess(to *os.File, path string, from fs.FileInfo) {
 	if owner, ok := from.Sys().(*syscall.Stat_t); ok && to.Chown(int(owner.Uid), int(owner.Gid)) != nil {
 		_ = to.Chown(-1, int(owner.Gid))
 	}
-	_ = to.Chmod(from.Mode().Perm())
+	if setACL(to, aclOf(path)) == nil {
+		_ = to.Chmod(from.Mode().Perm())
+	}
 }
