@@ -69,7 +69,8 @@ func (p *pairer) checkCopy(f *File) bool {
 		order := p.scheme.Compare(f.Name, m.File.Name)
 		isRelated := order != logname.Unknown || f.Name.Kind == m.File.Name.Kind
 		isOtherDay := f.Name.IsRotated() && isRelated && order != logname.Same
-		if !isOtherDay && p.place(i)(f) >= 0 {
+		hidesLater := m.File.Name.IsRotationOf(f.Name) && p.neighbour(i, 1) != nil
+		if !isOtherDay && !hidesLater && p.place(i)(f) >= 0 {
 			return true
 		}
 		misplaced = []Disorder{{Log: i, File: f, Other: m.File}}

@@ -185,7 +185,19 @@ func (p *pairer) pairExact(mayGrow bool) {
 		}
 		return min(place, 1)
 	})
-	pass(func(_, _ int, _ *File) int { return 0 })
+	pass(func(_, _ int, f *File) int {
+		if p.hasOtherForm(f) {
+			return -1
+		}
+		return 0
+	})
+}
+
+// hasOtherForm reports whether a log has a file that differs from f only in its compression.
+func (p *pairer) hasOtherForm(f *File) bool {
+	return slices.ContainsFunc(p.Matches, func(m Match) bool {
+		return m.File != nil && m.File.Text == f.Text && logname.Uncompressed(m.File.Path) == logname.Uncompressed(f.Path)
+	})
 }
 
 // grown returns the files that may be a running log with further lines.

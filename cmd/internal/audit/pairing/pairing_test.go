@@ -19,7 +19,8 @@ func logOf(letters string) (l pairing.Log) {
 
 func fileOf(entry string, logs []string) *pairing.File {
 	path, letters, _ := strings.Cut(entry, "=")
-	f := &pairing.File{Path: path, Name: logname.Parse(path), Text: logOf(letters).Text, Sample: logOf(letters).Sample}
+	letters, isLink := strings.CutSuffix(letters, "@")
+	f := &pairing.File{Path: path, Link: isLink, Name: logname.Parse(path), Text: logOf(letters).Text, Sample: logOf(letters).Sample}
 	for _, log := range logs {
 		if log == letters {
 			f.Has = []pairing.Text{f.Text}
