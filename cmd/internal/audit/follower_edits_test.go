@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lp2pnode/lp2pnode/cmd/internal/audit"
 	"github.com/lp2pnode/lp2pnode/internal/records/logtest"
 )
 
@@ -22,9 +23,9 @@ func TestAnEditedRotatedFileNeverPassesForTheNextLog(t *testing.T) {
 	for _, name := range []string{"logrotate", "Log4j with a counter", "lumberjack"} {
 		for _, stopped := range []bool{false, true} {
 			t.Run(fmt.Sprint(name, "/stopped ", stopped), func(t *testing.T) {
-				dir, scheme, n := t.TempDir(), rotationNamed(name), logtest.NewNotary("a", 1)
+				dir, scheme := t.TempDir(), rotationNamed(name)
 				synctest.Test(t, func(t *testing.T) {
-					d := newDisk(dir, scheme, "", 0)
+					d, n := newDisk(dir, scheme, "", 0), logtest.NewValidator()
 					reports := logtest.Following(t, dir, n)
 					for day := range 3 {
 						if d.logDay(); stopped && day == 2 {
@@ -38,8 +39,9 @@ func TestAnEditedRotatedFileNeverPassesForTheNextLog(t *testing.T) {
 					if touch(edited); stopped {
 						reports = logtest.Following(t, dir, n)
 					}
-					logtest.WantPart(t, reports(), filepath.Base(edited), "begins as restarted")
-					want(t, logtest.SeriesOf(t, filepath.Join(dir, "r.jsonl")), "first rotated rotated lost")
+					logtest.WantPart(t, reports(), filepath.Base(edited), "has taken the place of a log")
+					want(t, logtest.SeriesOf(t, filepath.Join(dir, "r.jsonl")), "first rotated rotated rotated")
+					want(t, site{n, t, dir}.verify(always).Code, audit.CodeLogMisnamed)
 				})
 			})
 		}

@@ -94,6 +94,24 @@ func TestAnOutageAtTheEndOfAMonthSignsNoRestart(t *testing.T) {
 	}
 }
 
+func TestARingOfNamesThatWrapsDuringAnOutageSignsNoRestart(t *testing.T) {
+	tier.Need(t, tier.Slow)
+	atSite(t, func(s site) {
+		s.log("app.log", "a\n")
+		stop := s.follow()
+		s.rotate("app.log.1", "b\n")
+		s.rotate("app.log.2", "c\n")
+		stop()
+		s.rotate("app.log.3", "d\n")
+		s.rotate("app.log.1", "e\n")
+		stop = s.follow()
+		s.log("app.log", "f\n")
+		stop()
+		want(s.t, logtest.SeriesOf(s.t, s.path("r.jsonl")), "first rotated rotated rotated rotated")
+		want(s.t, s.verify(always).Result, record.Valid)
+	})
+}
+
 func TestAnErasureIsNoRestart(t *testing.T) {
 	tier.Need(t, tier.Slow)
 	for _, c := range []struct {
@@ -139,7 +157,8 @@ func TestAnErasureIsNoRestart(t *testing.T) {
 func TestLaterLinesCoverLateOnes(t *testing.T) {
 	tier.Need(t, tier.Slow)
 	const old = "app.log-20260301"
-	for _, goesOn := range []bool{false, true} { // whether log 2 gets another line
+	for _, c := range []struct{ goesOn, stateless bool }{{false, false}, {true, false}, {false, true}, {true, true}} {
+		goesOn := c.goesOn // whether log 2 gets another line
 		atSite(t, func(s site) {
 			s.log("app.log", "a\n")
 			stop := s.follow()
@@ -152,6 +171,9 @@ func TestLaterLinesCoverLateOnes(t *testing.T) {
 			}
 			period.Until = time.Now()
 			stop()
+			if c.stateless {
+				check(os.Remove(s.path("r.jsonl.state")))
+			}
 			stop = s.follow()
 			if goesOn {
 				s.log("app.log", "c\n")

@@ -17,29 +17,21 @@ import (
 // sampleBytes is how much of two files is compared to tell whether one is an edited copy of the other.
 const sampleBytes = 64 << 10
 
-// restartIfEdited notes a loss if the next file is an edited form of a recorded one. A name alone never
-// shows that: recorded text must have disappeared, or be repeated. The file is recorded in any case.
+// restartIfEdited notes a loss if the next file repeats the text of a recorded one beside its backup. A file
+// under the name of an earlier log gets only a warning, because names may wrap. It is recorded in any case.
 func (w *follower) restartIfEdited(next listed) error {
-	why := w.catalog.whyEdited(next)
-	if why == nil || w.series.current().restarts() {
-		return nil
-	}
-	w.warn(fmt.Errorf("%w, and its log begins as restarted", why))
-	return w.series.end(nil, true, nil)
-}
-
-func (c *catalog) whyEdited(next listed) error {
+	c := w.catalog
 	last := c.lastRecorded()
-	if last == nil {
+	if last == nil || w.series.current().restarts() {
 		return nil
 	}
-	before, exists := c.fileOf(last)
-	switch {
+	switch before, exists := c.fileOf(last); {
 	case !exists:
-	case c.replacesRecorded(next) && c.precedes(next.path, before.path):
-		return fmt.Errorf("%s has taken the place of a log that was recorded before %s, so it was changed", next.path, before.path)
 	case logname.IsBackup(before.path) && repeatsLines(next, before):
-		return fmt.Errorf("%s repeats lines of %s, so it may be an edited copy of that file", next.path, before.path)
+		w.warn(fmt.Errorf("%s repeats lines of %s, so it may be an edited copy of that file, and its log begins as restarted", next.path, before.path))
+		return w.series.end(nil, true, nil)
+	case c.replacesRecorded(next) && c.precedes(next.path, before.path):
+		w.warn(fmt.Errorf("%s has taken the place of a log that was recorded before %s: unless the rotation reuses its names, that log was changed", next.path, before.path))
 	}
 	return nil
 }

@@ -71,7 +71,7 @@ func (w *follower) beginLate(e *entry) {
 			late.result, late.err = w.recordLate(ctx, log, dated)
 		}
 		if late.err == nil && late.result.Receipt != nil {
-			late.err = w.series.noteLate(ctx, dated, late.result.Receipt)
+			late.err = w.series.noteLate(ctx, dated, late.result.Receipt.Transaction.Data)
 		}
 	})
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/lp2pnode/lp2pnode/api/client/internal/batchfile"
-	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
 )
 
@@ -45,15 +45,15 @@ func (state seriesState) lateMark() loglink.Late {
 	return loglink.NewLate(logs, batches)
 }
 
-// noteLate saves how many late batches a dated receipt file has up to a receipt. It counts them in the
+// noteLate saves how many late batches a dated receipt file has up to the batch last. It counts them in the
 // file, because a crash or another command may have left some.
-func (s *series) noteLate(ctx context.Context, dated string, last *chain.Receipt) error {
+func (s *series) noteLate(ctx context.Context, dated, last string) error {
 	f, err := os.Open(dated)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	batches, err := batchfile.BatchesUpTo(batchfile.FromStart(ctx, f), dated, last.Transaction.Data)
+	batches, err := batchfile.BatchesUpTo(batchfile.FromStart(ctx, f), dated, last)
 	if err != nil {
 		return err
 	}
@@ -65,4 +65,31 @@ func (s *series) noteLate(ctx context.Context, dated string, last *chain.Receipt
 			}
 		}
 	})
+}
+
+// recountLate restores the counts of a lost state from the dated receipt files.
+func (s *series) recountLate(ctx context.Context, dated []string) error {
+	for _, path := range dated {
+		f, err := os.Open(path)
+		if err != nil {
+			continue // an audit reports the files that cannot be read
+		}
+		last, err := batchfile.LastProved(batchfile.FromStart(ctx, f))
+		_ = f.Close() // it was only read
+		if err != nil || s.endsWith(last) {
+			continue
+		}
+		if err := s.noteLate(ctx, path, last.String()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// endsWith reports whether a start names the batch as the last one of its predecessor.
+func (s *series) endsWith(b record.Batch) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, ends := s.ended[loglink.HashOf(b.String())]
+	return ends
 }

@@ -87,6 +87,9 @@ func (w *follower) rebuildCatalog(ctx context.Context, present *batchfile.File) 
 		}
 	}
 	c.own, c.ownEntry, c.locating, c.Similar = nil, nil, false, c.similarFiles()
+	if err := w.series.recountLate(ctx, dated); err != nil {
+		return batchfile.CauseOr(ctx, err)
+	}
 	return batchfile.CauseOr(ctx, w.noteRebuilt(ctx, last))
 }
 
