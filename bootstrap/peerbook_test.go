@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -152,6 +153,9 @@ func TestDamagedPeerBookIsKeptWithWarning(t *testing.T) {
 // TestPeerBookThatIsAPipeIsNotOpened matters because opening a pipe blocks until another
 // process writes to it.
 func TestPeerBookThatIsAPipeIsNotOpened(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("it needs the named pipes of Unix")
+	}
 	path, log := filepath.Join(t.TempDir(), "peers.json"), &logBuffer{}
 	if out, err := exec.Command("mkfifo", path).CombinedOutput(); err != nil {
 		t.Skipf("no named pipe: %v %s", err, out)

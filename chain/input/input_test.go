@@ -10,6 +10,7 @@ import (
 	"math"
 	"os/exec"
 	"reflect"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -202,6 +203,9 @@ func stable[T comparable](t *testing.T, s string, parse func(string) (T, error))
 }
 
 func TestShellReadsQuotedText(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("it needs the shell of Unix")
+	}
 	if _, err := exec.LookPath("bash"); err != nil {
 		t.Skip("there is no bash")
 	}

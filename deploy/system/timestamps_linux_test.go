@@ -89,6 +89,8 @@ func TestSigningToolsSignAndVerifyWithOurTimeStamps(t *testing.T) {
 	if _, err := exec.LookPath("cosign"); err == nil {
 		p.set("COSIGN_PASSWORD", "")
 		p.output("cosign generate-key-pair")
+	} else {
+		t.Log("NOT TESTED: there is no cosign")
 	}
 	p.says("lp2pnode serve --token-file same --tsa-token-file same", 2, "a token in a URL must not record")
 	address, log, stop := p.serveStamps(start)
