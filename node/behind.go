@@ -72,9 +72,10 @@ func catchingUp(height uint64) (code, why string) {
 // CutOff does not block.
 //
 // A node without peers is cut off, unless it is alone on purpose: it produces blocks, has neither
-// bootstrap entries nor other validators, and remembers no peer or has Config.MineAlone. The code is
-// remembered_unreachable if only remembered peers are missing, and otherwise no_peers. A node with peers
-// is cut off with the code no_quorum if finality stalls while they are no quorum of the validators.
+// bootstrap entries nor other validators, and is the only validator, remembers no peer or has
+// Config.MineAlone. The code is remembered_unreachable if only remembered peers are missing, and otherwise
+// no_peers. A node with peers is cut off with the code no_quorum if finality stalls while they are no quorum
+// of the validators.
 func (n *Node) CutOff() (code, why string) {
 	if n.net == nil { // A stopped directory has no network.
 		return "", ""
@@ -87,7 +88,7 @@ func (n *Node) CutOff() (code, why string) {
 	case len(peers) > 0:
 	case n.miner == nil, hasOtherValidators, n.connector.HasEntries():
 		return "no_peers", "it has no peers"
-	case n.connector.HasPeers() && !n.cfg.MineAlone:
+	case len(validators) == 0 && n.connector.HasPeers() && !n.cfg.MineAlone:
 		return "remembered_unreachable", "it has no peers, but remembers some (check the network, or run lp2pnode peers forget all if they have left for good)"
 	}
 	return "", ""
