@@ -101,9 +101,11 @@ func (s *Status) Lag() string {
 }
 
 // expectsPeers reports whether a node that is cut off is likely to get peers. An offline copy of a
-// chain, which produces no blocks and remembers nobody, is not.
+// chain, which produces no blocks and remembers nobody, is not. Neither is the first validator of a
+// new ledger, because a program may start the others only once that one is ready.
 func (s *Status) expectsPeers() bool {
-	return s.Miner != "" || slices.ContainsFunc(s.Warnings, func(c Check) bool { return c.Code == "remembered_unreachable" })
+	isFirst := s.Final != nil && s.Final.Height == 0
+	return s.Miner != "" && !isFirst || slices.ContainsFunc(s.Warnings, func(c Check) bool { return c.Code == "remembered_unreachable" })
 }
 
 // fails reports whether the check with a name fails.
