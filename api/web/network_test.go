@@ -142,6 +142,7 @@ func TestPageSaysWhyItsNodeIsCutOff(t *testing.T) {
 	cfg := nodetest.Config()
 	cfg.Params, cfg.Bootstrap = params(), []string{"127.0.0.1:1"}
 	n := openNode(t, cfg)
+	n.run()
 	b.open(n.url + "/#/peers")
 	b.awaitText("#health .cutoff", "because it has no peers")
 	b.awaitText("main", "/ip4/127.0.0.1/tcp/1: connection refused")

@@ -47,6 +47,8 @@ func (p *program) useSeries() {
 // resumeSeries checks that a follower continues the last log of useSeries, and links a third one to it.
 func (p *program) resumeSeries() {
 	p.write(seriesState, strings.ReplaceAll(readFile(p.t, p.dir, seriesState), frozenDir, p.resolvedDir()))
+	// The follower warns of a receipt file that more users can read than its log.
+	check(p.t, os.Chmod(filepath.Join(p.dir, "series/app.jsonl"), 0o600))
 	n := p.start("series/node", "--reach=false")
 	defer n.stop()
 	p.write(seriesLog, readFile(p.t, p.dir, seriesLog)+"Tuesday night\n")

@@ -57,5 +57,5 @@ func TestAReleasedVerifierAcceptsASeriesWithLateLines(t *testing.T) {
 	f.sh("cp " + f.dated()[0] + " before; echo late >>logs/app.log-20260301")
 	f.days(3, 3)
 	f.expect(exec.Command(old, f.series("--json").Args[1:]...), 0, `"code": "log_continued"`)
-	f.expect(f.edited("sed -i 3d logs/*0301; mv before "+filepath.Base(f.dated()[0])).series(), 1, "log_cut: late lines of log 1")
+	f.expect(f.edited("sed -i 3d logs/*0301; mv before "+filepath.Base(f.dated()[0])).series(), 1, "log_cut: late lines of log") // either log 2 or log 3 has the first mark
 }

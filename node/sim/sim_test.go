@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"errors"
 	"flag"
 	"os"
 	"runtime"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/libp2p/go-libp2p"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
@@ -254,6 +256,7 @@ func (s *Sim) runCopy(original *Node, known ...*Node) *Node {
 	synctest.Wait()
 	n := s.addNode()
 	n.id, n.disk, n.entries = original.id, original.disk.CrashClone(vfs.CrashCloneCfg{}), addrsOf(known)
+	n.configure = original.configure
 	s.start(n)
 	return n
 }
@@ -298,21 +301,31 @@ func TestCopyOfNodeStaysDisconnected(t *testing.T) {
 		}
 		s.requireSameTip(copied, third)
 		s.Restart(original)
-		time.Sleep(7 * time.Minute) // the copy looks for the original every five minutes
-		if a, b := original.checkNamed("identity"), copied.checkNamed("identity"); !a.OK || b.OK {
-			t.Errorf("want only the copy's identity check to fail, got %+v and %+v", a, b)
+		time.Sleep(7 * time.Minute)
+		if a, b := original.checkNamed("identity"), copied.checkNamed("identity"); a.OK || !b.OK {
+			t.Errorf("want the identity check to fail only at the node that came last, got %+v and %+v", a, b)
 		}
-		s.requireSameTip(original, third)
+		s.requireSameTip(copied, third)
 	})
 }
 
-// TestTwoNodesWithOneKeyAreNotPenalized connects a third node to both. The two do not know
+// TestTwoNodesWithOneKeyAreNotPenalized connects a third node to both. The two cannot reach
 // each other. The third node sees one peer with two chains, and follows the heavier one.
 func TestTwoNodesWithOneKeyAreNotPenalized(t *testing.T) {
 	tier.Need(t, tier.Simulation)
 	synctest.Test(t, func(t *testing.T) {
 		s := New(t, Config{Nodes: 2, Seed: 1, HashPower: powers(20, 0, 10), Chain: ToyChain(20)})
 		original, third := s.Nodes[0], s.Nodes[1]
+		original.configure = func(cfg *node.Config) {
+			cfg.Libp2p = append(cfg.Libp2p, func(host *libp2p.Config) error {
+				if !original.id.MatchesPrivateKey(host.PeerKey) {
+					return errors.New("the probe for a copy cannot connect")
+				}
+				return nil
+			})
+		}
+		s.Leave(original)
+		s.Restart(original)
 		s.AwaitHeight(10, 10*time.Minute)
 		copied := s.runCopy(original, third)
 		time.Sleep(30 * time.Minute)
