@@ -110,6 +110,9 @@ func (p *program) useProofOfWork() {
 	n.ask("ban remove", stranger)
 	n.ask("ban add", stranger, "--for 876000h --reason spam")
 	n.ask("ban list")
+	if p.facts["command peers forget"] {
+		n.ask("peers forget", "all")
+	}
 	if p.facts["command token"] {
 		n.ask("token add", "anna")
 		n.ask("token add", "ben", "--url https://ledger.example.org")
