@@ -344,6 +344,10 @@ var ErrRenew = errors.New("the template is out of date")
 type Signer struct {
 	Seed []byte           // of the miner's Ed25519 key, 32 bytes
 	Now  func() time.Time // decides when a slot begins
+
+	// Sign, if not nil, signs instead of Seed, with a key that may be outside the program. It must
+	// return when ctx ends.
+	Sign func(ctx context.Context, message []byte) (chain.Signature, error)
 }
 
 // Hashes returns 0.
@@ -354,11 +358,31 @@ func (s *Signer) Hashes() uint64 { return 0 }
 func (s *Signer) Seal(ctx context.Context, h chain.Header) (chain.Header, error) {
 	early := time.UnixMilli(int64(h.Timestamp)).Sub(s.Now())
 	if early <= 0 {
-		h.Sign(s.Seed)
-		return h, nil
+		return s.sign(ctx, h)
 	}
 	if sleep(ctx, early); ctx.Err() != nil {
 		return h, ctx.Err()
 	}
 	return h, ErrRenew
+}
+
+// sign gives up when ctx is cancelled, but not at its deadline. That only renews templates, and a slow
+// signer would never finish one.
+func (s *Signer) sign(ctx context.Context, h chain.Header) (_ chain.Header, err error) {
+	if s.Sign == nil {
+		h.Sign(s.Seed)
+		return h, nil
+	}
+	signing, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, func() {
+		if errors.Is(ctx.Err(), context.Canceled) {
+			cancel()
+		}
+	})()
+	h.Nonce = 0
+	hash := h.ComputeHash()
+	h.Hash = hash
+	h.Signature, err = s.Sign(signing, hash[:])
+	return h, err
 }

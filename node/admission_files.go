@@ -38,7 +38,7 @@ func (a *Admission) openMembers(firstRun bool) error {
 	closed := cfg.MembersOnly || wasMember || defaults.Closed(cfg.Params)
 	config := members.Config{
 		OnIgnored: a.noteIgnored,
-		Genesis:   genesis, Self: n.key.address, Seed: n.key.seed, Logger: n.log,
+		Genesis:   genesis, Self: n.key.address, Sign: n.key.Sign, Logger: n.log,
 		Document: doc, State: state, Closed: closed, Restored: firstRun, Validators: a.finalValidators,
 		Save:      func(line []byte) error { return newfile.Replace(cfg.FS, cfg.path(memberFile), line) },
 		SaveState: func(line []byte) error { return newfile.Replace(cfg.FS, cfg.path(groupFile), line) },

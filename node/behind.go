@@ -20,7 +20,7 @@ func newRollCall(n *Node) *rollcall.Caller {
 	if n.finalizer == nil {
 		return nil
 	}
-	return rollcall.New(n.host, n.key.seed, n.cfg.rules.Genesis().Hash, n.ledger, n.net)
+	return rollcall.New(n.host, n.key.SignForPeer, n.cfg.rules.Genesis().Hash, n.ledger, n.net)
 }
 
 // Behind returns why the node may lack the latest records, as a code and a sentence, or two empty

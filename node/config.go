@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"crypto"
 	"fmt"
 	"log/slog"
 	"time"
@@ -39,6 +40,12 @@ type Config struct {
 	Bootstrap []string     // multiaddrs of peers, see bootstrap.ParseEntries
 	MDNS      bool         // find peers of the same chain on the LAN
 	Reach     bool         // traverse NATs, and relay for peers that cannot be reached
+
+	// NodeSigner, if not nil, has the node's Ed25519 key, for example in a hardware module or a key service.
+	// node.key then only names that key, and Open fails if it names another or holds a private key. The node asks
+	// for about ten signatures a second, and waits two seconds for each. It drops some that it has asked for, so
+	// the signer must not publish them. If NodeSigner is nil and node.key only names a key, ssh-agent signs.
+	NodeSigner crypto.Signer
 
 	// MembersOnly gets the member list from a Bootstrap peer if the data directory has none.
 	// Without Bootstrap, it creates a group that this node owns.

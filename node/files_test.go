@@ -29,7 +29,7 @@ func TestKeyAndTokenAreKeptAndPrivate(t *testing.T) {
 			if err := fs.MkdirAll(dir, 0o700); err != nil {
 				t.Fatal(err)
 			}
-			key, err := loadKey(fs, dir)
+			key, err := loadKey(fs, dir, nil)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -37,7 +37,7 @@ func TestKeyAndTokenAreKeptAndPrivate(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if again, err := loadKey(fs, dir); err != nil || !again.private.Equals(key.private) {
+			if again, err := loadKey(fs, dir, nil); err != nil || !again.Libp2p().Equals(key.Libp2p()) {
 				t.Errorf("want the same key at the second start, got %v, %v", again, err)
 			}
 			if again, err := loadToken(fs, dir); err != nil || again != token {
@@ -62,11 +62,11 @@ func TestAddressIsKnownBeforeTheFirstStart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	key, err := loadKey(vfs.Default, cfg.DataDir)
+	key, err := loadKey(vfs.Default, cfg.DataDir, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want, err := peer.IDFromPrivateKey(key.private); err != nil || string(address) != want.String() {
+	if want, err := peer.IDFromPrivateKey(key.Libp2p()); err != nil || string(address) != want.String() {
 		t.Errorf("want %s, got %s, %v", want, address, err)
 	}
 	if again, err := Address(cfg); err != nil || again != address {
@@ -87,7 +87,7 @@ func TestDamagedSecretIsReportedWithFileAndFix(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			_, keyErr := loadKey(fs, "/")
+			_, keyErr := loadKey(fs, "/", nil)
 			_, tokenErr := loadToken(fs, "/")
 			for file, err := range map[string]error{keyFile: keyErr, tokenFile: tokenErr} {
 				if err == nil || !strings.Contains(err.Error(), "/"+file) || !strings.Contains(err.Error(), "remove the file") || strings.Contains(err.Error(), "\n") {
@@ -115,11 +115,11 @@ func FuzzSecretFiles(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		for name, load := range map[string]func(vfs.FS, string) (string, error){
 			keyFile: func(fs vfs.FS, dir string) (string, error) {
-				key, err := loadKey(fs, dir)
+				key, err := loadKey(fs, dir, nil)
 				if err != nil {
 					return "", err
 				}
-				raw, err := crypto.MarshalPrivateKey(key.private)
+				raw, err := crypto.MarshalPrivateKey(key.Libp2p())
 				return string(raw), err
 			},
 			tokenFile: loadToken,

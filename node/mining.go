@@ -31,7 +31,7 @@ func (n *Node) assembleMiner() (err error) {
 	case sealer != nil:
 	case cfg.Params.ByTurns():
 		slots := n.policy.clock.slots
-		slots.signer = &miner.Signer{Seed: n.key.seed, Now: slots.now}
+		slots.signer = &miner.Signer{Sign: n.key.Sign, Now: slots.now}
 		sealer = slots
 	default:
 		n.cpu = miner.NewCPU(cfg.MinerThreads, cfg.MaxHashrate)
@@ -59,6 +59,7 @@ type miningPolicy struct {
 
 	mu      sync.Mutex
 	disk    string        // why nothing can be written; guarded by mu
+	signer  string        // why no block can be signed; guarded by mu
 	other   string        // why the conditions do not allow mining; guarded by mu
 	changed chan struct{} // closed when one of them changes; guarded by mu
 }
@@ -72,7 +73,7 @@ func newMiningPolicy(n *Node) *miningPolicy {
 func (p *miningPolicy) Blocked() (reason string, changed <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return cmp.Or(p.disk, p.other), p.changed
+	return cmp.Or(p.disk, p.signer, p.other), p.changed
 }
 
 func (p *miningPolicy) setDisk(reason string) { p.set(&p.disk, reason) }

@@ -91,8 +91,11 @@ func (n *Node) assemble() (err error) {
 	if err := n.lock.SetHolder(store.LockHolder{PID: os.Getpid(), API: cfg.APIURL, Started: n.started}); err != nil {
 		return err
 	}
-	if n.key, err = loadKey(cfg.FS, cfg.dir); err != nil {
+	if n.key, err = loadKey(cfg.FS, cfg.dir, cfg.NodeSigner); err != nil {
 		return err
+	}
+	if err := n.key.Check(context.Background()); err != nil {
+		return fmt.Errorf("node key: %w", err)
 	}
 	n.logIdentity()
 	_, noToken := cfg.FS.Stat(cfg.path(tokenFile)) // each node writes it, and no backup has it
@@ -137,7 +140,7 @@ func (n *Node) assembleNetwork() (err error) {
 		Bans: loadList(cfg.FS, cfg.dir, bansFile, n.log, decodeBans), Save: save,
 		BlockInterval: cfg.rules.Params.BlockInterval(), Logger: n.log, Now: cfg.Now,
 	})
-	hostConfig := cfg.hostConfig(n.key.private)
+	hostConfig := cfg.hostConfig(n.key.Libp2p())
 	hostConfig.Announce, hostConfig.MaxPeers = cfg.announce, cfg.MaxPeers
 	hostConfig.Reach = cfg.Reach && cfg.Libp2p == nil // a simulated network has no routers
 	hostConfig.Reputation, hostConfig.Admits = peers, n.admission.members.Admits
@@ -197,7 +200,7 @@ func (n *Node) bootstrapConfig() bootstrap.Config {
 	// In a group, mDNS would show the chain to strangers, and members would refuse a probe's key.
 	if n.admission.isOpen() {
 		config.MDNS = cfg.MDNS
-		config.ProbeHost = func() (host.Host, error) { return p2p.NewHost(cfg.hostConfig(generateKey())) }
+		config.ProbeHost = func() (host.Host, error) { return p2p.NewHost(cfg.hostConfig(generateKey().Libp2p())) }
 	}
 	return config
 }
@@ -222,6 +225,7 @@ func (n *Node) Run(ctx context.Context) error {
 	}
 	n.policy.update() // before the miner asks
 	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { n.key.Watch(ctx, n.signerChanged); return nil })
 	g.Go(func() error { return n.net.Run(ctx) })
 	g.Go(func() error { return n.connector.Run(ctx) })
 	g.Go(func() error { return n.admission.members.Run(ctx, n.host, n.net, n.log, n.admission.updateInvited) })

@@ -14,6 +14,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/nodekey"
 )
 
 // A quick backup or restore leaves out the replay of the chain. A node on such a copy does it in the background.
@@ -22,15 +23,15 @@ import (
 const verificationPause = 10 * time.Second
 
 // makerTag returns the text with which a backup shows to a node that this node has made it. Only the
-// node's key can compute it, and it reveals nothing of the key.
-func makerTag(key nodeKey, genesis, tip chain.Hash) string {
-	mac := hmac.New(sha256.New, key.seed)
+// secret in node.key can compute it, and it reveals nothing of that secret.
+func makerTag(key *nodekey.Key, genesis, tip chain.Hash) string {
+	mac := hmac.New(sha256.New, key.Secret())
 	fmt.Fprintf(mac, "lp2pnode backup %s %s", genesis, tip)
 	return fmt.Sprintf("%x", mac.Sum(nil))
 }
 
 // madeCopy reports whether the node with a key has made the backup from which an unverified store comes.
-func (d *Directory) madeCopy(key nodeKey, mark *store.Unverified) bool {
+func (d *Directory) madeCopy(key *nodekey.Key, mark *store.Unverified) bool {
 	want := makerTag(key, d.cfg.rules.Genesis().Hash, mark.Tip.Hash)
 	return hmac.Equal([]byte(readManifest(d.cfg.FS, d.cfg.dir).Maker), []byte(want))
 }
@@ -39,11 +40,10 @@ func (d *Directory) madeCopy(key nodeKey, mark *store.Unverified) bool {
 // another node's unverified copy gets none either, because that would pass the copy off as this node's own.
 func (d *Directory) tagBackup(b *Backup, source *store.Unverified) string {
 	text, _ := readFile(d.cfg.FS, d.cfg.path(keyFile), maxSecretBytes)
-	private, err := decodeKey(text)
+	key, err := nodekey.Decode(text, nil)
 	if err != nil {
 		return ""
 	}
-	key := newNodeKey(private, nil)
 	if b.Quick && source != nil && !d.madeCopy(key, source) {
 		return ""
 	}
@@ -75,7 +75,7 @@ type copyVerifier struct {
 
 func (v *copyVerifier) load(n *Node) {
 	mark := n.store.Unverified()
-	v.node, v.own = n, mark != nil && n.madeCopy(n.key, mark)
+	v.node, v.own = n, mark != nil && n.madeCopy(n.key.Key, mark)
 }
 
 // run returns when the store is verified or has turned out wrong, or when ctx ends.

@@ -22,14 +22,14 @@ func (d *Directory) MakeClockRecovery(ctx context.Context, waits func(until time
 	if _, err := cfg.FS.Stat(cfg.path(keyFile)); err != nil {
 		return nil, fmt.Errorf("%w: first copy the validator's key there", err)
 	}
-	key, err := loadKey(cfg.FS, cfg.dir)
+	key, err := loadKey(cfg.FS, cfg.dir, cfg.NodeSigner)
 	if err != nil {
 		return nil, err
 	}
 	p := recovery.Producer{Address: key.address, Sealer: cfg.Sealer, Now: cfg.Now, Waits: waits}
 	switch {
 	case cfg.Params.ByTurns():
-		p.Sealer = &miner.Signer{Seed: key.seed, Now: cfg.Now}
+		p.Sealer = &miner.Signer{Sign: key.Sign, Now: cfg.Now}
 	case p.Sealer == nil:
 		p.Sealer = miner.NewCPU(cfg.MinerThreads, 0)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/internal/group/founding"
+	"github.com/lp2pnode/lp2pnode/internal/nodekey"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/keys"
 	"github.com/lp2pnode/lp2pnode/p2p"
@@ -207,7 +208,7 @@ func (p *participant) chooseDirectory(chainID string, ours func(*founding.State)
 
 // settle brings a directory without a chain as far as the user agrees. s is nil at first.
 func (p *participant) settle(ctx context.Context, s *founding.State, agree func(founding.Config) (*founding.State, error)) (_ *founding.State, err error) {
-	cfg, err := p.foundingConfig()
+	cfg, err := p.foundingConfig(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -241,7 +242,7 @@ func (p *participant) settle(ctx context.Context, s *founding.State, agree func(
 
 // foundingConfig makes the node's key. It first checks that the node will be able to start, since
 // the others would wait for it.
-func (p *participant) foundingConfig() (cfg founding.Config, err error) {
+func (p *participant) foundingConfig(ctx context.Context) (cfg founding.Config, err error) {
 	o := p.options
 	if err := errors.Join(stopFirst(o.checkUnlocked()), o.checkPorts("")); err != nil {
 		return cfg, err
@@ -258,11 +259,14 @@ func (p *participant) foundingConfig() (cfg founding.Config, err error) {
 	if err != nil {
 		return cfg, err
 	}
-	key, err := keys.Decode(raw, keys.Passphrase{})
-	if err != nil {
-		return cfg, err
+	key, err := nodekey.Decode(raw, o.node.NodeSigner)
+	if err == nil {
+		err = key.Check(ctx)
 	}
-	cfg = founding.Config{Dir: o.node.DataDir, Key: key.Private(), Organisation: p.organisation, Agent: o.node.Agent, Poll: foundingPoll, Report: p.report}
+	if err != nil {
+		return cfg, fmt.Errorf("node key: %w", err)
+	}
+	cfg = founding.Config{Dir: o.node.DataDir, Key: key, Organisation: p.organisation, Agent: o.node.Agent, Poll: foundingPoll, Report: p.report}
 	for _, text := range o.node.Announce {
 		cfg.Announce = append(cfg.Announce, multiaddr.StringCast(text)) // the settings are checked
 	}

@@ -3,6 +3,7 @@
 package signer
 
 import (
+	"context"
 	"crypto"
 	"crypto/ed25519"
 	"crypto/rand"
@@ -40,7 +41,7 @@ func Transaction(rules *chain.Rules, t chain.Transaction, s crypto.Signer) (_ *c
 	if t.From, err = Address(s); err != nil {
 		return nil, err
 	}
-	if t.Signature, err = sign(s, t.SignedBytes(rules.Genesis().Hash)); err != nil {
+	if t.Signature, err = Sign(context.Background(), s, t.SignedBytes(rules.Genesis().Hash)); err != nil {
 		return nil, err
 	}
 	return chain.NewTransaction(t), nil
@@ -50,18 +51,29 @@ func Transaction(rules *chain.Rules, t chain.Transaction, s crypto.Signer) (_ *c
 func WriterRequest(rules *chain.Rules, organisation string, s crypto.Signer) (q chain.WriterRequest, err error) {
 	q.Organisation = organisation
 	if q.Key, err = Address(s); err == nil {
-		q.Signature, err = sign(s, chain.WriterRequestBytes(rules.Genesis().Hash, organisation))
+		q.Signature, err = Sign(context.Background(), s, chain.WriterRequestBytes(rules.Genesis().Hash, organisation))
 	}
 	return q, err
 }
 
-// sign checks the signature, because a service may use another key or hash the message first.
-func sign(s crypto.Signer, message []byte) (none chain.Signature, err error) {
+// interruptible is a signer that can stop waiting for a signature.
+type interruptible interface {
+	SignContext(ctx context.Context, message []byte) ([]byte, error)
+}
+
+// Sign checks the signature, because a service may use another key or hash the message first. Only some
+// signers stop when ctx ends.
+func Sign(ctx context.Context, s crypto.Signer, message []byte) (none chain.Signature, err error) {
 	public, err := publicKey(s)
 	if err != nil {
 		return none, err
 	}
-	signature, err := s.Sign(rand.Reader, message, crypto.Hash(0))
+	var signature []byte
+	if i, ok := s.(interruptible); ok {
+		signature, err = i.SignContext(ctx, message)
+	} else {
+		signature, err = s.Sign(rand.Reader, message, crypto.Hash(0))
+	}
 	if err != nil {
 		return none, &RefusedError{fmt.Errorf("cannot sign with key %s: %w", chain.AddressOf(public), err)}
 	}

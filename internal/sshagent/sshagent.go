@@ -65,6 +65,19 @@ func Find(ctx context.Context, socket, id string) (*Key, error) {
 	return found[0], nil
 }
 
+// ByAddress returns the key with an address, without asking the agent whether it has that key.
+func ByAddress(socket string, address chain.Address) (*Key, error) {
+	raw, err := address.Key()
+	if err != nil {
+		return nil, err
+	}
+	public, err := ssh.NewPublicKey(ed25519.PublicKey(raw))
+	if err != nil {
+		return nil, err
+	}
+	return &Key{Fingerprint: ssh.FingerprintSHA256(public), socket: socket, public: public, raw: raw}, nil
+}
+
 func list(ctx context.Context, socket string) (all []*Key, err error) {
 	err = ask(ctx, socket, func(a agent.Agent) error {
 		listed, err := a.List()
@@ -90,14 +103,19 @@ func (k *Key) Address() chain.Address { return chain.AddressOf(k.raw) }
 func (k *Key) Public() crypto.PublicKey { return k.raw }
 
 // Sign implements crypto.Signer. The signature is plain Ed25519.
-func (k *Key) Sign(_ io.Reader, message []byte, opts crypto.SignerOpts) (signature []byte, err error) {
-	switch {
-	case opts.HashFunc() != 0:
+func (k *Key) Sign(_ io.Reader, message []byte, opts crypto.SignerOpts) ([]byte, error) {
+	if opts.HashFunc() != 0 {
 		return nil, errors.New("ssh-agent signs whole messages, and no hashes")
-	case len(message) > maxMessageBytes:
+	}
+	return k.SignContext(context.Background(), message)
+}
+
+// SignContext is Sign, but it stops waiting when ctx ends.
+func (k *Key) SignContext(ctx context.Context, message []byte) (signature []byte, err error) {
+	if len(message) > maxMessageBytes {
 		return nil, fmt.Errorf("ssh-agent signs at most %d bytes, and this has %d: record the hash of the data", maxMessageBytes, len(message))
 	}
-	err = ask(context.Background(), k.socket, func(a agent.Agent) error {
+	err = ask(ctx, k.socket, func(a agent.Agent) error {
 		signed, err := a.Sign(k.public, message)
 		if err != nil {
 			return fmt.Errorf("ssh-agent has not signed (%w): unlock it, confirm the use of the key, or load the key again with ssh-add", err)

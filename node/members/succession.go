@@ -1,7 +1,7 @@
 package members
 
 import (
-	"crypto/ed25519"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -25,8 +25,8 @@ func (l *List) State() State {
 // the validator's earlier nomination. Its version is the time now, so it also replaces one that
 // the node has lost with its disk.
 func (l *List) Nominate(owner chain.Address, now time.Time) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.lock()
+	defer l.unlock()
 	if err := l.requireDocument(); err != nil {
 		return err
 	}
@@ -50,8 +50,8 @@ func (l *List) Nominate(owner chain.Address, now time.Time) error {
 
 // refresh applies a change of the validators.
 func (l *List) refresh() error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.lock()
+	defer l.unlock()
 	if l.doc == nil {
 		return nil
 	}
@@ -82,7 +82,7 @@ func (l *List) followValidators() error {
 			return err
 		}
 	}
-	if _, has := l.state.Nominations[l.cfg.Self]; wasNamed && !has {
+	if _, has := l.state.Nominations[l.cfg.Self]; wasNamed && !has || l.unconfirmed {
 		return l.confirmOwner()
 	}
 	return nil
@@ -92,15 +92,25 @@ func (l *List) followValidators() error {
 // quorum for the owner even after all validators who chose it were replaced. The version is the
 // lowest possible, so that a later choice of the operator wins.
 func (l *List) confirmOwner() error {
+	l.unconfirmed = false
 	if l.state.Validators[l.cfg.Self] == 0 || l.state.Nominations[l.cfg.Self].Owner == l.doc.Owner {
 		return nil
 	}
-	return l.nominate(l.doc.Owner, 0)
+	err := l.nominate(l.doc.Owner, 0)
+	if errors.Is(err, errUnsigned) {
+		l.unconfirmed = true // the next refresh tries again
+		return nil
+	}
+	return err
 }
 
 func (l *List) nominate(owner chain.Address, minVersion uint64) error {
 	n := Nomination{Owner: owner, Version: max(minVersion, l.state.Nominations[l.cfg.Self].Version+1)}
-	n.Signature = chain.Signature(ed25519.Sign(ed25519.NewKeyFromSeed(l.cfg.Seed), n.signedBytes(l.cfg.Genesis)))
+	signature, err := l.signature(n.signedBytes(l.cfg.Genesis))
+	if err != nil {
+		return err
+	}
+	n.Signature, l.unconfirmed = signature, false
 	return l.setState(l.state.withNomination(l.cfg.Self, n))
 }
 

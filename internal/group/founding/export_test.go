@@ -1,9 +1,9 @@
 package founding
 
-import "crypto/ed25519"
+import "github.com/lp2pnode/lp2pnode/internal/nodekey"
 
 // Relist returns the state with another list, as a founder that cheats would make it.
-func (s State) Relist(key ed25519.PrivateKey, change func([]Member)) (*State, error) {
+func (s State) Relist(key *nodekey.Key, change func([]Member)) (*State, error) {
 	all := append([]Member(nil), s.List.Members...)
 	change(all)
 	var err error

@@ -18,13 +18,13 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/libp2p/go-libp2p"
-	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/network"
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/group/founding"
+	"github.com/lp2pnode/lp2pnode/internal/nodekey"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/keys"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
@@ -63,7 +63,7 @@ func newOrganisation(name string) *organisation {
 	must(node.Address(node.Config{FS: o.disk, DataDir: dir}))
 	key := must(keys.Decode(must(io.ReadAll(must(o.disk.Open(dir+"/node.key")))), keys.Passphrase{}))
 	o.Config = founding.Config{
-		FS: o.disk, Dir: dir, Key: key.Private(), Organisation: name, Administrator: o.admin.Address(),
+		FS: o.disk, Dir: dir, Key: nodekey.InMemory(key.Private()), Organisation: name, Administrator: o.admin.Address(),
 		Listen: []p2p.Address{{Addr: freeAddr(), Named: true}}, Poll: 5 * time.Millisecond,
 		Report: func(e founding.Event) {
 			select {
@@ -262,7 +262,7 @@ func TestTwoListsHaveTwoHashes(t *testing.T) {
 	if late, err := f.Deliver(t.Context()); late != nil || errors.Join(err, f.Close()) != nil {
 		t.Fatalf("late: %v, %v", late, err)
 	}
-	cheat := must(libp2p.New(libp2p.Identity(must(crypto.UnmarshalEd25519PrivateKey(north.Key))), libp2p.DisableMetrics(), libp2p.ListenAddrs(north.Listen[0].Addr)))
+	cheat := must(libp2p.New(libp2p.Identity(north.Key.Libp2p()), libp2p.DisableMetrics(), libp2p.ListenAddrs(north.Listen[0].Addr)))
 	defer cheat.Close()
 	own := chain.AddressOf(ed25519.NewKeyFromSeed(make([]byte, 32))[32:])
 	for name, change := range map[string]func([]founding.Member){

@@ -1,7 +1,6 @@
 package founding
 
 import (
-	"crypto/ed25519"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -13,6 +12,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/internal/defaults"
+	"github.com/lp2pnode/lp2pnode/internal/nodekey"
 	"github.com/lp2pnode/lp2pnode/node/members"
 )
 
@@ -121,16 +121,18 @@ type List struct {
 }
 
 // newList makes the list of members that have all joined. key is that of the founder's node.
-func newList(chainID string, all []Member, now time.Time, key ed25519.PrivateKey) (*List, error) {
+func newList(chainID string, all []Member, now time.Time, key *nodekey.Key) (*List, error) {
 	l := &List{Members: all, Timestamp: uint64(now.UnixMilli())}
 	rules, err := l.rules(chainID)
 	if err != nil {
 		return nil, err
 	}
-	group := members.New(members.Config{Genesis: rules.Genesis().Hash, Self: all[0].Node, Seed: key.Seed(), Save: func([]byte) error { return nil }})
+	group := members.New(members.Config{Genesis: rules.Genesis().Hash, Self: all[0].Node, Sign: key.Sign, Save: func([]byte) error { return nil }})
 	err = group.Create()
 	for _, m := range all[1:] {
-		err = errors.Join(err, group.Add(m.Node))
+		if err == nil {
+			err = group.Add(m.Node)
+		}
 	}
 	if err != nil {
 		return nil, err

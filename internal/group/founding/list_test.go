@@ -14,6 +14,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/defaults"
+	"github.com/lp2pnode/lp2pnode/internal/nodekey"
 	"github.com/lp2pnode/lp2pnode/node/invite"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
@@ -37,7 +38,7 @@ func example() *State {
 	}
 	t := newToken("union", must(peer.Decode(string(address(1)))))
 	t.Addrs = []ma.Multiaddr{ma.StringCast(all[0].Addresses[0])}
-	s := &State{Invitation: t, Own: all[0], Members: all, List: must(newList("union", all, time.UnixMilli(1_800_000_000_000), key(1)))}
+	s := &State{Invitation: t, Own: all[0], Members: all, List: must(newList("union", all, time.UnixMilli(1_800_000_000_000), nodekey.InMemory(key(1))))}
 	s.rules = must(s.List.check(t, s.Own))
 	return s
 }
@@ -70,7 +71,7 @@ func TestFilesOfTheFirstVersionAreRead(t *testing.T) {
 
 func TestMemberRefusesAWrongList(t *testing.T) {
 	relist := func(change func([]Member)) func(*State) {
-		return func(s *State) { s.List = must(s.Relist(key(1), change)).List }
+		return func(s *State) { s.List = must(s.Relist(nodekey.InMemory(key(1)), change)).List }
 	}
 	for name, row := range map[string]struct {
 		change func(*State)
@@ -102,7 +103,7 @@ func TestMemberRefusesAWrongList(t *testing.T) {
 func TestListFromTheFutureIsNotSaved(t *testing.T) {
 	founder, cfg := example(), &Config{FS: vfs.NewMem()}
 	s := &State{Invitation: founder.Invitation, Own: founder.Members[1]}
-	err := s.accept(cfg, must(newList("union", founder.Members, time.Now().Add(time.Hour), key(1))))
+	err := s.accept(cfg, must(newList("union", founder.Members, time.Now().Add(time.Hour), nodekey.InMemory(key(1)))))
 	if saved, _ := Load(cfg.FS, ""); saved != nil || err == nil || !strings.Contains(err.Error(), "ahead of this clock") {
 		t.Errorf("got %v, %v", saved, err)
 	}
@@ -131,7 +132,7 @@ func TestMemberGivesOnlyAddressesThatOthersCanUse(t *testing.T) {
 	for _, text := range []string{"/ip4/127.0.0.1/tcp/9470", "/ip4/10.0.0.2/udp/9470/quic-v1", "/ip4/10.0.0.2/tcp/9470", "/ip4/5.5.1.1/tcp/9470", "/ip4/5.5.1.2/tcp/0", "/ip6/fe80::1/tcp/9470"} {
 		cfg.Listen = append(cfg.Listen, p2p.Address{Addr: ma.StringCast(text)})
 	}
-	cfg.Key = key(1)
+	cfg.Key = nodekey.InMemory(key(1))
 	all := []string{"/ip4/5.5.1.1/tcp/9470", "/ip4/127.0.0.1/tcp/9470", "/ip4/10.0.0.2/tcp/9470"}
 	for scope, want := range map[Scope][]string{Internet: all[:1], LocalNetwork: {all[0], all[2]}, ThisMachine: all} {
 		if got := cfg.member(scope).Addresses; !slices.Equal(got, want) {

@@ -1,7 +1,6 @@
 package founding
 
 import (
-	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,12 +9,12 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
-	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/nodekey"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
@@ -30,7 +29,7 @@ const (
 type Config struct {
 	FS            vfs.FS
 	Dir           string
-	Key           ed25519.PrivateKey // of the node
+	Key           *nodekey.Key
 	Organisation  string
 	Administrator chain.Address
 	Listen        []p2p.Address // of the node
@@ -49,7 +48,7 @@ type Event struct {
 
 // member returns the participant, with the addresses that help others in a founding of this scope.
 func (c *Config) member(scope Scope) Member {
-	m := Member{Addresses: []string{}, Administrator: c.Administrator, Node: chain.AddressOf(c.Key[ed25519.SeedSize:]), Organisation: c.Organisation}
+	m := Member{Addresses: []string{}, Administrator: c.Administrator, Node: c.Key.Address(), Organisation: c.Organisation}
 	for _, a := range c.addresses(scope) {
 		m.Addresses = append(m.Addresses, a.String())
 	}
@@ -57,11 +56,7 @@ func (c *Config) member(scope Scope) Member {
 }
 
 func (c *Config) newHost() (host.Host, error) {
-	key, err := crypto.UnmarshalEd25519PrivateKey(c.Key)
-	if err != nil {
-		return nil, err
-	}
-	config := p2p.HostConfig{Key: key, Agent: c.Agent}
+	config := p2p.HostConfig{Key: c.Key.Libp2p(), Agent: c.Agent}
 	for _, a := range c.Listen {
 		config.Listen = append(config.Listen, a.Addr)
 	}

@@ -26,7 +26,8 @@ import (
 // Signer has the key of the node.
 type Signer interface {
 	Address() chain.Address
-	SignVote(v *chain.Vote, genesis, validators chain.Hash)
+	// Sign may be slow. It returns when ctx ends, and never reveals a signature for which it has returned an error.
+	Sign(ctx context.Context, message []byte) (chain.Signature, error)
 }
 
 // VoteStorage keeps the last Record of a key.
@@ -73,6 +74,7 @@ type Finalizer struct {
 	opened   time.Time
 	wake     chan struct{} // holds one: votes were added
 	ask      chan peer.ID  // holds one: this peer knows later votes
+	owing    chan struct{} // holds one while owed skips are signed
 	trust    trust
 	descents *rate.Limiter // of checkDescent
 
@@ -95,8 +97,9 @@ type Finalizer struct {
 func New(l *ledger.Ledger, cfg Config) (*Finalizer, error) {
 	f := &Finalizer{
 		cfg: cfg, ledger: l, log: cfg.Logger, me: cfg.Signer.Address(), genesis: l.Rules().Genesis().Hash, opened: cfg.Now(),
-		wake: make(chan struct{}, 1), ask: make(chan peer.ID, 1), descents: rate.NewLimiter(rate.Every(descentEvery), 1),
-		seen: voteHistory{lastVote: map[chain.Address]time.Time{}, lastSeq: map[chain.Address]uint64{}},
+		wake: make(chan struct{}, 1), ask: make(chan peer.ID, 1), owing: make(chan struct{}, 1),
+		descents: rate.NewLimiter(rate.Every(descentEvery), 1),
+		seen:     voteHistory{lastVote: map[chain.Address]time.Time{}, lastSeq: map[chain.Address]uint64{}},
 	}
 	if err := f.loadOwnVotes(); err != nil {
 		return nil, fmt.Errorf("read this validator's votes: %w", err)
@@ -214,39 +217,33 @@ func (f *Finalizer) vote(ctx context.Context) error {
 // when the next one may be due (zero: not before something happens).
 func (f *Finalizer) step(ctx context.Context) (time.Time, error) {
 	for {
+		changed := f.ledger.Changed()
 		if err := f.updateChain(); err != nil {
 			return time.Time{}, err
 		}
 		if err := f.updateOwnVotes(); err != nil {
 			return time.Time{}, err
 		}
-		vote, durable, deadline := f.nextVote()
-		if vote == nil {
+		due, deadline := f.nextVote()
+		if due == nil {
 			return deadline, nil
+		}
+		if signed, err := f.sign(ctx, due, changed); !signed {
+			return time.Now().Add(signRetry), err
+		}
+		durable, ok := f.recordFor(due)
+		if !ok {
+			continue
 		}
 		if err := f.saveVotes(durable); err != nil {
 			return deadline, err // the vote must not be published
 		}
 		f.mu.Lock()
 		f.own.record = durable
-		_ = f.addVote(vote) // the decision may have been made meanwhile
+		_ = f.addVote(&due.vote) // the decision may have been made meanwhile
 		f.mu.Unlock()
-		f.publish(ctx, *vote)
+		f.publish(ctx, due.vote)
 	}
-}
-
-// nextVote signs the vote that is due, or returns nil. durable has the votes that must be on
-// disk before it is published.
-func (f *Finalizer) nextVote() (vote *chain.Vote, durable Record, deadline time.Time) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	v, due := f.decision.Next(time.Now())
-	if due && f.mayVote() {
-		f.cfg.Signer.SignVote(&v, f.genesis, f.voters.hash)
-		vote, durable = &v, f.newRecord(f.final, nil)
-		durable.Progress, durable.Votes = f.decision.Durable(v)
-	}
-	return vote, durable, f.decision.Deadline()
 }
 
 // mayVote reports whether the node may sign a vote of the decision under way. The caller holds mu.

@@ -34,6 +34,10 @@ func (s seedSigner) SignVote(v *chain.Vote, genesis, validators chain.Hash) {
 	v.Sign(genesis, validators, s)
 }
 
+func (s seedSigner) Sign(_ context.Context, message []byte) (chain.Signature, error) {
+	return chain.Signature(ed25519.Sign(ed25519.NewKeyFromSeed(s), message)), nil
+}
+
 // offline is a network without peers. It keeps what is published.
 type offline struct {
 	Network

@@ -140,19 +140,6 @@ func (f *Finalizer) restoreOwnVotes() {
 	}
 }
 
-// signOwedSkips signs the skips that the record only stands for, if a peer is still in their rounds.
-// The caller holds mu.
-func (f *Finalizer) signOwedSkips(r finality.Request) {
-	if !f.mayVote() {
-		return
-	}
-	validators := f.final.Validators.Hash()
-	for _, v := range f.decision.OwedSkips(r) {
-		f.cfg.Signer.SignVote(&v, f.genesis, validators)
-		f.decision.Restore(v)
-	}
-}
-
 // unanswered returns the other validators that have not said how this node voted, and their power.
 // The caller holds mu.
 func (f *Finalizer) unanswered() (missing []string, power uint64) {

@@ -55,12 +55,12 @@ func (f *Finalizer) Answer(raw []byte) ([][]byte, error) {
 	}
 	handovers = slices.DeleteFunc(handovers, func(h chain.Handover) bool { return h.After().Seq > last })
 	lines := finality.Decisions(request, handovers, newest.Certificate)
+	f.signOwedSkips(request)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.final.Seq != last {
 		return lines, nil // there was a decision meanwhile
 	}
-	f.signOwedSkips(request)
 	return f.decision.Answer(request, lines), nil
 }
 

@@ -50,7 +50,7 @@ type Caller struct {
 	ledger  Ledger
 	net     Network
 	genesis chain.Hash
-	seed    []byte // of the host's key
+	sign    SignFunc
 
 	relayed  *lru.Cache[chain.Hash, struct{}]   // nonces that this node has sent to all peers
 	requests *lru.Cache[peer.ID, *rate.Limiter] // of each peer, that this node relays
@@ -63,10 +63,13 @@ type Caller struct {
 	ended time.Time
 }
 
-// New returns a Caller, and lets the host answer roll calls. seed is that of the host's key.
-func New(h host.Host, seed []byte, genesis chain.Hash, l Ledger, n Network) *Caller {
+// SignFunc signs with the host's key.
+type SignFunc func(ctx context.Context, message []byte) (chain.Signature, error)
+
+// New returns a Caller, and lets the host answer roll calls.
+func New(h host.Host, sign SignFunc, genesis chain.Hash, l Ledger, n Network) *Caller {
 	c := &Caller{
-		host: h, ledger: l, net: n, genesis: genesis, seed: seed,
+		host: h, ledger: l, net: n, genesis: genesis, sign: sign,
 		relays: make(chan struct{}, maxRelays), calls: rate.NewLimiter(rate.Every(minPause), 8), turn: make(chan struct{}, 1),
 	}
 	c.relayed, _ = lru.New[chain.Hash, struct{}](1024) // the sizes are valid

@@ -32,7 +32,7 @@ func FuzzAnswer(f *testing.F) {
 	seed, genesis, nonce := make([]byte, ed25519.SeedSize), chain.Hash{1}, chain.Hash{2}
 	signed := func(genesis, nonce chain.Hash) []byte {
 		a := answer{Final: 7, From: chain.AddressOf(ed25519.NewKeyFromSeed(seed).Public().(ed25519.PublicKey))}
-		a.sign(genesis, nonce, seed)
+		a.Signature = chain.Signature(ed25519.Sign(ed25519.NewKeyFromSeed(seed), a.signedBytes(genesis, nonce)))
 		return marshal(a)
 	}
 	right := signed(genesis, nonce)

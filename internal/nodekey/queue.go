@@ -1,0 +1,244 @@
+package nodekey
+
+import (
+	"context"
+	"crypto"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/signer"
+)
+
+const (
+	// timeout is how long the signer may take for one signature.
+	timeout = 2 * time.Second
+	// maxCalls limits the calls that have not returned, because a crypto.Signer cannot be interrupted.
+	maxCalls = 64
+
+	// Peers get one part in peerShare of the signer's time. They can save up their share of peerBurst, which
+	// lets a node that starts connect to many at once.
+	peerShare = 4
+	peerBurst = 8 * time.Second
+	// peerWait is how long a signature for a peer may take, with its time in the queue.
+	peerWait = 5 * time.Second
+
+	// probe is not the form of anything else that a node signs: it is no JSON, and no hash of 32 bytes.
+	probe = "lp2pnode checks its signer"
+	// The signer is probed after probeIdle without a signature, and after probeFailing while it fails.
+	probeIdle    = 30 * time.Second
+	probeFailing = 250 * time.Millisecond
+)
+
+var errBusy = errors.New("the signer of the node key is too busy to sign for a peer")
+
+// queue asks an external signer for one signature at a time, as agents and hardware modules work. So the
+// order is decided here, where votes can pass handshakes.
+type queue struct {
+	signer crypto.Signer
+	turn   chan struct{} // holds one while the signer works, at most until the timeout
+	urgent atomic.Int32  // calls of sign that wait for the turn
+	calls  atomic.Int32  // of the signer, that have not returned
+	failed chan struct{} // holds one: the signer has begun to fail
+
+	peerTurn chan struct{} // holds one while a signature for a peer is under way
+
+	mu     sync.Mutex
+	health health // guarded by mu
+}
+
+// health is what is known of the signer.
+type health struct {
+	err       error           // of the last call
+	answered  time.Time       // when that call ended
+	peersFrom time.Time       // until then, peers have used up their share
+	watched   <-chan struct{} // closed when watch ends; nil unless it runs
+}
+
+func newQueue(s crypto.Signer) *queue {
+	return &queue{signer: s, turn: make(chan struct{}, 1), failed: make(chan struct{}, 1), peerTurn: make(chan struct{}, 1)}
+}
+
+func (q *queue) state() health {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.health
+}
+
+func (q *queue) update(change func(*health)) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	change(&q.health)
+}
+
+// knownFailure returns the signer's error if watch will find out when that ends.
+func (q *queue) knownFailure() error {
+	if h := q.state(); h.watched != nil {
+		return h.err
+	}
+	return nil
+}
+
+func (q *queue) sign(ctx context.Context, message []byte) (chain.Signature, error) {
+	q.urgent.Add(1)
+	err := q.takeTurn(ctx)
+	q.urgent.Add(-1)
+	if err != nil {
+		return chain.Signature{}, err
+	}
+	return q.call(ctx, message, false)
+}
+
+func (q *queue) signForPeer(ctx context.Context, message []byte) (none chain.Signature, err error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, peerWait, errBusy)
+	defer cancel()
+	if err := take(ctx, q.peerTurn); err != nil {
+		return none, err
+	}
+	defer func() { <-q.peerTurn }()
+	for {
+		if err := q.takeTurn(ctx); err != nil {
+			return none, err
+		}
+		early := time.Until(q.state().peersFrom)
+		if early <= 0 && q.urgent.Load() == 0 {
+			return q.call(ctx, message, true)
+		}
+		<-q.turn
+		sleep(early, ctx.Done())
+	}
+}
+
+// takeTurn waits until the signer is free, unless it is known to fail.
+func (q *queue) takeTurn(ctx context.Context) error {
+	if err := q.knownFailure(); err != nil {
+		return err
+	}
+	if err := take(ctx, q.turn); err != nil {
+		return err
+	}
+	err := q.knownFailure()
+	if err != nil {
+		<-q.turn
+	}
+	return err
+}
+
+// call asks the signer. The caller has the turn, which ends when the signer is done, even if ctx ends earlier.
+func (q *queue) call(ctx context.Context, message []byte, forPeer bool) (chain.Signature, error) {
+	done := make(chan result, 1)
+	go func() {
+		began := time.Now()
+		r := q.ask(message)
+		q.note(r.err, began, forPeer)
+		<-q.turn
+		done <- r
+	}()
+	select {
+	case r := <-done:
+		return r.signature, r.err
+	case <-ctx.Done():
+		return chain.Signature{}, context.Cause(ctx)
+	}
+}
+
+type result struct {
+	signature chain.Signature
+	err       error
+}
+
+// ask returns within the timeout. A signature that comes later is dropped.
+func (q *queue) ask(message []byte) result {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	done := make(chan result, 1)
+	if q.calls.Load() < maxCalls {
+		q.calls.Add(1)
+		go func() {
+			defer q.calls.Add(-1)
+			signature, err := signer.Sign(ctx, q.signer, message)
+			if ctx.Err() == nil {
+				done <- result{signature, err}
+			}
+		}()
+	}
+	select {
+	case r := <-done:
+		return r
+	case <-ctx.Done():
+		address, _ := signer.Address(q.signer) // External has checked it
+		return result{err: fmt.Errorf("cannot sign with key %s: its signer has not answered within %v; it must be running, and must not ask for a confirmation", address, timeout)}
+	}
+}
+
+// note records the end of a call.
+func (q *queue) note(err error, began time.Time, forPeer bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	h := &q.health
+	if err != nil && h.err == nil {
+		select {
+		case q.failed <- struct{}{}:
+		default:
+		}
+	}
+	h.err, h.answered = err, time.Now()
+	if forPeer && err == nil {
+		if oldest := began.Add(-peerBurst); h.peersFrom.Before(oldest) {
+			h.peersFrom = oldest
+		}
+		h.peersFrom = h.peersFrom.Add(peerShare * h.answered.Sub(began))
+	}
+}
+
+func (q *queue) watch(ctx context.Context, changed func(error)) {
+	q.update(func(h *health) { h.watched = ctx.Done() })
+	defer q.update(func(h *health) { h.watched = nil })
+	failing := false
+	for ctx.Err() == nil {
+		h := q.state()
+		if failing != (h.err != nil) {
+			failing = !failing
+			changed(h.err)
+		}
+		due := h.answered.Add(probeIdle)
+		if failing {
+			due = h.answered.Add(probeFailing)
+		}
+		if time.Now().Before(due) {
+			select {
+			case <-ctx.Done():
+			case <-q.failed:
+			case <-time.After(time.Until(due)):
+			}
+		} else if take(ctx, q.turn) == nil {
+			_, _ = q.call(ctx, []byte(probe), false) // the state has the result
+		}
+	}
+}
+
+// take puts one into a channel, unless ctx ends first.
+func take(ctx context.Context, turn chan<- struct{}) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	select {
+	case turn <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// sleep reports whether d has passed before done was closed.
+func sleep(d time.Duration, done <-chan struct{}) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-done:
+		return false
+	}
+}
