@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/audit"
 	"github.com/lp2pnode/lp2pnode/internal/records/logtest"
 )
@@ -48,21 +50,26 @@ func TestAnEditedRotatedFileNeverPassesForTheNextLog(t *testing.T) {
 	}
 }
 
-func TestAnEditorsBackupIsNoRotation(t *testing.T) {
-	logtest.WithoutSyncs(t)
-	for _, row := range []struct{ backup, next, want string }{
-		{"app.log~", "one\n2\nthree\n", "first lost"},
-		{"app.log.bak", "two\nthree\nfour\n", "first lost"},
-		{"app.log.bak", "one\nfour\nfive\n", "first rotated"},
-		{"app.log.1", "one\ntwo\nthree\n", "first rotated"},
+// A program may rotate to app.log.bak and repeat its heading, which looks like an edit beside a backup.
+func TestAnEditorsBackupIsReportedButSignsNoRestart(t *testing.T) {
+	for _, row := range []struct {
+		backup, next string
+		warns        bool
+		code         record.Code
+	}{
+		{"app.log~", "one\n2\nthree\n", true, audit.CodeLogUnordered},
+		{"app.log.bak", "one\ntwo\nfour\n", true, audit.CodeLogUnordered},
+		{"app.log.bak", "two\nthree\nfour\n", true, audit.CodeLogUnordered},
+		{"app.log.bak", "one\nfour\nfive\n", false, audit.CodeLogUnordered},
+		{"app.log.1", "one\ntwo\nthree\n", false, record.CodeValid},
 	} {
-		dir := logtest.Write(t, t.TempDir(), map[string]string{"app.log": "one\ntwo\nthree\n"})
-		synctest.Test(t, func(t *testing.T) {
-			reports := logtest.Following(t, dir, logtest.NewNotary("a", 1))
-			must(0, os.Rename(filepath.Join(dir, "app.log"), filepath.Join(dir, row.backup)))
-			logtest.AppendTo(filepath.Join(dir, "app.log"), row.next)
-			reports()
-			want(t, logtest.SeriesOf(t, filepath.Join(dir, "r.jsonl")), row.want)
+		atSite(t, func(s site) {
+			s.log("app.log", "one\ntwo\nthree\n")
+			reports := s.follow()
+			s.rotate(row.backup, row.next)
+			want(s.t, strings.Contains(reports(), "may be an edited copy"), row.warns)
+			want(s.t, logtest.SeriesOf(s.t, s.path("r.jsonl")), "first rotated")
+			want(s.t, s.verify(always).Code, row.code)
 		})
 	}
 }

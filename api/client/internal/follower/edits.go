@@ -17,23 +17,21 @@ import (
 // sampleBytes is how much of two files is compared to tell whether one is an edited copy of the other.
 const sampleBytes = 64 << 10
 
-// restartIfEdited notes a loss if the next file repeats the text of a recorded one beside its backup. A file
-// under the name of an earlier log gets only a warning, because names may wrap. It is recorded in any case.
-func (w *follower) restartIfEdited(next listed) error {
+// warnIfEdited reports a next file that repeats the text of a recorded one beside its backup, or has the name
+// of an earlier log. Both are guesses, because headings repeat and names may wrap, so no restart is signed.
+func (w *follower) warnIfEdited(next listed) {
 	c := w.catalog
 	last := c.lastRecorded()
 	if last == nil || w.series.current().restarts() {
-		return nil
+		return
 	}
 	switch before, exists := c.fileOf(last); {
 	case !exists:
 	case logname.IsBackup(before.path) && repeatsLines(next, before):
-		w.warn(fmt.Errorf("%s repeats lines of %s, so it may be an edited copy of that file, and its log begins as restarted", next.path, before.path))
-		return w.series.end(nil, true, nil)
+		w.warn(fmt.Errorf("%s repeats lines of %s, so it may be an edited copy of that file: it is recorded as a further log, and an audit will name both files", next.path, before.path))
 	case c.replacesRecorded(next) && c.precedes(next.path, before.path):
 		w.warn(fmt.Errorf("%s has taken the place of a log that was recorded before %s: unless the rotation reuses its names, that log was changed", next.path, before.path))
 	}
-	return nil
 }
 
 // replacesRecorded reports whether the text of a recorded log disappeared when a rotated file appeared.

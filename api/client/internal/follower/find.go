@@ -224,9 +224,7 @@ func (w *follower) takeNext(ctx context.Context) (*batchfile.Source, error) {
 			return nil, nil
 		}
 		if exists {
-			if err := w.restartIfEdited(f); err != nil {
-				return nil, err
-			}
+			w.warnIfEdited(f)
 			log, err := w.begin(ctx, f)
 			if log != nil || errors.Is(err, errMoved) || ctx.Err() != nil {
 				return log, err
@@ -245,9 +243,7 @@ func (w *follower) takeNext(ctx context.Context) (*batchfile.Source, error) {
 		if log, err := openListed(live); err != nil {
 			return nil, err
 		} else if found := log.HasLine(); log.Close() == nil && found {
-			if err := w.restartIfEdited(live); err != nil {
-				return nil, err
-			}
+			w.warnIfEdited(live)
 			return w.begin(ctx, live)
 		}
 	}
