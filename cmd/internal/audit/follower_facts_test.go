@@ -197,6 +197,35 @@ func TestLaterLinesCoverLateOnes(t *testing.T) {
 	}
 }
 
+func TestEarlierLateLinesOfAnotherLogDoNotHideARemoval(t *testing.T) {
+	tier.Need(t, tier.Slow)
+	name := func(log int) string { return fmt.Sprint("app.log-2026030", log) }
+	atSite(t, func(s site) {
+		s.log("app.log", "a\n")
+		stop := s.follow()
+		defer stop()
+		s.rotate(name(1), "b\n")
+		s.rotate(name(2), "c\n")
+		s.log(name(2), "late\n")
+		s.rotate(name(3), "d\n")
+		for log := 4; log <= 6; log++ {
+			s.rotate(name(log), fmt.Sprintln("log", log+1))
+			period := audit.Period{Since: time.Now()}
+			text, receipts := must(os.ReadFile(s.path(name(1)))), must(os.ReadFile(s.receipts(1)))
+			s.log(name(1), "late\n")
+			period.Until = time.Now()
+			s.log("app.log", "more\n")
+			expect(s.t, s.verify(period), record.Valid, audit.CodeLogContinued)
+
+			cut := site{s.Validator, s.t, s.t.TempDir()}
+			check(os.CopyFS(cut.dir, os.DirFS(s.dir)))
+			write(cut.path(name(1)), text)
+			write(cut.receipts(1), receipts)
+			want(s.t, cut.verify(period).Code, audit.CodeLogCut)
+		}
+	})
+}
+
 func TestReceiptFilesAndCopiesAreAsPrivateAsTheirLog(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("it needs the permissions of Unix")

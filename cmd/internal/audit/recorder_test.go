@@ -51,6 +51,7 @@ type recorded struct {
 	file       bytes.Buffer // the receipt file
 	writer     *record.BatchWriter
 	lost       bool
+	late       loglink.Late // the mark of its further salts
 	last       chain.Hash
 	cuts       [][2]int // for each batch, the bytes of the receipt file and the lines up to its end
 	start, end string   // lines of the links file
@@ -104,6 +105,7 @@ func (r *recorder) seal(l *recorded, lines []string) string {
 	for _, line := range lines {
 		leaf := &record.Leaf{Line: []byte(line)}
 		copy(leaf.Salt[4:], fmt.Sprint(len(r.logs), len(l.lines)))
+		l.late.Mark(&leaf.Salt)
 		if l.lines = append(l.lines, line); l.lost {
 			copy(leaf.Salt[:], loglink.LostMark)
 		}

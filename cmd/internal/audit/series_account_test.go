@@ -8,9 +8,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/audit"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
 )
 
 // apartFrom demands that a verdict names each unrelated file, and removes the warnings about them, so
@@ -60,6 +63,19 @@ func TestASeriesThatBeginsWithinThePeriodHasAWarning(t *testing.T) {
 	v := r.verify(t, days(0, 1))
 	expect(t, v.Verdict, record.Valid, audit.CodeBegunInPeriod)
 	says(t, v.Basis, "between 28 Feb 2026 00:00:00 UTC and 1 Mar 2026 23:59:59 UTC")
+}
+
+func TestMoreLateBatchesThanASaltCanCountAreAWarning(t *testing.T) {
+	tier.Need(t, tier.Slow)
+	r := newRecorder(t, "dateext").record(2)
+	for range 255 {
+		r.add(1, 24+20, "late")
+	}
+	r.begin(loglink.Rotated, "morning 3").late = loglink.NewLate(2, 256) // the last one, of this day, was removed
+	r.add(3, 18, "evening 3")
+	v := r.save().verify(t, audit.Period{Since: day(3).Add(time.Hour)})
+	expect(t, v.Verdict, record.Valid, audit.CodeLateLinesUnchecked)
+	says(t, v.Summary, "logs 1 to 2", "only a node")
 }
 
 func TestALinksFileMayBeIndented(t *testing.T) {

@@ -2,6 +2,7 @@ package audit
 
 import (
 	"context"
+	"math"
 	"slices"
 	"time"
 
@@ -81,6 +82,8 @@ func (s *series) checkMark(marked *log, mark loglink.Late) {
 	}
 	isNew := !slices.ContainsFunc(s.findings, func(f Finding) bool { return f.Other != "" && f.Code == CodeLogCut && f.Logs.First == logs.First })
 	switch {
+	case late >= math.MaxUint8 && mark.Batches == math.MaxUint8 && !s.asked && !s.Period.Since.IsZero():
+		s.add(record.Valid, CodeLateLinesUnchecked, Finding{Logs: &logs, Other: marked.path})
 	case late >= uint64(mark.Batches) || !isNew:
 	case number < logs.First:
 		s.add(record.NotValid, CodeLogCut, Finding{Logs: &logs, Other: marked.path})

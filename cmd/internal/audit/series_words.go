@@ -72,6 +72,9 @@ func (s *series) describe(f Finding) string {
 		}
 		return fmt.Sprintf("%s, recorded%s, went on after the last batch in %s", f.log(), f.when(), cmp.Or(f.Receipt, "its links"))
 	case CodeLateLinesUnchecked:
+		if f.Other != "" {
+			return fmt.Sprintf("%s cannot count all late batches of %s, so only a node would show their removal", f.Other, f.log())
+		}
 		return fmt.Sprintf("a removal of late lines would not show without the intact receipts of %s", f.log())
 	case CodeBegunInPeriod:
 		return fmt.Sprintf("the series began only on %s, so nothing covers the period from %s until then", date(f.Until), date(f.Since))

@@ -3,11 +3,13 @@ package follower
 import (
 	"context"
 	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/lp2pnode/lp2pnode/api/client/internal/batchfile"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
+	"github.com/lp2pnode/lp2pnode/internal/records/receiptfile"
 )
 
 // lateBatches counts what a log has received after the next one began. The salts of the log that was
@@ -26,14 +28,17 @@ func (state seriesState) present() uint64 {
 	return state.Log.Number
 }
 
-// lateToCover returns a copy of the counts that the present log has to state.
-func (state seriesState) lateToCover() (all []lateBatches) {
+// lateToCover returns a copy of the counts that the present log has to state. A mark is a sum over all
+// logs back to the oldest one with recent late batches. If it left out earlier late batches of these logs,
+// they would make up for removed ones.
+func (state seriesState) lateToCover() []lateBatches {
+	oldest := state.present()
 	for _, late := range state.Late {
 		if late.During+1 >= state.present() {
-			all = append(all, late)
+			oldest = min(oldest, late.Log)
 		}
 	}
-	return all
+	return slices.DeleteFunc(slices.Clone(state.Late), func(late lateBatches) bool { return late.Log < oldest })
 }
 
 // lateMark returns the mark for the further salts of the present log.
@@ -45,29 +50,53 @@ func (state seriesState) lateMark() loglink.Late {
 	return loglink.NewLate(logs, batches)
 }
 
-// noteLate saves how many late batches a dated receipt file has up to the batch last. It counts them in the
-// file, because a crash or another command may have left some.
+// noteLate saves how many late batches a dated receipt file has up to the batch last. If the marks do not
+// reach back to its log yet, it also counts those of the later logs.
 func (s *series) noteLate(ctx context.Context, dated, last string) error {
+	late, err := s.countLate(ctx, dated, last)
+	if err != nil || late.Batches == 0 {
+		return err
+	}
+	if !slices.ContainsFunc(s.current().lateToCover(), func(other lateBatches) bool { return other.Log <= late.Log }) {
+		all, err := receiptfile.Dated(s.receiptFile)
+		if err != nil {
+			return err
+		}
+		later := slices.DeleteFunc(all, func(path string) bool { return filepath.Base(path) <= filepath.Base(dated) })
+		if err := s.recountLate(ctx, later); err != nil {
+			return err
+		}
+	}
+	return s.saveLate(late)
+}
+
+// countLate counts in the file, because a crash or another command may have left some late batches.
+func (s *series) countLate(ctx context.Context, dated, last string) (late lateBatches, _ error) {
 	f, err := os.Open(dated)
 	if err != nil {
-		return err
+		return late, err
 	}
 	defer f.Close()
 	batches, err := batchfile.BatchesUpTo(batchfile.FromStart(ctx, f), dated, last)
-	if err != nil {
-		return err
-	}
-	return s.update(func(state *seriesState) {
-		for i, b := range batches {
-			if log, isLate := s.ended[b.Previous]; isLate && i > 0 {
-				others := slices.DeleteFunc(state.lateToCover(), func(late lateBatches) bool { return late.Log == log })
-				state.Late = append(others, lateBatches{Log: log, Batches: uint64(len(batches) - i), During: state.Log.Number})
-			}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i, b := range batches {
+		if log, isLate := s.ended[b.Previous]; isLate && i > 0 {
+			late = lateBatches{Log: log, Batches: uint64(len(batches) - i)}
 		}
+	}
+	return late, err
+}
+
+func (s *series) saveLate(late lateBatches) error {
+	return s.update(func(state *seriesState) {
+		late.During = state.Log.Number
+		others := slices.DeleteFunc(slices.Clone(state.Late), func(other lateBatches) bool { return other.Log == late.Log })
+		state.Late = append(others, late)
 	})
 }
 
-// recountLate restores the counts of a lost state from the dated receipt files.
+// recountLate saves the counts of dated receipt files, which the state has lost or dropped.
 func (s *series) recountLate(ctx context.Context, dated []string) error {
 	for _, path := range dated {
 		f, err := os.Open(path)
@@ -76,10 +105,17 @@ func (s *series) recountLate(ctx context.Context, dated []string) error {
 		}
 		last, err := batchfile.LastProved(batchfile.FromStart(ctx, f))
 		_ = f.Close() // it was only read
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
 		if err != nil || s.endsWith(last) {
 			continue
 		}
-		if err := s.noteLate(ctx, path, last.String()); err != nil {
+		late, err := s.countLate(ctx, path, last.String())
+		if err == nil && late.Batches > 0 {
+			err = s.saveLate(late)
+		}
+		if err != nil {
 			return err
 		}
 	}
