@@ -78,6 +78,17 @@ func TestMoreLateBatchesThanASaltCanCountAreAWarning(t *testing.T) {
 	says(t, v.Summary, "logs 1 to 2", "only a node")
 }
 
+func TestALogInACompressionThatCannotBeReadIsNotCalledMissing(t *testing.T) {
+	r := newRecorder(t, "lumberjack").record(2).save()
+	path := r.logPath(1)
+	write(path, []byte("\x8b\x00\x80"))
+	for _, suffix := range []string{".br", ".lzma", ".zz", ".deflate", ".snappy", ".sz"} {
+		check(os.Rename(path, r.logPath(1)+suffix))
+		path = r.logPath(1) + suffix
+		expect(t, r.verify(t, days(1, 1)).Verdict, record.NotProved, record.CodeUnreadable)
+	}
+}
+
 func TestALinksFileMayBeIndented(t *testing.T) {
 	r := newRecorder(t, "dateext").record(3).save()
 	var indented bytes.Buffer

@@ -17,7 +17,7 @@ var (
 )
 
 // compressions also has formats that cannot be read, so that such a file is named in a warning.
-var compressions = []string{".gz", ".xz", ".zst", ".zstd", ".bz2", ".zip", ".lz4", ".7z", ".z", ".lz", ".lzo", ".lzma", ".br"}
+var compressions = []string{".gz", ".xz", ".zst", ".zstd", ".bz2", ".zip", ".lz4", ".7z", ".z", ".lz", ".lzo", ".lzma", ".br", ".zz", ".deflate", ".snappy", ".sz"}
 
 // Uncompressed returns a name or a path without the suffix of a compression.
 func Uncompressed(name string) string {
