@@ -196,6 +196,18 @@ func (h adminHandlers) scheduleRemoval(ctx context.Context, in *input[client.Rem
 	return h.members(ctx, nil)
 }
 
+// cancelRemoval ends a scheduled removal. If there is none, that is no error, as in unban.
+func (h adminHandlers) cancelRemoval(ctx context.Context, in *idInput) (*output[client.Members], error) {
+	id, err := people.Address(in.ID)
+	if err != nil {
+		return nil, newProblem(http.StatusUnprocessableEntity, "query.id: %v", err)
+	}
+	if err := h.node.Admission().CancelRemoval(id); err != nil {
+		return nil, err
+	}
+	return h.members(ctx, nil)
+}
+
 func (h adminHandlers) addMember(ctx context.Context, in *input[client.MemberRequest]) (*output[client.Members], error) {
 	return h.changeGroup(ctx, in, h.node.Admission().Members().Add)
 }

@@ -322,6 +322,8 @@ func exchanges(t *testing.T, n *testNode, sender chain.Address, mined, waits *ch
 		{"nominateOwner", "/v1/admin/nominations", []byte(`{"id":"` + string(testAddress) + `"}`), 422},
 		{"scheduleRemoval", "/v1/admin/removals", []byte(`{"id":"` + string(testAddress) + `","organisation":"north"}`), 200},
 		{"scheduleRemoval", "/v1/admin/removals", []byte(`{"id":"somebody"}`), 422},
+		{"cancelRemoval", "/v1/admin/removals?id=" + string(testAddress), nil, 200},
+		{"cancelRemoval", "/v1/admin/removals?id=somebody", nil, 422},
 		{"removeMember", "/v1/admin/members?id=" + string(testAddress), nil, 200},
 		{"removeMember", "/v1/admin/members?id=" + string(testAddress), nil, 404},
 		{"backup", "/v1/admin/backup", []byte(`{"dir":"here"}`), 422},
@@ -342,7 +344,7 @@ func sendExchange(t *testing.T, openAPIOperation, url string, body []byte) (*htt
 	t.Helper()
 	token := "Authorization: Bearer " + adminToken
 	switch {
-	case slices.Contains([]string{"unban", "forgetPeers", "revokeInvitation", "revokeToken", "removeMember"}, openAPIOperation):
+	case slices.Contains([]string{"unban", "forgetPeers", "revokeInvitation", "revokeToken", "removeMember", "cancelRemoval"}, openAPIOperation):
 		return call(t, "DELETE", url, token)
 	case openAPIOperation == "submitAll":
 		return send(t, "POST", url, body, token, "Content-Type: application/x-ndjson")

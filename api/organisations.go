@@ -12,6 +12,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	people "github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/group/ballot"
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
@@ -50,6 +51,9 @@ func organisationsOf(register *chain.Register) client.Organisations {
 	}
 	for _, voter := range slices.Sorted(maps.Keys(register.OrganisationBallots)) {
 		b := register.OrganisationBallots[voter]
+		if b.Organisation == ballot.PlaceholderName(voter) {
+			continue
+		}
 		out.Proposals = append(out.Proposals, client.OrganisationProposal{Voter: voter, Organisation: b.Organisation, Administrator: b.Administrator})
 	}
 	return out

@@ -16,6 +16,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/group/ballot"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/p2p"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
@@ -202,7 +203,9 @@ func (h *handlers) validators(context.Context, *struct{}) (*output[client.Valida
 		return nil, err
 	}
 	for _, voter := range slices.Sorted(maps.Keys(register.Ballots)) {
-		out.Proposals = append(out.Proposals, client.Proposal{Voter: voter, Ballot: register.Ballots[voter]})
+		if b := register.Ballots[voter]; b != ballot.ValidatorPlaceholder(voter) {
+			out.Proposals = append(out.Proposals, client.Proposal{Voter: voter, Ballot: b})
+		}
 	}
 	for _, a := range slices.Sorted(maps.Keys(register.Bonds)) {
 		out.Bonds = append(out.Bonds, client.Bond{Address: a, Amount: register.Bonds[a]})

@@ -73,6 +73,22 @@ func (a *Admission) ScheduleRemoval(member chain.Address, organisation string) e
 	return nil
 }
 
+// CancelRemoval undoes ScheduleRemoval. It is no error if the member's removal is not scheduled.
+func (a *Admission) CancelRemoval(member chain.Address) error {
+	d, cfg := a.departures, &a.node.cfg
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	next := slices.DeleteFunc(slices.Clone(d.list), func(old departure) bool { return old.Node == member })
+	if len(next) == len(d.list) {
+		return nil
+	}
+	if err := saveList(cfg.FS, cfg.dir, departureFile, next); err != nil {
+		return err
+	}
+	d.list = next
+	return nil
+}
+
 // Affiliation returns the organisation of a node, if the founding or ScheduleRemoval has named it,
 // and reports whether its removal is scheduled.
 func (a *Admission) Affiliation(member chain.Address) (organisation string, leaving bool) {

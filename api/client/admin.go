@@ -176,6 +176,11 @@ func (c *Client) ScheduleRemoval(ctx context.Context, request RemovalRequest) (*
 	return call[*Members](ctx, c, http.MethodPost, adminPath+"removals", request)
 }
 
+// CancelRemoval undoes ScheduleRemoval for a member. It returns the group, and needs Client.Token.
+func (c *Client) CancelRemoval(ctx context.Context, id string) (*Members, error) {
+	return call[*Members](ctx, c, http.MethodDelete, adminPath+"removals?id="+url.QueryEscape(id), nil)
+}
+
 // TaskProgress is a line of the response to a long task: its progress or its result.
 type TaskProgress struct {
 	Done     uint64  `json:"done,omitempty" doc:"finished parts; each takes about the same time"`

@@ -23,7 +23,8 @@ line, and sends that line to each operator.` + aboutLine + `
 
 A vote takes effect once validators with more than two thirds of the voting power have cast it. The
 command waits until your votes are included in a block. It skips anything that has already been
-decided, so it is safe to repeat.`,
+decided, so it is safe to repeat. Your votes replace any that you have open, and
+lp2pnode validator withdraw takes them back.`,
 		Example: "  lp2pnode approve fifth:12D3KooW…:5f0c…:12D3KooW… --validator\n  lp2pnode approve mail.txt",
 	}
 	asValidator := cmd.Flags().Bool("validator", false, "Also vote to add the organisation's node to the validators.")
@@ -101,9 +102,6 @@ func (a *approval) checkApplicant(ctx context.Context) (err error) {
 	if err := a.check(ctx); err != nil {
 		return err
 	}
-	if goal := a.line.OtherVote(a.validators, a.all, onNode); goal != "" {
-		return fmt.Errorf("another vote is open, to %s: decide that first, or overrule it with lp2pnode organisation admit and lp2pnode validator propose", goal)
-	}
 	if !onNode {
 		return nil
 	}
@@ -120,6 +118,7 @@ func (a *approval) voteOnNode(ctx context.Context) (_ *validatorResult, text str
 		if err != nil {
 			return nil, "", err
 		}
+		a.noteReplacedProposal(ctx, b, a.validators)
 		if a.validators, err = a.node.Validators(ctx); err != nil {
 			return nil, "", err
 		}

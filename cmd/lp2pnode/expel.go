@@ -34,7 +34,8 @@ the address of a node, only that node is removed, and its organisation remains.
 Each operator runs the command once on their validator's machine, and so does the network's owner.
 The votes take effect once validators with more than two thirds of the voting power have cast them,
 and the owner's node then removes the member automatically. The command waits until your votes are
-included in a block. It skips anything that has already been decided, so it is safe to repeat.` + aboutQuorum,
+included in a block. It skips anything that has already been decided, so it is safe to repeat. Your
+votes replace any that you have open, and lp2pnode validator withdraw takes them back.` + aboutQuorum,
 		Example: "  lp2pnode expel fifth\n  lp2pnode expel north --owner 12D3KooW…\n  lp2pnode expel 12D3KooW…",
 	}
 	nodes := cmd.Flags().StringSlice("node", nil, "Also remove the organisation's node with this `ADDRESS`. You can repeat this flag.")
@@ -185,7 +186,7 @@ func (e *expulsion) voteOnOrganisation(ctx context.Context) error {
 	if e.plan.Organisation == "" || !e.group.IsValidator(e.self) {
 		return nil
 	}
-	v := &vote{sender: e.sender, ballot: chain.OrganisationBallot{Organisation: e.plan.Organisation}, all: e.group.Organisations}
+	v := &vote{sender: e.sender, ballot: chain.OrganisationBallot{Organisation: e.plan.Organisation}, all: e.group.Organisations, leavers: e.plan.Nodes}
 	if err := v.cast(ctx, chain.RemoveOrganisationOrder(e.plan.Organisation)); err != nil {
 		return err
 	}
@@ -231,6 +232,7 @@ func (e *expulsion) voteOnValidator(ctx context.Context) error {
 			err = errors.New("no block has your vote on the validator yet: repeat the command")
 		}
 		if err == nil {
+			e.noteReplacedProposal(ctx, b, e.group.Validators, e.plan.Nodes...)
 			err = e.refresh(ctx)
 		}
 		if err != nil {

@@ -21,7 +21,7 @@ const aboutVotes = `
 
 The vote takes effect once validators with more than two thirds of the voting power have cast the
 same vote. Each validator can have only one open vote on organisations, so its next vote replaces
-this one.`
+this one, and lp2pnode validator withdraw takes it back.`
 
 func newOrganisation(c *cli) *cobra.Command {
 	return group(&cobra.Command{
@@ -81,16 +81,6 @@ func countVotes(all *client.Organisations, v *client.Validators, b chain.Organis
 	return tally{b.Organisation, b.Administrator, t.Power, t.Needed - min(t.Needed, t.Power), ballot.OrganisationGoal(all, b) + ": " + t.String()}
 }
 
-// openBallot returns the open vote of a validator, or the zero ballot.
-func openBallot(all *client.Organisations, voter chain.Address) (b chain.OrganisationBallot) {
-	for _, p := range all.Proposals {
-		if p.Voter == voter {
-			b = ballot.OnOrganisation(p)
-		}
-	}
-	return b
-}
-
 func newOrganisationList(c *cli) *cobra.Command {
 	return c.withNode(&cobra.Command{
 		Use:     "list",
@@ -107,7 +97,7 @@ func newOrganisationList(c *cli) *cobra.Command {
 		}
 		report := organisationReport{all, []tally{}}
 		for _, p := range all.Proposals {
-			if t := countVotes(all, v, openBallot(all, p.Voter), ""); !slices.Contains(report.Votes, t) {
+			if t := countVotes(all, v, ballot.OnOrganisation(p), ""); !slices.Contains(report.Votes, t) {
 				report.Votes = append(report.Votes, t)
 			}
 		}
@@ -151,6 +141,9 @@ lp2pnode writer request with that key, and sends the resulting line to the valid
 
 // checkNewName says what to do if the name of a request belongs to another key, or to nobody any more.
 func checkNewName(all *client.Organisations, q chain.WriterRequest) error {
+	if ballot.IsPlaceholderName(q.Organisation) {
+		return fmt.Errorf("%s: %w", q.Organisation, ballot.ErrPlaceholder)
+	}
 	if o, why := activeOrganisation(all, q.Organisation); errors.Is(why, errRemoved) {
 		return fmt.Errorf("%w: ask for a line with another name", why)
 	} else if why == nil && o.Administrator != q.Key {
@@ -227,6 +220,8 @@ type vote struct {
 	order      *sent // nil if none was needed
 	counted    bool  // the tip has order
 	replaces   bool  // the organisation had another administration key
+
+	leavers []chain.Address // whose removal is scheduled with this vote
 }
 
 func (v *vote) isDecided() bool { return job.Count(v.ballot, v.validators, v.all).Decided }
@@ -242,14 +237,15 @@ func (v *vote) cast(ctx context.Context, order string) (err error) {
 	if err := v.check(ctx); err != nil {
 		return err
 	}
-	switch open := openBallot(v.all, v.key.Address()); {
-	case open == v.ballot:
+	open := ballot.Of(v.key.Address(), v.validators, v.all).Organisation
+	if open == v.ballot {
 		return nil
-	case open.Organisation != "":
-		fmt.Fprintf(v.keys.err, "warning: this replaces your open vote to %s\n", ballot.OrganisationGoal(v.all, open))
 	}
 	if v.order, v.counted, err = v.ensureOrder(ctx, order); err != nil {
 		return err
+	}
+	if v.order != nil {
+		v.noteReplaced(ctx, ballot.Votes{Organisation: open}, v.validators, v.all, v.leavers...)
 	}
 	if now, err := v.node.Organisations(ctx); err == nil {
 		v.all = now

@@ -27,7 +27,7 @@ func newValidator(c *cli) *cobra.Command {
 		Use:     "validator",
 		Short:   "Show and change the validators, which finalize blocks.",
 		Example: "  lp2pnode validator list\n  lp2pnode validator propose 12D3KooW…",
-	}, newValidatorAddress(c), newValidatorList(c), newValidatorPropose(c), newValidatorNominate(c),
+	}, newValidatorAddress(c), newValidatorList(c), newValidatorPropose(c), newValidatorWithdraw(c), newValidatorNominate(c),
 		newValidatorBond(c), newValidatorUnbond(c), newValidatorRecover(c), newValidatorResume(c))
 }
 
@@ -115,7 +115,7 @@ func (c *cli) withOrder(cmd *cobra.Command, run func(ctx context.Context, s *sen
 			return err
 		}
 		s.asNode = true
-		return run(ctx, s, args[0])
+		return run(ctx, s, cmp.Or(args...))
 	})
 	cmd.Flags().Lookup("key").Usage = "Sign with the key that has this `NAME` or address instead of the node's own key."
 	return cmd
@@ -128,7 +128,8 @@ func newValidatorPropose(c *cli) *cobra.Command {
 		Long: `Propose to add a validator, to change its voting power or, with --power 0, to remove it. The change
 takes effect once validators with more than two thirds of the voting power have submitted the same
 proposal. In a permissioned network, a removed validator remains a member, so use lp2pnode expel to
-end its membership as well.` + aboutQuorum,
+end its membership as well. The proposal replaces your open one, and lp2pnode validator withdraw takes
+it back.` + aboutQuorum,
 		Example: "  lp2pnode validator propose 12D3KooW…\n  lp2pnode validator propose 12D3KooW… --power 0",
 	}
 	var b chain.Ballot
@@ -140,6 +141,9 @@ end its membership as well.` + aboutQuorum,
 		if b.Power > chain.MaxPower {
 			return usagef("--power: want 0 to %d, got %d", uint64(chain.MaxPower), b.Power)
 		}
+		if ballot.IsPlaceholder(b) {
+			return usagef("--power %d: %w", b.Power, ballot.ErrPlaceholder)
+		}
 		before, err := s.node.Validators(ctx)
 		if err != nil {
 			return err
@@ -150,13 +154,14 @@ end its membership as well.` + aboutQuorum,
 		case i < 0 && b.Power == 0:
 			return fmt.Errorf("%s is not a validator, so there is nothing to remove", b.Validator)
 		case i >= 0 && b.Power == before.Validators[i].Power:
-			return fmt.Errorf("%s is a validator already, with power %d", b.Validator, b.Power)
+			return fmt.Errorf("%s is a validator already, with power %d; to take back a vote on it, run lp2pnode validator withdraw", b.Validator, b.Power)
 		}
 		s.fee = cmp.Or(s.fee, "0") // orders of validators need none
 		tx, err := s.sendOrder(ctx, chain.Transaction{Data: chain.ProposeOrder(b.Validator, b.Power)})
 		if err != nil {
 			return err
 		}
+		s.noteReplacedProposal(ctx, b, before)
 		return c.showProposal(ctx, s, tx, before, b)
 	})
 }

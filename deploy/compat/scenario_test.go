@@ -164,6 +164,10 @@ func (p *program) useAuthority() {
 	other.stop()
 	// It only votes, so that each run has the same blocks.
 	other = p.start("scratch/second", "--mine=false --bootstrap /ip4/127.0.0.1"+port+"/p2p/"+first)
+	if p.facts["command validator withdraw"] {
+		n.transact("validator propose", second, "--power 3")
+		n.ask("validator withdraw")
+	}
 	n.transact("validator propose", second, "--power 2")
 	other.transact("validator propose", second, "--power 2")
 	n.writeFinalReceipt("authority/receipt.json")

@@ -98,7 +98,7 @@ func TestFifthMemberJoinsWhileALogIsRecorded(t *testing.T) {
 	south.until("lp2pnode status", `(?s)waits for you, to admit fifth .*run lp2pnode approve LINE.*waits for you, to add \w+ as a validator`)
 	south.until("lp2pnode doctor", `votes +ok +a vote waits for you, to admit fifth`)
 	other := west.field("lp2pnode key new sixth --no-passphrase >&2 && lp2pnode writer request sixth --key sixth", "line")
-	south.says("lp2pnode approve "+other, 1, "another vote is open, to admit fifth")
+	south.says("lp2pnode approve "+other, 0, "admit sixth .* 1 of 3 needed") // north's vote is no obstacle
 
 	var votes sync.WaitGroup // one of them comes too late
 	for _, p := range all[1:] {

@@ -223,7 +223,7 @@ func TestValidatorProceduresAsWritten(t *testing.T) {
 
 	// TestStake, TestAdviceAfterAFinalBlockFromTheFutureWorks, TestMemberLeavesWithOneCommandForEachVoter and
 	// TestFifthMemberJoinsWhileALogIsRecorded have these.
-	elsewhere := regexp.MustCompile(`bond 400|recovery\.jsonl|lp2pnode (invite|join|approve|expel|doctor)`)
+	elsewhere := regexp.MustCompile(`bond 400|recovery\.jsonl|lp2pnode (invite|join|approve|expel|doctor|validator withdraw)`)
 	for _, line := range slices.Concat(m.commands("validators"), m.commands("recovery")) {
 		if !m.typed[line] && !elsewhere.MatchString(line) {
 			t.Errorf("this test does not run %q", line)

@@ -84,6 +84,7 @@ func Run(ctx context.Context, cfg Config, report func(Result)) error {
 		{"mining", c.checkMining},
 		{"validators", c.checkValidators},
 		{"votes", c.checkVotes},
+		{"votes", c.checkOldVotes},
 		{"members", c.checkRemnants},
 		{"rate", c.checkRecordRate},
 		{"mempool", c.checkGaps},

@@ -13,7 +13,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
-	"github.com/lp2pnode/lp2pnode/internal/group/ballot"
 )
 
 // Line is the request of an administration key, and the node that may become a validator.
@@ -61,22 +60,6 @@ func Find(text string) (l Line, err error) {
 // Ballot returns the vote that admits the organisation.
 func (l Line) Ballot() chain.OrganisationBallot {
 	return chain.OrganisationBallot{Administrator: l.Key, Organisation: l.Organisation}
-}
-
-// OtherVote returns the goal of an open vote that approving the line could end, or "". A validator
-// has one vote of each kind, and a change of the validators ends all votes.
-func (l Line) OtherVote(v *client.Validators, all *client.Organisations, asValidator bool) string {
-	for _, p := range all.Proposals {
-		if b := ballot.OnOrganisation(p); b != l.Ballot() {
-			return ballot.OrganisationGoal(all, b)
-		}
-	}
-	for _, p := range v.Proposals {
-		if asValidator && p.Ballot != (chain.Ballot{Validator: l.Node, Power: 1}) {
-			return ballot.ValidatorGoal(v, p.Ballot)
-		}
-	}
-	return ""
 }
 
 const (

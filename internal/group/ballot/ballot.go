@@ -1,5 +1,5 @@
-// Package ballot says what the open votes of the validators are about, and which of them wait for
-// the operator of a node.
+// Package ballot says what the open votes of the validators are about, which of them wait for
+// the operator of a node, and how a vote is withdrawn.
 package ballot
 
 import (
@@ -65,10 +65,16 @@ func Waiting(voter chain.Address, v *client.Validators, all *client.Organisation
 		}
 	}
 	for _, p := range all.Proposals {
+		if IsPlaceholderName(p.Organisation) { // seconded with an earlier release
+			continue
+		}
 		b := OnOrganisation(p)
 		add("organisation", OrganisationGoal(all, b), job.Count(b, v, all), organisationCommand(all, b))
 	}
 	for _, p := range v.Proposals {
+		if IsPlaceholder(p.Ballot) {
+			continue
+		}
 		goal, command := ValidatorGoal(v, p.Ballot), "validator propose "+string(p.Validator)
 		if p.Power != 1 {
 			command += fmt.Sprintf(" --power %d", p.Power)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/group/ballot"
 )
 
 // ledger returns a group that north owns. A, B and C are founders, and D came later.
@@ -46,7 +47,7 @@ func TestPlanFindsTheNodesAndTheNextOwner(t *testing.T) {
 		"a renamed node by address":   {change: renamed, request: Request{Organisation: "west", Nodes: ids{"D"}}, want: west},
 		"a node with another's name":  {change: func(g Group) { g.Members.Nodes[3].Name = "east" }, request: Request{Organisation: "west"}, refusal: "may be one of D (east)"},
 		"a wrong address":             {change: renamed, request: Request{Organisation: "west", Nodes: ids{"X"}}, refusal: "X is neither"},
-		"another vote":                {change: propose("B"), request: Request{Organisation: "west"}, refusal: "another vote is open, to add X"},
+		"another vote":                {change: propose("B"), request: Request{Organisation: "west"}, want: west},
 		"a vote of the leaver":        {change: propose("D"), request: Request{Organisation: "west"}, want: west},
 		"a missing successor":         {change: func(g Group) { g.Validators.Validators[1].Missing = "off" }, request: Request{Organisation: "north"}, refusal: "B (east) is the first validator"},
 		"the leaver as successor":     {request: Request{Organisation: "north", Successor: "A"}, refusal: "A leaves"},
@@ -129,5 +130,32 @@ func TestNodeRecognisesTheRemovalOfItsOrganisation(t *testing.T) {
 	g.Members.Nodes[3] = client.MemberNode{ID: "D", FormerValidator: true} // as after a restore
 	if got := g.DescribeOwnRemoval("D", false); !strings.Contains(got, "and of west") || g.DescribeOwnRemoval("D", true) != "" {
 		t.Errorf("want the removal only for a node without peers, got %q", got)
+	}
+}
+
+func TestWithdrawalFindsWhatBelongsToAVote(t *testing.T) {
+	type ids = []chain.Address
+	g := ledger()
+	votes := ballot.Votes{Organisation: chain.OrganisationBallot{Organisation: "south"}, Validator: chain.Ballot{Validator: "C"}}
+	g.Organisations.Proposals = []client.OrganisationProposal{{Voter: "A", Organisation: "south"}, {Voter: "B", Organisation: ballot.PlaceholderName("B")}}
+	g.Validators.Proposals = []client.Proposal{{Voter: "A", Ballot: votes.Validator}, {Voter: "B", Ballot: ballot.ValidatorPlaceholder("B")}}
+	g.Members.Nodes[2].Leaving, g.Members.Nodes[3].Leaving = true, true
+	all := g.IntentOf("A")
+	if want := (Intent{votes, ids{"C", "D"}}); !reflect.DeepEqual(all, want) || g.IntentOf("B").Votes != (ballot.Votes{}) {
+		t.Errorf("got %+v, want %+v, and no votes of B", all, want)
+	}
+	for subject, want := range map[string]Intent{
+		"south": {votes, ids{"C"}}, "C": {ballot.Votes{Validator: votes.Validator}, ids{"C"}}, "west": {Removals: ids{"D"}}, "east": {},
+	} {
+		if got := g.About(all, subject); !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: got %+v, want %+v", subject, got, want)
+		}
+	}
+	for replaced, want := range map[ballot.Votes]ids{
+		{Organisation: votes.Organisation}: {"C"}, {Validator: votes.Validator}: {"C"}, {Validator: chain.Ballot{Validator: "C", Power: 2}}: nil, {}: nil,
+	} {
+		if got := g.ScheduledWith(replaced); !reflect.DeepEqual(got, want) {
+			t.Errorf("%+v: got %v, want %v", replaced, got, want)
+		}
 	}
 }

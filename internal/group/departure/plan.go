@@ -8,7 +8,6 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/group/ballot"
 )
 
 // These errors of NewPlan say which part of a Request has to change.
@@ -58,9 +57,6 @@ func NewPlan(g Group, r Request) (p Plan, err error) {
 		}
 	} else if r.Successor != "" && r.Successor != g.Members.Owner {
 		return p, ErrOwnerStays
-	}
-	if goal := p.otherVote(g); goal != "" {
-		return p, fmt.Errorf("another vote is open, to %s: decide that first, or overrule it with lp2pnode organisation remove and lp2pnode validator propose, and repeat the command", goal)
 	}
 	return p, nil
 }
@@ -132,24 +128,4 @@ func (p Plan) chooseSuccessor(g Group, staying []client.Validator, wish chain.Ad
 		return "", fmt.Errorf("%s is the first validator that stays, but it is missing, so it %w", g.Label(staying[0].Address), ErrSuccessor)
 	}
 	return staying[0].Address, nil
-}
-
-// otherVote returns the goal of an open vote that the plan's votes could end, or "". Votes of the
-// nodes that leave do not count, or these could hold up their own removal.
-func (p Plan) otherVote(g Group) string {
-	known, removed := g.organisation(p.Organisation)
-	if p.Validator == "" && (!known || removed) {
-		return "" // nothing is left to vote on
-	}
-	for _, open := range g.Organisations.Proposals {
-		if b := ballot.OnOrganisation(open); !p.has(open.Voter) && b != (chain.OrganisationBallot{Organisation: p.Organisation}) {
-			return ballot.OrganisationGoal(g.Organisations, b)
-		}
-	}
-	for _, open := range g.Validators.Proposals {
-		if p.Validator != "" && !p.has(open.Voter) && open.Ballot != (chain.Ballot{Validator: p.Validator}) {
-			return ballot.ValidatorGoal(g.Validators, open.Ballot)
-		}
-	}
-	return ""
 }
