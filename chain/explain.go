@@ -46,10 +46,10 @@ const (
 	RuleTxRoot      Rule = "tx_root"      // the Merkle root of the transactions
 	RulePrevHash    Rule = "prev_hash"    // the parent's hash
 	RuleHeight      Rule = "height"       // the parent's + 1; above 0, except in genesis
-	RuleTimestamp   Rule = "timestamp"    // greater than the parent's; with turns, the beginning of a slot
+	RuleTimestamp   Rule = "timestamp"    // greater than the parent's; with turns under rules 1, the beginning of a slot
 	RuleHistoryRoot Rule = "history_root" // the Merkle root of all earlier hashes
 	RuleDifficulty  Rule = "difficulty"   // at least 1; what §6 prescribes
-	RuleProducer    Rule = "producer"     // `miner` is the validator whose turn the slot is
+	RuleProducer    Rule = "producer"     // `miner` is the validator whose turn the slot is, or under rules 2 the pair
 	RuleSignature   Rule = "signature"    // Ed25519 under ZIP-215, for this chain
 	RuleNonce       Rule = "nonce"        // the account's next
 	RuleBalance     Rule = "balance"      // at least `amount` + `fee`
@@ -174,13 +174,17 @@ func (r *Rules) ExplainBlock(raw []byte, parent ParentFunc) ([]RuleResult, error
 	if err != nil {
 		return c.results, err
 	}
-	state.verifyHeader(c, &b.Header)
+	version, err := r.ReadRulesVersion(accounts)
+	if err != nil {
+		return c.results, err
+	}
+	state.verifyHeader(c, &b.Header, version == PairRules)
 	if r.Params.ByTurns() {
 		validators, err := ReadValidators(accounts)
 		if err != nil {
 			return c.results, err
 		}
-		r.verifyProducer(c, validators, &b.Header)
+		r.verifyProducer(c, version, validators, &b.Header)
 	}
 	if !complete || b.Miner == "" {
 		return c.results, nil

@@ -33,7 +33,7 @@ func (o *Overlay) AdmitOrder(t *Transaction) error {
 		_, err := o.checkOrganisationOrder(&c, t.From, order)
 		return cmp.Or(err, c.err)
 	}
-	if order == nil || !r.check(&c, t.From, order) {
+	if order == nil || !o.rules.checkOrder(&c, r, t.From, order) {
 		return c.err
 	}
 	leastBond, leastAmount := r.leastEntries(o.rules.Params.MinBond, account.Balance)

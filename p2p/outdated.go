@@ -152,7 +152,7 @@ func (s *ruleSearch) verify(h *chain.Header) error {
 	if h.Version != chain.Version {
 		return chain.Invalid(chain.RuleVersion, chain.Version, h.Version)
 	}
-	if err := s.state.VerifyHeader(h); err != nil || s.missing {
+	if err := s.state.VerifyLink(h); err != nil || s.missing {
 		return err
 	}
 	if stored, err := s.n.ledger.Has(h.Hash); err != nil || stored {

@@ -238,6 +238,7 @@ func (w *writer) putNew(b *NewBlock) error {
 		}
 	}
 	w.put[b.Block.Hash] = true
+	w.noteAdoption(b.Block)
 	return w.putBlock(b)
 }
 

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 )
@@ -31,7 +32,33 @@ func oldestFormat() uint64 { return CurrentFormat - uint64(len(migrations)) }
 
 func encodeFormat(format uint64) []byte { return binary.BigEndian.AppendUint64(nil, format) }
 
+// adoptedFormat is added to the format once the store has a block with an order that adopts rules 2. The rows
+// stay the same, but programs that do not know these rules refuse the store instead of misreading it.
+const adoptedFormat = 1000
+
+// format returns the format of the rows.
 func (v view) format() (uint64, error) {
+	stored, err := v.storedFormat()
+	return stored - adoptedPart(stored), err
+}
+
+// adoptedPart returns adoptedFormat if a stored format includes it, and otherwise 0.
+func adoptedPart(stored uint64) uint64 {
+	if stored > adoptedFormat && stored <= adoptedFormat+CurrentFormat {
+		return adoptedFormat
+	}
+	return 0
+}
+
+// noteAdoption raises the format if a new block has an order that adopts rules 2.
+func (w *writer) noteAdoption(b *chain.Block) {
+	// Only where validators take turns has every stored block been executed, which shows that the order is valid.
+	if w.disk.rules.Params.ByTurns() && slices.ContainsFunc(b.Transactions, (*chain.Transaction).IsAdoption) {
+		w.set(formatKey, encodeFormat(adoptedFormat+CurrentFormat))
+	}
+}
+
+func (v view) storedFormat() (uint64, error) {
 	value, err := v.get(formatKey)
 	if err != nil {
 		return 0, required(formatKey, err)
@@ -93,13 +120,17 @@ func migrateFormat(db *database, rules *chain.Rules) error {
 	if err != nil || from == CurrentFormat {
 		return err
 	}
+	stored, err := v.storedFormat()
+	if err != nil {
+		return err
+	}
 	db.log.Info("migrating the store", "from", from, "to", CurrentFormat)
 	for format := from; format < CurrentFormat; {
 		w := newWriter(v, db.NewBatch())
 		if cursor, err = migrations[format-oldestFormat()](w, cursor); err != nil {
 			return fmt.Errorf("migrate %s from format %d: %w", db.path, format, err)
 		}
-		w.set(formatKey, encodeFormat(format+1))
+		w.set(formatKey, encodeFormat(adoptedPart(stored)+format+1))
 		if len(cursor) > 0 {
 			w.set(migrationKey, cursor)
 		} else {

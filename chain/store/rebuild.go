@@ -155,7 +155,7 @@ func (r *rebuild) block(ctx context.Context, hashes []chain.Hash) (*chain.Block,
 // apply adds the next block of the best chain. The hashes lead to a tip that the node has accepted, so
 // no signature needs a check.
 func (r *rebuild) apply(b *chain.Block) error {
-	diff, err := r.from.rules.Execute(b, func(a chain.Address) (chain.Account, error) {
+	diff, err := r.from.rules.VerifyAndExecute(b, func(a chain.Address) (chain.Account, error) {
 		if account, ok := r.accounts[a]; ok {
 			return account, nil
 		}

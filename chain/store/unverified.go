@@ -133,7 +133,7 @@ func (v view) verifyBlock(at chain.Cursor) error {
 	if err != nil {
 		return required(hashKey(headerRow, b.PrevHash), err)
 	}
-	if err := cmp.Or(parent.VerifyHeader(&b.Header), v.rules.VerifyTransactions(b.Transactions)); err != nil {
+	if err := cmp.Or(parent.VerifyLink(&b.Header), v.rules.VerifyTransactions(b.Transactions)); err != nil {
 		return damaged(hashKey(headerRow, b.Hash), "%v", err)
 	}
 	return nil

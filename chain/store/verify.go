@@ -243,7 +243,7 @@ func (r *replay) stateAfter(b *chain.Block) (chain.State, []merkle.Node, error) 
 	if !ok {
 		return chain.State{}, nil, fmt.Errorf("its parent %s is missing", b.PrevHash)
 	}
-	if err := parent.VerifyHeader(&b.Header); err != nil {
+	if err := parent.VerifyLink(&b.Header); err != nil {
 		return chain.State{}, nil, err
 	}
 	_, nodes := parent.History().Append(b.Hash[:])
@@ -257,7 +257,7 @@ func (r *replay) execute(b *chain.Block) (chain.Diff, error) {
 	if b.PrevHash != r.tip.Hash {
 		return nil, damaged(numberKey(heightRow, b.Height), "block %s does not follow %s", b.Hash, r.tip.Hash)
 	}
-	diff, err := r.rules.Execute(b, r.accounts.account)
+	diff, err := r.rules.VerifyAndExecute(b, r.accounts.account)
 	if errors.Is(err, chain.ErrInvalidState) || errors.Is(err, chain.ErrInvalid) {
 		return nil, damaged(hashKey(bodyRow, b.Hash), "%v", err)
 	}
@@ -295,8 +295,12 @@ func (r *replay) same(want row) error {
 // finish checks the rows that belong to no block, and that there are no others.
 func (r *replay) finish(ctx context.Context) error {
 	genesis := r.rules.Genesis().Hash
+	format, err := r.storedFormat()
+	if err != nil {
+		return err
+	}
 	for _, want := range []row{
-		{formatKey, encodeFormat(CurrentFormat)}, {genesisKey, genesis[:]}, {tipKey, r.tip.Hash[:]}, {listedKey, r.tip.Hash[:]},
+		{formatKey, encodeFormat(adoptedPart(format) + CurrentFormat)}, {genesisKey, genesis[:]}, {tipKey, r.tip.Hash[:]}, {listedKey, r.tip.Hash[:]},
 	} {
 		if err := r.same(want); err != nil {
 			return err

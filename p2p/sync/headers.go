@@ -245,7 +245,7 @@ func (s *Syncer) checkHeader(h *headerSync, header *chain.Header, first bool) er
 	if now := s.cfg.Now().UnixMilli(); now < 0 || header.Timestamp > uint64(now)+s.cfg.Rules.Params.MaxAheadMS() {
 		return reputation.Errorf(reputation.ReasonAhead, "header %s at height %d: %w", header.Hash, header.Height, chain.ErrFuture)
 	}
-	if err := h.state.VerifyHeader(header); err != nil {
+	if err := h.state.VerifyLink(header); err != nil {
 		return reputation.Errorf(reputation.ReasonBadHeaders, "header %s at height %d: %w", header.Hash, header.Height, err)
 	}
 	if s.displacesRequired(h.peer, header) {

@@ -46,10 +46,10 @@ func (b *branch) account(a chain.Address) (chain.Account, error) {
 
 // add checks and executes the next block.
 func (b *branch) add(block *chain.Block) error {
-	if err := b.state.VerifyHeader(&block.Header); err != nil {
+	if err := b.state.VerifyLink(&block.Header); err != nil {
 		return fmt.Errorf("block %d: %w", block.Height, err)
 	}
-	diff, err := b.rules.Execute(block, b.account)
+	diff, err := b.rules.VerifyAndExecute(block, b.account)
 	if err != nil {
 		return fmt.Errorf("block %d: %w", block.Height, err)
 	}
