@@ -45,7 +45,8 @@ var packages = []struct{ path, purpose, imports string }{
 	{"internal/pebbledb", "Pebble's faults and damage, for the store and for applications", "internal/safefile internal/safefile/datadir"},
 	{"chain/store", "blocks, accounts and indexes on disk", "chain chain/canonical chain/merkle chain/record internal/pebbledb internal/safefile internal/safefile/datadir internal/nodeerr internal/records/logdata"},
 	{"chain/mempool", "transactions that wait for a block", "chain chain/canonical"},
-	{"chain/ledger", "the single writer: best chain and pool", "chain chain/canonical chain/input chain/mempool chain/merkle chain/store"},
+	{"chain/ledger/internal/pairs", "when a validator produces a pair of blocks, as a pure state machine", "chain"},
+	{"chain/ledger", "the single writer: best chain and pool", "chain chain/canonical chain/input chain/ledger/internal/pairs chain/mempool chain/merkle chain/store"},
 	{"internal/netif", "lists and ranks the network interfaces of this machine", ""},
 	{"p2p/reputation", "penalties, pauses and bans of peers", "chain"},
 	{"p2p/sync", "catching up with peers that have a better chain", "chain p2p/reputation"},
@@ -125,7 +126,7 @@ var packages = []struct{ path, purpose, imports string }{
 // So they may import neither impure packages nor call what impureCode matches. (chain
 // imports crypto/rand only to verify signatures in batches.)
 var (
-	pure         = []string{"chain", "chain/canonical", "chain/finality", "chain/input", "chain/merkle", "chain/record", "internal/records/checkpoint", "internal/records/loglink", "internal/records/logname", "internal/records/packed", "cmd/internal/audit/pairing"}
+	pure         = []string{"chain", "chain/canonical", "chain/finality", "chain/input", "chain/ledger/internal/pairs", "chain/merkle", "chain/record", "internal/records/checkpoint", "internal/records/loglink", "internal/records/logname", "internal/records/packed", "cmd/internal/audit/pairing"}
 	impure       = regexp.MustCompile(`^(context|io/fs|log|math/rand|net|os|runtime|sync|syscall|unsafe)\b|libp2p|pebble`)
 	impureCode   = regexp.MustCompile(`\btime\.(Now|Since|Until|Sleep|After|AfterFunc|NewTimer|NewTicker|Tick)\b|\brand\.(Read|Int|Text)\b|(?m)^\s*go (func|\w+\()|^func init\(`)
 	table        = regexp.MustCompile(`(?s)(<!-- packages: go generate \. -->\n).*?(<!-- end -->\n)`)

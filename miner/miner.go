@@ -95,6 +95,7 @@ type Miner struct {
 
 	parent  chain.Hash // of the last template; owned by Run
 	started time.Time  // when mining on parent began; owned by Run
+	logged  uint64     // the timestamp of the last block in the ordinary log; owned by Run
 
 	mu      sync.Mutex
 	state   State    // guarded by mu
@@ -305,7 +306,7 @@ func (m *Miner) submitBlock(ctx context.Context, b *chain.Block) error {
 		m.mu.Lock()
 		m.state.Blocks++
 		m.mu.Unlock()
-		m.cfg.Logger.Info("mined", "height", b.Height, "hash", b.Hash, "nonce", b.Nonce,
+		m.cfg.Logger.Log(ctx, m.levelFor(b), "mined", "height", b.Height, "hash", b.Hash, "nonce", b.Nonce,
 			"difficulty", b.Difficulty, "transactions", len(b.Transactions), "took", took)
 	case isStale(err):
 		m.cfg.Logger.Debug("mined too late", "height", b.Height, "hash", b.Hash, "took", took, "error", err)
@@ -313,6 +314,17 @@ func (m *Miner) submitBlock(ctx context.Context, b *chain.Block) error {
 		return fmt.Errorf("submit mined block %d, %s: %w", b.Height, b.Hash, err)
 	}
 	return nil
+}
+
+// levelFor returns the level at which a new block is logged. Validators can sign hundreds of blocks a second, so only
+// one in each shortest slot gets a line in the ordinary log.
+func (m *Miner) levelFor(b *chain.Block) slog.Level {
+	const shortestSlotMS = 100
+	if b.Signature != (chain.Signature{}) && b.Timestamp >= m.logged && b.Timestamp < m.logged+shortestSlotMS {
+		return slog.LevelDebug
+	}
+	m.logged = b.Timestamp
+	return slog.LevelInfo
 }
 
 // isStale reports whether err means that another miner was faster.

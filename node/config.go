@@ -76,6 +76,10 @@ type Config struct {
 	// chain with organisations. The blocks of all validators count against it. 0 is no limit.
 	RecordRate uint64
 
+	// BlocksPerSlot is by how many blocks with transactions this validator lets the chain grow in each slot in the
+	// long run, under chain.PairRules. The blocks of all validators count against it. 0 is 1.
+	BlocksPerSlot uint64
+
 	Agent     string // name and version, which peers see
 	APIURL    string // shown to other processes that try to use the data directory; "" is no API
 	CacheSize int64  // bytes of the store's cache; 0 is a small default

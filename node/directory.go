@@ -99,7 +99,7 @@ func (d *Directory) open(access Access, m *metrics) (err error) {
 	}
 	d.ledger, err = ledger.Open(d.store, d.cfg.rules, ledger.Config{
 		Logger: d.cfg.Logger, Now: d.cfg.Now, Pool: mempool.Config{MinFee: d.cfg.MinFee},
-		FreeRate: d.cfg.FreeRate, RecordRate: d.cfg.RecordRate, Observe: m.observeBlock,
+		FreeRate: d.cfg.FreeRate, RecordRate: d.cfg.RecordRate, BlocksPerSlot: d.cfg.BlocksPerSlot, Observe: m.observeBlock,
 	})
 	return err
 }

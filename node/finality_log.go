@@ -12,6 +12,7 @@ type finalityLog struct {
 	node    *Node
 	missing map[chain.Address]bool
 	stopped bool
+	leftOut bool // a record is being left out
 }
 
 func (l *finalityLog) run(ctx context.Context) error {
@@ -26,9 +27,21 @@ func (l *finalityLog) run(ctx context.Context) error {
 	}
 }
 
+// updateInclusion also keeps the watch going while nobody asks for the node's health.
+func (l *finalityLog) updateInclusion() {
+	check := checkInclusion(l.node)
+	if !check.OK && !l.leftOut {
+		l.node.log.Warn("records are being left out", "reason", check.Detail, "hint", check.Fix)
+	}
+	l.leftOut = !check.OK
+}
+
 func (l *finalityLog) update() {
 	n := l.node
 	f, _ := n.Finality()
+	if f.Validates {
+		l.updateInclusion()
+	}
 	if f.Conflict != nil || f.Awaits != "" || f.Silent != "" || n.net.Sync().MustCatchUp() {
 		return // these have messages of their own
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lp2pnode/lp2pnode/chain"
 	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
 )
 
@@ -22,7 +23,7 @@ const (
 
 // Check is one part of a node's health.
 type Check struct {
-	Name   string // "peers", "tip", "sync", "disk", "clock", "store", "identity", "finality"
+	Name   string // "peers", "tip", "sync", "disk", "clock", "store", "identity", "finality", "inclusion"
 	OK     bool
 	Detail string // what was found and, if it is not OK, what is wrong
 	Fix    string // what to do if it is not OK
@@ -57,11 +58,14 @@ func (n *Node) Alive() []Check {
 }
 
 // Checks checks whether the node can be used: peers, tip, sync, disk, clock, store,
-// identity, and finality on a chain with validators.
+// identity, finality on a chain with validators, and inclusion at a validator under chain.PairRules.
 func (n *Node) Checks() []Check {
 	checks := []Check{checkPeers(n), checkTip(n), checkSync(n.net.Sync()), checkDisk(n), checkClock(n.Clock()), checkStore(n), checkIdentity(n)}
 	if f, ok := n.Finality(); ok {
 		checks = append(checks, checkFinality(n, &f))
+		if f.Validates && n.ledger.RulesVersion() == chain.PairRules {
+			checks = append(checks, checkInclusion(n))
+		}
 	}
 	return checks
 }

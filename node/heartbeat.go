@@ -60,5 +60,5 @@ func (h *heartbeat) submit(ctx context.Context, b *chain.Block) error {
 	if h.next = h.node.started.Add(secondHeartbeat); !now.Before(h.next) {
 		h.next = now.Add(heartbeatEvery)
 	}
-	return h.node.SubmitBlock(ctx, b)
+	return h.node.submitProduced(ctx, b)
 }

@@ -46,6 +46,7 @@ type Node struct {
 	policy    *miningPolicy
 	repairs   repairs
 	catchUp   catchUp
+	inclusion inclusionWatch
 	verifier  copyVerifier
 	voted     atomic.Pointer[votedBlock] // while the store may lack it
 	finalizer *finalizer.Finalizer       // nil on a chain without validators
@@ -137,7 +138,7 @@ func (n *Node) assembleNetwork() (err error) {
 	cfg := &n.cfg
 	save := func(list []reputation.Ban) error { return saveList(cfg.FS, cfg.dir, bansFile, list) }
 	peers := reputation.New(reputation.Config{
-		Bans: loadList(cfg.FS, cfg.dir, bansFile, n.log, decodeBans), Save: save,
+		Bans: n.loadBans(save), Save: save, Pairs: cfg.Params.CheckAdoption(chain.PairRules) == nil,
 		BlockInterval: cfg.rules.Params.BlockInterval(), Logger: n.log, Now: cfg.Now,
 	})
 	hostConfig := cfg.hostConfig(n.key.Libp2p())
@@ -302,14 +303,22 @@ func (n *Node) Close() error {
 // SubmitBlock adds a sealed block, with the same checks as a block of a peer, and
 // publishes it once it is on disk. Its errors are those of ledger.AddBlocks.
 func (n *Node) SubmitBlock(ctx context.Context, b *chain.Block) error {
-	own, err := n.ledger.Transactions().DecodeBlock(b.Raw())
-	if err != nil {
-		return err
+	return n.submitBlocks(ctx, b)
+}
+
+// submitBlocks is SubmitBlock for a block and its descendants.
+func (n *Node) submitBlocks(ctx context.Context, blocks ...*chain.Block) (err error) {
+	own := make([]*chain.Block, len(blocks))
+	for i, b := range blocks {
+		if own[i], err = n.ledger.Transactions().DecodeBlock(b.Raw()); err != nil {
+			return err
+		}
 	}
-	if _, err := n.ledger.AddBlocks(chain.Source{Origin: chain.FromMiner}, own); err != nil {
-		return err
+	added, err := n.ledger.AddBlocks(chain.Source{Origin: chain.FromMiner}, own...)
+	for _, b := range own[:added] {
+		err = errors.Join(err, n.net.PublishBlock(ctx, b))
 	}
-	return n.net.PublishBlock(ctx, own)
+	return err
 }
 
 // SubmitTransaction adds a transaction that DecodeTransaction accepted to the pool, and

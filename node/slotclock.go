@@ -44,13 +44,17 @@ func (c *slotClock) Template(miner chain.Address, note string) (*chain.Block, <-
 	return b, stale, err
 }
 
-// Seal implements miner.Sealer. A draft never becomes a block, even if its slot has begun by now.
+// Seal implements miner.Sealer. A draft is never signed, even if its slot has begun by now.
 func (c *slotClock) Seal(ctx context.Context, h chain.Header) (chain.Header, error) {
-	sealed, err := c.signer.Seal(ctx, h)
-	if err == nil && c.early {
-		return h, miner.ErrRenew
+	if !c.early {
+		return c.signer.Seal(ctx, h)
 	}
-	return sealed, err
+	select {
+	case <-time.After(time.UnixMilli(int64(h.Timestamp)).Sub(c.signer.Now())):
+		return h, miner.ErrRenew
+	case <-ctx.Done():
+		return h, ctx.Err()
+	}
 }
 
 // Hashes implements miner.Sealer.

@@ -14,7 +14,7 @@ import (
 
 // recentBlocks is how many blocks are kept for peers that lack transactions of them: a
 // node relays a block before it has stored it.
-const recentBlocks = 4
+const recentBlocks = 8
 
 // The stages of a block from gossip, for Config.Observe.
 const (
@@ -58,19 +58,22 @@ func (g *gossip) relayBlock(ctx context.Context, message []byte, b *checkedBlock
 	return pubsub.ValidationAccept
 }
 
-// readBlock returns the block of a message in either form, if its header fits its parent.
-func (g *gossip) readBlock(ctx context.Context, from peer.ID, message []byte) (*chain.Block, error) {
+// readBlock returns the block of a message in either form, if its header fits its parent. It calls
+// known as soon as it has the hash.
+func (g *gossip) readBlock(ctx context.Context, from peer.ID, message []byte, known func(chain.Hash)) (*chain.Block, error) {
 	if formOf(message) == wholeForm {
 		b, err := g.decodeWhole(message)
 		if err != nil {
 			return nil, reputation.DecodeError(message, err)
 		}
+		known(b.Hash)
 		return b, g.checkHeader(ctx, from, &b.Header)
 	}
 	compact, err := g.n.rules.DecodeCompactBlock(message)
 	if err != nil {
 		return nil, reputation.DecodeError(message, err)
 	}
+	known(compact.Hash)
 	if err := g.checkHeader(ctx, from, &compact.Header); err != nil {
 		return nil, err
 	}
@@ -91,7 +94,7 @@ func (g *gossip) decodeWhole(message []byte) (*chain.Block, error) {
 }
 
 func (g *gossip) checkHeader(ctx context.Context, from peer.ID, h *chain.Header) error {
-	err := g.n.ledger.CheckHeader(h)
+	err := g.checkHeaderAfterParent(ctx, h)
 	if errors.Is(err, chain.ErrUnknownParent) {
 		return g.handleOrphan(ctx, from, h)
 	}
@@ -102,7 +105,12 @@ func (g *gossip) checkHeader(ctx context.Context, from peer.ID, h *chain.Header)
 // to the ledger.
 func (g *gossip) checkBlock(ctx context.Context, from peer.ID, m *pubsub.Message) error {
 	n, began := g.n, time.Now()
-	b, err := g.readBlock(ctx, from, m.GetData())
+	var hash chain.Hash
+	defer func() { g.checks.end(hash) }()
+	b, err := g.readBlock(ctx, from, m.GetData(), func(h chain.Hash) {
+		hash = h
+		g.checks.begin(h)
+	})
 	if err != nil {
 		return err
 	}
@@ -123,32 +131,46 @@ func (g *gossip) checkBlock(ctx context.Context, from peer.ID, m *pubsub.Message
 
 // addLoop adds the blocks to the ledger that gossip has relayed.
 func (g *gossip) addLoop(ctx context.Context) {
+	var next checkedBlock // came while the loop waited for the other half of a pair
 	for {
-		m, err := g.relayed.Next(ctx)
-		if err != nil {
+		b := next
+		if b.Block == nil {
+			b = g.nextRelayed(ctx)
+		}
+		if b.Block == nil {
 			return
 		}
-		checked, ok := m.ValidatorData.(*checkedBlock)
-		if !ok {
-			continue // this node has published it
-		}
-		b := *checked
-		checked.Block = nil
-		err = g.addBlock(gossipSource(b.from), b.Block)
-		if errors.Is(err, chain.ErrUnknownParent) {
+		var blocks []*chain.Block
+		blocks, next = g.withOtherHalf(ctx, b.Block)
+		if err := g.addBlock(gossipSource(b.from), blocks...); errors.Is(err, chain.ErrUnknownParent) {
 			g.n.refreshStatus(b.from, b.Height) // the parent found the queue full
 		}
 	}
 }
 
-// addBlock adds a block that was checked. No peer is to blame if that fails.
-func (g *gossip) addBlock(src chain.Source, b *chain.Block) error {
+// nextRelayed returns the next block of a peer that gossip has relayed, or the zero value when ctx ends.
+func (g *gossip) nextRelayed(ctx context.Context) checkedBlock {
+	for {
+		m, err := g.relayed.Next(ctx)
+		if err != nil {
+			return checkedBlock{}
+		}
+		if checked, ok := m.ValidatorData.(*checkedBlock); ok { // otherwise this node has published it
+			b := *checked
+			checked.Block = nil
+			return b
+		}
+	}
+}
+
+// addBlock adds a block that was checked, or the two of a pair. No peer is to blame if that fails.
+func (g *gossip) addBlock(src chain.Source, blocks ...*chain.Block) error {
 	err := g.n.safely(func() error {
-		_, err := g.n.ledger.AddBlocks(src, b)
+		_, err := g.n.ledger.AddBlocks(src, blocks...)
 		return err
 	})
 	if ruleOf(err) == ruleInternal && !errors.Is(err, errPanic) {
-		g.n.log.Error("cannot add a block", "height", b.Height, "hash", b.Hash, "error", err)
+		g.n.log.Error("cannot add a block", "height", blocks[0].Height, "hash", blocks[0].Hash, "error", err)
 	}
 	return err
 }

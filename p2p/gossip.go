@@ -67,6 +67,7 @@ type gossip struct {
 	relayed        *pubsub.Subscription           // the blocks that were accepted, for addLoop
 	fetchingParent sync.Mutex                     // held while the missing parent of a block is fetched
 	recent         *lru.Cache[chain.Hash, []byte] // the last blocks that were published or relayed
+	checks         blockChecks
 	rpcs           rpcCounts
 
 	publishing sync.RWMutex // read-locked by publishOwn

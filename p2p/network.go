@@ -142,7 +142,10 @@ func New(h host.Host, l Ledger, pool Pool, cfg Config) (*Network, error) {
 		cfg.Configured = func(peer.ID) bool { return false }
 	}
 	if cfg.Reputation == nil {
-		cfg.Reputation = reputation.New(reputation.Config{BlockInterval: cfg.Rules.Params.BlockInterval(), Logger: cfg.Logger, Now: cfg.Now})
+		cfg.Reputation = reputation.New(reputation.Config{
+			BlockInterval: cfg.Rules.Params.BlockInterval(), Pairs: cfg.Rules.Params.CheckAdoption(chain.PairRules) == nil,
+			Logger: cfg.Logger, Now: cfg.Now,
+		})
 	}
 	n := &Network{
 		host: h, ledger: l, pool: pool, cfg: cfg, rules: cfg.Rules, log: cfg.Logger, reputation: cfg.Reputation,

@@ -28,8 +28,8 @@ import (
 
 const (
 	txStreams     = 3                     // that this node opens
-	flushDelay    = 5 * time.Millisecond  // in which transactions gather for one write
-	flushInterval = 50 * time.Millisecond // between two writes: under load, larger batches cost both sides less
+	flushDelay    = 2 * time.Millisecond  // after a write, for each of its transactions; a lone one never waits
+	flushInterval = 50 * time.Millisecond // the most between two writes: under load, larger batches cost both sides less
 	maxBatchBytes = 1 << 20               // of transactions that are written or checked together
 	maxBatch      = 512                   // transactions that are checked together
 	// If two nodes open streams to each other, one ends after duplicateLifetime. So each node has
@@ -158,8 +158,8 @@ func (t *txRelay) exchange(ctx context.Context, st deadlineStream, box *outbox, 
 
 func (t *txRelay) writeLoop(ctx context.Context, st deadlineStream, box *outbox) error {
 	out := bufio.NewWriterSize(st, bufferBytes)
-	var wrote time.Time
-	for open := true; open; wrote = time.Now() {
+	var next time.Time // of a write
+	for open := true; open; {
 		select {
 		case <-box.filled:
 		case <-box.due():
@@ -167,13 +167,16 @@ func (t *txRelay) writeLoop(ctx context.Context, st deadlineStream, box *outbox)
 			t.remove(box) // then what it holds is all that is left to send
 			open = false
 		}
-		sleep(ctx, max(flushDelay, flushInterval-time.Since(wrote)), nil)
-		due := time.Now()
+		if pause := time.Until(next); pause > 0 {
+			sleep(ctx, pause, nil)
+		}
+		due, count := time.Now(), 0
 		if !open {
 			due = due.Add(relayHold)
 		}
 		t.n.gossip.count(topicTransactions, "unsent", "", box.release(due))
 		for txs := box.take(); len(txs) > 0; txs = box.take() {
+			count += len(txs)
 			for _, tx := range txs {
 				_ = writeLine(out, tx.Raw()) // Flush returns the error
 			}
@@ -182,6 +185,7 @@ func (t *txRelay) writeLoop(ctx context.Context, st deadlineStream, box *outbox)
 				return fmt.Errorf("write transactions: %w", err)
 			}
 		}
+		next = time.Now().Add(min(time.Duration(count)*flushDelay, flushInterval))
 	}
 	return st.CloseWrite()
 }

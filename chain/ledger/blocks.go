@@ -248,6 +248,7 @@ const (
 // Limits for blocks from gossip that do not lead to more work than the tip's (protocol §8).
 const (
 	maxSiblings = 8  // blocks on one parent
+	maxVersions = 2  // of these, from one producer under chain.PairRules, where its turns come quickly
 	maxDepth    = 10 // heights below the tip
 	minWorkPart = 4  // at least a quarter of the tip block's work
 )
@@ -313,6 +314,9 @@ func (v *verifier) verify(parent chain.State, b *chain.Block, unrequested bool) 
 	if err := v.rules.VerifyTransactions(b.Transactions); err != nil { // quick if it did before
 		return chain.State{}, v.markInvalid(b.Hash, err)
 	}
+	if kept, ok := v.ledger.finality.turnsKeptBy(b); ok { // The second half of a pair does not have to wait until the first is stored.
+		v.ledger.finality.turns.Add(b.Hash, kept)
+	}
 	v.states.Add(b.Hash, after)
 	return after, nil
 }
@@ -324,7 +328,7 @@ func (v *verifier) verifyHeader(parent *chain.State, h *chain.Header, unrequeste
 		after, verified = v.headers.Get(h.Hash)
 	}
 	if !verified {
-		if err := parent.VerifyHeader(h); err != nil {
+		if err := parent.VerifyLink(h); err != nil {
 			return chain.State{}, v.markInvalid(h.Hash, err)
 		}
 		after = parent.Extend(h)
@@ -348,11 +352,11 @@ func (v *verifier) checkProducer(parent, h *chain.Header) error {
 	if !v.rules.Params.ByTurns() {
 		return nil
 	}
-	validators, err := v.ledger.finality.validatorsAfter(parent.Cursor())
+	turns, err := v.ledger.finality.turnsAfter(parent.Cursor())
 	if err != nil {
 		return err
 	}
-	if err := v.rules.VerifyProducer(validators, h); err != nil {
+	if err := v.rules.VerifyTurn(turns.version, turns.validators, h); err != nil {
 		if len(v.rules.Recoveries) > 0 { // the sender may adopt the recovery later (protocol §12.3)
 			return fmt.Errorf("%w: a block of other validators: %s", chain.ErrPolicy, err.Error())
 		}
@@ -378,14 +382,21 @@ func (v *verifier) checkLimits(after *chain.State) error {
 	if err != nil {
 		return fmt.Errorf("read blocks of height %d: %w", h.Height, err)
 	}
-	siblings := 0
+	siblings, versions := 0, 0
 	for _, r := range same {
 		if r.Header.Hash == h.Hash {
 			return chain.ErrKnown
 		}
-		if r.Header.PrevHash == h.PrevHash {
-			siblings++
+		if r.Header.PrevHash != h.PrevHash {
+			continue
 		}
+		siblings++
+		if r.Header.Miner == h.Miner {
+			versions++
+		}
+	}
+	if versions >= maxVersions && v.ledger.RulesVersion() == chain.PairRules {
+		return fmt.Errorf("%w: %s has made %d children of block %s already", chain.ErrPolicy, h.Miner, versions, h.PrevHash)
 	}
 	if siblings >= maxSiblings {
 		return fmt.Errorf("%w: block %s has %d children already", chain.ErrPolicy, h.PrevHash, siblings)

@@ -21,14 +21,20 @@ var ErrConflict = errors.New("decisions of the validators conflict")
 // Finality applies the decisions of the validators to a ledger. It is safe for concurrent use.
 // Below, mu is the lock of the ledger.
 type Finality struct {
-	ledger     *Ledger
-	validators *lru.Cache[chain.Hash, chain.Validators] // after blocks that were executed
-	conflict   atomic.Pointer[error]                    // of decisions, or nil; written under mu
-	decisions  []chain.Handover                         // whose blocks are not final yet, ascending; guarded by mu
+	ledger    *Ledger
+	turns     *lru.Cache[chain.Hash, turns] // after blocks that were executed, or that cannot change them
+	conflict  atomic.Pointer[error]         // of decisions, or nil; written under mu
+	decisions []chain.Handover              // whose blocks are not final yet, ascending; guarded by mu
 	// required is a block that the best chain must contain: the last final one, or a later one
 	// that a quorum has notarized. Written under mu.
 	required atomic.Pointer[chain.Cursor]
 	trusted  trustedBlock // guarded by mu
+}
+
+// turns is what decides who may produce the children of a block.
+type turns struct {
+	validators chain.Validators
+	version    uint64 // of the rules
 }
 
 // Finality returns the part of the ledger that makes blocks final.
@@ -73,7 +79,7 @@ func (f *Finality) loadFinal() error {
 
 func (f *Finality) setFinal(d *chain.Handover) {
 	f.ledger.final.Store(&chain.Final{Cursor: d.Block(), ProofStart: d.After()})
-	f.required.Store(new(d.Block()))
+	f.setRequired(d.Block())
 }
 
 // Executed reports whether a stored block is a descendant of the last final one, can be
@@ -112,36 +118,43 @@ func (f *Finality) Validators() (chain.Cursor, chain.Validators, error) {
 	return tip.Tip.Cursor(), validators, err
 }
 
-// validatorsAfter returns the validators after a block. The error matches
-// chain.ErrUnknownParent if the block is not stored yet. Without mu.
-func (f *Finality) validatorsAfter(c chain.Cursor) (chain.Validators, error) {
-	if v, ok := f.validators.Get(c.Hash); ok {
-		return v, nil
+// turnsAfter returns the turns after a block. The error matches chain.ErrUnknownParent if
+// they are not known because the block is not stored yet. Without mu.
+func (f *Finality) turnsAfter(c chain.Cursor) (turns, error) {
+	if t, ok := f.turns.Get(c.Hash); ok {
+		return t, nil
 	}
 	f.ledger.mu.Lock()
 	defer f.ledger.mu.Unlock()
-	validators, err := f.validatorsAfterLocked(c)
+	t, err := f.turnsAfterLocked(c)
 	if errors.Is(err, store.ErrNotFound) {
-		return nil, fmt.Errorf("%w %s", chain.ErrUnknownParent, c.Hash)
+		return t, fmt.Errorf("%w %s", chain.ErrUnknownParent, c.Hash)
 	}
-	return validators, err
+	return t, err
 }
 
 // validatorsAfterLocked returns the validators after a stored block. With mu held.
 func (f *Finality) validatorsAfterLocked(c chain.Cursor) (chain.Validators, error) {
-	if v, ok := f.validators.Get(c.Hash); ok {
-		return v, nil
+	t, err := f.turnsAfterLocked(c)
+	return t.validators, err
+}
+
+// turnsAfterLocked returns the turns after a stored block. With mu held.
+func (f *Finality) turnsAfterLocked(c chain.Cursor) (turns, error) {
+	if t, ok := f.turns.Get(c.Hash); ok {
+		return t, nil
 	}
 	_, accounts, err := f.ledger.reorgTo(c, nil)
 	if err != nil {
-		return nil, err
+		return turns{}, err
 	}
 	validators, err := chain.ReadValidators(accounts.get)
-	if err != nil {
-		return nil, fmt.Errorf("validators after block %d: %w", c.Height, err)
+	version, versionErr := f.ledger.rules.ReadRulesVersion(accounts.get)
+	if err := errors.Join(err, versionErr); err != nil {
+		return turns{}, fmt.Errorf("validators after block %d: %w", c.Height, err)
 	}
-	f.validators.Add(c.Hash, validators)
-	return validators, nil
+	f.turns.Add(c.Hash, turns{validators, version})
+	return turns{validators, version}, nil
 }
 
 // Finalize makes the blocks of valid decisions final, in ascending order. It moves to the best
@@ -302,7 +315,7 @@ func (f *Finality) Require(c chain.Cursor) error {
 	if err := f.moveTo(c, nil); err != nil {
 		return err
 	}
-	f.required.Store(&c)
+	f.setRequired(c)
 	return nil
 }
 

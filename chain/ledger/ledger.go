@@ -21,6 +21,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/ledger/internal/pairs"
 	"github.com/lp2pnode/lp2pnode/chain/mempool"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 )
@@ -36,6 +37,9 @@ type Config struct {
 	// RecordRate takes its place on a chain with organisations, for all transactions except orders.
 	// 0 is no limit.
 	RecordRate uint64
+	// BlocksPerSlot is by how many blocks with transactions this node lets the chain grow in each slot in the long run,
+	// under chain.PairRules. 0 is 1, which is as fast as under chain.SlotRules. Bursts of 1,000 blocks are not limited.
+	BlocksPerSlot uint64
 	// Observe receives how long each stage of a block took that came alone. nil ignores it.
 	// It must be quick, and must not call the ledger.
 	Observe func(stage string, d time.Duration)
@@ -64,6 +68,7 @@ type Ledger struct {
 	templates templates
 	changed   signal
 	paused    atomic.Pointer[error] // why writes are paused, or nil; written under mu
+	version   atomic.Uint64         // of the rules after the tip; written under mu
 	accounts  accounts              // guarded by mu
 
 	statsMu sync.Mutex
@@ -83,7 +88,7 @@ func Open(st *store.Store, rules *chain.Rules, cfg Config) (*Ledger, error) {
 		accounts: accounts{store: st, recent: newCache[chain.Address, chain.Account](keptAccounts)},
 		stats:    Stats{Adopted: map[chain.Origin]uint64{}, Depths: map[int]uint64{}},
 	}
-	l.finality = &Finality{ledger: l, validators: newCache[chain.Hash, chain.Validators](keptStates)}
+	l.finality = &Finality{ledger: l, turns: newCache[chain.Hash, turns](keptStates)}
 	if cfg.Pool.MaxPerSender == 0 {
 		cfg.Pool.MaxPerSender = maxPerSender(rules.Params)
 	}
@@ -96,6 +101,7 @@ func Open(st *store.Store, rules *chain.Rules, cfg Config) (*Ledger, error) {
 	cfg.Pool.Load = l.txs.load
 	l.future.ledger, l.templates.ledger = l, l
 	l.templates.pace.absent = map[chain.Address]bool{}
+	l.templates.pairs = pairs.New(&rules.Params, cfg.BlocksPerSlot)
 	l.templates.limits = newZeroFeeLimits(cfg.FreeRate, cfg.RecordRate, &rules.Params)
 	l.txs = Transactions{ledger: l, pool: mempool.New(cfg.Pool), register: tipRegister{ledger: l}}
 	if l.log == nil {
@@ -108,7 +114,7 @@ func Open(st *store.Store, rules *chain.Rules, cfg Config) (*Ledger, error) {
 		l.observe = func(string, time.Duration) {}
 	}
 	l.mu.start = time.Now()
-	if err := l.finality.loadFinal(); err != nil {
+	if err := errors.Join(l.noteRulesVersion(), l.finality.loadFinal()); err != nil {
 		return nil, err
 	}
 	tip.Final = l.Final().Cursor
@@ -244,11 +250,20 @@ func (l *Ledger) noteChange(old chain.Header, batch store.Batch) {
 	switch {
 	case reverted > 0:
 		l.log.Info("reorg", append(attrs, "depth", reverted, "from", old.Hash, "from_height", old.Height)...)
-	case applied == 1 && src.Origin != chain.FromMiner:
+	case src.Origin != chain.FromMiner && l.isNews(&old, &tip, applied):
 		l.log.Info("adopted", attrs...)
 	default: // the miner and sync log theirs
 		l.log.Debug("adopted", attrs...)
 	}
+}
+
+// isNews reports whether blocks that extend the chain get a line in the ordinary log. Hundreds of pairs can come in a
+// second, so only the first one of each slot does.
+func (l *Ledger) isNews(old, tip *chain.Header, applied int) bool {
+	if l.RulesVersion() == chain.PairRules {
+		return applied <= 2 && l.rules.Params.Slot(tip.Timestamp) > l.rules.Params.Slot(old.Timestamp)
+	}
+	return applied == 1
 }
 
 // newCache returns an empty cache that keeps the size latest entries.

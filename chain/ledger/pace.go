@@ -11,7 +11,7 @@ import (
 // Under load, a block can take longer than a short slot to be stored and to reach the next
 // producer. If that one used its slot all the same, it would fork the chain, and each reorg would
 // make the nodes slower still. So after a large block, producers wait for those before them. This is
-// policy (protocol §12.3).
+// the policy under chain.SlotRules (protocol §12.3).
 
 const (
 	patiencePerTransaction = time.Millisecond // of the tip
@@ -70,8 +70,8 @@ func (c *pace) earliest(p *chain.Params, v chain.Validators, tip *chain.Header, 
 func (l *Ledger) notePace(old *chain.Header, batch *store.Batch) {
 	c, p := &l.templates.pace, &l.rules.Params
 	if len(batch.Apply) > 0 && len(batch.Revert) == 0 && patience(p, old) > 0 {
-		if v, known := l.finality.validators.Get(old.Hash); known {
-			for _, skipped := range c.before(p, v, old, batch.Apply[0].Block.Miner) {
+		if t, known := l.finality.turns.Get(old.Hash); known {
+			for _, skipped := range c.before(p, t.validators, old, batch.Apply[0].Block.Miner) {
 				c.absent[skipped] = true
 			}
 		}

@@ -159,7 +159,7 @@ func (l *Ledger) NeedsBlock() bool {
 	state := l.Tip()
 	tip := &state.Tip
 	_, recovered := l.rules.Recoveries[tip.Hash] // it has no certificate
-	if tip.TxCount > 0 || recovered {
+	if tip.TxCount > 0 || recovered || l.isOpen(tip) {
 		return true
 	}
 	if len(l.rules.Params.Validators) > 0 { // they may have got the tip too late

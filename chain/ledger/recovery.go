@@ -109,7 +109,7 @@ func (f *Finality) adopt(r chain.Recovery) {
 	recoveries[r.Block] = r
 	f.ledger.rules.Recoveries = recoveries
 	f.conflict.Store(nil)
-	f.validators.Purge()
+	f.turns.Purge()
 }
 
 // tryRecovery returns an error if the block of a recovery does not descend from the last final
@@ -128,6 +128,6 @@ func (f *Finality) tryRecovery(r chain.Recovery) error {
 	}
 	rules := *f.ledger.rules
 	rules.Recoveries = map[chain.Hash]chain.Recovery{r.Block: r}
-	_, err = rules.Execute(b, parent.get)
+	_, err = rules.VerifyAndExecute(b, parent.get)
 	return err
 }

@@ -15,7 +15,7 @@ import (
 // branchError is the error of a branch that cannot be executed.
 type branchError struct {
 	branch []chain.Hash // from the invalid block to the branch's tip
-	err    error        // matches chain.ErrInvalidState
+	err    error        // matches chain.ErrInvalidState, or chain.ErrInvalid for a timestamp between slots
 }
 
 func (e *branchError) Error() string { return fmt.Sprintf("block %s: %v", e.branch[0], e.err) }
@@ -49,8 +49,8 @@ func (l *Ledger) reorgTo(to chain.Cursor, staged []stagedBlock) (store.Batch, *o
 		if err != nil {
 			return batch, accounts, err
 		}
-		diff, err := l.rules.Execute(b, accounts.get)
-		if errors.Is(err, chain.ErrInvalidState) {
+		diff, err := l.rules.VerifyAndExecute(b, accounts.get)
+		if errors.Is(err, chain.ErrInvalidState) || errors.Is(err, chain.ErrInvalid) {
 			return batch, accounts, &branchError{branch[i:], err}
 		}
 		if err != nil {
@@ -125,6 +125,7 @@ func (l *Ledger) commit(src chain.Source, batch store.Batch, best chain.State) e
 	if err := l.store.Commit(batch); err != nil {
 		return err
 	}
+	l.notePairs(&batch)
 	if batch.Decision != nil {
 		l.finality.setFinal(batch.Decision)
 	}
@@ -134,6 +135,9 @@ func (l *Ledger) commit(src chain.Source, batch store.Batch, best chain.State) e
 	l.notePace(&old, &batch)
 	if len(batch.Revert)+len(batch.Apply) > 0 {
 		l.accounts.update(batch)
+		if err := l.noteRulesVersion(); err != nil {
+			l.log.Error("cannot read the rules in force", "error", err)
+		}
 		l.txs.updatePool(batch)
 		l.templates.stale.send()
 		l.noteChange(old, batch)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/ledger/internal/pairs"
 	"github.com/lp2pnode/lp2pnode/chain/mempool"
 )
 
@@ -24,13 +25,14 @@ type templates struct {
 	stale   signal        // when templates are out of date
 	zeroFee zeroFeeBudget // zero until the first template; guarded by ledger.mu
 	limits  zeroFeeLimits // guarded by ledger.mu
-	pace    pace
-	empty   bool // the last template has no transactions; guarded by ledger.mu
+	pace    pace          // under chain.SlotRules
+	pairs   *pairs.Policy // under chain.PairRules; guarded by ledger.mu
+	empty   bool          // the last template has no transactions; guarded by ledger.mu
 }
 
 // Template returns a block on the tip for a miner to seal: every field but nonce, hash and
 // signature, with transactions from the pool and the present time (protocol §7). Where
-// validators take turns, its timestamp is the beginning of the miner's next slot, and the error
+// validators take turns, its timestamp is the beginning of the miner's next turn, and the error
 // matches chain.ErrPolicy if the miner has none. The channel is closed
 // when the template is out of date: the tip has changed, or the template has no transactions
 // and the pool has a new one. A later template can also have transactions without a fee for
@@ -60,20 +62,27 @@ func (l *Ledger) template(miner chain.Address, note string, now time.Time, draft
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	tip := l.Tip()
-	if l.verifier.checkClock(&chain.Header{Timestamp: tip.Tip.Timestamp + 1}) != nil {
+	least := tip.Tip.Timestamp + 1
+	if l.rules.Params.ByTurns() { // The signer waits for its timestamp, whereas an error would pause it for a second.
+		least = tip.Tip.Timestamp
+	}
+	if l.verifier.checkClock(&chain.Header{Timestamp: least}) != nil {
 		return nil, nil, fmt.Errorf("%w: the tip, block %d, has the timestamp %s", chain.ErrFuture, tip.Tip.Height, time.UnixMilli(int64(tip.Tip.Timestamp)).UTC().Format(time.RFC3339))
 	}
-	timestamp, err := l.templates.nextTimestamp(miner, &tip.Tip, uint64(now.UnixMilli()))
+	turn, err := l.templates.nextTurn(miner, &tip.Tip, uint64(now.UnixMilli()))
 	if err != nil {
 		return nil, nil, err
 	}
-	h := tip.NextHeader(miner, note, timestamp)
+	h := tip.NextHeader(miner, note, turn.Timestamp)
+	if turn.Empty {
+		return chain.NewBlock(h, nil), l.templates.stale.wait(), nil
+	}
 	space := int(l.rules.Params.MaxBlockBytes) - len(chain.NewBlock(h, nil).Raw()) - minedBytes
 	if l.rules.Params.ByTurns() {
 		space += minedBytes - signedBytes
 	}
 	var txs []*chain.Transaction
-	if draft && timestamp > uint64(now.UnixMilli()) {
+	if draft && turn.Timestamp > uint64(now.UnixMilli()) {
 		txs, err = l.templates.choose(&h, min(space, draftBytes))
 	}
 	if len(txs) == 0 { // an empty draft would make the miner rest, although a larger transaction may wait
@@ -102,21 +111,27 @@ func (t *templates) choose(h *chain.Header, space int) ([]*chain.Transaction, er
 	})
 }
 
-// nextTimestamp returns the timestamp of a miner's next block on the tip. With mu held.
-func (t *templates) nextTimestamp(miner chain.Address, tip *chain.Header, now uint64) (uint64, error) {
+// nextTurn plans a miner's next block on the tip. With mu held.
+func (t *templates) nextTurn(miner chain.Address, tip *chain.Header, now uint64) (pairs.Turn, error) {
 	p := &t.ledger.rules.Params
 	if !p.ByTurns() {
-		return max(now, tip.Timestamp+1), nil
+		return pairs.Turn{Timestamp: max(now, tip.Timestamp+1)}, nil
 	}
-	validators, err := t.ledger.finality.validatorsAfterLocked(tip.Cursor())
+	after, err := t.ledger.finality.turnsAfterLocked(tip.Cursor())
 	if err != nil {
-		return 0, err
+		return pairs.Turn{}, err
 	}
-	next, ok := p.NextTurn(validators, miner, t.pace.earliest(p, validators, tip, miner, now, t.ledger.now()))
-	if !ok {
-		return 0, noTurnError{miner}
+	var next pairs.Turn
+	var ok bool
+	if after.version == chain.PairRules {
+		next, ok, err = t.nextPairTurn(after.validators, miner, tip, now)
+	} else {
+		next.Timestamp, ok = p.NextTurn(after.validators, miner, t.pace.earliest(p, after.validators, tip, miner, now, t.ledger.now()))
 	}
-	return next, nil
+	if err == nil && !ok {
+		err = noTurnError{miner}
+	}
+	return next, err
 }
 
 // noTurnError matches chain.ErrPolicy. Users read its text as the reason why a node makes no blocks.

@@ -93,6 +93,7 @@ func (o *options) settings() []setting {
 		{"min-fee", "UNITS", "0", "Accept only transactions that pay at least this fee per 1,000 bytes. This setting is ignored on a chain with organisations.", integer(0, canonical.MaxInteger, func(fee uint64) { n.MinFee = fee })},
 		{"free-rate", "BYTES", "1600", "Allow records without a fee this many bytes per second in the node's blocks. On a chain with organisations, use --record-rate instead.", integer(1, 1<<30, func(rate uint64) { n.FreeRate = rate })},
 		{"record-rate", "BYTES", "0", "On a chain with organisations, limit records to this many bytes per second, shared equally among the organisations. All validators have to set it. Use 0 for no limit.", integer(0, 1<<30, func(rate uint64) { n.RecordRate = rate })},
+		{"blocks-per-slot", "N", "1", "Under rules 2, let the chain grow by this many blocks with records in each slot, once a burst of 1,000 blocks is used up. All validators have to set it.", integer(1, 1000, func(count uint64) { n.BlocksPerSlot = count })},
 		{"api", "HOST:PORT", defaultAPI, "Serve the API and web UI at this address, or pass off.", text(o.setAPI)},
 		{"hosts", "NAME", "", "Accept API requests for this host name, such as a proxy's. IP addresses and localhost are always accepted.", list(&o.apiHosts, checkHostName)},
 		{"api-auth", "MODE", "auto", "Choose whether reading from the API requires a token: token, open or auto. With auto, only chains created by lp2pnode found require one.", oneOf(o.access.setAuth, "auto", "token", "open")},

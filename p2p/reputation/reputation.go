@@ -39,6 +39,7 @@ type Config struct {
 	Bans          []Ban             // saved by an earlier run
 	Save          func([]Ban) error // called with each new list of bans, one call at a time
 	BlockInterval time.Duration     // of the chain, for the limit of gossiped blocks
+	Pairs         bool              // the chain can adopt chain.PairRules, under which honest peers send more
 	Logger        *slog.Logger
 	Now           func() time.Time // nil is time.Now
 }
@@ -97,7 +98,7 @@ func New(cfg Config) *Tracker {
 func (t *Tracker) record(id peer.ID) *record {
 	r, ok := t.records.Get(id)
 	if !ok {
-		r = &record{limits: newLimits(t.cfg.BlockInterval)}
+		r = &record{limits: newLimits(t.cfg.BlockInterval, t.cfg.Pairs)}
 		t.records.Add(id, r)
 	}
 	return r
@@ -342,13 +343,13 @@ type Limits struct {
 // needs: sync asks for up to 128 blocks or 2,000 headers at a time, for the pool every
 // few seconds, and waits a second or two after a refusal. Sync and pool requests fetch
 // the gossip that is over its limit.
-func newLimits(blockInterval time.Duration) *Limits {
+func newLimits(blockInterval time.Duration, pairs bool) *Limits {
 	const blocksPerInterval = 20
 	blocks := rate.Limit(2)
 	if blockInterval > 0 {
 		blocks = max(blocks, rate.Every(blockInterval/blocksPerInterval))
 	}
-	return &Limits{
+	limits := &Limits{
 		Blocks:       rate.NewLimiter(blocks, 256),
 		Transactions: rate.NewLimiter(10_000, 10_000),
 		Ignored:      rate.NewLimiter(300, 3000),
@@ -361,4 +362,10 @@ func newLimits(blockInterval time.Duration) *Limits {
 		// Less than Requests, because the network may deliver requests in a burst.
 		Asked: rate.NewLimiter(320, 640),
 	}
+	if pairs { // On a LAN, a pair and its decision take a few milliseconds.
+		limits.Blocks = rate.NewLimiter(1000, 2000)
+		limits.Transactions = rate.NewLimiter(50_000, 50_000)
+		limits.Votes = rate.NewLimiter(6000, 18_000)
+	}
+	return limits
 }

@@ -283,7 +283,7 @@ func (f *Finalizer) updateChain() error {
 			return err
 		}
 	}
-	tip, validators, err := f.ledger.Finality().Validators()
+	tip, validators, err := f.ledger.Finality().Candidate()
 	if err != nil {
 		return err
 	}

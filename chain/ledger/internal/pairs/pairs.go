@@ -1,0 +1,242 @@
+// Package pairs decides when a validator produces its next block under chain.PairRules (protocol §12.13).
+//
+// The owner of the next pair produces as soon as it has records and a quorum has notarized the tip. The other
+// validators step in with their slots if it does not. All of this is policy: safety does not depend on it, and no
+// block is invalid because of it.
+//
+// The package is pure. Its caller has the clock, the pool and the chain.
+package pairs
+
+import (
+	"math"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+const (
+	// The others wait so long for the owner of a pair, and longer after a large block, because the next one is
+	// probably large too. No wait grows with the pool, which anybody can fill.
+	patience               = 500 * time.Millisecond
+	patiencePerTransaction = time.Millisecond
+	maxPatience            = 2 * time.Second
+
+	// quorumSlots is how many slots the owner waits for the notarization of the tip, unless it has half a block of records.
+	quorumSlots = 4
+	// overlookedSlots is how many slots a record may wait while blocks have room for it.
+	overlookedSlots = 6
+	// maxShares limits how long a validator with very little power lets its records wait, in pairs of slots.
+	maxShares = 1000
+)
+
+// Tip is the end of the best chain.
+type Tip struct {
+	*chain.Header
+	AfterRecords bool // its parent has transactions
+}
+
+// IsHalf reports whether the tip is the first block of a pair, whose producer adds the second one at once.
+// An empty block that no receipt needs, such as a heartbeat, stands alone.
+func (t Tip) IsHalf() bool { return t.Height%2 == 1 && (t.TxCount > 0 || t.AfterRecords) }
+
+// IsOpen reports whether another block is about to follow the tip. Validators vote for the parent of an open tip,
+// so that their votes do not split between the halves of a pair, and so that one decision completes a receipt.
+func (t Tip) IsOpen() bool { return t.IsHalf() || t.TxCount > 0 }
+
+// Pool describes the transactions that wait at this validator.
+type Pool struct {
+	Includable bool      // a block on the tip could have one of them now
+	Oldest     time.Time // when the oldest of those that come first has arrived
+	Bytes      uint64    // of all, includable or not
+}
+
+// View is what a validator knows when it plans its next block.
+type View struct {
+	Me         chain.Address
+	Validators chain.Validators // after the tip
+	Tip        Tip
+	Pool       Pool
+
+	Now   time.Time // by the clock of all times that a Policy is given
+	Clock uint64    // the same moment in Unix ms by the clock for timestamps, which may follow a slower validator
+}
+
+// at converts a time to the clock for timestamps.
+func (v *View) at(t time.Time) uint64 {
+	return uint64(max(0, int64(v.Clock)+t.UnixMilli()-v.Now.UnixMilli()))
+}
+
+// Turn is a validator's next block.
+type Turn struct {
+	Timestamp uint64 // the validator waits for it, and plans again if anything changes meanwhile
+	Empty     bool   // the block completes the validator's own pair, so it gets no transactions
+}
+
+// Policy is one validator's plan for its blocks. It is not safe for concurrent use.
+//
+// The caller reports each change of the chain with Stored, Applied, Reverted and Notarized. It calls Next after
+// each of them, and when a record becomes includable.
+type Policy struct {
+	params    *chain.Params
+	allowance allowance
+	absent    map[chain.Address]bool // owners whose pair another validator has produced, until their next block
+
+	adopted     time.Time // when the tip became the tip
+	notarized   uint64    // the height of the last block with a quorum of notarizations
+	notarizedAt time.Time
+	lastCount   uint64 // transactions of the last block that had any
+
+	me       chain.Address
+	wanted   time.Time // since when records have been includable without a break, or zero
+	unserved time.Time // since when this validator has held records without a notarized block of its own, or zero
+	own      uint64    // the height of its first block with records that is not notarized yet, or 0
+}
+
+// New returns the policy of a validator that lets the chain grow by so many blocks with records in each slot, in the long run.
+func New(params *chain.Params, blocksPerSlot uint64) *Policy {
+	return &Policy{params: params, allowance: newAllowance(params.BlockIntervalMS, blocksPerSlot), absent: map[chain.Address]bool{}}
+}
+
+// Stored notes a new block of any branch, which shows that its producer is present.
+func (p *Policy) Stored(h *chain.Header) { delete(p.absent, h.Miner) }
+
+// Applied notes a block that has joined the best chain. owner is the owner of its pair, or empty if that is not known.
+func (p *Policy) Applied(h *chain.Header, owner chain.Address, now time.Time) {
+	p.adopted = now
+	if h.TxCount == 0 {
+		return
+	}
+	p.lastCount = h.TxCount
+	p.allowance.spend(h.Timestamp)
+	if owner != "" && owner != h.Miner {
+		p.absent[owner] = true
+	}
+	if h.Miner == p.me && p.own == 0 {
+		p.own = h.Height
+	}
+}
+
+// Reverted notes that the best chain has lost its blocks from a height on.
+func (p *Policy) Reverted(height uint64) {
+	p.notarized = min(p.notarized, height-1)
+	if p.own >= height {
+		p.own = 0
+	}
+}
+
+// Notarized notes that the block of the best chain at a height has a quorum of notarizations, or is final.
+func (p *Policy) Notarized(height uint64, now time.Time) {
+	p.notarized, p.notarizedAt = height, now
+	if p.own > 0 && p.own <= height {
+		p.own, p.unserved = 0, time.Time{}
+	}
+}
+
+// Next returns the validator's next block on the tip, or false if it is no validator. The caller produces it only
+// if it has transactions, or if an empty block is needed.
+func (p *Policy) Next(v View) (Turn, bool) {
+	if v.Validators[v.Me] == 0 {
+		return Turn{}, false
+	}
+	p.noteRecords(&v)
+	tip, owner := v.Tip, v.Validators.PairOwner(v.Tip.Height+1)
+	if p.completesOwnPair(&v, owner) {
+		return Turn{Timestamp: tip.Timestamp + 1, Empty: true}, true
+	}
+	if !v.Pool.Includable && !tip.IsOpen() { // Otherwise empty blocks would follow each other as fast as the votes.
+		return p.slotFrom(&v, 0)
+	}
+	ready := p.ready(&v)
+	if owner == v.Me {
+		return Turn{Timestamp: max(min(ready, p.deadline(&v)), v.Clock, tip.Timestamp+1)}, true
+	}
+	return p.slotFrom(&v, min(p.stepIn(&v, owner, ready), p.deadline(&v)))
+}
+
+// noteRecords starts and stops the clocks of waiting records. A block that is not notarized can be displaced, so it
+// does not stop the clock of the deadline by including them.
+func (p *Policy) noteRecords(v *View) {
+	p.me = v.Me
+	if !v.Pool.Includable {
+		p.wanted = time.Time{}
+		if p.notarized >= v.Tip.Height {
+			p.unserved = time.Time{}
+		}
+		return
+	}
+	if p.wanted.IsZero() || p.wanted.After(v.Now) { // The clock may have been set back.
+		p.wanted = v.Now
+	}
+	if p.unserved.IsZero() || p.unserved.After(v.Now) {
+		p.unserved = v.Now
+	}
+}
+
+// completesOwnPair reports whether the validator has just made the first half of a pair, and may add the second one.
+func (p *Policy) completesOwnPair(v *View, owner chain.Address) bool {
+	tip, slot := v.Tip, p.params.Slot(v.Tip.Timestamp)
+	if !tip.IsHalf() || tip.Miner != v.Me || v.Clock > tip.Timestamp+p.params.MaxBehindMS()/2 {
+		return false
+	}
+	return owner == v.Me || tip.Timestamp == p.params.SlotStart(slot) && v.Validators.Owner(slot) == v.Me
+}
+
+// ready returns from when on the owner of the next pair produces.
+func (p *Policy) ready(v *View) uint64 {
+	tip, slot, adopted := v.Tip, p.params.BlockIntervalMS, v.past(p.adopted)
+	if tip.IsHalf() { // Its second half is probably on the way.
+		return adopted + slot/4
+	}
+	ready := min(tip.Timestamp, adopted) + quorumSlots*slot
+	if 2*v.Pool.Bytes >= p.params.MaxBlockBytes { // On slow links, a backlog gets a block in each slot, as under rules 1.
+		ready = min(tip.Timestamp, adopted) + slot
+	}
+	if tip.IsOpen() { // Nobody votes for it.
+		ready = adopted
+	} else if p.notarized >= tip.Height {
+		ready = min(ready, v.past(p.notarizedAt))
+	}
+	if v.Pool.Includable {
+		ready = max(ready, min(p.allowance.next(), tip.Timestamp+slot))
+	}
+	return max(ready, adopted)
+}
+
+// past is at for an event that has happened, even if the clock has been set back since.
+func (v *View) past(t time.Time) uint64 { return min(v.at(t), v.Clock) }
+
+// stepIn returns from when on a validator uses its slots in place of the owner of the next pair.
+func (p *Policy) stepIn(v *View, owner chain.Address, ready uint64) uint64 {
+	if v.Tip.IsHalf() {
+		return ready + p.params.BlockIntervalMS/4
+	}
+	if !v.Tip.IsOpen() {
+		ready = max(ready, v.past(p.wanted))
+	}
+	if p.absent[owner] {
+		return ready
+	}
+	return ready + uint64(min(patience+time.Duration(p.lastCount)*patiencePerTransaction, maxPatience).Milliseconds())
+}
+
+// deadline returns from when on the validator produces whenever it may, because its records are being left out.
+// A faulty validator can restart every other wait with a block, but no block of another validator moves this time.
+func (p *Policy) deadline(v *View) uint64 {
+	if !v.Pool.Includable {
+		return math.MaxUint64
+	}
+	slot, since := p.params.BlockIntervalMS, v.at(p.unserved)
+	// In so many slots, an honest chain gives the validator a pair of its own, even if the allowance is spent.
+	deadline := since + 2*slot*min(v.Validators.Total()/v.Validators[v.Me], maxShares)
+	if v.Pool.Bytes < p.params.MaxBlockBytes { // Then the block of any validator has room for the records.
+		deadline = min(deadline, max(since, v.at(v.Pool.Oldest))+overlookedSlots*slot)
+	}
+	return deadline
+}
+
+// slotFrom returns the validator's first slot that begins at a time or later. A slot can be used until half of it is over.
+func (p *Policy) slotFrom(v *View, from uint64) (Turn, bool) {
+	after := max(from-min(from, 1), v.Clock-min(v.Clock, p.params.MaxAheadMS()), v.Tip.Timestamp)
+	timestamp, ok := p.params.NextTurn(v.Validators, v.Me, after)
+	return Turn{Timestamp: timestamp}, ok
+}
