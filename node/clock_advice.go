@@ -47,7 +47,11 @@ func futureAdvice(n *Node, due *chain.Header) string {
 	validators := validatorsAt(n, due.Height)
 	makes := !params.ByTurns() || validators[n.key.address] > 0
 	if makes && params.ByTurns() {
-		ready = latest(ready, recovery.SlotsUntil(params, validators, n.key.address, time.UnixMilli(int64(due.Timestamp)), tip.Height-due.Height))
+		slots := tip.Height - due.Height
+		if n.ledger.RulesVersion() == chain.PairRules { // Each slot then has room for two blocks.
+			slots = (slots + 1) / 2
+		}
+		ready = latest(ready, recovery.SlotsUntil(params, validators, n.key.address, time.UnixMilli(int64(due.Timestamp)), slots))
 	}
 	switch {
 	case last.Sub(ready) <= worthWaiting:

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
 // rulesMode says under which rules of consensus a simulation runs.
@@ -17,6 +18,14 @@ const (
 )
 
 var rulesModes = []rulesMode{slotRules, pairRules, adopting}
+
+// modesFor returns the rules under which a test runs a seed: one version after the other, and all in the tier long.
+func modesFor(seed int) []rulesMode {
+	if tier.Size(false, true, true) {
+		return rulesModes
+	}
+	return rulesModes[seed%len(rulesModes):][:1]
+}
 
 // qualify lets a chain with proof of authority adopt rules 2, unless it stays under rules 1.
 func (m rulesMode) qualify(cfg *Config) {

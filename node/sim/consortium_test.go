@@ -22,6 +22,7 @@ import (
 type consortium struct {
 	validators int
 	stake      bool
+	rules      rulesMode               // empty is rules 1
 	roundTrip  time.Duration           // between any two nodes; 0 spreads them over five regions
 	relays     int                     // if there are any, each validator reaches only one of them
 	clocks     func(int) time.Duration // of the validators, and then of the relays
@@ -83,6 +84,7 @@ func (c consortium) start(t *testing.T, seed uint64, configure func(*Node, *node
 	if c.stake {
 		cfg.Chain.Consensus, cfg.Chain.EpochBlocks, cfg.Chain.MinBond, cfg.Chain.UnbondingBlocks = "stake", 20, 1, 40
 	}
+	c.rules.qualify(&cfg)
 	s := New(t, cfg)
 	for i := range cfg.Latencies {
 		n := must(newNode(s, i, must(s.Net.AddMachine(simnet.Region(i), DSL50(i)))))
@@ -103,6 +105,10 @@ func (c consortium) start(t *testing.T, seed uint64, configure func(*Node, *node
 		time.Sleep(137 * time.Millisecond)
 	}
 	time.Sleep(20 * time.Second)
+	if c.rules == pairRules {
+		s.adopt(validators[0])
+		time.Sleep(3 * time.Second)
+	}
 	if c.lostFollowers > 0 {
 		for _, n := range validators {
 			s.Leave(n)
@@ -133,7 +139,15 @@ func (c consortium) run(t *testing.T, seed uint64, records int) (result costs) {
 		for _, n := range lost {
 			s.Crash(n)
 		}
-		result = s.measureCosts(s.Nodes[:c.validators-c.dead], records, cmp.Or(c.pause, 170*time.Millisecond))
+		pause := cmp.Or(c.pause, 170*time.Millisecond)
+		if c.rules == adopting {
+			first, order := s.Nodes[0].Node, s.adoptionOrder(s.Nodes[0])
+			time.AfterFunc(time.Duration(records/2)*pause, func() { _ = first.SubmitTransaction(t.Context(), order) })
+		}
+		result = s.measureCosts(s.Nodes[:c.validators-c.dead], records, pause)
+		if c.rules == adopting && !hasPairs(s.Nodes[0]) {
+			t.Error("the ledger has not adopted rules 2")
+		}
 		for _, n := range s.Running() {
 			s.requireNoPenalty(n)
 		}

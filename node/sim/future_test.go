@@ -114,22 +114,51 @@ func TestRecoveryLeadsOnAfterFinalBlocksFromTheFuture(t *testing.T) {
 					cfg.Chain.EpochBlocks, cfg.Chain.UnbondingBlocks, cfg.Chain.MinBond = 4, 8, 1
 				}
 				if row.rests {
-					testClockRecovery(t, newQuick(t, cfg))
+					testClockRecovery(t, newQuick(t, cfg), func() {})
 				} else {
-					testClockRecovery(t, New(t, cfg))
+					testClockRecovery(t, New(t, cfg), func() {})
 				}
 			})
 		})
 	}
 }
 
+// The order is final before the leap, or it is among the blocks that the recovery gives up.
+func TestRecoveryLeadsOnUnderRulesTwo(t *testing.T) {
+	tier.Need(t, tier.Simulation)
+	for _, mode := range []rulesMode{adopting, pairRules}[:tier.Size(1, 2, 2)] {
+		for _, validators := range []int{4, 1}[:tier.Size(1, 2, 2)] {
+			t.Run(fmt.Sprint(mode, "/", validators), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					cfg := turnsConfig(time.Second)
+					cfg.Validators, cfg.Nodes = validators, validators+2
+					mode.qualify(&cfg)
+					s := newQuick(t, cfg)
+					if mode == pairRules {
+						s.adopt(s.Nodes[0])
+					}
+					testClockRecovery(t, s, func() {
+						if mode == adopting {
+							s.adopt(s.Nodes[0])
+						}
+					})
+					s.await("rules 2", time.Minute, each(s.Running(), hasPairs))
+				})
+			})
+		}
+	}
+}
+
 // testClockRecovery has two followers. The clock of the last one stays right, and it adopts the file first.
-func testClockRecovery(t *testing.T, s *Sim) {
+// meanwhile happens while the clocks of the others are ahead.
+func testClockRecovery(t *testing.T, s *Sim, meanwhile func()) {
 	old := s.Record(0)
 	oldDate := s.awaitReceipt(s.Nodes[0], old, time.Minute).Tip.Timestamp
 	time.Sleep(3 * time.Second)
 	last := len(s.Nodes) - 1
 	s.Leave(s.Nodes[last])
+	setClocks(s.Nodes[:last], year)
+	meanwhile()
 	heights := s.leapAndReturn(s.Nodes[:last], year)
 	s.Restart(s.Nodes[last])
 	maker, abandoned, made := s.Nodes[0], s.Nodes[0].Ledger().Final().Seq, time.Now()

@@ -58,28 +58,39 @@ func TestLifeOfAConsortium(t *testing.T) {
 	tier.Need(t, tier.Simulation)
 	seeds, actions := tier.Size(3, 6, 50), tier.Size(40, 100, 100)
 	for seed := range seeds {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				l := foundConsortium(t, uint64(seed))
-				for range actions {
-					l.act()
-					l.pass(l.rng.IntN(5))
-				}
-				l.settle()
-				l.requireRecordsOnce()
-				l.requireNames()
-				l.requireDates()
-				t.Logf("%d records in %d blocks, %d keys, %d recoveries; finality returned within %v",
-					len(l.holders), l.Height(), len(l.Nodes)-1, len(l.recoveries), l.slowest)
+		for _, mode := range modesFor(seed) {
+			t.Run(fmt.Sprint(seed, "/", mode), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) { foundConsortium(t, uint64(seed), mode).live(mode, actions) })
 			})
-		})
+		}
 	}
+}
+
+func (l *life) live(mode rulesMode, actions int) {
+	for i := range actions {
+		if mode == pairRules && i == 0 || mode == adopting && i == actions/2 {
+			l.settle()
+			l.awaitFinal("the adoption", l.sendAdoption(l.pick(l.team)))
+		}
+		l.act()
+		l.pass(l.rng.IntN(5))
+	}
+	l.settle()
+	l.requireRecordsOnce()
+	l.requireNames()
+	l.requireDates()
+	if hasPairs(l.team[0]) != (mode != slotRules) {
+		l.t.Errorf("the ledger ends under rules %d", l.team[0].Ledger().RulesVersion())
+	}
+	l.t.Logf("%d records in %d blocks, %d keys, %d recoveries; finality returned within %v",
+		len(l.holders), l.Height(), len(l.Nodes)-1, len(l.recoveries), l.slowest)
 }
 
 // foundConsortium starts with four validators or, for every other seed, with one that adds the others.
 // Two of five chains have organisations.
-func foundConsortium(t *testing.T, seed uint64) *life {
+func foundConsortium(t *testing.T, seed uint64, mode rulesMode) *life {
 	cfg := turnsConfig(2 * time.Second)
+	mode.qualify(&cfg)
 	cfg.Seed, cfg.Nodes, cfg.Validators, cfg.Log = seed, 0, []int{4, 1}[seed%2], slog.LevelError+1 // retired keys log their own conflict
 	if *lifeDebug {
 		cfg.Log = slog.LevelDebug

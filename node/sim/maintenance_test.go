@@ -342,7 +342,7 @@ func TestSplitDoesNotUseUpTheTimeOfTheOthers(t *testing.T) {
 func TestValidatorThatOpensItsGroupIsNotReady(t *testing.T) {
 	tier.Need(t, tier.Simulation)
 	synctest.Test(t, func(t *testing.T) {
-		l := foundConsortium(t, 0)
+		l := foundConsortium(t, 0, slotRules)
 		n := l.team[1]
 		l.Leave(n)
 		n.loseDisk()

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -25,7 +26,7 @@ type waitCase struct {
 // faultCases returns faults that a ledger has to tolerate without long waits.
 func faultCases() []waitCase {
 	const ms = time.Millisecond
-	return []waitCase{
+	return underAllRules(rulesModes, []waitCase{
 		{"lost-followers", consortium{validators: 4, roundTrip: 10 * ms, lostFollowers: 20, pause: 1130 * ms}, tier.Simulation, 15, 500 * ms, 1000 * ms},
 		{"7-distant-2-dead", consortium{validators: 7, roundTrip: 300 * ms, dead: 2}, tier.Simulation, 50, 1600 * ms, 3000 * ms},
 		{"16-distant-5-dead", consortium{validators: 16, roundTrip: 300 * ms, dead: 5}, tier.Long, 100, 1600 * ms, 3000 * ms},
@@ -34,20 +35,38 @@ func faultCases() []waitCase {
 		{"slow-clock-behind-relays", consortium{validators: 4, roundTrip: 30 * ms, relays: 4, clocks: clocks(-900), dead: 1}, tier.Simulation, 50, 800 * ms, 1500 * ms},
 		// A receipt needs two decisions with two votes each.
 		{"slow-disk", consortium{validators: 4, roundTrip: ms, dead: 1, voteSync: 600 * ms, pause: 4130 * ms}, tier.Simulation, 15, 2800 * ms, 3200 * ms},
+	})
+}
+
+// underAllRules adds each case under later rules too, with the same limits. These repetitions are in the tier long at least.
+func underAllRules(modes []rulesMode, cases []waitCase) []waitCase {
+	for _, c := range slices.Clone(cases) {
+		for _, mode := range modes {
+			if mode == slotRules || c.stake {
+				continue
+			}
+			other := c
+			other.name, other.rules = c.name+"-"+string(mode), mode
+			if c.tier == tier.Simulation {
+				other.tier = tier.Long
+			}
+			cases = append(cases, other)
+		}
 	}
+	return cases
 }
 
 // sizeCases returns healthy ledgers in five regions, up to the largest that the rules allow.
 func sizeCases() []waitCase {
 	const median, longest = time.Second, 2 * time.Second
-	return []waitCase{
+	return underAllRules([]rulesMode{pairRules}, []waitCase{
 		{"4-validators", consortium{validators: 4}, tier.Long, 100, median, longest},
 		{"7-validators", consortium{validators: 7}, tier.Long, 100, median, longest},
 		{"16-validators", consortium{validators: 16}, tier.Release, 100, median, longest},
 		{"16-stakers", consortium{validators: 16, stake: true}, tier.Release, 100, median, longest},
 		{"40-validators", consortium{validators: 40}, tier.Release, 40, median, longest},
 		{"100-validators", consortium{validators: 100}, tier.Release, 20, median, longest},
-	}
+	})
 }
 
 // The benchmarks run the test in another process, because only a test can have virtual time.

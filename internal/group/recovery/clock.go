@@ -87,6 +87,12 @@ func (r *replacer) chooseSlots() error {
 	if validators[r.Address] == 0 {
 		return r.noValidator()
 	}
+	if version, err := r.rules.ReadRulesVersion(r.account); err != nil {
+		return err
+	} else if version == chain.PairRules {
+		r.choosePairs(validators)
+		return nil
+	}
 	now, missing := r.Now(), r.last-parent.Height
 	slot := params.Slot(uint64(now.UnixMilli()))
 	for ; missing > 0 && slot > params.Slot(parent.Timestamp); slot-- {
@@ -99,6 +105,28 @@ func (r *replacer) chooseSlots() error {
 	}
 	r.Waits(SlotsUntil(params, validators, r.Address, now, missing))
 	return nil
+}
+
+// choosePairs is chooseSlots under chain.PairRules, where the producer has two blocks in each of its slots, and its own pairs besides.
+func (r *replacer) choosePairs(validators chain.Validators) {
+	params, parent, now := &r.rules.Params, &r.state.Tip, r.Now()
+	height, at := r.last, uint64(now.UnixMilli())
+	for height > parent.Height && at > parent.Timestamp {
+		slot := params.Slot(at)
+		switch start := params.SlotStart(slot); {
+		case validators.PairOwner(height) == r.Address, at <= start+1 && validators.Owner(slot) == r.Address:
+			height--
+			at--
+		case at > start+1:
+			at = start + 1
+		default:
+			at = start - min(start, 1)
+		}
+	}
+	r.after = at
+	if missing := height - parent.Height; missing > 0 {
+		r.Waits(SlotsUntil(params, validators, r.Address, now, (missing+1)/2))
+	}
 }
 
 // SlotsUntil estimates when a validator has had so many slots after a time.
@@ -142,7 +170,15 @@ func (r *replacer) nextTimestamp() (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	timestamp, ok := params.NextTurn(validators, r.Address, max(r.after, parent.Timestamp))
+	version, err := r.rules.ReadRulesVersion(r.account)
+	if err != nil {
+		return 0, err
+	}
+	after := max(r.after, parent.Timestamp)
+	if r.rules.VerifyTurn(version, validators, &chain.Header{Miner: r.Address, Height: parent.Height + 1, Timestamp: after + 1}) == nil {
+		return after + 1, nil
+	}
+	timestamp, ok := params.NextTurn(validators, r.Address, after)
 	if !ok {
 		return 0, r.noValidator()
 	}
