@@ -114,44 +114,29 @@ func (f *Finality) setRequired(c chain.Cursor) {
 func (t *templates) nextPairTurn(v chain.Validators, miner chain.Address, tip *chain.Header, now uint64) (pairs.Turn, bool, error) {
 	l := t.ledger
 	pool := pairs.Pool{Bytes: l.txs.pool.Bytes()}
-	txs, err := t.firstIncludable(miner, tip, now)
-	if err != nil {
-		return pairs.Turn{}, false, err
-	}
-	if len(txs) > 0 {
-		pool.Includable, pool.Oldest = true, l.oldestArrival(txs)
+	pool.Oldest, pool.Includable = l.txs.pool.WaitingSince()
+	if pool.Includable {
+		txs, err := t.includable(miner, tip, now, draftBytes)
+		if err == nil && len(txs) == 0 { // A larger transaction may wait.
+			txs, err = t.includable(miner, tip, now, int(l.rules.Params.MaxBlockBytes))
+		}
+		if err != nil {
+			return pairs.Turn{}, false, err
+		}
+		pool.Includable = len(txs) > 0
 	}
 	turn, ok := t.pairs.Next(pairs.View{Me: miner, Validators: v, Tip: l.pairTip(tip), Pool: pool, Now: l.now(), Clock: now})
 	return turn, ok, nil
 }
 
-func (l *Ledger) oldestArrival(txs []*chain.Transaction) time.Time {
-	oldest := l.now()
-	for _, t := range txs {
-		if e, ok := l.txs.pool.Get(t.ID()); ok && e.Seen.Before(oldest) {
-			oldest = e.Seen
-		}
-	}
-	return oldest
+// includable returns the transactions that a block on the tip could have at a time, in so many bytes. With mu held.
+func (t *templates) includable(miner chain.Address, tip *chain.Header, now uint64, space int) ([]*chain.Transaction, error) {
+	return t.choose(&chain.Header{Height: tip.Height + 1, Miner: miner, Timestamp: max(now, tip.Timestamp+1)}, space)
 }
 
-// firstIncludable returns the first transactions of a block on the tip at a time. With mu held.
-func (t *templates) firstIncludable(miner chain.Address, tip *chain.Header, now uint64) ([]*chain.Transaction, error) {
-	if t.ledger.txs.pool.Len() == 0 {
-		return nil, nil
-	}
-	h := chain.Header{Height: tip.Height + 1, Miner: miner, Timestamp: max(now, tip.Timestamp+1)}
-	space := int(t.ledger.rules.Params.MaxBlockBytes) // The pool takes no transaction that is too large for a block.
-	txs, err := t.choose(&h, min(space, draftBytes))
-	if err == nil && len(txs) == 0 { // A larger transaction may wait.
-		txs, err = t.choose(&h, space)
-	}
-	return txs, err
-}
-
-// NextIncludable returns the id of the transaction that a block of a miner would have first now, or false if
+// OldestIncludable returns the id of the oldest transaction that a block of a miner would have now, or false if
 // that block would be empty.
-func (p *Transactions) NextIncludable(miner chain.Address) (chain.Hash, bool) {
+func (p *Transactions) OldestIncludable(miner chain.Address) (chain.Hash, bool) {
 	l := p.ledger
 	if p.pool.Len() == 0 || l.templates.initZeroFeeBudget() != nil {
 		return chain.Hash{}, false
@@ -159,9 +144,13 @@ func (p *Transactions) NextIncludable(miner chain.Address) (chain.Hash, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	tip := l.Tip().Tip
-	txs, err := l.templates.firstIncludable(miner, &tip, uint64(l.now().UnixMilli()))
+	txs, err := l.templates.includable(miner, &tip, uint64(l.now().UnixMilli()), int(l.rules.Params.MaxBlockBytes))
 	if err != nil || len(txs) == 0 {
 		return chain.Hash{}, false
 	}
-	return txs[0].ID(), true
+	seen := func(t *chain.Transaction) time.Time {
+		e, _ := p.pool.Get(t.ID())
+		return e.Seen
+	}
+	return slices.MinFunc(txs, func(a, b *chain.Transaction) int { return seen(a).Compare(seen(b)) }).ID(), true
 }

@@ -30,6 +30,30 @@ func (p *Pool) Expire(now time.Time) []*chain.Transaction {
 	return append(p.noteRemoved(out, Removal{Reason: RemovedExpired}), p.enforceLimits(false, now)...)
 }
 
+// WaitingSince returns since when the oldest transaction has waited that is not behind a gap, and false if there is none.
+// The time is zero if a reorg has put transactions back, because their first arrival is not known any more.
+func (p *Pool) WaitingSince() (since time.Time, found bool) {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	if p.reverted > 0 || len(p.backlog.ids) > 0 {
+		return time.Time{}, true
+	}
+	var visit func(at int)
+	visit = func(at int) { // ages is a binary heap, so nothing below an entry is older than it.
+		if at >= len(p.ages.items) {
+			return
+		}
+		if e := p.ages.items[at]; e.waiting {
+			visit(2*at + 1)
+			visit(2*at + 2)
+		} else if !found || e.since.Before(since) {
+			since, found = e.since, true
+		}
+	}
+	visit(0)
+	return since, found
+}
+
 // PauseExpiry makes a past period not count towards expiry. Pass periods in their order, each once.
 func (p *Pool) PauseExpiry(from, to time.Time) {
 	p.mu.Lock()

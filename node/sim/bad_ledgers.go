@@ -120,7 +120,7 @@ func (f *fork) grow() {
 	for i := range length {
 		block := f.next(f.state, i)
 		f.blocks = append(f.blocks, block)
-		if f.state.VerifyLink(&block.Header) != nil { // no block can follow it
+		if f.state.VerifyHeader(&block.Header) != nil { // no block can follow it
 			f.state.Work = f.state.Work.Add(block.Difficulty)
 			return
 		}

@@ -46,7 +46,7 @@ func (t Tip) IsOpen() bool { return t.IsHalf() || t.TxCount > 0 }
 // Pool describes the transactions that wait at this validator.
 type Pool struct {
 	Includable bool      // a block on the tip could have one of them now
-	Oldest     time.Time // when the oldest of those that come first has arrived
+	Oldest     time.Time // when the oldest has arrived, or zero if one has come back from a displaced block
 	Bytes      uint64    // of all, includable or not
 }
 
@@ -88,7 +88,7 @@ type Policy struct {
 
 	me       chain.Address
 	wanted   time.Time // since when records have been includable without a break, or zero
-	unserved time.Time // since when this validator has held records without a notarized block of its own, or zero
+	unserved time.Time // since when this validator has held a record without getting a block of its own notarized, or zero
 	own      uint64    // the height of its first block with records that is not notarized yet, or 0
 }
 
@@ -170,6 +170,9 @@ func (p *Policy) noteRecords(v *View) {
 	if p.unserved.IsZero() || p.unserved.After(v.Now) {
 		p.unserved = v.Now
 	}
+	if p.notarized >= v.Tip.Height && v.Pool.Oldest.After(p.unserved) { // All earlier records are safe.
+		p.unserved = v.Pool.Oldest
+	}
 }
 
 // completesOwnPair reports whether the validator has just made the first half of a pair, and may add the second one.
@@ -220,18 +223,17 @@ func (p *Policy) stepIn(v *View, owner chain.Address, ready uint64) uint64 {
 }
 
 // deadline returns from when on the validator produces whenever it may, because its records are being left out.
-// A faulty validator can restart every other wait with a block, but no block of another validator moves this time.
+// A faulty validator can restart every other wait with a block, but it moves this time only by including the records.
 func (p *Policy) deadline(v *View) uint64 {
 	if !v.Pool.Includable {
 		return math.MaxUint64
 	}
 	slot, since := p.params.BlockIntervalMS, v.at(p.unserved)
-	// In so many slots, an honest chain gives the validator a pair of its own, even if the allowance is spent.
-	deadline := since + 2*slot*min(v.Validators.Total()/v.Validators[v.Me], maxShares)
-	if v.Pool.Bytes < p.params.MaxBlockBytes { // Then the block of any validator has room for the records.
-		deadline = min(deadline, max(since, v.at(v.Pool.Oldest))+overlookedSlots*slot)
+	if v.Pool.Bytes < p.params.MaxBlockBytes { // The block of any validator has room for all records.
+		return max(since, v.at(v.Pool.Oldest)) + overlookedSlots*slot
 	}
-	return deadline
+	// In so many slots, an honest chain gives the validator a pair of its own, even if the allowance is spent.
+	return since + 2*slot*min(v.Validators.Total()/v.Validators[v.Me], maxShares)
 }
 
 // slotFrom returns the validator's first slot that begins at a time or later. A slot can be used until half of it is over.

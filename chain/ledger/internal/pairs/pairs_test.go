@@ -169,7 +169,7 @@ func TestOnlyANotarizedOwnBlockEndsTheDeadline(t *testing.T) {
 	w.view.Tip = before
 	w.pairsUntil(false, 1600)
 	w.notarize()
-	w.record(5000)
+	w.view.Pool = Pool{Includable: true, Bytes: 5000}
 	w.wantSlotFrom(w.view.Tip.Timestamp + 1)
 
 	w.block("a", 1)
@@ -177,6 +177,19 @@ func TestOnlyANotarizedOwnBlockEndsTheDeadline(t *testing.T) {
 	w.pairsUntil(false, 1600)
 	w.notarize()
 	w.wantSlotFrom(start + 2000 + 2*slot*4)
+}
+
+// On slow links, a validator's own pairs can be many slots apart, and stepping in would only fork the chain.
+func TestNoDeadlinePassesWhileOthersIncludeTheRecords(t *testing.T) {
+	w := newWorld(t, false)
+	for range 20 {
+		w.record(100)
+		w.pass(300)
+		w.pairsUntil(false, 1)
+		w.notarize()
+	}
+	w.record(5000)
+	w.wantSlotFrom(w.view.Clock + 501)
 }
 
 func TestAClockThatIsSetBackStopsNobody(t *testing.T) {
