@@ -14,14 +14,24 @@ func consortia() []suite {
 		{"slow-relay-clock", "four validators behind a relay whose clock is 0.9 s slow", 0.8, 1.5},
 		{"slow-disk", "one of four validators is dead, and another saves a vote in 0.6 s", 2.8, 3.2},
 	} {
-		faults.rows = append(faults.rows,
-			row{what: f.what + ": median wait for a receipt, s", run: fault + f.run, result: "median-s", max: f.median},
-			row{what: "the same: longest wait, s", run: fault + f.run, result: "longest-s", max: f.longest},
-			row{what: "the same: blocks lost to forks, %", run: fault + f.run, result: "lost-%", max: 10},
-		)
+		for _, rules := range []struct{ run, what string }{{"", ""}, {"-rules-2", ", under rules 2"}, {"-adopting", ", while adopting rules 2"}} {
+			run := fault + f.run + rules.run
+			faults.rows = append(faults.rows,
+				row{what: f.what + rules.what + ": median wait for a receipt, s", run: run, result: "median-s", max: f.median},
+				row{what: "the same: longest wait, s", run: run, result: "longest-s", max: f.longest},
+				row{what: "the same: blocks lost to forks, %", run: run, result: "lost-%", max: 10},
+			)
+		}
 	}
+	lone := suite{dir: "./node/sim", bench: "BenchmarkLoneWait", time: "1x", rows: []row{
+		{what: "a lone receipt with a one-way delay of 50 ms under rules 2, ms", run: "BenchmarkLoneWait/rules-2", result: "median-ms", max: 205},
+		{what: "the same under rules 1, ms", run: "BenchmarkLoneWait/rules-1", result: "median-ms", noGoal: true},
+	}}
 	sizes := suite{dir: "./node/sim", bench: "BenchmarkValidators", time: "1x"}
-	for _, name := range []string{"4-validators", "7-validators", "16-validators", "16-stakers", "40-validators", "100-validators"} {
+	for _, name := range []string{
+		"4-validators", "7-validators", "16-validators", "16-stakers", "40-validators", "100-validators",
+		"4-validators-rules-2", "7-validators-rules-2", "16-validators-rules-2", "40-validators-rules-2", "100-validators-rules-2",
+	} {
 		traffic := row{what: "the same: sent by a node for each block, kB", run: size + name, result: "kB/block", noGoal: true}
 		if name == "16-validators" {
 			traffic.max, traffic.noGoal = 121, false
@@ -34,5 +44,5 @@ func consortia() []suite {
 			row{what: "the same: size of a receipt, kB", run: size + name, result: "receipt-kB", noGoal: true},
 		)
 	}
-	return []suite{faults, sizes}
+	return []suite{faults, lone, sizes}
 }

@@ -32,11 +32,13 @@ groups:
           summary: "{{ $labels.instance }} has been behind its peers for a quarter of an hour"
           description: "{{ $labels.instance }} catches up too slowly, or the peers that claim more work do not bring it."
       - alert: NodesApart
-        # With short slots, many blocks come between the scrapes of two nodes.
+        # With short slots or pairs, many blocks come between the scrapes of two nodes, so a minute's worth is no reason.
         expr: |
           max by (job) (lp2pnode_height_blocks) - min by (job) (lp2pnode_height_blocks) > 10
             unless (max by (job) (lp2pnode_height_blocks) - min by (job) (lp2pnode_height_blocks))
               * max by (job) (lp2pnode_block_interval_seconds) < 60
+            unless max by (job) (lp2pnode_height_blocks) - min by (job) (lp2pnode_height_blocks)
+              < 60 * max by (job) (deriv(lp2pnode_height_blocks[5m]))
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -112,6 +114,13 @@ groups:
         annotations:
           summary: "no final block for long at {{ $labels.instance }}"
           description: More than a third of the validators do not vote, or this one does not. `lp2pnode validator list` shows who.
+      - alert: RecordsLeftOut
+        expr: lp2pnode_check_ok{check="inclusion"} == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "blocks become final without the records of {{ $labels.instance }}"
+          description: The validators' settings differ, or one of them censors records. `lp2pnode doctor` names a waiting record.
       - alert: ValidatorSilent
         expr: |
           lp2pnode_validator_silent_seconds

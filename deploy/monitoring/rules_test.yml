@@ -176,6 +176,20 @@ tests:
         expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         exp_samples:
           - {labels: '{alertname="NodesApart"}', value: 1}
+  - name: NodesApart with pairs
+    interval: 1m
+    input_series:
+      - {series: 'lp2pnode_block_interval_seconds{instance="a:9471", job="lp2pnode"}', values: '0.2x40'}
+      - {series: 'lp2pnode_height_blocks{instance="a:9471", job="lp2pnode"}', values: '0+6000x40'}
+      - {series: 'lp2pnode_height_blocks{instance="b:9471", job="lp2pnode"}', values: '1400+6000x20 121400x19'}
+    promql_expr_test:
+      - eval_time: 20m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples: []
+      - eval_time: 38m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="NodesApart"}', value: 1}
   - name: DeepReorg
     interval: 1m
     input_series:
@@ -233,6 +247,16 @@ tests:
         expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         exp_samples:
           - {labels: '{alertname="NothingFinal", instance="a:9471"}', value: 1}
+  - name: RecordsLeftOut
+    interval: 1m
+    input_series:
+      - {series: 'lp2pnode_check_ok{instance="a:9471", job="lp2pnode", check="inclusion"}', values: '0x20'}
+      - {series: 'lp2pnode_check_ok{instance="b:9471", job="lp2pnode", check="inclusion"}', values: '1x20'}
+    promql_expr_test:
+      - eval_time: 5m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="RecordsLeftOut", instance="a:9471"}', value: 1}
   - name: ValidatorSilent
     interval: 1m
     input_series:

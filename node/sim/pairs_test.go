@@ -3,7 +3,12 @@ package sim
 import (
 	"cmp"
 	"context"
+	"encoding/json"
+	"flag"
 	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -110,8 +115,30 @@ func loneWait(t *testing.T, mode rulesMode, delay time.Duration, records int) (m
 // The record goes to the producer, the pair comes back, and the votes take two steps.
 func TestLoneReceiptTakesFourDelays(t *testing.T) {
 	const delay = 50 * milli
-	if got := loneWait(t, pairRules, delay, 7); got > 4*delay+5*milli {
+	if *costsFile != "" {
+		must(0, os.WriteFile(*costsFile, must(json.Marshal(loneWait(t, rulesMode(*loneRules), delay, 41))), 0o600))
+	} else if got := loneWait(t, pairRules, delay, 7); got > 4*delay+5*milli {
 		t.Errorf("want a receipt within %s, got %s", 4*delay+5*milli, got)
+	}
+}
+
+var loneRules = flag.String("lone-rules", string(pairRules), "the rules under which TestLoneReceiptTakesFourDelays measures for -costs-file")
+
+// BenchmarkLoneWait reports the virtual time of that test, which it runs in another process.
+func BenchmarkLoneWait(b *testing.B) {
+	for _, mode := range []rulesMode{slotRules, pairRules} {
+		b.Run(string(mode), func(b *testing.B) {
+			var median time.Duration
+			file := filepath.Join(b.TempDir(), "median.json")
+			for b.Loop() {
+				cmd := exec.CommandContext(b.Context(), os.Args[0], "-test.run=^TestLoneReceiptTakesFourDelays$", "-costs-file="+file, "-lone-rules="+string(mode))
+				if out, err := cmd.CombinedOutput(); err != nil {
+					b.Fatalf("%v\n%s", err, out)
+				}
+				must(0, json.Unmarshal(must(os.ReadFile(file)), &median))
+			}
+			b.ReportMetric(median.Seconds()*1000, "median-ms")
+		})
 	}
 }
 
