@@ -167,6 +167,13 @@ func (n Name) IsRotationOf(log Name) bool {
 	return n.Family == log.base && isSeparated && (!log.Dated || n.Dir == log.Dir)
 }
 
+// IsBeside reports whether two names are in one directory, or in two that differ only in their dates.
+func (n Name) IsBeside(other Name) bool {
+	parent, isDated := Undated("/" + n.Dir)
+	otherParent, otherIsDated := Undated("/" + other.Dir)
+	return parent == otherParent && isDated == otherIsDated
+}
+
 // IsDatedBefore reports whether the name has a date that is before the day of t in each reading.
 func (n Name) IsDatedBefore(t time.Time) bool {
 	day := []int64{int64(t.Year()), int64(t.Month()), int64(t.Day())}

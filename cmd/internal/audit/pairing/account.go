@@ -87,7 +87,7 @@ func (p *pairer) locate(f *File) (_ Other, displaces bool) {
 		if m.File == nil {
 			continue
 		}
-		isBeside = isBeside || m.File.Name.Dir == f.Name.Dir
+		isBeside = isBeside || m.File.Name.IsBeside(f.Name)
 		order, place := p.scheme.Compare(m.File.Name, f.Name), p.place(i)
 		isSibling := i+1 == len(p.logs) && m.File.Name.Kind == f.Name.Kind && !f.Name.Dated // as worker-2.log of worker-1.log
 		switch {
