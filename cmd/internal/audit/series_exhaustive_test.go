@@ -144,8 +144,17 @@ func enumerate(t *testing.T, naming logtest.Naming, first time.Time, texts strin
 				continue
 			}
 			verdicts++
-			if verify(i).Code == record.CodeValid {
+			v := verify(i)
+			if v.Code == record.CodeValid {
 				t.Errorf("%s: log %d is plainly valid in %s", texts, i+1, key)
+			}
+			for path, text := range onDisk { // names without an order are never plainly valid, so the code says too little
+				isNamed := slices.ContainsFunc(v.Findings, func(f audit.Finding) bool {
+					return f.File == filepath.Join(r.dir, "logs", path) && f.Code != audit.CodeLogUnordered
+				})
+				if strings.Contains(text, "forged") && !isNamed {
+					t.Errorf("%s: no finding about log %d names %s in %s", texts, i+1, path, key)
+				}
 			}
 		}
 	}
