@@ -50,6 +50,8 @@ func TestOnlyTheAuditorLeavesOutAFile(t *testing.T) {
 	says(t, v.Summary, "x/, *.zip, link")
 	o.ExcludeFiles = append(o.ExcludeFiles, "*.gz")
 	expect(t, r.verifyWith(t, o).Verdict, record.NotValid, audit.CodeLogMissing, record.CodeExcluded)
+	o.ExcludeFiles = append(o.ExcludeFiles[:3], filepath.Base(r.logPath(1)))
+	says(t, r.verifyWith(t, o).Basis, "excluded or gone")
 }
 
 func TestLinesWithoutAReceiptAccountForNoFile(t *testing.T) {

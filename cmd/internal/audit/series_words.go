@@ -83,7 +83,7 @@ func (s *series) describe(f Finding) string {
 	case CodeLogUnordered:
 		return fmt.Sprintf("names such as %s and %s have no certain order, so swapped files would not show", f.Other, f.File)
 	case record.CodeExcluded:
-		return "the files that match these patterns were left out: " + strings.Join(s.ExcludeFiles, ", ")
+		return "the files whose paths within the directory match these patterns were left out: " + strings.Join(s.ExcludeFiles, ", ")
 	case CodeStartUnproved:
 		return fmt.Sprintf("the link to %s, recorded%s, is not proved, because its start has no receipt", f.log(), f.when())
 	case CodeEndUnproved:
@@ -146,7 +146,11 @@ func (s *series) basis(v *SeriesVerdict) (sentences []string) {
 	switch {
 	case len(v.Logs) == 0, slices.ContainsFunc(v.Findings, Finding.StandsIn):
 	case v.Earlier != nil && s.Period.Since.IsZero():
-		say("Before that, %s %s gone, which retention explains as well as a deletion does.", v.Earlier.named("log"), v.Earlier.verb("is", "are"))
+		gone := "gone"
+		if len(s.ExcludeFiles) > 0 {
+			gone = "excluded or gone"
+		}
+		say("Before that, %s %s %s, which retention explains as well as a deletion does.", v.Earlier.named("log"), v.Earlier.verb("is", "are"), gone)
 	case v.Earlier != nil && v.Result == record.Valid:
 		say("The verdict says nothing about %s, before the period.", v.Earlier.named("log"))
 	case v.Logs[0].Number == 1:
