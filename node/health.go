@@ -23,7 +23,7 @@ const (
 
 // Check is one part of a node's health.
 type Check struct {
-	Name   string // "peers", "tip", "sync", "disk", "clock", "store", "identity", "finality", "inclusion"
+	Name   string // "peers", "tip", "sync", "disk", "clock", "store", "identity", "signer", "finality", "inclusion"
 	OK     bool
 	Detail string // what was found and, if it is not OK, what is wrong
 	Fix    string // what to do if it is not OK
@@ -58,9 +58,13 @@ func (n *Node) Alive() []Check {
 }
 
 // Checks checks whether the node can be used: peers, tip, sync, disk, clock, store,
-// identity, finality on a chain with validators, and inclusion at a validator under chain.PairRules.
+// identity, signer if the node key is external, finality on a chain with validators, and
+// inclusion at a validator under chain.PairRules.
 func (n *Node) Checks() []Check {
 	checks := []Check{checkPeers(n), checkTip(n), checkSync(n.net.Sync()), checkDisk(n), checkClock(n.Clock()), checkStore(n), checkIdentity(n)}
+	if n.key.IsExternal() {
+		checks = append(checks, checkSigner(n))
+	}
 	if f, ok := n.Finality(); ok {
 		checks = append(checks, checkFinality(n, &f))
 		if f.Validates && n.ledger.RulesVersion() == chain.PairRules {

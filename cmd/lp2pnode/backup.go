@@ -143,7 +143,7 @@ created the backup itself.`,
 		}
 		start := "Start it"
 		if _, err := os.Stat(filepath.Join(dir, "node.key")); err != nil {
-			c.out.printf("If it replaces a node, first copy the node.key of that node there. Otherwise it gets a new identity.\n")
+			c.out.printf("If it replaces a node, first copy the node.key of that node there, or pass its --node-key-agent. Otherwise it gets a new identity.\n")
 			start = "Then start it"
 		}
 		c.out.printf("%s with lp2pnode --data-dir %s\n", start, shellQuote(dir))

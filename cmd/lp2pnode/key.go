@@ -14,6 +14,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/nodekey"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/keys"
 	"github.com/lp2pnode/lp2pnode/node/newfile"
@@ -132,28 +133,28 @@ func newKeyExport(k *keyring) *cobra.Command {
 		Short: "Print a key, encrypted with its passphrase.",
 		Long: `Print a key in age's text format, encrypted with its passphrase. Both lp2pnode key import and the
 age program can read this format. With --no-passphrase, the command prints the unencrypted private
-key in libp2p's format, encoded as base64.`,
-		Example: "  lp2pnode key export alice --out alice.age",
+key in libp2p's format, encoded as base64.
+
+With --node-key, the command exports the node key in OpenSSH's format, which ssh-add reads.`,
+		Example: "  lp2pnode key export alice --out alice.age\n  lp2pnode key export --node-key --no-passphrase --out validator.key",
 	}
 	path := cmd.Flags().String("out", "", "Write the key to this new `FILE`, which only you can read, instead of standard output.")
 	unencrypted := cmd.Flags().Bool("no-passphrase", false, "Export the private key without encryption.")
-	return k.withDataDir(k.withPassphrase(k.withJSON(cmd)), func(ctx context.Context, args []string) error {
-		entry, err := k.choose(first(args))
+	ofNode := cmd.Flags().Bool("node-key", false, "Export the node key for ssh-add, instead of one of your keys.")
+	return k.withDataDir(k.withPassphrase(k.withJSON(cmd)), func(ctx context.Context, args []string) (err error) {
+		entry, text := keys.Entry{Name: "node.key"}, ""
+		switch {
+		case !*ofNode:
+			entry, text, err = k.export(ctx, first(args), *unencrypted)
+		case len(args) > 0:
+			err = usagef("--node-key exports the node key: leave out %.60q", args[0])
+		case !*unencrypted:
+			err = usagef("the node key is stored without a passphrase: add --no-passphrase, and encrypt the export with ssh-keygen -p")
+		default:
+			entry.Address, text, err = nodeKeyForSSH(k.options.node.DataDir)
+		}
 		if err != nil {
 			return err
-		}
-		if entry.SSHAgent {
-			return usagef("key %s: %w; keep a copy of the file that you gave to ssh-add", entry.Name, keys.ErrInAgent)
-		}
-		text := entry.Age
-		if *unencrypted {
-			key, err := k.unlock(ctx, entry)
-			if err != nil {
-				return err
-			}
-			text = key.Text() + "\n"
-		} else if !entry.Encrypted {
-			return usagef("key %s: it is stored without a passphrase: add --no-passphrase", entry.Name)
 		}
 		if *path == "" && k.json {
 			return printJSON(k.out, fields{"name": entry.Name, "address": entry.Address, "key": text})
@@ -173,6 +174,26 @@ key in libp2p's format, encoded as base64.`,
 	})
 }
 
+// export returns one of the user's keys as text.
+func (k *keyring) export(ctx context.Context, id string, unencrypted bool) (keys.Entry, string, error) {
+	entry, err := k.choose(id)
+	switch {
+	case err != nil:
+		return entry, "", err
+	case entry.SSHAgent:
+		return entry, "", usagef("key %s: %w; keep a copy of the file that you gave to ssh-add", entry.Name, keys.ErrInAgent)
+	case !unencrypted && !entry.Encrypted:
+		return entry, "", usagef("key %s: it is stored without a passphrase: add --no-passphrase", entry.Name)
+	case !unencrypted:
+		return entry, entry.Age, nil
+	}
+	key, err := k.unlock(ctx, entry)
+	if err != nil {
+		return entry, "", err
+	}
+	return entry, key.Text() + "\n", nil
+}
+
 func newKeyImport(k *keyring) *cobra.Command {
 	return k.withNewKey(&cobra.Command{
 		Use:   "import NAME FILE",
@@ -189,6 +210,9 @@ passphrase unless you pass --no-passphrase.`,
 		raw, err := readInput(path, k.in, keys.MaxBytes)
 		if err != nil {
 			return asUsage(err)
+		}
+		if nodekey.IsExternal(raw) {
+			return usagef("%s only names a key that is kept elsewhere: register that key with lp2pnode key add %s --ssh-agent FINGERPRINT", path, name)
 		}
 		var passphrase keys.Passphrase
 		key, err := keys.Decode(raw, passphrase)
@@ -297,12 +321,6 @@ func (k *keyring) keysElsewhere() string {
 		return ""
 	}
 	return fmt.Sprintf("your keys are in %s: leave out %s, and name a node with --api", usual, k.options.values["data-dir"].at("data-dir"))
-}
-
-// importNodeKey returns the command that adds the own key of a node on this machine to the
-// user's keys.
-func importNodeKey(s *client.Status) string {
-	return "lp2pnode key import miner " + shellQuote(filepath.Join(s.DataDir, "node.key"))
 }
 
 // rewardsHint returns how to spend what the node has mined for its own key, or "".

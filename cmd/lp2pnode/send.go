@@ -192,7 +192,7 @@ func (s *sender) outboxDir() string {
 // loadKey gets the rules and the key.
 func (s *sender) loadKey(ctx context.Context, t *chain.Transaction) (err error) {
 	if s.asNode && s.keyName == "" {
-		if s.key, err = inMemory(nodeKey(ctx, s.node)); err != nil {
+		if s.key, err = nodeKey(ctx, s.node); err != nil {
 			return err
 		}
 		return s.survey(ctx, s.key.Address())

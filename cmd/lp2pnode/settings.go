@@ -75,6 +75,7 @@ func (o *options) settings() []setting {
 		{"listen", "MULTIADDR", "", "Listen for peers on this address. The default is TCP and UDP port 9470.", list(&n.Listen, checkOwnAddress)},
 		{"announce", "MULTIADDR", "", "Tell peers to reach this node at this address, if it is not one of the machine's own.", list(&n.Announce, checkOwnAddress)},
 		{"data-dir", "DIR", o.env.dataDir(), "Use the node key and chain in this directory.", text(o.setDataDir)},
+		{"node-key-agent", "KEY", "", "Keep the node key in ssh-agent instead of the data directory. Give its fingerprint, comment or address. The node remembers the key, and finds the agent through SSH_AUTH_SOCK.", text(o.setNodeKeyAgent)},
 		{"ephemeral", "", "false", "Keep everything in memory, and listen on free ports.", boolean(&o.ephemeral)},
 		{"genesis", "FILE", "", "Initialize a new data directory with this genesis file instead of the built-in chain lan.", text(o.setGenesis)},
 		{"trust", "HASH", "", "Follow only a chain that contains the block with this hash. Get the hash of a recently finalized block from a source that you trust.", text(o.setTrust)},

@@ -2,15 +2,10 @@ package main
 
 import (
 	"context"
-	"fmt"
-	"os"
-	"path/filepath"
 
 	"github.com/spf13/cobra"
 
-	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/node/keys"
 )
 
 func newValidatorBond(c *cli) *cobra.Command {
@@ -42,20 +37,4 @@ func (c *cli) withBondOrder(cmd *cobra.Command, order func(units uint64) chain.T
 		}
 		return show(c, printSent)(s.sendOrder(ctx, order(units)))
 	})
-}
-
-// nodeKey returns the key of the node, which runs on this machine.
-func nodeKey(ctx context.Context, node *client.Client) (keys.Key, error) {
-	status, err := localStatus(ctx, node)
-	if err != nil {
-		return keys.Key{}, err
-	}
-	if status.DataDir == "" {
-		return keys.Key{}, fmt.Errorf("the node at %s runs on another machine or in memory: run the command on its machine, or pass --key", node.Redacted())
-	}
-	raw, err := os.ReadFile(filepath.Join(status.DataDir, "node.key"))
-	if err != nil {
-		return keys.Key{}, fmt.Errorf("read the key of the node at %s: %w (run the command as the node's user)", node.Redacted(), err)
-	}
-	return keys.Decode(raw, keys.Passphrase{})
 }

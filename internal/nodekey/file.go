@@ -33,6 +33,12 @@ var (
 	ErrNotMoved = errors.New("the file still has the private key")
 )
 
+// DamagedError means that the content of node.key is neither a key nor the name of one.
+type DamagedError struct{ Err error }
+
+func (e *DamagedError) Error() string { return e.Err.Error() }
+func (e *DamagedError) Unwrap() error { return e.Err }
+
 // New returns the key of a signer with a new secret, or a new key in memory if s is nil.
 func New(s crypto.Signer) (*Key, error) {
 	secret := make([]byte, ed25519.SeedSize)
@@ -70,12 +76,15 @@ func Decode(text []byte, s crypto.Signer) (*Key, error) {
 		decode = decodeExternal
 	}
 	key, err := decode(input.Token(string(text)))
-	if err != nil || s == nil {
-		return key, err
+	switch {
+	case err != nil:
+		return nil, &DamagedError{err}
+	case s == nil:
+		return key, nil
 	}
 	switch address, err := signer.Address(s); {
 	case err != nil:
-		return nil, fmt.Errorf("%w: %w", ErrOtherKey, err)
+		return nil, err
 	case address != key.address:
 		return nil, fmt.Errorf("this node is %s, but %w, %s", key.address, ErrOtherKey, address)
 	case key.external == nil:

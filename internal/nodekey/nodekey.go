@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto"
 	"crypto/ed25519"
+	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/signer"
@@ -35,6 +36,9 @@ func External(s crypto.Signer, secret []byte) (*Key, error) {
 
 // Address returns the address of the key, which is also the node's peer id.
 func (k *Key) Address() chain.Address { return k.address }
+
+// IsExternal reports whether the key belongs to a signer.
+func (k *Key) IsExternal() bool { return k.external != nil }
 
 // Secret returns 32 bytes from which the node derives local secrets. It is the seed of a key in memory.
 func (k *Key) Secret() []byte { return k.secret }
@@ -78,6 +82,14 @@ func (k *Key) Err() error {
 		return nil
 	}
 	return k.external.state().err
+}
+
+// Took returns how long the signer took when it was last asked. It never blocks.
+func (k *Key) Took() time.Duration {
+	if k.external == nil {
+		return 0
+	}
+	return k.external.state().took
 }
 
 // Watch probes an external signer until ctx ends, and calls changed when it has begun or ceased to fail.

@@ -53,6 +53,7 @@ type queue struct {
 // health is what is known of the signer.
 type health struct {
 	err       error           // of the last call
+	took      time.Duration   // that call
 	answered  time.Time       // when that call ended
 	peersFrom time.Time       // until then, peers have used up their share
 	watched   <-chan struct{} // closed when watch ends; nil unless it runs
@@ -185,12 +186,12 @@ func (q *queue) note(err error, began time.Time, forPeer bool) {
 		default:
 		}
 	}
-	h.err, h.answered = err, time.Now()
+	h.err, h.took, h.answered = err, time.Since(began), time.Now()
 	if forPeer && err == nil {
 		if oldest := began.Add(-peerBurst); h.peersFrom.Before(oldest) {
 			h.peersFrom = oldest
 		}
-		h.peersFrom = h.peersFrom.Add(peerShare * h.answered.Sub(began))
+		h.peersFrom = h.peersFrom.Add(peerShare * h.took)
 	}
 }
 

@@ -22,9 +22,18 @@ func Address(s crypto.Signer) (chain.Address, error) {
 	return chain.AddressOf(public), nil
 }
 
+// deferred is a signer that looks for its key when it is first used, and may not find it.
+type deferred interface {
+	interruptible
+	Err() error
+}
+
 func publicKey(s crypto.Signer) (ed25519.PublicKey, error) {
 	if s == nil {
 		return nil, errors.New("want a signer, got nil")
+	}
+	if d, ok := s.(deferred); ok && d.Err() != nil {
+		return nil, d.Err()
 	}
 	if private, ok := s.(ed25519.PrivateKey); ok && len(private) != ed25519.PrivateKeySize {
 		return nil, fmt.Errorf("want an Ed25519 private key of %d bytes, got %d", ed25519.PrivateKeySize, len(private))

@@ -148,5 +148,9 @@ func ask(ctx context.Context, socket string, use func(agent.Agent) error) (err e
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	// Without a Close method, the library reads only while it waits for an answer, as a pipe needs.
-	return use(agent.NewClient(struct{ io.ReadWriter }{conn}))
+	err = use(agent.NewClient(struct{ io.ReadWriter }{conn}))
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return fmt.Errorf("ssh-agent at %s has not answered in time: confirm the use of the key, or restart the agent", socket)
+	}
+	return err
 }

@@ -24,7 +24,8 @@ type twins struct {
 
 const twinKeys = 5
 
-func newTwins(t *testing.T, seed uint64, doubled int) *twins {
+// newTwins gives each node a signer that takes signTime, unless that is 0.
+func newTwins(t *testing.T, seed uint64, doubled int, signTime time.Duration) *twins {
 	cfg := quickConfig(twinKeys - 1)
 	cfg.Seed, cfg.Nodes, cfg.Log = seed, 0, slog.LevelError+1
 	s := New(t, cfg)
@@ -33,6 +34,9 @@ func newTwins(t *testing.T, seed uint64, doubled int) *twins {
 	}
 	for _, n := range s.Nodes {
 		n.configure = makeQuiet
+		if signTime > 0 {
+			n.useDevice(signTime)
+		}
 		n.entries = addrsOf(slices.DeleteFunc(slices.Clone(s.Nodes), func(o *Node) bool { return o.id == n.id }))
 	}
 	w := &twins{Sim: s, doubled: doubled, honest: s.Nodes[doubled:twinKeys], final: map[uint64]chain.Hash{}}
@@ -98,12 +102,20 @@ func (w *twins) play() (forked bool) {
 }
 
 func TestTwinsOfOneKeyCannotFork(t *testing.T) {
+	testTwinsOfOneKey(t, tier.Size[uint64](2, 20, 100), 0)
+}
+
+func TestTwinsWithSlowSignersCannotFork(t *testing.T) {
+	testTwinsOfOneKey(t, tier.Size[uint64](1, 10, 50), hsmDelay)
+}
+
+func testTwinsOfOneKey(t *testing.T, seeds uint64, signTime time.Duration) {
 	tier.Need(t, tier.Simulation)
 	handovers := 0
-	for seed := range tier.Size[uint64](2, 20, 100) {
+	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newTwins(t, seed, 1)
+				w := newTwins(t, seed, 1, signTime)
 				if w.play() {
 					t.Fatal("two blocks of one height are final")
 				}
@@ -128,7 +140,7 @@ func TestTwinsOfTwoKeysFork(t *testing.T) {
 	tier.Need(t, tier.Simulation)
 	for seed := range uint64(20) {
 		forked := false
-		synctest.Test(t, func(t *testing.T) { forked = newTwins(t, seed, 2).play() })
+		synctest.Test(t, func(t *testing.T) { forked = newTwins(t, seed, 2, 0).play() })
 		if forked {
 			return
 		}

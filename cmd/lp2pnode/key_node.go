@@ -1,0 +1,91 @@
+package main
+
+import (
+	"context"
+	"encoding/pem"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/crypto/ssh"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/nodekey"
+	"github.com/lp2pnode/lp2pnode/internal/sshagent"
+	"github.com/lp2pnode/lp2pnode/node/keys"
+)
+
+// setNodeKeyAgent does not ask the agent, because many commands read the settings without needing the key.
+func (o *options) setNodeKeyAgent(id string) error {
+	if id != "" {
+		o.node.NodeSigner = sshagent.Named(o.env.get(sshagent.Variable), id)
+	}
+	return nil
+}
+
+// withNodeKey is withDataDir for a command that gives a node its identity.
+func (c *cli) withNodeKey(cmd *cobra.Command, run action) *cobra.Command {
+	return c.withSettings(cmd, func(ctx context.Context, args []string) error {
+		if c.options.node.DataDir == "" {
+			return usagef("there is no home directory for the data: pass --data-dir")
+		}
+		return run(ctx, args)
+	}, "data-dir", "node-key-agent")
+}
+
+// nodeKey returns the key of the node, which runs on this machine.
+func nodeKey(ctx context.Context, node *client.Client) (signingKey, error) {
+	status, err := localStatus(ctx, node)
+	if err != nil {
+		return signingKey{}, err
+	}
+	if status.DataDir == "" {
+		return signingKey{}, fmt.Errorf("the node at %s runs on another machine or in memory: run the command on its machine, or pass --key", node.Redacted())
+	}
+	raw, err := os.ReadFile(filepath.Join(status.DataDir, "node.key"))
+	if err != nil {
+		return signingKey{}, fmt.Errorf("read the key of the node at %s: %w (run the command as the node's user)", node.Redacted(), err)
+	}
+	key, err := nodekey.Decode(raw, nil)
+	if err == nil {
+		err = key.Check(ctx)
+	}
+	if err != nil {
+		return signingKey{}, fmt.Errorf("node key: %w", err)
+	}
+	return signingKey{signer: key.Signer(), address: key.Address(), inAgent: key.IsExternal()}, nil
+}
+
+// nodeKeyForSSH returns the node key of a data directory in OpenSSH's format, without encryption. Its
+// comment is its address.
+func nodeKeyForSSH(dir string) (chain.Address, string, error) {
+	path := filepath.Join(dir, "node.key")
+	raw, err := readInput(path, nil, keys.MaxBytes)
+	if err != nil {
+		return "", "", asUsage(err)
+	}
+	if nodekey.IsExternal(raw) {
+		return "", "", usagef("%s only names a key that is kept elsewhere: keep a copy of the file that you gave to ssh-add", path)
+	}
+	key, err := nodekey.Decode(raw, nil)
+	if err != nil {
+		return "", "", fmt.Errorf("node key %s is damaged: %w; restore the file from a copy", path, err)
+	}
+	block, err := ssh.MarshalPrivateKey(key.Signer(), string(key.Address()))
+	if err != nil {
+		return "", "", err
+	}
+	return key.Address(), string(pem.EncodeToMemory(block)), nil
+}
+
+// importNodeKey returns the command that adds the own key of a node on this machine to the
+// user's keys.
+func importNodeKey(s *client.Status) string {
+	path := filepath.Join(s.DataDir, "node.key")
+	if raw, _ := readInput(path, nil, keys.MaxBytes); nodekey.IsExternal(raw) {
+		return "lp2pnode key add miner --ssh-agent " + s.PeerID
+	}
+	return "lp2pnode key import miner " + shellQuote(path)
+}
