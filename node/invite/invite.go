@@ -166,7 +166,9 @@ type Config struct {
 
 // List holds the invitations of a node. It is safe for concurrent use.
 type List struct {
-	cfg Config
+	cfg       Config
+	admitting sync.Mutex // makes a revocation wait for an admission, which may wait for a signer; taken before mu
+
 	mu  sync.Mutex
 	all []Invitation // guarded by mu; the oldest first
 }
@@ -240,6 +242,8 @@ func (l *List) RevokeUsedBy(joiner peer.ID) error {
 }
 
 func (l *List) revoke(match func(Invitation) bool) (bool, error) {
+	l.admitting.Lock()
+	defer l.admitting.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	left := slices.DeleteFunc(slices.Clone(l.all), match)
@@ -253,6 +257,16 @@ func (l *List) revoke(match func(Invitation) bool) (bool, error) {
 // once. The error is a text for the node. use calls admit while it holds mu, so no node is
 // admitted after its invitation was revoked.
 func (l *List) use(id, joiner peer.ID, admit func() error) error {
+	l.admitting.Lock()
+	defer l.admitting.Unlock()
+	if err := l.count(id, joiner); err != nil {
+		return err
+	}
+	return admit()
+}
+
+// count notes that a node uses an invitation, if it may.
+func (l *List) count(id, joiner peer.ID) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	at := slices.IndexFunc(l.all, func(i Invitation) bool { return i.ID == id })
@@ -264,15 +278,12 @@ func (l *List) use(id, joiner peer.ID, admit func() error) error {
 	case !l.cfg.Now().Before(i.Until):
 		return fmt.Errorf("this invitation expired on %s; ask for a new one", i.Until.UTC().Format("2 Jan 2006 15:04 UTC"))
 	case slices.Contains(i.Joined, joiner):
-		return admit()
+		return nil
 	case len(i.Joined) >= i.Uses:
 		return fmt.Errorf("this invitation is used up: it was for %d; ask for a new one", i.Uses)
 	}
 	all := slices.Clone(l.all)
 	all[at].Joined = append(slices.Clone(i.Joined), joiner)
 	all[at].lastUsed = l.cfg.Now()
-	if err := l.save(all); err != nil {
-		return err
-	}
-	return admit()
+	return l.save(all)
 }

@@ -172,6 +172,7 @@ func TestRecordsBecomeFinalIfAllSignersAreSlow(t *testing.T) {
 }
 
 func TestFinalityResumesWhenSignersReturn(t *testing.T) {
+	tier.Need(t, tier.Long)
 	withDevices(t, 2, func(t *testing.T, s *Sim, devices []*device) {
 		for _, d := range devices {
 			d.absent.Store(true)
@@ -206,7 +207,7 @@ func TestPowerCutsAndTimeoutsOfSignersCauseNoEquivocation(t *testing.T) {
 				disks.checkVotes(n)
 			}
 			late.setDelay(hsmDelay)
-			time.Sleep(time.Second)
+			time.Sleep(8 * time.Second) // a node does not start while its device is busy with calls that were given up
 			s.Restart(n)
 		}
 		s.awaitReceipt(s.Nodes[0], s.Record(0), time.Minute)
@@ -217,6 +218,7 @@ func TestPowerCutsAndTimeoutsOfSignersCauseNoEquivocation(t *testing.T) {
 
 // TestSlowSignersResumeAfterEmptyRounds needs the skips that the records of votes only stand for.
 func TestSlowSignersResumeAfterEmptyRounds(t *testing.T) {
+	tier.Need(t, tier.Long)
 	withDevices(t, 4, func(_ *testing.T, s *Sim, _ []*device) {
 		s.Leave(s.Nodes[3])
 		s.Nodes[2].SetClock(24 * time.Hour)

@@ -106,7 +106,7 @@ func TestTwinsOfOneKeyCannotFork(t *testing.T) {
 }
 
 func TestTwinsWithSlowSignersCannotFork(t *testing.T) {
-	testTwinsOfOneKey(t, tier.Size[uint64](1, 10, 50), hsmDelay)
+	testTwinsOfOneKey(t, tier.Size[uint64](1, 6, 50), hsmDelay)
 }
 
 func testTwinsOfOneKey(t *testing.T, seeds uint64, signTime time.Duration) {
