@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -36,13 +37,23 @@ type departures struct {
 	mu    sync.Mutex
 	list  []departure   // guarded by mu
 	added chan struct{} // has a value after the list has grown
+
+	shown atomic.Pointer[[]departure] // a copy of list for readers, because a removal holds mu while it is signed
+}
+
+// set replaces the list. The caller holds mu.
+func (d *departures) set(list []departure) {
+	d.list = list
+	d.shown.Store(new(slices.Clone(list)))
 }
 
 func loadDepartures(n *Node) *departures {
 	decode := func(raw []byte) ([]departure, error) {
 		return decodeList(raw, members.MaxMembers, func(d departure) bool { return d.Node == "" })
 	}
-	return &departures{list: loadList(n.cfg.FS, n.cfg.dir, departureFile, n.log, decode), added: make(chan struct{}, 1)}
+	d := &departures{added: make(chan struct{}, 1)}
+	d.set(loadList(n.cfg.FS, n.cfg.dir, departureFile, n.log, decode))
+	return d
 }
 
 // ScheduleRemoval makes this node remove a member as soon as three things hold: this node owns the
@@ -65,7 +76,7 @@ func (a *Admission) ScheduleRemoval(member chain.Address, organisation string) e
 	if err := saveList(cfg.FS, cfg.dir, departureFile, next); err != nil {
 		return err
 	}
-	d.list = next
+	d.set(next)
 	select {
 	case d.added <- struct{}{}:
 	default:
@@ -85,16 +96,14 @@ func (a *Admission) CancelRemoval(member chain.Address) error {
 	if err := saveList(cfg.FS, cfg.dir, departureFile, next); err != nil {
 		return err
 	}
-	d.list = next
+	d.set(next)
 	return nil
 }
 
 // Affiliation returns the organisation of a node, if the founding or ScheduleRemoval has named it,
 // and reports whether its removal is scheduled.
 func (a *Admission) Affiliation(member chain.Address) (organisation string, leaving bool) {
-	a.departures.mu.Lock()
-	defer a.departures.mu.Unlock()
-	for _, d := range a.departures.list {
+	for _, d := range *a.departures.shown.Load() {
 		if d.Node == member {
 			return cmp.Or(d.Organisation, a.founderOf(member)), true
 		}
@@ -143,7 +152,7 @@ func (a *Admission) settleDepartures() (waiting bool, err error) {
 		}
 	}
 	if slices.ContainsFunc(d.list, isOver) {
-		d.list = slices.DeleteFunc(d.list, isOver)
+		d.set(slices.DeleteFunc(d.list, isOver))
 		err = cmp.Or(err, saveList(cfg.FS, cfg.dir, departureFile, d.list))
 	}
 	return len(d.list) > 0, err

@@ -220,6 +220,9 @@ func (n *Node) Run(ctx context.Context) error {
 	if err := p2p.Listen(n.host, n.cfg.listen, n.log); err != nil {
 		return err
 	}
+	if err := n.key.Err(); err != nil { // libp2p has signed the new addresses, and only logs a failure
+		return fmt.Errorf("node key: %w", err)
+	}
 	close(n.ready)
 	if waiting := beforeGenesis(n); waiting != "" && n.miner == nil { // a miner logs it itself
 		n.log.Info("the chain has not begun", "reason", waiting)

@@ -32,11 +32,12 @@ func newValidator(c *cli) *cobra.Command {
 }
 
 func newValidatorAddress(c *cli) *cobra.Command {
-	return c.withDataDir(c.withJSON(&cobra.Command{
+	return c.withNodeKey(c.withJSON(&cobra.Command{
 		Use:   "address",
 		Short: "Show a node's address, for use in a genesis file.",
 		Long: `Show the address of the node that uses a data directory. This address identifies the node in a
-genesis file or a proposal. If the directory has no node key yet, the command creates one.`,
+genesis file or a proposal. If the directory has no node key yet, the command creates one, or takes
+the key that --node-key-agent names.`,
 		Example: "  lp2pnode validator address",
 	}), func(context.Context, []string) error {
 		address, err := node.Address(c.options.node)

@@ -32,11 +32,13 @@ var notRun = regexp.MustCompile(strings.Join([]string{
 	`^(go|sudo|systemctl|journalctl|docker|docker-compose) `, // tests in deploy run the containers and the unit
 	`^curl .*https://`, `^sh install\.sh`, // TestReleaseInstalls
 	`^lp2pnode (found |join lp2pf1)`, `^lp2pnode --name south`, // TestTutorialFoundsAClosedLedger, TestTutorialAdmitsAFifthOrganisation
-	`^LP2P_CONFIG=\S+$`,            // a line of /etc/default/lp2pnode, not a command
-	`^curl .*:8080/`,               // the tests of examples/registry
-	`^curl .*:9474/v1/records`,     // TestPagesRecordByServe
-	`^lp2pnode validator nominate`, // TestValidatorProceduresAsWritten
-	`clerk`,                        // TestSSHAgentSignsRecordsAndOrders
+	`^LP2P_CONFIG=\S+$`,                           // a line of /etc/default/lp2pnode, not a command
+	`^curl .*:8080/`,                              // the tests of examples/registry
+	`^curl .*:9474/v1/records`,                    // TestPagesRecordByServe
+	`^lp2pnode validator nominate`,                // TestValidatorProceduresAsWritten
+	`^lp2pnode validator adopt`,                   // TestLedgerOfAReleaseIsUpgradedAndAdoptsUnderLoad
+	`validator\.key|--node-key|^rm \S+/node\.key`, // TestLedgerWithNodeKeysInAgents, TestNodeKeyMovesToAnAgentThatHangsAndReturns
+	`clerk`, // TestSSHAgentSignsRecordsAndOrders
 }, "|"))
 
 // examples replaces the placeholders in the documented commands. It also makes the chains

@@ -23,7 +23,7 @@ const (
 	// lets a node that starts connect to many at once.
 	peerShare = 4
 	peerBurst = 8 * time.Second
-	// peerWait is how long a signature for a peer may take, with its time in the queue.
+	// peerWait is how long a signature for a peer may wait for its turn.
 	peerWait = 5 * time.Second
 
 	// probe is not the form of anything else that a node signs: it is no JSON, and no hash of 32 bytes.
@@ -94,14 +94,14 @@ func (q *queue) sign(ctx context.Context, message []byte) (chain.Signature, erro
 }
 
 func (q *queue) signForPeer(ctx context.Context, message []byte) (none chain.Signature, err error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, peerWait, errBusy)
+	waiting, cancel := context.WithTimeoutCause(ctx, peerWait, errBusy)
 	defer cancel()
-	if err := take(ctx, q.peerTurn); err != nil {
+	if err := take(waiting, q.peerTurn); err != nil {
 		return none, err
 	}
 	defer func() { <-q.peerTurn }()
 	for {
-		if err := q.takeTurn(ctx); err != nil {
+		if err := q.takeTurn(waiting); err != nil {
 			return none, err
 		}
 		early := time.Until(q.state().peersFrom)
@@ -109,7 +109,7 @@ func (q *queue) signForPeer(ctx context.Context, message []byte) (none chain.Sig
 			return q.call(ctx, message, true)
 		}
 		<-q.turn
-		sleep(early, ctx.Done())
+		sleep(early, waiting.Done())
 	}
 }
 
