@@ -177,9 +177,10 @@ func (s *sender) prepare(ctx context.Context, t *chain.Transaction) (err error) 
 }
 
 // outboxDir returns the directory for transactions that are on their way, or "". It is beside the
-// user's keys, or in the user's cache if those are read-only. Orders of a node's key need none.
+// user's keys, or in the user's cache if those are read-only. Orders of a node's key need none, unless
+// that key is in ssh-agent.
 func (s *sender) outboxDir() string {
-	if s.asNode && s.keyName == "" {
+	if s.asNode && s.keyName == "" && !s.key.inAgent {
 		return ""
 	}
 	dir, err := job.OutboxDir(s.keys.outboxParent(s.key))

@@ -145,7 +145,7 @@ func TestNodeKeyMovesToAnAgentThatHangsAndReturns(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel() // it mostly waits
 	p := loopbackParty(t, "north", t.TempDir())
-	p.output("lp2pnode genesis new --chain-id test --consensus authority --interval 200ms --validator " + defaultData + " --out genesis.json")
+	p.output("lp2pnode genesis new --chain-id test --consensus authority --interval 200ms --validator " + defaultData + " genesis.json")
 	address := strings.TrimSpace(p.output("lp2pnode validator address"))
 	m := &manual{t: t, values: map[string]string{"12D3KooW…": address}, typed: map[string]bool{}}
 	record := "lp2pnode record --text $RANDOM --receipt $RANDOM.json"

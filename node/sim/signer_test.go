@@ -85,18 +85,21 @@ func (s *Sim) useDevices(delay time.Duration, nodes ...*Node) (devices []*device
 	return devices
 }
 
-// withDevices runs a test on four validators in five regions, of which the first few sign with devices.
+// withDevices runs a test under both versions of the rules, on four validators in five regions. The first
+// few of them sign with devices.
 func withDevices(t *testing.T, count int, test func(*testing.T, *Sim, []*device)) {
 	tier.Need(t, tier.Simulation)
-	for seed := range tier.Size[uint64](1, 4, 20) {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				cfg := quickConfig(4)
-				cfg.Seed = seed
-				s := newQuick(t, cfg)
-				test(t, s, s.useDevices(hsmDelay, s.Nodes[:count]...))
+	for _, mode := range []rulesMode{slotRules, pairRules} {
+		for seed := range tier.Size[uint64](1, 4, 20) {
+			t.Run(fmt.Sprint(mode, "/", seed), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					cfg := quickConfig(4)
+					cfg.Seed = seed
+					s := newResting(t, mode, cfg, nil)
+					test(t, s, s.useDevices(hsmDelay, s.Nodes[:count]...))
+				})
 			})
-		})
+		}
 	}
 }
 
