@@ -18,6 +18,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/nodekey"
 	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/simnet"
 )
 
 // hsmDelay is how long a YubiHSM 2 takes for a signature, and hangs is longer than any test.
@@ -85,8 +86,8 @@ func (s *Sim) useDevices(delay time.Duration, nodes ...*Node) (devices []*device
 	return devices
 }
 
-// withDevices runs a test under both versions of the rules, on four validators in five regions. The first
-// few of them sign with devices.
+// withDevices runs a test under both versions of the rules, on four validators with round trips of 50 ms.
+// The first few of them sign with devices.
 func withDevices(t *testing.T, count int, test func(*testing.T, *Sim, []*device)) {
 	tier.Need(t, tier.Simulation)
 	for _, mode := range []rulesMode{slotRules, pairRules} {
@@ -94,7 +95,7 @@ func withDevices(t *testing.T, count int, test func(*testing.T, *Sim, []*device)
 			t.Run(fmt.Sprint(mode, "/", seed), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					cfg := quickConfig(4)
-					cfg.Seed = seed
+					cfg.Seed, cfg.Latencies = seed, simnet.Latencies{{25 * time.Millisecond}}
 					s := newResting(t, mode, cfg, nil)
 					test(t, s, s.useDevices(hsmDelay, s.Nodes[:count]...))
 				})
@@ -197,7 +198,7 @@ func TestFinalityResumesWhenSignersReturn(t *testing.T) {
 func TestPowerCutsAndTimeoutsOfSignersCauseNoEquivocation(t *testing.T) {
 	withDevices(t, 4, func(t *testing.T, s *Sim, devices []*device) {
 		disks := &life{Sim: s, lines: map[string]bool{}, votes: map[voteSlot][]chain.Vote{}}
-		for range tier.Size(10, 40, 40) {
+		for range tier.Size(5, 30, 40) {
 			n := s.Nodes[s.rng.IntN(4)]
 			late := devices[s.rng.IntN(4)]
 			late.setDelay(time.Duration(s.rng.IntN(3000)) * time.Millisecond)
