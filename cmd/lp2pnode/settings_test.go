@@ -47,7 +47,8 @@ func samples(t *testing.T) map[string]string {
 		"mine-empty": "false", "mine-heartbeat": "true", "mine-alone": "true", "miner-address": "12D3KooWGC6TvWhfapngX6wvJHMYvKpDMXPb3ZnCZ6dMoaMtimQ5",
 		"miner-threads": "2", "max-hashrate": "1000", "block-data": "hello", "min-fee": "3", "free-rate": "9", "api": "127.0.0.1:1", "hosts": "node.example.org",
 		"profile": "pi", "cache-mib": "5", "min-free-mib": "7", "max-peers": "50", "debug": "true", "log-level": "debug", "log-format": "json",
-		"trust": strings.Repeat("ab", 32), "record-rate": "11", "api-auth": "token", "tls-cert": "/cert.pem", "tls-key": "/key.pem",
+		"node-key-agent": "validator@ledger",
+		"trust":          strings.Repeat("ab", 32), "record-rate": "11", "api-auth": "token", "tls-cert": "/cert.pem", "tls-key": "/key.pem",
 	}
 }
 
@@ -101,7 +102,7 @@ func TestEverySettingReachesTheNode(t *testing.T) {
 		"name": strings.HasSuffix(n.Agent, " desk-7"), "block-data": n.BlockData == "hello", "min-fee": n.MinFee == 3, "free-rate": n.FreeRate == 9, "api": o.api == "127.0.0.1:1", "hosts": len(o.apiHosts) == 1,
 		"cache-mib": n.CacheSize == 5*mib, "min-free-mib": n.MinFree == 7*mib, "max-peers": n.MaxPeers == 50,
 		"record-rate": n.RecordRate == 11, "api-auth": o.access.auth == "token", "tls-cert": o.access.certFile == "/cert.pem", "tls-key": o.access.keyFile == "/key.pem",
-		"debug": o.debug, "log-level": o.logLevel < 0, "log-format": o.logFormat == "json",
+		"node-key-agent": n.NodeSigner != nil, "debug": o.debug, "log-level": o.logLevel < 0, "log-format": o.logFormat == "json",
 	} {
 		if !ok {
 			t.Errorf("setting %s does not reach the node: %+v", name, o)

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/crypto/ssh/agent"
 )
 
-// useAgent leaves the file of a key that is in an ssh-agent.
+// useAgent leaves the files of a signing key and of a node key that are in an ssh-agent.
 func (p *program) useAgent() {
 	keys := agent.NewKeyring()
 	check(p.t, keys.Add(agent.AddedKey{PrivateKey: ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), Comment: "clerk"}))
@@ -27,6 +27,8 @@ func (p *program) useAgent() {
 	}()
 	p.env = []string{"SSH_AUTH_SOCK=" + listener.Addr().String()}
 	p.json("key add", "clerk --ssh-agent clerk --data-dir agent")
+	p.json("validator address", "--node-key-agent clerk --data-dir agent")
 	p.env = nil
+	p.keepOutput("validator address", "--data-dir agent")
 	p.keepOutput("key list", "--data-dir agent")
 }
