@@ -126,6 +126,7 @@ func addAdminRoutes(r *routes, admin adminHandlers) {
 	add(r, operation("POST "+adminPath+"nominations", "nominateOwner", "Name an owner of the group. Only a validator can"), admin.nominateOwner)
 	add(r, operation("POST "+adminPath+"removals", "scheduleRemoval", "Remove a member once this node owns the group and the validators have voted it out"), admin.scheduleRemoval)
 	add(r, operation("DELETE "+adminPath+"removals", "cancelRemoval", "Cancel the scheduled removal of a member"), admin.cancelRemoval)
+	addAdoptionRoutes(r, admin)
 	lines := map[string]*huma.MediaType{linesType: {Schema: schemaOf[client.TaskProgress](r)}}
 	add(r, streaming(operation("POST "+adminPath+"backup", "backup",
 		"Copy the chain to a directory on the node's machine, and verify the copy"), taskDescription, lines), admin.backup)

@@ -78,7 +78,7 @@ func TestDescriptionListsEveryRoute(t *testing.T) {
 	url, _ := serve(t, newNode(t))
 	d, _ := describe(t, url)
 	want := []string{
-		"/livez", "/openapi.json", "/readyz", "/v1/accounts/{address}", "/v1/accounts/{address}/history", "/v1/admin/backup", "/v1/admin/bans", "/v1/admin/invitations", "/v1/admin/members", "/v1/admin/nominations", "/v1/admin/peers", "/v1/admin/removals", "/v1/admin/tokens", "/v1/admin/verify", "/v1/blocks", "/v1/blocks/{ref}",
+		"/livez", "/openapi.json", "/readyz", "/v1/accounts/{address}", "/v1/accounts/{address}/history", "/v1/admin/adoption", "/v1/admin/backup", "/v1/admin/bans", "/v1/admin/invitations", "/v1/admin/members", "/v1/admin/nominations", "/v1/admin/peers", "/v1/admin/removals", "/v1/admin/tokens", "/v1/admin/verify", "/v1/blocks", "/v1/blocks/{ref}",
 		"/v1/blocks/{ref}/names",
 		"/v1/budget", "/v1/decisions", "/v1/discovery", "/v1/events", "/v1/explain", "/v1/forks", "/v1/genesis", "/v1/headers", "/v1/organisations", "/v1/organisations/{name}/writers", "/v1/peers", "/v1/pool", "/v1/receipts/verify",
 		"/v1/records", "/v1/records/{sha256}", "/v1/reorganisations", "/v1/reorganisations/{number}", "/v1/reorgs", "/v1/reorgs/{number}", "/v1/sign-in", "/v1/status",
@@ -324,6 +324,9 @@ func exchanges(t *testing.T, n *testNode, sender chain.Address, mined, waits *ch
 		{"scheduleRemoval", "/v1/admin/removals", []byte(`{"id":"somebody"}`), 422},
 		{"cancelRemoval", "/v1/admin/removals?id=" + string(testAddress), nil, 200},
 		{"cancelRemoval", "/v1/admin/removals?id=somebody", nil, 422},
+		{"adoption", "/v1/admin/adoption?version=2", nil, 422}, // blocks are mined here; TestSoleValidatorAdopts has the answers
+		{"adopt", "/v1/admin/adoption", []byte(`{"version":2}`), 422},
+		{"withdrawAdoption", "/v1/admin/adoption?version=2", nil, 422},
 		{"removeMember", "/v1/admin/members?id=" + string(testAddress), nil, 200},
 		{"removeMember", "/v1/admin/members?id=" + string(testAddress), nil, 404},
 		{"backup", "/v1/admin/backup", []byte(`{"dir":"here"}`), 422},
@@ -344,7 +347,7 @@ func sendExchange(t *testing.T, openAPIOperation, url string, body []byte) (*htt
 	t.Helper()
 	token := "Authorization: Bearer " + adminToken
 	switch {
-	case slices.Contains([]string{"unban", "forgetPeers", "revokeInvitation", "revokeToken", "removeMember", "cancelRemoval"}, openAPIOperation):
+	case slices.Contains([]string{"unban", "forgetPeers", "revokeInvitation", "revokeToken", "removeMember", "cancelRemoval", "withdrawAdoption"}, openAPIOperation):
 		return call(t, "DELETE", url, token)
 	case openAPIOperation == "submitAll":
 		return send(t, "POST", url, body, token, "Content-Type: application/x-ndjson")

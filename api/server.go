@@ -39,6 +39,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/chain/mempool"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/group/adoption"
 	"github.com/lp2pnode/lp2pnode/internal/httpguard"
 	"github.com/lp2pnode/lp2pnode/internal/token"
 	"github.com/lp2pnode/lp2pnode/node"
@@ -343,11 +344,11 @@ var errorStatuses = []struct {
 }{
 	{http.StatusNotFound, []error{store.ErrNotFound}},
 	{http.StatusUnprocessableEntity, []error{
-		chain.ErrInvalid, reputation.ErrBan, invite.ErrInvalid, members.ErrChange, node.ErrBackupDir, token.ErrName,
+		chain.ErrInvalid, reputation.ErrBan, invite.ErrInvalid, members.ErrChange, node.ErrBackupDir, token.ErrName, adoption.ErrRefused,
 	}},
 	{http.StatusConflict, []error{
 		chain.ErrInvalidState, ledger.ErrNoHistory, reputation.ErrTooManyBans,
-		members.ErrOpen, members.ErrNotOwner, node.ErrUnreachable, node.ErrBusy, token.ErrExists, token.ErrFull,
+		members.ErrOpen, members.ErrNotOwner, node.ErrUnreachable, node.ErrBusy, token.ErrExists, token.ErrFull, adoption.ErrTooLate,
 	}},
 	{http.StatusInsufficientStorage, []error{chain.ErrWritesPaused}},
 	{http.StatusTooManyRequests, []error{chain.ErrPolicy}},

@@ -45,6 +45,7 @@ func (h *handlers) status(ctx context.Context, in *localInput) (*output[client.S
 		Agent:         h.node.Agent(),
 		ChainID:       rules.Params.ChainID,
 		Consensus:     rules.Params.Consensus,
+		Rules:         h.node.Ledger().RulesVersion(),
 		Genesis:       rules.Genesis().Hash,
 		Height:        tip.Tip.Height,
 		Tip:           tip.Tip.Hash,
@@ -180,7 +181,7 @@ func (h *handlers) validators(context.Context, *struct{}) (*output[client.Valida
 		return nil, newProblem(http.StatusNotFound, "chain %s has no validators: lp2pnode genesis new --validator creates a chain with them", params.ChainID)
 	}
 	out := client.Validators{
-		Consensus: params.Consensus, Final: f.Final.Cursor, Decision: f.Final.Seq + 1, Round: f.Round, Silent: f.Silent,
+		Consensus: params.Consensus, Rules: h.node.Ledger().RulesVersion(), Final: f.Final.Cursor, Decision: f.Final.Seq + 1, Round: f.Round, Silent: f.Silent,
 		Validators: []client.Validator{}, Proposals: []client.Proposal{}, Bonds: []client.Bond{}, Unbonding: []chain.Unbonding{},
 	}
 	if f.Conflict != nil {

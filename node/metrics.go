@@ -179,6 +179,7 @@ func (s scrape) finality(n *Node) {
 	}
 	s.gauge("lp2pnode_final_height_blocks", "Height of the last final block. Absent on a chain without validators.", float64(f.Final.Height))
 	s.gauge("lp2pnode_final_lag_seconds", "Age of the first block that is not final yet, or 0. Absent on a chain without validators.", finalLag(n).Seconds())
+	s.gauge("lp2pnode_rules_version", "Version of the rules of consensus that is in force. Absent on a chain without validators.", float64(n.ledger.RulesVersion()))
 	silent := s.series(gauge, "lp2pnode_validator_silent_seconds", "Time since the last vote of a validator, or since the start.", "validator")
 	contradicts := s.series(gauge, "lp2pnode_validator_contradicts", "1 if a validator has contradicted itself.", "validator")
 	missing := s.series(gauge, "lp2pnode_validator_missing", "1 if another validator does not vote while others do, or has disconnected and not voted since.", "validator")

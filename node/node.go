@@ -20,6 +20,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/group/adoption"
 	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/node/internal/clockpath"
 	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
@@ -43,6 +44,7 @@ type Node struct {
 	miner     *miner.Miner // nil if the node does not mine
 	cpu       *miner.CPU   // nil if the node does not mine with the CPU
 	admission *Admission
+	adoption  *adoption.Collector
 	policy    *miningPolicy
 	repairs   repairs
 	catchUp   catchUp
@@ -170,6 +172,7 @@ func (n *Node) assembleNetwork() (err error) {
 	n.rollCall = newRollCall(n)
 	n.clockPaths = newClockPaths(n)
 	n.admission.serve(n.host)
+	n.adoption = newAdoption(n)
 	n.connector, err = bootstrap.New(n.host, n.bootstrapConfig())
 	return err
 }
@@ -235,6 +238,7 @@ func (n *Node) Run(ctx context.Context) error {
 	g.Go(func() error { return n.admission.members.Run(ctx, n.host, n.net, n.log, n.admission.updateInvited) })
 	g.Go(func() error { n.admission.runDepartures(ctx); return nil })
 	g.Go(func() error { return n.addFirstWriter(ctx) })
+	g.Go(func() error { n.adoption.Run(ctx); return nil })
 	g.Go(func() error { return n.policy.run(ctx) })
 	g.Go(func() error { return n.store.Wait(ctx) })
 	g.Go(func() error { return n.repairs.run(ctx) })

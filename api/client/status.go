@@ -14,6 +14,7 @@ type Status struct {
 	Agent         string        `json:"agent" doc:"name and version of the software"`
 	ChainID       string        `json:"chain_id" doc:"name of the chain"`
 	Consensus     string        `json:"consensus" doc:"who produces blocks: pow, authority or stake"`
+	Rules         uint64        `json:"rules" doc:"version of the rules of consensus that is in force after the tip: 1, or 2 once the validators have adopted it; earlier releases send none"`
 	Genesis       chain.Hash    `json:"genesis" doc:"hash of block 0, which identifies the chain"`
 	Height        uint64        `json:"height" doc:"height of the tip"`
 	Tip           chain.Hash    `json:"tip" doc:"hash of the last block of the best chain"`
@@ -172,6 +173,7 @@ func (c *Client) Peers(ctx context.Context) ([]Peer, error) {
 // Validators is what a node knows of the validators of its chain, GET /v1/validators.
 type Validators struct {
 	Consensus  string            `json:"consensus" doc:"who produces blocks: pow, authority or stake"`
+	Rules      uint64            `json:"rules" doc:"version of the rules of consensus, as in /v1/status"`
 	Final      chain.Cursor      `json:"final" doc:"the last final block"`
 	Decision   uint64            `json:"decision" doc:"number of the decision under way"`
 	Round      uint64            `json:"round" doc:"of the decision under way"`

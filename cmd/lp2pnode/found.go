@@ -15,6 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/group/adoption"
 	"github.com/lp2pnode/lp2pnode/internal/group/founding"
 	"github.com/lp2pnode/lp2pnode/internal/nodekey"
 	"github.com/lp2pnode/lp2pnode/node"
@@ -40,6 +41,9 @@ If the ceremony is interrupted, repeat the command to continue.
 Each organisation gets a validator, an administration key named admin, and a writer key named
 default. The others must be able to reach this machine at a public address, on the same local
 network, or at the address given with --announce.
+
+The ledger adopts rules 2, which give quicker receipts, as soon as all its nodes run. It keeps rules 1
+if one founder passes --rules 1 or runs a release that does not know rules 2.
 
 The command accepts the same flags as a node. With --json, it prints one line for each step: the
 invitation, the list, and the start of the node.`
@@ -92,6 +96,7 @@ type participant struct {
 	*cli
 	keys         firstKeys
 	organisation string     // --organisation
+	rules        uint64     // --rules
 	compared     chain.Hash // --confirm, or the hash to which the user has said yes
 }
 
@@ -107,12 +112,16 @@ func (p *participant) withFlags(cmd *cobra.Command, run action) *cobra.Command {
 	organisation := f.String("organisation", "", "Take part as the organisation with this `NAME`.")
 	confirm := f.String("confirm", "", "Confirm this genesis `HASH` without a prompt, after comparing it with every other organisation.")
 	administrator := f.String("administrator", "", "Use the administration key with this `ADDRESS`, which is kept on another machine, instead of creating keys.")
+	f.Uint64Var(&p.rules, "rules", chain.PairRules, "Found the ledger with this `VERSION` of the consensus rules. Pass 1 if nodes of earlier releases will join it.")
 	f.BoolVar(&p.keys.noPassphrase, "no-passphrase", false, "Do not encrypt the new keys.")
 	return p.withResults(p.withSettings(p.keys.withPassphrase(cmd), func(ctx context.Context, args []string) (err error) {
 		if f.Changed("organisation") {
 			if p.organisation, err = input.Organisation(*organisation); err != nil {
 				return usagef("--organisation: %w", err)
 			}
+		}
+		if p.rules != chain.SlotRules && p.rules != chain.PairRules {
+			return usagef("--rules: want %d or %d, got %d", chain.SlotRules, chain.PairRules, p.rules)
 		}
 		if f.Changed("confirm") {
 			if p.compared, err = input.Hash(*confirm); err != nil || p.compared == (chain.Hash{}) {
@@ -155,6 +164,11 @@ func (p *participant) run(ctx context.Context, chainID string, ours func(*foundi
 	s, err := p.chooseDirectory(chainID, ours)
 	if err != nil {
 		return err
+	}
+	if p.rules == chain.SlotRules { // an earlier run may have signed
+		if err := adoption.ForgetFounding(vfs.Default, p.options.node.DataDir); err != nil {
+			return directoryError(err)
+		}
 	}
 	if s == nil || !hasChain(p.options.node.DataDir) {
 		if s, err = p.settle(ctx, s, agree); err != nil || !s.Confirmed {
@@ -230,6 +244,11 @@ func (p *participant) settle(ctx context.Context, s *founding.State, agree func(
 		}
 		if err := p.keys.saveFirstWriter(ctx, s.Rules(), s.Own.Organisation, s.Own.Administrator); err != nil {
 			return nil, err
+		}
+		if p.rules == chain.PairRules {
+			if err := adoption.SaveFounding(ctx, cfg.FS, cfg.Dir, s.Rules(), cfg.Key); err != nil {
+				return nil, fmt.Errorf("sign for rules %d: %w", p.rules, err)
+			}
 		}
 	} else if p.compared == (chain.Hash{}) {
 		p.compared = s.Rules().Genesis().Hash

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/group/founding"
 	"github.com/lp2pnode/lp2pnode/node"
 )
@@ -55,7 +56,7 @@ func (p *participant) printInvitation(t founding.Token, others []string) {
 	}
 }
 
-// printList shows what the user is to confirm. All but the warnings is the same for everybody.
+// printList shows what the user is to confirm. Up to the hash, it is the same for everybody.
 func (p *participant) printList(s *founding.State) {
 	out, l, rules := p.out, s.List, s.Rules()
 	p.emit(fields{"step": "list", "chain_id": rules.Params.ChainID, "genesis": rules.Genesis().Hash, "members": l.Members})
@@ -70,6 +71,11 @@ func (p *participant) printList(s *founding.State) {
 	printPermanent(out, rules.Params)
 	out.printf("Nothing limits how fast it grows, unless all validators start with --record-rate.\n")
 	out.printf("\nIts genesis hash is\n\n    %s\n\n", rules.Genesis().Hash)
+	if p.rules == chain.SlotRules {
+		out.printf("The ledger keeps rules 1, as you have asked.\n\n")
+	} else {
+		out.printf("The ledger adopts rules 2 once all its nodes run, unless a founder passes --rules 1 or has a release without them. Rules 2 give quicker receipts, but nodes of earlier releases cannot follow them.\n\n")
+	}
 	warnOfFewValidators(p.err, len(l.Members))
 	if reachable := l.Reachable(); len(reachable) < 2 {
 		fmt.Fprintf(p.err, "warning: only %s has an address, so the others may not find each other while its node is off; give a second node a public address, and pass both with --bootstrap\n", joinNames(reachable))

@@ -148,7 +148,7 @@ operators pass to lp2pnode approve.`,
 		if err != nil {
 			return asUsage(err)
 		}
-		for _, name := range []string{"confirm", "administrator"} {
+		for _, name := range []string{"confirm", "administrator", "rules"} {
 			if cmd.Flags().Changed(name) {
 				return usagef("--%s needs an invitation of lp2pnode found, and this one is to a network that exists", name)
 			}

@@ -27,7 +27,7 @@ func newValidator(c *cli) *cobra.Command {
 		Use:     "validator",
 		Short:   "Show and change the validators, which finalize blocks.",
 		Example: "  lp2pnode validator list\n  lp2pnode validator propose 12D3KooW…",
-	}, newValidatorAddress(c), newValidatorList(c), newValidatorPropose(c), newValidatorWithdraw(c), newValidatorNominate(c),
+	}, newValidatorAddress(c), newValidatorList(c), newValidatorPropose(c), newValidatorWithdraw(c), newValidatorAdopt(c), newValidatorNominate(c),
 		newValidatorBond(c), newValidatorUnbond(c), newValidatorRecover(c), newValidatorResume(c))
 }
 
@@ -82,6 +82,9 @@ func printValidators(out *printer, v *client.Validators) {
 		out.row(one.Address, cmp.Or(one.Name, "-"), fmt.Sprintf("%d of %d", one.Power, total), connected, voted, strings.Join(notes, ", "))
 	}
 	out.printf("\nBlock %d is final. Decision %d is under way.\n", v.Final.Height, v.Decision)
+	if v.Rules > 0 { // earlier releases do not say
+		out.printf("Rules %d are in force.\n", v.Rules)
+	}
 	if v.Conflict != "" {
 		out.printf("%s\n", v.Conflict)
 	} else if v.Silent != "" {

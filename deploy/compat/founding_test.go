@@ -44,7 +44,11 @@ func (p *program) useFounding() {
 		p.noteOutput("found", list)
 	}
 	p.write("founding/confirm.txt", confirm)
-	p.serve(join, confirm).stop()
+	east := p.serve(join, confirm)
+	if p.facts["command validator adopt"] {
+		p.json("validator adopt", "2 --check --data-dir founding/east --api", east.hostPort())
+	}
+	east.stop()
 }
 
 // resumeFounding finishes the founding of useFounding, and records with the member's first writer.

@@ -207,6 +207,7 @@ func TestKilledFoundingContinues(t *testing.T) {
 		all[i].sees("chain +union +genesis " + hash)
 	}
 
+	east.until("lp2pnode status", `(?m)^rules +2$`)
 	east.output("echo a report > report.pdf && lp2pnode record report.pdf --receipt report.json")
 	east.output("seq 3 | tee app.log | lp2pnode record --lines --receipt app.jsonl")
 	// Earlier releases have no organisations.
@@ -234,8 +235,9 @@ func TestFoundingBesideAnotherChain(t *testing.T) {
 	hash := east.sees(`(?s)administration key +` + admin + `.*` + hashOnScreen)
 	for _, p := range all {
 		<-p.ended
-		p.begin(foundingCommand(p, all)+" --confirm "+hash, false)
+		p.begin(foundingCommand(p, all)+map[*party]string{east: " --rules 1"}[p]+" --confirm "+hash, false)
 	}
+	north.sees("the ledger keeps rules 1.*east has not signed for rules 2")
 	north.sees("(?s)record FILE --receipt FILE.json .*--data-dir " + regexp.QuoteMeta(beside) + "\n.*To see the chain")
 	north.says("lp2pnode record --text hello --receipt hello.json --data-dir "+beside, 0, "from +north")
 	east.sees("run lp2pnode writer add where its administration key is")
