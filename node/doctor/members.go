@@ -4,7 +4,9 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 
+	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/group/departure"
 )
@@ -16,7 +18,9 @@ func (c *checker) readGroup(ctx context.Context) {
 		return // the member list needs the node's token, and other failures have their own checks
 	}
 	c.group = &g
-	c.removed = g.DescribeOwnRemoval(chain.Address(c.status.PeerID), c.status.Peers > 0)
+	self := client.MemberNode{ID: chain.Address(c.status.PeerID)}
+	_, self.Name, _ = strings.Cut(c.status.Agent, " ")
+	c.removed = g.Including(self).DescribeOwnRemoval(self.ID, c.status.Peers > 0)
 }
 
 // isMoot reports whether a check of doctor or of the node would blame the network for the node's removal.

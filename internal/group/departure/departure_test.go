@@ -131,6 +131,10 @@ func TestNodeRecognisesTheRemovalOfItsOrganisation(t *testing.T) {
 	if got := g.DescribeOwnRemoval("D", false); !strings.Contains(got, "and of west") || g.DescribeOwnRemoval("D", true) != "" {
 		t.Errorf("want the removal only for a node without peers, got %q", got)
 	}
+	g.Members.Nodes = g.Members.Nodes[:3] // it has still received the list without itself
+	if got := g.Including(client.MemberNode{ID: "D", Name: "west"}).DescribeOwnRemoval("D", false); !strings.Contains(got, "west was removed") {
+		t.Errorf("want the removal of west, got %q", got)
+	}
 }
 
 func TestWithdrawalFindsWhatBelongsToAVote(t *testing.T) {

@@ -88,6 +88,18 @@ func (g Group) DescribeOwnRemoval(self chain.Address, hasPeers bool) string {
 	return ""
 }
 
+// Including returns the lists with a description of a node that they lack. An expelled node may still
+// receive the member list that no longer has it, just before the members disconnect it.
+func (g Group) Including(n client.MemberNode) Group {
+	if g.Members.Owner == "" || slices.ContainsFunc(g.Members.Nodes, func(known client.MemberNode) bool { return known.ID == n.ID }) {
+		return g
+	}
+	members := *g.Members
+	members.Nodes = append(slices.Clone(members.Nodes), n)
+	g.Members = &members
+	return g
+}
+
 func (g Group) removedOrganisations() (names []string) {
 	for _, o := range g.Organisations.Organisations {
 		if o.Administrator == "" {
