@@ -25,8 +25,9 @@ type twins struct {
 const twinKeys = 5
 
 // newTwins gives each node a signer that takes signTime, unless that is 0.
-func newTwins(t *testing.T, seed uint64, doubled int, signTime time.Duration) *twins {
+func newTwins(t *testing.T, seed uint64, doubled int, mode rulesMode, signTime time.Duration) *twins {
 	cfg := quickConfig(twinKeys - 1)
+	mode.qualify(&cfg)
 	cfg.Seed, cfg.Nodes, cfg.Log = seed, 0, slog.LevelError+1
 	s := New(t, cfg)
 	for i := range twinKeys + doubled {
@@ -40,8 +41,13 @@ func newTwins(t *testing.T, seed uint64, doubled int, signTime time.Duration) *t
 		n.entries = addrsOf(slices.DeleteFunc(slices.Clone(s.Nodes), func(o *Node) bool { return o.id == n.id }))
 	}
 	w := &twins{Sim: s, doubled: doubled, honest: s.Nodes[doubled:twinKeys], final: map[uint64]chain.Hash{}}
+	if mode == pairRules {
+		s.start(s.Nodes[:twinKeys]...)
+		time.Sleep(12 * time.Second)
+		s.adopt(s.Nodes[0])
+	}
 	w.split()
-	s.start(s.Nodes...)
+	s.start(slices.DeleteFunc(slices.Clone(s.Nodes), func(n *Node) bool { return n.Node != nil })...)
 	return w
 }
 
@@ -102,20 +108,22 @@ func (w *twins) play() (forked bool) {
 }
 
 func TestTwinsOfOneKeyCannotFork(t *testing.T) {
-	testTwinsOfOneKey(t, tier.Size[uint64](2, 20, 100), 0)
+	testTwinsOfOneKey(t, tier.Size[uint64](2, 20, 100), slotRules, 0)
 }
 
 func TestTwinsWithSlowSignersCannotFork(t *testing.T) {
-	testTwinsOfOneKey(t, tier.Size[uint64](1, 6, 50), hsmDelay)
+	for _, mode := range []rulesMode{pairRules, slotRules}[:tier.Size(1, 2, 2)] {
+		t.Run(string(mode), func(t *testing.T) { testTwinsOfOneKey(t, tier.Size[uint64](1, 3, 50), mode, hsmDelay) })
+	}
 }
 
-func testTwinsOfOneKey(t *testing.T, seeds uint64, signTime time.Duration) {
+func testTwinsOfOneKey(t *testing.T, seeds uint64, mode rulesMode, signTime time.Duration) {
 	tier.Need(t, tier.Simulation)
 	handovers := 0
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newTwins(t, seed, 1, signTime)
+				w := newTwins(t, seed, 1, mode, signTime)
 				if w.play() {
 					t.Fatal("two blocks of one height are final")
 				}
@@ -140,7 +148,7 @@ func TestTwinsOfTwoKeysFork(t *testing.T) {
 	tier.Need(t, tier.Simulation)
 	for seed := range uint64(20) {
 		forked := false
-		synctest.Test(t, func(t *testing.T) { forked = newTwins(t, seed, 2, 0).play() })
+		synctest.Test(t, func(t *testing.T) { forked = newTwins(t, seed, 2, slotRules, 0).play() })
 		if forked {
 			return
 		}
