@@ -19,7 +19,7 @@ import (
 // How many requests the node answers at a time. Each kind has slots of its own, so that none
 // blocks the others.
 const (
-	maxRequests       = 64 // a page of blocks takes 4 MiB; as many again for receipts
+	maxRequests       = 64 // a page of blocks takes 4 MiB; as many again for receipts, and for those that are expected
 	maxWrites         = 32 // requests with a body; as many again with a large one
 	maxStreams        = 256
 	maxProbes         = 16 // health checks and metrics
@@ -30,10 +30,10 @@ const (
 )
 
 // limits has one limiter for each kind of request.
-type limits struct{ reads, receipts, writes, uploads, streams, probes *limiter }
+type limits struct{ reads, receipts, expected, writes, uploads, streams, probes *limiter }
 
 func newLimits(streams int) limits {
-	l := limits{newLimiter(maxRequests), newLimiter(maxRequests), newLimiter(maxWrites), newLimiter(maxWrites), newLimiter(streams), newLimiter(maxProbes)}
+	l := limits{newLimiter(maxRequests), newLimiter(maxRequests), newLimiter(maxRequests), newLimiter(maxWrites), newLimiter(maxWrites), newLimiter(streams), newLimiter(maxProbes)}
 	l.streams.endsOldest = true
 	return l
 }
@@ -48,6 +48,9 @@ func (l *limits) of(r *http.Request) (*limiter, error) {
 		return l.probes, nil
 	}
 	if isRead(r) && strings.HasSuffix(r.URL.Path, "/receipt") { // they may wait for a certificate
+		if r.URL.Query().Has("expect") { // every writer may have one, so they must not hold up the readers of receipts
+			return l.expected, nil
+		}
 		return l.receipts, nil
 	}
 	if isRead(r) {
@@ -74,7 +77,7 @@ func queueing(r *http.Request) (wait time.Duration, status int) {
 
 // drain waits until all requests have ended, and admits no others.
 func (l *limits) drain() {
-	for _, limiter := range []*limiter{l.reads, l.receipts, l.writes, l.uploads, l.streams, l.probes} {
+	for _, limiter := range []*limiter{l.reads, l.receipts, l.expected, l.writes, l.uploads, l.streams, l.probes} {
 		for range cap(limiter.slots) {
 			limiter.slots <- struct{}{}
 		}

@@ -18,6 +18,7 @@ const receiptDescription = `On a chain with validators, the genesis file proves 
 That certificate comes with the block after the record's, so the node holds the request for a final record up to 5 s.
 If the record is not final, or finality stalls, the receipt may lack it. With final=true it never does: the node
 waits up to 5 s, also for a pending transaction, and then answers with status 409 and the code not_final. Ask again then.
+With expect=true as well, it also waits for a transaction that it does not have yet, so you can send both requests at once.
 Status 422 with the code receipt_too_large means that the validators have changed too often for one receipt. Use at then.`
 
 // certificateWait is how long a request waits for a block, and then for its certificate.
@@ -27,6 +28,7 @@ type receiptInput struct {
 	ID          chain.Hash `path:"id" doc:"SHA-256 of the transaction's canonical bytes"`
 	At          string     `query:"at" doc:"the block to which the receipt leads: a height or hash on the best chain, or latest. It must come after the block of the transaction."`
 	Final       bool       `query:"final" doc:"demand the certificate with which the genesis file proves the receipt; only on a chain with validators, and not with at"`
+	Expect      bool       `query:"expect" doc:"with final: the transaction is being submitted, so wait for it instead of answering with status 404"`
 	IfNoneMatch string     `header:"If-None-Match" doc:"the ETag of a receipt that the client has"`
 }
 
@@ -58,8 +60,10 @@ func (h *handlers) chooseReceipt(ctx context.Context, in *receiptInput) (*chain.
 	case in.Final && params.Validators == nil:
 		return nil, newProblem(http.StatusUnprocessableEntity, "query.final: chain %s has no validators, so none of its blocks is final; "+
 			"leave it out, and wait for %d confirmations", params.ChainID, client.SettledConfirmations).withCode("no_validators")
+	case in.Expect && !in.Final:
+		return nil, newProblem(http.StatusUnprocessableEntity, "query.expect: want final=true with it")
 	case in.Final:
-		return h.certifiedReceipt(ctx, in.ID)
+		return h.certifiedReceipt(ctx, in.ID, in.Expect)
 	case in.At != "":
 		return h.receiptAt(in.ID, in.At)
 	}
@@ -93,8 +97,9 @@ func (h *handlers) finalityStalls() bool {
 	return err == nil && min(time.Since(info.Seen), time.Since(h.node.Started())) > certificateWait
 }
 
-// certifiedReceipt waits briefly for a receipt with a certificate.
-func (h *handlers) certifiedReceipt(ctx context.Context, id chain.Hash) (r *chain.Receipt, err error) {
+// certifiedReceipt waits briefly for a receipt with a certificate. With expect, it also waits for a
+// transaction that the node does not know yet.
+func (h *handlers) certifiedReceipt(ctx context.Context, id chain.Hash, expect bool) (r *chain.Receipt, err error) {
 	l := h.node.Ledger()
 	done := h.await(ctx, func() bool {
 		if _, pending := l.Pool().Get(id); pending {
@@ -106,15 +111,19 @@ func (h *handlers) certifiedReceipt(ctx context.Context, id chain.Hash) (r *chai
 		r, err = l.Receipt(id)
 		if errors.Is(err, ledger.ErrNotIncluded) {
 			s, statusErr := l.Transactions().Status(id) // it may be on its way from the pool into a block
-			return statusErr != nil || s.State != ledger.TxPending && s.State != ledger.TxIncluded
+			coming := s.State == ledger.TxPending || s.State == ledger.TxIncluded || expect && s.State == ledger.TxUnknown
+			return statusErr != nil || !coming
 		}
 		return err == nil && r.Finality != nil || err != nil && !errors.Is(err, ledger.ErrNoHistory)
 	})
 	if done {
 		return r, err
 	}
-	return nil, cmp.Or(ctx.Err(), error(newProblem(http.StatusConflict, "transaction %s has no certificate yet: a block after its own has to become final, "+
-		"and the last final block is %d; ask again", id, l.Final().Height).withCode("not_final")))
+	if ctx.Err() != nil && !expect { // a client withdraws such a request if its submission is refused, which is no failure of the node
+		return nil, ctx.Err()
+	}
+	return nil, newProblem(http.StatusConflict, "transaction %s has no certificate yet: a block after its own has to become final, "+
+		"and the last final block is %d; ask again", id, l.Final().Height).withCode("not_final")
 }
 
 // await checks a condition after each change of the ledger, for certificateWait at most. It reports

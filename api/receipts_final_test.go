@@ -112,6 +112,36 @@ func TestReceiptRouteWaitsForTheCertificate(t *testing.T) {
 	})
 }
 
+func TestReceiptCanBeRequestedBeforeItsTransactionArrives(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const query = "?final=true&expect=true"
+		n := newValidatedNode(t)
+		tx := n.sign(1, chain.Transaction{Data: "a record"})
+		if status, _ := n.askReceipt(tx.ID(), "?expect=true")(); status != http.StatusUnprocessableEntity {
+			t.Errorf("without final: got status %d", status)
+		}
+		if status, code := n.askReceipt(tx.ID(), query)(); status != http.StatusConflict || code != "not_final" {
+			t.Errorf("if it never comes: got %d %q", status, code)
+		}
+		var expected []func() (int, string)
+		for range maxRequests / addrShare {
+			expected = append(expected, n.askReceipt(tx.ID(), query))
+		}
+		began := time.Now()
+		if status, _ := n.askReceipt(tx.ID(), "")(); status != http.StatusNotFound || time.Since(began) > 0 {
+			t.Errorf("another request for a receipt got status %d after %s", status, time.Since(began))
+		}
+		n.add(t, tx)
+		n.mine(t, testAddress)
+		n.finalize(n.mine(t, testAddress))
+		for _, answer := range expected {
+			if status, result := answer(); result != string(record.Valid) {
+				t.Errorf("got %d %q", status, result)
+			}
+		}
+	})
+}
+
 func TestCertificateCannotBeDemandedWithoutValidators(t *testing.T) {
 	url, _ := serve(t, newNode(t))
 	resp, body := call(t, "GET", url+"/v1/transactions/"+chain.Hash{1}.String()+"/receipt?final=true")

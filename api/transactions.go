@@ -31,6 +31,9 @@ func (h *handlers) transaction(_ context.Context, in *transactionInput) (*output
 		ID: in.ID, State: client.TxState(s.State), ReplacedBy: s.By, Detail: s.Detail, CutOff: h.cutOff(),
 		Transaction: client.Transaction{Transaction: s.Transaction},
 	}
+	if version := h.node.Ledger().RulesVersion(); version >= chain.PairRules {
+		out.Rules = version
+	}
 	switch s.State {
 	case ledger.TxPending:
 		out.Pending = &client.TxPending{Position: s.Position, Waiting: s.Waiting}

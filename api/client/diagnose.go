@@ -164,7 +164,8 @@ type Stuck struct {
 
 // Stuck returns why a transaction is still pending, if the last five blocks are above the height
 // since and have none of its key. On a chain by turns, five turns without a block count too,
-// because validators may make no empty blocks. Otherwise it returns nil.
+// because validators may make no empty blocks. Under rules 2, the blocks also have to span five
+// slots. Otherwise it returns nil.
 func (c *Client) Stuck(ctx context.Context, id chain.Hash, since uint64) (*Stuck, error) {
 	status, err := c.Status(ctx)
 	if err != nil {
@@ -178,12 +179,26 @@ func (c *Client) stuck(ctx context.Context, status *Status, id chain.Hash, since
 	if !idle && status.Height < since+stuckBlocks {
 		return nil, nil
 	}
+	var span uint64 // ms
+	if !idle && status.Rules >= chain.PairRules {
+		params, err := c.Genesis(ctx)
+		if err != nil {
+			return nil, err
+		}
+		span = stuckBlocks * params.BlockIntervalMS
+		first, err := c.Headers(ctx, since+1, 1)
+		if err != nil || len(first) == 0 || first[0].Timestamp+span > status.TipTimestamp {
+			return nil, err
+		}
+	}
 	s, err := c.Transaction(ctx, id)
 	if err != nil || s.Pending == nil || s.Transaction.IsZero() {
 		return nil, err
 	}
 	tx := s.Transaction.Transaction
-	recent := func(e HistoryEntry) bool { return e.Kind == HistorySent && e.Height+stuckBlocks > status.Height }
+	recent := func(e HistoryEntry) bool {
+		return e.Kind == HistorySent && (e.Height+stuckBlocks > status.Height || e.Timestamp+span > status.TipTimestamp)
+	}
 	if h, err := c.History(ctx, tx.From, "", 4*stuckBlocks); err != nil || !idle && slices.ContainsFunc(h.Entries, recent) {
 		return nil, err
 	}

@@ -172,10 +172,15 @@ func (c *Client) Events(ctx context.Context, from chain.Cursor, kinds ...EventKi
 }
 
 // changes returns a channel that is ready when the tip or the final block may have changed, until ctx
-// ends. It stays silent if the node refuses the stream.
-func (c *Client) changes(ctx context.Context) <-chan struct{} {
+// ends. It stays silent if the node refuses the stream. Under rules 2 only final blocks count, so
+// the node need not read each block for it.
+func (c *Client) changes(ctx context.Context, rules uint64) <-chan struct{} {
+	kinds := []EventKind{EventBlock, EventFinal}
+	if rules >= chain.PairRules {
+		kinds = []EventKind{EventFinal}
+	}
 	changed := make(chan struct{}, 1)
-	s := &subscription{client: c, kinds: []EventKind{EventBlock, EventFinal}, bare: true, connected: true}
+	s := &subscription{client: c, kinds: kinds, bare: true, connected: true}
 	s.yield = func(Event) bool { offer(changed, struct{}{}); return true }
 	go func() { _ = s.run(ctx) }() // a wait polls too
 	return changed

@@ -36,8 +36,9 @@ type Sender struct {
 	patient  bool          // see SenderConfig.RetryFor
 	external crypto.Signer // signs in place of key, or nil
 
-	known   atomic.Pointer[chain.Rules] // nil until the node has answered
-	proving atomic.Int32                // calls with SendOptions.Receipt
+	known        atomic.Pointer[chain.Rules] // nil until the node has answered
+	rulesVersion atomic.Uint64               // Status.Rules of the node's last answer
+	proving      atomic.Int32                // calls with SendOptions.Receipt
 
 	driving sync.Mutex // held by the goroutine that runs driver
 	driver  driver
@@ -159,6 +160,7 @@ func (s *Sender) Send(ctx context.Context, opts SendOptions, txs ...chain.Transa
 	}
 	if hook := sendhook.From(ctx); hook != nil && len(items) == 1 {
 		items[0].attach(hook)
+		defer func() { hook.Rules = s.rulesVersion.Load() }()
 	}
 	return s.await(ctx, opts, items)
 }
@@ -198,6 +200,8 @@ type job struct {
 	items        []*item
 	untilPending bool              // the goal; otherwise the items have to be settled
 	brief        bool              // the caller does not wait for blocks
+	receipts     bool              // SendOptions.Receipt
+	nonce        *uint64           // of sendhook.WithNonce, or nil
 	err          error             // why the driver gives up on this job alone
 	progress     chan SendProgress // holds the latest
 	done         chan error        // gets nil, or why the driver gave up
@@ -218,6 +222,7 @@ type item struct {
 	checked  uint64     // a height
 	searched *Account   // read before this round's search of the chain, or nil
 	held     time.Time  // since when it waits for a node that is behind, or zero
+	accepted time.Time  // when the node took it, while its receipt is expected; otherwise zero
 	offered  chain.Hash // the tip when it was last submitted again
 	tries    int        // refusals that count towards maxTries
 
@@ -233,6 +238,7 @@ func (it *item) inFlight() bool { return it.State == SendPending || it.State == 
 // drive hands items to the driver, which runs while there are jobs, and waits for their results.
 func (s *Sender) drive(ctx context.Context, opts SendOptions, items []*item, untilPending bool) ([]Sent, error) {
 	j := &job{items: items, untilPending: untilPending, brief: opts.NoWait, progress: make(chan SendProgress, 1), done: make(chan error, 1)}
+	j.receipts, j.nonce = opts.Receipt, sendhook.NonceOf(ctx)
 	for _, it := range items {
 		it.job = j
 	}

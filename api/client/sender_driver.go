@@ -26,18 +26,23 @@ type driver struct {
 	rules *chain.Rules   // nil until the node has answered
 	box   *outbox.Outbox // likewise
 
-	settled   uint64 // all nonces below it are used in settled blocks
-	batchSize int    // shrinks while the node refuses transactions
-	refusedAt uint64 // the nonce of the last refusal, plus 1
-	revokedBy uint64 // a height at which the key was seen to be revoked, or 0
-	scanned   scan   // what settle has last read
-	overload  overload
-	warned    string // the last warning about stranded payments
+	settled     uint64 // all nonces below it are used in settled blocks
+	settledAt   uint64 // the timestamp of the tip of the last receipt that has settled some, or 0
+	batchSize   int    // shrinks while the node refuses transactions
+	refusedAt   uint64 // the nonce of the last refusal, plus 1
+	revokedBy   uint64 // a height at which the key was seen to be revoked, or 0
+	scanned     scan   // what settle has last read
+	overload    overload
+	warned      string       // the last warning about stranded payments
+	failed      bool         // the last round has
+	untidy      bool         // tidy is due once the callers have their results
+	gatherUntil time.Time    // when the next batch of expected items is due
+	expecting   *expectation // or nil
 
 	// Of the current round:
 	items   []*item
 	status  *Status
-	account *Account       // read after status, once the round decides or signs anything
+	account *Account       // read after status if the round decides anything, and under the lock if it signs
 	fees    map[int]uint64 // the lowest that the node accepts, by size
 	delay   error          // why something has to be tried again
 	again   bool           // the next round need not wait
@@ -50,13 +55,16 @@ const lockWait = 5 * time.Second
 func (d *driver) run(ctx context.Context) {
 	d.driving.Lock()
 	defer d.driving.Unlock()
+	defer d.stopExpecting()
 	var jobs []*job
-	failed := false // the round before
+	failed := false // the round before the one that is reported
 	w := wait{client: d.client, limit: d.cfg.RetryFor, wake: d.wake}
 	w.step = func(ctx context.Context) (bool, error) {
 		jobs = d.collect()
 		err := d.round(ctx)
-		w.answered = d.rules != nil
+		d.failed = err != nil && ctx.Err() == nil
+		w.answered, w.quiet = d.rules != nil, len(d.items) > 0 && d.isQuiet()
+		w.rules = d.rulesVersion.Load()
 		return false, err
 	}
 	w.report = func(err error) (again bool) {
@@ -96,6 +104,9 @@ func (d *driver) report(ctx context.Context, jobs []*job, err error) (open bool)
 	if d.update(jobs, err) {
 		return true
 	}
+	if d.untidy {
+		d.tidy(ctx)
+	}
 	select {
 	case <-d.wake:
 	case <-ctx.Done():
@@ -108,7 +119,7 @@ func (d *driver) update(jobs []*job, err error) (open bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, j := range jobs {
-		p, lowest := SendProgress{Delay: d.delay}, uint64(0)
+		p, next := SendProgress{Delay: d.delay}, (*item)(nil)
 		for _, it := range j.items {
 			switch it.State {
 			case SendRecorded:
@@ -116,14 +127,18 @@ func (d *driver) update(jobs []*job, err error) (open bool) {
 			case SendRefused:
 				p.Refused++
 			case SendPending:
-				if p.Pending++; p.Pending == 1 || it.Transaction.Nonce < lowest {
-					p.Next, lowest = it.Transaction.ID(), it.Transaction.Nonce
+				if p.Pending++; next == nil || it.Transaction.Nonce < next.Transaction.Nonce {
+					p.Next, next = it.Transaction.ID(), it
 				}
 			}
 		}
 		err := cmp.Or(err, j.err)
 		if d.outlasts(err) && !j.brief {
 			err = j.err
+		}
+		if err == nil && len(j.items) == 1 && next != nil && next.expected() { // its receipt is the next news
+			open = true
+			continue
 		}
 		if left := len(j.items) - p.Recorded - p.Refused; err != nil || left == 0 || j.untilPending && left == p.Pending {
 			j.ended = true
@@ -142,8 +157,21 @@ func (d *driver) update(jobs []*job, err error) (open bool) {
 
 // round reads what the chain has decided, and submits what the node does not have.
 func (d *driver) round(ctx context.Context) error {
-	if err := d.releaseHeld(ctx); err != nil || len(d.items) == 0 {
+	if d.followReceipts(ctx) { // their callers need not wait for the next submission
+		d.again = true
+		d.tidyForCallers(ctx)
+		return nil
+	}
+	if err := d.releaseHeld(ctx); err != nil || d.isQuiet() {
 		return err
+	}
+	if d.gather(ctx) {
+		d.again = true
+		return nil
+	}
+	if d.lockFirst(ctx) {
+		defer d.box.Unlock()
+		return d.submitAfter(ctx, d.lookOnce)
 	}
 	steps := []step{d.look, d.settle, d.settleRevoked}
 	if len(d.items) > 1 { // a long search runs without the lock of the outbox
@@ -153,10 +181,7 @@ func (d *driver) round(ctx context.Context) error {
 		return err
 	}
 	if !d.hasSubmissions() {
-		if d.settled > d.box.Mark().Nonce && d.box.Lock(ctx, 0) == nil {
-			defer d.box.Unlock()
-			_ = d.box.Prune(d.mark()) // the next submission prunes too, and reports errors
-		}
+		d.tidyForCallers(ctx)
 		return nil
 	}
 	if d.paused() {
@@ -169,7 +194,12 @@ func (d *driver) round(ctx context.Context) error {
 		return &codedError{err, CodeOutbox, safefile.InUse(err)}
 	}
 	defer d.box.Unlock()
-	if err := d.lookAgain(ctx); err != nil || !d.hasSubmissions() {
+	return d.submitAfter(ctx, d.lookAgain)
+}
+
+// submitAfter is the part of a round that runs under the lock of the outbox. look reads the account.
+func (d *driver) submitAfter(ctx context.Context, look step) error {
+	if err := look(ctx); err != nil || !d.hasSubmissions() {
 		return err
 	}
 	err := runSteps(ctx, d.checkNode, d.prune, d.reuse, d.reuseSubjects, d.raiseFees, d.warnOfRelease, d.resubmit, d.submitNew)
@@ -177,6 +207,11 @@ func (d *driver) round(ctx context.Context) error {
 		return &codedError{err, CodeOutbox, true}
 	}
 	return err
+}
+
+// isQuiet reports whether the driver has nothing to do until a receipt or a job comes.
+func (d *driver) isQuiet() bool {
+	return !slices.ContainsFunc(d.items, func(it *item) bool { return !it.expected() })
 }
 
 // hasSubmissions reports whether the node lacks an item.
@@ -226,51 +261,13 @@ func (s *Sender) boxDir(rules *chain.Rules) string {
 	return filepath.Join(s.cfg.Dir, fmt.Sprintf("%.32s-%s", rules.Genesis().Hash, s.from))
 }
 
-// look reads the status of the node, and the account. To decide about an item in flight, the account
-// must not be older than the status. New items get such an account from lookAgain.
-func (d *driver) look(ctx context.Context) error {
-	read := together
-	if slices.ContainsFunc(d.items, (*item).inFlight) {
-		read = runSteps
-	}
-	err := read(ctx, d.connect, func(ctx context.Context) (err error) {
-		d.status, err = d.client.Status(ctx)
-		return err
-	}, func(ctx context.Context) (err error) {
-		d.account, err = d.client.Account(ctx, d.from)
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	if d.account.Nonce < d.settled { // another program may have seen a recovery first; the outbox's mark still guards against a node that is behind
-		d.settled = 0
-	}
-	return d.checkChain(d.status.Genesis, d.rules.Genesis().Hash)
-}
-
-// lookAgain reads the account under the lock of the outbox. In the same round trip it reads the fee,
-// and searches for SendOptions.Once with the account of look.
-func (d *driver) lookAgain(ctx context.Context) error {
-	var account *Account
-	err := together(ctx, d.reuseFromNode, func(ctx context.Context) (err error) {
-		account, err = d.client.Account(ctx, d.from)
-		return err
-	}, func(ctx context.Context) error {
-		_, err := d.lowestFee(ctx, int(d.rules.Params.MaxBlockBytes))
-		return err
-	})
-	d.account = account
-	return err
-}
-
 // checkNode returns an error if the node cannot take transactions, or would give used nonces.
 func (d *driver) checkNode(ctx context.Context) error {
 	s, mark := d.status, d.box.Mark()
 	switch {
 	case s.WritesPaused != "":
 		return passing(CodeWritesPaused, "the node at %s takes no transactions: %s", d.client.base, s.WritesPaused)
-	case s.SyncTarget > s.Height+SettledConfirmations && s.SyncWaiting == "":
+	case s.isFarBehind(d.rules.Params.BlockInterval()):
 		return passing(CodeBehind, "the node at %s is catching up: wait, or use another node", d.client.base)
 	case d.account.Nonce >= mark.Nonce:
 		return nil
@@ -293,6 +290,15 @@ func (d *driver) checkNode(ctx context.Context) error {
 		err = fmt.Errorf("%w (if the chain was started again, remove %s)", err, d.boxDir(d.rules))
 	}
 	return err
+}
+
+// isFarBehind reports whether the node is catching up with more than a few blocks. Under rules 2 those can come
+// within a moment, so its tip also has to be as old as they would make it under rules 1.
+func (s *Status) isFarBehind(interval time.Duration) bool {
+	if s.SyncTarget <= s.Height+SettledConfirmations || s.SyncWaiting != "" {
+		return false
+	}
+	return s.Rules < chain.PairRules || s.tipAge() > SettledConfirmations*interval
 }
 
 func (d *driver) filter(keep func(*item) bool) (items []*item) {

@@ -74,14 +74,26 @@ func (d *driver) block(ctx context.Context, hash chain.Hash) *chain.Block {
 	if i := slices.IndexFunc(d.blocks, func(b *chain.Block) bool { return b.Hash == hash }); i >= 0 {
 		return d.blocks[i]
 	}
+	b := d.fetchBlock(ctx, hash, d.filter((*item).inFlight))
+	if b != nil {
+		d.blocks = slices.Insert(d.blocks[:min(len(d.blocks), keptBlocks-1)], 0, b)
+	}
+	return b
+}
+
+// fetchBlock gets a block from the node, or returns nil. It need not decode the transactions of the items.
+func (d *driver) fetchBlock(ctx context.Context, hash chain.Hash, inFlight []*item) *chain.Block {
 	raw, err := d.client.fetch(ctx, http.MethodGet, "/v1/blocks/"+hash.String(), nil)
 	if err != nil {
 		return nil
 	}
-	b, err := d.rules.DecodeBlock(raw)
+	own := make(map[chain.Hash]*chain.Transaction, len(inFlight))
+	for _, it := range inFlight {
+		own[it.Transaction.ID()] = it.Transaction
+	}
+	b, err := d.rules.DecodeBlockWithCache(raw, func(id chain.Hash) *chain.Transaction { return own[id] })
 	if err != nil || b.Hash != hash {
 		return nil
 	}
-	d.blocks = slices.Insert(d.blocks[:min(len(d.blocks), keptBlocks-1)], 0, b)
 	return b
 }

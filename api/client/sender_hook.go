@@ -12,11 +12,13 @@ func (it *item) attach(hook *sendhook.Hook) {
 	}
 }
 
+func (it *item) hasJournal() bool { return it.hook != nil && it.hook.Journal != nil }
+
 // journal gives the transactions of a batch to the journals of their items, in one call for each.
 func journal(items []*item, txs []*chain.Transaction) error {
 	batches := map[sendhook.Journal][]sendhook.Signed{}
 	for i, it := range items {
-		if h := it.hook; h != nil {
+		if h := it.hook; it.hasJournal() {
 			batches[h.Journal] = append(batches[h.Journal], sendhook.Signed{Request: h.Request, Transaction: txs[i]})
 		}
 	}
@@ -28,12 +30,12 @@ func journal(items []*item, txs []*chain.Transaction) error {
 	return nil
 }
 
-// hookedFirst puts the items with a hook before the others. If a batch is lost in a crash, its
+// hookedFirst puts the items with a journal before the others. If a batch is lost in a crash, its
 // journal then has nonces without a gap.
 func hookedFirst(items []*item) []*item {
 	var hooked, others []*item
 	for _, it := range items {
-		if it.hook != nil {
+		if it.hasJournal() {
 			hooked = append(hooked, it)
 		} else {
 			others = append(others, it)

@@ -42,9 +42,13 @@ func (s *Sender) await(ctx context.Context, opts SendOptions, items []*item) (re
 // driver again, the result stays as it is.
 func (s *Sender) addReceipt(ctx context.Context, opts SendOptions, r Sent) Sent {
 	id, rules := r.Transaction.ID(), s.known.Load()
+	if r.Receipt != nil { // the driver has expected it
+		return r
+	}
 	goal := &receiptGoal{client: s.client, validators: hasValidators(rules), whileHeld: r.State == SendPending, last: &TxStatus{ID: id, State: StateUnknown}}
 	w := wait{client: s.client, limit: s.cfg.RetryFor, answered: true, step: goal.step}
 	w.report = func(delay error) bool {
+		w.rules = goal.last.Rules
 		if opts.Progress != nil {
 			opts.Progress(SendProgress{Pending: 1, Next: id, Status: goal.last, Delay: delay})
 		}

@@ -62,7 +62,7 @@ func (d *driver) decide(it *item, winner *chain.Transaction, at Location) {
 		return
 	}
 	same := winner.Data == it.want.Data && winner.To == it.want.To && winner.Amount == it.want.Amount
-	journalled := it.hook != nil && d.mayReplace(it, winner) // its journal gives no record to two requests
+	journalled := it.hasJournal() && d.mayReplace(it, winner) // its journal gives no record to two requests
 	won := winner.ID() == it.Transaction.ID() || same && (it.once || it.pinned || journalled || d.isReplacement(d.rules, winner))
 	switch settled := at.Height <= d.settledHeight(); {
 	case won && settled:
@@ -109,8 +109,11 @@ func (d *driver) history(ctx context.Context, height, nonce uint64, pages int, v
 }
 
 // prune removes settled transactions from the outbox. Nobody may have waited for them, so it asks
-// the node about a few, at growing distances from the latest.
+// the node about a few, at growing distances from the latest, unless the next receipt will settle them.
 func (d *driver) prune(ctx context.Context) error {
+	if d.onlyExpects() {
+		return d.box.Prune(d.mark())
+	}
 	used := slices.DeleteFunc(d.box.Entries(), func(e outbox.Entry) bool { return e.Nonce < d.settled || e.Nonce >= d.account.Nonce })
 	for back := 1; back <= len(used); back *= 4 {
 		tx := used[len(used)-back]
@@ -126,6 +129,24 @@ func (d *driver) prune(ctx context.Context) error {
 	return d.box.Prune(d.mark())
 }
 
+// tidy removes settled transactions from the outbox, unless another program has that.
+func (d *driver) tidy(ctx context.Context) {
+	d.untidy = false
+	if d.settled > d.box.Mark().Nonce && d.box.Lock(ctx, 0) == nil {
+		defer d.box.Unlock()
+		_ = d.box.Prune(d.mark()) // the next submission prunes too, and reports errors
+	}
+}
+
+// tidyForCallers calls tidy before callers get their results, because their program may end then.
+// Callers with a hook are servers, whose answers need not wait for that.
+func (d *driver) tidyForCallers(ctx context.Context) {
+	d.untidy = true
+	if slices.ContainsFunc(d.items, func(it *item) bool { return it.hook == nil }) {
+		d.tidy(ctx)
+	}
+}
+
 func (d *driver) mark() outbox.Mark {
-	return outbox.Mark{Nonce: d.settled, Time: d.status.TipTimestamp}
+	return outbox.Mark{Nonce: d.settled, Time: max(d.status.TipTimestamp, d.settledAt)}
 }

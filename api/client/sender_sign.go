@@ -86,6 +86,9 @@ func (s *Sender) isReplacement(rules *chain.Rules, tx *chain.Transaction) bool {
 
 // lowestFee returns the lowest fee that the node accepts for a size in this round.
 func (d *driver) lowestFee(ctx context.Context, size int) (uint64, error) {
+	if d.rules.Params.Organisations != nil { // fees count for nothing there
+		return 0, nil
+	}
 	if _, known := d.fees[size]; !known {
 		pool, err := d.client.Pool(ctx, 0, size)
 		if err != nil {

@@ -105,6 +105,7 @@ func (d *driver) submitNew(ctx context.Context) error {
 	if d.paused() { // by resubmit
 		return nil
 	}
+	expects := d.onlyExpects()
 	items, txs, err := d.signBatch(ctx)
 	var name string
 	records := slices.DeleteFunc(slices.Clone(txs), func(tx *chain.Transaction) bool { return tx.To != "" })
@@ -120,7 +121,13 @@ func (d *driver) submitNew(ctx context.Context) error {
 		}
 		return err
 	}
+	if expects {
+		d.expect(ctx, txs[0])
+	}
 	errs := d.submitFirst(ctx, items, txs)
+	if expects && errs[0] != nil { // the request may be for this transaction
+		d.stopExpecting()
+	}
 	var kept []*chain.Transaction
 	for i, err := range errs {
 		if err == nil || txs[i].To == "" && refusal(err) == nil && !undelivered(err) {
@@ -134,10 +141,17 @@ func (d *driver) submitNew(ctx context.Context) error {
 	}
 	d.again, d.batchSize, d.delay = true, min(4*d.batchSize, maxBatch), nil
 	var revoked error
+	now := time.Now()
+	if expects {
+		d.gatherUntil = now.Add(min(time.Duration(len(txs))*gatherPerItem, maxGather))
+	}
 	for i, it := range items {
 		switch problem := refusal(errs[i]); {
 		case errs[i] == nil:
 			d.setState(it, SendPending)
+			if d.expecting != nil && expects {
+				it.accepted = now
+			}
 		case problem != nil:
 			d.handleRefusal(it, problem)
 			if errors.Is(it.Err, ErrRevoked) && revoked == nil {

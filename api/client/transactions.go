@@ -75,6 +75,7 @@ type TxStatus struct {
 
 	Organisation string `json:"organisation,omitempty" doc:"of its sender, on a chain with organisations"`
 	CutOff       string `json:"cut_off,omitempty" doc:"why the node is cut off from its network; only its final blocks are certain then"`
+	Rules        uint64 `json:"rules,omitempty" doc:"version of the rules of consensus, as in /v1/status; absent under rules 1. Under rules 2, confirmations count only in a final block"`
 }
 
 // TxPending is the position of a transaction in the pool.

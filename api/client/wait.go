@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"net/http"
+	"net/url"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -21,12 +22,22 @@ const UntilFinal = math.MaxUint64
 // pollInterval is the longest pause of a wait, which matters if it gets no events.
 const pollInterval = time.Second
 
+// Validators may make hundreds of blocks a second. So after eventBurst steps in a row, events cause
+// only one step in each eventInterval.
+const (
+	eventBurst    = 10
+	eventInterval = 100 * time.Millisecond
+)
+
 // wait is the loop of all calls that wait for transactions.
 type wait struct {
 	client   *Client
 	limit    time.Duration   // for which the node may fail; 0 is for ever
 	answered bool            // the node has, so its address is right
 	wake     <-chan struct{} // ends a pause, like an event
+	rules    uint64          // the version that the node has last reported, or 0
+	quiet    bool            // the next pause needs no events
+	paced    time.Time       // the earliest time for the last step that an event has caused
 
 	// step asks the node, and reports whether the goal is reached.
 	step func(context.Context) (done bool, err error)
@@ -64,17 +75,39 @@ func (w *wait) run(ctx context.Context) error {
 		if again {
 			continue
 		}
-		if changed == nil {
-			changed = w.client.changes(ctx)
+		if changed == nil && !w.quiet {
+			changed = w.client.changes(ctx, w.rules)
 		}
-		select {
-		case <-changed:
-		case <-w.wake:
-		case <-time.After(pollInterval):
-		case <-ctx.Done():
+		if w.pause(ctx, changed, pollInterval) {
+			w.pause(ctx, nil, w.pace())
+		}
+		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 	}
+}
+
+// pause waits for a time at most, and reports whether an event has ended it.
+func (w *wait) pause(ctx context.Context, changed <-chan struct{}, limit time.Duration) (event bool) {
+	if w.quiet {
+		changed = nil
+	}
+	select {
+	case <-changed:
+		return true
+	case <-w.wake:
+	case <-time.After(limit):
+	case <-ctx.Done():
+	}
+	return false
+}
+
+// pace counts an event, and returns how long its step has to wait.
+func (w *wait) pace() time.Duration {
+	wait := max(time.Until(w.paced), -eventBurst*eventInterval) + eventInterval
+	wait = min(wait, eventInterval) // a wake has ended the last pause
+	w.paced = time.Now().Add(wait)
+	return wait
 }
 
 // worthWaiting reports whether a call that waits goes on after an error. If the node has never
@@ -108,7 +141,8 @@ func pauseOf(err error) time.Duration {
 }
 
 // WaitFor waits until a transaction has a number of confirmations, and returns its status. It
-// also ends when a transaction of an organisation is final, because such a chain may rest. It
+// also ends when a transaction of an organisation is final, because such a chain may rest. Under
+// rules 2 the transaction has to be final too, because one validator makes two blocks at once. It
 // calls progress, if not nil, when the status may have changed. It returns a *DroppedError if the
 // transaction was replaced or has left the pool. It also waits for a transaction that the node
 // does not know yet. Once the node or its proxy has answered, the node may be away until ctx ends.
@@ -119,7 +153,7 @@ func (c *Client) WaitFor(ctx context.Context, id chain.Hash, confirmations uint6
 		if err != nil {
 			return false, unlessFault(err)
 		}
-		last = s
+		last, w.rules = s, s.Rules
 		if progress != nil {
 			progress(s)
 		}
@@ -132,7 +166,13 @@ func (c *Client) WaitFor(ctx context.Context, id chain.Hash, confirmations uint6
 // Confirmed reports whether WaitFor with a number of confirmations ends at this status.
 func (s *TxStatus) Confirmed(confirmations uint64) bool {
 	in := s.Included
-	return s.State == StateIncluded && in != nil && (in.Confirmations >= confirmations || in.Final && (confirmations == UntilFinal || s.Organisation != ""))
+	if s.State != StateIncluded || in == nil {
+		return false
+	}
+	if in.Final {
+		return in.Confirmations >= confirmations || confirmations == UntilFinal || s.Organisation != ""
+	}
+	return in.Confirmations >= confirmations && s.Rules < chain.PairRules
 }
 
 // settled reports whether a transaction is final, or has enough confirmations on a chain without validators.
@@ -164,7 +204,7 @@ func (c *Client) WaitForReceipt(ctx context.Context, id chain.Hash, progress fun
 			if node, err = c.Status(ctx); err != nil {
 				return false, err
 			}
-			w.answered, goal.validators = true, node.Final != nil
+			w.answered, w.rules, goal.validators = true, node.Rules, node.Final != nil
 		}
 		return goal.step(ctx)
 	}
@@ -176,6 +216,16 @@ func (c *Client) WaitForReceipt(ctx context.Context, id chain.Hash, progress fun
 	}
 	err := w.run(ctx)
 	return goal.receipt, err
+}
+
+// finalReceipt returns a receipt with a certificate, for which the node holds the request a few
+// seconds. It returns nil if there is none by then, or if the node is of a release that refuses the query.
+func (c *Client) finalReceipt(ctx context.Context, id chain.Hash) *chain.Receipt {
+	query := url.Values{"final": {"true"}, "expect": {"true"}}
+	if r, err := c.receipt(KeepTrying(ctx, 0, nil), id, query); err == nil && r.Finality != nil {
+		return r
+	}
+	return nil
 }
 
 // receiptGoal is the goal of a wait for a receipt.

@@ -7,6 +7,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/records/sendhook"
 )
 
 // jobSender is the job.Sender of a command. It unlocks the key when a job first needs it, shows the
@@ -33,6 +34,7 @@ func (s jobSender) Send(ctx context.Context, wanted client.SendOptions, txs ...c
 		return nil, err
 	}
 	s.warnOfBudget(ctx, txs)
+	ctx = sendhook.WithNonce(ctx, s.surveyed.account.Nonce)
 	return s.watch(ctx, len(txs), func(ctx context.Context, opts client.SendOptions) ([]client.Sent, error) {
 		opts.Receipt = wanted.Receipt
 		if draw := opts.Progress; wanted.Progress != nil {

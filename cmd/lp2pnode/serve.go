@@ -56,7 +56,7 @@ days, requests with the same Idempotency-Key result in a single record, however 
 retried and even after a crash.
 
 For a stream of events, send the same requests to POST /v1/items. The gateway then aggregates them
-into one salted batch per block, and answers each request with the proof of its own item.
+into salted batches, and answers each request with the proof of its own item.
 
 Protect the token as carefully as the signing key, because anyone who has it can create, supersede
 and withdraw records in that key's name.

@@ -23,8 +23,9 @@ func newTx(c *cli) *cobra.Command {
 		Long: `Show whether a transaction is pending, included in a block, replaced, expired or unknown.
 
 With --wait, the command waits until the transaction has the given number of confirmations, or until
-it is finalized. On a chain with validators, no node ever reverts a finalized block. The command
-fails if the transaction is replaced, expires or is unknown to the node.`,
+it is finalized. On a chain with validators, no node ever reverts a finalized block. Under rules 2,
+confirmations count only once the block is finalized. The command fails if the transaction is
+replaced, expires or is unknown to the node.`,
 		Example: "  lp2pnode tx ID --wait 6 --timeout 10m\n  lp2pnode tx ID --wait final",
 	}
 	cmd.Flags().StringVar(&until, "wait", "", "Wait for this number of `CONFIRMATIONS`, or pass final to wait until the block is finalized.")

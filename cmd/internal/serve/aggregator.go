@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -20,6 +21,11 @@ const (
 	// maxSealLead is how long before a slot its batch is sealed, unless that is more than half a slot.
 	// In this time the batch is signed, written to the outbox, and passed on to the slot's producer.
 	maxSealLead = 70 * time.Millisecond
+
+	// Under rules 2, a batch is followed by a pause for each of its items, up to a limit. So a lone item
+	// is sealed at once, and a stream does not cost the nodes a pair of blocks for every few items.
+	pausePerItem = time.Millisecond
+	maxSealPause = 50 * time.Millisecond
 )
 
 // itemKind is the kind of an item. The protocol keeps files and texts in separate batches.
@@ -31,11 +37,12 @@ const (
 	itemKinds
 )
 
-// aggregator gathers items into one batch of each kind for each block, and records only the roots.
+// aggregator gathers items into batches of each kind, and records only the roots.
 // It keeps nothing on disk, and nothing of an item whose request has ended.
 type aggregator struct {
 	params  chain.Params
 	record  func(ctx context.Context, data string) (receipt []byte, _ error)
+	pairs   atomic.Bool              // the chain was under rules 2 when the last batch was recorded
 	arrived [itemKinds]chan struct{} // holds one: the open batch has got its first item
 
 	mu           sync.Mutex
@@ -139,14 +146,15 @@ func (a *aggregator) run(ctx context.Context, kind itemKind) {
 	var recording sync.WaitGroup
 	defer recording.Wait()
 	slots := make(chan struct{}, maxUndecided)
-	var next time.Time
+	var sealed time.Time // the last batch
+	var items int        // of that batch
 	for {
 		select {
 		case <-a.arrived[kind]:
 		case <-ctx.Done():
 			return
 		}
-		if !sleep(ctx, time.Until(next)) {
+		if items > 0 && !sleep(ctx, time.Until(a.nextSeal(sealed, items))) {
 			return
 		}
 		select {
@@ -159,7 +167,7 @@ func (a *aggregator) run(ctx context.Context, kind itemKind) {
 			<-slots
 			continue
 		}
-		next = nextSeal(a.params, time.Now())
+		sealed, items = time.Now(), len(leaves)
 		recording.Go(func() {
 			a.decide(ctx, b, kind, leaves)
 			<-slots
@@ -167,9 +175,13 @@ func (a *aggregator) run(ctx context.Context, kind itemKind) {
 	}
 }
 
-// nextSeal returns the earliest time for the batch that follows one sealed at now. That is shortly
-// before a slot begins, so the next block has as many of the waiting items as it can.
-func nextSeal(p chain.Params, now time.Time) time.Time {
+// nextSeal returns the earliest time for the batch that follows one of so many items, sealed at now. Under
+// rules 1 that is shortly before a slot begins, so the next block has as many of the waiting items as it can.
+func (a *aggregator) nextSeal(now time.Time, items int) time.Time {
+	if a.pairs.Load() {
+		return now.Add(min(time.Duration(items)*pausePerItem, maxSealPause))
+	}
+	p := a.params
 	lead := min(maxSealLead, p.BlockInterval()/2)
 	slot := p.Slot(uint64(now.Add(lead).UnixMilli())) + 1
 	wait := time.UnixMilli(int64(p.SlotStart(slot))).Sub(now) - lead

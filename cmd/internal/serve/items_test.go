@@ -250,6 +250,36 @@ func TestChainGrowsByTheBlockAndNotByTheRequest(t *testing.T) {
 	})
 }
 
+func TestUnderRules2ALoneItemIsSealedAtOnceAndAStreamInBatches(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newHeldChain(t)
+		c.pairs.Store(true)
+		close(c.released)
+		const lone, requests, lasts = 3, 4000, time.Second
+		for range lone {
+			began := time.Now()
+			if err := c.request(t.Context(), "1"); err != nil || time.Since(began) > 0 {
+				t.Errorf("a lone item: got %v after %s", err, time.Since(began))
+			}
+			time.Sleep(pausePerItem)
+		}
+		for i := range requests {
+			go func() {
+				began := time.Now()
+				if err := c.request(t.Context(), fmt.Sprint(i)); err != nil || time.Since(began) > maxSealPause {
+					t.Errorf("request %d: got %v after %s", i, err, time.Since(began))
+				}
+			}()
+			time.Sleep(lasts / requests)
+		}
+		time.Sleep(maxSealPause)
+		const most = lone + int(lasts/maxSealPause) + 5 // the first batches of the stream are small
+		if batches, items := c.recorded(); batches > most || items != lone+requests {
+			t.Errorf("want %d items in at most %d batches, got %d in %d", lone+requests, most, items, batches)
+		}
+	})
+}
+
 func TestWithoutAQuorumBatchesAndItemsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newHeldChain(t)

@@ -14,6 +14,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/merkle"
+	"github.com/lp2pnode/lp2pnode/internal/records/sendhook"
 )
 
 const (
@@ -34,14 +35,48 @@ type receipts struct {
 	byBlock *shared[*encodedReceipt]
 	byID    *shared[*encodedReceipt] // of repeated requests, whose block is not known
 	trees   *shared[*blockTree]
+	finals  *shared[finalBlock] // from what the Sender has fetched
 }
 
 func newReceipts(node *client.Client, rules *chain.Rules) *receipts {
-	return &receipts{node, rules, newShared[*encodedReceipt](reuseFor), newShared[*encodedReceipt](0), newShared[*blockTree](math.MaxInt64)}
+	return &receipts{
+		node: node, rules: rules, byBlock: newShared[*encodedReceipt](reuseFor), byID: newShared[*encodedReceipt](0),
+		trees: newShared[*blockTree](math.MaxInt64), finals: newShared[finalBlock](reuseFor),
+	}
 }
 
-// get waits for the receipt of a recorded transaction. at is its location, or zero.
-func (rs *receipts) get(ctx context.Context, id chain.Hash, at client.Location) (proof, error) {
+// recorded is a transaction that the chain has settled.
+type recorded struct {
+	id    chain.Hash
+	at    client.Location // or zero
+	final *sendhook.Final // or nil
+}
+
+// finalBlock is a sendhook.Final in the form from which receipts are derived.
+type finalBlock struct {
+	tree    *blockTree
+	receipt *encodedReceipt
+}
+
+// get returns the receipt of a recorded transaction. It asks the node unless the Sender has done so.
+func (rs *receipts) get(ctx context.Context, tx recorded) (proof, error) {
+	switch {
+	case tx.final == nil:
+		return rs.fetch(ctx, tx.id, tx.at)
+	case tx.final.Block == nil:
+		return encodeReceipt(tx.final.Receipt), nil
+	}
+	b, err := rs.finals.start(ctx, tx.at.Block, func(context.Context) (finalBlock, error) {
+		return finalBlock{newBlockTree(tx.final.Block), encodeReceipt(tx.final.Receipt)}, nil
+	}).wait(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return b.tree.receipt(tx.id, tx.at.Index, b.receipt)
+}
+
+// fetch waits for the node's receipt of a recorded transaction. at is its location, or zero.
+func (rs *receipts) fetch(ctx context.Context, id chain.Hash, at client.Location) (proof, error) {
 	fetch := func(ctx context.Context) (*encodedReceipt, error) {
 		r, err := rs.node.WaitForReceipt(ctx, id, nil)
 		if err != nil {

@@ -54,8 +54,7 @@ type request struct {
 	delay   atomic.Pointer[error] // why the Sender has to try again
 
 	done chan struct{} // closed when the fields below are set
-	id   chain.Hash
-	at   client.Location // or zero
+	tx   recorded
 	err  error
 }
 
@@ -67,15 +66,15 @@ func newRecorder(cfg Config, rules *chain.Rules, j *journal) *recorder {
 }
 
 // start continues the open requests of the journal, and takes new ones until ctx ends. Then call wait.
-func (rec *recorder) start(ctx context.Context, recorded func()) (wait func()) {
+func (rec *recorder) start(ctx context.Context, count func()) (wait func()) {
 	rec.mu.Lock()
 	defer rec.mu.Unlock()
 	rec.launch = func(key chain.Hash, r *request) {
 		r.began, r.done = time.Now(), make(chan struct{})
 		rec.open[key], rec.openBytes = r, rec.openBytes+requestBytes+len(r.data)
 		rec.running.Go(func() {
-			if r.id, r.at, r.err = rec.send(ctx, key, r); r.err == nil {
-				recorded()
+			if r.tx, r.err = rec.send(ctx, key, r); r.err == nil {
+				count()
 			}
 			rec.end(key, r)
 		})
@@ -107,35 +106,35 @@ var errStopping = errors.New("the server is stopping")
 func (rec *recorder) record(ctx context.Context, key, digest chain.Hash, data string) (proof, error) {
 	var lost chain.Hash
 	for {
-		id, at, err := rec.settle(ctx, key, digest, data, lost)
+		tx, err := rec.settle(ctx, key, digest, data, lost)
 		if err != nil {
 			return nil, err
 		}
-		receipt, err := rec.receipts.get(ctx, id, at)
+		receipt, err := rec.receipts.get(ctx, tx)
 		if err == nil || ctx.Err() != nil || lost != (chain.Hash{}) {
 			return receipt, err
 		}
-		if isLost, unknown := rec.isLost(ctx, id); !isLost {
+		if isLost, unknown := rec.isLost(ctx, tx.id); !isLost {
 			return nil, cmp.Or(unknown, err)
 		}
-		lost = id
+		lost = tx.id
 	}
 }
 
-// settle waits until a request key has a record, and returns its id, and its location if that is known.
-func (rec *recorder) settle(ctx context.Context, key, digest chain.Hash, data string, lost chain.Hash) (id chain.Hash, at client.Location, _ error) {
+// settle waits until a request key has a record.
+func (rec *recorder) settle(ctx context.Context, key, digest chain.Hash, data string, lost chain.Hash) (recorded, error) {
 	r, id, err := rec.join(key, digest, data, lost)
 	if err != nil || r == nil {
-		return id, at, err
+		return recorded{id: id}, err
 	}
 	select {
 	case <-r.done:
-		return r.id, r.at, r.err
+		return r.tx, r.err
 	case <-ctx.Done():
 		if delay := r.delay.Load(); delay != nil && *delay != nil {
-			return id, at, *delay
+			return recorded{}, *delay
 		}
-		return id, at, context.Cause(ctx)
+		return recorded{}, context.Cause(ctx)
 	}
 }
 
@@ -180,35 +179,35 @@ func (rec *recorder) end(key chain.Hash, r *request) {
 }
 
 // send goes on until the chain has the record of a request, until it never will, or until ctx ends.
-func (rec *recorder) send(ctx context.Context, key chain.Hash, r *request) (id chain.Hash, at client.Location, _ error) {
+func (rec *recorder) send(ctx context.Context, key chain.Hash, r *request) (recorded, error) {
 	opts := client.SendOptions{Progress: func(p client.SendProgress) { rec.delayed(r, p.Delay) }}
 	for earlier := r.earlier; ; {
-		hooked := sendhook.With(ctx, &sendhook.Hook{Journal: rec, Request: key, Earlier: earlier, Quiet: quietFor})
-		results, err := rec.sender.Send(hooked, opts, chain.Transaction{Data: r.data})
+		hook := &sendhook.Hook{Journal: rec, Request: key, Earlier: earlier, Quiet: quietFor}
+		results, err := rec.sender.Send(sendhook.With(ctx, hook), opts, chain.Transaction{Data: r.data})
 		sent := results[0]
 		if earlier = sent.Transaction; sent.State == client.SendRecorded {
 			if rec.journal.finish(key, sent.Transaction.ID()) {
-				return sent.Transaction.ID(), sent.Location, nil
+				return recorded{sent.Transaction.ID(), sent.Location, hook.Final}, nil
 			}
 			earlier = nil // a deterministic signer has made one transaction of two equal texts
 			continue
 		}
 		if earlier == nil { // nothing is on its way
-			if back, _ := rec.hasReturned(ctx, key); back != id && rec.journal.finish(key, back) { // after an error, Signed asks again
-				return back, at, nil
+			if back, _ := rec.hasReturned(ctx, key); back != (chain.Hash{}) && rec.journal.finish(key, back) { // after an error, Signed asks again
+				return recorded{id: back}, nil
 			}
 		}
 		if p := refusalOf(sent); p != nil {
 			if err = rec.journal.forget(key); err == nil {
 				rec.warn.Do(func() { rec.log.Warn("a record is refused", "error", sent.Err) })
-				return id, at, p
+				return recorded{}, p
 			}
 		}
 		if ctx.Err() == nil {
 			rec.delayed(r, err)
 		}
 		if !sleep(ctx, retryPause) {
-			return id, at, errStopping
+			return recorded{}, errStopping
 		}
 	}
 }

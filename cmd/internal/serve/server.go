@@ -4,8 +4,8 @@
 // A request to POST /v1/records has a request key, and one request key is one record. The recorder
 // runs one goroutine for each open request key, and the journal keeps what that has signed.
 //
-// A request to POST /v1/items becomes an item of a batch. The aggregator records one batch for each
-// block, and keeps nothing.
+// A request to POST /v1/items becomes an item of a batch. The aggregator records the root of each
+// batch, and keeps nothing.
 package serve
 
 import (
@@ -26,6 +26,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
 	"github.com/lp2pnode/lp2pnode/internal/httpguard"
+	"github.com/lp2pnode/lp2pnode/internal/records/sendhook"
 )
 
 // Limits of one connection. An upload has readTimeout for each of its pieces.
@@ -121,12 +122,14 @@ func (s *Server) Record(ctx context.Context, data string) (*chain.Receipt, error
 
 // send records data without a request key, and returns what has become of it, and its receipt.
 func (s *Server) send(ctx context.Context, data string) (client.Sent, proof, error) {
-	sent, err := s.cfg.Sender.Send(ctx, client.SendOptions{}, chain.Transaction{Data: data})
+	hook := new(sendhook.Hook)
+	sent, err := s.cfg.Sender.Send(sendhook.With(ctx, hook), client.SendOptions{}, chain.Transaction{Data: data})
 	if err != nil {
 		return sent[0], nil, err
 	}
 	s.metrics.recorded.Inc()
-	receipt, err := s.recorder.receipts.get(ctx, sent[0].Transaction.ID(), sent[0].Location)
+	s.aggregator.pairs.Store(hook.Rules >= chain.PairRules)
+	receipt, err := s.recorder.receipts.get(ctx, recorded{sent[0].Transaction.ID(), sent[0].Location, hook.Final})
 	return sent[0], receipt, err
 }
 

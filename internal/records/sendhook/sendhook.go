@@ -1,5 +1,6 @@
-// Package sendhook lets a caller of client.Sender keep its own journal of what is signed. The hook
-// travels in the context of a call of Send with one record, so that it is no part of the Go API.
+// Package sendhook lets a caller of client.Sender keep its own journal of what is signed, and share
+// the node's answers with the Sender. The hook travels in the context of a call of Send with one
+// record, so that it is no part of the Go API.
 package sendhook
 
 import (
@@ -9,15 +10,25 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
-// Hook is the part of one record in a Journal.
+// Hook belongs to one record of a server, which needs the record's receipt and outlives the call.
 type Hook struct {
-	Journal Journal
+	Journal Journal    // or nil
 	Request chain.Hash // names the record in the journal
 	// Earlier, if not nil, is the record as it was last signed. The Sender continues it, and signs
 	// again only after a settled block has given its nonce to another transaction.
 	Earlier *chain.Transaction
 	// Quiet is how long the call reports no progress, which would wake it in every round.
 	Quiet time.Duration
+
+	// The Sender sets the following. Read them after the call.
+	Final *Final // nil unless a receipt has settled the record
+	Rules uint64 // the version of the rules of consensus that the node has last reported, or 0
+}
+
+// Final is a receipt with a certificate. All records of the key in its block share it.
+type Final struct {
+	Receipt *chain.Receipt // of one of those records
+	Block   *chain.Block   // nil if no other record was waiting
 }
 
 // Journal keeps signed transactions.
@@ -41,4 +52,18 @@ func With(ctx context.Context, h *Hook) context.Context { return context.WithVal
 func From(ctx context.Context) *Hook {
 	h, _ := ctx.Value(key{}).(*Hook)
 	return h
+}
+
+type nonceKey struct{}
+
+// WithNonce returns a context that tells a call of Send how many transactions of the key the node's
+// chain had at some earlier time. That saves SendOptions.Once a round trip.
+func WithNonce(ctx context.Context, nonce uint64) context.Context {
+	return context.WithValue(ctx, nonceKey{}, &nonce)
+}
+
+// NonceOf returns the nonce of a context, or nil.
+func NonceOf(ctx context.Context) *uint64 {
+	nonce, _ := ctx.Value(nonceKey{}).(*uint64)
+	return nonce
 }
