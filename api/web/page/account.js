@@ -208,10 +208,10 @@ export async function showPay({ live, params }, main, args, signal) {
     fill(body, form);
   };
   await draw();
-  live.on("block", async () => {
+  live.on("block", throttled(250, async () => {
     const account = unfunded === "" ? null : await get("/v1/accounts/" + unfunded, signal).catch(() => null);
     if (account?.balance > 0 && unfunded !== "") draw().catch(() => {});
-  }, signal);
+  }), signal);
 }
 
 /** @typedef {{amount: number, data: string, fee: number, to: string}} Payment */

@@ -3,7 +3,7 @@
 import { get, getBytes, Problem } from "./api.js";
 import { toHex, utf8 } from "./bytes.js";
 import { canonical, decode } from "./canonical.js";
-import { fill, h, setText, update } from "./dom.js";
+import { fill, h, setText, throttled, update } from "./dom.js";
 import { STATES, tracker } from "./follow.js";
 import { ago, batchOf, bytes, count, plural, recordOf } from "./format.js";
 import { joinValue, readHash, trimValue } from "./input.js";
@@ -276,7 +276,7 @@ export async function showTransaction(app, main, args, signal) {
     }
   };
   await draw();
-  const redraw = () => { draw().catch(() => {}); };
+  const redraw = throttled(250, () => { if (!signal.aborted) draw().catch(() => {}); });
   for (const kind of ["block", "revert", "final"]) live.on(kind, redraw, signal);
 }
 

@@ -13,6 +13,7 @@ import { portableSha256 } from "./sha256.js";
 
 const CONFIRMATIONS = 6; // settle a block on a chain without validators
 const LONGEST_WAIT_MS = 3000; // a node that is away sends no event
+const SHORTEST_WAIT_MS = 100; // validators may make hundreds of blocks a second
 
 /** @param {import("./api.js").Status} status */
 export function settledHeight(status) {
@@ -25,10 +26,12 @@ export function settledHeight(status) {
  */
 export function nextChange(live) {
   const end = new AbortController();
+  /** @type {Promise<void>} */
+  const pause = new Promise((done) => { setTimeout(done, SHORTEST_WAIT_MS); });
   return new Promise((done) => {
     const wake = () => {
       end.abort();
-      done();
+      done(pause);
     };
     for (const kind of ["block", "final"]) live.on(kind, wake, end.signal);
     setTimeout(wake, LONGEST_WAIT_MS);

@@ -27,7 +27,8 @@ export function activity(status, rate) {
   const state = status.cut_off ? "Cut off." : "Synced.";
   if (status.mining_paused === "waiting for transactions") return `${state} Waiting for transactions.`;
   if (traits.byTurns) {
-    if (status.mining) return `${state} This node makes a block in each of its turns.`;
+    const made = makesPairs(status) ? "a pair of blocks" : "a block";
+    if (status.mining) return `${state} This node makes ${made} in each of its turns.`;
     return status.mining_paused ? `This node makes no block now: ${status.mining_paused}.` : state;
   }
   if (status.mining) return `Mining at ${rough(status.hashrate, "H/s")}.`;
@@ -45,10 +46,19 @@ function mayRest(params, status) {
 }
 
 /**
- * Describes how often blocks come.
- * @param {import("./api.js").Params} params
+ * Reports whether the validators have adopted rules 2, under which blocks do not wait for a slot.
+ * @param {Status | null} status
  */
-function pace(params) {
+function makesPairs(status) {
+  return (status?.rules ?? 1) > 1;
+}
+
+/**
+ * Describes how often blocks come.
+ * @param {import("./api.js").Params} params @param {Status | null} status
+ */
+function pace(params, status) {
+  if (makesPairs(status)) return "Validators take turns at making a pair of them as soon as a transaction waits.";
   const interval = duration(params.block_interval_ms);
   return params.consensus === "pow"
     ? `The network adjusts the difficulty so that miners find one every ${interval} on average.`
@@ -152,7 +162,7 @@ export async function show(app, main, _args, signal) {
         h("p", { class: "since" }, since),
         bar,
         h("p", { class: "about" },
-          "Transactions are grouped in blocks. " + pace(params)))),
+          "Transactions are grouped in blocks. " + pace(params, live.status)))),
     map.element, howToJoin(joinCommand(live.status, params.chain_id)),
     facts, plots);
 
@@ -162,7 +172,7 @@ export async function show(app, main, _args, signal) {
   let seenAt = 0;
   let rate = 0; // blocks a second while catching up
 
-  const drawPlots = () => drawCharts(plots, live.heads, params);
+  const drawPlots = () => drawCharts(plots, live.heads, params, live.status);
   const drawFacts = (/** @type {Status} */ st) => update(facts, nodeFacts(st, live.heads));
 
   const tick = () => {
@@ -202,7 +212,7 @@ export async function show(app, main, _args, signal) {
   live.on("block", drawCurves, signal);
   live.on("revert", drawChain, signal);
   live.on("status", onStatus, signal);
-  live.on("final", () => { if (live.status) drawFacts(live.status); }, signal);
+  live.on("final", throttled(250, () => { if (live.status && !signal.aborted) drawFacts(live.status); }), signal);
   for (const kind of ["block", "revert", "final", "transaction", "peer"]) live.on(kind, redrawMap, signal);
   // There are no events for the tips of peers.
   const timers = [
@@ -218,13 +228,15 @@ export async function show(app, main, _args, signal) {
 /**
  * Draws the time between blocks and the difficulty.
  * @param {HTMLElement} plots @param {Head[]} heads @param {import("./api.js").Params} params
+ * @param {Status | null} status
  */
-function drawCharts(plots, heads, params) {
+function drawCharts(plots, heads, params, status) {
+  const line = makesPairs(status) ? "the length of a slot" : "the target";
   const c = chartPoints(heads);
   const span = c.times.length > 1 ? duration(c.times[c.times.length - 1].x - c.times[0].x) : "";
   fill(plots,
     chart({
-      title: "Time between blocks", about: "Average of ten blocks. The dashed line is the target.",
+      title: "Time between blocks", about: `Average of ten blocks. The dashed line is ${line}.`,
       points: c.times, format: duration, span, mark: params.block_interval_ms,
     }),
     !traits.byTurns && chart({

@@ -1,7 +1,7 @@
 // The view Receipt: save and verify a receipt.
 
 import { getBytes, loaded, Problem } from "./api.js";
-import { fill, h } from "./dom.js";
+import { fill, h, throttled } from "./dom.js";
 import { readHash } from "./input.js";
 import { errorMessage, saveAs, section } from "./ui.js";
 
@@ -55,6 +55,8 @@ export async function showReceipt({ live }, main, args, signal) {
     if (!out.hasChildNodes()) await check(new Blob([raw])); // otherwise the user has chosen another one meanwhile
   };
   await ask();
-  const again = () => { if (!asking && !done) ask().catch((error) => fill(saving, errorMessage(error))); };
+  const again = throttled(250, () => {
+    if (!asking && !done && !signal.aborted) ask().catch((error) => fill(saving, errorMessage(error)));
+  });
   for (const kind of ["final", "status"]) live.on(kind, again, signal);
 }
