@@ -4,7 +4,7 @@ package main
 // median of three runs.
 func network() []suite {
 	const single, batch, half = "BenchmarkNetwork/single", "BenchmarkNetwork/batch", "BenchmarkNetwork/half-load"
-	const large, comet = "BenchmarkLargeStore", "LP2P_BENCH_COMETBFT"
+	const large, sole, comet = "BenchmarkLargeStore", "BenchmarkSoleValidator", "LP2P_BENCH_COMETBFT"
 	const laptopMiB = 144 + 64 // heap and cache of the default profile
 	return []suite{
 		{"./deploy/system", "BenchmarkNetwork", "3x", []row{
@@ -25,6 +25,11 @@ func network() []suite {
 			{what: "final records per second with 3,000,000 in the store, against 300,000", run: large, result: "per-s", reference: "small-per-s", ratio: "of-small", min: 0.9},
 			{what: "the same: peak memory without the program's file, MiB", run: large, result: "peak-MB", reference: "small-MB", max: laptopMiB},
 		}},
+		{"./deploy/system", sole, "3x", []row{
+			{what: "final records per second with one validator, 1,000 in a request, against rules 1", run: sole, result: "per-s", reference: "rules1-per-s", ratio: "of-rules1", min: 4},
+			{what: "the same: peak memory without the program's file, MiB", run: sole, result: "peak-MB", max: laptopMiB},
+		}},
+		loneReceipt(),
 		stream(),
 	}
 }

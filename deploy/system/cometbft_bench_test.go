@@ -26,31 +26,52 @@ type cometNetwork struct {
 	nodes []*exec.Cmd
 }
 
-// bestCommitTimeout returns the timeout_commit with which CometBFT takes the most in a short run.
-func bestCommitTimeout(b *testing.B, c *consortium, program string, l load) (best time.Duration, most float64) {
+// cometSettings are the pauses of CometBFT.
+type cometSettings struct {
+	commit      time.Duration // timeout_commit; 0 also skips it, and makes no empty blocks
+	quickGossip bool          // flush_throttle_timeout is 1 ms, and peer_gossip_sleep_duration 5 ms
+}
+
+// tunedComet gives the shortest wait for a lone transaction.
+var tunedComet = cometSettings{quickGossip: true}
+
+func (s cometSettings) env() []string {
+	env := []string{"CMT_CONSENSUS_TIMEOUT_COMMIT=" + s.commit.String()}
+	if s.commit == 0 {
+		env = append(env, "CMT_CONSENSUS_SKIP_TIMEOUT_COMMIT=true", "CMT_CONSENSUS_CREATE_EMPTY_BLOCKS=false")
+	}
+	if s.quickGossip {
+		env = append(env, "CMT_P2P_FLUSH_THROTTLE_TIMEOUT=1ms", "CMT_CONSENSUS_PEER_GOSSIP_SLEEP_DURATION=5ms")
+	}
+	return env
+}
+
+// bestCometSettings returns the settings with which CometBFT takes the most in a short run.
+func bestCometSettings(b *testing.B, c *consortium, program string, l load) (best cometSettings, most float64) {
 	b.Helper()
 	l.duration /= 6
-	for _, timeout := range []time.Duration{10 * time.Millisecond, 300 * time.Millisecond, time.Second} {
-		rate := measureCometBFT(b, c, program, l, timeout).rate
-		b.Logf("CometBFT with timeout_commit %v: %.0f a second", timeout, rate)
+	const ms = time.Millisecond
+	for _, settings := range []cometSettings{tunedComet, {}, {commit: 10 * ms}, {commit: 300 * ms}, {300 * ms, true}, {commit: time.Second}} {
+		rate := measureCometBFT(b, c, program, l, settings).rate
+		b.Logf("CometBFT with timeout_commit %v and quick gossip %t: %.0f a second", settings.commit, settings.quickGossip, rate)
 		if rate > most {
-			best, most = timeout, rate
+			best, most = settings, rate
 		}
 	}
 	return best, most
 }
 
-func measureCometBFT(b *testing.B, c *consortium, program string, l load, timeout time.Duration) loadResult {
+func measureCometBFT(b *testing.B, c *consortium, program string, l load, settings cometSettings) loadResult {
 	b.Helper()
 	var n cometNetwork
 	defer n.stop()
-	n.start(b, program, timeout)
+	n.start(b, program, settings)
 	return l.measure(b, c, &n)
 }
 
 // start starts connected nodes. Each has a loopback address of its own. The limits of their pools
 // and requests are raised, so that they refuse nothing.
-func (n *cometNetwork) start(b *testing.B, program string, timeout time.Duration) {
+func (n *cometNetwork) start(b *testing.B, program string, settings cometSettings) {
 	b.Helper()
 	dir, port, rpc := b.TempDir(), freePort(b), freePort(b)
 	out, err := exec.Command(program, "testnet", "--v", fmt.Sprint(loadNodes), "--o", dir, "--p2p-port", port,
@@ -62,10 +83,11 @@ func (n *cometNetwork) start(b *testing.B, program string, timeout time.Duration
 		ip := fmt.Sprintf("127.0.0.%d", i+1)
 		cmd := exec.Command(program, "node", "--home", filepath.Join(dir, fmt.Sprint("node", i)), "--proxy_app", "kvstore",
 			"--rpc.laddr", "tcp://"+net.JoinHostPort(ip, rpc), "--p2p.laddr", "tcp://"+net.JoinHostPort(ip, port), "--log_level", "error")
-		cmd.Env = append(os.Environ(), "CMT_CONSENSUS_TIMEOUT_COMMIT="+timeout.String(), "CMT_P2P_ADDR_BOOK_STRICT=false",
+		cmd.Env = append(os.Environ(), "CMT_P2P_ADDR_BOOK_STRICT=false",
 			"CMT_P2P_ALLOW_DUPLICATE_IP=true", "CMT_P2P_PEX=false", "CMT_P2P_SEND_RATE=1000000000", "CMT_P2P_RECV_RATE=1000000000",
 			"CMT_MEMPOOL_SIZE=200000", "CMT_MEMPOOL_CACHE_SIZE=400000", "CMT_RPC_MAX_REQUEST_BATCH_SIZE=0",
 			"CMT_RPC_TIMEOUT_BROADCAST_TX_COMMIT=2m") // which is also the time to answer a request
+		cmd.Env = append(cmd.Env, settings.env()...)
 		if err := cmd.Start(); err != nil {
 			b.Fatal(err)
 		}
@@ -117,6 +139,22 @@ func (n *cometNetwork) get(node int, path string, result any) error {
 	}
 	return nil
 }
+
+// commit submits a record to the first node, and waits until that has committed it.
+func (n *cometNetwork) commit(record []byte) error {
+	_, txs := n.encode(n.hosts[0], [][]byte{record})
+	var result struct {
+		Height  uint64             `json:"height,string"`
+		Checked struct{ Code int } `json:"check_tx"`
+	}
+	err := n.get(0, fmt.Sprintf("/broadcast_tx_commit?tx=0x%x", txs[0]), &result)
+	if err == nil && (result.Height == 0 || result.Checked.Code != 0) {
+		err = fmt.Errorf("CometBFT has not committed the transaction: %+v", result)
+	}
+	return err
+}
+
+func (n *cometNetwork) size() int { return len(n.nodes) }
 
 func (n *cometNetwork) endpoint(node int) (string, int) {
 	return n.hosts[node], n.nodes[node].Process.Pid

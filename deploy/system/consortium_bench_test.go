@@ -36,7 +36,8 @@ type consortium struct {
 	program        string
 	rules          *chain.Rules
 	genesis        string // path of the genesis file
-	validators     [loadNodes]benchKey
+	pairs          bool   // its networks adopt rules 2 when they start
+	validators     []benchKey
 	administrators [loadNodes]benchKey
 	writers        [loadWriters]benchKey
 	signed         [loadWriters][][]byte // by nonce; each is owned by the client of its key
@@ -65,20 +66,31 @@ func newConsortium(b *testing.B, d time.Duration) *consortium {
 // consortiumOf is newConsortium for a program that exists.
 func consortiumOf(b testing.TB, program string, d time.Duration) *consortium {
 	b.Helper()
-	return consortiumWithInterval(b, program, d, tutorialInterval)
+	return consortiumOfSize(b, program, d, loadNodes)
 }
 
-// consortiumWithInterval is consortiumOf with another block interval.
-func consortiumWithInterval(b testing.TB, program string, d, interval time.Duration) *consortium {
+// underRules2 returns the same consortium, with networks that adopt rules 2 as a founded ledger does.
+func (c *consortium) underRules2() *consortium {
+	adopting := *c
+	adopting.pairs = true
+	return &adopting
+}
+
+// consortiumOfSize is consortiumOf with one validator or with loadNodes.
+func consortiumOfSize(b testing.TB, program string, d time.Duration, validators int) *consortium {
 	b.Helper()
 	c := &consortium{program: program, genesis: filepath.Join(b.TempDir(), "genesis.json")}
 	p := node.LANParams()
 	p.ChainID, p.Consensus, p.InitialDifficulty, p.RetargetWindow = "union", "authority", 1, 0
-	p.BlockIntervalMS, p.Timestamp = uint64(interval.Milliseconds()), uint64(time.Now().Add(-time.Hour).UnixMilli())
-	p.Validators, p.Organisations = chain.Validators{}, map[string]chain.Address{}
+	p.BlockIntervalMS, p.Timestamp = uint64(tutorialInterval.Milliseconds()), uint64(time.Now().Add(-time.Hour).UnixMilli())
+	p.Reward, p.Validators, p.Organisations = 0, chain.Validators{}, map[string]chain.Address{}
+	for i := range validators {
+		c.validators = append(c.validators, newBenchKey("validator", i))
+		p.Validators[c.validators[i].address] = 1
+	}
 	for i := range loadNodes {
-		c.validators[i], c.administrators[i] = newBenchKey("validator", i), newBenchKey("administrator", i)
-		p.Validators[c.validators[i].address], p.Organisations[organisationName(i)] = 1, c.administrators[i].address
+		c.administrators[i] = newBenchKey("administrator", i)
+		p.Organisations[organisationName(i)] = c.administrators[i].address
 	}
 	var err error
 	if c.rules, err = chain.NewRules(p); err == nil {
@@ -87,7 +99,7 @@ func consortiumWithInterval(b testing.TB, program string, d, interval time.Durat
 	if err != nil {
 		b.Fatal(err)
 	}
-	const perSecond = 18_000
+	perSecond := 18_000.0 * loadNodes / float64(validators)
 	var signers sync.WaitGroup
 	for i := range loadWriters {
 		c.writers[i] = newBenchKey("writer", i)
@@ -183,11 +195,14 @@ func (c *consortium) start(b testing.TB, template string, args ...string) *conso
 		n.nodes, addrs = append(n.nodes, p), append(addrs, p.Addr())
 	}
 	for _, p := range n.nodes {
-		p.await("all peers", func() bool { return p.status().Peers == loadNodes-1 })
+		p.await("all peers", func() bool { return p.status().Peers == len(n.nodes)-1 })
+	}
+	if c.pairs {
+		c.adopt(n)
 	}
 	var orders []chain.Hash
 	for i, key := range c.writers {
-		administrator, api := c.administrators[i%loadNodes], n.nodes[i%loadNodes].API
+		administrator, api := c.administrators[i%loadNodes], n.nodes[i%len(n.nodes)].API
 		account, err := api.Account(b.Context(), administrator.address)
 		if err != nil {
 			b.Fatal(err)
@@ -208,6 +223,25 @@ func (c *consortium) start(b testing.TB, template string, args ...string) *conso
 		}
 	}
 	return n
+}
+
+// adopt puts rules 2 in force.
+func (c *consortium) adopt(n *consortiumNetwork) {
+	n.b.Helper()
+	signatures := map[chain.Address]chain.Signature{}
+	for _, key := range c.validators {
+		signatures[key.address] = chain.Signature(ed25519.Sign(key.private, c.rules.AdoptionBytes(chain.PairRules, c.rules.Params.Validators)))
+	}
+	order := c.rules.Sign(chain.Transaction{To: chain.RegisterAddress, Data: chain.AdoptOrder(chain.PairRules, signatures)}, c.validators[0].private.Seed())
+	if _, err := n.nodes[0].API.Submit(n.b.Context(), order); err != nil {
+		n.b.Fatal(err)
+	}
+	for _, p := range n.nodes {
+		p.await("rules 2", func() bool {
+			s, err := p.API.Status(n.b.Context())
+			return err == nil && s.Rules == chain.PairRules
+		})
+	}
 }
 
 func (c *consortium) dataDir(b testing.TB, template string, key benchKey) string {
@@ -255,6 +289,16 @@ func (n *consortiumNetwork) remove() {
 		}
 	}
 }
+
+// processorTime returns what all nodes have used.
+func (n *consortiumNetwork) processorTime() (sum time.Duration) {
+	for _, p := range n.nodes {
+		sum += processorTimeOf(n.b, p.PID())
+	}
+	return sum
+}
+
+func (n *consortiumNetwork) size() int { return len(n.nodes) }
 
 func (n *consortiumNetwork) endpoint(node int) (string, int) {
 	return n.nodes[node].host(), n.nodes[node].PID()

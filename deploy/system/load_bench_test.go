@@ -36,8 +36,9 @@ type load struct {
 func singles(d time.Duration) load { return load{clients: loadWriters, size: 1, duration: d} }
 func batches(d time.Duration) load { return load{clients: 8, size: 1000, duration: d} }
 
-// loadTarget is a running network of loadNodes nodes.
+// loadTarget is a running network.
 type loadTarget interface {
+	size() int // its nodes
 	endpoint(node int) (host string, pid int)
 	// encode returns the request that submits records, and what blocks will have for each.
 	encode(host string, records [][]byte) (request []byte, txs [][]byte)
@@ -107,12 +108,12 @@ func (l load) measure(b *testing.B, c *consortium, target loadTarget) loadResult
 	}
 	delays := run.delays(b)
 	count := float64(len(delays))
-	return loadResult{count / took.Seconds(), float64(cpu.Microseconds()) / count / loadNodes, delays}
+	return loadResult{count / took.Seconds(), float64(cpu.Microseconds()) / count / float64(target.size()), delays}
 }
 
 func (r *loadRun) processorTime(b *testing.B) (sum time.Duration) {
 	b.Helper()
-	for node := range loadNodes {
+	for node := range r.target.size() {
 		_, pid := r.target.endpoint(node)
 		sum += processorTimeOf(b, pid)
 	}
@@ -121,7 +122,7 @@ func (r *loadRun) processorTime(b *testing.B) (sum time.Duration) {
 
 // client submits records over one connection. Its keys take turns.
 func (r *loadRun) client(ctx context.Context, number int) error {
-	host, _ := r.target.endpoint(number % loadNodes)
+	host, _ := r.target.endpoint(number % r.target.size())
 	conn, err := net.Dial("tcp", host)
 	if err != nil {
 		return err
@@ -195,7 +196,7 @@ func (r *loadRun) watch(ctx context.Context) error {
 // others while one has nothing new, because the questions cost the nodes time too.
 func (r *loadRun) finalEverywhere() (lowest uint64, err error) {
 	known := r.first + uint64(len(r.finalAt))
-	for node := range loadNodes {
+	for node := range r.target.size() {
 		height, err := r.target.finalHeight(node)
 		if err != nil || height <= known {
 			return known, err

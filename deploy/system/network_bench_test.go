@@ -16,8 +16,8 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// BenchmarkNetwork submits signed records to the four validators of the tutorial's chain, and
-// counts them when they are final on all nodes. With -benchtime 3x, each figure is the median of
+// BenchmarkNetwork submits signed records to the four validators of the tutorial's chain under rules 2,
+// and counts them when they are final on all nodes. With -benchtime 3x, each figure is the median of
 // three runs. It reads these variables:
 //
 //	LP2P_BENCH_COMETBFT  the program of CometBFT, which then gets the same load, by turns
@@ -25,7 +25,7 @@ import (
 //	LP2P_BENCH_PROFILE   a file for the processor profile of one validator in the last run
 func BenchmarkNetwork(b *testing.B) {
 	d := runLength(b)
-	c := newConsortium(b, d)
+	c := newConsortium(b, d).underRules2()
 	var highest float64 // of single, which half-load needs
 	b.Run("single", func(b *testing.B) { highest = compareNetworks(b, c, singles(d)) })
 	b.Run("batch", func(b *testing.B) { compareNetworks(b, c, batches(d)) })
@@ -49,10 +49,10 @@ func BenchmarkNetwork(b *testing.B) {
 func compareNetworks(b *testing.B, c *consortium, l load) float64 {
 	b.Helper()
 	all, comet := figures{}, os.Getenv("LP2P_BENCH_COMETBFT")
-	var timeout time.Duration
+	var settings cometSettings
 	if comet != "" {
 		var rate float64
-		timeout, rate = bestCommitTimeout(b, c, comet, l)
+		settings, rate = bestCometSettings(b, c, comet, l)
 		all.add("comet-trial-per-s", rate)
 	}
 	for b.Loop() {
@@ -62,16 +62,33 @@ func compareNetworks(b *testing.B, c *consortium, l load) float64 {
 		all.add("peak-MB", ours.peakMB)
 		all.addDelays("", ours.loadResult)
 		if comet != "" {
-			other := measureCometBFT(b, c, comet, l, timeout)
+			other := measureCometBFT(b, c, comet, l, settings)
 			all.add("comet-per-s", other.rate)
 			all.add("comet-cpu-µs", other.cpu)
-			all.add("comet-timeout-ms", float64(timeout.Milliseconds()))
+			all.add("comet-timeout-ms", float64(settings.commit.Milliseconds()))
 			all.add("of-comet", ours.rate/other.rate)
 			all.addDelays("comet-", other)
 		}
 	}
 	all.report(b)
 	return all.median("per-s")
+}
+
+// BenchmarkSoleValidator gives the load of BenchmarkNetwork/batch to one validator under rules 2, and by
+// turns under rules 1. A run is a third as long, so it stays within the allowance for bursts.
+func BenchmarkSoleValidator(b *testing.B) {
+	l, all := batches(runLength(b)/3), figures{}
+	c := consortiumOfSize(b, program(b), l.duration, 1)
+	for b.Loop() {
+		slots, pairs := c.measure(b, l, ""), c.underRules2().measure(b, l, "")
+		all.add("rules1-per-s", slots.rate)
+		all.add("rules1-cpu-µs", slots.cpu)
+		all.add("per-s", pairs.rate)
+		all.add("cpu-µs", pairs.cpu)
+		all.add("peak-MB", pairs.peakMB)
+		all.add("of-rules1", pairs.rate/slots.rate)
+	}
+	all.report(b)
 }
 
 // BenchmarkLargeStore gives the load of BenchmarkNetwork/batch to validators that have 300,000
@@ -123,7 +140,7 @@ func (c *consortium) measure(b *testing.B, l load, template string) (r validator
 	defer n.remove()
 	var profile errgroup.Group
 	if path != "" {
-		profile.Go(func() error { return saveProfile(n.nodes[1], l.duration, path) })
+		profile.Go(func() error { return saveProfile(n.nodes[1%n.size()], l.duration, path) })
 	}
 	r.loadResult = l.measure(b, c, n)
 	if err := profile.Wait(); err != nil {

@@ -18,9 +18,9 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/record"
 )
 
-// BenchmarkServe records by lp2pnode serve on the four validators of BenchmarkNetwork: first one
-// request at a time, then 1,000. The reference is the load of BenchmarkNetwork/single, just before.
-// LP2P_BENCH_SECONDS sets the length of a run.
+// BenchmarkServe records by lp2pnode serve on the four validators of BenchmarkNetwork, but under rules 1:
+// first one request at a time, then 1,000. The reference is the load of BenchmarkNetwork/single, just
+// before. LP2P_BENCH_SECONDS sets the length of a run.
 func BenchmarkServe(b *testing.B) {
 	d := runLength(b)
 	c, all := newConsortium(b, d), figures{}

@@ -20,27 +20,26 @@ import (
 const streamClients = 2000
 
 // BenchmarkStream sends a stream of events to lp2pnode serve: as items with the four validators of
-// BenchmarkNetwork, and as records with one validator. Each runs with the tutorial's block interval
-// and with the shortest one, because a client gets at most one answer in two intervals. With
-// -benchtime 3x, each figure is the median of three runs. It reads these variables:
+// BenchmarkNetwork, and as records with one validator. Both run under rules 2, and mostly within
+// the allowance for bursts. With -benchtime 3x, each figure is the median of three runs.
+// It reads these variables:
 //
 //	LP2P_BENCH_TESSERA  Tessera's cmd/conformance/posix, which then gets the same clients, by turns
 //	LP2P_BENCH_SECONDS  twice the length of a run, if not 30
 func BenchmarkStream(b *testing.B) {
 	d, path := runLength(b)/2, program(b)
-	for _, interval := range []time.Duration{tutorialInterval, 100 * time.Millisecond} {
-		b.Run("items-"+interval.String(), func(b *testing.B) {
-			c := consortiumWithInterval(b, path, 0, interval)
-			compareWithTessera(b, d, func(all figures) streamResult { return measureItems(b, c, d, all) })
+	b.Run("items", func(b *testing.B) {
+		c := consortiumOf(b, path, 0).underRules2()
+		compareWithTessera(b, d, func(all figures) streamResult { return measureItems(b, c, d, all) })
+	})
+	b.Run("records", func(b *testing.B) {
+		c := consortiumOfSize(b, path, 0, 1).underRules2()
+		compareWithTessera(b, d, func(all figures) streamResult {
+			n := c.start(b, "", "--reach=false")
+			defer n.remove()
+			return measureServe(b, serveWriter(b, c, n.nodes[0], "--rate", "0"), recordsPath, n, d, recordCheck(c.rules), all)
 		})
-		b.Run("records-"+interval.String(), func(b *testing.B) {
-			compareWithTessera(b, d, func(all figures) streamResult {
-				genesis, p := soleValidator(b, interval, "--free-rate", "100000000") // the default budget ends after 45,000 records
-				defer p.Kill()
-				return measureServe(b, startServe(b, p.Dir, "--rate", "0"), recordsPath, []*process{p}, d, recordCheck(rulesOf(b, genesis)), all)
-			})
-		})
-	}
+	})
 }
 
 // streamResult has the measurements of a server under the stream.
@@ -79,7 +78,7 @@ func measureItems(b *testing.B, c *consortium, d time.Duration, all figures) str
 	before := tableBytes(b, last)
 	last.run()
 	last.await("all peers", func() bool { return last.status().Peers == loadNodes-1 })
-	r := measureServe(b, serveWriter(b, c, n.nodes[0], "--rate", "0"), itemsPath, n.nodes, d, itemCheck(c.rules), all)
+	r := measureServe(b, serveWriter(b, c, n.nodes[0], "--rate", "0"), itemsPath, n, d, itemCheck(c.rules), all)
 	all.add("store-B", float64(tableBytes(b, last)-before)/float64(r.requests))
 	return r
 }
@@ -108,19 +107,13 @@ func tableBytes(b *testing.B, p *process) (size int64) {
 }
 
 // measureServe sends the stream to serve, and ends it.
-func measureServe(b *testing.B, s *serveProcess, path string, nodes []*process, d time.Duration, check answerCheck, all figures) streamResult {
+func measureServe(b *testing.B, s *serveProcess, path string, n *consortiumNetwork, d time.Duration, check answerCheck, all figures) streamResult {
 	b.Helper()
 	defer s.kill()
-	ofNodes := func() (sum time.Duration) {
-		for _, p := range nodes {
-			sum += processorTime(b, p)
-		}
-		return sum
-	}
 	pid := s.cmd.Process.Pid
-	serveBefore, nodesBefore := processorTimeOf(b, pid), ofNodes()
+	serveBefore, nodesBefore := processorTimeOf(b, pid), n.processorTime()
 	r := measureClients(b, s.endpoint(path), streamClients, d, check)
-	serveTime, nodesTime := processorTimeOf(b, pid)-serveBefore, ofNodes()-nodesBefore
+	serveTime, nodesTime := processorTimeOf(b, pid)-serveBefore, n.processorTime()-nodesBefore
 	all.add("serve-cpu-µs", float64(serveTime.Microseconds())/float64(r.requests))
 	all.add("serve-MB", float64(memoryMBOf(b, pid, "VmHWM:")))
 	return streamResult{r, float64((serveTime + nodesTime).Microseconds()) / float64(r.requests)}

@@ -1,0 +1,74 @@
+package system_test
+
+import (
+	"math/rand/v2"
+	"os"
+	"slices"
+	"testing"
+	"time"
+)
+
+// BenchmarkLoneReceipt sends single records to lp2pnode serve on the resting validators of
+// BenchmarkNetwork, and measures the wait for each receipt. It reads these variables:
+//
+//	LP2P_BENCH_COMETBFT  the program of CometBFT, which then commits the same records with tuned settings, by turns
+//	LP2P_BENCH_SECONDS   one less than the requests of a run, if not 30
+func BenchmarkLoneReceipt(b *testing.B) {
+	count, comet := 1+int(runLength(b).Seconds()), os.Getenv("LP2P_BENCH_COMETBFT")
+	c, all := newConsortium(b, 0).underRules2(), figures{}
+	for b.Loop() {
+		ours := measureLoneReceipts(b, c, count, all)
+		all.add("p50-ms", ours)
+		if comet != "" {
+			other := measureLoneCommits(b, c, comet, count)
+			all.add("comet-p50-ms", other)
+			all.add("of-comet", ours/other)
+		}
+	}
+	all.report(b)
+}
+
+// measureLoneReceipts returns the median wait in ms, and adds the processor time of all processes.
+func measureLoneReceipts(b *testing.B, c *consortium, count int, all figures) float64 {
+	b.Helper()
+	n := c.start(b, "", "--reach=false")
+	defer n.remove()
+	s := serveWriter(b, c, n.nodes[0])
+	defer s.kill()
+	conn, pid := dialEndpoint(b, s.endpoint(recordsPath), "lone"), s.cmd.Process.Pid
+	serveBefore, nodesBefore := processorTimeOf(b, pid), n.processorTime()
+	wait := medianWait(b, count, func(int) error { return conn.record() })
+	serveTime, nodesTime := processorTimeOf(b, pid)-serveBefore, n.processorTime()-nodesBefore
+	if err := recordCheck(c.rules)(conn); err != nil {
+		b.Fatal(err)
+	}
+	all.add("serve-cpu-ms", serveTime.Seconds()*1000/float64(count))
+	all.add("cpu-ms", (serveTime+nodesTime).Seconds()*1000/float64(count))
+	return wait
+}
+
+// measureLoneCommits returns the median wait in ms. CometBFT checks no signature, and returns no proof.
+func measureLoneCommits(b *testing.B, c *consortium, program string, count int) float64 {
+	b.Helper()
+	var n cometNetwork
+	defer n.stop()
+	n.start(b, program, tunedComet)
+	records := c.records(0, 0, count)
+	return medianWait(b, count, func(i int) error { return n.commit(records[i]) })
+}
+
+// medianWait sends requests after pauses of 0.3 to 0.5 s, so at any moment of a slot, and returns their median time in ms.
+func medianWait(b *testing.B, count int, send func(number int) error) float64 {
+	b.Helper()
+	waits := make([]time.Duration, count)
+	for i := range waits {
+		time.Sleep(300*time.Millisecond + rand.N(tutorialInterval))
+		began := time.Now()
+		if err := send(i); err != nil {
+			b.Fatal(err)
+		}
+		waits[i] = time.Since(began)
+	}
+	slices.Sort(waits)
+	return median(waits)
+}
