@@ -55,7 +55,7 @@ const lockWait = 5 * time.Second
 func (d *driver) run(ctx context.Context) {
 	d.driving.Lock()
 	defer d.driving.Unlock()
-	defer d.stopExpecting()
+	defer d.cancelRequest()
 	var jobs []*job
 	failed := false // the round before the one that is reported
 	w := wait{client: d.client, limit: d.cfg.RetryFor, wake: d.wake}

@@ -18,7 +18,7 @@ import (
 const expectFor = pollInterval
 
 // Each batch costs several syncs here, and under rules 2 a pair of blocks on every node. So in a stream,
-// the next batch gathers for a time that grows with the last one. A lone record does not wait.
+// the next batch gathers for a time that grows with the last one. A lone record does not notice that.
 const (
 	gatherPerItem = 250 * time.Microsecond
 	maxGather     = 25 * time.Millisecond
@@ -40,13 +40,17 @@ func (e *expectation) isDone() bool {
 	}
 }
 
-func (it *item) wantsReceipt() bool { return it.job.receipts || it.hook != nil }
-func (it *item) expected() bool     { return it.State == SendPending && !it.accepted.IsZero() }
+// mayExpect leaves out an item whose caller needs no receipt, because that takes a block more than finality.
+func (d *driver) mayExpect(it *item) bool {
+	return hasValidators(d.rules) && (it.job.receipts || it.hook != nil)
+}
+
+func (it *item) expected() bool { return it.State == SendPending && !it.accepted.IsZero() }
 
 // onlyExpects reports whether each item of the round is expected, or will be once it is submitted.
 func (d *driver) onlyExpects() bool {
-	return hasValidators(d.rules) && !slices.ContainsFunc(d.items, func(it *item) bool {
-		return it.inFlight() && !it.expected() || it.unsigned() && !it.wantsReceipt()
+	return !slices.ContainsFunc(d.items, func(it *item) bool {
+		return it.inFlight() && !it.expected() || it.unsigned() && !d.mayExpect(it)
 	})
 }
 
@@ -65,46 +69,51 @@ func (d *driver) expect(ctx context.Context, tx *chain.Transaction) {
 	}()
 }
 
+// cancelRequest withdraws the open request, if there is one.
+func (d *driver) cancelRequest() {
+	if d.expecting != nil {
+		d.expecting.cancel()
+		d.expecting = nil
+	}
+}
+
 // gather waits until the next batch is due or a receipt comes, and reports whether it had to wait.
 func (d *driver) gather(ctx context.Context) bool {
 	left := time.Until(d.gatherUntil)
-	if left <= 0 || d.expecting == nil || len(d.filter((*item).unsigned)) >= d.batchSize {
+	if left <= 0 || len(d.filter((*item).unsigned)) >= d.batchSize {
 		return false
+	}
+	var receipt <-chan struct{}
+	if d.expecting != nil {
+		receipt = d.expecting.done
 	}
 	select {
 	case <-time.After(left):
-	case <-d.expecting.done:
+	case <-receipt:
 	case <-ctx.Done():
 	}
 	return true
 }
 
-// stopExpecting makes all items ordinary ones.
-func (d *driver) stopExpecting() {
-	if d.expecting != nil {
-		d.expecting.cancel()
-		d.expecting = nil
-	}
-	for _, it := range d.items {
-		it.accepted = time.Time{}
-	}
-}
-
 // followReceipts settles the items for which a receipt has come, and reports whether one has. Otherwise
 // it keeps a request open for as long as all items in flight are expected.
 func (d *driver) followReceipts(ctx context.Context) (settled bool) {
+	failed := false
 	if e := d.expecting; e != nil && e.isDone() {
+		d.cancelRequest()
 		if d.settleByReceipt(ctx, e.receipt) {
-			e.cancel()
-			d.expecting = nil
 			return true
 		}
-		d.stopExpecting()
+		failed = true
 	}
-	inFlight := d.filter((*item).inFlight)
-	late := func(it *item) bool { return !it.expected() || time.Since(it.accepted) >= expectFor }
-	if len(inFlight) == 0 || slices.ContainsFunc(inFlight, late) {
-		d.stopExpecting()
+	inFlight, all, overdue := d.filter((*item).inFlight), true, time.Now().Add(-expectFor)
+	for _, it := range inFlight {
+		if failed || !it.expected() || !it.accepted.After(overdue) {
+			it.accepted, all = time.Time{}, false
+		}
+	}
+	if !all || len(inFlight) == 0 {
+		d.cancelRequest()
 		return false
 	}
 	d.expect(ctx, slices.MinFunc(inFlight, func(a, b *item) int { return compareNonces(a.Transaction, b.Transaction) }).Transaction)

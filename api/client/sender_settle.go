@@ -111,7 +111,7 @@ func (d *driver) history(ctx context.Context, height, nonce uint64, pages int, v
 // prune removes settled transactions from the outbox. Nobody may have waited for them, so it asks
 // the node about a few, at growing distances from the latest, unless the next receipt will settle them.
 func (d *driver) prune(ctx context.Context) error {
-	if d.onlyExpects() {
+	if hasValidators(d.rules) && d.onlyExpects() {
 		return d.box.Prune(d.mark())
 	}
 	used := slices.DeleteFunc(d.box.Entries(), func(e outbox.Entry) bool { return e.Nonce < d.settled || e.Nonce >= d.account.Nonce })

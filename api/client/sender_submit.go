@@ -126,7 +126,7 @@ func (d *driver) submitNew(ctx context.Context) error {
 	}
 	errs := d.submitFirst(ctx, items, txs)
 	if expects && errs[0] != nil { // the request may be for this transaction
-		d.stopExpecting()
+		d.cancelRequest()
 	}
 	var kept []*chain.Transaction
 	for i, err := range errs {
@@ -142,14 +142,14 @@ func (d *driver) submitNew(ctx context.Context) error {
 	d.again, d.batchSize, d.delay = true, min(4*d.batchSize, maxBatch), nil
 	var revoked error
 	now := time.Now()
-	if expects {
+	if d.mayExpect(items[0]) {
 		d.gatherUntil = now.Add(min(time.Duration(len(txs))*gatherPerItem, maxGather))
 	}
 	for i, it := range items {
 		switch problem := refusal(errs[i]); {
 		case errs[i] == nil:
 			d.setState(it, SendPending)
-			if d.expecting != nil && expects {
+			if d.mayExpect(it) {
 				it.accepted = now
 			}
 		case problem != nil:
