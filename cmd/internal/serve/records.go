@@ -51,7 +51,7 @@ func (s *Server) respond(w http.ResponseWriter, r *http.Request, prove prover, n
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Content-Length", strconv.Itoa(len(*buffer)))
-	_, _ = w.Write(*buffer) // fails only if the client has left
+	writeAtOnce(w, r, *buffer)
 }
 
 // prover waits for the proof of a request. An error that is no *problem may pass.

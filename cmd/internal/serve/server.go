@@ -158,7 +158,8 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 		ErrorLog:          slog.NewLogLogger(s.Log().Handler(), slog.LevelWarn),
 	}
 	failed := make(chan error, 1)
-	limited := httpguard.LimitConnections(server, l, s.Log())
+	limited := httpguard.LimitConnections(server, coalescingListener{l}, s.Log())
+	shareConnections(server)
 	go func() { failed <- server.Serve(limited) }()
 	var err error
 	select {
