@@ -55,8 +55,13 @@ func (c cartel) earliest(n *Node, height, after uint64) uint64 {
 
 // branch returns at most count blocks on the tip, with the lowest timestamps above from that nodes accept now.
 // The block with the index at has the transactions.
-func (c cartel) branch(count int, from uint64, note string, at int, txs ...*chain.Transaction) (blocks []*chain.Block) {
-	for state := c.ledger().Tip(); len(blocks) < count; {
+func (c cartel) branch(count int, from uint64, note string, at int, txs ...*chain.Transaction) []*chain.Block {
+	return c.branchOn(c.ledger().Tip(), count, from, note, at, txs...)
+}
+
+// branchOn is branch on any block.
+func (c cartel) branchOn(state chain.State, count int, from uint64, note string, at int, txs ...*chain.Transaction) (blocks []*chain.Block) {
+	for len(blocks) < count {
 		earliest := func(n *Node) uint64 { return c.earliest(n, state.Tip.Height+1, max(from, state.Tip.Timestamp)) }
 		by := slices.MinFunc(c.members, func(a, b *Node) int { return cmp.Compare(earliest(a), earliest(b)) })
 		if earliest(by) > nowMS()+c.cfg.Chain.MaxAheadMS() {
@@ -157,6 +162,10 @@ type producerFault struct {
 	name   string
 	silent bool // its nodes are off, so it does not vote
 	step   func(cartel)
+
+	rest    time.Duration // how much longer the ledger rests before, so that the cartel saves up more slots
+	prepare func(cartel)  // runs before the first record, or is nil
+	lone    bool          // only one record comes, so no later one makes a validator step in
 }
 
 func producerFaults() []producerFault {
@@ -185,6 +194,18 @@ func producerFaults() []producerFault {
 				c.gossip(c.members[0], c.branch(2, nowMS()+90, "", 0))
 			}
 		}},
+		{name: "displaces-honest-blocks", step: func(c cartel) { c.displace(stale()) }},
+		{name: "displaces-and-does-not-vote", silent: true, step: func(c cartel) { c.displace(stale()) }},
+		{name: "displaces-with-late-blocks", rest: time.Minute, step: func(c cartel) { c.displace(0) }},
+		{name: "keeps-a-record-in-the-open-tip", lone: true, step: cartel.keepInOpenTip},
+		{name: "buries-a-record-under-late-halves", lone: true, rest: 2 * time.Minute, step: cartel.buryUnderHalves},
+		{name: "buries-a-record-under-late-pairs", lone: true, rest: 2 * time.Minute, step: cartel.buryUnderPairs},
+		{name: "drips-records", step: cartel.drip},
+		{name: "holds-behind-records-with-gaps", prepare: func(c cartel) { c.fillPools(1) }, step: func(c cartel) { c.hold(1600, 1950*milli, 90*milli) }},
+		{name: "holds-behind-a-backlog", step: cartel.holdBehindBacklog},
+		{name: "splits-the-honest-validators", step: cartel.split},
+		{name: "splits-and-does-not-vote", silent: true, step: cartel.split},
+		{name: "sends-orphans", step: cartel.sendOrphans},
 	}
 }
 
@@ -226,7 +247,13 @@ func (l faultyLedger) run(t *testing.T, fault producerFault, seed uint64, record
 	synctest.Test(t, func(t *testing.T) {
 		honest := len(l.powers) - l.faulty
 		s := newResting(t, pairRules, l.config(seed), func(i int, c *node.Config) { c.Mine = i < honest })
-		time.Sleep(8 * time.Second) // The cartel saves up slots.
+		time.Sleep(8*time.Second + fault.rest) // The cartel saves up slots.
+		if fault.prepare != nil {
+			fault.prepare(cartel{s, s.Nodes[honest:], t.Context()})
+		}
+		if fault.lone {
+			records = 1
+		}
 		if fault.silent {
 			for _, n := range s.Nodes[honest:] {
 				s.Leave(n)

@@ -8,7 +8,7 @@
 package pairs
 
 import (
-	"math"
+	"maps"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -27,6 +27,8 @@ const (
 	overlookedSlots = 6
 	// maxShares limits how long a validator with very little power lets its records wait, in pairs of slots.
 	maxShares = 1000
+	// sparePairs is by how many pairs a third of the validators may be late with their blocks while there is a backlog.
+	sparePairs = 3
 )
 
 // Tip is the end of the best chain.
@@ -88,13 +90,20 @@ type Policy struct {
 
 	me       chain.Address
 	wanted   time.Time // since when records have been includable without a break, or zero
-	unserved time.Time // since when this validator has held a record without getting a block of its own notarized, or zero
-	own      uint64    // the height of its first block with records that is not notarized yet, or 0
+	unserved time.Time // since when a record has waited without this validator getting a block of its own notarized, or zero
+
+	// Blocks with records show that the chain serves everybody once they are notarized, if one of their producers is honest.
+	pending  map[chain.Address]uint64 // the height of each producer's first one that is not notarized yet
+	served   map[chain.Address]bool   // the producers of those that were notarized since servedAt
+	servedAt time.Time                // when such producers last had more than a third of the power
 }
 
 // New returns the policy of a validator that lets the chain grow by so many blocks with records in each slot, in the long run.
 func New(params *chain.Params, blocksPerSlot uint64) *Policy {
-	return &Policy{params: params, allowance: newAllowance(params.BlockIntervalMS, blocksPerSlot), absent: map[chain.Address]bool{}}
+	return &Policy{
+		params: params, allowance: newAllowance(params.BlockIntervalMS, blocksPerSlot),
+		absent: map[chain.Address]bool{}, pending: map[chain.Address]uint64{}, served: map[chain.Address]bool{},
+	}
 }
 
 // Stored notes a new block of any branch, which shows that its producer is present.
@@ -111,24 +120,29 @@ func (p *Policy) Applied(h *chain.Header, owner chain.Address, now time.Time) {
 	if owner != "" && owner != h.Miner {
 		p.absent[owner] = true
 	}
-	if h.Miner == p.me && p.own == 0 {
-		p.own = h.Height
+	if owner != "" && p.pending[h.Miner] == 0 {
+		p.pending[h.Miner] = h.Height
 	}
 }
 
 // Reverted notes that the best chain has lost its blocks from a height on.
 func (p *Policy) Reverted(height uint64) {
 	p.notarized = min(p.notarized, height-1)
-	if p.own >= height {
-		p.own = 0
-	}
+	maps.DeleteFunc(p.pending, func(_ chain.Address, first uint64) bool { return first >= height })
 }
 
 // Notarized notes that the block of the best chain at a height has a quorum of notarizations, or is final.
 func (p *Policy) Notarized(height uint64, now time.Time) {
 	p.notarized, p.notarizedAt = height, now
-	if p.own > 0 && p.own <= height {
-		p.own, p.unserved = 0, time.Time{}
+	for producer, first := range p.pending {
+		if first > height {
+			continue
+		}
+		delete(p.pending, producer)
+		p.served[producer] = true
+		if producer == p.me {
+			p.unserved = time.Time{}
+		}
 	}
 }
 
@@ -139,6 +153,7 @@ func (p *Policy) Next(v View) (Turn, bool) {
 		return Turn{}, false
 	}
 	p.noteRecords(&v)
+	p.noteServed(&v)
 	tip, owner := v.Tip, v.Validators.PairOwner(v.Tip.Height+1)
 	if p.completesOwnPair(&v, owner) {
 		return Turn{Timestamp: tip.Timestamp + 1, Empty: true}, true
@@ -154,24 +169,36 @@ func (p *Policy) Next(v View) (Turn, bool) {
 }
 
 // noteRecords starts and stops the clocks of waiting records. A block that is not notarized can be displaced, so it
-// does not stop the clock of the deadline by including them.
+// does not stop the clock of the deadline by including them. The records of an open tip wait too.
 func (p *Policy) noteRecords(v *View) {
 	p.me = v.Me
 	if !v.Pool.Includable {
 		p.wanted = time.Time{}
-		if p.notarized >= v.Tip.Height {
-			p.unserved = time.Time{}
-		}
-		return
-	}
-	if p.wanted.IsZero() || p.wanted.After(v.Now) { // The clock may have been set back.
+	} else if p.wanted.IsZero() || p.wanted.After(v.Now) { // The clock may have been set back.
 		p.wanted = v.Now
 	}
-	if p.unserved.IsZero() || p.unserved.After(v.Now) {
+	safe := p.notarized >= v.Tip.Height // All records that have left the pool are.
+	switch {
+	case !v.Pool.Includable && !v.Tip.IsOpen():
+		if safe {
+			p.unserved = time.Time{}
+		}
+	case p.unserved.IsZero() || p.unserved.After(v.Now):
 		p.unserved = v.Now
-	}
-	if p.notarized >= v.Tip.Height && v.Pool.Oldest.After(p.unserved) { // All earlier records are safe.
+	case safe && v.Pool.Oldest.After(p.unserved):
 		p.unserved = v.Pool.Oldest
+	}
+}
+
+// noteServed starts a new count of producers when they cannot all be faulty.
+func (p *Policy) noteServed(v *View) {
+	var power uint64
+	for producer := range p.served {
+		power += v.Validators[producer]
+	}
+	if 3*power > v.Validators.Total() {
+		p.servedAt = v.Now
+		clear(p.served)
 	}
 }
 
@@ -223,17 +250,22 @@ func (p *Policy) stepIn(v *View, owner chain.Address, ready uint64) uint64 {
 }
 
 // deadline returns from when on the validator produces whenever it may, because its records are being left out.
-// A faulty validator can restart every other wait with a block, but it moves this time only by including the records.
+// A faulty validator can restart every other wait with a block, but it moves this time only by getting the records notarized.
 func (p *Policy) deadline(v *View) uint64 {
-	if !v.Pool.Includable {
-		return math.MaxUint64
-	}
 	slot, since := p.params.BlockIntervalMS, v.at(p.unserved)
-	if v.Pool.Bytes < p.params.MaxBlockBytes { // The block of any validator has room for all records.
-		return max(since, v.at(v.Pool.Oldest)) + overlookedSlots*slot
+	if v.Pool.Includable && v.Pool.Bytes >= p.params.MaxBlockBytes {
+		// Even if the allowance is spent, an honest chain has a pair in every two slots. One of these is soon the
+		// validator's own, and sooner one of an honest validator.
+		own := since + 2*slot*min(v.Validators.Total()/v.Validators[v.Me], maxShares)
+		honest := max(since, v.past(p.servedAt)) + 2*slot*uint64(len(v.Validators)/3+sparePairs)
+		return min(own, honest)
 	}
-	// In so many slots, an honest chain gives the validator a pair of its own, even if the allowance is spent.
-	return since + 2*slot*min(v.Validators.Total()/v.Validators[v.Me], maxShares)
+	// The block of any validator has room for all records. Those that have left the pool are on their way to a receipt
+	// only if the validators vote for the tip, and their votes succeed.
+	if !v.Tip.IsOpen() {
+		since = max(since, min(v.at(v.Pool.Oldest), v.past(p.notarizedAt)))
+	}
+	return since + overlookedSlots*slot
 }
 
 // slotFrom returns the validator's first slot that begins at a time or later. A slot can be used until half of it is over.

@@ -179,6 +179,47 @@ func TestOnlyANotarizedOwnBlockEndsTheDeadline(t *testing.T) {
 	w.wantSlotFrom(start + 2000 + 2*slot*4)
 }
 
+func TestRecordsOfAnOpenTipHaveADeadline(t *testing.T) {
+	w := newWorld(t, false)
+	for range 3 {
+		w.pairsUntil(false, 0)
+		w.view.Tip.TxCount = 1600
+		w.Applied(w.view.Tip.Header, "", w.view.Now)
+		w.wantSlotFrom(start + 6*slot)
+		w.pass(300)
+	}
+}
+
+func TestBlocksThatGetNoVotesDoNotMoveTheDeadline(t *testing.T) {
+	w := newWorld(t, false)
+	for range 3 {
+		w.record(100)
+		w.pass(300)
+		w.pairsUntil(false, 1600)
+		w.record(100)
+		w.wantSlotFrom(start + 6*slot)
+	}
+}
+
+func TestBacklogWaitsOnlyForAThirdOfThePower(t *testing.T) {
+	w := newWorld(t, false)
+	w.view.Validators = chain.Validators{"a": 1, "b": 33, "c": 33, "d": 33}
+	w.record(5000)
+	for _, step := range []struct {
+		by       chain.Address
+		deadline uint64
+	}{{"b", 8 * slot}, {"b", 8 * slot}, {"c", 900 + 8*slot}} {
+		w.pass(300)
+		w.block(step.by, 1600)
+		w.block(step.by, 0)
+		w.notarize()
+		w.next()
+		if got := w.deadline(&w.view) - start; got != step.deadline {
+			t.Errorf("after a pair of %s, want the deadline at %+d ms, got %+d", step.by, step.deadline, got)
+		}
+	}
+}
+
 // On slow links, a validator's own pairs can be many slots apart, and stepping in would only fork the chain.
 func TestNoDeadlinePassesWhileOthersIncludeTheRecords(t *testing.T) {
 	w := newWorld(t, false)
