@@ -15,6 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/node/newfile"
+	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
 )
 
 // ErrIncomplete means that a store is known to lack a part of its chain, so that a backup, an export
@@ -124,9 +125,9 @@ func (c *catchUp) load(n *Node) {
 func (c *catchUp) update(n *Node) uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	lag := max(maxLagBlocks, uint64(maxLag/n.cfg.Params.BlockInterval()))
+	age := n.cfg.Now().Sub(time.UnixMilli(int64(n.ledger.Tip().Tip.Timestamp)))
 	switch state := n.net.Sync(); {
-	case state.Proven && state.Target > state.Height+lag:
+	case lagsFar(state, n.cfg.Params.BlockInterval(), n.ledger.RulesVersion(), age):
 		c.target = state.Target
 	case n.reached() >= c.target && (c.target > 1 || !state.MustCatchUp()):
 		c.target = 0
@@ -134,6 +135,15 @@ func (c *catchUp) update(n *Node) uint64 {
 		c.target = 0
 	}
 	return c.target
+}
+
+// lagsFar reports whether a node lacks more than the blocks of maxLag. Under chain.PairRules, hundreds of blocks can come
+// in a second, so the age of its tip has to show that too.
+func lagsFar(state chainsync.State, interval time.Duration, rules uint64, tipAge time.Duration) bool {
+	if rules == chain.PairRules && tipAge <= maxLag {
+		return false
+	}
+	return state.Proven && state.Target > state.Height+max(maxLagBlocks, uint64(maxLag/interval))
 }
 
 // peersSuffice reports whether the node may take itself for whole if no connected peer has more. The

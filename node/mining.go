@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/nodeerr"
 	"github.com/lp2pnode/lp2pnode/miner"
 	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
@@ -96,6 +97,7 @@ type miningConditions struct {
 	trust        string // why the node does not follow the network yet, or ""
 	hasBootstrap bool   // the user has configured peers
 	hasSaved     bool   // the node has saved peers in an earlier run
+	freeHeaders  bool   // anybody can show headers with more work, and no certificate confirms them
 	connected    bool   // a peer has connected in this run, or none is needed
 	uptime       time.Duration
 }
@@ -105,7 +107,7 @@ func (c *miningConditions) blocked() string {
 	switch {
 	case c.duplicate != "":
 		return c.duplicate
-	case c.sync.MustCatchUp():
+	case c.sync.Claimed, c.sync.Proven && !c.freeHeaders:
 		return fmt.Sprintf("catching up from height %d to %d", c.sync.Height, c.sync.Target)
 	case c.trust != "":
 		return c.trust
@@ -128,6 +130,7 @@ func (p *miningPolicy) update() {
 	n, c := p.node, &p.conditions
 	c.clock, c.trust = p.clock.check(), cmp.Or(n.needsUpgrade(), n.verifier.whyWrong(), n.awaitsTrusted())
 	c.sync, c.duplicate = n.net.Sync(), ""
+	c.freeHeaders = n.cfg.Params.CheckAdoption(chain.PairRules) == nil && n.ledger.Certified().Height <= n.ledger.Tip().Tip.Height
 	if d := n.connector.Duplicate(); d != nil && d.Yield {
 		c.duplicate = d.String()
 	}
