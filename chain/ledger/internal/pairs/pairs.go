@@ -28,7 +28,7 @@ const (
 	// maxShares limits how long a validator with very little power lets its records wait, in pairs of slots.
 	maxShares = 1000
 	// sparePairs is by how many pairs a third of the validators may be late with their blocks while there is a backlog.
-	sparePairs = 3
+	sparePairs = 2
 )
 
 // Tip is the end of the best chain.
@@ -135,7 +135,7 @@ func (p *Policy) Reverted(height uint64) {
 func (p *Policy) Notarized(height uint64, now time.Time) {
 	p.notarized, p.notarizedAt = height, now
 	for producer, first := range p.pending {
-		if first > height {
+		if first >= height { // A receipt needs a block on top.
 			continue
 		}
 		delete(p.pending, producer)

@@ -176,7 +176,7 @@ func TestOnlyANotarizedOwnBlockEndsTheDeadline(t *testing.T) {
 	w.block("a", 0)
 	w.pairsUntil(false, 1600)
 	w.notarize()
-	w.wantSlotFrom(start + 2000 + 2*slot*4)
+	w.wantSlotFrom(start + 2000 + 6*slot)
 }
 
 func TestRecordsOfAnOpenTipHaveADeadline(t *testing.T) {
@@ -208,7 +208,7 @@ func TestBacklogWaitsOnlyForAThirdOfThePower(t *testing.T) {
 	for _, step := range []struct {
 		by       chain.Address
 		deadline uint64
-	}{{"b", 8 * slot}, {"b", 8 * slot}, {"c", 900 + 8*slot}} {
+	}{{"b", 6 * slot}, {"b", 6 * slot}, {"c", 900 + 6*slot}} {
 		w.pass(300)
 		w.block(step.by, 1600)
 		w.block(step.by, 0)
@@ -266,5 +266,17 @@ func TestOnlyValidatorsHaveTurns(t *testing.T) {
 	w.view.Me = "stranger"
 	if turn, ok := w.Next(w.view); ok {
 		t.Errorf("got %+v", turn)
+	}
+}
+
+func TestOwnRecordsAreServedOnlyWithABlockOnTop(t *testing.T) {
+	w := newWorld(t, false)
+	w.record(100)
+	w.pass(2000)
+	w.block("a", 1)
+	w.notarize()
+	w.next()
+	if got := w.deadline(&w.view) - start; got != 6*slot {
+		t.Errorf("want the deadline to stay at %+d ms, got %+d", 6*slot, got)
 	}
 }
