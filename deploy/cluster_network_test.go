@@ -3,6 +3,7 @@ package deploy_test
 import (
 	"encoding/json"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -44,8 +45,9 @@ var minedBlock = regexp.MustCompile(`msg=mined height=\d+ hash=(\w+)`)
 // have received by gossip.
 func (c *cluster) awaitSharedBlock(t *testing.T) {
 	t.Helper()
+	ids := c.containers(t, miners...)
 	nodetest.Await(t, "a block of one miner at the other two", func() bool {
-		logs := c.must(t, append([]string{"logs", "--no-color"}, miners...)...)
+		logs := c.logs(t, ids)
 		for _, mined := range minedBlock.FindAllStringSubmatch(logs, -1) {
 			accepted := regexp.MustCompile(`(?m)^(\S+) .*`+mined[1]+`.* origin=gossip .*$`).FindAllStringSubmatch(logs, -1)
 			if len(accepted) == 2 && accepted[0][1] != accepted[1][1] {
@@ -57,8 +59,27 @@ func (c *cluster) awaitSharedBlock(t *testing.T) {
 	})
 }
 
+// logs returns what these containers have logged. Each line begins with the id of its container.
+func (c *cluster) logs(t *testing.T, ids []string) string {
+	t.Helper()
+	var all strings.Builder
+	for _, id := range ids {
+		out, err := exec.CommandContext(t.Context(), "docker", "logs", id).CombinedOutput()
+		if err != nil {
+			t.Fatalf("docker logs %s: %v: %s", id, err, out)
+		}
+		for line := range strings.Lines(string(out)) {
+			all.WriteString(id + " " + line)
+		}
+	}
+	return all.String()
+}
+
 func checkMiners(t *testing.T, c *cluster) {
 	c.awaitSharedBlock(t)
+	if logs := c.must(t, append([]string{"logs", "--no-color"}, miners...)...); !minedBlock.MatchString(logs) {
+		t.Errorf("want the mined block in the logs that Compose shows, got\n%s", logs)
+	}
 	ids := c.containers(t, miners...)
 	all, _ := c.await(t, "three healthy miners with two peers each", ids, func(all []*client.Status) bool {
 		return !slices.ContainsFunc(all, func(s *client.Status) bool { return s.Peers != 2 }) && c.healthy(t, ids)

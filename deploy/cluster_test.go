@@ -473,12 +473,22 @@ func (c *cluster) docker(t *testing.T, args ...string) string {
 }
 
 // containers returns the container ids of these services, or of the validators if none is given.
+// It asks Docker, because each start of Compose 1 takes over a second of processor time.
 func (c *cluster) containers(t *testing.T, services ...string) []string {
 	t.Helper()
 	if len(services) == 0 {
 		services = []string{"node1", "node2", "node3", "node4"}
 	}
-	return strings.Fields(c.must(t, append([]string{"ps", "-q"}, services...)...))
+	var ids []string
+	for _, service := range services {
+		const label = "--filter=label=com.docker.compose."
+		found := c.docker(t, "ps", "-a", "-q", label+"project="+c.project, label+"service="+service, label+"oneoff=False")
+		if found == "" {
+			t.Fatalf("the service %s has no container", service)
+		}
+		ids = append(ids, strings.Fields(found)...)
+	}
+	return ids
 }
 
 // status returns the status of the node in a container.
