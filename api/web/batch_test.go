@@ -83,11 +83,14 @@ var forkedLogs = regexp.MustCompile(`^(torn|again): `)
 
 // checkBatchVectors enters each vector. A browser does not show the path of a single file, so the test types it.
 func (b *tab) checkBatchVectors(c *verdictChain, with string, giveFolder func(dir string)) {
-	for _, v := range c.Vectors {
-		if v.Want[with] == "" || v.Directory != nil && len(v.Directory) == 0 { // a browser does not list an empty folder
+	for i, v := range c.Vectors {
+		if v.Directory != nil && len(v.Directory) == 0 { // a browser does not list an empty folder
 			continue
 		}
-		if with == "node" && forkedLogs.MatchString(v.Name) {
+		ways := slices.DeleteFunc([]string{"node", "genesis", "alone"}, func(way string) bool {
+			return v.Want[way] == "" || way == "node" && forkedLogs.MatchString(v.Name)
+		})
+		if !slices.Contains(ways, with) || !isTurnOf(with, ways, i) {
 			continue
 		}
 		var give func()

@@ -7,10 +7,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"unicode/utf16"
@@ -237,8 +239,13 @@ func TestBothPagesReadEveryFileInEveryForm(t *testing.T) {
 	receipts, geneses := layouts(t, receipt.Canonical()), layouts(t, n.Rules().Params.Canonical())
 	inBothPages(b, n.url, func(offline bool) {
 		want := map[bool]string{true: "NOT PROVED YET: anybody", false: "VALID: the text"}[offline]
-		for name, form := range fileForms {
-			for layout := range receipts {
+		ways := slices.Sorted(maps.Keys(receipts))
+		for i, name := range slices.Sorted(maps.Keys(fileForms)) {
+			form := fileForms[name]
+			for _, layout := range ways {
+				if !isTurnOf(layout, ways, i) {
+					continue
+				}
 				b.forget("#genesis")
 				b.choose("#genesisfile", "genesis.json", form(geneses[layout]))
 				b.await(`document.querySelector("#genesis").textContent`)

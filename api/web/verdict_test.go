@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -17,6 +18,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/web"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
@@ -146,12 +148,27 @@ func (c *verdictChain) finalBlocks(t *testing.T) *web.Trusted {
 	return known
 }
 
+// isTurnOf reports whether case number i is checked in this way. The cases take the ways in turn, and
+// the tier long checks each case in every way.
+func isTurnOf(way string, ways []string, i int) bool {
+	return tier.Asked(tier.Long) || ways[i%len(ways)] == way
+}
+
+// TestVerdictVectorsInBothPages enters each vector into a page. TestJavaScriptUnits has each of them
+// in every way, without a browser.
 func TestVerdictVectorsInBothPages(t *testing.T) {
 	chains := serveVerdictChains(t) // first, so that the tab closes before the servers
 	b := openTab(t, desktopWidth, desktopHeight)
 	for i, c := range chains {
+		ways := []string{"node", "genesis", "alone"}
+		if i < 2 { // those of verdicts.json, which have the forged branches
+			ways = append(ways, "saved")
+		}
 		check := func(way string) {
-			for _, v := range c.Vectors {
+			for j, v := range c.Vectors {
+				if !isTurnOf(way, ways, j) {
+					continue
+				}
 				if v.Options["current"] != "" {
 					continue // the pages always give the status, and have no such demand
 				}
@@ -173,7 +190,7 @@ func TestVerdictVectorsInBothPages(t *testing.T) {
 		b.choose("#genesisfile", "genesis.json", c.Genesis.Canonical())
 		b.awaitText("#genesis", "Chain "+c.Genesis.ChainID)
 		check("genesis")
-		if i < 2 { // those of verdicts.json, which have the forged branches
+		if slices.Contains(ways, "saved") {
 			b.openChecker(c.finalBlocks(t))
 			check("saved")
 		}
