@@ -226,9 +226,15 @@ func awaitPeers(peers int, machines ...*machine) time.Duration {
 
 // TestLANHealsAfterACutCable starts three nodes without flags, which find each other. One
 // loses its connection and mines alone. When it is connected again, all agree on one chain.
+// Outside the tier long, a limit keeps the miners from occupying three processors.
 func TestLANHealsAfterACutCable(t *testing.T) {
+	var flags []string
+	if !tier.Asked(tier.Long) {
+		flags = []string{"--max-hashrate=8000000"}
+		t.Parallel() // it mostly waits
+	}
 	l := newLAN(t)
-	nodes := []*machine{l.boot(), l.boot(), l.boot()}
+	nodes := []*machine{l.boot(flags...), l.boot(flags...), l.boot(flags...)}
 	t.Logf("all connected %s after the last one's start", awaitPeers(2, nodes...).Round(time.Millisecond))
 	took, tip := awaitConnected(1, nodes...)
 	t.Logf("one tip at height %d, %s later", tip.Height, took.Round(time.Millisecond))
