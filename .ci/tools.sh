@@ -54,13 +54,15 @@ tools_for_tiers() {
 	need jq
 	need sqlite3
 	need spin
+	need ssh-agent openssh-client
 	need mkfs.exfat exfatprogs
 	need mount.exfat-fuse exfat-fuse
 	need_version tsc 4.8
 }
 
 tools_for_long_tiers() {
-	need ssh-agent openssh-client
+	need softhsm2-util softhsm2
+	need pkcs11-tool opensc
 	need osslsigncode
 	need_package liblog4j2-java test -e /usr/share/java/log4j-api.jar
 	need soffice libreoffice-writer-nogui
