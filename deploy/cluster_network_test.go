@@ -128,10 +128,15 @@ func checkCutOff(t *testing.T, c *cluster) {
 	others := c.containers(t, "node2", "node3", "node4")
 	nodetest.Await(t, "a healthy validator", func() bool { return c.healthy(t, []string{id}) })
 	c.docker(t, "network", "disconnect", network, id)
-	_, took := c.await(t, "an unhealthy validator whose status still succeeds", []string{id}, func([]*client.Status) bool {
-		return c.docker(t, "inspect", "-f", "{{.State.Health.Status}}", id) == "unhealthy"
+	began := time.Now()
+	// On a busy machine, health checks that time out make a container unhealthy too. They have no exit status 1.
+	const health = `{{.State.Health.Status}}{{range .State.Health.Log}} {{.ExitCode}}{{end}}`
+	nodetest.Await(t, "an unhealthy validator whose last health check has found a problem", func() bool {
+		got := c.docker(t, "inspect", "-f", health, id)
+		return strings.HasPrefix(got, "unhealthy ") && strings.HasSuffix(got, " 1")
 	})
-	t.Logf("unhealthy %s after it was cut off", took.Round(time.Second))
+	t.Logf("unhealthy %s after it was cut off", time.Since(began).Round(time.Second))
+	c.await(t, "a status that still succeeds", []string{id}, func([]*client.Status) bool { return true })
 	if out, err := c.exec("docker", "exec", id, "/lp2pnode", "status", "--ready"); err == nil || !strings.Contains(out, "problem") {
 		t.Errorf("want a failed check as the cause, got %v\n%s", err, out)
 	}
