@@ -168,6 +168,9 @@ func TestValidatorsAreUpgradedUnderLoad(t *testing.T) {
 	t.Parallel() // it mostly waits
 	// The first release has no validators.
 	releases.Each(t, "43feaf4", func(t *testing.T, release string) {
+		if release == "2234fc0" { // TestLedgerOfAReleaseIsUpgradedAndAdoptsUnderLoad upgrades it
+			tier.Need(t, tier.Long)
+		}
 		t.Parallel()
 		testUpgradeUnderLoad(t, releasedProgram(t, release))
 	})
