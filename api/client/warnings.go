@@ -17,8 +17,14 @@ const (
 )
 
 // OnWarning sets a function that learns when the node becomes cut off, and before a Sender of this client
-// releases stranded payments. Any call may run it, so it must be safe for concurrent use.
-func (c *Client) OnWarning(warn func(Diagnosis)) { c.onWarning.Store(&warn) }
+// releases stranded payments. Any call may run it, so it must be safe for concurrent use. OnWarning
+// returns the function that it replaces, or nil.
+func (c *Client) OnWarning(warn func(Diagnosis)) (previous func(Diagnosis)) {
+	if before := c.onWarning.Swap(&warn); before != nil {
+		return *before
+	}
+	return nil
+}
 
 func (c *Client) warn(d Diagnosis) {
 	if warn := c.onWarning.Load(); warn != nil && *warn != nil {

@@ -225,9 +225,10 @@ func authorize(ctx context.Context, api *client.Client) (*client.Status, error) 
 func useTokenOf(dir string, api *client.Client) {
 	secret, nodeURL := token.Local(dir, api.URL())
 	if secret != "" && nodeURL != api.URL() {
-		sender := api.HTTP
+		sender, warn := api.HTTP, api.OnWarning(nil)
 		*api = *client.New(nodeURL).UseLocalToken(dir)
 		api.HTTP = sender
+		api.OnWarning(warn)
 	}
 	api.Token = secret
 }
