@@ -123,3 +123,10 @@ func TestStakerIsWarnedBeforeSpendingTheFeeForAnUnbond(t *testing.T) {
 	d.want("validator bond 990 --key desk", exitSuccess, "^warning: this leaves 0 coins.*fee of 10, so you cannot unbond")
 	d.want("send desk 981 --key node", exitSuccess, "^warning: this leaves 9 coins")
 }
+
+func TestStakerIsWarnedBeforeARecordTakesTheFeeForAnUnbond(t *testing.T) {
+	d, _, _ := newStakeDesk(t)
+	d.node.Ledger().Pool().SetMinFee(600)
+	d.want("record --text one --key desk", exitSuccess, "^no new blocks") // It has no bond.
+	d.want("record --text one --key node", exitSuccess, "^warning: this leaves 400 coins")
+}

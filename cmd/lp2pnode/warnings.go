@@ -133,7 +133,8 @@ func (s *sender) confirmRelease(ctx context.Context) error {
 
 // confirmLastCoins warns if a transaction leaves a staker too few coins to pay for an unbond. On a terminal, it asks.
 func (s *sender) confirmLastCoins(ctx context.Context, t *chain.Transaction) error {
-	if s.rules.Params.Consensus != "stake" || t.Amount == 0 {
+	isOrder := t.To == chain.RegisterAddress && t.Amount == 0 // It may be the unbond itself.
+	if s.rules.Params.Consensus != "stake" || isOrder {
 		return nil
 	}
 	pool, err := s.node.Pool(ctx, 0, 0)
