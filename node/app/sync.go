@@ -15,8 +15,8 @@ const syncInterval = 100 * time.Millisecond
 // Sync waits until the node is synced, and this instance has applied all that is final there at
 // that moment. Before that, reads may show an old or empty state.
 //
-// Sync also waits while the node is offline, is behind the state, or has none of the peers that it
-// needs. It fails if ctx ends or the application stops.
+// Sync also waits while the node is offline, is behind the state, has none of the peers that it
+// needs, or is cut off from a quorum of the validators. It fails if ctx ends or the application stops.
 func (a *App) Sync(ctx context.Context) error {
 	asking, cancel := a.untilStopped(ctx)
 	defer cancel()
@@ -50,6 +50,8 @@ func (a *App) notReady(s *client.Status, applied uint64) string {
 		return errOtherChain.Error()
 	case s.Final.Height < applied:
 		return fmt.Sprintf("the node is behind the state: its last final block is %d, and the state has block %d", s.Final.Height, applied)
+	case s.CutOffCode == "no_quorum": // The other validators may have finalized later blocks.
+		return "the node is cut off, because " + s.CutOff
 	}
 	return s.Lag()
 }

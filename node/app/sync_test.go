@@ -82,6 +82,7 @@ func TestNodeThatMayLackBlocksIsNotReady(t *testing.T) {
 		"block 3 of 9": {Height: 3, SyncTarget: 9},
 		"a slow peer":  {SyncWaiting: "a slow peer"},
 		"no peers":     {Synced: true, Problems: []client.Check{{Name: "peers"}}},
+		"too few":      {Synced: true, Peers: 1, CutOffCode: "no_quorum", CutOff: "it is connected to too few validators"},
 	} {
 		s.Genesis, s.Final = a.rules.Genesis().Hash, &chain.Cursor{}
 		if got := a.notReady(&s, 0); !strings.Contains(got, want) {
