@@ -90,8 +90,9 @@ func (m *meeting) wants(a, b *Node) bool {
 	return a != b && (b.Index == 3 || m.way != "pinned" && m.way != "address")
 }
 
-// requireMet waits for all wanted connections, and then requires that gossip reaches everybody.
-func (m *meeting) requireMet(after string, author *Node) {
+// requireMet waits for all wanted connections, and then requires that gossip of the fourth node and of
+// another one reaches everybody.
+func (m *meeting) requireMet(after string, other *Node) {
 	m.t.Helper()
 	for began := time.Now(); ; {
 		time.Sleep(time.Second)
@@ -108,12 +109,16 @@ func (m *meeting) requireMet(after string, author *Node) {
 		}
 	}
 	time.Sleep(4 * time.Second)
-	block := m.Mine(author, 0)
-	time.Sleep(time.Second)
-	for _, n := range m.Nodes {
-		if info, err := n.Node.Store().BlockInfo(block.Hash); n != author && (err != nil || info.Source.Origin != chain.FromGossip) {
-			m.t.Fatalf("5 s after meeting after %s, %s gets no gossip: %v, %+v", after, n, err, info.Source)
+	for _, author := range []*Node{m.Nodes[3], other} {
+		block := m.Mine(author, 0)
+		time.Sleep(500 * time.Millisecond)
+		for _, n := range m.Nodes {
+			if info, err := n.Node.Store().BlockInfo(block.Hash); n != author && (err != nil || info.Source.Origin != chain.FromGossip) {
+				m.t.Fatalf("5 s after meeting after %s, %s gets no gossip of %s: %v, %+v", after, n, author, err, info.Source)
+			}
 		}
+	}
+	for _, n := range m.Nodes {
 		if code, why := n.Node.CutOff(); code != "" {
 			m.t.Errorf("after %s, %s is cut off: %s", after, n, why)
 		}
@@ -158,14 +163,14 @@ func (m *meeting) sweep() {
 	m.start(m.Nodes...)
 	time.Sleep(time.Minute + time.Duration(m.rng.IntN(120))*time.Second)
 	m.Heal()
-	m.requireMet("a partition at the first start", m.Nodes[3])
+	m.requireMet("a partition at the first start", m.Nodes[0])
 	if m.way == "remembered" {
 		for _, n := range m.Nodes {
 			m.Leave(n)
 			n.entries = nil
 		}
 		m.Restart(m.Nodes...)
-		m.requireMet("a restart without entries", m.Nodes[3])
+		m.requireMet("a restart without entries", m.Nodes[0])
 	}
 	faults := []struct {
 		name  string
@@ -187,6 +192,11 @@ func (m *meeting) sweep() {
 			time.Sleep(time.Duration(m.rng.IntN(40)) * time.Second)
 			m.Restart(n)
 		}},
+		{"a power cut of the node that all know", func(*Node) {
+			m.Crash(m.Nodes[3])
+			time.Sleep(time.Duration(m.rng.IntN(180)) * time.Second)
+			m.Restart(m.Nodes[3])
+		}},
 		{"a new address", m.move},
 		{"a restart at a new address", func(n *Node) {
 			m.Crash(n)
@@ -197,7 +207,7 @@ func (m *meeting) sweep() {
 	for _, i := range m.rng.Perm(len(faults)) {
 		n := m.Nodes[m.rng.IntN(3)]
 		faults[i].cause(n)
-		m.requireMet(faults[i].name, m.Nodes[3])
+		m.requireMet(faults[i].name, n)
 		if faults[i].name == "a new address" { // A simulated host advertises it only after a restart.
 			m.Leave(n)
 			m.Restart(n)
@@ -308,5 +318,23 @@ func TestValidatorsWithoutAQuorumAreCutOffTogether(t *testing.T) {
 		want("no_quorum")
 		s.Heal()
 		want("")
+	})
+}
+
+func TestSoleValidatorIsNotCutOffWithoutItsFollower(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := quickConfig(1)
+		cfg.Nodes = 0
+		s := New(t, cfg)
+		validator, follower := s.addNode(), s.addNode()
+		validator.waits, follower.entries = true, []string{validator.Addr()}
+		s.start(validator, follower)
+		time.Sleep(2 * time.Second)
+		if len(validator.Network().Handshaked()) != 1 {
+			t.Fatal("want the follower connected")
+		}
+		s.Leave(follower)
+		time.Sleep(2 * time.Second)
+		s.requireBehind("after its follower has left", "", validator)
 	})
 }
