@@ -54,18 +54,18 @@ func whyNotMined(n *Node) (cause, fix string) {
 	case rate == 0:
 		return "this node has only just begun to mine", "wait for its first block"
 	}
-	wait := expectedWait(n.cfg.rules.Params, n.ledger.Tip(), rate, n.cfg.Now())
+	wait := expectedWait(n.ledger.Tip(), rate, n.cfg.Now())
 	cause = fmt.Sprintf("this node mines at %.0f hashes a second, so alone it needs about %s for the next block", rate, wait.Round(time.Second))
 	return cause, "wait, or add hash power: raise --max-hashrate if you have set it, raise --miner-threads, or start another miner"
 }
 
 // expectedWait returns after how long a miner can expect to have found one block, at most a century.
 // It takes into account that the difficulty falls while no block is found.
-func expectedWait(p chain.Params, tip chain.State, hashrate float64, now time.Time) (wait time.Duration) {
+func expectedWait(tip chain.State, hashrate float64, now time.Time) (wait time.Duration) {
 	const century = 100 * 365 * 24 * time.Hour
 	for blocks := 0.0; blocks < 1 && wait < century; {
 		step := max(time.Second, wait/50)
-		difficulty := chain.Difficulty(p, tip.Tip.Difficulty, tip.RecentHeaders(), uint64(now.Add(wait).UnixMilli()))
+		difficulty := tip.NextHeader("", "", uint64(now.Add(wait).UnixMilli())).Difficulty
 		blocks += hashrate * step.Seconds() / float64(difficulty)
 		wait += step
 	}
