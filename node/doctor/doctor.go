@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 	"time"
 
@@ -136,12 +137,15 @@ func (c *checker) checkNode(ctx context.Context) []Result {
 		api.UseLocalToken(c.cfg.Node.DataDir)
 	}
 	status, err := api.Status(ctx)
+	failure, hasAnswered := errors.AsType[*client.Problem](err)
 	switch code := client.CodeOf(err); {
 	case code == client.CodeTokenNeeded || code == client.CodeTokenInvalid:
 		return []Result{problem("run doctor as the node's user and with its --data-dir, or set LP2P_TOKEN", "%s: %s", api.Redacted(), err)}
 	case err != nil && c.running:
 		return []Result{problem(fmt.Sprintf("read the node's log, stop process %d, and start the node again", holder.PID),
 			"process %d uses %s, but its API does not answer: %s", holder.PID, c.cfg.Node.DataDir, err)}
+	case hasAnswered && failure.Status == http.StatusInternalServerError:
+		return []Result{problem("read the node's log", "the node at %s does not give its status: %s", api.Redacted(), err)}
 	case err != nil:
 		return []Result{ok("no node runs here")}
 	case status.Genesis != c.rules.Genesis().Hash:

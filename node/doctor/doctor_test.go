@@ -155,6 +155,17 @@ func TestRunningNodeReportsItsOwnProblems(t *testing.T) {
 	}
 }
 
+func TestNodeThatFailsToAnswerIsNotCalledAbsent(t *testing.T) {
+	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/problem+json")
+		w.WriteHeader(http.StatusInternalServerError)
+		_ = json.NewEncoder(w).Encode(client.Problem{Status: http.StatusInternalServerError, Detail: "the node failed to answer"})
+	}))
+	defer api.Close()
+	results := examine(t, diskWith{vfs.NewMem(), 1 << 40}, func(c *Config) { c.API = api.Listener.Addr().String() })
+	requireOnly(t, results, "node", "the node failed to answer", "log")
+}
+
 func TestBootstrapEntriesAreDialled(t *testing.T) {
 	cfg := nodetest.Config()
 	same := nodetest.Start(t, cfg)
