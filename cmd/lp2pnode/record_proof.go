@@ -126,7 +126,7 @@ func (r *recorder) keepsProof(ctx context.Context, receipt *chain.Receipt) (bool
 	path := r.proof.target.path(r.proof.document)
 	old, err := safefile.MoveAside(path)
 	if err == nil {
-		r.warn(fmt.Errorf("the proof %s was not valid at the node, as after a recovery, so it is made again: replace its copies (the old one is now %s)", path, old))
+		r.warn(fmt.Errorf("the proof %s was not valid at the node, as after a reorg or a recovery, so it is made again: replace its copies (the old one is now %s)", path, old))
 	}
 	return false, err
 }

@@ -222,6 +222,9 @@ The exit status is 0 if all is well, 1 if there is a problem, and 2 for a usage 
 
 func printCheck(out *printer, r doctor.Result) {
 	state := "ok"
+	if r.Note {
+		state = "note"
+	}
 	if !r.OK {
 		state = "problem"
 	}

@@ -85,7 +85,7 @@ func TestLANNamesWhatKeepsNodesApart(t *testing.T) {
 		}
 	}
 	m.awaitDiscovery("an interface without an address", blames("link-local"))
-	m.expect(0, "mDNS does not work on eth0: .*link-local", "doctor")
+	m.expect(0, "note +mDNS does not work on eth0: .*link-local", "doctor")
 	m.expect(0, "synced +unknown", "status")
 
 	l.on(name, "sysctl", "-qw", "net.ipv6.conf.all.disable_ipv6=1")

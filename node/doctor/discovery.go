@@ -25,13 +25,13 @@ func (c *checker) checkMissing(ctx context.Context) (results []Result) {
 		return nil
 	}
 	if c.status.CutOff != "" {
-		results = append(results, ok("the node is cut off, because %s", c.status.CutOff))
+		results = append(results, note("the node is cut off, because %s", c.status.CutOff))
 	}
 	for _, m := range c.discovery.Missing {
 		if m.Source == bootstrap.SourceBootstrap || m.Source == bootstrap.SourceMDNS && c.status.Peers == 0 {
 			results = append(results, problem(m.Fix, "%s", m))
 		} else {
-			results = append(results, ok("%s; %s", m, m.Fix))
+			results = append(results, note("%s; %s", m, m.Fix))
 		}
 	}
 	return results
@@ -54,7 +54,11 @@ func (c *checker) checkInterfaces(context.Context) (results []Result) {
 		}
 	}
 	for _, why := range slices.Sorted(maps.Keys(names)) {
-		results = append(results, ok("mDNS does not work on %s: %s", strings.Join(names[why], ", "), why))
+		found := note("mDNS does not work on %s: %s", strings.Join(names[why], ", "), why)
+		if c.status != nil && c.status.CutOff != "" {
+			found.Found += "; if the peers are on that network, repair its link or its addresses first"
+		}
+		results = append(results, found)
 	}
 	return results
 }
@@ -71,7 +75,7 @@ func (c *checker) checkGossip(ctx context.Context) (results []Result) {
 	for _, p := range peers {
 		for _, e := range p.Events {
 			if e.Event == string(reputation.EventDropped) && time.Since(e.At) < time.Hour {
-				results = append(results, ok("gossip of peer %s was dropped (%s): %s", p.ID, e.Reason, e.Detail))
+				results = append(results, note("gossip of peer %s was dropped (%s): %s", p.ID, e.Reason, e.Detail))
 			}
 		}
 	}

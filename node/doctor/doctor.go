@@ -44,6 +44,12 @@ type Result struct {
 	OK    bool   `json:"ok"`
 	Found string `json:"found"`
 	Fix   string `json:"fix,omitempty"` // what to do if not OK
+	// Note marks an OK result that names a fault, which is no problem by itself or is reported by another check.
+	Note bool `json:"note,omitempty"`
+}
+
+func note(format string, args ...any) Result {
+	return Result{OK: true, Note: true, Found: fmt.Sprintf(format, args...)}
 }
 
 func ok(format string, args ...any) Result {

@@ -18,6 +18,7 @@ import (
 type twins struct {
 	*Sim
 	doubled int
+	mode    rulesMode
 	honest  []*Node
 	final   map[uint64]chain.Hash // by height, at any honest node
 }
@@ -40,7 +41,7 @@ func newTwins(t *testing.T, seed uint64, doubled int, mode rulesMode, signTime t
 		}
 		n.entries = addrsOf(slices.DeleteFunc(slices.Clone(s.Nodes), func(o *Node) bool { return o.id == n.id }))
 	}
-	w := &twins{Sim: s, doubled: doubled, honest: s.Nodes[doubled:twinKeys], final: map[uint64]chain.Hash{}}
+	w := &twins{Sim: s, doubled: doubled, mode: mode, honest: s.Nodes[doubled:twinKeys], final: map[uint64]chain.Hash{}}
 	if mode == pairRules {
 		s.start(s.Nodes[:twinKeys]...)
 		time.Sleep(12 * time.Second)
@@ -97,6 +98,9 @@ func (w *twins) play() (forked bool) {
 			if step%3 == 0 {
 				w.toggleFifth(n)
 			}
+			if w.mode == adopting && step >= 4 && !hasPairs(n) {
+				_ = n.Node.SubmitTransaction(w.t.Context(), w.adoptionOrder(n)) // The node may be no validator.
+			}
 			time.Sleep(time.Duration(w.rng.IntN(2000)) * time.Millisecond)
 		}
 		if w.hasForked() {
@@ -109,6 +113,12 @@ func (w *twins) play() (forked bool) {
 
 func TestTwinsOfOneKeyCannotFork(t *testing.T) {
 	testTwinsOfOneKey(t, tier.Size[uint64](2, 20, 100), slotRules, 0)
+}
+
+func TestTwinsCannotForkUnderRulesTwo(t *testing.T) {
+	for _, mode := range []rulesMode{adopting, pairRules}[:tier.Size(1, 2, 2)] {
+		t.Run(string(mode), func(t *testing.T) { testTwinsOfOneKey(t, tier.Size[uint64](1, 10, 100), mode, 0) })
+	}
 }
 
 func TestTwinsWithSlowSignersCannotFork(t *testing.T) {
@@ -134,6 +144,9 @@ func testTwinsOfOneKey(t *testing.T, seeds uint64, mode rulesMode, signTime time
 				w.awaitReceipt(first, w.Record(first.Index), 3*time.Minute)
 				if w.hasForked() {
 					t.Fatal("two blocks of one height are final after the partitions")
+				}
+				if hasPairs(first) != (mode != slotRules) {
+					t.Errorf("the ledger ends under rules %d", first.Ledger().RulesVersion())
 				}
 				handovers += len(must(first.Node.Store().Finality().Handovers(0, 100)))
 			})

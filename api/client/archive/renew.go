@@ -81,6 +81,6 @@ func (r *versionRenewal) renew(ctx context.Context, v staleVersion) (err error) 
 	if err := v.appendReceipt(ctx, v.renewed); err != nil {
 		return err
 	}
-	r.warn(fmt.Errorf("the receipt in %s was not valid at the node, as after a recovery, so the file has got a new one: replace its copies", v.path))
+	r.warn(fmt.Errorf("the receipt in %s was not valid at the node, as after a reorg or a recovery, so the file has got a new one: replace its copies", v.path))
 	return nil
 }

@@ -71,7 +71,7 @@ func (b *Batcher) checkWhileIdle(ctx context.Context) {
 		return
 	}
 	if b.hasLostReceipt(ctx) {
-		b.Warn(fmt.Errorf("the last receipt in %s is not valid at the node, as after a recovery, so the file gets a new one: replace its copies", b.File.Path))
+		b.Warn(fmt.Errorf("the last receipt in %s is not valid at the node, as after a reorg or a recovery, so the file gets a new one: replace its copies", b.File.Path))
 		b.Prepare = func(ctx context.Context) error { return b.File.RenewLog(ctx, b.sender) }
 	}
 	b.loss.checked = time.Now()
@@ -80,7 +80,7 @@ func (b *Batcher) checkWhileIdle(ctx context.Context) {
 // warnOfLoss is for a call that has to end before it can renew its receipt.
 func (b *Batcher) warnOfLoss(ctx context.Context) {
 	if b.hasLostReceipt(context.WithoutCancel(ctx)) {
-		b.Warn(fmt.Errorf("the last receipt in %s is not valid at the node, as after a recovery: continue the log to get a new one", b.File.Path))
+		b.Warn(fmt.Errorf("the last receipt in %s is not valid at the node, as after a reorg or a recovery: continue the log to get a new one", b.File.Path))
 	}
 }
 

@@ -145,14 +145,14 @@ func (w *follower) renewEnded(ctx context.Context, logs []endedLog) error {
 		if err != nil && ctx.Err() != nil {
 			return ctx.Err()
 		} else if err != nil {
-			w.warn(fmt.Errorf("the receipt in %s is not valid at the node, as after a recovery, and cannot be renewed: %w", log.path, err))
+			w.warn(fmt.Errorf("the receipt in %s is not valid at the node, as after a reorg or a recovery, and cannot be renewed: %w", log.path, err))
 			continue
 		}
 		if err := errors.Join(f.RenewLog(ctx, w.sender), f.Finish()); err != nil {
 			return err
 		}
 		_ = os.Chtimes(log.path, written, written) // it only helps to tell the files of a log apart
-		w.warn(fmt.Errorf("the receipt in %s was not valid at the node, as after a recovery, so the file has got a new one: replace its copies", log.path))
+		w.warn(fmt.Errorf("the receipt in %s was not valid at the node, as after a reorg or a recovery, so the file has got a new one: replace its copies", log.path))
 	}
 	return nil
 }
