@@ -40,7 +40,7 @@ func (n *Node) Behind(ctx context.Context) (code, why string) {
 		return "writes_paused", "it stores no new blocks"
 	case refetching != "":
 		return "catching_up", refetching
-	case sync.MustCatchUp() && sync.Target > n.ledger.Tip().Tip.Height+1: // one block may be on its way
+	case sync.MustCatchUp() && sync.Target > n.ledger.Tip().Tip.Height+n.blocksOnTheWay():
 		return catchingUp(sync.Target)
 	case n.needsUpgrade() != "":
 		return "needs_upgrade", "it needs an upgrade to follow the validators"
@@ -61,6 +61,14 @@ func (n *Node) Behind(ctx context.Context) (code, why string) {
 	default:
 		return "no_quorum", fmt.Sprintf("it reaches only %d of %d validators, too few to know the last final block", r.Answered, r.Validators)
 	}
+}
+
+// blocksOnTheWay returns how many blocks a peer can have announced that gossip is still bringing.
+func (n *Node) blocksOnTheWay() uint64 {
+	if n.ledger.RulesVersion() == chain.PairRules {
+		return 2
+	}
+	return 1
 }
 
 func catchingUp(height uint64) (code, why string) {
