@@ -66,7 +66,7 @@ func (f *Finalizer) restoreEvidence() {
 }
 
 // reportEvidence saves new evidence. Under proof of stake, a validator also submits the orders to slash. The
-// others submit theirs too, and the first one in a block gets the reward. Only vote calls it.
+// others submit theirs too, and the first one in a block gets the reward. Only vote and step call it.
 func (f *Finalizer) reportEvidence(ctx context.Context) {
 	if f.ledger.WritesPaused() != nil {
 		return // until the disk has space again

@@ -243,6 +243,7 @@ func (f *Finalizer) step(ctx context.Context) (time.Time, error) {
 		_ = f.addVote(&due.vote) // the decision may have been made meanwhile
 		f.mu.Unlock()
 		f.publish(ctx, due.vote)
+		f.reportEvidence(ctx) // with a slow signer, this loop may not end while the chain is busy
 	}
 }
 

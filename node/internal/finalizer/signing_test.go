@@ -99,3 +99,24 @@ func TestBlockBecomesFinalWhileAVoteIsSigned(t *testing.T) {
 		t.Errorf("want the late vote on disk and published, got %+v and %+v", record, n.net.published)
 	}
 }
+
+// With a slow signer and a busy chain, the next vote is always due already.
+func TestEvidenceIsSavedBetweenTwoVotes(t *testing.T) {
+	n := openValidator(t, vfs.NewMem())
+	validators, saved := n.ledger.Final().Validators.Hash(), 0
+	n.finalizer.cfg.SaveEvidence = func(all []Evidence) error { saved = len(all); return nil }
+	var savedBefore []int
+	n.finalizer.cfg.Signer = busySigner{n.seed, func() error {
+		savedBefore = append(savedBefore, saved)
+		for block := range byte(2) {
+			v := chain.NewVote(n.address, 1, 1, chain.Notarize, chain.Candidate{Block: chain.Hash{7, block}, Height: 1, Next: validators})
+			v.Sign(n.finalizer.genesis, validators, n.seed)
+			_ = n.finalizer.AddVote("", v.Canonical()) // the second time, it is known
+		}
+		return nil
+	}}
+	n.decide()
+	if len(savedBefore) < 2 || savedBefore[1] != 1 {
+		t.Errorf("want the evidence on disk before the second signature, got %v", savedBefore)
+	}
+}
