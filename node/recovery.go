@@ -19,10 +19,7 @@ func (d *Directory) MakeClockRecovery(ctx context.Context, waits func(until time
 	if cfg.Params.Validators == nil {
 		return nil, fmt.Errorf("chain %s %w", cfg.Params.ChainID, nodeerr.ErrNoValidators)
 	}
-	if _, err := cfg.FS.Stat(cfg.path(keyFile)); err != nil {
-		return nil, fmt.Errorf("%w: first copy the validator's key there", err)
-	}
-	key, err := loadKey(cfg.FS, cfg.dir, cfg.NodeSigner)
+	key, err := d.validatorKey()
 	if err != nil {
 		return nil, err
 	}

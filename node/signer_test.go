@@ -79,6 +79,60 @@ func TestKeyMovesToASignerAndIsNeverReplaced(t *testing.T) {
 	refuses(nil, "ssh-agent")
 }
 
+// newKeyDirectory returns the configuration of a data directory that names the key of a signer.
+func newKeyDirectory(t *testing.T, signer crypto.Signer) node.Config {
+	cfg := nodetest.Config()
+	cfg.FS, cfg.DataDir, cfg.NodeSigner = vfs.NewMem(), "/data", signer
+	if _, err := node.Address(cfg); err != nil {
+		t.Fatal(err)
+	}
+	return cfg
+}
+
+func TestSignerGetsItsDirectoryBackAfterAStartWithoutIt(t *testing.T) {
+	cfg := newKeyDirectory(t, nil)
+	key := readNodeKey(t, cfg)
+	removeKey := func() {
+		if err := cfg.FS.Remove("/data/node.key"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	removeKey()
+	if _, err := node.Address(cfg); err != nil { // the operator has forgotten to name the signer
+		t.Fatal(err)
+	}
+	cfg.NodeSigner = key.Signer()
+	if _, err := node.Address(cfg); err == nil || !strings.Contains(err.Error(), "remove the file") {
+		t.Errorf("want the way back to the former key, got %v", err)
+	}
+	removeKey()
+	if address, err := node.Address(cfg); err != nil || address != key.Address() {
+		t.Errorf("want %s again, got %s, %v", key.Address(), address, err)
+	}
+}
+
+// The secret tags backups, and a restored validator votes at once only if it recognises its tag.
+func TestSignerHasTheSameSecretInEachDirectory(t *testing.T) {
+	secretOf := func(n byte) []byte { return readNodeKey(t, newKeyDirectory(t, signerOf(n))).Secret() }
+	if first := secretOf(1); !bytes.Equal(first, secretOf(1)) || bytes.Equal(first, secretOf(2)) {
+		t.Error("want one secret for each signer")
+	}
+}
+
+func readNodeKey(t *testing.T, cfg node.Config) *nodekey.Key {
+	f, err := cfg.FS.Open("/data/node.key")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	text, _ := io.ReadAll(f) // from memory
+	key, err := nodekey.Decode(text, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return key
+}
+
 func TestNodesWithSignersConnectOverEachTransport(t *testing.T) {
 	for name, listen := range map[string]string{"TCP": "tcp/0", "QUIC": "udp/0/quic-v1", "WebSocket": "tcp/0/ws"} {
 		t.Run(name, func(t *testing.T) {

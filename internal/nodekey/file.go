@@ -2,9 +2,11 @@ package nodekey
 
 import (
 	"bytes"
+	"context"
 	"crypto"
 	"crypto/ed25519"
 	"crypto/rand"
+	"crypto/sha256"
 	"encoding/base64"
 	"encoding/hex"
 	"errors"
@@ -47,6 +49,26 @@ func New(s crypto.Signer) (*Key, error) {
 		return InMemory(ed25519.NewKeyFromSeed(secret)), nil
 	}
 	return External(s, secret)
+}
+
+// secretMessage is signed to derive a secret. Like probe, it is not the form of anything that a peer can have signed.
+const secretMessage = "lp2pnode derives its local secret"
+
+// FromSigner returns the key of a signer, and fails if the signer does not work. The secret is derived from a
+// signature, so a node that has lost its directory still recognises its backups, unless the signer is one of the
+// few that randomise Ed25519.
+func FromSigner(ctx context.Context, s crypto.Signer) (*Key, error) {
+	key, err := External(s, nil)
+	if err != nil {
+		return nil, err
+	}
+	signature, err := key.Sign(ctx, []byte(secretMessage))
+	if err != nil {
+		return nil, err
+	}
+	secret := sha256.Sum256(signature[:])
+	key.secret = secret[:]
+	return key, nil
 }
 
 // Encode returns the content of node.key.

@@ -254,8 +254,8 @@ func (l *List) revoke(match func(Invitation) bool) (bool, error) {
 }
 
 // use counts a node that joins. A node that asks again, because it lost the answer, counts
-// once. The error is a text for the node. use calls admit while it holds mu, so no node is
-// admitted after its invitation was revoked.
+// once. The error is a text for the node. use calls admit while it holds admitting, so no node
+// is admitted after its invitation was revoked.
 func (l *List) use(id, joiner peer.ID, admit func() error) error {
 	l.admitting.Lock()
 	defer l.admitting.Unlock()
