@@ -39,6 +39,21 @@ func (c adoptionChain) HasPending() (bool, error) {
 	return account.NextNonce > account.Nonce, err
 }
 
+func (c adoptionChain) HasOrder() (bool, error) {
+	register, err := chain.ReadRegister(c.n.store.Account)
+	if err != nil {
+		return false, err
+	}
+	pool := c.n.ledger.Pool()
+	for _, id := range pool.IDs() {
+		e, found := pool.Get(id)
+		if found && e.Transaction.IsAdoption() && c.n.cfg.rules.CheckOrder(e.Transaction, register) == nil { // the pool checks only a sender's next order
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
 func (c adoptionChain) SubmitOrder(ctx context.Context, order string) error {
 	return c.n.submitOrder(ctx, order)
 }

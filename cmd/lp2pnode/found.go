@@ -95,8 +95,9 @@ func (p *participant) joinFounding(ctx context.Context, text string) error {
 type participant struct {
 	*cli
 	keys         firstKeys
-	organisation string     // --organisation
-	rules        uint64     // --rules
+	organisation string // --organisation
+	rules        uint64 // --rules
+	rulesGiven   bool
 	compared     chain.Hash // --confirm, or the hash to which the user has said yes
 }
 
@@ -120,6 +121,7 @@ func (p *participant) withFlags(cmd *cobra.Command, run action) *cobra.Command {
 				return usagef("--organisation: %w", err)
 			}
 		}
+		p.rulesGiven = f.Changed("rules")
 		if p.rules != chain.SlotRules && p.rules != chain.PairRules {
 			return usagef("--rules: want %d or %d, got %d", chain.SlotRules, chain.PairRules, p.rules)
 		}
@@ -239,6 +241,13 @@ func (p *participant) settle(ctx context.Context, s *founding.State, agree func(
 		return nil, usagef("the list has the administration key %s already: leave out --administrator", s.Own.Administrator)
 	}
 	if s == nil || !s.Confirmed {
+		// An adoption cannot be undone, so a founding that goes on without the flag keeps the user's refusal.
+		if s != nil && !p.rulesGiven && adoption.HasDeclined(cfg.FS, cfg.Dir) {
+			p.rules = chain.SlotRules
+		}
+		if err := adoption.SetDeclined(cfg.FS, cfg.Dir, p.rules == chain.SlotRules); err != nil {
+			return nil, err
+		}
 		if s, err = agree(cfg); err != nil || p.compared == (chain.Hash{}) {
 			return s, err
 		}
@@ -254,6 +263,9 @@ func (p *participant) settle(ctx context.Context, s *founding.State, agree func(
 		p.compared = s.Rules().Genesis().Hash
 	}
 	if err := s.Confirm(cfg.FS, cfg.Dir, p.compared); err != nil {
+		return nil, err
+	}
+	if err := adoption.SetDeclined(cfg.FS, cfg.Dir, false); err != nil { // no later run asks
 		return nil, err
 	}
 	return s, node.Join(cfg.FS, cfg.Dir, s.Rules().Params, &s.List.Group)

@@ -231,11 +231,11 @@ func TestFoundingBesideAnotherChain(t *testing.T) {
 	admin := east.field("lp2pnode key new office --no-passphrase --data-dir ~/office", "address")
 	north.begin(foundingCommand(north, all), false)
 	north.sees(invitationOnScreen)
-	east.begin(foundingCommand(east, all)+" --administrator "+admin, false)
+	east.begin(foundingCommand(east, all)+" --rules 1 --administrator "+admin, false)
 	hash := east.sees(`(?s)administration key +` + admin + `.*` + hashOnScreen)
 	for _, p := range all {
 		<-p.ended
-		p.begin(foundingCommand(p, all)+map[*party]string{east: " --rules 1"}[p]+" --confirm "+hash, false)
+		p.begin(foundingCommand(p, all)+" --confirm "+hash, false) // east's refusal of rules 2 lasts
 	}
 	north.sees("the ledger keeps rules 1.*east has not signed for rules 2")
 	north.sees("(?s)record FILE --receipt FILE.json .*--data-dir " + regexp.QuoteMeta(beside) + "\n.*To see the chain")

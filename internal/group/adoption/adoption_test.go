@@ -35,6 +35,7 @@ func (l *ledger) Validators() (chain.Validators, error) { return maps.Clone(l.va
 func (l *ledger) Heights() (tip, final uint64)          { return l.tip, l.final }
 
 func (l *ledger) HasPending() (bool, error) { return len(l.orders) > 0, nil }
+func (l *ledger) HasOrder() (bool, error)   { return len(l.orders) > 0, nil }
 
 func (l *ledger) SubmitOrder(_ context.Context, order string) error {
 	t := &chain.Transaction{From: slices.Min(slices.Collect(maps.Keys(l.validators))), To: chain.RegisterAddress, Data: order}
@@ -155,8 +156,10 @@ func TestOrderNeedsThePresentConsentOfEveryValidator(t *testing.T) {
 		n.start(n.cfg)
 	}
 	l.wantOrders(t, 1, "with all signatures, after a restart", nodes)
-	if err := nodes[0].Withdraw(chain.PairRules); !errors.Is(err, ErrTooLate) {
-		t.Errorf("a withdrawal after the order: got %v", err)
+	for i, n := range nodes[:2] { // only the first has sent it
+		if err := n.Withdraw(chain.PairRules); !errors.Is(err, ErrTooLate) {
+			t.Errorf("a withdrawal of node %d after the order: got %v", i, err)
+		}
 	}
 
 	l.version, l.tip, l.final = chain.PairRules, 5, 4

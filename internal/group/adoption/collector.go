@@ -32,6 +32,7 @@ type Chain interface {
 	Validators() (chain.Validators, error) // at the tip
 	Heights() (tip, final uint64)
 	HasPending() (bool, error)                           // whether the pool has a transaction of this node
+	HasOrder() (bool, error)                             // whether the pool has a valid adoption, from any validator
 	SubmitOrder(ctx context.Context, order string) error // signs it with the key of this node
 }
 
@@ -55,8 +56,7 @@ type Collector struct {
 	own   atomic.Pointer[consent] // nil without a consent; changed only under mu
 	given chan struct{}           // has a value after a new consent
 
-	mu   sync.Mutex // held while the consent changes, and while the order is sent; readers do not need it
-	sent bool       // guarded by mu; the pool has accepted this node's order for own
+	mu sync.Mutex // held while the consent changes, and while the order is sent; readers do not need it
 
 	adoptedBy uint64 // height of a tip with the rules of own, or 0; used only by Run
 }
@@ -114,19 +114,19 @@ func (c *Collector) Consent(ctx context.Context, version uint64, quorum bool) er
 	return nil
 }
 
-// Withdraw ends the consent to a version, if there is one. It fails with ErrTooLate if this node has sent the
-// order, or has a block with it.
+// Withdraw ends the consent to a version, if there is one. It fails with ErrTooLate if this node has the order,
+// in its pool or in a block.
 func (c *Collector) Withdraw(version uint64) error {
 	if err := c.cfg.Rules.Params.CheckAdoption(version); err != nil {
 		return fmt.Errorf("%w: %w", ErrRefused, err)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	pending, err := c.cfg.Chain.HasPending()
+	sent, err := c.cfg.Chain.HasOrder()
 	if err != nil {
 		return err
 	}
-	if c.sent && pending || c.cfg.Chain.RulesVersion() >= version {
+	if sent || c.cfg.Chain.RulesVersion() >= version {
 		return ErrTooLate
 	}
 	return c.replace(nil)
@@ -138,7 +138,6 @@ func (c *Collector) replace(next *consent) error {
 		return fmt.Errorf("save %s: %w", FileName, err)
 	}
 	c.own.Store(next)
-	c.sent = c.sent && next != nil
 	return nil
 }
 
@@ -227,7 +226,6 @@ func (c *Collector) send(ctx context.Context, own *consent, order string) error 
 		return err
 	}
 	err = c.cfg.Chain.SubmitOrder(ctx, order)
-	c.sent = c.sent || err == nil
 	if c.cfg.Chain.RulesVersion() >= own.Rules { // another validator was quicker
 		return nil
 	}

@@ -24,6 +24,9 @@ const (
 	// FileName is the file of a consent in a data directory. The node removes it when the consent has ended.
 	FileName     = "adoption.json"
 	maxFileBytes = 4096
+
+	// declinedFile is empty, and exists during a founding whose user wants to keep chain.SlotRules.
+	declinedFile = "adoption-declined"
 )
 
 // Key is the key of a node.
@@ -65,6 +68,24 @@ func ForgetFounding(disk vfs.FS, dir string) error {
 		return nil
 	}
 	return save(disk, dir, nil)
+}
+
+// HasDeclined reports whether the user of an unfinished founding has declined the newest rules in an earlier run.
+func HasDeclined(disk vfs.FS, dir string) bool {
+	_, err := disk.Stat(disk.PathJoin(dir, declinedFile))
+	return !errors.Is(err, fs.ErrNotExist) // in doubt, nothing is signed
+}
+
+// SetDeclined sets what HasDeclined reports.
+func SetDeclined(disk vfs.FS, dir string, declined bool) error {
+	path := disk.PathJoin(dir, declinedFile)
+	if declined {
+		return datadir.Replace(disk, path, nil)
+	}
+	if err := disk.Remove(path); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
 }
 
 // save replaces the consent of a directory, and removes it if c is nil.
