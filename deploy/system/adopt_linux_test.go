@@ -145,7 +145,9 @@ func TestLedgerOfAReleaseIsUpgradedAndAdoptsUnderLoad(t *testing.T) {
 	requireHonest(t, everybody...)
 	t.Logf("%d records, each once in %d final blocks", len(accepted), final.highest())
 
-	follower.Stop()
+	for _, p := range everybody {
+		p.Stop()
+	}
 	before := contents(t, follower.Dir)
 	north.says(fmt.Sprintf("%s --data-dir %s --api off --listen /ip4/127.0.0.1/tcp/0", old, follower.Dir), 1, `^[^\n]*has format \d+, this version reads format[^\n]*\n$`)
 	if !maps.Equal(before, contents(t, follower.Dir)) {
