@@ -52,6 +52,11 @@ The command names the connected nodes that are too old and, on a terminal, asks 
 			return usagef("VERSION: want the number of the rules, such as %d, got %.60q", chain.PairRules, args[0])
 		case *check && *withdraw, *quorum && (*check || *withdraw):
 			return usagef("pass only one of --check, --quorum and --withdraw")
+		}
+		if status, err := node.Status(ctx); err == nil && status.Rules == 0 {
+			return errors.New("the node runs a release that cannot adopt rules: upgrade it and restart it first (lp2pnode help upgrading)")
+		}
+		switch {
 		case *check:
 			return show(c, printAdoption)(node.Adoption(ctx, version))
 		case *withdraw:
@@ -95,7 +100,7 @@ func (c *cli) confirmAdoption(ctx context.Context, a *client.Adoption, quorum bo
 	fmt.Fprintf(c.err, "%s\n\n", aboutAdoption)
 	for _, n := range a.Nodes {
 		if n.State == string(adoption.TooOld) {
-			fmt.Fprintf(c.err, "warning: %s is too old for rules %d, and will be cut off until it is upgraded\n", printable(adoptionLabel(n)), a.Version)
+			fmt.Fprintf(c.err, "warning: %s is too old for rules %d, and cannot follow the chain after the adoption until it is upgraded\n", printable(adoptionLabel(n)), a.Version)
 		}
 	}
 	if quorum {
@@ -138,6 +143,9 @@ func printAdoption(out *printer, a *client.Adoption) {
 		out.printf("\nThe signatures are there, and the order waits for a block. lp2pnode status shows when rules %d are in force.\n", a.Version)
 	case a.Signed:
 		out.printf("\nYou have signed, and rules %d stay in force for now. Your node keeps asking for the signatures of %s.\n", a.Rules, joinNames(missing))
+		if slices.ContainsFunc(a.Nodes, func(n client.AdoptionNode) bool { return n.Power > 0 && n.State == string(adoption.TooOld) }) {
+			out.printf("A validator that is too old has to be upgraded before it can sign, unless the others pass --quorum.\n")
+		}
 	default:
 		out.printf("\nRules %d are in force, and this node offers no signature for rules %d.\n", a.Rules, a.Version)
 	}

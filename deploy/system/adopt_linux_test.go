@@ -103,6 +103,7 @@ func TestLedgerOfAReleaseIsUpgradedAndAdoptsUnderLoad(t *testing.T) {
 	t.Log("the validators are upgraded")
 	m := &manual{t: t, values: map[string]string{}, typed: map[string]bool{}}
 	check, adopt := m.line("upgrading", "adopt 2 --check"), m.line("upgrading", "adopt 2$")
+	north.says(adopt, 1, "upgrade it and restart it first")
 	for i, p := range nodes {
 		requireNoPenalty(t, everybody...)
 		requireHonest(t, everybody...)
@@ -113,7 +114,7 @@ func TestLedgerOfAReleaseIsUpgradedAndAdoptsUnderLoad(t *testing.T) {
 		awaitFinal(t, other.status().Height, everybody...)
 		if i == 0 { // an early signature does the others no harm
 			north.until(check, `(?s)(TOO OLD.*){4}`)
-			north.says(adopt, 0, `(?s)cannot be undone.*\(reader\) is too old.*You have signed, and rules 1 stay in force`)
+			north.says(adopt, 0, `(?s)cannot be undone.*\(reader\) is too old.*You have signed, and rules 1 stay in force.*pass --quorum`)
 		}
 	}
 	t.Log("they adopt")
