@@ -28,8 +28,9 @@ import (
 
 const (
 	txStreams     = 3                     // that this node opens
-	flushDelay    = 2 * time.Millisecond  // after a write, for each of its transactions; a lone one never waits
-	flushInterval = 50 * time.Millisecond // the most between two writes: under load, larger batches cost both sides less
+	flushDelay    = 5 * time.Millisecond  // in which transactions gather for one write
+	flushInterval = 50 * time.Millisecond // between two writes: under load, larger batches cost both sides less
+	flushEach     = 2 * time.Millisecond  // takes the place of both under chain.PairRules, for each transaction of the last write
 	maxBatchBytes = 1 << 20               // of transactions that are written or checked together
 	maxBatch      = 512                   // transactions that are checked together
 	// If two nodes open streams to each other, one ends after duplicateLifetime. So each node has
@@ -158,8 +159,9 @@ func (t *txRelay) exchange(ctx context.Context, st deadlineStream, box *outbox, 
 
 func (t *txRelay) writeLoop(ctx context.Context, st deadlineStream, box *outbox) error {
 	out := bufio.NewWriterSize(st, bufferBytes)
-	var next time.Time // of a write
-	for open := true; open; {
+	var wrote time.Time
+	var count int // of the last write
+	for open := true; open; wrote = time.Now() {
 		select {
 		case <-box.filled:
 		case <-box.due():
@@ -167,10 +169,11 @@ func (t *txRelay) writeLoop(ctx context.Context, st deadlineStream, box *outbox)
 			t.remove(box) // then what it holds is all that is left to send
 			open = false
 		}
-		if pause := time.Until(next); pause > 0 {
+		if pause := t.pause(time.Since(wrote), count); pause > 0 {
 			sleep(ctx, pause, nil)
 		}
-		due, count := time.Now(), 0
+		count = 0
+		due := time.Now()
 		if !open {
 			due = due.Add(relayHold)
 		}
@@ -185,9 +188,17 @@ func (t *txRelay) writeLoop(ctx context.Context, st deadlineStream, box *outbox)
 				return fmt.Errorf("write transactions: %w", err)
 			}
 		}
-		next = time.Now().Add(min(time.Duration(count)*flushDelay, flushInterval))
 	}
 	return st.CloseWrite()
+}
+
+// pause returns how long transactions gather before a write, so long after one of count transactions. Only pairs of blocks
+// are quick enough to repay the traffic of small writes, so only there does a lone transaction never wait.
+func (t *txRelay) pause(since time.Duration, count int) time.Duration {
+	if t.n.hasPairs() {
+		return min(time.Duration(count)*flushEach, flushInterval) - since
+	}
+	return max(flushDelay, flushInterval-since)
 }
 
 // readLoop reads transactions until the peer sends no more. It checks together what arrives
