@@ -1,11 +1,15 @@
 package system_test
 
 import (
+	"errors"
 	"math/rand/v2"
 	"os"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 // BenchmarkLoneReceipt sends single records to lp2pnode serve on the resting validators of
@@ -31,15 +35,20 @@ func BenchmarkLoneReceipt(b *testing.B) {
 // measureLoneReceipts returns the median wait in ms, and adds the processor time of all processes.
 func measureLoneReceipts(b *testing.B, c *consortium, count int, all figures) float64 {
 	b.Helper()
-	n := c.start(b, "", "--reach=false")
+	path := os.Getenv("LP2P_BENCH_PROFILE")
+	n := c.start(b, "", "--reach=false", "--debug="+strconv.FormatBool(path != ""))
 	defer n.remove()
+	var profile errgroup.Group
+	if path != "" {
+		profile.Go(func() error { return saveProfile(n.nodes[0], time.Duration(count)*400*time.Millisecond, path) })
+	}
 	s := serveWriter(b, c, n.nodes[0])
 	defer s.kill()
 	conn, pid := dialEndpoint(b, s.endpoint(recordsPath), "lone"), s.cmd.Process.Pid
 	serveBefore, nodesBefore := processorTimeOf(b, pid), n.processorTime()
 	wait := medianWait(b, count, func(int) error { return conn.record() })
 	serveTime, nodesTime := processorTimeOf(b, pid)-serveBefore, n.processorTime()-nodesBefore
-	if err := recordCheck(c.rules)(conn); err != nil {
+	if err := errors.Join(profile.Wait(), recordCheck(c.rules)(conn)); err != nil {
 		b.Fatal(err)
 	}
 	all.add("serve-cpu-ms", serveTime.Seconds()*1000/float64(count))
