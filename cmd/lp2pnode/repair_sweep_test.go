@@ -37,6 +37,11 @@ import (
 // The sweep holds every other route of the OpenAPI document to the answer of a whole node, or to status 503.
 var routesWithoutChain = regexp.MustCompile(`^\w+ (/v1/(status|peers|discovery|genesis|sign-in|admin/(bans|members|peers|tokens))|/livez|/readyz|/openapi.json)$|^(GET|DELETE) /v1/admin/invitations$`)
 
+// queries has the parameters that a route requires.
+var queries = map[string]string{
+	"GET /v1/admin/adoption": "?version=2", "DELETE /v1/admin/adoption": "?version=2", "DELETE /v1/admin/removals": "?id={address}",
+}
+
 // readingCommands read the chain of a running node. The first five also read a data directory. watch is
 // not among them, because it waits before a damaged block until the repair has ended.
 var readingCommands = []string{
@@ -113,7 +118,7 @@ func (s *repairSweep) describe(file, receipt string) {
 		"POST /v1/transactions": string(tx.Raw()), "POST /v1/transactions/batch": string(tx.Raw()), "POST /v1/explain": string(tx.Raw()),
 		"POST /v1/receipts/verify": string(raw), "POST /v1/admin/backup": `{"dir":"{new}"}`,
 		"POST /v1/admin/invitations": `{"seconds":60,"uses":1}`, "POST /v1/admin/nominations": `{"id":"{address}"}`,
-		"POST /v1/admin/removals": `{"id":"{address}"}`,
+		"POST /v1/admin/removals": `{"id":"{address}"}`, "POST /v1/admin/adoption": `{"version":2}`,
 	}
 }
 
@@ -200,6 +205,7 @@ func (s *repairSweep) request(url, route string) (int, string) {
 	ctx, cancel := context.WithCancel(s.t.Context())
 	defer cancel()
 	method, path, _ := strings.Cut(route, " ")
+	path += queries[route]
 	r, err := http.NewRequestWithContext(ctx, method, url+s.fill(path), strings.NewReader(s.fill(s.bodies[route])))
 	s.must(err)
 	r.Header.Set("Authorization", "Bearer "+s.values["token"])

@@ -97,6 +97,7 @@ func refuses(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Fatalf("usage: refuses CODE COMMAND…")
 	}
 	var exit *exec.ExitError
+	began := time.Now()
 	if err := ts.Exec(args[1], args[2:]...); !errors.As(err, &exit) {
 		ts.Fatalf("want a failure, got %v", err)
 	}
@@ -106,6 +107,9 @@ func refuses(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	if stdout := ts.ReadFile("stdout"); stdout != "" {
 		ts.Fatalf("want nothing on stdout, got %q", stdout)
+	}
+	if time.Since(began) >= longRun && strings.HasPrefix(stderr, "warning: the node is cut off") { // On a busy machine, it was due.
+		_, stderr, _ = strings.Cut(stderr, "\n")
 	}
 	if strings.Count(stderr, "\n") != 1 || !strings.HasPrefix(stderr, "lp2pnode: ") {
 		ts.Fatalf("want one line that begins with the program's name, got %q", stderr)

@@ -260,10 +260,11 @@ func TestEmptyBlocksStillTakeASlotEach(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newResting(t, pairRules, tinyBlocks(), func(_ int, c *node.Config) { c.MineEmpty, c.FreeRate = true, 1 })
 			s.backlog(20)
-			time.Sleep(time.Second)
+			p := &s.cfg.Chain
+			time.Sleep(time.Until(time.UnixMilli(int64(p.SlotStart(p.Slot(nowMS())+5) + p.BlockIntervalMS/2)))) // until the middle of a slot
 			before := s.Height()
 			time.Sleep(2 * time.Second)
-			if made := s.Height() - before; made < 10 || made > 11 || s.Nodes[0].Ledger().Pool().Len() == 0 {
+			if made := s.Height() - before; made != 10 || s.Nodes[0].Ledger().Pool().Len() == 0 {
 				t.Errorf("want 10 blocks in 10 slots while records wait, got %d", made)
 			}
 		})

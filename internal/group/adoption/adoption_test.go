@@ -196,6 +196,9 @@ func TestSurveyNamesOldNodesAndGivesOnlyValidatorsTheSignature(t *testing.T) {
 	nodes[1].consents(false)
 	nodes[2].cfg.Host.RemoveStreamHandler(Protocol)
 	must(t, nodes[3].cfg.Host.Close())
+	for _, n := range nodes { // The other ends of its connections would close only a moment later.
+		must(t, n.cfg.Host.Network().ClosePeer(nodes[3].cfg.Host.ID()))
+	}
 	for asker, want := range map[int][]State{0: {Able, Signed, TooOld, Unreachable, Able}, 4: {Able, Able, TooOld, Unreachable, Able}} {
 		s, err := nodes[asker].Survey(t.Context(), chain.PairRules)
 		must(t, err)
