@@ -67,6 +67,7 @@ func withDevice(t *testing.T, test func(*testing.T, *Key, *device)) {
 	synctest.Test(t, func(t *testing.T) {
 		d := &device{PrivateKey: private(1), ended: make(chan struct{})}
 		defer close(d.ended)
+		t.Cleanup(func() { time.Sleep(timeout) }) // A call that has just begun outlasts its caller.
 		test(t, must(New(d)), d)
 	})
 }
