@@ -14,6 +14,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/libp2p/go-libp2p/core/network"
 	mocknet "github.com/libp2p/go-libp2p/p2p/net/mock"
 	ma "github.com/multiformats/go-multiaddr"
 
@@ -91,25 +92,30 @@ func newNetwork(t *testing.T, validators int, change func(*chain.Params)) (l *le
 	var err error
 	l.rules, err = chain.NewRules(params)
 	must(t, err)
-	network := mocknet.New()
-	t.Cleanup(func() { _ = network.Close() })
+	links := mocknet.New()
+	t.Cleanup(func() { _ = links.Close() })
 	for i, n := range nodes {
 		private, err := crypto.UnmarshalEd25519PrivateKey(n.key.PrivateKey)
 		must(t, err)
-		h, err := network.AddPeer(private, ma.StringCast(fmt.Sprintf("/ip4/192.0.2.%d/tcp/1", i+1)))
+		h, err := links.AddPeer(private, ma.StringCast(fmt.Sprintf("/ip4/192.0.2.%d/tcp/1", i+1)))
 		must(t, err)
 		n.start(Config{
 			FS: vfs.NewMem(), Dir: "/", Rules: l.rules, Key: n.key, Chain: l, Host: h, Peers: h.Network().Peers,
 			Name: func(chain.Address) string { return "east" }, Logger: slog.New(slog.NewTextHandler(&n.log, nil)),
 		})
 	}
-	must(t, network.LinkAll(), network.ConnectAllButSelf())
+	must(t, links.LinkAll(), links.ConnectAllButSelf())
 	return l, nodes
 }
 
 func (n *node) start(cfg Config) {
 	n.Collector = New(cfg)
 	cfg.Host.SetStreamHandler(Protocol, n.Serve)
+}
+
+// breakDown lets each request to the node fail. A closed host of mocknet would still answer until its peers have noticed.
+func (n *node) breakDown() {
+	n.cfg.Host.SetStreamHandler(Protocol, func(s network.Stream) { _ = s.Reset() })
 }
 
 func (n *node) consents(quorum bool) {
@@ -195,10 +201,7 @@ func TestSurveyNamesOldNodesAndGivesOnlyValidatorsTheSignature(t *testing.T) {
 	_, nodes := newNetwork(t, 4, nil)
 	nodes[1].consents(false)
 	nodes[2].cfg.Host.RemoveStreamHandler(Protocol)
-	must(t, nodes[3].cfg.Host.Close())
-	for _, n := range nodes { // The other ends of its connections would close only a moment later.
-		must(t, n.cfg.Host.Network().ClosePeer(nodes[3].cfg.Host.ID()))
-	}
+	nodes[3].breakDown()
 	for asker, want := range map[int][]State{0: {Able, Signed, TooOld, Unreachable, Able}, 4: {Able, Able, TooOld, Unreachable, Able}} {
 		s, err := nodes[asker].Survey(t.Context(), chain.PairRules)
 		must(t, err)
@@ -216,7 +219,7 @@ func TestSurveyNamesOldNodesAndGivesOnlyValidatorsTheSignature(t *testing.T) {
 
 func TestFoundersConsentWaitsOnlyForFoundersThatMayStillSign(t *testing.T) {
 	for reason, east := range map[string]func(*node){
-		"":                    func(n *node) { must(t, n.cfg.Host.Close()) },
+		"":                    (*node).breakDown,
 		"east has not signed": func(*node) {},
 		"east runs a release": func(n *node) { n.cfg.Host.RemoveStreamHandler(Protocol) },
 	} {
