@@ -35,7 +35,6 @@ type driver struct {
 	overload    overload
 	warned      string       // the last warning about stranded payments
 	failed      bool         // the last round has
-	untidy      bool         // tidy is due once the callers have their results
 	gatherUntil time.Time    // when the next batch of expected items is due
 	expecting   *expectation // or nil
 
@@ -104,9 +103,6 @@ func (d *driver) report(ctx context.Context, jobs []*job, err error) (open bool)
 	if d.update(jobs, err) {
 		return true
 	}
-	if d.untidy {
-		d.tidy(ctx)
-	}
 	select {
 	case <-d.wake:
 	case <-ctx.Done():
@@ -159,7 +155,7 @@ func (d *driver) update(jobs []*job, err error) (open bool) {
 func (d *driver) round(ctx context.Context) error {
 	if d.followReceipts(ctx) { // their callers need not wait for the next submission
 		d.again = true
-		d.tidyForCallers(ctx)
+		d.tidy(ctx)
 		return nil
 	}
 	if err := d.releaseHeld(ctx); err != nil || d.isQuiet() {
@@ -181,7 +177,7 @@ func (d *driver) round(ctx context.Context) error {
 		return err
 	}
 	if !d.hasSubmissions() {
-		d.tidyForCallers(ctx)
+		d.tidy(ctx)
 		return nil
 	}
 	if d.paused() {

@@ -130,20 +130,11 @@ func (d *driver) prune(ctx context.Context) error {
 }
 
 // tidy removes settled transactions from the outbox, unless another program has that.
+// It runs before callers get their results, because their program may end then.
 func (d *driver) tidy(ctx context.Context) {
-	d.untidy = false
 	if d.settled > d.box.Mark().Nonce && d.box.Lock(ctx, 0) == nil {
 		defer d.box.Unlock()
 		_ = d.box.Prune(d.mark()) // the next submission prunes too, and reports errors
-	}
-}
-
-// tidyForCallers calls tidy before callers get their results, because their program may end then.
-// Callers with a hook are servers, whose answers need not wait for that.
-func (d *driver) tidyForCallers(ctx context.Context) {
-	d.untidy = true
-	if slices.ContainsFunc(d.items, func(it *item) bool { return it.hook == nil }) {
-		d.tidy(ctx)
 	}
 }
 
