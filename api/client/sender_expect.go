@@ -129,7 +129,8 @@ func (d *driver) settleByReceipt(ctx context.Context, r *chain.Receipt) bool {
 	proved, inFlight := chain.NewTransaction(r.Transaction), d.filter((*item).inFlight)
 	final, indexes := &sendhook.Final{Receipt: r}, map[chain.Hash]uint64{proved.ID(): r.TxIndex}
 	if r.Header.TxCount > 1 && slices.ContainsFunc(inFlight, func(it *item) bool { return it.Transaction.ID() != proved.ID() }) {
-		if final.Block = d.fetchBlock(ctx, r.Header.Hash, inFlight); final.Block == nil {
+		final.Block = d.fetchBlock(ctx, r.Header.Hash, inFlight)
+		if final.Block == nil {
 			return false
 		}
 		indexes = make(map[chain.Hash]uint64, len(inFlight))
