@@ -27,7 +27,8 @@ var packages = []struct{ path, purpose, imports string }{
 	{"chain/canonical", "canonical JSON (RFC 8785)", ""},
 	{"chain/merkle", "Merkle trees (RFC 9162)", ""},
 	{"chain", "blocks, transactions, accounts and the rules over them, as pure functions", "chain/canonical chain/merkle"},
-	{"chain/input", "files and values as people save, paste and type them", "chain chain/canonical"},
+	{"internal/abbrev", "abbreviations of hashes and addresses, and the search for their full values", "chain"},
+	{"chain/input", "files and values as people save, paste and type them", "chain chain/canonical internal/abbrev"},
 	{"internal/records/checkpoint", "policies, checkpoints, cosignatures and proofs of witnesses, as pure functions", "chain chain/input chain/merkle"},
 	{"internal/records/packed", "recognises and reads compressed logs", ""},
 	{"internal/records/loglink", "the records that link a series of logs, and their file", "chain chain/canonical chain/input"},
@@ -43,7 +44,7 @@ var packages = []struct{ path, purpose, imports string }{
 	{"internal/safefile/datadir", "the same for a data directory on any of Pebble's file systems", "internal/safefile"},
 	{"node/newfile", "writes a file completely or not at all; forwards to `internal/safefile`", "internal/safefile internal/safefile/datadir"},
 	{"internal/pebbledb", "Pebble's faults and damage, for the store and for applications", "internal/safefile internal/safefile/datadir"},
-	{"chain/store", "blocks, accounts and indexes on disk", "chain chain/canonical chain/merkle chain/record internal/pebbledb internal/safefile internal/safefile/datadir internal/nodeerr internal/records/logdata"},
+	{"chain/store", "blocks, accounts and indexes on disk", "chain chain/canonical chain/merkle chain/record internal/abbrev internal/pebbledb internal/safefile internal/safefile/datadir internal/nodeerr internal/records/logdata"},
 	{"chain/mempool", "transactions that wait for a block", "chain chain/canonical"},
 	{"chain/ledger/internal/pairs", "when a validator produces a pair of blocks, as a pure state machine", "chain"},
 	{"chain/ledger", "the single writer: best chain and pool", "chain chain/canonical chain/input chain/ledger/internal/pairs chain/mempool chain/merkle chain/store"},
@@ -91,7 +92,7 @@ var packages = []struct{ path, purpose, imports string }{
 	{"internal/group/departure", "plans how a member leaves, and finds what is left of one", "api/client chain internal/group/ballot"},
 	{"internal/period", "times as people type them", ""},
 	{"internal/httpguard", "host names and limits of connections, for all HTTP servers", ""},
-	{"api", "HTTP API and event stream", "api/client api/client/job api/web chain chain/canonical chain/input chain/ledger chain/mempool chain/record chain/store internal/group/adoption internal/group/ballot internal/defaults internal/httpguard internal/jsonout internal/period internal/token node node/invite node/members p2p p2p/reputation bootstrap"},
+	{"api", "HTTP API and event stream", "api/client api/client/job api/web chain chain/canonical chain/input chain/ledger chain/mempool chain/record chain/store internal/abbrev internal/group/adoption internal/group/ballot internal/defaults internal/httpguard internal/jsonout internal/period internal/token node node/invite node/members p2p p2p/reputation bootstrap"},
 	{"api/lab", "a simulated network of real nodes, for classes", "api api/client chain chain/input chain/ledger node node/simnet"},
 	{"node/nodetest", "starts nodes for tests", "api/client chain node"},
 	{"node/doctor", "finds what keeps a node from working", "api/client bootstrap chain chain/store internal/defaults internal/group/ballot internal/group/departure internal/safefile internal/safefile/datadir miner node p2p p2p/reputation"},
@@ -105,7 +106,7 @@ var packages = []struct{ path, purpose, imports string }{
 	{"cmd/internal/export", "exports all transactions of a key, and streams final records", "api/client chain chain/record"},
 	{"cmd/internal/audit/pairing", "decides which file is which log of a series, as a pure function", "internal/records/loglink internal/records/logname"},
 	{"cmd/internal/audit", "checks that an export or a series of logs is complete, and hands over a running log", "api/client api/client/archive api/client/job chain chain/input chain/record internal/records/loglink internal/records/packed internal/safefile internal/records/walk cmd/internal/audit/pairing cmd/internal/export internal/records/logname internal/records/receiptfile"},
-	{"cmd/lp2pnode", "the command line", "api api/client api/client/archive api/client/job api/lab api/web bootstrap chain chain/canonical chain/input chain/ledger chain/record chain/store docs internal/group/adoption internal/group/applicant internal/group/ballot internal/group/departure internal/records/checkpoint cmd/internal/audit cmd/internal/export cmd/internal/publisher internal/defaults internal/group/founding internal/jsonout internal/period internal/records/loglink cmd/internal/manual internal/records/prooffile internal/records/receiptfile internal/group/recovery internal/safefile internal/safefile/datadir cmd/internal/serve cmd/internal/tsa internal/nodekey internal/sshagent internal/tlsfile internal/token internal/userdir internal/records/walk node node/doctor node/inuse node/invite node/keys node/newfile p2p internal/nodeerr internal/records/recordkind internal/records/sendhook"},
+	{"cmd/lp2pnode", "the command line", "api api/client api/client/archive api/client/job api/lab api/web bootstrap chain chain/canonical chain/input chain/ledger chain/record chain/store docs internal/abbrev internal/group/adoption internal/group/applicant internal/group/ballot internal/group/departure internal/records/checkpoint cmd/internal/audit cmd/internal/export cmd/internal/publisher internal/defaults internal/group/founding internal/jsonout internal/period internal/records/loglink cmd/internal/manual internal/records/prooffile internal/records/receiptfile internal/group/recovery internal/safefile internal/safefile/datadir cmd/internal/serve cmd/internal/tsa internal/nodekey internal/sshagent internal/tlsfile internal/token internal/userdir internal/records/walk node node/doctor node/inuse node/invite node/keys node/newfile p2p internal/nodeerr internal/records/recordkind internal/records/sendhook"},
 	{"examples", "programs that record a text and follow the chain", "api/client chain"},
 	{"examples/registry", "a registry of names, as an application", "api api/client chain node node/app node/keys node/newfile"},
 	{"examples/subscribe", "prints the blocks on the topic, with libp2p alone", ""},
@@ -127,7 +128,7 @@ var packages = []struct{ path, purpose, imports string }{
 // So they may import neither impure packages nor call what impureCode matches. (chain
 // imports crypto/rand only to verify signatures in batches.)
 var (
-	pure         = []string{"chain", "chain/canonical", "chain/finality", "chain/input", "chain/ledger/internal/pairs", "chain/merkle", "chain/record", "internal/records/checkpoint", "internal/records/loglink", "internal/records/logname", "internal/records/packed", "cmd/internal/audit/pairing"}
+	pure         = []string{"chain", "chain/canonical", "chain/finality", "chain/input", "chain/ledger/internal/pairs", "chain/merkle", "chain/record", "internal/abbrev", "internal/records/checkpoint", "internal/records/loglink", "internal/records/logname", "internal/records/packed", "cmd/internal/audit/pairing"}
 	impure       = regexp.MustCompile(`^(context|io/fs|log|math/rand|net|os|runtime|sync|syscall|unsafe)\b|libp2p|pebble`)
 	impureCode   = regexp.MustCompile(`\btime\.(Now|Since|Until|Sleep|After|AfterFunc|NewTimer|NewTicker|Tick)\b|\brand\.(Read|Int|Text)\b|(?m)^\s*go (func|\w+\()|^func init\(`)
 	table        = regexp.MustCompile(`(?s)(<!-- packages: go generate \. -->\n).*?(<!-- end -->\n)`)

@@ -68,6 +68,7 @@ func addRoutes(mux *http.ServeMux, n *node.Node, log *slog.Logger) {
 	add(r, operation("GET /v1/accounts/{address}/history", "history", "Transactions and mined blocks of an account, the latest first"), h.history)
 	add(r, operation("GET /v1/validators", "validators", "The validators, their last votes, and their register at the tip"), h.validators)
 	add(r, operation("GET /v1/decisions", "decisions", "Certificates, handovers and recoveries that the node keeps, ascending"), h.decisions)
+	addLookupRoute(r, h)
 	addRecordRoutes(r, h)
 	addOrganisationRoutes(r, h)
 
