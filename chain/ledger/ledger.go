@@ -247,6 +247,7 @@ func (l *Ledger) noteChange(old chain.Header, batch store.Batch) {
 	if src.Peer != "" {
 		attrs = append(attrs, "peer", src.Peer)
 	}
+	attrs = append(attrs, "miner", tip.Miner, "note", tip.Data)
 	switch {
 	case reverted > 0:
 		l.log.Info("reorg", append(attrs, "depth", reverted, "from", old.Hash, "from_height", old.Height)...)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/abbrev"
 )
 
 func newBlocks(c *cli) *cobra.Command {
@@ -246,7 +247,7 @@ func printEvent(c *cli, e *client.Event) error {
 		data, shade, columns = e.Final, cyan, []string{fmt.Sprintf("final block %d", e.Final.Height), e.Final.Hash.String()}
 	}
 	if !c.json {
-		_, err := io.WriteString(c.out, shortIDs(logLine(at, shade, columns, c.out.width > 0 && c.env.colour())))
+		_, err := io.WriteString(c.out, abbrev.Shorten(logLine(at, shade, columns, c.out.width > 0 && c.env.colour())))
 		return err
 	}
 	return printEventJSON(c, e.Kind, id, data)
@@ -263,7 +264,7 @@ func printEventJSON(c *cli, kind client.EventKind, id string, data any) error {
 // minerName returns the note of a block, which is the name of the miner's node by default,
 // or else the miner's address.
 func minerName(note string, miner chain.Address) string {
-	return cmp.Or(printable(shorten(note, maxNameBytes)), shortIDs(string(miner)), "-")
+	return cmp.Or(printable(shorten(note, maxNameBytes)), abbrev.Shorten(string(miner)), "-")
 }
 
 // forkReport is what the command forks shows.

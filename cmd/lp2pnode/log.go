@@ -7,7 +7,6 @@ import (
 	"log"
 	"log/slog"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -15,6 +14,9 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/gologshim"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/abbrev"
 )
 
 // logger is the log of a node.
@@ -149,7 +151,7 @@ func (h humanHandler) WithGroup(string) slog.Handler { return h }
 var sentences = map[string]struct{ colour, text string }{
 	"mined":          {green, "mined block $height\t$hash\t$took"},
 	"produced block": {green, "produced block $height\t$hash"},
-	"adopted":        {cyan, "received block $height\t$hash\tfrom $peer"},
+	"adopted":        {cyan, "received block $height\t$hash\tby $producer\tvia $peer"},
 	"reorg":          {magenta, "switched to another branch\t$hash\tblock $height, $depth reverted, $blocks added"},
 	"peer connected": {"", "peer connected\t$peer\t$agent"},
 
@@ -178,19 +180,23 @@ func (h humanHandler) Handle(_ context.Context, r slog.Record) error {
 	columns, hints, values := []string{printable(r.Message)}, "", map[string]string{}
 	for _, a := range attrs {
 		text := humanValue(a.Value)
+		if text == "" {
+			continue
+		}
 		switch a.Key {
 		case "error", "reason", "warning", "text":
 			columns = append(columns, text)
 		case "hint", "fix":
 			hints += "          " + text + "\n"
 		default:
-			text = shortIDs(text)
+			text = abbrev.Shorten(text)
 			columns = append(columns, a.Key+" "+text)
 		}
 		values[a.Key] = text
 	}
 	sentence, frequent := sentences[r.Message]
 	if frequent {
+		values["producer"] = minerName(values["note"], chain.Address(values["miner"]))
 		columns = fillIn(sentence.text, values)
 	}
 	colour := sentence.colour
@@ -241,17 +247,4 @@ func humanValue(v slog.Value) string {
 		return durationText(d)
 	}
 	return printable(strings.Join(strings.FieldsFunc(v.String(), func(r rune) bool { return r == '\n' || r == '\r' }), "; "))
-}
-
-// longID matches hashes and peer ids, which are addresses too.
-var longID = regexp.MustCompile(`\b([0-9a-f]{64}|12D3KooW[1-9A-HJ-NP-Za-km-z]{44})\b`)
-
-// shortIDs shortens the hashes and peer ids in a text, as the web page does.
-func shortIDs(text string) string {
-	return longID.ReplaceAllStringFunc(text, func(id string) string {
-		if strings.HasPrefix(id, "12D3KooW") {
-			return "…" + id[len(id)-8:]
-		}
-		return id[:6] + "…" + id[len(id)-6:]
-	})
 }

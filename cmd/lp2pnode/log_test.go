@@ -28,10 +28,12 @@ func humanLines(colour bool, write func(*slog.Logger)) string {
 func TestTerminalLogIsShortAndAligned(t *testing.T) {
 	hash := chain.Hash{0x00, 0x00, 0xde, 31: 0xf9}
 	const peer = "12D3KooWGC6TvWhfapngX6wvJHMYvKpDMXPb3ZnCZ6dMoaMtimQ5"
+	const miner = "12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN"
 	got := humanLines(false, func(log *slog.Logger) {
 		log.Info("mined", "height", 42, "hash", hash, "nonce", 7, "took", 3140*time.Millisecond)
-		log.Info("adopted", "height", 7, "hash", hash, "blocks", 1, "origin", "gossip", "peer", peer)
-		log.Info("adopted", "height", 7, "hash", hash, "blocks", 1, "origin", "api")
+		log.Info("adopted", "height", 7, "hash", hash, "blocks", 1, "origin", "gossip", "peer", peer, "miner", miner, "note", "anna")
+		log.Info("adopted", "height", 7, "hash", hash, "blocks", 1, "origin", "api", "miner", miner, "note", "")
+		log.Info("peer disconnected", "peer", peer, "reason", "closed", "detail", "", "after", 366*time.Second)
 		log.Info("reorg", "height", 44, "hash", hash, "blocks", 3, "depth", 2)
 		log.Info("mining paused", "reason", "looking for peers on the LAN")
 		log.With("count", 3).Info("something else", "peer", peer)
@@ -40,8 +42,9 @@ func TestTerminalLogIsShortAndAligned(t *testing.T) {
 		log.Debug("never")
 	})
 	want := `  mined block 42              000000…0000f9  3.1 s
-  received block 7            000000…0000f9  from …oaMtimQ5
-  received block 7            000000…0000f9
+  received block 7            000000…0000f9  by anna  via …oaMtimQ5
+  received block 7            000000…0000f9  by …4kx6nXTN
+  peer disconnected           peer …oaMtimQ5  closed  after 6m6s
   switched to another branch  000000…0000f9  block 44, 2 reverted, 3 added
   mining paused               looking for peers on the LAN
   something else              count 3  peer …oaMtimQ5

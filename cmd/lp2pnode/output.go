@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/lp2pnode/lp2pnode/internal/abbrev"
 	"github.com/lp2pnode/lp2pnode/internal/jsonout"
 )
 
@@ -58,7 +59,7 @@ func (p *printer) row(cells ...any) *printer {
 	for i, cell := range cells {
 		texts[i] = printable(fmt.Sprint(cell))
 		if p.table.width > 0 {
-			texts[i] = shortIDs(texts[i])
+			texts[i] = abbrev.Shorten(texts[i])
 		}
 	}
 	p.table.rows = append(p.table.rows, texts)
