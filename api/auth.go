@@ -17,7 +17,7 @@ import (
 //   - Web pages of other origins cannot write. Browsers do not let them read.
 //   - Clients on this machine may write. Others need the token, except for transactions, which
 //     their senders have signed.
-//   - /v1/admin and profiles always need the token.
+//   - /v1/admin, profiles and submitted blocks always need the token.
 //   - If the node is private, all other requests need a token too, also from this machine: a proxy
 //     that adds no header looks like a local program. isPublic has the exceptions.
 type access struct {
@@ -71,8 +71,12 @@ func (a *access) check(r *http.Request, who role) *problem {
 }
 
 // needsToken reports whether a request needs the token even from this machine.
-func needsToken(r *http.Request) bool {
-	return strings.HasPrefix(r.URL.Path, adminPath) || strings.HasPrefix(r.URL.Path, debugPath)
+func needsToken(r *http.Request) bool { return isOperatorRoute(r.Method, r.URL.Path) }
+
+// isOperatorRoute reports whether a route is only for those who have the token.
+func isOperatorRoute(method, path string) bool {
+	submitsBlock := method == http.MethodPost && path == blocksPath
+	return submitsBlock || strings.HasPrefix(path, adminPath) || strings.HasPrefix(path, debugPath)
 }
 
 func isRead(r *http.Request) bool {

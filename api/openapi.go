@@ -78,8 +78,10 @@ func addRoutes(mux *http.ServeMux, n *node.Node, log *slog.Logger) {
 	submitted["200"].Description = "The node has the transaction already, in the pool or in the chain"
 	add(r, withBody(operation("POST /v1/transactions/batch", "submitAll",
 		"Submit many signed transactions, one on each line. The response has the outcome of each, in this order"), maxBodyBytes), h.submitAll)
+	add(r, withBody(described(operation("POST "+blocksPath, "submitBlock", "Submit a block, in any JSON form"),
+		submitBlockDescription), maxBodyBytes), h.submitBlock)
 	add(r, withBody(operation("POST /v1/receipts/verify", "verifyReceipt", "Verify a receipt, in any JSON form"), chain.MaxReceiptBytes), h.verifyReceipt)
-	add(r, withBody(operation("POST /v1/explain", "explain", "Check every rule on a transaction, or on a block in its canonical bytes"), maxBodyBytes), h.explain)
+	add(r, withBody(operation("POST /v1/explain", "explain", "Check every rule on a block or a transaction, in any JSON form"), maxBodyBytes), h.explain)
 
 	add(r, streaming(operation("GET "+eventsPath, "events",
 		"Stream of blocks, reverts, transactions, peers and final blocks"), eventsDescription, map[string]*huma.MediaType{
@@ -173,12 +175,12 @@ func humaConfig() huma.Config {
 }
 
 // operation describes a route such as "GET /v1/status". Writing needs the token from other
-// machines, except for transactions, and routes under /v1/admin always do.
+// machines, except for transactions, and the operator's routes always do.
 func operation(route, id, summary string) huma.Operation {
 	method, path, _ := strings.Cut(route, " ")
 	o := huma.Operation{OperationID: id, Method: method, Path: path, Summary: summary, Responses: map[string]*huma.Response{}}
 	switch {
-	case strings.HasPrefix(path, adminPath):
+	case isOperatorRoute(method, path):
 		o.Security = []map[string][]string{{tokenScheme: {}}}
 	case method != http.MethodGet && !strings.HasPrefix(path, submitPath):
 		o.Security = []map[string][]string{{}, {tokenScheme: {}}}
@@ -291,9 +293,9 @@ func (r *routes) tidySchemas() {
 
 // transactionFields describes the fields of a transaction, so that programs can sign one.
 var transactionFields = map[string]string{
-	"amount": "units that move from from to to",
+	"amount": "coins that move from from to to",
 	"data":   "the text to record, or empty",
-	"fee":    "units for the miner; min_fee of /v1/pool is the lowest that the node accepts",
+	"fee":    "coins for the miner; min_fee of /v1/pool is the lowest that the node accepts",
 	"from":   "the address that signs: base58 of the bytes 002408011220 (hex) and the public Ed25519 key",
 	"nonce":  "next_nonce of /v1/accounts/{address}",
 	"signature": "Ed25519, in hex, over these bytes: the transaction as JSON in UTF-8 without spaces, without signature " +

@@ -332,6 +332,8 @@ func exchanges(t *testing.T, n *testNode, sender chain.Address, mined, waits *ch
 		{"removeMember", "/v1/admin/members?id=" + string(testAddress), nil, 200},
 		{"removeMember", "/v1/admin/members?id=" + string(testAddress), nil, 404},
 		{"backup", "/v1/admin/backup", []byte(`{"dir":"here"}`), 422},
+		{"submitBlock", "/v1/blocks", n.Rules().Genesis().Raw(), 200},
+		{"submitBlock", "/v1/blocks", []byte("{}"), 200},
 		{"explain", "/v1/explain", fresh.Raw(), 200},
 		{"explain", "/v1/explain", []byte("{}"), 200},
 		{"backup", "/v1/admin/backup", fmt.Appendf(nil, `{"dir":%q}`, filepath.Join(t.TempDir(), "backup")), 200},

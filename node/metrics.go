@@ -151,7 +151,7 @@ func (s scrape) chain(n *Node) {
 
 	counts := n.ledger.Stats().Adopted
 	adopted := s.series(counter, "lp2pnode_blocks_adopted_total", "Blocks that joined the best chain, by the origin of the block that decided.", "origin")
-	for _, origin := range []chain.Origin{chain.FromGossip, chain.FromSync, chain.FromMiner} {
+	for _, origin := range []chain.Origin{chain.FromGossip, chain.FromSync, chain.FromMiner, chain.FromAPI} {
 		adopted(float64(counts[origin]), string(origin))
 	}
 }

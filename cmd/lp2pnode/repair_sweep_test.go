@@ -116,6 +116,7 @@ func (s *repairSweep) describe(file, receipt string) {
 	}
 	s.bodies = map[string]string{
 		"POST /v1/transactions": string(tx.Raw()), "POST /v1/transactions/batch": string(tx.Raw()), "POST /v1/explain": string(tx.Raw()),
+		"POST /v1/blocks":          string(chain.NewBlock(r.Tip, nil).Raw()),
 		"POST /v1/receipts/verify": string(raw), "POST /v1/admin/backup": `{"dir":"{new}"}`,
 		"POST /v1/admin/invitations": `{"seconds":60,"uses":1}`, "POST /v1/admin/nominations": `{"id":"{address}"}`,
 		"POST /v1/admin/removals": `{"id":"{address}"}`, "POST /v1/admin/adoption": `{"version":2}`,

@@ -1,0 +1,39 @@
+package p2p
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// SubmitBlock takes the canonical bytes of a block from the node's operator. It validates the block
+// like one from gossip, stores it, and publishes it. No peer is penalized for it, and none is asked
+// for a missing parent. A block that is ahead of the clock waits like one from gossip.
+//
+// The block is returned whenever it could be decoded, also with an error. The error matches one of
+// the errors of package chain, or else it is this node's own fault.
+func (n *Network) SubmitBlock(ctx context.Context, raw []byte) (*chain.Block, error) {
+	b, err := n.gossip.decodeWhole(raw)
+	if err != nil {
+		return nil, err
+	}
+	known, err := n.ledger.Has(b.Hash) // CheckBlock refuses an old block for its depth, even if it is stored
+	if err != nil {
+		return b, err
+	}
+	if known {
+		return b, fmt.Errorf("block %s: %w", b.Hash, chain.ErrKnown)
+	}
+	if err := n.gossip.checkHeaderAfterParent(ctx, &b.Header); err != nil {
+		return b, err
+	}
+	src := chain.Source{Origin: chain.FromAPI}
+	if err := n.ledger.CheckBlock(src, b); err != nil {
+		return b, err
+	}
+	if err := n.gossip.addBlock(src, b); err != nil {
+		return b, err
+	}
+	return b, n.PublishBlock(context.WithoutCancel(ctx), b) // a stored block is published even if the caller has left
+}
