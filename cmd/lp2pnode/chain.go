@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -19,9 +18,9 @@ import (
 func newChain(c *cli) *cobra.Command {
 	return group(&cobra.Command{
 		Use:     "chain",
-		Short:   "Verify, export, import, roll back or explain the chain of a node.",
+		Short:   "Verify, export, import or roll back a chain, and mine, submit or explain a block.",
 		Example: "  lp2pnode chain verify",
-	}, newChainVerify(c), newChainExport(c), newChainImport(c), newChainRollback(c), newChainExplain(c))
+	}, newChainVerify(c), newChainExport(c), newChainImport(c), newChainRollback(c), newChainMine(c), newChainSubmit(c), newChainExplain(c))
 }
 
 func newChainVerify(c *cli) *cobra.Command {
@@ -86,7 +85,7 @@ func newChainExplain(c *cli) *cobra.Command {
 		Use:   "explain FILE|HASH",
 		Short: "Check a block or transaction against every rule, and show the results.",
 		Long: `Check a block or transaction against every rule of the protocol, and fail if it breaks one. Pass a
-FILE with its canonical JSON, - for standard input, or the HASH of a block or transaction that the
+FILE with its JSON in any layout, - for standard input, or the HASH of a block or transaction that the
 node has.
 
 A block is checked against its parent. A transaction is checked at its position in the chain, or at
@@ -125,9 +124,7 @@ func printResults(out *printer, results []chain.RuleResult) {
 func readObject(ctx context.Context, api *client.Client, name string, stdin io.Reader) ([]byte, error) {
 	hash, err := chain.ParseHash(name)
 	if err != nil {
-		const maxBytes = 8<<20 + 2 // a block of any chain, and a line end
-		raw, err := readInput(name, stdin, maxBytes)
-		return bytes.TrimSpace(raw), err
+		return readJSON(ctx, name, stdin)
 	}
 	if b, err := api.Block(ctx, name); err == nil {
 		return b.Raw(), nil

@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path"
 	"regexp"
+	"strings"
 
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
@@ -44,6 +45,9 @@ func (p *program) useEverything(parts parts) {
 	if p.facts["flag restore --json"] {
 		p.useDirectories()
 	}
+	if p.facts["command chain mine"] {
+		p.useBlocks()
+	}
 	if p.facts["flag lab run --json"] {
 		p.write("scratch/lesson.toml", "nodes = 2\n[[step]]\ndo = \"slow\"\n")
 		p.noteOutput("lab run", p.run("lab run scratch/lesson.toml --api off --json"))
@@ -67,6 +71,19 @@ func (p *program) useDirectories() {
 	p.json("chain import", "pow/export.jsonl --genesis pow/genesis.json --data-dir scratch/imported-chain")
 	p.json("chain rollback", "1 --data-dir scratch/imported-chain")
 	p.json("chain export", "scratch/export.jsonl --data-dir scratch/imported-chain")
+}
+
+// useBlocks notes the JSON of a mined block, and of its acceptance and refusal.
+func (p *program) useBlocks() {
+	n := p.start("scratch/blocks", "--genesis pow/genesis.json --mine=false")
+	block := p.run("chain mine --text tea --json --api", n.hostPort())
+	p.noteOutput("chain mine", block)
+	p.write("scratch/block.json", block)
+	n.ask("chain submit", "scratch/block.json")
+	p.write("scratch/forged.json", strings.Replace(block, `"tea"`, `"rum"`, 1))
+	refusal, _ := p.command("chain submit scratch/forged.json --json --data-dir", n.dataDir).Output() // its exit status is 1
+	p.noteOutput("chain submit", string(refusal))
+	n.stop()
 }
 
 // useProofOfWork leaves transfers, records, a side branch, a known peer and a ban.

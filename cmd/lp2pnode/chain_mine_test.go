@@ -1,0 +1,183 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/lp2pnode/lp2pnode/api"
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/miner"
+	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/nodetest"
+)
+
+// blockUser runs commands against a node that does not mine.
+type blockUser struct {
+	t    *testing.T
+	node *node.Node
+	env  []string
+}
+
+// newBlockUser opens a node. intercept, if not nil, sees each request first, and reports whether it has answered it.
+func newBlockUser(t *testing.T, change func(*chain.Params), intercept func(http.ResponseWriter, *http.Request) bool) *blockUser {
+	cfg := nodetest.Config()
+	cfg.Mine, cfg.Params.InitialDifficulty, cfg.Params.RetargetWindow = false, 4, 0
+	if change != nil {
+		change(&cfg.Params)
+	}
+	n := nodetest.Open(t, cfg)
+	routes := api.New(n, api.Config{Token: n.APIToken()})
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if intercept == nil || !intercept(w, r) {
+			routes.ServeHTTP(w, r)
+		}
+	}))
+	t.Cleanup(server.Close)
+	return &blockUser{t, n, []string{"HOME=" + t.TempDir(), "LP2P_API=" + server.URL, "LP2P_TOKEN=" + n.APIToken()}}
+}
+
+// run checks the exit status of a command and the words in its output, and returns its standard output.
+func (u *blockUser) run(stdin, command string, status int, words ...string) string {
+	u.t.Helper()
+	var out, errs strings.Builder
+	got := run(u.t.Context(), strings.Fields(command), u.env, strings.NewReader(stdin), &out, &errs)
+	printed := out.String() + errs.String()
+	if got != status {
+		u.t.Fatalf("%s: want status %d, got %d:\n%s", command, status, got, printed)
+	}
+	for _, want := range words {
+		if !strings.Contains(printed, want) {
+			u.t.Errorf("%s: want %q in:\n%s", command, want, printed)
+		}
+	}
+	return out.String()
+}
+
+// grow adds blocks on parent, as another miner would.
+func (u *blockUser) grow(parent chain.State, count int) {
+	blocks := make([]*chain.Block, count)
+	for i := range blocks {
+		h := parent.NextHeader(chain.Address(u.node.ID()), "rival", parent.Tip.Timestamp+1)
+		h, err := miner.NewCPU(1, 0).Seal(u.t.Context(), h)
+		if err != nil {
+			u.t.Error(err)
+		}
+		blocks[i], parent = chain.NewBlock(h, nil), parent.Extend(&h)
+	}
+	if _, err := u.node.Ledger().AddBlocks(chain.Source{Origin: chain.FromSync}, blocks...); err != nil {
+		u.t.Error(err)
+	}
+}
+
+func TestMinedBlockIsSubmittedAndExplainedInAnyLayout(t *testing.T) {
+	u := newBlockUser(t, nil, nil)
+	block := u.run("", "chain mine --text Hello<é>", exitSuccess, `{"data":"Hello<é>",`, `"miner":"`+u.node.ID())
+	late := u.run("", "chain mine --text late", exitSuccess)
+	stale := u.run("", "chain mine --text stale", exitSuccess)
+	var indented bytes.Buffer
+	if err := json.Indent(&indented, []byte(block), "", "  "); err != nil {
+		t.Fatal(err)
+	}
+	saved := "\uFEFF" + strings.NewReplacer("\n", "\r\n", "<", `\u003c`).Replace(indented.String())
+	u.run(saved, "chain explain -", exitSuccess, "history_root")
+	u.run(saved, "chain submit", exitSuccess, "stored and published block 1, ", "on the best chain")
+	u.run(block, "chain submit - --json", exitSuccess, `"outcome": "known"`)
+
+	forged := strings.Replace(saved, "Hello", "Hullo", 1)
+	u.run(forged, "chain submit", exitFailure, "lp2pnode: the block is refused: it breaks rule hash: want ")
+	u.run(forged, "chain submit --json", exitFailure, `"outcome": "refused"`, `"rule": "hash"`)
+
+	second := u.run("", "chain mine", exitSuccess, `"height":2,`)
+	newBlockUser(t, nil, nil).run(second, "chain submit", exitFailure, "block 2 is not stored: the node does not have its parent")
+	u.run(second, "chain submit", exitSuccess)
+	u.run(late, "chain submit", exitSuccess, "on a side branch")
+	u.grow(u.node.Ledger().Tip(), 10)
+	u.run(stale, "chain submit", exitFailure, "make a new block on the tip")
+}
+
+func TestMiningFollowsTheTipThroughAReorg(t *testing.T) {
+	for _, depth := range []int{0, 2, 70} { // the last is more than the command remembers
+		var u *blockUser
+		var fork chain.State
+		var requests atomic.Int32
+		u = newBlockUser(t, nil, func(_ http.ResponseWriter, r *http.Request) bool {
+			if r.URL.Path == "/v1/headers" && requests.Add(1) == 2 {
+				fork.Tip.Timestamp++ // so that the branches differ
+				u.grow(fork, depth+1)
+			}
+			return false
+		})
+		u.grow(u.node.Ledger().Tip(), 3)
+		fork = u.node.Ledger().Tip()
+		u.grow(fork, depth)
+		u.run(u.run("", "chain mine", exitSuccess), "chain submit", exitSuccess, "on the best chain")
+		if got, want := u.node.Ledger().Tip().Tip.Height, uint64(3+depth+2); got != want {
+			t.Errorf("depth %d: want height %d, got %d", depth, want, got)
+		}
+	}
+}
+
+func TestBlockCommandsSayWhatToDoInstead(t *testing.T) {
+	u := newBlockUser(t, nil, nil)
+	block := u.run("", "chain mine", exitSuccess)
+	u.run("", "chain mine --text "+strings.Repeat("x", 257), exitUsage, "--text: want at most 256 bytes")
+	u.run("\r\n", "chain submit", exitUsage, "standard input is empty")
+	u.env = u.env[:len(u.env)-1]
+	u.run(block, "chain submit", exitFailure, "set LP2P_TOKEN")
+
+	released := newBlockUser(t, nil, func(w http.ResponseWriter, r *http.Request) bool {
+		if r.Method != http.MethodPost {
+			return false
+		}
+		w.Header().Set("Content-Type", "application/problem+json")
+		w.WriteHeader(http.StatusMethodNotAllowed)
+		return json.NewEncoder(w).Encode(client.Problem{Status: http.StatusMethodNotAllowed}) == nil
+	})
+	released.run(block, "chain submit", exitFailure, "earlier release", "upgrade it")
+
+	signed := newBlockUser(t, func(p *chain.Params) {
+		p.Consensus, p.Validators, p.InitialDifficulty, p.Reward = "authority", chain.Validators{chain.Address(u.node.ID()): 1}, 1, 0
+		p.Timestamp -= p.Timestamp % p.BlockIntervalMS
+	}, nil)
+	signed.run("", "chain mine --text Hello", exitFailure, "has no proof of work", "record --text")
+}
+
+// silentInput is a pipe whose writer is still mining. It interrupts the command that reads it.
+type silentInput struct {
+	interrupt func()
+	closed    <-chan struct{}
+}
+
+func (in silentInput) Read([]byte) (int, error) {
+	in.interrupt()
+	<-in.closed
+	return 0, io.EOF
+}
+
+func TestInterruptEndsBothSidesOfThePipeSilently(t *testing.T) {
+	for _, command := range []string{"mine", "submit"} {
+		ctx, interrupt := context.WithCancel(t.Context())
+		var requests atomic.Int32
+		u := newBlockUser(t, func(p *chain.Params) { p.InitialDifficulty = 1 << 50 }, func(_ http.ResponseWriter, r *http.Request) bool {
+			if r.URL.Path == "/v1/headers" && requests.Add(1) == 2 {
+				interrupt()
+			}
+			return false
+		})
+		var out strings.Builder
+		env := append(u.env, "LP2P_MAX_HASHRATE=100")
+		status := run(ctx, []string{"chain", command}, env, silentInput{interrupt, t.Context().Done()}, &out, &out)
+		if status != exitInterrupted || out.Len() > 0 {
+			t.Errorf("%s: want status %d and no output, got %d, %q", command, exitInterrupted, status, &out)
+		}
+		interrupt()
+	}
+}

@@ -1,0 +1,126 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain/input"
+)
+
+func newChainSubmit(c *cli) *cobra.Command {
+	return c.withAdmin(&cobra.Command{
+		Use:   "submit [FILE]",
+		Short: "Hand a block to a running node, which validates and publishes it.",
+		Long: `Hand a block to a running node. Pass a FILE with its JSON in any layout, or pipe the block into the
+command. The node validates it like a block from gossip, and never mines or signs it. The command
+needs the node's API token, which it finds by itself on the node's machine.
+
+With --json, the field outcome has one of these values:
+
+    stored          the node has stored the block, and published it to its peers
+    known           the node had the block already
+    refused         the block breaks a rule, or is too far behind the tip
+    early           its timestamp is too far ahead of the node's clock
+    unknown_parent  the node does not have the block before it
+
+The exit status is 0 for stored and known, even if the block is on a side branch, and 1 otherwise.`,
+		Example: "  lp2pnode chain mine --text 'Hello, world' | lp2pnode chain submit\n  lp2pnode chain submit block.json --json",
+	}, func(ctx context.Context, node *client.Client, args []string) error {
+		if _, typed := terminalOf(c.in); typed && len(args) == 0 {
+			return usagef("the block is missing: pass a FILE, or pipe the output of lp2pnode chain mine into this command")
+		}
+		raw, err := readJSON(ctx, cmp.Or(first(args), "-"), c.in)
+		if err != nil {
+			return asUsage(err)
+		}
+		result, err := node.SubmitBlock(ctx, raw)
+		if err != nil {
+			return adviseSubmitter(node, err)
+		}
+		if err := show(c, printSubmittedBlock)(result, nil); err != nil {
+			return err
+		}
+		return notStored(result)
+	})
+}
+
+// adviseSubmitter says what to do if a node has not even looked at a block.
+func adviseSubmitter(node *client.Client, err error) error {
+	switch problemOf(err).Status {
+	case http.StatusMethodNotAllowed:
+		return fmt.Errorf("the node at %s runs an earlier release, which takes no blocks through its API: "+
+			"upgrade it, or name another node with --api", node.Redacted())
+	case http.StatusUnauthorized, http.StatusForbidden:
+		return fmt.Errorf("the node at %s takes blocks only with its API token: "+
+			"set %s to the content of the file api.token in its data directory", node.Redacted(), tokenVariable)
+	}
+	return err
+}
+
+// printSubmittedBlock reports a block that the node has. notStored reports the others.
+func printSubmittedBlock(out *printer, r *client.SubmittedBlock) {
+	place := "on the best chain"
+	if !r.Best {
+		place = "on a side branch, because another branch has won"
+	}
+	switch r.Outcome {
+	case client.BlockStored:
+		out.printf("stored and published block %d, %s\nIt is %s.\n", r.Height, r.Hash, place)
+	case client.BlockKnown:
+		out.printf("the node already has block %d, %s\nIt is %s.\n", r.Height, r.Hash, place)
+	}
+}
+
+// notStored returns why the node does not have a submitted block, or nil if it has.
+func notStored(r *client.SubmittedBlock) error {
+	switch r.Outcome {
+	case client.BlockStored, client.BlockKnown:
+		return nil
+	case client.BlockRefused:
+		return fmt.Errorf("the block is refused: %s", r.Detail)
+	case client.BlockEarly:
+		return fmt.Errorf("block %d is early: %s", r.Height, r.Detail)
+	}
+	return fmt.Errorf("block %d is not stored: %s", r.Height, r.Detail)
+}
+
+// maxBlockFile is the size of the largest block of any chain, with room for its indentation.
+const maxBlockFile = 24 << 20
+
+// readJSON returns a block or transaction from a file, or for "-" from stdin, in the canonical layout.
+// A text that is not JSON stays as it is, so that the node names the rule that it breaks.
+func readJSON(ctx context.Context, path string, stdin io.Reader) ([]byte, error) {
+	var raw []byte
+	done := make(chan error, 1)
+	go func() { // a read cannot be cancelled: it ends with the program
+		var err error
+		raw, err = readInput(path, stdin, maxBlockFile)
+		done <- err
+	}()
+	select {
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	case err := <-done:
+		if err := cmp.Or(ctx.Err(), err); err != nil { // Ctrl-C also ends the program that writes to the pipe
+			return nil, err
+		}
+	}
+	raw = bytes.TrimSpace(raw)
+	if len(raw) == 0 && path == "-" {
+		return nil, usagef("standard input is empty: pipe JSON into the command, or pass a FILE")
+	}
+	if len(raw) == 0 {
+		return nil, usagef("%s is empty: check the command that wrote it", path)
+	}
+	if canonical, err := input.JSON(raw); err == nil {
+		return canonical, nil
+	}
+	return raw, nil
+}
