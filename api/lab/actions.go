@@ -31,7 +31,8 @@ var actions = []Action{
 	{"join", "Join it again", "The branch with the most work wins. If both have the same, the next block decides.", false, (*Lab).join},
 	{"add", "Add a miner", "The new node fetches the chain, and then mines.", false, (*Lab).add},
 	{"slow", "Slow a link", "The blocks of this node arrive late, so they lose more often. Press again to end it.", true, (*Lab).slowLink},
-	{"spend", "Spend twice", "The same units go to two people. Only one payment can stay.", false, (*Lab).spend},
+	{"spend", "Spend twice", "The same coins go to two people. Only one payment can stay.", false, (*Lab).spend},
+	{"forge", "Send a forged block", "A new node publishes a block that it has tampered with. The topic validator of each node that receives it drops it.", false, (*Lab).forge},
 	{"cheat", "Cheat with 51 %", "One node mines a secret chain, faster than all others together, and then publishes it.", false, (*Lab).cheat},
 	{"stop", "Stop a node", "The others go on. Press again to start it. Validators need more than two thirds of them.", true, (*Lab).stopNode},
 }
@@ -92,6 +93,9 @@ func (l *Lab) begin(action, name string) (*host, error) {
 	for _, h := range slices.Backward(l.hosts) {
 		if name == "" || name == h.name {
 			l.running = action
+			for _, other := range l.hosts {
+				other.rejected = false
+			}
 			return h, nil
 		}
 	}
@@ -263,7 +267,7 @@ func (l *Lab) validators(nodes []*host) (found, all int) {
 	return found, len(l.params.Validators)
 }
 
-// spend pays the same units to two people, at two nodes at the same time.
+// spend pays the same coins to two people, at two nodes at the same time.
 func (l *Lab) spend(ctx context.Context, _ *host) (string, error) {
 	online := l.online()
 	if len(online) < 2 {
@@ -284,17 +288,17 @@ func (l *Lab) spend(ctx context.Context, _ *host) (string, error) {
 	}
 	if atFirst == ledger.TxIncluded && atLast == ledger.TxIncluded {
 		return fmt.Sprintf("%s and %s both seem paid, each on its own side of the split network. "+
-			"Join it, and one of them loses the units.", first.name, last.name), nil
+			"Join it, and one of them loses the coins.", first.name, last.name), nil
 	}
 	winner, loser := first, last
 	if atLast == ledger.TxIncluded {
 		winner, loser = last, first
 	}
-	return fmt.Sprintf("%s got the 10 units. The payment to %s is invalid: "+
+	return fmt.Sprintf("%s got the 10 coins. The payment to %s is invalid: "+
 		"both have the same nonce, and the first one in a block counts.", winner.name, loser.name), nil
 }
 
-// payTwice submits two payments of the same units, to the nodes at which they are submitted.
+// payTwice submits two payments of the same coins, to the nodes at which they are submitted.
 func (l *Lab) payTwice(ctx context.Context, at ...*host) (ids [2]chain.Hash, err error) {
 	for i, h := range at {
 		account, err := h.ledger().Account(l.payer)

@@ -41,6 +41,7 @@ type NodeState struct {
 	Stopped     bool          `json:"stopped,omitempty"`
 	Slow        bool          `json:"slow,omitempty"`
 	Partitioned bool          `json:"partitioned,omitempty"` // in the second part of a split network
+	Rejected    bool          `json:"rejected,omitempty"`    // it has dropped the forged block of the latest action
 }
 
 // State returns the state of the lab.
@@ -60,7 +61,7 @@ func (l *Lab) State() (State, error) {
 	}
 	bestTip := best.tip()
 	for _, h := range l.hosts {
-		out := NodeState{ID: h.address, Name: h.name, Stopped: h.stop == nil, Slow: h.slow, Partitioned: h.partitioned}
+		out := NodeState{ID: h.address, Name: h.name, Stopped: h.stop == nil, Slow: h.slow, Partitioned: h.partitioned, Rejected: h.rejected}
 		if !out.Stopped {
 			tip := h.tip()
 			out.Height, out.Tip, out.Side = tip.Height, tip.Hash, !best.has(tip) && !h.has(bestTip)

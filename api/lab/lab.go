@@ -33,7 +33,7 @@ const (
 	MaxNodes = 24
 
 	hashPower = 100                                // hashes per second of each node
-	payerSeed = "the units of this key are a toy!" // of the account that actions pay from
+	payerSeed = "the coins of this key are a toy!" // of the account that actions pay from
 )
 
 // fast and slow are the links of the nodes, in bits per second.
@@ -83,6 +83,7 @@ type host struct {
 	stop        func() error // ends Run and closes the node
 	partitioned bool         // in the second part of a split network
 	slow        bool
+	rejected    bool // it has dropped the forged block of the latest action
 }
 
 func (h *host) ledger() *ledger.Ledger { return h.node.Ledger() }
@@ -150,11 +151,21 @@ func (l *Lab) addHost() (*host, error) {
 	if len(l.hosts) == MaxNodes {
 		return nil, fmt.Errorf("want at most %d nodes", MaxNodes)
 	}
+	h, err := l.newHost(names[len(l.hosts)])
+	if err != nil {
+		return nil, err
+	}
+	l.hosts = append(l.hosts, h)
+	return h, nil
+}
+
+// newHost returns a machine on the lab's network that is not one of its hosts yet.
+func (l *Lab) newHost(name string) (*host, error) {
 	machine, err := l.net.AddMachine(0, fast)
 	if err != nil {
 		return nil, err
 	}
-	name, power := names[len(l.hosts)], simnet.NewPower(hashPower, l.cfg.Seed+uint64(len(l.hosts)))
+	power := simnet.NewPower(hashPower, l.cfg.Seed+uint64(len(l.hosts)))
 	cfg := node.DefaultConfig()
 	cfg.FS, cfg.Sealer, cfg.MDNS, cfg.MineAlone = vfs.NewMem(), power, false, true
 	cfg.Listen = []string{fmt.Sprintf("/ip4/%s/tcp/%d", machine.Addr(), node.DefaultPort)}
@@ -168,9 +179,7 @@ func (l *Lab) addHost() (*host, error) {
 	if err != nil {
 		return nil, err
 	}
-	h := &host{name: name, address: address, machine: machine, power: power, config: cfg}
-	l.hosts = append(l.hosts, h)
-	return h, nil
+	return &host{name: name, address: address, machine: machine, power: power, config: cfg}, nil
 }
 
 // start opens and runs the node of a host.

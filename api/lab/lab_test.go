@@ -2,6 +2,7 @@ package lab
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -74,7 +75,7 @@ func TestSplitNetworkJoinsWithinSeconds(t *testing.T) {
 		if _, err := fmt.Sscanf(text, "One chain again after %f s.", &seconds); err != nil || seconds > 5 {
 			t.Errorf("want one chain within 5 s, got %q", text)
 		}
-		requireWords(t, do(t, l, "spend", ""), "got the 10 units")
+		requireWords(t, do(t, l, "spend", ""), "got the 10 coins")
 		requireWords(t, do(t, l, "add", ""), "george had all ")
 	})
 }
@@ -173,5 +174,31 @@ func TestPlayWaitsAndEndsAtAFailedStep(t *testing.T) {
 		}
 		requireWords(t, events[0].Text, "ben carries only 20 kbit/s")
 		requireWords(t, events[1].Text, "ben is fast again")
+	})
+}
+
+func TestForgedBlockIsDroppedAgainAndAgain(t *testing.T) {
+	withLab(t, Config{Nodes: 3}, func(t *testing.T, l *Lab) {
+		for range 3 { // the second block from one sender would ban it
+			requireWords(t, do(t, l, "forge", ""), "It reached ann, ben and chloe", "rule “hash”")
+		}
+		do(t, l, "split", "")
+		requireWords(t, do(t, l, "forge", ""), "It reached ann and ben,")
+		s, err := l.State()
+		if err != nil || len(s.Nodes) != 3 {
+			t.Fatalf("want the three nodes without the forger, got %+v, %v", s.Nodes, err)
+		}
+		for i, want := range []uint64{4, 4, 3} {
+			h := l.hosts[i]
+			if got := h.rejectedHashes(); got != want || s.Nodes[i].Rejected != (want == 4) || len(h.node.Network().Bans()) > 0 {
+				t.Errorf("%s: want %d rejected blocks and no ban, got %d, %+v, %v", h.name, want, got, s.Nodes[i], h.node.Network().Bans())
+			}
+		}
+		for _, b := range s.Blocks {
+			if b.Height > 0 && !slices.ContainsFunc(s.Nodes, func(n NodeState) bool { return n.ID == b.Miner }) {
+				t.Errorf("a node has stored the forgery %+v", b)
+			}
+		}
+		requireWords(t, do(t, l, "join", ""), "One chain again")
 	})
 }

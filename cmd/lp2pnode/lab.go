@@ -23,12 +23,12 @@ func newLab(c *cli) *cobra.Command {
 		Use:   "lab",
 		Short: "Run several nodes in one process to experiment with partitions and attacks.",
 		Long: `Run a network of real nodes in one process, and show it in a browser. Buttons let you partition and
-reconnect the network, add a miner, slow down a link, stop a node, attempt a double spend, and
-attack the chain with a majority of the hash power. Each experiment tells you what to look for, and
-then explains what happened.
+reconnect the network, add a miner, slow down a link, stop a node, attempt a double spend, send a
+forged block, and attack the chain with a majority of the hash power. Each experiment tells you what
+to look for, and then explains what happened.
 
 The network is simulated, and the chain is kept in memory. With --validators, the nodes finalize
-blocks, so the attack fails.`,
+blocks, so the majority's attack fails.`,
 		Example: "  lp2pnode lab\n  lp2pnode lab --nodes 8 --validators",
 	}
 	cmd.Flags().IntVar(&cfg.Nodes, "nodes", cfg.Nodes, fmt.Sprintf("Run this `NUMBER` of nodes, from 2 to %d.", lab.MaxNodes))
@@ -54,7 +54,7 @@ blocks, so the attack fails.`,
     do = "join"
 
 The same seed gives the miners the same random numbers, but timing can still change the blocks.
-The actions are split, join, add, slow, spend, cheat and stop.
+The actions are split, join, add, slow, spend, forge, cheat and stop.
 For slow and stop, choose the node with node = "NAME".
 With --json, each event is printed as a JSON object on its own line.`,
 		Example: "  lp2pnode lab run scenario.toml",

@@ -9,7 +9,7 @@ import { errorMessage } from "./ui.js";
 /**
  * @typedef {{name: string, title: string, watch: string, node: boolean}} Action
  * @typedef {{id: string, name: string, height: number, tip: string, side?: boolean, stopped?: boolean, slow?: boolean,
- *   partitioned?: boolean}} LabNode
+ *   partitioned?: boolean, rejected?: boolean}} LabNode
  * @typedef {{nodes: LabNode[], blocks: import("./api.js").BlockInfo[], tip: string, final?: import("./api.js").Cursor,
  *   pool: number, actions: Action[], running?: string, events: {at: string, action: string, text: string}[]}} Lab
  */
@@ -62,7 +62,7 @@ export async function show(_app, main, _args, signal) {
         .filter((n) => !n.stopped)
         .map((n) => ({
           id: n.id,
-          name: n.name + (n.slow ? " 🐌" : ""),
+          name: n.name + (n.slow ? " 🐌" : "") + (n.rejected ? " ✋" : ""),
           tip: n.tip, height: n.height, side: n.side === true,
         })),
       stopped: lab.nodes.filter((n) => n.stopped).map((n) => n.name),
