@@ -36,6 +36,7 @@ x-node: &node
   networks: [ledger]
 
 x-environment: &environment
+  container: docker # so that a node does not offer its own loopback address as a link
   LP2P_API: 0.0.0.0:9471 # for Prometheus; from elsewhere, writing takes the token
   LP2P_GENESIS: /host/${LP2P_GENESIS:-../data/genesis.json} # yours, or that of setup
   LP2P_MINE_HEARTBEAT: "true" # with authority, the chain rests while nobody writes
@@ -47,6 +48,7 @@ x-joining: &joining
   LP2P_BOOTSTRAP: node1,node2,node3,node4
 
 x-mining: &mining
+  container: docker
   LP2P_API: 0.0.0.0:9471
   LP2P_GENESIS: /data/genesis.json
   LP2P_BOOTSTRAP: miner1,miner2,miner3

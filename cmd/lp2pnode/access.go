@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/url"
 	"slices"
 	"time"
 
@@ -117,9 +118,21 @@ func (o *options) printAccess(out *printer, n *node.Node) {
 	if o.publicAPI() {
 		out.printf("\nOther machines can read the web UI and the API, and submit signed transactions. Everything else needs the token in api.token of the data directory.\n")
 	}
-	if o.node.APIURL != "" {
+	if port := o.containerPort(); port != "" {
+		out.printf("\nTo see the chain, open the address to which port %s of this container is published, if any. docker-compose port SERVICE %[1]s prints it.\n", port)
+	} else if o.node.APIURL != "" {
 		out.printf("\nTo see the chain, open this page in a browser: %s\n", o.node.APIURL)
 	}
+}
+
+// containerPort returns the port of an API that is meant to be reached from outside a container, or "".
+// The node cannot know its address there. Podman, systemd and our Compose file set the variable.
+func (o *options) containerPort() string {
+	api, err := url.Parse(o.node.APIURL)
+	if err != nil || o.env.get("container") == "" || !o.publicAPI() {
+		return ""
+	}
+	return api.Port()
 }
 
 // ownNodeFlag returns the flag with which another command finds the node that runs with o.
