@@ -1,7 +1,8 @@
 // Package keys keeps the keys that sign transactions. They are Ed25519 keys in
 // libp2p's form, so an address is also a peer id. A Store is a directory with one
 // file per key, encrypted with a passphrase by age unless the user declines. A
-// running node does not use it: its own key signs only its connections.
+// running node does not use it: it has a key of its own, which identifies it to
+// peers, signs a validator's blocks and votes, and receives mining rewards.
 //
 // No log line and no error contains a secret: Key and Passphrase print as
 // "redacted". Only Key.Text returns the secret.
