@@ -116,7 +116,10 @@ created the backup itself.`,
 	}
 	quick := cmd.Flags().Bool("quick", false, quickUsage)
 	notVoted := cmd.Flags().Bool("not-voted", false, "Confirm that this validator has not voted since the backup.")
-	return c.withResults(c.withDataDir(cmd, func(ctx context.Context, args []string) error {
+	c.withDataDir(cmd, func(ctx context.Context, args []string) error {
+		if err := c.options.location.errChange; err != nil {
+			return err
+		}
 		if _, err := c.settings.chainOptions(); err != nil && *notVoted { // after the copy, it is too late to try again
 			return err
 		}
@@ -148,5 +151,6 @@ created the backup itself.`,
 		}
 		c.out.printf("%s with lp2pnode --data-dir %s\n", start, shellQuote(dir))
 		return nil
-	}))
+	})
+	return c.withResults(withPurpose(cmd, toChange))
 }

@@ -7,11 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"strings"
 	"sync"
 
@@ -103,7 +101,7 @@ func (c *cli) withWide(cmd *cobra.Command) *cobra.Command {
 func (c *cli) withAPI(cmd *cobra.Command) *cobra.Command {
 	c.settings.addFlags(cmd.Flags(), "api", "data-dir")
 	cmd.Flags().Lookup("api").Usage = "Connect to the node's API at this address, which is HOST:PORT or a URL."
-	return c.withJSON(cmd)
+	return c.withJSON(withPurpose(cmd, toAsk))
 }
 
 // withSettings adds the flags of the named settings, or of all, to a command. It reads these
@@ -121,7 +119,7 @@ func (c *cli) withSettings(cmd *cobra.Command, run action, names ...string) *cob
 
 // withDataDir is withSettings for commands that need only the path of the data directory.
 func (c *cli) withDataDir(cmd *cobra.Command, run action) *cobra.Command {
-	return c.withSettings(cmd, func(ctx context.Context, args []string) error {
+	return c.withSettings(withPurpose(cmd, toRead), func(ctx context.Context, args []string) error {
 		if c.options.node.DataDir == "" {
 			return usagef("there is no home directory for the data: pass --data-dir")
 		}
@@ -140,6 +138,11 @@ func (c *cli) withNode(cmd *cobra.Command, run nodeAction) *cobra.Command {
 	}, "data-dir")
 }
 
+// withNodeAndKeys is withNode for commands that refer to the user's keys.
+func (c *cli) withNodeAndKeys(cmd *cobra.Command, run nodeAction) *cobra.Command {
+	return withPurpose(c.withNode(cmd, run), toSign)
+}
+
 // withAdmin is withNode for commands that need the node's token.
 func (c *cli) withAdmin(cmd *cobra.Command, run nodeAction) *cobra.Command {
 	return c.withNode(cmd, func(ctx context.Context, node *client.Client, args []string) error {
@@ -153,52 +156,21 @@ func (c *cli) withAdmin(cmd *cobra.Command, run nodeAction) *cobra.Command {
 	})
 }
 
-// client returns a client of the node that --api, LP2P_API or --config names. If only a data
-// directory is named, it is the node that uses it, and not another one of this machine.
-func (o *options) client() (*client.Client, error) {
-	addr, dir := o.values["api"], o.node.DataDir
-	if addr.text == "off" {
-		return nil, usagef("%s is off: pass the address of a node with --api", addr.at("api"))
-	}
-	if !o.given("api") && o.given("data-dir") {
-		if holder, err := store.ReadHolder(vfs.Default, dir); err == nil && holder.API != "" {
-			return o.clientAt(holder.API), nil
-		}
-		// A directory without a chain has only keys, which any node can serve.
-		_, err := os.Stat(dir)
-		if found, _ := store.Exists(dir, vfs.Default); o.isFlag("data-dir") && (found || errors.Is(err, fs.ErrNotExist)) {
-			return nil, errNoNode(dir)
-		}
-	}
-	return o.clientAt(reachable(addr.text)), nil
-}
-
-func errNoNode(dir string) error {
-	return fmt.Errorf("no node with an API uses %s: start it with lp2pnode --data-dir %[1]s (first stop it if it runs with --api off), or name another node with --api", shellQuote(dir))
-}
-
-// requireOwnNode keeps a command from acting in the name of another node, if --data-dir names one
-// that has a key but has never run.
-func (o *options) requireOwnNode() error {
-	dir := o.node.DataDir
-	if _, err := os.Stat(vfs.Default.PathJoin(dir, "node.key")); err != nil || o.given("api") || !o.isFlag("data-dir") {
-		return nil
-	}
-	if _, err := store.ReadHolder(vfs.Default, dir); err != nil {
-		return errNoNode(dir)
-	}
-	return nil
-}
-
 // clientAt returns a client with the token of LP2P_TOKEN, or else with that of the data directory.
 func (o *options) clientAt(url string) *client.Client {
+	api := o.quietClientAt(url)
+	o.warnings.watch(api)
+	return api
+}
+
+// quietClientAt is clientAt for a client whose warnings are not printed.
+func (o *options) quietClientAt(url string) *client.Client {
 	api := client.New(url)
 	api.HTTP.Transport = apiTransport()
 	if api.Token = input.Token(o.env.get(tokenVariable)); api.Token == "" {
 		useTokenOf(o.node.DataDir, api)
 		api.UseLocalToken(o.node.DataDir)
 	}
-	o.warnings.watch(api)
 	return api
 }
 

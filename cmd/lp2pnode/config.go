@@ -36,7 +36,7 @@ Flags take precedence over LP2P_* environment variables, which take precedence o
 		}
 		return show(c, printConfig)(list, nil)
 	})
-	return group(c.withJSON(cmd), c.withJSON(&cobra.Command{
+	return group(c.withJSON(withPurpose(cmd, toStart)), c.withJSON(&cobra.Command{
 		Use:     "check FILE",
 		Short:   "Check a configuration file, and report each error with its line number.",
 		Example: "  lp2pnode config check node.toml",
@@ -118,6 +118,7 @@ type settings struct {
 	config   string        // --config
 	warnings *nodeWarnings // of the clients that the options make
 	memory   uint64        // bytes that this process may use
+	location location      // set by locate
 }
 
 func newSettings(env environment) *settings {
@@ -212,6 +213,9 @@ func (s *settings) resolve() (map[string]value, error) {
 			values[row.name] = value{*flag.given, fromFlag, "--" + row.name}
 		}
 	}
+	if s.location.dir.text != "" {
+		values["data-dir"] = s.location.dir
+	}
 	replaceDeprecatedValues(values)
 	return values, nil
 }
@@ -245,8 +249,11 @@ func (s *settings) options(names ...string) (*options, error) {
 	if err != nil {
 		return nil, err
 	}
-	o := &options{node: node.DefaultConfig(), memory: s.memory, env: s.env, values: values, warnings: s.warnings}
+	o := &options{node: node.DefaultConfig(), memory: s.memory, env: s.env, values: values, warnings: s.warnings, location: s.location}
 	o.node.Agent, o.node.Metrics, o.node.Params = agent(persistentAgent, ""), true, node.LANParams()
+	if s.location.params != nil {
+		o.node.Params = *s.location.params
+	}
 	var wrong problems
 	unclean := s.clean(values)
 	for _, row := range o.settings() {

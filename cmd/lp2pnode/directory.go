@@ -49,7 +49,7 @@ func (c *cli) withChain(cmd *cobra.Command, access node.Access, run chainAction)
 
 // withChainAccess is withChain for a command whose flags decide how it opens a data directory.
 func (c *cli) withChainAccess(cmd *cobra.Command, access func() node.Access, run chainAction) *cobra.Command {
-	c.settings.addFlags(c.withAPI(cmd).Flags(), "genesis")
+	c.settings.addFlags(withPurpose(c.withAPI(cmd), toRead).Flags(), "genesis")
 	cmd.Flags().Lookup("data-dir").Usage = "Use this data directory. By default, the command asks the running node."
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		o, errOptions := c.settings.chainOptions()
@@ -116,6 +116,9 @@ func serveDirectory(ctx context.Context, d *node.Directory, run chainAction, arg
 
 // editDirectory opens the data directory for writing, calls edit, and closes it. No node may use it.
 func (c *cli) editDirectory(access node.Access, edit func(*node.Directory) error) error {
+	if err := c.settings.location.errChange; err != nil {
+		return err
+	}
 	o, err := c.settings.chainOptions()
 	if err != nil {
 		return err

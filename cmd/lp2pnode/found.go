@@ -115,7 +115,7 @@ func (p *participant) withFlags(cmd *cobra.Command, run action) *cobra.Command {
 	administrator := f.String("administrator", "", "Use the administration key with this `ADDRESS`, which is kept on another machine, instead of creating keys.")
 	f.Uint64Var(&p.rules, "rules", chain.PairRules, "Found the ledger with this `VERSION` of the consensus rules. Pass 1 if nodes of earlier releases will join it.")
 	f.BoolVar(&p.keys.noPassphrase, "no-passphrase", false, "Do not encrypt the new keys.")
-	return p.withResults(p.withSettings(p.keys.withPassphrase(cmd), func(ctx context.Context, args []string) (err error) {
+	return p.withResults(p.withSettings(p.keys.withPassphrase(withPurpose(cmd, toStart)), func(ctx context.Context, args []string) (err error) {
 		if f.Changed("organisation") {
 			if p.organisation, err = input.Organisation(*organisation); err != nil {
 				return usagef("--organisation: %w", err)
@@ -163,8 +163,24 @@ func (p *participant) otherNames(with []string) (others []string, err error) {
 // run takes a founding from where it is to a running node. ours recognises the founding of this
 // command. agree gets the list, and sets p.compared if the user confirms it.
 func (p *participant) run(ctx context.Context, chainID string, ours func(*founding.State) bool, agree func(founding.Config) (*founding.State, error)) error {
-	s, err := p.chooseDirectory(chainID, ours)
+	switch o := p.options; {
+	case o.ephemeral:
+		return usagef("a validator keeps its key: leave out --ephemeral; for a second node on this machine, pass --data-dir, --listen and --api")
+	case o.given("genesis"):
+		return usagef("a founding makes its own genesis file: leave out %s", o.values["genesis"].at("genesis"))
+	}
+	err := p.locateChain(ctx, chainID, func(dir string) bool {
+		s, _ := founding.Load(vfs.Default, dir) // loadFounding reports damage
+		return describeChain(dir).id == chainID || !hasChain(dir) && s != nil && ours(s)
+	})
 	if err != nil {
+		return err
+	}
+	s, err := p.loadFounding(chainID, ours)
+	if err != nil {
+		return err
+	}
+	if err := p.options.checkCanStart(); err != nil {
 		return err
 	}
 	if p.rules == chain.SlotRules { // an earlier run may have signed
@@ -182,44 +198,25 @@ func (p *participant) run(ctx context.Context, chainID string, ours func(*foundi
 		}
 	}
 	p.printFounded(s)
-	p.settings.flags["data-dir"].given = &p.options.node.DataDir
 	return runNode(ctx, p.cli)
 }
 
-// hasChain also counts a damaged genesis file, and a directory of the first release, which has none.
-func hasChain(dir string) bool {
-	stored, _ := store.Exists(dir, vfs.Default)
-	_, err := vfs.Default.Stat(filepath.Join(dir, node.GenesisFile))
-	return stored || err == nil
-}
-
-// chooseDirectory returns the founding in the data directory, if ours accepts it. If the default
-// directory has another chain, it takes one beside it.
-func (p *participant) chooseDirectory(chainID string, ours func(*founding.State) bool) (*founding.State, error) {
-	o := p.options
+// loadFounding returns the founding in the data directory if ours accepts it, and nil if the directory
+// has no chain. Any other chain is an error.
+func (p *participant) loadFounding(chainID string, ours func(*founding.State) bool) (*founding.State, error) {
+	dir := p.options.node.DataDir
+	s, err := founding.Load(vfs.Default, dir)
+	params, genesis := chainIn(dir)
+	isOurs := s != nil && ours(s)
 	switch {
-	case o.ephemeral:
-		return nil, usagef("a validator keeps its key: leave out --ephemeral; for a second node on this machine, pass --data-dir, --listen and --api")
-	case o.given("genesis"):
-		return nil, usagef("a founding makes its own genesis file: leave out %s", o.values["genesis"].at("genesis"))
+	case isOurs && !hasChain(dir), isOurs && s.Confirmed && s.Rules().Genesis().Hash == genesis:
+		return s, nil
+	case !hasChain(dir):
+		return nil, directoryError(err)
+	case params.ChainID == chainID:
+		return nil, fmt.Errorf("%s has a chain %s already: start its node with lp2pnode%s, or for a new one, choose another directory with --data-dir", dir, chainID, p.startFlags())
 	}
-	for {
-		dir := o.node.DataDir
-		s, err := founding.Load(vfs.Default, dir)
-		params, genesis := chainIn(dir)
-		switch {
-		case !hasChain(dir) && s != nil && ours(s), s != nil && ours(s) && s.Confirmed && s.Rules().Genesis().Hash == genesis:
-			return s, nil
-		case !hasChain(dir):
-			return nil, directoryError(err)
-		case params.ChainID == chainID:
-			return nil, fmt.Errorf("%s has a chain %s already: start its node with lp2pnode%s, or for a new one, choose another directory with --data-dir", dir, chainID, p.startFlags())
-		case o.given("data-dir"):
-			return nil, fmt.Errorf("%s has another chain: choose another directory with --data-dir", dir)
-		}
-		o.node.DataDir += "-" + chainID
-		o.values["data-dir"] = value{o.node.DataDir, fromFlag, "--data-dir"}
-	}
+	return nil, fmt.Errorf("%s has another chain: choose another directory with --data-dir", dir)
 }
 
 // settle brings a directory without a chain as far as the user agrees. s is nil at first.
@@ -271,18 +268,9 @@ func (p *participant) settle(ctx context.Context, s *founding.State, agree func(
 	return s, node.Join(cfg.FS, cfg.Dir, s.Rules().Params, &s.List.Group)
 }
 
-// foundingConfig makes the node's key. It first checks that the node will be able to start, since
-// the others would wait for it.
+// foundingConfig makes the node's key.
 func (p *participant) foundingConfig(ctx context.Context) (cfg founding.Config, err error) {
 	o := p.options
-	if err := errors.Join(stopFirst(o.checkUnlocked()), o.checkPorts("")); err != nil {
-		return cfg, err
-	}
-	if l, err := listenAPI(o.api); err != nil {
-		return cfg, err
-	} else if l != nil {
-		_ = l.Close() // it has served nothing
-	}
 	if _, err := node.Address(o.node); err != nil {
 		return cfg, stopFirst(err)
 	}

@@ -166,21 +166,23 @@ operators pass to lp2pnode approve.`,
 }
 
 // join prepares a data directory for the chain of an invitation, and changes the settings so that
-// a node runs there. If the default directory has another chain, it takes one beside it. A node that
-// has joined before does not ask again. check may refuse the chain before the command reports success.
-func join(ctx context.Context, c *cli, token invite.Token, check func(chain.Params) error) (err error) {
-	o := c.options
-	if o.ephemeral {
+// a node runs there. A node that has joined before does not ask again. check may refuse the chain before
+// the command reports success.
+func join(ctx context.Context, c *cli, token invite.Token, check func(chain.Params) error) error {
+	if c.options.ephemeral {
 		return usagef("a node that joins keeps its key: leave out --ephemeral; for a second node on this machine, pass --data-dir, --listen and --api")
 	}
+	err := c.locateChain(ctx, token.Genesis.String()[:8], func(dir string) bool { return describeChain(dir).genesis == token.Genesis })
+	if err != nil {
+		return err
+	}
+	o := c.options
 	params, genesis := chainIn(o.node.DataDir)
 	if genesis != token.Genesis && genesis != (chain.Hash{}) {
-		if o.given("data-dir") {
-			return fmt.Errorf("%s has chain %s, and the invitation is to another one: choose another directory with --data-dir", o.node.DataDir, params.ChainID)
-		}
-		o.node.DataDir += "-" + token.Genesis.String()[:8]
-		o.values["data-dir"] = value{o.node.DataDir, fromFlag, "--data-dir"}
-		params, genesis = chainIn(o.node.DataDir)
+		return fmt.Errorf("%s has chain %s, and the invitation is to another one: choose another directory with --data-dir", o.node.DataDir, params.ChainID)
+	}
+	if err := o.checkCanStart(); err != nil {
+		return err
 	}
 	if genesis != token.Genesis {
 		if params, err = o.acceptInvitation(ctx, token); err != nil {
@@ -192,25 +194,12 @@ func join(ctx context.Context, c *cli, token invite.Token, check func(chain.Para
 	}
 	c.emit(fields{"step": "joined", "chain_id": params.ChainID, "genesis": token.Genesis, "data_dir": o.node.DataDir})
 	c.out.printf("This node is in network %s. To start it again, type:\n\n    lp2pnode%s\n\n", params.ChainID, c.startFlags())
-	c.settings.flags["data-dir"].given = &o.node.DataDir
 	c.settings.flags["bootstrap"].given = new(strings.Join(append(token.Entries(), o.node.Bootstrap...), ","))
 	return nil
 }
 
-// chainIn returns the chain of a data directory, or nothing if it has none.
-func chainIn(dir string) (params chain.Params, genesis chain.Hash) {
-	params, err := node.ReadGenesis(vfs.Default, dir)
-	if err == nil {
-		genesis = genesisHash(params)
-	}
-	return params, genesis
-}
-
 // acceptInvitation asks the inviter for the chain, and writes it to the data directory.
 func (o *options) acceptInvitation(ctx context.Context, token invite.Token) (params chain.Params, err error) {
-	if err := o.checkUnlocked(); err != nil {
-		return params, err
-	}
 	if err := founding.CheckChain(vfs.Default, o.node.DataDir, chain.Hash{}); err != nil {
 		return params, directoryError(err)
 	}

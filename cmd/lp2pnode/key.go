@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
@@ -38,6 +37,9 @@ Each key has a public address, which appears in your records and can receive pay
 stored as files under keys in the data directory, each encrypted with a passphrase, and are separate
 from the node's own key. To use a key that stays in ssh-agent, run lp2pnode key add.
 
+Without --data-dir, commands take a key from the default data directory. If it is missing there, or
+the chain does not admit it, they take the key of that name from the directory of your running node.
+
 Commands prompt for the passphrase on the terminal, unless you provide it through --passphrase-file
 or LP2P_PASSPHRASE.`,
 		Example: "  lp2pnode key new",
@@ -50,7 +52,7 @@ func newKeyList(k *keyring) *cobra.Command {
 		Short:   "List your keys with their addresses.",
 		Example: "  lp2pnode key list",
 	}), func(context.Context, []string) error {
-		entries, wrong := k.store().List()
+		entries, wrong := k.list()
 		if len(entries)+len(wrong) == 0 {
 			fmt.Fprintln(k.err, k.noKey(""))
 		}
@@ -62,11 +64,16 @@ func newKeyList(k *keyring) *cobra.Command {
 }
 
 func printKeys(out *printer, entries []keys.Entry) {
-	if len(entries) > 0 {
-		out.row("NAME", "ADDRESS", "ENCRYPTED")
+	if len(entries) == 0 {
+		return
 	}
+	columns := 3
+	if dataDirOf(entries[0]) != dataDirOf(entries[len(entries)-1]) {
+		columns++
+	}
+	out.row([]any{"NAME", "ADDRESS", "ENCRYPTED", "DATA DIRECTORY"}[:columns]...)
 	for _, e := range entries {
-		out.row(e.Name, e.Address, encryption(e))
+		out.row([]any{e.Name, e.Address, encryption(e), dataDirOf(e)}[:columns]...)
 	}
 }
 
@@ -121,8 +128,8 @@ func (k *keyring) printNewKey(out *printer, e keys.Entry) {
 	if !e.Encrypted {
 		advice, flags = "Everybody who can read the file can use the key.", " --no-passphrase"
 	}
-	if k.options.isFlag("data-dir") || k.options.values["data-dir"].source == fromFile {
-		flags += " --data-dir " + shellQuote(k.options.node.DataDir)
+	if k.options.isFlag("data-dir") || k.options.values["data-dir"].source == fromFile || k.options.location.newKeys != "" {
+		flags += " --data-dir " + shellQuote(dataDirOf(e))
 	}
 	out.printf("\n%s Keep a copy of the key on another machine:\n\n    lp2pnode key export %s%s --out FILE\n", advice, e.Name, flags)
 }
@@ -252,6 +259,8 @@ type keyring struct {
 	*cli
 	passphraseFile string // --passphrase-file
 	noPassphrase   bool   // --no-passphrase
+
+	named []string // the files of the node's keys that choose has mentioned
 }
 
 // withPassphrase adds the flag of commands that unlock a key.
@@ -267,55 +276,21 @@ func (k *keyring) withNewKey(cmd *cobra.Command, run action) *cobra.Command {
 	return cmd
 }
 
-// store returns the keys of the data directory.
-func (k *keyring) store() *keys.Store {
-	return keys.Open(filepath.Join(k.options.node.DataDir, "keys"))
-}
-
-// choose returns the key with a name or address. For "" it returns the only key, or the one
-// named default.
-func (k *keyring) choose(id string) (keys.Entry, error) {
-	if k.options.node.DataDir == "" {
-		return keys.Entry{}, usagef("there is no home directory for the keys: pass --data-dir")
-	}
-	if id != "" {
-		entry, err := k.store().Get(id)
-		if errors.Is(err, keys.ErrNotFound) && k.keysElsewhere() != "" {
-			return entry, fmt.Errorf("%w; %s", err, k.keysElsewhere())
-		}
-		return entry, keyError(err)
-	}
-	entries, wrong := k.store().List()
-	var names []string
-	for _, entry := range entries {
-		if entry.Name == defaultKey || len(entries)+len(wrong) == 1 {
-			return entry, nil
-		}
-		names = append(names, entry.Name)
-	}
-	switch {
-	case len(wrong) > 0:
-		return keys.Entry{}, problems(wrong)
-	case len(names) == 0:
-		return keys.Entry{}, k.noKey("")
-	}
-	return keys.Entry{}, usagef("name one of your keys: %s (to sign, pass --key NAME)", strings.Join(names, ", "))
-}
-
-var errNoKey = errors.New("there is no key")
-
 // noKey returns errNoKey with what to do, which is advice unless that is "".
 func (k *keyring) noKey(advice string) error {
 	fix := "create one with lp2pnode key new"
 	if k.options.given("data-dir") {
 		fix += " --data-dir " + shellQuote(k.options.node.DataDir)
 	}
-	return usagef("%w in %s; %s", errNoKey, k.store().Dir(), cmp.Or(advice, k.keysElsewhere(), fix))
+	return usagef("%w in %s; %s", errNoKey, k.searched(), cmp.Or(advice, k.keysElsewhere(), fix))
 }
 
 // keysElsewhere says what to do if --data-dir names the directory of a node, but the keys are in the
 // default directory. Otherwise it returns "".
 func (k *keyring) keysElsewhere() string {
+	if !k.options.given("data-dir") {
+		return ""
+	}
 	usual := filepath.Join(k.env.dataDir(), "keys")
 	if entries, _ := keys.Open(usual).List(); len(entries) == 0 || k.env.dataDir() == "" || usual == k.store().Dir() {
 		return ""
@@ -349,7 +324,7 @@ func (k *keyring) address(s string) (chain.Address, error) {
 	}
 	entry, err := k.choose(s)
 	if errors.Is(err, keys.ErrName) || errors.Is(err, keys.ErrNotFound) {
-		return "", usagef("%.60q is neither an address (12D3KooW…) nor the name of a key in %s; lp2pnode key list shows your keys", s, k.store().Dir())
+		return "", usagef("%.60q is neither an address (12D3KooW…) nor the name of a key in %s; lp2pnode key list shows your keys", s, k.searched())
 	}
 	return entry.Address, err
 }
@@ -362,7 +337,7 @@ func (k *keyring) unlock(ctx context.Context, entry keys.Entry) (key keys.Key, e
 			return key, err
 		}
 	}
-	return k.store().Unlock(entry.Name, passphrase)
+	return keysIn(dataDirOf(entry)).Unlock(entry.Name, passphrase)
 }
 
 // keyError adds to an error of node/keys what to do.

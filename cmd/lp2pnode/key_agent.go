@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto"
 	"fmt"
@@ -54,6 +55,7 @@ type signingKey struct {
 	signer  crypto.Signer
 	address chain.Address
 	inAgent bool
+	dataDir string // of a key that keyring.open has opened
 }
 
 // Address returns the key's address.
@@ -70,13 +72,15 @@ func inMemory(key keys.Key, err error) (signingKey, error) {
 // open returns a key that can sign. It gets the passphrase, or finds the key in ssh-agent.
 func (k *keyring) open(ctx context.Context, entry keys.Entry) (signingKey, error) {
 	if !entry.SSHAgent {
-		return inMemory(k.unlock(ctx, entry))
+		key, err := inMemory(k.unlock(ctx, entry))
+		key.dataDir = dataDirOf(entry)
+		return key, err
 	}
 	key, err := sshagent.Find(ctx, k.env.get(sshagent.Variable), string(entry.Address))
 	if err != nil {
 		return signingKey{}, fmt.Errorf("key %s: %w", entry.Name, err)
 	}
-	return signingKey{signer: key, address: entry.Address, inAgent: true}, nil
+	return signingKey{signer: key, address: entry.Address, inAgent: true, dataDir: dataDirOf(entry)}, nil
 }
 
 // outboxParent returns the data directory with the outbox of a key. Only the outbox keeps equal
@@ -85,5 +89,5 @@ func (k *keyring) outboxParent(key signingKey) string {
 	if usual := k.env.dataDir(); key.inAgent && usual != "" && os.MkdirAll(usual, 0o700) == nil {
 		return usual
 	}
-	return k.options.node.DataDir
+	return cmp.Or(key.dataDir, k.options.node.DataDir)
 }

@@ -110,7 +110,8 @@ Without a command, it runs a node, which finds its peers on the local network an
 	}
 	root.SilenceErrors, root.SilenceUsage = true, true
 	root.SetFlagErrorFunc(flagError)
-	c.settings.addFlags(root.Flags())
+	root.PersistentPreRun = c.locateCommand
+	c.settings.addFlags(withPurpose(root, toStart).Flags())
 	showVersion := root.Flags().BoolP("version", "v", false, "Show the version of this program.")
 	root.RunE = func(cmd *cobra.Command, _ []string) error {
 		if *showVersion { // cobra's SetVersionTemplate would keep the linker from dropping unused methods

@@ -35,7 +35,7 @@ func newRun(c *cli) *cobra.Command {
 		RunE:    func(cmd *cobra.Command, _ []string) error { return runNode(cmd.Context(), c) },
 	}
 	c.settings.addFlags(cmd.Flags())
-	return cmd
+	return withPurpose(cmd, toStart)
 }
 
 // runNode runs a node until ctx ends. It looks at the directory and the ports first, so
@@ -64,7 +64,7 @@ func runNode(ctx context.Context, c *cli) error {
 			return err
 		}
 	}
-	if err := o.checkPorts(", or --ephemeral"); err != nil {
+	if err := o.checkPorts(o.ephemeralAdvice()); err != nil {
 		return err
 	}
 	if c.env.get("GOMEMLIMIT") == "" {
@@ -224,9 +224,35 @@ func listenAPI(addr string) (net.Listener, error) {
 	}
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
-		return nil, cannotListen(addr, err, "--api HOST:PORT, or --api off")
+		return nil, cannotListen(addr, err, "--api HOST:PORT")
 	}
 	return l, nil
+}
+
+// ephemeralAdvice offers --ephemeral against a busy port, if that flag would help.
+func (o *options) ephemeralAdvice() string {
+	if o.ephemeral || o.given("data-dir") || o.given("listen") {
+		return ""
+	}
+	return ", or --ephemeral"
+}
+
+// checkCanStart returns an error if the data directory or a port is taken. found and join call it before
+// they involve others, and cannot use --ephemeral.
+func (o *options) checkCanStart() error {
+	if err := o.checkUnlocked(); err != nil {
+		return stopFirst(err)
+	}
+	return o.tryPortsWith("")
+}
+
+// tryPortsWith listens for a moment where the node would. alternative ends the advice.
+func (o *options) tryPortsWith(alternative string) error {
+	api, err := listenAPI(o.api)
+	if api != nil {
+		err = api.Close()
+	}
+	return errors.Join(err, o.checkPorts(alternative))
 }
 
 // checkPorts returns an error if a port for peers is taken. Of the default addresses it
@@ -312,6 +338,7 @@ func (o *options) printBanner(w io.Writer, n *node.Node) error {
 		}
 		out.printf("\nTo join from %s machine, type:\n\n    %s\n\n%s\n", machine, o.joinCommand(addrs[0]), o.advice(addrs[0]))
 	}
+	o.location.printOtherChains(out)
 	o.printAccess(out, n)
 	return out.flush()
 }

@@ -81,7 +81,7 @@ type sender struct {
 // withSender makes a command send transactions.
 func (c *cli) withSender(cmd *cobra.Command, run func(ctx context.Context, s *sender, args []string) error) *cobra.Command {
 	s := &sender{keys: keyring{cli: c}}
-	c.withSettings(c.withAPI(cmd), func(ctx context.Context, args []string) (err error) {
+	c.withSettings(withPurpose(c.withAPI(cmd), toSign), func(ctx context.Context, args []string) (err error) {
 		if err := c.checkSwallowedFlags(cmd); err != nil {
 			return err
 		}
@@ -295,7 +295,7 @@ func (c *cli) showSent(tx *sent, err error) error {
 
 func newAccount(c *cli) *cobra.Command {
 	k := &keyring{cli: c}
-	return c.withNode(&cobra.Command{
+	return c.withNodeAndKeys(&cobra.Command{
 		Use:   "account [ADDRESS]",
 		Short: "Show the balance of an account, by default your own.",
 		Long: `Show an account's balance, and the nonce of its next transaction.

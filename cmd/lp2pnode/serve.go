@@ -74,7 +74,7 @@ func newServe(c *cli) *cobra.Command {
 	}
 	flags := cmd.Flags()
 	c.settings.addFlags(flags, "api")
-	c.withSettings(cmd, func(ctx context.Context, _ []string) error { return s.run(ctx, cmd) }, "data-dir", "genesis", "log-level", "log-format")
+	c.withSettings(withPurpose(cmd, toSign), func(ctx context.Context, _ []string) error { return s.run(ctx, cmd) }, "data-dir", "genesis", "log-level", "log-format")
 	flags.Lookup("api").Usage = "Connect to the node's API at this address, which is HOST:PORT or a URL."
 	flags.Lookup("genesis").Usage = "Require the node to be on the chain that this genesis file defines."
 	flags.StringVar(&s.sender.keyName, "key", "", "Sign with the key that has this `NAME` or address. Otherwise, your only key or the key named default is used.")
@@ -200,7 +200,7 @@ func (s *serveCommand) open(ctx context.Context, log *slog.Logger) (*serve.Serve
 		log.Warn("the key may not write, so requests are refused", "error", why)
 	}
 	return serve.Open(ctx, serve.Config{
-		Node: s.sender.node, Sender: s.sender.library, Dir: filepath.Join(dir, "serve"), Token: s.token, Hosts: s.hosts, Logger: log,
+		Node: s.sender.node, Sender: s.sender.library, Dir: filepath.Join(s.sender.key.dataDir, "serve"), Token: s.token, Hosts: s.hosts, Logger: log,
 		Rate: s.rate, ItemRate: s.itemRate, MaxFileBytes: s.maxMiB * mib, Timeout: s.timeout,
 	})
 }

@@ -66,7 +66,7 @@ func (s *serveCommand) mountAuthority(server *serve.Server) error {
 		return usagef("chain %s has no validators, so it cannot make a time-stamp final: leave out --tsa-token-file", params.ChainID)
 	}
 	if a.identity == nil {
-		path := filepath.Join(s.options.node.DataDir, "serve", "tsa.pem")
+		path := filepath.Join(s.sender.key.dataDir, "serve", "tsa.pem")
 		created, err := tsa.Create(path, "Time-stamps of "+cmp.Or(s.sender.name, params.ChainID))
 		if err != nil {
 			return fmt.Errorf("make the certificate for time-stamps: %w", err)

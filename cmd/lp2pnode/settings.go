@@ -50,6 +50,7 @@ type options struct {
 	env      environment
 	values   map[string]value // of all settings, by name
 	warnings *nodeWarnings
+	location location
 }
 
 // given reports whether the user has given a setting in any way.

@@ -121,7 +121,7 @@ func newVerify(c *cli) *cobra.Command {
 	v.witnesses.add(cmd)
 	v.export.add(cmd)
 	refuseRepeats(cmd, "current", "complete", "file", "text", "from", "name", "subject", "trust", "genesis", "policy", "since", "until", "numbering")
-	return c.withAPI(cmd)
+	return withPurpose(c.withAPI(cmd), toVerify)
 }
 
 // checkUse refuses an empty value, because an unset variable must not drop a demand.

@@ -46,7 +46,7 @@ func (s *sender) chooseAdministrator(all *client.Organisations, name string) (st
 		}
 		candidates = []client.Organisation{o}
 	}
-	entries, _ := s.keys.store().List()
+	entries, _ := s.keys.list()
 	if s.keyName != "" {
 		entry, err := s.keys.choose(s.keyName)
 		if err != nil {
@@ -72,7 +72,7 @@ func (s *sender) chooseAdministrator(all *client.Organisations, name string) (st
 	case len(own) == 0 && s.keyName != "":
 		return "", fmt.Errorf("--key %s is not %s", s.keyName, wanted)
 	case len(own) == 0:
-		return "", fmt.Errorf("no key in %s is %s: run the command where that key is", s.keys.store().Dir(), wanted)
+		return "", fmt.Errorf("no key in %s is %s: run the command where that key is", s.keys.searched(), wanted)
 	}
 	s.keyName = string(own[0].Administrator)
 	return own[0].Name, nil
@@ -284,7 +284,7 @@ func parseStolenSince(ctx context.Context, node *client.Client, text string) (ui
 
 func newWriterList(c *cli) *cobra.Command {
 	k := &keyring{cli: c}
-	return c.withNode(&cobra.Command{
+	return c.withNodeAndKeys(&cobra.Command{
 		Use:     "list [NAME]",
 		Short:   "List the current and former keys of an organisation, or of all organisations if NAME is omitted.",
 		Example: "  lp2pnode writer list\n  lp2pnode writer list north --json",
@@ -323,7 +323,7 @@ type listedWriter struct {
 
 func (k *keyring) printWriters(out *printer, list []listedWriter) {
 	own := map[chain.Address]string{}
-	entries, _ := k.store().List()
+	entries, _ := k.list()
 	for _, e := range entries {
 		own[e.Address] = e.Name
 	}

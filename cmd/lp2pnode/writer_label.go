@@ -31,7 +31,14 @@ func cleanLabel(text string) (string, error) {
 
 // labelPath needs a valid address, which has only letters and digits.
 func (k *keyring) labelPath(key chain.Address) string {
-	return filepath.Join(k.store().Dir(), "labels", string(key)+".txt")
+	name := filepath.Join("labels", string(key)+".txt")
+	for _, store := range k.stores() {
+		path := filepath.Join(store.Dir(), name)
+		if _, err := os.Lstat(path); err == nil {
+			return path
+		}
+	}
+	return filepath.Join(k.store().Dir(), name)
 }
 
 // label returns "" if the key has none. It warns of a file that it cannot read, because that must

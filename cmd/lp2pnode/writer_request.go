@@ -44,7 +44,7 @@ A request is valid on only one chain. With --genesis, the command does not need 
 		Example: "  lp2pnode writer request north --key sensor\n  lp2pnode writer request fifth --key admin --genesis union.json",
 	}
 	keyName := cmd.Flags().String("key", "", "Sign with the key that has this `NAME` or address. Otherwise, your only key or the key named default is used.")
-	c.withSettings(c.withAPI(k.withPassphrase(cmd)), func(ctx context.Context, args []string) error {
+	c.withSettings(withPurpose(c.withAPI(k.withPassphrase(cmd)), toSign), func(ctx context.Context, args []string) error {
 		name, err := input.Organisation(args[0])
 		if err != nil {
 			return usagef("NAME: %w", err)

@@ -1,0 +1,133 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/lp2pnode/lp2pnode/node/keys"
+)
+
+var (
+	errNoKey       = errors.New("there is no key")
+	errSeveralKeys = errors.New("name one of your keys")
+)
+
+func keysIn(dataDir string) *keys.Store { return keys.Open(filepath.Join(dataDir, "keys")) }
+
+func hasKeys(dataDir string) bool {
+	entries, wrong := keysIn(dataDir).List()
+	return len(entries)+len(wrong) > 0
+}
+
+// dataDirOf returns the data directory that has a key.
+func dataDirOf(entry keys.Entry) string { return filepath.Dir(filepath.Dir(entry.File)) }
+
+// usualDir returns the data directory that the user has named, or else the default one. Its keys come
+// first, whichever node runs.
+func (k *keyring) usualDir() string {
+	if k.options.given("data-dir") {
+		return k.options.node.DataDir
+	}
+	return k.env.dataDir()
+}
+
+// store returns the keys to which a new key is added.
+func (k *keyring) store() *keys.Store {
+	if dir := k.options.location.newKeys; dir != "" {
+		return keysIn(dir)
+	}
+	return keysIn(k.usualDir())
+}
+
+// stores returns all places in which choose looks.
+func (k *keyring) stores() []*keys.Store {
+	stores := []*keys.Store{keysIn(k.usualDir())}
+	if dir := k.options.location.nodeDir; dir != "" {
+		stores = append(stores, keysIn(dir))
+	}
+	return stores
+}
+
+// searched names the directories of stores, for an error.
+func (k *keyring) searched() string {
+	var dirs []string
+	for _, s := range k.stores() {
+		dirs = append(dirs, s.Dir())
+	}
+	return strings.Join(dirs, " or ")
+}
+
+// list returns the keys of all stores, and an error for each file that is not a key.
+func (k *keyring) list() (entries []keys.Entry, wrong []error) {
+	for _, s := range k.stores() {
+		more, moreWrong := s.List()
+		entries, wrong = append(entries, more...), append(wrong, moreWrong...)
+	}
+	return entries, wrong
+}
+
+// choose returns the key with a name or address. For "" it returns the only key, or the one named
+// default. If the usual directory has no such key that the chain admits, choose takes that of the
+// user's running node, and says so.
+func (k *keyring) choose(id string) (keys.Entry, error) {
+	if k.usualDir() == "" {
+		return keys.Entry{}, usagef("there is no home directory for the keys: pass --data-dir")
+	}
+	l, usual := k.options.location, keysIn(k.usualDir())
+	entry, err := k.chooseIn(usual, id)
+	if l.nodeDir == "" {
+		return entry, err
+	}
+	admitted := func(e keys.Entry) bool { return l.admits(e.Address) }
+	switch {
+	case errors.Is(err, errSeveralKeys):
+		if entries, _ := usual.List(); slices.ContainsFunc(entries, admitted) {
+			return entry, err
+		}
+	case isMissingKey(err):
+	case err != nil, admitted(entry):
+		return entry, err
+	}
+	ofNode, errOfNode := k.chooseIn(keysIn(l.nodeDir), id)
+	if isMissingKey(errOfNode) && err == nil {
+		return entry, nil // the node says why this key may not write
+	}
+	if errOfNode == nil && !slices.Contains(k.named, ofNode.File) {
+		k.named = append(k.named, ofNode.File)
+		fmt.Fprintf(k.err, "Using key %s from the directory of the running node, %s.\n", ofNode.Name, printable(l.nodeDir))
+	}
+	return ofNode, errOfNode
+}
+
+func isMissingKey(err error) bool {
+	return errors.Is(err, errNoKey) || errors.Is(err, keys.ErrNotFound)
+}
+
+// chooseIn is choose for one store.
+func (k *keyring) chooseIn(store *keys.Store, id string) (keys.Entry, error) {
+	if id != "" {
+		entry, err := store.Get(id)
+		if errors.Is(err, keys.ErrNotFound) && k.keysElsewhere() != "" {
+			return entry, fmt.Errorf("%w; %s", err, k.keysElsewhere())
+		}
+		return entry, keyError(err)
+	}
+	entries, wrong := store.List()
+	var names []string
+	for _, entry := range entries {
+		if entry.Name == defaultKey || len(entries)+len(wrong) == 1 {
+			return entry, nil
+		}
+		names = append(names, entry.Name)
+	}
+	switch {
+	case len(wrong) > 0:
+		return keys.Entry{}, problems(wrong)
+	case len(names) == 0:
+		return keys.Entry{}, k.noKey("")
+	}
+	return keys.Entry{}, usagef("%w: %s (to sign, pass --key NAME)", errSeveralKeys, strings.Join(names, ", "))
+}

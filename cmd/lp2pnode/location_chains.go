@@ -1,0 +1,151 @@
+package main
+
+import (
+	"context"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/userdir"
+	"github.com/lp2pnode/lp2pnode/node"
+)
+
+// searchTimeout is how long locate waits for a node of this machine. A node that hangs must not block
+// the commands that work without one.
+const searchTimeout = 5 * time.Second
+
+// localChain is a chain in a data directory of this machine.
+type localChain struct {
+	dir     string
+	id      string // "" if the genesis file cannot be read
+	genesis chain.Hash
+}
+
+func describeChain(dir string) localChain {
+	params, genesis := chainIn(dir)
+	return localChain{dir, params.ChainID, genesis}
+}
+
+func (l localChain) name() string {
+	if l.id == "" {
+		return "a chain without a readable genesis file"
+	}
+	return "chain " + l.id
+}
+
+func (l localChain) String() string { return printable(l.name() + " in " + l.dir) }
+
+// chainIn returns the chain of a data directory, or nothing if it has none.
+func chainIn(dir string) (params chain.Params, genesis chain.Hash) {
+	params, err := node.ReadGenesis(vfs.Default, dir)
+	if err == nil {
+		genesis = genesisHash(params)
+	}
+	return params, genesis
+}
+
+// hasChain also counts a damaged genesis file, and a directory of the first release, which has none.
+func hasChain(dir string) bool {
+	stored, _ := store.Exists(dir, vfs.Default)
+	_, err := vfs.Default.Stat(filepath.Join(dir, node.GenesisFile))
+	return stored || err == nil
+}
+
+// isBeside reports whether a directory has a name like those that found and join choose.
+func isBeside(usual, dir string) bool {
+	return filepath.Dir(dir) == filepath.Dir(usual) && strings.HasPrefix(dir, usual+"-")
+}
+
+// localChains returns the chain of the default directory, followed by those beside it. A backup has no
+// node key, so it does not count.
+func localChains(usual string) (chains []localChain) {
+	if usual == "" {
+		return nil
+	}
+	if hasChain(usual) {
+		chains = append(chains, describeChain(usual))
+	}
+	entries, _ := os.ReadDir(filepath.Dir(usual)) // a parent that cannot be listed shows no other chain
+	for _, entry := range entries {
+		dir := filepath.Join(filepath.Dir(usual), entry.Name())
+		if !isBeside(usual, dir) || !hasChain(dir) {
+			continue
+		}
+		if _, err := os.Stat(filepath.Join(dir, "node.key")); err == nil {
+			chains = append(chains, describeChain(dir))
+		}
+	}
+	return chains
+}
+
+// runningNode is a node of this machine that has answered. Its directory is "" if it reports none.
+type runningNode struct {
+	localChain
+	api      *client.Client
+	otherAPI string // its URL, if it was not found at the address of the settings
+	isOwn    bool   // the directory belongs to this user, and this node uses it
+}
+
+func (n *runningNode) String() string {
+	if n.isOwn {
+		return n.localChain.String()
+	}
+	return printable(n.name() + " at " + n.api.Redacted())
+}
+
+// findNode returns the node of this machine at the API's address. If nothing listens at the default
+// address, it returns the node that runs one of the chains. The result is nil if there is no such node,
+// and it is an error if there are several.
+func (o *options) findNode(ctx context.Context, chains []localChain) (*runningNode, error) {
+	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
+	defer cancel()
+	api := o.quietClientAt(reachable(o.values["api"].text))
+	at, err := url.Parse(api.URL())
+	if err != nil || !isLocalHost(at.Hostname()) {
+		return nil, nil
+	}
+	found, err := askWhichNode(ctx, api)
+	if o.given("api") || !client.Refused(err) {
+		return found, nil // the command reports a node that does not answer
+	}
+	var running []localChain
+	for _, one := range chains {
+		holder, err := store.ReadHolder(vfs.Default, one.dir)
+		if err != nil || holder.API == "" {
+			continue
+		}
+		api := o.quietClientAt(holder.API)
+		api.UseLocalToken(one.dir)
+		status, err := api.Status(ctx)
+		if err == nil && status.Started.Equal(holder.Started) { // a crash leaves the file behind
+			found = &runningNode{localChain: one, api: api, otherAPI: holder.API, isOwn: userdir.Owns(one.dir)}
+			running = append(running, one)
+		}
+	}
+	if len(running) > 1 {
+		return nil, usagef("several nodes are running, and none of them at %s: pass %s", defaultAPI, dataDirChoices(running))
+	}
+	return found, nil
+}
+
+// askWhichNode describes the node behind a client. A node in a container reports a path that means
+// something else here, so the time of its start has to match the directory.
+func askWhichNode(ctx context.Context, api *client.Client) (*runningNode, error) {
+	status, err := localStatus(ctx, api)
+	if err != nil {
+		return nil, err
+	}
+	n := &runningNode{localChain: localChain{status.DataDir, status.ChainID, status.Genesis}, api: api}
+	if filepath.IsAbs(n.dir) && userdir.Owns(n.dir) {
+		holder, err := store.ReadHolder(vfs.Default, n.dir)
+		n.isOwn = err == nil && holder.Started.Equal(status.Started)
+	}
+	return n, nil
+}

@@ -1,0 +1,153 @@
+package main
+
+import (
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/lp2pnode/lp2pnode/api"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/userdir"
+	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/keys"
+	"github.com/lp2pnode/lp2pnode/node/nodetest"
+)
+
+// newHome returns a desk whose default data directory has the built-in chain, and that directory.
+func newHome(t *testing.T) (*desk, string) {
+	d := &desk{t: t, dir: t.TempDir()}
+	d.env = []string{"HOME=" + d.dir, "LP2P_API=off"}
+	usual := environment(d.env).dataDir()
+	putChain(t, usual, "lan")
+	return d, usual
+}
+
+// putChain gives a directory the files by which a chain is recognised.
+func putChain(t *testing.T, dir, id string) {
+	t.Helper()
+	params := node.LANParams()
+	params.ChainID = id
+	if _, err := node.Address(node.Config{DataDir: dir, FS: vfs.Default}); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(dir, node.GenesisFile), params.Canonical(), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func addKey(t *testing.T, dir, name string, key keys.Key) {
+	t.Helper()
+	if _, err := keysIn(dir).Add(name, key, keys.Passphrase{}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// serveUnion opens a node of a chain that admits only the given keys, and points the desk at it.
+func (d *desk) serveUnion(dir string, admitted ...keys.Key) {
+	server := httptest.NewUnstartedServer(nil)
+	cfg := nodetest.Config()
+	cfg.DataDir, cfg.FS, cfg.APIURL = dir, vfs.Default, "http://"+server.Listener.Addr().String()
+	cfg.Params.ChainID, cfg.Params.Organisations = "union", map[string]chain.Address{}
+	cfg.Params.Validators = chain.Validators{keys.Generate().Address(): 1}
+	for i, key := range admitted {
+		cfg.Params.Organisations[[]string{"north", "east"}[i]] = key.Address()
+	}
+	server.Config.Handler = api.New(nodetest.Open(d.t, cfg), api.Config{})
+	server.Start()
+	d.t.Cleanup(server.Close)
+	d.env = append(d.env, "LP2P_API="+server.URL)
+}
+
+func TestCommandsUseTheKeysOfTheRunningNode(t *testing.T) {
+	d, usual := newHome(t)
+	ledger := usual + "-union"
+	trial, writer, clerk := keys.Generate(), keys.Generate(), keys.Generate()
+	addKey(t, usual, "default", trial)
+	addKey(t, usual, "clerk", clerk)
+	addKey(t, ledger, "default", writer)
+	addKey(t, ledger, "clerk", keys.Generate())
+	d.serveUnion(ledger, writer, clerk)
+	if !userdir.Owns(ledger) {
+		t.Skip("the temporary directory is outside the home directory")
+	}
+	using := "^Using chain union in " + regexp.QuoteMeta(ledger) + `\.\n`
+
+	d.want("account", exitSuccess, using+"Using key default from the directory of the running node.*"+string(writer.Address()))
+	d.want("key export default --no-passphrase --out @exported", exitSuccess, string(writer.Address()))
+	d.want("account clerk", exitSuccess, using+"address +"+string(clerk.Address()))
+	d.want("account nobody", exitUsage, regexp.QuoteMeta(filepath.Join(usual, "keys")+" or "+filepath.Join(ledger, "keys")))
+	d.want("key list", exitSuccess, "DATA DIRECTORY.*"+string(trial.Address())+".*"+string(writer.Address()))
+	d.want("key new archive --no-passphrase", exitSuccess, regexp.QuoteMeta(filepath.Join(ledger, "keys", "archive.json")))
+	d.want("key show --data-dir "+usual, exitSuccess, "^name +default\naddress +"+string(trial.Address()))
+	d.env = append(d.env, "LP2P_DATA_DIR="+usual)
+	d.want("account", exitSuccess, "^address +"+string(trial.Address()))
+}
+
+func TestNamedDirectoryLendsItsKeysButGetsNoNewOnes(t *testing.T) {
+	d, usual := newHome(t)
+	ledger, writer := filepath.Join(d.dir, "union"), keys.Generate()
+	addKey(t, ledger, "default", writer)
+	d.serveUnion(ledger, writer)
+	if !userdir.Owns(ledger) {
+		t.Skip("the temporary directory is outside the home directory")
+	}
+	d.want("account", exitSuccess, "Using key default from the directory of the running node.*"+string(writer.Address()))
+	d.want("key new alice --no-passphrase", exitSuccess, regexp.QuoteMeta(filepath.Join(usual, "keys", "alice.json")))
+	d.want("chain rollback 0", exitUsage, "several to choose from")
+
+	if os.Chown(ledger, 65534, 65534) == nil { // as root, which can still read the keys
+		d.want("account default", exitUsage, "^Using chain union at http.*nor the name of a key")
+	}
+}
+
+func TestChangeOfAStoppedDirectoryIsNeverGuessed(t *testing.T) {
+	d, usual := newHome(t)
+	putChain(t, usual+"-backup", "lan")
+	if err := os.Remove(filepath.Join(usual+"-backup", "node.key")); err != nil {
+		t.Fatal(err)
+	}
+	d.want("validator address", exitSuccess, "^12D3KooW")
+
+	putChain(t, usual+"-union", "union")
+	for _, line := range []string{"chain rollback 0", "chain import -", "validator resume", "validator recover --clock --out @file", "restore @backup"} {
+		d.want(line, exitUsage, "^lp2pnode: this command changes a data directory.*lp2pnode-union'? for chain union, or .* for chain lan\n$")
+	}
+	d.want("validator address", exitSuccess, "^Using chain lan in .*, unless you pass --data-dir .* for chain union")
+}
+
+func TestNewChainFindsItsDirectoryAgain(t *testing.T) {
+	usual := filepath.Join(t.TempDir(), "lp2pnode")
+	union := need{suffix: "union", isTarget: func(dir string) bool { return describeChain(dir).id == "union" }}
+	want := func(when, dir string) {
+		t.Helper()
+		if got := directoryForChain(usual, union); got != dir {
+			t.Errorf("%s: want %s, got %s", when, dir, got)
+		}
+	}
+	want("in an empty home", usual)
+	putChain(t, usual, "lan")
+	want("after the trial", usual+"-union")
+	putChain(t, usual+"-union", "union")
+	if err := os.RemoveAll(usual); err != nil {
+		t.Fatal(err)
+	}
+	want("after a reset of the trial", usual+"-union")
+}
+
+func TestContainerOffersNoLinkToItsOwnLoopback(t *testing.T) {
+	n := nodetest.Open(t, nodetest.Config())
+	for env, want := range map[string]string{"container=docker": "port 9471 of this container", "container=": "http://127.0.0.1:9471"} {
+		o := &options{env: environment{env}, api: "0.0.0.0:9471", node: node.Config{APIURL: "http://127.0.0.1:9471"}}
+		var banner strings.Builder
+		out := newPrinter(&banner)
+		o.printAccess(out, n)
+		if err := out.flush(); err != nil || !strings.Contains(banner.String(), want) || strings.Count(banner.String(), "To see the chain") != 1 {
+			t.Errorf("%s: want one hint with %q, got %v\n%s", env, want, err, &banner)
+		}
+	}
+}
