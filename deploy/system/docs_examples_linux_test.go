@@ -10,9 +10,7 @@ import (
 // readings are the pages that TestDocumentedCommands follows. The examples of a later page go
 // on with the chain of the first.
 var readings = [][]string{
-	{"README.md", "docs/faq.md"},
 	{"docs/install.md", "docs/keys.md", "docs/networks.md", "docs/backups.md", "docs/monitoring.md"},
-	{"docs/first-network.md"},
 	{"docs/classroom.md"},
 	{"docs/by-hand.md", "docs/applications.md"},
 	{"docs/develop.md"},
@@ -23,15 +21,15 @@ var readings = [][]string{
 	{"docs/access.md", "docs/defence.md", "docs/configuration.md", "docs/errors.md"},
 }
 
-// procedures are the pages that need several validators. TestValidatorProceduresAsWritten,
-// TestLifeOfOrganisationsAsWritten and TestTutorialFoundsAClosedLedger fail if they leave out a command of these.
-var procedures = []string{"docs/consortium.md", "docs/organisations.md", "docs/recovery.md", "docs/validators.md"}
+// procedures are the pages that need several validators. TestValidatorProceduresAsWritten and
+// TestLifeOfOrganisationsAsWritten fail if they leave out a command of these.
+var procedures = []string{"docs/organisations.md", "docs/recovery.md", "docs/validators.md"}
 
 // notRun matches the commands that TestDocumentedCommands leaves out.
 var notRun = regexp.MustCompile(strings.Join([]string{
 	`^(go|sudo|systemctl|journalctl|docker|docker-compose) `, // tests in deploy run the containers and the unit
 	`^curl .*https://`, `^sh install\.sh`, // TestReleaseInstalls
-	`^lp2pnode (found |join lp2pf1)`, `^lp2pnode --name south`, // TestTutorialFoundsAClosedLedger, TestTutorialAdmitsAFifthOrganisation
+	`^lp2pnode (found |join lp2pf1)`, `^lp2pnode --name south`, // TestFirstHourInOneHome, TestTutorialAdmitsAFifthOrganisation
 	`^LP2P_CONFIG=\S+$`,                           // a line of /etc/default/lp2pnode, not a command
 	`^curl .*:8080/`,                              // the tests of examples/registry
 	`^curl .*:9474/v1/records`,                    // TestPagesRecordByServe
@@ -66,6 +64,8 @@ func (r *reader) prepare(page, line string) {
 		r.prepareAuditing()
 	case page == "docs/verifying.md":
 		r.prepareVerifying(line)
+	case page == "docs/faq.md" && has("mv "):
+		r.stop()
 	case page == "docs/access.md" && has("token add"):
 		r.start("lp2pnode --genesis lan.json")
 	case has("--tls-cert fullchain.pem"):

@@ -1,6 +1,7 @@
 package system_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -45,7 +46,7 @@ func TestEachPageWithACommandIsFollowed(t *testing.T) {
 	if err != nil || len(pages) == 0 {
 		t.Fatalf("no pages: %v", err)
 	}
-	followed := slices.Concat(slices.Concat(readings...), procedures, toolPages, []string{"docs/gateway.md"}) // TestManualRecordsAnItem has the last
+	followed := slices.Concat(slices.Concat(readings...), firstHour, procedures, toolPages, []string{"docs/gateway.md"}) // TestManualRecordsAnItem has the last
 	for _, path := range pages {
 		page := "docs/" + filepath.Base(path)
 		for _, c := range documentedCommands(t, page) {
@@ -127,7 +128,8 @@ type reader struct {
 	peer *exec.Cmd // a second node, as on another machine
 	log  *lockedBuffer
 
-	printed string // by the last documented command
+	printed  string // by the last documented command
+	peerHome string // of the second machine; "" gives each of its nodes a new one
 }
 
 const defaultData = "~/.local/share/lp2pnode"
@@ -292,7 +294,7 @@ func (r *reader) start(line string) {
 // join starts a second node as on another machine, and waits until it is connected.
 func (r *reader) join(line string) {
 	r.t.Helper()
-	r.startPeer(line, "HOME="+r.t.TempDir(), "LP2P_API=127.0.0.1:9571", "LP2P_LISTEN=/ip4/127.0.0.1/tcp/9570")
+	r.startPeer(line, "HOME="+cmp.Or(r.peerHome, r.t.TempDir()), "LP2P_API=127.0.0.1:9571", "LP2P_LISTEN=/ip4/127.0.0.1/tcp/9570")
 	nodetest.Await(r.t, line, func() bool { return r.status(peerAPI).Peers > 0 })
 }
 

@@ -80,8 +80,8 @@ func (u *tutorial) requireClosed(member *party) {
 	stranger.killCommand()
 }
 
-// TestTutorialFoundsAClosedLedger follows docs/consortium.md on four machines with terminals. South
-// and west are behind routers.
+// TestTutorialFoundsAClosedLedger founds the ledger of docs/consortium.md on four machines with terminals,
+// and lets strangers try to read it. South and west are behind routers. TestFirstHourInOneHome has the page's other steps.
 func TestTutorialFoundsAClosedLedger(t *testing.T) {
 	u := &tutorial{manual: &manual{t: t, dir: t.TempDir(), values: map[string]string{}, typed: map[string]bool{}}, net: newInternet(t)}
 	if _, err := exec.LookPath("nginx"); err != nil {
@@ -93,17 +93,14 @@ func TestTutorialFoundsAClosedLedger(t *testing.T) {
 	for i, name := range []string{"north", "east", "south", "west"} {
 		u.all = append(u.all, u.party(machines[i], name))
 	}
-	north, east, south, outsider := u.all[0], u.all[1], u.all[2], u.party(public(), "outsider")
-	types := func(p *party, command, want string) {
-		t.Helper()
-		p.says(u.line("consortium", command), 0, want)
-	}
+	east, south, outsider := u.all[1], u.all[2], u.party(public(), "outsider")
 	u.found()
 
 	south.sees("To see the chain")
 	south.output("echo a report > report.pdf && cp " + defaultData + "/genesis.json union.json") // it sends these to the outsider
-	types(south, "record report.pdf", "wrote report.json")
-	types(outsider, "verify .* --from south$", "^VALID: report.pdf .*, from south\n")
+	u.types(south, "record report.pdf", "wrote union-report.json")
+	u.values["--from north"] = "--from south"
+	u.types(outsider, "verify ", "^VALID: report.pdf .*, from south\n")
 
 	for _, p := range u.all {
 		p.sees(writerOnScreen)
@@ -111,20 +108,11 @@ func TestTutorialFoundsAClosedLedger(t *testing.T) {
 	}
 	outsider.says("lp2pnode --genesis union.json", 1, "admits only members")
 
-	t.Log("the other commands of the page")
-	types(south, "validator list", `(?s)north.*Block \d+ is final`)
-	u.values["HASH"] = south.field(south.prefix+"lp2pnode verify report.json", "tip", "hash")
-	u.values["GENESIS"] = south.sees(hashOnScreen)
-	types(north, "key export admin", "wrote admin.age")
-	for _, command := range []string{"key new archive", "writer add", "^cp -p", "backup ~", "^curl", "record --text", "history"} {
-		line := u.line("consortium", command)
-		if strings.Contains(line, "key new") {
-			line += " --no-passphrase"
-		}
-		east.output(east.prefix + line)
-	}
+	u.types(south, "validator list", `(?s)north.*Block \d+ is final`)
 
 	t.Log("east loses its disk")
+	u.values["DIR"], u.values["~/union"] = defaultData, defaultData
+	u.types(east, "node.key.copy", "")
 	east.killCommand()
 	east.output("rm -r " + defaultData + " && mkdir " + defaultData + " && cp -p node.key.copy " + defaultData + "/node.key")
 	east.says("lp2pnode --genesis union.json", 1, "this node has no member list")
@@ -132,10 +120,4 @@ func TestTutorialFoundsAClosedLedger(t *testing.T) {
 	east.begin(u.line("consortium", "--bootstrap"), false)
 	east.sees("has become a member")
 	u.requireClosed(east)
-
-	for _, line := range u.commands("consortium") {
-		if !u.typed[line] {
-			t.Errorf("this test does not run %q", line)
-		}
-	}
 }

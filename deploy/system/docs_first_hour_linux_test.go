@@ -1,0 +1,159 @@
+package system_test
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
+)
+
+// firstHour are the pages that TestFirstHourInOneHome follows.
+var firstHour = []string{"README.md", "docs/first-network.md", "docs/consortium.md", "docs/faq.md"}
+
+// TestFirstHourInOneHome follows the pages in the order in which people read them. Each machine keeps
+// its home directory, so north and east found the ledger beside their trial chains.
+func TestFirstHourInOneHome(t *testing.T) {
+	tier.Need(t, tier.Processes)
+	t.Parallel() // it mostly waits
+	if !ownNetwork(t) {
+		return
+	}
+	r := newReader(t)
+	north := newParty(t, "north", r.dir, "HOME="+filepath.Join(r.dir, "home"), "LP2P_ANNOUNCE=/ip4/127.0.0.1/tcp/9470")
+	east := loopbackParty(t, "east", t.TempDir())
+	r.peerHome = east.home
+	for _, page := range firstHour[:2] {
+		if ran := r.follow(page); ran < 5 {
+			t.Errorf("%s: only %d commands were found", page, ran)
+		}
+	}
+	r.stop()
+
+	u := &tutorial{manual: &manual{t: t, values: map[string]string{}, typed: map[string]bool{}}}
+	u.all = []*party{north, east, loopbackParty(t, "south", t.TempDir()), loopbackParty(t, "west", t.TempDir())}
+	for _, c := range documentedCommands(t, "README.md") {
+		if regexp.MustCompile(`^lp2pnode (found|join) `).MatchString(c.line) && !slices.Contains(u.commands("consortium"), c.line) {
+			t.Errorf("the README has %q, but the tutorial does not", c.line)
+		}
+	}
+	u.found()
+	ledger := u.useLedger()
+	u.requireClearChoices(ledger)
+	u.restoreNorth(ledger)
+	u.syncEastFromItsKey()
+	for _, line := range u.commands("consortium") {
+		if !u.typed[line] {
+			t.Errorf("this test does not run %q", line)
+		}
+	}
+
+	t.Log("the FAQ resets the trial")
+	north.killCommand()
+	trial := r.field("lp2pnode validator address", "address")
+	r.follow("docs/faq.md")
+	if r.status("").PeerID == trial {
+		t.Error("the node has the key of the old trial")
+	}
+	r.stop()
+}
+
+func (u *tutorial) types(p *party, command, want string) {
+	u.t.Helper()
+	p.says(u.line("consortium", command), 0, want)
+}
+
+// findDirectory reads the placeholder DIR from the output of status, as the tutorial says.
+func (u *tutorial) findDirectory(p *party) string {
+	u.t.Helper()
+	out := p.output(p.prefix + u.line("consortium", "^lp2pnode status$"))
+	found := regexp.MustCompile(`(?m)^data +(.+)$`).FindStringSubmatch(out)
+	if found == nil {
+		u.t.Fatalf("status names no data directory:\n%s", out)
+	}
+	u.values["DIR"] = found[1]
+	return found[1]
+}
+
+// useLedger types the steps after the founding on north, and returns its data directory.
+func (u *tutorial) useLedger() string {
+	north, south := u.all[0], u.all[2]
+	north.sees(writerOnScreen)
+	u.types(north, "validator list", `(?s)Using chain union in .*west`)
+	u.types(north, "record report.pdf", `(?s)Using key default from the directory of the running node.*from +north`)
+	ledger := u.findDirectory(north)
+	u.types(north, "genesis.json union.json", "")
+	u.types(newParty(u.t, "outsider", north.dir, "LP2P_API=off"), "verify ", "^VALID: report.pdf .*, from north\n")
+	north.says(u.line("consortium", "key new archive")+" --no-passphrase", 0, regexp.QuoteMeta(ledger+"/keys/archive.json"))
+	u.types(north, "writer add", "a writer of north")
+	u.types(north, "node.key.copy", "")
+	u.types(north, "key export admin", "wrote admin.age")
+	u.types(north, "backup ~", "has chain union")
+	u.types(north, "^curl", "")
+	u.values["HASH"] = south.field("lp2pnode status", "tip")
+	u.values["GENESIS"] = north.sees(hashOnScreen)
+	u.types(north, "record --text", "wrote link.json")
+	u.types(north, "history", "continues chain")
+	return ledger
+}
+
+// requireClearChoices stops north's validator, and tries commands that could mean either chain.
+func (u *tutorial) requireClearChoices(ledger string) {
+	north, flag := u.all[0], "--data-dir "+regexp.QuoteMeta(ledger)
+	north.killCommand() // which leaves node.json behind
+	north.says("lp2pnode chain rollback 0", 2, flag+" for chain union, or --data-dir .* for chain lan\n$")
+	north.says("lp2pnode validator address", 0, "^Using chain lan in .*, unless you pass "+flag+" for chain union")
+
+	north.begin("lp2pnode --mine=false", false)
+	north.sees(`(?s)also has chain union.*lp2pnode ` + flag + `\n.*To see the chain`)
+	north.says("lp2pnode record --text trial --wait=false", 0, "^Using chain lan in [^\n]*\ntransaction")
+	north.killCommand()
+
+	north.begin("lp2pnode --api 127.0.0.1:9671 --data-dir "+ledger, false)
+	north.sees("To see the chain")
+	north.says("lp2pnode status", 0, "^Using chain union in ")
+	north.says("lp2pnode verify link.json", 0, "^VALID")
+	trial := newParty(u.t, "north's trial", north.dir, "HOME="+filepath.Join(north.dir, "home"))
+	trial.begin("lp2pnode --mine=false --api 127.0.0.1:9771 --listen /ip4/127.0.0.1/tcp/9770", false)
+	trial.sees("To see the chain")
+	north.says("lp2pnode status", 2, "several nodes are running.* for chain lan, or "+flag+" for chain union\n$")
+	trial.killCommand()
+}
+
+// restoreNorth destroys north's data directory, and restores it from the copies of step 4.
+func (u *tutorial) restoreNorth(ledger string) {
+	north, east, south := u.all[0], u.all[1], u.all[2]
+	address := north.field("lp2pnode status", "peer_id")
+	north.killCommand()
+	if err := os.RemoveAll(ledger); err != nil {
+		u.t.Fatal(err)
+	}
+	u.values["north.example.org,east.example.org"] = east.listen + "," + south.listen
+	north.output(u.line("validators", "^lp2pnode restore "))
+	north.output(u.line("validators", "^cp -p node.key.copy"))
+	north.begin(u.line("validators", "--bootstrap north.example.org,east.example.org$"), false)
+	north.sees(`(?s)peer id +` + address + `.*To see the chain`)
+	delete(u.values, "north.example.org,east.example.org")
+}
+
+// syncEastFromItsKey restores east without a backup. While east is away, a record needs north's vote.
+func (u *tutorial) syncEastFromItsKey() {
+	east, south := u.all[1], u.all[2]
+	ledger := u.findDirectory(east)
+	if !strings.HasSuffix(ledger, "lp2pnode-union") {
+		u.t.Errorf("want east's ledger beside its trial chain, got %s", ledger)
+	}
+	u.types(east, "genesis.json union.json", "")
+	u.types(east, "node.key.copy", "")
+	south.says("lp2pnode record --text 'north is back' --wait", 0, "recorded")
+	east.killCommand()
+	south.says("lp2pnode record --text 'north votes' --wait", 0, "recorded")
+
+	east.output("rm -r " + ledger + " && mkdir ~/union && cp -p node.key.copy ~/union/node.key")
+	u.values["north.example.org"] = "127.0.0.1"
+	east.begin(u.line("consortium", "--bootstrap"), false)
+	east.sees("has become a member")
+}
