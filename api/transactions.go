@@ -177,13 +177,3 @@ func batchLines(body []byte) (lines [][]byte, err error) {
 	}
 	return lines, nil
 }
-
-// explain checks every rule on a transaction or block that this node need not have.
-func (h *handlers) explain(_ context.Context, in *input[anyJSON]) (*output[[]chain.RuleResult], error) {
-	raw, err := canonical.FromJSON(in.Body, &chain.Transaction{})
-	if err != nil { // perhaps a block, whose exact bytes are checked
-		raw = bytes.TrimSpace(in.Body)
-	}
-	results, err := h.node.Ledger().Explain(raw)
-	return ok(results), err
-}

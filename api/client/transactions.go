@@ -229,7 +229,7 @@ func (c *Client) VerifyReceipt(ctx context.Context, raw []byte) (*ReceiptCheck, 
 	return call[*ReceiptCheck](ctx, c, http.MethodPost, "/v1/receipts/verify", raw)
 }
 
-// Explain checks every rule on the canonical bytes of a block or transaction, which the node need
+// Explain checks every rule on the JSON of a block or transaction, in any layout, which the node need
 // not have. It returns the results in the order of the checks.
 func (c *Client) Explain(ctx context.Context, raw []byte) ([]chain.RuleResult, error) {
 	return call[[]chain.RuleResult](ctx, c, http.MethodPost, "/v1/explain", raw)
