@@ -28,10 +28,11 @@ func dataDirOf(entry keys.Entry) string { return filepath.Dir(filepath.Dir(entry
 // usualDir returns the data directory that the user has named, or else the default one. Its keys come
 // first, whichever node runs.
 func (k *keyring) usualDir() string {
-	if k.options.given("data-dir") {
-		return k.options.node.DataDir
+	followsNode := k.options.location.dir.text != "" && !k.options.given("data-dir")
+	if followsNode {
+		return k.env.dataDir()
 	}
-	return k.env.dataDir()
+	return k.options.node.DataDir
 }
 
 // store returns the keys to which a new key is added.
