@@ -246,6 +246,9 @@ func (o *options) checkCanStart() error {
 	return o.tryPortsWith("")
 }
 
+// tryPorts is tryPortsWith for a plain start.
+func (o *options) tryPorts() error { return o.tryPortsWith(o.ephemeralAdvice()) }
+
 // tryPortsWith listens for a moment where the node would. alternative ends the advice.
 func (o *options) tryPortsWith(alternative string) error {
 	api, err := listenAPI(o.api)

@@ -185,7 +185,7 @@ func hashrate(perSecond float64) string {
 }
 
 func newDoctor(c *cli) *cobra.Command {
-	return c.withSettings(c.withJSON(&cobra.Command{
+	cmd := c.withJSON(&cobra.Command{
 		Use:   "doctor",
 		Short: "Diagnose why a node does not start, find peers or get blocks.",
 		Long: `Diagnose problems that keep a node from working, and suggest how to fix them. Pass the same flags
@@ -194,9 +194,9 @@ anything.
 
 The exit status is 0 if all is well, 1 if there is a problem, and 2 for a usage error.`,
 		Example: "  lp2pnode doctor --bootstrap /dns4/ledger.example.org/tcp/9470",
-	}), func(ctx context.Context, _ []string) error {
+	})
+	return c.withSettings(withPurpose(cmd, toDiagnose), func(ctx context.Context, _ []string) error {
 		o := c.options
-		o.useRunningNode(ctx)
 		results, problems := []doctor.Result{}, 0
 		err := doctor.Run(ctx, o.doctorConfig(), func(r doctor.Result) {
 			results = append(results, r)
@@ -232,29 +232,4 @@ func printCheck(out *printer, r doctor.Result) {
 	if r.Fix != "" {
 		out.printf("%-10s %-8s %s\n", "", "fix:", r.Fix)
 	}
-}
-
-// useRunningNode takes the data directory and the chain of the running node, unless the user has
-// named another.
-func (o *options) useRunningNode(ctx context.Context) {
-	if o.api == "" || o.given("data-dir") || o.given("genesis") {
-		return
-	}
-	api := o.clientAt(reachable(o.api))
-	status, err := localStatus(ctx, api)
-	if err != nil || status.DataDir == "" {
-		return
-	}
-	if params, err := api.Genesis(ctx); err == nil {
-		o.node.DataDir, o.node.Params = status.DataDir, *params
-	}
-}
-
-// tryPorts listens for a moment where the node would.
-func (o *options) tryPorts() error {
-	api, err := listenAPI(o.api)
-	if api != nil {
-		err = errors.Join(err, api.Close())
-	}
-	return errors.Join(err, o.checkPorts(", or --ephemeral"))
 }

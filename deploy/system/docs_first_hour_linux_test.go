@@ -103,6 +103,7 @@ func (u *tutorial) useLedger() string {
 // requireClearChoices stops north's validator, and tries commands that could mean either chain.
 func (u *tutorial) requireClearChoices(ledger string) {
 	north, flag := u.all[0], "--data-dir "+regexp.QuoteMeta(ledger)
+	north.says("lp2pnode doctor || true", 0, "^Using chain union in ") // it may report a problem of this machine
 	north.killCommand() // which leaves node.json behind
 	north.says("lp2pnode chain rollback 0", 2, flag+" for chain union, or --data-dir .* for chain lan\n$")
 	north.says("lp2pnode validator address", 0, "^Using chain lan in .*, unless you pass "+flag+" for chain union")
