@@ -91,7 +91,7 @@ func TestFollowATransaction(t *testing.T) {
 		t.Errorf("5 confirmations, but the page says %q", early)
 	}
 	n.mine(4, "", 1)
-	const want = "The payment of 250 units has 6 confirmations."
+	const want = "The payment of 250 coins has 6 confirmations."
 	b.awaitText("#followed", want)
 	b.await(fmt.Sprintf(`window.told.join() === %q`, want))
 	b.do(chromedp.Click(chromedp.CSS("#followed button")))
@@ -99,7 +99,7 @@ func TestFollowATransaction(t *testing.T) {
 	b.checkPage(n.url)
 }
 
-// TestPayFromThePage receives units on the key of the browser, pays some of them, and reads the chart
+// TestPayFromThePage receives coins on the key of the browser, pays some of them, and reads the chart
 // of its balance.
 func TestPayFromThePage(t *testing.T) {
 	b := openTab(t, desktopWidth, desktopHeight)
@@ -108,22 +108,22 @@ func TestPayFromThePage(t *testing.T) {
 	b.open(n.url + "/#/account/" + string(bob))
 	b.do(chromedp.Click(chromedp.CSS(`a[href^="#/pay/"]`)))
 	b.do(chromedp.Click(chromedp.CSS("#makekey")))
-	b.awaitText("main", "Your account has no units yet")
+	b.awaitText("main", "Your account has no coins yet")
 	me := chain.Address(eval[string](b, `document.querySelector(".card code").textContent`))
 	n.send(1, chain.Transaction{To: me, Amount: 1000})
 	n.mine(4, "", 1)
 
-	b.awaitText(".pay", "1\u202f000 units")
+	b.awaitText(".pay", "1\u202f000 coins")
 	fill := func(units string) {
 		b.do(chromedp.Focus(chromedp.CSS("#amount")), chromedp.KeyEvent(units+kb.Enter))
 	}
 	fill("1001")
-	b.awaitText(".pay .error", "You have 1\u202f000 units, but this payment takes 1\u202f001.")
+	b.awaitText(".pay .error", "You have 1\u202f000 coins, but this payment takes 1\u202f001.")
 	eval[bool](b, `(document.querySelector("#amount").value = "", true)`)
 	fill("250")
-	b.awaitText("#confirm", "Pay 250 units?")
+	b.awaitText("#confirm", "Pay 250 coins?")
 	b.awaitText("#confirm", string(bob))
-	b.awaitText("#confirm", "750 units")
+	b.awaitText("#confirm", "750 coins")
 	if waiting := n.Ledger().Pool().Len(); waiting != 0 {
 		t.Fatalf("%d transactions were sent before the person agreed", waiting)
 	}

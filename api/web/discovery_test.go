@@ -48,7 +48,7 @@ func TestPageAsksBeforeItReleasesAStrandedPayment(t *testing.T) {
 	eval[bool](b, `(window.confirm = (question) => (window.asked = question, Boolean(window.agrees)), true)`)
 	b.do(chromedp.Focus(chromedp.CSS("#amount")), chromedp.KeyEvent("250"+kb.Enter), chromedp.Click(chromedp.CSS("#pay")))
 	b.awaitText("#confirm", "Nothing was sent.")
-	b.await(`window.asked.includes("7 units in all")`)
+	b.await(`window.asked.includes("7 coins in all")`)
 	if pending := n.Ledger().Pool().Len(); pending != 1 {
 		t.Fatalf("want only the stranded payment, got %d transactions", pending)
 	}

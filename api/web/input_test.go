@@ -330,7 +330,7 @@ func TestFieldsTakeEverySpelling(t *testing.T) {
 	b.paste("#to", spellings(string(bob))[2])
 	b.paste("#amount", "010")
 	b.do(chromedp.Click(chromedp.CSS("#continue")))
-	b.awaitText("main", "10 units")
+	b.awaitText("main", "10 coins")
 	b.awaitText("main", string(bob))
 }
 

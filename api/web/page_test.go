@@ -542,7 +542,7 @@ func TestViewsShowFinality(t *testing.T) {
 	b.view("#/network")
 	n.mine(4, "", 1)
 	b.awaitText(".facts", "Block 3")
-	b.awaitText("#followed", "The payment of 7 units is final.")
+	b.awaitText("#followed", "The payment of 7 coins is final.")
 	b.checkPage(n.url)
 }
 

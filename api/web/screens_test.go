@@ -210,7 +210,7 @@ func TestScreens(t *testing.T) {
 				b.do(chromedp.SendKeys(chromedp.CSS("#amount"), "250"))
 				shoot(b, "pay")
 				b.do(chromedp.KeyEvent(kb.Enter))
-				b.awaitText("#confirm", "Pay 250 units?")
+				b.awaitText("#confirm", "Pay 250 coins?")
 				shoot(b, "pay-confirm")
 				b.checkPage(n.url)
 

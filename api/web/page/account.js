@@ -80,7 +80,7 @@ export async function showAccount({ live, params }, main, args, signal) {
     pay.hidden = !units;
     update(facts,
       traits.organisations && writerFact(account.writer),
-      units && fact("Balance", count(account.balance), "Units at the tip."),
+      units && fact("Balance", count(account.balance), "Coins at the tip."),
       fact("Nonce", count(account.nonce), "The number of its transactions."),
       fact("Waiting", count(account.pending),
         `Its transactions in the pool. The next one needs nonce ${account.next_nonce}.`));
@@ -139,7 +139,7 @@ function writerFact(w) {
  * @param {HistoryEntry[]} entries @param {Account} account
  */
 function historyTable(entries, account) {
-  return transactionTable("History of the account", ["Block", "When", "Kind", "Units", "Balance", "With", "Data"],
+  return transactionTable("History of the account", ["Block", "When", "Kind", "Coins", "Balance", "With", "Data"],
     entries.map((e) => [
       blockLink(e.block, count(e.height)), moment(e.timestamp),
       [
@@ -171,10 +171,10 @@ function historyCells(e, address) {
 export async function showPay({ live, params }, main, args, signal) {
   const body = h("div", {});
   const offer = h("div", {});
-  let unfunded = ""; // the user's address, while it has no units
+  let unfunded = ""; // the user's address, while it has no coins
   fill(main,
     h("h1", { tabindex: "-1" }, "Pay"),
-    h("p", { class: "about" }, "A payment moves units from your account to another one. Nobody can undo it."),
+    h("p", { class: "about" }, "A payment moves coins from your account to another one. Nobody can undo it."),
     body, offer);
   const draw = async () => {
     const key = storedKey();
@@ -192,7 +192,7 @@ export async function showPay({ live, params }, main, args, signal) {
     unfunded = account.balance === 0 ? key.address : "";
     if (unfunded !== "") {
       fill(body,
-        section("Your account has no units yet", "",
+        section("Your account has no coins yet", "",
           h("p", {}, `To receive some, ${ifMined("mine a block, or ", "")}give your address to somebody who pays you:`),
           h("p", {}, copyable(key.address))));
       return;
@@ -240,7 +240,7 @@ function payForm(from, minFee, to, maxBytes, next) {
     if (payment.to === from.address) throw new Error("This is your own address. Enter the receiver’s address.");
     if (payment.amount + payment.fee > from.balance) {
       throw new Error(
-        `You have ${plural(from.balance, "unit")}, but this payment takes ${count(payment.amount + payment.fee)}.`);
+        `You have ${plural(from.balance, "coin")}, but this payment takes ${count(payment.amount + payment.fee)}.`);
     }
     if (sizeOf(payment.data) > maxBytes) {
       throw new Error(`The text has ${bytes(sizeOf(payment.data))}, but this chain allows at most ${bytes(maxBytes)}.`);
@@ -249,7 +249,7 @@ function payForm(from, minFee, to, maxBytes, next) {
   };
   return h("section", { class: "card pay" },
     h("h2", {}, "New payment"),
-    h("p", {}, "Your account ", accountLink(from.address), " has ", h("b", {}, plural(from.balance, "unit")), "."),
+    h("p", {}, "Your account ", accountLink(from.address), " has ", h("b", {}, plural(from.balance, "coin")), "."),
     h("form", {
       submit: async (/** @type {Event} */ e) => {
         e.preventDefault();
@@ -263,11 +263,11 @@ function payForm(from, minFee, to, maxBytes, next) {
     },
       h("label", { for: "to" }, "Address of the receiver"),
       receiver,
-      h("label", { for: "amount" }, "Units"),
+      h("label", { for: "amount" }, "Coins"),
       amount,
       h("label", { for: "reason" }, "Text, which everybody can read (optional)"),
       text,
-      h("label", { for: "payfee" }, `Fee for the ${ifMined("miner", "validator")}, in units`),
+      h("label", { for: "payfee" }, `Fee for the ${ifMined("miner", "validator")}, in coins`),
       fee, message,
       h("button", { class: "primary", id: "continue" }, "Continue")));
 }
@@ -311,15 +311,15 @@ async function confirmation(key, from, payment, back) {
     },
   }, "Sign and pay");
   return h("section", { class: "card pay", id: "confirm" },
-    h("h2", { tabindex: "-1" }, `Pay ${plural(payment.amount, "unit")}?`),
+    h("h2", { tabindex: "-1" }, `Pay ${plural(payment.amount, "coin")}?`),
     unused && h("p", { class: "lead unproved" },
       "This address was never used. Compare it with that of the receiver. "
-        + "Nobody can get back units from a wrong address."),
+        + "Nobody can get back coins from a wrong address."),
     h("dl", { class: "fields claimed" },
       fact("To", h("code", {}, payment.to), ""),
       payment.data !== "" && fact("Text", h("span", { class: "text" }, payment.data), ""),
-      fact("Fee", plural(payment.fee, "unit"), ""),
-      fact("You keep", plural(from.balance - payment.amount - payment.fee, "unit"), "")),
+      fact("Fee", plural(payment.fee, "coin"), ""),
+      fact("You keep", plural(from.balance - payment.amount - payment.fee, "coin"), "")),
     message,
     h("p", { class: "pager" }, button, h("button", { type: "button", click: back }, "Change")));
 }

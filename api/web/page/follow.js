@@ -52,7 +52,7 @@ export function outcome(st, validators) {
   if (reached !== null && reached.done < 1) return "";
   const tx = st.transaction;
   const what = tx === undefined ? `Transaction ${short(st.id)}`
-    : tx.amount > 0 ? `The payment of ${plural(tx.amount, "unit")}` : `The record “${summary(tx.data)}”`;
+    : tx.amount > 0 ? `The payment of ${plural(tx.amount, "coin")}` : `The record “${summary(tx.data)}”`;
   if (reached === null) return `${what} ${STATES[st.state] || st.state}`;
   return `${what} ${validators ? "is final." : `has ${CONFIRMATIONS} confirmations.`}`;
 }

@@ -61,6 +61,6 @@ function textForm(own) {
     },
   },
     h("label", { for: "data" }, "Text to record. Everybody on this chain can read it, and nobody can delete it."), data,
-    !traits.organisations && [h("label", { for: "fee" }, `Fee for the ${ifMined("miner", "validator")}, in units (optional)`), fee, h("br")],
+    !traits.organisations && [h("label", { for: "fee" }, `Fee for the ${ifMined("miner", "validator")}, in coins (optional)`), fee, h("br")],
     refusal, h("button", { class: "primary", id: "record" }, "Sign and record"));
 }

@@ -59,12 +59,12 @@ export function txSummary(tx) {
 }
 
 /**
- * Returns a table. On a chain with organisations, it leaves out each column of units in which all are 0.
+ * Returns a table. On a chain with organisations, it leaves out each column of coins in which all are 0.
  * @param {string} caption @param {string[]} head @param {any[][]} rows
  */
 export function transactionTable(caption, head, rows) {
   /** @type {(cell: unknown, i: number) => boolean} */
-  const shown = (_, i) => !traits.organisations || !/^(Amount|Fee|Units|Balance)$/.test(head[i])
+  const shown = (_, i) => !traits.organisations || !/^(Amount|Fee|Coins|Balance)$/.test(head[i])
     || rows.some((row) => /[1-9]/.test(row[i]));
   return table(caption, head.filter(shown), rows.map((row) => row.filter(shown)));
 }

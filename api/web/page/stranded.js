@@ -10,7 +10,7 @@ let accepted = ""; // the question to which the user has last agreed
  */
 export function confirmRelease({ stranded_amount: amount, next_nonce: nonce }) {
   if (!amount) return;
-  const question = `Earlier payments of yours, ${plural(amount, "unit")} in all, are waiting behind the missing nonce ${nonce}. `
+  const question = `Earlier payments of yours, ${plural(amount, "coin")} in all, are waiting behind the missing nonce ${nonce}. `
     + "This transaction takes that nonce and can release them. Send it anyway?";
   if (question !== accepted && !window.confirm(question)) throw new Error("Nothing was sent.");
   accepted = question;

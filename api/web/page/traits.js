@@ -3,7 +3,7 @@
 /** The page sets these once, before its first view. It loads itself again if the node changes its chain. */
 export const traits = {
   byTurns: false, // validators take turns, so nobody mines
-  organisations: false, // only their keys write, and they need no units
+  organisations: false, // only their keys write, and they need no coins
 };
 
 /**
