@@ -149,7 +149,7 @@ func TestFocusFollowsTheOrderOfThePage(t *testing.T) {
 		}
 	}
 	text := eval[string](b, `window.stops.map((e) => e.innerText || e.id).join(" | ")`)
-	for _, want := range []string{"Network | Chain | Forks | Peers | Records | search"} {
+	for _, want := range []string{"Network | Chain | Forks | Peers | Records | Pay | search"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("stops are %s, want %s", text, want)
 		}

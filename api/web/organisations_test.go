@@ -73,7 +73,7 @@ func (n *liveNode) receipt(id chain.Hash) (r *chain.Receipt) {
 	return r
 }
 
-// checkWords fails if a view of a consortium speaks of mining or units, or is not accessible.
+// checkWords fails if a view of a consortium speaks of mining or coins, or is not accessible.
 func (b *tab) checkWords(screen string) {
 	b.t.Helper()
 	if found := regexp.MustCompile(`(?i).*(\bmin(e|ed|ers?|ing)\b|hash rate|H/s|difficulty|\b(fees?|units?|coins?|balance|pay)\b).*`).FindString(b.text()); found != "" {

@@ -71,6 +71,11 @@ func TestNewBlocksAppear(t *testing.T) {
 	}
 	b.view("#/chain")
 	b.awaitText("tbody tr:first-child .note", "a note in a block")
+	b.do(chromedp.EmulateViewport(phoneWidth, phoneHeight))
+	_, miner := keyOf(4)
+	b.awaitText("tbody tr:first-child", string(miner[len(miner)-8:]))
+	b.awaitText("tbody tr:first-child", "a note in a block")
+	b.checkPeerAddresses(nodes[0])
 	// The boxes of facts fill their rows at every width.
 	_, account := keyOf(1)
 	for _, hash := range []string{"#/network", "#/account/" + string(account)} {
@@ -83,6 +88,24 @@ func TestNewBlocksAppear(t *testing.T) {
 		}
 	}
 	b.checkPage(nodes[0].url)
+}
+
+// checkPeerAddresses gives the node an address in a LAN, after its loopback address.
+func (b *tab) checkPeerAddresses(n *liveNode) {
+	b.t.Helper()
+	b.view("#/peers")
+	b.awaitText(`[aria-label="Connected peers"] td[data-label="Address"]`, "/ip4/127.0.0.1/tcp/")
+	eval[bool](b, `(() => {
+		const real = window.fetch;
+		window.fetch = async (url, o) => {
+			if (url !== "./v1/status") return real(url, o);
+			const status = await (await real(url, o)).json();
+			return Response.json({ ...status, addresses: [...status.addresses, "/ip4/192.0.2.7/tcp/9470"] });
+		};
+		return document.dispatchEvent(new Event("visibilitychange")); // the page asks for the status at once
+	})()`)
+	b.awaitText("#addresses li:first-child", "192.0.2.7")
+	b.awaitText("#addresses li:has(.tag)", n.Addrs()[0])
 }
 
 // TestForksShowAReorg lets a node that was offline return with a branch that has more work.

@@ -9,6 +9,7 @@ import { bytes, count, duration, plural } from "./format.js";
 import { joinValue } from "./input.js";
 import { exportOffer, keyForm } from "./keyform.js";
 import { sign, sizeOf, storedKey } from "./keys.js";
+import { showHowToSpend } from "./nodecoins.js";
 import { organisationLink, senderLink, stolenTag, transactionTable, txSummary } from "./senders.js";
 import { confirmRelease } from "./stranded.js";
 import { ifMined, traits } from "./traits.js";
@@ -171,14 +172,16 @@ function historyCells(e, address) {
 export async function showPay({ live, params }, main, args, signal) {
   const body = h("div", {});
   const offer = h("div", {});
+  const ofNode = h("div", { id: "nodecoins" });
   let unfunded = ""; // the user's address, while it has no coins
   fill(main,
     h("h1", { tabindex: "-1" }, "Pay"),
     h("p", { class: "about" }, "A payment moves coins from your account to another one. Nobody can undo it."),
-    body, offer);
+    body, offer, ofNode);
   const draw = async () => {
     const key = storedKey();
     fill(offer, exportOffer(key));
+    if (live.status) await showHowToSpend(ofNode, live.status, key?.address ?? "", signal);
     if (key === null) {
       fill(body,
         section("Your account", "", keyForm(() => { draw().catch((error) => fill(body, errorMessage(error))); })));
@@ -193,7 +196,7 @@ export async function showPay({ live, params }, main, args, signal) {
     if (unfunded !== "") {
       fill(body,
         section("Your account has no coins yet", "",
-          h("p", {}, `To receive some, ${ifMined("mine a block, or ", "")}give your address to somebody who pays you:`),
+          h("p", {}, "To receive some, give your address to somebody who pays you:"),
           h("p", {}, copyable(key.address))));
       return;
     }
@@ -236,6 +239,10 @@ function payForm(from, minFee, to, maxBytes, next) {
     const payment = {
       amount: Number(amount.value), data: text.value, fee: Number(fee.value), to: joinValue(receiver.value),
     };
+    if (/…|\.{3}/.test(payment.to)) {
+      throw new Error("A payment needs the receiver’s full address. Ask the receiver for it, or search for the "
+        + "abbreviation and check the account that you find.");
+    }
     checkAddress(payment.to);
     if (payment.to === from.address) throw new Error("This is your own address. Enter the receiver’s address.");
     if (payment.amount + payment.fee > from.balance) {

@@ -8,7 +8,7 @@ import { askForToken, followLink, tokenHeaders } from "./signin.js";
  *   sync_target?: number, sync_waiting?: string, mining: boolean, mining_paused?: string, miner?: string,
  *   hashrate: number, pool: number, time_offset_ms: number, started: string, final?: Cursor, duplicate?: string,
  *   time_warning?: string, writes_paused?: string, disk_free?: number, problems?: Check[], warnings?: Check[],
- *   cut_off?: string, cut_off_code?: string, rules?: number}} Status
+ *   cut_off?: string, cut_off_code?: string, rules?: number, data_dir?: string}} Status
  * @typedef {{name: string, detail: string, fix?: string, code?: string}} Check
  * @typedef {{block_interval_ms: number, chain_id: string, consensus: string, halving_interval: number,
  *   initial_difficulty: number, max_block_bytes: number, max_data_bytes: number, retarget_window: number,

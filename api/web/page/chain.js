@@ -25,7 +25,7 @@ export async function show(app, main, args, signal) {
       "The newest is on top."),
     nav,
     h("div", { class: "scroll", tabindex: "0", role: "region", "aria-label": "Blocks" },
-      h("table", {},
+      h("table", { id: "blocks" },
         h("caption", { class: "hidden" }, "Blocks of the best chain, the newest first"),
         h("thead", {},
           h("tr", {},

@@ -100,6 +100,14 @@ export function nodeName(agent) {
   return (agent || "").split(" ").slice(1).join(" ");
 }
 
+/**
+ * Reports whether only its own machine can reach a multiaddr.
+ * @param {string} address
+ */
+export function isLoopback(address) {
+  return /^\/ip4\/127\.|^\/ip6\/::1\//.test(address);
+}
+
 /** @param {number} bytes */
 export function bytes(bytes) {
   if (bytes < 1000) return `${bytes} bytes`;

@@ -32,9 +32,13 @@ const VIEWS = {
   block: { title: "Block", tab: "chain", show: showBlock },
   tx: { title: "Transaction", tab: "chain", show: showTransaction },
   account: { title: "Account", tab: "chain", show: showAccount },
-  pay: { title: "Pay", tab: "chain", show: showPay },
+  pay: { title: "Pay", tab: "pay", show: showPay },
   mine: { title: "Mine a block", tab: "chain", show: showMine },
   pool: { title: "Pool", tab: "chain", show: showPool },
+  search: {
+    title: "Search", tab: "chain",
+    show: async (app, main, args) => (await loaded(app.live, import("./search.js"))).show(main, args[0] ?? ""),
+  },
   forks: { title: "Forks", tab: "forks", show: showForks },
   peers: { title: "Peers", tab: "peers", show: showPeers },
   records: {
@@ -186,6 +190,8 @@ async function start() {
   }
   traits.byTurns = params.consensus !== "pow";
   traits.organisations = params.organisations !== undefined;
+  traits.coins = params.reward > 0 || params.consensus === "stake" || Object.values(params.allocations).some((n) => n > 0);
+  if (traits.coins) document.querySelector("header nav")?.append(h("a", { href: "#/pay", "data-tab": "pay" }, "Pay"));
   if (traits.organisations) {
     const records = /** @type {Element} */ (document.querySelector('header [data-tab="records"]'));
     records.parentElement?.prepend(records, h("a", { href: "#/organisations", "data-tab": "organisations" }, "Organisations"));

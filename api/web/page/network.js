@@ -1,10 +1,13 @@
 // The view Network: the latest blocks, who follows them, and the state of this node.
 
 import { get, urlOf } from "./api.js";
-import { chart } from "./chart.js";
+import { chart, TIME_STEPS } from "./chart.js";
 import { fill, h, setText, throttled, update } from "./dom.js";
-import { ago, count, duration, nodeName, plural, rough, short } from "./format.js";
+import { ago, count, duration, isLoopback, nodeName, plural, rough, short } from "./format.js";
+import { nodeBalance } from "./nodecoins.js";
 import { nodeMap } from "./nodemap.js";
+import { activeGaps } from "./pace.js";
+import { recentTransactions } from "./recent.js";
 import { ifMined, traits } from "./traits.js";
 import { fact, glyph } from "./ui.js";
 
@@ -62,37 +65,34 @@ function pace(params, status) {
   const interval = duration(params.block_interval_ms);
   return params.consensus === "pow"
     ? `The network adjusts the difficulty so that miners find one every ${interval} on average.`
-    : `Validators take turns at making one, at most every ${interval}. They may rest while no transaction waits.`;
+    : `Validators take turns at making one, at most every ${interval}. They may be idle while no transaction waits.`;
 }
 
 /**
  * Returns the hashes per second of the whole network: the difficulty of the last blocks divided by their
- * time.
- * @param {Head[]} heads ascending
+ * time, without idle time. It is 0 while there are too few blocks.
+ * @param {Head[]} heads ascending @param {number} [interval] the target in milliseconds
  */
-export function networkRate(heads) {
-  const last = heads.slice(-60);
-  const ms = last.length < 2 ? 0 : last[last.length - 1].timestamp - last[0].timestamp;
+export function networkRate(heads, interval = 0) {
+  const gaps = activeGaps(heads.slice(-60), interval, true);
+  const ms = gaps.reduce((sum, gap) => sum + gap.ms, 0);
   if (ms <= 0) return 0;
-  return last.slice(1).reduce((sum, b) => sum + b.difficulty, 0) / ms * 1000;
+  return gaps.reduce((sum, gap) => sum + gap.block.difficulty, 0) / ms * 1000;
 }
 
 /**
- * Returns the points of the charts.
- * @param {Head[]} heads ascending
+ * Returns the points of the charts. They are placed by height, so that a pause takes no room.
+ * @param {Head[]} heads ascending @param {number} interval the target in milliseconds
  */
-export function chartPoints(heads) {
-  const after = heads.slice(heads.length > 0 && heads[0].height === 0 ? 2 : 1); // genesis was not mined
-  const times = after.map((b, i) => ({
-    x: b.timestamp, y: b.timestamp - heads[heads.length - after.length + i - 1].timestamp,
-  }));
-  const smooth = times.map((p, i) => {
-    const window = times.slice(Math.max(0, i - 9), i + 1);
-    return { x: p.x, y: window.reduce((n, q) => n + q.y, 0) / window.length };
+export function chartPoints(heads, interval) {
+  const gaps = activeGaps(heads, interval, !traits.byTurns);
+  const times = gaps.map(({ block }, i) => {
+    const window = gaps.slice(Math.max(0, i - 9), i + 1);
+    return { x: block.height, y: window.reduce((sum, gap) => sum + gap.ms, 0) / window.length };
   });
   return {
-    times: smooth,
-    difficulty: after.map((b) => ({ x: b.timestamp, y: b.difficulty })),
+    times,
+    difficulty: heads.filter((b) => b.height > 0).map((b) => ({ x: b.height, y: b.difficulty })),
   };
 }
 
@@ -101,8 +101,7 @@ export function chartPoints(heads) {
  * @param {Status | null} status @param {string} chainID
  */
 export function joinCommand(status, chainID) {
-  const address = status
-    && (status.addresses.find((a) => !/^\/ip4\/127\.|^\/ip6\/::1\//.test(a)) || status.addresses[0]);
+  const address = status && (status.addresses.find((a) => !isLoopback(a)) || status.addresses[0]);
   return "lp2pnode" + (chainID === "lan" ? "" : " --genesis FILE") + (address ? " --bootstrap " + address : "");
 }
 
@@ -120,9 +119,10 @@ function qrCode(text) {
 /**
  * Shows how others join. The QR code leads to this page. If the page is at an address that only this
  * machine reaches, the code on a wall has the command.
- * @param {string} command
+ * @param {Status | null} status @param {string} chainID
  */
-function howToJoin(command) {
+function howToJoin(status, chainID) {
+  let command = joinCommand(status, chainID);
   const wall = location.hash.startsWith("#/wall");
   const local = /^(localhost|127\..*|\[::1\])$/.test(location.hostname);
   const page = location.origin + location.pathname;
@@ -131,9 +131,9 @@ function howToJoin(command) {
     local ? wall && qrCode(command) : qrCode(page),
     h("div", {},
       h("p", {},
-        "To join from another machine: ",
-        h("code", {}, command),
-        h("span", { class: "about" }, ". ", h("a", { href: "#/wall" }, "Show this view on a wall"), ".")),
+        status?.addresses.every(isLoopback) ? "To join on this machine: " : "To join from another machine: ",
+        h("code", {}, command)),
+      h("p", { class: "about" }, h("a", { href: "#/wall" }, "Show this view on a wall")),
       !local && h("p", {}, "Open this page on a phone: ", h("code", {}, page)),
       local && wall && h("p", { class: "quiet" },
         "For phones, start this node with ",
@@ -153,6 +153,8 @@ export async function show(app, main, _args, signal) {
   const map = nodeMap();
   const facts = h("dl", { class: "facts" });
   const plots = h("div", { class: "plots" });
+  const balance = traits.coins && live.status ? nodeBalance(live.status, signal) : null;
+  const recent = recentTransactions(live, signal);
   fill(main,
     h("h1", { tabindex: "-1", class: "hidden" }, "Network"),
     h("section", { class: "hero" },
@@ -162,9 +164,10 @@ export async function show(app, main, _args, signal) {
         h("p", { class: "since" }, since),
         bar,
         h("p", { class: "about" },
-          "Transactions are grouped in blocks. " + pace(params, live.status)))),
-    map.element, howToJoin(joinCommand(live.status, params.chain_id)),
-    facts, plots);
+          "Transactions are grouped in blocks. " + pace(params, live.status))),
+      balance?.element),
+    map.element, recent.element, facts, plots,
+    howToJoin(live.status, params.chain_id));
 
   await live.loadHeads();
   let tipTime = Date.now();
@@ -173,7 +176,7 @@ export async function show(app, main, _args, signal) {
   let rate = 0; // blocks a second while catching up
 
   const drawPlots = () => drawCharts(plots, live.heads, params, live.status);
-  const drawFacts = (/** @type {Status} */ st) => update(facts, nodeFacts(st, live.heads));
+  const drawFacts = (/** @type {Status} */ st) => update(facts, nodeFacts(st, networkRate(live.heads, params.block_interval_ms)));
 
   const tick = () => {
     const passed = Math.max(0, Date.now() - tipTime);
@@ -194,7 +197,8 @@ export async function show(app, main, _args, signal) {
   };
   const onStatus = (/** @type {Status} */ st) => {
     if (seenHeight >= 0 && st.height > seenHeight) rate = (st.height - seenHeight) / (Date.now() - seenAt) * 1000;
-    if (st.height !== seenHeight) [seenHeight, seenAt] = [st.height, Date.now()];
+    const idle = st.synced || st.sync_waiting;
+    if (st.height !== seenHeight || idle) [seenHeight, seenAt] = [st.height, Date.now()];
     setText(activityLine, activity(st, rate));
     drawFacts(st);
   };
@@ -204,8 +208,25 @@ export async function show(app, main, _args, signal) {
   // If it fails, the next attempt comes soon.
   const redrawMap = throttled(300, () => { if (!signal.aborted) drawMap(map, live, signal).catch(() => {}); });
 
+  // One request runs at a time, so that an old answer cannot replace a newer one. A failed one is repeated.
+  let [stale, asking] = [true, false];
+  const refreshLedger = throttled(1000, async () => {
+    if (!stale || asking || signal.aborted || document.hidden) return;
+    [stale, asking] = [false, true];
+    const results = await Promise.allSettled([balance?.refresh(), recent.refresh()]);
+    asking = false;
+    stale ||= results.some((r) => r.status === "rejected");
+  });
+  const onChainChange = () => {
+    stale = true;
+    refreshLedger();
+  };
+
   drawTip();
   drawPlots();
+  refreshLedger();
+  for (const kind of ["block", "revert"]) live.on(kind, onChainChange, signal);
+  live.on("status", refreshLedger, signal);
   main.addEventListener("shown", redrawMap); // it needs the width of the page
   if (live.status) onStatus(live.status);
   live.on("block", drawChain, signal);
@@ -232,25 +253,34 @@ export async function show(app, main, _args, signal) {
  */
 function drawCharts(plots, heads, params, status) {
   const line = makesPairs(status) ? "the length of a slot" : "the target";
-  const c = chartPoints(heads);
-  const span = c.times.length > 1 ? duration(c.times[c.times.length - 1].x - c.times[0].x) : "";
+  const c = chartPoints(heads, params.block_interval_ms);
   fill(plots,
     chart({
-      title: "Time between blocks", about: `Average of ten blocks. The dashed line is ${line}.`,
-      points: c.times, format: duration, span, mark: params.block_interval_ms,
+      title: "Time between blocks", about: `Average of ten blocks, without idle time. The dashed line is ${line}.`,
+      points: c.times, format: duration, steps: TIME_STEPS, mark: params.block_interval_ms, ...heightAxis(c.times),
     }),
     !traits.byTurns && chart({
       title: "Difficulty",
       about: "Average number of hashes needed to find a block. It follows the hash rate of all miners.",
-      points: c.difficulty, format: rough, span,
+      points: c.difficulty, format: rough, ...heightAxis(c.difficulty),
     }));
 }
 
 /**
- * Returns the numbers of this node and its network, with explanations.
- * @param {Status} st @param {Head[]} heads
+ * Returns the labels of a horizontal axis of heights.
+ * @param {{x: number}[]} points
  */
-function nodeFacts(st, heads) {
+function heightAxis(points) {
+  const [first, last] = [points[0]?.x ?? 0, points.at(-1)?.x ?? 0];
+  return { span: plural(last - first + 1, "block"), ends: [`block ${count(first)}`, `block ${count(last)}`] };
+}
+
+/**
+ * Returns the numbers of this node and its network, with explanations.
+ * @param {Status} st @param {number} estimate of the network's hash rate
+ */
+function nodeFacts(st, estimate) {
+  const hashrate = Math.max(estimate, st.mining ? st.hashrate : 0); // few blocks give a rough estimate
   return [
     st.final && fact("Final", h("a", { href: "#/block/" + st.final.hash }, `Block ${count(st.final.height)}`),
       "Validators have voted for this block. No node reverts it, or any block before it."),
@@ -259,8 +289,8 @@ function nodeFacts(st, heads) {
     fact("Peers", h("a", { href: "#/peers" }, count(st.peers)), "Other nodes that this one is connected to."),
     Math.abs(st.time_offset_ms) >= 1000 && fact("Clock", duration(st.time_offset_ms) + " off",
       "This node’s clock compared with the median of its peers. Blocks have timestamps, so clocks must roughly agree."),
-    !traits.byTurns && fact("Mined by all", rough(networkRate(heads), "H/s"),
-      "Hashes per second of all miners, estimated from the last 60 blocks."),
+    !traits.byTurns && fact("Mined by all", hashrate > 0 ? rough(hashrate, "H/s") : "not known yet",
+      "Hashes per second of all miners, estimated from the last 60 blocks without idle time."),
     fact("Node", nodeName(st.agent) || st.agent,
       `Peer id ${short(st.peer_id)}, running for ${duration(Date.now() - Date.parse(st.started))}.`),
   ];

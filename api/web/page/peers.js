@@ -3,7 +3,7 @@
 import { get } from "./api.js";
 import { droppedSection, interfaceSection, missingSection } from "./discovery.js";
 import { fill, h, throttled, update } from "./dom.js";
-import { ago, count, duration, nodeName, plural, short } from "./format.js";
+import { ago, count, duration, isLoopback, nodeName, plural, short } from "./format.js";
 import { accountLink, copyable, glyph, section, table } from "./ui.js";
 
 /** @typedef {import("./api.js").Peer} Peer */
@@ -93,7 +93,7 @@ export async function show(app, main, _args, signal) {
       interfaceSection(discovery),
       section("Addresses of this node", "Others can join with one of these: lp2pnode --bootstrap ADDRESS",
         live.status && live.status.addresses.length > 0
-          ? h("ul", { class: "plain" }, live.status.addresses.map((a) => h("li", {}, copyable(a))))
+          ? addressList(live.status.addresses)
           : h("p", { class: "quiet" }, "Unknown.")));
   };
   await draw();
@@ -106,11 +106,21 @@ export async function show(app, main, _args, signal) {
 }
 
 /**
+ * Lists the addresses of this node, first those that other machines can reach.
+ * @param {string[]} addresses
+ */
+function addressList(addresses) {
+  return h("ul", { class: "plain", id: "addresses" },
+    addresses.filter((a) => !isLoopback(a)).map((a) => h("li", {}, copyable(a))),
+    addresses.filter(isLoopback).map((a) => h("li", {}, copyable(a), h("span", { class: "tag side" }, "this machine only"))));
+}
+
+/**
  * Lists the connected peers. Those below the expected height lag.
  * @param {Peer[]} connected @param {number} expected
  */
 function connectedTable(connected, expected) {
-  return table("Connected peers", ["Peer", "Software", "Height", "Latency", "Transport", "Direction", "Since"],
+  return table("Connected peers", ["Peer", "Address", "Software", "Height", "Latency", "Transport", "Direction", "Since"],
     connected.map((p) => [
       h("span", { title: p.id },
         glyph([...p.id.slice(-4)].map((c) => c.charCodeAt(0).toString(16)).join(""), 16),
@@ -120,12 +130,13 @@ function connectedTable(connected, expected) {
         h("code", {}, short(p.id)),
         p.mesh && h("span", { class: "tag" }, "mesh"),
         p.pause_reason && h("span", { class: "tag side" }, "paused: " + p.pause_reason)),
+      h("code", { class: "note" }, p.address || ""),
       h("span", { class: "note" }, (p.agent || "").split(" ")[0] || (p.state === "handshaking" ? "handshaking" : "")),
       h("span", {},
         count(p.height),
         p.height < expected && h("span", { class: "quiet" }, ` −${count(expected - p.height)}`)),
       p.latency_ms === undefined ? "" : duration(p.latency_ms),
-      h("span", { title: p.address }, TRANSPORTS[p.transport || "other"] || p.transport),
+      TRANSPORTS[p.transport || "other"] || p.transport,
       p.direction === "inbound" ? "inbound" : "outbound",
       ago(Date.parse(p.since)),
     ]));

@@ -4,12 +4,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { balanceSteps } from "../page/account.js";
-import { downsample } from "../page/chart.js";
+import { downsample, scale, TIME_STEPS } from "../page/chart.js";
 import { withoutBidi } from "../page/dom.js";
 import { outcome, progress } from "../page/follow.js";
 import { ago, bytes, count, duration, nodeName, origin, plural, recordOf, rough, short } from "../page/format.js";
 import { activity, chartPoints, networkRate } from "../page/network.js";
 import { agreement, groupByTip } from "../page/nodemap.js";
+import { activeGaps } from "../page/pace.js";
 import { describe, transactionMove, transactionSummary } from "../page/reorg.js";
 import { branches, layOut, seenBy, tipOf } from "../page/tree.js";
 
@@ -137,13 +138,48 @@ test("nodes are grouped by the block that they follow", () => {
 
 test("charts and hash rate come from the headers", () => {
   const heads = Array.from({ length: 30 }, (_, i) => ({ height: i, hash: "", timestamp: 1000 + i * 2000, difficulty: 100, miner: "", tx_count: 0 }));
-  const c = chartPoints(heads);
+  const c = chartPoints(heads, 2000);
   assert.equal(c.times.length, 28);
   assert.ok(c.times.every((p) => p.y === 2000));
   assert.ok(c.difficulty.every((p) => p.y > 0));
   assert.equal(networkRate(heads), 50);
   assert.equal(networkRate([]), 0);
   assert.equal(downsample(c.times, 7).length, 7);
+});
+
+/**
+ * Returns a chain of difficulty 1000 that starts at its genesis.
+ * @param {number[]} gaps the seconds before each block
+ */
+function headsAfter(gaps) {
+  let timestamp = 0;
+  return [0, ...gaps].map((seconds, height) => {
+    timestamp += seconds * 1000;
+    return { height, hash: "", timestamp, difficulty: 1000, miner: "", tx_count: 0 };
+  });
+}
+
+test("rates leave out the time since the genesis and a night's pause, but not slow miners", () => {
+  const [weeks, night] = [3_000_000, 40_000];
+  const steady = Array(20).fill(10);
+  for (const gaps of [[weeks, 10], [weeks, ...steady, night], [weeks, 10, night, 10], [weeks, ...steady, night, 10, night, ...steady]]) {
+    assert.equal(networkRate(headsAfter(gaps), 10_000), 100, gaps.join());
+    assert.ok(chartPoints(headsAfter(gaps), 10_000).times.every((p) => p.y === 10_000), gaps.join());
+  }
+  assert.equal(networkRate(headsAfter([weeks]), 10_000), 0);
+  assert.equal(networkRate(headsAfter([weeks, 1, 1, 98]), 10_000), 30, "bad luck is no pause");
+  assert.equal(activeGaps(headsAfter([weeks, ...steady, ...Array(6).fill(500)]), 10_000, true).length, 26);
+});
+
+test("validators that wait for transactions are idle, however often they do", () => {
+  assert.deepEqual(activeGaps(headsAfter([9, 300, 300, 2, 300, 300]), 1000, false).map((gap) => gap.ms), [2000]);
+});
+
+test("the scale of a chart has round values from 0 to above the highest point", () => {
+  assert.deepEqual(scale(0), [0, 1]);
+  assert.deepEqual(scale(1000), [0, 500, 1000]);
+  assert.deepEqual(scale(34_500), [0, 10_000, 20_000, 30_000, 40_000]);
+  assert.deepEqual(scale(200_000, TIME_STEPS).map(duration), ["0 ms", "60 s", "2 min", "3 min", "4 min"]);
 });
 
 test("a balance changes in steps, and ends with the present one", () => {
