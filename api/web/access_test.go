@@ -84,7 +84,7 @@ func TestEveryViewIsAccessible(t *testing.T) {
 			b.open(n.url + "/")
 			for _, hash := range []string{
 				"#/network", "#/chain", "#/block/5", "#/tx/" + tx.ID().String(), "#/account/" + string(tx.From),
-				"#/pool", "#/forks", "#/peers", "#/records", "#/receipt/" + tx.ID().String(), "#/mine", "#/pay",
+				"#/pool", "#/forks", "#/peers", "#/records", "#/receipt/" + tx.ID().String(), "#/mine", "#/pay", "#/search/" + tx.ID().Short(),
 			} {
 				b.view(hash)
 				for _, wrong := range eval[[]string](b, audit) {

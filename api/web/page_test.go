@@ -21,6 +21,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/web"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/merkle"
+	"github.com/lp2pnode/lp2pnode/internal/abbrev"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
@@ -171,27 +172,55 @@ func TestSearchAndPaging(t *testing.T) {
 	for range 59 {
 		n.send(1, chain.Transaction{Data: "one of many"})
 	}
-	n.mine(4, "", 2)
+	n.mine(4, "", 1)
+	hash, err := n.Ledger().Store().HashAt(99)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ambiguous := "0x" + hash.String()[:10]
+	for _, name := range []string{"report.pdf", "20261231 budget", "57 varieties", ambiguous} {
+		n.send(1, chain.Transaction{Data: record(name, strings.Repeat("cd", 32), 1)})
+	}
+	n.mine(4, "", 1)
 	b.open(n.url + "/#/network")
+	b.awaitText("#recent tbody tr:first-child", ambiguous)
+	b.awaitText("#recent tbody tr:last-child:nth-child(5)", "one of many")
+	b.awaitText(".scale", "10 s")
 	search := func(text, title, words string) {
 		t.Helper()
 		b.slash()
-		b.do(chromedp.KeyEvent(text + kb.Enter))
+		b.paste("#search", text)
+		b.changeView(func() { b.do(chromedp.KeyEvent(kb.Enter)) })
 		b.awaitText("h1", title)
 		b.awaitText("main", words)
 	}
 	search("57", "Block 57", "✓ Checked by this page")
 	b.await(`document.activeElement.tagName === "H1"`) // screen readers start there
-	hash, err := n.Ledger().Store().HashAt(99)
-	if err != nil {
-		t.Fatal(err)
-	}
 	search(hash.String(), "Block 99", hash.String())
 	search(tx.ID().String(), "Transaction", "✓ Checked by this page")
 	b.awaitText(".lead", " UTC")
 	b.awaitText(".state", "included")
 	search(string(tx.From), "Account", "sent")
 	search(strings.Repeat("ab", 32), "Records", "mentions the hash: to be found")
+	search(abbrev.Shorten(hash.String()), "Block 99", hash.String())
+	search(abbrev.Shorten(string(tx.From)), "Account", string(tx.From))
+	search("0x"+tx.ID().Short(), "Transaction", tx.ID().String())
+	search("abab...abab", "Records", "mentions the hash: to be found")
+	search("Report", "Records", "report.pdf")
+	search("20261231", "Records", "20261231 budget") // no block has that height
+	search(ambiguous, "Search", hash.String())
+	b.awaitText("main", "Records whose name begins with this text")
+	// A search that stops at its bound proves no match to be the only one.
+	eval[bool](b, `(() => {
+		const real = window.fetch;
+		window.fetch = async (url, o) => {
+			const response = await real(url, o);
+			return url.startsWith("./v1/lookup") ? Response.json({ ...await response.json(), complete: false }) : response;
+		};
+		return true;
+	})()`)
+	search(abbrev.Shorten(tx.ID().String()), "Search", "The search has reached its bound")
+	b.awaitText("tbody", tx.ID().String())
 	b.slash()
 	b.do(chromedp.KeyEvent("nonsense" + kb.Enter))
 	b.awaitText("#searched", "is not a height, a hash")

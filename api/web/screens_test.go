@@ -114,6 +114,10 @@ func healthy(t *testing.T) *liveNode {
 		newNode(t, cfg.Params, agent, n).run()
 	}
 	n.until("three peers", func() bool { return len(n.Network().Handshaked()) == 3 })
+	_, bob := keyOf(2)
+	n.send(2, chain.Transaction{Data: record("report.pdf", strings.Repeat("5e", 32), 48_200)})
+	n.send(1, chain.Transaction{To: bob, Amount: 12, Fee: 1, Data: "lunch"})
+	n.send(1, chain.Transaction{To: chain.Address(n.ID()), Amount: 250})
 	mined := n.Ledger().Tip().Tip.Height + 3
 	n.until("blocks of its own", func() bool { return n.Ledger().Tip().Tip.Height >= mined })
 	return n
@@ -149,7 +153,8 @@ func TestScreens(t *testing.T) {
 		t.Fatal(err)
 	}
 	verifier, receipt := offlineFiles(t, n, recorded)
-	calm := healthy(t)
+	calm, office := healthy(t), newOffice(t)
+	office.sampleRecords()
 	views := []struct{ name, hash string }{
 		{"chain", "#/chain"},
 		{"block", "#/block/701"},
@@ -161,6 +166,7 @@ func TestScreens(t *testing.T) {
 		{"account", "#/account/" + string(recorded.From)},
 		{"pool", "#/pool"},
 		{"mine", "#/mine"},
+		{"search", "#/search/0000…"},
 	}
 	for _, size := range []struct {
 		name          string
@@ -170,7 +176,8 @@ func TestScreens(t *testing.T) {
 			t.Run(size.name+"-"+scheme, func(t *testing.T) {
 				shoot := func(b *tab, view string) {
 					b.await(`!document.querySelector(".nodemap") || document.querySelector(".group")`)
-					b.await(`document.getAnimations().length === 0`)
+					b.await(`!document.querySelector("#recent > div:empty")`)
+					b.await(`document.getAnimations().every((a) => a.effect.target.closest(".bar"))`) // the bar moves until a block is late
 					png, err := run(b, chromedp.FullScreenshot(100))
 					if err != nil {
 						t.Fatal(err)
@@ -186,6 +193,16 @@ func TestScreens(t *testing.T) {
 				shoot(b, "page-network")
 				b.view("#/wall")
 				shoot(b, "wall")
+				b.view("#/pay")
+				shoot(b, "pay-start")
+
+				b = openTab(t, size.width, size.height)
+				b.prefer("color-scheme", scheme)
+				b.open(office.url + "/")
+				for _, view := range []string{"network", "chain", "peers"} {
+					b.view("#/" + view)
+					shoot(b, "ledger-"+view)
+				}
 
 				follow(nodes[1].mine(4, "", 1), nodes...) // otherwise the page warns that nobody mines
 				b = openTab(t, size.width, size.height)

@@ -1,14 +1,14 @@
 // The views of one block, one transaction, and the pool.
 
-import { get, getBytes, Problem } from "./api.js";
+import { get, getBytes } from "./api.js";
 import { toHex, utf8 } from "./bytes.js";
 import { canonical, decode } from "./canonical.js";
 import { fill, h, setText, throttled, update } from "./dom.js";
 import { STATES, tracker } from "./follow.js";
 import { ago, batchOf, bytes, count, plural, recordOf } from "./format.js";
-import { joinValue, readHash, trimValue } from "./input.js";
+import { readHash, trimValue } from "./input.js";
 import { leafHash, merkleRoot, TreeBuilder } from "./merkle.js";
-import { orderOf, readName } from "./orders.js";
+import { orderOf } from "./orders.js";
 import { hashOf, hasSeal, sealOf, signatureIsValid, targetOf, transactionID } from "./protocol.js";
 import { senderLink, sendersOf, stolenTag, transactionTable, txSummary } from "./senders.js";
 import { ifMined, traits } from "./traits.js";
@@ -353,34 +353,4 @@ export async function showPool(app, main, _args, signal) {
   };
   await draw();
   live.on("status", () => { draw().catch(() => {}); }, signal);
-}
-
-/**
- * Returns the address of the view of a height, block hash, transaction id, account or recorded
- * SHA-256.
- * @param {string} text
- */
-export async function find(text) {
-  const [wanted, joined, hash] = [trimValue(text), joinValue(text), readHash(text)];
-  if (/^(\d{1,16}|\d{1,3}([\u202f ,.]\d{3}){1,5})$/.test(wanted)) return "#/block/" + wanted.replace(/\D/g, "");
-  if (/^12D3KooW[1-9A-HJ-NP-Za-km-z]{44}$/.test(joined)) return "#/account/" + joined;
-  if (hash !== "") {
-    const tx = await get("/v1/transactions/" + hash);
-    if (tx.state !== "unknown") return "#/tx/" + hash;
-    if ((await get(`/v1/records/${hash}?limit=1`)).length > 0) return "#/records/find/" + hash;
-    try {
-      await getBytes("/v1/blocks/" + hash);
-      return "#/block/" + hash;
-    } catch (error) {
-      if (!(error instanceof Problem) || error.status !== 404) throw error;
-      return "#/records/find/" + hash; // this view says that there is none
-    }
-  }
-  if (traits.organisations) {
-    /** @type {import("./api.js").Organisations} */
-    const { organisations } = await get("/v1/organisations");
-    const name = readName(text);
-    return organisations.some((o) => o.name === name) ? "#/organisations/" + name : "#/records/search/" + encodeURIComponent(wanted);
-  }
-  throw notA(wanted, "a height, a hash or id of 64 hex digits, or an address (12D3KooW…)");
 }

@@ -2,7 +2,7 @@
 
 import { showAccount, showPay } from "./account.js";
 import { get, loaded, Unreachable } from "./api.js";
-import { find, showBlock, showPool, showTransaction } from "./block.js";
+import { showBlock, showPool, showTransaction } from "./block.js";
 import { show as showChain } from "./chain.js";
 import { fill, h, setText, throttled } from "./dom.js";
 import { watchFollowed } from "./follow.js";
@@ -136,7 +136,8 @@ function watchReorgs(live) {
   live.addEventListener("revert", announce);
 }
 
-function watchSearch() {
+/** @param {Live} live */
+function watchSearch(live) {
   const field = /** @type {HTMLInputElement} */ (byID("search"));
   const message = byID("searched");
   byID("searchform").addEventListener("submit", async (e) => {
@@ -144,7 +145,9 @@ function watchSearch() {
     if (trimValue(field.value) === "") return;
     message.textContent = "";
     try {
-      const to = await find(field.value);
+      const text = field.value;
+      const { find } = await loaded(live, import("./search.js"));
+      const to = await find(text);
       field.value = "";
       location.hash = to;
     } catch (error) {
@@ -175,7 +178,7 @@ function watchExplain() {
 
 async function start() {
   const live = new Live();
-  watchSearch();
+  watchSearch(live);
   watchExplain();
   // The browser may show a cached page while the node is down. So wait for the node.
   /** @type {import("./api.js").Params | null} */
@@ -195,8 +198,6 @@ async function start() {
   if (traits.organisations) {
     const records = /** @type {Element} */ (document.querySelector('header [data-tab="records"]'));
     records.parentElement?.prepend(records, h("a", { href: "#/organisations", "data-tab": "organisations" }, "Organisations"));
-    byID("search").setAttribute("placeholder", "Name, hash, id or address");
-    setText(/** @type {Element} */ (document.querySelector('[for="search"]')), "Search by name, height, hash, id or address");
   }
   setText(byID("chain"), params.chain_id);
   setText(byID("zone"), `Times are in ${zone(Date.now())}.`);
