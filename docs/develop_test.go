@@ -6,14 +6,14 @@ import (
 	"testing"
 )
 
-// TestGoOnPagesIsFromTheExample: each line of Go in docs/develop.md is in a program that
-// tests run.
+// TestGoOnPagesIsFromTheExample: the blocks of Go in docs/develop.md are whole programs from
+// examples/. TestGoProgramsRunAsThePageSays in deploy/system runs them.
 func TestGoOnPagesIsFromTheExample(t *testing.T) {
 	page, err := os.ReadFile("develop.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	examples := []string{"../api/client/example_sender_test.go", "../node/example_test.go"}
+	examples := []string{"../examples/client/main.go", "../examples/embedded/main.go"}
 	blocks := strings.Split(string(page), "```go\n")[1:]
 	if len(blocks) != len(examples) {
 		t.Fatalf("want %d blocks of Go in docs/develop.md, got %d", len(examples), len(blocks))
@@ -24,10 +24,8 @@ func TestGoOnPagesIsFromTheExample(t *testing.T) {
 			t.Fatal(err)
 		}
 		code, _, _ := strings.Cut(blocks[i], "```")
-		for line := range strings.Lines(code) {
-			if !strings.Contains(string(program), line) {
-				t.Errorf("%s does not have the line %q", example, line)
-			}
+		if code != string(program) {
+			t.Errorf("block %d of Go in docs/develop.md differs from %s: copy the file into the page", i+1, example)
 		}
 	}
 }
