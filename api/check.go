@@ -25,7 +25,7 @@ type verifyInput struct {
 	Subject  string   `query:"subject" doc:"subject that the record must be about"`
 	Recovery []string `query:"recovery" doc:"hashes of the recoveries of validators that you trust, with commas between them"`
 	Text     string   `query:"text" doc:"text that must be on record"`
-	Current  bool     `query:"current" doc:"demand that the record is neither replaced nor withdrawn nor of a stolen key"`
+	Current  bool     `query:"current" doc:"require that the record is neither replaced nor withdrawn nor of a stolen key"`
 	Body     canonicalJSON[chain.Receipt]
 }
 
@@ -35,7 +35,7 @@ func (in *verifyInput) Resolve(ctx huma.Context) (errs []error) {
 	query := address.Query()
 	for _, name := range []string{"from", "trust", "name", "subject", "text", "current"} {
 		if query.Has(name) && query.Get(name) == "" && (name != "current" || !in.Current) { // ?current alone means true
-			errs = append(errs, &huma.ErrorDetail{Location: "query." + name, Message: "it is empty: give the value that you demand, or leave the parameter out"})
+			errs = append(errs, &huma.ErrorDetail{Location: "query." + name, Message: "it is empty: give the value that you require, or leave the parameter out"})
 		}
 	}
 	for _, name := range []string{"file", "sha256", "complete", "exclude", "genesis", "policy"} {

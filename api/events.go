@@ -29,7 +29,7 @@ start: the position where the stream begins. The data is its height and hash.
 block: a block joined the best chain. The data is the block, or its header if headers=true.
 names: on a chain with organisations, it comes just before a block with transactions. The data maps each sender to its organisation.
 revert: the last block left the best chain. The data is its header.
-transaction: a transaction came into the pool. The data is its id, the transaction and the sender's organisation.
+transaction: a transaction came into the mempool. The data is its id, the transaction and the sender's organisation.
 peer: a peer connected, disconnected or was refused. The data is as in /v1/peers.
 final: on a chain with validators, a block became final, and all before it. The data is its height and hash. Each
 stream begins with the last final block.

@@ -27,7 +27,7 @@ const certificateWait = 5 * time.Second
 type receiptInput struct {
 	ID          chain.Hash `path:"id" doc:"SHA-256 of the transaction's canonical bytes"`
 	At          string     `query:"at" doc:"the block to which the receipt leads: a height or hash on the best chain, or latest. It must come after the block of the transaction."`
-	Final       bool       `query:"final" doc:"demand the certificate with which the genesis file proves the receipt; only on a chain with validators, and not with at"`
+	Final       bool       `query:"final" doc:"require the certificate with which the genesis file proves the receipt; only on a chain with validators, and not with at"`
 	Expect      bool       `query:"expect" doc:"with final: the transaction is being submitted, so wait for it instead of answering with status 404"`
 	IfNoneMatch string     `header:"If-None-Match" doc:"the ETag of a receipt that the client has"`
 }

@@ -218,8 +218,8 @@ func (o *Overlay) apply(c *checker, t *Transaction) error {
 	}
 	ok := equal(c, RuleNonce, t.Nonce, from.Nonce) &&
 		atMost(c, RuleOverflow, from.Nonce, canonical.MaxInteger-1, "transactions of a sender") &&
-		atMost(c, RuleOverflow, max(t.Amount, t.Fee), canonical.MaxInteger, "units") &&
-		atLeast(c, RuleBalance, from.Balance, t.Amount+t.Fee, "units")
+		atMost(c, RuleOverflow, max(t.Amount, t.Fee), canonical.MaxInteger, "coins") &&
+		atLeast(c, RuleBalance, from.Balance, t.Amount+t.Fee, "coins")
 	if !ok {
 		return nil
 	}
@@ -252,7 +252,7 @@ func (o *Overlay) credit(c *checker, a Address, amount uint64) error {
 	}
 	after := acc
 	after.Balance += amount
-	if atMost(c, RuleOverflow, after.Balance, canonical.MaxInteger, "units on an account") && amount > 0 {
+	if atMost(c, RuleOverflow, after.Balance, canonical.MaxInteger, "coins on an account") && amount > 0 {
 		o.set(a, acc, after)
 	}
 	return nil
@@ -298,7 +298,7 @@ func (r *Rules) execute(b *Block, parent Accounts) (Diff, error) {
 		if err := o.Apply(t); err != nil {
 			return nil, fmt.Errorf("transaction %d, %s: %w", i, t.ID(), err)
 		}
-		if fees += t.Fee; !atMost(&c, RuleOverflow, fees, canonical.MaxInteger, "units of fees") {
+		if fees += t.Fee; !atMost(&c, RuleOverflow, fees, canonical.MaxInteger, "coins of fees") {
 			return nil, c.err
 		}
 	}

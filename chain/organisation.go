@@ -306,7 +306,7 @@ func (p Params) checkOrganisations() error {
 			return fmt.Errorf(`field "organisations": %s: %w`, name, err)
 		}
 		if key == RegisterAddress {
-			return fmt.Errorf(`field "organisations": %s: %s is the register of validators, which nobody owns`, name, key)
+			return fmt.Errorf(`field "organisations": %s: %s is the system account, which nobody owns`, name, key)
 		}
 		if other := names[key]; other != "" {
 			return fmt.Errorf(`field "organisations": %s and %s have the same administration key; give each its own`, other, name)

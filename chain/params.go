@@ -97,7 +97,7 @@ func (p Params) checkValidators() error {
 			return fmt.Errorf(`field "validators": %w`, err)
 		}
 		if _, taken := p.Allocations[RegisterAddress]; taken {
-			return fmt.Errorf(`field "allocations": %s is the register of validators, which nobody owns`, RegisterAddress)
+			return fmt.Errorf(`field "allocations": %s is the system account, which nobody owns`, RegisterAddress)
 		}
 	}
 	stake := []limits{

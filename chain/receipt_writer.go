@@ -25,7 +25,7 @@ func NewWriterProof(b *Block, key Address, history []merkle.Hash) (*WriterProof,
 		return ok && q.Key == key
 	})
 	if index < 0 {
-		return nil, fmt.Errorf("block %s has no order that names %s", b.Hash, key)
+		return nil, fmt.Errorf("block %s has no governance transaction that names %s", b.Hash, key)
 	}
 	path, err := merkle.EntryProof(rawTransactions(b.Transactions), uint64(index))
 	if err != nil {
@@ -38,12 +38,12 @@ func NewWriterProof(b *Block, key Address, history []merkle.Hash) (*WriterProof,
 func (p *WriterProof) verify(c *checker, r *Receipt) bool {
 	order := NewTransaction(p.Transaction)
 	q, named := requestIn(order)
-	ok := holds(c, RuleProof, r.Transaction.To != RegisterAddress, "no writer in the receipt of an order", r.Transaction.To) &&
-		holds(c, RuleProof, named && q.Key == r.Transaction.From, "an order that names the sender as writer.transaction", order.Data) &&
+	ok := holds(c, RuleProof, r.Transaction.To != RegisterAddress, "no writer in the receipt of a governance transaction", r.Transaction.To) &&
+		holds(c, RuleProof, named && q.Key == r.Transaction.From, "a governance transaction that names the sender as writer.transaction", order.Data) &&
 		holds(c, RuleProof, p.TxIndex < p.Header.TxCount, "writer.tx_index < writer.header.tx_count", p.TxIndex) &&
 		proves(c, "a writer.tx_proof that leads to tx_root", order.raw, p.TxIndex, p.Header.TxCount, p.TxProof, p.Header.TxRoot)
 	if p.Header.Height == r.Header.Height {
-		return ok && holds(c, RuleProof, p.Header == r.Header && p.TxIndex < r.TxIndex && len(p.HistoryProof) == 0, "an order earlier in the same block", p.TxIndex)
+		return ok && holds(c, RuleProof, p.Header == r.Header && p.TxIndex < r.TxIndex && len(p.HistoryProof) == 0, "a governance transaction earlier in the same block", p.TxIndex)
 	}
 	return ok && holds(c, RuleProof, p.Header.Height < r.Header.Height, "writer.header.height ≤ header.height", p.Header.Height) &&
 		proves(c, "a writer.history_proof that leads to history_root", p.Header.Hash[:], p.Header.Height, r.Header.Height, p.HistoryProof, r.Header.HistoryRoot)
@@ -70,7 +70,7 @@ func (r *Rules) Organisation(receipt *Receipt) (string, error) {
 	}
 	q, _ := requestIn(&receipt.Writer.Transaction)
 	if err := q.Verify(r.genesis.Hash); err != nil {
-		return "", Invalid(RuleSignature, "the sender's signature in the order that admits it", err)
+		return "", Invalid(RuleSignature, "the sender's signature in the governance transaction that admits it", err)
 	}
 	return q.Organisation, nil
 }

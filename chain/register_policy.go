@@ -63,7 +63,7 @@ func (r *Register) admitBond(from Address, units, least uint64) error {
 	case r.Bonds[from] > 0: // it adds no entry
 		return nil
 	case units < least:
-		return fmt.Errorf("%w: the register has too many entries for a new bond of %d: bond at least %d units", ErrPolicy, units, least)
+		return fmt.Errorf("%w: the system account has too many entries for a new bond of %d: bond at least %d coins", ErrPolicy, units, least)
 	}
 	return r.admitEntryOf(from)
 }
@@ -73,7 +73,7 @@ func (r *Register) admitUnbond(from Address, units, leastBond, leastAmount uint6
 	case left == 0: // one entry replaces another
 		return nil
 	case units < leastAmount || left < leastBond:
-		return fmt.Errorf("%w: the register has too many entries to unbond %d of %d units: unbond all, or unbond at least %d and leave at least %d",
+		return fmt.Errorf("%w: the system account has too many entries to unbond %d of %d coins: unbond all, or unbond at least %d and leave at least %d",
 			ErrPolicy, units, r.Bonds[from], leastAmount, leastBond)
 	}
 	return r.admitEntryOf(from)

@@ -33,7 +33,7 @@ func (v Validators) Check() error {
 			return err
 		}
 		if a == RegisterAddress {
-			return fmt.Errorf("%s is the register, which nobody has the key of: remove it", a)
+			return fmt.Errorf("%s is the system account, which nobody has the key of: remove it", a)
 		}
 		if power := v[a]; power == 0 || power > MaxPower {
 			return fmt.Errorf("validator %s: want a power of 1 to %d, got %d", a, uint64(MaxPower), power)

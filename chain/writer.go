@@ -40,7 +40,7 @@ const (
 type Writer struct {
 	Organisation string      `json:"organisation" doc:"to which the key belongs for ever"`
 	State        WriterState `json:"state" enum:"proposed,administrator,writer,retired,stolen"`
-	Added        uint64      `json:"added" doc:"height of the first order that names the key; 0 for genesis"`
+	Added        uint64      `json:"added" doc:"height of the first governance transaction that names the key; 0 for genesis"`
 	Revoked      uint64      `json:"revoked,omitzero" doc:"height at which it was revoked or replaced"`
 	StolenSince  uint64      `json:"stolen_since,omitzero" doc:"height from which its records are in doubt"`
 }
@@ -193,5 +193,5 @@ func (o *Overlay) checkSender(c *checker, t *Transaction, from Account) (ok bool
 	if t.To != RegisterAddress || o.register.Validators[t.From] == 0 {
 		err = o.CheckWriter(t.From, from) // it reads nothing more
 	}
-	return passes(c, RuleWriter, err, "a key of an organisation, or an order of a validator", t.From), nil
+	return passes(c, RuleWriter, err, "a key of an organisation, or a governance transaction of a validator", t.From), nil
 }

@@ -52,15 +52,15 @@ func (a *Admission) openMembers(firstRun bool) error {
 	case doc != nil || !closed:
 	case len(cfg.bootstrap) > 0:
 		n.log.Warn("waiting for the member list of a bootstrap peer; until then, this node admits no other peer",
-			"fix", "if this node is neither a member nor a validator, ask the owner of the group to run lp2pnode member add "+
-				string(n.key.address)+"; to make a new group, start once without --bootstrap")
+			"fix", "if this node is neither a member nor a validator, ask the owner of the network to run lp2pnode member add "+
+				string(n.key.address)+"; to make a new network, start once without --bootstrap")
 	case defaults.Closed(cfg.Params) && !cfg.MembersOnly:
 		return fmt.Errorf("chain %s %w", cfg.Params.ChainID, nodeerr.ErrNoMemberList)
 	case wasMember:
-		return fmt.Errorf("%w, but %s is missing (to leave the group, remove %s too); copy it from a member",
+		return fmt.Errorf("%w, but %s is missing (to leave the network, remove %s too); copy it from a member",
 			nodeerr.ErrLostMemberList, cfg.path(memberFile), groupFile)
 	default:
-		n.log.Info("this node owns a new group, and admits only its members")
+		n.log.Info("this node owns a new permissioned network, and admits only its members")
 		return a.members.Create()
 	}
 	return nil
@@ -76,7 +76,7 @@ func readGroupFile[T any](fs vfs.FS, path string, genesis chain.Hash, parse func
 		v, err = parse(text, genesis)
 	}
 	if err != nil {
-		return v, true, fmt.Errorf("members %s: %w; copy this file from another member of your group", path, err)
+		return v, true, fmt.Errorf("members %s: %w; copy this file from another member of your network", path, err)
 	}
 	return v, true, nil
 }

@@ -195,7 +195,7 @@ func restoreMembers(fs vfs.FS, backup, dir string, genesis chain.Hash) error {
 		return err
 	}
 	if readManifest(fs, backup).MembersOnly {
-		return fmt.Errorf("the backup of a closed group has lost %s: copy this file from another member", fs.PathJoin(backup, memberFile))
+		return fmt.Errorf("the backup of a permissioned network has lost %s: copy this file from another member", fs.PathJoin(backup, memberFile))
 	}
 	return nil
 }

@@ -72,7 +72,7 @@ func (n *Node) addFirstWriter(ctx context.Context) error {
 		order, err = n.cfg.rules.DecodeTransaction(order.Raw())
 	}
 	if err != nil {
-		n.log.Warn("the order for the first writer is damaged", "error", err, "kept as", path+".damaged", "fix", "run lp2pnode writer add default")
+		n.log.Warn("the transaction for the first writer is damaged", "error", err, "kept as", path+".damaged", "fix", "run lp2pnode writer add default")
 		_ = n.cfg.FS.Rename(path, path+".damaged") // or the next start warns again
 	}
 	if order == nil || err != nil {
@@ -91,11 +91,11 @@ func (n *Node) addFirstWriter(ctx context.Context) error {
 			return nil
 		case w.Name() == "" && admin.Nonce > 0 && n.ledger.Changed() == changed: // both accounts are of one tip
 			_ = n.cfg.FS.Remove(path)
-			n.log.Warn("the order for the first writer is void, because the administration key has sent another transaction", "fix", "run lp2pnode writer add default")
+			n.log.Warn("the transaction for the first writer is void, because the administration key has sent another transaction", "fix", "run lp2pnode writer add default")
 			return nil
 		case admin.NextNonce == 0 && due:
 			if err := n.SubmitTransaction(ctx, order); err != nil {
-				n.log.Debug("the order for the first writer has to wait", "error", err)
+				n.log.Debug("the transaction for the first writer has to wait", "error", err)
 			}
 		}
 		select {

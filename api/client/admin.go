@@ -124,7 +124,7 @@ type Members struct {
 type MemberNode struct {
 	ID           chain.Address `json:"id" doc:"peer id"`
 	Name         string        `json:"name,omitempty" doc:"name that the node gives itself, if it was a peer of this node; not verified"`
-	Organisation string        `json:"organisation,omitempty" doc:"its organisation, if the founding or a scheduled removal has named it"`
+	Organisation string        `json:"organisation,omitempty" doc:"its organisation, if the genesis ceremony or a scheduled removal has named it"`
 	Leaving      bool          `json:"leaving,omitempty" doc:"its removal is scheduled on this node"`
 
 	FormerValidator bool `json:"former_validator,omitempty" doc:"it has been a validator, and is none now"`

@@ -14,7 +14,7 @@ const adoptionPath = adminPath + "adoption"
 type Adoption struct {
 	Rules   uint64         `json:"rules" doc:"version of the rules that is in force at the tip"`
 	Signed  bool           `json:"signed" doc:"this node offers its signature to the other validators"`
-	Enough  bool           `json:"enough" doc:"the signatures are there, and the order is on its way"`
+	Enough  bool           `json:"enough" doc:"the signatures are there, and the governance transaction is on its way"`
 	Nodes   []AdoptionNode `json:"nodes" doc:"this node, the validators and the connected peers, sorted by id"`
 	Version uint64         `json:"version" doc:"version of the rules that is to be adopted"`
 }
@@ -22,7 +22,7 @@ type Adoption struct {
 // AdoptionNode is what a node has just answered about a version of the rules.
 type AdoptionNode struct {
 	ID     chain.Address `json:"id" doc:"peer id"`
-	Name   string        `json:"name,omitempty" doc:"name that the node gives itself, or else its organisation in the founding; not verified"`
+	Name   string        `json:"name,omitempty" doc:"name that the node gives itself, or else its organisation in the genesis ceremony; not verified"`
 	Power  uint64        `json:"power" doc:"voting power; 0 if it is no validator"`
 	State  string        `json:"state" enum:"signed,able,adopted,too_old,unreachable" doc:"able if its program knows the rules, but it has not signed; adopted if they are in force there"`
 	Quorum bool          `json:"quorum,omitempty" doc:"its signature also counts if some validators do not sign"`

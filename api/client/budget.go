@@ -12,7 +12,7 @@ import (
 type Budget struct {
 	Bytes        uint64 `json:"bytes" doc:"that are saved up, and can be used at once"`
 	Rate         uint64 `json:"bytes_per_second" doc:"by which the budget grows: the setting free-rate, or with organisations record-rate (2^30 without a limit)"`
-	Senders      int    `json:"senders" doc:"number of keys that have transactions without a fee in the pool"`
+	Senders      int    `json:"senders" doc:"number of keys that have transactions without a fee in the mempool"`
 	WaitingBytes uint64 `json:"waiting_bytes" doc:"sum of the canonical sizes of those transactions"`
 }
 

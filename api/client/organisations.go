@@ -13,7 +13,7 @@ type Organisations struct {
 	Organisations []Organisation         `json:"organisations" doc:"by name, also the removed ones"`
 	Proposals     []OrganisationProposal `json:"proposals" doc:"open votes of validators"`
 
-	Behind     string `json:"behind,omitempty" doc:"why the node may lack the latest orders, such as a revocation"`
+	Behind     string `json:"behind,omitempty" doc:"why the node may lack the latest governance transactions, such as a revocation"`
 	BehindCode string `json:"behind_code,omitempty" doc:"the same for programs, as in /v1/records"`
 }
 
@@ -40,7 +40,7 @@ type WriterPage struct {
 	Writers []WriterEntry `json:"writers" doc:"the oldest first"`
 	Next    string        `json:"next,omitempty" doc:"send it as after to get the next page; absent on the last one"`
 
-	Behind     string `json:"behind,omitempty" doc:"why the node may lack the latest orders, such as a revocation"`
+	Behind     string `json:"behind,omitempty" doc:"why the node may lack the latest governance transactions, such as a revocation"`
 	BehindCode string `json:"behind_code,omitempty" doc:"the same for programs, as in /v1/records"`
 }
 

@@ -198,11 +198,11 @@ type Validator struct {
 	Address    chain.Address `json:"address"`
 	Power      uint64        `json:"power" doc:"voting power"`
 	Own        bool          `json:"own,omitempty" doc:"this node"`
-	Name       string        `json:"name,omitempty" doc:"name that the node gives itself, if it was a peer of this node; not verified. Otherwise its organisation, if both nodes took part in the founding"`
+	Name       string        `json:"name,omitempty" doc:"name that the node gives itself, if it was a peer of this node; not verified. Otherwise its organisation, if both nodes took part in the genesis ceremony"`
 	Connected  bool          `json:"connected" doc:"this node itself, or a connected peer; votes of the others come through peers"`
 	LastVote   time.Time     `json:"last_vote,omitzero" doc:"absent if this node has seen no vote since it was started"`
 	Missing    string        `json:"missing,omitempty" doc:"why another validator seems not to work: it does not vote while others do, or it has disconnected and not voted since"`
-	Contradict bool          `json:"contradicts,omitempty" doc:"it contradicted itself: it lies, or its key is used on two machines"`
+	Contradict bool          `json:"contradicts,omitempty" doc:"it has equivocated: it is malicious, or its key is used on two machines"`
 }
 
 // Proposal is a validator's open vote to change the voting power of an address.

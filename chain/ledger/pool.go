@@ -336,7 +336,7 @@ func (p *Transactions) FillBlock(b *chain.CompactBlock) error {
 			}
 			var err error
 			if t, err = p.ledger.rules.DecodeUnverified(e.Transaction.Raw()); err != nil {
-				return fmt.Errorf("decode transaction %s of the pool: %v", id, err)
+				return fmt.Errorf("decode transaction %s of the mempool: %v", id, err)
 			}
 		}
 		b.Set(at, t)

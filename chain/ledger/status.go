@@ -78,7 +78,7 @@ func (p *Transactions) status(id chain.Hash) (TxStatus, error) {
 		return TxStatus{State: TxExpired, Detail: "its key may no longer write: " + removal.Why}, nil
 	case mempool.RemovedInvalid:
 		if removal.Why != "" {
-			return TxStatus{State: TxExpired, Detail: "the register no longer accepts this order: " + removal.Why}, nil
+			return TxStatus{State: TxExpired, Detail: "the system account no longer accepts this governance transaction: " + removal.Why}, nil
 		}
 		return TxStatus{State: TxExpired, Detail: "its sender's balance no longer pays for it; send it again when the balance does"}, nil
 	}

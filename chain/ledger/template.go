@@ -89,7 +89,7 @@ func (l *Ledger) template(miner chain.Address, note string, now time.Time, draft
 		txs, err = l.templates.choose(&h, space)
 	}
 	if errors.Is(err, chain.ErrInvalidState) {
-		return nil, nil, fmt.Errorf("%w: send units away from that account, or mine for another one (--miner-address)", err)
+		return nil, nil, fmt.Errorf("%w: send coins away from that account, or mine for another one (--miner-address)", err)
 	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("choose transactions: %w", err)

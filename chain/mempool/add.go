@@ -91,7 +91,7 @@ func (p *Pool) verifiedEntry(s *sender, tx *chain.Transaction, src chain.Source,
 // senderOf returns the sender of a transaction that is new and has an unused nonce.
 func (p *Pool) senderOf(tx *chain.Transaction, account chain.Account) (*sender, error) {
 	if p.has(tx.ID()) {
-		return nil, fmt.Errorf("%w: transaction %s waits in the pool", chain.ErrKnown, tx.ID())
+		return nil, fmt.Errorf("%w: transaction %s waits in the mempool", chain.ErrKnown, tx.ID())
 	}
 	s := p.senderAt(tx.From, account)
 	if tx.Nonce < s.account.Nonce {
@@ -148,7 +148,7 @@ func (p *Pool) insert(e *entry, keepAll bool, now time.Time) (Added, error) {
 		return Added{}, err
 	}
 	if costOf(tx) > p.cfg.MaxBytes {
-		return Added{}, refused("%d bytes are more than the whole pool holds", len(tx.Raw()))
+		return Added{}, refused("%d bytes are more than the whole mempool holds", len(tx.Raw()))
 	}
 	old, zeroFee := s.at(tx.Nonce), max(p.zeroFee, p.cfg.maxZeroFee()) // reverted blocks may have brought more
 	if e.reverted {
@@ -201,10 +201,10 @@ func (p *Pool) undo(e, old *entry, out []*entry) error {
 func (p *Pool) fullError(e *entry) error {
 	size := len(e.tx.Raw())
 	if p.cfg.hasOrganisations() && !e.waiting {
-		return full("the pool is full, and this organisation has its share of it: send more after the next block")
+		return full("the mempool is full, and this organisation has its share of it: send more after the next block")
 	}
 	if e.fee == 0 && p.zeroFee+e.cost > p.cfg.maxZeroFee() {
-		return full("the pool's share for transactions without fee is full: pay a fee, or send it later")
+		return full("the mempool's share for transactions without fee is full: pay a fee, or send it later")
 	}
 	if e.waiting && p.backlog.next(e.sender) != nil {
 		return errBehindBacklog
@@ -213,7 +213,7 @@ func (p *Pool) fullError(e *entry) error {
 		return refused("there is no space for nonce %d behind a gap: send nonce %d first", e.tx.Nonce, e.sender.nextNonce())
 	}
 	least := uint64(p.worst.items[0].last.rate*float64(size)) + 1
-	return full("the pool is full of transactions that pay as much as fee %d for %d bytes: want at least %d", e.tx.Fee, size, least)
+	return full("the mempool is full of transactions that pay as much as fee %d for %d bytes: want at least %d", e.tx.Fee, size, least)
 }
 
 func refused(format string, args ...any) error {
@@ -221,7 +221,7 @@ func refused(format string, args ...any) error {
 }
 
 // ErrFull is a refusal, beside chain.ErrPolicy, that may end when blocks have made space.
-var ErrFull = errors.New("no space in the pool")
+var ErrFull = errors.New("no space in the mempool")
 
 // noSpace is a refusal that matches ErrFull.
 type noSpace struct{ error }

@@ -28,7 +28,7 @@ func TestAddRefusesWithTheRightErrorAndRule(t *testing.T) {
 		rule chain.Rule
 		text string
 	}{
-		{"the same again", Config{}, pending, chain.ErrKnown, "", "waits in the pool"},
+		{"the same again", Config{}, pending, chain.ErrKnown, "", "waits in the mempool"},
 		{"used nonce", Config{}, move(4, 0, 1, ""), chain.ErrInvalidState, chain.RuleNonce, "6, got "},
 		{"nonce beyond the window", Config{}, move(69, 0, 1, ""), chain.ErrInvalidState, chain.RuleNonce, "want 6 (or up to 68"},
 		{"last nonce of all", Config{}, move(canonical.MaxInteger, 0, 1, ""), chain.ErrInvalidState, chain.RuleOverflow, ""},
@@ -40,7 +40,7 @@ func TestAddRefusesWithTheRightErrorAndRule(t *testing.T) {
 		{"below the minimum fee", Config{MinFee: 2}, move(6, 0, 1, ""), chain.ErrPolicy, "", "fee 1 is below this node's minimum: want at least 2 for"},
 		{"no fee with a minimum fee", Config{MinFee: 1}, move(6, 0, 0, ""), chain.ErrPolicy, "", "want at least 1"},
 		{"more than a sender may have", Config{MaxPerSender: 1}, move(6, 0, 1, ""), chain.ErrPolicy, "", "1 transactions of this sender wait already"},
-		{"larger than the pool", Config{MaxBytes: 3000}, chain.NewTransaction(chain.Transaction{From: b, Nonce: 5, Fee: 100, Data: strings.Repeat("x", 3000)}), chain.ErrPolicy, "", "more than the whole pool holds"},
+		{"larger than the pool", Config{MaxBytes: 3000}, chain.NewTransaction(chain.Transaction{From: b, Nonce: 5, Fee: 100, Data: strings.Repeat("x", 3000)}), chain.ErrPolicy, "", "more than the whole mempool holds"},
 		{"a full pool behind a gap", Config{MaxBytes: 9000}, move(7, 0, 1, ""), chain.ErrPolicy, "", "send nonce 6 first"},
 	} {
 		t.Run(row.name, func(t *testing.T) {
@@ -254,7 +254,7 @@ func TestFullPoolDropsTheCheapestAndRaisesTheMinimumFee(t *testing.T) {
 		mustAdd(t, p, txs[i], rich(0))
 	}
 	if p.minRate.at(start) != 0 {
-		t.Fatal("want no minimum rate before the pool is full")
+		t.Fatal("want no minimum rate before the mempool is full")
 	}
 	if _, err := p.Add(pays(senderAddress(20), 0, 10), api, rich(0), start); !errors.Is(err, chain.ErrPolicy) || p.minRate.at(start) != 0 || !strings.Contains(err.Error(), "want at least 11") {
 		t.Fatalf("the newest of the cheapest: want it refused without a minimum rate, got %v, minimum rate %g", err, p.minRate.at(start))

@@ -11,7 +11,7 @@ import (
 // A Finding is one fact that limits or contradicts a proof.
 type Finding struct {
 	Code   Code   `json:"code"`
-	Result Result `json:"result" enum:"VALID,NOT VALID,NOT PROVED YET" doc:"that this finding alone would give; VALID for a reservation"`
+	Result Result `json:"result" enum:"VALID,NOT VALID,NOT PROVED YET" doc:"that this finding alone would give; VALID for a warning"`
 }
 
 // Findings returns all findings, the deciding one first. Each code comes once, with its worst result.

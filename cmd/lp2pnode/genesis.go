@@ -147,16 +147,16 @@ func newGenesisNew(c *cli) *cobra.Command {
 	f.StringSliceVar(&organisations, "organisation", nil, "Allow an organisation to write, given as `NAME=ADDRESS` with the address of its administration key. You can repeat this flag.")
 	f.StringVar(&params.Consensus, "consensus", params.Consensus, "Use this `KIND` of consensus: pow, in which everyone mines, or authority or stake, in which validators take turns.")
 	f.Uint64Var(&params.EpochBlocks, "epoch", 0, "Under proof of stake, update the voting power from the bonds after this many `BLOCKS`. The default is about a day.")
-	f.Uint64Var(&params.MinBond, "min-bond", 0, "Under proof of stake, require each validator to bond at least `UNITS` coins. The default is 1.")
+	f.Uint64Var(&params.MinBond, "min-bond", 0, "Under proof of stake, require each validator to bond at least `AMOUNT` coins. The default is 1.")
 	f.Uint64Var(&params.UnbondingBlocks, "unbonding", 0, "Under proof of stake, pay out unbonded coins after this many `BLOCKS`. The default is 14 epochs.")
 	f.DurationVar(&interval, "interval", params.BlockInterval(), "Aim for this average `TIME` between blocks, from 100ms to 24h.")
 	f.Uint64Var(&params.InitialDifficulty, "difficulty", params.InitialDifficulty, "Require this many `HASHES` on average to mine the first block.")
 	f.Uint64Var(&params.RetargetWindow, "window", params.RetargetWindow, "Adjust the difficulty over this many `BLOCKS`, from 10 to 1000. Use 0 for a constant difficulty.")
-	f.Uint64Var(&params.Reward, "reward", params.Reward, "Pay a reward of `UNITS` coins for each block.")
+	f.Uint64Var(&params.Reward, "reward", params.Reward, "Pay a reward of `AMOUNT` coins for each block.")
 	f.Uint64Var(&params.HalvingInterval, "halving", params.HalvingInterval, "Halve the reward after this many `BLOCKS`. Use 0 for a constant reward.")
 	f.Uint64Var(&params.MaxBlockBytes, "max-block-bytes", params.MaxBlockBytes, "Limit each block to this `SIZE`.")
 	f.Uint64Var(&params.MaxDataBytes, "max-data-bytes", params.MaxDataBytes, "Limit the data of each transaction to this `SIZE`.")
-	f.StringSliceVar(&allocations, "allocate", nil, "Allocate coins to an account at genesis, given as `ADDRESS=UNITS`. You can repeat this flag.")
+	f.StringSliceVar(&allocations, "allocate", nil, "Allocate coins to an account at genesis, given as `ADDRESS=AMOUNT`. You can repeat this flag.")
 	return c.withResults(cmd)
 }
 
@@ -230,7 +230,7 @@ func parseValidators(entries []string) (chain.Validators, error) {
 	return v, v.Check()
 }
 
-// allocate adds entries of the form ADDRESS=UNITS to an empty map. All of them together are
+// allocate adds entries of the form ADDRESS=AMOUNT to an empty map. All of them together are
 // at most half of the highest balance (protocol §5): with more, one payment to a miner could
 // leave no space for its reward.
 func allocate(to map[chain.Address]uint64, entries []string) error {
@@ -239,7 +239,7 @@ func allocate(to map[chain.Address]uint64, entries []string) error {
 	for _, entry := range entries {
 		name, amount, ok := strings.Cut(entry, "=")
 		if !ok {
-			return fmt.Errorf("want ADDRESS=UNITS, got %.120q", entry)
+			return fmt.Errorf("want ADDRESS=AMOUNT, got %.120q", entry)
 		}
 		address, err := chain.ParseAddress(name)
 		if err != nil {

@@ -182,7 +182,7 @@ func (r *recorder) continueSent(ctx context.Context) (err error) {
 		}
 	}
 	if r.replace != "" && r.fee == "" {
-		return usagef("--replace needs the new fee: pass --fee UNITS")
+		return usagef("--replace needs the new fee: pass --fee AMOUNT")
 	}
 	var t chain.Transaction
 	if err := r.prepare(ctx, &t); err != nil {

@@ -34,8 +34,9 @@ func newValidatorAdopt(c *cli) *cobra.Command {
 		Short: "Sign for a new version of the consensus rules.",
 		Long: `Sign for a new version of the consensus rules. Each operator runs the command once on their
 validator's machine, in any order. The nodes fetch each other's signatures, and put them into a
-single order as soon as all validators have signed, so one validator has to be connected to all the
-others. Nothing changes until then. The signatures expire if the validators change.
+single governance transaction as soon as all validators have signed, so one validator has to be
+connected to all the others. Nothing changes until then. The signatures expire if the validators
+change.
 
 ` + aboutAdoption + `
 
@@ -44,7 +45,7 @@ The command names the connected nodes that are too old and, on a terminal, asks 
 	}
 	check := cmd.Flags().Bool("check", false, "Only show which nodes are too old and which validators have signed.")
 	quorum := cmd.Flags().Bool("quorum", false, "Do without the remaining validators once those with more than two thirds of the voting power have passed this flag.")
-	withdraw := cmd.Flags().Bool("withdraw", false, "Take back your signature, if the order has not been sent yet.")
+	withdraw := cmd.Flags().Bool("withdraw", false, "Take back your signature, if the transaction has not been sent yet.")
 	return c.withAdmin(c.withWide(cmd), func(ctx context.Context, node *client.Client, args []string) error {
 		version, err := input.Uint(args[0], 0, canonical.MaxInteger)
 		switch {
@@ -140,7 +141,7 @@ func printAdoption(out *printer, a *client.Adoption) {
 	case a.Rules >= a.Version:
 		out.printf("\nRules %d are in force.\n", a.Rules)
 	case isUnderWay(a):
-		out.printf("\nThe signatures are there, and the order waits for a block. lp2pnode status shows when rules %d are in force.\n", a.Version)
+		out.printf("\nThe signatures are there, and their transaction waits for a block. lp2pnode status shows when rules %d are in force.\n", a.Version)
 	case a.Signed:
 		out.printf("\nYou have signed, and rules %d stay in force for now. Your node keeps asking for the signatures of %s.\n", a.Rules, joinNames(missing))
 		if slices.ContainsFunc(a.Nodes, func(n client.AdoptionNode) bool { return n.Power > 0 && n.State == string(adoption.TooOld) }) {

@@ -10,7 +10,7 @@ import (
 
 func newValidatorBond(c *cli) *cobra.Command {
 	return c.withBondOrder(&cobra.Command{
-		Use:     "bond UNITS",
+		Use:     "bond AMOUNT",
 		Short:   "Add coins to your bond on a proof-of-stake chain.",
 		Long:    "Add coins to your bond on a proof-of-stake chain. They count towards your voting power from the next epoch." + aboutQuorum,
 		Example: "  lp2pnode validator bond 1000",
@@ -19,21 +19,21 @@ func newValidatorBond(c *cli) *cobra.Command {
 
 func newValidatorUnbond(c *cli) *cobra.Command {
 	return c.withBondOrder(&cobra.Command{
-		Use:     "unbond UNITS",
+		Use:     "unbond AMOUNT",
 		Short:   "Withdraw coins from your bond on a proof-of-stake chain.",
 		Long:    "Withdraw coins from your bond on a proof-of-stake chain. They are paid out after the delay that the chain sets in unbonding_blocks." + aboutQuorum,
 		Example: "  lp2pnode validator unbond 1000",
 	}, func(units uint64) chain.Transaction { return chain.Transaction{Data: chain.UnbondOrder(units)} })
 }
 
-// withBondOrder makes a command send the order for its argument UNITS.
+// withBondOrder makes a command send the order for its argument AMOUNT.
 func (c *cli) withBondOrder(cmd *cobra.Command, order func(units uint64) chain.Transaction) *cobra.Command {
 	return c.withOrder(cmd, func(ctx context.Context, s *sender, arg string) error {
 		units, err := parseUnits(arg)
 		if err != nil {
-			return usagef("UNITS: %w", err)
+			return usagef("AMOUNT: %w", err)
 		} else if units == 0 {
-			return usagef("UNITS: want at least 1 coin")
+			return usagef("AMOUNT: want at least 1 coin")
 		}
 		return show(c, printSent)(s.sendOrder(ctx, order(units)))
 	})

@@ -135,7 +135,7 @@ groups:
         expr: lp2pnode_validator_contradicts == 1
         labels: {severity: critical}
         annotations:
-          summary: "validator {{ $labels.validator }} contradicts itself"
+          summary: "validator {{ $labels.validator }} has equivocated"
           description: It lies, or its key is used on two machines. Stop one of them, or remove the validator.
       - alert: WitnessConflict
         expr: lp2pnode_checkpoint_witness_conflict == 1

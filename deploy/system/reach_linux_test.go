@@ -436,7 +436,7 @@ func TestGroupAdmitsOnlyMembers(t *testing.T) {
 	if s, ok := ask[client.Status](stranger, "status"); !ok || s.Height > 0 || s.Peers > 0 {
 		t.Errorf("a stranger has %d peers and %d blocks", s.Peers, s.Height)
 	}
-	if out, err := a.command("invite").CombinedOutput(); err == nil || !strings.Contains(string(out), "only the owner of the group can") {
+	if out, err := a.command("invite").CombinedOutput(); err == nil || !strings.Contains(string(out), "only the owner of the network can") {
 		t.Errorf("a member that does not own the group invites: %v, %s", err, out)
 	}
 

@@ -9,7 +9,7 @@ import "errors"
 var (
 	ErrNoChain        = errors.New("has no chain")
 	ErrNoMemberList   = errors.New("admits only members, and this node has no member list")
-	ErrLostMemberList = errors.New("this node belongs to a closed group")
+	ErrLostMemberList = errors.New("this node belongs to a permissioned network")
 	ErrTrustFile      = errors.New("write the hash of a final block into this file")
 	ErrMinerAddress   = errors.New("a validator can only make blocks for its own address")
 	ErrNoValidators   = errors.New("has no validators, so no block is final")

@@ -75,6 +75,6 @@ func explainFee(from chain.Address, err error) error {
 	if !errors.As(err, &own) && !errors.As(err, &nodes) || cmp.Or(own.Rule, chain.Rule(nodes.Rule)) != chain.RuleBalance {
 		return err
 	}
-	return fmt.Errorf("key %s cannot pay the fee that the node asks for, because of its --min-fee or a full pool: %w "+
-		"(give the key units with `lp2pnode send %[1]s AMOUNT`, or use a node that asks for no fee)", from, err)
+	return fmt.Errorf("key %s cannot pay the fee that the node asks for, because of its --min-fee or a full mempool: %w "+
+		"(give the key coins with `lp2pnode send %[1]s AMOUNT`, or use a node that asks for no fee)", from, err)
 }

@@ -172,7 +172,7 @@ func joinOnce(ctx context.Context, t Token, joiner chain.Address, agent string) 
 		return params, nil, connectionError{err}
 	}
 	if group != nil && string(group.Owner) != t.Inviter.String() {
-		err = fmt.Errorf("the inviter does not own its group; ask %s for an invitation", group.Owner)
+		err = fmt.Errorf("the inviter does not own its network; ask %s for an invitation", group.Owner)
 	}
 	return params, group, err
 }

@@ -144,7 +144,7 @@ func (l *List) takeOver() error {
 // setState saves a new state and then uses it.
 func (l *List) setState(next State) error {
 	if err := l.cfg.SaveState(next.Line()); err != nil {
-		return fmt.Errorf("save the state of the group: %w", err)
+		return fmt.Errorf("save the state of the permissioned network: %w", err)
 	}
 	l.state = next
 	l.notify()

@@ -141,7 +141,7 @@ func (n *Node) checkBalances() error {
 		total += account.Balance
 	}
 	if total != issued {
-		return fmt.Errorf("want balances of %d units in total, got %d", issued, total)
+		return fmt.Errorf("want balances of %d coins in total, got %d", issued, total)
 	}
 	return nil
 }

@@ -54,7 +54,7 @@ func (s *Syncer) PullTransactions(ctx context.Context, id peer.ID) {
 	}
 }
 
-var errRefused = errors.New("this node's pool refuses most transactions")
+var errRefused = errors.New("this node's mempool refuses most transactions")
 
 // pull asks a peer for the ids of its pool, and then for the transactions that this node
 // does not have. It reports whether the pools are equal.
@@ -131,7 +131,7 @@ func (s *Syncer) addPulled(ctx context.Context, from peer.ID, lines [][]byte) (r
 		}
 	}
 	if errors.Is(err, chain.ErrInvalid) {
-		err = reputation.Errorf(reputation.ReasonBadTransaction, "from its pool: %w", err)
+		err = reputation.Errorf(reputation.ReasonBadTransaction, "from its mempool: %w", err)
 	}
 	return refused, err
 }

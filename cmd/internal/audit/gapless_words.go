@@ -65,9 +65,9 @@ func (e *export) basis(v *ExportVerdict) (sentences []string) {
 	}
 	sentences = append(sentences, e.period.describe(e.revoked)...)
 	if v.Result == record.Valid && !e.period.Until.IsZero() {
-		say("The demanded period has %s.", count(v.InPeriod, "transaction"))
+		say("The required period has %s.", count(v.InPeriod, "transaction"))
 	} else if v.Result == record.Valid && !e.period.Since.IsZero() {
-		say("The demanded period has no end, and has %s up to the last receipt.", count(v.InPeriod, "transaction"))
+		say("The required period has no end, and has %s up to the last receipt.", count(v.InPeriod, "transaction"))
 	}
 	if e.Genesis == nil {
 		say("Only the genesis file of the chain, or one of its nodes, can prove the receipts.")

@@ -117,7 +117,7 @@ func list(paths []string) string {
 // revoked says that a node has confirmed its end.
 func (p Period) describe(revoked bool) (sentences []string) {
 	if p != (Period{}) {
-		sentences = append(sentences, fmt.Sprintf("You have demanded all that was recorded%s.", Finding{Since: p.Since, Until: p.Until}.when()))
+		sentences = append(sentences, fmt.Sprintf("You have required all that was recorded%s.", Finding{Since: p.Since, Until: p.Until}.when()))
 	}
 	if revoked {
 		sentences = append(sentences, "The node confirms that the key is revoked and that nothing followed, so check its successor for the time after that.")

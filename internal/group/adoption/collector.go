@@ -24,7 +24,7 @@ const askEvery = time.Second
 var ErrRefused = errors.New("cannot adopt the rules")
 
 // ErrTooLate means that a consent cannot be withdrawn any more.
-var ErrTooLate = errors.New("the order has been sent, so it is too late to withdraw the signature")
+var ErrTooLate = errors.New("the governance transaction has been sent, so it is too late to withdraw the signature")
 
 // Chain is what a Collector needs of its node's ledger.
 type Chain interface {
@@ -150,7 +150,7 @@ func (c *Collector) Run(ctx context.Context) {
 			err := c.step(ctx, own)
 			if err != nil && ctx.Err() == nil && err.Error() != logged {
 				logged = err.Error()
-				c.cfg.Logger.Info("the order for new rules has to wait", "reason", err)
+				c.cfg.Logger.Info("the transaction for new rules has to wait", "reason", err)
 			}
 			again = time.After(askEvery)
 		}

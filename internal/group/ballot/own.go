@@ -61,7 +61,7 @@ func (own Votes) CastBefore(ctx context.Context, node *client.Client, voter chai
 	for before := ""; own != (Votes{}); {
 		page, err := node.History(ctx, chain.RegisterAddress, before, 100)
 		if err != nil {
-			return Votes{}, fmt.Errorf("read the orders: %w", err)
+			return Votes{}, fmt.Errorf("read the governance transactions: %w", err)
 		}
 		for _, e := range page.Entries {
 			if time.UnixMilli(int64(e.Timestamp)).Before(limit) {

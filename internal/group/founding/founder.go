@@ -185,11 +185,11 @@ func (s State) admit(from chain.Address, r request) (State, answer) {
 	own := slices.IndexFunc(s.Members, func(other Member) bool { return other.Node == from })
 	switch {
 	case !r.knows(s.Invitation):
-		return s, refuse("the founder does not know this invitation: it belongs to an earlier founding; ask for the present one")
+		return s, refuse("the founder does not know this invitation: it belongs to an earlier genesis ceremony; ask for the present one")
 	case own >= 0 && own != at:
 		return s, refuse("this node has joined as %s; each organisation needs a node of its own", s.Members[own].Organisation)
 	case at < 0:
-		return s, refuse("this founding has no organisation %.60q; it has %s", m.Organisation, strings.Join(names(s.Members, nil), ", "))
+		return s, refuse("this genesis ceremony has no organisation %.60q; it has %s", m.Organisation, strings.Join(names(s.Members, nil), ", "))
 	case own < 0 && s.Members[at].joined():
 		s.Contested = with(s.Contested, m.Organisation)
 		return s, refuse("the name %s is taken by the node %s; if that node is not yours, tell the others not to confirm, and ask the founder to start again", m.Organisation, s.Members[at].Node)

@@ -191,7 +191,7 @@ func (r *trial) requireNoOtherChain(o *organisation) {
 	}
 	n, err := node.Open(o.plainStart(o.disk.CrashClone(vfs.CrashCloneCfg{})))
 	if err != nil {
-		if !strings.Contains(err.Error(), "unfinished founding of union") {
+		if !strings.Contains(err.Error(), "unfinished genesis ceremony of union") {
 			r.t.Errorf("a plain start: %v", err)
 		}
 		return
@@ -325,7 +325,7 @@ func TestMistakesOfAMemberAreNamedAndLeaveNothing(t *testing.T) {
 	joins.Wait()
 	s := must(f.Gather(t.Context()))
 	refused("south", "", token, "the name south is taken by the node")
-	if _, err := founding.Join(t.Context(), south.Config, earlier); err == nil || !strings.Contains(err.Error(), "unfinished founding") {
+	if _, err := founding.Join(t.Context(), south.Config, earlier); err == nil || !strings.Contains(err.Error(), "unfinished genesis ceremony") {
 		t.Errorf("another invitation replaces a list: %v", err)
 	}
 	if err := errors.Join(f.Close(), north.finish(north.disk, s)); err != nil || !slices.Equal(s.Contested, []string{"east"}) {

@@ -92,7 +92,7 @@ func Load(disk vfs.FS, dir string) (*State, error) {
 		s, err = parseState(text)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s is damaged: %w; remove it, and run the command of the founding again (the founder then gets a new invitation)", path, err)
+		return nil, fmt.Errorf("%s is damaged: %w; remove it, and run the command of the genesis ceremony again (the founder then gets a new invitation)", path, err)
 	}
 	return s, nil
 }
@@ -178,7 +178,7 @@ func (s *State) Compare(hash chain.Hash) error {
 
 // busy is the error for another use of a directory.
 func (s *State) busy(disk vfs.FS, dir string) error {
-	return fmt.Errorf("%s has an unfinished founding of %s: to continue it, run %s; add the other flags that it had, such as --data-dir; to give it up, remove %s",
+	return fmt.Errorf("%s has an unfinished genesis ceremony of %s: to continue it, run %s; add the other flags that it had, such as --data-dir; to give it up, remove %s",
 		dir, s.Invitation.ChainID(), s.Command(), disk.PathJoin(dir, FileName))
 }
 
@@ -194,7 +194,7 @@ func CheckChain(disk vfs.FS, dir string, genesis chain.Hash) error {
 // checkKey returns an error if the node's key is not the one with which the list was made.
 func (s *State) checkKey(c *Config) error {
 	if own := c.member(Internet).Node; own != s.Own.Node {
-		return fmt.Errorf("%s began this founding with the node %s, but node.key is now that of %s: restore this file, or remove %s and found the ledger again",
+		return fmt.Errorf("%s began this genesis ceremony with the node %s, but node.key is now that of %s: restore this file, or remove %s and found the ledger again",
 			s.Own.Organisation, s.Own.Node, own, c.FS.PathJoin(c.Dir, FileName))
 	}
 	return nil

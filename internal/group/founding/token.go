@@ -43,7 +43,7 @@ func IsToken(text string) bool { return strings.HasPrefix(input.Token(text), tok
 func ParseToken(text string) (Token, error) {
 	rest, ours := strings.CutPrefix(input.Token(text), tokenPrefix)
 	if !ours {
-		return Token{}, errors.New("this is not an invitation to a founding")
+		return Token{}, errors.New("this is not an invitation to a genesis ceremony")
 	}
 	inner, err := invite.Parse(ordinaryPrefix + rest)
 	if err != nil {

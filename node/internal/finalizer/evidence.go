@@ -45,7 +45,7 @@ func (f *Finalizer) addEvidence(votes [2]chain.Vote) {
 	if slices.ContainsFunc(l.all, func(e Evidence) bool { return e.accused() == votes[0].From }) {
 		return
 	}
-	f.log.Warn("a validator contradicts itself: it lies, or its key is used on two machines", "validator", votes[0].From,
+	f.log.Warn("a validator has equivocated: it is malicious, or its key is used on two machines", "validator", votes[0].From,
 		"decision", votes[0].Seq, "round", votes[0].Round, "said", votes[0].Step, "and", votes[1].Step)
 	if len(l.all) >= MaxEvidence {
 		l.all = slices.DeleteFunc(l.all, func(e Evidence) bool { return f.final.Validators[e.accused()] == 0 })
@@ -87,7 +87,7 @@ func (f *Finalizer) reportEvidence(ctx context.Context) {
 	}
 	for _, e := range unreported {
 		if err := f.cfg.SubmitOrder(ctx, chain.EvidenceOrder(e.Votes[0], e.Votes[1], e.Validators)); err != nil {
-			f.log.Warn("cannot report a validator that contradicts itself", "error", err)
+			f.log.Warn("cannot report a validator that has equivocated", "error", err)
 		}
 	}
 }
