@@ -220,6 +220,8 @@ func TestLabSplitsAndJoinsByButtons(t *testing.T) {
 		b.awaitText("#watch.outcome", outcome)
 		b.awaitText(".events li:first-child", outcome)
 	}
+	press("forge", "It reached ann, ben, chloe and dmitri, where the topic’s validator dropped it")
+	b.awaitText("main", "dmitri (dropped the forgery)")
 	press("split", "ann and ben can no longer reach chloe and dmitri.")
 	b.awaitText(".agreement", "The network is split: 2 nodes follow one branch, 2 another.")
 	for _, wrong := range eval[[]string](b, audit) {
