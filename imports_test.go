@@ -109,6 +109,8 @@ var packages = []struct{ path, purpose, imports string }{
 	{"cmd/internal/audit", "checks that an export or a series of logs is complete, and hands over a running log", "api/client api/client/archive api/client/job chain chain/input chain/record internal/records/loglink internal/records/packed internal/safefile internal/records/walk cmd/internal/audit/pairing cmd/internal/export internal/records/logname internal/records/receiptfile"},
 	{"cmd/lp2pnode", "the command line", "api api/client api/client/archive api/client/job api/lab api/web bootstrap chain chain/canonical chain/input chain/ledger chain/record chain/store docs internal/abbrev internal/group/adoption internal/group/applicant internal/group/ballot internal/group/departure internal/records/checkpoint cmd/internal/audit cmd/internal/export cmd/internal/publisher internal/defaults internal/group/founding internal/jsonout internal/period internal/records/loglink cmd/internal/manual internal/records/prooffile internal/records/receiptfile internal/group/recovery internal/safefile internal/safefile/datadir cmd/internal/serve cmd/internal/singleblock cmd/internal/tsa miner internal/nodekey internal/sshagent internal/tlsfile internal/token internal/userdir internal/records/walk node node/doctor node/inuse node/invite node/keys node/newfile p2p internal/nodeerr internal/records/recordkind internal/records/sendhook"},
 	{"examples", "programs that record a text and follow the chain", "api/client chain"},
+	{"examples/client", "records and verifies a file through a node", "api/client api/client/job chain/record node/keys"},
+	{"examples/embedded", "joins a network with a node of its own", "api api/client chain node node/keys"},
 	{"examples/registry", "a registry of names, as an application", "api api/client chain node node/app node/keys node/newfile"},
 	{"examples/subscribe", "prints the blocks on the topic, with libp2p alone", ""},
 	{"deploy", "containers, units and dashboards", ""},
@@ -241,10 +243,14 @@ func TestRulesArePure(t *testing.T) {
 	}
 }
 
-// TestTableOfPackagesIsCurrent compares docs/architecture.md with the table above.
+// TestTableOfPackagesIsCurrent compares docs/architecture.md with the table above. The page leaves
+// out the internal packages and those of deploy.
 func TestTableOfPackagesIsCurrent(t *testing.T) {
 	rows := "| package | purpose |\n|---|---|\n"
 	for _, p := range packages {
+		if isBelow(p.path, "deploy") || slices.Contains(strings.Split(p.path, "/"), "internal") {
+			continue
+		}
 		rows += fmt.Sprintf("| `%s` | %s |\n", p.path, p.purpose)
 	}
 	page, err := os.ReadFile(architecture)
