@@ -49,7 +49,7 @@ func (a *access) check(r *http.Request, who role) *problem {
 	}
 	if a.origin.Check(r) != nil {
 		return newProblem(http.StatusForbidden, "web pages of other origins cannot write to this node: "+
-			"got Origin %.100q; use the page at http://%s%s/", r.Header.Get("Origin"), r.Host, prefixOf(r))
+			"got Origin %.100q; use the web UI at http://%s%s/", r.Header.Get("Origin"), r.Host, prefixOf(r))
 	}
 	switch {
 	case who == operator || isPublic(r):

@@ -29,7 +29,7 @@ import (
 const description = `The API of an lp2pnode node. Blocks, headers and transactions are the canonical bytes of
 the protocol, so you can hash them yourself. Errors are problem documents (RFC 9457) of type
 application/problem+json. Integers are at most 2^53-1; work is a decimal string. If a node
-demands a token for reading, every route except /livez, /readyz and /v1/sign-in needs one. Each
+requires a token for reading, every route except /livez, /readyz and /v1/sign-in needs one. Each
 response that depends on the chain has the header Lp2p-Cut-Off. Its value is "no", or says why the node
 is cut off from its network, in which case only its final blocks are certain.`
 
@@ -66,7 +66,7 @@ func addRoutes(mux *http.ServeMux, n *node.Node, log *slog.Logger) {
 		"A receipt, which proves to others that a transaction is in the chain"), receiptDescription), h.receipt)
 	add(r, operation("GET /v1/accounts/{address}", "account", "An account at the tip"), h.account)
 	add(r, operation("GET /v1/accounts/{address}/history", "history", "Transactions and mined blocks of an account, the latest first"), h.history)
-	add(r, operation("GET /v1/validators", "validators", "The validators, their last votes, and their register at the tip"), h.validators)
+	add(r, operation("GET /v1/validators", "validators", "The validators, their last votes, and the system account at the tip"), h.validators)
 	add(r, operation("GET /v1/decisions", "decisions", "Certificates, handovers and recoveries that the node keeps, ascending"), h.decisions)
 	addLookupRoute(r, h)
 	addRecordRoutes(r, h)
@@ -75,7 +75,7 @@ func addRoutes(mux *http.ServeMux, n *node.Node, log *slog.Logger) {
 	submitted := add(r, withBody(operation("POST /v1/transactions", "submit",
 		"Submit a signed transaction, in any JSON form. Its field signature says which bytes are signed"), maxBlock), h.submit)
 	submitted["202"] = &huma.Response{Description: "The transaction waits for a block", Content: submitted["200"].Content}
-	submitted["200"].Description = "The node has the transaction already, in the pool or in the chain"
+	submitted["200"].Description = "The node has the transaction already, in the mempool or in the chain"
 	add(r, withBody(operation("POST /v1/transactions/batch", "submitAll",
 		"Submit many signed transactions, one on each line. The response has the outcome of each, in this order"), maxBodyBytes), h.submitAll)
 	add(r, withBody(described(operation("POST "+blocksPath, "submitBlock", "Submit a block, in any JSON form"),
@@ -123,11 +123,11 @@ func addAdminRoutes(r *routes, admin adminHandlers) {
 	add(r, operation("POST "+invitations, "invite", "Make an invitation, with which new nodes join"), admin.invite)
 	add(r, operation("DELETE "+invitations, "revokeInvitation", "End an invitation. Nodes that have joined stay"), admin.revoke)
 	const members = adminPath + "members"
-	add(r, operation("GET "+members, "members", "The nodes that the group of this node admits"), admin.members)
-	add(r, operation("POST "+members, "addMember", "Add a member. Only the owner of the group can"), admin.addMember)
+	add(r, operation("GET "+members, "members", "The nodes that the network of this node admits"), admin.members)
+	add(r, operation("POST "+members, "addMember", "Add a member. Only the owner of the network can"), admin.addMember)
 	add(r, operation("DELETE "+members, "removeMember", "Remove a member. All members disconnect it"), admin.removeMember)
-	add(r, operation("POST "+adminPath+"nominations", "nominateOwner", "Name an owner of the group. Only a validator can"), admin.nominateOwner)
-	add(r, operation("POST "+adminPath+"removals", "scheduleRemoval", "Remove a member once this node owns the group and the validators have voted it out"), admin.scheduleRemoval)
+	add(r, operation("POST "+adminPath+"nominations", "nominateOwner", "Name an owner of the network. Only a validator can"), admin.nominateOwner)
+	add(r, operation("POST "+adminPath+"removals", "scheduleRemoval", "Remove a member once this node owns the network and the validators have voted it out"), admin.scheduleRemoval)
 	add(r, operation("DELETE "+adminPath+"removals", "cancelRemoval", "Cancel the scheduled removal of a member"), admin.cancelRemoval)
 	addAdoptionRoutes(r, admin)
 	lines := map[string]*huma.MediaType{linesType: {Schema: schemaOf[client.TaskProgress](r)}}

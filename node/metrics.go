@@ -147,7 +147,7 @@ func (s scrape) chain(n *Node) {
 
 	s.gauge("lp2pnode_pool_transactions", "Transactions that wait for a block.", float64(pool.Len()))
 	s.gauge("lp2pnode_pool_bytes", "Canonical bytes of the transactions that wait.", float64(pool.Bytes()))
-	s.gauge("lp2pnode_pool_min_fee_units", "Lowest fee at which the pool accepts a transaction of 1,000 bytes now.", float64(pool.MinFee(1000, n.cfg.Now())))
+	s.gauge("lp2pnode_pool_min_fee_units", "Lowest fee at which the mempool accepts a transaction of 1,000 bytes now.", float64(pool.MinFee(1000, n.cfg.Now())))
 
 	counts := n.ledger.Stats().Adopted
 	adopted := s.series(counter, "lp2pnode_blocks_adopted_total", "Blocks that joined the best chain, by the origin of the block that decided.", "origin")
@@ -181,7 +181,7 @@ func (s scrape) finality(n *Node) {
 	s.gauge("lp2pnode_final_lag_seconds", "Age of the first block that is not final yet, or 0. Absent on a chain without validators.", finalLag(n).Seconds())
 	s.gauge("lp2pnode_rules_version", "Version of the rules of consensus that is in force. Absent on a chain without validators.", float64(n.ledger.RulesVersion()))
 	silent := s.series(gauge, "lp2pnode_validator_silent_seconds", "Time since the last vote of a validator, or since the start.", "validator")
-	contradicts := s.series(gauge, "lp2pnode_validator_contradicts", "1 if a validator has contradicted itself.", "validator")
+	contradicts := s.series(gauge, "lp2pnode_validator_contradicts", "1 if a validator has equivocated.", "validator")
 	missing := s.series(gauge, "lp2pnode_validator_missing", "1 if another validator does not vote while others do, or has disconnected and not voted since.", "validator")
 	for _, v := range f.Validators {
 		missing(oneIf(v.Missing != ""), string(v.Address))

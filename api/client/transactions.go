@@ -206,7 +206,7 @@ type ReceiptCheck struct {
 	Final  bool         `json:"final" doc:"the receipt is valid, and proves that validators made its tip final"`
 	Date   time.Time    `json:"date,omitzero" doc:"by which the record existed; absent if that is not proved"`
 
-	Code record.Code `json:"code" doc:"why it has this result; valid only if there is no reservation"`
+	Code record.Code `json:"code" doc:"why it has this result; valid only if there is no warning"`
 
 	// Findings is nil if the node is of an earlier release. A pointer keeps the type comparable.
 	Findings *[]record.Finding `json:"findings,omitempty" doc:"all that limits or contradicts the proof, the deciding one first"`
@@ -239,7 +239,7 @@ func (c *Client) Explain(ctx context.Context, raw []byte) ([]chain.RuleResult, e
 type Pool struct {
 	Count        int         `json:"count" doc:"number of all waiting transactions"`
 	Bytes        uint64      `json:"bytes" doc:"sum of their canonical sizes"`
-	MinFee       uint64      `json:"min_fee" doc:"lowest accepted fee for a transaction of the given size, in units"`
+	MinFee       uint64      `json:"min_fee" doc:"lowest accepted fee for a transaction of the given size, in coins"`
 	Transactions []PoolEntry `json:"transactions" doc:"the first ones, in the order in which they would be mined"`
 	Gaps         []Gap       `json:"gaps,omitempty" doc:"senders whose transactions are stranded, at most 20; absent if limit is 0"`
 }
@@ -290,7 +290,7 @@ func (c *Client) Pool(ctx context.Context, limit, size int) (*Pool, error) {
 // Account is an account at the tip, GET /v1/accounts/{address}.
 type Account struct {
 	Address   chain.Address `json:"address"`
-	Balance   uint64        `json:"balance" doc:"units at the tip"`
+	Balance   uint64        `json:"balance" doc:"coins at the tip"`
 	Nonce     uint64        `json:"nonce" doc:"number of its transactions in the chain"`
 	NextNonce uint64        `json:"next_nonce" doc:"nonce for its next transaction, after the waiting ones"`
 	Pending   int           `json:"pending" doc:"number of its waiting transactions"`
@@ -327,8 +327,8 @@ type HistoryEntry struct {
 	Location
 	Kind        HistoryKind `json:"kind" enum:"sent,received,mined"`
 	Timestamp   uint64      `json:"timestamp" doc:"of the block, Unix ms"`
-	Balance     *uint64     `json:"balance,omitempty" doc:"units of the account after the block; absent if the block did not change the account"`
-	Reward      uint64      `json:"reward,omitempty" doc:"new units and fees of a mined block"`
+	Balance     *uint64     `json:"balance,omitempty" doc:"coins of the account after the block; absent if the block did not change the account"`
+	Reward      uint64      `json:"reward,omitempty" doc:"new coins and fees of a mined block"`
 	ID          chain.Hash  `json:"id,omitzero" doc:"of the transaction"`
 	Transaction Transaction `json:"transaction,omitzero" doc:"set if sent or received"`
 

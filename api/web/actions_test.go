@@ -68,7 +68,7 @@ func TestFollowATransaction(t *testing.T) {
 	tx := n.send(1, chain.Transaction{To: bob, Amount: 250})
 	allow(cdpbrowser.PermissionSettingPrompt)
 	b.open(n.url + "/#/tx/" + tx.ID().String())
-	b.awaitText(".tracker .axis .done", "In the pool")
+	b.awaitText(".tracker .axis .done", "In the mempool")
 	b.await(`document.querySelector("#allow").hidden`)
 	b.do(chromedp.Focus(chromedp.CSS("#follow")), chromedp.KeyEvent(kb.Enter))
 	b.await(`!document.querySelector("#allow").hidden`)

@@ -30,7 +30,7 @@ func Checker(trusted *Trusted) ([]byte, error) { return checkerOf(embedded, trus
 func checkerOf(sources fs.FS, trusted *Trusted) ([]byte, error) {
 	data, err := json.Marshal(trusted) // escapes <, so that no text of the chain can end the element
 	if err != nil {
-		return nil, fmt.Errorf("write what the receipt checker trusts: %w", err)
+		return nil, fmt.Errorf("write what the browser verifier trusts: %w", err)
 	}
 	return []byte(oneFile(sources, "offline", "{{trusted}}", toASCII(string(data), escapeScript))), nil
 }

@@ -129,7 +129,7 @@ func TestForksShowAReorg(t *testing.T) {
 	b.await(`document.querySelectorAll(".tree path.side").length === 2`)
 	for _, words := range []string{
 		"reverted blocks 4 to 5 (2 blocks) and added blocks 4 to 6 (3 blocks)", "Both branches start after block 3", "more work",
-		"The deciding block was fetched from peer", "had 1 transaction: 1 waiting in the pool", moves.ID().String()[:6],
+		"The deciding block was fetched from peer", "had 1 transaction: 1 waiting in the mempool", moves.ID().String()[:6],
 	} {
 		b.awaitText(".reorg", words)
 	}

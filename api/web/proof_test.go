@@ -180,7 +180,7 @@ func TestBothPagesSaveAndTakeAProofWithoutTrustingIt(t *testing.T) {
 	call(b, cdpbrowser.SetDownloadBehavior, cdpbrowser.SetDownloadBehaviorParams{Behavior: "allow", DownloadPath: saved})
 	b.open(n.url + "/#/receipt/" + receipt.Transaction.ID().String())
 	b.awaitVerdict("not_compared")
-	b.checkPrint(n.Rules().Genesis().Hash.String(), "Reservations", "No file was compared with the record.")
+	b.checkPrint(n.Rules().Genesis().Hash.String(), "Warnings", "No file was compared with the record.")
 	b.do(chromedp.Click(chromedp.CSS("#saveproof")))
 	var raw []byte
 	n.until("the saved proof", func() bool {

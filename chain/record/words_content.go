@@ -43,9 +43,9 @@ func (r *report) recorded() string {
 	case tx.Data != "" || tx.To == "":
 		return "the text " + quote(r.record.Text) + about
 	case tx.Amount == 1:
-		return fmt.Sprintf("a payment of 1 unit to %s", tx.To)
+		return fmt.Sprintf("a payment of 1 coin to %s", tx.To)
 	}
-	return fmt.Sprintf("a payment of %d units to %s", tx.Amount, tx.To)
+	return fmt.Sprintf("a payment of %d coins to %s", tx.Amount, tx.To)
 }
 
 func (r *report) sayOfContent(f finding) phrase {
@@ -79,7 +79,7 @@ func (r *report) sayOfContent(f finding) phrase {
 	}
 	return say("%s has no receipt yet", r.Name).
 		because("If lp2pnode record still runs, wait until it ends. If it was interrupted, repeat that command.").
-		because("If a node's page has saved the file, drop it there, and save it again with its receipt. Otherwise get a whole copy of the receipt file.")
+		because("If a node's web UI has saved the file, drop it there, and save it again with its receipt. Otherwise get a whole copy of the receipt file.")
 }
 
 func (r *report) sayDamaged(detail any) (p phrase) {

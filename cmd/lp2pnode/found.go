@@ -167,7 +167,7 @@ func (p *participant) run(ctx context.Context, chainID string, ours func(*foundi
 	case o.ephemeral:
 		return usagef("a validator keeps its key: leave out --ephemeral; for a second node on this machine, pass --data-dir, --listen and --api")
 	case o.given("genesis"):
-		return usagef("a founding makes its own genesis file: leave out %s", o.values["genesis"].at("genesis"))
+		return usagef("a genesis ceremony makes its own genesis file: leave out %s", o.values["genesis"].at("genesis"))
 	}
 	err := p.locateChain(ctx, chainID, func(dir string) bool {
 		s, _ := founding.Load(vfs.Default, dir) // loadFounding reports damage

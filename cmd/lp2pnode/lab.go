@@ -78,7 +78,7 @@ func runLab(ctx context.Context, c *cli, cfg lab.Config, steps []lab.Step) (err 
 		return err
 	}
 	if listener == nil && steps == nil {
-		return usagef("a lab needs its web page: pass an address with --api")
+		return usagef("a lab needs its web UI: pass an address with --api")
 	}
 	l, err := lab.New(cfg)
 	if err != nil {

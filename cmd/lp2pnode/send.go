@@ -94,7 +94,7 @@ func (c *cli) withSender(cmd *cobra.Command, run func(ctx context.Context, s *se
 		return run(c.keepTryingFor(ctx, 30*time.Second), s, args)
 	}, "data-dir", "genesis")
 	cmd.Flags().Lookup("genesis").Usage = "Require the node to be on the chain that this genesis file defines."
-	cmd.Flags().StringVar(&s.fee, "fee", "", "Pay the block producer a fee of `UNITS` coins. The default is the lowest fee that the node accepts.")
+	cmd.Flags().StringVar(&s.fee, "fee", "", "Pay the block producer a fee of `AMOUNT` coins. The default is the lowest fee that the node accepts.")
 	cmd.Flags().StringVar(&s.keyName, "key", "", "Sign with the key that has this `NAME` or address. Otherwise, your only key or the key named default is used.")
 	cmd.Flags().BoolVar(&s.wait, "wait", false, "Wait until the transaction is finalized or has 6 confirmations. Pass --wait=false to return without waiting for blocks.")
 	return s.keys.withPassphrase(cmd)

@@ -78,7 +78,7 @@ func newServe(c *cli) *cobra.Command {
 	flags.Lookup("api").Usage = "Connect to the node's API at this address, which is HOST:PORT or a URL."
 	flags.Lookup("genesis").Usage = "Require the node to be on the chain that this genesis file defines."
 	flags.StringVar(&s.sender.keyName, "key", "", "Sign with the key that has this `NAME` or address. Otherwise, your only key or the key named default is used.")
-	flags.StringVar(&s.sender.fee, "fee", "", "Pay a fee of `UNITS` coins for each record. The default is the lowest fee that the node accepts.")
+	flags.StringVar(&s.sender.fee, "fee", "", "Pay a fee of `AMOUNT` coins for each record. The default is the lowest fee that the node accepts.")
 	flags.StringVar(&s.address, "address", "127.0.0.1:9474", "Listen on this `HOST:PORT`.")
 	flags.StringVar(&s.tokenFile, "token-file", "", "Require clients to send the token in this `FILE`, which is created if it does not exist.")
 	flags.StringVar(&s.certFile, "tls-cert", "", "Require TLS from other machines, using the PEM certificate chain in this `FILE`. The file is reloaded when it changes.")

@@ -92,7 +92,7 @@ func (o *options) settings() []setting {
 		{"miner-threads", "N", "1", "Mine with this number of threads.", integer(1, 1024, func(count uint64) { n.MinerThreads = int(count) })},
 		{"max-hashrate", "N", "0", "Limit mining to this many hashes per second across all threads. Use 0 for no limit.", field{kindNumber, o.setMaxHashrate}},
 		{"block-data", "TEXT", "", "Include this text, of up to 256 bytes, in each block that the node produces.", text(o.setBlockData)},
-		{"min-fee", "UNITS", "0", "Accept only transactions that pay at least this fee per 1,000 bytes. This setting is ignored on a chain with organisations.", integer(0, canonical.MaxInteger, func(fee uint64) { n.MinFee = fee })},
+		{"min-fee", "AMOUNT", "0", "Accept only transactions that pay at least this fee per 1,000 bytes. This setting is ignored on a chain with organisations.", integer(0, canonical.MaxInteger, func(fee uint64) { n.MinFee = fee })},
 		{"free-rate", "BYTES", "1600", "Allow records without a fee this many bytes per second in the node's blocks. On a chain with organisations, use --record-rate instead.", integer(1, 1<<30, func(rate uint64) { n.FreeRate = rate })},
 		{"record-rate", "BYTES", "0", "On a chain with organisations, limit records to this many bytes per second, shared equally among the organisations. All validators have to set it. Use 0 for no limit.", integer(0, 1<<30, func(rate uint64) { n.RecordRate = rate })},
 		{"blocks-per-slot", "N", "1", "Under rules 2, let the chain grow by this many blocks with records in each slot, once a burst of 1,000 blocks is used up. All validators have to set it.", integer(1, 1000, func(count uint64) { n.BlocksPerSlot = count })},

@@ -37,7 +37,7 @@ func (e environment) cleaner(name string) (clean cleaner, known bool) {
 		return firstOf(cleanAddress, cleanTrimmed), true
 	case "BLOCK":
 		return firstOf(cleanHash, cleanHeight, cleanWord), true
-	case "HEIGHT", "UNITS", "AMOUNT", "CONFIRMATIONS", "N", "VERSION":
+	case "HEIGHT", "AMOUNT", "CONFIRMATIONS", "N", "VERSION":
 		return firstOf(cleanUint, cleanWord), true
 	case "KIND", "LEVEL", "FORMAT", "ORDER":
 		return firstOf(cleanWord), true

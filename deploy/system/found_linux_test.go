@@ -175,7 +175,7 @@ func TestKilledFoundingContinues(t *testing.T) {
 		t.Helper()
 		p.sees(step)
 		if p.killCommand(); flags == "" {
-			p.says("lp2pnode", 1, "has an unfinished founding of union: to continue it, run lp2pnode (found union|join lp2pf1)")
+			p.says("lp2pnode", 1, "has an unfinished genesis ceremony of union: to continue it, run lp2pnode (found union|join lp2pf1)")
 		}
 		p.begin(foundingCommand(p, all)+flags, false)
 	}
@@ -263,7 +263,7 @@ func TestAnswerNoFoundsNothingAndCanBeTakenBack(t *testing.T) {
 			t.Errorf("%s: %v", p.name, p.running.ProcessState)
 		}
 		p.says("ls "+defaultData+" "+defaultData+"/keys | grep -c -e genesis -e members -e first-writer -e default", 1, "^0\n$")
-		p.says("lp2pnode", 1, "has an unfinished founding of union")
+		p.says("lp2pnode", 1, "has an unfinished genesis ceremony of union")
 	}
 	for _, p := range all {
 		keyboard := p.begin(foundingCommand(p, all), true)

@@ -84,7 +84,7 @@ export async function showAccount({ live, params }, main, args, signal) {
       units && fact("Balance", count(account.balance), "Coins at the tip."),
       fact("Nonce", count(account.nonce), "The number of its transactions."),
       fact("Waiting", count(account.pending),
-        `Its transactions in the pool. The next one needs nonce ${account.next_nonce}.`));
+        `Its transactions in the mempool. The next one needs nonce ${account.next_nonce}.`));
     const first = entries[entries.length - 1];
     fill(plot,
       units && first !== undefined && chart({

@@ -329,7 +329,7 @@ export async function showPool(app, main, _args, signal) {
   const { live } = app;
   const body = h("div", {});
   fill(main,
-    h("h1", { tabindex: "-1" }, "Pool"),
+    h("h1", { tabindex: "-1" }, "Mempool"),
     h("p", { class: "about" },
       `Transactions that wait for a block, in the order in which they would be ${ifMined("mined", "included")}. `
         + (traits.organisations ? "The organisations take turns." : "Those with a higher fee per byte come first.")),

@@ -22,7 +22,7 @@ export function certificateOf({ genesis, id, receipt, final }, found, claims, is
     h("p", {}, vouching),
     final && finality && h("p", { id: "signers" }, `These validators have signed block ${tip.height}: `,
       Object.keys(finality.certificate.signatures).flatMap((address, i) => [i > 0 && ", ", h("code", {}, address)])),
-    reservations.length > 0 && h("h3", {}, "Reservations"),
+    reservations.length > 0 && h("h3", {}, "Warnings"),
     ...reservations.map((text) => h("p", { class: "reservation" }, text)),
     h("h3", {}, "How to check this certificate"),
     h("p", {}, "Anybody can print such a page, so the paper alone proves nothing."),
@@ -33,7 +33,7 @@ export function certificateOf({ genesis, id, receipt, final }, found, claims, is
       h("li", {}, byGenesis
         ? `Ask a member of the chain ${genesis.name} whom you trust for its genesis file. The hash of the chain must be the one above.`
         : `Ask somebody whom you trust for the hash of block ${tip.height} of the chain. It must be the one above.`),
-      h("li", {}, `Give ${hasDocument ? "the files" : "the file"} to a checker that this person has saved for you, or run:`,
+      h("li", {}, `Give ${hasDocument ? "the files" : "the file"} to a verifier that this person has saved for you, or run:`,
         command(`lp2pnode verify proof.html${hasDocument ? " --file DOCUMENT" : ""} ${byGenesis ? "--genesis GENESIS" : "--trust HASH"}`
           + (witnessed ? " --policy YOUR_POLICY" : "")))),
     h("p", {}, `Checked on ${utc(Date.now())}. `,

@@ -72,7 +72,7 @@ export function demandsForm(changed, useSeveral, field = { label: "Choose the fi
   fill(demands.otherForm,
     demandField("input", "Address or organisation that must have signed the record",
       { type: "text", id: "from", placeholder: "12D3KooW… or a name" }, set("from", changed.record)),
-    h("details", { id: "moredemands" }, h("summary", {}, "Compare a text, or demand more"),
+    h("details", { id: "moredemands" }, h("summary", {}, "Compare a text, or require more"),
       demandField("textarea", "Text or line that must be on record", { id: "demandtext", rows: 2 }, set("text", changed.items)),
       demandField("input", "Name on record; in an archive, the path", { type: "text", id: "demandname" }, set("name", changed.items)),
       demandField("input", "Subject of the record", { type: "text", id: "demandsubject" }, set("subject", changed.record)),

@@ -13,7 +13,7 @@ export const STATES = /** @type {Record<string, string>} */ ({
   pending: "is waiting for a block.",
   included: "is on the best chain.",
   replaced: "was replaced by another transaction with the same sender and nonce.",
-  expired: "left the pool before a block included it.",
+  expired: "left the mempool before a block included it.",
   unknown: "is unknown to this node.",
 });
 
@@ -32,7 +32,7 @@ export function progress(st, validators) {
   return {
     done,
     stages: [
-      "In the pool",
+      "In the mempool",
       at === undefined ? "In a block" : `In block ${count(at.height)}`,
       validators
         ? "Final"

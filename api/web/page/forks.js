@@ -34,7 +34,7 @@ export async function show(app, main, args, signal) {
     h("p", { class: "about" },
       ifMined("Two miners can find a block at the same time", "A validator can miss the block before its turn")
         + `, which gives two branches. Every node follows the branch with the most ${ifMined("work", "blocks")}, `
-        + "and the transactions of the other one return to the pool. "
+        + "and the transactions of the other one return to the mempool. "
         + "This page shows all blocks that this node has received, including those of side branches."),
     h("div", { class: "forkgrid" },
       h("div", {},

@@ -34,7 +34,7 @@ const VIEWS = {
   account: { title: "Account", tab: "chain", show: showAccount },
   pay: { title: "Pay", tab: "pay", show: showPay },
   mine: { title: "Mine a block", tab: "chain", show: showMine },
-  pool: { title: "Pool", tab: "chain", show: showPool },
+  pool: { title: "Mempool", tab: "chain", show: showPool },
   search: {
     title: "Search", tab: "chain",
     show: async (app, main, args) => (await loaded(app.live, import("./search.js"))).show(main, args[0] ?? ""),

@@ -285,7 +285,7 @@ function nodeFacts(st, estimate) {
     st.final && fact("Final", h("a", { href: "#/block/" + st.final.hash }, `Block ${count(st.final.height)}`),
       "Validators have voted for this block. No node reverts it, or any block before it."),
     fact("Waiting", h("a", { href: "#/pool" }, plural(st.pool, "transaction")),
-      "Transactions in the pool that no block includes yet."),
+      "Transactions in the mempool that no block includes yet."),
     fact("Peers", h("a", { href: "#/peers" }, count(st.peers)), "Other nodes that this one is connected to."),
     Math.abs(st.time_offset_ms) >= 1000 && fact("Clock", duration(st.time_offset_ms) + " off",
       "This node’s clock compared with the median of its peers. Blocks have timestamps, so clocks must roughly agree."),

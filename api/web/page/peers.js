@@ -26,7 +26,7 @@ export function reason(p) {
  * @param {import("./api.js").Validator} v @param {number} now Unix ms
  */
 export function validatorState(v, now) {
-  if (v.contradicts) return "contradicts itself: it lies, or its key is on two machines";
+  if (v.contradicts) return "has equivocated: it is malicious, or its key is on two machines";
   if (v.missing) return `missing: ${v.missing}`;
   if (!v.last_vote) return "no vote since this node started";
   return `voted ${ago(Date.parse(v.last_vote), now)}`;

@@ -39,7 +39,7 @@ function removableFile(id, label, read, use) {
  */
 export function policyForm(chosen, changed) {
   return h("details", { id: "policyform" },
-    h("summary", {}, "Demand outside witnesses"),
+    h("summary", {}, "Require outside witnesses"),
     h("p", { class: "about" }, "A policy names the witnesses whom you trust. Use your own, and never one that came with the receipt."),
     removableFile("policyfile", "Choose your policy or drop it here", async (file) => {
       const policy = await readPolicy(file);

@@ -224,7 +224,7 @@ async function checkOnChain(v, r, genesis, recoveries) {
     });
   if (r.writer || organisationIn(r, genesis)) {
     await addStep(v, "forged_organisation", "organisation", "The sender’s key belongs to the organisation",
-      "The genesis file names the key, or the key has signed the name in the order. A key never changes its organisation.",
+      "The genesis file names the key, or the key has signed the name in the governance transaction. A key never changes its organisation.",
       async () => {
         v.organisation = organisationIn(r, genesis);
         return `${from} is a key of ${v.organisation}`;
@@ -274,8 +274,8 @@ export async function checkReceipt(bytes, genesis = null, recoveries = []) {
   if (!r) return v;
   const { writer } = r;
   if (writer) {
-    await addStep(v, "damaged", "admission", "An earlier order admitted the sender",
-      "The order names the sender’s key and its organisation. Paths of hashes lead from it to the block of the transaction.",
+    await addStep(v, "damaged", "admission", "An earlier transaction admitted the sender",
+      "That governance transaction names the sender’s key and its organisation. Paths of hashes lead from it to the block of the transaction.",
       async () => `${await checkHash(writer.header)}; ${await checkSeal(writer.header)}; ${await checkAdmission(r, writer)}`);
   }
   if (genesis) await checkOnChain(v, r, genesis, recoveries);

@@ -21,7 +21,7 @@ import { orderOf, requestBytes } from "./orders.js";
 function requestIn(r, writer) {
   const { add, administrator, organisation, signature } = orderOf(writer.transaction) ?? {};
   if (!organisation || !signature || (add ?? administrator) !== r.transaction.from) {
-    throw new Error(`writer.transaction is not an order that admits ${r.transaction.from}`);
+    throw new Error(`writer.transaction is not a governance transaction that admits ${r.transaction.from}`);
   }
   return { organisation, signature };
 }
@@ -34,16 +34,16 @@ function requestIn(r, writer) {
 export async function checkAdmission(r, writer) {
   const { header, history_proof: history, transaction, tx_index: index, tx_proof: path } = writer;
   const hash = (/** @type {string} */ hex) => fromHex(hex, 32);
-  if (r.transaction.to === REGISTER) throw new Error("the receipt of an order has no field writer");
+  if (r.transaction.to === REGISTER) throw new Error("the receipt of a governance transaction has no field writer");
   requestIn(r, writer);
   if (index >= header.tx_count) throw new Error(`want a writer.tx_index below ${header.tx_count}, got ${index}`);
   await checkProof(utf8(canonical(transaction)), index, header.tx_count, path.map(hash), hash(header.tx_root));
   if (header.height < r.header.height) {
     await checkProof(hash(header.hash), header.height, r.header.height, history.map(hash), hash(r.header.history_root));
   } else if (canonical(header) !== canonical(r.header) || index >= r.tx_index || history.length > 0) {
-    throw new Error("the order does not come before the transaction");
+    throw new Error("the governance transaction does not come before the record");
   }
-  return `the order is transaction ${index + 1} of ${header.tx_count} in block ${header.height}`;
+  return `the admission is transaction ${index + 1} of ${header.tx_count} in block ${header.height}`;
 }
 
 /**
@@ -56,10 +56,10 @@ export function organisationIn(r, genesis) {
     return to !== REGISTER && Object.entries(genesis.organisations ?? {}).find(([, key]) => key === from)?.[0] || "";
   }
   if (!genesis.organisations) {
-    throw new Error(`chain ${genesis.name} has no organisations, so anybody can record the text of an order there`);
+    throw new Error(`chain ${genesis.name} has no organisations, so anybody can record the text of a governance transaction there`);
   }
   if (genesis.byTurns !== (writer.header.signature !== undefined)) {
-    throw new Error(`block ${writer.header.height} of the order is of another chain`);
+    throw new Error(`block ${writer.header.height} of the governance transaction is of another chain`);
   }
   const { organisation, signature } = requestIn(r, writer);
   if (!verifySignature(keyOf(from), requestBytes(genesis.hash, organisation), fromHex(signature, 64))) {

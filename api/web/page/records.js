@@ -37,7 +37,7 @@ export async function showReceipt({ live }, main, args, signal) {
     id !== undefined && [saving, verdict],
     h("div", { class: "columns" },
       section(id === undefined ? "Verify a receipt" : "Verify another receipt", "", form),
-      section("File or folder, and demands (optional)", "", demands)),
+      section("File or folder, and requirements (optional)", "", demands)),
     id === undefined && verdict);
   if (id === undefined) return;
   let [asking, done] = [false, false];

@@ -39,9 +39,9 @@ export function describe(r) {
 
 const STATES_NOW = /** @type {[string, string][]} */ ([
   ["included", "on the best chain again"],
-  ["pending", "waiting in the pool"],
+  ["pending", "waiting in the mempool"],
   ["replaced", "replaced by another transaction"],
-  ["expired", "dropped from the pool"],
+  ["expired", "dropped from the mempool"],
   ["unknown", "no longer known"],
 ]);
 

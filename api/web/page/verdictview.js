@@ -67,7 +67,7 @@ export function showVerdict(checked, demands, chooseFile) {
     lead, differences, h("p", { class: "actions" }, choose, print),
     h("details", { id: "details" }, h("summary", {}, "Details"), notice, basis,
       checked.carried && !v?.testimony && h("p", { id: "carried" },
-        "The proof carries a checkpoint, which was not checked. To check it, choose your policy under “Demand outside witnesses”."),
+        "The proof carries a checkpoint, which was not checked. To check it, choose your policy under “Require outside witnesses”."),
       r && claims, v && stepList(v)),
     r && compare, paper);
   return { element: all, update, reveal: () => bringIntoView(lead) };

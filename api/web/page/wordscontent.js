@@ -24,7 +24,7 @@ function describeRecord({ receipt: { transaction: { data, to, amount } } }) {
   if (batch) return batchSummary(batch);
   if (file) return `a file ${quoted(file.name, NAME_LETTERS)}${about}`;
   if (withdrawn) return `a withdrawal of the record${about}`;
-  return data !== "" || to === "" ? `the text ${quoted(text, 60)}${about}` : `a payment of ${plural(amount, "unit")} to ${to}`;
+  return data !== "" || to === "" ? `the text ${quoted(text, 60)}${about}` : `a payment of ${plural(amount, "coin")} to ${to}`;
 }
 
 /** @param {Decoded} v */

@@ -98,7 +98,7 @@ export function vouchingOf({ v, anchor, witnessed, facts }) {
   if (anchor === "recordHash") return `Nobody vouches for a date. The check relied on a hash of block ${header.height} that its user had entered.`;
   const source = {
     tipHash: `a hash of block ${tip.height} that its user had entered`, genesis: "the genesis file of the chain",
-    node: `${facts.blocks?.saved ? "a saved checker" : "a node"} that had block ${tip.height}`,
+    node: `${facts.blocks?.saved ? "a saved verifier" : "a node"} that had block ${tip.height}`,
     publisher: `the publisher of ${witnessed?.origin} for block ${tip.height}`,
   }[anchor];
   return [`The check relied on ${source}.`, explainDate(v), witnessed ? explainWitnesses(witnessed, tip.height) : []].flat().join(" ");

@@ -104,11 +104,11 @@ test("reverted transactions are summarised and described", () => {
     { id: "1", was, state: "included", now: { height: 10, block: "c".repeat(64), index: 1 } },
     { id: "2", was, state: "pending" }, { id: "3", was, state: "replaced" }, { id: "4", was, state: "included", now: was },
   ];
-  assert.equal(transactionSummary(list), "The reverted blocks had 4 transactions: 2 on the best chain again, 1 waiting in the pool, 1 replaced by another transaction.");
-  assert.equal(transactionSummary(list.slice(1, 2)), "The reverted blocks had 1 transaction: 1 waiting in the pool.");
+  assert.equal(transactionSummary(list), "The reverted blocks had 4 transactions: 2 on the best chain again, 1 waiting in the mempool, 1 replaced by another transaction.");
+  assert.equal(transactionSummary(list.slice(1, 2)), "The reverted blocks had 1 transaction: 1 waiting in the mempool.");
   assert.match(transactionSummary([]), /had no transactions/);
   assert.match(transactionMove(list[0]), /was in block 8 .*, is now in block 10/);
-  assert.match(transactionMove(list[1]), /is now waiting in the pool/);
+  assert.match(transactionMove(list[1]), /is now waiting in the mempool/);
 });
 
 test("the activity of the node is a sentence", () => {
@@ -195,12 +195,12 @@ test("a transaction is on its way until it is final, or has 6 confirmations", ()
   /** @param {number} confirmations @param {boolean} [final] */
   const included = (confirmations, final) => /** @type {any} */ ({ id: "ab", state: "included", included: { height: 7, confirmations, final }, transaction: { amount: 0, data: "a text" } });
   const pending = /** @type {any} */ ({ id: "ab", state: "pending" });
-  assert.deepEqual(progress(pending, true), { done: 0.1, stages: ["In the pool", "In a block", "Final"] });
-  assert.deepEqual(progress(included(1), false), { done: 0.5, stages: ["In the pool", "In block 7", "1 of 6 confirmations"] });
+  assert.deepEqual(progress(pending, true), { done: 0.1, stages: ["In the mempool", "In a block", "Final"] });
+  assert.deepEqual(progress(included(1), false), { done: 0.5, stages: ["In the mempool", "In block 7", "1 of 6 confirmations"] });
   assert.equal(outcome(included(5), false) + outcome(included(9), true) + outcome(pending, false), "");
   assert.equal(outcome(included(6), false), "The record “a text” has 6 confirmations.");
   assert.equal(outcome(included(2, true), true), "The record “a text” is final.");
-  assert.equal(outcome(/** @type {any} */ ({ id: "ab", state: "expired" }), true), "Transaction ab left the pool before a block included it.");
+  assert.equal(outcome(/** @type {any} */ ({ id: "ab", state: "expired" }), true), "Transaction ab left the mempool before a block included it.");
 });
 
 test("a record names its file, also if it has the content", () => {
