@@ -62,7 +62,7 @@ export async function show(_app, main, _args, signal) {
         .filter((n) => !n.stopped)
         .map((n) => ({
           id: n.id,
-          name: n.name + (n.slow ? " 🐌" : "") + (n.rejected ? " ✋" : ""),
+          name: n.name + (n.slow ? " 🐌" : "") + (n.rejected ? " (dropped the forgery)" : ""),
           tip: n.tip, height: n.height, side: n.side === true,
         })),
       stopped: lab.nodes.filter((n) => n.stopped).map((n) => n.name),
