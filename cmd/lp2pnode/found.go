@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -180,7 +181,7 @@ func (p *participant) run(ctx context.Context, chainID string, ours func(*foundi
 	if err != nil {
 		return err
 	}
-	if err := p.options.checkCanStart(); err != nil {
+	if err := cmp.Or(stopFirst(p.options.checkUnlocked()), p.options.tryPorts()); err != nil { // the others would wait for this node
 		return err
 	}
 	if p.rules == chain.SlotRules { // an earlier run may have signed

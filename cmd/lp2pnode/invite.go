@@ -181,8 +181,8 @@ func join(ctx context.Context, c *cli, token invite.Token, check func(chain.Para
 	if genesis != token.Genesis && genesis != (chain.Hash{}) {
 		return fmt.Errorf("%s has chain %s, and the invitation is to another one: choose another directory with --data-dir", o.node.DataDir, params.ChainID)
 	}
-	if err := o.checkCanStart(); err != nil {
-		return err
+	if err := o.checkUnlocked(); err != nil {
+		return stopFirst(err)
 	}
 	if genesis != token.Genesis {
 		if params, err = o.acceptInvitation(ctx, token); err != nil {

@@ -59,7 +59,8 @@ type location struct {
 	params *chain.Params // replaces the built-in chain
 	api    string        // replaces the default address of the API
 
-	others []localChain // the user's chains outside the default directory
+	bringsChain bool         // the command is found or join
+	others      []localChain // the user's chains outside the default directory
 
 	nodeDir string                   // the data directory of the user's running node, if it has signing keys
 	admits  func(chain.Address) bool // asks that node whether a key may write
@@ -85,7 +86,7 @@ func (c *cli) locateCommand(cmd *cobra.Command, _ []string) {
 // commands follow the running node.
 func (c *cli) locate(ctx context.Context, n need) {
 	l := &c.settings.location
-	*l = location{}
+	*l = location{bringsChain: n.isTarget != nil}
 	o, err := c.settings.options("data-dir", "ephemeral", "genesis")
 	if err != nil || o.given("data-dir") { // the command reports the error
 		return
@@ -93,7 +94,7 @@ func (c *cli) locate(ctx context.Context, n need) {
 	usual := o.node.DataDir
 	chains := localChains(usual)
 	l.others = slices.DeleteFunc(slices.Clone(chains), func(one localChain) bool { return one.dir == usual })
-	if n.isTarget != nil {
+	if l.bringsChain {
 		if dir := directoryForChain(usual, n); dir != usual {
 			l.dir = value{dir, fromFlag, "--data-dir"} // so that suggested commands name it
 		}

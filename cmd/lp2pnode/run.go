@@ -64,7 +64,7 @@ func runNode(ctx context.Context, c *cli) error {
 			return err
 		}
 	}
-	if err := o.checkPorts(o.ephemeralAdvice()); err != nil {
+	if err := o.checkPorts(); err != nil {
 		return err
 	}
 	if c.env.get("GOMEMLIMIT") == "" {
@@ -229,38 +229,22 @@ func listenAPI(addr string) (net.Listener, error) {
 	return l, nil
 }
 
-// ephemeralAdvice offers --ephemeral against a busy port, if that flag would help.
-func (o *options) ephemeralAdvice() string {
-	if o.ephemeral || o.given("data-dir") || o.given("listen") {
-		return ""
-	}
-	return ", or --ephemeral"
-}
-
-// checkCanStart returns an error if the data directory or a port is taken. found and join call it before
-// they involve others, and cannot use --ephemeral.
-func (o *options) checkCanStart() error {
-	if err := o.checkUnlocked(); err != nil {
-		return stopFirst(err)
-	}
-	return o.tryPortsWith("")
-}
-
-// tryPorts is tryPortsWith for a plain start.
-func (o *options) tryPorts() error { return o.tryPortsWith(o.ephemeralAdvice()) }
-
-// tryPortsWith listens for a moment where the node would. alternative ends the advice.
-func (o *options) tryPortsWith(alternative string) error {
+// tryPorts listens for a moment where the node would.
+func (o *options) tryPorts() error {
 	api, err := listenAPI(o.api)
 	if api != nil {
 		err = api.Close()
 	}
-	return errors.Join(err, o.checkPorts(alternative))
+	return errors.Join(err, o.checkPorts())
 }
 
 // checkPorts returns an error if a port for peers is taken. Of the default addresses it
-// ignores other errors, since a machine may lack IPv6. alternative ends the advice.
-func (o *options) checkPorts(alternative string) error {
+// ignores other errors, since a machine may lack IPv6.
+func (o *options) checkPorts() error {
+	alternative := ", or --ephemeral"
+	if o.given("data-dir") || o.given("listen") || o.location.bringsChain { // that flag would be refused, or not help
+		alternative = ""
+	}
 	addrs, chosen := o.node.Listen, true
 	if len(addrs) == 0 && !o.ephemeral {
 		chosen = false

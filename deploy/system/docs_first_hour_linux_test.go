@@ -31,6 +31,8 @@ func TestFirstHourInOneHome(t *testing.T) {
 			t.Errorf("%s: only %d commands were found", page, ran)
 		}
 	}
+	r.start("lp2pnode --genesis lan.json")
+	north.says("lp2pnode found union --organisation north --with east", 1, `^[^\n]*pass --api HOST:PORT\); [^\n]*pass --listen \S+\)\n$`)
 	r.stop()
 
 	u := &tutorial{manual: &manual{t: t, values: map[string]string{}, typed: map[string]bool{}}}
@@ -104,7 +106,7 @@ func (u *tutorial) useLedger() string {
 func (u *tutorial) requireClearChoices(ledger string) {
 	north, flag := u.all[0], "--data-dir "+regexp.QuoteMeta(ledger)
 	north.says("lp2pnode doctor || true", 0, "^Using chain union in ") // it may report a problem of this machine
-	north.killCommand() // which leaves node.json behind
+	north.killCommand()                                                // which leaves node.json behind
 	north.says("lp2pnode chain rollback 0", 2, flag+" for chain union, or --data-dir .* for chain lan\n$")
 	north.says("lp2pnode validator address", 0, "^Using chain lan in .*, unless you pass "+flag+" for chain union")
 
