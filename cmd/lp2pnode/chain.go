@@ -18,7 +18,7 @@ import (
 func newChain(c *cli) *cobra.Command {
 	return group(&cobra.Command{
 		Use:     "chain",
-		Short:   "Verify, export, import or roll back a chain, and mine, submit or explain a block.",
+		Short:   "Verify, export, import or roll back a chain, and make, submit or explain a block.",
 		Example: "  lp2pnode chain verify",
 	}, newChainVerify(c), newChainExport(c), newChainImport(c), newChainRollback(c), newChainMine(c), newChainSubmit(c), newChainExplain(c))
 }

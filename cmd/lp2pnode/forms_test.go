@@ -16,6 +16,7 @@ import (
 	"testing"
 	"unicode/utf16"
 
+	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/lab"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
@@ -136,7 +137,8 @@ func fileKinds(t *testing.T) []fileKind {
 	words, _ := keys.NewPassphrase("correct hörse")
 	stored, storeErr := store.Add("default", key, words)
 	keyFile, fileErr := os.ReadFile(stored.File)
-	if err := errors.Join(err, finalityErr, storeErr, fileErr); err != nil {
+	block, blockErr := client.New(c.url).Block(t.Context(), r.Header.Hash.String())
+	if err := errors.Join(err, finalityErr, storeErr, fileErr, blockErr); err != nil {
 		t.Fatal(exported, err)
 	}
 	command := func(args ...string) func(string) string {
@@ -172,6 +174,8 @@ func fileKinds(t *testing.T) []fileKind {
 		{"key file", string(keyFile), address, "", importKey},
 		{"passphrase", "correct hörse\n", key.Text(), "", command("key", "export", "--clear", "--passphrase-file", "FILE", "--data-dir", dir)},
 		{"transaction", tx, "status 0", signature, command("chain", "explain", "FILE", "--api", c.url)},
+		{"block", string(block.Raw()) + "\n", "status 0", signature, command("chain", "explain", "FILE", "--api", c.url)},
+		{"posted block", string(block.Raw()) + "\n", `"rule":"history_root","ok":true`, signature, request("/v1/explain", "json")},
 		{"posted transaction", tx, "200 OK", signature, request("/v1/transactions", "json")},
 		{"posted receipt", receipt, `"result":"VALID"`, signature, request("/v1/receipts/verify", "json")},
 		{"posted batch", tx + tx, "200 OK", signature, request("/v1/transactions/batch", "x-ndjson")},
