@@ -2,6 +2,7 @@ package api
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -117,5 +118,19 @@ func TestPeersHaveAStateAndAReason(t *testing.T) {
 	}
 	if got := peerInfo(p2p.Peer{Latency: 1500 * time.Microsecond}); got.Latency != 1.5 {
 		t.Errorf("want a latency of 1.5 ms, got %v", got.Latency)
+	}
+}
+
+func TestStatusListsLoopbackAddressesLast(t *testing.T) {
+	cfg := toyConfig()
+	cfg.Announce = []string{"/ip4/127.0.0.1/tcp/9470", "/ip4/203.0.113.5/tcp/9470"}
+	_, c := serve(t, openNode(t, cfg))
+	s, err := c.Status(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := []string{cfg.Announce[1] + "/p2p/" + s.PeerID, cfg.Announce[0] + "/p2p/" + s.PeerID}
+	if !slices.Equal(s.Addresses, want) {
+		t.Errorf("want %v, got %v", want, s.Addresses)
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/internal/group/adoption"
+	"github.com/lp2pnode/lp2pnode/internal/netif"
 	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/node/internal/clockpath"
 	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
@@ -39,6 +40,7 @@ type Node struct {
 	key     nodeKey
 
 	host      host.Host
+	addrOrder netif.Sorter
 	net       *p2p.Network
 	connector *bootstrap.Connector
 	miner     *miner.Miner // nil if the node does not mine
@@ -375,11 +377,11 @@ func (n *Node) Started() time.Time { return n.started }
 // ID returns the node's peer id.
 func (n *Node) ID() string { return n.host.ID().String() }
 
-// Addrs returns the multiaddrs at which others can dial the node, with its peer id.
-// Before Run listens there are none.
+// Addrs returns the multiaddrs at which others can dial the node, with its peer id. Those that other
+// machines most likely reach come first, and loopback addresses last. Before Run listens there are none.
 func (n *Node) Addrs() []string {
 	var texts []string
-	for _, a := range n.host.Addrs() {
+	for _, a := range n.addrOrder.Sort(n.host.Addrs()) {
 		texts = append(texts, fmt.Sprintf("%s/p2p/%s", a, n.host.ID()))
 	}
 	return texts

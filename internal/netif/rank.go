@@ -36,12 +36,7 @@ func Reachable(addrs []ma.Multiaddr) []ma.Multiaddr { return byProspect(addrs, l
 // containers if there is another way in, and keeps one IPv6 address of each network, because an
 // interface often has several temporary ones.
 func byProspect(addrs []ma.Multiaddr, prospects map[string]prospect) []ma.Multiaddr {
-	of := func(a ma.Multiaddr) prospect {
-		if p, known := prospects[a[0].Value()]; known {
-			return p
-		}
-		return ordinary
-	}
+	of := func(a ma.Multiaddr) prospect { return prospectOf(a, prospects) }
 	sorted := slices.SortedStableFunc(slices.Values(addrs), func(a, b ma.Multiaddr) int { return int(of(a) - of(b)) })
 	hasOther := slices.ContainsFunc(sorted, func(a ma.Multiaddr) bool { return of(a) != forContainers && !manet.IsIPLoopback(a) })
 	var kept []ma.Multiaddr
@@ -59,6 +54,13 @@ func byProspect(addrs []ma.Multiaddr, prospects map[string]prospect) []ma.Multia
 		}
 	}
 	return kept
+}
+
+func prospectOf(a ma.Multiaddr, prospects map[string]prospect) prospect {
+	if p, known := prospects[a[0].Value()]; known {
+		return p
+	}
+	return ordinary
 }
 
 // localProspects returns the prospects of this machine's IP addresses. What the system does not

@@ -37,3 +37,24 @@ func TestShortListKeepsTheAddressesThatOthersReach(t *testing.T) {
 		}
 	}
 }
+
+func TestAddressForTheNextMachineComesFirst(t *testing.T) {
+	var given []ma.Multiaddr
+	for _, host := range strings.Fields(`/ip4/127.0.0.1 /ip6/::1 /ip6/fe80::1 /ip6/2001:db8::5
+		/ip4/172.17.0.1 /ip4/10.8.0.2 /dns4/example.org /ip4/192.168.1.5`) {
+		given = append(given, ma.StringCast(host+"/tcp/9470"))
+	}
+	got := forOtherMachines(given, map[string]prospect{"192.168.1.5": onDefaultRoute, "172.17.0.1": forContainers})
+	for i, from := range []int{7, 6, 5, 4, 3, 2, 0, 1} {
+		if !got[i].Equal(given[from]) {
+			t.Errorf("address %d: want %s, got %s", i, given[from], got[i])
+		}
+	}
+	var sorter Sorter
+	if got := sorter.Sort(given[:2]); !slices.EqualFunc(got, given[:2], ma.Multiaddr.Equal) {
+		t.Errorf("want loopback if there is no other address, got %v", got)
+	}
+	if got := sorter.Sort(given[:4]); len(got) != 4 || !got[0].Equal(given[3]) {
+		t.Errorf("after a change of the addresses: got %v", got)
+	}
+}
