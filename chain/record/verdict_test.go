@@ -111,6 +111,8 @@ func TestBasisNamesLimitsAndRemedies(t *testing.T) {
 	mined := newBranch(params("mined", "pow"), 4, sender, "a text").receipt(0, 3)
 	fetch := "lp2pnode receipt " + final.Transaction.ID().String()
 	foreign := &record.Node{Genesis: must(chain.NewRules(params("other", "pow"))), Block: plain.Tip.Hash}
+	reorged := &record.Node{Genesis: must(chain.NewRules(params("mined", "pow"))), Block: chain.Hash{1}, Final: true, Included: 9}
+	recovered := &record.Node{Genesis: b.rules, Block: chain.Hash{1}, Final: true, Included: 9}
 	for _, row := range []struct {
 		receipt *chain.Receipt
 		options record.Options
@@ -125,6 +127,8 @@ func TestBasisNamesLimitsAndRemedies(t *testing.T) {
 		{plain, record.Options{Genesis: b.rules}, "does not prove that this block is final"},
 		{plain, record.Options{Genesis: b.rules, Node: foreign}, "that node proves nothing"},
 		{plain, record.Options{Node: &record.Node{Genesis: b.rules, Block: plain.Tip.Hash}}, "not final yet"},
+		{mined, record.Options{Node: reorged}, "proves the date of a recent block, unless it is made with --at 10 for the earliest date."},
+		{plain, record.Options{Node: recovered}, "A renewed receipt may prove a later date."},
 	} {
 		if got := record.Verify(row.receipt.Canonical(), row.options); !strings.Contains(got.Basis, row.want) {
 			t.Errorf("want %q, got %s\n%s", row.want, got, got.Basis)

@@ -138,6 +138,11 @@ func (r *report) explainMoved(p phrase) phrase {
 		return p
 	}
 	p = p.because("This happens when a reorg or a recovery replaces blocks.")
+	if r.Node.Included > 0 && !r.hasValidators() {
+		p = p.because("A renewed receipt proves the date of a recent block, unless it is made with --at %d for the earliest date.", r.Node.Included+1)
+	} else {
+		p = p.because("A renewed receipt may prove a later date.")
+	}
 	if r.format == ItemProof {
 		return p.because("Ask the issuer to renew the receipt of transaction %s, and to make a new proof.", r.receipt.Transaction.ID())
 	}

@@ -22,8 +22,10 @@ async function askNode(r, id, laterNeeded) {
     known(r.header), known(r.tip), page,
     batchOf(r.transaction.data)?.lines ? laterBatches(r.transaction, laterNeeded) : undefined,
   ]);
+  const moved = !record && !status.cut_off && tip.hash !== "" && tip.hash !== r.tip.hash;
+  const pending = moved && await get("/v1/transactions/" + id).then(({ state }) => state === "pending", () => false);
   const blocks = {
-    place: "this node’s best chain", header, tip, cutOff: status.cut_off,
+    place: "this node’s best chain", header, tip, cutOff: status.cut_off, pending,
     behind: status.cut_off_code === "remembered_unreachable" ? undefined : behind, // that only leads to a warning
     included: status.cut_off ? undefined : record?.height, // its own branch is likely to be reverted
   };

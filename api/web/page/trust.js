@@ -8,9 +8,9 @@ import { readHash } from "./input.js";
  * @typedef {import("./verdict.js").Decoded} Decoded
  * @typedef {{hash: string, final: boolean}} KnownBlock hash is "" if there is no block at that height
  * @typedef {{place: string, header: KnownBlock, tip: KnownBlock, saved?: boolean, behind?: string, cutOff?: string,
- *   included?: number}} Blocks those that
+ *   included?: number, pending?: boolean}} Blocks those that
  *   a node has at the two heights of a receipt. A saved checker cannot have later ones. behind says why the node may
- *   be out of date, and included at which height it has the receipt's record.
+ *   be out of date, included at which height it has the receipt's record, and pending that the record is in its mempool.
  */
 
 export const MAX_BEHIND_MS = 10000;
@@ -44,7 +44,7 @@ function acceptAnchor(report, v, anchor) {
 function contradiction(r, blocks, trusted) {
   for (const which of /** @type {const} */ (["header", "tip"])) {
     const [own, { hash, final }] = [r[which], blocks[which]];
-    if (final && hash !== "" && hash !== own.hash) return { own, other: hash, place: blocks.place, included: blocks.included };
+    if (final && hash !== "" && hash !== own.hash) return { own, other: hash, place: blocks.place };
     if (trusted === r.header.hash) break; // the verdict says nothing about the tip
   }
   return null;

@@ -104,14 +104,19 @@ export function vouchingOf({ v, anchor, witnessed, facts }) {
   return [`The check relied on ${source}.`, explainDate(v), witnessed ? explainWitnesses(witnessed, tip.height) : []].flat().join(" ");
 }
 
-/** @param {number | undefined} included the height at which the node has the record */
-function sayMoved(included) {
+/** @param {Report} report */
+function sayMoved({ facts: { blocks } }) {
+  const included = blocks?.included;
+  if (blocks?.pending) return ", but the record is waiting for a block there, so the receipt needs to be renewed";
   return included ? `, but the record is in its block ${included}, so the receipt needs to be renewed` : "";
 }
 
 /** @param {string} id @param {Report} report */
-function adviseRenewal(id, { items }) {
-  const cause = "This happens when a reorg or a recovery replaces blocks.";
+function adviseRenewal(id, { items, v, facts: { blocks } }) {
+  const date = blocks?.included && v && !hasValidators(v)
+    ? `A renewed receipt proves the date of a recent block, unless it is made with --at ${blocks.included + 1} for the earliest date.`
+    : "A renewed receipt may prove a later date.";
+  const cause = `This happens when a reorg or a recovery replaces blocks. ${date}`;
   if (items?.format === ITEM) return `${cause} Ask the issuer to renew the receipt of transaction ${id}, and to make a new proof.`;
   return `${cause} To get a new receipt, run lp2pnode receipt ${id} ${items ? ">> COPY, where COPY is a copy of the receipt file" : "--out new-receipt.json"}`;
 }
@@ -129,9 +134,9 @@ export const TRUST_PHRASES = {
   before_genesis: ({ detail }, { genesis }) => ({
     claim: `a block of the receipt is dated before chain ${genesis?.name} began`, basis: [`The reason: ${detail.why}.`],
   }),
-  other_block: ({ detail: { own, other, place, included } }, { id }, report) => ({
-    claim: `there is another block ${own.height} in ${place}${sayMoved(included)}`,
-    basis: [`The receipt has ${own.hash} there, the chain has ${other}.`, included && adviseRenewal(id, report)],
+  other_block: ({ detail: { own, other, place } }, { id }, report) => ({
+    claim: `there is another block ${own.height} in ${place}${sayMoved(report)}`,
+    basis: [`The receipt has ${own.hash} there, the chain has ${other}.`, sayMoved(report) && adviseRenewal(id, report)],
   }),
   other_hash: ({ detail: trusted }, { id, receipt: { header, tip } }, { items }) => ({
     claim: `block ${tip.height} of this receipt does not have the hash that you entered`,
@@ -142,7 +147,7 @@ export const TRUST_PHRASES = {
     claim: `block ${height} is not final, and this node may be out of date: ${behind}`,
     basis: ["The other nodes may have another block there. Try again later, or ask another node."],
   } : included && (tip.hash || included !== header.height) ? {
-    claim: `block ${height} was not found in ${place}${sayMoved(included)}`, basis: [adviseRenewal(id, report)],
+    claim: `block ${height} was not found in ${place}${sayMoved(report)}`, basis: [adviseRenewal(id, report)],
   } : {
     claim: `block ${height} was not found in ${place}`,
     basis: [tip.hash ? `The node has another block there, which is not final yet. If it has the record, get a new receipt: lp2pnode receipt ${id}`
