@@ -22,6 +22,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	people "github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/abbrev"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/invite"
 	"github.com/lp2pnode/lp2pnode/node/members"
@@ -39,6 +40,9 @@ type idInput struct {
 }
 
 func parsePeerID(text string) (peer.ID, error) {
+	if err := abbrev.RequireFull(abbrev.Account, people.Token(text)); err != nil {
+		return "", newProblem(http.StatusUnprocessableEntity, "%v", err)
+	}
 	id, err := peer.Decode(people.Token(text))
 	if err != nil {
 		return "", newProblem(http.StatusUnprocessableEntity, "want a peer id such as 12D3KooW…, got %.100q; lp2pnode peers --wide lists them", text)

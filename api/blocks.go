@@ -14,6 +14,7 @@ import (
 	people "github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/abbrev"
 )
 
 const (
@@ -85,6 +86,9 @@ func (h *handlers) blockHash(ref string) (chain.Hash, error) {
 			err = newProblem(http.StatusNotFound, "there is no block of height %d; the tip is at %d", height, tip.Height)
 		}
 		return hash, err
+	}
+	if err := abbrev.RequireFull(abbrev.Block, people.Token(ref)); err != nil {
+		return chain.Hash{}, newProblem(http.StatusUnprocessableEntity, "%v%s", err, seeLookup)
 	}
 	return chain.Hash{}, newProblem(http.StatusUnprocessableEntity, "want a height, a hash of 64 hex digits, or latest; got %.80q", ref)
 }

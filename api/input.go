@@ -15,6 +15,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	people "github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/abbrev"
 )
 
 // cleanParameters returns a middleware that gives the hashes, addresses, numbers and booleans in a
@@ -32,6 +33,10 @@ func (routes *routes) cleanParameters(in reflect.Type) func(huma.Context, func(h
 	return func(ctx huma.Context, next func(huma.Context)) {
 		r, _ := humago.Unwrap(ctx)
 		for name, t := range path {
+			if err := requireFull(t, r.PathValue(name)); err != nil {
+				_ = huma.WriteErr(routes.API, ctx, http.StatusUnprocessableEntity, fmt.Sprintf("path.%s: %v%s", name, err, seeLookup))
+				return
+			}
 			r.SetPathValue(name, cleanValue(t, r.PathValue(name)))
 		}
 		if len(query) > 0 && r.URL.RawQuery != "" {
@@ -42,6 +47,20 @@ func (routes *routes) cleanParameters(in reflect.Type) func(huma.Context, func(h
 		}
 		next(ctx)
 	}
+}
+
+// seeLookup ends the error for an abbreviation in a path.
+const seeLookup = "; programs can use GET /v1/lookup"
+
+// requireFull refuses an abbreviation where a parameter is a hash or an address.
+func requireFull(t reflect.Type, text string) error {
+	switch t {
+	case reflect.TypeFor[chain.Hash]():
+		return abbrev.RequireFull(abbrev.Hash, people.Token(text))
+	case reflect.TypeFor[chain.Address]():
+		return abbrev.RequireFull(abbrev.Account, people.Token(text))
+	}
+	return nil
 }
 
 // cleanQuery refuses what huma would drop: a value that it cannot decode, and a second one.

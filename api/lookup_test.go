@@ -102,6 +102,43 @@ func TestLookupRefusesWhatIsNoAbbreviation(t *testing.T) {
 	wantProblem(t, resp, body, http.StatusUnprocessableEntity, "query.kind")
 }
 
+func TestOtherRoutesSayWhereToGetTheFullValue(t *testing.T) {
+	base, _ := serve(t, newNode(t))
+	hash, address := url.PathEscape("000e18…0b969a"), url.PathEscape("…4kx6nXTN")
+	for route, want := range map[string]string{
+		"GET /v1/blocks/" + hash:                  "GET /v1/lookup",
+		"GET /v1/transactions/" + hash:            "GET /v1/lookup",
+		"GET /v1/records/" + hash:                 "GET /v1/lookup",
+		"GET /v1/accounts/" + address:             "GET /v1/lookup",
+		"GET /v1/records?id=" + hash:              "--wide",
+		"GET /v1/records?from=" + address:         "lp2pnode account …4kx6nXTN",
+		"DELETE /v1/admin/bans?id=" + address:     "lp2pnode account …4kx6nXTN",
+		"DELETE /v1/admin/removals?id=" + address: "lp2pnode account …4kx6nXTN",
+	} {
+		method, path, _ := strings.Cut(route, " ")
+		resp, body := call(t, method, base+path, "Authorization: Bearer "+adminToken)
+		wantProblem(t, resp, body, http.StatusUnprocessableEntity, want)
+	}
+}
+
+func FuzzAbbreviation(f *testing.F) {
+	for _, text := range []string{"000e18…0b969a", "...4kx6nXTN", "12D3KooWzzzz", "0XABCD…", string(testAddress)} {
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		for kind, full := range map[abbrev.Kind]string{abbrev.Block: chain.Hash{0, 0x0e, 0x18}.String(), abbrev.Account: string(testAddress)} {
+			p, valid := abbrev.Parse(kind, text)
+			if !valid {
+				continue
+			}
+			first, before := p.First(), p.Before(full)
+			if len(first) != 0 && len(first) != 32 || before && p.Matches(full) {
+				t.Errorf("%s %q: the search starts at %x, and ends before a match: %v", kind, text, first, before)
+			}
+		}
+	})
+}
+
 func TestSearchSaysWhenItReachesItsBound(t *testing.T) {
 	n := newNode(t)
 	states := n.grow(t, n.ledger.Tip(), "", 20)

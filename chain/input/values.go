@@ -13,6 +13,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/internal/abbrev"
 )
 
 // isBlank matches white space, and the invisible characters that editors and mail programs add.
@@ -33,6 +34,9 @@ func List(s string) []string {
 
 // Hash reads 64 hex digits of any case, with or without 0x. They may be wrapped.
 func Hash(s string) (chain.Hash, error) {
+	if err := abbrev.RequireFull(abbrev.Hash, Token(s)); err != nil {
+		return chain.Hash{}, err
+	}
 	digits := strings.TrimPrefix(strings.ToLower(Token(s)), "0x")
 	if strings.Trim(digits, "0123456789abcdef") != "" {
 		return chain.Hash{}, fmt.Errorf("want 64 hex digits, got %.80q", s)
@@ -41,7 +45,12 @@ func Hash(s string) (chain.Hash, error) {
 }
 
 // Address reads an address, which may be wrapped.
-func Address(s string) (chain.Address, error) { return chain.ParseAddress(Token(s)) }
+func Address(s string) (chain.Address, error) {
+	if err := abbrev.RequireFull(abbrev.Account, Token(s)); err != nil {
+		return "", err
+	}
+	return chain.ParseAddress(Token(s))
+}
 
 // Bool reads true or false, yes or no, on or off, 1 or 0, or the first letters t, f, y and n, in any case.
 func Bool(s string) (bool, error) {
@@ -133,7 +142,7 @@ func Organisation(s string) (string, error) {
 
 // Issuer reads an address, or else the name of an organisation. It returns one of them.
 func Issuer(s string) (key chain.Address, organisation string, err error) {
-	if strings.HasPrefix(strings.ToLower(Token(s)), "12d3koo") {
+	if strings.HasPrefix(strings.ToLower(Token(s)), "12d3koo") || abbrev.Expandable(abbrev.Account, Token(s)) {
 		key, err = Address(s)
 		return key, "", err
 	}

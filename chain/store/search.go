@@ -1,9 +1,11 @@
 package store
 
 import (
+	"encoding/binary"
 	"encoding/hex"
 	"fmt"
 	"iter"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -32,12 +34,51 @@ func (s Snapshot) Search(search *abbrev.Search) error {
 			return err
 		}
 	}
+	if search.Kind == abbrev.Account {
+		if err := s.view.searchCompetingMiners(search); err != nil {
+			return err
+		}
+	}
 	for _, kind := range searchedRows[search.Kind] {
 		ended, err := search.Scan(s.view.identifiers(kind, search.Pattern))
 		if err != nil {
 			return err
 		}
 		search.Bounded = search.Bounded || !ended
+	}
+	return nil
+}
+
+// recentBlocks is how many of the highest blocks searchCompetingMiners looks at.
+const recentBlocks = 2000
+
+// searchCompetingMiners adds the miners of recent blocks that share their height with another. The
+// miner of a side branch may have no row on the best chain.
+func (v view) searchCompetingMiners(search *abbrev.Search) error {
+	heights, err := collect(v.rows([]byte{siblingRow}, after(siblingRow), true), recentBlocks, func(key, _ []byte) (uint64, error) {
+		if _, err := siblingHash(key); err != nil {
+			return 0, err
+		}
+		return binary.BigEndian.Uint64(key[1:]), nil
+	})
+	if err != nil {
+		return err
+	}
+	blocksAt := map[uint64]int{}
+	for _, height := range heights {
+		blocksAt[height]++
+	}
+	for _, height := range slices.Compact(heights) {
+		if blocksAt[height] == 1 {
+			continue
+		}
+		blocks, err := v.at(height)
+		if err != nil {
+			return err
+		}
+		for _, b := range blocks {
+			search.Add(string(b.Header.Miner))
+		}
 	}
 	return nil
 }

@@ -38,6 +38,11 @@ func Shorten(text string) string {
 	})
 }
 
+var shortenedHash = regexp.MustCompile(`^[0-9a-f]{6}(…|\.\.\.)[0-9a-f]{6}$`)
+
+// IsShortenedHash reports whether a text has exactly the form that Shorten gives a hash.
+func IsShortenedHash(text string) bool { return shortenedHash.MatchString(text) }
+
 // Kind is what a full value identifies.
 type Kind string
 
@@ -47,6 +52,7 @@ const (
 	Transaction Kind = "transaction"
 	Account     Kind = "account"
 	SHA256      Kind = "sha256" // of a recorded file or text
+	Hash        Kind = "hash"   // of anything, so that it cannot be searched
 )
 
 // Pattern is a parsed abbreviation.
