@@ -110,11 +110,17 @@ func printHeaders(out *printer, headers []*chain.Header, turns bool) {
 
 func newBlock(c *cli) *cobra.Command {
 	return c.withNode(c.withWide(&cobra.Command{
-		Use:     "block BLOCK",
-		Short:   "Show one block, given its height, its hash or the word latest.",
+		Use:   "block BLOCK",
+		Short: "Show one block, given its height, its hash or the word latest.",
+		Long: `Show one block, given its height, its hash or the word latest. The hash may be abbreviated as in
+the lists, or to a prefix. A number is a height, unless three dots follow it.`,
 		Example: "  lp2pnode block latest\n  lp2pnode block 7 --json",
 	}), func(ctx context.Context, node *client.Client, args []string) error {
-		b, err := node.Block(ctx, args[0])
+		ref, err := c.blockRef(ctx, node, args[0])
+		if err != nil {
+			return err
+		}
+		b, err := node.Block(ctx, ref)
 		if err == nil && c.json {
 			c.out.printf("%s\n", b.Raw()) // the canonical bytes
 			return nil
@@ -264,7 +270,7 @@ func printEventJSON(c *cli, kind client.EventKind, id string, data any) error {
 // minerName returns the note of a block, which is the name of the miner's node by default,
 // or else the miner's address.
 func minerName(note string, miner chain.Address) string {
-	return cmp.Or(printable(shorten(note, maxNameBytes)), abbrev.Shorten(string(miner)), "-")
+	return cmp.Or(printable(shorten(note, maxNameBytes)), string(miner), "-")
 }
 
 // forkReport is what the command forks shows.

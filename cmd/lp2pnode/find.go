@@ -17,6 +17,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/abbrev"
 	"github.com/lp2pnode/lp2pnode/internal/records/walk"
 	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
@@ -44,7 +45,8 @@ func newFind(c *cli) *cobra.Command {
 		Use:   "find FILE|HASH",
 		Short: "Show whether, when and by whom a file was recorded.",
 		Long: `Show whether, when and by whom a file was recorded, starting with the oldest record. Pass the file,
-its SHA-256 hash, or - for standard input. Only the hash is sent to the node.
+its SHA-256 hash, or - for standard input. Only the hash is sent to the node. The hash may be
+abbreviated as in the lists, or to a prefix of at least eight digits.
 
 The command cannot find the files of an archive or the lines of a log, because only their Merkle
 root is on the chain. To check those, use lp2pnode verify with their receipt file.` + aboutLookups,
@@ -74,6 +76,9 @@ its own current record. The issuer is the organisation, or the signing key on a 
 organisations.` + aboutLookups,
 		Example: "  lp2pnode history reports/2026\n  lp2pnode history pallet-17 --reverse --from 12D3KooW…",
 	}, func(ctx context.Context, l *lookup, name string) (err error) {
+		if name, err = l.expandUnlessSubject(ctx, name); err != nil {
+			return err
+		}
 		if l.query.Subject, err = job.Subject(ctx, l.node, name); err != nil {
 			return err
 		}
@@ -87,6 +92,23 @@ organisations.` + aboutLookups,
 		}
 		return l.conclude(page, fmt.Sprintf("about %q", l.query.Subject))
 	})
+}
+
+// expandUnlessSubject returns the ID of the transaction that a name abbreviates. If the name is the
+// subject of a record, or abbreviates nothing, it stays.
+func (l *lookup) expandUnlessSubject(ctx context.Context, name string) (string, error) {
+	if !abbrev.Unmistakable(abbrev.Transaction, name) {
+		return name, nil
+	}
+	page, err := l.node.FindRecords(ctx, client.RecordQuery{Subject: name, Limit: 1})
+	if err != nil || len(page.Records) > 0 {
+		return name, err
+	}
+	id, err := l.expand(ctx, l.node, name, abbrev.Transaction)
+	if errors.Is(err, errNoMatch) || errors.Is(err, errNoLookup) {
+		return name, nil
+	}
+	return id, err
 }
 
 // errNoRecord is the only error of a lookup that has exit status 1.
@@ -147,7 +169,7 @@ func (l *lookup) parseFrom(ctx context.Context, from string) (err error) {
 			return nil
 		}
 	}
-	if l.query.From, err = (&keyring{cli: l.cli}).address(from); err != nil {
+	if l.query.From, err = (&keyring{cli: l.cli}).lookUpAddress(ctx, l.node, from); err != nil {
 		return cmp.Or(unknown, err)
 	}
 	return nil
@@ -208,6 +230,15 @@ func (l *lookup) hash(ctx context.Context, argument string) (path string, err er
 		return argument, walk.ReadFile(ctx, argument, read)
 	case argument == "-":
 		return "", read(l.in)
+	case errors.Is(err, fs.ErrNotExist) && abbrev.Unmistakable(abbrev.SHA256, argument):
+		full, err := l.expand(ctx, l.node, argument, abbrev.SHA256)
+		if errors.Is(err, errNoMatch) {
+			return "", fmt.Errorf("there is no such file, and %w", err)
+		}
+		if err == nil {
+			l.query.SHA256, err = chain.ParseHash(full)
+		}
+		return "", err
 	default:
 		var notHash error
 		if l.query.SHA256, notHash = input.Hash(argument); notHash == nil {
@@ -310,7 +341,7 @@ func recordText(r client.RecordEntry) string {
 	text := fmt.Sprintf("text %q", shorten(r.Text, 200))
 	switch batch, notBatch := record.ParseBatch(r.Text); {
 	case r.File != nil:
-		text = fmt.Sprintf("file %q, SHA-256 %s", shorten(r.File.Name, 200), r.File.SHA256.Short())
+		text = fmt.Sprintf("file %q, SHA-256 %s", shorten(r.File.Name, 200), r.File.SHA256)
 	case r.Withdrawal && r.Text == "":
 		text = "withdrawal"
 	case r.Withdrawal:

@@ -46,14 +46,14 @@ browser.`,
 	cmd.Flags().StringVar(&at, "at", "", "Make the receipt lead to the `BLOCK` with this height or hash.")
 	proof.addFlag(cmd)
 	return c.withNode(group(cmd, newExtract(c), newErase(c), newTrim(c), newPack(c)), func(ctx context.Context, node *client.Client, args []string) error {
-		id, err := parseID(args[0])
+		ctx = c.keepTrying(ctx)
+		id, err := c.transactionID(ctx, node, args[0])
 		if err != nil {
 			return err
 		}
-		ctx = c.keepTrying(ctx)
 		w := newWaiter(c, node, id)
 		if cmd.Flags().Changed("at") {
-			if w.at, err = parseAt(at); err != nil {
+			if w.at, err = c.parseAt(ctx, node, at); err != nil {
 				return err
 			}
 		}
@@ -72,7 +72,11 @@ browser.`,
 }
 
 // parseAt reads --at, and returns it in the form of the API.
-func parseAt(text string) (string, error) {
+func (c *cli) parseAt(ctx context.Context, node *client.Client, text string) (string, error) {
+	text, err := c.blockRef(ctx, node, text)
+	if err != nil {
+		return "", err
+	}
 	if hash, err := parseID(text); err == nil {
 		return hash.String(), nil
 	}

@@ -2,11 +2,13 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
 
 	"github.com/lp2pnode/lp2pnode/api/client/job"
+	"github.com/lp2pnode/lp2pnode/internal/abbrev"
 )
 
 func newWithdraw(c *cli) *cobra.Command {
@@ -25,6 +27,8 @@ safe to repeat the command, and you can still record a new version later.`,
 		s.once, s.waitBriefly = true, !cmd.Flags().Changed("wait")
 		result, err := job.Withdraw(ctx, s.node, jobSender{s}, args[0], *reason)
 		switch {
+		case jobCode(err) == job.CodeNoRecord && abbrev.Unmistakable(abbrev.Transaction, args[0]):
+			return errors.Join(err, abbrev.RequireFull(abbrev.Transaction, args[0]))
 		case jobCode(err) == job.CodeNoRecord:
 			return fmt.Errorf("%w; see lp2pnode history %s%s", err, shellQuote(args[0]), c.nodeFlags())
 		case result == nil:

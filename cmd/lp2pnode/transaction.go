@@ -20,7 +20,8 @@ func newTx(c *cli) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "tx ID",
 		Short: "Show the state of a transaction, or wait for its confirmation.",
-		Long: `Show whether a transaction is pending, included in a block, replaced, expired or unknown.
+		Long: `Show whether a transaction is pending, included in a block, replaced, expired or unknown. The ID may
+be abbreviated as in the lists, or to a prefix.
 
 With --wait, the command waits until the transaction has the given number of confirmations, or until
 it is finalized. On a chain with validators, no node ever reverts a finalized block. Under rules 2,
@@ -31,7 +32,7 @@ replaced, expires or is unknown to the node.`,
 	cmd.Flags().StringVar(&until, "wait", "", "Wait for this number of `CONFIRMATIONS`, or pass final to wait until the block is finalized.")
 	cmd.Flags().DurationVar(&timeout, "timeout", 0, "Stop waiting after `DURATION`, such as 10m.")
 	return c.withNode(cmd, func(ctx context.Context, node *client.Client, args []string) error {
-		id, err := parseID(args[0])
+		id, err := c.transactionID(ctx, node, args[0])
 		if err != nil {
 			return err
 		}

@@ -318,7 +318,7 @@ func TestWaitExplainsWhyItStops(t *testing.T) {
 		{
 			`"state":"pending","pending":{"position":0,"waiting":false}`,
 			fmt.Sprintf("%s: pending, 0 before it; waiting for 2 confirmations\n"+
-				"no new blocks: this node does not mine, and it has no peers. Mining is paused: waiting for a known peer\nlp2pnode: transaction %s still waits for 2 confirmations after 50ms\n", id.Short(), id),
+				"no new blocks: this node does not mine, and it has no peers. Mining is paused: waiting for a known peer\nlp2pnode: transaction %s still waits for 2 confirmations after 50ms\n", "010000…000000", id),
 		},
 	} {
 		code, out, errs := execute(t, nil, "tx", id.String(), "--wait", "2", "--timeout", "50ms", "--api", nodeWithTx(t, id, row.status))

@@ -23,7 +23,14 @@ import (
 type cleaner func(string) (string, error)
 
 // cleaner returns the cleaner for the name that the help gives a value, and whether it knows the name.
+// It refuses an abbreviated identifier.
 func (e environment) cleaner(name string) (clean cleaner, known bool) {
+	clean, known = e.speller(name)
+	return requiringFull(name, clean), known
+}
+
+// speller is like cleaner, but leaves an abbreviation as it is.
+func (e environment) speller(name string) (clean cleaner, known bool) {
 	switch strings.Trim(name, "[]") {
 	case "FILE", "FILE...", "DIR", "FOLDER", "PATH", "BACKUP", "RECEIPT", "SCENARIO", "GLOB":
 		return e.cleanPath, true
@@ -178,7 +185,9 @@ func (e environment) cleanValues(cmd *cobra.Command) {
 		if _, isSetting := f.Value.(*flagValue); isSetting {
 			return // settings.resolve cleans it
 		}
+		name, _ := pflag.UnquoteUsage(f)
 		clean, _ := e.flagCleaner(f)
+		clean = cleanerAt(cmd.CommandPath(), "--"+f.Name, name, clean)
 		if f.Value = (cleanedValue{f.Value, clean}); f.DefValue == "0s" || f.DefValue == "[]" {
 			f.DefValue = "" // pflag hides these only for its own types
 		}
@@ -192,7 +201,8 @@ func (e environment) cleanValues(cmd *cobra.Command) {
 				break
 			}
 			name := names[min(i, len(names)-1)]
-			clean, _ := e.cleaner(name)
+			clean, _ := e.speller(name)
+			clean = cleanerAt(cmd.CommandPath(), name, name, clean)
 			if args[i], err = clean(args[i]); err != nil {
 				return usagef("%s: %w", strings.Trim(name, "[]."), err)
 			}
@@ -215,7 +225,7 @@ func (e environment) flagCleaner(f *pflag.Flag) (clean cleaner, known bool) {
 		return e.cleanEntries, true
 	}
 	name, _ := pflag.UnquoteUsage(f)
-	return e.cleaner(name)
+	return e.speller(name)
 }
 
 // cleanedValue is a flag that cleans what it gets.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/abbrev"
 )
 
 // waiter waits for the confirmations of a transaction. It shows on stderr how far the transaction
@@ -77,13 +78,13 @@ func (w *waiter) recordedText() string {
 // receiptText says how far a transaction is on the way to its receipt.
 func (w *waiter) receiptText(s *client.TxStatus) string {
 	if s.State == client.StateUnknown { // the wait would have ended if the node had said so
-		return w.id.Short() + ": the node has not answered yet"
+		return abbrev.Shorten(w.id.String()) + ": the node has not answered yet"
 	}
 	goal := w.recordedText()
 	if s.Included != nil && s.Included.Final {
 		goal = "the next final block, to which the receipt leads"
 	}
-	return w.id.Short() + ": " + txState(s) + "; waiting for " + goal
+	return abbrev.Shorten(w.id.String()) + ": " + txState(s) + "; waiting for " + goal
 }
 
 // wait waits for confirmations, which goal describes, and returns the status that has them.
@@ -111,7 +112,7 @@ func (w *waiter) wait(ctx context.Context, confirmations uint64, goal string) (*
 		if s.State != client.StateUnknown {
 			unknown.Stop()
 		}
-		text := w.id.Short() + ": " + txState(s)
+		text := abbrev.Shorten(w.id.String()) + ": " + txState(s)
 		if !s.Confirmed(confirmations) {
 			text += "; waiting for " + goal
 		}

@@ -52,5 +52,5 @@ func RequireFull(kind Kind, text string) error {
 	case Block:
 		return fmt.Errorf("want the full hash, not an abbreviation (run lp2pnode block %s to see it; %s)", text, lists)
 	}
-	return fmt.Errorf("want all 64 hex digits, not the abbreviation %s (get them from its source; %s)", text, lists)
+	return fmt.Errorf("want all 64 digits, not the abbreviation %s (get them from its source; %s)", text, lists)
 }
