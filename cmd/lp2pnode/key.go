@@ -82,8 +82,8 @@ func newKeyShow(k *keyring) *cobra.Command {
 		Use:     "show [KEY]",
 		Short:   "Show a key's address and file, without revealing the private key.",
 		Example: "  lp2pnode key show alice",
-	}), func(_ context.Context, args []string) error {
-		return show(k.cli, printKey)(k.choose(first(args)))
+	}), func(ctx context.Context, args []string) error {
+		return show(k.cli, printKey)(k.lookUpKey(ctx, first(args)))
 	})
 }
 

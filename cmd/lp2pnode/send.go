@@ -300,14 +300,14 @@ func newAccount(c *cli) *cobra.Command {
 		Short: "Show the balance of an account, by default your own.",
 		Long: `Show an account's balance, and the nonce of its next transaction.
 
-ADDRESS may also be the name of one of your keys. If you omit it, the command uses your only key or
-the key named default. If you have no keys, it shows the account that receives the node's block
-rewards.
+ADDRESS may be abbreviated, or be the name of one of your keys. If you omit it, the command uses
+your only key or the key named default. If you have no keys, it shows the account that receives the
+node's block rewards.
 
 On a chain with organisations, the command also shows which organisation the key writes for.`,
 		Example: "  lp2pnode account\n  lp2pnode account alice",
 	}, func(ctx context.Context, node *client.Client, args []string) error {
-		address, err := k.address(first(args))
+		address, err := k.lookUpAddress(ctx, node, first(args))
 		named := (err == nil || errors.Is(err, errNoKey)) && hasOrganisations(ctx, node)
 		switch {
 		case errors.Is(err, errNoKey) && !named:
