@@ -92,7 +92,11 @@ A block is checked against its parent. A transaction is checked at its position 
 the tip if it has not been included.`,
 		Example: "  lp2pnode chain explain block.json",
 	}, node.ReadOnly, func(ctx context.Context, api *client.Client, _ chainInfo, args []string) error {
-		raw, err := readObject(ctx, api, args[0], c.in)
+		name, err := c.expandUnlessFile(ctx, api, args[0])
+		if err != nil {
+			return err
+		}
+		raw, err := readObject(ctx, api, name, c.in)
 		if err != nil {
 			return err
 		}
