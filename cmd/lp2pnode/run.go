@@ -311,7 +311,7 @@ func (o *options) printBanner(w io.Writer, n *node.Node) error {
 	out.row("lp2pnode", version())
 	out.row("chain", n.Rules().Params.ChainID+"  genesis "+n.Rules().Genesis().Hash.String())
 	out.row("peer id", n.ID())
-	addrs := sortAddrs(n.Addrs(), outboundIP())
+	addrs := n.Addrs()
 	for i, addr := range addrs {
 		out.row([]string{"addresses", ""}[min(i, 1)], addr)
 	}
@@ -372,42 +372,6 @@ func (o *options) advice(addr string) string {
 		second = "For a second node on this machine, use --ephemeral instead of --data-dir."
 	}
 	return strings.Join(append(sentences, second), " ")
-}
-
-// sortAddrs returns addresses in the order in which other machines most likely reach them.
-func sortAddrs(addrs []string, outbound net.IP) []string {
-	rank := func(s string) int {
-		addr, err := multiaddr.NewMultiaddr(s)
-		if err != nil {
-			return 5
-		}
-		ip, err := manet.ToIP(addr)
-		switch {
-		case err != nil:
-			return 1 // a host name, from --announce
-		case ip.Equal(outbound):
-			return 0
-		case ip.IsLoopback():
-			return 5
-		case ip.IsLinkLocalUnicast():
-			return 4
-		case ip.To4() == nil:
-			return 3
-		}
-		return 2
-	}
-	return slices.SortedStableFunc(slices.Values(addrs), func(a, b string) int { return rank(a) - rank(b) })
-}
-
-// outboundIP returns the address of the interface that leads out of the local network, or
-// nil. It sends nothing.
-func outboundIP() net.IP {
-	conn, err := net.Dial("udp4", "192.0.2.1:9") // reserved for documentation
-	if err != nil {
-		return nil
-	}
-	defer conn.Close()
-	return conn.LocalAddr().(*net.UDPAddr).IP
 }
 
 func isLoopback(s string) bool {

@@ -3,9 +3,7 @@ package main
 import (
 	"context"
 	"errors"
-	"net"
 	"runtime"
-	"slices"
 	"strings"
 	"testing"
 
@@ -31,27 +29,6 @@ func TestErrorsAreOneLine(t *testing.T) {
 }
 
 const testPeer = "/p2p/12D3KooWGC6TvWhfapngX6wvJHMYvKpDMXPb3ZnCZ6dMoaMtimQ5"
-
-func TestAddressForTheNextMachineComesFirst(t *testing.T) {
-	given := []string{
-		"/ip4/127.0.0.1/tcp/9470" + testPeer,
-		"/ip6/::1/tcp/9470" + testPeer,
-		"/ip6/fe80::1/tcp/9470" + testPeer,
-		"/ip6/2001:db8::5/tcp/9470" + testPeer,
-		"/ip4/172.17.0.1/tcp/9470" + testPeer,
-		"/dns4/example.org/tcp/9470" + testPeer,
-		"/ip4/192.168.1.5/tcp/9470" + testPeer,
-	}
-	got := sortAddrs(given, net.ParseIP("192.168.1.5"))
-	for i, from := range []int{6, 5, 4, 3, 2, 0, 1} {
-		if got[i] != given[from] {
-			t.Errorf("address %d: want %s, got %s", i, given[from], got[i])
-		}
-	}
-	if got := sortAddrs(given[:2], nil); !slices.Equal(got, given[:2]) {
-		t.Errorf("want loopback if there is no other address, got %v", got)
-	}
-}
 
 func TestJoinCommandNamesGenesisDirectoryAndPeer(t *testing.T) {
 	if runtime.GOOS == "windows" {
