@@ -74,10 +74,13 @@ func TestPageSaysHowToRenewTheReceiptOfAMovedRecord(t *testing.T) {
 	}
 	n.branch(start, 8)
 	n.until("the record in the pool again", func() bool { return n.Ledger().Pool().Len() == 1 })
-	n.mine(4, "", 6)
 	b.open(n.url + "/#/receipt")
 	b.await(`document.querySelector("#receiptfile")`)
+	b.choose("#receiptfile", "waiting.json", receipt.Canonical())
+	b.awaitText("#verdict", "but the record is waiting for a block there, so the receipt needs to be renewed")
+	n.mine(4, "", 6)
 	b.choose("#receiptfile", "receipt.json", receipt.Canonical())
 	b.awaitText("#verdict", "but the record is in its block 9, so the receipt needs to be renewed")
+	b.awaitText("#basis", "unless it is made with --at 10")
 	b.awaitText("#basis", "lp2pnode receipt "+tx.ID().String())
 }
