@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -69,7 +70,7 @@ func requiringFull(name string, clean cleaner) cleaner {
 		}
 		for part := range strings.FieldsFuncSeq(s, func(c rune) bool { return c == ',' || c == '=' }) {
 			if err := abbrev.RequireFull(kind, part); err != nil {
-				return "", err
+				return "", fmt.Errorf("%w; lists show full values with --wide", err)
 			}
 		}
 		return s, nil

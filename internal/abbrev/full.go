@@ -43,14 +43,13 @@ func RequireFull(kind Kind, text string) error {
 	if !isShort(kind, text) {
 		return nil
 	}
-	const lists = "lists show full values with --wide"
 	switch kind {
 	case Account:
-		return fmt.Errorf("want the full address, not an abbreviation (run lp2pnode account %s to see it; %s)", text, lists)
+		return fmt.Errorf("want the full address, not an abbreviation (run lp2pnode account %s to see it)", text)
 	case Transaction:
-		return fmt.Errorf("want the full ID, not an abbreviation (run lp2pnode tx %s to see it; %s)", text, lists)
+		return fmt.Errorf("want the full ID, not an abbreviation (run lp2pnode tx %s to see it)", text)
 	case Block:
-		return fmt.Errorf("want the full hash, not an abbreviation (run lp2pnode block %s to see it; %s)", text, lists)
+		return fmt.Errorf("want the full hash, not an abbreviation (run lp2pnode block %s to see it)", text)
 	}
-	return fmt.Errorf("want all 64 digits, not the abbreviation %s (get them from its source; %s)", text, lists)
+	return fmt.Errorf("want all 64 digits, not the abbreviation %s (get the full hash from its source)", text)
 }
