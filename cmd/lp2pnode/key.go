@@ -113,7 +113,7 @@ func newKeyNew(k *keyring) *cobra.Command {
 			switch params, err := readGenesis(filepath.Join(k.options.node.DataDir, node.GenesisFile), nil); {
 			case err != nil: // the use of a key depends on the chain
 			case params.Organisations != nil:
-				out.printf("\nTo let this key write, send its organisation's administrator the output of\n\n    lp2pnode writer request ORGANISATION --key %s%s\n", e.Name, k.nodeFlags())
+				out.printf("\nTo let this key write, send its organisation's administrator the output of\n\n    lp2pnode writer request ORGANISATION --key %s%s\n", k.reference(e), k.nodeFlags())
 			default:
 				out.printf("\nTo let this key receive the rewards of a node, start the node with\n\n    lp2pnode --miner-address %s\n", e.Address)
 			}
@@ -131,7 +131,11 @@ func (k *keyring) printNewKey(out *printer, e keys.Entry) {
 	if k.options.isFlag("data-dir") || k.options.values["data-dir"].source == fromFile || k.options.location.newKeys != "" {
 		flags += " --data-dir " + shellQuote(dataDirOf(e))
 	}
-	out.printf("\n%s Keep a copy of the key on another machine:\n\n    lp2pnode key export %s%s --out FILE\n", advice, e.Name, flags)
+	reference := k.reference(e)
+	if reference != e.Name {
+		out.printf("\nA key in another data directory is named %s too, so select the new key by its address.\n", e.Name)
+	}
+	out.printf("\n%s Keep a copy of the key on another machine:\n\n    lp2pnode key export %s%s --out FILE\n", advice, reference, flags)
 }
 
 func newKeyExport(k *keyring) *cobra.Command {
@@ -308,8 +312,8 @@ func (k *keyring) rewardsHint(ctx context.Context, api *client.Client) string {
 	if err != nil || account.Balance == 0 || hasOrganisations(ctx, api) { // there, the node's key only votes
 		return ""
 	}
-	if entry, err := k.choose(status.PeerID); err == nil {
-		return fmt.Sprintf("the node's own key has %d coins: to spend them, add --key %s", account.Balance, entry.Name)
+	if entry, found := k.find(chain.Address(status.PeerID)); found {
+		return fmt.Sprintf("the node's own key has %d coins: to spend them, add --key %s", account.Balance, k.reference(entry))
 	}
 	if status.DataDir == "" {
 		return "" // its key is on another machine, or in memory

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/node/keys"
 )
 
@@ -68,6 +69,43 @@ func (k *keyring) list() (entries []keys.Entry, wrong []error) {
 		entries, wrong = append(entries, more...), append(wrong, moreWrong...)
 	}
 	return entries, wrong
+}
+
+// find returns the user's key with an address. Unlike choose, it prints nothing.
+func (k *keyring) find(address chain.Address) (_ keys.Entry, found bool) {
+	if k.usualDir() == "" {
+		return keys.Entry{}, false
+	}
+	entries, _ := k.list() // key list reports the files that cannot be read
+	for _, e := range entries {
+		if e.Address == address {
+			return e, true
+		}
+	}
+	return keys.Entry{}, false
+}
+
+// reference returns the text by which a suggested command selects a key. That is the key's name, or its
+// address if a key in another directory has the same name.
+func (k *keyring) reference(entry keys.Entry) string {
+	entries, _ := k.list()
+	isNamesake := func(e keys.Entry) bool { return e.Name == entry.Name && e.Address != entry.Address }
+	if slices.ContainsFunc(entries, isNamesake) {
+		return string(entry.Address)
+	}
+	return entry.Name
+}
+
+// chooseApplicant is choose for a key that the chain has yet to admit. It first looks where new keys are
+// added, because choose would pass over such a key there.
+func (k *keyring) chooseApplicant(id string) (keys.Entry, error) {
+	if l := k.options.location; l.nodeDir != "" && l.newKeys == "" {
+		entry, err := k.chooseIn(k.store(), id)
+		if !isMissingKey(err) {
+			return entry, err
+		}
+	}
+	return k.choose(id)
 }
 
 // choose returns the key with a name or address. For "" it returns the only key, or the one named

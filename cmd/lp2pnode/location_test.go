@@ -105,6 +105,44 @@ func TestNamedDirectoryLendsItsKeysButGetsNoNewOnes(t *testing.T) {
 	}
 }
 
+func TestOnlyTheKeyThatSignsIsNamed(t *testing.T) {
+	d, usual := newHome(t)
+	ledger, writer, clerk := usual+"-union", keys.Generate(), keys.Generate()
+	addKey(t, usual, "clerk", clerk)
+	addKey(t, usual, "default", keys.Generate())
+	addKey(t, ledger, "default", writer)
+	d.serveUnion(ledger, writer, clerk)
+	if !userdir.Owns(ledger) {
+		t.Skip("the temporary directory is outside the home directory")
+	}
+	_, stdout, stderr := execute(t, d.env, "record", "--text", "tea", "--key", "clerk", "--wait=false", "--json")
+	if !strings.Contains(stdout, string(clerk.Address())) || strings.Contains(stderr, "Using key") {
+		t.Errorf("want a record from clerk, and no word of another key, got\n%s%s", stderr, stdout)
+	}
+}
+
+func TestNewKeyIsNotConfusedWithItsNamesake(t *testing.T) {
+	d, usual := newHome(t)
+	ledger, writer := filepath.Join(d.dir, "union"), keys.Generate()
+	addKey(t, ledger, "default", writer)
+	d.serveUnion(ledger, writer)
+	if !userdir.Owns(ledger) {
+		t.Skip("the temporary directory is outside the home directory")
+	}
+	_, advice, _ := execute(t, d.env, "key", "new", "--no-passphrase")
+	created, err := keysIn(usual).Get("default")
+	if err != nil {
+		t.Fatal(err)
+	}
+	address := string(created.Address)
+	export := regexp.MustCompile(`lp2pnode (key export .*) --out FILE`).FindStringSubmatch(advice)
+	if export == nil {
+		t.Fatalf("want the command that exports the key, got\n%s", advice)
+	}
+	d.want(export[1]+" --out @copy", exitSuccess, "key default, "+address)
+	d.want("writer request north --json", exitSuccess, address)
+}
+
 func TestChangeOfAStoppedDirectoryIsNeverGuessed(t *testing.T) {
 	d, usual := newHome(t)
 	putChain(t, usual+"-backup", "lan")

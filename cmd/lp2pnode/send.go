@@ -217,7 +217,10 @@ func (s *sender) loadKey(ctx context.Context, t *chain.Transaction) (err error) 
 // checkReceiver asks whether to pay an address that is new to the chain and to the user. An
 // address has no checksum, so it may be mistyped. Without a terminal it only prints a warning.
 func (s *sender) checkReceiver(ctx context.Context, t *chain.Transaction) error {
-	if _, err := s.keys.choose(string(t.To)); err == nil || t.To == "" || t.To == chain.RegisterAddress {
+	if t.To == "" || t.To == chain.RegisterAddress {
+		return nil
+	}
+	if _, isOwn := s.keys.find(t.To); isOwn {
 		return nil
 	}
 	account, err := s.node.Account(ctx, t.To)

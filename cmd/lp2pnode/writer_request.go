@@ -49,7 +49,7 @@ A request is valid on only one chain. With --genesis, the command does not need 
 		if err != nil {
 			return usagef("NAME: %w", err)
 		}
-		entry, err := k.choose(*keyName)
+		entry, err := k.chooseApplicant(*keyName)
 		if err != nil {
 			return err
 		}
