@@ -88,12 +88,22 @@ func (k *keyring) find(address chain.Address) (_ keys.Entry, found bool) {
 // reference returns the text by which a suggested command selects a key. That is the key's name, or its
 // address if a key in another directory has the same name.
 func (k *keyring) reference(entry keys.Entry) string {
-	entries, _ := k.list()
-	isNamesake := func(e keys.Entry) bool { return e.Name == entry.Name && e.Address != entry.Address }
-	if slices.ContainsFunc(entries, isNamesake) {
+	if k.checkUnique(entry.Name) != nil {
 		return string(entry.Address)
 	}
 	return entry.Name
+}
+
+// checkUnique returns an error if a name belongs to different keys in the two directories.
+func (k *keyring) checkUnique(name string) error {
+	entries, _ := k.list() // key list reports the files that cannot be read
+	entries = slices.DeleteFunc(entries, func(e keys.Entry) bool { return e.Name != name })
+	if len(entries) < 2 || entries[0].Address == entries[1].Address {
+		return nil
+	}
+	one, other := entries[0], entries[1]
+	return usagef("two of your keys are named %s, so pass the address: %s for the key in %s, or %s for the key in %s",
+		name, one.Address, dataDirOf(one), other.Address, dataDirOf(other))
 }
 
 // chooseApplicant is choose for a key that the chain has yet to admit. It first looks where new keys are

@@ -141,6 +141,7 @@ func TestNewKeyIsNotConfusedWithItsNamesake(t *testing.T) {
 	}
 	d.want(export[1]+" --out @copy", exitSuccess, "key default, "+address)
 	d.want("writer request north --json", exitSuccess, address)
+	d.want("writer revoke default --wait=false", exitUsage, "pass the address.*"+address+".*"+string(writer.Address()))
 }
 
 func TestChangeOfAStoppedDirectoryIsNeverGuessed(t *testing.T) {

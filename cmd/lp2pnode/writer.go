@@ -226,6 +226,9 @@ either flag, a compromised key stays marked as compromised.`,
 		if *retired && cmd.Flags().Changed("stolen-since") {
 			return usagef("a key is either retired or compromised: leave out --retired or --stolen-since")
 		}
+		if err := s.keys.checkUnique(arg); err != nil { // once one is revoked, the name would select the other
+			return err
+		}
 		key, err := s.keys.address(arg)
 		if err != nil {
 			return err
