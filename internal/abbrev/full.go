@@ -49,7 +49,7 @@ func RequireFull(kind Kind, text string) error {
 	case Transaction:
 		return fmt.Errorf("want the full ID, not an abbreviation (run lp2pnode tx %s to see it)", text)
 	case Block:
-		return fmt.Errorf("want the full hash, not an abbreviation (run lp2pnode block %s to see it)", text)
+		return fmt.Errorf("want a height or the full hash, not an abbreviation (run lp2pnode block %s to see it)", text)
 	}
 	return fmt.Errorf("want all 64 digits, not the abbreviation %s (get the full hash from its source)", text)
 }
