@@ -39,6 +39,7 @@ var hints = []hint{
 	{hasJobCode(job.CodeNotIssuer), advise("pass --key"), exitFailure},
 	{hasJobCode(job.CodeLogContinues), advise("lp2pnode verify prints that id"), exitFailure},
 
+	{hasType[noNodeError], adviseChains, exitFailure},
 	{hasClientCode(client.CodeNoNode), advise("start one with `lp2pnode`, or name another with --api"), exitFailure},
 	{hasClientCode(client.CodeUnreachable), advise("name the address of its API with --api, usually " + defaultAPI), exitFailure},
 	{hasClientCode(client.CodeUnauthorized), advise("pass them as --api https://USER:PASSWORD@HOST"), exitFailure},
@@ -81,6 +82,11 @@ func advise(text string) func(error) string {
 func adviseFee(err error) string {
 	high, _ := errors.AsType[*client.FeeError](err)
 	return fmt.Sprintf("to pay it, pass --fee %d", high.Fee)
+}
+
+func adviseChains(err error) string {
+	stopped, _ := errors.AsType[noNodeError](err)
+	return fmt.Sprintf("start one with `lp2pnode` (add %s), or name another with --api", dataDirChoices(stopped.others))
 }
 
 // exitStatusOf returns the exit status of a command that has failed with an error.

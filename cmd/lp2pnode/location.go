@@ -204,6 +204,23 @@ func (l *location) printOtherChains(out *printer) {
 	}
 }
 
+// noNodeError means that no node answers, and that the user has chains which a plain start would not run.
+type noNodeError struct {
+	error
+	others []localChain
+}
+
+func (e noNodeError) Unwrap() error { return e.error }
+
+// withOtherChains adds the user's other chains to the error that no node answers. It returns any other
+// error as it is.
+func (l *location) withOtherChains(err error) error {
+	if len(l.others) == 0 || client.CodeOf(err) != client.CodeNoNode {
+		return err
+	}
+	return noNodeError{err, l.others}
+}
+
 // directoryForChain returns the directory of an earlier run of found or join. Without one, it returns the
 // default directory or, if that has another chain, one beside it.
 func directoryForChain(usual string, n need) string {

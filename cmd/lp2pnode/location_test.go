@@ -159,6 +159,17 @@ func TestChangeOfAStoppedDirectoryIsNeverGuessed(t *testing.T) {
 	d.want("validator address", exitSuccess, "^Using chain lan in .*, unless you pass --data-dir .* for chain union")
 }
 
+func TestAdviceToStartANodeNamesEveryChain(t *testing.T) {
+	d, usual := newHome(t)
+	stopped := httptest.NewServer(nil)
+	stopped.Close()
+	d.env = append(d.env, "LP2P_API="+stopped.URL)
+	d.want("status", exitFailure, "; start one with `lp2pnode`, or name another with --api\n$")
+
+	putChain(t, usual+"-union", "union")
+	d.want("status", exitFailure, "; start one with `lp2pnode` [(]add --data-dir .*lp2pnode-union'? for chain union[)], or name another with --api\n$")
+}
+
 func TestNewChainFindsItsDirectoryAgain(t *testing.T) {
 	usual := filepath.Join(t.TempDir(), "lp2pnode")
 	union := need{suffix: "union", isTarget: func(dir string) bool { return describeChain(dir).id == "union" }}

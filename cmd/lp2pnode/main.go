@@ -92,7 +92,7 @@ func run(ctx context.Context, args, env []string, stdin io.Reader, stdout, stder
 	overdue := time.AfterFunc(longRun, c.settings.warnings.flush)
 	err := root.ExecuteContext(ctx)
 	overdue.Stop()
-	status := report(ctx, stderr, cmp.Or(err, c.out.flush()))
+	status := report(ctx, stderr, cmp.Or(c.settings.location.withOtherChains(err), c.out.flush()))
 	if err == nil || c.hasResult { // An error without a result stays one line.
 		c.settings.warnings.flush()
 	}
