@@ -25,6 +25,7 @@ func TestMiningIsBlockedForOneReason(t *testing.T) {
 		saved   = "waiting for a known peer of the last run, for at most a minute (to produce blocks at once, start with --mine-alone)"
 		looking = "looking for peers on the LAN"
 		behind  = "catching up from height 3 to 9"
+		level   = "catching up from height 9"
 	)
 	for _, row := range []struct {
 		name string
@@ -43,6 +44,8 @@ func TestMiningIsBlockedForOneReason(t *testing.T) {
 		{"more work claimed, at first", miningConditions{connected: true, sync: chainsync.State{Behind: true, Claimed: true, Height: 3, Target: 9}}, behind},
 		{"more work claimed, later", miningConditions{connected: true, sync: chainsync.State{Behind: true, Height: 3, Target: 9}}, ""},
 		{"more work proven", miningConditions{connected: true, sync: chainsync.State{Behind: true, Proven: true, Height: 3, Target: 9}}, behind},
+		{"more work at the same height", miningConditions{connected: true, sync: chainsync.State{Claimed: true, Height: 9, Target: 9}}, level},
+		{"more work in fewer blocks", miningConditions{connected: true, sync: chainsync.State{Proven: true, Height: 9, Target: 7}}, level},
 		{"another node with the same key", miningConditions{connected: true, duplicate: "move node.key"}, "move node.key"},
 	} {
 		if got := row.c.blocked(); got != row.want {

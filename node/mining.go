@@ -108,7 +108,7 @@ func (c *miningConditions) blocked() string {
 	case c.duplicate != "":
 		return c.duplicate
 	case c.sync.Claimed, c.sync.Proven && !c.freeHeaders:
-		return fmt.Sprintf("catching up from height %d to %d", c.sync.Height, c.sync.Target)
+		return describeCatchUp(c.sync)
 	case c.trust != "":
 		return c.trust
 	case c.clock != "":
@@ -123,6 +123,14 @@ func (c *miningConditions) blocked() string {
 		return "looking for peers on the LAN"
 	}
 	return ""
+}
+
+// describeCatchUp names the target only if it is higher, because a better chain need not be longer.
+func describeCatchUp(state chainsync.State) string {
+	if state.Target <= state.Height {
+		return fmt.Sprintf("catching up from height %d", state.Height)
+	}
+	return fmt.Sprintf("catching up from height %d to %d", state.Height, state.Target)
 }
 
 // update reads the conditions and decides.
