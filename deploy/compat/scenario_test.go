@@ -316,7 +316,7 @@ func (n *process) finish(account string, paths ...string) {
 		}
 		kept[path] = body
 	}
-	for _, path := range []string{"/v1/reorgs", "/v1/reorgs/1", "/v1/reorganisations", "/v1/reorganisations/1"} {
+	for _, path := range []string{"/v1/reorgs", "/v1/reorgs/1", "/v1/reorganisations", "/v1/reorganisations/1", "/v1/lookup?q=" + account[:20]} {
 		if status, body := n.get(path); status == http.StatusOK {
 			kept[path] = body
 		}
