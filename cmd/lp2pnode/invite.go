@@ -181,9 +181,6 @@ func join(ctx context.Context, c *cli, token invite.Token, check func(chain.Para
 	if genesis != token.Genesis && genesis != (chain.Hash{}) {
 		return fmt.Errorf("%s has chain %s, and the invitation is to another one: choose another directory with --data-dir", o.node.DataDir, params.ChainID)
 	}
-	if err := o.checkUnlocked(); err != nil {
-		return stopFirst(err)
-	}
 	if genesis != token.Genesis {
 		if params, err = o.acceptInvitation(ctx, token); err != nil {
 			return err
@@ -191,6 +188,9 @@ func join(ctx context.Context, c *cli, token invite.Token, check func(chain.Para
 	}
 	if err := check(params); err != nil {
 		return err
+	}
+	if err := o.checkUnlocked(); err != nil { // The node of an earlier run may be running.
+		return stopFirst(err)
 	}
 	c.emit(fields{"step": "joined", "chain_id": params.ChainID, "genesis": token.Genesis, "data_dir": o.node.DataDir})
 	c.out.printf("This node is in network %s. To start it again, type:\n\n    lp2pnode%s\n\n", params.ChainID, c.startFlags())
@@ -200,6 +200,9 @@ func join(ctx context.Context, c *cli, token invite.Token, check func(chain.Para
 
 // acceptInvitation asks the inviter for the chain, and writes it to the data directory.
 func (o *options) acceptInvitation(ctx context.Context, token invite.Token) (params chain.Params, err error) {
+	if err := o.checkUnlocked(); err != nil {
+		return params, stopFirst(err)
+	}
 	if err := founding.CheckChain(vfs.Default, o.node.DataDir, chain.Hash{}); err != nil {
 		return params, directoryError(err)
 	}
