@@ -151,7 +151,7 @@ func TestKeyOfThePageWritesForAnOrganisationUntilItIsStolen(t *testing.T) {
 
 	b.choose("#findfile", "copy.txt", []byte("draft"))
 	b.awaitRow("copy.txt", "recorded")
-	b.do(chromedp.Click(chromedp.CSS(".item summary")))
+	b.press("copy.txt", "summary") // A click would miss it if the list of records moves it.
 	b.awaitText(".versions h3", "signed by north")
 	if got := b.statuses(".versions"); !slices.Equal(got, []string{"unknown", "replaced"}) { // the node has no peers
 		t.Errorf("want the versions of both keys of north, got %q", got)
