@@ -61,12 +61,12 @@ func TestMemoryLimitOfTheCgroupIsUsed(t *testing.T) {
 }
 
 // TestCatchUpFitsIn96MB runs a new node in a cgroup of 96 MB, as described in
-// docs/monitoring.md. The node catches up with 200 blocks of almost 1 MB, and the kernel does
-// not kill it.
+// docs/monitoring.md. The node catches up with more blocks of almost 1 MB than fit into it, and
+// the kernel does not kill it.
 func TestCatchUpFitsIn96MB(t *testing.T) {
 	tier.Need(t, tier.Memory)
 	group := memoryGroup(t, 96<<20)
-	c := makeChain(t, 200, 990_000, map[string]any{"max_block_bytes": 1_000_000})
+	c := makeChain(t, tier.Size(110, 200, 200), 990_000, map[string]any{"max_block_bytes": 1_000_000})
 	source := newProcess(t, "source", c.dir, "--genesis", c.genesis, "--mine=false")
 	source.run()
 	fresh := newProcess(t, "fresh", t.TempDir(), "--genesis", c.genesis, "--mine=false", "--bootstrap", source.Addr())

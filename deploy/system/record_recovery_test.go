@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -60,11 +61,22 @@ var repeatables = []repeatable{
 	{name: "piped-log", before: "lp2pnode record --lines --receipt r <f", record: "lp2pnode record --lines --receipt r </dev/null", check: "lp2pnode verify r --file f"},
 }
 
+// waysAfter returns the ways to record that are repeated after a kind of loss. Each way is repeated after
+// lost records. After the other losses, only the tier long repeats more than one way for each kind of file.
+func waysAfter(loss string) []repeatable {
+	if loss == "records" || tier.Asked(tier.Long) {
+		return repeatables
+	}
+	sample := []string{"file", "receipt", "both", "archive", "grown-log"}
+	return slices.DeleteFunc(slices.Clone(repeatables), func(way repeatable) bool { return !slices.Contains(sample, way.name) })
+}
+
 // losingChain is a chain whose blocks a test gives up, with a writer's key and serve.
 type losingChain struct {
 	*process
 	work, address, writer string
 	serve                 *serveProcess
+	ways                  []repeatable
 }
 
 func startLosingChain(t *testing.T) *losingChain {
@@ -114,7 +126,7 @@ func (v *losingChain) post(t *testing.T, key string) {
 }
 
 func (v *losingChain) recordAll(t *testing.T) {
-	for _, way := range repeatables {
+	for _, way := range v.ways {
 		v.sh(t, "", fmt.Sprintf("mkdir %s; cd %[1]s; echo $PWD >f\n%s\n%s", way.name, way.before, way.record))
 	}
 	for _, key := range []string{"once", "twice", "twice"} {
@@ -209,10 +221,11 @@ func TestRepeatAfterARecoveryLeavesAValidReceipt(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			v := startLosingChain(t)
+			v.ways = waysAfter(name)
 			lose(v, t)
 			awaitFinal(t, v.Status().Height, v.process)
 			v.sh(t, "", "if lp2pnode verify receipt/r; then exit 1; fi; cp receipt/r given-up")
-			for i, way := range repeatables {
+			for i, way := range v.ways {
 				t.Run(way.name, func(t *testing.T) { v.repeat(t, way) })
 				if i == 0 { // serve remembers more nonces than the key has now, and shares its outbox
 					t.Run("serve", v.repeatRequests)

@@ -30,7 +30,7 @@ func TestNetworkGrowsFromOneAddress(t *testing.T) {
 	} {
 		t.Run(fmt.Sprintf("%d nodes, %d liars, %d known", row.nodes, row.liars, len(row.known)), func(t *testing.T) {
 			switch {
-			case row.nodes > 100:
+			case row.nodes+row.liars > 50:
 				tier.Need(t, tier.Long)
 			case row.nodes > 10 || row.liars > 1:
 				tier.Need(t, tier.Simulation)
