@@ -25,7 +25,7 @@ const (
 	// Under rules 2, a batch is followed by a pause for each of its items, up to a limit. So a lone item
 	// is sealed at once, and a stream does not cost the nodes a pair of blocks for every few items.
 	pausePerItem = time.Millisecond
-	maxSealPause = 50 * time.Millisecond
+	maxSealPause = 100 * time.Millisecond
 )
 
 // itemKind is the kind of an item. The protocol keeps files and texts in separate batches.
