@@ -218,7 +218,8 @@ func (p *Policy) ready(v *View) uint64 {
 		return adopted + slot/4
 	}
 	ready := min(tip.Timestamp, adopted) + quorumSlots*slot
-	if 2*v.Pool.Bytes >= p.params.MaxBlockBytes { // On slow links, a backlog gets a block in each slot, as under rules 1.
+	backlog := 2*v.Pool.Bytes >= p.params.MaxBlockBytes
+	if backlog { // On slow links, a backlog gets a block in each slot, as under rules 1.
 		ready = min(tip.Timestamp, adopted) + slot
 	}
 	if tip.IsOpen() { // Nobody votes for it.
@@ -229,7 +230,16 @@ func (p *Policy) ready(v *View) uint64 {
 	if v.Pool.Includable {
 		ready = max(ready, min(p.allowance.next(), tip.Timestamp+slot))
 	}
+	if v.Pool.Includable && !backlog {
+		ready = max(ready, adopted+p.gathering())
+	}
 	return max(ready, adopted)
+}
+
+// gathering returns for how many ms records gather after a block. Each pair costs every node a decision and several
+// syncs of its disk, so a stream gets fewer and larger pairs. After a lone record, nothing waits.
+func (p *Policy) gathering() uint64 {
+	return min(max(p.lastCount, 1)-1, p.params.BlockIntervalMS/4)
 }
 
 // past is at for an event that has happened, even if the clock has been set back since.

@@ -121,6 +121,16 @@ func TestOwnerWaitsForTheQuorumButNotForEver(t *testing.T) {
 	w.wantAt(start + 30)
 }
 
+func TestRecordsOfAStreamGatherBetweenPairs(t *testing.T) {
+	for _, row := range []struct{ last, waiting, wait uint64 }{{1, 100, 0}, {21, 100, 20}, {1500, 100, slot / 4}, {1500, 500, 0}} {
+		w := newWorld(t, false)
+		w.pairsUntil(true, row.last)
+		w.notarize()
+		w.record(row.waiting)
+		w.wantAt(max(start+row.wait, w.view.Tip.Timestamp+1))
+	}
+}
+
 func TestOthersWaitForAnOwnerOnlyOnce(t *testing.T) {
 	w := newWorld(t, false)
 	dead := w.owner()
