@@ -177,6 +177,7 @@ func producerFaults() []producerFault {
 		{name: "holds-with-large-blocks", step: func(c cartel) { c.hold(1600, 1950*milli, 90*milli) }},
 		{name: "leaves-empty-halves", step: func(c cartel) { c.leave(1, 0, 750*milli) }},
 		{name: "leaves-records-in-second-halves", step: func(c cartel) { c.leave(0, 1, 450*milli) }},
+		{name: "keeps-the-records-gathering", step: func(c cartel) { c.leave(0, 60, 40*milli) }},
 		{name: "never-produces", step: func(cartel) {}},
 		{name: "uses-every-right-at-once", step: func(c cartel) {
 			if c.recordsWait() {

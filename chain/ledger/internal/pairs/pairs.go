@@ -21,6 +21,8 @@ const (
 	patiencePerTransaction = time.Millisecond
 	maxPatience            = 2 * time.Second
 
+	// maxGatheringMS limits the wait between two pairs of a stream.
+	maxGatheringMS = 50
 	// quorumSlots is how many slots the owner waits for the notarization of the tip, unless it has half a block of records.
 	quorumSlots = 4
 	// overlookedSlots is how many slots a record may wait while blocks have room for it.
@@ -86,7 +88,8 @@ type Policy struct {
 	adopted     time.Time // when the tip became the tip
 	notarized   uint64    // the height of the last block with a quorum of notarizations
 	notarizedAt time.Time
-	lastCount   uint64 // transactions of the last block that had any
+	lastCount   uint64    // transactions of the last block that had any
+	lastRecords time.Time // when that block joined the best chain
 
 	me       chain.Address
 	wanted   time.Time // since when records have been includable without a break, or zero
@@ -115,7 +118,7 @@ func (p *Policy) Applied(h *chain.Header, owner chain.Address, now time.Time) {
 	if h.TxCount == 0 {
 		return
 	}
-	p.lastCount = h.TxCount
+	p.lastCount, p.lastRecords = h.TxCount, now
 	p.allowance.spend(h.Timestamp)
 	if owner != "" && owner != h.Miner {
 		p.absent[owner] = true
@@ -231,15 +234,16 @@ func (p *Policy) ready(v *View) uint64 {
 		ready = max(ready, min(p.allowance.next(), tip.Timestamp+slot))
 	}
 	if v.Pool.Includable && !backlog {
-		ready = max(ready, adopted+p.gathering())
+		ready = max(ready, v.past(p.lastRecords)+p.gathering())
 	}
 	return max(ready, adopted)
 }
 
-// gathering returns for how many ms records gather after a block. Each pair costs every node a decision and several
-// syncs of its disk, so a stream gets fewer and larger pairs. After a lone record, nothing waits.
+// gathering returns for how many ms records gather after the last block that had any. Each pair costs every
+// node a decision and several syncs of its disk, so a stream gets fewer and larger pairs. After a lone
+// record, nothing waits.
 func (p *Policy) gathering() uint64 {
-	return min(max(p.lastCount, 1)-1, p.params.BlockIntervalMS/4)
+	return min(max(p.lastCount, 1)-1, p.params.BlockIntervalMS/4, maxGatheringMS)
 }
 
 // past is at for an event that has happened, even if the clock has been set back since.

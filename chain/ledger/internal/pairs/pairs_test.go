@@ -131,6 +131,16 @@ func TestRecordsOfAStreamGatherBetweenPairs(t *testing.T) {
 	}
 }
 
+func TestRecordsDoNotGatherLongAfterAStream(t *testing.T) {
+	w := newWorld(t, false)
+	w.pairsUntil(false, 1500)
+	w.pass(9000)
+	w.pairsUntil(true, 0)
+	w.notarize()
+	w.record(100)
+	w.wantAt(w.view.Tip.Timestamp + 1)
+}
+
 func TestOthersWaitForAnOwnerOnlyOnce(t *testing.T) {
 	w := newWorld(t, false)
 	dead := w.owner()
