@@ -3,9 +3,11 @@ package system_test
 import (
 	"bytes"
 	"crypto/ed25519"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -133,6 +135,13 @@ func TestLedgerOfAReleaseIsUpgradedAndAdoptsUnderLoad(t *testing.T) {
 	east.says(adopt+" --withdraw", 1, "too late")
 	east.output("echo more >> later.pdf && lp2pnode record later.pdf --receipt after.json")
 
+	t.Log("the release records, and its page verifies")
+	south.output("echo still >> old.pdf && " + old + " record old.pdf --receipt old.json")
+	south.says(old+" verify old.json --file old.pdf --from south", 0, "^VALID: old.pdf ")
+	t.Run("page", func(t *testing.T) {
+		requireValidInReleasedPage(t, lastWithSlotsOnly, genesis, filepath.Join(north.dir, "after.json"), filepath.Join(north.dir, "later.pdf"))
+	})
+
 	t.Log("the follower is upgraded")
 	follower.await("a block that its release refuses", func() bool { return follower.countsAny(`="(reject|penalized|offended|banned)"`) != nil })
 	follower.Stop()
@@ -160,4 +169,23 @@ func TestLedgerOfAReleaseIsUpgradedAndAdoptsUnderLoad(t *testing.T) {
 		outsider.says(verify+" before.json --file report.pdf", 0, "^VALID: report.pdf .*, from east\n")
 		outsider.says(verify+" after.json --file later.pdf", 0, "^VALID: later.pdf .*, from east\n")
 	})
+}
+
+// requireValidInReleasedPage runs the modules of a release's offline verifier in Node.js.
+func requireValidInReleasedPage(t *testing.T, release, genesis, receipt, file string) {
+	if _, err := exec.LookPath("node"); err != nil {
+		t.Skipf("NOT TESTED: %v", err)
+	}
+	question, err := json.Marshal(map[string]string{"genesis": genesis, "receipt": receipt, "path": file})
+	if err != nil {
+		t.Fatal(err)
+	}
+	const script = `git archive "$0" api/web/page api/web/package.json | tar -x -C "$1" &&
+		cp -r api/web/tests "$1"/api/web && node "$1"/api/web/tests/judge.js`
+	judge := exec.CommandContext(t.Context(), "sh", "-c", script, release, t.TempDir())
+	judge.Dir, judge.Stdin = "../..", bytes.NewReader(question)
+	out, err := judge.CombinedOutput()
+	if err != nil || !strings.Contains(string(out), `"line":"VALID: `) {
+		t.Errorf("want the verdict VALID, got %v: %s", err, out)
+	}
 }

@@ -62,7 +62,7 @@ var repeatables = []repeatable{
 }
 
 // waysAfter returns the ways to record that are repeated after a kind of loss. Each way is repeated after
-// lost records. After the other losses, only the tier long repeats more than one way for each kind of file.
+// lost records. After the other losses, only the tier long repeats more than a sample.
 func waysAfter(loss string) []repeatable {
 	if loss == "records" || tier.Asked(tier.Long) {
 		return repeatables
