@@ -17,8 +17,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
-// searchTimeout is how long locate waits for a node of this machine. A node that hangs must not block
-// the commands that work without one.
+// searchTimeout is how long locate waits for a node of this machine, unless there are several chains.
+// A node that hangs must not block the commands that work without one.
 const searchTimeout = 5 * time.Second
 
 // localChain is a chain in a data directory of this machine.
@@ -104,8 +104,13 @@ func (n *runningNode) String() string {
 // address, it returns the node that runs one of the chains. The result is nil if there is no such node,
 // and it is an error if there are several.
 func (o *options) findNode(ctx context.Context, chains []localChain) (*runningNode, error) {
-	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
-	defer cancel()
+	// Among several chains, missing a busy node would select the wrong one. Each request still has the
+	// client's own limit.
+	if len(chains) < 2 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, searchTimeout)
+		defer cancel()
+	}
 	api := o.quietClientAt(reachable(o.values["api"].text))
 	at, err := url.Parse(api.URL())
 	if err != nil || !isLocalHost(at.Hostname()) {

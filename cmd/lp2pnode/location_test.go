@@ -1,17 +1,21 @@
 package main
 
 import (
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/userdir"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/keys"
@@ -48,7 +52,7 @@ func addKey(t *testing.T, dir, name string, key keys.Key) {
 }
 
 // serveUnion opens a node of a chain that admits only the given keys, and points the desk at it.
-func (d *desk) serveUnion(dir string, admitted ...keys.Key) {
+func (d *desk) serveUnion(dir string, admitted ...keys.Key) *httptest.Server {
 	server := httptest.NewUnstartedServer(nil)
 	cfg := nodetest.Config()
 	cfg.DataDir, cfg.FS, cfg.APIURL = dir, vfs.Default, "http://"+server.Listener.Addr().String()
@@ -61,6 +65,25 @@ func (d *desk) serveUnion(dir string, admitted ...keys.Key) {
 	server.Start()
 	d.t.Cleanup(server.Close)
 	d.env = append(d.env, "LP2P_API="+server.URL)
+	if !userdir.Owns(dir) {
+		d.t.Skip("the temporary directory is outside the home directory")
+	}
+	return server
+}
+
+func TestCommandsFollowABusyNode(t *testing.T) {
+	tier.Need(t, tier.Slow)
+	t.Parallel() // it mostly waits
+	d, usual := newHome(t)
+	node := d.serveUnion(usual+"-union", keys.Generate()).Config.Handler
+	stall := sync.OnceFunc(func() { time.Sleep(searchTimeout + time.Second) })
+	busy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		stall()
+		node.ServeHTTP(w, r)
+	}))
+	defer busy.Close()
+	d.env = append(d.env, "LP2P_API="+busy.URL)
+	d.want("validator address", exitSuccess, "^Using chain union in ")
 }
 
 func TestCommandsUseTheKeysOfTheRunningNode(t *testing.T) {
@@ -72,9 +95,6 @@ func TestCommandsUseTheKeysOfTheRunningNode(t *testing.T) {
 	addKey(t, ledger, "default", writer)
 	addKey(t, ledger, "clerk", keys.Generate())
 	d.serveUnion(ledger, writer, clerk)
-	if !userdir.Owns(ledger) {
-		t.Skip("the temporary directory is outside the home directory")
-	}
 	using := "^Using chain union in " + regexp.QuoteMeta(ledger) + `\.\n`
 
 	d.want("account", exitSuccess, using+"Using key default from the directory of the running node.*"+string(writer.Address()))
@@ -93,9 +113,6 @@ func TestNamedDirectoryLendsItsKeysButGetsNoNewOnes(t *testing.T) {
 	ledger, writer := filepath.Join(d.dir, "union"), keys.Generate()
 	addKey(t, ledger, "default", writer)
 	d.serveUnion(ledger, writer)
-	if !userdir.Owns(ledger) {
-		t.Skip("the temporary directory is outside the home directory")
-	}
 	d.want("account", exitSuccess, "Using key default from the directory of the running node.*"+string(writer.Address()))
 	d.want("key new alice --no-passphrase", exitSuccess, regexp.QuoteMeta(filepath.Join(usual, "keys", "alice.json")))
 	d.want("chain rollback 0", exitUsage, "several to choose from")
@@ -112,9 +129,6 @@ func TestOnlyTheKeyThatSignsIsNamed(t *testing.T) {
 	addKey(t, usual, "default", keys.Generate())
 	addKey(t, ledger, "default", writer)
 	d.serveUnion(ledger, writer, clerk)
-	if !userdir.Owns(ledger) {
-		t.Skip("the temporary directory is outside the home directory")
-	}
 	_, stdout, stderr := execute(t, d.env, "record", "--text", "tea", "--key", "clerk", "--wait=false", "--json")
 	if !strings.Contains(stdout, string(clerk.Address())) || strings.Contains(stderr, "Using key") {
 		t.Errorf("want a record from clerk, and no word of another key, got\n%s%s", stderr, stdout)
@@ -126,9 +140,6 @@ func TestNewKeyIsNotConfusedWithItsNamesake(t *testing.T) {
 	ledger, writer := filepath.Join(d.dir, "union"), keys.Generate()
 	addKey(t, ledger, "default", writer)
 	d.serveUnion(ledger, writer)
-	if !userdir.Owns(ledger) {
-		t.Skip("the temporary directory is outside the home directory")
-	}
 	_, advice, _ := execute(t, d.env, "key", "new", "--no-passphrase")
 	created, err := keysIn(usual).Get("default")
 	if err != nil {
