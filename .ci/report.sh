@@ -1,7 +1,7 @@
 # shellcheck shell=bash disable=SC2154 # .ci/run sets the variables
 # Collects what failed and what was skipped, and decides the result of .ci/run.
 
-touch "$logs/times" "$logs/ended" "$logs/skipped"
+touch "$logs/times" "$logs/ended" "$logs/skipped" "$logs/causes"
 failed=()
 try() { "$@" || failed+=("$*"); }
 skip() { echo "$1" >>"$logs/skipped"; }
@@ -13,8 +13,15 @@ report() {
 	grep -E '^(ok|--- (PASS|FAIL)|FAIL.+[0-9]s$)' "$log" | sed "s/^/$1 /" >>"$logs/ended" || true
 	if [ -e "$log.failed" ]; then
 		# Parallel tests write by turns, so this collects the lines of each test that failed or hung.
-		awk '/^=== / { split($3, name, "/") } /^ / { lines[name[1]] = lines[name[1]] $0 "\n" }
-			/^--- FAIL/ { print lines[$3] $0 } /^--- / { delete lines[$3]; name[1] = "" }
+		# The summary repeats the first lines, because logs of nodes often bury the cause.
+		awk -v causes="$logs/causes" '/^=== / { split($3, name, "/") } /^ / { lines[name[1]] = lines[name[1]] $0 "\n" }
+			/^--- FAIL/ {
+				print lines[$3] $0
+				print >>causes
+				count = split(lines[$3], line, "\n")
+				for (i = 1; i < count && i <= 30; i++) print line[i] >>causes
+			}
+			/^--- / { delete lines[$3]; name[1] = "" }
 			END { for (test in lines) if (test != "") print lines[test] "--- UNFINISHED: " test }' "$log"
 		grep -E -m 10 -A 60 '^(panic|fatal error):|^# |^WARNING: DATA RACE' "$log" || true
 		grep -E '^FAIL|^ *--- FAIL' "$log" || tail "$log"
@@ -51,6 +58,7 @@ conclude() {
 			failed+=("a skip that .ci/skips does not allow: $line")
 		fi
 	done < <(sort -u "$logs/skipped")
+	cat "$logs/causes"
 	for line in "${failed[@]+"${failed[@]}"}"; do echo "FAILED $line"; done
 	[ ${#failed[@]} = 0 ]
 }
