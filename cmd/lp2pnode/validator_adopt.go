@@ -143,7 +143,7 @@ func printAdoption(out *printer, a *client.Adoption) {
 	case isUnderWay(a):
 		out.printf("\nThe signatures are there, and their transaction waits for a block. lp2pnode status shows when rules %d are in force.\n", a.Version)
 	case a.Signed:
-		out.printf("\nYou have signed, and rules %d stay in force for now. Your node keeps asking for the signatures of %s.\n", a.Rules, joinNames(missing))
+		out.printf("\nYou have signed, and rules %d stay in force for now. Your node keeps waiting for %s to sign.\n", a.Rules, joinNames(missing))
 		if slices.ContainsFunc(a.Nodes, func(n client.AdoptionNode) bool { return n.Power > 0 && n.State == string(adoption.TooOld) }) {
 			out.printf("A validator that is too old has to be upgraded before it can sign, unless the others pass --quorum.\n")
 		}

@@ -124,7 +124,7 @@ func TestLedgerOfAReleaseIsUpgradedAndAdoptsUnderLoad(t *testing.T) {
 	east.says(adopt+" --withdraw", 0, "offers no signature")
 	south.says(adopt, 0, "You have signed")
 	west.until(check, `(?s)(yes +signed.*){2}`)
-	west.says(adopt, 0, "keeps asking for the signatures of east")
+	west.says(adopt, 0, "keeps waiting for east.* to sign")
 	awaitFinal(t, nodes[0].status().Height, everybody...)
 	requireNoPenalty(t, everybody...)
 	north.says("lp2pnode status", 0, `(?m)^rules +1$`)
