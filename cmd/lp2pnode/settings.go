@@ -195,10 +195,12 @@ func checkOwnAddress(s string) error {
 	return nil
 }
 
-var hostName = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9_.-]{0,251}[A-Za-z0-9])?$`)
+var hostName = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9_.-]*[A-Za-z0-9])?$`)
+
+const maxHostNameBytes = 253
 
 func checkHostName(s string) error {
-	if !hostName.MatchString(s) {
+	if len(s) > maxHostNameBytes || !hostName.MatchString(s) {
 		return fmt.Errorf("want a name like node.example.org, without scheme and port, got %.120q", s)
 	}
 	return nil

@@ -311,3 +311,10 @@ func TestAllSettingsInAFileAreValid(t *testing.T) {
 		t.Errorf("%d lines, exit status %d: %s", len(lines), code, errs)
 	}
 }
+
+func TestHostNameHasAtMost253Characters(t *testing.T) {
+	longest := strings.Repeat("a", 253)
+	if fits, tooLong := checkHostName(longest), checkHostName(longest+"a"); fits != nil || tooLong == nil {
+		t.Errorf("want only the longer name refused, got %v and %v", fits, tooLong)
+	}
+}

@@ -13,8 +13,12 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
-// wellFormed matches a token that is hard to guess, and that a header and a URL can hold as it is.
-var wellFormed = regexp.MustCompile(`^[A-Za-z0-9._~-]{32,256}$`)
+var tokenCharacters = regexp.MustCompile(`^[A-Za-z0-9._~-]+$`)
+
+// isWellFormed reports whether a token is hard to guess, and whether a header and a URL can hold it as it is.
+func isWellFormed(secret string) bool {
+	return len(secret) >= 32 && len(secret) <= 256 && tokenCharacters.MatchString(secret)
+}
 
 // LoadFile returns the token in a file. If the file is missing, it makes one that only its owner may
 // read. No error has the file's content.
@@ -40,7 +44,7 @@ func LoadFile(path string) (secret string, created bool, err error) {
 	if err != nil {
 		return "", false, fmt.Errorf("%s: %w", path, err)
 	}
-	if secret = input.Trim(string(text)); !wellFormed.MatchString(secret) {
+	if secret = input.Trim(string(text)); !isWellFormed(secret) {
 		return "", false, fmt.Errorf("%s has no token: want one line of 32 to 256 letters, digits, or -._~ (name a new file, and the command makes a token)", path)
 	}
 	return secret, false, nil

@@ -24,3 +24,11 @@ func TestTokenFileIsMadeOnceAndReadAsPeopleSaveIt(t *testing.T) {
 		}
 	}
 }
+
+func TestTokenHas32To256Characters(t *testing.T) {
+	for length, want := range map[int]bool{31: false, 32: true, 256: true, 257: false} {
+		if got := isWellFormed(strings.Repeat("a", length)); got != want {
+			t.Errorf("%d characters: want %t, got %t", length, want, got)
+		}
+	}
+}

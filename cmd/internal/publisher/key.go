@@ -22,13 +22,15 @@ import (
 
 const maxKeyBytes = 4096
 
+const maxOriginBytes = 255 // a cosignature with ML-DSA takes no more
+
 var (
-	originForm   = regexp.MustCompile(`^[!-*,-~]{1,255}$`) // a cosignature with ML-DSA takes no more
+	originForm   = regexp.MustCompile(`^[!-*,-~]+$`)
 	unsafeInName = regexp.MustCompile(`[^A-Za-z0-9.-]`)
 )
 
 func checkOrigin(origin string) error {
-	if !originForm.MatchString(origin) || strings.Contains(origin, "://") {
+	if len(origin) > maxOriginBytes || !originForm.MatchString(origin) || strings.Contains(origin, "://") {
 		return fmt.Errorf("%.100q cannot be an origin: want the URL of the directory without https://, such as north.example.org/union, in at most 255 characters of ASCII without spaces or +", origin)
 	}
 	return nil
