@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
@@ -156,6 +157,7 @@ func checkWithoutMulticast(t *testing.T, c *cluster) {
 // formAnew starts both networks with additional variables and empty volumes, so that no node remembers a peer.
 func (c *cluster) formAnew(t *testing.T, environment map[string]string) {
 	t.Helper()
+	tier.Need(t, tier.Long)
 	c.must(t, "down", "-v")
 	c.configure(t, environment)
 	c.must(t, "up", "-d")

@@ -346,7 +346,11 @@ func checkOwnGenesis(t *testing.T, c *cluster) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for service, path := range map[string]string{"node2": path, "node3": above, "node": clone + "/" + above} {
+	paths := map[string]string{"node3": above}
+	if tier.Asked(tier.Long) {
+		paths["node2"], paths["node"] = path, clone+"/"+above
+	}
+	for service, path := range paths {
 		own := *c
 		own.env = append(slices.Clone(c.env), "LP2P_GENESIS="+path)
 		id := strings.TrimSpace(own.must(t, "run", "-d", "--no-deps", "-e", "LP2P_DATA_DIR=/data/own-"+service, "-e", "LP2P_MINE=false", service))

@@ -77,8 +77,12 @@ func TestEveryViewIsAccessible(t *testing.T) {
 	n.branch(fork, 4)
 	n.mine(4, "a note", 2)
 	n.send(1, chain.Transaction{Data: "waits"})
-	for _, size := range [][2]int64{{desktopWidth, desktopHeight}, {phoneWidth, phoneHeight}} {
-		for _, scheme := range []string{"light", "dark"} {
+	schemes := []string{"light", "dark"}
+	for i, size := range [][2]int64{{desktopWidth, desktopHeight}, {phoneWidth, phoneHeight}} {
+		for _, scheme := range schemes {
+			if !isTurnOf(scheme, schemes, i) {
+				continue
+			}
 			b.do(chromedp.EmulateViewport(size[0], size[1]))
 			b.prefer("color-scheme", scheme)
 			b.open(n.url + "/")

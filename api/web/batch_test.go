@@ -21,6 +21,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	verdict "github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
 // batchVector has the further fields of a vector in batches.json, which protocol §13 describes.
@@ -81,7 +82,8 @@ var cutLogs = []string{"log: both files end after a batch", "log: in UTF-16, wit
 // forkedLogs matches the vectors whose chain has several batches after line 5, which a real node reports.
 var forkedLogs = regexp.MustCompile(`^(torn|again): `)
 
-// checkBatchVectors enters each vector. A browser does not show the path of a single file, so the test types it.
+// checkBatchVectors enters every third vector, and each one in the tier long. TestJavaScriptUnits has them
+// all. A browser does not show the path of a single file, so the test types it.
 func (b *tab) checkBatchVectors(c *verdictChain, with string, giveFolder func(dir string)) {
 	for i, v := range c.Vectors {
 		if v.Directory != nil && len(v.Directory) == 0 { // a browser does not list an empty folder
@@ -90,7 +92,7 @@ func (b *tab) checkBatchVectors(c *verdictChain, with string, giveFolder func(di
 		ways := slices.DeleteFunc([]string{"node", "genesis", "alone"}, func(way string) bool {
 			return v.Want[way] == "" || way == "node" && forkedLogs.MatchString(v.Name)
 		})
-		if !slices.Contains(ways, with) || !isTurnOf(with, ways, i) {
+		if !slices.Contains(ways, with) || !isTurnOf(with, ways, i/3) || i%3 != 0 && !tier.Asked(tier.Long) {
 			continue
 		}
 		var give func()

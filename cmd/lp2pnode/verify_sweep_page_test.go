@@ -9,6 +9,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
 // pageQuestion is a line of the input of api/web/tests/judge.js.
@@ -24,9 +25,13 @@ type pageQuestion struct {
 }
 
 // addForPage keeps a question for the node's page, or for the offline checker. A browser sees no
-// links, and the pages have no demand for the status, which they always show.
+// links, and the pages have no demand for the status, which they always show. Only the tier long
+// gives them more than every fourth question.
 func (s *verdictSweep) addForPage(c *sweepCase, q sweepQuestion, receipt string, o job.VerifyOptions, want answer) {
 	if q.link || q.node == "down" || o.Current {
+		return
+	}
+	if s.n%4 != 0 && !tier.Asked(tier.Long) {
 		return
 	}
 	p := pageQuestion{

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
-	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
 const onLoopback = "--mdns=false --reach=false --listen /ip4/127.0.0.1/tcp/0"
@@ -66,7 +65,7 @@ func (p *program) resumeFounding() {
 func TestFoundingOfTheScenarioIsResumed(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel()
-	p := newProgram(t, nodetest.Build(t), t.TempDir())
+	p := newProgram(t, todaysProgram(t), t.TempDir())
 	p.useFounding()
 	p.resumeFounding()
 }

@@ -5,14 +5,13 @@ import (
 	"testing"
 
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
-	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
 // TestProgramServesUsersOfReleases uses today's program as each release was used when it was frozen.
 func TestProgramServesUsersOfReleases(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel()
-	today := newProgram(t, nodetest.Build(t), t.TempDir())
+	today := newProgram(t, todaysProgram(t), t.TempDir())
 	today.useEverything(parts{})
 	if unused := today.unusedOutputs(); len(unused) > 0 {
 		t.Errorf("a release would not freeze the JSON of these commands (use them in scenario_test.go): %s", strings.Join(unused, ", "))

@@ -97,7 +97,7 @@ func (n *process) awaitSeries(logs int) {
 func TestSeriesOfTheScenarioIsResumed(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel()
-	p := newProgram(t, nodetest.Build(t), t.TempDir())
+	p := newProgram(t, todaysProgram(t), t.TempDir())
 	p.listCommands("", "run")
 	p.useSeries()
 	p.resumeSeries()

@@ -145,7 +145,7 @@ func (p *program) resumeServe() {
 func TestServeOfTheScenarioIsResumed(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel()
-	p := newProgram(t, nodetest.Build(t), t.TempDir())
+	p := newProgram(t, todaysProgram(t), t.TempDir())
 	p.listCommands("", "run")
 	p.write("report.txt", "stamped")
 	p.useServe()

@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
@@ -53,6 +54,13 @@ var examples = strings.NewReplacer(
 	"--validator NORTH --validator EAST --validator SOUTH --validator WEST", "--validator ~/union",
 	"north=ADMIN1,east=ADMIN2,south=ADMIN3,west=ADMIN4", "north=$(lp2pnode key list | grep ^admin | grep -o '12D3KooW[^ ]*')",
 )
+
+// needsNoPassphrase reports whether a command creates a key that the test may leave unencrypted, because
+// each use of a passphrase takes a second. The tier long encrypts them all.
+func needsNoPassphrase(page, line string) bool {
+	createsKey := regexp.MustCompile(`^lp2pnode key (new|import)( [\w~./]+)*$`).MatchString(line)
+	return createsKey && page != "README.md" && page != "docs/keys.md" && !tier.Asked(tier.Long)
+}
 
 // prepare does what the text of the pages assumes before a command.
 func (r *reader) prepare(page, line string) {

@@ -217,6 +217,9 @@ func (r *reader) follow(page string) (ran int) {
 			continue
 		}
 		typed := examples.Replace(c.line)
+		if needsNoPassphrase(page, typed) {
+			typed += " --no-passphrase"
+		}
 		program, _, _ := strings.Cut(typed, " ")
 		if _, err := exec.LookPath(program); err != nil && program != "source" {
 			r.t.Logf("NOT TESTED: %s: %v", c.line, err)

@@ -12,7 +12,7 @@ import (
 func TestEachRemovedOrReplacedRecordOfAnExportIsFound(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel() // it mostly waits
-	records := tier.Size(20, 100, 100)
+	records := tier.Size(8, 100, 100)
 	north := foundLedger(t, "north", "east", "south", "west")[0]
 	north.output(fmt.Sprintf("for n in $(seq 0 %d); do lp2pnode record --text \"invoice $n\" --wait=false || exit; done", records-2))
 	north.output(fmt.Sprintf("lp2pnode record --text 'invoice %d' --receipt last.json", records-1))

@@ -97,6 +97,9 @@ func TestTutorialPassesBehindNginxWhileTheNodeRestarts(t *testing.T) {
 		"a limit with 503": "limit_req zone=clients burst=2 nodelay;",
 	} {
 		t.Run(name, func(t *testing.T) {
+			if limit == "" {
+				tier.Need(t, tier.Long)
+			}
 			t.Parallel()
 			p := startNginx(t, limit)
 			for _, name := range []string{"early.pdf", "report.pdf", "archive/a", "archive/b", "app.log"} {

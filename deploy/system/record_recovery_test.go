@@ -9,7 +9,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -61,22 +60,11 @@ var repeatables = []repeatable{
 	{name: "piped-log", before: "lp2pnode record --lines --receipt r <f", record: "lp2pnode record --lines --receipt r </dev/null", check: "lp2pnode verify r --file f"},
 }
 
-// waysAfter returns the ways to record that are repeated after a kind of loss. Each way is repeated after
-// lost records. After the other losses, only the tier long repeats more than a sample.
-func waysAfter(loss string) []repeatable {
-	if loss == "records" || tier.Asked(tier.Long) {
-		return repeatables
-	}
-	sample := []string{"file", "receipt", "both", "archive", "grown-log"}
-	return slices.DeleteFunc(slices.Clone(repeatables), func(way repeatable) bool { return !slices.Contains(sample, way.name) })
-}
-
 // losingChain is a chain whose blocks a test gives up, with a writer's key and serve.
 type losingChain struct {
 	*process
 	work, address, writer string
 	serve                 *serveProcess
-	ways                  []repeatable
 }
 
 func startLosingChain(t *testing.T) *losingChain {
@@ -126,7 +114,7 @@ func (v *losingChain) post(t *testing.T, key string) {
 }
 
 func (v *losingChain) recordAll(t *testing.T) {
-	for _, way := range v.ways {
+	for _, way := range repeatables {
 		v.sh(t, "", fmt.Sprintf("mkdir %s; cd %[1]s; echo $PWD >f\n%s\n%s", way.name, way.before, way.record))
 	}
 	for _, key := range []string{"once", "twice", "twice"} {
@@ -219,13 +207,15 @@ func TestRepeatAfterARecoveryLeavesAValidReceipt(t *testing.T) {
 		"records": (*losingChain).loseRecords, "tips": (*losingChain).loseTips, "dates": (*losingChain).loseDates,
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name != "records" {
+				tier.Need(t, tier.Long)
+			}
 			t.Parallel()
 			v := startLosingChain(t)
-			v.ways = waysAfter(name)
 			lose(v, t)
 			awaitFinal(t, v.Status().Height, v.process)
 			v.sh(t, "", "if lp2pnode verify receipt/r; then exit 1; fi; cp receipt/r given-up")
-			for i, way := range v.ways {
+			for i, way := range repeatables {
 				t.Run(way.name, func(t *testing.T) { v.repeat(t, way) })
 				if i == 0 { // serve remembers more nonces than the key has now, and shares its outbox
 					t.Run("serve", v.repeatRequests)

@@ -96,7 +96,7 @@ func streamItems(ctx context.Context, c *endpointConn, sample *itemSample) error
 func TestItemsAreProvedDespiteKills(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	const sampled = 1000
-	clients, byPrograms := tier.Size(500, streamClients, streamClients), tier.Size(20, 100, sampled)
+	clients, byPrograms := tier.Size(200, streamClients, streamClients), tier.Size(5, 100, sampled)
 	c := consortiumOf(t, "lp2pnode", 0)
 	network := c.start(t, "", "--reach=false")
 	nodes := network.nodes

@@ -225,6 +225,9 @@ func TestValidatorsTakeTurns(t *testing.T) {
 	t.Parallel() // it mostly waits
 	for _, interval := range []time.Duration{200 * time.Millisecond, time.Second} {
 		t.Run(interval.String(), func(t *testing.T) {
+			if interval == time.Second {
+				tier.Need(t, tier.Long)
+			}
 			t.Logf("block to final: %.0f ms at the median", median(takeTurns(t, interval)))
 		})
 	}
@@ -401,6 +404,7 @@ func TestValidatorsComeAndGo(t *testing.T) {
 		t.Run(consensus, func(t *testing.T) {
 			flags := []string{"--consensus", consensus, "--interval", "500ms"}
 			if consensus == "pow" {
+				tier.Need(t, tier.Long)
 				flags = append(flags, "--difficulty", "8000", "--window", "20")
 			}
 			n := startValidators(t, 4, 1, flags, func(i int) []string { return append(hashrate(4000), fmt.Sprintf("--name=node-%d", i)) })

@@ -302,7 +302,7 @@ func (s *Sim) requireNoFailures(except ...string) {
 func TestNewNodeSyncsWhileBadPeersHoldStreams(t *testing.T) {
 	tier.Need(t, tier.Simulation)
 	quiet := timeToSync(t, 0, Behaviour{})
-	for _, row := range []struct {
+	for i, row := range []struct {
 		behaviour Behaviour
 		bad       int
 	}{
@@ -310,6 +310,9 @@ func TestNewNodeSyncsWhileBadPeersHoldStreams(t *testing.T) {
 		{SlowReaders(16_000), 20},
 	} {
 		t.Run(row.behaviour.Name, func(t *testing.T) {
+			if i > 0 {
+				tier.Need(t, tier.Long)
+			}
 			took := timeToSync(t, row.bad, row.behaviour)
 			t.Logf("%d bad peers: synced in %s, without them in %s", row.bad, took, quiet)
 			if took > 3*quiet {

@@ -19,6 +19,9 @@ func TestRecordPassesTheFloodOfAnotherKey(t *testing.T) {
 	tier.Need(t, tier.Simulation)
 	for name, flooded := range map[string]int{"through a validator": 0, "through another node": 4} {
 		t.Run(name, func(t *testing.T) {
+			if flooded == 0 {
+				tier.Need(t, tier.Long)
+			}
 			synctest.Test(t, func(t *testing.T) {
 				cfg := turnsConfig(time.Second)
 				cfg.Nodes, cfg.HashPower, cfg.Lean, cfg.Chain.MaxBlockBytes = 5, powers(1, 1, 1, 1, 0), true, 1<<20

@@ -30,9 +30,9 @@ func TestNetworkGrowsFromOneAddress(t *testing.T) {
 	} {
 		t.Run(fmt.Sprintf("%d nodes, %d liars, %d known", row.nodes, row.liars, len(row.known)), func(t *testing.T) {
 			switch {
-			case row.nodes+row.liars > 50:
+			case row.nodes > 10:
 				tier.Need(t, tier.Long)
-			case row.nodes > 10 || row.liars > 1:
+			case row.liars > 1:
 				tier.Need(t, tier.Simulation)
 			default:
 				tier.Need(t, tier.Slow)
@@ -60,6 +60,7 @@ func TestNetworkGrowsFromOneAddress(t *testing.T) {
 
 // TestNodesDialFewMorePeersThanTheyLack gives each node eight entries, which all suggest others.
 func TestNodesDialFewMorePeersThanTheyLack(t *testing.T) {
+	tier.Need(t, tier.Long)
 	tier.Need(t, tier.Simulation)
 	synctest.Test(t, func(t *testing.T) {
 		s := New(t, Config{Nodes: 50, Seed: 1, Lean: true})

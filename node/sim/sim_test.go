@@ -85,6 +85,7 @@ func TestPartitionHeals(t *testing.T) {
 }
 
 func TestRepeatedPartitionsHeal(t *testing.T) {
+	tier.Need(t, tier.Long) // TestPartitionHeals has one partition
 	tier.Need(t, tier.Simulation)
 	synctest.Test(t, func(t *testing.T) {
 		s := New(t, Config{Nodes: 12, Seed: 1, HashPower: unequal(6)})

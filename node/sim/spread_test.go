@@ -48,6 +48,7 @@ func TestBlocksSpread(t *testing.T) {
 
 // TestLargeBlocksSpreadOverSlowLinks uses links of 10 Mbit/s, which need 0.8 s for a block.
 func TestLargeBlocksSpreadOverSlowLinks(t *testing.T) {
+	tier.Need(t, tier.Long)
 	tier.Need(t, tier.Simulation)
 	synctest.Test(t, func(t *testing.T) {
 		const interval = 20 * time.Second

@@ -124,6 +124,7 @@ func TestPeerCannotCensorRecords(t *testing.T) {
 
 // TestTransactionsSpreadQuickly submits records at random nodes of a network of 50 in five regions.
 func TestTransactionsSpreadQuickly(t *testing.T) {
+	tier.Need(t, tier.Long)
 	tier.Need(t, tier.Simulation)
 	synctest.Test(t, func(t *testing.T) {
 		const count, pause = 300, 10 * time.Millisecond

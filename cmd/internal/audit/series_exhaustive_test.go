@@ -99,7 +99,7 @@ func TestNoDefectOfASmallSeriesIsPlainlyValid(t *testing.T) {
 			}
 			t.Run(fmt.Sprint(i, " ", naming.Name(first, 1, 3)), func(t *testing.T) {
 				tier.Need(t, tier.Faults)
-				if i >= 4 {
+				if i >= 4 || j > 0 {
 					tier.Need(t, tier.Long)
 				}
 				t.Parallel()

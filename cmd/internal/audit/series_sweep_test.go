@@ -126,6 +126,9 @@ func TestNoEditInThePeriodIsPlainlyValidAndAnUntouchedSeriesAlwaysIs(t *testing.
 	for n, scheme := range slices.Sorted(maps.Keys(schemes)) {
 		t.Run(scheme, func(t *testing.T) {
 			tier.Need(t, tier.Faults)
+			if n%2 == 1 {
+				tier.Need(t, tier.Long)
+			}
 			t.Parallel()
 			for seed := range uint64(tier.Size(1, 4, 20)) {
 				sweep(t, scheme, uint64(n)<<32|seed)
