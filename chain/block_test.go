@@ -334,15 +334,18 @@ func TestJunkIsRefusedAtItsFirstElement(t *testing.T) {
 	r := easy(t, func(p *chain.Params) { p.MaxBlockBytes = 2 << 20 })
 	state := r.GenesisState()
 	h := child(state, nil, func(h *chain.Header) { h.TxCount = 1 << 20 }).Header
-	cost := func(n int) float64 {
+	// A sync.Pool loses objects at each collection, and at random under the race detector. There, only
+	// about one try in a hundred has no such loss.
+	cost := func(n, tries int, enough float64) float64 {
 		raw := chain.JoinBlock(h.Canonical(), []byte("["+strings.Repeat("{},", n)+"{}]"))
 		least := math.Inf(1)
-		for range 200 { // a sync.Pool loses objects at each collection, and at random under the race detector
+		for ; tries > 0 && least > enough; tries-- {
 			least = min(least, testing.AllocsPerRun(1, func() { _, _ = r.DecodeBlock(raw) }))
 		}
 		return least
 	}
-	if few, many := cost(1), cost(300_000); many > few+2 {
+	few := cost(1, 2000, 0)
+	if many := cost(300_000, 2000, few+2); many > few+2 {
 		t.Errorf("got %v allocations for two junk elements and %v for 300,000, want the same", few, many)
 	}
 }
