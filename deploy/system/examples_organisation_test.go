@@ -1,4 +1,4 @@
-package main
+package system_test
 
 import (
 	"os"
@@ -15,7 +15,9 @@ import (
 // TestProgramsWriteForAnOrganisation runs each program before and after its key is admitted.
 func TestProgramsWriteForAnOrganisation(t *testing.T) {
 	tier.Need(t, tier.Processes)
-	dir, lp2pnode := t.TempDir(), nodetest.Build(t)
+	t.Parallel() // it mostly waits
+	const lp2pnode = "lp2pnode"
+	dir := t.TempDir()
 	run := func(command ...string) (string, error) {
 		cmd := exec.CommandContext(t.Context(), command[0], command[1:]...)
 		cmd.Dir, cmd.Env = dir, append(os.Environ(), "LP2P_DATA_DIR="+filepath.Join(dir, "data"))
@@ -36,11 +38,11 @@ func TestProgramsWriteForAnOrganisation(t *testing.T) {
 	node := &nodetest.Process{Program: []string{lp2pnode}, Dir: filepath.Join(dir, "data"), Args: []string{"--mine-alone", "--genesis", filepath.Join(dir, "g.json")}}
 	node.Start(t)
 	program := filepath.Join(dir, "record")
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", program, ".").CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", program, "../../examples").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	var commands [][]string
-	for _, command := range [][]string{{program}, {"node", absolute(t, "record.mjs")}, {python(), absolute(t, "record.py")}} {
+	for _, command := range [][]string{{program}, {"node", absolute(t, "../../examples/record.mjs")}, {python(), absolute(t, "../../examples/record.py")}} {
 		if _, err := exec.LookPath(command[0]); err != nil {
 			t.Logf("NOT TESTED: %v", err)
 			continue

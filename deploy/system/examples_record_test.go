@@ -1,4 +1,4 @@
-package main
+package system_test
 
 import (
 	"os/exec"
@@ -16,20 +16,22 @@ import (
 // All programs read the same file.
 func TestProgramsRecordAText(t *testing.T) {
 	tier.Need(t, tier.Processes)
-	dir, lp2pnode := t.TempDir(), nodetest.Build(t)
+	t.Parallel() // it mostly waits
+	const lp2pnode = "lp2pnode"
+	dir := t.TempDir()
 	genesis := filepath.Join(dir, "genesis.json")
 	if out, err := exec.CommandContext(t.Context(), lp2pnode, "genesis", "new", genesis, "--chain-id", "test", "--interval", "300ms", "--difficulty", "2000", "--window", "0").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	node := nodetest.StartProcess(t, lp2pnode, "--mine-alone", "--max-hashrate", "20000", "--genesis", genesis)
 	program := filepath.Join(dir, "record")
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", program, ".").CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", program, "../../examples").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	for name, command := range map[string][]string{
 		"Go":         {program},
-		"JavaScript": {"node", absolute(t, "record.mjs")},
-		"Python":     {python(), absolute(t, "record.py")},
+		"JavaScript": {"node", absolute(t, "../../examples/record.mjs")},
+		"Python":     {python(), absolute(t, "../../examples/record.py")},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if _, err := exec.LookPath(command[0]); err != nil {
