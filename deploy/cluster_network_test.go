@@ -125,6 +125,7 @@ func checkMinerPort(t *testing.T, c *cluster) {
 
 // checkCutOff takes node1, which has no bootstrap addresses whose failure would make it unready at once.
 func checkCutOff(t *testing.T, c *cluster) {
+	tier.Need(t, tier.Long) // it waits for over a minute
 	id, network := c.containers(t, "node1")[0], c.project+"_ledger"
 	others := c.containers(t, "node2", "node3", "node4")
 	nodetest.Await(t, "a healthy validator", func() bool { return c.healthy(t, []string{id}) })

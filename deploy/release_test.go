@@ -30,6 +30,7 @@ func buildRelease(t *testing.T, clone string, targets ...string) string {
 
 // TestReleaseInstalls installs a release with deploy/install.sh, and as packages.
 func TestReleaseInstalls(t *testing.T) {
+	tier.Need(t, tier.Long) // building the packages takes a minute
 	tier.Need(t, tier.Processes)
 	if runtime.GOOS != "linux" || runtime.GOARCH != "amd64" {
 		t.Skip("needs linux/amd64")

@@ -18,6 +18,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
@@ -35,11 +36,11 @@ const visibility = `{
 	window.setHidden = (now) => { hidden = now; return document.dispatchEvent(new Event("visibilitychange")); };
 }`
 
-// TestTwentyTabsAreLive has more visible tabs than a browser makes connections to one server.
-func TestTwentyTabsAreLive(t *testing.T) {
+// TestManyTabsAreLive has more visible tabs than a browser makes connections to one server.
+func TestManyTabsAreLive(t *testing.T) {
 	tabs := []*tab{openTab(t, phoneWidth, phoneHeight)}
 	n := newNode(t, params(), "lp2pnode/1.0 (one)")
-	for len(tabs) < 20 {
+	for len(tabs) < tier.Size(8, 20, 20) {
 		tabs = append(tabs, openTab(t, phoneWidth, phoneHeight))
 	}
 	for _, b := range tabs {

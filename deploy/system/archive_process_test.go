@@ -83,6 +83,7 @@ func (n *archiveNetwork) transactions() (txs []*chain.Transaction) {
 // TestArchiveOfGoSourceNamesThreeChanges also kills the first command while it waits for the
 // receipt. It cannot have ended by then, because no block becomes final without the third validator.
 func TestArchiveOfGoSourceNamesThreeChanges(t *testing.T) {
+	tier.Need(t, tier.Long)
 	tier.Need(t, tier.Processes)
 	t.Parallel()
 	root, err := exec.Command("go", "env", "GOROOT").Output()

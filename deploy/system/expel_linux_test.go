@@ -77,6 +77,7 @@ func TestMemberLeavesWithOneCommandForEachVoter(t *testing.T) {
 }
 
 func TestFounderLeavesWithOneCommandForEachVoter(t *testing.T) {
+	tier.Need(t, tier.Long)
 	tier.Need(t, tier.Processes)
 	t.Parallel() // it mostly waits
 	all, address := foundFour(t)
@@ -114,6 +115,7 @@ func TestSingleVotesAndDoctorNameWhatIsLeftOfAMember(t *testing.T) {
 }
 
 func TestDoctorNamesAFormerValidatorThatWasNoFounder(t *testing.T) {
+	tier.Need(t, tier.Long)
 	tier.Need(t, tier.Processes)
 	t.Parallel() // it mostly waits
 	all, _ := foundFour(t)

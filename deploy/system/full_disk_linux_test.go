@@ -275,6 +275,7 @@ func TestDiskFullWhileSyncing(t *testing.T) {
 // TestDiskTooSmallForTheChain lets the node itself fill the disk. Once the disk is larger, the
 // node fetches the rest of the chain.
 func TestDiskTooSmallForTheChain(t *testing.T) {
+	tier.Need(t, tier.Long)
 	d := newSmallDisk(t, 24)
 	const blocks, transfers = 60, 1000
 	w := newWorkload(t, blocks, transfers)

@@ -10,12 +10,14 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
 // TestLANNewcomersHour follows docs/install.md: a new chain on a LAN of three machines, a machine
 // that joins from another network, a record with its receipt, probes, a backup, a restored machine,
 // and an upgrade.
 func TestLANNewcomersHour(t *testing.T) {
+	tier.Need(t, tier.Long)
 	t.Parallel() // it mostly waits
 	l := newLAN(t)
 	if _, err := exec.LookPath("curl"); err != nil {

@@ -107,6 +107,7 @@ func foundWithAgents(m *manual, names ...string) (all []*party, agents []*os.Pro
 }
 
 func TestLedgerWithNodeKeysInAgents(t *testing.T) {
+	tier.Need(t, tier.Long)
 	tier.Need(t, tier.Processes)
 	t.Parallel() // it mostly waits
 	m := &manual{t: t, typed: map[string]bool{}}

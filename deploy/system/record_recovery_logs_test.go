@@ -94,6 +94,7 @@ func TestPipeThatRunsThroughARecoveryEndsWithAValidReceipt(t *testing.T) {
 }
 
 func TestFollowerRenewsItsSeriesAfterARecovery(t *testing.T) {
+	tier.Need(t, tier.Long)
 	v := startChainWithBackup(t)
 	follow := func(name string) *runningLog { return v.startLog(t, name, "--follow", "logs/app.log") }
 	logs := map[string]*runningLog{"idle": follow("idle"), "busy": follow("busy"), "stopped": follow("stopped")}
