@@ -106,7 +106,11 @@ func (c *cli) locate(ctx context.Context, n need) {
 	}
 
 	running, err := o.findNode(ctx, chains)
-	l.errNode = err
+	if client.CodeOf(err) != client.CodeTimeout {
+		l.errNode = err
+	} else if n.purpose == toRead { // the other commands go on to ask that node, and report its silence
+		fmt.Fprintf(c.err, "warning: the running node does not answer, so this command uses %s (pass --data-dir for another directory)\n", printable(usual))
+	}
 	if running != nil && running.isOwn && running.dir != usual && !slices.Contains(l.others, running.localChain) {
 		l.others = append(l.others, running.localChain)
 	}

@@ -17,8 +17,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
-// searchTimeout is how long locate waits for a node of this machine, unless there are several chains.
-// A node that hangs must not block the commands that work without one.
+// searchTimeout is how long locate waits for a node of this machine, so that a node that hangs does not
+// block the commands that work without one. With several chains, it waits as long as for any request.
 const searchTimeout = 5 * time.Second
 
 // localChain is a chain in a data directory of this machine.
@@ -102,11 +102,9 @@ func (n *runningNode) String() string {
 
 // findNode returns the node of this machine at the API's address. If nothing listens at the default
 // address, it returns the node that runs one of the chains. The result is nil if there is no such node,
-// and it is an error if there are several.
+// and it is an error if there are several, or if the node at the address does not answer in time.
 func (o *options) findNode(ctx context.Context, chains []localChain) (*runningNode, error) {
-	// Among several chains, missing a busy node would select the wrong one. Each request still has the
-	// client's own limit.
-	if len(chains) < 2 {
+	if len(chains) < 2 { // among several, missing a busy node would select the wrong chain
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, searchTimeout)
 		defer cancel()
@@ -117,6 +115,9 @@ func (o *options) findNode(ctx context.Context, chains []localChain) (*runningNo
 		return nil, nil
 	}
 	found, err := askWhichNode(ctx, api)
+	if client.CodeOf(err) == client.CodeTimeout {
+		return nil, err
+	}
 	if o.given("api") || !client.Refused(err) {
 		return found, nil // the command reports a node that does not answer
 	}

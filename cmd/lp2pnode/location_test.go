@@ -86,6 +86,16 @@ func TestCommandsFollowABusyNode(t *testing.T) {
 	d.want("validator address", exitSuccess, "^Using chain union in ")
 }
 
+func TestCommandSaysThatItCannotFollowANodeThatHangs(t *testing.T) {
+	tier.Need(t, tier.Slow)
+	t.Parallel() // it mostly waits
+	d, usual := newHome(t)
+	hanging := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
+	defer hanging.Close()
+	d.env = append(d.env, "LP2P_API="+hanging.URL)
+	d.want("validator address", exitSuccess, "^warning: the running node does not answer, so this command uses "+regexp.QuoteMeta(usual))
+}
+
 func TestCommandsUseTheKeysOfTheRunningNode(t *testing.T) {
 	d, usual := newHome(t)
 	ledger := usual + "-union"
