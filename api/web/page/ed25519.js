@@ -89,6 +89,21 @@ function multiply(n, point) {
   return sum;
 }
 
+/**
+ * Returns m·p + n·q. The two products share their doublings.
+ * @param {bigint} m @param {Point} p @param {bigint} n @param {Point} q
+ */
+function sumOfProducts(m, p, n, q) {
+  const summands = [p, q, add(p, q)];
+  let sum = multiply(0n, p);
+  for (let bit = 252n; bit >= 0n; bit--) { // m and n are below L
+    const which = Number(m >> bit & 1n) + 2 * Number(n >> bit & 1n);
+    sum = add(sum, sum);
+    if (which > 0) sum = add(sum, summands[which - 1]);
+  }
+  return sum;
+}
+
 /** @param {Point} p */
 function encodePoint(p) {
   const z = invert(p.z);
@@ -137,7 +152,7 @@ export function verifySignature(key, message, signature) {
   const k = littleEndian(sha512(concat(signature.slice(0, 32), key, message))) % L;
   // 8·(S·B − k·A − R) = 0
   const minus = (/** @type {Point} */ p) => ({ x: mod(-p.x), y: p.y, z: p.z, t: mod(-p.t) });
-  const left = multiply(8n, add(multiply(s, BASE), add(minus(multiply(k, A)), minus(R))));
+  const left = multiply(8n, add(sumOfProducts(s, BASE, k, minus(A)), minus(R)));
   return left.x === 0n && left.y === left.z;
 }
 
