@@ -83,7 +83,9 @@ func (u *tutorial) findDirectory(p *party) string {
 // useLedger types the steps after the founding on north, and returns its data directory.
 func (u *tutorial) useLedger() string {
 	north, south := u.all[0], u.all[2]
-	north.sees(writerOnScreen)
+	for _, p := range u.all {
+		p.sees(writerOnScreen)
+	}
 	u.types(north, "validator list", `(?s)Using chain union in .*west`)
 	u.types(north, "record report.pdf", `(?s)Using key default from the directory of the running node.*from +north`)
 	ledger := u.findDirectory(north)
@@ -112,13 +114,14 @@ func (u *tutorial) requireClearChoices(ledger string) {
 
 	north.begin("lp2pnode --mine=false", false)
 	north.sees(`(?s)also has chain union.*lp2pnode ` + flag + `\n.*To see the chain`)
-	north.says("lp2pnode record --text trial --wait=false", 0, "^Using chain lan in [^\n]*\ntransaction")
+	// On a busy machine, warnings of a node without peers come before the result.
+	north.says("lp2pnode record --text trial --wait=false", 0, "(?s)^Using chain lan in .*\ntransaction")
 	north.killCommand()
 
 	north.begin("lp2pnode --api 127.0.0.1:9671 --data-dir "+ledger, false)
 	north.sees("To see the chain")
 	north.says("lp2pnode status", 0, "^Using chain union in ")
-	north.says("lp2pnode verify link.json", 0, "^VALID")
+	north.says("lp2pnode verify link.json", 0, "(?m)^VALID")
 	trial := newParty(u.t, "north's trial", north.dir, "HOME="+filepath.Join(north.dir, "home"))
 	trial.begin("lp2pnode --mine=false --api 127.0.0.1:9771 --listen /ip4/127.0.0.1/tcp/9770", false)
 	trial.sees("To see the chain")
