@@ -90,8 +90,8 @@ func TestMigrationSurvivesPowerLossAtEveryWrite(t *testing.T) {
 		t.Fatal(err)
 	}
 	unfinished := 0
-	for i := 0; i < len(watch.crashes); i += min(step(t), 7) {
-		fs := watch.crashes[i].fs
+	for i, crash := range watch.crashes {
+		fs := crash.fs
 		db, err := openDatabase(fs, dataDir+"/chain", Options{ReadOnly: true})
 		if err != nil {
 			t.Fatal(err)
@@ -103,7 +103,9 @@ func TestMigrationSurvivesPowerLossAtEveryWrite(t *testing.T) {
 		if cursor != nil {
 			unfinished++
 		}
-		requireTip(t, fs, c, tip)
+		if cursor != nil || i%min(step(t), 7) == 0 {
+			requireTip(t, fs, c, tip)
+		}
 	}
 	t.Logf("%d crashes, %d within a migration", len(watch.crashes), unfinished)
 	if unfinished == 0 {
