@@ -15,14 +15,15 @@ report() {
 		# Parallel tests write by turns, so this collects the lines of each test that failed or hung.
 		# The summary repeats the first lines, because logs of nodes often bury the cause.
 		awk -v causes="$logs/causes" '/^=== / { split($3, name, "/") } /^ / { lines[name[1]] = lines[name[1]] $0 "\n" }
-			/^--- FAIL/ {
-				print lines[$3] $0
-				print >>causes
-				count = split(lines[$3], line, "\n")
+			function show(test, title,  count, line, i) {
+				print lines[test] title
+				print title >>causes
+				count = split(lines[test], line, "\n")
 				for (i = 1; i < count && i <= 30; i++) print line[i] >>causes
 			}
-			/^--- / { delete lines[$3]; name[1] = "" }
-			END { for (test in lines) if (test != "") print lines[test] "--- UNFINISHED: " test }' "$log"
+			/^--- FAIL/ { show($3, $0) } /^--- / { delete lines[$3]; name[1] = "" }
+			/^(panic|fatal error):/ { print >>causes }
+			END { for (test in lines) if (test != "") show(test, "--- UNFINISHED: " test) }' "$log"
 		grep -E -m 10 -A 60 '^(panic|fatal error):|^# |^WARNING: DATA RACE' "$log" || true
 		grep -E '^FAIL|^ *--- FAIL' "$log" || tail "$log"
 		failed+=("$1")
