@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"hash/crc32"
 	"os/exec"
 	"testing"
 
@@ -26,18 +27,18 @@ type pageQuestion struct {
 
 // addForPage keeps a question for the node's page, or for the offline checker. A browser sees no
 // links, and the pages have no demand for the status, which they always show. Only the tier long
-// gives them more than every fourth question.
+// gives them more than a quarter of the questions.
 func (s *verdictSweep) addForPage(c *sweepCase, q sweepQuestion, receipt string, o job.VerifyOptions, want answer) {
 	if q.link || q.node == "down" || o.Current {
-		return
-	}
-	if s.n%4 != 0 && !tier.Asked(tier.Long) {
 		return
 	}
 	p := pageQuestion{
 		Genesis: c.genesis, Receipt: receipt, Path: o.Path, want: want,
 		Options: map[string]any{"text": o.Text, "subject": o.Subject, "complete": o.Complete, "from": o.From},
 		name:    fmt.Sprintf("%s, %s, node %s, demand %q, content %q", c.form.name, c.state.name, q.node, q.demand, q.content),
+	}
+	if crc32.ChecksumIEEE([]byte(p.name))%4 != 0 && !tier.Asked(tier.Long) {
+		return
 	}
 	if q.node != "off" {
 		p.Genesis, p.API = "", s.nodes[q.node]

@@ -56,10 +56,13 @@ var lifeDebug = flag.Bool("life-debug", false, "print the logs of the nodes of T
 
 func TestLifeOfAConsortium(t *testing.T) {
 	tier.Need(t, tier.Simulation)
-	seeds, actions := tier.Size(3, 6, 50), tier.Size(25, 100, 100)
+	seeds, actions := tier.Size(3, 6, 50), tier.Size(40, 100, 100)
 	for seed := range seeds {
 		for _, mode := range modesFor(seed) {
 			t.Run(fmt.Sprint(seed, "/", mode), func(t *testing.T) {
+				if mode != adopting { // which has both versions of the rules
+					tier.Need(t, tier.Long)
+				}
 				synctest.Test(t, func(t *testing.T) { foundConsortium(t, uint64(seed), mode).live(mode, actions) })
 			})
 		}

@@ -126,7 +126,7 @@ func TestNoEditInThePeriodIsPlainlyValidAndAnUntouchedSeriesAlwaysIs(t *testing.
 	for n, scheme := range slices.Sorted(maps.Keys(schemes)) {
 		t.Run(scheme, func(t *testing.T) {
 			tier.Need(t, tier.Faults)
-			if n%2 == 1 {
+			if n%2 == 0 {
 				tier.Need(t, tier.Long)
 			}
 			t.Parallel()
