@@ -42,6 +42,7 @@ var hints = []hint{
 	{hasType[noNodeError], adviseChains, exitFailure},
 	{hasClientCode(client.CodeNoNode), advise("start one with `lp2pnode`, or name another with --api"), exitFailure},
 	{hasClientCode(client.CodeUnreachable), advise("name the address of its API with --api, usually " + defaultAPI), exitFailure},
+	{hasClientCode(client.CodeTimeout), advise("run lp2pnode doctor on its machine"), exitFailure},
 	{hasClientCode(client.CodeUnauthorized), advise("pass them as --api https://USER:PASSWORD@HOST"), exitFailure},
 	{hasClientCode(client.CodeTokenNeeded), advise("set it in " + tokenVariable + ", or on the node's machine run the command as its user, with its --data-dir"), exitFailure},
 	{hasClientCode(client.CodeTokenInvalid), advise("set it in " + tokenVariable), exitFailure},
