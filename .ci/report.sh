@@ -35,7 +35,7 @@ report() {
 # and logged NOT TESTED. The reason is the test's last message. A test that waits for one of our
 # tiers is not listed, since another step or a longer run has it.
 skipped_tests() {
-	awk -v waits="^set LP2P_TEST=(${tiers// /|}|long|release) " '
+	awk -v waits="^set LP2P_TEST=(${tiers// /|}|long|release)[ ,]" '
 		/^ *=== / { test = $3 }
 		/^ *=== RUN/ { reason[test] = "" }
 		sub(/^ +[^ ]+\.go:[0-9]+: /, "") {

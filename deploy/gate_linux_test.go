@@ -49,6 +49,7 @@ func TestGateFailsOnEachSkipThatIsNotListed(t *testing.T) {
 		{"a listed test with another reason", "true", skipLog("TestFreeze", "no git"), "TestFreeze: no git"},
 		{"a listed reason in another test", "true", skipLog("TestPage", "only make freeze runs it"), "TestPage"},
 		{"a longer tier", "true", skipLog("TestSeeds", waits), ""},
+		{"a longer tier beside the others", "true", skipLog("TestSeeds", "set LP2P_TEST=long,processes,browser to run it"), ""},
 		{"a tier that no run has", "true", skipLog("TestNew", "set LP2P_TEST=new to run it"), "TestNew"},
 		{"no reason, after a test of the same name", "true", skipLog("TestA", waits) + "=== RUN   TestA\n--- SKIP: TestA (0.00s)\n", "TestA"},
 		{"a part of a test", "true", "=== RUN   TestA\n    a_test.go:1: NOT TESTED: no node\n--- PASS: TestA (0.00s)\n", "TestA: NOT TESTED"},

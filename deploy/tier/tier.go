@@ -36,7 +36,7 @@ func Asked(name string) bool {
 func Need(t testing.TB, name string) {
 	t.Helper()
 	if _, benchmark := t.(*testing.B); !benchmark && !Asked(name) {
-		t.Skipf("set LP2P_TEST=%s to run it", name)
+		t.Skipf("set LP2P_TEST=%s to run it", strings.TrimSuffix(name+","+os.Getenv("LP2P_TEST"), ","))
 	}
 }
 
