@@ -108,7 +108,7 @@ func (c *cli) locate(ctx context.Context, n need) {
 	running, err := o.findNode(ctx, chains)
 	if client.CodeOf(err) != client.CodeTimeout {
 		l.errNode = err
-	} else if n.purpose == toRead { // the other commands go on to ask that node, and report its silence
+	} else if n.purpose == toRead { // a command that needs the node reports its silence later
 		fmt.Fprintf(c.err, "warning: the running node does not answer, so this command uses %s (pass --data-dir for another directory)\n", printable(usual))
 	}
 	if running != nil && running.isOwn && running.dir != usual && !slices.Contains(l.others, running.localChain) {
