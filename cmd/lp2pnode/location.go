@@ -106,7 +106,8 @@ func (c *cli) locate(ctx context.Context, n need) {
 	}
 
 	running, err := o.findNode(ctx, chains)
-	if client.CodeOf(err) != client.CodeTimeout {
+	isSilent := client.CodeOf(err) == client.CodeTimeout
+	if !isSilent {
 		l.errNode = err
 	} else if n.purpose == toRead { // a command that needs the node reports its silence later
 		fmt.Fprintf(c.err, "warning: the running node does not answer, so this command uses %s (pass --data-dir for another directory)\n", printable(usual))
@@ -115,6 +116,9 @@ func (c *cli) locate(ctx context.Context, n need) {
 		l.others = append(l.others, running.localChain)
 	}
 	l.errChange = o.checkOneChain(chains, l.others)
+	if l.errChange == nil && isSilent { // its directory may be anywhere
+		l.errChange = errors.New("the running node does not answer, so this command cannot tell which data directory you mean: stop the node, or pass --data-dir")
+	}
 	if running == nil || o.given("genesis") && running.genesis != genesisHash(o.node.Params) {
 		if n.purpose == toRead || n.purpose == toDiagnose {
 			c.nameDefaultChain(usual, l.others)

@@ -86,14 +86,25 @@ func TestCommandsFollowABusyNode(t *testing.T) {
 	d.want("validator address", exitSuccess, "^Using chain union in ")
 }
 
-func TestCommandSaysThatItCannotFollowANodeThatHangs(t *testing.T) {
+// newHomeWithAHangingNode is newHome with a node that accepts requests and never answers them.
+func newHomeWithAHangingNode(t *testing.T) (d *desk, usual string) {
 	tier.Need(t, tier.Slow)
-	t.Parallel() // it mostly waits
-	d, usual := newHome(t)
+	t.Parallel() // the test mostly waits
+	d, usual = newHome(t)
 	hanging := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
-	defer hanging.Close()
+	t.Cleanup(hanging.Close)
 	d.env = append(d.env, "LP2P_API="+hanging.URL)
+	return d, usual
+}
+
+func TestCommandSaysThatItCannotFollowANodeThatHangs(t *testing.T) {
+	d, usual := newHomeWithAHangingNode(t)
 	d.want("validator address", exitSuccess, "^warning: the running node does not answer, so this command uses "+regexp.QuoteMeta(usual))
+}
+
+func TestChangeIsNotGuessedWhileANodeHangs(t *testing.T) {
+	d, _ := newHomeWithAHangingNode(t)
+	d.want("chain rollback 0", exitFailure, "^lp2pnode: the running node does not answer.*pass --data-dir\n$")
 }
 
 func TestCommandsUseTheKeysOfTheRunningNode(t *testing.T) {
