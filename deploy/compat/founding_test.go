@@ -3,6 +3,8 @@ package compat_test
 import (
 	"bufio"
 	"errors"
+	"os"
+	"path/filepath"
 	"regexp"
 	"testing"
 
@@ -52,6 +54,8 @@ func (p *program) useFounding() {
 
 // resumeFounding finishes the founding of useFounding, and records with the member's first writer.
 func (p *program) resumeFounding() {
+	_, err := os.Stat(filepath.Join(p.dir, "founding/east/adoption.json"))
+	hasSignedForRules := err == nil
 	north := p.serve(p.foundCommand(), readFile(p.t, p.dir, "founding/confirm.txt"))
 	defer north.stop()
 	north.dataDir = "founding/north"
@@ -59,6 +63,9 @@ func (p *program) resumeFounding() {
 	defer east.stop()
 	p.run("record --text founded --receipt founding/receipt.json --data-dir founding/east --api", east.hostPort())
 	p.run("verify founding/receipt.json --from east --genesis founding/north/genesis.json --api off")
+	if hasSignedForRules {
+		north.await("/v1/status", "$.rules", "2")
+	}
 }
 
 // The files of a release take the same way in readFiles.

@@ -32,6 +32,9 @@ func (p *program) useEverything(parts parts) {
 	if p.facts["command found"] {
 		parts["founding"] = (*program).useFounding
 	}
+	if p.facts["command validator adopt"] {
+		parts["adoption"] = (*program).useAdoption
+	}
 	if p.facts["command key add"] {
 		parts["agent"] = (*program).useAgent
 	}
