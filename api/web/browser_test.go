@@ -208,6 +208,7 @@ func (b *tab) view(hash string) {
 // the page learns of it, so it is no sign of that.
 func (b *tab) changeView(action func()) {
 	b.t.Helper()
+	b.await(`document.querySelector(".view")`) // the page may be connected before it shows its first view
 	eval[string](b, `document.querySelector(".view").dataset.old = "1"`)
 	action()
 	b.await(`document.querySelector(".view:not([data-old])") !== null`)
