@@ -127,8 +127,8 @@ type file struct {
 }
 
 func newFile(name, content, policy string) *file {
-	var gzipped strings.Builder // which cannot fail
-	w := gzip.NewWriter(&gzipped)
+	var gzipped strings.Builder                                 // which cannot fail
+	w, _ := gzip.NewWriterLevel(&gzipped, gzip.BestCompression) // the level is valid
 	_, _ = io.WriteString(w, content)
 	_ = w.Close()
 	return &file{mediaTypes[path.Ext(name)], `"` + hashSource(content) + `"`, policy, content, gzipped.String()}
