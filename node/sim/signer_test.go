@@ -213,6 +213,11 @@ func TestPowerCutsAndTimeoutsOfSignersCauseNoEquivocation(t *testing.T) {
 			late.setDelay(hsmDelay)
 			time.Sleep(8 * time.Second) // a node does not start while its device is busy with calls that were given up
 			s.Restart(n)
+			select { // nor does it start if the next fault hits the signature of its addresses
+			case <-n.Node.Ready():
+			case <-time.After(time.Minute):
+				t.Fatalf("%s has not started", n)
+			}
 		}
 		s.awaitReceipt(s.Nodes[0], s.Record(0), time.Minute)
 		s.requireHonest()
