@@ -117,7 +117,7 @@ func (c *cli) locate(ctx context.Context, n need) {
 	}
 	l.errChange = o.checkOneChain(chains, l.others)
 	if l.errChange == nil && isSilent { // its directory may be anywhere
-		l.errChange = errors.New("the running node does not answer, so this command cannot tell which data directory you mean: stop the node, or pass --data-dir")
+		l.errChange = fmt.Errorf("%s, so this command cannot tell which data directory you mean: stop that node, or pass --data-dir", oneLine(err))
 	}
 	if running == nil || o.given("genesis") && running.genesis != genesisHash(o.node.Params) {
 		if n.purpose == toRead || n.purpose == toDiagnose {

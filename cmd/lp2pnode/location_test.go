@@ -104,7 +104,7 @@ func TestCommandSaysThatItCannotFollowANodeThatHangs(t *testing.T) {
 
 func TestChangeIsNotGuessedWhileANodeHangs(t *testing.T) {
 	d, _ := newHomeWithAHangingNode(t)
-	d.want("chain rollback 0", exitFailure, "^lp2pnode: the running node does not answer.*pass --data-dir\n$")
+	d.want("chain rollback 0", exitFailure, "^lp2pnode: the node at http://127.* does not answer in time, so .*pass --data-dir\n$")
 }
 
 func TestCommandsUseTheKeysOfTheRunningNode(t *testing.T) {
