@@ -13,6 +13,9 @@ import (
 
 const onLoopback = "--mdns=false --reach=false --listen /ip4/127.0.0.1/tcp/0"
 
+// signatureForRules is the member's consent to rules 2, which older releases do not write.
+const signatureForRules = "founding/east/adoption.json"
+
 // foundCommand returns the founder's command, with a free port.
 func (p *program) foundCommand() string {
 	free, port := listen(p.t)
@@ -54,7 +57,7 @@ func (p *program) useFounding() {
 
 // resumeFounding finishes the founding of useFounding, and records with the member's first writer.
 func (p *program) resumeFounding() {
-	_, err := os.Stat(filepath.Join(p.dir, "founding/east/adoption.json"))
+	_, err := os.Stat(filepath.Join(p.dir, signatureForRules))
 	hasSignedForRules := err == nil
 	north := p.serve(p.foundCommand(), readFile(p.t, p.dir, "founding/confirm.txt"))
 	defer north.stop()
@@ -74,5 +77,7 @@ func TestFoundingOfTheScenarioIsResumed(t *testing.T) {
 	t.Parallel()
 	p := newProgram(t, todaysProgram(t), t.TempDir())
 	p.useFounding()
+	_, err := os.Stat(filepath.Join(p.dir, signatureForRules))
+	check(t, err)
 	p.resumeFounding()
 }
