@@ -234,8 +234,7 @@ func (n *Network) Close() error {
 	n.host.Network().StopNotify(n.notifiee)
 	n.gossip.stopPublishing()
 	n.stop()
-	n.server.handlers.Lock() // waits for the handlers
-	defer n.server.handlers.Unlock()
+	n.server.close()
 	return n.identified.Close()
 }
 

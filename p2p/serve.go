@@ -45,17 +45,42 @@ const (
 
 // server answers the streams that peers open.
 type server struct {
-	n        *Network
-	slots    *slots
-	handlers sync.RWMutex // read-locked by each handler of a stream
+	n     *Network
+	slots *slots
+
+	mu       sync.Mutex
+	closed   bool           // guarded by mu
+	handlers sync.WaitGroup // counts the handlers of streams
+}
+
+// admit counts a new handler, unless the server is closed.
+func (s *server) admit() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.closed {
+		s.handlers.Add(1)
+	}
+	return !s.closed
+}
+
+// close refuses further streams and waits for the handlers. One whose connection has stalled ends
+// only after a timeout. The wait must not be for a mutex, since that stops the time of a simulation.
+func (s *server) close() {
+	s.mu.Lock()
+	s.closed = true
+	s.mu.Unlock()
+	s.handlers.Wait()
 }
 
 // handle sets the handler of a protocol. An error or a panic of serve ends only the stream. When
 // ctx ends, so do all streams.
 func (s *server) handle(ctx context.Context, proto protocol.ID, serve func(context.Context, *remote, deadlineStream) error) {
 	s.n.host.SetStreamHandler(proto, func(st network.Stream) {
-		s.handlers.RLock() // Close waits for it
-		defer s.handlers.RUnlock()
+		if !s.admit() {
+			_ = st.Reset()
+			return
+		}
+		defer s.handlers.Done()
 		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 		defer cancel()
 		r := s.n.remote(st.Conn().RemotePeer())

@@ -300,3 +300,29 @@ func TestEveryRequestHasADeadline(t *testing.T) {
 		await(t, "sync to pause the peer", func() bool { return b.peer(a).PauseReason == reputation.ReasonStalled })
 	})
 }
+
+// A handler can need time to end, because the reset of a stream waits for a connection that has
+// stalled. If Close waited in a way that stops virtual time, this test would hang, like a simulation.
+func TestCloseWaitsForAHandlerWhileVirtualTimePasses(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		m := newMemory(testRules(t, "one"))
+		h, addr := hostWith(t, HostConfig{Key: newKey()})
+		a, other := must(New(h, m, m, Config{Rules: m.rules})), newTestHost(t)
+		must(0, h.Network().Listen(addr))
+		must(0, other.Connect(t.Context(), peer.AddrInfo{ID: h.ID(), Addrs: h.Addrs()}))
+		const slowProtocol = "/test/slow"
+		began := make(chan struct{})
+		var ended atomic.Bool
+		a.server.handle(t.Context(), slowProtocol, func(context.Context, *remote, deadlineStream) error {
+			close(began)
+			time.Sleep(time.Second)
+			ended.Store(true)
+			return nil
+		})
+		must(must(other.NewStream(t.Context(), h.ID(), slowProtocol)).Write([]byte("x")))
+		<-began
+		if err := a.Close(); err != nil || !ended.Load() {
+			t.Errorf("want Close to return after the handler, got the error %v, and the handler has ended: %t", err, ended.Load())
+		}
+	})
+}
