@@ -14,7 +14,13 @@ import (
 // backup is valid, also after it was restored.
 func TestBackupOfABusyNodeIsValid(t *testing.T) {
 	tier.Need(t, tier.Processes)
-	backups := tier.Size(4, 10, 50)
+	// A chain grows during each backup, which makes the next one slower. More backups therefore get more chains.
+	for i := range tier.Size(1, 1, 5) {
+		t.Run(fmt.Sprint("chain", i), func(t *testing.T) { backUpABusyNode(t, tier.Size(4, 10, 10)) })
+	}
+}
+
+func backUpABusyNode(t *testing.T, backups int) {
 	genesis := fastGenesis(t, map[string]any{"block_interval_ms": 100, "initial_difficulty": 300, "retarget_window": 0})
 	// Two miners of the same speed that get each other's blocks late cause many forks.
 	busy := start(t, "busy", "--genesis", genesis, "--mine-alone", "--max-hashrate=2500")
