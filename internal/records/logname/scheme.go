@@ -2,6 +2,7 @@ package logname
 
 import (
 	"cmp"
+	"path"
 	"slices"
 
 	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
@@ -23,11 +24,12 @@ const (
 type Scheme struct {
 	numbering loglink.Numbering
 	ruledOut  map[Kind][len(readings)]bool
+	running   []Name
 }
 
 // NewScheme finds the readings that fit all names. Unless numbering is empty, it replaces Name.Usual.
 func NewScheme(numbering loglink.Numbering, names ...Name) Scheme {
-	s := Scheme{numbering, map[Kind][len(readings)]bool{}}
+	s := Scheme{numbering: numbering, ruledOut: map[Kind][len(readings)]bool{}}
 	rising := map[Kind][][]int64{}
 	for _, n := range names {
 		if !n.IsRotated() {
@@ -52,6 +54,23 @@ func NewScheme(numbering loglink.Numbering, names ...Name) Scheme {
 	return s
 }
 
+// WithRunning returns a scheme that takes those of the names that are not rotated for names of the running
+// log. A name that is only a date does not tell whether it was latest.log or debug.log, so the caller has to know.
+func (s Scheme) WithRunning(names []Name) Scheme {
+	s.running = slices.DeleteFunc(slices.Clone(names), Name.IsRotated)
+	return s
+}
+
+// IsRotationOf is like [Name.IsRotationOf], but also knows the names that WithRunning was given.
+func (s Scheme) IsRotationOf(n, log Name) bool {
+	_, isOfTheSeries := s.ruledOut[n.Kind]
+	if isOfTheSeries && n.Dated && n.Dir == log.Dir && n.Family == path.Ext(log.base) &&
+		slices.ContainsFunc(s.running, func(r Name) bool { return r.Dir == log.Dir && r.base == log.base }) {
+		return true
+	}
+	return n.IsRotationOf(log)
+}
+
 // mayWrap reports whether numbers without a year may have started again, as in 30, 31, 1, 2. That
 // leaves a gap between them which is wider than the one below the lowest.
 func mayWrap(keys [][]int64) bool {
@@ -73,9 +92,9 @@ func (s Scheme) descends(n Name) bool {
 // those that the scheme was made of.
 func (s Scheme) Compare(a, b Name) (agreed Order) {
 	switch {
-	case a.IsRotationOf(b):
+	case s.IsRotationOf(a, b):
 		return Older
-	case b.IsRotationOf(a):
+	case s.IsRotationOf(b, a):
 		return Newer
 	case a.Kind != b.Kind:
 		return Unknown

@@ -69,7 +69,7 @@ func (p *pairer) checkCopy(f *File) bool {
 		order := p.scheme.Compare(f.Name, m.File.Name)
 		isRelated := order != logname.Unknown || f.Name.Kind == m.File.Name.Kind
 		isOtherDay := f.Name.IsRotated() && isRelated && order != logname.Same
-		hidesLater := m.File.Name.IsRotationOf(f.Name) && p.neighbour(i, 1) != nil
+		hidesLater := p.scheme.IsRotationOf(m.File.Name, f.Name) && p.neighbour(i, 1) != nil
 		if !isOtherDay && !hidesLater && p.place(i)(f) >= 0 {
 			return true
 		}

@@ -5,6 +5,7 @@ package pairing
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
 	"github.com/lp2pnode/lp2pnode/internal/records/logname"
@@ -83,13 +84,28 @@ func Pair(logs []Log, files []*File, numbering loglink.Numbering) Result {
 			p.size[f.Name.Family]++
 		}
 	}
-	p.scheme = logname.NewScheme(numbering, names...)
+	p.scheme = logname.NewScheme(numbering, names...).WithRunning(p.runningNames())
 	p.pairExact(true)
 	p.pairSimilar()
 	p.findTwins()
 	p.checkOrder()
 	p.accountForRest()
 	return p.Result
+}
+
+// runningNames returns the names that may be that of the running log: their file has the lines of a log, or
+// a file with a longer name has them, as latest.log.bak may for latest.log. Only the last log may have grown.
+func (p *pairer) runningNames() (names []logname.Name) {
+	holders := slices.DeleteFunc(slices.Clone(p.files), func(f *File) bool { return len(f.Has) == 0 })
+	if n := len(p.logs); n > 0 && !slices.ContainsFunc(holders, func(f *File) bool { return slices.Contains(f.Has, p.logs[n-1].Text) }) {
+		holders = append(holders, p.grown(p.logs[n-1])...)
+	}
+	for _, f := range p.files {
+		if !f.Name.IsRotated() && slices.ContainsFunc(holders, func(g *File) bool { return strings.HasPrefix(g.Path, f.Path) }) {
+			names = append(names, f.Name)
+		}
+	}
+	return names
 }
 
 func (p *pairer) give(i int, f *File) { p.Matches[i].File, p.used[f] = f, true }

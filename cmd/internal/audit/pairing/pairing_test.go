@@ -74,3 +74,15 @@ func TestCasesArePairedAsWritten(t *testing.T) {
 		}
 	}
 }
+
+func TestAFileThatOnlyBeginsLikeAnEarlierLogIsNotTakenForTheRunningOne(t *testing.T) {
+	texts := []string{"h", "ha", "hb"}
+	var files []*pairing.File
+	for entry := range strings.FieldsSeq("2026-12-30.log=h 2026-12-31.log=ha latest.log=hb error.log=hy") {
+		files = append(files, fileOf(entry, texts))
+	}
+	others := pairing.Pair([]pairing.Log{logOf(texts[0]), logOf(texts[1]), logOf(texts[2])}, files, "").Others
+	if len(others) != 1 || others[0].Path != "error.log" || others[0].After != -1 {
+		t.Errorf("want error.log as a file without a place among the logs, got %+v", others)
+	}
+}
