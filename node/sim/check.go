@@ -83,7 +83,7 @@ func (n *Node) check(ctx context.Context) error {
 }
 
 // checkWork checks that no accepted block has more work than the tip, unless it is ahead of
-// the clock.
+// the clock, or its chain does not contain the last final block.
 func (n *Node) checkWork() error {
 	latest := uint64(n.Now().UnixMilli()) + n.Node.Rules().Params.MaxAheadMS()
 	tip := n.Ledger().Tip()
@@ -94,7 +94,8 @@ func (n *Node) checkWork() error {
 	if stored.Tip.Hash != tip.Tip.Hash {
 		return fmt.Errorf("want the stored tip %s, got %s", stored.Tip.Hash, tip.Tip.Hash)
 	}
-	for height := uint64(0); ; height++ {
+	final, abandoned := n.Ledger().Final(), map[chain.Hash]bool{}
+	for height := final.Height; ; height++ {
 		blocks, err := n.Ledger().Store().At(height)
 		if err != nil {
 			return fmt.Errorf("read height %d: %w", height, err)
@@ -103,7 +104,10 @@ func (n *Node) checkWork() error {
 			return nil
 		}
 		for _, b := range blocks {
-			if b.Work.Cmp(tip.Work) > 0 && b.Header.Timestamp <= latest {
+			isRival := height > 0 && height == final.Height && b.Header.Hash != final.Hash
+			if isRival || abandoned[b.Header.PrevHash] {
+				abandoned[b.Header.Hash] = true
+			} else if b.Work.Cmp(tip.Work) > 0 && b.Header.Timestamp <= latest {
 				return fmt.Errorf("tip %d has work %s, but block %s at %d has %s", tip.Tip.Height, tip.Work, b.Header.Hash, height, b.Work)
 			}
 		}

@@ -346,3 +346,15 @@ func TestValidatorNoticesThatRecordsAreLeftOut(t *testing.T) {
 		}
 	})
 }
+
+// With this seed, the faulty validator leaves a branch that has more work than the final chain.
+func TestFinalChainWinsOverALongerBranch(t *testing.T) {
+	tier.Need(t, tier.Simulation)
+	for _, fault := range producerFaults() {
+		if fault.name == "buries-a-record-under-late-pairs" {
+			faultyLedger{"1-of-4-in-five-regions", []uint64{1, 1, 1, 1}, 1, simnet.FiveRegions(), 8 * time.Second}.run(t, fault, 2, 1)
+			return
+		}
+	}
+	t.Fatal("there is no such fault")
+}
