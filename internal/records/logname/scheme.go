@@ -54,10 +54,10 @@ func NewScheme(numbering loglink.Numbering, names ...Name) Scheme {
 	return s
 }
 
-// WithRunning returns a scheme that takes those of the names that are not rotated for names of the running
-// log. A name that is only a date does not tell whether it was latest.log or debug.log, so the caller has to know.
+// WithRunning returns a scheme that knows which names the running log may have. The caller has to find
+// them, because 2026-12-31.log does not show whether it was once latest.log or debug.log.
 func (s Scheme) WithRunning(names []Name) Scheme {
-	s.running = slices.DeleteFunc(slices.Clone(names), Name.IsRotated)
+	s.running = names
 	return s
 }
 

@@ -93,8 +93,8 @@ func Pair(logs []Log, files []*File, numbering loglink.Numbering) Result {
 	return p.Result
 }
 
-// runningNames returns the names that may be that of the running log: their file has the lines of a log, or
-// a file with a longer name has them, as latest.log.bak may for latest.log. Only the last log may have grown.
+// runningNames returns the names that the running log may have. Such a name is not rotated, and its file or
+// a backup of it, such as latest.log.bak, contains one of the logs. Only the last log may have grown.
 func (p *pairer) runningNames() (names []logname.Name) {
 	holders := slices.DeleteFunc(slices.Clone(p.files), func(f *File) bool { return len(f.Has) == 0 })
 	if n := len(p.logs); n > 0 && !slices.ContainsFunc(holders, func(f *File) bool { return slices.Contains(f.Has, p.logs[n-1].Text) }) {
