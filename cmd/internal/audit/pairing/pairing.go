@@ -93,8 +93,8 @@ func Pair(logs []Log, files []*File, numbering loglink.Numbering) Result {
 	return p.Result
 }
 
-// runningNames returns the names that the running log may have. Such a name is not rotated, and its file or
-// a backup of it, such as latest.log.bak, contains one of the logs. Only the last log may have grown.
+// runningNames returns the names that the running log may have. Such a name is not rotated, and one of the
+// logs is in a file whose name begins with it, such as latest.log itself or latest.log.bak. Only the last log may have grown.
 func (p *pairer) runningNames() (names []logname.Name) {
 	holders := slices.DeleteFunc(slices.Clone(p.files), func(f *File) bool { return len(f.Has) == 0 })
 	if n := len(p.logs); n > 0 && !slices.ContainsFunc(holders, func(f *File) bool { return slices.Contains(f.Has, p.logs[n-1].Text) }) {
