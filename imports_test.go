@@ -96,7 +96,7 @@ var packages = []struct{ path, purpose, imports string }{
 	{"api", "HTTP API and event stream", "api/client api/client/job api/web chain chain/canonical chain/input chain/ledger chain/mempool chain/record chain/store internal/abbrev internal/group/adoption internal/group/ballot internal/defaults internal/httpguard internal/jsonout internal/period internal/token node node/invite node/members p2p p2p/reputation bootstrap"},
 	{"api/lab", "a simulated network of real nodes, for classes", "api api/client chain chain/input chain/ledger node node/simnet p2p"},
 	{"node/nodetest", "starts nodes for tests", "api/client chain node"},
-	{"node/doctor", "finds what keeps a node from working", "api/client bootstrap chain chain/store internal/defaults internal/group/ballot internal/group/departure internal/safefile internal/safefile/datadir miner node p2p p2p/reputation"},
+	{"node/doctor", "finds what keeps a node from working", "api/client bootstrap chain chain/store internal/defaults internal/group/ballot internal/group/departure internal/safefile internal/safefile/datadir miner node p2p p2p/reputation internal/netif"},
 	{"docs", "the pages that the program reads", ""},
 	{"cmd/internal/manual", "shows the manual and help texts on a terminal", ""},
 	{"internal/group/applicant", "the line of a new member, and the checks before a vote for it", "api/client chain chain/input"},

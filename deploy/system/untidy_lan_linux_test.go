@@ -103,6 +103,22 @@ func TestLANNamesWhatKeepsNodesApart(t *testing.T) {
 	t.Logf("connected %s after the port was opened", m.await("a peer", func() bool { return strings.Contains(m.log.String(), "peer connected") }))
 }
 
+// Members of a permissioned network do not use mDNS either.
+func TestLANDoctorNamesALostLinkWithoutMDNS(t *testing.T) {
+	t.Parallel()
+	l := newLAN(t)
+	other := l.boot("--mine=false", "--mdns=false")
+	m := l.boot("--mine=false", "--mdns=false", "--bootstrap", l.entry(other.name))
+	awaitPeers(1, m)
+	if report := m.expect(0, "", "doctor"); strings.Contains(report, "no link") {
+		t.Errorf("the cable is plugged in, but doctor says:\n%s", report)
+	}
+	l.cable(m.name, "down")
+	other.stop()
+	m.awaitStatus("solitude", func(s client.Status) bool { return s.CutOff != "" })
+	m.expect(1, "note +there is no link on eth0; if the peers", "doctor")
+}
+
 // TestLANKeepsDiallingIPv6AndQUIC lets more than a hundred dials of each kind fail, at addresses
 // that libp2p takes for public. They are reserved for documentation, and exist only in the namespaces.
 func TestLANKeepsDiallingIPv6AndQUIC(t *testing.T) {

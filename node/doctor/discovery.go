@@ -3,12 +3,14 @@ package doctor
 import (
 	"context"
 	"maps"
+	"net"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/bootstrap"
+	"github.com/lp2pnode/lp2pnode/internal/netif"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -61,6 +63,25 @@ func (c *checker) checkInterfaces(context.Context) (results []Result) {
 		results = append(results, found)
 	}
 	return results
+}
+
+// checkLinks names the interfaces without a link if a node that is cut off does not use mDNS. With mDNS,
+// checkInterfaces names them.
+func (c *checker) checkLinks(context.Context) []Result {
+	if c.discovery == nil || len(c.discovery.Interfaces) > 0 || c.status.CutOff == "" {
+		return nil
+	}
+	interfaces, _ := netif.List() // Without the list, only this hint is missing.
+	var names []string
+	for _, i := range interfaces {
+		if i.Flags&net.FlagRunning == 0 {
+			names = append(names, i.Name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return []Result{note("there is no link on %s; if the peers are on that network, repair the link first", strings.Join(names, ", "))}
 }
 
 // checkGossip names each reason for which the running node has dropped a peer's gossip within the last hour.

@@ -105,6 +105,7 @@ func Run(ctx context.Context, cfg Config, report func(Result)) error {
 		{"peers", c.checkMissing},
 		{"gossip", c.checkGossip},
 		{"lan", c.checkInterfaces},
+		{"lan", c.checkLinks},
 		{"lan", c.checkLAN},
 		{"reach", c.checkReach},
 		{"clock", c.checkClock},
