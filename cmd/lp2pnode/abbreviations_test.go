@@ -60,6 +60,15 @@ func TestEveryListedLookupExists(t *testing.T) {
 	}
 }
 
+func TestHistoryOfARecordWithoutASubjectLeadsToItsTransaction(t *testing.T) {
+	d := newDesk(t, func(cfg *node.Config) { cfg.Mine = true }) // so it needs no peers; it does not run
+	d.want("record --text alone", exitSuccess, "pending")
+	id := d.last
+	d.mine(1)
+	d.want("history "+abbrev.Shorten(id), exitFailure, "has no record about.*to see the transaction itself, run lp2pnode tx "+id)
+	d.want("history notes", exitFailure, "has no record about [^;]*$")
+}
+
 func TestHeightsNamesAndSubjectsWinOverPrefixes(t *testing.T) {
 	d := newDesk(t, func(cfg *node.Config) { cfg.Mine = true }) // so it needs no peers; it does not run
 	d.want("record --text first --subject notes", exitSuccess, "pending")

@@ -90,7 +90,11 @@ organisations.` + aboutLookups,
 		if err != nil {
 			return err
 		}
-		return l.conclude(page, fmt.Sprintf("about %q", l.query.Subject))
+		err = l.conclude(page, fmt.Sprintf("about %q", l.query.Subject))
+		if id, notID := input.Hash(l.query.Subject); err != nil && notID == nil { // a record without a subject is not listed under its own ID
+			return fmt.Errorf("%w; to see the transaction itself, run lp2pnode tx %s", err, id)
+		}
+		return err
 	})
 }
 
