@@ -27,8 +27,13 @@ func newGenesis(c *cli) *cobra.Command {
 	}, func(params chain.Params) error { return printJSON(c.out, params) })
 	hash := c.withGenesis(&cobra.Command{
 		Use:     "hash [FILE]",
-		Short:   "Show the genesis hash, which is the same on all nodes of a chain.",
+		Short:   "Show the hash of a genesis file, or that of the built-in chain if FILE is omitted.",
 		Example: "  lp2pnode genesis hash our-lab.json",
+		PreRun: func(_ *cobra.Command, args []string) {
+			if len(args) == 0 { // a hash does not show its chain, and this one is equal everywhere
+				fmt.Fprintln(c.err, "Using the built-in chain lan, unless you pass a genesis file. lp2pnode status shows the hash of your node's chain.")
+			}
+		},
 	}, func(params chain.Params) error { return c.showf(genesisResult(params), "%s\n", genesisHash(params)) })
 	return group(&cobra.Command{
 		Use:     "genesis",

@@ -131,6 +131,9 @@ func (k *keyring) printNewKey(out *printer, e keys.Entry) {
 	if k.options.isFlag("data-dir") || k.options.values["data-dir"].source == fromFile || k.options.location.newKeys != "" {
 		flags += " --data-dir " + shellQuote(dataDirOf(e))
 	}
+	if dir := k.options.node.DataDir; dataDirOf(e) != filepath.Clean(dir) && !k.options.given("data-dir") {
+		out.printf("\nThe key is in the default data directory, and not in that of the running node, which needs --data-dir %s.\n", shellQuote(dir))
+	}
 	reference := k.reference(e)
 	if reference != e.Name {
 		out.printf("\nA key in another data directory is named %s too, so select the new key by its address.\n", e.Name)

@@ -65,6 +65,7 @@ type location struct {
 	nodeDir string                   // the data directory of the user's running node, if it has signing keys
 	admits  func(chain.Address) bool // asks that node whether a key may write
 	newKeys string                   // the data directory for new keys, if it is not the default one
+	skipped []localChain             // the chains whose keys are not searched, because no node runs here
 
 	errNode   error  // why no node can be chosen
 	errChange error  // why no directory can be chosen for a change
@@ -122,6 +123,8 @@ func (c *cli) locate(ctx context.Context, n need) {
 	if running == nil || o.given("genesis") && running.genesis != genesisHash(o.node.Params) {
 		if n.purpose == toRead || n.purpose == toDiagnose {
 			c.nameDefaultChain(usual, l.others)
+		} else if running == nil {
+			l.skipped = slices.DeleteFunc(slices.Clone(l.others), func(one localChain) bool { return !hasKeys(one.dir) })
 		}
 		return
 	}
@@ -220,9 +223,12 @@ type noNodeError struct {
 
 func (e noNodeError) Unwrap() error { return e.error }
 
-// withOtherChains adds the user's other chains to the error that no node answers. It returns any other
-// error as it is.
+// withOtherChains adds the user's other chains to the error that no node answers, or that no key can be
+// chosen. It returns any other error as it is.
 func (l *location) withOtherChains(err error) error {
+	if len(l.skipped) > 0 && (isMissingKey(err) || errors.Is(err, errSeveralKeys)) {
+		return fmt.Errorf("%w; for the keys of another chain, start its node, or pass %s", err, dataDirChoices(l.skipped))
+	}
 	if len(l.others) == 0 || client.CodeOf(err) != client.CodeNoNode {
 		return err
 	}

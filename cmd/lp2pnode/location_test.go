@@ -135,7 +135,8 @@ func TestNamedDirectoryLendsItsKeysButGetsNoNewOnes(t *testing.T) {
 	addKey(t, ledger, "default", writer)
 	d.serveUnion(ledger, writer)
 	d.want("account", exitSuccess, "Using key default from the directory of the running node.*"+string(writer.Address()))
-	d.want("key new alice --no-passphrase", exitSuccess, regexp.QuoteMeta(filepath.Join(usual, "keys", "alice.json")))
+	d.want("key new alice --no-passphrase", exitSuccess, regexp.QuoteMeta(filepath.Join(usual, "keys", "alice.json"))+
+		".*not in that of the running node, which needs --data-dir '?"+regexp.QuoteMeta(ledger))
 	d.want("chain rollback 0", exitUsage, "several to choose from")
 
 	if os.Chown(ledger, 65534, 65534) == nil { // as root, which can still read the keys
@@ -200,6 +201,33 @@ func TestAdviceToStartANodeNamesEveryChain(t *testing.T) {
 
 	putChain(t, usual+"-union", "union")
 	d.want("status", exitFailure, "; start one with `lp2pnode` [(]add --data-dir .*lp2pnode-union'? for chain union[)], or name another with --api\n$")
+}
+
+func TestErrorAboutKeysNamesAStoppedChainThatHasSome(t *testing.T) {
+	d, usual := newHome(t)
+	stopped := httptest.NewServer(nil)
+	stopped.Close()
+	d.env = append(d.env, "LP2P_API="+stopped.URL)
+	addKey(t, usual, "alice", keys.Generate())
+	addKey(t, usual, "miner", keys.Generate())
+	putChain(t, usual+"-union", "union")
+	d.want("record --text tea", exitUsage, "alice, miner [(]to sign, pass --key NAME[)]\n$")
+
+	addKey(t, usual+"-union", "clerk", keys.Generate())
+	advice := "; for the keys of another chain, start its node, or pass --data-dir .*lp2pnode-union'? for chain union\n$"
+	d.want("record --text tea", exitUsage, "alice, miner.*"+advice)
+	d.want("record --text tea --key clerk", exitFailure, advice)
+}
+
+func TestGenesisHashSaysWhenItIsOfTheBuiltInChain(t *testing.T) {
+	d, usual := newHome(t)
+	hash := genesisHash(node.LANParams()).String() + "\n"
+	if _, stdout, stderr := execute(t, d.env, "genesis", "hash"); stdout != hash || !strings.HasPrefix(stderr, "Using the built-in chain lan") {
+		t.Errorf("want only the hash as output, and its chain beside it, got %q and %q", stdout, stderr)
+	}
+	if _, stdout, stderr := execute(t, d.env, "genesis", "hash", filepath.Join(usual, node.GenesisFile)); stdout != hash || stderr != "" {
+		t.Errorf("want only the hash of a file, got %q and %q", stdout, stderr)
+	}
 }
 
 func TestNewChainFindsItsDirectoryAgain(t *testing.T) {
