@@ -66,7 +66,9 @@ func TestHistoryOfARecordWithoutASubjectLeadsToItsTransaction(t *testing.T) {
 	id := d.last
 	d.mine(1)
 	d.want("history "+abbrev.Shorten(id), exitFailure, "has no record about.*to see the transaction itself, run lp2pnode tx "+id)
-	d.want("history notes", exitFailure, "has no record about [^;]*$")
+	for _, unknown := range []string{"notes", strings.Repeat("ab", 32)} {
+		d.want("history "+unknown, exitFailure, "has no record about [^;]*$")
+	}
 }
 
 func TestHeightsNamesAndSubjectsWinOverPrefixes(t *testing.T) {

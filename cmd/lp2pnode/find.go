@@ -91,11 +91,21 @@ organisations.` + aboutLookups,
 			return err
 		}
 		err = l.conclude(page, fmt.Sprintf("about %q", l.query.Subject))
-		if id, notID := input.Hash(l.query.Subject); err != nil && notID == nil { // a record without a subject is not listed under its own ID
-			return fmt.Errorf("%w; to see the transaction itself, run lp2pnode tx %s", err, id)
+		if err != nil && l.isTransaction(ctx, l.query.Subject) { // a record without a subject is not listed under its own ID
+			return fmt.Errorf("%w; to see the transaction itself, run lp2pnode tx %s", err, l.query.Subject)
 		}
 		return err
 	})
+}
+
+// isTransaction reports whether a text is the ID of a transaction that the node knows.
+func (l *lookup) isTransaction(ctx context.Context, text string) bool {
+	id, err := input.Hash(text)
+	if err != nil {
+		return false
+	}
+	status, err := l.node.Transaction(ctx, id)
+	return err == nil && status.Transaction.Transaction != nil
 }
 
 // expandUnlessSubject returns the ID of the transaction that a name abbreviates. If the name is the

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -121,18 +122,26 @@ func newKeyNew(k *keyring) *cobra.Command {
 	})
 }
 
+// printAddedKey shows a key, and says if it is not in the directory that the command has followed.
+func (k *keyring) printAddedKey(out *printer, e keys.Entry) {
+	printKey(out, e)
+	dir := k.options.node.DataDir
+	followed, errFollowed := os.Stat(dir)
+	chosen, errChosen := os.Stat(dataDirOf(e))
+	if errFollowed == nil && errChosen == nil && !os.SameFile(followed, chosen) {
+		out.printf("\nThe key is in the default data directory, and not in that of the running node, which needs --data-dir %s.\n", shellQuote(dir))
+	}
+}
+
 // printNewKey shows a new key, and how to keep it safe.
 func (k *keyring) printNewKey(out *printer, e keys.Entry) {
-	printKey(out, e)
+	k.printAddedKey(out, e)
 	advice, flags := "Nobody can restore a forgotten passphrase.", ""
 	if !e.Encrypted {
 		advice, flags = "Everybody who can read the file can use the key.", " --no-passphrase"
 	}
 	if k.options.isFlag("data-dir") || k.options.values["data-dir"].source == fromFile || k.options.location.newKeys != "" {
 		flags += " --data-dir " + shellQuote(dataDirOf(e))
-	}
-	if dir := k.options.node.DataDir; dataDirOf(e) != filepath.Clean(dir) && !k.options.given("data-dir") {
-		out.printf("\nThe key is in the default data directory, and not in that of the running node, which needs --data-dir %s.\n", shellQuote(dir))
 	}
 	reference := k.reference(e)
 	if reference != e.Name {

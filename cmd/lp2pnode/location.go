@@ -65,7 +65,7 @@ type location struct {
 	nodeDir string                   // the data directory of the user's running node, if it has signing keys
 	admits  func(chain.Address) bool // asks that node whether a key may write
 	newKeys string                   // the data directory for new keys, if it is not the default one
-	skipped []localChain             // the chains whose keys are not searched, because no node runs here
+	skipped []localChain             // the chains whose keys are not searched, because no node is followed
 
 	errNode   error  // why no node can be chosen
 	errChange error  // why no directory can be chosen for a change
@@ -227,7 +227,7 @@ func (e noNodeError) Unwrap() error { return e.error }
 // chosen. It returns any other error as it is.
 func (l *location) withOtherChains(err error) error {
 	if len(l.skipped) > 0 && (isMissingKey(err) || errors.Is(err, errSeveralKeys)) {
-		return fmt.Errorf("%w; for the keys of another chain, start its node, or pass %s", err, dataDirChoices(l.skipped))
+		return fmt.Errorf("%w; for the keys of another chain, pass %s", err, dataDirChoices(l.skipped))
 	}
 	if len(l.others) == 0 || client.CodeOf(err) != client.CodeNoNode {
 		return err

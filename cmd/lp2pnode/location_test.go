@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -144,6 +145,18 @@ func TestNamedDirectoryLendsItsKeysButGetsNoNewOnes(t *testing.T) {
 	}
 }
 
+func TestLinkToTheDirectoryOfTheNodeIsNoOtherDirectory(t *testing.T) {
+	d, usual := newHome(t)
+	ledger := filepath.Join(d.dir, "union")
+	d.serveUnion(ledger, keys.Generate())
+	if err := errors.Join(os.RemoveAll(usual), os.Symlink(ledger, usual)); err != nil {
+		t.Skip(err)
+	}
+	if status, stdout, stderr := execute(t, d.env, "key", "new", "--no-passphrase"); status != exitSuccess || !hasKeys(ledger) || strings.Contains(stdout, "not in that of") {
+		t.Errorf("want a key in the node's directory, and no word of another, got\n%s%s", stderr, stdout)
+	}
+}
+
 func TestOnlyTheKeyThatSignsIsNamed(t *testing.T) {
 	d, usual := newHome(t)
 	ledger, writer, clerk := usual+"-union", keys.Generate(), keys.Generate()
@@ -214,7 +227,7 @@ func TestErrorAboutKeysNamesAStoppedChainThatHasSome(t *testing.T) {
 	d.want("record --text tea", exitUsage, "alice, miner [(]to sign, pass --key NAME[)]\n$")
 
 	addKey(t, usual+"-union", "clerk", keys.Generate())
-	advice := "; for the keys of another chain, start its node, or pass --data-dir .*lp2pnode-union'? for chain union\n$"
+	advice := "; for the keys of another chain, pass --data-dir .*lp2pnode-union'? for chain union\n$"
 	d.want("record --text tea", exitUsage, "alice, miner.*"+advice)
 	d.want("record --text tea --key clerk", exitFailure, advice)
 }

@@ -113,10 +113,14 @@ func TestLANDoctorNamesALostLinkWithoutMDNS(t *testing.T) {
 	if report := m.expect(0, "", "doctor"); strings.Contains(report, "no link") {
 		t.Errorf("the cable is plugged in, but doctor says:\n%s", report)
 	}
+	l.on(m.name, "ip", "link", "add", "docker0", "type", "bridge") // It has no link either, which is normal.
 	l.cable(m.name, "down")
 	other.stop()
 	m.awaitStatus("solitude", func(s client.Status) bool { return s.CutOff != "" })
 	m.expect(1, "note +there is no link on eth0; if the peers", "doctor")
+	if report := m.expect(1, "cut off", "doctor", "--data-dir", t.TempDir()); strings.Contains(report, "no link") {
+		t.Errorf("a node that is only known by its API may be on another machine, but doctor says:\n%s", report)
+	}
 }
 
 // TestLANKeepsDiallingIPv6AndQUIC lets more than a hundred dials of each kind fail, at addresses

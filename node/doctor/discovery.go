@@ -66,15 +66,15 @@ func (c *checker) checkInterfaces(context.Context) (results []Result) {
 }
 
 // checkLinks names the interfaces without a link if a node that is cut off does not use mDNS. With mDNS,
-// checkInterfaces names them.
+// checkInterfaces names them. It sees only the interfaces of this machine, so the node has to run here.
 func (c *checker) checkLinks(context.Context) []Result {
-	if c.discovery == nil || len(c.discovery.Interfaces) > 0 || c.status.CutOff == "" {
+	if c.discovery == nil || len(c.discovery.Interfaces) > 0 || c.status.CutOff == "" || !c.isLocal {
 		return nil
 	}
 	interfaces, _ := netif.List() // Without the list, only this hint is missing.
 	var names []string
 	for _, i := range interfaces {
-		if i.Flags&net.FlagRunning == 0 {
+		if i.Flags&net.FlagRunning == 0 && !i.ForContainers() {
 			names = append(names, i.Name)
 		}
 	}

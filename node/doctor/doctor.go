@@ -66,6 +66,7 @@ type checker struct {
 	fs      vfs.FS
 	rules   *chain.Rules
 	running bool            // a node uses the data directory
+	isLocal bool            // that node holds the directory's lock, and was not merely found at the API's address
 	status  *client.Status  // of the node that runs; nil if it does not answer
 	api     *client.Client  // of that node
 	offsets []time.Duration // of the clocks of other nodes
@@ -130,6 +131,7 @@ func (c *checker) checkNode(ctx context.Context) []Result {
 	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
 	defer cancel()
 	holder := c.holder()
+	c.isLocal = c.running
 	url := holder.API
 	switch {
 	case !c.running && c.cfg.API != "":
