@@ -252,6 +252,9 @@ func (s *Syncer) checkHeader(h *headerSync, header *chain.Header, first bool) er
 		return errOvertaken
 	}
 	if final := s.ledger.Tip().Final; header.Height == final.Height && header.Hash != final.Hash {
+		if h.peer.Head.Final.Height < final.Height { // the block became final after the peer's claim
+			return errOvertaken
+		}
 		return reputation.Errorf(reputation.ReasonFalseWork, "header %s at height %d: the validators have made %s final", header.Hash, header.Height, final.Hash)
 	}
 	h.state = h.state.Extend(header)

@@ -494,6 +494,26 @@ func TestChainWithoutTheFinalBlockIsNotFollowed(t *testing.T) {
 	})
 }
 
+// TestHeadersBesideANewFinalBlockAreNotPenalized makes a block of this node final while the headers of
+// an honest peer's longer branch are on their way.
+func TestHeadersBesideANewFinalBlockAreNotPenalized(t *testing.T) {
+	run(t, 5, func(n *testNode, rules *chain.Rules) {
+		p := &testPeer{blocks: extend(rules, nil, 7, "theirs"), delay: func(context.Context, string) {
+			n.ledger.mu.Lock()
+			defer n.ledger.mu.Unlock()
+			n.ledger.tip.Final = n.ledger.tip.Tip.Cursor()
+		}}
+		n.connect(0, p)
+		time.Sleep(time.Minute)
+		if e := n.net.Record(p.ID).Events; len(e) > 0 {
+			t.Errorf("want neither a penalty nor a pause, got %+v", e)
+		}
+		if asked, fetched := n.asked(p, "headers"), n.fetched(p); asked != 1 || fetched != 0 {
+			t.Errorf("want one request for headers and no blocks, got %d and %d", asked, fetched)
+		}
+	})
+}
+
 func TestClockIsNamedWhileThePeerIsAskedAgain(t *testing.T) {
 	run(t, 0, func(n *testNode, rules *chain.Rules) {
 		n.clockOffset.Store(int64(-1000 * time.Hour))
