@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -149,10 +148,14 @@ func TestLinkToTheDirectoryOfTheNodeIsNoOtherDirectory(t *testing.T) {
 	d, usual := newHome(t)
 	ledger := filepath.Join(d.dir, "union")
 	d.serveUnion(ledger, keys.Generate())
-	if err := errors.Join(os.RemoveAll(usual), os.Symlink(ledger, usual)); err != nil {
-		t.Skip(err)
+	if err := os.RemoveAll(usual); err != nil {
+		t.Fatal(err)
 	}
-	if status, stdout, stderr := execute(t, d.env, "key", "new", "--no-passphrase"); status != exitSuccess || !hasKeys(ledger) || strings.Contains(stdout, "not in that of") {
+	if err := os.Symlink(ledger, usual); err != nil {
+		t.Skipf("this system has no links: %v", err)
+	}
+	status, stdout, stderr := execute(t, d.env, "key", "new", "--no-passphrase")
+	if status != exitSuccess || !hasKeys(ledger) || strings.Contains(stdout, "not in that of") {
 		t.Errorf("want a key in the node's directory, and no word of another, got\n%s%s", stderr, stdout)
 	}
 }
