@@ -45,9 +45,12 @@ groups:
           summary: Nodes of one chain are {{ $value }} blocks apart
           description: Some do not hear of the others' blocks. Compare their tips and peers.
       - alert: DeepReorg
+        # Only a chain with validators has a final height. There, a node that is cut off for seconds reverts
+        # dozens of its own blocks, but never a final one. NothingFinal and ValidatorContradicts cover that chain.
         expr: |
           increase(lp2pnode_reorg_depth_blocks_count[10m])
             - ignoring(le) increase(lp2pnode_reorg_depth_blocks_bucket{le=~"10(\\.0)?"}[10m]) > 0
+          unless on (instance, job) last_over_time(lp2pnode_final_height_blocks[10m])
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} gave up more than ten blocks for a heavier branch"
