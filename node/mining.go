@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/nodeerr"
 	"github.com/lp2pnode/lp2pnode/miner"
 	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
@@ -138,7 +137,7 @@ func (p *miningPolicy) update() {
 	n, c := p.node, &p.conditions
 	c.clock, c.trust = p.clock.check(), cmp.Or(n.needsUpgrade(), n.verifier.whyWrong(), n.awaitsTrusted())
 	c.sync, c.duplicate = n.net.Sync(), ""
-	c.freeHeaders = n.cfg.Params.CheckAdoption(chain.PairRules) == nil && n.ledger.Certified().Height <= n.ledger.Tip().Tip.Height
+	c.freeHeaders = n.cfg.Params.ByTurns() && n.ledger.Certified().Height <= n.ledger.Tip().Tip.Height
 	if d := n.connector.Duplicate(); d != nil && d.Yield {
 		c.duplicate = d.String()
 	}

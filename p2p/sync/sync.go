@@ -277,13 +277,14 @@ func (s *Syncer) State() State {
 	tip := s.ledger.Tip()
 	ready, waiting, _ := s.betterPeers(tip.Head())
 	better := slices.Concat(ready, waiting)
+	waits := len(better) > 0 && !s.isContradicted(tip.Head())
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	counting := slices.DeleteFunc(slices.Clone(better), func(p Peer) bool { return !s.claimCounts(p) })
 	state := State{
 		Behind:  len(ready) > 0,
-		Proven:  len(better) > 0 && s.cfg.Now().Sub(s.waitFrom) <= maxWait,
-		Claimed: len(counting) > 0,
+		Proven:  waits && s.cfg.Now().Sub(s.waitFrom) <= maxWait,
+		Claimed: waits && len(counting) > 0,
 		Height:  tip.Tip.Height,
 		Target:  tip.Tip.Height,
 	}
@@ -352,9 +353,11 @@ func (s *Syncer) beginFetch(id peer.ID) {
 
 // blocksArrived notes that a fetch has added blocks.
 func (s *Syncer) blocksArrived() {
+	tip := s.ledger.Tip()
+	free := s.mayBeFeigned(tip.Head())
 	s.update(func() {
 		now := s.cfg.Now()
-		if !s.waitFrom.IsZero() {
+		if !s.waitFrom.IsZero() && !free {
 			s.started = s.started.Add(min(now.Sub(s.waitFrom), maxWait))
 		}
 		s.waitFrom, s.lastFetchEmpty = now, false

@@ -1,0 +1,31 @@
+package sync
+
+import "github.com/lp2pnode/lp2pnode/chain"
+
+// Where validators take turns, neither a claim nor the headers behind it cost anything. So one peer could keep a node
+// waiting for ever, by sending a block now and then. There a claim yields to the word of the validators (protocol §12.7).
+
+// finalLedger is a Ledger of a chain that can have validators.
+type finalLedger interface{ Final() chain.Final }
+
+// mayBeFeigned reports whether all that speaks for a better chain costs nothing. A certificate would be a proof.
+func (s *Syncer) mayBeFeigned(own chain.Head) bool {
+	return s.cfg.Rules.Params.ByTurns() && s.ledger.Certified().Height <= own.Final.Height
+}
+
+// isContradicted reports whether connected validators with more than a third of the power know no better chain than
+// this node's. One of them is honest, so the node does not wait for a peer that claims more, although it still asks it.
+func (s *Syncer) isContradicted(own chain.Head) bool {
+	l, ok := s.ledger.(finalLedger)
+	if !ok || !s.mayBeFeigned(own) {
+		return false
+	}
+	validators := l.Final().Validators
+	var power uint64
+	for _, p := range s.net.Peers(func(theirs chain.Head) bool { return !theirs.Better(own) }) {
+		if p.Online {
+			power += validators[chain.Address(p.ID.String())]
+		}
+	}
+	return power > validators.Total()/3
+}
