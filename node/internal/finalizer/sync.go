@@ -22,7 +22,8 @@ const (
 	askEvery = time.Second
 	// askSoon is the least time between two requests because of votes that came too early.
 	askSoon = 200 * time.Millisecond
-	// maxAsks is how many peers are asked at the same time, each once.
+	// maxAsks is how many peers are asked at the same time, each once. Validators are asked in addition, because
+	// strangers can occupy these places by sending votes of later decisions and then not answering.
 	maxAsks = 8
 	// maxHandovers is how many handovers, of at most 20 KB each, one answer has.
 	maxHandovers = 500
@@ -68,14 +69,18 @@ func (f *Finalizer) Answer(raw []byte) ([][]byte, error) {
 func (f *Finalizer) pollPeers(ctx context.Context) error {
 	var requests sync.WaitGroup
 	defer requests.Wait()
-	asking, done := map[peer.ID]bool{}, make(chan peer.ID, maxAsks)
+	asking, done := map[peer.ID]bool{}, make(chan peer.ID)
 	ask := func(id peer.ID) {
-		if !asking[id] && len(asking) < maxAsks {
+		hasPlace := len(asking) < maxAsks || f.ledger.Final().Validators[chain.Address(id.String())] > 0
+		if !asking[id] && hasPlace {
 			asking[id] = true
 			requests.Go(func() {
 				f.fetchDecisions(ctx, id)
 				f.checkDescent(ctx, id)
-				done <- id
+				select {
+				case done <- id:
+				case <-ctx.Done():
+				}
 			})
 		}
 	}
