@@ -10,6 +10,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/node/internal/clockpath"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
 
@@ -23,7 +24,23 @@ type Clock struct {
 
 // Clock compares the node's clock with those of its peers (protocol §7).
 func (n *Node) Clock() Clock {
-	return compareClocks(n.net.Clocks(), n.connector.Configured, n.cfg.clockTolerance())
+	ahead, tolerance, configured := n.net.Clocks(), n.cfg.clockTolerance(), n.connector.Configured
+	if isConfirmed(ahead, n.ledger.Final().Validators, tolerance) {
+		configured = func(peer.ID) bool { return false }
+	}
+	return compareClocks(ahead, configured, tolerance)
+}
+
+// isConfirmed reports whether other validators with more than a third of the power agree with this clock. One of them
+// is honest, so faulty bootstrap peers cannot stop the node by calling its clock wrong.
+func isConfirmed(ahead map[peer.ID]time.Duration, validators chain.Validators, tolerance time.Duration) bool {
+	var power uint64
+	for id, offset := range ahead {
+		if offset.Abs() <= tolerance {
+			power += validators[chain.Address(id.String())]
+		}
+	}
+	return power > validators.Total()/3
 }
 
 // compareClocks compares this clock with those of the peers; ahead says by how much
@@ -106,8 +123,9 @@ type clockMonitor struct {
 }
 
 func newClockMonitor(n *Node) clockMonitor {
+	slots := &slotClock{node: n, hold: newHoldback(n), follower: clockpath.Follower{Tolerance: n.cfg.Params.BlockInterval()}}
 	// A comparison reads all peers, and they change many times a second. The burst covers the first handshakes.
-	return clockMonitor{node: n, slots: &slotClock{node: n, hold: newHoldback(n)}, firstHeight: n.ledger.Tip().Tip.Height, limiter: rate.NewLimiter(1, 32)}
+	return clockMonitor{node: n, slots: slots, firstHeight: n.ledger.Tip().Tip.Height, limiter: rate.NewLimiter(1, 32)}
 }
 
 // check returns why other nodes would reject the timestamps of new blocks, or "". It logs when

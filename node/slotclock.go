@@ -21,17 +21,39 @@ const maxSlotLag = clockpath.MaxLag
 type slotClock struct {
 	node *Node
 	hold *holdback
-	lag  atomic.Int64 // nanoseconds behind the node's clock
+	lags atomic.Pointer[clockpath.Lags] // nil until they are measured
 
 	// These are used only by the miner's goroutine.
-	signer *miner.Signer // nil if the node has another Sealer
-	early  bool          // the last template was made before its slot, so it is a draft
+	signer   *miner.Signer // nil if the node has another Sealer
+	follower clockpath.Follower
+	lag      time.Duration // behind the node's clock
+	refuses  bool          // the follower has given up the slowest clock
+	early    bool          // the last template was made before its slot, so it is a draft
 }
 
-func (c *slotClock) now() time.Time { return c.node.cfg.Now().Add(-time.Duration(c.lag.Load())) }
+func (c *slotClock) now() time.Time { return c.node.cfg.Now().Add(-c.lag) }
+
+// follow chooses the clock for the next template.
+func (c *slotClock) follow() {
+	n, lags := c.node, c.lags.Load()
+	if lags == nil {
+		return
+	}
+	_, pooled := n.ledger.Pool().WaitingSince()
+	c.lag = c.follower.Lag(clockpath.Moment{
+		Now: n.cfg.Now(), Lags: *lags, Tip: time.UnixMilli(int64(n.ledger.Tip().Tip.Timestamp)), RecordsWait: pooled || n.ledger.NeedsBlock(),
+	})
+	refuses := c.lag < lags.Slowest
+	if refuses && !c.refuses {
+		n.log.Warn("blocks no longer wait for the slowest clock, because that has kept records waiting", "behind", lags.Slowest,
+			"hint", "compare the clocks of the validators; if all are right, one of them feigns a slow clock")
+	}
+	c.refuses = refuses
+}
 
 // Template implements miner.Ledger.
 func (c *slotClock) Template(miner chain.Address, note string) (*chain.Block, <-chan struct{}, error) {
+	c.follow()
 	template, now := c.node.ledger.TemplateAt, c.now()
 	if c.signer != nil {
 		template = c.node.ledger.DraftAt
@@ -63,7 +85,7 @@ func (*slotClock) Hashes() uint64 { return 0 }
 // update reads the clocks on the paths to the validators.
 func (c *slotClock) update() {
 	if n := c.node; n.miner != nil && n.clockPaths != nil {
-		c.lag.Store(int64(n.clockPaths.Lag()))
+		c.lags.Store(new(n.clockPaths.Lags()))
 	}
 }
 

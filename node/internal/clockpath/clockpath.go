@@ -7,6 +7,9 @@
 package clockpath
 
 import (
+	"cmp"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -78,4 +81,18 @@ func (all paths) lag() (lag time.Duration) {
 		lag = max(lag, p.lag())
 	}
 	return lag
+}
+
+// lags also returns the least lag at which the validators that accept a block at once are a quorum.
+func (all paths) lags(me chain.Address, validators chain.Validators) Lags {
+	lags, power := Lags{Slowest: all.lag()}, validators[me]
+	byClock := func(a, b chain.Address) int { return cmp.Compare(all[a].Behind, all[b].Behind) }
+	for _, to := range slices.SortedFunc(maps.Keys(all), byClock) {
+		if validators.HasQuorum(power) {
+			break
+		}
+		power += validators[to]
+		lags.Quorum = all[to].lag()
+	}
+	return lags
 }

@@ -53,11 +53,11 @@ func New(h host.Host, net *p2p.Network, cfg Config) *Finder {
 	return f
 }
 
-// Lag returns how far a producer has to stay behind its own clock, so that its blocks are due on arrival.
-func (f *Finder) Lag() time.Duration {
+// Lags returns how far a producer has to stay behind its own clock, so that its blocks are due on arrival.
+func (f *Finder) Lags() Lags {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.paths().lag()
+	return f.paths().lags(addressOf(f.host.ID()), f.cfg.Validators())
 }
 
 func addressOf(id peer.ID) chain.Address { return chain.Address(id.String()) }
