@@ -196,7 +196,7 @@ func (h *handlers) validators(context.Context, *struct{}) (*output[client.Valida
 		_, name, _ := strings.Cut(p.Agent, " ")
 		out.Validators = append(out.Validators, client.Validator{
 			Address: v.Address, Power: v.Power, Own: string(v.Address) == h.node.ID(), Name: cmp.Or(name, v.Founder), Connected: p.Handshaked && p.DisconnectedAt.IsZero(),
-			LastVote: v.LastVote, Missing: v.Missing, Contradict: v.Evidence != nil,
+			LastVote: v.LastVote, Missing: v.Missing, Contradict: v.Evidence != nil, ConflictingBlocks: v.ConflictingBlocks,
 		})
 	}
 	register, err := chain.ReadRegister(h.node.Ledger().Store().Account)

@@ -14,6 +14,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/mempool"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/internal/nodeerr"
+	"github.com/lp2pnode/lp2pnode/node/internal/blockwatch"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -25,6 +26,7 @@ type Directory struct {
 	store   *store.Store
 	ledger  *ledger.Ledger
 	working sync.Mutex // held during a backup or verification
+	blocks  blockwatch.Watch
 
 	nodeIncomplete func() error // Node.incomplete of the node that has opened the directory, or nil
 
@@ -100,6 +102,7 @@ func (d *Directory) open(access Access, m *metrics) (err error) {
 	d.ledger, err = ledger.Open(d.store, d.cfg.rules, ledger.Config{
 		Logger: d.cfg.Logger, Now: d.cfg.Now, Pool: mempool.Config{MinFee: d.cfg.MinFee},
 		FreeRate: d.cfg.FreeRate, RecordRate: d.cfg.RecordRate, BlocksPerSlot: d.cfg.BlocksPerSlot, Observe: m.observeBlock,
+		OnStored: func(b *chain.Block) { d.blocks.Add(b, d.cfg.Now()) },
 	})
 	return err
 }

@@ -12,11 +12,12 @@ type finalityLog struct {
 	node    *Node
 	missing map[chain.Address]bool
 	stopped bool
-	leftOut bool // a record is being left out
+	failing map[string]bool // by the name of a check that report has seen
 }
 
 func (l *finalityLog) run(ctx context.Context) error {
 	l.missing = map[chain.Address]bool{}
+	l.failing = map[string]bool{}
 	for tick := time.Tick(missingAfter / 4); ; {
 		select {
 		case <-ctx.Done():
@@ -27,21 +28,22 @@ func (l *finalityLog) run(ctx context.Context) error {
 	}
 }
 
-// updateInclusion also keeps the watch going while nobody asks for the node's health.
-func (l *finalityLog) updateInclusion() {
-	check := checkInclusion(l.node)
-	if !check.OK && !l.leftOut {
-		l.node.log.Warn("records are being left out", "reason", check.Detail, "hint", check.Fix)
+// report logs a check when it begins to fail.
+func (l *finalityLog) report(message string, check Check) {
+	if !check.OK && !l.failing[check.Name] {
+		l.node.log.Warn(message, "reason", check.Detail, "hint", check.Fix)
 	}
-	l.leftOut = !check.OK
+	l.failing[check.Name] = !check.OK
 }
 
 func (l *finalityLog) update() {
 	n := l.node
 	f, _ := n.Finality()
-	if f.Validates {
-		l.updateInclusion()
+	if f.Validates { // This also keeps the watch going while nobody asks for the node's health.
+		l.report("records are being left out", checkInclusion(n))
 	}
+	l.report("a validator signs conflicting blocks", checkConflictingBlocks(n))
+	l.report("the disk is filling up", checkGrowth(n))
 	if f.Conflict != nil || f.Awaits != "" || f.Silent != "" || n.net.Sync().MustCatchUp() {
 		return // these have messages of their own
 	}

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lp2pnode/lp2pnode/chain"
 	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
 )
 
@@ -59,7 +58,7 @@ func (n *Node) Alive() []Check {
 
 // Checks checks whether the node can be used: peers, tip, sync, disk, clock, store,
 // identity, signer if the node key is external, finality on a chain with validators, and
-// inclusion at a validator under chain.PairRules.
+// inclusion at a validator if the validators take turns.
 func (n *Node) Checks() []Check {
 	checks := []Check{checkPeers(n), checkTip(n), checkSync(n.net.Sync()), checkDisk(n), checkClock(n.Clock()), checkStore(n), checkIdentity(n)}
 	if n.key.IsExternal() {
@@ -67,7 +66,7 @@ func (n *Node) Checks() []Check {
 	}
 	if f, ok := n.Finality(); ok {
 		checks = append(checks, checkFinality(n, &f))
-		if f.Validates && n.ledger.RulesVersion() == chain.PairRules {
+		if f.Validates && n.cfg.Params.ByTurns() {
 			checks = append(checks, checkInclusion(n))
 		}
 	}

@@ -185,3 +185,20 @@ func TestRecordThatWaitsForTheRateLeavesTheNodeReady(t *testing.T) {
 		t.Errorf("a minute after the rate lets it pass: %+v", tip())
 	}
 }
+
+func TestLastingGrowthIsAWarningThatAccusesNobody(t *testing.T) {
+	w := openIdleNode(t, func(c *node.Config) { c.MinFree, c.Params.RetargetWindow = 1<<20, 0 })
+	w.disk.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 2 << 20, TotalBytes: 1 << 40})
+	for minute := range 10 {
+		if got := w.Warnings(); got != nil {
+			t.Fatalf("want no warning after %d minutes, got %+v", minute, got)
+		}
+		w.advance(time.Minute)
+		w.mine(t)
+	}
+	share := string(w.Ledger().Tip().Tip.Miner) + " (100%)"
+	if got := w.Warnings(); len(got) != 1 || got[0].Code != "disk_filling" || !strings.Contains(got[0].Detail, share) || strings.Contains(got[0].Fix, "expel") {
+		t.Errorf("want a warning with the share %s, got %+v", share, got)
+	}
+	w.requireFailing(t, "while the disk fills", nil)
+}

@@ -132,6 +132,8 @@ func (s scrape) health(n *Node) {
 	for _, c := range checks {
 		ok(oneIf(c.OK), c.Name)
 	}
+	problem := s.series(gauge, "lp2pnode_problem", "1 while a check or a warning has this code.", "code")
+	problem(oneIf(!checkGrowth(n).OK), "disk_filling")
 }
 
 func (s scrape) chain(n *Node) {
@@ -183,7 +185,9 @@ func (s scrape) finality(n *Node) {
 	silent := s.series(gauge, "lp2pnode_validator_silent_seconds", "Time since the last vote of a validator, or since the start.", "validator")
 	contradicts := s.series(gauge, "lp2pnode_validator_contradicts", "1 if a validator has equivocated.", "validator")
 	missing := s.series(gauge, "lp2pnode_validator_missing", "1 if another validator does not vote while others do, or has disconnected and not voted since.", "validator")
+	conflicting := s.series(gauge, "lp2pnode_validator_conflicting_blocks", "1 if a validator has repeatedly signed two children of one parent, and last did so within an hour.", "validator")
 	for _, v := range f.Validators {
+		conflicting(oneIf(v.ConflictingBlocks != ""), string(v.Address))
 		missing(oneIf(v.Missing != ""), string(v.Address))
 		silent(n.cfg.Now().Sub(cmp.Or(v.LastVote, n.started)).Seconds(), string(v.Address))
 		contradicts(oneIf(v.Evidence != nil), string(v.Address))

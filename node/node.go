@@ -165,7 +165,7 @@ func (n *Node) assembleNetwork() (err error) {
 	if n.finalizer != nil {
 		config.Finality, config.MaySync = n.finalizer, n.finalizer.MaySync
 	}
-	if n.net, err = p2p.New(n.host, n.ledger, n.ledger.Transactions(), config); err != nil {
+	if n.net, err = p2p.New(n.host, watchedLedger{n.ledger, &n.blocks, cfg.Now}, n.ledger.Transactions(), config); err != nil {
 		return fmt.Errorf("set up the network: %w", err)
 	}
 	if n.finalizer != nil {

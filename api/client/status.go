@@ -203,6 +203,8 @@ type Validator struct {
 	LastVote   time.Time     `json:"last_vote,omitzero" doc:"absent if this node has seen no vote since it was started"`
 	Missing    string        `json:"missing,omitempty" doc:"why another validator seems not to work: it does not vote while others do, or it has disconnected and not voted since"`
 	Contradict bool          `json:"contradicts,omitempty" doc:"it has equivocated: it is malicious, or its key is used on two machines"`
+
+	ConflictingBlocks string `json:"conflicting_blocks,omitempty" doc:"present if it repeatedly signs two children of one parent; says how often, and names the last two blocks"`
 }
 
 // Proposal is a validator's open vote to change the voting power of an address.

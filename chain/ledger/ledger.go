@@ -43,6 +43,9 @@ type Config struct {
 	// Observe receives how long each stage of a block took that came alone. nil ignores it.
 	// It must be quick, and must not call the ledger.
 	Observe func(stage string, d time.Duration)
+	// OnStored receives each new block of any branch once it is on disk. nil ignores it.
+	// It must be quick, and must not call the ledger.
+	OnStored func(*chain.Block)
 }
 
 // The stages of a block in the ledger.
@@ -56,10 +59,11 @@ const (
 type Ledger struct {
 	Reader // its mu guards every change
 
-	rules   *chain.Rules
-	log     *slog.Logger
-	now     func() time.Time
-	observe func(stage string, d time.Duration)
+	rules    *chain.Rules
+	log      *slog.Logger
+	now      func() time.Time
+	observe  func(stage string, d time.Duration)
+	onStored func(*chain.Block) // may be nil
 
 	verifier  *verifier
 	txs       Transactions
@@ -84,7 +88,7 @@ func Open(st *store.Store, rules *chain.Rules, cfg Config) (*Ledger, error) {
 	}
 	l := &Ledger{
 		Reader: Reader{store: st},
-		rules:  rules, log: cfg.Logger, now: cfg.Now, observe: cfg.Observe,
+		rules:  rules, log: cfg.Logger, now: cfg.Now, observe: cfg.Observe, onStored: cfg.OnStored,
 		accounts: accounts{store: st, recent: newCache[chain.Address, chain.Account](keptAccounts)},
 		stats:    Stats{Adopted: map[chain.Origin]uint64{}, Depths: map[int]uint64{}},
 	}

@@ -125,6 +125,11 @@ func (l *Ledger) commit(src chain.Source, batch store.Batch, best chain.State) e
 	if err := l.store.Commit(batch); err != nil {
 		return err
 	}
+	if l.onStored != nil {
+		for _, b := range batch.Put {
+			l.onStored(b.Block)
+		}
+	}
 	l.notePairs(&batch)
 	if batch.Decision != nil {
 		l.finality.setFinal(batch.Decision)

@@ -79,6 +79,9 @@ func printValidators(out *printer, v *client.Validators) {
 		if one.Contradict {
 			notes = append(notes, "has equivocated")
 		}
+		if one.ConflictingBlocks != "" {
+			notes = append(notes, one.ConflictingBlocks)
+		}
 		out.row(one.Address, cmp.Or(one.Name, "-"), fmt.Sprintf("%d of %d", one.Power, total), connected, voted, strings.Join(notes, ", "))
 	}
 	out.printf("\nBlock %d is final. Decision %d is under way.\n", v.Final.Height, v.Decision)

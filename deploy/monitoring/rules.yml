@@ -123,7 +123,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "blocks become final without the records of {{ $labels.instance }}"
-          description: The validators' settings differ, or one of them censors records. `lp2pnode doctor` names a waiting record.
+          description: The validators' settings differ, or one of them censors records. `lp2pnode doctor` names the producers, and says how to remove one.
       - alert: ValidatorSilent
         expr: |
           lp2pnode_validator_silent_seconds
@@ -140,6 +140,20 @@ groups:
         annotations:
           summary: "validator {{ $labels.validator }} has equivocated"
           description: It lies, or its key is used on two machines. Stop one of them, or remove the validator.
+      - alert: ValidatorSignsConflictingBlocks
+        expr: lp2pnode_validator_conflicting_blocks == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "validator {{ $labels.validator }} repeatedly signs two children of one parent"
+          description: >-
+            If its key runs on two machines, stop one of them. Otherwise each other operator runs `lp2pnode expel {{ $labels.validator }}`,
+            after `lp2pnode ban add {{ $labels.validator }}` if those votes do not become final.
+      - alert: DiskFilling
+        expr: lp2pnode_problem{code="disk_filling"} == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "blocks will fill the disk of {{ $labels.instance }} within a week"
+          description: "`lp2pnode doctor` gives the growth and each producer's share."
       - alert: WitnessConflict
         expr: lp2pnode_checkpoint_witness_conflict == 1
         labels: {severity: critical}

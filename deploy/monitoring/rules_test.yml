@@ -317,6 +317,32 @@ tests:
         expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         exp_samples:
           - {labels: '{alertname="ValidatorContradicts", instance="a:9471"}', value: 1}
+  - name: ValidatorSignsConflictingBlocks
+    interval: 1m
+    input_series:
+      - {series: 'lp2pnode_validator_conflicting_blocks{instance="a:9471", job="lp2pnode", validator="x"}', values: '0 0 0 1x20'}
+      - {series: 'lp2pnode_validator_conflicting_blocks{instance="b:9471", job="lp2pnode", validator="x"}', values: '0x20'}
+    promql_expr_test:
+      - eval_time: 2m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples: []
+      - eval_time: 3m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="ValidatorSignsConflictingBlocks", instance="a:9471"}', value: 1}
+  - name: DiskFilling
+    interval: 1m
+    input_series:
+      - {series: 'lp2pnode_problem{instance="a:9471", job="lp2pnode", code="disk_filling"}', values: '0 0 0 1x20'}
+      - {series: 'lp2pnode_problem{instance="b:9471", job="lp2pnode", code="disk_filling"}', values: '0x20'}
+    promql_expr_test:
+      - eval_time: 2m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples: []
+      - eval_time: 3m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="DiskFilling", instance="a:9471"}', value: 1}
   - name: WitnessConflict
     interval: 1m
     input_series:
