@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"sync/atomic"
 	"testing/synctest"
 	"time"
 
@@ -55,7 +56,8 @@ type Bad struct {
 	address   chain.Address
 	seed      []byte // of its key
 	disk      *vfs.MemFS
-	rng       *rand.Rand // for Run
+	rng       *rand.Rand   // for Run
+	ahead     atomic.Int64 // of the clock that it shows, in nanoseconds
 
 	host      host.Host
 	net       *p2p.Network
@@ -152,7 +154,8 @@ func (b *Bad) assemble(entries []string) error {
 		return err
 	}
 	b.open = append(b.open, b.host)
-	now := func() time.Time { return time.Now().Add(b.behaviour.Ahead) }
+	b.ahead.Store(int64(b.behaviour.Ahead))
+	now := func() time.Time { return time.Now().Add(time.Duration(b.ahead.Load())) }
 	config := p2p.Config{Rules: rules, Agent: "lp2pnode", Now: now}
 	if b.behaviour.Finality != nil {
 		config.Finality = b.behaviour.Finality(b)

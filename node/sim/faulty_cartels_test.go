@@ -16,7 +16,17 @@ import (
 
 // This file has the longer plans of a cartel, for the table in producerFaults.
 
-func (c cartel) honest() []*Node { return c.Nodes[:len(c.Nodes)-len(c.members)] }
+func (c cartel) honest() []*Node {
+	return slices.DeleteFunc(slices.Clone(c.Nodes), func(n *Node) bool { return slices.Contains(c.members, n) })
+}
+
+// network returns the network of the first member.
+func (c cartel) network() *p2p.Network {
+	if b := c.members[0].badPeer(); b != nil {
+		return b.net
+	}
+	return c.members[0].Network()
+}
 
 // pooled returns the transactions that wait, the oldest first.
 func (c cartel) pooled() (txs []*chain.Transaction) {
@@ -183,7 +193,7 @@ func (c cartel) split() {
 func (c cartel) sendOrphans() {
 	for i := range 4 {
 		if blocks := c.branch(2, stale(), fmt.Sprint(nowMS(), i), 0); len(blocks) == 2 {
-			_ = c.members[0].Node.Network().PublishBlock(c.ctx, blocks[1])
+			_ = c.network().PublishBlock(c.ctx, blocks[1])
 		}
 	}
 	_ = sleep(c.ctx, 95*milli)

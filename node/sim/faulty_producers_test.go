@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -17,8 +18,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/node/simnet"
 )
 
-// cartel is the faulty validators of a ledger under rules 2. Their nodes vote honestly, while the test makes their
-// blocks, which are all valid.
+// cartel is the faulty validators of a ledger. The test makes their blocks, which are all valid. A member is a node that
+// votes honestly, or stands for a faultyValidator.
 type cartel struct {
 	*Sim
 	members []*Node
@@ -46,7 +47,7 @@ func (c cartel) ownsPair(height uint64) bool {
 // earliest returns the lowest timestamp above a time that the rules allow to a producer.
 func (c cartel) earliest(n *Node, height, after uint64) uint64 {
 	p := &c.cfg.Chain
-	if c.rules.VerifyTurn(chain.PairRules, p.Validators, &chain.Header{Miner: n.address(), Height: height, Timestamp: after + 1}) == nil {
+	if c.rules.VerifyTurn(c.ledger().RulesVersion(), p.Validators, &chain.Header{Miner: n.address(), Height: height, Timestamp: after + 1}) == nil {
 		return after + 1
 	}
 	timestamp, _ := p.NextTurn(p.Validators, n.address(), after)
@@ -81,14 +82,31 @@ func (c cartel) branchOn(state chain.State, count int, from uint64, note string,
 // gossip publishes blocks from a node, as its miner would.
 func (c cartel) gossip(n *Node, blocks []*chain.Block) {
 	for _, b := range blocks {
-		_ = n.Node.SubmitBlock(c.ctx, b) // It may have come too late.
+		if bad := n.badPeer(); bad == nil {
+			_ = n.Node.SubmitBlock(c.ctx, b) // It may have come too late.
+		} else if _, err := bad.ledger.AddBlocks(chain.Source{Origin: chain.FromMiner}, b); err == nil {
+			bad.publish(c.ctx, b)
+		}
 	}
+}
+
+// badPeer returns the bad peer for which a member stands, or nil.
+func (n *Node) badPeer() *Bad {
+	for _, b := range n.sim.Bad {
+		if b.id == n.id {
+			return b
+		}
+	}
+	return nil
 }
 
 // deliver gives all nodes a branch at once, which is the best that any network could do for its producer.
 func (c cartel) deliver(blocks []*chain.Block) {
 	for _, n := range c.Running() {
 		_, _ = n.Ledger().AddBlocks(chain.Source{Origin: chain.FromSync}, blocks...)
+	}
+	for _, b := range c.Bad {
+		_, _ = b.ledger.AddBlocks(chain.Source{Origin: chain.FromSync}, blocks...)
 	}
 }
 
@@ -207,6 +225,7 @@ func producerFaults() []producerFault {
 		{name: "splits-the-honest-validators", step: cartel.split},
 		{name: "splits-and-does-not-vote", silent: true, step: cartel.split},
 		{name: "sends-orphans", step: cartel.sendOrphans},
+		{name: "fills-its-slots", step: func(c cartel) { c.gossip(c.members[0], c.branch(1, nowMS()-50, "", 0)) }},
 	}
 }
 
@@ -313,38 +332,49 @@ func TestPairsCannotBackdateARecord(t *testing.T) {
 // Only the cartel produces, so it succeeds in leaving a record out.
 func TestValidatorNoticesThatRecordsAreLeftOut(t *testing.T) {
 	tier.Need(t, tier.Simulation)
-	synctest.Test(t, func(t *testing.T) {
-		mine := true
-		s := newResting(t, pairRules, quickConfig(4), func(_ int, c *node.Config) { c.Mine = mine })
-		mine = false
-		for _, n := range s.Nodes {
-			s.Leave(n)
-			s.Restart(n)
-		}
-		time.Sleep(10 * time.Second)
-		failure := func() string {
-			checks := s.Nodes[0].Node.Checks()
-			return checks[slices.IndexFunc(checks, func(c node.Check) bool { return c.Name == "inclusion" })].Code
-		}
-		id := s.Record(0)
-		time.Sleep(30 * time.Second)
-		if got := failure(); got != "" {
-			t.Errorf("no block has become final, but the check fails with %s", got)
-		}
-		stop := s.abuse(s.Nodes[3:], func(c cartel) {
-			c.gossip(c.members[0], c.branch(2, nowMS()-1000, "", 0))
-			_ = sleep(c.ctx, time.Second)
+	for _, mode := range []rulesMode{pairRules, slotRules} {
+		t.Run(string(mode), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { testRecordsAreLeftOut(t, mode) })
 		})
-		s.await("a failing check", 15*time.Second, each(s.Nodes[:1], func(*Node) bool { return failure() == "records_left_out" }))
-		stop()
-		mine = true
-		s.Leave(s.Nodes[1])
-		s.Restart(s.Nodes[1])
-		s.awaitReceipt(s.Nodes[0], id, time.Minute)
-		if got := failure(); got != "" {
-			t.Errorf("the record has a receipt, but the check fails with %s", got)
-		}
+	}
+}
+
+func testRecordsAreLeftOut(t *testing.T, mode rulesMode) {
+	mine := true
+	s := newResting(t, mode, quickConfig(4), func(_ int, c *node.Config) { c.Mine = mine })
+	mine = false
+	for _, n := range s.Nodes {
+		s.Leave(n)
+		s.Restart(n)
+	}
+	time.Sleep(10 * time.Second)
+	inclusion := func() node.Check {
+		checks := s.Nodes[0].Node.Checks()
+		return checks[slices.IndexFunc(checks, func(c node.Check) bool { return c.Name == "inclusion" })]
+	}
+	id := s.Record(0)
+	time.Sleep(30 * time.Second)
+	if got := inclusion().Code; got != "" {
+		t.Errorf("no block has become final, but the check fails with %s", got)
+	}
+	stop := s.abuse(s.Nodes[3:], func(c cartel) {
+		c.gossip(c.members[0], c.branch(2, nowMS()-1000, "", 0))
+		_ = sleep(c.ctx, time.Second)
 	})
+	s.await("a failing check", 15*time.Second, each(s.Nodes[:1], func(*Node) bool { return inclusion().Code == "records_left_out" }))
+	for _, command := range []string{"expel", "ban add"} {
+		if want := fmt.Sprint("lp2pnode ", command, " ", s.Nodes[3].address()); !strings.Contains(inclusion().Fix, want) {
+			t.Errorf("want the advice %q, got %q", want, inclusion().Fix)
+		}
+	}
+	stop()
+	mine = true
+	s.Leave(s.Nodes[1])
+	s.Restart(s.Nodes[1])
+	s.awaitReceipt(s.Nodes[0], id, time.Minute)
+	if got := inclusion().Code; got != "" {
+		t.Errorf("the record has a receipt, but the check fails with %s", got)
+	}
 }
 
 // With this seed, the faulty validator leaves a branch that has more work than the final chain.

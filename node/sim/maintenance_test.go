@@ -28,6 +28,9 @@ func must[T any](v T, err error) T {
 func (n *Node) address() chain.Address { return chain.Address(n.id.String()) }
 
 func (n *Node) seed() []byte {
+	if b := n.badPeer(); b != nil {
+		return b.seed[:32]
+	}
 	key, _, err := identity(n.sim.cfg.Seed, n.Index)
 	return must(must(key, err).Raw())[:32]
 }
