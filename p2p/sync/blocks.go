@@ -25,6 +25,7 @@ const maxWorkers = 8
 // adds the blocks in order. fetch returns errors of this node.
 func (s *Syncer) fetch(ctx context.Context, h *headerSync) error {
 	id := h.peer.ID
+	finalClaimed := h.peer.Head.Final.Height
 	s.beginFetch(id)
 	start, began := s.ledger.Tip(), time.Now()
 	s.log.Debug("catching up", "peer", id, "height", start.Tip.Height, "to", h.state.Tip.Height)
@@ -42,7 +43,7 @@ func (s *Syncer) fetch(ctx context.Context, h *headerSync) error {
 	var added int
 	g.Go(func() (err error) {
 		defer q.stop()
-		added, err = s.addBlocks(ctx, q)
+		added, err = s.addBlocks(ctx, q, finalClaimed)
 		return s.report(ctx, id, err)
 	})
 	err := g.Wait()
@@ -90,7 +91,8 @@ func (s *Syncer) queueHeaders(ctx context.Context, h *headerSync, q *blockQueue)
 }
 
 // addBlocks adds the fetched blocks to the ledger in order, and returns their number.
-func (s *Syncer) addBlocks(ctx context.Context, q *blockQueue) (added int, err error) {
+// finalClaimed is the height of the final block of the peer whose chain they are.
+func (s *Syncer) addBlocks(ctx context.Context, q *blockQueue, finalClaimed uint64) (added int, err error) {
 	for {
 		b, ok := q.next(ctx)
 		if !ok {
@@ -107,7 +109,9 @@ func (s *Syncer) addBlocks(ctx context.Context, q *blockQueue) (added int, err e
 			return added, reputation.Errorf(reputation.ReasonBadBlocks, "add blocks: %w", err)
 		case errors.Is(err, chain.ErrFuture):
 			return added, reputation.Errorf(reputation.ReasonAhead, "add blocks: %w", err)
-		case errors.Is(err, chain.ErrPolicy): // validators made a block of another branch final meanwhile
+		case errors.Is(err, chain.ErrPolicy) && finalClaimed < s.ledger.Tip().Final.Height:
+			return added, errOvertaken // validators made a block of another branch final meanwhile
+		case errors.Is(err, chain.ErrPolicy): // without a pause, the same blocks would be fetched again at once
 			return added, fmt.Errorf("add blocks: %w", err)
 		default:
 			return added, fmt.Errorf("add blocks: %w", errors.Join(ErrInternal, err))

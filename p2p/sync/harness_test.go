@@ -65,6 +65,8 @@ type testLedger struct {
 	accepts  func(*chain.Transaction) bool // nil: accepts everything
 	refusals int                           // transactions that the pool has rejected
 	failure  error                         // returned by AddBlocks
+
+	certified chain.Cursor // becomes final once its block is added
 }
 
 func newTestLedger(rules *chain.Rules, blocks []*chain.Block) *testLedger {
@@ -113,7 +115,14 @@ func (l *testLedger) Has(hash chain.Hash) (bool, error) {
 	return ok, nil
 }
 
-func (l *testLedger) Certified() chain.Cursor { return chain.Cursor{} }
+func (l *testLedger) Certified() chain.Cursor {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.certified.Height > l.tip.Final.Height {
+		return l.certified
+	}
+	return l.tip.Final
+}
 
 func (l *testLedger) Locator() (hashes []chain.Hash, err error) {
 	l.mu.Lock()
@@ -149,6 +158,9 @@ func (l *testLedger) AddBlocks(_ chain.Source, blocks ...*chain.Block) (int, err
 			return i, err
 		}
 		state := parent.Extend(&b.Header)
+		if b.Hash == l.certified.Hash {
+			state.Final = l.certified
+		}
 		l.states[b.Hash] = state
 		if state.Head().Better(l.tip.Head()) {
 			l.tip = state
@@ -186,7 +198,8 @@ func (l *testLedger) AddTransaction(_ chain.Source, tx *chain.Transaction) (bool
 type testPeer struct {
 	Peer
 	blocks  []*chain.Block
-	lines   [][]byte // their headers
+	lines   [][]byte       // their headers
+	side    []*chain.Block // that it has reverted, and still serves
 	pool    []*chain.Transaction
 	latency time.Duration // of each request
 
@@ -213,6 +226,7 @@ func silent(kind string) func(context.Context, string) {
 // testNetwork connects a Syncer to testPeers and records events in a reputation tracker.
 type testNetwork struct {
 	*reputation.Tracker
+	ledger  *testLedger
 	mu      sync.Mutex
 	peers   []*testPeer
 	changed chan struct{}
@@ -239,7 +253,7 @@ func run(t *testing.T, ours int, test func(n *testNode, rules *chain.Rules)) {
 func startNode(t *testing.T, rules *chain.Rules, blocks []*chain.Block) *testNode {
 	t.Helper()
 	n := &testNode{t: t, ledger: newTestLedger(rules, blocks)}
-	n.net = &testNetwork{Tracker: reputation.New(reputation.Config{}), changed: make(chan struct{})}
+	n.net = &testNetwork{Tracker: reputation.New(reputation.Config{}), ledger: n.ledger, changed: make(chan struct{})}
 	n.net.OnChange(func(peer.ID) { n.net.notify() })
 	n.Syncer = New(n.ledger, n.ledger, n.net, Config{
 		Rules: rules, Reputation: n.net.Tracker, Logger: slog.New(slog.DiscardHandler), Now: func() time.Time { return time.Now().Add(time.Duration(n.clockOffset.Load())) }, OnChange: n.net.notify,
@@ -313,11 +327,16 @@ func (n *testNode) pauseReason(p *testPeer, after time.Duration) reputation.Reas
 }
 
 func (net *testNetwork) Peers(match func(chain.Head) bool) (list []Peer) {
+	certified := net.ledger.Certified()
 	net.mu.Lock()
 	defer net.mu.Unlock()
 	for _, p := range net.peers {
-		if match(p.Head) {
-			list = append(list, p.Peer)
+		listed := p.Peer
+		if listed.Head.Final.Height >= certified.Height {
+			listed.Head.Final = certified
+		}
+		if match(listed.Head) {
+			list = append(list, listed)
 		}
 	}
 	return list
@@ -392,16 +411,19 @@ func (net *testNetwork) AskBlocks(ctx context.Context, p Peer, hashes []chain.Ha
 	if err != nil {
 		return err
 	}
+	net.mu.Lock()
+	stored := slices.Concat(known.blocks, known.side)
+	net.mu.Unlock()
 	var lines [][]byte
 	for _, hash := range hashes {
-		i := slices.IndexFunc(known.blocks, func(b *chain.Block) bool { return b.Hash == hash })
+		i := slices.IndexFunc(stored, func(b *chain.Block) bool { return b.Hash == hash })
 		if i < 0 {
 			break
 		}
 		net.mu.Lock()
 		known.requested[hash]++
 		net.mu.Unlock()
-		lines = append(lines, known.blocks[i].Raw())
+		lines = append(lines, stored[i].Raw())
 	}
 	return answer(lines, known.bodies, take)
 }

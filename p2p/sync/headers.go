@@ -31,6 +31,8 @@ const (
 var (
 	errTimeSlice = errors.New("other peers come first")
 	errOvertaken = errors.New("this node's chain has caught up meanwhile")
+	// errReorged pauses a peer as briefly as a broken stream does, because honest peers change their branch too.
+	errReorged = reputation.Errorf(reputation.ReasonBroken, "its chain changed while it was fetched")
 )
 
 // headerSync checks the headers of one peer's chain in memory, from the fork with this
@@ -41,6 +43,7 @@ var (
 type headerSync struct {
 	peer      Peer
 	locator   []chain.Hash // of this node's chain at the start
+	certified chain.Cursor // the block of the newest certificate at the start
 	attempts  int          // that ended without a result
 	confirmed bool         // the claim is from a status that this node asked for after the headers ended
 
@@ -147,7 +150,7 @@ func (s *Syncer) headerSync(p Peer) (*headerSync, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the locator: %w", err)
 	}
-	h := &headerSync{peer: p, locator: locator}
+	h := &headerSync{peer: p, locator: locator, certified: s.ledger.Certified()}
 	s.headers[p.ID] = h
 	return h, nil
 }
@@ -174,7 +177,7 @@ func (s *Syncer) headersFailed(ctx context.Context, r headerResult) error {
 	} else {
 		delete(s.headers, id)
 	}
-	if errors.Is(r.err, errTimeSlice) || errors.Is(r.err, errOvertaken) {
+	if errors.Is(r.err, errTimeSlice) {
 		return nil
 	}
 	return s.report(ctx, id, r.err)
@@ -223,6 +226,10 @@ func (s *Syncer) checkClaim(ctx context.Context, h *headerSync) error {
 	if h.started && !h.peer.Head.Better(h.state.Head()) || !h.peer.Head.Better(tip.Head()) {
 		return errOvertaken
 	}
+	if h.confirmed && h.lacksOnlyFinality(tip.Head()) {
+		s.noteLack(h.peer, s.required(), h.certified)
+		return errOvertaken
+	}
 	if h.confirmed {
 		return reputation.Errorf(reputation.ReasonFalseWork, "its headers end with less work than the %s that it claimed", h.peer.Head.Work)
 	}
@@ -230,8 +237,20 @@ func (s *Syncer) checkClaim(ctx context.Context, h *headerSync) error {
 	if err != nil {
 		return err
 	}
+	if certified := s.ledger.Certified(); head.Final.Height >= certified.Height {
+		head.Final = certified // as in the first claim, since nothing proves a later block
+	}
 	h.peer.Head, h.confirmed, h.ended = head, true, false
 	return nil
+}
+
+// lacksOnlyFinality reports whether a claim is better than ours only because of a later final block that
+// the headers have not shown. That proves no lie: they show only the block of the newest certificate,
+// which the peer may not have yet, and only if the certificate was here before its header.
+func (h *headerSync) lacksOnlyFinality(ours chain.Head) bool {
+	claim := h.peer.Head
+	lacksWork := claim.Work.Cmp(ours.Work) > 0 && claim.Work.Cmp(h.state.Work) > 0
+	return claim.Final.Height > ours.Final.Height && !lacksWork
 }
 
 // checkHeader checks one header and moves on to it. first is whether it is the first one
@@ -279,7 +298,7 @@ func (s *Syncer) startAt(h *headerSync, hash chain.Hash, first bool) error {
 	case !first || !slices.Contains(h.locator, hash):
 		return reputation.Errorf(reputation.ReasonBadHeaders, "the parent %s of a header is not in the request", hash)
 	case h.started && h.better:
-		return reputation.Errorf(reputation.ReasonBadHeaders, "its chain changed while it was fetched")
+		return errReorged
 	}
 	state, err := s.ledger.StateAt(hash)
 	if err != nil {
@@ -299,7 +318,7 @@ func (s *Syncer) refetchDiscarded(ctx context.Context, h *headerSync) ([]chain.H
 		}
 	}
 	if h.discarded > 0 && (len(again.kept) < h.discarded || again.kept[h.discarded-1] != h.keptFrom) {
-		return nil, reputation.Errorf(reputation.ReasonBadHeaders, "other headers came when they were asked for again")
+		return nil, errReorged
 	}
 	return again.kept[:h.discarded], nil
 }

@@ -3,13 +3,12 @@ package sync
 import (
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
 // While a quorum has notarized a block, the ledger adopts no chain without it (protocol §12.6). So
-// sync neither fetches such a chain nor waits for it. Its peer is not to blame.
+// sync neither fetches such a chain nor waits for it. Its peer is not to blame, and neither is
+// a peer that does not have the block of the newest certificate yet.
 
 // requirer is a Ledger of a chain that can have validators.
 type requirer interface {
@@ -17,10 +16,13 @@ type requirer interface {
 	Required() chain.Cursor
 }
 
-// lack says that the chain of a peer did not contain the required block.
+// lack says that the chain of a peer did not contain the required or the certified block. The
+// peer's headers are checked again when one of these changes, or when it claims a later final block.
 type lack struct {
-	required chain.Cursor
-	until    time.Time // then the peer's headers are checked again
+	required  chain.Cursor
+	certified chain.Cursor
+	claimed   uint64    // the height of the peer's final block
+	until     time.Time // then they are checked again in any case
 }
 
 func (s *Syncer) required() chain.Cursor {
@@ -43,13 +45,21 @@ func (s *Syncer) displacesRequired(p Peer, header *chain.Header) bool {
 	case p.Head.Final.Height > final.Height || required == final:
 		return false
 	}
-	s.lacking.Add(p.ID, lack{required, s.cfg.Now().Add(retryAfter)})
-	s.cfg.OnChange()
+	s.noteLack(p, required, s.ledger.Certified())
 	return true
 }
 
-// lacksRequired reports whether displacesRequired has lately found a peer on another branch.
-func (s *Syncer) lacksRequired(id peer.ID) bool {
-	l, ok := s.lacking.Peek(id)
-	return ok && l.required == s.required() && s.cfg.Now().Before(l.until)
+// noteLack remembers that a peer's headers were of no use while these blocks were required and certified.
+func (s *Syncer) noteLack(p Peer, required, certified chain.Cursor) {
+	s.lacking.Add(p.ID, lack{required, certified, p.Head.Final.Height, s.cfg.Now().Add(retryAfter)})
+	s.cfg.OnChange()
+}
+
+// stillLacks reports whether a peer's headers were lately of no use, and nothing has changed since.
+func (s *Syncer) stillLacks(p Peer) bool {
+	l, ok := s.lacking.Peek(p.ID)
+	if !ok || !s.cfg.Now().Before(l.until) {
+		return false
+	}
+	return l.required == s.required() && l.certified == s.ledger.Certified() && p.Head.Final.Height <= l.claimed
 }

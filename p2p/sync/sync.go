@@ -207,7 +207,7 @@ func (s *Syncer) betterPeers(head chain.Head) (ready, waiting []Peer, next time.
 		p.record = s.cfg.Reputation.Record(p.ID)
 		paused := now.Before(p.record.PausedUntil)
 		switch {
-		case now.Before(p.record.BannedUntil), p.Head.Final.Height <= head.Final.Height && s.lacksRequired(p.ID):
+		case now.Before(p.record.BannedUntil), s.stillLacks(p):
 			continue
 		case p.Online && !paused:
 			ready = append(ready, p)
@@ -247,9 +247,12 @@ func choose(better []Peer, chosen int, attempts func(peer.ID) int) Peer {
 	})
 }
 
-// report records why a request to a peer failed, unless ctx has ended. It returns errors
-// of this node.
+// report records why a request to a peer failed, unless ctx has ended or the peer's chain is
+// no longer wanted. It returns errors of this node.
 func (s *Syncer) report(ctx context.Context, id peer.ID, err error) error {
+	if errors.Is(err, errOvertaken) {
+		return nil
+	}
 	if err == nil || ctx.Err() != nil || errors.Is(err, ErrInternal) {
 		return err
 	}

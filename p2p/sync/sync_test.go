@@ -350,9 +350,8 @@ func TestLedgerErrorsPenalizeNoPeer(t *testing.T) {
 	})
 }
 
-// TestBlocksBesideANewFinalBlockAreNotPenalized refuses blocks because validators made a block of
-// another branch final while they were fetched.
-func TestBlocksBesideANewFinalBlockAreNotPenalized(t *testing.T) {
+// TestBlocksThatPolicyRefusesOnlyPauseThePeer refuses the blocks of a peer whose claim stays the better one.
+func TestBlocksThatPolicyRefusesOnlyPauseThePeer(t *testing.T) {
 	run(t, 0, func(n *testNode, rules *chain.Rules) {
 		n.ledger.mu.Lock()
 		n.ledger.failure = fmt.Errorf("%w: not on the final block", chain.ErrPolicy)
