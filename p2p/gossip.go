@@ -66,6 +66,7 @@ type gossip struct {
 	router         *pubsub.GossipSubRouter        // only for GossipSub's goroutine
 	relayed        *pubsub.Subscription           // the blocks that were accepted, for addLoop
 	fetchingParent sync.Mutex                     // held while the missing parent of a block is fetched
+	orphans        atomic.Int32                   // blocks that wait for their parents
 	recent         *lru.Cache[chain.Hash, []byte] // the last blocks that were published or relayed
 	checks         blockChecks
 	rpcs           rpcCounts

@@ -11,16 +11,62 @@ import (
 	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
 )
 
-// handleOrphan deals with a block from gossip whose parent this node does not have. The
-// node does not keep such a block. It fetches the parent from the sender and checks the
-// header again. If more is missing, sync fetches the sender's chain.
+const (
+	// orphanWait is how long a block may wait for its ancestors. Sync needs four round trips for them.
+	orphanWait = 3 * time.Second
+	// maxOrphanGap is how far above the tip such a block may be. A node that is further behind has to catch up first.
+	maxOrphanGap = 32
+)
+
+// handleOrphan deals with a block from gossip whose parent this node does not have. It fetches
+// the parent from the sender and checks the header again. If more is missing, sync fetches the
+// sender's chain.
 func (g *gossip) handleOrphan(ctx context.Context, from peer.ID, h *chain.Header) error {
 	g.fetchParent(ctx, from, h)
 	err := g.n.ledger.CheckHeader(h)
-	if errors.Is(err, chain.ErrUnknownParent) {
-		g.n.refreshStatus(from, h.Height) // its status wakes sync if its chain has more work
+	if !errors.Is(err, chain.ErrUnknownParent) {
+		return err
+	}
+	g.n.refreshStatus(from, h.Height) // its status wakes sync if its chain has more work
+	if g.mayWait(h) && g.awaitParent(ctx, h) {
+		return g.n.ledger.CheckHeader(h)
 	}
 	return err
+}
+
+// mayWait reports whether a validator has signed a block that is a little above the tip. Pairs
+// have already waited in checkHeaderAfterParent.
+func (g *gossip) mayWait(h *chain.Header) bool {
+	l := g.n.ledger
+	if !g.n.rules.Params.ByTurns() || g.n.hasPairs() || l.Final().Validators[h.Miner] == 0 {
+		return false
+	}
+	tip := l.Tip().Tip.Height
+	return h.Height > tip && h.Height-tip <= maxOrphanGap
+}
+
+// awaitParent reports whether the parent of a block is stored within orphanWait. If a round trip takes
+// longer than a slot, a new block appears during each request, so a node that dropped all orphans would
+// never get back to following gossip. Orphans occupy at most a quarter of the topic's validators.
+func (g *gossip) awaitParent(ctx context.Context, h *chain.Header) bool {
+	defer g.orphans.Add(-1)
+	if g.orphans.Add(1) > g.topics[topicBlocks].maxValidators/4 {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, orphanWait)
+	defer cancel()
+	for {
+		changed := g.n.ledger.Changed()
+		stored, err := g.n.ledger.Has(h.PrevHash)
+		if stored || err != nil {
+			return stored
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return false
+		}
+	}
 }
 
 // fetchParent tries to get the parent of a block from the block's sender, which takes one
