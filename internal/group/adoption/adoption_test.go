@@ -234,6 +234,27 @@ func TestFoundersConsentWaitsOnlyForFoundersThatMayStillSign(t *testing.T) {
 	}
 }
 
+func TestFoundingDoesNotBlameAFounderThatHasDroppedItsSignature(t *testing.T) {
+	for reason, west := range map[string]func(*node){
+		"west runs a release without rules 2": func(n *node) { n.cfg.Host.RemoveStreamHandler(Protocol) },
+		"a founder has declined rules 2":      func(*node) {},
+		"there is no signature from south":    (*node).breakDown,
+	} {
+		for _, at := range []int{1, 2} { // in both orders of the addresses
+			l, nodes := newNetwork(t, 3, nil)
+			north := nodes[0]
+			names := map[chain.Address]string{nodes[at].key.Address(): "west", nodes[3-at].key.Address(): "south"}
+			north.cfg.Name = func(a chain.Address) string { return names[a] }
+			must(t, SaveFounding(t.Context(), north.cfg.FS, north.cfg.Dir, l.rules, north.key))
+			north.start(north.cfg)
+			west(nodes[at])
+			if north.round() || !strings.Contains(north.log.String(), reason) {
+				t.Errorf("%q: the log is %s", reason, &north.log)
+			}
+		}
+	}
+}
+
 func TestFounderCanDeclineLaterWithoutEndingAnOperatorsConsent(t *testing.T) {
 	l, nodes := newNetwork(t, 2, nil)
 	must(t, SaveFounding(t.Context(), nodes[0].cfg.FS, "/", l.rules, nodes[0].key))

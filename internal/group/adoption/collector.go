@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -184,8 +185,11 @@ func (c *Collector) step(ctx context.Context, own *consent) error {
 			log.Warn("the signature for new rules has expired, because the validators have changed", "fix", fmt.Sprintf("run lp2pnode validator adopt %d again", own.Rules))
 		})
 	}
-	if n, found := s.abstainer(); found && own.Founding {
-		return c.end(own, func() { c.logAbstainer(n, s) })
+	if own.Founding && s.hasAbstainer() {
+		return c.end(own, func() {
+			log.Warn(fmt.Sprintf("the ledger keeps rules %d", s.InForce), "reason", c.explainAbstention(s),
+				"fix", fmt.Sprintf("to get quicker receipts later, each operator runs lp2pnode validator adopt %d", s.Version))
+		})
 	}
 	if order := s.Order(); order != "" {
 		return c.send(ctx, own, order)
@@ -193,14 +197,26 @@ func (c *Collector) step(ctx context.Context, own *consent) error {
 	return nil
 }
 
-func (c *Collector) logAbstainer(n Node, s *Survey) {
-	reason := "%s has not signed for rules %d"
-	if n.State == TooOld {
-		reason = "%s runs a release without rules %d"
+// explainAbstention says why a founding does not adopt the rules. Founders drop their signatures when they see an
+// abstainer, so one without a signature is certainly the cause only if all others have signed.
+func (c *Collector) explainAbstention(s *Survey) string {
+	tooOld := s.validatorsIn(TooOld)
+	unsigned := s.validatorsIn(Able)
+	switch {
+	case len(tooOld) > 0:
+		return fmt.Sprintf("%s runs a release without rules %d", c.name(tooOld[0]), s.Version)
+	case len(s.validatorsIn(Signed)) == len(s.validators)-1:
+		return fmt.Sprintf("%s has not signed for rules %d", c.name(unsigned[0]), s.Version)
 	}
-	c.cfg.Logger.Warn(fmt.Sprintf("the ledger keeps rules %d", s.InForce), "reason", fmt.Sprintf(reason, cmp.Or(c.cfg.Name(n.Address), string(n.Address)), s.Version),
-		"fix", fmt.Sprintf("to get quicker receipts later, each operator runs lp2pnode validator adopt %d", s.Version))
+	var names []string
+	for _, a := range unsigned {
+		names = append(names, c.name(a))
+	}
+	return fmt.Sprintf("a founder has declined rules %d or runs a release without them, so there is no signature from %s",
+		s.Version, strings.Join(names, ", "))
 }
+
+func (c *Collector) name(a chain.Address) string { return cmp.Or(c.cfg.Name(a), string(a)) }
 
 // end removes a consent and calls report, unless the operator has changed the consent meanwhile.
 func (c *Collector) end(own *consent, report func()) error {

@@ -138,12 +138,17 @@ func (s *Survey) fits() bool {
 	return s.orderOf(slices.DeleteFunc(slices.Clone(s.Nodes), func(n Node) bool { return n.Power == 0 })) != ""
 }
 
-// abstainer returns a validator that is known not to consent.
-func (s *Survey) abstainer() (Node, bool) {
+// validatorsIn returns the validators that are in a state.
+func (s *Survey) validatorsIn(state State) (found []chain.Address) {
 	for _, n := range s.Nodes {
-		if n.Power > 0 && (n.State == TooOld || n.State == Able) {
-			return n, true
+		if n.Power > 0 && n.State == state {
+			found = append(found, n.Address)
 		}
 	}
-	return Node{}, false
+	return found
+}
+
+// hasAbstainer reports whether a validator is known not to consent.
+func (s *Survey) hasAbstainer() bool {
+	return len(s.validatorsIn(TooOld)) > 0 || len(s.validatorsIn(Able)) > 0
 }
