@@ -65,7 +65,7 @@ type gossip struct {
 	translator     *translator
 	router         *pubsub.GossipSubRouter        // only for GossipSub's goroutine
 	relayed        *pubsub.Subscription           // the blocks that were accepted, for addLoop
-	fetchingParent sync.Mutex                     // held while the missing parent of a block is fetched
+	fetchingParent sync.Map                       // has each known peer that is being asked for a missing parent, and "" for any other peer
 	orphans        atomic.Int32                   // blocks that wait for their parents
 	recent         *lru.Cache[chain.Hash, []byte] // the last blocks that were published or relayed
 	checks         blockChecks
@@ -87,6 +87,7 @@ type topic struct {
 	limit         func(*reputation.Limits) *rate.Limiter
 	maxValidators int32
 	validating    atomic.Int32 // messages, from the moment at which GossipSub marks them as seen
+	byPeer        peerCounts   // the same messages, from the start of their check
 }
 
 // blockValidators returns how many blocks from gossip are checked at a time, and how many
@@ -233,7 +234,7 @@ func (g *gossip) inspect(from peer.ID, rpc *pubsub.RPC) {
 	limits := n.reputation.Limits(from)
 	allowed, free := map[string]int{}, map[string]int{}
 	for name, t := range g.topics {
-		allowed[name], free[name] = int(t.limit(limits).Tokens()), int(t.maxValidators-t.validating.Load())
+		allowed[name], free[name] = int(t.limit(limits).Tokens()), g.freePlaces(t, from)
 	}
 	dropped := map[dropReason]bool{}
 	rpc.Publish = slices.DeleteFunc(rpc.Publish, func(m *pb.Message) bool {
@@ -276,8 +277,14 @@ func (g *gossip) validate(ctx context.Context, from peer.ID, m *pubsub.Message) 
 	}
 	t := g.topics[name]
 	defer t.validating.Add(-1)
+	t.byPeer.add(from, 1)
+	defer t.byPeer.add(from, -1)
 	t.limit(n.reputation.Limits(from)).Reserve() // this may exceed the limit; inspect then removes what follows
-	result := g.recordResult(name, from, t.reason, n.safely(func() error { return t.check(ctx, from, m) }))
+	err := n.safely(func() error { return t.check(ctx, from, m) })
+	if ctx.Err() != nil { // The node has stopped while the message waited, and its store may be closed.
+		return pubsub.ValidationIgnore
+	}
+	result := g.recordResult(name, from, t.reason, err)
 	if b, ok := m.ValidatorData.(*checkedBlock); ok && result == pubsub.ValidationAccept {
 		return g.relayBlock(ctx, m.GetData(), b)
 	}

@@ -70,13 +70,17 @@ func (g *gossip) awaitParent(ctx context.Context, h *chain.Header) bool {
 }
 
 // fetchParent tries to get the parent of a block from the block's sender, which takes one
-// round trip. It fetches one parent at a time, so that orphans cannot occupy all
-// validators.
+// round trip. It fetches one parent at a time from each known peer, and one from all others
+// together, so that orphans cannot occupy all validators.
 func (g *gossip) fetchParent(ctx context.Context, from peer.ID, h *chain.Header) {
-	if !g.fetchingParent.TryLock() {
+	var group peer.ID
+	if g.n.isKnown(from) {
+		group = from
+	}
+	if _, busy := g.fetchingParent.LoadOrStore(group, true); busy {
 		return
 	}
-	defer g.fetchingParent.Unlock()
+	defer g.fetchingParent.Delete(group)
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	parents, err := g.n.sync.FetchBlocks(ctx, chainsync.Peer{ID: from}, []chain.Hash{h.PrevHash})

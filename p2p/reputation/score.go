@@ -34,13 +34,13 @@ const (
 // The reasons for which sync does not ask a peer for a while.
 const (
 	ReasonStalled    Reason = "stalled"     // it was silent, or far too slow
-	ReasonBroken     Reason = "broken off"  // a stream failed
+	ReasonBroken     Reason = "broken off"  // a stream failed, or its chain changed during a download
 	ReasonBusy       Reason = "busy"        // it answers too many requests already
 	ReasonRefused    Reason = "refused"     // it answered with an error line
 	ReasonAhead      Reason = "ahead"       // its next block is ahead of this node's clock
 	ReasonNoBlocks   Reason = "no blocks"   // it does not have the blocks of its own headers
 	ReasonBadAnswer  Reason = "bad answer"  // an answer was malformed, too long, or not what was asked for
-	ReasonBadHeaders Reason = "bad headers" // a header broke a rule, or its headers changed
+	ReasonBadHeaders Reason = "bad headers" // a header broke a rule
 	ReasonFalseWork  Reason = "false work"  // its headers carry less work than it claimed
 	ReasonBadBlocks  Reason = "bad blocks"  // a block broke a rule or could not be executed
 

@@ -1,0 +1,49 @@
+package p2p
+
+import (
+	"sync"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// reservedPlaces is how many messages of a topic a known peer may have under validation although the topic has no free
+// place. A block waits there for its transactions or its parent, so a peer that withholds them can occupy all shared places.
+const reservedPlaces = 4
+
+// isKnown reports whether a peer is a validator, or the operator has named it. Other identities cost nothing.
+func (n *Network) isKnown(id peer.ID) bool {
+	return n.cfg.Configured(id) || n.ledger.Final().Validators[chain.Address(id.String())] > 0
+}
+
+// peerCounts counts the messages of each peer that are under validation. It is safe for concurrent use.
+type peerCounts struct {
+	mu     sync.Mutex
+	counts map[peer.ID]int // guarded by mu
+}
+
+// add changes the count of a peer, and returns it.
+func (c *peerCounts) add(id peer.ID, change int) int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	count := c.counts[id] + change
+	if count == 0 {
+		delete(c.counts, id)
+		return 0
+	}
+	if c.counts == nil {
+		c.counts = map[peer.ID]int{}
+	}
+	c.counts[id] = count
+	return count
+}
+
+// freePlaces returns how many more messages of a peer the node validates in a topic now.
+func (g *gossip) freePlaces(t *topic, from peer.ID) int {
+	free := int(t.maxValidators - t.validating.Load())
+	if free < reservedPlaces && g.n.isKnown(from) {
+		return max(free, reservedPlaces-t.byPeer.add(from, 0))
+	}
+	return free
+}
