@@ -165,6 +165,8 @@ func (f *Finalizer) start(final chain.Final) {
 		f.certified = final.ProofStart
 	}
 	f.decision, f.seen.othersVote = finality.NewDecision(f.me, final.Validators, final.Seq+1, f.executed), false
+	f.seen.began = f.cfg.Now()
+	f.seen.proposals = map[uint64]chain.Vote{}
 	f.decision.SetTimely(f.timely)
 	f.decision.SetActive(f.isActive)
 	f.warnLate = time.Time{}

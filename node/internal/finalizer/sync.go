@@ -193,7 +193,7 @@ func (f *Finalizer) fetchDecisions(ctx context.Context, id peer.ID) {
 		}
 		more = a.endsInHandover() && f.halted() == nil
 	}
-	for _, c := range []chain.Cursor{f.ledger.Certified(), f.proposed()} {
+	for _, c := range append([]chain.Cursor{f.ledger.Certified()}, f.proposed()...) {
 		if c.Height <= f.ledger.Tip().Tip.Height+syncFrom {
 			f.fetchBranch(ctx, id, c)
 		}

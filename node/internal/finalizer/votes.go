@@ -22,8 +22,9 @@ type voteHistory struct {
 	lastVote map[chain.Address]time.Time
 	lastSeq  map[chain.Address]uint64 // the latest decision in which each has voted
 
-	othersVote bool       // another validator has voted in the decision under way
-	proposal   chain.Vote // the last notarization of a leader in its round
+	began      time.Time             // when the decision under way began here
+	othersVote bool                  // another validator has voted in it
+	proposals  map[uint64]chain.Vote // by round, the last counted notarization of its leader
 }
 
 // hashedSet is a set of validators with its hash, which every vote needs. For a large set, computing the hash
@@ -52,7 +53,7 @@ func (f *Finalizer) AddVote(from peer.ID, raw []byte) error {
 	if vote.Seq > f.final.Seq+1 || vote.Seq == f.final.Seq+1 && vote.Round > f.decision.Round()+1 {
 		trySend(f.ask, from)
 	}
-	if err = f.addVote(&vote); err == nil && f.seen.proposal == vote {
+	if err = f.addVote(&vote); err == nil && f.seen.proposals[vote.Round] == vote {
 		if has, _ := f.ledger.Has(vote.Block); !has {
 			trySend(f.ask, from)
 		}
@@ -66,7 +67,8 @@ func (f *Finalizer) addVote(v *chain.Vote) error {
 	switch {
 	case v.Seq < seq:
 		if v.Seq == seq-1 && f.isSignedBy(v, f.deciders) {
-			f.noteOnline(v) // it came late, but the validator is online
+			// It came late. Anybody can send it again, and nobody answers it, so it shows only who took part in that decision.
+			f.noteOnline(v, f.seen.began)
 		}
 		return chain.ErrKnown
 	case v.Seq > seq:
@@ -84,14 +86,20 @@ func (f *Finalizer) addVote(v *chain.Vote) error {
 		}
 		return err
 	}
-	f.noteVote(v)
+	f.seen.othersVote = f.seen.othersVote || v.From != f.me
 	defer f.votesAdded()
-	return f.decision.AddVote(*v)
+	if err := f.decision.AddVote(*v); err != nil {
+		return err
+	}
+	f.noteVote(v)
+	return nil
 }
 
-// noteOnline notes the sender of a valid vote. The caller holds mu.
-func (f *Finalizer) noteOnline(v *chain.Vote) {
-	f.seen.lastVote[v.From] = f.cfg.Now()
+// noteOnline notes that the sender of a valid vote was online at a time. The caller holds mu.
+func (f *Finalizer) noteOnline(v *chain.Vote, at time.Time) {
+	if v.Seq > f.final.Seq || at.After(f.seen.lastVote[v.From]) {
+		f.seen.lastVote[v.From] = at
+	}
 	f.seen.lastSeq[v.From] = max(f.seen.lastSeq[v.From], v.Seq)
 }
 
@@ -100,24 +108,28 @@ func (f *Finalizer) isActive(a chain.Address) bool {
 	return f.seen.lastSeq[a]+recentDecisions > f.final.Seq
 }
 
-// noteVote notes that a validator has voted in the decision under way. The caller holds mu.
+// noteVote notes a vote that the decision under way has counted. The caller holds mu.
 func (f *Finalizer) noteVote(v *chain.Vote) {
-	f.noteOnline(v)
+	f.noteOnline(v, f.cfg.Now())
 	f.seen.othersVote = f.seen.othersVote || v.From != f.me
-	if v.Step == chain.Notarize && v.Round >= max(1, f.decision.Round()) && v.From == f.final.Validators.Owner(v.Seq+v.Round) {
-		f.seen.proposal = *v
+	if v.Step == chain.Notarize && v.Round > 0 && v.From == f.final.Validators.Owner(v.Seq+v.Round) {
+		f.seen.proposals[v.Round] = *v
 	}
+	maps.DeleteFunc(f.seen.proposals, func(round uint64, _ chain.Vote) bool { return round+1 < f.decision.Round() })
 }
 
-// proposed returns the block of the last leader of the decision under way, or zero. Sync does not
-// fetch it if its branch has no more work than this node's.
-func (f *Finalizer) proposed() chain.Cursor {
+// proposed returns the blocks of the leaders of the last, the present and the next round. Sync does not
+// fetch such a block if its branch has no more work than this node's.
+func (f *Finalizer) proposed() (blocks []chain.Cursor) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if v := &f.seen.proposal; v.Seq == f.final.Seq+1 && !f.isBehind() {
-		return chain.Cursor{Height: v.Height, Hash: v.Block}
+	round := f.decision.Round()
+	for _, r := range []uint64{round, round + 1, round - 1} {
+		if v, found := f.seen.proposals[r]; found && !f.isBehind() {
+			blocks = append(blocks, chain.Cursor{Height: v.Height, Hash: v.Block})
+		}
 	}
-	return chain.Cursor{}
+	return blocks
 }
 
 func (f *Finalizer) isSignedBy(v *chain.Vote, set hashedSet) bool {
