@@ -105,6 +105,7 @@ func Open(st *store.Store, rules *chain.Rules, cfg Config) (*Ledger, error) {
 	cfg.Pool.Load = l.txs.load
 	l.future.ledger, l.templates.ledger = l, l
 	l.templates.pace.absent = map[chain.Address]bool{}
+	l.templates.pace.producers = chain.Validators{}
 	l.templates.pairs = pairs.New(&rules.Params, cfg.BlocksPerSlot)
 	l.templates.limits = newZeroFeeLimits(cfg.FreeRate, cfg.RecordRate, &rules.Params)
 	l.txs = Transactions{ledger: l, pool: mempool.New(cfg.Pool), register: tipRegister{ledger: l}}

@@ -24,6 +24,20 @@ const (
 type pace struct {
 	adopted time.Time              // when the tip became the tip
 	absent  map[chain.Address]bool // validators that were waited for in vain, until their next block
+
+	// Faulty validators could keep the others waiting with one large block after another. So nobody waits after a second
+	// block of one producer until producers with more than a third of the power have had a block, of whom one is honest.
+	producers chain.Validators // of the blocks since then
+	repeated  bool             // the tip is such a second block
+}
+
+// noteProducer counts the producer of a block that has joined the best chain.
+func (c *pace) noteProducer(miner chain.Address, v chain.Validators) {
+	c.repeated = c.producers[miner] > 0
+	c.producers[miner] = v[miner]
+	if c.producers.Total() > v.Total()/3 {
+		clear(c.producers)
+	}
 }
 
 // patience returns how long the producers after a block wait for each one before them. It is 0 if
@@ -54,7 +68,7 @@ func (c *pace) before(p *chain.Params, v chain.Validators, tip *chain.Header, mi
 // now. clock is the time of the ledger.
 func (c *pace) earliest(p *chain.Params, v chain.Validators, tip *chain.Header, miner chain.Address, now uint64, clock time.Time) uint64 {
 	late := p.MaxAheadMS() // a slot can still be used until half of it is over
-	if each := patience(p, tip); each > 0 {
+	if each := patience(p, tip); each > 0 && !c.repeated {
 		waited, others := max(clock.Sub(c.adopted), 0), len(c.before(p, v, tip, miner))
 		if left := time.Duration(others)*each - waited; left > 0 {
 			return max(now+uint64(left.Milliseconds()), tip.Timestamp)
@@ -78,6 +92,11 @@ func (l *Ledger) notePace(old *chain.Header, batch *store.Batch) {
 	}
 	for _, b := range batch.Put {
 		delete(c.absent, b.Block.Miner)
+	}
+	if p.ByTurns() && l.RulesVersion() != chain.PairRules {
+		for _, a := range batch.Apply {
+			c.noteProducer(a.Block.Miner, l.Final().Validators)
+		}
 	}
 	if len(batch.Apply) > 0 {
 		c.adopted = l.now()

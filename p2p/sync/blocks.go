@@ -31,13 +31,27 @@ func (s *Syncer) fetch(ctx context.Context, h *headerSync) error {
 	s.log.Debug("catching up", "peer", id, "height", start.Tip.Height, "to", h.state.Tip.Height)
 	q := newBlockQueue(s.cfg.MaxBytes, int(s.cfg.Rules.Params.MaxBlockBytes))
 	g, ctx := errgroup.WithContext(ctx)
+	slice, endSlice := context.WithCancelCause(ctx) // The blocks that have arrived by its end are still added.
+	defer endSlice(nil)
+	var rotating sync.WaitGroup
+	if s.cfg.Rules.Params.ByTurns() {
+		rotating.Go(func() {
+			if s.awaitEndOfSlice(ctx, id, q) {
+				endSlice(errTimeSlice)
+			}
+		})
+	}
 	g.Go(func() error {
 		defer q.end()
-		return s.report(ctx, id, s.queueHeaders(ctx, h, q))
+		err := s.queueHeaders(slice, h, q)
+		if errors.Is(context.Cause(slice), errTimeSlice) {
+			return nil
+		}
+		return s.report(ctx, id, err)
 	})
 	g.Go(func() error {
 		defer q.stop() // no more blocks will arrive
-		s.runWorkers(ctx, h, q, start.Head())
+		s.runWorkers(slice, h, q, start.Head())
 		return nil
 	})
 	var added int
@@ -47,6 +61,7 @@ func (s *Syncer) fetch(ctx context.Context, h *headerSync) error {
 		return s.report(ctx, id, err)
 	})
 	err := g.Wait()
+	rotating.Wait()
 	tip := s.ledger.Tip()
 	s.endFetch(h.ended && !h.state.Head().Better(tip.Head()))
 	log := s.log.Debug
@@ -185,6 +200,8 @@ func (s *Syncer) work(ctx context.Context, p Peer, h *headerSync, q *blockQueue)
 		blocks, err := s.FetchBlocks(ctx, p, hashes)
 		q.deliver(b, p.ID, blocks)
 		switch {
+		case errors.Is(context.Cause(ctx), errTimeSlice):
+			return true
 		case ctx.Err() != nil:
 			if len(blocks) == 0 && time.Since(asked) > hedgeAfter {
 				s.cfg.Reputation.ReportFailure(p.ID, reputation.ReasonStalled, errors.New("other peers sent its blocks before it sent one"))

@@ -133,7 +133,7 @@ func (s *Syncer) nextPeer(running map[peer.ID]bool, asked int) (Peer, bool) {
 	if len(ready) == 0 || len(running) >= 2*maxHeaderSyncs {
 		return Peer{}, false
 	}
-	return choose(ready, asked, func(id peer.ID) int {
+	return choose(s.nextInRotation(ready), asked, func(id peer.ID) int {
 		if h := s.headers[id]; h != nil {
 			return h.attempts
 		}

@@ -40,6 +40,7 @@ type blockQueue struct {
 	size    int           // their bytes
 
 	perBlock map[peer.ID]time.Duration // that a peer takes for a block
+	senders  []peer.ID                 // of blocks, since the last call of takeSenders
 }
 
 // batch is a number of blocks that one request asks for. The queue's mu guards its fields.
@@ -224,6 +225,9 @@ func (q *blockQueue) deliver(b *batch, id peer.ID, blocks []*chain.Block) {
 	if len(blocks) == 0 {
 		return
 	}
+	if !slices.Contains(q.senders, id) {
+		q.senders = append(q.senders, id)
+	}
 	perBlock := max(took/time.Duration(len(blocks)), 1)
 	if before, known := q.perBlock[id]; known {
 		perBlock = (before + perBlock + 1) / 2
@@ -243,6 +247,15 @@ func (q *blockQueue) deliver(b *batch, id peer.ID, blocks []*chain.Block) {
 	q.blocks += len(blocks)
 	q.size += b.size
 	q.bytes += b.size
+}
+
+// takeSenders returns the peers that have sent blocks since the last call.
+func (q *blockQueue) takeSenders() []peer.ID {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	senders := q.senders
+	q.senders = nil
+	return senders
 }
 
 // full reports whether the ledger adds no more blocks than these at a time.

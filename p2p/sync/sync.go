@@ -118,9 +118,10 @@ type Syncer struct {
 	cfg    Config
 	log    *slog.Logger
 
-	headers map[peer.ID]*headerSync // owned by Run
-	lacking *lru.Cache[peer.ID, lack]
-	pulls   chan struct{} // holds one for each batch of pulled transactions that is being checked
+	headers  map[peer.ID]*headerSync // owned by Run
+	rotation rotation                // owned by Run, and by the fetch for which it waits
+	lacking  *lru.Cache[peer.ID, lack]
+	pulls    chan struct{} // holds one for each batch of pulled transactions that is being checked
 
 	mu             sync.Mutex
 	source         peer.ID   // guarded by mu; whose chain is being fetched
@@ -166,6 +167,7 @@ func (s *Syncer) Run(ctx context.Context) {
 // catchUp follows better chains until no peer has one. It returns when a pause of a peer
 // ends (zero: none). The error is one of this node.
 func (s *Syncer) catchUp(ctx context.Context) (next time.Time, err error) {
+	s.rotation = rotation{}
 	for {
 		if err := s.ledger.WritesPaused(); err != nil {
 			return next, err

@@ -99,3 +99,19 @@ func TestOnlyLastingGrowthIsReported(t *testing.T) {
 		}
 	}
 }
+
+func TestOneConflictCountsOnceHoweverOftenItIsShown(t *testing.T) {
+	var w Watch
+	for pass := range byte(2) {
+		w.Add(signed("honest", 1, 1, began), began)
+		w.Add(signed("honest", 1, 2, began), began)
+		for i := range 2 * keptPlaces {
+			h := signed("liar", 0, 0, began).Header
+			h.PrevHash = chain.Hash{pass, byte(i), byte(i >> 8)}
+			w.AddHeader(&h, began)
+		}
+	}
+	if got := w.Conflicts(began); len(got) > 0 {
+		t.Errorf("want nobody named, got %v", got)
+	}
+}

@@ -23,6 +23,8 @@ type Conflict struct {
 	Height  uint64        // of the last such children
 	Blocks  [2]chain.Hash // these children, whose signatures are the proof
 	Seen    time.Time     // when the second one came
+
+	parent chain.Hash // of these children
 }
 
 // place is where a producer may put one block.
@@ -70,8 +72,12 @@ func (c *conflicts) count(second *chain.Header, first chain.Hash, now time.Time)
 		c.byProducer = map[chain.Address]Conflict{}
 	}
 	maps.DeleteFunc(c.byProducer, func(_ chain.Address, old Conflict) bool { return old.hasExpired(now) })
+	before := c.byProducer[second.Miner]
+	if before.parent == second.PrevHash { // Anybody can show the same two blocks again after their place was dropped.
+		return
+	}
 	c.byProducer[second.Miner] = Conflict{
-		Parents: c.byProducer[second.Miner].Parents + 1, Height: second.Height, Blocks: [2]chain.Hash{first, second.Hash}, Seen: now,
+		parent: second.PrevHash, Parents: before.Parents + 1, Height: second.Height, Blocks: [2]chain.Hash{first, second.Hash}, Seen: now,
 	}
 }
 

@@ -4,8 +4,8 @@ import "time"
 
 const (
 	// maxHeld is for how long following a clock may keep records waiting before the producer gives that clock up. An
-	// honest slow clock does so once, when the producers begin to follow it, and then for less than MaxLag.
-	maxHeld = MaxLag
+	// honest slow clock does so once, when the producers begin to follow it, and then for at most MaxLag.
+	maxHeld = MaxLag + 200*time.Millisecond
 	// renewEvery is how often a clock gets another chance. All producers renew at multiples of it, because
 	// one that returned alone would find the tip ahead again.
 	renewEvery = 10 * time.Minute
@@ -22,7 +22,7 @@ type Lags struct {
 // keep all others waiting. The Follower therefore adds up such waits, however they are spread, and falls back
 // first to the quorum's clock and then to its own. It is not safe for concurrent use.
 type Follower struct {
-	// Tolerance is how far the tip may be ahead of a clock without that counting, because producers measure differently.
+	// Tolerance is how far the tip may be ahead of a clock without beginning a wait, because producers measure differently.
 	Tolerance time.Duration
 
 	slowest, quorum waits
@@ -68,9 +68,11 @@ func (w *waits) update(m Moment, lag, tolerance time.Duration) {
 	if !followed.Before(w.renewAt) || wasSetBack {
 		w.total = 0
 	}
+	ahead, stillHeld := m.Tip.Sub(followed), m.Now.Sub(w.updated) < w.ahead
+	counts := m.RecordsWait && lag > 0 && (ahead > tolerance || stillHeld)
 	w.updated = m.Now
 	w.ahead = 0
-	if m.RecordsWait && lag > 0 && w.total < maxHeld {
-		w.ahead = m.Tip.Sub(followed) - tolerance
+	if counts && w.total < maxHeld {
+		w.ahead = ahead
 	}
 }

@@ -1,0 +1,75 @@
+package sync
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// firstSlice is how long the node follows the headers of one peer before it tries those of another.
+const firstSlice = 3 * time.Second
+
+// rotation shares the time of one catch-up among the validators and the configured peers, where headers cost nothing.
+// The node fetches one chain at a time, so a peer could otherwise hold it up by showing headers whose blocks only it
+// has, and sending those slowly. The slices double after each round, so that a slow link makes progress too.
+type rotation struct {
+	used   map[peer.ID]bool // the sources whose slices have ended in this round; nil before the first one has
+	rounds int
+}
+
+func (s *Syncer) validators() chain.Validators {
+	if l, ok := s.ledger.(finalLedger); ok {
+		return l.Final().Validators
+	}
+	return nil
+}
+
+// candidates returns the validators and the configured ones among some peers, except those that are left out.
+func (s *Syncer) candidates(peers []Peer, leftOut map[peer.ID]bool) []Peer {
+	validators := s.validators()
+	return slices.DeleteFunc(slices.Clone(peers), func(p Peer) bool {
+		return leftOut[p.ID] || !p.Configured && validators[chain.Address(p.ID.String())] == 0
+	})
+}
+
+// nextInRotation narrows the peers whose headers may come next, once a slice has ended.
+func (s *Syncer) nextInRotation(ready []Peer) []Peer {
+	if s.rotation.used == nil {
+		return ready
+	}
+	if next := s.candidates(ready, s.rotation.used); len(next) > 0 {
+		return next
+	}
+	return ready
+}
+
+// awaitEndOfSlice reports whether the fetch from a source has to end in favour of another peer. It returns false when
+// ctx ends. The fetch goes on while validators with more than a third of the power send its blocks, since one of them is honest.
+func (s *Syncer) awaitEndOfSlice(ctx context.Context, source peer.ID, q *blockQueue) bool {
+	r := &s.rotation
+	for {
+		select {
+		case <-ctx.Done():
+			return false
+		case <-time.After(firstSlice << r.rounds):
+		}
+		tip, own := s.ledger.Tip(), map[peer.ID]bool{source: true}
+		ready, _, _ := s.betterPeers(tip.Head())
+		if s.includesHonest(q.takeSenders()) || len(s.candidates(ready, own)) == 0 {
+			continue
+		}
+		if r.used == nil {
+			r.used = own
+		}
+		r.used[source] = true
+		if len(s.candidates(ready, r.used)) == 0 {
+			r.used = own
+			r.rounds++
+		}
+		return true
+	}
+}
