@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"crypto/ed25519"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,10 +10,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/simnet"
+	"github.com/lp2pnode/lp2pnode/p2p"
 )
 
 func faultNamed(name string) producerFault {
@@ -194,4 +199,184 @@ func largestGrowth(t *testing.T, mode rulesMode, versions int) (perDay float64) 
 	}
 	t.Logf("an honest node stores %.0f GB a day", perDay)
 	return perDay
+}
+
+// The liar does not vote. It occupies the places in which gossip checks blocks, shows headers whose blocks it sends slowly,
+// and proposes unknown blocks for later rounds.
+func TestWithheldTransactionsCannotCloseAllPathsOfBlocks(t *testing.T) {
+	tier.Need(t, tier.Simulation)
+	for _, mode := range []rulesMode{pairRules, slotRules} {
+		t.Run(string(mode), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l := newMixedLedger(t, mode, 4, 1, false, nil)
+				v := l.faulty[0]
+				v.voting.Store(&votings()[1])
+				trickle(v.Bad, "parts", "blocks")
+				all := append(l.lying("withheld-blocks"), falseProposals(v), waitingChildren(v))
+				for range 4 { // A node opens only 16 streams to one peer.
+					b := l.addStranger()
+					trickle(b, "parts")
+					all = append(all, announce(v, b, 16, 1, 500*milli))
+				}
+				time.Sleep(3 * time.Second)
+				defer l.misbehave(all...)()
+				time.Sleep(3 * time.Second)
+				l.requireService(time.Duration(tier.Size(5, 30, 90))*time.Second, time.Second, 3*time.Second)
+			})
+		})
+	}
+}
+
+// Nobody answers a vote of the last decision, so it must not make the others look silent.
+func TestLateVoteMakesNobodyMissing(t *testing.T) {
+	tier.Need(t, tier.Simulation)
+	synctest.Test(t, func(t *testing.T) {
+		l := newMixedLedger(t, pairRules, 4, 1, false, nil)
+		time.Sleep(70 * time.Second)
+		voteLate(t.Context(), l.faulty[0])
+		time.Sleep(70 * time.Second)
+		l.requireHonestUnharmed()
+	})
+}
+
+// Strangers show headers on the tip of a validator that has been away, and send their blocks very slowly.
+func TestStrangersCannotOccupySync(t *testing.T) {
+	tier.Need(t, tier.Simulation)
+	for _, strangers := range []int{1, 3}[:tier.Size(1, 2, 2)] {
+		t.Run(fmt.Sprint(strangers), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var forks []*fork
+				cfg := quickConfig(4)
+				cfg.Nodes = 4
+				for range strangers {
+					cfg.Bad = append(cfg.Bad, Behaviour{Name: "stranger", Unlisted: true, Ledger: func(b *Bad) p2p.Ledger {
+						forks = append(forks, &fork{Ledger: b.ledger, bad: b, body: (*chain.Block).Raw})
+						return lonelyFork{forks[len(forks)-1]}
+					}})
+				}
+				s := newQuick(t, cfg)
+				away := s.Nodes[1]
+				tip := away.Ledger().Tip()
+				s.Leave(away)
+				for s.Nodes[0].Ledger().Tip().Tip.Height < tip.Tip.Height+120 {
+					s.awaitReceipt(s.Nodes[0], s.Record(0), 30*time.Second)
+				}
+				time.Sleep(30 * time.Second)
+				for _, f := range forks {
+					trickle(f.bad, "blocks")
+					f.mu.Lock()
+					f.state, f.base = tip, tip.Tip.Hash
+					for range 150 {
+						h := f.state.NextHeader(f.bad.address, "", f.state.Tip.Timestamp+s.cfg.Chain.BlockIntervalMS)
+						h.TxCount, h.TxRoot = chain.TxSummary(nil)
+						h.Sign(f.bad.seed[:ed25519.SeedSize])
+						f.blocks, f.state = append(f.blocks, chain.NewBlock(h, nil)), f.state.Extend(&h)
+					}
+					f.mu.Unlock()
+				}
+				// The strangers are connected before the node reaches an honest peer.
+				near := []*simnet.Machine{away.Machine}
+				for _, b := range s.Bad {
+					near = append(near, b.Machine)
+				}
+				s.Net.Partition(near, []*simnet.Machine{s.Nodes[0].Machine, s.Nodes[2].Machine, s.Nodes[3].Machine})
+				s.Restart(away)
+				for _, b := range s.Bad {
+					must(0, b.host.Connect(network.WithForceDirectDial(t.Context(), "test"), *must(peer.AddrInfoFromString(away.Addr()))))
+				}
+				time.Sleep(time.Second)
+				s.Heal()
+				began, want := time.Now(), s.Nodes[0].Ledger().Final().Height
+				for away.Ledger().Final().Height < want && time.Since(began) < 4*time.Minute {
+					time.Sleep(time.Second)
+				}
+				if took := time.Since(began); took > 10*time.Second {
+					t.Errorf("want block %d within 10 s, got block %d after %s", want, away.Ledger().Final().Height, took)
+				}
+			})
+		})
+	}
+}
+
+// The liar publishes each block just before the followed clock reaches the slot after the tip, so the tolerance hides much of the wait.
+func TestFeignedClockGainsLittleByPublishingJustInTime(t *testing.T) {
+	tier.Need(t, tier.Simulation)
+	for _, row := range []struct {
+		validators int
+		honestSlow bool
+	}{{4, false}, {7, false}, {4, true}} {
+		t.Run(fmt.Sprint(row), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l := newMixedLedger(t, slotRules, row.validators, 1, false, func(cfg *Config) {
+					if row.honestSlow {
+						cfg.Clock = clocks(0, 0, -2000)
+					}
+				})
+				defer l.misbehave(l.lying("slow-clock")...)()
+				time.Sleep(5 * time.Second)
+				defer l.misbehave(func(ctx context.Context) {
+					c := cartel{l.Sim, l.members(), ctx}
+					began := time.Now()
+					every(ctx, 5*milli, func() {
+						lag := uint64(2900)
+						if row.honestSlow && time.Since(began) > 4200*milli { // The others are about to follow the quorum's clock.
+							lag = 2000
+						}
+						if followed := nowMS() - lag; followed+30 >= c.ledger().Tip().Tip.Timestamp+l.cfg.Chain.BlockIntervalMS {
+							c.deliver(c.branch(1, followed, "", 0))
+						}
+					})
+				})()
+				time.Sleep(time.Second)
+				l.requireReceipts(1, time.Second, 8*time.Second)
+			})
+		})
+	}
+}
+
+// Under rules 1, the producers wait for each other after a large block. It takes two faulty ones that often own consecutive slots.
+func TestLargeBlocksCannotKeepProducersWaiting(t *testing.T) {
+	tier.Need(t, tier.Long)
+	for seed := uint64(1); seed < 10; seed++ {
+		ran := false
+		synctest.Test(t, func(t *testing.T) {
+			l := newMixedLedger(t, slotRules, 7, seed, false, nil)
+			p := &l.cfg.Chain
+			isMember := func(slot uint64) bool {
+				return slices.ContainsFunc(l.faulty, func(v *faultyValidator) bool { return v.address == p.Validators.Owner(slot) })
+			}
+			twice := 0
+			for slot := range uint64(1000) {
+				if isMember(slot) && isMember(slot+1) {
+					twice++
+				}
+			}
+			if twice < 80 {
+				return
+			}
+			ran = true
+			defer l.misbehave(func(ctx context.Context) {
+				c := cartel{l.Sim, l.members(), ctx}
+				for ctx.Err() == nil {
+					slot := p.Slot(max(c.ledger().Tip().Tip.Timestamp, stale())) + 1
+					for !isMember(slot) || !isMember(slot+1) {
+						slot++
+					}
+					if p.SlotStart(slot+1) > nowMS() {
+						_ = sleep(ctx, 10*milli)
+						continue
+					}
+					present := c.branch(1, p.SlotStart(slot+1)-1, "", 0) // a side block, which ends the other member's mark of absence
+					c.deliver(append(c.branch(1, p.SlotStart(slot)-1, "", 0, c.own(2000)...), present...))
+					_ = sleep(ctx, 1990*milli)
+				}
+			})()
+			time.Sleep(100 * milli)
+			l.requireReceipts(1, time.Second, 10*time.Second)
+		})
+		if ran {
+			return
+		}
+	}
+	t.Error("no seed gives the faulty validators such slots")
 }

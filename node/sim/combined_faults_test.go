@@ -147,13 +147,20 @@ func (l mixedLedger) requireHonestUnharmed() {
 	}
 }
 
-// requireService checks that records and the removal of the faulty validators become final within a limit.
-func (l mixedLedger) requireService(lasts, pause, limit time.Duration) (ids []chain.Hash) {
+// requireReceipts checks that each of some records becomes final within a limit.
+func (l mixedLedger) requireReceipts(count int, pause, limit time.Duration) (ids []chain.Hash) {
 	l.t.Helper()
-	took, ids := l.stream(len(l.Nodes), int(lasts/pause), pause)
+	took, ids := l.stream(len(l.Nodes), count, pause)
 	if longest := slices.Max(took); longest > limit {
 		l.t.Errorf("want each record final within %s, got up to %s", limit, longest)
 	}
+	return ids
+}
+
+// requireService checks that records and the removal of the faulty validators become final within a limit.
+func (l mixedLedger) requireService(lasts, pause, limit time.Duration) (ids []chain.Hash) {
+	l.t.Helper()
+	ids = l.requireReceipts(int(lasts/pause), pause, limit)
 	l.requireHonestUnharmed()
 	if longest := l.expel(); longest > limit {
 		l.t.Errorf("want each removal within %s, got up to %s", limit, longest)

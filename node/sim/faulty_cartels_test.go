@@ -233,17 +233,22 @@ func (f withheldPairs) Final() chain.Final {
 // Signed headers cost nothing, so anybody can show a longer chain and then withhold its blocks.
 func TestWithheldBlocksStopNoProducerOfPairs(t *testing.T) {
 	tier.Need(t, tier.Simulation)
-	synctest.Test(t, func(t *testing.T) {
-		cfg := quickConfig(4)
-		pairRules.qualify(&cfg)
-		cfg.Bad = []Behaviour{{Name: "withheld pairs", Unlisted: true, Ledger: newWithheldPairs}}
-		s := newQuick(t, cfg)
-		s.adopt(s.Nodes[0])
-		time.Sleep(30 * time.Second) // After its start, a node waits even for claims.
-		s.Bad[0].shown.(withheldPairs).extend(20)
-		s.await("the headers", 30*time.Second, each(s.Nodes, func(n *Node) bool { return n.Network().Sync().Proven }))
-		if took, _ := s.stream(3, 3, 530*milli); took[2] > 3*time.Second {
-			t.Errorf("want each receipt within 3 s, got up to %s", took[2])
-		}
-	})
+	for _, validators := range []int{1, 4} {
+		synctest.Test(t, func(t *testing.T) {
+			cfg := quickConfig(validators)
+			pairRules.qualify(&cfg)
+			cfg.Bad = []Behaviour{{Name: "withheld pairs", Unlisted: true, Ledger: newWithheldPairs}}
+			s := newQuick(t, cfg)
+			s.adopt(s.Nodes[0])
+			time.Sleep(30 * time.Second) // After its start, a node waits even for claims.
+			s.Bad[0].shown.(withheldPairs).extend(20)
+			s.await("the headers", 30*time.Second, each(s.Nodes, func(n *Node) bool {
+				state := n.Network().Sync()
+				return state.Proven || validators > 1 && state.Behind // Other validators contradict the claim.
+			}))
+			if took, _ := s.stream(min(validators, 3), 3, 530*milli); took[2] > 3*time.Second {
+				t.Errorf("want each receipt within 3 s, got up to %s", took[2])
+			}
+		})
+	}
 }

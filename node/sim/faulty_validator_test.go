@@ -250,6 +250,12 @@ func lies() []lie {
 				v.publish(ctx, chain.NewBlock(h, nil))
 			})
 		}},
+		{"withheld-transactions", func(ctx context.Context, v *faultyValidator) {
+			trickle(v.Bad, "parts", "blocks") // for the rest of the run
+			waitingChildren(v)(ctx)
+		}},
+		{"false-proposals", func(ctx context.Context, v *faultyValidator) { falseProposals(v)(ctx) }},
+		{"late-votes", func(ctx context.Context, v *faultyValidator) { every(ctx, time.Second, func() { voteLate(ctx, v) }) }},
 		// A side block ends the mark of absence, so the others wait for the liar's pairs again.
 		{"presence", func(ctx context.Context, v *faultyValidator) {
 			c := cartel{v.sim, []*Node{v.member()}, ctx}
