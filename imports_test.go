@@ -50,10 +50,12 @@ var packages = []struct{ path, purpose, imports string }{
 	{"chain/ledger/internal/pairs", "when a validator produces a pair of blocks, as a pure state machine", "chain"},
 	{"chain/ledger", "the single writer: best chain and pool", "chain chain/canonical chain/input chain/ledger/internal/pairs chain/mempool chain/merkle chain/store"},
 	{"internal/netif", "lists and ranks the network interfaces of this machine", ""},
+	{"internal/wsproxy", "finds the forward proxy for a WebSocket address", ""},
 	{"p2p/reputation", "penalties, pauses and bans of peers", "chain"},
 	{"p2p/sync", "catching up with peers that have a better chain", "chain p2p/reputation"},
-	{"p2p", "gossip, exchange of statuses, answers to peers", "chain chain/canonical chain/finality p2p/reputation p2p/sync internal/netif"},
-	{"bootstrap", "finding and keeping peers", "chain/canonical internal/safefile/datadir internal/netif"},
+	{"p2p", "gossip, exchange of statuses, answers to peers", "chain chain/canonical chain/finality p2p/reputation p2p/sync internal/netif internal/wsproxy"},
+	{"bootstrap/internal/responder", "what an mDNS service sends and when, as a pure state machine", ""},
+	{"bootstrap", "finding and keeping peers", "chain/canonical internal/safefile/datadir internal/netif internal/wsproxy bootstrap/internal/responder"},
 	{"miner", "mining blocks", "chain"},
 	{"node/members", "the nodes that a group admits", "chain chain/canonical chain/input"},
 	{"node/invite", "invitations of new nodes", "bootstrap chain chain/canonical chain/input node/members p2p p2p/reputation"},
@@ -133,7 +135,7 @@ var packages = []struct{ path, purpose, imports string }{
 // So they may import neither impure packages nor call what impureCode matches. (chain
 // imports crypto/rand only to verify signatures in batches.)
 var (
-	pure         = []string{"chain", "chain/canonical", "chain/finality", "chain/input", "chain/ledger/internal/pairs", "chain/merkle", "chain/record", "internal/abbrev", "internal/records/checkpoint", "internal/records/loglink", "internal/records/logname", "internal/records/packed", "cmd/internal/audit/pairing"}
+	pure         = []string{"bootstrap/internal/responder", "chain", "chain/canonical", "chain/finality", "chain/input", "chain/ledger/internal/pairs", "chain/merkle", "chain/record", "internal/abbrev", "internal/records/checkpoint", "internal/records/loglink", "internal/records/logname", "internal/records/packed", "cmd/internal/audit/pairing"}
 	impure       = regexp.MustCompile(`^(context|io/fs|log|math/rand|net|os|runtime|sync|syscall|unsafe)\b|libp2p|pebble`)
 	impureCode   = regexp.MustCompile(`\btime\.(Now|Since|Until|Sleep|After|AfterFunc|NewTimer|NewTicker|Tick)\b|\brand\.(Read|Int|Text)\b|(?m)^\s*go (func|\w+\()|^func init\(`)
 	table        = regexp.MustCompile(`(?s)(<!-- packages: go generate \. -->\n).*?(<!-- end -->\n)`)

@@ -3,6 +3,7 @@ package bootstrap
 import (
 	"fmt"
 	"net"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -34,7 +35,8 @@ func SkippedInterfaces() []Interface {
 // lanInterface is an interface with the addresses that libp2p can dial.
 type lanInterface struct {
 	net.Interface
-	addrs []ma.Multiaddr
+	addrs    []ma.Multiaddr
+	prefixes []netip.Prefix // all its IP addresses, each with the length of its subnet
 }
 
 // lanInterfaces returns at least one interface to use, and the others.
@@ -49,7 +51,7 @@ func lanInterfaces() (used []lanInterface, skipped []Interface, err error) {
 func listInterfaces() (list []lanInterface, err error) {
 	all, err := netif.List()
 	for _, i := range all {
-		list = append(list, lanInterface{i.Interface, i.Addrs})
+		list = append(list, lanInterface{i.Interface, i.Addrs, i.Prefixes})
 	}
 	return list, err
 }

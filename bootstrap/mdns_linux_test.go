@@ -130,7 +130,7 @@ func TestMDNSWorksWithTheLibraryOfEarlierReleases(t *testing.T) {
 	const name = "_lp2p-00000001._udp"
 	interfaces, _ := net.Interfaces()
 	current, earlier := newHost(t, newKey(t), "0"), newHost(t, newKey(t), "0")
-	server, err := zeroconf.RegisterProxy("earlier", name, "local", mdnsPort, "earlier", []string{"127.0.0.1"}, []string{txtPrefix + entryWithID(t, earlier)}, interfaces[:1])
+	server, err := zeroconf.RegisterProxy("earlier", name, "local", 4001, "earlier", []string{"127.0.0.1"}, []string{txtPrefix + entryWithID(t, earlier)}, interfaces[:1])
 	if err != nil {
 		t.Fatal(err)
 	}

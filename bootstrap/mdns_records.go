@@ -8,33 +8,20 @@ import (
 	"github.com/miekg/dns"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/lp2pnode/lp2pnode/bootstrap/internal/responder"
 )
 
 const (
-	mdnsPort    = 4001 // of the SRV record, which no peer reads: addresses are in TXT
-	recordTTL   = 120  // seconds
-	txtPrefix   = "dnsaddr="
-	maxTXT      = 255 // bytes of one record
-	maxRecords  = 16  // of one announcement that are read
-	allServices = "_services._dns-sd._udp.local."
+	txtPrefix  = "dnsaddr="
+	maxTXT     = 255 // bytes of one record
+	maxRecords = 16  // of one announcement that are read
 )
 
 // service is the name of a chain's mDNS service, without the domain.
 type service string
 
 func (s service) domain() string { return strings.ToLower(string(s)) + ".local." }
-
-func (s service) query() *dns.Msg {
-	return &dns.Msg{Question: []dns.Question{{Name: s.domain(), Qtype: dns.TypePTR, Qclass: dns.ClassINET}}}
-}
-
-// isAskedFor reports whether a message is a query that an announcement answers.
-func (s service) isAskedFor(msg *dns.Msg) bool {
-	return !msg.Response && slices.ContainsFunc(msg.Question, func(q dns.Question) bool {
-		name := strings.ToLower(q.Name)
-		return name == allServices || strings.HasSuffix(name, s.domain())
-	})
-}
 
 // announcement says that a peer is on the LAN, or that it is leaving.
 type announcement struct {
@@ -43,55 +30,65 @@ type announcement struct {
 	leaving  bool
 }
 
-// encode returns the records of libp2p's mDNS service for an announcement with at least one address.
-func (s service) encode(a announcement) *dns.Msg {
-	ttl := uint32(recordTTL)
-	if a.leaving {
-		ttl = 0
-	}
-	header := func(name string, kind uint16) dns.RR_Header {
-		return dns.RR_Header{Name: name, Rrtype: kind, Class: dns.ClassINET, Ttl: ttl}
-	}
-	instance, machine := a.instance+"."+s.domain(), a.instance+".local."
-	txt := &dns.TXT{Hdr: header(instance, dns.TypeTXT)}
-	for _, addr := range a.Addrs {
-		if text := txtPrefix + addr.String() + "/p2p/" + a.ID.String(); len(text) <= maxTXT {
-			txt.Txt = append(txt.Txt, text)
+// instance describes a peer with at least one address as libp2p's mDNS service does.
+func (s service) instance(name string, info peer.AddrInfo) responder.Instance {
+	i := responder.Instance{Service: s.domain(), Name: name}
+	var hosts []ma.Multiaddr
+	for _, addr := range info.Addrs {
+		if text := txtPrefix + addr.String() + "/p2p/" + info.ID.String(); len(text) <= maxTXT {
+			i.Text = append(i.Text, text)
 		}
+		hosts = append(hosts, addr[:1])
 	}
-	ip, _ := manet.ToIP(a.Addrs[0]) // The addresses are those of interfaces.
-	var address dns.RR = &dns.A{Hdr: header(machine, dns.TypeA), A: ip}
-	if ip.To4() == nil {
-		address = &dns.AAAA{Hdr: header(machine, dns.TypeAAAA), AAAA: ip}
+	for _, host := range unique(hosts, len(hosts)) {
+		i.IPs = append(i.IPs, host[0].RawValue()) // The addresses are those of interfaces.
 	}
-	msg := &dns.Msg{
-		MsgHdr:   dns.MsgHdr{Response: true, Authoritative: true},
-		Compress: true,
-		Answer:   []dns.RR{&dns.PTR{Hdr: header(s.domain(), dns.TypePTR), Ptr: instance}},
-		Extra:    []dns.RR{&dns.SRV{Hdr: header(instance, dns.TypeSRV), Port: mdnsPort, Target: machine}, txt, address},
-	}
-	if !a.leaving {
-		msg.Answer = append(msg.Answer, &dns.PTR{Hdr: header(allServices, dns.TypePTR), Ptr: s.domain()})
-	}
-	return msg
+	return i
 }
 
-// decode returns the announcements of this service in a message.
-func (s service) decode(msg *dns.Msg) (found []announcement) {
-	if !msg.Response {
+// decode returns the announcements of this service in a message from the local link.
+func (s service) decode(p packet) (found []announcement) {
+	if !responder.IsResponse(p.Msg) || p.Legacy { // RFC 6762 §6
 		return nil
 	}
-	for _, record := range slices.Concat(msg.Answer, msg.Extra) {
+	type subject struct {
+		instance string
+		leaving  bool
+	}
+	var subjects []subject
+	texts := map[subject][]string{} // js-libp2p sends a record for each address
+	for _, record := range slices.Concat(p.Msg.Answer, p.Msg.Extra) {
 		txt, isTXT := record.(*dns.TXT)
 		instance, ours := strings.CutSuffix(strings.ToLower(record.Header().Name), "."+s.domain())
 		if !isTXT || !ours {
 			continue
 		}
-		for _, info := range peersOf(txt.Txt) {
-			found = append(found, announcement{AddrInfo: info, instance: instance, leaving: txt.Hdr.Ttl == 0})
+		about := subject{instance, txt.Hdr.Ttl == 0}
+		if _, seen := texts[about]; !seen {
+			subjects = append(subjects, about)
+		}
+		texts[about] = append(texts[about], txt.Txt...)
+	}
+	for _, about := range subjects {
+		for _, info := range peersOf(texts[about]) {
+			if !p.fromThisMachine {
+				info.Addrs = ma.FilterAddrs(info.Addrs, leadsOutside)
+			}
+			if len(info.Addrs) > 0 {
+				found = append(found, announcement{AddrInfo: info, instance: about.instance, leaving: about.leaving})
+			}
 		}
 	}
 	return found
+}
+
+// leadsOutside reports whether an address cannot lead to the loopback interface, as any host name might.
+func leadsOutside(a ma.Multiaddr) bool {
+	if hasName(a) {
+		return false
+	}
+	ip, err := manet.ToIP(a)
+	return err == nil && (ip.IsGlobalUnicast() || ip.IsLinkLocalUnicast())
 }
 
 // peersOf reads the records of an announcement and skips what it does not understand.

@@ -3,106 +3,65 @@ package bootstrap
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"net"
+	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/miekg/dns"
-	"golang.org/x/net/ipv4"
-	"golang.org/x/net/ipv6"
 )
 
 const (
+	mdnsPort  = 5353
 	maxPacket = 9000                  // bytes (RFC 6762 §17)
 	readPause = 50 * time.Millisecond // after an error, which may last
+
+	// A write blocks once the packets that wait on an interface fill the socket's buffer. With a small
+	// buffer, a stalled interface is noticed soon, and sends few outdated packets when it recovers.
+	writeBuffer  = 16 << 10
+	writeTimeout = 250 * time.Millisecond
 )
 
-var mdnsGroups = []*net.UDPAddr{{IP: net.IPv4(224, 0, 0, 251), Port: 5353}, {IP: net.ParseIP("ff02::fb"), Port: 5353}}
-
-// groupOptions are the socket options that IPv4 and IPv6 have in common.
-type groupOptions interface {
-	JoinGroup(*net.Interface, net.Addr) error
-	SetMulticastInterface(*net.Interface) error
+var mdnsGroups = []netip.AddrPort{
+	netip.AddrPortFrom(netip.MustParseAddr("224.0.0.251"), mdnsPort),
+	netip.AddrPortFrom(netip.MustParseAddr("ff02::fb"), mdnsPort),
 }
 
-// groupSocket is a socket for the mDNS group of one IP version.
-type groupSocket struct {
-	groupOptions
-	conn  *net.UDPConn
-	group *net.UDPAddr
-}
-
-// openGroupSocket returns a socket that has joined a group on one interface. It shares its port with other programs.
-func openGroupSocket(group *net.UDPAddr, on *net.Interface) (*groupSocket, error) {
-	const hops = 255 // RFC 6762 §11 recommends it, but the default works too.
-	version := "udp6"
-	if group.IP.To4() != nil {
-		version = "udp4"
-	}
-	conn, err := net.ListenUDP(version, group)
-	if err != nil {
-		return nil, err
-	}
-	s := &groupSocket{conn: conn, group: group}
-	if version == "udp4" {
-		options := ipv4.NewPacketConn(conn)
-		_ = options.SetMulticastTTL(hops)
-		s.groupOptions = options
-	} else {
-		options := ipv6.NewPacketConn(conn)
-		_ = options.SetMulticastHopLimit(hops)
-		s.groupOptions = options
-	}
-	if err := s.JoinGroup(on, group); err != nil {
-		_ = conn.Close()
-		return nil, err
-	}
-	return s, nil
-}
-
-// multicast sends and receives the messages of mDNS on a set of interfaces. Only one goroutine may use it.
+// multicast sends and receives the messages of mDNS on one interface. Only one goroutine may use it.
 type multicast struct {
-	received chan *dns.Msg
+	received chan packet // only from the interface's own link
 
+	on      lanInterface
 	sockets []*groupSocket
-	joined  map[int][]*groupSocket // by the index of an interface
-	failed  map[int]error          // why an interface has not joined a group
 	closed  chan struct{}
 	readers sync.WaitGroup
 }
 
-// listenMulticast joins the groups of mDNS and starts to read. Linux lets a socket join a group on only
-// twenty interfaces, so it opens as many sockets as it needs. It fails if no interface works.
-func listenMulticast(interfaces []lanInterface) (*multicast, error) {
-	m := &multicast{received: make(chan *dns.Msg), joined: map[int][]*groupSocket{}, failed: map[int]error{}, closed: make(chan struct{})}
+// listenMulticast joins the groups of mDNS and starts to read. It fails if neither IP version works.
+func listenMulticast(on lanInterface) (*multicast, error) {
+	m := &multicast{received: make(chan packet), on: on, closed: make(chan struct{})}
+	var failure error
 	for _, group := range mdnsGroups {
-		var s *groupSocket
-		for _, i := range interfaces {
-			if s == nil || s.JoinGroup(&i.Interface, group) != nil {
-				another, err := openGroupSocket(group, &i.Interface)
-				if err != nil {
-					m.failed[i.Index] = cmp.Or(m.failed[i.Index], err)
-					continue
-				}
-				s = another
-				m.sockets = append(m.sockets, s)
-			}
-			m.joined[i.Index] = append(m.joined[i.Index], s)
+		s, err := openGroupSocket(group, &on.Interface)
+		if err != nil {
+			failure = cmp.Or(failure, err)
+			continue
 		}
+		m.sockets = append(m.sockets, s)
+		m.readers.Go(func() { m.read(s) })
 	}
 	if len(m.sockets) == 0 {
-		return nil, m.failed[interfaces[0].Index]
-	}
-	for _, s := range m.sockets {
-		m.readers.Go(func() { m.read(s) })
+		return nil, fmt.Errorf("listen: %w", failure)
 	}
 	return m, nil
 }
 
 func (m *multicast) read(s *groupSocket) {
-	packet := make([]byte, maxPacket)
+	data := make([]byte, maxPacket)
 	for {
-		n, err := s.conn.Read(packet)
+		n, e, err := s.read(data)
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
@@ -110,37 +69,49 @@ func (m *multicast) read(s *groupSocket) {
 			time.Sleep(readPause)
 			continue
 		}
-		msg := new(dns.Msg)
-		if msg.Unpack(packet[:n]) != nil {
+		p, isLocal := m.on.admit(e)
+		if !isLocal {
+			continue
+		}
+		p.Msg = new(dns.Msg)
+		if p.Msg.Unpack(data[:n]) != nil {
 			continue
 		}
 		select {
-		case m.received <- msg:
+		case m.received <- p:
 		case <-m.closed:
 			return
 		}
 	}
 }
 
-// send sends a message on one interface. It succeeds if either IP version does.
-func (m *multicast) send(on lanInterface, msg *dns.Msg) error {
-	packet, err := msg.Pack()
+// send multicasts a message. It succeeds if either IP version does.
+func (m *multicast) send(msg *dns.Msg) error {
+	data, err := msg.Pack()
 	if err != nil {
 		return err
 	}
-	var failure error
-	sent := false
-	for _, s := range m.joined[on.Index] {
-		err := s.SetMulticastInterface(&on.Interface)
-		if err == nil {
-			_, err = s.conn.WriteToUDP(packet, s.group)
-		}
-		failure, sent = cmp.Or(failure, err), sent || err == nil
+	var results []error
+	for _, s := range m.sockets {
+		results = append(results, s.write(data, netip.Addr{}, s.group))
 	}
-	if sent {
+	if slices.Contains(results, nil) {
 		return nil
 	}
-	return cmp.Or(failure, m.failed[on.Index])
+	return results[0]
+}
+
+// reply sends a message to the sender of a packet alone.
+func (m *multicast) reply(msg *dns.Msg, to sender) error {
+	data, err := msg.Pack()
+	if err != nil {
+		return err
+	}
+	i := slices.IndexFunc(m.sockets, func(s *groupSocket) bool { return s.group.Addr().Is4() == to.addr.Addr().Is4() })
+	if i < 0 {
+		return fmt.Errorf("no socket for %s", to.addr)
+	}
+	return m.sockets[i].write(data, to.asked, to.addr)
 }
 
 func (m *multicast) close() {

@@ -12,7 +12,6 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/miekg/dns"
 )
 
 func TestAnnouncedPeerIsDialledOftenOnlyWhileItIsAnnounced(t *testing.T) {
@@ -128,26 +127,6 @@ func FuzzInstanceLine(f *testing.F) {
 		report := describeCopy(line, addrs("/ip4/10.0.0.1/tcp/2")[0])
 		if len(report.Addresses) > maxPeerAddrs || slices.ContainsFunc(report.Addresses, func(a string) bool { return !isPlainASCII(a) }) {
 			t.Fatalf("got %q", report.Addresses)
-		}
-	})
-}
-
-func FuzzAnnouncement(f *testing.F) {
-	const s = service("_lp2p-00000001._udp")
-	seed, err := s.encode(announcement{AddrInfo: peer.AddrInfo{ID: randomPeerID(), Addrs: someAddrs(2)}, instance: "a"}).Pack()
-	if err != nil {
-		f.Fatal(err)
-	}
-	f.Add(seed)
-	f.Fuzz(func(t *testing.T, packet []byte) {
-		var msg dns.Msg
-		if msg.Unpack(packet) != nil {
-			return
-		}
-		for _, a := range s.decode(&msg) {
-			if s.isAskedFor(&msg) || a.ID == "" || len(a.Addrs) == 0 || len(a.Addrs) > maxRecords {
-				t.Fatalf("got %+v", a)
-			}
 		}
 	})
 }

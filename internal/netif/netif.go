@@ -5,6 +5,7 @@ package netif
 import (
 	"fmt"
 	"net"
+	"net/netip"
 	"regexp"
 	"sync"
 	"time"
@@ -20,6 +21,8 @@ const maxAge = 500 * time.Millisecond
 type Interface struct {
 	net.Interface
 	Addrs []ma.Multiaddr // without ports, and without IPv6 link-local addresses, which libp2p cannot dial
+	// Prefixes are all its IP addresses, each with the length of its subnet.
+	Prefixes []netip.Prefix
 }
 
 // ForContainers reports whether the interface is the bridge of a container network.
@@ -67,6 +70,9 @@ func withAddrs(interfaces []net.Interface) (all []Interface) {
 		}
 		addrs, _ := i.Addrs() // An interface that has just been removed has none.
 		for _, a := range addrs {
+			if prefix, err := netip.ParsePrefix(a.String()); err == nil {
+				found.Prefixes = append(found.Prefixes, prefix)
+			}
 			if addr, err := manet.FromNetAddr(a); err == nil && !manet.IsIP6LinkLocal(addr) {
 				found.Addrs = append(found.Addrs, addr)
 			}
