@@ -335,7 +335,7 @@ func (c *Connector) peerInfo(id peer.ID) peerInfo {
 		if relayed(a) {
 			return c.isAt(relayOf(a), a[:1])
 		}
-		return ma.Contains(remotes, a[:1])
+		return !hasName(a) && ma.Contains(remotes, a[:1])
 	})
 	return at
 }

@@ -21,6 +21,8 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	madns "github.com/multiformats/go-multiaddr-dns"
 	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/lp2pnode/lp2pnode/internal/wsproxy"
 )
 
 const (
@@ -204,7 +206,7 @@ func (e Entry) lookUp(ctx context.Context, h host.Host, resolver *madns.Resolver
 	return found, nil
 }
 
-// resolve asks DNS for the entry's addresses. They may end in /p2p/<id>.
+// resolve asks DNS for the entry's addresses, unless a forward proxy does that. They may end in /p2p/<id>.
 func (e Entry) resolve(ctx context.Context, resolver *madns.Resolver) ([]ma.Multiaddr, error) {
 	names := []ma.Multiaddr{e.Addr}
 	if e.Addr[0].Code() == ma.P_DNSADDR {
@@ -219,6 +221,10 @@ func (e Entry) resolve(ctx context.Context, resolver *madns.Resolver) ([]ma.Mult
 	for _, name := range names {
 		if len(name) == 0 || name[0].Code() == ma.P_DNSADDR {
 			continue // the records form a circle
+		}
+		if wsproxy.For(name) != nil {
+			found = append(found, name)
+			continue
 		}
 		addrs, err := resolver.Resolve(ctx, name)
 		if err != nil {
