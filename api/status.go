@@ -93,6 +93,7 @@ func (h *handlers) status(ctx context.Context, in *localInput) (*output[client.S
 	}
 	s.CutOffCode, s.CutOff = h.node.CutOff()
 	h.addMining(&s)
+	h.addMembership(&s)
 	return ok(withDeprecatedStatus(s)), nil
 }
 
@@ -101,6 +102,15 @@ func (h *handlers) addMining(s *client.Status) {
 		state := m.State()
 		s.Mining, s.MiningPaused, s.Hashrate = state.Mining, state.Reason, m.Hashrate()
 		s.Resting = state.Resting
+	}
+}
+
+func (h *handlers) addMembership(s *client.Status) {
+	list := h.node.Admission().Members()
+	s.MembersOnly = list.Waiting()
+	if document := list.Document(); document != nil {
+		s.MembersOnly = true
+		s.Owner = document.Owner
 	}
 }
 
@@ -197,6 +207,7 @@ func (h *handlers) validators(context.Context, *struct{}) (*output[client.Valida
 		out.Validators = append(out.Validators, client.Validator{
 			Address: v.Address, Power: v.Power, Own: string(v.Address) == h.node.ID(), Name: cmp.Or(name, v.Founder), Connected: p.Handshaked && p.DisconnectedAt.IsZero(),
 			LastVote: v.LastVote, Missing: v.Missing, Contradict: v.Evidence != nil, ConflictingBlocks: v.ConflictingBlocks,
+			Organisation: v.Founder,
 		})
 	}
 	register, err := chain.ReadRegister(h.node.Ledger().Store().Account)

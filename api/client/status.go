@@ -28,6 +28,8 @@ type Status struct {
 	ObservedAddrs []string      `json:"observed_addresses,omitempty" doc:"IP addresses from which peers see this node's connections, the most frequent first, at most 4; not verified"`
 	Reachability  string        `json:"reachability" enum:"public,mapped,relayed,unreachable,local" doc:"how peers in other networks connect to this node: at its own address, at a port that the router forwards, over another node, or not at all; local if no peer of another network is connected"`
 	Peers         int           `json:"peers" doc:"connected peers of the same chain"`
+	MembersOnly   bool          `json:"members_only,omitempty" doc:"the network admits only its members, so a new node needs an invitation; earlier releases do not send it"`
+	Owner         chain.Address `json:"owner,omitempty" doc:"the node that invites to such a network; absent until this node has the member list"`
 	Synced        bool          `json:"synced" doc:"no peer has more work, or claims it and has not been checked yet"`
 	CutOff        string        `json:"cut_off,omitempty" doc:"why the node is cut off from its network; only its final blocks are certain then"`
 	CutOffCode    string        `json:"cut_off_code,omitempty" doc:"the same for programs: no_peers, remembered_unreachable or no_quorum"`
@@ -205,6 +207,7 @@ type Validator struct {
 	Contradict bool          `json:"contradicts,omitempty" doc:"it has equivocated: it is malicious, or its key is used on two machines"`
 
 	ConflictingBlocks string `json:"conflicting_blocks,omitempty" doc:"present if it repeatedly signs two children of one parent; says how often, and names the last two blocks"`
+	Organisation      string `json:"organisation,omitempty" doc:"that runs it, if both nodes took part in the genesis ceremony"`
 }
 
 // Proposal is a validator's open vote to change the voting power of an address.
