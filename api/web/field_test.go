@@ -204,7 +204,7 @@ func TestAlteredDocumentIsNeverGreenInTheOneField(t *testing.T) {
 	write(t, filepath.Join(dir, "disguised.pdf"), disguise)
 	write(t, filepath.Join(dir, "terms.html"), disguise)
 	write(t, filepath.Join(dir, "terms.json"), n.receipt(n.send(clerk, chain.Transaction{Data: recordOfFile("terms.html", "pay 100")}).ID()).Canonical())
-	b.open(n.url + "/")
+	b.open(n.url + "/#/records")
 	const altered = "altered/contract.pdf"
 	for _, c := range []struct {
 		drops      string // a comma begins the next drop

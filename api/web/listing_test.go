@@ -29,7 +29,7 @@ func TestListIsFilteredPagedAndExported(t *testing.T) {
 		last = file(northAdmin, fmt.Sprintf("Invoice %02d.pdf", i))
 	}
 	n.receipt(last.ID())
-	b.open(n.url + "/")
+	b.open(n.url + "/#/records")
 	press := func(selector string) { b.do(chromedp.Focus(chromedp.CSS(selector)), chromedp.KeyEvent(kb.Enter)) }
 	b.awaitList(20, "Invoice 44", "Invoice 25")
 	b.awaitText("#list", "this node’s word")
@@ -86,7 +86,7 @@ func TestListLeavesOutTheBatchesOfLogs(t *testing.T) {
 		last = n.send(northAdmin, chain.Transaction{Data: fmt.Sprintf(`{"lines":%d,"root":"%s"}`, i+1, strings.Repeat("ab", 32))})
 	}
 	n.receipt(last.ID())
-	b.open(n.url + "/")
+	b.open(n.url + "/#/records")
 	press := func(selector, key string) { b.do(chromedp.Focus(chromedp.CSS(selector)), chromedp.KeyEvent(key)) }
 	b.awaitText("#list tbody", "a batch of 25 lines")
 	press("#list summary", kb.Enter)

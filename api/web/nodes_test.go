@@ -77,6 +77,8 @@ type liveNode struct {
 	url string
 	run func() // starts the node once
 
+	stop func() // ends it before the test does
+
 	api  *server
 	down atomic.Bool // the API does not answer
 	// missing is the path of a file that does not arrive the next time.
@@ -133,7 +135,7 @@ func openNode(t testing.TB, cfg node.Config, others ...*liveNode) *liveNode {
 	}))
 	l.url = l.api.URL
 	l.run = sync.OnceFunc(func() {
-		nodetest.Run(t, n)
+		l.stop = nodetest.Run(t, n).Stop
 		t.Cleanup(l.api.stop) // before the node stops
 	})
 	return l

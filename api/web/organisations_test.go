@@ -30,11 +30,11 @@ const (
 	eastAdmin
 )
 
-// newConsortium starts a node that makes all blocks final, on a chain by turns with two organisations.
-func newConsortium(t testing.TB, changes ...func(*chain.Params)) *liveNode {
+// validatorConfig returns the settings of a validator without its chain, and its address.
+func validatorConfig(t testing.TB, name string) (node.Config, chain.Address) {
 	t.Helper()
 	cfg := nodetest.Config()
-	cfg.Params, cfg.Agent, cfg.FS, cfg.Mine, cfg.MineEmpty = params(), "lp2pnode/1.0 one", vfs.NewMem(), true, false
+	cfg.Params, cfg.Agent, cfg.FS, cfg.Mine, cfg.MineEmpty = params(), "lp2pnode/1.0 "+name, vfs.NewMem(), true, false
 	if err := cfg.FS.MkdirAll("/lp2pnode", 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -42,11 +42,27 @@ func newConsortium(t testing.TB, changes ...func(*chain.Params)) *liveNode {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return cfg, me
+}
+
+// consortiumParams returns a chain by turns with two organisations, which still needs its validators.
+func consortiumParams() chain.Params {
 	address := func(seed byte) chain.Address { _, a := keyOf(seed); return a }
-	p := &cfg.Params
+	p := params()
 	p.Consensus, p.BlockIntervalMS, p.InitialDifficulty, p.RetargetWindow, p.Reward = "authority", 200, 1, 0, 0
-	p.Allocations, p.Validators = map[chain.Address]uint64{}, chain.Validators{me: 9, address(minorValidator): 1}
+	p.Allocations, p.Validators = map[chain.Address]uint64{}, chain.Validators{}
 	p.Organisations = map[string]chain.Address{"north": address(northAdmin), "south": address(southAdmin)}
+	return p
+}
+
+// newConsortium starts a node that makes all blocks final, on a chain by turns with two organisations.
+func newConsortium(t testing.TB, changes ...func(*chain.Params)) *liveNode {
+	t.Helper()
+	cfg, me := validatorConfig(t, "one")
+	_, minor := keyOf(minorValidator)
+	cfg.Params = consortiumParams()
+	cfg.Params.Validators = chain.Validators{me: 9, minor: 1}
+	p := &cfg.Params
 	for _, change := range changes {
 		change(p)
 	}

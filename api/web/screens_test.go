@@ -266,7 +266,7 @@ func TestScreensOfRecords(t *testing.T) {
 	n.sampleRecords()
 	receipt := n.receipt(n.send(clerk, chain.Transaction{Data: recordOfFile(signed, text)}).ID())
 	files := writeFolder(t, map[string]string{signed: text, offer: text[:41_000], "altered/" + signed: "9" + text[1:], "receipt.json": string(receipt.Canonical())})
-	b.open(n.url + "/")
+	b.open(n.url + "/#/records")
 	b.do(chromedp.Click(chromedp.CSS("#makekey")))
 	b.awaitText("#admission", "not admitted")
 	b.do(chromedp.Focus(chromedp.CSS("#organisation")), chromedp.KeyEvent("n"))

@@ -8,7 +8,8 @@ import { askForToken, followLink, tokenHeaders } from "./signin.js";
  *   sync_target?: number, sync_waiting?: string, mining: boolean, mining_paused?: string, miner?: string,
  *   hashrate: number, pool: number, time_offset_ms: number, started: string, final?: Cursor, duplicate?: string,
  *   time_warning?: string, writes_paused?: string, disk_free?: number, problems?: Check[], warnings?: Check[],
- *   cut_off?: string, cut_off_code?: string, rules?: number, data_dir?: string}} Status
+ *   cut_off?: string, cut_off_code?: string, rules?: number, data_dir?: string, resting?: boolean,
+ *   waiting_votes?: Check[], members_only?: boolean, owner?: string}} Status
  * @typedef {{name: string, detail: string, fix?: string, code?: string}} Check
  * @typedef {{block_interval_ms: number, chain_id: string, consensus: string, halving_interval: number,
  *   initial_difficulty: number, max_block_bytes: number, max_data_bytes: number, retarget_window: number,
@@ -30,7 +31,7 @@ import { askForToken, followLink, tokenHeaders } from "./signin.js";
  * @typedef {import("./protocol.js").Transaction} Transaction
  * @typedef {{id: string, state: string, pending?: {position: number, waiting: boolean}, included?: {block: string,
  *   height: number, index: number, confirmations: number, final?: boolean}, replaced_by?: string, detail?: string,
- *   transaction?: Transaction}} TxStatus
+ *   transaction?: Transaction, behind_code?: string}} TxStatus
  * @typedef {Location & {kind: string, timestamp: number, balance?: number, reward?: number, id?: string,
  *   transaction?: Transaction, organisation?: string}} HistoryEntry
  * @typedef {Location & {id: string, from: string, timestamp: number, settled: boolean, subject?: string, text?: string,
@@ -38,7 +39,7 @@ import { askForToken, followLink, tokenHeaders } from "./signin.js";
  *   standing: import("./standing.js").Standing}} RecordEntry
  * @typedef {{records: RecordEntry[], next?: string, height: number, behind?: string, behind_code?: string}} RecordPage
  * @typedef {{address: string, power: number, own?: boolean, name?: string, connected: boolean, last_vote?: string,
- *   missing?: string, contradicts?: boolean}} Validator
+ *   missing?: string, contradicts?: boolean, conflicting_blocks?: string, organisation?: string}} Validator
  * @typedef {{consensus: string, final: Cursor, decision: number, round: number, validators: Validator[],
  *   silent?: string, conflict?: string}} Validators
  * @typedef {{address: string, balance: number, nonce: number, next_nonce: number, pending: number,
@@ -49,6 +50,9 @@ import { askForToken, followLink, tokenHeaders } from "./signin.js";
  * @typedef {{organisations: Organisation[], proposals: Proposal[]}} Organisations
  */
 
+/** What the page says in place of a denial by a node that is behind. */
+export const NOT_YET = "This node does not have it yet. It may be behind its network, so it cannot say whether it exists.";
+
 /** An error response of the node (RFC 9457). */
 export class Problem extends Error {
   /** @param {number} status @param {any} body */
@@ -57,6 +61,9 @@ export class Problem extends Error {
     this.status = status;
     this.rule = (body && body.rule) || "";
     this.code = (body && body.code) || "";
+    /** why the node cannot deny what it has not found, or "" */
+    this.behindCode = (status === 404 && body?.behind_code) || "";
+    if (this.behindCode) this.message = NOT_YET;
   }
 }
 
@@ -73,6 +80,14 @@ const MAX_PAUSE_MS = 300_000; // that a proxy can ask for
 
 /** The pause that a proxy has asked for with the header Retry-After. */
 let pause = { until: 0, why: "" };
+
+const SKEW_MS = 5000; // a smaller difference of the clocks may be the delay of a response
+let skew = 0;
+
+/** Returns the time by the node's clock in Unix ms, which matters if the browser's clock is wrong. */
+export function nodeTime() {
+  return Date.now() + skew;
+}
 
 /** @param {Response} response @param {string} type */
 function hasType(response, type) {
@@ -169,6 +184,20 @@ async function request(path, read, options = {}) {
  */
 export async function get(path, signal) {
   return request(path, (response) => response.json(), signal ? { signal } : {});
+}
+
+/**
+ * Returns the node's status, and notes its clock.
+ * @returns {Promise<Status>}
+ */
+export async function getStatus() {
+  const asked = Date.now();
+  return request("/v1/status", (response) => {
+    const date = Date.parse(response.headers.get("Date") ?? "");
+    const isOff = date < asked - SKEW_MS || date > Date.now() + SKEW_MS;
+    skew = isOff ? date - Date.now() : 0;
+    return response.json();
+  });
 }
 
 /**

@@ -1,10 +1,10 @@
 // The views of one block, one transaction, and the pool.
 
-import { get, getBytes } from "./api.js";
+import { get, getBytes, NOT_YET } from "./api.js";
 import { toHex, utf8 } from "./bytes.js";
 import { canonical, decode } from "./canonical.js";
 import { fill, h, setText, throttled, update } from "./dom.js";
-import { STATES, tracker } from "./follow.js";
+import { mayArrive, STATES, tracker } from "./follow.js";
 import { ago, batchOf, bytes, count, plural, recordOf } from "./format.js";
 import { readHash, trimValue } from "./input.js";
 import { leafHash, merkleRoot, TreeBuilder } from "./merkle.js";
@@ -231,6 +231,7 @@ export async function showTransaction(app, main, args, signal) {
     h("p", {}, copyable(id)),
     state, progressBar.element, actions, rest);
   let drawn = false;
+  let awaited = false; // the node is behind, and may catch up without a new block
   /** @type {string | undefined} the state when revertedFrom was last called */
   let seen;
   /** @type {Awaited<ReturnType<typeof revertedFrom>>} */
@@ -238,6 +239,8 @@ export async function showTransaction(app, main, args, signal) {
   const draw = async () => {
     /** @type {import("./api.js").TxStatus} */
     const st = await get("/v1/transactions/" + encodeURIComponent(id), signal);
+    awaited = mayArrive(st);
+    if (awaited) return update(state, h("b", { class: "state pending", "data-behind": st.behind_code }, "not yet"), " ", NOT_YET);
     const at = st.included;
     if (st.state !== seen) was = at ? null : await revertedFrom(id, signal);
     seen = st.state;
@@ -278,6 +281,7 @@ export async function showTransaction(app, main, args, signal) {
   await draw();
   const redraw = throttled(250, () => { if (!signal.aborted) draw().catch(() => {}); });
   for (const kind of ["block", "revert", "final"]) live.on(kind, redraw, signal);
+  live.on("status", () => { if (awaited) redraw(); }, signal);
 }
 
 /**

@@ -1,19 +1,49 @@
 // The view Chain: all blocks of the best chain, in pages.
 
 import { get } from "./api.js";
-import { fill, h, throttled, update } from "./dom.js";
+import { fill, h, refresher, update, whileUnused } from "./dom.js";
 import { ago, count, plural, rough } from "./format.js";
 import { ifMined, traits } from "./traits.js";
 import { accountLink, blockLink, finalTag, moment } from "./ui.js";
+import { nameOf } from "./validators.js";
 
-const PAGE = 25;
+const ROWS = 25;
 
 /** @typedef {import("./protocol.js").Header} Header */
+
+/**
+ * Groups blocks into the steps that people see. Under rules 2, the producer of a block with an odd height adds an empty
+ * one at once (protocol §12.13), and the two are one step.
+ * @param {Header[]} blocks ascending @param {boolean} paired whether rules 2 are in force
+ */
+export function stepsOf(blocks, paired) {
+  /** @type {Header[][]} */
+  const steps = [];
+  blocks.forEach((b, i) => {
+    const isSecondHalf = paired && b.height % 2 === 0 && b.tx_count === 0 && b.miner === blocks[i - 1]?.miner;
+    if (isSecondHalf) steps[steps.length - 1].push(b);
+    else steps.push([b]);
+  });
+  return steps;
+}
+
+/**
+ * Returns the query for the headers of a page. A page of pairs ends with a whole one, and genesis joins the first page.
+ * @param {number | null} top the highest block, or null for the tip @param {number} size @param {boolean} paired
+ */
+function pageQuery(top, size, paired) {
+  if (top === null) return `limit=${size}`;
+  const last = paired ? top + top % 2 : top;
+  const first = paired && last <= size ? 0 : Math.max(0, last - size + 1);
+  return `from=${first}&limit=${last - first + 1}`;
+}
 
 /** @type {import("./main.js").View} */
 export async function show(app, main, args, signal) {
   const { live } = app;
   const from = args[0] === undefined ? null : Number(args[0]);
+  const paired = (live.status?.rules ?? 1) > 1;
+  const size = paired ? 2 * ROWS : ROWS;
   const rows = h("tbody", {});
   const nav = h("nav", { class: "pager", "aria-label": "Pages of blocks" });
   fill(main,
@@ -22,10 +52,11 @@ export async function show(app, main, args, signal) {
       "Each block contains the hash of the block before it. "
         + "Nobody can change an old block without changing all blocks after it. ",
       !traits.byTurns && [h("a", { href: "#/mine" }, "Try it yourself"), ". "],
+      paired && "Validators make blocks in pairs, and each pair has one row. ",
       "The newest is on top."),
     nav,
     h("div", { class: "scroll", tabindex: "0", role: "region", "aria-label": "Blocks" },
-      h("table", { id: "blocks" },
+      h("table", { id: "blocks", class: traits.byTurns && "steady" },
         h("caption", { class: "hidden" }, "Blocks of the best chain, the newest first"),
         h("thead", {},
           h("tr", {},
@@ -40,58 +71,49 @@ export async function show(app, main, args, signal) {
   const draw = () => {
     const top = page.length > 0 ? page[page.length - 1].height : 0;
     const low = page.length > 0 ? page[0].height : 0;
-    update(rows, page.slice().reverse().map((b) => blockRow(b, live.status)));
+    update(rows, stepsOf(page, paired).reverse().map((step) => stepRow(step, live)));
     const pageLink = (/** @type {string} */ text, /** @type {number | null} */ to, /** @type {boolean} */ on) =>
       on
         ? h("a", { href: to === null ? "#/chain" : "#/chain/" + to, class: "button" }, text)
         : h("span", { class: "button off", "aria-disabled": "true" }, text);
     update(nav,
       pageLink("Newest", null, from !== null),
-      pageLink("Newer", top + PAGE >= tip ? null : top + PAGE, from !== null && top < tip),
+      pageLink("Newer", top + size >= tip ? null : top + size, from !== null && top < tip),
       pageLink("Older", Math.max(low - 1, 0), low > 0),
-      pageLink("First", Math.min(PAGE - 1, tip), low > 0),
+      pageLink("First", Math.min(size - 1, tip), low > 0),
       h("span", { class: "quiet" },
-        page.length > 0 ? `${count(low)} to ${count(top)} of ${count(tip)}` : "there is no block of this height"));
+        page.length > 0 ? `${count(low)} to ${count(top)} of ${count(tip)}` : "this node has no block of this height yet"));
   };
+  const show = traits.byTurns ? whileUnused(rows) : (/** @type {() => void} */ change) => change();
   const load = async () => {
-    const query = from === null
-      ? `limit=${PAGE}`
-      : `from=${Math.max(0, from - PAGE + 1)}&limit=${Math.min(PAGE, from + 1)}`;
-    page = await get("/v1/headers?" + query, signal);
+    page = await get("/v1/headers?" + pageQuery(from, size, paired), signal);
+    const beginsWithHalf = paired && page[0]?.height > 0 && page[0].height % 2 === 0; // the next page has the whole pair
+    if (beginsWithHalf) page.shift();
     tip = Math.max(live.status ? live.status.height : 0,
       from === null && page.length > 0 ? page[page.length - 1].height : 0);
-    draw();
+    show(draw);
   };
   await load();
-  const redraw = throttled(250, () => { if (!signal.aborted) draw(); });
-  live.on("block", (b) => {
-    tip = Math.max(tip, b.height);
-    if (from !== null || page.length > 0 && b.height <= page[page.length - 1].height) return;
-    page = [...page, b].slice(-PAGE);
-    redraw();
-  }, signal);
-  live.on("final", redraw, signal);
-  live.on("revert", (b) => {
-    if (from !== null) return;
-    page = page.filter((x) => x.hash !== b.hash);
-    redraw();
-  }, signal);
+  const refresh = refresher(ifMined(250, 1000), signal, async () => from === null ? load() : show(draw));
+  live.on("block", (b) => { tip = Math.max(tip, b.height); }, signal);
+  for (const kind of ["block", "revert", "final"]) live.on(kind, refresh, signal);
 }
 
 /**
- * Returns the row of a block.
- * @param {Header} b @param {import("./api.js").Status | null} status
+ * Returns the row of a block, or of a pair.
+ * @param {Header[]} step @param {import("./live.js").Live} live
  */
-function blockRow(b, status) {
+function stepRow([b, second], { status, validators }) {
+  const link = (/** @type {Header} */ { hash, height }) => h("a", { href: "#/block/" + hash, class: "number" }, count(height));
+  const producer = traits.byTurns && validators?.validators.find((v) => v.address === b.miner && (v.organisation || v.name));
   return h("tr", { "data-key": b.hash },
-    h("td", { "data-label": "Height" },
-      h("a", { href: "#/block/" + b.hash, class: "number" }, count(b.height)),
-      finalTag(b.height, status)),
+    h("td", { "data-label": "Height" }, link(b), second && ["–", link(second)], finalTag(b.height, status)),
     h("td", { "data-label": "Hash" }, blockLink(b.hash)),
     h("td", { "data-label": ifMined("Found", "Time") }, h("span", { title: ago(b.timestamp) }, moment(b.timestamp))),
     h("td", { "data-label": "Transactions" },
       b.tx_count === 0 ? h("span", { class: "quiet" }, "none") : plural(b.tx_count, "transaction")),
     !traits.byTurns && h("td", { "data-label": "Difficulty" }, rough(b.difficulty)),
-    h("td", { "data-label": ifMined("Miner", "Producer") }, accountLink(b.miner, status?.miner)),
+    h("td", { "data-label": ifMined("Miner", "Producer") },
+      producer ? h("a", { href: "#/account/" + b.miner }, nameOf(producer)) : accountLink(b.miner, status?.miner)),
     h("td", { "data-label": "Note", class: "note" }, b.data));
 }

@@ -146,3 +146,47 @@ export function throttled(ms, f) {
     }, Math.max(0, last + ms - Date.now()));
   };
 }
+
+/**
+ * Returns a function that calls load soon, but at most once in ms milliseconds, and not in a hidden tab. One call runs
+ * at a time, so that an old answer cannot replace a newer one. A call that fails is repeated until the signal ends.
+ * @param {number} ms @param {AbortSignal} signal @param {() => Promise<unknown>} load
+ */
+export function refresher(ms, signal, load) {
+  let stale = false;
+  let busy = false;
+  const soon = throttled(ms, async () => {
+    if (!stale || busy || signal.aborted || document.hidden) return;
+    stale = false;
+    busy = true;
+    await load().catch(() => { stale = true; });
+    busy = false;
+    if (stale) soon();
+  });
+  document.addEventListener("visibilitychange", soon, { signal });
+  return () => {
+    stale = true;
+    soon();
+  };
+}
+
+/**
+ * Returns a function that makes a change to a list at once, or else when the user no longer aims at one of its links
+ * with the mouse or the keyboard. Otherwise a busy list would replace a link before it can be pressed.
+ * @param {HTMLElement} list
+ */
+export function whileUnused(list) {
+  /** @type {(() => void) | null} */
+  let waiting = null;
+  const flush = () => {
+    const aimedAt = matchMedia("(hover: none)").matches ? "a:focus-visible" : "a:focus-visible, a:hover";
+    if (list.classList.toggle("paused", waiting !== null && list.querySelector(aimedAt) !== null)) return;
+    waiting?.();
+    waiting = null;
+  };
+  for (const kind of ["pointerout", "focusout"]) list.addEventListener(kind, () => window.setTimeout(flush));
+  return (/** @type {() => void} */ change) => {
+    waiting = change;
+    flush();
+  };
+}

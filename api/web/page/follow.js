@@ -18,6 +18,14 @@ export const STATES = /** @type {Record<string, string>} */ ({
 });
 
 /**
+ * Reports whether a transaction is unknown to a node that is behind, which therefore may still get it.
+ * @param {TxStatus} st
+ */
+export function mayArrive(st) {
+  return st.state === "unknown" && Boolean(st.behind_code);
+}
+
+/**
  * Returns how far a transaction is, from 0 to 1, and the names of the three stages. It returns null if the
  * transaction will not get into a block.
  * @param {TxStatus} st @param {boolean} validators whether the chain has them
@@ -49,7 +57,7 @@ export function progress(st, validators) {
  */
 export function outcome(st, validators) {
   const reached = progress(st, validators);
-  if (reached !== null && reached.done < 1) return "";
+  if (reached !== null && reached.done < 1 || mayArrive(st)) return "";
   const tx = st.transaction;
   const what = tx === undefined ? `Transaction ${short(st.id)}`
     : tx.amount > 0 ? `The payment of ${plural(tx.amount, "coin")}` : `The record “${summary(tx.data)}”`;

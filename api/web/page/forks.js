@@ -101,7 +101,7 @@ export async function show(app, main, args, signal) {
   const drawReorgs = reorgList(reorgs, signal);
   await load();
   await drawReorgs();
-  const reload = throttled(400, () => { if (!signal.aborted) load().catch(() => {}); });
+  const reload = throttled(ifMined(400, 1000), () => { if (!signal.aborted) load().catch(() => {}); });
   live.on("block", reload, signal);
   live.on("final", reload, signal);
   live.on("revert", () => { reload(); window.setTimeout(() => drawReorgs().catch(() => {}), 300); }, signal);

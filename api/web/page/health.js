@@ -1,26 +1,47 @@
-// Whether anything is wrong with the node: one line above every view.
+// Whether anything is wrong with the node or its validators: a summary above every view.
 
 import { h, update } from "./dom.js";
 import { bytes, plural } from "./format.js";
+import { nameOf, statesOf } from "./validators.js";
 
-/** @typedef {import("./api.js").Status & {waiting_votes?: import("./api.js").Check[]}} Status */
+/**
+ * @typedef {import("./api.js").Status} Status
+ * @typedef {import("./api.js").Validators} Validators
+ * @typedef {{code?: string, failed: boolean, text: string, fix: string}} Problem failed is false for a warning
+ */
 
 /** @param {string} text */
 function sentence(text) {
   return text.charAt(0).toUpperCase() + text.slice(1) + (/[.!?]$/.test(text) ? "" : ".");
 }
 
+/** @param {import("./api.js").Check} check @param {boolean} failed @returns {Problem} */
+function problemOf({ name, code, detail, fix }, failed) {
+  return { code, failed, text: sentence(name ? `${name}: ${detail}` : detail), fix: fix ? sentence(fix) : "" };
+}
+
 /**
- * Returns what is wrong with a node and what to do, in sentences.
- * @param {Status} st
+ * Returns every failed check and every warning of a node, whatever its code. It adds what only other fields of the
+ * status or the list of validators show.
+ * @param {Status} st @param {Validators | null} validators
  */
-export function problems(st) {
-  const failed = st.problems || [];
-  const warnings = [st.duplicate, st.time_warning].filter((text) => text && !failed.some((c) => c.detail === text));
-  return [
-    ...failed.map((c) => ({ text: sentence(`${c.name}: ${c.detail}`), fix: c.fix ? sentence(c.fix) : "" })),
-    ...warnings.map((text) => ({ text: sentence(/** @type {string} */ (text)), fix: "" })),
-  ];
+export function problems(st, validators) {
+  const failed = st.problems ?? [];
+  const warnings = [...st.warnings ?? []];
+  const reported = [...failed, ...warnings];
+  const add = (/** @type {string | undefined} */ code, /** @type {string} */ detail, fix = "") => {
+    const isReported = code !== undefined && reported.some((c) => c.code === code);
+    if (!isReported) warnings.push({ name: "", code, detail, fix });
+  };
+  if (st.duplicate) add("duplicate_key", st.duplicate);
+  if (st.time_warning) add("clock_wrong", st.time_warning);
+  for (const { validator, state } of statesOf(validators)) {
+    const who = "validator " + nameOf(validator);
+    if (state === "equivocated") add("validator_contradicts", `${who} has equivocated`, "contact its operator");
+    if (state === "missing") add("validator_missing", `${who} is missing: ${validator.missing}`, "contact its operator");
+    if (state === "away") add(undefined, `${who} is not connected, and has not taken part in the latest votes`);
+  }
+  return [...failed.map((c) => problemOf(c, true)), ...warnings.map((c) => problemOf(c, false))];
 }
 
 /**
@@ -34,38 +55,45 @@ export function nodeSummary(st) {
     .join(", ") + ".";
 }
 
-/** @param {Status} st */
-function verdictWithoutProblems(st) {
-  return st.cut_off ? "This node is cut off." : "✓ Nothing is wrong.";
+/**
+ * Returns the first words of the summary, and the class that colours it.
+ * @param {Status} st @param {Problem[]} found
+ */
+function verdictOf(st, found) {
+  const failed = found.filter((p) => p.failed);
+  if (failed.some((p) => p.code !== "catching_up")) return { tone: "wrong", words: "Something is wrong." };
+  if (failed.length > 0) return { tone: "busy", words: "This node is not ready yet." };
+  if (found.length > 0) return { tone: "busy", words: "Something needs attention." };
+  if (st.cut_off) return { tone: "busy", words: "This node is cut off." };
+  return { tone: st.waiting_votes?.length ? "busy" : "good", words: "✓ Nothing is wrong." };
+}
+
+/** @param {string} tag @param {Problem} problem */
+function problemElement(tag, { code, text, fix }) {
+  return h(tag, { "data-code": code }, text, " ", h("span", { class: "fix" }, fix));
 }
 
 /**
- * Draws the line. It is empty while the node does not answer.
+ * Draws the summary. It is empty while the node does not answer.
  * @param {Element} line @param {import("./live.js").Live} live
  */
 export function watchHealth(line, live) {
   const draw = () => {
-    /** @type {Status | null} */
     const st = live.connected ? live.status : null;
-    const found = st ? problems(st) : [];
-    const syncing = found.length > 0 && (st?.problems || []).length === found.length
-      && (st?.problems || []).every((c) => c.name === "sync");
-    const reports = (st?.warnings || []).filter((c) => c.code === "duplicate_reported");
-    const notes = [...reports, ...st?.waiting_votes || []];
-    line.className = found.length > 0 && !syncing ? "wrong" : syncing || notes.length > 0 || st?.cut_off ? "busy" : "good";
+    if (!st) return update(line);
+    const found = problems(st, live.validators);
+    const { tone, words } = verdictOf(st, found);
+    line.className = tone;
     // Only the first words are announced to screen readers, because the others change all the time.
     update(line,
-      st && h("p", {},
-        h("b", { role: "status" },
-          found.length === 0 ? verdictWithoutProblems(st) : syncing ? "This node is not ready yet." : "Something is wrong."),
-        " ",
-        found.length === 0
-          ? nodeSummary(st)
-          : found.length === 1 ? [found[0].text, " ", h("span", { class: "fix" }, found[0].fix)] : ""),
-      found.length > 1 && h("ul", {}, found.map((p) => h("li", {}, p.text, " ", h("span", { class: "fix" }, p.fix)))),
-      st?.cut_off && h("p", { class: "cutoff" },
+      h("p", {},
+        h("b", { role: "status" }, words), " ",
+        found.length === 0 && nodeSummary(st),
+        found.length === 1 && problemElement("span", found[0])),
+      found.length > 1 && h("ul", {}, found.map((p) => problemElement("li", p))),
+      st.cut_off && h("p", { class: "cutoff", "data-code": st.cut_off_code },
         `This node may lack the latest records, and blocks that are not final may be reverted, because ${st.cut_off}.`),
-      notes.map((v) =>
+      (st.waiting_votes ?? []).map((v) =>
         h("p", { class: "vote" }, sentence(v.detail), " ", h("span", { class: "fix" }, sentence(v.fix || "")))));
   };
   live.addEventListener("status", draw);

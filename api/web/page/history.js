@@ -1,6 +1,6 @@
 // Lists of records with what became of them, and the view History: the records about a subject.
 
-import { get } from "./api.js";
+import { get, nodeTime } from "./api.js";
 import { fill, h } from "./dom.js";
 import { count, recordSummary } from "./format.js";
 import { trimValue } from "./input.js";
@@ -30,6 +30,15 @@ async function loadPage(query) {
  */
 export function noRecord(words, behind) {
   return h("p", { class: behind ? "lead unproved" : "lead" }, words, behind ? ", but this node may be out of date." : ".");
+}
+
+/**
+ * Reports whether a live list marks a record as not final. Validators that take turns usually need far less than five
+ * seconds, so a mark on each new record would only flicker.
+ * @param {RecordEntry} r
+ */
+export function isOverdue(r) {
+  return !r.settled && (!traits.byTurns || nodeTime() - r.timestamp > 5000);
 }
 
 /** @param {RecordEntry} r @param {RecordPage} page */

@@ -101,6 +101,11 @@ export function deleteKey() {
   forgetUnsaved();
 }
 
+/** Reports whether the browser has stored a key, even a damaged one. */
+export function hasKey() {
+  return localStorage.getItem(NAME) !== null;
+}
+
 /**
  * Returns the stored key, or null.
  * @returns {Key | null}

@@ -2,9 +2,9 @@
 
 import { get } from "./api.js";
 import { CSV_HEADER, csvLine } from "./csv.js";
-import { fill, h, setText, throttled, update } from "./dom.js";
+import { fill, h, setText, throttled, update, whileUnused } from "./dom.js";
 import { batchOf, batchSummary, count, plural, recordSummary } from "./format.js";
-import { noRecord, statusTag } from "./history.js";
+import { isOverdue, noRecord, statusTag } from "./history.js";
 import { trimValue } from "./input.js";
 import { senderLink } from "./senders.js";
 import { traits } from "./traits.js";
@@ -62,7 +62,7 @@ function recordRow(r, page, status) {
       r.subject && [" about ", h("a", { href: "#/history/" + encodeURIComponent(r.subject) }, r.subject)]),
     senderLink(r.from, r.organisation),
     moment(r.timestamp),
-    h("span", {}, statusTag(r, page), !r.settled && h("span", { class: "tag side" }, "not final yet")),
+    h("span", {}, statusTag(r, page), isOverdue(r) && h("span", { class: "tag side" }, "not final yet")),
     hasReceipt({ height: r.height, confirmations: page.height - r.height + 1 }, status)
       ? h("a", { href: "#/receipt/" + r.id, "aria-label": "Receipt of " + what }, "Receipt") : h("span", { class: "quiet" }, "soon"),
   ];
@@ -179,6 +179,7 @@ export function newestRecords({ live }, signal) {
         : noRecord(place.after ? "There are no older records" : isFiltered() ? "No record matches" : "Nothing is on record yet", page.behind),
       page.behind && h("p", { class: "caution" }, `This node may lack the latest records: ${page.behind}.`));
   };
+  const show = whileUnused(body);
   const load = async (/** @type {boolean} */ asked) => {
     loading.abort();
     loading = new AbortController();
@@ -189,7 +190,8 @@ export function newestRecords({ live }, signal) {
       let page = await loadPage(filters, place, mine, progress);
       if (place.order === "oldest" && !page.next && !mine.aborted) page = await loadPage(filters, place = TOP, mine, progress);
       if (mine.aborted) return;
-      draw(page);
+      if (asked || !traits.byTurns) draw(page);
+      else show(() => { if (!mine.aborted) draw(page); });
       if (asked) fill(notes, h("span", { class: "hidden" }, `The list shows ${plural(page.records.length, "record")}.`));
     } catch (error) {
       if (mine.aborted) return;

@@ -1,6 +1,6 @@
 // The node's event stream and status. After a lost connection, the stream resumes after the last event.
 
-import { get, Unreachable, urlOf } from "./api.js";
+import { get, getStatus, Unreachable, urlOf } from "./api.js";
 import { readingToken, tokenHeaders } from "./signin.js";
 import { streamByEventSource, streamByFetch, streamByWebSocket } from "./stream.js";
 
@@ -26,12 +26,15 @@ export class Live extends EventTarget {
     this.lastID = "";
     /** @type {import("./api.js").Status | null} */
     this.status = null;
+    /** @type {import("./api.js").Validators | null} as of the status; null if the chain has none, or the node cannot tell */
+    this.validators = null;
     this.attempt = new AbortController(); // ends the current stream
     this.timer = 0;
     /** @type {Head[]} the latest headers of the best chain, ascending, from the first call of loadHeads on */
     this.heads = [];
     /** @type {Promise<void> | null} */
     this.loading = null;
+    this.fetching = false; // the request for the headers is under way
   }
 
   /** Fetches the latest headers, unless there are some. They follow the events from then on. */
@@ -41,6 +44,7 @@ export class Live extends EventTarget {
       const meanwhile = [];
       const note = (/** @type {Event} */ e) => { meanwhile.push([e.type, /** @type {CustomEvent} */ (e).detail]); };
       for (const kind of ["block", "revert"]) this.addEventListener(kind, note);
+      this.fetching = true;
       try {
         this.heads = await get(`/v1/headers?limit=${KEPT}`);
         for (const [kind, head] of meanwhile) this.follow(kind, head);
@@ -48,6 +52,7 @@ export class Live extends EventTarget {
         this.loading = null;
         throw error;
       } finally {
+        this.fetching = false;
         for (const kind of ["block", "revert"]) this.removeEventListener(kind, note);
       }
     })();
@@ -61,6 +66,11 @@ export class Live extends EventTarget {
     if (kind === "revert" && head.hash === tip.hash) this.heads.pop();
     if (kind === "block" && head.height === tip.height + 1) this.heads.push(head);
     if (this.heads.length > KEPT + 200) this.heads = this.heads.slice(-KEPT);
+    // Blocks may come between the response with the headers and the start of the stream.
+    if (kind === "block" && head.height > tip.height + 1 && !this.fetching) {
+      this.loading = null;
+      this.loadHeads().catch(() => {}); // the next block asks again
+    }
   }
 
   /** @param {string} kind @param {any} [detail] */
@@ -141,8 +151,9 @@ export class Live extends EventTarget {
     window.clearTimeout(this.timer);
     try {
       const before = this.status;
-      this.status = /** @type {import("./api.js").Status} */ (await get("/v1/status"));
+      this.status = await getStatus();
       if (before && before.genesis !== this.status.genesis) this.emit("reset");
+      if (this.status.final) this.validators = await get("/v1/validators").catch(() => this.validators);
       this.whyLost = "";
       this.emit("status", this.status);
     } catch (error) {

@@ -75,7 +75,8 @@ export async function awaitReceipt(live, id, signal) {
     try {
       return new Blob([await getBytes(`/v1/transactions/${id}/receipt${live.status?.final ? "?final=true" : ""}`)]);
     } catch (error) {
-      if (!(error instanceof Problem) || error.status !== 409) throw error;
+      const mayCome = error instanceof Problem && (error.status === 409 || error.behindCode !== "");
+      if (!mayCome) throw error;
     }
     await changed;
     if (signal.aborted) throw signal.reason;

@@ -1,7 +1,7 @@
 // The page: navigation between views, search, and the state of the connection.
 
 import { showAccount, showPay } from "./account.js";
-import { get, loaded, Unreachable } from "./api.js";
+import { get, loaded, Problem, Unreachable } from "./api.js";
 import { showBlock, showPool, showTransaction } from "./block.js";
 import { show as showChain } from "./chain.js";
 import { fill, h, setText, throttled } from "./dom.js";
@@ -11,9 +11,8 @@ import { ago, count, plural, zone } from "./format.js";
 import { watchHealth } from "./health.js";
 import { show as showHistory } from "./history.js";
 import { trimValue } from "./input.js";
-import { show as showLab } from "./lab.js";
+import { hasKey } from "./keys.js";
 import { Live } from "./live.js";
-import { show as showMine } from "./mine.js";
 import { show as showNetwork } from "./network.js";
 import { show as showPeers } from "./peers.js";
 import { showReceipt } from "./records.js";
@@ -23,17 +22,29 @@ import { errorMessage } from "./ui.js";
 /** @typedef {{live: Live, params: import("./api.js").Params}} App */
 /** @typedef {(app: App, main: HTMLElement, args: string[], signal: AbortSignal) => Promise<void>} View */
 
+/** @type {View} */
+async function showOverview(app, ...rest) {
+  const show = traits.byTurns ? (await loaded(app.live, import("./ledger.js"))).show : showNetwork;
+  return show(app, ...rest);
+}
+
 /** @type {Record<string, {title: string, tab: string, show: View}>} */
 const VIEWS = {
-  network: { title: "Network", tab: "network", show: showNetwork },
-  lab: { title: "Lab", tab: "network", show: showLab },
-  wall: { title: "Wall", tab: "network", show: showNetwork },
+  network: { title: "Network", tab: "network", show: showOverview },
+  lab: {
+    title: "Lab", tab: "network",
+    show: async (app, ...rest) => (await loaded(app.live, import("./lab.js"))).show(app, ...rest),
+  },
+  wall: { title: "Wall", tab: "network", show: showOverview },
   chain: { title: "Chain", tab: "chain", show: showChain },
   block: { title: "Block", tab: "chain", show: showBlock },
   tx: { title: "Transaction", tab: "chain", show: showTransaction },
   account: { title: "Account", tab: "chain", show: showAccount },
   pay: { title: "Pay", tab: "pay", show: showPay },
-  mine: { title: "Mine a block", tab: "chain", show: showMine },
+  mine: {
+    title: "Mine a block", tab: "chain",
+    show: async (app, ...rest) => (await loaded(app.live, import("./mine.js"))).show(app, ...rest),
+  },
   pool: { title: "Mempool", tab: "chain", show: showPool },
   search: {
     title: "Search", tab: "chain",
@@ -60,16 +71,21 @@ function byID(id) {
 
 let current = new AbortController();
 let viewCount = 0; // the first view does not take the focus
-let failed = false; // the view shows that the node did not answer
+let failed = false; // the view shows that the node did not answer, or does not have something yet
 
-/** @param {App} app */
-async function route(app) {
+/** Returns the view of an address that names none. A browser with a key belongs to someone who records. */
+function firstView() {
+  return traits.organisations && hasKey() ? VIEWS.records : VIEWS.network;
+}
+
+/** @param {App} app @param {boolean} [again] whether the view has just failed */
+async function route(app, again = false) {
   current.abort();
   current = new AbortController();
   const { signal } = current;
   const [name, ...args] = location.hash.replace(/^#\/?/, "").split("/").filter((x) => x !== "");
-  const view = Object.hasOwn(VIEWS, name) ? VIEWS[name] : traits.organisations ? VIEWS.records : VIEWS.network;
-  setText(byID("searched"), "");
+  const view = Object.hasOwn(VIEWS, name) ? VIEWS[name] : firstView();
+  if (!again) setText(byID("searched"), "");
   document.body.classList.toggle("wall", view === VIEWS.wall);
   document.title = `${view.title} – lp2pnode ${app.params.chain_id}`;
   for (const a of document.querySelectorAll("header nav a")) {
@@ -84,11 +100,12 @@ async function route(app) {
     await view.show(app, main, args.map(decodeURIComponent), signal);
   } catch (error) {
     if (signal.aborted) return;
-    failed = error instanceof Unreachable;
+    failed = error instanceof Unreachable || error instanceof Problem && error.behindCode !== "";
     fill(main, h("h1", { tabindex: "-1" }, view.title), errorMessage(error));
   }
   if (signal.aborted) return;
   byID("main").removeAttribute("aria-busy");
+  if (again && main.isEqualNode(byID("main").firstChild)) return; // the focus stays where it is
   fill(byID("main"), main);
   main.dispatchEvent(new Event("shown"));
   if (viewCount++ > 0) {
@@ -115,7 +132,7 @@ function watchConnection(app) {
   };
   draw();
   live.addEventListener("connection", draw);
-  live.addEventListener("status", () => { if (failed) route(app); });
+  live.addEventListener("status", () => { if (failed) route(app, true); });
   window.setInterval(draw, 5000);
 }
 
@@ -199,12 +216,18 @@ async function start() {
     const records = /** @type {Element} */ (document.querySelector('header [data-tab="records"]'));
     records.parentElement?.prepend(records, h("a", { href: "#/organisations", "data-tab": "organisations" }, "Organisations"));
   }
+  if (traits.byTurns) {
+    const overview = /** @type {Element} */ (document.querySelector('header [data-tab="network"]'));
+    VIEWS.network.title = "Ledger";
+    setText(overview, VIEWS.network.title);
+    overview.parentElement?.prepend(overview);
+  }
   setText(byID("chain"), params.chain_id);
   setText(byID("zone"), `Times are in ${zone(Date.now())}.`);
   const app = { live, params };
   watchConnection(app);
   watchFollowed(live, byID("notice"));
-  watchReorgs(live);
+  if (!traits.byTurns) watchReorgs(live); // a busy ledger often replaces blocks in the moment before they are final
   watchHealth(byID("health"), live);
   live.addEventListener("reset", () => location.reload());
   window.addEventListener("hashchange", () => route(app));

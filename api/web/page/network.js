@@ -1,14 +1,15 @@
-// The view Network: the latest blocks, who follows them, and the state of this node.
+// The view Network of a mined chain: the latest blocks, who follows them, and the state of this node.
 
-import { get, urlOf } from "./api.js";
+import { get } from "./api.js";
 import { chart, TIME_STEPS } from "./chart.js";
-import { fill, h, setText, throttled, update } from "./dom.js";
-import { ago, count, duration, isLoopback, nodeName, plural, rough, short } from "./format.js";
+import { fill, h, refresher, setText, throttled, update } from "./dom.js";
+import { ago, count, duration, nodeName, plural, rough, short } from "./format.js";
+import { howToJoin } from "./join.js";
 import { nodeBalance } from "./nodecoins.js";
 import { nodeMap } from "./nodemap.js";
 import { activeGaps } from "./pace.js";
 import { recentTransactions } from "./recent.js";
-import { ifMined, traits } from "./traits.js";
+import { traits } from "./traits.js";
 import { fact, glyph } from "./ui.js";
 
 /** @typedef {import("./api.js").Status} Status */
@@ -22,50 +23,17 @@ export function activity(status, rate) {
   if (!status.synced) {
     if (status.sync_waiting) return `Waiting for a longer chain: ${status.sync_waiting}.`;
     const left = Math.max(0, (status.sync_target || 0) - status.height);
-    if (left === 0) return `Asking the peers which chain has the most ${ifMined("work", "blocks")}.`;
+    if (left === 0) return "Asking the peers which chain has the most work.";
     const wait = rate > 0 ? `, about ${duration(left / rate * 1000)} to go` : "";
     return `Syncing: ${plural(left, "block")} behind its peers (${count(status.height)} of `
       + `${count(/** @type {number} */ (status.sync_target))})${wait}.`;
   }
   const state = status.cut_off ? "Cut off." : "Synced.";
-  if (status.mining_paused === "waiting for transactions") return `${state} Waiting for transactions.`;
-  if (traits.byTurns) {
-    const made = makesPairs(status) ? "a pair of blocks" : "a block";
-    if (status.mining) return `${state} This node makes ${made} in each of its turns.`;
-    return status.mining_paused ? `This node makes no block now: ${status.mining_paused}.` : state;
-  }
+  if (status.resting) return `${state} Waiting for transactions.`;
   if (status.mining) return `Mining at ${rough(status.hashrate, "H/s")}.`;
   if (status.mining_paused) return `Mining is paused: ${status.mining_paused}.`;
   if (status.miner) return `${state} Mining starts soon.`;
   return `${state} This node does not mine.`;
-}
-
-/**
- * Reports whether an old tip is no problem: validators make no blocks while no transaction waits.
- * @param {import("./api.js").Params} params @param {Status | null} status
- */
-function mayRest(params, status) {
-  return params.consensus !== "pow" && !status?.problems?.some((p) => p.name === "tip");
-}
-
-/**
- * Reports whether the validators have adopted rules 2, under which blocks do not wait for a slot.
- * @param {Status | null} status
- */
-function makesPairs(status) {
-  return (status?.rules ?? 1) > 1;
-}
-
-/**
- * Describes how often blocks come.
- * @param {import("./api.js").Params} params @param {Status | null} status
- */
-function pace(params, status) {
-  if (makesPairs(status)) return "Validators take turns at making a pair of them as soon as a transaction waits.";
-  const interval = duration(params.block_interval_ms);
-  return params.consensus === "pow"
-    ? `The network adjusts the difficulty so that miners find one every ${interval} on average.`
-    : `Validators take turns at making one, at most every ${interval}. They may be idle while no transaction waits.`;
 }
 
 /**
@@ -74,7 +42,7 @@ function pace(params, status) {
  * @param {Head[]} heads ascending @param {number} [interval] the target in milliseconds
  */
 export function networkRate(heads, interval = 0) {
-  const gaps = activeGaps(heads.slice(-60), interval, true);
+  const gaps = activeGaps(heads.slice(-60), interval);
   const ms = gaps.reduce((sum, gap) => sum + gap.ms, 0);
   if (ms <= 0) return 0;
   return gaps.reduce((sum, gap) => sum + gap.block.difficulty, 0) / ms * 1000;
@@ -85,7 +53,7 @@ export function networkRate(heads, interval = 0) {
  * @param {Head[]} heads ascending @param {number} interval the target in milliseconds
  */
 export function chartPoints(heads, interval) {
-  const gaps = activeGaps(heads, interval, !traits.byTurns);
+  const gaps = activeGaps(heads, interval);
   const times = gaps.map(({ block }, i) => {
     const window = gaps.slice(Math.max(0, i - 9), i + 1);
     return { x: block.height, y: window.reduce((sum, gap) => sum + gap.ms, 0) / window.length };
@@ -94,52 +62,6 @@ export function chartPoints(heads, interval) {
     times,
     difficulty: heads.filter((b) => b.height > 0).map((b) => ({ x: b.height, y: b.difficulty })),
   };
-}
-
-/**
- * Returns the command that joins the network of this node.
- * @param {Status | null} status @param {string} chainID
- */
-export function joinCommand(status, chainID) {
-  const address = status && (status.addresses.find((a) => !isLoopback(a)) || status.addresses[0]);
-  return "lp2pnode" + (chainID === "lan" ? "" : " --genesis FILE") + (address ? " --bootstrap " + address : "");
-}
-
-/**
- * Returns the picture of a QR code, which the node draws. If the node cannot, the picture removes itself.
- * @param {string} text
- */
-function qrCode(text) {
-  return h("img", {
-    class: "qr", src: urlOf("/web/qr.png?" + new URLSearchParams({ text })), alt: "QR code of " + text,
-    error: (/** @type {Event} */ e) => /** @type {Element} */ (e.target).remove(),
-  });
-}
-
-/**
- * Shows how others join. The QR code leads to this page. If the page is at an address that only this
- * machine reaches, the code on a wall has the command.
- * @param {Status | null} status @param {string} chainID
- */
-function howToJoin(status, chainID) {
-  let command = joinCommand(status, chainID);
-  const wall = location.hash.startsWith("#/wall");
-  const local = /^(localhost|127\..*|\[::1\])$/.test(location.hostname);
-  const page = location.origin + location.pathname;
-  if (wall) command = command.replace(/\/ip4\/([\d.]+)\/tcp\/(\d+)\/p2p\/\w+$/, "$1:$2"); // people have to type it
-  return h("div", { class: "join" },
-    local ? wall && qrCode(command) : qrCode(page),
-    h("div", {},
-      h("p", {},
-        status?.addresses.every(isLoopback) ? "To join on this machine: " : "To join from another machine: ",
-        h("code", {}, command)),
-      h("p", { class: "about" }, h("a", { href: "#/wall" }, "Show this view on a wall")),
-      !local && h("p", {}, "Open this page on a phone: ", h("code", {}, page)),
-      local && wall && h("p", { class: "quiet" },
-        "For phones, start this node with ",
-        h("code", {}, "--api 0.0.0.0:9471"),
-        " and open this page at the machine’s network address.")),
-    wall && h("a", { class: "leave", href: "#/network" }, "Leave the wall"));
 }
 
 /** @type {import("./main.js").View} */
@@ -164,10 +86,11 @@ export async function show(app, main, _args, signal) {
         h("p", { class: "since" }, since),
         bar,
         h("p", { class: "about" },
-          "Transactions are grouped in blocks. " + pace(params, live.status))),
+          "Transactions are grouped in blocks. "
+            + `The network adjusts the difficulty so that miners find one every ${duration(params.block_interval_ms)} on average.`)),
       balance?.element),
     map.element, recent.element, facts, plots,
-    howToJoin(live.status, params.chain_id));
+    howToJoin(live, params));
 
   await live.loadHeads();
   let tipTime = Date.now();
@@ -175,16 +98,15 @@ export async function show(app, main, _args, signal) {
   let seenAt = 0;
   let rate = 0; // blocks a second while catching up
 
-  const drawPlots = () => drawCharts(plots, live.heads, params, live.status);
+  const drawPlots = () => drawCharts(plots, live.heads, params);
   const drawFacts = (/** @type {Status} */ st) => update(facts, nodeFacts(st, networkRate(live.heads, params.block_interval_ms)));
 
   const tick = () => {
     const passed = Math.max(0, Date.now() - tipTime);
     setText(since, `Last block ${ago(tipTime)}`);
-    const waited = mayRest(params, live.status) ? 0 : passed;
-    const part = Math.min(waited / params.block_interval_ms, 3) / 3;
+    const part = Math.min(passed / params.block_interval_ms, 3) / 3;
     /** @type {HTMLElement} */ (bar.firstElementChild).style.inlineSize = `${(part * 100).toFixed(1)}%`;
-    bar.classList.toggle("late", waited > 3 * params.block_interval_ms);
+    bar.classList.toggle("late", passed > 3 * params.block_interval_ms);
   };
   const drawTip = () => {
     const b = live.heads[live.heads.length - 1];
@@ -208,25 +130,12 @@ export async function show(app, main, _args, signal) {
   // If it fails, the next attempt comes soon.
   const redrawMap = throttled(300, () => { if (!signal.aborted) drawMap(map, live, signal).catch(() => {}); });
 
-  // One request runs at a time, so that an old answer cannot replace a newer one. A failed one is repeated.
-  let [stale, asking] = [true, false];
-  const refreshLedger = throttled(1000, async () => {
-    if (!stale || asking || signal.aborted || document.hidden) return;
-    [stale, asking] = [false, true];
-    const results = await Promise.allSettled([balance?.refresh(), recent.refresh()]);
-    asking = false;
-    stale ||= results.some((r) => r.status === "rejected");
-  });
-  const onChainChange = () => {
-    stale = true;
-    refreshLedger();
-  };
+  const refreshLedger = refresher(1000, signal, () => Promise.all([balance?.refresh(), recent.refresh()]));
 
   drawTip();
   drawPlots();
   refreshLedger();
-  for (const kind of ["block", "revert"]) live.on(kind, onChainChange, signal);
-  live.on("status", refreshLedger, signal);
+  for (const kind of ["block", "revert"]) live.on(kind, refreshLedger, signal);
   main.addEventListener("shown", redrawMap); // it needs the width of the page
   if (live.status) onStatus(live.status);
   live.on("block", drawChain, signal);
@@ -249,17 +158,15 @@ export async function show(app, main, _args, signal) {
 /**
  * Draws the time between blocks and the difficulty.
  * @param {HTMLElement} plots @param {Head[]} heads @param {import("./api.js").Params} params
- * @param {Status | null} status
  */
-function drawCharts(plots, heads, params, status) {
-  const line = makesPairs(status) ? "the length of a slot" : "the target";
+function drawCharts(plots, heads, params) {
   const c = chartPoints(heads, params.block_interval_ms);
   fill(plots,
     chart({
-      title: "Time between blocks", about: `Average of ten blocks, without idle time. The dashed line is ${line}.`,
+      title: "Time between blocks", about: "Average of ten blocks, without idle time. The dashed line is the target.",
       points: c.times, format: duration, steps: TIME_STEPS, mark: params.block_interval_ms, ...heightAxis(c.times),
     }),
-    !traits.byTurns && chart({
+    chart({
       title: "Difficulty",
       about: "Average number of hashes needed to find a block. It follows the hash rate of all miners.",
       points: c.difficulty, format: rough, ...heightAxis(c.difficulty),
@@ -289,7 +196,7 @@ function nodeFacts(st, estimate) {
     fact("Peers", h("a", { href: "#/peers" }, count(st.peers)), "Other nodes that this one is connected to."),
     Math.abs(st.time_offset_ms) >= 1000 && fact("Clock", duration(st.time_offset_ms) + " off",
       "This node’s clock compared with the median of its peers. Blocks have timestamps, so clocks must roughly agree."),
-    !traits.byTurns && fact("Mined by all", hashrate > 0 ? rough(hashrate, "H/s") : "not known yet",
+    fact("Mined by all", hashrate > 0 ? rough(hashrate, "H/s") : "not known yet",
       "Hashes per second of all miners, estimated from the last 60 blocks without idle time."),
     fact("Node", nodeName(st.agent) || st.agent,
       `Peer id ${short(st.peer_id)}, running for ${duration(Date.now() - Date.parse(st.started))}.`),

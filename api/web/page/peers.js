@@ -4,7 +4,10 @@ import { get } from "./api.js";
 import { droppedSection, interfaceSection, missingSection } from "./discovery.js";
 import { fill, h, throttled, update } from "./dom.js";
 import { ago, count, duration, isLoopback, nodeName, plural, short } from "./format.js";
+import { howToBeInvited } from "./join.js";
+import { ifMined, traits } from "./traits.js";
 import { accountLink, copyable, glyph, section, table } from "./ui.js";
+import { nameOf } from "./validators.js";
 
 /** @typedef {import("./api.js").Peer} Peer */
 /** @typedef {import("./api.js").Validators} Validators */
@@ -46,7 +49,7 @@ function validatorSection(all) {
       ` is final. The validators decide on the next one, in round ${count(all.round + 1)}.`),
     table("Validators", ["Validator", "Connected", "Power", "State"],
       all.validators.map((v) => [
-        h("span", {}, h("b", {}, v.name || ""), " ", accountLink(v.address, v.own ? v.address : "")),
+        h("span", {}, h("b", {}, (v.organisation || v.name) && nameOf(v)), " ", accountLink(v.address, v.own ? v.address : "")),
         v.connected ? "yes" : h("span", { class: "quiet" }, "no"),
         `${(v.power / total * 100).toFixed(v.power / total < 0.1 ? 1 : 0)} %`,
         h("span", { class: v.contradicts || v.missing ? "invalid" : "" }, validatorState(v, Date.now())),
@@ -59,7 +62,9 @@ export async function show(app, main, _args, signal) {
   const body = h("div", {});
   // A request for the peers makes the node ask them for their heights, which only the next response has. So a peer
   // lags if it is below this node's height at the last request.
-  let before = 0;
+  // On a ledger, a healthy peer may lack a few blocks at any moment, so it gets two more requests to catch up.
+  /** @type {number[]} */
+  let before = [];
   fill(main,
     h("h1", { tabindex: "-1" }, "Peers"),
     h("p", { class: "about" },
@@ -67,14 +72,15 @@ export async function show(app, main, _args, signal) {
         + "new blocks and transactions."),
     body);
   const draw = async () => {
-    const expected = before;
-    before = live.status ? live.status.height : 0;
+    const expected = before.at(0);
+    before = [...before, live.status?.height ?? 0].slice(ifMined(-1, -3));
     /** @type {[Peer[], Validators | null, import("./discovery.js").Discovery]} */
     const [all, validators, discovery] = await Promise.all([
       get("/v1/peers", signal),
       live.status?.final ? get("/v1/validators", signal) : null,
       get("/v1/discovery", signal),
     ]);
+    const isOpen = !live.status?.members_only;
     const connected = all.filter((p) => p.state === "connected" || p.state === "handshaking");
     const others = all.filter((p) => p.state !== "connected" && p.state !== "handshaking");
     update(body, validators !== null && validatorSection(validators),
@@ -85,13 +91,14 @@ export async function show(app, main, _args, signal) {
         connected.length === 0
           ? h("p", { class: "quiet" },
             "No peer is connected.",
-            discovery.missing.length === 0 && " Start another node on this network, or give the address of one with --bootstrap.")
+            isOpen && discovery.missing.length === 0 && " Start another node on this network, or give the address of one with --bootstrap.")
           : connectedTable(connected, expected)),
       missingSection(discovery), droppedSection(all),
       section("Disconnected peers", "Peers that disconnected or were refused, and why.",
         others.length === 0 ? h("p", { class: "quiet" }, "None.") : disconnectedTable(others)),
       interfaceSection(discovery),
-      section("Addresses of this node", "Others can join with one of these: lp2pnode --bootstrap ADDRESS",
+      section("Addresses of this node", isOpen ? "Others can join with one of these: lp2pnode --bootstrap ADDRESS" : "",
+        !isOpen && howToBeInvited(live),
         live.status && live.status.addresses.length > 0
           ? addressList(live.status.addresses)
           : h("p", { class: "quiet" }, "Unknown.")));
@@ -116,8 +123,20 @@ function addressList(addresses) {
 }
 
 /**
+ * Returns the height of a peer. On a busy ledger that number is old when it arrives, so only a peer that lags shows it.
+ * @param {number} height @param {number} [expected] unknown until the node has asked its peers
+ */
+function heightCell(height, expected) {
+  if (expected !== undefined && height < expected) {
+    return h("span", {}, count(height), h("span", { class: "quiet" }, ` −${count(expected - height)}`));
+  }
+  if (!traits.byTurns) return count(height);
+  return expected === undefined ? h("span", { class: "quiet" }, "asking…") : "in step";
+}
+
+/**
  * Lists the connected peers. Those below the expected height lag.
- * @param {Peer[]} connected @param {number} expected
+ * @param {Peer[]} connected @param {number} [expected]
  */
 function connectedTable(connected, expected) {
   return table("Connected peers", ["Peer", "Address", "Software", "Height", "Latency", "Transport", "Direction", "Since"],
@@ -132,9 +151,7 @@ function connectedTable(connected, expected) {
         p.pause_reason && h("span", { class: "tag side" }, "paused: " + p.pause_reason)),
       h("code", { class: "note" }, p.address || ""),
       h("span", { class: "note" }, (p.agent || "").split(" ")[0] || (p.state === "handshaking" ? "handshaking" : "")),
-      h("span", {},
-        count(p.height),
-        p.height < expected && h("span", { class: "quiet" }, ` −${count(expected - p.height)}`)),
+      heightCell(p.height, expected),
       p.latency_ms === undefined ? "" : duration(p.latency_ms),
       TRANSPORTS[p.transport || "other"] || p.transport,
       p.direction === "inbound" ? "inbound" : "outbound",

@@ -164,6 +164,8 @@ export function table(caption, head, rows) {
 
 /** @param {unknown} error */
 export function errorMessage(error) {
+  const code = /** @type {{behindCode?: string} | null} */ (error)?.behindCode;
+  if (code && error instanceof Error) return h("p", { class: "caution", role: "status", "data-behind": code }, error.message);
   return h("p", { class: "error", role: "alert" }, error instanceof Error ? error.message : String(error));
 }
 

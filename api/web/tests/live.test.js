@@ -16,13 +16,16 @@ test("the record of a file is shown as its name and size", () => {
 
 test("a healthy node has no problems, and others say what is wrong and what to do", () => {
   const st = /** @type {any} */ ({ agent: "lp2pnode/0.1.0 desk", peers: 1, disk_free: 2e9 });
-  assert.deepEqual(problems(st), []);
+  assert.deepEqual(problems(st, null), []);
   assert.equal(nodeSummary(st), "1 peer, 2.00\u202fGB of disk free, lp2pnode 0.1.0.");
-  const disk = { name: "disk", detail: "12 MiB free", fix: "free disk space" };
+  const disk = { name: "disk", code: "disk_low", detail: "12 MiB free", fix: "free disk space" };
   const duplicate = "another node runs with this node's key; stop it";
   const clock = "this clock is 40 s behind";
-  assert.deepEqual(problems({ ...st, problems: [disk, { name: "identity", detail: duplicate }], duplicate, time_warning: clock }), [
-    { text: "Disk: 12 MiB free.", fix: "Free disk space." }, { text: `Identity: ${duplicate}.`, fix: "" }, { text: "This clock is 40 s behind.", fix: "" },
+  const failed = [disk, { name: "identity", code: "duplicate_key", detail: duplicate }];
+  assert.deepEqual(problems({ ...st, problems: failed, duplicate, time_warning: clock }, null), [
+    { code: "disk_low", failed: true, text: "Disk: 12 MiB free.", fix: "Free disk space." },
+    { code: "duplicate_key", failed: true, text: `Identity: ${duplicate}.`, fix: "" },
+    { code: "clock_wrong", failed: false, text: "This clock is 40 s behind.", fix: "" },
   ], "nothing is said twice");
 });
 
@@ -48,4 +51,18 @@ test("headers are fetched once and follow the events", async (t) => {
   await live.loadHeads();
   assert.deepEqual(live.heads.map((h) => h.hash), ["a0", "a1", "b2", "b3"]);
   assert.equal(fetched.mock.callCount(), 1);
+});
+
+test("headers do not stand still after blocks that came before the stream began", async (t) => {
+  const head = (/** @type {number} */ height) => /** @type {any} */ ({ height, hash: "a" + height });
+  let tip = 1;
+  const fetched = t.mock.method(globalThis, "fetch", async () => Response.json(Array.from({ length: tip + 1 }, (_, i) => head(i))));
+  const live = new Live();
+  await live.loadHeads();
+  live.connected = true; // so that it does not ask for the status
+  tip = 4;
+  for (const height of [4, 5]) live.receive({ event: "block", id: "", data: head(height) });
+  await live.loadHeads();
+  assert.deepEqual(live.heads.map((h) => h.height), [0, 1, 2, 3, 4, 5]);
+  assert.equal(fetched.mock.callCount(), 2);
 });

@@ -117,7 +117,7 @@ test("the activity of the node is a sentence", () => {
   assert.match(activity(st, 0), /does not mine/);
   assert.match(activity({ ...st, mining: true, hashrate: 2e6 }, 0), /Mining at 2\.00\u202fMH\/s/);
   assert.match(activity({ ...st, miner: "x", mining_paused: "waiting for a peer" }, 0), /Mining is paused: waiting for a peer/);
-  assert.equal(activity({ ...st, miner: "x", mining_paused: "waiting for transactions" }, 0), "Synced. Waiting for transactions.");
+  assert.equal(activity({ ...st, miner: "x", mining_paused: "in any words", resting: true }, 0), "Synced. Waiting for transactions.");
   assert.match(activity({ ...st, synced: false, sync_target: 110 }, 10), /100 blocks behind.*about 10 s to go/);
   assert.match(activity({ ...st, synced: false, sync_target: 5 }, 0), /Asking the peers/);
   assert.match(activity({ ...st, synced: false, sync_target: 110, sync_waiting: "peer 12D3 did not answer" }, 0), /Waiting.*peer 12D3 did not answer/);
@@ -168,11 +168,7 @@ test("rates leave out the time since the genesis and a night's pause, but not sl
   }
   assert.equal(networkRate(headsAfter([weeks]), 10_000), 0);
   assert.equal(networkRate(headsAfter([weeks, 1, 1, 98]), 10_000), 30, "bad luck is no pause");
-  assert.equal(activeGaps(headsAfter([weeks, ...steady, ...Array(6).fill(500)]), 10_000, true).length, 26);
-});
-
-test("validators that wait for transactions are idle, however often they do", () => {
-  assert.deepEqual(activeGaps(headsAfter([9, 300, 300, 2, 300, 300]), 1000, false).map((gap) => gap.ms), [2000]);
+  assert.equal(activeGaps(headsAfter([weeks, ...steady, ...Array(6).fill(500)]), 10_000).length, 26);
 });
 
 test("the scale of a chart has round values from 0 to above the highest point", () => {
@@ -198,6 +194,7 @@ test("a transaction is on its way until it is final, or has 6 confirmations", ()
   assert.deepEqual(progress(pending, true), { done: 0.1, stages: ["In the mempool", "In a block", "Final"] });
   assert.deepEqual(progress(included(1), false), { done: 0.5, stages: ["In the mempool", "In block 7", "1 of 6 confirmations"] });
   assert.equal(outcome(included(5), false) + outcome(included(9), true) + outcome(pending, false), "");
+  assert.equal(outcome(/** @type {any} */ ({ id: "ab", state: "unknown", behind_code: "catching_up" }), true), "");
   assert.equal(outcome(included(6), false), "The record “a text” has 6 confirmations.");
   assert.equal(outcome(included(2, true), true), "The record “a text” is final.");
   assert.equal(outcome(/** @type {any} */ ({ id: "ab", state: "expired" }), true), "Transaction ab left the mempool before a block included it.");

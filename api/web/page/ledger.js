@@ -1,0 +1,154 @@
+// The view Ledger, which takes the place of Network where validators take turns: the members, how many more validators
+// may fail, and the latest records. Blocks may come many times a second, so it shows none and changes once a second.
+
+import { get, nodeTime } from "./api.js";
+import { fill, h, refresher, setText, update, whileUnused } from "./dom.js";
+import { batchOf, batchSummary, clock, count, duration, nodeName, recordSummary, short } from "./format.js";
+import { isOverdue } from "./history.js";
+import { howToJoin } from "./join.js";
+import { membersOf, memberTable } from "./members.js";
+import { nodeBalance } from "./nodecoins.js";
+import { perMinute } from "./pace.js";
+import { describeMargin, quorumBar } from "./quorum.js";
+import { organisationLink } from "./senders.js";
+import { traits } from "./traits.js";
+import { accountLink, fact, table } from "./ui.js";
+import { statesOf } from "./validators.js";
+
+/**
+ * @typedef {import("./api.js").RecordEntry} RecordEntry
+ * @typedef {import("./api.js").Status} Status
+ * @typedef {import("./live.js").Live} Live
+ */
+
+const SHOWN = 6; // records
+const REFRESH_MS = 1000;
+const DAY_MS = 86_400_000;
+
+/**
+ * Says what the node is doing, if that is more than following the ledger.
+ * @param {Status} st
+ */
+function activity(st) {
+  if (st.sync_waiting) return `It waits for blocks: ${st.sync_waiting}.`;
+  if (!st.synced && st.sync_target) return `It is catching up with block ${count(st.sync_target)}.`;
+  if (st.mining_paused && !st.resting) return `It makes no block now: ${st.mining_paused}.`;
+  return `It has been running for ${duration(nodeTime() - Date.parse(st.started))}.`;
+}
+
+/** @param {Status} st */
+function ledgerFacts(st) {
+  return [
+    st.final && fact("Final block", h("a", { href: "#/chain" }, count(st.final.height)), "No node reverts it, or any block before it."),
+    fact("Waiting", h("a", { href: "#/pool" }, count(st.pool)), "Transactions in the mempool, not in a block yet."),
+    fact("Peers", h("a", { href: "#/peers" }, count(st.peers)), "Connected nodes that follow the same chain."),
+    fact("This node", nodeName(st.agent) || short(st.peer_id), activity(st)),
+  ];
+}
+
+/** @param {RecordEntry} r */
+function recordRow(r) {
+  const batch = !r.withdrawal && batchOf(r.text ?? "");
+  const what = recordSummary({ ...r, text: batch ? batchSummary(batch) : r.text, withdrawn: r.withdrawal });
+  const [day, time] = clock(r.timestamp).split(" ");
+  return [
+    h("a", { href: "#/tx/" + r.id, title: what }, what),
+    h("span", {}, r.standing.status === "stolen" && h("span", { class: "tag stolen" }, "stolen key"),
+      r.organisation ? organisationLink(r.organisation) : accountLink(r.from)),
+    isOverdue(r) ? h("span", { class: "tag side" }, "not final")
+      : h("time", { datetime: new Date(r.timestamp).toISOString() }, nodeTime() - r.timestamp < DAY_MS ? time : day),
+  ];
+}
+
+/**
+ * Returns the list of the latest records, which follows the ledger until the signal ends.
+ * @param {Live} live @param {AbortSignal} signal
+ */
+function latestRecords(live, signal) {
+  const body = h("div", {});
+  const show = whileUnused(body);
+  let isChanging = true;
+  const refresh = refresher(REFRESH_MS, signal, async () => {
+    /** @type {import("./api.js").RecordPage} */
+    const { records, behind_code: behind } = await get(`/v1/records?order=newest&limit=${SHOWN}`, signal);
+    isChanging = Boolean(behind) || records.some((r) => !r.settled);
+    show(() => update(body, records.length > 0
+      ? table("Latest records, the newest first", ["Record", "From", "Time"], records.map(recordRow))
+      : h("p", { class: "quiet" }, behind ? "This node has no record yet." : "Nothing is on record yet.")));
+  });
+  refresh();
+  for (const kind of ["block", "revert"]) live.on(kind, (head) => { if (head.tx_count > 0) refresh(); }, signal);
+  for (const kind of ["final", "status"]) live.on(kind, () => { if (isChanging) refresh(); }, signal);
+  return h("section", { class: "card", id: "latest" },
+    h("header", {}, h("h2", {}, "Latest records"), h("a", { href: "#/records" }, "All records")), body);
+}
+
+/** Returns the summary of the validators, and a function that draws it. */
+function validatorSummary() {
+  const numbers = h("div", {});
+  const margin = h("p", { id: "margin", role: "status" });
+  const bar = h("div", {});
+  const draw = (/** @type {import("./api.js").Validators | null} */ all, /** @type {Status} */ { cut_off: cutOff }) => {
+    if (!all) return setText(margin, "This node cannot list the validators now.");
+    const states = statesOf(all);
+    // A node that is cut off cannot know which of the others work.
+    const counted = states.filter(({ validator, state }) => cutOff ? validator.connected : state === "working");
+    const { tone, words } = describeMargin(states, { conflict: all.conflict, cutOff });
+    update(numbers,
+      h("p", { class: "over" }, cutOff ? "Validators within reach" : "Validators at work"),
+      h("p", { class: "big", id: "working" }, count(counted.length), h("span", {}, ` of ${count(states.length)}`)));
+    margin.className = tone;
+    setText(margin, words);
+    update(bar, !cutOff && quorumBar(states));
+  };
+  return { element: h("div", { class: "validators" }, numbers, bar, margin), draw };
+}
+
+/** @type {import("./main.js").View} */
+export async function show({ live, params }, main, _args, signal) {
+  const rate = h("p", { class: "big", id: "rate" });
+  const validators = validatorSummary();
+  const members = h("div", {});
+  const facts = h("dl", { class: "facts" });
+  const join = h("div", {});
+  const balance = traits.coins && live.status ? nodeBalance(live.status, signal) : null;
+  main.classList.add("ledger");
+  fill(main,
+    h("h1", { tabindex: "-1", class: "hidden" }, "Ledger"),
+    h("section", { class: "hero" },
+      validators.element,
+      h("div", { class: "rate" },
+        h("p", { class: "over" }, traits.coins ? "Records and payments a minute" : "Records a minute"), rate,
+        h("a", { class: "button", href: "#/records" }, "Check or record a document"),
+        balance?.element)),
+    h("div", { class: "columns" },
+      h("section", { class: "card", id: "members" },
+        h("header", {}, h("h2", {}, "Members"), h("a", { href: "#/peers" }, "Details")), members),
+      latestRecords(live, signal)),
+    facts, join);
+
+  /** @type {import("./api.js").Organisations | null} */
+  let register = null;
+  const draw = () => {
+    const { status } = live;
+    if (!status) return;
+    validators.draw(live.validators, status);
+    update(members, memberTable(membersOf(statesOf(live.validators), register)));
+    update(facts, ledgerFacts(status));
+    update(join, howToJoin(live, params));
+  };
+  const drawRate = () => setText(rate, count(perMinute(live.heads, nodeTime())));
+  const refreshAccounts = refresher(3 * REFRESH_MS, signal, async () => {
+    await balance?.refresh();
+    if (traits.organisations) register = await get("/v1/organisations", signal);
+    draw();
+  });
+
+  refreshAccounts();
+  await live.loadHeads();
+  draw();
+  drawRate();
+  live.on("status", draw, signal);
+  live.on("status", drawRate, signal);
+  for (const kind of ["block", "revert"]) live.on(kind, (head) => { if (head.tx_count > 0 || balance) refreshAccounts(); }, signal);
+}

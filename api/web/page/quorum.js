@@ -1,0 +1,60 @@
+// How many more validators may fail before the ledger stops.
+
+import { h, s } from "./dom.js";
+import { count } from "./format.js";
+import { nameOf } from "./validators.js";
+
+/** @typedef {import("./validators.js").ValidatorState} ValidatorState */
+
+const NAMED = 4; // validators that a sentence names at most
+
+/** @param {ValidatorState[]} list */
+function powerOf(list) {
+  return list.reduce((sum, { validator }) => sum + validator.power, 0);
+}
+
+/**
+ * Returns how many of the working validators may fail, whichever they are, so that the others keep more than two thirds
+ * of the power. It is -1 if they are too few already. needed are those whose failure alone would stop the ledger.
+ * @param {ValidatorState[]} all
+ */
+function marginOf(all) {
+  const total = powerOf(all);
+  const working = all.filter(({ state }) => state === "working").sort((a, b) => b.validator.power - a.validator.power);
+  const isQuorum = (/** @type {number} */ power) => 3 * power > 2 * total;
+  let mayFail = -1;
+  while (isQuorum(powerOf(working.slice(mayFail + 1)))) mayFail++;
+  const needed = working.filter(({ validator }) => !isQuorum(powerOf(working) - validator.power));
+  return { mayFail, working, needed };
+}
+
+/**
+ * Returns the margin in a sentence, and the class that colours it.
+ * @param {ValidatorState[]} all @param {{conflict?: string, cutOff?: string}} node what the node says about itself
+ */
+export function describeMargin(all, { conflict, cutOff }) {
+  const { mayFail, working, needed } = marginOf(all);
+  const tone = working.length < all.length ? "busy" : "good";
+  if (conflict) return { tone: "wrong", words: "Nothing becomes final any more." };
+  if (cutOff) return { tone: "wrong", words: "This node reaches too few validators." };
+  if (mayFail < 0) return { tone: "wrong", words: "Too few validators work, so no record becomes final." };
+  if (mayFail > 0) return { tone, words: `${count(mayFail)} ${tone === "good" ? "of them" : "more"} may fail without stopping the ledger.` };
+  const namesHelp = needed.length < working.length && needed.length <= NAMED;
+  if (namesHelp) return { tone, words: `The ledger stops if ${needed.map((n) => nameOf(n.validator)).sort().join(" or ")} fails.` };
+  return { tone, words: `${tone === "good" ? "None" : "No more"} may fail, or the ledger stops.` };
+}
+
+/**
+ * Returns a bar with a part for each validator, as wide as its power, and a mark at two thirds.
+ * @param {ValidatorState[]} all
+ */
+export function quorumBar(all) {
+  const total = powerOf(all);
+  const percent = (/** @type {number} */ power) => (100 * power / total).toFixed(2) + "%";
+  const ordered = [...all].sort((a, b) => Number(b.state === "working") - Number(a.state === "working"));
+  const parts = ordered.map(({ validator, state }, i) =>
+    s("rect", { class: state, x: percent(powerOf(ordered.slice(0, i))), y: 4, width: percent(validator.power), height: 12, rx: 4 }));
+  return h("div", { class: "quorum", "aria-hidden": "true" },
+    s("svg", {}, parts, s("line", { x1: "66.67%", x2: "66.67%", y1: 0, y2: 22 })),
+    h("span", {}, "quorum"));
+}
