@@ -115,7 +115,6 @@ func beforeGenesis(n *Node) string {
 // clockMonitor notices when the clock of a node goes wrong, and when it is right again.
 type clockMonitor struct {
 	node        *Node
-	slots       *slotClock
 	firstHeight uint64 // of the tip when the run began
 	limiter     *rate.Limiter
 	warned      bool
@@ -123,9 +122,8 @@ type clockMonitor struct {
 }
 
 func newClockMonitor(n *Node) clockMonitor {
-	slots := &slotClock{node: n, hold: newHoldback(n), follower: clockpath.Follower{Tolerance: n.cfg.Params.BlockInterval()}}
 	// A comparison reads all peers, and they change many times a second. The burst covers the first handshakes.
-	return clockMonitor{node: n, slots: slots, firstHeight: n.ledger.Tip().Tip.Height, limiter: rate.NewLimiter(1, 32)}
+	return clockMonitor{node: n, firstHeight: n.ledger.Tip().Tip.Height, limiter: rate.NewLimiter(1, 32)}
 }
 
 // check returns why other nodes would reject the timestamps of new blocks, or "". It logs when
@@ -135,7 +133,9 @@ func (m *clockMonitor) check() string {
 	if !m.limiter.Allow() {
 		return m.problem
 	}
-	m.slots.update()
+	if n := m.node; n.producer != nil && n.clockPaths != nil {
+		n.producer.SetLags(n.clockPaths.Lags())
+	}
 	c := m.node.Clock()
 	if warned := c.Warning != ""; warned != m.warned {
 		if m.warned = warned; warned {
@@ -166,4 +166,16 @@ func (m *clockMonitor) check() string {
 func (m *clockMonitor) madeByWrongClock(c Clock, due, next *chain.Header) bool {
 	gap := time.Duration(next.Timestamp-due.Timestamp) * time.Millisecond
 	return due.Height >= m.firstHeight && gap > m.node.cfg.stuckAfter() && c.Peers > 0 && c.Offset.Abs() <= m.node.cfg.maxAhead()/2
+}
+
+// newClockPaths returns nil on a chain without slots.
+func newClockPaths(n *Node) *clockpath.Finder {
+	if !n.cfg.Params.ByTurns() {
+		return nil
+	}
+	return clockpath.New(n.host, n.net, clockpath.Config{
+		Validators: func() chain.Validators { return n.ledger.Final().Validators },
+		Configured: func(id peer.ID) bool { return n.connector.Configured(id) },
+		MaxAhead:   n.cfg.maxAhead(),
+	})
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/miner"
+	"github.com/lp2pnode/lp2pnode/node/internal/clockpath"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
 
@@ -224,7 +225,7 @@ func (s *settings) maxAhead() time.Duration {
 }
 
 // clockTolerance is how far the clocks of peers may differ before one of them counts as wrong.
-func (s *settings) clockTolerance() time.Duration { return max(s.maxAhead(), maxSlotLag) }
+func (s *settings) clockTolerance() time.Duration { return max(s.maxAhead(), clockpath.MaxLag) }
 
 func (s *settings) checkMining() error {
 	if s.MinerAddress != "" {

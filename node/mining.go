@@ -9,6 +9,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/internal/nodeerr"
 	"github.com/lp2pnode/lp2pnode/miner"
+	"github.com/lp2pnode/lp2pnode/node/internal/producer"
 	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
 )
 
@@ -24,26 +25,27 @@ const (
 func (n *Node) assembleMiner() (err error) {
 	cfg, own := &n.cfg, n.key.address
 	n.payee = cmp.Or(cfg.MinerAddress, own)
+	n.producer = producer.New(producer.Config{
+		Ledger: n.ledger, Peers: n.net, Finalizer: n.finalizer, Key: n.key, Submit: n.submitBlocks,
+		Heartbeat: cfg.MineHeartbeat, Started: n.started, Now: cfg.Now, Logger: n.log,
+	})
 	sealer := cfg.Sealer
 	switch {
 	case cfg.Params.ByTurns() && n.payee != own:
 		return fmt.Errorf("miner address %s: on chain %q, %w %s", n.payee, cfg.Params.ChainID, nodeerr.ErrMinerAddress, own)
 	case sealer != nil:
 	case cfg.Params.ByTurns():
-		slots := n.policy.clock.slots
-		slots.signer = &miner.Signer{Sign: n.key.Sign, Now: slots.now}
-		sealer = slots
+		sealer = n.producer.Signer()
 	default:
 		n.cpu = miner.NewCPU(cfg.MinerThreads, cfg.MaxHashrate)
 		sealer = n.cpu
 	}
-	beat := &heartbeat{node: n, hold: n.policy.clock.slots.hold}
-	n.miner, err = miner.New(n.policy.clock.slots, beat.submit, miner.Config{
+	n.miner, err = miner.New(n.producer, n.producer.Submit, miner.Config{
 		Address: n.payee,
 		Note:    cfg.BlockData,
 		Sealer:  sealer,
 		Empty:   cfg.MineEmpty,
-		Needed:  beat.needsBlock,
+		Needed:  n.producer.NeedsBlock,
 		Policy:  n.policy,
 		Logger:  n.log,
 		Now:     cfg.Now,

@@ -25,6 +25,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/node/internal/clockpath"
 	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
+	"github.com/lp2pnode/lp2pnode/node/internal/producer"
 	"github.com/lp2pnode/lp2pnode/node/internal/rollcall"
 	"github.com/lp2pnode/lp2pnode/p2p"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
@@ -43,8 +44,9 @@ type Node struct {
 	addrOrder netif.Sorter
 	net       *p2p.Network
 	connector *bootstrap.Connector
-	miner     *miner.Miner // nil if the node does not mine
-	cpu       *miner.CPU   // nil if the node does not mine with the CPU
+	miner     *miner.Miner       // nil if the node does not mine
+	producer  *producer.Producer // nil if the node does not mine
+	cpu       *miner.CPU         // nil if the node does not mine with the CPU
 	admission *Admission
 	adoption  *adoption.Collector
 	policy    *miningPolicy

@@ -1,4 +1,4 @@
-package node
+package producer
 
 import (
 	"fmt"
@@ -21,28 +21,28 @@ const (
 // block from the future stops the chain (protocol §12.10). Blocks with transactions always pass.
 // Only the miner's goroutine uses it.
 type holdback struct {
-	node   *Node
+	cfg    *Config
 	tip    chain.Hash
 	got    time.Time // when the node got that tip or started, by the monotonic clock
 	began  time.Time // when the hold on that tip began, or zero
 	warned bool      // since the last tip without unwatched time
 }
 
-func newHoldback(n *Node) *holdback {
-	return &holdback{node: n, tip: n.ledger.Tip().Tip.Hash, got: time.Now()}
+func newHoldback(cfg *Config) *holdback {
+	return &holdback{cfg: cfg, tip: cfg.Ledger.Tip().Tip.Hash, got: time.Now()}
 }
 
 // unwatched returns the age of the tip by the wall clock, without the time that this node has had it.
 // That is large after a leap of the clock, and after a start that is late or has a wrong clock.
 func (h *holdback) unwatched() time.Duration {
-	tip := h.node.ledger.Tip().Tip
+	tip := h.cfg.Ledger.Tip().Tip
 	if tip.Hash != h.tip {
 		h.tip, h.got, h.began = tip.Hash, time.Now(), time.Time{}
 	}
-	if tip.Height == 0 || h.node.finalizer == nil {
+	if tip.Height == 0 || h.cfg.Finalizer == nil {
 		return 0
 	}
-	return h.node.cfg.Now().Sub(time.UnixMilli(int64(tip.Timestamp))) - time.Since(h.got)
+	return h.cfg.Now().Sub(time.UnixMilli(int64(tip.Timestamp))) - time.Since(h.got)
 }
 
 // heartbeat returns why a resting chain gets no heartbeat now, or nil.
@@ -54,7 +54,7 @@ func (h *holdback) heartbeat() error {
 // matches chain.ErrPolicy.
 func (h *holdback) emptyBlock() error {
 	return h.check("the clock has leapt ahead, and those of the peers have not", func() bool {
-		return p2p.MedianOffset(slices.Collect(maps.Values(h.node.net.Clocks()))) < -maxUnwatched/2
+		return p2p.MedianOffset(slices.Collect(maps.Values(h.cfg.Peers.Clocks()))) < -maxUnwatched/2
 	})
 }
 
@@ -76,8 +76,8 @@ func (h *holdback) check(reason string, suspect func() bool) error {
 	}
 	if !h.warned {
 		h.warned = true
-		h.node.net.RefreshStatuses() // their clocks may have leapt too
-		h.node.log.Warn("empty blocks wait for ten minutes", "reason", reason, "by", unwatched.Round(time.Minute),
+		h.cfg.Peers.RefreshStatuses() // their clocks may have leapt too
+		h.cfg.Logger.Warn("empty blocks wait for ten minutes", "reason", reason, "by", unwatched.Round(time.Minute),
 			"hint", "compare this clock with a watch; if it is right, you need not do anything")
 	}
 	return fmt.Errorf("%w: empty blocks wait for ten minutes, because %s", chain.ErrPolicy, reason)

@@ -1,0 +1,94 @@
+// Package producer owns the state of the miner's goroutine: the clock by which it dates blocks, the empty blocks that it
+// holds back or adds as heartbeats, and the second half of a pair. Whether the node may produce at all is decided by
+// package condition.
+package producer
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/ledger"
+	"github.com/lp2pnode/lp2pnode/miner"
+	"github.com/lp2pnode/lp2pnode/node/internal/clockpath"
+	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
+)
+
+// Peers is what a Producer needs of p2p.Network.
+type Peers interface {
+	Clocks() map[peer.ID]time.Duration
+	RefreshStatuses()
+}
+
+// Config has the parts of the node that a Producer uses.
+type Config struct {
+	Ledger    *ledger.Ledger
+	Peers     Peers
+	Finalizer *finalizer.Finalizer                         // nil on a chain without validators
+	Key       finalizer.Signer                             // of the node
+	Submit    func(context.Context, ...*chain.Block) error // stores a block and its descendants, and publishes them
+	Heartbeat bool                                         // an idle chain gets a block now and then
+	Started   time.Time
+	Now       func() time.Time
+	Logger    *slog.Logger
+}
+
+// Producer stands between the miner and the node. It implements miner.Ledger. Only the miner's goroutine may use it,
+// except for SetLags.
+type Producer struct {
+	cfg   *Config
+	slots *slotClock
+	hold  *holdback
+	beat  *heartbeat
+}
+
+// New returns the Producer of a node.
+func New(cfg Config) *Producer {
+	hold := newHoldback(&cfg)
+	follower := clockpath.Follower{Tolerance: cfg.Ledger.Rules().Params.BlockInterval()}
+	return &Producer{cfg: &cfg, slots: &slotClock{cfg: &cfg, follower: follower}, hold: hold, beat: &heartbeat{cfg: &cfg, hold: hold}}
+}
+
+// Signer returns the miner's Sealer for a chain whose validators take turns. Call it before the miner runs, and only if
+// the miner uses the result.
+func (p *Producer) Signer() miner.Sealer {
+	p.slots.signer = &miner.Signer{Sign: p.cfg.Key.Sign, Now: p.slots.now}
+	return p.slots
+}
+
+// SetLags reports how far the clocks of the validators are behind. It is safe for concurrent use.
+func (p *Producer) SetLags(lags clockpath.Lags) { p.slots.lags.Store(&lags) }
+
+// Template implements miner.Ledger.
+func (p *Producer) Template(miner chain.Address, note string) (*chain.Block, <-chan struct{}, error) {
+	b, stale, err := p.slots.template(miner, note)
+	if err == nil && len(b.Transactions) == 0 {
+		err = p.hold.emptyBlock() // here, because the mining policy would notice a leap many slots too late
+	}
+	return b, stale, err
+}
+
+// NeedsBlock reports whether the miner has to make a block, even one without transactions.
+func (p *Producer) NeedsBlock() bool {
+	return p.cfg.Ledger.NeedsBlock() || p.beat.roundsWait() || p.beat.isDue()
+}
+
+// Submit submits a block of the miner. If the block begins a pair, it signs the second half too, and
+// stores both with one sync of the disk (protocol §12.13).
+func (p *Producer) Submit(ctx context.Context, b *chain.Block) error {
+	p.beat.noteBlock()
+	second, ok := p.cfg.Ledger.SecondHalf(b)
+	if !ok || p.slots.signer == nil {
+		return p.cfg.Submit(ctx, b)
+	}
+	signer := *p.slots.signer
+	signer.Now = func() time.Time { return time.UnixMilli(int64(second.Timestamp)) } // Every node accepts a millisecond ahead.
+	second, err := signer.Seal(ctx, second)
+	if err != nil {
+		return p.cfg.Submit(ctx, b) // The miner tries the second half again, and reports why it fails.
+	}
+	return p.cfg.Submit(ctx, b, chain.NewBlock(second, nil))
+}
