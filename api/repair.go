@@ -31,11 +31,15 @@ func unavailable(code, why string) *problem {
 // again, or after it has found a wrong row in a quick copy. An empty list, an old tip or a used nonce would
 // be a wrong answer. Otherwise it returns nil.
 func cannotAnswer(n *node.Node, operation string) error {
-	if why := n.Refetching(); why != "" && !slices.Contains(independentOfChain, operation) {
-		return unavailable("store_refetching", "the node cannot say: "+why)
+	code, why := n.CannotAnswer()
+	if code == "" || slices.Contains(independentOfChain, operation) {
+		return nil
 	}
 	mark := n.Store().Unverified()
-	if mark == nil || mark.Fault == "" || slices.Contains(independentOfChain, operation) || slices.Contains(neededForExport, operation) {
+	if code != "store_wrong" || mark == nil {
+		return unavailable(code, "the node cannot say: "+why)
+	}
+	if slices.Contains(neededForExport, operation) {
 		return nil
 	}
 	return unavailable("store_damaged", fmt.Sprintf("the node's store is a damaged quick copy, which its operator has to replace (%s)", mark.Fault))

@@ -58,7 +58,6 @@ func (h *handlers) status(ctx context.Context, in *localInput) (*output[client.S
 		ObservedAddrs: network.ObservedAddrs(),
 		Reachability:  string(reachability),
 		Peers:         len(network.Handshaked()),
-		Synced:        !sync.MustCatchUp(),
 		Pool:          h.node.Ledger().Pool().Len(),
 		TimeOffset:    clock.Offset.Milliseconds(),
 		TimeWarning:   clock.Warning,
@@ -72,9 +71,6 @@ func (h *handlers) status(ctx context.Context, in *localInput) (*output[client.S
 	}
 	if f, ok := h.node.Finality(); ok {
 		s.Final = &chain.Cursor{Height: final.Height, Hash: cmp.Or(final.Hash, s.Genesis)}
-		if f.Awaits != "" {
-			s.Synced, s.SyncWaiting = false, f.Awaits
-		}
 		if f.Validates {
 			s.WaitingVotes = h.waitingVotes(ctx)
 		}
@@ -82,11 +78,14 @@ func (h *handlers) status(ctx context.Context, in *localInput) (*output[client.S
 	if in.local {
 		s.DataDir = h.node.Path()
 	}
+	code, why := h.node.NotSynced()
+	s.Synced = code == ""
 	if sync.MustCatchUp() {
-		s.SyncTarget, s.SyncWaiting = sync.Target, sync.Waiting
+		s.SyncTarget = sync.Target
 	}
-	if why := h.node.Refetching(); why != "" {
-		s.Synced, s.SyncWaiting = false, why
+	s.SyncWaiting = why
+	if code == "catching_up" { // The heights say more than the sentence.
+		s.SyncWaiting = sync.Waiting
 	}
 	if err := h.node.Incomplete(); err != nil {
 		s.Incomplete = err.Error()

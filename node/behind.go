@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -9,6 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 	"github.com/lp2pnode/lp2pnode/node/internal/rollcall"
 )
 
@@ -32,47 +32,17 @@ func newRollCall(n *Node) *rollcall.Caller {
 // On a chain with validators, the node asks them unless it has done so within the last second. That
 // takes a round trip, and at most three seconds.
 func (n *Node) Behind(ctx context.Context) (code, why string) {
-	sync := n.net.Sync()
-	f, validated := n.Finality()
-	code, why = n.CutOff()
-	switch refetching := cmp.Or(n.Refetching(), n.lacksVotedBlock()); {
-	case n.ledger.WritesPaused() != nil:
-		return "writes_paused", "it stores no new blocks"
-	case refetching != "":
-		return "catching_up", refetching
-	case sync.MustCatchUp() && sync.Target > n.ledger.Tip().Tip.Height+n.blocksOnTheWay():
-		return catchingUp(sync.Target)
-	case n.needsUpgrade() != "":
-		return "needs_upgrade", "it needs an upgrade to follow the validators"
-	case f.Awaits != "":
-		return "awaits_trust", "it is waiting for a final block"
-	case f.Conflict != nil:
-		return "conflict", "validators have made two different blocks final"
-	case code != "" && code != "no_quorum": // The roll call knows that better.
-		return code, why
-	case !validated:
-		return "", ""
+	if found := n.conditions.Why(condition.Behind); found.Holds() || n.rollCall == nil {
+		return found.AsBehind()
 	}
 	switch r := n.rollCall.Check(ctx); {
 	case r.Current:
 		return "", ""
 	case r.Later > 0:
-		return catchingUp(r.Later)
+		return condition.FarBehind.Row().Code, catchingUpWith(r.Later)
 	default:
 		return "no_quorum", fmt.Sprintf("it reaches only %d of %d validators, too few to know the last final block", r.Answered, r.Validators)
 	}
-}
-
-// blocksOnTheWay returns how many blocks a peer can have announced that gossip is still bringing.
-func (n *Node) blocksOnTheWay() uint64 {
-	if n.ledger.RulesVersion() == chain.PairRules {
-		return 2
-	}
-	return 1
-}
-
-func catchingUp(height uint64) (code, why string) {
-	return "catching_up", fmt.Sprintf("it is catching up with block %d", height)
 }
 
 // CutOff returns why the node is cut off from its network, as a code and a sentence, or two empty

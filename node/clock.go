@@ -118,20 +118,18 @@ type clockMonitor struct {
 	firstHeight uint64 // of the tip when the run began
 	limiter     *rate.Limiter
 	warned      bool
-	problem     string // the last result of check
 }
 
-func newClockMonitor(n *Node) clockMonitor {
+func newClockMonitor(n *Node) *clockMonitor {
 	// A comparison reads all peers, and they change many times a second. The burst covers the first handshakes.
-	return clockMonitor{node: n, firstHeight: n.ledger.Tip().Tip.Height, limiter: rate.NewLimiter(1, 32)}
+	return &clockMonitor{node: n, firstHeight: n.ledger.Tip().Tip.Height, limiter: rate.NewLimiter(1, 32)}
 }
 
-// check returns why other nodes would reject the timestamps of new blocks, or "". It logs when
-// the warning about the clock appears and ends. If the clock was ahead and is right again, it
-// reverts the blocks that were accepted meanwhile.
-func (m *clockMonitor) check() string {
+// check logs when the warning about the clock appears and ends. If the clock was ahead and is right
+// again, it reverts the blocks that were accepted meanwhile.
+func (m *clockMonitor) check() {
 	if !m.limiter.Allow() {
-		return m.problem
+		return
 	}
 	if n := m.node; n.producer != nil && n.clockPaths != nil {
 		n.producer.SetLags(n.clockPaths.Lags())
@@ -150,10 +148,6 @@ func (m *clockMonitor) check() string {
 			m.node.log.Error("cannot revert the blocks that were made while the clock was ahead", "error", err)
 		}
 	}
-	if m.problem = c.Warning; !c.Wrong {
-		m.problem = futureTip(m.node)
-	}
-	return m.problem
 }
 
 // madeByWrongClock reports whether the blocks after due, which are in the future of

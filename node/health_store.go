@@ -59,9 +59,6 @@ func (n *Node) loadVotedBlock() {
 	}
 }
 
-// LostBlocks returns why the votes of this validator show that its store has lost final blocks, or "".
-func (n *Node) LostBlocks() string { return n.lacksVotedBlock() }
-
 // lacksVotedBlock returns why the votes of this validator show that its store is out of date, or "".
 func (n *Node) lacksVotedBlock() string {
 	voted := n.voted.Load()

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
+	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 	"github.com/lp2pnode/lp2pnode/node/newfile"
 	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
 )
@@ -88,17 +88,25 @@ func checkComplete(fs vfs.FS, dir string, reached uint64) error {
 
 // incomplete is Directory.Incomplete for the directory of a running node. It asks no peer.
 func (n *Node) incomplete() error {
-	if why := cmp.Or(n.Refetching(), n.lacksVotedBlock(), n.awaitsTrusted()); why != "" {
-		return fmt.Errorf("%w: %s; lp2pnode doctor says what to do", ErrIncomplete, why)
-	}
-	const advice = "wait until it has caught up; if no node has the rest, stop it and remove " + catchUpFile + " from its data directory"
-	switch target := n.catchUp.update(n); {
-	case target == 0:
+	switch found := n.conditions.Why(condition.Incomplete); {
+	case !found.Holds():
 		return nil
-	case target == 1:
-		return fmt.Errorf("%w: its store is new, and no peer has sent the chain yet; %s", ErrIncomplete, advice)
+	case found.Cause == condition.PartialChain:
+		return fmt.Errorf("%w: %s; wait until it has caught up; if no node has the rest, stop it and remove %s from its data directory", ErrIncomplete, found.Why, catchUpFile)
 	default:
-		return fmt.Errorf("%w: it is catching up with block %d; %s", ErrIncomplete, target, advice)
+		return fmt.Errorf("%w: %s; lp2pnode doctor says what to do", ErrIncomplete, found.Why)
+	}
+}
+
+// whyPartial returns why the node is known to lack more than the latest blocks, or "".
+func (n *Node) whyPartial() string {
+	switch target := n.catchUp.update(n); target {
+	case 0:
+		return ""
+	case 1:
+		return "its store is new, and no peer has sent the chain yet"
+	default:
+		return catchingUpWith(target)
 	}
 }
 

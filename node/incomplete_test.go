@@ -28,12 +28,12 @@ func TestNodeThatIsAMomentBehindABurstOfPairsIsComplete(t *testing.T) {
 }
 
 func TestProducerWaitsForFreeHeadersOnlyAfterItsStart(t *testing.T) {
-	c := miningConditions{connected: true, freeHeaders: true, sync: chainsync.State{Proven: true, Height: 3, Target: 9}}
-	if why := c.blocked(); why != "" {
+	sync := chainsync.State{Proven: true, Height: 3, Target: 9}
+	if why := whyNoBlocksYet(sync, true); why != "" {
 		t.Errorf("headers alone stop the producer: %s", why)
 	}
-	c.sync.Claimed = true
-	if c.blocked() == "" {
+	sync.Claimed = true
+	if whyNoBlocksYet(sync, true) == "" {
 		t.Error("the producer does not wait for its peers after its start")
 	}
 }

@@ -27,29 +27,21 @@ func TestMiningIsBlockedForOneReason(t *testing.T) {
 		behind  = "catching up from height 3 to 9"
 		level   = "catching up from height 9"
 	)
-	for _, row := range []struct {
-		name string
-		c    miningConditions
-		want string
-	}{
-		{"alone, at first", miningConditions{}, looking},
-		{"alone, after the search", miningConditions{uptime: lanSearch}, ""},
-		{"peers configured, at first", miningConditions{hasBootstrap: true}, waiting},
-		{"peers configured, after the search", miningConditions{hasBootstrap: true, uptime: time.Hour}, waiting},
-		{"peers of the last run, at first", miningConditions{hasSaved: true, uptime: 59 * time.Second}, saved},
-		{"peers of the last run, after a minute", miningConditions{hasSaved: true, uptime: time.Minute}, ""},
-		{"peers configured, one connected", miningConditions{hasBootstrap: true, connected: true}, ""},
-		{"an unknown peer connected at once", miningConditions{connected: true}, ""},
-		{"wrong clock", miningConditions{connected: true, clock: "this clock was set back"}, "this clock was set back"},
-		{"more work claimed, at first", miningConditions{connected: true, sync: chainsync.State{Behind: true, Claimed: true, Height: 3, Target: 9}}, behind},
-		{"more work claimed, later", miningConditions{connected: true, sync: chainsync.State{Behind: true, Height: 3, Target: 9}}, ""},
-		{"more work proven", miningConditions{connected: true, sync: chainsync.State{Behind: true, Proven: true, Height: 3, Target: 9}}, behind},
-		{"more work at the same height", miningConditions{connected: true, sync: chainsync.State{Claimed: true, Height: 9, Target: 9}}, level},
-		{"more work in fewer blocks", miningConditions{connected: true, sync: chainsync.State{Proven: true, Height: 9, Target: 7}}, level},
-		{"another node with the same key", miningConditions{connected: true, duplicate: "move node.key"}, "move node.key"},
+	for _, row := range []struct{ name, got, want string }{
+		{"alone, at first", start{}.whyWaiting(), looking},
+		{"alone, after the search", start{uptime: lanSearch}.whyWaiting(), ""},
+		{"peers configured, at first", start{hasBootstrap: true}.whyWaiting(), waiting},
+		{"peers configured, after the search", start{hasBootstrap: true, uptime: time.Hour}.whyWaiting(), waiting},
+		{"peers of the last run, at first", start{hasSaved: true, uptime: 59 * time.Second}.whyWaiting(), saved},
+		{"peers of the last run, after a minute", start{hasSaved: true, uptime: time.Minute}.whyWaiting(), ""},
+		{"more work claimed, at first", whyNoBlocksYet(chainsync.State{Behind: true, Claimed: true, Height: 3, Target: 9}, false), behind},
+		{"more work claimed, later", whyNoBlocksYet(chainsync.State{Behind: true, Height: 3, Target: 9}, false), ""},
+		{"more work proven", whyNoBlocksYet(chainsync.State{Behind: true, Proven: true, Height: 3, Target: 9}, false), behind},
+		{"more work at the same height", whyNoBlocksYet(chainsync.State{Claimed: true, Height: 9, Target: 9}, false), level},
+		{"more work in fewer blocks", whyNoBlocksYet(chainsync.State{Proven: true, Height: 9, Target: 7}, false), level},
 	} {
-		if got := row.c.blocked(); got != row.want {
-			t.Errorf("%s: want %q, got %q", row.name, row.want, got)
+		if row.got != row.want {
+			t.Errorf("%s: want %q, got %q", row.name, row.want, row.got)
 		}
 	}
 }

@@ -9,8 +9,8 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/internal/nodeerr"
 	"github.com/lp2pnode/lp2pnode/miner"
+	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 	"github.com/lp2pnode/lp2pnode/node/internal/producer"
-	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
 )
 
 const (
@@ -29,6 +29,7 @@ func (n *Node) assembleMiner() (err error) {
 		Ledger: n.ledger, Peers: n.net, Finalizer: n.finalizer, Key: n.key, Submit: n.submitBlocks,
 		Heartbeat: cfg.MineHeartbeat, Started: n.started, Now: cfg.Now, Logger: n.log,
 	})
+	n.policy = &miningPolicy{conditions: &n.conditions, changed: make(chan struct{})}
 	sealer := cfg.Sealer
 	switch {
 	case cfg.Params.ByTurns() && n.payee != own:
@@ -53,21 +54,13 @@ func (n *Node) assembleMiner() (err error) {
 	return err
 }
 
-// miningPolicy decides whether the node mines. It implements miner.Policy.
+// miningPolicy tells the miner whether it may produce blocks. It implements miner.Policy.
 type miningPolicy struct {
-	node       *Node
-	clock      clockMonitor
-	conditions miningConditions // owned by run
+	conditions *condition.Probes
 
 	mu      sync.Mutex
-	disk    string        // why nothing can be written; guarded by mu
-	signer  string        // why no block can be signed; guarded by mu
-	other   string        // why the conditions do not allow mining; guarded by mu
-	changed chan struct{} // closed when one of them changes; guarded by mu
-}
-
-func newMiningPolicy(n *Node) *miningPolicy {
-	return &miningPolicy{node: n, clock: newClockMonitor(n), changed: make(chan struct{})}
+	found   condition.Finding // guarded by mu
+	changed chan struct{}     // closed when found changes; guarded by mu
 }
 
 // Blocked returns why the node does not mine, or "", and a channel that is closed when
@@ -75,98 +68,71 @@ func newMiningPolicy(n *Node) *miningPolicy {
 func (p *miningPolicy) Blocked() (reason string, changed <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return cmp.Or(p.disk, p.signer, p.other), p.changed
+	return p.found.Why, p.changed
 }
 
-func (p *miningPolicy) setDisk(reason string) { p.set(&p.disk, reason) }
-
-func (p *miningPolicy) set(field *string, reason string) {
+// update asks the table again, and reports whether the miner is blocked. It does nothing if p is nil.
+func (p *miningPolicy) update() (blocked bool) {
+	if p == nil {
+		return false
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if reason != *field {
-		*field = reason
+	if found := p.conditions.Why(condition.NoBlocks); found != p.found {
+		p.found = found
 		close(p.changed)
 		p.changed = make(chan struct{})
 	}
+	return p.found.Holds()
 }
 
-// miningConditions are the inputs of the decision whether to mine.
-type miningConditions struct {
-	sync         chainsync.State
-	clock        string // why other nodes would reject this node's timestamps, or ""
-	duplicate    string // why the node stays out of the network, or ""
-	trust        string // why the node does not follow the network yet, or ""
-	hasBootstrap bool   // the user has configured peers
-	hasSaved     bool   // the node has saved peers in an earlier run
-	freeHeaders  bool   // anybody can show headers with more work, and no certificate confirms them
-	connected    bool   // a peer has connected in this run, or none is needed
-	uptime       time.Duration
-}
-
-// blocked returns why not to mine and what to do about it, or "".
-func (c *miningConditions) blocked() string {
-	switch {
-	case c.duplicate != "":
-		return c.duplicate
-	case c.sync.Claimed, c.sync.Proven && !c.freeHeaders:
-		return describeCatchUp(c.sync)
-	case c.trust != "":
-		return c.trust
-	case c.clock != "":
-		return c.clock
-	case c.connected:
-		return ""
-	case c.hasBootstrap:
-		return "waiting for a known peer at the --bootstrap addresses (to produce blocks without one, start with --mine-alone)"
-	case c.hasSaved && c.uptime < savedPeersWait:
-		return "waiting for a known peer of the last run, for at most a minute (to produce blocks at once, start with --mine-alone)"
-	case c.uptime < lanSearch:
-		return "looking for peers on the LAN"
-	}
-	return ""
-}
-
-// describeCatchUp names the target only if it is higher, because a better chain need not be longer.
-func describeCatchUp(state chainsync.State) string {
-	if state.Target <= state.Height {
-		return fmt.Sprintf("catching up from height %d", state.Height)
-	}
-	return fmt.Sprintf("catching up from height %d to %d", state.Height, state.Target)
-}
-
-// update reads the conditions and decides.
-func (p *miningPolicy) update() {
-	n, c := p.node, &p.conditions
-	c.clock, c.trust = p.clock.check(), cmp.Or(n.needsUpgrade(), n.verifier.whyWrong(), n.awaitsTrusted())
-	c.sync, c.duplicate = n.net.Sync(), ""
-	c.freeHeaders = n.cfg.Params.ByTurns() && n.ledger.Certified().Height <= n.ledger.Tip().Tip.Height
-	if d := n.connector.Duplicate(); d != nil && d.Yield {
-		c.duplicate = d.String()
-	}
-	c.hasBootstrap, c.hasSaved = n.connector.HasEntries(), n.connector.HasPeers()
-	c.connected = c.connected || n.cfg.MineAlone || len(n.net.Handshaked()) > 0
-	p.set(&p.other, c.blocked())
-}
-
-// run keeps the policy up to date until ctx ends.
-func (p *miningPolicy) run(ctx context.Context) error {
-	started := time.Now()
+// runPolicy watches the clock and keeps the mining policy up to date, until ctx ends.
+func (n *Node) runPolicy(ctx context.Context, clock *clockMonitor) {
 	for tick := time.Tick(lanSearch); ; {
 		var peersChanged, chainChanged <-chan struct{}
-		if p.node.miner != nil { // other nodes only monitor their clock
-			peersChanged, chainChanged = p.node.net.Changed(), p.node.ledger.Changed()
+		if n.policy != nil { // other nodes only monitor their clock
+			peersChanged, chainChanged = n.net.Changed(), n.ledger.Changed()
 		}
-		p.conditions.uptime = time.Since(started)
-		p.update()
-		if !p.conditions.sync.MustCatchUp() && p.conditions.trust == "" {
+		if !n.hadPeer.Load() && len(n.net.Handshaked()) > 0 {
+			n.hadPeer.Store(true)
+		}
+		clock.check()
+		if blocked := n.policy.update(); !blocked && !n.net.Sync().MustCatchUp() {
 			chainChanged = nil // a block of this node cannot change the reason
 		}
 		select {
 		case <-ctx.Done():
-			return nil
+			return
 		case <-peersChanged:
 		case <-chainChanged:
 		case <-tick: // the clock and the connector do not notify
 		}
 	}
+}
+
+// start is what a miner knows before its first peer.
+type start struct {
+	hasBootstrap bool // the user has configured peers
+	hasSaved     bool // the node has saved peers in an earlier run
+	uptime       time.Duration
+}
+
+// whyStarting returns why the miner waits for its first peer, or "".
+func (n *Node) whyStarting() string {
+	if n.cfg.MineAlone || n.hadPeer.Load() {
+		return ""
+	}
+	return start{n.connector.HasEntries(), n.connector.HasPeers(), time.Since(n.running)}.whyWaiting()
+}
+
+func (s start) whyWaiting() string {
+	switch {
+	case s.hasBootstrap:
+		return "waiting for a known peer at the --bootstrap addresses (to produce blocks without one, start with --mine-alone)"
+	case s.hasSaved && s.uptime < savedPeersWait:
+		return "waiting for a known peer of the last run, for at most a minute (to produce blocks at once, start with --mine-alone)"
+	case s.uptime < lanSearch:
+		return "looking for peers on the LAN"
+	}
+	return ""
 }

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +23,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/netif"
 	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/node/internal/clockpath"
+	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
 	"github.com/lp2pnode/lp2pnode/node/internal/producer"
 	"github.com/lp2pnode/lp2pnode/node/internal/rollcall"
@@ -49,7 +49,7 @@ type Node struct {
 	cpu       *miner.CPU         // nil if the node does not mine with the CPU
 	admission *Admission
 	adoption  *adoption.Collector
-	policy    *miningPolicy
+	policy    *miningPolicy // nil if the node does not mine
 	repairs   repairs
 	catchUp   catchUp
 	inclusion inclusionWatch
@@ -63,6 +63,10 @@ type Node struct {
 	readers                              // allow reading through the API
 
 	clockPaths *clockpath.Finder // nil on a chain without slots
+
+	conditions condition.Probes
+	running    time.Time   // since when Run runs, by the monotonic clock
+	hadPeer    atomic.Bool // in this run
 
 	ready     chan struct{} // closed once Run listens
 	closeOnce sync.Once
@@ -95,6 +99,7 @@ func Open(cfg Config) (*Node, error) {
 
 func (n *Node) assemble() (err error) {
 	cfg := &n.cfg
+	n.conditions = probes(n)
 	if err := n.lock.SetHolder(store.LockHolder{PID: os.Getpid(), API: cfg.APIURL, Started: n.started}); err != nil {
 		return err
 	}
@@ -117,8 +122,7 @@ func (n *Node) assemble() (err error) {
 		return err
 	}
 	n.verifier.load(n)
-	n.policy = newMiningPolicy(n)
-	n.updateDisk(n.policy.setDisk)
+	n.updateDisk(func(string) {})
 	if n.admission, err = newAdmission(n, noToken != nil); err != nil {
 		return err
 	}
@@ -234,6 +238,8 @@ func (n *Node) Run(ctx context.Context) error {
 	if waiting := beforeGenesis(n); waiting != "" && n.miner == nil { // a miner logs it itself
 		n.log.Info("the chain has not begun", "reason", waiting)
 	}
+	n.running = time.Now()
+	clock := newClockMonitor(n)
 	n.policy.update() // before the miner asks
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { n.key.Watch(ctx, n.signerChanged); return nil })
@@ -243,7 +249,7 @@ func (n *Node) Run(ctx context.Context) error {
 	g.Go(func() error { n.admission.runDepartures(ctx); return nil })
 	g.Go(func() error { return n.addFirstWriter(ctx) })
 	g.Go(func() error { n.adoption.Run(ctx); return nil })
-	g.Go(func() error { return n.policy.run(ctx) })
+	g.Go(func() error { n.runPolicy(ctx, clock); return nil })
 	g.Go(func() error { return n.store.Wait(ctx) })
 	g.Go(func() error { return n.repairs.run(ctx) })
 	g.Go(func() error { n.verifier.run(ctx); return nil })
@@ -255,7 +261,7 @@ func (n *Node) Run(ctx context.Context) error {
 		n.ledger.Transactions().SaveLater(ctx) // not earlier: during a refetch, a client's copy would not store a transaction
 		return nil
 	})
-	g.Go(func() error { return n.MonitorDisk(ctx, n.policy.setDisk) })
+	g.Go(func() error { return n.MonitorDisk(ctx, func(string) { n.policy.update() }) })
 	if n.finalizer != nil {
 		g.Go(func() error { return despiteDamage(ctx, n.finalizer.Run) })
 		g.Go(func() error { return (&finalityLog{node: n}).run(ctx) })
@@ -342,7 +348,7 @@ func (n *Node) SubmitTransaction(ctx context.Context, t *chain.Transaction) erro
 // SubmitTransactions is SubmitTransaction for many, with one sync of the disk. It returns an
 // error for each, or nil.
 func (n *Node) SubmitTransactions(_ context.Context, txs ...*chain.Transaction) []error {
-	if why := cmp.Or(n.Refetching(), n.needsUpgrade()); why != "" { // it would judge them by an old state
+	if why := n.conditions.Why(condition.NoTransactions).Why; why != "" {
 		return slices.Repeat([]error{fmt.Errorf("%w: %s", chain.ErrWritesPaused, why)}, len(txs))
 	}
 	errs := make([]error, len(txs))

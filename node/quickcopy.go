@@ -117,12 +117,12 @@ func (v *copyVerifier) attempt(ctx context.Context) error {
 	})
 }
 
-// whyNoVote returns why a validator must not vote on this store, or "". It never blocks.
-func (v *copyVerifier) whyNoVote() string {
+// whyForeign returns why a validator must not vote on this store yet, or "". It never blocks.
+func (v *copyVerifier) whyForeign() string {
 	if mark := v.node.store.Unverified(); mark != nil && mark.Fault == "" && !v.own {
 		return "its store is a quick copy of a backup that this node has not made: it votes when it has verified the copy"
 	}
-	return v.whyWrong()
+	return ""
 }
 
 // whyWrong returns why the node must make no block on this store, or "". It never blocks.

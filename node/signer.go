@@ -20,16 +20,12 @@ func (n *Node) whyNoSignature() string {
 
 // signerChanged pauses or resumes what needs the signer of an external node key. err is nil if the signer works.
 func (n *Node) signerChanged(err error) {
-	reason := ""
 	if err != nil {
-		reason = err.Error()
 		n.log.Warn("the signer of the node key does not work; the node signs again as soon as it does", "error", err)
 	} else {
 		n.log.Info("the signer of the node key works again")
 	}
-	if n.cfg.Params.ByTurns() {
-		n.policy.set(&n.policy.signer, reason)
-	}
+	n.policy.update()
 	if n.finalizer != nil {
 		n.finalizer.Wake()
 	}

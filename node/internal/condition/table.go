@@ -1,0 +1,164 @@
+package condition
+
+//go:generate go test -run TestManualHasTheTable -update .
+
+// The causes. Those with effects come first, and an earlier one explains a later one.
+const (
+	WritesPaused Cause = iota
+	SignerFails
+	CannotSeal
+	DuplicateKey
+	Refetching
+	WrongCopy
+	ForeignCopy
+	LostBlocks
+	AwaitsBlocks
+	FarBehind
+	CatchingUp
+	Outdated
+	AwaitsTrust
+	PartialChain
+	Conflict
+	ClockWrong
+	FutureTip
+	Alone
+	RememberedUnreachable
+	Starting
+
+	GroupOpen
+	NoMemberList
+	NoPeers
+	NoNewBlocks
+	DiskLow
+	StoreDamaged
+	StoreUnreadable
+	NotVoting
+	ValidatorsMissing
+	CutOff
+	ValidatorClocks
+	LateBlocks
+	UnknownRecovery
+	NoFinalBlock
+	RecordsLeftOut
+	LedgerStuck
+
+	KeyLost
+	DuplicateReported
+	MemberOpen
+	RecoveryReported
+	StoreUnverified
+	ConflictingBlocks
+	DiskFilling
+
+	count
+)
+
+var table = [count]Row{
+	// The ledger itself refuses blocks and transactions then, and the finalizer casts no votes that it cannot store.
+	WritesPaused: {
+		Code: "writes_paused", Check: "disk", Report: Readiness, Effects: NoBlocks | Behind, BehindWhy: "it stores no new blocks",
+		Meaning: "The disk is full, so the node stores nothing.",
+	},
+	SignerFails: {
+		Code: "signer_failing", Check: "signer", Report: Readiness, Effects: NoVotes,
+		Meaning: "The signer of an [external node key](keys.md#the-node-key-in-ssh-agent) does not work.",
+		Fix:     "start the signer and load the key; the node continues by itself (lp2pnode help keys)",
+	},
+	// Proof of work needs no signature.
+	CannotSeal: {Code: "signer_failing", Effects: NoBlocks},
+	DuplicateKey: {
+		Code: "duplicate_key", Check: "identity", Report: Readiness, Effects: NoBlocks,
+		Meaning: "Another node runs with this node's key, so this one stays out of the network.",
+	},
+	// The finalizer does not vote then, because it waits for the last final block of the damaged store.
+	Refetching: {
+		Code: "store_refetching", Check: "store", Report: Readiness, BehindCode: "catching_up",
+		Effects: NoBlocks | NoTransactions | NoAnswers | Incomplete | Behind | NotSynced,
+		Meaning: "The store was [damaged](backups.md#damage-and-repair), and the node fetches the chain again.",
+	},
+	// Backups and exports go on, because they are the way to save the blocks.
+	WrongCopy: {
+		Code: "store_wrong", Check: "store", Report: Readiness, Effects: NoBlocks | NoVotes | NoAnswers,
+		Meaning: "A [quick backup](backups.md#quick-backups) has failed its verification.",
+	},
+	ForeignCopy: {Code: "store_unverified", Effects: NoVotes},
+	// Other answers go on, because a recovery needs them. So do blocks, since the lost one may never become final.
+	LostBlocks: {
+		Code: "store_incomplete", Check: "store", Report: Readiness, BehindCode: "catching_up", Effects: NoDenials | Incomplete | Behind,
+		Meaning: "The validator's votes name a final block that its store lacks.",
+		Fix:     "connect a node that has the block (--bootstrap). If none has it, make a recovery (lp2pnode help recovery)",
+	},
+
+	// Catching up has four thresholds. A node is often a moment behind its peers, and a claim of more work may be a lie.
+	AwaitsBlocks: {Code: "catching_up", Effects: NoBlocks},
+	FarBehind:    {Code: "catching_up", Effects: Behind},
+	CatchingUp: {
+		Code: "catching_up", Check: "sync", Report: Readiness, Effects: NotSynced,
+		Meaning: "A peer has [more work](defence.md#claims-of-more-work).",
+	},
+	PartialChain: {Code: "catching_up", Effects: Incomplete},
+
+	// Backups go on, because an operator makes one before an upgrade.
+	Outdated: {
+		Code: "needs_upgrade", Check: "finality", Report: Readiness, Effects: NoBlocks | NoTransactions | Behind | NotSynced,
+		BehindWhy: "it needs an upgrade to follow the validators",
+		Meaning:   "The validators follow rules that this release [does not know](upgrading.md).",
+		Fix: "install the release that the validators run, which lp2pnode peers shows, and restart the node (lp2pnode help upgrading). " +
+			"If it has that release already, stop it and run lp2pnode chain verify",
+	},
+	// Like any node that catches up, it accepts transactions, and its answers say that it is behind.
+	AwaitsTrust: {
+		Code: "awaits_trust", Check: "finality", Report: Readiness, Effects: NoBlocks | Incomplete | Behind | NotSynced,
+		BehindWhy: "it is waiting for a final block",
+		Meaning:   "The node does not have the block given in `--trust` yet.",
+	},
+	// Blocks and backups go on, because a recovery starts from what the nodes have. The finalizer itself stops voting.
+	Conflict: {
+		Code: "conflict", Check: "finality", Report: Readiness, Effects: Behind,
+		BehindWhy: "validators have made two different blocks final",
+		Meaning:   "[Finalized blocks conflict](recovery.md#if-finalized-blocks-conflict).",
+	},
+	ClockWrong: {
+		Code: "clock_wrong", Check: "clock", Report: Readiness, Effects: NoBlocks,
+		Meaning: "The bootstrap peers agree that [this clock](consensus.md#clocks) is wrong.",
+		Fix:     "set this machine's clock (timedatectl set-ntp true)",
+	},
+	FutureTip: {
+		Code: "future_tip", Check: "tip", Report: Readiness, Effects: NoBlocks,
+		Meaning: "The tip is ahead of this clock.",
+	},
+	Alone: {Code: "no_peers", Effects: Behind},
+	RememberedUnreachable: {
+		Code: "remembered_unreachable", Check: "peers", Report: Warning, Effects: Behind,
+		Meaning: "None of the [remembered peers](networks.md#remembered-peers) answers.",
+	},
+	Starting: {Effects: NoBlocks},
+
+	GroupOpen:         {Code: "group_open", Check: "peers", Report: Readiness, Meaning: "The node serves a permissioned network's chain to everybody."},
+	NoMemberList:      {Code: "no_member_list", Check: "peers", Report: Readiness, Meaning: "No peer has sent the member list."},
+	NoPeers:           {Code: "no_peers", Check: "peers", Report: Readiness, Meaning: "The node has bootstrap addresses, but no peers."},
+	NoNewBlocks:       {Code: "no_blocks", Check: "tip", Report: Readiness, Meaning: "The chain does not grow, although it should."},
+	DiskLow:           {Code: "disk_low", Check: "disk", Report: Readiness, Meaning: "Less than `--min-free-mib` is free."},
+	StoreDamaged:      {Code: "store_damaged", Check: "store", Report: Readiness, Meaning: "A repair is running or has failed."},
+	StoreUnreadable:   {Code: "store_unreadable", Check: "store", Report: Readiness, Meaning: "The tip cannot be read."},
+	NotVoting:         {Code: "not_voting", Check: "finality", Report: Readiness, Meaning: "This validator does not vote."},
+	ValidatorsMissing: {Code: "validators_missing", Check: "finality", Report: Readiness, Meaning: "The validators that are left are no quorum."},
+	CutOff:            {Code: "cut_off", Check: "finality", Report: Readiness, Meaning: "Finality stalls, and too few validators are connected."},
+	ValidatorClocks:   {Code: "validator_clocks", Check: "finality", Report: Readiness, Meaning: "Clock skew prevents a quorum."},
+	LateBlocks:        {Code: "late_blocks", Check: "finality", Report: Readiness, Meaning: "Blocks arrive too late for the votes."},
+	UnknownRecovery:   {Code: "unknown_recovery", Check: "finality", Report: Readiness, Meaning: "Finality stalls, and a peer follows another [recovery](recovery.md)."},
+	NoFinalBlock:      {Code: "no_final_block", Check: "finality", Report: Readiness, Meaning: "Finality stalls for an unknown reason."},
+	RecordsLeftOut:    {Code: "records_left_out", Check: "inclusion", Report: Readiness, Meaning: "Blocks become final [without a waiting record](validators.md#if-a-validator-harms-the-others)."},
+	LedgerStuck:       {Code: "ledger_stuck", Check: "ledger", Report: Liveness, Meaning: "One change of the ledger has taken ten minutes."},
+
+	KeyLost: {Code: "validator_key_lost", Check: "identity", Report: Warning, Meaning: "The node has [lost a validator's key](backups.md#if-the-node-key-is-lost-or-duplicated)."},
+	DuplicateReported: {
+		Code: "duplicate_reported", Check: "identity", Report: Warning, Meaning: "A peer reports another node with this node's key.",
+		Fix: "if this data directory was copied, stop the copy and move node.key out of it",
+	},
+	MemberOpen:        {Code: "member_open", Check: "members", Report: Warning, Meaning: "Another member [admits everybody](networks.md#admit-only-members)."},
+	RecoveryReported:  {Code: "unknown_recovery", Check: "recovery", Report: Warning, Meaning: "A peer follows another recovery."},
+	StoreUnverified:   {Code: "store_unverified", Check: "store", Report: Warning, Meaning: "A quick backup is being verified. Votes wait only if another node has made it."},
+	ConflictingBlocks: {Code: "conflicting_blocks", Check: "validators", Report: Warning, Meaning: "A validator signs [conflicting blocks](validators.md#if-a-validator-harms-the-others)."},
+	DiskFilling:       {Code: "disk_filling", Check: "growth", Report: Warning, Meaning: "Blocks would fill the disk within a week."},
+}
