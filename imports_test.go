@@ -59,12 +59,13 @@ var packages = []struct{ path, purpose, imports string }{
 	{"miner", "mining blocks", "chain"},
 	{"node/members", "the nodes that a group admits", "chain chain/canonical chain/input"},
 	{"node/invite", "invitations of new nodes", "bootstrap chain chain/canonical chain/input node/members p2p p2p/reputation"},
-	{"node/internal/finalizer", "follows the decisions of the validators, and votes", "chain chain/canonical chain/finality chain/ledger chain/store node/inuse node/newfile"},
-	{"internal/defaults", "settings that depend on the chain or the machine", "chain"},
 	{"node/internal/clockpath", "finds the slowest clock on the path to each validator", "chain chain/canonical p2p"},
 	{"node/internal/blockwatch", "notices conflicting blocks, and growth that will fill the disk", "chain"},
-	{"node/internal/producer", "the state of the miner's goroutine", "chain chain/ledger miner node/internal/clockpath node/internal/finalizer p2p"},
 	{"node/internal/condition", "each reason to distrust a node, with its code and its effects", ""},
+	{"node/internal/health", "turns the facts of a node into checks and warnings", "chain node/internal/blockwatch node/internal/clockpath node/internal/condition p2p"},
+	{"node/internal/finalizer", "follows the decisions of the validators, and votes", "chain chain/canonical chain/finality chain/ledger chain/store node/internal/health node/inuse node/newfile"},
+	{"internal/defaults", "settings that depend on the chain or the machine", "chain"},
+	{"node/internal/producer", "the state of the miner's goroutine", "chain chain/ledger miner node/internal/clockpath node/internal/finalizer p2p"},
 	{"node/internal/rollcall", "asks the validators whether a quorum is in reach", "chain chain/canonical"},
 	{"internal/group/recovery", "makes and adopts recoveries", "chain chain/canonical chain/input chain/ledger chain/store miner"},
 	{"internal/signer", "signs with a key that may be outside the program", "chain"},
@@ -73,7 +74,7 @@ var packages = []struct{ path, purpose, imports string }{
 	{"internal/group/adoption", "collects the signatures with which the validators adopt new rules", "chain chain/canonical chain/input internal/safefile/datadir"},
 	{"internal/group/founding", "lets organisations agree on a closed chain with one invitation", "bootstrap chain chain/canonical chain/input internal/defaults internal/safefile/datadir internal/nodekey internal/signer node/invite node/members p2p p2p/reputation internal/netif"},
 	{"internal/token", "bearer tokens, also named ones that can be revoked", "chain/input internal/safefile"},
-	{"node", "assembles and runs a node", "bootstrap chain chain/finality chain/input chain/ledger chain/mempool chain/store internal/defaults internal/group/adoption internal/group/founding internal/group/recovery internal/nodekey internal/safefile/datadir internal/token miner node/internal/blockwatch node/internal/clockpath node/internal/condition node/internal/finalizer node/internal/producer node/internal/rollcall node/inuse node/invite node/members node/newfile p2p p2p/reputation p2p/sync internal/nodeerr internal/netif"},
+	{"node", "assembles and runs a node", "bootstrap chain chain/finality chain/input chain/ledger chain/mempool chain/store internal/defaults internal/group/adoption internal/group/founding internal/group/recovery internal/nodekey internal/safefile/datadir internal/token miner node/internal/blockwatch node/internal/clockpath node/internal/condition node/internal/finalizer node/internal/health node/internal/producer node/internal/rollcall node/inuse node/invite node/members node/newfile p2p p2p/reputation p2p/sync internal/nodeerr internal/netif"},
 	{"node/keys", "encrypted keys of people", "chain chain/input node/newfile"},
 	{"node/simnet", "simulated machines, links and miners", "chain"},
 	{"node/sim", "networks of nodes in virtual time, for tests", "bootstrap chain chain/canonical chain/ledger chain/store node node/internal/finalizer node/simnet p2p p2p/reputation"},
@@ -137,7 +138,7 @@ var packages = []struct{ path, purpose, imports string }{
 // So they may import neither impure packages nor call what impureCode matches. (chain
 // imports crypto/rand only to verify signatures in batches.)
 var (
-	pure         = []string{"bootstrap/internal/responder", "chain", "chain/canonical", "chain/finality", "chain/input", "chain/ledger/internal/pairs", "chain/merkle", "chain/record", "internal/abbrev", "internal/records/checkpoint", "internal/records/loglink", "internal/records/logname", "internal/records/packed", "cmd/internal/audit/pairing", "node/internal/condition"}
+	pure         = []string{"bootstrap/internal/responder", "chain", "chain/canonical", "chain/finality", "chain/input", "chain/ledger/internal/pairs", "chain/merkle", "chain/record", "internal/abbrev", "internal/records/checkpoint", "internal/records/loglink", "internal/records/logname", "internal/records/packed", "cmd/internal/audit/pairing", "node/internal/condition", "node/internal/health"}
 	impure       = regexp.MustCompile(`^(context|io/fs|log|math/rand|net|os|runtime|sync|syscall|unsafe)\b|libp2p|pebble`)
 	impureCode   = regexp.MustCompile(`\btime\.(Now|Since|Until|Sleep|After|AfterFunc|NewTimer|NewTicker|Tick)\b|\brand\.(Read|Int|Text)\b|(?m)^\s*go (func|\w+\()|^func init\(`)
 	table        = regexp.MustCompile(`(?s)(<!-- packages: go generate \. -->\n).*?(<!-- end -->\n)`)

@@ -2,8 +2,6 @@ package node
 
 import (
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -11,7 +9,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/node/internal/clockpath"
-	"github.com/lp2pnode/lp2pnode/p2p"
+	"github.com/lp2pnode/lp2pnode/node/internal/health"
 )
 
 // Clock compares a node's clock with those of its peers.
@@ -24,79 +22,11 @@ type Clock struct {
 
 // Clock compares the node's clock with those of its peers (protocol §7).
 func (n *Node) Clock() Clock {
-	ahead, tolerance, configured := n.net.Clocks(), n.cfg.clockTolerance(), n.connector.Configured
-	if isConfirmed(ahead, n.ledger.Final().Validators, tolerance) {
-		configured = func(peer.ID) bool { return false }
+	var peers []health.PeerClock
+	for id, ahead := range n.net.Clocks() {
+		peers = append(peers, health.PeerClock{Address: addressOf(id), Ahead: ahead, Configured: n.connector.Configured(id)})
 	}
-	return compareClocks(ahead, configured, tolerance)
-}
-
-// isConfirmed reports whether other validators with more than a third of the power agree with this clock. One of them
-// is honest, so faulty bootstrap peers cannot stop the node by calling its clock wrong.
-func isConfirmed(ahead map[peer.ID]time.Duration, validators chain.Validators, tolerance time.Duration) bool {
-	var power uint64
-	for id, offset := range ahead {
-		if offset.Abs() <= tolerance {
-			power += validators[chain.Address(id.String())]
-		}
-	}
-	return power > validators.Total()/3
-}
-
-// compareClocks compares this clock with those of the peers; ahead says by how much
-// each of them is ahead. An identity costs nothing, so only configured peers can call
-// this clock wrong. This clock has a vote too, so one configured peer alone cannot.
-func compareClocks(ahead map[peer.ID]time.Duration, configured func(peer.ID) bool, maxAhead time.Duration) Clock {
-	var all []time.Duration
-	votes := []time.Duration{0}
-	for id, offset := range ahead {
-		all = append(all, offset)
-		if configured(id) {
-			votes = append(votes, offset)
-		}
-	}
-	c := Clock{Offset: p2p.MedianOffset(all), Peers: len(all)}
-	vote := p2p.MedianOffset(votes)
-	c.Wrong = vote.Abs() > maxAhead
-	if !c.Wrong {
-		vote = c.Offset
-	}
-	if vote.Abs() <= maxAhead/2 {
-		return c
-	}
-	var others []string
-	for id, offset := range ahead {
-		if offset.Abs() > maxAhead/2 && (offset > 0) == (vote > 0) && (!c.Wrong || configured(id)) {
-			others = append(others, id.String())
-		}
-	}
-	side, unit := "behind", time.Second
-	if vote < 0 {
-		side = "ahead of"
-	}
-	switch { // so that the warning stays the same
-	case vote.Abs() >= 10*time.Minute:
-		unit = time.Minute
-	case vote.Abs() < 2*time.Second: // where validators take turns
-		unit = 100 * time.Millisecond
-	}
-	c.Warning = fmt.Sprintf("this clock is %s %s %s; compare it with a watch and correct the one that is wrong",
-		vote.Abs().Round(unit), side, clocksOf(others))
-	return c
-}
-
-// clocksOf names the first few of some peers.
-func clocksOf(ids []string) string {
-	const most = 3
-	slices.Sort(ids)
-	names := strings.Join(ids[:min(most, len(ids))], ", ")
-	switch {
-	case len(ids) == 1:
-		return "the clock of peer " + names
-	case len(ids) > most:
-		names += fmt.Sprintf(" and %d more", len(ids)-most)
-	}
-	return fmt.Sprintf("the clocks of %d peers (%s)", len(ids), names)
+	return Clock(health.CompareClocks(peers, n.ledger.Final().Validators, health.ClockTolerance(&n.cfg.Params)))
 }
 
 // beforeGenesis returns what the node waits for if its chain has not begun by this clock, or "".
@@ -159,7 +89,7 @@ func (m *clockMonitor) check() {
 //   - The peers' clocks agree with this one as it is now.
 func (m *clockMonitor) madeByWrongClock(c Clock, due, next *chain.Header) bool {
 	gap := time.Duration(next.Timestamp-due.Timestamp) * time.Millisecond
-	return due.Height >= m.firstHeight && gap > m.node.cfg.stuckAfter() && c.Peers > 0 && c.Offset.Abs() <= m.node.cfg.maxAhead()/2
+	return due.Height >= m.firstHeight && gap > health.StuckAfter(&m.node.cfg.Params) && c.Peers > 0 && c.Offset.Abs() <= m.node.cfg.maxAhead()/2
 }
 
 // newClockPaths returns nil on a chain without slots.

@@ -51,7 +51,9 @@ func futureAdvice(n *Node, due *chain.Header) string {
 		if n.ledger.RulesVersion() == chain.PairRules { // Each slot then has room for two blocks.
 			slots = (slots + 1) / 2
 		}
-		ready = latest(ready, recovery.SlotsUntil(params, validators, n.key.address, time.UnixMilli(int64(due.Timestamp)), slots))
+		if remade := recovery.SlotsUntil(params, validators, n.key.address, time.UnixMilli(int64(due.Timestamp)), slots); remade.After(ready) {
+			ready = remade
+		}
 	}
 	switch {
 	case last.Sub(ready) <= worthWaiting:

@@ -16,7 +16,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/miner"
-	"github.com/lp2pnode/lp2pnode/node/internal/clockpath"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
 
@@ -223,9 +222,6 @@ func parseAddrs(setting string, texts []string) ([]multiaddr.Multiaddr, error) {
 func (s *settings) maxAhead() time.Duration {
 	return time.Duration(s.Params.MaxAheadMS()) * time.Millisecond
 }
-
-// clockTolerance is how far the clocks of peers may differ before one of them counts as wrong.
-func (s *settings) clockTolerance() time.Duration { return max(s.maxAhead(), clockpath.MaxLag) }
 
 func (s *settings) checkMining() error {
 	if s.MinerAddress != "" {

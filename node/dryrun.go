@@ -52,6 +52,14 @@ func DryRun(cfg Config) (checks []Check) {
 	return append(append(checks, n.Warnings()...), log.taken()...)
 }
 
+func passed(name, format string, args ...any) Check {
+	return Check{Name: name, OK: true, Detail: fmt.Sprintf(format, args...)}
+}
+
+func failed(name, fix, format string, args ...any) Check {
+	return Check{Name: name, Detail: fmt.Sprintf(format, args...), Fix: fix}
+}
+
 // openExisting returns nil and no error if there is no store that can be opened without writing.
 func openExisting(s settings, m *metrics) (*Directory, error) {
 	if exists, err := store.Exists(s.dir, s.FS); err == nil && !exists {

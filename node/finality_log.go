@@ -2,66 +2,70 @@ package node
 
 import (
 	"context"
+	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/node/internal/condition"
+	"github.com/lp2pnode/lp2pnode/node/internal/health"
 )
 
-// finalityLog logs when a validator goes missing or finality stops, and when that ends.
+// finalityLog logs when a validator goes missing or harms the others, or finality stops, and when that ends.
 type finalityLog struct {
-	node    *Node
+	log     *slog.Logger
 	missing map[chain.Address]bool
 	stopped bool
-	failing map[string]bool // by the name of a check that report has seen
+	failing map[string]int // how many checks failed at the last report, by its message
 }
 
-func (l *finalityLog) run(ctx context.Context) error {
-	l.missing = map[chain.Address]bool{}
-	l.failing = map[string]bool{}
-	for tick := time.Tick(missingAfter / 4); ; {
+// watchFinality keeps the log up to date until ctx ends. It also keeps the watch for records that are left out going
+// while nobody asks for the node's health.
+func (n *Node) watchFinality(ctx context.Context) {
+	l := finalityLog{log: n.log, missing: map[chain.Address]bool{}, failing: map[string]int{}}
+	for tick := time.Tick(health.MissingAfter / 4); ; {
 		select {
 		case <-ctx.Done():
-			return nil
+			return
 		case <-tick:
-			l.update()
+			l.update(n.allFacts())
 		}
 	}
 }
 
-// report logs a check when it begins to fail.
-func (l *finalityLog) report(message string, check Check) {
-	if !check.OK && !l.failing[check.Name] {
-		l.node.log.Warn(message, "reason", check.Detail, "hint", check.Fix)
+// report logs the checks that fail, if there are more of them than before.
+func (l *finalityLog) report(message string, checks ...health.Check) {
+	checks = slices.DeleteFunc(checks, func(c health.Check) bool { return c.OK })
+	if len(checks) > l.failing[message] {
+		for _, c := range checks {
+			l.log.Warn(message, "reason", c.Detail, "hint", c.Fix)
+		}
 	}
-	l.failing[check.Name] = !check.OK
+	l.failing[message] = len(checks)
 }
 
-func (l *finalityLog) update() {
-	n := l.node
-	f, _ := n.Finality()
-	if f.Validates { // This also keeps the watch going while nobody asks for the node's health.
-		l.report("records are being left out", checkInclusion(n))
-	}
-	l.report("a validator signs conflicting blocks", checkConflictingBlocks(n))
-	l.report("the disk is filling up", checkGrowth(n))
-	if f.Conflict != nil || f.Awaits != "" || f.Silent != "" || n.net.Sync().MustCatchUp() {
+func (l *finalityLog) update(f *health.Facts) {
+	l.report("records are being left out", health.CheckInclusion(f))
+	l.report("a validator signs conflicting blocks", health.ConflictingBlocks(f)...)
+	l.report("the disk is filling up", health.Growth(f)...)
+	if f.Has(condition.NotSynced) || f.Found[condition.Conflict] != "" || f.Finality.Silent != "" {
 		return // these have messages of their own
 	}
-	for _, v := range f.Validators {
+	for _, v := range f.Finality.Validators {
 		switch missing := v.Missing != ""; {
 		case missing && !l.missing[v.Address]:
-			n.log.Warn("a validator is missing", "validator", v.Address, "reason", v.Missing, "hint", "tell its operator")
+			l.log.Warn("a validator is missing", "validator", v.Address, "reason", v.Missing, "hint", "tell its operator")
 			l.missing[v.Address] = true
 		case !missing && l.missing[v.Address]:
-			n.log.Info("a validator is back", "validator", v.Address)
+			l.log.Info("a validator is back", "validator", v.Address)
 			delete(l.missing, v.Address)
 		}
 	}
-	check := checkFinality(n, &f)
+	check := health.CheckFinality(f)
 	if !check.OK && !l.stopped {
-		n.log.Warn("blocks cannot become final", "reason", check.Detail, "hint", check.Fix)
+		l.log.Warn("blocks cannot become final", "reason", check.Detail, "hint", check.Fix)
 	} else if check.OK && l.stopped {
-		n.log.Info("blocks can become final again", "final", f.Final.Height)
+		l.log.Info("blocks can become final again", "final", f.Finality.Height)
 	}
 	l.stopped = !check.OK
 }

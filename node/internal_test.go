@@ -1,19 +1,13 @@
 package node
 
 import (
-	"bytes"
-	"fmt"
-	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
-	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/multiformats/go-multiaddr"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
-	"github.com/lp2pnode/lp2pnode/chain"
 	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
 )
 
@@ -42,65 +36,6 @@ func TestMiningIsBlockedForOneReason(t *testing.T) {
 	} {
 		if row.got != row.want {
 			t.Errorf("%s: want %q, got %q", row.name, row.want, row.got)
-		}
-	}
-}
-
-// TestNodeThatIsCutOffDoesNotBlameTheValidators has a node that is one of four validators.
-func TestNodeThatIsCutOffDoesNotBlameTheValidators(t *testing.T) {
-	var ids []peer.ID
-	f := Finality{}
-	for i := range 4 {
-		address := chain.AddressOf(bytes.Repeat([]byte{byte(i)}, 32))
-		id, err := peer.Decode(string(address))
-		if err != nil {
-			t.Fatal(err)
-		}
-		ids = append(ids, id)
-		f.Validators = append(f.Validators, Validator{Address: address, Power: 1})
-	}
-	for connected, want := range []string{"connected to 0 of 3 other validators", "connected to 1 of 3 other validators", "", ""} {
-		if got := f.cutOff(ids[0].String(), ids[1:1+connected]); !strings.Contains(got, want) || (got == "") != (want == "") {
-			t.Errorf("connected to %d others: want %q, got %q", connected, want, got)
-		}
-	}
-}
-
-// TestOnlyConfiguredPeersCanProveClockWrong checks that two configured peers that agree can
-// stop mining. Any number of other peers only causes a warning that names them.
-func TestOnlyConfiguredPeersCanProveClockWrong(t *testing.T) {
-	const maxAhead = 30 * time.Second
-	type offsets []time.Duration
-	hour, day := time.Hour, 24*time.Hour
-	for _, row := range []struct {
-		name               string
-		configured, others offsets
-		wrong              bool
-		warning            string // part of the warning, or "" for none
-	}{
-		{"no peers", nil, nil, false, ""},
-		{"clocks that agree", offsets{0, time.Second}, offsets{-time.Second}, false, ""},
-		{"twenty unknown peers", nil, slices.Repeat(offsets{hour}, 20), false, "this clock is 1h0m0s behind the clocks of 20 peers ("},
-		{"twenty unknown peers against two configured peers", offsets{0, 0}, slices.Repeat(offsets{hour}, 20), false, "behind the clocks of 20 peers"},
-		{"one configured peer", offsets{-hour}, nil, false, "ahead of the clock of peer "},
-		{"two configured peers", offsets{hour, hour}, nil, true, "this clock is 1h0m0s behind the clocks of 2 peers ("},
-		{"two configured peers, and unknown peers that share the error", offsets{hour, hour}, slices.Repeat(offsets{0}, 20), true, "behind the clocks of 2 peers"},
-		{"two configured peers that disagree", offsets{hour, -day}, nil, false, "behind the clock of peer "},
-		{"two of four configured peers", offsets{hour, hour, 0, 0}, nil, false, ""},
-		{"three of four configured peers", offsets{hour, hour, hour, 0}, nil, true, "behind the clocks of 3 peers"},
-		{"off by the limit", offsets{maxAhead, maxAhead}, nil, false, "this clock is 30s behind"},
-		{"off by half of the limit", offsets{maxAhead / 2}, nil, false, ""},
-	} {
-		ahead := map[peer.ID]time.Duration{}
-		for i, offset := range row.configured {
-			ahead[peer.ID(fmt.Sprintf("c%02d", i))] = offset
-		}
-		for i, offset := range row.others {
-			ahead[peer.ID(fmt.Sprintf("o%02d", i))] = offset
-		}
-		got := compareClocks(ahead, func(id peer.ID) bool { return id[0] == 'c' }, maxAhead)
-		if got.Wrong != row.wrong || (got.Warning == "") != (row.warning == "") || !strings.Contains(got.Warning, row.warning) {
-			t.Errorf("%s: want wrong %t and a warning with %q, got %+v", row.name, row.wrong, row.warning, got)
 		}
 	}
 }

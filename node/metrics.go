@@ -133,7 +133,7 @@ func (s scrape) health(n *Node) {
 		ok(oneIf(c.OK), c.Name)
 	}
 	problem := s.series(gauge, "lp2pnode_problem", "1 while a check or a warning has this code.", "code")
-	problem(oneIf(!checkGrowth(n).OK), "disk_filling")
+	problem(oneIf(n.diskFacts().Growth != nil), "disk_filling")
 }
 
 func (s scrape) chain(n *Node) {

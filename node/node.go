@@ -264,7 +264,7 @@ func (n *Node) Run(ctx context.Context) error {
 	g.Go(func() error { return n.MonitorDisk(ctx, func(string) { n.policy.update() }) })
 	if n.finalizer != nil {
 		g.Go(func() error { return despiteDamage(ctx, n.finalizer.Run) })
-		g.Go(func() error { return (&finalityLog{node: n}).run(ctx) })
+		g.Go(func() error { n.watchFinality(ctx); return nil })
 	}
 	if n.clockPaths != nil {
 		g.Go(func() error { n.clockPaths.Run(ctx); return nil })

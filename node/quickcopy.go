@@ -15,6 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/internal/nodekey"
+	"github.com/lp2pnode/lp2pnode/node/internal/health"
 )
 
 // A quick backup or restore leaves out the replay of the chain. A node on such a copy does it in the background.
@@ -94,7 +95,7 @@ func (v *copyVerifier) run(ctx context.Context) {
 			}
 			return
 		case errors.Is(err, store.ErrWrongRow):
-			n.log.Error("the quick copy is wrong", "error", err, "hint", wrongCopyAdvice(n))
+			n.log.Error("the quick copy is wrong", "error", err, "hint", health.WrongCopyFix(n.cfg.path("chain")))
 			return
 		default:
 			v.mu.Lock()
@@ -133,24 +134,8 @@ func (v *copyVerifier) whyWrong() string {
 	return ""
 }
 
-func wrongCopyAdvice(n *Node) string {
-	return fmt.Sprintf("do not rely on this node's answers. Stop it, move %s away, and restore another backup or let the node fetch the chain (lp2pnode help backups)", n.cfg.path("chain"))
-}
-
-// checkVerified fails while the node verifies a quick copy. A fault of the copy fails checkStore instead.
-func checkVerified(n *Node) Check {
-	if mark := n.store.Unverified(); mark == nil || mark.Fault != "" {
-		return passed("store", "no verification is under way")
-	}
-	v := &n.verifier
+func (v *copyVerifier) progress() health.Progress {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	state := fmt.Sprintf("%d %% of the blocks are done", 100*v.done/max(v.total, 1))
-	switch {
-	case v.delay != nil:
-		state = fmt.Sprintf("the verification waits: %v", v.delay)
-	case v.total == 0:
-		state = "a running node verifies it in the background"
-	}
-	return failed("store", "let the node run; it continues after a restart", "it is a quick copy that is not fully verified yet; %s", state).withCode("store_unverified")
+	return health.Progress{Done: v.done, Total: v.total, Failure: textOf(v.delay)}
 }

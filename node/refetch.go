@@ -74,12 +74,6 @@ func (n *Node) Refetching() string {
 	}
 }
 
-func refetchAdvice(aside *store.Aside) string {
-	return fmt.Sprintf("wait, and check the disk. If the height stands still, connect a node that has the chain (--bootstrap). "+
-		"If there is none, stop this node and move the directory chain away. If only the newest blocks were lost, rename %s to chain and remove the file TIP in it. "+
-		"Otherwise move that away too, and restore a backup (lp2pnode help backups)", aside.Dir)
-}
-
 // hasRefetched reports whether the node has all that it must wait for.
 func (n *Node) hasRefetched(ctx context.Context, aside *store.Aside) bool {
 	return n.hasReachedTipOf(aside) || n.hasAllFinalBlocks(ctx, aside)

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/finality"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/node/internal/health"
 )
 
 // The pause between two attempts of a repair doubles.
@@ -64,8 +64,7 @@ func (r *repairs) attempt(ctx context.Context) bool {
 	r.height, r.total, r.failure = 0, 0, err
 	r.mu.Unlock()
 	if err != nil && ctx.Err() == nil {
-		_, fix := r.describe()
-		n.log.Error("cannot repair the store yet", "error", err, "hint", fix)
+		n.log.Error("cannot repair the store yet", "error", err, "hint", health.RepairFix(n.cfg.path("chain")))
 	}
 	return err == nil
 }
@@ -96,18 +95,6 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	case <-time.After(d):
 		return true
 	}
-}
-
-// describe returns for people how far the repair is, and what to do.
-func (r *repairs) describe() (state, fix string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.failure == nil {
-		return fmt.Sprintf("the node is repairing it, and has copied %d of %d blocks", r.height, cmp.Or(r.total, r.node.ledger.Tip().Tip.Height)), "wait, and check the disk"
-	}
-	return fmt.Sprintf("the repair has failed, and the node tries again: %v", r.failure),
-		fmt.Sprintf("check the disk and its free space, and connect a node that has the chain (--bootstrap). If there is none, stop this node, move %s away and restore a backup (lp2pnode help backups)",
-			r.node.cfg.path("chain"))
 }
 
 // despiteDamage calls run until ctx ends or it returns an error that is not caused by damage. A task that
@@ -184,4 +171,10 @@ func (p repairPeers) handoversOf(ctx context.Context, id peer.ID, last chain.Pro
 		err = fmt.Errorf("peer %s does not have decision %d", id, last.Seq)
 	}
 	return handovers, err
+}
+
+func (r *repairs) progress() health.Progress {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return health.Progress{Done: r.height, Total: r.total, Failure: textOf(r.failure)}
 }

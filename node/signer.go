@@ -1,15 +1,5 @@
 package node
 
-import "time"
-
-// checkSigner fails while the signer of an external node key does not work.
-func checkSigner(n *Node) Check {
-	if err := n.key.Err(); err != nil {
-		return failed("signer", "start the signer and load the key; the node continues by itself (lp2pnode help keys)", "%s", err).withCode("signer_failing")
-	}
-	return passed("signer", "the last signature took %v", n.key.Took().Round(100*time.Microsecond))
-}
-
 // whyNoSignature returns why the node cannot sign now, or "". It never blocks.
 func (n *Node) whyNoSignature() string {
 	if err := n.key.Err(); err != nil {

@@ -6,12 +6,10 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/node/internal/health"
 )
 
 // A validator vouches for the date of a block that it notarizes (protocol §12.4, "Dates").
-
-// LateFix says what to do if blocks come too late to become final.
-const LateFix = "check that a node produces blocks, that its clock and those of the validators are right, and that their links are fast enough"
 
 // warnLateEvery is how long a decision has late blocks before each warning. A single one is normal after a start.
 const warnLateEvery = time.Minute
@@ -40,7 +38,7 @@ func (f *Finalizer) timely(c chain.Candidate) bool {
 	by, tooLate := f.lateness(&b)
 	if now := time.Now(); tooLate && !f.isBehind() && now.After(f.warnLate) {
 		if !f.warnLate.IsZero() {
-			f.log.Warn("finality waits for a block that arrives in time", "height", b.Header.Height, "miner", b.Header.Miner, "after_timestamp", by, "hint", LateFix)
+			f.log.Warn("finality waits for a block that arrives in time", "height", b.Header.Height, "miner", b.Header.Miner, "after_timestamp", by, "hint", health.LateFix)
 		}
 		f.warnLate = now.Add(warnLateEvery)
 	}

@@ -1,4 +1,4 @@
-package node
+package health
 
 import (
 	"testing"
@@ -8,7 +8,7 @@ import (
 )
 
 func TestExpectedWaitFollowsTheFallingDifficultyAtEachHeight(t *testing.T) {
-	p := LANParams()
+	p := testParams()
 	p.InitialDifficulty = 1 << 40
 	rules, err := chain.NewRules(p)
 	if err != nil {
@@ -20,7 +20,7 @@ func TestExpectedWaitFollowsTheFallingDifficultyAtEachHeight(t *testing.T) {
 		tip = tip.Extend(&header)
 		now := time.UnixMilli(int64(header.Timestamp))
 		// At a constant difficulty, this miner would need twelve days.
-		if wait := expectedWait(tip, 1<<20, now); wait < 10*p.BlockInterval() || wait > 24*time.Hour {
+		if wait := ExpectedWait(tip, 1<<20, now); wait < 10*p.BlockInterval() || wait > 24*time.Hour {
 			t.Fatalf("at height %d, want a wait of minutes or hours, got %s", header.Height, wait)
 		}
 	}

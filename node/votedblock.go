@@ -7,29 +7,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
 )
 
-// checkStore fails from the first damage that a read has met until the repair is complete.
-func checkStore(n *Node) Check {
-	if aside := n.repairs.aside.Load(); aside != nil {
-		return failed("store", refetchAdvice(aside), "%s", n.Refetching()).withCode("store_refetching")
-	}
-	if mark := n.store.Unverified(); mark != nil && mark.Fault != "" {
-		return failed("store", wrongCopyAdvice(n), "it is a quick copy that has failed its verification: %s", mark.Fault).withCode("store_wrong")
-	}
-	if lacks := n.lacksVotedBlock(); lacks != "" {
-		const fix = "connect a node that has the block (--bootstrap). If none has it, make a recovery (lp2pnode help recovery)"
-		return failed("store", fix, "%s", lacks).withCode("store_incomplete")
-	}
-	if damage := n.store.Damage(); damage != nil {
-		state, fix := n.repairs.describe()
-		return failed("store", fix, "%v; %s", damage, state).withCode("store_damaged")
-	}
-	tip := n.ledger.Tip().Tip
-	if _, err := n.store.RawHeader(tip.Hash); err != nil {
-		return failed("store", "read the node's log, and restart the node", "cannot read the tip: %v", err).withCode("store_unreadable")
-	}
-	return passed("store", "the tip is at %d", tip.Height)
-}
-
 // votedBlock is the last block that a validator has voted to be final, or knew to be final when it voted.
 type votedBlock struct {
 	chain.Cursor

@@ -6,6 +6,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/node/internal/blockwatch"
+	"github.com/lp2pnode/lp2pnode/node/internal/health"
 )
 
 // overlookedAfter is for how long the validators may finalize blocks without a record that this node's next block would have. That
@@ -20,12 +21,12 @@ type inclusionWatch struct {
 	since time.Time  // since when the next block would have had it; guarded by mu
 }
 
-// update returns the watched transaction and how long it has waited, if it has been overlooked. Otherwise the time is 0.
-func (w *inclusionWatch) update(n *Node) (chain.Hash, time.Duration) {
+// update returns the watched transaction if it has been overlooked, and otherwise nil.
+func (w *inclusionWatch) update(n *Node) *health.LeftOut {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	var oldest chain.Hash
-	if n.cfg.Params.ByTurns() && n.ledger.Busy() < time.Second && !n.net.Sync().MustCatchUp() {
+	if n.ledger.Busy() < time.Second && !n.net.Sync().MustCatchUp() {
 		oldest, _ = n.ledger.Transactions().OldestIncludable(n.key.address)
 	}
 	now := n.cfg.Now()
@@ -33,29 +34,13 @@ func (w *inclusionWatch) update(n *Node) (chain.Hash, time.Duration) {
 		w.id, w.since = oldest, now
 	}
 	if oldest == (chain.Hash{}) {
-		return oldest, 0
+		return nil
 	}
 	final, err := n.store.BlockInfo(n.ledger.Final().Hash)
-	if err != nil || final.Seen.Sub(w.since) < max(overlookedAfter, stuckIntervals*n.cfg.Params.BlockInterval()) {
-		return oldest, 0
+	if err != nil || final.Seen.Sub(w.since) < max(overlookedAfter, health.StuckIntervals*n.cfg.Params.BlockInterval()) {
+		return nil
 	}
-	return oldest, now.Sub(w.since)
-}
-
-// checkInclusion fails while a record is overlooked. It does not fail if nothing becomes final, which has a check of its own.
-func checkInclusion(n *Node) Check {
-	id, waited := n.inclusion.update(n)
-	if waited == 0 {
-		return passed("inclusion", "no record is being left out")
-	}
-	producers, suspect := recentProducers(n, n.cfg.Now().Add(-waited)), "ADDRESS"
-	if len(producers) == 1 && producers[0].Producer != n.key.address {
-		suspect = string(producers[0].Producer)
-	}
-	fix := "compare --record-rate, --free-rate and --min-fee with those of the producers. If they are equal and one producer keeps the others out, " +
-		removalFix(&n.cfg.Params, suspect) + " (lp2pnode help validators)"
-	return failed("inclusion", fix, "transaction %s has been ready for a block for %s, but blocks become final without it; their producers are %s",
-		id, waited.Round(time.Second), describeShares(producers)).withCode("records_left_out")
+	return &health.LeftOut{ID: oldest, Waited: now.Sub(w.since), Producers: recentProducers(n, w.since)}
 }
 
 // recentProducers returns who has made the last final blocks that came after a time.

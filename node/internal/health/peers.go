@@ -1,0 +1,62 @@
+package health
+
+import (
+	"strings"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/node/internal/condition"
+)
+
+func checkPeers(f *Facts) Check {
+	p := &f.Peers
+	switch {
+	case p.IgnoredList:
+		return failed(condition.GroupOpen, "restart the node with --members-only", "its bootstrap peer belongs to a permissioned network, but this node serves the chain to everybody")
+	case p.AwaitsList && p.Connected > 0 && f.Uptime > minStuckAge:
+		const fix = "give the address of a member with --bootstrap; if the network has no owner yet, start one node once without --bootstrap"
+		return failed(condition.NoMemberList, fix, "%d connected, but none has sent the member list", p.Connected)
+	case p.Connected > 0:
+		return passed("peers", "%d connected", p.Connected)
+	case p.HasEntries && p.LacksRecovery:
+		return failed(condition.NoPeers, recoveryFix, "none connected; %s", unknownRecovery)
+	case p.HasEntries:
+		const fix = "run lp2pnode peers: it says why the bootstrap addresses fail. If they close the connection, their network may admit only members: ask for an invitation"
+		return failed(condition.NoPeers, fix, "none connected")
+	case p.missesRemembered(): // they may be off by design, so the node stays ready
+		return passed("peers", "%s", p.Isolation)
+	case len(p.Missing) > 0:
+		return passed("peers", "none connected, and %d not reached: %s", len(p.Missing), p.Missing[0].Error)
+	}
+	return passed("peers", "none connected: no other node of this chain has been found")
+}
+
+// missesRemembered reports whether a node without bootstrap entries reaches none of the peers that it remembers.
+func (p *Peers) missesRemembered() bool { return p.Isolation != "" && p.CutOff != "" && !p.HasEntries }
+
+func warnRemembered(f *Facts) []Check {
+	p := &f.Peers
+	if !p.missesRemembered() {
+		return nil
+	}
+	fix := p.IsolationFix
+	if f.holds(condition.RememberedUnreachable) {
+		fix = "lp2pnode peers shows why; give a current address with --bootstrap, or run lp2pnode peers forget all if they have left for good"
+	}
+	return []Check{failed(condition.RememberedUnreachable, fix, "%s", p.Isolation)}
+}
+
+func warnOpenMembers(f *Facts) []Check {
+	if len(f.Peers.Open) == 0 {
+		return nil
+	}
+	const fix = "ask their operators to restart them with --members-only and --bootstrap; lp2pnode peers shows their names"
+	return []Check{failed(condition.MemberOpen, fix, "these members serve the chain to everybody: %s", join(f.Peers.Open))}
+}
+
+func join(addresses []chain.Address) string {
+	var texts []string
+	for _, a := range addresses {
+		texts = append(texts, string(a))
+	}
+	return strings.Join(texts, ", ")
+}

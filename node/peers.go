@@ -1,0 +1,30 @@
+package node
+
+import (
+	"context"
+	"slices"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/lp2pnode/lp2pnode/bootstrap"
+)
+
+// MissingPeers returns the peers that the node wants and has failed to reach, the most important first.
+func (n *Node) MissingPeers() []bootstrap.MissingPeer {
+	members := n.admission.members
+	return slices.DeleteFunc(n.connector.Missing(), func(m bootstrap.MissingPeer) bool {
+		return m.ID != "" && !members.Waiting() && !members.Admits(m.ID)
+	})
+}
+
+// Interfaces returns the state of mDNS on each network interface, or nil if the node does not use mDNS.
+func (n *Node) Interfaces() []bootstrap.Interface { return n.connector.Interfaces() }
+
+// ForgetPeers makes a running node forget a remembered peer that is not connected, or all such peers
+// if id is "". It returns the forgotten ones. Validators and the peers of bootstrap entries stay.
+func (n *Node) ForgetPeers(ctx context.Context, id peer.ID) ([]peer.ID, error) {
+	if !n.isRunning() {
+		return nil, nil
+	}
+	return n.connector.Forget(ctx, id)
+}

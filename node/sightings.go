@@ -1,0 +1,40 @@
+package node
+
+import (
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/node/internal/health"
+)
+
+// findMissing sets Missing of the other validators.
+func findMissing(n *Node, validators []Validator) {
+	sightings := map[chain.Address]health.Sighting{}
+	for _, p := range n.net.Peers() {
+		sightings[addressOf(p.ID)] = health.Sighting{Connected: p.Connected, Disconnected: p.DisconnectedAt, IsPeer: p.Handshaked && p.DisconnectedAt.IsZero()}
+	}
+	times := health.Timeline{Started: n.started, Waiting: waitingSince(n), Now: n.cfg.Now()}
+	for _, v := range validators {
+		if v.LastVote.After(times.NewestVote) {
+			times.NewestVote = v.LastVote
+		}
+	}
+	for i, v := range validators {
+		if v.Address == n.key.address { // Finality.Silent is about this one
+			continue
+		}
+		seen := sightings[v.Address]
+		seen.Voted = v.LastVote
+		validators[i].Missing = times.WhyMissing(seen)
+	}
+}
+
+// validatorIDs returns the validators after the last final block.
+func (n *Node) validatorIDs() (ids []peer.ID) {
+	for address := range n.ledger.Final().Validators {
+		if id, err := peer.Decode(string(address)); err == nil {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
