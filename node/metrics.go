@@ -15,6 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/miner"
+	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 	"github.com/lp2pnode/lp2pnode/p2p"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
@@ -209,7 +210,7 @@ func (s scrape) peers(n *Node) {
 	if sync.MustCatchUp() && sync.Target > sync.Height {
 		lag = sync.Target - sync.Height
 	}
-	s.gauge("lp2pnode_synced", "1 unless a peer has shown more work.", oneIf(!sync.MustCatchUp() && n.needsUpgrade() == ""))
+	s.gauge("lp2pnode_synced", "1 while the node follows the best chain that it knows of, as synced in /v1/status.", oneIf(!n.conditions.Why(condition.NotSynced).Holds()))
 	s.gauge("lp2pnode_sync_lag_blocks", "Blocks that are missing to the height of the peer with most work.", float64(lag))
 	s.gauge("lp2pnode_mesh_peers", "Peers with which the node exchanges new blocks directly.", float64(len(n.net.Mesh())))
 	s.gauge("lp2pnode_bans", "Bans in force.", float64(len(n.net.Bans())))
