@@ -48,6 +48,7 @@ func TestNodeThatCannotFollowItsChainIsNotSynced(t *testing.T) {
 		condition.CatchingUp, condition.Outdated,
 		condition.Refetching,
 		condition.AwaitsTrust,
+		condition.LostBlocks,
 	} {
 		n := openWith(t, cause)
 		code, _ := n.NotSynced()

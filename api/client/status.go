@@ -30,11 +30,11 @@ type Status struct {
 	Peers         int           `json:"peers" doc:"connected peers of the same chain"`
 	MembersOnly   bool          `json:"members_only,omitempty" doc:"the network admits only its members, so a new node needs an invitation; earlier releases do not send it"`
 	Owner         chain.Address `json:"owner,omitempty" doc:"the node that invites to such a network; absent until this node has the member list"`
-	Synced        bool          `json:"synced" doc:"no peer has more work, or claims it and has not been checked yet"`
+	Synced        bool          `json:"synced" doc:"the node follows the best chain that it knows of: no peer has more work or claims it, and no fault of the node keeps it from that chain"`
 	CutOff        string        `json:"cut_off,omitempty" doc:"why the node is cut off from its network; only its final blocks are certain then"`
 	CutOffCode    string        `json:"cut_off_code,omitempty" doc:"the same for programs: no_peers, remembered_unreachable or no_quorum"`
 	SyncTarget    uint64        `json:"sync_target,omitempty" doc:"height that the node is catching up with"`
-	SyncWaiting   string        `json:"sync_waiting,omitempty" doc:"which peer with more work does not answer, why, and when the node asks again"`
+	SyncWaiting   string        `json:"sync_waiting,omitempty" doc:"why the node is not synced, unless it is simply downloading: a fault of its own, or which peer with more work does not answer"`
 	Incomplete    string        `json:"incomplete,omitempty" doc:"set while the node has only a part of the chain, as during a repair or after the loss of its disk; says why, and what to do"`
 	Mining        bool          `json:"mining" doc:"the node is looking for a block now"`
 	Resting       bool          `json:"resting,omitempty" doc:"the miner waits for a transaction; mining_paused says so too"`

@@ -84,7 +84,7 @@ var table = [count]Row{
 	ForeignCopy: {Code: "store_unverified", Effects: NoVotes},
 	// Other answers go on, because a recovery needs them. So do blocks, since the lost one may never become final.
 	LostBlocks: {
-		Code: "store_incomplete", Check: "store", Report: Readiness, BehindCode: "catching_up", Effects: NoDenials | Incomplete | Behind,
+		Code: "store_incomplete", Check: "store", Report: Readiness, BehindCode: "catching_up", Effects: NoDenials | Incomplete | Behind | NotSynced,
 		Meaning: "The validator's votes name a final block that its store lacks.",
 		Fix:     "connect a node that has the block (--bootstrap). If none has it, make a recovery (lp2pnode help recovery)",
 	},
