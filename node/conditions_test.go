@@ -49,6 +49,7 @@ func TestNodeThatCannotFollowItsChainIsNotSynced(t *testing.T) {
 		condition.Refetching,
 		condition.AwaitsTrust,
 		condition.LostBlocks,
+		condition.Conflict,
 	} {
 		n := openWith(t, cause)
 		code, _ := n.NotSynced()

@@ -48,7 +48,7 @@ func (l *finalityLog) update(f *health.Facts) {
 	l.report("records are being left out", health.CheckInclusion(f))
 	l.report("a validator signs conflicting blocks", health.ConflictingBlocks(f)...)
 	l.report("the disk is filling up", health.Growth(f)...)
-	if f.Has(condition.NotSynced) || f.Found[condition.Conflict] != "" || f.Finality.Silent != "" {
+	if f.Has(condition.NotSynced) || f.Finality.Silent != "" {
 		return // these have messages of their own
 	}
 	for _, v := range f.Finality.Validators {

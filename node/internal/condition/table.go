@@ -114,7 +114,7 @@ var table = [count]Row{
 	},
 	// Blocks and backups go on, because a recovery starts from what the nodes have. The finalizer itself stops voting.
 	Conflict: {
-		Code: "conflict", Check: "finality", Report: Readiness, Effects: Behind,
+		Code: "conflict", Check: "finality", Report: Readiness, Effects: Behind | NotSynced,
 		BehindWhy: "validators have made two different blocks final",
 		Meaning:   "[Finalized blocks conflict](recovery.md#if-finalized-blocks-conflict).",
 	},
