@@ -50,6 +50,7 @@ func TestNodeThatCannotFollowItsChainIsNotSynced(t *testing.T) {
 		condition.AwaitsTrust,
 		condition.LostBlocks,
 		condition.Conflict,
+		condition.WrongCopy,
 	} {
 		n := openWith(t, cause)
 		code, _ := n.NotSynced()
