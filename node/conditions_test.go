@@ -63,6 +63,7 @@ func TestNodeThatCannotFollowItsChainIsNotSynced(t *testing.T) {
 func TestNodeWithAWrongStateTakesNoTransactions(t *testing.T) {
 	for _, cause := range []condition.Cause{
 		condition.Refetching, condition.Outdated,
+		condition.WrongCopy,
 	} {
 		n := openWith(t, cause)
 		if err := n.SubmitTransaction(t.Context(), n.Rules().Sign(chain.Transaction{Data: "a record"}, make([]byte, 32))); !errors.Is(err, chain.ErrWritesPaused) {
