@@ -71,3 +71,9 @@ func TestNodeWithAWrongStateTakesNoTransactions(t *testing.T) {
 		}
 	}
 }
+
+func TestNodeWithAWrongCopyIsBehind(t *testing.T) {
+	if code, _ := openWith(t, condition.WrongCopy).Behind(t.Context()); code != "store_wrong" {
+		t.Errorf("want store_wrong, got %q", code)
+	}
+}

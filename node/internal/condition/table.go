@@ -78,7 +78,7 @@ var table = [count]Row{
 	},
 	// Backups and exports go on, because they are the way to save the blocks.
 	WrongCopy: {
-		Code: "store_wrong", Check: "store", Report: Readiness, Effects: NoBlocks | NoVotes | NoTransactions | NoAnswers | NotSynced,
+		Code: "store_wrong", Check: "store", Report: Readiness, Effects: NoBlocks | NoVotes | NoTransactions | NoAnswers | Behind | NotSynced,
 		Meaning: "A [quick backup](backups.md#quick-backups) has failed its verification.",
 	},
 	ForeignCopy: {Code: "store_unverified", Effects: NoVotes},
