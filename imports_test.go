@@ -45,6 +45,7 @@ var packages = []struct{ path, purpose, imports string }{
 	{"internal/safefile/datadir", "the same for a data directory on any of Pebble's file systems", "internal/safefile"},
 	{"node/newfile", "writes a file completely or not at all; forwards to `internal/safefile`", "internal/safefile internal/safefile/datadir"},
 	{"internal/pebbledb", "Pebble's faults and damage, for the store and for applications", "internal/safefile internal/safefile/datadir"},
+	{"internal/problems", "codes and sentences that the node, its API and doctor share", ""},
 	{"chain/store", "blocks, accounts and indexes on disk", "chain chain/canonical chain/merkle chain/record internal/abbrev internal/pebbledb internal/safefile internal/safefile/datadir internal/nodeerr internal/records/logdata"},
 	{"chain/mempool", "transactions that wait for a block", "chain chain/canonical"},
 	{"chain/ledger/internal/pairs", "when a validator produces a pair of blocks, as a pure state machine", "chain"},
@@ -61,7 +62,7 @@ var packages = []struct{ path, purpose, imports string }{
 	{"node/invite", "invitations of new nodes", "bootstrap chain chain/canonical chain/input node/members p2p p2p/reputation"},
 	{"node/internal/clockpath", "finds the slowest clock on the path to each validator", "chain chain/canonical p2p"},
 	{"node/internal/blockwatch", "notices conflicting blocks, and growth that will fill the disk", "chain"},
-	{"node/internal/condition", "each reason to distrust a node, with its code and its effects", ""},
+	{"node/internal/condition", "each reason to distrust a node, with its code and its effects", "internal/problems"},
 	{"node/internal/health", "turns the facts of a node into checks and warnings", "chain node/internal/blockwatch node/internal/clockpath node/internal/condition p2p"},
 	{"node/internal/finalizer", "follows the decisions of the validators, and votes", "chain chain/canonical chain/finality chain/ledger chain/store node/internal/health node/inuse node/newfile"},
 	{"internal/defaults", "settings that depend on the chain or the machine", "chain"},
@@ -74,7 +75,7 @@ var packages = []struct{ path, purpose, imports string }{
 	{"internal/group/adoption", "collects the signatures with which the validators adopt new rules", "chain chain/canonical chain/input internal/safefile/datadir"},
 	{"internal/group/founding", "lets organisations agree on a closed chain with one invitation", "bootstrap chain chain/canonical chain/input internal/defaults internal/safefile/datadir internal/nodekey internal/signer node/invite node/members p2p p2p/reputation internal/netif"},
 	{"internal/token", "bearer tokens, also named ones that can be revoked", "chain/input internal/safefile"},
-	{"node", "assembles and runs a node", "bootstrap chain chain/finality chain/input chain/ledger chain/mempool chain/store internal/defaults internal/group/adoption internal/group/founding internal/group/recovery internal/nodekey internal/safefile/datadir internal/token miner node/internal/blockwatch node/internal/clockpath node/internal/condition node/internal/finalizer node/internal/health node/internal/producer node/internal/rollcall node/inuse node/invite node/members node/newfile p2p p2p/reputation p2p/sync internal/nodeerr internal/netif"},
+	{"node", "assembles and runs a node", "internal/problems bootstrap chain chain/finality chain/input chain/ledger chain/mempool chain/store internal/defaults internal/group/adoption internal/group/founding internal/group/recovery internal/nodekey internal/safefile/datadir internal/token miner node/internal/blockwatch node/internal/clockpath node/internal/condition node/internal/finalizer node/internal/health node/internal/producer node/internal/rollcall node/inuse node/invite node/members node/newfile p2p p2p/reputation p2p/sync internal/nodeerr internal/netif"},
 	{"node/keys", "encrypted keys of people", "chain chain/input node/newfile"},
 	{"node/simnet", "simulated machines, links and miners", "chain"},
 	{"node/sim", "networks of nodes in virtual time, for tests", "bootstrap chain chain/canonical chain/ledger chain/store node node/internal/finalizer node/simnet p2p p2p/reputation"},
@@ -96,13 +97,13 @@ var packages = []struct{ path, purpose, imports string }{
 	{"internal/userdir", "the user's data directory", ""},
 	{"api/client/job", "what the commands do, for Go programs: record, verify, withdraw, order, count votes", "api/client api/client/archive api/client/internal/logchain api/client/internal/spelling chain chain/input chain/record internal/records/checkpoint internal/records/checkpoint/tiles internal/records/packed internal/records/prooffile internal/records/receiptfile internal/safefile internal/records/timestamp internal/userdir internal/records/walk internal/records/recordkind"},
 	{"internal/group/ballot", "what open votes are about, and which wait for an operator", "api/client api/client/job chain"},
-	{"internal/group/departure", "plans how a member leaves, and finds what is left of one", "api/client chain internal/group/ballot"},
+	{"internal/group/departure", "plans how a member leaves, and finds what is left of one", "internal/problems api/client chain internal/group/ballot"},
 	{"internal/period", "times as people type them", ""},
 	{"internal/httpguard", "host names and limits of connections, for all HTTP servers", ""},
-	{"api", "HTTP API and event stream", "api/client api/client/job api/web chain chain/canonical chain/input chain/ledger chain/mempool chain/record chain/store internal/abbrev internal/group/adoption internal/group/ballot internal/defaults internal/httpguard internal/jsonout internal/period internal/token node node/invite node/members p2p p2p/reputation bootstrap"},
+	{"api", "HTTP API and event stream", "internal/group/departure internal/problems api/client api/client/job api/web chain chain/canonical chain/input chain/ledger chain/mempool chain/record chain/store internal/abbrev internal/group/adoption internal/group/ballot internal/defaults internal/httpguard internal/jsonout internal/period internal/token node node/invite node/members p2p p2p/reputation bootstrap"},
 	{"api/lab", "a simulated network of real nodes, for classes", "api api/client chain chain/input chain/ledger node node/simnet p2p"},
 	{"node/nodetest", "starts nodes for tests", "api/client chain node"},
-	{"node/doctor", "finds what keeps a node from working", "api/client bootstrap chain chain/store internal/defaults internal/group/ballot internal/group/departure internal/safefile internal/safefile/datadir miner node p2p p2p/reputation internal/netif"},
+	{"node/doctor", "finds what keeps a node from working", "internal/problems node/internal/condition node/internal/health api/client bootstrap chain chain/store internal/defaults internal/group/ballot internal/group/departure internal/safefile internal/safefile/datadir miner node p2p p2p/reputation internal/netif"},
 	{"docs", "the pages that the program reads", ""},
 	{"cmd/internal/manual", "shows the manual and help texts on a terminal", ""},
 	{"internal/group/applicant", "the line of a new member, and the checks before a vote for it", "api/client chain chain/input"},
@@ -138,7 +139,7 @@ var packages = []struct{ path, purpose, imports string }{
 // So they may import neither impure packages nor call what impureCode matches. (chain
 // imports crypto/rand only to verify signatures in batches.)
 var (
-	pure         = []string{"bootstrap/internal/responder", "chain", "chain/canonical", "chain/finality", "chain/input", "chain/ledger/internal/pairs", "chain/merkle", "chain/record", "internal/abbrev", "internal/records/checkpoint", "internal/records/loglink", "internal/records/logname", "internal/records/packed", "cmd/internal/audit/pairing", "node/internal/condition", "node/internal/health"}
+	pure         = []string{"bootstrap/internal/responder", "chain", "chain/canonical", "chain/finality", "chain/input", "chain/ledger/internal/pairs", "chain/merkle", "chain/record", "internal/abbrev", "internal/records/checkpoint", "internal/records/loglink", "internal/records/logname", "internal/records/packed", "cmd/internal/audit/pairing", "node/internal/condition", "node/internal/health", "internal/problems"}
 	impure       = regexp.MustCompile(`^(context|io/fs|log|math/rand|net|os|runtime|sync|syscall|unsafe)\b|libp2p|pebble`)
 	impureCode   = regexp.MustCompile(`\btime\.(Now|Since|Until|Sleep|After|AfterFunc|NewTimer|NewTicker|Tick)\b|\brand\.(Read|Int|Text)\b|(?m)^\s*go (func|\w+\()|^func init\(`)
 	table        = regexp.MustCompile(`(?s)(<!-- packages: go generate \. -->\n).*?(<!-- end -->\n)`)

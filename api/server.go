@@ -104,6 +104,7 @@ func New(n *node.Node, cfg Config) *Server {
 	s := newServer(cfg, mux)
 	s.access.protect(n, cfg.Auth)
 	addRoutes(mux, n, s.log)
+	s.metrics.MustRegister(warningMetrics{&handlers{node: n, log: s.log}, s.access.reading})
 	web.Register(mux)
 	mux.Handle("GET "+metricsPath, promhttp.HandlerFor(prometheus.Gatherers{n.Metrics(), s.metrics},
 		promhttp.HandlerOpts{ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelWarn)}))

@@ -67,7 +67,7 @@ func (h *handlers) status(ctx context.Context, in *localInput) (*output[client.S
 		Started:       h.node.Started(),
 		Reading:       callerOf(ctx).reading,
 		Problems:      problemsOf(h.node.Checks()),
-		Warnings:      convert(h.node.Warnings(), checkOf),
+		Warnings:      h.warnings(ctx, callerOf(ctx).reading),
 	}
 	if f, ok := h.node.Finality(); ok {
 		s.Final = &chain.Cursor{Height: final.Height, Hash: cmp.Or(final.Hash, s.Genesis)}
@@ -91,6 +91,7 @@ func (h *handlers) status(ctx context.Context, in *localInput) (*output[client.S
 		s.Incomplete = err.Error()
 	}
 	s.CutOffCode, s.CutOff = h.node.CutOff()
+	s.BehindCode, s.Behind = h.node.KnownBehind()
 	h.addMining(&s)
 	h.addMembership(&s)
 	return ok(withDeprecatedStatus(s)), nil
@@ -182,6 +183,12 @@ func peerInfo(p p2p.Peer) client.Peer {
 	return withDeprecatedPeer(out)
 }
 
+// nameIn returns the name that a node has added to its agent, or "".
+func nameIn(agent string) string {
+	_, name, _ := strings.Cut(agent, " ")
+	return name
+}
+
 // validators returns the validators, and the register at the tip.
 func (h *handlers) validators(context.Context, *struct{}) (*output[client.Validators], error) {
 	params := h.node.Rules().Params
@@ -202,9 +209,8 @@ func (h *handlers) validators(context.Context, *struct{}) (*output[client.Valida
 	}
 	for _, v := range f.Validators {
 		p := known[string(v.Address)]
-		_, name, _ := strings.Cut(p.Agent, " ")
 		out.Validators = append(out.Validators, client.Validator{
-			Address: v.Address, Power: v.Power, Own: string(v.Address) == h.node.ID(), Name: cmp.Or(name, v.Founder), Connected: p.Handshaked && p.DisconnectedAt.IsZero(),
+			Address: v.Address, Power: v.Power, Own: string(v.Address) == h.node.ID(), Name: cmp.Or(nameIn(p.Agent), v.Founder), Connected: p.Handshaked && p.DisconnectedAt.IsZero(),
 			LastVote: v.LastVote, Missing: v.Missing, Contradict: v.Evidence != nil, ConflictingBlocks: v.ConflictingBlocks,
 			Organisation: v.Founder,
 		})

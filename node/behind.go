@@ -2,13 +2,11 @@ package node
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 	"github.com/lp2pnode/lp2pnode/node/internal/rollcall"
 )
 
@@ -32,17 +30,10 @@ func newRollCall(n *Node) *rollcall.Caller {
 // On a chain with validators, the node asks them unless it has done so within the last second. That
 // takes a round trip, and at most three seconds.
 func (n *Node) Behind(ctx context.Context) (code, why string) {
-	if found := n.conditions.Why(condition.Behind); found.Holds() || n.rollCall == nil {
-		return found.AsBehind()
+	if code, why = n.KnownBehind(); code != "" || n.rollCall == nil {
+		return code, why
 	}
-	switch r := n.rollCall.Check(ctx); {
-	case r.Current:
-		return "", ""
-	case r.Later > 0:
-		return condition.FarBehind.Row().Code, catchingUpWith(r.Later)
-	default:
-		return "no_quorum", fmt.Sprintf("it reaches only %d of %d validators, too few to know the last final block", r.Answered, r.Validators)
-	}
+	return n.callRoll(ctx)
 }
 
 // CutOff returns why the node is cut off from its network, as a code and a sentence, or two empty

@@ -31,6 +31,7 @@ func probes(n *Node) condition.Probes {
 		condition.Alone:                 n.cutOffAs(condition.Alone),
 		condition.RememberedUnreachable: n.cutOffAs(condition.RememberedUnreachable),
 		condition.Starting:              n.whyStarting,
+		condition.NoQuorum:              n.whyNoQuorum,
 		condition.DuplicateReported:     func() string { return n.connector.ReportedDuplicate() },
 	}
 }
@@ -48,6 +49,9 @@ func (n *Node) NotSynced() (code, why string) {
 	found := n.conditions.Why(condition.NotSynced)
 	return found.Code(), found.Why
 }
+
+// KnownBehind is Behind as far as the node knows without asking the validators. It does not block.
+func (n *Node) KnownBehind() (code, why string) { return n.conditions.Why(condition.Behind).AsBehind() }
 
 // LostBlocks returns why the votes of this validator show that its store has lost final blocks, or "".
 func (n *Node) LostBlocks() string { return n.conditions.Why(condition.NoDenials).Why }

@@ -1,13 +1,17 @@
 package node
 
 import (
+	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/node/internal/health"
+	"github.com/lp2pnode/lp2pnode/p2p"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -76,14 +80,29 @@ func (n *Node) peerFacts() health.Peers {
 		LacksRecovery: slices.ContainsFunc(n.net.Bans(), func(b reputation.Ban) bool { return b.Reason == reputation.ReasonUnknownRecovery }),
 	}
 	p.CutOff, _ = n.CutOff()
+	reach, _ := n.net.Reachability()
+	p.Unreachable = reach == p2p.ReachNone
 	p.Isolation, p.IsolationFix = n.connector.Isolation()
 	for _, m := range n.MissingPeers() {
-		p.Missing = append(p.Missing, health.MissingPeer{Error: m.Error})
+		p.Missing = append(p.Missing, health.MissingPeer{
+			Name: nameOfMissing(m), Error: m.Error, Fix: m.Fix, Configured: m.Source == bootstrap.SourceBootstrap, Announced: m.Source == bootstrap.SourceMDNS,
+		})
 	}
 	for _, id := range a.members.OpenPeers() {
 		p.Open = append(p.Open, addressOf(id))
 	}
 	return p
+}
+
+func nameOfMissing(m bootstrap.MissingPeer) string {
+	name := m.Source + " peer"
+	if m.ID != "" {
+		name += " " + m.ID.String()
+	}
+	if m.Addr != nil {
+		name += " at " + m.Addr.String()
+	}
+	return name
 }
 
 func addressOf(id peer.ID) chain.Address { return chain.Address(id.String()) }
@@ -92,7 +111,8 @@ func (n *Node) miningFacts() health.Mining {
 	if n.miner == nil {
 		return health.Mining{}
 	}
-	return health.Mining{On: true, Paused: n.miner.State().Reason, Hashrate: n.miner.Hashrate()}
+	state := n.miner.State()
+	return health.Mining{On: true, Paused: state.Reason, Resting: state.Resting, Hashrate: n.miner.Hashrate()}
 }
 
 func (n *Node) diskFacts() health.Disk {
@@ -151,10 +171,15 @@ func (n *Node) finalityFacts() *health.Finality {
 	for id, offset := range n.net.Clocks() {
 		ahead[addressOf(id)] = offset
 	}
+	names := map[chain.Address]string{}
+	for _, p := range n.net.Peers() {
+		_, names[addressOf(p.ID)], _ = strings.Cut(p.Agent, " ")
+	}
 	for _, v := range state.Validators {
 		offset, connected := ahead[v.Address]
 		f.Validators = append(f.Validators, health.Validator{
-			Address: v.Address, Power: v.Power, Connected: connected, Ahead: offset, Missing: v.Missing, ConflictingBlocks: v.ConflictingBlocks,
+			Address: v.Address, Power: v.Power, Connected: connected, Ahead: offset, Missing: v.Missing,
+			Name: cmp.Or(names[v.Address], v.Founder), Contradicts: v.Evidence != nil, ConflictingBlocks: v.ConflictingBlocks,
 		})
 	}
 	return f

@@ -4,6 +4,7 @@ package node
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
 	"time"
 
@@ -14,8 +15,10 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/problems"
 	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
+	"github.com/lp2pnode/lp2pnode/node/internal/health"
 	"github.com/lp2pnode/lp2pnode/p2p"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
@@ -127,14 +130,28 @@ func oneIf(b bool) float64 {
 func (s scrape) health(n *Node) {
 	info := s.series(gauge, "lp2pnode_info", "Always 1. The labels describe the node.", "agent", "chain", "genesis", "peer_id")
 	info(1, n.cfg.Agent, n.cfg.Params.ChainID, n.cfg.rules.Genesis().Hash.String(), n.ID())
-	checks := n.Checks()
+	facts := n.allFacts()
+	checks := checksOf(health.Checks(facts))
 	s.gauge("lp2pnode_ready", "1 if all checks of /readyz are OK.", oneIf(Healthy(checks)))
 	ok := s.series(gauge, "lp2pnode_check_ok", "1 if a check of /readyz is OK.", "check")
 	for _, c := range checks {
 		ok(oneIf(c.OK), c.Name)
 	}
-	problem := s.series(gauge, "lp2pnode_problem", "1 while a check or a warning has this code.", "code")
-	problem(oneIf(n.diskFacts().Growth != nil), "disk_filling")
+	values := map[string]float64{}
+	for _, cause := range condition.Causes() {
+		if row := cause.Row(); row.Report != condition.Unreported && row.Report != condition.APIWarning {
+			values[row.Code] = 0
+		}
+	}
+	for _, c := range slices.Concat(checks, checksOf(health.Warnings(facts)), n.Alive()) {
+		if !c.OK {
+			values[c.Code] = 1
+		}
+	}
+	problem := s.series(gauge, problems.Metric, problems.MetricHelp, "code")
+	for code, value := range values {
+		problem(value, code)
+	}
 }
 
 func (s scrape) chain(n *Node) {

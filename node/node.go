@@ -65,8 +65,9 @@ type Node struct {
 	clockPaths *clockpath.Finder // nil on a chain without slots
 
 	conditions condition.Probes
-	running    time.Time   // since when Run runs, by the monotonic clock
-	hadPeer    atomic.Bool // in this run
+	running    time.Time              // since when Run runs, by the monotonic clock
+	hadPeer    atomic.Bool            // in this run
+	failedCall atomic.Pointer[string] // why the last roll call found no quorum, or nil
 
 	ready     chan struct{} // closed once Run listens
 	closeOnce sync.Once
@@ -265,6 +266,7 @@ func (n *Node) Run(ctx context.Context) error {
 	if n.finalizer != nil {
 		g.Go(func() error { return despiteDamage(ctx, n.finalizer.Run) })
 		g.Go(func() error { n.watchFinality(ctx); return nil })
+		g.Go(func() error { n.repeatRollCalls(ctx); return nil })
 	}
 	if n.clockPaths != nil {
 		g.Go(func() error { n.clockPaths.Run(ctx); return nil })

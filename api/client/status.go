@@ -33,6 +33,8 @@ type Status struct {
 	Synced        bool          `json:"synced" doc:"the node follows the best chain that it knows of: no peer has more work or claims it, and no fault of the node keeps it from that chain"`
 	CutOff        string        `json:"cut_off,omitempty" doc:"why the node is cut off from its network; only its final blocks are certain then"`
 	CutOffCode    string        `json:"cut_off_code,omitempty" doc:"the same for programs: no_peers, remembered_unreachable or no_quorum"`
+	Behind        string        `json:"behind,omitempty" doc:"why the node knows, without asking the validators, that it may lack the latest records"`
+	BehindCode    string        `json:"behind_code,omitempty" doc:"the same for programs, as in /v1/records"`
 	SyncTarget    uint64        `json:"sync_target,omitempty" doc:"height that the node is catching up with"`
 	SyncWaiting   string        `json:"sync_waiting,omitempty" doc:"why the node is not synced, unless it is simply downloading: a fault of its own, or which peer with more work does not answer"`
 	Incomplete    string        `json:"incomplete,omitempty" doc:"set while the node has only a part of the chain, as during a repair or after the loss of its disk; says why, and what to do"`

@@ -154,6 +154,15 @@ groups:
         annotations:
           summary: "blocks will fill the disk of {{ $labels.instance }} within a week"
           description: "`lp2pnode doctor` gives the growth and each producer's share."
+      - alert: NodeNeedsAttention
+        # It covers each code that no alert above does, including those of later releases.
+        expr: |
+          lp2pnode_problem{code!~"no_peers|group_open|no_member_list|future_tip|no_blocks|catching_up|disk_low|writes_paused|clock_wrong|store_(damaged|refetching|incomplete|wrong|unreadable)|conflict|needs_upgrade|awaits_trust|not_voting|validators_missing|cut_off|validator_clocks|late_blocks|no_final_block|records_left_out|validator_contradicts|conflicting_blocks|disk_filling"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} reports {{ $labels.code }}"
+          description: "`lp2pnode doctor` on its machine says what to do."
       - alert: WitnessConflict
         expr: lp2pnode_checkpoint_witness_conflict == 1
         labels: {severity: critical}

@@ -343,6 +343,20 @@ tests:
         expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         exp_samples:
           - {labels: '{alertname="DiskFilling", instance="a:9471"}', value: 1}
+  - name: NodeNeedsAttention
+    interval: 1m
+    input_series:
+      - {series: 'lp2pnode_problem{instance="a:9471", job="lp2pnode", code="member_open"}', values: '0 1x20'}
+      - {series: 'lp2pnode_problem{instance="b:9471", job="lp2pnode", code="member_open"}', values: '0x20'}
+      - {series: 'lp2pnode_problem{instance="b:9471", job="lp2pnode", code="catching_up"}', values: '1x20'}
+    promql_expr_test:
+      - eval_time: 4m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples: []
+      - eval_time: 7m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="NodeNeedsAttention", instance="a:9471"}', value: 1}
   - name: WitnessConflict
     interval: 1m
     input_series:

@@ -16,7 +16,8 @@ const syncInterval = 100 * time.Millisecond
 // that moment. Before that, reads may show an old or empty state.
 //
 // Sync also waits while the node is offline, is behind the state, has none of the peers that it
-// needs, or is cut off from a quorum of the validators. It fails if ctx ends or the application stops.
+// needs, or is cut off from a quorum of the validators. So it does while the node has seen a conflict,
+// has lost final blocks or has paused its writes. It fails if ctx ends or the application stops.
 func (a *App) Sync(ctx context.Context) error {
 	asking, cancel := a.untilStopped(ctx)
 	defer cancel()
@@ -52,6 +53,8 @@ func (a *App) notReady(s *client.Status, applied uint64) string {
 		return fmt.Sprintf("the node is behind the state: its last final block is %d, and the state has block %d", s.Final.Height, applied)
 	case s.CutOffCode == "no_quorum": // The other validators may have finalized later blocks.
 		return "the node is cut off, because " + s.CutOff
+	case s.Lag() != "", s.BehindCode == "", s.BehindCode == s.CutOffCode: // Lag knows when a node without peers is worth waiting for.
+		return s.Lag()
 	}
-	return s.Lag()
+	return "the node is behind, because " + s.Behind
 }

@@ -83,10 +83,23 @@ func TestNodeThatMayLackBlocksIsNotReady(t *testing.T) {
 		"a slow peer":  {SyncWaiting: "a slow peer"},
 		"no peers":     {Synced: true, Problems: []client.Check{{Name: "peers"}}},
 		"too few":      {Synced: true, Peers: 1, CutOffCode: "no_quorum", CutOff: "it is connected to too few validators"},
+		"stores no":    {Synced: true, Peers: 3, BehindCode: "writes_paused", Behind: "it stores no new blocks"},
 	} {
 		s.Genesis, s.Final = a.rules.Genesis().Hash, &chain.Cursor{}
 		if got := a.notReady(&s, 0); !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestOfflineCopyAndFirstValidatorAreReadyWithoutPeers(t *testing.T) {
+	t.Parallel()
+	a := newWorld(t).start(vfs.NewMem(), count)
+	for miner, final := range map[chain.Address]uint64{"": 9, "first": 0} {
+		s := client.Status{Genesis: a.rules.Genesis().Hash, Final: &chain.Cursor{Height: final}, Miner: miner, Synced: true}
+		s.CutOffCode, s.BehindCode, s.Behind = "no_peers", "no_peers", "it has no peers"
+		if got := a.notReady(&s, 0); got != "" {
+			t.Errorf("with the miner %q: want a ready node, got %q", miner, got)
 		}
 	}
 }

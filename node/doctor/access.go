@@ -6,6 +6,8 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/internal/defaults"
+	"github.com/lp2pnode/lp2pnode/internal/problems"
+	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 )
 
 // checkAccess warns of a closed group whose API lets everybody read.
@@ -22,8 +24,7 @@ func (c *checker) checkAccess(context.Context) []Result {
 	case reading == "" || !c.closedGroup():
 		return nil
 	case reading == client.ReadingPublic:
-		return []Result{problem("start the node with --api-auth token, and give each reader a token with lp2pnode token add NAME",
-			"the network admits only members, but everybody who reaches this node's API can read the whole ledger")}
+		return []Result{problem(problems.PublicAPIFix, problems.PublicAPIDetail).as(condition.PublicAPI)}
 	}
 	return []Result{ok("warning: the network admits only members, but all users of this machine, and all clients of a proxy on it, " +
 		"can read the whole ledger; --api-auth token prevents that")}

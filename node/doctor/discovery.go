@@ -11,6 +11,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/internal/netif"
+	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -31,7 +32,7 @@ func (c *checker) checkMissing(ctx context.Context) (results []Result) {
 	}
 	for _, m := range c.discovery.Missing {
 		if m.Source == bootstrap.SourceBootstrap || m.Source == bootstrap.SourceMDNS && c.status.Peers == 0 {
-			results = append(results, problem(m.Fix, "%s", m))
+			results = append(results, problem(m.Fix, "%s", m).as(condition.PeerUnreachable))
 		} else {
 			results = append(results, note("%s; %s", m, m.Fix))
 		}

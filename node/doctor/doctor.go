@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,6 +21,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/group/departure"
 	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/internal/condition"
+	"github.com/lp2pnode/lp2pnode/node/internal/health"
 )
 
 const (
@@ -44,6 +47,8 @@ type Result struct {
 	OK    bool   `json:"ok"`
 	Found string `json:"found"`
 	Fix   string `json:"fix,omitempty"` // what to do if not OK
+	// Code is that of the node's check or warning, if the running node knows of the problem.
+	Code string `json:"code,omitempty"`
 	// Note marks an OK result that names a fault, which is no problem by itself or is reported by another check.
 	Note bool `json:"note,omitempty"`
 }
@@ -58,6 +63,25 @@ func ok(format string, args ...any) Result {
 
 func problem(fix, format string, args ...any) Result {
 	return Result{Found: strings.Join(strings.Fields(fmt.Sprintf(format, args...)), " "), Fix: fix}
+}
+
+// as gives a problem the code under which the running node reports it.
+func (r Result) as(cause condition.Cause) Result {
+	r.Code = cause.Row().Code
+	return r
+}
+
+// reportedBy returns a failed check or a warning of the running node as a problem.
+func reportedBy(c client.Check, format string, args ...any) Result {
+	r := problem(c.Fix, format, args...)
+	r.Code = c.Code
+	return r
+}
+
+// ownLines are the warnings for which doctor has checks of its own, which work with the nodes of earlier releases too.
+var ownLines = []condition.Cause{
+	condition.KeyCopied, condition.MiningPaused, condition.ValidatorMissing, condition.NoQuorum, condition.PeerUnreachable,
+	condition.Unreachable, condition.PublicAPI, condition.Removed, condition.MemberRemains,
 }
 
 // checker holds what the checks have found so far.
@@ -163,24 +187,41 @@ func (c *checker) checkNode(ctx context.Context) []Result {
 	c.running, c.status, c.api = true, status, api
 	c.readGroup(ctx)
 	results := []Result{ok("%s: chain %s at height %d, peers: %d", api.Redacted(), status.ChainID, status.Height, status.Peers)}
-	if status.Duplicate != "" {
-		results = append(results, problem("", "%s", status.Duplicate))
+	yields := slices.ContainsFunc(status.Problems, func(p client.Check) bool { return p.Name == "identity" })
+	if yields {
+		results = append(results, problem("", "%s", status.Duplicate).as(condition.DuplicateKey))
+	} else if status.Duplicate != "" {
+		results = append(results, problem("", "%s", status.Duplicate).as(condition.KeyCopied))
 	}
 	for _, p := range status.Problems {
 		if p.Name != "identity" && !c.isMoot(p.Name) { // identity is the duplicate
-			results = append(results, problem(p.Fix, "%s: %s", p.Name, p.Detail))
+			results = append(results, reportedBy(p, "%s: %s", p.Name, p.Detail))
 		}
 	}
 	for _, w := range status.Warnings {
-		if !c.isMoot(w.Name) {
-			results = append(results, problem(w.Fix, "%s: %s", w.Name, w.Detail))
+		if !isAmong(w, ownLines) && !c.isMoot(w.Name) {
+			results = append(results, reportedBy(w, "%s: %s", w.Name, w.Detail))
 		}
 	}
 	return results
 }
 
-// startTime is how long a node may prepare before it mines.
-const startTime = time.Minute
+// warningsOf returns the warnings that the running node has for some causes.
+func (c *checker) warningsOf(causes ...condition.Cause) (results []Result) {
+	if c.status == nil {
+		return nil
+	}
+	for _, w := range c.status.Warnings {
+		if isAmong(w, causes) {
+			results = append(results, reportedBy(w, "%s", w.Detail))
+		}
+	}
+	return results
+}
+
+func isAmong(w client.Check, causes []condition.Cause) bool {
+	return slices.ContainsFunc(causes, func(cause condition.Cause) bool { return cause.Row().Code == w.Code })
+}
 
 // checkMining says why the running node does not mine.
 func (c *checker) checkMining(context.Context) []Result {
@@ -193,10 +234,10 @@ func (c *checker) checkMining(context.Context) []Result {
 		return []Result{ok("on, %s", miner.Idle)}
 	case s.MiningPaused == "":
 		return []Result{ok("off, so another node has to produce the blocks")}
-	case !s.Synced || time.Since(s.Started) < startTime || c.rules.Params.ByTurns(): // it may be no validator
+	case !s.Synced || time.Since(s.Started) < health.StartTime || c.rules.Params.ByTurns(): // it may be no validator
 		return []Result{ok("paused: %s", s.MiningPaused)}
 	default:
-		return []Result{problem("", "paused: %s", s.MiningPaused)}
+		return []Result{problem("", "paused: %s", s.MiningPaused).as(condition.MiningPaused)}
 	}
 }
 
@@ -216,12 +257,12 @@ func (c *checker) checkValidators(ctx context.Context) (results []Result) {
 	}
 	for _, v := range all.Validators {
 		if v.Missing != "" {
-			results = append(results, problem("contact its operator; while this validator is offline, the network tolerates fewer additional failures", "%s %s is missing: %s", v.Name, v.Address, v.Missing))
+			results = append(results, problem("contact its operator; while this validator is offline, the network tolerates fewer additional failures", "%s %s is missing: %s", v.Name, v.Address, v.Missing).as(condition.ValidatorMissing))
 		}
 	}
 	// Only a lookup makes the node ask the validators. A failure has other checks.
 	if page, err := c.api.FindRecords(ctx, client.RecordQuery{Limit: 1}); results == nil && err == nil && (page.BehindCode == "no_quorum" || page.BehindCode == "no_peers" && len(all.Validators) > 1) {
-		return []Result{problem("check this node's network, and ask the other operators whether their validators run", "the node is behind: %s", page.Behind)}
+		return []Result{problem("check this node's network, and ask the other operators whether their validators run", "the node is behind: %s", page.Behind).as(condition.NoQuorum)}
 	}
 	if results == nil {
 		return []Result{ok("none of %d is missing", len(all.Validators))}

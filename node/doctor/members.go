@@ -9,6 +9,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/group/departure"
+	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 )
 
 // readGroup asks the running node for its lists, and notes whether its own organisation was removed.
@@ -18,9 +19,12 @@ func (c *checker) readGroup(ctx context.Context) {
 		return // the member list needs the node's token, and other failures have their own checks
 	}
 	c.group = &g
-	self := client.MemberNode{ID: chain.Address(c.status.PeerID)}
-	_, self.Name, _ = strings.Cut(c.status.Agent, " ")
-	c.removed = g.Including(self).DescribeOwnRemoval(self.ID, c.status.Peers > 0)
+	c.removed = g.Including(c.self()).DescribeOwnRemoval(c.self().ID, c.status.Peers > 0)
+}
+
+func (c *checker) self() client.MemberNode {
+	_, name, _ := strings.Cut(c.status.Agent, " ")
+	return client.MemberNode{ID: chain.Address(c.status.PeerID), Name: name}
 }
 
 // isMoot reports whether a check of doctor or of the node would blame the network for the node's removal.
@@ -32,17 +36,18 @@ func (c *checker) isMoot(check string) bool {
 // a problem only if the operators have decided that the node leaves.
 func (c *checker) checkRemnants(ctx context.Context) (results []Result) {
 	g := c.group
-	if g == nil {
-		return nil
-	}
-	if c.removed != "" {
-		return []Result{problem("stop this node if its organisation has left, because the members admit no expelled node; its chain and its receipts remain valid", "%s", c.removed)}
+	if g == nil { // Without the node's token, its warnings are all there is.
+		return c.warningsOf(condition.Removed, condition.MemberRemains)
 	}
 	founders := slices.Collect(maps.Keys(c.rules.Params.Validators))
+	for _, fault := range g.Faults(c.self(), c.status.Peers > 0, founders) {
+		results = append(results, reportedBy(fault, "%s", fault.Detail))
+	}
+	if c.removed != "" {
+		return results
+	}
 	for _, r := range g.Remnants(founders) {
-		if found, fix := g.Describe(r); r.IsFault() {
-			results = append(results, problem(fix, "%s", found))
-		} else {
+		if found, fix := g.Describe(r); !r.IsFault() {
 			results = append(results, ok("%s; %s", found, fix))
 		}
 	}

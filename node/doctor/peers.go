@@ -18,6 +18,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
 
@@ -164,7 +165,7 @@ func (c *checker) checkReach(context.Context) []Result {
 		return []Result{ok("relayed: other networks reach this node over another one, and then directly if the routers allow it; for direct connections only, %s", forward)}
 	case p2p.ReachNone:
 		return []Result{problem(forward+", or start a node of your chain on a machine with a public address: it relays for the others",
-			"unreachable: this node connects to other networks, but they cannot connect to it")}
+			"unreachable: this node connects to other networks, but they cannot connect to it").as(condition.Unreachable)}
 	}
 	return []Result{ok("local: no node of another network is connected")}
 }

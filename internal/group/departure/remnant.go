@@ -7,6 +7,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/problems"
 )
 
 // Cause is why a node may have to leave.
@@ -53,6 +54,21 @@ func (g Group) Remnants(former []chain.Address) (found []Remnant) {
 			continue
 		}
 		found = append(found, r)
+	}
+	return found
+}
+
+// Faults returns the warnings of the node with these lists: that its own organisation was removed, or else which nodes
+// are still admitted although the operators have decided that they leave. founders is as for Remnants.
+func (g Group) Faults(self client.MemberNode, hasPeers bool, founders []chain.Address) (found []client.Check) {
+	if removed := g.Including(self).DescribeOwnRemoval(self.ID, hasPeers); removed != "" {
+		const fix = "stop this node if its organisation has left, because the members admit no expelled node; its chain and its receipts remain valid"
+		return []client.Check{{Name: "members", Code: problems.Removed, Detail: removed, Fix: fix}}
+	}
+	for _, r := range g.Remnants(founders) {
+		if detail, fix := g.Describe(r); r.IsFault() {
+			found = append(found, client.Check{Name: "members", Code: problems.MemberRemains, Detail: detail, Fix: fix})
+		}
 	}
 	return found
 }

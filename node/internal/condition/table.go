@@ -1,5 +1,7 @@
 package condition
 
+import "github.com/lp2pnode/lp2pnode/internal/problems"
+
 //go:generate go test -run TestManualHasTheTable -update .
 
 // The causes. Those with effects come first, and an earlier one explains a later one.
@@ -49,6 +51,17 @@ const (
 	StoreUnverified
 	ConflictingBlocks
 	DiskFilling
+	KeyCopied
+	MiningPaused
+	PeerUnreachable
+	Unreachable
+	ValidatorMissing
+	ValidatorContradicts
+	NoQuorum
+
+	PublicAPI
+	Removed
+	MemberRemains
 
 	count
 )
@@ -142,23 +155,35 @@ var table = [count]Row{
 	StoreDamaged:      {Code: "store_damaged", Check: "store", Report: Readiness, Meaning: "A repair is running or has failed."},
 	StoreUnreadable:   {Code: "store_unreadable", Check: "store", Report: Readiness, Meaning: "The tip cannot be read."},
 	NotVoting:         {Code: "not_voting", Check: "finality", Report: Readiness, Meaning: "This validator does not vote."},
-	ValidatorsMissing: {Code: "validators_missing", Check: "finality", Report: Readiness, Meaning: "The validators that are left are no quorum."},
+	ValidatorsMissing: {Code: "validators_missing", Check: "finality", Report: Readiness, Meaning: "The remaining validators are too few for a quorum."},
 	CutOff:            {Code: "cut_off", Check: "finality", Report: Readiness, Meaning: "Finality stalls, and too few validators are connected."},
 	ValidatorClocks:   {Code: "validator_clocks", Check: "finality", Report: Readiness, Meaning: "Clock skew prevents a quorum."},
 	LateBlocks:        {Code: "late_blocks", Check: "finality", Report: Readiness, Meaning: "Blocks arrive too late for the votes."},
 	UnknownRecovery:   {Code: "unknown_recovery", Check: "finality", Report: Readiness, Meaning: "Finality stalls, and a peer follows another [recovery](recovery.md)."},
 	NoFinalBlock:      {Code: "no_final_block", Check: "finality", Report: Readiness, Meaning: "Finality stalls for an unknown reason."},
 	RecordsLeftOut:    {Code: "records_left_out", Check: "inclusion", Report: Readiness, Meaning: "Blocks become final [without a waiting record](validators.md#if-a-validator-harms-the-others)."},
-	LedgerStuck:       {Code: "ledger_stuck", Check: "ledger", Report: Liveness, Meaning: "One change of the ledger has taken ten minutes."},
+	LedgerStuck:       {Code: "ledger_stuck", Check: "ledger", Report: Liveness, Meaning: "One change of the ledger has taken ten minutes. This fails `/livez`."},
 
 	KeyLost: {Code: "validator_key_lost", Check: "identity", Report: Warning, Meaning: "The node has [lost a validator's key](backups.md#if-the-node-key-is-lost-or-duplicated)."},
 	DuplicateReported: {
 		Code: "duplicate_reported", Check: "identity", Report: Warning, Meaning: "A peer reports another node with this node's key.",
 		Fix: "if this data directory was copied, stop the copy and move node.key out of it",
 	},
-	MemberOpen:        {Code: "member_open", Check: "members", Report: Warning, Meaning: "Another member [admits everybody](networks.md#admit-only-members)."},
-	RecoveryReported:  {Code: "unknown_recovery", Check: "recovery", Report: Warning, Meaning: "A peer follows another recovery."},
-	StoreUnverified:   {Code: "store_unverified", Check: "store", Report: Warning, Meaning: "A quick backup is being verified. Votes wait only if another node has made it."},
-	ConflictingBlocks: {Code: "conflicting_blocks", Check: "validators", Report: Warning, Meaning: "A validator signs [conflicting blocks](validators.md#if-a-validator-harms-the-others)."},
-	DiskFilling:       {Code: "disk_filling", Check: "growth", Report: Warning, Meaning: "Blocks would fill the disk within a week."},
+	MemberOpen:           {Code: "member_open", Check: "members", Report: Warning, Meaning: "Another member [admits everybody](networks.md#admit-only-members)."},
+	RecoveryReported:     {Code: "unknown_recovery", Check: "recovery", Report: Warning, Meaning: "A peer follows another recovery."},
+	StoreUnverified:      {Code: "store_unverified", Check: "store", Report: Warning, Meaning: "A quick backup is being verified. Votes wait only if another node has made it."},
+	ConflictingBlocks:    {Code: "conflicting_blocks", Check: "validators", Report: Warning, Meaning: "A validator signs [conflicting blocks](validators.md#if-a-validator-harms-the-others)."},
+	DiskFilling:          {Code: "disk_filling", Check: "growth", Report: Warning, Meaning: "Blocks would fill the disk within a week."},
+	KeyCopied:            {Code: "key_copied", Check: "identity", Report: Warning, Meaning: "Another node has a copy of this node's key, and stays out of the network."},
+	MiningPaused:         {Code: "mining_paused", Check: "mining", Report: Warning, Meaning: "A miner is still paused a minute after its start."},
+	PeerUnreachable:      {Code: "peer_unreachable", Check: "peers", Report: Warning, Meaning: "A bootstrap peer cannot be reached, or no neighbour on the LAN can."},
+	Unreachable:          {Code: "unreachable", Check: "reach", Report: Warning, Meaning: "Peers in other networks cannot connect to this node."},
+	ValidatorMissing:     {Code: "validator_missing", Check: "validators", Report: Warning, Meaning: "A validator is [missing](validators.md#see-who-votes)."},
+	ValidatorContradicts: {Code: "validator_contradicts", Check: "validators", Report: Warning, Meaning: "A validator has [equivocated](validators.md#avoid-equivocation)."},
+	// Node.Behind does not ask this row, because it makes a new roll call instead.
+	NoQuorum: {Code: "no_quorum", Check: "validators", Report: Warning, Meaning: "The node has found that it reaches no quorum of the validators."},
+
+	PublicAPI:     {Code: problems.PublicAPI, Check: "access", Report: APIWarning, Meaning: "Anybody can read a permissioned ledger through [the API](access.md)."},
+	Removed:       {Code: problems.Removed, Check: "members", Report: APIWarning, Meaning: "The validators have removed this node's organisation."},
+	MemberRemains: {Code: problems.MemberRemains, Check: "members", Report: APIWarning, Meaning: "The node of an [expelled member](validators.md#a-member-leaves) is still admitted."},
 }

@@ -41,11 +41,15 @@ type Peers struct {
 	IsolationFix  string          // what to do about that
 	Missing       []MissingPeer   // the most important first
 	Open          []chain.Address // members that admit everybody
+	Unreachable   bool            // peers of other networks are connected, but none can dial this node
 }
 
 // MissingPeer is a peer that the node wants and has failed to reach.
 type MissingPeer struct {
-	Error string
+	Name       string // as in "bootstrap peer ID at ADDRESS"
+	Error, Fix string
+	Configured bool // a bootstrap entry leads to it
+	Announced  bool // mDNS does
 }
 
 // Tip is what the node knows of the growth of its chain.
@@ -68,6 +72,7 @@ type Sync struct {
 type Mining struct {
 	On           bool
 	Paused       string // why it does not search for a block, or ""
+	Resting      bool   // it waits for a transaction
 	Hashrate     float64
 	ExpectedWait time.Duration // for a block of its own; measured only if the tip is older than StuckAfter
 }
@@ -127,6 +132,8 @@ type Validator struct {
 	Connected         bool          // it is a peer of this node
 	Ahead             time.Duration // of its clock, if it is a peer
 	Missing           string        // why it seems not to work, or ""
+	Name              string        // as it calls itself, or its organisation, or ""
+	Contradicts       bool          // it has signed votes that contradict each other
 	ConflictingBlocks string        // as DescribeConflict returns it, or ""
 }
 

@@ -38,6 +38,19 @@ func warnRecovery(f *Facts) []Check {
 	return nil
 }
 
+// warnMissing names the missing validators, or else says that the node reaches too few.
+func warnMissing(f *Facts) (warnings []Check) {
+	for _, v := range f.Finality.those(func(v Validator) bool { return !isPresent(v) }) {
+		const fix = "contact its operator; while this validator is offline, the network tolerates fewer additional failures"
+		warnings = append(warnings, failed(condition.ValidatorMissing, fix, "%s is missing: %s", strings.TrimSpace(v.Name+" "+string(v.Address)), v.Missing))
+	}
+	if warnings == nil && f.holds(condition.NoQuorum) {
+		const fix = "check this node's network, and ask the other operators whether their validators run"
+		return []Check{failed(condition.NoQuorum, fix, "%s", f.Found[condition.NoQuorum])}
+	}
+	return warnings
+}
+
 func findStall(f *Facts) Check {
 	state := f.Finality
 	switch {

@@ -35,6 +35,13 @@ func ConflictingBlocks(f *Facts) (warnings []Check) {
 	return warnings
 }
 
+func warnContradictions(f *Facts) (warnings []Check) {
+	for _, v := range f.Finality.those(func(v Validator) bool { return v.Contradicts }) {
+		warnings = append(warnings, failed(condition.ValidatorContradicts, f.equivocationFix(v.Address), "validator %s has signed votes that contradict each other", v.Address))
+	}
+	return warnings
+}
+
 // DescribeConflict says what a validator has done. The sentence follows its name.
 func DescribeConflict(c blockwatch.Conflict) string {
 	return fmt.Sprintf("has signed conflicting blocks %d times, last %s and %s at height %d", c.Parents, c.Blocks[0].Short(), c.Blocks[1].Short(), c.Height)
@@ -47,7 +54,7 @@ func (f *Facts) equivocationFix(validator chain.Address) string {
 // removalFix says how the operators remove a validator that harms them.
 func (f *Facts) removalFix(validator chain.Address) string {
 	if f.Params.Consensus == "stake" { // Nobody votes on the validators there.
-		return fmt.Sprintf("each other operator runs lp2pnode ban add %s", validator)
+		return fmt.Sprintf("the operator of every other node runs lp2pnode ban add %s --for 8760h", validator)
 	}
 	return fmt.Sprintf("each other operator runs lp2pnode expel %s, after lp2pnode ban add %[1]s if those votes do not become final", validator)
 }

@@ -92,13 +92,13 @@ func Checks(f *Facts) []Check {
 func Warnings(f *Facts) []Check {
 	var probed []Check
 	for _, cause := range f.probed(condition.Warning) {
-		if cause.Row().Fix != "" {
+		if cause.Row().Fix != "" { // The others have functions of their own.
 			probed = append(probed, f.reported(cause))
 		}
 	}
 	return slices.Concat(
-		LostKey(f.Identity), warnRemembered(f), probed, warnOpenMembers(f), warnRecovery(f), warnUnverified(f),
-		ConflictingBlocks(f), Growth(f),
+		LostKey(f.Identity), warnCopiedKey(f), warnRemembered(f), probed, warnOpenMembers(f), warnRecovery(f), warnUnverified(f),
+		warnMining(f), warnPeers(f), warnMissing(f), warnContradictions(f), ConflictingBlocks(f), Growth(f),
 	)
 }
 
@@ -119,6 +119,13 @@ func checkIdentity(f *Facts) Check {
 		return passed("identity", "%s", f.Identity.Copied)
 	}
 	return passed("identity", "no other node is known to run with this node's key")
+}
+
+func warnCopiedKey(f *Facts) []Check {
+	if f.Identity.Copied == "" {
+		return nil
+	}
+	return []Check{failed(condition.KeyCopied, "", "%s", f.Identity.Copied)} // which says what to do
 }
 
 // LostKey returns a warning while a key that the node has replaced is that of a validator.

@@ -45,6 +45,20 @@ func warnRemembered(f *Facts) []Check {
 	return []Check{failed(condition.RememberedUnreachable, fix, "%s", p.Isolation)}
 }
 
+// warnPeers leaves out validators and remembered peers, because votes also travel through other nodes, and peers may leave.
+func warnPeers(f *Facts) (warnings []Check) {
+	for _, m := range f.Peers.Missing {
+		if m.Configured || m.Announced && f.Peers.Connected == 0 {
+			warnings = append(warnings, failed(condition.PeerUnreachable, m.Fix, "%s cannot be reached (%s)", m.Name, m.Error))
+		}
+	}
+	if f.Peers.Unreachable {
+		const fix = "forward TCP and UDP port 9470 of your router to this machine, or start a node of your chain on a machine with a public address: it relays for the others"
+		warnings = append(warnings, failed(condition.Unreachable, fix, "this node connects to other networks, but they cannot connect to it"))
+	}
+	return warnings
+}
+
 func warnOpenMembers(f *Facts) []Check {
 	if len(f.Peers.Open) == 0 {
 		return nil

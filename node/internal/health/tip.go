@@ -53,6 +53,19 @@ func whyNoBlocks(f *Facts) (cause, fix string) {
 	return cause, "wait, or add hash power: raise --max-hashrate if you have set it, raise --miner-threads, or start another miner"
 }
 
+// StartTime is how long a node may prepare before it mines.
+const StartTime = time.Minute
+
+// warnMining is only about proof of work, because a node that does not produce in turns may simply be no validator.
+func warnMining(f *Facts) []Check {
+	isPaused := f.Running && f.Mining.Paused != "" && !f.Mining.Resting
+	hasReason := f.Has(condition.NotSynced) || f.Uptime < StartTime || f.Params.ByTurns()
+	if !isPaused || hasReason {
+		return nil
+	}
+	return []Check{failed(condition.MiningPaused, "", "paused: %s", f.Mining.Paused)}
+}
+
 // ExpectedWait returns after how long a miner can expect to have found one block, at most a century.
 // It takes into account that the difficulty falls while no block is found.
 func ExpectedWait(tip chain.State, hashrate float64, now time.Time) (wait time.Duration) {

@@ -1,0 +1,22 @@
+// Package problems has what the node, its API and doctor share about the warnings that the API adds to those of the node.
+// Package node/internal/condition lists them with all other codes.
+package problems
+
+// The metric that has a series for each code.
+const (
+	Metric     = "lp2pnode_problem"
+	MetricHelp = "1 while a failed check or a warning has this code."
+)
+
+// The codes of the API's warnings.
+const (
+	PublicAPI     = "api_public"
+	Removed       = "organisation_removed"
+	MemberRemains = "member_remains"
+)
+
+// The sentences of PublicAPI.
+const (
+	PublicAPIDetail = "the network admits only members, but everybody who reaches this node's API can read the whole ledger"
+	PublicAPIFix    = "start the node with --api-auth token, and give each reader a token with lp2pnode token add NAME"
+)

@@ -1,0 +1,53 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/node/internal/condition"
+)
+
+// rollCallEvery is how often the node repeats a roll call that has found no quorum, so that its warning ends by itself.
+const rollCallEvery = 3 * time.Second
+
+// whyNoQuorum returns why the running node is known to reach no quorum of the validators, or "". It asks nobody.
+func (n *Node) whyNoQuorum() string {
+	if !n.isRunning() {
+		return ""
+	}
+	code, why := n.CutOff()
+	if code == condition.Alone.Row().Code && len(n.ledger.Final().Validators) > 1 {
+		return "the node is behind: " + why
+	}
+	if failed := n.failedCall.Load(); failed != nil && code != condition.Alone.Row().Code {
+		return "the node is behind: " + *failed
+	}
+	return ""
+}
+
+// callRoll asks the validators for their last final block, and returns why the node is behind them as Behind does.
+func (n *Node) callRoll(ctx context.Context) (code, why string) {
+	r := n.rollCall.Check(ctx)
+	if !r.Current && r.Later == 0 {
+		why = fmt.Sprintf("it reaches only %d of %d validators, too few to know the last final block", r.Answered, r.Validators)
+		if ctx.Err() == nil {
+			n.failedCall.Store(&why)
+		}
+		return condition.NoQuorum.Row().Code, why
+	}
+	n.failedCall.Store(nil)
+	if r.Current {
+		return "", ""
+	}
+	return condition.FarBehind.Row().Code, catchingUpWith(r.Later)
+}
+
+// repeatRollCalls repeats each roll call that has failed, until ctx ends.
+func (n *Node) repeatRollCalls(ctx context.Context) {
+	for sleep(ctx, rollCallEvery) {
+		if n.failedCall.Load() != nil {
+			n.callRoll(ctx)
+		}
+	}
+}
