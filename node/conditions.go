@@ -16,7 +16,7 @@ func probes(n *Node) condition.Probes {
 		condition.CannotSeal:            n.whyNoSeal,
 		condition.DuplicateKey:          n.whyOutOfNetwork,
 		condition.Refetching:            n.Refetching,
-		condition.WrongCopy:             n.verifier.whyWrong,
+		condition.WrongCopy:             n.whyWrongCopy,
 		condition.ForeignCopy:           n.verifier.whyForeign,
 		condition.LostBlocks:            n.lacksVotedBlock,
 		condition.AwaitsBlocks:          n.awaitsBlocks,

@@ -15,6 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/internal/nodeerr"
 	"github.com/lp2pnode/lp2pnode/node/internal/blockwatch"
+	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -27,6 +28,8 @@ type Directory struct {
 	ledger  *ledger.Ledger
 	working sync.Mutex // held during a backup or verification
 	blocks  blockwatch.Watch
+
+	conditions condition.Probes // those of the store, until a node has added its own
 
 	nodeIncomplete func() error // Node.incomplete of the node that has opened the directory, or nil
 
@@ -99,6 +102,7 @@ func (d *Directory) open(access Access, m *metrics) (err error) {
 	if err != nil {
 		return err
 	}
+	d.conditions[condition.WrongCopy] = d.whyWrongCopy
 	d.ledger, err = ledger.Open(d.store, d.cfg.rules, ledger.Config{
 		Logger: d.cfg.Logger, Now: d.cfg.Now, Pool: mempool.Config{MinFee: d.cfg.MinFee},
 		FreeRate: d.cfg.FreeRate, RecordRate: d.cfg.RecordRate, BlocksPerSlot: d.cfg.BlocksPerSlot, Observe: m.observeBlock,

@@ -64,7 +64,6 @@ type Node struct {
 
 	clockPaths *clockpath.Finder // nil on a chain without slots
 
-	conditions condition.Probes
 	running    time.Time              // since when Run runs, by the monotonic clock
 	hadPeer    atomic.Bool            // in this run
 	failedCall atomic.Pointer[string] // why the last roll call found no quorum, or nil

@@ -126,9 +126,9 @@ func (v *copyVerifier) whyForeign() string {
 	return ""
 }
 
-// whyWrong returns why the node must make no block on this store, or "". It never blocks.
-func (v *copyVerifier) whyWrong() string {
-	if mark := v.node.store.Unverified(); mark != nil && mark.Fault != "" {
+// whyWrongCopy returns why nothing in this store can be relied on, or "". It never blocks.
+func (d *Directory) whyWrongCopy() string {
+	if mark := d.store.Unverified(); mark != nil && mark.Fault != "" {
 		return "its store is a quick copy that has failed its verification"
 	}
 	return ""

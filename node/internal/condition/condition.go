@@ -97,7 +97,7 @@ func (f Finding) AsBehind() (code, why string) {
 // Why returns the first cause of an effect that holds. It calls only the probes of that effect.
 func (p *Probes) Why(e Effect) Finding {
 	for cause := range count {
-		if table[cause].Effects&e == 0 {
+		if table[cause].Effects&e == 0 || p[cause] == nil { // A stopped directory has only some.
 			continue
 		}
 		if why := p[cause](); why != "" {

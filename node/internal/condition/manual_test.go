@@ -84,7 +84,8 @@ func TestEachRowIsComplete(t *testing.T) {
 }
 
 func TestOnlyTheProbesOfAnEffectAreAsked(t *testing.T) {
-	var probes Probes // Any other probe would panic.
+	var probes Probes
+	probes[WritesPaused] = func() string { panic("this cause does not stop answers") }
 	probes[Refetching] = func() string { return "" }
 	probes[WrongCopy] = func() string { return "wrong" }
 	if got := probes.Why(NoAnswers); got != (Finding{WrongCopy, "wrong"}) {
