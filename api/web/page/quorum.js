@@ -36,7 +36,7 @@ export function describeMargin(all, { conflict, cutOff }) {
   const { mayFail, working, needed } = marginOf(all);
   const tone = working.length < all.length ? "busy" : "good";
   if (conflict) return { tone: "wrong", words: "Nothing becomes final any more." };
-  if (cutOff) return { tone: "wrong", words: "This node reaches too few validators." };
+  if (cutOff) return { tone: "wrong", words: "This node is cut off from its network." };
   if (mayFail < 0) return { tone: "wrong", words: "Too few validators work, so no record becomes final." };
   if (mayFail > 0) return { tone, words: `${count(mayFail)} ${tone === "good" ? "of them" : "more"} may fail without stopping the ledger.` };
   const namesHelp = needed.length < working.length && needed.length <= NAMED;
