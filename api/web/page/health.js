@@ -28,13 +28,12 @@ function problemOf({ name, code, detail, fix }, failed) {
 export function problems(st, validators) {
   const failed = st.problems ?? [];
   const warnings = [...st.warnings ?? []];
-  const reported = [...failed, ...warnings];
+  const reported = new Set([...failed, ...warnings].map((c) => c.code));
   const add = (/** @type {string | undefined} */ code, /** @type {string} */ detail, fix = "") => {
-    const isReported = code !== undefined && reported.some((c) => c.code === code);
-    if (!isReported) warnings.push({ name: "", code, detail, fix });
+    if (code === undefined || !reported.has(code)) warnings.push({ name: "", code, detail, fix });
   };
-  if (st.duplicate) add("duplicate_key", st.duplicate);
-  if (st.time_warning) add("clock_wrong", st.time_warning);
+  if (st.duplicate && !reported.has("duplicate_key")) add("key_copied", st.duplicate);
+  if (st.time_warning && !reported.has("clock_wrong")) add(undefined, st.time_warning);
   for (const { validator, state } of statesOf(validators)) {
     const who = "validator " + nameOf(validator);
     if (state === "equivocated") add("validator_contradicts", `${who} has equivocated`, "contact its operator");
