@@ -37,7 +37,9 @@ The parameter kinds chooses among them. Those that you leave out cost the node n
 The id of start, block and revert is height:hash of the tip after the event. To resume a stream without gaps or
 repeats, send the last id as from or in the header Last-Event-ID, as a browser's EventSource does. Events of
 transactions and peers are not repeated. An idle stream sends a comment or ping every 15 s. If the node does not know
-the position, it answers with status 410.`
+the position, it answers with status 410. A node that is behind opens the stream instead, with the header
+Lp2p-Behind-Code, and sends start once it has reached the position. If it catches up without that, it ends the
+stream, a WebSocket with the code 4410, and the next request gets status 410.`
 
 const (
 	heartbeat       = 15 * time.Second // between two pings of an idle stream
@@ -54,13 +56,17 @@ type eventsInput struct {
 }
 
 // events streams what happens until the client disconnects or the node stops.
-func (h *handlers) events(_ context.Context, in *eventsInput) (*huma.StreamResponse, error) {
+func (h *handlers) events(ctx context.Context, in *eventsInput) (*huma.StreamResponse, error) {
 	at, err := h.position(in)
 	if err != nil {
 		return nil, err
 	}
 	f, err := newFollower(h.node, at, in.Headers, in.Kinds...)
-	if err != nil {
+	state := lookupStateOf(ctx)
+	if p, ok := errors.AsType[*problem](err); ok && p.denies() && state.lag.code != "" {
+		state.announce(state.lag)
+		f.waiting = true
+	} else if err != nil {
 		return nil, err
 	}
 	return &huma.StreamResponse{Body: func(ctx huma.Context) {
@@ -74,7 +80,7 @@ func (h *handlers) stream(w http.ResponseWriter, r *http.Request, f *follower) {
 	if strings.EqualFold(r.Header.Get("Upgrade"), "websocket") {
 		stream = streamWebSocket
 	}
-	if err := stream(w, r, f); err != nil {
+	if err := stream(w, r, f); err != nil && !errors.Is(err, errPositionUnknown) {
 		h.log.Error("event stream failed", "error", err)
 		panic(http.ErrAbortHandler) // the client must see that the stream has failed
 	}
@@ -118,6 +124,7 @@ type follower struct {
 	pool    uint64                  // position in the log of the pool
 	peers   map[peer.ID]peerSummary // as last sent
 	final   uint64                  // height of the final block that was last sent
+	waiting bool                    // the node was behind and lacked the position when the stream was opened
 }
 
 // peerSummary has the fields of a peer whose change is an event.
@@ -128,11 +135,11 @@ type peerSummary struct {
 }
 
 // newFollower returns a follower of the blocks after a position, and of transactions and peers
-// from now on. It returns a problem with status 410 if the node does not know the position.
+// from now on. If the node does not know the position, it also returns a problem with status 410.
 func newFollower(n *node.Node, at chain.Cursor, headers bool, kinds ...client.EventKind) (*follower, error) {
 	_, _, err := n.Ledger().Since(at, 1)
 	if errors.Is(err, ledger.ErrUnknownCursor) {
-		return nil, newProblem(http.StatusGone, "from %s: %v; continue from a block that this node has "+
+		err = newProblem(http.StatusGone, "from %s: %v; continue from a block that this node has "+
 			"(GET /v1/blocks/HEIGHT shows its hash), or read all blocks with from=genesis", client.EventID(at), err)
 	}
 	f := &follower{node: n, headers: headers, kinds: kinds, at: at}
@@ -146,10 +153,16 @@ func (f *follower) wants(kind client.EventKind) bool {
 	return len(f.kinds) == 0 || slices.Contains(f.kinds, kind)
 }
 
-// run sends events until ctx ends or the client has left. Its error is a failure of the node.
+// run sends events until ctx ends or the client has left. Its error is errPositionUnknown or a
+// failure of the node.
 func (f *follower) run(ctx context.Context, out eventWriter, heartbeat time.Duration) error {
 	idle := time.NewTicker(heartbeat)
 	defer idle.Stop()
+	if f.waiting {
+		if reached, err := f.awaitPosition(ctx, out, idle.C); !reached {
+			return err
+		}
+	}
 	events := []client.Message{newEvent(client.EventStart, f.at)} // an EventSource drops an event without data
 	events[0].ID = client.EventID(f.at)
 	for {
@@ -285,6 +298,9 @@ func streamSSE(w http.ResponseWriter, r *http.Request, f *follower) error {
 	if err := out.SetReadDeadline(time.Time{}); err != nil {
 		return fmt.Errorf("remove the read deadline: %w", err)
 	}
+	if f.waiting && out.ping(r.Context()) != nil { // this sends the headers, which the first event would
+		return nil
+	}
 	return f.run(r.Context(), out, heartbeat)
 }
 
@@ -317,6 +333,9 @@ func (w sseWriter) write(b []byte) error {
 	return w.Flush()
 }
 
+// statusGone closes a WebSocket where HTTP has status 410. Codes from 4000 on belong to applications.
+const statusGone websocket.StatusCode = 4000 + http.StatusGone
+
 // streamWebSocket sends the same events as messages of a WebSocket.
 func streamWebSocket(w http.ResponseWriter, r *http.Request, f *follower) error {
 	conn, err := websocket.Accept(w, r, &websocket.AcceptOptions{Subprotocols: []string{token.Protocol}}) // refuses pages of other origins
@@ -334,6 +353,8 @@ func streamWebSocket(w http.ResponseWriter, r *http.Request, f *follower) error 
 	err = f.run(ctx, webSocketWriter{conn}, heartbeat)
 	if r.Context().Err() != nil {
 		_ = conn.Close(websocket.StatusGoingAway, "the node is stopping or has too many event streams, or the token is revoked; connect again")
+	} else if errors.Is(err, errPositionUnknown) {
+		_ = conn.Close(statusGone, err.Error())
 	}
 	return err
 }

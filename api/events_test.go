@@ -304,7 +304,7 @@ func TestClientGetsOnlyTheKindsThatItNames(t *testing.T) {
 
 // TestUnknownPositionsAreExplained checks that both kinds of stream say what to do.
 func TestUnknownPositionsAreExplained(t *testing.T) {
-	n := newNode(t)
+	n := newMiner(t)
 	tip := n.grow(t, n.ledger.Tip(), "", 2)[2].Tip
 	url, c := serve(t, n)
 	unknown := strings.Repeat("ab", 32)

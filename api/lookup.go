@@ -28,14 +28,21 @@ type lookupInput struct {
 	Kinds []string `query:"kind" enum:"block,transaction,account,sha256" doc:"what to find; by default all but sha256, the hash of a recorded file or text"`
 }
 
-func (h *handlers) lookup(ctx context.Context, in *lookupInput) (*output[abbrev.Result], error) {
+// lookupResult is the response of GET /v1/lookup.
+type lookupResult struct {
+	abbrev.Result
+	Behind     string `json:"behind,omitempty" doc:"if nothing matches: why the node may not have the value yet"`
+	BehindCode string `json:"behind_code,omitempty" doc:"the same for programs, as in /v1/records"`
+}
+
+func (h *handlers) lookup(ctx context.Context, in *lookupInput) (*output[lookupResult], error) {
 	patterns := in.patterns()
 	if len(patterns) == 0 {
 		return nil, newProblem(http.StatusUnprocessableEntity,
 			"query.q: want at least %d characters of a hash or an address, as in 000e18, 000e18…0b969a or …Yt5XRWTd; got %.80q",
 			abbrev.MinLength, in.Text)
 	}
-	result := abbrev.Result{Matches: []abbrev.Match{}, Complete: true}
+	result := lookupResult{Result: abbrev.Result{Matches: []abbrev.Match{}, Complete: true}}
 	for _, p := range patterns {
 		if err := ctx.Err(); err != nil {
 			return nil, err

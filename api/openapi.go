@@ -2,7 +2,6 @@ package api
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -31,7 +30,11 @@ the protocol, so you can hash them yourself. Errors are problem documents (RFC 9
 application/problem+json. Integers are at most 2^53-1; work is a decimal string. If a node
 requires a token for reading, every route except /livez, /readyz and /v1/sign-in needs one. Each
 response that depends on the chain has the header Lp2p-Cut-Off. Its value is "no", or says why the node
-is cut off from its network, in which case only its final blocks are certain.`
+is cut off from its network, in which case only its final blocks are certain. Before the node answers
+that a transaction, a block or a position does not exist, it confirms that it is up to date, which takes at most three
+seconds. If it is behind, the answer means "not yet": it has the headers Lp2p-Behind-Code and Lp2p-Behind, and an object
+also has the fields behind_code and behind. It has the header Retry-After if the node may catch up soon. A request with
+the header "Lp2p-Confirm: no" skips the confirmation.`
 
 // handlers implements the API's operations. It is safe for concurrent use.
 type handlers struct {
@@ -207,13 +210,13 @@ func streaming(o huma.Operation, description string, content map[string]*huma.Me
 }
 
 // add registers an operation and returns the description of its responses. Errors of the
-// handler become problems.
+// handler become problems. A handler that depends on the chain is called again after a denial.
 func add[I, O any](r *routes, o huma.Operation, handle func(context.Context, *I) (*O, error)) map[string]*huma.Response {
 	o.Responses["default"] = &huma.Response{
 		Description: "What went wrong",
 		Content:     map[string]*huma.MediaType{problemType: {Schema: schemaOf[problem](r)}},
 		Headers: map[string]*huma.Param{"Retry-After": {
-			Description: "with status 429 or 503: seconds to wait before you try again", Schema: &huma.Schema{Type: huma.TypeInteger},
+			Description: "with status 429 or 503, or if a node that is behind may catch up soon: seconds to wait before you try again", Schema: &huma.Schema{Type: huma.TypeInteger},
 		}},
 	}
 	o.Middlewares = huma.Middlewares{r.cleanParameters(reflect.TypeFor[I]())}
@@ -221,21 +224,13 @@ func add[I, O any](r *routes, o huma.Operation, handle func(context.Context, *I)
 		o.Middlewares = append(o.Middlewares, r.requireJSON)
 	}
 	if !slices.Contains(independentOfChain, o.OperationID) && !strings.HasPrefix(o.Path, adminPath) {
-		o.Middlewares = append(o.Middlewares, r.markCutOff)
+		o.Middlewares = append(o.Middlewares, r.markCutOff, r.withLookupState)
 	}
 	huma.Register(r.API, o, func(ctx context.Context, in *I) (*O, error) {
 		if err := cannotAnswer(r.node, o.OperationID); err != nil {
 			return nil, err
 		}
-		out, err := handle(ctx, in)
-		if err == nil {
-			return out, nil
-		}
-		p := problemOf(ctx, r.log, o.OperationID, err)
-		if denies := p.Status == http.StatusNotFound || p.Status == http.StatusGone; denies && !strings.HasPrefix(o.Path, adminPath) {
-			return nil, cmp.Or(cannotDeny(r.node), error(p))
-		}
-		return nil, p
+		return answer(ctx, r, &o, func() (*O, error) { return handle(ctx, in) })
 	})
 	for _, content := range o.Responses["200"].Content {
 		content.Schema.Nullable = false // huma assumes that a list may be null

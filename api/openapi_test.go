@@ -299,7 +299,7 @@ func exchanges(t *testing.T, n *testNode, sender chain.Address, mined, waits *ch
 		{"pool", "/v1/pool", nil, 200},
 		{"pool", "/v1/pool?limit=0&size=400", nil, 200},
 		{"events", "/v1/events", nil, 200}, // events_test.go tests the stream
-		{"events", "/v1/events?from=1:" + unknown, nil, 410},
+		{"events", "/v1/events?from=" + unknown, nil, 422},
 		{"ban", "/v1/admin/bans", []byte(`{"id":"` + string(testAddress) + `","seconds":60,"detail":"a test"}`), 200},
 		{"ban", "/v1/admin/bans", []byte(`{"id":"somebody"}`), 422},
 		{"ban", "/v1/admin/bans", []byte(`{"id":"` + string(testAddress) + `","for":"ever"}`), 422},

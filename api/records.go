@@ -74,6 +74,9 @@ func (h *handlers) findRecords(ctx context.Context, in *findInput) (*output[clie
 		}
 	}
 	page, err := h.recordPage(ctx, q)
+	if len(page.Records) == 0 && page.Next == "" { // a denial, for which recordPage has asked already
+		lookupStateOf(ctx).announce(lag{page.BehindCode, page.Behind})
+	}
 	return ok(page), err
 }
 

@@ -249,12 +249,12 @@ func (c *Client) Verify(ctx context.Context, progress func(done, total uint64)) 
 
 // runTask starts a task and returns its result.
 func (c *Client) runTask(ctx context.Context, name string, body any, progress func(done, total uint64)) (*TaskProgress, error) {
-	lines, err := c.open(ctx, http.MethodPost, adminPath+name, body, linesType)
+	response, err := c.open(ctx, http.MethodPost, adminPath+name, body, linesType)
 	if err != nil {
 		return nil, err
 	}
-	defer lines.Close()
-	result, err := readTask(lines, progress)
+	defer response.Body.Close()
+	result, err := readTask(response.Body, progress)
 	if err != nil {
 		return nil, fmt.Errorf("read the response of %s: %w", c.base, cmp.Or(ctx.Err(), err))
 	}

@@ -97,6 +97,9 @@ type Problem struct {
 	Got    string `json:"got,omitempty" doc:"what was found instead"`
 	Code   string `json:"code,omitempty" doc:"names the problem for programs, such as not_final; absent if the status says all"`
 
+	Behind     string `json:"behind,omitempty" doc:"with status 404: why the node may not have it yet"`
+	BehindCode string `json:"behind_code,omitempty" doc:"the same for programs, as in /v1/records"`
+
 	RetryAfter int `json:"retry_after,omitempty" doc:"set if the node is overloaded: seconds to wait before you try again, as in the header Retry-After"`
 }
 
@@ -132,33 +135,44 @@ func call[T any](ctx context.Context, c *Client, method, path string, body any) 
 
 // fetch sends a request and returns the JSON of the response.
 func (c *Client) fetch(ctx context.Context, method, path string, body any) (raw []byte, err error) {
-	err = c.repeat(ctx, method, func() error {
-		raw, err = c.fetchOnce(ctx, method, path, body)
-		return err
-	})
-	return raw, err
+	for {
+		var pause time.Duration
+		err = c.repeat(ctx, method, func() error {
+			raw, pause, err = c.fetchOnce(ctx, method, path, body)
+			return err
+		})
+		if !waitsFor(ctx, pause) {
+			return raw, err
+		}
+		if !sleep(ctx, pause) {
+			return nil, ctx.Err()
+		}
+	}
 }
 
-func (c *Client) fetchOnce(ctx context.Context, method, path string, body any) ([]byte, error) {
+// fetchOnce also returns the pause after which a node that is behind may have what was asked for, or 0.
+func (c *Client) fetchOnce(ctx context.Context, method, path string, body any) (raw []byte, pause time.Duration, err error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	response, err := c.open(ctx, method, path, body, jsonType)
-	if err != nil {
-		return nil, err
-	}
-	defer response.Close()
-	raw, err := io.ReadAll(http.MaxBytesReader(nil, response, maxResponseBytes))
-	if errors.As(err, new(*http.MaxBytesError)) {
-		return nil, fmt.Errorf("read the response of %s: %w", c.base, err)
+	if p, ok := errors.AsType[*Problem](err); ok && p.BehindCode != "" {
+		return nil, pauseOf(p), err
 	} else if err != nil {
-		return nil, &UnreachableError{URL: c.base, Err: err}
+		return nil, 0, err
 	}
-	return raw, nil
+	defer response.Body.Close()
+	raw, err = io.ReadAll(http.MaxBytesReader(nil, response.Body, maxResponseBytes))
+	if errors.As(err, new(*http.MaxBytesError)) {
+		return nil, 0, fmt.Errorf("read the response of %s: %w", c.base, err)
+	} else if err != nil {
+		return nil, 0, &UnreachableError{URL: c.base, Err: err}
+	}
+	return raw, lagPause(response.Header), nil
 }
 
-// open sends a request and returns the body of a response of the wanted media type. The caller
-// must close it.
-func (c *Client) open(ctx context.Context, method, path string, body any, wantType string) (io.ReadCloser, error) {
+// open sends a request and returns a response of the wanted media type. The caller must close
+// its body.
+func (c *Client) open(ctx context.Context, method, path string, body any, wantType string) (*http.Response, error) {
 	if c.err != nil {
 		return nil, c.err
 	}
@@ -178,7 +192,7 @@ func (c *Client) open(ctx context.Context, method, path string, body any, wantTy
 }
 
 // send is one try of open.
-func (c *Client) send(ctx context.Context, method, path string, body any, wantType string, to access) (io.ReadCloser, error) {
+func (c *Client) send(ctx context.Context, method, path string, body any, wantType string, to access) (*http.Response, error) {
 	req, err := newRequest(ctx, method, to.url+path, body)
 	if e, ok := errors.AsType[*url.Error](err); ok { // it repeats the URL
 		return nil, fmt.Errorf("%s%.100q: %w", c.base, path, e.Err)
@@ -186,6 +200,7 @@ func (c *Client) send(ctx context.Context, method, path string, body any, wantTy
 		return nil, err
 	}
 	setToken(req, to.secret)
+	setLookupMode(req)
 	resp, err := c.HTTP.Do(req)
 	if err != nil { // a *url.Error, which repeats method and URL
 		return nil, &UnreachableError{URL: c.base, Err: errors.Unwrap(err)}
@@ -195,7 +210,7 @@ func (c *Client) send(ctx context.Context, method, path string, body any, wantTy
 		_ = resp.Body.Close()
 		return nil, err
 	}
-	return resp.Body, nil
+	return resp, nil
 }
 
 // jsonLines is a request body with one JSON value on each line.

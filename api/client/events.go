@@ -80,8 +80,8 @@ func (e Event) Organisation(sender chain.Address) string {
 }
 
 var (
-	// ErrUnknownBranch means that the node does not have the block to resume from, for example
-	// because it has another data directory. The *Problem that it wraps says what to do.
+	// ErrUnknownBranch means that the node has caught up and does not have the block to resume from,
+	// for example because it has another data directory. The *Problem that it wraps says what to do.
 	ErrUnknownBranch = errors.New("the node does not know the block to resume from")
 
 	errBadEvent = errors.New("invalid event")
@@ -153,7 +153,8 @@ func (m *Message) parse(at chain.Cursor) (Event, error) {
 
 // Events returns everything that happens after a block, in order, each block and revert once. The
 // zero cursor starts at the node's tip, and the genesis block's at the beginning. If the
-// connection breaks, Events reconnects and resumes after the last event, until ctx ends.
+// connection breaks, Events reconnects and resumes after the last event, until ctx ends. It
+// waits for a node that is behind and lacks the position, and reports that to [Client.OnWarning].
 //
 // It ends with an error that a new connection would not fix: ctx's, ErrUnknownBranch, a *Problem,
 // an *UnreachableError if nothing answered from the start, or an event that is invalid. Events of
@@ -235,15 +236,19 @@ func (s *subscription) connect(ctx context.Context) error {
 	} else if s.at != (chain.Cursor{}) {
 		query.Set("from", EventID(s.at))
 	}
-	body, err := s.client.open(ctx, http.MethodGet, "/v1/events?"+query.Encode(), nil, "text/event-stream")
+	response, err := s.client.open(ctx, http.MethodGet, "/v1/events?"+query.Encode(), nil, "text/event-stream")
 	if p, ok := errors.AsType[*Problem](err); ok && p.Status == http.StatusGone {
 		return fmt.Errorf("%w: %w", ErrUnknownBranch, err)
 	}
 	if err != nil {
 		return err
 	}
-	defer body.Close()
-	lines := bufio.NewScanner(body)
+	defer response.Body.Close()
+	if why := response.Header.Get(BehindHeader); why != "" {
+		s.connected = true // if the stream ends before its start, the next connection learns why
+		s.client.warn(Diagnosis{Code: CodeBehind, Detail: fmt.Sprintf("waiting for block %d, which the node may not have yet, because %s", s.at.Height, why)})
+	}
+	lines := bufio.NewScanner(response.Body)
 	lines.Buffer(make([]byte, 4096), maxEventBytes)
 	m := &Message{}
 	for lines.Scan() {

@@ -12,12 +12,13 @@ import (
 const maxMentions = 100 * maxPage
 
 // Mentions iterates over the transactions that record or mention a SHA-256, the earliest first, up to
-// the last one or an error. It fails after 10,000.
+// the last one or an error. It fails after 10,000. It does not wait for the node to confirm that it is
+// up to date, so call FindRecords first if you conclude anything from the end of the list.
 func (c *Client) Mentions(ctx context.Context, sha256 chain.Hash) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		after := ""
 		for range maxMentions / maxPage {
-			page, err := get[[]Record](ctx, c, fmt.Sprintf("/v1/records/%s?limit=%d%s", sha256, maxPage, after))
+			page, err := get[[]Record](unconfirmed(ctx), c, fmt.Sprintf("/v1/records/%s?limit=%d%s", sha256, maxPage, after))
 			if err != nil {
 				yield(Record{}, err)
 				return

@@ -9,12 +9,17 @@ import (
 
 // RenewReceipt returns a receipt of the same transaction that is valid at the node. That is held itself,
 // unless a recovery or a reorg has given up its block or the later block to which it leads, or its
-// certificate is damaged. It returns nil if the node's chain does not have the transaction. Otherwise it
-// waits like WaitForReceipt.
+// certificate is damaged. It returns nil if the node's chain does not have the transaction, and an error with
+// [CodeBehind] if the node is behind and may not have it yet. Otherwise it waits like WaitForReceipt.
 func (c *Client) RenewReceipt(ctx context.Context, held *chain.Receipt) (*chain.Receipt, error) {
 	id := chain.NewTransaction(held.Transaction).ID()
-	if status, err := c.Transaction(ctx, id); err != nil || status.Included == nil {
+	switch status, err := c.Transaction(ctx, id); {
+	case err != nil:
 		return nil, err
+	case status.Lag() != "":
+		return nil, passing(CodeBehind, "the node at %s may not have transaction %s yet, because %s: wait, or use another node", c.base, id, status.Behind)
+	case status.Included == nil:
+		return nil, nil
 	}
 	current, err := c.WaitForReceipt(ctx, id, nil)
 	switch {
@@ -52,5 +57,5 @@ func (c *Client) unlessDamaged(ctx context.Context, held, current *chain.Receipt
 
 // RenewReceipt is [Client.RenewReceipt] at the Sender's node, which it tries for SenderConfig.RetryFor.
 func (s *Sender) RenewReceipt(ctx context.Context, held *chain.Receipt) (*chain.Receipt, error) {
-	return s.client.RenewReceipt(KeepTrying(ctx, s.cfg.RetryFor, nil), held)
+	return s.client.RenewReceipt(WaitWhileBehind(KeepTrying(ctx, s.cfg.RetryFor, nil), s.cfg.RetryFor), held)
 }

@@ -27,6 +27,8 @@ func (s *Sender) Resume(ctx context.Context, opts SendOptions, id chain.Hash) ([
 		switch status, err := s.client.Transaction(ctx, id); {
 		case err != nil:
 			return nil, err
+		case status.Lag() != "":
+			return nil, passing(CodeBehind, "the outbox does not have transaction %s, and the node at %s may not have it yet, because %s: wait, or use another node", id, s.client.base, status.Behind)
 		case status.Transaction.IsZero():
 			return nil, fmt.Errorf("neither the outbox nor the node has transaction %s: check key, data directory and node; the record may have another id by now, so look for it at %s/v1/accounts/%s/history before you send it again", id, s.client.base, s.from)
 		case status.Transaction.From != s.from:

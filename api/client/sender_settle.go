@@ -117,7 +117,7 @@ func (d *driver) prune(ctx context.Context) error {
 	used := slices.DeleteFunc(d.box.Entries(), func(e outbox.Entry) bool { return e.Nonce < d.settled || e.Nonce >= d.account.Nonce })
 	for back := 1; back <= len(used); back *= 4 {
 		tx := used[len(used)-back]
-		s, err := d.client.Transaction(ctx, tx.ID())
+		s, err := d.client.Transaction(unconfirmed(ctx), tx.ID())
 		if err != nil {
 			return err
 		}

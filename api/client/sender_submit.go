@@ -51,7 +51,7 @@ func (d *driver) forwards(ctx context.Context) (txs []*chain.Transaction, err er
 	reserved := d.reserved()
 	for n := d.account.NextNonce; reserved[n] != nil; n++ {
 		if len(txs) == 0 || reserved[n].To != "" {
-			if s, err := d.client.Transaction(ctx, reserved[n].ID()); err != nil || s.State == StateExpired {
+			if s, err := d.client.Transaction(unconfirmed(ctx), reserved[n].ID()); err != nil || s.State == StateExpired {
 				return txs, err
 			}
 		}

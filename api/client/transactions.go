@@ -76,6 +76,9 @@ type TxStatus struct {
 	Organisation string `json:"organisation,omitempty" doc:"of its sender, on a chain with organisations"`
 	CutOff       string `json:"cut_off,omitempty" doc:"why the node is cut off from its network; only its final blocks are certain then"`
 	Rules        uint64 `json:"rules,omitempty" doc:"version of the rules of consensus, as in /v1/status; absent under rules 1. Under rules 2, confirmations count only in a final block"`
+
+	Behind     string `json:"behind,omitempty" doc:"if it is neither pending nor included: why the node may lack a block that has it"`
+	BehindCode string `json:"behind_code,omitempty" doc:"the same for programs, as in /v1/records"`
 }
 
 // TxPending is the position of a transaction in the pool.
@@ -133,7 +136,8 @@ func (c *Client) SubmitAll(ctx context.Context, txs []*chain.Transaction) ([]Out
 	return outcomes, err
 }
 
-// Transaction returns the status of a transaction. An unknown one has StateUnknown.
+// Transaction returns the status of a transaction. An unknown one has StateUnknown, which means
+// "not yet" if the status has a BehindCode.
 func (c *Client) Transaction(ctx context.Context, id chain.Hash) (*TxStatus, error) {
 	s, err := get[*TxStatus](ctx, c, "/v1/transactions/"+id.String())
 	if err != nil {
@@ -145,7 +149,18 @@ func (c *Client) Transaction(ctx context.Context, id chain.Hash) (*TxStatus, err
 	return s, nil
 }
 
-// DroppedError means that a transaction will not be included in a block.
+// poll is Transaction for a caller that waits. An unknown transaction may be on its way, so the node
+// confirms only that it has dropped one.
+func (c *Client) poll(ctx context.Context, id chain.Hash) (*TxStatus, error) {
+	s, err := c.Transaction(unconfirmed(ctx), id)
+	if err != nil || s.dropped() == nil {
+		return s, err
+	}
+	return c.Transaction(ctx, id)
+}
+
+// DroppedError means that a transaction will not be included in a block. That is not certain if its
+// Status has a BehindCode.
 type DroppedError struct{ Status *TxStatus }
 
 func (e *DroppedError) Error() string {
@@ -156,6 +171,9 @@ func (e *DroppedError) Error() string {
 	}
 	if s.ReplacedBy != (chain.Hash{}) {
 		text += " by " + s.ReplacedBy.String()
+	}
+	if s.Behind != "" {
+		text += " (but the node may lack a block that has it, because " + s.Behind + ")"
 	}
 	return fmt.Sprintf("transaction %s %s: %s", s.ID, text, s.Detail)
 }
@@ -216,6 +234,9 @@ type ReceiptCheck struct {
 	Status record.Status `json:"status,omitempty" enum:"current,replaced,withdrawn,stolen,unknown" doc:"whether the record of a valid receipt still holds"`
 	Notice string        `json:"notice,omitempty" doc:"the status in words"`
 	CutOff string        `json:"cut_off,omitempty" doc:"why the node is cut off from its network; only its final blocks are certain then"`
+
+	Behind     string `json:"behind,omitempty" doc:"if the node cannot confirm the receipt's last block: why it may not have that yet"`
+	BehindCode string `json:"behind_code,omitempty" doc:"the same for programs, as in /v1/records"`
 
 	// Deprecated: Use Proved.
 	OnBestChain bool `json:"tip_on_best_chain" deprecated:"true" doc:"use proved"`

@@ -149,7 +149,7 @@ func pauseOf(err error) time.Duration {
 func (c *Client) WaitFor(ctx context.Context, id chain.Hash, confirmations uint64, progress func(*TxStatus)) (last *TxStatus, err error) {
 	w := wait{client: c, report: func(error) bool { return false }}
 	w.step = func(ctx context.Context) (bool, error) {
-		s, err := c.Transaction(ctx, id)
+		s, err := c.poll(ctx, id)
 		if err != nil {
 			return false, unlessFault(err)
 		}
@@ -193,8 +193,9 @@ func (s *TxStatus) dropped() error {
 
 // WaitForReceipt waits until a transaction has a receipt that leads to a final block, or has 6
 // confirmations on a chain without validators. It calls progress, if not nil, before each wait.
-// It fails if the node does not have the transaction, or cannot make its receipt. The node may be
-// away as with WaitFor. Meanwhile progress gets the last status.
+// It fails if the node does not have the transaction, or cannot make its receipt. If the node may
+// not have it yet, the *Problem has a BehindCode. The node may be away as with WaitFor. Meanwhile
+// progress gets the last status.
 func (c *Client) WaitForReceipt(ctx context.Context, id chain.Hash, progress func(*TxStatus)) (*chain.Receipt, error) {
 	goal := &receiptGoal{client: c, last: &TxStatus{ID: id, State: StateUnknown}}
 	var node *Status
@@ -239,7 +240,7 @@ type receiptGoal struct {
 }
 
 func (g *receiptGoal) step(ctx context.Context) (done bool, err error) {
-	s, err := g.client.Transaction(ctx, g.last.ID)
+	s, err := g.client.poll(ctx, g.last.ID)
 	if err != nil {
 		return false, unlessFault(err)
 	}

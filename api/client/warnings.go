@@ -16,9 +16,9 @@ const (
 	CodeReleasesPayments Code = "releases_payments" // a Sender is about to fill a gap in nonces, behind which payments wait
 )
 
-// OnWarning sets a function that learns when the node becomes cut off, and before a Sender of this client
-// releases stranded payments. Any call may run it, so it must be safe for concurrent use. OnWarning
-// returns the function that it replaces, or nil.
+// OnWarning sets a function that learns when the node becomes cut off, when Events waits for a node that
+// is behind, and before a Sender of this client releases stranded payments. Any call may run it, so it
+// must be safe for concurrent use. OnWarning returns the function that it replaces, or nil.
 func (c *Client) OnWarning(warn func(Diagnosis)) (previous func(Diagnosis)) {
 	if before := c.onWarning.Swap(&warn); before != nil {
 		return *before
@@ -57,7 +57,7 @@ func (c *Client) noteCutOff(header http.Header) {
 // Lag returns Behind if waiting is likely to help. It returns "" if the node only misses peers that
 // it remembers, because those may have left for good.
 func (p *RecordPage) Lag() string {
-	if p.BehindCode == "remembered_unreachable" {
+	if p.BehindCode == rememberedUnreachable {
 		return ""
 	}
 	return p.Behind

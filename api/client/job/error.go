@@ -27,6 +27,7 @@ const (
 	CodeNoReceipt   Code = "no_receipt"   // the record is in the chain, but its receipt is not in the file yet
 	CodeSuperseded  Code = "superseded"   // warning: the reused record is replaced or withdrawn
 	CodeRenewed     Code = "renewed"      // warning: the receipt in the file was not valid at the node, and is replaced
+	CodeBehind      Code = "behind"       // the subject may be the id of a transaction that the node does not have yet
 )
 
 // The codes of [Withdraw], beside CodeOptions and CodeSuperseded.

@@ -65,7 +65,7 @@ func (r *recording) keepReceipt(ctx context.Context, earlier *chain.Receipt, dat
 		return nil, errorf(taken.Code, "%w; it is not signed for chain %s", taken.Err, rules.Params.ChainID)
 	}
 	current, err := r.node.RenewReceipt(ctx, earlier)
-	if err != nil {
+	if err != nil && client.CodeOf(err) != client.CodeBehind { // the Sender waits for a node that is behind
 		return nil, errorf(taken.Code, "%w; the node does not confirm it: %w", taken.Err, err)
 	}
 	result := &Result{Sent: client.Sent{State: client.SendRecorded, Transaction: tx, Reused: true, Receipt: current}}
@@ -94,12 +94,15 @@ func (r *recording) replaceReceipt(result *Result) error {
 
 // RenewReceipt lets package archive ask the node about the receipt that a file has.
 func (s *batchSender) RenewReceipt(ctx context.Context, held *chain.Receipt) (*chain.Receipt, error) {
-	return s.node.RenewReceipt(ctx, held)
+	return s.node.RenewReceipt(client.WaitWhileBehind(ctx, catchUpTime), held)
 }
 
-// awaitStanding is isSuperseded with a node that may need half a minute to catch up.
+// catchUpTime is how long a repeated job waits for a node that is behind.
+const catchUpTime = 30 * time.Second
+
+// awaitStanding is isSuperseded with a node that may need some time to catch up.
 func (r *recording) awaitStanding(ctx context.Context, id chain.Hash) (superseded bool, err error) {
-	for end := time.Now().Add(30 * time.Second); ; {
+	for end := time.Now().Add(catchUpTime); ; {
 		superseded, behind := isSuperseded(ctx, r.node, id)
 		switch {
 		case superseded || behind == "":

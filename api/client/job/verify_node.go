@@ -76,7 +76,7 @@ func (o *VerifyOptions) nodeName() string {
 // askAboutBlocks returns which blocks a node has at the heights of a receipt. If only the last
 // question fails, it returns the other answers with the error, because they may contradict the receipt.
 func askAboutBlocks(ctx context.Context, c *client.Client, r *chain.Receipt) (*record.Node, error) {
-	status, err := c.Status(ctx) // before the blocks, which cannot change once they are final
+	status, err := statusFor(ctx, c, r) // before the blocks, which cannot change once they are final
 	if err != nil {
 		return nil, err
 	}
@@ -107,6 +107,19 @@ func askAboutBlocks(ctx context.Context, c *client.Client, r *chain.Receipt) (*r
 	}
 	node.RecordBlock, err = hashAt(ctx, c, r.Header.Height)
 	return node, err
+}
+
+// statusFor returns the status of a node. If the receipt is ahead of the node, it first lets the node
+// catch up, so that the status and the later answers fit together.
+func statusFor(ctx context.Context, c *client.Client, r *chain.Receipt) (*client.Status, error) {
+	status, err := c.Status(ctx)
+	if err != nil || status.Height >= r.Tip.Height {
+		return status, err
+	}
+	if _, err := hashAt(ctx, c, r.Tip.Height); err != nil {
+		return nil, err
+	}
+	return c.Status(ctx)
 }
 
 // hashAt returns the hash of a block of the node's best chain, or zero if that is shorter.

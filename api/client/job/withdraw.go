@@ -18,7 +18,7 @@ import (
 // Withdraw sends nothing if the withdrawal would have no effect, or another than you expect. You can
 // repeat the call. If something may have been sent, it returns a Result also with an error.
 func Withdraw(ctx context.Context, node *client.Client, s Sender, name, reason string) (*Result, error) {
-	subject, named, err := resolveSubject(ctx, node, name)
+	subject, status, err := resolveSubject(ctx, node, name)
 	if err != nil {
 		return nil, err
 	}
@@ -26,7 +26,10 @@ func Withdraw(ctx context.Context, node *client.Client, s Sender, name, reason s
 	if err != nil {
 		return nil, errorf(CodeOptions, "the reason: %w", err)
 	}
-	w := &withdrawal{node: node, sender: s, subject: subject, named: named}
+	w := &withdrawal{node: node, sender: s, subject: subject}
+	if status != nil && !status.Transaction.IsZero() {
+		w.named = status
+	}
 	if err := w.check(ctx); err != nil {
 		return nil, err
 	}
@@ -78,11 +81,11 @@ func (w *withdrawal) check(ctx context.Context) error {
 	case w.named != nil:
 		return nil
 	}
-	advice := "wait until your record is in a block; for a record without a subject, pass its whole id"
+	issuer := cmp.Or(w.organisation, "your key "+string(w.sender.Address()))
 	if page.Behind != "" {
-		advice += "; the node may lack it, because " + page.Behind
+		return errorf(CodeNoRecord, "the node has no record about %q from %s yet, but it may lack the latest records, because %s: wait, or use another node", w.subject, issuer, page.Behind)
 	}
-	return errorf(CodeNoRecord, "%s has no record about %q: %s", cmp.Or(w.organisation, "your key "+string(w.sender.Address())), w.subject, advice)
+	return errorf(CodeNoRecord, "%s has no record about %q: wait until your record is in a block; for a record without a subject, pass its whole id", issuer, w.subject)
 }
 
 // findOrganisation sets the organisation. If the key needs one and has none, it says how to get one.
