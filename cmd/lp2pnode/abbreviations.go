@@ -32,14 +32,24 @@ func (c *cli) expand(ctx context.Context, node *client.Client, text string, kind
 	if err != nil {
 		return "", err
 	}
-	return c.onlyMatch(result, text, "at "+node.Redacted(), kinds...)
+	if result.Behind != "" {
+		return "", fmt.Errorf("nothing at %s %w %s yet, but the node may lack the latest blocks, because %s: try again later, or ask another node with --api",
+			node.Redacted(), errNoMatch, text, result.Behind)
+	}
+	return c.onlyMatch(result.Result, text, "at "+node.Redacted(), kinds...)
 }
 
 // errNoLookup is the error for a node of a release without GET /v1/lookup.
 var errNoLookup = errors.New("is too old to look up an abbreviation: pass the full value, which lists show with --wide")
 
+// nodeMatches is the response of GET /v1/lookup.
+type nodeMatches struct {
+	abbrev.Result
+	Behind string `json:"behind"` // if nothing matches: why the node may not have the value yet
+}
+
 // searchNode asks a node for the matches of an abbreviation, and checks that they do match.
-func searchNode(ctx context.Context, node *client.Client, text string, kinds ...abbrev.Kind) (result abbrev.Result, err error) {
+func searchNode(ctx context.Context, node *client.Client, text string, kinds ...abbrev.Kind) (result nodeMatches, err error) {
 	query := url.Values{"q": {text}}
 	for _, kind := range kinds {
 		query.Add("kind", string(kind))
@@ -122,7 +132,7 @@ func (k *keyring) lookUpAddress(ctx context.Context, node *client.Client, text s
 	if !abbrev.Expandable(abbrev.Account, text) {
 		return k.address(text)
 	}
-	result, where := abbrev.Result{Complete: true}, "among your keys"
+	result, where := nodeMatches{Result: abbrev.Result{Complete: true}}, "among your keys"
 	if node != nil {
 		where += " or at " + node.Redacted()
 		result, err = searchNode(ctx, node, text, abbrev.Account)
@@ -138,7 +148,7 @@ func (k *keyring) lookUpAddress(ctx context.Context, node *client.Client, text s
 			result.Matches = append(result.Matches, own)
 		}
 	}
-	id, err := k.onlyMatch(result, text, where, abbrev.Account)
+	id, err := k.onlyMatch(result.Result, text, where, abbrev.Account)
 	return chain.Address(id), err
 }
 

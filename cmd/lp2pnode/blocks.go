@@ -36,7 +36,10 @@ func newBlocks(c *cli) *cobra.Command {
 			from = status.Height + 1 - min(limit, status.Height+1)
 		}
 		if from > status.Height {
-			return fmt.Errorf("there is no block %d yet: the newest of the node at %s is %d", from, node.Redacted(), status.Height)
+			missing := fmt.Errorf("there is no block %d yet: the newest of the node at %s is %d", from, node.Redacted(), status.Height)
+			if err := awaitHeight(ctx, node, from, missing); err != nil {
+				return err
+			}
 		}
 		if !c.json {
 			return showHeaders(ctx, c, node, from, limit, byTurns(status))
@@ -116,11 +119,12 @@ func newBlock(c *cli) *cobra.Command {
 the lists, or to a prefix. A number is a height, unless three dots follow it.`,
 		Example: "  lp2pnode block latest\n  lp2pnode block 7 --json",
 	}), func(ctx context.Context, node *client.Client, args []string) error {
+		ctx = waitWhileBehind(ctx)
 		ref, err := c.blockRef(ctx, node, args[0])
 		if err != nil {
 			return err
 		}
-		b, err := node.Block(ctx, ref)
+		b, err := findBlock(ctx, node, ref)
 		if err == nil && c.json {
 			c.out.printf("%s\n", b.Raw()) // the canonical bytes
 			return nil
@@ -183,7 +187,7 @@ connection is lost, it reconnects and continues where it left off.`,
 		ctx = c.keepTrying(ctx)
 		var after chain.Cursor // the zero cursor is the tip
 		if cmd.Flags().Changed("from-height") {
-			parent, err := node.Block(ctx, strconv.FormatUint(max(from, 1)-1, 10))
+			parent, err := findBlock(waitWhileBehind(ctx), node, strconv.FormatUint(max(from, 1)-1, 10))
 			if err != nil {
 				return err
 			}

@@ -66,7 +66,10 @@ func newChainExport(c *cli) *cobra.Command {
 			e.to = max(e.from, info.Height)
 		}
 		if e.to > info.Height {
-			return fmt.Errorf("there is no block %d yet: the tip is block %d", e.to, info.Height)
+			missing := fmt.Errorf("there is no block %d yet: the tip is block %d", e.to, info.Height)
+			if err := awaitHeight(ctx, api, e.to, missing); err != nil {
+				return err
+			}
 		}
 		return e.export(ctx, api, info, args[0])
 	})

@@ -79,7 +79,11 @@ organisations.` + aboutLookups,
 		if name, err = l.expandUnlessSubject(ctx, name); err != nil {
 			return err
 		}
-		if l.query.Subject, err = job.Subject(ctx, l.node, name); err != nil {
+		l.query.Subject, err = job.Subject(ctx, l.node, name)
+		if jobCode(err) == job.CodeBehind { // the list warns that the node is behind
+			l.query.Subject, err = record.CleanSubject(name)
+		}
+		if err != nil {
 			return err
 		}
 		l.query.NewestFirst = !l.reverse
@@ -132,6 +136,7 @@ var errNoRecord = errors.New("no record")
 func (c *cli) withLookup(cmd *cobra.Command, run func(ctx context.Context, l *lookup, argument string) error) *cobra.Command {
 	l := &lookup{cli: c}
 	return c.withSettings(l.addFlags(cmd), func(ctx context.Context, args []string) error {
+		ctx = waitWhileBehind(ctx)
 		err := l.parseFlags(ctx, cmd)
 		if err == nil {
 			err = run(ctx, l, args[0])
@@ -320,7 +325,11 @@ func (l *lookup) conclude(page *client.RecordPage, what string) error {
 	if l.query.After != "" {
 		what += " after position " + l.query.After
 	}
-	return fmt.Errorf("the node at %s has %w %s, up to its block %d", l.node.Redacted(), errNoRecord, what, page.Height)
+	err := fmt.Errorf("the node at %s has %w %s, up to its block %d", l.node.Redacted(), errNoRecord, what, page.Height)
+	if page.Behind != "" {
+		return fmt.Errorf("%w, but it may not have it yet", err)
+	}
+	return err
 }
 
 func printRecords(out *printer, page *client.RecordPage) {

@@ -46,7 +46,7 @@ browser.`,
 	cmd.Flags().StringVar(&at, "at", "", "Make the receipt lead to the `BLOCK` with this height or hash.")
 	proof.addFlag(cmd)
 	return c.withNode(group(cmd, newExtract(c), newErase(c), newTrim(c), newPack(c)), func(ctx context.Context, node *client.Client, args []string) error {
-		ctx = c.keepTrying(ctx)
+		ctx = waitWhileBehind(c.keepTrying(ctx))
 		id, err := c.transactionID(ctx, node, args[0])
 		if err != nil {
 			return err
@@ -90,7 +90,8 @@ func (c *cli) parseAt(ctx context.Context, node *client.Client, text string) (st
 // receipt waits for the confirmations of a transaction that the node knows, and returns its receipt.
 func (w *waiter) receipt(ctx context.Context) (*chain.Receipt, error) {
 	if w.at != "" {
-		return w.node.ReceiptAt(ctx, w.id, w.at)
+		r, err := w.node.ReceiptAt(ctx, w.id, w.at)
+		return r, orNotYet(err, w.node, fmt.Sprintf("transaction %s or block %s", w.id, w.at))
 	}
 	about, err := w.node.Status(ctx)
 	if err != nil {
@@ -98,11 +99,12 @@ func (w *waiter) receipt(ctx context.Context) (*chain.Receipt, error) {
 	}
 	w.final = about.Final != nil
 	defer w.line.end()
-	return w.node.WaitForReceipt(ctx, w.id, func(s *client.TxStatus) {
+	r, err := w.node.WaitForReceipt(ctx, w.id, func(s *client.TxStatus) {
 		if w.show(s.State, w.receiptText(s)) || w.checkIsDue() {
 			w.warn(ctx)
 		}
 	})
+	return r, orNotYet(err, w.node, "transaction "+w.id.String())
 }
 
 // writeReceipt waits for the receipt, and writes it to a new file.

@@ -70,9 +70,9 @@ get each line as an object. To resume after an interruption, pass the last print
 		case l.follow:
 			return l.followRecords(ctx, cmd)
 		case l.gapless:
-			return l.exportGapless(ctx)
+			return l.exportGapless(waitWhileBehind(ctx))
 		}
-		return asUsage(l.run(ctx))
+		return asUsage(l.run(waitWhileBehind(ctx)))
 	}, "data-dir")
 }
 

@@ -78,6 +78,11 @@ func (l *listing) checkHeldReceipts(ctx context.Context, final bool) error {
 func (l *listing) isInChain(ctx context.Context, path string, r *chain.Receipt) (bool, error) {
 	if r.Tip.Hash != l.checkedTip {
 		headers, err := l.node.Headers(ctx, r.Tip.Height, 1)
+		if err == nil && len(headers) == 0 {
+			if why := whyBehind(ctx, l.node); why != "" {
+				return false, notYet(l.node, fmt.Sprintf("block %d of %s", r.Tip.Height, path), why)
+			}
+		}
 		if len(headers) == 0 || headers[0].Hash != r.Tip.Hash {
 			return false, err
 		}

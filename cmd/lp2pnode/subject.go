@@ -25,7 +25,7 @@ safe to repeat the command, and you can still record a new version later.`,
 	reason := cmd.Flags().String("reason", "", "Record this `TEXT` as the reason, which everyone can read.")
 	return c.withSender(cmd, func(ctx context.Context, s *sender, args []string) error {
 		s.once, s.waitBriefly = true, !cmd.Flags().Changed("wait")
-		result, err := job.Withdraw(ctx, s.node, jobSender{s}, args[0], *reason)
+		result, err := job.Withdraw(waitWhileBehind(ctx), s.node, jobSender{s}, args[0], *reason)
 		switch {
 		case jobCode(err) == job.CodeNoRecord && abbrev.Unmistakable(abbrev.Transaction, args[0]):
 			return errors.Join(err, abbrev.RequireFull(abbrev.Transaction, args[0]))

@@ -32,6 +32,7 @@ replaced, expires or is unknown to the node.`,
 	cmd.Flags().StringVar(&until, "wait", "", "Wait for this number of `CONFIRMATIONS`, or pass final to wait until the block is finalized.")
 	cmd.Flags().DurationVar(&timeout, "timeout", 0, "Stop waiting after `DURATION`, such as 10m.")
 	return c.withNode(cmd, func(ctx context.Context, node *client.Client, args []string) error {
+		ctx = waitWhileBehind(ctx)
 		id, err := c.transactionID(ctx, node, args[0])
 		if err != nil {
 			return err
@@ -57,6 +58,10 @@ replaced, expires or is unknown to the node.`,
 		}
 		if err := show(c, text)(status, err); err != nil || status.State != client.StateUnknown {
 			return err
+		}
+		if status.Behind != "" {
+			c.settings.warnings.discard()
+			return notYet(node, "transaction "+id.String(), status.Behind)
 		}
 		return fmt.Errorf("the node at %s does not know transaction %s: check the id, or ask another node with --api; if record left its outcome open, do not repeat that command, but run lp2pnode record --resume %[2]s", node.Redacted(), id)
 	})
@@ -108,6 +113,9 @@ func printTx(out *printer, s *client.TxStatus, named bool) {
 	}
 	if s.Detail != "" {
 		out.row("reason", s.Detail)
+	}
+	if s.Behind != "" {
+		out.row("warning", "the node may lack a block that has it, because "+s.Behind)
 	}
 	if !s.Transaction.IsZero() {
 		printTransaction(out, s.Transaction.Transaction, s.Organisation, named)

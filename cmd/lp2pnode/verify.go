@@ -186,7 +186,7 @@ func (v *verifier) run(ctx context.Context, path string) (err error) {
 	}
 	noNode := v.chooseNode(&o)
 	defer v.collectSooner()()
-	found, err := job.Verify(ctx, path, o)
+	found, err := job.Verify(waitWhileBehind(ctx), path, o)
 	if err != nil {
 		return asUsage(err) // status 1 means NOT VALID
 	}
@@ -195,6 +195,12 @@ func (v *verifier) run(ctx context.Context, path string) (err error) {
 	}
 	if err := v.showVerdict(found, o.Path); err != nil {
 		return asUsage(err)
+	}
+	if found.Code == record.CodeNodeLacksBlock && o.Client != nil {
+		if why := whyBehind(ctx, o.Client); why != "" {
+			v.settings.warnings.discard()
+			fmt.Fprintln(v.err, "warning:", printable(notYet(o.Client, "the receipt's block", why).Error()))
+		}
 	}
 	return resultError(found.Result)
 }

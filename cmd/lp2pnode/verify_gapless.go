@@ -78,7 +78,7 @@ func (v *verifier) verifyExport(ctx context.Context, dir string) (err error) {
 	if err := v.chooseNodeOfAudit(&o); err != nil {
 		return asUsage(err)
 	}
-	found, err := audit.Gapless(ctx, dir, period, o)
+	found, err := audit.Gapless(waitWhileBehind(ctx), dir, period, o)
 	if err := show(v.cli, printExportVerdict)(found, err); err != nil {
 		return asUsage(err)
 	}

@@ -54,7 +54,7 @@ func (v *verifier) verifySeries(ctx context.Context, receiptFile string) (err er
 	}
 	o.Path, o.ExcludeFiles = v.file, v.exclude
 	defer v.collectSooner()()
-	found, err := audit.Series(ctx, receiptFile, o)
+	found, err := audit.Series(waitWhileBehind(ctx), receiptFile, o)
 	if err != nil {
 		return asUsage(err)
 	}

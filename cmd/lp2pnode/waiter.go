@@ -92,6 +92,14 @@ func (w *waiter) wait(ctx context.Context, confirmations uint64, goal string) (*
 	waiting, cancel := context.WithCancelCause(ctx)
 	var unknown *time.Timer // runs from the first answer that does not know the transaction
 	giveUp := func() {
+		switch s, err := w.node.Transaction(waiting, w.id); { // WaitFor does not ask whether the node is behind
+		case err != nil:
+		case s.State != client.StateUnknown:
+			return
+		case s.Behind != "":
+			cancel(notYet(w.node, "transaction "+w.id.String(), s.Behind))
+			return
+		}
 		cancel(fmt.Errorf("the node at %s still does not know transaction %s after %s", w.node.Redacted(), w.id, w.arrival))
 	}
 	var checker sync.WaitGroup

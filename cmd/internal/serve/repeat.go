@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -53,13 +54,16 @@ func (rec *recorder) Signed(batch []sendhook.Signed) error {
 	return rec.journal.Signed(batch)
 }
 
+// lookupTimeout leaves the node the three seconds in which it confirms that it lacks a transaction.
+const lookupTimeout = checkTimeout + 3*time.Second
+
 // hasReturned returns the id of a request key's lost record if the node has that again, or else zero.
 func (rec *recorder) hasReturned(ctx context.Context, key chain.Hash) (id chain.Hash, _ error) {
 	lost := rec.journal.lostBy(key)
 	if lost == id {
 		return id, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	if held, err := rec.isHeld(ctx, lost); err != nil || !held {
 		return id, err

@@ -1,0 +1,57 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// behindWait is how long a command waits for a node that is behind and lacks what it looks up.
+const behindWait = 5 * time.Second
+
+// waitWhileBehind returns the context of a command that looks up a transaction, a block or a record.
+func waitWhileBehind(ctx context.Context) context.Context {
+	return client.WaitWhileBehind(ctx, behindWait)
+}
+
+// notYet is the error for something that a node lacks while it is behind.
+func notYet(node *client.Client, what, why string) error {
+	return fmt.Errorf("the node at %s may not have %s yet, because %s: try again later, or ask another node with --api", node.Redacted(), what, why)
+}
+
+// orNotYet returns err, or notYet if err is the denial of a node that is behind.
+func orNotYet(err error, node *client.Client, what string) error {
+	if why := problemOf(err).Behind; why != "" {
+		return notYet(node, what, why)
+	}
+	return err
+}
+
+// findBlock is Client.Block for a command.
+func findBlock(ctx context.Context, node *client.Client, ref string) (*chain.Block, error) {
+	b, err := node.Block(ctx, ref)
+	return b, orNotYet(err, node, "block "+ref)
+}
+
+// awaitHeight looks for a block above the tip that the node has reported. It returns missing if the
+// node is up to date and has no such block.
+func awaitHeight(ctx context.Context, node *client.Client, height uint64, missing error) error {
+	_, err := findBlock(waitWhileBehind(ctx), node, strconv.FormatUint(height, 10))
+	if p := problemOf(err); p.Status != 0 && !client.MayPass(p) {
+		return missing
+	}
+	return err
+}
+
+// whyBehind returns why a node may lack the latest blocks, or "" if it is up to date or does not say.
+func whyBehind(ctx context.Context, node *client.Client) string {
+	page, err := node.FindRecords(ctx, client.RecordQuery{Limit: 1})
+	if err != nil {
+		return ""
+	}
+	return page.Behind
+}
