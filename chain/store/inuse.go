@@ -34,7 +34,12 @@ func (r retryFS) RemoveAll(path string) error {
 
 // Lock waits for a reader of the file, but not for a process that has the lock. Windows reports both
 // in the same way, but nobody can read a locked file. The error for a reader is a *fs.PathError.
+//
+// On a Unix disk, it replaces Pebble's lock, which belongs to the process and knows a file by its spelling.
 func (r retryFS) Lock(path string) (lock io.Closer, err error) {
+	if safefile.CanLockPath && vfs.Root(r.FS) == vfs.Default {
+		return safefile.LockPath(path)
+	}
 	reader := safefile.Retry(func() error {
 		if lock, err = r.FS.Lock(path); !safefile.InUse(err) {
 			return nil

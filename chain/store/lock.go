@@ -64,7 +64,7 @@ type Lock struct {
 }
 
 // LockDir makes dir if it does not exist, and locks it. It returns a
-// *LockedError if another process, or another Lock of this process, holds it.
+// *LockedError if another process, or another Lock of this process, holds it under any path.
 func LockDir(dir string, fs vfs.FS) (*Lock, error) {
 	if _, wrapped := fs.(retryFS); !wrapped {
 		fs = retryFS{datadir.KeepOwner(fs)}
@@ -98,7 +98,7 @@ func isHeld(err error) bool {
 		}
 		return !slices.Contains([]syscall.Errno{syscall.ENOLCK, syscall.ENOSYS, syscall.EINVAL, syscall.ENOSPC}, number)
 	}
-	return true // held by this process
+	return true // safefile.ErrBusy, or held by this process
 }
 
 // FS returns the file system of the directory. To create, open or rename a file that another program
