@@ -10,8 +10,9 @@
 // [ConfigFor] returns the settings that the command would choose for a chain. Without
 // [Config.DataDir], the node keeps everything in memory.
 //
-// [Open] neither listens nor starts a goroutine. [Node.Run] listens, and blocks until its context ends
-// and everything has stopped. [Node.Close] frees the node.
+// [Open] does not listen, but the database and libp2p already start their goroutines. [Node.Run] listens,
+// and blocks until its context ends and everything has stopped. [Node.Close] ends a Run that is still
+// going, and frees the node with all its goroutines.
 //
 // The method Ledger reads the chain, and [Node.SubmitTransaction] adds a transaction. To record and
 // get receipts, use a client: api.New(n, api.Config{}).Client() needs no port. [OpenDirectory] opens

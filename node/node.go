@@ -69,6 +69,7 @@ type Node struct {
 	failedCall atomic.Pointer[string] // why the last roll call found no quorum, or nil
 
 	ready     chan struct{} // closed once Run listens
+	lifetime  lifetime
 	closeOnce sync.Once
 	closeErr  error
 }
@@ -222,12 +223,17 @@ func MDNSService(genesis chain.Hash) string {
 	return "_lp2p-" + genesis.String()[:8] + "._udp"
 }
 
-// Run listens, connects to peers, syncs and mines. It returns nil after ctx has ended
+// Run listens, connects to peers, syncs and mines. It returns nil after ctx has ended or Close was called,
 // and everything has stopped, or an error if it cannot listen. While the disk is full, the
 // node pauses writes and serves what it has. It repairs a damaged store.
 // After a failed write, Run returns an error that matches store.ErrFailed. The process has to
 // end then; the next start continues from what is on disk. Call Run once.
 func (n *Node) Run(ctx context.Context) error {
+	ctx, done, open := n.lifetime.begin(ctx)
+	if !open {
+		return nil // Close was faster than `go n.Run(ctx)`
+	}
+	defer done()
 	if err := p2p.Listen(n.host, n.cfg.listen, n.log); err != nil {
 		return err
 	}
@@ -303,9 +309,10 @@ func (n *Node) Reload(cfg Config) error {
 	return nil
 }
 
-// Close frees everything. Call it after Run has returned. Further calls do nothing.
+// Close ends Run, waits until it has returned, and frees everything. Further calls do nothing.
 func (n *Node) Close() error {
 	n.closeOnce.Do(func() {
+		n.lifetime.end()
 		var errs []error
 		if n.net != nil {
 			errs = append(errs, n.net.Close())
