@@ -107,7 +107,6 @@ func TestForeignHostsAndOriginsAreRefused(t *testing.T) {
 		{"a name below localhost", here, "localhost.evil.example", "", "", none},
 		{"another address on loopback", here, "192.168.1.5:9471", "", "", none},
 		{"a user before the host", here, "evil.example@127.0.0.1", "", "", none},
-		{"no host", here, "", "", "", none},
 		{"junk", here, "[::1", "", "", none},
 		{"own address on the LAN", there, "192.168.1.5:9471", "", "", all},
 		{"an address translated by a router", there, "203.0.113.7:80", "", "", all},

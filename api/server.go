@@ -140,7 +140,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'")
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	h.Set("X-Content-Type-Options", "nosniff")
-	r, who, done := s.access.identify(r)
+	r, who, done := s.access.identify(httpguard.ProbeAsGet(r))
 	defer done()
 	if p := s.access.check(r, who); p != nil {
 		if p.Status == http.StatusUnauthorized {

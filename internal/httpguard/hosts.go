@@ -34,8 +34,11 @@ func NewHosts(names []string) Hosts {
 
 // Allow reports whether a Host header names this server. An IP address cannot be rebound,
 // so any will do except on loopback: routers translate addresses, and the server does not know
-// all of its own.
+// all of its own. A request without the header, such as HAProxy's probe, cannot come from a browser.
 func (h Hosts) Allow(hostport string, loopback bool) bool {
+	if hostport == "" {
+		return true
+	}
 	host, ok := HostName(hostport)
 	if !ok || slices.Contains(h.names, host) {
 		return ok

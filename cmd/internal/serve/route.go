@@ -83,6 +83,7 @@ func (route *Route) refuse(w http.ResponseWriter) {
 
 // serveHTTP checks what all routes have in common, and counts the response.
 func (s *Server) serveHTTP(w http.ResponseWriter, r *http.Request) {
+	r = httpguard.ProbeAsGet(r)
 	out := &statusWriter{ResponseWriter: w}
 	h := out.Header()
 	h.Set("Cache-Control", "no-store")
