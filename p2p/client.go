@@ -184,8 +184,12 @@ func readAnswer(r io.Reader, maxLines, lineLimit int, take func([]byte) error) e
 
 // withStream opens a stream and hands it to use. It resets the stream if ctx ends or use fails.
 func (c client) withStream(ctx context.Context, id peer.ID, over network.Conn, proto protocol.ID, use func(deadlineStream) error) error {
+	if c.n.lacks(id, proto) {
+		return fmt.Errorf("open %s: %w", proto, multistream.ErrNotSupported[protocol.ID]{Protos: []protocol.ID{proto}})
+	}
 	st, err := c.openStream(ctx, id, over, proto)
 	if err != nil {
+		c.n.noteUnsupported(id, proto, err)
 		return fmt.Errorf("open %s: %w", proto, err)
 	}
 	return useStream(ctx, st, func(st deadlineStream) error {

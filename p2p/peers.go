@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -65,6 +66,7 @@ type remote struct {
 
 	subscriptions subscriptions
 	hasGossip     atomic.Bool // GossipSub has a stream to it, or streamClosed will ask for one
+	unsupported   sync.Map    // for each protocol that it has refused, the time.Time
 
 	refresh chan struct{}      // holds one: exchange statuses now
 	cancel  context.CancelFunc // ends watch; nil before that runs

@@ -76,7 +76,7 @@ func (g *gossip) streamClosed(id peer.ID) {
 // ensureGossip makes GossipSub open its stream to a peer. By itself, GossipSub tries that only once,
 // and only after libp2p's identify has succeeded.
 func (r *remote) ensureGossip() {
-	if r.hasGossip.Load() {
+	if r.hasGossip.Load() || r.lacksGossip() {
 		return
 	}
 	// After this event, GossipSub opens a stream unless it has one.

@@ -103,6 +103,7 @@ func (t *txRelay) keepStream(ctx context.Context, candidates func() []peer.ID) {
 // choosePeer adds and returns an outbox for a random peer that has no stream, or returns nil.
 func (t *txRelay) choosePeer(peers []peer.ID) *outbox {
 	peers = slices.DeleteFunc(peers, t.n.gossip.inTxMesh)
+	peers = slices.DeleteFunc(peers, func(id peer.ID) bool { return t.n.lacks(id, transactionsProtocol) })
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if peers = slices.DeleteFunc(peers, t.hasStream); len(peers) == 0 {
