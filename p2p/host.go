@@ -99,9 +99,20 @@ func NewHost(cfg HostConfig) (host.Host, error) {
 		opts = append(opts, libp2p.ConnectionGater(gater{cfg.Reputation, cfg.Admits}))
 	}
 	opts = append(opts, cfg.Options...)
-	h, err := libp2p.New(append(opts, managers(&cfg))...)
+	var h host.Host
+	err := withSigner(cfg.Key, func() error {
+		made, err := libp2p.New(append(opts, managers(&cfg))...)
+		if err != nil {
+			return fmt.Errorf("make libp2p host: %w", err)
+		}
+		h = made
+		return nil
+	})
 	if err != nil {
-		return nil, fmt.Errorf("make libp2p host: %w", err)
+		if h != nil {
+			_ = h.Close() // it has never listened
+		}
+		return nil, err
 	}
 	advertise.network.Store(new(h.Network()))
 	if err := h.Peerstore().Put(h.ID(), announcesKey, slices.ContainsFunc(cfg.Announce, manet.IsPublicAddr)); err != nil {
@@ -153,6 +164,10 @@ type Address struct {
 // fail, and share a TCP port with another program. The error is one line that says what
 // failed and what to do. On a machine without IPv6, a default address is only a warning.
 func Listen(h host.Host, addrs []Address, log *slog.Logger) error {
+	return withSigner(h.Peerstore().PrivKey(h.ID()), func() error { return listenAll(h, addrs, log) })
+}
+
+func listenAll(h host.Host, addrs []Address, log *slog.Logger) error {
 	var done []ma.Multiaddr
 	probed := map[string]bool{}
 	for _, a := range addrs {

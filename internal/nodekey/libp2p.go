@@ -3,10 +3,13 @@ package nodekey
 import (
 	"bytes"
 	"context"
+	"crypto/ed25519"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/crypto/pb"
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/lp2pnode/lp2pnode/internal/signer"
 )
 
 // Libp2p returns the key as the identity of a host.
@@ -27,11 +30,43 @@ var peerRecordPrefix = append([]byte{byte(len(peer.PeerRecordEnvelopeDomain))}, 
 
 // Sign implements crypto.PrivKey.
 func (h hostKey) Sign(message []byte) ([]byte, error) {
-	if bytes.HasPrefix(message, peerRecordPrefix) {
+	switch state := h.key.external.state(); {
+	case state.starting || state.startErr != nil:
+		return h.signAtStart(message), nil
+	case bytes.HasPrefix(message, peerRecordPrefix):
 		return h.signPeerRecord(message)
 	}
-	signature, err := h.key.SignForPeer(context.Background(), message)
-	return signature[:], err
+	signature, err := h.key.external.signForPeer(context.Background(), message, true)
+	if err != nil {
+		return nil, &signer.HandshakeError{Cause: err}
+	}
+	return signature[:], nil
+}
+
+// Starting hides failures of the signer from libp2p, until the caller asks for the first of them. From
+// such a failure on, the signer is not asked and all signatures are invalid, so the host has to be closed.
+func (h hostKey) Starting() (failure func() error) {
+	q := h.key.external
+	q.update(func(state *health) {
+		state.starting = true
+		state.startErr = nil
+	})
+	return func() error {
+		q.update(func(state *health) { state.starting = false })
+		return q.state().startErr
+	}
+}
+
+func (h hostKey) signAtStart(message []byte) []byte {
+	q := h.key.external
+	if q.state().startErr == nil {
+		signature, err := q.sign(context.Background(), message)
+		if err == nil {
+			return signature[:]
+		}
+		q.update(func(state *health) { state.startErr = err })
+	}
+	return make([]byte, ed25519.SignatureSize)
 }
 
 // signPeerRecord waits for the signer while the node runs. libp2p would not ask again, and would go on

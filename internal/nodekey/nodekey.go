@@ -61,13 +61,13 @@ func (k *Key) Sign(ctx context.Context, message []byte) (chain.Signature, error)
 	return k.external.sign(ctx, message)
 }
 
-// SignForPeer is Sign for a signature that any peer can cause. It waits until no call of Sign does, and
-// gets only a share of the signer's time.
+// SignForPeer is Sign for an answer that any peer of the chain can ask for. It waits until no call of Sign
+// does, so it delays a vote by at most one signature.
 func (k *Key) SignForPeer(ctx context.Context, message []byte) (chain.Signature, error) {
 	if k.external == nil {
 		return k.Sign(ctx, message)
 	}
-	return k.external.signForPeer(ctx, message)
+	return k.external.signForPeer(ctx, message, false)
 }
 
 // Check asks for a signature, to find out whether the signer works.
@@ -93,7 +93,7 @@ func (k *Key) Took() time.Duration {
 }
 
 // Watch probes an external signer until ctx ends, and calls changed when it has begun or ceased to fail.
-// While Watch runs and the signer fails, all other calls fail at once.
+// While Watch runs and the signer fails, all other calls fail at once, and the probes pause longer each time.
 func (k *Key) Watch(ctx context.Context, changed func(error)) {
 	if k.external != nil {
 		k.external.watch(ctx, changed)

@@ -19,18 +19,12 @@ const (
 	// maxCalls limits the calls that have not returned, because a crypto.Signer cannot be interrupted.
 	maxCalls = 64
 
-	// Peers get one part in peerShare of the signer's time. They can save up their share of peerBurst, which
+	// Handshakes get one part in peerShare of the signer's time. They can save up their share of peerBurst, which
 	// lets a node that starts connect to many at once.
 	peerShare = 4
 	peerBurst = 8 * time.Second
 	// peerWait is how long a signature for a peer may wait for its turn.
 	peerWait = 5 * time.Second
-
-	// probe is not the form of anything else that a node signs: it is no JSON, and no hash of 32 bytes.
-	probe = "lp2pnode checks its signer"
-	// The signer is probed after probeIdle without a signature, and after probeFailing while it fails.
-	probeIdle    = 30 * time.Second
-	probeFailing = 250 * time.Millisecond
 )
 
 var errBusy = errors.New("the signer of the node key is too busy to sign for a peer")
@@ -44,7 +38,8 @@ type queue struct {
 	calls  atomic.Int32  // of the signer, that have not returned
 	failed chan struct{} // holds one: the signer has begun to fail
 
-	peerTurn chan struct{} // holds one while a signature for a peer is under way
+	handshakeTurn chan struct{} // holds one while the signature of a handshake is under way
+	answerTurn    chan struct{} // the same for an answer to a peer
 
 	mu     sync.Mutex
 	health health // guarded by mu
@@ -55,12 +50,20 @@ type health struct {
 	err       error           // of the last call
 	took      time.Duration   // that call
 	answered  time.Time       // when that call ended
-	peersFrom time.Time       // until then, peers have used up their share
+	peersFrom time.Time       // until then, handshakes have used up their share
+	failures  int             // in a row
+	retry     time.Time       // when the pause after the last failure ends; zero unless err is set
 	watched   <-chan struct{} // closed when watch ends; nil unless it runs
+
+	starting bool  // see hostKey.Starting
+	startErr error // the first failure since then
 }
 
 func newQueue(s crypto.Signer) *queue {
-	return &queue{signer: s, turn: make(chan struct{}, 1), failed: make(chan struct{}, 1), peerTurn: make(chan struct{}, 1)}
+	return &queue{
+		signer: s, turn: make(chan struct{}, 1), failed: make(chan struct{}, 1),
+		handshakeTurn: make(chan struct{}, 1), answerTurn: make(chan struct{}, 1),
+	}
 }
 
 func (q *queue) state() health {
@@ -93,20 +96,32 @@ func (q *queue) sign(ctx context.Context, message []byte) (chain.Signature, erro
 	return q.call(ctx, message, false)
 }
 
-func (q *queue) signForPeer(ctx context.Context, message []byte) (none chain.Signature, err error) {
+// signForPeer signs when no call of sign waits. Handshakes and answers wait in separate lines, so that a
+// flood of one kind does not hold up the other. Only handshakes are limited to a share of the time.
+func (q *queue) signForPeer(ctx context.Context, message []byte, isHandshake bool) (none chain.Signature, err error) {
+	line := q.answerTurn
+	if isHandshake {
+		line = q.handshakeTurn
+	}
 	waiting, cancel := context.WithTimeoutCause(ctx, peerWait, errBusy)
 	defer cancel()
-	if err := take(waiting, q.peerTurn); err != nil {
+	if err := take(waiting, line); err != nil {
 		return none, err
 	}
-	defer func() { <-q.peerTurn }()
+	defer func() { <-line }()
 	for {
+		if h := q.state(); time.Now().Before(h.retry) { // also without watch, no peer can make it ask again
+			return none, h.err
+		}
 		if err := q.takeTurn(waiting); err != nil {
 			return none, err
 		}
-		early := time.Until(q.state().peersFrom)
+		var early time.Duration
+		if isHandshake {
+			early = time.Until(q.state().peersFrom)
+		}
 		if early <= 0 && q.urgent.Load() == 0 {
-			return q.call(ctx, message, true)
+			return q.call(ctx, message, isHandshake)
 		}
 		<-q.turn
 		sleep(early, waiting.Done())
@@ -129,12 +144,12 @@ func (q *queue) takeTurn(ctx context.Context) error {
 }
 
 // call asks the signer. The caller has the turn, which ends when the signer is done, even if ctx ends earlier.
-func (q *queue) call(ctx context.Context, message []byte, forPeer bool) (chain.Signature, error) {
+func (q *queue) call(ctx context.Context, message []byte, isHandshake bool) (chain.Signature, error) {
 	done := make(chan result, 1)
 	go func() {
 		began := time.Now()
 		r := q.ask(message)
-		q.note(r.err, began, forPeer)
+		q.note(r.err, began, isHandshake)
 		<-q.turn
 		done <- r
 	}()
@@ -170,13 +185,17 @@ func (q *queue) ask(message []byte) result {
 	case r := <-done:
 		return r
 	case <-ctx.Done():
-		address, _ := signer.Address(q.signer) // External has checked it
-		return result{err: fmt.Errorf("cannot sign with key %s: its signer has not answered within %v; it must be running, and must not ask for a confirmation", address, timeout)}
+		return result{err: q.cannotSign(fmt.Errorf("its signer has not answered within %v; it must be running, and must not ask for a confirmation", timeout))}
 	}
 }
 
+func (q *queue) cannotSign(cause error) error {
+	address, _ := signer.Address(q.signer) // External has checked it
+	return fmt.Errorf("cannot sign with key %s: %w", address, cause)
+}
+
 // note records the end of a call.
-func (q *queue) note(err error, began time.Time, forPeer bool) {
+func (q *queue) note(err error, began time.Time, isHandshake bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	h := &q.health
@@ -187,37 +206,18 @@ func (q *queue) note(err error, began time.Time, forPeer bool) {
 		}
 	}
 	h.err, h.took, h.answered = err, time.Since(began), time.Now()
-	if forPeer && err == nil {
+	if err != nil {
+		h.failures++
+		h.retry = h.answered.Add(q.pause(h.failures))
+	} else {
+		h.failures = 0
+		h.retry = time.Time{}
+	}
+	if isHandshake && err == nil {
 		if oldest := began.Add(-peerBurst); h.peersFrom.Before(oldest) {
 			h.peersFrom = oldest
 		}
 		h.peersFrom = h.peersFrom.Add(peerShare * h.took)
-	}
-}
-
-func (q *queue) watch(ctx context.Context, changed func(error)) {
-	q.update(func(h *health) { h.watched = ctx.Done() })
-	defer q.update(func(h *health) { h.watched = nil })
-	failing := false
-	for ctx.Err() == nil {
-		h := q.state()
-		if failing != (h.err != nil) {
-			failing = !failing
-			changed(h.err)
-		}
-		due := h.answered.Add(probeIdle)
-		if failing {
-			due = h.answered.Add(probeFailing)
-		}
-		if time.Now().Before(due) {
-			select {
-			case <-ctx.Done():
-			case <-q.failed:
-			case <-time.After(time.Until(due)):
-			}
-		} else if take(ctx, q.turn) == nil {
-			_, _ = q.call(ctx, []byte(probe), false) // the state has the result
-		}
 	}
 }
 

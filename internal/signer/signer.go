@@ -9,6 +9,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 )
@@ -96,5 +97,15 @@ func Sign(ctx context.Context, s crypto.Signer, message []byte) (none chain.Sign
 // or use up the tries of an HSM.
 type RefusedError struct{ Err error }
 
-func (e *RefusedError) Error() string { return e.Err.Error() }
+// Error has one line, whatever the signer has returned.
+func (e *RefusedError) Error() string { return strings.Join(strings.Fields(e.Err.Error()), " ") }
+
 func (e *RefusedError) Unwrap() error { return e.Err }
+
+// HandshakeError means that a connection has failed because this node's signer has not signed the handshake.
+// It does not unwrap, so that a signer's closed socket or timeout is not taken for the peer's.
+type HandshakeError struct{ Cause error }
+
+func (e *HandshakeError) Error() string {
+	return "this node's signer has not signed the handshake: " + e.Cause.Error()
+}

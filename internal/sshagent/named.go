@@ -55,3 +55,12 @@ func (d *Deferred) SignContext(ctx context.Context, message []byte) ([]byte, err
 	}
 	return key.SignContext(ctx, message)
 }
+
+// CheckListed is Key.CheckListed.
+func (d *Deferred) CheckListed(ctx context.Context) error {
+	key, err := d.find()
+	if err != nil {
+		return err
+	}
+	return key.CheckListed(ctx)
+}

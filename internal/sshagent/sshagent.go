@@ -12,6 +12,7 @@ import (
 	"net"
 	"os"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 
@@ -94,6 +95,18 @@ func list(ctx context.Context, socket string) (all []*Key, err error) {
 		return nil
 	})
 	return all, err
+}
+
+// CheckListed returns an error unless the agent runs and lists the key. Nobody has to confirm that.
+func (k *Key) CheckListed(ctx context.Context) error {
+	all, err := list(ctx, k.socket)
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(all, func(listed *Key) bool { return listed.raw.Equal(k.raw) }) {
+		return errors.New("ssh-agent does not have the key: unlock it, or load the key again with ssh-add")
+	}
+	return nil
 }
 
 // Address returns the key's address.
