@@ -51,6 +51,9 @@ func callerOf(ctx context.Context) caller {
 func (a *access) protect(n *node.Node, auth Auth) {
 	a.readers, a.nodeToken, a.dir = token.SetOf(n), n.APIToken(), n.Path()
 	a.private = auth != AuthOpen && (auth != AuthAuto || defaults.Closed(n.Rules().Params))
+	if a.private {
+		n.Admission().WithholdGenesis()
+	}
 }
 
 // identify returns the role of a request, and the request with a context that ends if its token is

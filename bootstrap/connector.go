@@ -55,6 +55,9 @@ type Config struct {
 	// Validators returns the validators of the chain, and must not block. If this node is among them,
 	// the Connector keeps it connected to the others. It may be nil.
 	Validators func() []peer.ID
+	// ExplainRefusal says why Network.Banned is true of the peer at an address, and what the user can do.
+	// It must not block, and may be nil.
+	ExplainRefusal func(id peer.ID, address string) (problem, fix string)
 	// MayBeAlone silences the warning that no remembered peer is reached.
 	MayBeAlone bool
 	// ProbeHost returns a host that has a new key and does not listen. The Connector uses
@@ -94,6 +97,7 @@ type Connector struct {
 	exchange   exchange
 	validators validatorSearch
 	checks     map[peer.ID]*connCheck
+	refusals   map[string]refusalReport // by the text of the entry
 
 	aloneSince, aloneReported time.Time // zero while a peer is connected
 	announcedReported         time.Time // when an announced peer was last reported as unreachable
@@ -117,6 +121,7 @@ func New(h host.Host, cfg Config) (*Connector, error) {
 		wake: make(chan struct{}, 1), events: make(chan func(time.Time)),
 		exchange:   exchange{sources: map[peer.ID]*source{}, candidates: map[peer.ID]*candidate{}},
 		validators: validatorSearch{asked: map[peer.ID]time.Time{}}, checks: map[peer.ID]*connCheck{}, instance: rand.Text(),
+		refusals: map[string]refusalReport{},
 	}
 	c.mdns = &mdns{host: h, service: service(cfg.ServiceName), log: c.log}
 	c.book = openBook(cfg.FS, cfg.Path, c.log)

@@ -167,9 +167,10 @@ func (c *Connector) startDue(ctx context.Context, workers *sync.WaitGroup, now t
 		case !p.required() && running >= maxOtherDials:
 			continue // handleDial calls again
 		case c.cfg.Network.Banned(p.ID):
-			p.due, p.problem, p.fix = now.Add(shortWait), "it is banned, or follows another chain", refusedFix
+			c.skipRefused(p, now)
 			continue
 		case p.required():
+			c.reportClosing(p, now)
 		case enough && now.Before(c.extraAfter):
 			next = earlier(next, c.extraAfter)
 			continue

@@ -135,8 +135,8 @@ func (c *Connector) publishMissing() {
 // describeMissing leaves Error empty if no attempt has failed yet.
 func (c *Connector) describeMissing(p *knownPeer) MissingPeer {
 	m := MissingPeer{ID: p.ID, Source: p.wantedAs(), Error: p.problem, Fix: cmp.Or(p.fix, unreachableFix), Next: p.due}
-	if i := slices.IndexFunc(c.entries, func(e *entryState) bool { return slices.Contains(e.peers, p.ID) }); i >= 0 {
-		m.Entry = c.entries[i].Text
+	if e := c.entryOf(p.ID); e != nil {
+		m.Entry = e.Text
 	}
 	if addrs := p.dialAddrs(); len(addrs) > 0 {
 		m.Addr = addrs[0]
@@ -145,7 +145,7 @@ func (c *Connector) describeMissing(p *knownPeer) MissingPeer {
 	case m.Addr == nil && !p.configured:
 		m.Error, m.Fix, m.Next = "no connected peer knows its address", "check that it runs, or give its address with --bootstrap", c.validators.next
 	case m.Error == "" && p.failures > 0:
-		m.Error, m.Fix = "the last connection lasted only seconds", "if that repeats, read its log; its network may admit only members"
+		m.Error, m.Fix = closesProblem, closesFix
 	case p.fix != "":
 	case m.Source == SourceMDNS:
 		m.Fix = announcedFix

@@ -95,6 +95,7 @@ type Miner struct {
 
 	parent  chain.Hash // of the last template; owned by Run
 	started time.Time  // when mining on parent began; owned by Run
+	paused  bool       // the policy has blocked mining since the last template; owned by Run
 	logged  uint64     // the timestamp of the last block in the ordinary log; owned by Run
 
 	mu      sync.Mutex
@@ -196,18 +197,13 @@ func (m *Miner) sample() {
 func (m *Miner) Run(ctx context.Context) error {
 	defer m.setState("stopped")
 	retry := firstRetry
-	blocked := false
 	for ctx.Err() == nil {
 		reason, changed := m.cfg.Policy.Blocked()
 		if reason != "" {
-			blocked = true
+			m.paused = true
 			m.pause(reason)
 			wait(ctx, changed, nil)
 			continue
-		}
-		if blocked {
-			blocked = false
-			m.cfg.Logger.Info("mining resumed")
 		}
 		err := m.mine(ctx, changed)
 		switch {
@@ -240,6 +236,10 @@ func (m *Miner) mine(ctx context.Context, policyChanged <-chan struct{}) error {
 		return err // no failure: users read it as the reason for the pause
 	} else if err != nil {
 		return fmt.Errorf("make a template: %w", err)
+	}
+	if m.paused { // not earlier, because a node that is no validator gets no template
+		m.paused = false
+		m.cfg.Logger.Info("mining resumed")
 	}
 	if !m.cfg.Empty && len(block.Transactions) == 0 && !m.isNeeded(stale) {
 		m.rest(ctx, stale, policyChanged)

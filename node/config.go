@@ -51,6 +51,14 @@ type Config struct {
 	// Without Bootstrap, it creates a group that this node owns.
 	MembersOnly bool
 
+	// ShareGenesis hands out the genesis file to new nodes, so that they need only this node's address. A node
+	// declines anyway if it admits only members, its API needs a token for reading, or its chain has organisations.
+	ShareGenesis bool
+
+	// JoinCommand returns the command that the node suggests if a peer at an address hands out another chain.
+	// If it is nil, the command is lp2pnode join with that address.
+	JoinCommand func(address string, genesis chain.Hash) string
+
 	// Trust is the hash of a final block, or zero. The node follows only a chain that has this
 	// block, so that keys of former validators cannot mislead it (protocol §12.7).
 	Trust chain.Hash
@@ -62,6 +70,11 @@ type Config struct {
 	MinerThreads int           // at least 1
 	MaxHashrate  float64       // hashes per second of all threads; 0 is no limit
 	BlockData    string        // the miner's note in each block, at most chain.MaxNoteBytes
+
+	// MatchHashrate applies while MaxHashrate is 0. When the node first mines in its data directory, and the other
+	// miners have less than a tenth of its hash rate, it limits itself to their rate from then on. Otherwise it
+	// would raise the difficulty so far that they stall when it leaves.
+	MatchHashrate bool
 
 	// MineHeartbeat lets a validator without MineEmpty make a block without transactions if it has not
 	// voted since its start, or for five minutes. So an idle chain shows which validators work.
@@ -94,12 +107,13 @@ type Config struct {
 	Now    func() time.Time // time.Now if nil
 }
 
-// DefaultConfig returns the configuration of `lp2pnode` without flags, except for
+// DefaultConfig returns the configuration of `lp2pnode` without flags, except for MatchHashrate, for
 // DataDir, which is empty, and for what depends on the chain or the machine. ConfigFor adds that.
 func DefaultConfig() Config {
 	return Config{
 		MDNS:         true,
 		Reach:        true,
+		ShareGenesis: true,
 		Mine:         true,
 		MineEmpty:    true,
 		MinerThreads: 1,

@@ -1,10 +1,12 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -14,6 +16,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/mempool"
 	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/internal/nodeerr"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/node/internal/blockwatch"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
@@ -103,12 +106,24 @@ func (d *Directory) open(access Access, m *metrics) (err error) {
 		return err
 	}
 	d.conditions[condition.WrongCopy] = d.whyWrongCopy
+	if !exists {
+		d.logCreation()
+	}
 	d.ledger, err = ledger.Open(d.store, d.cfg.rules, ledger.Config{
 		Logger: d.cfg.Logger, Now: d.cfg.Now, Pool: mempool.Config{MinFee: d.cfg.MinFee},
 		FreeRate: d.cfg.FreeRate, RecordRate: d.cfg.RecordRate, BlocksPerSlot: d.cfg.BlocksPerSlot, Observe: m.observeBlock,
 		OnStored: func(b *chain.Block) { d.blocks.Add(b, d.cfg.Now()) },
 	})
 	return err
+}
+
+// logCreation logs a new chain on disk, unless it replaces a damaged one.
+func (d *Directory) logCreation() {
+	if d.cfg.DataDir == "" || datadir.HasAside(d.cfg.FS, d.cfg.dir) {
+		return
+	}
+	path, _ := filepath.Abs(d.cfg.dir) // "" without a working directory
+	d.cfg.Logger.Info("data directory created", "path", cmp.Or(path, d.cfg.dir), "chain", d.cfg.Params.ChainID, "genesis", d.cfg.rules.Genesis().Hash)
 }
 
 // Close closes and unlocks the directory.

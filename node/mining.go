@@ -44,7 +44,7 @@ func (n *Node) assembleMiner() (err error) {
 	n.miner, err = miner.New(n.producer, n.producer.Submit, miner.Config{
 		Address: n.payee,
 		Note:    cfg.BlockData,
-		Sealer:  sealer,
+		Sealer:  n.limitNewcomer(sealer),
 		Empty:   cfg.MineEmpty,
 		Needed:  n.producer.NeedsBlock,
 		Policy:  n.policy,

@@ -25,6 +25,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/node/internal/clockpath"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 	"github.com/lp2pnode/lp2pnode/node/internal/finalizer"
+	"github.com/lp2pnode/lp2pnode/node/internal/hashlimit"
 	"github.com/lp2pnode/lp2pnode/node/internal/producer"
 	"github.com/lp2pnode/lp2pnode/node/internal/rollcall"
 	"github.com/lp2pnode/lp2pnode/p2p"
@@ -47,6 +48,7 @@ type Node struct {
 	miner     *miner.Miner       // nil if the node does not mine
 	producer  *producer.Producer // nil if the node does not mine
 	cpu       *miner.CPU         // nil if the node does not mine with the CPU
+	hashLimit *hashlimit.Sealer  // nil unless the node may limit its own hash rate
 	admission *Admission
 	adoption  *adoption.Collector
 	policy    *miningPolicy // nil if the node does not mine
@@ -169,6 +171,8 @@ func (n *Node) assembleNetwork() (err error) {
 		Observe:    n.metrics.observeBlock,
 		Configured: func(id peer.ID) bool { return n.connector != nil && n.connector.Configured(id) },
 	}
+	otherChains := newMismatches(n.host, cfg, peers.IsBanned)
+	config.OnOtherChain = otherChains.add
 	if n.finalizer != nil {
 		config.Finality, config.MaySync = n.finalizer, n.finalizer.MaySync
 	}
@@ -181,8 +185,13 @@ func (n *Node) assembleNetwork() (err error) {
 	n.rollCall = newRollCall(n)
 	n.clockPaths = newClockPaths(n)
 	n.admission.serve(n.host)
+	if err := n.admission.shareGenesis(n.host); err != nil {
+		return err
+	}
 	n.adoption = newAdoption(n)
-	n.connector, err = bootstrap.New(n.host, n.bootstrapConfig())
+	discovery := n.bootstrapConfig()
+	discovery.ExplainRefusal = otherChains.explain
+	n.connector, err = bootstrap.New(n.host, discovery)
 	return err
 }
 
@@ -303,9 +312,7 @@ func (n *Node) Reload(cfg Config) error {
 	n.diskMu.Lock()
 	n.disk.MinFree = s.MinFree
 	n.diskMu.Unlock()
-	if n.cpu != nil {
-		n.cpu.SetMaxHashrate(s.MaxHashrate)
-	}
+	n.reloadHashrate(&s)
 	return nil
 }
 

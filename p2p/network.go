@@ -91,6 +91,9 @@ type Config struct {
 	Configured func(peer.ID) bool
 	// MaySync reports whether sync may fetch the chain of a peer; nil allows all. It must not block.
 	MaySync func(peer.ID) bool
+	// OnOtherChain receives each peer whose status shows another genesis; nil ignores them. It must not
+	// block, or call methods of the Network.
+	OnOtherChain func(id peer.ID, genesis chain.Hash)
 }
 
 // Network is a node's part of the network. It is safe for concurrent use.

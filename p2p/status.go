@@ -287,6 +287,9 @@ func (r *remote) refuseGenesis(theirs chain.Hash) {
 		return
 	}
 	r.Reason, r.Detail = reputation.ReasonOtherGenesis, "its genesis is "+theirs.String()
+	if notify := r.n.cfg.OnOtherChain; notify != nil {
+		notify(r.ID, theirs)
+	}
 	if r.n.reputation.PauseDialing(r.ID, r.Reason, r.Detail) {
 		r.n.log.Info("peer refused", "peer", r.ID, "addr", r.Addr, "reason", r.Reason, "ours", r.n.rules.Genesis().Hash, "theirs", theirs)
 	}

@@ -101,7 +101,8 @@ func (c *checker) checkStore(ctx context.Context) []Result {
 	case lock == nil, errors.Is(err, fs.ErrPermission):
 		return []Result{problem(ownerFix, "%s", err)}
 	case errors.Is(err, store.ErrOtherChain) && c.hasOwnGenesis():
-		return []Result{problem("copy the file from another machine of this chain", "%s is not that of the chain beside it: %s", c.fs.PathJoin(dir, node.GenesisFile), err)}
+		return []Result{problem("restore the file from another machine of this chain, or start the node with the original as --genesis",
+			"%s was edited or replaced, and is not that of the chain beside it", c.fs.PathJoin(dir, node.GenesisFile))}
 	case errors.Is(err, store.ErrOtherChain) && c.lacksGenesis():
 		return []Result{problem("copy it from another machine of this chain, or pass that chain's file with --genesis", "%s is missing: %s", c.fs.PathJoin(dir, node.GenesisFile), err)}
 	case errors.Is(err, store.ErrOtherChain):

@@ -36,6 +36,9 @@ type Config struct {
 	API   string       // host:port at which this machine reaches its API; "" is none
 	Ports func() error // tries to listen as the node would; the error says what to do
 
+	// AdoptsChain says that the node has no chain yet, and takes the one that a bootstrap peer hands out.
+	AdoptsChain bool
+
 	Token       string                    // for a node that demands one; "" takes that of the data directory
 	Reading     string                    // who could read from its API, as in client.Status
 	Certificate func() (time.Time, error) // returns when the API's certificate expires, or zero without one

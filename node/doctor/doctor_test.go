@@ -181,7 +181,7 @@ func TestBootstrapEntriesAreDialled(t *testing.T) {
 	for _, row := range []struct{ entry, found, fix string }{
 		{address, "", ""},
 		{address + "/p2p/" + id, "", ""},
-		{other.Addrs()[0], "has another chain", "--genesis"},
+		{other.Addrs()[0], "has another chain", "run: lp2pnode join " + other.Addrs()[0]},
 		{address + "/p2p/" + h.ID().String(), id, "check the address"},
 		{h.Addrs()[0].String(), "answers, but not as a node", "lp2pnode version"},
 		{"127.0.0.1:1", "refused", "start the node there"},

@@ -17,6 +17,8 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/bootstrap"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/group/openchain"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
 	"github.com/lp2pnode/lp2pnode/p2p"
@@ -73,13 +75,29 @@ func (c *checker) checkPeer(ctx context.Context, h host.Host, name string, info 
 	}
 	status, err := p2p.QueryStatus(ctx, h, info.ID, c.rules, c.cfg.Node.Agent)
 	if err != nil {
-		return problem("check that the port is a node's p2p port (9470), and compare lp2pnode version on both machines", "%s answers, but not as a node: %s", name, bootstrap.Reason(err))
+		return problem("check that the port is a node's p2p port (9470), and compare lp2pnode version on both machines; if its network admits only members, "+openchain.InvitationAdvice,
+			"%s answers, but not as a node: %s", name, bootstrap.Reason(err))
 	}
 	c.offsets = append(c.offsets, status.Offset)
-	if ours := c.rules.Genesis().Hash; status.Genesis != ours {
-		return problem("pass the same --genesis file to both nodes", "%s has another chain: genesis %s, here %s", name, status.Genesis, ours)
+	if status.Genesis != c.rules.Genesis().Hash {
+		offered, _ := openchain.IsOffered(h, info.ID)
+		return c.checkOtherChain(name, status.Genesis, offered)
 	}
 	return ok("%s: the same chain at height %d", name, status.Height)
+}
+
+// checkOtherChain says how to get onto the chain of the node at an address. offered says that this node
+// hands out its genesis file.
+func (c *checker) checkOtherChain(address string, genesis chain.Hash, offered bool) Result {
+	if offered && c.cfg.AdoptsChain && !c.running {
+		return ok("%s hands out its chain, genesis %s, which the first start joins", address, genesis)
+	}
+	joinCommand := c.cfg.Node.JoinCommand
+	if joinCommand == nil {
+		joinCommand = openchain.JoinCommand
+	}
+	m := openchain.Mismatch{Ours: c.rules, Theirs: genesis, Offered: offered, Command: joinCommand(address, genesis)}
+	return problem(m.Fix(), "%s %s", address, m.Problem())
 }
 
 // newHost returns a host with a new key that does not listen.

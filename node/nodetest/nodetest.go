@@ -218,6 +218,7 @@ func (p *Process) Start(t testing.TB) {
 	}
 	_ = os.Remove(p.holderFile()) // of a process that was killed
 	p.cmd = exec.Command(line[0], line[1:]...)
+	p.cmd.Env = append(os.Environ(), "XDG_DATA_HOME="+t.TempDir()) // so that the user's machine does not remember the node
 	p.cmd.Stdout, p.cmd.Stderr = log, log
 	if err := p.cmd.Start(); err != nil {
 		t.Fatalf("start %s: %v", line, err)

@@ -1,0 +1,57 @@
+package node
+
+import (
+	"context"
+
+	"github.com/lp2pnode/lp2pnode/internal/group/openchain"
+	"github.com/lp2pnode/lp2pnode/miner"
+	"github.com/lp2pnode/lp2pnode/node/internal/hashlimit"
+)
+
+// limitsItself reports whether the settings leave the limit of the hash rate to the node.
+func (s *settings) limitsItself() bool { return s.MatchHashrate && s.MaxHashrate == 0 }
+
+// limitNewcomer returns the sealer with which the node mines. Nobody can stall a chain whose difficulty is fixed.
+func (n *Node) limitNewcomer(sealer miner.Sealer) miner.Sealer {
+	cfg := &n.cfg
+	limitable, canLimit := sealer.(hashlimit.Limitable)
+	if !canLimit || !cfg.limitsItself() || cfg.Params.RetargetWindow == 0 {
+		return sealer
+	}
+	n.hashLimit = hashlimit.New(hashlimit.Config{
+		Sealer: limitable, Params: cfg.Params, Store: n.store, Self: n.key.address,
+		FS: cfg.FS, Path: cfg.path(hashlimit.FileName), Logger: n.log,
+		PeerHeight: n.greatestPeerHeight, PeerLimit: n.askPeerLimit,
+	})
+	return n.hashLimit
+}
+
+func (n *Node) reloadHashrate(s *settings) {
+	if n.hashLimit != nil {
+		n.hashLimit.Reload(s.MaxHashrate, !s.limitsItself())
+	} else if n.cpu != nil {
+		n.cpu.SetMaxHashrate(s.MaxHashrate)
+	}
+}
+
+func (n *Node) greatestPeerHeight() (height uint64) {
+	for _, p := range n.net.Peers() {
+		if p.Handshaked && p.DisconnectedAt.IsZero() {
+			height = max(height, p.Head.Tip.Height)
+		}
+	}
+	return height
+}
+
+// askPeerLimit asks only the peers that the user has named, because a stranger could lie.
+func (n *Node) askPeerLimit(ctx context.Context) (limit float64) {
+	for _, id := range n.net.Handshaked() {
+		if !n.connector.Configured(id) {
+			continue
+		}
+		if answer, err := openchain.Ask(ctx, n.host, id); err == nil {
+			limit = max(limit, float64(answer.MaxHashrate))
+		}
+	}
+	return limit
+}
