@@ -93,7 +93,7 @@ func (o *options) reading() string {
 // doctorConfig returns what doctor checks.
 func (o *options) doctorConfig() doctor.Config {
 	return doctor.Config{
-		Node: o.node, API: reachable(o.api), Ports: o.tryPorts,
+		Node: o.node, API: reachable(o.api), Ports: o.tryPorts, AdoptsChain: o.adoptsChain(),
 		Token: input.Token(o.env.get(tokenVariable)), Reading: o.reading(), Certificate: o.access.checkCertificate,
 	}
 }
@@ -105,6 +105,10 @@ func (o *options) printAccess(out *printer, n *node.Node) {
 	}
 	if o.access.certFile != "" {
 		out.printf("\nOther machines reach the API only with https://.\n")
+	}
+	if o.inContainer() && !o.publicAPI() {
+		out.printf("\nThe web UI and the API listen only inside this container, unless it uses the host's network. "+
+			"To reach them from the host, pass docker run these options before the image's name:\n\n    -p 127.0.0.1:9471:9471 -e %s=0.0.0.0:9471\n", variable("api"))
 	}
 	if o.reading() == client.ReadingToken && o.ephemeral {
 		out.printf("\nReading from the API needs a token, and there is no data directory for it. To see the chain in a browser, type:\n\n    %s=%s lp2pnode open --api %s\n", tokenVariable, n.APIToken(), o.node.APIURL)
@@ -120,16 +124,29 @@ func (o *options) printAccess(out *printer, n *node.Node) {
 	}
 	if port := o.containerPort(); port != "" {
 		out.printf("\nTo see the chain, open the address to which port %s of this container is published, if any. docker-compose port SERVICE %[1]s prints it.\n", port)
-	} else if o.node.APIURL != "" {
-		out.printf("\nTo see the chain, open this page in a browser: %s\n", o.node.APIURL)
+		return
 	}
+	if o.node.APIURL == "" {
+		return
+	}
+	if o.ephemeral && o.api == ephemeralAPI {
+		out.printf("\nOther commands reach this node if you add --api %s\n", o.node.APIURL)
+	}
+	when := ""
+	if o.inContainer() {
+		when = "then "
+	}
+	out.printf("\nTo see the chain, %sopen this page in a browser: %s\n", when, o.node.APIURL)
 }
 
+// inContainer relies on a variable that our images, Podman and systemd set.
+func (o *options) inContainer() bool { return o.env.get("container") != "" }
+
 // containerPort returns the port of an API that is meant to be reached from outside a container, or "".
-// The node cannot know its address there. Podman, systemd and our Compose file set the variable.
+// The node cannot know its address there.
 func (o *options) containerPort() string {
 	api, err := url.Parse(o.node.APIURL)
-	if err != nil || o.env.get("container") == "" || !o.publicAPI() {
+	if err != nil || !o.inContainer() || !o.publicAPI() {
 		return ""
 	}
 	return api.Port()

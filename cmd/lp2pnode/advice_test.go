@@ -26,7 +26,7 @@ var mayNameFlags = []string{
 	// The fixes of health checks and of doctor, and lines of the node's log.
 	"bootstrap/remembered.go", "bootstrap/wanted.go", "chain/ledger/template.go", "node/admission_files.go", "node/clock_advice.go", "node/doctor/*.go",
 	"node/founding.go", "node/internal/health/*.go", "node/internal/condition/table.go", "internal/problems/problems.go",
-	"node/internal/finalizer/ownvotes.go", "node/internal/finalizer/trust.go",
+	"node/internal/finalizer/ownvotes.go", "node/internal/finalizer/trust.go", "node/internal/hashlimit/hashlimit.go",
 	"node/mining.go",
 	// Command lines that are data.
 	"internal/group/ballot/ballot.go", "internal/group/founding/state.go", "node/nodetest/nodetest.go",

@@ -130,6 +130,9 @@ created the backup itself.`,
 		}
 		b, err := restore(ctx, vfs.Default, args[0], dir, bar.show)
 		bar.end()
+		if err == nil {
+			c.options.rememberDirectory()
+		}
 		if err == nil && *notVoted {
 			err = c.editDirectory(node.ReadWrite, func(d *node.Directory) error { return d.Store().Finality().MarkOriginal() })
 		}

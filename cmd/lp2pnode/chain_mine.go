@@ -57,6 +57,11 @@ func (c *cli) mineBlock(ctx context.Context) (*chain.Block, error) {
 		return nil, err
 	}
 	settings := c.options.node
+	if to := settings.MinerAddress; to != "" && string(to) != status.PeerID && !c.env.ownsAddress(to, settings.DataDir) {
+		if account, err := node.Account(ctx, to); err == nil && account.Balance == 0 && account.NextNonce == 0 {
+			fmt.Fprintf(c.err, "warning: %s\n", unusedAddressText(to))
+		}
+	}
 	cpu := miner.NewCPU(settings.MinerThreads, settings.MaxHashrate)
 	bar := c.progress("read headers")
 	defer bar.end()

@@ -112,19 +112,27 @@ func (c *cli) withSettings(cmd *cobra.Command, run action, names ...string) *cob
 		if c.options, err = c.settings.options(names...); err != nil {
 			return err
 		}
+		if p := purposeOf(cmd); p == toRead || p == toDiagnose {
+			if err := c.settings.location.useDirectory(c.err); err != nil {
+				return err
+			}
+		}
 		return run(cmd.Context(), args)
 	}
 	return cmd
 }
 
-// withDataDir is withSettings for commands that need only the path of the data directory.
-func (c *cli) withDataDir(cmd *cobra.Command, run action) *cobra.Command {
+// withDataDir is withSettings for commands that need only the path of the data directory, and perhaps more settings.
+func (c *cli) withDataDir(cmd *cobra.Command, run action, more ...string) *cobra.Command {
 	return c.withSettings(withPurpose(cmd, toRead), func(ctx context.Context, args []string) error {
 		if c.options.node.DataDir == "" {
 			return usagef("there is no home directory for the data: pass --data-dir")
 		}
+		if err := c.options.checkNewDirectory(); err != nil {
+			return err
+		}
 		return run(ctx, args)
-	}, "data-dir")
+	}, append(more, "data-dir")...)
 }
 
 // withNode makes a command ask a running node.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -116,6 +117,7 @@ type settings struct {
 	listed   []setting // the table in the order of the help
 	flags    map[string]*flagValue
 	config   string        // --config
+	base     string        // the directory of the configuration file; set by resolve
 	warnings *nodeWarnings // of the clients that the options make
 	memory   uint64        // bytes that this process may use
 	location location      // set by locate
@@ -196,6 +198,7 @@ func (s *settings) resolve() (map[string]value, error) {
 		if err != nil {
 			return nil, asUsage(err)
 		}
+		s.base = filepath.Dir(file)
 		if values, err = parseConfig(file, raw, s.table); err != nil {
 			return nil, err
 		}
@@ -237,6 +240,13 @@ func (s *settings) clean(values map[string]value) map[string]error {
 			clean = func(path string) (string, error) { return s.env.cleanSettingPath(path, v.source) }
 		}
 		v.text, wrong[row.name] = clean(v.text)
+		switch {
+		case v.source != fromFile:
+		case row.arg == "DIR":
+			v.text = userdir.ResolveDirectory(v.text, s.base)
+		case row.arg == "FILE":
+			v.text = userdir.ResolveFile(v.text, s.base)
+		}
 		values[row.name] = v
 	}
 	return wrong
@@ -250,6 +260,9 @@ func (s *settings) options(names ...string) (*options, error) {
 		return nil, err
 	}
 	o := &options{node: node.DefaultConfig(), memory: s.memory, env: s.env, values: values, warnings: s.warnings, location: s.location}
+	o.configFile = s.config
+	o.configDir = s.base
+	o.writtenDir = values["data-dir"].text
 	o.node.Agent, o.node.Metrics, o.node.Params = agent(persistentAgent, ""), true, node.LANParams()
 	if s.location.params != nil {
 		o.node.Params = *s.location.params
@@ -328,7 +341,7 @@ func (e environment) home() string { return userdir.Home(e.get) }
 func (e environment) dataDir() string { return userdir.Data(e.get) }
 
 // otherPrograms matches variables of docker-compose.yml and of tests.
-var otherPrograms = regexp.MustCompile(`^LP2P_(DOCKERFILE|IMAGE|API_PORT|MINER_API_PORT|P2P_PORT|TEST.*)$`)
+var otherPrograms = regexp.MustCompile(`^LP2P_(DOCKERFILE|IMAGE|(MINER_)?(API|P2P)_PORT|TEST.*)$`)
 
 // unknownVariables lists variables that have the prefix but no meaning.
 func (s *settings) unknownVariables() []string {

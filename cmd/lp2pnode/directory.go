@@ -69,11 +69,14 @@ func (c *cli) withChainAccess(cmd *cobra.Command, access func() node.Access, run
 		if errOptions != nil {
 			return errOptions
 		}
+		if err := o.location.useDirectory(c.err); err != nil {
+			return err
+		}
 		d, err := node.OpenDirectory(o.node, access())
 		if locked, ok := errors.AsType[*store.LockedError](err); ok && locked.Holder.API != "" {
 			return o.askNode(ctx, o.clientAt(locked.Holder.API), run, args)
 		} else if err != nil {
-			return directoryError(stopFirst(err))
+			return o.openError(stopFirst(err))
 		}
 		return errors.Join(serveDirectory(ctx, d, run, args), d.Close())
 	}
@@ -123,9 +126,18 @@ func (c *cli) editDirectory(access node.Access, edit func(*node.Directory) error
 	if err != nil {
 		return err
 	}
+	if err := c.settings.location.useDirectory(c.err); err != nil {
+		return err
+	}
+	isNew := !hasChain(o.node.DataDir)
 	d, err := node.OpenDirectory(o.node, access)
 	if err != nil {
-		return directoryError(stopFirst(err))
+		return o.openError(stopFirst(err))
+	}
+	if isNew && c.json {
+		sayCreated(c.err, d.Path(), o.node.Params.ChainID)
+	} else if isNew { // not on standard error, where a failure stays one line
+		sayCreated(c.out, d.Path(), o.node.Params.ChainID)
 	}
 	return errors.Join(edit(d), d.Close())
 }

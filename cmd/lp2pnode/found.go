@@ -19,6 +19,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/group/adoption"
 	"github.com/lp2pnode/lp2pnode/internal/group/founding"
 	"github.com/lp2pnode/lp2pnode/internal/nodekey"
+	"github.com/lp2pnode/lp2pnode/internal/userdir"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/keys"
 	"github.com/lp2pnode/lp2pnode/p2p"
@@ -190,9 +191,17 @@ func (p *participant) run(ctx context.Context, chainID string, ours func(*foundi
 		}
 	}
 	if s == nil || !hasChain(p.options.node.DataDir) {
-		if s, err = p.settle(ctx, s, agree); err != nil || !s.Confirmed {
+		isNew := !userdir.IsUsed(p.options.node.DataDir)
+		if s, err = p.settle(ctx, s, agree); err != nil {
 			return directoryError(err)
 		}
+		if !s.Confirmed {
+			if isNew { // otherwise the node logs it
+				sayCreated(p.err, p.options.node.DataDir, chainID)
+			}
+			return nil
+		}
+		p.options.rememberDirectory()
 	} else if p.compared != (chain.Hash{}) {
 		if err := s.Compare(p.compared); err != nil {
 			return err

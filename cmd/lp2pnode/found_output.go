@@ -113,13 +113,17 @@ func (c *cli) startFlags() (flags string) {
 		flags += " --config " + shellQuote(c.settings.config)
 	}
 	for _, row := range c.settings.table {
-		switch text := o.values[row.name].text; {
-		case !o.isFlag(row.name) || row.name == "data-dir":
-		case row.kind == kindBool:
-			flags += " --" + row.name + "=" + text
-		default:
-			flags += " --" + row.name + " " + shellQuote(text)
+		if o.isFlag(row.name) && row.name != "data-dir" {
+			flags += row.asFlag(o.values[row.name].text)
 		}
 	}
 	return flags
+}
+
+// asFlag returns a setting with a value as it is appended to a command line.
+func (s setting) asFlag(text string) string {
+	if s.kind == kindBool {
+		return " --" + s.name + "=" + text
+	}
+	return " --" + s.name + " " + shellQuote(text)
 }

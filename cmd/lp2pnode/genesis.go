@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,6 +17,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/internal/userdir"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/newfile"
 )
@@ -134,7 +137,7 @@ func newGenesisNew(c *cli) *cobra.Command {
 			if err := allocate(params.Allocations, allocations); err != nil {
 				return usagef("--allocate: %w", err)
 			}
-			if err := addValidators(&params, validators, cmd.Flags()); err != nil {
+			if err := addValidators(c.err, &params, validators, cmd.Flags()); err != nil {
 				return err
 			}
 			if err := addOrganisations(&params, organisations, cmd.Flags()); err != nil {
@@ -178,10 +181,14 @@ func keepGenesis(c *cli, path string) error {
 
 // addValidators adds the validators to params, and what their consensus needs. It keeps what
 // the user has set.
-func addValidators(params *chain.Params, entries []string, flags *pflag.FlagSet) (err error) {
+func addValidators(stderr io.Writer, params *chain.Params, entries []string, flags *pflag.FlagSet) (err error) {
 	for i, entry := range entries {
 		if dir, power, given := strings.Cut(entry, "="); strings.ContainsAny(dir, `/\`) {
-			address, err := node.Address(node.Config{DataDir: dir})
+			abs, err := filepath.Abs(dir)
+			if err := cmp.Or(err, userdir.CheckNew(abs, dir)); err != nil {
+				return usagef("--validator: %w", err)
+			}
+			address, err := nodeAddress(stderr, node.Config{DataDir: dir}, params.ChainID)
 			if err != nil {
 				return fmt.Errorf("--validator %s: %w", dir, err)
 			}
@@ -265,6 +272,18 @@ func allocate(to map[chain.Address]uint64, entries []string) error {
 	return nil
 }
 
+// warnOfUnknownReceivers names the allocations to addresses that are neither the user's nor named in
+// another place of the file. Nobody can have used an address of a new chain.
+func warnOfUnknownReceivers(c *cli, params chain.Params) {
+	administrators := slices.Collect(maps.Values(params.Organisations))
+	for _, address := range slices.Sorted(maps.Keys(params.Allocations)) {
+		isRepeated := params.Validators[address] > 0 || slices.Contains(administrators, address)
+		if params.Allocations[address] > 0 && !isRepeated && !c.env.ownsAddress(address) {
+			fmt.Fprintf(c.err, "warning: %s is none of your keys; if it is mistyped, the coins allocated to it are lost\n", address)
+		}
+	}
+}
+
 // writeGenesis checks params and writes them to a new file, or prints them if path is "".
 func writeGenesis(c *cli, path string, params chain.Params) error {
 	if err := params.Check(); err != nil {
@@ -272,6 +291,7 @@ func writeGenesis(c *cli, path string, params chain.Params) error {
 	}
 	warnOfFewValidators(c.err, len(params.Validators))
 	warnOfSharedKeys(c.err, params)
+	warnOfUnknownReceivers(c, params)
 	if path == "" {
 		return printJSON(cmp.Or(c.results, io.Writer(c.out)), params)
 	}

@@ -15,8 +15,21 @@ import (
 
 // The first help has only these commands and flags.
 var (
-	everydayCommands = []string{"record", "verify", "find", "records", "open", "found", "join", "invite", "status", "peers", "doctor", "backup"}
-	everydayFlags    = []string{"bootstrap", "data-dir", "genesis", "api", "config"}
+	everydayCommands = []struct {
+		heading string
+		names   []string
+	}{
+		{"Run a network:", []string{"join", "status", "peers", "blocks", "open", "doctor"}},
+		{"Keep records:", []string{"record", "verify", "find"}},
+		{"Share a ledger:", []string{"found", "invite", "backup"}},
+	}
+	everydayFlags = []struct{ name, summary string }{
+		{"bootstrap", "Join through the node at this multiaddr or host name."},
+		{"name", "Give the node a name, which its peers see."},
+		{"mine", "Produce blocks. Pass --mine=false to only follow the chain."},
+		{"data-dir", "Use the node key and chain in this directory."},
+		{"ephemeral", "Keep everything in memory, and listen on free ports."},
+	}
 )
 
 // maxHelpWidth keeps the lines readable on a wide terminal.
@@ -52,19 +65,24 @@ func (h *helper) show(cmd *cobra.Command, _ []string) {
 	h.print(parts)
 }
 
-func (h *helper) everyday() []string {
-	var commands []*cobra.Command
-	for _, name := range everydayCommands {
-		commands = append(commands, h.listed[slices.IndexFunc(h.listed, func(cmd *cobra.Command) bool { return cmd.Name() == name })])
+func (h *helper) everyday() (parts []string) {
+	for _, group := range everydayCommands {
+		var commands []*cobra.Command
+		for _, name := range group.names {
+			commands = append(commands, h.listed[slices.IndexFunc(h.listed, func(cmd *cobra.Command) bool { return cmd.Name() == name })])
+		}
+		parts = append(parts, h.commandList(group.heading, commands))
 	}
-	return []string{
-		h.commandList("Everyday commands:", commands),
-		h.flagList("Flags of the node:", h.root, func(f *pflag.Flag) bool { return slices.Contains(everydayFlags, f.Name) }),
-		`More:
-  lp2pnode help all       lists all commands, and all flags of the node.
-  lp2pnode help COMMAND   explains a command.
-  lp2pnode help manual    lists the pages of the manual.`,
+	var flags pflag.FlagSet // it keeps the order
+	for _, everyday := range everydayFlags {
+		f := *h.root.Flags().Lookup(everyday.name)
+		f.Usage = everyday.summary
+		f.DefValue = ""
+		flags.AddFlag(&f)
 	}
+	return append(parts,
+		"Flags of the node:\n"+strings.TrimRight(flags.FlagUsagesWrapped(h.width()), "\n"),
+		"lp2pnode help all lists all commands and flags, lp2pnode help COMMAND explains\na command, and lp2pnode help manual lists the pages of the manual.")
 }
 
 // showAll prints every command under its heading, and every flag of the node.

@@ -125,11 +125,13 @@ func newInviteRevoke(c *cli) *cobra.Command {
 func newJoin(c *cli) *cobra.Command {
 	p := newParticipant(c)
 	cmd := &cobra.Command{
-		Use:   "join INVITATION",
-		Short: "Join a network with an invitation, and run a node.",
-		Long: `Join a network and run a node, using an INVITATION that one of the network's nodes created with
-lp2pnode invite. The command accepts the same flags as a node. You only need to join once;
-afterwards, start the node with the command that join prints.
+		Use:   "join ADDRESS|INVITATION",
+		Short: "Join a network by an address or an invitation, and run a node.",
+		Long: `Join a network and run a node. For an open chain, pass the ADDRESS of one of its nodes, as a host
+name, HOST:PORT or a multiaddr. Any other network needs an INVITATION, which one of its nodes creates
+with lp2pnode invite. If the default data directory has another chain, the new one gets a directory
+beside it. The command accepts the same flags as a node. You only need to join once; afterwards,
+start the node with the command that join prints.
 
 If INVITATION comes from lp2pnode found, also pass your organisation's name with --organisation. The
 command then creates your keys, waits for the other organisations, and asks you to confirm the
@@ -138,9 +140,12 @@ genesis hash. See lp2pnode found --help for details of this genesis ceremony.
 To ask an existing ledger to admit your organisation, use --organisation with an invitation from
 lp2pnode invite. The command creates your keys and prints a one-line request, which the ledger's
 operators pass to lp2pnode approve.`,
-		Example: "  lp2pnode join lp2p1…\n  lp2pnode join lp2pf1… --organisation east",
+		Example: "  lp2pnode join 192.168.1.5\n  lp2pnode join lp2p1…\n  lp2pnode join lp2pf1… --organisation east",
 	}
 	return p.withFlags(cmd, func(ctx context.Context, args []string) error {
+		if isPeerAddress(args[0]) {
+			return p.joinAddress(ctx, cmd, args[0])
+		}
 		if founding.IsToken(args[0]) {
 			return p.joinFounding(ctx, args[0])
 		}
@@ -172,31 +177,51 @@ func join(ctx context.Context, c *cli, token invite.Token, check func(chain.Para
 	if c.options.ephemeral {
 		return usagef("a node that joins keeps its key: leave out --ephemeral; for a second node on this machine, pass --data-dir, --listen and --api")
 	}
-	err := c.locateChain(ctx, token.Genesis.String()[:8], func(dir string) bool { return describeChain(dir).genesis == token.Genesis })
+	accept := func(o *options) (chain.Params, error) { return o.acceptInvitation(ctx, token) }
+	return c.joinChain(ctx, destination{genesis: token.Genesis, entries: token.Entries(), source: "the invitation is to", prepare: accept, check: check})
+}
+
+// destination is the chain that the command join leads to.
+type destination struct {
+	genesis chain.Hash
+	entries []string // addresses of its nodes
+	source  string   // begins a clause whose object is the chain
+
+	prepare func(*options) (chain.Params, error) // writes the chain to a data directory that has none
+	check   func(chain.Params) error             // may refuse the chain before the command reports success
+}
+
+// joinChain finds or prepares the data directory of a chain, and changes the settings so that a node runs there.
+func (c *cli) joinChain(ctx context.Context, to destination) error {
+	err := c.locateChain(ctx, directorySuffix(to.genesis), func(dir string) bool { return describeChain(dir).genesis == to.genesis })
 	if err != nil {
 		return err
 	}
 	o := c.options
 	params, genesis := chainIn(o.node.DataDir)
-	if genesis != token.Genesis && genesis != (chain.Hash{}) {
-		return fmt.Errorf("%s has chain %s, and the invitation is to another one: choose another directory with --data-dir", o.node.DataDir, params.ChainID)
+	if genesis != to.genesis && genesis != (chain.Hash{}) {
+		return fmt.Errorf("%s has chain %s, and %s another one: choose another directory with --data-dir", o.node.DataDir, params.ChainID, to.source)
 	}
-	if genesis != token.Genesis {
-		if params, err = o.acceptInvitation(ctx, token); err != nil {
+	if genesis != to.genesis {
+		if params, err = to.prepare(o); err != nil {
 			return err
 		}
 	}
-	if err := check(params); err != nil {
+	o.rememberDirectory()
+	if err := to.check(params); err != nil {
 		return err
 	}
 	if err := o.checkUnlocked(); err != nil { // The node of an earlier run may be running.
 		return stopFirst(err)
 	}
-	c.emit(fields{"step": "joined", "chain_id": params.ChainID, "genesis": token.Genesis, "data_dir": o.node.DataDir})
+	c.emit(fields{"step": "joined", "chain_id": params.ChainID, "genesis": to.genesis, "data_dir": o.node.DataDir})
 	c.out.printf("This node is in network %s. To start it again, type:\n\n    lp2pnode%s\n\n", params.ChainID, c.startFlags())
-	c.settings.flags["bootstrap"].given = new(strings.Join(append(token.Entries(), o.node.Bootstrap...), ","))
+	c.settings.flags["bootstrap"].given = new(strings.Join(append(to.entries, o.node.Bootstrap...), ","))
 	return nil
 }
+
+// directorySuffix ends the name of a directory that join chooses for a chain.
+func directorySuffix(genesis chain.Hash) string { return genesis.String()[:8] }
 
 // acceptInvitation asks the inviter for the chain, and writes it to the data directory.
 func (o *options) acceptInvitation(ctx context.Context, token invite.Token) (params chain.Params, err error) {

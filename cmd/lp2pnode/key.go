@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -15,6 +14,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/nodekey"
+	"github.com/lp2pnode/lp2pnode/internal/userdir"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/keys"
 	"github.com/lp2pnode/lp2pnode/node/newfile"
@@ -40,6 +40,7 @@ from the node's own key. To use a key that stays in ssh-agent, run lp2pnode key 
 
 Without --data-dir, commands take a key from the default data directory. If it is missing there, or
 the chain does not admit it, they take the key of that name from the directory of your running node.
+A new key goes to the chain that the command names.
 
 Commands prompt for the passphrase on the terminal, unless you provide it through --passphrase-file
 or LP2P_PASSPHRASE.`,
@@ -125,10 +126,7 @@ func newKeyNew(k *keyring) *cobra.Command {
 // printAddedKey shows a key, and says if it is not in the directory that the command has followed.
 func (k *keyring) printAddedKey(out *printer, e keys.Entry) {
 	printKey(out, e)
-	dir := k.options.node.DataDir
-	followed, errFollowed := os.Stat(dir)
-	chosen, errChosen := os.Stat(dataDirOf(e))
-	if errFollowed == nil && errChosen == nil && !os.SameFile(followed, chosen) {
+	if dir := k.options.node.DataDir; !userdir.Same(dir, dataDirOf(e)) {
 		out.printf("\nThe key is in the default data directory, and not in that of the running node, which needs --data-dir %s.\n", shellQuote(dir))
 	}
 }
@@ -140,7 +138,7 @@ func (k *keyring) printNewKey(out *printer, e keys.Entry) {
 	if !e.Encrypted {
 		advice, flags = "Everybody who can read the file can use the key.", " --no-passphrase"
 	}
-	if k.options.isFlag("data-dir") || k.options.values["data-dir"].source == fromFile || k.options.location.newKeys != "" {
+	if k.options.isFlag("data-dir") || k.options.values["data-dir"].source == fromFile || k.options.location.nodeDir != "" {
 		flags += " --data-dir " + shellQuote(dataDirOf(e))
 	}
 	reference := k.reference(e)

@@ -36,9 +36,9 @@ func (k *keyring) usualDir() string {
 	return k.options.node.DataDir
 }
 
-// store returns the keys to which a new key is added.
+// store returns the keys to which a new key is added, which are those of the chain that the command has named.
 func (k *keyring) store() *keys.Store {
-	if dir := k.options.location.newKeys; dir != "" {
+	if dir := k.options.location.nodeDir; dir != "" {
 		return keysIn(dir)
 	}
 	return keysIn(k.usualDir())
@@ -106,16 +106,22 @@ func (k *keyring) checkUnique(name string) error {
 		name, one.Address, dataDirOf(one), other.Address, dataDirOf(other))
 }
 
-// chooseApplicant is choose for a key that the chain has yet to admit. It first looks where new keys are
-// added, because choose would pass over such a key there.
+// chooseApplicant is choose for a key that the chain has yet to admit, which choose would pass over.
 func (k *keyring) chooseApplicant(id string) (keys.Entry, error) {
-	if l := k.options.location; l.nodeDir != "" && l.newKeys == "" {
-		entry, err := k.chooseIn(k.store(), id)
-		if !isMissingKey(err) {
+	l := k.options.location
+	if l.nodeDir != "" {
+		if entry, err := k.chooseIn(keysIn(l.nodeDir), id); err == nil && !l.admits(entry.Address) {
+			return entry, nil
+		}
+		if entry, err := k.chooseIn(keysIn(k.usualDir()), id); !isMissingKey(err) {
 			return entry, err
 		}
 	}
-	return k.choose(id)
+	entry, err := k.choose(id)
+	if err == nil && len(l.skipped) > 0 {
+		fmt.Fprintf(k.err, "Using key %s from %s, unless you pass %s.\n", entry.Name, printable(k.usualDir()), dataDirChoices(l.skipped))
+	}
+	return entry, err
 }
 
 // choose returns the key with a name or address. For "" it returns the only key, or the one named
@@ -133,7 +139,8 @@ func (k *keyring) choose(id string) (keys.Entry, error) {
 	admitted := func(e keys.Entry) bool { return l.admits(e.Address) }
 	switch {
 	case errors.Is(err, errSeveralKeys):
-		if entries, _ := usual.List(); slices.ContainsFunc(entries, admitted) {
+		_, noDefault := keysIn(l.nodeDir).Get(defaultKey)
+		if entries, _ := usual.List(); noDefault != nil && slices.ContainsFunc(entries, admitted) {
 			return entry, err
 		}
 	case isMissingKey(err):

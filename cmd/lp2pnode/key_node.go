@@ -27,12 +27,7 @@ func (o *options) setNodeKeyAgent(id string) error {
 
 // withNodeKey is withDataDir for a command that gives a node its identity.
 func (c *cli) withNodeKey(cmd *cobra.Command, run action) *cobra.Command {
-	return c.withSettings(withPurpose(cmd, toRead), func(ctx context.Context, args []string) error {
-		if c.options.node.DataDir == "" {
-			return usagef("there is no home directory for the data: pass --data-dir")
-		}
-		return run(ctx, args)
-	}, "data-dir", "node-key-agent")
+	return c.withDataDir(cmd, run, "node-key-agent")
 }
 
 // nodeKey returns the key of the node, which runs on this machine.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -18,6 +19,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/userdir"
 )
 
 // A purpose is what a command needs a data directory or a node for.
@@ -62,20 +64,23 @@ type location struct {
 	bringsChain bool         // the command is found or join
 	others      []localChain // the user's chains outside the default directory
 
-	nodeDir string                   // the data directory of the user's running node, if it has signing keys
+	nodeDir string                   // the data directory of the user's running node, if it has signing keys or gets the new ones
 	admits  func(chain.Address) bool // asks that node whether a key may write
-	newKeys string                   // the data directory for new keys, if it is not the default one
 	skipped []localChain             // the chains whose keys are not searched, because no node is followed
 
 	errNode   error  // why no node can be chosen
+	errRead   error  // why the default directory cannot be taken for granted
 	errChange error  // why no directory can be chosen for a change
 	nameChain func() // says once which chain was chosen, if there are several; may be nil
+	nameUsual string // says that the command falls back on the default directory, if there are others
 }
+
+func purposeOf(cmd *cobra.Command) purpose { return purpose(cmd.Annotations[purposeAnnotation]) }
 
 // locateCommand runs before every command.
 func (c *cli) locateCommand(cmd *cobra.Command, _ []string) {
 	if cmd.Flags().Lookup("data-dir") != nil {
-		c.locate(cmd.Context(), need{purpose: purpose(cmd.Annotations[purposeAnnotation])})
+		c.locate(cmd.Context(), need{purpose: purposeOf(cmd)})
 	}
 }
 
@@ -83,8 +88,8 @@ func (c *cli) locateCommand(cmd *cobra.Command, _ []string) {
 // command reads afterwards have the result.
 //
 // What the user has named in a flag, a variable or the configuration file stays as it is. Otherwise a
-// node starts in the default directory, a new chain goes beside an existing one, and the other
-// commands follow the running node.
+// node starts in the default directory, and a new chain goes beside an existing one. The other commands
+// follow the running node, or else take the default directory, unless that has only the trial.
 func (c *cli) locate(ctx context.Context, n need) {
 	l := &c.settings.location
 	*l = location{bringsChain: n.isTarget != nil}
@@ -93,7 +98,7 @@ func (c *cli) locate(ctx context.Context, n need) {
 		return
 	}
 	usual := o.node.DataDir
-	chains := localChains(usual)
+	chains := c.env.localChains()
 	l.others = slices.DeleteFunc(slices.Clone(chains), func(one localChain) bool { return one.dir == usual })
 	if l.bringsChain {
 		if dir := directoryForChain(usual, n); dir != usual {
@@ -108,51 +113,100 @@ func (c *cli) locate(ctx context.Context, n need) {
 
 	running, err := o.findNode(ctx, chains)
 	isSilent := client.CodeOf(err) == client.CodeTimeout
-	if !isSilent {
+	if !isSilent && n.purpose != toVerify { // a verdict does not depend on a node that nobody has named
 		l.errNode = err
-	} else if n.purpose == toRead { // a command that needs the node reports its silence later
-		fmt.Fprintf(c.err, "warning: the running node does not answer, so this command uses %s (pass --data-dir for another directory)\n", printable(usual))
 	}
-	if running != nil && running.isOwn && running.dir != usual && !slices.Contains(l.others, running.localChain) {
+	ownsOther := running != nil && running.isOwn && !userdir.Same(running.dir, usual)
+	if ownsOther && !slices.ContainsFunc(l.others, func(one localChain) bool { return userdir.Same(one.dir, running.dir) }) {
 		l.others = append(l.others, running.localChain)
 	}
-	l.errChange = o.checkOneChain(chains, l.others)
-	if l.errChange == nil && isSilent { // its directory may be anywhere
-		l.errChange = fmt.Errorf("%s, so this command cannot tell which data directory you mean: stop that node, or pass --data-dir", oneLine(err))
-	}
-	if running == nil || o.given("genesis") && running.genesis != genesisHash(o.node.Params) {
-		if n.purpose == toRead || n.purpose == toDiagnose {
-			c.nameDefaultChain(usual, l.others)
-		} else if running == nil {
-			l.skipped = slices.DeleteFunc(slices.Clone(l.others), func(one localChain) bool { return !hasKeys(one.dir) })
+	l.weighDefault(o, func(dir string) bool { return isBeside(usual, dir) || ownsOther && userdir.Same(dir, running.dir) })
+	if isSilent { // its directory may be anywhere, and a command that needs the node reports its silence later
+		l.errChange = cmp.Or(l.errChange, fmt.Errorf("%s, so this command cannot tell which data directory you mean: stop that node, or pass --data-dir", oneLine(err)))
+		if n.purpose == toRead {
+			l.nameUsual = fmt.Sprintf("warning: the running node does not answer, so this command uses %s (pass --data-dir for another directory)\n", printable(usual))
 		}
+	}
+	if running == nil {
+		l.skipped = slices.DeleteFunc(slices.Clone(l.others), func(one localChain) bool { return !hasKeys(one.dir) })
 		return
 	}
+	if !o.given("genesis") || running.genesis == genesisHash(o.node.Params) {
+		c.follow(ctx, running, n.purpose, chains, o.given("genesis"))
+	}
+}
 
+// follow directs a command to the running node, and to its directory and keys if it is the user's.
+func (c *cli) follow(ctx context.Context, running *runningNode, p purpose, chains []localChain, hasGenesis bool) {
+	l := &c.settings.location
 	l.api = running.otherAPI
+	isElsewhere := running.isOwn && !userdir.Same(running.dir, c.env.dataDir())
+	lendsKeys := isElsewhere && hasKeys(running.dir)
 	isAnother := func(one localChain) bool { return one.genesis != running.genesis }
-	if n.purpose != toVerify && slices.ContainsFunc(chains, isAnother) {
+	isAmbiguous := slices.ContainsFunc(chains, isAnother) || running.passedOver || p == toRead && lendsKeys
+	if p != toVerify && isAmbiguous {
 		l.nameChain = sync.OnceFunc(func() { fmt.Fprintf(c.err, "Using %s.\n", running) })
 	}
-	if running.isOwn && running.dir != usual && hasKeys(running.dir) {
+	if lendsKeys || isElsewhere && isAmbiguous && p == toRead {
 		l.nodeDir = running.dir
 		l.admits = func(key chain.Address) bool {
 			return brokenRule(running.api.CheckWriter(ctx, key)).Rule != chain.RuleWriter
 		}
-		if isBeside(usual, running.dir) { // a directory that the user has named gets keys only when it is named again
-			l.newKeys = running.dir
-		}
 	}
 	switch {
-	case n.purpose == toRead && running.isOwn:
-		l.dir = value{running.dir, fromDefault, "the running node"}
-		l.sayChain()
-	case n.purpose == toDiagnose && running.dir != "" && !o.given("genesis"):
-		if params, err := running.api.Genesis(ctx); err == nil {
-			l.dir, l.params = value{running.dir, fromDefault, "the running node"}, params
-			l.sayChain()
+	case p == toRead && running.isOwn:
+	case p == toDiagnose && running.dir != "" && !hasGenesis:
+		params, err := running.api.Genesis(ctx)
+		if err != nil {
+			return
+		}
+		l.params = params
+	default:
+		return
+	}
+	l.dir = value{running.dir, fromDefault, "the running node"}
+	l.errRead = nil
+	l.nameUsual = ""
+	l.sayChain()
+}
+
+// weighDefault decides whether a command may fall back on the default directory. It may not if that has
+// only the trial while the user has another chain. Nor may it change that directory while one for which
+// isRival is true could be meant.
+func (l *location) weighDefault(o *options, isRival func(dir string) bool) {
+	if len(l.others) == 0 {
+		return
+	}
+	usual := describeChain(o.node.DataDir)
+	using := "the default data directory " + printable(usual.dir)
+	choice := "--data-dir " + shellQuote(usual.dir) + " for a new directory"
+	if hasChain(usual.dir) {
+		using = usual.String()
+		choice = dataDirChoices([]localChain{usual})
+	}
+	l.nameUsual = fmt.Sprintf("Using %s, unless you pass %s.\n", using, dataDirChoices(l.others))
+	for _, one := range l.others {
+		if o.given("genesis") && one.genesis != genesisHash(o.node.Params) {
+			continue
+		}
+		outranksTrial := usual.isTrial() && !one.isTrial()
+		if outranksTrial {
+			l.errRead = usagef("this command uses a data directory, and there are several to choose from: pass %s, or %s", dataDirChoices(l.others), choice)
+		}
+		if outranksTrial || isRival(one.dir) {
+			l.errChange = usagef("this command changes a data directory, and there are several to choose from: pass %s, or %s", dataDirChoices(l.others), choice)
 		}
 	}
+}
+
+// useDirectory comes before a command reads the data directory. It returns an error if the user has to
+// choose one, and says if the command takes the default one although there are others.
+func (l *location) useDirectory(stderr io.Writer) error {
+	if l.errRead == nil {
+		fmt.Fprint(stderr, l.nameUsual)
+		l.nameUsual = ""
+	}
+	return l.errRead
 }
 
 // locateChain is locate for found and join. It reads the settings again.
@@ -170,31 +224,6 @@ func (l *location) sayChain() {
 	if l.nameChain != nil {
 		l.nameChain()
 	}
-}
-
-// nameDefaultChain says that a command reads the default directory, if there are others.
-func (c *cli) nameDefaultChain(usual string, others []localChain) {
-	if len(others) == 0 {
-		return
-	}
-	using := "the default data directory " + usual
-	if hasChain(usual) {
-		using = describeChain(usual).String()
-	}
-	fmt.Fprintf(c.err, "Using %s, unless you pass %s.\n", printable(using), dataDirChoices(others))
-}
-
-// checkOneChain returns an error unless the default directory is the only one that a change can mean.
-func (o *options) checkOneChain(chains, others []localChain) error {
-	competes := func(one localChain) bool { return !o.given("genesis") || one.genesis == genesisHash(o.node.Params) }
-	if !slices.ContainsFunc(others, competes) {
-		return nil
-	}
-	usual := "--data-dir " + shellQuote(o.node.DataDir) + " for a new directory"
-	if len(chains) > 0 && chains[0].dir == o.node.DataDir {
-		usual = dataDirChoices(chains[:1])
-	}
-	return usagef("this command changes a data directory, and there are several to choose from: pass %s, or %s", dataDirChoices(others), usual)
 }
 
 // dataDirChoices returns the flag that selects each chain.

@@ -5,7 +5,9 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -27,6 +29,14 @@ type localChain struct {
 	id      string // "" if the genesis file cannot be read
 	genesis chain.Hash
 }
+
+var trialGenesis = sync.OnceValue(func() chain.Hash { return genesisHash(node.LANParams()) })
+
+// isTrial reports whether a genesis is that of the built-in chain.
+func isTrial(genesis chain.Hash) bool { return genesis == trialGenesis() }
+
+// isTrial also counts a variant of the built-in chain that has kept its name.
+func (l localChain) isTrial() bool { return l.id == node.LANParams().ChainID }
 
 func describeChain(dir string) localChain {
 	params, genesis := chainIn(dir)
@@ -63,14 +73,20 @@ func isBeside(usual, dir string) bool {
 	return filepath.Dir(dir) == filepath.Dir(usual) && strings.HasPrefix(dir, usual+"-")
 }
 
-// localChains returns the chain of the default directory, followed by those beside it. A backup has no
-// node key, so it does not count.
-func localChains(usual string) (chains []localChain) {
+// localChains returns the chain of the default directory, followed by those beside it and the remembered
+// ones. A backup beside it has no node key, so it does not count.
+func (e environment) localChains() (chains []localChain) {
+	usual := e.dataDir()
 	if usual == "" {
 		return nil
 	}
+	add := func(dir string) {
+		if !slices.ContainsFunc(chains, func(one localChain) bool { return userdir.Same(one.dir, dir) }) {
+			chains = append(chains, describeChain(dir))
+		}
+	}
 	if hasChain(usual) {
-		chains = append(chains, describeChain(usual))
+		add(usual)
 	}
 	entries, _ := os.ReadDir(filepath.Dir(usual)) // a parent that cannot be listed shows no other chain
 	for _, entry := range entries {
@@ -79,8 +95,11 @@ func localChains(usual string) (chains []localChain) {
 			continue
 		}
 		if _, err := os.Stat(filepath.Join(dir, "node.key")); err == nil {
-			chains = append(chains, describeChain(dir))
+			add(dir)
 		}
+	}
+	for _, dir := range userdir.Remembered(userdir.ListFile(e.get), hasChain) {
+		add(dir)
 	}
 	return chains
 }
@@ -91,6 +110,8 @@ type runningNode struct {
 	api      *client.Client
 	otherAPI string // its URL, if it was not found at the address of the settings
 	isOwn    bool   // the directory belongs to this user, and this node uses it
+
+	passedOver bool // another node answers at the default address
 }
 
 func (n *runningNode) String() string {
@@ -100,8 +121,8 @@ func (n *runningNode) String() string {
 	return printable(n.name() + " at " + n.api.Redacted())
 }
 
-// findNode returns the node of this machine at the API's address. If nothing listens at the default
-// address, it returns the node that runs one of the chains. The result is nil if there is no such node,
+// findNode returns the node of this machine at the API's address. If the default address has no node of
+// this user, one that runs one of the chains comes first. The result is nil if there is no node,
 // and it is an error if there are several, or if the node at the address does not answer in time.
 func (o *options) findNode(ctx context.Context, chains []localChain) (*runningNode, error) {
 	if len(chains) < 2 { // among several, missing a busy node would select the wrong chain
@@ -118,13 +139,14 @@ func (o *options) findNode(ctx context.Context, chains []localChain) (*runningNo
 	if client.CodeOf(err) == client.CodeTimeout {
 		return nil, err
 	}
-	if o.given("api") || !client.Refused(err) {
+	if o.given("api") || found != nil && found.isOwn {
 		return found, nil // the command reports a node that does not answer
 	}
+	hasStranger := !client.Refused(err)
 	var running []localChain
 	for _, one := range chains {
 		holder, err := store.ReadHolder(vfs.Default, one.dir)
-		if err != nil || holder.API == "" {
+		if err != nil || holder.API == "" || o.given("genesis") && one.genesis != genesisHash(o.node.Params) {
 			continue
 		}
 		api := o.quietClientAt(holder.API)
@@ -132,6 +154,10 @@ func (o *options) findNode(ctx context.Context, chains []localChain) (*runningNo
 		status, err := api.Status(ctx)
 		if err == nil && status.Started.Equal(holder.Started) { // a crash leaves the file behind
 			found = &runningNode{localChain: one, api: api, otherAPI: holder.API, isOwn: userdir.Owns(one.dir)}
+			if holder.API == at.String() { // it only needs the token of its directory
+				return found, nil
+			}
+			found.passedOver = hasStranger
 			running = append(running, one)
 		}
 	}

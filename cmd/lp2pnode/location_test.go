@@ -129,14 +129,13 @@ func TestCommandsUseTheKeysOfTheRunningNode(t *testing.T) {
 	d.want("account", exitSuccess, "^address +"+string(trial.Address()))
 }
 
-func TestNamedDirectoryLendsItsKeysButGetsNoNewOnes(t *testing.T) {
-	d, usual := newHome(t)
+func TestNewKeyGoesToTheChainThatTheCommandNames(t *testing.T) {
+	d, _ := newHome(t)
 	ledger, writer := filepath.Join(d.dir, "union"), keys.Generate()
 	addKey(t, ledger, "default", writer)
 	d.serveUnion(ledger, writer)
 	d.want("account", exitSuccess, "Using key default from the directory of the running node.*"+string(writer.Address()))
-	d.want("key new alice --no-passphrase", exitSuccess, regexp.QuoteMeta(filepath.Join(usual, "keys", "alice.json"))+
-		".*not in that of the running node, which needs --data-dir '?"+regexp.QuoteMeta(ledger))
+	d.want("key new alice --no-passphrase", exitSuccess, "^Using chain union in .*"+regexp.QuoteMeta(filepath.Join(ledger, "keys", "alice.json")))
 	d.want("chain rollback 0", exitUsage, "several to choose from")
 
 	if os.Chown(ledger, 65534, 65534) == nil { // as root, which can still read the keys
@@ -176,10 +175,10 @@ func TestOnlyTheKeyThatSignsIsNamed(t *testing.T) {
 func TestNewKeyIsNotConfusedWithItsNamesake(t *testing.T) {
 	d, usual := newHome(t)
 	ledger, writer := filepath.Join(d.dir, "union"), keys.Generate()
-	addKey(t, ledger, "default", writer)
+	addKey(t, usual, "default", writer)
 	d.serveUnion(ledger, writer)
 	_, advice, _ := execute(t, d.env, "key", "new", "--no-passphrase")
-	created, err := keysIn(usual).Get("default")
+	created, err := keysIn(ledger).Get("default")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -190,7 +189,7 @@ func TestNewKeyIsNotConfusedWithItsNamesake(t *testing.T) {
 	}
 	d.want(export[1]+" --out @copy", exitSuccess, "key default, "+address)
 	d.want("writer request north --json", exitSuccess, address)
-	d.want("writer revoke default --wait=false", exitUsage, "pass the address.*"+address+".*"+string(writer.Address()))
+	d.want("writer revoke default --wait=false", exitUsage, "pass the address.*"+string(writer.Address())+".*"+address)
 }
 
 func TestChangeOfAStoppedDirectoryIsNeverGuessed(t *testing.T) {
@@ -205,7 +204,7 @@ func TestChangeOfAStoppedDirectoryIsNeverGuessed(t *testing.T) {
 	for _, line := range []string{"chain rollback 0", "chain import -", "validator resume", "validator recover --clock --out @file", "restore @backup"} {
 		d.want(line, exitUsage, "^lp2pnode: this command changes a data directory.*lp2pnode-union'? for chain union, or .* for chain lan\n$")
 	}
-	d.want("validator address", exitSuccess, "^Using chain lan in .*, unless you pass --data-dir .* for chain union")
+	d.want("validator address", exitUsage, "^lp2pnode: this command uses a data directory.*lp2pnode-union'? for chain union, or .* for chain lan\n$")
 }
 
 func TestAdviceToStartANodeNamesEveryChain(t *testing.T) {
@@ -263,6 +262,16 @@ func TestNewChainFindsItsDirectoryAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	want("after a reset of the trial", usual+"-union")
+}
+
+func TestContainerSaysHowToPublishItsWebUI(t *testing.T) {
+	o := &options{env: environment{"container=docker"}, api: defaultAPI, node: node.Config{APIURL: "http://" + defaultAPI}}
+	var banner strings.Builder
+	out := newPrinter(&banner)
+	o.printAccess(out, nil)
+	if err := out.flush(); err != nil || !strings.Contains(banner.String(), "-p 127.0.0.1:9471:9471 -e LP2P_API=0.0.0.0:9471") {
+		t.Errorf("want the options of docker run, got %v\n%s", err, &banner)
+	}
 }
 
 func TestContainerOffersNoLinkToItsOwnLoopback(t *testing.T) {

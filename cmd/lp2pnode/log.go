@@ -7,6 +7,7 @@ import (
 	"log"
 	"log/slog"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -151,7 +152,7 @@ func (h humanHandler) WithGroup(string) slog.Handler { return h }
 var sentences = map[string]struct{ colour, text string }{
 	"mined":          {green, "mined block $height\t$hash\t$took"},
 	"produced block": {green, "produced block $height\t$hash"},
-	"adopted":        {cyan, "received block $height\t$hash\tby $producer\tvia $peer"},
+	"adopted":        {cyan, "received block $height\t$hash\tby $producer\tvia $peer\t$quote"},
 	"reorg":          {magenta, "switched to another branch\t$hash\tblock $height, $depth reverted, $blocks added"},
 	"peer connected": {"", "peer connected\t$peer\t$agent"},
 
@@ -196,7 +197,7 @@ func (h humanHandler) Handle(_ context.Context, r slog.Record) error {
 	}
 	sentence, frequent := sentences[r.Message]
 	if frequent {
-		values["producer"] = minerName(values["note"], chain.Address(values["miner"]))
+		nameProducer(values)
 		columns = fillIn(sentence.text, values)
 	}
 	colour := sentence.colour
@@ -209,6 +210,20 @@ func (h humanHandler) Handle(_ context.Context, r slog.Record) error {
 		colour = dim
 	}
 	return h.log.write(r.Level, logLine(r.Time, colour, columns, h.log.colour)+hints)
+}
+
+// nodeName matches the notes of blocks that are probably the name of their node, and not a text.
+var nodeName = regexp.MustCompile(`^[\pL\pN][\pL\pN ._'@-]*$`)
+
+// nameProducer adds the values producer and quote, from the miner and the note of a block.
+func nameProducer(values map[string]string) {
+	note := values["note"]
+	isName := len(note) <= maxNameBytes && len(strings.Fields(note)) <= 2 && nodeName.MatchString(note)
+	if !isName && note != "" {
+		values["quote"] = `"` + shorten(note, maxNameBytes) + `"`
+		note = ""
+	}
+	values["producer"] = minerName(note, chain.Address(values["miner"]))
 }
 
 // fillIn returns the columns of a sentence whose values are known.

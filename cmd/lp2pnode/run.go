@@ -23,6 +23,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lp2pnode/lp2pnode/api"
+	"github.com/lp2pnode/lp2pnode/internal/group/openchain"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/p2p"
 )
@@ -53,6 +54,15 @@ func runNode(ctx context.Context, c *cli) error {
 	if err := o.checkUnlocked(); err != nil {
 		return err
 	}
+	if o.adoptsChain() {
+		o, err = c.adoptChain(ctx, o, log.Logger)
+		if ctx.Err() != nil { // as for a node that has started
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
 	listener, err := listenAPI(o.api)
 	if err != nil {
 		return err
@@ -71,10 +81,16 @@ func runNode(ctx context.Context, c *cli) error {
 		debug.SetMemoryLimit(o.heap)
 	}
 	o.node.Logger = log.Logger
+	if err := o.setEditedGenesisAside(log.Logger); err != nil {
+		return err
+	}
+	o.warnOfNewTrial(log.Logger)
 	n, err := node.Open(o.node)
 	if err != nil {
-		return directoryError(err)
+		return o.openError(err)
 	}
+	o.rememberDirectory()
+	o.warnOfUnusedMiner(n, log.Logger)
 	log.human.byTurns.Store(n.Rules().Params.ByTurns())
 	defer context.AfterFunc(ctx, func() { log.Info("stopping", "signal", context.Cause(ctx)) })()
 	c.options = o
@@ -316,6 +332,9 @@ func (o *options) printBanner(w io.Writer, n *node.Node) error {
 		out.row([]string{"addresses", ""}[min(i, 1)], addr)
 	}
 	out.row("data", cmp.Or(o.node.DataDir, "in memory, lost when the node stops"))
+	if payee := n.MinerAddress(); payee != "" && string(payee) != n.ID() {
+		out.row("rewards to", payee)
+	}
 	if group := n.Admission().Members(); group.Waiting() || group.Document() != nil {
 		out.printf("\nThis permissioned network admits only members. To let another machine join, type lp2pnode invite on the node of its owner.\n")
 	} else if len(addrs) > 0 {
@@ -336,15 +355,23 @@ func (o *options) publicAPI() bool {
 	return err == nil && !isLocalHost(host)
 }
 
+// isJoinedByAddress reports whether another node needs this node's address and nothing else. Nodes of the
+// built-in chain need not even that.
+func (o *options) isJoinedByAddress() bool {
+	return o.node.ShareGenesis && openchain.IsOpen(o.node.Params) && !isTrial(genesisHash(o.node.Params))
+}
+
 // joinCommand returns the command that joins this node.
 func (o *options) joinCommand(addr string) string {
 	command := "lp2pnode"
 	switch {
 	case isLoopback(addr): // the other node runs on this machine too
-		if o.genesisFile != "" {
+		if o.genesisFile != "" && !o.isJoinedByAddress() {
 			command += " --genesis " + shellQuote(o.genesisFile)
 		}
 		command += " --ephemeral"
+	case o.isJoinedByAddress(): // join also works on a machine that has another chain
+		return command + " join " + addr
 	case o.genesisFile != "":
 		command += " --genesis " + shellQuote(filepath.Base(o.genesisFile))
 		// The default directory may hold another chain on that machine.
@@ -361,10 +388,13 @@ func (o *options) advice(addr string) string {
 		return "This node accepts connections from this machine only."
 	}
 	var sentences []string
-	if o.genesisFile != "" {
+	if o.genesisFile != "" && !o.isJoinedByAddress() {
 		sentences = append(sentences, "Copy the genesis file "+o.genesisFile+" there first.")
 	}
-	if o.node.MDNS {
+	if o.inContainer() && len(o.node.Announce) == 0 {
+		return strings.Join(append(sentences, "From outside this container's network, use the address of its host with the published port instead."), " ")
+	}
+	if o.node.MDNS && !o.isJoinedByAddress() {
 		sentences = append(sentences, "On the same local network you can usually leave out --bootstrap.")
 	}
 	second := "For a second node on this machine, add --ephemeral."

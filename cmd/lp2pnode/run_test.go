@@ -51,6 +51,7 @@ func TestJoinCommandNamesGenesisDirectoryAndPeer(t *testing.T) {
 		{"/home/a", "", "/home/a/trial", "/ip4/192.168.1.5/tcp/9470" + testPeer, "lp2pnode --bootstrap /ip4/192.168.1.5/tcp/9470" + testPeer},
 	} {
 		o := &options{node: node.DefaultConfig(), genesisFile: row.genesis, env: environment{"HOME=" + row.home}}
+		o.node.ShareGenesis = false
 		if err := o.setDataDir(row.dir); err != nil {
 			t.Fatal(err)
 		}
@@ -62,11 +63,18 @@ func TestJoinCommandNamesGenesisDirectoryAndPeer(t *testing.T) {
 
 func TestAdviceDependsOnTheNetwork(t *testing.T) {
 	o := &options{node: node.DefaultConfig()}
+	o.node.Params = node.LANParams()
 	const lan, loopback = "/ip4/192.168.1.5/tcp/9470", "/ip4/127.0.0.1/tcp/9470"
 	if got := o.advice(lan); !strings.Contains(got, "leave out --bootstrap") || strings.Contains(got, "genesis") {
 		t.Errorf("with mDNS: got %q", got)
 	}
-	o.node.MDNS, o.genesisFile = false, "lab.json"
+	o.genesisFile = "lab.json"
+	o.node.Params.ChainID = "lab"
+	if got := o.joinCommand(lan) + "\n" + o.advice(lan); got != "lp2pnode join "+lan+"\nFor a second node on this machine, add --ephemeral." {
+		t.Errorf("with an open chain: got %q", got)
+	}
+	o.node.MDNS = false
+	o.node.ShareGenesis = false
 	if got := o.advice(lan); strings.Contains(got, "leave out --bootstrap") || !strings.Contains(got, "Copy the genesis file") {
 		t.Errorf("without mDNS, with a genesis file: got %q", got)
 	}

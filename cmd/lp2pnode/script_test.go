@@ -90,14 +90,15 @@ func freePort(t *testing.T, last *atomic.Int32) string {
 }
 
 // refuses CODE COMMAND… requires that the command ends with this exit code and one line on
-// stderr that begins with the program's name. It must print nothing else, and must not create
-// the home directory.
+// stderr that begins with the program's name. It must print nothing else, and must not add
+// anything to the home directory, nor create it.
 func refuses(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 2 {
 		ts.Fatalf("usage: refuses CODE COMMAND…")
 	}
 	var exit *exec.ExitError
 	began := time.Now()
+	before := pathsBelow(ts.Getenv("HOME"))
 	if err := ts.Exec(args[1], args[2:]...); !errors.As(err, &exit) {
 		ts.Fatalf("want a failure, got %v", err)
 	}
@@ -114,9 +115,20 @@ func refuses(ts *testscript.TestScript, neg bool, args []string) {
 	if strings.Count(stderr, "\n") != 1 || !strings.HasPrefix(stderr, "lp2pnode: ") {
 		ts.Fatalf("want one line that begins with the program's name, got %q", stderr)
 	}
-	if _, err := os.Stat(ts.Getenv("HOME")); !errors.Is(err, fs.ErrNotExist) {
-		ts.Fatalf("want nothing written to the home directory, got %v", err)
+	if after := pathsBelow(ts.Getenv("HOME")); !slices.Equal(before, after) {
+		ts.Fatalf("want nothing written to the home directory, got %q after %q", after, before)
 	}
+}
+
+// pathsBelow lists a directory with all that is in it, or nothing if it does not exist.
+func pathsBelow(dir string) (paths []string) {
+	_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
+		if err == nil {
+			paths = append(paths, path)
+		}
+		return nil
+	})
+	return paths
 }
 
 // await PATTERN COMMAND… runs the command until it succeeds and its stdout matches, or until

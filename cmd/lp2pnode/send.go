@@ -220,7 +220,7 @@ func (s *sender) checkReceiver(ctx context.Context, t *chain.Transaction) error 
 	if t.To == "" || t.To == chain.RegisterAddress {
 		return nil
 	}
-	if _, isOwn := s.keys.find(t.To); isOwn {
+	if _, isOwn := s.keys.find(t.To); isOwn || s.keys.env.ownsAddress(t.To, s.keys.usualDir()) {
 		return nil
 	}
 	account, err := s.node.Account(ctx, t.To)
@@ -229,7 +229,7 @@ func (s *sender) checkReceiver(ctx context.Context, t *chain.Transaction) error 
 	}
 	c := s.keys.cli
 	if screenWidth(c.in) == 0 || screenWidth(c.err) == 0 {
-		fmt.Fprintf(c.err, "warning: nobody has used %s yet; if it is mistyped, the coins are lost\n", t.To)
+		fmt.Fprintf(c.err, "warning: %s\n", unusedAddressText(t.To))
 		return nil
 	}
 	yes, err := c.confirm(ctx, fmt.Sprintf("Nobody has used %s yet. Send %s to it?", t.To, count(t.Amount, "coin")))

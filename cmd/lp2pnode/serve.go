@@ -188,7 +188,11 @@ func (s *serveCommand) open(ctx context.Context, log *slog.Logger) (*serve.Serve
 			return nil, err
 		}
 		if !waited {
-			log.Warn("waiting for the node", "error", err, "hint", "start it, or name another one with --api")
+			hint := "start it, or name another one with --api"
+			if others := s.options.location.skipped; len(others) > 0 {
+				hint += "; for the node and the keys of another chain, pass " + dataDirChoices(others)
+			}
+			log.Warn("waiting for the node", "error", err, "hint", hint)
 		}
 		select {
 		case <-time.After(500 * time.Millisecond):

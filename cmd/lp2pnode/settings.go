@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"net"
 	"os"
@@ -17,9 +16,9 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/multiformats/go-multiaddr"
 
+	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
@@ -32,6 +31,9 @@ import (
 // defaultAPI is where a node's API listens, and where commands look for it.
 const defaultAPI = "127.0.0.1:9471"
 
+// ephemeralAPI takes its place with --ephemeral.
+const ephemeralAPI = "127.0.0.1:0"
+
 // options are the settings of a node, read and checked.
 type options struct {
 	node        node.Config
@@ -40,12 +42,17 @@ type options struct {
 	access      accessOptions
 	name        string // of the node
 	ephemeral   bool
-	genesisFile string // "" is the built-in chain
+	genesisFile string // "" is the built-in chain, or one that a peer has handed out
 	debug       bool
 	memory      uint64 // bytes that this process may use
 	heap        int64  // bytes, see defaults.Profile
 	logLevel    slog.Level
 	logFormat   string // "auto", "human", "text" or "json"
+
+	configFile       string // --config
+	configDir        string // of the configuration file, or ""
+	writtenDir       string // the data directory as the user has written it
+	hasEditedGenesis bool   // the data directory's genesis file is wrong, and --genesis has the original
 
 	env      environment
 	values   map[string]value // of all settings, by name
@@ -72,13 +79,14 @@ type setting struct {
 func (o *options) settings() []setting {
 	n := &o.node
 	return []setting{
-		{"bootstrap", "ADDRESS", "", "Join through the node at this address. Give two if one may be offline.", list(&n.Bootstrap, checkBootstrap)},
+		{"bootstrap", "ADDRESS", "", "Join through the node at this multiaddr or host name. Give two if one may be offline. Without --genesis, a new data directory takes the open chain that is there.", list(&n.Bootstrap, checkBootstrap)},
 		{"listen", "MULTIADDR", "", "Listen for peers on this address. The default is TCP and UDP port 9470.", list(&n.Listen, checkOwnAddress)},
 		{"announce", "MULTIADDR", "", "Tell peers to reach this node at this address, if it is not one of the machine's own.", list(&n.Announce, checkOwnAddress)},
 		{"data-dir", "DIR", o.env.dataDir(), "Use the node key and chain in this directory.", text(o.setDataDir)},
 		{"node-key-agent", "KEY", "", "Keep the node key in ssh-agent instead of the data directory. Give its fingerprint, comment or address. The node remembers the key, and finds the agent through SSH_AUTH_SOCK.", text(o.setNodeKeyAgent)},
 		{"ephemeral", "", "false", "Keep everything in memory, and listen on free ports.", boolean(&o.ephemeral)},
 		{"genesis", "FILE", "", "Initialize a new data directory with this genesis file instead of the built-in chain lan.", text(o.setGenesis)},
+		{"share-genesis", "", "true", "Hand out the genesis file, so that a new node needs only this node's address. A node never does so if it admits only members, requires a token for reading, or has a chain with organisations.", boolean(&n.ShareGenesis)},
 		{"trust", "HASH", "", "Follow only a chain that contains the block with this hash. Get the hash of a recently finalized block from a source that you trust.", text(o.setTrust)},
 		{"name", "NAME", "", "Give the node a name of up to 32 bytes. It is shown to peers, and appears in the node's blocks unless --block-data is set.", text(o.setName)},
 		{"mdns", "", "true", "Discover nodes of the same chain on the local network with mDNS.", boolean(&n.MDNS)},
@@ -88,9 +96,9 @@ func (o *options) settings() []setting {
 		{"mine-empty", "", "true", "Produce blocks even when there are no transactions.", boolean(&n.MineEmpty)},
 		{"mine-heartbeat", "", "false", "Under proof of authority, suppress empty blocks except for a heartbeat after five idle minutes. This is the default on a chain with organisations, and --mine-empty overrides it.", boolean(&n.MineHeartbeat)},
 		{"mine-alone", "", "false", "Produce blocks without first waiting for a connection to a known peer.", boolean(&n.MineAlone)},
-		{"miner-address", "ADDRESS", "", "Pay block rewards to this address instead of the node's own key.", text(o.setMinerAddress)},
+		{"miner-address", "ADDRESS", "", "Pay block rewards to this address, or to your key with this name, instead of the node's own key.", text(o.setMinerAddress)},
 		{"miner-threads", "N", "1", "Mine with this number of threads.", integer(1, 1024, func(count uint64) { n.MinerThreads = int(count) })},
-		{"max-hashrate", "N", "0", "Limit mining to this many hashes per second across all threads. Use 0 for no limit.", field{kindNumber, o.setMaxHashrate}},
+		{"max-hashrate", "N", "0", "Limit mining to this many hashes per second across all threads. Use 0 for no limit. Without this setting, a new miner that is over ten times as fast as the others limits itself to their rate.", field{kindNumber, o.setMaxHashrate}},
 		{"block-data", "TEXT", "", "Include this text, of up to 256 bytes, in each block that the node produces.", text(o.setBlockData)},
 		{"min-fee", "AMOUNT", "0", "Accept only transactions that pay at least this fee per 1,000 bytes. This setting is ignored on a chain with organisations.", integer(0, canonical.MaxInteger, func(fee uint64) { n.MinFee = fee })},
 		{"free-rate", "BYTES", "1600", "Allow records without a fee this many bytes per second in the node's blocks. On a chain with organisations, use --record-rate instead.", integer(1, 1<<30, func(rate uint64) { n.FreeRate = rate })},
@@ -245,13 +253,6 @@ func (o *options) setName(s string) error {
 	return nil
 }
 
-func (o *options) setMinerAddress(s string) (err error) {
-	if s != "" {
-		o.node.MinerAddress, err = chain.ParseAddress(s)
-	}
-	return err
-}
-
 func (o *options) setMaxHashrate(s string) error {
 	rate, err := input.Number(s)
 	if err != nil {
@@ -305,41 +306,23 @@ func (o *options) combine() error {
 		o.node.Agent = agent(p2p.EphemeralAgent, o.name)
 		o.values["data-dir"] = value{"", ephemeral.source, ephemeral.where}
 		if !o.given("api") {
-			o.api = "127.0.0.1:0"
+			o.api = ephemeralAPI
 			o.values["api"] = value{o.api, ephemeral.source, ephemeral.where}
 		}
 	} else if o.node.DataDir == "" {
 		return errors.New("there is no home directory for the data: pass --data-dir or --ephemeral")
-	} else if err := o.chooseChain(); err != nil {
+	} else if err := cmp.Or(o.checkNewDirectory(), o.chooseChain()); err != nil {
 		return err
 	}
 	o.chooseEmptyBlocks()
-	if window := o.node.Params.RetargetWindow; !o.node.MineEmpty && window != 0 {
+	o.node.ShareGenesis = o.node.ShareGenesis && o.reading() != client.ReadingToken
+	o.node.MatchHashrate = !o.given("max-hashrate")
+	o.node.JoinCommand = o.switchCommand()
+	needsEmptyBlocks := o.node.Params.RetargetWindow != 0 && !o.adoptsChain()
+	if needsEmptyBlocks && !o.node.MineEmpty {
 		return fmt.Errorf("%s=false does not work with chain %s, which adjusts its difficulty to the time between blocks: leave it out, or make a chain with lp2pnode genesis new --window 0",
 			o.values["mine-empty"].at("mine-empty"), o.node.Params.ChainID)
 	}
-	return nil
-}
-
-// chooseChain takes the chain from the data directory, which has its own genesis file since the
-// first start. Another --genesis is an error.
-func (o *options) chooseChain() error {
-	own, err := node.ReadGenesis(vfs.Default, o.node.DataDir)
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) { // the start reports what is wrong with the directory
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	hash, want := genesisHash(own), genesisHash(o.node.Params)
-	if hash != want && o.genesisFile != "" {
-		return fmt.Errorf("%s has chain %s, genesis %s, but %s is chain %s, genesis %s: leave out the genesis file, or choose another directory with --data-dir",
-			o.node.DataDir, own.ChainID, hash.Short(), o.genesisFile, o.node.Params.ChainID, want.Short())
-	}
-	if hash != want { // not the built-in chain
-		o.genesisFile = filepath.Join(o.node.DataDir, node.GenesisFile)
-	}
-	o.node.Params = own
 	return nil
 }
 

@@ -43,7 +43,7 @@ func samples(t *testing.T) map[string]string {
 	}
 	return map[string]string{
 		"bootstrap": "/ip4/10.0.0.1/tcp/9470", "listen": "/ip4/127.0.0.1/tcp/0", "announce": "/dns4/example.org/tcp/9470",
-		"data-dir": "/somewhere", "ephemeral": "true", "genesis": genesis, "name": "desk-7", "mdns": "false", "reach": "false", "members-only": "true", "mine": "false",
+		"data-dir": "/somewhere", "ephemeral": "true", "genesis": genesis, "name": "desk-7", "mdns": "false", "reach": "false", "share-genesis": "false", "members-only": "true", "mine": "false",
 		"mine-empty": "false", "mine-heartbeat": "true", "mine-alone": "true", "miner-address": "12D3KooWGC6TvWhfapngX6wvJHMYvKpDMXPb3ZnCZ6dMoaMtimQ5",
 		"miner-threads": "2", "max-hashrate": "1000", "block-data": "hello", "min-fee": "3", "free-rate": "9", "api": "127.0.0.1:1", "hosts": "node.example.org",
 		"profile": "pi", "cache-mib": "5", "min-free-mib": "7", "max-peers": "50", "debug": "true", "log-level": "debug", "log-format": "json",
@@ -97,7 +97,7 @@ func TestEverySettingReachesTheNode(t *testing.T) {
 	for name, ok := range map[string]bool{
 		"bootstrap": len(n.Bootstrap) == 1, "listen": len(n.Listen) == 1, "announce": len(n.Announce) == 1,
 		"data-dir": n.DataDir == filepath.VolumeName(n.DataDir)+filepath.FromSlash("/somewhere"), "genesis": n.Params.ChainID == "private",
-		"mdns": !n.MDNS, "reach": !n.Reach, "members-only": n.MembersOnly, "mine": !n.Mine, "mine-empty": !n.MineEmpty, "mine-heartbeat": n.MineHeartbeat, "mine-alone": n.MineAlone,
+		"mdns": !n.MDNS, "reach": !n.Reach, "share-genesis": !n.ShareGenesis, "members-only": n.MembersOnly, "mine": !n.Mine, "mine-empty": !n.MineEmpty, "mine-heartbeat": n.MineHeartbeat, "mine-alone": n.MineAlone,
 		"miner-address": n.MinerAddress != "", "miner-threads": n.MinerThreads == 2, "max-hashrate": n.MaxHashrate == 1000,
 		"name": strings.HasSuffix(n.Agent, " desk-7"), "block-data": n.BlockData == "hello", "min-fee": n.MinFee == 3, "free-rate": n.FreeRate == 9, "api": o.api == "127.0.0.1:1", "hosts": len(o.apiHosts) == 1,
 		"cache-mib": n.CacheSize == 5*mib, "min-free-mib": n.MinFree == 7*mib, "max-peers": n.MaxPeers == 50,

@@ -14,7 +14,6 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/group/ballot"
-	"github.com/lp2pnode/lp2pnode/node"
 )
 
 const aboutQuorum = `
@@ -40,7 +39,7 @@ genesis file or a proposal. If the directory has no node key yet, the command cr
 the key that --node-key-agent names.`,
 		Example: "  lp2pnode validator address",
 	}), func(context.Context, []string) error {
-		address, err := node.Address(c.options.node)
+		address, err := nodeAddress(c.err, c.options.node, "")
 		if err != nil {
 			return err
 		}

@@ -40,7 +40,7 @@ func (e environment) speller(name string) (clean cleaner, known bool) {
 		return func(s string) (string, error) { return e.cleanPath(orSame(cleanHash, s)) }, true
 	case "HASH", "ID":
 		return firstOf(cleanHash, cleanWord), true
-	case "ADDRESS", "PEER", "TO", "KEY", "INVITATION", "TOKEN":
+	case "ADDRESS", "PEER", "TO", "KEY", "INVITATION", "ADDRESS|INVITATION", "TOKEN":
 		return firstOf(cleanAddress, cleanTrimmed), true
 	case "BLOCK":
 		return firstOf(cleanHash, cleanHeight, cleanWord), true
@@ -252,7 +252,8 @@ func joinWrapped(names, args []string) []string {
 	_, notHash := input.Hash(joined)
 	_, notAddress := input.Address(joined)
 	isRequest := strings.HasSuffix(names[0], "LINE") && slices.Contains([]int{2, 3}, strings.Count(joined, ":")) // 3 with a node
-	if names[0] == "INVITATION" || isRequest || notHash == nil || notAddress == nil {
+	isInvitation := names[0] == "INVITATION" || names[0] == "ADDRESS|INVITATION" && strings.HasPrefix(input.Token(joined), "lp2p")
+	if isInvitation || isRequest || notHash == nil || notAddress == nil {
 		return []string{joined}
 	}
 	return args

@@ -31,6 +31,7 @@ var notRun = regexp.MustCompile(strings.Join([]string{
 	`^(go|sudo|systemctl|journalctl|docker|docker-compose) `, // tests in deploy run the containers and the unit
 	`^curl .*https://`, `^sh install\.sh`, // TestReleaseInstalls
 	`^lp2pnode (found |join lp2pf1)`, `^lp2pnode --name south`, // TestFirstHourInOneHome, TestTutorialAdmitsAFifthOrganisation
+	`^lp2pnode .*:9480`,                           // TestClusterOfContainers
 	`^LP2P_CONFIG=\S+$`,                           // a line of /etc/default/lp2pnode, not a command
 	`^curl .*:8080/`,                              // the tests of examples/registry
 	`^curl .*:9474/v1/records`,                    // TestPagesRecordByServe

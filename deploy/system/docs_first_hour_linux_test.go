@@ -55,7 +55,7 @@ func TestFirstHourInOneHome(t *testing.T) {
 
 	t.Log("the FAQ resets the trial")
 	north.killCommand()
-	trial := r.field("lp2pnode validator address", "address")
+	trial := r.field("lp2pnode validator address --data-dir "+defaultData, "address")
 	r.follow("docs/faq.md")
 	if r.status("").PeerID == trial {
 		t.Error("the node has the key of the old trial")
@@ -110,7 +110,7 @@ func (u *tutorial) requireClearChoices(ledger string) {
 	north.says("lp2pnode doctor || true", 0, "^Using chain union in ") // it may report a problem of this machine
 	north.killCommand()                                                // which leaves node.json behind
 	north.says("lp2pnode chain rollback 0", 2, flag+" for chain union, or --data-dir .* for chain lan\n$")
-	north.says("lp2pnode validator address", 0, "^Using chain lan in .*, unless you pass "+flag+" for chain union")
+	north.says("lp2pnode validator address", 2, flag+" for chain union, or --data-dir .* for chain lan\n$")
 
 	north.begin("lp2pnode --mine=false", false)
 	north.sees(`(?s)also has chain union.*lp2pnode ` + flag + `\n.*To see the chain`)

@@ -143,7 +143,7 @@ func newReader(t *testing.T) *reader {
 		t.Fatal(err)
 	}
 	for _, entry := range os.Environ() {
-		if !strings.HasPrefix(entry, "LP2P_") {
+		if !strings.HasPrefix(entry, "LP2P_") && !strings.HasPrefix(entry, "XDG_DATA_HOME=") {
 			r.env = append(r.env, entry)
 		}
 	}

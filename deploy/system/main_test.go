@@ -1,6 +1,7 @@
 package system_test
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -9,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/lp2pnode/lp2pnode/internal/userdir"
 )
 
 const programPackage = "../../cmd/lp2pnode"
@@ -38,13 +41,22 @@ func (w withProgram) Run() int {
 	dir, err := os.MkdirTemp("", "lp2pnode-program")
 	if err == nil {
 		defer os.RemoveAll(dir)
-		err = installProgram(dir)
+		err = errors.Join(installProgram(dir), rememberNothing(dir))
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "cannot build lp2pnode:", err)
 		return 1
 	}
 	return w.m.Run()
+}
+
+// rememberNothing keeps the nodes that have no home directory of their own from being noted in the user's, and
+// from learning of those of other tests. A directory takes the place of the list.
+func rememberNothing(dir string) error {
+	if err := os.Setenv("XDG_DATA_HOME", filepath.Join(dir, "share")); err != nil {
+		return err
+	}
+	return os.MkdirAll(userdir.ListFile(os.Getenv), 0o700)
 }
 
 func installProgram(dir string) error {

@@ -1,0 +1,170 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/spf13/cobra"
+
+	"github.com/lp2pnode/lp2pnode/bootstrap"
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/group/founding"
+	"github.com/lp2pnode/lp2pnode/internal/group/openchain"
+	"github.com/lp2pnode/lp2pnode/node"
+)
+
+// How long a node waits for a peer that hands out its chain. A start can do without one, but join cannot.
+const (
+	startPatience = 5 * time.Second
+	joinPatience  = 10 * time.Second
+)
+
+// adoptsChain reports whether the node has no chain yet, and takes the one of its bootstrap peers.
+func (o *options) adoptsChain() bool {
+	if len(o.node.Bootstrap) == 0 || o.genesisFile != "" || o.location.params != nil {
+		return false
+	}
+	return o.ephemeral || !hasChain(o.node.DataDir)
+}
+
+// adoptChain asks the bootstrap peers for their chain, and returns the settings for it. If none hands
+// out a chain, they are those for the built-in one. It writes nothing.
+func (c *cli) adoptChain(ctx context.Context, o *options, log *slog.Logger) (*options, error) {
+	if err := o.tryPorts(); err != nil { // before the user has waited
+		return nil, err
+	}
+	found, err := o.fetchChain(ctx, o.node.Bootstrap, startPatience)
+	switch {
+	case ctx.Err() != nil:
+		return nil, ctx.Err()
+	case err != nil:
+		found.Params = node.LANParams()
+		log.Info("no bootstrap peer has handed out its chain, so this node starts on the built-in chain lan", "reason", err)
+	default:
+		log.Info("joining the chain of a bootstrap peer", "chain", found.Params.ChainID, "genesis", genesisHash(found.Params), "entry", found.Entry.Text)
+	}
+	c.settings.location.params = &found.Params
+	return c.settings.options()
+}
+
+func (o *options) fetchChain(ctx context.Context, addresses []string, patience time.Duration) (openchain.Found, error) {
+	entries, err := bootstrap.ParseEntries(addresses)
+	if err != nil {
+		return openchain.Found{}, err
+	}
+	return openchain.Fetch(ctx, entries, o.node.Agent, patience)
+}
+
+// invitationLike matches an invitation, also a damaged one, which must not be sent to DNS as a host name.
+var invitationLike = regexp.MustCompile(`^lp2pf?1[^.:]*$|^[^/]*[^./:,]{64}`)
+
+// isPeerAddress reports whether the argument of join is meant as an address.
+func isPeerAddress(text string) bool {
+	token := input.Token(text)
+	return token != "" && !invitationLike.MatchString(token)
+}
+
+// joinAddress is the command join for the address of a node.
+func (p *participant) joinAddress(ctx context.Context, cmd *cobra.Command, address string) error {
+	for _, name := range []string{"organisation", "confirm", "administrator", "rules"} {
+		if cmd.Flags().Changed(name) {
+			return usagef("--%s needs an invitation instead of an address, because a chain with organisations is not open", name)
+		}
+	}
+	if err := checkBootstrap(address); err != nil {
+		return usagef("this is not an invitation, nor an address: %w", err)
+	}
+	found, err := p.options.fetchChain(ctx, []string{address}, joinPatience)
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case errors.Is(err, openchain.ErrDeclined):
+		return fmt.Errorf("cannot join %w; %s", err, openchain.InvitationAdvice)
+	case err != nil:
+		return fmt.Errorf("cannot join %w; check the address and its port, or if that network admits only members, %s", err, openchain.InvitationAdvice)
+	}
+	genesis := genesisHash(found.Params)
+	if o := p.options; o.values["genesis"].text != "" && genesisHash(o.node.Params) != genesis {
+		return usagef("%s has chain %s, genesis %s, but %s is another one: leave out the genesis file", found.Entry.Text, found.Params.ChainID, genesis.Short(), o.genesisFile)
+	}
+	if p.options.ephemeral {
+		p.settings.location.params = &found.Params
+		p.settings.flags["bootstrap"].given = new(strings.Join(append([]string{address}, p.options.node.Bootstrap...), ","))
+		return runNode(ctx, p.cli)
+	}
+	err = p.joinChain(ctx, destination{
+		genesis: genesis, entries: []string{address}, source: found.Entry.Text + " has",
+		prepare: func(o *options) (chain.Params, error) { return found.Params, o.saveChain(found) },
+		check:   func(chain.Params) error { return nil },
+	})
+	if err != nil {
+		return err
+	}
+	return runNode(ctx, p.cli)
+}
+
+// saveChain writes the chain that a peer has handed out to a data directory that has none.
+func (o *options) saveChain(found openchain.Found) error {
+	if err := cmp.Or(stopFirst(o.checkUnlocked()), o.tryPorts()); err != nil {
+		return err
+	}
+	dir := o.node.DataDir
+	if err := founding.CheckChain(vfs.Default, dir, chain.Hash{}); err != nil {
+		return directoryError(err)
+	}
+	if _, err := node.Address(o.node); err != nil { // it creates the directory
+		return directoryError(err)
+	}
+	book := filepath.Join(dir, bootstrap.BookName) // for a node that stops before it has connected
+	if err := bootstrap.Remember(vfs.Default, book, found.Peer, time.Now()); err != nil {
+		return directoryError(err)
+	}
+	return directoryError(node.Join(vfs.Default, dir, found.Params, nil))
+}
+
+// chainSettings belong to the chain or the identity of a node, and not to its machine.
+var chainSettings = []string{"genesis", "trust", "members-only", "record-rate", "mine-empty", "node-key-agent"}
+
+// switchCommand returns a node.Config.JoinCommand. The command keeps the user's ports and other settings
+// of this machine, and overrides those that belong to the present chain.
+func (o *options) switchCommand() func(address string, genesis chain.Hash) string {
+	var flags string
+	if o.configFile != "" {
+		flags = " --config " + shellQuote(o.configFile)
+	}
+	for _, row := range o.settings() {
+		isOfChain := slices.Contains(chainSettings, row.name)
+		switch v := o.values[row.name]; {
+		case row.name == "bootstrap", row.name == "data-dir", o.ephemeral && v.text == ephemeralAPI:
+		case isOfChain && v.source != fromFlag && v.text != row.def && o.given(row.name):
+			flags += " --" + row.name + "=" + row.def
+		case !isOfChain && v.source == fromFlag:
+			flags += row.asFlag(v.text)
+		}
+	}
+	otherDir := ""
+	switch {
+	case o.ephemeral || !o.given("data-dir"): // join chooses the directory
+	case o.inContainer(): // it can write only to its volume
+		otherDir = o.node.DataDir + string(filepath.Separator)
+	default:
+		otherDir = o.node.DataDir + "-"
+	}
+	return func(address string, genesis chain.Hash) string {
+		command := "lp2pnode join " + shellQuote(address)
+		if otherDir != "" {
+			command += " --data-dir " + shellQuote(otherDir+directorySuffix(genesis))
+		}
+		return command + flags
+	}
+}

@@ -1,0 +1,112 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/userdir"
+	"github.com/lp2pnode/lp2pnode/node"
+)
+
+// checkNewDirectory refuses a data directory that the user has named, if it would be new and is probably
+// not what the user means.
+func (o *options) checkNewDirectory() error {
+	setting, dir := o.values["data-dir"], o.node.DataDir
+	if !o.given("data-dir") || dir == "" || userdir.IsUsed(dir) {
+		return nil
+	}
+	if err := userdir.CheckNew(dir, input.Trim(o.writtenDir)); err != nil {
+		return usagef("%s: %w", setting.at("data-dir"), err)
+	}
+	// Whoever types a flag sees the working directory, but a service manager or cron chooses it silently.
+	isImplicit := setting.source == fromEnvironment || setting.source == fromFile && !userdir.Same(".", o.configDir)
+	if twin, found := o.findNamesake(); found && isImplicit && !exists(dir) {
+		return usagef("%s: the relative path %q leads to %s, which does not exist, but this machine has %s: write the absolute path of the directory that you mean",
+			setting.at("data-dir"), o.writtenDir, dir, twin)
+	}
+	return nil
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
+// findNamesake returns a chain to which the relative path of the data directory leads from another working
+// directory, unless --genesis names another chain.
+func (o *options) findNamesake() (localChain, bool) {
+	path, _ := o.env.cleanPath(input.Trim(o.writtenDir))
+	if path == "" || filepath.IsAbs(path) {
+		return localChain{}, false
+	}
+	suffix := filepath.Join(string(filepath.Separator), path) // which drops a leading ..
+	for _, one := range slices.Backward(o.env.localChains()) {
+		if strings.HasSuffix(one.dir, suffix) && (o.genesisFile == "" || one.genesis == genesisHash(o.node.Params)) {
+			return one, true
+		}
+	}
+	return localChain{}, false
+}
+
+// warnOfNewTrial warns before a node starts on the built-in chain in a new directory, if the path may have
+// missed an existing node.
+func (o *options) warnOfNewTrial(log *slog.Logger) {
+	isNewTrial := !o.ephemeral && !hasChain(o.node.DataDir) && isTrial(genesisHash(o.node.Params))
+	if !isNewTrial || !o.given("data-dir") || o.genesisFile != "" {
+		return
+	}
+	meant := slices.DeleteFunc(o.env.localChains(), localChain.isTrial)
+	if twin, found := o.findNamesake(); found {
+		meant = []localChain{twin}
+	}
+	fix := "if you meant an existing node, stop this one and correct " + o.values["data-dir"].at("data-dir")
+	if len(meant) > 0 {
+		fix = "if you meant an existing node, stop this one and pass " + dataDirChoices(meant)
+	} else if o.isFlag("data-dir") {
+		return
+	}
+	log.Warn("this is a new node on the built-in chain lan", "path", o.node.DataDir, "fix", fix)
+}
+
+// nodeAddress is node.Address, and says so if that begins a new data directory. chainID is "" if the
+// command does not know the chain.
+func nodeAddress(stderr io.Writer, cfg node.Config, chainID string) (chain.Address, error) {
+	isNew := !userdir.IsUsed(cfg.DataDir)
+	address, err := node.Address(cfg)
+	if err == nil && isNew {
+		sayCreated(stderr, cfg.DataDir, chainID)
+	}
+	return address, err
+}
+
+// sayCreated reports a new data directory for a command that has no log.
+func sayCreated(out io.Writer, dir, chainID string) {
+	if abs, err := filepath.Abs(dir); err == nil {
+		dir = abs
+	}
+	if chainID == "" {
+		fmt.Fprintf(out, "Created the data directory %s, which has no chain yet.\n", printable(dir))
+		return
+	}
+	fmt.Fprintf(out, "Created the data directory %s for chain %s.\n", printable(dir), chainID)
+}
+
+// rememberDirectory notes the data directory, so that later commands know of its chain. A home directory
+// that cannot be written only costs them that.
+func (o *options) rememberDirectory() {
+	if o.node.DataDir == "" {
+		return
+	}
+	var dirs []string
+	if !userdir.Same(o.node.DataDir, o.env.dataDir()) {
+		dirs = append(dirs, o.node.DataDir)
+	}
+	_ = userdir.Remember(userdir.ListFile(o.env.get), hasChain, dirs...)
+}

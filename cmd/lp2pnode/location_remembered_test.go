@@ -1,0 +1,168 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lp2pnode/lp2pnode/internal/userdir"
+	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/keys"
+)
+
+// remember notes a directory, as a start there does.
+func (d *desk) remember(dir string) {
+	(&options{env: d.env, node: node.Config{DataDir: dir}}).rememberDirectory()
+}
+
+// newHomeWithAStoppedLedger is newHome with a ledger in ~/union. Both chains have a key, and no node runs.
+func newHomeWithAStoppedLedger(t *testing.T) (d *desk, usual, ledger string) {
+	d, usual = newHome(t)
+	stopped := httptest.NewServer(nil)
+	stopped.Close()
+	d.env = append(d.env, "LP2P_API="+stopped.Listener.Addr().String())
+	ledger = filepath.Join(d.dir, "union")
+	putChain(t, ledger, "union")
+	addKey(t, usual, "default", keys.Generate())
+	addKey(t, ledger, "default", keys.Generate())
+	d.remember(ledger)
+	return d, usual, ledger
+}
+
+// interruptingOutput ends a service once it logs that it waits for a node.
+type interruptingOutput struct {
+	strings.Builder
+	interrupt func()
+}
+
+func (o *interruptingOutput) Write(text []byte) (int, error) {
+	if strings.Contains(string(text), "waiting for the node") {
+		o.interrupt()
+	}
+	return o.Builder.Write(text)
+}
+
+func TestNoCommandTakesTheTrialForAStoppedLedger(t *testing.T) {
+	d, _, ledger := newHomeWithAStoppedLedger(t)
+	t.Chdir(d.dir)
+	if err := os.WriteFile("file", []byte("{}"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	hash, address := strings.Repeat("a", 64), string(keys.Generate().Address())
+	values := map[string]string{
+		"ADDRESS": address, "PEER": address, "TO": address, "KEY": address, "KEY|LINE": address, "INVITATION": address,
+		"ID": hash, "HASH": hash, "FILE|HASH": hash, "BLOCK": "0", "HEIGHT": "0", "AMOUNT": "1", "VERSION": "2",
+		"NAME": "north", "FILE": "file", "DIR": "copy", "BACKUP": "copy", "LINE": "north:" + address,
+	}
+	arguments := map[string]string{
+		"record": "--text tea", "validator recover": "--clock --out recovery", "key add": "clerk --ssh-agent clerk",
+		"checkpoint publish": "copy --once --origin north.example.org/union", "serve": "--token-file token",
+	}
+	eachCommand(newRoot(newCLI(nil, nil, nil, nil)), func(cmd *cobra.Command) {
+		name := strings.TrimPrefix(cmd.CommandPath(), "lp2pnode ")
+		needsReceipt := purposeOf(cmd) == toVerify || name == "receipt pack" // These take a chain only from a file or a node.
+		if cmd.Flags().Lookup("data-dir") == nil || purposeOf(cmd) == toStart || needsReceipt {
+			return
+		}
+		line := name + " " + arguments[name]
+		for _, placeholder := range strings.Fields(cmd.Use)[1:] {
+			if arguments[name] == "" && !strings.HasPrefix(placeholder, "[") {
+				line += " " + values[placeholder]
+			}
+		}
+		ctx, interrupt := context.WithCancel(t.Context())
+		defer interrupt()
+		out := &interruptingOutput{interrupt: interrupt}
+		status := run(ctx, strings.Fields(line), d.env, strings.NewReader(""), out, out)
+		hasStopped := status != exitSuccess || ctx.Err() != nil
+		if !hasStopped || !regexp.MustCompile(regexp.QuoteMeta(ledger)+`'? for chain union`).MatchString(out.String()) {
+			t.Errorf("%s: want a failure that names the ledger, got status %d\n%s", line, status, out)
+		}
+	})
+}
+
+func TestDefaultDirectoryWinsUnlessItHasOnlyTheTrial(t *testing.T) {
+	d, usual, ledger := newHomeWithAStoppedLedger(t)
+	d.want("validator address --data-dir "+usual, exitSuccess, "^12D3KooW")
+	putChain(t, usual, "lab")
+	d.want("validator address", exitSuccess, "^Using chain lab in .*, unless you pass --data-dir .* for chain union")
+
+	putChain(t, usual, "lan")
+	putChain(t, ledger, "lan")
+	d.want("validator address", exitSuccess, "^Using chain lan in ")
+	if err := os.RemoveAll(ledger); err != nil {
+		t.Fatal(err)
+	}
+	d.want("validator address", exitSuccess, "^12D3KooW")
+}
+
+func TestNewDefaultKeySignsAlthoughTheTrialHasSeveral(t *testing.T) {
+	d, usual := newHome(t)
+	ledger, alice := filepath.Join(d.dir, "union"), keys.Generate()
+	addKey(t, usual, "alice", alice)
+	addKey(t, usual, "miner", keys.Generate())
+	d.serveUnion(ledger, alice)
+	d.want("key new --no-passphrase", exitSuccess, regexp.QuoteMeta(filepath.Join(ledger, "keys", "default.json")))
+	d.want("account", exitSuccess, "Using key default from the directory of the running node")
+}
+
+func TestHomeThatCannotBeWrittenIsNoError(t *testing.T) {
+	d, _, ledger := newHomeWithAStoppedLedger(t)
+	list := userdir.ListFile(environment(d.env).get)
+	if err := errors.Join(os.Remove(list), os.Mkdir(list, 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	d.want("chain import - --data-dir @new --genesis "+filepath.Join(ledger, node.GenesisFile), exitFailure, "^Created the data directory .*new for chain union.\n")
+	d.want("backup @copy --data-dir @new", exitSuccess, "has chain union")
+	d.want("restore @copy --data-dir @restored", exitSuccess, "^[^\n]*restored has chain union")
+	d.want("validator address", exitSuccess, "^12D3KooW")
+}
+
+func TestRestoreNotesItsDirectory(t *testing.T) {
+	d, _ := newHome(t)
+	d.want("genesis new @union.json --chain-id union", exitSuccess, "wrote")
+	d.want("chain import - --data-dir @new --genesis @union.json", exitFailure, "^Created")
+	d.want("backup @copy --data-dir @new", exitSuccess, "has chain union")
+	d.want("restore @copy --data-dir @restored", exitSuccess, "has chain union")
+	d.want("chain verify", exitUsage, "restored'? for chain union")
+}
+
+func TestRelativePathThatMissesAKnownNodeIsRefused(t *testing.T) {
+	d, _, ledger := newHomeWithAStoppedLedger(t)
+	t.Chdir(t.TempDir())
+	d.env = append(d.env, "LP2P_DATA_DIR=union")
+	d.want("validator address", exitUsage, "^lp2pnode: LP2P_DATA_DIR: the relative path .* has chain union in "+regexp.QuoteMeta(ledger))
+	d.want("validator address --data-dir east", exitSuccess, "^Created the data directory .+east, which has no chain yet.\n12D3KooW")
+	t.Chdir(d.dir)
+	d.want("validator address", exitSuccess, "^12D3KooW")
+}
+
+func TestAllocationToAnUnknownAddressGetsAWarning(t *testing.T) {
+	d, _, ledger := newHomeWithAStoppedLedger(t)
+	own, err := keysIn(ledger).Get("default")
+	if err != nil {
+		t.Fatal(err)
+	}
+	unknown := string(keys.Generate().Address())
+	d.want("genesis new --allocate "+string(own.Address)+"=5,"+unknown+"=5", exitSuccess, "^warning: "+unknown+" is none of your keys[^\n]*\n{")
+}
+
+func TestInvitationIsNeverTakenForAHostName(t *testing.T) {
+	token := strings.Repeat("x", 150)
+	for text, want := range map[string]bool{
+		"miner1": true, "lp2pnode": true, "lp2p1.example.org": true, "192.0.2.7:9480": true, "[::1]:9470": true,
+		"/ip4/192.0.2.7/tcp/9470/p2p/" + string(keys.Generate().Address()): true,
+		"lp2p1" + token: false, "lp2pf1" + token: false, "lp2p1short": false, "lp2p1" + token + ".": false, token: false, " ": false,
+	} {
+		if got := isPeerAddress(text); got != want {
+			t.Errorf("%.40q: want %t, got %t", text, want, got)
+		}
+	}
+}

@@ -1,0 +1,78 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"slices"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/nodekey"
+	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/keys"
+)
+
+// An address has no checksum, so each command that directs coins to one warns if nobody has used it and
+// it is none of the user's.
+
+func unusedAddressText(address chain.Address) string {
+	return fmt.Sprintf("nobody has used %s yet; if it is mistyped, the coins are lost", address)
+}
+
+// ownsAddress reports whether an address is that of a signing key or a node key, in one of the given data
+// directories or in any that the machine knows.
+func (e environment) ownsAddress(address chain.Address, dirs ...string) bool {
+	dirs = append(dirs, e.dataDir(), e.setting("data-dir"))
+	for _, one := range e.localChains() {
+		dirs = append(dirs, one.dir)
+	}
+	return slices.ContainsFunc(dirs, func(dir string) bool { return dir != "" && hasAddress(dir, address) })
+}
+
+func hasAddress(dir string, address chain.Address) bool {
+	if _, err := keysIn(dir).Get(string(address)); err == nil {
+		return true
+	}
+	raw, err := readInput(filepath.Join(dir, "node.key"), nil, keys.MaxBytes)
+	if err != nil {
+		return false
+	}
+	key, err := nodekey.Decode(raw, nil)
+	return err == nil && key.Address() == address
+}
+
+// setMinerAddress takes an address, or the name of a key in the data directory or the default one.
+func (o *options) setMinerAddress(s string) error {
+	if s == "" {
+		return nil
+	}
+	address, notAddress := chain.ParseAddress(s)
+	if notAddress == nil {
+		o.node.MinerAddress = address
+		return nil
+	}
+	for _, dir := range []string{o.node.DataDir, o.location.nodeDir, o.env.dataDir()} {
+		if dir == "" {
+			continue
+		}
+		entry, err := keysIn(dir).Get(s)
+		if !errors.Is(err, keys.ErrNotFound) && !errors.Is(err, keys.ErrName) {
+			o.node.MinerAddress = entry.Address
+			return err
+		}
+	}
+	return fmt.Errorf("%w, and none of your keys has this name", notAddress)
+}
+
+// warnOfUnusedMiner looks at the blocks that the node has at its start, before it can pay the address itself.
+func (o *options) warnOfUnusedMiner(n *node.Node, log *slog.Logger) {
+	address := n.MinerAddress()
+	if address == "" || string(address) == n.ID() || o.env.ownsAddress(address, o.node.DataDir) {
+		return
+	}
+	if account, err := n.Ledger().Account(address); err == nil && account.Balance == 0 && account.NextNonce == 0 {
+		log.Warn("the rewards go to an address that is none of your keys", "warning", "as far as this node knows, "+unusedAddressText(address),
+			"fix", "check "+o.values["miner-address"].at("miner-address"))
+	}
+}
