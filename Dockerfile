@@ -1,6 +1,7 @@
 # Builds in the golang image and ships one static binary. Any builder will do,
-# with BuildKit or without.
-FROM golang:1.26 AS build
+# with BuildKit or without. The tag names go.mod's patch version, because a
+# cached golang:1.26 may be older and does not fetch another toolchain.
+FROM golang:1.26.6 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
@@ -15,6 +16,7 @@ COPY --from=build /src/out/lp2pnode /lp2pnode
 COPY --from=build --chown=65532:65532 /src/out/data /data
 USER 65532:65532
 ENV LP2P_DATA_DIR=/data
+ENV container=docker
 VOLUME /data
 EXPOSE 9470 9470/udp 9471
 HEALTHCHECK --interval=5s --timeout=4s --start-period=15s --retries=3 CMD ["/lp2pnode", "status"]

@@ -10,13 +10,19 @@
 # With `--profile monitoring` before `up`, Prometheus and Grafana monitor these
 # nodes, and `--profile serve` adds the HTTP gateway of docs/gateway.md.
 #
-# `docker-compose down -v` removes everything, including both chains.
+# A node of your own joins the miners with `lp2pnode join HOST:9480`, and the
+# validators with `lp2pnode join HOST:9470`. On this machine, it also needs other
+# ports: add `--listen /ip4/0.0.0.0/tcp/9570 --api 127.0.0.1:9571`.
+#
+# `docker-compose down -v` removes the containers and both chains. Only the
+# volumes of followers that you have scaled away stay: see `docker volume prune`.
 #
 # These variables change it:
 #   LP2P_GENESIS                  your own genesis file, such as ./union.json;
 #                                 the miners ignore it
 #   LP2P_API_PORT, LP2P_P2P_PORT  ports of this machine that lead to the first
 #                                 validator: 9471 on loopback, and 9470
+#   LP2P_MINER_P2P_PORT           the port that leads peers to the first miner: 9480
 #   LP2P_MINER_API_PORT           the loopback port of the first miner's web UI;
 #                                 by default Docker chooses a free one
 #   VERSION                       the version that the image reports, such as
@@ -36,7 +42,7 @@ x-node: &node
   networks: [ledger]
 
 x-environment: &environment
-  container: docker # so that a node does not offer its own loopback address as a link
+  LP2P_LOG_FORMAT: human
   LP2P_API: 0.0.0.0:9471 # for Prometheus; from elsewhere, writing takes the token
   LP2P_GENESIS: /host/${LP2P_GENESIS:-../data/genesis.json} # yours, or that of setup
   LP2P_MINE_HEARTBEAT: "true" # with authority, the chain rests while nobody writes
@@ -48,7 +54,7 @@ x-joining: &joining
   LP2P_BOOTSTRAP: node1,node2,node3,node4
 
 x-mining: &mining
-  container: docker
+  LP2P_LOG_FORMAT: human
   LP2P_API: 0.0.0.0:9471
   LP2P_GENESIS: /data/genesis.json
   LP2P_BOOTSTRAP: miner1,miner2,miner3
@@ -101,7 +107,7 @@ services:
     depends_on: {setup: {condition: service_completed_successfully}}
     volumes: ["cluster:/data", *genesis]
     healthcheck: *ready
-    environment: {<<: *environment, LP2P_DATA_DIR: /data/node1, LP2P_HOSTS: node1}
+    environment: {<<: *environment, LP2P_DATA_DIR: /data/node1, LP2P_HOSTS: node1, LP2P_NAME: node1}
     ports:
       - "${LP2P_P2P_PORT:-9470}:9470"
       - "${LP2P_P2P_PORT:-9470}:9470/udp"
@@ -109,16 +115,16 @@ services:
 
   node2: &other
     <<: *validator
-    environment: {<<: *joining, LP2P_DATA_DIR: /data/node2, LP2P_HOSTS: node2}
+    environment: {<<: *joining, LP2P_DATA_DIR: /data/node2, LP2P_HOSTS: node2, LP2P_NAME: node2}
     ports: []
 
   node3:
     <<: *other
-    environment: {<<: *joining, LP2P_DATA_DIR: /data/node3, LP2P_HOSTS: node3}
+    environment: {<<: *joining, LP2P_DATA_DIR: /data/node3, LP2P_HOSTS: node3, LP2P_NAME: node3}
 
   node4:
     <<: *other
-    environment: {<<: *joining, LP2P_DATA_DIR: /data/node4, LP2P_HOSTS: node4}
+    environment: {<<: *joining, LP2P_DATA_DIR: /data/node4, LP2P_HOSTS: node4, LP2P_NAME: node4}
 
   # None unless asked for by --scale. Each has a volume that has no name and
   # goes with `down -v`.
@@ -145,7 +151,10 @@ services:
     volumes: ["miners:/data"]
     healthcheck: *ready
     environment: {<<: *mining, LP2P_DATA_DIR: /data/miner1, LP2P_NAME: miner1}
-    ports: ["127.0.0.1:${LP2P_MINER_API_PORT:-}:9471"]
+    ports:
+      - "${LP2P_MINER_P2P_PORT:-9480}:9470"
+      - "${LP2P_MINER_P2P_PORT:-9480}:9470/udp"
+      - "127.0.0.1:${LP2P_MINER_API_PORT:-}:9471"
 
   miner2:
     <<: *miner

@@ -40,17 +40,17 @@ func (c *cluster) configure(t *testing.T, environment map[string]string) {
 	}
 }
 
-var minedBlock = regexp.MustCompile(`msg=mined height=\d+ hash=(\w+)`)
+var minedBlock = regexp.MustCompile(`mined block \d+ +(\w+…\w+)`)
 
 // awaitSharedBlock waits until the logs show a block that one miner has mined, and that the other two
-// have received by gossip.
+// have received.
 func (c *cluster) awaitSharedBlock(t *testing.T) {
 	t.Helper()
 	ids := c.containers(t, miners...)
 	nodetest.Await(t, "a block of one miner at the other two", func() bool {
 		logs := c.logs(t, ids)
 		for _, mined := range minedBlock.FindAllStringSubmatch(logs, -1) {
-			accepted := regexp.MustCompile(`(?m)^(\S+) .*`+mined[1]+`.* origin=gossip .*$`).FindAllStringSubmatch(logs, -1)
+			accepted := regexp.MustCompile(`(?m)^(\S+) .*received block \d+ +`+mined[1]+` +by miner\d +via .*$`).FindAllStringSubmatch(logs, -1)
 			if len(accepted) == 2 && accepted[0][1] != accepted[1][1] {
 				t.Logf("%s\n%s\n%s", mined[0], accepted[0][0], accepted[1][0])
 				return true

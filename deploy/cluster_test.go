@@ -146,6 +146,7 @@ func TestClusterOfContainers(t *testing.T) {
 		{"the image has only the program, and does not run as root", checkImage},
 		{"four validators make blocks final", checkFinal},
 		{"a block of one miner reaches the other two over TCP", checkMiners},
+		{"a visitor joins both networks by their published ports", checkVisitors},
 		{"the web UI of the first miner is published on loopback only", checkMinerPort},
 		{"the API of the first node is published on loopback only", checkPorts},
 		{"blocks become final while one validator is stopped", checkOneStopped},
@@ -390,7 +391,7 @@ func newCluster(t *testing.T) *cluster {
 		}
 	}
 	c.env = append(c.env, "DOCKER_BUILDKIT=0", "LP2P_DOCKERFILE=deploy/Dockerfile.binary", "LP2P_IMAGE="+c.image,
-		"LP2P_API_PORT="+apiPort, "LP2P_P2P_PORT="+p2pPort)
+		"LP2P_API_PORT="+apiPort, "LP2P_P2P_PORT="+p2pPort, "LP2P_MINER_P2P_PORT="+freePort(t, "9480"))
 	c.configure(t, nil)
 	t.Cleanup(c.remove)
 	return c
