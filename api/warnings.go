@@ -13,9 +13,9 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/problems"
 )
 
-// warnings returns those of the node, and those that follow from what only the API knows. reading is as in client.Status.
+// warnings returns those of the node, the failed checks of /livez, and what only the API knows. reading is as in client.Status.
 func (h *handlers) warnings(ctx context.Context, reading string) []client.Check {
-	return append(convert(h.node.Warnings(), checkOf), h.ownWarnings(ctx, reading)...)
+	return slices.Concat(problemsOf(h.node.Alive()), convert(h.node.Warnings(), checkOf), h.ownWarnings(ctx, reading))
 }
 
 func (h *handlers) ownWarnings(ctx context.Context, reading string) (found []client.Check) {

@@ -72,6 +72,13 @@ func TestNodeWithAWrongStateTakesNoTransactions(t *testing.T) {
 	}
 }
 
+// It mines and has no bootstrap entries, so it would otherwise be alone on purpose.
+func TestNodeThatStaysOutOfTheNetworkIsBehind(t *testing.T) {
+	if code, _ := openWith(t, condition.DuplicateKey).Behind(t.Context()); code != "no_peers" {
+		t.Errorf("want no_peers, got %q", code)
+	}
+}
+
 func TestNodeWithAWrongCopyIsBehind(t *testing.T) {
 	if code, _ := openWith(t, condition.WrongCopy).Behind(t.Context()); code != "store_wrong" {
 		t.Errorf("want store_wrong, got %q", code)

@@ -32,6 +32,9 @@ func (c *checker) checkAccess(context.Context) []Result {
 
 // closedGroup reports whether the node admits only members.
 func (c *checker) closedGroup() bool {
+	if c.status != nil && c.status.MembersOnly { // Its directory may be elsewhere.
+		return true
+	}
 	cfg := c.cfg.Node
 	for _, file := range []string{"members.json", "group.json"} {
 		if _, err := c.fs.Stat(c.fs.PathJoin(cfg.DataDir, file)); err == nil && cfg.DataDir != "" {

@@ -79,8 +79,10 @@ var table = [count]Row{
 	},
 	// Proof of work needs no signature.
 	CannotSeal: {Code: "signer_failing", Effects: NoBlocks},
+	// The copy of a sole validator is a quorum by itself, although the other node adds the records.
 	DuplicateKey: {
-		Code: "duplicate_key", Check: "identity", Report: Readiness, Effects: NoBlocks,
+		Code: "duplicate_key", Check: "identity", Report: Readiness, Effects: NoBlocks | Behind,
+		BehindCode: "no_peers", BehindWhy: "it has no peers, because another node runs with its key",
 		Meaning: "Another node runs with this node's key, so this one stays out of the network.",
 	},
 	// The finalizer does not vote then, because it waits for the last final block of the damaged store.
@@ -162,7 +164,7 @@ var table = [count]Row{
 	UnknownRecovery:   {Code: "unknown_recovery", Check: "finality", Report: Readiness, Meaning: "Finality stalls, and a peer follows another [recovery](recovery.md)."},
 	NoFinalBlock:      {Code: "no_final_block", Check: "finality", Report: Readiness, Meaning: "Finality stalls for an unknown reason."},
 	RecordsLeftOut:    {Code: "records_left_out", Check: "inclusion", Report: Readiness, Meaning: "Blocks become final [without a waiting record](validators.md#if-a-validator-harms-the-others)."},
-	LedgerStuck:       {Code: "ledger_stuck", Check: "ledger", Report: Liveness, Meaning: "One change of the ledger has taken ten minutes. This fails `/livez`."},
+	LedgerStuck:       {Code: "ledger_stuck", Check: "ledger", Report: Liveness, Meaning: "One change of the ledger has taken ten minutes. This fails `/livez`, and is a warning in the status."},
 
 	KeyLost: {Code: "validator_key_lost", Check: "identity", Report: Warning, Meaning: "The node has [lost a validator's key](backups.md#if-the-node-key-is-lost-or-duplicated)."},
 	DuplicateReported: {
