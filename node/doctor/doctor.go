@@ -226,6 +226,15 @@ func isAmong(w client.Check, causes []condition.Cause) bool {
 	return slices.ContainsFunc(causes, func(cause condition.Cause) bool { return cause.Row().Code == w.Code })
 }
 
+// isStarting reports whether the running node has only just started.
+func (c *checker) isStarting() bool {
+	now := time.Now
+	if c.cfg.Node.Now != nil {
+		now = c.cfg.Node.Now
+	}
+	return now().Sub(c.status.Started) < health.StartTime
+}
+
 // checkMining says why the running node does not mine.
 func (c *checker) checkMining(context.Context) []Result {
 	switch s := c.status; {
@@ -237,7 +246,7 @@ func (c *checker) checkMining(context.Context) []Result {
 		return []Result{ok("on, %s", miner.Idle)}
 	case s.MiningPaused == "":
 		return []Result{ok("off, so another node has to produce the blocks")}
-	case !s.Synced || time.Since(s.Started) < health.StartTime || c.rules.Params.ByTurns(): // it may be no validator
+	case !s.Synced || c.isStarting() || c.rules.Params.ByTurns(): // it may be no validator
 		return []Result{ok("paused: %s", s.MiningPaused)}
 	default:
 		return []Result{problem("", "paused: %s", s.MiningPaused).as(condition.MiningPaused)}
@@ -252,8 +261,8 @@ func (c *checker) checkValidators(ctx context.Context) (results []Result) {
 	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
 	defer cancel()
 	all, err := c.api.Validators(ctx)
-	if client.CodeOf(err) == "store_refetching" { // checkNode has reported the repair
-		return nil
+	if code := client.CodeOf(err); code == "store_refetching" || code == "store_damaged" { // checkNode has reported the store
+		return c.warningsOf(condition.ValidatorMissing, condition.NoQuorum)
 	}
 	if err != nil {
 		return []Result{problem("read the node's log", "the node does not list them: %s", err)}
@@ -263,14 +272,25 @@ func (c *checker) checkValidators(ctx context.Context) (results []Result) {
 			results = append(results, problem("contact its operator; while this validator is offline, the network tolerates fewer additional failures", "%s %s is missing: %s", v.Name, v.Address, v.Missing).as(condition.ValidatorMissing))
 		}
 	}
-	// Only a lookup makes the node ask the validators. A failure has other checks.
-	if page, err := c.api.FindRecords(ctx, client.RecordQuery{Limit: 1}); results == nil && err == nil && (page.BehindCode == "no_quorum" || page.BehindCode == "no_peers" && len(all.Validators) > 1) {
-		return []Result{problem("check this node's network, and ask the other operators whether their validators run", "the node is behind: %s", page.Behind).as(condition.NoQuorum)}
+	if results == nil {
+		results = c.checkQuorum(ctx, len(all.Validators))
 	}
 	if results == nil {
 		return []Result{ok("none of %d is missing", len(all.Validators))}
 	}
 	return results
+}
+
+// checkQuorum makes a lookup, because only that makes the node ask the validators. It returns only problems.
+func (c *checker) checkQuorum(ctx context.Context, validators int) []Result {
+	switch page, err := c.api.FindRecords(ctx, client.RecordQuery{Limit: 1}); {
+	case err != nil: // which has other checks
+	case page.BehindCode == "":
+		return nil
+	case page.BehindCode == "no_quorum", page.BehindCode == "no_peers" && validators > 1:
+		return []Result{problem("check this node's network, and ask the other operators whether their validators run", "the node is behind: %s", page.Behind).as(condition.NoQuorum)}
+	}
+	return c.warningsOf(condition.NoQuorum) // A lookup names only one cause.
 }
 
 // checkVotes names the open votes that the running node has not cast. They are no problem, because

@@ -182,6 +182,9 @@ func (c *checker) checkReach(context.Context) []Result {
 	case p2p.ReachRelayed:
 		return []Result{ok("relayed: other networks reach this node over another one, and then directly if the routers allow it; for direct connections only, %s", forward)}
 	case p2p.ReachNone:
+		if c.isStarting() {
+			return []Result{note("unreachable so far: the node has just started, and is still finding out whether other networks can connect to it")}
+		}
 		return []Result{problem(forward+", or start a node of your chain on a machine with a public address: it relays for the others",
 			"unreachable: this node connects to other networks, but they cannot connect to it").as(condition.Unreachable)}
 	}

@@ -52,7 +52,7 @@ func warnPeers(f *Facts) (warnings []Check) {
 			warnings = append(warnings, failed(condition.PeerUnreachable, m.Fix, "%s cannot be reached (%s)", m.Name, m.Error))
 		}
 	}
-	if f.Peers.Unreachable {
+	if f.Peers.Unreachable && f.Uptime >= StartTime { // Every node counts as unreachable until a peer has dialled it back.
 		const fix = "forward TCP and UDP port 9470 of your router to this machine, or start a node of your chain on a machine with a public address: it relays for the others"
 		warnings = append(warnings, failed(condition.Unreachable, fix, "this node connects to other networks, but they cannot connect to it"))
 	}

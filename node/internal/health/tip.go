@@ -53,7 +53,7 @@ func whyNoBlocks(f *Facts) (cause, fix string) {
 	return cause, "wait, or add hash power: raise --max-hashrate if you have set it, raise --miner-threads, or start another miner"
 }
 
-// StartTime is how long a node may prepare before it mines.
+// StartTime is how long a node may prepare before it mines, and take to find out whether other networks reach it.
 const StartTime = time.Minute
 
 // warnMining is only about proof of work, because a node that does not produce in turns may simply be no validator.
