@@ -65,6 +65,7 @@ func (m *clockMonitor) check() {
 		n.producer.SetLags(n.clockPaths.Lags())
 	}
 	c := m.node.Clock()
+	m.node.lastClock.Store(&c)
 	if warned := c.Warning != ""; warned != m.warned {
 		if m.warned = warned; warned {
 			m.node.log.Warn("clock is off", "warning", c.Warning)

@@ -26,7 +26,8 @@ func probes(n *Node) condition.Probes {
 		condition.AwaitsTrust:           n.awaitsTrusted,
 		condition.PartialChain:          n.whyPartial,
 		condition.Conflict:              n.whyConflict,
-		condition.ClockWrong:            n.whyClockWrong,
+		condition.ClockWrong:            func() string { return whyWrong(n.Clock()) },
+		condition.ClockWasWrong:         n.whyClockWasWrong,
 		condition.FutureTip:             func() string { return futureTip(n) },
 		condition.Alone:                 n.cutOffAs(condition.Alone),
 		condition.RememberedUnreachable: n.cutOffAs(condition.RememberedUnreachable),
@@ -139,8 +140,15 @@ func (n *Node) whyConflict() string {
 	return ""
 }
 
-func (n *Node) whyClockWrong() string {
-	if c := n.Clock(); c.Wrong {
+func (n *Node) whyClockWasWrong() string {
+	if c := n.lastClock.Load(); c != nil {
+		return whyWrong(*c)
+	}
+	return ""
+}
+
+func whyWrong(c Clock) string {
+	if c.Wrong {
 		return c.Warning
 	}
 	return ""

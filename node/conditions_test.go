@@ -72,6 +72,17 @@ func TestNodeWithAWrongStateTakesNoTransactions(t *testing.T) {
 	}
 }
 
+func TestMiningPolicyDoesNotCompareTheClocks(t *testing.T) {
+	n := openWith(t, condition.ClockWrong)
+	if n.policy.update() {
+		t.Error("the policy has asked for a new comparison")
+	}
+	n.lastClock.Store(&Clock{Wrong: true, Warning: "this clock is wrong"})
+	if !n.policy.update() {
+		t.Error("the policy ignores the last comparison")
+	}
+}
+
 // It mines and has no bootstrap entries, so it would otherwise be alone on purpose.
 func TestNodeThatStaysOutOfTheNetworkIsBehind(t *testing.T) {
 	if code, _ := openWith(t, condition.DuplicateKey).Behind(t.Context()); code != "no_peers" {

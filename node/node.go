@@ -66,9 +66,10 @@ type Node struct {
 
 	clockPaths *clockpath.Finder // nil on a chain without slots
 
-	running    time.Time              // since when Run runs, by the monotonic clock
-	hadPeer    atomic.Bool            // in this run
-	failedCall atomic.Pointer[string] // why the last roll call found no quorum, or nil
+	running    time.Time                  // since when Run runs, by the monotonic clock
+	hadPeer    atomic.Bool                // in this run
+	failedCall atomic.Pointer[failedCall] // the last roll call if it found no quorum, or nil
+	lastClock  atomic.Pointer[Clock]      // of the clockMonitor, or nil
 
 	ready     chan struct{} // closed once Run listens
 	lifetime  lifetime

@@ -11,6 +11,12 @@ import (
 // rollCallEvery is how often the node repeats a roll call that has found no quorum, so that its warning ends by itself.
 const rollCallEvery = 3 * time.Second
 
+// failedCall is a roll call that has found no quorum.
+type failedCall struct {
+	why   string
+	peers int // at its start
+}
+
 // whyNoQuorum returns why the running node is known to reach no quorum of the validators, or "". It asks nobody.
 func (n *Node) whyNoQuorum() string {
 	if !n.isRunning() {
@@ -20,19 +26,24 @@ func (n *Node) whyNoQuorum() string {
 	if code == condition.Alone.Row().Code && len(n.ledger.Final().Validators) > 1 {
 		return "the node is behind: " + why
 	}
-	if failed := n.failedCall.Load(); failed != nil && code != condition.Alone.Row().Code {
-		return "the node is behind: " + *failed
+	failed := n.failedCall.Load()
+	if failed == nil || code == condition.Alone.Row().Code {
+		return ""
 	}
-	return ""
+	if len(n.net.Handshaked()) > failed.peers { // The new peers may complete the quorum, as they do after a start.
+		return ""
+	}
+	return "the node is behind: " + failed.why
 }
 
 // callRoll asks the validators for their last final block, and returns why the node is behind them as Behind does.
 func (n *Node) callRoll(ctx context.Context) (code, why string) {
+	peers := len(n.net.Handshaked())
 	r := n.rollCall.Check(ctx)
 	if !r.Current && r.Later == 0 {
 		why = fmt.Sprintf("it reaches only %d of %d validators, too few to know the last final block", r.Answered, r.Validators)
 		if ctx.Err() == nil {
-			n.failedCall.Store(&why)
+			n.failedCall.Store(&failedCall{why, peers})
 		}
 		return condition.NoQuorum.Row().Code, why
 	}

@@ -86,6 +86,27 @@ func TestSiteThatIsCutOffIsBehind(t *testing.T) {
 	})
 }
 
+func TestWarningOfNoQuorumEndsWhenTheValidatorsConnect(t *testing.T) {
+	tier.Need(t, tier.Simulation)
+	synctest.Test(t, func(t *testing.T) {
+		s := newQuick(t, quickConfig(4))
+		n, late := s.Nodes[0], s.Nodes[2:]
+		for _, other := range late {
+			s.Leave(other)
+		}
+		time.Sleep(2 * time.Second)
+		s.requireBehind("with two of four", "no_quorum", n)
+		if warningOf(n, "no_quorum").Code == "" {
+			t.Errorf("want a warning, got %+v", n.Node.Warnings())
+		}
+		s.Restart(late...)
+		s.await("its peers", time.Minute, func() bool { return len(n.Network().Handshaked()) == 3 })
+		if w := warningOf(n, "no_quorum"); w.Code != "" {
+			t.Errorf("want no warning with all validators connected, got %+v", w)
+		}
+	})
+}
+
 func TestFollowersLearnOfAQuorumThroughTheirPeers(t *testing.T) {
 	tier.Need(t, tier.Simulation)
 	synctest.Test(t, func(t *testing.T) {

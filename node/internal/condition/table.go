@@ -22,6 +22,7 @@ const (
 	PartialChain
 	Conflict
 	ClockWrong
+	ClockWasWrong
 	FutureTip
 	Alone
 	RememberedUnreachable
@@ -134,10 +135,12 @@ var table = [count]Row{
 		Meaning:   "[Finalized blocks conflict](recovery.md#if-finalized-blocks-conflict).",
 	},
 	ClockWrong: {
-		Code: "clock_wrong", Check: "clock", Report: Readiness, Effects: NoBlocks,
+		Code: "clock_wrong", Check: "clock", Report: Readiness,
 		Meaning: "The bootstrap peers agree that [this clock](consensus.md#clocks) is wrong.",
 		Fix:     "set this machine's clock (timedatectl set-ntp true)",
 	},
+	// The miner asks whenever a peer changes, which is too often to compare all clocks. It takes the last comparison.
+	ClockWasWrong: {Code: "clock_wrong", Effects: NoBlocks},
 	FutureTip: {
 		Code: "future_tip", Check: "tip", Report: Readiness, Effects: NoBlocks,
 		Meaning: "The tip is ahead of this clock.",
