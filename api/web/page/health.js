@@ -72,13 +72,19 @@ function problemElement(tag, { code, text, fix }) {
   return h(tag, { "data-code": code }, text, " ", h("span", { class: "fix" }, fix));
 }
 
+/** How long a status counts without an event stream. The page asks every three seconds. */
+const STATUS_LASTS_MS = 7000;
+
 /**
- * Draws the summary. It is empty while the node does not answer.
+ * Draws the summary. It is empty while the node does not answer. A node with a damaged store or a stuck ledger opens no
+ * event stream, but its status says why.
  * @param {Element} line @param {import("./live.js").Live} live
  */
 export function watchHealth(line, live) {
+  let hasAnswered = false;
+  let expiry = 0;
   const draw = () => {
-    const st = live.connected ? live.status : null;
+    const st = live.connected || hasAnswered ? live.status : null;
     if (!st) return update(line);
     const found = problems(st, live.validators);
     const { tone, words } = verdictOf(st, found);
@@ -95,7 +101,17 @@ export function watchHealth(line, live) {
       (st.waiting_votes ?? []).map((v) =>
         h("p", { class: "vote" }, sentence(v.detail), " ", h("span", { class: "fix" }, sentence(v.fix || "")))));
   };
-  live.addEventListener("status", draw);
-  live.addEventListener("connection", draw);
-  draw();
+  const forget = () => {
+    hasAnswered = false;
+    draw();
+  };
+  const noteStatus = () => {
+    hasAnswered = true;
+    window.clearTimeout(expiry);
+    expiry = window.setTimeout(forget, STATUS_LASTS_MS);
+    draw();
+  };
+  live.addEventListener("status", noteStatus);
+  live.addEventListener("connection", forget);
+  noteStatus();
 }
