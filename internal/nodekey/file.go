@@ -133,13 +133,21 @@ func decodeExternal(line string) (*Key, error) {
 }
 
 func decodePrivate(line string) (*Key, error) {
+	switch {
+	case line == "":
+		return nil, errors.New("it is empty")
+	case strings.Trim(line, "\x00") == "":
+		return nil, errors.New("it has only zero bytes, as a power cut can leave them")
+	case strings.HasPrefix(line, "-----BEGIN"), strings.HasPrefix(line, "ssh-"):
+		return nil, errors.New("it has a key in the format of OpenSSH or PEM, which a node can use only through ssh-agent")
+	}
 	raw, err := base64.StdEncoding.DecodeString(line)
 	if err != nil {
-		return nil, err
+		return nil, errors.New("it is cut off or has other text: want one line of base64")
 	}
 	key, err := libp2p.UnmarshalPrivateKey(raw)
 	if err != nil {
-		return nil, err
+		return nil, errors.New("it is cut off, or is not a private key of libp2p")
 	} else if key.Type() != libp2p.Ed25519 {
 		return nil, fmt.Errorf("want an Ed25519 key, got %s", key.Type())
 	}

@@ -199,3 +199,20 @@ func FuzzDecode(f *testing.F) {
 		}
 	})
 }
+
+func TestDamageOfAKeyFileIsNamedInPlainWords(t *testing.T) {
+	whole := string(InMemory(private(1)).Encode())
+	for text, want := range map[string]string{
+		"":                         "is empty",
+		"\uFEFF\r\n":               "is empty",
+		strings.Repeat("\x00", 93): "zero bytes",
+		whole[:40]:                 "cut off",
+		whole[:41]:                 "cut off",
+		"ssh-ed25519 AAAA north":   "OpenSSH",
+		"-----BEGIN OPENSSH PRIVATE KEY-----\nAAAA\n": "OpenSSH",
+	} {
+		if _, err := Decode([]byte(text), nil); !errors.As(err, new(*DamagedError)) || !strings.Contains(err.Error(), want) {
+			t.Errorf("%.50q: want damage with %q, got %v", text, want, err)
+		}
+	}
+}
