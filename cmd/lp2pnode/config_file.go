@@ -19,9 +19,13 @@ import (
 // each byte of nested keys.
 const maxConfigBytes = 64 << 10
 
+// lineEnds also accepts a carriage return alone, which has no other meaning in TOML.
+var lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
+
 // parseConfig reads a TOML file whose keys are settings. Its error names every wrong key
 // and type with its line.
 func parseConfig(path string, raw []byte, table []setting) (map[string]value, error) {
+	raw = []byte(lineEnds.Replace(string(raw)))
 	var tree map[string]any
 	if err := toml.Unmarshal(raw, &tree); err != nil {
 		if syntax, ok := errors.AsType[*toml.DecodeError](err); ok {
@@ -66,6 +70,7 @@ func parseConfig(path string, raw []byte, table []setting) (map[string]value, er
 var bareBool = regexp.MustCompile(`(?i)=\s*(yes|no|on|off|true|false)\s*(#|$)`)
 
 var (
+	rightBool   = regexp.MustCompile(`=\s*(true|false)\s*(#|$)`)
 	leadingZero = regexp.MustCompile(`=\s*0[0-9]`)
 	thousands   = regexp.MustCompile(`^[^=]*=\s*[1-9][0-9]{0,2}\.000\b`) // TOML reads 1.000 as 1
 )
@@ -81,7 +86,7 @@ func syntaxAdvice(raw []byte, number int) string {
 		return `write only plain spaces and straight quotes (")`
 	case leadingZero.Match(line):
 		return "write a number without zeros before it"
-	case bareBool.Match(line):
+	case bareBool.Match(line) && !rightBool.Match(line):
 		return "write true or false in small letters, and texts in quotes"
 	}
 	return "texts need quotes, lists brackets"
