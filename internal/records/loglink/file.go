@@ -38,7 +38,8 @@ func (e *DamageError) Unwrap() error { return e.Err }
 
 // Read returns the links of a file in their order. For a damaged line it yields a *DamageError and
 // goes on with the next line, if it can. Any other error comes from the file and ends the sequence.
-// The same record may occur more than once.
+// The same record may occur more than once. The receipts may be indented, in one JSON array, or
+// separated by carriage returns.
 func Read(file io.Reader) iter.Seq2[Link, error] {
 	return func(yield func(Link, error) bool) {
 		var number, read uint64 // the first and the last line of the present value
@@ -57,13 +58,14 @@ func Read(file io.Reader) iter.Seq2[Link, error] {
 			if len(line) == 0 {
 				continue
 			}
-			link, err := parseLink(line)
-			link.Line = number
-			if err != nil {
-				err = &DamageError{Line: number, Cut: unended && number == read, Err: err}
-			}
-			if !yield(link, err) {
-				return
+			for link, err := range parseLinks(line) {
+				link.Line = number
+				if err != nil {
+					err = &DamageError{Line: number, Cut: unended && number == read && !mayHaveMany(line), Err: err}
+				}
+				if !yield(link, err) {
+					return
+				}
 			}
 		}
 		if err := lines.Err(); errors.Is(err, bufio.ErrTooLong) || errors.Is(err, input.ErrEncoding) {
@@ -74,11 +76,11 @@ func Read(file io.Reader) iter.Seq2[Link, error] {
 	}
 }
 
-// scanValue is bufio.ScanLines, but keeps the lines of an indented object together. It does so only
-// if the first of them is a brace alone, so that a line which a crash has cut swallows no other.
+// scanValue is bufio.ScanLines, but keeps the lines of an indented object or array together. It does so
+// only if the first of them is a brace or bracket alone, so that a line which a crash has cut swallows no other.
 func scanValue(data []byte, atEOF bool) (int, []byte, error) {
 	n, line, err := bufio.ScanLines(data, atEOF)
-	if string(bytes.TrimSpace(line)) != "{" {
+	if opening := string(bytes.TrimSpace(line)); opening != "{" && opening != "[" {
 		return n, line, err
 	}
 	dec := json.NewDecoder(bytes.NewReader(data))
@@ -93,6 +95,40 @@ func scanValue(data []byte, atEOF bool) (int, []byte, error) {
 		return 0, nil, err
 	}
 	return brace + n, data[:brace+len(line)], err
+}
+
+// mayHaveMany reports whether a line was saved as an array, or with carriage returns as line ends. The
+// recorder writes neither, so a crash has not cut such a line, and it must not be removed.
+func mayHaveMany(line []byte) bool { return line[0] == '[' || bytes.ContainsRune(line, '\r') }
+
+// parseLinks returns the links in a line that is not empty. It ends at the first value that is not JSON.
+func parseLinks(line []byte) iter.Seq2[Link, error] {
+	return func(yield func(Link, error) bool) {
+		if !mayHaveMany(line) {
+			yield(parseLink(line))
+			return
+		}
+		dec := json.NewDecoder(bytes.NewReader(line))
+		if line[0] == '[' {
+			_, _ = dec.Token() // which is that bracket
+		}
+		for dec.More() {
+			var value json.RawMessage
+			if err := dec.Decode(&value); err != nil {
+				yield(Link{}, fmt.Errorf("it is not a receipt: %w", err))
+				return
+			}
+			if !yield(parseLink(value)) {
+				return
+			}
+		}
+		if line[0] == '[' {
+			_, _ = dec.Token() // An array without its end has lost nothing that was read.
+		}
+		if _, err := dec.Token(); !errors.Is(err, io.EOF) {
+			yield(Link{}, errors.New("other text follows the receipts"))
+		}
+	}
 }
 
 func parseLink(line []byte) (Link, error) {
