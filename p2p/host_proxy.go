@@ -29,7 +29,7 @@ func (w webSocket) Dial(ctx context.Context, to ma.Multiaddr, id peer.ID) (trans
 	case errors.Is(err, context.Canceled), errors.As(err, new(sec.ErrPeerIDMismatch)):
 		return nil, err
 	}
-	return nil, fmt.Errorf("through the proxy %s: %s", proxy.Host, err.Error())
+	return nil, fmt.Errorf("through the proxy %s of %s: %s", proxy.Host, wsproxy.Variable(to), err.Error())
 }
 
 // proxyDialer dials WebSocket addresses for which there is a forward proxy.

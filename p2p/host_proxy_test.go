@@ -84,7 +84,7 @@ func TestForwardProxyResolvesTheNameOfAWebSocketAddress(t *testing.T) {
 		return client.Connect(t.Context(), peer.AddrInfo{ID: id, Addrs: []ma.Multiaddr{ma.StringCast(addr)}})
 	}
 	for addr, want := range map[string]string{"/dns4/example.com/tcp/81/ws": "Forbidden", "/dns4/example.com/tcp/1/ws": "it refuses"} {
-		want = "through the proxy " + proxy.Listener.Addr().String() + ": " + want
+		want = "through the proxy " + proxy.Listener.Addr().String() + " of HTTP_PROXY: " + want
 		if err := dial(server.ID(), addr); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s: got %v, want %s", addr, err, want)
 		}

@@ -80,7 +80,7 @@ func (c *Client) localAccess(ctx context.Context) (access, error) {
 	req.Header.Set("Connection", token.ChallengeHeader)
 	resp, err := c.HTTP.Do(req)
 	if err != nil {
-		return access{}, &UnreachableError{URL: c.base, Err: errors.Unwrap(err)}
+		return access{}, c.unreachable(errors.Unwrap(err))
 	}
 	defer resp.Body.Close()
 	_, _ = io.CopyN(io.Discard, resp.Body, 64<<10) // so that the connection is used again

@@ -165,7 +165,7 @@ func (c *Client) fetchOnce(ctx context.Context, method, path string, body any) (
 	if errors.As(err, new(*http.MaxBytesError)) {
 		return nil, 0, fmt.Errorf("read the response of %s: %w", c.base, err)
 	} else if err != nil {
-		return nil, 0, &UnreachableError{URL: c.base, Err: err}
+		return nil, 0, c.unreachable(err)
 	}
 	return raw, lagPause(response.Header), nil
 }
@@ -177,7 +177,7 @@ func (c *Client) open(ctx context.Context, method, path string, body any, wantTy
 		return nil, c.err
 	}
 	if away := c.away.Load(); away != nil && time.Now().Before(away.until) {
-		return nil, &UnreachableError{URL: c.base, Err: away}
+		return nil, c.unreachable(away)
 	}
 	sent := c.accessFor(method, path)
 	response, err := c.send(ctx, method, path, body, wantType, sent)
@@ -203,7 +203,7 @@ func (c *Client) send(ctx context.Context, method, path string, body any, wantTy
 	setLookupMode(req)
 	resp, err := c.HTTP.Do(req)
 	if err != nil { // a *url.Error, which repeats method and URL
-		return nil, &UnreachableError{URL: c.base, Err: errors.Unwrap(err)}
+		return nil, c.unreachable(errors.Unwrap(err))
 	}
 	c.noteCutOff(resp.Header)
 	if err := c.checkResponse(resp, path, wantType); err != nil {

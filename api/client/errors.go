@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/http"
 	"syscall"
+
+	"github.com/lp2pnode/lp2pnode/internal/envproxy"
 )
 
 // Code names an error or a [Diagnosis] for programs. Sentences may change, and codes do not.
@@ -97,6 +99,9 @@ func (e *UnreachableError) Error() string {
 	case CodeNoNode:
 		return "no node answers at " + e.URL
 	case CodeTimeout:
+		if e.isProxied() {
+			break
+		}
 		return fmt.Sprintf("the node at %s does not answer in time", e.URL)
 	case CodeAway:
 		return fmt.Sprintf("the node at %s is away or busy: %v", e.URL, e.Err)
@@ -106,9 +111,12 @@ func (e *UnreachableError) Error() string {
 
 func (e *UnreachableError) Unwrap() error { return e.Err }
 
+// isProxied reports whether a forward proxy was asked, whose failure says nothing about the node.
+func (e *UnreachableError) isProxied() bool { return errors.As(e.Err, new(*envproxy.Error)) }
+
 func (e *UnreachableError) errorCode() Code {
 	switch {
-	case Refused(e.Err):
+	case Refused(e.Err) && !e.isProxied():
 		return CodeNoNode
 	case errors.Is(e.Err, context.DeadlineExceeded):
 		return CodeTimeout

@@ -10,8 +10,11 @@ import (
 	"math/rand/v2"
 	"mime"
 	"net/http"
+	"net/url"
 	"strconv"
 	"time"
+
+	"github.com/lp2pnode/lp2pnode/internal/envproxy"
 )
 
 const (
@@ -70,7 +73,7 @@ func (c *Client) checkResponse(resp *http.Response, path, wantType string) error
 	}
 	raw, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
 	if err != nil {
-		return &UnreachableError{URL: c.base, Err: err}
+		return c.unreachable(err)
 	}
 	if mediaType == wantType && status == http.StatusServiceUnavailable && isHealth(path, raw) {
 		_ = resp.Body.Close() // it is read to its end
@@ -91,15 +94,30 @@ func (c *Client) checkResponse(resp *http.Response, path, wantType string) error
 		if last := c.away.Load(); last == nil || away.until.After(last.until) {
 			c.away.Store(away)
 		}
-		return &UnreachableError{URL: c.base, Err: away}
+		return c.unreachable(away)
 	case http.StatusUnauthorized:
-		return lasting(CodeUnauthorized, "the proxy at %s answers 401 Unauthorized: it needs a valid user and password", c.base)
+		return c.viaProxy(lasting(CodeUnauthorized, "the proxy at %s answers 401 Unauthorized: it needs a valid user and password", c.base))
 	case http.StatusForbidden:
-		return lasting(CodeForbidden, "the proxy at %s answers 403 Forbidden: ask its operator for access", c.base)
+		return c.viaProxy(lasting(CodeForbidden, "the proxy at %s answers 403 Forbidden: ask its operator for access", c.base))
 	}
 	err = fmt.Errorf("the server at %s is not a node: it answers %s, %.60q", c.base, resp.Status, bytes.TrimSpace(raw))
 	// Some proxies forget the route to a node while it restarts.
-	return &codedError{err, CodeNotANode, status >= http.StatusInternalServerError || c.answered.Load() != nil}
+	return &codedError{c.viaProxy(err), CodeNotANode, status >= http.StatusInternalServerError || c.answered.Load() != nil}
+}
+
+// viaProxy adds to the error of a response which variable has sent the request to a forward proxy, if one has.
+func (c *Client) viaProxy(err error) error {
+	target, _ := url.Parse(c.url) // New has checked it
+	return envproxy.ExplainResponse(c.HTTP, target, err)
+}
+
+// unreachable returns the error for a request that the node has not answered.
+func (c *Client) unreachable(cause error) error {
+	if awayOf(cause) != nil {
+		return &UnreachableError{URL: c.base, Err: c.viaProxy(cause)}
+	}
+	target, _ := url.Parse(c.url) // New has checked it
+	return &UnreachableError{URL: c.base, Err: envproxy.Explain(c.HTTP, target, cause)}
 }
 
 // isHealth reports whether a body has the checks that a node which is not ready sends with status 503.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/api/client/job"
+	"github.com/lp2pnode/lp2pnode/internal/envproxy"
 	"github.com/lp2pnode/lp2pnode/internal/nodeerr"
 )
 
@@ -39,6 +40,7 @@ var hints = []hint{
 	{hasJobCode(job.CodeNotIssuer), advise("pass --key"), exitFailure},
 	{hasJobCode(job.CodeLogContinues), advise("lp2pnode verify prints that id"), exitFailure},
 
+	{isSilentProxy, nil, exitFailure}, // the error has the advice
 	{hasType[noNodeError], adviseChains, exitFailure},
 	{hasClientCode(client.CodeNoNode), advise("start one with `lp2pnode`, or name another with --api"), exitFailure},
 	{hasClientCode(client.CodeUnreachable), advise("name the address of its API with --api, usually " + defaultAPI), exitFailure},
@@ -62,6 +64,11 @@ var hints = []hint{
 func hasType[E error](err error) bool {
 	_, found := errors.AsType[E](err)
 	return found
+}
+
+// isSilentProxy reports whether a request has got no answer from the proxy that a variable names.
+func isSilentProxy(err error) bool {
+	return hasType[*envproxy.Error](err) && hasType[*client.UnreachableError](err)
 }
 
 func wraps(target error) func(error) bool {

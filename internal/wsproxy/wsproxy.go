@@ -7,6 +7,8 @@ import (
 	"net/url"
 
 	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/lp2pnode/lp2pnode/internal/envproxy"
 )
 
 // For returns the proxy that HTTP_PROXY, HTTPS_PROXY and NO_PROXY choose for an address, or nil if the
@@ -18,6 +20,15 @@ func For(addr ma.Multiaddr) *url.URL {
 	}
 	proxy, _ := http.ProxyFromEnvironment(&http.Request{URL: target}) // The dial reports the same error.
 	return proxy
+}
+
+// Variable returns the name of the variable that has chosen the result of For.
+func Variable(addr ma.Multiaddr) string {
+	target := httpURL(addr)
+	if target == nil {
+		return ""
+	}
+	return envproxy.Variable(target.Scheme)
 }
 
 // httpURL returns the URL that a WebSocket handshake with an address or its relay requests, or nil.

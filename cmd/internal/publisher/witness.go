@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/mod/sumdb/note"
 
+	"github.com/lp2pnode/lp2pnode/internal/envproxy"
 	"github.com/lp2pnode/lp2pnode/internal/records/checkpoint"
 	"github.com/lp2pnode/lp2pnode/internal/records/checkpoint/tiles"
 )
@@ -127,7 +128,7 @@ func (p *Publisher) ask(ctx context.Context, e *endpoint, tree *tiles.Tree, size
 	defer cancel()
 	lines, err := e.submit(ctx, tree, size, signed)
 	if errors.Is(err, context.DeadlineExceeded) {
-		err = fmt.Errorf("%s has not answered in %s", e.url.Redacted(), p.cfg.WitnessTimeout)
+		err = envproxy.Explain(witnessClient, e.url, fmt.Errorf("%s has not answered in %s", e.url.Redacted(), p.cfg.WitnessTimeout))
 	} else if errors.Is(err, errConflict) {
 		e.conflict = err
 	}
@@ -137,7 +138,7 @@ func (p *Publisher) ask(ctx context.Context, e *endpoint, tree *tiles.Tree, size
 	}
 	c, err := p.policy.Open(slices.Concat(signed, lines))
 	if err != nil || !e.hasCosigned(c) {
-		e.problem = fmt.Errorf("the answer of %s has no cosignature by the key in the policy: compare that key with the witness's", e.url.Redacted())
+		e.problem = e.wrongAnswer("the answer of %s has no cosignature by the key in the policy: compare that key with the witness's", e.url.Redacted())
 	}
 	if err != nil || len(c.Cosigned) == 0 {
 		return nil
@@ -173,12 +174,17 @@ func (e *endpoint) submit(ctx context.Context, tree *tiles.Tree, size uint64, si
 		case hasSize:
 			e.size = known
 		case status == http.StatusForbidden || status == http.StatusNotFound:
-			return nil, fmt.Errorf("%s does not know this log or its key (status %d): ask its operator to enrol them", e.url.Redacted(), status)
+			return nil, e.wrongAnswer("%s does not know this log or its key (status %d): ask its operator to enrol them", e.url.Redacted(), status)
 		default:
-			return nil, fmt.Errorf("%s answers with status %d: %.100q", e.url.Redacted(), status, bytes.TrimSpace(answer))
+			return nil, e.wrongAnswer("%s answers with status %d: %.100q", e.url.Redacted(), status, bytes.TrimSpace(answer))
 		}
 	}
 	return nil, fmt.Errorf("%s names another size each time: make sure that only one program publishes this origin", e.url.Redacted())
+}
+
+// wrongAnswer returns the error for an answer that a forward proxy may have given in the witness's place.
+func (e *endpoint) wrongAnswer(format string, args ...any) error {
+	return envproxy.ExplainResponse(witnessClient, e.url, fmt.Errorf(format, args...))
 }
 
 func (e *endpoint) post(ctx context.Context, body []byte) (status int, answer []byte, err error) {
@@ -188,7 +194,7 @@ func (e *endpoint) post(ctx context.Context, body []byte) (status int, answer []
 	}
 	resp, err := witnessClient.Do(req)
 	if err != nil {
-		return 0, nil, fmt.Errorf("cannot reach %s: %w", e.url.Redacted(), errors.Unwrap(err))
+		return 0, nil, fmt.Errorf("cannot reach %s: %w", e.url.Redacted(), envproxy.Explain(witnessClient, e.url, errors.Unwrap(err)))
 	}
 	defer resp.Body.Close()
 	answer, err = io.ReadAll(io.LimitReader(resp.Body, maxAnswerBytes+1))

@@ -17,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lp2pnode/lp2pnode/internal/envproxy"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
@@ -93,13 +94,14 @@ func (s *Source) open(ctx context.Context, path string) (io.ReadCloser, error) {
 	}
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
-		return nil, errors.Unwrap(err) // a *url.Error repeats the address
+		return nil, envproxy.Explain(http.DefaultClient, req.URL, errors.Unwrap(err)) // a *url.Error repeats the address
 	}
 	if resp.StatusCode != http.StatusOK {
 		_ = resp.Body.Close()
-		return nil, statusError(resp.StatusCode)
+		return nil, envproxy.ExplainResponse(http.DefaultClient, req.URL, statusError(resp.StatusCode))
 	}
-	return unlessWebPage(resp.Body)
+	body, err := unlessWebPage(resp.Body)
+	return body, envproxy.ExplainResponse(http.DefaultClient, req.URL, err)
 }
 
 // errWebPage is the answer of a server that sends its start page for every file that it does not have.
