@@ -8,7 +8,8 @@
 //	err = n.Run(ctx)
 //
 // [ConfigFor] returns the settings that the command would choose for a chain. Without
-// [Config.DataDir], the node keeps everything in memory.
+// [Config.DataDir], the node keeps everything in memory. Make that path absolute if the program changes
+// its working directory.
 //
 // [Open] does not listen, but the database and libp2p already start their goroutines. [Node.Run] listens,
 // and blocks until its context ends and everything has stopped. [Node.Close] ends a Run that is still

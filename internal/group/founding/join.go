@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/bootstrap"
+	"github.com/lp2pnode/lp2pnode/internal/signer"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -136,6 +137,9 @@ func (s *State) ask(ctx context.Context, h host.Host) (answer, error) {
 	// A closed group refuses a stranger by closing the connection, which can fail the dial too.
 	const used = "its ledger is founded already, and this invitation is used up (ask for an ordinary one)"
 	if err := h.Connect(network.WithForceDirectDial(ctx, "no backoff"), peer.AddrInfo{ID: t.Inviter, Addrs: t.Addrs}); err != nil {
+		if unsigned, ok := errors.AsType[*signer.HandshakeError](err); ok {
+			return answer{}, refusal{fmt.Errorf("cannot connect to the founder: %w", unsigned)}
+		}
 		return answer{}, refusal{fmt.Errorf("cannot reach the founder: %s; check that lp2pnode found still runs there and that its port is open; or %s", bootstrap.Reason(err), used)}
 	}
 	silent := errors.New("the founder does not answer: it has just stopped, or " + used)
