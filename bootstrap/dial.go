@@ -22,6 +22,8 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/lp2pnode/lp2pnode/internal/signer"
 )
 
 const (
@@ -240,8 +242,13 @@ func (c *Connector) handleDial(p *knownPeer, err error, now time.Time) {
 		c.pollSoon()
 		return
 	}
-	p.retry(now, p.longestWait(now, c.hasEnoughPeers()))
+	longest := p.longestWait(now, c.hasEnoughPeers())
 	p.problem, p.fix = Reason(err), ""
+	if errors.As(err, new(*signer.HandshakeError)) { // The peer has answered, so it is not given up.
+		longest = shortWait
+		p.fix = signerFix
+	}
+	p.retry(now, longest)
 	c.log.Debug("peer not reached", "peer", p.ID, "error", p.problem, "again_in", p.due.Sub(now))
 	if lacksRoute(err) {
 		p.fix = "check this machine's network connection"
@@ -258,7 +265,7 @@ func (c *Connector) handleDial(p *knownPeer, err error, now time.Time) {
 		}
 	}
 	isBlocked := p.wantedAs() == SourceMDNS && !p.handshaked && p.failures > manyFailures
-	if isBlocked && now.Sub(c.announcedReported) >= repeatReport {
+	if isBlocked && p.fix != signerFix && now.Sub(c.announcedReported) >= repeatReport {
 		c.announcedReported = now // Anybody can announce peers, so one warning stands for all.
 		c.log.Warn("a peer on the LAN announces itself but cannot be reached, trying again", "peer", p.ID, "error", p.problem, "fix", announcedFix)
 	}
@@ -366,6 +373,9 @@ func answers(err error, self peer.ID) []peer.AddrInfo {
 
 // Reason returns the cause of a failed dial or lookup in one short line.
 func Reason(err error) string {
+	if unsigned, ok := errors.AsType[*signer.HandshakeError](err); ok {
+		return unsigned.Error()
+	}
 	var failed *swarm.DialError
 	switch {
 	case err == nil:

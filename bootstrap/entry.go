@@ -39,6 +39,7 @@ const (
 	configuredTag = "lp2p-bootstrap"
 
 	unreachableFix = "check the address, that the node there runs, and that no firewall blocks its port"
+	signerFix      = "start the signer and load the key, which each new TCP connection needs (lp2pnode help keys)"
 	refusedFix     = "see lp2pnode ban list, and compare the genesis hash in lp2pnode status on both machines"
 )
 

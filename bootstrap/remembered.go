@@ -93,6 +93,7 @@ func (c *Connector) dialKnown(ctx context.Context, to peer.AddrInfo) (err error)
 type isolation struct {
 	remembered int    // peers of the book
 	reason     string // why the latest of them is not reached
+	fix        string
 }
 
 const isolationFix = "check that they run and that no firewall blocks them, or give a current address with --bootstrap; " +
@@ -105,7 +106,7 @@ func (c *Connector) Isolation() (problem, fix string) {
 	if state == nil {
 		return "", ""
 	}
-	return fmt.Sprintf("none connected, %d remembered: %s", state.remembered, state.reason), isolationFix
+	return fmt.Sprintf("none connected, %d remembered: %s", state.remembered, state.reason), state.fix
 }
 
 // updateIsolation reports an isolation when it begins, and each hour.
@@ -134,11 +135,15 @@ func (c *Connector) updateIsolation(connected bool, now time.Time) {
 		return
 	}
 	state.reason = cmp.Or(latest.problem, "it closes the connection")
+	state.fix = isolationFix
+	if latest.fix == signerFix {
+		state.fix = signerFix
+	}
 	c.isolation.Store(&state)
 	warns := !c.HasEntries() && !c.cfg.MayBeAlone // an entry has its own warning
 	if warns && (c.aloneReported.IsZero() || now.Sub(c.aloneReported) >= repeatReport) {
 		c.aloneReported = now
-		c.log.Warn("no remembered peer reached, trying again", "remembered", state.remembered, "error", state.reason, "fix", isolationFix)
+		c.log.Warn("no remembered peer reached, trying again", "remembered", state.remembered, "error", state.reason, "fix", state.fix)
 	}
 }
 
