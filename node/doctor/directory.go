@@ -41,7 +41,7 @@ func (c *checker) checkDirectory(ctx context.Context) (results []Result) {
 	for _, found := range node.DryRun(c.cfg.Node) {
 		switch {
 		case found.OK:
-			results = append(results, ok("the start will warn: %s", strings.Join(strings.Fields(found.Detail), " ")))
+			results = append(results, note("the start will warn: %s", strings.Join(strings.Fields(found.Detail), " ")))
 		case found.Name != "store" || !storeFails:
 			results, usable = append(results, problem(found.Fix, "%s", found.Detail)), false
 		}

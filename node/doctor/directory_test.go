@@ -86,6 +86,7 @@ func TestEachDamagedFileIsNamed(t *testing.T) {
 		{"bans.json", "{", true, false},
 		{"invitations.json", "{", true, false},
 		{"peers.json", "{", true, false},
+		{"evidence.json", "{", true, false},
 	} {
 		cfg := original
 		cfg.DataDir = t.TempDir()
@@ -97,7 +98,7 @@ func TestEachDamagedFileIsNamed(t *testing.T) {
 		results := examineStopped(t, cfg)
 		name, _, _ := strings.Cut(row.file, "/")
 		if !slices.ContainsFunc(results, func(r Result) bool {
-			return r.OK != row.problem && strings.Contains(r.Found, filepath.Join(cfg.DataDir, name))
+			return r.OK != row.problem && r.Note == r.OK && strings.Contains(r.Found, filepath.Join(cfg.DataDir, name))
 		}) {
 			t.Errorf("%s with %q: want it named, got %+v", row.file, row.text, results)
 		}
