@@ -33,7 +33,7 @@ func requireNotBehind(t *testing.T, when string, followers []*Node) {
 	}
 }
 
-func TestFollowersOfSlowSignersAreNotBehind(t *testing.T) {
+func TestRollCallsOfEightFollowersPassSlowSigners(t *testing.T) {
 	tier.Need(t, tier.Simulation)
 	synctest.Test(t, func(t *testing.T) {
 		cfg := quickConfig(4)
