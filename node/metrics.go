@@ -15,6 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/logqueue"
 	"github.com/lp2pnode/lp2pnode/internal/problems"
 	"github.com/lp2pnode/lp2pnode/miner"
 	"github.com/lp2pnode/lp2pnode/node/internal/condition"
@@ -59,7 +60,7 @@ func newMetrics() *metrics {
 			Help: "Connections refused before their peer was known, by libp2p's limits per address and in total.",
 		}),
 	}
-	m.registry.MustRegister(m.processing, m.propagation, m.store, m.refused,
+	m.registry.MustRegister(m.processing, m.propagation, m.store, m.refused, logqueue.Metric(),
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m
 }

@@ -169,7 +169,9 @@ func (p *publishCommand) follow(ctx context.Context, log *publisher.Publisher) e
 		metrics.Observe(report, err, time.Now())
 		if report != nil && (err == nil || report.Size > 0) && !reflect.DeepEqual(report, shown) {
 			shown = report
-			_ = p.showRound(report) // a full disk for the output must not stop the log
+			if err := p.showRound(report); err != nil { // a full disk for the output must not stop the log
+				fmt.Fprintf(p.err, "lp2pnode: published %s, but cannot print the report: %s\n", count(report.Size, "block"), printable(oneLine(err)))
+			}
 		}
 		select {
 		case <-ctx.Done():

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -25,27 +26,41 @@ type logger struct {
 	*slog.Logger
 	level, libp2pLevel slog.LevelVar
 	human              humanLog
+	format             string // json, human or text
 }
 
 // newLogger returns the node's logger, and sets those of libp2p and package log, which are one for the process.
-func newLogger(out io.Writer, o *options) *logger {
+func newLogger(ctx context.Context, out io.Writer, o *options) *logger {
 	_, interactive := terminalOf(out)
-	l := &logger{human: humanLog{out: out, colour: interactive && o.env.colour(), hold: interactive}}
-	handler := func(level slog.Leveler) slog.Handler {
-		switch {
-		case o.logFormat == "json":
-			return slog.NewJSONHandler(out, &slog.HandlerOptions{Level: level})
-		case o.logFormat == "human" || o.logFormat == "auto" && interactive:
-			return humanHandler{log: &l.human, level: level}
-		}
-		return slog.NewTextHandler(out, &slog.HandlerOptions{Level: level})
+	l := &logger{format: o.logFormat, human: humanLog{out: out, colour: interactive && o.env.colour(), hold: interactive}}
+	if o.logFormat == "auto" && interactive {
+		l.format = "human"
 	}
-	l.Logger = slog.New(handler(&l.level))
+	l.Logger = slog.New(l.newHandler(&l.human, &l.level))
 	l.setLevel(o.logLevel)
-	gologshim.SetDefaultHandler(handler(&l.libp2pLevel))
+	gologshim.SetDefaultHandler(l.newHandler(&l.human, &l.libp2pLevel))
 	log.SetFlags(0)
 	log.SetOutput(libraryLog{l.Logger})
+	processOf(ctx).useFormatOf(l)
 	return l
+}
+
+// newHandler returns a handler with the format of the log.
+func (l *logger) newHandler(to *humanLog, level slog.Leveler) slog.Handler {
+	switch l.format {
+	case "json":
+		return slog.NewJSONHandler(to.out, &slog.HandlerOptions{Level: level})
+	case "human":
+		return humanHandler{log: to, level: level}
+	}
+	return slog.NewTextHandler(to.out, &slog.HandlerOptions{Level: level})
+}
+
+// warning returns a line in the format of the log, without writing it.
+func (l *logger) warning(text string) []byte {
+	var line bytes.Buffer
+	slog.New(l.newHandler(&humanLog{out: &line, colour: l.human.colour}, slog.LevelWarn)).Warn(text)
+	return line.Bytes()
 }
 
 // libraryLog gets the lines that libraries write to package log.

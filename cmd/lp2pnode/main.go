@@ -27,8 +27,13 @@ const (
 )
 
 const (
-	// stopTimeout is how long a command may take to end after a signal.
-	stopTimeout = 5 * time.Second
+	// stopTimeout is how long a command may take to end after a signal. With lastLineTime and the exit
+	// itself, it stays below the five seconds that the manual promises.
+	stopTimeout = 4500 * time.Millisecond
+	// lastLineTime is how long the exit waits for standard error after that.
+	lastLineTime = 200 * time.Millisecond
+	// flushTime is how long a service that has ended waits for the reader of its last lines.
+	flushTime = 2 * time.Second
 	// longRun is the time after which a command no longer keeps warnings for its end.
 	longRun = 10 * time.Second
 	// minStopTime passes before a second signal counts: timeout(1) and some shells
@@ -44,18 +49,35 @@ func main() {
 	if status, ran := runAsInit(); ran {
 		os.Exit(status)
 	}
-	ctx, cancel := context.WithCancelCause(context.Background())
-	signals := make(chan os.Signal, 2)
-	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
+	p := newProcess()
+	ctx, cancel := context.WithCancelCause(withProcess(context.Background(), p))
+	signal.Notify(p.stops, os.Interrupt, syscall.SIGTERM)
+	ended := make(chan int, 1)
 	go func() {
-		cancel(stopSignal{<-signals})
-		if !awaitSecondSignal(signals) {
-			fmt.Fprintf(os.Stderr, "lp2pnode: still busy %s after the signal: exiting now (the chain on disk is intact)\n", stopTimeout)
+		cancel(stopSignal{<-p.stops})
+		shortened := awaitSecondSignal(p.stops)
+		select {
+		case status := <-ended: // Only its last lines are still waiting.
+			os.Exit(status)
+		default:
+			abandonCommand(p, shortened)
 		}
-		os.Exit(exitInterrupted)
 	}()
-	command := func() int { return run(ctx, os.Args[1:], os.Environ(), os.Stdin, os.Stdout, os.Stderr) }
-	os.Exit(inConsole(ctx, os.Stdin, os.Stderr, func() int { return catchPanic(os.Stderr, command) }))
+	command := func() int { return run(ctx, os.Args[1:], os.Environ(), os.Stdin, p.stdout, p.stderr) }
+	status := inConsole(ctx, os.Stdin, p.stderr, func() int { return catchPanic(p.stderr, command) })
+	ended <- status
+	p.queue.Flush(flushTime)
+	os.Exit(status)
+}
+
+// abandonCommand exits although the command has not ended, even if standard error is stuck too.
+func abandonCommand(p *process, silently bool) {
+	time.AfterFunc(lastLineTime, func() { os.Exit(exitInterrupted) })
+	if !silently {
+		_, _ = p.stderr.Write(p.warning(fmt.Sprintf("still busy %s after the signal: exiting now (the chain on disk is intact)", stopTimeout)))
+	}
+	p.queue.Flush(lastLineTime)
+	os.Exit(exitInterrupted)
 }
 
 // awaitSecondSignal waits until a command has had its time to stop, and reports whether a second
@@ -110,7 +132,10 @@ Without a command, it finds peers by mDNS or through a --bootstrap multiaddr, an
 	}
 	root.SilenceErrors, root.SilenceUsage = true, true
 	root.SetFlagErrorFunc(flagError)
-	root.PersistentPreRun = c.locateCommand
+	root.PersistentPreRun = func(cmd *cobra.Command, args []string) {
+		processOf(cmd.Context()).startService(serviceKindOf(cmd)) // before anything is printed
+		c.locateCommand(cmd, args)
+	}
 	c.settings.addFlags(withPurpose(root, toStart).Flags())
 	showVersion := root.Flags().BoolP("version", "v", false, "Show the version of this program.")
 	root.RunE = func(cmd *cobra.Command, _ []string) error {

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -209,7 +208,7 @@ func terminalOf(stream any) (fd int, ok bool) {
 	if w, ok := stream.(io.Writer); ok {
 		stream = unescaped(w)
 	}
-	f, ok := stream.(*os.File)
+	f, ok := stream.(interface{ Fd() uintptr })
 	if !ok {
 		return 0, false
 	}

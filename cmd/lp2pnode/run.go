@@ -7,13 +7,10 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
-	"os/signal"
 	"path/filepath"
 	"runtime/debug"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/coreos/go-systemd/v22/daemon"
@@ -42,11 +39,12 @@ func newRun(c *cli) *cobra.Command {
 // runNode runs a node until ctx ends. It looks at the directory and the ports first, so
 // that it writes nothing if one of them is taken.
 func runNode(ctx context.Context, c *cli) error {
+	processOf(ctx).startService(reloadingService)
 	o, err := c.settings.options()
 	if err != nil {
 		return err
 	}
-	log := newLogger(unescaped(c.err), o)
+	log := newLogger(ctx, unescaped(c.err), o)
 	defer log.human.release()
 	for _, name := range c.settings.unknownVariables() {
 		log.Warn("unknown environment variable; lp2pnode config lists the settings", "name", name)
@@ -95,7 +93,7 @@ func runNode(ctx context.Context, c *cli) error {
 	defer context.AfterFunc(ctx, func() { log.Info("stopping", "signal", context.Cause(ctx)) })()
 	c.options = o
 	err = directoryError((&service{c, n, log}).run(ctx, listener))
-	if ctx.Err() != nil && errors.Is(err, context.Canceled) || errors.Is(err, errTerminalClosed) {
+	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		err = nil
 	}
 	return errors.Join(err, n.Close())
@@ -110,16 +108,13 @@ type service struct {
 
 // run runs the node and its API, and prints the banner when both answer.
 func (s *service) run(ctx context.Context, listener net.Listener) error {
-	hangups := make(chan os.Signal, 1)
-	signal.Notify(hangups, syscall.SIGHUP) // before the node is ready, or an early reload would kill it
-	defer signal.Stop(hangups)
 	g, ctx := errgroup.WithContext(ctx)
 	if o := s.options; listener != nil {
 		server := api.New(s.node, api.Config{Logger: s.log.Logger, Hosts: o.apiHosts, Debug: o.debug, Token: s.node.APIToken(), Auth: o.access.auth})
 		g.Go(func() error { return server.Serve(ctx, listener) })
 	}
 	g.Go(func() error { return s.node.Run(ctx) })
-	g.Go(func() error { return s.handleHangups(ctx, hangups) })
+	g.Go(func() error { return s.reloadOnRequest(ctx) })
 	select {
 	case <-ctx.Done():
 	case <-s.node.Ready():
@@ -132,21 +127,14 @@ func (s *service) run(ctx context.Context, listener net.Listener) error {
 	return g.Wait()
 }
 
-// errTerminalClosed ends a node when its terminal is closed.
-var errTerminalClosed = errors.New("the terminal was closed")
-
-// handleHangups reloads the settings at each SIGHUP until ctx ends. A terminal sends the signal too when it is
-// closed: then it returns errTerminalClosed.
-func (s *service) handleHangups(ctx context.Context, hangups <-chan os.Signal) error {
-	_, interactive := terminalOf(s.in)
+// reloadOnRequest reloads the settings at each SIGHUP until ctx ends.
+func (s *service) reloadOnRequest(ctx context.Context) error {
+	requests := processOf(ctx).reloadRequests()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-hangups:
-			if _, still := terminalOf(s.in); interactive && !still {
-				return errTerminalClosed
-			}
+		case <-requests:
 			s.notify(daemon.SdNotifyReloading, daemon.SdNotifyMonotonicUsec())
 			s.reload()
 			s.notify(daemon.SdNotifyReady)

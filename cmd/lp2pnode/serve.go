@@ -93,7 +93,7 @@ func newServe(c *cli) *cobra.Command {
 }
 
 func (s *serveCommand) run(ctx context.Context, cmd *cobra.Command) error {
-	log := newLogger(unescaped(s.err), s.options)
+	log := newLogger(ctx, unescaped(s.err), s.options)
 	log.human.release()
 	if err := s.check(cmd); err != nil {
 		return err

@@ -7,6 +7,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/lp2pnode/lp2pnode/internal/logqueue"
 )
 
 // Metrics shows the last rounds to Prometheus. docs/witnesses.md lists them.
@@ -28,7 +30,7 @@ func NewMetrics() *Metrics {
 		cosigned: prometheus.NewGaugeVec(options("witness_cosigned", "1 if the witness has cosigned the published checkpoint."), []string{"witness"}),
 		conflict: prometheus.NewGaugeVec(options("witness_conflict", "1 if the witness has reported another history, and has cosigned nothing since."), []string{"witness"}),
 	}
-	m.registry.MustRegister(m.size, m.success, m.cosigned, m.conflict)
+	m.registry.MustRegister(m.size, m.success, m.cosigned, m.conflict, logqueue.Metric())
 	return m
 }
 

@@ -5,6 +5,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
+
+	"github.com/lp2pnode/lp2pnode/internal/logqueue"
 )
 
 const metricPrefix = "lp2pnode_serve_"
@@ -28,7 +30,7 @@ func newMetrics(s *Server) *metrics {
 	gauge := func(name, help string, value func() float64) prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: metricPrefix + name, Help: help}, value)
 	}
-	m.registry.MustRegister(m.requests, m.recorded, m.duration, collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
+	m.registry.MustRegister(m.requests, m.recorded, m.duration, logqueue.Metric(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		gauge("waiting_records", "Request keys whose record waits for the chain.", func() float64 {
 			count, _ := s.recorder.waiting()
 			return float64(count)
