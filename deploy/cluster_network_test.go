@@ -2,6 +2,7 @@ package deploy_test
 
 import (
 	"encoding/json"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,16 +20,15 @@ import (
 var miners = []string{"miner1", "miner2", "miner3"}
 
 // configure gives all nodes additional variables, from the next `up` on. It also keeps Docker from
-// passing the names of stopped containers to a DNS server outside.
+// passing the names of stopped containers to a DNS server outside, and the nodes from asking their gateway
+// to forward a port.
 func (c *cluster) configure(t *testing.T, environment map[string]string) {
 	t.Helper()
+	variables := map[string]string{"LP2P_REACH": "false"}
+	maps.Copy(variables, environment)
 	services := map[string]any{}
 	for _, name := range append([]string{"node", "node1", "node2", "node3", "node4"}, miners...) {
-		service := map[string]any{"dns": []string{"127.0.0.1"}}
-		if environment != nil {
-			service["environment"] = environment
-		}
-		services[name] = service
+		services[name] = map[string]any{"dns": []string{"127.0.0.1"}, "environment": variables}
 	}
 	raw, err := json.Marshal(map[string]any{"services": services}) // JSON is YAML
 	if err != nil {
