@@ -125,5 +125,5 @@ func (s setting) asFlag(text string) string {
 	if s.kind == kindBool {
 		return " --" + s.name + "=" + text
 	}
-	return " --" + s.name + " " + shellQuote(text)
+	return " --" + s.name + " " + quoteSetting(text)
 }

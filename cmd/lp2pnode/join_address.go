@@ -65,8 +65,8 @@ func (o *options) fetchChain(ctx context.Context, addresses []string, patience t
 	return openchain.Fetch(ctx, entries, o.node.Agent, patience)
 }
 
-// invitationLike matches an invitation, also a damaged one, which must not be sent to DNS as a host name.
-var invitationLike = regexp.MustCompile(`^lp2pf?1[^.:]*$|^[^/]*[^./:,]{64}`)
+// invitationLike matches an invitation, also a damaged one, and a peer id. Neither must be sent to DNS as a host name.
+var invitationLike = regexp.MustCompile(`^(lp2pf?1|12D3Koo)[^.:]*$|^[^/]*[^./:,]{64}`)
 
 // isPeerAddress reports whether the argument of join is meant as an address.
 func isPeerAddress(text string) bool {
@@ -161,7 +161,7 @@ func (o *options) switchCommand() func(address string, genesis chain.Hash) strin
 		otherDir = o.node.DataDir + "-"
 	}
 	return func(address string, genesis chain.Hash) string {
-		command := "lp2pnode join " + shellQuote(address)
+		command := "lp2pnode join " + quoteSetting(address)
 		if otherDir != "" {
 			command += " --data-dir " + shellQuote(otherDir+directorySuffix(genesis))
 		}

@@ -159,7 +159,7 @@ func TestInvitationIsNeverTakenForAHostName(t *testing.T) {
 	for text, want := range map[string]bool{
 		"miner1": true, "lp2pnode": true, "lp2p1.example.org": true, "192.0.2.7:9480": true, "[::1]:9470": true,
 		"/ip4/192.0.2.7/tcp/9470/p2p/" + string(keys.Generate().Address()): true,
-		"lp2p1" + token: false, "lp2pf1" + token: false, "lp2p1short": false, "lp2p1" + token + ".": false, token: false, " ": false,
+		"lp2p1" + token: false, "lp2pf1" + token: false, "lp2p1short": false, "lp2p1" + token + ".": false, token: false, " ": false, "12D3KooW": false,
 	} {
 		if got := isPeerAddress(text); got != want {
 			t.Errorf("%.40q: want %t, got %t", text, want, got)

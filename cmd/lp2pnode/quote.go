@@ -20,6 +20,17 @@ func shellQuote(s string) string {
 	return quoteForPowerShell(s)
 }
 
+// hostAndPort matches an address that every shell takes as it is.
+var hostAndPort = regexp.MustCompile(`^[\w.-]+:\d+$`)
+
+// quoteSetting is shellQuote, except that it leaves HOST:PORT as people type it.
+func quoteSetting(s string) string {
+	if hostAndPort.MatchString(s) {
+		return s
+	}
+	return shellQuote(s)
+}
+
 // windowsWord matches texts that both shells of Windows take as they are.
 var windowsWord = regexp.MustCompile(`^[\w./\\][\w./\\:-]*$`)
 
