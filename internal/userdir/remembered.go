@@ -55,7 +55,7 @@ func readList(file string) []string {
 func parseList(text string) (dirs []string) {
 	lines := strings.FieldsFunc(text, func(r rune) bool { return r == '\n' || r == '\r' })
 	for _, line := range lines[max(0, len(lines)-maxRemembered):] {
-		if dir := filepath.Clean(line); fitsList(dir) && !slices.Contains(dirs, dir) {
+		if dir := filepath.Clean(strings.TrimSpace(line)); fitsList(dir) && !slices.Contains(dirs, dir) {
 			dirs = append(dirs, dir)
 		}
 	}
@@ -63,15 +63,17 @@ func parseList(text string) (dirs []string) {
 }
 
 func fitsList(dir string) bool {
-	return filepath.IsAbs(dir) && utf8.ValidString(dir) && !strings.ContainsFunc(dir, unicode.IsControl)
+	isOneLine := !strings.ContainsFunc(dir, unicode.IsControl) && strings.TrimSpace(dir) == dir
+	return filepath.IsAbs(dir) && utf8.ValidString(dir) && isOneLine
 }
 
 // Remember adds directories to a ListFile, and drops those for which hasChain is false. It writes only if
 // that changes the list.
 func Remember(file string, hasChain func(dir string) bool, dirs ...string) error {
+	dirs = slices.DeleteFunc(slices.Clone(dirs), func(dir string) bool { return !fitsList(dir) })
 	updated := func() (list []string, changed bool) {
 		old := readList(file)
-		list = parseList(strings.Join(slices.Concat(old, slices.DeleteFunc(slices.Clone(dirs), func(dir string) bool { return !fitsList(dir) })), "\n"))
+		list = parseList(strings.Join(slices.Concat(old, dirs), "\n"))
 		list = slices.DeleteFunc(list, func(dir string) bool { return !hasChain(dir) })
 		return list, !slices.Equal(list, old)
 	}

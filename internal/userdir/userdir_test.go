@@ -70,6 +70,13 @@ func TestVanishedDirectoriesAreForgotten(t *testing.T) {
 	}
 }
 
+func TestListSurvivesAnEditor(t *testing.T) {
+	dir := t.TempDir()
+	if got := parseList(dir + "  \r\n\r\n"); !slices.Equal(got, []string{dir}) {
+		t.Errorf("want %s, got %q", dir, got)
+	}
+}
+
 func FuzzList(f *testing.F) {
 	f.Add("/home/ann/union\r\n\n/home/ann/union/\nrelative\n/a\x00b")
 	f.Fuzz(func(t *testing.T, text string) {
