@@ -120,6 +120,10 @@ func (s *scan) read(ctx context.Context) error {
 	}
 	s.unsettled = false
 	for _, f := range s.unpairedFiles() {
+		if s.hasCompressedTwin(f) && s.mayBeGrowing(f.listed) {
+			s.unsettled = true
+			continue
+		}
 		var ok bool
 		if f.content, ok = s.contents[f.stamp()]; ok {
 			continue
@@ -144,6 +148,12 @@ func (s *scan) read(ctx context.Context) error {
 	return s.readLive()
 }
 
+// hasCompressedTwin reports whether a file lies beside a compressed one of its name that has another text.
+// That is so while shred overwrites the original, which is then no new log.
+func (s *scan) hasCompressedTwin(f *scanned) bool {
+	return slices.ContainsFunc(s.found, func(twin *scanned) bool { return twin != f && logname.Uncompressed(twin.path) == f.path })
+}
+
 func (s *scan) readLive() error {
 	if s.files.live == nil {
 		return nil
@@ -161,7 +171,7 @@ func (s *scan) readLive() error {
 	return nil
 }
 
-// mayBeGrowing reports whether a program may still be writing a compressed file that is not whole.
+// mayBeGrowing reports whether a program may still be writing a file, such as a compressed one that is not whole.
 func (c *catalog) mayBeGrowing(f listed) bool {
 	was, seen := c.damaged[f.path]
 	if !seen {

@@ -105,12 +105,31 @@ func (s *series) rebuild(ctx context.Context, latest loglink.Start, present *bat
 	}
 	switch {
 	case latest.Number > 0 && (first == latest.First || present == nil):
+	case latest.Number > 0 && present.Snapshot().Receipt == nil && firstOfNewest(ctx, dated) == latest.First: // this log still waits for its start
+		s.state.Ended = &ending{}
 	case latest.Number > 0: // the log of the latest start is not this one, and nothing says why
 		s.state.Ended = &ending{Lost: true}
 	default:
 		s.state.Log = loglink.Start{First: first, Number: before + 1}
 	}
-	return nil
+	return ctx.Err()
+}
+
+// firstOfNewest returns the first batch of the last dated receipt file, or zero if that is unknown.
+func firstOfNewest(ctx context.Context, dated []string) (none chain.Hash) {
+	if len(dated) == 0 {
+		return none
+	}
+	f, err := os.Open(dated[len(dated)-1])
+	if err != nil {
+		return none
+	}
+	defer f.Close()
+	first, err := receiptfile.FirstBatch(batchfile.FromStart(ctx, f))
+	if err != nil {
+		return none
+	}
+	return loglink.HashOf(first.String())
 }
 
 // update changes the state, and has it on the disk before it returns. After an error, nothing has changed.

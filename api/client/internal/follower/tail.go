@@ -193,6 +193,9 @@ func (t *tail) finishIfSettled(ctx context.Context) error {
 		return nil
 	}
 	if t.text.length > 0 && !beginsWith(ctx, t.file, t.text.digest()) {
+		if !t.hasMarks() { // shred has just begun, so the next poll searches for a copy
+			return nil
+		}
 		return batchfile.CauseOr(ctx, errLost)
 	}
 	t.rest, t.finished = t.file.From(t.text.length), true
