@@ -92,6 +92,8 @@ func TestArchivesAndLogsFromTheCommandLine(t *testing.T) {
 		{nil, "receipt extract @bad 2", exitFailure, "is damaged"},
 		{nil, "record @torn --follow --receipt @l", exitUsage, "pass --lines too"},
 		{nil, "record --lines --follow --receipt @l", exitUsage, "needs the path"},
+		{nil, "record @torn --every 10s", exitUsage, "--every is for a log"},
+		{nil, "record @torn --lines --every -1s --receipt @l", exitUsage, "--every"},
 		{nil, "record @torn --lines --rotated old/* --receipt @l", exitUsage, "pass --lines and --follow too"},
 		{nil, "record @torn --lines --follow --rotated old/*[ --receipt @l", exitUsage, "pattern .* syntax error"},
 		{nil, "record @torn --lines --follow --finished --receipt @l", exitUsage, "leave out"},

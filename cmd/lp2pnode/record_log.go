@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -17,13 +18,21 @@ import (
 type logFlags struct {
 	follow, finished bool
 	rotated          string
+	every            time.Duration
 }
 
 func (l *logFlags) addFlags(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&l.follow, "follow", false, "With --lines, keep recording FILE as it grows and is rotated.")
 	cmd.Flags().StringVar(&l.rotated, "rotated", "", "With --follow, treat the files that match `GLOB` as the rotated logs of FILE.")
 	cmd.Flags().BoolVar(&l.finished, "finished", false, "With --lines, record the last line of FILE even if it does not end with a newline.")
+	cmd.Flags().DurationVar(&l.every, "every", 0, "With --lines, seal a batch at most once in this `DURATION`, such as 10s, instead of once per block.")
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
+		if lines, _ := cmd.Flags().GetBool("lines"); cmd.Flags().Changed("every") && !lines {
+			return usagef("--every is for a log: pass --lines too")
+		}
+		if l.every < 0 {
+			return usagef("--every: want a duration such as 10s, got %s", l.every)
+		}
 		if cmd.Flags().Changed("rotated") && !l.follow {
 			return usagef("--rotated is for a log that is followed: pass --lines and --follow too")
 		} else if cmd.Flags().Changed("rotated") && l.rotated == "" {
@@ -37,6 +46,7 @@ func (l *logFlags) addFlags(cmd *cobra.Command) {
 func (l *logFlags) apply(o *archive.Options, note func(string)) {
 	leftOut := o.LeftOut
 	o.Follow, o.Finished, o.RotatedFiles = l.follow, l.finished, l.rotated
+	o.Every = l.every
 	o.LeftOut = func(path string, why error) {
 		if errors.Is(why, archive.ErrUnended) {
 			why = fmt.Errorf("%w (if nobody writes to the log any more, pass --finished)", why)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client/internal/batchfile"
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -44,6 +45,9 @@ type Options struct {
 	// The suffix of a compression may follow it. Without one, RecordLog takes the names that logrotate
 	// gives, and names like those under which it has found the log after a rotation.
 	RotatedFiles string
+	// Every is the shortest time between two batches of a log, if that is longer than a block interval. Lines
+	// have no protection until their batch is recorded. The last batch of a log or a stream does not wait.
+	Every time.Duration
 }
 
 func (o Options) withDefaults() Options { return Options(batchfile.Options(o).WithDefaults()) }

@@ -45,6 +45,7 @@ type Batcher struct {
 	inputErr error
 	endedAt  time.Time
 	due      bool                  // an interval has passed since the last batch
+	sealed   time.Time             // when the last batch was sealed
 	flights  []chan *chain.Receipt // of the batches without a receipt, the oldest first
 	revoked  atomic.Pointer[error] // why a flight has ended without a receipt
 	failures chan error
@@ -95,7 +96,7 @@ func (b *Batcher) run(ctx context.Context) (err error) {
 		case prepared := <-b.preparing:
 			err = b.endPreparing(prepared)
 		case <-blocks.C:
-			b.due = true
+			b.due = time.Since(b.sealed) >= b.Every
 		case <-syncs.C:
 			err = b.everySecond()
 		case b.inputErr = <-b.input:
@@ -131,8 +132,12 @@ func (b *Batcher) advance(ctx context.Context) error {
 	b.checkWhileIdle(ctx)
 	if (b.due || b.input == nil) && len(b.flights)+len(b.File.Unsent(len(b.flights))) < maxInFlight && (!b.signer.hasRefused() || len(b.flights) == 0) {
 		b.due = false
-		if _, err := b.File.Seal(); err != nil {
+		sealed, err := b.File.Seal()
+		if err != nil {
 			return err
+		}
+		if sealed {
+			b.sealed = time.Now()
 		}
 	}
 	unsent := b.File.Unsent(len(b.flights))

@@ -2,6 +2,7 @@ package batchfile
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
@@ -19,6 +20,7 @@ type Options struct {
 	Finished     bool
 	Follow       bool
 	RotatedFiles string
+	Every        time.Duration
 }
 
 // Result is archive.Result.

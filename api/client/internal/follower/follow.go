@@ -43,6 +43,7 @@ type follower struct {
 	series  *series           // nil until receiptFile was opened
 	catalog *catalog          // likewise
 	late    *lateLines        // or nil
+	lateAt  time.Time         // when late lines were last begun
 
 	mu       sync.Mutex
 	warnings []error // wait for the caller's goroutine; guarded by mu

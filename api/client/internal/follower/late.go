@@ -43,7 +43,8 @@ func (w *follower) look(ctx context.Context) error {
 			return nil
 		}
 	}
-	if i := slices.IndexFunc(w.catalog.Entries, (*entry).owesLines); i >= 0 && !w.catalog.unsettled {
+	isDue := time.Since(w.lateAt) >= w.Every || w.series.current().Ended != nil && w.catalog.hasLater() // the next log waits for them
+	if i := slices.IndexFunc(w.catalog.Entries, (*entry).owesLines); i >= 0 && isDue && !w.catalog.unsettled {
 		w.beginLate(w.catalog.Entries[i])
 	}
 	return nil
@@ -65,6 +66,7 @@ func (w *follower) beginLate(e *entry) {
 	late := &lateLines{entry: e, text: e.Text, done: make(chan struct{}), err: err}
 	dated := filepath.Join(filepath.Dir(w.receiptFile), filepath.Base(e.Receipts))
 	w.late = late
+	w.lateAt = time.Now()
 	w.spawn(func(ctx context.Context) {
 		defer close(late.done)
 		if late.err == nil {
