@@ -91,7 +91,9 @@ func adviseOnSeries(v *audit.SeriesVerdict, o audit.SeriesOptions) (advice strin
 	say("Look at each file that is named, and leave out those of other programs with --exclude.", audit.CodeOtherFile)
 	say("Ask for all receipt files of the series, also those before and after the period.", audit.CodeLateLinesUnchecked)
 	say("Look for an earlier series with lp2pnode history NAME.", audit.CodeBegunInPeriod)
-	if o.Numbering == "" {
+	say("Ask for the files of the later series too, and check them with its key.", audit.CodeOtherSeries)
+	isOutOfOrder := slices.ContainsFunc(v.Findings, func(f audit.Finding) bool { return f.Code == audit.CodeLogMisnamed && f.Other != "" })
+	if o.Numbering == "" && isOutOfOrder {
 		say("If you know that the program numbers its files in the other direction, pass --numbering.", audit.CodeLogMisnamed)
 	}
 	return advice

@@ -38,7 +38,7 @@ func TestAuditsAskANodeAboutNamesRecordsAndRevokedKeys(t *testing.T) {
 	finds("cut --gapless", "NOT VALID nonce_missing withdrawn")
 	finds("export --gapless --until 2998", "VALID withdrawn")
 	finds("new/r.jsonl --series --file new --until 2998", "VALID log_restarted")
-	finds("old/r.jsonl --series --file old --until 2998", "NOT PROVED YET period_open")
+	finds("old/r.jsonl --series --file old --until 2998", "NOT PROVED YET period_open other_series")
 	north.output("echo unproved >>new/app.log")
 	finds("new/r.jsonl --series --file new --exclude '*.txt'", "NOT PROVED YET log_grown log_restarted excluded")
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 )
 
@@ -28,6 +29,7 @@ const (
 
 	// VALID with a reservation
 	CodeOtherSender record.Code = "other_sender" // there are also receipts of other keys
+	CodeOtherSeries record.Code = "other_series" // the node has a later log with the name, which no start links to the series
 
 	CodeLogContinued record.Code = "log_continued" // a log got lines after its end; NOT PROVED YET until they are recorded
 	CodeLogMisnamed  record.Code = "log_misnamed"  // the names of two files contradict the signed order
@@ -56,6 +58,10 @@ type Finding struct {
 	Other   string `json:"other,omitempty"`   // the file that Receipt does not fit
 
 	File string `json:"file,omitempty"` // the log that the finding is about
+
+	// From and Transaction name a log that only the node has, by its key and its first record in the period.
+	From        chain.Address `json:"from,omitempty"`
+	Transaction chain.Hash    `json:"transaction,omitzero"`
 
 	Nonces *Span `json:"nonces,omitempty"`
 	Logs   *Span `json:"logs,omitempty"`  // by their numbers in the series
@@ -121,7 +127,7 @@ var precedence = []record.Code{
 	"",
 	CodeNonceConflict, CodeNonceMissing, CodeLogCut, CodeLogMissing,
 	CodeNotFinal, CodeStartUnproved, CodeEndUnproved, CodeNoSuccessor, CodeLogUnrecorded, CodePeriodOpen,
-	CodeLogContinued, CodeLogMisnamed, CodeLogAmbiguous, CodeOtherSender, record.CodeNotCompared, record.CodeNodeSilent,
+	CodeLogContinued, CodeLogMisnamed, CodeLogAmbiguous, CodeOtherSender, CodeOtherSeries, record.CodeNotCompared, record.CodeNodeSilent,
 	CodeBegunInPeriod, CodeLateLinesUnchecked, CodeKeyGoesOn, CodeOtherFile, CodeLogUnordered, record.CodeExcluded,
 }
 

@@ -192,7 +192,11 @@ func TestLaterLinesCoverLateOnes(t *testing.T) {
 			expect(s.t, s.verify(period), record.Valid, audit.CodeLateLinesUnchecked)
 			expect(s.t, s.verify(always), record.Valid) // as after retention
 			check(archive.Erase(s.t.Context(), s.path("r.jsonl"), map[bool]string{false: "1", true: "2"}[goesOn]))
-			want(s.t, s.verify(period).Code, map[bool]record.Code{false: audit.CodeLateLinesUnchecked, true: record.CodeErased}[goesOn])
+			if goesOn { // the only line after the period is erased, so it may have been a late one
+				expect(s.t, s.verify(period), record.NotProved, audit.CodePeriodOpen, record.CodeErased)
+			} else {
+				want(s.t, s.verify(period).Code, audit.CodeLateLinesUnchecked)
+			}
 		})
 	}
 }

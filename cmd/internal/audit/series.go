@@ -43,6 +43,8 @@ type SeriesVerdict struct {
 
 	Logs    []SeriesLog `json:"logs"`              // those that were checked, in the signed order
 	Earlier *Span       `json:"earlier,omitempty"` // the numbers of the logs before them, which are gone or outside the period
+
+	Exceptions []Exception `json:"exceptions,omitempty"` // of a VALID verdict without a node
 }
 
 // SeriesLog is one log of a series.
@@ -71,6 +73,14 @@ func (l *log) begin() position {
 	return l.began
 }
 
+// firstBatch returns the hash by which the chain knows the log, or zero if it has no batch yet.
+func (l *log) firstBatch() chain.Hash {
+	if l.outline != nil {
+		return l.first
+	}
+	return l.start.First
+}
+
 func (l *log) isRestart() bool { return l.start != nil && l.start.Reason == loglink.Lost }
 
 // series builds a SeriesVerdict.
@@ -91,6 +101,9 @@ type series struct {
 	files    []*logFile
 	pairs    pairing.Result
 	lo, hi   int // the first and the last of logs that the verdict is about
+
+	unlisted     findings // about the logs that the node has for the period, and that are not checked
+	lastRecorded position // the key's last batch of the period in the series or under its name, by the node's word
 }
 
 // Series checks that no line is missing from the logs that one recorder has made of a file across its
@@ -233,6 +246,9 @@ func (s *series) verdict() *SeriesVerdict {
 	}
 	if len(v.Logs) > 0 && v.Logs[0].Number > 1 {
 		v.Earlier = &Span{1, v.Logs[0].Number - 1}
+	}
+	if v.Result == record.Valid {
+		v.Exceptions = s.exceptions()
 	}
 	s.addWords(v)
 	return v

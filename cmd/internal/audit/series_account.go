@@ -1,7 +1,9 @@
 package audit
 
 import (
+	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/lp2pnode/lp2pnode/chain/record"
 )
@@ -138,4 +140,23 @@ func (s *series) checkNames() {
 		}
 		before = at
 	}
+}
+
+// checkHiddenFiles reports the logs whose files a reader would overlook. Any name without a number may
+// be that of the running log, so the order of the names does not show them.
+func (s *series) checkHiddenFiles() {
+	if !slices.ContainsFunc(s.files, func(f *logFile) bool { return !f.IsEmpty() && !s.isHidden(f.Path) }) {
+		return
+	}
+	for i := s.lo; i <= s.hi; i++ {
+		if f := s.logs[i].File; f != nil && s.isHidden(f.Path) {
+			s.add(record.Valid, CodeLogMisnamed, s.about(i))
+		}
+	}
+}
+
+// isHidden reports whether a file, or a directory between it and that of the logs, begins with a dot.
+func (s *series) isHidden(path string) bool {
+	name, _ := filepath.Rel(s.Path, path) // it lies below
+	return strings.Contains("/"+filepath.ToSlash(name), "/.")
 }

@@ -95,7 +95,7 @@ func TestAChangedLogAloneInADatedDirectoryIsNoUnrelatedFile(t *testing.T) {
 	r := newRecorder(t, "log4j months").record(5).save() // log 4 is the only one of April
 	writeText(filepath.Join(r.dir, "logs", ".cache", "x"), r.logs[3].lines)
 	r.writeLog(4, []string{"forged"})
-	expect(t, r.verify(t, days(4, 4)).Verdict, record.NotProved, audit.CodeLogUnrecorded, audit.CodeLogUnordered)
+	expect(t, r.verify(t, days(4, 4)).Verdict, record.NotProved, audit.CodeLogUnrecorded, audit.CodeLogMisnamed, audit.CodeLogUnordered)
 }
 
 func TestALinksFileMayBeIndented(t *testing.T) {

@@ -1,7 +1,6 @@
 package audit
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -25,6 +24,9 @@ func (s *series) check(ctx context.Context) {
 		s.add(record.NotProved, record.CodeNoReceiptYet, Finding{Receipt: s.running})
 	default:
 		s.chooseRange(ctx)
+		if s.hasNode() {
+			s.silent = s.compareWithNode(ctx)
+		}
 		s.checkBeginning()
 		for i := s.lo; i <= s.hi; i++ {
 			s.checkStart(i)
@@ -37,8 +39,10 @@ func (s *series) check(ctx context.Context) {
 				s.checkPairing(i)
 			}
 		}
-		s.checkLateLines(ctx)
+		s.addUnlisted()
+		s.checkLateLines()
 		s.checkNames()
+		s.checkHiddenFiles()
 		s.checkSwapWithTwin()
 	}
 	s.checkOtherFiles()
@@ -199,21 +203,6 @@ func (s *series) checkLog(ctx context.Context, i int) {
 		s.add(record.NotProved, CodeLogContinued, Finding{Receipt: l.path, File: about.File, Logs: about.Logs, Since: end.time})
 	}
 	s.passOn(v, about, answered...)
-	if i == 0 && l.start != nil && l.start.Reason == loglink.First && s.hasUsedName(ctx, l, v.Receipt) {
-		about.Until = time.Time{}
-		s.add(record.Valid, record.CodeLogRestarted, about)
-	}
-}
-
-// hasUsedName reports whether the node has an earlier log with the name of this one. It verifies the
-// receipt alone, because the verdict on a log with unproved lines has no name.
-func (s *series) hasUsedName(ctx context.Context, l *log, r *chain.Receipt) bool {
-	if !s.asked || r == nil {
-		return false
-	}
-	trust := record.Options{Genesis: s.Genesis, Recoveries: s.Recoveries, Subject: s.Subject}
-	v, err := job.Verify(ctx, l.path, job.VerifyOptions{Options: trust, Client: s.Client, Receipt: bytes.NewReader(r.Canonical())})
-	return err == nil && v.Lineage.Name != nil && v.Lineage.Name.Number > 1
 }
 
 // endOf returns the earliest end of a log, and the batch that it names.
@@ -247,7 +236,10 @@ func (s *series) isClosed(i int) bool {
 		return s.Period.precedes(end.time)
 	}
 	l := s.logs[i]
-	return l.outline != nil && s.Period.precedes(l.ended.time) && (i+1 == len(s.logs) || !s.logs[i+1].begin().before(l.ended) || s.logs[i+1].begin() == position{})
+	if l.outline == nil || !s.Period.precedes(l.running.time) {
+		return false
+	}
+	return i+1 == len(s.logs) || !s.logs[i+1].begin().before(l.running) || s.logs[i+1].begin() == position{}
 }
 
 // checkEnd checks that nothing lies between a log and the next one, or the end of the period.
@@ -326,30 +318,9 @@ func (s *series) checkLast(ctx context.Context, end *link, isClosed bool) {
 	case !s.Period.Until.IsZero() || s.Period.follows(l.ended.time):
 		s.revoked = !s.Period.follows(l.ended.time) && s.endsWithItsKey(ctx, l)
 		if !s.revoked {
-			s.add(record.NotProved, CodePeriodOpen, Finding{Since: l.ended.time})
+			s.add(record.NotProved, CodePeriodOpen, Finding{Since: cmp.Or(l.running, l.begin()).time})
 		}
 	}
-}
-
-// endsWithItsKey reports whether the node knows that the key is revoked, and has neither continued a log
-// nor begun another one under its name.
-func (s *series) endsWithItsKey(ctx context.Context, l *log) bool {
-	if !s.asked || s.silent != nil || l.start == nil {
-		return false
-	}
-	key, err := askAboutKey(ctx, s.Client, s.key)
-	ends := key.revoked
-	if ends {
-		err = sentAfter(ctx, s.Client, s.key, l.start.position, func(tx *chain.Transaction, _ time.Time) {
-			b, _ := record.ParseBatch(tx.Data) // zero for any other record
-			begun, isStart := loglink.ParseStart(tx.Data)
-			if b.Previous == l.last || isStart && begun.Name == l.start.Name {
-				ends = false
-			}
-		})
-	}
-	s.silent = err
-	return ends && err == nil
 }
 
 // checkOtherKeys names the receipt files of the period that belong to the series of another key.

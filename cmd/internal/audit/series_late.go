@@ -1,10 +1,8 @@
 package audit
 
 import (
-	"context"
 	"math"
 	"slices"
-	"time"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
@@ -12,17 +10,8 @@ import (
 )
 
 // checkLateLines looks for batches that a log received after its end, and that were removed. No link
-// names them, but a node has them, and the salts of later lines count them (protocol §9.10).
-func (s *series) checkLateLines(ctx context.Context) {
-	for i, l := range s.logs[:s.lo] {
-		last := s.logs[i+1].previous()
-		if l.outline != nil {
-			last = l.last
-		}
-		if !s.Period.Since.IsZero() && s.goesOnInPeriod(ctx, last) {
-			s.add(record.NotValid, CodeLogCut, s.about(i))
-		}
-	}
+// names them, but the salts of later lines count them (protocol §9.10).
+func (s *series) checkLateLines() {
 	for _, l := range s.checked() {
 		if l.outline != nil && l.start != nil {
 			s.checkMark(l, l.proven.mark)
@@ -35,25 +24,10 @@ func (s *series) checkLateLines(ctx context.Context) {
 			return
 		}
 	}
-	hasLaterLine := l.outline != nil && s.Period.precedes(l.ended.time)
+	hasLaterLine := l.outline != nil && s.Period.precedes(l.running.time)
 	if l.previous() != (chain.Hash{}) && s.isClosed(s.hi) && !hasLaterLine {
 		s.add(record.Valid, CodeLateLinesUnchecked, Finding{Logs: &Span{l.start.Number + 1, l.start.Number + 1}})
 	}
-}
-
-// goesOnInPeriod reports whether the node has a batch of the period that continues a log after a batch.
-func (s *series) goesOnInPeriod(ctx context.Context, batch chain.Hash) bool {
-	if !s.asked || s.silent != nil || batch == (chain.Hash{}) {
-		return false
-	}
-	for m, err := range s.Client.Mentions(ctx, batch) {
-		s.silent = err
-		if b, _ := record.ParseBatch(m.Data); m.From == s.key && b.Previous == batch {
-			at := time.UnixMilli(int64(m.Timestamp))
-			return !s.Period.precedes(at) && (!s.Period.follows(at) || s.goesOnInPeriod(ctx, loglink.HashOf(m.Data)))
-		}
-	}
-	return false
 }
 
 // previous returns the batch that the start of a log continues, or zero.

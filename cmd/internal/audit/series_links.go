@@ -91,7 +91,7 @@ func (s *series) addLink(ctx context.Context, r *chain.Receipt, about Finding) e
 // askForLinks adds the links of the key that name a batch, and that only the node has. After the node
 // has failed once, it is not asked again.
 func (s *series) askForLinks(ctx context.Context, batch chain.Hash) {
-	if !s.asked || s.silent != nil || batch == (chain.Hash{}) {
+	if !s.hasNode() || batch == (chain.Hash{}) {
 		return
 	}
 	for m, err := range s.Client.Mentions(ctx, batch) {

@@ -46,6 +46,7 @@ type outline struct {
 	linked       map[chain.Hash]batchEnd // the batches that a link names
 	sealed       uint64                  // the lines in batches
 	began, ended position                // of its first and last receipt; zero if it has none
+	running      position                // of the last receipt whose batch shows that the log had not ended; or zero
 
 	pairing.Log        // its sample has the first lines that are not erased, and the last line
 	headEnd     uint64 // the number of the last of those first lines
@@ -58,12 +59,16 @@ type outline struct {
 	batch   record.Batch   // the last one so far
 	waiting []batchEnd     // those without a receipt
 	receipt *chain.Receipt // the last one so far; nil once vouches is set
+
+	runningReceipt *chain.Receipt // likewise, that of running
+	isRunning      bool           // the last salt since the last batch has no mark of a late line
 }
 
 // batchEnd is the state of a log after one of its batches.
 type batchEnd struct {
 	number, lines uint64
 	mark          loglink.Late // of the last salt
+	isRunning     bool         // as in outline
 }
 
 // receiptFiles returns the paths of the receipt files of a series by their names, the oldest first.
@@ -162,6 +167,7 @@ func (o *outline) readAll(ctx context.Context, seed maphash.Seed, isLinked func(
 			}
 			if !l.IsErased() {
 				line, salt = hashLine(seed, l), l.Salt
+				o.isRunning = !loglink.HasEndedMark(salt)
 			}
 			o.Text, o.erased = withLine(seed, before, line), o.erased || l.IsErased()
 			if len(o.Sample) < headLines {
@@ -189,7 +195,8 @@ func (o *outline) noteBatches(r *record.BatchReader, salt [16]byte, isLinked fun
 	}
 	if newest != o.batch {
 		o.batch, o.last, o.sealed = newest, loglink.HashOf(newest.String()), newest.After+newest.Lines
-		end := batchEnd{o.proven.number + uint64(len(o.waiting)) + 1, o.sealed, loglink.LateIn(salt)}
+		end := batchEnd{o.proven.number + uint64(len(o.waiting)) + 1, o.sealed, loglink.LateIn(salt), o.isRunning}
+		o.isRunning = false
 		o.waiting = append(o.waiting, end)
 		if end.number == 1 && len(o.Sample) > 0 {
 			o.firstMark = new(end.mark)
@@ -201,19 +208,29 @@ func (o *outline) noteBatches(r *record.BatchReader, salt [16]byte, isLinked fun
 	for len(o.waiting) > len(r.Waiting()) {
 		o.proven, o.waiting = o.waiting[0], o.waiting[1:]
 	}
+	if o.proven.isRunning {
+		o.running, o.runningReceipt = o.ended, o.receipt
+	}
 }
 
 // vouch verifies the last receipt of a file, which signs all batches before it. Only a running log may
-// have further lines.
+// have further lines. It also verifies the receipt that may close a period, if that is an earlier one.
 func (s *series) vouch(ctx context.Context, o *outline) {
 	isProved := o.path == s.running || o.Text.Lines <= o.proven.lines
 	if o.receipt != nil && o.err == nil && isProved && len(o.Sample) > 0 {
-		trust := s.VerifyOptions
-		trust.IfNeeded, trust.Policy, trust.Checkpoints = true, nil, ""
-		v, err := verifyReceipt(ctx, o.path, o.receipt.Canonical(), trust)
-		o.vouches = err == nil && (v.Result == record.Valid || v.Code == record.CodeUntrustedRecovery && v.Signed)
+		o.vouches = s.isGenuine(ctx, o.path, o.receipt)
 	}
-	o.receipt = nil
+	if o.runningReceipt != nil && o.runningReceipt != o.receipt && !s.isGenuine(ctx, o.path, o.runningReceipt) {
+		o.running = position{}
+	}
+	o.receipt, o.runningReceipt = nil, nil
+}
+
+func (s *series) isGenuine(ctx context.Context, path string, r *chain.Receipt) bool {
+	trust := s.VerifyOptions
+	trust.IfNeeded, trust.Policy, trust.Checkpoints = true, nil, ""
+	v, err := verifyReceipt(ctx, path, r.Canonical(), trust)
+	return err == nil && (v.Result == record.Valid || v.Code == record.CodeUntrustedRecovery && v.Signed)
 }
 
 // has reports whether the file has a batch that a link names.

@@ -46,6 +46,8 @@ func (f Finding) log() string {
 
 func (s *series) describe(f Finding) string {
 	switch {
+	case f.From != "":
+		return describeUnlisted(f)
 	case f.Code == record.CodeNotCompared:
 		return "no log was compared with its receipt file"
 	case f.Code == record.CodeNoTrust: // one hash cannot confirm many receipts
@@ -102,6 +104,9 @@ func (s *series) describe(f Finding) string {
 		}
 		return fmt.Sprintf("%s of %s %s recorded after that log had ended,%s", f.Lines.named("line"), cmp.Or(f.File, f.log()), f.Lines.verb("was", "were"), f.when())
 	case CodeLogMisnamed:
+		if f.Other == "" {
+			return fmt.Sprintf("%s, recorded%s, is in the hidden file %s, so a reader may take another file for it", f.log(), f.when(), f.File)
+		}
 		return fmt.Sprintf("%s has %s, recorded%s, but compared with %s, its name says otherwise", f.File, f.log(), f.when(), f.Other)
 	case CodeLogAmbiguous:
 		doubt := fmt.Sprintf("%s could be either %s or the identical log recorded in %s", f.File, f.log(), f.Other)
@@ -121,6 +126,30 @@ func (s *series) describe(f Finding) string {
 	return fmt.Sprintf("no line of %s has a receipt yet", f.Receipt)
 }
 
+// describeUnlisted has the words for a log that only the node has.
+func describeUnlisted(f Finding) string {
+	log := "a log"
+	if f.Logs != nil {
+		log = f.Logs.named("log")
+	}
+	evidence := fmt.Sprintf("the node has lines of it that were recorded%s (see transaction %s)", f.when(), f.Transaction)
+	switch f.Code {
+	case CodeLogMissing:
+		return fmt.Sprintf("%s is missing, although %s", log, evidence)
+	case record.CodeLogRestarted:
+		return fmt.Sprintf("the recorder has begun again, and %s of an earlier series of %s was not checked, although %s", log, f.From, evidence)
+	}
+	return fmt.Sprintf("%s of a later series of %s was not checked, although %s", log, f.From, evidence)
+}
+
+// exceptionWords complete the sentence "Without a node, the files cannot show".
+var exceptionWords = map[Exception]string{
+	ExceptNewest:        "whether the newest lines or logs were removed, because the period has no end",
+	ExceptUnmarkedLate:  "whether the batch that closes the period is a late one without its mark, as earlier releases recorded them",
+	ExceptUncountedLate: "whether late lines were removed that no later line has counted",
+	ExceptOtherSeries:   "whether another series has the same name",
+}
+
 func describeMissing(f Finding) string {
 	switch {
 	case f.Receipt != "":
@@ -136,8 +165,8 @@ func (s *series) basis(v *SeriesVerdict) (sentences []string) {
 	say := func(format string, args ...any) { sentences = append(sentences, fmt.Sprintf(format, args...)) }
 	switch {
 	case v.Result != record.Valid:
-	case s.asked && s.silent == nil:
-		say("This depends on the node at %s, which was also asked for later logs.", s.Client.Redacted())
+	case s.hasNode():
+		say("This depends on the node at %s, which was also asked for all logs of the period.", s.Client.Redacted())
 	case s.Genesis != nil:
 		say("This depends on the genesis file of chain %s.", s.Genesis.Params.ChainID)
 	}
@@ -158,11 +187,16 @@ func (s *series) basis(v *SeriesVerdict) (sentences []string) {
 	}
 	if v.Result == record.Valid && !s.Period.Until.IsZero() {
 		say("Lines and logs that were recorded after the period may be missing.")
-	} else if v.Result == record.Valid && !s.asked {
-		say("The files cannot show whether the newest lines or logs were removed. Only a node, or a period with an end, rules that out.")
+	}
+	if len(v.Exceptions) > 0 {
+		var doubts []string
+		for _, e := range v.Exceptions {
+			doubts = append(doubts, exceptionWords[e])
+		}
+		say("Without a node, the files cannot show %s.", strings.Join(doubts, "; or "))
 	}
 	if v.has(CodePeriodOpen) {
-		say("Any later batch of the series closes a period. If the key is revoked, a node can close it.")
+		say("Any later batch of the series closes a period, unless its lines are late or erased. If the key is revoked, a node can close it.")
 	}
 	if v.has(CodeLogContinued) {
 		say("A program may write to a rotated file, but nobody can tell that from lines that somebody has appended.")

@@ -1,9 +1,33 @@
 package loglink
 
-import "math"
+import (
+	"bytes"
+	"math"
+)
 
-// lateMark begins the salts that cover late lines.
-const lateMark = "late"
+const (
+	// lateMark begins the salts that cover late lines.
+	lateMark = "late"
+	// endedMark takes its place in a log that has ended, and endedLostMark that of LostMark.
+	endedMark     = "LATE"
+	endedLostMark = LostMark + "LT"
+)
+
+// HasEndedMark reports whether a salt says that its line was recorded after its log had ended.
+func HasEndedMark(salt [16]byte) bool {
+	return bytes.HasPrefix(salt[:], []byte(endedMark)) || bytes.HasPrefix(salt[:], []byte(endedLostMark))
+}
+
+// MarkEnded adds the mark that HasEndedMark finds to a salt that has its other marks.
+func MarkEnded(salt *[16]byte) {
+	if HasLostMark(*salt) {
+		copy(salt[:], endedLostMark)
+		return
+	}
+	late := LateIn(*salt)
+	n := copy(salt[:], endedMark)
+	salt[n], salt[n+1] = late.Logs, late.Batches
+}
 
 // Late is what a salt says about the batches that earlier logs have received after their ends. No link
 // names those batches, so nothing else would show their removal. The zero value says nothing.
@@ -19,7 +43,7 @@ func NewLate(logs, batches uint64) Late {
 
 // LateIn returns the mark in a salt.
 func LateIn(salt [16]byte) Late {
-	if string(salt[:len(lateMark)]) != lateMark {
+	if mark := string(salt[:len(lateMark)]); mark != lateMark && mark != endedMark {
 		return Late{}
 	}
 	return Late{salt[len(lateMark)], salt[len(lateMark)+1]}

@@ -95,3 +95,17 @@ func FuzzLinks(f *testing.F) {
 		}
 	})
 }
+
+func TestTheMarkOfAnEndedLogKeepsTheOtherMarks(t *testing.T) {
+	var plain, lost, counting [16]byte
+	copy(lost[:], loglink.LostMark)
+	loglink.NewLate(2, 3).Mark(&counting)
+	for start, salt := range map[string][16]byte{"LATE\x00\x00": plain, "lostLT": lost, "LATE\x02\x03": counting} {
+		marked := salt
+		loglink.MarkEnded(&marked)
+		keepsOthers := loglink.HasLostMark(marked) == loglink.HasLostMark(salt) && loglink.LateIn(marked) == loglink.LateIn(salt)
+		if loglink.HasEndedMark(salt) || !loglink.HasEndedMark(marked) || !keepsOthers || string(marked[:len(start)]) != start {
+			t.Errorf("%q has become %q", salt, marked)
+		}
+	}
+}

@@ -38,6 +38,7 @@ type File struct {
 	longer  uint64              // the line that was recorded again, until a warning has named it; guarded by mu
 	marked  bool                // the log has begun as lost, which its salts say; guarded by mu
 	late    loglink.Late        // what its further salts say about earlier logs; guarded by mu
+	ended   bool                // the log has ended, which its further salts say
 }
 
 // NewFile wraps a locked file, which Load has to read before anything is added.
@@ -197,10 +198,14 @@ func (f *File) salt(l *record.Leaf) error {
 		}
 		if f.marked {
 			copy(l.Salt[:], loglink.LostMark)
-			return nil
+		} else {
+			f.late.Mark(&l.Salt)
 		}
-		f.late.Mark(&l.Salt)
-		if !loglink.HasLostMark(l.Salt) && loglink.LateIn(l.Salt) == f.late {
+		if f.ended {
+			loglink.MarkEnded(&l.Salt)
+		}
+		hasItsMarks := f.marked || !loglink.HasLostMark(l.Salt) && loglink.LateIn(l.Salt) == f.late
+		if hasItsMarks && loglink.HasEndedMark(l.Salt) == f.ended {
 			return nil
 		}
 	}

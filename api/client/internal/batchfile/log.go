@@ -11,6 +11,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain/record"
+	"github.com/lp2pnode/lp2pnode/internal/records/loglink"
 	"github.com/lp2pnode/lp2pnode/internal/safefile"
 )
 
@@ -96,6 +97,8 @@ func OpenLog(ctx context.Context, s Chain, path string, access safefile.Access, 
 	if err != nil {
 		return nil, err
 	}
+	_, _, isDated := loglink.ParseDatedName(path)
+	f.ended = isDated && f.Items > 0
 	b := &Batcher{sender: s, File: f, Options: o, loaded: &File{Locked: f.Locked, Result: f.Result, waiting: f.Unsent(0)}}
 	b.signer = newSignerBackoff()
 	b.RenewSeries = func(context.Context) error { return nil }
