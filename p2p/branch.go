@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -11,13 +13,35 @@ import (
 	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
 )
 
-// maxSideBranch is how many blocks are fetched one by one, from a peer whose best chain lacks them.
-const maxSideBranch = 100
+const (
+	// maxSideBranch is how many blocks are fetched one by one, from a peer whose best chain lacks them.
+	maxSideBranch = 100
+	// keptBranchBytes is how much of such a branch stays in memory until its start is found. The rest
+	// is fetched again.
+	keptBranchBytes = 1 << 20
+	// shortBranch is how many blocks are fetched without waiting for a turn, because votes may wait for them.
+	shortBranch = 2
+	// turnPatience is how long a peer may take for its answer before the next fetch gets the turn.
+	turnPatience = time.Second
+)
+
+// branchTurns lets one fetch of a long branch proceed at a time. All peers name the same certified block, so
+// a node that is behind would otherwise hold the same blocks once for each peer. Validators and bootstrap peers have a
+// turn of their own, which strangers cannot delay.
+type branchTurns struct{ known, others chan struct{} }
+
+func newBranchTurns() branchTurns {
+	return branchTurns{known: make(chan struct{}, 1), others: make(chan struct{}, 1)}
+}
 
 // FetchBranch fetches a block, and those before it that are missing here, and adds them to
 // the ledger, whatever their work.
 func (n *Network) FetchBranch(ctx context.Context, id peer.ID, to chain.Cursor) error {
-	if to.Height == 0 || n.fetchBackwards(ctx, id, to.Hash, 1) == nil {
+	if has, err := n.ledger.Has(to.Hash); has || err != nil || to.Height == 0 {
+		return err
+	}
+	nearTip := to.Height <= n.ledger.Tip().Tip.Height+shortBranch
+	if nearTip && n.fetchBackwards(ctx, id, to.Hash, 1) == nil {
 		return nil
 	}
 	locator, err := n.ledger.Locator()
@@ -28,46 +52,104 @@ func (n *Network) FetchBranch(ctx context.Context, id peer.ID, to chain.Cursor) 
 	if n.FetchHeaders(ctx, id, locator, to, func(h *chain.Header) { hashes = append(hashes, h.Hash) }) != nil {
 		return n.fetchBackwards(ctx, id, to.Hash, maxSideBranch)
 	}
-	for len(hashes) > 0 {
-		if has, err := n.ledger.Has(hashes[0]); err != nil {
-			return err
-		} else if has {
-			hashes = hashes[1:]
-			continue
-		}
-		blocks, err := n.FetchBlocks(ctx, id, hashes[:min(len(hashes), chainsync.MaxBlocks)])
-		if err == nil {
-			err = n.addFetched(id, blocks)
-		}
-		if err != nil {
-			return err
-		}
-		hashes = hashes[len(blocks):]
+	return n.fetchForwards(ctx, id, hashes)
+}
+
+// fetchForwards fetches and adds the missing blocks of a branch, one answer at a time.
+func (n *Network) fetchForwards(ctx context.Context, id peer.ID, hashes []chain.Hash) (err error) {
+	for len(hashes) > 0 && err == nil {
+		hashes, err = n.fetchNext(ctx, id, hashes)
 	}
-	return nil
+	return err
+}
+
+// fetchNext fetches and adds the first missing blocks of a branch, and returns the hashes after them.
+func (n *Network) fetchNext(ctx context.Context, id peer.ID, hashes []chain.Hash) (rest []chain.Hash, err error) {
+	if hashes, err = n.skipStored(hashes); err != nil {
+		return nil, err
+	}
+	endTurn := func() {}
+	if len(hashes) > shortBranch {
+		if endTurn, err = n.awaitTurn(ctx, id); err != nil {
+			return nil, err
+		}
+	}
+	defer endTurn()
+	if hashes, err = n.skipStored(hashes); err != nil || len(hashes) == 0 { // those of the turns before
+		return nil, err
+	}
+	slow := time.AfterFunc(turnPatience, endTurn)
+	blocks, err := n.FetchBlocks(ctx, id, hashes)
+	slow.Stop()
+	if err != nil {
+		return nil, err
+	}
+	return hashes[len(blocks):], n.addFetched(id, blocks)
+}
+
+// awaitTurn waits until blocks may be fetched from a peer. The function that ends the turn may be
+// called more than once.
+func (n *Network) awaitTurn(ctx context.Context, id peer.ID) (end func(), err error) {
+	turn := n.branchTurns.others
+	if n.isKnown(id) {
+		turn = n.branchTurns.known
+	}
+	select {
+	case turn <- struct{}{}:
+		return sync.OnceFunc(func() { <-turn }), nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// skipStored returns the hashes of a branch from the first block on that is missing here.
+func (n *Network) skipStored(hashes []chain.Hash) ([]chain.Hash, error) {
+	for i, hash := range hashes {
+		if has, err := n.ledger.Has(hash); err != nil || !has {
+			return hashes[i:], err
+		}
+	}
+	return nil, nil
 }
 
 // fetchBackwards fetches a block and its missing ancestors, if these are at most limit blocks.
-func (n *Network) fetchBackwards(ctx context.Context, id peer.ID, hash chain.Hash, limit int) error {
-	for branch := []*chain.Block(nil); ; {
-		switch has, err := n.ledger.Has(hash); {
-		case err != nil || has && branch == nil:
+func (n *Network) fetchBackwards(ctx context.Context, id peer.ID, last chain.Hash, limit int) error {
+	var kept []*chain.Block  // the oldest blocks so far, parents first
+	var dropped []chain.Hash // the blocks after those, likewise
+	size := 0
+	for hash := last; ; {
+		has, err := n.ledger.Has(hash)
+		if err != nil || has && kept == nil {
 			return err
-		case has:
-			slices.Reverse(branch)
-			return n.addFetched(id, branch)
-		case len(branch) == limit:
-			return fmt.Errorf("block %s is not on the best chain of peer %s", branch[0].Hash, id)
+		}
+		if has {
+			break
+		}
+		if len(kept)+len(dropped) == limit {
+			return fmt.Errorf("block %s is not on the best chain of peer %s", last, id)
 		}
 		blocks, err := n.FetchBlocks(ctx, id, []chain.Hash{hash})
 		if err != nil {
 			return err
 		}
-		branch, hash = append(branch, blocks[0]), blocks[0].PrevHash
+		kept = slices.Insert(kept, 0, blocks[0])
+		size += len(blocks[0].Raw())
+		for size > keptBranchBytes && len(kept) > 1 {
+			newest := kept[len(kept)-1]
+			kept = slices.Delete(kept, len(kept)-1, len(kept))
+			dropped = slices.Insert(dropped, 0, newest.Hash)
+			size -= len(newest.Raw())
+		}
+		hash = blocks[0].PrevHash
 	}
+	if err := n.addFetched(id, kept); err != nil {
+		return err
+	}
+	return n.fetchForwards(ctx, id, dropped)
 }
 
-// FetchBlocks returns the first blocks of a list from a peer, at least one. It does not add them to the ledger.
+// FetchBlocks returns the first blocks of a list from a peer, at least one, and no more than
+// Config.Ahead allows. It does not add them to the ledger.
 func (n *Network) FetchBlocks(ctx context.Context, id peer.ID, hashes []chain.Hash) ([]*chain.Block, error) {
 	blocks, err := n.sync.FetchBlocks(ctx, chainsync.Peer{ID: id}, hashes)
 	if len(blocks) > 0 {

@@ -113,6 +113,7 @@ type Network struct {
 	gossip  *gossip
 	txRelay *txRelay
 
+	branchTurns branchTurns
 	outdated    outdatedCheck
 	compression compression
 	panics      rate.Sometimes // those that are logged
@@ -153,7 +154,7 @@ func New(h host.Host, l Ledger, pool Pool, cfg Config) (*Network, error) {
 	n := &Network{
 		host: h, ledger: l, pool: pool, cfg: cfg, rules: cfg.Rules, log: cfg.Logger, reputation: cfg.Reputation,
 		panics:  rate.Sometimes{First: 3, Interval: time.Minute},
-		changed: make(chan struct{}), remotes: map[peer.ID]*remote{},
+		changed: make(chan struct{}), remotes: map[peer.ID]*remote{}, branchTurns: newBranchTurns(),
 	}
 	n.client, n.server, n.txRelay = client{n}, &server{n: n, slots: newSlots()}, newTxRelay(n)
 	n.outdated.n = n

@@ -197,7 +197,7 @@ func (s *Syncer) work(ctx context.Context, p Peer, h *headerSync, q *blockQueue)
 			return true
 		}
 		asked := time.Now()
-		blocks, err := s.FetchBlocks(ctx, p, hashes)
+		blocks, err := s.fetchAnswer(ctx, p, hashes)
 		q.deliver(b, p.ID, blocks)
 		switch {
 		case errors.Is(context.Cause(ctx), errTimeSlice):
@@ -229,10 +229,25 @@ type blockGroup struct {
 	err    error          // what is wrong with that one
 }
 
-// FetchBlocks asks a peer for blocks and checks their hashes and signatures. It returns
-// the blocks that arrived, in order, even if an error came after them. All processors
-// check blocks while more arrive.
+// FetchBlocks asks a peer for the first blocks of a list, as many as Config.MaxBytes allows, and
+// checks their hashes and signatures. It returns the blocks that arrived, in order, even if an
+// error came after them.
 func (s *Syncer) FetchBlocks(ctx context.Context, p Peer, hashes []chain.Hash) ([]*chain.Block, error) {
+	count := blocksPerRequest(s.cfg.MaxBytes, int(s.blockSize.Load()))
+	return s.fetchAnswer(ctx, p, hashes[:min(len(hashes), count)])
+}
+
+// blocksPerRequest returns how many blocks of a size make an eighth of maxBytes.
+func blocksPerRequest(maxBytes, size int) int {
+	return min(max(maxBytes/8/max(size, 1), 1), MaxBlocks)
+}
+
+// errAnswerFull ends an answer whose blocks are much larger than expected.
+var errAnswerFull = errors.New("the answer has enough blocks")
+
+// fetchAnswer is one request of FetchBlocks. The size of a block is unknown until it arrives, so it
+// stops reading after a quarter of Config.MaxBytes. All processors check blocks while more arrive.
+func (s *Syncer) fetchAnswer(ctx context.Context, p Peer, hashes []chain.Hash) ([]*chain.Block, error) {
 	const groupBytes, groupBlocks = 64 << 10, 32 // one by one, small blocks take longer
 	var groups []*blockGroup
 	var checks errgroup.Group
@@ -249,17 +264,28 @@ func (s *Syncer) FetchBlocks(ctx context.Context, p Peer, hashes []chain.Hash) (
 			return nil
 		})
 	}
+	size := 0
 	err := s.net.AskBlocks(ctx, p, hashes, func(line []byte) error {
 		next.hashes, next.lines, next.size = append(next.hashes, hashes[count]), append(next.lines, line), next.size+len(line)
 		count++
+		size += len(line)
 		if next.size >= groupBytes || len(next.lines) >= groupBlocks {
 			check()
 		}
 		if failed.Load() {
 			return errors.New("a block before was bad")
 		}
+		if size >= s.cfg.MaxBytes/4 && count < len(hashes) {
+			return errAnswerFull
+		}
 		return nil
 	})
+	if errors.Is(err, errAnswerFull) {
+		err = nil
+	}
+	if count > 0 {
+		s.blockSize.Store(int64(size / count))
+	}
 	check()
 	_ = checks.Wait() // each group has its own error
 	var blocks []*chain.Block

@@ -38,6 +38,7 @@ type blockQueue struct {
 	adding  bool          // the ledger adds the last blocks of next
 	blocks  int           // that have arrived so far
 	size    int           // their bytes
+	latest  int           // the mean size of the blocks that arrived last
 
 	perBlock map[peer.ID]time.Duration // that a peer takes for a block
 	senders  []peer.ID                 // of blocks, since the last call of takeSenders
@@ -157,8 +158,10 @@ func (b *batch) missing() bool { return b.blocks == nil }
 func (q *blockQueue) choose(id peer.ID) (b *batch, soon time.Duration) {
 	const heldUp = 4 // batches that wait for the oldest one: it is worth asking twice
 	here := 0
-	for _, b := range q.batches {
-		if b.missing() && len(b.asked) == 0 {
+	hasRoom := q.hasRoom()
+	for i, b := range q.batches {
+		if b.missing() && len(b.asked) == 0 && (hasRoom || i == 0) { // the oldest one makes room
+			q.split(i, blocksPerRequest(q.maxBytes, q.blockSize()))
 			return b, 0
 		}
 		if !b.missing() {
@@ -168,7 +171,7 @@ func (q *blockQueue) choose(id peer.ID) (b *batch, soon time.Duration) {
 	if here >= heldUp && q.lateIn(q.batches[0], id) == 0 {
 		return q.batches[0], 0
 	}
-	if len(q.hashes) > 0 && len(q.batches) < maxBatches && q.bytes < q.maxBytes {
+	if len(q.hashes) > 0 && len(q.batches) < maxBatches && hasRoom {
 		count := min(len(q.hashes), q.batchSize(id))
 		b := &batch{hashes: slices.Clone(q.hashes[:count]), asked: map[peer.ID]time.Time{}}
 		q.hashes = q.hashes[count:]
@@ -187,10 +190,35 @@ func (q *blockQueue) choose(id peer.ID) (b *batch, soon time.Duration) {
 	return nil, soon
 }
 
+// blockSize returns the size to expect of the next blocks. The caller holds mu.
+func (q *blockQueue) blockSize() int { return max(q.size/max(q.blocks, 1), q.latest) }
+
+// hasRoom reports whether the blocks that are here or on their way are less than maxBytes. The
+// caller holds mu.
+func (q *blockQueue) hasRoom() bool {
+	bytes := q.bytes
+	for _, b := range q.batches {
+		if b.missing() && len(b.asked) > 0 {
+			bytes += min(len(b.hashes)*q.blockSize(), max(q.maxBytes/4, q.blockSize()))
+		}
+	}
+	return bytes < q.maxBytes
+}
+
+// split moves the hashes of a batch after the first count to a new batch, which follows it. The
+// caller holds mu.
+func (q *blockQueue) split(at, count int) {
+	b := q.batches[at]
+	if count < len(b.hashes) {
+		q.batches = slices.Insert(q.batches, at+1, &batch{hashes: b.hashes[count:], asked: map[peer.ID]time.Time{}})
+		b.hashes = b.hashes[:count]
+	}
+}
+
 // lateIn returns how long to wait before a peer is asked for a batch that others are being
 // asked for: until they have taken twice as long as this peer would need.
 func (q *blockQueue) lateIn(b *batch, id peer.ID) time.Duration {
-	if _, asked := b.asked[id]; asked || !b.missing() {
+	if _, asked := b.asked[id]; asked || !b.missing() || len(b.asked) == 0 {
 		return forever
 	}
 	wait := hedgeAfter
@@ -206,7 +234,7 @@ func (q *blockQueue) batchSize(id peer.ID) int {
 	if q.blocks == 0 {
 		return q.first
 	}
-	most := min(max(q.maxBytes/8/max(q.size/q.blocks, 1), 1), MaxBlocks)
+	most := blocksPerRequest(q.maxBytes, q.blockSize())
 	perBlock, known := q.perBlock[id]
 	if !known {
 		return min(q.first, most)
@@ -237,16 +265,16 @@ func (q *blockQueue) deliver(b *batch, id peer.ID, blocks []*chain.Block) {
 	if !b.missing() || at < 0 || len(blocks) > len(b.hashes) {
 		return // another peer was faster, or the fetch has ended
 	}
-	if rest := b.hashes[len(blocks):]; len(rest) > 0 {
-		q.batches = slices.Insert(q.batches, at+1, &batch{hashes: rest, asked: map[peer.ID]time.Time{}})
-	}
-	b.hashes, b.blocks, b.from = b.hashes[:len(blocks)], blocks, id
+	q.split(at, len(blocks))
+	b.blocks = blocks
+	b.from = id
 	for _, block := range blocks {
 		b.size += len(block.Raw())
 	}
 	q.blocks += len(blocks)
 	q.size += b.size
 	q.bytes += b.size
+	q.latest = b.size / len(blocks)
 }
 
 // takeSenders returns the peers that have sent blocks since the last call.

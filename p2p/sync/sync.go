@@ -16,6 +16,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
@@ -122,6 +123,8 @@ type Syncer struct {
 	rotation rotation                // owned by Run, and by the fetch for which it waits
 	lacking  *lru.Cache[peer.ID, lack]
 	pulls    chan struct{} // holds one for each batch of pulled transactions that is being checked
+
+	blockSize atomic.Int64 // the mean of the last answer with blocks
 
 	mu             sync.Mutex
 	source         peer.ID   // guarded by mu; whose chain is being fetched
