@@ -61,8 +61,27 @@ func (e explainer) accountsAfter(at chain.Cursor) (chain.Accounts, error) {
 	if far := int(e.ledger.Tip().Tip.Height-fork.Height) + len(branch); far > maxUnwound {
 		return nil, fmt.Errorf("%w: block %d is %d blocks from the tip of the best chain: want at most %d", chain.ErrPolicy, at.Height, far, maxUnwound)
 	}
-	_, accounts, err := e.ledger.reorgTo(at, nil)
-	return accounts.get, err
+	// Unlike a reorg, this keeps only one block in memory at a time.
+	accounts := newOverlay(e.ledger.accounts.get)
+	for height := e.ledger.Tip().Tip.Height; height > fork.Height; height-- {
+		reverted, err := e.ledger.store.BlockWithUndoData(height)
+		if err != nil {
+			return nil, err
+		}
+		accounts.undo(reverted.Diff)
+	}
+	for _, hash := range branch {
+		b, err := e.ledger.block(hash, nil)
+		if err != nil {
+			return nil, err
+		}
+		diff, err := e.ledger.rules.VerifyAndExecute(b, accounts.get)
+		if err != nil {
+			return nil, fmt.Errorf("execute block %s: %w", hash, err)
+		}
+		accounts.apply(diff)
+	}
+	return accounts.get, nil
 }
 
 // explainTransaction is Explain for a transaction. With mu held.

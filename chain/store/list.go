@@ -60,7 +60,7 @@ func (s *listSearch) fill(page *RecordPage) error {
 			return err
 		}
 		for _, at := range positions {
-			if len(page.Records) >= s.Limit || s.read >= maxPageBodyBytes || s.work >= maxListWork {
+			if len(page.Records) >= s.Limit || s.exhausted() || s.work >= maxListWork {
 				page.Next = last
 				return nil
 			}

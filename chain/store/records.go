@@ -15,7 +15,8 @@ import (
 // A page ends after so much work, however few records it has.
 const (
 	maxPageRows      = 2000
-	maxPageBodyBytes = 32 << 20
+	maxPageBodyBytes = 32 << 20 // that are read
+	maxPageKeptBytes = 2 << 20  // of the page's transactions, which stay in memory
 )
 
 // RecordQuery selects records of the best chain: by All or ID if one is set, else by Subject if that
@@ -96,6 +97,7 @@ type recordSearch struct {
 	inBlock chain.Header // from which the last transaction was read
 	txs     [][]byte     // of inBlock
 	read    int          // bytes of all bodies, and of the rows of stolen keys
+	kept    int          // bytes of the transactions that have matched
 
 	writers map[chain.Address]chain.Writer
 
@@ -123,6 +125,11 @@ func (s *recordSearch) sender(key chain.Address) (w chain.Writer, err error) {
 	return w, err
 }
 
+// exhausted reports whether the page has to end because of its bytes.
+func (s *recordSearch) exhausted() bool {
+	return s.read >= maxPageBodyBytes || s.kept >= maxPageKeptBytes
+}
+
 func (s *recordSearch) fill(page *RecordPage) error {
 	s.headers, s.writers = map[uint64]chain.Header{}, map[chain.Address]chain.Writer{}
 	if s.From != "" && s.Organisation == "" {
@@ -141,7 +148,7 @@ func (s *recordSearch) fill(page *RecordPage) error {
 		if err != nil {
 			return err
 		}
-		if rows > 0 && (len(page.Records) >= s.Limit || rows >= maxPageRows || s.read >= maxPageBodyBytes) {
+		if rows > 0 && (len(page.Records) >= s.Limit || rows >= maxPageRows || s.exhausted()) {
 			page.Next = &last
 			break
 		}
@@ -215,6 +222,7 @@ func (s *recordSearch) match(at TxPos) (r Record, ok bool, err error) {
 	if !s.All && s.ID == nil && s.Subject == "" && !r.records(s.Hash) {
 		return r, false, nil
 	}
+	s.kept += len(tx.Raw())
 	r.Standing, err = s.standing(issuerKey(sender.Organisation, tx.From, record.SubjectOf(tx)), at)
 	if sender.StolenAt(at.Height) {
 		r.Standing.Status, r.Standing.StolenSince = record.Stolen, sender.StolenSince
