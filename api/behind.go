@@ -75,6 +75,7 @@ func answer[O any](ctx context.Context, r *routes, o *huma.Operation, handle fun
 	out, err := handle()
 	p := r.problemOrNil(ctx, o, err)
 	if s := lookupStateOf(ctx); s != nil && isDenial(out, p) && r.confirmsDenials(o, s) {
+		memoryOf(ctx).work.shrink(0) // a denial is small, and the confirmation may take seconds
 		s.lag.code, s.lag.why = r.node.Behind(ctx)
 		out, err = handle()
 		p = r.problemOrNil(ctx, o, err)

@@ -25,7 +25,7 @@ const (
 
 // genesis returns the parameters that define the chain (protocol §3).
 func (h *handlers) genesis(context.Context, *struct{}) (*output[canonicalJSON[chain.Params]], error) {
-	return ok(canonicalJSON[chain.Params](h.node.Rules().Params.Canonical())), nil
+	return ok(canonicalJSON[chain.Params](h.genesisBytes())), nil
 }
 
 type blockInput struct {
@@ -128,7 +128,8 @@ func page[T any](ctx context.Context, h *handlers, path string, from optional[ui
 // joinPage returns a JSON array of what read returns for the hashes, and its length: at least
 // one, and no more than fit in maxPageBytes.
 func joinPage(ctx context.Context, hashes []chain.Hash, read func(chain.Hash) ([]byte, error)) ([]byte, int, error) {
-	body := []byte{'['}
+	var entries [][]byte
+	size := len("[")
 	for i, hash := range hashes {
 		if err := ctx.Err(); err != nil {
 			return nil, 0, err
@@ -137,15 +138,20 @@ func joinPage(ctx context.Context, hashes []chain.Hash, read func(chain.Hash) ([
 		if err != nil {
 			return nil, 0, fmt.Errorf("read block %s: %w", hash, err)
 		}
+		if i > 0 && size+len(raw)+1 > maxPageBytes {
+			break
+		}
+		entries = append(entries, raw)
+		size += len(raw) + 1
+	}
+	body := append(make([]byte, 0, size+1), '[')
+	for i, raw := range entries {
 		if i > 0 {
-			if len(body)+len(raw)+2 > maxPageBytes {
-				return append(body, ']'), i, nil
-			}
 			body = append(body, ',')
 		}
 		body = append(body, raw...)
 	}
-	return append(body, ']'), len(hashes), nil
+	return append(body, ']'), len(entries), nil
 }
 
 // pageLinks returns the Link header of a page with the heights from first to next-1.

@@ -22,7 +22,7 @@ const rulePolicy = "policy"
 // submitBlock hands a block to the node, and returns what became of it.
 func (h *handlers) submitBlock(ctx context.Context, in *input[canonicalJSON[block]]) (*output[client.SubmittedBlock], error) {
 	var b *chain.Block
-	raw, err := canonicalBlock(in.Body)
+	raw, err := h.canonicalBody(ctx, in.Body, canonicalBlock)
 	if err == nil {
 		b, err = h.node.Network().SubmitBlock(ctx, raw)
 	}

@@ -79,6 +79,14 @@ func (h *handlers) verifyReceipt(ctx context.Context, in *verifyInput) (*output[
 	if o.From, o.Organisation, err = h.issuer(in.From); err != nil {
 		return nil, err
 	}
+	cost, err := h.decodingCost(in.Body, h.maxContent()+h.handovers.of(h.node.Store()))
+	if err != nil {
+		return nil, explainOtherKind(in.Body, err)
+	}
+	// The receipt is decoded twice, and the check reads other routes.
+	if err := reserve(ctx, 2*cost+h.receiptCost()+recordsCost); err != nil {
+		return nil, err
+	}
 	r, err := record.ParseReceiptOfAnyVersion(in.Body)
 	if err != nil {
 		return nil, explainOtherKind(in.Body, err)

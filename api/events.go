@@ -42,10 +42,11 @@ Lp2p-Behind-Code, and sends start once it has reached the position. If it catche
 stream, a WebSocket with the code 4410, and the next request gets status 410.`
 
 const (
-	heartbeat       = 15 * time.Second // between two pings of an idle stream
-	pongTimeout     = 10 * time.Second
-	maxTransactions = 64          // sent between two blocks
-	lastWrite       = time.Second // for a message under way when the node stops
+	heartbeat           = 15 * time.Second // between two pings of an idle stream
+	pongTimeout         = 10 * time.Second
+	maxTransactions     = 64          // sent between two blocks
+	maxTransactionBytes = 256 << 10   // of these; the last one may exceed it
+	lastWrite           = time.Second // for a message under way when the node stops
 )
 
 type eventsInput struct {
@@ -69,6 +70,7 @@ func (h *handlers) events(ctx context.Context, in *eventsInput) (*huma.StreamRes
 	} else if err != nil {
 		return nil, err
 	}
+	memoryOf(ctx).work.shrink(0)
 	return &huma.StreamResponse{Body: func(ctx huma.Context) {
 		r, w := humago.Unwrap(ctx)
 		h.stream(w, r, f)
@@ -163,6 +165,7 @@ func (f *follower) run(ctx context.Context, out eventWriter, heartbeat time.Dura
 			return err
 		}
 	}
+	memory := memoryOf(ctx).work
 	events := []client.Message{newEvent(client.EventStart, f.at)} // an EventSource drops an event without data
 	events[0].ID = client.EventID(f.at)
 	for {
@@ -175,10 +178,16 @@ func (f *follower) run(ctx context.Context, out eventWriter, heartbeat time.Dura
 		if !f.wants(client.EventPeer) {
 			peersChanged = nil
 		}
+		for f.readsBlocks() && memory.grow(ctx, blockCost(f.node)) != nil { // a stream has begun, so it waits
+			if ctx.Err() != nil {
+				return nil
+			}
+		}
 		var err error
 		if events, err = f.next(); err != nil {
 			return err
 		}
+		memory.shrink(2 * dataBytes(events)) // a writer copies the data
 		if len(events) > 0 {
 			continue
 		}
@@ -193,6 +202,18 @@ func (f *follower) run(ctx context.Context, out eventWriter, heartbeat time.Dura
 			}
 		}
 	}
+}
+
+// readsBlocks reports whether next may read a block.
+func (f *follower) readsBlocks() bool {
+	return f.wants(client.EventBlock) || f.wants(client.EventTransaction)
+}
+
+func dataBytes(events []client.Message) (size int64) {
+	for _, e := range events {
+		size += int64(len(e.Data))
+	}
+	return size
 }
 
 // next returns the next events: some transactions and the block after them, or changes of peers.
@@ -244,9 +265,13 @@ func (f *follower) blockEvents(events []client.Message) ([]client.Message, error
 }
 
 func (f *follower) transactionEvents() (events []client.Message, err error) {
-	var ids []chain.Hash
-	ids, f.pool = f.node.Ledger().Pool().AddedSince(f.pool, maxTransactions)
-	for _, id := range ids {
+	ids, last := f.node.Ledger().Pool().AddedSince(f.pool, maxTransactions)
+	f.pool = last
+	for i, id := range ids {
+		if dataBytes(events) >= maxTransactionBytes {
+			f.pool -= uint64(len(ids) - i)
+			break
+		}
 		var tx *chain.Transaction
 		if e, ok := f.node.Ledger().Pool().Get(id); ok {
 			tx = e.Transaction
@@ -372,7 +397,20 @@ func (w webSocketWriter) send(ctx context.Context, e client.Message) error {
 	if e.Data != nil {
 		b = fmt.Appendf(b, `,"data":%s`, e.Data)
 	}
-	return w.conn.Write(ctx, websocket.MessageText, append(b, '}'))
+	b = append(b, '}')
+	memory := memoryOf(ctx).work
+	if len(b) <= transferBytes {
+		memory.transferring(cancel)
+		return w.conn.Write(ctx, websocket.MessageText, b)
+	}
+	message, err := w.conn.Writer(ctx, websocket.MessageText)
+	if err != nil {
+		return err
+	}
+	if _, err := writeInPieces(message, b, memory, cancel); err != nil {
+		return err
+	}
+	return message.Close()
 }
 
 func (w webSocketWriter) ping(ctx context.Context) error {

@@ -10,10 +10,13 @@ import (
 )
 
 // explain checks every rule on a transaction or block that this node need not have.
-func (h *handlers) explain(_ context.Context, in *input[anyJSON]) (*output[[]chain.RuleResult], error) {
-	raw, err := canonicalObject(in.Body)
+func (h *handlers) explain(ctx context.Context, in *input[anyJSON]) (*output[[]chain.RuleResult], error) {
+	raw, err := h.canonicalBody(ctx, in.Body, canonicalObject)
 	if broken, is := errors.AsType[*chain.RuleError](err); is {
 		return ok([]chain.RuleResult{{Rule: broken.Rule, Want: broken.Want, Got: broken.Got}}), nil
+	}
+	if err != nil {
+		return nil, err
 	}
 	results, err := h.node.Ledger().Explain(raw)
 	return ok(results), err

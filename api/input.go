@@ -113,13 +113,13 @@ func cleanValue(t reflect.Type, text string) string {
 	return fmt.Sprint(value)
 }
 
-// maxDiscardBytes bounds what the node reads of a body that it has refused as too large.
+// maxDiscardBytes bounds what the node reads of a body that it has refused.
 const maxDiscardBytes = 64 << 20
 
-// discardRefused reads the rest of a body that is too large. If the connection closed while the
+// discardRefused reads the rest of a body that is too large, or for which there is no room. If the connection closed while the
 // client still sends, the client would see a reset and not the response.
 func discardRefused(w *responseWriter, body io.Reader) {
-	if w.status == http.StatusRequestEntityTooLarge {
+	if w.status == http.StatusRequestEntityTooLarge || w.status == http.StatusTooManyRequests {
 		_, _ = io.CopyN(io.Discard, body, maxDiscardBytes) // the response is the same after an error
 	}
 }

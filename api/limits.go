@@ -13,13 +13,14 @@ import (
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
+	"github.com/lp2pnode/lp2pnode/internal/defaults"
 	"github.com/lp2pnode/lp2pnode/internal/httpguard"
 )
 
 // How many requests the node answers at a time. Each kind has slots of its own, so that none
 // blocks the others.
 const (
-	maxRequests       = 64 // a page of blocks takes 4 MiB; as many again for receipts, and for those that are expected
+	maxRequests       = 64 // as many again for receipts, and for those that are expected
 	maxWrites         = 32 // requests with a body; as many again with a large one
 	maxStreams        = 256
 	maxProbes         = 16 // health checks and metrics
@@ -29,11 +30,26 @@ const (
 	maxSmallBody      = 64 << 10    // bytes
 )
 
-// limits has one limiter for each kind of request.
-type limits struct{ reads, receipts, expected, writes, uploads, streams, probes *limiter }
+// codeBusy is the code of a problem by which a limiter refuses a request.
+const codeBusy = "busy"
+
+// limits has one limiter for each kind of request, and those for the memory that all kinds share.
+type limits struct {
+	reads, receipts, expected, writes, uploads, streams, probes *limiter
+
+	bodies, work *memoryLimiter // see requestMemory
+	compressing  chan struct{}  // holds one for each response that is being compressed
+	connections  int
+}
 
 func newLimits(streams int) limits {
-	l := limits{newLimiter(maxRequests), newLimiter(maxRequests), newLimiter(maxRequests), newLimiter(maxWrites), newLimiter(maxWrites), newLimiter(streams), newLimiter(maxProbes)}
+	sizes := defaults.APIMemory(heapLimit(), defaults.Memory())
+	l := limits{
+		reads: newLimiter(maxRequests), receipts: newLimiter(maxRequests), expected: newLimiter(maxRequests),
+		writes: newLimiter(maxWrites), uploads: newLimiter(maxWrites), streams: newLimiter(streams), probes: newLimiter(maxProbes),
+		bodies: newMemoryLimiter(sizes.Bodies), work: newMemoryLimiter(sizes.Work),
+		compressing: make(chan struct{}, sizes.Compressors), connections: sizes.Connections,
+	}
 	l.streams.endsOldest = true
 	return l
 }
@@ -69,10 +85,21 @@ func (l *limits) of(r *http.Request) (*limiter, error) {
 
 // queueing returns how long a request waits for a slot, and its status if it gets none.
 func queueing(r *http.Request) (wait time.Duration, status int) {
-	if !isRead(r) && strings.HasPrefix(r.URL.Path, submitPath) {
+	switch {
+	case isRead(r):
+		return maxQueueing, http.StatusServiceUnavailable
+	case strings.HasPrefix(r.URL.Path, submitPath):
 		return maxSubmitQueueing, http.StatusTooManyRequests
 	}
-	return maxQueueing, http.StatusServiceUnavailable
+	return maxQueueing, http.StatusTooManyRequests
+}
+
+// memoryFor returns the empty reservations of a request, which waits for memory for a time.
+func (l *limits) memoryFor(from netip.Addr, wait time.Duration) requestMemory {
+	return requestMemory{
+		body: &reservation{limiter: l.bodies, from: from, wait: wait},
+		work: &reservation{limiter: l.work, from: from, wait: wait},
+	}
 }
 
 // drain waits until all requests have ended, and admits no others.

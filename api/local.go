@@ -3,6 +3,7 @@ package api
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"io"
@@ -34,7 +35,7 @@ func (t *localTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, errors.New("the search is too long for one request to the API, so use lp2pnode verify")
 	}
 	w := &localResponse{header: http.Header{}}
-	t.routes.ServeHTTP(w, r.Clone(r.Context()))
+	t.routes.ServeHTTP(w, r.Clone(context.WithValue(r.Context(), memoryKey{}, requestMemory{})))
 	if t.failure == nil && w.status >= http.StatusInternalServerError {
 		t.failure = newProblem(w.status, "this node cannot read its chain")
 		_ = json.Unmarshal(w.body.Bytes(), (*client.Problem)(t.failure)) // otherwise that detail stays

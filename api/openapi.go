@@ -34,7 +34,8 @@ is cut off from its network, in which case only its final blocks are certain. Be
 that a transaction, a block or a position does not exist, it confirms that it is up to date, which takes at most three
 seconds. If it is behind, the answer means "not yet": it has the headers Lp2p-Behind-Code and Lp2p-Behind, and an object
 also has the fields behind_code and behind. It has the header Retry-After if the node may catch up soon. A request with
-the header "Lp2p-Confirm: no" skips the confirmation.`
+the header "Lp2p-Confirm: no" skips the confirmation. A request body has at most 9 MiB, and the JSON of a block at most 8
+levels. If other requests are using the memory that a request needs, it gets status 429 and the header Retry-After.`
 
 // handlers implements the API's operations. It is safe for concurrent use.
 type handlers struct {
@@ -44,11 +45,15 @@ type handlers struct {
 	routes       http.Handler // all of them, without the checks of access
 	submissions  *submissions
 	historyBlock atomic.Pointer[chain.Block] // the next page of a busy account is mostly of the same block
+	handovers    handoverSize
+	genesisBytes func() []byte // shared by all requests, because allocations can make them many
+	lookingUp    sync.Mutex    // held while the block of a refused transaction is read, for which its request has no memory
 }
 
 // addRoutes adds all operations to the mux, and their description at /openapi.json.
 func addRoutes(mux *http.ServeMux, n *node.Node, log *slog.Logger) {
 	h := &handlers{node: n, log: log, routes: mux}
+	h.genesisBytes = sync.OnceValue(n.Rules().Params.Canonical)
 	h.submissions = newSubmissions(h.verifyAndSubmit)
 	r := &routes{humago.New(mux, humaConfig()), log, n}
 	maxBlock := int64(n.Ledger().Rules().Params.MaxBlockBytes)
@@ -221,16 +226,27 @@ func add[I, O any](r *routes, o huma.Operation, handle func(context.Context, *I)
 	}
 	o.Middlewares = huma.Middlewares{r.cleanParameters(reflect.TypeFor[I]())}
 	if o.Method == http.MethodPost {
-		o.Middlewares = append(o.Middlewares, r.requireJSON)
+		o.Middlewares = append(o.Middlewares, r.requireJSON, r.receiveBody(o.MaxBodyBytes))
+		o.MaxBodyBytes = -1 // so huma sets no limit of its own
 	}
 	if !slices.Contains(independentOfChain, o.OperationID) && !strings.HasPrefix(o.Path, adminPath) {
 		o.Middlewares = append(o.Middlewares, r.markCutOff, r.withLookupState)
 	}
+	cost := routeCost(r.node, &o)
 	huma.Register(r.API, o, func(ctx context.Context, in *I) (*O, error) {
 		if err := cannotAnswer(r.node, o.OperationID); err != nil {
 			return nil, err
 		}
-		return answer(ctx, r, &o, func() (*O, error) { return handle(ctx, in) })
+		return answer(ctx, r, &o, func() (*O, error) {
+			if err := reserve(ctx, cost); err != nil {
+				return nil, err
+			}
+			out, err := handle(ctx, in)
+			if encoded, ok := any(out).(interface{ size() int64 }); ok && err == nil {
+				memoryOf(ctx).work.shrink(encoded.size())
+			}
+			return out, err
+		})
 	})
 	for _, content := range o.Responses["200"].Content {
 		content.Schema.Nullable = false // huma assumes that a list may be null
@@ -326,6 +342,9 @@ type cacheable[T any] struct {
 	Link         string `header:"Link" doc:"the next and the previous page (RFC 8288)"`
 	Body         canonicalJSON[T]
 }
+
+// size returns the memory that the response keeps while it is sent.
+func (c *cacheable[T]) size() int64 { return int64(cap(c.Body)) }
 
 // canonicalJSON is a body that huma describes as a T, but reads and writes as it is.
 type canonicalJSON[T any] []byte

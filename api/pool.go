@@ -17,11 +17,14 @@ type poolInput struct {
 	Size  int `query:"size" minimum:"253" maximum:"8388608" default:"1000" doc:"size in bytes of the transaction that min_fee is for"`
 }
 
-func (h *handlers) pool(_ context.Context, in *poolInput) (*output[client.Pool], error) {
+func (h *handlers) pool(ctx context.Context, in *poolInput) (*output[client.Pool], error) {
 	pending := h.node.Ledger().Pool()
 	pool := client.Pool{Count: pending.Len(), Bytes: pending.Bytes(), MinFee: pending.MinFee(in.Size, time.Now()), Transactions: []client.PoolEntry{}}
 	if in.Limit == 0 {
 		return ok(pool), nil
+	}
+	if err := reserve(ctx, pageCost(h.node)); err != nil {
+		return nil, err
 	}
 	pool.Gaps = convert(pending.Gaps(maxGaps), describeGap)
 	size := 0

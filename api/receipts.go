@@ -65,14 +65,22 @@ func (h *handlers) chooseReceipt(ctx context.Context, in *receiptInput) (*chain.
 	case in.Final:
 		return h.certifiedReceipt(ctx, in.ID, in.Expect)
 	case in.At != "":
-		return h.receiptAt(in.ID, in.At)
+		return h.receiptAt(ctx, in.ID, in.At)
 	}
 	if at, err := h.node.Store().Transaction(in.ID); err == nil && h.isFinal(at.Height) && !h.finalityStalls() {
 		if err := h.awaitCertificate(ctx, at.Height); err != nil {
 			return nil, err
 		}
 	}
-	return h.node.Ledger().Receipt(in.ID)
+	return h.makeReceipt(ctx, in.ID)
+}
+
+// makeReceipt returns the receipt of a transaction once there is memory for it.
+func (h *handlers) makeReceipt(ctx context.Context, id chain.Hash) (*chain.Receipt, error) {
+	if err := reserve(ctx, h.receiptCost()); err != nil {
+		return nil, err
+	}
+	return h.node.Ledger().Receipt(id)
 }
 
 // awaitCertificate waits briefly until the block after a height is final. If that block is not made
@@ -108,7 +116,7 @@ func (h *handlers) certifiedReceipt(ctx context.Context, id chain.Hash, expect b
 		if at, err := l.Store().Transaction(id); err == nil && l.Final().Height <= at.Height {
 			return false // without reading the block
 		}
-		r, err = l.Receipt(id)
+		r, err = h.makeReceipt(ctx, id)
 		if errors.Is(err, ledger.ErrNotIncluded) {
 			s, statusErr := l.Transactions().Status(id) // it may be on its way from the pool into a block
 			coming := s.State == ledger.TxPending || s.State == ledger.TxIncluded || expect && s.State == ledger.TxUnknown
@@ -134,6 +142,7 @@ func (h *handlers) await(ctx context.Context, holds func() bool) bool {
 		if holds() {
 			return true
 		}
+		memoryOf(ctx).work.shrink(0)
 		select {
 		case <-changed:
 		case <-timeout:
@@ -145,7 +154,7 @@ func (h *handlers) await(ctx context.Context, holds func() bool) bool {
 }
 
 // receiptAt returns the receipt that leads to the block that ref means.
-func (h *handlers) receiptAt(id chain.Hash, ref string) (*chain.Receipt, error) {
+func (h *handlers) receiptAt(ctx context.Context, id chain.Hash, ref string) (*chain.Receipt, error) {
 	hash, err := h.blockHash(ref)
 	if err != nil {
 		return nil, err
@@ -155,6 +164,9 @@ func (h *handlers) receiptAt(id chain.Hash, ref string) (*chain.Receipt, error) 
 		return nil, newProblem(http.StatusNotFound, "this node does not have block %s; check the hash, and that the node is synced", hash)
 	}
 	if err != nil {
+		return nil, err
+	}
+	if err := reserve(ctx, h.receiptCost()); err != nil {
 		return nil, err
 	}
 	r, err := h.node.Ledger().ReceiptAt(id, info.Header.Height)

@@ -82,6 +82,9 @@ func (h *handlers) findRecords(ctx context.Context, in *findInput) (*output[clie
 
 func (h *handlers) recordPage(ctx context.Context, q store.RecordQuery) (client.RecordPage, error) {
 	code, behind := h.node.Behind(ctx)
+	if err := reserve(ctx, blockCost(h.node)+recordsCost); err != nil {
+		return client.RecordPage{}, err
+	}
 	settled := h.node.Ledger().Final().Height // before the records, so that both hold for them
 	found, err := h.node.Ledger().Store().Records(q)
 	if err != nil {

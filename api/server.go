@@ -132,7 +132,9 @@ func newServer(cfg Config, handler http.Handler) *Server {
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	out := &responseWriter{ResponseWriter: w, prefix: prefixOf(r)}
-	out.mayCompress = !httpguard.ByLoopback(r) && strings.Contains(r.Header.Get("Accept-Encoding"), "gzip")
+	if !httpguard.ByLoopback(r) && strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
+		out.compressing = s.limits.compressing
+	}
 	defer func() { s.responses[max(out.status, http.StatusOK)/100].Inc() }()
 	defer s.recoverPanic(out, r)
 	h := out.Header()
@@ -168,19 +170,22 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx, release, ok := limiter.acquire(r.Context(), remoteAddr(r), wait)
 	if !ok {
 		p := newProblem(status, "too many requests: the node answers %d of this kind at a time, "+
-			"a quarter of them for one address; try again", cap(limiter.slots))
+			"a quarter of them for one address; try again", cap(limiter.slots)).withCode(codeBusy)
 		p.RetryAfter = retryAfter
 		p.write(out)
 		return
 	}
 	defer release()
+	out.memory = s.limits.memoryFor(remoteAddr(r), wait)
+	defer out.memory.release()
+	defer out.freeCompressor()
+	ctx = context.WithValue(ctx, memoryKey{}, out.memory)
 	if out.prefix != "" {
 		ctx = context.WithValue(ctx, prefixKey{}, out.prefix)
 	}
 	s.handler.ServeHTTP(out, r.WithContext(ctx))
 	if out.gzip != nil {
 		_ = out.gzip.Close() // fails only if the client has left
-		gzipWriters.Put(out.gzip)
 	}
 }
 
@@ -216,7 +221,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	}
 	s.access.listensOn(l.Addr())
 	failed := make(chan error, 1)
-	limited := httpguard.LimitConnections(server, l, s.log)
+	limited := httpguard.LimitConnectionsTo(server, l, s.limits.connections, s.log)
 	go func() { failed <- server.Serve(limited) }()
 	var err error
 	select {
@@ -243,11 +248,32 @@ var gzipWriters = sync.Pool{New: func() any {
 // into problems, and compresses lists for other machines.
 type responseWriter struct {
 	http.ResponseWriter
-	prefix      string       // the path below which a proxy serves the API
-	status      int          // 0 until something is sent
-	textError   int          // status of a plain-text error whose text follows
-	mayCompress bool         // the client is on another machine and accepts gzip
-	gzip        *gzip.Writer // nil if the body is sent as it is
+	prefix      string        // the path below which a proxy serves the API
+	status      int           // 0 until something is sent
+	textError   int           // status of a plain-text error whose text follows
+	compressing chan struct{} // the limit of compressors, if the client is on another machine and accepts gzip
+	gzip        *gzip.Writer  // nil if the body is sent as it is
+	memory      requestMemory
+}
+
+// takeCompressor reports whether the response can be compressed.
+func (w *responseWriter) takeCompressor() bool {
+	select {
+	case w.compressing <- struct{}{}:
+		w.gzip = gzipWriters.Get().(*gzip.Writer)
+		w.gzip.Reset(w.ResponseWriter)
+		return true
+	default:
+		return false
+	}
+}
+
+func (w *responseWriter) freeCompressor() {
+	if w.gzip != nil {
+		gzipWriters.Put(w.gzip)
+		w.gzip = nil
+		<-w.compressing
+	}
 }
 
 func (w *responseWriter) WriteHeader(status int) {
@@ -262,11 +288,11 @@ func (w *responseWriter) WriteHeader(status int) {
 		prefixLinks(w.Header(), w.prefix)
 	}
 	// An ETag stands for exact bytes.
-	if h := w.Header(); w.mayCompress && status == http.StatusOK && h.Get("Content-Type") == "application/json" && h.Get("ETag") == "" {
+	h := w.Header()
+	compressible := status == http.StatusOK && h.Get("Content-Type") == "application/json" && h.Get("ETag") == ""
+	if compressible && w.gzip == nil && w.takeCompressor() {
 		h.Set("Content-Encoding", "gzip")
 		h.Set("Vary", "Accept-Encoding")
-		w.gzip = gzipWriters.Get().(*gzip.Writer)
-		w.gzip.Reset(w.ResponseWriter)
 	}
 	w.ResponseWriter.WriteHeader(status)
 }
@@ -287,10 +313,16 @@ func (w *responseWriter) Write(b []byte) (int, error) {
 	if w.status == 0 {
 		w.WriteHeader(http.StatusOK)
 	}
+	w.memory.body.shrink(0)
 	if w.gzip != nil {
-		return w.gzip.Write(b)
+		return writeInPieces(w.gzip, b, w.memory.work, w.abort)
 	}
-	return w.ResponseWriter.Write(b)
+	return writeInPieces(w.ResponseWriter, b, w.memory.work, w.abort)
+}
+
+// abort makes a write fail that waits for the client.
+func (w *responseWriter) abort() {
+	_ = http.NewResponseController(w.ResponseWriter).SetWriteDeadline(time.Now()) // not every writer has deadlines
 }
 
 // Unwrap implements the interface that http.ResponseController uses.

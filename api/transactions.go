@@ -53,6 +53,9 @@ func (h *handlers) isFinal(height uint64) bool { return height <= h.node.Ledger(
 // submit adds a transaction to the pool. If the node has it already, that is no error: a client
 // that lost the response can submit again.
 func (h *handlers) submit(ctx context.Context, in *input[canonicalJSON[chain.Transaction]]) (*output[client.Submitted], error) {
+	if err := reserve(ctx, transactionCost*int64(len(in.Body))); err != nil {
+		return nil, err
+	}
 	tx, err := h.decode(in.Body)
 	if err != nil {
 		return nil, err
@@ -70,6 +73,9 @@ func (h *handlers) decode(body []byte) (*chain.Transaction, error) {
 	if tx, err := h.node.Rules().DecodeUnverified(body); err == nil {
 		return tx, nil
 	}
+	if _, err := h.decodingCost(body, h.maxContent()); err != nil {
+		return nil, err
+	}
 	raw, err := canonical.FromJSON(body, &chain.Transaction{})
 	if err != nil {
 		return nil, chain.Invalid(chain.RuleForm, "a transaction as /openapi.json describes it", err)
@@ -85,6 +91,8 @@ func (h *handlers) unlessKnown(tx *chain.Transaction, err error) error {
 	if errors.Is(err, chain.ErrInvalid) { // no block has it
 		return err
 	}
+	h.lookingUp.Lock()
+	defer h.lookingUp.Unlock()
 	s, lookupErr := h.node.Ledger().Transactions().Status(tx.ID())
 	if lookupErr != nil {
 		return errors.Join(err, lookupErr)
@@ -102,21 +110,42 @@ func cameBefore(err error) bool {
 	return unread || errors.Is(err, chain.ErrKnown) || errors.Is(err, chain.ErrInvalidState) || errors.Is(err, chain.ErrWritesPaused)
 }
 
-// maxBatchLines bounds the memory for outcomes, since even a line of one byte has one.
-const maxBatchLines = 10_000
+const (
+	// maxBatchLines bounds the memory for outcomes, since even a line of one byte has one.
+	maxBatchLines = 10_000
+	// submittedBytes is how much of a batch is decoded, verified and written at a time.
+	submittedBytes = 1 << 20
+)
 
 type submitAllInput struct {
 	RawBody []byte `contentType:"application/x-ndjson" required:"true" doc:"a transaction in any JSON form on each line, at most 10,000; a blank line has no outcome"`
 }
 
-// submitAll is submit for many transactions. Their signatures are checked in one batch, and the
-// disk is synced once.
+// submitAll is submit for many transactions. For each submittedBytes of them, the signatures are
+// checked in one batch, and the disk is synced once.
 func (h *handlers) submitAll(ctx context.Context, in *submitAllInput) (*output[[]client.Outcome], error) {
 	lines, err := batchLines(in.RawBody)
 	if err != nil {
 		return nil, err
 	}
+	cost := transactionCost*int64(len(in.RawBody)) + outcomeCost*int64(len(lines))
+	if err := reserve(ctx, cost); err != nil {
+		return nil, err
+	}
 	outcomes := make([]client.Outcome, len(lines))
+	for first := 0; first < len(lines); {
+		end := first
+		for size := 0; end < len(lines) && size < submittedBytes; end++ {
+			size += len(lines[end])
+		}
+		h.submitLines(ctx, lines[first:end], outcomes[first:end])
+		first = end
+	}
+	return ok(outcomes), nil
+}
+
+// submitLines submits the transactions of some lines together, and fills in their outcomes.
+func (h *handlers) submitLines(ctx context.Context, lines [][]byte, outcomes []client.Outcome) {
 	refuse := func(i int, err error) {
 		if err != nil {
 			outcomes[i].Problem = (*client.Problem)(problemOf(ctx, h.log, "submitAll", err))
@@ -139,7 +168,6 @@ func (h *handlers) submitAll(ctx context.Context, in *submitAllInput) (*output[[
 			outcomes[from[n]].Known = outcomes[from[n]].Problem == nil && cameBefore(err)
 		}
 	}
-	return ok(outcomes), nil
 }
 
 // verifyAndSubmit checks the signatures in one batch, and submits the valid transactions with one

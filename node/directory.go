@@ -15,6 +15,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/chain/mempool"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/internal/defaults"
 	"github.com/lp2pnode/lp2pnode/internal/nodeerr"
 	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/node/internal/blockwatch"
@@ -110,7 +111,7 @@ func (d *Directory) open(access Access, m *metrics) (err error) {
 		d.logCreation()
 	}
 	d.ledger, err = ledger.Open(d.store, d.cfg.rules, ledger.Config{
-		Logger: d.cfg.Logger, Now: d.cfg.Now, Pool: mempool.Config{MinFee: d.cfg.MinFee},
+		Logger: d.cfg.Logger, Now: d.cfg.Now, Pool: mempool.Config{MinFee: d.cfg.MinFee, MaxBytes: defaults.PoolBytes(defaults.Memory())},
 		FreeRate: d.cfg.FreeRate, RecordRate: d.cfg.RecordRate, BlocksPerSlot: d.cfg.BlocksPerSlot, Observe: m.observeBlock,
 		OnStored: func(b *chain.Block) { d.blocks.Add(b, d.cfg.Now()) },
 	})

@@ -30,10 +30,14 @@ type awayError struct {
 	status int
 	pause  time.Duration // of the header Retry-After
 	until  time.Time     // the end of the pause
+	detail string        // set if the node itself is busy
 }
 
 func (e *awayError) Error() string {
 	text := fmt.Sprintf("its proxy answers %d %s", e.status, http.StatusText(e.status))
+	if e.detail != "" {
+		text = "it is busy (" + e.detail + ")"
+	}
 	if e.pause > 0 {
 		text += fmt.Sprintf(", and asks to wait %s", e.pause)
 	}
@@ -90,11 +94,16 @@ func (c *Client) checkResponse(resp *http.Response, path, wantType string) error
 	switch status {
 	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 		pause = min(pause, maxProxyPause)
-		away := &awayError{status, pause, time.Now().Add(pause)}
+		away := &awayError{status: status, pause: pause, until: time.Now().Add(pause)}
+		if p.Code == "busy" {
+			away.detail = p.Detail
+		}
 		if last := c.away.Load(); last == nil || away.until.After(last.until) {
 			c.away.Store(away)
 		}
 		return c.unreachable(away)
+	case http.StatusRequestHeaderFieldsTooLarge: // net/http answers before the API sees the request
+		return &Problem{Status: status, Title: http.StatusText(status), Detail: "the request is too long: a node takes at most 16 KiB in the URL and the headers"}
 	case http.StatusUnauthorized:
 		return c.viaProxy(lasting(CodeUnauthorized, "the proxy at %s answers 401 Unauthorized: it needs a valid user and password", c.base))
 	case http.StatusForbidden:

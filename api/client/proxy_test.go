@@ -216,3 +216,20 @@ func TestWaitOutlastsTheProblemOfAGatewayButNotAFaultOfTheNode(t *testing.T) {
 		})
 	}
 }
+
+func TestLimitsOfTheNodeAreNotBlamedOnAnotherServer(t *testing.T) {
+	for _, row := range []struct {
+		status           int
+		kind, body, want string
+	}{
+		{429, "application/problem+json", `{"status":429,"code":"busy","detail":"too many large requests"}`, "it is busy (too many large requests)"},
+		{431, "text/plain", "431 Request Header Fields Too Large", "at most 16 KiB"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := clientOf(func(*http.Request) (*http.Response, error) { return answer(row.status, row.kind, row.body) })
+			if _, err := c.Status(t.Context()); err == nil || !strings.Contains(err.Error(), row.want) {
+				t.Errorf("%d: want %q, got %v", row.status, row.want, err)
+			}
+		})
+	}
+}

@@ -71,6 +71,26 @@ func (p Profile) SyncAhead(memory uint64) int {
 	return int(min(max((p.Heap(memory)-40*mib)/6, 4*mib), 32*mib))
 }
 
+// PoolBytes returns how much memory the transactions of the mempool may take. Even the smallest
+// mempool has room for the largest batch of the API.
+func PoolBytes(memory uint64) uint64 { return Share{4, 32 * mib, 64 * mib}.Of(memory) }
+
+// APISizes bounds what the clients of a node's API can make it keep in memory.
+type APISizes struct {
+	Bodies      int64 // bytes of large request bodies
+	Work        int64 // bytes for decoding, for reading the store, and for responses
+	Compressors int   // responses that are compressed at a time, with a megabyte each
+	Connections int   // each of which may keep 100 KiB for its buffers and a small body
+}
+
+// APIMemory returns the sizes for a heap and for all of the memory. They are never below those for
+// the 128 MiB that a node needs.
+func APIMemory(heap int64, memory uint64) APISizes {
+	heap = max(heap, 64*mib)
+	memory = max(memory, 128*mib)
+	return APISizes{Bodies: heap / 16 * 3, Work: heap / 2, Compressors: int(heap / (16 * mib)), Connections: int(memory / mib * 3)}
+}
+
 // Memory returns the bytes of memory that this process may use: those of the machine, or the limit
 // of its cgroup.
 var Memory = sync.OnceValue(func() uint64 {

@@ -63,6 +63,11 @@ func LimitConnections(server *http.Server, l net.Listener, log *slog.Logger) net
 	return limitConnections(server, l, connectionLimit, log)
 }
 
+// LimitConnectionsTo is LimitConnections for a server that has memory for only so many connections.
+func LimitConnectionsTo(server *http.Server, l net.Listener, most int, log *slog.Logger) net.Listener {
+	return limitConnections(server, l, func() int { return min(connectionLimit(), most) }, log)
+}
+
 func limitConnections(server *http.Server, l net.Listener, limit func() int, log *slog.Logger) net.Listener {
 	c := &connections{
 		Listener: l, limit: limit, log: log, warn: rate.Sometimes{Interval: time.Minute}, left: make(chan struct{}, 1),

@@ -107,11 +107,12 @@ async function errorOf(response, submits) {
   if (isProblem && !away) return new Problem(status, body);
   if (status === 401) return new Unreachable("its proxy answers 401 Unauthorized, so load the page again and sign in");
   if (status === 403) return new Unreachable("its proxy answers 403 Forbidden, so ask its operator for access");
+  if (status === 431) return new Problem(status, { status, detail: "the request is too long: a node takes at most 16 KiB in the URL and the headers" });
   if (!away) return new Unreachable(`another server answers in its place, with status ${status}`);
   if (isProblem && status === 503) return new Unreachable(`status 503, ${body.detail ?? body.title}`);
   const after = headers.get("Retry-After") ?? "";
   const ms = /^\d+$/.test(after) ? 1000 * Number(after) : Date.parse(after) - (Date.parse(headers.get("Date") ?? "") || Date.now());
-  const why = `its proxy answers with status ${status}`;
+  const why = isProblem && body.code === "busy" ? "it is busy with large requests" : `its proxy answers with status ${status}`;
   if (ms > 0) pause = { until: Date.now() + Math.min(ms, MAX_PAUSE_MS), why: why + ", and asks to wait" };
   return new Unreachable(why);
 }

@@ -1,0 +1,230 @@
+package api
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"net/netip"
+	"runtime/debug"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/internal/defaults"
+)
+
+const (
+	// uncountedBytes is what a request may use without a reservation. The slots bound the sum.
+	uncountedBytes = 16 << 10
+	// A client is stalled if it has not sent or received transferBytes within stalledAfter.
+	transferBytes = 64 << 10
+	stalledAfter  = 2 * time.Second
+)
+
+// heapLimit returns the heap size of the profile or of GOMEMLIMIT. In a program that sets no
+// limit, it is half of the memory.
+func heapLimit() int64 { return min(debug.SetMemoryLimit(-1), int64(defaults.Memory()/2)) }
+
+// memoryLimiter bounds the bytes that requests use at a time. Requests get their bytes in the order of
+// arrival. One address gets at most a share of the capacity, and a request that needs more than
+// that counts as the whole share, so it passes once it is alone. It is safe for concurrent use.
+type memoryLimiter struct {
+	capacity, share int64
+
+	mu      sync.Mutex
+	used    int64                 // guarded by mu
+	usedBy  map[netip.Addr]int64  // guarded by mu
+	holders map[*reservation]bool // guarded by mu
+	waiting []*reservation        // oldest first; guarded by mu
+}
+
+func newMemoryLimiter(capacity int64) *memoryLimiter {
+	return &memoryLimiter{capacity: capacity, share: capacity / 4 * 3, usedBy: map[netip.Addr]int64{}, holders: map[*reservation]bool{}}
+}
+
+// reservation is the part of a memoryLimiter that one request has. Its methods are for the
+// request's goroutine, and do nothing on a nil reservation.
+type reservation struct {
+	limiter *memoryLimiter
+	from    netip.Addr
+	wait    time.Duration // for memory, at most
+
+	// The limiter's mu guards these.
+	bytes    int64
+	wanted   int64         // while it waits
+	granted  chan struct{} // closed when it has the wanted bytes
+	progress time.Time     // of the transfer to or from the client; zero if there is none
+	abort    func()        // makes that transfer fail
+}
+
+// grow makes sure that the request has so many bytes, or returns a problem with status 429. It
+// gives back what it has before it waits, so that requests never wait for each other in a circle.
+func (r *reservation) grow(ctx context.Context, bytes int64) error {
+	if r == nil || bytes <= uncountedBytes {
+		return nil
+	}
+	l := r.limiter
+	granted := l.enqueue(r, min(bytes, l.share))
+	if granted == nil {
+		return nil
+	}
+	timeout := time.After(r.wait)
+	for tick := time.Tick(stalledAfter / 8); ; {
+		select {
+		case <-granted:
+			return nil
+		case <-tick:
+			l.abortStalled()
+			continue
+		case <-timeout:
+		case <-ctx.Done():
+		}
+		r.shrink(0)
+		p := newProblem(http.StatusTooManyRequests, "too many large requests: they may use %d MiB of the node's memory at a time, "+
+			"and those of one address %d MiB; try again", l.capacity>>20, l.share>>20).withCode(codeBusy)
+		p.RetryAfter = retryAfter
+		return p
+	}
+}
+
+// shrink gives back all but so many bytes.
+func (r *reservation) shrink(bytes int64) {
+	if r == nil {
+		return
+	}
+	if bytes <= uncountedBytes {
+		bytes = 0
+	}
+	l := r.limiter
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if r.bytes <= bytes && r.wanted == 0 {
+		return
+	}
+	if r.wanted > 0 {
+		r.wanted = 0
+		l.waiting = slices.DeleteFunc(l.waiting, func(other *reservation) bool { return other == r })
+	}
+	l.set(r, min(r.bytes, bytes))
+	l.grant()
+}
+
+// transferring notes that the request now waits for its client, for transferBytes at most. If that
+// stalls while other requests wait for memory, the limiter calls abort, which must not block.
+func (r *reservation) transferring(abort func()) {
+	if r == nil {
+		return
+	}
+	r.limiter.mu.Lock()
+	defer r.limiter.mu.Unlock()
+	r.progress = time.Now()
+	r.abort = abort
+}
+
+// transferred notes that the request no longer waits for its client.
+func (r *reservation) transferred() { r.transferring(nil) }
+
+// enqueue returns nil if r has the bytes now, and otherwise a channel that is closed when it has them.
+func (l *memoryLimiter) enqueue(r *reservation, bytes int64) <-chan struct{} {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	r.abort = nil
+	if r.bytes >= bytes {
+		return nil
+	}
+	l.set(r, 0)
+	r.wanted = bytes
+	r.granted = make(chan struct{})
+	l.waiting = append(l.waiting, r)
+	l.grant()
+	if r.wanted == 0 {
+		return nil
+	}
+	return r.granted
+}
+
+// grant admits waiting requests in order. Those of an address that has used up its share do not hold
+// up the others. The caller holds mu.
+func (l *memoryLimiter) grant() {
+	var passed []netip.Addr
+	for _, r := range l.waiting {
+		if slices.Contains(passed, r.from) {
+			continue
+		}
+		if l.usedBy[r.from]+r.wanted > l.share {
+			passed = append(passed, r.from)
+			continue
+		}
+		if l.used+r.wanted > l.capacity {
+			break
+		}
+		l.set(r, r.wanted)
+		r.wanted = 0
+		close(r.granted)
+	}
+	l.waiting = slices.DeleteFunc(l.waiting, func(r *reservation) bool { return r.wanted == 0 })
+}
+
+// set changes the bytes of a reservation. The caller holds mu.
+func (l *memoryLimiter) set(r *reservation, bytes int64) {
+	l.used += bytes - r.bytes
+	l.usedBy[r.from] += bytes - r.bytes
+	r.bytes = bytes
+	if l.usedBy[r.from] == 0 {
+		delete(l.usedBy, r.from)
+	}
+	if bytes == 0 {
+		delete(l.holders, r)
+	} else {
+		l.holders[r] = true
+	}
+}
+
+// abortStalled ends the requests that keep memory for a client that has stalled.
+func (l *memoryLimiter) abortStalled() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for r := range l.holders {
+		if r.abort != nil && time.Since(r.progress) >= stalledAfter {
+			r.abort()
+		}
+	}
+}
+
+// requestMemory has the reservations of one request. They are separate so that a body, which may
+// arrive slowly, does not keep the memory that the node needs to answer others.
+type requestMemory struct {
+	body *reservation // for its bytes
+	work *reservation // to decode them, to read the store, and for the response
+}
+
+type memoryKey struct{}
+
+// memoryOf returns the reservations of a request. Both are nil for one that a handler makes
+// itself, because that handler has reserved the memory.
+func memoryOf(ctx context.Context) requestMemory {
+	m, _ := ctx.Value(memoryKey{}).(requestMemory)
+	return m
+}
+
+// reserve waits until a request may use so many bytes for its work. Handlers call it before they
+// decode a body or read from the store, and after any long wait.
+func reserve(ctx context.Context, bytes int64) error { return memoryOf(ctx).work.grow(ctx, bytes) }
+
+func (m requestMemory) release() {
+	m.body.shrink(0)
+	m.work.shrink(0)
+}
+
+// writeInPieces writes to a client, and tells the reservation about the progress.
+func writeInPieces(w io.Writer, b []byte, r *reservation, abort func()) (written int, err error) {
+	for piece := range slices.Chunk(b, transferBytes) {
+		r.transferring(abort)
+		n, err := w.Write(piece)
+		written += n
+		if err != nil {
+			return written, err
+		}
+	}
+	return written, nil
+}

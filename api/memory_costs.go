@@ -1,0 +1,72 @@
+package api
+
+import (
+	"net/http"
+	"strings"
+	"sync"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/node"
+)
+
+// blockCost returns the memory that it takes to read and decode one block of a node's chain.
+func blockCost(n *node.Node) int64 { return 4 * int64(n.Rules().Params.MaxBlockBytes) }
+
+// pageCost returns the memory that it takes to collect and encode a page of maxPageBytes.
+func pageCost(n *node.Node) int64 { return 3*maxPageBytes + blockCost(n) }
+
+const (
+	transactionCost = 8       // bytes of memory to decode, verify and store one byte of a transaction
+	outcomeCost     = 1 << 10 // for the outcome of one line of a batch, which may be a problem
+	recordsCost     = 6 << 20 // for a page of records, whose texts the store returns in full
+)
+
+// routeCost returns the memory that is reserved before the handler of an operation runs.
+func routeCost(n *node.Node, o *huma.Operation) int64 {
+	if o.Method != http.MethodGet || strings.HasPrefix(o.Path, adminPath) {
+		return 0 // the body is small, or the handler reserves memory according to its size
+	}
+	switch o.OperationID {
+	case "status", "peers", "discovery", "genesis", "account", "budget", "livez", "readyz", "openapi":
+		return 0 // they read no blocks
+	case "receipt", "findRecords", "pool":
+		return 0 // the handler reserves memory once it has something to read
+	case "blocks", "headers", "forks", "reorg", "reorganisation", "history", "decisions":
+		return pageCost(n)
+	}
+	return blockCost(n)
+}
+
+// handoverSize adds up the handovers of a chain, which are part of its receipts. It is safe for
+// concurrent use.
+type handoverSize struct {
+	mu    sync.Mutex
+	next  uint64 // the first decision that is not counted; guarded by mu
+	bytes int64  // guarded by mu
+}
+
+// of returns the bytes of all handovers in a store, as far as it can read them.
+func (s *handoverSize) of(st *store.Store) int64 {
+	const page = 100
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for {
+		handovers, _ := st.Finality().Handovers(s.next, page) // a request that needs a damaged row reports it
+		for _, h := range handovers {
+			raw, _ := canonical.Marshal(h) // it was decoded from canonical bytes
+			s.bytes += int64(len(raw))
+			s.next = h.After().Seq + 1
+		}
+		if len(handovers) < page {
+			return s.bytes
+		}
+	}
+}
+
+// receiptCost returns the memory that it takes to make a receipt.
+func (h *handlers) receiptCost() int64 {
+	return blockCost(h.node) + 6*h.handovers.of(h.node.Store())
+}
