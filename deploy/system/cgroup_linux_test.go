@@ -30,8 +30,28 @@ func memoryGroup(t *testing.T, bytes int) string {
 			mount, file, path = "/sys/fs/cgroup", "memory.max", filepath.Dir(parts[2])
 		}
 	}
-	group := filepath.Join(mount, path, fmt.Sprintf("lp2ptest%d", os.Getpid()))
-	if err := os.Mkdir(group, 0o755); err != nil {
+	group := newGroup(t, filepath.Join(mount, path))
+	setLimit(t, group, file, bytes)
+	return group
+}
+
+// quarterProcessorGroup returns a cgroup with a quarter of a processor. In version 2, that is the
+// group which limits the memory.
+func quarterProcessorGroup(t *testing.T, memory string) string {
+	t.Helper()
+	if _, err := os.Stat(filepath.Join(memory, "memory.max")); err == nil {
+		setLimit(t, memory, "cpu.max", "25000 100000")
+		return memory
+	}
+	group := newGroup(t, "/sys/fs/cgroup/cpu")
+	setLimit(t, group, "cpu.cfs_quota_us", 25_000)
+	return group
+}
+
+func newGroup(t *testing.T, parent string) string {
+	t.Helper()
+	group, err := os.MkdirTemp(parent, "lp2ptest")
+	if err != nil {
 		t.Skipf("no cgroup can be made here: %v", err)
 	}
 	t.Cleanup(func() {
@@ -39,10 +59,14 @@ func memoryGroup(t *testing.T, bytes int) string {
 			t.Error(err)
 		}
 	})
-	if err := os.WriteFile(filepath.Join(group, file), fmt.Append(nil, bytes), 0o600); err != nil {
+	return group
+}
+
+func setLimit(t *testing.T, group, file string, limit any) {
+	t.Helper()
+	if err := os.WriteFile(filepath.Join(group, file), fmt.Append(nil, limit), 0o600); err != nil {
 		t.Skipf("no limit can be set on a cgroup here: %v", err)
 	}
-	return group
 }
 
 func TestMemoryLimitOfTheCgroupIsUsed(t *testing.T) {
