@@ -43,7 +43,7 @@ type RecordPage struct {
 	Height  uint64        `json:"height" doc:"of the node's tip, up to which the answer holds"`
 	Behind  string        `json:"behind,omitempty" doc:"why the node may lack the latest records"`
 
-	BehindCode string `json:"behind_code,omitempty" doc:"the same for programs: writes_paused, catching_up, needs_upgrade, awaits_trust, conflict, no_peers, remembered_unreachable or no_quorum"`
+	BehindCode string `json:"behind_code,omitempty" doc:"the same for programs: writes_paused, catching_up, store_wrong, needs_upgrade, awaits_trust, conflict, no_peers, remembered_unreachable or no_quorum"`
 }
 
 // RecordEntry is a record of the best chain.

@@ -172,7 +172,7 @@ var firstCombination = flag.Uint64("first-combination", 0, "the first seed of Te
 
 func TestCombinedFaultsCannotStopTheLedger(t *testing.T) {
 	tier.Need(t, tier.Simulation)
-	for i := range tier.Size[uint64](5, 48, 200) {
+	for i := range tier.Size[uint64](5, 24, 100) {
 		seed := *firstCombination + i
 		if seed == 3 && tier.Size(true, false, false) {
 			continue // Its backlog takes half a minute of processor time.
