@@ -51,6 +51,8 @@ func (r *report) findAnchor() {
 		r.accept(byRecordHash)
 	case r.Trust != nil:
 		r.add(NotValid, CodeOtherHash, nil)
+	case node != nil && node.Block == (chain.Hash{}) && node.Behind:
+		r.add(NotProved, CodeNodeLacksBlock, nodeBehind{})
 	case node != nil && node.Block != tip.Hash:
 		r.add(NotProved, CodeNodeLacksBlock, nil)
 	case node != nil && r.isOpen() && node.Behind && (r.hasValidators() || !node.RecordFinal): // without validators, the record counts as settled

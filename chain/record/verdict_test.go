@@ -98,6 +98,10 @@ func TestNodeThatIsBehindVouchesOnlyForFinalBlocks(t *testing.T) {
 				t.Errorf("%s, final %t: want %s, got %s (%s)", consensus, final, want, got, got.Code)
 			}
 		}
+		lacking := record.Verify(r.Canonical(), record.Options{Node: &record.Node{Genesis: b.rules, Behind: true}})
+		if lacking.Code != record.CodeNodeLacksBlock || !strings.Contains(fmt.Sprintf("%+v", lacking), "Try again later") {
+			t.Errorf("a node that is behind and lacks the block: want the advice to try again, got %+v", lacking)
+		}
 		settled := &record.Node{Genesis: b.rules, Block: r.Tip.Hash, RecordBlock: r.Header.Hash, RecordFinal: true, Behind: true}
 		if got := record.Verify(r.Canonical(), record.Options{Node: settled}); (got.Result == record.Valid) != (consensus == "pow") {
 			t.Errorf("%s, only the block of the record is final: got %s", consensus, got)

@@ -92,6 +92,7 @@ A block is checked against its parent. A transaction is checked at its position 
 the tip if it has not been included.`,
 		Example: "  lp2pnode chain explain block.json",
 	}, node.ReadOnly, func(ctx context.Context, api *client.Client, _ chainInfo, args []string) error {
+		ctx = waitWhileBehind(ctx)
 		name, err := c.expandUnlessFile(ctx, api, args[0])
 		if err != nil {
 			return err
@@ -138,6 +139,9 @@ func readObject(ctx context.Context, api *client.Client, name string, stdin io.R
 	s, err := api.Transaction(ctx, hash)
 	if err != nil {
 		return nil, err
+	}
+	if s.Transaction.IsZero() && s.Behind != "" {
+		return nil, notYet(api, hash.String(), s.Behind)
 	}
 	if s.Transaction.IsZero() {
 		return nil, fmt.Errorf("%s is no block or transaction that the node knows", hash)

@@ -270,7 +270,7 @@ var errStaysStolen = errors.New("only --retired takes back the report of a theft
 func parseStolenSince(ctx context.Context, node *client.Client, text string) (uint64, error) {
 	height, err := input.Height(text)
 	if hash, notHash := input.Hash(text); notHash == nil {
-		b, err := node.Block(ctx, hash.String())
+		b, err := findBlock(waitWhileBehind(ctx), node, hash.String())
 		if err != nil {
 			return 0, fmt.Errorf("--stolen-since: %w", err)
 		}

@@ -103,7 +103,16 @@ export class Live extends EventTarget {
    */
   async connect(signal) {
     const url = new URL(urlOf("/v1/events?headers=true"), location.href);
-    if (this.lastID !== "") url.searchParams.set("from", this.lastID);
+    if (this.lastID !== "") {
+      url.searchParams.set("from", this.lastID);
+      // A node that is behind would wait for that position, but the page has to show what the node has now.
+      const probe = await fetch(url, { method: "HEAD", signal, headers: { ...tokenHeaders(), "Lp2p-Confirm": "no" } });
+      if (probe.status === 410) { // another node, or one with other data
+        this.lastID = "";
+        this.emit("reset");
+        url.searchParams.delete("from");
+      }
+    }
     let started = false;
     const receive = (/** @type {import("./stream.js").Message} */ m) => {
       started = true;
@@ -112,11 +121,7 @@ export class Live extends EventTarget {
     await streamByWebSocket(url, receive, signal).catch(() => {}); // a browser may forbid it
     if (started) return this.setConnected(false);
     // A WebSocket does not say why it failed.
-    const { ok, status } = await fetch(url, { method: "HEAD", signal, headers: tokenHeaders() });
-    if (status === 410) { // another node, or one with other data
-      this.lastID = "";
-      this.emit("reset");
-    }
+    const { ok } = await fetch(url, { method: "HEAD", signal, headers: tokenHeaders() });
     if (!ok) return this.setConnected(false);
     if (!document.hidden) await (readingToken() ? streamByFetch : streamByEventSource)(url, receive, signal);
     if (!document.hidden || signal.aborted) return this.setConnected(false);
