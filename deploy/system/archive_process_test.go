@@ -35,7 +35,7 @@ func startArchiveNetwork(t testing.TB, program string, validators int, interval 
 	args := append([]string{"genesis", "new", n.genesis, "--chain-id", "test", "--consensus", "authority", "--interval", interval.String()}, genesisFlags...)
 	for i := range validators {
 		p := &process{&nodetest.Process{Program: []string{program}, Args: []string{"--genesis", n.genesis}, Dir: t.TempDir()}, t, fmt.Sprint("node ", i)}
-		n.nodes, args = append(n.nodes, p), append(args, "--validator", strings.TrimSpace(command(t, "validator", "address", "--data-dir", p.Dir)))
+		n.nodes, args = append(n.nodes, p), append(args, "--validator", validatorAddress(t, p.Dir))
 	}
 	command(t, args...)
 	for i, p := range n.nodes {

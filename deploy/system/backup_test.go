@@ -54,3 +54,13 @@ func command(t testing.TB, args ...string) string {
 	}
 	return string(out)
 }
+
+// validatorAddress returns the address of a directory's node, without the note that the directory was created.
+func validatorAddress(t testing.TB, dir string) string {
+	t.Helper()
+	out, err := exec.Command("lp2pnode", "validator", "address", "--data-dir", dir).Output()
+	if err != nil {
+		t.Fatalf("lp2pnode validator address: %v", err)
+	}
+	return strings.TrimSpace(string(out))
+}

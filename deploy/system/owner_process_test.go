@@ -22,7 +22,7 @@ func TestValidatorNamesAnOwnerAndIsWarnedOfALostQuorum(t *testing.T) {
 		return strings.TrimSpace(string(out))
 	}
 	dir, genesis := t.TempDir(), filepath.Join(t.TempDir(), "genesis.json")
-	id := run("12D3", "validator", "address", "--data-dir", dir)
+	id := validatorAddress(t, dir)
 	run(genesis, "genesis", "new", genesis, "--chain-id", "group", "--consensus", "authority", "--validator", id)
 	flags := []string{"--genesis", genesis, "--members-only"}
 	owner := nodetest.StartProcess(t, "lp2pnode", flags...)

@@ -9,7 +9,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"strings"
 	"testing"
 	"time"
 
@@ -70,7 +69,7 @@ type losingChain struct {
 func startLosingChain(t *testing.T) *losingChain {
 	v := &losingChain{work: t.TempDir(), writer: t.TempDir()}
 	dir, genesis := filepath.Join(v.work, "data"), filepath.Join(v.work, "genesis.json")
-	v.address = strings.TrimSpace(command(t, "validator", "address", "--data-dir", dir))
+	v.address = validatorAddress(t, dir)
 	command(t, "genesis", "new", genesis, "--consensus", "authority", "--interval", "200ms", "--validator", v.address)
 	v.process = newProcess(t, "validator", dir, "--genesis", genesis, "--mine-alone")
 	v.run()

@@ -66,7 +66,7 @@ func TestDatabaseRecipeSurvivesKillsAndNoticesARecovery(t *testing.T) {
 	t.Parallel()
 	work := t.TempDir()
 	dir, genesis := filepath.Join(work, "data"), filepath.Join(work, "genesis.json")
-	address := strings.TrimSpace(command(t, "validator", "address", "--data-dir", dir))
+	address := validatorAddress(t, dir)
 	command(t, "genesis", "new", genesis, "--consensus", "authority", "--interval", "200ms", "--validator", address)
 	p := newProcess(t, "validator", dir, "--genesis", genesis, "--mine-alone")
 	p.run()

@@ -184,7 +184,7 @@ func testUpgradeUnderLoad(t *testing.T, old string) {
 	for i, addr := range addrs {
 		p := newProcess(t, fmt.Sprint("validator ", i), t.TempDir(), "--genesis", genesis, "--listen", addr, "--bootstrap", addrs[0]+","+addrs[1])
 		p.Program = []string{old}
-		create = append(create, "--validator", strings.TrimSpace(command(t, "validator", "address", "--data-dir", p.Dir)))
+		create = append(create, "--validator", validatorAddress(t, p.Dir))
 		nodes = append(nodes, p)
 	}
 	command(t, create...)

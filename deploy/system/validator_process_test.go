@@ -42,7 +42,7 @@ func startValidators(t testing.TB, validators, others int, genesisFlags []string
 	var dirs []string
 	for i := range validators + others {
 		dirs = append(dirs, t.TempDir())
-		n.addresses = append(n.addresses, strings.TrimSpace(command(t, "validator", "address", "--data-dir", dirs[i])))
+		n.addresses = append(n.addresses, validatorAddress(t, dirs[i]))
 		if i < validators {
 			args = append(args, "--validator", n.addresses[i])
 		}

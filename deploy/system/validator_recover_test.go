@@ -91,7 +91,7 @@ func TestAdviceAfterAFinalBlockFromTheFutureWorks(t *testing.T) {
 	t.Parallel()
 	work := t.TempDir()
 	dir, genesis, state := filepath.Join(work, "my data"), filepath.Join(work, "genesis.json"), filepath.Join(work, "state")
-	address := strings.TrimSpace(command(t, "validator", "address", "--data-dir", dir))
+	address := validatorAddress(t, dir)
 	command(t, "genesis", "new", genesis, "--consensus", "authority", "--interval", "200ms", "--validator", address)
 	p := newProcess(t, "validator", dir, "--genesis", genesis, "--mine-alone")
 	p.run()
