@@ -164,10 +164,18 @@ func stopFirst(err error) error {
 // checkUnlocked returns an error if another node uses the data directory. It writes nothing
 // there.
 func (o *options) checkUnlocked() error {
-	if _, err := os.Stat(filepath.Join(o.node.DataDir, "node.json")); err != nil || o.ephemeral {
+	if o.ephemeral {
+		return nil
+	}
+	return checkUnlocked(o.node.DataDir)
+}
+
+// checkUnlocked returns an error if a node uses the directory.
+func checkUnlocked(dir string) error {
+	if _, err := os.Stat(filepath.Join(dir, "node.json")); err != nil {
 		return nil // the start reports what is wrong with the directory
 	}
-	lock, err := store.LockDir(o.node.DataDir, vfs.Default)
+	lock, err := store.LockDir(dir, vfs.Default)
 	if errors.As(err, new(*store.LockedError)) {
 		return directoryError(err)
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/chain/store"
 	"github.com/lp2pnode/lp2pnode/internal/group/founding"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/invite"
@@ -200,6 +202,9 @@ func (c *cli) joinChain(ctx context.Context, to destination) error {
 	o := c.options
 	params, genesis := chainIn(o.node.DataDir)
 	if genesis != to.genesis && genesis != (chain.Hash{}) {
+		if errors.Is(inspectDatabase(o.node.DataDir, params), store.ErrOtherChain) {
+			return editedGenesisError{o.node.DataDir}
+		}
 		return fmt.Errorf("%s has chain %s, and %s another one: choose another directory with --data-dir", o.node.DataDir, params.ChainID, to.source)
 	}
 	if genesis != to.genesis {

@@ -133,7 +133,7 @@ func (o *options) saveChain(found openchain.Found) error {
 }
 
 // chainSettings belong to the chain or the identity of a node, and not to its machine.
-var chainSettings = []string{"genesis", "trust", "members-only", "record-rate", "mine-empty", "node-key-agent"}
+var chainSettings = []string{"genesis", "trust", "members-only", "record-rate", "mine-empty", "miner-address", "node-key-agent"}
 
 // switchCommand returns a node.Config.JoinCommand. The command keeps the user's ports and other settings
 // of this machine, and overrides those that belong to the present chain.

@@ -117,7 +117,11 @@ func newKeyNew(k *keyring) *cobra.Command {
 			case params.Organisations != nil:
 				out.printf("\nTo let this key write, send its organisation's administrator the output of\n\n    lp2pnode writer request ORGANISATION --key %s%s\n", k.reference(e), k.nodeFlags())
 			default:
-				out.printf("\nTo let this key receive the rewards of a node, start the node with\n\n    lp2pnode --miner-address %s\n", e.Address)
+				command := "lp2pnode --miner-address " + string(e.Address)
+				if dir := k.options.node.DataDir; !userdir.Same(dir, k.env.dataDir()) {
+					command += " --data-dir " + shellQuote(dir)
+				}
+				out.printf("\nTo let this key receive the rewards of a node, start the node with\n\n    %s\n", command)
 			}
 		})(k.store().Add(name, keys.Generate(), passphrase))
 	})
@@ -285,9 +289,22 @@ func (k *keyring) withPassphrase(cmd *cobra.Command) *cobra.Command {
 
 // withNewKey adds the flags of commands that store a key.
 func (k *keyring) withNewKey(cmd *cobra.Command, run action) *cobra.Command {
-	k.withDataDir(k.withJSON(k.withPassphrase(cmd)), run)
+	k.withDataDir(k.withJSON(k.withPassphrase(cmd)), k.sayingCreated(run))
 	cmd.Flags().BoolVar(&k.noPassphrase, "no-passphrase", false, "Do not encrypt the key.")
 	return cmd
+}
+
+// sayingCreated makes a command that stores a key report if that begins a new data directory.
+func (k *keyring) sayingCreated(run action) action {
+	return func(ctx context.Context, args []string) error {
+		dir := filepath.Dir(k.store().Dir())
+		isNew := !userdir.IsUsed(dir)
+		err := run(ctx, args)
+		if isNew && userdir.IsUsed(dir) {
+			sayCreated(k.err, dir, "")
+		}
+		return err
+	}
 }
 
 // noKey returns errNoKey with what to do, which is advice unless that is "".

@@ -27,7 +27,7 @@ the same key may end up with a single record.`,
 		Example: "  lp2pnode key add clerk --ssh-agent SHA256:…",
 	}
 	id := cmd.Flags().String("ssh-agent", "", "Use the key with this `FINGERPRINT` or comment, as shown by ssh-add -l.")
-	return k.withDataDir(k.withJSON(cmd), func(ctx context.Context, args []string) error {
+	return k.withDataDir(k.withJSON(cmd), k.sayingCreated(func(ctx context.Context, args []string) error {
 		if *id == "" {
 			return usagef("--ssh-agent is missing: pass a fingerprint that ssh-add -l shows; to create a key in a file, use lp2pnode key new")
 		}
@@ -39,7 +39,7 @@ the same key may end up with a single record.`,
 			return err
 		}
 		return show(k.cli, k.printAddedKey)(k.store().AddAgent(args[0], key.Address()))
-	})
+	}))
 }
 
 // encryption says how the secret of a key is protected.

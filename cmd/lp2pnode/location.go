@@ -101,7 +101,13 @@ func (c *cli) locate(ctx context.Context, n need) {
 	chains := c.env.localChains()
 	l.others = slices.DeleteFunc(slices.Clone(chains), func(one localChain) bool { return one.dir == usual })
 	if l.bringsChain {
-		if dir := directoryForChain(usual, n); dir != usual {
+		dir := directoryForChain(usual, n)
+		known := slices.IndexFunc(l.others, func(one localChain) bool { return n.isTarget(one.dir) && checkUnlocked(one.dir) == nil })
+		wouldBeSecondNode := known >= 0 && dir != usual && !n.isTarget(dir)
+		if wouldBeSecondNode {
+			dir = l.others[known].dir
+		}
+		if dir != usual {
 			l.dir = value{dir, fromFlag, "--data-dir"} // so that suggested commands name it
 		}
 		return

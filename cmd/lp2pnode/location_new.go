@@ -69,6 +69,8 @@ func (o *options) warnOfNewTrial(log *slog.Logger) {
 	fix := "if you meant an existing node, stop this one and correct " + o.values["data-dir"].at("data-dir")
 	if len(meant) > 0 {
 		fix = "if you meant an existing node, stop this one and pass " + dataDirChoices(meant)
+	} else if userdir.IsListed(userdir.ListFile(o.env.get), o.node.DataDir) {
+		fix = "this path had a chain before, so if you have not deleted it, stop this node and check that its disk is mounted"
 	} else if o.isFlag("data-dir") {
 		return
 	}

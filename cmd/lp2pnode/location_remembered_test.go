@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
@@ -164,5 +165,40 @@ func TestInvitationIsNeverTakenForAHostName(t *testing.T) {
 		if got := isPeerAddress(text); got != want {
 			t.Errorf("%.40q: want %t, got %t", text, want, got)
 		}
+	}
+}
+
+func TestJoinFindsARememberedDirectoryOfItsChain(t *testing.T) {
+	d, _, ledger := newHomeWithAStoppedLedger(t)
+	c := &cli{env: d.env, settings: newSettings(d.env)}
+	c.locate(t.Context(), need{purpose: toStart, suffix: "new", isTarget: func(dir string) bool { return dir == ledger }})
+	if got := c.settings.location.dir.text; got != ledger {
+		t.Errorf("want %s, got %s", ledger, got)
+	}
+}
+
+func TestNewKeyNamesTheDirectoryThatItCreates(t *testing.T) {
+	d, _ := newHome(t)
+	d.want("key new --no-passphrase --data-dir @typo", exitSuccess, "Created the data directory .+typo")
+	d.want("genesis new @lab.json --chain-id lab", exitSuccess, "wrote")
+	d.want("chain import - --data-dir @lab --genesis @lab.json", exitFailure, "^Created")
+	d.want("key new --no-passphrase --data-dir @lab", exitSuccess, `^name(?s:.*)--miner-address \w+ --data-dir .+lab'?\n$`)
+}
+
+func TestNewTrialAtThePathOfAVanishedChainGetsAWarning(t *testing.T) {
+	d, _, ledger := newHomeWithAStoppedLedger(t)
+	if err := os.RemoveAll(ledger); err != nil {
+		t.Fatal(err)
+	}
+	s := newSettings(d.env)
+	s.flags["data-dir"].given = &ledger
+	o, err := s.options()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var log strings.Builder
+	o.warnOfNewTrial(slog.New(slog.NewTextHandler(&log, nil)))
+	if !strings.Contains(log.String(), "had a chain before") {
+		t.Errorf("want a warning, got %q", log.String())
 	}
 }

@@ -88,6 +88,10 @@ func runNode(ctx context.Context, c *cli) error {
 		return o.openError(err)
 	}
 	o.rememberDirectory()
+	hasAdoptedChain := o.genesisFile == "" && !o.ephemeral && !isTrial(genesisHash(o.node.Params))
+	if hasAdoptedChain { // as at each later start, so that the banner can name the file
+		o.genesisFile = filepath.Join(o.node.DataDir, node.GenesisFile)
+	}
 	o.warnOfUnusedMiner(n, log.Logger)
 	log.human.byTurns.Store(n.Rules().Params.ByTurns())
 	defer context.AfterFunc(ctx, func() { log.Info("stopping", "signal", context.Cause(ctx)) })()
@@ -386,6 +390,9 @@ func (o *options) advice(addr string) string {
 		sentences = append(sentences, "On the same local network you can usually leave out --bootstrap.")
 	}
 	second := "For a second node on this machine, add --ephemeral."
+	if o.isJoinedByAddress() {
+		second = "For a second node on this machine, add --ephemeral to that command."
+	}
 	if strings.Contains(o.joinCommand(addr), "--data-dir") {
 		second = "For a second node on this machine, use --ephemeral instead of --data-dir."
 	}

@@ -70,7 +70,7 @@ func TestAdviceDependsOnTheNetwork(t *testing.T) {
 	}
 	o.genesisFile = "lab.json"
 	o.node.Params.ChainID = "lab"
-	if got := o.joinCommand(lan) + "\n" + o.advice(lan); got != "lp2pnode join "+lan+"\nFor a second node on this machine, add --ephemeral." {
+	if got := o.joinCommand(lan) + "\n" + o.advice(lan); got != "lp2pnode join "+lan+"\nFor a second node on this machine, add --ephemeral to that command." {
 		t.Errorf("with an open chain: got %q", got)
 	}
 	o.node.MDNS = false

@@ -39,6 +39,9 @@ func Remembered(file string, hasChain func(dir string) bool) []string {
 	return slices.DeleteFunc(readList(file), func(dir string) bool { return !hasChain(dir) })
 }
 
+// IsListed reports whether a ListFile has a directory, even one that has vanished since.
+func IsListed(file, dir string) bool { return slices.Contains(readList(file), dir) }
+
 func readList(file string) []string {
 	if info, err := os.Stat(file); err != nil || !safefile.IsFile(info.Mode()) { // Opening a pipe would block.
 		return nil

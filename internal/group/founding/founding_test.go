@@ -345,7 +345,7 @@ func TestUnfinishedFoundingGetsNoOtherChain(t *testing.T) {
 		"other names": other, "a start": started, "an invitation": node.Join(north.disk, dir, node.LANParams(), nil),
 		"doctor": errors.New(fmt.Sprint(checks)),
 	} {
-		if err == nil || !strings.Contains(err.Error(), "run lp2pnode found union --organisation north --with east;") {
+		if err == nil || !strings.Contains(err.Error(), "run lp2pnode found union --organisation north --with east --data-dir "+dir+" ") {
 			t.Errorf("%s: got %v", name, err)
 		}
 	}

@@ -178,8 +178,8 @@ func (s *State) Compare(hash chain.Hash) error {
 
 // busy is the error for another use of a directory.
 func (s *State) busy(disk vfs.FS, dir string) error {
-	return fmt.Errorf("%s has an unfinished genesis ceremony of %s: to continue it, run %s; add the other flags that it had, such as --data-dir; to give it up, remove %s",
-		dir, s.Invitation.ChainID(), s.Command(), disk.PathJoin(dir, FileName))
+	return fmt.Errorf("%s has an unfinished genesis ceremony of %s: to continue it, run %s --data-dir %s with the other flags that it had; to give it up, remove %s",
+		dir, s.Invitation.ChainID(), s.Command(), dir, disk.PathJoin(dir, FileName))
 }
 
 // CheckChain returns an error if a founding keeps a directory without a chain from getting this one.
