@@ -269,7 +269,7 @@ func (c *checker) checkValidators(ctx context.Context) (results []Result) {
 	}
 	for _, v := range all.Validators {
 		if v.Missing != "" {
-			results = append(results, problem("contact its operator; while this validator is offline, the network tolerates fewer additional failures", "%s %s is missing: %s", v.Name, v.Address, v.Missing).as(condition.ValidatorMissing))
+			results = append(results, problem("contact its operator; the ledger stops while validators with a third of the power or more are offline", "%s %s is missing: %s", v.Name, v.Address, v.Missing).as(condition.ValidatorMissing))
 		}
 	}
 	if results == nil {

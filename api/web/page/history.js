@@ -32,13 +32,23 @@ export function noRecord(words, behind) {
   return h("p", { class: behind ? "lead unproved" : "lead" }, words, behind ? ", but this node may be out of date." : ".");
 }
 
+const OVERDUE_MS = 5000;
+
 /**
  * Reports whether a live list marks a record as not final. Validators that take turns usually need far less than five
  * seconds, so a mark on each new record would only flicker.
  * @param {RecordEntry} r
  */
 export function isOverdue(r) {
-  return !r.settled && (!traits.byTurns || nodeTime() - r.timestamp > 5000);
+  return !r.settled && (!traits.byTurns || nodeTime() - r.timestamp > OVERDUE_MS);
+}
+
+/**
+ * Reports whether a block with transactions has waited for finality as long as an overdue record.
+ * @param {{height: number, timestamp: number, tx_count: number}[]} heads @param {number} finalHeight
+ */
+export function hasOverdueBlock(heads, finalHeight) {
+  return heads.some((head) => head.height > finalHeight && head.tx_count > 0 && nodeTime() - head.timestamp > OVERDUE_MS);
 }
 
 /** @param {RecordEntry} r @param {RecordPage} page */

@@ -4,7 +4,7 @@
 import { get, nodeTime } from "./api.js";
 import { fill, h, refresher, setText, update, whileUnused } from "./dom.js";
 import { batchOf, batchSummary, clock, count, duration, nodeName, recordSummary, short } from "./format.js";
-import { isOverdue } from "./history.js";
+import { hasOverdueBlock, isOverdue } from "./history.js";
 import { howToJoin } from "./join.js";
 import { membersOf, memberTable } from "./members.js";
 import { nodeBalance } from "./nodecoins.js";
@@ -46,8 +46,11 @@ function ledgerFacts(st) {
   ];
 }
 
-/** @param {RecordEntry} r */
-function recordRow(r) {
+/**
+ * @param {RecordEntry} r
+ * @param {boolean} isStalled whether earlier records are overdue, which marks a new one at once
+ */
+function recordRow(r, isStalled) {
   const batch = !r.withdrawal && batchOf(r.text ?? "");
   const what = recordSummary({ ...r, text: batch ? batchSummary(batch) : r.text, withdrawn: r.withdrawal });
   const [day, time] = clock(r.timestamp).split(" ");
@@ -55,7 +58,7 @@ function recordRow(r) {
     h("a", { href: "#/tx/" + r.id, title: what }, what),
     h("span", {}, r.standing.status === "stolen" && h("span", { class: "tag stolen" }, "stolen key"),
       r.organisation ? organisationLink(r.organisation) : accountLink(r.from)),
-    isOverdue(r) ? h("span", { class: "tag side" }, "not final")
+    isOverdue(r) || isStalled && !r.settled ? h("span", { class: "tag side" }, "not final")
       : h("time", { datetime: new Date(r.timestamp).toISOString() }, nodeTime() - r.timestamp < DAY_MS ? time : day),
   ];
 }
@@ -72,8 +75,9 @@ function latestRecords(live, signal) {
     /** @type {import("./api.js").RecordPage} */
     const { records, behind_code: behind } = await get(`/v1/records?order=newest&limit=${SHOWN}`, signal);
     isChanging = Boolean(behind) || records.some((r) => !r.settled);
+    const isStalled = hasOverdueBlock(live.heads, live.status?.final?.height ?? Infinity);
     show(() => update(body, records.length > 0
-      ? table("Latest records, the newest first", ["Record", "From", "Time"], records.map(recordRow))
+      ? table("Latest records, the newest first", ["Record", "From", "Time"], records.map((r) => recordRow(r, isStalled)))
       : h("p", { class: "quiet" }, behind ? "This node has no record yet." : "Nothing is on record yet.")));
   });
   refresh();

@@ -38,6 +38,9 @@ export function describeMargin(all, { conflict, cutOff }) {
   if (conflict) return { tone: "wrong", words: "Nothing becomes final any more." };
   if (cutOff) return { tone: "wrong", words: "This node is cut off from its network." };
   if (mayFail < 0) return { tone: "wrong", words: "Too few validators work, so no record becomes final." };
+  // A validator counts as working for a while after it has stopped, so the margin may be spent already.
+  const unseen = working.find(({ validator }) => !validator.connected && !validator.own);
+  if (mayFail > 0 && unseen) return { tone: "busy", words: `${count(mayFail)} may fail without stopping the ledger, but ${nameOf(unseen.validator)} is not connected.` };
   if (mayFail > 0) return { tone, words: `${count(mayFail)} ${tone === "good" ? "of them" : "more"} may fail without stopping the ledger.` };
   const namesHelp = needed.length < working.length && needed.length <= NAMED;
   if (namesHelp) return { tone, words: `The ledger stops if ${needed.map((n) => nameOf(n.validator)).sort().join(" or ")} fails.` };

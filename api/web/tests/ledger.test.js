@@ -8,6 +8,7 @@ import { stepsOf } from "../page/chain.js";
 import { problems } from "../page/health.js";
 import { membersOf } from "../page/members.js";
 import { perMinute } from "../page/pace.js";
+import { hasOverdueBlock } from "../page/history.js";
 import { describeMargin } from "../page/quorum.js";
 import { statesOf } from "../page/validators.js";
 
@@ -30,6 +31,7 @@ test("the margin counts power, and assumes that the strongest validators fail", 
     [validators({}, {}, {}, {}, {}, {}), "good", "1 of them may fail without stopping the ledger."],
     [validators({}, {}, {}, {}, {}, {}, {}), "good", "2 of them may fail without stopping the ledger."],
     [validators({}, {}, {}, {}, {}, {}, MISSING), "busy", "1 more may fail without stopping the ledger."],
+    [validators({}, {}, {}, { connected: false }), "busy", "1 may fail without stopping the ledger, but d is not connected."],
     [validators({}, {}, {}, MISSING), "busy", "No more may fail, or the ledger stops."],
     [validators({}, {}, {}, { contradicts: true }), "busy", "No more may fail, or the ledger stops."],
     [validators({}, {}, MISSING, MISSING), "wrong", "Too few validators work, so no record becomes final."],
@@ -96,4 +98,12 @@ test("a block and the empty one that its producer adds are one step", () => {
   const steps = (/** @type {boolean} */ paired) => stepsOf(blocks, paired).map((step) => step.map((b) => b.height).join("+")).join();
   assert.equal(steps(true), "2,3+4,5,6,7,8");
   assert.equal(steps(false), "2,3,4,5,6,7,8");
+});
+
+test("only an old block with transactions above the final one shows that the ledger has stopped", () => {
+  const old = { height: 8, timestamp: 0, tx_count: 1 };
+  assert.equal(hasOverdueBlock([old], 7), true);
+  assert.equal(hasOverdueBlock([old], 8), false);
+  assert.equal(hasOverdueBlock([{ ...old, tx_count: 0 }], 7), false);
+  assert.equal(hasOverdueBlock([{ ...old, timestamp: Number.MAX_SAFE_INTEGER }], 7), false);
 });

@@ -41,7 +41,7 @@ func warnRecovery(f *Facts) []Check {
 // warnMissing names the missing validators, or else says that the node reaches too few.
 func warnMissing(f *Facts) (warnings []Check) {
 	for _, v := range f.Finality.those(func(v Validator) bool { return !isPresent(v) }) {
-		const fix = "contact its operator; while this validator is offline, the network tolerates fewer additional failures"
+		const fix = "contact its operator; the ledger stops while validators with a third of the power or more are offline"
 		warnings = append(warnings, failed(condition.ValidatorMissing, fix, "%s is missing: %s", strings.TrimSpace(v.Name+" "+string(v.Address)), v.Missing))
 	}
 	if warnings == nil && f.holds(condition.NoQuorum) {
