@@ -35,19 +35,25 @@ type links struct {
 	ends     map[chain.Hash]*link // by the last batch
 	previous map[chain.Hash]bool  // the batches that a start continues
 	damage   findings             // the lines of the links file that prove nothing
+	where    string               // names the links file, and says if it is missing or empty
 }
 
 func (l *links) names(batch chain.Hash) bool { return l.ends[batch] != nil || l.previous[batch] }
 
 // readLinks verifies each line of the links file. A series of an earlier release has no such file.
 func (s *series) readLinks(ctx context.Context, path string) error {
+	s.links.where = path
 	f, err := openRegular(path)
 	if errors.Is(err, fs.ErrNotExist) {
+		s.links.where += ", which is missing"
 		return nil
 	} else if err != nil {
 		return err
 	}
 	defer f.Close()
+	if info, err := f.Stat(); err == nil && info.Size() == 0 {
+		s.links.where += ", which is empty"
+	}
 	for l, err := range loglink.Read(walk.UntilDone(ctx, f)) {
 		if damage, ok := errors.AsType[*loglink.DamageError](err); ok {
 			s.links.damage.add(record.NotValid, record.CodeDamaged, Finding{Receipt: path, Lines: &Span{damage.Line, damage.Line}})

@@ -149,6 +149,12 @@ func TestLinksNeedTheirReceipts(t *testing.T) {
 	expect(t, r.verify(t, days(1, 2)).Verdict, record.Valid, audit.CodeLateLinesUnchecked)
 	check(os.Remove(r.save().linksPath()))
 	expect(t, r.verify(t, always).Verdict, record.NotProved, audit.CodeStartUnproved)
+	for _, state := range []string{"missing", "empty"} {
+		if got := r.verify(t, always).Summary; !strings.Contains(got, r.linksPath()+", which is "+state) {
+			t.Errorf("want the links file named as %s, got %s", state, got)
+		}
+		write(r.linksPath(), nil)
+	}
 
 	links := string(must(os.ReadFile(r.save().linksPath())))
 	write(r.linksPath(), []byte("\uFEFFjunk\r\n"+strings.ReplaceAll(links+links, "\n", "\r\n")+`{"cut`))

@@ -87,11 +87,11 @@ func (s *series) describe(f Finding) string {
 	case record.CodeExcluded:
 		return "the files whose paths within the directory match these patterns were left out: " + strings.Join(s.ExcludeFiles, ", ")
 	case CodeStartUnproved:
-		return fmt.Sprintf("the link to %s, recorded%s, is not proved, because its start has no receipt", f.log(), f.when())
+		return fmt.Sprintf("the link to %s, recorded%s, is not proved, because its start has no receipt in %s", f.log(), f.when(), s.links.where)
 	case CodeEndUnproved:
-		return fmt.Sprintf("the link from %s, recorded%s, is not proved, because its end has no receipt", f.log(), f.when())
+		return fmt.Sprintf("the link from %s, recorded%s, is not proved, because its end has no receipt in %s", f.log(), f.when(), s.links.where)
 	case CodeNoSuccessor:
-		return fmt.Sprintf("%s ended on %s, and the start of the next log has no receipt", f.log(), date(f.Since))
+		return fmt.Sprintf("%s ended on %s, and the start of the next log has no receipt in %s", f.log(), date(f.Since), s.links.where)
 	case CodeLogUnrecorded:
 		return fmt.Sprintf("%s is named like a log of the series, but is not the file of any recorded log", f.File)
 	case record.CodeLogRestarted:
