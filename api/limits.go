@@ -85,13 +85,10 @@ func (l *limits) of(r *http.Request) (*limiter, error) {
 
 // queueing returns how long a request waits for a slot, and its status if it gets none.
 func queueing(r *http.Request) (wait time.Duration, status int) {
-	switch {
-	case isRead(r):
-		return maxQueueing, http.StatusServiceUnavailable
-	case strings.HasPrefix(r.URL.Path, submitPath):
+	if !isRead(r) && strings.HasPrefix(r.URL.Path, submitPath) {
 		return maxSubmitQueueing, http.StatusTooManyRequests
 	}
-	return maxQueueing, http.StatusTooManyRequests
+	return maxQueueing, http.StatusServiceUnavailable
 }
 
 // memoryFor returns the empty reservations of a request, which waits for memory for a time.

@@ -144,14 +144,19 @@ func (l *memoryLimiter) enqueue(r *reservation, bytes int64) <-chan struct{} {
 }
 
 // grant admits waiting requests in order. Those of an address that has used up its share do not hold
-// up the others. The caller holds mu.
+// up the others, and neither do those for which only slow clients can make room. The caller holds mu.
 func (l *memoryLimiter) grant() {
+	if len(l.waiting) == 0 {
+		return
+	}
+	inTransfer, inTransferBy := l.inTransfer()
 	var passed []netip.Addr
 	for _, r := range l.waiting {
-		if slices.Contains(passed, r.from) {
+		awaitsClients := inTransfer+r.wanted > l.capacity || l.exceedsShare(r, inTransferBy[r.from])
+		if awaitsClients || slices.Contains(passed, r.from) {
 			continue
 		}
-		if l.usedBy[r.from]+r.wanted > l.share {
+		if l.exceedsShare(r, l.usedBy[r.from]) {
 			passed = append(passed, r.from)
 			continue
 		}
@@ -163,6 +168,25 @@ func (l *memoryLimiter) grant() {
 		close(r.granted)
 	}
 	l.waiting = slices.DeleteFunc(l.waiting, func(r *reservation) bool { return r.wanted == 0 })
+}
+
+// exceedsShare reports whether a waiting request does not fit beside so many bytes of its address. Local
+// clients have no address and no share, because they may be a proxy for many others.
+func (l *memoryLimiter) exceedsShare(r *reservation, beside int64) bool {
+	return r.from.IsValid() && beside+r.wanted > l.share
+}
+
+// inTransfer returns the bytes of the requests that wait for their clients, in all and by address. The
+// caller holds mu.
+func (l *memoryLimiter) inTransfer() (all int64, by map[netip.Addr]int64) {
+	by = map[netip.Addr]int64{}
+	for r := range l.holders {
+		if r.abort != nil {
+			all += r.bytes
+			by[r.from] += r.bytes
+		}
+	}
+	return all, by
 }
 
 // set changes the bytes of a reservation. The caller holds mu.
@@ -189,6 +213,7 @@ func (l *memoryLimiter) abortStalled() {
 			r.abort()
 		}
 	}
+	l.grant() // a transfer may have begun since
 }
 
 // requestMemory has the reservations of one request. They are separate so that a body, which may

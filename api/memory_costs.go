@@ -22,6 +22,7 @@ const (
 	transactionCost = 8       // bytes of memory to decode, verify and store one byte of a transaction
 	outcomeCost     = 1 << 10 // for the outcome of one line of a batch, which may be a problem
 	recordsCost     = 6 << 20 // for a page of records, whose texts the store returns in full
+	headersCost     = 4 << 20 // for the largest page of headers
 )
 
 // routeCost returns the memory that is reserved before the handler of an operation runs.
@@ -30,11 +31,13 @@ func routeCost(n *node.Node, o *huma.Operation) int64 {
 		return 0 // the body is small, or the handler reserves memory according to its size
 	}
 	switch o.OperationID {
-	case "status", "peers", "discovery", "genesis", "account", "budget", "livez", "readyz", "openapi":
+	case "status", "peers", "discovery", "genesis", "account", "budget", "livez", "readyz", "openapi", "organisations", "writers":
 		return 0 // they read no blocks
 	case "receipt", "findRecords", "pool":
 		return 0 // the handler reserves memory once it has something to read
-	case "blocks", "headers", "forks", "reorg", "reorganisation", "history", "decisions":
+	case "headers":
+		return headersCost
+	case "blocks", "forks", "reorg", "reorganisation", "history", "decisions":
 		return pageCost(n)
 	}
 	return blockCost(n)

@@ -60,6 +60,39 @@ func TestRequestsWaitForMemoryInOrder(t *testing.T) {
 	})
 }
 
+func TestASlowReaderHoldsUpNoRequestThatFits(t *testing.T) {
+	for name, from := range map[string]netip.Addr{"local": {}, "remote": netip.MustParseAddr("192.0.2.1")} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newMemoryLimiter(8 << 20)
+			request := func() *reservation { return &reservation{limiter: l, from: from, wait: maxSubmitQueueing} }
+			reader := request()
+			if err := reader.grow(t.Context(), 4<<20); err != nil {
+				t.Fatal(err)
+			}
+			reader.transferring(func() {})
+			refused := make(chan error)
+			go func() { refused <- request().grow(t.Context(), 5<<20) }()
+			synctest.Wait()
+			began := time.Now()
+			if err := request().grow(t.Context(), 1<<20); err != nil || time.Since(began) > 0 {
+				t.Errorf("%s: the small request got %v after %s", name, err, time.Since(began))
+			}
+			if <-refused == nil {
+				t.Errorf("%s: the large request was admitted beyond the capacity", name)
+			}
+		})
+	}
+}
+
+func TestLocalClientsHaveNoShare(t *testing.T) {
+	l := newMemoryLimiter(8 << 20)
+	for _, bytes := range []int64{1 << 30, 1 << 20} {
+		if err := (&reservation{limiter: l}).grow(t.Context(), bytes); err != nil {
+			t.Errorf("%d bytes: %v", bytes, err)
+		}
+	}
+}
+
 func TestOnlyStalledClientsLoseTheirMemory(t *testing.T) {
 	for pause, wantAborted := range map[time.Duration]bool{stalledAfter / 2: false, 2 * stalledAfter: true} {
 		synctest.Test(t, func(t *testing.T) {

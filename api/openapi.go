@@ -227,7 +227,8 @@ func add[I, O any](r *routes, o huma.Operation, handle func(context.Context, *I)
 	o.Middlewares = huma.Middlewares{r.cleanParameters(reflect.TypeFor[I]())}
 	if o.Method == http.MethodPost {
 		o.Middlewares = append(o.Middlewares, r.requireJSON, r.receiveBody(o.MaxBodyBytes))
-		o.MaxBodyBytes = -1 // so huma sets no limit of its own
+		o.MaxBodyBytes = -1    // so huma sets no limit of its own
+		o.BodyReadTimeout = -1 // the body has arrived, so a deadline could only cancel the handler
 	}
 	if !slices.Contains(independentOfChain, o.OperationID) && !strings.HasPrefix(o.Path, adminPath) {
 		o.Middlewares = append(o.Middlewares, r.markCutOff, r.withLookupState)

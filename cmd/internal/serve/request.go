@@ -129,7 +129,7 @@ func cutOff(err error) *problem {
 
 func checkName(name string) error {
 	if name == "" || len(name) > maxNameBytes || !utf8.ValidString(name) || strings.Contains(name, "/") || strings.ContainsFunc(name, unicode.IsControl) {
-		return invalid("name: want the name of a file in UTF-8, without directories, got %.60q", name)
+		return invalid("name: want the name of a file in UTF-8, without directories and of at most %d bytes, got %.60q", maxNameBytes, name)
 	}
 	return nil
 }
