@@ -182,6 +182,7 @@ func TestValidatorProceduresAsWritten(t *testing.T) {
 	eachTypes("validators", "propose ADDRESS$", north, east, south)
 	allVote(5, north, east, south, fifth)
 	m.values["ADDRESS"] = west.address
+	eachTypes("validators", "ban add", north, east, south, fifth)
 	eachTypes("validators", "--power 0", north, east, south, fifth)
 	allVote(4, north, east, south, fifth)
 
