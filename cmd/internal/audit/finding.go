@@ -127,7 +127,7 @@ var precedence = []record.Code{
 	"",
 	CodeNonceConflict, CodeNonceMissing, CodeLogCut, CodeLogMissing,
 	CodeNotFinal, CodeStartUnproved, CodeEndUnproved, CodeNoSuccessor, CodeLogUnrecorded, CodePeriodOpen,
-	CodeLogContinued, CodeLogMisnamed, CodeLogAmbiguous, CodeOtherSender, CodeOtherSeries, record.CodeNotCompared, record.CodeNodeSilent,
+	CodeLogMisnamed, CodeLogContinued, CodeLogAmbiguous, CodeOtherSender, CodeOtherSeries, record.CodeNotCompared, record.CodeNodeSilent,
 	CodeBegunInPeriod, CodeLateLinesUnchecked, CodeKeyGoesOn, CodeOtherFile, CodeLogUnordered, record.CodeExcluded,
 }
 

@@ -40,6 +40,9 @@ var events = []choice[*history]{
 	{"erase", 1, (*history).erase},
 	{"expire", 1, func(h *history, _ int) { h.expire() }},
 	{"neighbour", 1, (*history).recordNeighbour},
+	// These two are never drawn, because the oracle does not know which lines of another branch are demanded.
+	{"keep-copy", 0, (*history).keepCopy},
+	{"run-copy", 0, (*history).runCopy},
 }
 
 // home is a directory with the logs and the follower's files of one series.

@@ -171,6 +171,8 @@ func (h *history) judge(q question) *fault {
 	}
 	v, err := audit.Series(context.Background(), receiptIn(root), o)
 	switch {
+	case err != nil && isUntouched:
+		return &fault{"untouched, but there is no verdict " + mode, err.Error()}
 	case err != nil: // there is no verdict
 		return nil
 	case isUntouched && v.Result == record.NotValid:
@@ -181,7 +183,7 @@ func (h *history) judge(q question) *fault {
 		return nil
 	}
 	for _, l := range withheld {
-		isExpired := o.Period.Since.IsZero() && v.Earlier != nil && l.log.began.Before(v.Since)
+		isExpired := o.Period.Since.IsZero() && v.Earlier != nil && (l.at.Before(v.Since) || l.log.home == of && l.log.began.Before(v.Since))
 		if !isExpired && (q.node || !h.isExcepted(l, of, o.Period, v, held)) {
 			return &fault{fmt.Sprintf("valid %s without %s", mode, l.describe(of, e)), fmt.Sprintf("%s of %s: %s", l.text, l.at.Format(time.TimeOnly), v.Summary)}
 		}

@@ -29,6 +29,7 @@ type recordedLog struct {
 	since, until position
 	id           chain.Hash // of the first one's transaction
 	latest       chain.Hash // of the last one
+	hasBranch    bool       // one of them has the same predecessor as another batch
 }
 
 // recordedLogs reads from a node which logs a key has recorded. A batch names only the batch before
@@ -105,6 +106,17 @@ func (k *recordedLogs) add(ctx context.Context, r client.RecordEntry) (*recorded
 	if l.since == (position{}) {
 		l.since = positionOfEntry(r)
 		l.id = r.ID
+	}
+	mayBranch := b.Previous != (chain.Hash{}) && b.Previous != l.latest
+	if mayBranch && !l.hasBranch {
+		other, err := k.find(ctx, b.Previous, func(data string) bool {
+			sibling, _ := record.ParseBatch(data)
+			return sibling.Previous == b.Previous && data != r.Text
+		})
+		if err != nil {
+			return nil, err
+		}
+		l.hasBranch = other != nil
 	}
 	l.until = positionOfEntry(r)
 	l.latest = hash
@@ -194,8 +206,10 @@ const (
 	linked
 )
 
-// kinshipOf follows the starts back from the later of two logs to the earlier one.
+// kinshipOf follows the starts of two logs back until they meet. They meet before both logs if the series
+// has branched, as it does when the recorder is restored from a backup.
 func (k *recordedLogs) kinshipOf(ctx context.Context, a, b *recordedLog) (kinship, error) {
+	hasPassed := false // the earlier of the two logs
 	for a != b {
 		for _, l := range []*recordedLog{a, b} {
 			if _, err := k.startOf(ctx, l); err != nil {
@@ -206,11 +220,12 @@ func (k *recordedLogs) kinshipOf(ctx context.Context, a, b *recordedLog) (kinshi
 		if b.begin().before(a.begin()) {
 			earlier, later = b, a
 		}
+		hasSameName := earlier.start != nil && later.start != nil && earlier.start.Name == later.start.Name
 		switch {
 		case later.start == nil || later.start.Reason == loglink.First:
 			return unrelated, nil
 		case later.start.Previous != chain.Hash{}:
-		case earlier.start != nil && earlier.start.Name == later.start.Name:
+		case hasSameName && !hasPassed:
 			return mayBeLinked, nil
 		default:
 			return unrelated, nil
@@ -222,10 +237,12 @@ func (k *recordedLogs) kinshipOf(ctx context.Context, a, b *recordedLog) (kinshi
 		if err != nil {
 			return unrelated, err
 		}
-		isBetween := earlier.begin().before(before.begin()) && before.begin().before(later.begin())
-		if before != earlier && !isBetween {
+		passes := before != earlier && !earlier.begin().before(before.begin())
+		leadsBack := before == earlier || before.begin().before(later.begin())
+		if !leadsBack || passes && !hasSameName {
 			return unrelated, nil
 		}
+		hasPassed = hasPassed || passes
 		k.known[later.start.Previous] = before
 		a, b = earlier, before
 	}

@@ -145,9 +145,14 @@ func (s *series) accountFor(ctx context.Context, k *recordedLogs, l *recordedLog
 		about.Logs = &Span{begun.Number, begun.Number}
 	}
 	isEarlier := l.begin().before(oldest.begin()) && (begun != nil || l.since.before(oldest.begin()))
+	isChecked := s.lo <= at && at <= s.hi
 	switch {
-	case s.lo <= at && at <= s.hi:
+	case isChecked && l.hasBranch:
+		s.unlisted.add(record.Valid, record.CodeLogForked, about)
+	case isChecked:
 	case kin == linked && s.Period.Since.IsZero() && (isEarlier || at >= 0 && at < s.lo): // it has expired
+	case at >= 0 && at < s.lo && s.logs[at].outline != nil && s.logs[at].last == l.latest:
+		s.unlisted.add(record.NotProved, record.CodeNoReceiptYet, s.about(at))
 	case at >= 0 && at < s.lo:
 		s.unlisted.add(record.NotValid, CodeLogCut, s.about(at))
 	case kin == linked:

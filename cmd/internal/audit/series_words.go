@@ -123,6 +123,9 @@ func (s *series) describe(f Finding) string {
 	case record.CodeDamaged:
 		return fmt.Sprintf("%s of %s is damaged", f.Lines.named("line"), f.Receipt)
 	}
+	if !f.Since.IsZero() {
+		return fmt.Sprintf("%s has late lines in the period, which have no receipt in %s yet", f.log(), f.Receipt)
+	}
 	return fmt.Sprintf("no line of %s has a receipt yet", f.Receipt)
 }
 
@@ -136,6 +139,8 @@ func describeUnlisted(f Finding) string {
 	switch f.Code {
 	case CodeLogMissing:
 		return fmt.Sprintf("%s is missing, although %s", log, evidence)
+	case record.CodeLogForked:
+		return fmt.Sprintf("%s has a second branch at the node, which was not checked", log)
 	case record.CodeLogRestarted:
 		return fmt.Sprintf("the recorder has begun again, and %s of an earlier series of %s was not checked, although %s", log, f.From, evidence)
 	}
