@@ -3,6 +3,7 @@ package p2p
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -55,9 +56,14 @@ func (g *gossip) awaitParent(ctx context.Context, h *chain.Header) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, orphanWait)
 	defer cancel()
+	return g.awaitStored(ctx, h.PrevHash)
+}
+
+// awaitStored reports whether a block is stored before ctx ends.
+func (g *gossip) awaitStored(ctx context.Context, hash chain.Hash) bool {
 	for {
 		changed := g.n.ledger.Changed()
-		stored, err := g.n.ledger.Has(h.PrevHash)
+		stored, err := g.n.ledger.Has(hash)
 		if stored || err != nil {
 			return stored
 		}
@@ -82,7 +88,14 @@ func (g *gossip) fetchParent(ctx context.Context, from peer.ID, h *chain.Header)
 	}
 	defer g.fetchingParent.Delete(group)
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	var watching sync.WaitGroup
+	defer watching.Wait()
 	defer cancel()
+	watching.Go(func() { // If each block waited for the answer, the next one would be an orphan too.
+		if g.awaitStored(ctx, h.PrevHash) {
+			cancel()
+		}
+	})
 	parents, err := g.n.sync.FetchBlocks(ctx, chainsync.Peer{ID: from}, []chain.Hash{h.PrevHash})
 	src := gossipSource(from)
 	if err == nil && len(parents) == 1 && g.n.ledger.CheckBlock(src, parents[0]) == nil {
