@@ -172,11 +172,8 @@ var firstCombination = flag.Uint64("first-combination", 0, "the first seed of Te
 
 func TestCombinedFaultsCannotStopTheLedger(t *testing.T) {
 	tier.Need(t, tier.Simulation)
-	for i := range tier.Size[uint64](5, 24, 100) {
+	for i := range tier.Size[uint64](3, 24, 100) { // Seeds 3 and 4 have seven validators, and take half a minute each.
 		seed := *firstCombination + i
-		if seed == 3 && tier.Size(true, false, false) {
-			continue // Its backlog takes half a minute of processor time.
-		}
 		mode, validators := []rulesMode{pairRules, slotRules, pairRules}[seed%3], []int{4, 4, 4, 7, 7}[seed%5]
 		t.Run(fmt.Sprint(seed, "/", mode, "/", validators), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
