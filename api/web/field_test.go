@@ -291,6 +291,7 @@ func TestFolderIsRecordedWithoutWhatItsPatternsLeaveOut(t *testing.T) {
 	give()
 	b.awaitText(".leftout", "2 files are left out by .lp2pignore")
 	b.awaitText(".leftout", "1 file is left out as unreadable")
+	b.await(`!!document.querySelector(".offer input")`)
 	b.paste(".offer input", "nightly")
 	for _, button := range []string{".record", ".confirm", ".save"} {
 		b.press("papers", button)

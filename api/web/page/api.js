@@ -63,6 +63,7 @@ export class Problem extends Error {
     this.code = (body && body.code) || "";
     /** why the node cannot deny what it has not found, or "" */
     this.behindCode = (status === 404 && body?.behind_code) || "";
+    this.detail = this.message;
     if (this.behindCode) this.message = NOT_YET;
   }
 }

@@ -1,6 +1,6 @@
 // The list of all records, with filters, pages and an export.
 
-import { get } from "./api.js";
+import { get, Problem } from "./api.js";
 import { CSV_HEADER, csvLine } from "./csv.js";
 import { fill, h, setText, throttled, update, whileUnused } from "./dom.js";
 import { batchOf, batchSummary, count, plural, recordSummary } from "./format.js";
@@ -195,7 +195,8 @@ export function newestRecords({ live }, signal) {
       if (asked) fill(notes, h("span", { class: "hidden" }, `The list shows ${plural(page.records.length, "record")}.`));
     } catch (error) {
       if (mine.aborted) return;
-      draw(null, error);
+      const namesUnknownSender = error instanceof Problem && error.behindCode !== "";
+      draw(null, namesUnknownSender ? new Error(`This node may be out of date, but as far as it knows, ${error.detail}`) : error);
       fill(notes);
     }
     busy = false;
