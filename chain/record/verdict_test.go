@@ -1,7 +1,6 @@
 package record_test
 
 import (
-	"fmt"
 	"io"
 	"strings"
 	"testing"
@@ -100,8 +99,8 @@ func TestNodeThatIsBehindVouchesOnlyForFinalBlocks(t *testing.T) {
 			}
 		}
 		lacking := record.Verify(r.Canonical(), record.Options{Node: &record.Node{Genesis: b.rules, Behind: true}})
-		if lacking.Code != record.CodeNodeLacksBlock || !strings.Contains(fmt.Sprintf("%+v", lacking), "Try again later") {
-			t.Errorf("a node that is behind and lacks the block: want the advice to try again, got %+v", lacking)
+		if lacking.Code != record.CodeNodeLacksBlock || !strings.Contains(lacking.Basis, "Try again later") {
+			t.Errorf("a node that is behind and lacks the block: want the advice to try again, got %s", lacking.Basis)
 		}
 		settled := &record.Node{Genesis: b.rules, Block: r.Tip.Hash, RecordBlock: r.Header.Hash, RecordFinal: true, Behind: true}
 		if got := record.Verify(r.Canonical(), record.Options{Node: settled}); (got.Result == record.Valid) != (consensus == "pow") {
