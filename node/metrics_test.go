@@ -41,6 +41,9 @@ and alerts that use them.
 To read them from another machine, let the API listen on the network (` + "`--api`" + `) and call it by
 an IP address, the machine's own name or one of ` + "`--hosts`" + `.
 
+The table has the label values of a new node. Others appear once they apply: the checks ` + "`signer` and `inclusion`" + `, the peer
+event ` + "`dropped`" + `, the stage ` + "`votes`" + ` and the topic ` + "`finality`" + `.
+
 | metric | type | labels | meaning |
 |---|---|---|---|
 `
