@@ -125,7 +125,9 @@ func (s *series) accountFor(ctx context.Context, k *recordedLogs, l *recordedLog
 	if err != nil {
 		return err
 	}
-	oldest, at, kin := s.logs[s.lo], -1, unrelated
+	oldest := s.logs[s.lo]
+	at := -1 // the index of the log among the files
+	kin := unrelated
 	if k.key == s.key {
 		at = slices.IndexFunc(s.logs, func(held *log) bool { return held.firstBatch() == l.first })
 		kin = linked

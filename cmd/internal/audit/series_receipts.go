@@ -228,7 +228,9 @@ func (s *series) vouch(ctx context.Context, o *outline) {
 
 func (s *series) isGenuine(ctx context.Context, path string, r *chain.Receipt) bool {
 	trust := s.VerifyOptions
-	trust.IfNeeded, trust.Policy, trust.Checkpoints = true, nil, ""
+	trust.IfNeeded = true
+	trust.Policy = nil
+	trust.Checkpoints = ""
 	v, err := verifyReceipt(ctx, path, r.Canonical(), trust)
 	return err == nil && (v.Result == record.Valid || v.Code == record.CodeUntrustedRecovery && v.Signed)
 }
