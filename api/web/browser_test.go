@@ -113,9 +113,12 @@ func (browser *sharedBrowser) openTab(t testing.TB, width, height int64) *tab {
 	}
 	ctx, closeTab := chromedp.NewContext(browser.ctx)
 	t.Cleanup(closeTab)
-	ctx, cancel := context.WithTimeout(ctx, tabLimit)
+	// The tab outlives the test's limit, so that a test that runs out of time can report what the page shows.
+	ctx, endTab := context.WithTimeout(ctx, tabLimit+time.Minute)
+	t.Cleanup(endTab)
+	limited, cancel := context.WithTimeout(ctx, tabLimit)
 	t.Cleanup(cancel)
-	b := &tab{t: t, ctx: ctx}
+	b := &tab{t: t, ctx: limited}
 	if err := chromedp.Do(ctx); err != nil { // the first call opens the tab
 		t.Fatal(err)
 	}

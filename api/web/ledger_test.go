@@ -58,8 +58,33 @@ func startLedger(t *testing.T) (nodes []*liveNode) {
 	return nodes
 }
 
-// keepRecording submits records of all founders at a steady rate. stop returns the name of the last one.
-func (n *liveNode) keepRecording(perSecond int) (stop func() string) {
+// namedRecord is the transaction that records a file, with the name of that file.
+type namedRecord struct {
+	id   chain.Hash
+	name string
+}
+
+// lastRecords has the record that each writer submitted last.
+type lastRecords map[chain.Address]namedRecord
+
+// newestOf waits until the records are final, and returns the name of the one that the ledger has last. That need not be
+// the one that was submitted last, because organisations take turns in a block.
+func (n *liveNode) newestOf(records lastRecords) (name string) {
+	n.t.Helper()
+	var newest []uint64
+	for _, r := range records {
+		receipt := n.receipt(r.id)
+		position := []uint64{receipt.Header.Height, receipt.TxIndex}
+		if slices.Compare(position, newest) > 0 {
+			newest = position
+			name = r.name
+		}
+	}
+	return name
+}
+
+// keepRecording submits records of all founders at a steady rate. stop returns the last one of each founder.
+func (n *liveNode) keepRecording(perSecond int) (stop func() lastRecords) {
 	kinds := []string{"Delivery note %04d.pdf", "Invoice 2026-%04d.pdf", "Minutes of the meeting of the board, with appendix %d.pdf"}
 	nonces := make([]uint64, len(founders))
 	for i := range nonces {
@@ -72,7 +97,7 @@ func (n *liveNode) keepRecording(perSecond int) (stop func() string) {
 	}
 	var stopping atomic.Bool
 	var running sync.WaitGroup
-	var last string
+	last := lastRecords{}
 	running.Go(func() {
 		began := time.Now()
 		tick := time.Tick(max(time.Second/time.Duration(perSecond), 20*time.Millisecond))
@@ -80,9 +105,11 @@ func (n *liveNode) keepRecording(perSecond int) (stop func() string) {
 			var due []*chain.Transaction
 			for ; sent <= int(time.Since(began).Seconds()*float64(perSecond)); sent++ {
 				writer := sent % len(founders)
-				last = fmt.Sprintf(kinds[sent%len(kinds)], sent)
-				data, _ := verdict.Record{File: &verdict.File{Name: last, SHA256: sha256.Sum256([]byte(last)), Size: uint64(48_000 + sent%7*31_000)}}.Encode() // it is valid
-				due = append(due, n.Rules().Sign(chain.Transaction{Data: data, Nonce: nonces[writer]}, seedOf(byte(writer+1))))
+				name := fmt.Sprintf(kinds[sent%len(kinds)], sent)
+				data, _ := verdict.Record{File: &verdict.File{Name: name, SHA256: sha256.Sum256([]byte(name)), Size: uint64(48_000 + sent%7*31_000)}}.Encode() // it is valid
+				tx := n.Rules().Sign(chain.Transaction{Data: data, Nonce: nonces[writer]}, seedOf(byte(writer+1)))
+				due = append(due, tx)
+				last[tx.From] = namedRecord{id: tx.ID(), name: name}
 				nonces[writer]++
 			}
 			for _, err := range n.SubmitTransactions(n.t.Context(), due...) {
@@ -93,7 +120,7 @@ func (n *liveNode) keepRecording(perSecond int) (stop func() string) {
 			}
 		}
 	})
-	stop = func() string {
+	stop = func() lastRecords {
 		stopping.Store(true)
 		running.Wait()
 		return last
@@ -163,7 +190,7 @@ func TestFirstScreenOfABusyLedgerIsCalmAndTrue(t *testing.T) {
 			}
 			b.checkWords("busy")
 		}
-		b.awaitText("#latest tbody tr:first-child", stop())
+		b.awaitText("#latest tbody tr:first-child", n.newestOf(stop()))
 	}
 
 	b.view("#/chain")
