@@ -24,6 +24,7 @@ import (
 type database struct {
 	*pebbledb.DB
 	burst    burst
+	headers  recentHeaders
 	fs       vfs.FS
 	path     string
 	readOnly bool

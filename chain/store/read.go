@@ -357,7 +357,7 @@ func (v view) info(h chain.Hash) (BlockInfo, error) {
 	if err != nil {
 		return BlockInfo{}, err
 	}
-	header, err := v.rules.DecodeHeader(value.header)
+	header, err := v.decodeHeader(h, value.header)
 	if err != nil {
 		return BlockInfo{}, damaged(hashKey(headerRow, h), "%v", err)
 	}

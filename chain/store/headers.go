@@ -1,0 +1,36 @@
+package store
+
+import (
+	"bytes"
+	"sync/atomic"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+)
+
+// recentHeaders remembers decoded headers with their bytes. A node reads each new header several times, and decoding
+// one verifies its signature. A row is still read each time, and it is decoded again if any byte has changed.
+// It is safe for concurrent use.
+type recentHeaders [256]atomic.Pointer[decodedHeader]
+
+type decodedHeader struct {
+	raw    []byte
+	header chain.Header
+}
+
+// decodeHeader is chain.Rules.DecodeHeader for the row of a hash. It keeps raw. A view of a snapshot, from which a
+// store is verified or repaired, takes nothing from memory.
+func (v view) decodeHeader(h chain.Hash, raw []byte) (chain.Header, error) {
+	db, live := v.db.(*database)
+	if !live {
+		return v.rules.DecodeHeader(raw)
+	}
+	entry := &db.headers[h[len(h)-1]] // The first bytes are zeros under proof of work.
+	if known := entry.Load(); known != nil && bytes.Equal(known.raw, raw) {
+		return known.header, nil
+	}
+	header, err := v.rules.DecodeHeader(raw)
+	if err == nil {
+		entry.Store(&decodedHeader{raw, header})
+	}
+	return header, err
+}
