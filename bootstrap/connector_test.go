@@ -21,6 +21,8 @@ import (
 	libp2ptls "github.com/libp2p/go-libp2p/p2p/security/tls"
 	ma "github.com/multiformats/go-multiaddr"
 	madns "github.com/multiformats/go-multiaddr-dns"
+
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
 func TestTwoConnectorsConnect(t *testing.T) {
@@ -36,6 +38,7 @@ func TestTwoConnectorsConnect(t *testing.T) {
 }
 
 func TestLostPeerIsDialledAgain(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	t.Parallel()
 	for _, row := range []struct {
 		name string
@@ -263,6 +266,7 @@ func (z *testDNS) resolver(t *testing.T) *madns.Resolver {
 }
 
 func TestNamesAreResolvedAtEachAttempt(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	t.Parallel()
 	a, b := newHost(t, newKey(t), "0"), newHost(t, newKey(t), "0")
 	z := &testDNS{ips: map[string][]string{}}

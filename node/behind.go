@@ -67,7 +67,7 @@ func (n *Node) CutOff() (code, why string) {
 func isStalledWith(n *Node, validators chain.Validators, peers []peer.ID) bool {
 	power := validators[n.key.address]
 	for _, id := range peers {
-		power += validators[chain.Address(id.String())]
+		power += validators[n.addresses.of(id)]
 	}
 	return !validators.HasQuorum(power) && finalLag(n) > cutOffLag
 }

@@ -24,7 +24,7 @@ type Clock struct {
 func (n *Node) Clock() Clock {
 	var peers []health.PeerClock
 	for id, ahead := range n.net.Clocks() {
-		peers = append(peers, health.PeerClock{Address: addressOf(id), Ahead: ahead, Configured: n.connector.Configured(id)})
+		peers = append(peers, health.PeerClock{Address: n.addresses.of(id), Ahead: ahead, Configured: n.connector.Configured(id)})
 	}
 	return Clock(health.CompareClocks(peers, n.ledger.Final().Validators, health.ClockTolerance(&n.cfg.Params)))
 }

@@ -90,7 +90,8 @@ type Config struct {
 	RecordRate uint64
 
 	// BlocksPerSlot is by how many blocks with transactions this validator lets the chain grow in each slot in the
-	// long run, under chain.PairRules. The blocks of all validators count against it. 0 is 1.
+	// long run, under chain.PairRules, whatever their size. The blocks of all validators count against it. 0 allows
+	// one full block or up to five smaller ones.
 	BlocksPerSlot uint64
 
 	Agent     string // name and version, which peers see

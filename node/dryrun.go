@@ -29,7 +29,7 @@ func DryRun(cfg Config) (checks []Check) {
 	if err := s.loadTrust(); err != nil {
 		checks = append(checks, failed("files", "", "%s", err))
 	}
-	n := &Node{log: s.Logger, started: s.Now(), metrics: newMetrics(), ready: make(chan struct{})}
+	n := &Node{log: s.Logger, started: s.Now(), metrics: newMetrics(), addresses: newPeerAddresses(), ready: make(chan struct{})}
 	n.repairs.node = n
 	if n.Directory, err = openExisting(s, n.metrics); err != nil {
 		checks = append(checks, failed("store", "", "%s", err))

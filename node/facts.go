@@ -6,8 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
 	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/node/internal/health"
@@ -89,7 +87,7 @@ func (n *Node) peerFacts() health.Peers {
 		})
 	}
 	for _, id := range a.members.OpenPeers() {
-		p.Open = append(p.Open, addressOf(id))
+		p.Open = append(p.Open, n.addresses.of(id))
 	}
 	return p
 }
@@ -104,8 +102,6 @@ func nameOfMissing(m bootstrap.MissingPeer) string {
 	}
 	return name
 }
-
-func addressOf(id peer.ID) chain.Address { return chain.Address(id.String()) }
 
 func (n *Node) miningFacts() health.Mining {
 	if n.miner == nil {
@@ -166,14 +162,14 @@ func (n *Node) finalityFacts() *health.Finality {
 	}
 	ahead := map[chain.Address]time.Duration{}
 	for _, id := range n.net.Handshaked() {
-		ahead[addressOf(id)] = 0 // until its clock is measured
+		ahead[n.addresses.of(id)] = 0 // until its clock is measured
 	}
 	for id, offset := range n.net.Clocks() {
-		ahead[addressOf(id)] = offset
+		ahead[n.addresses.of(id)] = offset
 	}
 	names := map[chain.Address]string{}
 	for _, p := range n.net.Peers() {
-		_, names[addressOf(p.ID)], _ = strings.Cut(p.Agent, " ")
+		_, names[n.addresses.of(p.ID)], _ = strings.Cut(p.Agent, " ")
 	}
 	for _, v := range state.Validators {
 		offset, connected := ahead[v.Address]

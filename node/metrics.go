@@ -1,7 +1,5 @@
 package node
 
-//go:generate go test -run TestMetricsPageIsCurrent -update .
-
 import (
 	"cmp"
 	"slices"

@@ -43,6 +43,7 @@ type Node struct {
 
 	host      host.Host
 	addrOrder netif.Sorter
+	addresses peerAddresses
 	net       *p2p.Network
 	connector *bootstrap.Connector
 	miner     *miner.Miner       // nil if the node does not mine
@@ -89,7 +90,7 @@ func Open(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &Node{log: s.Logger, started: s.Now(), metrics: newMetrics(), ready: make(chan struct{})}
+	n := &Node{log: s.Logger, started: s.Now(), metrics: newMetrics(), addresses: newPeerAddresses(), ready: make(chan struct{})}
 	n.repairs.node = n
 	if n.Directory, err = openOrSetAside(s, n.metrics); err != nil {
 		return nil, err

@@ -11,7 +11,7 @@ import (
 func findMissing(n *Node, validators []Validator) {
 	sightings := map[chain.Address]health.Sighting{}
 	for _, p := range n.net.Peers() {
-		sightings[addressOf(p.ID)] = health.Sighting{Connected: p.Connected, Disconnected: p.DisconnectedAt, IsPeer: p.Handshaked && p.DisconnectedAt.IsZero()}
+		sightings[n.addresses.of(p.ID)] = health.Sighting{Connected: p.Connected, Disconnected: p.DisconnectedAt, IsPeer: p.Handshaked && p.DisconnectedAt.IsZero()}
 	}
 	times := health.Timeline{Started: n.started, Waiting: waitingSince(n), Now: n.cfg.Now()}
 	for _, v := range validators {

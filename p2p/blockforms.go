@@ -3,7 +3,6 @@ package p2p
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"sync"
 
 	lru "github.com/hashicorp/golang-lru/v2"
@@ -12,8 +11,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
-	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/lp2pnode/lp2pnode/chain"
 )
@@ -161,9 +158,9 @@ func (s *translatedStream) Write(frame []byte) (int, error) {
 	if s.form == wholeForm && listedForms(s.translator.Host, s.Conn().RemotePeer()) == compactForm {
 		s.form = compactForm // it has added the protocol since
 	}
-	var rpc pb.RPC
-	if body, size := protowire.ConsumeBytes(frame); size != len(frame) || proto.Unmarshal(body, &rpc) != nil {
-		return 0, fmt.Errorf("translate gossip: %d bytes are not one RPC", len(frame))
+	rpc, err := decodeRPC(frame)
+	if err != nil {
+		return 0, err
 	}
 	messages := rpc.Publish
 	rpc.Publish = nil
@@ -179,7 +176,7 @@ func (s *translatedStream) Write(frame []byte) (int, error) {
 			ihave.MessageIDs = s.translateIDs(ihave.MessageIDs)
 		}
 	}
-	return len(frame), s.writeRPC(&rpc)
+	return len(frame), writeRPC(s.Stream, rpc)
 }
 
 func (s *translatedStream) writeOtherForm(m *pb.Message) error {
@@ -188,7 +185,7 @@ func (s *translatedStream) writeOtherForm(m *pb.Message) error {
 		return nil
 	}
 	if data := t.other(); data != nil {
-		return s.writeRPC(&pb.RPC{Publish: []*pb.Message{blockMessage(data)}})
+		return writeRPC(s.Stream, &pb.RPC{Publish: []*pb.Message{blockMessage(data)}})
 	}
 	return nil
 }
@@ -207,12 +204,4 @@ func (s *translatedStream) translateIDs(ids []string) (translated []string) {
 		}
 	}
 	return translated
-}
-
-func (s *translatedStream) writeRPC(rpc *pb.RPC) error {
-	body, err := proto.Marshal(rpc)
-	if err == nil && len(body) > 0 {
-		_, err = s.Stream.Write(protowire.AppendBytes(nil, body))
-	}
-	return err
 }

@@ -41,18 +41,23 @@ func (g *gossip) publishOwn(ctx context.Context, topic *pubsub.Topic, data []byt
 	if len(validators) == 0 {
 		return topic.Publish(ctx, data)
 	}
-	g.publishing.RLock()
-	defer g.publishing.RUnlock()
-	if g.stopped {
-		return pubsub.ErrTopicClosed
-	}
 	var batch pubsub.MessageBatch
 	if err := topic.AddToBatch(ctx, &batch, data); err != nil {
 		return err
 	}
 	to := &recipients{peers: validators}
 	to.rpc.Publish = []*pb.Message{{Topic: new(topic.String()), Data: data}}
-	return g.pubsub.PublishBatch(&batch, func(o *pubsub.BatchPublishOptions) error {
+	return g.sendTo(to, &batch)
+}
+
+// sendTo sends an RPC to its recipients. batch has the RPC's message, if there is one.
+func (g *gossip) sendTo(to *recipients, batch *pubsub.MessageBatch) error {
+	g.publishing.RLock()
+	defer g.publishing.RUnlock()
+	if g.stopped {
+		return pubsub.ErrTopicClosed
+	}
+	return g.pubsub.PublishBatch(batch, func(o *pubsub.BatchPublishOptions) error {
 		o.Strategy = to
 		return nil
 	})
@@ -65,7 +70,7 @@ func (g *gossip) stopPublishing() {
 	g.stopped = true
 }
 
-// recipients is a pubsub.RPCScheduler for one message. GossipSub adds its mesh to the peers.
+// recipients is a pubsub.RPCScheduler for one RPC. For a message, GossipSub adds its mesh to the peers.
 type recipients struct {
 	rpc   pubsub.RPC
 	peers []peer.ID

@@ -45,7 +45,7 @@ func (g *gossip) noteDrop(from peer.ID, why dropReason) {
 
 // noteGraylisted records the messages of an RPC that GossipSub is about to ignore as a whole.
 func (g *gossip) noteGraylisted(from peer.ID, rpc *pubsub.RPC) {
-	if len(rpc.Publish) == 0 || g.router.AcceptFrom(from) == pubsub.AcceptAll {
+	if len(rpc.Publish) == 0 {
 		return
 	}
 	for _, m := range rpc.Publish {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	pb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -33,13 +34,22 @@ const finalityTimeout = 10 * time.Second
 type finalityRequest []byte
 
 func (g *gossip) addVote(_ context.Context, from peer.ID, m *pubsub.Message) error {
+	if g.voteFilter != nil {
+		return g.voteFilter.addVote(from, m.Message)
+	}
 	return g.n.cfg.Finality.AddVote(from, m.GetData())
 }
 
 // PublishVote publishes a vote of this node.
 func (n *Network) PublishVote(ctx context.Context, v *chain.Vote) error {
-	return n.gossip.publishOwn(ctx, n.gossip.votes, v.Canonical())
+	raw := v.Canonical()
+	if f := n.gossip.voteFilter; f != nil {
+		f.addFresh(voteMessage(raw), false)
+	}
+	return n.gossip.publishOwn(ctx, n.gossip.votes, raw)
 }
+
+func voteMessage(data []byte) *pb.Message { return &pb.Message{Topic: new(topicFinality), Data: data} }
 
 // AskFinality asks a peer for votes and certificates. take gets each line of the answer, and
 // returns an error if the line is not valid.

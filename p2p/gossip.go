@@ -13,6 +13,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	pb "github.com/libp2p/go-libp2p-pubsub/pb"
+	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"golang.org/x/time/rate"
 
@@ -63,6 +64,7 @@ type gossip struct {
 	transactions   *pubsub.Topic
 	txOutbox       *outbox // for the topic transactions
 	translator     *translator
+	voteFilter     *voteFilter                    // or nil
 	router         *pubsub.GossipSubRouter        // only for GossipSub's goroutine
 	relayed        *pubsub.Subscription           // the blocks that were accepted, for addLoop
 	fetchingParent sync.Map                       // has each known peer that is being asked for a missing parent, and "" for any other peer
@@ -71,7 +73,7 @@ type gossip struct {
 	checks         blockChecks
 	rpcs           rpcCounts
 
-	publishing sync.RWMutex // read-locked by publishOwn
+	publishing sync.RWMutex // read-locked by sendTo
 	stopped    bool         // guarded by publishing
 
 	mu     sync.Mutex
@@ -112,6 +114,11 @@ func newGossip(ctx context.Context, n *Network) (*gossip, error) {
 		txOutbox: newOutbox(""),
 	}
 	g.translator = newTranslator(n.host, g.rawBlock)
+	g.voteFilter = newVoteFilter(n)
+	var h host.Host = g.translator
+	if g.voteFilter != nil {
+		h = filteredHost{h, g.voteFilter}
+	}
 	g.topics = map[string]*topic{
 		topicBlocks: {
 			check: g.checkBlock, reason: reputation.ReasonBadBlock, maxValidators: int32(blockValidators(n.rules.Params)),
@@ -133,11 +140,14 @@ func newGossip(ctx context.Context, n *Network) (*gossip, error) {
 	params.HistoryLength, params.HistoryGossip = 12, 6 // heartbeats: messages are kept, and announced
 	if n.cfg.Finality != nil {
 		params.HistoryGossip = 2 // announcing each vote six times would be a quarter of all traffic, and nodes ask for missing ones
+		// GossipSub counts every RPC with a control message as an IHAVE, also the IDONTWANT for each large block.
+		// With its default of ten a heartbeat, a busy node would ignore the announcements of votes.
+		params.MaxIHaveMessages = params.MaxIHaveLength
 	}
 	params.PruneBackoff, params.GraftFloodThreshold = pruneBackoff, graftFloodThreshold
 	score, thresholds := n.reputation.GossipScore(names...)
 	g.router = pubsub.DefaultGossipSubRouter(g.translator)
-	ps, err := pubsub.NewGossipSubWithRouter(ctx, g.watchUnreadable(ctx, g.translator), g.router,
+	ps, err := pubsub.NewGossipSubWithRouter(ctx, g.watchUnreadable(ctx, h), g.router,
 		g.router.WithDefaultTagTracer(),
 		pubsub.WithMessageSignaturePolicy(pubsub.StrictNoSign),
 		pubsub.WithNoAuthor(),
@@ -212,6 +222,11 @@ func (blacklist) Add(peer.ID) bool           { return false }
 func (g *gossip) inspect(from peer.ID, rpc *pubsub.RPC) {
 	n := g.n
 	g.repeatSubscriptions(from, rpc)
+	if g.voteFilter != nil {
+		for _, iwant := range rpc.GetControl().GetIwant() {
+			g.voteFilter.markRequested(iwant.MessageIDs)
+		}
+	}
 	if !n.isHandshaked(from) {
 		for _, m := range rpc.Publish {
 			g.count(m.GetTopic(), "ignore", ruleNoStatus, 1)
@@ -262,7 +277,11 @@ func (g *gossip) inspect(from peer.ID, rpc *pubsub.RPC) {
 	for why := range dropped {
 		g.noteDrop(from, why)
 	}
-	g.noteGraylisted(from, rpc)
+	if g.router.AcceptFrom(from) != pubsub.AcceptAll {
+		g.noteGraylisted(from, rpc)
+	} else if g.voteFilter != nil {
+		g.voteFilter.noteAuthor(from, rpc.Publish)
+	}
 }
 
 // validate is GossipSub's validator of all topics. Messages that this node publishes are

@@ -197,6 +197,9 @@ func (n *Network) register(ctx context.Context) (err error) {
 	if n.cfg.Finality != nil {
 		n.server.handle(ctx, finalityProtocol, n.server.serveRequest)
 	}
+	if n.gossip.voteFilter != nil {
+		n.server.handle(ctx, directProtocol, serveDirectList)
+	}
 	n.notifiee = &network.NotifyBundle{ConnectedF: n.connected, DisconnectedF: n.disconnected}
 	n.host.Network().Notify(n.notifiee)
 	return nil
@@ -216,6 +219,9 @@ func (n *Network) Run(ctx context.Context) error {
 	if n.cfg.Finality != nil {
 		tasks.Go(func() { n.txRelay.keepStream(ctx, n.fellowValidators) })
 		tasks.Go(func() { n.outdated.run(ctx) })
+	}
+	if f := n.gossip.voteFilter; f != nil {
+		tasks.Go(func() { f.run(ctx) })
 	}
 	if n.cfg.Reach {
 		tasks.Go(func() { runReach(ctx, n) })

@@ -68,6 +68,11 @@ type remote struct {
 	hasGossip     atomic.Bool // GossipSub has a stream to it, or streamClosed will ask for one
 	unsupported   sync.Map    // for each protocol that it has refused, the time.Time
 
+	votedSeq    atomic.Uint64                 // of the last vote that it has sent as the author
+	theirList   atomic.Pointer[deliveredList] // the validators that it hears directly
+	ourList     atomic.Pointer[deliveredList] // what it has confirmed of this node; nil while that is uncertain
+	sendingList atomic.Bool
+
 	refresh chan struct{}      // holds one: exchange statuses now
 	cancel  context.CancelFunc // ends watch; nil before that runs
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 	chainsync "github.com/lp2pnode/lp2pnode/p2p/sync"
 )
@@ -46,6 +47,7 @@ func holdSyncStreams(t *testing.T, a *testNode, identities int) {
 }
 
 func TestInboundPeersCannotTakeAllSlots(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	simulate(t, func(t *testing.T) {
 		rules := testRules(t, "one")
 		a := start(t, chainOf(t, rules, 2000, "a"), nil)

@@ -16,6 +16,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/ledger"
 	"github.com/lp2pnode/lp2pnode/chain/store"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/p2p/reputation"
 )
 
@@ -292,6 +293,7 @@ func realLedger(t testing.TB, m *memory) *ledger.Ledger {
 // TestRealLedgersAgree syncs two forks and an empty node, and then publishes a block before
 // its parent.
 func TestRealLedgersAgree(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	simulate(t, func(t *testing.T) {
 		rules := testRules(t, "one")
 		heavy, light, empty := chainOf(t, rules, 2000, "heavy"), chainOf(t, rules, 300, "light"), newMemory(rules)

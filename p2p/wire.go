@@ -22,6 +22,7 @@ const (
 	transactionsProtocol = "/lp2p/transactions/1"
 	bothFormsProtocol    = "/lp2p/blocks/2"   // shows that a peer accepts whole and compact blocks
 	finalityProtocol     = "/lp2p/finality/1" // on chains with validators
+	directProtocol       = "/lp2p/direct/1"   // likewise, except under proof of stake
 
 	maxLine   = 16384    // bytes of a request, status or error line
 	maxAgent  = 64       // bytes

@@ -38,7 +38,8 @@ type Config struct {
 	// 0 is no limit.
 	RecordRate uint64
 	// BlocksPerSlot is by how many blocks with transactions this node lets the chain grow in each slot in the long run,
-	// under chain.PairRules. 0 is 1, which is as fast as under chain.SlotRules. Bursts of 1,000 blocks are not limited.
+	// under chain.PairRules, whatever their size. 0 allows one full block or up to five smaller ones, which is about as
+	// many bytes as under chain.SlotRules. Bursts of 1,000 full blocks are not limited.
 	BlocksPerSlot uint64
 	// Observe receives how long each stage of a block took that came alone. nil ignores it.
 	// It must be quick, and must not call the ledger.

@@ -91,7 +91,7 @@ func (l *Ledger) notePairs(batch *store.Batch) {
 		if before, known := l.finality.turns.Get(a.Block.PrevHash); known && before.version == chain.PairRules {
 			owner = before.validators.PairOwner(a.Block.Height)
 		}
-		policy.Applied(&a.Block.Header, owner, now)
+		policy.Applied(&a.Block.Header, uint64(len(a.Block.Raw())), owner, now)
 	}
 	for _, b := range batch.Put {
 		policy.Stored(&b.Block.Header)

@@ -4,7 +4,7 @@
 // A Tracker keeps one record for each peer. ReportFailure adds a failure with its reason; the
 // table in score.go says how long sync then leaves the peer alone and how many penalty
 // points it gets. Points fade by 100 an hour. They lower the peer's score in GossipSub,
-// and at 100 points the peer is banned. docs/defence.md explains the table to users.
+// and at 100 points the peer is banned. docs/defence.md explains this to users.
 package reputation
 
 import (
@@ -325,7 +325,7 @@ func Printable(text string) string {
 }
 
 // Limits are the rates of one peer. They outlive its connections, so a peer gains
-// nothing by connecting again. docs/defence.md lists them.
+// nothing by connecting again.
 type Limits struct {
 	Blocks       *rate.Limiter // new blocks by gossip
 	Transactions *rate.Limiter // all transactions by gossip

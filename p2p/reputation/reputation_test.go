@@ -14,7 +14,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 )
 
-// TestHonestPeersGetNoPoints checks the table of points in docs/defence.md.
+// TestHonestPeersGetNoPoints checks the points that are given in docs/defence.md.
 func TestHonestPeersGetNoPoints(t *testing.T) {
 	broken := chain.Invalid(chain.RuleDifficulty, 2, 1)
 	later := chain.Invalid(chain.RuleVersion, 1, 2)

@@ -40,8 +40,9 @@ func (l *evidenceList) byValidator() map[chain.Address][]chain.Vote {
 }
 
 // addEvidence keeps evidence unless its validator is accused already. The caller holds mu.
-func (f *Finalizer) addEvidence(votes [2]chain.Vote) {
+func (f *Finalizer) addEvidence(e Evidence) {
 	l := &f.evidence
+	votes := e.Votes
 	if slices.ContainsFunc(l.all, func(e Evidence) bool { return e.accused() == votes[0].From }) {
 		return
 	}
@@ -50,7 +51,6 @@ func (f *Finalizer) addEvidence(votes [2]chain.Vote) {
 	if len(l.all) >= MaxEvidence {
 		l.all = slices.DeleteFunc(l.all, func(e Evidence) bool { return f.final.Validators[e.accused()] == 0 })
 	}
-	e := Evidence{f.voters.hash, votes}
 	l.all, l.unreported = append(l.all, e), append(l.unreported, e)
 }
 

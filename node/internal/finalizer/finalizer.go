@@ -87,6 +87,7 @@ type Finalizer struct {
 	certified chain.ProofStart   // after the newest certificate, whose block may be missing
 	decision  *finality.Decision // the one that follows final
 	early     []chain.Vote       // of the decision after that
+	past      []pastDecision     // the recent ones, ascending
 	seen      voteHistory
 	evidence  evidenceList
 	own       ownVotes
@@ -357,6 +358,7 @@ func (f *Finalizer) nextDecision() {
 		return
 	}
 	f.log.Debug("block is final", "height", final.Height, "hash", final.Hash, "decision", final.Seq)
+	f.keepDecision()
 	f.start(final)
 }
 

@@ -66,11 +66,7 @@ func (f *Finalizer) addVote(v *chain.Vote) error {
 	seq, validators := f.final.Seq+1, f.final.Validators
 	switch {
 	case v.Seq < seq:
-		if v.Seq == seq-1 && f.isSignedBy(v, f.deciders) {
-			// It came late. Anybody can send it again, and nobody answers it, so it shows only who took part in that decision.
-			f.noteOnline(v, f.seen.began)
-		}
-		return chain.ErrKnown
+		return f.addLateVote(v)
 	case v.Seq > seq:
 		// If the validators change, the node fetches the vote from a peer instead.
 		if v.Seq == seq+1 && f.countEarly(v.From) < maxEarlyVotes && f.isSignedBy(v, f.voters) {
@@ -149,7 +145,7 @@ func (f *Finalizer) countEarly(from chain.Address) (count int) {
 // votesAdded wakes vote, and reports validators that contradicted themselves. The caller holds mu.
 func (f *Finalizer) votesAdded() {
 	for _, pair := range f.decision.Evidence() {
-		f.addEvidence(pair)
+		f.addEvidence(Evidence{f.voters.hash, pair})
 	}
 	trySend(f.wake, struct{}{})
 }

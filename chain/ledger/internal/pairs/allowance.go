@@ -1,25 +1,51 @@
 package pairs
 
-// burst is how many blocks with records the allowance saves up.
-const burst = 1000
+import "github.com/lp2pnode/lp2pnode/chain"
+
+const (
+	// burst is how many full blocks the allowance saves up.
+	burst = 1000
+	// smallPerFull is how many small blocks cost as much as a full one. It limits the decisions and syncs of a second.
+	smallPerFull = 5
+	// pairOverhead is about how many bytes the empty half of a pair and its certificate take. It matters only on a
+	// chain whose blocks are limited to a few kilobytes.
+	pairOverhead = 2000
+)
 
 // allowance is a token bucket that limits how fast the chain grows in the long run, because every node keeps
-// every block. Each block with records costs a token, whoever has produced it. The bucket follows the timestamps
-// of the blocks, so all validators agree on it, and catching up does not empty it. It is full at the start.
+// every block. A full block costs a token and a smaller one its share, whoever has produced it. The bucket follows the
+// timestamps of the blocks, so all validators agree on it, and catching up does not empty it. It is full at the start.
+//
+// Tokens are measured as the time in which the bucket gains them.
 type allowance struct {
-	each    uint64 // microseconds in which it gains a token
-	emptyAt uint64 // when it would have had no token, in Unix microseconds
+	token uint64 // the cost of a full block, in microseconds
+	least uint64 // the cost of a small block, in microseconds
+	full  uint64 // the bytes of a full block
+	due   uint64 // from when on it has enough for a small block, in Unix microseconds
 }
 
-func newAllowance(slotMS, blocksPerSlot uint64) allowance {
-	return allowance{each: max(1000*slotMS/max(blocksPerSlot, 1), 1)}
+// byBytes returns an allowance for one full block in each slot, or for several smaller ones.
+func byBytes(p *chain.Params) allowance {
+	a := byBlocks(p, 1)
+	a.least = a.token / smallPerFull
+	return a
 }
 
-// spend takes a token for a block. A block that finds none leaves no debt, or a faulty validator could stop the others.
-func (a *allowance) spend(timestampMS uint64) {
+// byBlocks returns an allowance for so many blocks in each slot, whatever their size.
+func byBlocks(p *chain.Params, perSlot uint64) allowance {
+	token := max(1000*p.BlockIntervalMS/perSlot, 1)
+	return allowance{token: token, least: token, full: p.MaxBlockBytes}
+}
+
+// spend pays for a block with records. A large block can leave a debt, because it would otherwise pass as often as a
+// small one. But however many blocks ignore the allowance, the wait after the last of them is at most the time of one
+// token, or a faulty validator could stop the others.
+func (a *allowance) spend(timestampMS, bytes uint64) {
 	now := 1000 * timestampMS
-	a.emptyAt = min(max(a.emptyAt, now-min(now, burst*a.each))+a.each, now)
+	cost := max(a.token*(bytes+pairOverhead)/(a.full+pairOverhead), a.least)
+	dueIfFull := now - min(now, burst*a.token-a.least)
+	a.due = min(max(a.due, dueIfFull)+cost, now+a.token)
 }
 
-// next returns from when on there is a token, in Unix ms.
-func (a *allowance) next() uint64 { return (a.emptyAt + a.each + 999) / 1000 }
+// next returns from when on a validator may start a pair with records, in Unix ms.
+func (a *allowance) next() uint64 { return (a.due + 999) / 1000 }

@@ -83,6 +83,7 @@ type Turn struct {
 type Policy struct {
 	params    *chain.Params
 	allowance allowance
+	slowest   allowance              // counts blocks, as an owner with an earlier release or on a small device may do
 	absent    map[chain.Address]bool // owners whose pair another validator has produced, until their next block
 
 	adopted     time.Time // when the tip became the tip
@@ -101,25 +102,32 @@ type Policy struct {
 	servedAt time.Time                // when such producers last had more than a third of the power
 }
 
-// New returns the policy of a validator that lets the chain grow by so many blocks with records in each slot, in the long run.
+// New returns the policy of a validator that lets the chain grow by so many blocks with records in each slot, in the
+// long run. With 0, that is one full block or several smaller ones.
 func New(params *chain.Params, blocksPerSlot uint64) *Policy {
-	return &Policy{
-		params: params, allowance: newAllowance(params.BlockIntervalMS, blocksPerSlot),
+	p := &Policy{
+		params: params, allowance: byBytes(params), slowest: byBlocks(params, max(blocksPerSlot, 1)),
 		absent: map[chain.Address]bool{}, pending: map[chain.Address]uint64{}, served: map[chain.Address]bool{},
 	}
+	if blocksPerSlot > 0 {
+		p.allowance = p.slowest
+	}
+	return p
 }
 
 // Stored notes a new block of any branch, which shows that its producer is present.
 func (p *Policy) Stored(h *chain.Header) { delete(p.absent, h.Miner) }
 
-// Applied notes a block that has joined the best chain. owner is the owner of its pair, or empty if that is not known.
-func (p *Policy) Applied(h *chain.Header, owner chain.Address, now time.Time) {
+// Applied notes a block of so many bytes that has joined the best chain. owner is the owner of its pair, or empty if
+// that is not known.
+func (p *Policy) Applied(h *chain.Header, bytes uint64, owner chain.Address, now time.Time) {
 	p.adopted = now
 	if h.TxCount == 0 {
 		return
 	}
 	p.lastCount, p.lastRecords = h.TxCount, now
-	p.allowance.spend(h.Timestamp)
+	p.allowance.spend(h.Timestamp, bytes)
+	p.slowest.spend(h.Timestamp, bytes)
 	if owner != "" && owner != h.Miner {
 		p.absent[owner] = true
 	}
@@ -230,13 +238,20 @@ func (p *Policy) ready(v *View) uint64 {
 	} else if p.notarized >= tip.Height {
 		ready = min(ready, v.past(p.notarizedAt))
 	}
-	if v.Pool.Includable {
-		ready = max(ready, min(p.allowance.next(), tip.Timestamp+slot))
-	}
+	ready = max(ready, p.allowedFrom(v, &p.allowance))
 	if v.Pool.Includable && !backlog {
 		ready = max(ready, v.past(p.lastRecords)+p.gathering())
 	}
 	return max(ready, adopted)
+}
+
+// allowedFrom returns from when on an allowance lets the next pair begin. An empty block never waits for it, and
+// records wait for at most a slot after the tip.
+func (p *Policy) allowedFrom(v *View, a *allowance) uint64 {
+	if !v.Pool.Includable {
+		return 0
+	}
+	return min(a.next(), v.Tip.Timestamp+p.params.BlockIntervalMS)
 }
 
 // gathering returns for how many ms records gather after the last block that had any. Each pair costs every
@@ -260,6 +275,7 @@ func (p *Policy) stepIn(v *View, owner chain.Address, ready uint64) uint64 {
 	if p.absent[owner] {
 		return ready
 	}
+	ready = max(ready, p.allowedFrom(v, &p.slowest)) // An owner that keeps a slower pace is not absent.
 	return ready + uint64(min(patience+time.Duration(p.lastCount)*patiencePerTransaction, maxPatience).Milliseconds())
 }
 

@@ -21,13 +21,13 @@ type world struct {
 
 // newWorld lets the validator own the next pair or not.
 func newWorld(t *testing.T, owner bool) *world {
-	w := &world{Policy: New(&chain.Params{BlockIntervalMS: slot, Consensus: "authority", MaxBlockBytes: 1000}, 1), t: t}
+	w := &world{Policy: New(&chain.Params{BlockIntervalMS: slot, Consensus: "authority", MaxBlockBytes: 1000}, 0), t: t}
 	w.view = View{Me: "a", Validators: chain.Validators{"a": 1, "b": 1, "c": 1, "d": 1}, Tip: Tip{Header: &chain.Header{Height: 2, Timestamp: start - 9000}}}
 	for (w.owner() == "a") != owner {
 		w.view.Tip.Height += 2
 	}
 	w.pass(start - 9000)
-	w.Applied(w.view.Tip.Header, "", w.view.Now)
+	w.Applied(w.view.Tip.Header, w.params.MaxBlockBytes, "", w.view.Now)
 	w.notarize()
 	w.pass(9000)
 	return w
@@ -47,7 +47,7 @@ func (w *world) record(bytes uint64) {
 
 func (w *world) block(by chain.Address, txs uint64) {
 	h := &chain.Header{Height: w.view.Tip.Height + 1, Miner: by, TxCount: txs, Timestamp: max(w.view.Clock, w.view.Tip.Timestamp+1)}
-	w.Applied(h, w.owner(), w.view.Now)
+	w.Applied(h, w.params.MaxBlockBytes, w.owner(), w.view.Now)
 	w.Stored(h)
 	w.view.Tip = Tip{Header: h, AfterRecords: w.view.Tip.TxCount > 0}
 }
@@ -204,7 +204,7 @@ func TestRecordsOfAnOpenTipHaveADeadline(t *testing.T) {
 	for range 3 {
 		w.pairsUntil(false, 0)
 		w.view.Tip.TxCount = 1600
-		w.Applied(w.view.Tip.Header, "", w.view.Now)
+		w.Applied(w.view.Tip.Header, w.params.MaxBlockBytes, "", w.view.Now)
 		w.wantSlotFrom(start + 6*slot)
 		w.pass(300)
 	}
@@ -261,24 +261,6 @@ func TestAClockThatIsSetBackStopsNobody(t *testing.T) {
 	w.view.Clock = start
 	w.pass(0)
 	w.wantSlotFrom(start + 500)
-}
-
-func TestAllowanceHoldsABurstAndThenRefillsBySlots(t *testing.T) {
-	for _, perSlot := range []uint64{1, 4} {
-		a := newAllowance(slot, perSlot)
-		for spent := range burst {
-			if a.next() > start {
-				t.Fatalf("there is no token after %d blocks", spent)
-			}
-			a.spend(start)
-		}
-		for range 50 { // Blocks without a token leave no debt.
-			if want := start + slot/perSlot; a.next() != want {
-				t.Fatalf("want the next token at %d, got %d", want, a.next())
-			}
-			a.spend(start)
-		}
-	}
 }
 
 func TestOnlyValidatorsHaveTurns(t *testing.T) {
