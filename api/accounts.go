@@ -130,7 +130,13 @@ type recordsInput struct {
 // maxRecordData is how much of a record's data the list shows, in bytes.
 const maxRecordData = 1024
 
-func (h *handlers) records(ctx context.Context, in *recordsInput) (*output[[]client.Record], error) {
+// mention is a client.Record as the route sends it. The Go client needs no mark, because it completes the data.
+type mention struct {
+	client.Record
+	Truncated bool `json:"truncated,omitempty" doc:"the data is longer, and /v1/transactions/{id} has all of it. Earlier releases truncate without this mark"`
+}
+
+func (h *handlers) records(ctx context.Context, in *recordsInput) (*output[[]mention], error) {
 	after, err := parsePosition("after", in.After)
 	if err = cmp.Or(err, cannotDeny(h.node)); err != nil {
 		return nil, err
@@ -142,13 +148,14 @@ func (h *handlers) records(ctx context.Context, in *recordsInput) (*output[[]cli
 	}
 	reader := blockReader{store: st}
 	tip := h.node.Ledger().Tip().Tip.Height
-	list := make([]client.Record, len(found))
+	list := make([]mention, len(found))
 	for i, at := range found {
 		b, tx, err := reader.transaction(ctx, at)
 		if err != nil {
 			return nil, err
 		}
-		list[i] = client.Record{
+		list[i].Truncated = len(tx.Data) > maxRecordData
+		list[i].Record = client.Record{
 			Location: client.Location(at), ID: tx.ID(), From: tx.From, Timestamp: b.Timestamp, Data: startOf(tx.Data),
 			Confirmations: tip - min(tip, at.Height) + 1, Final: h.isFinal(at.Height),
 		}

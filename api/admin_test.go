@@ -314,4 +314,9 @@ func TestOnlyLocalProgramsSeeTheDataDirectory(t *testing.T) {
 	if _, body := call(t, http.MethodGet, url+"/v1/status", "X-Forwarded-For: 192.0.2.1"); !bytes.Contains(body, []byte(`"height"`)) || bytes.Contains(body, []byte("data_dir")) {
 		t.Errorf("through a proxy: got %s", body)
 	}
+	cfg.DataDir = t.TempDir()
+	url, _ = serveApp(t, openNode(t, cfg))
+	if _, body := call(t, http.MethodGet, url+"/v1/status", fromApp); !bytes.Contains(body, []byte(`"height"`)) || bytes.Contains(body, []byte("data_dir")) {
+		t.Errorf("for a web page: got %s", body)
+	}
 }

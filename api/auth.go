@@ -15,6 +15,7 @@ import (
 //   - The Host header must name this node. Otherwise a web page could point its own name to this
 //     machine's address (DNS rebinding) and read the API.
 //   - Web pages of other origins cannot write. Browsers do not let them read.
+//   - Pages of the allowed origins are the exception, but never have more rights than a reading token.
 //   - Clients on this machine may write. Others need the token, except for transactions, which
 //     their senders have signed.
 //   - /v1/admin, profiles and submitted blocks always need the token.
@@ -24,6 +25,7 @@ type access struct {
 	hosts  httpguard.Hosts
 	token  string // "" if there is none
 	origin *http.CrossOriginProtection
+	cors   origins // whose pages are exempt from that protection
 
 	private   bool         // reading needs a token
 	readers   *token.Set   // nil without a running node
@@ -44,15 +46,13 @@ func (a *access) check(r *http.Request, who role) *problem {
 		return newProblem(http.StatusForbidden, "unknown host %.100q: call the node localhost or by its IP address, "+
 			"or allow the name with --hosts", r.Host)
 	}
-	if who == reader && readerMay(r) { // a page of another origin cannot add a token
-		return nil
-	}
-	if a.origin.Check(r) != nil {
-		return newProblem(http.StatusForbidden, "web pages of other origins cannot write to this node: "+
-			"got Origin %.100q; use the web UI at http://%s%s/", r.Header.Get("Origin"), r.Host, prefixOf(r))
+	if p := a.checkOrigin(r, who); p != nil {
+		return p
 	}
 	switch {
-	case who == operator || isPublic(r):
+	case isPublic(r) || isPreflight(r):
+		return nil
+	case who == operator || who == reader && readerMay(r):
 		return nil
 	case !a.private && !needsToken(r) && (isRead(r) || isLocal(r) || strings.HasPrefix(r.URL.Path, submitPath)):
 		return nil
@@ -68,6 +68,26 @@ func (a *access) check(r *http.Request, who role) *problem {
 			"the token is in the file api.token of the node's data directory")
 	}
 	return newProblem(http.StatusUnauthorized, "wrong token; the right one is in the file api.token of the node's data directory")
+}
+
+// checkOrigin refuses what a web page of another origin may not do with any token.
+func (a *access) checkOrigin(r *http.Request, who role) *problem {
+	switch allowed := a.cors.allow(r); {
+	case allowed && (isPreflight(r) || isPublic(r) || readerMay(r)):
+		return nil
+	case allowed:
+		return newProblem(http.StatusForbidden, "web pages of other origins have at most the rights of a reading token, "+
+			"which does not allow this request; send it from a program outside the browser")
+	case isPreflight(r):
+		return newProblem(http.StatusForbidden, "web pages of other origins cannot call this node: "+
+			"got Origin %.100q; allow it with --cors-origins", r.Header.Get("Origin"))
+	case who == reader && readerMay(r): // a page cannot add a token without a preflight
+		return nil
+	case a.origin.Check(r) != nil:
+		return newProblem(http.StatusForbidden, "web pages of other origins cannot write to this node: "+
+			"got Origin %.100q; use the web UI at http://%s%s/, or allow the origin with --cors-origins", r.Header.Get("Origin"), r.Host, prefixOf(r))
+	}
+	return nil
 }
 
 // needsToken reports whether a request needs the token even from this machine.

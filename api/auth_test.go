@@ -57,13 +57,13 @@ func TestProfilesNeedTheToken(t *testing.T) {
 func FuzzHost(f *testing.F) {
 	for _, seed := range []string{
 		"localhost:9471", "127.0.0.1", "[::1]:80", "evil.example", "127.1", "0x7f.1", "localhost@evil.example",
-		"localhost/evil", "[::ffff:127.0.0.1]",
+		"localhost/evil", "[::ffff:127.0.0.1]", "",
 	} {
 		f.Add(seed)
 	}
 	a := newAccess(Config{})
 	f.Fuzz(func(t *testing.T, host string) {
-		if !a.hosts.Allow(host, true) {
+		if host == "" || !a.hosts.Allow(host, true) { // Only a browser can be rebound, and it always sends a host.
 			return
 		}
 		u, err := url.Parse("http://" + host + "/")

@@ -128,7 +128,7 @@ func isDenial(out any, p *problem) bool {
 		return out.Body.Code == record.CodeNodeLacksBlock
 	case *output[[]chain.RuleResult]:
 		return slices.ContainsFunc(out.Body, func(r chain.RuleResult) bool { return r.Rule == chain.RulePrevHash && !r.OK })
-	case *output[[]client.Record]:
+	case *output[[]mention]:
 		return len(out.Body) == 0
 	case *output[[]chain.Handover]:
 		return len(out.Body) == 0

@@ -221,6 +221,7 @@ func TestStreamWaitsForItsPositionWhileTheNodeIsBehind(t *testing.T) {
 }
 
 func TestUnknownPositionIsRefusedOnceTheNodeHasCaughtUp(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	cfg := toyConfig()
 	n := nodetest.Start(t, cfg)
 	url, c := serve(t, &testNode{n.Node, n.Ledger()})

@@ -363,7 +363,10 @@ const statusGone websocket.StatusCode = 4000 + http.StatusGone
 
 // streamWebSocket sends the same events as messages of a WebSocket.
 func streamWebSocket(w http.ResponseWriter, r *http.Request, f *follower) error {
-	conn, err := websocket.Accept(w, r, &websocket.AcceptOptions{Subprotocols: []string{token.Protocol}}) // refuses pages of other origins
+	conn, err := websocket.Accept(w, r, &websocket.AcceptOptions{
+		Subprotocols:       []string{token.Protocol},
+		InsecureSkipVerify: callerOf(r.Context()).allowedOrigin, // otherwise it refuses pages of other origins
+	})
 	if err != nil {
 		return nil // the client got the reason
 	}

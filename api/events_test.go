@@ -22,6 +22,7 @@ import (
 	"github.com/coder/websocket"
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
@@ -93,6 +94,7 @@ func (b *view) take(t *testing.T, e client.Event) {
 // TestClientResumesWithoutGaps breaks the connection at random places of the stream, between
 // and within blocks, during reorgs.
 func TestClientResumesWithoutGaps(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	t.Parallel()
 	n := newNode(t)
 	_, c := serve(t, n)

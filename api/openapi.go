@@ -153,8 +153,16 @@ type routes struct {
 
 const tokenScheme = "token"
 
+// schemaName keeps the name from which generated clients have made a type.
+func schemaName(t reflect.Type, hint string) string {
+	if t == reflect.TypeFor[mention]() {
+		return "Record"
+	}
+	return huma.DefaultSchemaNamer(t, hint)
+}
+
 func humaConfig() huma.Config {
-	schemas := huma.NewMapRegistry("#/components/schemas/", huma.DefaultSchemaNamer)
+	schemas := huma.NewMapRegistry("#/components/schemas/", schemaName)
 	schemas.RegisterTypeAlias(reflect.TypeFor[chain.Hash](), reflect.TypeFor[hashText]())
 	schemas.RegisterTypeAlias(reflect.TypeFor[chain.Signature](), reflect.TypeFor[signatureText]())
 	schemas.RegisterTypeAlias(reflect.TypeFor[chain.Address](), reflect.TypeFor[addressText]())

@@ -35,8 +35,9 @@ const (
 
 // caller is what handlers know about the permissions of a request.
 type caller struct {
-	mayRead bool
-	reading string // as in client.Status
+	mayRead       bool
+	reading       string // as in client.Status
+	allowedOrigin bool   // it is a page of one of Config.CORSOrigins
 }
 
 // callerKey is the key of a caller in the context of a request.
@@ -71,7 +72,7 @@ func (a *access) identify(r *http.Request) (_ *http.Request, who role, done func
 			ctx, done, who = inUse, end, reader
 		}
 	}
-	c := caller{mayRead: !a.private || who != stranger, reading: a.reading()}
+	c := caller{mayRead: !a.private || who != stranger, reading: a.reading(), allowedOrigin: a.cors.allow(r)}
 	return r.WithContext(context.WithValue(ctx, callerKey{}, c)), who, done
 }
 

@@ -27,6 +27,7 @@ type findInput struct {
 	Limit   int    `query:"limit" minimum:"1" maximum:"100" default:"20" doc:"most records of the page"`
 
 	NoLogBatches bool `query:"no_log_batches" doc:"without sha256, subject and id: leave out the batches of logs, and the records of their starts and ends"`
+	WholeTexts   bool `query:"whole_texts" doc:"do not truncate texts and file names to 1024 bytes; a page ends after 2 MiB of records in either case"`
 
 	given url.Values
 }
@@ -73,16 +74,20 @@ func (h *handlers) findRecords(ctx context.Context, in *findInput) (*output[clie
 			return nil, err
 		}
 	}
-	page, err := h.recordPage(ctx, q)
+	page, err := h.recordPage(ctx, q, in.WholeTexts)
 	if len(page.Records) == 0 && page.Next == "" { // a denial, for which recordPage has asked already
 		lookupStateOf(ctx).announce(lag{page.BehindCode, page.Behind})
 	}
 	return ok(page), err
 }
 
-func (h *handlers) recordPage(ctx context.Context, q store.RecordQuery) (client.RecordPage, error) {
+func (h *handlers) recordPage(ctx context.Context, q store.RecordQuery, wholeTexts bool) (client.RecordPage, error) {
 	code, behind := h.node.Behind(ctx)
-	if err := reserve(ctx, blockCost(h.node)+recordsCost); err != nil {
+	cost := blockCost(h.node) + recordsCost
+	if wholeTexts {
+		cost += recordsCost // for their JSON
+	}
+	if err := reserve(ctx, cost); err != nil {
 		return client.RecordPage{}, err
 	}
 	settled := h.node.Ledger().Final().Height // before the records, so that both hold for them
@@ -95,6 +100,9 @@ func (h *handlers) recordPage(ctx context.Context, q store.RecordQuery) (client.
 	}
 	page := client.RecordPage{Height: found.Height, Behind: behind, BehindCode: code}
 	page.Records = convert(found.Records, func(r store.Record) client.RecordEntry { return recordEntry(r, settled) })
+	if !wholeTexts {
+		page.Records = convert(page.Records, truncateEntry)
+	}
 	if found.Next != nil {
 		page.Next = fmt.Sprintf("%d:%d", found.Next.Height, found.Next.Index)
 	}
@@ -104,16 +112,24 @@ func (h *handlers) recordPage(ctx context.Context, q store.RecordQuery) (client.
 func recordEntry(r store.Record, settled uint64) client.RecordEntry {
 	e := client.RecordEntry{
 		Location: client.Location(r.Location), ID: r.Transaction.ID(), From: r.Transaction.From, Timestamp: r.Timestamp,
-		Settled: r.Height <= settled, Subject: r.Subject, Text: startOf(r.Text), Withdrawal: r.Withdrawn, Standing: r.Standing,
+		Settled: r.Height <= settled, Subject: r.Subject, File: r.File, Text: r.Text, Withdrawal: r.Withdrawn, Standing: r.Standing,
 		Organisation: r.Organisation,
-	}
-	if r.File != nil {
-		e.File = &record.File{Name: startOf(r.File.Name), SHA256: r.File.SHA256, Size: r.File.Size}
 	}
 	for _, later := range []*record.Successor{e.Standing.Successor, e.Standing.Latest} {
 		if later != nil {
 			later.Settled = later.Height <= settled
 		}
+	}
+	return e
+}
+
+// truncateEntry shortens a long text or file name, and marks that.
+func truncateEntry(e client.RecordEntry) client.RecordEntry {
+	e.Truncated = len(e.Text) > maxRecordData
+	e.Text = startOf(e.Text)
+	if e.File != nil {
+		e.Truncated = len(e.File.Name) > maxRecordData // the record of a file has no text
+		e.File = &record.File{Name: startOf(e.File.Name), SHA256: e.File.SHA256, Size: e.File.Size}
 	}
 	return e
 }

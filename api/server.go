@@ -4,8 +4,8 @@
 // everything that happens, including reverted blocks, from any position in the chain.
 //
 // The API reads the node and submits what clients send; all rules are elsewhere. Web pages of
-// other origins cannot write, and clients on other machines need the node's token to write. A node
-// can demand a token for reading too (Config.Auth).
+// other origins can call it only if Config.CORSOrigins lists them, and clients on other machines need
+// the node's token to write. A node can demand a token for reading too (Config.Auth).
 // Package api/client is the Go client.
 package api
 
@@ -77,6 +77,10 @@ type Config struct {
 	// Hosts are further names, without port, under which clients may call the API: those of a
 	// reverse proxy or of a container. The machine's name, localhost and IP addresses always work.
 	Hosts []string
+	// CORSOrigins are the origins, such as https://app.example.org, whose pages may call the API from a
+	// browser. They have at most the rights of a reading token, whatever token they send. An entry that is
+	// not an origin, such as "*" or "null", is logged and ignored.
+	CORSOrigins []string
 	// Debug serves profiles of the running program at /debug/pprof/. They need the token.
 	Debug bool
 	// Extend adds further paths, which have the same limits and permissions. nil adds none.
@@ -125,6 +129,7 @@ func New(n *node.Node, cfg Config) *Server {
 func newServer(cfg Config, handler http.Handler) *Server {
 	log := cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	s := &Server{log: log, access: newAccess(cfg), limits: newLimits(maxStreams), handler: handler}
+	s.access.cors = newOrigins(cfg.CORSOrigins, log)
 	s.metrics = s.registerMetrics()
 	return s
 }
@@ -142,6 +147,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'")
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	h.Set("X-Content-Type-Options", "nosniff")
+	s.access.cors.setHeaders(h, r)
 	r, who, done := s.access.identify(httpguard.ProbeAsGet(r))
 	defer done()
 	if p := s.access.check(r, who); p != nil {
@@ -149,6 +155,10 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			h.Set("WWW-Authenticate", `Bearer realm="lp2pnode"`)
 		}
 		p.write(out)
+		return
+	}
+	if isPreflight(r) {
+		answerPreflight(out)
 		return
 	}
 	s.access.answerChallenge(h, r)
@@ -292,7 +302,7 @@ func (w *responseWriter) WriteHeader(status int) {
 	compressible := status == http.StatusOK && h.Get("Content-Type") == "application/json" && h.Get("ETag") == ""
 	if compressible && w.gzip == nil && w.takeCompressor() {
 		h.Set("Content-Encoding", "gzip")
-		h.Set("Vary", "Accept-Encoding")
+		h.Add("Vary", "Accept-Encoding")
 	}
 	w.ResponseWriter.WriteHeader(status)
 }

@@ -30,7 +30,7 @@ type localInput struct {
 // Resolve implements huma.Resolver.
 func (in *localInput) Resolve(ctx huma.Context) []error {
 	r, _ := humago.Unwrap(ctx)
-	in.local = isLocal(r)
+	in.local = isLocal(r) && !callerOf(r.Context()).allowedOrigin
 	return nil
 }
 

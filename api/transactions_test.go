@@ -287,6 +287,7 @@ func TestWaitForReturnsAfterTheConfirmations(t *testing.T) {
 // TestWaitForReturnsWhenTheTransactionIsReplaced covers a replacement without a new block, and
 // one between two requests.
 func TestWaitForReturnsWhenTheTransactionIsReplaced(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	t.Parallel()
 	for request := range 2 {
 		n := newNode(t)

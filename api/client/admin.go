@@ -249,6 +249,9 @@ func (c *Client) Verify(ctx context.Context, progress func(done, total uint64)) 
 
 // runTask starts a task and returns its result.
 func (c *Client) runTask(ctx context.Context, name string, body any, progress func(done, total uint64)) (*TaskProgress, error) {
+	if c.list != nil {
+		return nil, errOneNode
+	}
 	response, err := c.open(ctx, http.MethodPost, adminPath+name, body, linesType)
 	if err != nil {
 		return nil, err

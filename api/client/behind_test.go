@@ -5,6 +5,8 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -12,6 +14,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/node/keys"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
@@ -64,5 +67,48 @@ func TestNodeThatIsBehindGivesUpNoReceipt(t *testing.T) {
 	defer server.Close()
 	if _, err := client.New(server.URL).RenewReceipt(t.Context(), held); client.CodeOf(err) != client.CodeBehind {
 		t.Errorf("want the code behind, got %v", err)
+	}
+}
+
+func TestNodeThatIsBehindAdmitsThatItMayNotKnowAWriter(t *testing.T) {
+	const doubt = "the node may lack the key's admission"
+	ahead, rules, _, _ := startWithWriter(t)
+	stranger := keys.Generate().Address()
+	if err := ahead.CheckWriter(t.Context(), stranger); err == nil || strings.Contains(err.Error(), doubt) {
+		t.Errorf("want a node that is up to date to refuse a stranger without a doubt, got %v", err)
+	}
+	cfg := nodetest.Config()
+	cfg.Params = rules.Params
+	server := httptest.NewServer(api.New(nodetest.Open(t, cfg), api.Config{}))
+	defer server.Close()
+	err := client.New(server.URL).CheckWriter(t.Context(), owner)
+	if rule, ok := errors.AsType[*chain.RuleError](err); !ok || rule.Rule != chain.RuleWriter || !strings.Contains(err.Error(), doubt) {
+		t.Errorf("want the rule writer and %q, got %v", doubt, err)
+	}
+}
+
+func TestWriterIsAcceptedByANodeThatCatchesUpMeanwhile(t *testing.T) {
+	ahead, rules, _, _ := startWithWriter(t)
+	target, err := url.Parse(ahead.URL())
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg := nodetest.Config()
+	cfg.Params = rules.Params
+	before, after := api.New(nodetest.Open(t, cfg), api.Config{}), httputil.NewSingleHostReverseProxy(target)
+	var caughtUp atomic.Bool
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/organisations" {
+			caughtUp.Store(true)
+		}
+		if caughtUp.Load() {
+			after.ServeHTTP(w, r)
+		} else {
+			before.ServeHTTP(w, r)
+		}
+	}))
+	defer server.Close()
+	if err := client.New(server.URL).CheckWriter(t.Context(), owner); err != nil {
+		t.Errorf("want the admitted key to be accepted, got %v", err)
 	}
 }

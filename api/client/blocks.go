@@ -31,10 +31,10 @@ func (c *Client) Block(ctx context.Context, ref string) (*chain.Block, error) {
 	}
 	b, err := parseBlock(raw)
 	if err != nil {
-		return nil, fmt.Errorf("block %s from %s: %w", ref, c.base, err)
+		return nil, fmt.Errorf("block %s from %s: %w", ref, c.Redacted(), err)
 	}
 	if ref != Latest && ref != b.Hash.String() && ref != strconv.FormatUint(b.Height, 10) {
-		return nil, fmt.Errorf("block %s from %s: got block %d, %s", ref, c.base, b.Height, b.Hash)
+		return nil, fmt.Errorf("block %s from %s: got block %d, %s", ref, c.Redacted(), b.Height, b.Hash)
 	}
 	return b, nil
 }
@@ -58,16 +58,16 @@ func page[T interface{ Cursor() chain.Cursor }](ctx context.Context, c *Client, 
 		return nil, err
 	}
 	if len(raws) > limit {
-		return nil, fmt.Errorf("%s%s: asked for %d, got %d", c.base, path, limit, len(raws))
+		return nil, fmt.Errorf("%s%s: asked for %d, got %d", c.Redacted(), path, limit, len(raws))
 	}
 	out := make([]T, len(raws))
 	for i, raw := range raws {
 		want := from + uint64(i)
 		if out[i], err = parse(raw); err != nil {
-			return nil, fmt.Errorf("height %d from %s: %w", want, c.base, err)
+			return nil, fmt.Errorf("height %d from %s: %w", want, c.Redacted(), err)
 		}
 		if got := out[i].Cursor().Height; got != want {
-			return nil, fmt.Errorf("height %d from %s: got height %d", want, c.base, got)
+			return nil, fmt.Errorf("height %d from %s: got height %d", want, c.Redacted(), got)
 		}
 	}
 	return out, nil

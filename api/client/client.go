@@ -11,21 +11,28 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/lp2pnode/lp2pnode/api/client/internal/receiptcheck"
+	"github.com/lp2pnode/lp2pnode/internal/apilist"
 )
 
 const (
 	callTimeout      = 30 * time.Second // of each call except streams
 	maxResponseBytes = 32 << 20         // a page of blocks and one more block
 	adminPath        = "/v1/admin/"
+	statusPath       = "/v1/status"
+	verifyPath       = "/v1/receipts/verify"
+	explainPath      = "/v1/explain"
 	submitPath       = "/v1/transactions"
 	batchPath        = submitPath + "/batch"
 	jsonType         = "application/json"
 	linesType        = "application/x-ndjson"
 )
 
-// Client calls the API of one node. It is safe for concurrent use. Its methods return a *Problem
+// Client calls the API of one node at a time. It is safe for concurrent use. Its methods return a *Problem
 // if the node refuses, an *UnreachableError if no node answers, and the context's error.
 type Client struct {
 	// HTTP sends the requests. Replace it only before the first call.
@@ -33,11 +40,15 @@ type Client struct {
 	// Token is needed to write to a node on another machine and for admin calls. It is in the file
 	// api.token of the node's data directory. A node may demand a token for reading too, and only then
 	// do reads send it. For them and for transactions, a reading token is enough. See also UseLocalToken.
+	//
+	// A client of several nodes takes a token for each, separated by commas. Set them before the first call.
 	Token string
 
 	url  string // without final slash
 	base string // url without user and password, for messages
 	err  error  // of url
+
+	list *nodeList // nil for one node; otherwise its clients have the addresses and all that belongs to them
 
 	localDir *string                // of UseLocalToken
 	demanded atomic.Pointer[access] // set once the node has demanded a token: the one that was found
@@ -47,18 +58,34 @@ type Client struct {
 
 	cutOff    atomic.Pointer[string] // nil unless the node is cut off
 	onWarning atomic.Pointer[func(Diagnosis)]
+
+	verifier   atomic.Pointer[receiptcheck.Verifier] // nil until a chain is known
+	recoveries *sync.Map                             // has the hashes of those that were reported
 }
 
 // New returns a client of the API at a URL such as "http://127.0.0.1:9471". The scheme may be
 // missing. A user and a password in the URL go to a proxy as basic authentication. If the URL is
 // invalid, every call returns an error.
+//
+// With several URLs that are separated by commas, the client uses the first node that is up to date,
+// and changes to the next when that one fails or falls behind. It then repeats its reads, but not a
+// submission. The nodes have to be of one chain, and the client believes each of them as it believes a single
+// one. Calls that need the token of api.token fail, because they act on one particular node.
 func New(baseURL string) *Client {
+	addresses := apilist.Addresses(baseURL)
+	if len(addresses) > 1 {
+		return newList(addresses)
+	}
+	return newSingle(addresses[0])
+}
+
+func newSingle(baseURL string) *Client {
 	address := baseURL
 	if !strings.Contains(address, "://") {
 		address = "http://" + address
 	}
 	address = strings.TrimRight(address, "/")
-	c := &Client{HTTP: &http.Client{CheckRedirect: noRedirect}, url: address, base: address}
+	c := &Client{HTTP: &http.Client{CheckRedirect: noRedirect}, url: address, base: address, recoveries: new(sync.Map)}
 	u, err := url.Parse(address)
 	switch {
 	case err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || u.RawQuery != "" || u.Fragment != "":
@@ -67,6 +94,9 @@ func New(baseURL string) *Client {
 			advice = ", and percent-encoding for special characters of a password"
 		}
 		c.err = fmt.Errorf("invalid API address %.100q: want a URL such as http://127.0.0.1:9471%s", c.base, advice)
+	case apilist.IsAmbiguous(address):
+		c.base = "…" + address[strings.LastIndexByte(address, '@'):]
+		c.err = fmt.Errorf("invalid API address %.100q: in a list, begin each address that has a password with http:// or https://", c.base)
 	case strings.Contains(u.Path, "@"): // a password with a slash looks like a port and a path
 		c.base = "…" + address[strings.LastIndexByte(address, '@'):]
 	case u.User != nil:
@@ -79,11 +109,11 @@ func New(baseURL string) *Client {
 // noRedirect keeps the token from going elsewhere. The API does not redirect.
 func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
-// URL returns the address that the client calls. It may have a password: in messages, use Redacted.
-func (c *Client) URL() string { return c.url }
+// URL returns the address of the node in use. It may have a password: in messages, use Redacted.
+func (c *Client) URL() string { return c.inUse().url }
 
-// Redacted returns the address that the client calls, without user and password.
-func (c *Client) Redacted() string { return c.base }
+// Redacted returns the address of the node in use, without user and password.
+func (c *Client) Redacted() string { return c.inUse().base }
 
 // Problem is an error response (RFC 9457). Rule, Want and Got are set if a rule of the protocol
 // was broken.
@@ -127,7 +157,7 @@ func call[T any](ctx context.Context, c *Client, method, path string, body any) 
 	}
 	var parsed *T
 	if err := json.Unmarshal(raw, &parsed); err != nil || parsed == nil {
-		return v, fmt.Errorf("%s%s: unexpected response: %w", c.base, path, cmp.Or(err, errors.New("null")))
+		return v, fmt.Errorf("%s%s: unexpected response: %w", c.Redacted(), path, cmp.Or(err, errors.New("null")))
 	}
 	setDeprecated(*parsed)
 	return *parsed, nil
@@ -152,6 +182,9 @@ func (c *Client) fetch(ctx context.Context, method, path string, body any) (raw 
 
 // fetchOnce also returns the pause after which a node that is behind may have what was asked for, or 0.
 func (c *Client) fetchOnce(ctx context.Context, method, path string, body any) (raw []byte, pause time.Duration, err error) {
+	if c.list != nil {
+		return c.fetchFromList(ctx, method, path, body)
+	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	response, err := c.open(ctx, method, path, body, jsonType)

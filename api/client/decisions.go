@@ -15,7 +15,7 @@ func (c *Client) Decisions(ctx context.Context, from uint64, limit int) ([]chain
 	decisions, err := get[[]chain.Handover](ctx, c, fmt.Sprintf("/v1/decisions?from=%d&limit=%d", from, limit))
 	for _, d := range decisions {
 		if d.Certificate == nil && d.Recovery == nil || d.After().Seq < from {
-			return nil, fmt.Errorf("%s/v1/decisions: want a certificate or recovery with a seq of at least %d", c.base, from)
+			return nil, fmt.Errorf("%s/v1/decisions: want a certificate or recovery with a seq of at least %d", c.Redacted(), from)
 		}
 		from = d.After().Seq + 1
 	}

@@ -27,8 +27,9 @@
 //   - [Client.WaitForReceipt] gets a receipt later, and [Client.ReceiptAt] one that leads to a certain block.
 //   - [Client.Events] follows the chain.
 //
-// The client verifies every hash that it can compute. Blocks, receipts and events that do not
-// match are errors. If the node demands a token, set [Client.Token] or call [Client.UseLocalToken].
+// The client verifies every hash that it can compute, and the certificate of each receipt. Blocks, receipts
+// and events that do not match are errors. To outlive a node, give [New] several addresses.
+// If the node demands a token, set [Client.Token] or call [Client.UseLocalToken].
 //
 // # Errors and waiting
 //

@@ -29,6 +29,7 @@ const (
 
 	CodeBehind       Code = "behind"        // the node may lack the latest blocks
 	CodeWritesPaused Code = "writes_paused" // the node stores nothing
+	CodeBadProof     Code = "bad_proof"     // the node has sent a receipt or a signature that is not valid
 
 	CodeOutbox          Code = "outbox"            // a Sender cannot use SenderConfig.Dir
 	CodeHighFee         Code = "high_fee"          // the node asks for more than a Sender pays unasked
@@ -47,7 +48,7 @@ func CodeOf(err error) Code {
 }
 
 // MayPass reports whether a later call may succeed without any change by the caller: the node is
-// away, overloaded, failing or behind. All calls that wait decide by it.
+// away, overloaded, failing or behind. All calls that wait decide by it, but they end at a bad proof.
 func MayPass(err error) bool {
 	if e, ok := errors.AsType[*codedError](err); ok {
 		return e.mayPass

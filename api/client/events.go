@@ -191,7 +191,7 @@ func (c *Client) changes(ctx context.Context, rules uint64) <-chan struct{} {
 func (s *subscription) run(ctx context.Context) error {
 	for pause := minPause; ; {
 		s.received = false
-		err := s.connect(ctx)
+		err := s.client.read(ctx, func(ctx context.Context, node *Client) (uint64, error) { return 0, s.connect(ctx, node) })
 		switch {
 		case errors.Is(err, errStopped):
 			return err
@@ -221,7 +221,7 @@ type subscription struct {
 }
 
 // connect yields the events of one connection, and returns why it ended.
-func (s *subscription) connect(ctx context.Context) error {
+func (s *subscription) connect(ctx context.Context, node *Client) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	silence := time.AfterFunc(maxSilence, cancel)
@@ -236,7 +236,7 @@ func (s *subscription) connect(ctx context.Context) error {
 	} else if s.at != (chain.Cursor{}) {
 		query.Set("from", EventID(s.at))
 	}
-	response, err := s.client.open(ctx, http.MethodGet, "/v1/events?"+query.Encode(), nil, "text/event-stream")
+	response, err := node.open(ctx, http.MethodGet, "/v1/events?"+query.Encode(), nil, "text/event-stream")
 	if p, ok := errors.AsType[*Problem](err); ok && p.Status == http.StatusGone {
 		return fmt.Errorf("%w: %w", ErrUnknownBranch, err)
 	}
@@ -264,7 +264,7 @@ func (s *subscription) connect(ctx context.Context) error {
 		}
 		silence.Reset(maxSilence)
 	}
-	return passing(CodeUnreachable, "events of %s: %w", s.client.base, cmp.Or(lines.Err(), io.ErrUnexpectedEOF))
+	return passing(CodeUnreachable, "events of %s: %w", node.base, cmp.Or(lines.Err(), io.ErrUnexpectedEOF))
 }
 
 // addLine parses a line of server-sent events (WHATWG HTML §9.2). Comments have no name.
@@ -291,7 +291,7 @@ func (s *subscription) handle(m *Message) error {
 	case EventStart, EventBlock, EventRevert, EventTransaction, EventPeer, EventFinal:
 	case eventNames:
 		if err := json.Unmarshal(m.Data, &s.names); err != nil {
-			return fmt.Errorf("%w: %s from %s: %w", errBadEvent, m.Event, s.client.base, err)
+			return fmt.Errorf("%w: %s from %s: %w", errBadEvent, m.Event, s.client.Redacted(), err)
 		}
 		return nil
 	default:
@@ -304,7 +304,7 @@ func (s *subscription) handle(m *Message) error {
 	}
 	e, err := m.parse(s.at)
 	if err != nil {
-		return fmt.Errorf("%w: %s from %s: %w", errBadEvent, m.Event, s.client.base, err)
+		return fmt.Errorf("%w: %s from %s: %w", errBadEvent, m.Event, s.client.Redacted(), err)
 	}
 	if e.Kind == EventBlock {
 		e.names = s.names

@@ -12,18 +12,32 @@ import (
 const maxMentions = 100 * maxPage
 
 // Mentions iterates over the transactions that record or mention a SHA-256, the earliest first, up to
-// the last one or an error. It fails after 10,000. It does not wait for the node to confirm that it is
-// up to date, so call FindRecords first if you conclude anything from the end of the list.
+// the last one or an error. Each has its whole data, which costs a request if that exceeds a kilobyte.
+// It fails after 10,000. It does not wait for the node to confirm that it is up to date, so call
+// FindRecords first if you conclude anything from the end of the list.
 func (c *Client) Mentions(ctx context.Context, sha256 chain.Hash) iter.Seq2[Record, error] {
+	return c.MentionsFrom(ctx, sha256, "")
+}
+
+// MentionsFrom is like Mentions for the transactions of one sender, or of all if from is empty. It does
+// not download the long data of others, who can mention any hash.
+func (c *Client) MentionsFrom(ctx context.Context, sha256 chain.Hash, from chain.Address) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		after := ""
 		for range maxMentions / maxPage {
-			page, err := get[[]Record](unconfirmed(ctx), c, fmt.Sprintf("/v1/records/%s?limit=%d%s", sha256, maxPage, after))
+			page, err := c.listMentions(unconfirmed(ctx), sha256, maxPage, after)
 			if err != nil {
 				yield(Record{}, err)
 				return
 			}
 			for _, r := range page {
+				if from != "" && r.From != from {
+					continue
+				}
+				if err := c.completeMention(ctx, &r); err != nil {
+					yield(Record{}, err)
+					return
+				}
 				if !yield(r, nil) {
 					return
 				}
@@ -32,7 +46,7 @@ func (c *Client) Mentions(ctx context.Context, sha256 chain.Hash) iter.Seq2[Reco
 				return
 			}
 			last := page[len(page)-1]
-			next := fmt.Sprintf("&after=%d:%d", last.Height, last.Index)
+			next := fmt.Sprintf("%d:%d", last.Height, last.Index)
 			if next == after { // an earlier release has only the first page
 				break
 			}
@@ -40,4 +54,13 @@ func (c *Client) Mentions(ctx context.Context, sha256 chain.Hash) iter.Seq2[Reco
 		}
 		yield(Record{}, fmt.Errorf("too many other records mention the hash %s", sha256))
 	}
+}
+
+// listMentions returns a page as the node sends it, with long data truncated.
+func (c *Client) listMentions(ctx context.Context, sha256 chain.Hash, limit int, after string) ([]Record, error) {
+	path := fmt.Sprintf("/v1/records/%s?limit=%d", sha256, limit)
+	if after != "" {
+		path += "&after=" + after
+	}
+	return get[[]Record](ctx, c, path)
 }

@@ -34,6 +34,9 @@ type RecordQuery struct {
 	NewestFirst  bool
 	After        string // RecordPage.Next of the page before
 	Limit        int    // of a page, at most 100; 0 is 20
+
+	// Truncate accepts the first 1,024 bytes of each text and file name, which saves requests and memory.
+	Truncate bool
 }
 
 // RecordPage is a page of records, GET /v1/records.
@@ -58,7 +61,8 @@ type RecordEntry struct {
 
 	Subject    string          `json:"subject,omitempty"`
 	File       *record.File    `json:"file,omitempty" doc:"set for a file, without its content"`
-	Text       string          `json:"text,omitempty" doc:"the first 1024 bytes of a text, or of the reason for a withdrawal"`
+	Text       string          `json:"text,omitempty" doc:"a text, or the reason for a withdrawal"`
+	Truncated  bool            `json:"truncated,omitempty" doc:"the text or the file's name is longer, and this entry has at most its first 1024 bytes; whole_texts=true prevents that. Earlier releases truncate without this mark"`
 	Withdrawal bool            `json:"withdrawal,omitempty" doc:"it withdraws the previous record of its issuer about the subject"`
 	Standing   record.Standing `json:"standing" doc:"whether its issuer has replaced or withdrawn it"`
 }
@@ -67,20 +71,30 @@ type RecordEntry struct {
 var ErrNoLookup = errors.New("cannot look up records: upgrade it, or ask another node")
 
 // FindRecords returns one page of records. It is the node's word: only a receipt proves a record,
-// and nothing proves that there is none.
+// and nothing proves that there is none. Texts and file names are whole unless the query has Truncate.
+// A page ends after a few megabytes of them, so it may have fewer records than the limit.
 func (c *Client) FindRecords(ctx context.Context, q RecordQuery) (*RecordPage, error) {
+	page, err := c.listRecords(ctx, q)
+	if err == nil && !q.Truncate {
+		page, err = c.withWholeTexts(ctx, q, page)
+	}
+	if err == nil && page.Next != "" && page.Next == q.After {
+		return nil, fmt.Errorf("%s/v1/records: the page after %.40q is its own next page", c.Redacted(), q.After)
+	}
+	return page, err
+}
+
+// listRecords returns a page as the node sends it, with long texts truncated.
+func (c *Client) listRecords(ctx context.Context, q RecordQuery) (*RecordPage, error) {
 	page, err := get[*RecordPage](ctx, c, "/v1/records?"+q.values().Encode())
 	if q.NoLogBatches && hasStatus(err, http.StatusUnprocessableEntity) {
 		return c.dropLogBatches(ctx, q)
 	}
 	if p, ok := errors.AsType[*Problem](err); ok && p.Status == http.StatusNotFound && q.Organisation == "" {
-		return nil, fmt.Errorf("the node at %s %w", c.base, ErrNoLookup)
+		return nil, fmt.Errorf("the node at %s %w", c.Redacted(), ErrNoLookup)
 	}
 	if q.isList() && c.lacksList(ctx, err) {
-		return nil, fmt.Errorf("the node at %s %w", c.base, ErrNoLookup)
-	}
-	if err == nil && page.Next != "" && page.Next == q.After {
-		return nil, fmt.Errorf("%s/v1/records: the page after %.40q is its own next page", c.base, q.After)
+		return nil, fmt.Errorf("the node at %s %w", c.Redacted(), ErrNoLookup)
 	}
 	return page, err
 }
@@ -89,7 +103,7 @@ func (c *Client) FindRecords(ctx context.Context, q RecordQuery) (*RecordPage, e
 // the query for another reason, it does so again.
 func (c *Client) dropLogBatches(ctx context.Context, q RecordQuery) (*RecordPage, error) {
 	q.All, q.NoLogBatches = true, false
-	page, err := c.FindRecords(ctx, q)
+	page, err := c.listRecords(ctx, q)
 	if err != nil {
 		return nil, err
 	}

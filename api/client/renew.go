@@ -17,7 +17,7 @@ func (c *Client) RenewReceipt(ctx context.Context, held *chain.Receipt) (*chain.
 	case err != nil:
 		return nil, err
 	case status.Lag() != "":
-		return nil, passing(CodeBehind, "the node at %s may not have transaction %s yet, because %s: wait, or use another node", c.base, id, status.Behind)
+		return nil, passing(CodeBehind, "the node at %s may not have transaction %s yet, because %s: wait, or use another node", c.Redacted(), id, status.Behind)
 	case status.Included == nil:
 		return nil, nil
 	}
@@ -40,11 +40,14 @@ func (c *Client) RenewReceipt(ctx context.Context, held *chain.Receipt) (*chain.
 	return current, nil
 }
 
-// unlessDamaged returns held, whose blocks are in the chain, unless the node rejects it and accepts current.
+// unlessDamaged returns held, whose blocks are in the chain, unless the client or the node rejects it and accepts current.
 // Two receipts may differ and both be valid, because each node has its own choice of signatures.
 func (c *Client) unlessDamaged(ctx context.Context, held, current *chain.Receipt) *chain.Receipt {
 	if bytes.Equal(held.Canonical(), current.Canonical()) {
 		return held
+	}
+	if v := c.verifier.Load(); v != nil && v.Verify(current) == nil && v.Verify(held) != nil {
+		return current
 	}
 	if check, err := c.VerifyReceipt(ctx, held.Canonical()); err == nil && check.Proved || err != nil && MayPass(err) {
 		return held

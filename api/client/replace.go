@@ -87,7 +87,7 @@ func (s *Sender) replaceable(ctx context.Context, rules *chain.Rules, id chain.H
 	case err != nil:
 		return nil, err
 	case status.State == StateUnknown && status.Lag() != "":
-		return nil, passing(CodeBehind, "the node at %s may not have transaction %s yet, because %s: wait, or use another node", s.client.base, id, status.Behind)
+		return nil, passing(CodeBehind, "the node at %s may not have transaction %s yet, because %s: wait, or use another node", s.client.Redacted(), id, status.Behind)
 	case status.State != StatePending || status.Transaction.IsZero():
 		return nil, fmt.Errorf("transaction %s is %s: only a pending one can be replaced", id, status.State)
 	case status.Transaction.From != s.from:

@@ -158,9 +158,8 @@ func (s *Sender) Send(ctx context.Context, opts SendOptions, txs ...chain.Transa
 			items[i].subject = r.Subject
 		}
 	}
-	if hook := sendhook.From(ctx); hook != nil && len(items) == 1 {
-		items[0].attach(hook)
-		defer func() { hook.Rules = s.rulesVersion.Load() }()
+	if hooks := sendhook.From(ctx); len(hooks) == len(items) {
+		return s.awaitHooked(ctx, opts, items, hooks)
 	}
 	return s.await(ctx, opts, items)
 }
@@ -204,6 +203,7 @@ type job struct {
 	nonce        *uint64           // of sendhook.WithNonce, or nil
 	err          error             // why the driver gives up on this job alone
 	progress     chan SendProgress // holds the latest
+	partial      chan struct{}     // holds one: some items are recorded; nil unless the job has several
 	done         chan error        // gets nil, or why the driver gave up
 	ended        bool              // the call has its results, so nothing more may be signed; guarded by Sender.mu
 }
@@ -239,6 +239,9 @@ func (it *item) inFlight() bool { return it.State == SendPending || it.State == 
 func (s *Sender) drive(ctx context.Context, opts SendOptions, items []*item, untilPending bool) ([]Sent, error) {
 	j := &job{items: items, untilPending: untilPending, brief: opts.NoWait, progress: make(chan SendProgress, 1), done: make(chan error, 1)}
 	j.receipts, j.nonce = opts.Receipt, sendhook.NonceOf(ctx)
+	if len(items) > 1 {
+		j.partial = make(chan struct{}, 1)
+	}
 	for _, it := range items {
 		it.job = j
 	}
@@ -265,14 +268,18 @@ func (s *Sender) drive(ctx context.Context, opts SendOptions, items []*item, unt
 func (j *job) wait(ctx context.Context, report func(SendProgress)) error {
 	var progress <-chan SendProgress
 	var listen <-chan time.Time
+	var partial <-chan struct{}
 	if hook := j.items[0].hook; report != nil && hook != nil && hook.Quiet > 0 {
 		listen = time.After(hook.Quiet)
+		partial = j.partial
 	} else if report != nil {
 		progress = j.progress
 	}
 	for {
 		select {
 		case <-listen:
+			progress = j.progress
+		case <-partial:
 			progress = j.progress
 		case p := <-progress:
 			report(p)

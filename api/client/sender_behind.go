@@ -16,7 +16,7 @@ func (d *driver) hold(it *item, why string) {
 		it.held = time.Now()
 	}
 	it.looked, it.checked, it.searched = false, 0, nil
-	d.delay = passing(CodeBehind, "the node at %s cannot tell whether your earlier record still holds, because %s: wait, or use another node", d.client.base, why)
+	d.delay = passing(CodeBehind, "the node at %s cannot tell whether your earlier record still holds, because %s: wait, or use another node", d.client.Redacted(), why)
 	if it.job.brief && time.Since(it.held) >= d.cfg.RetryFor {
 		it.job.err = d.delay
 	}

@@ -45,6 +45,7 @@ type driver struct {
 	fees    map[int]uint64 // the lowest that the node accepts, by size
 	delay   error          // why something has to be tried again
 	again   bool           // the next round need not wait
+	untidy  bool           // tidy is due as soon as the callers have their results
 }
 
 // lockWait is how long a round waits for the outbox.
@@ -100,7 +101,12 @@ func (d *driver) collect() []*job {
 
 // report calls update, and waits for a new job if none is open.
 func (d *driver) report(ctx context.Context, jobs []*job, err error) (open bool) {
-	if d.update(jobs, err) {
+	open = d.update(jobs, err)
+	if d.untidy {
+		d.untidy = false
+		d.tidy(ctx)
+	}
+	if open {
 		return true
 	}
 	select {
@@ -146,6 +152,9 @@ func (d *driver) update(jobs []*job, err error) (open bool) {
 		default:
 		}
 		j.progress <- p
+		if p.Recorded > 0 {
+			offer(j.partial, struct{}{})
+		}
 		open = true
 	}
 	return open
@@ -155,7 +164,11 @@ func (d *driver) update(jobs []*job, err error) (open bool) {
 func (d *driver) round(ctx context.Context) error {
 	if d.followReceipts(ctx) { // their callers need not wait for the next submission
 		d.again = true
-		d.tidy(ctx)
+		// A server outlives its calls, so they need not wait for the two syncs of tidy.
+		d.untidy = !slices.ContainsFunc(d.items, func(it *item) bool { return it.hook == nil })
+		if !d.untidy {
+			d.tidy(ctx)
+		}
 		return nil
 	}
 	if err := d.releaseHeld(ctx); err != nil || d.isQuiet() {
@@ -262,9 +275,9 @@ func (d *driver) checkNode(ctx context.Context) error {
 	s, mark := d.status, d.box.Mark()
 	switch {
 	case s.WritesPaused != "":
-		return passing(CodeWritesPaused, "the node at %s takes no transactions: %s", d.client.base, s.WritesPaused)
+		return passing(CodeWritesPaused, "the node at %s takes no transactions: %s", d.client.Redacted(), s.WritesPaused)
 	case s.isFarBehind(d.rules.Params.BlockInterval()):
-		return passing(CodeBehind, "the node at %s is catching up: wait, or use another node", d.client.base)
+		return passing(CodeBehind, "the node at %s is catching up: wait, or use another node", d.client.Redacted())
 	case d.account.Nonce >= mark.Nonce:
 		return nil
 	}
@@ -281,7 +294,7 @@ func (d *driver) checkNode(ctx context.Context) error {
 		d.settled = 0
 		return d.box.Clear()
 	}
-	err := passing(CodeBehind, "the node at %s is behind, and lacks recorded transactions of this key: wait, or use another node", d.client.base)
+	err := passing(CodeBehind, "the node at %s is behind, and lacks recorded transactions of this key: wait, or use another node", d.client.Redacted())
 	if d.cfg.Dir != "" {
 		err = fmt.Errorf("%w (if the chain was started again, remove %s)", err, d.boxDir(d.rules))
 	}

@@ -1,9 +1,41 @@
 package client
 
 import (
+	"context"
+
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/internal/records/sendhook"
 )
+
+// awaitHooked is await for new items with a hook each.
+func (s *Sender) awaitHooked(ctx context.Context, opts SendOptions, items []*item, hooks []*sendhook.Hook) ([]Sent, error) {
+	for i, it := range items {
+		it.attach(hooks[i])
+	}
+	if report := opts.Progress; report != nil {
+		opts.Progress = func(p SendProgress) {
+			s.noteRecorded(items)
+			report(p)
+		}
+	}
+	results, err := s.await(ctx, opts, items)
+	for _, hook := range hooks {
+		hook.Rules = s.rulesVersion.Load()
+	}
+	return results, err
+}
+
+// noteRecorded sets Hook.Recorded of the items that are recorded.
+func (s *Sender) noteRecorded(items []*item) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, it := range items {
+		if it.State == SendRecorded {
+			at := it.Location
+			it.hook.Recorded = sendhook.Recorded{ID: it.Transaction.ID(), Block: at.Block, Height: at.Height, Index: at.Index}
+		}
+	}
+}
 
 // attach gives a new item a hook.
 func (it *item) attach(hook *sendhook.Hook) {

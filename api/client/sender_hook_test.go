@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -11,6 +12,22 @@ import (
 type noJournal struct{}
 
 func (noJournal) Signed([]sendhook.Signed) error { return nil }
+
+func TestQuietCallReportsARecordWhileOthersWait(t *testing.T) {
+	n := newTestNode(t)
+	first := send(t, n.sender(client.SenderConfig{}), noWait, "first")[0].Transaction
+	n.mine(client.SettledConfirmations)
+	hooks := []*sendhook.Hook{{Earlier: first, Quiet: time.Hour}, {}}
+	var reported []sendhook.Recorded
+	sent, err := n.sender(client.SenderConfig{}).Send(sendhook.With(t.Context(), hooks...), n.mining(func(chain.Hash) {
+		reported = append(reported, hooks[0].Recorded, hooks[1].Recorded)
+	}), records("first", "second")...)
+	want := sendhook.Recorded{ID: first.ID(), Block: sent[0].Location.Block, Height: 1}
+	if err != nil || reported[0] != want || reported[1] != (sendhook.Recorded{}) {
+		t.Errorf("want only %+v, got %+v, %v", want, reported, err)
+	}
+	n.want("first", "second")
+}
 
 // After a refusal, the owner of the journal would sign its request again.
 func TestJournalledRecordOfAnOutsideKeyAcceptsItsReplacement(t *testing.T) {

@@ -61,7 +61,9 @@ func (s *Sender) addReceipt(ctx context.Context, opts SendOptions, r Sent) Sent 
 	if err != nil && ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
-	if goal.last.settled(goal.validators) {
+	if CodeOf(err) == CodeBadProof { // It is only this node's word that the transaction is settled.
+		r.State, r.Location = SendUnknown, Location{}
+	} else if goal.last.settled(goal.validators) {
 		r.State, r.Location = SendRecorded, goal.last.Included.Location
 	}
 	r.CutOff = s.client.CutOff()

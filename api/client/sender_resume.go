@@ -28,9 +28,9 @@ func (s *Sender) Resume(ctx context.Context, opts SendOptions, id chain.Hash) ([
 		case err != nil:
 			return nil, err
 		case status.Lag() != "":
-			return nil, passing(CodeBehind, "the outbox does not have transaction %s, and the node at %s may not have it yet, because %s: wait, or use another node", id, s.client.base, status.Behind)
+			return nil, passing(CodeBehind, "the outbox does not have transaction %s, and the node at %s may not have it yet, because %s: wait, or use another node", id, s.client.Redacted(), status.Behind)
 		case status.Transaction.IsZero():
-			return nil, fmt.Errorf("neither the outbox nor the node has transaction %s: check key, data directory and node; the record may have another id by now, so look for it at %s/v1/accounts/%s/history before you send it again", id, s.client.base, s.from)
+			return nil, fmt.Errorf("neither the outbox nor the node has transaction %s: check key, data directory and node; the record may have another id by now, so look for it at %s/v1/accounts/%s/history before you send it again", id, s.client.Redacted(), s.from)
 		case status.Transaction.From != s.from:
 			return nil, fmt.Errorf("transaction %s is from %s: sign with that key", id, status.Transaction.From)
 		default:

@@ -134,7 +134,7 @@ func (d *driver) searchChain(ctx context.Context, height uint64, found matches) 
 // lookUp visits the key's earliest record of data. The search is not complete if the records of
 // others fill the node's answer.
 func (d *driver) lookUp(ctx context.Context, data string, visit func(*chain.Transaction, Location)) (complete bool, err error) {
-	records, err := d.client.Records(unconfirmed(ctx), sha256.Sum256([]byte(data)), maxPage)
+	records, err := d.client.listMentions(unconfirmed(ctx), sha256.Sum256([]byte(data)), maxPage, "")
 	if err != nil {
 		return false, err
 	}

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -14,12 +15,7 @@ import (
 const maxPage = 100
 
 // settledHeight returns the height of the last settled block.
-func (d *driver) settledHeight() uint64 {
-	if d.status.Final != nil {
-		return d.status.Final.Height
-	}
-	return d.status.Height - min(d.status.Height, SettledConfirmations-1)
-}
+func (d *driver) settledHeight() uint64 { return d.status.settledHeight() }
 
 // scan is what the result of settle depends on, beside the items.
 type scan struct {
@@ -41,30 +37,42 @@ func (d *driver) settle(ctx context.Context) error {
 		return nil
 	}
 	d.scanned = scan{}
-	err := d.historyFromNonce(ctx, now.lowest, func(tx *chain.Transaction, at Location) {
-		if at.Height <= now.height {
-			d.settled = max(d.settled, tx.Nonce+1)
+	var included []inclusion
+	err := d.historyFromNonce(ctx, now.lowest, func(tx *chain.Transaction, at Location) { included = append(included, inclusion{tx, at}) })
+	if err != nil {
+		return err
+	}
+	height, err := d.provenHeight(ctx, included)
+	if errors.Is(err, errNoProofYet) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	for _, in := range included {
+		settled := in.at.Height <= height
+		if settled {
+			d.settled = max(d.settled, in.tx.Nonce+1)
 		}
-		for _, it := range byNonce[tx.Nonce] {
-			d.decide(it, tx, at)
+		for _, it := range byNonce[in.tx.Nonce] {
+			d.decide(it, in.tx, in.at, settled)
 		}
-	})
-	if err == nil && d.settled <= now.lowest {
+	}
+	if d.settled <= now.lowest {
 		d.scanned = now
 	}
-	d.blocks = slices.DeleteFunc(d.blocks, func(b *chain.Block) bool { return b.Height <= now.height })
-	return err
+	d.blocks = slices.DeleteFunc(d.blocks, func(b *chain.Block) bool { return b.Height <= height })
+	return nil
 }
 
 // decide updates an item whose nonce a block has given to winner.
-func (d *driver) decide(it *item, winner *chain.Transaction, at Location) {
+func (d *driver) decide(it *item, winner *chain.Transaction, at Location, settled bool) {
 	if !it.inFlight() {
 		return
 	}
 	same := winner.Data == it.want.Data && winner.To == it.want.To && winner.Amount == it.want.Amount
 	journalled := it.hasJournal() && d.mayReplace(it, winner) // its journal gives no record to two requests
 	won := winner.ID() == it.Transaction.ID() || same && (it.once || it.pinned || journalled || d.isReplacement(d.rules, winner))
-	switch settled := at.Height <= d.settledHeight(); {
+	switch {
 	case won && settled:
 		d.set(it, Sent{State: SendRecorded, Transaction: winner, Location: at, Reused: it.Reused})
 	case won:
@@ -111,7 +119,7 @@ func (d *driver) history(ctx context.Context, height, nonce uint64, pages int, v
 // prune removes settled transactions from the outbox. Nobody may have waited for them, so it asks
 // the node about a few, at growing distances from the latest, unless the next receipt will settle them.
 func (d *driver) prune(ctx context.Context) error {
-	if hasValidators(d.rules) && d.onlyExpects() {
+	if d.needsProof() {
 		return d.box.Prune(d.mark())
 	}
 	used := slices.DeleteFunc(d.box.Entries(), func(e outbox.Entry) bool { return e.Nonce < d.settled || e.Nonce >= d.account.Nonce })
@@ -130,7 +138,7 @@ func (d *driver) prune(ctx context.Context) error {
 }
 
 // tidy removes settled transactions from the outbox, unless another program has that.
-// It runs before callers get their results, because their program may end then.
+// It runs before callers without a hook get their results, because their program may end then.
 func (d *driver) tidy(ctx context.Context) {
 	if d.settled > d.box.Mark().Nonce && d.box.Lock(ctx, 0) == nil {
 		defer d.box.Unlock()

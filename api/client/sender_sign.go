@@ -45,12 +45,13 @@ func (s *Sender) fetchRules(ctx context.Context) (*chain.Rules, error) {
 		return nil, err
 	}
 	s.known.Store(rules)
+	s.client.useRules(rules)
 	return rules, nil
 }
 
 func (s *Sender) checkChain(got, want chain.Hash) error {
 	if got != want && want != (chain.Hash{}) {
-		return fmt.Errorf("the node at %s belongs to the chain with genesis %s, not %s", s.client.base, got, want)
+		return fmt.Errorf("the node at %s belongs to the chain with genesis %s, not %s", s.client.Redacted(), got, want)
 	}
 	return nil
 }
@@ -130,7 +131,7 @@ func (d *driver) check(t chain.Transaction, lowestFee uint64) error {
 	case t.Fee < lowestFee:
 		return fmt.Errorf("fee %d is below this node's minimum: want at least %d for %d bytes", t.Fee, lowestFee, len(raw))
 	case d.cfg.Fee == nil && t.Fee > maxFeePerByte*uint64(len(raw)):
-		return &FeeError{URL: d.client.base, Fee: t.Fee}
+		return &FeeError{URL: d.client.Redacted(), Fee: t.Fee}
 	case t.Fee > d.account.Balance:
 		return chain.InvalidState(chain.RuleBalance, fmt.Sprintf("amount %d + fee %d", t.Amount, t.Fee), d.account.Balance)
 	}

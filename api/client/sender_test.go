@@ -17,6 +17,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
@@ -124,6 +125,7 @@ func (lose losing) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func TestGoroutinesSendMoreThanThePoolTakes(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	n := newTestNode(t)
 	s, ids := n.sender(client.SenderConfig{Fee: new(uint64(1))}), make(chan chain.Hash, 90)
 	for range cap(ids) {

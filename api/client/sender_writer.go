@@ -25,17 +25,22 @@ func (e *RevokedError) Unwrap() []error { return []error{ErrRevoked, e.Why} }
 // CheckWriter returns nil if a key may write at the node's tip, as every key may on a chain without
 // organisations. If it may not, the error has a *chain.RuleError, and says how to get admitted.
 func (c *Client) CheckWriter(ctx context.Context, key chain.Address) error {
-	account, err := c.Account(ctx, key)
-	if err != nil {
-		return err
-	}
+	// This answer says whether the node is behind, which holds only for what is read after it.
 	all, err := c.Organisations(ctx)
-	if p, ok := errors.AsType[*Problem](err); ok && p.Status == http.StatusNotFound {
-		return nil
-	} else if err != nil {
+	p, refused := errors.AsType[*Problem](err)
+	open := refused && p.Status == http.StatusNotFound
+	if err != nil && !open {
 		return err
 	}
-	return account.Writer.Check(key, slices.Contains(all.Organisations, Organisation{Name: account.Organisation}))
+	account, err := c.Account(ctx, key)
+	if err != nil || open {
+		return err
+	}
+	why := account.Writer.Check(key, slices.Contains(all.Organisations, Organisation{Name: account.Organisation}))
+	if why != nil && account.Organisation == "" && all.Behind != "" {
+		return fmt.Errorf("%w (but the node may lack the key's admission, because %s: if you have one, wait or use another node)", why, all.Behind)
+	}
+	return why
 }
 
 // settleRevoked refuses the transactions in flight of a key that a settled block has revoked. Their

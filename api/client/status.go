@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"net/http"
 	"time"
@@ -69,7 +70,25 @@ type Status struct {
 
 // Status returns the status of the node.
 func (c *Client) Status(ctx context.Context) (*Status, error) {
-	return get[*Status](ctx, c, "/v1/status")
+	return get[*Status](ctx, c, statusPath)
+}
+
+// settledHeight returns the height of the last block that is final, or that has enough confirmations on
+// a chain without validators.
+func (s *Status) settledHeight() uint64 {
+	if s.Final != nil {
+		return s.Final.Height
+	}
+	return s.Height - min(s.Height, SettledConfirmations-1)
+}
+
+// settledHeightIn is settledHeight for the JSON of a status. It returns 0 for other input.
+func settledHeightIn(raw []byte) uint64 {
+	var s Status
+	if json.Unmarshal(raw, &s) != nil {
+		return 0
+	}
+	return s.settledHeight()
 }
 
 // CheckComplete returns an error if the node has only a part of the chain, and otherwise nil. The error
@@ -103,7 +122,15 @@ type Health struct {
 }
 
 // Ready returns whether the node is ready, with each check. It is no error if it is not.
-func (c *Client) Ready(ctx context.Context) (*Health, error) {
+func (c *Client) Ready(ctx context.Context) (health *Health, err error) {
+	err = c.read(ctx, func(ctx context.Context, node *Client) (_ uint64, err error) {
+		health, err = node.ready(ctx)
+		return 0, err
+	})
+	return health, err
+}
+
+func (c *Client) ready(ctx context.Context) (*Health, error) {
 	const path = "/readyz"
 	sent := c.accessFor(http.MethodGet, path)
 	health, err := get[*Health](ctx, c, path)

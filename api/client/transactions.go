@@ -110,7 +110,7 @@ func (c *Client) Submit(ctx context.Context, tx *chain.Transaction) (chain.Hash,
 func (c *Client) submit(ctx context.Context, tx *chain.Transaction) (Submitted, error) {
 	s, err := call[Submitted](ctx, c, http.MethodPost, submitPath, tx.Raw())
 	if err == nil && s.ID != tx.ID() {
-		return s, fmt.Errorf("%s: submitted transaction %s, but the response is for %s", c.base, tx.ID(), s.ID)
+		return s, fmt.Errorf("%s: submitted transaction %s, but the response is for %s", c.Redacted(), tx.ID(), s.ID)
 	}
 	return s, err
 }
@@ -131,7 +131,7 @@ func (c *Client) SubmitAll(ctx context.Context, txs []*chain.Transaction) ([]Out
 	}
 	outcomes, err := call[[]Outcome](ctx, c, http.MethodPost, batchPath, lines)
 	if err == nil && len(outcomes) != len(txs) {
-		return nil, fmt.Errorf("%s: submitted %d transactions, got %d outcomes", c.base, len(txs), len(outcomes))
+		return nil, fmt.Errorf("%s: submitted %d transactions, got %d outcomes", c.Redacted(), len(txs), len(outcomes))
 	}
 	return outcomes, err
 }
@@ -144,7 +144,7 @@ func (c *Client) Transaction(ctx context.Context, id chain.Hash) (*TxStatus, err
 		return nil, err
 	}
 	if s.ID != id || (!s.Transaction.IsZero() && s.Transaction.ID() != id) {
-		return nil, fmt.Errorf("%s: asked for transaction %s, got another", c.base, id)
+		return nil, fmt.Errorf("%s: asked for transaction %s, got another", c.Redacted(), id)
 	}
 	return s, nil
 }
@@ -178,9 +178,10 @@ func (e *DroppedError) Error() string {
 	return fmt.Sprintf("transaction %s %s: %s", s.ID, text, s.Detail)
 }
 
-// Receipt returns the receipt of a transaction against a recent block. The client verifies
-// everything except that Tip.Hash is on the right chain. If the receipt has the field Finality,
-// chain.Rules.VerifyFinality verifies that too. Give others Receipt.Canonical.
+// Receipt returns the receipt of a transaction against a recent block. The client verifies its hashes
+// and, if it has the field Finality, its certificate. Without that field, it is the node's word that
+// Tip.Hash is on the right chain. A recovery passes with a warning: see [Client.OnWarning]. The error
+// for a receipt that is not valid has [CodeBadProof]. Give others Receipt.Canonical.
 func (c *Client) Receipt(ctx context.Context, id chain.Hash) (*chain.Receipt, error) {
 	return c.receipt(ctx, id, nil)
 }
@@ -192,24 +193,9 @@ func (c *Client) ReceiptAt(ctx context.Context, id chain.Hash, block string) (*c
 	rejected := refusal(err) != nil && strings.Contains(err.Error(), "unknown query parameter")
 	ignored := err == nil && block != r.Tip.Hash.String() && block != strconv.FormatUint(r.Tip.Height, 10)
 	if rejected || ignored {
-		return nil, fmt.Errorf("the node at %s cannot make a receipt that leads to block %s: upgrade it, or ask another node", c.base, block)
+		return nil, fmt.Errorf("the node at %s cannot make a receipt that leads to block %s: upgrade it, or ask another node", c.Redacted(), block)
 	}
 	return r, err
-}
-
-func (c *Client) receipt(ctx context.Context, id chain.Hash, query url.Values) (*chain.Receipt, error) {
-	raw, err := c.Raw(ctx, "/v1/transactions/"+id.String()+"/receipt", query)
-	if err != nil {
-		return nil, err
-	}
-	r, err := chain.DecodeReceipt(raw)
-	if err != nil {
-		return nil, fmt.Errorf("receipt of %s from %s: %w", id, c.base, err)
-	}
-	if got := chain.NewTransaction(r.Transaction).ID(); got != id {
-		return nil, fmt.Errorf("receipt of %s from %s: got the receipt of %s", id, c.base, got)
-	}
-	return r, nil
 }
 
 // ReceiptCheck is the response of POST /v1/receipts/verify for a receipt that is consistent.
@@ -247,13 +233,13 @@ type ReceiptCheck struct {
 // VerifyReceipt asks the node whether a receipt, in any JSON form, is consistent, and whether the
 // node's best chain proves it. An inconsistent one is a *Problem.
 func (c *Client) VerifyReceipt(ctx context.Context, raw []byte) (*ReceiptCheck, error) {
-	return call[*ReceiptCheck](ctx, c, http.MethodPost, "/v1/receipts/verify", raw)
+	return call[*ReceiptCheck](ctx, c, http.MethodPost, verifyPath, raw)
 }
 
 // Explain checks every rule on the JSON of a block or transaction, in any layout, which the node need
 // not have. It returns the results in the order of the checks.
 func (c *Client) Explain(ctx context.Context, raw []byte) ([]chain.RuleResult, error) {
-	return call[[]chain.RuleResult](ctx, c, http.MethodPost, "/v1/explain", raw)
+	return call[[]chain.RuleResult](ctx, c, http.MethodPost, explainPath, raw)
 }
 
 // Pool is the pool of waiting transactions, GET /v1/pool.
@@ -302,7 +288,7 @@ func (c *Client) Pool(ctx context.Context, limit, size int) (*Pool, error) {
 	}
 	for _, e := range p.Transactions {
 		if e.Transaction.IsZero() || e.Transaction.ID() != e.ID {
-			return nil, fmt.Errorf("%s/v1/pool: transaction %s has another id", c.base, e.ID)
+			return nil, fmt.Errorf("%s/v1/pool: transaction %s has another id", c.Redacted(), e.ID)
 		}
 	}
 	return p, nil
@@ -372,7 +358,7 @@ type Record struct {
 	Location
 	ID            chain.Hash    `json:"id" doc:"of the transaction"`
 	From          chain.Address `json:"from" doc:"account that signed it"`
-	Data          string        `json:"data" doc:"the first 1024 bytes of the record"`
+	Data          string        `json:"data" doc:"of the transaction; the route truncates it to 1024 bytes, and the Go client completes it"`
 	Timestamp     uint64        `json:"timestamp" doc:"of the block, Unix ms"`
 	Confirmations uint64        `json:"confirmations" doc:"number of blocks from its own to the tip, including both"`
 	Final         bool          `json:"final,omitempty" doc:"validators made the block final: no node reverts it"`
@@ -384,7 +370,17 @@ type Record struct {
 }
 
 // Records returns at most limit transactions that record or mention a SHA-256, the earliest first.
-// FindRecords leaves out the mentions, and has pages.
+// Each has its whole data, so use Mentions to hold only one at a time. FindRecords leaves out the
+// mentions, and has pages.
 func (c *Client) Records(ctx context.Context, sha256 chain.Hash, limit int) ([]Record, error) {
-	return get[[]Record](ctx, c, fmt.Sprintf("/v1/records/%s?limit=%d", sha256, limit))
+	records, err := c.listMentions(ctx, sha256, limit, "")
+	if err != nil {
+		return nil, err
+	}
+	for i := range records {
+		if err := c.completeMention(ctx, &records[i]); err != nil {
+			return nil, err
+		}
+	}
+	return records, nil
 }

@@ -111,9 +111,10 @@ func (w *wait) pace() time.Duration {
 }
 
 // worthWaiting reports whether a call that waits goes on after an error. If the node has never
-// answered, the address may be wrong, unless a proxy says that the node is away.
+// answered, the address may be wrong, unless a proxy says that the node is away. A bad proof ends the
+// wait, because the user has to learn of it.
 func worthWaiting(err error, answered bool) bool {
-	return MayPass(err) && (answered || CodeOf(err) == CodeAway)
+	return MayPass(err) && CodeOf(err) != CodeBadProof && (answered || CodeOf(err) == CodeAway)
 }
 
 func hasStatus(err error, status int) bool {
@@ -223,10 +224,8 @@ func (c *Client) WaitForReceipt(ctx context.Context, id chain.Hash, progress fun
 // seconds. It returns nil if there is none by then, or if the node is of a release that refuses the query.
 func (c *Client) finalReceipt(ctx context.Context, id chain.Hash) *chain.Receipt {
 	query := url.Values{"final": {"true"}, "expect": {"true"}}
-	if r, err := c.receipt(KeepTrying(ctx, 0, nil), id, query); err == nil && r.Finality != nil {
-		return r
-	}
-	return nil
+	r, _ := c.receipt(KeepTrying(ctx, 0, nil), id, query) // The ordinary way to a receipt reports the error.
+	return r
 }
 
 // receiptGoal is the goal of a wait for a receipt.
@@ -255,15 +254,27 @@ func (g *receiptGoal) step(ctx context.Context) (done bool, err error) {
 	}
 	// The node waits briefly for the later block to which the receipt leads. For an unknown
 	// transaction, it says what to do.
-	r, err := g.client.Receipt(ctx, s.ID)
+	fetch := g.client.Receipt
+	if g.validators {
+		fetch = g.client.certifiedReceipt
+	}
+	r, err := fetch(ctx, s.ID)
 	switch p, _ := errors.AsType[*Problem](err); {
 	case p != nil && p.Status == http.StatusConflict: // too early, or after a reorg
 		return false, nil
-	case p != nil && (p.Status == http.StatusInternalServerError || CodeOf(p) == CodeReceiptTooLarge):
-		return false, &codedError{fmt.Errorf("the node at %s cannot make the receipt: %w", g.client.base, p), CodeOf(p), false}
-	case err != nil || s.Included == nil || r.Header.Hash != s.Included.Block || g.validators && r.Finality == nil:
+	case cannotMakeReceipt(err):
+		return false, &codedError{fmt.Errorf("the node at %s cannot make the receipt: %w", g.client.Redacted(), p), CodeOf(p), false}
+	case r == nil || s.Included == nil || r.Header.Hash != s.Included.Block:
 		return false, err
+	case r.Finality == nil && g.client.needsCertificate(r):
+		g.validators = true
+		return g.step(ctx)
 	}
 	g.receipt = r
 	return true, nil
+}
+
+// cannotMakeReceipt reports whether a node has answered that waiting for a receipt is useless.
+func cannotMakeReceipt(err error) bool {
+	return hasStatus(err, http.StatusInternalServerError) || CodeOf(err) == CodeReceiptTooLarge
 }

@@ -14,11 +14,14 @@ const CutOffHeader = "Lp2p-Cut-Off"
 const (
 	CodeCutOff           Code = "cut_off"           // the node is cut off from its network
 	CodeReleasesPayments Code = "releases_payments" // a Sender is about to fill a gap in nonces, behind which payments wait
+	CodeNodeChanged      Code = "node_changed"      // a client of several nodes uses another one from now on
+	CodeNodeUnusable     Code = "node_unusable"     // one of several nodes has another chain, or refuses its token
+	CodeRecovery         Code = "recovery"          // a receipt depends on a recovery, which no signature proves
 )
 
-// OnWarning sets a function that learns when the node becomes cut off, when Events waits for a node that
-// is behind, and before a Sender of this client releases stranded payments. Any call may run it, so it
-// must be safe for concurrent use. OnWarning returns the function that it replaces, or nil.
+// OnWarning sets a function that learns of the events that have the codes above, and when Events waits for
+// a node that is behind. Any call may run it, so it must be safe for concurrent use.
+// OnWarning returns the function that it replaces, or nil.
 func (c *Client) OnWarning(warn func(Diagnosis)) (previous func(Diagnosis)) {
 	if before := c.onWarning.Swap(&warn); before != nil {
 		return *before
@@ -46,11 +49,17 @@ func (c *Client) noteCutOff(header http.Header) {
 	switch why := header.Get(CutOffHeader); why {
 	case "":
 	case "no":
-		c.cutOff.Store(nil)
+		c.setCutOff("")
 	default:
-		if c.cutOff.Swap(&why) == nil {
-			c.warn(Diagnosis{Code: CodeCutOff, Detail: "the node is cut off, so it may lack the latest records, and blocks that are not final may be reverted: " + why})
-		}
+		c.setCutOff(why)
+	}
+}
+
+func (c *Client) setCutOff(why string) {
+	if why == "" {
+		c.cutOff.Store(nil)
+	} else if c.cutOff.Swap(&why) == nil {
+		c.warn(Diagnosis{Code: CodeCutOff, Detail: "the node is cut off, so it may lack the latest records, and blocks that are not final may be reverted: " + why})
 	}
 }
 

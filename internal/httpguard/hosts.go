@@ -1,5 +1,5 @@
 // Package httpguard has the defences that the program's HTTP servers share: against foreign host
-// names, and against too many connections.
+// names and origins, and against too many connections.
 package httpguard
 
 import (

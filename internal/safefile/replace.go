@@ -31,6 +31,15 @@ type File interface {
 	Sync() error
 }
 
+// RandomAccess is an open file that is read or written at offsets.
+type RandomAccess interface {
+	io.ReaderAt
+	io.WriterAt
+	io.Closer
+	Sync() error
+	SyncData() error
+}
+
 // Replace replaces a file atomically and syncs it. Only its owner may read it. If another program
 // keeps the file open, it stays as it was, and InUse reports that.
 func Replace(disk Disk, path string, content []byte) error {

@@ -32,9 +32,9 @@ func place(data string, id chain.Hash, at client.Location, organisation string) 
 // continues it, the earliest first.
 func around(ctx context.Context, node *client.Client, key chain.Address, hash chain.Hash) iter.Seq2[placed, error] {
 	return func(yield func(placed, error) bool) {
-		for m, err := range node.Mentions(ctx, hash) {
+		for m, err := range node.MentionsFrom(ctx, hash, key) {
 			b, ok := place(m.Data, m.ID, m.Location, m.Organisation)
-			if (err != nil || ok && m.From == key && (b.hash == hash || b.Previous == hash)) && !yield(b, err) {
+			if (err != nil || ok && (b.hash == hash || b.Previous == hash)) && !yield(b, err) {
 				return
 			}
 		}

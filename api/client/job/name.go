@@ -21,7 +21,7 @@ type issuer struct {
 // names returns the records by which an issuer has given a subject to archives and logs, the oldest
 // first. behind is why the node may lack some, or "".
 func (by issuer) names(ctx context.Context, node *client.Client, subject string) (names []client.RecordEntry, behind string, _ error) {
-	for page, err := range node.RecordPages(ctx, client.RecordQuery{Subject: subject, From: by.key, Organisation: by.organisation, Limit: 100}) {
+	for page, err := range node.RecordPages(ctx, client.RecordQuery{Subject: subject, From: by.key, Organisation: by.organisation, Limit: 100, Truncate: true}) {
 		if err != nil {
 			return nil, "", err
 		}
@@ -49,12 +49,12 @@ func (by issuer) isName(b record.Batch) func(client.RecordEntry) bool {
 
 // subjectsOf returns the subjects that the key has given to a batch, the first one first.
 func (by issuer) subjectsOf(ctx context.Context, node *client.Client, b record.Batch) (subjects []string, _ error) {
-	for m, err := range node.Mentions(ctx, b.Root) {
+	for m, err := range node.MentionsFrom(ctx, b.Root, by.key) {
 		if err != nil {
 			return subjects, err
 		}
 		r := record.Parse(m.Data)
-		if named, ok := r.NamedBatch(); ok && named == b && m.From == by.key && !slices.Contains(subjects, r.Subject) {
+		if named, ok := r.NamedBatch(); ok && named == b && !slices.Contains(subjects, r.Subject) {
 			subjects = append(subjects, r.Subject)
 		}
 	}

@@ -121,7 +121,7 @@ func (r *recording) awaitStanding(ctx context.Context, id chain.Hash) (supersede
 // isSuperseded reports whether the node knows that a record is replaced or withdrawn. behind is why
 // it may not know.
 func isSuperseded(ctx context.Context, node *client.Client, id chain.Hash) (superseded bool, behind string) {
-	page, err := node.FindRecords(ctx, client.RecordQuery{ID: id})
+	page, err := node.FindRecords(ctx, client.RecordQuery{ID: id, Truncate: true})
 	if err != nil {
 		return false, "the lookup failed: " + err.Error()
 	}

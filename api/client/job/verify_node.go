@@ -41,7 +41,7 @@ func (o *VerifyOptions) askNode(ctx context.Context, r *chain.Receipt, facts *re
 		return
 	}
 	facts.Node, node.Name, node.Assumed = node, o.nodeName(), o.IfNeeded
-	page, err := o.Client.FindRecords(ctx, client.RecordQuery{ID: chain.NewTransaction(r.Transaction).ID()})
+	page, err := o.Client.FindRecords(ctx, client.RecordQuery{ID: chain.NewTransaction(r.Transaction).ID(), Truncate: true})
 	switch {
 	case err != nil:
 		facts.Unanswered.Standing = err

@@ -63,7 +63,7 @@ func (o *VerifyOptions) verifyTimeStamp(ctx context.Context, file io.Reader, jud
 // Anybody can record it again, so a record from the demanded sender comes first.
 func (o *VerifyOptions) findReceipt(ctx context.Context, content []byte) ([]byte, error) {
 	var found *client.RecordEntry
-	for page, err := range o.Client.RecordPages(ctx, client.RecordQuery{SHA256: sha256.Sum256(content), Limit: 100}) {
+	for page, err := range o.Client.RecordPages(ctx, client.RecordQuery{SHA256: sha256.Sum256(content), Limit: 100, Truncate: true}) {
 		if err != nil {
 			return nil, err
 		}

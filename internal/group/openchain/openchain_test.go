@@ -9,6 +9,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/bootstrap"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/internal/group/openchain"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/keys"
@@ -46,6 +47,7 @@ func TestFirstEntryThatHandsOutAChainDecides(t *testing.T) {
 }
 
 func TestOnlyOpenChainsAreHandedOut(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	withToken := start(t, "token", unchanged)
 	api.New(withToken.Node, api.Config{Auth: api.AuthToken})
 	withOrganisations := start(t, "union", func(cfg *node.Config) {
@@ -64,6 +66,7 @@ func TestOnlyOpenChainsAreHandedOut(t *testing.T) {
 }
 
 func TestBootstrapPeerOfAnotherChainIsExplained(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	open := start(t, "open", unchanged)
 	declining := start(t, "declining", decline)
 	n := start(t, "ours", func(cfg *node.Config) { cfg.Bootstrap = []string{open.Addrs()[0], declining.Addrs()[0]} })

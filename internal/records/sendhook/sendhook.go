@@ -1,6 +1,6 @@
 // Package sendhook lets a caller of client.Sender keep its own journal of what is signed, and share
-// the node's answers with the Sender. The hook travels in the context of a call of Send with one
-// record, so that it is no part of the Go API.
+// the node's answers with the Sender. The hooks travel in the context of a call of Send, so that
+// they are no part of the Go API.
 package sendhook
 
 import (
@@ -17,12 +17,23 @@ type Hook struct {
 	// Earlier, if not nil, is the record as it was last signed. The Sender continues it, and signs
 	// again only after a settled block has given its nonce to another transaction.
 	Earlier *chain.Transaction
-	// Quiet is how long the call reports no progress, which would wake it in every round.
+	// Quiet is how long the call reports no progress, which would wake it in every round, unless some of its
+	// records are settled. The first hook of a call counts.
 	Quiet time.Duration
+
+	// Recorded is zero until the chain has settled the record. The Sender sets it before a report of
+	// progress, because the call goes on while other records wait. From then on, Final does not change.
+	Recorded Recorded
 
 	// The Sender sets the following. Read them after the call.
 	Final *Final // nil unless a receipt has settled the record
 	Rules uint64 // the version of the rules of consensus that the node has last reported, or 0
+}
+
+// Recorded is the id of a settled record, and its place in the chain.
+type Recorded struct {
+	ID, Block     chain.Hash
+	Height, Index uint64
 }
 
 // Final is a receipt with a certificate. All records of the key in its block share it.
@@ -45,13 +56,15 @@ type Signed struct {
 
 type key struct{}
 
-// With returns a context that has a hook.
-func With(ctx context.Context, h *Hook) context.Context { return context.WithValue(ctx, key{}, h) }
+// With returns a context that has a hook for each record of a call.
+func With(ctx context.Context, hooks ...*Hook) context.Context {
+	return context.WithValue(ctx, key{}, hooks)
+}
 
-// From returns the hook of a context, or nil.
-func From(ctx context.Context) *Hook {
-	h, _ := ctx.Value(key{}).(*Hook)
-	return h
+// From returns the hooks of a context, or nil.
+func From(ctx context.Context) []*Hook {
+	hooks, _ := ctx.Value(key{}).([]*Hook)
+	return hooks
 }
 
 type nonceKey struct{}

@@ -21,12 +21,12 @@ type Entry struct {
 // Next returns the first batch by which a key continues the batch with a hash. That is zero if the
 // node has none, or if the key was stolen at that time.
 func Next(ctx context.Context, node *client.Client, key chain.Address, hash chain.Hash) (none Entry, _ error) {
-	for m, err := range node.Mentions(ctx, hash) {
+	for m, err := range node.MentionsFrom(ctx, hash, key) {
 		if err != nil {
 			return none, err
 		}
 		b, err := record.ParseBatch(m.Data)
-		if err != nil || m.From != key || b.Previous != hash {
+		if err != nil || b.Previous != hash {
 			continue
 		}
 		if m.Organisation != "" {
@@ -42,11 +42,11 @@ func Next(ctx context.Context, node *client.Client, key chain.Address, hash chai
 // Height returns the height of a key's first record of a batch, or 0 if the chain has none.
 func Height(ctx context.Context, node *client.Client, key chain.Address, b record.Batch) (uint64, error) {
 	data := b.String()
-	for m, err := range node.Mentions(ctx, b.Root) {
+	for m, err := range node.MentionsFrom(ctx, b.Root, key) {
 		if err != nil {
 			return 0, err
 		}
-		if m.From == key && m.Data == data {
+		if m.Data == data {
 			return m.Height, nil
 		}
 	}

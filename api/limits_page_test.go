@@ -1,0 +1,101 @@
+package api
+
+import (
+	"flag"
+	"math"
+	"os"
+	"reflect"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+
+	"golang.org/x/text/language"
+	"golang.org/x/text/message"
+
+	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/internal/defaults"
+	"github.com/lp2pnode/lp2pnode/node"
+)
+
+//go:generate go test -run TestLimitsPageIsCurrent -update-limits .
+
+var updateLimits = flag.Bool("update-limits", false, "write the table of docs/limits.md")
+
+func TestLimitsPageIsCurrent(t *testing.T) {
+	const path, begin, end = "../docs/limits.md", "<!-- limits: go generate ./api -->\n", "<!-- end -->"
+	page, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	part := regexp.MustCompile(`(?s)` + regexp.QuoteMeta(begin) + `.*?` + end)
+	if !part.Match(page) {
+		t.Fatalf("%s lacks %s", path, begin)
+	}
+	current := part.ReplaceAllLiteralString(string(page), begin+limitsTable(t)+end)
+	if *updateLimits {
+		if err := os.WriteFile(path, []byte(current), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	} else if current != string(page) {
+		t.Errorf("%s is out of date: run go generate ./api", path)
+	}
+}
+
+// limitsTable returns the table of the manual. A figure is spelled out here only if another package keeps it to itself.
+func limitsTable(t *testing.T) string {
+	var table strings.Builder
+	table.WriteString("| what | limit | beyond it |\n|---|---|---|\n")
+	printer := message.NewPrinter(language.English) // it groups the digits
+	heading := func(title string) { table.WriteString("| **" + title + "** | | |\n") }
+	row := func(what, beyond, limit string, figures ...any) {
+		table.WriteString("| " + what + " | " + printer.Sprintf(limit, figures...) + " | " + beyond + " |\n")
+	}
+
+	heading("The chain")
+	row("a block", "rule `size`", "`max_block_bytes` of the genesis file: %d bytes by default, and at most 8 MiB", node.LANParams().MaxBlockBytes)
+	row("a transaction", "rule `size`", "2,100 bytes less than a block")
+	row("the data of a transaction", "rule `data`", "`max_data_bytes` of the genesis file")
+	row("the note of a block", "refused", "%d bytes", chain.MaxNoteBytes)
+	row("the subject of a record", "refused", "256 bytes")
+	row("a receipt", "rule `size`", "%d bytes", chain.MaxReceiptBytes)
+	row("validators, and organisations", "refused", "%d and %d", chain.MaxValidators, chain.MaxOrganisations)
+	row("the mempool", "429, or cheaper transactions are evicted", "a quarter of the memory, from %d to %d MiB",
+		defaults.PoolBytes(1)>>20, defaults.PoolBytes(math.MaxInt64)>>20)
+
+	heading("The size of a request to the node")
+	row("the URL and the headers together", "431, without the number", "%d KiB, with a tolerance of 4 KiB", maxHeaderBytes>>10)
+	row("the body for `/v1/explain`, `/v1/blocks` and `/v1/transactions/batch`", "413", "%d MiB", maxBodyBytes>>20)
+	row("the body for `/v1/transactions`", "413", "`max_block_bytes`")
+	row("the body for `/v1/receipts/verify`", "413", "%d bytes", chain.MaxReceiptBytes)
+	row("any other body", "413", "%d KiB", operation("POST /v1/any", "", "").MaxBodyBytes>>10)
+	row("the transactions in a batch", "413", "%d", maxBatchLines)
+	row("the time to send the headers, and the body", "the connection is closed, or 408", "%.0f s and %.0f s", headerTimeout.Seconds(), readTimeout.Seconds())
+
+	heading("The size of a response")
+	row("`limit` of a page", "422", "%d headers, %d pending transactions, %d writers, and %d of anything else",
+		largestPage[headersInput](t), largestPage[poolInput](t), largestPage[writersInput](t), largestPage[blocksInput](t))
+	row("a page of blocks, of pending transactions or of an account's history", "the page ends early", "%d MiB, but at least one entry", maxPageBytes>>20)
+	row("a page of records", "the page ends early", "2 MiB of transactions, but at least one")
+
+	heading("Concurrent requests to the node")
+	row("reads", "503", "%d, as many again for receipts, and as many for receipts with `expect=true`", maxRequests)
+	row("requests with a body", "429 for transactions, and otherwise 503", "%d of up to %d KiB, and %d larger ones", maxWrites, maxSmallBody>>10, maxWrites)
+	row("the share of one remote address in each of these", "as above", "%d %%", 100/addrShare)
+	row("event streams", "the oldest stream of the address with the most ends", "%d", maxStreams)
+	row("memory for bodies and responses", "429", "a part of the heap size in the node's [profile](configuration.md#profiles)")
+	row("connections", "the oldest connection of the address with the most is closed",
+		"%d for each MiB of memory, 3/8 of the [open files](performance.md#open-files), or 4,096, whichever is least",
+		defaults.APIMemory(0, 1<<30).Connections>>10)
+	return table.String()
+}
+
+// largestPage returns the maximum of the parameter limit of a route's input.
+func largestPage[Input any](t *testing.T) int {
+	field, _ := reflect.TypeFor[Input]().FieldByName("Limit")
+	largest, err := strconv.Atoi(field.Tag.Get("maximum"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return largest
+}
