@@ -2,6 +2,9 @@
 //
 //	go run ./examples/registry
 //	curl -X POST http://127.0.0.1:8080/names/ada
+//	curl http://127.0.0.1:8080/v1/state/range
+//
+// If the environment variable REGISTRY_TOKEN is set, every request needs its value as a bearer token.
 package main
 
 import (
@@ -53,9 +56,9 @@ func apply(s app.State, tx app.Transaction) (string, error) {
 	return to, nil
 }
 
-// routes serves the registry. It signs with one key for all who can reach it.
-func routes(a *app.App, key keys.Key) http.Handler {
-	mux := http.NewServeMux()
+// addRoutes adds the registry's own routes to those of App.Handler, which serves outcomes and the
+// state. They sign with one key for all who can reach them.
+func addRoutes(mux *http.ServeMux, a *app.App, key keys.Key) {
 	handle := func(pattern string, answer func(r *http.Request, name string) (int, any, error)) {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			status, body, err := answer(r, r.PathValue("name"))
@@ -93,7 +96,6 @@ func routes(a *app.App, key keys.Key) http.Handler {
 		hash, err := a.Hash(r.Context(), height)
 		return http.StatusOK, hash, err
 	})
-	return http.NewCrossOriginProtection().Handler(mux)
 }
 
 // ownChain starts a node in this process, as the only validator of a chain of its own.
@@ -110,7 +112,7 @@ func ownChain(ctx context.Context, dir string) *client.Client {
 }
 
 // serve runs the registry until the process ends, which is safe at any moment.
-func serve(ctx context.Context, c *client.Client, dir, listen string) {
+func serve(ctx context.Context, c *client.Client, dir, listen string, access app.HandlerConfig) {
 	a := must(app.Open(ctx, c, app.Config{Name: "registry", Apply: apply, Dir: filepath.Join(dir, "state")}))
 	go func() { log.Print(a.Run(ctx)) }() // the node goes on
 	log.Print("catching up with the chain")
@@ -123,19 +125,25 @@ func serve(ctx context.Context, c *client.Client, dir, listen string) {
 	}
 	key, listener := must(keys.Decode(must(os.ReadFile(path)), keys.Passphrase{})), must(net.Listen("tcp", listen))
 	fmt.Printf("listening on http://%s as %s\n", listener.Addr(), key.Address())
-	log.Fatal(http.Serve(listener, routes(a, key)))
+	access.Extend = func(mux *http.ServeMux) { addRoutes(mux, a, key) }
+	log.Fatal(http.Serve(listener, a.Handler(access)))
 }
 
 func main() {
 	dir := flag.String("dir", "registry-data", "directory for the key, the state and the own chain")
 	listen := flag.String("listen", "127.0.0.1:8080", "address of the registry")
 	url := flag.String("node", "", "URL of the API of a node to use, instead of an own chain")
+	access := app.HandlerConfig{Token: os.Getenv("REGISTRY_TOKEN")}
+	flag.Func("host", "a further `name` under which clients may call the registry; may be repeated", func(name string) error {
+		access.Hosts = append(access.Hosts, name)
+		return nil
+	})
 	flag.Parse()
 	ctx, c := context.Background(), client.New(*url).UseLocalToken("")
 	if *url == "" {
 		c = ownChain(ctx, filepath.Join(*dir, "node"))
 	}
-	serve(ctx, c, *dir, *listen)
+	serve(ctx, c, *dir, *listen, access)
 }
 
 func must[T any](v T, err error) T {

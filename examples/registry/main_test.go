@@ -17,6 +17,7 @@ import (
 	"testing"
 
 	"github.com/lp2pnode/lp2pnode/api"
+	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 	"github.com/lp2pnode/lp2pnode/node"
@@ -49,6 +50,8 @@ type process struct {
 	owner  string
 	output string // until it listened
 	kill   func()
+
+	host, token string // of requests, unless empty
 }
 
 var greeting = regexp.MustCompile(`listening on (\S+) as (\S+)\n`)
@@ -92,7 +95,12 @@ func start(t *testing.T, role string, args ...string) *process {
 // call sends a request such as "GET /names/ada", and parses the answer.
 func (p *process) call(ctx context.Context, request string, answer any) (status int, err error) {
 	method, path, _ := strings.Cut(request, " ")
-	response, err := http.DefaultClient.Do(must(http.NewRequestWithContext(ctx, method, p.url+path, nil)))
+	r := must(http.NewRequestWithContext(ctx, method, p.url+path, nil))
+	r.Host = p.host
+	if p.token != "" {
+		r.Header.Set("Authorization", "Bearer "+p.token)
+	}
+	response, err := http.DefaultClient.Do(r)
 	if err != nil {
 		return 0, err
 	}
@@ -131,6 +139,42 @@ func TestProgramCanBeCopiedAsOneFile(t *testing.T) {
 	}
 }
 
+func TestOnlyTheOwnerTransfersAName(t *testing.T) {
+	ann, bob := keys.Generate().Address(), keys.Generate().Address()
+	names := map[string]string{}
+	for _, step := range []struct {
+		from    chain.Address
+		data    string
+		refusal string
+		owner   chain.Address
+	}{
+		{ann, "claim ada", "", ann},
+		{bob, "claim ada", "ada belongs to " + string(ann), ann},
+		{bob, "transfer ada " + string(bob), "ada belongs to " + string(ann), ann},
+		{ann, "transfer eve " + string(bob), "nobody owns eve", ann},
+		{ann, "transfer ada " + string(bob), "", bob},
+	} {
+		o := app.ApplyToMap(apply, names, app.Transaction{From: step.from, Data: step.data})
+		if o.Refusal != step.refusal || len(names) != 1 || names["ada"] != string(step.owner) {
+			t.Fatalf("%s: got %+v and the state %v", step.data, o, names)
+		}
+	}
+}
+
+func TestAllRoutesCheckTheHostAndTheToken(t *testing.T) {
+	tier.Need(t, tier.Processes)
+	t.Setenv("REGISTRY_TOKEN", "secret")
+	p := start(t, "program", "-dir", t.TempDir(), "-listen", "127.0.0.1:0", "-host", "registry.example.org")
+	for _, request := range []string{"POST /names/ada", "GET /names/ada", "GET /v1/state/range"} {
+		p.host, p.token = "registry.example.org", ""
+		p.want(t, request, 401, "unauthorized")
+		p.host, p.token = "other.example.org", "secret"
+		p.want(t, request, 403, "unknown_host")
+		p.host = "registry.example.org"
+		p.want(t, request, 200, p.owner)
+	}
+}
+
 func TestNamesAreClaimedTransferredAndKeptOnAnOwnChain(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel()
@@ -164,6 +208,16 @@ func TestRegistriesRunBesideAStockNode(t *testing.T) {
 	second := start(t, "program", "-dir", t.TempDir(), "-listen", "127.0.0.1:0", "-node", n.API.URL())
 	second.want(t, "POST /names/ada", 409, "ada belongs to "+first.owner)
 	second.want(t, "GET /names/ada", 200, first.owner)
+
+	// A client with a key of its own sends its claims to the node, and learns their outcomes from a registry.
+	key := keys.Generate()
+	sender := client.NewSender(n.API, key.Private(), client.SenderConfig{})
+	for name, want := range map[string]string{"ada": `"refusal":"ada belongs to ` + first.owner, "eve": `"status":"accepted"`} {
+		sent, err := sender.Send(t.Context(), client.SendOptions{}, chain.Transaction{Data: "lp2p.app:registry:claim " + name})
+		check(t, err)
+		second.want(t, fmt.Sprintf("GET /v1/outcomes/%s?wait=60", sent[0].Transaction.ID()), 200, want)
+	}
+	second.want(t, "GET /v1/state/value?key=eve", 200, string(key.Address()))
 }
 
 // authority returns a chain whose validators take turns.

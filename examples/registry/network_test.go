@@ -33,7 +33,7 @@ func runMember(dir, genesis string, peers []string) {
 	<-n.Ready()
 	server := api.New(n, api.Config{})
 	fmt.Println("member", n.Addrs()[0], httptest.NewServer(server).URL)
-	serve(context.Background(), server.Client(), dir, "127.0.0.1:0")
+	serve(context.Background(), server.Client(), dir, "127.0.0.1:0", app.HandlerConfig{})
 }
 
 // network is four processes, each with a validator and the registry.

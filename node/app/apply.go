@@ -101,30 +101,47 @@ func (m *machine) applyBlock(ctx context.Context, b block) error {
 // call calls Apply. Its error is a panic or a failure of the disk, and never a refusal.
 func (m *machine) call(tx Transaction) (o Outcome, writes map[string]write, err error) {
 	v := &view{rows: m.batch, height: m.at.Height, writes: map[string]write{}}
-	o = Outcome{ID: tx.ID, Height: tx.Height}
 	defer func() {
 		cause := recover()
-		switch v.end(); {
+		switch {
 		case v.failure != nil:
 			err = v.failure
-		case v.excess != nil:
-			o.Result, o.Refusal, writes = "", v.excess.Error(), nil
 		case cause != nil:
 			m.cfg.Logger.Error("Apply panicked", "transaction", tx.ID, "height", tx.Height, "panic", cause, "stack", string(debug.Stack()))
 			err = fmt.Errorf("panic in Apply: %.200q (%s)", fmt.Sprint(cause), panicAdvice)
 		}
 	}()
-	result, refusal := m.cfg.Apply(State{View{v}}, tx)
-	if refusal == nil && len(result) > maxResultBytes {
-		refusal = fmt.Errorf("want a result of at most %d bytes, got %d", maxResultBytes, len(result))
-	}
-	if refusal != nil {
-		text := refusal.Error()
-		o.Refusal = cmp.Or(strings.ToValidUTF8(text[:min(len(text), maxRefusalBytes)], ""), "refused")
+	o = decide(m.cfg.Apply, v, tx)
+	if o.Refusal != "" {
 		return o, nil, nil
 	}
-	o.Result = result
 	return o, v.writes, nil
+}
+
+// decide calls apply, and ends the view. The view's writes count only if the outcome has no refusal.
+// An exceeded limit is a refusal, and any other panic goes on.
+func decide(apply func(State, Transaction) (string, error), v *view, tx Transaction) (o Outcome) {
+	defer func() {
+		v.end()
+		if v.excess != nil {
+			_ = recover() // of view.write, unless apply has recovered from it
+			o = refused(tx, v.excess)
+		}
+	}()
+	result, refusal := apply(State{View{v}}, tx)
+	switch {
+	case refusal != nil:
+		return refused(tx, refusal)
+	case len(result) > maxResultBytes:
+		return refused(tx, fmt.Errorf("want a result of at most %d bytes, got %d", maxResultBytes, len(result)))
+	}
+	return Outcome{ID: tx.ID, Height: tx.Height, Result: result}
+}
+
+func refused(tx Transaction, reason error) Outcome {
+	text := reason.Error()
+	text = strings.ToValidUTF8(text[:min(len(text), maxRefusalBytes)], "")
+	return Outcome{ID: tx.ID, Height: tx.Height, Refusal: cmp.Or(text, "refused")}
 }
 
 // record adds an outcome and its writes to the batch and to the running hash. The hash leaves out

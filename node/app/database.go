@@ -110,7 +110,7 @@ func (d *database) view() (v *view, release func(), err error) {
 		return nil, nil, err
 	}
 	d.readers.Add(1)
-	return &view{rows: snapshot, height: d.at.Height}, func() {
+	return &view{rows: snapshot, height: d.at.Height, partial: d.at.Done > 0}, func() {
 		_ = d.Run(snapshot.Close) // the next use reports a failure
 		d.readers.Done()
 	}, nil

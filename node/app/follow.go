@@ -1,6 +1,7 @@
 package app
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -75,6 +76,7 @@ type fetcher struct {
 	organisations *lru.Cache[chain.Address, string]
 	reported      uint64 // the highest final block of any status, or that of the state at the start
 	behind        bool   // the last status was behind the state
+	changes       uint64 // of nodes, at the last check
 }
 
 // listen reports final blocks until ctx ends. Each new stream begins with the last one.
@@ -104,6 +106,7 @@ func (a *App) pause(ctx context.Context, wake <-chan struct{}) {
 func (f *fetcher) run(ctx context.Context, pages chan<- []block) error {
 	for failing := false; ctx.Err() == nil; {
 		page, more, err := f.next(ctx)
+		f.logChange()
 		switch {
 		case errors.Is(err, errOtherChain):
 			return err
@@ -126,9 +129,19 @@ func (f *fetcher) run(ctx context.Context, pages chan<- []block) error {
 	return nil
 }
 
+// logChange logs why a client of several nodes has changed to another one.
+func (f *fetcher) logChange() {
+	now := f.node.Failover()
+	if now.Changes > f.changes {
+		f.cfg.Logger.Warn(now.Last.Detail, "code", client.CodeNodeChanged)
+	}
+	f.changes = now.Changes
+}
+
 // next returns the next final blocks, if there are any, and whether the node has more.
 func (f *fetcher) next(ctx context.Context) (page []block, more bool, err error) {
 	announced := f.announced.Swap(nil)
+	changes := f.node.Failover().Changes
 	status, err := f.node.Status(ctx)
 	if err != nil {
 		return nil, false, err
@@ -151,21 +164,45 @@ func (f *fetcher) next(ctx context.Context) (page []block, more bool, err error)
 		return nil, false, err
 	}
 	if blocks[0].PrevHash != f.at.Hash {
-		return nil, false, otherChain(f.at)
+		return nil, false, cmp.Or(f.confirmFinal(ctx, changes, f.at.Height), otherChain(f.at))
 	}
 	last := f.at
 	for _, b := range blocks {
 		if b.PrevHash != last.Hash || b.Height != last.Height+1 || b.Height == final.Height && b.Hash != final.Hash {
 			return nil, false, fmt.Errorf("block %d from %s does not lead to its final block %d", b.Height, f.node.Redacted(), final.Height)
 		}
+		last = b.Cursor()
+	}
+	more = last.Height < final.Height
+	if more {
+		if err := f.confirmFinal(ctx, changes, last.Height); err != nil {
+			return nil, false, err
+		}
+	}
+	for _, b := range blocks {
 		txs, err := f.transactions(ctx, b)
 		if err != nil {
 			return nil, false, err
 		}
-		last = b.Cursor()
-		page = append(page, block{last, txs})
+		page = append(page, block{b.Cursor(), txs})
 	}
-	return page, last.Height < final.Height, nil
+	return page, more, nil
+}
+
+// confirmFinal checks that the blocks up to a height, which were fetched after a status and do not
+// lead to a final hash, are final. A client may change nodes between two requests, and a node that
+// lags may have a branch that the validators have abandoned. changes is their number before that status.
+func (f *fetcher) confirmFinal(ctx context.Context, changes uint64, height uint64) error {
+	after, err := f.node.Status(ctx)
+	switch {
+	case err != nil:
+		return err
+	case f.node.Failover().Changes != changes:
+		return errors.New("the client has changed nodes while it asked for blocks")
+	case after.Final == nil || after.Final.Height < height:
+		return fmt.Errorf("block %d is not final yet on the node at %s", height, f.node.Redacted())
+	}
+	return nil
 }
 
 // noteFinal logs when the node falls behind the state. A status that only lags an event does not count.
@@ -191,7 +228,7 @@ func (f *fetcher) transactions(ctx context.Context, b *chain.Block) (txs []Trans
 		if !ok {
 			continue
 		}
-		organisation, err := f.organisation(ctx, tx.From)
+		organisation, err := f.organisation(ctx, tx, b.Hash)
 		if err != nil {
 			return nil, err
 		}
@@ -200,20 +237,22 @@ func (f *fetcher) transactions(ctx context.Context, b *chain.Block) (txs []Trans
 	return txs, nil
 }
 
-// organisation returns the organisation of the sender of a final transaction. A key belongs to one
-// organisation for ever, so the account at the tip has the answer for any block.
-func (f *fetcher) organisation(ctx context.Context, from chain.Address) (string, error) {
-	name, known := f.organisations.Get(from)
+// organisation returns the organisation of the sender of a transaction in a final block. A key belongs
+// to one organisation for ever, so any node whose chain has that block knows the answer.
+func (f *fetcher) organisation(ctx context.Context, tx *chain.Transaction, in chain.Hash) (string, error) {
+	name, known := f.organisations.Get(tx.From)
 	if known || f.rules.Params.Organisations == nil {
 		return name, nil
 	}
-	account, err := f.node.Account(ctx, from)
-	if err != nil {
+	status, err := f.node.Transaction(ctx, tx.ID())
+	switch {
+	case err != nil:
 		return "", err
+	case status.Included == nil || status.Included.Block != in:
+		return "", fmt.Errorf("the node at %s does not have the final block %s yet", f.node.Redacted(), in)
+	case status.Organisation == "":
+		return "", fmt.Errorf("the node at %s knows no organisation of %s, which has a final transaction", f.node.Redacted(), tx.From)
 	}
-	if account.Organisation == "" {
-		return "", fmt.Errorf("the node at %s knows no organisation of %s, which has a final transaction", f.node.Redacted(), from)
-	}
-	f.organisations.Add(from, account.Organisation)
-	return account.Organisation, nil
+	f.organisations.Add(tx.From, status.Organisation)
+	return status.Organisation, nil
 }

@@ -104,9 +104,12 @@ func (w *world) mine() error {
 func (w *world) finalize() error {
 	l := w.node.Ledger()
 	tip, final := l.Tip().Tip, l.Final()
+	set := final.Validators.Hash()
+	vote := chain.NewVote(address("validator"), final.Seq+1, 0, chain.Finalize, chain.Candidate{Block: tip.Hash, Height: tip.Height, Next: set})
+	vote.Sign(w.node.Rules().Genesis().Hash, set, key("validator").Seed())
 	return l.Finality().Finalize(chain.Handover{Certificate: &chain.Certificate{
-		Block: tip.Hash, Height: tip.Height, Next: final.Validators.Hash(), Seq: final.Seq + 1,
-		Signatures: map[chain.Address]chain.Signature{address("validator"): {}},
+		Block: tip.Hash, Height: tip.Height, Next: set, Seq: vote.Seq,
+		Signatures: map[chain.Address]chain.Signature{vote.From: vote.Signature},
 	}})
 }
 

@@ -33,8 +33,9 @@ type View struct{ v *view }
 type State struct{ View }
 
 type view struct {
-	rows    pebble.Reader
+	rows    pebble.Reader // nil in ApplyToMap, where writes has the whole state
 	height  uint64
+	partial bool               // rows also has the first transactions of the next block
 	open    []*pebble.Iterator // of loops that have not ended
 	failure error              // of the disk; it stays, even if the user recovers from the panic
 	ended   bool
@@ -131,6 +132,9 @@ func (v *view) check(err error) {
 
 // row returns a row of the database.
 func (v *view) row(key []byte) (value string, found bool) {
+	if v.rows == nil {
+		return "", false
+	}
 	raw, closer, err := v.rows.Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return "", false
@@ -157,6 +161,9 @@ func (v *view) iterator(lower, upper []byte) (it *pebble.Iterator, done func()) 
 // stored is Range without the writes of the current transaction.
 func (v *view) stored(prefix, first string) iter.Seq2[string, string] {
 	return func(yield func(key, value string) bool) {
+		if v.rows == nil {
+			return
+		}
 		it, done := v.iterator(stateKey(first), after(stateKey(prefix)))
 		defer done()
 		for it.First(); it.Valid(); it.Next() {

@@ -15,7 +15,7 @@ import (
 // maxSenders is how many keys keep their Sender. Two Senders of one key only compete for nonces.
 const maxSenders = 4096
 
-// Outcome is what Apply made of a transaction.
+// Outcome is what Apply made of a transaction. Its JSON is exact only if the result is UTF-8.
 type Outcome struct {
 	ID      chain.Hash `json:"id"`                // of the transaction
 	Height  uint64     `json:"height"`            // of its block
