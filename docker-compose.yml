@@ -171,9 +171,9 @@ services:
   serve:
     <<: *node
     profiles: [serve]
-    depends_on: [node1]
+    depends_on: [node1, node2, node3, node4]
     volumes: ["serve:/data"]
-    environment: {LP2P_API: "http://node1:9471"}
+    environment: {LP2P_API: "node1:9471,node2:9471,node3:9471,node4:9471"}
     command: [serve, "--address=0.0.0.0:9474", --token-file=/data/serve.token, --hosts=serve]
     ports: ["127.0.0.1:9474:9474"]
 

@@ -12,8 +12,8 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api"
 	"github.com/lp2pnode/lp2pnode/api/client"
-	"github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/internal/defaults"
+	"github.com/lp2pnode/lp2pnode/internal/httpguard"
 	"github.com/lp2pnode/lp2pnode/internal/tlsfile"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/doctor"
@@ -22,6 +22,7 @@ import (
 // accessOptions are the settings that protect the API.
 type accessOptions struct {
 	auth              api.Auth
+	origins           []string
 	certFile, keyFile string
 }
 
@@ -29,6 +30,13 @@ func (a *accessOptions) setAuth(s string) {
 	if a.auth = api.Auth(s); s == "auto" {
 		a.auth = api.AuthAuto
 	}
+}
+
+func checkOrigin(s string) error {
+	if _, err := httpguard.ParseOrigin(s); err != nil {
+		return fmt.Errorf("%w, got %.120q", err, withoutPassword(s))
+	}
+	return nil
 }
 
 // pathField is a setting that names a file.
@@ -94,7 +102,7 @@ func (o *options) reading() string {
 func (o *options) doctorConfig() doctor.Config {
 	return doctor.Config{
 		Node: o.node, API: reachable(o.api), Ports: o.tryPorts, AdoptsChain: o.adoptsChain(),
-		Token: input.Token(o.env.get(tokenVariable)), Reading: o.reading(), Certificate: o.access.checkCertificate,
+		Token: o.env.tokenFor(reachable(o.api)), Reading: o.reading(), Certificate: o.access.checkCertificate,
 	}
 }
 

@@ -27,7 +27,7 @@ because the block ends up on a side branch if another miner extends the chain fi
 		Example: "  lp2pnode chain mine --text 'Hello, world' | lp2pnode chain submit\n  lp2pnode chain mine --text 'Hello, world' > block.json",
 	}
 	text := cmd.Flags().String("text", "", fmt.Sprintf("Put this `TEXT`, of up to %d bytes, into the block.", chain.MaxNoteBytes))
-	return c.withSettings(c.withAPI(cmd), func(ctx context.Context, _ []string) error {
+	return c.withSettings(withOneAddress(c.withAPI(cmd)), func(ctx context.Context, _ []string) error {
 		if err := c.checkSwallowedFlags(cmd); err != nil {
 			return err
 		}
@@ -45,7 +45,7 @@ because the block ends up on a side branch if another miner extends the chain fi
 
 // mineBlock mines one block with the settings of the command, and shows its progress on a terminal.
 func (c *cli) mineBlock(ctx context.Context) (*chain.Block, error) {
-	node, err := c.options.client()
+	node, err := c.options.clientOfOneNode()
 	if err != nil {
 		return nil, err
 	}

@@ -100,7 +100,7 @@ func (c *cli) withWide(cmd *cobra.Command) *cobra.Command {
 // withAPI adds the flags of commands that ask a running node.
 func (c *cli) withAPI(cmd *cobra.Command) *cobra.Command {
 	c.settings.addFlags(cmd.Flags(), "api", "data-dir")
-	cmd.Flags().Lookup("api").Usage = "Connect to the node's API at this address, which is HOST:PORT or a URL."
+	cmd.Flags().Lookup("api").Usage = usageOfAPI
 	return c.withJSON(withPurpose(cmd, toAsk))
 }
 
@@ -146,6 +146,16 @@ func (c *cli) withNode(cmd *cobra.Command, run nodeAction) *cobra.Command {
 	}, "data-dir")
 }
 
+// withOneNode is withNode for commands that are about one particular node.
+func (c *cli) withOneNode(cmd *cobra.Command, run nodeAction) *cobra.Command {
+	return withOneAddress(c.withNode(cmd, func(ctx context.Context, node *client.Client, args []string) error {
+		if err := requireOneNode(node); err != nil {
+			return err
+		}
+		return run(ctx, node, args)
+	}))
+}
+
 // withNodeAndKeys is withNode for commands that refer to the user's keys.
 func (c *cli) withNodeAndKeys(cmd *cobra.Command, run nodeAction) *cobra.Command {
 	return withPurpose(c.withNode(cmd, run), toSign)
@@ -153,7 +163,7 @@ func (c *cli) withNodeAndKeys(cmd *cobra.Command, run nodeAction) *cobra.Command
 
 // withAdmin is withNode for commands that need the node's token.
 func (c *cli) withAdmin(cmd *cobra.Command, run nodeAction) *cobra.Command {
-	return c.withNode(cmd, func(ctx context.Context, node *client.Client, args []string) error {
+	return c.withOneNode(cmd, func(ctx context.Context, node *client.Client, args []string) error {
 		if err := c.options.requireOwnNode(); err != nil {
 			return err
 		}
@@ -175,7 +185,12 @@ func (o *options) clientAt(url string) *client.Client {
 func (o *options) quietClientAt(url string) *client.Client {
 	api := client.New(url)
 	api.HTTP.Transport = apiTransport()
-	if api.Token = input.Token(o.env.get(tokenVariable)); api.Token == "" {
+	if isList(url) {
+		api.Token = strings.Join(o.env.tokens(), ",")
+		return api.UseLocalToken(o.node.DataDir)
+	}
+	api.Token = o.env.tokenFor(url)
+	if api.Token == "" {
 		useTokenOf(o.node.DataDir, api)
 		api.UseLocalToken(o.node.DataDir)
 	}
@@ -193,6 +208,9 @@ var apiTransport = sync.OnceValue(func() http.RoundTripper {
 // authorize gives a client the token from the data directory that its node reports, unless it has
 // one. It returns the node's status.
 func authorize(ctx context.Context, api *client.Client) (*client.Status, error) {
+	if err := requireOneNode(api); err != nil {
+		return nil, err
+	}
 	status, err := localStatus(ctx, api)
 	if err == nil && api.Token == "" {
 		useTokenOf(status.DataDir, api)
@@ -220,7 +238,7 @@ func localStatus(ctx context.Context, api *client.Client) (*client.Status, error
 	if err != nil {
 		return nil, err
 	}
-	if u, err := url.Parse(api.URL()); err != nil || !isLocalHost(u.Hostname()) {
+	if u, err := url.Parse(api.URL()); err != nil || !isLocalHost(u.Hostname()) || hasSeveralNodes(api) {
 		status.DataDir = ""
 	}
 	return status, nil

@@ -284,6 +284,7 @@ func (l *lookup) read(ctx context.Context) (*client.RecordPage, error) {
 // holds for all of them, without the records.
 func (l *lookup) eachPage(ctx context.Context, take func(*client.RecordPage) error) (*client.RecordPage, error) {
 	all, q := &client.RecordPage{}, l.query
+	q.Truncate = !l.json // tables and CSV files show only the start of a text
 	for {
 		q.Limit = min(l.most-l.taken, 100)
 		page, err := l.node.FindRecords(ctx, q)

@@ -14,11 +14,11 @@ var miningFlags = []string{
 // manualPages has the page in docs that explains a command further.
 var manualPages = map[string]string{
 	"record": "recording", "verify": "verifying", "receipt": "verifying", "find": "searching", "history": "searching", "records": "searching",
-	"withdraw": "searching", "serve": "gateway", "checkpoint": "witnesses", "key": "keys", "open": "page",
+	"withdraw": "searching", "serve": "gateway", "checkpoint": "witnesses", "key": "keys", "open": "web-ui",
 	"found": "consortium", "join": "networks", "invite": "networks", "member": "networks", "token": "access", "doctor": "monitoring",
 	"writer": "organisations", "organisation": "organisations", "approve": "validators", "expel": "validators", "validator": "validators",
-	"config": "configuration", "genesis": "by-hand", "backup": "backups", "restore": "backups", "chain": "backups", "ban": "defence",
-	"pool": "consensus", "lab": "classroom", "explain": "errors",
+	"config": "configuration", "genesis": "custom-genesis", "backup": "backups", "restore": "backups", "chain": "backups", "ban": "threat-model",
+	"pool": "mempool", "lab": "classroom", "explain": "errors",
 	"run": "first-network", "peers": "networks", "status": "monitoring", "version": "compatibility",
 }
 

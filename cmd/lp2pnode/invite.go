@@ -36,7 +36,7 @@ until it expires or is used up.`,
 	cmd.Flags().DurationVar(&validFor, "for", 24*time.Hour, "Let the invitation expire after this `DURATION`.")
 	cmd.Flags().IntVar(&uses, "uses", 1, "Allow this `NUMBER` of nodes to join.")
 	cmd.AddCommand(newInviteList(c), newInviteRevoke(c))
-	return c.withNode(cmd, func(ctx context.Context, node *client.Client, _ []string) error {
+	return c.withOneNode(cmd, func(ctx context.Context, node *client.Client, _ []string) error {
 		if validFor < time.Second || validFor > invite.MaxTime || uses < 1 || uses > invite.MaxUses {
 			return usagef("want --for between 1s and %s and --uses between 1 and %d", invite.MaxTime, invite.MaxUses)
 		}

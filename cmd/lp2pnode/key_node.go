@@ -32,6 +32,9 @@ func (c *cli) withNodeKey(cmd *cobra.Command, run action) *cobra.Command {
 
 // nodeKey returns the key of the node, which runs on this machine.
 func nodeKey(ctx context.Context, node *client.Client) (signingKey, error) {
+	if err := requireOneNode(node); err != nil {
+		return signingKey{}, err
+	}
 	status, err := localStatus(ctx, node)
 	if err != nil {
 		return signingKey{}, err

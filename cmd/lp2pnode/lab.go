@@ -114,7 +114,7 @@ func runLab(ctx context.Context, c *cli, cfg lab.Config, steps []lab.Step) (err 
 }
 
 func newOpen(c *cli) *cobra.Command {
-	return c.withNode(&cobra.Command{
+	return c.withOneNode(&cobra.Command{
 		Use:     "open",
 		Short:   "Open the web UI of a running node in your browser.",
 		Example: "  lp2pnode open",

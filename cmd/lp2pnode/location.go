@@ -310,7 +310,11 @@ func (o *options) client() (*client.Client, error) {
 		}
 	}
 	o.location.sayChain()
-	return o.clientAt(cmp.Or(o.location.api, reachable(addr.text))), nil
+	address := cmp.Or(o.location.api, mapAddresses(addr.text, reachable))
+	if err := o.env.checkTokens(address); err != nil {
+		return nil, err
+	}
+	return o.clientAt(address), nil
 }
 
 func errNoNode(dir string) error {

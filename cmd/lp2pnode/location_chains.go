@@ -125,6 +125,9 @@ func (n *runningNode) String() string {
 // this user, one that runs one of the chains comes first. The result is nil if there is no node,
 // and it is an error if there are several, or if the node at the address does not answer in time.
 func (o *options) findNode(ctx context.Context, chains []localChain) (*runningNode, error) {
+	if isList(o.values["api"].text) { // none of several nodes lends its directory or its keys
+		return nil, nil
+	}
 	if len(chains) < 2 { // among several, missing a busy node would select the wrong chain
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, searchTimeout)

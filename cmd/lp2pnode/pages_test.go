@@ -23,6 +23,7 @@ func TestPagesNameExistingCommands(t *testing.T) {
 	count := 0
 	quoted, end := regexp.MustCompile(`"[^"]*"|'[^']*'`), regexp.MustCompile(`\s+[#|>&].*$`)
 	words := func(args string) []string {
+		args = strings.ReplaceAll(args, " ~/", " ./home/") // as a shell would expand it
 		return strings.Fields(end.ReplaceAllString(quoted.ReplaceAllString(args, "TEXT"), ""))
 	}
 	whole, inSentence := regexp.MustCompile("(?m)^(?:[^`|\\n]+\\| )* *(?:sudo )?lp2pnode (.*)$"), regexp.MustCompile("`lp2pnode ([^`]+)`")

@@ -21,7 +21,7 @@ func newPeers(c *cli) *cobra.Command {
 		Example: "  lp2pnode peers\n  lp2pnode peers --missing --json",
 	})
 	missing := cmd.Flags().Bool("missing", false, "Show only the peers that the node fails to reach, and the state of mDNS.")
-	return group(c.withNode(cmd, func(ctx context.Context, node *client.Client, _ []string) error {
+	return group(c.withOneNode(cmd, func(ctx context.Context, node *client.Client, _ []string) error {
 		if *missing {
 			return show(c, func(out *printer, d *client.Discovery) {
 				out.printf("%s missing\n", count(len(d.Missing), "peer"))
@@ -132,7 +132,7 @@ func newBanAdd(c *cli) *cobra.Command {
 	}
 	cmd.Flags().DurationVar(&duration, "for", 24*time.Hour, "Ban the peer for this `DURATION`, such as 90m or 720h.")
 	cmd.Flags().StringVar(&reason, "reason", "", "Show this `TEXT` as the reason in the list of bans.")
-	return c.withNode(cmd, func(ctx context.Context, node *client.Client, args []string) error {
+	return c.withOneNode(cmd, func(ctx context.Context, node *client.Client, args []string) error {
 		if duration < time.Second {
 			return usagef("--for: want at least 1s, got %s", duration)
 		}

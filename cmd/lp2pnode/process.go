@@ -107,6 +107,7 @@ func (p *process) startService(kind serviceKind) {
 	p.service.Do(func() {
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // so that writing to a closed pipe is only an error
 		p.queue.Start()
+		relaxTimers()
 		_, interactive := terminalOf(os.Stdin)
 		endsWithTerminal := interactive && !signal.Ignored(syscall.SIGHUP) // nohup ignores it
 		hangups := make(chan os.Signal, 1)

@@ -19,6 +19,8 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/node"
+	"github.com/lp2pnode/lp2pnode/node/keys"
 )
 
 // vectorReceipts returns the canonical receipts of the protocol's vectors.
@@ -238,6 +240,7 @@ func TestVerdictThatCannotBePrintedIsNotAVerdict(t *testing.T) {
 // TestReceiptAfterAReorgWaitsAgain checks a reorg between the last confirmation and the receipt,
 // which moves the transaction to another block.
 func TestReceiptAfterAReorgWaitsAgain(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	t.Parallel()
 	raw := vectorReceipts(t)[0]
 	r, err := chain.DecodeReceipt(raw)
@@ -262,26 +265,46 @@ func TestReceiptAfterAReorgWaitsAgain(t *testing.T) {
 	}
 }
 
-// TestReceiptWaitsForAFinalTip checks a chain with validators, on which the transaction's block is
-// final before the next one exists.
-func TestReceiptWaitsForAFinalTip(t *testing.T) {
-	t.Parallel()
-	raw := vectorReceipts(t)[0]
-	r, err := chain.DecodeReceipt(raw)
+// newCertifiedReceipt returns a receipt with a valid certificate, its bytes without that, and its genesis.
+func newCertifiedReceipt(t *testing.T) (r *chain.Receipt, early, genesis []byte) {
+	validator := keys.Generate()
+	d := newDesk(t, func(cfg *node.Config) { cfg.Params.Validators = chain.Validators{validator.Address(): 1} })
+	d.want("record --text a --wait=false", exitSuccess, "pending")
+	d.mine(2)
+	d.finalizeTip(validator)
+	id, _ := chain.ParseHash(d.last)
+	r, err := d.node.Ledger().Receipt(id)
 	if err != nil {
 		t.Fatal(err)
 	}
+	uncertified := *r
+	uncertified.Finality = nil
+	return r, uncertified.Canonical(), d.node.Rules().Params.Canonical()
+}
+
+// TestReceiptWaitsForAFinalTip checks a chain with validators, on which the transaction's block is
+// final before the next one exists. The node is of a release that refuses the query final.
+func TestReceiptWaitsForAFinalTip(t *testing.T) {
+	tier.Need(t, tier.Slow)
+	t.Parallel()
+	r, raw, genesis := newCertifiedReceipt(t)
 	id, confirmations, asked := chain.NewTransaction(r.Transaction).ID(), 0, []int{}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		switch {
 		case strings.HasSuffix(req.URL.Path, "/status"):
 			fmt.Fprintf(w, `{"final":{"height":1,"hash":%q}}`, r.Header.Hash)
+		case req.URL.Path == "/v1/genesis":
+			_, _ = w.Write(genesis)
+		case req.URL.Query().Has("final"):
+			w.Header().Set("Content-Type", "application/problem+json")
+			w.WriteHeader(http.StatusUnprocessableEntity)
+			fmt.Fprint(w, `{"status":422}`)
 		case strings.HasSuffix(req.URL.Path, "/receipt"):
 			if asked = append(asked, confirmations); len(asked) > 1 {
-				r.Finality = &chain.Proof{Certificate: chain.Certificate{Block: r.Tip.Hash, Height: r.Tip.Height}}
+				raw = r.Canonical()
 			}
-			_, _ = w.Write(r.Canonical())
+			_, _ = w.Write(raw)
 		default:
 			confirmations++
 			fmt.Fprintf(w, `{"id":%q,"state":"included","included":{"block":%q,"confirmations":%d,"final":true}}`, id, r.Header.Hash, confirmations)

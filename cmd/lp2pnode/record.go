@@ -104,6 +104,7 @@ func (r *recorder) dispatch(ctx context.Context, cmd *cobra.Command, args []stri
 // recordOne records a file, standard input or a text.
 func (r *recorder) recordOne(ctx context.Context, o job.RecordOptions) error {
 	o.Warn = r.warn
+	r.needsReceipt = r.proof.target != ""
 	result, err := job.Record(ctx, r.node, jobSender{r.sender}, o)
 	switch code := jobCode(err); {
 	case code == job.CodeUnreadable:
@@ -129,7 +130,8 @@ func (r *recorder) recordOne(ctx context.Context, o job.RecordOptions) error {
 	if !r.json {
 		err = cmp.Or(err, show(r.cli, printSent)(tx, nil))
 	}
-	if err == nil && r.receipt == "" {
+	lacksOnlyReceipt := result.Receipt == nil && (err == nil || result.State == client.SendRecorded && ctx.Err() == nil && client.MayPass(err))
+	if lacksOnlyReceipt && r.receipt == "" {
 		result.Receipt, err = r.node.WaitForReceipt(r.keepTrying(ctx), tx.ID, nil)
 	}
 	if client.CodeOf(err) == client.CodeReceiptTooLarge { // no later request gets one

@@ -36,7 +36,7 @@ func (s jobSender) Send(ctx context.Context, wanted client.SendOptions, txs ...c
 	s.warnOfBudget(ctx, txs)
 	ctx = sendhook.WithNonce(ctx, s.surveyed.account.Nonce)
 	return s.watch(ctx, len(txs), func(ctx context.Context, opts client.SendOptions) ([]client.Sent, error) {
-		opts.Receipt = wanted.Receipt
+		opts.Receipt = wanted.Receipt || s.needsReceipt
 		if draw := opts.Progress; wanted.Progress != nil {
 			opts.Progress = func(p client.SendProgress) {
 				wanted.Progress(p)

@@ -101,18 +101,16 @@ func TestReceiptLeadsToTheChosenBlockOrFails(t *testing.T) {
 // for the receipt, and that makes no more.
 func TestReceiptNeedsNoThirdBlock(t *testing.T) {
 	t.Parallel()
-	r, err := chain.DecodeReceipt(vectorReceipts(t)[0])
-	if err != nil {
-		t.Fatal(err)
-	}
-	id, early := chain.NewTransaction(r.Transaction).ID(), r.Canonical()
-	r.Finality = &chain.Proof{Certificate: chain.Certificate{Block: r.Tip.Hash, Height: r.Tip.Height}}
+	r, early, genesis := newCertifiedReceipt(t)
+	id := chain.NewTransaction(r.Transaction).ID()
 	var final atomic.Bool
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		switch {
 		case req.URL.Path == "/v1/status":
 			fmt.Fprint(w, `{"mining":true,"final":{}}`)
+		case req.URL.Path == "/v1/genesis":
+			_, _ = w.Write(genesis)
 		case !strings.HasSuffix(req.URL.Path, "/receipt"):
 			fmt.Fprintf(w, `{"id":%q,"state":"included","included":{"block":%q,"confirmations":2,"final":true}}`, id, r.Header.Hash)
 		case final.Swap(true):

@@ -84,3 +84,22 @@ func TestCSVKeepsTextAsText(t *testing.T) {
 		}
 	}
 }
+
+func TestCommandsWithJSONGiveWholeTexts(t *testing.T) {
+	d := newDesk(t, func(cfg *node.Config) {
+		cfg.Mine = true
+		cfg.Params.MaxDataBytes = 4096
+	})
+	long := strings.Repeat("x", 1500)
+	write(t, filepath.Join(d.dir, "text"), long)
+	d.want("record --text "+long, exitSuccess, "pending")
+	d.want("record --subject long --text "+long, exitSuccess, "pending")
+	d.mine(1)
+	d.want("withdraw long --reason "+long, exitSuccess, "pending")
+	d.mine(1)
+	const whole = `"text": ?"x{1000}x{500}"`
+	d.want("records --json", exitSuccess, whole+".*"+whole+".*"+whole)
+	d.want("history long --json", exitSuccess, whole+".*"+whole)
+	d.want("find @text --json", exitSuccess, whole)
+	d.want("records --csv - --limit 1", exitSuccess, `,"x{1000}x{24}",`) // as the web UI exports it
+}

@@ -21,6 +21,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/serve"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/keys"
 )
@@ -157,7 +158,7 @@ func TestServeTakesTwoRoundTrips(t *testing.T) {
 		distant := client.New("localhost")
 		distant.HTTP.Transport = n
 		sender := client.NewSender(distant, keys.Generate().Private(), client.SenderConfig{Dir: t.TempDir()})
-		server, err := serve.Open(t.Context(), serve.Config{Node: distant, Sender: sender, Dir: t.TempDir(), Token: "secret", Timeout: time.Minute})
+		server, err := serve.Open(t.Context(), serve.Config{Disk: datadir.OSFiles(), Node: distant, Sender: sender, Dir: t.TempDir(), Token: "secret", Timeout: time.Minute})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -189,5 +190,6 @@ func TestServeTakesTwoRoundTrips(t *testing.T) {
 		if err := errors.Join(<-ended, server.Close()); err != nil {
 			t.Error(err)
 		}
+		synctest.Wait() // the Sender tidies its outbox after the last answer
 	})
 }

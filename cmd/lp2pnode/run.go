@@ -114,7 +114,9 @@ type service struct {
 func (s *service) run(ctx context.Context, listener net.Listener) error {
 	g, ctx := errgroup.WithContext(ctx)
 	if o := s.options; listener != nil {
-		server := api.New(s.node, api.Config{Logger: s.log.Logger, Hosts: o.apiHosts, Debug: o.debug, Token: s.node.APIToken(), Auth: o.access.auth})
+		server := api.New(s.node, api.Config{
+			Logger: s.log.Logger, Hosts: o.apiHosts, CORSOrigins: o.access.origins, Debug: o.debug, Token: s.node.APIToken(), Auth: o.access.auth,
+		})
 		g.Go(func() error { return server.Serve(ctx, listener) })
 	}
 	g.Go(func() error { return s.node.Run(ctx) })

@@ -59,13 +59,14 @@ func parseUnits(s string) (uint64, error) {
 
 // sender has the flags of commands that send transactions, and makes a client.Sender from them.
 type sender struct {
-	keys        keyring
-	keyName     string // --key
-	fee         string // --fee
-	wait        bool   // --wait
-	waitBriefly bool   // without --wait, wait while validators make blocks final within seconds
-	once        bool   // see client.SendOptions
-	asNode      bool   // without --key, the node's own key signs
+	keys         keyring
+	keyName      string // --key
+	fee          string // --fee
+	wait         bool   // --wait
+	waitBriefly  bool   // without --wait, wait while validators make blocks final within seconds
+	once         bool   // see client.SendOptions
+	needsReceipt bool   // the command uses the receipt, even if its job writes none
+	asNode       bool   // without --key, the node's own key signs
 
 	planned       int  // transactions of a job that sends in several calls
 	budgetChecked bool // by warnOfBudget

@@ -19,6 +19,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client/job"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/serve"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/internal/tlsfile"
 	"github.com/lp2pnode/lp2pnode/internal/token"
 )
@@ -75,7 +76,7 @@ func newServe(c *cli) *cobra.Command {
 	flags := cmd.Flags()
 	c.settings.addFlags(flags, "api")
 	c.withSettings(withPurpose(cmd, toSign), func(ctx context.Context, _ []string) error { return s.run(ctx, cmd) }, "data-dir", "genesis", "log-level", "log-format")
-	flags.Lookup("api").Usage = "Connect to the node's API at this address, which is HOST:PORT or a URL."
+	flags.Lookup("api").Usage = usageOfAPI
 	flags.Lookup("genesis").Usage = "Require the node to be on the chain that this genesis file defines."
 	flags.StringVar(&s.sender.keyName, "key", "", "Sign with the key that has this `NAME` or address. Otherwise, your only key or the key named default is used.")
 	flags.StringVar(&s.sender.fee, "fee", "", "Pay a fee of `AMOUNT` coins for each record. The default is the lowest fee that the node accepts.")
@@ -152,6 +153,7 @@ func (s *serveCommand) prepare(log *slog.Logger) (err error) {
 	if s.sender.node, err = s.options.client(); err != nil {
 		return err
 	}
+	logWarnings(s.sender.node, log)
 	if _, err := s.sender.keys.choose(s.sender.keyName); err != nil {
 		return err
 	}
@@ -204,7 +206,7 @@ func (s *serveCommand) open(ctx context.Context, log *slog.Logger) (*serve.Serve
 		log.Warn("the key may not write, so requests are refused", "error", why)
 	}
 	return serve.Open(ctx, serve.Config{
-		Node: s.sender.node, Sender: s.sender.library, Dir: filepath.Join(s.sender.key.dataDir, "serve"), Token: s.token, Hosts: s.hosts, Logger: log,
+		Node: s.sender.node, Sender: s.sender.library, Dir: filepath.Join(s.sender.key.dataDir, "serve"), Disk: datadir.OSFiles(), Token: s.token, Hosts: s.hosts, Logger: log,
 		Rate: s.rate, ItemRate: s.itemRate, MaxFileBytes: s.maxMiB * mib, Timeout: s.timeout,
 	})
 }

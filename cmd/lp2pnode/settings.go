@@ -103,9 +103,10 @@ func (o *options) settings() []setting {
 		{"min-fee", "AMOUNT", "0", "Accept only transactions that pay at least this fee per 1,000 bytes. This setting is ignored on a chain with organisations.", integer(0, canonical.MaxInteger, func(fee uint64) { n.MinFee = fee })},
 		{"free-rate", "BYTES", "1600", "Allow records without a fee this many bytes per second in the node's blocks. On a chain with organisations, use --record-rate instead.", integer(1, 1<<30, func(rate uint64) { n.FreeRate = rate })},
 		{"record-rate", "BYTES", "0", "On a chain with organisations, limit records to this many bytes per second, shared equally among the organisations. All validators have to set it. Use 0 for no limit.", integer(0, 1<<30, func(rate uint64) { n.RecordRate = rate })},
-		{"blocks-per-slot", "N", "1", "Under rules 2, let the chain grow by this many blocks with records in each slot, once a burst of 1,000 blocks is used up. All validators have to set it.", integer(1, 1000, func(count uint64) { n.BlocksPerSlot = count })},
+		{"blocks-per-slot", "N", "0", "Under rules 2, let the chain grow by this many blocks with records in each slot, once a burst of 1,000 blocks is used up. Use 0 for one full block or up to five smaller ones, and 1 to spare the disks of small devices. All validators have to set it.", integer(0, 1000, func(count uint64) { n.BlocksPerSlot = count })},
 		{"api", "HOST:PORT", defaultAPI, "Serve the API and web UI at this address, or pass off.", text(o.setAPI)},
 		{"hosts", "NAME", "", "Accept API requests for this host name, such as a proxy's. IP addresses and localhost are always accepted.", list(&o.apiHosts, checkHostName)},
+		{"cors-origins", "ORIGIN", "", "Let web pages of this origin, such as https://app.example.org, call the API. They have at most the rights of a reading token.", list(&o.access.origins, checkOrigin)},
 		{"api-auth", "MODE", "auto", "Choose whether reading from the API requires a token: token, open or auto. With auto, only chains created by lp2pnode found require one.", oneOf(o.access.setAuth, "auto", "token", "open")},
 		{"tls-cert", "FILE", "", "Require TLS for API requests from other machines, using this PEM certificate chain. The file is reloaded when it changes.", pathField(&o.access.certFile)},
 		{"tls-key", "FILE", "", "Read the TLS private key from this PEM file, if it is not in the certificate file.", pathField(&o.access.keyFile)},
@@ -273,6 +274,9 @@ func (o *options) setBlockData(s string) error {
 func (o *options) setAPI(s string) error {
 	if s == "off" {
 		return nil
+	}
+	if isList(s) {
+		return fmt.Errorf("want the one address at which the node listens, got a list: pass one, such as --api %s", defaultAPI)
 	}
 	_, port, err := net.SplitHostPort(s)
 	if _, bad := strconv.ParseUint(port, 10, 16); err != nil || bad != nil {

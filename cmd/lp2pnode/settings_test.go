@@ -48,6 +48,7 @@ func samples(t *testing.T) map[string]string {
 		"miner-threads": "2", "max-hashrate": "1000", "block-data": "hello", "min-fee": "3", "free-rate": "9", "api": "127.0.0.1:1", "hosts": "node.example.org",
 		"profile": "pi", "cache-mib": "5", "min-free-mib": "7", "max-peers": "50", "debug": "true", "log-level": "debug", "log-format": "json",
 		"node-key-agent": "validator@ledger",
+		"cors-origins":   "https://app.example.org",
 		"trust":          strings.Repeat("ab", 32), "record-rate": "11", "blocks-per-slot": "12", "api-auth": "token", "tls-cert": "/cert.pem", "tls-key": "/key.pem",
 	}
 }
@@ -102,7 +103,7 @@ func TestEverySettingReachesTheNode(t *testing.T) {
 		"name": strings.HasSuffix(n.Agent, " desk-7"), "block-data": n.BlockData == "hello", "min-fee": n.MinFee == 3, "free-rate": n.FreeRate == 9, "api": o.api == "127.0.0.1:1", "hosts": len(o.apiHosts) == 1,
 		"cache-mib": n.CacheSize == 5*mib, "min-free-mib": n.MinFree == 7*mib, "max-peers": n.MaxPeers == 50,
 		"record-rate": n.RecordRate == 11, "blocks-per-slot": n.BlocksPerSlot == 12, "api-auth": o.access.auth == "token", "tls-cert": o.access.certFile == "/cert.pem", "tls-key": o.access.keyFile == "/key.pem",
-		"node-key-agent": n.NodeSigner != nil, "debug": o.debug, "log-level": o.logLevel < 0, "log-format": o.logFormat == "json",
+		"cors-origins": len(o.access.origins) == 1, "node-key-agent": n.NodeSigner != nil, "debug": o.debug, "log-level": o.logLevel < 0, "log-format": o.logFormat == "json",
 	} {
 		if !ok {
 			t.Errorf("setting %s does not reach the node: %+v", name, o)
@@ -124,6 +125,17 @@ func TestNameIsInTheAgentAndTheBlocks(t *testing.T) {
 	for _, bad := range []string{"a\nb", "\x1b[2J", "\u202eabc", "\xff", strings.Repeat("x", 33)} {
 		if _, err := parse(t, []string{"HOME=/home/a"}, "--name", bad).options(); err == nil {
 			t.Errorf("name %q is accepted", bad)
+		}
+	}
+}
+
+func TestBadOriginGetsOneLineWithoutItsPassword(t *testing.T) {
+	for value, want := range map[string]string{
+		"https://a.example,*":           `--cors-origins: want each origin by its name, like https://app.example.org, and no wildcard, got "*"`,
+		"https://anna:secret@a.example": `--cors-origins: want only the scheme, host and port of an origin, like https://app.example.org:8443, got "https://USER:PASSWORD@a.example"`,
+	} {
+		if _, err := parse(t, []string{"HOME=/home/a"}, "--cors-origins", value).options(); err == nil || err.Error() != want {
+			t.Errorf("want %s, got %v", want, err)
 		}
 	}
 }
@@ -281,7 +293,7 @@ func settingsReference() string {
 		if slices.Contains(reloadable, row.name) {
 			reload = "yes"
 		}
-		fmt.Fprintf(&table, "| `%s` | `%s` | `%s` | %s | %s |\n", strings.TrimSpace("--"+row.name+" "+row.arg), variable(row.name), row.show(row.def), reload, row.help)
+		fmt.Fprintf(&table, "| `%s` | `%s` | %s | %s |\n", strings.TrimSpace("--"+row.name+" "+row.arg), row.show(row.def), reload, row.help)
 	}
 	var sizes strings.Builder
 	for _, p := range defaults.Profiles {
@@ -292,7 +304,7 @@ func settingsReference() string {
 		fmt.Fprintf(&sizes, "| `%s` | %s | 1 per %d MiB, from %d to %d | 1 per %d MiB, from %d to %d | %s |\n", p.Name, p.Meaning,
 			p.Cache.Part/mib, p.Cache.Min, p.Cache.Max, p.Peers.Part/mib, p.Peers.Min, p.Peers.Max, heap)
 	}
-	return "\n## Settings\n\n| flag | variable | default | reloads | meaning |\n|---|---|---|---|---|\n" + table.String() +
+	return "\n## Settings\n\n| flag | default | reloads | meaning |\n|---|---|---|---|\n" + table.String() +
 		"\n## Profiles\n\n| profile | for | `cache-mib` | `max-peers` | heap |\n|---|---|---|---|---|\n" + sizes.String()
 }
 

@@ -15,7 +15,7 @@ import (
 
 func newStatus(c *cli) *cobra.Command {
 	var ready bool
-	cmd := c.withNode(&cobra.Command{
+	cmd := c.withOneNode(&cobra.Command{
 		Use:     "status",
 		Short:   "Show the chain, the height and the peers of a running node.",
 		Example: "  lp2pnode status\n  lp2pnode status --api 10.0.0.5:9471 --json\n  lp2pnode status --ready",

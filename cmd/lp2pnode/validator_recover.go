@@ -42,7 +42,7 @@ includes their records in new ones.`,
 	cmd.Flags().BoolVar(&clock, "clock", false, "Replace the blocks that are ahead of this machine's clock.")
 	cmd.Flags().StringVar(&out, "out", "", "Write the recovery to this new `FILE`.")
 	cmd.Flags().BoolVar(&check, "check", false, "Show the file's hash and content without changing anything.")
-	return c.withSettings(c.withAPI(cmd), func(ctx context.Context, args []string) error {
+	return c.withSettings(withOneAddress(c.withAPI(cmd)), func(ctx context.Context, args []string) error {
 		makes, gone := out != "", len(remaining) > 0
 		switch {
 		case makes == (len(args) > 0), makes != (gone || clock), gone && clock, makes && check:
@@ -73,7 +73,7 @@ func makeRecovery(ctx context.Context, c *cli, remaining []string, path string) 
 	if err != nil {
 		return usagef("--validator: %w", err)
 	}
-	node, err := c.options.client()
+	node, err := c.options.clientOfOneNode()
 	if err != nil {
 		return err
 	}

@@ -51,7 +51,7 @@ func (c *cli) nodeFlags() (flags string) {
 		}
 		text := o.values[name].text
 		if name == "api" {
-			text = withoutPassword(text)
+			text = mapAddresses(text, withoutPassword)
 		}
 		if text == o.values[name].text || o.values[name].source != fromEnvironment { // the variable still has the password
 			flags += " --" + name + " " + shellQuote(text)

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -81,6 +82,18 @@ func (w *nodeWarnings) cutOff() string {
 		}
 	}
 	return ""
+}
+
+// logWarnings puts the warnings about a list of nodes and about recoveries into the log of a command that runs for long.
+func logWarnings(node *client.Client, log *slog.Logger) {
+	printWarning := node.OnWarning(nil)
+	node.OnWarning(func(d client.Diagnosis) {
+		if d.Code == client.CodeNodeChanged || d.Code == client.CodeNodeUnusable || d.Code == client.CodeRecovery {
+			log.Warn(d.Detail, "code", d.Code)
+		} else if printWarning != nil {
+			printWarning(d)
+		}
+	})
 }
 
 // pollCutOff keeps Client.CutOff up to date for a command that only reads a stream, until stop is called.

@@ -64,7 +64,7 @@ func (k *recordedLogs) withFirst(first chain.Hash) *recordedLog {
 // during returns the logs that have a batch in a period, in the order of the chain. behind is why the
 // node may lack the latest ones, or "".
 func (k *recordedLogs) during(ctx context.Context, p Period) (logs []*recordedLog, behind string, _ error) {
-	query := client.RecordQuery{All: true, From: k.key, Since: p.Since, Until: p.Until, Limit: recordsPerPage}
+	query := client.RecordQuery{All: true, From: k.key, Since: p.Since, Until: p.Until, Limit: recordsPerPage, Truncate: true}
 	for page, err := range k.node.RecordPages(ctx, query) {
 		if err != nil {
 			return nil, "", err
@@ -154,7 +154,7 @@ func (k *recordedLogs) batchesUpTo(ctx context.Context, batch chain.Hash) (map[c
 		return nil, err
 	}
 	after := fmt.Sprintf("%d:%d", found.Height, found.Index)
-	page, err := k.node.FindRecords(ctx, client.RecordQuery{All: true, From: k.key, NewestFirst: true, After: after, Limit: recordsPerPage})
+	page, err := k.node.FindRecords(ctx, client.RecordQuery{All: true, From: k.key, NewestFirst: true, After: after, Limit: recordsPerPage, Truncate: true})
 	if err != nil {
 		return nil, err
 	}
@@ -169,11 +169,11 @@ func (k *recordedLogs) batchesUpTo(ctx context.Context, batch chain.Hash) (map[c
 
 // find returns the key's first record that has or mentions a hash and fits, or nil.
 func (k *recordedLogs) find(ctx context.Context, hash chain.Hash, fits func(data string) bool) (*client.Record, error) {
-	for m, err := range k.node.Mentions(ctx, hash) {
+	for m, err := range k.node.MentionsFrom(ctx, hash, k.key) {
 		if err != nil {
 			return nil, err
 		}
-		if m.From == k.key && fits(m.Data) {
+		if fits(m.Data) {
 			return &m, nil
 		}
 	}

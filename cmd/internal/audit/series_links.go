@@ -100,12 +100,12 @@ func (s *series) askForLinks(ctx context.Context, batch chain.Hash) {
 	if !s.hasNode() || batch == (chain.Hash{}) {
 		return
 	}
-	for m, err := range s.Client.Mentions(ctx, batch) {
+	for m, err := range s.Client.MentionsFrom(ctx, batch, s.key) {
 		begun, isStart := loglink.ParseStart(m.Data)
 		end, isEnd := loglink.ParseEnd(m.Data)
 		isNew := isStart && (begun.First == batch || begun.Previous == batch) && s.links.starts[begun] == nil ||
 			isEnd && end.Last == batch && s.links.ends[batch] == nil
-		if err == nil && isNew && m.From == s.key && (m.Final || m.Confirmations >= client.SettledConfirmations) {
+		if err == nil && isNew && (m.Final || m.Confirmations >= client.SettledConfirmations) {
 			var r *chain.Receipt
 			if r, err = s.Client.Receipt(ctx, m.ID); err == nil {
 				err = s.addLink(ctx, r, Finding{Receipt: "transaction " + m.ID.String()})

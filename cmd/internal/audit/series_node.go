@@ -85,7 +85,7 @@ func (s *series) namedLogs(ctx context.Context, own *recordedLogs) (named []logN
 	}
 	keys = []*recordedLogs{own}
 	for _, name := range s.names() {
-		query := client.RecordQuery{Subject: name, From: s.key, Organisation: account.Organisation, Limit: recordsPerPage}
+		query := client.RecordQuery{Subject: name, From: s.key, Organisation: account.Organisation, Limit: recordsPerPage, Truncate: true}
 		for page, err := range s.Client.RecordPages(ctx, query) {
 			if err != nil {
 				return nil, nil, err

@@ -7,11 +7,9 @@ import (
 	"math"
 	"sync"
 	"time"
-	"unicode/utf8"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/chain/record"
 )
 
 const (
@@ -25,9 +23,6 @@ const (
 	// shortRounds is how often a node that calls itself up to date may lack the block of the
 	// position. That block may still be on its way from the node that the stream read before.
 	shortRounds = 4
-
-	// listedBytes is how much of a text or a file name a node lists.
-	listedBytes = 1024
 )
 
 // ErrGivenUp means that the block of a stream's position is not in the node's chain.
@@ -43,7 +38,7 @@ type Record struct {
 // confirmed six times on a chain without validators.
 type Stream struct {
 	Node   *client.Client
-	Filter client.RecordQuery // its order, After and Limit are ignored
+	Filter client.RecordQuery // its order, After, Limit and Truncate are ignored
 	After  Position           // of the last record that the reader has; zero is the start of the chain
 
 	// Waiting is called when the node is away or behind, once for each outage. If a node that is behind
@@ -225,6 +220,7 @@ func (s *Stream) findPosition(ctx context.Context, settled chain.Cursor) (bool, 
 func (s *Stream) readUpTo(ctx context.Context, settled chain.Cursor, take func(Record) error) error {
 	q := s.Filter
 	q.All, q.NewestFirst, q.After, q.Limit = true, false, s.searched.after(), pageSize
+	q.Truncate = false
 	for page, err := range s.Node.RecordPages(ctx, q) {
 		if err != nil {
 			return err
@@ -233,7 +229,7 @@ func (s *Stream) readUpTo(ctx context.Context, settled chain.Cursor, take func(R
 			return err
 		}
 		s.noteBehind(page)
-		reached, err := s.takePage(ctx, page, settled.Height, take)
+		reached, err := s.takePage(page, settled.Height, take)
 		if err != nil {
 			return err
 		}
@@ -246,13 +242,10 @@ func (s *Stream) readUpTo(ctx context.Context, settled chain.Cursor, take func(R
 }
 
 // takePage passes on the records of a page up to a height, and reports whether the page has later ones.
-func (s *Stream) takePage(ctx context.Context, page *client.RecordPage, height uint64, take func(Record) error) (bool, error) {
+func (s *Stream) takePage(page *client.RecordPage, height uint64, take func(Record) error) (bool, error) {
 	for _, e := range page.Records {
 		if e.Height > height {
 			return true, nil
-		}
-		if err := s.completeText(ctx, &e); err != nil {
-			return false, err
 		}
 		at := Position{Height: e.Height, Index: e.Index, Block: e.Block}
 		if err := take(Record{e, at}); err != nil {
@@ -261,25 +254,4 @@ func (s *Stream) takePage(ctx context.Context, page *client.RecordPage, height u
 		s.After, s.searched = at, at
 	}
 	return false, nil
-}
-
-// completeText reads the transaction of a record whose text or file name the list may have cut.
-func (s *Stream) completeText(ctx context.Context, e *client.RecordEntry) error {
-	mayBeCut := func(text string) bool { return len(text) > listedBytes-utf8.UTFMax }
-	if !mayBeCut(e.Text) && (e.File == nil || !mayBeCut(e.File.Name)) {
-		return nil
-	}
-	status, err := s.Node.Transaction(ctx, e.ID)
-	if err != nil {
-		return err
-	}
-	if status.Transaction.IsZero() {
-		return fmt.Errorf("the node at %s lists transaction %s, but does not have it", s.Node.Redacted(), e.ID)
-	}
-	whole := record.Parse(status.Transaction.Data)
-	e.Text = whole.Text
-	if e.File != nil && whole.File != nil {
-		e.File.Name = whole.File.Name
-	}
-	return nil
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
 // standIn is a node whose final blocks a test can replace between any two requests. Its chain is a
@@ -53,6 +54,12 @@ func (n *standIn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		answer = headers
 	case "/v1/records":
+		if r.FormValue("whole_texts") != "" { // as a release answers
+			w.Header().Set("Content-Type", "application/problem+json")
+			w.WriteHeader(http.StatusUnprocessableEntity)
+			fmt.Fprint(w, `{"status":422,"detail":"query.whole_texts: unknown query parameter"}`)
+			return
+		}
 		answer = n.page(r.FormValue("after"))
 	}
 	w.Header().Set("Content-Type", "application/json")
@@ -156,6 +163,7 @@ func TestShorterChainIsAnErrorUnlessTheNodeIsBehind(t *testing.T) {
 }
 
 func TestStreamSaysOnceWhyItCannotReadARecord(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	for name, behind := range map[string]string{"up to date": "", "behind": "it has no peers"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -163,7 +171,7 @@ func TestStreamSaysOnceWhyItCannotReadARecord(t *testing.T) {
 			defer cancel()
 			var attempts atomic.Int32
 			routes := http.NewServeMux()
-			routes.Handle("/", &standIn{blocks: "A", final: 1, behind: behind, padding: strings.Repeat(" ", listedBytes)})
+			routes.Handle("/", &standIn{blocks: "A", final: 1, behind: behind, padding: strings.Repeat(" ", 1023)})
 			routes.HandleFunc("/v1/transactions/", func(w http.ResponseWriter, _ *http.Request) {
 				if attempts.Add(1) == 3 {
 					cancel()

@@ -2,6 +2,7 @@
 package manual
 
 import (
+	"cmp"
 	"io/fs"
 	"path"
 	"regexp"
@@ -10,6 +11,15 @@ import (
 
 // Index is the topic of the manual's table of contents.
 const Index = "manual"
+
+// topicNames has the topics of the pages whose files are not named after their titles. The name of such a file
+// remains an alias, because earlier releases print it.
+var topicNames = map[string]string{
+	"README.md":  Index,
+	"by-hand.md": "custom-genesis",
+	"defence.md": "threat-model",
+	"page.md":    "web-ui",
+}
 
 // Topics returns the names of some pages in Markdown, as lp2pnode help takes them.
 func Topics(pages fs.FS) (topics []string) {
@@ -21,19 +31,21 @@ func Topics(pages fs.FS) (topics []string) {
 }
 
 func topicOf(file string) string {
-	if file == "README.md" {
-		return Index
+	return cmp.Or(topicNames[file], strings.TrimSuffix(file, ".md"))
+}
+
+func fileOf(topic string) string {
+	for file, name := range topicNames {
+		if name == topic {
+			return file
+		}
 	}
-	return strings.TrimSuffix(file, ".md")
+	return topic + ".md"
 }
 
 // Page returns a page as plain text, wrapped to a width. A width of 0 leaves each paragraph on one line.
 func Page(pages fs.FS, topic string, width int) (text string, found bool) {
-	file := topic + ".md"
-	if topic == Index {
-		file = "README.md"
-	}
-	raw, err := fs.ReadFile(pages, file)
+	raw, err := fs.ReadFile(pages, fileOf(topic))
 	if err != nil {
 		return "", false
 	}

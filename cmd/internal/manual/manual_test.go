@@ -51,3 +51,15 @@ func TestEveryPagePointsOnlyToPages(t *testing.T) {
 		t.Error("found a page outside the manual")
 	}
 }
+
+func TestRenamedTopicsKeepTheirFormerNames(t *testing.T) {
+	for former, topic := range map[string]string{"by-hand": "custom-genesis", "defence": "threat-model", "page": "web-ui"} {
+		want, found := Page(docs.Pages(), topic, 0)
+		if got, _ := Page(docs.Pages(), former, 0); !found || got != want {
+			t.Errorf("%s and %s do not show the same page", former, topic)
+		}
+		if got := inline("[it](" + former + ".md)"); got != "it (lp2pnode help "+topic+")" {
+			t.Errorf("want a link to name %s, got %q", topic, got)
+		}
+	}
+}

@@ -11,7 +11,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/logqueue"
 )
 
-// Metrics shows the last rounds to Prometheus. docs/witnesses.md lists them.
+// Metrics shows the last rounds to Prometheus. docs/metrics.md lists them.
 type Metrics struct {
 	registry           *prometheus.Registry
 	size, success      prometheus.Gauge

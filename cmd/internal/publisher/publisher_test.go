@@ -10,7 +10,6 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -476,16 +475,4 @@ func FuzzDirectory(f *testing.F) {
 			}
 		}
 	})
-}
-
-func TestManualListsTheMetrics(t *testing.T) {
-	metrics, page := publisher.NewMetrics(), httptest.NewRecorder()
-	metrics.Observe(&publisher.Report{Witnesses: []publisher.WitnessReport{{Name: "auditor"}}}, nil, time.Now())
-	metrics.Handler().ServeHTTP(page, httptest.NewRequest(http.MethodGet, "/metrics", nil))
-	names := func(text string) []string {
-		return slices.Compact(slices.Sorted(slices.Values(regexp.MustCompile(`lp2pnode_\w+`).FindAllString(text, -1))))
-	}
-	if served, listed := names(page.Body.String()), names(string(must(os.ReadFile("../../../docs/witnesses.md")))); !slices.Equal(served, listed) {
-		t.Errorf("the publisher has %v, the manual %v", served, listed)
-	}
 }

@@ -3,6 +3,7 @@ package serve
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"sync"
 	"time"
@@ -35,7 +36,7 @@ func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, status, "application/json", health)
 }
 
-// health returns whether a request would get its receipt. Everybody may read it, so it has no details.
+// health returns whether a request would get its receipt. Everybody may read it, so it has no addresses or errors.
 func (s *Server) health(ctx context.Context) client.Health {
 	s.ready.mu.Lock()
 	defer s.ready.mu.Unlock()
@@ -58,12 +59,25 @@ func (s *Server) health(ctx context.Context) client.Health {
 	_, longest := s.recorder.waiting()
 	_, longestBatch := s.aggregator.waiting()
 	check("node", errNode == nil && node.OK && (errWriter == nil || mayNotWrite), "ask the node with lp2pnode status, and with the token that serve has")
+	health.Checks[0].Detail = describeFailover(s.cfg.Node.Failover())
 	check("writer", !mayNotWrite, "lp2pnode account says why the key may not write")
-	check("journal", errJournal == nil, "free space on the disk of the data directory")
+	check("journal", errJournal == nil, "free space on the disk of the data directory; if there is enough, the log of serve names a damaged file")
 	check("records", max(longest, longestBatch) < s.cfg.Timeout, "a record waits; if the log of serve does not say why, lp2pnode status does")
 	for _, e := range s.extensions {
 		check(e.Check, e.Ready(), e.Fix)
 	}
 	s.ready.health, s.ready.checked = health, time.Now()
 	return health
+}
+
+// describeFailover says which of several nodes is in use. It returns "" if there is only one.
+func describeFailover(f client.Failover) string {
+	if f.Nodes == 1 {
+		return ""
+	}
+	text := fmt.Sprintf("uses node %d of %d", f.InUse+1, f.Nodes)
+	if f.Changes > 0 {
+		text += fmt.Sprintf(" since change %d, whose reason was %s", f.Changes, f.Last.Code)
+	}
+	return text
 }

@@ -93,8 +93,9 @@ func TestRepeatMakesASecondItemAndServeKeepsNothing(t *testing.T) {
 		t.Errorf("the chain shows that two items are equal: %+v", proofs)
 	}
 	files, _ := filepath.Glob(filepath.Join(w.cfg.Dir, "*"))
-	if kept, err := os.ReadFile(files[0]); err != nil || len(files) != 1 || string(kept) != journalHeader {
-		t.Errorf("want only an empty journal, got %v with %q, %v", files, kept, err)
+	tables, _ := filepath.Glob(filepath.Join(w.cfg.Dir, "*", "*"))
+	if kept, err := os.ReadFile(files[0]); err != nil || len(files) != 2 || len(tables) > 0 || string(kept) != journalHeader {
+		t.Errorf("want only an empty journal without tables, got %v and %v with %q, %v", files, tables, kept, err)
 	}
 	w.valid(w.post("k", `{"text":"another"}`)) // the request key is free
 	w.wantRecords(3)

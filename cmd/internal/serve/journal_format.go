@@ -17,12 +17,15 @@ import (
 )
 
 // A journal is its header and then one line for each entry: the CRC-32 of the entry's JSON in 8 hex
-// digits, a space, and that JSON.
+// digits, a space, and that JSON. A journal of the first format has the same lines, but no tables beside
+// it. The releases that wrote it refuse the second header, so they cannot overlook the keys in the tables.
 const (
-	journalHeader  = "lp2p-requests/1\n"
-	usualLineBytes = 640 // with the transaction of a file
-	sumBytes       = 9
-	maxLineBytes   = chain.MaxReceiptBytes // more than any transaction
+	journalHeader     = "lp2p-requests/2\n"
+	firstHeader       = "lp2p-requests/1\n"
+	usualLineBytes    = 640 // with the transaction of a file
+	finishedLineBytes = 256
+	sumBytes          = 9
+	maxLineBytes      = chain.MaxReceiptBytes // more than any transaction
 )
 
 // entry says what has become of a request key. It has the signed transaction, or the id of the
@@ -74,9 +77,18 @@ func parseEntry(line []byte) (e entry, ok bool) {
 	return e, err == nil
 }
 
-// readEntries visits the entries of a journal, and returns the size of its whole lines. A crash
-// may have left a part of a line after them. Other damage is an error.
-func readEntries(r io.Reader, visit func(entry)) (size int64, _ error) {
+// trimLine removes the end of a line, and the white space that an editor may have put before it.
+func trimLine(line []byte) []byte { return bytes.TrimRight(line, " \t\r\n") }
+
+// headerOf returns the first line of a journal as the program writes it.
+func headerOf(start []byte) string {
+	line, _, _ := bytes.Cut(bytes.TrimPrefix(start, []byte("\ufeff")), []byte("\n"))
+	return string(trimLine(line)) + "\n"
+}
+
+// readEntries visits the entries of a journal, and returns the size of its lines, of which the last may lack its end
+// if a person has edited the file. A crash may have left a part of a line after them. Other damage is an error, and so is one of visit.
+func readEntries(r io.Reader, visit func(entry) error) (size int64, _ error) {
 	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, maxLineBytes)
 	lines.Split(func(data []byte, atEnd bool) (int, []byte, error) {
@@ -90,12 +102,19 @@ func readEntries(r io.Reader, visit func(entry)) (size int64, _ error) {
 	number := 1
 	for ; lines.Scan(); number++ {
 		line := lines.Bytes()
-		e, ok := parseEntry(line[:len(line)-1])
-		switch whole := line[len(line)-1] == '\n'; {
-		case number == 1 && lines.Text() == journalHeader:
-		case number > 1 && ok && whole:
-			visit(e)
-		case number > 1 && !whole && (!ok || line[len(line)-1] == 0): // not an entry whose line end is damaged
+		text := trimLine(line)
+		e, ok := parseEntry(text)
+		switch {
+		case number == 1:
+			if header := headerOf(line); header != journalHeader && header != firstHeader {
+				return 0, damagedAt(number)
+			}
+		case len(text) == 0:
+		case ok:
+			if err := visit(e); err != nil {
+				return 0, err
+			}
+		case isCut(line):
 			return size, lines.Err()
 		default:
 			return 0, damagedAt(number)
@@ -106,6 +125,13 @@ func readEntries(r io.Reader, visit func(entry)) (size int64, _ error) {
 		return 0, damagedAt(number)
 	}
 	return size, lines.Err()
+}
+
+// isCut reports whether a line that is no entry may be what a crash has left, and not an entry whose line end is damaged.
+func isCut(line []byte) bool {
+	last := len(line) - 1
+	_, isEntry := parseEntry(line[:last])
+	return line[last] != '\n' && (!isEntry || line[last] == 0)
 }
 
 func damagedAt(line int) error {

@@ -39,9 +39,15 @@ func newMetrics(s *Server) *metrics {
 			count, _ := s.aggregator.waiting()
 			return float64(count)
 		}),
-		gauge("request_keys", "Request keys in the journal.", func() float64 {
+		gauge("request_keys", "Request keys in the journal, including expired ones that are still on disk.", func() float64 {
 			keys, _ := s.recorder.journal.state()
 			return float64(keys)
+		}),
+		gauge("node", "Position of the node in use in the list of --api, from 1.", func() float64 {
+			return float64(s.cfg.Node.Failover().InUse + 1)
+		}),
+		prometheus.NewCounterFunc(prometheus.CounterOpts{Name: metricPrefix + "node_changes_total", Help: "Changes from one node of --api to another."}, func() float64 {
+			return float64(s.cfg.Node.Failover().Changes)
 		}),
 		gauge("ready", "1 if /readyz answers with status 200, and otherwise 0.", func() float64 {
 			if s.health(context.Background()).OK {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net/http"
 	"sync"
@@ -15,7 +14,6 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
-	"github.com/lp2pnode/lp2pnode/internal/records/sendhook"
 )
 
 const (
@@ -24,9 +22,13 @@ const (
 	maxOpenBytes = 128 << 20
 	requestBytes = 12 << 10
 
-	retryPause    = 500 * time.Millisecond // after a failure of the node or the disk
-	quietFor      = 750 * time.Millisecond // until a request notes why it waits; less than the shortest --timeout
-	sweepInterval = time.Hour
+	retryPause = 500 * time.Millisecond // after a failure of the node or the disk
+	quietFor   = 750 * time.Millisecond // until a request notes why it waits; less than the shortest --timeout
+
+	// From minStream open requests on, new ones gather for one call of the Sender. That saves a goroutine
+	// for each, whose stack has to grow and which every garbage collection has to scan.
+	minStream = 64
+	gatherFor = 2 * time.Millisecond
 )
 
 // recorder makes one record for each request key. A record goes on when its clients leave.
@@ -38,18 +40,21 @@ type recorder struct {
 	log      *slog.Logger
 	warn     rate.Sometimes
 	running  sync.WaitGroup
+	count    func() // counts a record; set by start
 
 	mu        sync.Mutex
-	launch    func(key chain.Hash, r *request) // nil unless the recorder runs; guarded by mu
-	open      map[chain.Hash]*request          // guarded by mu
-	openBytes int                              // guarded by mu
+	launch    func(*request)          // nil unless the recorder runs; guarded by mu
+	open      map[chain.Hash]*request // guarded by mu
+	gathered  []*request              // for the next call of the Sender; guarded by mu
+	openBytes int                     // guarded by mu
 }
 
 // request is a request key that the chain has not decided about.
 type request struct {
+	key     chain.Hash
 	digest  chain.Hash // of what the client has asked for
 	data    string
-	earlier *chain.Transaction // from the journal, or nil
+	earlier *chain.Transaction // as it was last signed, or nil
 	began   time.Time
 	delay   atomic.Pointer[error] // why the Sender has to try again
 
@@ -69,34 +74,30 @@ func newRecorder(cfg Config, rules *chain.Rules, j *journal) *recorder {
 func (rec *recorder) start(ctx context.Context, count func()) (wait func()) {
 	rec.mu.Lock()
 	defer rec.mu.Unlock()
-	rec.launch = func(key chain.Hash, r *request) {
-		r.began, r.done = time.Now(), make(chan struct{})
-		rec.open[key], rec.openBytes = r, rec.openBytes+requestBytes+len(r.data)
-		rec.running.Go(func() {
-			if r.tx, r.err = rec.send(ctx, key, r); r.err == nil {
-				count()
-			}
-			rec.end(key, r)
-		})
+	rec.count = count
+	rec.launch = func(r *request) {
+		r.began = time.Now()
+		r.done = make(chan struct{})
+		rec.open[r.key] = r
+		rec.openBytes += requestBytes + len(r.data)
+		if len(rec.open) < minStream {
+			rec.running.Go(func() { rec.send(ctx, r) })
+			return
+		}
+		rec.gathered = append(rec.gathered, r)
+		if len(rec.gathered) == 1 {
+			rec.running.Go(func() { rec.sendGathered(ctx) })
+		}
 	}
 	for _, e := range rec.journal.unfinished() {
-		rec.launch(e.Request, &request{digest: e.Digest, data: e.Transaction.Data, earlier: e.Transaction.Transaction})
+		rec.launch(&request{key: e.Request, digest: e.Digest, data: e.Transaction.Data, earlier: e.Transaction.Transaction})
 	}
-	rec.running.Go(func() { rec.sweep(ctx) })
+	rec.running.Go(func() { rec.journal.maintain(ctx) })
 	return func() {
 		rec.mu.Lock()
 		rec.launch = nil
 		rec.mu.Unlock()
 		rec.running.Wait()
-	}
-}
-
-// sweep forgets old request keys until ctx ends.
-func (rec *recorder) sweep(ctx context.Context) {
-	for ok := true; ok; ok = sleep(ctx, sweepInterval) {
-		if err := rec.journal.sweep(); err != nil {
-			rec.log.Warn("cannot shorten the journal", "error", err)
-		}
 	}
 }
 
@@ -144,94 +145,55 @@ func (rec *recorder) join(key, digest chain.Hash, data string, lost chain.Hash) 
 	rec.mu.Lock()
 	defer rec.mu.Unlock()
 	r := rec.open[key]
-	finished, isFinished := rec.journal.lookUp(key)
+	finished, err := rec.journal.lookUp(key)
+	isFinished := finished.ID != chain.Hash{}
 	switch {
 	case rec.launch == nil:
 		return nil, id, errStopping
-	case r != nil && r.digest != digest, isFinished && finished.digest != digest:
+	case err != nil:
+		return nil, id, err
+	case r != nil && r.digest != digest, isFinished && finished.Digest != digest:
 		return nil, id, newProblem(http.StatusUnprocessableEntity, "key_reused", "this Idempotency-Key was used with other data: send the same data again, or a new key for a new record")
 	case r != nil:
 		return r, id, nil
-	case isFinished && finished.id != lost:
-		return nil, finished.id, nil
+	case isFinished && finished.ID != lost:
+		return nil, finished.ID, nil
 	case rec.openBytes >= maxOpenBytes:
 		return nil, id, newProblem(http.StatusServiceUnavailable, "busy", "%d records wait for the chain already; repeat the request", len(rec.open))
 	}
 	if isFinished {
 		rec.log.Warn("the chain has given up a record, so its repeated request records it again", "id", lost)
 	}
-	r = &request{digest: digest, data: data}
-	rec.journal.begin(key, digest)
-	rec.launch(key, r)
+	r = &request{key: key, digest: digest, data: data}
+	rec.journal.begin(key, digest, finished.ID)
+	rec.launch(r)
 	return r, id, nil
 }
 
 // end answers the clients of a request.
-func (rec *recorder) end(key chain.Hash, r *request) {
+func (rec *recorder) end(r *request, tx recorded, err error) {
+	if err == nil {
+		rec.count()
+	}
 	rec.mu.Lock()
 	defer rec.mu.Unlock()
-	if errors.Is(r.err, errStopping) { // the key stays open, and must not begin again
+	if errors.Is(err, errStopping) { // the key stays open, and must not begin again
 		rec.launch = nil
 	}
-	delete(rec.open, key)
+	delete(rec.open, r.key)
 	rec.openBytes -= requestBytes + len(r.data)
+	r.tx = tx
+	r.err = err
 	close(r.done)
 }
 
-// send goes on until the chain has the record of a request, until it never will, or until ctx ends.
-func (rec *recorder) send(ctx context.Context, key chain.Hash, r *request) (recorded, error) {
-	opts := client.SendOptions{Progress: func(p client.SendProgress) { rec.delayed(r, p.Delay) }}
-	for earlier := r.earlier; ; {
-		hook := &sendhook.Hook{Journal: rec, Request: key, Earlier: earlier, Quiet: quietFor}
-		results, err := rec.sender.Send(sendhook.With(ctx, hook), opts, chain.Transaction{Data: r.data})
-		sent := results[0]
-		if earlier = sent.Transaction; sent.State == client.SendRecorded {
-			if rec.journal.finish(key, sent.Transaction.ID()) {
-				return recorded{sent.Transaction.ID(), sent.Location, hook.Final}, nil
-			}
-			earlier = nil // a deterministic signer has made one transaction of two equal texts
-			continue
-		}
-		if earlier == nil { // nothing is on its way
-			if back, _ := rec.hasReturned(ctx, key); back != (chain.Hash{}) && rec.journal.finish(key, back) { // after an error, Signed asks again
-				return recorded{id: back}, nil
-			}
-		}
-		if p := refusalOf(sent); p != nil {
-			if err = rec.journal.forget(key); err == nil {
-				rec.warn.Do(func() { rec.log.Warn("a record is refused", "error", sent.Err) })
-				return recorded{}, p
-			}
-		}
-		if ctx.Err() == nil {
-			rec.delayed(r, err)
-		}
-		if !sleep(ctx, retryPause) {
-			return recorded{}, errStopping
-		}
+func (r *request) hasEnded() bool {
+	select {
+	case <-r.done:
+		return true
+	default:
+		return false
 	}
-}
-
-// delayed notes why a request has to wait, or nil.
-func (rec *recorder) delayed(r *request, why error) {
-	r.delay.Store(&why)
-	if why != nil {
-		rec.warn.Do(func() { rec.log.Warn("records are waiting", "error", why) })
-	}
-}
-
-// refusalOf returns the answer to a record that the chain's rules or the node's fee keep out, or nil
-// if it may still get in.
-func refusalOf(sent client.Sent) *problem {
-	if sent.State != client.SendRefused || client.MayPass(sent.Err) {
-		return nil
-	}
-	p, _ := errors.AsType[*client.Problem](sent.Err)
-	switch code := client.CodeOf(sent.Err); {
-	case p != nil && p.Rule != "", errors.As(sent.Err, new(*chain.RuleError)), code == client.CodeHighFee:
-		return &problem{http.StatusForbidden, "refused", fmt.Sprintf("nothing was recorded: %v", sent.Err)}
-	}
-	return nil
 }
 
 // waiting returns the number of open requests, and how long the oldest one has been open.

@@ -199,7 +199,10 @@ func (f *jsonFile) check() (*record.File, error) {
 	if f.Size == nil || *f.Size > canonical.MaxInteger {
 		return nil, invalid("file.size: want the number of the file's bytes, which verifiers compare too")
 	}
-	sum, err := input.Hash(f.SHA256)
+	sum, err := chain.ParseHash(f.SHA256) // what programs send, and much cheaper
+	if err != nil {
+		sum, err = input.Hash(f.SHA256)
+	}
 	if err != nil {
 		return nil, invalid("file.sha256: %v", err)
 	}

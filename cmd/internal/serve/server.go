@@ -2,7 +2,7 @@
 // programs that have its token. It is a client of a node.
 //
 // A request to POST /v1/records has a request key, and one request key is one record. The recorder
-// runs one goroutine for each open request key, and the journal keeps what that has signed.
+// gives the open request keys to the Sender, and the journal keeps what that has signed.
 //
 // A request to POST /v1/items becomes an item of a batch. The aggregator records the root of each
 // batch, and keeps nothing.
@@ -25,6 +25,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/canonical"
+	"github.com/lp2pnode/lp2pnode/cmd/internal/serve/keytable"
 	"github.com/lp2pnode/lp2pnode/internal/httpguard"
 	"github.com/lp2pnode/lp2pnode/internal/records/sendhook"
 )
@@ -44,6 +45,7 @@ type Config struct {
 	Node   *client.Client
 	Sender *client.Sender // of Node, with a Dir
 	Dir    string         // of the journal
+	Disk   keytable.Disk  // on which Dir is
 	Token  string         // for POST /v1/records and /v1/items
 	Hosts  []string       // further names under which clients may call
 	Logger *slog.Logger   // nil discards
@@ -81,7 +83,8 @@ func Open(ctx context.Context, cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	journal, err := openJournal(filepath.Join(cfg.Dir, fmt.Sprintf("%.32s-%s.journal", rules.Genesis().Hash, cfg.Sender.Address())), time.Now)
+	path := filepath.Join(cfg.Dir, fmt.Sprintf("%.32s-%s.journal", rules.Genesis().Hash, cfg.Sender.Address()))
+	journal, err := openJournal(ctx, path, newJournalConfig(cfg.Logger, cfg.Disk))
 	if err != nil {
 		return nil, err
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/keys"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
@@ -60,7 +61,7 @@ func newWorld(t *testing.T, change func(*chain.Params, *Config)) *world {
 	p := &cfg.Params
 	p.Consensus, p.Validators, p.InitialDifficulty, p.BlockIntervalMS = "authority", chain.Validators{address: 1}, 1, 100
 	p.Timestamp -= p.Timestamp % p.BlockIntervalMS
-	w := &world{t: t, key: keys.Generate(), cfg: Config{Dir: t.TempDir(), Token: testToken, MaxFileBytes: 1 << 20, Timeout: 5 * time.Minute}}
+	w := &world{t: t, key: keys.Generate(), cfg: Config{Dir: t.TempDir(), Disk: datadir.OSFiles(), Token: testToken, MaxFileBytes: 1 << 20, Timeout: 5 * time.Minute}}
 	if change != nil {
 		change(p, &w.cfg)
 	}
@@ -250,8 +251,8 @@ func TestRestartFinishesARecordWhoseOutcomeIsUnknown(t *testing.T) {
 			}
 			w.start()
 			nodetest.Await(t, "the record, without a request", func() bool {
-				_, finished := w.server.recorder.journal.lookUp(sha256.Sum256([]byte("k")))
-				return finished
+				finished, _ := w.server.recorder.journal.lookUp(sha256.Sum256([]byte("k")))
+				return finished.ID != chain.Hash{}
 			})
 			if tx := w.valid(w.post("k", `{"text":"one"}`)); tx.Nonce != nonce {
 				t.Errorf("want nonce %d, got %s", nonce, tx.Raw())
@@ -268,7 +269,7 @@ func TestTwoKeysDoNotShareOneTransaction(t *testing.T) {
 	same := client.Transaction{Transaction: w.rules.Sign(chain.Transaction{Data: "equal"}, w.key.Private().Seed())}
 	j, digest := w.server.recorder.journal, sha256.Sum256([]byte("equal"))
 	j.mu.Lock()
-	err := j.append(true, entry{Request: sha256.Sum256([]byte("a")), Digest: digest, Transaction: same}, entry{Request: sha256.Sum256([]byte("b")), Digest: digest, Transaction: same})
+	err := j.commit(entry{Request: sha256.Sum256([]byte("a")), Digest: digest, Transaction: same}, entry{Request: sha256.Sum256([]byte("b")), Digest: digest, Transaction: same})
 	j.mu.Unlock()
 	if err != nil {
 		t.Fatal(err)
@@ -382,8 +383,8 @@ func TestJournalIsForOneServer(t *testing.T) {
 	if _, err := Open(t.Context(), w.cfg); err == nil || !strings.Contains(err.Error(), "another lp2pnode serve") || strings.Contains(err.Error(), "wait until") {
 		t.Errorf("want a refusal, got %v", err)
 	}
-	if files, _ := filepath.Glob(filepath.Join(w.cfg.Dir, "*")); len(files) != 1 {
-		t.Errorf("want one journal, got %v", files)
+	if files, _ := filepath.Glob(filepath.Join(w.cfg.Dir, "*")); len(files) != 2 {
+		t.Errorf("want one journal and its tables, got %v", files)
 	}
 }
 

@@ -32,6 +32,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain/record"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/serve"
 	"github.com/lp2pnode/lp2pnode/internal/records/timestamp"
+	"github.com/lp2pnode/lp2pnode/internal/safefile/datadir"
 	"github.com/lp2pnode/lp2pnode/node"
 	"github.com/lp2pnode/lp2pnode/node/keys"
 	"github.com/lp2pnode/lp2pnode/node/nodetest"
@@ -87,7 +88,7 @@ func newWorld(t *testing.T, rate int) *world {
 	p.Timestamp -= p.Timestamp % p.BlockIntervalMS
 	w := &world{t: t, node: api.New(nodetest.Start(t, cfg).Node, api.Config{}).Client(), identity: newIdentity()}
 	w.sender = client.NewSender(w.node, keys.Generate().Private(), client.SenderConfig{})
-	w.server = must(serve.Open(t.Context(), serve.Config{Node: w.node, Sender: w.sender, Dir: t.TempDir(), Token: recordToken, Rate: rate, Timeout: time.Minute}))
+	w.server = must(serve.Open(t.Context(), serve.Config{Disk: datadir.OSFiles(), Node: w.node, Sender: w.sender, Dir: t.TempDir(), Token: recordToken, Rate: rate, Timeout: time.Minute}))
 	Mount(w.server, w.identity, stampToken)
 	l, ended := must(net.Listen("tcp", "127.0.0.1:0")), make(chan error, 1)
 	go func() { ended <- w.server.Serve(t.Context(), l) }()

@@ -1,0 +1,96 @@
+package main
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/apilist"
+)
+
+const (
+	usageOfOneAPI = "Connect to the node's API at this address, which is HOST:PORT or a URL."
+	usageOfAPI    = usageOfOneAPI + " With several addresses that are separated by commas, change to the next node when one fails."
+)
+
+// withOneAddress corrects the help of --api for a command that is about one particular node.
+func withOneAddress(cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().Lookup("api").Usage = usageOfOneAPI
+	return cmd
+}
+
+// isList reports whether a value of --api names several nodes.
+func isList(addresses string) bool { return len(apilist.Addresses(addresses)) > 1 }
+
+// mapAddresses applies a function to each address in a value of --api.
+func mapAddresses(list string, change func(string) string) string {
+	addresses := apilist.Addresses(list)
+	for i := range addresses {
+		addresses[i] = change(addresses[i])
+	}
+	return strings.Join(addresses, ",")
+}
+
+func hasSeveralNodes(api *client.Client) bool { return api.Failover().Nodes > 1 }
+
+// requireOneNode keeps a command that is about one particular node from changing to another.
+func requireOneNode(api *client.Client) error {
+	if !hasSeveralNodes(api) {
+		return nil
+	}
+	return usagef("this command is about one particular node, but you have named %d: pass --api with one address, such as %s", api.Failover().Nodes, api.Redacted())
+}
+
+// clientOfOneNode is client for a command that is about one particular node.
+func (o *options) clientOfOneNode() (*client.Client, error) {
+	api, err := o.client()
+	if err != nil {
+		return nil, err
+	}
+	return api, requireOneNode(api)
+}
+
+// tokens returns the entries of LP2P_TOKEN. There is at least one, which may be empty.
+func (e environment) tokens() []string { return apilist.Tokens(input.Token(e.get(tokenVariable))) }
+
+// pairedNodes returns the nodes of LP2P_API if it is a list and LP2P_TOKEN has an entry for each.
+func (e environment) pairedNodes() []string {
+	nodes := apilist.Addresses(e.setting("api"))
+	if len(nodes) < 2 || len(nodes) != len(e.tokens()) {
+		return nil
+	}
+	return nodes
+}
+
+// tokenFor returns the token of LP2P_TOKEN for one node. No node gets a list of tokens.
+func (e environment) tokenFor(address string) string {
+	tokens := e.tokens()
+	if len(tokens) == 1 {
+		return tokens[0]
+	}
+	if i := slices.IndexFunc(e.pairedNodes(), func(other string) bool { return isSameNode(other, address) }); i >= 0 {
+		return tokens[i]
+	}
+	return ""
+}
+
+func isSameNode(a, b string) bool {
+	return client.New(reachable(a)).URL() == client.New(reachable(b)).URL()
+}
+
+// checkTokens returns an error if it is not clear which token belongs to which of the nodes.
+func (e environment) checkTokens(list string) error {
+	nodes, paired, tokens := apilist.Addresses(list), e.pairedNodes(), e.tokens()
+	isUnset := len(tokens) == 1 && tokens[0] == ""
+	switch {
+	case paired != nil && len(nodes) > 1 && !slices.EqualFunc(nodes, paired, isSameNode):
+		return usagef("--api and %s list different nodes, so it is not clear whose tokens %s has: leave out one of the two lists", variable("api"), tokenVariable)
+	case isUnset || paired != nil || len(tokens) == len(nodes):
+		return nil
+	}
+	return usagef("%s has %s for %s: give each node its own token, in the order of --api and separated by commas (an entry may be empty)",
+		tokenVariable, count(len(tokens), "token"), count(len(nodes), "node"))
+}
