@@ -87,14 +87,18 @@ var packages = []struct{ path, purpose, imports string }{
 	{"internal/records/walk", "reads directories and files that may be changing", "chain/record internal/safefile chain/input"},
 	{"api/client/internal/spelling", "records whose names differ only in their Unicode form", "chain/record"},
 	{"internal/records/sendhook", "lets a caller of `Sender` keep its own journal", "chain"},
-	{"api/client", "the HTTP API for Go programs", "api/client/internal/outbox api/client/internal/spelling chain chain/input chain/record internal/safefile internal/records/sendhook internal/signer internal/token internal/records/walk internal/records/logdata internal/envproxy"},
+	{"internal/apilist", "lists of the addresses and tokens of nodes", ""},
+	{"api/client/internal/failover", "chooses which of several nodes a client uses", "chain"},
+	{"api/client/internal/receiptcheck", "verifies the signatures in the receipts that a writer gets", "chain chain/canonical"},
+	{"api/client", "the HTTP API for Go programs", "api/client/internal/failover api/client/internal/receiptcheck internal/apilist api/client/internal/outbox api/client/internal/spelling chain chain/input chain/record internal/safefile internal/records/sendhook internal/signer internal/token internal/records/walk internal/records/logdata internal/envproxy"},
 	{"api/client/internal/logchain", "asks a node about the batches of a log", "api/client chain chain/record"},
 	{"internal/records/prooffile", "the data in a proof in HTML", "chain/input"},
 	{"internal/records/receiptfile", "finds the kind of a receipt, and the receipt files of a series", "chain/record internal/records/packed internal/records/prooffile internal/records/timestamp internal/records/loglink internal/safefile"},
 	{"api/client/internal/batchfile", "writes receipt files, and records the lines of one log in batches", "api/client api/client/internal/logchain chain chain/input chain/record internal/records/loglink internal/records/packed internal/records/walk internal/safefile internal/signer internal/records/logname internal/records/receiptfile"},
 	{"api/client/internal/follower", "records a log through its rotations, and signs the links between its files", "api/client api/client/internal/batchfile chain chain/record internal/records/loglink internal/records/packed internal/records/walk internal/safefile internal/records/logname internal/records/receiptfile"},
 	{"api/client/archive", "records and verifies directories and logs in batches", "chain chain/input chain/record internal/safefile internal/records/walk api/client/internal/batchfile api/client/internal/follower"},
-	{"node/app", "your own rules and state over final transactions", "api/client chain chain/input chain/store internal/pebbledb internal/safefile/datadir"},
+	{"internal/httpguard", "host names, origins and limits of connections, for all HTTP servers", ""},
+	{"node/app", "your own rules and state over final transactions", "internal/httpguard internal/token api/client chain chain/input chain/store internal/pebbledb internal/safefile/datadir"},
 	{"api/web", "the web page", "internal/records/prooffile"},
 	{"internal/jsonout", "JSON around canonical bytes, the same with every Go", ""},
 	{"internal/records/checkpoint/tiles", "the history of a chain as a tiled log", "chain chain/merkle internal/records/checkpoint internal/safefile internal/envproxy"},
@@ -103,7 +107,6 @@ var packages = []struct{ path, purpose, imports string }{
 	{"internal/group/ballot", "what open votes are about, and which wait for an operator", "api/client api/client/job chain"},
 	{"internal/group/departure", "plans how a member leaves, and finds what is left of one", "internal/problems api/client chain internal/group/ballot"},
 	{"internal/period", "times as people type them", ""},
-	{"internal/httpguard", "host names and limits of connections, for all HTTP servers", ""},
 	{"api", "HTTP API and event stream", "internal/group/departure internal/problems api/client api/client/job api/web chain chain/canonical chain/input chain/ledger chain/mempool chain/record chain/store internal/abbrev internal/group/adoption internal/group/ballot internal/defaults internal/httpguard internal/jsonout internal/period internal/token node node/invite node/members p2p p2p/reputation bootstrap"},
 	{"api/lab", "a simulated network of real nodes, for classes", "api api/client chain chain/input chain/ledger node node/simnet p2p"},
 	{"node/nodetest", "starts nodes for tests", "api/client chain node"},
@@ -113,13 +116,14 @@ var packages = []struct{ path, purpose, imports string }{
 	{"internal/group/applicant", "the line of a new member, and the checks before a vote for it", "api/client chain chain/input"},
 	{"cmd/internal/publisher", "publishes checkpoints, and gathers cosignatures", "api/client chain chain/input internal/records/checkpoint internal/records/checkpoint/tiles internal/safefile internal/envproxy internal/logqueue"},
 	{"internal/tlsfile", "TLS from files that are renewed", "chain/input internal/safefile"},
-	{"cmd/internal/serve", "records by HTTP with one writer's key", "api/client api/client/job chain chain/canonical chain/input chain/merkle chain/record internal/httpguard internal/records/loglink internal/safefile internal/records/sendhook internal/token internal/logqueue"},
+	{"cmd/internal/serve/keytable", "the gateway's finished request keys, in sorted tables on disk", "chain internal/safefile"},
+	{"cmd/internal/serve", "records by HTTP with one writer's key", "cmd/internal/serve/keytable api/client api/client/job chain chain/canonical chain/input chain/merkle chain/record internal/httpguard internal/records/loglink internal/safefile internal/records/sendhook internal/token internal/logqueue"},
 	{"cmd/internal/singleblock", "mines one block on the chain of a node", "api/client chain miner"},
 	{"cmd/internal/tsa", "the time-stamp authority", "chain chain/input chain/record internal/safefile cmd/internal/serve internal/records/timestamp"},
 	{"cmd/internal/export", "exports all transactions of a key, and streams final records", "api/client chain chain/record"},
 	{"cmd/internal/audit/pairing", "decides which file is which log of a series, as a pure function", "internal/records/loglink internal/records/logname"},
 	{"cmd/internal/audit", "checks that an export or a series of logs is complete, and hands over a running log", "api/client api/client/archive api/client/job chain chain/input chain/record internal/records/loglink internal/records/packed internal/safefile internal/records/walk cmd/internal/audit/pairing cmd/internal/export internal/records/logname internal/records/receiptfile"},
-	{"cmd/lp2pnode", "the command line", "api api/client api/client/archive api/client/job api/lab api/web bootstrap chain chain/canonical chain/input chain/ledger chain/record chain/store docs internal/abbrev internal/group/adoption internal/group/applicant internal/group/ballot internal/group/departure internal/records/checkpoint cmd/internal/audit cmd/internal/export cmd/internal/publisher internal/defaults internal/group/founding internal/group/openchain internal/jsonout internal/period internal/records/loglink cmd/internal/manual internal/records/prooffile internal/records/receiptfile internal/group/recovery internal/safefile internal/safefile/datadir cmd/internal/serve cmd/internal/singleblock cmd/internal/tsa miner internal/nodekey internal/sshagent internal/tlsfile internal/token internal/userdir internal/records/walk node node/doctor node/inuse node/invite node/keys node/newfile p2p internal/nodeerr internal/records/recordkind internal/records/sendhook internal/envproxy internal/logqueue"},
+	{"cmd/lp2pnode", "the command line", "internal/httpguard internal/apilist api api/client api/client/archive api/client/job api/lab api/web bootstrap chain chain/canonical chain/input chain/ledger chain/record chain/store docs internal/abbrev internal/group/adoption internal/group/applicant internal/group/ballot internal/group/departure internal/records/checkpoint cmd/internal/audit cmd/internal/export cmd/internal/publisher internal/defaults internal/group/founding internal/group/openchain internal/jsonout internal/period internal/records/loglink cmd/internal/manual internal/records/prooffile internal/records/receiptfile internal/group/recovery internal/safefile internal/safefile/datadir cmd/internal/serve cmd/internal/singleblock cmd/internal/tsa miner internal/nodekey internal/sshagent internal/tlsfile internal/token internal/userdir internal/records/walk node node/doctor node/inuse node/invite node/keys node/newfile p2p internal/nodeerr internal/records/recordkind internal/records/sendhook internal/envproxy internal/logqueue"},
 	{"examples", "programs that record a text and follow the chain", "api/client chain"},
 	{"examples/client", "records and verifies a file through a node", "api/client api/client/job chain/record node/keys"},
 	{"examples/embedded", "joins a network with a node of its own", "api api/client chain node node/keys"},
@@ -179,7 +183,7 @@ func list(t *testing.T) []goPackage {
 }
 
 func TestImportsAreAllowed(t *testing.T) {
-	allowed := map[string][]string{"": nil} // the module's own directory has only tests
+	allowed := map[string][]string{"": nil} // the module's own directory has only its package comment and tests
 	for _, p := range packages {
 		for _, path := range strings.Fields(p.imports) {
 			if _, above := allowed[path]; !above {
@@ -258,11 +262,11 @@ func TestRulesArePure(t *testing.T) {
 }
 
 // TestTableOfPackagesIsCurrent compares docs/architecture.md with the table above. The page leaves
-// out the internal packages and those of deploy.
+// out the internal packages, the examples and the tools.
 func TestTableOfPackagesIsCurrent(t *testing.T) {
 	rows := "| package | purpose |\n|---|---|\n"
 	for _, p := range packages {
-		if isBelow(p.path, "deploy") || slices.Contains(strings.Split(p.path, "/"), "internal") {
+		if isBelow(p.path, "deploy", "docs", "examples") || slices.Contains(strings.Split(p.path, "/"), "internal") {
 			continue
 		}
 		rows += fmt.Sprintf("| `%s` | %s |\n", p.path, p.purpose)

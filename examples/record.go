@@ -1,4 +1,5 @@
 // Record a text with an lp2pnode node, and wait until it is in the chain for good.
+// It sends the token in LP2P_TOKEN.
 //
 //	go run ./examples http://127.0.0.1:9471 "20.5 °C"
 package main
@@ -13,6 +14,7 @@ import (
 	"io/fs"
 	"log"
 	"os"
+	"strings"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
@@ -22,7 +24,12 @@ func main() {
 	if len(os.Args) != 3 {
 		log.Fatal("usage: record URL TEXT")
 	}
-	if err := record(context.Background(), client.New(os.Args[1]).UseLocalToken(""), os.Args[2]); err != nil {
+	node := client.New(os.Args[1])
+	node.Token = os.Getenv("LP2P_TOKEN")
+	if node.Token == "" {
+		node.UseLocalToken("") // that of the node's data directory, if it is on this machine
+	}
+	if err := record(context.Background(), node, os.Args[2]); err != nil {
 		log.Fatal(err)
 	}
 }
@@ -56,7 +63,7 @@ func loadKey(path string) (ed25519.PrivateKey, error) {
 	if err != nil {
 		return nil, err
 	}
-	seed, err := hex.DecodeString(string(text))
+	seed, err := hex.DecodeString(strings.TrimSpace(string(text)))
 	if err != nil || len(seed) != ed25519.SeedSize {
 		return nil, fmt.Errorf("%s: want a key of 64 hex digits", path)
 	}

@@ -1,4 +1,5 @@
 // Record a text with an lp2pnode node, then follow the chain until a block has the record.
+// It sends the token in LP2P_TOKEN.
 //
 //     node record.mjs http://127.0.0.1:9471 "20.5 °C"
 
@@ -10,9 +11,9 @@ if (text === undefined) throw new Error("usage: node record.mjs URL TEXT");
 const keyFile = "record.key";
 
 async function request(path, body) {
-  const response = await fetch(url + path, body && {
-    method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(body),
-  });
+  const headers = new Headers({ "Content-Type": "application/json" });
+  if (process.env.LP2P_TOKEN) headers.set("Authorization", "Bearer " + process.env.LP2P_TOKEN);
+  const response = await fetch(url + path, { method: body ? "POST" : "GET", headers, body: JSON.stringify(body) });
   if (!response.ok) throw new Error((await response.json()).detail);
   return response;
 }

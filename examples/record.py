@@ -1,4 +1,5 @@
 """Record a text with an lp2pnode node, then follow the chain until a block has the record.
+It sends the token in LP2P_TOKEN.
 
     pip install cryptography
     python3 record.py http://127.0.0.1:9471 "20.5 °C"
@@ -16,6 +17,8 @@ BASE58 = "123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz"
 
 def request(path, body=None):
     headers = {"Content-Type": "application/json"}
+    if token := os.environ.get("LP2P_TOKEN"):
+        headers["Authorization"] = "Bearer " + token
     try:
         return urllib.request.urlopen(urllib.request.Request(URL + path, body and json.dumps(body).encode(), headers), timeout=60)
     except urllib.error.HTTPError as error:

@@ -31,7 +31,8 @@ func run(ctx context.Context, url, keyFile, file string) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", keyFile, err)
 	}
-	node := client.New(url).UseLocalToken("")
+	node := client.New(url)
+	node.Token = os.Getenv("LP2P_TOKEN")
 	sender := client.NewSender(node, key.Private(), client.SenderConfig{})
 	receipt, err := sender.RecordFile(ctx, file)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -17,15 +18,23 @@ import (
 )
 
 func main() {
-	if len(os.Args) != 4 {
-		log.Fatal("usage: embedded GENESIS-FILE PEER TEXT")
+	if len(os.Args) != 5 {
+		log.Fatal("usage: embedded GENESIS-FILE PEER KEY-FILE TEXT")
 	}
-	if err := run(context.Background(), os.Args[1], os.Args[2], os.Args[3]); err != nil {
+	if err := run(context.Background(), os.Args[1], os.Args[2], os.Args[3], os.Args[4]); err != nil {
 		log.Fatal(err)
 	}
 }
 
-func run(ctx context.Context, genesisFile, peer, text string) error {
+func run(ctx context.Context, genesisFile, peer, keyFile, text string) error {
+	secret, err := os.ReadFile(keyFile)
+	if err != nil {
+		return err
+	}
+	key, err := keys.Decode(secret, keys.Passphrase{})
+	if err != nil {
+		return fmt.Errorf("%s: %w", keyFile, err)
+	}
 	genesis, err := os.ReadFile(genesisFile)
 	if err != nil {
 		return err
@@ -50,8 +59,11 @@ func run(ctx context.Context, genesisFile, peer, text string) error {
 	tasks.Go(func() error { return n.Run(ctx) })
 	tasks.Go(func() error {
 		defer stop()
+		if err := catchUp(ctx, n); err != nil { // a new node knows no writer yet
+			return err
+		}
 		inProcess := api.New(n, api.Config{}).Client()
-		sender := client.NewSender(inProcess, keys.Generate().Private(), client.SenderConfig{})
+		sender := client.NewSender(inProcess, key.Private(), client.SenderConfig{})
 		receipt, err := sender.Record(ctx, text)
 		if err != nil {
 			return err
@@ -60,4 +72,21 @@ func run(ctx context.Context, genesisFile, peer, text string) error {
 		return nil
 	})
 	return tasks.Wait()
+}
+
+// catchUp waits up to a minute until a node has the latest blocks of its network.
+func catchUp(ctx context.Context, n *node.Node) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	for {
+		code, why := n.Behind(ctx)
+		if code == "" {
+			return nil
+		}
+		select {
+		case <-time.After(100 * time.Millisecond):
+		case <-ctx.Done():
+			return fmt.Errorf("the node has not caught up, because %s", why)
+		}
+	}
 }

@@ -1,8 +1,9 @@
 // Subscribe prints the new blocks of a network, one JSON block a line. It uses only libp2p.
 //
-//	go run ./examples/subscribe /ip4/127.0.0.1/tcp/9470/p2p/12D3KooW…
+//	go run ./examples/subscribe /ip4/127.0.0.1/tcp/9470/p2p/12D3KooW… [NODE-KEY-FILE]
 //
 // `lp2pnode status` shows the address. The program trusts that node and checks nothing.
+// A network that admits only members needs the file node.key of a member that is not running.
 package main
 
 import (
@@ -17,26 +18,49 @@ import (
 	"github.com/libp2p/go-libp2p"
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	pb "github.com/libp2p/go-libp2p-pubsub/pb"
+	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
 func main() {
-	err := errors.New("give the address of one node, as `lp2pnode status` shows it")
-	if len(os.Args) == 2 {
-		err = subscribe(context.Background(), os.Args[1], os.Stdout)
-	}
-	fmt.Fprintln(os.Stderr, "subscribe:", err)
+	fmt.Fprintln(os.Stderr, "subscribe:", run(os.Args[1:]))
 	os.Exit(1)
 }
 
+func run(args []string) error {
+	switch len(args) {
+	case 1:
+		return subscribe(context.Background(), args[0], os.Stdout)
+	case 2:
+		key, err := readKey(args[1])
+		if err != nil {
+			return fmt.Errorf("want the file node.key of a data directory, got %s: %w", args[1], err)
+		}
+		return subscribe(context.Background(), args[0], os.Stdout, libp2p.Identity(key))
+	}
+	return errors.New("give the address of one node, as `lp2pnode status` shows it, and optionally a member's node.key")
+}
+
+func readKey(path string) (crypto.PrivKey, error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	raw, err := crypto.ConfigDecodeKey(string(text))
+	if err != nil {
+		return nil, err
+	}
+	return crypto.UnmarshalPrivateKey(raw)
+}
+
 // subscribe prints blocks until the connection ends.
-func subscribe(ctx context.Context, address string, out io.Writer) error {
+func subscribe(ctx context.Context, address string, out io.Writer, options ...libp2p.Option) error {
 	node, err := peer.AddrInfoFromString(address)
 	if err != nil {
 		return fmt.Errorf("%q is not the address of a node with its /p2p/ part: see `lp2pnode status`", address)
 	}
-	host, err := libp2p.New(libp2p.NoListenAddrs)
+	host, err := libp2p.New(append(options, libp2p.NoListenAddrs)...)
 	if err != nil {
 		return err
 	}
