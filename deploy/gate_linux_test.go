@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
 
 // skipLog returns what `go test -v` prints for a test that skips itself.
@@ -38,6 +40,7 @@ func TestGateEndsWithTheCauseOfAFailure(t *testing.T) {
 }
 
 func TestGateFailsOnEachSkipThatIsNotListed(t *testing.T) {
+	tier.Need(t, tier.Slow)
 	const waits = "set LP2P_TEST=long to run it"
 	for _, row := range []struct {
 		name, ci, log string

@@ -53,18 +53,11 @@ func dashboard(t *testing.T) []panel {
 var ourMetric = regexp.MustCompile(`lp2pnode_[a-z_]+`)
 
 // TestDashboardAndAlertsUseExistingMetrics compares the metrics in both with the generated
-// docs/metrics.md, and with the pages that have those of the publisher of checkpoints and of serve.
+// docs/metrics.md.
 func TestDashboardAndAlertsUseExistingMetrics(t *testing.T) {
 	reference, err := os.ReadFile("../docs/metrics.md")
 	if err != nil {
 		t.Fatal(err)
-	}
-	for _, page := range []string{"../docs/witnesses.md", "../docs/gateway.md"} {
-		text, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		reference = append(reference, text...)
 	}
 	rules, err := os.ReadFile(rulesFile)
 	if err != nil {

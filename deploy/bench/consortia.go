@@ -34,7 +34,7 @@ func consortia() []suite {
 	} {
 		traffic := row{what: "the same: sent by a node for each block, kB", run: size + name, result: "kB/block", noGoal: true}
 		if name == "16-validators" {
-			traffic.max, traffic.noGoal = 121, false
+			traffic.max, traffic.noGoal = 40, false
 		}
 		sizes.rows = append(sizes.rows,
 			row{what: name + " in five regions: median wait for a receipt, s", run: size + name, result: "median-s", noGoal: true},
@@ -44,5 +44,14 @@ func consortia() []suite {
 			row{what: "the same: size of a receipt, kB", run: size + name, result: "receipt-kB", noGoal: true},
 		)
 	}
-	return []suite{faults, lone, sizes}
+	return []suite{faults, lone, sizes, voteFilter()}
+}
+
+// voteFilter returns the benchmark of the traffic that validators save by not sending votes twice.
+func voteFilter() suite {
+	const run = "BenchmarkVoteFilter"
+	return suite{"./node/sim", run, "1x", []row{
+		{what: "16 validators: sent by a node for each block, against relaying every vote, kB", run: run + "/16-validators", result: "kB/block", reference: "unfiltered-kB/block", ratio: "of-unfiltered", max: 0.35},
+		{what: "the same with 100 validators", run: run + "/100-validators", result: "kB/block", reference: "unfiltered-kB/block", ratio: "of-unfiltered", max: 0.15},
+	}}
 }

@@ -4,6 +4,7 @@ package main
 // they do react, with the same code.
 func delays() []suite {
 	const slow, each, views = "BenchmarkDelayBySlowPeer", "BenchmarkDelay/", "BenchmarkDelayOfViews"
+	const failover = "BenchmarkDelayByFailover"
 	const root = "Linux, root and iptables"
 	return []suite{
 		{"./deploy/system", slow, "15x", []row{
@@ -19,6 +20,15 @@ func delays() []suite {
 			{what: "two homes replace their relay by a direct connection, s", run: each + "direct", result: "s", max: 2, needs: root},
 			{what: "a laptop has its peer again in another network, s", run: each + "move", result: "s", max: 5, needs: root},
 			{what: "the same after ten minutes of sleep, s", run: each + "sleep", result: "s", max: 3, needs: root},
+		}},
+		{"./deploy/system", failover, "3x", []row{
+			{what: "the longest wait at a gateway with four nodes, after the node in use is killed, s", run: failover, result: "killed-s", max: 5, needs: "Linux"},
+			{what: "the same while the next node spoils certificates, s", run: failover, result: "killed-beside-a-spoiler-s", max: 5, needs: "Linux"},
+			{what: "the same if the node in use is frozen, s", run: failover, result: "frozen-s", max: 15, needs: "Linux"},
+			{what: "the same if it is silently cut off, s", run: failover, result: "cut-off-s", max: 15, needs: "Linux"},
+			{what: "the same if it lags, s", run: failover, result: "lagging-s", max: 15, needs: "Linux"},
+			{what: "the same if it spoils certificates, s", run: failover, result: "spoiling-s", max: 15, needs: "Linux"},
+			{what: "the same if it drops the connection after it has taken a submission, s", run: failover, result: "dropping-s", max: 15, needs: "Linux"},
 		}},
 		{"./api/web", views, "10x", []row{
 			{what: "the page with 100 nodes and a block of 5,000 transactions: the slowest view is interactive, ms", run: views, result: "ms", max: 300, needs: "Chromium"},

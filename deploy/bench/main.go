@@ -5,7 +5,11 @@
 //	go run ./deploy/bench -only Archive   those whose names match
 //	go run ./deploy/bench -check          those that also work on a busy machine; fails if one misses its goal
 //
-// Run it in the root of the repository.
+// Run it in the root of the repository. The rows that compare with CometBFT and Tessera need their
+// programs, whose paths are in LP2P_BENCH_COMETBFT and LP2P_BENCH_TESSERA:
+//
+//	go install github.com/cometbft/cometbft/cmd/cometbft@v0.40.0
+//	go install github.com/transparency-dev/tessera/cmd/conformance/posix@v1.0.4
 package main
 
 import (
@@ -38,7 +42,7 @@ func main() {
 
 // all returns every suite.
 func all() []suite {
-	return slices.Concat(network(), stable(), timed(), archives(), writers(), delays(), repairs(), lists(), consortia(), []suite{follow(), series(), lookups(), pageRecording(), checkpoints(), laterCheckpoints(), timeStamps(), serve(), applications(), quick(), distant(), simulation()})
+	return slices.Concat(network(), steady(), stable(), timed(), archives(), writers(), delays(), repairs(), lists(), consortia(), []suite{follow(), series(), lookups(), pageRecording(), checkpoints(), laterCheckpoints(), timeStamps(), serve(), applications(), quick(), distant(), simulation()})
 }
 
 // run prints the table. With check, a missed goal is an error.
@@ -79,7 +83,7 @@ func run(ctx context.Context, check bool, only string) error {
 
 // measure runs a suite and returns the metrics of each benchmark by unit.
 func measure(ctx context.Context, s suite) (map[string]map[string]float64, error) {
-	cmd := exec.CommandContext(ctx, "go", "test", "-run", "^$", "-bench", s.bench, "-benchtime", s.time, "-timeout", "1h", s.dir)
+	cmd := exec.CommandContext(ctx, "go", "test", "-vet=off", "-run", "^$", "-bench", s.bench, "-benchtime", s.time, "-timeout", "1h", s.dir)
 	text, err := cmd.CombinedOutput()
 	if err != nil {
 		return nil, fmt.Errorf("go test -bench '%s' %s: %w\n%s", s.bench, s.dir, err, text)

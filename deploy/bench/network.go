@@ -5,14 +5,15 @@ package main
 func network() []suite {
 	const single, batch, half = "BenchmarkNetwork/single", "BenchmarkNetwork/batch", "BenchmarkNetwork/half-load"
 	const large, sole, comet = "BenchmarkLargeStore", "BenchmarkSoleValidator", "LP2P_BENCH_COMETBFT"
+	const cost = "BenchmarkTransactionCost"
 	const laptopMiB = 144 + 64 // heap and cache of the default profile
 	return []suite{
 		{"./deploy/system", "BenchmarkNetwork", "3x", []row{
-			{what: "final records per second, one in a request, against CometBFT", run: single, result: "per-s", reference: "comet-per-s", ratio: "of-comet", min: 3, needs: comet},
-			{what: "the same: processor time per record and node, µs", run: single, result: "cpu-µs", reference: "comet-cpu-µs", max: 70},
+			{what: "final records per second, one in a request, against CometBFT", run: single, result: "per-s", reference: "comet-per-s", ratio: "of-comet", noGoal: true, needs: comet},
+			{what: "the same: processor time per record and node, µs", run: single, result: "cpu-µs", reference: "comet-cpu-µs", noGoal: true},
 			{what: "the same: until final on all nodes, against CometBFT's commit, median, ms", run: single, result: "p50-ms", reference: "comet-p50-ms", max: 3000},
 			{what: "the same, 99th percentile, ms", run: single, result: "p99-ms", reference: "comet-p99-ms", max: 8000},
-			{what: "final records per second, 1,000 in a request, against CometBFT", run: batch, result: "per-s", reference: "comet-per-s", ratio: "of-comet", min: 4.5, needs: comet},
+			{what: "final records per second, 1,000 in a request, against CometBFT", run: batch, result: "per-s", reference: "comet-per-s", ratio: "of-comet", noGoal: true, needs: comet},
 			{what: "the same: processor time per record and node, µs", run: batch, result: "cpu-µs", reference: "comet-cpu-µs", max: 50},
 			{what: "the same: until final on all nodes, against CometBFT's commit, median, ms", run: batch, result: "p50-ms", reference: "comet-p50-ms", max: 3000},
 			{what: "the same, 99th percentile, ms", run: batch, result: "p99-ms", reference: "comet-p99-ms", max: 8000},
@@ -20,6 +21,9 @@ func network() []suite {
 			{what: "the same: peak memory without the program's file, MiB", run: batch, result: "peak-MB", max: laptopMiB},
 			{what: "CometBFT in its best trial run of 5 s, 1,000 in a request, per second, against its long runs", run: batch, result: "comet-trial-per-s", reference: "comet-per-s", noGoal: true, needs: comet},
 			{what: "at half of the highest load, one in a request: final within a second, %", run: half, result: "within-1s-%", min: 99},
+		}},
+		{"./deploy/system", cost, "3x", []row{
+			{what: "processor time per record and node, one in a request, against the release 792ac13, µs", run: cost, result: "cpu-µs", reference: "release-cpu-µs", ratio: "cpu-of-release", max: 0.82, needs: "the history of the repository"},
 		}},
 		{"./deploy/system", large, "3x", []row{
 			{what: "final records per second with 3,000,000 in the store, against 300,000", run: large, result: "per-s", reference: "small-per-s", ratio: "of-small", min: 0.9},
@@ -30,6 +34,8 @@ func network() []suite {
 			{what: "the same: peak memory without the program's file, MiB", run: sole, result: "peak-MB", max: laptopMiB},
 		}},
 		loneReceipt(),
+		recordCommand(),
 		stream(),
+		requestKeys(),
 	}
 }

@@ -13,7 +13,19 @@ func serve() suite {
 func loneReceipt() suite {
 	const run = "BenchmarkLoneReceipt"
 	return suite{"./deploy/system", run, "3x", []row{
-		{what: "serve: a lone request until its receipt, four validators, against tuned CometBFT's commit, median, ms", run: run, result: "p50-ms", reference: "comet-p50-ms", ratio: "of-comet", max: 0.8, needs: "LP2P_BENCH_COMETBFT"},
+		{what: "serve: a lone request until its receipt, four validators, against tuned CometBFT's commit, median, ms", run: run, result: "p50-ms", reference: "comet-p50-ms", ratio: "of-comet", max: 0.7, needs: "LP2P_BENCH_COMETBFT"},
 		{what: "the same: processor time of serve and all nodes, ms", run: run, result: "cpu-ms", noGoal: true},
+	}}
+}
+
+// requestKeys returns the benchmark of a gateway that has recorded 20 records a second for a week.
+func requestKeys() suite {
+	const run, limitMiB = "BenchmarkRequestKeys", 300e6 / (1 << 20)
+	return suite{"./deploy/system", run, "1x", []row{
+		{what: "serve with 12,000,000 request keys: peak memory under a stream of records, MiB", run: run, result: "serve-MB", max: limitMiB},
+		{what: "the same: start, s", run: run, result: "start-s", max: 10},
+		{what: "the same: disk space of a key, bytes", run: run, result: "disk-B", noGoal: true},
+		{what: "the same: migration of an earlier release's journal, s", run: run, result: "migration-s", noGoal: true},
+		{what: "the same: peak memory of that migration, MiB", run: run, result: "migration-MB", max: limitMiB},
 	}}
 }

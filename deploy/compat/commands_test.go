@@ -115,6 +115,7 @@ func (p *program) listSettings(address string) {
 	examples := map[string]string{ // for settings that are empty by default
 		"bootstrap": multiaddr, "listen": multiaddr, "announce": multiaddr, "genesis": "pow/genesis.json",
 		"miner-address": address, "block-data": "text", "name": "node", "api-hosts": "localhost", "hosts": "localhost",
+		"cors-origins": "https://app.example.org",
 	}
 	var keys, env []string
 	for _, s := range read("") {

@@ -81,7 +81,8 @@ func (p *program) journal() string {
 }
 
 // useServe notes the routes and metrics of serve. It leaves a time-stamp, the authority's key, and
-// a request that waits in the journal. A finished one would be forgotten after seven days.
+// a request that waits in the journal. It also leaves a finished one, so that later versions have to
+// open the journal's tables, but they may have forgotten that request after seven days.
 func (p *program) useServe() {
 	p.newKey("serving/client")
 	p.run("genesis new serving/genesis.json --chain-id serving --consensus authority --interval 100ms --validator",
@@ -93,6 +94,10 @@ func (p *program) useServe() {
 	if p.facts["flag serve --item-rate VALUE"] {
 		s.keepItems()
 	}
+	nodetest.Await(p.t, "the receipt of a request", func() bool {
+		status, _ := s.post("/v1/records", "api.token", `{"text":"done"}`, http.Header{"Content-Type": {"application/json"}, "Idempotency-Key": {"finished"}})
+		return status == http.StatusOK
+	})
 	_, certificates := s.get("/tsa/certificates")
 	p.write("serving/tsa.pem", certificates)
 	s.stop()
@@ -149,5 +154,8 @@ func TestServeOfTheScenarioIsResumed(t *testing.T) {
 	p.listCommands("", "run")
 	p.write("report.txt", "stamped")
 	p.useServe()
+	if tables, _ := filepath.Glob(filepath.Join(p.dir, "serving/client/serve/*.journal.tables/*.table")); len(tables) == 0 {
+		t.Error("the scenario leaves no table of request keys")
+	}
 	p.resumeServe()
 }

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/chain"
 	"github.com/lp2pnode/lp2pnode/deploy/internal/releases"
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
 )
@@ -188,4 +189,20 @@ func requireValidInReleasedPage(t *testing.T, release, genesis, receipt, file st
 	if err != nil || !strings.Contains(string(out), `"line":"VALID: `) {
 		t.Errorf("want the verdict VALID, got %v: %s", err, out)
 	}
+}
+
+// adoptRules2 has each of the validators consent to rules 2 as its operator would, and waits until they are in force.
+func adoptRules2(t testing.TB, validators []*process) {
+	t.Helper()
+	for _, p := range validators {
+		p.await("all peers", func() bool {
+			s, err := p.API.Status(t.Context())
+			return err == nil && s.Peers == len(validators)-1
+		})
+		command(t, "validator", "adopt", "2", "--data-dir", p.Dir)
+	}
+	validators[0].await("rules 2", func() bool {
+		s, err := validators[0].API.Status(t.Context())
+		return err == nil && s.Rules == chain.PairRules
+	})
 }

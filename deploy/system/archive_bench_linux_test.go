@@ -21,8 +21,8 @@ func BenchmarkArchive(b *testing.B) {
 	if _, err := exec.LookPath("sha256sum"); err != nil {
 		b.Skip(err)
 	}
-	const interval = 2 * time.Second
-	n := startArchiveNetwork(b, program(b), 4, interval)
+	n := startArchiveNetwork(b, program(b), 4, tutorialInterval, "--reward", "0")
+	adoptRules2(b, n.nodes)
 	for _, files := range []struct {
 		name                string
 		count, perDir, size int
@@ -39,7 +39,7 @@ func BenchmarkArchive(b *testing.B) {
 				reference := measure(b, sum, nil)
 				recorded := measure(b, n.command("record", dir, "--receipt", receipt), nil)
 				verified := measure(b, n.verify(receipt, dir), nil)
-				limit := (reference.took + 2*interval).Seconds()
+				limit := (reference.took + 2*tutorialInterval).Seconds()
 				report(b, map[string]float64{
 					"sha256sum-s": reference.took.Seconds(), "sha256sum-cpu-s": reference.processor.Seconds(),
 					"record-s": recorded.took.Seconds(), "record-cpu-s": recorded.processor.Seconds(), "record-of-limit": recorded.took.Seconds() / limit,

@@ -85,7 +85,7 @@ func TestMemoryLimitOfTheCgroupIsUsed(t *testing.T) {
 }
 
 // TestCatchUpFitsIn96MB runs a new node in a cgroup of 96 MB, as described in
-// docs/monitoring.md. The node catches up with more blocks of almost 1 MB than fit into it, and
+// docs/performance.md. The node catches up with more blocks of almost 1 MB than fit into it, and
 // the kernel does not kill it.
 func TestCatchUpFitsIn96MB(t *testing.T) {
 	tier.Need(t, tier.Memory)

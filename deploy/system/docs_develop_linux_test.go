@@ -2,65 +2,231 @@ package system_test
 
 import (
 	"encoding/json"
+	"fmt"
+	"net/http"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/coder/websocket"
 
 	"github.com/lp2pnode/lp2pnode/deploy/tier"
+	"github.com/lp2pnode/lp2pnode/node/nodetest"
 )
 
-// TestGoProgramsRunAsThePageSays runs the programs of docs/develop.md with the page's arguments, beside
-// the page's node on the default ports. It also opens the page's WebSocket.
-func TestGoProgramsRunAsThePageSays(t *testing.T) {
+const developPage = "docs/develop.md"
+
+// TestExamplesWorkOnALedgerWithAToken runs the commands and programs of docs/develop.md on the default
+// ports, both on the page's test ledger and on one from the command found.
+func TestExamplesWorkOnALedgerWithAToken(t *testing.T) {
 	tier.Need(t, tier.Processes)
 	t.Parallel() // it mostly waits
+	if _, err := exec.LookPath("node"); err != nil {
+		t.Skipf("NOT TESTED: %v", err)
+	}
+	if _, err := exec.LookPath(python()); err != nil {
+		t.Skipf("NOT TESTED: %v", err)
+	}
 	if !ownNetwork(t) {
 		return
 	}
-	r := newReader(t)
-	build := exec.CommandContext(t.Context(), "go", "build", "-o", r.dir, "../../examples/client", "../../examples/embedded")
+	programs := t.TempDir()
+	build := exec.CommandContext(t.Context(), "go", "build", "-buildvcs=false", "-ldflags=-w", "-o", programs,
+		"../../examples", "../../examples/client", "../../examples/embedded", "../../examples/subscribe")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	setUp := regexp.MustCompile(`^lp2pnode (genesis|--genesis|key) `)
-	program := regexp.MustCompile(`^go run (\./(?:client|embedded) .*)`)
-	quickChain := strings.NewReplacer("--interval 1s --difficulty 100000", "--interval 200ms --difficulty 2000")
-	printed := ""
-	for _, c := range documentedCommands(t, "docs/develop.md") {
-		if setUp.MatchString(c.line) {
-			r.do(quickChain.Replace(c.line))
+	t.Run("test ledger", func(t *testing.T) {
+		p := &programmer{reader: newReader(t), programs: programs}
+		p.startTestLedger()
+		if tier.Asked(tier.Long) { // it repeats what runs on the founded ledger
+			p.followPage()
 		}
-		if found := program.FindStringSubmatch(c.line); found != nil {
-			printed += r.output(found[1])
-		}
-	}
-	want := regexp.MustCompile(`^VALID: report.pdf was on record by .* UTC\nblock \d+ has the record\n$`)
-	if !want.MatchString(printed) {
-		t.Errorf("want output like %q, got %q", want, printed)
-	}
-	requireEventsOverWebSocket(t, regexp.MustCompile(`ws://[^"]+`).FindString(readPage(t, "develop.md")))
-	r.stop()
+		p.stop()
+	})
+	t.Run("founded ledger", func(t *testing.T) {
+		dir := newReader(t).dir
+		north := newParty(t, "north", dir, "LP2P_REACH=false", "LP2P_LISTEN=/ip4/127.0.0.1/tcp/9470", "LP2P_CORS_ORIGINS=http://localhost:3000")
+		all := []*party{north, loopbackParty(t, "east", dir)}
+		north.begin(foundingCommand(north, all), false)
+		north.sees(invitationOnScreen)
+		all[1].begin(foundingCommand(all[1], all), false)
+		confirmAll(all)
+		north.output("cp " + defaultData + "/genesis.json .")
+		p := &programmer{reader: north.reader, programs: programs}
+		p.followPage()
+		p.recordThroughGateway()
+		p.expect("curl -si -H 'Origin: http://localhost:3000' http://127.0.0.1:9471/v1/records", `(?s)^HTTP/1.1 401.*Allow-Origin: http://localhost:3000`)
+	})
 }
 
-// requireEventsOverWebSocket requires that a stream begins with its position and a block.
-func requireEventsOverWebSocket(t *testing.T, url string) {
-	t.Helper()
-	conn, _, err := websocket.Dial(t.Context(), url, nil)
+// programmer follows docs/develop.md.
+type programmer struct {
+	*reader
+	programs string // the directory of the compiled examples
+	token    string
+}
+
+// expect runs a command whose output must match a pattern, and returns the last group of the match.
+func (p *programmer) expect(line, pattern string) string {
+	p.t.Helper()
+	out := p.output(line)
+	found := regexp.MustCompile(pattern).FindStringSubmatch(out)
+	if found == nil {
+		p.t.Fatalf("%s: want output like %q, got %q", line, pattern, out)
+	}
+	return found[len(found)-1]
+}
+
+// background starts a command that does not end by itself, and returns its output and a function that ends it.
+func (p *programmer) background(line string) (out *lockedBuffer, stop func()) {
+	p.t.Helper()
+	out = &lockedBuffer{}
+	cmd := p.shell(p.t.Context(), "exec "+line)
+	cmd.Stdout = out
+	cmd.Stderr = p.log
+	if err := cmd.Start(); err != nil {
+		p.t.Fatal(err)
+	}
+	return out, func() {
+		_ = cmd.Process.Kill() // it may have ended
+		_ = cmd.Wait()
+	}
+}
+
+func (p *programmer) startTestLedger() {
+	admin := ""
+	for _, c := range documentedCommands(p.t, developPage) {
+		switch {
+		case strings.HasPrefix(c.line, "lp2pnode key new admin"):
+			admin = p.expect(c.line, `12D3KooW\w+`)
+		case strings.HasPrefix(c.line, "lp2pnode genesis"):
+			p.output(strings.NewReplacer("ADMIN", admin, "--interval 1s", "--interval 100ms").Replace(c.line))
+		case strings.Contains(c.line, "~/test"):
+			p.node = p.launch(c.line)
+			nodetest.Await(p.t, c.line, func() bool { return p.status("").PeerID != "" })
+		}
+	}
+}
+
+// followPage runs everything that needs a ledger, except for the gateway.
+func (p *programmer) followPage() {
+	goRun := regexp.MustCompile(`^go run \./(examples/)?`)
+	var id string
+	var ran []string
+	for _, c := range documentedCommands(p.t, developPage) {
+		has := func(part string) bool { return strings.Contains(c.line, part) }
+		line := goRun.ReplaceAllLiteralString(c.line, p.programs+"/")
+		line = strings.NewReplacer("python3 ", python()+" ", "/ID/", "/"+id+"/").Replace(line)
+		switch {
+		case has("~/test"), has(":9474/"), has("go mod "):
+			continue
+		case has("token add"):
+			p.token = p.expect(line, `LP2P_TOKEN=(\S+)`)
+		case has("export LP2P_TOKEN=TOKEN"):
+			p.set("LP2P_TOKEN", p.token)
+		case has("./client "):
+			p.expect(line, `^VALID: report.pdf was on record by .* UTC.*\n$`)
+		case has("./embedded "):
+			p.expect(line, `^block \d+ has the record\n$`)
+		case has("examples/record."), has("./examples "):
+			id = p.expect(line, `(?s)^sent as (\w{64})\n.*has the record\n$`)
+		case has("/receipt?final=true"):
+			p.output(line + " --retry 20 --retry-all-errors --retry-delay 1") // as the page says for status 409
+		case has("lp2pnode verify"):
+			p.expect(line, `^VALID`)
+		case has("/v1/receipts/verify"):
+			p.expect(line, `"result":"VALID"`)
+		case has("examples/read."):
+			p.requireReadsBack(strings.Join(strings.Fields(line)[:3], " "))
+		case has("subscribe "):
+			p.requireGossip(strings.Replace(line, "12D3KooW…", p.status("").PeerID, 1))
+		default:
+			p.output(line)
+		}
+		ran = append(ran, c.line)
+	}
+	for _, example := range []string{"./client", "./embedded", "record.py", "record.mjs", "./examples ", "read.py", "read.mjs", "subscribe"} {
+		if !strings.Contains(strings.Join(ran, "\n"), example) {
+			p.t.Errorf("the page does not run %s", example)
+		}
+	}
+	p.requireEventsOverWebSocket()
+}
+
+// requireReadsBack lists the records with a program, follows them from the last position, and compares
+// both with what the command records prints.
+func (p *programmer) requireReadsBack(program string) {
+	p.t.Helper()
+	got := parseRecords(p.t, p.output(program))
+	if len(got) == 0 {
+		p.t.Fatalf("%s lists no record", program)
+	}
+	out, stop := p.background(program + " --follow --after " + got[len(got)-1].Position)
+	defer stop()
+	long := fmt.Sprint(len(got), strings.Repeat("€", 2000))
+	p.output("lp2pnode record --key app --subject long --text " + long)
+	nodetest.Await(p.t, program, func() bool { return strings.HasSuffix(out.String(), "\n") })
+	got = append(got, parseRecords(p.t, out.String())...)
+	want := parseRecords(p.t, p.output(fmt.Sprint("lp2pnode records --follow --json --limit ", len(got))))
+	if !slices.Equal(got, want) || got[len(got)-1].Text != long {
+		p.t.Errorf("%s: want %.80q, got %.80q", program, want, got)
+	}
+}
+
+// requireGossip records until a subscriber has printed a block with a record, which it misses while it connects.
+func (p *programmer) requireGossip(line string) {
+	p.t.Helper()
+	out, stop := p.background(line)
+	defer stop()
+	for try := 0; !strings.Contains(out.String(), `"data":"for gossip"`); try++ {
+		if try == 100 {
+			p.t.Fatalf("%s has printed no record: %q", line, out)
+		}
+		p.output("lp2pnode record --key app --again --text 'for gossip'")
+	}
+}
+
+// requireEventsOverWebSocket opens the page's WebSocket with the page's subprotocols. Node.js 18 has no client for it.
+func (p *programmer) requireEventsOverWebSocket() {
+	p.t.Helper()
+	example := regexp.MustCompile(`"(ws://[^"]+)", \["(\w+)", "([\w.]+)" \+ process.env.LP2P_TOKEN\]`).FindStringSubmatch(readPage(p.t, "develop.md"))
+	if example == nil {
+		p.t.Fatal("the page opens no WebSocket with a token")
+	}
+	conn, _, err := websocket.Dial(p.t.Context(), example[1], &websocket.DialOptions{Subprotocols: []string{example[2], example[3] + p.token}})
 	if err != nil {
-		t.Fatal(err)
+		p.t.Fatal(err)
 	}
 	defer func() { _ = conn.CloseNow() }()
-	for _, want := range []string{"start", "block"} {
-		_, raw, err := conn.Read(t.Context())
+	for _, want := range []string{"start", "final"} {
+		_, raw, err := conn.Read(p.t.Context())
 		if err != nil {
-			t.Fatal(err)
+			p.t.Fatal(err)
 		}
-		var message struct{ Event, ID string }
-		if err := json.Unmarshal(raw, &message); err != nil || message.Event != want || message.ID == "" {
-			t.Fatalf("want the event %s with an id, got %s, %v", want, raw, err)
+		var message struct{ Event string }
+		if err := json.Unmarshal(raw, &message); err != nil || message.Event != want {
+			p.t.Fatalf("want the event %s, got %s, %v", want, raw, err)
 		}
+	}
+}
+
+// recordThroughGateway runs the page's first three examples.
+func (p *programmer) recordThroughGateway() {
+	page := readPage(p.t, "develop.md")
+	_, stop := p.background(regexp.MustCompile("lp2pnode serve [^`]+").FindString(page))
+	defer stop()
+	nodetest.Await(p.t, "the gateway", func() bool {
+		response, err := http.Get("http://127.0.0.1:9474/readyz")
+		return err == nil && response.Body.Close() == nil
+	})
+	for language, interpreter := range map[string]string{"sh": "bash -c", "python": python() + " -c", "js": "node --input-type=module -e"} {
+		_, rest, _ := strings.Cut(page, "```"+language+"\n")
+		code, _, _ := strings.Cut(rest, "```")
+		p.set("CODE", code)
+		p.output("rm receipt.json && " + interpreter + ` "$CODE"`)
+		p.expect("lp2pnode verify receipt.json --api off --genesis genesis.json", `(?s)^VALID.*is paid`)
 	}
 }

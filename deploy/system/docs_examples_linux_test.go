@@ -14,7 +14,6 @@ var readings = [][]string{
 	{"docs/install.md", "docs/keys.md", "docs/networks.md", "docs/backups.md", "docs/monitoring.md"},
 	{"docs/classroom.md"},
 	{"docs/by-hand.md", "docs/applications.md"},
-	{"docs/develop.md"},
 	{"docs/archives.md", "docs/logs.md", "docs/searching.md", "docs/recording.md"},
 	{"docs/verifying.md"},
 	{"docs/witnesses.md"},
@@ -33,7 +32,7 @@ var notRun = regexp.MustCompile(strings.Join([]string{
 	`^lp2pnode (found |join lp2pf1)`, `^lp2pnode --name south`, // TestFirstHourInOneHome, TestTutorialAdmitsAFifthOrganisation
 	`^lp2pnode .*:9480`,                           // TestClusterOfContainers
 	`^LP2P_CONFIG=\S+$`,                           // a line of /etc/default/lp2pnode, not a command
-	`^curl .*:8080/`,                              // the tests of examples/registry
+	`^curl .*:8080/`,                              // the tests of examples/registry, TestApplicationOnItsPageWorks
 	`^curl .*:9474/v1/records`,                    // TestPagesRecordByServe
 	`^lp2pnode validator nominate`,                // TestValidatorProceduresAsWritten
 	`^lp2pnode validator adopt`,                   // TestLedgerOfAReleaseIsUpgradedAndAdoptsUnderLoad

@@ -22,7 +22,7 @@ import (
 // faultyNetwork is four validators whose processes and links fail while clients record.
 type faultyNetwork struct {
 	*validatorNetwork
-	t     *testing.T
+	t     testing.TB
 	apis  []atomic.Pointer[client.Client]
 	links []nodeLinks
 
@@ -33,7 +33,7 @@ type faultyNetwork struct {
 // nodeLinks is the state of all links of one node. Each write on them waits for a read lock.
 type nodeLinks struct {
 	sending, receiving sync.RWMutex
-	slow               atomic.Bool
+	slow, lags         atomic.Bool
 }
 
 func (l *nodeLinks) pass(sending bool) {
@@ -46,12 +46,22 @@ func (l *nodeLinks) pass(sending bool) {
 	if l.slow.Load() {
 		<-time.After(300 * time.Millisecond)
 	}
+	if l.lags.Load() && !sending {
+		<-time.After(2 * time.Second)
+	}
 }
 
 func startFaultyNetwork(t *testing.T) *faultyNetwork {
+	n := startFaultyNetworkWith(t, nil)
+	awaitFinal(t, 0, n.nodes...)
+	return n
+}
+
+func startFaultyNetworkWith(t testing.TB, genesisFlags []string, nodeFlags ...string) *faultyNetwork {
 	const size = 4
+	genesisFlags = append(genesisFlags, "--consensus", "authority", "--interval", "200ms")
 	n := &faultyNetwork{
-		validatorNetwork: startValidators(t, size, 0, []string{"--consensus", "authority", "--interval", "200ms"}, func(int) []string { return nil }),
+		validatorNetwork: startValidators(t, size, 0, genesisFlags, func(int) []string { return nodeFlags }),
 		t:                t, apis: make([]atomic.Pointer[client.Client], size), links: make([]nodeLinks, size),
 		scanned: make([]uint64, size), receipts: map[chain.Hash][]byte{},
 	}
@@ -66,7 +76,6 @@ func startFaultyNetwork(t *testing.T) *faultyNetwork {
 			}
 		}))
 	}
-	awaitFinal(t, 0, n.nodes...)
 	return n
 }
 

@@ -1,11 +1,6 @@
 package system_test
 
 import (
-	"encoding/json"
-	"errors"
-	"os"
-	"path/filepath"
-	"regexp"
 	"testing"
 	"time"
 
@@ -15,18 +10,7 @@ import (
 // programWithoutIndex builds a program whose store adds no record to the list.
 func programWithoutIndex(b *testing.B) string {
 	b.Helper()
-	source, err := filepath.Abs("../../chain/store/list_rows.go")
-	if err != nil {
-		b.Fatal(err)
-	}
-	changed, overlay := filepath.Join(b.TempDir(), "list_rows.go"), filepath.Join(b.TempDir(), "overlay.json")
-	code, readErr := os.ReadFile(source)
-	code = regexp.MustCompile(`(?m)^func appendListEntry\(.*$`).ReplaceAll(code, []byte("$0 return nil"))
-	replacements, err := json.Marshal(map[string]any{"Replace": map[string]string{source: changed}})
-	if err := errors.Join(readErr, err, os.WriteFile(changed, code, 0o600), os.WriteFile(overlay, replacements, 0o600)); err != nil {
-		b.Fatal(err)
-	}
-	return program(b, "-overlay", overlay)
+	return editedProgram(b, "chain/store/list_rows.go", `(?m)^func appendListEntry\(.*$`, "$0 return nil")
 }
 
 // BenchmarkIndex puts the highest load on the tutorial's validators, in turns with and without the

@@ -25,7 +25,8 @@ func BenchmarkFollow(b *testing.B) {
 	for i := range lines {
 		fmt.Fprintf(&part, "time=2026-01-15T12:00:00.000Z level=INFO msg=\"request served\" path=/v1/blocks status=200 id=%07d\n", i)
 	}
-	n := startArchiveNetwork(b, binary, 1, 200*time.Millisecond) // so that the wait for a block counts little
+	n := startArchiveNetwork(b, binary, 1, tutorialInterval, "--reward", "0")
+	adoptRules2(b, n.nodes)
 	for b.Loop() {
 		dir := b.TempDir()
 		log, piped, followed := filepath.Join(dir, "app.log"), filepath.Join(dir, "piped.jsonl"), filepath.Join(dir, "app.jsonl")

@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	promisedMemory = 128 << 20 // by docs/monitoring.md
+	promisedMemory = 128 << 20 // by docs/performance.md
 	largestBody    = 9 << 20
 	largestRecord  = 990_000
 )

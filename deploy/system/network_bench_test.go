@@ -74,6 +74,29 @@ func compareNetworks(b *testing.B, c *consortium, l load) float64 {
 	return all.median("per-s")
 }
 
+// BenchmarkTransactionCost gives the load of BenchmarkNetwork/single to this program and by turns to a release,
+// and compares their processor time for each record and node. A run is half as long.
+func BenchmarkTransactionCost(b *testing.B) {
+	const release = "792ac13"
+	released := programOfRelease(b, release)
+	l := singles(runLength(b) / 2)
+	c := newConsortium(b, l.duration).underRules2()
+	programs := [2]*consortium{c, c.runningProgram(released)}
+	all := figures{}
+	for first := 0; b.Loop(); first++ {
+		var results [2]validatorResult
+		for _, i := range []int{first % 2, 1 - first%2} {
+			results[i] = programs[i].measure(b, l, "")
+		}
+		all.add("per-s", results[0].rate)
+		all.add("release-per-s", results[1].rate)
+		all.add("cpu-µs", results[0].cpu)
+		all.add("release-cpu-µs", results[1].cpu)
+		all.add("cpu-of-release", results[0].cpu/results[1].cpu)
+	}
+	all.report(b)
+}
+
 // BenchmarkSoleValidator gives the load of BenchmarkNetwork/batch to one validator under rules 2, and by
 // turns under rules 1. A run is a third as long, so it stays within the allowance for bursts.
 func BenchmarkSoleValidator(b *testing.B) {

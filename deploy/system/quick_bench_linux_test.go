@@ -1,6 +1,7 @@
 package system_test
 
 import (
+	"encoding/hex"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -15,7 +16,7 @@ import (
 )
 
 // BenchmarkQuick measures the released program with the four validators of the consortium's
-// tutorial: how soon a receipt is final, and what a validator costs while nobody records.
+// tutorial: how soon a receipt is final under rules 1, and what a validator costs under rules 2 while nobody records.
 // With -benchtime 3x, each figure is the median of three runs.
 func BenchmarkQuick(b *testing.B) {
 	administrator := keys.Generate()
@@ -41,6 +42,7 @@ func BenchmarkQuick(b *testing.B) {
 		}
 		all.report(b)
 	})
+	adoptRules2(b, n.nodes)
 	b.Run("idle", func(b *testing.B) {
 		all := figures{}
 		for b.Loop() {
@@ -48,6 +50,21 @@ func BenchmarkQuick(b *testing.B) {
 		}
 		all.report(b)
 	})
+}
+
+// BenchmarkRecordCommand is BenchmarkQuick/receipt under rules 2, which a founded ledger has.
+func BenchmarkRecordCommand(b *testing.B) {
+	c := newConsortium(b, 0).underRules2()
+	key, err := keys.Decode(hex.AppendEncode(nil, c.writers[0].private.Seed()), keys.Passphrase{})
+	if err != nil {
+		b.Fatal(err)
+	}
+	n := &archiveNetwork{t: b, nodes: c.start(b, "", "--reach=false").nodes, genesis: c.genesis, home: homeWith(b, key), key: key}
+	all := figures{}
+	for b.Loop() {
+		all.add("p50-ms", median(timeReceipts(b, n, 21)))
+	}
+	all.report(b)
 }
 
 // timeReceipts records files, and returns how long each command took, ascending.

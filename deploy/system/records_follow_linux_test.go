@@ -36,7 +36,13 @@ func (f *databaseFeed) start() {
 	if err := f.cmd.Start(); err != nil {
 		f.t.Fatal(err)
 	}
-	f.t.Cleanup(f.kill)
+	log := f.log
+	f.t.Cleanup(func() {
+		f.kill()
+		if f.t.Failed() {
+			f.t.Logf("a feed has printed:\n%s", log)
+		}
+	})
 }
 
 // kill ends all processes of the script, unless it has ended.
@@ -89,6 +95,7 @@ func TestDatabaseRecipeSurvivesKillsAndNoticesARecovery(t *testing.T) {
 		feed.kill()
 	}
 	feed.start()
+	send(1) // Only this feed can store it, so the node stops after it has answered the feed.
 	feed.awaitRows(len(texts))
 	command(t, "backup", filepath.Join(work, "backup"), "--data-dir", dir)
 	p.Stop()

@@ -45,7 +45,7 @@ func releasedProgram(t *testing.T, commit string) string {
 }
 
 // freeAddr returns a multiaddr on which a node can listen over its restarts.
-func freeAddr(t *testing.T) string {
+func freeAddr(t testing.TB) string {
 	t.Helper()
 	ln, err := net.Listen("tcp", loopback(200).String()+":0") // outgoing connections take no ports here
 	if err != nil {

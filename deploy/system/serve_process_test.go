@@ -38,6 +38,7 @@ type serveProcess struct {
 	t     testing.TB
 	dir   string // its data directory, with the file serve.token
 	args  []string
+	env   []string // beside that of the test
 	host  string
 	token string
 	cmd   *exec.Cmd
@@ -48,7 +49,13 @@ type serveProcess struct {
 // startServe runs lp2pnode serve with the only key of a data directory, and waits until it listens.
 func startServe(t testing.TB, dir string, args ...string) *serveProcess {
 	t.Helper()
-	s := &serveProcess{t: t, dir: dir, args: args, host: "127.0.0.1:0"}
+	return startServeWith(t, nil, dir, args...)
+}
+
+// startServeWith is startServe with more variables.
+func startServeWith(t testing.TB, env []string, dir string, args ...string) *serveProcess {
+	t.Helper()
+	s := &serveProcess{t: t, dir: dir, env: env, args: args, host: "127.0.0.1:0"}
 	t.Cleanup(func() {
 		if s.kill(); t.Failed() {
 			t.Logf("serve ended with:\n%s", tail(s.log.String(), 15))
@@ -66,6 +73,7 @@ func startServe(t testing.TB, dir string, args ...string) *serveProcess {
 func (s *serveProcess) start() {
 	s.t.Helper()
 	s.cmd = exec.Command("lp2pnode", slices.Concat([]string{"serve", "--data-dir", s.dir, "--address", s.host, "--token-file", filepath.Join(s.dir, "serve.token")}, s.args)...)
+	s.cmd.Env = append(os.Environ(), s.env...)
 	s.log = &lockedBuffer{}
 	s.cmd.Stdout, s.cmd.Stderr = s.log, s.log
 	if err := s.cmd.Start(); err != nil {
@@ -92,13 +100,18 @@ func (s *serveProcess) kill() {
 // serveWriter starts serve with the first writer of a consortium.
 func serveWriter(t testing.TB, c *consortium, node *process, args ...string) *serveProcess {
 	t.Helper()
-	dir := t.TempDir()
+	return startServe(t, importKey(t, c.writers[0]), append(args, "--api", node.API.URL(), "--genesis", c.genesis)...)
+}
+
+// importKey returns a new data directory whose only key is that one.
+func importKey(t testing.TB, key benchKey) (dir string) {
+	dir = t.TempDir()
 	add := exec.Command("lp2pnode", "key", "import", "default", "-", "--no-passphrase", "--data-dir", dir)
-	add.Stdin = strings.NewReader(hex.EncodeToString(c.writers[0].private.Seed()))
+	add.Stdin = strings.NewReader(hex.EncodeToString(key.private.Seed()))
 	if out, err := add.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	return startServe(t, dir, append(args, "--api", node.API.URL(), "--genesis", c.genesis)...)
+	return dir
 }
 
 // postRecord sends one request.

@@ -151,7 +151,7 @@ func fullPipe(t *testing.T) (reader, writer *os.File) {
 	return reader, writer
 }
 
-func freeHostPort(t *testing.T) string {
+func freeHostPort(t testing.TB) string {
 	parts := strings.Split(freeAddr(t), "/")
 	return parts[2] + ":" + parts[4]
 }

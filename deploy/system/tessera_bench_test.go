@@ -20,25 +20,21 @@ import (
 const streamClients = 2000
 
 // BenchmarkStream sends a stream of events to lp2pnode serve: as items with the four validators of
-// BenchmarkNetwork, and as records with one validator. Both run under rules 2, and mostly within
-// the allowance for bursts. With -benchtime 3x, each figure is the median of three runs.
+// BenchmarkNetwork, and as records with one validator. Both run under rules 2, by turns on a fresh ledger
+// and on one without a burst left. With -benchtime 3x, each figure is the median of three runs.
 // It reads these variables:
 //
 //	LP2P_BENCH_TESSERA  Tessera's cmd/conformance/posix, which then gets the same clients, by turns
 //	LP2P_BENCH_SECONDS  twice the length of a run, if not 30
 func BenchmarkStream(b *testing.B) {
-	d, path := runLength(b)/2, program(b)
+	d := runLength(b) / 2
+	withoutBurst := programWithoutBurst(b)
+	path := program(b)
 	b.Run("items", func(b *testing.B) {
-		c := consortiumOf(b, path, 0).underRules2()
-		compareWithTessera(b, d, func(all figures) streamResult { return measureItems(b, c, d, all) })
+		compareStreams(b, consortiumOf(b, path, 0).underRules2(), withoutBurst, d, measureItems)
 	})
 	b.Run("records", func(b *testing.B) {
-		c := consortiumOfSize(b, path, 0, 1).underRules2()
-		compareWithTessera(b, d, func(all figures) streamResult {
-			n := c.start(b, "", "--reach=false")
-			defer n.remove()
-			return measureServe(b, serveWriter(b, c, n.nodes[0], "--rate", "0"), recordsPath, n, d, recordCheck(c.rules), all)
-		})
+		compareStreams(b, consortiumOfSize(b, path, 0, 1).underRules2(), withoutBurst, d, measureRecords)
 	})
 }
 
@@ -54,19 +50,35 @@ func (r streamResult) addTo(all figures, prefix string) {
 	all.add(prefix+"cpu-µs", r.cpu)
 }
 
-func compareWithTessera(b *testing.B, d time.Duration, measure func(figures) streamResult) {
+// streamMeasure sends the stream to new validators for a time. It may add figures of its own.
+type streamMeasure func(b *testing.B, c *consortium, d time.Duration, all figures) streamResult
+
+// compareStreams compares a burst with the lasting rate and with Tessera.
+func compareStreams(b *testing.B, c *consortium, withoutBurst string, d time.Duration, measure streamMeasure) {
 	b.Helper()
 	all, tessera := figures{}, os.Getenv("LP2P_BENCH_TESSERA")
 	for b.Loop() {
-		ours := measure(all)
-		ours.addTo(all, "")
+		lasting := measure(b, c.runningProgram(withoutBurst), d, figures{})
+		lasting.addTo(all, "lasting-")
+		burst := measure(b, c, d, all)
+		burst.addTo(all, "")
+		all.add("lasting-of-burst", lasting.rate/burst.rate)
 		if tessera != "" {
 			other := measureTessera(b, tessera, d)
 			other.addTo(all, "tessera-")
-			all.add("of-tessera", ours.rate/other.rate)
+			all.add("of-tessera", burst.rate/other.rate)
+			all.add("lasting-of-tessera", lasting.rate/other.rate)
 		}
 	}
 	all.report(b)
+}
+
+// measureRecords sends the stream as records to new validators.
+func measureRecords(b *testing.B, c *consortium, d time.Duration, all figures) streamResult {
+	b.Helper()
+	n := c.start(b, "", "--reach=false")
+	defer n.remove()
+	return measureServe(b, serveWriter(b, c, n.nodes[0], "--rate", "0"), recordsPath, n, d, recordCheck(c.rules), all)
 }
 
 // measureItems sends the stream as items to new validators, and measures the growth of one's store.

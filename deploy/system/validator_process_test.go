@@ -109,7 +109,7 @@ func (p *process) final(ctx context.Context) (chain.Cursor, error) {
 	if err != nil {
 		return chain.Cursor{}, err
 	}
-	status, err := client.New(holder.API).Status(ctx)
+	status, err := client.New(holder.API).UseLocalToken(p.Dir).Status(ctx)
 	if err != nil || status.Final == nil {
 		return chain.Cursor{}, errors.Join(err, errors.New("no final block"))
 	}

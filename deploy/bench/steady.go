@@ -1,0 +1,21 @@
+package main
+
+// steady returns the benchmarks of a steady load on four validators that have no burst left.
+func steady() []suite {
+	const wait, cost, disk = "BenchmarkSteadyWait", "BenchmarkSteadyCost", "Linux, with TMPDIR on a disk"
+	waits := suite{"./deploy/system", wait, "3x", []row{
+		{what: "serve: lasting wait for a receipt at 20 records a second, against a fresh ledger's, median, ms", run: wait + "/rate=20", result: "p50-ms", reference: "fresh-p50-ms", ratio: "of-fresh", max: 1.2},
+		{what: "the same at 50 a second", run: wait + "/rate=50", result: "p50-ms", reference: "fresh-p50-ms", ratio: "of-fresh", max: 2},
+	}}
+	costs := suite{dir: "./deploy/system", bench: cost, time: "1x"}
+	for _, rate := range []string{"1", "20", "200"} {
+		run := cost + "/rate=" + rate
+		costs.rows = append(costs.rows,
+			row{what: "records at a steady " + rate + " a second: growth of a store before compaction, GB a day", run: run, result: "store-GB-per-day", noGoal: true, needs: disk},
+			row{what: "the same: a node writes to its disk, GB a day", run: run, result: "written-GB-per-day", noGoal: true, needs: disk},
+			row{what: "the same: processor time of a node, % of a core", run: run, result: "cpu-%", noGoal: true, needs: disk},
+			row{what: "the same: wait for a receipt, median, ms", run: run, result: "p50-ms", noGoal: true, needs: disk},
+		)
+	}
+	return []suite{waits, costs}
+}
