@@ -6,26 +6,32 @@ import (
 	"testing"
 )
 
-// TestGoOnPagesIsFromTheExample: the blocks of Go in docs/develop.md are whole programs from
-// examples/. TestGoProgramsRunAsThePageSays in deploy/system runs them.
-func TestGoOnPagesIsFromTheExample(t *testing.T) {
+// TestCodeOnThePageIsFromTheExamples: docs/develop.md quotes programs from examples/, which
+// TestExamplesWorkOnALedgerWithAToken in deploy/system runs. That test takes the other blocks from the page.
+func TestCodeOnThePageIsFromTheExamples(t *testing.T) {
 	page, err := os.ReadFile("develop.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	examples := []string{"../examples/client/main.go", "../examples/embedded/main.go"}
-	blocks := strings.Split(string(page), "```go\n")[1:]
-	if len(blocks) != len(examples) {
-		t.Fatalf("want %d blocks of Go in docs/develop.md, got %d", len(examples), len(blocks))
-	}
-	for i, example := range examples {
-		program, err := os.ReadFile(example)
-		if err != nil {
-			t.Fatal(err)
+	for language, examples := range map[string][]string{
+		"go": {"client/main.go", "embedded/main.go"}, "python": {"", "read.py"}, "js": {"", "read.mjs", ""},
+	} {
+		blocks := strings.Split(string(page), "```"+language+"\n")[1:]
+		if len(blocks) != len(examples) {
+			t.Fatalf("want %d blocks of %s in docs/develop.md, got %d", len(examples), language, len(blocks))
 		}
-		code, _, _ := strings.Cut(blocks[i], "```")
-		if code != string(program) {
-			t.Errorf("block %d of Go in docs/develop.md differs from %s: copy the file into the page", i+1, example)
+		for i, example := range examples {
+			if example == "" {
+				continue
+			}
+			program, err := os.ReadFile("../examples/" + example)
+			if err != nil {
+				t.Fatal(err)
+			}
+			code, _, _ := strings.Cut(blocks[i], "```")
+			if code == "" || !strings.Contains(string(program), code) {
+				t.Errorf("block %d of %s in docs/develop.md is not in examples/%s: copy it into the page again", i+1, language, example)
+			}
 		}
 	}
 }
