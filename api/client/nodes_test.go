@@ -26,6 +26,28 @@ func (f transportFunc) RoundTrip(r *http.Request) (*http.Response, error) { retu
 // byLocalhost returns a second address of a node, by which a transport tells two entries of a list apart.
 func byLocalhost(url string) string { return strings.Replace(url, "127.0.0.1", "localhost", 1) }
 
+// choosingFirst holds back the probes of other nodes until a client has chosen the node at url. On a busy machine, that
+// node's probe may outlast its head start.
+func choosingFirst(url string, next http.RoundTripper) http.RoundTripper {
+	const probe = 3 // requests with which a client chooses its first node
+	var requests atomic.Int64
+	chosen := make(chan struct{})
+	return transportFunc(func(r *http.Request) (*http.Response, error) {
+		if "http://"+r.URL.Host == url {
+			if requests.Add(1) == probe+1 {
+				close(chosen)
+			}
+		} else if r.URL.Path == "/v1/records" {
+			select {
+			case <-chosen:
+			case <-r.Context().Done():
+				return nil, r.Context().Err()
+			}
+		}
+		return next.RoundTrip(r)
+	})
+}
+
 func TestEachTokenGoesOnlyToItsNode(t *testing.T) {
 	n := newTestNode(t)
 	var urls []string
@@ -45,6 +67,7 @@ func TestEachTokenGoesOnlyToItsNode(t *testing.T) {
 		urls = append(urls, server.URL)
 	}
 	c := client.New(strings.Join(urls, ","))
+	c.HTTP.Transport = choosingFirst(urls[0], http.DefaultTransport)
 	c.Token = "first, second"
 	var changes []client.Diagnosis
 	c.OnWarning(func(d client.Diagnosis) { changes = append(changes, d) })
@@ -109,12 +132,12 @@ func TestNodeThatGivesNoValidReceiptIsLeft(t *testing.T) {
 func wantLeft(t *testing.T, reason client.Code, faulty http.RoundTripper) {
 	url, rules := runValidator(t)
 	c := client.New(url + "," + byLocalhost(url))
-	c.HTTP.Transport = transportFunc(func(r *http.Request) (*http.Response, error) {
+	c.HTTP.Transport = choosingFirst(url, transportFunc(func(r *http.Request) (*http.Response, error) {
 		if r.URL.Hostname() == "localhost" {
 			return http.DefaultTransport.RoundTrip(r)
 		}
 		return faulty.RoundTrip(r)
-	})
+	}))
 	r, err := client.NewSender(c, senderKey, client.SenderConfig{}).Record(t.Context(), "a")
 	if err != nil || rules.VerifyFinality(r) != nil || r.Transaction.Nonce != 0 {
 		t.Fatalf("want a valid receipt of the first signature, got %+v and %v", r, err)
@@ -137,7 +160,7 @@ func TestOutboxSurvivesAChangeAtEachRequest(t *testing.T) {
 		var mu sync.Mutex
 		requests := 0
 		c := client.New(strings.Join([]string{byLocalhost(current.api.URL()), lagging.api.URL(), current.api.URL()}, ","))
-		c.HTTP.Transport = transportFunc(func(r *http.Request) (*http.Response, error) {
+		c.HTTP.Transport = choosingFirst(byLocalhost(current.api.URL()), transportFunc(func(r *http.Request) (*http.Response, error) {
 			mu.Lock()
 			defer mu.Unlock()
 			if r.URL.Hostname() == "localhost" {
@@ -147,7 +170,7 @@ func TestOutboxSurvivesAChangeAtEachRequest(t *testing.T) {
 				}
 			}
 			return http.DefaultTransport.RoundTrip(r)
-		})
+		}))
 		sent := send(t, client.NewSender(c, senderKey, cfg), noWait, fmt.Sprint("after ", last))
 		if !hasText(t, cfg.Dir, "undecided") || t.Failed() || sent[0].Transaction.Nonce != uint64(last-1) {
 			t.Fatalf("a change after %d requests has cleared the outbox, or reused a nonce: %+v", last, sent[0].Transaction)

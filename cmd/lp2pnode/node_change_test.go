@@ -36,6 +36,23 @@ type changingNodes struct {
 	current http.Handler
 	api     *client.Client // of the validator
 	others  string         // the addresses of the copies, and then that of the validator
+
+	choosing atomic.Pointer[chan struct{}] // open until the client of a sweep has chosen its first node
+}
+
+// afterChoice holds back the probes of a node while the first one of a sweep is being chosen. On a busy
+// machine, that node's probe may outlast its head start, and a client would then begin at a copy.
+func (c *changingNodes) afterChoice(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if choosing := c.choosing.Load(); choosing != nil && r.URL.Path == "/v1/records" {
+			select {
+			case <-*choosing:
+			case <-r.Context().Done():
+				return
+			}
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
 // newChangingNodes calls before on the ledger, makes the copies, and starts the validator again.
@@ -55,13 +72,13 @@ func newChangingNodes(t *testing.T, before func(*changingNodes)) *changingNodes 
 	p.Allocations = map[chain.Address]uint64{chain.Address(address): 1_000_000}
 	write(t, filepath.Join(c.dir, "genesis.json"), string(p.Canonical()))
 
-	listen := func(n *node.Node) *httptest.Server {
-		server := httptest.NewServer(api.New(n, api.Config{}))
+	listen := func(handler http.Handler) *httptest.Server {
+		server := httptest.NewServer(c.afterChoice(handler))
 		t.Cleanup(server.Close)
 		return server
 	}
 	first := nodetest.Start(t, cfg)
-	server := listen(first.Node)
+	server := listen(api.New(first.Node, api.Config{}))
 	c.api = client.New(server.URL)
 	before(c)
 	server.Close()
@@ -72,11 +89,12 @@ func newChangingNodes(t *testing.T, before func(*changingNodes)) *changingNodes 
 		if err := os.CopyFS(old.DataDir, os.DirFS(cfg.DataDir)); err != nil {
 			t.Fatal(err)
 		}
-		c.others += "," + listen(nodetest.Open(t, old)).URL
+		c.others += "," + listen(api.New(nodetest.Open(t, old), api.Config{})).URL
 	}
 	c.node = nodetest.Start(t, cfg).Node
-	server = listen(c.node)
-	c.current, c.api = server.Config.Handler, client.New(server.URL)
+	c.current = api.New(c.node, api.Config{})
+	server = listen(c.current)
+	c.api = client.New(server.URL)
 	c.others += "," + server.URL
 	return c
 }
@@ -93,8 +111,14 @@ func (c *changingNodes) sweep(try func(n int, list string)) {
 	const probe = 3 // requests with which a client chooses its first node
 	for n, failed := 1, true; failed && !c.t.Failed(); n++ {
 		var requests atomic.Int64
+		choosing := make(chan struct{})
+		c.choosing.Store(&choosing)
 		failing := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			switch number := int(requests.Add(1)) - probe; {
+			number := int(requests.Add(1)) - probe
+			if number == 1 {
+				close(choosing)
+			}
+			switch {
 			case number < n:
 				c.current.ServeHTTP(w, r)
 				return
@@ -104,6 +128,7 @@ func (c *changingNodes) sweep(try func(n int, list string)) {
 			panic(http.ErrAbortHandler)
 		}))
 		try(n, failing.URL+c.others)
+		c.choosing.Store(nil)
 		failing.CloseClientConnections()
 		failing.Close()
 		failed = int(requests.Load())-probe >= n

@@ -218,7 +218,8 @@ func (r *failoverRun) awaitAnswers() {
 func (r *failoverRun) suffer(f fault, perSecond int) time.Duration {
 	stop := r.stream(perSecond)
 	r.awaitAnswers()
-	i, logged := r.inUse(), len(r.gateway.log.String())
+	logged := len(r.gateway.log.String()) // This comes first, because the gateway may leave its node at any time.
+	i := r.inUse()
 	end := f.begin(i)
 	pay := exec.Command("lp2pnode", "send", string(r.receiver), "1", "--wait", "--data-dir", r.payerDir)
 	pay.Env = append(os.Environ(), r.listFrom(i)...)

@@ -95,14 +95,16 @@ func TestDamagedTableMakesNoSecondRecord(t *testing.T) {
 	w.valid(w.post("k", `{"text":"one"}`))
 	w.stop()
 	w.start()
-	var tables []string
+	journals, _ := filepath.Glob(filepath.Join(w.cfg.Dir, "*.journal"))
 	nodetest.Await(t, "the sweep", func() bool {
-		journals, _ := filepath.Glob(filepath.Join(w.cfg.Dir, "*.journal"))
-		tables, _ = filepath.Glob(journals[0] + ".tables/*.table")
 		info, err := os.Stat(journals[0])
 		return err == nil && info.Size() == int64(len(journalHeader))
 	})
 	w.stop()
+	tables, _ := filepath.Glob(journals[0] + ".tables/*.table")
+	if len(tables) != 1 {
+		t.Fatalf("want one table, got %q", tables)
+	}
 	raw, err := os.ReadFile(tables[0])
 	check(t, err)
 	raw[len(raw)-1] ^= 1
