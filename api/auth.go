@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"net/http"
 	"net/netip"
 	"strings"
@@ -25,7 +26,7 @@ type access struct {
 	hosts  httpguard.Hosts
 	token  string // "" if there is none
 	origin *http.CrossOriginProtection
-	cors   origins // whose pages are exempt from that protection
+	cors   httpguard.Origins // whose pages are exempt from that protection
 
 	private   bool         // reading needs a token
 	readers   *token.Set   // nil without a running node
@@ -50,7 +51,7 @@ func (a *access) check(r *http.Request, who role) *problem {
 		return p
 	}
 	switch {
-	case isPublic(r) || isPreflight(r):
+	case isPublic(r) || httpguard.IsPreflight(r):
 		return nil
 	case who == operator || who == reader && readerMay(r):
 		return nil
@@ -67,18 +68,19 @@ func (a *access) check(r *http.Request, who role) *problem {
 		return newProblem(http.StatusUnauthorized, "this request needs the header `Authorization: Bearer TOKEN`; "+
 			"the token is in the file api.token of the node's data directory")
 	}
-	return newProblem(http.StatusUnauthorized, "wrong token; the right one is in the file api.token of the node's data directory")
+	return newProblem(http.StatusUnauthorized, "%s; the right one is in the file api.token of the node's data directory",
+		cmp.Or(token.Mistake(token.Of(r)), "wrong token"))
 }
 
 // checkOrigin refuses what a web page of another origin may not do with any token.
 func (a *access) checkOrigin(r *http.Request, who role) *problem {
-	switch allowed := a.cors.allow(r); {
-	case allowed && (isPreflight(r) || isPublic(r) || readerMay(r)):
+	switch allowed := a.cors.Allow(r); {
+	case allowed && (httpguard.IsPreflight(r) || isPublic(r) || readerMay(r)):
 		return nil
 	case allowed:
 		return newProblem(http.StatusForbidden, "web pages of other origins have at most the rights of a reading token, "+
 			"which does not allow this request; send it from a program outside the browser")
-	case isPreflight(r):
+	case httpguard.IsPreflight(r):
 		return newProblem(http.StatusForbidden, "web pages of other origins cannot call this node: "+
 			"got Origin %.100q; allow it with --cors-origins", r.Header.Get("Origin"))
 	case who == reader && readerMay(r): // a page cannot add a token without a preflight

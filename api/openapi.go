@@ -10,7 +10,6 @@ import (
 	"mime"
 	"net/http"
 	"reflect"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -22,6 +21,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/chain"
 	people "github.com/lp2pnode/lp2pnode/chain/input"
 	"github.com/lp2pnode/lp2pnode/internal/jsonout"
+	"github.com/lp2pnode/lp2pnode/internal/token"
 	"github.com/lp2pnode/lp2pnode/node"
 )
 
@@ -111,6 +111,7 @@ func addRoutes(mux *http.ServeMux, n *node.Node, log *slog.Logger) {
 		return ok(anyJSON(withServer(ctx, raw))), err
 	})
 	r.tidySchemas()
+	r.declareHeaders()
 }
 
 func addRecordRoutes(r *routes, h *handlers) {
@@ -151,7 +152,11 @@ type routes struct {
 	node *node.Node
 }
 
-const tokenScheme = "token"
+// The security schemes, which are two ways to send the same token.
+const (
+	tokenScheme       = "token"
+	tokenHeaderScheme = "tokenHeader"
+)
 
 // schemaName keeps the name from which generated clients have made a type.
 func schemaName(t reflect.Type, hint string) string {
@@ -179,9 +184,12 @@ func humaConfig() huma.Config {
 			Components: &huma.Components{
 				Schemas: schemas,
 				SecuritySchemes: map[string]*huma.SecurityScheme{
-					tokenScheme: {Type: "http", Scheme: "bearer", Description: "The content of the file api.token in the node's data directory, or outside /v1/admin a reading token"},
+					tokenScheme:       {Type: "http", Scheme: "bearer", Description: "The content of the file api.token in the node's data directory, or outside /v1/admin a reading token"},
+					tokenHeaderScheme: {Type: "apiKey", In: "header", Name: token.Header, Description: "The same token, if a proxy needs the header Authorization for its password"},
 				},
 			},
+			// Generated clients send a token only where it is declared. The empty entry is for open nodes.
+			Security: []map[string][]string{{}, {tokenScheme: {}}, {tokenHeaderScheme: {}}},
 		},
 		Formats:                      map[string]huma.Format{"application/json": format, "json": format},
 		DefaultFormat:                "application/json",
@@ -190,16 +198,13 @@ func humaConfig() huma.Config {
 	}
 }
 
-// operation describes a route such as "GET /v1/status". Writing needs the token from other
-// machines, except for transactions, and the operator's routes always do.
+// operation describes a route such as "GET /v1/status". The operator's routes always need the token.
+// For all others, that depends on the node and on the client's machine.
 func operation(route, id, summary string) huma.Operation {
 	method, path, _ := strings.Cut(route, " ")
 	o := huma.Operation{OperationID: id, Method: method, Path: path, Summary: summary, Responses: map[string]*huma.Response{}}
-	switch {
-	case isOperatorRoute(method, path):
-		o.Security = []map[string][]string{{tokenScheme: {}}}
-	case method != http.MethodGet && !strings.HasPrefix(path, submitPath):
-		o.Security = []map[string][]string{{}, {tokenScheme: {}}}
+	if isOperatorRoute(method, path) {
+		o.Security = []map[string][]string{{tokenScheme: {}}, {tokenHeaderScheme: {}}}
 	}
 	o.MaxBodyBytes, o.BodyReadTimeout = 16<<10, readTimeout
 	return o
@@ -228,9 +233,6 @@ func add[I, O any](r *routes, o huma.Operation, handle func(context.Context, *I)
 	o.Responses["default"] = &huma.Response{
 		Description: "What went wrong",
 		Content:     map[string]*huma.MediaType{problemType: {Schema: schemaOf[problem](r)}},
-		Headers: map[string]*huma.Param{"Retry-After": {
-			Description: "with status 429 or 503, or if a node that is behind may catch up soon: seconds to wait before you try again", Schema: &huma.Schema{Type: huma.TypeInteger},
-		}},
 	}
 	o.Middlewares = huma.Middlewares{r.cleanParameters(reflect.TypeFor[I]())}
 	if o.Method == http.MethodPost {
@@ -238,7 +240,7 @@ func add[I, O any](r *routes, o huma.Operation, handle func(context.Context, *I)
 		o.MaxBodyBytes = -1    // so huma sets no limit of its own
 		o.BodyReadTimeout = -1 // the body has arrived, so a deadline could only cancel the handler
 	}
-	if !slices.Contains(independentOfChain, o.OperationID) && !strings.HasPrefix(o.Path, adminPath) {
+	if readsChain(&o) {
 		o.Middlewares = append(o.Middlewares, r.markCutOff, r.withLookupState)
 	}
 	cost := routeCost(r.node, &o)

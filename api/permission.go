@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"net/http"
@@ -72,7 +73,7 @@ func (a *access) identify(r *http.Request) (_ *http.Request, who role, done func
 			ctx, done, who = inUse, end, reader
 		}
 	}
-	c := caller{mayRead: !a.private || who != stranger, reading: a.reading(), allowedOrigin: a.cors.allow(r)}
+	c := caller{mayRead: !a.private || who != stranger, reading: a.reading(), allowedOrigin: a.cors.Allow(r)}
 	return r.WithContext(context.WithValue(ctx, callerKey{}, c)), who, done
 }
 
@@ -115,11 +116,8 @@ func refuseStranger(r *http.Request) *problem {
 	if token.Of(r) == "" {
 		return newProblem(http.StatusUnauthorized, "this node needs a token for reading: ask its operator for one").withCode(string(client.CodeTokenNeeded))
 	}
-	return invalidToken()
-}
-
-func invalidToken() *problem {
-	return newProblem(http.StatusUnauthorized, "the token is wrong or revoked: ask the node's operator for a new one").withCode(string(client.CodeTokenInvalid))
+	detail := cmp.Or(token.Mistake(token.Of(r)), "the token is wrong or revoked: ask the node's operator for a new one")
+	return newProblem(http.StatusUnauthorized, "%s", detail).withCode(string(client.CodeTokenInvalid))
 }
 
 // answerChallenge proves to a local command that this is the node of a data directory, before the

@@ -50,13 +50,11 @@ import (
 
 // Limits of one connection. Event streams and long tasks remove the read and write limits.
 const (
-	headerTimeout  = 5 * time.Second
-	readTimeout    = 15 * time.Second
-	writeTimeout   = 60 * time.Second
-	idleTimeout    = 2 * time.Minute
-	closeTimeout   = 2 * time.Second
-	maxHeaderBytes = 16 << 10
-	maxBodyBytes   = 9 << 20 // the largest block that a genesis allows, and its JSON around it
+	headerTimeout  = httpguard.HeaderTimeout
+	readTimeout    = httpguard.ReadTimeout
+	writeTimeout   = httpguard.WriteTimeout
+	maxHeaderBytes = httpguard.MaxHeaderBytes
+	maxBodyBytes   = httpguard.MaxBodyBytes
 )
 
 // Paths that have limits or permissions of their own.
@@ -77,8 +75,8 @@ type Config struct {
 	// Hosts are further names, without port, under which clients may call the API: those of a
 	// reverse proxy or of a container. The machine's name, localhost and IP addresses always work.
 	Hosts []string
-	// CORSOrigins are the origins, such as https://app.example.org, whose pages may call the API from a
-	// browser. They have at most the rights of a reading token, whatever token they send. An entry that is
+	// CORSOrigins are the origins, such as https://app.example.org or tauri://localhost, whose pages may call
+	// the API. They have at most the rights of a reading token, whatever token they send. An entry that is
 	// not an origin, such as "*" or "null", is logged and ignored.
 	CORSOrigins []string
 	// Debug serves profiles of the running program at /debug/pprof/. They need the token.
@@ -129,7 +127,7 @@ func New(n *node.Node, cfg Config) *Server {
 func newServer(cfg Config, handler http.Handler) *Server {
 	log := cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	s := &Server{log: log, access: newAccess(cfg), limits: newLimits(maxStreams), handler: handler}
-	s.access.cors = newOrigins(cfg.CORSOrigins, log)
+	s.access.cors = httpguard.NewOrigins(cfg.CORSOrigins, exposedHeaders(), log)
 	s.metrics = s.registerMetrics()
 	return s
 }
@@ -137,6 +135,8 @@ func newServer(cfg Config, handler http.Handler) *Server {
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	out := &responseWriter{ResponseWriter: w, prefix: prefixOf(r)}
+	// A request to an open node may have the password of a proxy, which a cache in front of it has to respect.
+	out.isPrivate = s.access.private || r.Header.Get("Authorization") != ""
 	if !httpguard.ByLoopback(r) && strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
 		out.compressing = s.limits.compressing
 	}
@@ -147,7 +147,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'")
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	h.Set("X-Content-Type-Options", "nosniff")
-	s.access.cors.setHeaders(h, r)
+	s.access.cors.SetHeaders(h, r)
 	r, who, done := s.access.identify(httpguard.ProbeAsGet(r))
 	defer done()
 	if p := s.access.check(r, who); p != nil {
@@ -157,8 +157,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		p.write(out)
 		return
 	}
-	if isPreflight(r) {
-		answerPreflight(out)
+	if httpguard.IsPreflight(r) {
+		httpguard.AnswerPreflight(out, r)
 		return
 	}
 	s.access.answerChallenge(h, r)
@@ -219,33 +219,14 @@ func (s *Server) recoverPanic(w *responseWriter, r *http.Request) {
 // when the last request has ended: then the node may be closed. The contexts of requests end
 // with ctx. Connections take at most three eighths of the files that the process may open.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
-	server := &http.Server{
-		Handler:           s,
-		ReadHeaderTimeout: headerTimeout,
-		ReadTimeout:       readTimeout,
-		WriteTimeout:      writeTimeout,
-		IdleTimeout:       idleTimeout,
-		MaxHeaderBytes:    maxHeaderBytes,
-		BaseContext:       func(net.Listener) context.Context { return ctx },
-		ErrorLog:          slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
-	}
+	server := httpguard.NewServer(ctx, s, s.log)
 	s.access.listensOn(l.Addr())
-	failed := make(chan error, 1)
-	limited := httpguard.LimitConnectionsTo(server, l, s.limits.connections, s.log)
-	go func() { failed <- server.Serve(limited) }()
-	var err error
-	select {
-	case err = <-failed:
-		err = fmt.Errorf("serve the API on %s: %w", l.Addr(), err)
-	case <-ctx.Done():
-	}
-	closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
-	defer cancel()
-	if server.Shutdown(closing) != nil {
-		_ = server.Close() // the remaining requests had their time
-	}
+	err := httpguard.Serve(ctx, server, httpguard.LimitConnectionsTo(server, l, s.limits.connections, s.log))
 	s.limits.drain()
-	return err
+	if err != nil {
+		return fmt.Errorf("serve the API on %s: %w", l.Addr(), err)
+	}
+	return nil
 }
 
 // gzipWriters are reused, because each one takes a megabyte.
@@ -259,6 +240,7 @@ var gzipWriters = sync.Pool{New: func() any {
 type responseWriter struct {
 	http.ResponseWriter
 	prefix      string        // the path below which a proxy serves the API
+	isPrivate   bool          // no shared cache may keep the response
 	status      int           // 0 until something is sent
 	textError   int           // status of a plain-text error whose text follows
 	compressing chan struct{} // the limit of compressors, if the client is on another machine and accepts gzip
@@ -296,6 +278,9 @@ func (w *responseWriter) WriteHeader(status int) {
 	}
 	if w.prefix != "" {
 		prefixLinks(w.Header(), w.prefix)
+	}
+	if w.isPrivate {
+		forbidSharedCaches(w.Header())
 	}
 	// An ETag stands for exact bytes.
 	h := w.Header()

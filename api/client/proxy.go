@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	"github.com/lp2pnode/lp2pnode/internal/envproxy"
+	"github.com/lp2pnode/lp2pnode/internal/token"
 )
 
 const (
@@ -89,6 +91,9 @@ func (c *Client) checkResponse(resp *http.Response, path, wantType string) error
 		if pause > 0 {
 			p.RetryAfter = int(pause / time.Second)
 		}
+		if status == http.StatusUnauthorized && resp.Request != nil { // earlier releases say only that the token is wrong
+			p.Detail = cmp.Or(token.Mistake(token.Of(resp.Request)), p.Detail)
+		}
 		return p
 	}
 	switch status {
@@ -109,7 +114,10 @@ func (c *Client) checkResponse(resp *http.Response, path, wantType string) error
 	case http.StatusForbidden:
 		return c.viaProxy(lasting(CodeForbidden, "the proxy at %s answers 403 Forbidden: ask its operator for access", c.base))
 	}
-	err = fmt.Errorf("the server at %s is not a node: it answers %s, %.60q", c.base, resp.Status, bytes.TrimSpace(raw))
+	err = c.otherAddress(resp, raw, path)
+	if err == nil {
+		err = fmt.Errorf("the server at %s is not a node: it answers %s, %.60q", c.base, resp.Status, bytes.TrimSpace(raw))
+	}
 	// Some proxies forget the route to a node while it restarts.
 	return &codedError{c.viaProxy(err), CodeNotANode, status >= http.StatusInternalServerError || c.answered.Load() != nil}
 }

@@ -143,7 +143,7 @@ func (f *file) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("ETag", f.etag)
 	h.Set("Referrer-Policy", "no-referrer")
 	h.Add("Vary", "Accept-Encoding")
-	if r.Header.Get("If-None-Match") == f.etag {
+	if strings.Contains(r.Header.Get("If-None-Match"), f.etag) { // a proxy may have made the tag weak, or listed several
 		w.WriteHeader(http.StatusNotModified)
 		return
 	}

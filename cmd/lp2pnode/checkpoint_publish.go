@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
-	"net/http"
 	"reflect"
 	"slices"
 	"strings"
@@ -16,6 +16,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/cmd/internal/publisher"
+	"github.com/lp2pnode/lp2pnode/internal/httpguard"
 	"github.com/lp2pnode/lp2pnode/internal/records/checkpoint"
 )
 
@@ -150,8 +151,10 @@ func (p *publishCommand) follow(ctx context.Context, log *publisher.Publisher) e
 		if err != nil {
 			return fmt.Errorf("--metrics: %w", err)
 		}
-		server := &http.Server{Handler: metrics.Handler(), ReadTimeout: 10 * time.Second, WriteTimeout: 10 * time.Second}
-		go func() { _ = server.Serve(listener) }() // until Close
+		quiet := slog.New(slog.DiscardHandler)
+		server := httpguard.NewServer(ctx, metrics.Handler(), quiet)
+		limited := httpguard.LimitConnections(server, listener, quiet)
+		go func() { _ = server.Serve(limited) }() // until Close
 		defer server.Close()
 		fmt.Fprintf(p.err, "metrics at http://%s/metrics\n", listener.Addr())
 	}

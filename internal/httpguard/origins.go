@@ -11,10 +11,14 @@ import (
 
 var defaultPorts = map[string]uint64{"http": 80, "https": 443}
 
+// isNoOrigin has the schemes that no page sends as its origin. A page from a file or a data URL sends null.
+var isNoOrigin = map[string]bool{"": true, "blob": true, "data": true, "file": true, "ftp": true, "ws": true, "wss": true}
+
 var originHost = regexp.MustCompile(`^[a-z0-9_-]+(\.[a-z0-9_-]+)*\.?$`)
 
 // ParseOrigin returns a web origin as browsers write it in the header Origin: in lower case, without
-// a default port and without a final slash. Its errors do not repeat the text, which may have a password.
+// a default port and without a final slash. Desktop applications and browser extensions have schemes of
+// their own, as in tauri://localhost. The errors do not repeat the text, which may have a password.
 func ParseOrigin(text string) (string, error) {
 	switch {
 	case strings.Contains(text, "*"):
@@ -23,16 +27,17 @@ func ParseOrigin(text string) (string, error) {
 		return "", errors.New("want an origin like http://localhost:3000 instead of null, which any web site can claim")
 	}
 	u, err := url.Parse(strings.ToLower(text))
-	if err != nil || defaultPorts[u.Scheme] == 0 || u.Host == "" {
-		return "", errors.New("want an origin like https://app.example.org or http://localhost:3000")
+	if err != nil || isNoOrigin[u.Scheme] || u.Host == "" {
+		return "", errors.New("want an origin like https://app.example.org or http://localhost:3000, or that of an application, like tauri://localhost")
 	}
 	if u.User != nil || strings.TrimSuffix(u.Path, "/") != "" || strings.ContainsAny(text, "?#") {
 		return "", errors.New("want only the scheme, host and port of an origin, like https://app.example.org:8443")
 	}
 	host := u.Hostname()
+	isBundle := defaultPorts[u.Scheme] == 0 && host == "." // many applications on Electron have the origin app://.
 	if ip, err := netip.ParseAddr(host); err == nil && ip.Is6() && ip.Zone() == "" {
 		host = "[" + ip.String() + "]"
-	} else if !originHost.MatchString(host) {
+	} else if !isBundle && !originHost.MatchString(host) {
 		return "", errors.New("want an origin whose host is an IP address or a name in ASCII (xn--… for other letters)")
 	}
 	origin := u.Scheme + "://" + host

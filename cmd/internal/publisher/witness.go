@@ -197,6 +197,10 @@ func (e *endpoint) post(ctx context.Context, body []byte) (status int, answer []
 		return 0, nil, fmt.Errorf("cannot reach %s: %w", e.url.Redacted(), envproxy.Explain(witnessClient, e.url, errors.Unwrap(err)))
 	}
 	defer resp.Body.Close()
+	if target, err := resp.Location(); err == nil && resp.StatusCode/100 == 3 {
+		target.RawQuery = "" // that of a sign-in page may have secrets
+		return 0, nil, e.wrongAnswer("%s redirects to %.200s (status %d): if that is the witness, correct its URL in the policy", e.url.Redacted(), target.Redacted(), resp.StatusCode)
+	}
 	answer, err = io.ReadAll(io.LimitReader(resp.Body, maxAnswerBytes+1))
 	switch {
 	case resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusConflict: // the status says all

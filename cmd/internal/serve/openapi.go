@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"net/http"
 	"strings"
+
+	"github.com/lp2pnode/lp2pnode/internal/token"
 )
 
 //go:embed records.openapi.json
@@ -34,9 +36,9 @@ func (s *Server) openAPI(w http.ResponseWriter, _ *http.Request) {
 		}
 		switch {
 		case route.TokenInURL:
-			operation["security"] = []object{{"tokenInURL": []string{}}, {"token": []string{}}}
+			operation["security"] = []object{{"tokenInURL": []string{}}, {"token": []string{}}, {"tokenHeader": []string{}}}
 		case route.Token != "":
-			operation["security"] = []object{{"token": []string{}}}
+			operation["security"] = []object{{"token": []string{}}, {"tokenHeader": []string{}}}
 		}
 		method, path, _ := strings.Cut(route.Pattern, " ")
 		if paths[path] == nil {
@@ -52,8 +54,9 @@ func (s *Server) openAPI(w http.ResponseWriter, _ *http.Request) {
 		},
 		"paths": paths,
 		"components": object{"securitySchemes": object{
-			"token":      object{"type": "http", "scheme": "bearer", "description": "The content of the route's token file"},
-			"tokenInURL": object{"type": "apiKey", "in": "query", "name": "token", "description": "For clients that can be given only a URL"},
+			"token":       object{"type": "http", "scheme": "bearer", "description": "The content of the route's token file"},
+			"tokenHeader": object{"type": "apiKey", "in": "header", "name": token.Header, "description": "The same token, if a proxy needs the header Authorization for its password"},
+			"tokenInURL":  object{"type": "apiKey", "in": "query", "name": "token", "description": "For clients that can be given only a URL"},
 		}},
 	})
 }

@@ -56,7 +56,7 @@ func (s *Server) Handle(route Route) {
 		case route.Token == "":
 			route.Handler.ServeHTTP(w, r)
 		case !route.admits(r):
-			route.refuse(w)
+			route.refuse(w, r)
 		case limit.Allow():
 			httpguard.KeepOpen(r)
 			route.Handler.ServeHTTP(w, r)
@@ -72,13 +72,15 @@ func (route *Route) admits(r *http.Request) bool {
 	return token.Equal(route.Token, token.Of(r)) || route.TokenInURL && token.Equal(route.Token, input.Token(r.URL.Query().Get("token")))
 }
 
-func (route *Route) refuse(w http.ResponseWriter) {
+func (route *Route) refuse(w http.ResponseWriter, r *http.Request) {
 	detail := "the token is missing or wrong: send the header `Authorization: Bearer TOKEN`, with the content of the server's --token-file"
+	sent := token.Of(r)
 	if route.TokenInURL {
 		detail = "the token is missing or wrong: end the URL with ?token=TOKEN, with the token of this path"
+		sent = cmp.Or(input.Token(r.URL.Query().Get("token")), sent)
 	}
 	w.Header().Set("WWW-Authenticate", `Bearer realm="lp2pnode serve"`)
-	WriteProblem(w, http.StatusUnauthorized, "unauthorized", detail)
+	WriteProblem(w, http.StatusUnauthorized, "unauthorized", cmp.Or(token.Mistake(sent), detail))
 }
 
 // serveHTTP checks what all routes have in common, and counts the response.

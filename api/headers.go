@@ -1,0 +1,100 @@
+package api
+
+import (
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/lp2pnode/lp2pnode/api/client"
+)
+
+// chainHeaders describes the headers of the responses that depend on the chain. The OpenAPI document
+// declares them, and pages of the allowed origins can read them.
+var chainHeaders = map[string]*huma.Param{
+	client.CutOffHeader:     header(huma.TypeString, `"no", or why the node is cut off from its network`),
+	client.BehindCodeHeader: header(huma.TypeString, "set if a denial means only not yet: a code for why the node is behind"),
+	client.BehindHeader:     header(huma.TypeString, "the same reason as a sentence"),
+	"Lp2p-Height":           header(huma.TypeInteger, "the height of the node's tip when it began to look"),
+	"Lp2p-Settled":          header(huma.TypeString, "the height and the hash of its last settled block at that moment, separated by a space"),
+	"Retry-After":           retryAfterHeader,
+}
+
+// problemHeaders is like chainHeaders for the errors of all operations.
+var problemHeaders = map[string]*huma.Param{
+	"Retry-After":      retryAfterHeader,
+	"WWW-Authenticate": header(huma.TypeString, "with status 401: the scheme Bearer"),
+}
+
+var retryAfterHeader = header(huma.TypeInteger, "with status 429 or 503, or if a node that is behind may catch up soon: seconds to wait before you try again")
+
+var confirmParameter = &huma.Param{
+	Name: client.ConfirmHeader, In: "header", Schema: &huma.Schema{Type: huma.TypeString},
+	Description: `with "no", the node sends a denial at once, without confirming that it is up to date`,
+}
+
+func header(schemaType, description string) *huma.Param {
+	return &huma.Param{Description: description, Schema: &huma.Schema{Type: schemaType}}
+}
+
+// exposedHeaders returns the headers that a page of an allowed origin may read, beside those that
+// browsers always allow.
+func exposedHeaders() []string {
+	names := []string{"ETag", "Link"} // the type cacheable declares them
+	names = slices.AppendSeq(names, maps.Keys(chainHeaders))
+	names = slices.AppendSeq(names, maps.Keys(problemHeaders))
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// declareHeaders adds to the description of all operations the headers that no handler sees or sets.
+func (r *routes) declareHeaders() {
+	for _, path := range r.OpenAPI().Paths {
+		for _, o := range []*huma.Operation{path.Get, path.Post, path.Delete} {
+			if o == nil {
+				continue
+			}
+			declare(o.Responses["default"], problemHeaders)
+			if !readsChain(o) {
+				continue
+			}
+			o.Parameters = append(o.Parameters, confirmParameter)
+			for _, response := range o.Responses {
+				declare(response, chainHeaders)
+			}
+		}
+	}
+}
+
+func declare(response *huma.Response, headers map[string]*huma.Param) {
+	if response.Headers == nil {
+		response.Headers = map[string]*huma.Param{}
+	}
+	maps.Copy(response.Headers, headers)
+}
+
+// readsChain reports whether the answer of an operation depends on how much of the chain the node has.
+func readsChain(o *huma.Operation) bool {
+	return !slices.Contains(independentOfChain, o.OperationID) && !strings.HasPrefix(o.Path, adminPath)
+}
+
+// forbidSharedCaches leaves a response to the cache of its own client, whatever its handler has allowed.
+// It is not enough to leave out public, because a cache does not know that the header Lp2p-Token is a
+// credential (RFC 9111 §3.5).
+func forbidSharedCaches(h http.Header) {
+	if h.Get("Cache-Control") == "no-store" {
+		return
+	}
+	directives := []string{"private"}
+	for directive := range strings.SplitSeq(strings.Join(h.Values("Cache-Control"), ","), ",") {
+		directive = strings.TrimSpace(directive)
+		switch name, _, _ := strings.Cut(strings.ToLower(directive), "="); name {
+		case "", "private", "public", "s-maxage":
+		default:
+			directives = append(directives, directive)
+		}
+	}
+	h.Set("Cache-Control", strings.Join(directives, ", "))
+}
