@@ -126,7 +126,7 @@ func serve(ctx context.Context, c *client.Client, dir, listen string, access app
 	key, listener := must(keys.Decode(must(os.ReadFile(path)), keys.Passphrase{})), must(net.Listen("tcp", listen))
 	fmt.Printf("listening on http://%s as %s\n", listener.Addr(), key.Address())
 	access.Extend = func(mux *http.ServeMux) { addRoutes(mux, a, key) }
-	log.Fatal(http.Serve(listener, a.Handler(access)))
+	log.Fatal(a.Serve(ctx, listener, access))
 }
 
 func main() {
@@ -136,6 +136,10 @@ func main() {
 	access := app.HandlerConfig{Token: os.Getenv("REGISTRY_TOKEN")}
 	flag.Func("host", "a further `name` under which clients may call the registry; may be repeated", func(name string) error {
 		access.Hosts = append(access.Hosts, name)
+		return nil
+	})
+	flag.Func("cors-origin", "an `origin` whose web pages may read the registry; may be repeated", func(origin string) error {
+		access.CORSOrigins = append(access.CORSOrigins, origin)
 		return nil
 	})
 	flag.Parse()

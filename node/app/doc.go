@@ -6,7 +6,7 @@
 //   - [App.Sync] waits until the instance has caught up. Call it before the first read.
 //   - [App.Submit] signs a transaction, submits it, and waits for its [Outcome].
 //   - [App.Read] and [App.Wait] give you a [View] of the state.
-//   - [App.Handler] serves outcomes and the state over HTTP, for clients in any language.
+//   - [App.Serve] serves outcomes and the state over HTTP, for clients in any language.
 //   - [App.Hash] and [App.Compare] find instances that have drifted apart.
 //
 // Your function must be deterministic, and change nothing but its [State]. If it returns an error,

@@ -1,6 +1,7 @@
 package app
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,17 +18,22 @@ import (
 	"github.com/lp2pnode/lp2pnode/internal/token"
 )
 
-// HandlerConfig configures [App.Handler]. With the zero value, everybody who reaches the server can
-// read the whole state.
+// HandlerConfig configures [App.Serve] and [App.Handler]. With the zero value, everybody who reaches the
+// server can read the whole state.
 type HandlerConfig struct {
 	// Hosts are further names, without port, under which clients may call, such as that of a reverse
 	// proxy. Localhost and loopback addresses always work, and from other machines so do all IP
 	// addresses and this machine's name. The check keeps web pages out that use DNS rebinding.
 	Hosts []string
-	// Token, unless it is "", is what every request has to send as "Authorization: Bearer TOKEN".
+	// CORSOrigins are the origins, such as https://app.example.org or tauri://localhost, whose pages may
+	// read from a browser, as in a node's --cors-origins. They need the token like any other client. An
+	// entry that is not an origin, such as "*" or "null", is logged and ignored.
+	CORSOrigins []string
+	// Token, unless it is "", is what every request has to send as "Authorization: Bearer TOKEN". Shared caches
+	// must then not keep any response, unless one of your own routes sets another Cache-Control.
 	Token string
 	// Extend adds your own routes, which get the same checks. Web pages of other origins cannot call
-	// those that write. nil adds none.
+	// those that write, even if CORSOrigins lists them. nil adds none.
 	Extend func(*http.ServeMux)
 }
 
@@ -39,30 +45,43 @@ type HandlerConfig struct {
 //
 // The responses are JSON, as docs/applications.md describes, and errors are problem documents, like
 // [client.Problem]. The handler answers from this instance, and never asks the node. Call [App.Sync]
-// before you serve it. A request waits for at most a minute, so give the server a longer write timeout.
-func (a *App) Handler(cfg HandlerConfig) http.Handler {
+// before you serve it.
+//
+// [App.Serve] serves the handler with the limits of a node. A server of your own needs limits too, and
+// a write timeout of more than a minute, because a request may wait for that long.
+func (a *App) Handler(cfg HandlerConfig) http.Handler { return a.handler(cfg, nil) }
+
+// handler is Handler with the slots of the requests that read the state, or nil.
+func (a *App) handler(cfg HandlerConfig, stateReads chan struct{}) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /v1/outcomes/{id}", a.route(a.getOutcome, "wait"))
-	mux.Handle("GET /v1/state/value", a.route(a.getValue, "key"))
-	mux.Handle("GET /v1/state/range", a.route(a.getRange, "prefix", "limit", "after"))
+	mux.Handle("GET /v1/state/value", inTurn(stateReads, a.route(a.getValue, "key")))
+	mux.Handle("GET /v1/state/range", inTurn(stateReads, a.route(a.getRange, "prefix", "limit", "after")))
 	if cfg.Extend != nil {
 		cfg.Extend(mux)
 	}
 	hosts := httpguard.NewHosts(cfg.Hosts)
 	origin := http.NewCrossOriginProtection()
+	origins := httpguard.NewOrigins(cfg.CORSOrigins, []string{"ETag", "Link", "Retry-After", "WWW-Authenticate"}, a.cfg.Logger)
 	secret := input.Token(cfg.Token) // as token.Of reads it, without the line break of a file
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if cfg.Token != "" {
+			w.Header().Set("Cache-Control", "private")
+		}
+		origins.SetHeaders(w.Header(), r)
 		_, pattern := mux.Handler(r)
 		switch {
 		case !hosts.Allow(r.Host, httpguard.ByLoopback(r)):
 			writeProblem(w, newProblem(http.StatusForbidden, "unknown_host",
 				"unknown host %.100q: call the application localhost or by its IP address, or allow the name in its HandlerConfig.Hosts", r.Host))
-		case origin.Check(r) != nil:
+		case httpguard.IsPreflight(r) && origins.Allow(r):
+			httpguard.AnswerPreflight(w, r)
+		case origin.Check(r) != nil || origins.Allow(r) && !isRead(r): // Check takes tauri://localhost for the host localhost
 			writeProblem(w, newProblem(http.StatusForbidden, "other_origin", "web pages of other origins cannot write: call the application from your own server"))
 		case cfg.Token != "" && !token.Equal(secret, token.Of(r)):
 			w.Header().Set("WWW-Authenticate", fmt.Sprintf("Bearer realm=%q", a.cfg.Name))
-			writeProblem(w, newProblem(http.StatusUnauthorized, "unauthorized",
-				"the token is missing or wrong: send the header `Authorization: Bearer TOKEN`, with the application's token"))
+			writeProblem(w, newProblem(http.StatusUnauthorized, "unauthorized", "%s", cmp.Or(token.Mistake(token.Of(r)),
+				"the token is missing or wrong: send the header `Authorization: Bearer TOKEN`, with the application's token")))
 		case pattern == "":
 			mux.ServeHTTP(noRoute{w}, r)
 		default:
@@ -70,6 +89,8 @@ func (a *App) Handler(cfg HandlerConfig) http.Handler {
 		}
 	})
 }
+
+func isRead(r *http.Request) bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }
 
 // noRoute replaces the plain text with which a ServeMux answers a request that matches no pattern.
 type noRoute struct{ http.ResponseWriter }

@@ -1,0 +1,54 @@
+package app
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/lp2pnode/lp2pnode/internal/httpguard"
+)
+
+// Limits of the requests that read the state, each of which keeps its response in memory until the client has it.
+const (
+	maxStateReads = 64
+	maxQueueing   = 5 * time.Second
+)
+
+// Serve serves [App.Handler] on a listener until ctx ends, and then closes the listener and returns nil.
+// The contexts of requests end with ctx. For HTTPS, pass a listener from [crypto/tls.NewListener].
+//
+// Unlike a server with Go's defaults, it has the limits of a node, which also hold for your own routes.
+// The URL and the headers have at most 16 KiB and 5 seconds to arrive, and a body has 9 MiB and 15 seconds.
+// A response has to be complete after two minutes. Connections take at most three eighths of the files that
+// the process may open, and 64 requests read the state at a time.
+func (a *App) Serve(ctx context.Context, l net.Listener, cfg HandlerConfig) error {
+	handler := http.MaxBytesHandler(a.handler(cfg, make(chan struct{}, maxStateReads)), httpguard.MaxBodyBytes)
+	server := httpguard.NewServer(ctx, handler, a.cfg.Logger)
+	server.WriteTimeout += maxWaitSeconds * time.Second
+	if err := httpguard.Serve(ctx, server, httpguard.LimitConnections(server, l, a.cfg.Logger)); err != nil {
+		return fmt.Errorf("serve the application on %s: %w", l.Addr(), err)
+	}
+	return nil
+}
+
+// inTurn lets each request to a handler hold one of the slots. Without slots, there is no limit.
+func inTurn(slots chan struct{}, handler http.Handler) http.Handler {
+	if slots == nil {
+		return handler
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		ctx, cancel := context.WithTimeout(r.Context(), maxQueueing)
+		defer cancel()
+		select {
+		case slots <- struct{}{}:
+			defer func() { <-slots }()
+			handler.ServeHTTP(w, r)
+		case <-ctx.Done():
+			p := newProblem(http.StatusServiceUnavailable, "busy", "too many requests: the application answers %d of this kind at a time; try again", cap(slots))
+			p.RetryAfter = 1
+			writeProblem(w, p)
+		}
+	})
+}
