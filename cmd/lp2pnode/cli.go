@@ -100,7 +100,7 @@ func (c *cli) withWide(cmd *cobra.Command) *cobra.Command {
 // withAPI adds the flags of commands that ask a running node.
 func (c *cli) withAPI(cmd *cobra.Command) *cobra.Command {
 	c.settings.addFlags(cmd.Flags(), "api", "data-dir")
-	cmd.Flags().Lookup("api").Usage = usageOfAPI
+	c.withNodeList(cmd)
 	return c.withJSON(withPurpose(cmd, toAsk))
 }
 

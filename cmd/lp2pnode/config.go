@@ -45,10 +45,15 @@ Flags take precedence over LP2P_* environment variables, which take precedence o
 			isSetting := func(entry string) bool { return strings.HasPrefix(entry, envPrefix) }
 			s := newSettings(slices.DeleteFunc(slices.Clone(c.env), isSetting))
 			s.config = args[0]
-			if _, err := s.options(); err != nil {
+			onlyForClients, err := s.check()
+			if err != nil {
 				return err
 			}
-			return c.showf(fields{"file": args[0], "valid": true}, "%s is valid\n", args[0])
+			remark := ""
+			if onlyForClients {
+				remark = " for commands that ask a node; a node itself needs one HOST:PORT as its api"
+			}
+			return c.showf(fields{"file": args[0], "valid": true}, "%s is valid%s\n", args[0], remark)
 		},
 	}))
 }
@@ -304,6 +309,30 @@ func (s *settings) chainOptions() (*options, error) {
 		return nil, err
 	}
 	return o, asUsage(o.combine())
+}
+
+// check returns what is wrong with the settings, and whether their api suits only the clients of a node.
+func (s *settings) check() (onlyForClients bool, err error) {
+	values, err := s.resolve()
+	if err != nil {
+		return false, err
+	}
+	api := values["api"]
+	if !isOnlyForClients(api.text) {
+		_, err := s.options()
+		return false, err
+	}
+	var wrong problems
+	if err := checkNodeList(input.Trim(api.text)); err != nil {
+		wrong = append(wrong, fmt.Errorf("%s: %w", api.at("api"), err))
+	}
+	if _, err := s.chainOptions(); err != nil {
+		wrong = append(wrong, err)
+	}
+	if len(wrong) > 0 {
+		return true, usageError{wrong}
+	}
+	return true, nil
 }
 
 // envPrefix begins the names of the program's variables.

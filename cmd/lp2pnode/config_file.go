@@ -13,6 +13,7 @@ import (
 	"github.com/pelletier/go-toml/v2"
 
 	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/apilist"
 )
 
 // maxConfigBytes bounds a configuration file: the decoder uses up to 2.5 kB of memory for
@@ -127,6 +128,9 @@ func (f field) fromTOML(v any) (string, bool) {
 				return "", false
 			}
 			entries[i] = s
+		}
+		if f.kind == kindAddresses {
+			return apilist.Join(entries), true
 		}
 		return strings.Join(entries, ","), f.kind == kindList
 	}

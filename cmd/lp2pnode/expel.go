@@ -57,7 +57,7 @@ votes replace any that you have open, and lp2pnode validator withdraw takes them
 	}))
 	cmd.Flags().Lookup("wait").Hidden = true // it always waits
 	cmd.Flags().Lookup("key").Hidden = true  // only the node itself can nominate and remove
-	return cmd
+	return withOneAddress(cmd)
 }
 
 // adviseOnPlan adds the flag that helps against an error of departure.NewPlan.

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -13,13 +15,63 @@ import (
 
 const (
 	usageOfOneAPI = "Connect to the node's API at this address, which is HOST:PORT or a URL."
-	usageOfAPI    = usageOfOneAPI + " With several addresses that are separated by commas, change to the next node when one fails."
+	usageOfAPI    = usageOfOneAPI + " With a list of addresses, or if you repeat the flag, change to the next node when one fails."
 )
 
-// withOneAddress corrects the help of --api for a command that is about one particular node.
+// nodeListFlag is --api of a command that can use several nodes. Where only one address makes sense, a
+// later --api replaces an earlier one instead, so that a script can override its own default.
+type nodeListFlag struct{ *flagValue }
+
+// Set implements pflag.Value. It adds the addresses to those of an earlier --api.
+func (f nodeListFlag) Set(list string) error {
+	if f.given == nil || !namesNodes(*f.given) || !namesNodes(list) {
+		return f.flagValue.Set(list)
+	}
+	addresses := apilist.Addresses(*f.given)
+	for _, address := range apilist.Addresses(list) {
+		if !slices.Contains(addresses, address) {
+			addresses = append(addresses, address)
+		}
+	}
+	return f.flagValue.Set(apilist.Join(addresses))
+}
+
+// namesNodes reports whether a value of --api is neither off nor empty.
+func namesNodes(value string) bool {
+	value = input.Trim(value)
+	return value != "" && !strings.EqualFold(value, "off")
+}
+
+// withNodeList lets --api of a command take several nodes.
+func (c *cli) withNodeList(cmd *cobra.Command) {
+	flag := cmd.Flags().Lookup("api")
+	flag.Usage = usageOfAPI
+	flag.Value = nodeListFlag{c.settings.flags["api"]}
+}
+
+// withOneAddress undoes withNodeList for a command that is about one particular node.
 func withOneAddress(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().Lookup("api").Usage = usageOfOneAPI
+	flag := cmd.Flags().Lookup("api")
+	flag.Usage = usageOfOneAPI
+	if list, ok := flag.Value.(nodeListFlag); ok {
+		flag.Value = list.flagValue
+	}
 	return cmd
+}
+
+// isOnlyForClients reports whether a value of --api is a list or a URL, at which no node can listen.
+func isOnlyForClients(value string) bool { return isList(value) || strings.Contains(value, "://") }
+
+// checkNodeList returns what is wrong with the addresses in a client's value of --api.
+func checkNodeList(list string) error {
+	for _, address := range apilist.Addresses(list) {
+		u, err := url.Parse(client.New(address).URL())
+		isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
+		if !isHTTP || u.Host == "" || u.RawQuery+u.Fragment != "" || apilist.IsAmbiguous(address) {
+			return fmt.Errorf("want HOST:PORT or a URL like https://ledger.example.org for each node, got %.120q", withoutPassword(address))
+		}
+	}
+	return nil
 }
 
 // isList reports whether a value of --api names several nodes.
@@ -31,7 +83,7 @@ func mapAddresses(list string, change func(string) string) string {
 	for i := range addresses {
 		addresses[i] = change(addresses[i])
 	}
-	return strings.Join(addresses, ",")
+	return apilist.Join(addresses)
 }
 
 func hasSeveralNodes(api *client.Client) bool { return api.Failover().Nodes > 1 }

@@ -104,7 +104,7 @@ func (o *options) settings() []setting {
 		{"free-rate", "BYTES", "1600", "Allow records without a fee this many bytes per second in the node's blocks. On a chain with organisations, use --record-rate instead.", integer(1, 1<<30, func(rate uint64) { n.FreeRate = rate })},
 		{"record-rate", "BYTES", "0", "On a chain with organisations, limit records to this many bytes per second, shared equally among the organisations. All validators have to set it. Use 0 for no limit.", integer(0, 1<<30, func(rate uint64) { n.RecordRate = rate })},
 		{"blocks-per-slot", "N", "0", "Under rules 2, let the chain grow by this many blocks with records in each slot, once a burst of 1,000 blocks is used up. Use 0 for one full block or up to five smaller ones, and 1 to spare the disks of small devices. All validators have to set it.", integer(0, 1000, func(count uint64) { n.BlocksPerSlot = count })},
-		{"api", "HOST:PORT", defaultAPI, "Serve the API and web UI at this address, or pass off.", text(o.setAPI)},
+		{"api", "HOST:PORT", defaultAPI, "Serve the API and web UI at this address, or pass off.", field{kindAddresses, o.setAPI}},
 		{"hosts", "NAME", "", "Accept API requests for this host name, such as a proxy's. IP addresses and localhost are always accepted.", list(&o.apiHosts, checkHostName)},
 		{"cors-origins", "ORIGIN", "", "Let web pages of this origin, such as https://app.example.org, call the API. They have at most the rights of a reading token.", list(&o.access.origins, checkOrigin)},
 		{"api-auth", "MODE", "auto", "Choose whether reading from the API requires a token: token, open or auto. With auto, only chains created by lp2pnode found require one.", oneOf(o.access.setAuth, "auto", "token", "open")},
@@ -127,10 +127,11 @@ var reloadable = []string{"bootstrap", "max-hashrate", "min-fee", "record-rate",
 type kind string
 
 const (
-	kindString kind = `a text in quotes`
-	kindList   kind = `a list like ["…", "…"]`
-	kindBool   kind = `true or false`
-	kindNumber kind = `a number`
+	kindString    kind = `a text in quotes`
+	kindList      kind = `a list like ["…", "…"]`
+	kindAddresses kind = `an address in quotes, or a list of them`
+	kindBool      kind = `true or false`
+	kindNumber    kind = `a number`
 )
 
 // field checks the text of a value and stores it.

@@ -38,7 +38,7 @@ block has it. Earlier releases list that placeholder as a proposal, which nobody
 		return s.withdrawVotes(ctx, name)
 	}))
 	cmd.Flags().Lookup("wait").Hidden = true // it always waits
-	return cmd
+	return withOneAddress(cmd)
 }
 
 // withdrawnVotes is the JSON of validator withdraw.

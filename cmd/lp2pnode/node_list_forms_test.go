@@ -1,0 +1,82 @@
+package main
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/lp2pnode/lp2pnode/node"
+)
+
+// writeConfig returns the path of a new configuration file.
+func writeConfig(t *testing.T, format string, args ...any) string {
+	path := filepath.Join(t.TempDir(), "node.toml")
+	if err := os.WriteFile(path, fmt.Appendf(nil, format, args...), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+func TestListOfNodesHasTheFormsOfEveryList(t *testing.T) {
+	d := newDesk(t, func(*node.Config) {})
+	broken := httptest.NewServer(http.NotFoundHandler())
+	defer broken.Close()
+	up := environment(d.env).setting("api")
+	down := broken.Listener.Addr().String() + "/ledger"
+	env := []string{"LP2P_DATA_DIR=" + t.TempDir()}
+	for _, pair := range [][2]string{{up, down}, {down, strings.TrimPrefix(up, "http://")}, {up, "anna:secret@" + down}} {
+		for _, flags := range [][]string{
+			{"--api", pair[0], "--api", pair[1]},
+			{"--api", "off", "--api", pair[0], "--api", pair[1], "--api", pair[0]},
+			{"--config", writeConfig(t, "api = [%q, %q]", pair[0], pair[1])},
+		} {
+			if code, _, stderr := execute(t, env, append([]string{"records"}, flags...)...); code != exitSuccess {
+				t.Errorf("%q: %s", flags, stderr)
+			}
+		}
+	}
+	for _, list := range []string{up + " " + down, down + "\n" + up, down + "," + strings.TrimPrefix(up, "http://")} {
+		if code, _, stderr := execute(t, append(env, "LP2P_API="+list), "records"); code != exitSuccess {
+			t.Errorf("%q: %s", list, stderr)
+		}
+	}
+	d.want("status --api "+down+" --api "+up, exitSuccess, "genesis")
+}
+
+func TestOnlyCommandsForSeveralNodesCollectARepeatedFlag(t *testing.T) {
+	for line, want := range map[string]string{
+		"serve": "a:1,b:2", "record": "a:1,b:2", "verify": "a:1,b:2", "run": "b:2", "doctor": "b:2", "status": "b:2", "ban list": "b:2", "expel": "b:2", "validator withdraw": "b:2",
+	} {
+		c := newCLI(nil, nil, nil, nil)
+		cmd, _, err := newRoot(c).Find(strings.Fields(line))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := cmd.ParseFlags([]string{"--api", "a:1", "--api", "b:2"}); err != nil || *c.settings.flags["api"].given != want {
+			t.Errorf("%s: want %s, got %s, %v", line, want, *c.settings.flags["api"].given, err)
+		}
+	}
+}
+
+func TestConfigCheckKnowsTheAddressesOfClients(t *testing.T) {
+	for text, want := range map[string]string{
+		`api = "127.0.0.1:1"`:                "is valid\n",
+		`api = ["127.0.0.1:1"]`:              "is valid\n",
+		`api = "a:1,b:2"`:                    "is valid for commands",
+		`api = ["a:1", "https://b/ledger"]`:  "is valid for commands",
+		`api = "https://anna:secret@b"`:      "is valid for commands",
+		`api = ["a:1", "ftp://u:secret@b"]`:  "node.toml:1: api: want HOST:PORT or a URL",
+		`api = ["a:1", 2]`:                   "node.toml:1: api: want an address in quotes, or a list",
+		"api = 'a:1 b:2'\nmax-peers = 50000": "node.toml:2: max-peers",
+	} {
+		code, stdout, stderr := execute(t, []string{"HOME=" + t.TempDir()}, "config", "check", writeConfig(t, "%s", text))
+		got := stdout + stderr
+		if !strings.Contains(got, want) || strings.Contains(got, "secret") || (code == exitSuccess) != strings.HasPrefix(want, "is valid") {
+			t.Errorf("%s: want %q, got status %d and %s", text, want, code, got)
+		}
+	}
+}
