@@ -176,6 +176,8 @@ services:
     environment: {LP2P_API: "node1:9471,node2:9471,node3:9471,node4:9471"}
     command: [serve, "--address=0.0.0.0:9474", --token-file=/data/serve.token, --hosts=serve]
     ports: ["127.0.0.1:9474:9474"]
+    # This asks the gateway's own /readyz. The image's check would ask a node.
+    healthcheck: {<<: *ready, test: [CMD, /lp2pnode, status, --ready, "--api=127.0.0.1:9474"]}
 
   # Only with --profile monitoring: http://127.0.0.1:3000 has the dashboard, and
   # http://127.0.0.1:9090/alerts what is wrong.

@@ -68,6 +68,26 @@ jobs:
         with: {go-version: "1.26", check-latest: true}
       - run: go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./...
 
+  # govulncheck examines neither the Go of the Dockerfile nor fixes that have no advisory. This job
+  # runs only at night, so that somebody else's release does not hold up a change.
+  updates:
+    if: github.event_name == 'schedule'
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
+        with: {go-version: "1.26", check-latest: true}
+      - name: The Dockerfile names the newest patch of Go
+        run: |
+          newest=$(go env GOVERSION)
+          grep -qF "FROM golang:${newest#go} " Dockerfile || { echo "Move the Dockerfile to golang:${newest#go}."; exit 1; }
+      - name: The libraries that talk to peers are the newest
+        if: ${{ !cancelled() }}
+        run: |
+          updates=$(go list -m -u -f '{{with .Update}}{{.Path}}@{{.Version}}{{end}}' \
+            github.com/libp2p/go-libp2p github.com/libp2p/go-libp2p-pubsub github.com/quic-go/quic-go)
+          test -z "$updates" || { printf 'Upgrade to:\n%s\n' "$updates"; exit 1; }
+
   release:
     if: startsWith(github.ref, 'refs/tags/v')
     needs: [check, quick, newest-go, vulnerabilities]

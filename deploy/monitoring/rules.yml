@@ -29,8 +29,8 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has been behind its peers for a quarter of an hour"
-          description: "{{ $labels.instance }} catches up too slowly, or the peers that claim more work do not bring it."
+          summary: "{{ $labels.instance }} has not been synced for a quarter of an hour"
+          description: It may be catching up slowly, but it may also need an upgrade, have seen a conflict of the validators, or have a wrong or damaged store. `lp2pnode status --ready` names the cause.
       - alert: NodesApart
         # With short slots or pairs, many blocks come between the scrapes of two nodes, so a minute's worth is no reason.
         expr: |
