@@ -80,7 +80,8 @@ jobs:
       - name: The Dockerfile names the newest patch of Go
         run: |
           newest=$(go env GOVERSION)
-          grep -qF "FROM golang:${newest#go} " Dockerfile || { echo "Move the Dockerfile to golang:${newest#go}."; exit 1; }
+          pinned=$(sed -n 's/^FROM golang:\([^ ]*\).*/go\1/p' Dockerfile)
+          printf '%s\n' "$newest" "$pinned" | sort -VC || { echo "Move the Dockerfile to golang:${newest#go}."; exit 1; }
       - name: The libraries that talk to peers are the newest
         if: ${{ !cancelled() }}
         run: |
