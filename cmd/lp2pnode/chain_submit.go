@@ -12,6 +12,7 @@ import (
 
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/token"
 )
 
 func newChainSubmit(c *cli) *cobra.Command {
@@ -58,6 +59,9 @@ func adviseSubmitter(node *client.Client, err error) error {
 		return fmt.Errorf("the node at %s runs an earlier release, which takes no blocks through its API: "+
 			"upgrade it, or name another node with --api", node.Redacted())
 	case http.StatusUnauthorized, http.StatusForbidden:
+		if token.Mistake(node.Token) != "" { // the error names it
+			return err
+		}
 		return fmt.Errorf("the node at %s takes blocks only with its API token: "+
 			"set %s to the content of the file api.token in its data directory", node.Redacted(), tokenVariable)
 	}
