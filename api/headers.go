@@ -9,6 +9,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/lp2pnode/lp2pnode/api/client"
+	"github.com/lp2pnode/lp2pnode/internal/chainview"
 )
 
 // chainHeaders describes the headers of the responses that depend on the chain. The OpenAPI document
@@ -17,9 +18,16 @@ var chainHeaders = map[string]*huma.Param{
 	client.CutOffHeader:     header(huma.TypeString, `"no", or why the node is cut off from its network`),
 	client.BehindCodeHeader: header(huma.TypeString, "set if a denial means only not yet: a code for why the node is behind"),
 	client.BehindHeader:     header(huma.TypeString, "the same reason as a sentence"),
-	"Lp2p-Height":           header(huma.TypeInteger, "the height of the node's tip when it began to look"),
-	"Lp2p-Settled":          header(huma.TypeString, "the height and the hash of its last settled block at that moment, separated by a space"),
 	"Retry-After":           retryAfterHeader,
+}
+
+// viewHeaders is like chainHeaders for the view of the chain that the answer to a read covers.
+var viewHeaders = map[string]*huma.Param{
+	chainview.HeightHeader:     header(huma.TypeInteger, "the height of the node's tip when it began to look"),
+	chainview.TimestampHeader:  header(huma.TypeInteger, "the timestamp of that tip, Unix ms"),
+	chainview.SettledHeader:    header(huma.TypeString, "the height and the hash of its last settled block at that moment, separated by a space"),
+	chainview.RecoveriesHeader: header(huma.TypeString, "the hashes of the recoveries that the node has adopted, separated by spaces; absent if there are none"),
+	chainview.NonceHeader:      header(huma.TypeString, "nonce and next_nonce of the account in Lp2p-Account at that moment, separated by a space"),
 }
 
 // problemHeaders is like chainHeaders for the errors of all operations.
@@ -35,6 +43,11 @@ var confirmParameter = &huma.Param{
 	Description: `with "no", the node sends a denial at once, without confirming that it is up to date`,
 }
 
+var accountParameter = &huma.Param{
+	Name: chainview.AccountHeader, In: "header", Schema: &huma.Schema{Type: huma.TypeString},
+	Description: "an address; the response then says in Lp2p-Nonce how many of its transactions the answer covers",
+}
+
 func header(schemaType, description string) *huma.Param {
 	return &huma.Param{Description: description, Schema: &huma.Schema{Type: schemaType}}
 }
@@ -44,6 +57,7 @@ func header(schemaType, description string) *huma.Param {
 func exposedHeaders() []string {
 	names := []string{"ETag", "Link"} // the type cacheable declares them
 	names = slices.AppendSeq(names, maps.Keys(chainHeaders))
+	names = slices.AppendSeq(names, maps.Keys(viewHeaders))
 	names = slices.AppendSeq(names, maps.Keys(problemHeaders))
 	slices.Sort(names)
 	return slices.Compact(names)
@@ -57,14 +71,21 @@ func (r *routes) declareHeaders() {
 				continue
 			}
 			declare(o.Responses["default"], problemHeaders)
-			if !readsChain(o) {
-				continue
+			if readsChain(o) {
+				declareAll(o, confirmParameter, chainHeaders)
 			}
-			o.Parameters = append(o.Parameters, confirmParameter)
-			for _, response := range o.Responses {
-				declare(response, chainHeaders)
+			if hasView(o) {
+				declareAll(o, accountParameter, viewHeaders)
 			}
 		}
+	}
+}
+
+// declareAll adds a header of the request to an operation, and headers to each of its responses.
+func declareAll(o *huma.Operation, request *huma.Param, headers map[string]*huma.Param) {
+	o.Parameters = append(o.Parameters, request)
+	for _, response := range o.Responses {
+		declare(response, headers)
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/lp2pnode/lp2pnode/api/client"
 	"github.com/lp2pnode/lp2pnode/chain"
 	people "github.com/lp2pnode/lp2pnode/chain/input"
+	"github.com/lp2pnode/lp2pnode/internal/chainview"
 	"github.com/lp2pnode/lp2pnode/internal/jsonout"
 	"github.com/lp2pnode/lp2pnode/internal/token"
 	"github.com/lp2pnode/lp2pnode/node"
@@ -55,7 +56,7 @@ func addRoutes(mux *http.ServeMux, n *node.Node, log *slog.Logger) {
 	h := &handlers{node: n, log: log, routes: mux}
 	h.genesisBytes = sync.OnceValue(n.Rules().Params.Canonical)
 	h.submissions = newSubmissions(h.verifyAndSubmit)
-	r := &routes{humago.New(mux, humaConfig()), log, n}
+	r := &routes{humago.New(mux, humaConfig()), log, n, chainview.JoinRecoveries(adoptedRecoveries(n))}
 	maxBlock := int64(n.Ledger().Rules().Params.MaxBlockBytes)
 
 	add(r, operation("GET /v1/status", "status", "Status of the node"), h.status)
@@ -150,6 +151,8 @@ type routes struct {
 	huma.API
 	log  *slog.Logger
 	node *node.Node
+
+	recoveries chainview.Recoveries
 }
 
 // The security schemes, which are two ways to send the same token.
@@ -242,6 +245,9 @@ func add[I, O any](r *routes, o huma.Operation, handle func(context.Context, *I)
 	}
 	if readsChain(&o) {
 		o.Middlewares = append(o.Middlewares, r.markCutOff, r.withLookupState)
+	}
+	if hasView(&o) {
+		o.Middlewares = append(o.Middlewares, r.markView)
 	}
 	cost := routeCost(r.node, &o)
 	huma.Register(r.API, o, func(ctx context.Context, in *I) (*O, error) {
